@@ -1,0 +1,138 @@
+package store_test
+
+import (
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// These benchmarks run the hot paths one call at a time, so ns/op is the work of client and server together. The
+// test server does not wait for the disk. Compare two commits with benchstat: make bench-go.
+
+// workload is what one iteration of a benchmark inserts.
+type workload struct {
+	name  string
+	nodes []*tree.Node
+}
+
+func workloads() []workload {
+	var trees, grouped []*tree.Node
+	for range 10 {
+		trees = append(trees, tree.New(task{}, tree.OnDead(tree.Proceed)).Add(singles(99)...))
+	}
+	for n := range 1_000 {
+		grouped = append(grouped, tree.New(task{}, tree.Group(strconv.Itoa(n))))
+	}
+	return []workload{
+		{"flat=1", singles(1)}, {"flat=50", singles(50)}, {"flat=1000", singles(1_000)}, {"trees=10x100", trees}, {"groups=1000", grouped},
+	}
+}
+
+// forWorkloads runs a benchmark for each workload, on a database of its own.
+func forWorkloads(b *testing.B, run func(b *testing.B, k *kit, plan *tree.Plan)) {
+	b.Helper()
+	for _, w := range workloads() {
+		b.Run(w.name, func(b *testing.B) {
+			plan := planOf(b, w.nodes...)
+			b.ReportAllocs()
+			run(b, newKit(b), plan)
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*len(plan.Specs)), "ns/job")
+		})
+	}
+}
+
+// drainer claims and settles as a worker's lane does, and adds up how long each took.
+type drainer struct {
+	*kit
+	request           store.ClaimRequest
+	endings           []store.Ending
+	claiming, settles time.Duration
+}
+
+func newDrainer(k *kit) *drainer {
+	return &drainer{kit: k, request: request(k.worker(), tree.DefaultQueue, 1_000)}
+}
+
+// drain ends n jobs.
+func (d *drainer) drain(n int, end func(*store.Claim) store.Ending) {
+	for n > 0 {
+		began := time.Now()
+		got, err := d.Claim(d.t.Context(), d.request)
+		d.claiming += time.Since(began)
+		require.NoError(d.t, err)
+		require.NotEmpty(d.t, got.Jobs)
+		d.request.Keyed, d.request.Flowing, d.request.Expect = got.Keyed, got.Flowing, len(got.Jobs)
+		d.endings = d.endings[:0]
+		for i := range got.Jobs {
+			d.endings = append(d.endings, end(&got.Jobs[i]))
+		}
+		began = time.Now()
+		d.settle(d.request.WorkerID, d.endings...)
+		d.settles += time.Since(began)
+		n -= len(got.Jobs)
+	}
+}
+
+func BenchmarkInsert(b *testing.B) {
+	forWorkloads(b, func(b *testing.B, k *kit, plan *tree.Plan) {
+		b.Helper()
+		for b.Loop() {
+			_, err := k.Insert(b.Context(), plan)
+			require.NoError(b, err)
+		}
+	})
+}
+
+func BenchmarkClaimAndSettle(b *testing.B) {
+	forWorkloads(b, func(b *testing.B, k *kit, plan *tree.Plan) {
+		b.Helper()
+		d := newDrainer(k)
+		for b.Loop() {
+			b.StopTimer()
+			_, err := k.Insert(b.Context(), plan)
+			require.NoError(b, err)
+			b.StartTimer()
+			d.drain(len(plan.Specs), completed)
+		}
+		jobs := float64(b.N * len(plan.Specs))
+		b.ReportMetric(float64(d.claiming)/jobs, "claim-ns/job")
+		b.ReportMetric(float64(d.settles)/jobs, "settle-ns/job")
+	})
+}
+
+func BenchmarkBulkRestore(b *testing.B) {
+	const jobs = 5_000
+	for _, size := range []int{1, 5, jobs} {
+		b.Run(fmt.Sprintf("trees=%dx%d", jobs/size, size), func(b *testing.B) {
+			k := newKit(b)
+			d, nodes := newDrainer(k), singles(jobs/size)
+			for i := 0; size > 1 && i < len(nodes); i++ {
+				nodes[i] = tree.New(task{}, tree.OnDead(tree.Proceed)).Add(singles(size - 1)...)
+			}
+			spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}
+			b.ReportAllocs()
+			for b.Loop() {
+				b.StopTimer()
+				k.exec(`TRUNCATE coppice.jobs, coppice.dead_jobs`)
+				k.insert(nodes...)
+				d.drain(jobs, dead)
+				b.StartTimer()
+				bulk, err := k.StartBulk(b.Context(), spec, store.By{Actor: "bench"})
+				require.NoError(b, err)
+				for !bulk.State.Ended() {
+					step, err := k.StepBulk(b.Context(), bulk.ID)
+					require.NoError(b, err)
+					bulk = &step.Bulk
+				}
+				require.EqualValues(b, jobs, bulk.Jobs)
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*jobs), "ns/job")
+		})
+	}
+}
