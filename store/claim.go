@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/tree"
 )
@@ -128,8 +129,8 @@ const mayStart = `j.queue = $1::text AND NOT j.held AND j.group_key IS NULL AND 
 var claimSQL = `
 WITH picked AS MATERIALIZED (
 	SELECT found.place
-	FROM unnest($6::smallint[], $7::timestamptz[], $8::bigint[], $9::smallint[], $10::timestamptz[], $11::bigint[], $12::bigint[])
-		AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
+	FROM (SELECT unnest($6::smallint[]), unnest($7::timestamptz[]), unnest($8::bigint[]), unnest($9::smallint[]), unnest($10::timestamptz[]),
+		unnest($11::bigint[]), unnest($12::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
 	CROSS JOIN LATERAL (
 		SELECT place FROM (
 			SELECT j.ctid AS place FROM {s}.jobs j
@@ -165,7 +166,7 @@ func claimed(ahead string) string {
 // claimedColumns is what a claim answers of the rows j that it has taken.
 const claimedColumns = `j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
 	j.round, j.timeout_ms,
-	(extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms,
+	CASE WHEN j.max_age_ms IS NOT NULL THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
 	j.backoff_base_ms, j.backoff_cap_ms, j.backoff_factor, j.backoff_jitter, j.keep_ms,
 	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
 	j.started_at IS NULL`
@@ -259,11 +260,11 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
 	var ( // one for all rows: they are on the heap, and a claim often has a thousand
 		c                                           Claim
-		timeout, age, backoffBase, backoffCap, keep *int64
-		factor, jitter                              *float32
+		timeout, age, backoffBase, backoffCap, keep pgtype.Int8
+		factor, jitter                              pgtype.Float4
 	)
-	fields := []any{
-		&c.ID, &c.Seq, &c.RootID, &c.ParentID, &c.Kind, &c.Args, &c.Tags, &c.Meta, &c.Attempt,
+	fields := []any{ // of types that pgx fills without reflection
+		(*int64)(&c.ID), &c.Seq, (*int64)(&c.RootID), (*int64)(&c.ParentID), &c.Kind, &c.Args, (*pgtype.FlatArray[string])(&c.Tags), &c.Meta, &c.Attempt,
 		&c.MaxAttempts, &c.Round, &timeout, &age, &backoffBase, &backoffCap, &factor, &jitter, &keep,
 		&c.Completed, &c.Dead, &c.Cancelled, &c.Removed, &c.CreatedAt, &c.Position.Priority, &c.Position.RunAt, &c.Checkpoint, &c.MustBegin,
 		&c.Keys.Group, &c.Keys.Limit,
@@ -281,23 +282,19 @@ func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
 		if len(*into) == cap(*into) { // by more than append does: claims are large, and often a thousand
 			*into = slices.Grow(*into, 3*len(*into)+4)
 		}
-		if timeout != nil {
-			c.Timeout = time.Duration(*timeout) * time.Millisecond
-		}
-		if age != nil {
-			c.HasAge, c.AgeLeft = true, time.Duration(*age)*time.Millisecond
-		}
-		if backoffBase != nil && backoffCap != nil && factor != nil && jitter != nil {
+		c.Timeout, c.HasAge, c.AgeLeft = ofMillis(timeout), age.Valid, ofMillis(age)
+		if backoffBase.Valid && backoffCap.Valid && factor.Valid && jitter.Valid {
 			c.Backoff = &tree.Backoff{
-				Base: time.Duration(*backoffBase) * time.Millisecond, Cap: time.Duration(*backoffCap) * time.Millisecond,
-				Factor: float64(*factor), Jitter: float64(*jitter),
+				Base: ofMillis(backoffBase), Cap: ofMillis(backoffCap), Factor: float64(factor.Float32), Jitter: float64(jitter.Float32),
 			}
 		}
-		if keep != nil {
-			d := time.Duration(*keep) * time.Millisecond
-			c.KeepFor = &d
+		if keep.Valid {
+			c.KeepFor = new(ofMillis(keep))
 		}
 		*into = append(*into, c)
 	}
 	return rows.Err()
 }
+
+// ofMillis is a duration that came as milliseconds; 0 for NULL.
+func ofMillis(ms pgtype.Int8) time.Duration { return time.Duration(ms.Int64) * time.Millisecond }

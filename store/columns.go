@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -14,9 +15,19 @@ const jobColumns = `id, root_id, parent_id, claim_seq, run_at, created_at, start
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta, trace,
 	checkpoint, steps, args`
 
+func jobColumnNames() []string {
+	return strings.FieldsFunc(jobColumns, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// jobColumnsFrom lists some columns of a row, and then the rest of jobColumns.
+func jobColumnsFrom(row string, first ...string) string {
+	rest := slices.DeleteFunc(jobColumnNames(), func(name string) bool { return slices.Contains(first, name) })
+	return row + "." + strings.Join(slices.Concat(first, rest), ", "+row+".")
+}
+
 // columnsOr is the list of jobColumns of row p with other expressions for some of them, for an INSERT into jobs.
 func columnsOr(instead map[string]string) string {
-	columns := strings.FieldsFunc(jobColumns, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	columns := jobColumnNames()
 	for i, name := range columns {
 		if expression, ok := instead[name]; ok {
 			columns[i] = expression

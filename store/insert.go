@@ -115,23 +115,15 @@ func insertText(with, id, parent, root, from, order string) string {
 		n.parent_round, n.tolerate_count, n.tolerate_ratio, n.group_key, n.limit_key,
 		statement_timestamp() + n.deadline_ms * interval '1 millisecond', statement_timestamp() + n.seal_ms * interval '1 millisecond',
 		n.seal_ms IS NULL, $33::boolean, $33::boolean
-	FROM ` + from + ` unnest($1::integer[], $2::boolean[], $3::text[], $4::text[], $5::text[], $6::integer[], $7::bigint[],
-		$8::timestamptz[], $9::integer[], $10::bigint[], $11::bigint[], $12::bigint[], $13::bigint[], $14::real[],
-		$15::real[], $16::text[], $17::text[], $18::text[], $19::text[], $20::bigint[], $21::text[], $22::text[],
-		$23::bigint[], $24::bigint[], $25::bigint[], $26::integer[], $27::integer[],
-		$28::real[], $29::text[], $30::text[], $31::bigint[], $32::bigint[])
-		WITH ORDINALITY AS n(children, finalizes, kind, args, queue, priority, delay_ms, due_at, max_attempts,
-			timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key,
-			child_key, tags, meta, keep_ms, on_dead, on_lost, id, parent, root, parent_round, tolerate_count,
-			tolerate_ratio, group_key, limit_key, deadline_ms, seal_ms, n)` + order
+	FROM ` + from + specRows + order
 }
 
-// drawingText is insertText for ids that are drawn in the statement: parent and root are places in the plan, from 1. The ids
+// drawingText is insertText for ids that are drawn in the statement: id, parent and root are places in the plan, from 1. The ids
 // are an array looked into by place, not a join, so that no plan can make it quadratic.
 func drawingText(answer string) string {
 	return insertText(`WITH drawn AS MATERIALIZED (
 		SELECT array(SELECT nextval({seq}) FROM generate_series(1, $34::integer)) AS ids
-	), made AS (`, `d.ids[n.n]`, `d.ids[n.parent]`, `d.ids[n.root]`, `drawn d CROSS JOIN `, answer)
+	), made AS (`, `d.ids[n.id]`, `d.ids[n.parent]`, `d.ids[n.root]`, `drawn d CROSS JOIN `, answer)
 }
 
 // insertOnceSQL answers the ids.

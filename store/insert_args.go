@@ -21,7 +21,7 @@ func places(plan *tree.Plan) []int {
 	return all
 }
 
-// graft says where the roots of a fan-out's plan go: under a job that exists.
+// graft says where the roots of a fan-out's plan go: under a job that exists. nil: they are roots of trees.
 type graft struct {
 	parent int64
 	root   int64 // of the parent's tree
@@ -29,82 +29,101 @@ type graft struct {
 	held   bool  // what is added is held like the parent
 }
 
-// specArgs turns the specs at some places of the plan into the array parameters of insertText. Without ids,
-// parents and roots are places in the plan, from 1; with ids, one for every spec of the plan, they are
-// ids. A fan-out has ids and a graft.
-func specArgs(plan *tree.Plan, at []int, ids []int64, on *graft) []any {
-	id := make([]*int64, len(at))
-	parent, root := make([]*int64, len(at)), make([]int64, len(at))
-	round := make([]*int32, len(at))
-	for n, i := range at {
-		s := &plan.Specs[i]
-		if ids == nil {
-			root[n] = int64(s.Root + 1)
-			if s.Parent >= 0 {
-				place := int64(s.Parent + 1)
-				parent[n] = &place
-			}
-			continue
-		}
-		id[n], root[n] = &ids[i], ids[s.Root]
-		if s.Parent >= 0 {
-			parent[n] = &ids[s.Parent]
-		}
-		if on != nil {
-			root[n] = on.root
-			if s.Parent < 0 {
-				parent[n], round[n] = &on.parent, &on.round
-			}
-		}
+// specRows turns the arrays of specArgs into rows n, one a spec. In a select list unnest hands on its elements one by
+// one; in FROM it would first copy each array into a table of its own.
+const specRows = `(SELECT unnest($1::integer[]) AS children, unnest($2::boolean[]) AS finalizes, unnest($3::text[]) AS kind,
+		unnest($4::text[]) AS args, unnest($5::text[]) AS queue, unnest($6::integer[]) AS priority, unnest($7::bigint[]) AS delay_ms,
+		unnest($8::timestamptz[]) AS due_at, unnest($9::integer[]) AS max_attempts, unnest($10::bigint[]) AS timeout_ms,
+		unnest($11::bigint[]) AS max_age_ms, unnest($12::bigint[]) AS backoff_base_ms, unnest($13::bigint[]) AS backoff_cap_ms,
+		unnest($14::real[]) AS backoff_factor, unnest($15::real[]) AS backoff_jitter, unnest($16::text[]) AS dedup_key,
+		unnest($17::text[]) AS child_key, unnest($18::text[]) AS tags, unnest($19::text[]) AS meta, unnest($20::bigint[]) AS keep_ms,
+		unnest($21::text[]) AS on_dead, unnest($22::text[]) AS on_lost, unnest($23::bigint[]) AS id, unnest($24::bigint[]) AS parent,
+		unnest($25::bigint[]) AS root, unnest($26::integer[]) AS parent_round, unnest($27::integer[]) AS tolerate_count,
+		unnest($28::real[]) AS tolerate_ratio, unnest($29::text[]) AS group_key, unnest($30::text[]) AS limit_key,
+		unnest($31::bigint[]) AS deadline_ms, unnest($32::bigint[]) AS seal_ms) AS n`
+
+// parentOf is the id of a spec's parent; nil: it is a root. ids has one for every spec of the plan.
+func (g *graft) parentOf(s *tree.Spec, ids []int64) *int64 {
+	switch {
+	case s.Parent >= 0:
+		return &ids[s.Parent]
+	case g != nil:
+		return &g.parent
 	}
+	return nil
+}
+
+// rootOf is the id of a spec's tree.
+func (g *graft) rootOf(s *tree.Spec, ids []int64) int64 {
+	if g != nil {
+		return g.root
+	}
+	return ids[s.Root]
+}
+
+// roundOf is the round of its parent that a spec is made for; nil: the first.
+func (g *graft) roundOf(s *tree.Spec) *int32 {
+	if g == nil || s.Parent >= 0 {
+		return nil
+	}
+	return &g.round
+}
+
+// specArgs turns the specs at some places of the plan into the parameters of specRows, and whether they are held. ids
+// has one for every spec of the plan; without, places in the plan, from 1, stand for them. A fan-out has ids and a graft.
+func specArgs(plan *tree.Plan, at []int, ids []int64, on *graft) []any {
+	if ids == nil {
+		ids = column(places(plan), func(i int) int64 { return int64(i + 1) })
+	}
+	specs := column(at, func(i int) *tree.Spec { return &plan.Specs[i] })
 	return []any{
-		each(plan, at, func(s *tree.Spec) int32 { return int32(s.Children) }),
-		each(plan, at, func(s *tree.Spec) bool { return s.Finalizes }),
-		each(plan, at, func(s *tree.Spec) string { return s.Kind }),
-		each(plan, at, func(s *tree.Spec) string { return string(s.Args) }),
-		each(plan, at, func(s *tree.Spec) string { return s.Queue }),
-		each(plan, at, func(s *tree.Spec) int32 { return int32(s.Priority) }),
-		each(plan, at, func(s *tree.Spec) *int64 { return orNullMillis(s.Delay) }),
-		each(plan, at, dueAt),
-		each(plan, at, func(s *tree.Spec) int32 { return int32(s.MaxAttempts) }),
-		each(plan, at, func(s *tree.Spec) *int64 { return orNullMillis(s.Timeout) }),
-		each(plan, at, func(s *tree.Spec) *int64 { return orNullMillis(s.MaxAge) }),
-		each(plan, at, func(s *tree.Spec) *int64 {
-			return ofBackoff(s, func(b *tree.Backoff) int64 { return millisUp(b.Base) })
-		}),
-		each(plan, at, func(s *tree.Spec) *int64 {
-			return ofBackoff(s, func(b *tree.Backoff) int64 { return millisUp(b.Cap) })
-		}),
-		each(plan, at, func(s *tree.Spec) *float32 {
-			return ofBackoff(s, func(b *tree.Backoff) float32 { return float32(b.Factor) })
-		}),
-		each(plan, at, func(s *tree.Spec) *float32 {
-			return ofBackoff(s, func(b *tree.Backoff) float32 { return float32(b.Jitter) })
-		}),
-		each(plan, at, func(s *tree.Spec) *string { return orNull(s.DedupKey) }),
-		each(plan, at, func(s *tree.Spec) *string { return orNull(s.ChildKey) }),
-		each(plan, at, func(s *tree.Spec) *string { return arrayLiteral(s.Tags) }),
-		each(plan, at, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
-		each(plan, at, keepFor),
-		each(plan, at, func(s *tree.Spec) string { return string(s.OnDead) }),
-		each(plan, at, func(s *tree.Spec) string { return string(s.OnLost) }),
-		id, parent, root, round,
-		each(plan, at, func(s *tree.Spec) int32 { return int32(s.Tolerate) }),
-		each(plan, at, func(s *tree.Spec) float32 { return float32(s.TolerateRatio) }),
-		each(plan, at, func(s *tree.Spec) *string { return orNull(s.GroupKey) }),
-		each(plan, at, func(s *tree.Spec) *string { return orNull(s.LimitKey) }),
-		each(plan, at, func(s *tree.Spec) *int64 { return orNullMillis(s.Deadline) }),
-		each(plan, at, func(s *tree.Spec) *int64 { return orNullMillis(s.SealBy) }),
+		column(specs, func(s *tree.Spec) int32 { return int32(s.Children) }),
+		column(specs, func(s *tree.Spec) bool { return s.Finalizes }),
+		column(specs, func(s *tree.Spec) string { return s.Kind }),
+		column(specs, func(s *tree.Spec) string { return string(s.Args) }),
+		column(specs, func(s *tree.Spec) string { return s.Queue }),
+		column(specs, func(s *tree.Spec) int32 { return int32(s.Priority) }),
+		sparse(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Delay) }),
+		sparse(specs, dueAt),
+		column(specs, func(s *tree.Spec) int32 { return int32(s.MaxAttempts) }),
+		sparse(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Timeout) }),
+		sparse(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.MaxAge) }),
+		sparse(specs, backoffBase), sparse(specs, backoffCap), sparse(specs, backoffFactor), sparse(specs, backoffJitter),
+		sparse(specs, func(s *tree.Spec) *string { return orNull(s.DedupKey) }),
+		sparse(specs, func(s *tree.Spec) *string { return orNull(s.ChildKey) }),
+		sparse(specs, func(s *tree.Spec) *string { return arrayLiteral(s.Tags) }),
+		sparse(specs, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
+		sparse(specs, keepFor),
+		column(specs, func(s *tree.Spec) string { return string(s.OnDead) }),
+		column(specs, func(s *tree.Spec) string { return string(s.OnLost) }),
+		column(at, func(i int) int64 { return ids[i] }),
+		sparse(specs, func(s *tree.Spec) *int64 { return on.parentOf(s, ids) }),
+		column(specs, func(s *tree.Spec) int64 { return on.rootOf(s, ids) }),
+		sparse(specs, on.roundOf),
+		column(specs, func(s *tree.Spec) int32 { return int32(s.Tolerate) }),
+		column(specs, func(s *tree.Spec) float32 { return float32(s.TolerateRatio) }),
+		sparse(specs, func(s *tree.Spec) *string { return orNull(s.GroupKey) }),
+		sparse(specs, func(s *tree.Spec) *string { return orNull(s.LimitKey) }),
+		sparse(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Deadline) }),
+		sparse(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.SealBy) }),
 		on != nil && on.held,
 	}
 }
 
-func each[T any](plan *tree.Plan, at []int, f func(*tree.Spec) T) []T {
-	out := make([]T, len(at))
-	for n, i := range at {
-		out[n] = f(&plan.Specs[i])
-	}
-	return out
+func backoffBase(s *tree.Spec) *int64 {
+	return ofBackoff(s, func(b *tree.Backoff) int64 { return millisUp(b.Base) })
+}
+
+func backoffCap(s *tree.Spec) *int64 {
+	return ofBackoff(s, func(b *tree.Backoff) int64 { return millisUp(b.Cap) })
+}
+
+func backoffFactor(s *tree.Spec) *float32 {
+	return ofBackoff(s, func(b *tree.Backoff) float32 { return float32(b.Factor) })
+}
+
+func backoffJitter(s *tree.Spec) *float32 {
+	return ofBackoff(s, func(b *tree.Backoff) float32 { return float32(b.Jitter) })
 }
 
 func ofBackoff[T any](s *tree.Spec, f func(*tree.Backoff) T) *T {
@@ -145,7 +164,10 @@ func keepFor(s *tree.Spec) *int64 {
 }
 
 func dueAt(s *tree.Spec) pgtype.Timestamptz {
-	return pgtype.Timestamptz{Time: s.DueAt, Valid: !s.DueAt.IsZero()} // cut to microseconds on its way
+	if s.DueAt.IsZero() {
+		return pgtype.Timestamptz{}
+	}
+	return pgtype.Timestamptz{Time: s.DueAt, Valid: true} // cut to microseconds on its way
 }
 
 // arrayLiteral writes words as a PostgreSQL array, for a parameter that is itself an element of one.

@@ -2,41 +2,15 @@ package store
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/tree"
 )
 
-// bulkColumns are the columns of a COPY, in the order of bulkRows.
-func bulkColumns() []string {
-	return []string{
-		"id", "parent_id", "root_id", "state", "run_at", "created_at", "pending", "round", "kind", "args", "queue",
-		"priority", "max_attempts", "timeout_ms", "max_age_ms", "backoff_base_ms", "backoff_cap_ms",
-		"backoff_factor", "backoff_jitter", "child_key", "tags", "meta", "keep_ms", "on_dead", "on_lost", "parent_round",
-		"tolerate_count", "tolerate_ratio", "group_key", "limit_key", "deadline_at", "seal_by", "sealed", "held",
-		"hold_below",
-	}
-}
-
-// bulkPlain is how many of the columns come first that are not left to their defaults where no job of a plan needs them.
-const bulkPlain = 28
-
-// bulkWidth is how many columns a plan needs: every one costs every row.
-func bulkWidth(plan *tree.Plan, on *graft) int {
-	if on != nil && on.held || slices.ContainsFunc(plan.Specs, func(s tree.Spec) bool {
-		return s.GroupKey != "" || s.LimitKey != "" || s.Deadline > 0 || s.SealBy > 0
-	}) {
-		return len(bulkColumns())
-	}
-	return bulkPlain
-}
-
-// insertBulk streams a plan with COPY: twice as fast as arrays, but it cannot look at dedup keys. Spans
+// insertBulk streams a plan with COPY: faster than arrays, but it cannot look at dedup keys. Spans
 // are counted from a time that is asked of the database.
 func (s *Store) insertBulk(ctx context.Context, plan *tree.Plan) ([]Inserted, error) {
 	var ids []int64
@@ -58,87 +32,130 @@ func (s *Store) copyIn(ctx context.Context, tx pgx.Tx, plan *tree.Plan, on *graf
 	if err != nil {
 		return nil, err
 	}
-	width := bulkWidth(plan, on)
-	_, err = tx.CopyFrom(ctx, pgx.Identifier{s.schema, "jobs"}, bulkColumns()[:width],
-		&bulkRows{plan: plan, ids: ids, began: began, now: now, on: on, width: width})
+	columns := bulkRows{plan: plan, ids: ids, began: began, now: now, on: on}.columns()
+	row := make([]any, len(columns))
+	_, err = tx.CopyFrom(ctx, pgx.Identifier{s.schema, "jobs"}, column(columns, func(c copyColumn) string { return c.name }),
+		pgx.CopyFromSlice(len(ids), func(i int) ([]any, error) {
+			for n, c := range columns {
+				row[n] = c.value(i)
+			}
+			return row, nil
+		}))
 	return ids, err
 }
 
-// bulkRows feeds a plan to COPY, a row at a time into one buffer.
+// copyColumn is a column of a COPY.
+type copyColumn struct {
+	name  string
+	value func(place int) any // nil: the column is left out
+}
+
+// always is a column that is sent for every plan.
+func always[T any](plan *tree.Plan, name string, f func(*tree.Spec) T) copyColumn {
+	return copyColumn{name, func(i int) any { return f(&plan.Specs[i]) }}
+}
+
+// unless is a column that is left out if all specs have the value that is the table's default: every column costs every row.
+func unless[T comparable](plan *tree.Plan, name string, byDefault T, f func(*tree.Spec) T) copyColumn {
+	for i := range plan.Specs {
+		if f(&plan.Specs[i]) != byDefault {
+			return always(plan, name, f)
+		}
+	}
+	return copyColumn{}
+}
+
+// bulkRows is a plan on its way to COPY.
 type bulkRows struct {
 	plan  *tree.Plan
 	ids   []int64
 	began time.Time // the transaction: what may run at once is due since then
 	now   time.Time
-	on    *graft // nil: none
-	next  int
-	width int // columns
-	row   [35]any
+	on    *graft
 }
 
-// Next goes to the next row, if there is one.
-func (b *bulkRows) Next() bool { b.next++; return b.next <= len(b.ids) }
+// columns are those that the plan needs.
+func (b bulkRows) columns() []copyColumn {
+	p, now := b.plan, any(b.now)
+	held := func(*tree.Spec) bool { return b.on != nil && b.on.held }
+	return slices.DeleteFunc([]copyColumn{
+		{"id", func(i int) any { return b.ids[i] }},
+		{"created_at", func(int) any { return now }},
+		always(p, "root_id", func(s *tree.Spec) int64 { return b.on.rootOf(s, b.ids) }),
+		always(p, "state", func(s *tree.Spec) string { return string(b.state(s)) }),
+		always(p, "queue", func(s *tree.Spec) string { return s.Queue }),
+		always(p, "kind", func(s *tree.Spec) string { return s.Kind }),
+		always(p, "args", func(s *tree.Spec) []byte { return s.Args }),
+		always(p, "max_attempts", func(s *tree.Spec) int32 { return int32(s.MaxAttempts) }),
+		unless(p, "run_at", b.began, b.runAt),
+		unless(p, "parent_id", nil, func(s *tree.Spec) *int64 { return b.on.parentOf(s, b.ids) }),
+		unless(p, "parent_round", nil, b.on.roundOf),
+		unless(p, "pending", 0, func(s *tree.Spec) int32 { return int32(s.Children) }),
+		unless(p, "round", 0, firstRound),
+		unless(p, "priority", 0, func(s *tree.Spec) int16 { return int16(s.Priority) }),
+		unless(p, "timeout_ms", nil, func(s *tree.Spec) *int64 { return orNullMillis(s.Timeout) }),
+		unless(p, "max_age_ms", nil, func(s *tree.Spec) *int64 { return orNullMillis(s.MaxAge) }),
+		unless(p, "backoff_base_ms", nil, backoffBase),
+		unless(p, "backoff_cap_ms", nil, backoffCap),
+		unless(p, "backoff_factor", nil, backoffFactor),
+		unless(p, "backoff_jitter", nil, backoffJitter),
+		unless(p, "child_key", nil, func(s *tree.Spec) *string { return orNull(s.ChildKey) }),
+		unless(p, "group_key", nil, func(s *tree.Spec) *string { return orNull(s.GroupKey) }),
+		unless(p, "limit_key", nil, func(s *tree.Spec) *string { return orNull(s.LimitKey) }),
+		unless(p, "tags", nil, tagsOf),
+		unless(p, "meta", nil, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
+		unless(p, "keep_ms", nil, keepFor),
+		unless(p, "on_dead", string(tree.Wait), func(s *tree.Spec) string { return string(s.OnDead) }),
+		unless(p, "on_lost", string(tree.LostRetry), func(s *tree.Spec) string { return string(s.OnLost) }),
+		unless(p, "tolerate_count", 0, func(s *tree.Spec) int32 { return int32(s.Tolerate) }),
+		unless(p, "tolerate_ratio", 0, func(s *tree.Spec) float32 { return float32(s.TolerateRatio) }),
+		unless(p, "deadline_at", nil, func(s *tree.Spec) *time.Time { return b.after(s.Deadline) }),
+		unless(p, "seal_by", nil, func(s *tree.Spec) *time.Time { return b.after(s.SealBy) }),
+		unless(p, "sealed", true, func(s *tree.Spec) bool { return s.SealBy == 0 }),
+		unless(p, "held", false, held),
+		unless(p, "hold_below", false, held),
+	}, func(c copyColumn) bool { return c.value == nil })
+}
 
-// Err is pgx.CopyFromSource's: a plan cannot fail to be read.
-func (b *bulkRows) Err() error { return nil }
-
-// Values fills the buffer with the row's columns.
-func (b *bulkRows) Values() ([]any, error) {
-	i := b.next - 1
-	s := &b.plan.Specs[i]
-	runAt := s.DueAt.Truncate(time.Microsecond) // the unit of timestamptz, also in the comparison
-	if s.Delay > 0 {
-		runAt = b.now.Add(time.Duration(millisUp(s.Delay)) * time.Millisecond)
-	}
-	state := tree.Ready
+func (b bulkRows) state(s *tree.Spec) tree.State {
 	switch {
 	case s.Children > 0 || s.SealBy > 0:
-		state = tree.Waiting
-	case runAt.After(b.began):
-		state = tree.Scheduled
+		return tree.Waiting
+	case b.runAt(s).After(b.began):
+		return tree.Scheduled
 	}
-	if runAt.Before(b.began) {
-		runAt = b.began
+	return tree.Ready
+}
+
+// runAt is when a spec is due.
+func (b bulkRows) runAt(s *tree.Spec) time.Time {
+	switch {
+	case s.Delay > 0:
+		return *b.after(s.Delay)
+	case s.DueAt.After(b.began):
+		return s.DueAt.Truncate(time.Microsecond) // the unit of timestamptz
 	}
-	round := int32(0)
-	if s.Finalizes {
-		round = 1
-	}
-	r := &b.row
-	r[0], r[1], r[2] = b.ids[i], nil, b.ids[s.Root]
-	if s.Parent >= 0 {
-		r[1] = b.ids[s.Parent]
-	}
-	r[25], r[26], r[27] = nil, int32(s.Tolerate), float32(s.TolerateRatio)
-	if b.on != nil {
-		r[2] = b.on.root
-		if s.Parent < 0 {
-			r[1], r[25] = b.on.parent, b.on.round
-		}
-	}
-	r[3], r[4], r[5], r[6], r[7] = string(state), runAt, b.now, int32(s.Children), round
-	r[8], r[9], r[10], r[11], r[12] = s.Kind, s.Args, s.Queue, int16(s.Priority), int32(s.MaxAttempts)
-	r[13], r[14] = orNullMillis(s.Timeout), orNullMillis(s.MaxAge)
-	r[15], r[16], r[17], r[18] = nil, nil, nil, nil
-	if s.Backoff != nil {
-		r[15], r[16] = millisUp(s.Backoff.Base), millisUp(s.Backoff.Cap)
-		r[17], r[18] = float32(s.Backoff.Factor), float32(s.Backoff.Jitter)
-	}
-	r[19], r[20], r[21] = orNull(s.ChildKey), pgtype.FlatArray[string](s.Tags), nil
-	if m := metaJSON(s.Meta); m != nil {
-		r[21] = json.RawMessage(*m)
-	}
-	r[22], r[23], r[24] = keepFor(s), string(s.OnDead), string(s.OnLost)
-	if b.width == bulkPlain {
-		return r[:bulkPlain], nil
-	}
-	r[28], r[29], r[30], r[31] = orNull(s.GroupKey), orNull(s.LimitKey), b.after(s.Deadline), b.after(s.SealBy)
-	held := b.on != nil && b.on.held
-	r[32], r[33], r[34] = s.SealBy == 0, held, held
-	return r[:], nil
+	return b.began
 }
 
 // after is a time so long after the insert, or NULL for zero.
-func (b *bulkRows) after(d time.Duration) pgtype.Timestamptz {
-	return pgtype.Timestamptz{Time: b.now.Add(time.Duration(millisUp(d)) * time.Millisecond), Valid: d > 0}
+func (b bulkRows) after(d time.Duration) *time.Time {
+	if d <= 0 {
+		return nil
+	}
+	return new(b.now.Add(time.Duration(millisUp(d)) * time.Millisecond))
+}
+
+func firstRound(s *tree.Spec) int32 {
+	if s.Finalizes {
+		return 1
+	}
+	return 0
+}
+
+func tagsOf(s *tree.Spec) *[]string {
+	if len(s.Tags) == 0 {
+		return nil
+	}
+	return &s.Tags
 }

@@ -39,7 +39,7 @@ func (e *DuplicateError) Error() string {
 
 // insertKeyedSQL takes ids that were drawn before and leaves out whose dedup key is held (jobs_dedup). Keys
 // are taken in ascending order, so that two batches of the same keys cannot wait for each other.
-var insertKeyedSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ` ORDER BY n.dedup_key COLLATE "C" NULLS FIRST, n.n
+var insertKeyedSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ` ORDER BY n.dedup_key COLLATE "C" NULLS FIRST, n.id
 	ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id`)
 
 // keyTries bounds how often an insert is tried again because holders of its keys came and went while it was on its way.

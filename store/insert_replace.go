@@ -73,15 +73,7 @@ const replaceSQL = `WITH held AS MATERIALIZED (
 		deadline_at = statement_timestamp() + n.deadline_ms * interval '1 millisecond',
 		claim_seq = j.claim_seq + 1, attempt = 0, lost = 0, snoozes = 0, restores = 0, age_from = statement_timestamp(), parked = false,
 		progress = NULL, checkpoint = NULL, steps = NULL, circuit = NULL
-	FROM unnest($1::integer[], $2::boolean[], $3::text[], $4::text[], $5::text[], $6::integer[], $7::bigint[],
-		$8::timestamptz[], $9::integer[], $10::bigint[], $11::bigint[], $12::bigint[], $13::bigint[], $14::real[],
-		$15::real[], $16::text[], $17::text[], $18::text[], $19::text[], $20::bigint[], $21::text[], $22::text[],
-		$23::bigint[], $24::bigint[], $25::bigint[], $26::integer[], $27::integer[],
-		$28::real[], $29::text[], $30::text[], $31::bigint[], $32::bigint[])
-		AS n(children, finalizes, kind, args, queue, priority, delay_ms, due_at, max_attempts,
-			timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, backoff_factor, backoff_jitter, dedup_key,
-			child_key, tags, meta, keep_ms, on_dead, on_lost, id, parent, root, parent_round, tolerate_count,
-			tolerate_ratio, group_key, limit_key, deadline_ms, seal_ms)
+	FROM ` + specRows + `
 	WHERE j.id = ANY (ARRAY[n.id]) AND $33::boolean IS NOT NULL
 	RETURNING j.id
 ), marked AS (

@@ -146,7 +146,7 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 		p := int16(*o.Priority)
 		priority = &p
 	}
-	args = append(args, ids, back, o.Delay.Microseconds(), o.Spread.Microseconds(), priority, by.Actor, orNull(by.Reason), orNullID(o.bulk), o.edit != nil && o.edit.StepDone != "")
+	args = append(args, ids, back, o.Delay.Microseconds(), o.Spread.Microseconds(), priority, by.Actor, orNull(by.Reason), orNull(o.bulk), o.edit != nil && o.edit.StepDone != "")
 	var entries, of []int64 // those that were gone through one by one are known to be there
 	switch {
 	case look.intact:

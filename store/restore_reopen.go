@@ -175,7 +175,7 @@ func (s *Store) reopen(ctx context.Context, tx Tx, look *survey, bulk int64, by 
 		past := look.past[id]
 		p := liveParent{id: id, waits: true, held: heldBy(past.parent)}
 		found, key := false, false
-		err := tx.query(ctx, s.sql(reopenSQL), []any{id, by.Actor, orNull(by.Reason), orNullID(bulk), p.held}, func(rows scanner) error {
+		err := tx.query(ctx, s.sql(reopenSQL), []any{id, by.Actor, orNull(by.Reason), orNull(bulk), p.held}, func(rows scanner) error {
 			return scanAll(rows, func() error {
 				found = true
 				return rows.Scan(&p.root, &p.dead, &key, &p.queue)

@@ -14,45 +14,16 @@ func fenceArgs(endings []*Ending) (ids, seqs []int64) {
 	return ids, seqs
 }
 
-// column collects one property of a batch as an array parameter.
-func column[T any](endings []*Ending, f func(*Ending) T) []T {
-	out := make([]T, len(endings))
-	for i, e := range endings {
-		out[i] = f(e)
-	}
-	return out
-}
-
 // microsUp rounds up to what a timestamp can hold: a delay that was asked for is never cut short.
 func microsUp(d time.Duration) int64 { return int64((d + time.Microsecond - 1) / time.Microsecond) }
-
-// orNull turns the empty string into SQL's NULL.
-func orNull(s string) *string {
-	if s == "" {
-		return nil
-	}
-	return &s
-}
-
-func orNullID(id int64) *int64 {
-	if id == 0 {
-		return nil
-	}
-	return &id
-}
 
 func completeArgs(worker tree.WorkerID, endings []*Ending) []any {
 	ids, seqs := fenceArgs(endings)
 	return []any{
 		ids, seqs, int64(worker),
-		column(endings, func(e *Ending) string {
-			if e.End == EndCancelled {
-				return string(tree.Cancelled)
-			}
-			return string(tree.Completed)
-		}),
-		column(endings, func(e *Ending) *string { return orNull(string(e.Result)) }),
-		column(endings, func(e *Ending) *string { return orNull(e.Error) }),
+		column(endings, func(e *Ending) bool { return e.End == EndCancelled }),
+		sparse(endings, func(e *Ending) *string { return orNull(string(e.Result)) }),
+		sparse(endings, func(e *Ending) *string { return orNull(e.Error) }),
 		column(endings, func(e *Ending) bool { return e.Keep }),
 	}
 }
@@ -64,7 +35,7 @@ func deadLetterArgs(worker tree.WorkerID, endings []*Ending) []any {
 		column(endings, func(e *Ending) string { return string(e.Reason) }),
 		column(endings, func(e *Ending) string { return string(e.Outcome) }),
 		column(endings, func(e *Ending) string { return e.Error }),
-		column(endings, func(e *Ending) *string { return orNull(e.Stack) }),
+		sparse(endings, func(e *Ending) *string { return orNull(e.Stack) }),
 		column(endings, func(e *Ending) string { return tree.Fingerprint(e.Error) }),
 	}
 }
@@ -79,7 +50,7 @@ func rescheduleArgs(worker tree.WorkerID, endings []*Ending) []any {
 	}
 	return []any{
 		ids, seqs, int64(worker),
-		column(endings, func(e *Ending) *int64 {
+		sparse(endings, func(e *Ending) *int64 {
 			if e.End == EndReleased && e.Delay == 0 {
 				return nil
 			}
@@ -88,15 +59,15 @@ func rescheduleArgs(worker tree.WorkerID, endings []*Ending) []any {
 		}),
 		column(endings, func(e *Ending) int32 { return one(e.End != EndRetry) }),
 		column(endings, func(e *Ending) int32 { return one(e.End == EndSnoozed && e.Circuit == "") }),
-		column(endings, func(e *Ending) *string { return orNull(string(e.Outcome)) }),
-		column(endings, func(e *Ending) *string {
+		sparse(endings, func(e *Ending) *string { return orNull(string(e.Outcome)) }),
+		sparse(endings, func(e *Ending) *string {
 			if e.Outcome == "" {
 				return nil
 			}
 			return &e.Error
 		}),
-		column(endings, func(e *Ending) *string { return orNull(e.Stack) }),
-		column(endings, func(e *Ending) *string { return orNull(e.Circuit) }),
+		sparse(endings, func(e *Ending) *string { return orNull(e.Stack) }),
+		sparse(endings, func(e *Ending) *string { return orNull(e.Circuit) }),
 	}
 }
 
@@ -104,8 +75,8 @@ func stopArgs(worker tree.WorkerID, endings []*Ending) []any {
 	ids, seqs := fenceArgs(endings)
 	return []any{
 		ids, seqs, int64(worker),
-		column(endings, func(e *Ending) *string { return orNull(string(e.Outcome)) }),
+		sparse(endings, func(e *Ending) *string { return orNull(string(e.Outcome)) }),
 		column(endings, func(e *Ending) string { return e.Error }),
-		column(endings, func(e *Ending) *string { return orNull(e.Stack) }),
+		sparse(endings, func(e *Ending) *string { return orNull(e.Stack) }),
 	}
 }

@@ -88,12 +88,18 @@ const takeOut = `
 	DELETE FROM {s}.jobs j USING b
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint`
 
-// completeBatch ends jobs as their handlers say. One that was asked to stop may still complete; that it cancels itself is not for it to say any more: it is stopSQL's.
-const completeBatch = `b AS (
-	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::boolean[])
-		AS b(id, seq, became, new_result, note, keep)
-), gone AS (` + takeOut + ` AND (b.became = 'completed' OR j.closing IS NULL)
-	RETURNING j.*, b.became, b.new_result::json AS new_result, b.note, b.keep
+// goneSQL lists the columns of a row j that is taken out. Several parts of a statement read them, each only as far as the
+// last that it needs, so what they go by comes first.
+var goneSQL = jobColumnsFrom("j", "id", "claim_seq", "awaited", "parent_id", "round", "followed", "limit_key",
+	"parent_round", "child_key", "kind", "worker_id", "dedup_key")
+
+// completeBatchSQL ends jobs as their handlers say. One that was asked to stop may still complete; that it cancels itself is not for it to say any more: it is stopSQL's.
+var completeBatchSQL = `b AS (
+	SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($4::boolean[]) AS cancels,
+		unnest($5::text[]) AS new_result, unnest($6::text[]) AS note, unnest($7::boolean[]) AS keep
+), gone AS (` + takeOut + ` AND (NOT b.cancels OR j.closing IS NULL)
+	RETURNING b.keep, CASE WHEN b.cancels THEN 'cancelled' ELSE 'completed' END AS became, b.new_result::json AS new_result, b.note,
+		` + goneSQL + `
 ), kept AS (
 	INSERT INTO {s}.history (` + jobColumns + `, worker_id, state, dedup_key, error, result, skipped)
 	SELECT ` + jobColumns + `, worker_id, became, dedup_key, note, new_result,
@@ -108,14 +114,14 @@ const marked = `marked AS (
 )`
 
 // completeSQL settles jobs that stand alone: it touches no other job.
-const completeSQL = `WITH ` + completeBatch + whatEnded
+var completeSQL = `WITH ` + completeBatchSQL + whatEnded
 
 // completeKeyedSQL does so where some of them have a group or a limit.
-const completeKeyedSQL = `WITH ` + completeBatch + `, ` + marked + whatEnded
+var completeKeyedSQL = `WITH ` + completeBatchSQL + `, ` + marked + whatEnded
 
 // completeTreeSQL settles members of trees too: results go to the parent, a finalizer's own children's
 // results go away with it, and parents move on.
-const completeTreeSQL = `WITH ` + completeBatch + `, handed AS (
+var completeTreeSQL = `WITH ` + completeBatchSQL + `, handed AS (
 	INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key, value)
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, new_result
 	FROM gone WHERE parent_id IS NOT NULL AND (new_result IS NOT NULL OR child_key IS NOT NULL)
