@@ -8,6 +8,12 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// mayLapse reports whether a dead letter that matches the filter can cease to while it stays dead: by an edit, a hold, or
+// because it is detached from its tree. Why, when and in which queue it died never changes.
+func (f *DeadFilter) mayLapse() bool {
+	return f.Args != nil || len(f.Tags) > 0 || f.Kept != nil || f.RootID != 0 || f.ParentID != 0
+}
+
 // stillAmong leaves of the entries of some trees those that match the filter by which they were found: others may have been edited, or held, while the locks
 // were waited for. What died again and again is refused if nothing else of its tree is left.
 func (s *Store) stillAmong(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions) (restoreEntries, []Refusal, error) {

@@ -230,6 +230,7 @@ func (e *restoreEntries) inOrder(refused []Refusal) {
 
 // within gives the entries of trees, and the tree of each.
 func (e *restoreEntries) within(roots []int64) (entries, of []int64) {
+	entries, of = make([]int64, 0, len(roots)), make([]int64, 0, len(roots))
 	for _, root := range roots {
 		for _, id := range e.of[root] {
 			entries, of = append(entries, id), append(of, root)
@@ -280,7 +281,7 @@ const (
 
 // restorable looks the entries up, unless their places are known. Refused are those that are no dead letters, and those that died too often.
 func (s *Store) restorable(ctx context.Context, tx Tx, ids []tree.ID, places []entryPlace, o RestoreOptions, by By, out *Restored) (restoreEntries, error) {
-	e := restoreEntries{of: map[int64][]int64{}, place: map[int64]int{}, at: make(map[int64]entryPlace, len(ids))}
+	e := restoreEntries{of: map[int64][]int64{}, place: make(map[int64]int, len(ids)), at: make(map[int64]entryPlace, len(ids))}
 	out.Refused = nil
 	if err := o.check(); err != nil {
 		return e, err
@@ -392,6 +393,9 @@ func (e *restoreEntries) refusedOften(id int64) Refusal {
 // that does: [survey.decide] sees to it.
 func (e *restoreEntries) refuseOften(only bool) (refused []Refusal) {
 	e.roots = slices.DeleteFunc(e.roots, func(root int64) bool {
+		if !slices.ContainsFunc(e.of[root], e.often) {
+			return false
+		}
 		rest := slices.DeleteFunc(slices.Clone(e.of[root]), e.often)
 		if len(rest) > 0 && !only {
 			return false
@@ -518,7 +522,7 @@ func (s *Store) restoreTrees(ctx context.Context, tx Tx, e restoreEntries, roots
 		return nil, err
 	}
 	var often []Refusal
-	if o.among != nil && o.among.ofBulk == 0 {
+	if o.among != nil && (o.bulk == 0 || o.among.mayLapse()) { // restoreSQL sees to it that a bulk's entries have not died anew
 		if e, often, err = s.stillAmong(ctx, tx, e, roots, o); err != nil || len(e.roots) == 0 {
 			return &Restored{Refused: often}, err
 		}

@@ -24,21 +24,21 @@ const suspendedAgain = `state = 'waiting', worker_id = NULL, parked = false,
 // not, $4 whether they are held), what is dead below some live jobs ($5 ids, $6 trees, $7 held), what is dead below all those, and
 // all that is dead in some trees ($8). By dead_jobs_pkey and dead_jobs_tree. tid is the version of the row that was seen.
 const pickedSQL = `picked AS (
-	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, d.dropped_key, s.whole, CASE WHEN s.whole THEN d.dead ELSE s.back END AS back, s.below_held
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, s.whole, CASE WHEN s.whole THEN d.dead ELSE s.back END AS back, s.below_held
 	FROM unnest($1::bigint[], $2::boolean[], $3::integer[], $4::boolean[]) AS s(id, whole, back, below_held)
 	CROSS JOIN LATERAL (SELECT d.ctid AS tid, * FROM {s}.dead_jobs d WHERE d.id = s.id) d
 	UNION ALL
-	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, d.dropped_key, true, d.dead, l.below_held
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, true, d.dead, l.below_held
 	FROM unnest($5::bigint[], $6::bigint[], $7::boolean[]) AS l(id, root, below_held)
 	CROSS JOIN LATERAL (SELECT d.ctid AS tid, * FROM {s}.dead_jobs d WHERE d.root_id = l.root AND d.parent_id = l.id OFFSET 0) d
 	UNION ALL
-	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, d.dropped_key, false, d.dead, false
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, false, d.dead, false
 	FROM unnest($8::bigint[]) AS t(root)
 	CROSS JOIN LATERAL (SELECT d.ctid AS tid, * FROM {s}.dead_jobs d WHERE d.root_id = t.root OFFSET 0) d
 ), below AS (
 	SELECT * FROM picked
 	UNION ALL
-	SELECT c.tid, c.id, c.root_id, c.parent_id, c.round, c.dropped_key, true, c.dead, b.below_held
+	SELECT c.tid, c.id, c.root_id, c.parent_id, c.round, true, c.dead, b.below_held
 	FROM below b
 	CROSS JOIN LATERAL (SELECT c.ctid AS tid, * FROM {s}.dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
 	WHERE b.whole AND b.round > 0
@@ -53,11 +53,14 @@ const keysAnAudit = 1_000
 // seen, and so is not moved; that an entry ($18, of the trees $19, or 0) is not where it was, or has come back since, and died again ($21: its version, as it was); or that a parent is not among those that are
 // locked ($20). So rows of this width are read once, straight into the live table. Spans count from the statement: the transaction may be a caller's, and
 // has waited for locks.
+//
+// gone answers the place of the version that it deleted, not of the one that was seen. Older minor versions of PostgreSQL, such as
+// 14.5, delete the newer version of a row that they waited for; this statement cannot see that one, so it counts as not moved.
 var restoreSQL = `WITH RECURSIVE ` + pickedSQL + `, ordered AS MATERIALIZED (
-	SELECT tid, id, root_id, parent_id, round, dropped_key, back, below_held, $12::bigint AS spread_us FROM below ORDER BY id
+	SELECT tid, back, below_held, $12::bigint AS spread_us FROM below ORDER BY id
 ), gone AS (
 	DELETE FROM {s}.dead_jobs d USING ordered o WHERE d.ctid = o.tid
-	RETURNING o.tid, o.id, o.root_id, d.queue, o.parent_id, o.round, o.dropped_key, o.back, o.below_held, $11::bigint + o.spread_us AS delay_us
+	RETURNING d.ctid AS tid, d.id, d.root_id, d.claim_seq, d.queue, d.parent_id, d.round, d.dropped_key, o.back, o.below_held, $11::bigint + o.spread_us AS delay_us
 ), restored AS (
 	INSERT INTO {s}.jobs (` + jobColumns + `, state)
 	SELECT ` + columnsOr(map[string]string{
@@ -110,7 +113,9 @@ UNION ALL SELECT 2, 0, coalesce(sum(n), 0)::bigint, (SELECT count(*) FROM (SELEC
 UNION ALL SELECT 3, 0, count(*), 0, 0, 0, NULL FROM restored WHERE state = 'waiting'
 UNION ALL SELECT DISTINCT 4, 0, 0, 0, 0, 0, queue FROM restored WHERE state <> 'waiting' AND NOT held
 UNION ALL SELECT 5, 0, (SELECT count(*) FROM ordered) - (SELECT count(*) FROM restored)
-	+ (SELECT count(*) FROM unnest($18::bigint[], $19::bigint[], $21::bigint[]) AS e(id, root, seq)
+	+ (SELECT count(*) FROM (
+			SELECT unnest($18::bigint[]), unnest($19::bigint[]), unnest($21::bigint[]) EXCEPT SELECT id, root_id, claim_seq FROM gone
+		) AS e(id, root, seq)
 		WHERE (SELECT e.root IN (0, d.root_id) AND d.claim_seq = e.seq FROM {s}.dead_jobs d WHERE d.id = e.id) IS NOT TRUE), 0, 0, 0, NULL`
 
 // restoreSpreadSQL is restoreSQL for a spread: each of what comes back has its share of $12, in the order of the ids.
@@ -162,18 +167,19 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 	locked := slices.AppendSeq(make([]int64, 0, len(look.live)+len(look.inner)), maps.Keys(look.live))
 	args = append(args, entries, of, slices.AppendSeq(locked, maps.Keys(look.inner)), versions)
 	children := 0
-	trees := map[int64][]cameBack{}
+	trees := make(map[int64][]cameBack, len(look.chosen))
 	woken := map[string]struct{}{}
 	move := restoreSQL
 	if o.Spread > 0 {
 		move = restoreSpreadSQL
 	}
 	err := tx.query(ctx, s.sql(move), args, func(rows scanner) error {
+		var what, n, finalizers, keys, taken int
+		var id int64
+		var queue *string
+		fields := []any{&what, &id, &n, &finalizers, &keys, &taken, &queue}
 		return scanAll(rows, func() error {
-			var what, n, finalizers, keys, taken int
-			var id int64
-			var queue *string
-			if err := rows.Scan(&what, &id, &n, &finalizers, &keys, &taken, &queue); err != nil {
+			if err := rows.Scan(fields...); err != nil {
 				return err
 			}
 			switch what {
@@ -305,19 +311,24 @@ func (look *survey) suspend(p *liveParent, out *Restored) {
 func (s *Store) noteRestored(ctx context.Context, tx Tx, look *survey, trees map[int64][]cameBack, by By) error {
 	var roots, entries []int64
 	var queues, details []string
+	var last cameBack // small trees are often all alike
+	var detail string
 	for _, root := range look.chosen {
 		for _, did := range trees[root] {
-			detail, err := json.Marshal(did)
-			if err != nil {
-				return err
+			if did != last {
+				text, err := json.Marshal(did)
+				if err != nil {
+					return err
+				}
+				last, detail = did, string(text)
 			}
 			roots, entries = append(roots, root), append(entries, look.first[root])
-			queues, details = append(queues, did.queue), append(details, string(detail))
+			queues, details = append(queues, did.queue), append(details, detail)
 		}
 	}
 	return s.run(ctx, tx, `INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 		SELECT root, entry, 'restore', queue, $5::text, $6::text, detail::json
-		FROM unnest($1::bigint[], $2::bigint[], $3::text[], $4::text[]) AS u(root, entry, queue, detail)`,
+		FROM (SELECT unnest($1::bigint[]), unnest($2::bigint[]), unnest($3::text[]), unnest($4::text[])) AS u(root, entry, queue, detail)`,
 		roots, entries, queues, details, by.Actor, orNull(by.Reason))
 }
 
