@@ -24,19 +24,24 @@ func (k *kit) dawdle(ms int, change, when string) {
 	k.exec(fmt.Sprintf(`CREATE TRIGGER dawdle BEFORE %s ON coppice.jobs FOR EACH ROW WHEN (%s) EXECUTE FUNCTION dawdle(%d)`, change, when, ms))
 }
 
-// countCutOff counts the statements from now on that change the table of jobs so and do not come to their end: what a sequence has given out no rollback
-// takes back.
-func (k *kit) countCutOff(change string) (n func() int) {
+// stallLargeBatches makes a transaction hang once it has changed more than 40 jobs in the given way, and counts those transactions in a sequence, which no
+// rollback resets. Small batches that time out on a busy machine are not counted.
+func (k *kit) stallLargeBatches(change, when string) (n func() int) {
 	k.t.Helper()
-	k.exec(`CREATE SEQUENCE begun`)
-	k.exec(`CREATE SEQUENCE ended`)
-	k.exec(`CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval(TG_ARGV[0]); RETURN NULL; END $$`)
-	k.exec(`CREATE TRIGGER begun BEFORE ` + change + ` ON coppice.jobs EXECUTE FUNCTION note('begun')`)
-	k.exec(`CREATE TRIGGER ended AFTER ` + change + ` ON coppice.jobs EXECUTE FUNCTION note('ended')`)
-	return func() int { return one[int](k, `SELECT nextval('begun') - nextval('ended')`) }
+	k.exec(`CREATE SEQUENCE stalled`)
+	k.exec(`CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS $$
+	DECLARE n integer := coalesce(nullif(current_setting('test.rows', true), ''), '0')::integer + 1;
+	BEGIN
+		PERFORM set_config('test.rows', n::text, true);
+		IF n = 1 THEN PERFORM pg_sleep(0.02); END IF; -- lets the next batch fill
+		IF n > 40 THEN PERFORM nextval('stalled'), pg_sleep(3600); END IF;
+		RETURN CASE TG_OP WHEN 'DELETE' THEN old ELSE new END;
+	END $$`)
+	k.exec(`CREATE TRIGGER stall BEFORE ` + change + ` ON coppice.jobs FOR EACH ROW WHEN (` + when + `) EXECUTE FUNCTION stall()`)
+	return func() int { return one[int](k, `SELECT last_value * is_called::integer FROM stalled`) }
 }
 
-// TestFewBatchesAreCutOff has claims, and then settles, take so long for each row that only small ones go through: which, they find out, and remember.
+// TestFewBatchesAreCutOff lets only small claims, or small settles, go through: the worker finds their size, and remembers it.
 func TestFewBatchesAreCutOff(t *testing.T) {
 	t.Parallel()
 	for _, setting := range []string{"statement_timeout", "transaction_timeout"} {
@@ -57,8 +62,7 @@ func TestFewBatchesAreCutOff(t *testing.T) {
 				}
 				_, err := k.InsertMany(t.Context(), nodes...)
 				require.NoError(t, err)
-				k.dawdle(3, slow.change, slow.when)
-				cutOff := k.countCutOff(slow.change)
+				cutOff := k.stallLargeBatches(slow.change, slow.when)
 				w := k.limited(setting, "400ms").begin(engine.WorkerConfig{Queues: slots(100)})
 				k.eventually(func() bool {
 					return one[int](k, `SELECT count(*) FROM coppice.history WHERE attempt = 1`) == len(nodes)

@@ -47,14 +47,15 @@ func TestAnAttemptThatEndsInTheMiddleOfAStepIsNotRepeated(t *testing.T) {
 	var runs [20]atomic.Int32
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		runs[job.Args.N].Add(1)
-		return nil, job.Effect(ctx, "a class of tomorrow", "charge card", ways[job.Args.N].step)
+		// The step begins even if the timeout is over before its marker is written.
+		return nil, job.Effect(context.WithoutCancel(ctx), "a class of tomorrow", "charge card", func(context.Context) error { return ways[job.Args.N].step(ctx) })
 	})
 	k.work(engine.WorkerConfig{Backoff: fast()})
 	ids := make([]tree.ID, len(ways))
 	for i, w := range ways {
 		var options []tree.Option
 		if w.outcome == tree.OutcomeTimeout {
-			options = append(options, tree.Timeout(4*time.Second))
+			options = append(options, tree.Timeout(100*time.Millisecond))
 		}
 		ids[i] = k.insert(tree.New(task{i}, options...)).ID
 	}

@@ -5,6 +5,9 @@ import "time"
 // BeatSoon has the worker renew its lease now, and do what is due with every beat: no test need have a lease so short that a busy machine loses it.
 func (w *Worker) BeatSoon() { w.renewSoon() }
 
+// AdvanceClock moves the worker's monotonic clock forward. None of its goroutines may be running yet.
+func (w *Worker) AdvanceClock(d time.Duration) { w.born = w.born.Add(-d) }
+
 // Telling reports whether a goroutine sends wake-ups.
 func (c *Client) Telling() bool {
 	c.notes.mu.Lock()

@@ -3,12 +3,16 @@ package engine_test
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -239,14 +243,26 @@ func TestAJobMayRunForLongerThanTheLease(t *testing.T) {
 // TestAWorkerThatWasLongInStartingRenewsItsLeaseAtOnce has a third of the first lease pass before the worker knows that it has one.
 func TestAWorkerThatWasLongInStartingRenewsItsLeaseAtOnce(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	db := testdb.New(t)
+	var w *engine.Worker
+	var once sync.Once
+	config := db.Pool.Config()
+	config.PrepareConn = func(context.Context, *pgx.Conn) (bool, error) {
+		if w.ID() != 0 { // Start has registered the worker, and reads its queues
+			once.Do(func() { w.AdvanceClock(21 * time.Minute) })
+		}
+		return true, nil
+	}
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	require.NoError(t, err)
+	t.Cleanup(pool.Close)
+	k := newKitOn(t, db, pool)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
-	k.exec(`CREATE FUNCTION coppice.slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(4.5); RETURN NEW; END'`)
-	k.exec(`CREATE TRIGGER slow BEFORE INSERT ON coppice.workers FOR EACH ROW EXECUTE FUNCTION coppice.slow()`)
-	k.work(engine.WorkerConfig{Lease: 13 * time.Second}) // a third of it has passed
-	k.eventually(func() bool { return one[bool](k, `SELECT beat_at > started_at FROM coppice.workers`) }, "no beat")
-	require.True(t, one[bool](k, `SELECT beat_at < started_at + interval '8 seconds' FROM coppice.workers`), "it waited for another third")
-	k.exec(`DROP FUNCTION coppice.slow CASCADE`)
+	w, err = engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Lease: time.Hour})
+	require.NoError(t, err)
+	require.NoError(t, w.Start(t.Context()))
+	defer func() { require.NoError(t, w.Stop(t.Context())) }()
+	k.eventually(func() bool { return one[bool](k, `SELECT beat_at > started_at FROM coppice.workers`) }, "it waits for another third")
 }
 
 func TestAProcessOfItsOwnNameTakesBackAtOnceWhatTheOneBeforeLeft(t *testing.T) {

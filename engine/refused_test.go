@@ -195,10 +195,10 @@ func TestAClaimWhoseAnswerWasLostIsGivenBackWhileOtherQueuesAreBusy(t *testing.T
 	require.NoError(t, err)
 	lost := k.insert(tree.New(roll{})).ID // which the worker has no handler for
 	w := k.work(engine.WorkerConfig{Lease: time.Second, Queues: queues})
-	got, err := k.Store().Claim(t.Context(), store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}})
-	require.NoError(t, err)
-	require.Len(t, got.Jobs, 1)
-	require.Equal(t, 1, got.Jobs[0].Attempt)
+	k.eventually(func() bool { // a claim finds nothing while the short lease has lapsed
+		got, err := k.Store().Claim(t.Context(), store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}})
+		return err == nil && len(got.Jobs) == 1 && got.Jobs[0].Attempt == 1
+	}, "the job is not claimed")
 	require.Zero(t, k.await(lost, tree.Ready).Attempt, "at no cost")
 	require.Positive(t, one[int](k, `SELECT count(*) FROM coppice.jobs WHERE queue ^@ 'busy'`), "the others were busy all the time")
 }

@@ -28,6 +28,7 @@ func (k *kit) rolledUp(w tree.WorkerID, partition string) []tree.ID {
 func TestOldDaysOfWhichLittleIsLeftAreJoined(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
+	k.db.PastMidnight(t)
 	w := k.worker()
 	k.keepHistory("long", new(400*24*time.Hour))
 	var trees [][]tree.ID
@@ -49,6 +50,7 @@ func TestOldDaysOfWhichLittleIsLeftAreJoined(t *testing.T) {
 func TestDaysThatAreJoinedTakeNothingFromARacingReopen(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
+	k.db.PastMidnight(t)
 	w := k.worker()
 	joined := 0
 	for n := range rounds(15) {
@@ -80,6 +82,7 @@ func TestDaysThatAreJoinedTakeNothingFromARacingReopen(t *testing.T) {
 func TestADayIsLookedAtTheLessTheOlderItIs(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
+	k.db.PastMidnight(t)
 	w := k.worker()
 	for _, day := range []int{8, 20} {
 		part := k.past(day, day*1000, 10, "a")

@@ -69,6 +69,7 @@ func TestADayWhoseRowsAreAllPastTheirWindowIsDropped(t *testing.T) {
 func TestADayWithRowsThatStayLosesTheOthers(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
+	k.db.PastMidnight(t)
 	part := k.past(9, 1, 3000, "a")
 	k.past(9, 3001, 3000, "long")
 	k.past(9, 6001, 2, "own")
@@ -220,6 +221,7 @@ func TestADayThatIsAttachedAgainAfterItsDropStoppedHalfWayKeepsWhatItHas(t *test
 func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
+	k.db.PastMidnight(t)
 	for day := range 6 {
 		k.past(8+day, 1+day*10_000, 3000, "a")
 		if day%2 == 0 {

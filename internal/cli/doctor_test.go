@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -78,8 +79,8 @@ func TestDoctorNotesWhatADeployLeftOut(t *testing.T) {
 	w.put("jobs", row{"id": 1})
 	w.put("jobs", row{"id": 2, "kind": "bill"})
 	w.put("jobs", row{"id": 3, "kind": "k", "round": 1})
-	w.put("jobs", row{"id": 4, "kind": "later", "state": "scheduled", "run_at": "tomorrow"})
-	w.put("jobs", row{"id": 5, "queue": "other", "state": "scheduled", "run_at": "yesterday"}) // failed once, and then its workers went away
+	w.put("jobs", row{"id": 4, "kind": "later", "state": "scheduled", "run_at": time.Now().Add(24 * time.Hour)})
+	w.put("jobs", row{"id": 5, "queue": "other", "state": "scheduled", "run_at": time.Now().Add(-25 * time.Hour)}) // failed once, and then its workers went away
 	w.exec(`INSERT INTO {s}.jobs (id, root_id, kind, queue, args, state) SELECT n, n, 'k', 'tenant-' || n, '{}', 'ready' FROM generate_series(100, 199) n`)
 	out := w.run("doctor").ok()
 	require.Contains(t, out, `note: queue "q" has 1 due job of kind bill, and none of its workers the Work handler for it`)

@@ -87,7 +87,7 @@ func TestAQueuesRetentionIsShownAndSet(t *testing.T) {
 func TestARetentionThatWouldPurgeWhatIsThereAsksFirst(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.put("dead_jobs", row{"id": 7, "queue": "mail", "failed_at": "2026-01-01"})
+	w.put("dead_jobs", row{"id": 7, "queue": "mail", "failed_at": time.Now().Add(-24 * time.Hour)})
 	w.run("queue", "retention", "mail", "--dead", "2h").fails(exitUsage, "add --yes")
 	require.Nil(t, readJSON[retentionJSON](w.run("queue", "retention", "mail", "--json")).DeadSeconds)
 	set := w.run("queue", "retention", "mail", "--dead", "2h", "--yes")
