@@ -101,7 +101,11 @@ func (r *Reaper) run(p pass) {
 // record does a pass and writes down what became of it. That it cannot be written down does not stop it.
 func (r *Reaper) record(ctx context.Context, p pass, drain *DrainOptions) error {
 	host, _ := os.Hostname()
+	elapsed := faultlog.Stopwatch()
 	id, unnoted := r.store.BeginPass(ctx, p.name, host, os.Getpid())
+	if p.name == PassRescue {
+		r.waited(elapsed())
+	}
 	what, err := p.do(ctx, drain)
 	if unnoted != nil {
 		return errors.Join(err, unnoted)

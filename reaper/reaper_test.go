@@ -62,7 +62,7 @@ func beat(t *testing.T, s *store.Store, db *testdb.DB, w tree.WorkerID, stopping
 
 func expire(t *testing.T, db *testdb.DB, w tree.WorkerID) {
 	t.Helper()
-	_, err := db.Pool.Exec(t.Context(), `UPDATE coppice.workers SET expires_at = now() - interval '1 second' WHERE id = $1`, int64(w))
+	_, err := db.Pool.Exec(t.Context(), `UPDATE coppice.workers SET beat_at = now(), expires_at = now() - interval '1 second' WHERE id = $1`, int64(w))
 	require.NoError(t, err)
 }
 
@@ -127,6 +127,17 @@ func TestAReaperThatBeganInAnOutageGivesBackItsWholeTime(t *testing.T) {
 	exec(t, db, `ALTER SCHEMA away RENAME TO coppice`)
 	require.NoError(t, r.Pass(t.Context()))
 	require.Equal(t, map[string]int{"running": 1}, count(t, db))
+}
+
+// TestAPassThatWaitedForTheServerGivesBackThatTime delays the first statement of a pass without an error, as a network does that drops packets.
+func TestAPassThatWaitedForTheServerGivesBackThatTime(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	claimAll(t, s, db, tree.New(job{}))
+	exec(t, db, `CREATE FUNCTION late() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(0.7); RETURN new; END $$;
+		CREATE TRIGGER late BEFORE INSERT ON coppice.passes FOR EACH ROW WHEN (new.name = 'rescue') EXECUTE FUNCTION late()`)
+	require.NoError(t, newReaper(t, s, reaper.Config{}).Pass(t.Context()))
+	require.Equal(t, 1, number(t, db, `SELECT count(*) FROM coppice.workers WHERE expires_at > started_at + interval '1 hour 0.6 seconds'`))
 }
 
 func TestRoomInAQueueThatNobodyServesIsForJobsOfOthers(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/coppicehq/coppice/store"
 )
@@ -39,13 +40,20 @@ func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (did, error) {
 	return did{int64(rows), woken}, errors.Join(err, failed, unpassed)
 }
 
+// waited notes how long the first statement of a rescue pass took: it is the one that waits out a silent network.
+func (r *Reaper) waited(d time.Duration) {
+	r.rescuing.Lock()
+	defer r.rescuing.Unlock()
+	r.outage.Waited(d)
+}
+
 // takeBack rescues, but for leases that nobody could renew because the server was out of reach: it is likely
 // that it was for the workers too.
 func (r *Reaper) takeBack(ctx context.Context) (got store.Rescued, err error) {
 	r.rescuing.Lock()
 	defer r.rescuing.Unlock()
-	if outage := r.outage.Duration(); outage > 0 {
-		if err := r.store.ExtendLeases(ctx, outage); err != nil {
+	if r.outage.Duration() > 0 {
+		if err := r.store.ExtendLeases(ctx, r.outage.Duration); err != nil {
 			return got, err
 		}
 	}

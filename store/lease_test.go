@@ -198,3 +198,18 @@ func TestAReaperLeavesAServerThatIsAStandbyNow(t *testing.T) {
 		require.NoError(t, write(s), name)
 	}
 }
+
+func TestTheTimeOfAnOutageDoesNotCountAgainstALease(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	hoursLeft := map[tree.WorkerID]int{}
+	for silent, left := range map[int]int{31: 21, 60: -8, 1: 30} { // lapsed in the outage; dead before it; renewed since
+		w := k.worker()
+		k.exec(`UPDATE coppice.workers SET beat_at = now() - make_interval(hours => $2), expires_at = now() + make_interval(hours => 30 - $2) WHERE id = $1`, int64(w), silent)
+		hoursLeft[w] = left
+	}
+	require.NoError(t, k.ExtendLeases(t.Context(), func() time.Duration { return 22 * time.Hour }))
+	for w, left := range hoursLeft {
+		require.Equal(t, left, k.number(`SELECT (extract(epoch FROM expires_at - now()) / 3600)::integer FROM coppice.workers WHERE id = $1`, int64(w)))
+	}
+}

@@ -35,11 +35,12 @@ const rescueWorkers = 100
 // renew any while it was away, and the outcomes of what ended meanwhile are on their way.
 const leaseEnd = `CASE WHEN isfinite(expires_at) AND pg_postmaster_start_time() <= now() THEN greatest(expires_at, pg_postmaster_start_time() + (expires_at - beat_at)) ELSE expires_at END`
 
-// anewSQL has leases count from now: those that are no longer than $1, and those of who beat at a time that is yet to come, for the clock has gone back since. The living beat
-// again soon; the dead would keep their jobs for as long as it went back. Locks: their rows, without waiting.
-const anewSQL = `UPDATE {s}.workers SET beat_at = now(), expires_at = now() + (expires_at - beat_at)
+// anewSQL moves leases later by $1 milliseconds, but lets none begin after now. That also corrects those whose last beat is in the future because the
+// clock has gone back: a dead worker would keep its jobs for as long. Reads workers whole. Locks: the rows that it changes, without waiting.
+const anewSQL = `UPDATE {s}.workers SET beat_at = least(now(), beat_at + $1::bigint * interval '1 millisecond'),
+	expires_at = least(now(), beat_at + $1::bigint * interval '1 millisecond') + (expires_at - beat_at)
 WHERE id IN (SELECT id FROM {s}.workers
-	WHERE isfinite(expires_at) AND (beat_at > now() + interval '10 seconds' OR expires_at - beat_at BETWEEN '0' AND $1::bigint * interval '1 millisecond')
+	WHERE isfinite(expires_at) AND (beat_at > now() + interval '10 seconds' OR $1::bigint > 0)
 	FOR UPDATE SKIP LOCKED)`
 
 // silentSQL lists workers whose lease is over, but for $2, and those that jobs name although they have no row: the distinct
@@ -68,7 +69,7 @@ SELECT id FROM (
 // id, like a settle.
 func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 	var total Rescued
-	if err := s.ExtendLeases(ctx, 0); err != nil {
+	if err := s.ExtendLeases(ctx, func() time.Duration { return 0 }); err != nil {
 		return total, fmt.Errorf("rescue: %w", err)
 	}
 	var failed []error // of one worker: the others are rescued all the same
@@ -102,10 +103,11 @@ func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 
 // ExtendLeases gives workers back the time during which the server was out of reach and nobody could renew a
 // lease. A reaper calls it after an outage, before it rescues again: the outcomes of jobs that ended
-// meanwhile are still on their way. A worker that really died counts as alive for one lease more.
-func (s *Store) ExtendLeases(ctx context.Context, outage time.Duration) error {
+// meanwhile are still on their way. A worker that really died counts as alive for that much longer, one lease at most.
+// outage returns its length so far. It is called once the server has answered, since the outage may last until then.
+func (s *Store) ExtendLeases(ctx context.Context, outage func() time.Duration) error {
 	err := s.atomically(ctx, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, s.sql(anewSQL), millis(outage))
+		_, err := tx.Exec(ctx, s.sql(anewSQL), millis(outage()))
 		return err
 	})
 	if err != nil {
