@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -59,6 +60,8 @@ func TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters(t *testing.T) {
 		}
 		panic(text)
 	})
+	require.NoError(t, engine.Work(k.reg, func(context.Context, *engine.Job[roll]) (any, error) { return nil, errors.New(text) },
+		engine.Circuit(engine.CircuitConfig{Failures: 1, Cooldown: time.Hour}), engine.CircuitKey(func(*engine.Job[roll]) string { return "漢" })))
 	k.work(engine.WorkerConfig{Backoff: fast()})
 	done, err := engine.Wait[string](t.Context(), k.Client, k.insert(tree.New(task{0})).ID)
 	require.NoError(t, err)
@@ -70,5 +73,15 @@ func TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters(t *testing.T) {
 		n, err := k.Store().CountDead(t.Context(), store.DeadFilter{Text: text})
 		require.NoError(t, err, text)
 		require.Equal(t, found, n, text)
+	}
+
+	k.insert(tree.New(roll{})) // its first attempt opens the circuit, which puts off the second
+	for _, sql := range []string{
+		`SELECT c.name FROM coppice.workers, json_to_recordset(circuits) AS c(name text, error text)`, `SELECT circuit FROM coppice.jobs`,
+	} {
+		k.eventually(func() bool {
+			var circuit string
+			return pool.QueryRow(t.Context(), sql).Scan(&circuit) == nil && circuit == `roll/\u6f22`
+		}, "not written: %s", sql)
 	}
 }

@@ -14,8 +14,18 @@ func (e Ending) ASCII() (plain Ending, changed bool) {
 	if e.Result != nil {
 		plain.Result = []byte(escaped(string(e.Result)))
 	}
-	plain.Error, plain.Stack = escaped(e.Error), escaped(e.Stack)
-	return plain, len(plain.Result) != len(e.Result) || plain.Error != e.Error || plain.Stack != e.Stack
+	plain.Error, plain.Stack, plain.Circuit = escaped(e.Error), escaped(e.Stack), escaped(e.Circuit)
+	return plain, len(plain.Result) != len(e.Result) || plain.Error != e.Error || plain.Stack != e.Stack || plain.Circuit != e.Circuit
+}
+
+// asciiCircuits returns the reports with their names and errors in ASCII. Escaping their JSON instead would fail whoever reads it.
+func asciiCircuits(all []CircuitReport) []CircuitReport {
+	plain := make([]CircuitReport, len(all))
+	for i, c := range all {
+		c.Name, c.Error = escaped(c.Name), escaped(c.Error)
+		plain[i] = c
+	}
+	return plain
 }
 
 // escaped writes what is not ASCII as JSON's \u escapes. In JSON it can only be in strings, where they mean the same.

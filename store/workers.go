@@ -53,7 +53,7 @@ func (s *Store) Register(ctx context.Context, w WorkerInfo) (id tree.WorkerID, b
 // worker whose handlers keep the pool busy must not lose its lease for that.
 func (s *Store) Beat(ctx context.Context, id tree.WorkerID, born int64, lease time.Duration, stopping bool, circuits ...CircuitReport) (bool, error) {
 	var tag pgconn.CommandTag
-	err := s.again(ctx, func() error {
+	beat := func() error {
 		return s.withPromptConn(ctx, lease/9, func(conn *pgx.Conn) (err error) {
 			tag, err = conn.Exec(ctx, s.sql(`
 				UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond', stopping = $3::boolean,
@@ -61,7 +61,12 @@ func (s *Store) Beat(ctx context.Context, id tree.WorkerID, born int64, lease ti
 				WHERE id = $1::bigint AND `+bornAt+` = $5::bigint`), int64(id), millis(lease), stopping, circuitsText(circuits), born)
 			return err
 		})
-	})
+	}
+	err := s.again(ctx, beat)
+	if IsUnencodable(err) {
+		circuits = asciiCircuits(circuits)
+		err = s.again(ctx, beat)
+	}
 	if err != nil {
 		return false, fmt.Errorf("renew lease: %w", err)
 	}
