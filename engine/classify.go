@@ -92,6 +92,23 @@ func classify(a *attempt) store.Ending {
 	return e
 }
 
+// finished reports whether a handler whose context has ended still came to a result or a decision of its own. Any other
+// error may only be a consequence of that end, and so is a decision that wraps the context's error.
+func (a *attempt) finished() bool {
+	if a.err == nil {
+		return true
+	}
+	interrupted := func(e error) bool { return e == context.Canceled || e == ErrClaimLost } //nolint:errorlint // walk visits the whole chain itself, bounded
+	if a.panicked || walk(a.err, interrupted) {
+		return false
+	}
+	if c := findControl(a.err); c != nil {
+		return c.action != actRetryAfter
+	}
+	var badResult *badResultError
+	return as(a.err, &badResult)
+}
+
 // outcome says how an attempt failed that was not ended by its own say.
 func (a *attempt) outcome() tree.Outcome {
 	switch {

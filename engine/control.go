@@ -15,8 +15,9 @@ var (
 	ErrTimeout = errors.New("coppice: the job's timeout is over")
 	// ErrShutdown: the worker stops and its grace period is over. The attempt costs nothing.
 	ErrShutdown = errors.New("coppice: the worker is shutting down")
-	// ErrClaimLost: the job is no longer this worker's, or may not be, since the lease could not be renewed. An
-	// error that the handler returns is not recorded, and a result only if the job is the worker's after all.
+	// ErrClaimLost: the job is no longer this worker's, or may not be, since the lease could not be renewed. If
+	// it is the worker's after all, a result is recorded, and so are [Fatal], [Cancel], [Snooze] and [FanOut] unless
+	// they wrap the context's error. Other errors are not.
 	ErrClaimLost = errors.New("coppice: the claim on this job is lost")
 )
 

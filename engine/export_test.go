@@ -5,6 +5,9 @@ import "time"
 // BeatSoon has the worker renew its lease now, and do what is due with every beat: no test need have a lease so short that a busy machine loses it.
 func (w *Worker) BeatSoon() { w.renewSoon() }
 
+// Lapse cancels the handlers as a lease does that could not be renewed.
+func (w *Worker) Lapse() { w.held.loseAll(errLapsed) }
+
 // AdvanceClock moves the worker's monotonic clock forward. None of its goroutines may be running yet.
 func (w *Worker) AdvanceClock(d time.Duration) { w.born = w.born.Add(-d) }
 
