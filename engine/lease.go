@@ -24,7 +24,16 @@ func (w *Worker) keepLease(ctx context.Context) {
 	fence := time.NewTimer(w.renewed + w.config.Lease - w.sinceStart())
 	defer fence.Stop()
 	over := false              // the lease is, and the handlers are cancelled
-	var again <-chan time.Time // when a beat that failed is made again, if the next is far
+	var again <-chan time.Time // when a beat that failed is made again
+	failures := 0              // in a row
+	failed := func(err error) {
+		w.leaseFailures.Failed(err)
+		wait := retryIn(failures)
+		if !over { // there is a lease to save
+			wait = min(wait, w.config.Lease/20)
+		}
+		again, failures = time.After(wait), failures+1
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -61,22 +70,19 @@ func (w *Worker) keepLease(ctx context.Context) {
 			err := w.register(limited)
 			cancel()
 			if err != nil {
-				w.leaseFailures.Failed(err)
+				failed(err)
 				continue
 			}
 			w.wake(w.queueNames()) // without a lease nothing was claimed
 		default:
 			w.client.unanswered(err)
-			w.leaseFailures.Failed(err)
-			if w.config.Lease/3 > longestFirst { // else the next beat is due by then
-				again = time.After(longestFirst)
-			}
+			failed(err)
 			if w.releasing.Load() && w.sinceStart() > w.renewed+w.config.Lease {
 				w.endFanOuts() // a large one would be waited for for many leases
 			}
 			continue
 		}
-		over = false
+		over, again, failures = false, nil, 0
 		w.leaseTill.Store(int64(w.renewed + w.config.Lease))
 		fence.Reset(w.renewed + w.config.Lease - w.sinceStart())
 	}

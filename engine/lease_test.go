@@ -2,6 +2,8 @@ package engine_test
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -51,4 +53,27 @@ func TestWhatAHandlerDecidesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *tes
 	for i := range ways {
 		require.Equal(t, ways[i].want, k.state(ways[i].id), "way %d", i)
 	}
+}
+
+// failFirst fails the first n matching row changes, as a server does that is short of resources.
+func (k *kit) failFirst(n int, change, when string) {
+	k.t.Helper()
+	k.exec(fmt.Sprintf(`CREATE SEQUENCE tries;
+		CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			IF nextval('tries') <= %d THEN RAISE insufficient_resources; END IF;
+			RETURN new;
+		END $$;
+		CREATE TRIGGER fail BEFORE %s FOR EACH ROW WHEN (%s) EXECUTE FUNCTION fail()`, n, change, when))
+}
+
+// TestABeatThatFailsIsRetriedBeforeTheNextIsDue fails more beats than are due within a lease.
+func TestABeatThatFailsIsRetriedBeforeTheNextIsDue(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
+	k.failFirst(4, "UPDATE ON coppice.workers", "true")
+	var log logText
+	k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))}).BeatSoon()
+	k.eventually(func() bool { return log.count("the lease is renewed again") == 1 }, "no beat")
+	require.Zero(t, log.count("handlers are cancelled"))
 }
