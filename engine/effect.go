@@ -154,13 +154,16 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 		begun, err = j.client.store.BeginStep(limited, j.worker.ID(), j.fence, name, strings.Join(names, tree.StepSeparator))
 		cancel()
 		if err == nil {
+			if try > 0 {
+				j.worker.stepFailures.Recovered()
+			}
 			break
 		}
 		if store.IsRefused(err) || store.IsPoolClosed(err) {
 			return nil, false, err
 		}
 		j.client.unanswered(err)
-		j.logStep("coppice: a once-only step is not marked yet and has not begun; trying again", name, err)
+		j.worker.stepFailures.Failed(err, "job_id", int64(j.ID), "kind", j.Kind, "step", name)
 		select {
 		case <-ctx.Done():
 		case <-time.After(retryIn(try)):

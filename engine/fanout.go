@@ -75,6 +75,9 @@ func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 				got.Woken = append(got.Woken, claim.Queue)
 			}
 			w.client.Wake(got.Woken...)
+			if try > 0 {
+				w.fanOutFailures.Recovered()
+			}
 			return nil
 		case errors.As(err, &dead):
 			return dead
@@ -103,7 +106,7 @@ func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 			return nil
 		}
 		w.client.unanswered(err)
-		w.log(slog.LevelWarn, "coppice: fan-out not written yet; trying again", claim, slog.String("error", err.Error()))
+		w.fanOutFailures.Failed(err, "job_id", int64(claim.ID), "kind", claim.Kind)
 		<-time.After(retryIn(try))
 	}
 }

@@ -77,3 +77,24 @@ func TestABeatThatFailsIsRetriedBeforeTheNextIsDue(t *testing.T) {
 	k.eventually(func() bool { return log.count("the lease is renewed again") == 1 }, "no beat")
 	require.Zero(t, log.count("handlers are cancelled"))
 }
+
+func TestRetriesOfFanOutsAndStepsDoNotFloodTheLog(t *testing.T) {
+	t.Parallel()
+	for line, when := range map[string]string{"fan-out not written yet": "new.state = 'waiting'", "step is not marked yet": "new.effect IS NOT NULL"} {
+		t.Run(line, func(t *testing.T) {
+			t.Parallel()
+			k := newKit(t)
+			k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
+				if err := job.Effect(ctx, engine.Once, "charge", func(context.Context) error { return nil }); err != nil {
+					return nil, err
+				}
+				return nil, engine.FanOut(tree.New(task{}, tree.Queue("nobody")))
+			})
+			k.failFirst(3, "UPDATE ON coppice.jobs", when)
+			var log logText
+			k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			k.await(k.insert(tree.New(task{})).ID, tree.Waiting)
+			require.Equal(t, 1, log.count(line))
+		})
+	}
+}

@@ -69,6 +69,8 @@ type Worker struct {
 	leaseFailures *faultlog.Log
 	refusedClaims *faultlog.Log // the database lets some jobs not be claimed
 
+	fanOutFailures *faultlog.Log
+	stepFailures   *faultlog.Log
 	deadJobs       *faultlog.Log
 	failedAttempts *faultlog.Log
 	panics         *faultlog.Log
@@ -122,6 +124,9 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	w.refusedClaims = faultlog.New(config.Logger, slog.LevelError,
 		"coppice: the database does not let some jobs be claimed, or begin; they are left out and tried again, others run", "")
 	w.leaseFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: lease not renewed; trying again", "coppice: the lease is renewed again")
+	w.fanOutFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: fan-out not written yet; trying again", "coppice: fan-outs are written again")
+	w.stepFailures = faultlog.New(config.Logger, slog.LevelWarn,
+		"coppice: a once-only step is not marked yet and has not begun; trying again", "coppice: once-only steps are marked again")
 	w.deadJobs = faultlog.Events(config.Logger, slog.LevelWarn, "coppice: job is dead", deadLines)
 	w.failedAttempts = faultlog.Events(config.Logger, slog.LevelInfo, "coppice: an attempt failed and will be made again", 1)
 	w.panics = faultlog.Events(config.Logger, slog.LevelWarn, "coppice: a handler panicked and will be tried again; coppice job show --stacks has where", 1)
