@@ -20,6 +20,8 @@ const (
 	returnEvery = time.Millisecond
 	// maxOpenCircuits bounds what a worker publishes with a beat.
 	maxOpenCircuits = 100
+	// idleCooldowns is for how many cooldowns a half-open circuit waits for a job before it is forgotten: its key may never come again.
+	idleCooldowns = 10
 )
 
 // circuits are the circuits of one handler in one worker, by key. One exists only for keys that have failed
@@ -45,6 +47,7 @@ type circuit struct {
 	turns  int        // how often it has opened or closed
 	until  time.Time  // while it is open
 	next   time.Time  // when the next job that is put off comes back, if that is later
+	probed time.Time  // when the newest probe began
 	queues []string   // of jobs that failed, or were put off
 	err    string     // of the newest failure
 }
@@ -121,6 +124,9 @@ func (s *circuits) enter(key, queue string) (leave func(error), off error) {
 	if err != nil {
 		return nil, s.putOff(c, queue, errors.Is(err, gobreaker.ErrOpenState))
 	}
+	c.mu.Lock()
+	c.probed = time.Now()
+	c.mu.Unlock()
 	// A probe that takes long, or for ever, lets another try meanwhile. Should it end yet, what it says
 	// counts all the same, as long as the circuit has not turned.
 	expiry := time.AfterFunc(s.config.Cooldown, func() { done(errNoVerdict) })
@@ -208,7 +214,14 @@ func (s *circuits) putOff(c *circuit, queue string, open bool) error {
 	return off
 }
 
-// open lists the circuits that are not closed, and forgets those of which nothing has failed lately.
+// idle is how long a half-open circuit has had no job, counted from when the last one that it put off was due.
+func (c *circuit) idle() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return min(time.Since(c.until), time.Since(c.next), time.Since(c.probed))
+}
+
+// open lists the circuits that are not closed, and forgets those of which nothing has failed, or been tried, lately.
 func (s *circuits) open() []store.CircuitReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -220,6 +233,11 @@ func (s *circuits) open() []store.CircuitReport {
 				delete(s.byKey, key)
 				s.forgot += min(c.turned(), 1)
 			}
+			continue
+		}
+		if c.idle() > max(idleCooldowns*s.config.Cooldown, s.config.Within) {
+			delete(s.byKey, key)
+			s.forgot++
 			continue
 		}
 		c.mu.Lock()

@@ -141,6 +141,21 @@ func TestAHalfOpenCircuitLetsSoManyJobsTry(t *testing.T) {
 	})
 }
 
+func TestAHalfOpenCircuitWithoutJobsIsForgotten(t *testing.T) {
+	t.Parallel()
+	inItsTime(t, CircuitConfig{Cooldown: time.Minute}, func(b *board) {
+		b.trip()
+		for range 3 {
+			b.pass(9 * time.Minute)
+			require.Len(t, b.open(), 1)
+			b.in()(errNoVerdict)
+		}
+		b.pass(11 * time.Minute)
+		require.Empty(t, b.open())
+		require.Empty(t, b.byKey)
+	})
+}
+
 func TestATryThatSaysNothingIsGivenBack(t *testing.T) {
 	t.Parallel()
 	inItsTime(t, CircuitConfig{}, func(b *board) {
