@@ -39,10 +39,10 @@ func stepAdded(row, name, result string) string {
 		ELSE (left(` + row + `.steps::text, -1) || ', ' || right(` + one + `::text, -1))::json END`
 }
 
-// endStepSQL leaves the marker that there is still need for, by jobs_pkey, and keeps what was done.
+// endStepSQL leaves the marker that there is still need for, by jobs_pkey, and keeps what was done, once however often it is sent.
 var endStepSQL = `
 UPDATE {s}.jobs j
-SET effect = $4::text, steps = CASE WHEN $5::boolean THEN ` + stepAdded("j", "$6", "$7") + ` ELSE j.steps END
+SET effect = $4::text, steps = CASE WHEN $5::boolean AND (j.steps -> $6::text) IS NULL THEN ` + stepAdded("j", "$6", "$7") + ` ELSE j.steps END
 WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigint RETURNING true`
 
 // BeginStep marks a running job before a step that must not be repeated. Until [Store.EndStep] the job can

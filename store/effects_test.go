@@ -428,3 +428,22 @@ func TestAFinalizerThatCompletedInTheMiddleOfAStepIsNotReopened(t *testing.T) {
 	o.Detach = true
 	require.Equal(t, 1, k.restore(o, ids[1]).Detached)
 }
+
+func TestTheEndOfAStepThatIsSentAgainIsKeptOnce(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	k.insert(singles(1)...)
+	c := k.claim(w, tree.DefaultQueue, 1)[0]
+	for _, result := range []string{"1", "null"} {
+		name := "returns " + result
+		_, err := k.BeginStep(t.Context(), w, c.Fence, name, name)
+		require.NoError(t, err)
+		for range 2 {
+			held, err := k.EndStep(t.Context(), w, c.Fence, name, "", true, []byte(result))
+			require.NoError(t, err)
+			require.True(t, held)
+		}
+	}
+	require.Equal(t, 2, k.number(`SELECT count(*) FROM coppice.jobs, json_each(steps)`))
+}
