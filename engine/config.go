@@ -44,8 +44,10 @@ type WorkerConfig struct {
 	// PollOnly does without LISTEN and its connection, for PgBouncer in transaction mode.
 	PollOnly bool
 	// Lease is how long the worker may fail to reach the database before its jobs are taken back, 1 s to an
-	// hour; 0: DefaultLease. It is renewed after each third of it.
+	// hour; 0: DefaultLease.
 	Lease time.Duration
+	// RenewInterval is how often the lease is renewed, 100 ms to half of Lease; 0: a third of Lease.
+	RenewInterval time.Duration
 	// Grace is how long Stop lets handlers run before it cancels their contexts; 0: DefaultGrace; negative:
 	// it cancels them at once.
 	Grace time.Duration
@@ -96,6 +98,10 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	if c.Lease < time.Second || c.Lease > time.Hour {
 		complain("Lease: %v is outside 1s to 1h", c.Lease)
 	}
+	if c.RenewInterval != 0 && (c.RenewInterval < 100*time.Millisecond || c.RenewInterval > c.Lease/2) {
+		complain("RenewInterval: %v is outside 100ms to half of the Lease of %v", c.RenewInterval, c.Lease)
+	}
+	setDefault(&c.RenewInterval, c.Lease/3)
 	setDefault(&c.Grace, DefaultGrace)
 	setDefault(&c.Timeout, tree.DefaultTimeout)
 	if c.Timeout != tree.NoTimeout && (c.Timeout < 0 || c.Timeout > tree.MaxDuration) {

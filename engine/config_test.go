@@ -22,6 +22,7 @@ func TestEveryProblemOfAWorkersConfigurationIsListedAtOnce(t *testing.T) {
 		},
 		PollInterval:   time.Microsecond,
 		Lease:          time.Millisecond,
+		RenewInterval:  time.Second,
 		Timeout:        -2,
 		Backoff:        &tree.Backoff{Factor: 0.5},
 		MaxResultBytes: -1,
@@ -33,7 +34,7 @@ func TestEveryProblemOfAWorkersConfigurationIsListedAtOnce(t *testing.T) {
 		"Queues: name is empty", `Queues["few"].MaxRunning: -1 is outside 1 to 10000`, `Queues["many"].MaxRunning: 10001`,
 		"holds a NUL", "has 129 bytes", "PollInterval: 1µs is outside 10ms to 1h", "Lease: 1ms is outside 1s to 1h",
 		"Timeout: -2ns is outside", "Backoff: factor 0.5", "MaxResultBytes: -1", "Middleware[0]: is nil", "Middleware[2]: is nil",
-		"Sole: the Name is over 128 bytes",
+		"Sole: the Name is over 128 bytes", "RenewInterval: 1s is outside 100ms to half of the Lease of 1ms",
 	} {
 		require.ErrorContains(t, err, problem)
 	}
@@ -46,6 +47,7 @@ func TestTheBoundsOfAConfigurationAreAllowed(t *testing.T) {
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	for _, config := range []engine.WorkerConfig{
 		{},
+		{RenewInterval: engine.DefaultLease / 2},
 		{Name: strings.Repeat("n", tree.MaxKindBytes), Sole: true},
 		{Name: strings.Repeat("n", tree.MaxKindBytes+1)},
 		{Queues: map[string]engine.QueueConfig{"q": {MaxRunning: 10_000}}, PollInterval: time.Hour, Lease: time.Hour, Timeout: tree.MaxDuration, MaxResultBytes: 64 << 20},

@@ -12,14 +12,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// keepLease renews the worker's lease every third of it. A worker that could not for a whole lease, by its
+// keepLease renews the worker's lease every RenewInterval. A worker that could not for a whole lease, by its
 // own monotonic clock, must assume that others take its jobs: it cancels its handlers itself. Every beat
 // also refreshes what the queues' rows say. docs/internals.md, Lease, has the protocol.
 func (w *Worker) keepLease(ctx context.Context) {
-	if w.sinceStart()-w.renewed > w.config.Lease/3 { // a beat is due already
+	if w.sinceStart()-w.renewed > w.config.RenewInterval { // a beat is due already
 		w.renewSoon()
 	}
-	ticker := time.NewTicker(w.config.Lease / 3)
+	ticker := time.NewTicker(w.config.RenewInterval)
 	defer ticker.Stop()
 	fence := time.NewTimer(w.renewed + w.config.Lease - w.sinceStart())
 	defer fence.Stop()

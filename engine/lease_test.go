@@ -98,3 +98,31 @@ func TestRetriesOfFanOutsAndStepsDoNotFloodTheLog(t *testing.T) {
 		})
 	}
 }
+
+func TestALeaseIsRenewedAsOftenAsConfiguredWithOneUpdateHoweverManyJobsRun(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	const jobs = 20
+	started := make(chan struct{}, jobs)
+	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
+		started <- struct{}{}
+		<-ctx.Done()
+		return nil, nil
+	})
+	k.exec(`CREATE TABLE updates (tab name);
+		CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO updates VALUES (TG_TABLE_NAME); RETURN NULL; END $$;
+		CREATE TRIGGER note AFTER UPDATE ON coppice.workers FOR EACH ROW EXECUTE FUNCTION note();
+		CREATE TRIGGER note AFTER UPDATE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION note()`)
+	const every = 100 * time.Millisecond
+	began := time.Now()
+	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: every, Grace: -1})
+	for range jobs {
+		k.insert(tree.New(task{}))
+		receive(t, started)
+	}
+	updates := func(table string) int { return one[int](k, `SELECT count(*) FROM updates WHERE tab = $1`, table) }
+	ofJobs, ofWorkers := updates("jobs"), updates("workers")
+	k.eventually(func() bool { return updates("workers") >= ofWorkers+5 }, "too few beats")
+	require.Equal(t, ofJobs, updates("jobs"))
+	require.LessOrEqual(t, updates("workers"), int(time.Since(began)/every)+1)
+}
