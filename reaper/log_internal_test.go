@@ -91,7 +91,7 @@ func TestAPanicOfACallbackIsLoggedAndStopsNoFurtherPass(t *testing.T) {
 	require.NoError(t, err)
 	var out strings.Builder
 	told := 0
-	r, err := New(st, Config{Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(store.Pass) {
+	r, err := New(st, Config{Rescue: DefaultRescue, Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(store.Pass) {
 		told++
 		panic("of the caller's")
 	}})
@@ -115,7 +115,7 @@ func TestACallbackThatHangsStopsNoFurtherPass(t *testing.T) {
 	require.NoError(t, err)
 	var out strings.Builder
 	called, goOn := make(chan string, 10), make(chan struct{})
-	r, err := New(st, Config{Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(p store.Pass) {
+	r, err := New(st, Config{Rescue: DefaultRescue, Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(p store.Pass) {
 		called <- p.Name
 		<-goOn
 	}})

@@ -33,7 +33,8 @@ const passLimit = time.Minute
 type Config struct {
 	// Rescue is when jobs of dead workers are taken back, and bulk operations on dead letters carried on
 	// that no other process works on. It is a cron spec of five fields, or a descriptor such as "@every
-	// 10s"; "": DefaultRescue. After a worker's death its jobs come back within one lease and one such
+	// 10s"; "": DefaultRescue, but once the reaper has seen a lease under 30 s, jobs are taken back every third of
+	// that lease, at most once a second. After a worker's death its jobs come back within one lease and one such
 	// interval. Where there was no pass for five minutes workers log that nobody takes back the jobs of the
 	// dead, and after ten "coppice doctor" notes that no reaper runs: a schedule as rare as that alarms people.
 	Rescue string
@@ -111,7 +112,8 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	if st == nil {
 		return nil, fmt.Errorf("coppice: a reaper needs a store")
 	}
-	if config.Rescue == "" {
+	byLeases := config.Rescue == ""
+	if byLeases {
 		config.Rescue = DefaultRescue
 	}
 	if config.Upkeep == "" {
@@ -163,10 +165,13 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 			}
 			continue
 		}
-		r.cron.Schedule(when, cron.FuncJob(func() { r.run(p) }))
+		var job cron.Job = cron.FuncJob(func() { r.run(p) })
 		if p.name == PassRescue {
-			rescue = when
+			if rescue = when; byLeases {
+				when, job = cron.Every(paceTick), r.paced(p)
+			}
 		}
+		r.cron.Schedule(when, job)
 	}
 	if len(wrong) > 0 {
 		r.cancel()

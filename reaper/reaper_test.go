@@ -214,6 +214,25 @@ func TestTheScheduleRescues(t *testing.T) {
 	require.NoError(t, r.Stop(context.Background()))
 }
 
+func TestTheDefaultScheduleRescuesSoonerWhereLeasesAreShort(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	exec(t, db, `INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds)
+		VALUES (1, now() + interval '2 seconds', 1, 'w', 'h', '{}', '{}'), (2, now() + interval '1 hour', 1, 'w', 'h', '{}', '{}'), (3, '-infinity', 1, 'w', 'h', '{}', '{}')`)
+	tx, err := db.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(context.Background()) }()
+	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.workers FOR UPDATE`) // so that they stay
+	require.NoError(t, err)
+	r := newReaper(t, s, reaper.Config{})
+	require.NoError(t, r.Start())
+	defer func() { require.NoError(t, r.Stop(context.Background())) }()
+	require.Eventually(t, func() bool {
+		return number(t, db, `SELECT count(*) FROM coppice.passes a JOIN coppice.passes b USING (name)
+			WHERE name = 'rescue' AND a.id < b.id AND b.started_at < a.started_at + interval '2 seconds'`) > 0
+	}, time.Minute, 50*time.Millisecond, "no two passes within one lease")
+}
+
 func TestASpecThatCannotBeReadIsRefused(t *testing.T) {
 	t.Parallel()
 	s, _ := newStore(t)

@@ -120,6 +120,16 @@ func (s *Store) CountUnrescued(ctx context.Context) (n int, err error) {
 	return n, nil
 }
 
+// ShortestLease returns the length of the shortest lease that any worker has; 0 if there is none. Reads the few rows of workers; no locks.
+func (s *Store) ShortestLease(ctx context.Context) (lease time.Duration, err error) {
+	err = s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(extract(epoch FROM min(expires_at - beat_at)) * 1000000000, 0)::bigint
+		FROM {s}.workers WHERE isfinite(expires_at) AND expires_at > beat_at`)).Scan(&lease)
+	if err != nil {
+		return 0, fmt.Errorf("read the shortest lease: %w", err)
+	}
+	return lease, nil
+}
+
 // Holding is a claim that a worker holds.
 type Holding struct {
 	Fence
