@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -125,4 +126,45 @@ func TestALeaseIsRenewedAsOftenAsConfiguredWithOneUpdateHoweverManyJobsRun(t *te
 	k.eventually(func() bool { return updates("workers") >= ofWorkers+5 }, "too few beats")
 	require.Equal(t, ofJobs, updates("jobs"))
 	require.LessOrEqual(t, updates("workers"), int(time.Since(began)/every)+1)
+}
+
+// TestALimitOfOneHasOneValidHolderThoughWorkersFreeze takes the lease from a handler that notices nothing, 20 times, and lets it go on beside its successor.
+func TestALimitOfOneHasOneValidHolderThoughWorkersFreeze(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	require.NoError(t, k.Store().SetLimit(t.Context(), "one", store.Limit{MaxRunning: 1}, me()))
+	type holder struct {
+		*engine.JobInfo
+		thaw func()
+	}
+	holders := make(chan holder, 100)
+	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
+		frozen, thaw := context.WithCancel(t.Context())
+		defer thaw()
+		holders <- holder{job.JobInfo, thaw}
+		<-frozen.Done()
+		return job.FencingToken(), nil
+	})
+	for range 2 {
+		k.insert(tree.New(task{}, tree.Limit("one"), tree.MaxAttempts(100)))
+		k.work(engine.WorkerConfig{Lease: time.Hour, PollInterval: 20 * time.Millisecond})
+	}
+	old, highest := receive(t, holders), map[tree.ID]int64{}
+	for range 20 {
+		highest[old.ID] = old.FencingToken()
+		k.eventually(func() bool { // a beat that lands in between saves the worker
+			k.exec(`UPDATE coppice.workers SET expires_at = '-infinity' WHERE id IN (SELECT worker_id FROM coppice.jobs)`)
+			rescued, _ := k.Store().Rescue(t.Context(), 10)
+			return rescued.Retried == 1
+		}, "nothing was rescued")
+		next := receive(t, holders)
+		require.Greater(t, next.FencingToken(), highest[next.ID])
+		require.ErrorIs(t, old.SetProgress(t.Context(), 1, nil), engine.ErrClaimLost)
+		old.thaw()
+		require.Equal(t, []int64{next.FencingToken()}, one[[]int64](k, `SELECT array_agg(claim_seq) FROM coppice.jobs WHERE state = 'running'`))
+		old = next
+	}
+	require.Empty(t, holders)
+	old.thaw()
+	require.Equal(t, fmt.Sprint(old.FencingToken()), string(k.await(old.ID, tree.Completed).Result))
 }
