@@ -37,6 +37,14 @@
 // no more than CREATE on the database, or an existing schema in which it may create
 // tables.
 //
+// # Beside live traffic
+//
+// A migration that a [Migrator] runs in a transaction waits half a second for each
+// lock. Then it is rolled back, so that what has queued behind it goes on, and is
+// tried again after a pause of up to five seconds, until the context ends. So it
+// waits out a long transaction or a vacuum. Plain goose and the output of [Print]
+// go by the session's lock_timeout, and do not try again.
+//
 // # Writing a migration
 //
 // A file is named NNNNN_words.sql and has an Up and a Down section. It spells the

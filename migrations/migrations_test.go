@@ -347,3 +347,34 @@ func TestUpNeedsNoRightToCreateASchemaThatExists(t *testing.T) {
 	_, err = m.DownTo(ctx, 0)
 	require.NoError(t, err)
 }
+
+// TestAMigrationThatWaitsForALockLetsTrafficPassAndTriesAgain has an open transaction in the way of each direction.
+func TestAMigrationThatWaitsForALockLetsTrafficPassAndTriesAgain(t *testing.T) {
+	t.Parallel()
+	pool := database(t)
+	m := migrator(t, pool, migrations.DefaultSchema)
+	exec(t, pool, `CREATE SCHEMA coppice`)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	behind := func(open, traffic string, migrate func(context.Context) ([]migrations.Applied, error)) {
+		tx, err := pool.Begin(ctx)
+		require.NoError(t, err)
+		defer func() { _ = tx.Rollback(t.Context()) }()
+		_, err = tx.Exec(ctx, open)
+		require.NoError(t, err)
+		var migration errgroup.Group
+		var done []migrations.Applied
+		migration.Go(func() (err error) { done, err = migrate(ctx); return err })
+		require.Eventually(t, func() bool {
+			tag, err := pool.Exec(ctx, `SELECT FROM pg_stat_activity WHERE $1 = ANY (pg_blocking_pids(pid)) AND datname = current_database()`, int32(tx.Conn().PgConn().PID()))
+			return err == nil && tag.RowsAffected() > 0
+		}, time.Minute, 10*time.Millisecond)
+		_, err = pool.Exec(ctx, traffic)
+		require.NoError(t, err)
+		require.NoError(t, tx.Rollback(ctx))
+		require.NoError(t, migration.Wait())
+		require.NotEmpty(t, done)
+	}
+	behind(`CREATE TABLE coppice.jobs ()`, `CREATE SEQUENCE coppice.job_ids; DROP SEQUENCE coppice.job_ids`, m.Up)
+	behind(`SELECT FROM coppice.jobs`, `DELETE FROM coppice.jobs`, m.Down)
+}

@@ -122,10 +122,10 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 		if err := m.refuseNewer(ctx, provider); err != nil {
 			return err
 		}
-		results, err = provider.UpTo(ctx, last)
+		results, err = retryLockedOut(ctx, func() ([]*goose.MigrationResult, error) { return provider.UpTo(ctx, last) })
 		return err
 	})
-	return applied(results, err), m.wrap("migrate up", err)
+	return applied(results), m.wrap("migrate up", err)
 }
 
 // Down takes back the migration that was applied last, with all the data in what
@@ -180,10 +180,10 @@ func (m *Migrator) down(
 		if err := m.refuseNewer(ctx, provider); err != nil {
 			return err
 		}
-		results, err = back(provider)
+		results, err = retryLockedOut(ctx, func() ([]*goose.MigrationResult, error) { return back(provider) })
 		return err
 	})
-	return applied(results, err), m.wrap("migrate down", err)
+	return applied(results), m.wrap("migrate down", err)
 }
 
 // notOurs reports whether the versions in a schema are not those of its tables, so that nothing can go by them.
@@ -255,13 +255,8 @@ func (m *Migrator) wrap(operation string, err error) error {
 	return fmt.Errorf("%s schema %q: %w", operation, m.schema, err)
 }
 
-// applied returns what was done, from the results of a call that succeeded or from
-// the error of one that stopped half-way.
-func applied(results []*goose.MigrationResult, err error) []Applied {
-	var partial *goose.PartialError
-	if errors.As(err, &partial) {
-		results = partial.Applied
-	}
+// applied returns what was done, from goose's results.
+func applied(results []*goose.MigrationResult) []Applied {
 	done := make([]Applied, 0, len(results))
 	for _, r := range results {
 		done = append(done, Applied{Version: r.Source.Version, Name: path.Base(r.Source.Path), Took: r.Duration})

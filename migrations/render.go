@@ -109,7 +109,7 @@ func (s script) gooseFile() string {
 	if s.noTransaction {
 		return "-- +goose NO TRANSACTION\n-- +goose Up\n" + s.up + "\n-- +goose Down\n" + s.down + "\n"
 	}
-	return "-- +goose Up\n" + block(s.up) + "-- +goose Down\n" + block(s.down)
+	return "-- +goose Up\n" + block(lockTimeout+s.up) + "-- +goose Down\n" + block(lockTimeout+s.down)
 }
 
 // block wraps a section into one goose statement block, in place of its own.
