@@ -25,6 +25,7 @@ const (
 	StrayEffect    Invariant = "stray_effect"    // only a running job is in the middle of a step
 	TallyCount     Invariant = "tally_count"     // the tallies count the dead letters of each group
 	HistoryDefault Invariant = "history_default" // the history takes what ends on any day
+	HistoryDay     Invariant = "history_day"     // only a purge drops a day of the history
 )
 
 // rule is one invariant with the query that finds what breaks it: rows of (job, root, detail). The queries
@@ -110,12 +111,22 @@ func rules(history bool) []rule {
 		HistoryDefault, "The history has its default partition, which takes what no day's partition does.",
 		`SELECT 0::bigint AS job, 0::bigint AS root, 'jobs cannot end on a day without a partition of its own' AS detail
 		 WHERE NOT EXISTS (SELECT FROM pg_partitioned_table p WHERE p.partrelid = {history} AND p.partdefid <> 0)`,
+	}, rule{
+		HistoryDay, "A day's partition of the history exists until a purge drops it.",
+		`SELECT 0::bigint AS job, 0::bigint AS root,
+		   format('%s was dropped with its finished jobs; restore it from a backup, or accept the loss with a repair', h.name) AS detail
+		 FROM {s}.history_parts h WHERE ` + droppedDay,
 	})
 	if history {
 		all = append(all, rule{HistoryTwice, "A job is in the history once.", historyTwiceRule})
 	}
 	return all
 }
+
+// droppedDay says of a row h of history_parts that its day's table is gone; a purge removes both in one transaction. It reads pg_class, by its
+// name index, since to_regclass would not go by the check's snapshot.
+const droppedDay = `h.name ~ '^history_[0-9]{8}$' AND NOT EXISTS (SELECT FROM pg_class c
+	WHERE c.relname = h.name::name AND c.relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = {history}))`
 
 // The children are counted once, by hash, and joined to all rows that may be parents: also those that
 // count children but have none.

@@ -18,7 +18,7 @@ func TestCheckFindsNothingInAGoodForest(t *testing.T) {
 	report, err := f.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.True(t, report.OK(), report.String())
-	require.Equal(t, 19, report.Checked)
+	require.Equal(t, 20, report.Checked)
 	require.False(t, report.At.IsZero())
 }
 
@@ -227,6 +227,32 @@ func TestCheckFindsAHistoryWithoutItsDefaultPartition(t *testing.T) {
 func TestCheckFindsADefaultPartitionThatWasDetached(t *testing.T) {
 	finds(t, `ALTER TABLE {s}.history DETACH PARTITION {s}.history_default`,
 		store.HistoryDefault, store.Offender{Detail: "jobs cannot end on a day without a partition of its own"})
+}
+
+func TestCheckFindsADayThatWasDroppedByHand(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	part := k.past(3, 1, 10, "a")
+	k.past(1, 11, 10, "a")
+	k.purgeHistory()
+	k.exec(`DROP TABLE coppice.` + part)
+	report, err := k.Check(t.Context(), store.CheckOptions{})
+	require.NoError(t, err)
+	require.Len(t, report.Findings, 1)
+	require.Contains(t, report.String(), part+" was dropped")
+	mended, err := k.Repair(t.Context(), me())
+	require.NoError(t, err)
+	require.Equal(t, []store.Repaired{{Invariant: store.HistoryDay, Rows: 1}}, mended)
+}
+
+// TestADayThatAnotherPurgeHasJustDroppedIsNoDamage relies on the invariant check at its end.
+func TestADayThatAnotherPurgeHasJustDroppedIsNoDamage(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.past(9, 1, 10, "a")
+	late := k.onCue(cue{"history_parts (name)", func() { require.Equal(t, 1, k.purgeHistory().Dropped) }})
+	_, err := late.PurgeHistory(t.Context(), store.HistoryPages)
+	require.NoError(t, err)
 }
 
 func TestCheckNamesAFewRowsAndCountsThemAll(t *testing.T) {

@@ -150,7 +150,12 @@ func (s *Store) historyParts(ctx context.Context) ([]historyPart, error) {
 
 func (s *Store) purgePart(ctx context.Context, p historyPart, pages int, out *HistoryPurged) error {
 	if p.unknown {
-		_, err := s.pool.Exec(ctx, s.sql(`INSERT INTO {s}.history_parts (name) VALUES ($1::text) ON CONFLICT DO NOTHING`), p.name)
+		// Naming the partition locks it against a drop: a row for one that another purge has dropped would look like damage.
+		_, err := s.pool.Exec(ctx, s.ofPart(`INSERT INTO {s}.history_parts (name)
+			SELECT {name} WHERE NOT EXISTS (SELECT FROM {part} WHERE false) ON CONFLICT DO NOTHING`, p.name))
+		if undefinedTable(err) {
+			return nil
+		}
 		if err != nil {
 			return err
 		}

@@ -199,7 +199,6 @@ func TestADropThatStoppedHalfWayIsEndedAndGivesBackWhatCameLate(t *testing.T) {
 	require.Equal(t, 1, k.history())
 	require.Equal(t, tree.Completed, k.job(c[0].ID).State, "it came late, and its tree lives")
 	require.Equal(t, 10, k.number(`SELECT count(*) FROM coppice.`+mine), "what somebody else detached is theirs")
-	k.exec(`DROP TABLE coppice.` + mine)
 	require.Equal(t, tree.Waiting, k.job(ids[0]).State)
 }
 
@@ -215,7 +214,6 @@ func TestADayThatIsAttachedAgainAfterItsDropStoppedHalfWayKeepsWhatItHas(t *test
 	k.exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part)
 	require.Zero(t, k.purgeHistory().Dropped)
 	require.Equal(t, 10, k.number(`SELECT count(*) FROM coppice.`+part), "now it is theirs")
-	k.exec(`DROP TABLE coppice.` + part)
 }
 
 func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {

@@ -26,7 +26,8 @@ const repairTries = 12
 // Child counters are counted anew; a missing child counts as removed. Finalizers then wait or become ready
 // as their counters say; one that runs too early loses its claim, and gets the attempt back. A live job
 // whose parent is gone becomes a root. Results without a parent are deleted. Running jobs of workers without
-// a row are taken back like those of a dead worker. It does not decide which of two places a job belongs in,
+// a row are taken back like those of a dead worker. A dropped day of the history is forgotten; its rows are lost.
+// It does not decide which of two places a job belongs in,
 // nor undo what ran twice: [Store.Check] names these.
 //
 // Repair locks jobs and dead_jobs against every writer while it works, and reads each about a dozen times.
@@ -172,6 +173,7 @@ type mending struct {
 // changes only what is broken. They read whole tables, which are locked.
 func mends() []mending {
 	return []mending{
+		{HistoryDay, `DELETE FROM {s}.history_parts h WHERE ` + droppedDay},
 		{RunningWorker, `UPDATE {s}.jobs SET worker_id = NULL, claim_seq = claim_seq + 1, state = CASE state WHEN 'running' THEN 'ready' ELSE state END
 		WHERE (state = 'running') <> (worker_id IS NOT NULL)`},
 		{DeadDedupKey, `UPDATE {s}.dead_jobs SET dropped_key = coalesce(dropped_key, dedup_key), dedup_key = NULL WHERE dedup_key IS NOT NULL`},
