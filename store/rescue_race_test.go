@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -106,4 +107,61 @@ func TestARescueAndTheSettlesOfTheSilentWorkerEndEachAttemptOnce(t *testing.T) {
 	}
 	require.Zero(t, k.number(`SELECT count(*) FROM coppice.jobs`))
 	k.requireReadiedOnce(6 * times)
+}
+
+func TestABeatThatLandsAfterARescueSelectedItsWorkerSavesIt(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	k.insert(singles(1)...)
+	c := k.claim(w, tree.DefaultQueue, 1)[0]
+	k.expire(w)
+	got, err := k.onCue(cue{"WITH mine AS", func() {
+		held, err := k.Beat(t.Context(), w, k.born(w), time.Hour, false)
+		require.NoError(t, err)
+		require.True(t, held)
+	}}).Rescue(t.Context(), 10)
+	require.NoError(t, err)
+	require.Zero(t, got)
+	k.settle(w, completed(&c))
+}
+
+func TestARescueBeginsWithTheOldestLeaseAndSkipsALockedWorker(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.exec(`CREATE TABLE rescued (n serial, id bigint);
+		CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO rescued (id) VALUES (old.id); RETURN NULL; END $$;
+		CREATE TRIGGER note AFTER UPDATE ON coppice.jobs FOR EACH ROW WHEN (old.state = 'running' AND new.state <> 'running') EXECUTE FUNCTION note()`)
+	ids := k.insert(singles(4)...)
+	for _, hours := range []int{2, 4, 1, 3} {
+		w := k.worker()
+		k.claim(w, tree.DefaultQueue, 1)
+		k.exec(`UPDATE coppice.workers SET expires_at = now() - make_interval(hours => $2) WHERE id = $1`, int64(w), hours)
+	}
+	commit := k.lock(`SELECT FROM coppice.workers ORDER BY expires_at LIMIT 1 FOR UPDATE`)
+	require.Equal(t, 3, k.rescue(10).Retried)
+	commit()
+	require.Equal(t, 1, k.rescue(10).Retried)
+	order, err := k.ids(`SELECT id FROM rescued ORDER BY n`)
+	require.NoError(t, err)
+	require.Equal(t, []tree.ID{ids[3], ids[0], ids[2], ids[1]}, order)
+}
+
+// TestTenThousandExemptJobsDoNotStarveOneBehindThem has them belong to a living worker first, and then to the dead one, but locked.
+func TestTenThousandExemptJobsDoNotStarveOneBehindThem(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	first, second := k.worker(), k.worker()
+	k.exec(`INSERT INTO coppice.jobs (id, root_id, kind, queue, args, state, worker_id, attempt, started_at)
+		SELECT n, n, 'task', 'default', '{}', 'running', CASE n WHEN 10002 THEN $2::bigint ELSE $1::bigint END, 1, now()
+		FROM generate_series(1, 10002) n`, int64(first), int64(second))
+	k.expire(second)
+	require.Equal(t, 1, k.rescue(1_000).Retried)
+
+	defer k.lock(`SELECT FROM coppice.jobs WHERE id <= 10000 FOR UPDATE`)()
+	k.expire(first)
+	got, err := k.Rescue(t.Context(), 1_000)
+	require.True(t, store.IsLockedOut(err), err)
+	require.Equal(t, 1, got.Retried)
+	require.Equal(t, tree.Ready, k.job(10_001).State)
 }
