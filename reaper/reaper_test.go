@@ -62,7 +62,7 @@ func beat(t *testing.T, s *store.Store, db *testdb.DB, w tree.WorkerID, stopping
 
 func expire(t *testing.T, db *testdb.DB, w tree.WorkerID) {
 	t.Helper()
-	_, err := db.Pool.Exec(t.Context(), `UPDATE coppice.workers SET expires_at = now() - interval '1 second' WHERE id = $1`, int64(w))
+	_, err := db.Pool.Exec(t.Context(), `UPDATE coppice.workers SET beat_at = now(), expires_at = now() - interval '1 second' WHERE id = $1`, int64(w))
 	require.NoError(t, err)
 }
 
@@ -127,6 +127,17 @@ func TestAReaperThatBeganInAnOutageGivesBackItsWholeTime(t *testing.T) {
 	exec(t, db, `ALTER SCHEMA away RENAME TO coppice`)
 	require.NoError(t, r.Pass(t.Context()))
 	require.Equal(t, map[string]int{"running": 1}, count(t, db))
+}
+
+// TestAPassThatWaitedForTheServerGivesBackThatTime delays the first statement of a pass without an error, as a network does that drops packets.
+func TestAPassThatWaitedForTheServerGivesBackThatTime(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	claimAll(t, s, db, tree.New(job{}))
+	exec(t, db, `CREATE FUNCTION late() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(0.7); RETURN new; END $$;
+		CREATE TRIGGER late BEFORE INSERT ON coppice.passes FOR EACH ROW WHEN (new.name = 'rescue') EXECUTE FUNCTION late()`)
+	require.NoError(t, newReaper(t, s, reaper.Config{}).Pass(t.Context()))
+	require.Equal(t, 1, number(t, db, `SELECT count(*) FROM coppice.workers WHERE expires_at > started_at + interval '1 hour 0.6 seconds'`))
 }
 
 func TestRoomInAQueueThatNobodyServesIsForJobsOfOthers(t *testing.T) {
@@ -201,6 +212,25 @@ func TestTheScheduleRescues(t *testing.T) {
 	require.ErrorIs(t, r.Start(), reaper.ErrStarted)
 	require.Eventually(t, func() bool { return count(t, db)["ready"] == 1 }, 2*time.Minute, 20*time.Millisecond)
 	require.NoError(t, r.Stop(context.Background()))
+}
+
+func TestTheDefaultScheduleRescuesSoonerWhereLeasesAreShort(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	exec(t, db, `INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds)
+		VALUES (1, now() + interval '2 seconds', 1, 'w', 'h', '{}', '{}'), (2, now() + interval '1 hour', 1, 'w', 'h', '{}', '{}'), (3, '-infinity', 1, 'w', 'h', '{}', '{}')`)
+	tx, err := db.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(context.Background()) }()
+	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.workers FOR UPDATE`) // so that they stay
+	require.NoError(t, err)
+	r := newReaper(t, s, reaper.Config{})
+	require.NoError(t, r.Start())
+	defer func() { require.NoError(t, r.Stop(context.Background())) }()
+	require.Eventually(t, func() bool {
+		return number(t, db, `SELECT count(*) FROM coppice.passes a JOIN coppice.passes b USING (name)
+			WHERE name = 'rescue' AND a.id < b.id AND b.started_at < a.started_at + interval '2 seconds'`) > 0
+	}, time.Minute, 50*time.Millisecond, "no two passes within one lease")
 }
 
 func TestASpecThatCannotBeReadIsRefused(t *testing.T) {

@@ -69,6 +69,7 @@ func TestADayWhoseRowsAreAllPastTheirWindowIsDropped(t *testing.T) {
 func TestADayWithRowsThatStayLosesTheOthers(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
+	k.db.PastMidnight(t)
 	part := k.past(9, 1, 3000, "a")
 	k.past(9, 3001, 3000, "long")
 	k.past(9, 6001, 2, "own")
@@ -198,7 +199,6 @@ func TestADropThatStoppedHalfWayIsEndedAndGivesBackWhatCameLate(t *testing.T) {
 	require.Equal(t, 1, k.history())
 	require.Equal(t, tree.Completed, k.job(c[0].ID).State, "it came late, and its tree lives")
 	require.Equal(t, 10, k.number(`SELECT count(*) FROM coppice.`+mine), "what somebody else detached is theirs")
-	k.exec(`DROP TABLE coppice.` + mine)
 	require.Equal(t, tree.Waiting, k.job(ids[0]).State)
 }
 
@@ -214,12 +214,12 @@ func TestADayThatIsAttachedAgainAfterItsDropStoppedHalfWayKeepsWhatItHas(t *test
 	k.exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part)
 	require.Zero(t, k.purgeHistory().Dropped)
 	require.Equal(t, 10, k.number(`SELECT count(*) FROM coppice.`+part), "now it is theirs")
-	k.exec(`DROP TABLE coppice.` + part)
 }
 
 func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
+	k.db.PastMidnight(t)
 	for day := range 6 {
 		k.past(8+day, 1+day*10_000, 3000, "a")
 		if day%2 == 0 {
