@@ -32,12 +32,12 @@ func TestRollingRestartsCostNoAttemptAndMakeNoDeadLetter(t *testing.T) {
 	next := func() *process { return spawn(t, db.URL, leaseEnv+"=10s") } // whoever cannot renew it cannot end in order
 	workers := []*process{next(), next()}
 	for n := range either(4, 30) {
+		runs := number(t, db.Pool, `SELECT count(*) FROM runs`)
 		for _, micros := range []int{1_000, 300_000} {
 			r, err := client.Insert(t.Context(), wood(2, 10, micros, ""))
 			require.NoError(t, err)
 			jobs += len(r.IDs)
 		}
-		runs := number(t, db.Pool, `SELECT count(*) FROM runs`)
 		require.True(t, waitFor(time.Minute, func() bool { return number(t, db.Pool, `SELECT count(*) FROM runs`) > runs }), "somebody works")
 		old := workers[n%2]
 		if workers[n%2] = next(); n%3 > 0 { // or it may be ended while it starts
