@@ -331,21 +331,23 @@ end:	atomic { some(entries) };
 #define HAS_DEAD(id) job[id].dead
 #endif
 
+inline deadPlacesSQL() {
+	ids = ids & dead_jobs;
+	parentsOf(ids);
+	parents = above;
+	first = 0;
+	for (k : 1 .. JOBS) {
+		first = first | ((ids & SET(k)) && HAS_DEAD(k) -> SET(k) : 0)
+	}
+	sees[_pid] = parents & jobs
+}
+
 proctype Deleter() {
 	byte mine, ids, parents, first;
 	bool moved;
 end:	atomic { some(ids) };
 	do
-	:: d_step {						/* deadPlacesSQL */
-			ids = ids & dead_jobs;
-			parentsOf(ids);
-			parents = above;
-			first = 0;
-			for (k : 1 .. JOBS) {
-				first = first | ((ids & SET(k)) && HAS_DEAD(k) -> SET(k) : 0)
-			}
-			sees[_pid] = parents & jobs
-		};
+	:: d_step { deadPlacesSQL() };
 		lock();						/* lockParentsSQL */
 		sees[_pid] = (first | parents) & dead_jobs;
 		lock();						/* lockDoomedSQL: what has dead children comes first */
@@ -370,6 +372,54 @@ end:	atomic { some(ids) };
 		:: else
 		fi
 	od
+}
+
+/* removeDecided, of a purge: a dead letter goes if it is locked, its parent is locked or has ended, and all its children go too (childrenFirst). */
+inline purgeable() {
+	ids = ids & mine & dead_jobs;
+	for (i : 1 .. JOBS) {
+		k = JOBS + 1 - i;
+		m = 0;
+		for (n : k + 1 .. JOBS) {
+			m = m + (PARENT(n) == k && (ids & SET(n)) -> 1 : 0)
+		}
+		if
+		:: job[k].pending -> ids = ids & ~SET(k)
+#ifndef MUTANT_PURGE_UNLOCKED
+		:: SET(PARENT(k)) & (jobs | dead_jobs) & ~mine -> ids = ids & ~SET(k)
+#endif
+#ifndef MUTANT_PURGE_ORPHANS
+		:: m < job[k].dead -> ids = ids & ~SET(k)
+#endif
+		:: else
+		fi
+	}
+}
+
+/* Store.PurgeDead, once. The retention of any dead letter may be over. It locks what a delete locks, but never waits. */
+proctype Purger() {
+	byte mine, ids, parents, first;
+end:	atomic { some(ids) };					/* purgeableSQL */
+	d_step { deadPlacesSQL() };
+	lockFree();						/* lockParentsSQL */
+	sees[_pid] = (first | parents) & dead_jobs;
+	lockFree();						/* lockDoomedSQL */
+	sees[_pid] = ids & ~first & dead_jobs;
+	lockFree();
+	atomic {
+		skip;
+		d_step {
+			purgeable();
+			printf("purges %d\n", ids);
+			removeSQL(ids);
+			parentsOf(dead_jobs);
+			assert(!(above & ids));			/* it has made no orphan */
+			commit();
+			ids = 0;
+			parents = 0;
+			first = 0
+		}
+	}
 }
 
 /* All that can happen has happened. Nobody waits for a lock, nothing is ready, running or closing, and what waits, waits for somebody to retry or to

@@ -62,6 +62,9 @@ init {
 #ifdef RESTORES
 		run Restorer();
 #endif
+#ifdef PURGES
+		run Purger();
+#endif
 #ifdef DELETES
 		run Deleter();
 #endif

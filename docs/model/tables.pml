@@ -60,6 +60,19 @@ inline lock() {
 	od
 }
 
+/* The same with SKIP LOCKED. */
+inline lockFree() {
+	do
+	:: d_step {
+			sees[_pid] ->
+			mine = mine | (NEXT & ~held);
+			held = held | NEXT;
+			sees[_pid] = sees[_pid] & ~NEXT
+		}
+	:: !sees[_pid] -> break
+	od
+}
+
 /* A row leaves its table: who waits for it waits in vain. */
 inline leave(id) {
 	for (n : 0 .. SESSIONS - 1) {
