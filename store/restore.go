@@ -155,7 +155,12 @@ func (s *Store) RestoreMatching(ctx context.Context, f DeadFilter, ids []tree.ID
 
 func (s *Store) restore(ctx context.Context, ids []tree.ID, o RestoreOptions, by By, passed *PassedBy) (*Restored, error) {
 	out := &Restored{}
-	entries, err := s.restorable(ctx, poolTx{s}, ids, nil, o, by, out)
+	var entries restoreEntries
+	err := s.again(ctx, func() (err error) {
+		out = &Restored{}
+		entries, err = s.restorable(ctx, poolTx{s}, ids, nil, o, by, out)
+		return err
+	})
 	if err == nil {
 		err = s.restoreAll(ctx, entries, o, by, passed, out)
 	}
