@@ -64,6 +64,7 @@ func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 			w.held.forget(claim.Fence)
 			switch {
 			case !got.Lost:
+				w.log(slog.LevelDebug, "coppice: job fanned out", claim, slog.Int("round", claim.Round), slog.Int("children", got.Made))
 				w.missFinalizer(claim)
 				if plan.SealBy > 0 && got.Made == 0 && plan.Roots > 0 { // as when each round asks for the child that lists the others by one key, or a live job holds its dedup key
 					w.log(slog.LevelWarn, "coppice: a job waits for more children, and none of those that it asked for was made, for their keys are taken: if nobody else seals it, it is given up", claim)

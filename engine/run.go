@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/store"
@@ -240,6 +241,18 @@ func (w *Worker) logFailure(c *store.Claim, e *store.Ending) {
 			slog.String("error", e.Error), slog.Duration("retry_in", e.Delay))
 	default:
 		w.log(slog.LevelDebug, "coppice: attempt ended", c, slog.String("error", e.Error))
+	}
+}
+
+// logCompleted logs the jobs whose completion the database has just confirmed.
+func (w *Worker) logCompleted(batch []store.Ending, got *store.Settled) {
+	if !w.config.Logger.Enabled(context.Background(), slog.LevelDebug) {
+		return
+	}
+	for i := range batch {
+		if e := &batch[i]; e.End == store.EndCompleted && !slices.Contains(got.Lost, e.Fence) {
+			w.config.Logger.Debug("coppice: job completed", "job_id", int64(e.ID), "queue", e.Queue, "round", e.Round)
+		}
 	}
 }
 

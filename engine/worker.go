@@ -425,6 +425,7 @@ func (w *Worker) written(batch []store.Ending, got *store.Settled) {
 	}
 	w.sweeper.add(got.Closing)
 	w.client.ended(got.Ended)
+	w.logCompleted(batch, got)
 }
 
 // nudge has lanes that were full, since too much waited to be written, look again.
