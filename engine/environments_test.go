@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -148,6 +149,7 @@ func requireTheCore(t *testing.T, k *kit, config engine.WorkerConfig) {
 	t.Helper()
 	totals := sums(k)
 	moods(k)
+	charges := invoices(k)
 	insertsOfEveryKind(t, k)
 	k.work(config)
 	bulk := 0
@@ -158,6 +160,59 @@ func requireTheCore(t *testing.T, k *kit, config engine.WorkerConfig) {
 	require.ElementsMatch(t, []int{1, 5, 13, bulk}, got)
 	endsOfEveryKind(t, k)
 	readsOfEveryKind(t, k)
+	aFanOutIsRestored(t, k)
+	require.EqualValues(t, 1, charges.Load(), "how often the once-only step ran")
+}
+
+// invoice is a job that fans out if it is a root, and otherwise has a once-only step.
+type invoice struct{}
+
+func (invoice) Kind() string { return "invoice" }
+
+// invoices registers its handlers, and counts the steps. The first run of the child dies after its step.
+func invoices(k *kit) (charges *atomic.Int64) {
+	charges = new(atomic.Int64)
+	var died atomic.Bool
+	engine.MustWork(k.reg, func(ctx context.Context, job *engine.Job[invoice]) (mood, error) {
+		if job.ParentID == 0 {
+			return mood{}, engine.FanOut(tree.New(invoice{}, tree.Key(awkward), tree.MaxAttempts(1)))
+		}
+		receipt, err := engine.Effect(ctx, engine.Once, "charge", func(context.Context) (mood, error) {
+			charges.Add(1)
+			return mood{Text: awkward}, nil
+		})
+		if !died.Swap(true) {
+			return mood{}, errors.New("no mail")
+		}
+		return receipt, errors.Join(err, job.SetProgress(ctx, 1, awkward))
+	})
+	engine.MustFinalize(k.reg, func(ctx context.Context, job *engine.Job[invoice], kids *engine.Children) (texts []string, _ error) {
+		if job.Round == 1 { // the first of these is there already
+			return nil, engine.FanOut(tree.New(invoice{}, tree.Key(awkward)), tree.New(mood{Text: "second"}, tree.Dedup("second")))
+		}
+		for kid, err := range engine.Results[mood](ctx, kids) {
+			if err != nil {
+				return nil, err
+			}
+			texts = append(texts, kid.Value.Text)
+		}
+		return texts, nil
+	})
+	return charges
+}
+
+// aFanOutIsRestored runs an invoice, and brings its child back from the dead-letter queue.
+func aFanOutIsRestored(t *testing.T, k *kit) {
+	t.Helper()
+	root := k.insert(tree.New(invoice{})).ID
+	var dead []store.DeadChild
+	k.eventually(func() bool {
+		dead, _ = k.Store().DeadChildren(t.Context(), root, root, 0, 10)
+		return len(dead) == 1
+	}, "the child does not die")
+	_, err := k.Store().Restore(t.Context(), []tree.ID{dead[0].ID}, store.RestoreOptions{}, store.By{Actor: "ann", Reason: awkward})
+	require.NoError(t, err)
+	require.JSONEq(t, jsonOf(t, []string{awkward, "second"}), string(k.await(root, tree.Completed).Result))
 }
 
 // insertsOfEveryKind inserts sums of 1 (in a transaction of pgx), 5 (alone), 13 (in one of database/sql), and of 0 to 449
@@ -267,7 +322,7 @@ func readsOfEveryKind(t *testing.T, k *kit) {
 	workers, err := s.Workers(ctx, 0, 0)
 	require.NoError(t, err)
 	require.Len(t, workers, 1)
-	require.Equal(t, [][]string{{"leaf", "mood"}, {"sum"}}, [][]string{workers[0].Kinds, workers[0].Finalizes})
+	require.Equal(t, [][]string{{"invoice", "leaf", "mood"}, {"invoice", "sum"}}, [][]string{workers[0].Kinds, workers[0].Finalizes})
 	_, err = s.Rescue(ctx, 10)
 	require.NoError(t, err)
 	_, err = s.EnsureHistory(ctx)
