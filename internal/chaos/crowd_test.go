@@ -21,17 +21,16 @@ import (
 )
 
 // crowd is a database with workers of one configuration, each on a pool of its own.
-func crowd(t *testing.T, workers int, config engine.WorkerConfig) (*testdb.DB, *engine.Client) {
+func crowd(t *testing.T, workers int, config engine.WorkerConfig) (*testdb.DB, *engine.Client, *journal) {
 	t.Helper()
 	db := testdb.New(t)
-	_, err := db.Pool.Exec(t.Context(), runsTable)
-	require.NoError(t, err)
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
+	j := newJournal(t)
 	for range workers {
 		own, err := engine.NewClient(open(t, db.URL, 5), engine.ClientConfig{Logger: slog.New(newLogbook(t))})
 		require.NoError(t, err)
-		w, err := engine.NewWorker(own, sums(db.Pool), config)
+		w, err := j.worker(own, newLogbook(t), config)
 		require.NoError(t, err)
 		require.NoError(t, w.Start(t.Context()))
 		t.Cleanup(func() {
@@ -40,7 +39,7 @@ func crowd(t *testing.T, workers int, config engine.WorkerConfig) (*testdb.DB, *
 		})
 	}
 	t.Cleanup(func() { require.NoError(t, client.Close(context.Background())) })
-	return db, client
+	return db, client, j
 }
 
 func TestFiftyQueuesOfOneWorkerAndTenWorkersOfOneQueueDrain(t *testing.T) {
@@ -53,7 +52,7 @@ func TestFiftyQueuesOfOneWorkerAndTenWorkersOfOneQueueDrain(t *testing.T) {
 			for q := range c.queues {
 				config.Queues[fmt.Sprint("q", q)] = engine.QueueConfig{MaxRunning: 4}
 			}
-			db, client := crowd(t, c.workers, config)
+			db, client, j := crowd(t, c.workers, config)
 			for n := range trees {
 				queue := tree.Queue(fmt.Sprint("q", n%c.queues))
 				_, err := client.Insert(t.Context(), tree.New(sum{}, patient(queue, tree.Meta("leaves", "2"))...).Add(
@@ -63,7 +62,7 @@ func TestFiftyQueuesOfOneWorkerAndTenWorkersOfOneQueueDrain(t *testing.T) {
 			begun := time.Now()
 			drained(t, db.Pool, client.Store(), 3*trees, time.Minute)
 			t.Logf("drained %v after the last insert", time.Since(begun))
-			require.Equal(t, 3*trees, number(t, db.Pool, `SELECT count(*) FROM runs`), "every handler ran once")
+			require.Zero(t, j.check(t, db.Pool), "every handler ran once")
 			db.AssertNoDeadlocks(t)
 		})
 	}
@@ -71,7 +70,7 @@ func TestFiftyQueuesOfOneWorkerAndTenWorkersOfOneQueueDrain(t *testing.T) {
 
 func TestShortLeasesOnAStarvedMachineLoseNothing(t *testing.T) {
 	t.Parallel()
-	db, client := crowd(t, 2, engine.WorkerConfig{Lease: time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 8}}})
+	db, client, j := crowd(t, 2, engine.WorkerConfig{Lease: time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 8}}})
 	reap, err := reaper.New(client.Store(), reaper.Config{Rescue: "@every 1s"})
 	require.NoError(t, err)
 	require.NoError(t, reap.Start())
@@ -93,8 +92,8 @@ func TestShortLeasesOnAStarvedMachineLoseNothing(t *testing.T) {
 		jobs += len(r.IDs)
 	}
 	spinning.Wait()
-	drained(t, db.Pool, client.Store(), jobs, time.Minute)
-	(&fault{t: t, name: "the processors are taken by others for ten seconds, with a lease of a second", pool: db.Pool, times: 1}).tell(jobs, again(t, db.Pool))
+	jobs = drained(t, db.Pool, client.Store(), jobs, time.Minute)
+	(&fault{t: t, name: "the processors are taken by others for ten seconds, with a lease of a second", pool: db.Pool, times: 1}).tell(jobs, j.check(t, db.Pool))
 	db.AssertNoDeadlocks(t)
 }
 
@@ -199,7 +198,7 @@ func TestAnOldSnapshotSlowsNoDrain(t *testing.T) {
 func TestNoJobWaitsForLongWhileSlotsAreFree(t *testing.T) {
 	t.Parallel()
 	const poll = 500 * time.Millisecond
-	db, client := crowd(t, 1, engine.WorkerConfig{
+	db, client, _ := crowd(t, 1, engine.WorkerConfig{
 		PollOnly: true, PollInterval: poll, Queues: map[string]engine.QueueConfig{"a": {MaxRunning: 50}, "b": {MaxRunning: 50}},
 	})
 	ctx, stop := context.WithTimeout(t.Context(), either(2*time.Second, 10*time.Second))

@@ -19,8 +19,6 @@ import (
 func TestRollingRestartsCostNoAttemptAndMakeNoDeadLetter(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
-	_, err := db.Pool.Exec(t.Context(), runsTable)
-	require.NoError(t, err)
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	reap, err := reaper.New(client.Store(), reaper.Config{Rescue: "@every 1s", Logger: slog.New(newLogbook(t))})
@@ -29,16 +27,17 @@ func TestRollingRestartsCostNoAttemptAndMakeNoDeadLetter(t *testing.T) {
 	defer func() { require.NoError(t, reap.Stop(context.Background())) }()
 	replaced := &fault{t: t, name: "workers are replaced one after the other, in the middle of jobs that take longer than their grace", pool: db.Pool}
 	jobs := 0
-	next := func() *process { return spawn(t, db.URL, leaseEnv+"=10s") } // whoever cannot renew it cannot end in order
+	j := newJournal(t)
+	next := func() *process { return spawn(t, db.URL, j.env(), leaseEnv+"=10s") } // whoever cannot renew it cannot end in order
 	workers := []*process{next(), next()}
 	for n := range either(4, 30) {
-		runs := number(t, db.Pool, `SELECT count(*) FROM runs`)
+		runs := j.count(t, started)
 		for _, micros := range []int{1_000, 300_000} {
 			r, err := client.Insert(t.Context(), wood(2, 10, micros, ""))
 			require.NoError(t, err)
 			jobs += len(r.IDs)
 		}
-		require.True(t, waitFor(time.Minute, func() bool { return number(t, db.Pool, `SELECT count(*) FROM runs`) > runs }), "somebody works")
+		require.True(t, waitFor(time.Minute, func() bool { return j.count(t, started) > runs }), "somebody works")
 		old := workers[n%2]
 		if workers[n%2] = next(); n%3 > 0 { // or it may be ended while it starts
 			require.True(t, waitFor(time.Minute, func() bool { return number(t, db.Pool, `SELECT count(*) FROM coppice.workers`) == 3 }), "the new one is there")
@@ -50,9 +49,9 @@ func TestRollingRestartsCostNoAttemptAndMakeNoDeadLetter(t *testing.T) {
 		replaced.killed(old.cmd.Process.Pid)
 		require.NoError(t, old.cmd.Wait(), "it ends in order")
 	}
-	drained(t, db.Pool, client.Store(), jobs, time.Minute)
+	jobs = drained(t, db.Pool, client.Store(), jobs, time.Minute)
 	require.Equal(t, jobs, number(t, db.Pool, `SELECT count(*) FROM coppice.history WHERE attempt = 1 AND lost = 0`), "jobs that no restart cost an attempt")
 	require.Zero(t, number(t, db.Pool, `SELECT count(*) FROM coppice.job_errors`))
-	replaced.tell(jobs, again(t, db.Pool))
+	replaced.tell(jobs, j.check(t, db.Pool))
 	db.AssertNoDeadlocks(t)
 }

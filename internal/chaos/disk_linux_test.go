@@ -1,14 +1,18 @@
 package chaos_test
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
@@ -31,8 +35,6 @@ func TestNothingIsLostWhenTheServersDiskIsFull(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, syscall.Unmount(folder, syscall.MNT_DETACH)) })
 	s := newServerIn(t, folder)
 	watch := open(t, s.up.URL(), 4)
-	_, err := watch.Exec(t.Context(), runsTable)
-	require.NoError(t, err)
 	r := newRig(t, s.up.URL(), engine.WorkerConfig{Lease: 3 * time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 20}}})
 	inserts := insertUntilStopped(t, r.client, watch, time.Millisecond, 500)
 	full := &fault{t: t, name: "the server's disk is full", pool: watch}
@@ -42,19 +44,33 @@ func TestNothingIsLostWhenTheServersDiskIsFull(t *testing.T) {
 	}
 	for range either(1, 5) {
 		<-time.After(500 * time.Millisecond)
-		ballast, err := os.Create(filepath.Join(folder, "ballast"))
-		require.NoError(t, err)
-		_, err = io.Copy(ballast, zeros{})
-		require.ErrorIs(t, err, syscall.ENOSPC)
-		before := told()
-		require.True(t, waitFor(time.Minute, func() bool { return told() > before }), "somebody is told")
-		<-time.After(either(500*time.Millisecond, 5*time.Second))
-		require.NoError(t, errors.Join(ballast.Close(), os.Remove(ballast.Name())))
-		s.start() // if it stopped
-		full.over()
+		r.journal.crashing(t, watch, func() int {
+			session, err := pgx.Connect(t.Context(), s.up.URL())
+			require.NoError(t, err)
+			defer func() { _ = session.Close(context.Background()) }()
+			crashed := func() bool { return session.Ping(t.Context()) != nil }
+			before := told()
+			ballast, err := os.Create(filepath.Join(folder, "ballast"))
+			require.NoError(t, err)
+			_, err = io.Copy(ballast, zeros{})
+			require.ErrorIs(t, err, syscall.ENOSPC)
+			require.True(t, waitFor(time.Minute, func() bool { return told() > before }), "somebody is told")
+			require.True(t, waitFor(2*time.Minute, func() bool { // a server that stops tells only its own log why
+				const why = "No space left on device"
+				return r.log.has(why) || strings.Contains(fmt.Sprint(inserts.refusal.Load()), why) || crashed()
+			}), "the error says what is wrong")
+			<-time.After(either(500*time.Millisecond, 5*time.Second))
+			require.NoError(t, errors.Join(ballast.Close(), os.Remove(ballast.Name())))
+			s.start() // if it stopped
+			full.over()
+			if crashed() {
+				return 100 // it restarts by itself, and its log has had no room to say how often
+			}
+			return 0
+		})
 	}
 	inserts.end()
-	drained(t, watch, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
+	jobs := drained(t, watch, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
 	t.Logf("%d inserts repeated, log %v", inserts.repeats.Load(), r.log.lines())
-	full.tell(int(inserts.jobs.Load()), again(t, watch))
+	full.tell(jobs, r.journal.check(t, watch))
 }

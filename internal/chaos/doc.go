@@ -1,7 +1,9 @@
 // Package chaos has the tests that break things around the engine while it works: worker processes are
 // killed and frozen, the server is stopped and crashes, connections are cut between a commit and its answer.
 //
-// Every test runs in a short form with the others; "make chaos" runs the long ones, for less than five
+// Workers note starts and settles in a file, which a checker compares with the database in the end.
+//
+// Most tests run in a short form with the others; "make chaos" runs the long ones, for less than five
 // minutes, and "make reliability" writes what came of them into docs/reliability.md.
 //
 // What does not live here: races that can be forced within one process, which are tests of store and engine.

@@ -77,10 +77,11 @@ type injury struct {
 	Fault  string  `json:"fault"`
 	Times  int     `json:"times"`
 	Jobs   int     `json:"jobs"`
-	Again  int     `json:"again"`  // runs beyond the first of a job; negative: not counted
+	Again  int     `json:"again"`  // runs beyond the first of a round
 	Median float64 `json:"median"` // seconds until work went on; 0 where it never stopped
 	Most   float64 `json:"most"`
 	Server string  `json:"server"` // its version
+	Test   string  `json:"test"`
 }
 
 // tell prints the row.
@@ -89,7 +90,7 @@ func (f *fault) tell(jobs, again int) {
 	f.watching.Wait()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	row := injury{Fault: f.name, Times: f.times, Jobs: jobs, Again: again}
+	row := injury{Fault: f.name, Times: f.times, Jobs: jobs, Again: again, Test: f.t.Name()}
 	if len(f.took) > 0 {
 		slices.Sort(f.took)
 		row.Median, row.Most = f.took[(len(f.took)-1)/2].Seconds(), f.took[len(f.took)-1].Seconds()
@@ -98,10 +99,4 @@ func (f *fault) tell(jobs, again int) {
 	line, err := json.Marshal(row)
 	require.NoError(f.t, err)
 	fmt.Fprintf(f.t.Output(), "chaos: %s\n", line)
-}
-
-// again is how many handlers ran beyond the first of each job.
-func again(t testing.TB, pool *pgxpool.Pool) int {
-	t.Helper()
-	return number(t, pool, `SELECT count(*) - count(DISTINCT (job, round)) FROM runs`)
 }

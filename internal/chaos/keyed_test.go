@@ -21,7 +21,7 @@ import (
 func TestGroupsAndLimitsHoldAndLeakNothingThoughTheirWorkersAreKilled(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
-	_, err := db.Pool.Exec(t.Context(), runsTable+`;
+	_, err := db.Pool.Exec(t.Context(), `
 		CREATE TABLE over (what text NOT NULL);
 		CREATE FUNCTION watch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			INSERT INTO over SELECT 'limit' WHERE (SELECT count(*) FROM coppice.jobs WHERE limit_key = 'l' AND state = 'running') > 5;
@@ -57,7 +57,8 @@ func TestGroupsAndLimitsHoldAndLeakNothingThoughTheirWorkersAreKilled(t *testing
 	require.NoError(t, reap.Start())
 	defer func() { require.NoError(t, reap.Stop(context.Background())) }()
 	killed := &fault{t: t, name: "a worker is killed in the middle of claims of groups and limits, which hold throughout", pool: db.Pool}
-	workers := &herd{t: t, url: db.URL}
+	j := newJournal(t)
+	workers := &herd{t: t, url: db.URL, env: []string{j.env()}}
 	for range either(4, 25) {
 		workers.fill(2)
 		workers.busy(db.Pool, `true`, more)
@@ -70,6 +71,6 @@ func TestGroupsAndLimitsHoldAndLeakNothingThoughTheirWorkersAreKilled(t *testing
 	require.Zero(t, number(t, db.Pool, `SELECT count(*) FROM (
 			SELECT finished_at < lag(finished_at) OVER (PARTITION BY group_key ORDER BY id) AS early FROM coppice.history WHERE group_key IS NOT NULL
 		) AS ends WHERE early`), "jobs of a group that ended before those in front of them")
-	killed.tell(jobs, again(t, db.Pool))
+	killed.tell(jobs, j.check(t, db.Pool))
 	db.AssertNoDeadlocks(t)
 }

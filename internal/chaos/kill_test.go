@@ -49,6 +49,14 @@ func (p *process) kill() {
 	_ = p.cmd.Wait()
 }
 
+// up waits until the worker has renewed its lease. A fault during its start would end it.
+func (p *process) up(t *testing.T, pool *pgxpool.Pool) {
+	t.Helper()
+	require.True(t, waitFor(2*time.Minute, func() bool {
+		return number(t, pool, `SELECT count(*) FROM coppice.workers WHERE pid = $1 AND beat_at > started_at`, p.cmd.Process.Pid) > 0
+	}), "the worker starts")
+}
+
 // endLeases ends the leases of workers that were killed: nobody need wait for the rest of them.
 func endLeases(t *testing.T, db *testdb.DB) {
 	t.Helper()
@@ -59,8 +67,6 @@ func endLeases(t *testing.T, db *testdb.DB) {
 func TestAHandlerThatEndsItsProcessCostsItsWorkersJobsAnAttempt(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
-	_, err := db.Pool.Exec(t.Context(), runsTable)
-	require.NoError(t, err)
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	r, err := client.Insert(t.Context(), tree.New(sum{}, patient(tree.Meta("leaves", "4"))...).Add(
@@ -166,8 +172,6 @@ func (h *herd) freeze(f *fault) {
 func TestEveryTreeEndsOnceThoughItsWorkersAreKilledAndFrozen(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
-	_, err := db.Pool.Exec(t.Context(), runsTable)
-	require.NoError(t, err)
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	reap, err := reaper.New(client.Store(), reaper.Config{Rescue: "@every 1s", Logger: slog.New(newLogbook(t))})
@@ -197,7 +201,8 @@ func TestEveryTreeEndsOnceThoughItsWorkersAreKilledAndFrozen(t *testing.T) {
 	})
 
 	lost := &fault{t: t, name: "a worker is killed (`SIGKILL`), or stopped past its lease and continued", pool: db.Pool}
-	workers := &herd{t: t, url: db.URL}
+	j := newJournal(t)
+	workers := &herd{t: t, url: db.URL, env: []string{j.env()}}
 	for n := 1; ctx.Err() == nil; n++ {
 		workers.fill(3 + rand.IntN(3))
 		<-time.After(time.Duration(500+rand.IntN(1000)) * time.Millisecond)
@@ -209,13 +214,7 @@ func TestEveryTreeEndsOnceThoughItsWorkersAreKilledAndFrozen(t *testing.T) {
 	}
 	inserting.Wait()
 	workers.fill(3)
-	drained(t, db.Pool, client.Store(), jobs, time.Minute)
-	// An attempt runs twice only if its worker was lost, and the job claimed ahead, or if its handler gave up without a lease. Every other run beyond
-	// the first of a job is explained by a rescue.
-	require.Zero(t, number(t, db.Pool, `SELECT count(*) FROM (SELECT job FROM runs GROUP BY job, round, attempt HAVING count(*) > 1 AND NOT bool_or(gave_up)) r
-		JOIN coppice.history h ON h.id = r.job WHERE h.lost = 0`), "attempts that ran twice")
-	explained := number(t, db.Pool, `SELECT (SELECT count(*) FROM coppice.job_errors) + (SELECT coalesce(sum(lost), 0) FROM coppice.history) + (SELECT count(*) FROM runs WHERE gave_up)`)
-	require.LessOrEqual(t, again(t, db.Pool), explained)
-	lost.tell(jobs, again(t, db.Pool))
+	jobs = drained(t, db.Pool, client.Store(), jobs, time.Minute)
+	lost.tell(jobs, j.check(t, db.Pool))
 	db.AssertNoDeadlocks(t)
 }

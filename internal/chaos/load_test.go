@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -47,27 +48,18 @@ type charge struct{}
 
 func (charge) Kind() string { return "charge" }
 
-// runsTable notes every handler that starts, apart from what the engine writes.
-const runsTable = `CREATE TABLE IF NOT EXISTS runs (job bigint, attempt int, round int, worker bigint, at timestamptz DEFAULT now(), gave_up boolean DEFAULT false)`
+// sprout gives 1 like a leaf, in three rounds: its handler fans out to a leaf, and its finalizer to another.
+type sprout struct{ Micros int }
+
+func (sprout) Kind() string { return "sprout" }
+
+// sprouted is how many children a sprout makes.
+const sprouted = 2
 
 // sums makes the handlers of the load. A root fails for good when its sum is not what its tag says.
-func sums(pool *pgxpool.Pool) *engine.Registry {
+func sums() *engine.Registry {
 	reg := engine.NewRegistry()
-	note := func(ctx context.Context, j *engine.JobInfo) error {
-		_, err := pool.Exec(ctx, `INSERT INTO runs (job, attempt, round) VALUES ($1, $2, $3)`, int64(j.ID), j.Attempt, j.Round)
-		return err
-	}
-	// A job whose handler gives up goes back, at no cost if the lease could not be renewed and nobody took the job.
-	noteEnd := func(ctx context.Context, j *engine.JobInfo) {
-		if ctx.Err() != nil {
-			_, _ = pool.Exec(context.WithoutCancel(ctx), `UPDATE runs SET gave_up = true WHERE job = $1 AND attempt = $2 AND round = $3`, int64(j.ID), j.Attempt, j.Round)
-		}
-	}
 	engine.MustWork(reg, func(ctx context.Context, job *engine.Job[leaf]) (int, error) {
-		defer noteEnd(ctx, job.JobInfo)
-		if err := note(ctx, job.JobInfo); err != nil {
-			return 0, err
-		}
 		select {
 		case <-ctx.Done():
 			return 0, context.Cause(ctx)
@@ -99,10 +91,6 @@ func sums(pool *pgxpool.Pool) *engine.Registry {
 		return engine.None{}, job.Effect(ctx, engine.Once, "charge", func(context.Context) error { return witness(job.ID) })
 	})
 	engine.MustFinalize(reg, func(ctx context.Context, job *engine.Job[sum], kids *engine.Children) (int, error) {
-		defer noteEnd(ctx, job.JobInfo)
-		if err := note(ctx, job.JobInfo); err != nil {
-			return 0, err
-		}
 		total := 0
 		for r, err := range engine.Results[int](ctx, kids) {
 			if err != nil {
@@ -115,6 +103,22 @@ func sums(pool *pgxpool.Pool) *engine.Registry {
 		}
 		return total, nil
 	})
+	grow := func(ctx context.Context, job *engine.Job[sprout]) (int, error) {
+		if ctx.Err() != nil {
+			return 0, context.Cause(ctx)
+		}
+		return 0, engine.FanOut(tree.New(leaf(job.Args), patient()...)) // without a key, which would hide a fan-out that is made twice
+	}
+	engine.MustWork(reg, grow)
+	engine.MustFinalize(reg, func(ctx context.Context, job *engine.Job[sprout], kids *engine.Children) (int, error) {
+		switch {
+		case kids.Completed != job.Round:
+			return 0, engine.Fatal(fmt.Errorf("%d children in round %d", kids.Completed, job.Round))
+		case job.Round < sprouted:
+			return grow(ctx, job)
+		}
+		return 1, nil
+	})
 	return reg
 }
 
@@ -123,7 +127,7 @@ func patient(more ...tree.Option) []tree.Option {
 	return append(more, tree.MaxAttempts(1_000), tree.WithBackoff(tree.Backoff{Base: 20 * time.Millisecond, Factor: 1, Cap: 50 * time.Millisecond}))
 }
 
-// wood makes a tree: a chain of depth finalizers, each with width leaves beside the next of the chain.
+// wood makes a tree: a chain of depth finalizers, each with width leaves beside the next of the chain. One of the lowest is a sprout.
 func wood(depth, width, micros int, key string) *tree.Node {
 	var below *tree.Node
 	for level := range depth {
@@ -135,8 +139,12 @@ func wood(depth, width, micros int, key string) *tree.Node {
 		if below != nil {
 			n.Add(below)
 		}
-		for range width {
-			n.Add(tree.New(leaf{micros}, patient()...))
+		for i := range width {
+			var args tree.Args = leaf{micros}
+			if level == 0 && i == 0 {
+				args = sprout{micros}
+			}
+			n.Add(tree.New(args, patient()...))
 		}
 		below = n
 	}
@@ -145,9 +153,10 @@ func wood(depth, width, micros int, key string) *tree.Node {
 
 // logbook counts what is logged at Info and above, by message.
 type logbook struct {
-	t  testing.TB
-	mu sync.Mutex
-	n  map[string]int
+	t    testing.TB
+	mu   sync.Mutex
+	n    map[string]int
+	text strings.Builder
 }
 
 func newLogbook(t testing.TB) *logbook {
@@ -165,7 +174,15 @@ func (l *logbook) Handle(_ context.Context, r slog.Record) error {
 	text := r.Message
 	r.Attrs(func(a slog.Attr) bool { text += " " + a.String(); return true })
 	fmt.Fprintln(l.t.Output(), text)
+	fmt.Fprintln(&l.text, text)
 	return nil
+}
+
+// has reports whether a line has the text, in its message or its attributes.
+func (l *logbook) has(text string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Contains(l.text.String(), text)
 }
 
 // lines returns how often each message was logged.
@@ -227,8 +244,9 @@ func number(t testing.TB, pool *pgxpool.Pool, sql string, args ...any) int {
 	return n
 }
 
-// drained waits until no job is live, then expects the invariants to hold, nothing dead and every tree completed once.
-func drained(t testing.TB, pool *pgxpool.Pool, s *store.Store, jobs int, within time.Duration) {
+// drained waits until no job is live, then expects the invariants to hold, nothing dead and every tree completed once. It is given the number
+// of jobs that were inserted, and returns it with those that fan-outs have made.
+func drained(t testing.TB, pool *pgxpool.Pool, s *store.Store, jobs int, within time.Duration) int {
 	t.Helper()
 	left := func() int { return number(t, pool, `SELECT count(*) FROM coppice.jobs`) }
 	if !waitFor(max(within, 3*time.Minute), func() bool { return left() == 0 }) { // only what is broken takes that long
@@ -242,9 +260,11 @@ func drained(t testing.TB, pool *pgxpool.Pool, s *store.Store, jobs int, within 
 		t.Fatalf("%d jobs are left", left())
 	}
 	require.Zero(t, number(t, pool, `SELECT count(*) FROM coppice.dead_jobs`), "dead letters")
+	jobs += sprouted * number(t, pool, `SELECT count(*) FROM coppice.history WHERE kind = 'sprout'`)
 	require.Equal(t, jobs, number(t, pool, `SELECT count(*) FROM coppice.history WHERE state = 'completed'`), "completed jobs")
 	require.Zero(t, number(t, pool, `SELECT count(*) FROM coppice.results`), "results that are left")
 	testcheck.AssertInvariants(t, s)
+	return jobs
 }
 
 // waitFor polls until the condition holds or the time is over.
@@ -273,7 +293,12 @@ func workerProcess(ctx context.Context, url string) error {
 		return err
 	}
 	defer pool.Close()
-	client, err := engine.NewClient(pool, engine.ClientConfig{Logger: slog.New(slog.NewTextHandler(os.Stderr, nil))})
+	j, err := openJournal(cmp.Or(os.Getenv(journalEnv), os.DevNull))
+	if err != nil {
+		return err
+	}
+	log := slog.NewTextHandler(os.Stderr, nil)
+	client, err := engine.NewClient(pool, engine.ClientConfig{Logger: slog.New(log)})
 	if err != nil {
 		return err
 	}
@@ -281,7 +306,7 @@ func workerProcess(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	w, err := engine.NewWorker(client, sums(pool), engine.WorkerConfig{
+	w, err := j.worker(client, log, engine.WorkerConfig{
 		Lease: lease, PollInterval: 200 * time.Millisecond, Grace: 100 * time.Millisecond, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 8}},
 	})
 	if err != nil {

@@ -13,11 +13,12 @@ import (
 
 // Variables of the environment.
 const (
-	longEnv   = "COPPICE_CHAOS"        // set: the long form
-	outageEnv = "COPPICE_OUTAGE"       // how long the server is away in a test that runs by itself
-	workerEnv = "COPPICE_CHAOS_WORKER" // the URL of the database that this process is a worker of
-	leaseEnv  = "COPPICE_CHAOS_LEASE"  // that worker's lease; unset: mortalLease
-	ledgerEnv = "COPPICE_CHAOS_LEDGER" // the file that once-only steps write to
+	longEnv    = "COPPICE_CHAOS"         // set: the long form
+	outageEnv  = "COPPICE_OUTAGE"        // how long the server is away in a test that runs by itself
+	workerEnv  = "COPPICE_CHAOS_WORKER"  // the URL of the database that this process is a worker of
+	leaseEnv   = "COPPICE_CHAOS_LEASE"   // that worker's lease; unset: mortalLease
+	journalEnv = "COPPICE_CHAOS_JOURNAL" // the file that it notes starts and settles in; unset: none
+	ledgerEnv  = "COPPICE_CHAOS_LEDGER"  // the file that once-only steps write to
 )
 
 func TestMain(m *testing.M) {

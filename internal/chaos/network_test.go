@@ -3,6 +3,7 @@ package chaos_test
 import (
 	"context"
 	"log/slog"
+	"net"
 	"testing"
 	"time"
 
@@ -21,12 +22,8 @@ func TestNothingIsLostOnASlowNetworkThatForgetsConnections(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, reap.Start())
 	defer func() { require.NoError(t, reap.Stop(context.Background())) }()
-	w, err := engine.NewWorker(client, sums(db.Pool), engine.WorkerConfig{
-		Lease: either(6*time.Second, 2*time.Second), Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 10}},
-	})
-	require.NoError(t, err)
-	require.NoError(t, w.Start(t.Context()))
-	defer func() { require.NoError(t, w.Stop(context.Background())) }()
+	j := newJournal(t)
+	spawn(t, viaPort(t, db, uint16(p.listen.Addr().(*net.TCPAddr).Port)), j.env(), leaseEnv+"="+either("6s", "2s")).up(t, db.Pool)
 	p.delay.Store(int64(200 * time.Microsecond))
 	p.rate.Store(4 << 20)
 	direct, err := engine.NewClient(db.Pool, engine.ClientConfig{}) // who inserts has a network of their own
@@ -39,10 +36,12 @@ func TestNothingIsLostOnASlowNetworkThatForgetsConnections(t *testing.T) {
 		dark.over()
 	}
 	inserts.end()
+	p.delay.Store(0) // the backlog would take long, and show nothing more
+	p.rate.Store(0)
 	jobs := int(inserts.jobs.Load())
-	drained(t, db.Pool, client.Store(), jobs, time.Minute)
+	jobs = drained(t, db.Pool, client.Store(), jobs, time.Minute)
 	require.NoError(t, direct.Close(t.Context()))
-	dark.tell(jobs, again(t, db.Pool))
+	dark.tell(jobs, j.check(t, db.Pool))
 	db.AssertNoDeadlocks(t)
 }
 
@@ -55,7 +54,8 @@ func TestWhatEndsWhileNobodyReachesTheServerDoesNotRunAgain(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, reap.Start())
 	defer func() { require.NoError(t, reap.Stop(context.Background())) }()
-	w, err := engine.NewWorker(client, sums(db.Pool), engine.WorkerConfig{Lease: lease})
+	j := newJournal(t)
+	w, err := j.worker(client, newLogbook(t), engine.WorkerConfig{Lease: lease})
 	require.NoError(t, err)
 	require.NoError(t, w.Start(t.Context()))
 	defer func() { require.NoError(t, w.Stop(context.Background())) }()
@@ -65,8 +65,8 @@ func TestWhatEndsWhileNobodyReachesTheServerDoesNotRunAgain(t *testing.T) {
 	}
 	_, err = client.InsertMany(t.Context(), nodes...)
 	require.NoError(t, err)
-	require.True(t, waitFor(2*time.Minute, func() bool { return number(t, db.Pool, `SELECT count(*) FROM runs`) == jobs }))
+	require.True(t, waitFor(2*time.Minute, func() bool { return j.count(t, started) >= jobs }))
 	p.unplug(lease + 3*time.Second)
 	drained(t, db.Pool, client.Store(), jobs, 30*time.Second)
-	require.Zero(t, again(t, db.Pool))
+	require.Zero(t, j.check(t, db.Pool))
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testdb"
 )
 
 // proxy stands between a pool and the server, on the loopback address. It can swallow the answer to a commit: the
@@ -116,6 +119,15 @@ func newProxy(t testing.TB, url string) (*proxy, *pgxpool.Config) {
 		return d.DialContext(ctx, "tcp", p.listen.Addr().String())
 	}
 	return p, config
+}
+
+// viaPort is the URL of a database behind something that listens on the loopback address.
+func viaPort(t testing.TB, db *testdb.DB, port uint16) string {
+	t.Helper()
+	u, err := url.Parse(db.URL)
+	require.NoError(t, err)
+	u.Host, u.RawQuery = fmt.Sprint("127.0.0.1:", port), "sslmode=disable"
+	return u.String()
 }
 
 // lose makes the answers of the next n transactions with this text in a statement go astray. The text is seen when the

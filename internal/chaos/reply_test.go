@@ -28,8 +28,6 @@ const (
 func lossy(t *testing.T) (*testdb.DB, *proxy, *engine.Client, *pgxpool.Pool) {
 	t.Helper()
 	db := testdb.New(t)
-	_, err := db.Pool.Exec(t.Context(), runsTable)
-	require.NoError(t, err)
 	p, config := newProxy(t, db.URL)
 	config.MaxConns = 8
 	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // so that the proxy sees every text
@@ -47,7 +45,8 @@ func TestLostAnswersToClaimsAndSettlesCostNothing(t *testing.T) {
 	direct, err := engine.NewClient(db.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	inserts := insertUntilStopped(t, direct, db.Pool, 5*time.Millisecond, 500)
-	w, err := engine.NewWorker(client, sums(db.Pool), engine.WorkerConfig{
+	j := newJournal(t)
+	w, err := j.worker(client, newLogbook(t), engine.WorkerConfig{
 		// Beats find the claims that were lost; a lease that a busy machine could not renew in time would cost attempts by right.
 		Lease: 6 * time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 10}},
 	})
@@ -63,10 +62,10 @@ func TestLostAnswersToClaimsAndSettlesCostNothing(t *testing.T) {
 	}
 	inserts.end()
 	jobs := int(inserts.jobs.Load())
-	drained(t, db.Pool, client.Store(), jobs, time.Minute) // which no reaper helps
+	jobs = drained(t, db.Pool, client.Store(), jobs, time.Minute) // which no reaper helps
 	require.Zero(t, p.left(), "answers that were not lost")
 	require.EqualValues(t, 6, p.cuts.Load())
-	require.Equal(t, jobs, number(t, db.Pool, `SELECT count(*) FROM runs`), "every handler ran once")
+	require.Zero(t, j.check(t, db.Pool), "every handler ran once")
 	require.Equal(t, jobs, number(t, db.Pool, `SELECT count(*) FROM coppice.history WHERE attempt = 1`), "no attempt was spent")
 	require.Zero(t, number(t, db.Pool, `SELECT count(*) FROM coppice.job_errors`))
 	require.True(t, waitFor(time.Minute, func() bool { return pool.Stat().AcquiredConns() <= 2 }), "connections that did not come back")

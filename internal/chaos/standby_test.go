@@ -75,20 +75,22 @@ func TestNothingIsLostWhenAStandbyTakesOver(t *testing.T) {
 	second := s.standby()
 	url := "postgres://coppice@/coppice?host=" + s.up.Info().Socket + "," + second + "&port=5432,5432&target_session_attrs=read-write"
 	watch := open(t, url, 4)
-	_, err := watch.Exec(t.Context(), runsTable)
-	require.NoError(t, err)
 	r := newRig(t, url, engine.WorkerConfig{Lease: 3 * time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 20}}})
+	r.addProcess(t)
 	inserts := insertUntilStopped(t, r.client, watch, 5*time.Millisecond, 1_000)
 	<-time.After(time.Second)
-	s.end(syscall.SIGKILL)
 	taken := &fault{t: t, name: "the primary is killed, and a synchronous standby takes over", pool: watch}
 	promoted := open(t, "postgres://coppice@/coppice?host="+second+"&port=5432", 1)
-	_, err = promoted.Exec(t.Context(), `SELECT pg_promote()`)
-	require.NoError(t, err)
+	r.journal.crashing(t, watch, func() int {
+		s.end(syscall.SIGKILL)
+		_, err := promoted.Exec(t.Context(), `SELECT pg_promote()`)
+		require.NoError(t, err)
+		return 1
+	})
 	taken.over()
 	<-time.After(either(500*time.Millisecond, 10*time.Second))
 	inserts.end()
-	drained(t, watch, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
+	jobs := drained(t, watch, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
 	t.Logf("%d inserts repeated", inserts.repeats.Load())
-	taken.tell(int(inserts.jobs.Load()), again(t, watch))
+	taken.tell(jobs, r.journal.check(t, watch))
 }
