@@ -37,10 +37,10 @@ cover: ## run the tests and print the coverage of each package
 	go tool cover -func=coverage.out | tail -1
 
 # Most of its tests wait most of the time, so four go side by side on two cores.
-chaos: ## kill, freeze, cut off and starve workers and the server, for less than five minutes
-	COPPICE_CHAOS=1 go test -count 1 -v -timeout 15m -parallel 4 ./internal/chaos
+chaos: ## kill, freeze, cut off and starve workers and the server, for less than five minutes; RUN names one test
+	COPPICE_CHAOS=1 COPPICE_PGBOUNCER=$$(command -v $(PGBOUNCER)) go test -count 1 -v -timeout 15m -parallel 4 -run '$(RUN)' ./internal/chaos
 
-reliability: ## run make chaos and write its figures into docs/reliability.md; the machine is to do nothing else
+reliability: ## run make chaos and write its figures into docs/reliability.md; needs root, PgBouncer and an idle machine
 	$(MAKE) --no-print-directory chaos >chaos.log 2>&1 || { grep -A 30 -e '--- FAIL' chaos.log; exit 1; }
 	go run ./internal/chaos/table <chaos.log
 

@@ -24,6 +24,7 @@ type injury struct {
 	Median float64
 	Most   float64
 	Server string
+	Test   string
 }
 
 func main() { // in the folder of the repository, with what the tests printed as its input
@@ -114,7 +115,7 @@ func (i injury) row() string {
 			goesOn += fmt.Sprintf(", %.1f at most", i.Most)
 		}
 	}
-	return fmt.Sprintf("| %s | %s | %s | %s | %s |", i.Fault, count(i.Times), count(i.Jobs), count(i.Again), goesOn)
+	return fmt.Sprintf("| %s | %s | %s | %s | %s | `make chaos RUN=%s` |", i.Fault, count(i.Times), count(i.Jobs), count(i.Again), goesOn, i.Test)
 }
 
 // count writes a number in groups of three digits.

@@ -23,8 +23,8 @@ One run of each test, some day, with PostgreSQL 1. Two tests ran at a time.
 
 const printed = `=== RUN   TestA
     a reaper's pass
-    chaos: {"fault":"the disk is full","times":1,"jobs":999,"again":0,"median":0.04,"most":0.04,"server":"15.18 (Debian)"}
-    chaos: {"fault":"a worker is killed","times":12,"jobs":1234567,"again":1002,"median":1.26,"most":2.01,"server":"15.18 (Debian)"}
+    chaos: {"fault":"the disk is full","times":1,"jobs":999,"again":0,"median":0.04,"most":0.04,"server":"15.18 (Debian)","test":"TestA"}
+    chaos: {"fault":"a worker is killed","times":12,"jobs":1234567,"again":1002,"median":1.26,"most":2.01,"server":"15.18 (Debian)","test":"TestB/c"}
 --- PASS: TestA (1.00s)
 `
 
@@ -37,8 +37,8 @@ func TestTheTableHasTheFiguresOfTheRun(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(got), `
 | --- | --- |
-| a worker is killed | 12 | 1,234,567 | 1,002 | 1.3, 2.0 at most |
-| the disk is full | 1 | 999 | 0 | 0.0 |
+| a worker is killed | 12 | 1,234,567 | 1,002 | 1.3, 2.0 at most | `+"`make chaos RUN=TestB/c`"+` |
+| the disk is full | 1 | 999 | 0 | 0.0 | `+"`make chaos RUN=TestA`"+` |
 
 One run of each test, 2`)
 	require.Contains(t, string(got), " cores, with PostgreSQL 15.18. Two tests ran at a time.\n\n| another | table |\n")
