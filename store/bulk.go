@@ -75,7 +75,7 @@ type BulkSpec struct {
 
 // Canary lets a retry restore its oldest trees first. The others follow only if enough of these complete.
 type Canary struct {
-	Trees int // 1 to MaxCanaryTrees; with Only so many dead letters, which may be of one tree
+	Trees int // 1 to MaxCanaryTrees; with Only so many dead letters, and those that a finalizer would otherwise run without
 	// Share of the trees in which every restored job must complete, above 0 and at most 1. 0: all of them.
 	Share float64
 	// Within is the time they have for it, counted from the restore of the last of them, MinCanaryWithin to

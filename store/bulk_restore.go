@@ -44,6 +44,10 @@ func (s *Store) restoreEntries(ctx context.Context, tx Tx, b *bulkRow, t *attemp
 	for _, root := range got.Roots {
 		b.Sums.Along += along[int64(root)]
 	}
+	if o.Only && b.Filter != nil { // entries that joined the step
+		asked, _ := e.within(e.roots)
+		b.Sums.Along += int64(max(0, got.Entries-len(asked)))
+	}
 	if b.notes.Turn != nil {
 		b.notes.Turn.Roots = append(b.notes.Turn.Roots, got.apart...)
 	}

@@ -105,6 +105,7 @@ func TestABulkRetryOfATreeFindsWhatItDetachedItself(t *testing.T) {
 	k.kill(w, tree.DefaultQueue, 3)
 	k.kill(w, "parents", 1)
 	k.finish(w, "roots", 1)
+	k.exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // or its children would come back together
 	b := k.bulk(store.BulkSpec{
 		Kind: store.BulkRetry, Filter: store.DeadFilter{ParentID: ids[1]}, Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10, // one a step
 	})
@@ -326,6 +327,7 @@ func TestATreeThatIsTakenEntryByEntryCountsOnce(t *testing.T) {
 	w := k.worker()
 	k.deadTree(w, 4)
 	k.deadTree(w, 4)
+	k.exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // or the children of each would come back together
 	spec := every()
 	spec.Pace, spec.Options = 10, store.RestoreOptions{Only: true}
 	spec.Filter = store.DeadFilter{Queue: tree.DefaultQueue}

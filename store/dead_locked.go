@@ -19,6 +19,10 @@ type looksForLocks func(ctx context.Context, tx pgx.Tx, ids []int64) (Locks, err
 // lockedTrees says which of some trees a restore would have to wait for, each with a job that others have locked. It plans the restore, without locks, to know
 // which jobs those are: what else is locked in a tree is not in its way. What is locked in other tables, or as a table, it does not find.
 func (s *Store) lockedTrees(ctx context.Context, tx pgx.Tx, e restoreEntries, roots []int64, o RestoreOptions, look looksForLocks) (map[int64]int64, error) {
+	e, _, err := s.together(ctx, pgxTx{tx}, e, roots, o)
+	if err != nil {
+		return nil, err
+	}
 	plan, err := s.survey(ctx, pgxTx{tx}, e, roots, o)
 	if err == nil {
 		err = s.readLocked(ctx, pgxTx{tx}, plan, e, roots, "")

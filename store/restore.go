@@ -510,6 +510,10 @@ func (s *Store) restoreOwn(ctx context.Context, e restoreEntries, roots []int64,
 
 // restoreTrees restores in one transaction what it can of some trees.
 func (s *Store) restoreTrees(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions, by By) (*Restored, error) {
+	e, added, err := s.together(ctx, tx, e, roots, o)
+	if err != nil {
+		return nil, err
+	}
 	look, err := s.survey(ctx, tx, e, roots, o)
 	if err != nil {
 		return nil, err
@@ -532,6 +536,7 @@ func (s *Store) restoreTrees(ctx context.Context, tx Tx, e restoreEntries, roots
 		return nil, err
 	}
 	out := &Restored{Refused: slices.Concat(often, look.refused, vanished)}
+	out.Refused = slices.DeleteFunc(out.Refused, func(r Refusal) bool { return added[int64(r.ID)] })
 	if len(look.chosen) == 0 {
 		return out, nil
 	}

@@ -1,0 +1,128 @@
+package store
+
+import (
+	"context"
+	"maps"
+	"slices"
+)
+
+// A retry with Only of all that matches is done in steps, or pages. A finalizer that tolerates dead children could complete between two of them, and
+// the entries that are left below it would be orphans. Those entries join the earlier step (docs/internals.md, Bulks).
+
+const (
+	// movedAboveSQL lists dead letters ($1) and the ancestors that their restore may let run: dead ones, completed ones if they are reopened ($2), and
+	// from the first live one on only live ones. By dead_jobs_pkey, jobs_pkey and history_id. No locks.
+	movedAboveSQL = `WITH RECURSIVE up AS (
+			SELECT d.id, d.parent_id, d.dead, 'dead' AS place FROM unnest($1::bigint[]) AS u(id)
+			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d WHERE d.parent_id IS NOT NULL
+			UNION
+			SELECT p.* FROM up CROSS JOIN LATERAL (
+				SELECT id, parent_id, dead, 'live' FROM {s}.jobs WHERE id = up.parent_id
+				UNION ALL
+				SELECT id, parent_id, dead, 'dead' FROM {s}.dead_jobs WHERE id = up.parent_id AND up.place <> 'live'
+				UNION ALL
+				SELECT id, parent_id, dead, 'past' FROM {s}.history WHERE id = up.parent_id AND up.place <> 'live' AND $2::boolean AND state = 'completed'
+				LIMIT 1) p
+		) SELECT id, coalesce(parent_id, 0), dead, place = 'dead', place = 'live' FROM up`
+	policyColumns = `id, root_id, pending, completed, cancelled, removed, dead, on_dead, tolerate_count, tolerate_ratio`
+	// leftBehindSQL lists the dead letters that finalizers ($1) would run without once they have got so many children back ($2), and what is dead below
+	// them. $3 is what comes back. By jobs_pkey, dead_jobs_pkey, history_id and dead_jobs_tree. No locks.
+	leftBehindSQL = `WITH RECURSIVE below AS (
+			SELECT p.id, p.root_id, p.dead, true AS top FROM (SELECT id, -back AS dead FROM unnest($1::bigint[], $2::integer[]) AS u(id, back)) m
+			CROSS JOIN LATERAL (
+				SELECT ` + policyColumns + ` FROM {s}.jobs WHERE id = m.id
+				UNION ALL SELECT ` + policyColumns + ` FROM {s}.dead_jobs WHERE id = m.id
+				UNION ALL SELECT ` + policyColumns + ` FROM {s}.history WHERE id = m.id LIMIT 1) p
+			WHERE ` + tolerated + `
+			UNION ALL
+			SELECT c.id, c.root_id, c.dead, false FROM below b
+			CROSS JOIN LATERAL (SELECT id, root_id, dead FROM {s}.dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
+			WHERE b.dead > 0 AND c.id NOT IN (SELECT unnest($3::bigint[]))
+		) SELECT id FROM below WHERE NOT top`
+)
+
+// together adds to the entries of some trees those of later steps, or pages, that a finalizer could otherwise run without, and says which it added.
+// Their refusals are not to be reported: what stays dead has its own turn. By dead_jobs_pkey. No locks.
+func (s *Store) together(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions) (restoreEntries, map[int64]bool, error) {
+	if !o.Only || o.among == nil {
+		return e, nil, nil
+	}
+	entries, _ := e.within(roots)
+	left, err := s.leftBehind(ctx, tx, entries, o)
+	if err != nil || len(left) == 0 {
+		return e, nil, err
+	}
+	added, err := s.matching(ctx, tx, o.among, left)
+	if err != nil || len(added) == 0 {
+		return e, nil, err
+	}
+	e.roots, e.of = e.among(roots, func(int64) bool { return true }) // a copy: the caller may try again with what it has
+	e.at = maps.Clone(e.at)
+	err = tx.query(ctx, s.sql(entriesSQL), []any{keysOf(added)}, func(rows scanner) error {
+		return scanAll(rows, func() error {
+			var id int64
+			var at entryPlace
+			err := rows.Scan(&id, &at.root, &at.seq, &at.restores)
+			e.at[id], e.of[at.root] = at, append(e.of[at.root], id)
+			return err
+		})
+	})
+	if err == nil && !o.Again {
+		e.weary, err = s.weary(ctx, tx, &e)
+		e.roots, e.of = e.among(roots, func(id int64) bool { return !added[id] || !e.often(id) })
+	}
+	return e, added, err
+}
+
+// onPath is an entry or an ancestor of one.
+type onPath struct {
+	parent       int64
+	deadChildren int32
+	dead, live   bool
+}
+
+// leftBehind lists the dead letters that finalizers above some entries could run without once these have come back.
+func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o RestoreOptions) (left []int64, err error) {
+	path := map[int64]onPath{}
+	err = tx.query(ctx, s.sql(movedAboveSQL), []any{entries, o.Reopen}, func(rows scanner) error {
+		return scanAll(rows, func() error {
+			var id int64
+			var p onPath
+			err := rows.Scan(&id, &p.parent, &p.deadChildren, &p.dead, &p.live)
+			path[id] = p
+			return err
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	back := map[int64]int32{}
+	for _, id := range keysOf(path) { // parents first
+		p := path[id]
+		if _, below := path[p.parent]; !below && p.parent != 0 && !p.live && !o.Detach {
+			delete(path, id) // an orphan, or below one: it is refused
+		} else if p.dead {
+			back[p.parent]++
+		}
+	}
+	for _, id := range entries {
+		back[id] = path[id].deadChildren // an entry brings all that is below it
+	}
+	parents := slices.DeleteFunc(keysOf(path), func(id int64) bool { return path[id].deadChildren <= back[id] })
+	if len(parents) == 0 {
+		return nil, nil
+	}
+	counts := make([]int32, len(parents))
+	for i, id := range parents {
+		counts[i] = back[id]
+	}
+	err = tx.query(ctx, s.sql(leftBehindSQL), []any{parents, counts, keysOf(path)}, func(rows scanner) error {
+		return scanAll(rows, func() error {
+			var id int64
+			err := rows.Scan(&id)
+			left = append(left, id)
+			return err
+		})
+	})
+	return left, err
+}
