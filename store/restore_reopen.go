@@ -127,7 +127,7 @@ var (
 		"started_at":  `NULL`,
 		"age_from":    `statement_timestamp()`,
 		"bulk_id":     `$4::bigint`,
-		"stalled_at":  `CASE WHEN p.dead_now > 0 THEN now() END`,
+		"stalled_at":  `NULL`, // it has completed, so it tolerates the dead children that it has
 		"dead":        `p.dead_now`,
 		"removed":     `p.removed + p.dead - p.dead_now`,
 		"deadline_at": `NULL`,
