@@ -66,7 +66,7 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".jobs (
   backoff_base_ms bigint,                             -- NULL: the worker's default for the kind
   backoff_cap_ms  bigint,
   keep_ms         bigint,                             -- history retention; NULL: the queue's; 0: none
-  bulk_id         bigint,                             -- the bulk operation that restored it last; NULL: none did
+  bulk_id         bigint,                             -- the bulk operation that restored it last, or judges it with its parent; NULL: none
   parent_round    integer,                            -- the parent's round that it was made for; NULL: 1
   backoff_factor  real,
   backoff_jitter  real,
@@ -437,6 +437,14 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".bulks (
 CREATE INDEX bulks_open ON "${COPPICE_SCHEMA:-coppice}".bulks (id)
   WHERE state IN ('running', 'canary');
 
+-- How many jobs were added below those that a bulk operation restored: a row for each fan-out, until a step of the operation has counted it.
+CREATE TABLE "${COPPICE_SCHEMA:-coppice}".bulk_children (
+  bulk_id  bigint NOT NULL,
+  first_id bigint NOT NULL, -- of the jobs
+  jobs     bigint NOT NULL,
+  CONSTRAINT bulk_children_pkey PRIMARY KEY (bulk_id, first_id)
+);
+
 -- Who did what to which tree, written in the transaction that does it.
 CREATE TABLE "${COPPICE_SCHEMA:-coppice}".audit (
   id      bigint GENERATED ALWAYS AS IDENTITY,
@@ -471,6 +479,7 @@ CREATE INDEX passes_name ON "${COPPICE_SCHEMA:-coppice}".passes (name, id);
 -- The schema itself stays: it may hold tables of others, and goose's own version table.
 DROP TABLE "${COPPICE_SCHEMA:-coppice}".passes;
 DROP TABLE "${COPPICE_SCHEMA:-coppice}".audit;
+DROP TABLE "${COPPICE_SCHEMA:-coppice}".bulk_children;
 DROP TABLE "${COPPICE_SCHEMA:-coppice}".bulks;
 DROP TABLE "${COPPICE_SCHEMA:-coppice}".workers;
 DROP TABLE "${COPPICE_SCHEMA:-coppice}".marks;

@@ -76,14 +76,16 @@ type BulkSpec struct {
 // Canary lets a retry restore its oldest trees first. The others follow only if enough of these complete.
 type Canary struct {
 	Trees int // 1 to MaxCanaryTrees; with Only so many dead letters, and those that a finalizer would otherwise run without
-	// Share of the trees in which every restored job must complete, above 0 and at most 1. 0: all of them.
+	// Share of the trees in which every restored job must complete, with its new children and the finalizers that it lets run:
+	// above 0 and at most 1. 0: all of them.
 	Share float64
 	// Within is the time they have for it, counted from the restore of the last of them, MinCanaryWithin to
 	// MaxCanaryWithin. 0: DefaultCanaryWithin.
 	Within time.Duration
 }
 
-// BulkStop ends a retry when more than Share of the restored jobs that have ended since died again.
+// BulkStop ends a retry when more than Share of the restored jobs that have ended since died again. Jobs that are added below
+// restored ones meanwhile count as those do.
 type BulkStop struct {
 	Share float64 // 0 to less than 1; 0: a single one is too many
 	After int     // do not judge before so many jobs have ended; 0: DefaultStopAfter
@@ -211,7 +213,7 @@ type Bulk struct {
 	Resumed int64 // finalizers that a delete let go on
 	Refused int64 // entries that could not come back, or be deleted
 	Failed  int64 // entries whose trees the database refused
-	Died    int64 // of what came back, those that died again: the count is some seconds old, and ends at 100,000 new ones a look
+	Died    int64 // of what came back, and its new children that were judged, those that died: the count is some seconds old, and ends at 100,000 new ones a look
 	Sums    BulkSums
 	// RefusedBy says how many were refused for what; Refusals and Failures are the first of them.
 	RefusedBy map[RefusedBecause]int64

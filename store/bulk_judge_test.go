@@ -331,6 +331,7 @@ func TestAPurgeOfWhatDiedBeforeFailsNoCanary(t *testing.T) {
 	k.retention(tree.DefaultQueue, time.Hour)
 	require.Equal(t, 1, k.purge(tree.DefaultQueue))
 	k.finish(w, tree.DefaultQueue, 1)
+	k.finish(w, "parents", 1)
 	require.Equal(t, store.BulkDone, k.carry(b.ID).State)
 }
 

@@ -10,11 +10,13 @@ import (
 
 // purgeBulksSQL looks at the oldest bulk operations by bulks_pkey, SKIP LOCKED: one that has not ended
 // stays, and hides nothing behind it that is among the oldest. It locks them only if one is due, as
-// purgeAuditSQL does.
+// purgeAuditSQL does. What no step has counted of their children goes with them, by bulk_children_pkey.
 const purgeBulksSQL = `WITH old AS MATERIALIZED (
 		SELECT id, finished_at FROM {s}.bulks
 		WHERE (SELECT min(finished_at) FROM (SELECT finished_at FROM {s}.bulks ORDER BY id LIMIT $2::integer) o) < now() - $1::bigint * interval '1 microsecond'
 		ORDER BY id LIMIT $2::integer FOR UPDATE SKIP LOCKED
+	), uncounted AS (
+		DELETE FROM {s}.bulk_children WHERE bulk_id = ANY (ARRAY(SELECT id FROM old WHERE finished_at < now() - $1::bigint * interval '1 microsecond'))
 	)
 	DELETE FROM {s}.bulks b USING old o WHERE b.id = o.id AND o.finished_at < now() - $1::bigint * interval '1 microsecond'`
 

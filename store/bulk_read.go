@@ -36,6 +36,10 @@ type bulkNotes struct {
 	// Through and Lost are the trees of the canary that have ended, well or not, as far as it was looked at.
 	Through []int64 `json:"through,omitempty"`
 	Lost    []int64 `json:"lost,omitempty"`
+	// Above are the finalizers above the jobs of the canary that were live already, ascending, at most canaryAbove.
+	Above []int64 `json:"above,omitempty"`
+	// Children counts the jobs that were added below restored ones, and are judged with them.
+	Children int64 `json:"children,omitempty"`
 	// Often are the last entries that were refused because they died again and again: the refusal is taken back if their tree comes back by another.
 	Often []oftenRefused `json:"often,omitempty"`
 	// Later is what others had locked when its turn came, and Turn what of it has its turn now; nil: all else has not had its own yet.

@@ -34,6 +34,9 @@ func (s *Store) restoreEntries(ctx context.Context, tx Tx, b *bulkRow, t *attemp
 		}
 	}
 	fresh, err := s.newTrees(ctx, tx, b, got)
+	if err == nil && b.State == BulkCanary {
+		err = s.watchAbove(ctx, tx, b, got)
+	}
 	if err != nil {
 		return err
 	}

@@ -82,9 +82,9 @@ func (s *Store) fanOut(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, f F
 	var stopped, last bool
 	// By jobs_pkey.
 	err := tx.QueryRow(ctx, s.sql(`
-		SELECT root_id, round + 1, hold_below, queue, closing IS NOT NULL OR effect IS NOT NULL, attempt >= max_attempts FROM {s}.jobs
+		SELECT root_id, round + 1, hold_below, coalesce(bulk_id, 0), queue, closing IS NOT NULL OR effect IS NOT NULL, attempt >= max_attempts FROM {s}.jobs
 		WHERE id = $1::bigint AND claim_seq = $2::bigint AND worker_id = $3::bigint FOR UPDATE`),
-		int64(f.ID), f.Seq, int64(worker)).Scan(&on.root, &on.round, &on.held, &queue, &stopped, &last)
+		int64(f.ID), f.Seq, int64(worker)).Scan(&on.root, &on.round, &on.held, &on.bulk, &queue, &stopped, &last)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return &FannedOut{Lost: true}, nil
 	}
@@ -192,13 +192,16 @@ func (s *Store) insertGraft(ctx context.Context, tx Tx, plan *tree.Plan, on *gra
 	switch {
 	case len(plan.Specs) == 0:
 	case hasDedup(plan):
-		return s.insertSkipping(ctx, tx, plan, on)
+		plan, rows, err = s.insertSkipping(ctx, tx, plan, on)
 	case copies && len(plan.Specs) >= bulk:
 		var ids []int64
 		ids, err = s.copyIn(ctx, own.tx, plan, on)
 		rows = fresh(ids)
 	default:
 		rows, err = s.insertChunks(ctx, tx, plan, on)
+	}
+	if err == nil {
+		err = s.adopt(ctx, tx, on.bulk, rows)
 	}
 	return plan, rows, err
 }

@@ -27,6 +27,7 @@ type graft struct {
 	root   int64 // of the parent's tree
 	round  int32 // of the parent, that the children are made for
 	held   bool  // what is added is held like the parent
+	bulk   int64 // the parent's bulk operation; 0: none
 }
 
 // specArgs turns the specs at some places of the plan into the array parameters of insertText. Without ids,

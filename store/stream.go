@@ -108,7 +108,7 @@ func (s *Store) addChildren(ctx context.Context, tx Tx, parent tree.ID, plan *tr
 	}
 	on := graft{parent: int64(parent)}
 	// By jobs_pkey.
-	refused := s.openParent(ctx, tx, `SELECT root_id, round, hold_below, state, sealed, coalesce(closing, '') FROM {s}.jobs WHERE id = $1::bigint`+lock, &on)
+	refused := s.openParent(ctx, tx, `SELECT root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, '') FROM {s}.jobs WHERE id = $1::bigint`+lock, &on)
 	var not *NotOpenError
 	sealed := errors.As(refused, &not) && not.Sealed && not.Closing == "" // its children may all be there already, by their keys
 	if refused != nil && (lock == "" || !sealed) {
@@ -149,7 +149,7 @@ func (s *Store) addChildren(ctx context.Context, tx Tx, parent tree.ID, plan *tr
 		UPDATE {s}.jobs p SET pending = pending + $2::integer,
 			stalled_at = CASE WHEN (p.dead::float8 / greatest(`+childrenAll+` + $2::integer, 1))::real <= p.tolerate_ratio THEN NULL ELSE p.stalled_at END
 		WHERE id = $1::bigint
-		RETURNING root_id, round, hold_below, state, sealed, coalesce(closing, '')`, &on, int32(rest.Roots))
+		RETURNING root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, '')`, &on, int32(rest.Roots))
 	if err == nil && on != seen {
 		err = errParentChanged
 	}
@@ -200,7 +200,7 @@ func (s *Store) openParent(ctx context.Context, tx Tx, text string, on *graft, m
 	err := tx.query(ctx, s.sql(text), append([]any{on.parent}, more...), func(rows scanner) error {
 		for rows.Next() {
 			found = true
-			if err := rows.Scan(&on.root, &on.round, &on.held, &p.State, &p.Sealed, &p.Closing); err != nil {
+			if err := rows.Scan(&on.root, &on.round, &on.held, &on.bulk, &p.State, &p.Sealed, &p.Closing); err != nil {
 				return err
 			}
 		}
