@@ -21,8 +21,12 @@ const (
 	PassHistory = "history" // removes finished jobs, errors and audit past theirs
 )
 
-// noteLimit bounds how long the end of a pass that was interrupted takes to be written down: Stop waits for it.
-const noteLimit = 5 * time.Second
+// noteLimit bounds how long the end of a pass that was interrupted takes to be written down and reported. After Stop it is stopGrace, so that
+// Stop returns within a second.
+const (
+	noteLimit = 5 * time.Second
+	stopGrace = 700 * time.Millisecond
+)
 
 // did is what a pass did.
 type did struct {
@@ -108,22 +112,29 @@ func (r *Reaper) record(ctx context.Context, p pass, drain *DrainOptions) error 
 	}
 	noting, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(noteLimit, cancel) })()
+	defer context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(r.noteFor):
+		case <-r.over:
+		case <-noting.Done():
+		}
+		cancel()
+	})()
 	done, unnoted := r.store.EndPass(noting, id, what.rows, what.queues, err)
 	if unnoted != nil {
 		return errors.Join(err, unnoted)
 	}
-	r.report(done)
+	r.report(noting, done)
 	return err
 }
 
 // report logs a pass that did something, and tells who asked.
-func (r *Reaper) report(p *store.Pass) {
+func (r *Reaper) report(ctx context.Context, p *store.Pass) {
 	if p.Rows > 0 {
 		r.config.Logger.Info("coppice: a reaper's pass", "pass", p.Name, "rows", p.Rows, "queues", p.Queues, "took", *p.Took)
 	}
 	if r.config.OnPass != nil {
-		r.tell(*p)
+		r.tell(ctx, *p)
 	}
 }
 
@@ -132,8 +143,8 @@ const hookLimit = 10 * time.Second
 
 var errHookHangs = errors.New("it has not returned in time")
 
-// tell calls OnPass, unless an earlier call goes on for too long.
-func (r *Reaper) tell(p store.Pass) {
+// tell calls OnPass, unless an earlier call goes on for too long. It waits no longer than ctx lasts.
+func (r *Reaper) tell(ctx context.Context, p store.Pass) {
 	late := time.NewTimer(r.patience)
 	defer late.Stop()
 	hangs := func() {
@@ -150,6 +161,8 @@ func (r *Reaper) tell(p store.Pass) {
 		select {
 		case r.telling <- struct{}{}:
 			late.Reset(r.patience)
+		case <-ctx.Done():
+			return
 		case <-late.C:
 			hangs()
 			return
@@ -167,6 +180,7 @@ func (r *Reaper) tell(p store.Pass) {
 	case <-told:
 		r.hanging.Store(false)
 		r.hookFailures.Recovered()
+	case <-ctx.Done():
 	case <-late.C:
 		hangs()
 	}

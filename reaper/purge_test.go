@@ -279,6 +279,7 @@ func TestStopEndsAPassThatWaits(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `LOCK TABLE coppice.dead_jobs, coppice.history`)
 	require.NoError(t, err)
 	r := newReaper(t, s, reaper.Config{Purge: "@every 1s", History: "@every 1s"})
+	r.Unhurried()
 	require.NoError(t, r.Start())
 	require.Eventually(t, func() bool {
 		return number(t, db, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) >= 2
@@ -287,4 +288,27 @@ func TestStopEndsAPassThatWaits(t *testing.T) {
 	require.NoError(t, tx.Rollback(t.Context()))
 	require.Equal(t, map[string]int{"dead": 1}, count(t, db))
 	require.Zero(t, number(t, db, `SELECT count(*) FROM coppice.passes WHERE ended_at IS NULL`), "they say why they ended")
+}
+
+func TestStopWaitsNeitherForOnPassNorForAnEndThatCannotBeWritten(t *testing.T) {
+	t.Parallel()
+	s, db := newStore(t)
+	exec(t, db, `CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS $$ BEGIN PERFORM pg_advisory_xact_lock(42); RETURN new; END $$;
+		CREATE TRIGGER hang BEFORE UPDATE ON coppice.passes FOR EACH ROW WHEN (new.name = 'purge') EXECUTE FUNCTION hang()`)
+	tx, err := db.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
+	_, err = tx.Exec(t.Context(), `SELECT pg_advisory_xact_lock(42)`)
+	require.NoError(t, err)
+	called := make(chan struct{}, 10)
+	r := newReaper(t, s, reaper.Config{Purge: "@every 1s", History: "@every 1s", OnPass: func(store.Pass) {
+		called <- struct{}{}
+		<-t.Context().Done()
+	}})
+	r.OnlyStopHurries()
+	require.NoError(t, r.Start())
+	require.Eventually(t, func() bool {
+		return len(called) > 0 && number(t, db, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
+	}, 2*time.Minute, 20*time.Millisecond, "both hang")
+	stopsAtOnce(t, r)
 }

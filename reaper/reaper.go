@@ -82,6 +82,9 @@ type Reaper struct {
 	ctx    context.Context //nolint:containedctx // of every pass: cron's functions take none; ends at Stop
 	cancel context.CancelFunc
 
+	over           chan struct{} // closed grace after Stop: interrupted passes wait for nothing any more
+	grace, noteFor time.Duration // stopGrace and noteLimit, but for tests
+
 	bulkFailures, stepFailures *faultlog.Log // bulk operations are not found; a step of one fails
 
 	hookFailures *faultlog.Log // OnPass hangs
@@ -141,7 +144,7 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 		config.Location = time.UTC
 	}
 	config.Logger = faultlog.Guard(config.Logger)
-	r := &Reaper{store: st, config: config, telling: make(chan struct{}, 1), patience: hookLimit}
+	r := &Reaper{store: st, config: config, telling: make(chan struct{}, 1), patience: hookLimit, over: make(chan struct{}), grace: stopGrace, noteFor: noteLimit}
 	r.hookFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: a reaper's OnPass hangs; passes go on without it", "coppice: a reaper's OnPass returns again")
 	r.bulkFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: bulk operations on dead letters cannot be looked for; the next pass will try again",
 		"coppice: bulk operations on dead letters are looked for again")
@@ -189,12 +192,16 @@ func (r *Reaper) Start() error {
 	return nil
 }
 
-// Stop ends the schedule and interrupts the passes that run. It returns when they have ended, or with ctx's error.
+// Stop ends the schedule and interrupts the passes that run. It returns when they have ended, within a second, or with ctx's error. In
+// that time a pass may fail to write down its end, and a call of OnPass may not have returned.
 func (r *Reaper) Stop(ctx context.Context) error {
 	r.mu.Lock()
 	r.started = true // it will never start again
+	if r.ctx.Err() == nil {
+		r.cancel()
+		time.AfterFunc(r.grace, func() { close(r.over) })
+	}
 	r.mu.Unlock()
-	r.cancel()
 	select {
 	case <-r.cron.Stop().Done():
 		return nil

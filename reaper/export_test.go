@@ -1,0 +1,9 @@
+package reaper
+
+import "time"
+
+// Unhurried has Stop wait for interrupted passes to write down their ends, however slow the machine is.
+func (r *Reaper) Unhurried() { r.grace, r.noteFor = time.Hour, time.Hour }
+
+// OnlyStopHurries lifts the other time limits on the end of a pass.
+func (r *Reaper) OnlyStopHurries() { r.patience, r.noteFor = time.Hour, time.Hour }
