@@ -105,13 +105,19 @@ func (d *demo) chooseQueue(ctx context.Context) error {
 	return nil
 }
 
+// demoReaper configures the demo's reaper. The schema may be that of a service, whose own reapers decide how long errors, the audit and idle queues are kept.
+func demoReaper() reaper.Config {
+	forever := new(time.Duration)
+	return reaper.Config{Rescue: "@every 2s", KeepErrors: forever, KeepAudit: forever, KeepIdle: forever}
+}
+
 // work runs the tree, with a reaper beside the worker.
 func (d *demo) work(ctx context.Context) (sourcestats.Report, error) {
 	client, err := engine.NewClient(d.store.Pool(), engine.ClientConfig{Schema: d.store.Schema()})
 	if err != nil {
 		return sourcestats.Report{}, err
 	}
-	upkeep, err := reaper.New(d.store, reaper.Config{Rescue: "@every 2s"})
+	upkeep, err := reaper.New(d.store, demoReaper())
 	if err != nil {
 		return sourcestats.Report{}, err
 	}

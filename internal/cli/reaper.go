@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func (a *App) reaper(g *globals) *cobra.Command {
@@ -39,15 +40,19 @@ type passJSON struct {
 
 func (a *App) reaperRun(g *globals) *cobra.Command {
 	var asJSON, drain bool
+	var keepErrors, keepAudit, keepIdle days // zero: for ever
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Do what a reaper does, once and now",
 		Long: `Do what a reaper does, once and now, whatever else runs:
 
   rescue   takes back the jobs of dead workers, and closes what is past its deadline or was never sealed
-  upkeep   makes the history's partitions, and forgets queues that nobody has used for a month
+  upkeep   makes the history's partitions, and with --keep-idle forgets queues that nobody uses
   purge    removes dead letters past their queue's retention, at most ` + count(store.PurgeLimit) + ` of a queue
-  history  removes finished jobs past theirs, old errors of jobs that are gone, and old rows of the audit
+  history  removes finished jobs past theirs; with --keep-errors and --keep-audit also old errors and old audit
+
+How long errors, the audit and idle queues are kept is set in the programs that run reapers, and the database does not
+know it. So this command removes none of them unless a flag says how long to keep them.
 
 It also does a step of each bulk operation on dead letters that is on its way ("coppice dlq bulk list").
 
@@ -56,13 +61,21 @@ With --drain it goes on until nothing that is due is left, and reads all of the 
   coppice reaper run --drain --json | jq 'map(.rows) | add'`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			for name, keep := range map[string]days{"keep-errors": keepErrors, "keep-audit": keepAudit, "keep-idle": keepIdle} {
+				if cmd.Flags().Changed(name) && (keep.Duration <= 0 || keep.Duration > tree.MaxDuration) {
+					return usage(cmd, "--%s is more than 0 and at most %s; leave it out to remove nothing", name, duration(tree.MaxDuration))
+				}
+			}
 			db, st, err := a.open(cmd.Context(), g)
 			if err != nil {
 				return err
 			}
 			defer db.close(cmd.Context())
 			passes := []store.Pass{}
-			r, err := reaper.New(st, reaper.Config{OnPass: func(p store.Pass) { passes = append(passes, p) }})
+			r, err := reaper.New(st, reaper.Config{
+				KeepErrors: &keepErrors.Duration, KeepAudit: &keepAudit.Duration, KeepIdle: &keepIdle.Duration,
+				OnPass: func(p store.Pass) { passes = append(passes, p) },
+			})
 			if err != nil {
 				return err
 			}
@@ -78,6 +91,9 @@ With --drain it goes on until nothing that is due is left, and reads all of the 
 		},
 	}
 	cmd.Flags().BoolVar(&drain, "drain", false, "go on until nothing that is due is left")
+	cmd.Flags().Var(&keepErrors, "keep-errors", "remove older errors of jobs that are gone, as in 30d")
+	cmd.Flags().Var(&keepAudit, "keep-audit", "remove older audit and ended bulk operations, as in 400d")
+	cmd.Flags().Var(&keepIdle, "keep-idle", "forget queues that nobody has used for so long, as in 30d")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

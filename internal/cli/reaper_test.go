@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/reaper"
+	"github.com/coppicehq/coppice/store"
 )
 
 func TestAReaperByHandAndWhatItDid(t *testing.T) {
@@ -130,4 +133,28 @@ func TestWhoeverHasDeadLettersPurgedHearsOfTheFinalizersThatRunWithoutThem(t *te
 	w.run("queue", "retention", "mail", "--dead", "2h").fails(exitUsage, "1 dead letter of queue mail"+goesOn)
 	w.run("queue", "retention", "mail", "--dead", "2h", "--yes").ok()
 	w.run("dlq", "unkeep", "--queue", "mail").fails(exitUsage, "1 dead letter is older than its queue keeps them, and"+goesOn)
+}
+
+func TestCommandsRemoveOldErrorsAndAuditOnlyWhenToldTo(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.exec(`INSERT INTO {s}.audit (at, action, actor) VALUES (now() - interval '500 days', 'pause', 'ann');
+		INSERT INTO {s}.job_errors (at, job_id, root_id, attempt, round, outcome, error) VALUES (now() - interval '500 days', 1, 1, 1, 0, 'error', 'old')`)
+	left := func() (n [2]int) {
+		require.NoError(t, w.Pool.QueryRow(t.Context(),
+			`SELECT (SELECT count(*) FROM coppice.job_errors), (SELECT count(*) FROM coppice.audit)`).Scan(&n[0], &n[1]))
+		return n
+	}
+	st, err := store.New(w.Pool, w.Schema)
+	require.NoError(t, err)
+	demos, err := reaper.New(st, demoReaper())
+	require.NoError(t, err)
+	require.NoError(t, demos.Drain(t.Context(), reaper.DrainOptions{}))
+	w.run("reaper", "run", "--drain").ok()
+	require.Equal(t, [2]int{1, 1}, left())
+	w.run("reaper", "run", "--drain", "--keep-errors", "30d", "--keep-audit", "600d").ok()
+	require.Equal(t, [2]int{0, 1}, left())
+	w.run("reaper", "run", "--keep-audit", "400d", "--keep-idle", "30d").ok()
+	require.Equal(t, [2]int{0, 0}, left())
+	w.run("reaper", "run", "--keep-audit", "0").fails(exitUsage, "leave it out")
 }
