@@ -11,7 +11,8 @@ import (
 )
 
 // byFlags gives a command that changes something its --actor and --why, for the audit. What the audit
-// cannot take is refused before anything is counted or asked.
+// cannot take is refused before anything is counted or asked. --reason is the same as --why, unless the command has it
+// already, as a filter of dead letters.
 func byFlags(cmd *cobra.Command, by *store.By) {
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if err := by.Check(); err != nil {
@@ -21,6 +22,9 @@ func byFlags(cmd *cobra.Command, by *store.By) {
 	}
 	cmd.Flags().StringVar(&by.Actor, "actor", whoAmI(), "who does this, for the audit")
 	cmd.Flags().StringVar(&by.Reason, "why", "", "why, for the audit")
+	if cmd.Flags().Lookup("reason") == nil {
+		cmd.Flags().StringVar(&by.Reason, "reason", "", "the same as --why")
+	}
 }
 
 // whoAmI is user@host.

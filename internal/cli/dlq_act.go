@@ -185,7 +185,8 @@ repeat it. If the step was done, say so first: coppice dlq edit ID --step-done N
   --spread    and by up to so much more, evenly, so that what has recovered is not run over; not with --rate
   --rate      so many dead letters a second, over time: a tree comes back whole, and the next one waits accordingly
   --canary    so many trees first, with --only dead letters; the others follow if enough of them come through in time.
-              What no retry can mend would fail it: take what died alike, with --fingerprint and --only
+              What no retry can mend would fail it: take what died alike, with --fingerprint and --only.
+              Dead letters that a finalizer would otherwise run without come back together, however many they are
   --stop      stop by itself when more than this share of what came back died again, once --stop-after have ended
   --leave     start it and do not follow it
 
@@ -387,6 +388,9 @@ func (a *App) writeRetry(r retryJSON) error {
 	}
 	if r.DryRun && r.More {
 		fmt.Fprintf(a.Out, "that is of the oldest %s; %s match\n", count(dlq.PlanEntries), plural(*r.Matched, "dead letter", "dead letters"))
+	}
+	if r.DryRun && len(r.Sample) > 0 {
+		fmt.Fprintf(a.Out, "  such as %s\n", strings.Trim(fmt.Sprint(r.Sample), "[]"))
 	}
 	if r.Groups > 0 {
 		fmt.Fprintf(a.Out, "  live jobs of %s wait for what is put off, which comes before them\n", plural(r.Groups, "group", "groups"))

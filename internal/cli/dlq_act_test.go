@@ -399,3 +399,29 @@ func TestADeleteOfWhichAllIsRefusedIsANegativeAnswer(t *testing.T) {
 	require.Equal(t, exitFailed, w.run("dlq", "delete", "6").code)
 	w.run("dlq", "delete", "--queue", "none", "--yes").ok()
 }
+
+func TestReasonGoesToTheAuditWhereItIsNoFilter(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.put("jobs", row{"id": 1})
+	w.put("dead_jobs", row{"id": 2})
+	w.run("tree", "hold", "1", "--yes", "--reason", "a").ok()
+	w.run("job", "release", "1", "--yes", "--reason", "b").ok()
+	w.run("queue", "pause", "q", "--yes", "--reason", "c").ok()
+	require.Equal(t, "1 dead letter held against retention\n", w.run("dlq", "hold", "--reason", "fatal", "--why", "d").ok())
+	require.Equal(t, "1 dead letter let go of\n", w.run("dlq", "release", "2", "--why", "e").ok())
+	var reasons string
+	require.NoError(t, w.Pool.QueryRow(t.Context(), `SELECT string_agg(reason, '' ORDER BY id) FROM coppice.audit`).Scan(&reasons))
+	require.Equal(t, "abcde", reasons)
+}
+
+func TestARetryOfWhatMatchesShowsASampleAndTakesAPaceAndACanary(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.put("dead_jobs", row{"id": 1})
+	w.put("dead_jobs", row{"id": 2})
+	require.Contains(t, w.run("dlq", "retry", "--matching", "--queue", "q", "--dry-run").ok(), "\n  such as 1 2\n")
+	got := readJSON[retryJSON](w.run("dlq", "retry", "--matching", "--queue", "q", "--rate", "500", "--canary", "20", "--yes", "--json"))
+	require.Equal(t, 2, got.Jobs)
+	require.Len(t, got.Bulk.Canary.Restored, 2)
+}

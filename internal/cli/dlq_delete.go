@@ -198,14 +198,15 @@ func notDead(ctx context.Context, letters *dlq.Letters, ids []tree.ID) (refused 
 func (a *App) dlqKeep(g *globals, keep bool) *cobra.Command {
 	var asJSON, yes bool
 	var by store.By
-	name, short, done, asks := "keep", "Hold dead letters against retention", "held against retention", ""
+	name, alias, short, done, asks := "keep", "hold", "Hold dead letters against retention", "held against retention", ""
 	if !keep {
-		name, short, done = "unkeep", "Let go of dead letters that are held against retention", "let go of"
+		name, alias, short, done = "unkeep", "release", "Let go of dead letters that are held against retention", "let go of"
 		asks = "It asks if the next pass of a reaper would delete some of them.\n\n"
 	}
 	cmd := &cobra.Command{
-		Use:   name + " [ID ...]",
-		Short: short,
+		Use:     name + " [ID ...]",
+		Aliases: []string{alias},
+		Short:   short,
 		Long: short + `,
 those that are named or all that match a filter. What is held is not purged however old it is; retries and deletes
 take it as before. What is dead below it is purged in its time: --tree means a whole tree.
