@@ -267,14 +267,17 @@ func (k *kit) until(done <-chan error, reached func() bool) (ended bool, err err
 }
 
 // TestEveryPairOfMovesEndsAsOneAfterTheOther stops each move in the middle of a transaction, after its first, second and
-// third change, lets another move run into it, and expects that all ends as if one had come after the other. Each run tries a quarter of the
-// pairs, that of the seed if there is one, and those that found a fault once; make soak tries all.
+// third change, lets another move run into it, and expects that all ends as if one had come after the other. Each run tries every pair of
+// the twelve main moves in both orders, those that found a fault once, and some others by the seed; make soak tries all.
 func TestEveryPairOfMovesEndsAsOneAfterTheOther(t *testing.T) {
 	t.Parallel()
 	all := moves()
 	var known sync.Map // what two moves come to, one after the other: the same on every database
-	seed := cmp.Or(os.Getenv(testdb.SeedEnv), fmt.Sprint(rand.Uint32()))
-	t.Logf("%s=%s tries the same pairs again", testdb.SeedEnv, seed)
+	seed := seedOf(t)
+	main := []string{
+		"settle complete", "settle dead", "fan out", "seal", "add children", "cancel tree", "fail fast", "hold", "release", "snooze", "replace", "run now",
+	}
+	require.Subset(t, slices.Collect(maps.Keys(all)), main)
 	for n := range databases {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
@@ -287,7 +290,8 @@ func TestEveryPairOfMovesEndsAsOneAfterTheOther(t *testing.T) {
 			defer func() { _ = gate.Close(context.Background()) }()
 			for _, pair := range pairsOn(n, all, all) {
 				first, second := pair[0], pair[1]
-				if first != "cancel branch" && !sampled(4, seed, min(first, second), max(first, second)) {
+				always := first == "cancel branch" || first != second && slices.Contains(main, first) && slices.Contains(main, second)
+				if !always && !sampled(23, seed, min(first, second), max(first, second)) {
 					continue
 				}
 				var serial []string
@@ -311,6 +315,14 @@ func TestEveryPairOfMovesEndsAsOneAfterTheOther(t *testing.T) {
 			}
 		})
 	}
+}
+
+// seedOf is the seed by which a test samples pairs: that of the environment, or a new one.
+func seedOf(t *testing.T) string {
+	t.Helper()
+	seed := cmp.Or(os.Getenv(testdb.SeedEnv), fmt.Sprint(rand.Uint32()))
+	t.Logf("%s=%s tries the same pairs again", testdb.SeedEnv, seed)
+	return seed
 }
 
 // databases is on how many databases, side by side, a test tries its pairs. More take longer: each connection to each plans every statement anew.

@@ -447,6 +447,20 @@ func sampled(n int, of ...any) bool {
 	return h.Sum32()%uint32(n) == 0
 }
 
+// rivals are what every run sets against a restore of the whole tree: the last sibling's settle, the parent's claim, a cancellation, a fail-fast, a
+// fan-out, a purge, a delete, an edit, and restores of the same tree and of its neighbour.
+func rivals() []string {
+	return []string{
+		"complete waits.live", "kill waits.live", "claim ready", "cancel tree", "fail fast", "fan out runs",
+		"purge waits.dead", "delete waits.dead", "edit", "restore", "restore only waits", "restore stump",
+	}
+}
+
+// mainPair says whether a pair is always tried, at every point at which its first can be stopped. Others are sampled; make soak tries all.
+func mainPair(first, second string) bool {
+	return first == "restore" && slices.Contains(rivals(), second) || second == "restore" && slices.Contains(rivals(), first)
+}
+
 // merged is several maps as one.
 func merged(several ...map[string]felling) map[string]felling {
 	all := map[string]felling{}
@@ -462,7 +476,9 @@ func TestARestoreStoppedBeforeAnyStatementEndsAsIfItHadBeenAlone(t *testing.T) {
 	t.Parallel()
 	stopped := merged(restores(), removals())
 	all := merged(stopped, happenings())
+	require.Subset(t, slices.Collect(maps.Keys(all)), rivals())
 	var serial serially
+	seed := seedOf(t)
 	for n := range databases {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
@@ -472,11 +488,12 @@ func TestARestoreStoppedBeforeAnyStatementEndsAsIfItHadBeenAlone(t *testing.T) {
 			b := k.session("second")
 			for _, pair := range pairsOn(n, stopped, all) {
 				first, second := pair[0], pair[1]
-				if !sampled(25, first, second) {
+				always := mainPair(first, second)
+				if !always && !sampled(79, seed, first, second) {
 					continue
 				}
 				for at, ended := 1, false; !ended; at++ {
-					if !sampled(5, first, second, at) && at < 30 {
+					if !always && !sampled(5, seed, first, second, at) && at < 30 {
 						continue
 					}
 					d.regrow()
@@ -523,6 +540,7 @@ func TestARestoreRunsIntoWhatIsInTheMiddle(t *testing.T) {
 	into := merged(restores(), removals())
 	all := merged(into, happenings())
 	var serial serially
+	seed := seedOf(t)
 	for n := range databases {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
@@ -536,7 +554,7 @@ func TestARestoreRunsIntoWhatIsInTheMiddle(t *testing.T) {
 			defer func() { _ = gate.Close(context.Background()) }()
 			for _, pair := range pairsOn(n, happenings(), into) {
 				first, second := pair[0], pair[1]
-				if !sampled(20, first, second) {
+				if !mainPair(first, second) && !sampled(37, seed, first, second) {
 					continue
 				}
 				for at := 1; at <= 4; at++ {
