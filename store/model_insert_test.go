@@ -54,6 +54,7 @@ func (m *machine) draw(t *rapid.T, depth int, d *drawn, parent int) *tree.Node {
 	job := &modelJob{
 		State: tree.Ready, Priority: rapid.IntRange(-1, 1).Draw(t, "priority"), Sealed: true, Queue: queueOf(t),
 		Group: m.anyKey(t, "group", "g", "h"), Limit: m.anyKey(t, "limit", "l", "m"), Key: m.anyKey(t, "key", "a", "b", "c", "d", "e"),
+		Deadline: rapid.IntRange(0, 3).Draw(t, "deadline") == 0,
 	}
 	if m.again != "" && parent < 0 {
 		job.Key = m.again
@@ -91,6 +92,9 @@ func options(spec *modelSpec, job *modelJob) []tree.Option {
 	}
 	if spec.later {
 		all = append(all, tree.Delay(time.Hour))
+	}
+	if job.Deadline {
+		all = append(all, tree.Deadline(24*time.Hour))
 	}
 	if !job.Sealed {
 		all = append(all, tree.Open(time.Hour))
@@ -369,5 +373,6 @@ func (m *model) replace(id tree.ID, by *modelJob, spec *modelSpec) bool {
 	m.specs[id] = spec
 	j.State, j.Priority, j.Queue, j.Group, j.Limit = by.State, by.Priority, by.Queue, by.Group, by.Limit
 	j.Seq, j.Attempt, j.Lost, j.Snoozes = j.Seq+1, 0, 0, 0
+	j.Deadline, j.Progress, j.Checkpoint = by.Deadline, 0, ""
 	return true
 }

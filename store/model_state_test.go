@@ -10,29 +10,32 @@ import (
 
 // modelJob is a job as the model has it: the columns that the protocols decide about.
 type modelJob struct {
-	ID        tree.ID
-	Parent    tree.ID
-	State     tree.State
-	Held      bool
-	HoldBelow bool
-	Closing   string
-	Priority  int
-	Sealed    bool
-	Queue     string
-	Group     string
-	Limit     string
-	Key       string // its dedup key; of one that has ended or is dead, the one that it had
-	Seq       int64
-	Worker    tree.WorkerID // of a live job
-	Attempt   int
-	Snoozes   int
-	Lost      int
-	Round     int
-	Pending   int
-	Completed int
-	Dead      int
-	Cancelled int
-	Results   int // kept for it
+	ID         tree.ID
+	Parent     tree.ID
+	State      tree.State
+	Held       bool
+	HoldBelow  bool
+	Closing    string
+	Priority   int
+	Sealed     bool
+	Queue      string
+	Group      string
+	Limit      string
+	Key        string // its dedup key; of one that has ended or is dead, the one that it had
+	Seq        int64
+	Worker     tree.WorkerID // of a live job
+	Attempt    int
+	Snoozes    int
+	Lost       int
+	Round      int
+	Pending    int
+	Completed  int
+	Dead       int
+	Cancelled  int
+	Results    int  // kept for it
+	Deadline   bool // it has one
+	Progress   float32
+	Checkpoint string
 }
 
 // modelSpec is what does not change, unless another insert replaces the job.

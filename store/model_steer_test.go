@@ -127,6 +127,47 @@ func (m *machine) cancelSome(t *rapid.T) {
 	require.Equal(t, before-after, out.Cancelled+out.DeadLettered)
 }
 
+// passDeadline lets the deadline of a live job pass, whether it is held or not. What is below it is left to a sweep.
+func (m *machine) passDeadline(t *rapid.T) {
+	due := m.some(func(j *modelJob) bool { return j.Deadline && j.State.Live() })
+	if len(due) == 0 {
+		t.Skip("nothing has a deadline")
+	}
+	j := rapid.SampledFrom(due).Draw(t, "job")
+	m.exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' WHERE id = $1`, int64(j.ID))
+	_, err := m.CloseOverdue(m.t.Context(), 10)
+	require.NoError(t, err)
+	if j.Closing != "" {
+		return
+	}
+	j.Closing = string(tree.Cancelled)
+	if j.State != tree.Running && j.Pending == 0 {
+		m.end(j, j.Closing)
+	}
+}
+
+// saveProgress records progress under a claim of any age and any worker's name. Only the claim that holds changes anything.
+func (m *machine) saveProgress(t *rapid.T) {
+	if len(m.old) == 0 {
+		t.Skip("nothing was claimed")
+	}
+	w := rapid.SampledFrom(m.workers).Draw(t, "worker")
+	old := &m.old[rapid.IntRange(0, len(m.old)-1).Draw(t, "old claim")]
+	c := rapid.SampledFrom(append(m.current(w), old)).Draw(t, "claim")
+	fraction := rapid.SampledFrom([]float32{0.25, 0.5, 1}).Draw(t, "fraction")
+	checkpoint := rapid.SampledFrom([][]byte{[]byte(`1`), []byte(`{"at": 2}`), nil}).Draw(t, "checkpoint")
+	held, err := m.SaveProgress(m.t.Context(), w, c.Fence, float64(fraction), checkpoint)
+	require.NoError(t, err)
+	j := m.jobs[c.ID]
+	require.Equal(t, j.State == tree.Running && j.Worker == w && j.Seq == c.Seq, held)
+	if held {
+		j.Progress = fraction
+		if checkpoint != nil {
+			j.Checkpoint = string(checkpoint)
+		}
+	}
+}
+
 // sweepSome closes as much of some tree as can be closed now.
 func (m *machine) sweepSome(t *rapid.T) {
 	roots, err := m.ClosingTrees(m.t.Context(), 0, 1_000)

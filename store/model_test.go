@@ -109,6 +109,8 @@ func (k *kit) walk(t *rapid.T, steps *int) {
 		"add":       m.addSome,
 		"seal":      m.sealSome,
 		"give up":   m.giveUpSome,
+		"deadline":  m.passDeadline,
+		"progress":  m.saveProgress,
 		"run now":   m.runNow,
 		"priority":  m.reprioritise,
 		"pause":     m.pause,
@@ -257,7 +259,8 @@ func (m *machine) rescueOne(t *rapid.T) {
 // compare holds every row against the model, and checks the invariants.
 func (m *machine) compare(t *rapid.T) {
 	const columns = `j.id, coalesce(j.parent_id, 0), j.state, j.held, j.hold_below, coalesce(j.closing, ''), j.priority, j.sealed, j.queue, coalesce(j.group_key, ''), coalesce(j.limit_key, ''), coalesce(%s, ''), j.claim_seq, %s, j.attempt, j.snoozes, j.lost, j.round,
-		j.pending, j.completed, j.dead, j.cancelled, (SELECT count(*) FROM coppice.results r WHERE r.parent_id = j.id)`
+		j.pending, j.completed, j.dead, j.cancelled, (SELECT count(*) FROM coppice.results r WHERE r.parent_id = j.id),
+		j.deadline_at IS NOT NULL, coalesce(j.progress, 0), coalesce(j.checkpoint::text, '')`
 	rows, err := m.db.Pool.Query(m.t.Context(), `
 		SELECT `+fmt.Sprintf(columns, "j.dedup_key", "coalesce(j.worker_id, 0)")+` FROM coppice.jobs j
 		UNION ALL SELECT `+fmt.Sprintf(columns, "j.dropped_key", "0")+` FROM coppice.dead_jobs j
