@@ -237,7 +237,7 @@ func (c *claimer) shed() {
 		c.begun, c.begunAt = n, now
 		return
 	}
-	if now-c.begunAt < stuckAfter {
+	if now-c.begunAt < c.worker.shedAfter {
 		return
 	}
 	c.meanRun.Store(max(c.meanRun.Load(), int64(stuckAfter)))

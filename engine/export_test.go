@@ -5,6 +5,12 @@ import "time"
 // BeatSoon has the worker renew its lease now, and do what is due with every beat: no test need have a lease so short that a busy machine loses it.
 func (w *Worker) BeatSoon() { w.renewSoon() }
 
+// FetchAhead has the worker take the jobs of a queue for short ones, and keep what it claims ahead however long its slots are busy. It may hold no job yet.
+func (w *Worker) FetchAhead(queue string) {
+	w.shedAfter = time.Hour
+	w.lanes[queue].meanRun.Store(int64(time.Microsecond))
+}
+
 // Telling reports whether a goroutine sends wake-ups.
 func (c *Client) Telling() bool {
 	c.notes.mu.Lock()

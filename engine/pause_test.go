@@ -2,7 +2,6 @@ package engine_test
 
 import (
 	"context"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,18 +22,15 @@ func TestAPausedQueueStartsNothingAndGivesBackWhatHasNotStarted(t *testing.T) {
 			t.Parallel()
 			k := newKit(t)
 			by := store.By{Actor: "me", Reason: "the database is tired"}
-			var fast atomic.Bool
-			fast.Store(true)
 			started, carryOn := make(chan tree.ID, 1_000), make(chan struct{})
 			k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
-				if !fast.Load() {
-					started <- 0
-					<-carryOn
-				}
+				started <- 0
+				<-carryOn
 				return nil, nil
 			})
 			config.Queues = map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 2}}
-			k.work(config)
+			w := k.work(config)
+			w.FetchAhead(tree.DefaultQueue)
 			many := func(n int) []*tree.Node {
 				nodes := make([]*tree.Node, n)
 				for i := range nodes {
@@ -42,15 +38,11 @@ func TestAPausedQueueStartsNothingAndGivesBackWhatHasNotStarted(t *testing.T) {
 				}
 				return nodes
 			}
-			// Short jobs first, so that the worker fetches ahead.
-			_, err := k.InsertMany(t.Context(), many(300)...)
-			require.NoError(t, err)
-			k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.history`) == 300 }, "the short jobs did not end")
-			fast.Store(false)
-			_, err = k.InsertMany(t.Context(), many(200)...)
+			_, err := k.InsertMany(t.Context(), many(200)...)
 			require.NoError(t, err)
 			receive(t, started)
 			receive(t, started)
+			k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE state = 'running'`) > 2 }, "nothing was claimed ahead")
 
 			changed, err := k.Store().PauseQueue(t.Context(), tree.DefaultQueue, by)
 			require.NoError(t, err)
@@ -69,7 +61,7 @@ func TestAPausedQueueStartsNothingAndGivesBackWhatHasNotStarted(t *testing.T) {
 			changed, err = k.Store().ResumeQueue(t.Context(), tree.DefaultQueue, by)
 			require.NoError(t, err)
 			require.True(t, changed)
-			k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.history`) == 500 }, "the queue did not go on")
+			k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.history`) == 200 }, "the queue did not go on")
 			require.Equal(t, 1, one[int](k, `SELECT max(attempt) FROM coppice.history`))
 			require.Equal(t, 2, one[int](k, `SELECT count(*) FROM coppice.audit WHERE actor = 'me' AND reason = 'the database is tired' AND queue = 'default'`))
 		})

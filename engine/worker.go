@@ -39,6 +39,7 @@ type Worker struct {
 
 	workKinds, finalizeKinds []string
 	lanes                    map[string]*lane
+	shedAfter                time.Duration // stuckAfter, but for tests
 	held                     *claims
 	sweeper                  *sweeper
 	settler                  *settler
@@ -128,6 +129,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	w.noReaper = faultlog.Once(config.Logger, slog.LevelWarn,
 		"coppice: nobody takes back the jobs of workers that died: they stay running", "coppice: the jobs of workers that died are taken back again")
 	w.workKinds, w.finalizeKinds = sortedKeys(w.work), sortedKeys(w.finalize)
+	w.shedAfter = stuckAfter
 	w.lanes = make(map[string]*lane, len(config.Queues))
 	for name, q := range config.Queues {
 		w.lanes[name] = newLane(w, name, q.MaxRunning)
