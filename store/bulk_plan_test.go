@@ -65,7 +65,19 @@ func TestStepsOfABulkTouchPagesByWhatTheyTakeAndNotByTheTables(t *testing.T) {
 			for _, f := range []store.DeadFilter{{All: true}, {Kind: "task"}, {Queue: "wide"}} {
 				step(k.bulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f, Pace: 10}).ID)
 			}
-			_, err := s.Bulk(t.Context(), b.ID)
+			// With Only, below a live finalizer that could run without the second entry; and one of them fans out.
+			few := k.insert(parentOf(0, "top", tree.OnDead(tree.Proceed)).Add(parentOf(0, "few"), parentOf(0, "few"), parentOf(0, "few")))
+			k.kill(w, "few", 3)
+			only := k.bulk(store.BulkSpec{Kind: store.BulkRetry, IDs: few[1:3], Options: store.RestoreOptions{Only: true}, Canary: &store.Canary{Trees: 1}})
+			require.EqualValues(t, 2, step(only.ID).Jobs)
+			from := len(r.sent)
+			_, err := s.FanOut(t.Context(), w, k.claim(w, "few", 1)[0].Fence, fanOutOf(t, tree.New(task{})))
+			require.NoError(t, err)
+			r.sent = append(r.sent[:from], slices.DeleteFunc(r.sent[from:], func(st statement) bool { // its insert cannot be repeated
+				return strings.Contains(st.sql, "coppice") && !strings.Contains(st.sql, "bulk_children")
+			})...)
+			require.Equal(t, store.BulkCanary, step(only.ID).State)
+			_, err = s.Bulk(t.Context(), b.ID)
 			require.NoError(t, err)
 			_, err = s.Bulks(t.Context(), 0, 10)
 			require.NoError(t, err)

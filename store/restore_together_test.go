@@ -53,7 +53,8 @@ func TestABulkWithOnlyOrphansNothingThatItMeans(t *testing.T) {
 		{"it is reopened", parentOf(5, "top", proceeds), func() { k.finish(w, "top", 1) }, true, []int64{5}},
 		{
 			"it is further up", parentOf(0, "top", proceeds).Add(parentOf(2, "mid"), parentOf(3, "mid", proceeds)),
-			func() { k.kill(w, "mid", 1) }, false, []int64{5, 6},
+			func() { k.kill(w, "mid", 1) }, false,
+			[]int64{5, 6},
 		},
 	} {
 		ids := k.insert(c.root)
