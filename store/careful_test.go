@@ -445,7 +445,12 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 4}, me()))
 	_, err := k.LimitQueue(t.Context(), "q", 6, me())
 	require.NoError(t, err)
+	const tokens, beyond = 20, 10 // the bucket gets its next token tomorrow
+	require.NoError(t, k.SetLimit(t.Context(), "bucket", store.Limit{Rate: 1. / 86_400, Burst: tokens}, me()))
 	var nodes []*tree.Node
+	for i := range tokens + beyond {
+		nodes = append(nodes, tree.New(task{}, tree.Queue([]string{"q", "r"}[i%2]), tree.Limit("bucket")))
+	}
 	for i := range 120 {
 		nodes = append(nodes, tree.New(task{}, tree.Queue([]string{"q", "r"}[i%2]), tree.Group(fmt.Sprint(i%7)), tree.Limit("l")),
 			tree.New(task{}, tree.Queue("q"), tree.Limit("l")), tree.New(task{}, tree.Queue("r"), tree.Group(fmt.Sprint(i%7))))
@@ -467,7 +472,7 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 				}
 				if len(got.Jobs) == 0 {
 					idle++
-					if k.number(`SELECT count(*) FROM coppice.jobs`) == 0 {
+					if k.number(`SELECT count(*) FROM coppice.jobs`) <= beyond {
 						return
 					}
 					continue
@@ -478,6 +483,9 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 					e := ending(c, []store.End{store.EndCompleted, store.EndCompleted, store.EndReleased, store.EndRetry}[random.IntN(4)])
 					if e.End == store.EndRetry {
 						e = failed(c)
+					}
+					if c.Keys.Limit == "bucket" { // so that each job takes one token
+						e = completed(c)
 					}
 					e.Keys = c.Keys
 					mu.Lock()
@@ -498,7 +506,8 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 	}
 	workers.Wait()
 	require.Zero(t, k.number(`SELECT count(*) FROM over`), "limits that did not hold")
-	require.Zero(t, k.number(`SELECT count(*) FROM coppice.jobs WHERE state <> 'running' AND attempt < max_attempts`), "jobs that nobody looked at any more")
+	require.Equal(t, tokens, k.number(`SELECT count(*) FROM coppice.history WHERE limit_key = 'bucket'`), "starts from the bucket")
+	require.Equal(t, beyond, k.number(`SELECT count(*) FROM coppice.jobs WHERE state <> 'running' AND attempt < max_attempts`), "jobs that nobody looked at any more")
 }
 
 func TestAClaimOfGroupsGivesNoSlotPastAJobWithALimit(t *testing.T) {

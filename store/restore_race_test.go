@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -14,18 +15,23 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked restores random dead letters of trees that span queues a and b, in all
-// ways at once, while workers claim and settle batches from both in opposite order, others insert, hold, delete and purge.
+// TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked restores random dead letters of trees that span two queues and two groups, in all
+// ways at once, while workers claim and settle batches from both in opposite order, others insert, hold, delete, purge, cancel,
+// dead-letter by hand, rescue and pause.
 func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
-	const parties = 7
+	const parties = 8
 	s := k.onPool(parties)
 	w := [2]tree.WorkerID{k.worker(), k.worker()}
 	queues := [2]string{"a", "b"}
 	wood := func(r *rand.Rand, inner bool) *tree.Node {
 		policies := []tree.DeadPolicy{tree.Wait, tree.Proceed, tree.Proceed, tree.Fail}
-		return tree.New(task{}, tree.Queue(queues[r.IntN(2)]), tree.OnDead(policies[r.IntN(4)]), tree.Priority(map[bool]int{true: -1}[inner]))
+		n := tree.New(task{}, tree.Queue(queues[r.IntN(2)]), tree.OnDead(policies[r.IntN(4)]), tree.Priority(map[bool]int{true: -1}[inner]))
+		if r.IntN(8) == 0 {
+			return n.With(tree.Group(fmt.Sprint(r.IntN(2))))
+		}
+		return n
 	}
 	grow := func(r *rand.Rand) *tree.Node {
 		root := wood(r, true)
@@ -81,6 +87,9 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 	}
 	work := func(worker tree.WorkerID, r *rand.Rand, queue string, fails bool) error {
 		claims, err := s.Claim(ctx, request(worker, queue, 20))
+		if store.IsLockedOut(err) { // as a worker does, it asks again later
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -108,6 +117,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 		return nil
 	}
 	require.NoError(t, insert(rand.New(rand.NewPCG(0, 0))))
+	k.exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ('a', interval '1 second'), ('b', interval '1 second')`)
 	party(1, n/3, insert)
 	for i := range w {
 		party(uint64(2+i), n, func(r *rand.Rand) error {
@@ -149,16 +159,25 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 		}
 		return nil
 	})
-	k.exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ('a', interval '1 second'), ('b', interval '1 second')`)
+	party(8, n/3, func(r *rand.Rand) error {
+		return calmly(func() error { return k.meddle(ctx, s, r, known(r, 1)[0]) })
+	})
 	require.NoError(t, g.Wait())
 	ctx = t.Context()
 	t.Log(len(all), "jobs,", restored, "restored")
 	require.Positive(t, restored)
 
 	// Work off what is left: everything has completed then, is dead, or was deleted.
-	k.exec(`UPDATE coppice.jobs SET held = false, hold_below = false`)
+	k.exec(`UPDATE coppice.jobs SET held = false, hold_below = false, parked = false; UPDATE coppice.queues SET paused_at = NULL`)
 	r := rand.New(rand.NewPCG(9, 9))
-	for k.number(`SELECT count(*) FROM coppice.jobs WHERE state IN ('ready', 'scheduled')`) > 0 {
+	for turn := 0; k.number(`SELECT count(*) FROM coppice.jobs WHERE state IN ('ready', 'scheduled') OR closing IS NOT NULL`) > 0; turn++ {
+		require.Less(t, turn, len(all), "something can neither run nor end")
+		closing, err := s.ClosingTrees(ctx, 0, 100)
+		require.NoError(t, err)
+		for _, root := range closing {
+			_, err := s.Sweep(ctx, root)
+			require.NoError(t, err)
+		}
 		for i := range w {
 			require.NoError(t, work(w[i], r, queues[i], false))
 		}
@@ -182,4 +201,28 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 		}
 	}
 	require.Zero(t, k.number(`SELECT count(*) FROM coppice.jobs WHERE state <> 'waiting' OR pending = 0 AND stalled_at IS NULL`), "what lives waits for the dead")
+}
+
+// meddle cancels a branch, dead-letters it, rescues some running job, or pauses a queue for a moment. That others were first is no error.
+func (k *kit) meddle(ctx context.Context, s *store.Store, r *rand.Rand, id tree.ID) (err error) {
+	switch r.IntN(4) {
+	case 0:
+		_, err = s.Cancel(ctx, id, store.ScopeBranch, me())
+	case 1:
+		_, err = s.DeadLetter(ctx, id, store.ScopeBranch, me(), nil)
+	case 2:
+		var running []tree.ID
+		if running, err = k.ids(`SELECT id FROM coppice.jobs WHERE state = 'running' LIMIT 1`); len(running) > 0 {
+			_, err = s.RescueJob(ctx, running[0], me())
+		}
+	default:
+		if _, err = s.PauseQueue(ctx, "a", me()); err == nil {
+			_, err = s.ResumeQueue(ctx, "a", me())
+		}
+	}
+	var settled *store.NotRunningError
+	if refused(err) || errors.As(err, &settled) || errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	return err
 }

@@ -376,7 +376,8 @@ func TestReopenClimbsOverCompletedAndDeadAncestors(t *testing.T) {
 	got := k.restore(store.RestoreOptions{Reopen: true}, ids[3])
 	require.Equal(t, [4]int{2, 2, 1, 1}, [4]int{got.Reopened, got.Jobs, got.Entries, got.Waiting})
 	require.Equal(t, []tree.State{tree.Waiting, tree.Waiting, tree.Waiting, tree.Ready, tree.Completed, tree.Completed}, k.states(ids...))
-	require.Equal(t, 2, k.number(`SELECT count(*) FROM coppice.audit WHERE action = 'reopen'`), "with what their results were")
+	require.JSONEq(t, `[{"id": `+ids[1].String()+`}, {"id": `+ids[2].String()+`}]`,
+		k.text(`SELECT json_agg(detail -> 'result' ORDER BY job_id)::text FROM coppice.audit WHERE action = 'reopen'`), "their former results")
 	for _, queue := range []string{"leaf", "low", "mid", "top"} {
 		k.finish(w, queue, 1)
 	}

@@ -208,3 +208,51 @@ func TestDelayAndSpreadPutOffWhatCouldRun(t *testing.T) {
 	k.finish(w, tree.DefaultQueue, 4)
 	k.finish(w, "parents", 1)
 }
+
+func TestARestoreNeitherRerunsNorRewritesWhatSucceeded(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	for _, o := range []store.RestoreOptions{{}, {Only: true, Priority: new(7)}, {Reopen: true}} {
+		ids := k.insert(parentOf(1, "top", tree.OnDead(tree.Proceed)).Add(parentOf(0, "good").Add(tree.New(task{}, tree.Queue("good")))))
+		k.finishAll(w, "good")
+		k.kill(w, tree.DefaultQueue, 1)
+		if o.Reopen {
+			k.finish(w, "top", 1)
+		} else {
+			k.kill(w, "top", 1)
+		}
+		const rows = `SELECT string_agg(format('%s %s %s', xmin, ctid, h), ', ' ORDER BY id) FROM coppice.history h WHERE queue = 'good'`
+		before := k.text(rows)
+		k.restore(o, ids[1])
+		require.Empty(t, k.claim(w, "good", 1))
+		k.finishAll(w, tree.DefaultQueue, "top")
+		k.requireState(tree.Completed, ids...)
+		require.Equal(t, before, k.text(rows), "every column, and the version of each row")
+	}
+}
+
+func TestAFinalizerThatKillsItsWorkersIsADeadLetterAndItsRetryHasTheSameResults(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	ids := k.insert(parentOf(3, "top", tree.MaxAttempts(3)))
+	w := k.worker()
+	k.finish(w, tree.DefaultQueue, 3)
+	before, err := k.Results(t.Context(), ids[0], 0, 0, 10)
+	require.NoError(t, err)
+	require.Len(t, before, 3)
+	for range 3 {
+		mortal := k.worker()
+		require.Len(t, k.claim(mortal, "top", 1), 1)
+		k.expire(mortal)
+		k.rescue(10)
+	}
+	row := k.job(ids[0])
+	require.Equal(t, tree.ReasonLost, row.Reason)
+	require.Contains(t, row.Error, "its lease ran out while it held the job")
+	require.Equal(t, 1, k.restore(store.RestoreOptions{}, ids[0]).Jobs)
+	after, err := k.Results(t.Context(), ids[0], 0, 0, 10)
+	require.NoError(t, err)
+	require.Equal(t, before, after)
+	k.finish(w, "top", 1)
+}

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
@@ -157,23 +156,31 @@ func TestAnEntryIsWithTheAlbumOrWithTheJobWheneverTheProcessDies(t *testing.T) {
 	t.Parallel()
 	s := newShelf(t)
 	s.add("summer")
-	// The transaction of Remove is broken off before its commit: neither is written.
-	err := pgx.BeginFunc(t.Context(), s.db.Pool, func(tx pgx.Tx) error {
-		plan, err := s.plan("summer")
+	exec := func(sql string) {
+		_, err := s.db.Pool.Exec(t.Context(), sql)
 		require.NoError(t, err)
-		_, err = s.InTx(tx).Insert(t.Context(), tree.New(plan))
+	}
+	expect := func(album bool, jobs int) {
+		there, err := s.Has(t.Context(), "summer")
 		require.NoError(t, err)
-		_, err = tx.Exec(t.Context(), `DELETE FROM cleanupjournal_albums WHERE name = 'summer'`)
-		require.NoError(t, err)
-		return context.Canceled
-	})
-	require.ErrorIs(t, err, context.Canceled)
-	there, err := s.Has(t.Context(), "summer")
+		require.Equal(t, album, there)
+		var n int
+		require.NoError(t, s.db.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&n))
+		require.Equal(t, jobs, n)
+	}
+	exec(`CREATE FUNCTION die() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+		PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60); RETURN NULL; END $$`)
+	// The session of Remove ends after its insert, after its delete, and in its commit.
+	for _, at := range [][2]string{{"coppice.jobs", "IMMEDIATE"}, {"cleanupjournal_albums", "IMMEDIATE"}, {"coppice.jobs", "DEFERRED"}} {
+		exec(`CREATE CONSTRAINT TRIGGER die AFTER INSERT OR DELETE ON ` + at[0] + ` INITIALLY ` + at[1] + ` FOR EACH ROW EXECUTE FUNCTION die()`)
+		_, err := s.Remove(t.Context(), s.Client, "summer")
+		require.ErrorContains(t, err, "remove summer")
+		exec(`DROP TRIGGER die ON ` + at[0])
+		expect(true, 0)
+	}
+	_, err := s.Remove(t.Context(), s.Client, "summer")
 	require.NoError(t, err)
-	require.True(t, there)
-	var jobs int
-	require.NoError(t, s.db.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&jobs))
-	require.Zero(t, jobs)
+	expect(false, 1)
 }
 
 func TestAPathOutsideOfTheLibraryIsNeverTouched(t *testing.T) {

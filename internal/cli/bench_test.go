@@ -129,3 +129,15 @@ func TestBenchSaysWhichRightIsMissing(t *testing.T) {
 	refused.fails(exitFailed, "GRANT CREATE ON DATABASE")
 	require.NotContains(t, refused.err, "is left in the database", "it was never made")
 }
+
+func TestBenchMeasuresARestoreAndLeavesNothing(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	before := w.schemas()
+	got := readJSON[restoreJSON](w.run("bench", "restore", "--trees", "3", "--children", "4", "--json"))
+	require.Equal(t, [3]int{3, 4, 15}, [3]int{got.Trees, got.Children, got.Entries})
+	require.Positive(t, got.EntriesPerSecond)
+	require.Contains(t, fmt.Sprint(restoreFacts(got)), "15 dead letters in 3 trees, 4 children each")
+	require.Equal(t, before, w.schemas())
+	w.run("bench", "restore", "--levels", "3", "--children", "4").fails(exitUsage, "levels")
+}
