@@ -11,6 +11,12 @@ func (w *Worker) Lapse() { w.held.loseAll(errLapsed) }
 // AdvanceClock moves the worker's monotonic clock forward. None of its goroutines may be running yet.
 func (w *Worker) AdvanceClock(d time.Duration) { w.born = w.born.Add(-d) }
 
+// FetchAhead has the worker take the jobs of a queue for short ones, and keep what it claims ahead however long its slots are busy. It may hold no job yet.
+func (w *Worker) FetchAhead(queue string) {
+	w.shedAfter = time.Hour
+	w.lanes[queue].meanRun.Store(int64(time.Microsecond))
+}
+
 // Telling reports whether a goroutine sends wake-ups.
 func (c *Client) Telling() bool {
 	c.notes.mu.Lock()

@@ -34,6 +34,9 @@ func (s *Store) restoreEntries(ctx context.Context, tx Tx, b *bulkRow, t *attemp
 		}
 	}
 	fresh, err := s.newTrees(ctx, tx, b, got)
+	if err == nil && b.State == BulkCanary {
+		err = s.watchAbove(ctx, tx, b, got)
+	}
 	if err != nil {
 		return err
 	}
@@ -43,6 +46,10 @@ func (s *Store) restoreEntries(ctx context.Context, tx Tx, b *bulkRow, t *attemp
 	b.Sums.add(got)
 	for _, root := range got.Roots {
 		b.Sums.Along += along[int64(root)]
+	}
+	if o.Only && b.Filter != nil { // entries that joined the step
+		asked, _ := e.within(e.roots)
+		b.Sums.Along += int64(max(0, got.Entries-len(asked)))
 	}
 	if b.notes.Turn != nil {
 		b.notes.Turn.Roots = append(b.notes.Turn.Roots, got.apart...)

@@ -27,6 +27,7 @@ type graft struct {
 	root   int64 // of the parent's tree
 	round  int32 // of the parent, that the children are made for
 	held   bool  // what is added is held like the parent
+	bulk   int64 // the parent's bulk operation; 0: none
 }
 
 // specRows turns the arrays of specArgs into rows n, one a spec. In a select list unnest hands on its elements one by
