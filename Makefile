@@ -70,11 +70,11 @@ bench-page: ## write what make bench has measured into docs/performance.md and t
 bench-go: ## run the benchmarks of single functions, with their memory
 	go test -run '^$$' -bench . -benchmem -timeout 30m -p 1 ./...
 
-test-versions: ## run every test on each major version of PostgreSQL in VERSIONS; those that are not installed come from npm
+test-versions: ## run every test on each version of PostgreSQL in VERSIONS, such as 18 or 14.5; micromamba fetches those that are not installed
 	@set -e; for version in $(VERSIONS); do \
 		bin=$$(.ci/postgres $$version); \
 		echo "=== PostgreSQL $$version: $$bin"; \
-		PATH="$$bin:$$PATH" COPPICE_POSTGRES=$$version go test -count 1 -timeout 20m -p $(PARALLEL) -parallel $(TESTS) ./...; \
+		PATH="$$bin:$$PATH" COPPICE_POSTGRES=$${version%%.*} go test -count 1 -timeout 20m -p $(PARALLEL) -parallel $(TESTS) ./store ./engine ./...; \
 	done
 
 test-pgbouncer: ## run the core behind PgBouncer in transaction mode; PGBOUNCER names the program
