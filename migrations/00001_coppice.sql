@@ -383,7 +383,7 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".workers (
   CONSTRAINT workers_pkey PRIMARY KEY (id)
 ) WITH (fillfactor = 50);
 
--- Bulk operations on dead letters (docs/internals.md, Bulks): one row each, however many entries it is over.
+-- Bulk operations on dead letters (docs/internals-dlq.md, Bulks): one row each, however many entries it is over.
 CREATE TABLE "${COPPICE_SCHEMA:-coppice}".bulks (
   id            bigint GENERATED ALWAYS AS IDENTITY,
   started_at    timestamptz NOT NULL DEFAULT now(), -- what died later is not taken

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// What others have locked when its turn comes is put off, and has it when all else has had its own (docs/internals.md, Bulks).
+// What others have locked when its turn comes is put off, and has it when all else has had its own (docs/internals-dlq.md, Bulks).
 
 // stepPlan is for the steps of a bulk operation. They wait for a lock for a moment only, for whoever steps it may have others to step.
 const stepPlan = keptPlan + `, set_config('lock_timeout', '100', true)`

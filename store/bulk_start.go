@@ -32,7 +32,7 @@ const (
 		SELECT id FROM made`
 )
 
-// StartBulk starts a bulk operation (docs/internals.md, Bulks): it counts what matches and writes a row;
+// StartBulk starts a bulk operation (docs/internals-dlq.md, Bulks): it counts what matches and writes a row;
 // nothing is restored or deleted yet. Whoever calls [Store.StepBulk] carries it on; reapers do. What dies at
 // its start or later is not taken. The tree of a filter's ParentID is looked up now and goes with it. Of
 // named entries those that are no dead letters are refused now.

@@ -114,7 +114,7 @@ type historyPart struct {
 // thousand rows. Any number of processes may purge at once. An error in one partition does not stop the
 // others; the result has what was done in any case.
 //
-// docs/internals.md, Retention, has the protocol. Locks: one row of history_parts, SKIP LOCKED, and an advisory lock, without waiting; to drop a
+// docs/internals-dlq.md, Retention, has the protocol. Locks: one row of history_parts, SKIP LOCKED, and an advisory lock, without waiting; to drop a
 // day, the history for as long as it takes to detach a partition, waiting at most brieflyOnly.
 func (s *Store) PurgeHistory(ctx context.Context, pages int) (*HistoryPurged, error) {
 	out := &HistoryPurged{}

@@ -123,7 +123,7 @@ func (r *Restored) Add(more *Restored) {
 }
 
 // Restore brings dead letters back to life, each with the dead letters of its tree that can come back with it
-// (docs/internals.md, Restore): the dead root, and every dead letter whose chain of parents is live or comes back too. They keep
+// (docs/internals-dlq.md, Restore): the dead root, and every dead letter whose chain of parents is live or comes back too. They keep
 // what they are and start again: attempts, errors, age and holds are cleared, they are due at once, and dedup keys are dropped,
 // for a newer job may own them by now. A finalizer that has children pending again waits for them, also when it was
 // ready, and also when it ran: its claim is void then, and the attempt is given back.

@@ -7,7 +7,7 @@ import (
 )
 
 // A retry with Only of all that matches is done in steps, or pages. A finalizer that tolerates dead children could complete between two of them, and
-// the entries that are left below it would be orphans. Those entries join the earlier step (docs/internals.md, Bulks).
+// the entries that are left below it would be orphans. Those entries join the earlier step (docs/internals-dlq.md, Bulks).
 
 const (
 	// movedAboveSQL lists dead letters ($1) and the ancestors that their restore may let run: dead ones, completed ones if they are reopened ($2), and
