@@ -50,9 +50,9 @@ func forWorkloads(b *testing.B, run func(b *testing.B, k *kit, plan *tree.Plan))
 // drainer claims and settles as a worker's lane does, and adds up how long each took.
 type drainer struct {
 	*kit
-	request           store.ClaimRequest
-	endings           []store.Ending
-	claiming, settles time.Duration
+	request            store.ClaimRequest
+	endings            []store.Ending
+	claiming, settling time.Duration
 }
 
 func newDrainer(k *kit) *drainer {
@@ -74,7 +74,7 @@ func (d *drainer) drain(n int, end func(*store.Claim) store.Ending) {
 		}
 		began = time.Now()
 		d.settle(d.request.WorkerID, d.endings...)
-		d.settles += time.Since(began)
+		d.settling += time.Since(began)
 		n -= len(got.Jobs)
 	}
 }
@@ -102,7 +102,7 @@ func BenchmarkClaimAndSettle(b *testing.B) {
 		}
 		jobs := float64(b.N * len(plan.Specs))
 		b.ReportMetric(float64(d.claiming)/jobs, "claim-ns/job")
-		b.ReportMetric(float64(d.settles)/jobs, "settle-ns/job")
+		b.ReportMetric(float64(d.settling)/jobs, "settle-ns/job")
 	})
 }
 

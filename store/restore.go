@@ -531,7 +531,8 @@ func (s *Store) restoreTrees(ctx context.Context, tx Tx, e restoreEntries, roots
 		return nil, err
 	}
 	var often []Refusal
-	if o.among != nil && (o.bulk == 0 || o.among.mayLapse()) { // restoreSQL sees to it that a bulk's entries have not died anew
+	// A bulk has read the versions of its own entries with its filter, and restoreSQL checks these.
+	if o.among != nil && (o.bulk == 0 || len(added) > 0 || o.among.mayLapse()) {
 		if e, often, err = s.stillAmong(ctx, tx, e, roots, o); err != nil || len(e.roots) == 0 {
 			return &Restored{Refused: often}, err
 		}
