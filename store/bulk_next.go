@@ -23,7 +23,7 @@ const namedNextSQL = `SELECT d.id, d.failed_at, ` + placeColumns + ` FROM {s}.bu
 	CROSS JOIN LATERAL unnest(b.ids[$2::integer + 1:$2::integer + $3::integer]) WITH ORDINALITY AS u(id, n)
 	LEFT JOIN LATERAL (SELECT * FROM {s}.dead_jobs d
 		WHERE d.id = u.id AND d.failed_at < b.started_at AND d.bulk_id IS DISTINCT FROM b.id
-			AND d.root_id <> ALL ($4::bigint[])) d ON true
+			AND d.root_id <> ALL ($4::bigint[]) OFFSET 0) d ON true
 	WHERE b.id = $1::bigint ORDER BY u.n`
 
 // nextEntries lists the next entries, oldest first, without locks: those behind the cursor that match, died before the start, and
@@ -83,7 +83,7 @@ func (b *bulkRow) meant() DeadFilter {
 
 // stillMeantSQL reads by dead_jobs_pkey, without locks.
 const stillMeantSQL = `SELECT d.id, ` + placeColumns + ` FROM unnest($1::bigint[]) WITH ORDINALITY AS u(id, n)
-	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id) d
+	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 	WHERE d.failed_at < $2::timestamptz AND d.bulk_id IS DISTINCT FROM $3::bigint ORDER BY u.n`
 
 // stillMeant leaves of entries those that died before the start and have not come back since, and says where they are.

@@ -14,7 +14,7 @@ import (
 const (
 	// namedSQL lists those of some ids that are dead letters, oldest first, by dead_jobs_pkey. No locks.
 	namedSQL = `SELECT d.id FROM (SELECT DISTINCT unnest($1::bigint[]) AS id) u
-		CROSS JOIN LATERAL (SELECT id, failed_at FROM {s}.dead_jobs d WHERE d.id = u.id AND d.failed_at < now()) d
+		CROSS JOIN LATERAL (SELECT id, failed_at FROM {s}.dead_jobs d WHERE d.id = u.id AND d.failed_at < now() OFFSET 0) d
 		ORDER BY d.failed_at, d.id`
 	// startBulkSQL writes the row, and the audit, with the filter as it is: a null among its args says something.
 	startBulkSQL = `WITH made AS (

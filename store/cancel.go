@@ -163,7 +163,7 @@ UNION ALL
 SELECT j.id FROM {s}.jobs j
 WHERE j.root_id = $1::bigint AND j.parent_id IS NOT NULL
 	AND NOT EXISTS (SELECT FROM {s}.jobs r WHERE r.id = $1::bigint)
-	AND NOT EXISTS (SELECT FROM {s}.jobs p WHERE p.id = j.parent_id)`
+	AND NOT EXISTS (SELECT FROM {s}.jobs p WHERE p.id = j.parent_id OFFSET 0)`
 
 // overdueChunks bounds how many transactions of each kind one call of CloseOverdue makes; with more than overduePast that it had to leave, it ends where the
 // server refuses one.

@@ -25,7 +25,7 @@ const (
 // (jobs_running); they are sorted down to the page. Of dead_jobs_tree and of each history partition's
 // history_tree a page is read. Only the rows of the page look up their last error. No locks.
 var notableSQL = `WITH live AS MATERIALIZED (
-	(SELECT id FROM {s}.jobs WHERE root_id = $1 AND parent_id = $2 ORDER BY id LIMIT $4)
+	(SELECT id FROM {s}.jobs ` + childrenInOrder + ` LIMIT $4)
 	UNION
 	(SELECT id FROM {s}.jobs WHERE root_id = $1 AND parent_id = $2 AND state = 'waiting' AND stalled_at IS NOT NULL ORDER BY stalled_at LIMIT $3)
 	UNION
@@ -38,16 +38,16 @@ SELECT place, ` + childColumns + `, reason, stalled,
 FROM (
 	(SELECT 'dead' AS place, ` + childColumns + `, reason, false AS stalled, error,
 		NULL::timestamptz AS errors_from, 0 AS rank
-	FROM {s}.dead_jobs WHERE root_id = $1 AND parent_id = $2 ORDER BY id LIMIT $3)
+	FROM {s}.dead_jobs ` + childrenInOrder + ` LIMIT $3)
 	UNION ALL
 	(SELECT 'live', ` + childColumns + `, '', ` + stalled + `, NULL,
 		CASE WHEN attempt + lost > 0 THEN coalesce(age_from, created_at) END,
 		CASE WHEN ` + stalled + ` THEN 1 WHEN state = 'running' THEN 2 WHEN state = 'waiting' THEN 3
 			WHEN attempt + lost > 0 THEN 4 WHEN state = 'ready' THEN 5 ELSE 6 END AS rank
-	FROM {s}.jobs WHERE id IN (SELECT id FROM live) ORDER BY rank, id LIMIT $3)
+	FROM live l(child) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = l.child OFFSET 0) j ORDER BY rank, id LIMIT $3)
 	UNION ALL
 	(SELECT 'history', ` + childColumns + `, '', false, error, NULL, 7
-	FROM {s}.history WHERE root_id = $1 AND parent_id = $2 ORDER BY id LIMIT $3)
+	FROM {s}.history ` + childrenInOrder + ` LIMIT $3)
 	ORDER BY rank, id LIMIT $3
 ) p
 LEFT JOIN LATERAL (

@@ -35,6 +35,9 @@ const childColumns = `id, kind, state, queue, coalesce(child_key, '') AS child_k
 const childRange = `WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND (parent_id, id) > ($2::bigint, $3::bigint) AND parent_id <= $2::bigint
 		ORDER BY parent_id, id LIMIT $4`
 
+// childrenInOrder is all of them, in an order that the primary key does not have: see childrenSQL.
+const childrenInOrder = `WHERE root_id = $1::bigint AND parent_id BETWEEN $2::bigint AND $2::bigint ORDER BY parent_id, id`
+
 // lastErrorSQL is that of a child p, which died with it, or which e has.
 var lastErrorSQL = `coalesce(left(` + discreetly("coalesce(p.error, e.error)", "p.queue") + `, 500), '') AS last_error`
 

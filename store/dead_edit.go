@@ -281,5 +281,5 @@ func (s *Store) KeepDead(ctx context.Context, ids []tree.ID, keep bool, by By) (
 
 // lockDeadOrderSQL locks dead letters in the order of docs/internals.md, Lock order: parents first, each by ascending id.
 const lockDeadOrderSQL = `SELECT count(*) FROM (
-		SELECT d.id FROM (SELECT DISTINCT unnest($1::bigint[]) AS id) u JOIN {s}.dead_jobs d ON d.id = u.id ORDER BY d.dead + d.pending = 0, d.id) u
+		SELECT d.id FROM (SELECT DISTINCT unnest($1::bigint[]) AS id) u CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d ORDER BY d.dead + d.pending = 0, d.id) u
 	CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs d WHERE d.id = u.id FOR UPDATE) l`

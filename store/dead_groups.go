@@ -120,7 +120,7 @@ func (f *DeadFilter) countGroups() sq.SelectBuilder {
 		"coalesce("+discreetly("s.error", "g.queue")+", '') AS error").
 		PlaceholderFormat(sq.Dollar).
 		PrefixExpr(sq.ConcatExpr("WITH g AS MATERIALIZED (", q.PlaceholderFormat(sq.Question), ")")).
-		From("g").Join("{s}.dead_jobs s ON s.id = g.sample").
+		From("g").JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs s WHERE s.id = g.sample OFFSET 0) s").
 		OrderBy(largestFirst)
 }
 

@@ -29,7 +29,7 @@ const (
 	// deadPlacesSQL says where dead letters hang, and whether they have children that are dead or live, by dead_jobs_pkey. It locks
 	// nothing.
 	deadPlacesSQL = `SELECT d.id, coalesce(d.parent_id, 0), d.dead + d.pending > 0 FROM unnest($1::bigint[]) AS u(id)
-		CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id) d`
+		CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
 	// lockDoomedSQL locks dead letters in the order of the array, and says of each whether its queue's retention is over, by
 	// dead_jobs_pkey and queues_pkey.
 	lockDoomedSQL = `SELECT d.id, d.root_id, coalesce(d.parent_id, 0), d.pending, d.dead,
@@ -227,8 +227,8 @@ func others(parents []int64, live map[int64]bool, locked map[int64]doomed) (out 
 // parentsAwaySQL lists parents that have ended and cannot come back now: those of them that the history has are locked ($2). By
 // the primary keys and history_id.
 const parentsAwaySQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id)
-	WHERE NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id) AND NOT EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.id = u.id)
-		AND (u.id = ANY ($2::bigint[]) OR NOT EXISTS (SELECT FROM {s}.history h WHERE h.id = u.id))`
+	WHERE NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) AND NOT EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0)
+		AND (u.id = ANY ($2::bigint[]) OR NOT EXISTS (SELECT FROM {s}.history h WHERE h.id = u.id OFFSET 0))`
 
 func (s *Store) parentsAway(ctx context.Context, tx Tx, parents, past []int64) (map[int64]bool, error) {
 	away := map[int64]bool{}

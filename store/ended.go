@@ -43,8 +43,8 @@ const endedSQL = `
 SELECT u.id, j.live IS NOT NULL, coalesce(NOT j.awaited, false), coalesce(j.parent_id, -1), coalesce(d.state, h.state, r.state, ''), coalesce(h.result, r.value),
 	coalesce(h.skipped, false), coalesce(d.reason, ''), coalesce(h.actor, ''), coalesce(d.error, h.error, '')
 FROM unnest($1::bigint[], $2::bigint[]) AS u(id, parent)
-LEFT JOIN LATERAL (SELECT true AS live, j.parent_id, j.awaited FROM {s}.jobs j WHERE j.id = u.id) j ON true
-LEFT JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id) d ON true
+LEFT JOIN LATERAL (SELECT true AS live, j.parent_id, j.awaited FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j ON true
+LEFT JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d ON true
 LEFT JOIN LATERAL (SELECT * FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true
 LEFT JOIN LATERAL (SELECT 'completed' AS state, r.value FROM {s}.results r
 	WHERE r.parent_id = u.parent AND r.child_id = u.id AND r.value IS NOT NULL) r ON true

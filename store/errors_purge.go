@@ -25,9 +25,9 @@ const purgeErrorsSQL = `WITH seen AS MATERIALIZED (
 		FROM {s}.job_errors e WHERE e.job_id > $1::bigint ORDER BY e.job_id LIMIT $3::integer
 	), mine AS MATERIALIZED (
 		SELECT e.ctid AS at FROM seen s JOIN {s}.job_errors e ON e.ctid = s.at
-		WHERE s.old AND NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = s.job_id)
-			AND NOT EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.id = s.job_id)
-			AND NOT EXISTS (SELECT FROM {s}.history h WHERE h.id = s.job_id)
+		WHERE s.old AND NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = s.job_id OFFSET 0)
+			AND NOT EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.id = s.job_id OFFSET 0)
+			AND NOT EXISTS (SELECT FROM {s}.history h WHERE h.id = s.job_id OFFSET 0)
 		FOR UPDATE OF e SKIP LOCKED
 	), gone AS (
 		DELETE FROM {s}.job_errors e USING mine m WHERE e.ctid = m.at RETURNING 1

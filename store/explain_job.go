@@ -71,7 +71,7 @@ func (x *explainer) held() {
 		WITH RECURSIVE above AS (
 			SELECT id, parent_id FROM {s}.jobs WHERE id = $2::bigint
 			UNION ALL
-			SELECT p.id, p.parent_id FROM above a JOIN {s}.jobs p ON p.id = a.parent_id
+			SELECT p.id, p.parent_id FROM above a CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = a.parent_id OFFSET 0) p
 		)
 		SELECT h.actor, coalesce(h.reason, ''), h.at
 		FROM (SELECT * FROM {s}.audit WHERE root_id = $1::bigint ORDER BY id DESC LIMIT 10000) h
@@ -91,7 +91,7 @@ func (x *explainer) waiting() {
 	if j.Dead > 0 && (j.StalledAt != nil || j.Pending == 0 && j.Sealed) {
 		// By dead_jobs_tree.
 		x.add(Obstacle{Because: BecauseStalled, Since: j.StalledAt, Count: j.Dead, Jobs: x.jobs(`
-			SELECT id, kind, state FROM {s}.dead_jobs WHERE root_id = $1::bigint AND parent_id = $2::bigint ORDER BY id LIMIT $3::integer`,
+			SELECT id, kind, state FROM {s}.dead_jobs `+childrenInOrder+` LIMIT $3::integer`,
 			int64(j.RootID), int64(j.ID), int32(explainJobs))})
 	}
 	x.children()
@@ -113,7 +113,7 @@ func (x *explainer) children() {
 	if j.Pending > 0 {
 		// By jobs_tree.
 		x.add(Obstacle{Because: BecauseChildren, Count: j.Pending, Most: j.Pending + j.Completed + j.Dead + j.Cancelled + j.Removed, Jobs: x.jobs(`
-			SELECT id, kind, state FROM {s}.jobs WHERE root_id = $1::bigint AND parent_id = $2::bigint ORDER BY id LIMIT $3::integer`,
+			SELECT id, kind, state FROM {s}.jobs `+childrenInOrder+` LIMIT $3::integer`,
 			int64(j.RootID), int64(j.ID), int32(explainJobs))})
 	}
 }

@@ -158,7 +158,7 @@ const aboveSQL = `
 WITH RECURSIVE up AS (
 	SELECT id, parent_id FROM {s}.jobs WHERE id = $1::bigint
 	UNION ALL
-	SELECT p.id, p.parent_id FROM up u JOIN {s}.jobs p ON p.id = u.parent_id WHERE p.id >= $2::bigint
+	SELECT p.id, p.parent_id FROM up u CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = u.parent_id OFFSET 0) p WHERE p.id >= $2::bigint
 )
 SELECT EXISTS (SELECT FROM up WHERE id = $2::bigint)`
 

@@ -186,20 +186,25 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 	require.NoError(t, err)
 	require.Greater(t, len(kept), len(looks)+len(grows))
 	for _, one := range kept {
-		if pages := keptPages(t, s, one.Name+literals(t, args[one.SQL])); pages >= 300 {
-			t.Errorf("%d pages of %s", pages, one.SQL)
+		if p := keptPlanOf(t, s, one.Name+literals(t, args[one.SQL])); p.buffers() >= 300 {
+			t.Errorf("%d pages of %.200s", p.buffers(), one.SQL)
+			p.walk(func(n *node) {
+				if n.Table != "" && n.buffers() >= 100 {
+					t.Logf("%d in %s of %s %s %s", n.buffers(), n.Type, n.Table, n.Index, n.Cond)
+				}
+			})
 		}
 	}
 	require.Greater(t, k.number(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 1_000)
 }
 
-// keptPages runs a statement by the plan that the store's connection has of it, and takes it back.
-func keptPages(t *testing.T, s *store.Store, execute string) int {
+// keptPlanOf runs a statement by the plan that the store's connection has of it, and takes it back.
+func keptPlanOf(t *testing.T, s *store.Store, execute string) *node {
 	t.Helper()
 	tx, err := s.Pool().Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tx.Rollback(context.WithoutCancel(t.Context()))) }()
 	_, err = tx.Exec(t.Context(), `SET LOCAL plan_cache_mode = force_generic_plan`) // or it would make a new one to explain
 	require.NoError(t, err)
-	return planAs(t, tx, execute, "ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON").buffers()
+	return planAs(t, tx, execute, "ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON")
 }

@@ -419,7 +419,7 @@ func (e *restoreEntries) refuseOften(only bool) (refused []Refusal) {
 const (
 	// entriesSQL reads by dead_jobs_pkey, without locks.
 	entriesSQL = `SELECT d.id, ` + placeColumns + ` FROM unnest($1::bigint[]) AS u(id)
-		CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id) d`
+		CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
 	// sizesSQL counts by dead_jobs_tree, without locks, no further than it matters to what shares a transaction.
 	sizesSQL = `SELECT u.root, (SELECT count(*) FROM (SELECT FROM {s}.dead_jobs d WHERE d.root_id = u.root LIMIT $2::integer) d)
 		FROM unnest($1::bigint[]) AS u(root)`

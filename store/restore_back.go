@@ -26,7 +26,7 @@ const suspendedAgain = `state = 'waiting', worker_id = NULL, parked = false,
 const pickedSQL = `picked AS (
 	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, s.whole, CASE WHEN s.whole THEN d.dead ELSE s.back END AS back, s.below_held
 	FROM unnest($1::bigint[], $2::boolean[], $3::integer[], $4::boolean[]) AS s(id, whole, back, below_held)
-	CROSS JOIN LATERAL (SELECT d.ctid AS tid, * FROM {s}.dead_jobs d WHERE d.id = s.id) d
+	CROSS JOIN LATERAL (SELECT d.ctid AS tid, * FROM {s}.dead_jobs d WHERE d.id = s.id OFFSET 0) d
 	UNION ALL
 	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, true, d.dead, l.below_held
 	FROM unnest($5::bigint[], $6::bigint[], $7::boolean[]) AS l(id, root, below_held)

@@ -96,7 +96,7 @@ func (s *Store) refuseMissing(ctx context.Context, tx Tx, ids []int64) ([]Refusa
 	var out []Refusal
 	err := tx.query(ctx, s.sql(`
 		SELECT u.id, coalesce(j.state, h.state, '') FROM unnest($1::bigint[]) WITH ORDINALITY AS u(id, n)
-		LEFT JOIN LATERAL (SELECT state FROM {s}.jobs j WHERE j.id = u.id) j ON true
+		LEFT JOIN LATERAL (SELECT state FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j ON true
 		LEFT JOIN LATERAL (SELECT state FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true
 		ORDER BY u.n`), []any{ids}, func(rows scanner) error {
 		out = nil

@@ -9,7 +9,7 @@ const (
 	// liveBelowSQL lists live jobs below dead letters, through dead ones, by dead_jobs_pkey, dead_jobs_tree and jobs_tree.
 	liveBelowSQL = `WITH RECURSIVE below AS (
 			SELECT d.id, d.root_id, false AS live FROM unnest($1::bigint[]) AS u(id)
-			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id) d
+			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 			UNION
 			SELECT c.id, c.root_id, c.live FROM below b CROSS JOIN LATERAL (
 				SELECT d.id, d.root_id, false AS live FROM {s}.dead_jobs d WHERE d.root_id = b.root_id AND d.parent_id = b.id
@@ -20,7 +20,7 @@ const (
 	// dead_jobs_pkey, dead_jobs_tree, jobs_tree and history_tree.
 	belowOrphansSQL = `below AS (
 			SELECT d.id, d.root_id, d.id AS top, 'd' AS place FROM unnest($1::bigint[]) AS u(id)
-			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id) d
+			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 			UNION
 			SELECT c.id, c.root_id, b.top, c.place FROM below b CROSS JOIN LATERAL (
 				SELECT d.id, d.root_id, 'd' AS place FROM {s}.dead_jobs d

@@ -65,12 +65,12 @@ const (
 	// chainSQL climbs from dead letters through their dead ancestors, by dead_jobs_pkey.
 	chainSQL = `WITH RECURSIVE up AS (
 			SELECT d.id, d.parent_id, d.root_id FROM unnest($1::bigint[]) AS u(id)
-			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id) d
+			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 			UNION
-			SELECT d.id, d.parent_id, d.root_id FROM up JOIN {s}.dead_jobs d ON d.id = up.parent_id
+			SELECT d.id, d.parent_id, d.root_id FROM up CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = up.parent_id OFFSET 0) d
 		) SELECT id, coalesce(parent_id, 0), root_id FROM up`
 	// placesSQL says what became of jobs that are not dead letters: by jobs_pkey, and history_id, history_tree and dead_jobs_tree.
-	placesSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id), coalesce(h.state, ''), coalesce(h.parent_id, 0),
+	placesSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0), coalesce(h.state, ''), coalesce(h.parent_id, 0),
 			coalesce(h.root_id, 0), CASE WHEN $2::boolean AND h.state = 'completed' THEN (
 				SELECT count(*) FROM {s}.dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id)
 			ELSE 0 END, coalesce(h.completed, 0), CASE WHEN $2::boolean AND h.state = 'completed' THEN (
@@ -88,7 +88,7 @@ const (
 	// deadParentsBelowSQL lists the dead parents at and below some dead letters, by dead_jobs_tree.
 	deadParentsBelowSQL = `WITH RECURSIVE below AS (
 			SELECT d.id, d.root_id, d.parent_id, d.round FROM unnest($1::bigint[]) AS u(id)
-			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id) d
+			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 			UNION
 			SELECT c.id, c.root_id, c.parent_id, c.round FROM below b CROSS JOIN LATERAL (
 				SELECT * FROM {s}.dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
@@ -98,22 +98,22 @@ const (
 	lockLiveSQL = `SELECT l.id, l.root_id, l.dead, l.state = 'running', coalesce(l.worker_id, 0), l.closing IS NOT NULL, l.effect IS NOT NULL, l.hold_below,
 			l.queue, coalesce(l.group_key, ''), coalesce(l.limit_key, ''), l.state = 'waiting'
 		FROM unnest($1::bigint[]) AS u(id)
-		CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id`
+		CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id OFFSET 0`
 	forUpdate = ` FOR UPDATE`
 	// lockInnerSQL locks by dead_jobs_pkey, in the order of the array.
 	lockInnerSQL = `SELECT l.id FROM unnest($1::bigint[]) AS u(id)
-		CROSS JOIN LATERAL (SELECT id FROM {s}.dead_jobs d WHERE d.id = u.id`
+		CROSS JOIN LATERAL (SELECT id FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0`
 	// lockPastSQL locks by history_id, in the order of the array: who has ended is not reopened by another meanwhile.
 	lockPastSQL = `SELECT l.id FROM unnest($1::bigint[]) AS u(id)
-		CROSS JOIN LATERAL (SELECT id FROM {s}.history h WHERE h.id = u.id`
+		CROSS JOIN LATERAL (SELECT id FROM {s}.history h WHERE h.id = u.id OFFSET 0`
 	// closingAboveSQL lists those of some live jobs of which an ancestor is being closed, by jobs_pkey. It is asked only if
 	// something in their trees is (jobs_closing).
 	closingAboveSQL = `WITH RECURSIVE up AS (
 			SELECT j.id AS start, j.parent_id, j.closing FROM unnest($1::bigint[], $2::bigint[]) AS u(id, root)
-			CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id) j
+			CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j
 			WHERE (SELECT true FROM {s}.jobs c WHERE c.root_id = u.root AND c.closing IS NOT NULL LIMIT 1)
 			UNION ALL
-			SELECT up.start, p.parent_id, p.closing FROM up JOIN {s}.jobs p ON p.id = up.parent_id WHERE up.closing IS NULL
+			SELECT up.start, p.parent_id, p.closing FROM up CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = up.parent_id OFFSET 0) p WHERE up.closing IS NULL
 		) SELECT DISTINCT start FROM up WHERE closing IS NOT NULL`
 )
 

@@ -129,7 +129,7 @@ func stalledTrees(f TreeFilter) sq.SelectBuilder {
 	}
 	return sq.Select("'live' AS place").Columns(treeColumns).
 		Columns("NULL::timestamptz AS ended_at", "'' AS reason").
-		FromSelect(roots, "st").Join("{s}.jobs r ON r.id = st.root_id")
+		FromSelect(roots, "st").JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.jobs r WHERE r.id = st.root_id OFFSET 0) r")
 }
 
 func filterTrees(f TreeFilter) sq.And {

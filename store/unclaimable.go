@@ -31,11 +31,11 @@ UNION ALL (SELECT d.id FROM {s}.jobs d WHERE d.queue = $1::text AND d.state = 's
 var tryClaimSQL = `WITH line AS MATERIALIZED (
 	SELECT j.id, ` + itsTurn + ` AS its FROM {s}.jobs j WHERE j.id = ANY ($1::bigint[]) AND j.state IN ('ready', 'scheduled') FOR UPDATE OF j SKIP LOCKED
 ), parked AS (
-	UPDATE {s}.jobs j SET parked = j.state = 'ready' FROM line l WHERE j.id = l.id AND NOT l.its
+	UPDATE {s}.jobs j SET parked = j.state = 'ready' FROM line l WHERE j.id = ANY (ARRAY[l.id]) AND NOT l.its
 )
 UPDATE {s}.jobs j SET worker_id = $2::bigint, ` + claimed("false") + `
 FROM line l
-WHERE j.id = l.id AND l.its
+WHERE j.id = ANY (ARRAY[l.id]) AND l.its
 RETURNING ` + claimedColumns
 
 // Unclaimable looks for the jobs for which the server refuses a claim ([IsRefused]), as where a trigger objects or a row is damaged, or cuts it off: one of them
