@@ -145,6 +145,8 @@ func TestALimitOfOneHasOneValidHolderThoughWorkersFreeze(t *testing.T) {
 		<-frozen.Done()
 		return job.FencingToken(), nil
 	})
+	k.exec(`CREATE FUNCTION frozen() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN old; END $$;
+		CREATE TRIGGER frozen BEFORE UPDATE ON coppice.workers FOR EACH ROW WHEN (old.expires_at = '-infinity') EXECUTE FUNCTION frozen()`)
 	for range 2 {
 		k.insert(tree.New(task{}, tree.Limit("one"), tree.MaxAttempts(100)))
 		k.work(engine.WorkerConfig{Lease: time.Hour, PollInterval: 20 * time.Millisecond})
@@ -152,8 +154,8 @@ func TestALimitOfOneHasOneValidHolderThoughWorkersFreeze(t *testing.T) {
 	old, highest := receive(t, holders), map[tree.ID]int64{}
 	for range 20 {
 		highest[old.ID] = old.FencingToken()
-		k.eventually(func() bool { // a beat that lands in between saves the worker
-			k.exec(`UPDATE coppice.workers SET expires_at = '-infinity' WHERE id IN (SELECT worker_id FROM coppice.jobs)`)
+		k.exec(`UPDATE coppice.workers SET expires_at = '-infinity' WHERE id IN (SELECT worker_id FROM coppice.jobs)`)
+		k.eventually(func() bool { // a rescue skips the row while a beat has it locked
 			rescued, _ := k.Store().Rescue(t.Context(), 10)
 			return rescued.Retried == 1
 		}, "nothing was rescued")

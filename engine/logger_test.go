@@ -49,7 +49,7 @@ func TestALogThatBlocksCostsNoLease(t *testing.T) {
 		<-goOn
 		return nil, nil
 	})
-	k.work(engine.WorkerConfig{Lease: time.Second, Logger: slog.New(logHook(func() {
+	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(logHook(func() {
 		blocks <- struct{}{}
 		<-over
 	}))})

@@ -351,7 +351,7 @@ func TestWorkersSayThatNobodyTakesBackWhatDeadOnesRan(t *testing.T) {
 	k := newKit(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	var log logText
-	k.work(engine.WorkerConfig{Lease: time.Second, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	k.exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
 		VALUES (1000, now() - interval '6 minutes', 1, 'dead', '', '{}', '{}', '{}')`)
 	k.eventually(func() bool { return log.count("nobody takes back") == 1 }, "it does not say that no reaper runs")

@@ -177,7 +177,7 @@ func (k *kit) endTheRest(trees map[string]engine.Receipt) {
 	require.Len(k.t, got.Jobs, 1)
 	_, err = st.Begin(ctx, dying, []store.Fence{got.Jobs[0].Fence})
 	require.NoError(k.t, err)
-	k.exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second' WHERE id = $1`, int64(dying))
+	k.exec(`UPDATE coppice.workers SET expires_at = '-infinity' WHERE id = $1`, int64(dying))
 	r, err := reaper.New(st, reaper.Config{})
 	require.NoError(k.t, err)
 	for range 2 { // what the first closes makes work for the second

@@ -16,7 +16,7 @@ func TestAPausedQueueStartsNothingAndGivesBackWhatHasNotStarted(t *testing.T) {
 	t.Parallel()
 	for name, config := range map[string]engine.WorkerConfig{
 		"told by LISTEN":     {PollInterval: time.Hour, Lease: time.Hour},
-		"seen with the beat": {PollInterval: time.Hour, Lease: time.Second, PollOnly: true},
+		"seen with the beat": {PollInterval: time.Hour, Lease: time.Hour, RenewInterval: 100 * time.Millisecond, PollOnly: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -182,7 +182,7 @@ func TestStopSaysWhichHandlersDoNotHeedTheirContext(t *testing.T) {
 		<-goOn
 		return "late", nil
 	})
-	w := k.begin(engine.WorkerConfig{Lease: time.Second})
+	w := k.begin(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond})
 	ids := []tree.ID{k.insert(tree.New(task{})).ID, k.insert(tree.New(task{})).ID}
 	receive(t, started)
 	receive(t, started)

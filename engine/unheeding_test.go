@@ -30,7 +30,7 @@ func TestAHandlerThatRunsOnAfterItsTimeoutIsLoggedOnceWithItsJob(t *testing.T) {
 		return nil, nil
 	})
 	var log logText
-	k.work(engine.WorkerConfig{Lease: time.Second, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	deaf := k.insert(tree.New(task{1}, tree.Timeout(time.Millisecond))).ID
 	heeds := k.insert(tree.New(task{2}, tree.Timeout(time.Millisecond))).ID
 	receive(t, first)

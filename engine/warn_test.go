@@ -19,7 +19,7 @@ func TestAHandlerThatNobodyHasIsMissedOnce(t *testing.T) {
 	k := newKit(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	var log logText
-	k.work(engine.WorkerConfig{Lease: time.Second, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	begun, goOn := make(chan struct{}, 1), make(chan struct{})
 	k.another(engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 1}}}, func(reg *engine.Registry) {
 		engine.MustWork(reg, func(context.Context, *engine.Job[album]) (engine.None, error) {

@@ -37,6 +37,9 @@ func spawn(t *testing.T, url string, env ...string) *process {
 	t.Cleanup(func() {
 		_ = p.cmd.Process.Signal(syscall.SIGCONT)
 		p.kill()
+		if bytes.Contains(p.out.Bytes(), []byte("DATA RACE")) {
+			t.Error("the worker process has a data race")
+		}
 		if t.Failed() {
 			t.Log(p.out.String())
 		}
@@ -60,7 +63,7 @@ func (p *process) up(t *testing.T, pool *pgxpool.Pool) {
 // endLeases ends the leases of workers that were killed: nobody need wait for the rest of them.
 func endLeases(t *testing.T, db *testdb.DB) {
 	t.Helper()
-	_, err := db.Pool.Exec(t.Context(), `UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
+	_, err := db.Pool.Exec(t.Context(), `UPDATE coppice.workers SET expires_at = '-infinity'`)
 	require.NoError(t, err)
 }
 

@@ -177,7 +177,6 @@ func (r *rig) addProcess(t *testing.T) {
 	t.Cleanup(func() {
 		p.kill()
 		require.False(t, p.cmd.ProcessState.Exited(), "the worker has ended by itself")
-		require.NotContains(t, p.out.String(), "DATA RACE")
 	})
 }
 

@@ -162,7 +162,7 @@ func TestADemoThatIsKilledInItsOutageIsResumed(t *testing.T) {
 	letGo()
 	var root tree.ID
 	require.NoError(t, w.Pool.QueryRow(t.Context(), "SELECT min(root_id) FROM "+w.Schema+".dead_jobs").Scan(&root))
-	w.exec(`UPDATE {s}.workers SET expires_at = now() - interval '1 second'`)
+	w.exec(`UPDATE {s}.workers SET expires_at = '-infinity'`)
 	got := readJSON[demoJSON](w.run("demo", "--resume", root.String(), "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)

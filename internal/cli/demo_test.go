@@ -255,7 +255,7 @@ func TestAKilledDemoDoesNotDisturbTheNextAndCanBeResumed(t *testing.T) {
 	letGo()
 	var first tree.ID
 	require.NoError(t, w.Pool.QueryRow(t.Context(), "SELECT id FROM "+w.Schema+".jobs WHERE parent_id IS NULL").Scan(&first))
-	w.exec(`UPDATE {s}.workers SET expires_at = now() - interval '1 second'`)
+	w.exec(`UPDATE {s}.workers SET expires_at = '-infinity'`)
 
 	next := w.run("demo", "--path", forest(t, 200))
 	require.Contains(t, next.ok(), "211 completed, 0 dead; 11 were finalizers")
