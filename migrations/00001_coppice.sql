@@ -372,6 +372,8 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".workers (
   started_at timestamptz NOT NULL DEFAULT now(),
   beat_at    timestamptz NOT NULL DEFAULT now(),
   expires_at timestamptz NOT NULL,
+  outage_at  timestamptz,                    -- when the lease was first extended for the newest of its outages; NULL: there is none
+  outages    integer     NOT NULL DEFAULT 0, -- for how many the lease was extended since the worker last renewed it
   pid        integer     NOT NULL,
   stopping   boolean     NOT NULL DEFAULT false,
   name       text        NOT NULL,

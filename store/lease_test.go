@@ -213,3 +213,29 @@ func TestTheTimeOfAnOutageDoesNotCountAgainstALease(t *testing.T) {
 		require.Equal(t, left, k.number(`SELECT (extract(epoch FROM expires_at - now()) / 3600)::integer FROM coppice.workers WHERE id = $1`, int64(w)))
 	}
 }
+
+func TestTheLeaseOfASilentWorkerIsExtendedForThreeOutages(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w, born, err := k.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
+	require.NoError(t, err)
+	survives := func(outage time.Duration) bool {
+		k.exec(`UPDATE coppice.workers SET beat_at = beat_at - $1::interval, expires_at = expires_at - $1::interval, outage_at = outage_at - $1::interval`, outage)
+		for range 5 { // reapers
+			require.NoError(t, k.ExtendLeases(t.Context(), func() time.Duration { return outage }))
+		}
+		return k.number(`SELECT count(*) FROM coppice.workers WHERE expires_at > now()`) == 1
+	}
+	for range 3 {
+		require.True(t, survives(24*time.Hour))
+	}
+	require.False(t, survives(24*time.Hour))
+
+	_, err = k.Beat(t.Context(), w, born, time.Hour, false)
+	require.NoError(t, err)
+	passes := 0
+	for passes < 20 && survives(25*time.Minute) {
+		passes++
+	}
+	require.Equal(t, 3*3+2, passes, "three slow passes count as an outage, and then the lease runs out")
+}

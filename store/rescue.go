@@ -35,12 +35,22 @@ const rescueWorkers = 100
 // renew any while it was away, and the outcomes of what ended meanwhile are on their way.
 const leaseEnd = `CASE WHEN isfinite(expires_at) AND pg_postmaster_start_time() <= now() THEN greatest(expires_at, pg_postmaster_start_time() + (expires_at - beat_at)) ELSE expires_at END`
 
+// sameOutage says of a row of workers that an extension now belongs to the outage that was counted last. Each reaper reports an outage
+// separately, so all reports within a lease of the first count as one.
+const sameOutage = `now() <= outage_at + (expires_at - beat_at)`
+
+// maxOutages is for how many outages the lease of a silent worker is extended. A reaper cannot tell an outage from trouble of its own, so
+// without a bound slow reapers would keep a dead worker alive for ever.
+const maxOutages = `3`
+
 // anewSQL moves leases later by $1 milliseconds, but lets none begin after now. That also corrects those whose last beat is in the future because the
 // clock has gone back: a dead worker would keep its jobs for as long. Reads workers whole. Locks: the rows that it changes, without waiting.
 const anewSQL = `UPDATE {s}.workers SET beat_at = least(now(), beat_at + $1::bigint * interval '1 millisecond'),
-	expires_at = least(now(), beat_at + $1::bigint * interval '1 millisecond') + (expires_at - beat_at)
+	expires_at = least(now(), beat_at + $1::bigint * interval '1 millisecond') + (expires_at - beat_at),
+	outages = CASE WHEN ` + sameOutage + ` THEN outages ELSE outages + 1 END,
+	outage_at = CASE WHEN ` + sameOutage + ` THEN least(outage_at, now()) ELSE now() END
 WHERE id IN (SELECT id FROM {s}.workers
-	WHERE isfinite(expires_at) AND (beat_at > now() + interval '10 seconds' OR $1::bigint > 0)
+	WHERE isfinite(expires_at) AND (beat_at > now() + interval '10 seconds' OR $1::bigint > 0 AND (outages < ` + maxOutages + ` OR ` + sameOutage + `))
 	FOR UPDATE SKIP LOCKED)`
 
 // silentSQL lists workers whose lease is over, but for $2, and those that jobs name although they have no row: the distinct
@@ -103,7 +113,8 @@ func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 
 // ExtendLeases gives workers back the time during which the server was out of reach and nobody could renew a
 // lease. A reaper calls it after an outage, before it rescues again: the outcomes of jobs that ended
-// meanwhile are still on their way. A worker that really died counts as alive for that much longer, one lease at most.
+// meanwhile are still on their way. A worker that really died counts as alive for that much longer, at most one lease from now.
+// Between two of its beats a worker gets this for three outages; calls within a lease of the first count as one outage.
 // outage returns its length so far. It is called once the server has answered, since the outage may last until then.
 func (s *Store) ExtendLeases(ctx context.Context, outage func() time.Duration) error {
 	err := s.atomically(ctx, func(tx pgx.Tx) error {

@@ -57,7 +57,7 @@ func (s *Store) Beat(ctx context.Context, id tree.WorkerID, born int64, lease ti
 		return s.withPromptConn(ctx, lease/9, func(conn *pgx.Conn) (err error) {
 			tag, err = conn.Exec(ctx, s.sql(`
 				UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond', stopping = $3::boolean,
-					circuits = $4::text::json
+					circuits = $4::text::json, outages = 0, outage_at = NULL
 				WHERE id = $1::bigint AND `+bornAt+` = $5::bigint`), int64(id), millis(lease), stopping, circuitsText(circuits), born)
 			return err
 		})

@@ -56,7 +56,7 @@ func (p *process) kill() {
 func (p *process) up(t *testing.T, pool *pgxpool.Pool) {
 	t.Helper()
 	require.True(t, waitFor(2*time.Minute, func() bool {
-		return number(t, pool, `SELECT count(*) FROM coppice.workers WHERE pid = $1 AND beat_at > started_at`, p.cmd.Process.Pid) > 0
+		return number(t, pool, `SELECT count(*) FROM coppice.workers WHERE pid = $1 AND beat_at > started_at AND outages = 0`, p.cmd.Process.Pid) > 0
 	}), "the worker starts")
 }
 
