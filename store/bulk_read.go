@@ -33,6 +33,8 @@ type bulkNotes struct {
 	Apart []int64 `json:"apart,omitempty"`
 	// Met are the last large trees that had a turn and of which more stayed dead than had: orphans, say, or with Only what was no entry.
 	Met []int64 `json:"met,omitempty"`
+	// GivenUp are the last large trees whose restore failed: their other entries fail without another try.
+	GivenUp []int64 `json:"given_up,omitempty"`
 	// Through and Lost are the trees of the canary that have ended, well or not, as far as it was looked at.
 	Through []int64 `json:"through,omitempty"`
 	Lost    []int64 `json:"lost,omitempty"`

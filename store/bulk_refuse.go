@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -31,6 +32,21 @@ func (b *bulkRow) fail(entries []nextEntry, why error) {
 			b.Failures = append(b.Failures, BulkFailure{ID: e.ID, Error: tree.CleanText(why.Error(), bulkErrorBytes)})
 		}
 	}
+}
+
+var errGivenUp = errors.New("coppice: the restore of its tree failed in an earlier step")
+
+// bulkGivenUp bounds the failed trees that a bulk operation remembers: they are written with every step.
+const bulkGivenUp = 1_000
+
+// giveUp remembers the one tree of a failed attempt if it is large and later steps would repeat the same restore.
+func (b *bulkRow) giveUp(t *attempt, why error) {
+	root := t.trees[0]
+	if t.entries.size[root] <= restoreChunk || errors.Is(why, errGivenUp) || errors.Is(why, errMoved) || b.Options.Only && !*t.entries.joined {
+		return
+	}
+	b.notes.GivenUp = append(b.notes.GivenUp, root)
+	b.notes.GivenUp = b.notes.GivenUp[max(0, len(b.notes.GivenUp)-bulkGivenUp):]
 }
 
 // oftenRefused is an entry of a tree that has more that is dead.

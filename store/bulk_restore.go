@@ -19,10 +19,14 @@ func (s *Store) restoreEntries(ctx context.Context, tx Tx, b *bulkRow, t *attemp
 	if err != nil {
 		return err
 	}
+	e.joined = new(bool)
 	met := b.countMet(&e)
 	room, each := b.room()
 	t.took = e.cut(t.list, room, each)
 	t.trees, t.refused, t.entries = e.roots, turned(t.list[:t.took], Lasting(look.Refused)), e
+	if slices.ContainsFunc(e.roots, func(root int64) bool { return slices.Contains(b.notes.GivenUp, root) }) {
+		return errGivenUp
+	}
 	along, err := s.along(ctx, tx, b, &e, t.list[t.took-1].DeadKey)
 	if err != nil {
 		return err

@@ -68,7 +68,7 @@ func (s *Store) takeEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, list []n
 	case tx.Conn().IsClosed(): // so a smaller chunk cannot be noted either
 		s.most.bulk.CutOff(t.took)
 		return 0, false, err
-	case !IsLockedOut(err) && !ofOneTree(err):
+	case !IsLockedOut(err) && !ofOneTree(err) && !errors.Is(err, errGivenUp):
 		return 0, false, err
 	case len(t.trees) > 1:
 		b.chunk = max(1, t.took/2)
@@ -82,6 +82,7 @@ func (s *Store) takeEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, list []n
 			its[r.ID] = false
 		}
 		b.fail(slices.DeleteFunc(slices.Clone(list[:t.took]), func(k nextEntry) bool { return !its[k.ID] }), err)
+		b.giveUp(t, err)
 	}
 	b.refuse(t.refused)
 	if err := s.heedOften(ctx, tx, b, list[:t.took], t.trees, t.refused); err != nil {

@@ -226,6 +226,9 @@ type restoreEntries struct {
 	place map[int64]int     // of entries and refusals: their order
 	at    map[int64]entryPlace
 	weary map[int64]int64 // of trees with entries that were stopped: a dead letter that died again and again
+
+	closing []int64 // ancestors below which [Store.together] added nothing, because they were closing
+	joined  *bool   // set by [Store.together], unless nil: the restore reaches for entries of later steps
 }
 
 // inOrder puts refusals into the order in which their entries were asked for.

@@ -15,6 +15,11 @@ type onlyPaths struct {
 
 // decide says of every entry whether it comes back, and how. It goes by what is locked.
 func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) error {
+	for _, id := range e.closing {
+		if _, dead := look.dead[id]; dead || look.past[id] != nil { // it refuses no longer, so more may have to join
+			return errMoved
+		}
+	}
 	look.first = map[int64]int64{}
 	look.reopened, look.detached = map[int64]bool{}, map[int64]bool{}
 	if o.Only {

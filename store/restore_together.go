@@ -11,19 +11,20 @@ import (
 
 const (
 	// movedAboveSQL lists dead letters ($1) and the ancestors that their restore may let run: dead ones, completed ones if they are reopened ($2), and
-	// from the first live one on only live ones. By dead_jobs_pkey, jobs_pkey and history_id. No locks.
+	// from the first live one on only live ones, up to one that is closing. By dead_jobs_pkey, jobs_pkey and history_id. No locks.
 	movedAboveSQL = `WITH RECURSIVE up AS (
 			SELECT d.id, d.parent_id, d.dead, 'dead' AS place FROM unnest($1::bigint[]) AS u(id)
 			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d WHERE d.parent_id IS NOT NULL
 			UNION
 			SELECT p.* FROM up CROSS JOIN LATERAL (
-				SELECT id, parent_id, dead, 'live' FROM {s}.jobs WHERE id = up.parent_id
+				SELECT id, parent_id, dead, CASE WHEN closing IS NULL THEN 'live' ELSE 'closing' END FROM {s}.jobs WHERE id = up.parent_id
 				UNION ALL
 				SELECT id, parent_id, dead, 'dead' FROM {s}.dead_jobs WHERE id = up.parent_id AND up.place <> 'live'
 				UNION ALL
 				SELECT id, parent_id, dead, 'past' FROM {s}.history WHERE id = up.parent_id AND up.place <> 'live' AND $2::boolean AND state = 'completed'
 				LIMIT 1) p
-		) SELECT id, coalesce(parent_id, 0), dead, place = 'dead', place = 'live' FROM up`
+			WHERE up.place <> 'closing'
+		) SELECT id, coalesce(parent_id, 0), dead, place = 'dead', place = 'live', place = 'closing' FROM up`
 	policyColumns = `id, root_id, pending, completed, cancelled, removed, dead, on_dead, tolerate_count, tolerate_ratio`
 	// leftBehindSQL lists the dead letters that finalizers ($1) would run without once they have got so many children back ($2), and what is dead below
 	// them. $3 is what comes back. By jobs_pkey, dead_jobs_pkey, history_id and dead_jobs_tree. No locks.
@@ -48,11 +49,15 @@ func (s *Store) together(ctx context.Context, tx Tx, e restoreEntries, roots []i
 		return e, nil, nil
 	}
 	entries, _ := e.within(roots)
-	left, err := s.leftBehind(ctx, tx, entries, o)
-	if err != nil || len(left) == 0 {
-		return e, nil, err
+	left, closing, err := s.leftBehind(ctx, tx, entries, o)
+	e.closing = closing
+	var added map[int64]bool
+	if err == nil && len(left) > 0 {
+		added, err = s.matching(ctx, tx, o.among, left)
 	}
-	added, err := s.matching(ctx, tx, o.among, left)
+	if e.joined != nil {
+		*e.joined = err != nil || len(added) > 0 // even to list them may take too long
+	}
 	if err != nil || len(added) == 0 {
 		return e, nil, err
 	}
@@ -79,29 +84,37 @@ type onPath struct {
 	parent       int64
 	deadChildren int32
 	dead, live   bool
+	closing      bool // or below one that is
 }
 
-// leftBehind lists the dead letters that finalizers above some entries could run without once these have come back.
-func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o RestoreOptions) (left []int64, err error) {
+// leftBehind lists the dead letters that finalizers above some entries could run without once these have come back, and the closing
+// ancestors, which take nothing back.
+func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o RestoreOptions) (left, closing []int64, err error) {
 	path := map[int64]onPath{}
 	err = tx.query(ctx, s.sql(movedAboveSQL), []any{entries, o.Reopen}, func(rows scanner) error {
 		return scanAll(rows, func() error {
 			var id int64
 			var p onPath
-			err := rows.Scan(&id, &p.parent, &p.deadChildren, &p.dead, &p.live)
+			err := rows.Scan(&id, &p.parent, &p.deadChildren, &p.dead, &p.live, &p.closing)
+			if p.closing {
+				closing = append(closing, id)
+			}
 			path[id] = p
 			return err
 		})
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	back := map[int64]int32{}
 	for _, id := range keysOf(path) { // parents first
 		p := path[id]
-		if _, below := path[p.parent]; !below && p.parent != 0 && !p.live && !o.Detach {
+		switch above, below := path[p.parent]; {
+		case p.closing, above.closing:
+			path[id] = onPath{closing: true} // it gets no children back
+		case !below && p.parent != 0 && !p.live && !o.Detach:
 			delete(path, id) // an orphan, or below one: it is refused
-		} else if p.dead {
+		case p.dead:
 			back[p.parent]++
 		}
 	}
@@ -110,7 +123,7 @@ func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o Restor
 	}
 	parents := slices.DeleteFunc(keysOf(path), func(id int64) bool { return path[id].deadChildren <= back[id] })
 	if len(parents) == 0 {
-		return nil, nil
+		return nil, closing, nil
 	}
 	counts := make([]int32, len(parents))
 	for i, id := range parents {
@@ -124,5 +137,5 @@ func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o Restor
 			return err
 		})
 	})
-	return left, err
+	return left, closing, err
 }

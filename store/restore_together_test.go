@@ -98,3 +98,38 @@ func TestAReopenedFinalizerIsNotStalledByWhatItToleratedBefore(t *testing.T) {
 	require.Equal(t, 2, k.restore(store.RestoreOptions{Only: true, Reopen: true}, ids[3]).Reopened)
 	require.Zero(t, k.number(`SELECT count(stalled_at) FROM coppice.jobs`))
 }
+
+func TestABulkTriesALargeRestoreThatFailsOnce(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	const n = 5_001
+	k.insert(parentOf(n, "top", tree.OnDead(tree.Proceed)))
+	k.kill(k.worker(), tree.DefaultQueue, n)
+	k.exec(`CREATE SEQUENCE tries;
+		CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('tries'); RAISE EXCEPTION 'no'; END $$;
+		CREATE TRIGGER object BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION object()`)
+	for i, only := range []bool{true, false} {
+		b := k.bulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: store.RestoreOptions{Only: only}})
+		require.EqualValues(t, n, k.carryOn(b.ID).Failed)
+		require.Equal(t, i+1, k.number(`SELECT last_value FROM tries`))
+	}
+}
+
+func TestNothingJoinsAPageBelowAClosingParent(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	ids := k.insert(parentOf(4, "top", tree.OnDead(tree.Proceed)))
+	k.kill(w, tree.DefaultQueue, 3)
+	k.claim(w, tree.DefaultQueue, 1) // keeps the parent from ending
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, me(), nil)
+	require.NoError(t, err)
+	looked := false
+	s := k.onCue(cue{"true AS top", func() { looked = true }})
+	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, me(), &store.PassedBy{})
+	require.NoError(t, err)
+	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedClosing, Ancestor: ids[0]}}, got.Refused)
+	require.False(t, looked)
+	_, err = s.Pool().Exec(t.Context(), `SELECT true AS top`) // every cue must come
+	require.NoError(t, err)
+}
