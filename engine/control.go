@@ -17,7 +17,7 @@ var (
 	ErrShutdown = errors.New("coppice: the worker is shutting down")
 	// ErrClaimLost: the job is no longer this worker's, or may not be, since the lease could not be renewed. If
 	// it is the worker's after all, a result is recorded, and so are [Fatal], [Cancel], [Snooze] and [FanOut] unless
-	// they wrap the context's error. Other errors are not.
+	// they wrap the context's error. Other errors are not. An error that the cancellation caused need not wrap it: see [Fatal].
 	ErrClaimLost = errors.New("coppice: the claim on this job is lost")
 )
 
@@ -68,6 +68,9 @@ func (c *control) Unwrap() error { return c.err }
 // Fatal marks err, which may be nil, as one that no retry will mend: the job goes to the dead-letter queue
 // at once. Like the other errors here it works anywhere in the chain of the error that a handler returns; of
 // several, the outermost counts.
+//
+// It also counts after the handler's context has ended with [ErrShutdown] or [ErrClaimLost], as does [Cancel]. Check ctx.Err()
+// before marking an error that the cancellation may have caused, such as "signal: killed" from os/exec.
 func Fatal(err error) error { return &control{action: actFatal, err: err} }
 
 // RetryAfter fails the attempt with err, and sets the time until the next one to d instead of the job's
