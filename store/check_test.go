@@ -245,6 +245,17 @@ func TestCheckFindsADayThatWasDroppedByHand(t *testing.T) {
 	require.Equal(t, []store.Repaired{{Invariant: store.HistoryDay, Rows: 1}}, mended)
 }
 
+// TestADayThatWasArchivedIsNoDamage relies on the invariant check at its end.
+func TestADayThatWasArchivedIsNoDamage(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	part := k.past(3, 1, 10, "a")
+	k.purgeHistory()
+	k.exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part)
+	k.purgeHistory()
+	k.exec(`DROP TABLE coppice.` + part)
+}
+
 // TestADayThatAnotherPurgeHasJustDroppedIsNoDamage relies on the invariant check at its end.
 func TestADayThatAnotherPurgeHasJustDroppedIsNoDamage(t *testing.T) {
 	t.Parallel()

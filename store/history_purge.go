@@ -73,6 +73,13 @@ const (
 		WHERE (d.day IS NULL OR d.day <= now()) AND (h.name IS NULL OR h.due_at <= now() OR d.detached)
 		ORDER BY d.day NULLS LAST, d.name`
 
+	// historyForgetSQL forgets the days that somebody else has detached, so that dropping them later is no damage. Reads history_parts whole, and
+	// pg_class by its name index. Locks: the rows that it deletes, SKIP LOCKED.
+	historyForgetSQL = `DELETE FROM {s}.history_parts WHERE name IN (SELECT h.name FROM {s}.history_parts h
+		WHERE NOT h.dropping AND EXISTS (SELECT FROM pg_class c WHERE c.relname = h.name::name AND NOT c.relispartition
+			AND c.relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = {history}))
+		FOR UPDATE SKIP LOCKED)`
+
 	// historyTurnSQL takes a partition's turn: its row of history_parts, SKIP LOCKED.
 	historyTurnSQL = `SELECT page, pg_relation_size($2::text::regclass) / current_setting('block_size')::integer FROM {s}.history_parts
 		WHERE name = $1::text AND due_at <= now() FOR UPDATE SKIP LOCKED`
@@ -123,6 +130,9 @@ func (s *Store) PurgeHistory(ctx context.Context, pages int) (*HistoryPurged, er
 		return out, fmt.Errorf("purge the history: %w", err)
 	}
 	var failed []error
+	if _, err := s.pool.Exec(ctx, s.sql(historyForgetSQL)); err != nil {
+		failed = append(failed, fmt.Errorf("forget detached days of the history: %w", err))
+	}
 	for _, p := range parts {
 		if out.Pages >= max(pages, 1) {
 			out.More = true
