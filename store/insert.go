@@ -129,9 +129,10 @@ func drawingText(answer string) string {
 // insertOnceSQL answers the ids.
 var insertOnceSQL = drawingText(` RETURNING 1) SELECT d.ids FROM drawn d`)
 
-// insertAloneSQL answers no id for a job whose dedup key is held (jobs_dedup).
+// insertAloneSQL answers no id for a job whose dedup key is held (jobs_dedup). It sets the keepalives itself: its key stays
+// locked until the client's last message, which a broken network may never deliver.
 var insertAloneSQL = drawingText(` ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id)
-	SELECT array(SELECT id FROM made)`)
+	SELECT array(SELECT id FROM made) FROM (SELECT ` + keepalives + `) AS settings`)
 
 // insertKnownSQL takes ids that were drawn before.
 var insertKnownSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ` RETURNING id`)

@@ -114,9 +114,10 @@ func TestTheServerLetsGoOfAForgottenTransaction(t *testing.T) {
 	s := newServerIn(t, filepath.Join(shortFolder(t), strings.Repeat("long", 30)))
 	held := &fault{t: t, name: "the network forgets a connection in the middle of a transaction, for whose locks others wait", pool: open(t, s.up.URL(), 1)}
 	t.Cleanup(func() { held.tell(held.times, 0) })
+	var both sync.WaitGroup // parallel subtests would queue behind all other tests, and then wait for their minute
+	defer both.Wait()
 	for name, answer := range map[string]bool{"that the server waits to go on with": false, "whose answer is on its way": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		forget := func(t *testing.T) { //nolint:thelper // it is the body of a subtest
 			config, err := pgxpool.ParseConfig(s.up.URL())
 			require.NoError(t, err)
 			config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec
@@ -137,7 +138,11 @@ func TestTheServerLetsGoOfAForgottenTransaction(t *testing.T) {
 			require.NoError(t, err)
 			soon, stop := context.WithTimeout(t.Context(), time.Second)
 			defer stop()
-			_, err = lost.Insert(soon, tree.New(leaf{}, tree.Dedup(name)))
+			nodes := []*tree.Node{tree.New(leaf{}, tree.Dedup(name))}
+			if answer { // a single job has committed by then
+				nodes = append(nodes, tree.New(leaf{}))
+			}
+			_, err = lost.InsertMany(soon, nodes...)
 			require.Error(t, err)
 			begun := time.Now()
 			ctx, stop := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -147,6 +152,7 @@ func TestTheServerLetsGoOfAForgottenTransaction(t *testing.T) {
 			require.False(t, r.Duplicate)
 			require.Less(t, time.Since(begun), 90*time.Second, "a minute, and what this machine adds")
 			held.done(begun, func() bool { return true })
-		})
+		}
+		both.Go(func() { t.Run(name, forget) })
 	}
 }
