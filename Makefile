@@ -44,7 +44,7 @@ reliability: ## run make chaos and write its figures into docs/reliability.md; n
 	$(MAKE) --no-print-directory chaos >chaos.log 2>&1 || { grep -A 30 -e '--- FAIL' chaos.log; exit 1; }
 	go run ./internal/chaos/table <chaos.log
 
-soak: ## walk the model for a million steps, run a tree of a million, list ten million dead letters, keep the server away for half an hour and race everything many times: two hours
+soak: ## walk the model for a million steps, run a tree of a million, list ten million dead letters, keep the server away for half an hour and race everything many times: hours
 	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestEveryStepIsTheModels' ./store
 	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./store ./engine
 	COPPICE_DEAD_ROWS=10000000 go test -count 1 -v -timeout 90m -run 'TestTenMillionDeadLetters' ./store
