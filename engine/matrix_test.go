@@ -68,7 +68,7 @@ func ends() []end {
 	}
 }
 
-// TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent is the table of docs/semantics.md, Trees.
+// TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent is the table of docs/trees.md, Dead children.
 func TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent(t *testing.T) {
 	t.Parallel()
 	policies := map[string]struct {
