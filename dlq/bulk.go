@@ -7,57 +7,58 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// ErrNoBulk is in the chain of the error for a bulk operation that was never started.
+// ErrNoBulk is wrapped by the error returned for a bulk operation that does not exist.
 var ErrNoBulk = store.ErrNoBulk
 
-// What a bulk operation does: see [BulkSpec].
+// Kinds of bulk operation, for [BulkSpec].
 const (
 	BulkRetry  = store.BulkRetry  // as [Letters.Retry]
 	BulkDelete = store.BulkDelete // as [Letters.Delete]
 )
 
-// What a bulk operation is. The fields are described at the types of package store.
+// Types for bulk operations. Their fields are documented in package store.
 type (
-	// Bulk is a bulk operation on dead letters: what it is to do, and how far it is.
+	// Bulk holds the parameters and progress of a bulk operation on dead letters.
 	Bulk = store.Bulk
-	// BulkID names one.
+	// BulkID identifies a bulk operation.
 	BulkID = store.BulkID
-	// BulkSpec says what one is to do: its Kind, [BulkRetry] or [BulkDelete], to what its Filter matches or its IDs name. [store.BulkSpec] describes
-	// each field.
+	// BulkSpec defines a bulk operation: its Kind ([BulkRetry] or [BulkDelete]) and the Filter or IDs that select
+	// the dead letters. See [store.BulkSpec] for all fields.
 	BulkSpec = store.BulkSpec
-	// Canary has some trees restored first, on which it depends whether the others are.
+	// Canary makes a bulk retry restore a few trees first and continue only if enough of them succeed.
 	Canary = store.Canary
-	// BulkStop ends a retry of which too much dies again.
+	// BulkStop stops a bulk retry when too many restored jobs die again.
 	BulkStop = store.BulkStop
 )
 
-// Start starts a bulk operation, which is a row in the database from then on: reapers carry it on, and [Letters.Run] does, in any
-// process, until it is done, whoever started it. Errors: [ErrAll], [ErrBadFilter].
+// Start creates a bulk operation. It is stored in the database and executed by reapers or by [Letters.Run] in
+// any process, so it outlives the caller. Errors: [ErrAll], [ErrBadFilter].
 func (l *Letters) Start(ctx context.Context, by By, spec BulkSpec) (*Bulk, error) {
 	return l.store.StartBulk(ctx, spec, by)
 }
 
-// Bulk reads a bulk operation. Errors: [ErrNoBulk].
+// Bulk returns a bulk operation. Errors: [ErrNoBulk].
 func (l *Letters) Bulk(ctx context.Context, id BulkID) (*Bulk, error) { return l.store.Bulk(ctx, id) }
 
-// Bulks lists bulk operations, the newest first, those before an id (zero: from the newest on); limit is 1 to MaxPage, zero or
-// less: store.DefaultPage.
+// Bulks lists the bulk operations with ids less than before, newest first. If before is zero, it starts with
+// the newest. limit ranges from 1 to [MaxPage]; zero or less means [store.DefaultPage].
 func (l *Letters) Bulks(ctx context.Context, before BulkID, limit int) ([]Bulk, error) {
 	return l.store.Bulks(ctx, before, limit)
 }
 
-// Pause has a bulk operation rest until it is resumed or cancelled. It answers false if it was not on its way. Errors:
-// [ErrNoBulk].
+// Pause suspends a bulk operation until it is resumed or cancelled. It returns false if the operation was
+// already paused or has ended. Errors: [ErrNoBulk].
 func (l *Letters) Pause(ctx context.Context, by By, id BulkID) (bool, error) {
 	return l.store.PauseBulk(ctx, id, by)
 }
 
-// Resume has a bulk operation that rests go on where it was. It answers false if it did not rest. Errors: [ErrNoBulk].
+// Resume continues a paused bulk operation. It returns false if it was not paused. Errors: [ErrNoBulk].
 func (l *Letters) Resume(ctx context.Context, by By, id BulkID) (bool, error) {
 	return l.store.ResumeBulk(ctx, id, by)
 }
 
-// Cancel ends a bulk operation; what it did stays done. It answers false if it had ended. Errors: [ErrNoBulk].
+// Cancel ends a bulk operation without undoing its completed steps. It returns false if the operation had
+// already ended. Errors: [ErrNoBulk].
 func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
 	return l.store.CancelBulk(ctx, id, by)
 }
@@ -65,9 +66,11 @@ func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
 // runLook is how often Run looks at an operation that waits for its pace, for somebody may have ended it.
 const runLook = time.Second
 
-// Run carries a bulk operation on until it has ended, and calls seen, if it is not nil, with how far it is after each step. While
-// others carry it on, or it rests, Run looks on. When ctx ends, Run returns its error and the operation stays as it is, for
-// whoever carries it on next. After another error the call may be repeated. Errors: [ErrNoBulk].
+// Run executes a bulk operation until it ends. If seen is not nil, it is called with the progress after each
+// step. While the operation is paused or another process is executing it, Run polls it.
+//
+// If ctx ends, Run returns its error and leaves the operation for a reaper or another Run to continue. It is
+// safe to call Run again after any error. Errors: [ErrNoBulk].
 func (l *Letters) Run(ctx context.Context, id BulkID, seen func(Bulk)) (*Bulk, error) {
 	wait := time.NewTimer(0)
 	defer wait.Stop()

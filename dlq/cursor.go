@@ -10,7 +10,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ErrBadCursor is in the chain of the error for a cursor that List did not return, or not in this order.
+// ErrBadCursor is wrapped by the error returned for a cursor that is malformed or was issued for the opposite
+// sort order.
 var ErrBadCursor = errors.New("bad cursor")
 
 // A cursor is the order and the key of the last entry of a page, the time as microseconds since 1970, in

@@ -9,20 +9,21 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Edit says what to change in a dead letter; what is nil stays.
+// Edit describes changes to a dead letter. Nil fields are left unchanged.
 type Edit = store.DeadEdit
 
-// Deleted is what a delete did.
+// Deleted is the result of a delete.
 type Deleted = store.Deleted
 
-// Edit changes a dead letter before it is retried, with what it was before and after in the audit. Invalid edits are
-// refused before anything is written. The error has [ErrNotFound] in its chain if id is no dead letter: what lives is not edited.
+// Edit changes a dead letter and records the old and new values in the audit log. Invalid edits are rejected
+// before anything is written. Live jobs cannot be edited: if id is not a dead letter, the error wraps
+// [ErrNotFound].
 func (l *Letters) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
 	return notFound(id, l.store.EditDead(ctx, id, edit, by))
 }
 
-// EditAndRetry does both in one transaction: if either is refused, nothing is written. A refused entry is in the answer's
-// Refused, and the edit is undone then.
+// EditAndRetry edits and retries a dead letter in one transaction. If either part is refused, nothing is
+// written. A refused retry is reported in the result's Refused field.
 func (l *Letters) EditAndRetry(ctx context.Context, by By, id tree.ID, edit Edit, o Options) (*Retried, error) {
 	out, err := l.store.EditAndRestore(ctx, id, edit, o, by)
 	l.wake(ctx, out.Woken)
@@ -36,18 +37,19 @@ func notFound(id tree.ID, err error) error {
 	return err
 }
 
-// Keep holds dead letters against retention until they are let go of. It answers how many changed, also beside an error: see [store.Store.KeepDead].
+// Keep exempts dead letters from retention until [Letters.Unkeep] is called. It returns the number changed,
+// even with an error; see [store.Store.KeepDead].
 func (l *Letters) Keep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
 	return l.store.KeepDead(ctx, ids, true, by)
 }
 
-// Unkeep lets go of dead letters that were held against retention. It answers how many changed.
+// Unkeep makes dead letters subject to retention again. It returns the number changed.
 func (l *Letters) Unkeep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
 	return l.store.KeepDead(ctx, ids, false, by)
 }
 
-// Delete removes dead letters for good, as [store.Store.DeleteDead] says: finalizers that have nothing left to wait for go on,
-// and their workers are woken.
+// Delete permanently removes dead letters; see [store.Store.DeleteDead]. Finalizers with nothing left to wait
+// for proceed, and their workers are woken.
 func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, error) {
 	out, err := l.store.DeleteDead(ctx, ids, by)
 	l.wake(ctx, out.Woken)

@@ -10,25 +10,24 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ErrNotFound is in the chain of the error for a job that is not in the dead-letter queue.
+// ErrNotFound is wrapped by the error returned for a job that is not in the dead-letter queue.
 var ErrNotFound = errors.New("not in the dead-letter queue")
 
-// MaxErrors is how many failed attempts [Letters.Get] reads at most: the newest.
+// MaxErrors is the maximum number of failed attempts that [Letters.Get] returns. Older ones are omitted.
 const MaxErrors = store.MaxPage
 
-// Letter is one dead letter, whole.
+// Letter is a complete dead letter.
 type Letter struct {
-	// JobRow is everything that is stored about the job. Args are the bytes that were inserted.
+	// JobRow holds the stored job. Args is preserved byte for byte.
 	store.JobRow
-	// DeadFor is how long ago it died, by the database's clock.
+	// DeadFor is the time since the job died, by the database clock.
 	DeadFor time.Duration
-	// Errors are its failed attempts, newest first and MaxErrors at most, those of its lives before it was
-	// restored included.
+	// Errors lists up to MaxErrors failed attempts, newest first, including those from before earlier restores.
 	Errors []store.AttemptError
 }
 
-// Get reads one dead letter. The error has [ErrNotFound] in its chain when id is not in the dead-letter queue,
-// and says where it is instead.
+// Get returns one dead letter. If id is not in the dead-letter queue, the error wraps [ErrNotFound] and
+// includes the job's current state.
 func (l *Letters) Get(ctx context.Context, id tree.ID) (*Letter, error) {
 	job, failed, err := l.store.JobAndErrors(ctx, id, MaxErrors)
 	switch {

@@ -6,16 +6,17 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// MaxGroups is the most groups that [Letters.Groups] returns.
+// MaxGroups is the maximum number of groups that [Letters.Groups] returns.
 const MaxGroups = store.MaxDeadGroups
 
-// Group is what dead letters of one queue, kind, reason and fingerprint have in common.
+// Group summarizes the dead letters that share a queue, kind, reason and fingerprint.
 type Group = store.DeadGroup
 
-// Groups counts the dead letters that match f by queue, kind, reason and fingerprint, the largest group first. more says
-// that there are more groups than the MaxGroups that it returns. The counts are exact. By no more than queue, kind, reason and
-// fingerprint it is quick however many there are; by anything else it reads all that match: ask every few
-// seconds then, not for every job.
+// Groups returns exact counts of the dead letters that match f by queue, kind, reason and fingerprint, largest
+// group first. more reports whether the list was truncated to [MaxGroups].
+//
+// A filter on only those four fields is fast regardless of the number of dead letters. Any other filter reads
+// all matching rows, so use it at most every few seconds, not once per job.
 //
 // Errors: [ErrBadFilter].
 func (l *Letters) Groups(ctx context.Context, f Filter) (groups []Group, more bool, err error) {

@@ -8,51 +8,51 @@ import (
 
 // Page sizes of [Letters.List].
 const (
-	DefaultPage = 50            // entries, where the caller says zero or less
-	MaxPage     = store.MaxPage // entries; more is cut to this
+	DefaultPage = 50            // used when the limit is zero or less
+	MaxPage     = store.MaxPage // larger limits are reduced to this
 )
 
-// ErrBadFilter is in the chain of the error for a [Filter] that was refused. The text says why.
+// ErrBadFilter is wrapped by the error returned for an invalid [Filter]. The message gives the reason.
 var ErrBadFilter = store.ErrBadFilter
 
-// Filter says which dead letters are meant: those that match every field that is set. Its zero value means
-// all of them, and each field is described at [store.DeadFilter].
+// Filter selects the dead letters that match every field that is set. The zero value matches all of them. See
+// [store.DeadFilter] for the fields.
 type Filter = store.DeadFilter
 
 // Entry is one dead letter in a list.
 type Entry = store.DeadRow
 
-// Letters are the dead letters of one store. It is safe for concurrent use.
+// Letters provides access to a store's dead-letter queue. It is safe for concurrent use.
 type Letters struct {
 	store *store.Store
 }
 
-// New looks at the dead letters of a store, which must not be nil. There is nothing to close.
+// New returns a Letters for st, which must not be nil. It does not need to be closed.
 func New(st *store.Store) *Letters { return &Letters{store: st} }
 
-// Page says which part of a list to read. Its zero value: the newest DefaultPage.
+// Page selects a page of a list. The zero value selects the newest [DefaultPage] entries.
 type Page struct {
-	// Cursor is what List returned with the page before, for the same filter and order. "": from the start.
+	// Cursor is the value that List returned with the previous page, for the same filter and order. Leave it empty
+	// for the first page.
 	Cursor string
-	// OldestFirst turns the order round. False: what died last comes first.
+	// OldestFirst reverses the default order, which is newest first.
 	OldestFirst bool
-	// Limit is how many entries to read, 1 to MaxPage; zero or less: DefaultPage, and more is cut to MaxPage.
+	// Limit is the page size, capped at MaxPage. Zero or less means DefaultPage.
 	Limit int
 }
 
-// Check reports whether the cursor is one that [Letters.List] returned in this order, without the database. Errors:
-// [ErrBadCursor].
+// Check validates the cursor and its sort order without querying the database. Errors: [ErrBadCursor].
 func (p Page) Check() error {
 	_, err := parseCursor(p.Cursor, p.OldestFirst)
 	return err
 }
 
-// List reads one page of the dead letters that match f, by when they died, and those that died in one
-// transaction by id. next is the Cursor of the page after it; "" when this is the last.
+// List returns one page of the dead letters that match f, ordered by time of death and then by id. next is the
+// Cursor for the following page, or "" on the last page.
 //
-// What is there from the first page to the last is visited once, whatever comes and goes meanwhile. A
-// filter by queue, fingerprint or time reads no more than it returns; others read past what does not match, and a tree, a
-// parent or a list of ids is read whole for every page.
+// A dead letter that exists throughout the listing is returned exactly once, regardless of concurrent changes.
+// A filter on queue, fingerprint or time reads only the rows it returns. Other filters also scan rows that do
+// not match, and a filter on tree, parent or ids rereads that whole set for every page.
 //
 // Errors: [ErrBadFilter], [ErrBadCursor].
 func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, next string, err error) {

@@ -8,7 +8,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ErrAll refuses an act on all that matches a filter that narrows nothing: say All if that is meant.
+// ErrAll is returned when an operation is given an empty filter. Set the filter's All field to act on every
+// dead letter.
 var ErrAll = store.ErrAll
 
 // matchingChunk is how many entries of a filter are taken at a time.
@@ -48,11 +49,13 @@ func (l *Letters) each(ctx context.Context, f Filter, do func(still *Filter, ids
 	}
 }
 
-// RetryMatching retries what matches f now, oldest first, five thousand entries at a time, and calls seen, if it is not nil, with the
-// sum after each. What dies meanwhile is not taken, and nothing is taken twice. Each tree comes back whole or not at all.
-// One that the database refuses holds up no other: all others are back, and the error says which was the first. After another error those
-// before it are back. The call may be repeated. Of refused entries Refused has the first thousand.
-// An empty filter is refused with [ErrAll].
+// RetryMatching retries the dead letters that match f when it is called, oldest first, in batches of 5,000.
+// Jobs that die later are excluded, and no entry is retried twice. If seen is not nil, it is called with the
+// running totals after each batch. The result's Refused field lists the first 1,000 refused entries.
+//
+// Each tree is restored atomically. Trees that the database rejects are skipped, and the error identifies the
+// first. After any other error, the trees restored so far stay restored. It is safe to repeat the call. An
+// empty filter is rejected with [ErrAll].
 func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter, seen func(Retried)) (*Retried, error) {
 	out := &Retried{}
 	var passed store.PassedBy
@@ -76,7 +79,8 @@ func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter,
 	return out, errors.Join(err, passed.Err("restore dead letters"))
 }
 
-// DeleteMatching deletes what matches f now, oldest first, in the same manner.
+// DeleteMatching deletes the dead letters that match f when it is called, oldest first. Batching, progress and
+// errors are as for [Letters.RetryMatching].
 func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, seen func(Deleted)) (*Deleted, error) {
 	out := &Deleted{}
 	var passed store.PassedBy
@@ -94,8 +98,9 @@ func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, seen func
 	return out, errors.Join(err, passed.Err("delete dead letters"))
 }
 
-// KeepMatching holds what matches f now against retention, or lets go of it, in the same manner. It answers how many changed. What others keep locked holds
-// up no other, as in [store.Store.KeepDead]: the error says how many.
+// KeepMatching exempts the dead letters that match f from retention, or removes the exemption if keep is false.
+// It works in batches like [Letters.RetryMatching] and returns the number changed. Rows locked by other
+// transactions are skipped and counted in the error; see [store.Store.KeepDead].
 func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, seen func(changed int)) (changed int, err error) {
 	var locked error
 	err = l.each(ctx, f, func(_ *Filter, ids []tree.ID) error {
@@ -111,11 +116,11 @@ func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, 
 	return changed, errors.Join(err, locked)
 }
 
-// PlanEntries is how many entries of a filter a plan looks at.
+// PlanEntries is the maximum number of entries that [Letters.PlanMatching] examines.
 const PlanEntries = MaxEntries
 
-// PlanMatching says what a retry of the oldest PlanEntries that match f would do now, and how many match in all, of one snapshot. It
-// writes nothing. An empty filter is refused with [ErrAll].
+// PlanMatching reports what retrying the oldest [PlanEntries] matches of f would do, and the total number of
+// matches, from one snapshot. It writes nothing. An empty filter is rejected with [ErrAll].
 func (l *Letters) PlanMatching(ctx context.Context, o Options, f Filter) (plan *Plan, matched int64, err error) {
 	return l.store.PlanMatching(ctx, f, o)
 }

@@ -11,30 +11,30 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// By says who acts, and why, for the audit.
+// By identifies the actor and the reason for the audit log.
 type By = store.By
 
-// Options say how dead letters come back; the zero value: with their whole trees, at once.
+// Options configures a retry. The zero value restores whole trees without delay.
 type Options = store.RestoreOptions
 
-// Retried is what a retry did.
+// Retried is the result of a retry.
 type Retried = store.Restored
 
-// Plan is what a retry would do.
+// Plan describes what a retry would do.
 type Plan = store.RestorePlan
 
-// MaxEntries is how many dead letters one call may name.
+// MaxEntries is the maximum number of dead letter ids per call.
 const MaxEntries = store.MaxRestoreEntries
 
-// Retry brings dead letters back to life with their trees, as [store.Store.Restore] says, and wakes the workers that serve
-// them. Entries that cannot come back are in the answer's Refused, each with its reason.
+// Retry restores dead letters with their trees and wakes their workers; see [store.Store.Restore]. Entries that
+// cannot be restored are listed in the result's Refused field, each with its reason.
 func (l *Letters) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retried, error) {
 	out, err := l.store.Restore(ctx, ids, o, by)
 	l.wake(ctx, out.Woken)
 	return out, err
 }
 
-// Plan says what [Letters.Retry] would do now. It writes nothing.
+// Plan reports what [Letters.Retry] would do now. It writes nothing.
 func (l *Letters) Plan(ctx context.Context, o Options, ids ...tree.ID) (*Plan, error) {
 	return l.store.PlanRestore(ctx, ids, o)
 }
@@ -46,8 +46,9 @@ func (l *Letters) wake(ctx context.Context, queues []string) {
 	}
 }
 
-// Tx acts in a transaction of the caller's. Nothing that it does is seen by workers before the commit; call [Letters.Wake] with its
-// answers behind it, or they wait for their polls. The Tx of a nil transaction refuses everything.
+// Tx operates on dead letters in the caller's transaction. Workers see the changes only after the commit. Pass
+// each retry's result to [Letters.Wake] after committing; otherwise workers find the jobs at their next poll.
+// If the transaction is nil, every method returns an error.
 type Tx struct {
 	store *store.Store
 	tx    store.Tx
@@ -55,7 +56,7 @@ type Tx struct {
 
 var errNoTx = errors.New("coppice: the transaction is nil")
 
-// InTx acts in a transaction of pgx.
+// InTx returns a [Tx] for a pgx transaction.
 func (l *Letters) InTx(tx pgx.Tx) Tx {
 	if tx == nil {
 		return Tx{}
@@ -63,7 +64,7 @@ func (l *Letters) InTx(tx pgx.Tx) Tx {
 	return Tx{l.store, store.PgxTx(tx)}
 }
 
-// InSQLTx acts in a transaction of database/sql, of any driver for PostgreSQL.
+// InSQLTx returns a [Tx] for a database/sql transaction, with any PostgreSQL driver.
 func (l *Letters) InSQLTx(tx *sql.Tx) Tx {
 	if tx == nil {
 		return Tx{}
@@ -71,7 +72,8 @@ func (l *Letters) InSQLTx(tx *sql.Tx) Tx {
 	return Tx{l.store, store.SQLTx(tx)}
 }
 
-// Retry is [Letters.Retry], all or nothing. After an error the transaction is as it was before the call.
+// Retry is like [Letters.Retry], but the whole call is atomic. After an error, the transaction is in the same
+// state as before the call.
 func (t Tx) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retried, error) {
 	if t.tx == nil {
 		return &Retried{}, errNoTx
@@ -79,7 +81,9 @@ func (t Tx) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retri
 	return t.store.RestoreTx(ctx, t.tx, ids, o, by)
 }
 
-// Edit is [Letters.Edit]. After an error the transaction is as it was before the call. Another retry of the tree waits for its end.
+// Edit is like [Letters.Edit], but if id is not a dead letter the error wraps [store.ErrNotDead]. After an
+// error, the transaction is in the same state as before the call. Concurrent retries of the same tree wait for
+// the transaction to end.
 func (t Tx) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
 	if t.tx == nil {
 		return errNoTx
@@ -87,6 +91,5 @@ func (t Tx) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
 	return t.store.EditDeadTx(ctx, t.tx, id, edit, by)
 }
 
-// Wake notifies the workers that a retry concerns. Call it after the commit of a retry in your own
-// transaction.
+// Wake notifies the workers affected by a retry. Call it after committing a retry in your own transaction.
 func (l *Letters) Wake(ctx context.Context, r *Retried) error { return l.store.AfterRestore(ctx, r) }

@@ -13,12 +13,12 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// The names of passes, as [store.Store.Passes] tells them.
+// Pass names, as reported by [store.Store.Passes].
 const (
-	PassRescue  = "rescue"  // takes jobs back from dead workers, and closes what is past its time
-	PassUpkeep  = "upkeep"  // makes partitions, frees what is parked for nothing, forgets idle queues
+	PassRescue  = "rescue"  // rescues the jobs of dead workers and enforces deadlines
+	PassUpkeep  = "upkeep"  // creates partitions, unblocks stranded jobs, removes idle queues
 	PassPurge   = "purge"   // removes dead letters past their queue's retention
-	PassHistory = "history" // removes finished jobs, errors and audit past theirs
+	PassHistory = "history" // removes expired finished jobs, errors and audit rows
 )
 
 // noteLimit bounds how long the end of a pass that was interrupted takes to be written down and reported. After Stop it is stopGrace, so that
@@ -56,9 +56,9 @@ func (r *Reaper) passes() []pass {
 	return all
 }
 
-// DrainOptions configure [Reaper.Drain]. The zero value is fit for use.
+// DrainOptions configures [Reaper.Drain]. The zero value is ready to use.
 type DrainOptions struct {
-	// Progress is called with the number of dead letters purged so far whenever some were; nil: not called.
+	// Progress, if not nil, is called with the running total after each batch of dead letters is purged.
 	Progress func(deadLetters int64)
 }
 
@@ -68,11 +68,12 @@ func (d *DrainOptions) tell(deadLetters int64) {
 	}
 }
 
-// Pass runs every pass once, now, whatever the schedule says. It carries each bulk operation on dead letters
-// on by one step. An error in one part does not stop the others.
+// Pass immediately runs every pass once, regardless of the schedules, and advances each bulk operation by one
+// step. An error in one pass does not stop the others.
 func (r *Reaper) Pass(ctx context.Context) error { return r.all(ctx, nil) }
 
-// Drain runs every pass now, and goes on purging until nothing is left that is past its retention and may go. It reads the whole history once.
+// Drain is like [Reaper.Pass], but keeps purging until no expired rows can be removed. It scans the whole
+// history once.
 func (r *Reaper) Drain(ctx context.Context, how DrainOptions) error { return r.all(ctx, &how) }
 
 func (r *Reaper) all(ctx context.Context, drain *DrainOptions) error {

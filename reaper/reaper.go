@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Defaults of a reaper.
+// Default values for [Config].
 const (
 	DefaultRescue = "@every 10s"
 	DefaultUpkeep = "* * * * *" // once a minute
@@ -29,53 +29,60 @@ const (
 // passLimit bounds one pass in time: a database that hangs must not stop the schedule for ever.
 const passLimit = time.Minute
 
-// Config configures a reaper. The zero value is fit for use.
+// Config configures a reaper. The zero value is ready to use.
+//
+// Schedules are five-field cron specs or descriptors such as "@every 10s". A schedule that never fires, or
+// fires more than once a second, is rejected.
 type Config struct {
-	// Rescue is when jobs of dead workers are taken back, and bulk operations on dead letters carried on
-	// that no other process works on. It is a cron spec of five fields, or a descriptor such as "@every
-	// 10s"; "": DefaultRescue, but once the reaper has seen a lease under 30 s, jobs are taken back every third of
-	// that lease, at most once a second. After a worker's death its jobs come back within one lease and one such
-	// interval. Where there was no pass for five minutes workers log that nobody takes back the jobs of the
-	// dead, and after ten "coppice doctor" notes that no reaper runs: a schedule as rare as that alarms people.
+	// Rescue is the schedule for rescuing the jobs of dead workers, enforcing deadlines, and resuming bulk
+	// operations that no other process is executing. A dead worker's jobs are rescued within one lease plus one
+	// interval.
+	//
+	// Empty means DefaultRescue, except that when the reaper sees a lease shorter than 30 s, it rescues jobs every
+	// third of that lease, at most once a second.
+	//
+	// Avoid long intervals. After five minutes without a pass, workers warn about unrescued jobs; after ten,
+	// "coppice doctor" reports that no reaper is running.
 	Rescue string
-	// Upkeep is when partitions of the history are created, parked jobs that were left behind are freed, and
-	// rows of idle queues are removed; "": DefaultUpkeep.
+	// Upkeep is the schedule for creating history partitions, unblocking jobs whose group or limit has free
+	// capacity, and removing idle queues. Empty means DefaultUpkeep.
 	Upkeep string
-	// Purge is when dead letters past their queue's retention are removed, at most store.PurgeLimit of a
-	// queue a pass; "": with Upkeep. The passes of Purge and History are limited so that one a minute keeps
-	// up. To purge at night only, call [Reaper.Drain] then. "@every 24h" counts from Start, and never comes in a program that
-	// starts anew each day: name an hour, as in "30 3 * * *".
+	// Purge is the schedule for removing expired dead letters, at most store.PurgeLimit per queue per pass. Empty
+	// means the Upkeep schedule.
+	//
+	// Purge and History passes do a bounded amount of work, sized for one pass a minute. To purge only at night,
+	// call [Reaper.Drain] at that time. "@every 24h" counts from Start and never fires in a program that restarts
+	// daily; use a time of day, such as "30 3 * * *".
 	Purge string
-	// History is when finished jobs past their retention are removed, and old errors and rows of the audit;
-	// "": with Upkeep.
+	// History is the schedule for removing expired finished jobs, errors and audit rows. Empty means the Upkeep
+	// schedule.
 	History string
-	// Location is the time zone of the specs; nil: UTC. On days on which its clocks change what is to come at an hour comes once: behind the
-	// gap, or the first time.
+	// Location is the time zone of the schedules. Nil means UTC. Across a daylight saving change, a pass set for a
+	// time of day runs once: after the gap if that time is skipped, or at its first occurrence if it is repeated.
 	Location *time.Location
 
-	// KeepErrors is how long the error of an attempt is kept, counted from the attempt, once its job is in
-	// no table any more. Errors of live, dead and finished jobs always stay. nil: DefaultKeepErrors; zero:
-	// for ever.
+	// KeepErrors is how long an attempt's error is kept, counted from the attempt. Errors are never removed while
+	// their job is live, dead or in the history. Nil means DefaultKeepErrors; zero means forever.
 	KeepErrors *time.Duration
-	// KeepAudit is how long rows of the audit, and finished bulk operations, are kept; nil:
-	// DefaultKeepAudit; zero: for ever.
+	// KeepAudit is how long audit rows and finished bulk operations are kept. Nil means DefaultKeepAudit; zero
+	// means forever.
 	KeepAudit *time.Duration
-	// KeepIdle is how long the row of a queue is kept that has no workers, live jobs, dead letters or
-	// settings; nil: DefaultKeepIdle; zero: for ever. The queue's next worker creates the row again.
+	// KeepIdle is how long to keep the row of a queue that has no workers, live jobs, dead letters or settings.
+	// The queue's next worker recreates the row. Nil means DefaultKeepIdle; zero means forever.
 	KeepIdle *time.Duration
 
-	// OnPass is called after every pass with its result, for one pass at a time; nil: not called. The pass waits
-	// for it, but no longer than ten seconds: that it hangs is logged, and it hears of no other pass until it
-	// returns. It is not called if the result could not be written to the database. A panic in it is logged.
+	// OnPass, if not nil, is called with the result of every pass that could be recorded in the database. Calls
+	// never overlap. A pass waits up to ten seconds for the call; after that a warning is logged, and later passes
+	// are not reported until the call returns. Panics are recovered and logged.
 	OnPass func(store.Pass)
-	// Logger; nil: logs nothing.
+	// Logger receives the reaper's log output. Nil disables logging.
 	Logger *slog.Logger
 }
 
-// ErrStarted refuses a second start: a reaper lives once.
+// ErrStarted is returned by [Reaper.Start] if the reaper has already been started or stopped.
 var ErrStarted = errors.New("coppice: the reaper was started before; make a new one")
 
-// Reaper runs the passes. It lives once: Start, then Stop.
+// Reaper runs maintenance passes between Start and Stop. It cannot be restarted.
 type Reaper struct {
 	store  *store.Store
 	config Config
@@ -109,8 +116,8 @@ type Reaper struct {
 	started bool
 }
 
-// New makes a reaper. It does no I/O. Errors: everything that is wrong with the configuration, at once:
-// specs that cannot be read, durations out of range.
+// New creates a reaper. It performs no I/O. The error lists every problem in the configuration, such as invalid
+// schedules and durations out of range.
 func New(st *store.Store, config Config) (*Reaper, error) {
 	if st == nil {
 		return nil, fmt.Errorf("coppice: a reaper needs a store")
@@ -185,7 +192,7 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	return r, nil
 }
 
-// Start starts the schedule. Errors: [ErrStarted].
+// Start begins running passes on their schedules, in the background. Errors: [ErrStarted].
 func (r *Reaper) Start() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
