@@ -30,6 +30,7 @@ const namedNextSQL = `SELECT d.id, d.failed_at, ` + placeColumns + ` FROM {s}.bu
 // were not restored by this operation already. Of named ones the answer has those with an id of zero that are dead letters
 // no more, so that their turn passes. It walks the index that [Store.DeadLetters] walks.
 func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit int) (list []nextEntry, err error) {
+	list = make([]nextEntry, 0, limit)
 	f := b.meant()
 	f.except = b.putOffTrees()
 	if turn := b.notes.Turn; turn != nil && turn.Entries != nil {
@@ -42,12 +43,13 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 				var id, root, seq *int64
 				var at *time.Time
 				var restores *int
-				if err := rows.Scan(&id, &at, &root, &seq, &restores); err != nil {
+				var alone *bool
+				if err := rows.Scan(&id, &at, &root, &seq, &restores, &alone); err != nil {
 					return err
 				}
 				k := nextEntry{}
 				if id != nil {
-					k = nextEntry{DeadKey: DeadKey{FailedAt: *at, ID: tree.ID(*id)}, entryPlace: entryPlace{*root, *seq, *restores}}
+					k = nextEntry{DeadKey: DeadKey{FailedAt: *at, ID: tree.ID(*id)}, entryPlace: entryPlace{*root, *seq, *restores, *alone}}
 				}
 				list = append(list, k)
 				return nil
@@ -60,9 +62,10 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 		return nil, err
 	}
 	return list, pgxTx{tx}.query(ctx, s.sql(text), args, func(rows scanner) error {
+		var k nextEntry
+		fields := append([]any{(*int64)(&k.ID), &k.FailedAt}, k.fields()...)
 		return scanAll(rows, func() error {
-			var k nextEntry
-			err := rows.Scan(&k.ID, &k.FailedAt, &k.root, &k.seq, &k.restores)
+			err := rows.Scan(fields...)
 			list = append(list, k)
 			return err
 		})
@@ -92,15 +95,9 @@ func (s *Store) stillMeant(ctx context.Context, tx pgx.Tx, b *bulkRow, ids []tre
 	for i, id := range ids {
 		asked[i] = int64(id)
 	}
-	err = pgxTx{tx}.query(ctx, s.sql(stillMeantSQL), []any{asked, b.StartedAt, int64(b.ID)}, func(rows scanner) error {
-		return scanAll(rows, func() error {
-			var id tree.ID
-			var at entryPlace
-			err := rows.Scan(&id, &at.root, &at.seq, &at.restores)
-			left, places = append(left, id), append(places, at)
-			return err
-		})
-	})
+	err = pgxTx{tx}.query(ctx, s.sql(stillMeantSQL), []any{asked, b.StartedAt, int64(b.ID)}, scanPlaces(func(id int64, at entryPlace) {
+		left, places = append(left, tree.ID(id)), append(places, at)
+	}))
 	return left, places, err
 }
 

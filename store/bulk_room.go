@@ -26,26 +26,26 @@ func (b *bulkRow) room() (trees int, each bool) {
 // cut leaves of the entries so many, in the order of the list, as have restoreChunk dead letters in their trees, or one tree, and as there is room for:
 // for trees, or for entries if each counts. It answers how far of the list that is. What is refused already takes no room.
 func (e *restoreEntries) cut(list []nextEntry, room int, each bool) int {
-	rootOf := map[int64]int64{}
+	taken, size := make(map[int64]bool, len(e.roots)), 0
+	rootOf := make(map[int64]int64, len(list))
 	for root, ids := range e.of {
 		for _, id := range ids {
 			rootOf[id] = root
 		}
 	}
-	taken, size := map[int64]bool{}, 0
 	for i, k := range list {
 		root, dead := rootOf[int64(k.ID)]
 		if !dead || taken[root] && !each {
 			continue
 		}
-		if room == 0 || !taken[root] && !fits(size, e.size[root]) {
+		if room == 0 || !taken[root] && !fits(size, e.weight(root)) {
 			e.keep(list[:i], rootOf)
 			return i
 		}
 		room--
 		if !taken[root] {
 			taken[root] = true
-			size += e.size[root]
+			size += e.weight(root)
 		}
 	}
 	return len(list)
@@ -81,8 +81,11 @@ func (b *bulkRow) countMet(e *restoreEntries) map[int64]bool {
 // meet remembers the trees that had their turn and did not come back whole.
 func (b *bulkRow) meet(e *restoreEntries, met map[int64]bool, got *Restored) {
 	for _, root := range e.roots {
+		if met[root] || e.size[root] < bulkLarge {
+			continue
+		}
 		_, back := slices.BinarySearch(got.Roots, tree.ID(root))
-		if !met[root] && e.size[root] >= bulkLarge && e.size[root] > len(e.of[root]) && (b.Options.Only || !back) {
+		if e.size[root] > len(e.of[root]) && (b.Options.Only || !back) {
 			b.notes.Met = append(b.notes.Met, root)
 		}
 	}

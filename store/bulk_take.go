@@ -23,7 +23,7 @@ type attempt struct {
 }
 
 func newAttempt(list []nextEntry) *attempt {
-	t := &attempt{list: list, took: len(list)}
+	t := &attempt{list: list, took: len(list), ids: make([]tree.ID, 0, len(list)), places: make([]entryPlace, 0, len(list))}
 	for _, k := range list {
 		if k.ID != 0 && !k.later {
 			t.ids, t.places = append(t.ids, k.ID), append(t.places, k.entryPlace)

@@ -222,7 +222,7 @@ func (s *Store) AfterRestore(ctx context.Context, r *Restored) error {
 type restoreEntries struct {
 	roots []int64           // in the order of their first entries
 	of    map[int64][]int64 // the entries of each, in order
-	size  map[int64]int     // how many dead letters each tree has; at most restoreChunk and one
+	size  map[int64]int     // how many dead letters each branched tree has; at most restoreChunk and one
 	place map[int64]int     // of entries and refusals: their order
 	at    map[int64]entryPlace
 	weary map[int64]int64 // of trees with entries that were stopped: a dead letter that died again and again
@@ -278,18 +278,43 @@ type entryPlace struct {
 	root     int64
 	seq      int64
 	restores int
+	alone    bool // this version has no parent and never had children
+}
+
+// fields are the scan targets of placeColumns.
+func (at *entryPlace) fields() []any { return []any{&at.root, &at.seq, &at.restores, &at.alone} }
+
+// scanPlaces reads rows of an id and placeColumns.
+func scanPlaces(each func(id int64, at entryPlace)) func(scanner) error {
+	var id int64
+	var at entryPlace
+	fields := append([]any{&id}, at.fields()...)
+	return func(rows scanner) error {
+		return scanAll(rows, func() error {
+			err := rows.Scan(fields...)
+			each(id, at)
+			return err
+		})
+	}
+}
+
+// branched leaves out the trees that are a single job: there is nothing to look up about them. restoreSQL checks
+// their versions, so it notices one that has come back and got children meanwhile.
+func (e *restoreEntries) branched(roots []int64) []int64 {
+	return slices.DeleteFunc(slices.Clone(roots), func(root int64) bool { return e.at[root].alone })
 }
 
 const (
 	// diedItself says of dead letter d that nobody sent it there, and that it was not stopped with others.
 	diedItself = `d.reason NOT IN ('by_hand', 'fail_fast') AND (d.reason <> 'never_sealed' OR NOT d.sealed)`
 	// placeColumns are those of an entryPlace, of dead letter d. What somebody sent there has not died.
-	placeColumns = `d.root_id, d.claim_seq, CASE WHEN d.reason = 'by_hand' THEN 0 WHEN NOT (` + diedItself + `) THEN -1 ELSE d.restores END`
+	placeColumns = `d.root_id, d.claim_seq, CASE WHEN d.reason = 'by_hand' THEN 0 WHEN NOT (` + diedItself + `) THEN -1 ELSE d.restores END,
+		d.round = 0 AND d.parent_id IS NULL`
 )
 
 // restorable looks the entries up, unless their places are known. Refused are those that are no dead letters, and those that died too often.
 func (s *Store) restorable(ctx context.Context, tx Tx, ids []tree.ID, places []entryPlace, o RestoreOptions, by By, out *Restored) (restoreEntries, error) {
-	e := restoreEntries{of: map[int64][]int64{}, place: make(map[int64]int, len(ids)), at: make(map[int64]entryPlace, len(ids))}
+	e := restoreEntries{of: make(map[int64][]int64, len(ids)), place: make(map[int64]int, len(ids)), at: make(map[int64]entryPlace, len(ids))}
 	out.Refused = nil
 	if err := o.check(); err != nil {
 		return e, err
@@ -312,15 +337,7 @@ func (s *Store) restorable(ctx context.Context, tx Tx, ids []tree.ID, places []e
 	}
 	var err error
 	if places == nil {
-		err = tx.query(ctx, s.sql(entriesSQL), []any{asked}, func(rows scanner) error {
-			return scanAll(rows, func() error {
-				var id int64
-				var at entryPlace
-				err := rows.Scan(&id, &at.root, &at.seq, &at.restores)
-				e.at[id] = at
-				return err
-			})
-		})
+		err = tx.query(ctx, s.sql(entriesSQL), []any{asked}, scanPlaces(func(id int64, at entryPlace) { e.at[id] = at }))
 	}
 	if err != nil {
 		return e, err
@@ -346,13 +363,19 @@ func (s *Store) restorable(ctx context.Context, tx Tx, ids []tree.ID, places []e
 		}
 		out.Refused = append(out.Refused, e.refuseOften(o.Only)...)
 	}
-	e.size, err = s.sizes(ctx, tx, e.roots, restoreChunk+1)
+	e.size, err = s.sizes(ctx, tx, e.branched(e.roots), restoreChunk+1)
 	return e, err
 }
+
+// weight is how much of a transaction's restoreChunk a tree takes.
+func (e *restoreEntries) weight(root int64) int { return max(e.size[root], 1) }
 
 // sizes counts the dead letters of trees, no further than limit.
 func (s *Store) sizes(ctx context.Context, tx Tx, roots []int64, limit int32) (map[int64]int, error) {
 	size := make(map[int64]int, len(roots))
+	if len(roots) == 0 {
+		return size, nil
+	}
 	return size, tx.query(ctx, s.sql(sizesSQL), []any{roots, limit}, func(rows scanner) error {
 		return scanAll(rows, func() error {
 			var root int64
@@ -436,8 +459,8 @@ var wearySQL = `SELECT u.root, d.id FROM unnest($1::bigint[]) AS u(root) CROSS J
 func (s *Store) restoreAll(ctx context.Context, e restoreEntries, o RestoreOptions, by By, passed *PassedBy, out *Restored) error {
 	for rest := passed.rest(e.roots); len(rest) > 0; {
 		n, size := 0, 0
-		for n < len(rest) && fits(size, e.size[rest[n]]) {
-			size += e.size[rest[n]]
+		for n < len(rest) && fits(size, e.weight(rest[n])) {
+			size += e.weight(rest[n])
 			n++
 		}
 		err := inParts(&s.most.restore, rest[:n], func(roots []int64) error {

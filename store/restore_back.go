@@ -25,24 +25,27 @@ const suspendedAgain = `state = 'waiting', worker_id = NULL, parked = false,
 // all that is dead in some trees ($8). By dead_jobs_pkey and dead_jobs_tree. tid is the version of the row that was seen.
 const pickedSQL = `picked AS (
 	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, s.whole, CASE WHEN s.whole THEN d.dead ELSE s.back END AS back, s.below_held
-	FROM unnest($1::bigint[], $2::boolean[], $3::integer[], $4::boolean[]) AS s(id, whole, back, below_held)
-	CROSS JOIN LATERAL (SELECT d.ctid AS tid, * FROM {s}.dead_jobs d WHERE d.id = s.id OFFSET 0) d
+	FROM (SELECT unnest($1::bigint[]), unnest($2::boolean[]), unnest($3::integer[]), unnest($4::boolean[])) AS s(id, whole, back, below_held)
+	CROSS JOIN LATERAL (SELECT ` + pickedColumns + ` FROM {s}.dead_jobs d WHERE d.id = s.id OFFSET 0) d
 	UNION ALL
 	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, true, d.dead, l.below_held
 	FROM unnest($5::bigint[], $6::bigint[], $7::boolean[]) AS l(id, root, below_held)
-	CROSS JOIN LATERAL (SELECT d.ctid AS tid, * FROM {s}.dead_jobs d WHERE d.root_id = l.root AND d.parent_id = l.id OFFSET 0) d
+	CROSS JOIN LATERAL (SELECT ` + pickedColumns + ` FROM {s}.dead_jobs d WHERE d.root_id = l.root AND d.parent_id = l.id OFFSET 0) d
 	UNION ALL
 	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, false, d.dead, false
 	FROM unnest($8::bigint[]) AS t(root)
-	CROSS JOIN LATERAL (SELECT d.ctid AS tid, * FROM {s}.dead_jobs d WHERE d.root_id = t.root OFFSET 0) d
+	CROSS JOIN LATERAL (SELECT ` + pickedColumns + ` FROM {s}.dead_jobs d WHERE d.root_id = t.root OFFSET 0) d
 ), below AS (
 	SELECT * FROM picked
 	UNION ALL
 	SELECT c.tid, c.id, c.root_id, c.parent_id, c.round, true, c.dead, b.below_held
 	FROM below b
-	CROSS JOIN LATERAL (SELECT c.ctid AS tid, * FROM {s}.dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
+	CROSS JOIN LATERAL (SELECT ` + pickedColumns + ` FROM {s}.dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
 	WHERE b.whole AND b.round > 0
 )`
+
+// pickedColumns are named one by one: the server fills in a NULL for every column of a * that nobody reads.
+const pickedColumns = `ctid AS tid, id, root_id, parent_id, round, dead`
 
 // keysAnAudit bounds the dropped keys that one row of the audit names.
 const keysAnAudit = 1_000
@@ -159,6 +162,9 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 	case o.bulk != 0: // which takes nothing that has died since it began
 		entries, of = e.within(e.roots)
 		clear(of) // a detached one is a tree of its own by now
+	default: // nobody has looked below single jobs
+		entries = slices.DeleteFunc(slices.Clone(look.chosen), func(root int64) bool { return !e.at[root].alone })
+		of = entries
 	}
 	versions := make([]int64, len(entries))
 	for i, id := range entries {
@@ -222,6 +228,7 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 	for _, p := range takers {
 		look.suspend(p, out)
 	}
+	out.Roots = slices.Grow(out.Roots, len(trees))
 	for root := range trees {
 		out.Roots = append(out.Roots, tree.ID(root))
 	}
@@ -308,28 +315,30 @@ func (look *survey) suspend(p *liveParent, out *Restored) {
 	}
 }
 
+// noteRestored writes the audit: a row for each tree and queue. Small trees are mostly alike, so each distinct detail is sent and parsed once.
 func (s *Store) noteRestored(ctx context.Context, tx Tx, look *survey, trees map[int64][]cameBack, by By) error {
-	var roots, entries []int64
+	roots, entries, which := make([]int64, 0, len(trees)), make([]int64, 0, len(trees)), make([]int32, 0, len(trees))
 	var queues, details []string
-	var last cameBack // small trees are often all alike
-	var detail string
+	numbers := map[cameBack]int32{} // in queues and details, from 1
 	for _, root := range look.chosen {
 		for _, did := range trees[root] {
-			if did != last {
+			n, known := numbers[did]
+			if !known {
 				text, err := json.Marshal(did)
 				if err != nil {
 					return err
 				}
-				last, detail = did, string(text)
+				queues, details = append(queues, did.queue), append(details, string(text))
+				n = int32(len(details))
+				numbers[did] = n
 			}
-			roots, entries = append(roots, root), append(entries, look.first[root])
-			queues, details = append(queues, did.queue), append(details, detail)
+			roots, entries, which = append(roots, root), append(entries, look.first[root]), append(which, n)
 		}
 	}
 	return s.run(ctx, tx, `INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-		SELECT root, entry, 'restore', queue, $5::text, $6::text, detail::json
-		FROM (SELECT unnest($1::bigint[]), unnest($2::bigint[]), unnest($3::text[]), unnest($4::text[])) AS u(root, entry, queue, detail)`,
-		roots, entries, queues, details, by.Actor, orNull(by.Reason))
+		SELECT root, entry, 'restore', ($4::text[])[n], $6::text, $7::text, (SELECT $5::text[]::json[])[n]
+		FROM (SELECT unnest($1::bigint[]), unnest($2::bigint[]), unnest($3::integer[])) AS u(root, entry, n)`,
+		roots, entries, which, queues, details, by.Actor, orNull(by.Reason))
 }
 
 // markAgain leaves marks for the groups and limits of finalizers that wait again: they have left them. One that was ready, or scheduled, stood in

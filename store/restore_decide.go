@@ -20,7 +20,7 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 			return errMoved
 		}
 	}
-	look.first = map[int64]int64{}
+	look.first = make(map[int64]int64, len(roots))
 	look.reopened, look.detached = map[int64]bool{}, map[int64]bool{}
 	if o.Only {
 		look.only = &onlyPaths{whole: map[int64]bool{}, back: map[int64]int{}}
@@ -224,6 +224,9 @@ func (look *survey) countPaths() {
 
 // takers are the live jobs that take dead children back, ascending, and with them those that are reopened, or will be.
 func (look *survey) takers() []*liveParent {
+	if len(look.live)+len(look.reopened) == 0 {
+		return nil
+	}
 	var out []*liveParent
 	chosen := make(map[int64]bool, len(look.chosen))
 	for _, root := range look.chosen {

@@ -131,15 +131,9 @@ func (s *Store) planMatching(ctx context.Context, tx pgx.Tx, f DeadFilter, o Res
 	}
 	var ids []tree.ID
 	var places []entryPlace
-	err = pgxTx{tx}.query(ctx, s.sql(text), args, func(rows scanner) error {
-		return scanAll(rows, func() error {
-			var id tree.ID
-			var at entryPlace
-			err := rows.Scan(&id, &at.root, &at.seq, &at.restores)
-			ids, places = append(ids, id), append(places, at)
-			return err
-		})
-	})
+	err = pgxTx{tx}.query(ctx, s.sql(text), args, scanPlaces(func(id int64, at entryPlace) {
+		ids, places = append(ids, tree.ID(id)), append(places, at)
+	}))
 	if err != nil {
 		return 0, err
 	}

@@ -23,9 +23,13 @@ func (s *Store) decideAll(ctx context.Context, tx Tx, look *survey, e restoreEnt
 	if err := look.decide(e, roots, o); err != nil || len(look.chosen) == 0 {
 		return err
 	}
+	branched := e.branched(roots)
+	if len(branched) == 0 {
+		return nil
+	}
 	entries, _ := e.within(roots)
 	picked, _ := look.pick()
-	halfDone, err := s.halfDone(ctx, tx, append(picked, entries, roots))
+	halfDone, err := s.halfDone(ctx, tx, append(picked, entries, branched))
 	if err != nil || len(halfDone) == 0 {
 		return err
 	}

@@ -121,10 +121,9 @@ const (
 // and whom to lock.
 func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions) (*survey, error) {
 	look := &survey{dead: map[int64]deadRow{}, past: map[int64]*ended{}}
-	entries, _ := e.within(roots)
 	lock := map[int64]struct{}{}
 	if !o.Only {
-		unknown, err := s.surveyParents(ctx, tx, look, roots)
+		unknown, err := s.surveyParents(ctx, tx, look, e.branched(roots))
 		if err != nil || look.intact {
 			return look, err
 		}
@@ -134,6 +133,7 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 			}
 		}
 	}
+	entries, _ := e.within(roots)
 	placed := map[int64]struct{}{}
 	for climb := entries; len(climb) > 0; {
 		if err := s.readChain(ctx, tx, climb, look.dead); err != nil {

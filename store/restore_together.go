@@ -63,15 +63,9 @@ func (s *Store) together(ctx context.Context, tx Tx, e restoreEntries, roots []i
 	}
 	e.roots, e.of = e.among(roots, func(int64) bool { return true }) // a copy: the caller may try again with what it has
 	e.at = maps.Clone(e.at)
-	err = tx.query(ctx, s.sql(entriesSQL), []any{keysOf(added)}, func(rows scanner) error {
-		return scanAll(rows, func() error {
-			var id int64
-			var at entryPlace
-			err := rows.Scan(&id, &at.root, &at.seq, &at.restores)
-			e.at[id], e.of[at.root] = at, append(e.of[at.root], id)
-			return err
-		})
-	})
+	err = tx.query(ctx, s.sql(entriesSQL), []any{keysOf(added)}, scanPlaces(func(id int64, at entryPlace) {
+		e.at[id], e.of[at.root] = at, append(e.of[at.root], id)
+	}))
 	if err == nil && !o.Again {
 		e.weary, err = s.weary(ctx, tx, &e)
 		e.roots, e.of = e.among(roots, func(id int64) bool { return !added[id] || !e.often(id) })

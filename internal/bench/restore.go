@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/store"
@@ -93,7 +95,19 @@ func Restore(ctx context.Context, client *engine.Client, o RestoreOptions) (out 
 		o.Progress = func(int, int) {}
 	}
 	out = RestoreResult{Trees: o.Trees, Children: o.Children, Levels: o.Levels}
-	letters := dlq.New(client.Store())
+	// An operator's command has a connection of its own. It is also the one that warmUp warms.
+	config := client.Store().Pool().Config()
+	config.MinConns, config.MinIdleConns, config.MaxConns = 0, 0, 1
+	pool, err := pgxpool.NewWithConfig(ctx, config)
+	if err != nil {
+		return out, err
+	}
+	defer pool.Close()
+	operator, err := store.New(pool, client.Store().Schema())
+	if err != nil {
+		return out, err
+	}
+	letters := dlq.New(operator)
 	if err := warmUp(ctx, client, letters, o); err != nil {
 		return out, err
 	}
