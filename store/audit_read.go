@@ -25,7 +25,7 @@ type AuditFilter struct {
 
 // AuditRow is what somebody did, written in the transaction that did it.
 type AuditRow struct {
-	ID     int64           `db:"id"` // ascending as rows are written, not as they commit
+	ID     int64           `db:"id"` // ascending as rows are written, not as they commit: poll with [Store.AuditAfter]
 	At     time.Time       `db:"at"`
 	Age    time.Duration   `db:"age"` // since At
 	RootID tree.ID         `db:"root_id"`
@@ -51,6 +51,18 @@ SELECT root FROM trees`
 // restores of its tree too, and what was done to the tree, or to a branch that it is in: they reach more than they name. No locks.
 func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, error) {
 	limit := pageSize(f.Limit)
+	out, err := s.auditRows(ctx, f, 0, "a.id DESC", limit+1)
+	if err != nil {
+		return nil, 0, fmt.Errorf("read the audit: %w", err)
+	}
+	if len(out) <= limit {
+		return out, 0, nil
+	}
+	return out[:limit], out[limit-1].ID, nil
+}
+
+// auditRows reads the matching rows with ids above after, by audit_tree or audit_pkey. No locks.
+func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order string, limit int) ([]AuditRow, error) {
 	q := sq.Select(`a.id, a.at, ` + nanos("now() - a.at") + ` AS age, coalesce(a.root_id, 0) AS root_id, coalesce(a.job_id, 0) AS job_id,
 		a.action, coalesce(a.queue, '') AS queue, a.actor, coalesce(a.reason, '') AS reason,
 		CASE WHEN a.action IN ('edit', 'reopen') THEN ` + discreetJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`).
@@ -62,12 +74,12 @@ func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, er
 	if f.JobID != 0 {
 		root, above, err := s.aboveInAudit(ctx, f.JobID)
 		if err != nil {
-			return nil, 0, fmt.Errorf("read the audit: %w", err)
+			return nil, err
 		}
 		if root != 0 {
 			trees, err := s.ids(ctx, treesOfSQL, root)
 			if err != nil {
-				return nil, 0, fmt.Errorf("read the audit: %w", err)
+				return nil, err
 			}
 			from = sq.Select("a.*").FromSelect(sq.Select().Column("unnest(?::bigint[]) AS root", trees), "t").
 				JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.audit WHERE root_id = t.root OFFSET 0) a")
@@ -81,21 +93,17 @@ func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, er
 			q = q.Where(sq.Eq{column: tree.CleanText(word, MaxReasonBytes)})
 		}
 	}
+	if after != 0 {
+		q = q.Where(sq.Gt{"a.id": after})
+	}
 	if f.Before != 0 {
 		q = q.Where(sq.Lt{"a.id": f.Before})
 	}
-	text, args, err := q.FromSelect(from, "a").OrderBy("a.id DESC").Suffix("LIMIT ?", limit+1).ToSql()
+	text, args, err := q.FromSelect(from, "a").OrderBy(order).Suffix("LIMIT ?", limit).ToSql()
 	if err != nil {
-		return nil, 0, fmt.Errorf("read the audit: %w", err)
+		return nil, err
 	}
-	out, err := readRows[AuditRow](ctx, s, text, args...)
-	if err != nil {
-		return nil, 0, fmt.Errorf("read the audit: %w", err)
-	}
-	if len(out) <= limit {
-		return out, 0, nil
-	}
-	return out[:limit], out[limit-1].ID, nil
+	return readRows[AuditRow](ctx, s, text, args...)
 }
 
 // listedInAudit says of row a that it is about a job among others: what is done to dead letters by name lists them, a row a tree.

@@ -184,6 +184,7 @@ func TestWhatIsAskedOfLiveJobsTouchesPagesByTheAnswer(t *testing.T) {
 				"workers":         {do: func(s *store.Store) error { _, err := s.Workers(ctx, 0, 10); return err }},
 				"limits":          {do: func(s *store.Store) error { _, err := s.Limits(ctx, "", 10); return err }},
 				"audit of a tree": {do: func(s *store.Store) error { _, _, err := s.Audit(ctx, store.AuditFilter{RootID: 9_000}); return err }},
+				"audit after":     {do: func(s *store.Store) error { _, _, err := s.AuditAfter(ctx, 10, store.AuditFilter{}); return err }},
 				"audit of a job":  {do: func(s *store.Store) error { _, _, err := s.Audit(ctx, store.AuditFilter{JobID: 101_060}); return err }},
 
 				"insert with a key": {do: func(s *store.Store) error {

@@ -66,6 +66,7 @@ func TestWhoMayOnlyReadSeesEverythingAndChangesNothing(t *testing.T) {
 		"queues":       func() error { _, err := reader.Queues(ctx, store.QueueFilter{}); return err },
 		"workers":      func() error { _, err := reader.Workers(ctx, 0, 0); return err },
 		"limits":       func() error { _, err := reader.Limits(ctx, "", 10); return err },
+		"its feed":     func() error { _, _, err := reader.AuditAfter(ctx, 0, store.AuditFilter{}); return err },
 		"the audit":    func() error { _, _, err := reader.Audit(ctx, store.AuditFilter{}); return err },
 		"bulks":        func() error { _, err := reader.Bulks(ctx, 0, 10); return err },
 	} {

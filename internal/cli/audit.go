@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -17,7 +18,7 @@ import (
 // auditJSON is the output of "audit --json".
 type auditJSON struct {
 	Rows []auditRowJSON `json:"rows"`
-	Next int64          `json:"next"` // for --before; 0: this was the last page
+	Next int64          `json:"next"` // for --before, 0 if this was the last page; with --after, for the next --after
 }
 
 type auditRowJSON struct {
@@ -32,10 +33,18 @@ type auditRowJSON struct {
 	Detail json.RawMessage `json:"detail,omitempty"`
 }
 
+func newAuditJSON(rows []store.AuditRow, next int64) auditJSON {
+	out := auditJSON{Rows: []auditRowJSON{}, Next: next}
+	for _, r := range rows {
+		out.Rows = append(out.Rows, auditRowJSON{r.ID, r.At, r.Action, r.RootID, r.JobID, r.Queue, r.Actor, r.Reason, r.Detail})
+	}
+	return out
+}
+
 func (a *App) audit(g *globals) *cobra.Command {
-	var asJSON bool
+	var asJSON, follow bool
 	var filter store.AuditFilter
-	var root, job int64
+	var root, job, after int64
 	cmd := &cobra.Command{
 		Use:   "audit",
 		Short: "List who did what, the newest first",
@@ -52,17 +61,29 @@ and others: an --action that does not exist is refused with a list of them.
   WHY     the reason that was given
   DETAIL  what else is known, as JSON: counts, keys, what was before and after, times in seconds
 
-One page is listed; the last line says how to get the next.`,
+One page is listed; the last line says how to get the next.
+
+With --after the rows above that number are listed, the oldest first, and a poll misses none: if an open transaction
+may still commit the next row, the command waits for it. --follow keeps polling until Ctrl-C; with --json it prints
+one line for each page.`,
 		Example: `  coppice audit
   coppice audit --tree 4711
-  coppice audit --action edit --actor alice@ops --json`,
+  coppice audit --action edit --actor alice@ops --json
+  coppice audit --after 0 --follow --json`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			forward := cmd.Flags().Changed("after")
 			switch {
 			case filter.Limit < 1 || filter.Limit > store.MaxPage:
 				return usage(cmd, "--limit: %d is outside 1 to %d", filter.Limit, store.MaxPage)
 			case root < 0 || job < 0 || filter.Before < 0:
 				return usage(cmd, "--tree, --job and --before are numbers above 0")
+			case after < 0:
+				return usage(cmd, "--after: %d is below 0", after)
+			case forward && filter.Before != 0:
+				return usage(cmd, "give --after or --before, not both")
+			case follow && !forward:
+				return usage(cmd, "--follow needs --after; --after 0 starts at the oldest row")
 			case filter.Action != "" && !slices.Contains(store.AuditActions(), filter.Action):
 				return usage(cmd, "--action: %q is none; the actions are %s", filter.Action, strings.Join(store.AuditActions(), ", "))
 			}
@@ -75,16 +96,15 @@ One page is listed; the last line says how to get the next.`,
 			if filter.RootID, err = treeOf(cmd.Context(), st, tree.ID(root)); err != nil {
 				return err
 			}
+			if forward {
+				return a.auditAfter(cmd.Context(), st, after, filter, follow, asJSON)
+			}
 			rows, next, err := st.Audit(cmd.Context(), filter)
 			if err != nil {
 				return err
 			}
 			if asJSON {
-				out := auditJSON{Rows: []auditRowJSON{}, Next: next}
-				for _, r := range rows {
-					out.Rows = append(out.Rows, auditRowJSON{r.ID, r.At, r.Action, r.RootID, r.JobID, r.Queue, r.Actor, r.Reason, r.Detail})
-				}
-				return a.writeJSON(out)
+				return a.writeJSON(newAuditJSON(rows, next))
 			}
 			return a.writeAudit(rows, next)
 		},
@@ -96,9 +116,39 @@ One page is listed; the last line says how to get the next.`,
 	flags.StringVar(&filter.Actor, "actor", "", "only what this one did")
 	flags.StringVar(&filter.Queue, "queue", "", "only what was done to this queue, or to jobs of it, as QUEUE says")
 	flags.Int64Var(&filter.Before, "before", 0, "go on below this number, as the page before said")
+	flags.Int64Var(&after, "after", 0, "list the rows above this number, the oldest first")
+	flags.BoolVar(&follow, "follow", false, "with --after: keep listing new rows")
 	flags.IntVar(&filter.Limit, "limit", 50, "list so many at most")
 	jsonFlag(cmd, &asJSON)
 	return cmd
+}
+
+// auditAfter prints the next page of the audit, or with follow all pages until ctx ends.
+func (a *App) auditAfter(ctx context.Context, st *store.Store, after int64, filter store.AuditFilter, follow, asJSON bool) error {
+	for {
+		rows, next, err := st.AuditAfter(ctx, after, filter)
+		switch {
+		case err != nil:
+		case follow && len(rows) == 0:
+			select {
+			case <-ctx.Done():
+				err = ctx.Err()
+			case <-a.After(time.Second):
+			}
+		case follow && asJSON:
+			err = a.writeJSONLine(newAuditJSON(rows, next))
+		case asJSON:
+			err = a.writeJSON(newAuditJSON(rows, next))
+		default:
+			if err = a.writeAudit(rows, 0); err == nil {
+				fmt.Fprintf(a.Err, "for later rows: --after %d\n", next)
+			}
+		}
+		if err != nil || !follow {
+			return err
+		}
+		after = next
+	}
 }
 
 func (a *App) writeAudit(rows []store.AuditRow, next int64) error {

@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAuditListsAndFollowsTheRowsAfterOne(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.exec(`INSERT INTO coppice.audit (action, actor) VALUES ('repair', 'ann'), ('repair', 'bob'), ('repair', 'cy')`)
+	got := w.run("audit", "--after", "0", "--limit", "2")
+	require.Regexp(t, `ann.*\n.*bob`, got.ok())
+	require.Contains(t, got.err, "--after 2")
+	require.Equal(t, auditJSON{Rows: []auditRowJSON{}, Next: 3}, readJSON[auditJSON](w.run("audit", "--after", "3", "--json")))
+	w.run("audit", "--follow").fails(exitUsage, "needs --after")
+	w.run("audit", "--after", "-1").fails(exitUsage, "below 0")
+	w.run("audit", "--after", "1", "--before", "3").fails(exitUsage, "not both")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	meanwhile := func() { w.exec(`INSERT INTO coppice.audit (action, actor) VALUES ('repair', 'dee')`) }
+	w.after = func(time.Duration) <-chan time.Time {
+		meanwhile()
+		meanwhile = cancel
+		return time.After(0)
+	}
+	got = w.runUntil(ctx, "audit", "--after", "2", "--follow", "--json")
+	require.Equal(t, exitInterrupted, got.code)
+	var actors []string
+	for _, line := range lines(got.out) {
+		for _, r := range parseJSON[auditJSON](t, line).Rows {
+			actors = append(actors, r.Actor)
+		}
+	}
+	require.Equal(t, []string{"cy", "dee"}, actors)
+}

@@ -1,0 +1,94 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// auditPoll is how often [Store.AuditAfter] checks whether the writers that it waits for have ended.
+const auditPoll = 100 * time.Millisecond
+
+// auditFront tells how far the audit is final (docs/internals-dlq.md, Polling the audit).
+type auditFront struct {
+	Newest  int64    `db:"newest"`  // the highest visible id
+	Gapless int64    `db:"gapless"` // no id is missing from the cursor up to this one
+	Writers []string `db:"writers"` // open transactions that have drawn an id
+	Standby bool     `db:"standby"`
+}
+
+// auditFrontSQL reads at most $2 ids above the cursor $1, by audit_pkey, and the writers of table $3: all, or those among $4. A prepared transaction
+// always counts, because a restart changes its virtual id. pg_locks is read after the statement's snapshot is taken. No locks.
+const auditFrontSQL = `SELECT coalesce((SELECT id FROM {s}.audit ORDER BY id DESC LIMIT 1), 0) AS newest,
+	(SELECT coalesce(max(id), $1::bigint) FROM (
+		SELECT id, row_number() OVER (ORDER BY id) AS n FROM {s}.audit WHERE id > $1::bigint ORDER BY id LIMIT $2::integer) a
+		WHERE id - n = $1::bigint) AS gapless,
+	ARRAY(SELECT virtualtransaction FROM pg_locks
+		WHERE locktype = 'relation' AND mode = 'RowExclusiveLock' AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+			AND relation IN ($3::text::regclass, pg_get_serial_sequence($3::text, 'id')::regclass)
+			AND ($4::text[] IS NULL OR virtualtransaction = ANY ($4::text[]) OR pid IS NULL)
+		GROUP BY virtualtransaction HAVING min(relation) <> max(relation)) AS writers,
+	pg_is_in_recovery() AS standby`
+
+var errAuditOnStandby = errors.New("a standby cannot tell which rows are still being written; connect to the primary")
+
+// AuditAfter lists a page of the matching rows with ids above after, the oldest first, and returns the value of after for the next call. Zero starts
+// at the oldest row. Successive calls return every row exactly once, even if rows commit out of order. A page may be short although more rows follow;
+// an empty page means that no matching row had committed when the call began.
+//
+// If the next id is missing, it waits until that row commits, the transactions that had written to the audit when the call began have ended, or ctx
+// ends. So do not call it while a transaction of your own has written to the audit. Other transactions do not delay it, and it delays none.
+//
+// It fails on a standby. With an error, next is after. A server that loses commits in a crash or failover may give their ids out again. No locks.
+func (s *Store) AuditAfter(ctx context.Context, after int64, f AuditFilter) (rows []AuditRow, next int64, err error) {
+	if rows, next, err = s.auditAfter(ctx, max(after, 0), f); err != nil {
+		return nil, after, fmt.Errorf("read the audit after row %d: %w", after, err)
+	}
+	return rows, next, nil
+}
+
+func (s *Store) auditAfter(ctx context.Context, after int64, f AuditFilter) ([]AuditRow, int64, error) {
+	limit := pageSize(f.Limit)
+	front, err := s.auditFront(ctx, after, nil)
+	end := front.Newest // fixed, so that later writers need not be waited for
+	if f.Before != 0 {
+		end = min(end, max(f.Before, 1)-1)
+	}
+	for ; err == nil && after < end; front, err = s.auditFront(ctx, after, front.Writers) {
+		final := end
+		if len(front.Writers) > 0 {
+			final = min(end, front.Gapless)
+		}
+		if final == after {
+			select {
+			case <-ctx.Done():
+				return nil, 0, fmt.Errorf("wait for %v: %w", Locker{}, ctx.Err())
+			case <-time.After(auditPoll):
+				continue
+			}
+		}
+		f.Before = final + 1
+		rows, err := s.auditRows(ctx, f, after, "a.id", limit)
+		if len(rows) == limit {
+			final = rows[limit-1].ID
+		}
+		if err != nil || len(rows) > 0 || final == end {
+			return rows, final, err
+		}
+		after = final
+	}
+	return nil, after, err
+}
+
+// auditFront considers only the given writers; nil: all.
+func (s *Store) auditFront(ctx context.Context, after int64, writers []string) (auditFront, error) {
+	rows, err := readRows[auditFront](ctx, s, auditFrontSQL, after, int32(MaxPage), s.quoted+".audit", writers)
+	if err != nil {
+		return auditFront{}, err
+	}
+	if rows[0].Standby {
+		return auditFront{}, errAuditOnStandby
+	}
+	return rows[0], nil
+}
