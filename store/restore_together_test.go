@@ -133,3 +133,43 @@ func TestNothingJoinsAPageBelowAClosingParent(t *testing.T) {
 	_, err = s.Pool().Exec(t.Context(), `SELECT true AS top`) // every cue must come
 	require.NoError(t, err)
 }
+
+// TestAnEntryThatJoinsABulkStepIsMatchedAgain has it come back and die again after it was matched, before its version is read.
+func TestAnEntryThatJoinsABulkStepIsMatchedAgain(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	only := store.RestoreOptions{Only: true}
+	ids := k.insert(parentOf(3, "top", tree.OnDead(tree.Proceed)))
+	k.kill(w, tree.DefaultQueue, 3)
+	b := k.bulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: only, Pace: 10})
+	k.pass(b.ID, time.Second)
+	s := k.onCue(cue{"true AS top", func() {}}, cue{"SELECT d.id, d.root_id, d.claim_seq", func() {
+		k.restore(only, ids[3])
+		k.kill(w, tree.DefaultQueue, 1)
+	}})
+	_, err := s.StepBulk(t.Context(), b.ID)
+	require.NoError(t, err)
+	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Dead}, k.states(ids...))
+}
+
+func TestEntriesJoinAPageWhoseClosingParentEndsMeanwhile(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	ids := k.insert(parentOf(4, "top", tree.OnDead(tree.Proceed)))
+	k.kill(w, tree.DefaultQueue, 3)
+	last := k.claim(w, tree.DefaultQueue, 1)[0]
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, me(), nil)
+	require.NoError(t, err)
+	s := k.onCue(cue{"place = 'closing'", func() {}}, cue{"", func() {
+		k.settle(w, completed(&last))
+		_, err := k.Sweep(t.Context(), ids[0])
+		require.NoError(t, err)
+		k.requireState(tree.Dead, ids[0])
+	}})
+	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, me(), &store.PassedBy{})
+	require.NoError(t, err)
+	require.Empty(t, got.Refused)
+	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Ready}, k.states(ids[:4]...))
+}
