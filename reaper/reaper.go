@@ -197,8 +197,9 @@ func (r *Reaper) Start() error {
 	return nil
 }
 
-// Stop ends the schedule and interrupts the passes that run. It returns when they have ended, within a second, or with ctx's error. In
-// that time a pass may fail to write down its end, and a call of OnPass may not have returned.
+// Stop ends the schedule and interrupts the passes that run. It returns when they have ended, within a second at the latest, or with
+// ctx's error. If the database does not answer in that time, a pass does not record its end and may keep its connection for some seconds more, but
+// starts no new work. A call of OnPass may not have returned.
 func (r *Reaper) Stop(ctx context.Context) error {
 	r.mu.Lock()
 	r.started = true // it will never start again
@@ -209,6 +210,8 @@ func (r *Reaper) Stop(ctx context.Context) error {
 	r.mu.Unlock()
 	select {
 	case <-r.cron.Stop().Done():
+		return nil
+	case <-r.over: // rollbacks and hints outlive a pass's context, and a pool may be configured to delay cancellation
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("coppice: stop the reaper: %w", ctx.Err())

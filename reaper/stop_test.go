@@ -1,0 +1,67 @@
+package reaper_test
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/reaper"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// darkConn drops all that is written once any connection has tried to send a certain text.
+type darkConn struct {
+	net.Conn
+	from string
+	dark *atomic.Bool
+}
+
+func (c darkConn) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(c.from)) {
+		c.dark.Store(true)
+	}
+	if c.dark.Load() {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+func TestStopReturnsWhileTheNetworkIsDark(t *testing.T) {
+	t.Parallel()
+	for name, from := range map[string]string{"in a pass": ".workers", "after the commit of a bulk step": "pg_notify"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, db := newStore(t)
+			kill(t, s, "default", tree.New(job{}))
+			_, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "default"}}, me())
+			require.NoError(t, err)
+
+			var dark atomic.Bool
+			config, err := pgxpool.ParseConfig(db.URL)
+			require.NoError(t, err)
+			config.ConnConfig.AfterNetConnect = func(_ context.Context, _ *pgconn.Config, conn net.Conn) (net.Conn, error) {
+				context.AfterFunc(t.Context(), func() { _ = conn.Close() })
+				return darkConn{conn, from, &dark}, nil
+			}
+			pool, err := pgxpool.NewWithConfig(t.Context(), config)
+			require.NoError(t, err)
+			t.Cleanup(pool.Close)
+			remote, err := store.New(pool, db.Schema)
+			require.NoError(t, err)
+
+			r := newReaper(t, remote, reaper.Config{Rescue: "@every 1s"})
+			r.OnlyStopHurries()
+			require.NoError(t, r.Start())
+			require.Eventually(t, dark.Load, 2*time.Minute, 10*time.Millisecond)
+			stopsAtOnce(t, r)
+		})
+	}
+}
