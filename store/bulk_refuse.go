@@ -42,7 +42,7 @@ const bulkGivenUp = 1_000
 // giveUp remembers the one tree of a failed attempt if it is large and later steps would repeat the same restore.
 func (b *bulkRow) giveUp(t *attempt, why error) {
 	root := t.trees[0]
-	if t.entries.size[root] <= restoreChunk || errors.Is(why, errGivenUp) || errors.Is(why, errMoved) || b.Options.Only && !*t.entries.joined {
+	if t.entries.size[root] <= restoreChunk || errors.Is(why, errGivenUp) || errors.Is(why, errMoved) || b.Options.Only && !errors.As(why, new(joinedError)) {
 		return
 	}
 	b.notes.GivenUp = append(b.notes.GivenUp, root)

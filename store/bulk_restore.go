@@ -19,7 +19,6 @@ func (s *Store) restoreEntries(ctx context.Context, tx Tx, b *bulkRow, t *attemp
 	if err != nil {
 		return err
 	}
-	e.joined = new(bool)
 	met := b.countMet(&e)
 	room, each := b.room()
 	t.took = e.cut(t.list, room, each)

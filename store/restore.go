@@ -228,7 +228,6 @@ type restoreEntries struct {
 	weary map[int64]int64 // of trees with entries that were stopped: a dead letter that died again and again
 
 	closing []int64 // ancestors below which [Store.together] added nothing, because they were closing
-	joined  *bool   // set by [Store.together], unless nil: the restore reaches for entries of later steps
 }
 
 // inOrder puts refusals into the order in which their entries were asked for.
@@ -524,8 +523,17 @@ func (s *Store) restoreOwn(ctx context.Context, e restoreEntries, roots []int64,
 func (s *Store) restoreTrees(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions, by By) (*Restored, error) {
 	e, added, err := s.together(ctx, tx, e, roots, o)
 	if err != nil {
-		return nil, err
+		return nil, joinedError{err} // even to list them may take too long
 	}
+	out, err := s.restoreJoined(ctx, tx, e, added, roots, o, by)
+	if err != nil && len(added) > 0 {
+		return nil, joinedError{err}
+	}
+	return out, err
+}
+
+// restoreJoined restores entries, among them those that [Store.together] added.
+func (s *Store) restoreJoined(ctx context.Context, tx Tx, e restoreEntries, added map[int64]bool, roots []int64, o RestoreOptions, by By) (*Restored, error) {
 	look, err := s.survey(ctx, tx, e, roots, o)
 	if err != nil {
 		return nil, err

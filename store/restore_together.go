@@ -42,6 +42,11 @@ const (
 		) SELECT id FROM below WHERE NOT top`
 )
 
+// joinedError marks the failure of a restore that took in entries of later steps, or tried to: those steps would repeat the same restore.
+type joinedError struct{ error }
+
+func (e joinedError) Unwrap() error { return e.error }
+
 // together adds to the entries of some trees those of later steps, or pages, that a finalizer could otherwise run without, and says which it added.
 // Their refusals are not to be reported: what stays dead has its own turn. By dead_jobs_pkey. No locks.
 func (s *Store) together(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions) (restoreEntries, map[int64]bool, error) {
@@ -54,9 +59,6 @@ func (s *Store) together(ctx context.Context, tx Tx, e restoreEntries, roots []i
 	var added map[int64]bool
 	if err == nil && len(left) > 0 {
 		added, err = s.matching(ctx, tx, o.among, left)
-	}
-	if e.joined != nil {
-		*e.joined = err != nil || len(added) > 0 // even to list them may take too long
 	}
 	if err != nil || len(added) == 0 {
 		return e, nil, err
