@@ -20,7 +20,7 @@ type JobInfo struct {
 	Priority    int // lower first, as it was at the claim; children have 0 unless they are given it
 	Attempt     int // from 1
 	MaxAttempts int
-	Round       int // 0: works; n: its n-th roll-up
+	Round       int // 0: works; n: its n-th roll-up, also when a restore or a reopen repeats that
 	Tags        []string
 	CreatedAt   time.Time // by the database's clock
 

@@ -14,6 +14,9 @@ import (
 // leaves the one that there is. Both stay with the job wherever it goes. Each call is one write to the
 // database, which has committed when it returns.
 //
+// A finalizer that gets a child back from the dead-letter queue, or is reopened, starts its roll-up over: its
+// checkpoint is reset to the one it had at its last fan-out, or to none.
+//
 // Errors: what is wrong with the values; [ErrClaimLost], when the job is no longer this worker's: nothing
 // was written then, and the handler's context ends; the database's. While that does not answer, or cannot be
 // reached, the call is made again until ctx ends.

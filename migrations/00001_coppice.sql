@@ -84,6 +84,7 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".jobs (
   meta            json,
   trace           json,                               -- trace context
   checkpoint      json,
+  round_checkpoint json,                              -- the checkpoint at its last fan-out, from which a roll-up starts over
   steps           json,                               -- once-only steps that have ended well, with their results
   args            json        NOT NULL,
   CONSTRAINT jobs_pkey PRIMARY KEY (id),

@@ -117,7 +117,7 @@ func (s *Store) fanOut(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, f F
 	}
 	err = tx.QueryRow(ctx, s.sql(`
 		UPDATE {s}.jobs SET worker_id = NULL, round = $2::integer, attempt = CASE WHEN $5::boolean THEN attempt ELSE 0 END,
-			restores = CASE WHEN $5::boolean THEN restores ELSE 0 END, steps = NULL, pending = pending + $3::integer,
+			restores = CASE WHEN $5::boolean THEN restores ELSE 0 END, steps = NULL, round_checkpoint = checkpoint, pending = pending + $3::integer,
 			sealed = $4::bigint IS NULL, seal_by = statement_timestamp() + $4::bigint * interval '1 millisecond',
 			state = CASE WHEN pending + $3::integer > 0 OR $4::bigint IS NOT NULL THEN 'waiting' WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END
 		WHERE id = $1::bigint RETURNING state, coalesce(group_key, ''), coalesce(limit_key, '')`),

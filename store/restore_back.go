@@ -17,7 +17,7 @@ var errCounters = errors.New("coppice: the counters of the tree do not fit its d
 
 // suspendedAgain makes a live finalizer, row p, wait again. If it had been made ready, its round begins anew, and if it runs its
 // claim is void and the attempt is given back.
-const suspendedAgain = `state = 'waiting', worker_id = NULL, parked = false,
+const suspendedAgain = `state = 'waiting', worker_id = NULL, parked = false, checkpoint = p.round_checkpoint,
 	claim_seq = p.claim_seq + (p.state <> 'waiting')::integer, attempt = p.attempt - (p.state = 'running')::integer`
 
 // pickedSQL lists what comes back: seeds ($1 ids, $2 whether with all that is below, $3 how many children they get back if
@@ -75,6 +75,7 @@ var restoreSQL = `WITH RECURSIVE ` + pickedSQL + `, ordered AS MATERIALIZED (
 	"seal_by":     `CASE WHEN p.sealed THEN p.seal_by ELSE statement_timestamp() + ` + timeToSeal + ` END`,
 	"pending":     pendingAfter,
 	"dead":        deadAfter,
+	"checkpoint":  `CASE WHEN ` + pendingAfter + ` > 0 THEN p.round_checkpoint ELSE p.checkpoint END`,
 	"attempt":     `0`,
 	"lost":        `0`,
 	"snoozes":     `0`,

@@ -131,6 +131,7 @@ var (
 		"dead":        `p.dead_now`,
 		"removed":     `p.removed + p.dead - p.dead_now`,
 		"deadline_at": `NULL`,
+		"checkpoint":  `p.round_checkpoint`,
 		"attempt":     `0`,
 		"lost":        `0`,
 		"snoozes":     `0`,
