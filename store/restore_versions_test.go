@@ -135,3 +135,29 @@ func TestWhatDiedAtOneTimeIsTakenInTheOrderOfItsIDs(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, ids[10:], left)
 }
+
+// A restore does not look below a single job. One that has become a tree since it was listed must not bring back a child that died in a once-only step.
+func TestASingleJobThatBecameATreeMeanwhileIsLookedAtAgain(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	for _, only := range []bool{false, true} {
+		id := k.insert(tree.New(task{}, tree.OnDead(tree.Proceed)))[0]
+		k.kill(w, tree.DefaultQueue, 1)
+		s := k.onCue(cue{"lock_timeout", func() { // the transaction begins
+			_, err := k.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, me())
+			require.NoError(t, err)
+			_, err = k.FanOut(t.Context(), w, k.claim(w, tree.DefaultQueue, 1)[0].Fence, fanOutOf(t, tree.New(task{}, tree.Queue("child"))))
+			require.NoError(t, err)
+			child := k.claim(w, "child", 1)[0]
+			k.exec(`UPDATE coppice.jobs SET effect = 'charge' WHERE id = $1`, int64(child.ID))
+			k.settle(w, dead(&child))
+			k.kill(w, tree.DefaultQueue, 1)
+		}})
+		got, err := s.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{Only: only}, me())
+		require.NoError(t, err)
+		require.Zero(t, got.Jobs, "only: %v", only)
+		require.Len(t, got.Refused, 1)
+		require.Equal(t, store.RefusedInFlight, got.Refused[0].Because)
+	}
+}
