@@ -40,7 +40,7 @@ var errAuditOnStandby = errors.New("a standby cannot tell which rows are still b
 // If the next id is missing, it waits until that row commits, the transactions that had written to the audit when the call began have ended, or ctx
 // ends. So do not call it while a transaction of your own has written to the audit. Other transactions do not delay it, and it delays none.
 //
-// It fails on a standby. With an error, next is after. A server that loses commits in a crash or failover may give their ids out again. No locks.
+// It fails on a standby. With an error, next is after. A server that loses commits in a failover may give their ids out again. No locks.
 func (s *Store) AuditAfter(ctx context.Context, after int64, f AuditFilter) (rows []AuditRow, next int64, err error) {
 	if rows, next, err = s.auditAfter(ctx, max(after, 0), f); err != nil {
 		return nil, after, fmt.Errorf("read the audit after row %d: %w", after, err)

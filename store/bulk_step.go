@@ -104,13 +104,6 @@ func (s *Store) stepBulk(ctx context.Context, tx pgx.Tx, id BulkID, out *BulkSte
 	if err != nil || !changed && !setBack {
 		return err
 	}
-	if b.State == was {
-		// A server that crashes may lose the last steps, each of them whole and with the cursor: the operation goes on from where it
-		// was. Whatever is built on them is behind them in the WAL. The step that ends it waits for the disk, and with it for all before.
-		if _, err := tx.Exec(ctx, notDurable); err != nil {
-			return err
-		}
-	}
 	out.Over = b.State.Ended()
 	return s.saveBulk(ctx, tx, b, was)
 }

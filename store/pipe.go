@@ -53,10 +53,7 @@ const keptPlan = fixedPlan + `, set_config('plan_cache_mode', 'force_generic_pla
 // byIndex forbids sequential scans alone: for what compares many rows with many, which nested loops would take for ever for.
 const byIndex = `SELECT set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true), ` + keepalives
 
-// notDurable lets the commit return before its WAL is on disk.
-const notDurable = `SELECT set_config('synchronous_commit', 'off', true)`
-
-// claimPlan is keptPlan and notDurable.
+// claimPlan is keptPlan, and lets the commit return before its WAL is on disk.
 const claimPlan = keptPlan + `, set_config('synchronous_commit', 'off', true)`
 
 // begin sets the isolation that the protocols are written for, whatever the database's default is.
