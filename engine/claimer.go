@@ -26,10 +26,10 @@ type claimer struct {
 	*lane
 	dry       bool // the last claim brought less than asked for
 	promote   bool // look for due jobs with the next claim
-	brought   int  // jobs, by the last claim
 	keyed     bool // the last claim found jobs with keys
 	flowing   bool // and as many as it wanted
 	cursor    cursor
+	buffer    []store.Claim   // the memory of the last claim, for the next
 	polled    time.Duration   // since the worker's start: the last claim
 	promoted  time.Duration   // since the worker's start: the last look for due jobs
 	passed    time.Duration   // since the worker's start: the last look for room to pass on
@@ -119,7 +119,8 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	}
 	c.busySince.Store(int64(w.sinceStart()))
 	due := c.isDue()
-	if poked := c.woken.Swap(false); poked || due {
+	c.woken.Store(false) // before scheduled is read, which wake sets first
+	if c.scheduled.Swap(false) || due {
 		c.promote = true
 	}
 	if c.promote {
@@ -132,7 +133,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	most := c.size.Of(maxClaim)
 	n := min(want, most)
 	request := store.ClaimRequest{
-		WorkerID: w.ID(), Queue: c.queue, Limit: n, Most: most, Free: c.free(), Keyed: c.keyed, Flowing: c.flowing, Expect: c.brought, Except: c.except,
+		WorkerID: w.ID(), Queue: c.queue, Limit: n, Most: most, Free: c.free(), Keyed: c.keyed, Flowing: c.flowing, Buffer: c.buffer, Except: c.except,
 		WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Within: c.cursor.ranges(started, &c.known), Promote: c.promote,
 	}
 	c.claiming <- struct{}{}
@@ -143,7 +144,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.config.patience(0), cancel) })() // Stop does not wait for what failures have made of it
 	got, err := w.client.store.Claim(limited, request)
-	c.polled = w.sinceStart()
+	c.polled, c.buffer = w.sinceStart(), nil
 	if err != nil {
 		c.failed(err, n)
 		if store.IsRefused(err) || store.IsStatementCancelled(err) && most == 1 && c.failures > 1 { // the server may have been slow for a moment
@@ -155,6 +156,10 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		c.size.Through(most)
 	}
 	c.claimed(got, n, started)
+	if len(got.Jobs) > 0 { // an idle lane keeps no memory
+		clear(got.Jobs) // lets go of args
+		c.buffer = got.Jobs
+	}
 }
 
 // claimed notes what a claim for n jobs, begun at the given time since the worker's start, says about the next one, and
@@ -178,7 +183,6 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	if len(got.Woken) > 0 {
 		w.client.Wake(got.Woken...)
 	}
-	c.brought = len(got.Jobs)
 	c.handOut(got.Jobs)
 	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More
 	if got.Keyed {

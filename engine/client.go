@@ -114,7 +114,7 @@ func (c *Client) unanswered(err error) {
 // says, who may have little patience with a server that is only slow, or no time left: the pool connects anew
 // once inserts have waited for silentFor, and nobody was answered meanwhile.
 func (c *Client) inserted(began time.Time, err error) {
-	heard := !pgconn.Timeout(err) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled)
+	heard := err == nil || !pgconn.Timeout(err) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled)
 	if c.silence.after(began.Sub(c.made), time.Since(c.made), heard) >= silentFor {
 		c.unanswered(err)
 	}
@@ -148,7 +148,7 @@ func (s *silence) after(began, ended time.Duration, heard bool) time.Duration {
 
 // Wake tells workers that the queues may have jobs. Wake-ups are sent within milliseconds; if one is lost,
 // workers find the jobs within their poll interval.
-func (c *Client) Wake(queues ...string) { c.signal(queues) }
+func (c *Client) Wake(queues ...string) { c.signal(queues, (*lane).wake) }
 
 // ended tells those who wait for jobs that they have ended: in this process directly, in others by a hint.
 func (c *Client) ended(ids []tree.ID) {
@@ -262,7 +262,7 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 	}
 	signal := Signal{Cause: ErrInTransaction}
 	if i.tx == nil {
-		signal = i.client.signal(plan.Queues())
+		signal = i.client.signal(plan.Queues(), wakeFor(plan))
 	}
 	out := receipts(plan, rows)
 	for n := range out {

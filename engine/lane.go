@@ -50,6 +50,7 @@ type lane struct {
 	argSize    atomic.Int64 // bytes, mean of the newest claim
 	resultSize atomic.Int64 // bytes of a result, moving average
 	woken      atomic.Bool  // a wake-up came: ask the queue even though it was dry
+	scheduled  atomic.Bool  // a wake-up came: there may be scheduled jobs that the claimer does not know of
 	mayPassOn  atomic.Bool  // a wake-up came: there may be room to pass on
 	dueAt      atomic.Int64 // monotonic ns since the worker's start when something comes due; 0: nothing known
 }
@@ -71,8 +72,14 @@ func (l *lane) nudge() {
 	}
 }
 
-// wake makes the claimer ask the queue.
+// wake makes the claimer ask the queue, for scheduled jobs too.
 func (l *lane) wake() {
+	l.scheduled.Store(true)
+	l.wakeForReady()
+}
+
+// wakeForReady makes the claimer ask the queue for ready jobs.
+func (l *lane) wakeForReady() {
 	l.woken.Store(true)
 	l.mayPassOn.Store(true)
 	l.nudge()

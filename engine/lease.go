@@ -258,6 +258,7 @@ func (w *Worker) listen(ctx context.Context) {
 		"coppice: listening for wake-ups again")
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 30*time.Second) {
 		err := w.client.store.Listen(ctx, store.Hints{
+			Sender: w.client.notes.sender,
 			Ready: func() {
 				wait = 100 * time.Millisecond
 				w.listening.Store(true)

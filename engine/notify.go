@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"crypto/rand"
 	"log/slog"
 	"maps"
 	"slices"
@@ -20,6 +21,7 @@ const notifyEvery = 10 * time.Millisecond
 // notifier sends the names of queues that got work, coalesced (docs/internals.md, Wake-up).
 type notifier struct {
 	store  *store.Store
+	sender string // lets the client's own workers ignore its wake-ups: each would cost them a second, empty claim
 	logger *slog.Logger
 	failed func(error) // called when a wake-up was not sent
 
@@ -34,7 +36,7 @@ type notifier struct {
 }
 
 func newNotifier(st *store.Store, logger *slog.Logger, failed func(error)) *notifier {
-	return &notifier{store: st, logger: logger, failed: failed, dirty: map[string]struct{}{}, ended: map[tree.ID]struct{}{}, announced: make(chan struct{})}
+	return &notifier{store: st, sender: rand.Text(), logger: logger, failed: failed, dirty: map[string]struct{}{}, ended: map[tree.ID]struct{}{}, announced: make(chan struct{})}
 }
 
 // mark notes queues for sending and returns at once, with why the newest wake-up could not be sent, if so. A
@@ -91,7 +93,7 @@ func (n *notifier) send() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		var broken error
 		if len(queues) > 0 {
-			if broken = n.store.Notify(ctx, queues); broken != nil {
+			if broken = n.store.NotifyOthers(ctx, n.sender, queues); broken != nil {
 				n.failed(broken)
 				n.logger.Debug("coppice: wake-up not sent; polling will find the jobs", "error", broken)
 			}

@@ -1,6 +1,10 @@
 package engine
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/coppicehq/coppice/tree"
+)
 
 // Signal says whether workers were notified of new jobs. If not, nothing is lost: workers find the jobs
 // within their poll interval.
@@ -18,25 +22,40 @@ type Signal struct {
 // them by polling.
 var ErrInTransaction = errors.New("coppice: inserted in the caller's transaction; call Client.Wake after its commit")
 
-// signal wakes workers of the queues: those of this process directly, and others by NOTIFY.
-func (c *Client) signal(queues []string) Signal {
-	woken := c.wakeLocal(queues)
+// signal wakes workers of the queues: those of this client directly, by calling wake on their lanes, and others by NOTIFY.
+func (c *Client) signal(queues []string, wake func(*lane)) Signal {
 	err := c.notes.mark(queues)
+	woken := c.wakeLocal(queues, wake) // last, because Go runs the goroutine first that was woken last
 	if woken || err == nil {
 		return Signal{Sent: true}
 	}
 	return Signal{Cause: err}
 }
 
-// wakeLocal wakes the workers of this process, and returns whether there was one for every queue.
-func (c *Client) wakeLocal(queues []string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	served := map[string]struct{}{}
-	for w := range c.wakers {
-		for _, q := range w.wake(queues) {
-			served[q] = struct{}{}
+// wakeFor picks how an insert wakes lanes: they need not look for due jobs unless it has scheduled some.
+func wakeFor(plan *tree.Plan) func(*lane) {
+	for i := range plan.Specs {
+		if s := &plan.Specs[i]; s.Delay > 0 || !s.DueAt.IsZero() || s.OnDuplicate == tree.Replace {
+			return (*lane).wake
 		}
 	}
-	return len(queues) > 0 && len(served) == len(queues)
+	return (*lane).wakeForReady
+}
+
+// wakeLocal wakes the workers of this client, and returns whether there was one for every queue.
+func (c *Client) wakeLocal(queues []string, wake func(*lane)) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := len(queues) > 0
+	for _, queue := range queues {
+		served := false
+		for w := range c.wakers {
+			if l := w.lanes[queue]; l != nil {
+				wake(l)
+				served = true
+			}
+		}
+		all = all && served
+	}
+	return all
 }

@@ -242,3 +242,19 @@ func TestWakeAfterACommitSparesThePollInterval(t *testing.T) {
 	k.Wake(tree.DefaultQueue)
 	require.Equal(t, 1, receive(t, started))
 }
+
+func TestAScheduledJobOfTheWorkersOwnClientRunsWhenItIsDue(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	started := k.starts()
+	k.work(engine.WorkerConfig{PollInterval: time.Hour, PollOnly: true})
+	const soon = 50 * time.Millisecond
+	for i := range 4 {
+		when := tree.Delay(soon)
+		if i%2 == 1 {
+			when = tree.At(time.Now().Add(soon))
+		}
+		k.insert(tree.New(task{i}, when))
+		require.Equal(t, i, receive(t, started))
+	}
+}

@@ -67,7 +67,7 @@ func (d *drainer) drain(n int, end func(*store.Claim) store.Ending) {
 		d.claiming += time.Since(began)
 		require.NoError(d.t, err)
 		require.NotEmpty(d.t, got.Jobs)
-		d.request.Keyed, d.request.Flowing, d.request.Expect = got.Keyed, got.Flowing, len(got.Jobs)
+		d.request.Keyed, d.request.Flowing, d.request.Buffer = got.Keyed, got.Flowing, got.Jobs
 		d.endings = d.endings[:0]
 		for i := range got.Jobs {
 			d.endings = append(d.endings, end(&got.Jobs[i]))

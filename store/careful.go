@@ -130,7 +130,7 @@ func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err e
 			c.ahead(),
 		},
 		rows: func(rows pgx.Rows) error {
-			jobs = make([]Claim, 0, min(c.Expect, c.Limit-len(c.Jobs)))
+			jobs = c.Jobs[len(c.Jobs):] // the buffer's free part
 			return scanClaims(rows, c.Queue, true, &jobs)
 		},
 	}

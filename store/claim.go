@@ -67,8 +67,8 @@ type ClaimRequest struct {
 	// Keyed and Flowing are those of the queue's last [Claimed]. They let the claim begin with jobs that
 	// have keys.
 	Keyed, Flowing bool
-	// Expect is how many jobs the last claim brought: room for so many is allocated at once. 0: it grows from nothing.
-	Expect int
+	// Buffer is memory that [Claimed.Jobs] may use, such as that of the previous claim. It is overwritten. nil: allocate.
+	Buffer []Claim
 	// Most is how many rows each statement of the claim may change, about: fewer than it likes to, where the server has cut one off. 0: as many as it likes.
 	Most int
 	// Promote also makes scheduled jobs ready that have come due, at most Limit or promoteFloor, whichever
@@ -121,16 +121,21 @@ func (r *ClaimRequest) ahead() bool { return r.Free != 0 && r.Limit > r.Free }
 const mayStart = `j.queue = $1::text AND NOT j.held AND j.group_key IS NULL AND j.limit_key IS NULL
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))`
 
-// claimSQL picks by jobs_ready, in its order within each range, locking only what it takes: FOR UPDATE SKIP LOCKED never
-// waits, so it needs no order with others. A range of one job goes by jobs_pkey, the only index that serves
-// where the state is part of an expression: of a comparison of whole keys only a difference in the priority ends a walk through jobs_ready. Jobs of kinds that this worker does not know stay for one
-// that does. The paused queue is looked up once (queues_pkey). What is locked is reached again by its place. A job that somebody changed
-// between the look and the lock is at another place, and is left; whoever changes a ready job wakes its queue.
-var claimSQL = `
-WITH picked AS MATERIALIZED (
+// claimSQL picks by jobs_ready, in its order, locking only what it takes: FOR UPDATE SKIP LOCKED never
+// waits, so it needs no order with others. Jobs of kinds that this worker does not know stay for one that does.
+var claimSQL = claimText(`
+	SELECT j.ctid AS place FROM {s}.jobs j
+	WHERE j.state = 'ready' AND ` + mayStart + ` AND ` + mayClaim + `
+	ORDER BY j.priority, j.run_at, j.id
+	LIMIT $4::integer
+	FOR UPDATE OF j SKIP LOCKED`)
+
+// claimWithinSQL is claimSQL for some ranges of the queue, one after the other. A range of one job goes by jobs_pkey, the only index that serves
+// where the state is part of an expression: of a comparison of whole keys only a difference in the priority ends a walk through jobs_ready.
+var claimWithinSQL = claimText(`
 	SELECT found.place
-	FROM (SELECT unnest($6::smallint[]), unnest($7::timestamptz[]), unnest($8::bigint[]), unnest($9::smallint[]), unnest($10::timestamptz[]),
-		unnest($11::bigint[]), unnest($12::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
+	FROM (SELECT unnest($7::smallint[]), unnest($8::timestamptz[]), unnest($9::bigint[]), unnest($10::smallint[]), unnest($11::timestamptz[]),
+		unnest($12::bigint[]), unnest($13::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
 	CROSS JOIN LATERAL (
 		SELECT place FROM (
 			SELECT j.ctid AS place FROM {s}.jobs j
@@ -144,16 +149,26 @@ WITH picked AS MATERIALIZED (
 				AND (j.priority, j.run_at, j.id) <= (r.until_priority, r.until_run_at, r.until_id)
 			ORDER BY j.priority, j.run_at, j.id
 			FOR UPDATE OF j SKIP LOCKED) AS many) found
-	WHERE NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.paused_at IS NOT NULL)
+	WHERE ` + mayClaim + `
+	LIMIT $4::integer`)
+
+// mayClaim is evaluated once a statement: the queue $1 is not paused (queues_pkey) and needs no careful claim, and the worker $5 has its lease (workers_pkey).
+const mayClaim = `NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.paused_at IS NOT NULL)
 		AND current_setting('coppice.careful', true) IS DISTINCT FROM 't'
-		AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $5::bigint AND w.expires_at > now())
-	LIMIT $4::integer
+		AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $5::bigint AND w.expires_at > now())`
+
+// claimText takes the rows that pick has locked, by their place. A job that somebody changed between the look and the lock is at
+// another place, and is left; whoever changes a ready job wakes its queue.
+func claimText(pick string) string {
+	return `
+WITH picked AS MATERIALIZED (` + pick + `
 )
 UPDATE {s}.jobs j
-SET worker_id = $5::bigint, ` + claimed("$13") + `
+SET worker_id = $5::bigint, ` + claimed("$6") + `
 FROM picked
 WHERE j.ctid = picked.place
 RETURNING ` + claimedColumns
+}
 
 // claimed is what a claim makes of a row j; ahead is the parameter that says whether it is made ahead of free slots. Where it must be known whether the
 // job has begun, should its worker be lost, started_at waits for [Store.Begin]: where that costs the job its life, and where the job was claimed ahead
@@ -202,11 +217,7 @@ SELECT coalesce((
 // the disk: a crash of the server that forgets a claim leaves the job ready, and the fence, which is worker
 // and number together, keeps the forgotten claim's outcome apart from another worker's.
 func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
-	ranges := r.Within
-	if ranges == nil {
-		ranges = everywhere()
-	}
-	got := &Claimed{NextDue: -1, Asked: r.Limit, Keyed: r.Keyed}
+	got := &Claimed{Jobs: r.Buffer[:0], NextDue: -1, Asked: r.Limit, Keyed: r.Keyed}
 	var before, behind []step
 	if r.Promote {
 		before = []step{{
@@ -228,6 +239,10 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	}
 	var err error
 	if !r.Keyed {
+		text, args := s.claimSQL, []any{r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit), int64(r.WorkerID), r.ahead()}
+		if r.Within != nil {
+			text, args = s.claimWithinSQL, append(args, rangeArgs(r.Within)...)
+		}
 		steps := append([]step{planOfClaim(r.Except)}, before...)
 		steps = append(steps, step{sql: but(s.carefulSQL, r.Except), args: []any{r.Queue, r.WorkKinds, r.FinalizeKinds}, rows: func(rows pgx.Rows) error {
 			var is string
@@ -235,10 +250,9 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 			got.Keyed = is == "t"
 			return err
 		}}, step{
-			sql:  but(s.claimSQL, r.Except),
-			args: append([]any{r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit), int64(r.WorkerID)}, append(rangeArgs(ranges), r.ahead())...),
+			sql: but(text, r.Except), args: args,
 			rows: func(rows pgx.Rows) error {
-				got.Jobs = slices.Grow(got.Jobs[:0], min(r.Expect, r.Limit))
+				got.Jobs = got.Jobs[:0]
 				return scanClaims(rows, r.Queue, false, &got.Jobs)
 			},
 		})

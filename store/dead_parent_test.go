@@ -105,3 +105,23 @@ func TestASettleFindsAParentThatDiesMeanwhile(t *testing.T) {
 	require.Empty(t, got.Lost)
 	require.Equal(t, [4]int{0, 1, 1, 0}, counters(k.job(ids[0])))
 }
+
+func TestASettleLocksItsLeavesBeforeADeadParent(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	ids := k.insert(tree.New(task{}, tree.Queue("parents")).Add(tree.New(task{})))
+	leaf := k.claim(w, tree.DefaultQueue, 1)[0]
+	k.die(ids[0])
+	commit := k.lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(leaf.ID))
+	done := make(chan error, 1)
+	go func() {
+		_, err := k.Settle(t.Context(), w, []store.Ending{completed(&leaf)})
+		done <- err
+	}()
+	k.blocked(1)
+	free := k.number(`SELECT count(*) FROM (SELECT FROM coppice.dead_jobs FOR UPDATE SKIP LOCKED) d`)
+	commit()
+	require.NoError(t, <-done)
+	require.Equal(t, 1, free, "whoever holds the leaf may want the dead parent next")
+}

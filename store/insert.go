@@ -145,9 +145,13 @@ type querier interface {
 }
 
 func (s *Store) insertAtOnce(ctx context.Context, q querier, plan *tree.Plan) ([]Inserted, error) {
-	args := append(specArgs(plan, places(plan), nil, nil), int32(len(plan.Specs)))
 	var ids []int64
-	err := q.query(ctx, s.insertOnceSQL, args, readIDs(&ids))
+	var err error
+	if len(plan.Specs) < bulk && isPlain(plan) {
+		err = q.query(ctx, s.insertPlainSQL, plainArgs(plan), readIDs(&ids))
+	} else {
+		err = q.query(ctx, s.insertOnceSQL, append(specArgs(plan, places(plan), nil, nil), int32(len(plan.Specs))), readIDs(&ids))
+	}
 	if err != nil {
 		return nil, err
 	}

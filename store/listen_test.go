@@ -127,3 +127,26 @@ func TestAListenerGivesUpWhereNobodyAnswers(t *testing.T) {
 	require.Error(t, s.Hear(ctx, 10*time.Millisecond, store.Hints{}))
 	require.NoError(t, ctx.Err(), "it waits for ever")
 }
+
+func TestAListenerIgnoresItsOwnWakeUpsAndNoOthers(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	var heard []string
+	err := k.Listen(ctx, store.Hints{
+		Sender: "me",
+		Ready: func() {
+			require.NoError(t, k.NotifyOthers(ctx, "me", []string{"own", "own\ttoo"}))
+			require.NoError(t, k.NotifyOthers(ctx, "you", []string{"a", "b\tme"}))
+			require.NoError(t, k.Notify(ctx, []string{"c\tme", "last"}))
+		},
+		Wake: func(queue string) {
+			if heard = append(heard, queue); queue == "last" {
+				cancel()
+			}
+		},
+	})
+	require.ErrorIs(t, err, context.Canceled)
+	require.Equal(t, []string{"a", "b\tme", "c\tme", "last"}, heard)
+}

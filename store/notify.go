@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -17,7 +18,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Channel is the name under which wake-ups of a schema are sent; the payload is a queue's name. PostgreSQL
+// Channel is the name under which wake-ups of a schema are sent; the payload is a queue's name, optionally
+// followed by a tab and the sender. PostgreSQL
 // takes 63 bytes, so a long schema is named by its hash.
 func (s *Store) Channel() string { return s.channel("coppice") }
 
@@ -37,8 +39,29 @@ func (s *Store) channel(prefix string) string {
 // Notify tells listening workers that the queues may have jobs. Names that cannot be a queue's are left out,
 // since the server would refuse the whole message.
 func (s *Store) Notify(ctx context.Context, queues []string) error {
+	return s.NotifyOthers(ctx, "", queues)
+}
+
+// wakePayload is a queue's name and, behind the last tab, the sender.
+func wakePayload(queue, sender string) string {
+	if sender == "" && !strings.Contains(queue, "\t") {
+		return queue
+	}
+	return queue + "\t" + sender
+}
+
+func parseWake(payload string) (queue, sender string) {
+	if i := strings.LastIndexByte(payload, '\t'); i >= 0 {
+		return payload[:i], payload[i+1:]
+	}
+	return payload, ""
+}
+
+// NotifyOthers is [Store.Notify] for a sender that has woken its own workers directly: listeners whose
+// [Hints.Sender] is sender ignore it. The sender is a short word without tabs; an empty one is ignored by nobody.
+func (s *Store) NotifyOthers(ctx context.Context, sender string, queues []string) error {
 	queues = slices.DeleteFunc(slices.Clone(queues), func(q string) bool { return tree.CheckQueue(q) != nil })
-	return s.hint(ctx, s.Channel(), queues)
+	return s.hint(ctx, s.Channel(), column(queues, func(q string) string { return wakePayload(q, sender) }))
 }
 
 // hint sends messages to who listens. The commit waits for no disk: a hint is nothing to keep, and whoever
@@ -52,8 +75,9 @@ func (s *Store) hint(ctx context.Context, channel string, messages []string) err
 }
 
 // Hints are the functions that [Store.Listen] calls, one for each kind of notification. They run on the
-// listening goroutine, so a slow one delays the next. All must be set.
+// listening goroutine, so a slow one delays the next. All functions must be set.
 type Hints struct {
+	Sender     string                     // whose wake-ups are ignored, see [Store.NotifyOthers]; "": nobody's
 	Ready      func()                     // called once it listens
 	Wake       func(queue string)         // a queue got work
 	Changed    func(queue string)         // a queue's settings have changed
@@ -68,7 +92,11 @@ func (s *Store) Listen(ctx context.Context, on Hints) error {
 
 func (s *Store) hear(ctx context.Context, every time.Duration, on Hints) error {
 	return s.listen(ctx, every, on.Ready, map[string]func(string){
-		s.Channel():         on.Wake,
+		s.Channel(): func(payload string) {
+			if queue, sender := parseWake(payload); sender == "" || sender != on.Sender {
+				on.Wake(queue)
+			}
+		},
 		s.settingsChannel(): on.Changed,
 		s.directiveChannel(): func(payload string) {
 			if id, err := strconv.ParseInt(payload, 10, 64); err == nil {

@@ -35,3 +35,12 @@ func orNull[T comparable](v T) *T {
 	}
 	return new(v) // not &v, which would allocate for NULLs too
 }
+
+// pointers lets column and sparse go through large structs without copying them.
+func pointers[T any](values []T) []*T {
+	out := make([]*T, len(values))
+	for i := range values {
+		out[i] = &values[i]
+	}
+	return out
+}

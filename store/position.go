@@ -2,7 +2,6 @@ package store
 
 import (
 	"cmp"
-	"math"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgtype"
@@ -29,12 +28,7 @@ type Range struct {
 	Only  tree.ID  // not 0: it has this job alone, whatever the rest says
 }
 
-// everywhere is the whole queue.
-func everywhere() []Range {
-	return []Range{{After: Position{Priority: math.MinInt16}, Until: Position{Priority: math.MaxInt16}}}
-}
-
-// rangeArgs are the parameters of claimSQL that say where to look.
+// rangeArgs are the parameters of claimWithinSQL that say where to look.
 func rangeArgs(ranges []Range) []any {
 	n := len(ranges)
 	after, until := make([]int16, n), make([]int16, n)

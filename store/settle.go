@@ -63,7 +63,7 @@ const settleWithin = time.Second
 // is an answer beside the error, all is written but what that calls lost, which is to be sent again. Among endings these are then [EndStopped].
 //
 // Locks: members of trees, and the parents of those that end, first, by ascending id. A batch without any needs no such lock:
-// its one statement takes the jobs by ascending id itself.
+// its one statement takes the jobs by ascending id itself. So does that of a batch of completions, for the leaves behind the last parent.
 func (s *Store) Settle(ctx context.Context, worker tree.WorkerID, endings []Ending) (*Settled, error) {
 	batch := pointers(endings)
 	sortByID(batch)
@@ -92,7 +92,11 @@ func (s *Store) Settle(ctx context.Context, worker tree.WorkerID, endings []Endi
 	steps := append(make([]step, 0, 9), step{sql: settlePlan, rows: done.begin})
 	if len(members)+len(dead)+len(stopped) > 0 || (len(alone) > 0 && len(back) > 0) {
 		rows, parents := lockOrder(batch)
-		steps = append(steps, step{sql: s.lockSQL, args: []any{rows}})
+		if n := aboveLeaves(rows, members); len(members) == len(batch) && n < len(rows) {
+			steps = append(steps, step{sql: s.lockAboveSQL, args: []any{rows[:n], rows[n:]}})
+		} else {
+			steps = append(steps, step{sql: s.lockSQL, args: []any{rows}})
+		}
 		if len(parents) > 0 {
 			steps = append(steps, step{sql: s.lockDeadSQL, args: []any{parents}})
 		}
@@ -198,14 +202,6 @@ func union[T cmp.Ordered](a, b []T) []T {
 	return slices.Compact(out)
 }
 
-func pointers(endings []Ending) []*Ending {
-	out := make([]*Ending, len(endings))
-	for i := range endings {
-		out[i] = &endings[i]
-	}
-	return out
-}
-
 func sortByID(endings []*Ending) {
 	slices.SortFunc(endings, func(a, b *Ending) int { return cmp.Compare(a.ID, b.ID) })
 }
@@ -224,4 +220,16 @@ func lockOrder(endings []*Ending) (rows, parents []int64) {
 	rows = append(rows, parents...)
 	slices.Sort(rows)
 	return slices.Compact(rows), parents
+}
+
+// aboveLeaves is how many of the ascending rows there are up to the last parent or finalizer of a batch.
+func aboveLeaves(rows []int64, batch []*Ending) int {
+	var last tree.ID
+	for _, e := range batch {
+		if last = max(last, e.ParentID); e.Round > 0 {
+			last = max(last, e.ID)
+		}
+	}
+	n, _ := slices.BinarySearch(rows, int64(last)+1)
+	return n
 }

@@ -1,5 +1,7 @@
 package store
 
+import "strings"
+
 // lockSQL locks live rows by jobs_pkey in the order of the array, which is ascending: ancestors first. The
 // statements that follow it have a snapshot taken behind the locks, so what they read of these rows
 // is what there is.
@@ -7,7 +9,12 @@ const lockSQL = `
 SELECT count(*) FROM unnest($1::bigint[]) AS u(id)
 CROSS JOIN LATERAL (SELECT FROM {s}.jobs j WHERE j.id = u.id FOR UPDATE) AS l`
 
-// lockDeadSQL does the same for parents that are dead letters; dead rows come after live ones.
+// lockAboveSQL is lockSQL for a batch that one statement completes. It locks the rows up to the last parent ($1) and leaves the rest ($2) to that
+// statement's DELETE, which goes on in the same order: a wide tree saves a lookup and a WAL record for each child. If a row is missing it locks the
+// rest too, because that may be a dead parent, and dead rows are locked after all live ones.
+var lockAboveSQL = `SELECT CASE WHEN (` + lockSQL + `) < cardinality($1::bigint[]) THEN (` + strings.Replace(lockSQL, "$1", "$2", 1) + `) END`
+
+// lockDeadSQL is lockSQL for parents that are dead letters; dead rows come after live ones.
 const lockDeadSQL = `
 SELECT count(*) FROM unnest($1::bigint[]) AS u(id)
 CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs j WHERE j.id = u.id FOR UPDATE) AS l`

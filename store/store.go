@@ -31,6 +31,7 @@ type Store struct {
 	// Statements of the hot paths, with their names filled in once.
 
 	claimSQL         string
+	claimWithinSQL   string
 	carefulSQL       string // whether the next one must be careful
 	unparkSQL        string
 	admitSQL         string
@@ -40,6 +41,7 @@ type Store struct {
 	promoteSQL       string
 	nextDueSQL       string
 	lockSQL          string
+	lockAboveSQL     string
 	lockDeadSQL      string
 	completeSQL      string // of jobs outside trees
 	completeKeyedSQL string // of those with groups or limits
@@ -48,6 +50,7 @@ type Store struct {
 	rescheduleSQL    string
 	stopSQL          string
 	endSQL           string
+	insertPlainSQL   string
 	insertOnceSQL    string
 	insertAloneSQL   string
 	insertKnownSQL   string
@@ -70,6 +73,7 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
 	s.names = strings.NewReplacer(s.placeholders(false)...)
 	s.claimSQL = s.sql(claimSQL)
+	s.claimWithinSQL = s.sql(claimWithinSQL)
 	s.promoteSQL = s.sql(promoteSQL)
 	s.carefulSQL = s.sql(carefulSQL)
 	s.unparkSQL = s.sql(unparkSQL)
@@ -79,6 +83,7 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	s.markSQL = s.sql(markSQL)
 	s.nextDueSQL = s.sql(nextDueSQL)
 	s.lockSQL = s.sql(lockSQL)
+	s.lockAboveSQL = s.sql(lockAboveSQL)
 	s.lockDeadSQL = s.sql(lockDeadSQL)
 	s.completeSQL = s.sql(completeSQL)
 	s.completeKeyedSQL = s.sql(completeKeyedSQL)
@@ -87,6 +92,7 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	s.rescheduleSQL = s.sql(rescheduleSQL)
 	s.stopSQL = s.sql(stopSQL)
 	s.endSQL = s.sql(endSQL)
+	s.insertPlainSQL = s.sql(insertPlainSQL)
 	s.insertOnceSQL = s.sql(insertOnceSQL)
 	s.insertAloneSQL = s.sql(insertAloneSQL)
 	s.insertKnownSQL = s.sql(insertKnownSQL)

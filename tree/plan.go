@@ -94,7 +94,7 @@ func (p *Plan) walk(most, first int, nodes []*Node) error {
 		depth           int
 	}
 	// A stack instead of recursion: the depth of a tree is the caller's to choose, our stack is not.
-	stack := make([]frame, 0, len(nodes)+8)
+	stack := slices.Grow(make([]frame, 0, 8), len(nodes)) // a small one is not on the heap
 	for i := len(nodes) - 1; i >= 0; i-- {
 		stack = append(stack, frame{node: nodes[i], parent: -1, ordinal: first + i})
 	}

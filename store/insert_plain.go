@@ -1,0 +1,43 @@
+package store
+
+import "github.com/coppicehq/coppice/tree"
+
+// insertPlainSQL is insertOnceSQL for jobs outside trees that have only the most common options. The server
+// binds and sets up every array and expression of a statement each time it runs, which is much of the time of a small
+// insert. It answers the ids in the plan's order, and locks only the new rows.
+const insertPlainSQL = `WITH n AS MATERIALIZED (
+	SELECT nextval({seq}) AS id, unnest($1::text[]) AS kind, unnest($2::text[]) AS args, unnest($3::text[]) AS queue,
+		unnest($4::integer[]) AS priority, unnest($5::integer[]) AS max_attempts, unnest($6::text[]) AS tags, unnest($7::text[]) AS meta
+), made AS (
+	INSERT INTO {s}.jobs (id, root_id, state, kind, args, queue, priority, max_attempts, tags, meta)
+	SELECT id, id, 'ready', kind, args::json, queue, priority, max_attempts, tags::text[], meta::json FROM n
+)
+SELECT array(SELECT id FROM n)`
+
+// isPlain reports whether insertPlainSQL stores all that a plan says.
+func isPlain(plan *tree.Plan) bool {
+	for i := range plan.Specs {
+		s := &plan.Specs[i]
+		inTree := s.Parent >= 0 || s.Children != 0 || s.Finalizes || s.SealBy != 0 || s.Tolerate != 0 || s.TolerateRatio != 0
+		timed := s.Delay != 0 || !s.DueAt.IsZero() || s.Timeout != 0 || s.MaxAge != 0 || s.Deadline != 0 || s.Backoff != nil || s.KeepFor != nil
+		keyed := s.DedupKey != "" || s.ChildKey != "" || s.GroupKey != "" || s.LimitKey != ""
+		if inTree || timed || keyed || s.OnDead != tree.Wait || s.OnLost != tree.LostRetry {
+			return false
+		}
+	}
+	return true
+}
+
+// plainArgs are the parameters of insertPlainSQL.
+func plainArgs(plan *tree.Plan) []any {
+	specs := pointers(plan.Specs)
+	return []any{
+		column(specs, func(s *tree.Spec) string { return s.Kind }),
+		column(specs, func(s *tree.Spec) string { return string(s.Args) }),
+		column(specs, func(s *tree.Spec) string { return s.Queue }),
+		column(specs, func(s *tree.Spec) int32 { return int32(s.Priority) }),
+		column(specs, func(s *tree.Spec) int32 { return int32(s.MaxAttempts) }),
+		sparse(specs, func(s *tree.Spec) *string { return arrayLiteral(s.Tags) }),
+		sparse(specs, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
+	}
+}
