@@ -231,6 +231,9 @@ type DuplicateError = store.DuplicateError
 //
 // Errors: [*tree.InvalidError], [*DuplicateError], *migrations.MissingError, or the database's. If the
 // connection broke, the job may or may not exist; with a dedup key it is safe to insert it again.
+//
+// Once the insert has been sent, only ctx limits the wait for the answer. Give ctx a deadline if the network may
+// drop connections silently.
 func (i Inserter) Insert(ctx context.Context, node *tree.Node) (Receipt, error) {
 	out, err := i.InsertMany(ctx, node)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // until its job's time is over, nor to run again.
 func TestAHandlerGoesOnWhenItsConnectionHasGoneDark(t *testing.T) {
 	t.Parallel()
-	_, p, client, _ := lossy(t)
+	db, p, client, _ := lossy(t)
 	t.Cleanup(p.end)
 	reg := engine.NewRegistry()
 	engine.MustWork(reg, func(context.Context, *engine.Job[leaf]) (int, error) { return 1, nil })
@@ -45,8 +45,12 @@ func TestAHandlerGoesOnWhenItsConnectionHasGoneDark(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, w.Start(t.Context()))
 	defer func() { require.NoError(t, w.Stop(context.Background())) }()
+	// Not through the proxy: the job may darken it before the insert has its answer.
+	direct, err := engine.NewClient(db.Pool, engine.ClientConfig{})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, direct.Close(context.Background())) }()
 	for _, node := range []*tree.Node{tree.New(sum{}).Add(tree.New(leaf{})), tree.New(sum{})} {
-		r, err := client.Insert(t.Context(), node)
+		r, err := direct.Insert(t.Context(), node)
 		require.NoError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()

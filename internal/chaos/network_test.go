@@ -39,7 +39,7 @@ func TestNothingIsLostOnASlowNetworkThatForgetsConnections(t *testing.T) {
 	p.delay.Store(0) // the backlog would take long, and show nothing more
 	p.rate.Store(0)
 	jobs := int(inserts.jobs.Load())
-	jobs = drained(t, db.Pool, client.Store(), jobs, time.Minute)
+	jobs = drained(t, db.Pool, direct.Store(), jobs, time.Minute) // the other pool may still have dark connections
 	require.NoError(t, direct.Close(t.Context()))
 	dark.tell(jobs, j.check(t, db.Pool))
 	db.AssertNoDeadlocks(t)
