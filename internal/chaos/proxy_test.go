@@ -104,6 +104,7 @@ func newProxy(t testing.TB, url string) (*proxy, *pgxpool.Config) {
 	require.NoError(t, err)
 	p.wg.Go(func() { p.accept(over) })
 	p.end = sync.OnceFunc(func() {
+		p.away.Store(true)
 		close(over)
 		_ = p.listen.Close()
 		p.mu.Lock()
@@ -177,6 +178,12 @@ func (p *proxy) accept(over <-chan struct{}) {
 			continue
 		}
 		p.mu.Lock()
+		if p.away.Load() { // end or unplug came during the dial, and has not seen these two
+			p.mu.Unlock()
+			_ = client.Close()
+			_ = srv.Close()
+			continue
+		}
 		p.conns[client], p.conns[srv] = struct{}{}, struct{}{}
 		dark := p.dark
 		p.mu.Unlock()
