@@ -24,6 +24,31 @@ type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { return len(p), nil }
 
+// revive starts the server as often as it takes until it writes again. One that is found running may be about
+// to stop, because its recovery has just run out of room.
+func (s *server) revive() {
+	s.t.Helper()
+	try := func() error {
+		ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
+		defer cancel()
+		if err := s.tryStart(ctx); err != nil {
+			return err
+		}
+		conn, err := pgx.Connect(ctx, s.up.URL())
+		if err != nil {
+			return err
+		}
+		_, err = conn.Exec(ctx, `CHECKPOINT`)
+		return errors.Join(err, conn.Close(ctx))
+	}
+	var err error
+	waitFor(2*time.Minute, func() bool {
+		err = try()
+		return err == nil
+	})
+	require.NoError(s.t, err)
+}
+
 // TestNothingIsLostWhenTheServersDiskIsFull has a server on a small file system that something else fills. PostgreSQL refuses to write
 // then, or stops altogether, until there is room.
 func TestNothingIsLostWhenTheServersDiskIsFull(t *testing.T) {
@@ -61,7 +86,7 @@ func TestNothingIsLostWhenTheServersDiskIsFull(t *testing.T) {
 			}), "the error says what is wrong")
 			<-time.After(either(500*time.Millisecond, 5*time.Second))
 			require.NoError(t, errors.Join(ballast.Close(), os.Remove(ballast.Name())))
-			s.start() // if it stopped
+			s.revive()
 			full.over()
 			if crashed() {
 				return 100 // it restarts by itself, and its log has had no room to say how often

@@ -63,11 +63,17 @@ func newServerIn(t *testing.T, folder string) *server {
 
 func (s *server) start() {
 	s.t.Helper()
-	var err error
-	s.up, err = pglocal.Start(context.Background(), s.options)
-	require.NoError(s.t, err)
-	up := s.up
-	s.t.Cleanup(func() { _ = up.Close(context.Background()) })
+	require.NoError(s.t, s.tryStart(context.Background()))
+}
+
+func (s *server) tryStart(ctx context.Context) error {
+	up, err := pglocal.Start(ctx, s.options)
+	if err != nil {
+		return err
+	}
+	s.up = up
+	s.t.Cleanup(func() { _ = up.Close(context.WithoutCancel(ctx)) })
+	return nil
 }
 
 // end stops the server with a signal: SIGINT ends its transactions in order, SIGQUIT and SIGKILL crash it.
@@ -93,6 +99,7 @@ func insertUntilStopped(t *testing.T, client *engine.Client, pool *pgxpool.Pool,
 	l := &load{}
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
+	t.Cleanup(l.end)             // for a test that fails before it calls end
 	own := time.Now().UnixNano() // the keys of each load are its own
 	for p := range 2 {
 		l.wg.Go(func() {
@@ -104,8 +111,8 @@ func insertUntilStopped(t *testing.T, client *engine.Client, pool *pgxpool.Pool,
 				}
 				key, depth, width := fmt.Sprintf("%d/%d/%d", own, p, n), 1+rand.IntN(4), 1+rand.IntN(20)
 				node := wood(depth, width, micros, key)
-				for {
-					limited, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+				for t.Context().Err() == nil {
+					limited, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 					r, err := client.Insert(limited, node)
 					cancel()
 					if err == nil {
@@ -116,8 +123,7 @@ func insertUntilStopped(t *testing.T, client *engine.Client, pool *pgxpool.Pool,
 					l.repeats.Add(1)
 					<-time.After(20 * time.Millisecond)
 					// A key guards a live tree alone, and this one may have been made, and have ended, by now.
-					if number(t, pool, `SELECT count(*) FROM (SELECT dedup_key FROM coppice.jobs UNION ALL SELECT dedup_key FROM coppice.history) j
-						WHERE dedup_key = $1`, key) > 0 {
+					if wasInserted(t, pool, key) {
 						l.jobs.Add(int64(depth * (width + 1)))
 						break
 					}
@@ -127,6 +133,18 @@ func insertUntilStopped(t *testing.T, client *engine.Client, pool *pgxpool.Pool,
 		})
 	}
 	return l
+}
+
+// wasInserted reports whether a live or finished job has the dedup key. It asks until it is answered or the test is over.
+func wasInserted(t *testing.T, pool *pgxpool.Pool, key string) (found bool) {
+	t.Helper()
+	require.True(t, waitFor(2*time.Minute, func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		err := pool.QueryRow(ctx, `SELECT $1 IN (SELECT dedup_key FROM coppice.jobs UNION ALL SELECT dedup_key FROM coppice.history) IS TRUE`, key).Scan(&found)
+		return err == nil || t.Context().Err() != nil
+	}), "the database answers")
+	return found
 }
 
 func (l *load) end() {
