@@ -81,14 +81,13 @@ func (t Tx) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retri
 	return t.store.RestoreTx(ctx, t.tx, ids, o, by)
 }
 
-// Edit is like [Letters.Edit], but if id is not a dead letter the error wraps [store.ErrNotDead]. After an
-// error, the transaction is in the same state as before the call. Concurrent retries of the same tree wait for
-// the transaction to end.
+// Edit is like [Letters.Edit]. After an error, the transaction is in the same state as before the call.
+// Concurrent retries of the same tree wait for the transaction to end.
 func (t Tx) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
 	if t.tx == nil {
 		return errNoTx
 	}
-	return t.store.EditDeadTx(ctx, t.tx, id, edit, by)
+	return notFound(id, t.store.EditDeadTx(ctx, t.tx, id, edit, by))
 }
 
 // Wake notifies the workers affected by a retry. Call it after committing a retry in your own transaction.

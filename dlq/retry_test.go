@@ -181,7 +181,7 @@ func TestAnEditWithItsRetryWaitsForAnotherRetryOfItsTree(t *testing.T) {
 			blocked(1)
 			go func() {
 				err := act(f)
-				if errors.Is(err, dlq.ErrNotFound) || errors.Is(err, store.ErrNotDead) { // it came back with the other
+				if errors.Is(err, dlq.ErrNotFound) { // it came back with the other
 					err = nil
 				}
 				done <- err
@@ -203,7 +203,7 @@ func TestAnEditInTheCallersTransactionIsThereWhenItCommits(t *testing.T) {
 	for _, end := range []error{errors.New("no"), nil} {
 		err := pgx.BeginFunc(t.Context(), f.db.Pool, func(tx pgx.Tx) error {
 			in := f.InTx(tx)
-			require.ErrorIs(t, in.Edit(t.Context(), me(), 4711, dlq.Edit{Priority: new(1)}), store.ErrNotDead)
+			require.ErrorIs(t, in.Edit(t.Context(), me(), 4711, dlq.Edit{Priority: new(1)}), dlq.ErrNotFound)
 			require.ErrorIs(t, in.Edit(t.Context(), me(), 11, dlq.Edit{StepDone: "none"}), store.ErrNotInStep)
 			require.NoError(t, in.Edit(t.Context(), me(), 11, dlq.Edit{Priority: new(7)}))
 			got, err := in.Retry(t.Context(), me(), dlq.Options{}, 11)
