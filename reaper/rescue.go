@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// rescueLimit bounds how many jobs one pass takes back from one dead worker.
+// rescueLimit bounds how many jobs one transaction takes back from one dead worker.
 const rescueLimit = 1_000
 
 // closeLimit bounds how many jobs past their time, and how many trees at once, a pass looks at; closePages how often.
