@@ -82,7 +82,6 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".jobs (
   circuit         text COLLATE "C",                   -- the open circuit that put it off; only means something while it is scheduled
   tags            text[],
   meta            json,
-  trace           json,                               -- trace context
   checkpoint      json,
   steps           json,                               -- once-only steps that have ended well, with their results
   args            json        NOT NULL,

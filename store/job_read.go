@@ -76,7 +76,6 @@ type JobRow struct {
 	Tags     []string        `db:"tags"`
 	Args     json.RawMessage `db:"args"` // the bytes that were inserted
 	Meta     json.RawMessage `db:"meta"` // nil where there is none, as are the next two
-	Trace    json.RawMessage `db:"trace"`
 
 	Checkpoint json.RawMessage `db:"checkpoint"`
 	Steps      json.RawMessage `db:"steps"` // once-only steps that were done, with their results; nil: none
@@ -113,7 +112,7 @@ var sharedSQL = `id, root_id, coalesce(parent_id, 0) AS parent_id, kind, queue, 
 	coalesce(dedup_key, '') AS dedup_key, coalesce(child_key, '') AS child_key,
 	coalesce(group_key, '') AS group_key, coalesce(limit_key, '') AS limit_key, coalesce(effect, '') AS effect,
 	CASE WHEN state = 'scheduled' THEN coalesce(circuit, '') ELSE '' END AS circuit,
-	keep_ms * 1000000 AS keep, tags, meta, trace,
+	keep_ms * 1000000 AS keep, tags, meta,
 	` + discreetJSON("args", "queue") + ` AS args, ` + discreetJSON("checkpoint", "queue") + ` AS checkpoint, ` + discreetJSON("steps", "queue") + ` AS steps`
 
 // jobSQL finds a job by jobs_pkey, dead_jobs_pkey or each history partition's history_id index. No locks.

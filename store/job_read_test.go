@@ -49,7 +49,7 @@ func TestJobReadsEveryColumn(t *testing.T) {
 		"parent_round": 2, "tolerate_count": 11, "tolerate_ratio": 0.1, "backoff_factor": 1.5, "backoff_jitter": 0.2,
 		"progress": 0.7, "priority": -3, "sealed": false, "held": true, "queue": "q2", "kind": "k2", "on_dead": "proceed",
 		"on_lost": "dead_letter", "closing": "fail_fast", "child_key": "c", "group_key": "g", "limit_key": "l", "effect": "e",
-		"tags": []string{"a", "b"}, "meta": `{"m": "1"}`, "trace": `{"t":1}`, "checkpoint": `[ 1]`, "steps": `{"s" : 1}`,
+		"tags": []string{"a", "b"}, "meta": `{"m": "1"}`, "checkpoint": `[ 1]`, "steps": `{"s" : 1}`,
 		"args": `{"b":1, "a":1.10, "b":2}`,
 	}
 	want := store.JobRow{
@@ -62,7 +62,7 @@ func TestJobReadsEveryColumn(t *testing.T) {
 		Closing: "fail_fast", OnDead: tree.Proceed, TolerateCount: 11, TolerateRatio: 0.1, ChildKey: "c", GroupKey: "g",
 		LimitKey: "l", Effect: "e", KeepFor: new(time.Duration(0)), Tags: []string{"a", "b"},
 		Args: json.RawMessage(full["args"].(string)), Meta: json.RawMessage(`{"m": "1"}`),
-		Trace: json.RawMessage(`{"t":1}`), Checkpoint: json.RawMessage(`[ 1]`), Steps: json.RawMessage(`{"s" : 1}`),
+		Checkpoint: json.RawMessage(`[ 1]`), Steps: json.RawMessage(`{"s" : 1}`),
 	}
 	put := func(table string, more row) *store.JobRow {
 		f.exec(`DELETE FROM {s}.jobs; DELETE FROM {s}.dead_jobs; DELETE FROM {s}.history`)

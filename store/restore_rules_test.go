@@ -63,7 +63,7 @@ func TestARestoredJobIsWhatItWasFiveTimesOver(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(cases)) {
 		id := k.insert(cases[name])[0]
-		k.exec(`UPDATE coppice.jobs SET trace = '{"traceparent":  "x"}', args = '{"b": 1.0,  "a": 2, "a": 3}' WHERE id = $1`, int64(id))
+		k.exec(`UPDATE coppice.jobs SET args = '{"b": 1.0,  "a": 2, "a": 3}' WHERE id = $1`, int64(id))
 		if name == "finalizer" {
 			k.finish(w, "leaves", 1)
 		}
@@ -120,7 +120,7 @@ func TestEveryColumnOfADeadLetterIsKeptOrClearedOnPurpose(t *testing.T) {
 		backoff_cap_ms = 4, keep_ms = 5, cancelled = 6, removed = 7, attempt = 8, max_attempts = 9, lost = 10, snoozes = 11, round = 3,
 		tolerate_count = 13, tolerate_ratio = 0.5, backoff_factor = 14, backoff_jitter = 0.25, progress = 0.75, priority = 15, held = true, hold_below = true,
 		on_dead = 'fail', on_lost = 'dead_letter', closing = 'cancelled', closing_by = 'x', closing_why = 'y', child_key = 'z', group_key = 'g', limit_key = 'l',
-		effect = 'e', tags = '{t}', meta = '{"m": "1"}', trace = '{"t": 1}', checkpoint = '{"c": 1}', steps = '{"s": 1}', args = '{"a": 1}', kept = true, dropped_key = 'k'`)
+		effect = 'e', tags = '{t}', meta = '{"m": "1"}', checkpoint = '{"c": 1}', steps = '{"s": 1}', args = '{"a": 1}', kept = true, dropped_key = 'k'`)
 	before := k.whole(id)
 	k.restore(store.RestoreOptions{}, id)
 	k.requireKept(before, k.whole(id))
