@@ -28,7 +28,9 @@ func (r *Reaper) bulks(ctx context.Context) error {
 	open, over := context.WithCancel(ctx)
 	defer over() // or one that was cancelled would be waited for until its pace allows a step, and new ones with it
 	for {
-		ids, err := r.store.OpenBulks(ctx, bulkLimit)
+		listing, cancel := context.WithTimeout(ctx, passLimit)
+		ids, err := r.store.OpenBulks(listing, bulkLimit)
+		cancel()
 		if err != nil || len(ids) == 0 {
 			return err
 		}

@@ -83,7 +83,7 @@ func (r *Reaper) all(ctx context.Context, drain *DrainOptions) error {
 			failed = append(failed, ctx.Err())
 			break
 		}
-		failed = append(failed, r.record(ctx, p, drain))
+		failed = append(failed, r.record(ctx, p, drain, func() {}))
 	}
 	if ctx.Err() == nil {
 		failed = append(failed, r.stepBulks(ctx))
@@ -95,7 +95,13 @@ func (r *Reaper) all(ctx context.Context, drain *DrainOptions) error {
 func (r *Reaper) run(p pass) {
 	ctx, cancel := context.WithTimeout(r.ctx, passLimit)
 	defer cancel()
-	switch err := r.record(ctx, p, nil); {
+	var err error
+	if p.name == PassRescue {
+		err = r.recordWithPatience(ctx, p)
+	} else {
+		err = r.record(ctx, p, nil, func() {})
+	}
+	switch {
 	case err == nil:
 		p.failures.Recovered()
 	case r.ctx.Err() == nil:
@@ -103,8 +109,22 @@ func (r *Reaper) run(p pass) {
 	}
 }
 
+// recordWithPatience is record under answerLimit.
+func (r *Reaper) recordWithPatience(ctx context.Context, p pass) error {
+	ctx, stop := r.store.WithPatience(ctx, answerLimit<<min(r.unanswered, 3))
+	defer stop()
+	err := r.record(ctx, p, nil, stop)
+	if errors.Is(context.Cause(ctx), store.ErrUnanswered) {
+		r.unanswered++
+	} else {
+		r.unanswered = 0
+	}
+	return err
+}
+
 // record does a pass and writes down what became of it. That it cannot be written down does not stop it.
-func (r *Reaper) record(ctx context.Context, p pass, drain *DrainOptions) error {
+// It calls written after its last statement, before it waits for OnPass.
+func (r *Reaper) record(ctx context.Context, p pass, drain *DrainOptions, written func()) error {
 	host, _ := os.Hostname()
 	elapsed := faultlog.Stopwatch()
 	id, unnoted := r.store.BeginPass(ctx, p.name, host, os.Getpid())
@@ -112,6 +132,9 @@ func (r *Reaper) record(ctx context.Context, p pass, drain *DrainOptions) error 
 		r.waited(elapsed())
 	}
 	what, err := p.do(ctx, drain)
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, store.ErrUnanswered) {
+		err = errors.Join(cause, err) // err only says "context canceled"
+	}
 	if unnoted != nil {
 		return errors.Join(err, unnoted)
 	}
@@ -129,6 +152,7 @@ func (r *Reaper) record(ctx context.Context, p pass, drain *DrainOptions) error 
 	if unnoted != nil {
 		return errors.Join(err, unnoted)
 	}
+	written()
 	r.report(noting, done)
 	return err
 }

@@ -29,6 +29,11 @@ const (
 // passLimit bounds one pass in time: a database that hangs must not stop the schedule for ever.
 const passLimit = time.Minute
 
+// answerLimit bounds one transaction of a scheduled rescue pass, so that a connection that has gone dark does
+// not hold up rescues for passLimit. It is well above the time that such a transaction waits for locks. It
+// doubles with each pass in a row that exceeds it, because the server may only be slow.
+const answerLimit = 10 * time.Second
+
 // Config configures a reaper. The zero value is ready to use.
 //
 // Schedules are five-field cron specs or descriptors such as "@every 10s". A schedule that never fires, or
@@ -102,6 +107,8 @@ type Reaper struct {
 
 	rescuing sync.Mutex      // protects following field; held for as long as a pass rescues
 	outage   faultlog.Outage // of the server's, to rescues
+
+	unanswered int // scheduled rescue passes in a row that ran out of patience; they never overlap
 
 	closing    sync.Mutex // protects following field; held for as long as a pass closes trees
 	closedUpTo tree.ID    // the last tree that a pass swept

@@ -131,6 +131,7 @@ const pongWithin = 5 * time.Second
 // pongWithin the pool is reset, and makes new ones. The error tells a pool that is too small from a server
 // that cannot be reached.
 func (s *Store) acquire(ctx context.Context) (*pgxpool.Conn, error) {
+	renewPatience(ctx)
 	limited, cancel := ctx, context.CancelFunc(func() {})
 	if !s.PoolExhausted() { // else it would lose its place in the line
 		limited, cancel = context.WithTimeout(ctx, pongWithin)

@@ -1,0 +1,60 @@
+package chaos_test
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/reaper"
+	"github.com/coppicehq/coppice/store"
+)
+
+// beforeQuery is a tracer that is called with each statement before it is sent.
+type beforeQuery func(sql string)
+
+func (f beforeQuery) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
+	f(q.SQL)
+	return ctx
+}
+
+func (beforeQuery) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+
+func TestRescuesGoOnWhenConnectionsGoDarkDuringAPass(t *testing.T) {
+	t.Parallel()
+	p, config := newProxy(t, testdb.New(t).URL)
+	dark := sync.OnceFunc(p.goDark)
+	config.MaxConns = 8
+	config.ConnConfig.Tracer = beforeQuery(func(sql string) {
+		if strings.Contains(sql, ".workers") {
+			dark()
+		}
+	})
+	pool, err := pgxpool.NewWithConfig(context.Background(), config)
+	require.NoError(t, err)
+	t.Cleanup(pool.Close)
+	t.Cleanup(p.end)
+	st, err := store.New(pool, "")
+	require.NoError(t, err)
+	ctx, succeeded := context.WithTimeout(t.Context(), 58*time.Second) // after a minute any pass ends
+	defer succeeded()
+	log := newLogbook(t)
+	reap, err := reaper.New(st, reaper.Config{Rescue: "@every 1s", Upkeep: "@every 24h", Logger: slog.New(log), OnPass: func(pass store.Pass) {
+		if pass.Error == "" {
+			succeeded()
+		}
+	}})
+	require.NoError(t, err)
+	require.NoError(t, reap.Start())
+	defer func() { require.NoError(t, reap.Stop(context.Background())) }()
+	<-ctx.Done()
+	require.ErrorIs(t, ctx.Err(), context.Canceled, "no pass has succeeded")
+	require.True(t, log.has(store.ErrUnanswered.Error()))
+}

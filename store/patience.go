@@ -1,0 +1,40 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// ErrUnanswered is wrapped by the [context.Cause] of a context that [Store.WithPatience] has ended.
+var ErrUnanswered = errors.New("the database did not answer")
+
+// patienceKey is the context key of the function that restarts the timer of [Store.WithPatience].
+type patienceKey struct{}
+
+// WithPatience returns a context for a long series of short transactions. It ends when limit has passed since
+// the newest of them began, however long the series takes. The pool is then reset, because if one connection
+// has gone dark, the others probably have too. Call stop after the last transaction: it lifts the limit. The
+// context's resources are released when ctx ends.
+func (s *Store) WithPatience(ctx context.Context, limit time.Duration) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(limit, func() {
+		if !s.PoolExhausted() { // otherwise none is idle, and the caller may only be waiting for one
+			s.pool.Reset()
+		}
+		cancel(fmt.Errorf("%w within %v", ErrUnanswered, limit))
+	})
+	return context.WithValue(ctx, patienceKey{}, func() {
+		if timer.Stop() {
+			timer.Reset(limit)
+		}
+	}), func() { timer.Stop() }
+}
+
+// renewPatience notes that a transaction begins.
+func renewPatience(ctx context.Context) {
+	if renew, ok := ctx.Value(patienceKey{}).(func()); ok {
+		renew()
+	}
+}
