@@ -82,7 +82,6 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".jobs (
   circuit         text COLLATE "C",                   -- the open circuit that put it off; only means something while it is scheduled
   tags            text[],
   meta            json,
-  trace           json,                               -- trace context
   checkpoint      json,
   round_checkpoint json,                              -- the checkpoint at its last fan-out, from which a roll-up starts over
   steps           json,                               -- once-only steps that have ended well, with their results
