@@ -182,6 +182,7 @@ func (w *Worker) Start(ctx context.Context) error {
 	w.fanOuts, w.endFanOuts = context.WithCancel(context.Background())
 	claiming, w.stopClaims = context.WithCancel(context.Background())
 	keeping, w.stopUpkeep = context.WithCancel(context.Background())
+	w.client.addWaker(w) // before the first claims, so that no insert falls between
 	for _, l := range w.lanes {
 		w.slots.Add(l.slots)
 		for range l.slots {
@@ -195,7 +196,6 @@ func (w *Worker) Start(ctx context.Context) error {
 	if !w.config.PollOnly {
 		w.upkeep.Go(func() { w.listen(keeping) })
 	}
-	w.client.addWaker(w)
 	return nil
 }
 

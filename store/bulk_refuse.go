@@ -72,15 +72,7 @@ func (s *Store) heedOften(ctx context.Context, tx pgx.Tx, b *bulkRow, list []nex
 		for _, id := range ids {
 			back[tree.ID(id)] = true
 		}
-		err := pgxTx{tx}.query(ctx, s.sql(entriesSQL), []any{ids}, func(rows scanner) error {
-			return scanAll(rows, func() error {
-				var id tree.ID
-				var at entryPlace
-				err := rows.Scan(&id, &at.root, &at.seq, &at.restores)
-				delete(back, id)
-				return err
-			})
-		})
+		err := pgxTx{tx}.query(ctx, s.sql(entriesSQL), []any{ids}, scanPlaces(func(id int64, _ entryPlace) { delete(back, tree.ID(id)) }))
 		if err != nil {
 			return err
 		}

@@ -4,10 +4,10 @@ import "github.com/coppicehq/coppice/tree"
 
 // insertPlainSQL is insertOnceSQL for jobs outside trees that have only the most common options. The server
 // binds and sets up every array and expression of a statement each time it runs, which is much of the time of a small
-// insert. It answers the ids in the plan's order, and locks only the new rows.
+// insert. It answers the ids in the plan's order, and locks only the new rows. Beside the unnests, nextval would draw one id too many.
 const insertPlainSQL = `WITH n AS MATERIALIZED (
-	SELECT nextval({seq}) AS id, unnest($1::text[]) AS kind, unnest($2::text[]) AS args, unnest($3::text[]) AS queue,
-		unnest($4::integer[]) AS priority, unnest($5::integer[]) AS max_attempts, unnest($6::text[]) AS tags, unnest($7::text[]) AS meta
+	SELECT nextval({seq}) AS id, * FROM (SELECT unnest($1::text[]) AS kind, unnest($2::text[]) AS args, unnest($3::text[]) AS queue,
+		unnest($4::integer[]) AS priority, unnest($5::integer[]) AS max_attempts, unnest($6::text[]) AS tags, unnest($7::text[]) AS meta) AS u
 ), made AS (
 	INSERT INTO {s}.jobs (id, root_id, state, kind, args, queue, priority, max_attempts, tags, meta)
 	SELECT id, id, 'ready', kind, args::json, queue, priority, max_attempts, tags::text[], meta::json FROM n

@@ -49,11 +49,14 @@ func TestTheShortInsertAnswersEachJobsIDOnEveryPath(t *testing.T) {
 	t.Parallel()
 	in := newIntake(t)
 	plan := planOf(t, tree.New(raw("1")), tree.New(raw("2"), tree.Tags(`a "b"`), tree.Meta("k", "v")), tree.New(raw("3"), tree.Priority(-1)))
+	var last tree.ID
 	for _, path := range in.paths(pgx.QueryExecModeCacheStatement, pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol) {
 		out, err := path.insert(plan)
 		require.NoError(t, err, path.name)
 		require.Len(t, out, len(plan.Specs))
 		for i, spec := range plan.Specs {
+			last++
+			require.Equal(t, last, out[i].ID, "no id is wasted")
 			row := in.job(out[i].ID)
 			require.JSONEq(t, string(spec.Args), string(row.Args), path.name)
 			require.ElementsMatch(t, spec.Tags, row.Tags, path.name)

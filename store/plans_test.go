@@ -80,11 +80,13 @@ func (k *kit) crowd(n int) {
 // indexes are what each statement of the hot path may read its tables by.
 func indexes() map[string][]string {
 	return map[string][]string{
-		"claim":             {"jobs_pkey", "jobs_ready", "queues_pkey", "workers_pkey"},
+		"claim":             {"jobs_ready", "queues_pkey", "workers_pkey"},
+		"claim within":      {"jobs_pkey", "jobs_ready", "queues_pkey", "workers_pkey"},
 		"careful":           {"jobs_keyed", "limits_retry", "marks_pkey", "queues_pkey"},
 		"promote":           {"jobs_pkey", "jobs_scheduled"},
 		"next due":          {"jobs_scheduled", "limits_retry", "workers_pkey"},
 		"lock":              {"jobs_pkey"},
+		"lock above":        {"jobs_pkey"},
 		"lock dead":         {"dead_jobs_pkey"},
 		"complete":          {"jobs_pkey"},
 		"complete in trees": {"dead_jobs_pkey", "jobs_pkey", "results_pkey"},
@@ -144,6 +146,10 @@ func (k *kit) hotPath(w tree.WorkerID, queue string) [][]statement {
 	require.NoError(k.t, err)
 	require.Len(k.t, got.Jobs, 12)
 	take()
+	request.Promote, request.Within = false, []store.Range{{}}
+	_, err = s.Claim(k.t.Context(), request)
+	require.NoError(k.t, err)
+	take()
 	var members, alone []store.Ending
 	for i := range got.Jobs {
 		c := &got.Jobs[i]
@@ -155,7 +161,8 @@ func (k *kit) hotPath(w tree.WorkerID, queue string) [][]statement {
 		later.Delay = time.Hour
 		members = append(members, []store.Ending{completed(c), dead(c), later}[i%3])
 	}
-	for _, batch := range [][]store.Ending{members, alone} {
+	last := []store.Ending{completed(&got.Jobs[11])} // a batch of nothing but completed leaves
+	for _, batch := range [][]store.Ending{members[:7], last, alone} {
 		settled, err := s.Settle(k.t.Context(), w, batch)
 		require.NoError(k.t, err)
 		require.Empty(k.t, settled.Lost)
@@ -256,7 +263,7 @@ func TestAClaimOfKnownJobsReadsNoOthers(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, got.Jobs, known)
 	k.exec(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL WHERE state = 'running'`)
-	p := k.explain(r.sent, "force_generic_plan", true)["claim"]
+	p := k.explain(r.sent, "force_generic_plan", true)["claim within"]
 	t.Logf("%d pages", p.buffers())
 	require.Less(t, p.buffers(), 40*known)
 }
