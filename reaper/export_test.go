@@ -7,3 +7,6 @@ func (r *Reaper) Unhurried() { r.grace, r.noteFor = time.Hour, time.Hour }
 
 // OnlyStopHurries lifts the other time limits on the end of a pass.
 func (r *Reaper) OnlyStopHurries() { r.patience, r.noteFor = time.Hour, time.Hour }
+
+// Ended is closed when no pass of a stopped reaper runs any more.
+func (r *Reaper) Ended() <-chan struct{} { return r.cron.Stop().Done() }

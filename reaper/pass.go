@@ -116,6 +116,7 @@ func (r *Reaper) recordWithPatience(ctx context.Context, p pass) error {
 	err := r.record(ctx, p, nil, stop)
 	if errors.Is(context.Cause(ctx), store.ErrUnanswered) {
 		r.unanswered++
+		r.noteOutage()
 	} else {
 		r.unanswered = 0
 	}

@@ -265,6 +265,11 @@ func stopsAtOnce(t *testing.T, r *reaper.Reaper) {
 	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Second)
 	defer cancel()
 	require.NoError(t, r.Stop(ctx))
+	select {
+	case <-r.Ended():
+	case <-ctx.Done():
+		t.Fatal("a pass runs on after Stop")
+	}
 }
 
 // TestStopEndsAPassThatWaits locks what the passes need until they have ended: nothing but Stop ends them.

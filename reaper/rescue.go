@@ -47,6 +47,13 @@ func (r *Reaper) waited(d time.Duration) {
 	r.outage.Waited(d)
 }
 
+// noteOutage has the next pass extend leases first, although that pass finds new connections and no sign of trouble.
+func (r *Reaper) noteOutage() {
+	r.rescuing.Lock()
+	defer r.rescuing.Unlock()
+	r.outage.Record(false)
+}
+
 // takeBack rescues, but for leases that nobody could renew because the server was out of reach: it is likely
 // that it was for the workers too.
 func (r *Reaper) takeBack(ctx context.Context) (got store.Rescued, err error) {

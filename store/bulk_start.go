@@ -44,17 +44,20 @@ func (s *Store) StartBulk(ctx context.Context, p BulkSpec, by By) (*Bulk, error)
 	if err == nil {
 		err = by.Check()
 	}
-	var id BulkID
+	var b *bulkRow
 	if err == nil {
-		err = s.atomicallyBy(ctx, freePlan, func(tx pgx.Tx) (err error) {
-			id, err = s.startBulk(ctx, tx, p, by)
+		err = s.atomicallyBy(ctx, freePlan, func(tx pgx.Tx) error {
+			id, err := s.startBulk(ctx, tx, p, by)
+			if err == nil {
+				b, err = s.readBulk(ctx, tx, bulkSQL, id) // before the commit: nothing may fail once it has begun
+			}
 			return err
 		})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("start a bulk operation: %w", err)
 	}
-	return s.Bulk(context.WithoutCancel(ctx), id) // it has begun, and whoever began it is to know
+	return &b.Bulk, nil
 }
 
 func (s *Store) startBulk(ctx context.Context, tx pgx.Tx, p BulkSpec, by By) (id BulkID, err error) {

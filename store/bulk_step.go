@@ -73,9 +73,7 @@ func (s *Store) StepBulk(ctx context.Context, id BulkID) (*BulkStep, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bulk operation %d: %w", id, err)
 	}
-	hinting, cancel := lastWord(ctx) // the step has committed, so its hints are sent even if ctx has ended
-	defer cancel()
-	_ = s.AfterRestore(hinting, &after)
+	_ = s.AfterRestore(context.WithoutCancel(ctx), &after) // the step has committed, so its hints are sent even if ctx has ended
 	return out, nil
 }
 

@@ -64,9 +64,14 @@ func (s *Store) NotifyOthers(ctx context.Context, sender string, queues []string
 	return s.hint(ctx, s.Channel(), column(queues, func(q string) string { return wakePayload(q, sender) }))
 }
 
+// hintWithin bounds a hint. It follows a commit, often under a context that never ends.
+const hintWithin = 10 * time.Second
+
 // hint sends messages to who listens. The commit waits for no disk: a hint is nothing to keep, and whoever
 // waits for the disk meanwhile would wait behind it.
 func (s *Store) hint(ctx context.Context, channel string, messages []string) error {
+	ctx, cancel := context.WithTimeout(ctx, hintWithin)
+	defer cancel()
 	_, err := s.pool.Exec(ctx, `SELECT pg_notify($1::text, m), set_config('synchronous_commit', 'off', true) FROM unnest($2::text[]) AS m`, channel, messages)
 	if err != nil {
 		return fmt.Errorf("notify: %w", err)
