@@ -33,19 +33,21 @@ func page() *cobra.Command {
 		Use:   "page FILE",
 		Short: `Write what "bench run --json FILE" has measured into the documentation`,
 		Long: `Write what "bench run --json FILE" has measured into the documentation: the tables and plots of performance.md, and
-the line of the README that has the ratios. Only what is between their marks is replaced.`,
+the line of the README that has the ratios. Only what is between their marks is replaced. A sitting with --long
+goes to performance-long.md instead, and leaves the README alone.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			s, err := record.Read(args[0])
 			if err != nil {
 				return err
 			}
-			const charts = "performance"
-			return errors.Join(
-				report.Charts(s, filepath.Join(docs, charts)),
-				report.Fill(filepath.Join(docs, "performance.md"), report.Page(s, charts)),
-				report.Fill(readme, report.Headline(s)),
-			)
+			write := func(name string) error {
+				return errors.Join(report.Charts(s, filepath.Join(docs, name)), report.Fill(filepath.Join(docs, name+".md"), report.Page(s, name)))
+			}
+			if s.Size == "long" {
+				return write("performance-long")
+			}
+			return errors.Join(write("performance"), report.Fill(readme, report.Headline(s)))
 		},
 	}
 	cmd.Flags().StringVar(&docs, "docs", "../docs", "the folder of performance.md")
