@@ -146,6 +146,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	got, err := w.client.store.Claim(limited, request)
 	c.polled, c.buffer = w.sinceStart(), nil
 	if err != nil {
+		c.cursor.failed(store.IsStatementCancelled(err), c.polled, c.polled-started)
 		c.failed(err, n)
 		if store.IsRefused(err) || store.IsStatementCancelled(err) && most == 1 && c.failures > 1 { // the server may have been slow for a moment
 			c.putAside(limited, request, err)
@@ -208,7 +209,6 @@ func (c *claimer) failed(err error, n int) {
 	w.client.unanswered(err)
 	w.claimFailures.Failed(err, "queue", c.queue)
 	c.dry, c.promote = true, true
-	c.cursor.till = 0 // what this claim was told of may be there still
 	rest := min(claimRetry<<min(c.failures, 10), maxClaimRetry)
 	if store.IsStatementCancelled(err) && c.size.Of(maxClaim) > 1 { // it does answer, and the next claim is smaller
 		c.size.CutOff(n)

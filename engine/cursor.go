@@ -132,6 +132,21 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 		c.slows = 0
 		return
 	}
+	c.stayBehind(ended, took)
+}
+
+// failed notes a claim that brought no answer. The next one looks everywhere, because what this one was told of may still be there. The exception is
+// a look everywhere that has grown slow until the server cut it off: to repeat that would stop the queue for as long as the snapshot is held.
+func (c *cursor) failed(cutOff bool, ended, took time.Duration) {
+	everywhere := !c.behind(ended - took)
+	c.till = 0
+	if cutOff && everywhere && c.slows > 0 && len(c.last) > 0 {
+		c.stayBehind(ended, took)
+	}
+}
+
+// stayBehind follows a slow look everywhere.
+func (c *cursor) stayBehind(ended, took time.Duration) {
 	c.till = ended + min(took*(everywhereShare-1), firstSkip<<min(c.slows, 6), maxSkip)
 	c.slows++
 }
