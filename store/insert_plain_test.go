@@ -25,7 +25,9 @@ func TestNoOptionIsLostToTheShortInsert(t *testing.T) {
 	samples := map[reflect.Type]any{}
 	for _, v := range []any{
 		3, 0.5, true, "word", time.Hour, new(time.Hour), time.Date(2300, 6, 1, 0, 0, 0, 0, time.UTC), new(tree.Backoff{}.WithDefaults()),
-		[]string{"tag"}, map[string]string{"key": "value"}, planOf(t, tree.New(raw("7"))).Specs[0].Args, tree.Skip, tree.Proceed, tree.LostDeadLetter,
+		[]string{"tag"},
+		map[string]string{"key": "value"},
+		planOf(t, tree.New(raw("7"))).Specs[0].Args, tree.Skip, tree.Proceed, tree.LostDeadLetter,
 	} {
 		samples[reflect.TypeOf(v)] = v
 	}
