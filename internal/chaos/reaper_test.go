@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -29,7 +30,11 @@ func (beforeQuery) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndDa
 
 func TestRescuesGoOnWhenConnectionsGoDarkDuringAPass(t *testing.T) {
 	t.Parallel()
-	p, config := newProxy(t, testdb.New(t).URL)
+	db := testdb.New(t)
+	direct, err := store.New(db.Pool, db.Schema)
+	require.NoError(t, err)
+	t.Cleanup(func() { testcheck.AssertInvariants(t, direct) })
+	p, config := newProxy(t, db.URL)
 	dark := sync.OnceFunc(p.goDark)
 	config.MaxConns = 8
 	config.ConnConfig.Tracer = beforeQuery(func(sql string) {
