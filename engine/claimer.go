@@ -157,7 +157,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		c.size.Through(most)
 	}
 	c.claimed(got, n, started)
-	if len(got.Jobs) > 0 { // an idle lane keeps no memory
+	if len(got.Jobs) > 0 || !due { // a lane whose poll finds nothing keeps no memory
 		clear(got.Jobs) // lets go of args
 		c.buffer = got.Jobs
 	}

@@ -19,6 +19,13 @@ const (
 	// together is how long a call that was shared keeps its turn after its end. Callers that ask for one thing
 	// after the other come back within that time, and so go together again.
 	together = 100 * time.Microsecond
+	// crowdSize is from how many callers on a transaction has no other started beside it, for at most crowdFor. Two turns would
+	// split a crowd in halves, and each half pays for a statement, a commit, and the claim and settle that follow. The limit
+	// in time keeps both turns in use where the database is far away, or a connection hangs.
+	crowdSize = 16
+	crowdFor  = 10 * time.Millisecond
+	// regroupFor is together for a crowd, whose callers take longer to come back. It ends early once they all have.
+	regroupFor = time.Millisecond
 )
 
 // sharing combines small calls of many goroutines into shared transactions. A call that comes while fewer
@@ -38,11 +45,14 @@ type sharing[Q, A any] struct {
 	mu      sync.Mutex // protects following fields
 	active  int        // calls on their way
 	waiting []*sharer[Q, A]
+	watched bool          // a timer will call hurry
+	crowd   *shared[Q, A] // the transaction beside which no other starts; nil: none
 }
 
 // sharer is a call that waits for a shared transaction.
 type sharer[Q, A any] struct {
 	question Q
+	since    time.Time
 	in       *shared[Q, A] // nil until it is on its way
 	done     chan struct{} // closed when the following fields are set
 	answer   A
@@ -59,6 +69,9 @@ type shared[Q, A any] struct {
 	through int // so many go through, if these do; 0: as many as came say nothing of it
 	left    int // guarded by sharing.mu
 	cancel  context.CancelFunc
+	// Of a crowd that has ended: how many callers are still expected back (guarded by sharing.mu), and a channel that is closed when none is.
+	away      int
+	regrouped chan struct{}
 }
 
 // ask asks one question, alone or with others; a failure of one does not affect the others. If ctx ends
@@ -68,30 +81,33 @@ func (s *sharing[Q, A]) ask(ctx context.Context, question Q) (answer A, err erro
 		return s.alone(ctx, question)
 	}
 	s.mu.Lock()
-	if s.active < maxActive {
+	if s.active < maxActive && s.crowd == nil {
 		s.active++
 		s.mu.Unlock()
 		defer s.next()
 		return s.alone(ctx, question)
 	}
-	one := &sharer[Q, A]{question: question, done: make(chan struct{})}
+	one := &sharer[Q, A]{question: question, since: time.Now(), done: make(chan struct{})}
 	s.waiting = append(s.waiting, one)
-	s.mu.Unlock()
-	late := time.NewTimer(s.patience)
-	defer late.Stop()
-	for {
-		select {
-		case <-one.done:
-			if one.apart {
-				return s.alone(ctx, question)
-			}
-			return one.answer, one.err
-		case <-late.C:
-			s.hurry(one)
-		case <-ctx.Done():
-			s.leave(one)
-			return answer, fmt.Errorf("%s: %w", s.what, whyEnded(ctx))
+	if c := s.crowd; c != nil && c.away > 0 {
+		if c.away--; c.away == 0 {
+			close(c.regrouped)
 		}
+	}
+	if !s.watched {
+		s.watched = true
+		time.AfterFunc(s.patience, s.hurry)
+	}
+	s.mu.Unlock()
+	select {
+	case <-one.done:
+		if one.apart {
+			return s.alone(ctx, question)
+		}
+		return one.answer, one.err
+	case <-ctx.Done():
+		s.leave(one)
+		return answer, fmt.Errorf("%s: %w", s.what, whyEnded(ctx))
 	}
 }
 
@@ -116,30 +132,50 @@ func (s *sharing[Q, A]) leave(one *sharer[Q, A]) {
 	}
 }
 
-// hurry starts the gathered calls up to and including one, although others are still under way. They still
+// hurry starts the gathered calls that have waited too long, although others are still under way. They still
 // go in shared transactions: if it is a lock on the table that holds everything up, they must not use up the
 // pool.
-func (s *sharing[Q, A]) hurry(one *sharer[Q, A]) {
+func (s *sharing[Q, A]) hurry() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for one.in == nil {
+	for len(s.waiting) > 0 {
+		if left := s.patience - time.Since(s.waiting[0].since); left > 0 {
+			time.AfterFunc(left, s.hurry)
+			return
+		}
 		s.active++
-		s.nextLocked()
+		s.startLocked()
 	}
+	s.watched = false
 }
 
 // next follows the end of a call: it starts the next shared transaction if any callers wait.
 func (s *sharing[Q, A]) next() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.nextLocked()
-}
-
-func (s *sharing[Q, A]) nextLocked() {
-	if len(s.waiting) == 0 {
+	if len(s.waiting) == 0 || s.crowd != nil {
 		s.active--
 		return
 	}
+	s.startLocked()
+}
+
+// disperse lets other transactions start beside a crowd.
+func (s *sharing[Q, A]) disperse(batch *shared[Q, A]) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.crowd != batch {
+		return
+	}
+	s.crowd = nil
+	if len(s.waiting) > 0 && s.active < maxActive {
+		s.active++
+		s.startLocked()
+	}
+}
+
+// startLocked starts a transaction for the first of the waiting callers, in a turn that is already counted as active.
+func (s *sharing[Q, A]) startLocked() {
 	n, rows, bytes, most, full := 0, 0, 0, s.size.Of(s.maxRows), false
 	for n < len(s.waiting) {
 		r, b := s.weigh(s.waiting[n].question)
@@ -157,12 +193,19 @@ func (s *sharing[Q, A]) nextLocked() {
 	for _, one := range batch.callers {
 		one.in = batch
 	}
+	if n >= crowdSize && len(s.waiting) == 0 { // one that is full gains nothing by it
+		s.crowd = batch
+	}
 	go s.run(ctx, batch)
 }
 
 func (s *sharing[Q, A]) run(ctx context.Context, batch *shared[Q, A]) {
 	defer s.next()
 	defer batch.cancel()
+	if len(batch.callers) >= crowdSize {
+		defer s.disperse(batch)
+		defer time.AfterFunc(crowdFor, func() { s.disperse(batch) }).Stop()
+	}
 	questions := make([]Q, len(batch.callers))
 	for i, one := range batch.callers {
 		questions[i] = one.question
@@ -175,6 +218,7 @@ func (s *sharing[Q, A]) run(ctx context.Context, batch *shared[Q, A]) {
 		s.size.CutOff(batch.rows)
 	}
 	apart := err != nil && len(questions) > 1 && (store.IsRefused(err) || store.IsStatementCancelled(err))
+	linger := s.expectBack(batch)
 	for i, one := range batch.callers {
 		switch {
 		case apart:
@@ -187,6 +231,20 @@ func (s *sharing[Q, A]) run(ctx context.Context, batch *shared[Q, A]) {
 		close(one.done)
 	}
 	if len(batch.callers) > 1 {
-		<-time.After(together)
+		select {
+		case <-time.After(linger):
+		case <-batch.regrouped:
+		}
 	}
+}
+
+// expectBack is called before the callers of a transaction get their answers. It returns how long to keep the turn for their next calls.
+func (s *sharing[Q, A]) expectBack(batch *shared[Q, A]) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.crowd != batch {
+		return together
+	}
+	batch.away, batch.regrouped = batch.left, make(chan struct{})
+	return regroupFor
 }
