@@ -4,8 +4,8 @@
 -- Conventions
 --   * Ids come from one sequence and a parent always gets its id before its children, so
 --     "ascending id" means "ancestors first": the lock order of the whole engine.
---   * Columns of the hot rows that are never NULL come first, by alignment (8, 4, 2, 1 bytes, then variable), with the variable
---     ones at a multiple of four bytes: PostgreSQL reaches a column fast as long as none before it is NULL, and an UPDATE
+--   * Columns of the hot rows that are never NULL come first, by alignment (8, 4, 2, 1 bytes, then variable):
+--     PostgreSQL reaches a column fast as long as none before it is NULL, and an UPDATE
 --     compares all that are in an index. NULL takes no room, so a job's rare options are NULL when unset.
 --   * Words that people compare or sort (states, queues, kinds, keys) are COLLATE "C": byte order,
 --     the same on every server, and the cheapest to compare.
@@ -49,6 +49,7 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".jobs (
   followed        boolean     NOT NULL DEFAULT false, -- of a running job: others of its group may be parked behind it; of a parked one: it is parked for its group
   awaited         boolean     NOT NULL DEFAULT false, -- somebody waits for its end
   ahead           boolean     NOT NULL DEFAULT false, -- of a running job: it was claimed ahead of free slots, and may not have begun
+  judged          boolean     NOT NULL DEFAULT false, -- the canary or stop condition of its bulk operation counts it
   state           text COLLATE "C" NOT NULL,
   queue           text COLLATE "C" NOT NULL,
   kind            text COLLATE "C" NOT NULL,
@@ -139,9 +140,9 @@ CREATE UNIQUE INDEX jobs_dedup ON "${COPPICE_SCHEMA:-coppice}".jobs (dedup_key)
   WHERE dedup_key IS NOT NULL;
 CREATE UNIQUE INDEX jobs_child ON "${COPPICE_SCHEMA:-coppice}".jobs (parent_id, child_key)
   WHERE child_key IS NOT NULL;
--- What a bulk operation restored and that lives, by tree.
+-- The live jobs that a canary or a stop condition counts, by tree. Other restores do not pay for it.
 CREATE INDEX jobs_bulk ON "${COPPICE_SCHEMA:-coppice}".jobs (bulk_id, root_id)
-  WHERE bulk_id IS NOT NULL;
+  WHERE judged;
 
 -- The dead-letter queue: the whole job row, and why automatic work gave up.
 CREATE TABLE "${COPPICE_SCHEMA:-coppice}".dead_jobs (

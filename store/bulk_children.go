@@ -5,7 +5,7 @@ import "context"
 // adoptSQL gives new jobs ($2) the bulk operation of their parent ($1), if that still judges what it restored, and notes how many they are. The
 // operation's row is only read: nobody who holds a job waits for it. By bulks_pkey and jobs_pkey; the jobs are this transaction's own.
 const adoptSQL = `WITH adopted AS (
-		UPDATE {s}.jobs SET bulk_id = $1::bigint WHERE id = ANY ($2::bigint[]) AND (
+		UPDATE {s}.jobs SET bulk_id = $1::bigint, judged = true WHERE id = ANY ($2::bigint[]) AND (
 			SELECT b.finished_at IS NULL AND (b.stop_share IS NOT NULL OR b.canary_trees IS NOT NULL AND NOT b.canary_passed)
 			FROM {s}.bulks b WHERE b.id = $1::bigint)
 		RETURNING id

@@ -32,7 +32,7 @@ const countAgainSQL = `WITH seen AS (
 		DELETE FROM {s}.bulk_children WHERE bulk_id = $1::bigint RETURNING jobs
 	)
 	SELECT died, (SELECT coalesce(sum(jobs), 0)::bigint FROM children),
-		(SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE $2::boolean AND j.bulk_id = $1::bigint LIMIT 100000) j) FROM counted`
+		(SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE $2::boolean AND j.judged AND j.bulk_id = $1::bigint LIMIT 100000) j) FROM counted`
 
 // countAgain counts, every bulkCheckEvery, what died again, and stops an operation of which too much has. It
 // reports whether the row changed. The share is of what has ended: what came back and its new children, less what lives. Of more
@@ -67,7 +67,7 @@ const canaryAbove = 10_000
 // liveAboveSQL lists the live ancestors of what a bulk operation restored in some trees, but for those that it restored itself. By jobs_bulk and jobs_pkey. No locks.
 const liveAboveSQL = `WITH RECURSIVE up AS (
 		SELECT NULL::bigint AS id, j.parent_id FROM unnest($2::bigint[]) AS u(root)
-		CROSS JOIN LATERAL (SELECT parent_id FROM {s}.jobs j WHERE j.bulk_id = $1::bigint AND j.root_id = u.root OFFSET 0) j
+		CROSS JOIN LATERAL (SELECT parent_id FROM {s}.jobs j WHERE j.judged AND j.bulk_id = $1::bigint AND j.root_id = u.root OFFSET 0) j
 		UNION
 		SELECT p.id, p.parent_id FROM up CROSS JOIN LATERAL (SELECT id, parent_id, bulk_id FROM {s}.jobs p WHERE p.id = up.parent_id OFFSET 0) p
 		WHERE p.bulk_id IS DISTINCT FROM $1::bigint
@@ -109,7 +109,7 @@ const canarySQL = `WITH again AS MATERIALIZED (SELECT DISTINCT root_id FROM {s}.
 	SELECT coalesce(array_agg(u.root ORDER BY u.root) FILTER (WHERE NOT lives AND NOT lost), '{}'),
 		coalesce(array_agg(u.root ORDER BY u.root) FILTER (WHERE lost), '{}'), coalesce(min(u.root) FILTER (WHERE lives AND NOT lost), 0)
 	FROM unnest($2::bigint[]) AS u(root)
-	CROSS JOIN LATERAL (SELECT EXISTS (SELECT FROM {s}.jobs j WHERE j.bulk_id = $1::bigint AND j.root_id = u.root
+	CROSS JOIN LATERAL (SELECT EXISTS (SELECT FROM {s}.jobs j WHERE j.judged AND j.bulk_id = $1::bigint AND j.root_id = u.root
 		AND NOT ($6::boolean AND j.state = 'waiting' AND j.started_at IS NULL)) OR u.root IN (SELECT root_id FROM above WHERE runs) AS lives) j
 	CROSS JOIN LATERAL (SELECT u.root = ANY (coalesce($5::bigint[], '{}')) OR u.root IN (SELECT root_id FROM again)
 		OR u.root IN (SELECT root_id FROM above WHERE failed) OR EXISTS (

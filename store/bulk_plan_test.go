@@ -27,8 +27,8 @@ func TestStepsOfABulkTouchPagesByWhatTheyTakeAndNotByTheTables(t *testing.T) {
 			}
 			k.crowd(crowd)
 			// Others that another bulk operation restored, and of which many died again.
-			k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, bulk_id, args)
-				SELECT i, i, 'ready', 'task', 'crowd', 900, '{}' FROM generate_series(2000000, 2000000 + $1::bigint) i`, crowd)
+			k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, bulk_id, judged, args)
+				SELECT i, i, 'ready', 'task', 'crowd', 900, true, '{}' FROM generate_series(2000000, 2000000 + $1::bigint) i`, crowd)
 			k.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, bulk_id, args)
 				SELECT i, i, 'dead', 'task', 'crowd', 'fatal', 900, '{}' FROM generate_series(3000000, 3000000 + $1::bigint) i`, crowd)
 			k.exec(`INSERT INTO coppice.history (id, root_id, parent_id, state, kind, queue, bulk_id, args)

@@ -12,7 +12,7 @@ import (
 func (s *Store) restoreEntries(ctx context.Context, tx Tx, b *bulkRow, t *attempt, after *Restored) error {
 	o := b.Options
 	meant := b.meant()
-	o.bulk, o.among = int64(b.ID), &meant
+	o.bulk, o.among, o.judged = int64(b.ID), &meant, b.Stop != nil || b.State == BulkCanary
 	look := &Restored{}
 	t.took, t.trees, t.refused, t.entries, t.options = len(t.list), rootsAt(t.places), nil, restoreEntries{}, o
 	e, err := s.restorable(ctx, tx, t.ids, t.places, o, b.By, look)

@@ -26,6 +26,9 @@ func (b *bulkRow) room() (trees int, each bool) {
 // cut leaves of the entries so many, in the order of the list, as have restoreChunk dead letters in their trees, or one tree, and as there is room for:
 // for trees, or for entries if each counts. It answers how far of the list that is. What is refused already takes no room.
 func (e *restoreEntries) cut(list []nextEntry, room int, each bool) int {
+	if len(list) <= min(room, restoreChunk) && e.allSingle(e.roots) {
+		return len(list)
+	}
 	taken, size := make(map[int64]bool, len(e.roots)), 0
 	rootOf := make(map[int64]int64, len(list))
 	for root, ids := range e.of {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"unicode"
@@ -40,4 +41,22 @@ func columnsOr(instead map[string]string) string {
 		panic("store: no such columns")
 	}
 	return strings.Join(columns, ", ")
+}
+
+// restartedColumns is columnsOr for a job that returns to the live table: it also resets what belonged to the job's earlier attempts.
+func restartedColumns(instead map[string]string) string {
+	all := map[string]string{
+		"claim_seq":   `p.claim_seq + 1`,
+		"started_at":  `NULL`,
+		"age_from":    `statement_timestamp()`,
+		"deadline_at": `NULL`,
+		"attempt":     `0`,
+		"lost":        `0`,
+		"snoozes":     `0`,
+		"closing":     `NULL`,
+		"closing_by":  `NULL`,
+		"closing_why": `NULL`,
+	}
+	maps.Copy(all, instead)
+	return columnsOr(all)
 }

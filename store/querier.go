@@ -17,6 +17,16 @@ type scanner interface {
 	Err() error
 }
 
+// scanAll calls one for every row.
+func scanAll(rows scanner, one func() error) error {
+	for rows.Next() {
+		if err := one(); err != nil {
+			return err
+		}
+	}
+	return rows.Err()
+}
+
 // Tx is the caller's transaction, of pgx or of database/sql, as the statements of an insert see it.
 type Tx interface {
 	query(ctx context.Context, text string, args []any, rows func(scanner) error) error

@@ -47,6 +47,9 @@ const pickedSQL = `picked AS (
 // pickedColumns are named one by one: the server fills in a NULL for every column of a * that nobody reads.
 const pickedColumns = `ctid AS tid, id, root_id, parent_id, round, dead`
 
+// restoresAfter is the restores column of dead letter p once it is back.
+var restoresAfter = `p.restores + (` + strings.ReplaceAll(diedItself, "d.", "p.") + `)::integer`
+
 // keysAnAudit bounds the dropped keys that one row of the audit names.
 const keysAnAudit = 1_000
 
@@ -65,32 +68,21 @@ var restoreSQL = `WITH RECURSIVE ` + pickedSQL + `, ordered AS MATERIALIZED (
 	DELETE FROM {s}.dead_jobs d USING ordered o WHERE d.ctid = o.tid
 	RETURNING d.ctid AS tid, d.id, d.root_id, d.claim_seq, d.queue, d.parent_id, d.round, d.dropped_key, o.back, o.below_held, $11::bigint + o.spread_us AS delay_us
 ), restored AS (
-	INSERT INTO {s}.jobs (` + jobColumns + `, state)
-	SELECT ` + columnsOr(map[string]string{
-	"claim_seq":  `p.claim_seq + 1`,
+	INSERT INTO {s}.jobs (` + jobColumns + `, judged, state)
+	SELECT ` + restartedColumns(map[string]string{
 	"run_at":     `CASE WHEN open AND g.delay_us > 0 THEN statement_timestamp() + g.delay_us * interval '1 microsecond' ELSE now() END`,
-	"started_at": `NULL`,
-	"age_from":   `statement_timestamp()`,
 	"bulk_id":    `$16::bigint`,
 	"stalled_at": `CASE WHEN NOT open AND NOT ` + tolerated + ` THEN now() END`,
-
-	"deadline_at": `NULL`,
-	"seal_by":     `CASE WHEN p.sealed THEN p.seal_by ELSE statement_timestamp() + ` + timeToSeal + ` END`,
-	"pending":     pendingAfter,
-	"dead":        deadAfter,
-	"checkpoint":  `CASE WHEN ` + pendingAfter + ` > 0 THEN p.round_checkpoint ELSE p.checkpoint END`,
-	"attempt":     `0`,
-	"lost":        `0`,
-	"snoozes":     `0`,
-	"restores":    `p.restores + (` + strings.ReplaceAll(diedItself, "d.", "p.") + `)::integer`,
-	"priority":    `coalesce($13::smallint, p.priority)`,
-	"held":        `g.below_held`,
-	"hold_below":  `g.below_held`,
-	"closing":     `NULL`,
-	"closing_by":  `NULL`,
-	"closing_why": `NULL`,
-	"effect":      `CASE WHEN $17::boolean THEN p.effect END`, // for an edit that says what came of it
-}) + `, CASE WHEN NOT open THEN 'waiting' WHEN g.delay_us > 0 THEN 'scheduled' ELSE 'ready' END
+	"seal_by":    `CASE WHEN p.sealed THEN p.seal_by ELSE statement_timestamp() + ` + timeToSeal + ` END`,
+	"pending":    pendingAfter,
+	"dead":       deadAfter,
+	"checkpoint": `CASE WHEN ` + pendingAfter + ` > 0 THEN p.round_checkpoint ELSE p.checkpoint END`,
+	"restores":   restoresAfter,
+	"priority":   `coalesce($13::smallint, p.priority)`,
+	"held":       `g.below_held`,
+	"hold_below": `g.below_held`,
+	"effect":     `CASE WHEN $17::boolean THEN p.effect END`, // for an edit that says what came of it
+}) + `, $22::boolean, CASE WHEN NOT open THEN 'waiting' WHEN g.delay_us > 0 THEN 'scheduled' ELSE 'ready' END
 	FROM gone g JOIN {s}.dead_jobs p ON p.ctid = g.tid
 	CROSS JOIN LATERAL (SELECT -g.back AS n, -g.back AS dead) m
 	CROSS JOIN LATERAL (SELECT p.round = 0 OR (p.sealed AND ` + pendingAfter + ` = 0 AND ` + tolerated + `) AS open) o
@@ -140,6 +132,13 @@ type cameBack struct {
 	Bulk       int64 `json:"bulk,omitempty"`
 }
 
+func (o *RestoreOptions) cameBack(queue string, jobs, finalizers, keys int) cameBack {
+	return cameBack{
+		queue: queue, Jobs: jobs, Finalizers: finalizers, Keys: keys, Only: o.Only,
+		DelayMS: millis(o.Delay), SpreadMS: millis(o.Spread), Priority: o.Priority, Bulk: o.bulk,
+	}
+}
+
 // bringBack moves what was decided on, writes the audit, and leaves marks where a claim became void.
 func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEntries, o RestoreOptions, by By, out *Restored) error {
 	args, takers := look.pick()
@@ -150,12 +149,7 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 		ids[i], back[i] = p.id, int32(p.dead)
 		got += p.dead
 	}
-	var priority *int16
-	if o.Priority != nil {
-		p := int16(*o.Priority)
-		priority = &p
-	}
-	args = append(args, ids, back, o.Delay.Microseconds(), o.Spread.Microseconds(), priority, by.Actor, orNull(by.Reason), orNull(o.bulk), o.edit != nil && o.edit.StepDone != "")
+	args = append(args, ids, back, o.Delay.Microseconds(), o.Spread.Microseconds(), o.priority(), by.Actor, orNull(by.Reason), orNull(o.bulk), o.edit != nil && o.edit.StepDone != "")
 	var entries, of []int64 // those that were gone through one by one are known to be there
 	switch {
 	case look.intact:
@@ -172,7 +166,7 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 		versions[i] = e.at[id].seq
 	}
 	locked := slices.AppendSeq(make([]int64, 0, len(look.live)+len(look.inner)), maps.Keys(look.live))
-	args = append(args, entries, of, slices.AppendSeq(locked, maps.Keys(look.inner)), versions)
+	args = append(args, entries, of, slices.AppendSeq(locked, maps.Keys(look.inner)), versions, o.judged)
 	children := 0
 	trees := make(map[int64][]cameBack, len(look.chosen))
 	woken := map[string]struct{}{}
@@ -191,10 +185,7 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 			}
 			switch what {
 			case 1:
-				trees[id] = append(trees[id], cameBack{
-					queue: *queue, Jobs: n, Finalizers: finalizers, Keys: keys, Only: o.Only,
-					DelayMS: millis(o.Delay), SpreadMS: millis(o.Spread), Priority: o.Priority, Bulk: o.bulk,
-				})
+				trees[id] = append(trees[id], o.cameBack(*queue, n, finalizers, keys))
 				out.Jobs += n
 				out.Keys += keys
 				got += taken

@@ -121,12 +121,14 @@ func TestNoPlanOfARestoreReadsAWholeIndex(t *testing.T) {
 			if analysed == "when full" {
 				k.exec(`ANALYZE`)
 			}
-			ids := k.deadTree(w, 5)
+			ids, singles := k.deadTree(w, 5), k.corpses(w, 3)
 			half := k.insert(tree.New(task{}, tree.Queue("half")).Add(tree.New(task{}), tree.New(task{}, tree.Queue("slow"))))
 			k.kill(w, tree.DefaultQueue, 1)
 			s, r := k.recorded()
-			_, err := s.Restore(t.Context(), []tree.ID{ids[1], half[1]}, store.RestoreOptions{}, me())
-			require.NoError(t, err)
+			for _, entries := range [][]tree.ID{{ids[1], half[1]}, singles} {
+				_, err := s.Restore(t.Context(), entries, store.RestoreOptions{}, me())
+				require.NoError(t, err)
+			}
 			looked := 0
 			for _, st := range r.sent {
 				if !strings.Contains(st.sql, "coppice") {

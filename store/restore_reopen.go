@@ -120,27 +120,17 @@ var (
 			DELETE FROM {s}.history h WHERE h.id = $1::bigint AND h.state = 'completed' RETURNING h.*,
 				(SELECT count(*)::integer FROM {s}.dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id) AS dead_now
 		), made AS (
-			INSERT INTO {s}.jobs (` + jobColumns + `, state)
-			SELECT ` + columnsOr(map[string]string{
-		"claim_seq":   `p.claim_seq + 1`,
-		"run_at":      `now()`,
-		"started_at":  `NULL`,
-		"age_from":    `statement_timestamp()`,
-		"bulk_id":     `$4::bigint`,
-		"stalled_at":  `NULL`, // it has completed, so it tolerates the dead children that it has
-		"dead":        `p.dead_now`,
-		"removed":     `p.removed + p.dead - p.dead_now`,
-		"deadline_at": `NULL`,
-		"checkpoint":  `p.round_checkpoint`,
-		"attempt":     `0`,
-		"lost":        `0`,
-		"snoozes":     `0`,
-		"held":        `$5::boolean`,
-		"hold_below":  `$5::boolean`,
-		"closing":     `NULL`,
-		"closing_by":  `NULL`,
-		"closing_why": `NULL`,
-	}) + `, 'waiting' FROM p
+			INSERT INTO {s}.jobs (` + jobColumns + `, judged, state)
+			SELECT ` + restartedColumns(map[string]string{
+		"run_at":     `now()`,
+		"bulk_id":    `$4::bigint`,
+		"stalled_at": `NULL`, // it has completed, so it tolerates the dead children that it has
+		"dead":       `p.dead_now`,
+		"removed":    `p.removed + p.dead - p.dead_now`,
+		"checkpoint": `p.round_checkpoint`,
+		"held":       `$5::boolean`,
+		"hold_below": `$5::boolean`,
+	}) + `, $6::boolean, 'waiting' FROM p
 		), noted AS (
 			INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 			SELECT root_id, id, 'reopen', queue, $2::text, $3::text,
@@ -168,15 +158,15 @@ var (
 		SELECT (SELECT count(*) FROM live) + (SELECT count(*) FROM dead)`
 )
 
-// reopen brings completed ancestors back, those above first, for a bulk operation or for none.
-func (s *Store) reopen(ctx context.Context, tx Tx, look *survey, bulk int64, by By, out *Restored) error {
+// reopen brings completed ancestors back, those above first.
+func (s *Store) reopen(ctx context.Context, tx Tx, look *survey, o RestoreOptions, by By, out *Restored) error {
 	ids := keysOf(look.reopened)
 	heldBy := look.heldPaths()
 	for _, id := range ids {
 		past := look.past[id]
 		p := liveParent{id: id, waits: true, held: heldBy(past.parent)}
 		found, key := false, false
-		err := tx.query(ctx, s.sql(reopenSQL), []any{id, by.Actor, orNull(by.Reason), orNull(bulk), p.held}, func(rows scanner) error {
+		err := tx.query(ctx, s.sql(reopenSQL), []any{id, by.Actor, orNull(by.Reason), orNull(o.bulk), p.held, o.judged}, func(rows scanner) error {
 			return scanAll(rows, func() error {
 				found = true
 				return rows.Scan(&p.root, &p.dead, &key, &p.queue)

@@ -214,6 +214,10 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 // surveyParents looks at the parents of all that is dead in trees: usually there is nothing else to know. It answers those that are
 // neither live nor dead.
 func (s *Store) surveyParents(ctx context.Context, tx Tx, look *survey, roots []int64) (unknown []int64, err error) {
+	if len(roots) == 0 {
+		look.intact = true
+		return nil, nil
+	}
 	err = tx.query(ctx, s.sql(deadParentsSQL), []any{roots}, func(rows scanner) error {
 		look.lockLive, look.lockDead, unknown = nil, nil, nil
 		return scanAll(rows, func() error {

@@ -1,0 +1,250 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// restoreEntries are dead letters to restore, by tree.
+type restoreEntries struct {
+	roots []int64           // in the order of their first entries
+	of    map[int64][]int64 // the entries of each, in order
+	size  map[int64]int     // how many dead letters each branched tree has; at most restoreChunk and one
+	place map[int64]int     // of entries and refusals: their order
+	at    map[int64]entryPlace
+	weary map[int64]int64 // of trees with entries that were stopped: a dead letter that died again and again
+
+	closing []int64 // ancestors below which [Store.together] added nothing, because they were closing
+}
+
+// inOrder puts refusals into the order in which their entries were asked for.
+func (e *restoreEntries) inOrder(refused []Refusal) {
+	slices.SortStableFunc(refused, func(a, b Refusal) int { return e.place[int64(a.ID)] - e.place[int64(b.ID)] })
+}
+
+// within gives the entries of trees, and the tree of each.
+func (e *restoreEntries) within(roots []int64) (entries, of []int64) {
+	entries, of = make([]int64, 0, len(roots)), make([]int64, 0, len(roots))
+	for _, root := range roots {
+		for _, id := range e.of[root] {
+			entries, of = append(entries, id), append(of, root)
+		}
+	}
+	return entries, of
+}
+
+// among gives those of some trees, and of their entries, that are to stay.
+func (e *restoreEntries) among(roots []int64, stays func(id int64) bool) (left []int64, of map[int64][]int64) {
+	of = make(map[int64][]int64, len(roots))
+	for _, root := range roots {
+		for _, id := range e.of[root] {
+			if stays(id) {
+				of[root] = append(of[root], id)
+			}
+		}
+		if of[root] != nil {
+			left = append(left, root)
+		}
+	}
+	return left, of
+}
+
+func (e *restoreEntries) idsWithin(roots []int64) (ids []tree.ID) {
+	for _, root := range roots {
+		for _, id := range e.of[root] {
+			ids = append(ids, tree.ID(id))
+		}
+	}
+	return ids
+}
+
+// entryPlace is the tree of an entry, its version, which rises whenever it comes back, and how often it has come back and died again; -1: it did not die
+// itself, but was stopped with others.
+type entryPlace struct {
+	root     int64
+	seq      int64
+	restores int
+	alone    bool // this version has no parent and never had children
+}
+
+// fields are the scan targets of placeColumns.
+func (at *entryPlace) fields() []any { return []any{&at.root, &at.seq, &at.restores, &at.alone} }
+
+// scanPlaces reads rows of an id and placeColumns.
+func scanPlaces(each func(id int64, at entryPlace)) func(scanner) error {
+	var id int64
+	var at entryPlace
+	fields := append([]any{&id}, at.fields()...)
+	return func(rows scanner) error {
+		return scanAll(rows, func() error {
+			err := rows.Scan(fields...)
+			each(id, at)
+			return err
+		})
+	}
+}
+
+// branched leaves out the trees that are a single job: there is nothing to look up about them. restoreSQL checks
+// their versions, so it notices one that has come back and got children meanwhile.
+func (e *restoreEntries) branched(roots []int64) []int64 {
+	return slices.DeleteFunc(slices.Clone(roots), func(root int64) bool { return e.at[root].alone })
+}
+
+// allSingle reports whether each of the trees is a single job.
+func (e *restoreEntries) allSingle(roots []int64) bool {
+	return !slices.ContainsFunc(roots, func(root int64) bool { return !e.at[root].alone })
+}
+
+const (
+	// diedItself says of dead letter d that nobody sent it there, and that it was not stopped with others.
+	diedItself = `d.reason NOT IN ('by_hand', 'fail_fast') AND (d.reason <> 'never_sealed' OR NOT d.sealed)`
+	// placeColumns are those of an entryPlace, of dead letter d. What somebody sent there has not died.
+	placeColumns = `d.root_id, d.claim_seq, CASE WHEN d.reason = 'by_hand' THEN 0 WHEN NOT (` + diedItself + `) THEN -1 ELSE d.restores END,
+		d.round = 0 AND d.parent_id IS NULL`
+)
+
+// restorable looks the entries up, unless their places are known. Refused are those that are no dead letters, and those that died too often.
+func (s *Store) restorable(ctx context.Context, tx Tx, ids []tree.ID, places []entryPlace, o RestoreOptions, by By, out *Restored) (restoreEntries, error) {
+	e := restoreEntries{of: make(map[int64][]int64, len(ids)), place: make(map[int64]int, len(ids)), at: make(map[int64]entryPlace, len(ids))}
+	out.Refused = nil
+	if err := o.check(); err != nil {
+		return e, err
+	}
+	if err := by.Check(); err != nil {
+		return e, err
+	}
+	if len(ids) > MaxRestoreEntries {
+		return e, fmt.Errorf("coppice: %d entries; at most %d at a time", len(ids), MaxRestoreEntries)
+	}
+	asked := make([]int64, 0, len(ids))
+	for i, id := range ids {
+		if _, twice := e.place[int64(id)]; !twice {
+			e.place[int64(id)] = len(asked)
+			asked = append(asked, int64(id))
+			if places != nil {
+				e.at[int64(id)] = places[i]
+			}
+		}
+	}
+	var err error
+	if places == nil {
+		err = tx.query(ctx, s.sql(entriesSQL), []any{asked}, scanPlaces(func(id int64, at entryPlace) { e.at[id] = at }))
+	}
+	if err != nil {
+		return e, err
+	}
+	var missing []int64
+	for _, id := range asked {
+		at, dead := e.at[id]
+		if !dead {
+			missing = append(missing, id)
+			continue
+		}
+		if e.of[at.root] == nil {
+			e.roots = append(e.roots, at.root)
+		}
+		e.of[at.root] = append(e.of[at.root], id)
+	}
+	if out.Refused, err = s.refuseMissing(ctx, tx, missing); err != nil {
+		return e, err
+	}
+	if !o.Again {
+		if e.weary, err = s.weary(ctx, tx, &e); err != nil {
+			return e, err
+		}
+		out.Refused = append(out.Refused, e.refuseOften(o.Only)...)
+	}
+	e.size, err = s.sizes(ctx, tx, e.branched(e.roots), restoreChunk+1)
+	return e, err
+}
+
+// weight is how much of a transaction's restoreChunk a tree takes.
+func (e *restoreEntries) weight(root int64) int { return max(e.size[root], 1) }
+
+// sizes counts the dead letters of trees, no further than limit.
+func (s *Store) sizes(ctx context.Context, tx Tx, roots []int64, limit int32) (map[int64]int, error) {
+	size := make(map[int64]int, len(roots))
+	if len(roots) == 0 {
+		return size, nil
+	}
+	return size, tx.query(ctx, s.sql(sizesSQL), []any{roots, limit}, func(rows scanner) error {
+		return scanAll(rows, func() error {
+			var root int64
+			var n int
+			err := rows.Scan(&root, &n)
+			size[root] = n
+			return err
+		})
+	})
+}
+
+// weary finds, in the trees of entries that were stopped with others, what died again and again: it would come back with them, and stop them again.
+func (s *Store) weary(ctx context.Context, tx Tx, e *restoreEntries) (map[int64]int64, error) {
+	roots := slices.DeleteFunc(slices.Clone(e.roots), func(root int64) bool {
+		return !slices.ContainsFunc(e.of[root], func(id int64) bool { return e.at[id].restores < 0 })
+	})
+	if len(roots) == 0 {
+		return nil, nil
+	}
+	weary := map[int64]int64{}
+	return weary, tx.query(ctx, s.sql(wearySQL), []any{roots}, func(rows scanner) error {
+		return scanAll(rows, func() error {
+			var root, id int64
+			err := rows.Scan(&root, &id)
+			weary[root] = id
+			return err
+		})
+	})
+}
+
+// often says whether an entry died again and again, or was stopped with one that did.
+func (e *restoreEntries) often(id int64) bool {
+	at := e.at[id]
+	return at.restores >= MaxRestores || at.restores < 0 && e.weary[at.root] != 0
+}
+
+func (e *restoreEntries) refusedOften(id int64) Refusal {
+	r := Refusal{ID: tree.ID(id), Because: RefusedOften}
+	if at := e.at[id]; at.restores < 0 {
+		r.Ancestor = tree.ID(e.weary[at.root])
+	}
+	return r
+}
+
+// refuseOften leaves out entries that died again and again. Those of a whole tree stay if one of them did not, for they come back with it, if
+// that does: [survey.decide] sees to it.
+func (e *restoreEntries) refuseOften(only bool) (refused []Refusal) {
+	e.roots = slices.DeleteFunc(e.roots, func(root int64) bool {
+		if !slices.ContainsFunc(e.of[root], e.often) {
+			return false
+		}
+		rest := slices.DeleteFunc(slices.Clone(e.of[root]), e.often)
+		if len(rest) > 0 && !only {
+			return false
+		}
+		for _, id := range e.of[root] {
+			if e.often(id) {
+				refused = append(refused, e.refusedOften(id))
+			}
+		}
+		e.of[root] = rest
+		return len(rest) == 0
+	})
+	return refused
+}
+
+const (
+	// entriesSQL reads by dead_jobs_pkey, without locks.
+	entriesSQL = `SELECT d.id, ` + placeColumns + ` FROM unnest($1::bigint[]) AS u(id)
+		CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
+	// sizesSQL counts by dead_jobs_tree, without locks, no further than it matters to what shares a transaction.
+	sizesSQL = `SELECT u.root, (SELECT count(*) FROM (SELECT FROM {s}.dead_jobs d WHERE d.root_id = u.root LIMIT $2::integer) d)
+		FROM unnest($1::bigint[]) AS u(root)`
+)
+
+// wearySQL reads by dead_jobs_often, without locks.
+var wearySQL = `SELECT u.root, d.id FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
+	SELECT d.id FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.restores >= ` + fmt.Sprint(MaxRestores) + ` AND ` + diedItself + ` LIMIT 1) d`

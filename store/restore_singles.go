@@ -1,0 +1,76 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// restoreSinglesSQL is restoreSQL and its audit for dead letters without parent or children, which is what most outages leave.
+// It locks and moves the given versions ($1 ids, ascending; $2 their claim_seq) by dead_jobs_pkey, and returns how many jobs
+// it moved in each queue, and how many dedup keys it dropped in all. As in restoreSQL, a row that changed while the statement waited for it is deleted but
+// not inserted, so the caller must roll back unless every job is counted.
+var restoreSinglesSQL = `WITH gone AS (
+	DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq) u
+	WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq
+	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key
+), restored AS (
+	INSERT INTO {s}.jobs (` + jobColumns + `, judged, state)
+	SELECT ` + restartedColumns(map[string]string{
+	"run_at":     `CASE WHEN $3::bigint > 0 THEN statement_timestamp() + $3::bigint * interval '1 microsecond' ELSE now() END`,
+	"priority":   `coalesce($4::smallint, p.priority)`,
+	"bulk_id":    `$5::bigint`,
+	"restores":   restoresAfter,
+	"stalled_at": `NULL`,
+	"held":       `false`,
+	"hold_below": `false`,
+	"effect":     `NULL`,
+}) + `, $6::boolean, CASE WHEN $3::bigint > 0 THEN 'scheduled' ELSE 'ready' END
+	FROM gone g JOIN {s}.dead_jobs p ON p.ctid = g.tid
+	RETURNING queue
+), noted AS (
+	INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
+	SELECT id, NULL, 'drop_keys', queue, $7::text, $8::text, json_build_object('keys', json_build_array(json_build_object('job', id, 'key', dropped_key)))
+	FROM gone WHERE dropped_key IS NOT NULL
+	UNION ALL
+	SELECT id, id, 'restore', queue, $7::text, $8::text, CASE WHEN dropped_key IS NULL THEN (SELECT $9::text::json) ELSE (SELECT $10::text::json) END
+	FROM gone
+)
+SELECT queue, count(*), (SELECT count(dropped_key) FROM gone) FROM restored GROUP BY queue`
+
+// restoreSingles restores trees that are one job each, and adds them to out.
+func (s *Store) restoreSingles(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions, by By, out *Restored) (*Restored, error) {
+	ids := slices.Sorted(slices.Values(roots))
+	args := []any{
+		ids, column(ids, func(id int64) int64 { return e.at[id].seq }),
+		o.Delay.Microseconds(), o.priority(), orNull(o.bulk), o.judged, by.Actor, orNull(by.Reason),
+	}
+	for keys := range 2 { // the audit's detail of a job without a dedup key, and of one with
+		detail, err := json.Marshal(o.cameBack("", 1, 0, keys))
+		if err != nil {
+			return nil, err
+		}
+		args = append(args, string(detail))
+	}
+	err := tx.query(ctx, s.sql(restoreSinglesSQL), args, func(rows scanner) error {
+		return scanAll(rows, func() error {
+			var queue string
+			var jobs int
+			err := rows.Scan(&queue, &jobs, &out.Keys)
+			out.Woken, out.Jobs = append(out.Woken, queue), out.Jobs+jobs
+			return err
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	if out.Jobs != len(ids) {
+		return nil, errMoved
+	}
+	slices.Sort(out.Woken)
+	out.Trees, out.Entries = len(ids), len(ids)
+	out.Roots = column(ids, func(id int64) tree.ID { return tree.ID(id) })
+	return out, nil
+}

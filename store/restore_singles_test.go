@@ -1,0 +1,73 @@
+package store_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Single jobs have a statement of their own, unless a tree shares their transaction. Both must leave the same rows.
+func TestSingleJobsComeBackTheSameWithAndWithoutATree(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	singles := k.corpses(w, 3)
+	k.exec(`UPDATE coppice.dead_jobs SET stalled_at = now(), deadline_at = now(), timeout_ms = 1, max_age_ms = 2, keep_ms = 5, bulk_id = 7, attempt = 8,
+		lost = 10, snoozes = 11, restores = 2, progress = 0.75, priority = 15, held = true, hold_below = true, on_lost = 'dead_letter',
+		closing = 'cancelled', closing_by = 'x', closing_why = 'y', group_key = 'g', limit_key = 'l', effect = 'e', tags = '{t}', meta = '{"m": "1"}',
+		checkpoint = '{"c": 1}', steps = '{"s": 1}', kept = true, dropped_key = 'k' WHERE id = $1`, int64(singles[0]))
+	k.exec(`UPDATE coppice.dead_jobs SET reason = 'by_hand', queue = 'other' WHERE id = $1`, int64(singles[1]))
+	root := k.deadTree(w, 1)[0]
+	s, r := k.recorded()
+	try := func(o store.RestoreOptions, ids []tree.ID) (got *store.Restored, rows string) {
+		tx, err := s.Pool().Begin(t.Context())
+		require.NoError(t, err)
+		defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
+		r.sent = nil
+		got, err = s.RestoreTx(t.Context(), store.PgxTx(tx), ids, o, me())
+		require.NoError(t, err)
+		general := slices.ContainsFunc(r.sent, func(st statement) bool { return strings.Contains(st.sql, "taken_back") })
+		require.Equal(t, slices.Contains(ids, root), general)
+		require.NoError(t, tx.QueryRow(t.Context(), `SELECT jsonb_build_array(
+			(SELECT jsonb_agg(to_jsonb(j) || jsonb_build_object('age_from', age_from > now(), 'run_at', greatest(run_at - age_from, '0')) ORDER BY id)
+				FROM coppice.jobs j WHERE root_id <> $1),
+			(SELECT jsonb_agg(to_jsonb(a) - 'id' - 'at' ORDER BY root_id, id) FROM coppice.audit a WHERE root_id <> $1))::text`, int64(root)).Scan(&rows))
+		return got, rows
+	}
+	for _, o := range []store.RestoreOptions{{}, {Delay: time.Hour, Priority: new(-3)}} {
+		got, alone := try(o, singles)
+		_, beside := try(o, append(slices.Clone(singles), root))
+		require.JSONEq(t, beside, alone)
+		require.Contains(t, alone, "drop_keys")
+		require.Equal(t, &store.Restored{Entries: 3, Trees: 3, Jobs: 3, Keys: 1, Roots: singles, Woken: []string{tree.DefaultQueue, "other"}}, got)
+	}
+}
+
+func TestOnlyBulksThatJudgeIndexWhatTheyRestore(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	for _, c := range []struct {
+		spec   store.BulkSpec
+		judged int
+	}{
+		{store.BulkSpec{}, 0},
+		{store.BulkSpec{Stop: &store.BulkStop{Share: 0.5}}, 3},
+		{store.BulkSpec{Canary: &store.Canary{Trees: 1}}, 3},
+	} {
+		for _, ids := range [][]tree.ID{k.corpses(w, 1), k.deadTree(w, 1)} {
+			c.spec.Kind, c.spec.IDs = store.BulkRetry, ids
+			k.step(k.bulk(c.spec).ID)
+		}
+		require.Equal(t, 3, k.number(`SELECT count(bulk_id) FROM coppice.jobs`))
+		require.Equal(t, c.judged, k.number(`SELECT count(*) FROM coppice.jobs WHERE judged`))
+		k.finish(w, tree.DefaultQueue, 2)
+		k.finish(w, "parents", 1)
+	}
+}
