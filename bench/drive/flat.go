@@ -2,6 +2,7 @@ package drive
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/coppicehq/coppice/bench/wire"
@@ -13,6 +14,10 @@ func flat(ctx context.Context, r *run) (*wire.Figures, error) {
 		if err := f.Fill(ctx); err != nil {
 			return nil, err
 		}
+		// Otherwise the rows are written back during the drain, whose commits wait for the same disk.
+		if _, err := r.pool.Exec(ctx, "CHECKPOINT"); err != nil {
+			return nil, fmt.Errorf("checkpoint: %w", err)
+		}
 	}
 	inserted, err := r.insert(ctx, 0)
 	if err != nil {
@@ -21,7 +26,14 @@ func flat(ctx context.Context, r *run) (*wire.Figures, error) {
 	if r.task.Processes > 0 {
 		return r.fleet(ctx, r.task.Jobs)
 	}
-	return r.drain(ctx, r.task.Jobs, inserted)
+	figures, err := r.drain(ctx, r.task.Jobs, inserted)
+	if err != nil || r.task.Pairs == 0 {
+		return figures, err
+	}
+	if figures.Values[wire.Paired], err = r.paired(ctx); err != nil {
+		return nil, fmt.Errorf("paired drains: %w", err)
+	}
+	return figures, nil
 }
 
 // drain measures a worker from its start until so many jobs have ended.

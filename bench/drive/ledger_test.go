@@ -51,7 +51,7 @@ func TestSustainedLeavesTheFirstSecondOut(t *testing.T) {
 
 func TestTreesAreNumberedInPreorderAndCheckedAtEveryLevel(t *testing.T) {
 	t.Parallel()
-	r := newRun(Env{Task: wire.Task{Levels: 2, Children: 3}}, nil, nil)
+	r := &run{task: wire.Task{Levels: 2, Children: 3}, ledger: newLedger()}
 	n := 10
 	root := r.grow(&n, 2)
 	require.Equal(t, 13, r.task.TreeSize())

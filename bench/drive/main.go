@@ -7,7 +7,6 @@ package drive
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,8 +14,6 @@ import (
 	"io"
 	"os"
 	"runtime/debug"
-
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/bench/wire"
 )
@@ -91,24 +88,11 @@ func (p Program) do(ctx context.Context, task wire.Task, s *session) (*wire.Figu
 		if v.Name != task.Variant {
 			continue
 		}
-		env := Env{Task: task}
-		if !v.Redis {
-			config, err := pgxpool.ParseConfig(task.Database)
-			if err != nil {
-				return nil, err
-			}
-			config.MaxConns = int32(cmp.Or(v.Connections, task.Connections))
-			if env.Pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
-				return nil, err
-			}
-			defer env.Pool.Close()
-		}
-		system, err := v.Open(ctx, env)
+		r, err := open(ctx, v, task, s)
 		if err != nil {
-			return nil, fmt.Errorf("prepare: %w", err)
+			return nil, err
 		}
-		defer system.Close()
-		r := newRun(env, system, s)
+		defer r.close()
 		work, ok := workloads()[task.Workload]
 		if !ok {
 			return nil, fmt.Errorf("there is no workload %q", task.Workload)

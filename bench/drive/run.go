@@ -1,6 +1,7 @@
 package drive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,15 +21,43 @@ const (
 
 // run is one measurement.
 type run struct {
-	task   wire.Task
-	system System
-	pool   *pgxpool.Pool // nil for a peer on Redis
+	task    wire.Task
+	variant Variant
+	system  System
+	pool    *pgxpool.Pool // nil for a peer on Redis
 	*session
 	ledger *ledger
 }
 
-func newRun(env Env, system System, s *session) *run {
-	return &run{task: env.Task, system: system, pool: env.Pool, session: s, ledger: newLedger()}
+// open prepares a peer on the task's store. The caller closes the run.
+func open(ctx context.Context, v Variant, task wire.Task, s *session) (*run, error) {
+	r := &run{task: task, variant: v, session: s, ledger: newLedger()}
+	if !v.Redis {
+		config, err := pgxpool.ParseConfig(task.Database)
+		if err != nil {
+			return nil, err
+		}
+		config.MaxConns = int32(cmp.Or(v.Connections, task.Connections))
+		if r.pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
+			return nil, err
+		}
+	}
+	system, err := v.Open(ctx, Env{Task: task, Pool: r.pool})
+	if err != nil {
+		r.close()
+		return nil, fmt.Errorf("prepare: %w", err)
+	}
+	r.system = system
+	return r, nil
+}
+
+func (r *run) close() {
+	if r.system != nil {
+		r.system.Close()
+	}
+	if r.pool != nil {
+		r.pool.Close()
+	}
 }
 
 // handler notes what runs.

@@ -95,7 +95,10 @@ func Standing(s *record.Sitting) Table {
 			if c.Name != a.on {
 				continue
 			}
-			got := a.measure(s, c)
+			got, what := a.measure(s, c), a.what(c)
+			if paired := known(s.Of(c.Name, Ours), wire.Paired); paired.N > 0 {
+				got, what = paired, "rate ÷ that of an empty database, paired"
+			}
 			if got.N == 0 {
 				continue
 			}
@@ -106,7 +109,7 @@ func Standing(s *record.Sitting) Table {
 			if !a.met(got.Median) {
 				word = "no"
 			}
-			t.Rows = append(t.Rows, []string{a.on, a.what(c), factor(got), limit, word})
+			t.Rows = append(t.Rows, []string{a.on, what, factor(got), limit, word})
 		}
 	}
 	return t

@@ -59,7 +59,7 @@ func joint(s *record.Sitting, workload string) Table {
 	t := Table{Title: title(workload), Texts: 2, Header: []string{"", "peer"}}
 	for _, c := range s.Cases {
 		if c.Workload == workload {
-			t.fill(s, c, append(append(results(c), ofBase(s, c)), costs(s.Machine)...), []string{c.Title})
+			t.fill(s, c, append(append(results(c), ofBase(s, c), factorColumn("÷ empty, paired", wire.Paired)), costs(s.Machine)...), []string{c.Title})
 		}
 	}
 	t.dropEmpty()
@@ -100,6 +100,10 @@ type column struct {
 
 func spreadColumn(name, ofValue string) column {
 	return column{name, func(_ string, runs []record.Run) string { return withSpread(of(runs, numberOf(ofValue))) }}
+}
+
+func factorColumn(name, ofValue string) column {
+	return column{name, func(_ string, runs []record.Run) string { return factor(known(runs, ofValue)) }}
 }
 
 // results are the columns with what a case is about.

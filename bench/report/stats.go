@@ -35,6 +35,17 @@ func of(runs []record.Run, number func(record.Run) float64) Spread {
 	return spreadOf(values)
 }
 
+// known takes a value from the runs that have it.
+func known(runs []record.Run, value string) Spread {
+	var values []float64
+	for _, r := range runs {
+		if v, ok := r.Figures.Values[value]; ok {
+			values = append(values, v)
+		}
+	}
+	return spreadOf(values)
+}
+
 // numberOf takes a value of the figures, or the peak memory.
 func numberOf(value string) func(record.Run) float64 {
 	return func(r record.Run) float64 {

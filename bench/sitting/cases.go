@@ -67,6 +67,9 @@ func (c testCase) taskFor(v wire.Variant, s size) (wire.Task, bool) {
 	if _, trees := v.Can[wire.RestoreTrees]; task.Workload == wire.Restore && !trees {
 		task.Levels, task.Children = 0, 0
 	}
+	if !slices.Contains(ours(), v.Name) {
+		task.Pairs, task.PairJobs = 0, 0 // they take time, and only decide our own aim
+	}
 	most := max(int(float64(pace)*s.drainSeconds()), 100)
 	if task.Levels == 1 && task.Jobs == 1 { // one tree is smaller, not rarer
 		if most < task.Children/10 {

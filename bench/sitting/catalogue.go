@@ -152,6 +152,7 @@ func growth(s size) []testCase {
 	for _, t := range titles {
 		task := rows[t[0]]
 		task.Workload, task.Jobs = wire.Flat, s.pick(5_000, 100_000)
+		task.Pairs, task.PairJobs = s.pick(2, 6, 20), s.pick(1_000, 10_000, 20_000)
 		c := add(t[0], "growth", t[1], wire.Rate, task)
 		c.only = ours()
 		if s != short && task.Dead+task.Parked == 0 {

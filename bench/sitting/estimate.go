@@ -9,7 +9,7 @@ import (
 // about is how long a step takes on a machine with two processors and nothing else to do: to say so beforehand.
 func (s step) about() time.Duration {
 	const around = 2.5 // seconds for the database, the calibration and the program's start
-	jobs := max(s.task.Jobs, 1)
+	jobs := max(s.task.Jobs, 1) + 2*s.task.Pairs*s.task.PairJobs
 	if s.task.Levels > 0 {
 		jobs = max(jobs, s.task.TreeSize())
 	}

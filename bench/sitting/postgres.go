@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/bench/wire"
 	"github.com/coppicehq/coppice/internal/pglocal"
 )
 
@@ -99,23 +100,29 @@ func (p *postgres) stop(ctx context.Context) error {
 	return errors.Join(p.disconnect(ctx), pglocal.Reset(ctx, p.options))
 }
 
-// fresh makes an empty database for one run, in place of the last one, and returns its URL.
-func (p *postgres) fresh(ctx context.Context) (string, error) {
-	for _, sql := range []string{
-		"DROP DATABASE IF EXISTS run WITH (FORCE)",
-		"CREATE DATABASE run TEMPLATE template0",
-		"CHECKPOINT", // what the last run has left in memory
-	} {
-		if _, err := p.admin.Exec(ctx, sql); err != nil {
-			return "", fmt.Errorf("prepare a database: %w", err)
-		}
-	}
+// fresh gives a task its empty databases, in place of those of the last run.
+func (p *postgres) fresh(ctx context.Context, task *wire.Task) error {
 	u, err := url.Parse(p.server.URL())
 	if err != nil {
-		return "", err
+		return err
 	}
-	u.Path = "/run"
-	return u.String(), nil
+	statements := []string{"DROP DATABASE IF EXISTS run WITH (FORCE)", "DROP DATABASE IF EXISTS control WITH (FORCE)"}
+	create := func(name string) string {
+		statements = append(statements, "CREATE DATABASE "+name+" TEMPLATE template0")
+		u.Path = "/" + name
+		return u.String()
+	}
+	task.Database = create("run")
+	if task.Pairs > 0 {
+		task.Control = create("control")
+	}
+	statements = append(statements, "CHECKPOINT") // what the last run has left in memory
+	for _, sql := range statements {
+		if _, err := p.admin.Exec(ctx, sql); err != nil {
+			return fmt.Errorf("prepare a database: %w", err)
+		}
+	}
+	return nil
 }
 
 // settings reads those that are told.

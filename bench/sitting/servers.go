@@ -64,8 +64,7 @@ func (s *servers) empty(ctx context.Context, v wire.Variant, task *wire.Task) (e
 		return err
 	}
 	if !v.Redis {
-		task.Database, err = s.postgres.fresh(ctx)
-		return err
+		return s.postgres.fresh(ctx, task)
 	}
 	if s.redis, err = startRedis(ctx, s.folder); err != nil {
 		return err

@@ -68,6 +68,9 @@ type Task struct {
 	Parked      int     `json:"parked"`      // jobs that are due in a year
 	Due         float64 `json:"due"`         // jobs of a burst are due so many seconds after their insert
 	Serve       bool    `json:"serve"`       // what an outage's restore brings back is run at once
+	Pairs       int     `json:"pairs"`       // of short drains after a flat one: one in Database, one in Control
+	PairJobs    int     `json:"pair_jobs"`   // in each of those drains
+	Control     string  `json:"control"`     // URL of a second empty database, if there are Pairs
 }
 
 // TreeSize is how many jobs a tree has.
@@ -114,6 +117,7 @@ const (
 	CommitP99  = "commit_p99"
 	Rise       = "rise"      // of an outage's foreground: the p99 during the restore, as a multiple of that before
 	Sustained  = "sustained" // jobs a second in the last fifth of the time, as a share of those in the first
+	Paired     = "paired"    // rate in the filled database as a share of that in the control: the median of the pairs
 	Kept       = "kept"      // share of the wanted rate of inserts that was reached
 	Repeats    = "repeats"   // runs of jobs that had run
 )
