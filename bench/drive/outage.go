@@ -13,12 +13,11 @@ import (
 // outage measures how long jobs of one queue wait for their handlers, before and while everything that died in another
 // queue is restored at full pace.
 func outage(ctx context.Context, r *run) (*wire.Figures, error) {
-	restorer, ok := r.system.(Restorer)
-	front, also := r.system.(Fronted)
-	if !ok || !also {
+	front, ok := r.system.(Fronted)
+	if !ok {
 		return nil, errors.New("this system cannot do this")
 	}
-	jobs, err := r.doom(ctx)
+	jobs, disturb, err := r.disturbance(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -54,11 +53,7 @@ func outage(ctx context.Context, r *run) (*wire.Figures, error) {
 		restored := make(chan error, 1)
 		go func() {
 			defer over.Store(true)
-			err := r.restoreAll(ctx, restorer, jobs)
-			if err == nil && r.task.Serve {
-				err = r.ledger.await(ctx, int64(jobs))
-			}
-			restored <- err
+			restored <- disturb()
 		}()
 		during, err = measure(over.Load)
 		if err := errors.Join(err, <-restored); err != nil {
@@ -72,4 +67,28 @@ func outage(ctx context.Context, r *run) (*wire.Figures, error) {
 	return &wire.Figures{Jobs: jobs, Percentiles: during, Values: map[string]float64{
 		wire.P50: during[50], wire.P99: during[99], wire.BeforeP99: before[99], wire.Rise: during[99] / max(before[99], 0.001),
 	}}, nil
+}
+
+// burnSQL keeps one backend computing for some seconds. No tables, no locks.
+const burnSQL = `DO $$ BEGIN WHILE clock_timestamp() < now() + interval '%f seconds' LOOP END LOOP; END $$`
+
+// disturbance prepares what runs beside the foreground: the restore of so many jobs or, as a control, a busy backend.
+func (r *run) disturbance(ctx context.Context) (jobs int, disturb func() error, err error) {
+	if r.task.Burn > 0 {
+		return 0, func() error {
+			_, err := r.pool.Exec(ctx, fmt.Sprintf(burnSQL, r.task.Burn))
+			return err
+		}, nil
+	}
+	restorer, ok := r.system.(Restorer)
+	if !ok {
+		return 0, nil, errors.New("this system restores nothing")
+	}
+	jobs, err = r.doom(ctx)
+	return jobs, func() error {
+		if err := r.restoreAll(ctx, restorer, jobs); err != nil || !r.task.Serve {
+			return err
+		}
+		return r.ledger.await(ctx, int64(jobs))
+	}, err
 }

@@ -19,7 +19,8 @@ type aim struct {
 	than  string // the peer of whose value ours is a multiple; "": of our own at the case's base or, without one, of nothing
 	value string // "": the case's
 	least float64
-	most  float64 // if there is no least
+	most  float64 // if there is no least; with neither, the line is a control to compare with
+	words string  // what is measured; "": it follows from the other fields
 }
 
 // peakMemory is a value that is no figure of a run's but a cost.
@@ -47,6 +48,7 @@ func aims() []aim {
 		aim{on: "restore/100", than: "bare", least: 0.5},
 		aim{on: "restore/all", than: "bare", least: 0.5},
 		aim{on: "outage/restored", value: wire.Rise, most: 1.5},
+		aim{on: "outage/control", value: wire.Rise, words: "p99 beside a backend that only computes ÷ that before"},
 		aim{on: "growth/history", least: 0.9},
 		aim{on: "growth/history10", least: 0.9},
 		aim{on: "growth/dead", least: 0.9},
@@ -80,11 +82,16 @@ func (a aim) measure(s *record.Sitting, c record.Case) Spread {
 	return of(mine, value)
 }
 
-func (a aim) met(got float64) bool {
-	if a.least > 0 {
-		return got >= a.least
+// verdict puts the aim into words, and whether it was met.
+func (a aim) verdict(got float64) (limit, met string) {
+	word := map[bool]string{true: "yes", false: "no"}
+	switch {
+	case a.least > 0:
+		return fmt.Sprintf("at least %g", a.least), word[got >= a.least]
+	case a.most > 0:
+		return fmt.Sprintf("at most %g", a.most), word[got <= a.most]
 	}
-	return got <= a.most
+	return "none: a control", ""
 }
 
 // Standing is the table of the aims that were measured.
@@ -102,13 +109,7 @@ func Standing(s *record.Sitting) Table {
 			if got.N == 0 {
 				continue
 			}
-			limit, word := fmt.Sprintf("at least %g", a.least), "yes"
-			if a.least == 0 {
-				limit = fmt.Sprintf("at most %g", a.most)
-			}
-			if !a.met(got.Median) {
-				word = "no"
-			}
+			limit, word := a.verdict(got.Median)
 			t.Rows = append(t.Rows, []string{a.on, what, factor(got), limit, word})
 		}
 	}
@@ -117,6 +118,9 @@ func Standing(s *record.Sitting) Table {
 
 // what says in words what is held against what.
 func (a aim) what(c record.Case) string {
+	if a.words != "" {
+		return a.words
+	}
 	names := map[string]string{
 		"": "", wire.Rise: "p99 during the restore ÷ that before", wire.Sustained: "rate at the end ÷ that at the start", peakMemory: "memory",
 	}

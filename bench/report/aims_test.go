@@ -26,3 +26,17 @@ func TestThePairedRatioDecidesGrowth(t *testing.T) {
 		require.Equal(t, want, table.Rows[i][4:6])
 	}
 }
+
+func TestTheOutageControlIsShownAndNotJudged(t *testing.T) {
+	t.Parallel()
+	s := &record.Sitting{Peers: []record.Peer{{Name: Ours}}}
+	for _, name := range []string{"outage/restored", "outage/control"} {
+		s.Cases = append(s.Cases, record.Case{Name: name, Workload: "outage", Value: wire.P99})
+		s.Runs = append(s.Runs, measured(name, Ours, map[string]float64{wire.P99: 8, wire.BeforeP99: 4, wire.Rise: 2}))
+	}
+	s.Runs[1].Cost.ServerCPU = 1.5
+	rows := Standing(s).Rows
+	require.Equal(t, []string{"2.00", "at most 1.5", "no"}, rows[0][2:])
+	require.Equal(t, []string{"2.00", "none: a control", ""}, rows[1][2:])
+	require.Equal(t, [][]string{{Ours, "8.0", "4.0", "2.00"}}, Sections(s)[0].Tables[1].Rows, "no jobs, no cost per job")
+}

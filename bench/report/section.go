@@ -128,6 +128,7 @@ func results(c record.Case) []column {
 		spreadColumn("from the commit, p50 ms", wire.CommitP50),
 		spreadColumn("from the commit, p99 ms", wire.CommitP99),
 		spreadColumn("before, p99 ms", wire.BeforeP99),
+		factorColumn("p99 ÷ before", wire.Rise),
 		{"rate kept", func(_ string, runs []record.Run) string {
 			if kept := of(runs, numberOf(wire.Kept)).Median; kept > 0 {
 				return fmt.Sprintf("%.0f%%", 100*kept)
@@ -162,6 +163,9 @@ func ofBase(s *record.Sitting, c record.Case) column {
 func costs(m record.Machine) []column {
 	each := func(name string, cost func(record.Cost) float64) column {
 		return column{name, func(_ string, runs []record.Run) string {
+			if runs[0].Figures.Jobs == 0 {
+				return ""
+			}
 			return number(of(runs, func(r record.Run) float64 { return cost(r.Cost) / float64(max(r.Figures.Jobs, 1)) }).Median)
 		}}
 	}

@@ -26,8 +26,8 @@ func cases(s size) []testCase {
 // briefly are the cases of a short run: every workload of every peer once.
 func briefly() []string {
 	return []string{
-		"flat", "burst/flat", "burst/trees", "burst/groups", "burst/due", "steady/single", "trees/100", "latency/300", "last/30", "restore/1", "restore/100", "outage/restored", "growth/none",
-		"growth/history", "workers/1", "workers/2", "endurance/snapshot", "commands/help", "commands/start",
+		"flat", "burst/flat", "burst/trees", "burst/groups", "burst/due", "steady/single", "trees/100", "latency/300", "last/30", "restore/1", "restore/100", "outage/restored", "outage/control",
+		"growth/none", "growth/history", "workers/1", "workers/2", "endurance/snapshot", "commands/help", "commands/start",
 	}
 }
 
@@ -118,12 +118,15 @@ func restores(s size) []testCase {
 	beside := wire.Task{Workload: wire.Outage, Jobs: dead, Seconds: float64(s.pick(1, 4)), Rate: 300}
 	running := beside
 	running.Serve = true
+	control := add("outage/control", "outage", "Control: the same 300 jobs a second, beside a backend that keeps one processor busy and touches no table", wire.P99, beside)
+	control.only, control.task.Jobs, control.task.Burn = ours(), 0, 1.5
 	return []testCase{
 		add("restore/1", "restore", "Dead jobs that stand alone are made runnable", wire.Rate, wire.Task{Workload: wire.Restore, Jobs: dead}),
 		tree,
 		one,
 		add("outage/restored", "outage", "From an insert to the handler's start, 300 jobs a second, while dead jobs of another queue are restored",
 			wire.P99, beside),
+		control,
 		add("outage/run", "outage", "From an insert to the handler's start, 300 jobs a second, while dead jobs of another queue are restored and run", wire.P99, running),
 	}
 }

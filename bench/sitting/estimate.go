@@ -25,7 +25,7 @@ func (s step) about() time.Duration {
 	}
 	const rowsPerSecond = 50_000 // made beforehand
 	rows := s.task.History + s.task.Dead + s.task.Parked
-	seconds := around + s.task.Seconds + times*float64(jobs)/float64(max(pace, 1)) + float64(rows)/rowsPerSecond
+	seconds := around + s.task.Seconds + s.task.Burn + times*float64(jobs)/float64(max(pace, 1)) + float64(rows)/rowsPerSecond
 	if s.task.Workload == wire.Outage {
 		seconds += s.task.Seconds // before it, too
 	}

@@ -68,6 +68,7 @@ type Task struct {
 	Parked      int     `json:"parked"`      // jobs that are due in a year
 	Due         float64 `json:"due"`         // jobs of a burst are due so many seconds after their insert
 	Serve       bool    `json:"serve"`       // what an outage's restore brings back is run at once
+	Burn        float64 `json:"burn"`        // seconds for which a backend only computes, in place of an outage's restore
 	Pairs       int     `json:"pairs"`       // of short drains after a flat one: one in Database, one in Control
 	PairJobs    int     `json:"pair_jobs"`   // in each of those drains
 	Control     string  `json:"control"`     // URL of a second empty database, if there are Pairs
