@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/coppicehq/coppice/bench/record"
@@ -10,12 +11,16 @@ import (
 // Ours is the peer that the others are held against.
 const Ours = "coppice"
 
+// noHistory is ours with the history off.
+const noHistory = Ours + "-no-history"
+
 // Limit is what PostgreSQL does with nothing around it.
 const Limit = "bare"
 
 // aim is where this repository wants to stand.
 type aim struct {
 	on    string // the case
+	peer  string // a variant of ours; "": Ours
 	than  string // the peer of whose value ours is a multiple; "": of our own at the case's base or, without one, of nothing
 	value string // "": the case's
 	least float64
@@ -32,6 +37,9 @@ func aims() []aim {
 		{on: "flat", than: "river-bench", least: 2.2},
 		{on: "flat", than: "graphile-local", least: 1.2},
 		{on: "flat", than: "bare", least: 0.5},
+		{on: "flat", peer: noHistory, than: "river-bench", least: 2.2},
+		{on: "flat", peer: noHistory, than: "graphile-local", least: 1.2},
+		{on: "flat", peer: noHistory, than: "bare", least: 0.5},
 		{on: "burst/flat", than: "river-bench", least: 2.2},
 		{on: "burst/due", least: 0.5},
 		{on: "steady/single", than: "river-bench", least: 8},
@@ -42,6 +50,7 @@ func aims() []aim {
 	return append(list,
 		aim{on: "latency/idle", than: "river-bench", most: 0.7},
 		aim{on: "latency/idle", than: "graphile", most: 0.7},
+		aim{on: "latency/300", most: 100, words: "p99 ms: the poll interval of 1,000 ms does not show"},
 		aim{on: "restore/1", than: "river-bench", least: 12},
 		aim{on: "restore/1", than: "pgboss", least: 1.3},
 		aim{on: "restore/1", than: "bare", least: 0.5},
@@ -72,12 +81,13 @@ func (a aim) measure(s *record.Sitting, c record.Case) Spread {
 	if a.value == "" {
 		value = numberOf(c.Value)
 	}
-	mine := s.Of(c.Name, Ours)
+	peer := cmp.Or(a.peer, Ours)
+	mine := s.Of(c.Name, peer)
 	switch {
 	case a.than != "":
 		return ratio(mine, s.Of(c.Name, a.than), value)
 	case c.Base != "":
-		return ratio(mine, s.Of(c.Base, Ours), value)
+		return ratio(mine, s.Of(c.Base, peer), value)
 	}
 	return of(mine, value)
 }
@@ -130,6 +140,9 @@ func (a aim) what(c record.Case) string {
 		name = "rate"
 	case name == "":
 		name = c.Value + " ms"
+	}
+	if a.peer != "" {
+		name = a.peer + "'s " + name
 	}
 	switch {
 	case a.than != "":

@@ -40,3 +40,15 @@ func TestTheOutageControlIsShownAndNotJudged(t *testing.T) {
 	require.Equal(t, []string{"2.00", "none: a control", ""}, rows[1][2:])
 	require.Equal(t, [][]string{{Ours, "8.0", "4.0", "2.00"}}, Sections(s)[0].Tables[1].Rows, "no jobs, no cost per job")
 }
+
+func TestHistoryOffAndThePollIntervalHaveAims(t *testing.T) {
+	t.Parallel()
+	s := sitting()
+	s.Cases = append(s.Cases, record.Case{Name: "latency/300", Value: wire.P99})
+	s.Runs = append(s.Runs,
+		measured("flat", noHistory, map[string]float64{wire.Rate: 40_000}),
+		measured("latency/300", Ours, map[string]float64{wire.P50: 2, wire.P99: 900}))
+	rows := Standing(s).Rows
+	require.Contains(t, rows, []string{"flat", "coppice-no-history's rate ÷ river-bench's", "4.00", "at least 2.2", "yes"})
+	require.Contains(t, rows, []string{"latency/300", "p99 ms: the poll interval of 1,000 ms does not show", "900.00", "at most 100", "no"})
+}
