@@ -18,6 +18,9 @@ SEED ?= 1
 # What make test-versions runs on.
 VERSIONS ?= 15 18
 
+# What make bench-page reads, relative to bench/: one sitting, or several with --long, the oldest first.
+RESULTS ?= out/results.json
+
 PGBOUNCER ?= $(shell command -v pgbouncer || echo /usr/sbin/pgbouncer)
 
 .DEFAULT_GOAL := help
@@ -64,8 +67,8 @@ bench: ## measure Coppice and other job systems side by side, for almost an hour
 bench-short: ## the same at small sizes, in a few minutes: it shows that all of it works
 	cd bench && go build -o out/ . && out/bench run --short $(BENCH)
 
-bench-page: ## write what make bench has measured into docs/performance.md and the README
-	cd bench && go run . page out/results.json
+bench-page: ## write what make bench has measured into docs/performance.md and the README; RESULTS names other files
+	cd bench && go run . page $(RESULTS)
 
 bench-go: ## run the benchmarks of single functions, with their memory
 	go test -run '^$$' -bench . -benchmem -timeout 30m -p 1 ./...

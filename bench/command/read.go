@@ -30,17 +30,27 @@ func show() *cobra.Command {
 func page() *cobra.Command {
 	var docs, readme string
 	cmd := &cobra.Command{
-		Use:   "page FILE",
+		Use:   "page FILE...",
 		Short: `Write what "bench run --json FILE" has measured into the documentation`,
 		Long: `Write what "bench run --json FILE" has measured into the documentation: the tables and plots of performance.md, and
 the line of the README that has the ratios. Only what is between their marks is replaced. A sitting with --long
-goes to performance-long.md instead, and leaves the README alone.`,
-		Args: cobra.ExactArgs(1),
+goes to performance-long.md instead, and leaves the README alone.
+
+Several sittings with --long are combined: a later file replaces an earlier one's runs of the same case and peer.`,
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			s, err := record.Read(args[0])
-			if err != nil {
-				return err
+			var parts []*record.Sitting
+			for _, name := range args {
+				part, err := record.Read(name)
+				if err != nil {
+					return err
+				}
+				if len(args) > 1 && part.Size != "long" {
+					return fmt.Errorf("%s: only sittings with --long can be combined", name)
+				}
+				parts = append(parts, part)
 			}
+			s := record.Combine(sitting.Cases(), parts...)
 			write := func(name string) error {
 				return errors.Join(report.Charts(s, filepath.Join(docs, name)), report.Fill(filepath.Join(docs, name+".md"), report.Page(s, name)))
 			}

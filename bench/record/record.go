@@ -24,6 +24,8 @@ type Sitting struct {
 	Peers    []Peer            `json:"peers"`
 	Cases    []Case            `json:"cases"`
 	Runs     []Run             `json:"runs"`
+	// Parts are the sittings that [Combine] made this one of; nil: it is a single one.
+	Parts []*Sitting `json:"-"`
 }
 
 // Machine is where it was measured.
@@ -65,6 +67,7 @@ type Run struct {
 	Figures     *wire.Figures `json:"figures,omitempty"`
 	Cost        Cost          `json:"cost"`
 	Error       string        `json:"error,omitempty"` // why there are no figures
+	Part        int           `json:"-"`               // index into the sitting's Parts, if it has any
 }
 
 // Calibration is how fast the machine was right before a run, at work that is always the same.

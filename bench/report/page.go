@@ -40,8 +40,7 @@ func Fill(page, text string) error {
 func Page(s *record.Sitting, folder string) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format, args...) }
-	say("\nMeasured on %s%s: %s. %s\n\n", s.Began.UTC().Format("2006-01-02"), commitInWords(s), sizeInWords(s), machineInWords(s.Machine))
-	say("%s", calibrationInWords(s))
+	say("\n%s", originInWords(s))
 	if t := Standing(s); len(t.Rows) > 0 {
 		say("## Where it stands\n\nRatios are of medians; in brackets, those of single rounds.\n\n%s\n", t.Markdown())
 	}
@@ -87,6 +86,42 @@ func Charts(s *record.Sitting, folder string) error {
 		}
 	}
 	return nil
+}
+
+// originInWords says when and where the figures were measured.
+func originInWords(s *record.Sitting) string {
+	describe := func(s *record.Sitting, layout string) string {
+		return fmt.Sprintf("Measured on %s%s: %s. %s\n\n%s",
+			s.Began.UTC().Format(layout), commitInWords(s), sizeInWords(s), machineInWords(s.Machine), calibrationInWords(s))
+	}
+	if s.Parts == nil {
+		return describe(s, "2006-01-02")
+	}
+	words := "The figures are from separate sittings. A machine's speed differs between them, so no ratio is taken across sittings. " +
+		"The versions and settings at the end are those last used.\n\n"
+	for i, part := range s.Parts {
+		if cases := casesInWords(s, i); cases != "" {
+			words += "**" + cases + ".** " + describe(part, "2006-01-02 from 15:04 UTC")
+		}
+	}
+	return words
+}
+
+// casesInWords names the cases and peers whose runs are from one of a sitting's parts.
+func casesInWords(s *record.Sitting, part int) string {
+	var cases []string
+	for _, c := range s.Cases {
+		var peers []string
+		for _, r := range s.Runs {
+			if r.Part == part && r.Case == c.Name && !slices.Contains(peers, r.Peer) {
+				peers = append(peers, r.Peer)
+			}
+		}
+		if len(peers) > 0 {
+			cases = append(cases, c.Name+" ("+strings.Join(peers, ", ")+")")
+		}
+	}
+	return strings.Join(cases, ", ")
 }
 
 func commitInWords(s *record.Sitting) string {

@@ -49,7 +49,7 @@ func Sections(s *record.Sitting) []Section {
 // tableOf has a row for each peer.
 func tableOf(s *record.Sitting, c record.Case) Table {
 	t := Table{Title: c.Title, Texts: 1, Header: []string{"peer"}}
-	t.fill(s, c, append(append(results(c), against(s, c)), costs(s.Machine)...), nil)
+	t.fill(s, c, append(append(results(c), against(s, c)), costs(s)...), nil)
 	t.dropEmpty()
 	return t
 }
@@ -59,7 +59,7 @@ func joint(s *record.Sitting, workload string) Table {
 	t := Table{Title: title(workload), Texts: 2, Header: []string{"", "peer"}}
 	for _, c := range s.Cases {
 		if c.Workload == workload {
-			t.fill(s, c, append(append(results(c), ofBase(s, c), factorColumn("÷ empty, paired", wire.Paired)), costs(s.Machine)...), []string{c.Title})
+			t.fill(s, c, append(append(results(c), ofBase(s, c), factorColumn("÷ empty, paired", wire.Paired)), costs(s)...), []string{c.Title})
 		}
 	}
 	t.dropEmpty()
@@ -160,7 +160,7 @@ func ofBase(s *record.Sitting, c record.Case) column {
 }
 
 // costs are the columns that say what bounds a peer.
-func costs(m record.Machine) []column {
+func costs(s *record.Sitting) []column {
 	each := func(name string, cost func(record.Cost) float64) column {
 		return column{name, func(_ string, runs []record.Run) string {
 			if runs[0].Figures.Jobs == 0 {
@@ -175,7 +175,7 @@ func costs(m record.Machine) []column {
 				if r.Figures.Seconds == 0 {
 					return 0
 				}
-				return (r.Cost.ClientCPU + r.Cost.ServerCPU) / r.Figures.Seconds / float64(max(m.Cores, 1))
+				return (r.Cost.ClientCPU + r.Cost.ServerCPU) / r.Figures.Seconds / float64(max(s.MachineOf(r).Cores, 1))
 			})
 			if busy.Median == 0 {
 				return ""

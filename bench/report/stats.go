@@ -57,10 +57,10 @@ func numberOf(value string) func(record.Run) float64 {
 }
 
 // ratio holds ours against theirs: the median is that of the two medians, low and high are those of single rounds, in
-// which both were measured within minutes.
+// which both were measured within minutes. Runs of different sittings have no ratio.
 func ratio(ours, theirs []record.Run, number func(record.Run) float64) Spread {
 	a, b := of(ours, number), of(theirs, number)
-	if a.N == 0 || b.N == 0 || b.Median == 0 {
+	if a.N == 0 || b.N == 0 || b.Median == 0 || ours[0].Part != theirs[0].Part {
 		return Spread{}
 	}
 	var rounds []float64

@@ -1,0 +1,51 @@
+package report
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/bench/record"
+	"github.com/coppicehq/coppice/bench/wire"
+)
+
+// later measures two cases of sitting again, without River.
+func later() *record.Sitting {
+	cases := sitting().Cases
+	return &record.Sitting{
+		Began: time.Date(2026, 3, 4, 5, 6, 0, 0, time.UTC), Commit: "abc", Rounds: 1,
+		Peers: []record.Peer{{Name: Ours}, {Name: "bare"}, {Name: "river-bench", Missing: "gone"}},
+		Cases: cases[:2],
+		Runs: []record.Run{
+			measured("flat", Ours, map[string]float64{wire.Rate: 600}),
+			measured("flat", "bare", map[string]float64{wire.Rate: 1_000}),
+			measured("growth/none", Ours, map[string]float64{wire.Rate: 500}),
+		},
+	}
+}
+
+func TestALaterSittingReplacesRunsAndNoRatioCrossesSittings(t *testing.T) {
+	t.Parallel()
+	s := record.Combine(sitting().Cases, sitting(), later())
+	require.Equal(t, sitting().Cases, s.Cases)
+	sections := Sections(s)
+	for i, want := range [][]string{{Ours, "600", "", ""}, {"river-bench", "10,000", "10,000", ""}, {"bare", "1,000", "", "0.60"}} {
+		require.Equal(t, want, sections[0].Tables[0].Rows[i][:4])
+	}
+	require.Contains(t, sections[0].Tables[0].Rows[1], "50%", "of the processors of its own sitting")
+	require.NotContains(t, sections[1].Tables[0].Header, "÷ first")
+	require.Len(t, sections[1].Charts[0].Lines[0].Points, 2)
+	require.Equal(t, [][]string{{"flat", "rate ÷ bare's", "0.60", "at least 0.5", "yes"}}, Standing(s).Rows)
+}
+
+func TestThePageSaysWhatCameFromWhichSitting(t *testing.T) {
+	t.Parallel()
+	replaced := later()
+	replaced.Commit = "replaced"
+	page := Page(record.Combine(sitting().Cases, sitting(), replaced, later()), "plots")
+	require.Contains(t, page, "**flat (river-bench), growth/history (coppice).** Measured on 0001-01-01")
+	require.Contains(t, page, "**flat (coppice, bare), growth/none (coppice).** Measured on 2026-03-04 from 05:06 UTC at commit abc: one round.")
+	require.NotContains(t, page, "commit replaced")
+	require.NotContains(t, page, "Missing: river-bench")
+}
