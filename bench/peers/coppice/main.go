@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/bench/drive"
@@ -38,7 +39,8 @@ type system struct {
 	env     drive.Env
 	client  *engine.Client
 	options []tree.Option
-	parked  tree.ID // the last job that is not part of the workload
+	parked  tree.ID      // the last job that is not part of the workload
+	last    atomic.Int64 // id of the last job of the latest batch
 }
 
 func open(ctx context.Context, env drive.Env) (drive.System, error) {
@@ -96,7 +98,10 @@ func (s *system) Insert(ctx context.Context, from, to int) error {
 	for n := from; n < to; n++ {
 		jobs = append(jobs, s.job(n))
 	}
-	_, err := s.client.InsertMany(ctx, jobs...)
+	receipts, err := s.client.InsertMany(ctx, jobs...)
+	if len(receipts) > 0 {
+		s.last.Store(int64(receipts[len(receipts)-1].ID))
+	}
 	return err
 }
 
@@ -128,11 +133,21 @@ func (s *system) grow(n drive.Node) *tree.Node {
 	return node
 }
 
-// busySQL looks at one end of jobs_pkey. No locks.
-const busySQL = `SELECT coalesce(max(id), 0) > $1 FROM %s.jobs`
+// Neither takes locks.
+const (
+	// busySQL looks up the last job in jobs_pkey, and scans the table only once that has ended. To learn from the index that
+	// the table is empty takes several times as long, on the clock: it has two dead entries for each job.
+	busySQL = `SELECT EXISTS (SELECT FROM %[1]s.jobs WHERE id = $1) OR EXISTS (SELECT FROM %[1]s.jobs)`
+	// busyParkedSQL walks jobs_pkey from its end, because a scan would read every parked job.
+	busyParkedSQL = `SELECT coalesce(max(id), 0) > $1 FROM %s.jobs`
+)
 
 func (s *system) Busy(ctx context.Context) (busy bool, err error) {
-	err = s.env.Pool.QueryRow(ctx, fmt.Sprintf(busySQL, migrations.DefaultSchema), s.parked).Scan(&busy)
+	sql, id := busySQL, s.last.Load()
+	if s.env.Task.Parked > 0 { // also in the control database: both sides of a pair pay the same
+		sql, id = busyParkedSQL, int64(s.parked)
+	}
+	err = s.env.Pool.QueryRow(ctx, fmt.Sprintf(sql, migrations.DefaultSchema), id).Scan(&busy)
 	return busy, err
 }
 
