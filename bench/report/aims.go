@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/coppicehq/coppice/bench/record"
@@ -10,16 +11,21 @@ import (
 // Ours is the peer that the others are held against.
 const Ours = "coppice"
 
+// noHistory is ours with the history off.
+const noHistory = Ours + "-no-history"
+
 // Limit is what PostgreSQL does with nothing around it.
 const Limit = "bare"
 
 // aim is where this repository wants to stand.
 type aim struct {
 	on    string // the case
+	peer  string // a variant of ours; "": Ours
 	than  string // the peer of whose value ours is a multiple; "": of our own at the case's base or, without one, of nothing
 	value string // "": the case's
 	least float64
-	most  float64 // if there is no least
+	most  float64 // if there is no least; with neither, the line is a control to compare with
+	words string  // what is measured; "": it follows from the other fields
 }
 
 // peakMemory is a value that is no figure of a run's but a cost.
@@ -31,6 +37,9 @@ func aims() []aim {
 		{on: "flat", than: "river-bench", least: 2.2},
 		{on: "flat", than: "graphile-local", least: 1.2},
 		{on: "flat", than: "bare", least: 0.5},
+		{on: "flat", peer: noHistory, than: "river-bench", least: 2.2},
+		{on: "flat", peer: noHistory, than: "graphile-local", least: 1.2},
+		{on: "flat", peer: noHistory, than: "bare", least: 0.5},
 		{on: "burst/flat", than: "river-bench", least: 2.2},
 		{on: "burst/due", least: 0.5},
 		{on: "steady/single", than: "river-bench", least: 8},
@@ -41,12 +50,14 @@ func aims() []aim {
 	return append(list,
 		aim{on: "latency/idle", than: "river-bench", most: 0.7},
 		aim{on: "latency/idle", than: "graphile", most: 0.7},
+		aim{on: "latency/300", most: 100, words: "p99 ms: the poll interval of 1,000 ms does not show"},
 		aim{on: "restore/1", than: "river-bench", least: 12},
 		aim{on: "restore/1", than: "pgboss", least: 1.3},
 		aim{on: "restore/1", than: "bare", least: 0.5},
 		aim{on: "restore/100", than: "bare", least: 0.5},
 		aim{on: "restore/all", than: "bare", least: 0.5},
 		aim{on: "outage/restored", value: wire.Rise, most: 1.5},
+		aim{on: "outage/control", value: wire.Rise, words: "p99 beside a backend that only computes ÷ that before"},
 		aim{on: "growth/history", least: 0.9},
 		aim{on: "growth/history10", least: 0.9},
 		aim{on: "growth/dead", least: 0.9},
@@ -70,21 +81,27 @@ func (a aim) measure(s *record.Sitting, c record.Case) Spread {
 	if a.value == "" {
 		value = numberOf(c.Value)
 	}
-	mine := s.Of(c.Name, Ours)
+	peer := cmp.Or(a.peer, Ours)
+	mine := s.Of(c.Name, peer)
 	switch {
 	case a.than != "":
 		return ratio(mine, s.Of(c.Name, a.than), value)
 	case c.Base != "":
-		return ratio(mine, s.Of(c.Base, Ours), value)
+		return ratio(mine, s.Of(c.Base, peer), value)
 	}
 	return of(mine, value)
 }
 
-func (a aim) met(got float64) bool {
-	if a.least > 0 {
-		return got >= a.least
+// verdict puts the aim into words, and whether it was met.
+func (a aim) verdict(got float64) (limit, met string) {
+	word := map[bool]string{true: "yes", false: "no"}
+	switch {
+	case a.least > 0:
+		return fmt.Sprintf("at least %g", a.least), word[got >= a.least]
+	case a.most > 0:
+		return fmt.Sprintf("at most %g", a.most), word[got <= a.most]
 	}
-	return got <= a.most
+	return "none: a control", ""
 }
 
 // Standing is the table of the aims that were measured.
@@ -95,18 +112,15 @@ func Standing(s *record.Sitting) Table {
 			if c.Name != a.on {
 				continue
 			}
-			got := a.measure(s, c)
+			got, what := a.measure(s, c), a.what(c)
+			if paired := known(s.Of(c.Name, Ours), wire.Paired); paired.N > 0 {
+				got, what = paired, "rate ÷ that of an empty database, paired"
+			}
 			if got.N == 0 {
 				continue
 			}
-			limit, word := fmt.Sprintf("at least %g", a.least), "yes"
-			if a.least == 0 {
-				limit = fmt.Sprintf("at most %g", a.most)
-			}
-			if !a.met(got.Median) {
-				word = "no"
-			}
-			t.Rows = append(t.Rows, []string{a.on, a.what(c), factor(got), limit, word})
+			limit, word := a.verdict(got.Median)
+			t.Rows = append(t.Rows, []string{a.on, what, factor(got), limit, word})
 		}
 	}
 	return t
@@ -114,6 +128,9 @@ func Standing(s *record.Sitting) Table {
 
 // what says in words what is held against what.
 func (a aim) what(c record.Case) string {
+	if a.words != "" {
+		return a.words
+	}
 	names := map[string]string{
 		"": "", wire.Rise: "p99 during the restore ÷ that before", wire.Sustained: "rate at the end ÷ that at the start", peakMemory: "memory",
 	}
@@ -123,6 +140,9 @@ func (a aim) what(c record.Case) string {
 		name = "rate"
 	case name == "":
 		name = c.Value + " ms"
+	}
+	if a.peer != "" {
+		name = a.peer + "'s " + name
 	}
 	switch {
 	case a.than != "":

@@ -35,6 +35,17 @@ func of(runs []record.Run, number func(record.Run) float64) Spread {
 	return spreadOf(values)
 }
 
+// known takes a value from the runs that have it.
+func known(runs []record.Run, value string) Spread {
+	var values []float64
+	for _, r := range runs {
+		if v, ok := r.Figures.Values[value]; ok {
+			values = append(values, v)
+		}
+	}
+	return spreadOf(values)
+}
+
 // numberOf takes a value of the figures, or the peak memory.
 func numberOf(value string) func(record.Run) float64 {
 	return func(r record.Run) float64 {
@@ -46,10 +57,10 @@ func numberOf(value string) func(record.Run) float64 {
 }
 
 // ratio holds ours against theirs: the median is that of the two medians, low and high are those of single rounds, in
-// which both were measured within minutes.
+// which both were measured within minutes. Runs of different sittings have no ratio.
 func ratio(ours, theirs []record.Run, number func(record.Run) float64) Spread {
 	a, b := of(ours, number), of(theirs, number)
-	if a.N == 0 || b.N == 0 || b.Median == 0 {
+	if a.N == 0 || b.N == 0 || b.Median == 0 || ours[0].Part != theirs[0].Part {
 		return Spread{}
 	}
 	var rounds []float64

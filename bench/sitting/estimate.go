@@ -9,7 +9,7 @@ import (
 // about is how long a step takes on a machine with two processors and nothing else to do: to say so beforehand.
 func (s step) about() time.Duration {
 	const around = 2.5 // seconds for the database, the calibration and the program's start
-	jobs := max(s.task.Jobs, 1)
+	jobs := max(s.task.Jobs, 1) + 2*s.task.Pairs*s.task.PairJobs
 	if s.task.Levels > 0 {
 		jobs = max(jobs, s.task.TreeSize())
 	}
@@ -25,7 +25,7 @@ func (s step) about() time.Duration {
 	}
 	const rowsPerSecond = 50_000 // made beforehand
 	rows := s.task.History + s.task.Dead + s.task.Parked
-	seconds := around + s.task.Seconds + times*float64(jobs)/float64(max(pace, 1)) + float64(rows)/rowsPerSecond
+	seconds := around + s.task.Seconds + s.task.Burn + times*float64(jobs)/float64(max(pace, 1)) + float64(rows)/rowsPerSecond
 	if s.task.Workload == wire.Outage {
 		seconds += s.task.Seconds // before it, too
 	}
