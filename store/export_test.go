@@ -16,7 +16,7 @@ func StatementName(s *Store, sql string) string {
 		s.claimSQL: "claim", s.carefulSQL: "careful", s.unparkSQL: "unpark", s.admitSQL: "admit", s.flowSQL: "flow", s.leftSQL: "left", s.markSQL: "mark", s.promoteSQL: "promote", s.nextDueSQL: "next due", s.lockSQL: "lock",
 		s.lockDeadSQL: "lock dead", s.completeSQL: "complete", s.completeKeyedSQL: "complete keyed", s.completeTreeSQL: "complete in trees", s.deadLetterSQL: "dead letter",
 		s.rescheduleSQL: "reschedule", s.insertOnceSQL: "insert at once", s.sql(resultsForSQL): "results", s.sql(holdingSQL): "holding",
-		s.claimWithinSQL: "claim within", s.lockAboveSQL: "lock above",
+		s.claimWithinSQL: "claim within", s.lockAboveSQL: "lock above", s.sql(scoutSQL): "scout", s.sql(scoutPagesSQL): "scout pages",
 		s.sql(deadChildrenSQL): "dead children", s.sql(childrenThereSQL): "children there", s.sql(holdsSQL): "holds",
 	}[sql]
 }

@@ -1,0 +1,132 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// scoutPages is how many pages of the table one statement reads, unless the server cuts that off.
+const scoutPages = 2_048
+
+// scoutSQL lists what claimSQL would pick, by jobs_ready. No locks.
+const scoutSQL = `SELECT j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'ready' AND ` + mayStart + `
+ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
+
+// scoutPagesSQL is scoutSQL for the pages of the table from $5 to before $6. It uses no index, since the state is part of an expression. No locks.
+const scoutPagesSQL = `SELECT j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state || '' = 'ready' AND ` + mayStart + `
+	AND j.ctid >= (SELECT format('(%s,0)', $5::bigint)::tid) AND j.ctid < (SELECT format('(%s,0)', $6::bigint)::tid)
+ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
+
+// scoutStartSQL reads the clock and the number of pages of the table $1. No rows, no row locks.
+const scoutStartSQL = `SELECT now(), pg_relation_size($1::text::regclass) / current_setting('block_size')::integer`
+
+// ScoutRequest says which jobs [Store.Scout] looks for.
+type ScoutRequest struct {
+	Queue                    string        // the one queue to search
+	WorkKinds, FinalizeKinds []string      // as in [ClaimRequest]
+	Limit                    int           // at most so many jobs, 1 or more
+	Patience                 time.Duration // how long to wait for each answer of the server; positive
+}
+
+// Scouted is the result of [Store.Scout].
+type Scouted struct {
+	Ready  []Position    // the first ready jobs, in the queue's order; one that changed during the search may be missing
+	At     time.Time     // when the search began, by the database's clock
+	Took   time.Duration // how long the look from the front of the queue took on the server; 0 with CutOff
+	CutOff bool          // that look did not finish, and the table was read instead
+}
+
+// Scout finds the first ready jobs without keys of a queue, however many dead index entries lie before them (docs/internals.md, Claim: the scout).
+// It changes nothing. It may take long, so it uses a connection outside the pool if the server allows one.
+func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
+	var got Scouted
+	var pages int
+	err := s.withOwnConn(ctx, r.Patience, func(run func(...step) error) error {
+		err := run(step{sql: scoutStartSQL, args: []any{s.quoted + ".jobs"}, rows: func(rows pgx.Rows) error {
+			_, err := pgx.ForEachRow(rows, []any{&got.At, &pages}, func() error { return nil })
+			return err
+		}})
+		if err != nil {
+			return err
+		}
+		err = run(r.gather(&got.Ready, s.sql(scoutSQL)), step{sql: `SELECT ` + nanos("clock_timestamp() - now()"), rows: func(rows pgx.Rows) error {
+			_, err := pgx.ForEachRow(rows, []any{(*int64)(&got.Took)}, func() error { return nil })
+			return err
+		}})
+		got.CutOff = IsStatementCancelled(err) || errors.Is(err, context.DeadlineExceeded)
+		return err
+	})
+	if got.CutOff {
+		got.Ready, err = s.scoutTable(ctx, r, pages)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("look for ready jobs of queue %q: %w", r.Queue, err)
+	}
+	return &got, nil
+}
+
+// scoutTable reads the table in slices. A range of pages bounds the work of a statement; a range of index keys does not, because no query can
+// tell where the dead entries are.
+func (s *Store) scoutTable(ctx context.Context, r ScoutRequest, pages int) (ready []Position, err error) {
+	var size BatchSize
+	for from, n := 0, 0; ; size.CutOff(n) { // connects anew, since transaction_timeout ends the connection
+		err = s.withOwnConn(ctx, r.Patience, func(run func(...step) error) error {
+			for ; from < pages; from += n {
+				n = size.Of(min(scoutPages, pages-from))
+				if err := run(r.gather(&ready, s.sql(scoutPagesSQL), int64(from), int64(from+n))); err != nil {
+					return err
+				}
+				size.Through(n)
+			}
+			return nil
+		})
+		if !IsStatementCancelled(err) || n <= 1 {
+			return ready, err
+		}
+	}
+}
+
+// gather is a step that merges the positions that a statement lists into ready.
+func (r ScoutRequest) gather(ready *[]Position, text string, more ...any) step {
+	args := append([]any{r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit)}, more...)
+	return step{sql: text, args: args, rows: func(rows pgx.Rows) error {
+		found, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Position])
+		*ready = FirstPositions(append(*ready, found...), r.Limit)
+		return err
+	}}
+}
+
+// FirstPositions sorts places in place and returns the first n distinct ones.
+func FirstPositions(places []Position, n int) []Position {
+	slices.SortFunc(places, Position.Compare)
+	places = slices.CompactFunc(places, func(p, q Position) bool { return p.Compare(q) == 0 })
+	return places[:min(len(places), n)]
+}
+
+// withOwnConn lets f run transactions under the fixed plan, on a connection outside the pool. If the server refuses that
+// connection, they use the pool. patience bounds connecting, and each transaction.
+func (s *Store) withOwnConn(ctx context.Context, patience time.Duration, f func(run func(...step) error) error) error {
+	soon, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	own, err := s.connect(soon)
+	if err == nil {
+		defer func() { _ = own.Close(ctx) }()
+	} else if refusal := (*pgconn.PgError)(nil); !errors.As(err, &refusal) {
+		return err
+	}
+	return f(func(steps ...step) error {
+		steps = append([]step{{sql: fixedPlan}}, steps...)
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		if own == nil {
+			return s.pipe(ctx, steps...)
+		}
+		return pipeOn(ctx, own, begin, steps)
+	})
+}
