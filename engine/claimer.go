@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -63,8 +64,8 @@ func (c *claimer) wait(ctx context.Context, full bool) {
 	if len(c.work) > 0 {
 		d = min(d, stuckAfter)
 	}
-	if c.cursor.behind(now) {
-		d = min(d, c.cursor.till-now)
+	if !full {
+		d = min(d, c.cursor.overIn(now))
 	}
 	if c.restTill > now {
 		d = c.restTill - now
@@ -145,8 +146,10 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.config.patience(0), cancel) })() // Stop does not wait for what failures have made of it
 	got, err := w.client.store.Claim(limited, request)
 	c.polled, c.buffer = w.sinceStart(), nil
+	defer c.sendScout(ctx)
 	if err != nil {
-		c.cursor.failed(store.IsStatementCancelled(err), c.polled, c.polled-started)
+		c.known.add(c.cursor.told)
+		c.cursor.failed(store.IsStatementCancelled(err) || errors.Is(err, context.DeadlineExceeded), c.polled, c.polled-started)
 		c.failed(err, n)
 		if store.IsRefused(err) || store.IsStatementCancelled(err) && most == 1 && c.failures > 1 { // the server may have been slow for a moment
 			c.putAside(limited, request, err)
@@ -185,9 +188,9 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 		w.client.Wake(got.Woken...)
 	}
 	c.handOut(got.Jobs)
-	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More
+	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && len(c.cursor.told) < maxKnown
 	if got.Keyed {
-		c.cursor.till = 0 // a careful claim always looks everywhere
+		c.cursor.till, c.cursor.scout = 0, scouting{out: c.cursor.scout.out} // a careful claim always looks everywhere
 		return
 	}
 	c.known.add(c.cursor.missed(got.Jobs, got.Asked))

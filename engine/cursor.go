@@ -40,33 +40,50 @@ type cursor struct {
 	short bool                     // the last claim brought fewer jobs than it asked for
 	slows int                      // claims in a row that looked everywhere and were slow
 	dense time.Time                // jobs due before are so many that it is slow to go back for those that come late
-	told  []store.Position         // finalizers that the last claim was told of
+	told  []store.Position         // known jobs that the last claim was told of
+	scout scouting
 }
 
 // behind says whether claims look behind what was taken last, and not everywhere.
-func (c *cursor) behind(now time.Duration) bool { return now < c.till }
+func (c *cursor) behind(now time.Duration) bool { return now < c.till || c.scout.active() }
 
-// over says whether it is time to look everywhere again.
-func (c *cursor) over(now time.Duration) bool { return c.till != 0 && now >= c.till }
+// over says whether it is time to look everywhere again, by a claim or by the scout that follows it.
+func (c *cursor) over(now time.Duration) bool { return c.overIn(now) <= 0 }
+
+// overIn is the time until then.
+func (c *cursor) overIn(now time.Duration) time.Duration {
+	switch {
+	case c.scout.active() && c.scout.out == nil:
+		return c.scout.next - now
+	case c.till != 0:
+		return c.till - now
+	}
+	return math.MaxInt64
+}
 
 // ranges are where the next claim looks; nil: everywhere.
 func (c *cursor) ranges(now time.Duration, k *known) []store.Range {
+	select {
+	case r := <-c.scout.out:
+		c.reported(r, k)
+	default:
+	}
 	c.told = nil
 	if !c.behind(now) {
 		k.clear()
 		return nil
 	}
 	places, all := k.take()
-	if !all {
+	if !all && !c.scout.active() {
 		c.till = 0
 		return nil
 	}
 	c.told = places
-	var out []store.Range
+	out := []store.Range{}
 	next := int32(math.MinInt16) // the first priority that is not in a range yet
 	for _, p := range slices.Sorted(maps.Keys(c.last)) {
 		if next < int32(p) {
-			out = append(out, store.Range{After: store.Position{Priority: int16(next)}, Until: store.Position{Priority: p - 1}})
+			out = c.between(out, int16(next), p-1)
 		}
 		from := c.last[p]
 		if c.short && from.RunAt.After(c.dense) { // others may have been on their way when it was taken
@@ -81,12 +98,25 @@ func (c *cursor) ranges(now time.Duration, k *known) []store.Range {
 		next = int32(p) + 1
 	}
 	if next <= math.MaxInt16 {
-		out = append(out, store.Range{After: store.Position{Priority: int16(next)}, Until: store.Position{Priority: math.MaxInt16}})
+		out = c.between(out, int16(next), math.MaxInt16)
 	}
 	return out
 }
 
-// missed are the finalizers that the last claim was told of and did not come to, since the jobs before them
+// between appends the ranges for the priorities from first to last, which have no cursor.
+func (c *cursor) between(out []store.Range, first, last int16) []store.Range {
+	if !c.scout.narrow {
+		return append(out, store.Range{After: store.Position{Priority: first}, Until: store.Position{Priority: last}})
+	}
+	for _, place := range c.told {
+		if first <= place.Priority && place.Priority <= last {
+			out = append(out, store.Range{Only: place.ID})
+		}
+	}
+	return out
+}
+
+// missed are the known jobs that the last claim was told of and did not come to, since the jobs before them
 // were enough for it.
 func (c *cursor) missed(jobs []store.Claim, asked int) []store.Position {
 	if len(jobs) == 0 || len(jobs) < asked {
@@ -108,6 +138,10 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 		}
 	}
 	c.short = len(jobs) < asked
+	c.scout.stalled = c.scout.stalled || took > stall+time.Duration(len(jobs))*slowJob
+	if len(jobs) == 0 && len(c.told) == 0 && c.scout.more { // the lane is idle, and the scout left jobs unreported
+		c.scout.next = 0
+	}
 	if c.last == nil {
 		c.last = map[int16]store.Position{}
 	}
@@ -116,7 +150,11 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 		if i+1 < len(jobs) && jobs[i+1].Position.Priority == p.Priority {
 			continue
 		}
-		if was, ok := c.last[p.Priority]; everywhere || !ok || was.Compare(p) < 0 { // else it brought finalizers alone: what was behind them is gone
+		was, ok := c.last[p.Priority]
+		if !ok && c.scout.active() && (c.scout.narrow || len(c.last) == maxPriorities) {
+			continue
+		}
+		if everywhere || !ok || was.Compare(p) < 0 { // else it brought finalizers alone: what was behind them is gone
 			c.last[p.Priority] = p
 		}
 	}
@@ -137,9 +175,14 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 
 // failed notes a claim that brought no answer. The next one looks everywhere, because what this one was told of may still be there. The exception is
 // a look everywhere that has grown slow until the server cut it off: to repeat that would stop the queue for as long as the snapshot is held.
+// While the scout is active, it looks in place of the claim.
 func (c *cursor) failed(cutOff bool, ended, took time.Duration) {
 	everywhere := !c.behind(ended - took)
 	c.till = 0
+	c.scout.stalled = c.scout.stalled || cutOff
+	if cutOff && c.scout.active() {
+		c.scout.next = 0
+	}
 	if cutOff && everywhere && c.slows > 0 && len(c.last) > 0 {
 		c.stayBehind(ended, took)
 	}
@@ -147,13 +190,18 @@ func (c *cursor) failed(cutOff bool, ended, took time.Duration) {
 
 // stayBehind follows a slow look everywhere.
 func (c *cursor) stayBehind(ended, took time.Duration) {
-	c.till = ended + min(took*(everywhereShare-1), firstSkip<<min(c.slows, 6), maxSkip)
+	c.till = ended + skipAfter(took, c.slows)
 	c.slows++
+}
+
+// skipAfter is how long a lane does without a look everywhere after a slow one, which followed so many other slow ones.
+func skipAfter(took time.Duration, slows int) time.Duration {
+	return min(took*(everywhereShare-1), firstSkip<<min(slows, 6), maxSkip)
 }
 
 // known are the positions of finalizers that this worker's settles made ready. A finalizer is as old as its
 // tree, so it stands in front of what is claimed now, and a claim that does not search the whole queue must
-// be told where.
+// be told where. The jobs that the scout finds are added to them.
 type known struct {
 	mu     sync.Mutex // protects following fields
 	places []store.Position
@@ -169,12 +217,19 @@ func (k *known) add(places []store.Position) {
 	}
 }
 
+// merge adds what a scout found. What does not fit is left for the next scout.
+func (k *known) merge(places []store.Position) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.places = store.FirstPositions(append(k.places, places...), maxScouted+maxKnown)
+}
+
 // take returns the first of them in the queue's order, at most maxKnown, and leaves the others for the next
 // claim. It returns false if some are missing.
 func (k *known) take() ([]store.Position, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	slices.SortFunc(k.places, store.Position.Compare)
+	k.places = store.FirstPositions(k.places, maxWaiting)
 	n := min(len(k.places), maxKnown)
 	out, all := k.places[:n:n], !k.lost
 	k.places, k.lost = k.places[n:], false

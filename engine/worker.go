@@ -56,6 +56,8 @@ type Worker struct {
 	// turns has a value for each lane that claims, as many as the pool has connections: a thousand lanes in its line would keep outcomes and handlers
 	// waiting behind them, and Stop, which cuts no claim short.
 	turns chan struct{}
+	// scouting is held by the one scout that may have a connection.
+	scouting sync.Mutex
 
 	idBorn        int64            // when the row was made that id names; keepLease's alone once that runs
 	renewed       time.Duration    // since the worker's start: when it asked for the lease that it has; keepLease's alone once that runs

@@ -1,0 +1,110 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/coppicehq/coppice/store"
+)
+
+const (
+	// stall is how long a look from the front of a queue may take before it is left to the scout.
+	stall = 100 * time.Millisecond
+	// maxScouted bounds the jobs of one report.
+	maxScouted = maxWaiting / 2
+)
+
+// scouting is the part of a cursor that concerns the scout, a goroutine that looks from the front of the queue while the lane goes on
+// claiming (docs/internals.md, Claim: the scout). Only the claimer uses it.
+type scouting struct {
+	out     chan report   // cap 1: the scout sends once; nil: no scout is out
+	next    time.Duration // since the worker's start: no scout leaves before
+	rounds  int           // slow reports in a row; while not 0, no claim looks everywhere
+	stalled bool          // since the last report, a claim took longer than stall or was cut off
+	moved   bool          // a report has moved the cursor forward because of that
+	narrow  bool          // priorities without a cursor are left to the scout too
+	more    bool          // the last report was full
+}
+
+// report is what a scout brings back.
+type report struct {
+	found       *store.Scouted // nil: it failed
+	ended, took time.Duration
+}
+
+func (s *scouting) active() bool { return s.rounds > 0 }
+
+// due reports whether it is time to send a scout.
+func (s *scouting) due(now time.Duration) bool {
+	return (s.active() || s.stalled) && s.out == nil && now >= s.next
+}
+
+// sendScout starts a scout if one is due. It ends with ctx.
+func (c *claimer) sendScout(ctx context.Context) {
+	w, l := c.worker, c.lane
+	if !c.cursor.scout.due(c.polled) {
+		return
+	}
+	out := make(chan report, 1)
+	c.cursor.scout.out = out
+	w.claims.Go(func() {
+		w.scouting.Lock() // its holder ends with the same ctx
+		defer w.scouting.Unlock()
+		began := w.sinceStart()
+		found, err := w.client.store.Scout(ctx, store.ScoutRequest{
+			Queue: l.queue, WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Limit: maxScouted, Patience: w.config.patience(0),
+		})
+		if err != nil && ctx.Err() == nil { // claims take over, and warn if they fail too
+			w.config.Logger.Debug("coppice: the search for jobs at the front of a queue failed", "queue", l.queue, "error", err)
+		}
+		ended := w.sinceStart()
+		out <- report{found: found, ended: ended, took: ended - began}
+		l.wakeForReady()
+	})
+}
+
+// reported takes in a scout's report. No position of the cursor can lose a job: the next scout starts from the front again.
+func (c *cursor) reported(r report, k *known) {
+	s := &c.scout
+	if r.found == nil || !r.found.CutOff && r.found.Took < stall {
+		*s = scouting{next: r.ended + firstSkip}
+		return
+	}
+	ready := r.found.Ready
+	k.merge(ready)
+	// Only a stall moves the cursor to the present: scheduled jobs that become ready late would land in front of it.
+	forward := s.stalled && s.active()
+	s.narrow = s.narrow || len(c.last) == 0 || forward && s.moved
+	s.more = len(ready) == maxScouted
+	if c.last == nil {
+		c.last = map[int16]store.Position{}
+	}
+	for p, last := range c.last {
+		if forward && last.RunAt.Before(r.found.At) {
+			c.last[p] = store.Position{Priority: p, RunAt: r.found.At}
+		}
+	}
+	if s.narrow {
+		c.watch(0, r.found.At) // the default priority
+		for _, place := range ready {
+			c.watch(place.Priority, r.found.At)
+		}
+	}
+	if s.more { // too many to name: claims go on where the report ends
+		end := ready[len(ready)-1]
+		if last, ok := c.last[end.Priority]; ok && end.Compare(last) < 0 {
+			c.last[end.Priority] = end
+		}
+	}
+	c.till = 0
+	s.out, s.stalled, s.moved = nil, false, s.moved || forward
+	s.next = r.ended + skipAfter(r.took, s.rounds)
+	s.rounds++
+}
+
+// watch gives a priority a cursor at the given time, if it has none and there is room.
+func (c *cursor) watch(priority int16, from time.Time) {
+	if _, ok := c.last[priority]; !ok && len(c.last) < maxPriorities {
+		c.last[priority] = store.Position{Priority: priority, RunAt: from}
+	}
+}

@@ -1,0 +1,80 @@
+package engine_test
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// longFront returns the kit on a pool of one connection, where instead replaces each statement that walks the queue from its front.
+func (k *kit) longFront(instead func(claim bool) string) *kit {
+	k.t.Helper()
+	config := k.db.Pool.Config()
+	config.MaxConns = 1
+	config.ConnConfig.Tracer = testdb.Intercept(func(sql string, _ []any) string {
+		claim := strings.Contains(sql, "picked AS") && !strings.Contains(sql, "only_id")
+		if claim || strings.HasPrefix(sql, "SELECT j.priority, j.run_at, j.id") && !strings.Contains(sql, "ctid") {
+			return instead(claim)
+		}
+		return ""
+	})
+	pool, err := pgxpool.NewWithConfig(k.t.Context(), config)
+	require.NoError(k.t, err)
+	k.t.Cleanup(pool.Close)
+	return newKitOn(k.t, k.db, pool)
+}
+
+func TestAWorkerThatCannotLookFromTheFrontFindsEveryJob(t *testing.T) {
+	t.Parallel()
+	var short, back atomic.Bool
+	k := newKit(t).longFront(func(claim bool) string {
+		if !short.Load() {
+			return testdb.CutOff
+		}
+		back.CompareAndSwap(false, claim)
+		return ""
+	})
+	started := k.starts()
+	k.insert(tree.New(task{1}))
+	late := k.insert(tree.New(task{2}, tree.Delay(time.Hour)))
+	k.work(engine.WorkerConfig{PollInterval: time.Hour})
+	require.Equal(t, 1, receive(t, started))
+	k.exec(`UPDATE coppice.jobs SET state = 'ready', run_at = now() - interval '1 day' WHERE id = $1`, int64(late.ID))
+	require.Equal(t, 2, receive(t, started), "in front of the cursor")
+	k.insert(tree.New(task{3}, tree.Priority(-7)))
+	require.Equal(t, 3, receive(t, started), "of a priority without a cursor")
+	short.Store(true)
+	k.eventually(back.Load, "claims do not return to the front")
+}
+
+func TestALongLookFromTheFrontHoldsUpNeitherClaimsNorStop(t *testing.T) {
+	t.Parallel()
+	var long, looking atomic.Bool
+	k := newKit(t).longFront(func(claim bool) string {
+		if claim || !long.Load() {
+			return testdb.CutOff
+		}
+		looking.Store(true)
+		return `SELECT pg_sleep(100)`
+	})
+	started := k.starts()
+	k.insert(tree.New(task{1}))
+	w := k.work(engine.WorkerConfig{})
+	require.Equal(t, 1, receive(t, started))
+	long.Store(true)
+	k.eventually(looking.Load, "no scout looks")
+	k.insert(tree.New(task{2}))
+	require.Equal(t, 2, receive(t, started))
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	require.NoError(t, w.Stop(ctx))
+}
