@@ -43,12 +43,6 @@ func TestPercentilesAreWaitsThatSomeJobHad(t *testing.T) {
 	require.Equal(t, make([]float64, 101), Percentiles(nil))
 }
 
-func TestSustainedLeavesTheFirstSecondOut(t *testing.T) {
-	t.Parallel()
-	require.InDelta(t, 0.5, sustained([]int{1, 100, 100, 90, 80, 70, 60, 60, 50, 50}), 0)
-	require.Zero(t, sustained([]int{100, 100, 100, 100}))
-}
-
 func TestTreesAreNumberedInPreorderAndCheckedAtEveryLevel(t *testing.T) {
 	t.Parallel()
 	r := &run{task: wire.Task{Levels: 2, Children: 3}, ledger: newLedger()}

@@ -50,23 +50,8 @@ func steady(ctx context.Context, r *run) (*wire.Figures, error) {
 		return nil, err
 	}
 	return &wire.Figures{Jobs: inserted, Seconds: took, PerSecond: perSecond, Values: map[string]float64{
-		wire.Rate: float64(inserted) / took, wire.Repeats: float64(r.ledger.repeats.Load()), wire.Sustained: sustained(perSecond),
+		wire.Rate: float64(inserted) / took, wire.Repeats: float64(r.ledger.repeats.Load()),
 	}}, nil
-}
-
-// sustained holds the last fifth of the seconds against the first, which begins with the second one: in the
-// first second a worker starts. 0: there are too few.
-func sustained(perSecond []int) float64 {
-	fifth := len(perSecond) / 5
-	if fifth == 0 {
-		return 0
-	}
-	first, last := 0, 0
-	for i := range fifth {
-		first += perSecond[1+i]
-		last += perSecond[len(perSecond)-1-i]
-	}
-	return float64(last) / float64(max(first, 1))
 }
 
 // produce inserts jobs until a time, and says how many.

@@ -28,8 +28,11 @@ type aim struct {
 	words string  // what is measured; "": it follows from the other fields
 }
 
-// peakMemory is a value that is no figure of a run's but a cost.
-const peakMemory = "memory"
+// Values that the report derives, and that no peer sends.
+const (
+	peakMemory = "memory"
+	sustained  = "sustained" // see sustainedRate
+)
 
 // aims are what the project promised itself. Nearly all are ratios: seconds say more about the machine.
 func aims() []aim {
@@ -63,7 +66,7 @@ func aims() []aim {
 		aim{on: "growth/dead", least: 0.9},
 		aim{on: "growth/dead10", least: 0.9},
 		aim{on: "growth/parked", least: 0.9},
-		aim{on: "endurance/snapshot", value: wire.Sustained, least: 0.8},
+		aim{on: "endurance/snapshot", value: sustained, least: 0.8},
 		aim{on: "workers/2", least: 0.85},
 		aim{on: "workers/4", least: 0.85},
 		aim{on: "workers/8", least: 0.85},
@@ -113,7 +116,7 @@ func Standing(s *record.Sitting) Table {
 				continue
 			}
 			got, what := a.measure(s, c), a.what(c)
-			if paired := known(s.Of(c.Name, Ours), wire.Paired); paired.N > 0 {
+			if paired := of(s.Of(c.Name, Ours), numberOf(wire.Paired)); paired.N > 0 {
 				got, what = paired, "rate ÷ that of an empty database, paired"
 			}
 			if got.N == 0 {
@@ -132,7 +135,7 @@ func (a aim) what(c record.Case) string {
 		return a.words
 	}
 	names := map[string]string{
-		"": "", wire.Rise: "p99 during the restore ÷ that before", wire.Sustained: "rate at the end ÷ that at the start", peakMemory: "memory",
+		"": "", wire.Rise: "p99 during the restore ÷ that before", sustained: "rate at the end ÷ that at the start", peakMemory: "memory",
 	}
 	name := names[a.value]
 	switch {

@@ -103,7 +103,7 @@ func spreadColumn(name, ofValue string) column {
 }
 
 func factorColumn(name, ofValue string) column {
-	return column{name, func(_ string, runs []record.Run) string { return factor(known(runs, ofValue)) }}
+	return column{name, func(_ string, runs []record.Run) string { return factor(of(runs, numberOf(ofValue))) }}
 }
 
 // results are the columns with what a case is about.
@@ -118,7 +118,7 @@ func results(c record.Case) []column {
 				if c.Workload != "endurance" {
 					return ""
 				}
-				return factor(of(runs, numberOf(wire.Sustained)))
+				return factor(of(runs, numberOf(sustained)))
 			}},
 		}
 	}

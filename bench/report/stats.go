@@ -1,6 +1,7 @@
 package report
 
 import (
+	"math"
 	"slices"
 
 	"github.com/coppicehq/coppice/bench/record"
@@ -26,34 +27,46 @@ func spreadOf(values []float64) Spread {
 	return Spread{median, sorted[0], sorted[len(sorted)-1], len(sorted)}
 }
 
-// of takes one number from each run.
+// of takes one number from each run that has it. NaN stands for a missing one, which must not count as zero.
 func of(runs []record.Run, number func(record.Run) float64) Spread {
-	values := make([]float64, len(runs))
-	for i, r := range runs {
-		values[i] = number(r)
-	}
-	return spreadOf(values)
-}
-
-// known takes a value from the runs that have it.
-func known(runs []record.Run, value string) Spread {
 	var values []float64
 	for _, r := range runs {
-		if v, ok := r.Figures.Values[value]; ok {
+		if v := number(r); !math.IsNaN(v) {
 			values = append(values, v)
 		}
 	}
 	return spreadOf(values)
 }
 
-// numberOf takes a value of the figures, or the peak memory.
+// numberOf takes a value of the figures, or a derived one; NaN if the run has none.
 func numberOf(value string) func(record.Run) float64 {
 	return func(r record.Run) float64 {
-		if value == peakMemory {
+		switch value {
+		case peakMemory:
 			return float64(r.Cost.PeakMemory)
+		case sustained:
+			return sustainedRate(r.Figures.PerSecond)
 		}
-		return r.Figures.Values[value]
+		if v, ok := r.Figures.Values[value]; ok {
+			return v
+		}
+		return math.NaN()
 	}
+}
+
+// sustainedRate divides the jobs of the last fifth of a run by those of the first fifth, which leaves out the second in which
+// the worker starts. NaN: the run is too short.
+func sustainedRate(perSecond []int) float64 {
+	fifth := len(perSecond) / 5
+	if fifth == 0 {
+		return math.NaN()
+	}
+	first, last := 0, 0
+	for i := range fifth {
+		first += perSecond[1+i]
+		last += perSecond[len(perSecond)-1-i]
+	}
+	return float64(last) / float64(max(first, 1))
 }
 
 // ratio holds ours against theirs: the median is that of the two medians, low and high are those of single rounds, in
@@ -66,7 +79,7 @@ func ratio(ours, theirs []record.Run, number func(record.Run) float64) Spread {
 	var rounds []float64
 	for _, mine := range ours {
 		for _, other := range theirs {
-			if x := number(other); mine.Round == other.Round && x != 0 {
+			if x := number(other); mine.Round == other.Round && x > 0 && !math.IsNaN(number(mine)) {
 				rounds = append(rounds, number(mine)/x)
 			}
 		}

@@ -39,3 +39,16 @@ func TestARoundInWhichOneFailedHasNoRatio(t *testing.T) {
 	require.Equal(t, Spread{Median: 1.5, Low: 2, High: 2, N: 2}, got)
 	require.Equal(t, Spread{}, ratio(runs(0, 0), runs(1, 2), numberOf(wire.Rate)))
 }
+
+func TestAValueThatAPeerDoesNotSendIsNotZero(t *testing.T) {
+	t.Parallel()
+	require.Empty(t, factor(of(runs(100), numberOf(wire.Rise))))
+	require.Empty(t, factor(of(runs(100), numberOf(sustained))))
+}
+
+func TestTheSustainedRateLeavesTheFirstSecondOut(t *testing.T) {
+	t.Parallel()
+	one := runs(100)
+	one[0].Figures.PerSecond = []int{1, 100, 100, 90, 80, 70, 60, 60, 50, 50}
+	require.Equal(t, "0.50", factor(of(one, numberOf(sustained))))
+}

@@ -116,9 +116,8 @@ const (
 	BeforeP99  = "before_p99" // of an outage's foreground, before the restore began
 	CommitP50  = "commit_p50" // from the commit that ended the last child
 	CommitP99  = "commit_p99"
-	Rise       = "rise"      // of an outage's foreground: the p99 during the restore, as a multiple of that before
-	Sustained  = "sustained" // jobs a second in the last fifth of the time, as a share of those in the first
-	Paired     = "paired"    // rate in the filled database as a share of that in the control: the median of the pairs
-	Kept       = "kept"      // share of the wanted rate of inserts that was reached
-	Repeats    = "repeats"   // runs of jobs that had run
+	Rise       = "rise"    // of an outage's foreground: the p99 during the restore, as a multiple of that before
+	Paired     = "paired"  // rate in the filled database as a share of that in the control: the median of the pairs
+	Kept       = "kept"    // share of the wanted rate of inserts that was reached
+	Repeats    = "repeats" // runs of jobs that had run
 )
