@@ -87,7 +87,8 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".jobs (
   round_checkpoint json,                              -- the checkpoint at its last fan-out, from which a roll-up starts over
   steps           json,                               -- once-only steps that have ended well, with their results
   args            json        NOT NULL,
-  CONSTRAINT jobs_pkey PRIMARY KEY (id),
+  -- A claim adds a second entry for its job. Pages left half empty take these without splitting; jobs_tree does the same.
+  CONSTRAINT jobs_pkey PRIMARY KEY (id) WITH (fillfactor = 48),
   CONSTRAINT jobs_parent CHECK (parent_id < id), -- so no tree is a ring, whatever people do by hand: what walks up or down one ends
   CONSTRAINT jobs_state CHECK (state IN ('scheduled', 'ready', 'running', 'waiting')),
   CONSTRAINT jobs_worker CHECK ((state = 'running') = (worker_id IS NOT NULL))
@@ -120,7 +121,7 @@ CREATE INDEX jobs_scheduled ON "${COPPICE_SCHEMA:-coppice}".jobs (queue, run_at,
 CREATE INDEX jobs_running ON "${COPPICE_SCHEMA:-coppice}".jobs (worker_id, id)
   WHERE state = 'running';
 -- The members of a tree, and the children of one parent in it.
-CREATE INDEX jobs_tree ON "${COPPICE_SCHEMA:-coppice}".jobs (root_id, parent_id, id)
+CREATE INDEX jobs_tree ON "${COPPICE_SCHEMA:-coppice}".jobs (root_id, parent_id, id) WITH (fillfactor = 48)
   WHERE parent_id IS NOT NULL;
 -- The list of live trees.
 CREATE INDEX jobs_roots ON "${COPPICE_SCHEMA:-coppice}".jobs (id)

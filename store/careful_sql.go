@@ -126,10 +126,9 @@ var flowSQL = `WITH turn AS MATERIALIZED (
 		AND (NOT turn.runs OR turn.followed OR turn.first IN (SELECT id FROM told))
 )
 UPDATE {s}.jobs j
-SET worker_id = $4::bigint, followed = turn.id IN (SELECT first FROM turn WHERE first <> id) OR EXISTS (SELECT FROM {s}.jobs b WHERE b.group_key = turn.group_key AND b.parked),
+SET worker_id = $4::bigint, followed = j.id IN (SELECT first FROM turn WHERE first <> id) OR EXISTS (SELECT FROM {s}.jobs b WHERE b.group_key = j.group_key AND b.parked),
 	` + claimed("$6") + `
-FROM turn
-WHERE j.ctid = turn.place AND turn.first = turn.id AND NOT EXISTS (SELECT FROM turn WHERE limit_key IS NOT NULL)
+WHERE j.ctid = ANY (ARRAY(SELECT place FROM turn WHERE first = id)) AND NOT EXISTS (SELECT FROM turn WHERE limit_key IS NOT NULL)
 RETURNING ` + claimedColumns + `, j.group_key, ''`
 
 // leftSQL is when the next token comes for a job of the queue that was parked for want of one (limits_retry), the first of the

@@ -158,15 +158,14 @@ const mayClaim = `NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text A
 		AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $5::bigint AND w.expires_at > now())`
 
 // claimText takes the rows that pick has locked, by their place. A job that somebody changed between the look and the lock is at
-// another place, and is left; whoever changes a ready job wakes its queue.
+// another place, and is left; whoever changes a ready job wakes its queue. An array of places is one scan; a join would restart it for each row.
 func claimText(pick string) string {
 	return `
 WITH picked AS MATERIALIZED (` + pick + `
 )
 UPDATE {s}.jobs j
 SET worker_id = $5::bigint, ` + claimed("$6") + `
-FROM picked
-WHERE j.ctid = picked.place
+WHERE j.ctid = ANY (ARRAY(SELECT place FROM picked))
 RETURNING ` + claimedColumns
 }
 

@@ -28,7 +28,7 @@ var restoreSinglesSQL = `WITH gone AS (
 	"hold_below": `false`,
 	"effect":     `NULL`,
 }) + `, $6::boolean, CASE WHEN $3::bigint > 0 THEN 'scheduled' ELSE 'ready' END
-	FROM gone g JOIN {s}.dead_jobs p ON p.ctid = g.tid
+	FROM {s}.dead_jobs p WHERE p.ctid = ANY (ARRAY(SELECT tid FROM gone))
 	RETURNING queue
 ), noted AS (
 	INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
