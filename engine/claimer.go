@@ -190,7 +190,8 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	c.handOut(got.Jobs)
 	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && len(c.cursor.told) < maxKnown
 	if got.Keyed {
-		c.cursor.till, c.cursor.scout = 0, scouting{out: c.cursor.scout.out} // a careful claim always looks everywhere
+		c.cursor.till = 0 // a careful claim always looks everywhere
+		c.cursor.scout.end()
 		return
 	}
 	c.known.add(c.cursor.missed(got.Jobs, got.Asked))

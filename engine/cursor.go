@@ -138,7 +138,7 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 		}
 	}
 	c.short = len(jobs) < asked
-	c.scout.stalled = c.scout.stalled || took > stall+time.Duration(len(jobs))*slowJob
+	c.scout.stalled = c.scout.stalled || stalls(took, len(jobs))
 	if len(jobs) == 0 && len(c.told) == 0 && c.scout.more { // the lane is idle, and the scout left jobs unreported
 		c.scout.next = 0
 	}
@@ -196,8 +196,11 @@ func (c *cursor) stayBehind(ended, took time.Duration) {
 
 // skipAfter is how long a lane does without a look everywhere after a slow one, which followed so many other slow ones.
 func skipAfter(took time.Duration, slows int) time.Duration {
-	return min(took*(everywhereShare-1), firstSkip<<min(slows, 6), maxSkip)
+	return min(took*(everywhereShare-1), longestSkip(slows))
 }
+
+// longestSkip doubles n times, from firstSkip up to maxSkip.
+func longestSkip(n int) time.Duration { return min(firstSkip<<min(n, 6), maxSkip) }
 
 // known are the positions of finalizers that this worker's settles made ready. A finalizer is as old as its
 // tree, so it stands in front of what is claimed now, and a claim that does not search the whole queue must

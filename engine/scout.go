@@ -12,6 +12,8 @@ const (
 	stall = 100 * time.Millisecond
 	// maxScouted bounds the jobs of one report.
 	maxScouted = maxWaiting / 2
+	// scoutTries is how many scouts in a row must fail before claims look from the front again.
+	scoutTries = 3
 )
 
 // scouting is the part of a cursor that concerns the scout, a goroutine that looks from the front of the queue while the lane goes on
@@ -20,6 +22,7 @@ type scouting struct {
 	out     chan report   // cap 1: the scout sends once; nil: no scout is out
 	next    time.Duration // since the worker's start: no scout leaves before
 	rounds  int           // slow reports in a row; while not 0, no claim looks everywhere
+	futile  int           // scouts in a row that failed or were fast
 	stalled bool          // since the last report, a claim took longer than stall or was cut off
 	moved   bool          // a report has moved the cursor forward because of that
 	narrow  bool          // priorities without a cursor are left to the scout too
@@ -37,6 +40,22 @@ func (s *scouting) active() bool { return s.rounds > 0 }
 // due reports whether it is time to send a scout.
 func (s *scouting) due(now time.Duration) bool {
 	return (s.active() || s.stalled) && s.out == nil && now >= s.next
+}
+
+// end lets claims look from the front again.
+func (s *scouting) end() { *s = scouting{out: s.out, next: s.next, futile: s.futile} }
+
+// stalls reports whether a look that brought so many jobs took too long.
+func stalls(took time.Duration, jobs int) bool { return took > stall+time.Duration(jobs)*slowJob }
+
+// backOff follows a scout that failed, or found the front quickly. Claims also stall on a slow network or a full pool, where
+// scouts do not help, and each scout costs a new connection.
+func (s *scouting) backOff(r report) {
+	if r.found != nil || !s.active() || s.futile+1 >= scoutTries {
+		s.end()
+	}
+	s.out, s.more, s.next = nil, false, r.ended+longestSkip(s.futile)
+	s.futile++
 }
 
 // sendScout starts a scout if one is due. It ends with ctx.
@@ -66,10 +85,11 @@ func (c *claimer) sendScout(ctx context.Context) {
 // reported takes in a scout's report. No position of the cursor can lose a job: the next scout starts from the front again.
 func (c *cursor) reported(r report, k *known) {
 	s := &c.scout
-	if r.found == nil || !r.found.CutOff && r.found.Took < stall {
-		*s = scouting{next: r.ended + firstSkip}
+	if r.found == nil || !r.found.CutOff && !stalls(r.found.Took, len(r.found.Ready)) {
+		s.backOff(r)
 		return
 	}
+	s.futile = 0
 	ready := r.found.Ready
 	k.merge(ready)
 	// Only a stall moves the cursor to the present: scheduled jobs that become ready late would land in front of it.

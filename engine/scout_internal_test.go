@@ -17,7 +17,11 @@ func slowReport(ready ...store.Position) report {
 
 func TestScoutsReplaceLooksEverywhereWhileTheyAreSlow(t *testing.T) {
 	t.Parallel()
-	for _, last := range []report{{}, {found: &store.Scouted{Took: stall - 1}}} {
+	for _, last := range [][]report{
+		make([]report, scoutTries),
+		{{found: &store.Scouted{Took: stall}}},
+		{{found: &store.Scouted{Took: 2 * stall, Ready: make([]store.Position, maxScouted)}}}, // only a backlog
+	} {
 		c, k := cursor{}, new(known)
 		c.took(claimedAt(at(0, 10, 70)), 1, time.Second, stall)
 		require.False(t, c.scout.due(time.Hour))
@@ -30,7 +34,10 @@ func TestScoutsReplaceLooksEverywhereWhileTheyAreSlow(t *testing.T) {
 		ranges := c.ranges(time.Hour, k)
 		require.Equal(t, 1, finds(ranges, at(0, 1, 5)))
 		require.Zero(t, finds(ranges, at(0, 2, 6)))
-		c.reported(last, k)
+		for _, r := range last {
+			require.NotNil(t, c.ranges(time.Hour, k))
+			c.reported(r, k)
+		}
 		require.Nil(t, c.ranges(time.Hour, k))
 		require.False(t, c.scout.due(time.Hour))
 	}
@@ -74,4 +81,16 @@ func TestClaimsGoOnWhereAFullReportEnds(t *testing.T) {
 	}
 	c.reported(slowReport(ready...), k)
 	require.Equal(t, 1, finds(c.ranges(time.Minute, k), at(0, 1, maxScouted+1)))
+}
+
+func TestScoutsThatDoNotHelpBecomeRare(t *testing.T) {
+	t.Parallel()
+	c, k, sent := cursor{}, new(known), 0
+	for now := time.Second; now < 10*time.Minute; now += time.Second {
+		if c.took(nil, 1, now, 2*stall); c.scout.due(now) {
+			sent++
+			c.reported(report{found: &store.Scouted{}, ended: now}, k)
+		}
+	}
+	require.Equal(t, 15, sent, "six in the first minute, then one a minute")
 }

@@ -16,14 +16,14 @@ import (
 )
 
 // longFront returns the kit on a pool of one connection, where instead replaces each statement that walks the queue from its front.
-func (k *kit) longFront(instead func(claim bool) string) *kit {
+func (k *kit) longFront(instead func(ctx context.Context, claim bool) string) *kit {
 	k.t.Helper()
 	config := k.db.Pool.Config()
 	config.MaxConns = 1
-	config.ConnConfig.Tracer = testdb.Intercept(func(sql string, _ []any) string {
+	config.ConnConfig.Tracer = testdb.Intercept(func(ctx context.Context, sql string, _ []any) string {
 		claim := strings.Contains(sql, "picked AS") && !strings.Contains(sql, "only_id")
 		if claim || strings.HasPrefix(sql, "SELECT j.priority, j.run_at, j.id") && !strings.Contains(sql, "ctid") {
-			return instead(claim)
+			return instead(ctx, claim)
 		}
 		return ""
 	})
@@ -36,7 +36,7 @@ func (k *kit) longFront(instead func(claim bool) string) *kit {
 func TestAWorkerThatCannotLookFromTheFrontFindsEveryJob(t *testing.T) {
 	t.Parallel()
 	var short, back atomic.Bool
-	k := newKit(t).longFront(func(claim bool) string {
+	k := newKit(t).longFront(func(_ context.Context, claim bool) string {
 		if !short.Load() {
 			return testdb.CutOff
 		}
@@ -58,12 +58,16 @@ func TestAWorkerThatCannotLookFromTheFrontFindsEveryJob(t *testing.T) {
 
 func TestALongLookFromTheFrontHoldsUpNeitherClaimsNorStop(t *testing.T) {
 	t.Parallel()
-	var long, looking atomic.Bool
-	k := newKit(t).longFront(func(claim bool) string {
-		if claim || !long.Load() {
+	var long atomic.Bool
+	looks := make(chan context.Context, 1)
+	held, release := context.WithCancel(t.Context())
+	defer release()
+	k := newKit(t).longFront(func(ctx context.Context, claim bool) string {
+		if claim || !long.Swap(false) {
 			return testdb.CutOff
 		}
-		looking.Store(true)
+		looks <- ctx
+		<-held.Done() // outlasts the scout's own deadline
 		return `SELECT pg_sleep(100)`
 	})
 	started := k.starts()
@@ -71,10 +75,16 @@ func TestALongLookFromTheFrontHoldsUpNeitherClaimsNorStop(t *testing.T) {
 	w := k.work(engine.WorkerConfig{})
 	require.Equal(t, 1, receive(t, started))
 	long.Store(true)
-	k.eventually(looking.Load, "no scout looks")
+	look := receive(t, looks)
 	k.insert(tree.New(task{2}))
 	require.Equal(t, 2, receive(t, started))
+	release()
+	deadline, _ := look.Deadline()
+	early := time.Until(deadline) > 5*time.Second
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	require.NoError(t, w.Stop(ctx))
+	if early {
+		require.ErrorIs(t, look.Err(), context.Canceled, "Stop waited for the look's deadline")
+	}
 }

@@ -47,8 +47,8 @@ const pickedSQL = `picked AS (
 // pickedColumns are named one by one: the server fills in a NULL for every column of a * that nobody reads.
 const pickedColumns = `ctid AS tid, id, root_id, parent_id, round, dead`
 
-// restoresAfter is the restores column of dead letter p once it is back.
-var restoresAfter = `p.restores + (` + strings.ReplaceAll(diedItself, "d.", "p.") + `)::integer`
+// restoresSQL is the restores column of dead letter p once it is back.
+var restoresSQL = `p.restores + (` + strings.ReplaceAll(diedItself, "d.", "p.") + `)::integer`
 
 // keysAnAudit bounds the dropped keys that one row of the audit names.
 const keysAnAudit = 1_000
@@ -77,7 +77,7 @@ var restoreSQL = `WITH RECURSIVE ` + pickedSQL + `, ordered AS MATERIALIZED (
 	"pending":    pendingAfter,
 	"dead":       deadAfter,
 	"checkpoint": `CASE WHEN ` + pendingAfter + ` > 0 THEN p.round_checkpoint ELSE p.checkpoint END`,
-	"restores":   restoresAfter,
+	"restores":   restoresSQL,
 	"priority":   `coalesce($13::smallint, p.priority)`,
 	"held":       `g.below_held`,
 	"hold_below": `g.below_held`,

@@ -22,7 +22,7 @@ var restoreSinglesSQL = `WITH gone AS (
 	"run_at":     `CASE WHEN $3::bigint > 0 THEN statement_timestamp() + $3::bigint * interval '1 microsecond' ELSE now() END`,
 	"priority":   `coalesce($4::smallint, p.priority)`,
 	"bulk_id":    `$5::bigint`,
-	"restores":   restoresAfter,
+	"restores":   restoresSQL,
 	"stalled_at": `NULL`,
 	"held":       `false`,
 	"hold_below": `false`,

@@ -59,7 +59,7 @@ func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 			_, err := pgx.ForEachRow(rows, []any{(*int64)(&got.Took)}, func() error { return nil })
 			return err
 		}})
-		got.CutOff = IsStatementCancelled(err) || errors.Is(err, context.DeadlineExceeded)
+		got.CutOff = tookTooLong(ctx, err)
 		return err
 	})
 	if got.CutOff {
@@ -76,6 +76,7 @@ func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 func (s *Store) scoutTable(ctx context.Context, r ScoutRequest, pages int) (ready []Position, err error) {
 	var size BatchSize
 	for from, n := 0, 0; ; size.CutOff(n) { // connects anew, since transaction_timeout ends the connection
+		n = 0 // a failure to connect is not the fault of a slice
 		err = s.withOwnConn(ctx, r.Patience, func(run func(...step) error) error {
 			for ; from < pages; from += n {
 				n = size.Of(min(scoutPages, pages-from))
@@ -86,10 +87,15 @@ func (s *Store) scoutTable(ctx context.Context, r ScoutRequest, pages int) (read
 			}
 			return nil
 		})
-		if !IsStatementCancelled(err) || n <= 1 {
+		if !tookTooLong(ctx, err) || n <= 1 {
 			return ready, err
 		}
 	}
+}
+
+// tookTooLong reports whether the server or the caller's patience cut a statement off while ctx is still live.
+func tookTooLong(ctx context.Context, err error) bool {
+	return ctx.Err() == nil && (IsStatementCancelled(err) || errors.Is(err, context.DeadlineExceeded))
 }
 
 // gather is a step that merges the positions that a statement lists into ready.

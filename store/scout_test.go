@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -25,7 +26,7 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 
 	sent := []statement{{sql: store.FixedPlan}}
 	config := k.db.Pool.Config()
-	config.ConnConfig.Tracer = testdb.Intercept(func(sql string, args []any) string {
+	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
 		name := store.StatementName(k.Store, sql)
 		if name == "scout pages" {
 			from, _ := args[4].(int64)

@@ -11,12 +11,12 @@ const CutOff = `DO $$ BEGIN RAISE query_canceled; END $$`
 
 // Intercept is a tracer that replaces each statement of a batch by the one that it returns; "" keeps the statement. It does for reads what a trigger
 // does for writes: it makes them slow, or fail, whatever the speed of the machine.
-type Intercept func(sql string, args []any) string
+type Intercept func(ctx context.Context, sql string, args []any) string
 
 // TraceBatchStart replaces the statements.
 func (f Intercept) TraceBatchStart(ctx context.Context, _ *pgx.Conn, data pgx.TraceBatchStartData) context.Context {
 	for _, q := range data.Batch.QueuedQueries {
-		if sql := f(q.SQL, q.Arguments); sql != "" {
+		if sql := f(ctx, q.SQL, q.Arguments); sql != "" {
 			q.SQL, q.Arguments = sql, nil
 		}
 	}
