@@ -92,16 +92,20 @@ func (s *system) Restore(ctx context.Context) (int, error) {
 func (s *system) Close() {}
 
 func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Context) error, error) {
-	conn, err := s.env.Pool.Acquire(ctx)
+	pooled, err := s.env.Pool.Acquire(ctx)
 	if err != nil {
 		return nil, err
+	}
+	conn := pooled.Hijack() // its settings must not get back into the pool
+	if _, err := conn.Exec(ctx, pinSQL); err != nil {
+		return nil, errors.Join(err, conn.Close(ctx))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() {
-		defer conn.Release()
+		defer conn.Close(ctx) //nolint:errcheck // the run is over
 		for ctx.Err() == nil {
-			if err := s.round(ctx, conn.Conn(), h); err != nil {
+			if err := s.round(ctx, conn, h); err != nil {
 				ended <- err
 				return
 			}

@@ -10,6 +10,9 @@ import (
 	"github.com/coppicehq/coppice/bench/drive"
 )
 
+// pinSQL keeps the loop to index lookups. A plan made while the tables were nearly empty would scan them in every round.
+const pinSQL = `SET enable_seqscan = off; SET jit = off`
+
 // claimSQL takes the first rows that are ready, and locks them.
 const claimSQL = `SELECT id, parent, args FROM task WHERE pending = 0 ORDER BY id LIMIT $1 FOR UPDATE SKIP LOCKED`
 
@@ -22,8 +25,8 @@ const (
 	deleteSQL = `DELETE FROM task WHERE id = ANY ($1)`
 	spentSQL  = `DELETE FROM result WHERE parent = ANY ($1)`
 	keepSQL   = `INSERT INTO result SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::text[])`
-	countSQL  = `UPDATE task SET pending = pending - n
-		FROM (SELECT up, count(*) AS n FROM unnest($1::bigint[]) AS up GROUP BY up) AS ended WHERE id = up`
+	// countSQL has no join, which would walk all of task_pkey if the table was analysed when nearly empty.
+	countSQL = `UPDATE task SET pending = pending - ($2::int[])[array_position($1::bigint[], id)] WHERE id = ANY ($1)`
 )
 
 // round is one transaction: claim, run, delete.
@@ -108,7 +111,20 @@ func (s *system) do(ctx context.Context, conn *pgx.Conn, h drive.Handler, tasks 
 	}
 	if len(parents) > 0 {
 		end.Queue(keepSQL, parents, children, values)
-		end.Queue(countSQL, parents)
+		distinct, counts := tally(parents)
+		end.Queue(countSQL, distinct, counts)
 	}
 	return nil
+}
+
+// tally returns the distinct ids, and how often each occurs.
+func tally(ids []int) (distinct, counts []int) {
+	seen := map[int]int{}
+	for _, id := range ids {
+		seen[id]++
+	}
+	for id, n := range seen {
+		distinct, counts = append(distinct, id), append(counts, n)
+	}
+	return distinct, counts
 }
