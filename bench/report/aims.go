@@ -61,11 +61,11 @@ func aims() []aim {
 		aim{on: "restore/all", than: "bare", least: 0.5},
 		aim{on: "outage/restored", value: wire.Rise, most: 1.5},
 		aim{on: "outage/control", value: wire.Rise, words: "p99 beside a backend that only computes ÷ that before"},
-		aim{on: "growth/history", least: 0.9},
-		aim{on: "growth/history10", least: 0.9},
-		aim{on: "growth/dead", least: 0.9},
-		aim{on: "growth/dead10", least: 0.9},
-		aim{on: "growth/parked", least: 0.9},
+		aim{on: "growth/history", value: wire.Paired, least: 0.9},
+		aim{on: "growth/history10", value: wire.Paired, least: 0.9},
+		aim{on: "growth/dead", value: wire.Paired, least: 0.9},
+		aim{on: "growth/dead10", value: wire.Paired, least: 0.9},
+		aim{on: "growth/parked", value: wire.Paired, least: 0.9},
 		aim{on: "endurance/snapshot", value: sustained, least: 0.8},
 		aim{on: "workers/2", least: 0.85},
 		aim{on: "workers/4", least: 0.85},
@@ -89,7 +89,7 @@ func (a aim) measure(s *record.Sitting, c record.Case) Spread {
 	switch {
 	case a.than != "":
 		return ratio(mine, s.Of(c.Name, a.than), value)
-	case c.Base != "":
+	case c.Base != "" && a.value != wire.Paired:
 		return ratio(mine, s.Of(c.Base, peer), value)
 	}
 	return of(mine, value)
@@ -115,15 +115,12 @@ func Standing(s *record.Sitting) Table {
 			if c.Name != a.on {
 				continue
 			}
-			got, what := a.measure(s, c), a.what(c)
-			if paired := of(s.Of(c.Name, Ours), numberOf(wire.Paired)); paired.N > 0 {
-				got, what = paired, "rate ÷ that of an empty database, paired"
-			}
+			got := a.measure(s, c)
 			if got.N == 0 {
 				continue
 			}
 			limit, word := a.verdict(got.Median)
-			t.Rows = append(t.Rows, []string{a.on, what, factor(got), limit, word})
+			t.Rows = append(t.Rows, []string{a.on, a.what(c), factor(got), limit, word})
 		}
 	}
 	return t
@@ -148,6 +145,8 @@ func (a aim) what(c record.Case) string {
 		name = a.peer + "'s " + name
 	}
 	switch {
+	case a.value == wire.Paired:
+		return "rate ÷ that of an empty database, paired"
 	case a.than != "":
 		return name + " ÷ " + a.than + "'s"
 	case c.Base != "":

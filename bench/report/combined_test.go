@@ -36,7 +36,10 @@ func TestALaterSittingReplacesRunsAndNoRatioCrossesSittings(t *testing.T) {
 	require.Contains(t, sections[0].Tables[0].Rows[1], "50%", "of the processors of its own sitting")
 	require.NotContains(t, sections[1].Tables[0].Header, "÷ first")
 	require.Len(t, sections[1].Charts[0].Lines[0].Points, 2)
-	require.Equal(t, [][]string{{"flat", "rate ÷ bare's", "0.60", "at least 0.5", "yes"}}, Standing(s).Rows)
+	require.Equal(t, [][]string{
+		{"flat", "rate ÷ bare's", "0.60", "at least 0.5", "yes"},
+		{"growth/history", "rate ÷ that of an empty database, paired", "0.60", "at least 0.9", "no"}, // from within one run
+	}, Standing(s).Rows)
 }
 
 func TestThePageSaysWhatCameFromWhichSitting(t *testing.T) {

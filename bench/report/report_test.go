@@ -40,6 +40,7 @@ func sitting() *record.Sitting {
 	s.Runs = append(s.Runs, record.Run{Case: "flat", Peer: "river-bench", Round: 2, Error: "it fell over\nhere"})
 	add(1, "growth/none", Ours, 20_000)
 	add(1, "growth/history", Ours, 10_000)
+	s.Of("growth/history", Ours)[0].Figures.Values[wire.Paired] = 0.6
 	return s
 }
 
@@ -57,11 +58,23 @@ func TestTablesNameWhoFailedAndWhatItCosts(t *testing.T) {
 	require.Equal(t, []string{"old jobs", Ours, "10,000", "10,000", "0.50"}, sections[1].Tables[0].Rows[1][:5])
 }
 
+func TestMisleadingCostsPerJobAreHidden(t *testing.T) {
+	t.Parallel()
+	s := sitting()
+	for i := range s.Runs {
+		s.Runs[i].Cost.ClientCPU, s.Runs[i].Cost.ServerCPU = 0.04, 0.05
+	}
+	c := s.Cases[0]
+	require.Equal(t, []string{"server µs/job", "log bytes/job"}, tableOf(s, c).Header[5:])
+	c.Workload = "outage"
+	require.Empty(t, tableOf(s, c).Header[5:])
+}
+
 func TestStandingSaysWhatWasNotMet(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, [][]string{
 		{"flat", "rate ÷ river-bench's", "3.20", "at least 2.2", "yes"},
-		{"growth/history", "rate ÷ that of growth/none", "0.50", "at least 0.9", "no"},
+		{"growth/history", "rate ÷ that of an empty database, paired", "0.60", "at least 0.9", "no"},
 	}, Standing(sitting()).Rows)
 }
 

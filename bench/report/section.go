@@ -49,7 +49,7 @@ func Sections(s *record.Sitting) []Section {
 // tableOf has a row for each peer.
 func tableOf(s *record.Sitting, c record.Case) Table {
 	t := Table{Title: c.Title, Texts: 1, Header: []string{"peer"}}
-	t.fill(s, c, append(append(results(c), against(s, c)), costs(s)...), nil)
+	t.fill(s, c, append(append(results(c), against(s, c)), costs(s, c)...), nil)
 	t.dropEmpty()
 	return t
 }
@@ -59,7 +59,7 @@ func joint(s *record.Sitting, workload string) Table {
 	t := Table{Title: title(workload), Texts: 2, Header: []string{"", "peer"}}
 	for _, c := range s.Cases {
 		if c.Workload == workload {
-			t.fill(s, c, append(append(results(c), ofBase(s, c), factorColumn("÷ empty, paired", wire.Paired)), costs(s)...), []string{c.Title})
+			t.fill(s, c, append(append(results(c), ofBase(s, c), factorColumn("÷ empty, paired", wire.Paired)), costs(s, c)...), []string{c.Title})
 		}
 	}
 	t.dropEmpty()
@@ -159,11 +159,16 @@ func ofBase(s *record.Sitting, c record.Case) column {
 	}}
 }
 
+// leastCPU is the least processor time, in µs, that is divided by jobs: 5 ticks of 10 ms, less a margin for rounding.
+const leastCPU = 49_999
+
 // costs are the columns that say what bounds a peer.
-func costs(s *record.Sitting) []column {
-	each := func(name string, cost func(record.Cost) float64) column {
+func costs(s *record.Sitting, on record.Case) []column {
+	each := func(name string, least float64, cost func(record.Cost) float64) column {
 		return column{name, func(_ string, runs []record.Run) string {
-			if runs[0].Figures.Jobs == 0 {
+			total := of(runs, func(r record.Run) float64 { return cost(r.Cost) }).Median
+			// An outage's costs include the foreground's, but its jobs are only those restored.
+			if runs[0].Figures.Jobs == 0 || on.Workload == "outage" || total < least {
 				return ""
 			}
 			return number(of(runs, func(r record.Run) float64 { return cost(r.Cost) / float64(max(r.Figures.Jobs, 1)) }).Median)
@@ -182,10 +187,10 @@ func costs(s *record.Sitting) []column {
 			}
 			return fmt.Sprintf("%.0f%%", 100*busy.Median)
 		}},
-		each("client µs/job", func(c record.Cost) float64 { return c.ClientCPU * 1e6 }),
-		each("server µs/job", func(c record.Cost) float64 { return c.ServerCPU * 1e6 }),
-		each("log bytes/job", func(c record.Cost) float64 { return float64(c.WALBytes) }),
-		each("commits/job", func(c record.Cost) float64 { return float64(c.Transactions) }),
+		each("client µs/job", leastCPU, func(c record.Cost) float64 { return c.ClientCPU * 1e6 }),
+		each("server µs/job", leastCPU, func(c record.Cost) float64 { return c.ServerCPU * 1e6 }),
+		each("log bytes/job", 0, func(c record.Cost) float64 { return float64(c.WALBytes) }),
+		each("commits/job", 0, func(c record.Cost) float64 { return float64(c.Transactions) }),
 		{"memory MB", func(_ string, runs []record.Run) string {
 			return number(of(runs, func(r record.Run) float64 { return float64(r.Cost.PeakMemory) / 1e6 }).Median)
 		}},
