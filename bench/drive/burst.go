@@ -39,7 +39,7 @@ func burst(ctx context.Context, r *run) (*wire.Figures, error) {
 		return nil
 	}
 	var took float64
-	err = r.working(ctx, h, func() error {
+	err = r.working(ctx, h, func() (err error) {
 		if err := r.lookAt(ctx, single, started, goOn); err != nil {
 			return err
 		}
@@ -50,10 +50,9 @@ func burst(ctx context.Context, r *run) (*wire.Figures, error) {
 		if _, err := r.sow(ctx, warmUp); err != nil {
 			return err
 		}
-		if err := r.settled(ctx, warmUp+jobs); err != nil {
+		if took, err = r.timeSettled(ctx, warmUp+jobs, began); err != nil {
 			return err
 		}
-		took = time.Since(began).Seconds()
 		return r.mark(ctx, wire.End)
 	})
 	if err != nil {

@@ -43,11 +43,10 @@ func (r *run) drain(ctx context.Context, jobs int, inserted float64) (*wire.Figu
 	}
 	var took float64
 	began := time.Now()
-	err := r.working(ctx, r.handler(), func() error {
-		if err := r.settled(ctx, jobs); err != nil {
+	err := r.working(ctx, r.handler(), func() (err error) {
+		if took, err = r.timeSettled(ctx, jobs, began); err != nil {
 			return err
 		}
-		took = time.Since(began).Seconds()
 		return r.mark(ctx, wire.End)
 	})
 	if err != nil {

@@ -45,18 +45,18 @@ func (r *run) fleet(ctx context.Context, jobs int) (_ *wire.Figures, err error) 
 			return nil, err
 		}
 	}
+	var took float64
 	for busy := true; busy; {
 		if err := wait(ctx, 10*time.Millisecond); err != nil {
 			return nil, err
 		}
-		if busy, err = r.system.Busy(ctx); err != nil {
+		if busy, took, err = r.check(ctx, began); err != nil {
 			return nil, err
 		}
 		if time.Since(began) > 5*stuckAfter {
 			return nil, errors.New("jobs are left after five minutes")
 		}
 	}
-	took := time.Since(began).Seconds()
 	if err := r.mark(ctx, wire.End); err != nil {
 		return nil, err
 	}

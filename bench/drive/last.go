@@ -46,7 +46,7 @@ func last(ctx context.Context, r *run) (*wire.Figures, error) {
 			return err
 		}
 		began := time.Now()
-		trees, err = pace(ctx, insert, warmUp, r.task.Rate/float64(size), r.until(began))
+		trees, _, err = pace(ctx, insert, warmUp, r.task.Rate/float64(size), r.until(began))
 		if err == nil {
 			err = r.settled(ctx, (warmUp+len(trees))*size)
 		}

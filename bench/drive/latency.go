@@ -31,7 +31,7 @@ func latency(ctx context.Context, r *run) (*wire.Figures, error) {
 		return nil
 	}
 	var inserts map[int]time.Time
-	var took float64
+	var took, scheduled float64
 	err := r.working(ctx, h, func() (err error) {
 		if err := r.warm(ctx, single); err != nil {
 			return err
@@ -40,7 +40,7 @@ func latency(ctx context.Context, r *run) (*wire.Figures, error) {
 			return err
 		}
 		began := time.Now()
-		inserts, err = pace(ctx, single.InsertOne, warmUp, r.task.Rate, r.until(began))
+		inserts, scheduled, err = pace(ctx, single.InsertOne, warmUp, r.task.Rate, r.until(began))
 		if err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func latency(ctx context.Context, r *run) (*wire.Figures, error) {
 	out := c.percentiles(inserts)
 	return &wire.Figures{Jobs: len(inserts), Seconds: took, Percentiles: out, Values: map[string]float64{
 		wire.P50: out[50], wire.P99: out[99], wire.Rate: float64(len(inserts)) / took,
-		wire.Kept: min(float64(len(inserts))/took/r.task.Rate, 1),
+		wire.Kept: scheduled / took,
 	}}, nil
 }
 
@@ -119,8 +119,8 @@ func (r *run) until(began time.Time) func() bool {
 }
 
 // pace inserts jobs one at a time until it is over, numbered from first on, so many a second, at random distances: what
-// polls must not be in step with them. It says when each insert began.
-func pace(ctx context.Context, insert func(context.Context, int) error, first int, rate float64, over func() bool) (map[int]time.Time, error) {
+// polls must not be in step with them. It says when each insert began, and after how many seconds the last was due.
+func pace(ctx context.Context, insert func(context.Context, int) error, first int, rate float64, over func() bool) (map[int]time.Time, float64, error) {
 	var mu sync.Mutex
 	inserts := map[int]time.Time{}
 	due := make(chan int)
@@ -139,9 +139,10 @@ func pace(ctx context.Context, insert func(context.Context, int) error, first in
 			return nil
 		})
 	}
+	start := time.Now()
+	next := start
 	group.Go(func() error {
 		defer close(due)
-		next := time.Now()
 		for n := first; !over(); n++ {
 			next = next.Add(time.Duration(rand.ExpFloat64() / rate * float64(time.Second)))
 			if err := wait(ctx, time.Until(next)); err != nil {
@@ -156,5 +157,5 @@ func pace(ctx context.Context, insert func(context.Context, int) error, first in
 		return nil
 	})
 	err := group.Wait()
-	return inserts, err
+	return inserts, next.Sub(start).Seconds(), err
 }

@@ -1,8 +1,8 @@
 // Package drive runs the workloads against a [System]. The programs of the peers in Go are a System and a call to
 // [Main]; those for Node have the same in peers/node.
 //
-// Rates are of the measured part alone, which ends when the store says that no job is left, not when the last handler
-// has returned. A run has no figures unless every job ran.
+// Rates are of the measured part alone, which ends at the start of the first check that finds no job left, not when the
+// last handler has returned. A run has no figures unless every job ran.
 package drive
 
 import (

@@ -33,7 +33,7 @@ func outage(ctx context.Context, r *run) (*wire.Figures, error) {
 	err = r.working(ctx, h, func() (err error) {
 		next := 0
 		measure := func(over func() bool) ([]float64, error) {
-			inserts, err := pace(ctx, front.InsertFront, next, r.task.Rate, over)
+			inserts, _, err := pace(ctx, front.InsertFront, next, r.task.Rate, over)
 			next += len(inserts)
 			if err == nil {
 				err = visits.await(ctx, int64(next))

@@ -55,9 +55,8 @@ func (r *run) lap(ctx context.Context, jobs int) (seconds float64, err error) {
 		return 0, err
 	}
 	began := time.Now()
-	err = lap.working(ctx, lap.handler(), func() error {
-		err := lap.settled(ctx, jobs)
-		seconds = time.Since(began).Seconds()
+	err = lap.working(ctx, lap.handler(), func() (err error) {
+		seconds, err = lap.timeSettled(ctx, jobs, began)
 		return err
 	})
 	return seconds, err

@@ -81,25 +81,46 @@ func (r *run) insert(ctx context.Context, first int) (perSecond float64, err err
 
 // settled returns when so many jobs have run and the store has none left.
 func (r *run) settled(ctx context.Context, jobs int) error {
+	_, err := r.timeSettled(ctx, jobs, time.Now())
+	return err
+}
+
+// timeSettled is settled, and returns the seconds from began to the start of the check that found no job left.
+func (r *run) timeSettled(ctx context.Context, jobs int, began time.Time) (float64, error) {
 	if err := r.ledger.await(ctx, int64(jobs)); err != nil {
-		return err
+		return 0, err
 	}
 	limit := time.Now().Add(stuckAfter)
 	for pause := time.Millisecond; ; pause = min(2*pause, 16*time.Millisecond) {
-		busy, err := r.system.Busy(ctx)
-		if err != nil {
-			return fmt.Errorf("ask whether jobs are left: %w", err)
-		}
-		if !busy {
-			return nil
+		busy, took, err := r.check(ctx, began)
+		if err != nil || !busy {
+			return took, err
 		}
 		if time.Now().After(limit) {
-			return errors.New("every job has run, but not all have ended after a minute")
+			return 0, errors.New("every job has run, but not all have ended after a minute")
 		}
 		if err := wait(ctx, pause); err != nil {
-			return err
+			return 0, err
 		}
 	}
+}
+
+// check asks whether jobs are left, and returns the seconds from began to the question. The answer is about that moment,
+// however long the store takes to find it.
+func (r *run) check(ctx context.Context, began time.Time) (busy bool, seconds float64, err error) {
+	if r.pool != nil {
+		// The wait for a connection stays on the clock: the last jobs may be ahead in that line.
+		conn, err := r.pool.Acquire(ctx)
+		if err != nil {
+			return false, 0, fmt.Errorf("wait for a connection: %w", err)
+		}
+		conn.Release()
+	}
+	seconds = time.Since(began).Seconds()
+	if busy, err = r.system.Busy(ctx); err != nil {
+		return false, 0, fmt.Errorf("ask whether jobs are left: %w", err)
+	}
+	return busy, seconds, nil
 }
 
 // wait is a sleep that ends with ctx.

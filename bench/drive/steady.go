@@ -38,12 +38,11 @@ func steady(ctx context.Context, r *run) (*wire.Figures, error) {
 		inserted, err = r.produce(ctx, single, began.Add(time.Duration(r.task.Seconds*float64(time.Second))))
 		perSecond = watch()
 		if err == nil {
-			err = r.settled(ctx, inserted)
+			took, err = r.timeSettled(ctx, inserted, began)
 		}
 		if err != nil {
 			return err
 		}
-		took = time.Since(began).Seconds()
 		return r.mark(ctx, wire.End)
 	})
 	if err != nil {

@@ -35,7 +35,7 @@ type System interface {
 	Insert(ctx context.Context, from, to int) error
 	// Work starts a worker. It returns what stops it.
 	Work(ctx context.Context, h Handler) (stop func(context.Context) error, err error)
-	// Busy says whether the store has jobs that have not ended.
+	// Busy says whether the store has jobs that have not ended. It must read one snapshot, taken at its start.
 	Busy(ctx context.Context) (bool, error)
 	// Close ends the clients.
 	Close()

@@ -67,7 +67,7 @@ func (m *measured) end(ctx context.Context, database string) error {
 		return err
 	}
 	m.cost = record.Cost{
-		ClientCPU: now.client - m.before.client, ServerCPU: now.server - m.before.server, PeakMemory: memory(m.pid, "VmHWM"),
+		ClientCPU: now.client - m.before.client, ServerCPU: now.server - m.before.server, PeakMemory: peakMemory(m.pid),
 	}
 	m.close()
 	if database != "" {

@@ -37,22 +37,38 @@ func readStat(pid string) stat {
 	return stat{parent: parent, own: seconds(11) + seconds(12), waited: seconds(13) + seconds(14), running: true}
 }
 
-// processorTime is what a process and its children have used, in seconds.
-func processorTime(pid int) float64 {
+// family is a process and its children, by id; empty if it does not run.
+func family(pid int) map[int]stat {
 	root := readStat(strconv.Itoa(pid))
 	if !root.running {
-		return 0
+		return nil
 	}
-	total := root.own + root.waited
+	members := map[int]stat{pid: root}
 	entries, _ := os.ReadDir("/proc")
 	for _, entry := range entries {
-		if name := entry.Name(); name[0] >= '0' && name[0] <= '9' {
-			if s := readStat(name); s.running && s.parent == pid {
-				total += s.own + s.waited
+		if id, err := strconv.Atoi(entry.Name()); err == nil {
+			if s := readStat(entry.Name()); s.running && s.parent == pid {
+				members[id] = s
 			}
 		}
 	}
+	return members
+}
+
+// processorTime is what a process and its children have used, in seconds.
+func processorTime(pid int) (total float64) {
+	for _, s := range family(pid) {
+		total += s.own + s.waited
+	}
 	return total
+}
+
+// peakMemory is the largest peak among a process and its children, in bytes.
+func peakMemory(pid int) (peak uint64) {
+	for id := range family(pid) {
+		peak = max(peak, memory(id, "VmHWM"))
+	}
+	return peak
 }
 
 // memory reads a line of /proc/PID/status, in bytes: VmRSS is what a process has now, VmHWM the most it has had.
@@ -67,7 +83,9 @@ func memory(pid int, line string) uint64 {
 	return n << 10
 }
 
-// forgetPeak has VmHWM begin anew.
+// forgetPeak has VmHWM begin anew, for a process and its children.
 func forgetPeak(pid int) {
-	_ = os.WriteFile(filepath.Join("/proc", strconv.Itoa(pid), "clear_refs"), []byte("5"), 0)
+	for id := range family(pid) {
+		_ = os.WriteFile(filepath.Join("/proc", strconv.Itoa(id), "clear_refs"), []byte("5"), 0)
+	}
 }

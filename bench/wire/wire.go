@@ -118,6 +118,6 @@ const (
 	CommitP99  = "commit_p99"
 	Rise       = "rise"    // of an outage's foreground: the p99 during the restore, as a multiple of that before
 	Paired     = "paired"  // rate in the filled database as a share of that in the control: the median of the pairs
-	Kept       = "kept"    // share of the wanted rate of inserts that was reached
+	Kept       = "kept"    // time that the inserts were scheduled to take, as a share of what they took
 	Repeats    = "repeats" // runs of jobs that had run
 )

@@ -74,7 +74,8 @@ const open = async (task) => {
 await main("pg-boss", [
   {
     name: "pgboss",
-    settings: "batches of 1,000 without a pause while they are full, LISTEN, a partition of its own, flows resolved every second",
+    settings: "batches of 1,000 without a pause while they are full, LISTEN, a partition of its own; " +
+      "flows are resolved by a timer at its minimum of one second, so each level of parents waits for a tick, which bounds its rates of trees",
     can: { flat: 25_000, trees: 1_700, steady: 5_000, latency: 1_500, restore: 30_000 },
     open,
   },

@@ -22,10 +22,13 @@ function handler({ task, ledger }) {
   };
 }
 
-// settled returns when so many jobs have run and the store has none left.
-async function settled({ system, ledger }, jobs) {
+// settled returns when so many jobs have run and the store has none left. It answers the seconds from since to the start
+// of the check that found none: busy reads one snapshot, taken at its start.
+async function settled({ system, ledger }, jobs, since = 0) {
   await ledger.reached(jobs);
-  for (let wait = 1, began = Date.now(); await system.busy(); wait = Math.min(2 * wait, 16)) {
+  for (let wait = 1, began = Date.now(); ; wait = Math.min(2 * wait, 16)) {
+    const took = seconds(since);
+    if (!(await system.busy())) return took;
     if (Date.now() - began > 60_000) throw new Error("every job has run, but not all have ended after a minute");
     await pause(wait);
   }
@@ -48,8 +51,7 @@ async function drain(r, jobs, insertRate) {
   await r.mark("begin");
   const began = performance.now();
   await r.system.work(handler(r));
-  await settled(r, jobs);
-  const took = seconds(began);
+  const took = await settled(r, jobs, began);
   await r.mark("end");
   return { jobs, seconds: took, values: { rate: jobs / took, insert_rate: insertRate, repeats: r.ledger.repeats } };
 }
@@ -113,8 +115,7 @@ async function steady(r) {
   };
   await Promise.all(Array.from({ length: Math.max(r.task.producers, 1) }, produce));
   clearInterval(watch);
-  await settled(r, next);
-  const took = seconds(began);
+  const took = await settled(r, next, began);
   await r.mark("end");
   return { jobs: next, seconds: took, per_second: perSecond, values: { rate: next / took, repeats: r.ledger.repeats } };
 }
@@ -149,8 +150,7 @@ async function burst(r) {
   await r.mark("begin");
   const began = performance.now();
   await insert(r, warmUp);
-  await settled(r, warmUp + task.jobs);
-  const took = seconds(began);
+  const took = await settled(r, warmUp + task.jobs, began);
   await r.mark("end");
   return { jobs: task.jobs, seconds: took, values: { rate: task.jobs / took } };
 }
@@ -165,14 +165,14 @@ async function latency(r) {
   await r.ledger.reached(warmUp);
   await r.mark("begin");
   const began = performance.now();
-  const inserts = await pace(r.system, warmUp, r.task.rate, r.task.seconds);
+  const { inserts, scheduled } = await pace(r.system, warmUp, r.task.rate, r.task.seconds);
   const took = seconds(began);
   await r.ledger.reached(warmUp + inserts.size);
   await r.mark("end");
   const waits = percentiles([...inserts].map(([n, at]) => starts.get(n) - at));
   const rate = inserts.size / took;
   return { jobs: inserts.size, seconds: took, percentiles: waits,
-    values: { p50: waits[50], p99: waits[99], rate, kept: Math.min(rate / r.task.rate, 1) } };
+    values: { p50: waits[50], p99: waits[99], rate, kept: Math.min(scheduled / took, 1) } };
 }
 
 async function restore(r) {
@@ -201,9 +201,11 @@ async function pace(system, first, rate, period) {
   const inserts = new Map();
   const underWay = new Set();
   const began = performance.now();
+  let scheduled = 0; // seconds after which the last insert was due
   for (let n = first, due = 0; ; n++) {
     due -= Math.log(1 - Math.random()) / rate;
     if (due > period || seconds(began) > period) break;
+    scheduled = due;
     const early = due - seconds(began);
     if (early > 0) await pause(1_000 * early);
     if (underWay.size >= inserters) await Promise.race(underWay);
@@ -212,7 +214,7 @@ async function pace(system, first, rate, period) {
     underWay.add(insert);
   }
   await Promise.all(underWay);
-  return inserts;
+  return { inserts, scheduled };
 }
 
 function percentiles(values) {
