@@ -9,33 +9,33 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// beginner records the start of jobs of which it must be known whether they began, should this worker be lost
-// ([store.Store.Begin]). Those that start at the same time share a commit, like outcomes.
+// beginner records the start of those jobs for which a rescue must know whether they had started ([store.Store.Begin]).
+// Like outcomes, concurrent starts share a commit.
 type beginner struct {
 	worker *Worker
-	size   store.BatchSize // of one transaction
+	size   store.BatchSize // starts per transaction
 
 	mu      sync.Mutex // protects following fields
 	waiting []beginning
-	active  bool // write runs
+	active  bool // write is running
 }
 
 // beginning is a job that waits, in its slot, until its start is recorded.
 type beginning struct {
 	fence  store.Fence
-	locked int          // how often others had locked it
+	locked int          // how many times the job was found locked
 	answer chan goAhead // cap 1, written once
 }
 
 const (
-	// beginAgain is how long a start waits that could not be recorded because others had locked the job.
+	// beginAgain is the delay before another try to record the start of a job that was locked.
 	beginAgain = 50 * time.Millisecond
-	// beginTries is how often that happens until the job leaves its slot to others.
+	// beginTries is how many times a job may be found locked before it gives up its slot.
 	beginTries = 20
 )
 
-// begin returns goRun once the start is on disk, goLater if the database refuses to record it, and goBack if somebody keeps the job locked, the claim no longer
-// holds, or ctx ends, which is to be the handler's.
+// begin returns goRun once the start is on disk and goLater if the database refuses to record it. It returns goBack if
+// the job stays locked, the claim is lost, or ctx ends. ctx must be the handler's context.
 func (b *beginner) begin(ctx context.Context, f store.Fence) goAhead {
 	one := beginning{fence: f, answer: make(chan goAhead, 1)}
 	b.add(one)
@@ -57,7 +57,7 @@ func (b *beginner) add(some ...beginning) {
 	}
 }
 
-// again adds some again after a while.
+// again requeues the given starts after beginAgain.
 func (b *beginner) again(some []beginning) {
 	if len(some) == 0 {
 		return
@@ -76,7 +76,7 @@ func (b *beginner) take(n int) []beginning {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.worker.handlers.Err() != nil {
-		b.waiting = nil // and so does nobody
+		b.waiting = nil // their callers have stopped waiting
 	}
 	batch := slices.Clone(b.waiting[:min(len(b.waiting), n)])
 	b.active = len(batch) > 0
@@ -86,13 +86,13 @@ func (b *beginner) take(n int) []beginning {
 func (b *beginner) drop(n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.waiting = b.waiting[n:] // others may have come behind them
+	b.waiting = b.waiting[n:] // more may have been appended since take
 }
 
-// write records starts until none wait. Where the database refuses some together, or cuts them off, it goes on with half as many, so that one that it
-// will not take keeps no other from beginning.
+// write records starts until none are waiting. If the database refuses or cancels a batch, it halves the batch size, so
+// that one bad job does not keep the others from starting.
 func (b *beginner) write() {
-	cut := false // the one that waits first was cut off by itself: the server may have been slow for a moment
+	cut := false // the first job was cancelled once on its own; it is retried in case the server was briefly slow
 	for try, most := 0, maxSettle; ; {
 		batch := b.take(b.size.Of(most))
 		if len(batch) == 0 {
@@ -105,7 +105,7 @@ func (b *beginner) write() {
 		ctx, cancel := context.WithTimeout(b.worker.handlers, b.worker.config.patience(try))
 		holds, err := b.worker.client.store.Begin(ctx, b.worker.ID(), fences)
 		cancel()
-		if b.worker.handlers.Err() != nil { // nobody waits any more
+		if b.worker.handlers.Err() != nil { // the callers have stopped waiting
 			continue
 		}
 		if store.IsRefused(err) || store.IsStatementCancelled(err) {

@@ -15,41 +15,41 @@ import (
 )
 
 const (
-	// returnEvery spaces the jobs that an open circuit has postponed: at most a thousand a second come back,
-	// so that they do not overrun what has just recovered.
+	// returnEvery spaces out the jobs that an open circuit has postponed. At most 1,000 become due per second, so that
+	// they do not overwhelm a dependency that has just recovered.
 	returnEvery = time.Millisecond
-	// maxOpenCircuits bounds what a worker publishes with a beat.
+	// maxOpenCircuits limits the number of circuits that a worker publishes with a heartbeat.
 	maxOpenCircuits = 100
-	// idleCooldowns is for how many cooldowns a half-open circuit waits for a job before it is forgotten: its key may never come again.
+	// idleCooldowns is how many cooldowns a half-open circuit waits for a job before it is discarded, since its key may
+	// never be used again.
 	idleCooldowns = 10
 )
 
-// circuits are the circuits of one handler in one worker, by key. One exists only for keys that have failed
-// lately, so that healthy jobs cost no more than a look into an empty map.
+// circuits holds the circuits of one handler in one worker, by key. Only keys that have failed recently have a circuit,
+// so healthy jobs cost only a lookup in an empty map.
 type circuits struct {
 	name   string // the kind
 	config CircuitConfig
 	logger *slog.Logger
-	turned func() // called when one opens or closes; must not block
+	turned func() // called when a circuit changes state; must not block
 
 	mu     sync.RWMutex // protects following fields
 	byKey  map[string]*circuit
-	forgot int // how many are gone that had opened
+	forgot int // number of discarded circuits that had opened
 }
 
-// circuit is a circuit breaker, with the time until which it is open and the time at which the next
-// postponed job comes back.
+// circuit is a circuit breaker, with the time until which it is open and the due time of the next postponed job.
 type circuit struct {
 	name    string
 	breaker *gobreaker.TwoStepCircuitBreaker[struct{}]
 
-	mu     sync.Mutex // protects following fields; taken by the breaker's callback, so never held when the breaker is asked
-	turns  int        // how often it has opened or closed
-	until  time.Time  // while it is open
-	next   time.Time  // when the next job that is put off comes back, if that is later
+	mu     sync.Mutex // protects following fields; the breaker's callback locks it, so unlock before breaker calls
+	turns  int        // number of state changes
+	until  time.Time  // end of the cooldown
+	next   time.Time  // earliest due time of the next postponed job
 	probed time.Time  // when the newest probe began
-	queues []string   // of jobs that failed, or were put off
-	err    string     // of the newest failure
+	queues []string   // queues of the jobs that failed or were postponed
+	err    string     // text of the latest failure
 }
 
 func newCircuits(name string, config CircuitConfig, logger *slog.Logger, turned func()) *circuits {
@@ -87,7 +87,7 @@ func (s *circuits) tooMany(n gobreaker.Counts) bool {
 	return int(n.TotalFailures) >= s.config.Failures && float64(n.TotalFailures) >= s.config.Share*ended
 }
 
-// turn is called by a breaker, under its lock.
+// turn records a state change. The breaker calls it while holding its own lock.
 func (s *circuits) turn(c *circuit, from, to gobreaker.State) {
 	c.mu.Lock()
 	c.turns++
@@ -127,28 +127,28 @@ func (s *circuits) enter(key, queue string) (leave func(error), off error) {
 	c.mu.Lock()
 	c.probed = time.Now()
 	c.mu.Unlock()
-	// A probe that takes long, or for ever, lets another try meanwhile. Should it end yet, what it says
-	// counts all the same, as long as the circuit has not turned.
+	// A slow or hung probe gives up its permit so that another can run. If it finishes later, its result still counts,
+	// unless the circuit has changed state.
 	expiry := time.AfterFunc(s.config.Cooldown, func() { done(errNoVerdict) })
 	return func(verdict error) {
 		if !expiry.Stop() && errors.Is(verdict, errNoVerdict) {
-			return // it has been given back
+			return // the timer has already released the permit
 		}
 		c.note(queue, verdict)
 		done(verdict)
 	}, nil
 }
 
-// since is how things stood when an attempt began under a closed circuit.
+// since is the state of a closed circuit at the start of an attempt.
 type since struct {
 	circuit *circuit // nil: nothing had failed
-	turns   int      // of that circuit
+	turns   int      // circuit.turns at that time
 	forgot  int
 }
 
-// report counts an attempt that began while the circuit, which may not have been there, was closed. It
-// counts when it ends, since a breaker's window is of beginnings: attempts that hang for longer than that
-// would never open it. If the circuit has turned since, it says nothing about now.
+// report counts an attempt that began while the circuit was closed or did not exist. The breaker learns of it only when
+// it ends: the breaker's window is based on start times, so attempts that outlast the window would otherwise never open
+// it. The result is ignored if the circuit has changed state since the attempt began.
 func (s *circuits) report(key string, began since, queue string, verdict error) {
 	c, forgot := s.find(key)
 	if errors.Is(verdict, errNoVerdict) || c == nil && verdict == nil {
@@ -158,7 +158,7 @@ func (s *circuits) report(key string, began since, queue string, verdict error) 
 		c = s.findOrMake(key)
 	}
 	stale := c.turned() != began.turns
-	if c != began.circuit { // it was made since, maybe after another had been forgotten
+	if c != began.circuit { // created during the attempt, possibly replacing a discarded one
 		stale = c.turned() > 0 || forgot != began.forgot
 	}
 	if stale {
@@ -176,7 +176,7 @@ func (c *circuit) turned() int {
 	return c.turns
 }
 
-// note keeps what people will ask when the circuit opens.
+// note records a failure's error and queue, to be reported if the circuit opens.
 func (c *circuit) note(queue string, verdict error) {
 	if verdict == nil || errors.Is(verdict, errNoVerdict) {
 		return
@@ -188,15 +188,15 @@ func (c *circuit) note(queue string, verdict error) {
 	c.concerns(queue)
 }
 
-// concerns is for who holds mu.
+// concerns adds queue to the affected queues. The caller must hold mu.
 func (c *circuit) concerns(queue string) {
 	if !slices.Contains(c.queues, queue) {
 		c.queues = append(c.queues, queue)
 	}
 }
 
-// putOff says when a job that may not run is to come back: when the circuit may close, or, if others are
-// trying, soon; and in line behind those that were put off before.
+// putOff returns the control error that postpones a job until the cooldown ends or, if probes are running, for a short
+// time. The job becomes due after those postponed before it.
 func (s *circuits) putOff(c *circuit, queue string, open bool) error {
 	now := time.Now()
 	c.mu.Lock()
@@ -206,7 +206,7 @@ func (s *circuits) putOff(c *circuit, queue string, open bool) error {
 	if !open {
 		from = now.Add(s.config.Cooldown / 10)
 	}
-	if c.next.Before(from) { // other workers have circuits that opened with this one
+	if c.next.Before(from) { // add jitter: other workers' circuits opened at the same time
 		c.next = from.Add(rand.N(s.config.Cooldown / 10))
 	}
 	off := &control{action: actPutOff, circuit: c.name, soonest: from.Sub(now), delay: c.next.Sub(now), err: errors.New("circuit " + c.name + " is open: " + c.err)}
@@ -214,14 +214,15 @@ func (s *circuits) putOff(c *circuit, queue string, open bool) error {
 	return off
 }
 
-// idle is how long a half-open circuit has had no job, counted from when the last one that it put off was due.
+// idle returns how long a half-open circuit has had no job, counted from the end of the cooldown, the due time of the
+// last postponed job or the start of the last probe, whichever is latest.
 func (c *circuit) idle() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return min(time.Since(c.until), time.Since(c.next), time.Since(c.probed))
 }
 
-// open lists the circuits that are not closed, and forgets those of which nothing has failed, or been tried, lately.
+// open lists the circuits that are not closed. It discards circuits that are idle or have had no recent failure.
 func (s *circuits) open() []store.CircuitReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,22 +14,22 @@ import (
 // them have settled, or count as settled by the parent's policy for dead children.
 type Children struct {
 	Completed int
-	Dead      int // in the dead-letter queue; only with a policy that goes on in spite of them
+	Dead      int // in the dead-letter queue; nonzero only if the parent's policy allows dead children
 	Cancelled int
 	Removed   int // deleted from the dead-letter queue
 
-	// Round limits [Results] and [Children.DeadJobs] to the children of one round of the parent; 0: all. The
-	// counts are always those of all children.
+	// Round limits [Results] and [Children.DeadJobs] to the children of one round of the parent. Zero means all rounds.
+	// The counts always include all children.
 	Round int
 
 	worker *Worker
-	claim  store.Fence // of the parent
+	claim  store.Fence // the parent's claim
 	root   tree.ID
 }
 
-// InRound returns the same children, with [Results] and [Children.DeadJobs] limited to those of one round,
-// from 1. The first round has the children that the job was inserted with, or those of its first [FanOut]. A child
-// that died and was retried in a later round is still of its own.
+// InRound returns a copy of k that limits [Results] and [Children.DeadJobs] to one round, numbered from 1. The first
+// round consists of the children that the job was inserted with, or those of its first [FanOut]. A child that died and
+// was retried during a later round still belongs to its original round.
 func (k *Children) InRound(round int) *Children {
 	one := *k
 	one.Round = round
@@ -51,17 +51,17 @@ type Result[T any] struct {
 type DeadChild = store.DeadChild
 
 const (
-	// resultsPage is how many results, or dead children, are in memory at once, at most.
+	// resultsPage is the maximum number of results or dead children in memory at once.
 	resultsPage = 1_000
-	// firstResults is how many are read before anything is known of their size, and resultsBytes what a page
-	// has after that, by the mean of those before: a thousand of the largest would be 256 MiB, for each
-	// finalizer that runs.
+	// firstResults limits the first page, which is read before the size of the results is known. Later pages aim at
+	// resultsBytes, based on the previous page's mean: 1,000 results of the maximum size would take 256 MiB per running
+	// finalizer.
 	firstResults = 128
 	resultsBytes = 8 << 20
 )
 
-// newResults shares the first pages: those of small trees are all there is to read, and a hundred finalizers that
-// run at once would keep as many connections busy.
+// newResults returns a sharing that batches reads of first pages. Small trees have only one page, and 100 concurrent
+// finalizers would otherwise use 100 connections.
 func newResults(st *store.Store) *sharing[store.ResultsQuery, store.ResultsPage] {
 	return &sharing[store.ResultsQuery, store.ResultsPage]{
 		what: "read results", patience: gatherFor, prepared: st.PoolPrepares(), maxRows: 4 * resultsPage,
@@ -72,12 +72,15 @@ func newResults(st *store.Store) *sharing[store.ResultsQuery, store.ResultsPage]
 	}
 }
 
-// Results yields the results of the children that completed and gave one, in child order, decoded as T. A
-// child whose handler returned a nil slice, map or pointer gave none, and is not among them. They are read
-// page by page: a hundred thousand are never in memory together. A result that does not decode yields an
-// error and the child's id, and the iteration may go on; an error of the database ends it, but for one that
-// cannot be reached: that is waited for until ctx ends. For children of several kinds use T = json.RawMessage and
-// decode by Kind: a JSON object without a field of T's is no error, but decodes as the zero value.
+// Results yields the results of the completed children in child order, decoded as T. It omits children without a
+// result, including those whose handler returned a nil slice, map or pointer. Results are read one page at a time, so
+// memory use is bounded.
+//
+// A result that cannot be decoded yields an error with the child's id, and the iteration can continue. A database error
+// ends the iteration, except that an unreachable database is retried until ctx ends.
+//
+// For children of several kinds, use T = json.RawMessage and decode by Kind. A JSON object that has none of T's fields
+// decodes as the zero value, without an error.
 func Results[T any](ctx context.Context, kids *Children) iter.Seq2[Result[T], error] {
 	return func(yield func(Result[T], error) bool) {
 		var after tree.ID
@@ -116,8 +119,8 @@ func Results[T any](ctx context.Context, kids *Children) iter.Seq2[Result[T], er
 	}
 }
 
-// DeadJobs yields the dead children, of one round after [Children.InRound], in child order, read page by
-// page. An error ends it.
+// DeadJobs yields the dead children in child order, reading one page at a time. [Children.InRound] limits it to one
+// round. An error ends the iteration.
 func (k *Children) DeadJobs(ctx context.Context) iter.Seq2[DeadChild, error] {
 	return func(yield func(DeadChild, error) bool) {
 		var after tree.ID
@@ -144,8 +147,8 @@ func (k *Children) DeadJobs(ctx context.Context) iter.Seq2[DeadChild, error] {
 	}
 }
 
-// ask reads a page for the parent's handler. One whose claim is over gets an error, and never a part for the
-// whole: the children's results go when another run of the parent has completed.
+// ask reads a page for the parent's handler. If the claim is lost, it returns ErrClaimLost rather than partial data,
+// because the children's results are deleted when another run of the parent completes.
 func (k *Children) ask(ctx context.Context, read func(context.Context, *Worker) (held bool, err error)) error {
 	held := false
 	err := k.worker.retryUnanswered(ctx, func(ctx context.Context) (err error) {

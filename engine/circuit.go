@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Defaults of a circuit.
+// Default values for [CircuitConfig].
 const (
 	DefaultCircuitFailures = 5
 	DefaultCircuitWithin   = time.Minute
@@ -19,42 +19,45 @@ const (
 	DefaultCircuitCooldown = 30 * time.Second
 )
 
-// CircuitConfig says when a circuit opens and closes. The zero value has the defaults.
+// CircuitConfig determines when a circuit opens and closes. The zero value uses the defaults.
 type CircuitConfig struct {
-	// Failures is how many failed attempts within Within open the circuit, 1 to 10,000; 0: DefaultCircuitFailures.
+	// Failures is the number of failed attempts during Within that opens the circuit, from 1 to 10,000. Zero means
+	// DefaultCircuitFailures.
 	Failures int
-	// Within is the time in which they count, 10 ms to a day; 0: DefaultCircuitWithin. It goes on in tenths.
+	// Within is the window in which failures are counted, from 10 ms to a day. It slides in steps of a tenth of its
+	// length. Zero means DefaultCircuitWithin.
 	Within time.Duration
-	// Share is the smallest share of failures, up to 1, among the attempts that ended since the first of
-	// those Failures: a few failures among many successes do not open the circuit. 0: DefaultCircuitShare;
-	// negative: only Failures counts.
+	// Share is the minimum fraction of failures, up to 1, among the attempts that ended since the first of those
+	// Failures. It keeps a few failures among many successes from opening the circuit. Zero means DefaultCircuitShare;
+	// if negative, only Failures applies.
 	Share float64
-	// Cooldown is how long the circuit stays open before some jobs may try, 10 ms to a day; 0: DefaultCircuitCooldown.
+	// Cooldown is how long the circuit stays open before it lets probes run, from 10 ms to a day. Zero means
+	// DefaultCircuitCooldown.
 	Cooldown time.Duration
-	// Probes is how many jobs are then tried, 1 to 10,000; 0: one. If all succeed the circuit closes; the
-	// first failure opens it again.
+	// Probes is the number of jobs tried after the cooldown, from 1 to 10,000. Zero means one. If all succeed, the
+	// circuit closes; the first failure reopens it.
 	Probes int
-	// Counts reports whether an attempt's error is evidence that the dependency is down. If not, the attempt
-	// counts neither as a failure nor as a success. nil: every error counts except [Fatal] ones. It is not asked
-	// about [Snooze], [Cancel] and [FanOut], which are no failures.
+	// Counts reports whether an attempt's error is evidence that the dependency is down. If not, the attempt counts
+	// neither as a failure nor as a success. Nil means that every error counts except [Fatal] ones. It is not called
+	// for [Snooze], [Cancel] and [FanOut], which are not failures.
 	Counts func(err error) bool
 }
 
-// Circuit stops starting jobs of a kind while what they depend on is down. When enough attempts fail, the
-// circuit opens, and the worker postpones the kind's jobs before they run, at no cost in attempts, until it
-// may close again. Each worker has its own circuits. docs/semantics.md, Circuits, has the rules.
+// Circuit stops starting jobs of a kind while their dependency is down. When enough attempts fail, the circuit opens,
+// and the worker postpones the kind's jobs until the circuit may close, without running them or consuming attempts.
+// Each worker has its own circuits. See docs/semantics.md, Circuits, for the rules.
 func Circuit(config CircuitConfig) HandlerOption {
 	return func(o *handlerOptions) { o.circuit = &config }
 }
 
-// CircuitKey gives the jobs of a kind several circuits, one for each value that f returns: a region, say, or
-// a tenant's server. Jobs for which it returns "" share one. Without [Circuit] the defaults apply. f is
-// called before each attempt and must be fast. A must be the handler's.
+// CircuitKey gives a kind one circuit for each value that f returns, such as a region or a tenant's server. Jobs for
+// which it returns "" share one. Without [Circuit], the defaults apply. f is called before each attempt and must be
+// fast. A must be the handler's args type.
 func CircuitKey[A tree.Args](f func(job *Job[A]) string) HandlerOption {
 	return func(o *handlerOptions) { o.circuitKey, o.circuitKeyed = f, f != nil }
 }
 
-// withDefaults fills in what is zero and reports everything that is wrong.
+// withDefaults replaces zero fields with their defaults and returns all validation errors.
 func (c CircuitConfig) withDefaults() (CircuitConfig, []error) {
 	setDefault(&c.Failures, DefaultCircuitFailures)
 	setDefault(&c.Within, DefaultCircuitWithin)
@@ -84,7 +87,7 @@ func (c CircuitConfig) withDefaults() (CircuitConfig, []error) {
 	return c, wrong
 }
 
-// circuitKeyOf finds what CircuitKey gave among the options of a handler of A, as a function of a claim.
+// circuitKeyOf returns the CircuitKey function of a handler of A, adapted to take a claim, or nil if there is none.
 func circuitKeyOf[A tree.Args](o *handlerOptions) (func(*JobInfo, *store.Claim) string, error) {
 	if o.circuitKey == nil {
 		return nil, nil //nolint:nilnil // there is none, and nothing is wrong
@@ -100,13 +103,14 @@ func circuitKeyOf[A tree.Args](o *handlerOptions) (func(*JobInfo, *store.Claim) 
 	return func(info *JobInfo, claim *store.Claim) string {
 		job, err := decode[A](info, claim)
 		if err != nil {
-			return "" // its attempt will say so, and that counts for no circuit
+			return "" // the attempt will report the error, which no circuit counts
 		}
 		return f(job)
 	}, nil
 }
 
-// verdict is what an ended attempt says of what its circuit protects: nil, that it went well; errNoVerdict, nothing.
+// verdict returns what a finished attempt shows about the circuit's dependency: nil for a success, errNoVerdict if it
+// is inconclusive, and another error for a failure.
 func (a *attempt) verdict(counts func(error) bool) (failed error) {
 	var undecodable *undecodableError
 	var badResult *badResultError
@@ -117,13 +121,13 @@ func (a *attempt) verdict(counts func(error) bool) (failed error) {
 		return errNoVerdict
 	case a.err == nil:
 		return nil
-	case a.cause != nil && !errors.Is(a.cause, ErrTimeout): // a shutdown, a lost claim, somebody who asked it to stop
+	case a.cause != nil && !errors.Is(a.cause, ErrTimeout): // a shutdown, a lost claim or a stop request
 		return errNoVerdict
 	case a.panicked:
-	case c != nil && c.action == actCancel: // as with a Fatal error, the job is what is wrong
+	case c != nil && c.action == actCancel: // as with Fatal, the fault lies with the job
 		return errNoVerdict
 	case !Failed(a.err):
-		return nil // the handler came as far as to decide that, and jobs that run again and again end in no other way than a Snooze
+		return nil // the handler got far enough to decide, and recurring jobs always end in a Snooze
 	case as(a.err, &undecodable), as(a.err, &badResult), as(a.err, &badFanOut):
 		return errNoVerdict
 	case counts == nil && c != nil && c.action == actFatal:
@@ -132,10 +136,11 @@ func (a *attempt) verdict(counts func(error) bool) (failed error) {
 	if counts != nil && !doesCount(counts, a.err) {
 		return errNoVerdict
 	}
-	return errors.New(errorText(a.err)) // who gets it looks through its chain, and that of a user's error may end nowhere
+	return errors.New(errorText(a.err)) // the receiver walks the chain, and a user's chain may be endless
 }
 
-// doesCount asks a function of the user's, after the attempt, where nothing else would stop a panic.
+// doesCount calls the user's Counts function and treats a panic as true. It runs after the attempt, where nothing else
+// would recover the panic.
 func doesCount(counts func(error) bool, err error) (yes bool) {
 	defer func() {
 		if recover() != nil {
@@ -145,10 +150,10 @@ func doesCount(counts func(error) bool, err error) (yes bool) {
 	return counts(err)
 }
 
-// errNoVerdict is what an attempt reports that says nothing.
+// errNoVerdict is reported for an attempt that counts neither as a success nor as a failure.
 var errNoVerdict = errors.New("coppice: no verdict")
 
-// enterCircuit asks the circuit of a job, if it has one, whether the job may run. If not, the answer is what puts it off.
+// enterCircuit checks whether the job's circuit, if any, lets it run. If not, it returns the error that postpones it.
 func (w *Worker) enterCircuit(h *handler, a *attempt, info *JobInfo) error {
 	if h.options.circuit == nil {
 		return nil
@@ -166,8 +171,7 @@ func (w *Worker) enterCircuit(h *handler, a *attempt, info *JobInfo) error {
 	return nil
 }
 
-// circuitsTurned has the state of the circuits published before the next regular beat, once for all that
-// change within a second.
+// circuitsTurned schedules an early heartbeat to publish the circuits' states. Changes within a second share one.
 func (w *Worker) circuitsTurned() {
 	if w.telling.Swap(true) {
 		return
@@ -178,7 +182,7 @@ func (w *Worker) circuitsTurned() {
 	})
 }
 
-// openCircuits is what others may know of the worker's circuits, with every beat: those that are not closed.
+// openCircuits returns the circuits that are not closed. They are published with every heartbeat.
 func (w *Worker) openCircuits() []store.CircuitReport {
 	var out []store.CircuitReport
 	for _, set := range w.circuits {
@@ -188,7 +192,7 @@ func (w *Worker) openCircuits() []store.CircuitReport {
 	return out[:min(len(out), maxOpenCircuits)]
 }
 
-// makeCircuits makes the circuits of the worker's handlers. An alias has those of its kind.
+// makeCircuits creates the circuits of the worker's handlers. An alias shares the circuits of its kind.
 func (w *Worker) makeCircuits() {
 	w.circuits = map[*handler]*circuits{}
 	add := func(of map[string]*handler, suffix string) {

@@ -12,39 +12,40 @@ import (
 )
 
 const (
-	// claimRetry is how long a lane waits after a claim failed, twice as long with every further failure.
+	// claimRetry is how long a lane waits after a failed claim. It doubles with each further failure.
 	claimRetry = 100 * time.Millisecond
-	// maxClaimRetry bounds that.
+	// maxClaimRetry caps that delay.
 	maxClaimRetry = 5 * time.Second
-	// stuckAfter is how long what was claimed ahead may wait with no slot beginning anything.
+	// stuckAfter is how long prefetched jobs may wait while no slot starts a job.
 	stuckAfter = time.Second
-	// passEvery is how often a lane that claims nothing passes on room at most; askEvery, for each lane, if that is longer.
+	// passEvery is the minimum interval at which wake-ups make a full lane pass on capacity. If askEvery times the
+	// number of lanes is longer, that applies instead.
 	passEvery = 50 * time.Millisecond
 )
 
 // claimer is the state of a lane's claiming goroutine.
 type claimer struct {
 	*lane
-	dry       bool // the last claim brought less than asked for
+	dry       bool // the last claim returned fewer jobs than requested
 	promote   bool // look for due jobs with the next claim
 	keyed     bool // the last claim found jobs with keys
-	flowing   bool // and as many as it wanted
+	flowing   bool // it also returned as many jobs as requested
 	cursor    cursor
-	buffer    []store.Claim   // the memory of the last claim, for the next
+	buffer    []store.Claim   // the last claim's slice, reused by the next
 	polled    time.Duration   // since the worker's start: the last claim
-	promoted  time.Duration   // since the worker's start: the last look for due jobs
-	passed    time.Duration   // since the worker's start: the last look for room to pass on
+	promoted  time.Duration   // since the worker's start: the last check for due jobs
+	passed    time.Duration   // since the worker's start: the last check for capacity to pass on
 	failures  int             // claims that failed in a row
-	restTill  time.Duration   // since the worker's start: the database is left alone until then
+	restTill  time.Duration   // since the worker's start: the end of the backoff after a failure
 	size      store.BatchSize // how many rows a statement of a claim may change
-	begun     int64           // jobs begun when that number last changed
-	begunAt   time.Duration   // since the worker's start: when it did
-	except    []tree.ID       // jobs that the database does not let be claimed
-	asideTill time.Duration   // since the worker's start: until then claims pass them by
+	begun     int64           // the last observed value of lane.started
+	begunAt   time.Duration   // since the worker's start: when begun was set
+	except    []tree.ID       // jobs for which the database refuses a claim
+	asideTill time.Duration   // since the worker's start: claims skip those jobs until then
 }
 
-// isDue reports whether a scheduled job is due by what is known, or the poll interval is over. A lane that is
-// never dry looks for due jobs all the same, once an interval.
+// isDue reports whether a scheduled job is known to be due or the poll interval has elapsed. Thus even a lane that is
+// never dry checks for due jobs once per interval.
 func (c *claimer) isDue() bool {
 	now := c.worker.sinceStart()
 	due := time.Duration(c.dueAt.Load())
@@ -80,17 +81,18 @@ func (c *claimer) wait(ctx context.Context, full bool) {
 	}
 }
 
-// passIn is how long a full lane waits until it looks for room to pass on: a claim does that too.
+// passIn returns how long a full lane waits before it checks for capacity to pass on. A claim counts as a check.
 func (c *claimer) passIn(now time.Duration) time.Duration {
 	every := c.worker.config.PollInterval
 	if c.mayPassOn.Load() {
-		every = min(every, max(passEvery, time.Duration(len(c.worker.lanes))*askEvery)) // every insert tells, also while all slots are taken
+		// Rate-limited, because every insert sends a wake-up, even while all slots are busy.
+		every = min(every, max(passEvery, time.Duration(len(c.worker.lanes))*askEvery))
 	}
 	return max(c.polled, c.passed) + every - now
 }
 
-// passOn lets jobs of other queues have the room in groups and limits that jobs of this one have left. Those who look at the marks of a queue are
-// its claims, and a lane whose slots are taken, or whose queue is paused, makes none, for hours perhaps.
+// passOn lets jobs of other queues use the group and limit capacity that this queue's jobs have freed. Claims normally
+// consume a queue's marks, but a lane that is full or paused may not claim for hours.
 func (c *claimer) passOn(ctx context.Context) {
 	now := c.worker.sinceStart()
 	if c.passIn(now) > 0 || now < c.restTill {
@@ -101,14 +103,14 @@ func (c *claimer) passOn(ctx context.Context) {
 	defer cancel()
 	woken, err := c.worker.client.store.PassOnCapacity(limited, c.queue)
 	if c.passed = c.worker.sinceStart(); err != nil {
-		return // the next look finds what there is
+		return // the next check catches up
 	}
 	if len(woken) > 0 {
 		c.worker.client.Wake(woken...)
 	}
 }
 
-// claim takes as many jobs as are wanted, or as one claim may take, and hands them to the slots.
+// claim claims up to want jobs, within the size limit of one claim, and hands them to the slots.
 func (c *claimer) claim(ctx context.Context, want int) {
 	w := c.worker
 	c.busySince.Store(0)
@@ -120,12 +122,12 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	}
 	c.busySince.Store(int64(w.sinceStart()))
 	due := c.isDue()
-	c.woken.Store(false) // before scheduled is read, which wake sets first
+	c.woken.Store(false) // before reading scheduled, because wake sets scheduled first
 	if c.scheduled.Swap(false) || due {
 		c.promote = true
 	}
 	if c.promote {
-		c.dueAt.Store(0) // the claim answers what comes next
+		c.dueAt.Store(0) // the claim returns the next due time
 	}
 	started := w.sinceStart()
 	if started >= c.asideTill {
@@ -139,11 +141,12 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	}
 	c.claiming <- struct{}{}
 	defer func() { <-c.claiming }()
-	// A claim is never cut short by Stop: its commit might land all the same, with nobody to know of it. One that takes too long may
-	// have been made too; giveBackUnknown finds its jobs.
+	// Stop does not interrupt a claim, because it might still commit without the worker knowing. A claim that times out
+	// may also have committed; giveBackUnknown finds its jobs.
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.config.patience(c.failures))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.config.patience(0), cancel) })() // Stop does not wait for what failures have made of it
+	// Stop waits only for the initial timeout, not for one extended by failures.
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.config.patience(0), cancel) })()
 	got, err := w.client.store.Claim(limited, request)
 	c.polled, c.buffer = w.sinceStart(), nil
 	defer c.sendScout(ctx)
@@ -151,23 +154,24 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		c.known.add(c.cursor.told)
 		c.cursor.failed(store.IsStatementCancelled(err) || errors.Is(err, context.DeadlineExceeded), c.polled, c.polled-started)
 		c.failed(err, n)
-		if store.IsRefused(err) || store.IsStatementCancelled(err) && most == 1 && c.failures > 1 { // the server may have been slow for a moment
+		if store.IsRefused(err) || store.IsStatementCancelled(err) && most == 1 && c.failures > 1 {
+			// A single cancellation is not enough, because the server may have been briefly slow.
 			c.putAside(limited, request, err)
 		}
 		return
 	}
-	if len(got.Jobs) > 0 || got.Due > 0 || got.More { // one that changes nothing says nothing of how long rows take
+	if len(got.Jobs) > 0 || got.Due > 0 || got.More { // a claim that changed no rows does not test the batch size
 		c.size.Through(most)
 	}
 	c.claimed(got, n, started)
-	if len(got.Jobs) > 0 || !due { // a lane whose poll finds nothing keeps no memory
-		clear(got.Jobs) // lets go of args
+	if len(got.Jobs) > 0 || !due { // an empty poll drops the buffer
+		clear(got.Jobs) // frees the args
 		c.buffer = got.Jobs
 	}
 }
 
-// claimed notes what a claim for n jobs, begun at the given time since the worker's start, says about the next one, and
-// hands its jobs to the slots.
+// claimed updates the claimer's state after a claim for n jobs and hands the jobs to the slots. started is when the
+// claim began, relative to the worker's start.
 func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	w := c.worker
 	w.claimFailures.Recovered()
@@ -179,7 +183,7 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 		}
 		c.promote = got.Due >= n // a full batch came due: there are more
 	}
-	if got.NextDue >= 0 { // a token comes whether or not due jobs were looked for
+	if got.NextDue >= 0 { // a rate limit's next token is reported even without a check for due jobs
 		c.dueIn(got.NextDue)
 	}
 	c.keyed, c.flowing = got.Keyed, got.Flowing
@@ -190,7 +194,7 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	c.handOut(got.Jobs)
 	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && len(c.cursor.told) < maxKnown
 	if got.Keyed {
-		c.cursor.till = 0 // a careful claim always looks everywhere
+		c.cursor.till = 0 // a careful claim always searches the whole queue
 		c.cursor.scout.end()
 		return
 	}
@@ -198,7 +202,7 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	c.cursor.took(got.Jobs, got.Asked, c.polled, c.polled-started)
 }
 
-// free is how many slots are free, as store.ClaimRequest has it: 0 would mean any number.
+// free returns the number of free slots for store.ClaimRequest. It returns -1 for none, because 0 means unlimited.
 func (c *claimer) free() int {
 	if free := c.slots - int(c.held.Load()); free > 0 {
 		return free
@@ -206,15 +210,15 @@ func (c *claimer) free() int {
 	return -1
 }
 
-// failed rests after a claim that the database did not answer, so that neither it nor the log is flooded while it
-// is away. What came of the claim is unknown.
+// failed backs off after a failed claim, so that an outage floods neither the database nor the log. The claim's outcome
+// is unknown.
 func (c *claimer) failed(err error, n int) {
 	w := c.worker
 	w.client.unanswered(err)
 	w.claimFailures.Failed(err, "queue", c.queue)
 	c.dry, c.promote = true, true
 	rest := min(claimRetry<<min(c.failures, 10), maxClaimRetry)
-	if store.IsStatementCancelled(err) && c.size.Of(maxClaim) > 1 { // it does answer, and the next claim is smaller
+	if store.IsStatementCancelled(err) && c.size.Of(maxClaim) > 1 { // the server is up; make the next claim smaller
 		c.size.CutOff(n)
 	} else {
 		c.failures++
@@ -223,8 +227,8 @@ func (c *claimer) failed(err error, n int) {
 	c.dueIn(c.restTill - c.polled)
 }
 
-// putAside has the next claims pass by the jobs for which the database refused one, as outcomes are put aside that it refuses: they would keep
-// their whole queue from being worked on.
+// putAside finds the jobs that made the database refuse a claim and excludes them from the next claims, as the settler
+// does with refused outcomes. They would otherwise block their whole queue.
 func (c *claimer) putAside(ctx context.Context, r store.ClaimRequest, why error) {
 	ids, err := c.worker.client.store.Unclaimable(ctx, r)
 	if err != nil || len(ids) == 0 {
@@ -237,8 +241,8 @@ func (c *claimer) putAside(ctx context.Context, r store.ClaimRequest, why error)
 	c.worker.refusedClaims.Failed(why, "queue", c.queue, "jobs", len(ids), "first", int64(ids[0]))
 }
 
-// shed gives back what was claimed ahead when no slot has begun a job for a while: the jobs turned out to be longer
-// than those before them, and others may have slots free. Until short jobs have run again nothing is claimed ahead.
+// shed releases prefetched jobs if no slot has started a job for a while: the current jobs take longer than earlier
+// ones, and other workers may have free slots. Prefetching stays off until short jobs have run again.
 func (c *claimer) shed() {
 	now := c.worker.sinceStart()
 	if n := c.started.Load(); n != c.begun || len(c.work) == 0 {
@@ -259,7 +263,7 @@ func (c *claimer) handOut(jobs []store.Claim) {
 	if len(c.work) == 0 {
 		c.begun, c.begunAt = c.started.Load(), c.polled
 	}
-	for _, claim := range fresh { // each in memory of its own: one that runs for hours would keep that of all
+	for _, claim := range fresh { // copy each claim, or one long job would keep the whole batch in memory
 		claim.TakenAt = now
 		size += len(claim.Args)
 		c.work <- &claim

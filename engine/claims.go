@@ -14,7 +14,7 @@ import (
 type claims struct {
 	mu   sync.Mutex // protects following fields
 	jobs map[tree.ID]held
-	// left are claims whose handlers run on although this worker has claimed their jobs anew.
+	// left holds claims whose handlers are still running although this worker has claimed their jobs again.
 	left map[store.Fence]held
 }
 
@@ -22,19 +22,18 @@ type held struct {
 	seq    int64
 	cancel context.CancelCauseFunc // nil: no handler runs
 	ctx    context.Context         //nolint:containedctx // the handler's, to see whether it heeds its end
-	deaf   uint8                   // how often it was seen to run on after that
-	ended  bool                    // its handler has; the outcome is on its way
-	// What is to become of it if it has not started yet.
-	stop bool // it is to end as stopped
-	back bool // it is to go back
+	deaf   uint8                   // how many times it was seen running after ctx ended
+	ended  bool                    // the handler has ended; the outcome is not yet written
+	// What to do with the job if it has not started yet.
+	stop bool // settle it as stopped
+	back bool // release it
 }
 
 func newClaims() *claims { return &claims{jobs: map[tree.ID]held{}, left: map[store.Fence]held{}} }
 
-// take notes new claims and returns those that are new to this worker. A crash of the server may forget a
-// claim, which does not wait for the disk; the same worker then claims the job again under the same
-// number, and goes on with the claim that it has. A job claimed again under a higher number was lost in
-// between: the old handler is cancelled.
+// take records claims and returns those that are new to this worker. Claims commit asynchronously, so a server crash
+// can lose one. If this worker then claims the job again under the same number, it keeps the existing claim. A higher
+// number means that the old claim was lost, so its handler is cancelled.
 func (c *claims) take(jobs []store.Claim) []store.Claim {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,19 +54,19 @@ func (c *claims) take(jobs []store.Claim) []store.Claim {
 	return fresh
 }
 
-// goAhead says what a claim's slot is to do.
+// goAhead tells a slot what to do with a claim.
 type goAhead uint8
 
 const (
 	goNot   goAhead = iota // nothing: the claim is lost, or has run
 	goRun                  // run the handler
 	goStop                 // settle it as stopped
-	goBack                 // give it back
-	goLater                // the same, for a while: it may not begin
+	goBack                 // release it
+	goLater                // release it with a delay: its start could not be recorded
 )
 
-// start notes that a slot has taken a claim, if its handler is to run. The claim may have been lost before it could, or have run: the same
-// claim may have been handed out twice, where it was given up for lost and then made anew under its old number.
+// start records that a slot has taken a claim and returns what the slot must do. The claim may already have been lost,
+// or may already have run: it is handed out twice if it was presumed lost and then made again under the same number.
 func (c *claims) start(ctx context.Context, f store.Fence, cancel context.CancelCauseFunc) goAhead {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,7 +87,8 @@ func (c *claims) start(ctx context.Context, f store.Fence, cancel context.Cancel
 	return do
 }
 
-// begin notes the context of the handler that is about to run. It returns false if the job was held since start, or the claim lost: it is to go back.
+// begin records the context of the handler that is about to run. It returns false if the job was put on hold or the
+// claim was lost since start; the job must then be released.
 func (c *claims) begin(ctx context.Context, f store.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,8 +101,8 @@ func (c *claims) begin(ctx context.Context, f store.Fence) bool {
 	return true
 }
 
-// follow carries out directives all at once: the context of a handler that is to stop ends, and a job that
-// has not started and is to stop, or is held, never starts.
+// follow applies directives atomically. It cancels running handlers that were asked to stop, and prevents stopped or
+// held jobs from starting.
 func (c *claims) follow(told []store.Directive) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -136,7 +136,7 @@ func (c *claims) stop(f store.Fence) {
 	c.jobs[f.ID] = h
 }
 
-// forget drops a claim of which no outcome will be written.
+// forget drops a claim for which no outcome will be written.
 func (c *claims) forget(f store.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -165,10 +165,10 @@ func (c *claims) lose(f store.Fence) {
 	}
 }
 
-// loseAll gives every claim up: others have taken the jobs, or will. What has not started never will. A job whose
-// handler runs stays held until the handler has ended, whether that heeds its context or not: should the
-// lease turn out to be whole after all, it must not be given back, and run again, beside itself. What has
-// ended stays until the database has taken its outcome, or refused it.
+// loseAll gives up every claim, because other workers have taken the jobs or will. Jobs that have not started never
+// will. A running job stays in the map until its handler returns, even if the handler ignores its context: if the lease
+// turns out to be valid, the job must not be released and run twice at once. A finished job stays until the database
+// has accepted or refused its outcome.
 func (c *claims) loseAll(why error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -195,8 +195,8 @@ func (c *claims) open() []store.Fence {
 	return out
 }
 
-// loseGone gives up claims that the database no longer knows: a restore made the finalizer wait again, or
-// others have taken the job. What has not started never will.
+// loseGone gives up claims that no longer exist in the database, because a restore made the finalizer wait again or the
+// job was taken from this worker. Jobs that have not started never will.
 func (c *claims) loseGone(gone []store.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,7 +213,7 @@ func (c *claims) loseGone(gone []store.Fence) {
 	}
 }
 
-// unwritten is how many jobs have ended whose outcomes are on their way.
+// unwritten returns the number of finished jobs whose outcomes are not yet written.
 func (c *claims) unwritten() (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -233,7 +233,8 @@ func (c *claims) holds(f store.Fence) bool {
 	return ok && h.seq == f.Seq
 }
 
-// unheeding lists the contexts that had ended when it was asked the last time, and whose handlers run still: each once.
+// unheeding returns the contexts that had already ended at the previous call and whose handlers are still running. Each
+// is returned only once.
 func (c *claims) unheeding() (out []context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -255,7 +256,7 @@ func (c *claims) unheeding() (out []context.Context) {
 	return out
 }
 
-// running lists the jobs whose handlers run, ascending: one of which several do as often as that.
+// running returns the job id of each running handler, in ascending order. An id can appear more than once.
 func (c *claims) running() []tree.ID {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,27 +11,27 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// attempt is what classification needs to know of an ended attempt.
+// attempt holds the information needed to classify a finished attempt.
 type attempt struct {
 	claim    *store.Claim
 	handler  *handler
 	info     *JobInfo
 	result   []byte  // JSON; nil: none
-	skipped  string  // why its guard did not let it run; "": it did
-	declined goAhead // goBack or goLater: its handler was not to begin
+	skipped  string  // the guard's reason for skipping the job; "": not skipped
+	declined goAhead // goBack or goLater if the handler was not allowed to start
 	err      error   // what the handler returned
 	panicked bool
 	stack    string
-	inFlight string        // once-only steps that the attempt ended in the middle of; "": none
-	cause    error         // context.Cause of the handler's context when it returned, if that had ended
-	leave    func()        // reports to the job's circuit; nil: it has none, or did not let the job run
+	inFlight string        // once-only steps in progress when the attempt ended; "": none
+	cause    error         // context.Cause of the handler's context when the handler returned
+	leave    func()        // reports to the job's circuit; nil: no circuit, or it postponed the job
 	held     time.Duration // since the claim, which is when AgeLeft was measured
 	backoff  tree.Backoff
 }
 
-// classify turns a failed attempt into the outcome to record. In order of precedence: a once-only step in
-// flight; control errors, anywhere in the chain; errors that no retry can mend; the worker's shutdown, which
-// costs no attempt; all others are ordinary failures, the handler's own timeouts and cancellations included.
+// classify turns a failed attempt into the outcome to record. In order of precedence, it checks for a once-only step in
+// flight, a control error anywhere in the chain, an error that no retry can fix, and a worker shutdown, which does not
+// consume an attempt. Anything else is an ordinary failure, including the handler's own timeouts and cancellations.
 func classify(a *attempt) store.Ending {
 	e := store.Ending{Fence: a.claim.Fence, ParentID: a.claim.ParentID, Round: a.claim.Round}
 	text := errorText(a.err)
@@ -42,7 +42,7 @@ func classify(a *attempt) store.Ending {
 		return deadLetter(e, tree.ReasonEffectInFlight, a.outcome())
 	}
 	var c *control
-	if !a.panicked { // a panic asks for nothing, whatever its value holds
+	if !a.panicked { // control errors in a panic value are ignored
 		c = findControl(a.err)
 	}
 	var undecodable *undecodableError
@@ -58,7 +58,7 @@ func classify(a *attempt) store.Ending {
 			return deadLetter(e, tree.ReasonAgeSpent, tree.OutcomePutOff)
 		}
 		e.End, e.Delay, e.Error, e.Circuit = store.EndSnoozed, c.delay, "", c.circuit
-		if a.claim.HasAge { // the line may be longer than that
+		if a.claim.HasAge { // the circuit's backlog may extend past the job's maximum age
 			e.Delay = min(e.Delay, max(a.claim.AgeLeft-a.held, 0))
 		}
 		return e
@@ -92,8 +92,8 @@ func classify(a *attempt) store.Ending {
 	return e
 }
 
-// finished reports whether a handler whose context has ended still came to a result or a decision of its own. Any other
-// error may only be a consequence of that end, and so is a decision that wraps the context's error.
+// finished reports whether a handler whose context has ended still reached a result or a decision of its own. Any other
+// error may just be a consequence of the cancellation, as is a decision that wraps the context's error.
 func (a *attempt) finished() bool {
 	if a.err == nil {
 		return true
@@ -109,7 +109,7 @@ func (a *attempt) finished() bool {
 	return as(a.err, &badResult)
 }
 
-// outcome says how an attempt failed that was not ended by its own say.
+// outcome returns how an attempt failed: by a panic, a timeout or an error.
 func (a *attempt) outcome() tree.Outcome {
 	switch {
 	case a.panicked:
@@ -138,7 +138,7 @@ func as[T error](err error, into *T) bool {
 	})
 }
 
-// errorText is err.Error(), whatever that does.
+// errorText returns err.Error(), tolerating a nil error and a panic.
 func errorText(err error) (text string) {
 	if err == nil {
 		return ""
@@ -159,9 +159,8 @@ func endedBy(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// whyEnded is the error of a call that the end of its context cut short. It matches both ctx.Err(), which
-// callers look for, and the cause, which says more: an errgroup's context ends with the error of another of
-// its functions, a handler's with its timeout.
+// whyEnded returns the error for a call interrupted by its context. It matches both ctx.Err(), which callers check for,
+// and the more informative cause, such as a handler's timeout or the error of another function in an errgroup.
 func whyEnded(ctx context.Context) error {
 	err, cause := ctx.Err(), context.Cause(ctx)
 	if errors.Is(cause, err) {

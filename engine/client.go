@@ -20,12 +20,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ClientConfig configures a client. The zero value is fit for use.
+// ClientConfig configures a client. The zero value is ready to use.
 type ClientConfig struct {
-	Schema string // of Coppice's tables; "": store.DefaultSchema
-	// Logger is also that of its workers, unless they have their own; nil: logs nothing, not even that a job is dead.
-	// Up to 50 jobs that died have a line in 30 seconds; of more the last has one when these are over, or the worker
-	// stops, with the number of the others as failures_since. The dead-letter queue has them all.
+	Schema string // the schema of Coppice's tables; empty means store.DefaultSchema
+	// Logger is used by the client and by those of its workers that have none of their own. Nil disables logging, even
+	// of dead jobs.
+	//
+	// Up to 50 dead jobs are logged per 30 seconds. If more die, the last is logged when that interval ends or the
+	// worker stops, with the number omitted as failures_since. All of them are in the dead-letter queue.
 	Logger *slog.Logger
 }
 
@@ -41,15 +43,15 @@ type Client struct {
 	shares *inserts
 
 	made    time.Time
-	resetAt atomic.Int64 // when the pool was told to connect anew, in nanoseconds since made; 0: it was not
-	silence silence      // of the database, to inserts
+	resetAt atomic.Int64 // time of the last pool reset, in nanoseconds since made; 0: never
+	silence silence      // how long inserts have had no response
 
 	mu     sync.Mutex
 	wakers map[*Worker]struct{} // workers of this process, woken without a round trip; guarded by mu
 }
 
-// NewClient returns a client on a pool, which the caller closes. It does no I/O. Errors: a nil pool, or a
-// schema name that PostgreSQL would not take.
+// NewClient returns a client that uses pool, which the caller must close. It performs no I/O. It returns an error if
+// pool is nil or the schema name is not valid in PostgreSQL.
 func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 	st, err := store.New(pool, config.Schema)
 	if err != nil {
@@ -71,11 +73,12 @@ func (c *Client) Close(ctx context.Context) error { return c.notes.flush(ctx) }
 // Store returns the store that the client works on.
 func (c *Client) Store() *store.Store { return c.store }
 
-// InTx returns an inserter that works in the caller's transaction: jobs exist, and parents are sealed, when
-// it commits. Workers find them within their poll interval, or at once if [Client.Wake] is called after the
-// commit. A refused insert leaves the transaction usable; an error of the database itself may abort it, like
-// that of any statement. In isolation levels above READ COMMITTED, a dedup key that is held by a job which
-// the transaction cannot see is a serialization failure (40001).
+// InTx returns an inserter that uses the caller's transaction: inserts and seals take effect when it commits. Workers
+// find the jobs within their poll interval, or immediately if [Client.Wake] is called after the commit.
+//
+// A refused insert leaves the transaction usable; a database error may abort it, as with any statement. At isolation
+// levels above READ COMMITTED, a dedup key held by a job that the transaction cannot see causes a serialization failure
+// (40001).
 func (c *Client) InTx(tx pgx.Tx) Inserter {
 	if tx == nil {
 		return Inserter{client: c, noTx: true}
@@ -83,7 +86,7 @@ func (c *Client) InTx(tx pgx.Tx) Inserter {
 	return Inserter{client: c, tx: store.PgxTx(tx)}
 }
 
-// InSQLTx is [Client.InTx] for a transaction of database/sql, with any driver for PostgreSQL.
+// InSQLTx is like [Client.InTx] for a database/sql transaction, with any PostgreSQL driver.
 func (c *Client) InSQLTx(tx *sql.Tx) Inserter {
 	if tx == nil {
 		return Inserter{client: c, noTx: true}
@@ -91,15 +94,15 @@ func (c *Client) InSQLTx(tx *sql.Tx) Inserter {
 	return Inserter{client: c, tx: store.SQLTx(tx)}
 }
 
-// resetEvery is how often a client has its pool connect anew at most.
+// resetEvery is the minimum interval between pool resets by one client.
 const resetEvery = time.Second
 
-// unanswered has the pool connect anew if err says that the database did not answer in time: where one
-// connection has gone dark the others have too, and to find that out costs as long for each of them.
+// unanswered resets the pool if err is a database timeout. If one connection was silently dropped, the others were too,
+// and each would take another timeout to detect.
 func (c *Client) unanswered(err error) {
 	if !pgconn.Timeout(err) {
-		// The pool asks connections that were idle whether they are there, and says no more of the silence
-		// than of a long line. But a line there is only where all connections are taken.
+		// The pool pings idle connections, and an unanswered ping gives the same error as a long wait for a free
+		// connection. The latter is possible only if the pool is exhausted.
 		if !errors.Is(err, context.DeadlineExceeded) || c.store.PoolExhausted() {
 			return
 		}
@@ -110,9 +113,9 @@ func (c *Client) unanswered(err error) {
 	}
 }
 
-// inserted notes whether an insert that began at a time was answered. How long that may take its caller
-// says, who may have little patience with a server that is only slow, or no time left: the pool connects anew
-// once inserts have waited for silentFor, and nobody was answered meanwhile.
+// inserted records whether an insert got a response. One timeout proves little, because the caller's deadline may be
+// short or already past. The pool is therefore reset only after inserts have waited for silentFor with no response to
+// any of them.
 func (c *Client) inserted(began time.Time, err error) {
 	heard := err == nil || !pgconn.Timeout(err) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled)
 	if c.silence.after(began.Sub(c.made), time.Since(c.made), heard) >= silentFor {
@@ -120,18 +123,18 @@ func (c *Client) inserted(began time.Time, err error) {
 	}
 }
 
-// silentFor is how long the database must be silent to inserts until their connections are taken to be dark.
+// silentFor is how long inserts must go without a response before their connections are presumed dead.
 const silentFor = time.Second
 
-// silence is for how long inserts have waited since one was answered. Its times are since the client was made.
+// silence tracks how long inserts have waited since the last response. Its times are relative to the client's creation.
 type silence struct {
 	mu     sync.Mutex    // protects following fields
-	heard  time.Duration // when one was answered last
-	until  time.Duration // up to when waited is counted: inserts wait side by side
+	heard  time.Duration // time of the last response
+	until  time.Duration // end of the time counted in waited, so that concurrent waits count once
 	waited time.Duration
 }
 
-// after adds an insert, and returns how long the silence is by now; 0 if somebody was answered since it began.
+// after records an insert and returns the total silence, or 0 if any insert got a response since this one began.
 func (s *silence) after(began, ended time.Duration, heard bool) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,7 +153,7 @@ func (s *silence) after(began, ended time.Duration, heard bool) time.Duration {
 // workers find the jobs within their poll interval.
 func (c *Client) Wake(queues ...string) { c.signal(queues, (*lane).wake) }
 
-// ended tells those who wait for jobs that they have ended: in this process directly, in others by a hint.
+// ended notifies waiters that the jobs have ended: directly in this process, and by NOTIFY in others.
 func (c *Client) ended(ids []tree.ID) {
 	if len(ids) > 0 {
 		c.waits.ended(ids...)
@@ -170,15 +173,15 @@ func (c *Client) removeWaker(w *Worker) {
 	delete(c.wakers, w)
 }
 
-// Inserter inserts jobs, adds children to open ones and seals them, in transactions of its own or in the
-// caller's. Get one from a [Client]; the zero value, and that of a nil transaction, returns errors.
+// Inserter inserts jobs, adds children to open jobs and seals them, in its own transactions or in the caller's. Get one
+// from a [Client]. The zero value and an Inserter for a nil transaction return errors.
 type Inserter struct {
 	client *Client
-	tx     store.Tx // nil: its own
-	noTx   bool     // the caller's was nil: outside of it nothing may be inserted
+	tx     store.Tx // nil: uses its own transactions
+	noTx   bool     // the caller passed a nil transaction; nothing may be inserted without one
 }
 
-// usable says why nothing can be written.
+// usable returns an error if the inserter cannot write.
 func (i Inserter) usable() error {
 	switch {
 	case i.client == nil:
@@ -191,46 +194,45 @@ func (i Inserter) usable() error {
 
 // Receipt is the result of inserting one node.
 type Receipt struct {
-	// ID is the job's id; of a tree, the root's. Of a duplicate it is that of the live job that holds the
-	// key.
+	// ID is the id of the job, or of the tree's root. For a duplicate, it is the id of the live job that holds the key.
 	ID tree.ID
-	// Duplicate: a live job held the dedup key, so nothing was inserted.
+	// Duplicate is true if a live job held the dedup key, so nothing was inserted.
 	Duplicate bool
-	// Closing: that job is being cancelled or stopped, and will not run again. To have the work done all the
-	// same, insert it again when that one has ended ([Wait]).
+	// Closing is true if the key's holder is being cancelled or stopped and will not run again. To get the work done,
+	// insert the job again after the holder has ended ([Wait]).
 	Closing bool
-	// Stalled: that job waits, and a dead letter holds its tree up. The key stays held, and all that is inserted with it a
-	// duplicate, until the dead letter is retried or deleted.
+	// Stalled is true if the key's holder is waiting and a dead letter blocks its tree. Every insert with that key is a
+	// duplicate until the dead letter is retried or deleted.
 	Stalled bool
-	// Replaced: a live job held the dedup key, and was replaced in place (tree.Replace).
+	// Replaced is true if a live job held the dedup key and was replaced in place (tree.Replace).
 	Replaced bool
-	// Signal says whether workers are told of what was inserted.
+	// Signal reports whether workers were notified of the new jobs.
 	Signal Signal
-	// Skipped are nodes of a tree that were left out because live jobs hold their dedup keys (tree.Skip).
+	// Skipped lists the nodes that were left out of the tree because live jobs hold their dedup keys (tree.Skip).
 	Skipped []SkippedNode
-	// IDs are the ids of the node and everything below it, in preorder: each node before its children, each
-	// branch whole before the next. 0 for a node that was skipped. A duplicate has the holder's id alone.
+	// IDs lists the ids of the node and its descendants in preorder: each node before its children, and each branch
+	// before the next. Skipped nodes have id 0. For a duplicate, it contains only the holder's id.
 	IDs []tree.ID
 }
 
-// SkippedNode is a node that was left out of its tree, with all that was below it.
+// SkippedNode is a node that was left out of its tree, along with its descendants.
 type SkippedNode struct {
-	Path string  // as tree.Plan.Path gives it
+	Path string  // as returned by tree.Plan.Path
 	Key  string  // its dedup key
 	ID   tree.ID // the live job that holds the key
-	// Closing and Stalled say of that job what they do in a [Receipt].
+	// Closing and Stalled describe the key's holder, as in [Receipt].
 	Closing, Stalled bool
 }
 
-// DuplicateError refuses a tree, whole, because a live job holds the dedup key of one of its nodes.
+// DuplicateError is returned when a whole tree is refused because a live job holds the dedup key of one of its nodes.
 type DuplicateError = store.DuplicateError
 
 // Insert inserts a job, or a whole tree, in one transaction. All limits are checked before anything is
 // written. If a live job holds the dedup key of a single job, nothing is inserted and the [Receipt] names
 // that job; a tree with such a node is refused (see [tree.OnDuplicate] for other policies).
 //
-// Errors: [*tree.InvalidError], [*DuplicateError], *migrations.MissingError, or the database's. If the
-// connection broke, the job may or may not exist; with a dedup key it is safe to insert it again.
+// Errors: [*tree.InvalidError], [*DuplicateError], *migrations.MissingError, or a database error. If the connection
+// broke, the job may or may not exist; with a dedup key it is safe to insert it again.
 //
 // Once the insert has been sent, only ctx limits the wait for the answer. Give ctx a deadline if the network may
 // drop connections silently.
@@ -304,7 +306,7 @@ func receipts(plan *tree.Plan, rows []store.Inserted) []Receipt {
 		}
 		r := Receipt{ID: rows[from].ID, Duplicate: rows[from].Duplicate, Closing: rows[from].Closing, Stalled: rows[from].Stalled, Replaced: rows[from].Replaced}
 		for i := from + 1; i < to && !r.Duplicate; i++ {
-			if rows[i].Duplicate { // below a root that was inserted: it was skipped
+			if rows[i].Duplicate { // a duplicate below an inserted root was skipped
 				r.Skipped = append(r.Skipped, SkippedNode{plan.Path(i), plan.Specs[i].DedupKey, rows[i].ID, rows[i].Closing, rows[i].Stalled})
 				ids[i] = 0
 			}

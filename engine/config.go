@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Defaults of a worker.
+// Default values for [WorkerConfig] and [QueueConfig].
 const (
 	DefaultMaxRunning   = 100
 	DefaultPollInterval = time.Second
@@ -21,50 +21,52 @@ const (
 
 // QueueConfig says how a worker serves one queue.
 type QueueConfig struct {
-	// MaxRunning is how many jobs of the queue this worker runs at once, 1 to 10,000; 0: DefaultMaxRunning.
+	// MaxRunning is how many of the queue's jobs this worker runs at once, from 1 to 10,000. Zero means
+	// DefaultMaxRunning.
 	MaxRunning int
 }
 
 // WorkerConfig configures a worker. The zero value serves the default queue.
 type WorkerConfig struct {
-	// Queues are the queues to serve. Empty: tree.DefaultQueue alone.
+	// Queues are the queues to serve. Empty means only tree.DefaultQueue.
 	Queues map[string]QueueConfig
-	// Name identifies the process in lists, which show tree.MaxKindBytes of it. "": the host's name.
+	// Name identifies the process in lists. It is truncated to tree.MaxKindBytes. Empty means the host name.
 	Name string
-	// Sole promises that no two workers use this Name at once, as with the pods of a StatefulSet; several of
-	// one process need a Name each. That goes for workers that are not Sole too, and for the host's name, which
-	// those without a Name have. Jobs that a killed process was running are then taken back when the next
-	// worker of that name starts, instead of when the lease is over. It takes those of one that lives too. A Name
-	// over tree.MaxKindBytes is refused then.
+	// Sole declares that no two workers use this Name at the same time, as with the pods of a StatefulSet. The jobs of
+	// a killed process are then rescued when the next worker with that name starts, instead of when the lease expires.
+	//
+	// Jobs are taken from every other worker with that name, even one that is alive or does not set Sole. Workers in
+	// one process therefore need different names, and note that workers without a Name use the host name. With Sole, a
+	// Name that is empty or longer than tree.MaxKindBytes is rejected.
 	Sole bool
-	// PollInterval is how often an empty queue is asked for jobs if no wake-up comes, 10 ms to an hour.
-	// Polling finds every job; wake-ups only find it sooner. 0: DefaultPollInterval, or 10 ms times the
-	// number of queues if that is longer, unless PollOnly is set.
+	// PollInterval is how often an empty queue is polled if no wake-up arrives, from 10 ms to an hour. Polling finds
+	// every job; wake-ups only find it sooner. Zero means DefaultPollInterval, or 10 ms per queue if that is longer and
+	// PollOnly is not set.
 	PollInterval time.Duration
-	// PollOnly does without LISTEN and its connection, for PgBouncer in transaction mode.
+	// PollOnly disables LISTEN and its connection, for use with PgBouncer in transaction mode.
 	PollOnly bool
-	// Lease is how long the worker may fail to reach the database before its jobs are taken back, 1 s to an
-	// hour; 0: DefaultLease.
+	// Lease is how long the worker may fail to reach the database before its jobs are rescued, from 1 s to an hour.
+	// Zero means DefaultLease.
 	Lease time.Duration
-	// RenewInterval is how often the lease is renewed, 100 ms to half of Lease; 0: a third of Lease.
+	// RenewInterval is how often the lease is renewed, from 100 ms to half of Lease. Zero means a third of Lease.
 	RenewInterval time.Duration
-	// Grace is how long Stop lets handlers run before it cancels their contexts; 0: DefaultGrace; negative:
-	// it cancels them at once.
+	// Grace is how long Stop lets handlers run before it cancels their contexts. Zero means DefaultGrace; a negative
+	// value cancels them immediately.
 	Grace time.Duration
-	// Timeout of jobs that set none and whose handler's registration sets none; 0: tree.DefaultTimeout;
-	// tree.NoTimeout: none.
+	// Timeout applies if neither the job nor its handler's registration sets one. Zero means tree.DefaultTimeout;
+	// tree.NoTimeout disables it.
 	Timeout time.Duration
-	// Backoff of jobs that set none and whose handler's registration sets none; nil: tree.DefaultBackoff.
+	// Backoff applies if neither the job nor its handler's registration sets one. Nil means tree.DefaultBackoff.
 	Backoff *tree.Backoff
-	// MaxResultBytes limits a result's JSON, 1 to 64 MiB; 0: tree.MaxResultBytes.
+	// MaxResultBytes limits the size of a result's JSON, from 1 byte to 64 MiB. Zero means tree.MaxResultBytes.
 	MaxResultBytes int
-	// Middleware wraps every attempt, the first outermost.
+	// Middleware wraps every attempt. The first element is the outermost.
 	Middleware []Middleware
-	// Logger; nil: the client's.
+	// Logger receives the worker's log output. Nil means the client's logger.
 	Logger *slog.Logger
 }
 
-// withDefaults fills in what is zero and reports everything that is wrong, at once.
+// withDefaults replaces zero fields with their defaults and returns all validation errors together.
 func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	var wrong []error
 	complain := func(format string, a ...any) { wrong = append(wrong, fmt.Errorf(format, a...)) }
@@ -109,7 +111,7 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	}
 	backoff := tree.DefaultBackoff()
 	if c.Backoff != nil {
-		backoff = *c.Backoff // which the caller may change for the next worker
+		backoff = *c.Backoff // a copy, because the caller may change it for the next worker
 	}
 	if err := backoff.Check(); err != nil {
 		complain("Backoff: %w", err)
@@ -145,24 +147,23 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	return c, nil
 }
 
-// patience is how long to wait for an answer of the database at the given try, from 0: a third of the lease, or
-// longestFirst, doubled with each try up to eight times, for the server may only be slow. Without a limit, one
-// connection that went dark would keep outcomes from being written although the others work.
+// patience returns the timeout of a database call on the given try, numbered from 0. It starts at a third of the lease,
+// limited to between one second and longestFirst, and doubles with each try up to a factor of eight, because the server
+// may just be slow. Without a timeout, one dead connection would block outcomes although the others work.
 func (c *WorkerConfig) patience(try int) time.Duration {
 	return max(c.beatWithin(), time.Second) << min(try, maxPatience)
 }
 
-// beatWithin is how long a beat may take.
+// beatWithin returns the timeout of a heartbeat.
 func (c *WorkerConfig) beatWithin() time.Duration { return min(c.Lease/3, longestFirst) }
 
-// longestFirst bounds the first wait, however long the lease is: a connection that went dark is as dark then.
+// longestFirst caps the first timeout: a long lease is no reason to wait longer on a dead connection.
 const longestFirst = 10 * time.Second
 
-// askEvery, times the number of queues, is the shortest default poll interval: it makes a hundred polls a
-// second.
+// askEvery times the number of queues is the shortest default poll interval, which allows 100 polls per second.
 const askEvery = 10 * time.Millisecond
 
-// maxPatience is the number of tries after which patience grows no more.
+// maxPatience is the number of tries after which patience stops growing.
 const maxPatience = 3
 
 // setDefault sets a zero value to its default.

@@ -11,46 +11,45 @@ import (
 )
 
 const (
-	// slowClaim and slowJob are from when a claim counts as slow: so much, and so much for each job that it
-	// brought. It walks entries of the index that are dead but not gone, as it does while some old
-	// transaction holds its snapshot open. To claim a job takes 20 to 40 µs.
+	// slowClaim, plus slowJob for each job returned, is the duration above which a claim counts as slow. Such a claim
+	// is scanning dead index entries, which remain while an old transaction holds its snapshot. Claiming a job normally
+	// takes 20 to 40 µs.
 	slowClaim = 4 * time.Millisecond
 	slowJob   = 60 * time.Microsecond
-	// everywhereShare bounds the share of its time that a lane spends on slow claims that look everywhere:
-	// one part in so many.
+	// everywhereShare limits slow full searches to 1/everywhereShare of a lane's time.
 	everywhereShare = 10
-	// firstSkip and maxSkip bound how long a lane may do without one: the first after a single slow claim,
-	// for which a busy disk may be to blame. With each that follows it is twice as long.
+	// firstSkip and maxSkip limit how long a lane goes without a full search. The limit is firstSkip after one slow
+	// claim, which may just be due to a busy disk, and doubles with each further one up to maxSkip.
 	firstSkip = time.Second
 	maxSkip   = time.Minute
-	// lateness is how much later than a job that came after it a job may be seen, since its transaction took longer.
+	// lateness is how long after a newer job an older one may become visible, because its transaction took longer.
 	lateness = time.Second
-	// maxPriorities and maxKnown bound the ranges of one claim, maxWaiting the places that are remembered for the next ones.
+	// maxPriorities and maxKnown limit the ranges of one claim. maxWaiting limits the positions kept for later claims.
 	maxPriorities = 32
 	maxKnown      = 1_000
 	maxWaiting    = 10_000
 )
 
-// cursor decides which part of a queue the claims of a lane search (docs/internals.md, Claim: the cursor).
-// Normally that is all of it. If that becomes slow, because an old snapshot keeps dead index entries, they
-// start behind the last job taken.
+// cursor decides which part of a queue a lane's claims search (docs/internals.md, Claim: the cursor). Normally they do
+// a full search, from the front of the queue. If that becomes slow because an old snapshot retains dead index entries,
+// they start after the last job claimed.
 type cursor struct {
-	last  map[int16]store.Position // the last job taken of each priority
-	till  time.Duration            // since the worker's start: until then claims look behind last; 0: everywhere
-	short bool                     // the last claim brought fewer jobs than it asked for
-	slows int                      // claims in a row that looked everywhere and were slow
-	dense time.Time                // jobs due before are so many that it is slow to go back for those that come late
-	told  []store.Position         // known jobs that the last claim was told of
+	last  map[int16]store.Position // the last job claimed at each priority
+	till  time.Duration            // since the worker's start: claims use last until then; 0: full searches
+	short bool                     // the last claim returned fewer jobs than requested
+	slows int                      // consecutive slow full searches
+	dense time.Time                // jobs due before this time are too many to rescan for late arrivals
+	told  []store.Position         // known jobs passed to the last claim
 	scout scouting
 }
 
-// behind says whether claims look behind what was taken last, and not everywhere.
+// behind reports whether claims start after the last job claimed instead of doing a full search.
 func (c *cursor) behind(now time.Duration) bool { return now < c.till || c.scout.active() }
 
-// over says whether it is time to look everywhere again, by a claim or by the scout that follows it.
+// over reports whether a full search is due, either by a claim or by the scout that follows it.
 func (c *cursor) over(now time.Duration) bool { return c.overIn(now) <= 0 }
 
-// overIn is the time until then.
+// overIn returns the time until the next full search is due.
 func (c *cursor) overIn(now time.Duration) time.Duration {
 	switch {
 	case c.scout.active() && c.scout.out == nil:
@@ -61,7 +60,7 @@ func (c *cursor) overIn(now time.Duration) time.Duration {
 	return math.MaxInt64
 }
 
-// ranges are where the next claim looks; nil: everywhere.
+// ranges returns the ranges that the next claim searches, or nil for a full search.
 func (c *cursor) ranges(now time.Duration, k *known) []store.Range {
 	select {
 	case r := <-c.scout.out:
@@ -86,7 +85,7 @@ func (c *cursor) ranges(now time.Duration, k *known) []store.Range {
 			out = c.between(out, int16(next), p-1)
 		}
 		from := c.last[p]
-		if c.short && from.RunAt.After(c.dense) { // others may have been on their way when it was taken
+		if c.short && from.RunAt.After(c.dense) { // earlier jobs may have been uncommitted at the last claim
 			from.RunAt, from.ID = from.RunAt.Add(-lateness), 0
 		}
 		for _, place := range places {
@@ -116,8 +115,7 @@ func (c *cursor) between(out []store.Range, first, last int16) []store.Range {
 	return out
 }
 
-// missed are the known jobs that the last claim was told of and did not come to, since the jobs before them
-// were enough for it.
+// missed returns the known jobs that the last claim was given but did not reach, because earlier jobs filled it.
 func (c *cursor) missed(jobs []store.Claim, asked int) []store.Position {
 	if len(jobs) == 0 || len(jobs) < asked {
 		return nil
@@ -126,7 +124,7 @@ func (c *cursor) missed(jobs []store.Claim, asked int) []store.Position {
 	return slices.DeleteFunc(slices.Clone(c.told), func(p store.Position) bool { return p.Compare(last) <= 0 })
 }
 
-// took notes what a claim of up to asked jobs brought, in the queue's order, when it ended and how long it took.
+// took records the result of a claim for up to asked jobs: the jobs in queue order, its end time and its duration.
 func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) {
 	everywhere := !c.behind(ended - took)
 	slow := took > slowClaim+time.Duration(len(jobs))*slowJob
@@ -154,7 +152,8 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 		if !ok && c.scout.active() && (c.scout.narrow || len(c.last) == maxPriorities) {
 			continue
 		}
-		if everywhere || !ok || was.Compare(p) < 0 { // else it brought finalizers alone: what was behind them is gone
+		// Otherwise the claim returned only finalizers, and the jobs between them and the cursor are gone.
+		if everywhere || !ok || was.Compare(p) < 0 {
 			c.last[p.Priority] = p
 		}
 	}
@@ -173,9 +172,9 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 	c.stayBehind(ended, took)
 }
 
-// failed notes a claim that brought no answer. The next one looks everywhere, because what this one was told of may still be there. The exception is
-// a look everywhere that has grown slow until the server cut it off: to repeat that would stop the queue for as long as the snapshot is held.
-// While the scout is active, it looks in place of the claim.
+// failed records a failed claim. The next one does a full search, because the known jobs given to this one may still be
+// ready. The exception is a full search that grew slower until it was cancelled: repeating it would block the queue for
+// as long as the snapshot is held. While the scout is active, it does the search instead.
 func (c *cursor) failed(cutOff bool, ended, took time.Duration) {
 	everywhere := !c.behind(ended - took)
 	c.till = 0
@@ -188,34 +187,35 @@ func (c *cursor) failed(cutOff bool, ended, took time.Duration) {
 	}
 }
 
-// stayBehind follows a slow look everywhere.
+// stayBehind postpones the next full search after a slow one.
 func (c *cursor) stayBehind(ended, took time.Duration) {
 	c.till = ended + skipAfter(took, c.slows)
 	c.slows++
 }
 
-// skipAfter is how long a lane does without a look everywhere after a slow one, which followed so many other slow ones.
+// skipAfter returns how long to postpone the next full search, given the duration of a slow one and the number of
+// consecutive slow ones before it.
 func skipAfter(took time.Duration, slows int) time.Duration {
 	return min(took*(everywhereShare-1), longestSkip(slows))
 }
 
-// longestSkip doubles n times, from firstSkip up to maxSkip.
+// longestSkip returns firstSkip doubled n times, capped at maxSkip.
 func longestSkip(n int) time.Duration { return min(firstSkip<<min(n, 6), maxSkip) }
 
-// known are the positions of finalizers that this worker's settles made ready. A finalizer is as old as its
-// tree, so it stands in front of what is claimed now, and a claim that does not search the whole queue must
-// be told where. The jobs that the scout finds are added to them.
+// known holds the positions of finalizers that this worker's settles made ready, and of jobs that the scout found. A
+// finalizer is as old as its tree, so it sorts before the cursor, and a claim that does not search the whole queue
+// needs its position.
 type known struct {
 	mu     sync.Mutex // protects following fields
 	places []store.Position
-	lost   bool // there were too many: the next claim has to look everywhere
+	lost   bool // places overflowed, so the next claim must do a full search
 }
 
 func (k *known) add(places []store.Position) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.places = append(k.places, places...)
-	if len(k.places) > maxWaiting { // nobody claims
+	if len(k.places) > maxWaiting { // the lane is not claiming
 		k.places, k.lost = nil, true
 	}
 }
@@ -227,8 +227,7 @@ func (k *known) merge(places []store.Position) {
 	k.places = store.FirstPositions(append(k.places, places...), maxScouted+maxKnown)
 }
 
-// take returns the first of them in the queue's order, at most maxKnown, and leaves the others for the next
-// claim. It returns false if some are missing.
+// take removes and returns up to maxKnown positions, in queue order. It returns false if some were lost to an overflow.
 func (k *known) take() ([]store.Position, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -239,7 +238,7 @@ func (k *known) take() ([]store.Position, bool) {
 	return out, all
 }
 
-// clear is for a claim that looks everywhere: it will find all that there is.
+// clear discards the positions before a full search, which does not need them.
 func (k *known) clear() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

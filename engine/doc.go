@@ -1,5 +1,5 @@
-// Package engine is Coppice at work: a [Client] inserts jobs and trees of jobs, a [Registry] knows the
-// handlers of their kinds, and a [Worker] claims, runs and settles them.
+// Package engine inserts and runs jobs. A [Client] inserts jobs and trees of jobs, a [Registry] maps their kinds to
+// handlers, and a [Worker] claims, runs and settles them.
 //
 //	reg := engine.NewRegistry()
 //	engine.MustWork(reg, func(ctx context.Context, job *engine.Job[Resize]) (Size, error) { ... })
@@ -15,12 +15,11 @@
 //
 //	summary, err := engine.Wait[Summary](ctx, client, receipt.ID) // in this process, or in another
 //
-// A job runs at least once: a handler whose worker dies, or whose outcome could not be written before its
-// lease ended, runs again. An outcome is recorded at most once. A handler says more than success or failure
-// through the errors it returns: [Fatal], [RetryAfter], [Snooze], [Cancel]; and with [FanOut] it gives its
-// job children. A step that must not be repeated is an [Effect]; a [Circuit] puts jobs off while what they
-// depend on is down.
+// A job runs at least once: it runs again if its worker dies or cannot write the outcome before the lease expires. An
+// outcome is recorded at most once. A handler controls its job by returning [Fatal], [RetryAfter], [Snooze] or
+// [Cancel], and adds children with [FanOut]. An [Effect] protects a step that must not be repeated, and a [Circuit]
+// postpones jobs while their dependency is down.
 //
-// What does not live here: SQL (package store), the description of jobs (package tree), the dead-letter
-// queue's verbs (package dlq), upkeep (package reaper).
+// What does not live here: SQL (package store), the description of jobs (package tree), operations on dead letters
+// (package dlq) and maintenance (package reaper).
 package engine

@@ -22,35 +22,35 @@ type EffectClass string
 
 // The classes of effects.
 const (
-	// Once: the step must not be repeated. Its start and its result are recorded.
+	// Once marks a step that must not be repeated. Its start and its result are recorded.
 	Once EffectClass = "once"
-	// Idempotent: the step may be repeated. Nothing is recorded.
+	// Idempotent marks a step that may be repeated. Nothing is recorded.
 	Idempotent EffectClass = "idempotent"
-	// ReadOnly: the step changes nothing. Nothing is recorded.
+	// ReadOnly marks a step that changes nothing. Nothing is recorded.
 	ReadOnly EffectClass = "read_only"
 )
 
-// Effect runs a step of a handler that acts on the outside world, such as charging a card. ctx is the
-// handler's, or made from it. The name identifies the step within the job; it has no ", " in it.
+// Effect runs a step of a handler that acts on the outside world, such as charging a card. ctx must be the handler's
+// context or derived from it. The name identifies the step within the job and must not contain ", ".
 //
 // Before a step of class [Once] a marker is written to the job, and is on disk before f begins. If f returns
 // no error, its result is recorded and the step is done: later attempts get the same result, and do not run
 // f.
 //
-// If the attempt ends in any other way, nobody knows whether the step was done, and the job goes to the
-// dead-letter queue as [tree.ReasonEffectInFlight] instead of being retried. That includes errors of any
-// kind (also [Snooze], [Cancel] and [FanOut]), panics, timeouts, a shutdown and the death of the worker.
-// There are two exceptions: if f returns [NotDone], the step did not happen and the job is retried as usual;
-// and if the handler returns nil, the job has completed.
+// If the attempt ends in any other way, it is unknown whether the step took effect, and the job goes to the dead-letter
+// queue as [tree.ReasonEffectInFlight] instead of being retried. That includes errors of any kind (even [Snooze],
+// [Cancel] and [FanOut]), panics, timeouts, a shutdown and the death of the worker. There are two exceptions: if f
+// returns [NotDone], the step did not happen and the job is retried as usual; and if the handler returns nil, the job
+// completes.
 //
 // A database that is restored from a backup, or whose standby takes over without synchronous replication, may have
 // forgotten the marker: the step then runs again.
 //
 // Steps of the other classes just run f.
 //
-// Errors before f has run: an invalid name; [ErrClaimLost], a [*StopError], or another cause with which the
-// context has ended; the database's. After that: those of f, and one for a result that cannot be stored,
-// which has at most [tree.MaxCheckpointBytes] as JSON.
+// Errors before f runs: an invalid name; [ErrClaimLost], a [*StopError] or another cause of the context ending; a
+// database error. Errors after that: the error from f, or a result that cannot be stored. The result is limited to
+// [tree.MaxCheckpointBytes] of JSON.
 func Effect[R any](ctx context.Context, class EffectClass, name string, f func(ctx context.Context) (R, error)) (R, error) {
 	if class == ReadOnly || class == Idempotent {
 		return f(ctx)
@@ -80,7 +80,7 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 		if raw, err = encode(result); err == nil && raw != nil {
 			err = tree.CheckJSON(raw, tree.MaxCheckpointBytes)
 		}
-		if err != nil { // it was done, and nobody would know with what result
+		if err != nil { // the step was done, but later attempts could not get its result
 			return result, fmt.Errorf("coppice: the step %q was done, but its result cannot be kept: %w", name, err)
 		}
 	}
@@ -90,7 +90,7 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 	return result, err
 }
 
-// Effect is the function [Effect] for steps without a result.
+// Effect is like the function [Effect], for steps without a result.
 func (j *JobInfo) Effect(ctx context.Context, class EffectClass, name string, f func(ctx context.Context) error) error {
 	_, err := Effect(context.WithValue(ctx, jobKey{}, j), class, name, func(ctx context.Context) (None, error) { return None{}, f(ctx) })
 	return err
@@ -112,14 +112,14 @@ func (e *notDoneError) Error() string {
 
 func (e *notDoneError) Unwrap() error { return e.err }
 
-// steps are the once-only steps of an attempt that have begun and are not known to have ended well.
+// steps tracks the once-only steps of an attempt that have begun and are not known to have succeeded.
 type steps struct {
-	writing  sync.Mutex // held while the database is told, so that it is told in order; protects names
+	writing  sync.Mutex // serializes the database writes; protects names
 	names    []string
-	inFlight atomic.Pointer[string] // names, joined, for who must not wait; nil: there are none
+	inFlight atomic.Pointer[string] // names, joined, for readers that must not block; nil: none
 }
 
-// set is for who holds writing.
+// set replaces the steps in flight. The caller must hold writing.
 func (s *steps) set(names []string) {
 	s.names = names
 	if len(names) == 0 {
@@ -130,8 +130,8 @@ func (s *steps) set(names []string) {
 	s.inFlight.Store(&joined)
 }
 
-// beginStep marks the job. It tries for as long as ctx lasts, for a marker whose answer was lost may be
-// there. If an earlier attempt did the step, it returns what came of it.
+// beginStep writes the step's marker. It retries until ctx ends, because a write whose response was lost may have
+// committed. If an earlier attempt completed the step, it returns the recorded result.
 func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, done bool, err error) {
 	if err := tree.CheckStep(name); err != nil {
 		return nil, false, fmt.Errorf("coppice: the name of a step %w", err)
@@ -145,7 +145,7 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 	var begun store.Begun
 	for try := 0; ; try++ {
 		if err := endedBy(ctx); err != nil {
-			if try > 0 { // it may be marked, and has not begun: left so, it would be taken for one that was interrupted
+			if try > 0 { // remove any marker from an earlier try, or the step would appear to have been interrupted
 				_ = j.tellEnd(name, j.steps.names, false, nil, "coppice: a once-only step has not begun, and may be marked as if it had")
 			}
 			return nil, false, err
@@ -186,7 +186,7 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 	return nil, false, nil
 }
 
-// endStep takes the marker away, if the step was done with what came of it.
+// endStep removes the step's marker and, if done is true, records its result.
 func (j *JobInfo) endStep(name string, done bool, result []byte) error {
 	j.steps.writing.Lock()
 	defer j.steps.writing.Unlock()
@@ -198,9 +198,9 @@ func (j *JobInfo) endStep(name string, done bool, result []byte) error {
 	return err
 }
 
-// tellEnd leaves the marker that there is still need for, of the steps in flight. It tries for as long as
-// the lease may hold, whatever has become of the handler's context: what is not written now is unknown for
-// ever. It logs what could not be written under the given message.
+// tellEnd records the end of a step and leaves only the steps in inFlight marked. It retries for the length of a lease,
+// regardless of the handler's context, because the step's outcome is lost unless it is written now. If it fails, it
+// logs message.
 func (j *JobInfo) tellEnd(name string, inFlight []string, done bool, result []byte, message string) error {
 	w := j.worker
 	deadline := w.sinceStart() + w.config.Lease

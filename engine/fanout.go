@@ -11,9 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// fannedOut writes the fan-out that the attempt ended in, if it did, and returns whether that settled it. It
-// works in the handler's slot: a worker makes no more children at once than it runs jobs. What is refused
-// becomes the attempt's error.
+// fannedOut writes the attempt's fan-out, if any, and reports whether that settled the attempt. It runs in the
+// handler's slot, so the number of slots limits concurrent fan-outs. A refusal becomes the attempt's error.
 func (w *Worker) fannedOut(a *attempt) bool {
 	c := findControl(a.err)
 	if a.panicked || c == nil || c.action != actFanOut {
@@ -34,19 +33,18 @@ func (w *Worker) fannedOut(a *attempt) bool {
 	return true
 }
 
-// badFanOutError says that the children cannot be inserted: asking for them again would not help.
+// badFanOutError means that the children cannot be inserted and that a retry would not help.
 type badFanOutError struct{ err error }
 
 func (e *badFanOutError) Error() string { return "fan-out refused: " + e.err.Error() }
 func (e *badFanOutError) Unwrap() error { return e.err }
 
-// fanOutEach is how long a fan-out may take for each of its jobs, beside the worker's patience: many times
-// what it does take. With less, one of a million would never be made where the database is slow, and be
-// tried for ever.
+// fanOutEach is the time per job added to a fan-out's timeout, many times what is normally needed. With less, a fan-out
+// of a million jobs on a slow database would time out and be retried forever.
 const fanOutEach = time.Millisecond
 
-// writeFanOut tries for as long as the database does not answer, or a lease long if the worker stops, like a
-// settle: the fence makes a fan-out that was made, and whose answer was lost, come back as lost.
+// writeFanOut writes a fan-out. Like a settle, it retries until the database responds or, if the worker is stopping,
+// for the length of a lease. The fence makes this safe: repeating a committed fan-out reports a lost claim.
 func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 	deadline := w.sinceStart() + w.config.Lease
 	for try := 0; ; try++ {
@@ -66,7 +64,9 @@ func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 			case !got.Lost:
 				w.log(slog.LevelDebug, "coppice: job fanned out", claim, slog.Int("round", claim.Round), slog.Int("children", got.Made))
 				w.missFinalizer(claim)
-				if plan.SealBy > 0 && got.Made == 0 && plan.Roots > 0 { // as when each round asks for the child that lists the others by one key, or a live job holds its dedup key
+				if plan.SealBy > 0 && got.Made == 0 && plan.Roots > 0 {
+					// For example, each round gives the producing child the same key, or a live job holds its dedup
+					// key.
 					w.log(slog.LevelWarn, "coppice: a job waits for more children, and none of those that it asked for was made, for their keys are taken: if nobody else seals it, it is given up", claim)
 				}
 			case try == 0:
@@ -95,12 +95,12 @@ func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 		case errors.As(err, &duplicate):
 			return duplicate
 		case store.IsRefused(err), errors.Is(err, store.ErrNoNewChild):
-			return err // nothing was written, nor would be
+			return err // nothing was written, and a retry would fail too
 		case w.sinceStart() > deadline && store.IsStatementCancelled(err):
-			return err // it was not made, and takes longer than the server allows (statement_timeout): somebody must hear of that
+			return err // not written because it exceeds statement_timeout, which the user needs to know
 		case (w.sinceStart() > deadline || w.fanOuts.Err() != nil || store.IsPoolClosed(err)) && w.releasing.Load():
-			// Whether it was made is unknown. The job comes back to its queue if it was not: the next beat finds
-			// that nobody holds it, or its lease runs out.
+			// The fan-out may or may not have committed. If not, the job returns to its queue when the next heartbeat
+			// finds the unknown claim or the lease expires.
 			w.held.forget(claim.Fence)
 			w.fanOutsLeft.Add(1)
 			w.log(slog.LevelWarn, "coppice: fan-out given up", claim, slog.String("error", err.Error()))
@@ -112,7 +112,7 @@ func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 	}
 }
 
-// retryIn is how long to wait before trying once more to write an outcome.
+// retryIn returns the delay before another try to write an outcome.
 func retryIn(try int) time.Duration {
 	return min(50*time.Millisecond<<min(try, 10), 5*time.Second)
 }

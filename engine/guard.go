@@ -7,10 +7,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Guard makes a function decide, before every attempt of the handler, whether the work is still wanted. If
-// it returns a reason to skip, the job completes without running and without a result, and the history has
-// it as skipped for that reason. With "" the handler runs. An error or a panic fails the attempt. The job's
-// timeout includes the guard. A must be the handler's.
+// Guard calls f before every attempt to decide whether the work is still needed. If f returns a reason to skip, the job
+// completes without running and without a result, and the history records it as skipped for that reason. If f returns
+// "", the handler runs. An error or a panic fails the attempt. The job's timeout includes the guard. A must be the
+// handler's args type.
 func Guard[A tree.Args](f func(ctx context.Context, job *Job[A]) (skip string, err error)) HandlerOption {
 	return func(o *handlerOptions) { o.guard, o.guarded = f, f != nil }
 }

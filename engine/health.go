@@ -10,13 +10,13 @@ import (
 type Health struct {
 	// Working is true from the end of Start until Stop is called.
 	Working bool
-	// LeaseLeft is the time until other workers may take this one's jobs if the database stops answering
-	// now. Zero or negative: they may already.
+	// LeaseLeft is the time until other workers may take this one's jobs if the database stops responding now. If it is
+	// zero or negative, they already may.
 	LeaseLeft time.Duration
-	// Listening: wake-ups arrive. If not, jobs are found by polling, as with PollOnly.
+	// Listening is true if wake-ups are being received. Otherwise jobs are found by polling, as with PollOnly.
 	Listening bool
-	// Stuck are the queues, sorted, that should have been claimed from long ago. One that is empty, paused
-	// or busy is not stuck.
+	// Stuck lists the queues whose next claim is long overdue, sorted by name. An empty, paused or busy queue is not
+	// stuck.
 	Stuck []string
 	// Running is the number of handlers that run, or are about to.
 	Running int
@@ -24,8 +24,8 @@ type Health struct {
 	Unwritten int
 }
 
-// Err returns what keeps the worker from working, or nil. Use it for readiness probes. For liveness probes
-// look at Stuck alone, since restarting the process does not bring a database back.
+// Err returns the reason that the worker cannot work, or nil. Use it for readiness probes. For liveness probes, check
+// only Stuck, since restarting the process does not fix a database outage.
 func (h Health) Err() error {
 	if !h.Working {
 		return errors.New("coppice: the worker has not started, or was told to stop")
@@ -55,5 +55,5 @@ func (w *Worker) Health() Health {
 	return h
 }
 
-// stuckFor is longer than a claim takes that the database never answers, with what it waits for before.
+// stuckFor returns a duration longer than any claim can take, including its timeout and the waits before it.
 func (c *WorkerConfig) stuckFor() time.Duration { return c.patience(maxPatience) + c.Lease }

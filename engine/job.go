@@ -15,22 +15,22 @@ type JobInfo struct {
 	ID          tree.ID
 	RootID      tree.ID // the tree; the job's own id if it is a root
 	ParentID    tree.ID // 0: a root
-	Kind        string  // as inserted: an alias stays one
+	Kind        string  // as inserted; aliases are not resolved
 	Queue       string
-	Priority    int // lower first, as it was at the claim; children have 0 unless they are given it
+	Priority    int // at the time of the claim; lower runs first; children default to 0
 	Attempt     int // from 1
 	MaxAttempts int
-	Round       int // 0: works; n: its n-th roll-up, also when a restore or a reopen repeats that
+	Round       int // 0 in Work; n in the nth Finalize round, even if a restore or reopen repeats it
 	Tags        []string
 	CreatedAt   time.Time // by the database's clock
 
 	meta       []byte
 	client     *Client
 	checkpoint []byte
-	worker     *Worker // nil: not run by one
+	worker     *Worker // nil: not run by a worker
 	attempt    *attempt
 	fence      store.Fence
-	skipped    string // why the guard did not let it run; "": it did
+	skipped    string // the guard's reason for skipping the job; "": not skipped
 	steps      steps
 }
 
@@ -40,7 +40,7 @@ type Job[A tree.Args] struct {
 	Args A
 }
 
-// Meta returns the metadata that the job was inserted with; nil: none.
+// Meta returns the metadata that the job was inserted with, or nil if there is none.
 func (j *JobInfo) Meta() map[string]string {
 	var m map[string]string
 	if len(j.meta) > 0 {
@@ -52,10 +52,11 @@ func (j *JobInfo) Meta() map[string]string {
 // Client returns the client of the worker that runs the job, to insert other jobs with.
 func (j *JobInfo) Client() *Client { return j.client }
 
-// FencingToken returns the number of this claim on the job. Every later claim on the same job has a higher one, also after a restore
-// or an attempt that was given back. Send it with the job's ID to an external system that refuses tokens below the highest it has seen for
-// that ID: a worker that was frozen past its lease then cannot overwrite the work of its successor. Tokens of different jobs
-// are not comparable. If the database loses its last commits in a crash, the tokens of those claims are given out again.
+// FencingToken returns the number of this claim on the job. Every later claim on the same job has a higher one, also
+// after a restore or an attempt that was given back. Send it with the job's ID to an external system that refuses
+// tokens below the highest it has seen for that ID: a worker that was frozen past its lease then cannot overwrite the
+// work of its successor. Tokens of different jobs are not comparable. If the database loses its last commits in a
+// crash, the tokens of those claims are given out again.
 func (j *JobInfo) FencingToken() int64 { return j.fence.Seq }
 
 // LogAttrs returns the keys under which the engine logs a job: job_id, kind, queue, attempt, root_id.
@@ -68,7 +69,7 @@ func (j *JobInfo) LogAttrs() []slog.Attr {
 
 type jobKey struct{}
 
-// JobFrom returns the job whose handler got ctx, or a context made from it; nil outside of handlers.
+// JobFrom returns the job of a handler's context, or of a context derived from it. It returns nil outside handlers.
 func JobFrom(ctx context.Context) *JobInfo {
 	info, _ := ctx.Value(jobKey{}).(*JobInfo)
 	return info

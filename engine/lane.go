@@ -9,50 +9,50 @@ import (
 )
 
 const (
-	// maxPrefetch bounds the jobs that a lane holds claimed and not started.
+	// maxPrefetch limits the jobs that a lane has claimed but not started.
 	maxPrefetch = 2_000
-	// maxPrefetchBytes bounds their args, which may have a megabyte each, and what they are likely to give.
+	// maxPrefetchBytes limits the size of their args, which can be 1 MiB each, plus their expected results.
 	maxPrefetchBytes = 64 << 20
-	// prefetchFor is how much work a lane holds ahead, where jobs are short.
+	// prefetchFor is how much work a lane prefetches when jobs are short.
 	prefetchFor = 50 * time.Millisecond
-	// shortJob is the mean run time up to which a lane fetches ahead at all: longer jobs are left for
-	// whoever has a slot free.
+	// shortJob is the longest mean run time at which a lane prefetches. Longer jobs are left for workers with free
+	// slots.
 	shortJob = 10 * time.Millisecond
 	// maxClaim bounds one claim.
 	maxClaim = 1_000
-	// maxBacklog is how many outcomes may wait for their turn to be written, for each lane. Those aside wait for something else.
+	// maxBacklog is how many outcomes per lane may be queued for writing, not counting those set aside.
 	maxBacklog = 4_000
-	// maxBacklogBytes bounds the outcomes of a worker that wait to be written: handlers may give results
-	// faster than the database takes them.
+	// maxBacklogBytes limits the size of a worker's unwritten outcomes, since handlers may produce results faster than
+	// the database can store them.
 	maxBacklogBytes = 64 << 20
 )
 
-// lane serves one queue: one goroutine claims, slots run.
+// lane serves one queue. One goroutine claims jobs, and the slots run them.
 type lane struct {
 	worker *Worker
 	queue  string
 	slots  int
 	work   chan *store.Claim // claimer sends; slots receive; the claimer closes
 	signal chan struct{}     // cap 1: something changed that the claimer waits for
-	keeps  atomic.Bool       // history is kept for jobs that do not say
-	paused atomic.Bool       // what has not started goes back; claims find the queue paused by themselves
-	// careful: the last claim found limits, or took all that may run of jobs with keys: nothing is claimed ahead.
+	keeps  atomic.Bool       // history is kept for jobs that do not set KeepFor
+	paused atomic.Bool       // unstarted jobs are released; claims detect the pause on their own
+	// careful disables prefetching. It is set if the last claim encountered limits or took all runnable keyed jobs.
 	careful atomic.Bool
 
 	known    known
-	claiming chan struct{} // cap 1: holds a value from the start of a claim until the worker knows what it brought
+	claiming chan struct{} // cap 1: full from the start of a claim until its jobs are recorded
 	started  atomic.Int64  // jobs that slots took
 
-	busySince atomic.Int64 // monotonic ns since the worker's start when the claimer last began something; 0: it sleeps
+	busySince atomic.Int64 // ns since the worker's start when the claimer's current step began; 0: asleep
 
 	held       atomic.Int64 // claimed, not yet ended
 	meanRun    atomic.Int64 // ns, moving average; 0: nothing ran yet
-	argSize    atomic.Int64 // bytes, mean of the newest claim
+	argSize    atomic.Int64 // mean bytes of args in the latest claim
 	resultSize atomic.Int64 // bytes of a result, moving average
-	woken      atomic.Bool  // a wake-up came: ask the queue even though it was dry
-	scheduled  atomic.Bool  // a wake-up came: there may be scheduled jobs that the claimer does not know of
-	mayPassOn  atomic.Bool  // a wake-up came: there may be room to pass on
-	dueAt      atomic.Int64 // monotonic ns since the worker's start when something comes due; 0: nothing known
+	woken      atomic.Bool  // set by a wake-up: claim even if the queue was dry
+	scheduled  atomic.Bool  // set by a wake-up: there may be new scheduled jobs
+	mayPassOn  atomic.Bool  // set by a wake-up: there may be capacity to pass on
+	dueAt      atomic.Int64 // the next due time, in ns since the worker's start; 0: none known
 }
 
 func newLane(w *Worker, queue string, slots int) *lane {
@@ -72,20 +72,21 @@ func (l *lane) nudge() {
 	}
 }
 
-// wake makes the claimer ask the queue, for scheduled jobs too.
+// wake makes the claimer check the queue for ready and scheduled jobs.
 func (l *lane) wake() {
 	l.scheduled.Store(true)
 	l.wakeForReady()
 }
 
-// wakeForReady makes the claimer ask the queue for ready jobs.
+// wakeForReady makes the claimer check the queue for ready jobs.
 func (l *lane) wakeForReady() {
 	l.woken.Store(true)
 	l.mayPassOn.Store(true)
 	l.nudge()
 }
 
-// makesRoom reports whether the end of a claim may let another job of the queue start, wherever that is: the queue may be limited. False for nil.
+// makesRoom reports whether the queue may be limited, so that ending a claim could let another of its jobs start on any
+// worker. It returns false for a nil lane.
 func (l *lane) makesRoom() bool { return l != nil && l.careful.Load() }
 
 // dueIn tells the claimer that something comes due after d.
@@ -127,8 +128,7 @@ func (l *lane) runOne(claim *store.Claim) {
 		if worked {
 			observe(&l.meanRun, int64(time.Since(started)))
 		}
-		// The claimer sleeps while the lane is full; it is told when about half of what it may hold has
-		// been eaten, or a slot is free.
+		// The claimer sleeps while the lane is full. Wake it when the lane is about half empty or a slot is free.
 		if left := l.held.Add(-1); left <= int64(l.lowWater(l.ahead())) {
 			l.nudge()
 		}
@@ -140,12 +140,13 @@ func (l *lane) runOne(claim *store.Claim) {
 	worked = l.worker.run(claim)
 }
 
-// release gives a job back that has not started.
+// release returns an unstarted job to its queue.
 func (l *lane) release(claim *store.Claim) {
 	l.worker.settler.add(l.worker.ending(claim, store.EndReleased))
 }
 
-// releaseAhead gives back everything that no slot has taken yet: the slots of a paused queue may be busy for long.
+// releaseAhead releases all jobs that no slot has taken yet, since the slots of a paused queue may stay busy for a long
+// time.
 func (l *lane) releaseAhead() {
 	for {
 		select {
@@ -158,7 +159,7 @@ func (l *lane) releaseAhead() {
 	}
 }
 
-// observe keeps a moving average over about 16 values; it is never 0 once there was one.
+// observe updates a moving average over about 16 values. After the first value it is never 0.
 func observe(mean *atomic.Int64, n int64) {
 	old := mean.Load()
 	if old == 0 {
@@ -177,7 +178,7 @@ func (l *lane) ahead() int {
 	return int(min(int64(prefetchFor/mean)*int64(l.slots), maxPrefetch, maxPrefetchBytes/max(l.argSize.Load()+l.resultSize.Load(), 1)))
 }
 
-// lowWater is how many jobs the lane may hold and still claim: never so few that slots are free.
+// lowWater returns the number of held jobs at or below which the lane claims. It is never so low that slots stay idle.
 func (l *lane) lowWater(ahead int) int {
 	if ahead > 0 {
 		return max((l.slots+ahead)/2, l.slots-1)
@@ -188,13 +189,13 @@ func (l *lane) lowWater(ahead int) int {
 // loop claims until ctx ends, and then closes the lane.
 func (l *lane) loop(ctx context.Context) {
 	defer close(l.work)
-	defer l.releaseAhead()     // all slots may be in handlers that go on for hours
-	defer l.busySince.Store(0) // it may have ended within a claim, and handlers may go on for hours
+	defer l.releaseAhead()     // all slots may stay busy for hours
+	defer l.busySince.Store(0) // the loop may end during a claim, and handlers may run for hours after that
 	c := claimer{lane: l, promote: true}
 	for ctx.Err() == nil {
 		l.busySince.Store(int64(l.worker.sinceStart()))
 		c.shed()
-		// Read once: what the slots do meanwhile must not make the answers disagree.
+		// Read these once, so that concurrent changes by the slots cannot make want and full inconsistent.
 		held, ahead := int(l.held.Load()), l.ahead()
 		want := l.slots + ahead - held
 		resting := l.worker.sinceStart() < c.restTill

@@ -12,24 +12,24 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// keepLease renews the worker's lease every RenewInterval. A worker that could not for a whole lease, by its
-// own monotonic clock, must assume that others take its jobs: it cancels its handlers itself. Every beat
-// also refreshes what the queues' rows say. docs/internals.md, Lease, has the protocol.
+// keepLease renews the worker's lease every RenewInterval. If it fails for a whole lease, by the worker's monotonic
+// clock, it must assume that the jobs are being rescued, and cancels the handlers. Every heartbeat also refreshes the
+// queue settings. See docs/internals.md, Lease, for the protocol.
 func (w *Worker) keepLease(ctx context.Context) {
-	if w.sinceStart()-w.renewed > w.config.RenewInterval { // a beat is due already
+	if w.sinceStart()-w.renewed > w.config.RenewInterval { // a heartbeat is already due
 		w.renewSoon()
 	}
 	ticker := time.NewTicker(w.config.RenewInterval)
 	defer ticker.Stop()
 	fence := time.NewTimer(w.renewed + w.config.Lease - w.sinceStart())
 	defer fence.Stop()
-	over := false              // the lease is, and the handlers are cancelled
-	var again <-chan time.Time // when a beat that failed is made again
+	over := false              // the lease has expired and the handlers are cancelled
+	var again <-chan time.Time // fires when a failed heartbeat is to be retried
 	failures := 0              // in a row
 	failed := func(err error) {
 		w.leaseFailures.Failed(err)
 		wait := retryIn(failures)
-		if !over { // there is a lease to save
+		if !over { // the lease can still be saved
 			wait = min(wait, w.config.Lease/20)
 		}
 		again, failures = time.After(wait), failures+1
@@ -44,15 +44,16 @@ func (w *Worker) keepLease(ctx context.Context) {
 				w.config.Logger.Warn("coppice: the lease could not be renewed in time; handlers are cancelled")
 			}
 			over = true
-			fence.Reset(w.config.Lease / 3) // a reaper may give the lease back, and jobs start, before the next beat fails
+			// A reaper may extend the lease, and jobs may start, before the next heartbeat fails.
+			fence.Reset(w.config.Lease / 3)
 			continue
 		case <-ticker.C:
 		case <-w.lapsed:
 		case <-again:
 		}
-		asked := w.sinceStart() // the database counts from a later moment, so this is the careful one
+		asked := w.sinceStart() // conservative, because the database counts from a later moment
 		limit := w.config.beatWithin()
-		if !over { // the beat must not outlast the lease that it renews
+		if !over { // the heartbeat must not outlast the lease that it renews
 			limit = min(limit, max(w.renewed+w.config.Lease-asked, minBeat))
 		}
 		held, err := w.beat(ctx, limit)
@@ -78,7 +79,7 @@ func (w *Worker) keepLease(ctx context.Context) {
 			w.client.unanswered(err)
 			failed(err)
 			if w.releasing.Load() && w.sinceStart() > w.renewed+w.config.Lease {
-				w.endFanOuts() // a large one would be waited for for many leases
+				w.endFanOuts() // a large fan-out could delay the shutdown for many leases
 			}
 			continue
 		}
@@ -88,7 +89,7 @@ func (w *Worker) keepLease(ctx context.Context) {
 	}
 }
 
-// renewSoon asks for a beat before its time: a claim found the worker without a lease.
+// renewSoon requests an early heartbeat, for example because a claim found that the lease had expired.
 func (w *Worker) renewSoon() {
 	select {
 	case w.lapsed <- struct{}{}:
@@ -96,27 +97,27 @@ func (w *Worker) renewSoon() {
 	}
 }
 
-// minBeat is how long a beat may take when next to nothing is left of the lease.
+// minBeat is the timeout of a heartbeat when the lease has almost expired.
 const minBeat = 100 * time.Millisecond
 
-// tellUnheeding logs handlers that run on long after they were to end: each keeps a slot, and a queue whose
-// slots are all gone stands still.
+// tellUnheeding logs handlers that are still running long after their context ended. Each occupies a slot, and a queue
+// with no slots left makes no progress.
 func (w *Worker) tellUnheeding() {
 	for _, ctx := range w.held.unheeding() {
 		cause := context.Cause(ctx)
 		text := "coppice: a handler runs on though its context has ended; it keeps its slot until it returns"
-		if !errors.Is(cause, ErrClaimLost) { // else it would be taken from whoever has it now
+		if !errors.Is(cause, ErrClaimLost) { // otherwise a rescue would take the job from its new owner
 			text += "; \"coppice job rescue\" takes the job from it"
 		}
 		w.config.Logger.LogAttrs(ctx, slog.LevelWarn, text, append(JobFrom(ctx).LogAttrs(), slog.String("cause", cause.Error()))...)
 	}
 }
 
-// unrescuedBeats is how many beats in a row must see dead workers before that is logged: after an outage a
-// reaper needs a moment.
+// unrescuedBeats is how many consecutive heartbeats must see dead workers before a warning is logged. A reaper needs
+// some time after an outage.
 const unrescuedBeats = 5
 
-// tellUnrescued logs that no reaper runs, where that matters: what dead workers ran stays running for ever.
+// tellUnrescued warns if dead workers are not being rescued. Without a reaper, their jobs stay running forever.
 func (w *Worker) tellUnrescued(ctx context.Context) {
 	n, err := w.client.store.CountUnrescued(ctx)
 	switch {
@@ -134,7 +135,7 @@ func (w *Worker) tellUnrescued(ctx context.Context) {
 
 var errNoReaper = errors.New("does a reaper run? See package reaper")
 
-// beat renews the lease within limit, and does what is due with every beat.
+// beat renews the lease within limit and then runs the tasks that accompany every heartbeat.
 func (w *Worker) beat(ctx context.Context, limit time.Duration) (bool, error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	held, err := w.client.store.Beat(limited, w.ID(), w.idBorn, w.config.Lease, w.releasing.Load(), w.openCircuits()...)
@@ -144,7 +145,7 @@ func (w *Worker) beat(ctx context.Context, limit time.Duration) (bool, error) {
 	}
 	ctx, cancel = context.WithTimeout(ctx, w.config.beatWithin())
 	defer cancel()
-	w.followDirectives(ctx) // before what may wait for a connection
+	w.followDirectives(ctx) // first, because the calls below may wait for a connection
 	w.tellUnheeding()
 	if err := w.refreshQueues(ctx); err != nil {
 		w.config.Logger.Debug("coppice: queues not read", "error", err)
@@ -160,9 +161,9 @@ func (w *Worker) beat(ctx context.Context, limit time.Duration) (bool, error) {
 	return true, nil
 }
 
-// giveBackUnknown returns jobs that a claim took whose answer never arrived: the database says that they are
-// this worker's, and the worker does not know them. Those of a claim in flight look just like that, so what is
-// suspect is looked at again while the lanes that it is of claim nothing.
+// giveBackUnknown releases the jobs of claims whose response was lost: the database assigns them to this worker, but
+// the worker does not know them. The jobs of a claim in flight look the same, so it checks a second time while the
+// affected lanes are blocked from claiming.
 func (w *Worker) giveBackUnknown(ctx context.Context) error {
 	unknown, err := w.unknownClaims(ctx)
 	if err != nil || len(unknown) == 0 {
@@ -191,19 +192,19 @@ func (w *Worker) giveBackUnknown(ctx context.Context) error {
 	}
 	unknown = slices.DeleteFunc(unknown, func(e store.Ending) bool {
 		l := w.lanes[e.Queue]
-		return l != nil && !waiting[l] // of a claim that began since; the next beat looks again
+		return l != nil && !waiting[l] // from a claim that began since the first check; left to the next heartbeat
 	})
 	if len(unknown) == 0 {
 		return nil
 	}
-	locks, err := w.client.store.OpenLocks(ctx, unknown) // no lane claims meanwhile: it is not the time to wait for others
+	locks, err := w.client.store.OpenLocks(ctx, unknown) // lanes are blocked, so do not wait for locked rows
 	if err != nil {
 		return err
 	}
 	return w.giveBack(ctx, slices.DeleteFunc(unknown, func(e store.Ending) bool { return locks.Block(&e) }))
 }
 
-// giveBack releases jobs, in halves if the server refuses them together, or cuts them off.
+// giveBack releases jobs, splitting the batch in half if the server refuses or cancels it.
 func (w *Worker) giveBack(ctx context.Context, jobs []store.Ending) error {
 	if len(jobs) == 0 {
 		return nil
@@ -213,19 +214,20 @@ func (w *Worker) giveBack(ctx context.Context, jobs []store.Ending) error {
 		half := len(jobs) / 2
 		return errors.Join(w.giveBack(ctx, jobs[:half]), w.giveBack(ctx, jobs[half:]))
 	}
-	if settled != nil && len(settled.Woken) > 0 { // also beside an error: the others are back
+	if settled != nil && len(settled.Woken) > 0 { // even after an error, some jobs may have been released
 		w.client.Wake(settled.Woken...)
 	}
 	return err
 }
 
-// unknownClaims lists what the database says that this worker holds and the worker does not know, as releases, and as stopped what cannot go back: that
-// changes its parent, which may be locked.
+// unknownClaims returns an ending for each of this worker's claims in the database that the worker does not know. The
+// endings are releases, except that jobs that cannot return to their queue are marked as stopped, because ending them
+// updates the parent, which may be locked.
 func (w *Worker) unknownClaims(ctx context.Context) ([]store.Ending, error) {
 	began := w.sinceStart()
 	mine, err := w.client.store.ClaimsOf(ctx, w.ID())
 	now := w.sinceStart()
-	w.compareAt = min(restAfter(began, now), now+w.config.Lease) // had the worker died, the jobs would be back by then
+	w.compareAt = min(restAfter(began, now), now+w.config.Lease) // no later than if the worker had died
 	if err != nil {
 		return nil, err
 	}
@@ -243,15 +245,15 @@ func (w *Worker) unknownClaims(ctx context.Context) ([]store.Ending, error) {
 	return unknown, nil
 }
 
-// onHint does what a hint is about. The next beat does it too, so it need not take long.
+// onHint handles a notification by calling do. The timeout can be short, because the next heartbeat does the same work.
 func (w *Worker) onHint(ctx context.Context, do func(context.Context)) {
 	ctx, cancel := context.WithTimeout(ctx, w.config.patience(0))
 	defer cancel()
 	do(ctx)
 }
 
-// listen hears wake-ups for as long as the worker lives, and connects again when the connection breaks. A
-// worker that cannot listen says so once, and works on by polling.
+// listen receives wake-ups for the lifetime of the worker and reconnects if the connection breaks. If it cannot listen,
+// it logs that once, and the worker continues by polling.
 func (w *Worker) listen(ctx context.Context) {
 	deaf := faultlog.Once(w.config.Logger, slog.LevelWarn,
 		"coppice: not listening for wake-ups; jobs are found by polling, and it is tried again; set PollOnly where LISTEN cannot be had",
@@ -263,7 +265,7 @@ func (w *Worker) listen(ctx context.Context) {
 				wait = 100 * time.Millisecond
 				w.listening.Store(true)
 				deaf.Recovered()
-				w.wake(w.queueNames()) // what came while nobody listened
+				w.wake(w.queueNames()) // catch up on wake-ups missed while not listening
 				w.onHint(ctx, w.followDirectives)
 			},
 			Wake: func(queue string) { w.wake([]string{queue}) },

@@ -21,7 +21,7 @@ const notifyEvery = 10 * time.Millisecond
 // notifier sends the names of queues that got work, coalesced (docs/internals.md, Wake-up).
 type notifier struct {
 	store  *store.Store
-	sender string // lets the client's own workers ignore its wake-ups: each would cost them a second, empty claim
+	sender string // lets the client's workers ignore its wake-ups, which would each cause an empty claim
 	logger *slog.Logger
 	failed func(error) // called when a wake-up was not sent
 
@@ -29,18 +29,18 @@ type notifier struct {
 	dirty     map[string]struct{}
 	ended     map[tree.ID]struct{}
 	active    bool          // a sender runs
-	marks     uint64        // calls of mark
-	sent      uint64        // of these, those whose queues were sent
-	broken    error         // why the newest wake-up could not be sent; nil: it was
-	announced chan struct{} // closed, and made anew, when sent rises
+	marks     uint64        // number of calls to mark and markEnded
+	sent      uint64        // how many of those have been sent
+	broken    error         // error from sending the latest wake-up, or nil
+	announced chan struct{} // closed and replaced when sent increases
 }
 
 func newNotifier(st *store.Store, logger *slog.Logger, failed func(error)) *notifier {
 	return &notifier{store: st, sender: rand.Text(), logger: logger, failed: failed, dirty: map[string]struct{}{}, ended: map[tree.ID]struct{}{}, announced: make(chan struct{})}
 }
 
-// mark notes queues for sending and returns at once, with why the newest wake-up could not be sent, if so. A
-// goroutine lives as long as there is something to send.
+// mark schedules wake-ups for queues without blocking. It returns the error from the latest send, if any. A goroutine
+// runs as long as there is something to send.
 func (n *notifier) mark(queues []string) error {
 	if len(queues) == 0 {
 		return nil
@@ -54,7 +54,7 @@ func (n *notifier) mark(queues []string) error {
 	return n.broken
 }
 
-// markEnded notes jobs whose end is to be told.
+// markEnded schedules notifications that the jobs have ended.
 func (n *notifier) markEnded(ids []tree.ID) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -116,7 +116,7 @@ func (n *notifier) send() {
 	}
 }
 
-// flush waits until what was marked before the call has been sent; others may go on marking.
+// flush waits until everything marked before the call has been sent. It does not wait for later marks.
 func (n *notifier) flush(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -8,18 +8,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// SetProgress records how far the job is, from 0 to 1, and a checkpoint: a small value, at most
-// [tree.MaxCheckpointBytes] as JSON, that others can read with the job's row and that the job's next
-// attempt, or its next round, gets from [JobInfo.Checkpoint]. A nil checkpoint, or one that encodes as null,
-// leaves the one that there is. Both stay with the job wherever it goes. Each call is one write to the
-// database, which has committed when it returns.
+// SetProgress records the job's progress, from 0 to 1, and a checkpoint of at most [tree.MaxCheckpointBytes] of JSON.
+// The checkpoint can be read from the job's row, and the next attempt or round gets it from [JobInfo.Checkpoint]. A
+// checkpoint that is nil or encodes as null leaves the existing one unchanged. Both values stay with the job when it
+// moves to another table. Each call is one database write, committed before it returns.
 //
-// A finalizer that gets a child back from the dead-letter queue, or is reopened, starts its roll-up over: its
-// checkpoint is reset to the one it had at its last fan-out, or to none.
+// A finalizer restarts its round if it is reopened or one of its children is restored from the dead-letter queue. Its
+// checkpoint is then reset to the value at its last fan-out, or to none.
 //
-// Errors: what is wrong with the values; [ErrClaimLost], when the job is no longer this worker's: nothing
-// was written then, and the handler's context ends; the database's. While that does not answer, or cannot be
-// reached, the call is made again until ctx ends.
+// Errors: invalid values; [ErrClaimLost] if this worker no longer owns the job, in which case nothing is written and
+// the handler's context ends; a database error. While the database is unreachable or does not respond, the call is
+// retried until ctx ends.
 func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint any) error {
 	if !(fraction >= 0 && fraction <= 1) { // written so that NaN fails
 		return fmt.Errorf("coppice: progress %v is outside 0 to 1", fraction)
@@ -36,11 +35,11 @@ func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint 
 		if err != nil {
 			return fmt.Errorf("coppice: the checkpoint cannot be stored: %w", err)
 		}
-		if string(raw) == "null" { // a nil pointer or map is no less nil, and would wipe out what there is
+		if string(raw) == "null" { // treat a nil pointer or map as nil, or it would erase the checkpoint
 			raw = nil
 		}
 	}
-	// Rounded here to what is stored: PostgreSQL refuses, as text, a number that is too small for a real.
+	// Round to the stored precision: PostgreSQL rejects a number sent as text if it is too small for a real.
 	held := false
 	err := j.worker.retryUnanswered(ctx, func(ctx context.Context) (err error) {
 		held, err = j.client.store.SaveProgress(ctx, j.worker.ID(), j.fence, float64(float32(fraction)), raw)
@@ -56,8 +55,8 @@ func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint 
 	return nil
 }
 
-// Checkpoint decodes into into what an earlier attempt of the job recorded last with [JobInfo.SetProgress], and returns
-// whether there was anything: what this attempt records is for the next.
+// Checkpoint decodes the last checkpoint that an earlier attempt recorded with [JobInfo.SetProgress], and reports
+// whether there was one. It does not see checkpoints recorded by the current attempt.
 func (j *JobInfo) Checkpoint(into any) (bool, error) {
 	if len(j.checkpoint) == 0 {
 		return false, nil

@@ -15,13 +15,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ErrRegistered refuses a second handler for one kind.
+// ErrRegistered is wrapped by the error returned for a second Work or Finalize handler for one kind.
 var ErrRegistered = errors.New("coppice: the kind has such a handler already")
 
 var errNilRegistration = errors.New("coppice: registering needs a registry and a handler; one is nil")
 
-// Registry knows the handlers of kinds. Its zero value knows none. It is safe for concurrent use; a worker
-// takes what is registered when it is made ([NewWorker]), and knows nothing of what comes later.
+// Registry maps kinds to handlers. The zero value is an empty registry. It is safe for concurrent use. [NewWorker]
+// copies the handlers, so later registrations do not affect existing workers.
 type Registry struct {
 	mu       sync.Mutex          // protects following fields
 	work     map[string]*handler // by kind and alias
@@ -31,58 +31,59 @@ type Registry struct {
 // NewRegistry makes an empty registry.
 func NewRegistry() *Registry { return &Registry{} }
 
-// None is the result type of handlers that have none to give: nothing is stored. A struct{} would be, as {}.
+// None is the result type of handlers without a result. Nothing is stored for it, whereas struct{} is stored as {}.
 type None struct{}
 
-// UnmarshalJSON takes any result and keeps nothing of it, for who only waits for a job's end: Wait[None].
+// UnmarshalJSON accepts and discards any result, so that Wait[None] works for any job.
 func (*None) UnmarshalJSON([]byte) error { return nil }
 
-// handler is a registered handler behind an untyped face.
+// handler is a registered handler with its types erased.
 type handler struct {
-	name       string // of its circuit: the kind
+	name       string // the kind, used as the circuit's name
 	options    handlerOptions
 	run        runFunc
 	circuitKey func(*JobInfo, *store.Claim) string // nil: its jobs have one circuit
 }
 
-// runFunc decodes the args, calls the handler and encodes its result; nil bytes are no result.
+// runFunc decodes the args, calls the handler and encodes its result. It returns nil bytes if there is no result.
 type runFunc func(ctx context.Context, info *JobInfo, claim *store.Claim, kids *Children) ([]byte, error)
 
 type handlerOptions struct {
 	aliases []string
 	timeout time.Duration
 	backoff *tree.Backoff
-	guard   any // a func of Guard; nil: none
+	guard   any // the function passed to Guard; nil: none
 	guarded bool
 
 	circuit      *CircuitConfig // nil: none
-	circuitKey   any            // a func of CircuitKey; nil: none
+	circuitKey   any            // the function passed to CircuitKey; nil: none
 	circuitKeyed bool
 }
 
 // HandlerOption sets a property of one registration.
 type HandlerOption func(*handlerOptions)
 
-// Alias lets the handler take jobs of older names of its kind, so that rows inserted before a rename still
-// run.
+// Alias also registers the handler under former names of its kind, so that jobs inserted before a rename still run.
 func Alias(kinds ...string) HandlerOption {
 	return func(o *handlerOptions) { o.aliases = append(o.aliases, kinds...) }
 }
 
-// HandlerTimeout is the timeout of jobs of the kind that set none of their own. tree.NoTimeout lifts the limit.
-// Zero: the worker's default.
+// HandlerTimeout sets the timeout for jobs of the kind that do not set their own. tree.NoTimeout disables it. Zero
+// means the worker's default.
 func HandlerTimeout(d time.Duration) HandlerOption { return func(o *handlerOptions) { o.timeout = d } }
 
-// HandlerBackoff spaces the attempts of jobs of the kind that set no backoff of their own.
+// HandlerBackoff sets the backoff for jobs of the kind that do not set their own.
 func HandlerBackoff(b tree.Backoff) HandlerOption {
 	return func(o *handlerOptions) { o.backoff = &b }
 }
 
-// Work registers the handler that runs jobs of A's kind that have no children. If no worker of their queue has one they stay
-// ready, as "coppice job explain" and the workers' logs say. What it returns is the job's
-// result, encoded as JSON, for its parent's Finalize and for [Wait]. [None] stores nothing, and neither does
-// what encodes as null: a nil pointer, slice or map. Errors: [ErrRegistered], or what is wrong with the kind
-// or an option.
+// Work registers the handler for jobs of A's kind that have no children. If no worker of their queue has such a
+// handler, they stay ready, and "coppice job explain" and the workers' logs report this.
+//
+// The handler's result is encoded as JSON for the parent's Finalize handler and for [Wait]. Nothing is stored for
+// [None] or for a value that encodes as null, such as a nil pointer, slice or map.
+//
+// Errors: [ErrRegistered], or an invalid kind or option.
 func Work[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job *Job[A]) (R, error), options ...HandlerOption) error {
 	if reg == nil || f == nil {
 		return errNilRegistration
@@ -90,8 +91,8 @@ func Work[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job *Jo
 	return add(reg, &reg.work, options, func(ctx context.Context, job *Job[A], _ *Children) (R, error) { return f(ctx, job) })
 }
 
-// Finalize registers the handler that runs jobs of A's kind that have children, after all of them have
-// settled. The kind's Work handler does not: without this one they stay ready, as without [Work]. Errors as there.
+// Finalize registers the handler for jobs of A's kind that have children. It runs after all children have settled. The
+// kind's Work handler is not a fallback: without a Finalize handler, these jobs stay ready. Errors are as for [Work].
 func Finalize[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job *Job[A], kids *Children) (R, error), options ...HandlerOption) error {
 	if reg == nil || f == nil {
 		return errNilRegistration
@@ -99,14 +100,14 @@ func Finalize[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job
 	return add(reg, &reg.finalize, options, f)
 }
 
-// MustWork is [Work] for programs that cannot go on without: it panics on an error.
+// MustWork is like [Work] but panics on an error.
 func MustWork[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job *Job[A]) (R, error), options ...HandlerOption) {
 	if err := Work(reg, f, options...); err != nil {
 		panic(err)
 	}
 }
 
-// MustFinalize is [Finalize] for programs that cannot go on without: it panics on an error.
+// MustFinalize is like [Finalize] but panics on an error.
 func MustFinalize[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job *Job[A], kids *Children) (R, error), options ...HandlerOption) {
 	if err := Finalize(reg, f, options...); err != nil {
 		panic(err)
@@ -188,7 +189,7 @@ func (o *handlerOptions) check() (wrong []error) {
 	return wrong
 }
 
-// kindOf asks the zero value of A for its kind; a pointer type is asked through a new value.
+// kindOf returns the kind of A's zero value or, for a pointer type, of a newly allocated value.
 func kindOf[A tree.Args]() (string, error) {
 	var zero A
 	switch t := reflect.TypeFor[A](); t.Kind() {
@@ -221,20 +222,20 @@ func untyped[A tree.Args, R any](f func(context.Context, *Job[A], *Children) (R,
 	}
 }
 
-// snapshot copies what is registered now: a worker's handlers do not change under it.
+// snapshot copies the current handlers, so that later registrations do not affect a worker.
 func (r *Registry) snapshot() (work, finalize map[string]*handler) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.work), maps.Clone(r.finalize)
 }
 
-// undecodableError says that a job's args do not fit its handler: no retry mends that.
+// undecodableError means that a job's args cannot be decoded for its handler. A retry would not help.
 type undecodableError struct{ err error }
 
 func (e *undecodableError) Error() string { return "args do not decode: " + e.err.Error() }
 func (e *undecodableError) Unwrap() error { return e.err }
 
-// badResultError says that a result cannot be stored: running the job again would give the same.
+// badResultError means that a result cannot be stored. A retry would produce the same result.
 type badResultError struct{ err error }
 
 func (e *badResultError) Error() string { return "result cannot be stored: " + e.err.Error() }

@@ -9,10 +9,9 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// retryUnanswered runs f, which reads or may safely be repeated, again over another connection each time the
-// database does not answer within the worker's patience, or the connection breaks. So one that has gone dark does
-// not use up the handler's time, and a server that starts anew costs no attempt. Once the worker stops it gives up
-// after the length of a lease, since ctx may have no end.
+// retryUnanswered runs f, which must be safe to repeat, and retries it on another connection whenever it times out or
+// the connection breaks. Thus a dead connection does not use up the handler's time, and a server restart does not
+// consume an attempt. If the worker is stopping, it gives up after the length of a lease, since ctx may never end.
 func (w *Worker) retryUnanswered(ctx context.Context, f func(ctx context.Context) error) error {
 	if w == nil { // as in a test that calls the handler itself
 		return errors.New("coppice: the job is not run by a worker")

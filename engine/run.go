@@ -13,8 +13,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// run runs one claimed job and hands its outcome to the settler. It returns false if the job was put off
-// before it ran, by its circuit or since the database did not let it begin.
+// run runs one claimed job and hands its outcome to the settler. It returns false if the job was postponed before it
+// ran, by its circuit or because the database did not let it start.
 func (w *Worker) run(claim *store.Claim) (worked bool) {
 	h := w.work[claim.Kind]
 	if claim.Round > 0 {
@@ -37,7 +37,7 @@ func (w *Worker) run(claim *store.Claim) (worked bool) {
 	if !w.admit(ctx, &a) {
 		return false
 	}
-	if d := w.timeoutOf(h, claim); d > 0 { // from now on: to record a start may have taken a while
+	if d := w.timeoutOf(h, claim); d > 0 { // start the timeout now, since recording the start may have been slow
 		var stop context.CancelFunc
 		ctx, stop = context.WithTimeoutCause(ctx, d, ErrTimeout)
 		defer stop()
@@ -50,7 +50,7 @@ func (w *Worker) run(claim *store.Claim) (worked bool) {
 	return true
 }
 
-// decline hands on what becomes of a claim whose handler is not to begin. That changes nothing if the claim is lost.
+// decline queues the outcome of a claim whose handler must not start. It has no effect if the claim is lost.
 func (w *Worker) decline(claim *store.Claim, do goAhead) {
 	if do == goNot {
 		return
@@ -65,13 +65,13 @@ func (w *Worker) decline(claim *store.Claim, do goAhead) {
 	w.settler.add(ending)
 }
 
-// ending is an outcome of a claim without more to it.
+// ending returns an outcome for the claim with no result, error or delay.
 func (w *Worker) ending(claim *store.Claim, end store.End) store.Ending {
 	return store.Ending{Fence: claim.Fence, ParentID: claim.ParentID, Round: claim.Round, Queue: claim.Queue, Keys: claim.Keys, End: end}
 }
 
-// concludeAnyway concludes an attempt as failed if the user's code that is asked how it ended, such as
-// [CircuitConfig.Counts] or an encoder of a child's args, ends the goroutine: the job would be this worker's for ever.
+// concludeAnyway calls conclude, and fails the attempt if user code called from there ends the goroutine, for example
+// [CircuitConfig.Counts] or the encoder of a child's args. Otherwise the worker would hold the job forever.
 func (w *Worker) concludeAnyway(a *attempt) {
 	concluded := false
 	defer func() {
@@ -84,7 +84,7 @@ func (w *Worker) concludeAnyway(a *attempt) {
 	concluded = true
 }
 
-// conclude hands the outcome of an ended attempt to the settler. No code of the user's is called behind that.
+// conclude hands the outcome of a finished attempt to the settler. It calls no user code after doing so.
 func (w *Worker) conclude(a *attempt) {
 	if a.leave != nil {
 		a.leave()
@@ -116,7 +116,7 @@ func (w *Worker) conclude(a *attempt) {
 	}
 	ending.Queue, ending.Keys, ending.Keep = a.claim.Queue, a.claim.Keys, w.keeps(a.claim)
 	w.settler.add(ending)
-	// The log comes last: one that blocks, as a pipe does that nobody reads, keeps this slot and not the outcome.
+	// Log last, so that a blocked logger (an unread pipe, for example) delays only this slot and not the outcome.
 	switch {
 	case a.err != nil:
 		w.logFailure(a.claim, &ending)
@@ -125,8 +125,8 @@ func (w *Worker) conclude(a *attempt) {
 	}
 }
 
-// admit asks the job's circuit whether the handler may run, and has its start recorded where that must be known. The circuit comes first: behind the
-// record the job would die with this worker, although nothing of it ran. What keeps the handler from running is in a then.
+// admit checks the job's circuit and then, if required, records the job's start. The circuit comes first, because once
+// the start is recorded, losing the worker could kill a job that never ran. If admit returns false, a holds the reason.
 func (w *Worker) admit(ctx context.Context, a *attempt) bool {
 	returned := false
 	defer a.catch(ctx, &returned)
@@ -155,10 +155,9 @@ func (w *Worker) try(ctx context.Context, a *attempt) {
 	returned = true
 }
 
-// catch is deferred by what calls the user's code, and records in a how that ended.
+// catch records in a how user code ended. Functions that call user code defer it.
 func (a *attempt) catch(ctx context.Context, returned *bool) {
-	// Not only panics end a handler: runtime.Goexit (a t.FailNow in a handler) does too, and recover
-	// answers nil then.
+	// A handler can also end by runtime.Goexit (from t.FailNow, for example), in which case recover returns nil.
 	if p := recover(); p != nil || !*returned {
 		a.panicked, a.stack, a.err, a.result = true, string(debug.Stack()), panicError(p), nil
 	}
@@ -182,7 +181,7 @@ func panicError(p any) error {
 	if err, ok := p.(error); ok {
 		return fmt.Errorf("panic: %w", err)
 	}
-	return fmt.Errorf("panic: %v", p) // fmt survives methods of p that panic in their turn
+	return fmt.Errorf("panic: %v", p) // fmt recovers if p's methods panic too
 }
 
 func (w *Worker) childrenOf(c *store.Claim) *Children {
@@ -195,7 +194,8 @@ func (w *Worker) childrenOf(c *store.Claim) *Children {
 	}
 }
 
-// timeoutOf follows the precedence: the job's own, the registration's, the worker's. Not positive: none.
+// timeoutOf returns the timeout of the job, the registration or the worker, in that order of precedence. Zero or less
+// means none.
 func (w *Worker) timeoutOf(h *handler, c *store.Claim) time.Duration {
 	for _, d := range []time.Duration{c.Timeout, h.options.timeout} {
 		if d != 0 {
@@ -233,7 +233,7 @@ func (w *Worker) logFailure(c *store.Claim, e *store.Ending) {
 		w.deadJobs.Failed(errors.New(e.Error), append(about, "reason", string(e.Reason))...)
 	case store.EndRetry:
 		heard := w.failedAttempts
-		if e.Outcome == tree.OutcomePanic { // a fault of the program's, which may have hours of attempts left before the job is dead
+		if e.Outcome == tree.OutcomePanic { // a bug, which could otherwise go unnoticed for hours until the job dies
 			heard = w.panics
 		}
 		heard.Failed(errors.New(e.Error), "job_id", int64(c.ID), "kind", c.Kind, "attempt", c.Attempt)

@@ -8,20 +8,20 @@ import (
 )
 
 const (
-	// stall is how long a look from the front of a queue may take before it is left to the scout.
+	// stall is how long a search from the front of a queue may take before it is left to the scout.
 	stall = 100 * time.Millisecond
 	// maxScouted bounds the jobs of one report.
 	maxScouted = maxWaiting / 2
-	// scoutTries is how many scouts in a row must fail before claims look from the front again.
+	// scoutTries is how many consecutive scouts must fail before claims search from the front again.
 	scoutTries = 3
 )
 
-// scouting is the part of a cursor that concerns the scout, a goroutine that looks from the front of the queue while the lane goes on
-// claiming (docs/internals.md, Claim: the scout). Only the claimer uses it.
+// scouting is a cursor's state for the scout, a goroutine that searches from the front of the queue while the lane
+// continues to claim (docs/internals.md, Claim: the scout). Only the claimer uses it.
 type scouting struct {
-	out     chan report   // cap 1: the scout sends once; nil: no scout is out
-	next    time.Duration // since the worker's start: no scout leaves before
-	rounds  int           // slow reports in a row; while not 0, no claim looks everywhere
+	out     chan report   // cap 1: the scout sends once; nil: no scout is running
+	next    time.Duration // since the worker's start: the earliest start of the next scout
+	rounds  int           // consecutive slow reports; while nonzero, claims do no full search
 	futile  int           // scouts in a row that failed or were fast
 	stalled bool          // since the last report, a claim took longer than stall or was cut off
 	moved   bool          // a report has moved the cursor forward because of that
@@ -29,7 +29,7 @@ type scouting struct {
 	more    bool          // the last report was full
 }
 
-// report is what a scout brings back.
+// report is the result of a scout.
 type report struct {
 	found       *store.Scouted // nil: it failed
 	ended, took time.Duration
@@ -42,14 +42,14 @@ func (s *scouting) due(now time.Duration) bool {
 	return (s.active() || s.stalled) && s.out == nil && now >= s.next
 }
 
-// end lets claims look from the front again.
+// end lets claims search from the front again.
 func (s *scouting) end() { *s = scouting{out: s.out, next: s.next, futile: s.futile} }
 
-// stalls reports whether a look that brought so many jobs took too long.
+// stalls reports whether a search took too long for the number of jobs that it returned.
 func stalls(took time.Duration, jobs int) bool { return took > stall+time.Duration(jobs)*slowJob }
 
-// backOff follows a scout that failed, or found the front quickly. Claims also stall on a slow network or a full pool, where
-// scouts do not help, and each scout costs a new connection.
+// backOff delays the next scout after one that failed or was fast. Claims also stall on a slow network or a full pool,
+// where scouts do not help, and each scout costs a new connection.
 func (s *scouting) backOff(r report) {
 	if r.found != nil || !s.active() || s.futile+1 >= scoutTries {
 		s.end()
@@ -82,7 +82,7 @@ func (c *claimer) sendScout(ctx context.Context) {
 	})
 }
 
-// reported takes in a scout's report. No position of the cursor can lose a job: the next scout starts from the front again.
+// reported applies a scout's report. No cursor position can lose a job, because the next scout starts from the front.
 func (c *cursor) reported(r report, k *known) {
 	s := &c.scout
 	if r.found == nil || !r.found.CutOff && !stalls(r.found.Took, len(r.found.Ready)) {
@@ -110,7 +110,7 @@ func (c *cursor) reported(r report, k *known) {
 			c.watch(place.Priority, r.found.At)
 		}
 	}
-	if s.more { // too many to name: claims go on where the report ends
+	if s.more { // too many to list, so claims continue where the report ends
 		end := ready[len(ready)-1]
 		if last, ok := c.last[end.Priority]; ok && end.Compare(last) < 0 {
 			c.last[end.Priority] = end

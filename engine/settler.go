@@ -19,47 +19,47 @@ const (
 	// maxSettleBytes bounds the results and texts of one batch. It travels in one message, and the server
 	// ends a connection that sends one of more than a gigabyte.
 	maxSettleBytes = 32 << 20
-	// maxSpare is of how many written batches the memory is kept.
+	// maxSpare is the number of batch slices kept for reuse.
 	maxSpare = 4
 	// asideFor is how long an outcome that the database refuses waits until it is sent again.
 	asideFor = 30 * time.Second
-	// lockedFor is how often the rows are looked at that somebody's open transaction keeps locked.
+	// lockedFor is the interval between checks of rows locked by other open transactions.
 	lockedFor = time.Second
 )
 
-// settler writes outcomes. Batches form by themselves: one flush is in flight, and the next takes whatever has
-// gathered meanwhile, so that a lone job waits for nothing and a flood shares its commits.
+// settler writes outcomes. One batch is in flight at a time, and the outcomes that accumulate meanwhile form the next.
+// Thus a single outcome is written immediately, and under load outcomes share commits.
 type settler struct {
 	store     *store.Store
 	worker    func() tree.WorkerID
-	limit     func(try int) time.Duration                    // of one settle
-	failed    func(error)                                    // called when a settle was not answered
+	limit     func(try int) time.Duration                    // timeout of one settle
+	failed    func(error)                                    // called when a settle got no response
 	written   func(batch []store.Ending, got *store.Settled) // called after each commit
-	shorter   func()                                         // called when less waits for its turn, whatever becomes of it
-	away      *faultlog.Log                                  // the database takes nothing
-	refused   *faultlog.Log                                  // it refuses one outcome
-	blocked   *faultlog.Log                                  // others have locked what an outcome changes
+	shorter   func()                                         // called when outcomes leave gathered, written or not
+	away      *faultlog.Log                                  // no outcomes can be written
+	refused   *faultlog.Log                                  // the database refuses one outcome
+	blocked   *faultlog.Log                                  // an outcome's rows are locked by another transaction
 	kick      chan struct{}                                  // cap 1; add sends, loop receives
 	done      chan struct{}                                  // closed by loop
-	left      int                                            // outcomes that loop gave up on; to be read once done is closed
-	lastError error                                          // of the newest that was not written, likewise
+	left      int                                            // outcomes that loop gave up on; read after done is closed
+	lastError error                                          // the latest write error; read after done is closed
 
 	mu       sync.Mutex       // protects following fields
 	gathered [][]store.Ending // in batches
-	newest   int              // bytes of the last of these
-	bytes    int              // of all, and of what is aside
-	spare    [][]store.Ending // the memory of batches that are written, for the next ones
+	newest   int              // bytes in the last batch
+	bytes    int              // bytes in all batches and in outcomes set aside
+	spare    [][]store.Ending // slices of written batches, for reuse
 	closing  bool             // loop ends when nothing is gathered
 
 	logger  *slog.Logger
-	size    store.BatchSize // of one settle
-	aside   []store.Ending  // what the database refuses by itself, or cuts off; loop's alone
-	asideAt time.Time       // when it is sent again
-	cutOff  bool            // some of it was cut off: the server may only be slow
+	size    store.BatchSize // outcomes per settle
+	aside   []store.Ending  // outcomes refused or cancelled even when sent alone; used only by loop
+	asideAt time.Time       // when they are retried
+	cutOff  bool            // some were cancelled, so the server may just be slow
 
-	locks    store.Locks    // of others' open transactions; loop's alone
-	locked   []store.Ending // what waits for these
-	lockedAt time.Time      // when they are looked at again
+	locks    store.Locks    // held by other open transactions; used only by loop
+	locked   []store.Ending // outcomes waiting for those locks
+	lockedAt time.Time      // when the locks are checked again
 }
 
 func newSettler(st *store.Store, worker func() tree.WorkerID, limit func(int) time.Duration, logger *slog.Logger) *settler {
@@ -132,7 +132,7 @@ func (s *settler) take() (batch []store.Ending, last bool) {
 	return batch, s.closing
 }
 
-// putAside keeps an outcome among others for later. It counts as waiting: more is done only if there is memory for that.
+// putAside appends an outcome to among for a later try. Its size still counts toward the backlog, to bound memory use.
 func (s *settler) putAside(among *[]store.Ending, e store.Ending) {
 	*among = append(*among, e)
 	s.mu.Lock()
@@ -140,7 +140,8 @@ func (s *settler) putAside(among *[]store.Ending, e store.Ending) {
 	s.bytes += sizeOf(&e)
 }
 
-// goOn has outcomes written that were aside, in batches of their own: those that the database will not take again would have others wait until they are found.
+// goOn requeues outcomes that were set aside. They get separate batches, so that isolating those that are refused again
+// does not delay other outcomes.
 func (s *settler) goOn(some []store.Ending) {
 	s.mu.Lock()
 	for i := range some {
@@ -153,9 +154,9 @@ func (s *settler) goOn(some []store.Ending) {
 	s.nudge()
 }
 
-// reuse keeps the memory of a batch that nobody reads any more.
+// reuse keeps the slice of a batch that is no longer in use.
 func (s *settler) reuse(batch []store.Ending) {
-	clear(batch) // lets go of results
+	clear(batch) // frees the results
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.spare) < maxSpare {
@@ -163,19 +164,19 @@ func (s *settler) reuse(batch []store.Ending) {
 	}
 }
 
-// bareOutcome is about what an outcome takes in memory without result and texts, its claim included.
+// bareOutcome is the approximate size in bytes of an outcome and its claim, excluding the result and texts.
 const bareOutcome = 512
 
 func sizeOf(e *store.Ending) int { return bareOutcome + len(e.Result) + len(e.Error) + len(e.Stack) }
 
-// behind says that so much waits to be written that no more is to be done meanwhile.
+// behind reports whether the unwritten outcomes are so large that the worker must stop claiming.
 func (s *settler) behind() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.bytes > maxBacklogBytes
 }
 
-// waiting is how many outcomes wait to be written that are not aside.
+// waiting returns the number of outcomes queued for writing, excluding those set aside.
 func (s *settler) waiting() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -186,14 +187,14 @@ func (s *settler) waiting() int {
 	return n
 }
 
-// loop settles until it is closed and nothing is left but what the database refuses to take, or ctx ends. That is left for
-// the worker's lease to run out.
+// loop writes outcomes until ctx ends, or until the settler is closed and only refused outcomes remain. The jobs of
+// unwritten outcomes are rescued when the lease expires.
 func (s *settler) loop(ctx context.Context) {
 	defer close(s.done)
 	for {
 		var again, unlocked <-chan time.Time
 		if soon := time.Now().Add(lockedFor); s.cutOff && s.asideAt.After(soon) && s.isClosing() {
-			s.asideAt = soon // there is no later
+			s.asideAt = soon // the worker is stopping and cannot wait
 		}
 		if len(s.aside) > 0 {
 			if left := time.Until(s.asideAt); left <= 0 {
@@ -243,10 +244,10 @@ func (s *settler) loop(ctx context.Context) {
 	}
 }
 
-// flush writes one batch, and tries again for as long as the database does not answer: the fence makes a
-// repeated settle harmless. A batch that the database refuses, or cuts off for taking too long, is written in halves,
-// so that one outcome that it will not take keeps no other from being written; and later ones in parts of the size that went through. One with characters that
-// the database's encoding does not have is written in ASCII. again says that an earlier try may have been written.
+// flush writes one batch and retries until the database responds; the fence makes a repeated settle harmless. A batch
+// that is refused, or cancelled for taking too long, is split in half, so that one bad outcome does not block the
+// others. After a cancellation, later batches are split to the size that succeeded. An outcome with characters missing
+// from the database's encoding is written in ASCII. again means that an earlier try may have committed.
 func (s *settler) flush(ctx context.Context, batch []store.Ending, again bool) bool {
 	for n := s.size.Of(len(batch)); n < len(batch); n = s.size.Of(len(batch)) {
 		if !s.flush(ctx, batch[:n], again) {
@@ -281,7 +282,7 @@ func (s *settler) flush(ctx context.Context, batch []store.Ending, again bool) b
 				}
 				continue
 			}
-			try = 0 // it was a long line, and is no sign that the database wants to be left alone
+			try = 0 // ordinary lock contention is no reason to back off
 		}
 		if cut {
 			cuts++
@@ -290,7 +291,7 @@ func (s *settler) flush(ctx context.Context, batch []store.Ending, again bool) b
 		switch {
 		case half > 0 && (refused || cut):
 			return s.flush(ctx, batch[:half], again || try > 0) && s.flush(ctx, batch[half:], again || try > 0)
-		case refused, cuts > 1: // the server may have been slow for a moment
+		case refused, cuts > 1: // one cancellation may just mean that the server was briefly slow
 			if plain, changed := batch[0].ASCII(); changed && store.IsUnencodable(err) {
 				return s.flush(ctx, []store.Ending{plain}, again || try > 0)
 			}
@@ -317,7 +318,7 @@ func (s *settler) flush(ctx context.Context, batch []store.Ending, again bool) b
 	}
 }
 
-// part takes what is written of a batch out of it, of which the rest failed.
+// part handles a partly written batch: it reports the written outcomes and returns the rest.
 func (s *settler) part(batch []store.Ending, settled *store.Settled) []store.Ending {
 	left := make(map[store.Fence]struct{}, len(settled.Lost))
 	for _, f := range settled.Lost {
@@ -335,7 +336,7 @@ func (s *settler) part(batch []store.Ending, settled *store.Settled) []store.End
 	return rest
 }
 
-// unblocked finds out which open transactions keep a batch from being written, and answers what they leave of it.
+// unblocked finds the locks of open transactions that block a batch, and returns the outcomes that are not blocked.
 func (s *settler) unblocked(ctx context.Context, batch []store.Ending) []store.Ending {
 	limited, cancel := context.WithTimeout(ctx, s.limit(0))
 	defer cancel()
@@ -350,7 +351,7 @@ func (s *settler) unblocked(ctx context.Context, batch []store.Ending) []store.E
 	return s.free(batch)
 }
 
-// free puts aside what known locks keep from being written, and answers the rest of a batch.
+// free sets aside the outcomes blocked by known locks and returns the rest.
 func (s *settler) free(batch []store.Ending) []store.Ending {
 	if len(s.locks) == 0 {
 		return batch
@@ -366,7 +367,7 @@ func (s *settler) free(batch []store.Ending) []store.Ending {
 	return free
 }
 
-// lookAtLocks forgets those locks that are gone, and has the outcomes written that waited for them.
+// lookAtLocks forgets locks that have been released and requeues the outcomes that were waiting for them.
 func (s *settler) lookAtLocks(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, s.limit(0))
 	defer cancel()

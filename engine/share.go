@@ -11,71 +11,72 @@ import (
 )
 
 const (
-	// maxActive is how many calls are on their way at a time: while one waits for the disk, the next is worked on.
+	// maxActive is the number of concurrent calls: while one waits for the disk, the next is executed.
 	maxActive = 2
-	// gatherFor is how long a caller waits for the calls under way before those that have gathered go all
-	// the same: the ones under way may hang on a connection that has gone dark, while all others work.
+	// gatherFor is how long queued calls wait for active ones before starting anyway. The active calls may be stuck on
+	// dead connections while all others work.
 	gatherFor = time.Second
-	// together is how long a call that was shared keeps its turn after its end. Callers that ask for one thing
-	// after the other come back within that time, and so go together again.
+	// together is how long a shared call keeps its turn after it ends. Callers in a loop make their next call within
+	// that time, and so are batched again.
 	together = 100 * time.Microsecond
-	// crowdSize is from how many callers on a transaction has no other started beside it, for at most crowdFor. Two turns would
-	// split a crowd in halves, and each half pays for a statement, a commit, and the claim and settle that follow. The limit
-	// in time keeps both turns in use where the database is far away, or a connection hangs.
+	// crowdSize is the number of callers that makes a transaction a crowd: no other transaction starts alongside it,
+	// for at most crowdFor. Two turns would split a crowd in half, and each half would pay for a statement, a commit,
+	// and the claim and settle that follow. The time limit keeps both turns in use if latency is high or a connection
+	// hangs.
 	crowdSize = 16
 	crowdFor  = 10 * time.Millisecond
-	// regroupFor is together for a crowd, whose callers take longer to come back. It ends early once they all have.
+	// regroupFor replaces together for a crowd, whose callers take longer to call again. The wait ends once all have.
 	regroupFor = time.Millisecond
 )
 
-// sharing combines small calls of many goroutines into shared transactions. A call that comes while fewer
-// than maxActive are under way goes at once, in its caller's goroutine; those that come meanwhile are
-// gathered and go together. So a single call never waits, and a hundred goroutines wait for a few
-// transactions, on as few connections, instead of a hundred.
+// sharing combines small calls from many goroutines into shared transactions. While fewer than maxActive are in flight,
+// a call runs immediately in its caller's goroutine; otherwise it is queued and batched with others. Thus a single call
+// never waits, and 100 goroutines need only a few transactions and connections.
 type sharing[Q, A any] struct {
-	what     string                                                // it does, for errors
-	do       func(ctx context.Context, questions []Q) ([]A, error) // in one transaction; an answer for each question, in order
+	what     string                                                // name of the operation, for errors
+	do       func(ctx context.Context, questions []Q) ([]A, error) // one transaction; answers in question order
 	weigh    func(Q) (rows, bytes int)
-	maxRows  int // of those that share a transaction
+	maxRows  int // per shared transaction
 	maxBytes int
-	size     store.BatchSize // of one that is shared, in rows
-	patience time.Duration   // gatherFor, but for tests
-	prepared bool            // the pool prepares connections for who asks: nothing is shared
+	size     store.BatchSize // rows per shared transaction
+	patience time.Duration   // gatherFor, except in tests
+	prepared bool            // the pool prepares connections per caller, so nothing is shared
 
 	mu      sync.Mutex // protects following fields
-	active  int        // calls on their way
+	active  int        // calls in flight
 	waiting []*sharer[Q, A]
 	watched bool          // a timer will call hurry
-	crowd   *shared[Q, A] // the transaction beside which no other starts; nil: none
+	crowd   *shared[Q, A] // while this transaction is set, no other starts; nil: none
 }
 
 // sharer is a call that waits for a shared transaction.
 type sharer[Q, A any] struct {
 	question Q
 	since    time.Time
-	in       *shared[Q, A] // nil until it is on its way
+	in       *shared[Q, A] // nil until the transaction starts
 	done     chan struct{} // closed when the following fields are set
 	answer   A
 	err      error
-	// apart: the shared transaction was refused or cancelled, perhaps because of another call in it. This
-	// one is to be repeated alone.
+	// apart means that the shared transaction was refused or cancelled, perhaps because of another call in it. This
+	// call must be repeated alone.
 	apart bool
 }
 
 // shared is a transaction of several callers. It is cancelled when none of them waits for it any more.
 type shared[Q, A any] struct {
 	callers []*sharer[Q, A]
-	rows    int // of all
-	through int // so many go through, if these do; 0: as many as came say nothing of it
+	rows    int // total over all callers
+	through int // the batch size confirmed by a success; 0: the batch was not full, so it confirms nothing
 	left    int // guarded by sharing.mu
 	cancel  context.CancelFunc
-	// Of a crowd that has ended: how many callers are still expected back (guarded by sharing.mu), and a channel that is closed when none is.
+	// For a crowd that has ended: the number of callers still expected to call again (guarded by sharing.mu), and a
+	// channel that is closed when it reaches zero.
 	away      int
 	regrouped chan struct{}
 }
 
-// ask asks one question, alone or with others; a failure of one does not affect the others. If ctx ends
-// meanwhile, it is unknown whether it was done.
+// ask runs one call, alone or batched with others; the failure of one does not affect the others. If ctx ends first, it
+// is unknown whether the call took effect.
 func (s *sharing[Q, A]) ask(ctx context.Context, question Q) (answer A, err error) {
 	if s.prepared {
 		return s.alone(ctx, question)
@@ -132,9 +133,8 @@ func (s *sharing[Q, A]) leave(one *sharer[Q, A]) {
 	}
 }
 
-// hurry starts the gathered calls that have waited too long, although others are still under way. They still
-// go in shared transactions: if it is a lock on the table that holds everything up, they must not use up the
-// pool.
+// hurry starts queued calls that have waited too long, although others are still in flight. They are still batched, so
+// that they do not exhaust the pool if a table lock is blocking everything.
 func (s *sharing[Q, A]) hurry() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +149,7 @@ func (s *sharing[Q, A]) hurry() {
 	s.watched = false
 }
 
-// next follows the end of a call: it starts the next shared transaction if any callers wait.
+// next runs when a call ends. It starts the next shared transaction if any callers are waiting.
 func (s *sharing[Q, A]) next() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,7 +160,7 @@ func (s *sharing[Q, A]) next() {
 	s.startLocked()
 }
 
-// disperse lets other transactions start beside a crowd.
+// disperse lets other transactions start alongside a crowd.
 func (s *sharing[Q, A]) disperse(batch *shared[Q, A]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,13 +187,13 @@ func (s *sharing[Q, A]) startLocked() {
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:gosec // run calls it in the end
 	batch := &shared[Q, A]{callers: slices.Clone(s.waiting[:n]), rows: rows, left: n, cancel: cancel}
 	s.waiting = slices.Delete(s.waiting, 0, n)
-	if full { // the next did not fit: it had as many as it might
+	if full { // the next call did not fit, so the batch is at its size limit
 		batch.through = max(rows, most)
 	}
 	for _, one := range batch.callers {
 		one.in = batch
 	}
-	if n >= crowdSize && len(s.waiting) == 0 { // one that is full gains nothing by it
+	if n >= crowdSize && len(s.waiting) == 0 { // a full batch gains nothing from being a crowd
 		s.crowd = batch
 	}
 	go s.run(ctx, batch)
@@ -238,7 +238,8 @@ func (s *sharing[Q, A]) run(ctx context.Context, batch *shared[Q, A]) {
 	}
 }
 
-// expectBack is called before the callers of a transaction get their answers. It returns how long to keep the turn for their next calls.
+// expectBack is called before the callers of a transaction get their answers. It returns how long to keep the turn for
+// their next calls.
 func (s *sharing[Q, A]) expectBack(batch *shared[Q, A]) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,13 +7,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// maxShared and maxSharedBytes bound what shares one transaction of inserts.
+// maxShared and maxSharedBytes limit the jobs and bytes in one shared insert transaction.
 const (
 	maxShared      = 300
 	maxSharedBytes = 4 << 20
 )
 
-// inserts is the sharing of small inserts.
+// inserts batches small inserts into shared transactions.
 type inserts struct {
 	sharing[*tree.Plan, []store.Inserted]
 	store *store.Store
@@ -38,7 +38,7 @@ func newInserts(st *store.Store) *inserts {
 	}}
 }
 
-// insert writes a plan, with others if that can do no harm.
+// insert writes a plan, in a shared transaction if that is safe.
 func (s *inserts) insert(ctx context.Context, plan *tree.Plan) ([]store.Inserted, error) {
 	if !canShare(plan) {
 		return s.store.Insert(ctx, plan)

@@ -9,23 +9,24 @@ import (
 // Signal says whether workers were notified of new jobs. If not, nothing is lost: workers find the jobs
 // within their poll interval.
 type Signal struct {
-	// Sent: a worker of this process was woken, or a NOTIFY will be sent within milliseconds. Whether that
-	// arrives is not known.
+	// Sent is true if a worker in this process was woken, or a NOTIFY will be sent within milliseconds. It does not
+	// confirm delivery.
 	Sent bool
-	// Cause is why Sent is false: [ErrInTransaction], or the error of the last NOTIFY that failed (this one
-	// is tried all the same). nil if Sent is true, or nothing was inserted.
+	// Cause is why Sent is false: [ErrInTransaction], or the error of the previous NOTIFY (a new one is still
+	// attempted). It is nil if Sent is true or nothing was inserted.
 	Cause error
 }
 
-// ErrInTransaction is the Cause in the [Signal] of jobs that were inserted in the caller's transaction. It
-// is no failure: nobody can see them before the commit. Call [Client.Wake] after it, or let workers find
-// them by polling.
+// ErrInTransaction is the Cause in the [Signal] of jobs inserted in the caller's transaction. It is not a failure:
+// workers cannot see the jobs before the commit. Call [Client.Wake] after committing, or let workers find them by
+// polling.
 var ErrInTransaction = errors.New("coppice: inserted in the caller's transaction; call Client.Wake after its commit")
 
-// signal wakes workers of the queues: those of this client directly, by calling wake on their lanes, and others by NOTIFY.
+// signal wakes workers of the queues: those of this client directly, by calling wake on their lanes, and others by
+// NOTIFY.
 func (c *Client) signal(queues []string, wake func(*lane)) Signal {
 	err := c.notes.mark(queues)
-	woken := c.wakeLocal(queues, wake) // last, because Go runs the goroutine first that was woken last
+	woken := c.wakeLocal(queues, wake) // last, because Go runs the most recently woken goroutine first
 	if woken || err == nil {
 		return Signal{Sent: true}
 	}

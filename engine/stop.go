@@ -10,18 +10,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ErrStopRequested is in the chain of the cause when a handler's context ends because the job is to stop: it
-// was cancelled, or its tree failed. The cause itself is a [*StopError]. What the handler returns then does
-// not matter, unless it returns without an error: then the job has completed.
+// ErrStopRequested is wrapped by the cause of a handler's context when the job is asked to stop, because it was
+// cancelled or its tree failed. The cause itself is a [*StopError]. If the handler then returns nil, the job completes;
+// otherwise it does not matter which error it returns.
 var ErrStopRequested = errors.New("coppice: the job was asked to stop")
 
-// StopError is the cause with which the context of a handler ends when its job is to stop. It says who
-// decided that, and why.
+// StopError is the cause of a handler's context when its job is asked to stop. It records who asked and why.
 type StopError struct {
 	// Closing is what becomes of the job when it stops: "cancelled", or the [tree.Reason] of a dead letter.
 	Closing string
 	Actor   string // "": the engine itself
-	Why     string // "": not said
+	Why     string // "": no reason given
 }
 
 func (e *StopError) Error() string {
@@ -38,8 +37,8 @@ func (e *StopError) Error() string {
 // Unwrap returns [ErrStopRequested].
 func (e *StopError) Unwrap() error { return ErrStopRequested }
 
-// followDirectives reads what running jobs are asked to do (stop, or not to start), and does it. Claims that
-// the database does not know any more are given up.
+// followDirectives reads and applies the stop requests and holds on this worker's jobs. It gives up claims that no
+// longer exist in the database.
 func (w *Worker) followDirectives(ctx context.Context) {
 	told, gone, err := w.client.store.Directives(ctx, w.ID(), w.held.open())
 	if err != nil {
@@ -56,8 +55,8 @@ func stopError(t store.Directive) *StopError {
 	return &StopError{Closing: t.Closing, Actor: t.Actor, Why: t.Why}
 }
 
-// concludeStopped hands on the end of an attempt that was asked to stop and did not complete. A failure on the way is
-// worth its row only if it is more than the end of the context.
+// concludeStopped queues the outcome of an attempt that was asked to stop and did not complete. A failure is recorded
+// only if it is something other than the context's cancellation.
 func (w *Worker) concludeStopped(a *attempt, stop *StopError) {
 	e := w.ending(a.claim, store.EndStopped)
 	switch {
@@ -75,9 +74,9 @@ func (w *Worker) concludeStopped(a *attempt, stop *StopError) {
 	w.log(slog.LevelDebug, "coppice: job stopped", a.claim, slog.String("closing", stop.Closing), slog.String("why", stop.Why))
 }
 
-// Cancel cancels a job, everything below it, or its whole tree, as scope says ([store.Store.Cancel]). Like
-// every change by a person or a program it is written to the audit, for which by needs an Actor. Errors:
-// [*store.NotLiveError], as for the methods below; [*store.HasChildrenError]; the database's.
+// Cancel cancels a job, its subtree or its whole tree, depending on scope ([store.Store.Cancel]). Like every change by
+// an operator or a program, it is recorded in the audit log, so by must have an Actor. Errors: [*store.NotLiveError],
+// as for the methods below; [*store.HasChildrenError]; a database error.
 func (c *Client) Cancel(ctx context.Context, id tree.ID, scope store.Scope, by store.By) (store.Cancelled, error) {
 	ctx, end := beyondStop(ctx)
 	defer end()
@@ -97,9 +96,9 @@ func (c *Client) DeadLetter(ctx context.Context, id tree.ID, scope store.Scope, 
 	return out, err
 }
 
-// beyondStop returns the context for an act that may ask the job to stop whose handler acts, as when that
-// cancels its own tree. The handler's context ends then, and would cut the act off, with an error for what
-// was done. It goes on for as long as a sweep may take; what else ends the handler's context ends it too.
+// beyondStop returns the context for an operation that may stop the calling handler's own job, as when a handler
+// cancels its own tree. The stop request would otherwise interrupt the operation and report an error for work that was
+// done. The returned context outlives a stop request by sweepLimit; any other cancellation ends it immediately.
 func beyondStop(ctx context.Context) (context.Context, func()) {
 	if JobFrom(ctx) == nil || ctx.Err() != nil {
 		return ctx, func() {}

@@ -11,34 +11,34 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// A transaction of a stream has at most so many children, and goes as soon as it has so many jobs or bytes
-// of args, or its first child has waited for so long when another comes: one more than this bounds what a
-// stream has in memory.
+// Limits on one chunk (transaction) of a stream. A chunk is written when it reaches maxStreamChunk children,
+// streamNodes jobs or streamBytes of args, or when a child arrives streamWait or more after its first. A stream
+// therefore holds at most these limits plus one child in memory.
 const (
 	maxStreamChunk = 2_000
 	streamNodes    = 10_000
 	streamBytes    = 4 << 20
 	streamWait     = time.Second
 
-	// firstStreamChunk is how many children the first has: they are to run soon.
+	// firstStreamChunk is the number of children in the first chunk. It is small so that they start soon.
 	firstStreamChunk = 100
 )
 
-// NotOpenError refuses to add children to a job, or to seal it.
+// NotOpenError is returned when a job cannot be given children or sealed because it is not open.
 type NotOpenError = store.NotOpenError
 
 // Streamed counts what a stream, or [Inserter.AddChildren], did.
 type Streamed struct {
 	ID    tree.ID // the parent
 	Made  int     // children that are new
-	Found int     // children that were there already, by their keys, those included that the stream itself had brought
-	// Dead counts children of the stream whose keys are those of dead letters: they are not made again, and
-	// the parent's policy for dead children applies to them.
+	Found int     // children whose keys already existed, including those added earlier by this stream
+	// Dead counts children whose keys belong to dead letters. They are not created again, and the parent's policy for
+	// dead children applies to them.
 	Dead int
 	// Skipped counts children that were left out because live jobs hold their dedup keys (tree.Skip).
 	Skipped int
-	// IDs are those of the children that AddChildren was given, in that order, also of those that were there already; 0 for
-	// one that was skipped. Streams have none.
+	// IDs lists the ids of the children passed to AddChildren, in order, including those that already existed. Skipped
+	// children have id 0. It is nil for streams.
 	IDs []tree.ID
 }
 
@@ -51,9 +51,9 @@ func (s *Streamed) count(added *store.Added) {
 	s.Skipped += added.Skipped
 }
 
-// StreamError is returned when a stream stopped before its end. The parent stays open, and the children that
-// were added run. Continue the stream with [Client.ContinueStream], or cancel the tree. Otherwise the parent
-// is dead-lettered when its time to be sealed is over (tree.Open).
+// StreamError is returned when a stream stops before its end. The parent stays open, and the children already added
+// run. Continue the stream with [Client.ContinueStream], or cancel the tree. Otherwise the parent is dead-lettered at
+// its seal deadline (tree.Open).
 type StreamError struct {
 	Streamed
 	Err error
@@ -73,17 +73,18 @@ func (e *StreamError) Unwrap() error { return e.Err }
 
 var errNoChildren = errors.New("the iterator is nil; one that yields nothing is a stream without children")
 
-// Stream inserts a parent, adds the children that the iterator yields, however many, and seals the parent.
-// Children are inserted in chunks, each in a transaction of its own, so the first ones run while others are
-// still coming, and memory does not grow with the length of the stream. A chunk has at most 2,000 children;
-// it ends early at 10,000 jobs, at 4 MiB of args, and when a child comes a second or more after the chunk's
-// first, and is made smaller where the server cuts it off (statement_timeout). The parent runs when the last child has settled.
+// Stream inserts a parent, adds all children that the iterator yields, and seals the parent. The parent runs when the
+// last child has settled.
 //
-// The time that tree.Open gives the parent to be sealed starts again while children come: it limits how long
-// the stream may be silent.
+// Children are inserted in chunks, one transaction each, so the first ones run while others are still being produced,
+// and memory does not grow with the length of the stream. A chunk has at most 2,000 children. It ends early at 10,000
+// jobs, at 4 MiB of args, or when a child arrives a second or more after the chunk's first. Chunks shrink if the server
+// cancels them (statement_timeout).
 //
-// An error from the iterator ends the stream, and so does the end of ctx. Errors: [*StreamError] once the
-// parent is inserted; before, those of Insert.
+// The parent's seal deadline (tree.Open) is extended as children arrive, so it limits how long the stream may be idle.
+//
+// The stream stops if the iterator yields an error or ctx ends. Errors: as for Insert until the parent is inserted, and
+// [*StreamError] after that.
 func (c *Client) Stream(ctx context.Context, parent *tree.Node, children iter.Seq2[*tree.Node, error]) (Streamed, error) {
 	if parent != nil {
 		parent = parent.With(func(s *tree.Spec) {
@@ -116,22 +117,23 @@ func (c *Client) Stream(ctx context.Context, parent *tree.Node, children iter.Se
 // ContinueStream adds children to an open job and seals it, like [Client.Stream]. Where others add children too, use
 // [Client.AddStream]: the first to seal the job would shut them out.
 //
-// Children with keys (tree.Key) are made once, so a stream of them that stopped can be repeated from its
-// start. Without keys it must go on where it stopped, and if a broken connection stopped it, whether the
-// last chunk was inserted is unknown.
+// Children with keys (tree.Key) are created only once, so an interrupted stream of them can be repeated from the start.
+// Without keys, it must resume where it stopped, and after a broken connection it is unknown whether the last chunk was
+// inserted.
 //
-// The time that the parent had to be sealed starts again, now and while children come. That is a day at most, and
-// may be more than tree.Open gave it if it has been kept open before. If the parent was sealed already, a repeated
-// stream succeeds as long as it brings no new child, and fails with a [*NotOpenError] otherwise. Children that were
-// skipped (tree.Skip) count as new. If the error's State is tree.Completed, an earlier stream had come to its end, though
-// its answer may have been lost.
+// The parent's time limit for sealing restarts with this call and as children arrive. That limit is at most a day, and
+// may be longer than the one given to tree.Open if the deadline has been extended before.
+//
+// If the parent is already sealed, a repeated stream succeeds as long as it has no new child, and otherwise fails with
+// a [*NotOpenError]. Skipped children (tree.Skip) count as new. If the error's State is tree.Completed, an earlier
+// stream had finished, though its response may have been lost.
 func (c *Client) ContinueStream(ctx context.Context, parent tree.ID, children iter.Seq2[*tree.Node, error]) (Streamed, error) {
 	out, err := c.AddStream(ctx, parent, children)
 	return c.sealStream(ctx, out, err)
 }
 
-// AddStream is [Client.ContinueStream] without the seal: for a job that gets children from several streams. Whoever knows that
-// all of them have come to their end seals it ([Inserter.Seal]).
+// AddStream is like [Client.ContinueStream] but does not seal the job. Use it for a job that gets children from several
+// streams, and call [Inserter.Seal] when all of them have finished.
 func (c *Client) AddStream(ctx context.Context, parent tree.ID, children iter.Seq2[*tree.Node, error]) (Streamed, error) {
 	sealBy, err := c.timeToSeal(ctx, parent)
 	if err == nil && sealBy > 0 {
@@ -144,9 +146,9 @@ func (c *Client) AddStream(ctx context.Context, parent tree.ID, children iter.Se
 	return c.stream(ctx, parent, sealBy, children)
 }
 
-// timeToSeal is how long an open job was given to be sealed, counted as a restore does. What it was given since counts too,
-// so it is bounded: a producer that is gone for good would be noticed later and later. 0: it is not open, which whoever adds
-// children is told.
+// timeToSeal returns how long an open job was given to be sealed, calculated as in a restore. This includes earlier
+// extensions, so it is capped; otherwise a dead producer would take ever longer to detect. It returns 0 if the job is
+// not open, which is reported when children are added.
 func (c *Client) timeToSeal(ctx context.Context, parent tree.ID) (time.Duration, error) {
 	row, err := c.store.Job(ctx, parent)
 	if errors.Is(err, store.ErrNotFound) {
@@ -164,7 +166,7 @@ func (c *Client) timeToSeal(ctx context.Context, parent tree.ID) (time.Duration,
 	return min(max(row.SealBy.Sub(since), time.Second), tree.DefaultSealBy), nil
 }
 
-// keepStreaming is KeepOpen for a stream, which may go on when somebody else has sealed the parent: its children may all be there.
+// keepStreaming is like KeepOpen but accepts a sealed parent, because all of the stream's children may already exist.
 func (c *Client) keepStreaming(ctx context.Context, parent tree.ID, sealBy time.Duration) error {
 	err := c.KeepOpen(ctx, parent, sealBy)
 	var not *NotOpenError
@@ -185,7 +187,7 @@ func (c *Client) sealStream(ctx context.Context, out Streamed, err error) (Strea
 	return out, nil
 }
 
-// stream adds children. It keeps their parent open meanwhile, for sealBy; 0: it is not open.
+// stream adds children and keeps extending the parent's seal deadline by sealBy, which is 0 if the parent is not open.
 func (c *Client) stream(ctx context.Context, parent tree.ID, sealBy time.Duration, children iter.Seq2[*tree.Node, error]) (Streamed, error) {
 	out := Streamed{ID: parent}
 	if children == nil {
@@ -228,7 +230,8 @@ func (c *Client) stream(ctx context.Context, parent tree.ID, sealBy time.Duratio
 			time.Since(since) >= streamWait) {
 			err = add()
 		}
-		if err == nil && sealBy > 0 && time.Since(kept) > sealBy/10 { // whether or not the child's chunk goes: the next may be long in coming
+		if err == nil && sealBy > 0 && time.Since(kept) > sealBy/10 {
+			// Extend even if no chunk was written, because the next child may take a long time.
 			kept, err = time.Now(), c.keepStreaming(ctx, parent, sealBy)
 		}
 		if err != nil {
@@ -243,7 +246,7 @@ func (c *Client) stream(ctx context.Context, parent tree.ID, sealBy time.Duratio
 	return out, nil
 }
 
-// addChunk adds what was gathered, in halves where the server cuts that off.
+// addChunk inserts a chunk, splitting it in half if the server cancels the statement.
 func (c *Client) addChunk(ctx context.Context, out *Streamed, plan *tree.Plan, size *store.BatchSize) error {
 	for {
 		added, err := c.addPlan(ctx, out.ID, plan)
@@ -264,7 +267,7 @@ func (c *Client) addChunk(ctx context.Context, out *Streamed, plan *tree.Plan, s
 		if !errors.As(err, &dead) {
 			return err
 		}
-		// A stream that is continued meets what has become of its children. One that died does not keep the others out.
+		// A continued stream may find that some of its children have died. They must not block the others.
 		out.Dead += len(dead.Places)
 		if plan, _ = plan.Without(dead.Places); len(plan.Specs) == 0 {
 			return nil
@@ -272,7 +275,7 @@ func (c *Client) addChunk(ctx context.Context, out *Streamed, plan *tree.Plan, s
 	}
 }
 
-// halves parts the children of a plan, with what is below them.
+// halves splits a plan's children, with their descendants, into two plans.
 func halves(plan *tree.Plan) (first, second *tree.Plan) {
 	var children []int
 	for i := range plan.Specs {
@@ -296,9 +299,8 @@ func (c *Client) addPlan(ctx context.Context, parent tree.ID, plan *tree.Plan) (
 	return added, err
 }
 
-// KeepOpen gives the producer of an open job more time: at least d from now to seal it, which is more
-// than zero and at most tree.MaxDuration. A producer that may need longer than tree.Open allowed calls it
-// from time to time. Errors: [*NotOpenError].
+// KeepOpen extends an open job's seal deadline to at least d from now. d must be positive and at most tree.MaxDuration.
+// A producer that may need longer than tree.Open allowed should call it periodically. Errors: [*NotOpenError].
 func (c *Client) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) error {
 	return c.store.KeepOpen(ctx, parent, d)
 }
@@ -306,12 +308,13 @@ func (c *Client) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) 
 // AddChildren adds children, with everything below them, to a job that was inserted with tree.Open and is
 // not sealed ([store.Store.AddChildren]), in one transaction.
 //
-// In the caller's transaction ([Client.InTx]) no worker is woken: call [Client.Wake] for the children's
-// queues after the commit, or let workers find them by polling. Until the commit the parent is locked, which
-// delays the outcomes of its other children: commit soon ([store.Store.AddChildrenTx]). Until then do nothing else to the parent
-// but in this transaction: it would wait for the commit. After one of the first four errors the transaction can still be used.
+// In the caller's transaction ([Client.InTx]), no worker is woken: call [Client.Wake] for the children's queues after
+// the commit, or let workers find them by polling. The parent stays locked until the commit, which delays the outcomes
+// of its other children, so commit soon ([store.Store.AddChildrenTx]). Do not change the parent outside this
+// transaction meanwhile, because that would wait for the commit. The transaction remains usable after any of the first
+// four errors below.
 //
-// Errors: [*NotOpenError], [*DeadChildError], [*DuplicateError], [*tree.InvalidError], the database's.
+// Errors: [*NotOpenError], [*DeadChildError], [*DuplicateError], [*tree.InvalidError], or a database error.
 func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*tree.Node) (Streamed, error) {
 	out := Streamed{ID: parent}
 	if err := i.usable(); err != nil {
@@ -333,10 +336,10 @@ func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*
 	return out, err
 }
 
-// Seal declares that an open job gets no more children ([store.Store.Seal]): it runs when those that it has
-// are settled, or gives up if too many of them have died. It may be repeated, also when the job has completed. In the
-// caller's transaction ([Client.InTx]) it is sealed at the commit; what AddChildren says of waking and locks applies.
-// Errors: [*NotOpenError], the database's.
+// Seal declares that an open job gets no more children ([store.Store.Seal]). The job runs when its children have
+// settled, or fails if too many of them have died. Seal may be repeated, even after the job has completed. In the
+// caller's transaction ([Client.InTx]), it takes effect at the commit, and the notes on wake-ups and locks in
+// AddChildren apply. Errors: [*NotOpenError], or a database error.
 func (i Inserter) Seal(ctx context.Context, parent tree.ID) error {
 	if err := i.usable(); err != nil {
 		return fmt.Errorf("coppice: seal job %d: %w", parent, err)
@@ -345,7 +348,7 @@ func (i Inserter) Seal(ctx context.Context, parent tree.ID) error {
 		_, err := i.client.store.SealTx(ctx, i.tx, parent)
 		return err
 	}
-	ctx, end := beyondStop(ctx) // a job that gives up asks its children to stop, of which the caller may be one
+	ctx, end := beyondStop(ctx) // a failing job stops its children, and the caller may be one of them
 	defer end()
 	sealed, err := i.client.store.Seal(ctx, parent)
 	i.client.wakeAll(sealed.Woken)

@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// sweepLimit bounds the sweep of one tree. What is left then, a reaper does.
+// sweepLimit is the timeout for sweeping one tree. A reaper finishes any remaining work.
 const sweepLimit = time.Minute
 
 // sweeper finishes the cancellations and failures of trees that this worker's settles found under way
@@ -83,7 +83,7 @@ func (s *sweeper) loop(ctx context.Context) {
 	}
 }
 
-// tell wakes who can go on.
+// tell wakes the queues and waiters affected by a sweep.
 func (s *sweeper) tell(swept store.Swept) {
 	s.client.wakeAll(swept.Woken)
 	s.client.ended(swept.Ended)

@@ -34,8 +34,8 @@ func (e *DeadError) Error() string {
 // CancelledError is returned by [Wait] for a job that was cancelled.
 type CancelledError struct {
 	ID    tree.ID
-	Actor string // "": by its handler, or at its deadline
-	Why   string // "": not said
+	Actor string // "": cancelled by its handler or its deadline
+	Why   string // "": no reason given
 }
 
 func (e *CancelledError) Error() string {
@@ -59,29 +59,29 @@ func (e *SkippedError) Error() string {
 	return fmt.Sprintf("coppice: job %d was skipped: %s", e.ID, e.Why)
 }
 
-// Wait waits until a job has ended, in any process, and returns its result, or the zero value if it has
-// none. A result that is a JSON object without a field of R's decodes as the zero value too. Use [None] as R to
-// ignore the result. A finalizer ends after its last round. While the database cannot be reached, or has become a
-// standby, Wait goes on. So it does while a dead letter holds the job up ([tree.Wait]), which may be for ever: give
-// ctx an end, and ask [store.Store.Explain] then.
+// Wait waits until a job has ended, in any process, and returns its result, or the zero value if it has none. A JSON
+// object that has none of R's fields also decodes as the zero value. Use [None] as R to ignore the result. A finalizer
+// ends after its last round.
 //
-// Errors: [*DeadError] as soon as the job is in the dead-letter queue, even if it is retried later;
-// [*CancelledError]; [*SkippedError]; [ErrNotKept]; that of decoding the result as R; ctx's; the database's,
-// if it refuses the query (waiting writes to the job's row, so the role must be allowed to) or the pool was
-// closed.
+// Wait keeps waiting while the database is unreachable or has become a standby. It also waits while a dead letter
+// blocks the job ([tree.Wait]), which may be forever. Give ctx a deadline, and call [store.Store.Explain] if it
+// expires.
+//
+// Errors: [*DeadError] as soon as the job is in the dead-letter queue, even if it is retried later; [*CancelledError];
+// [*SkippedError]; [ErrNotKept]; an error decoding the result as R; the context's error; a database error if the pool
+// is closed or the query is refused (the role needs permission to write to the job's row).
 //
 // The job must exist: for an unknown id, or one whose insert has not committed, Wait returns ErrNotKept at
 // once. Where no history is kept (tree.KeepFor) a result cannot be read after the job's end, with one
 // exception: a child's result is kept until its parent ends, and a Wait that began while the child was live
 // finds it there.
 //
-// A handler that waits occupies its slot. If all slots of a queue wait for jobs of the same queue, none of
-// those can start: make them children instead ([FanOut]), or use another queue. Waiting for the handler's
-// own job, one above it in its tree, or another of its group ([tree.Group]) is refused, since they wait for the
-// handler.
+// A handler that waits occupies its slot. If all slots of a queue wait for jobs of the same queue, none of those can
+// start: make them children instead ([FanOut]), or use another queue. Waiting for the handler's own job, an ancestor,
+// or another job in its group ([tree.Group]) is refused, since those wait for the handler.
 //
-// Ends are notified by NOTIFY, and polled for at growing intervals of up to a second. All waits of a client
-// share one connection, one goroutine and one query.
+// Wait learns that a job has ended by NOTIFY, and also polls at growing intervals of up to a second. All waits on a
+// client share one connection, one goroutine and one query.
 func Wait[R any](ctx context.Context, c *Client, id tree.ID) (R, error) {
 	var result R
 	if err := c.waitsForUs(ctx, id); err != nil {
@@ -109,7 +109,7 @@ func Wait[R any](ctx context.Context, c *Client, id tree.ID) (R, error) {
 	return result, nil
 }
 
-// waitsForUs refuses to let a handler wait for a job that cannot end before it has.
+// waitsForUs returns an error if a handler tries to wait for a job that cannot end before the handler does.
 func (c *Client) waitsForUs(ctx context.Context, id tree.ID) error {
 	job := JobFrom(ctx)
 	if job == nil || id == 0 {
@@ -118,41 +118,41 @@ func (c *Client) waitsForUs(ctx context.Context, id tree.ID) error {
 	short, cancel := context.WithTimeout(ctx, waitAnswer)
 	defer cancel()
 	if waits, err := c.store.WaitsFor(short, id, job.fence); err != nil || !waits {
-		return nil // the wait itself says what is wrong
+		return nil // the wait itself reports any database problem
 	}
 	return fmt.Errorf("coppice: job %d cannot wait for job %d, which does not end before it: return what the other needs as this job's result", job.ID, id)
 }
 
 const (
-	waitMissed = 2 * time.Millisecond  // until a look at what others had locked; twice as long with each that does not help
-	waitFirst  = 50 * time.Millisecond // between looks, at first
-	waitMost   = time.Second           // and in the end
-	waitAll    = waitMost * 5 / 4      // until a look at all, whatever else there is to look at
-	waitPage   = 1_000                 // jobs that are looked for at once
-	waitAnswer = 5 * time.Second       // for an answer; twice as long with each that does not come, up to eight times
+	waitMissed = 2 * time.Millisecond  // delay before rechecking locked jobs; doubles while they stay locked
+	waitFirst  = 50 * time.Millisecond // initial poll interval
+	waitMost   = time.Second           // maximum poll interval
+	waitAll    = waitMost * 5 / 4      // maximum time between polls of all jobs, regardless of other checks
+	waitPage   = 1_000                 // jobs per query
+	waitAnswer = 5 * time.Second       // query timeout; doubles with each failure, up to a factor of eight
 )
 
-// waits are those who wait for jobs by one client. Its goroutine lives while there are any.
+// waits tracks a client's Wait calls. Its goroutine runs while there are any.
 type waits struct {
 	client *Client
 	kick   chan struct{} // cap 1; there is something in fresh
 
 	mu      sync.Mutex           // protects following fields
-	waiting map[tree.ID]*awaited // jobs
-	fresh   map[tree.ID]struct{} // to be looked at now
+	waiting map[tree.ID]*awaited // by job
+	fresh   map[tree.ID]struct{} // jobs to check immediately
 	running bool
 
-	unanswered int  // looks in a row; loop's alone
-	answered   bool // a look was; loop's alone
+	unanswered int  // consecutive failed queries; used only by loop
+	answered   bool // a query has succeeded; used only by loop
 }
 
-// awaited is who waits for a job.
+// awaited holds the waiters for one job.
 type awaited struct {
 	parent tree.ID               // as in store.Awaited
 	by     map[chan end]struct{} // each of cap 1, written once; never empty
 }
 
-// end is what came of waiting for a job.
+// end is the result of waiting for a job.
 type end struct {
 	store.Ended
 	err error // why it cannot be waited for
@@ -185,7 +185,7 @@ func (w *waits) wait(ctx context.Context, id tree.ID) (store.Ended, error) {
 	case <-ctx.Done():
 	}
 	w.mu.Lock()
-	if a := w.waiting[id]; a != nil { // or it has ended meanwhile
+	if a := w.waiting[id]; a != nil { // nil if the job has ended meanwhile
 		if delete(a.by, ch); len(a.by) == 0 {
 			delete(w.waiting, id)
 		}
@@ -202,7 +202,7 @@ func (w *waits) nudge() {
 	}
 }
 
-// ended is the hint that jobs have ended.
+// ended handles a notification that jobs have ended.
 func (w *waits) ended(ids ...tree.ID) {
 	w.mu.Lock()
 	awaited := false
@@ -217,8 +217,8 @@ func (w *waits) ended(ids ...tree.ID) {
 	}
 }
 
-// loop looks for the ends of jobs while somebody waits for any: at once for those that are new or were told, and for all
-// of them now and then.
+// loop checks for ended jobs as long as there are waiters. It checks new and notified jobs immediately, and all jobs
+// periodically.
 func (w *waits) loop() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var listener sync.WaitGroup
@@ -269,7 +269,8 @@ func (w *waits) loop() {
 	}
 }
 
-// look asks for the ends of some jobs. It returns whether some could not be marked, and are to be looked at again soon.
+// look checks which of the jobs have ended. It reports whether some could not be marked as awaited and must be checked
+// again soon.
 func (w *waits) look(ctx context.Context, ids []tree.ID) (missed bool) {
 	ctx, cancel := context.WithTimeout(ctx, waitAnswer<<min(w.unanswered, 3))
 	defer cancel()
@@ -282,7 +283,7 @@ func (w *waits) look(ctx context.Context, ids []tree.ID) (missed bool) {
 	}
 	w.mu.Unlock()
 	got, err := w.client.store.Await(ctx, jobs)
-	failover := w.answered && store.IsReadOnly(err) // the address may lead to the old server still
+	failover := w.answered && store.IsReadOnly(err) // the address may still point to the old primary
 	if err != nil && (store.IsForbidden(err) && !failover || store.IsPoolClosed(err)) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -328,13 +329,13 @@ func (w *waits) tellLocked(e end) {
 	}
 }
 
-// listen hears of ends until ctx ends, and connects again when the connection breaks.
+// listen receives notifications of ended jobs until ctx ends, and reconnects if the connection breaks.
 func (w *waits) listen(ctx context.Context) {
 	for wait := waitMost; ; wait = min(2*wait, 30*time.Second) {
 		err := w.client.store.ListenEnded(ctx, func() {
 			wait = waitMost
 			w.mu.Lock()
-			for id := range w.waiting { // what ended while nobody listened
+			for id := range w.waiting { // they may have ended while nothing was listening
 				w.fresh[id] = struct{}{}
 			}
 			w.mu.Unlock()

@@ -8,33 +8,34 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// warning is what a worker's log says once for each kind.
+// warning identifies a message that a worker logs once per kind.
 type warning struct{ what, kind string }
 
 const (
 	noFinalize = "Finalize" // this worker fans out, and has no Finalize handler
-	inOwnWay   = "key"      // a job held the dedup key of what its handler inserted
+	inOwnWay   = "key"      // a handler inserted a job with its own job's dedup key
 )
 
-// warnsFirst reports whether a warning is to be logged: it has not been.
+// warnsFirst records a warning and reports whether this is its first occurrence.
 func (w *Worker) warnsFirst(what, kind string) bool {
 	_, said := w.warned.LoadOrStore(warning{what, kind}, true)
 	return !said
 }
 
-// missFinalizer says that a job waits for a handler that this worker does not have. Another may have it, and whether nobody does
-// [Worker.tellUnhandled] finds out; but only when the children are through, which may take hours.
+// missFinalizer warns if a job that fanned out needs a Finalize handler that this worker lacks. Another worker may have
+// it. [Worker.tellUnhandled] detects if none does, but only after the children have finished, which may take hours.
 func (w *Worker) missFinalizer(claim *store.Claim) {
 	if w.finalize[claim.Kind] == nil && w.warnsFirst(noFinalize, claim.Kind) {
 		w.log(slog.LevelWarn, "coppice: a job has fanned out and this worker has no Finalize handler for its kind; if no other has one, it never goes on", claim)
 	}
 }
 
-// tellUnhandled says which kinds nobody has the handler for, as where somebody forgot to register it: their jobs stay ready for ever, and nothing else
-// in the log would say so. An insert could say it sooner and would often be wrong: other processes may have the handler, or be about to start.
+// tellUnhandled warns about kinds for which no worker has a handler, for example because it was never registered. Their
+// jobs stay ready forever, and nothing else would log that. A warning at insertion would come sooner but would often be
+// wrong, since other processes may have the handler or be about to start.
 func (w *Worker) tellUnhandled(ctx context.Context) {
 	began := w.sinceStart()
-	if began < w.unhandledAt || w.releasing.Load() { // a worker that stops does not count as one that has handlers
+	if began < w.unhandledAt || w.releasing.Load() { // the handlers of a stopping worker do not count
 		return
 	}
 	found, err := w.client.store.Unhandled(ctx, w.queueNames())
@@ -50,7 +51,8 @@ func (w *Worker) tellUnhandled(ctx context.Context) {
 		if u.Finalizes {
 			missing.what = "Finalize"
 		}
-		said, again := before[missing] // the worker that has it may have been starting anew, or the database away
+		// Warn only the second time: the handler's worker may have been restarting, or the database down.
+		said, again := before[missing]
 		w.unhandled[missing] = again
 		if again && !said {
 			w.config.Logger.Warn("coppice: jobs are ready, and no worker of their queue has the handler that they need; they wait until one has",
@@ -59,9 +61,9 @@ func (w *Worker) tellUnhandled(ctx context.Context) {
 	}
 }
 
-// lookShare bounds the time that goes into a look at jobs that comes with the beats, to one part in so many. Each walks
-// over the index entries of all that has run, while some old transaction holds its snapshot open.
+// lookShare limits each scan of jobs that accompanies heartbeats to about 1/lookShare of the time. While an old
+// transaction holds its snapshot, each scan reads the index entries of all jobs that have run since.
 const lookShare = 50
 
-// restAfter is when a look may come again that took from one time since the worker's start to another.
+// restAfter returns when a scan that ran from began to ended may be repeated. Times are relative to the worker's start.
 func restAfter(began, ended time.Duration) time.Duration { return ended + lookShare*(ended-began) }

@@ -17,29 +17,31 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Errors of a worker's life.
+// Errors from starting and stopping a worker.
 var (
-	// ErrStarted refuses a second start: a worker lives once.
+	// ErrStarted is returned by Start if the worker has already been started or stopped.
 	ErrStarted = errors.New("coppice: the worker was started before; make a new one")
-	// ErrHandlersRunning is what Stop returns when its context ended before the handlers did. They run on,
-	// and the worker's lease is renewed until they end.
+	// ErrHandlersRunning is returned by Stop if its context ends before the handlers do. They keep running, and the
+	// worker's lease is renewed until they end.
 	ErrHandlersRunning = errors.New("coppice: handlers are still running")
-	// ErrUnrecorded is what Stop returns when the database did not take outcomes for as long as the worker's
-	// lease, or refuses them, or the pool was closed before. It has stopped; those jobs run again, at the cost of an attempt, when a reaper takes them back.
+	// ErrUnrecorded is returned by Stop if some outcomes were not written, because the database was unavailable for a
+	// whole lease or refused them, or the pool was already closed. The worker has stopped. Those jobs run again when a
+	// reaper rescues them, which consumes an attempt.
 	ErrUnrecorded = errors.New("coppice: outcomes could not be recorded; those jobs run again when the worker's lease is over")
 )
 
-// Worker claims jobs of its queues, runs their handlers and settles them. It comes from [NewWorker] and lives once: Start, then Stop.
+// Worker claims jobs from its queues, runs their handlers and settles them. Create one with [NewWorker]. It runs
+// between Start and Stop and cannot be restarted.
 type Worker struct {
 	client   *Client
 	config   WorkerConfig
 	work     map[string]*handler
 	finalize map[string]*handler
-	handle   Next // a job's handler, under all middleware
+	handle   Next // the job's handler, wrapped in all middleware
 
 	workKinds, finalizeKinds []string
 	lanes                    map[string]*lane
-	shedAfter                time.Duration // stuckAfter, but for tests
+	shedAfter                time.Duration // stuckAfter, except in tests
 	held                     *claims
 	sweeper                  *sweeper
 	settler                  *settler
@@ -47,30 +49,31 @@ type Worker struct {
 	results                  *sharing[store.ResultsQuery, store.ResultsPage]
 	born                     time.Time // for the monotonic clock
 	id                       atomic.Int64
-	releasing                atomic.Bool // what has not started goes back
+	releasing                atomic.Bool // the worker is stopping; unstarted jobs are released
 	circuits                 map[*handler]*circuits
-	telling                  atomic.Bool  // a beat is on its way that tells of circuits
+	telling                  atomic.Bool  // a heartbeat to publish circuit changes is scheduled
 	fanOutsLeft              atomic.Int64 // fan-outs that were given up
-	warned                   sync.Map     // what the log has said once, as warning
+	warned                   sync.Map     // warnings already logged; keys are of type warning
 
-	// turns has a value for each lane that claims, as many as the pool has connections: a thousand lanes in its line would keep outcomes and handlers
-	// waiting behind them, and Stop, which cuts no claim short.
+	// turns is a semaphore that limits concurrent claims to the size of the pool. Otherwise 1,000 lanes queued for
+	// connections would delay outcomes, handlers and Stop, which does not interrupt claims.
 	turns chan struct{}
 	// scouting is held by the one scout that may have a connection.
 	scouting sync.Mutex
 
-	idBorn        int64            // when the row was made that id names; keepLease's alone once that runs
-	renewed       time.Duration    // since the worker's start: when it asked for the lease that it has; keepLease's alone once that runs
+	idBorn int64 // creation time of the worker's row; owned by keepLease once it runs
+	// renewed is when the current lease was requested, since the worker's start. Owned by keepLease once it runs.
+	renewed       time.Duration
 	leaseTill     atomic.Int64     // ns since the worker's start; 0: it has not started
-	listening     atomic.Bool      // wake-ups are heard
+	listening     atomic.Bool      // wake-ups are being received
 	reading       chan struct{}    // cap 1: holds a value while refreshQueues reads
-	lapsed        chan struct{}    // cap 1: a claim found that the lease is over
-	compareAt     time.Duration    // since the worker's start: not before, beats look for unknown claims; keepLease's alone
-	unhandledAt   time.Duration    // likewise, for jobs that nobody has the handler for
-	unhandled     map[warning]bool // those of the last look, and whether the log has said so; keepLease's alone
+	lapsed        chan struct{}    // cap 1: requests an early heartbeat
+	compareAt     time.Duration    // since the worker's start: earliest check for unknown claims; owned by keepLease
+	unhandledAt   time.Duration    // likewise, for jobs without a handler
+	unhandled     map[warning]bool // handlers missing at the last check, true if logged; owned by keepLease
 	claimFailures *faultlog.Log
 	leaseFailures *faultlog.Log
-	refusedClaims *faultlog.Log // the database lets some jobs not be claimed
+	refusedClaims *faultlog.Log // the database refuses to claim or start some jobs
 
 	fanOutFailures *faultlog.Log
 	stepFailures   *faultlog.Log
@@ -78,7 +81,7 @@ type Worker struct {
 	failedAttempts *faultlog.Log
 	panics         *faultlog.Log
 	noReaper       *faultlog.Log
-	unrescued      int // beats in a row that saw dead workers; keepLease's alone
+	unrescued      int // consecutive heartbeats that saw dead workers; owned by keepLease
 
 	starts   context.Context //nolint:containedctx // ends with the first Stop, and a start that is on its way with it
 	endStart context.CancelFunc
@@ -95,12 +98,12 @@ type Worker struct {
 
 	mu      sync.Mutex // protects following fields
 	started bool
-	stopped chan struct{} // closed when nothing of the worker runs any more
+	stopped chan struct{} // closed when the worker has completely stopped
 	ended   error         // nil, or ErrUnrecorded; written before stopped is closed
 }
 
-// NewWorker makes a worker of what is registered now. It does no I/O. Errors: everything that is wrong with
-// the configuration, and that there is no handler at all, at once.
+// NewWorker creates a worker with the handlers currently in reg. It performs no I/O. The error lists every problem in
+// the configuration, including an empty registry.
 func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, error) {
 	if client == nil || reg == nil {
 		return nil, fmt.Errorf("coppice: a worker needs a client and a registry")
@@ -150,21 +153,23 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	return w, nil
 }
 
-// deadLines is how many jobs that died are logged in [faultlog.Every], each with its error: an outage may kill thousands a second, and the dead-letter queue has them all.
+// deadLines is how many dead jobs are logged with their errors per [faultlog.Every]. An outage may kill thousands per
+// second, and all of them are in the dead-letter queue.
 const deadLines = 50
 
 func sortedKeys[V any](of map[string]V) []string { return slices.Sorted(maps.Keys(of)) }
 
-// ID names this run of the worker; 0 before Start.
+// ID identifies this run of the worker. It is 0 before Start.
 func (w *Worker) ID() tree.WorkerID { return tree.WorkerID(w.id.Load()) }
 
-// Done is closed when the worker has stopped and nothing of it runs any more.
+// Done returns a channel that is closed when the worker has completely stopped.
 func (w *Worker) Done() <-chan struct{} { return w.stopped }
 
 func (w *Worker) sinceStart() time.Duration { return time.Since(w.born) }
 
-// Start checks the schema's version, registers the worker and begins to claim. ctx bounds the start alone: handlers have neither its end nor
-// its values, which [Middleware] may give them. After an error other than [ErrStarted] it may be called again.
+// Start checks the schema version, registers the worker and begins to claim jobs. ctx applies only to the startup:
+// handlers inherit neither its cancellation nor its values. Use [Middleware] to pass values to them. Start may be
+// called again after any error other than [ErrStarted].
 func (w *Worker) Start(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -184,7 +189,7 @@ func (w *Worker) Start(ctx context.Context) error {
 	w.fanOuts, w.endFanOuts = context.WithCancel(context.Background())
 	claiming, w.stopClaims = context.WithCancel(context.Background())
 	keeping, w.stopUpkeep = context.WithCancel(context.Background())
-	w.client.addWaker(w) // before the first claims, so that no insert falls between
+	w.client.addWaker(w) // before the first claims, so that no insert is missed
 	for _, l := range w.lanes {
 		w.slots.Add(l.slots)
 		for range l.slots {
@@ -216,20 +221,21 @@ func (w *Worker) begin(ctx context.Context) error {
 	return err
 }
 
-// unregister takes back what a start that failed has registered: it would count as a worker until its lease is over.
+// unregister removes the registration of a failed start, which would otherwise count as a worker until its lease
+// expires.
 func (w *Worker) unregister(ctx context.Context) {
 	id := tree.WorkerID(w.id.Swap(0))
 	if id == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second) // the start's may be what ended it
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second) // ctx may have ended
 	defer cancel()
 	if err := w.client.store.Unregister(ctx, id); err != nil {
 		w.config.Logger.Debug("coppice: worker not unregistered; its lease will run out", "error", err)
 	}
 }
 
-// takeOver takes back what others of this worker's name left behind.
+// takeOver rescues the jobs of other workers with this worker's name.
 func (w *Worker) takeOver(ctx context.Context) error {
 	got, err := w.client.store.TakeOver(ctx, w.ID())
 	w.client.wakeAll(got.Woken)
@@ -241,8 +247,8 @@ func (w *Worker) takeOver(ctx context.Context) error {
 	return err
 }
 
-// prepareHistory makes the history's partitions for the days to come. Without them outcomes go to the default
-// partition, so it is no reason not to work: the role may lack the right to create tables.
+// prepareHistory creates the history partitions for the coming days. A failure is only logged, because the role may not
+// be allowed to create tables, and outcomes then go to the default partition.
 func (w *Worker) prepareHistory(ctx context.Context) {
 	if _, err := w.client.store.EnsureHistory(ctx); err != nil {
 		w.config.Logger.Warn("coppice: the history's partitions could not be made; finished jobs go to its default partition", "error", err)
@@ -267,7 +273,7 @@ func (w *Worker) register(ctx context.Context) error {
 
 func (w *Worker) queueNames() []string { return sortedKeys(w.lanes) }
 
-// refreshQueues reads what the queues' rows say, for one caller at a time: the older of two answers must not come last.
+// refreshQueues reads the queue settings. Calls are serialized so that an older result cannot overwrite a newer one.
 func (w *Worker) refreshQueues(ctx context.Context) error {
 	select {
 	case w.reading <- struct{}{}:
@@ -283,21 +289,25 @@ func (w *Worker) refreshQueues(ctx context.Context) error {
 		l := w.lanes[name]
 		l.keeps.Store(q.KeepHistory > 0)
 		if l.paused.Swap(q.Paused) != q.Paused {
-			l.wake() // to give back, or to claim again
+			l.wake() // to release jobs or resume claiming
 		}
 	}
 	return nil
 }
 
-// Run starts the worker, works until ctx ends or somebody calls [Worker.Stop], and stops it: it returns when the last handler has. Who cannot wait for
-// the grace period, as at a second signal, calls Stop with a context that has ended: it cuts that short. Errors: those
-// of [Worker.Start], unless it was ctx or a Stop that ended the start, or came before it, and [ErrUnrecorded].
+// Run starts the worker, runs it until ctx ends or [Worker.Stop] is called, and stops it. It returns after the last
+// handler has returned. To cut the grace period short, for example on a second signal, call Stop with a cancelled
+// context.
+//
+// Errors: [ErrUnrecorded], and those of [Worker.Start]. If ctx or Stop interrupts or prevents the start, Run returns
+// nil.
 func (w *Worker) Run(ctx context.Context) error {
 	if err := w.Start(ctx); err != nil {
 		if ctx.Err() != nil && (errors.Is(err, ctx.Err()) || errors.Is(err, context.Cause(ctx))) {
 			return nil
 		}
-		if w.starts.Err() != nil && (errors.Is(err, context.Canceled) || w.ID() == 0) { // a Stop may also come first, where Run has a goroutine of its own
+		if w.starts.Err() != nil && (errors.Is(err, context.Canceled) || w.ID() == 0) {
+			// If Run has its own goroutine, Stop may even be called before the start.
 			return nil
 		}
 		return err
@@ -309,14 +319,15 @@ func (w *Worker) Run(ctx context.Context) error {
 	return w.Stop(context.WithoutCancel(ctx))
 }
 
-// Stop ends the worker: it claims no more, gives back what has not started, at no cost, and lets handlers
-// finish for the grace period; then their contexts end with [ErrShutdown], and what they were doing
-// goes back at no cost too. It returns nil when everything has ended and is recorded, and
-// [ErrUnrecorded] when it has ended and some outcomes are not. If ctx ends first it returns
-// [ErrHandlersRunning] with the jobs' ids, or ctx's error; the worker then goes on ending in the
-// background, its lease renewed, and [Worker.Done] tells when. It may be called again.
+// Stop shuts the worker down. It stops claiming, releases unstarted jobs, and gives handlers the grace period to
+// finish. It then cancels their contexts with [ErrShutdown] and releases their jobs too. Releasing a job does not
+// consume an attempt.
+//
+// Once everything has ended, Stop returns nil, or [ErrUnrecorded] if some outcomes could not be written. If ctx ends
+// first, it returns [ErrHandlersRunning] with the jobs' ids, or the context's error. The shutdown then continues in the
+// background, with the lease still renewed, until [Worker.Done] is closed. Stop may be called again.
 func (w *Worker) Stop(ctx context.Context) error {
-	w.endStart() // which has the lock for as long as the database does not answer
+	w.endStart() // Start holds mu while it waits for the database
 	w.mu.Lock()
 	if w.stopClaims == nil { // it has not started, and never will
 		if !w.started {
@@ -335,11 +346,11 @@ func (w *Worker) Stop(ctx context.Context) error {
 		return w.ended
 	case <-ctx.Done():
 	}
-	w.cancelHandlers(ErrShutdown) // the caller's patience is over, whatever is left of the grace
+	w.cancelHandlers(ErrShutdown) // ctx has ended, so skip the rest of the grace period
 	select {
 	case <-w.stopped:
 		return w.ended
-	case <-time.After(stopLinger): // handlers that heed their context are given the time to say so
+	case <-time.After(stopLinger): // give handlers that honor their context time to return
 	}
 	if ids := w.held.running(); len(ids) > 0 {
 		return fmt.Errorf("%w: %d jobs, among them %v: %w", ErrHandlersRunning, len(ids), ids[:min(len(ids), 10)], whyEnded(ctx))
@@ -347,19 +358,21 @@ func (w *Worker) Stop(ctx context.Context) error {
 	return fmt.Errorf("coppice: the worker is still writing outcomes: %w", whyEnded(ctx))
 }
 
-// stopLinger is how long Stop waits, once its context has ended, for handlers that return when theirs does.
+// stopLinger is how long Stop waits for cancelled handlers to return after its own context has ended.
 const stopLinger = 250 * time.Millisecond
 
-// end takes the worker apart, in the order that loses nothing (docs/internals.md, Stop).
+// end shuts the worker down in an order that loses nothing (docs/internals.md, Stop).
 func (w *Worker) end() {
 	w.client.removeWaker(w)
 	w.stopClaims()
-	// The grace period begins now: a claim may be in line for a connection behind handlers that end with it.
+	// Start the grace period now: a claim may be waiting for a connection that handlers hold until they are cancelled.
 	grace := time.AfterFunc(max(w.config.Grace, 0), func() { w.cancelHandlers(ErrShutdown) })
-	w.claims.Wait() // lanes are closed; slots give back what has not started
+	w.claims.Wait() // lanes are closed; slots release unstarted jobs
 	w.slots.Wait()
 	grace.Stop()
-	w.cancelHandlers(ErrShutdown) // none runs; starts that nobody waits for any more would be recorded first, however long the database is away
+	// No handler is running. This stops the beginner, which would otherwise keep trying to record abandoned starts for
+	// as long as the database is down.
+	w.cancelHandlers(ErrShutdown)
 	for _, events := range []*faultlog.Log{w.deadJobs, w.failedAttempts, w.panics} {
 		events.Flush()
 	}
@@ -367,14 +380,14 @@ func (w *Worker) end() {
 	select {
 	case <-w.settler.done:
 	case <-time.After(w.config.Lease):
-		// The database is gone, and what is not written by now may be others' to do again.
+		// The database is unavailable, and other workers may by now rerun the jobs with unwritten outcomes.
 	}
 	w.stopUpkeep()
 	<-w.settler.done
 	if n := w.settler.left + int(w.fanOutsLeft.Load()); n > 0 {
 		w.ended = fmt.Errorf("%w: %d jobs", ErrUnrecorded, n)
 		attrs := []any{"jobs", n}
-		if why := w.settler.lastError; why != nil && w.settler.left > 0 { // a fan-out that was given up has its own line
+		if why := w.settler.lastError; why != nil && w.settler.left > 0 { // abandoned fan-outs are logged separately
 			w.ended = fmt.Errorf("%w: %w", w.ended, why)
 			attrs = append(attrs, "error", why)
 		}
@@ -390,7 +403,7 @@ func (w *Worker) end() {
 	if err := w.client.store.Unregister(ctx, w.ID()); err != nil {
 		w.config.Logger.Debug("coppice: worker not unregistered; its lease will run out", "error", err)
 	}
-	if err := w.client.notes.flush(ctx); err != nil { // a program that ends now would take the wake-ups for what it gave back with it
+	if err := w.client.notes.flush(ctx); err != nil { // or an exit would lose the wake-ups for released jobs
 		w.config.Logger.Debug("coppice: wake-ups not sent; polling will find the jobs", "error", err)
 	}
 	close(w.stopped)
@@ -405,7 +418,7 @@ func (w *Worker) wake(queues []string) {
 	}
 }
 
-// written follows a settle's commit: the claims are over, and what became ready or comes due is looked at.
+// written runs after a settle commits. It drops the claims and signals the jobs that became ready or will become due.
 func (w *Worker) written(batch []store.Ending, got *store.Settled) {
 	w.held.drop(batch)
 	room := map[string]struct{}{}
@@ -435,7 +448,7 @@ func (w *Worker) written(batch []store.Ending, got *store.Settled) {
 	w.logCompleted(batch, got)
 }
 
-// nudge has lanes that were full, since too much waited to be written, look again.
+// nudge wakes lanes that stopped claiming because too many outcomes were unwritten.
 func (w *Worker) nudge() {
 	for _, l := range w.lanes {
 		l.nudge()
