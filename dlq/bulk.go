@@ -63,7 +63,7 @@ func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
 	return l.store.CancelBulk(ctx, id, by)
 }
 
-// runLook is how often Run looks at an operation that waits for its pace, for somebody may have ended it.
+// runLook is how often Run polls an operation that is waiting for its pace, in case it was ended elsewhere.
 const runLook = time.Second
 
 // Run executes a bulk operation until it ends. If seen is not nil, it is called with the progress after each

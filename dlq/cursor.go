@@ -14,8 +14,8 @@ import (
 // sort order.
 var ErrBadCursor = errors.New("bad cursor")
 
-// A cursor is the order and the key of the last entry of a page, the time as microseconds since 1970, in
-// base64 that needs no quotes in a shell or a URL.
+// A cursor encodes the sort order and the key of a page's last entry, with the time in Unix microseconds. It uses
+// base64 that needs no quoting in a shell or a URL.
 const (
 	cursorForm  = "%s %d %d"
 	newestFirst = "newest"
@@ -29,7 +29,7 @@ func order(oldest bool) string {
 	return newestFirst
 }
 
-// formatCursor writes the key, and "" for none.
+// formatCursor encodes the key, or returns "" if it is nil.
 func formatCursor(key *store.DeadKey, order string) string {
 	if key == nil {
 		return ""
@@ -37,7 +37,7 @@ func formatCursor(key *store.DeadKey, order string) string {
 	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, cursorForm, order, key.FailedAt.UnixMicro(), key.ID))
 }
 
-// parseCursor reads what formatCursor wrote, and nothing else: not even another spelling of the same key.
+// parseCursor accepts only the exact output of formatCursor, not other encodings of the same key.
 func parseCursor(text string, oldest bool) (*store.DeadKey, error) {
 	if text == "" {
 		return nil, nil

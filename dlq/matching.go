@@ -12,15 +12,15 @@ import (
 // dead letter.
 var ErrAll = store.ErrAll
 
-// matchingChunk is how many entries of a filter are taken at a time.
+// matchingChunk is the number of matching entries processed per batch.
 const matchingChunk = 5_000
 
-// maxRefusals bounds the refusals that an act on all that matches lists; it counts the others too.
+// maxRefusals limits the refusals listed by an operation on a filter. The rest are only counted.
 const maxRefusals = 1_000
 
-// each hands on the ids of what matched when it was called, oldest first, a chunk at a time. What dies later is not among
-// them, nor what comes back and dies again. What goes, or is edited so that it matches no more, before its turn is not either:
-// still is the filter that says so, and that do may have follow what it did.
+// each calls do with batches of the ids that matched f at the time of the call, oldest first. It excludes jobs that die
+// later, even after a restore, and entries that are removed or no longer match when their turn comes. still is the
+// filter that enforces this; do may update it to reflect its own changes.
 func (l *Letters) each(ctx context.Context, f Filter, do func(still *Filter, ids []tree.ID) error) error {
 	if f.IsZero() {
 		return ErrAll
@@ -60,7 +60,7 @@ func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter,
 	out := &Retried{}
 	var passed store.PassedBy
 	err := l.each(ctx, f, func(still *Filter, ids []tree.ID) error {
-		// Entries whose trees came back with an earlier one are dead no more: that is no refusal here.
+		// Entries already restored with an earlier entry's tree are no longer dead, and do not count as refused.
 		one, err := l.store.RestoreMatching(ctx, *still, ids, o, by, &passed)
 		l.wake(ctx, one.Woken)
 		still.Follow(one)
@@ -68,7 +68,7 @@ func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter,
 		if one.Trees > 0 && err == nil {
 			out.Refused, err = l.store.StillRefused(ctx, *still, out.Refused)
 		}
-		one.Roots = nil // of millions
+		one.Roots = nil // there could be millions
 		out.Add(one)
 		out.Refused = out.Refused[:min(len(out.Refused), maxRefusals)]
 		if seen != nil {

@@ -39,7 +39,7 @@ func (l *Letters) Plan(ctx context.Context, o Options, ids ...tree.ID) (*Plan, e
 	return l.store.PlanRestore(ctx, ids, o)
 }
 
-// wake hints to workers; what is not heard costs a poll.
+// wake notifies workers. If the notification is lost, they find the jobs at their next poll.
 func (l *Letters) wake(ctx context.Context, queues []string) {
 	if len(queues) > 0 {
 		_ = l.store.Notify(context.WithoutCancel(ctx), queues)

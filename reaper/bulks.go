@@ -12,21 +12,21 @@ import (
 
 // Bounds of a pass over bulk operations.
 const (
-	bulkLimit   = 100              // how many at once
-	bulkListing = time.Second      // how often it looks for new ones
-	bulkLeave   = 10 * time.Second // how long one is left to whoever steps it, or after it failed
-	stepLimit   = 5 * time.Minute  // of one step: a database that hangs must not keep the others waiting for ever
+	bulkLimit   = 100              // operations executed at once
+	bulkListing = time.Second      // interval between checks for new operations
+	bulkLeave   = 10 * time.Second // delay after a failed step, or if another process is executing the operation
+	stepLimit   = 5 * time.Minute  // timeout of one step, so that a hung step does not block other operations
 )
 
-// bulks carries bulk operations on for as long as there are some, one step at a time, each as soon as its
-// pace allows. It has a schedule entry of its own, so it neither holds up a rescue nor waits for one.
+// bulks executes bulk operations until none are left, one step at a time, each as soon as its pace allows. It has its
+// own schedule entry, so it neither delays a rescue nor waits for one.
 func (r *Reaper) bulks(ctx context.Context) error {
-	turn := make(chan struct{}, 1) // who steps has put something in
-	var carried sync.Map           // the ids of those that have a goroutine
+	turn := make(chan struct{}, 1) // semaphore held during a step
+	var carried sync.Map           // ids of the operations that have a goroutine
 	var all sync.WaitGroup
 	defer all.Wait()
 	open, over := context.WithCancel(ctx)
-	defer over() // or one that was cancelled would be waited for until its pace allows a step, and new ones with it
+	defer over() // otherwise a cancelled operation would sleep until its next step and delay new ones
 	for {
 		listing, cancel := context.WithTimeout(ctx, passLimit)
 		ids, err := r.store.OpenBulks(listing, bulkLimit)
@@ -48,8 +48,8 @@ func (r *Reaper) bulks(ctx context.Context) error {
 	}
 }
 
-// carry steps one until it ends or rests, or, between two steps, open ends. What another process steps, and
-// what fails, is left alone for a while.
+// carry executes one operation until it ends or is paused, or until open ends between two steps. It waits for bulkLeave
+// if a step fails or another process is executing the operation.
 func (r *Reaper) carry(ctx, open context.Context, turn chan struct{}, id store.BulkID) {
 	for {
 		select {
@@ -80,7 +80,7 @@ func (r *Reaper) carry(ctx, open context.Context, turn chan struct{}, id store.B
 	}
 }
 
-// runBulks does so on the schedule.
+// runBulks is the scheduled job that calls bulks.
 func (r *Reaper) runBulks() {
 	switch err := r.bulks(r.ctx); {
 	case err == nil:
@@ -90,7 +90,7 @@ func (r *Reaper) runBulks() {
 	}
 }
 
-// rest waits, and reports whether ctx goes on.
+// rest waits for d and returns false if ctx ends first.
 func rest(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
@@ -105,7 +105,7 @@ func rest(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// stepBulks does one step of each.
+// stepBulks advances each open bulk operation by one step.
 func (r *Reaper) stepBulks(ctx context.Context) error {
 	ids, err := r.store.OpenBulks(ctx, bulkLimit)
 	for _, id := range ids {

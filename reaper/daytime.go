@@ -6,17 +6,18 @@ import (
 	"github.com/robfig/cron/v3"
 )
 
-// everyHour are the hours of a cron.SpecSchedule that names none.
+// everyHour is the hour mask of a cron.SpecSchedule that does not restrict the hour.
 const everyHour = 1<<24 - 1
 
-// daytime is a schedule of certain hours. Where the clocks are put forward, what falls into the gap comes right behind it, and where an hour comes twice,
-// what is in it comes the first time: cron leaves out the one and repeats the other. What comes every hour goes on through both, as cron has it.
+// daytime is a schedule for specific hours that handles daylight saving changes. A skipped time fires right after the
+// gap, and a repeated time fires only at its first occurrence; cron would omit the former and repeat the latter.
+// Schedules that fire every hour keep cron's behavior.
 type daytime struct {
-	clock cron.SpecSchedule // of UTC, which has no gaps: it is asked about what the clocks of the zone show
-	zone  *time.Location    // time.Local: that of the time that is asked about
+	clock cron.SpecSchedule // in UTC, which has no gaps; evaluated on the zone's wall-clock times
+	zone  *time.Location    // time.Local: use the zone of the time passed to Next
 }
 
-// Next is the first time behind t; zero: there is none.
+// Next returns the first scheduled time after t, or the zero time if there is none.
 func (d daytime) Next(t time.Time) time.Time {
 	zone := d.zone
 	if zone == time.Local {
@@ -26,22 +27,22 @@ func (d daytime) Next(t time.Time) time.Time {
 		if shown = d.clock.Next(shown); shown.IsZero() {
 			return shown
 		}
-		if next := firstShown(shown, zone); next.After(t) { // else it was in the hour that comes again
+		if next := firstShown(shown, zone); next.After(t) { // otherwise it has already occurred in a repeated hour
 			return next.In(t.Location())
 		}
 	}
 }
 
-// clockOf is what the clocks show at t, as if they were of UTC.
+// clockOf returns t's wall-clock time, reinterpreted as UTC.
 func clockOf(t time.Time) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), time.UTC)
 }
 
-// firstShown is when the clocks of a zone first show a time, or what is behind it.
+// firstShown returns the first instant at which the wall clock in zone shows the given time or a later one.
 func firstShown(clock time.Time, zone *time.Location) time.Time {
 	at := time.Date(clock.Year(), clock.Month(), clock.Day(), clock.Hour(), clock.Minute(), clock.Second(), 0, zone)
 	since, until := at.ZoneBounds()
-	switch shown := clockOf(at); { // of a gap, time.Date answers a time on either side
+	switch shown := clockOf(at); { // in a gap, time.Date may return a time on either side
 	case shown.After(clock):
 		return since
 	case shown.Before(clock):

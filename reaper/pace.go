@@ -12,14 +12,14 @@ const (
 	slowestPace = 10 * time.Second
 )
 
-// pace is the default schedule of the rescue pass: three passes within the shortest lease of any worker. So a dead worker's jobs are back
-// within two leases, and an outage that is long enough to cost a lease meets a pass.
+// pace is the default schedule of the rescue pass: three passes within the shortest lease of any worker. Thus a dead
+// worker's jobs are rescued within two leases, and a pass notices any outage long enough for a lease to expire.
 type pace struct {
 	rescue   func()
 	shortest func() (time.Duration, error) // 0: there is no worker
 
 	every time.Duration // 0: not known yet
-	since time.Duration // the last pass, counted in ticks
+	since time.Duration // time since the last pass, counted in ticks
 }
 
 // paced returns the job that runs a pass at that pace. It is to be called every paceTick, one call at a time.
@@ -43,7 +43,7 @@ func (p *pace) Run() {
 	switch lease, err := p.shortest(); {
 	case err == nil && lease > 0:
 		p.every = min(lease/3, slowestPace)
-	case err == nil || p.every == 0: // a failure keeps the pace; the pass reports a database that is away
+	case err == nil || p.every == 0: // a failure keeps the pace; the pass reports the outage
 		p.every = slowestPace
 	}
 }

@@ -21,24 +21,24 @@ const (
 	PassHistory = "history" // removes expired finished jobs, errors and audit rows
 )
 
-// noteLimit bounds how long the end of a pass that was interrupted takes to be written down and reported. After Stop it is stopGrace, so that
-// Stop returns within a second.
+// noteLimit is the timeout for recording and reporting the end of an interrupted pass. After Stop, stopGrace applies
+// instead, so that Stop returns within a second.
 const (
 	noteLimit = 5 * time.Second
 	stopGrace = 700 * time.Millisecond
 )
 
-// did is what a pass did.
+// did is the result of a pass.
 type did struct {
 	rows   int64
 	queues []string
 }
 
-// pass is one of the things that a reaper does.
+// pass is one of a reaper's maintenance tasks.
 type pass struct {
 	name, field, spec string
-	failures          *faultlog.Log // of the schedule's passes
-	// do does it once, or until there is nothing left to do. It tells what it did also beside an error.
+	failures          *faultlog.Log // failures of scheduled runs
+	// do runs the pass once or, if drain is set, until no work is left. It returns the work done even with an error.
 	do func(ctx context.Context, drain *DrainOptions) (did, error)
 }
 
@@ -91,7 +91,7 @@ func (r *Reaper) all(ctx context.Context, drain *DrainOptions) error {
 	return errors.Join(failed...)
 }
 
-// run does a pass of the schedule.
+// run runs a scheduled pass.
 func (r *Reaper) run(p pass) {
 	ctx, cancel := context.WithTimeout(r.ctx, passLimit)
 	defer cancel()
@@ -109,7 +109,7 @@ func (r *Reaper) run(p pass) {
 	}
 }
 
-// recordWithPatience is record under answerLimit.
+// recordWithPatience is like record but applies answerLimit to each transaction.
 func (r *Reaper) recordWithPatience(ctx context.Context, p pass) error {
 	ctx, stop := r.store.WithPatience(ctx, answerLimit<<min(r.unanswered, 3))
 	defer stop()
@@ -123,8 +123,8 @@ func (r *Reaper) recordWithPatience(ctx context.Context, p pass) error {
 	return err
 }
 
-// record does a pass and writes down what became of it. That it cannot be written down does not stop it.
-// It calls written after its last statement, before it waits for OnPass.
+// record runs a pass and records its result. The pass runs even if it cannot be recorded. record calls written after
+// its last statement, before it waits for OnPass.
 func (r *Reaper) record(ctx context.Context, p pass, drain *DrainOptions, written func()) error {
 	host, _ := os.Hostname()
 	elapsed := faultlog.Stopwatch()
@@ -158,7 +158,7 @@ func (r *Reaper) record(ctx context.Context, p pass, drain *DrainOptions, writte
 	return err
 }
 
-// report logs a pass that did something, and tells who asked.
+// report logs the pass if it changed any rows, and calls OnPass.
 func (r *Reaper) report(ctx context.Context, p *store.Pass) {
 	if p.Rows > 0 {
 		r.config.Logger.Info("coppice: a reaper's pass", "pass", p.Name, "rows", p.Rows, "queues", p.Queues, "took", *p.Took)
@@ -173,7 +173,7 @@ const hookLimit = 10 * time.Second
 
 var errHookHangs = errors.New("it has not returned in time")
 
-// tell calls OnPass, unless an earlier call goes on for too long. It waits no longer than ctx lasts.
+// tell calls OnPass, unless an earlier call is taking too long. It stops waiting when ctx ends.
 func (r *Reaper) tell(ctx context.Context, p store.Pass) {
 	late := time.NewTimer(r.patience)
 	defer late.Stop()
@@ -184,7 +184,7 @@ func (r *Reaper) tell(ctx context.Context, p store.Pass) {
 	select {
 	case r.telling <- struct{}{}:
 	default:
-		if r.hanging.Load() { // it had its time
+		if r.hanging.Load() { // the earlier call has already timed out
 			hangs()
 			return
 		}
@@ -219,7 +219,7 @@ func (r *Reaper) tell(ctx context.Context, p store.Pass) {
 // panics logs what cron recovers from, such as a panic of OnPass.
 type panics struct{ logger *slog.Logger }
 
-// Info says nothing: cron tells of no panics there.
+// Info does nothing, because cron does not report panics through it.
 func (panics) Info(string, ...any) {}
 
 func (p panics) Error(err error, _ string, more ...any) {

@@ -8,16 +8,17 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// How many chunks of errors, and of the audit, a pass looks at: some thousand rows each.
+// The number of chunks of errors and audit rows that a pass examines. A chunk is on the order of 1,000 rows.
 const (
 	errorChunks     = 5
-	fullErrorChunks = 100 // besides, of those of which most rows go: there may be more of them a minute than the others
+	fullErrorChunks = 100 // extra chunks in which most rows are deleted, so that the purge keeps up
 	auditChunks     = 10
 )
 
-// purge removes dead letters past their queue's retention. An error in one queue does not stop the others. It begins behind the queue that the last pass came
-// to: one that takes a pass all its time, for what has to stay there, or the first of very many, keeps none from its turn. What is dead above others goes after
-// them, and may be of a queue that had its turn before: a drain goes round until nothing goes any more.
+// purge removes dead letters past their queue's retention. An error in one queue does not stop the others. It starts
+// after the last queue that the previous pass reached, so that no queue is starved when there are very many, or when
+// one uses up a whole pass on rows that must be kept. A dead parent is removed after its children and may be in a queue
+// already visited, so a drain repeats until nothing more is removed.
 func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out did, err error) {
 	queues, err := r.store.PurgeableQueues(ctx)
 	if err != nil {
@@ -30,7 +31,7 @@ func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out did, err e
 	queues = slices.Concat(queues[first:], queues[:first])
 	for more := true; more; {
 		before := out.rows
-		err = nil // what cannot be removed every round says
+		err = nil // every round reports the same unremovable rows
 		for _, queue := range queues {
 			r.purgedUpTo.Store(&queue)
 			err = errors.Join(err, r.purgeQueue(ctx, queue, drain, &out))
@@ -46,10 +47,10 @@ func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out did, err e
 func (r *Reaper) purgeQueue(ctx context.Context, queue string, drain *DrainOptions, out *did) (last error) {
 	for more := true; more && ctx.Err() == nil; {
 		got, failed := r.store.PurgeDead(ctx, queue, store.PurgeLimit)
-		if len(got.Woken) > 0 { // also beside an error: what was done before it is done
+		if len(got.Woken) > 0 { // even after an error, earlier work has committed
 			failed = errors.Join(failed, r.store.Notify(ctx, got.Woken))
 		}
-		last = failed // of what cannot be removed every chunk says the same
+		last = failed // every chunk reports the same unremovable rows
 		if more = drain != nil && got.Entries > 0; got.Entries == 0 {
 			break
 		}
@@ -62,8 +63,7 @@ func (r *Reaper) purgeQueue(ctx context.Context, queue string, drain *DrainOptio
 	return last
 }
 
-// history removes what is past its time of the history, of the errors of jobs that are nowhere any more, and
-// of the audit.
+// history removes expired history rows, audit rows, and errors of jobs that no longer exist.
 func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (did, error) {
 	var rows int64
 	var failed []error
@@ -116,7 +116,7 @@ func (r *Reaper) errors(ctx context.Context) (removed int64, more bool, err erro
 	return removed, true, nil
 }
 
-// lookAtAll has the next pass over errors begin with the first.
+// lookAtAll makes the next purge of errors start from the beginning.
 func (r *Reaper) lookAtAll() {
 	r.looking.Lock()
 	defer r.looking.Unlock()

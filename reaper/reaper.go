@@ -26,12 +26,12 @@ const (
 	DefaultKeepIdle   = 30 * 24 * time.Hour
 )
 
-// passLimit bounds one pass in time: a database that hangs must not stop the schedule for ever.
+// passLimit is the timeout of one pass, so that a hung database does not stop the schedule forever.
 const passLimit = time.Minute
 
-// answerLimit bounds one transaction of a scheduled rescue pass, so that a connection that has gone dark does
-// not hold up rescues for passLimit. It is well above the time that such a transaction waits for locks. It
-// doubles with each pass in a row that exceeds it, because the server may only be slow.
+// answerLimit is the timeout for one transaction of a scheduled rescue pass, so that a dead connection does not delay
+// rescues for passLimit. It is well above the time that such a transaction waits for locks. It doubles with each
+// consecutive pass that exceeds it, up to a factor of eight, because the server may just be slow.
 const answerLimit = 10 * time.Second
 
 // Config configures a reaper. The zero value is ready to use.
@@ -95,29 +95,29 @@ type Reaper struct {
 	ctx    context.Context //nolint:containedctx // of every pass: cron's functions take none; ends at Stop
 	cancel context.CancelFunc
 
-	over           chan struct{} // closed grace after Stop: interrupted passes wait for nothing any more
-	grace, noteFor time.Duration // stopGrace and noteLimit, but for tests
+	over           chan struct{} // closed once grace has elapsed after Stop; interrupted passes stop waiting
+	grace, noteFor time.Duration // stopGrace and noteLimit, except in tests
 
-	bulkFailures, stepFailures *faultlog.Log // bulk operations are not found; a step of one fails
+	bulkFailures, stepFailures *faultlog.Log // failures to list bulk operations, and to execute a step
 
 	hookFailures *faultlog.Log // OnPass hangs
 	telling      chan struct{} // cap 1: holds a value while OnPass runs
 	hanging      atomic.Bool   // it has not returned in time
-	patience     time.Duration // hookLimit, but for tests
+	patience     time.Duration // hookLimit, except in tests
 
 	rescuing sync.Mutex      // protects following field; held for as long as a pass rescues
-	outage   faultlog.Outage // of the server's, to rescues
+	outage   faultlog.Outage // server outage, as seen by rescues
 
-	unanswered int // scheduled rescue passes in a row that ran out of patience; they never overlap
+	unanswered int // consecutive scheduled rescue passes that timed out; they never overlap
 
 	closing    sync.Mutex // protects following field; held for as long as a pass closes trees
 	closedUpTo tree.ID    // the last tree that a pass swept
 
-	purgedUpTo atomic.Pointer[string] // the last queue whose dead letters a pass came to; nil: none
+	purgedUpTo atomic.Pointer[string] // the last queue that a purge pass reached; nil: none
 
 	looking    sync.Mutex // protects following fields; held for as long as a pass purges errors
 	errorsUpTo tree.ID    // the last job whose errors a pass looked at
-	looked     bool       // one did. The first begins anywhere: a process that does a single pass, again and again, would never come far
+	looked     bool       // errorsUpTo is set; it starts at random, or single-pass processes would never get far
 
 	mu      sync.Mutex // protects following fields
 	started bool
@@ -168,10 +168,10 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 		"coppice: steps of bulk operations succeed again")
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	quiet := cron.DiscardLogger
-	// Recover is the inner one: a panic that got through SkipIfStillRunning would have the pass skipped for ever.
+	// Recover must be innermost: a panic that passed through SkipIfStillRunning would disable the pass forever.
 	r.cron = cron.New(cron.WithLocation(config.Location), cron.WithLogger(quiet),
 		cron.WithChain(cron.SkipIfStillRunning(quiet), cron.Recover(panics{config.Logger})))
-	unread := map[string]bool{} // specs; that of Upkeep may be that of others too
+	unread := map[string]bool{} // invalid specs already reported; other passes may share Upkeep's
 	var rescue cron.Schedule
 	for _, p := range r.passes() {
 		when, err := schedule(p.spec)
@@ -194,7 +194,7 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 		r.cancel()
 		return nil, fmt.Errorf("coppice: reaper configuration: %w", errors.Join(wrong...))
 	}
-	// It goes on for as long as there is something to do, so it is no pass of the others' kind.
+	// Bulk operations run for as long as there is work, so they are not an ordinary pass.
 	r.cron.Schedule(rescue, cron.FuncJob(r.runBulks))
 	return r, nil
 }
@@ -211,9 +211,9 @@ func (r *Reaper) Start() error {
 	return nil
 }
 
-// Stop ends the schedule and interrupts the passes that run. It returns when they have ended, within a second at the latest, or with
-// ctx's error. If the database does not answer in that time, a pass does not record its end and may keep its connection for some seconds more, but
-// starts no new work. A call of OnPass may not have returned.
+// Stop ends the schedule and interrupts the passes that run. It returns when they have ended, within a second at the
+// latest, or with ctx's error. If the database does not answer in that time, a pass does not record its end and may
+// keep its connection for some seconds more, but starts no new work. A call of OnPass may not have returned.
 func (r *Reaper) Stop(ctx context.Context) error {
 	r.mu.Lock()
 	r.started = true // it will never start again
@@ -225,7 +225,7 @@ func (r *Reaper) Stop(ctx context.Context) error {
 	select {
 	case <-r.cron.Stop().Done():
 		return nil
-	case <-r.over: // rollbacks and hints outlive a pass's context, and a pool may be configured to delay cancellation
+	case <-r.over: // rollbacks and hints outlive a pass's context, and a pool may be set to delay cancellation
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("coppice: stop the reaper: %w", ctx.Err())

@@ -9,10 +9,11 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// rescueLimit bounds how many jobs one transaction takes back from one dead worker.
+// rescueLimit is the maximum number of jobs that one transaction rescues from one dead worker.
 const rescueLimit = 1_000
 
-// closeLimit bounds how many jobs past their time, and how many trees at once, a pass looks at; closePages how often.
+// closeLimit limits the overdue jobs that a pass examines, and the closing trees per page. closePages limits the pages
+// per pass.
 const (
 	closeLimit = 500
 	closePages = 10
@@ -40,22 +41,23 @@ func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (did, error) {
 	return did{int64(rows), woken}, errors.Join(err, failed, unpassed)
 }
 
-// waited notes how long the first statement of a rescue pass took: it is the one that waits out a silent network.
+// waited records how long the first statement of a rescue pass took, since that is the one that blocks during a silent
+// network outage.
 func (r *Reaper) waited(d time.Duration) {
 	r.rescuing.Lock()
 	defer r.rescuing.Unlock()
 	r.outage.Waited(d)
 }
 
-// noteOutage has the next pass extend leases first, although that pass finds new connections and no sign of trouble.
+// noteOutage makes the next pass extend leases first, even though it will have new connections and see no problem.
 func (r *Reaper) noteOutage() {
 	r.rescuing.Lock()
 	defer r.rescuing.Unlock()
 	r.outage.Record(false)
 }
 
-// takeBack rescues, but for leases that nobody could renew because the server was out of reach: it is likely
-// that it was for the workers too.
+// takeBack rescues the jobs of dead workers. After an outage it extends the leases first, because the workers probably
+// could not reach the server either.
 func (r *Reaper) takeBack(ctx context.Context) (got store.Rescued, err error) {
 	r.rescuing.Lock()
 	defer r.rescuing.Unlock()
@@ -69,8 +71,7 @@ func (r *Reaper) takeBack(ctx context.Context) (got store.Rescued, err error) {
 	return got, err
 }
 
-// closeTrees closes what is past its deadline or was never sealed, and carries on what others have begun to
-// close and left.
+// closeTrees closes jobs past their deadline or seal deadline, and continues closings that others left unfinished.
 func (r *Reaper) closeTrees(ctx context.Context) (done store.Swept, err error) {
 	r.closing.Lock()
 	defer r.closing.Unlock()

@@ -10,10 +10,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// schedule reads a spec. Errors: it cannot be read, comes more than once a second, or never, as the 30th of February.
+// schedule parses a cron spec. It returns an error if the spec is invalid, fires more than once a second, or never
+// fires (February 30, for example).
 func schedule(spec string) (s cron.Schedule, err error) {
 	defer func() {
-		if recover() != nil { // the parser slices a time zone that nothing follows
+		if recover() != nil { // the parser panics on a time zone with nothing after it
 			s, err = nil, fmt.Errorf("%q is no schedule", tree.CleanText(spec, 100))
 		}
 	}()

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Backoff spaces the attempts of a job: after its n-th failure it waits Base * Factor^(n-1), at most
-// Cap, plus a random share of up to Jitter of that, and never more than Cap in all.
+// Backoff sets the delays between a job's attempts. After the nth failure, the delay is Base * Factor^(n-1) plus a
+// random fraction of that, up to Jitter. The total never exceeds Cap.
 type Backoff struct {
 	Base   time.Duration // the first delay; 0: one second, or Cap if that is shorter
 	Factor float64       // growth from one delay to the next, 1 to 100; 0: 2
@@ -15,8 +15,8 @@ type Backoff struct {
 	Jitter float64       // 0 to 1; 0: none
 }
 
-// DefaultBackoff is what a job gets when neither it nor its worker's registration says otherwise: 1 s,
-// doubling, at most an hour, a tenth of jitter.
+// DefaultBackoff returns the backoff used if the job, the handler's registration and the worker set none. It starts at
+// one second and doubles up to one hour, with 10% jitter.
 func DefaultBackoff() Backoff {
 	return Backoff{Base: time.Second, Factor: 2, Cap: time.Hour, Jitter: 0.1}
 }
@@ -49,7 +49,7 @@ func (b Backoff) Delay(n int, r float64) time.Duration {
 	switch {
 	case d < 0:
 		return 0
-	case !(d < float64(limit)): // also what is no number; and a float may round to above the limit
+	case !(d < float64(limit)): // also catches NaN, and a float that would round to above the limit
 		return limit
 	}
 	return time.Duration(d)

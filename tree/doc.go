@@ -11,6 +11,6 @@
 //		tree.New(Resize{Path: "b.png"}, media, tree.MaxAttempts(3)),
 //	)
 //
-// What does not live here: running jobs (package engine), the tables (package store), the
-// dead-letter queue's verbs (package dlq).
+// What does not live here: running jobs (package engine), the tables (package store) and operations on dead letters
+// (package dlq).
 package tree

@@ -10,8 +10,8 @@ var ErrInvalid = errors.New("coppice: invalid job")
 
 // InvalidError says which node, and which of its fields, cannot be inserted. Nothing was written.
 type InvalidError struct {
-	Path    string // as Plan.Path gives it
-	Kind    string // the node's kind; "" if that, or the node itself, is what is wrong
+	Path    string // as returned by Plan.Path
+	Kind    string // the node's kind; "" if the kind or the node itself is invalid
 	Field   string // args, queue, priority, ...
 	Problem string // what is wrong and what would be right
 }

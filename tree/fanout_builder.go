@@ -4,30 +4,31 @@ package tree
 // wants to limit a chunk's size. The zero value is empty. It keeps the encoded children, not the nodes.
 type FanOutBuilder struct {
 	plan   Plan
-	count  int // children since the beginning, as errors number them
+	count  int // children across all plans, for numbering in errors
 	bytes  int
-	keys   map[string]struct{} // of the children in it; nil: none has one
-	dedups map[string]bool     // dedup keys of all that is in it; true: once that is inserted somebody holds the key for certain
+	keys   map[string]struct{} // child keys in the builder; nil: none
+	dedups map[string]bool     // dedup keys in the builder; true: certain to be held after the insert
 }
 
-// Fit is what became of a child that a [FanOutBuilder] was given.
+// Fit is the result of adding a child to a [FanOutBuilder].
 type Fit uint8
 
 const (
-	// FitAdded means that it is in the builder.
+	// FitAdded means that the child was added.
 	FitAdded Fit = iota
-	// FitFound means that it is left out, for a child in the builder has its key ([Key]).
+	// FitFound means that the child was left out because another child in the builder has the same [Key].
 	FitFound
-	// FitSkipped means that it is left out, as [Skip] says, for a child in the builder has its dedup key.
+	// FitSkipped means that the child was left out under the [Skip] policy, because another child in the builder has
+	// the same dedup key.
 	FitSkipped
-	// FitLater means that it is not in the builder yet, for something there has a dedup key that it, or something below it, has too,
-	// and may not come to hold it.
-	// Insert what is there ([FanOutBuilder.Plan]) and add it again: then whoever holds the key decides.
+	// FitLater means that the child was not added yet. It or a descendant shares a dedup key with a job in the builder,
+	// and that job may not end up holding the key. Insert the builder's contents ([FanOutBuilder.Plan]) and add the
+	// child again; the result then depends on which job holds the key.
 	FitLater
 )
 
-// Add plans one more child, with everything below it, unless it returns another [Fit] than FitAdded. Errors: [*InvalidError],
-// whose path counts children from the builder's first, across plans. The builder cannot be used after an error.
+// Add plans one more child and its descendants, unless it returns a [Fit] other than FitAdded. Errors: [*InvalidError],
+// whose path numbers the children across all of the builder's plans. The builder cannot be used after an error.
 func (b *FanOutBuilder) Add(child *Node) (Fit, error) {
 	b.plan.FanOut = true
 	before := len(b.plan.Specs)
@@ -50,14 +51,14 @@ func (b *FanOutBuilder) Add(child *Node) (Fit, error) {
 			if b.dedups == nil {
 				b.dedups = map[string]bool{}
 			}
-			b.dedups[key] = i == 0 && specs[0].ChildKey == "" // else it may be there already, or be skipped with what is above it
+			b.dedups[key] = i == 0 && specs[0].ChildKey == "" // otherwise it may exist, or be skipped with an ancestor
 		}
 		b.bytes += len(specs[i].Args)
 	}
 	return FitAdded, nil
 }
 
-// fit compares the keys of a child, the first of these specs, and of what is below it with those in the builder.
+// fit compares the keys of a child (specs[0]) and its descendants with those in the builder.
 func (b *FanOutBuilder) fit(specs []Spec) Fit {
 	if _, again := b.keys[specs[0].ChildKey]; again {
 		return FitFound
@@ -75,7 +76,7 @@ func (b *FanOutBuilder) fit(specs []Spec) Fit {
 	return FitAdded
 }
 
-// note adds a key to a set, unless there is none.
+// note adds a key to a set, unless the key is empty.
 func note(set *map[string]struct{}, key string) {
 	if key == "" {
 		return
@@ -92,7 +93,7 @@ func (b *FanOutBuilder) Children() int { return b.plan.Roots }
 // Nodes is the number of jobs in the builder: the children and everything below them.
 func (b *FanOutBuilder) Nodes() int { return len(b.plan.Specs) }
 
-// ArgsBytes is the total size of their args.
+// ArgsBytes is the total size of the args in the builder.
 func (b *FanOutBuilder) ArgsBytes() int { return b.bytes }
 
 // Plan returns what was added, after the checks of [NewFanOut], and empties the builder.

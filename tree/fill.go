@@ -22,7 +22,7 @@ func (n *Node) fill(s *Spec) error {
 	if n.args == nil {
 		return wrong("args", "are nil")
 	}
-	kind, err := KindOf(n.args) // first, for every other refusal names it
+	kind, err := KindOf(n.args) // first, because all other errors include the kind
 	if err != nil {
 		return wrong("kind", "%v", err)
 	}
@@ -33,7 +33,7 @@ func (n *Node) fill(s *Spec) error {
 		s.Kind = kind
 		return err
 	}
-	s.Parent, s.Root, s.ordinal = place.Parent, place.Root, place.ordinal // the plan's, whatever an option wrote
+	s.Parent, s.Root, s.ordinal = place.Parent, place.Root, place.ordinal // options must not change these
 	s.Kind, s.Children, s.Finalizes = kind, len(n.children), n.finalizes || s.SealBy > 0
 	if err := n.fillArgs(s); err != nil {
 		return err
@@ -41,8 +41,8 @@ func (n *Node) fill(s *Spec) error {
 	return s.check()
 }
 
-// apply lets the options write to s. They may be the caller's own, and the nodes of a fan-out are planned
-// when the handler has ended, where nothing else would stop a panic.
+// apply applies the options to s and turns a panic into an error. Options may be user code, and a fan-out is planned
+// after the handler has ended, where nothing else would recover a panic.
 func (n *Node) apply(s *Spec) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -73,8 +73,8 @@ func (n *Node) fillArgs(s *Spec) error {
 	return nil
 }
 
-// CheckArgs reports what keeps bytes from being a job's args, or nil: they are JSON of at most
-// [MaxArgsBytes] that PostgreSQL takes.
+// CheckArgs returns an error unless raw is valid as a job's args: JSON of at most [MaxArgsBytes] that PostgreSQL
+// accepts.
 func CheckArgs(raw []byte) error {
 	if len(raw) <= MaxArgsBytes && !json.Valid(raw) {
 		return wrong("args", "are not JSON: %s", Clip(string(raw), 80))
@@ -98,7 +98,7 @@ func CheckTags(tags []string) error {
 	return nil
 }
 
-// encode is Encode, with a panic of one of v's own encoders as an error.
+// encode is like Encode but turns a panic in a custom encoder into an error.
 func encode(v any) (raw []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -108,8 +108,7 @@ func encode(v any) (raw []byte, err error) {
 	return Encode(v)
 }
 
-// KindOf calls args.Kind, turning a nil or a panic into an error that says what to do, and checks the
-// kind that it gives.
+// KindOf calls args.Kind and validates the result. It turns nil args or a panic into a descriptive error.
 func KindOf(args Args) (kind string, err error) {
 	if args == nil {
 		return "", fmt.Errorf("args are nil")
@@ -132,8 +131,7 @@ func CheckQueue(name string) error { return checkName(name, MaxQueueBytes) }
 // CheckKey reports what is wrong with a dedup key, a child's key, a group or a limit's key, or nil.
 func CheckKey(key string) error { return checkName(key, MaxKeyBytes) }
 
-// CheckStep reports what is wrong with the name of a once-only step, or nil. Where a job is in the middle of several, ", " stands between
-// their names, so that no name may have it.
+// CheckStep reports what is wrong with the name of a once-only step, or nil. The name must not contain [StepSeparator].
 func CheckStep(name string) error {
 	if strings.Contains(name, StepSeparator) {
 		return fmt.Errorf("%q has %q in it, which stands between the names of steps: name one step at a time", Clip(name, 40), StepSeparator)
@@ -141,7 +139,7 @@ func CheckStep(name string) error {
 	return CheckKey(name)
 }
 
-// StepSeparator is between the names of the once-only steps that a job is in the middle of.
+// StepSeparator separates the names of a job's once-only steps when several are in flight.
 const StepSeparator = ", "
 
 func (s *Spec) check() error {
@@ -201,8 +199,8 @@ func (s *Spec) checkTimes() error {
 		if d.value <= s.Delay {
 			return wrong(d.field, "%v is not after its delay of %v: %s", d.value, s.Delay, d.so)
 		}
-		// By this machine's clock, which need not be the database's: who is off by hours is told, who is off by
-		// seconds was close anyway.
+		// This uses the local clock, which may differ from the database's. It catches mistakes of hours; a value within
+		// seconds of the limit was borderline anyway.
 		if due := time.Until(s.DueAt); d.value <= due {
 			return wrong(d.field, "%v is not after its due time, in %v: %s", d.value, due.Round(time.Second), d.so)
 		}
@@ -216,7 +214,7 @@ func (s *Spec) checkTimes() error {
 	if s.KeepFor != nil && (*s.KeepFor < 0 || *s.KeepFor > MaxDuration) {
 		return wrong("keep for", "%v is outside 0 to %v", *s.KeepFor, MaxDuration)
 	}
-	// PostgreSQL's timestamps reach further, but no calendar that prints four digits for a year does.
+	// PostgreSQL's timestamps have a wider range, but formats with four-digit years do not.
 	if year := s.DueAt.UTC().Year(); year < 1 || year > 9999 {
 		return wrong("due time", "year %d is outside 1 to 9999", year)
 	}
@@ -224,7 +222,7 @@ func (s *Spec) checkTimes() error {
 		if err := s.Backoff.Check(); err != nil {
 			return wrong("backoff", "%v", err)
 		}
-		b := s.Backoff.WithDefaults() // the row is to say what it means, whatever the defaults become
+		b := s.Backoff.WithDefaults() // store explicit values, in case the defaults change
 		s.Backoff = &b
 	}
 	return nil
@@ -273,7 +271,7 @@ func checkMeta(meta map[string]string) error {
 		}
 		size += len(k) + len(v) + 6
 	}
-	if 6*size <= MaxMetaBytes { // no escape is longer than six times what it stands for
+	if 6*size <= MaxMetaBytes { // escaping expands text at most sixfold
 		return nil
 	}
 	raw, err := json.Marshal(meta)
@@ -286,7 +284,7 @@ func checkMeta(meta map[string]string) error {
 	return nil
 }
 
-// checkName is for words that people type, compare and see in lists.
+// checkName validates a name that people type, compare and see in lists.
 func checkName(s string, limit int) error {
 	switch {
 	case s == "":

@@ -5,25 +5,25 @@ import (
 	"encoding/hex"
 )
 
-// maxFoldedBytes is the longest text that FoldError returns. What comes later does not tell errors apart: a text as long
-// as that is a list, or was cut from the middle at a place that depends on its numbers.
+// maxFoldedBytes is the maximum length of FoldError's result. Further text does not help to distinguish errors: such a
+// long message is a list, or was truncated in the middle at a position that depends on the numbers in it.
 const maxFoldedBytes = 2 << 10
 
-// Fingerprint names what an error is about, in 16 hexadecimal digits: texts that differ only in what [FoldError]
-// folds have the same. It depends on the text alone, so it is the same in every process and every version. The empty
-// text has one too.
+// Fingerprint identifies a class of errors with 16 hexadecimal digits. Texts that differ only in the parts that
+// [FoldError] replaces have the same fingerprint. It depends only on the text, so it is the same in every process and
+// version. The empty text has a fingerprint too.
 func Fingerprint(text string) string {
 	sum := sha256.Sum256([]byte(FoldError(text)))
 	return hex.EncodeToString(sum[:8])
 }
 
-// FoldError takes out of an error's text what differs from one job to the next, and puts # in its place:
-// numbers with their sign and fraction, durations, times, UUIDs, hexadecimal digits behind 0x or from eight
-// on, IP addresses, ids that mix letters and digits, e-mail addresses, absolute paths, and what is quoted
-// within a line by " ' ` “” or «». Several of these in a row, as in a list, become one. Other words stay as
-// they are, but for digits in them: "job17" becomes "job#". White space becomes one blank.
+// FoldError replaces the parts of an error text that vary between jobs with #: numbers with their sign and fraction,
+// durations, times, UUIDs, hexadecimal digits after 0x or in runs of eight or more, IP addresses, ids that mix letters
+// and digits, e-mail addresses, absolute paths, and text quoted within a line by " ' ` “” or «». Several of these in a
+// row, as in a list, become a single #. Other words are kept, except for their digits: "job17" becomes "job#". Each run
+// of white space becomes one space.
 //
-// At most 2 KiB are returned. The time it takes grows with the text's length and with nothing else in it.
+// The result is at most 2 KiB long. The running time grows only with the length of the text, whatever its content.
 func FoldError(text string) string {
 	f := folder{text: text, out: make([]byte, 0, min(len(text), maxFoldedBytes))}
 	for f.at < len(f.text) && len(f.out) < maxFoldedBytes {

@@ -6,24 +6,24 @@ import (
 	"unicode/utf8"
 )
 
-// folder reads a text once, from left to right. What it looks ahead at is of bounded length, or belongs to the token that
-// it then leaves behind, or is remembered: no text makes it read anything again and again.
+// folder scans a text once, from left to right. Any lookahead is bounded, consumed with the current token, or cached,
+// so no input causes repeated rescanning.
 type folder struct {
 	text string
 	at   int  // how much of text was read
 	last rune // the rune before at; 0: none
 	out  []byte
 
-	// list says that out ends in a fold and in what may stand between two of a list: gap bytes of it.
+	// list is true if out ends in a # followed only by gap bytes of list separators.
 	list bool
 	gap  int
 
-	unclosed [kindsOfQuotes]int // by kind of quote: none closes before this place
+	unclosed [kindsOfQuotes]int // per kind of quote: there is no closing quote before this offset
 }
 
 const kindsOfQuotes = 5
 
-// quotes are pairs of what opens and what closes.
+// quotes returns the pairs of opening and closing quotes.
 func quotes() [kindsOfQuotes][2]rune {
 	return [...][2]rune{{'"', '"'}, {'\'', '\''}, {'`', '`'}, {'“', '”'}, {'«', '»'}}
 }
@@ -38,7 +38,7 @@ func (f *folder) step() {
 		f.token()
 	case isWord(r):
 		f.piece()
-	case isWord(f.last): // what follows begins nothing
+	case isWord(f.last): // no token starts directly after a word
 		f.keep(size)
 	default:
 		n := f.quoted(r, size)
@@ -76,7 +76,7 @@ func (f *folder) keep(n int) {
 	f.skip(n)
 }
 
-// blank writes one blank for any white space.
+// blank consumes white space, writing one space per run.
 func (f *folder) blank(n int) {
 	if len(f.out) > 0 && f.out[len(f.out)-1] != ' ' {
 		f.out = append(f.out, ' ')
@@ -85,7 +85,7 @@ func (f *folder) blank(n int) {
 	f.skip(n)
 }
 
-// fold writes # for n bytes, or nothing if they go on a list.
+// fold replaces n bytes with #, or with nothing if they continue a list.
 func (f *folder) fold(n int) {
 	if f.list {
 		f.out = f.out[:len(f.out)-f.gap]
@@ -96,7 +96,7 @@ func (f *folder) fold(n int) {
 	f.skip(n)
 }
 
-// token reads the beginning of a word: as a whole if it is no word at all.
+// token handles the start of a word. It folds the whole token if it is a number, id, address or path.
 func (f *folder) token() {
 	rest := f.text[f.at:]
 	n := wordAt(rest)
@@ -117,7 +117,7 @@ func (f *folder) token() {
 	f.piece()
 }
 
-// piece reads the digits, or what is no digit, of a word.
+// piece consumes a run of digits or non-digits within a word.
 func (f *folder) piece() {
 	rest := f.text[f.at:]
 	if n := numberAt(rest); n > 0 {
@@ -131,7 +131,8 @@ func (f *folder) piece() {
 	f.keep(n)
 }
 
-// quoted is the length of what is quoted here, quotes included; 0: nothing is. It ends in the same line.
+// quoted returns the length of the quoted text that starts here, including the quotes, or 0 if there is none. The
+// closing quote must be on the same line.
 func (f *folder) quoted(r rune, size int) int {
 	for kind, pair := range quotes() {
 		if r != pair[0] {
@@ -172,7 +173,7 @@ func (f *folder) path(r rune) int {
 	return pathAt(f.text[f.at:], 1)
 }
 
-// drive is the same for a path that begins with the letter of a drive.
+// drive is like path, for a path that begins with a drive letter.
 func (f *folder) drive(s string) int {
 	if len(s) > 3 && s[1] == ':' && s[2] == '\\' && unicode.IsLetter(rune(s[0])) {
 		return pathAt(s, 3)
@@ -193,7 +194,7 @@ func pathAt(s string, begin int) int {
 	return begin + n
 }
 
-// isWord reports whether words consist of such runes. It is false for a byte that is not UTF-8.
+// isWord reports whether r can be part of a word. It is false for a byte that is not UTF-8.
 func isWord(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || r == '_' }
 
 // wordAt is the length of the word that s begins with.

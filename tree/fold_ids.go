@@ -6,15 +6,15 @@ import (
 	"unicode/utf8"
 )
 
-// From how many characters on a word of nothing but hexadecimal digits, or of letters and digits, is an id.
+// Minimum lengths at which a word counts as an id.
 const (
-	hexLetters = 8  // also without a digit among them
-	hexMixed   = 6  // with letters and digits
-	longMixed  = 16 // of any letters
+	hexLetters = 8  // hexadecimal, even if all letters
+	hexMixed   = 6  // hexadecimal, with both letters and digits
+	longMixed  = 16 // any letters mixed with digits
 )
 
-// numberAt is the length of the number that s begins with: digits, with groups, a fraction and an exponent, or a duration
-// as Go writes it, or what looks like an IPv4 address; 0: there is none. Digits of any script count.
+// numberAt is the length of the number that s begins with: digits, with groups, a fraction and an exponent, or a
+// duration as Go writes it, or what looks like an IPv4 address; 0: there is none. Digits of any script count.
 func numberAt(s string) int {
 	for at := 0; ; {
 		n, exponent := plainNumberAt(s[at:])
@@ -28,7 +28,7 @@ func numberAt(s string) int {
 	}
 }
 
-// plainNumberAt is the same for a number without a unit, and says whether it has an exponent.
+// plainNumberAt is like numberAt for a number without a unit. It also reports whether there is an exponent.
 func plainNumberAt(s string) (n int, exponent bool) {
 	if n = digits(s); n == 0 {
 		return 0, false
@@ -50,7 +50,8 @@ func plainNumberAt(s string) (n int, exponent bool) {
 	return n, false
 }
 
-// unitAt is the length of the unit of a duration that s begins with; 0: there is none, or the word goes on with something else than the next number.
+// unitAt returns the length of the duration unit at the start of s. It returns 0 if there is none, or if the word
+// continues with anything other than a digit.
 func unitAt(s string) int {
 	for _, unit := range []string{"ns", "us", "µs", "μs", "ms", "s", "m", "h"} {
 		if strings.HasPrefix(s, unit) {
@@ -69,8 +70,8 @@ func digits(s string) int {
 	return len(s)
 }
 
-// isID reports whether a word is none that a person wrote: 0x and what follows, many hexadecimal digits, or letters and
-// digits in a muddle.
+// isID reports whether a word looks machine-generated: it starts with 0x, is a long hexadecimal string, or mixes
+// letters and digits.
 func isID(word string) bool {
 	if strings.HasPrefix(word, "0x") || strings.HasPrefix(word, "0X") {
 		return true
@@ -112,8 +113,8 @@ func uuidAt(s string) int {
 	return size
 }
 
-// colons is the length of the IPv6 address, the MAC address or the time of day that s begins with: groups of hexadecimal
-// digits and at least two colons; 0: there is none.
+// colons is the length of the IPv6 address, the MAC address or the time of day that s begins with: groups of
+// hexadecimal digits and at least two colons; 0: there is none.
 func colons(s string) int {
 	const longest = 50
 	n, seen, group, number := 0, 0, 0, false
@@ -127,7 +128,7 @@ func colons(s string) int {
 				return 0
 			}
 			number = number || isDecimal(c)
-		case c == '.' && seen >= 2 && decimalAt(s, n+1): // a fraction, or an IPv4 address within
+		case c == '.' && seen >= 2 && decimalAt(s, n+1): // a fraction, or an embedded IPv4 address
 			group = 0
 		default:
 			if isWord(rune(c)) {
@@ -141,7 +142,7 @@ func colons(s string) int {
 }
 
 func colonsEnd(s string, seen int, number bool) int {
-	if !strings.HasSuffix(s, "::") && strings.HasSuffix(s, ":") { // as behind any word
+	if !strings.HasSuffix(s, "::") && strings.HasSuffix(s, ":") { // a trailing colon is punctuation
 		s, seen = s[:len(s)-1], seen-1
 	}
 	if seen < 2 || !number && seen < 5 {

@@ -11,9 +11,9 @@ import (
 	"unicode/utf8"
 )
 
-// CheckJSON reports why raw, which must be JSON that encoding/json made or accepted, cannot be stored and
-// read back as it is: longer than limit bytes, nested deeper than [MaxJSONDepth], not UTF-8, or holding
-// an escape (\u0000, a lone surrogate) that PostgreSQL refuses as text. Nil means it can.
+// CheckJSON returns an error if raw cannot be stored and read back unchanged: it is longer than limit bytes, is nested
+// deeper than [MaxJSONDepth], is not UTF-8, or contains an escape that PostgreSQL rejects as text (\u0000 or a lone
+// surrogate). raw must have been produced or accepted by encoding/json.
 func CheckJSON(raw []byte, limit int) error {
 	if len(raw) > limit {
 		return fmt.Errorf("%d bytes of JSON are more than %d", len(raw), limit)
@@ -46,7 +46,7 @@ func CheckJSON(raw []byte, limit int) error {
 	return nil
 }
 
-// checkEscape checks the \u escape that b starts with, and says how many bytes after the "u" it takes.
+// checkEscape checks the \u escape at the start of b and returns its length in bytes after the "u".
 func checkEscape(b []byte) (int, error) {
 	r, ok := escapedRune(b)
 	switch {
@@ -86,9 +86,9 @@ func pointed(v any) any {
 	return p.Interface()
 }
 
-// CheckStrings returns an error if v has strings that are not valid UTF-8: encoding/json replaced the
-// invalid bytes when it made raw of v, so something else would be stored than was given. v is only searched
-// if raw contains the replacement, U+FFFD or \ufffd.
+// CheckStrings returns an error if v contains strings that are not valid UTF-8. raw is v's JSON, in which encoding/json
+// has replaced the invalid bytes, so the stored value would differ from v. v is searched only if raw contains the
+// replacement character, as U+FFFD or \ufffd.
 func CheckStrings(v any, raw []byte) error {
 	if !bytes.Contains(raw, []byte(`\ufffd`)) && !bytes.Contains(raw, []byte("\uFFFD")) {
 		return nil
@@ -99,8 +99,8 @@ func CheckStrings(v any, raw []byte) error {
 	return nil
 }
 
-// maxValueDepth bounds the walk through a value: a level of JSON may be several of Go (an interface, a
-// pointer, an embedded struct), and what encoding/json leaves out may be a cycle.
+// maxValueDepth limits the recursion into a value. One JSON level may be several Go levels (an interface, a pointer, an
+// embedded struct), and the parts that encoding/json omits may contain a cycle.
 const maxValueDepth = 20 * MaxJSONDepth
 
 func validStrings(v reflect.Value, depth int) bool {
@@ -126,7 +126,7 @@ func validStrings(v reflect.Value, depth int) bool {
 		for it := v.MapRange(); it.Next(); {
 			key := it.Key()
 			if key.Kind() == reflect.String && !utf8.ValidString(key.String()) {
-				return false // also where it has an encoder, which encoding/json does not ask for keys
+				return false // even with a custom encoder, which encoding/json ignores for string keys
 			}
 			if !validStrings(key, depth+1) || !validStrings(it.Value(), depth+1) {
 				return false
@@ -145,8 +145,7 @@ func validStrings(v reflect.Value, depth int) bool {
 	return true
 }
 
-// encodesItself reports whether encoding/json asks v for its JSON. It takes the methods of *T for what it
-// can take the address of.
+// encodesItself reports whether encoding/json uses a custom encoder for v. The methods of *T count if v is addressable.
 func encodesItself(v reflect.Value) bool {
 	types := []reflect.Type{v.Type()}
 	if v.CanAddr() {

@@ -5,19 +5,19 @@ import "time"
 // Limits, checked before anything is written. Sizes are bytes of UTF-8 as stored.
 const (
 	MaxArgsBytes       = 1 << 20   // of a job's args as JSON: 1 MiB
-	MaxResultBytes     = 256 << 10 // of a job's result as JSON, unless the worker is configured otherwise: 256 KiB
+	MaxResultBytes     = 256 << 10 // of a job's result as JSON, unless the worker overrides it: 256 KiB
 	MaxMetaBytes       = 16 << 10  // of a job's metadata as JSON: 16 KiB
 	MaxCheckpointBytes = 64 << 10  // of a job's checkpoint as JSON: 64 KiB
 	MaxStepsBytes      = 1 << 20   // of the results of a job's once-only steps, together, as JSON: 1 MiB
 	MaxJSONDepth       = 500       // nested arrays and objects in args, results and metadata
 	MaxKindBytes       = 128       // of a kind
 	MaxQueueBytes      = 128       // of a queue's name
-	MaxKeyBytes        = 512       // of a dedup key, a child's key, a group or a limit's key, the name of a once-only step
+	MaxKeyBytes        = 512       // of a dedup key, child key, group, limit key or once-only step name
 	MaxTagBytes        = 128       // of one tag
 	MaxTags            = 64        // tags of a job
 	MaxNodes           = 1_000_000 // jobs in one call to insert
 	MaxDepth           = 10_000    // levels of a tree in one call to insert
-	MaxAttemptLimit    = 10_000    // the most that MaxAttempts takes
+	MaxAttemptLimit    = 10_000    // the largest value of MaxAttempts
 	MinPriority        = -32_768   // first to run
 	MaxPriority        = 32_767    // last to run
 )
@@ -35,5 +35,5 @@ const (
 	DefaultSealBy           = 24 * time.Hour // of an open job
 )
 
-// NoTimeout is the timeout of an attempt that may run for as long as it likes.
+// NoTimeout is the timeout value that lets an attempt run indefinitely.
 const NoTimeout time.Duration = -1

@@ -7,9 +7,8 @@ import "slices"
 // kind, register the old name as an alias (engine.Alias). A struct that embeds other args inherits their
 // kind unless it has a Kind method of its own.
 //
-// Stored, and given back byte for byte, is what json.Marshal makes of a pointer to the args. A
-// json.RawMessage keeps its order, duplicate keys and digits, but not its white space, and <, >, &, U+2028
-// and U+2029 are escaped.
+// Args are stored, and returned byte for byte, as json.Marshal encodes a pointer to them. A json.RawMessage keeps its
+// order, duplicate keys and digits, but not its white space, and <, >, &, U+2028 and U+2029 are escaped.
 type Args interface {
 	// Kind is 1 to MaxKindBytes bytes of UTF-8.
 	Kind() string
@@ -24,24 +23,24 @@ type Node struct {
 	finalizes bool
 }
 
-// New describes a job. The args are encoded, and everything is checked, when the node is inserted: do not
-// change what the args point to before.
+// New describes a job. The args are encoded and the node is validated at insertion, so do not modify anything that the
+// args point to until then.
 func New(args Args, options ...Option) *Node {
-	// The options are applied later too, and callers append to slices of theirs meanwhile.
+	// Copy the options: they are also applied later, and the caller may append to its slice meanwhile.
 	return &Node{args: args, options: slices.Clone(options)}
 }
 
-// Add adds children to the node and returns the node. Called without any, it makes the node a finalizer all
-// the same, which is ready at once: for a list of children that happens to be empty. Before a loop that may
-// add nothing, call Add() once: a node without any Add runs its Work handler, and waits for ever if there is none.
+// Add adds children to the node and returns the node. Even with no children it makes the node a finalizer, which is
+// then ready immediately, so an empty list needs no special case. Before a loop that may add nothing, call Add() once:
+// a node without any Add runs its Work handler, and waits forever if there is none.
 func (n *Node) Add(children ...*Node) *Node {
 	n.finalizes = true
 	n.children = append(n.children, children...)
 	return n
 }
 
-// With returns a copy of the node, with the same children, that has more options. Unlike Add it does not
-// change the node.
+// With returns a copy of the node with the same children and additional options. Unlike Add, it does not change the
+// node.
 func (n *Node) With(options ...Option) *Node {
 	more := *n
 	more.options = append(slices.Clip(n.options), options...)

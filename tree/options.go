@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Option sets one property of a job. Options are checked together when the node is inserted; of two for
-// one property the later wins.
+// Option sets one property of a job. Options are validated together when the node is inserted. If two set the same
+// property, the later one wins.
 type Option func(*Spec)
 
 // Queue names the queue the job waits in: 1 to [MaxQueueBytes] bytes. Default: [DefaultQueue]; it is not
@@ -27,13 +27,13 @@ func At(t time.Time) Option {
 	return func(s *Spec) { s.DueAt, s.Delay = t, 0 }
 }
 
-// MaxAttempts limits how often the job is started, 1 to [MaxAttemptLimit], before it goes to the
-// dead-letter queue. Default: [DefaultMaxAttempts]. Snoozes, releases and shutdowns cost nothing.
+// MaxAttempts limits the number of attempts before the job goes to the dead-letter queue, from 1 to [MaxAttemptLimit].
+// Default: [DefaultMaxAttempts]. Snoozes, releases and shutdowns do not consume attempts.
 func MaxAttempts(n int) Option { return func(s *Spec) { s.MaxAttempts = n } }
 
-// Timeout limits one attempt: its context is cancelled then, with engine.ErrTimeout as the cause.
-// [NoTimeout] lifts the limit. Zero, the default, uses that of the handler's registration, then the
-// worker's, then [DefaultTimeout].
+// Timeout limits one attempt. When it expires, the context is cancelled with the cause engine.ErrTimeout. [NoTimeout]
+// disables it. Zero, the default, uses the timeout of the handler's registration, then the worker's, then
+// [DefaultTimeout].
 func Timeout(d time.Duration) Option { return func(s *Spec) { s.Timeout = d } }
 
 // MaxAge limits how long the job is retried: if the next retry would be due later than d after the insert
@@ -62,9 +62,9 @@ func Key(key string) Option {
 	return func(s *Spec) { s.ChildKey, s.hasKey = key, true }
 }
 
-// Group makes jobs of the same key, of 1 to [MaxKeyBytes] bytes, run one at a time and in the order of their
-// insert, across all queues and processes of a schema. A job that is retried, or due later, keeps its place
-// and holds up those behind it. A finalizer that waits for its children does not.
+// Group makes jobs with the same key run one at a time in insertion order, across all queues and processes of a schema.
+// The key is 1 to [MaxKeyBytes] bytes. A job that is retried or due later keeps its place and blocks later jobs. A
+// finalizer that is waiting for its children does not.
 func Group(key string) Option {
 	return func(s *Spec) { s.GroupKey, s.hasGroup = key, true }
 }
@@ -76,8 +76,8 @@ func Limit(key string) Option {
 	return func(s *Spec) { s.LimitKey, s.hasLimit = key, true }
 }
 
-// Deadline cancels what is left of the job, and of everything below it, d after its insert. That must be
-// later than its [Delay] or [At]. Zero: never. On a root it is the deadline of the whole tree.
+// Deadline cancels the job and its descendants if they are still live d after its insertion. That must be later than
+// its [Delay] or [At]. Zero means never. On a root, it is the deadline of the whole tree.
 func Deadline(d time.Duration) Option { return func(s *Spec) { s.Deadline = d } }
 
 // Open lets children be added to the job after its insert (engine.Client.AddChildren) until it is sealed; it
@@ -97,7 +97,7 @@ func Open(d time.Duration) Option {
 func Tags(tags ...string) Option {
 	tags = slices.Clone(tags) // the caller may write to them before the option is applied
 	return func(s *Spec) {
-		if len(s.Tags) <= MaxTags { // else it is refused already: each of a million options would copy all before it
+		if len(s.Tags) <= MaxTags { // otherwise already invalid; avoid quadratic copying with many options
 			s.Tags = append(slices.Clip(s.Tags), tags...)
 		}
 	}
@@ -126,13 +126,13 @@ func KeepFor(d time.Duration) Option { return func(s *Spec) { s.KeepFor = &d } }
 // OnDead decides what the finalizer does about dead children. Default: [Wait].
 func OnDead(p DeadPolicy) Option { return func(s *Spec) { s.OnDead = p } }
 
-// Tolerate lets up to n dead children count as settled: 0 to [MaxNodes]. Default: 0. With more, [OnDead]
-// decides. If [TolerateRatio] is set too, the one that allows more counts. The dead of all rounds count together.
+// Tolerate lets up to n dead children count as settled: 0 to [MaxNodes]. Default: 0. If more die, [OnDead] applies. If
+// [TolerateRatio] is also set, the more permissive one applies. Dead children are counted across all rounds.
 func Tolerate(n int) Option { return func(s *Spec) { s.Tolerate = n } }
 
-// TolerateRatio lets up to a share x of all children be dead and count as settled: 0 to 1, kept as a
-// float32. Default: 0. The share is taken when the last child settles; with [Fail], whenever one dies, but not
-// before an open job ([Open]) is sealed.
+// TolerateRatio lets dead children count as settled up to a fraction x of all children: 0 to 1, stored as a float32.
+// Default: 0. The fraction is evaluated when the last child settles. With [Fail], it is evaluated whenever a child
+// dies, but not before an open job ([Open]) is sealed.
 func TolerateRatio(x float64) Option { return func(s *Spec) { s.TolerateRatio = x } }
 
 // OnLost decides what happens to the job when its worker dies. Default: [LostRetry].

@@ -16,27 +16,27 @@ import (
 type Plan struct {
 	Specs []Spec
 	Roots int // how many of Specs are roots
-	// FanOut: the roots are not roots of trees but children of a job that exists already.
+	// FanOut is true if the plan's roots are children of an existing job rather than roots of new trees.
 	FanOut bool
-	// SealBy: after a fan-out the job stays open to more children, for so long at most; 0: it is sealed.
+	// SealBy is the longest that the job stays open to more children after a fan-out. Zero means that it is sealed.
 	SealBy time.Duration
 }
 
-// NewPlan checks the nodes and everything below them and flattens them. Any node that breaks a limit,
-// stands in the forest twice or is its own ancestor makes the whole plan fail, with an [*InvalidError]
-// for the first such node; nodes are not changed and may be planned again.
+// NewPlan validates and flattens the nodes and their descendants. If any node exceeds a limit, appears twice or is its
+// own ancestor, the whole plan fails with an [*InvalidError] for the first such node. Nodes are not changed and may be
+// planned again.
 func NewPlan(nodes ...*Node) (*Plan, error) {
 	return (&Plan{Roots: len(nodes)}).fill(MaxNodes, nodes)
 }
 
-// NewFanOut is [NewPlan] for nodes that are to become children of a job that exists: they may have keys, and
-// all of them are of one tree. There may be none.
+// NewFanOut is like [NewPlan] for the children of an existing job. They may have keys and all belong to one tree. The
+// list may be empty.
 func NewFanOut(children ...*Node) (*Plan, error) {
 	return (&Plan{Roots: len(children), FanOut: true}).fill(MaxNodes, children)
 }
 
-// NewOpenFanOut is [NewFanOut] for a job that stays open to more children until it is sealed, within d: 0 is
-// [DefaultSealBy], at most [MaxDuration].
+// NewOpenFanOut is like [NewFanOut] for a job that stays open to more children. It must be sealed within d, which is at
+// most [MaxDuration]; zero means [DefaultSealBy].
 func NewOpenFanOut(d time.Duration, children ...*Node) (*Plan, error) {
 	if d < 0 || d > MaxDuration {
 		return nil, fmt.Errorf("coppice: invalid fan-out: %v to be sealed is outside 0 to %v", d, MaxDuration)
@@ -75,7 +75,7 @@ func Join(plans ...*Plan) *Plan {
 	return out
 }
 
-// fill plans at most so many nodes.
+// fill adds the nodes to the plan and validates it. most limits the number of jobs.
 func (p *Plan) fill(most int, nodes []*Node) (*Plan, error) {
 	if err := p.walk(most, 0, nodes); err != nil {
 		return nil, err
@@ -86,14 +86,15 @@ func (p *Plan) fill(most int, nodes []*Node) (*Plan, error) {
 	return p, nil
 }
 
-// walk adds at most so many nodes to the plan; first is the place of the first among the roots.
+// walk adds the nodes and their descendants to the plan. most limits the number of jobs added, and first is the index
+// of nodes[0] among the roots.
 func (p *Plan) walk(most, first int, nodes []*Node) error {
 	type frame struct {
 		node            *Node
 		parent, ordinal int
 		depth           int
 	}
-	// A stack instead of recursion: the depth of a tree is the caller's to choose, our stack is not.
+	// Use an explicit stack instead of recursion, because the caller controls the depth of the tree.
 	stack := slices.Grow(make([]frame, 0, 8), len(nodes)) // a small one is not on the heap
 	for i := len(nodes) - 1; i >= 0; i-- {
 		stack = append(stack, frame{node: nodes[i], parent: -1, ordinal: first + i})
@@ -104,7 +105,7 @@ func (p *Plan) walk(most, first int, nodes []*Node) error {
 		f := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
 		i := len(p.Specs)
-		if i == cap(p.Specs) { // by more than append does, for specs are large: by those that are known to come, or to twice as many
+		if i == cap(p.Specs) { // specs are large, so grow faster than append: double, or fit all pending nodes
 			p.Specs = slices.Grow(p.Specs, max(1+len(stack), i))
 		}
 		p.Specs = append(p.Specs, Spec{Parent: f.parent, Root: i, ordinal: f.ordinal, child: f.parent >= 0 || p.FanOut})
@@ -139,7 +140,7 @@ func (p *Plan) walk(most, first int, nodes []*Node) error {
 	return nil
 }
 
-// check looks at what nodes share.
+// check detects key conflicts between nodes.
 func (p *Plan) check() error {
 	if err := p.checkKeys(); err != nil {
 		return err
@@ -147,7 +148,7 @@ func (p *Plan) check() error {
 	return p.checkDedupKeys()
 }
 
-// checkKeys refuses two siblings of one key.
+// checkKeys rejects siblings with the same key.
 func (p *Plan) checkKeys() error {
 	type sibling struct {
 		parent int
@@ -178,8 +179,8 @@ func (p *Plan) InTree(i int) bool {
 	return p.FanOut || p.Specs[i].Parent >= 0 || p.Specs[i].Children > 0
 }
 
-// Without returns the plan without the specs at the given indexes, ascending, and everything below them, and
-// the indexes of the specs that are left. Without any indexes it returns the plan itself.
+// Without returns a plan that omits the specs at the given ascending indexes and their descendants, along with the
+// original indexes of the remaining specs. If places is empty, it returns p itself.
 func (p *Plan) Without(places []int) (rest *Plan, kept []int) {
 	kept = make([]int, 0, len(p.Specs))
 	if len(places) == 0 {
@@ -189,7 +190,7 @@ func (p *Plan) Without(places []int) (rest *Plan, kept []int) {
 		return p, kept
 	}
 	rest = &Plan{Roots: p.Roots, FanOut: p.FanOut, SealBy: p.SealBy}
-	now := make([]int, len(p.Specs)) // the place in rest; -1: left out
+	now := make([]int, len(p.Specs)) // the index in rest; -1: left out
 	for i := range p.Specs {
 		s := p.Specs[i]
 		named := len(places) > 0 && places[0] == i
@@ -216,8 +217,8 @@ func (p *Plan) Without(places []int) (rest *Plan, kept []int) {
 	return rest, kept
 }
 
-// checkDedupKeys refuses a tree in which a node's dedup key is that of an earlier node: the earlier one would
-// hold the key when the tree goes in. Of jobs outside trees the later one is a duplicate, which is fine.
+// checkDedupKeys rejects a tree node that has the dedup key of an earlier node, which would hold the key when the tree
+// is inserted. A later job outside a tree is just a duplicate, which is allowed.
 func (p *Plan) checkDedupKeys() error {
 	var taken map[string]int
 	for i := range p.Specs {
@@ -260,7 +261,7 @@ func (p *Plan) Path(i int) string {
 	for a, b := 0, len(steps)-1; a < b; a, b = a+1, b-1 {
 		steps[a], steps[b] = steps[b], steps[a]
 	}
-	if n := len(steps); n > 12 { // a chain of thousands is not readable, and an error is for reading
+	if n := len(steps); n > 12 { // abbreviate long paths to keep errors readable
 		steps = append(append(steps[:6:6], "..."), steps[n-5:]...)
 	}
 	return strings.Join(steps, "/")
@@ -270,7 +271,7 @@ func (p *Plan) invalid(i int, field, problem string) error {
 	return &InvalidError{Path: p.Path(i), Kind: Clip(p.Specs[i].Kind, MaxKindBytes), Field: field, Problem: problem}
 }
 
-// Queues lists the queues of the plan's jobs, each once, in the order in which they first come.
+// Queues returns the distinct queues of the plan's jobs, in order of first appearance.
 func (p *Plan) Queues() []string {
 	seen := make(map[string]struct{}, 1)
 	var queues []string

@@ -11,9 +11,9 @@ const (
 	// Proceed counts a dead child as settled: the finalizer runs with the other results, and can list the
 	// dead children.
 	Proceed DeadPolicy = "proceed"
-	// Fail makes the finalizer fail with the child: the rest of its subtree is stopped and goes to the
-	// dead-letter queue with it, as [ReasonFailFast], and one retry brings all of it back. Children that are
-	// running are asked to stop, and keep their results if they complete all the same.
+	// Fail makes the finalizer fail with the child. The rest of its subtree is stopped and goes to the dead-letter
+	// queue with it, as [ReasonFailFast], and one retry restores all of it. Running children are asked to stop, but
+	// keep their results if they still complete.
 	Fail DeadPolicy = "fail"
 )
 
@@ -27,9 +27,9 @@ const (
 	// Ignore inserts nothing, and the insert returns the id of the live job. A tree with such a node is
 	// refused as a whole. It is the default.
 	Ignore DuplicatePolicy = "ignore"
-	// Replace overwrites the live job with the node. The job keeps its id, and with it its place in the line of a
-	// group ([Group]), and starts with no attempts and a new age budget. It is left alone if it runs, is being
-	// stopped, or has or had children. For single jobs only.
+	// Replace overwrites the live job with the node. The job keeps its id, and thus its position in a [Group], and its
+	// attempts and age are reset. It is left unchanged if it is running, is being stopped, or has or had children. For
+	// single jobs only.
 	Replace DuplicatePolicy = "replace"
 	// Skip leaves the node and everything below it out of its tree, so its parent has one child less. If the
 	// root is skipped, so is the whole tree.

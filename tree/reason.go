@@ -1,7 +1,7 @@
 package tree
 
-// Reason says why automatic work gave up on a job and sent it to the dead-letter queue. The catalogue is
-// stable: a value keeps its meaning for ever, and a new meaning gets a new value.
+// Reason records why a job went to the dead-letter queue. New values may be added, but existing ones never change their
+// meaning.
 type Reason string
 
 // The reasons of dead letters.
@@ -11,17 +11,16 @@ const (
 	ReasonAgeSpent      Reason = "age_spent"      // the next retry would be past the job's max age
 	ReasonUndecodable   Reason = "undecodable"    // the args do not decode into the handler's type; bytes intact
 	ReasonBadResult     Reason = "bad_result"     // the result cannot be stored: too large, NUL, or not JSON
-	ReasonBadFanOut     Reason = "bad_fan_out"    // the children that the handler asked for cannot be inserted as they are
-	ReasonLost          Reason = "lost"           // workers died on it too often, or once where that is too often
-	ReasonFailFast      Reason = "fail_fast"      // stopped because a child of it, or of an ancestor whose policy is Fail, died
+	ReasonBadFanOut     Reason = "bad_fan_out"    // the children that the handler requested are invalid
+	ReasonLost          Reason = "lost"           // its worker died during the last attempt, or under LostDeadLetter
+	ReasonFailFast      Reason = "fail_fast"      // it or an ancestor has the policy Fail and a child that died
 	ReasonByHand        Reason = "by_hand"        // an operator sent it there
-	ReasonNeverSealed   Reason = "never_sealed"   // stopped because it, or an ancestor, was still open to more children at its deadline
-	// ReasonEffectInFlight: an attempt ended in the middle of a step that must not be repeated. Nobody knows
-	// whether it was done.
+	ReasonNeverSealed   Reason = "never_sealed"   // it or an ancestor was still open at its seal deadline
+	// ReasonEffectInFlight means that an attempt ended during a once-only step, which may or may not have taken effect.
 	ReasonEffectInFlight Reason = "effect_in_flight"
 )
 
-// Reasons lists the catalogue.
+// Reasons returns all reasons.
 func Reasons() []Reason {
 	return []Reason{
 		ReasonFatal, ReasonAttemptsSpent, ReasonAgeSpent, ReasonUndecodable, ReasonBadResult, ReasonBadFanOut,
@@ -29,7 +28,7 @@ func Reasons() []Reason {
 	}
 }
 
-// Outcome says how one attempt failed, as its row in job_errors keeps it.
+// Outcome describes how one attempt failed, as recorded in job_errors.
 type Outcome string
 
 // The outcomes of failed attempts.
@@ -40,6 +39,6 @@ const (
 	OutcomeUndecodable Outcome = "undecodable" // the args did not decode
 	OutcomeBadResult   Outcome = "bad_result"  // the result could not be stored
 	OutcomeBadFanOut   Outcome = "bad_fan_out" // the fan-out could not be made
-	OutcomePutOff      Outcome = "put_off"     // it was not made: the job's circuit was open, for longer than its age allowed
+	OutcomePutOff      Outcome = "put_off"     // the job did not run: its circuit was open past its maximum age
 	OutcomeLost        Outcome = "lost"        // its worker died, or lost the claim
 )

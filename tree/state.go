@@ -1,7 +1,7 @@
 package tree
 
-// State is where a job stands. The first four are those of live jobs; the last three have left the
-// live table for good, unless a dead letter is restored.
+// State is a job's stage in its life cycle. Jobs in the first four states are live. Jobs in the last three have left
+// the live table permanently, unless a dead letter is restored.
 type State string
 
 // The states of a job.
@@ -10,9 +10,9 @@ const (
 	Ready     State = "ready"     // may be claimed now
 	Running   State = "running"   // claimed by a worker
 	Waiting   State = "waiting"   // a finalizer whose children are not all settled
-	Completed State = "completed" // ended well; in the history
-	Cancelled State = "cancelled" // ended by decision; in the history
-	Dead      State = "dead"      // given up on; whole in the dead-letter queue
+	Completed State = "completed" // finished successfully; in the history
+	Cancelled State = "cancelled" // cancelled by its handler, an operator or a deadline; in the history
+	Dead      State = "dead"      // not retried automatically; stored in full in the dead-letter queue
 )
 
 // States lists every state in the order of a job's life.

@@ -11,9 +11,9 @@ const (
 	MaxStackBytes = 16 << 10 // of a panic's stack: 16 KiB
 )
 
-// CleanText makes any string storable as PostgreSQL text, so that writing down a failure cannot fail: NUL
-// becomes U+2400 (its picture), bytes that are not UTF-8 become U+FFFD, and what is over limit bytes
-// is cut from the middle, where errors say least, with "[...]" in its place.
+// CleanText makes any string storable as PostgreSQL text, so that recording a failure cannot fail. NUL becomes U+2400
+// (the symbol for NUL) and invalid UTF-8 becomes U+FFFD. Text longer than limit bytes is truncated in the middle, the
+// least informative part of an error, and the gap is marked with "[...]".
 func CleanText(s string, limit int) string {
 	if len(s) > 2*limit {
 		// Cut before looking at every byte: the text may be megabytes long.
