@@ -9,16 +9,15 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// The careful claim takes jobs that may not all run at once: those with a group, those with a limit, and all jobs of a
-// queue that is limited itself. docs/internals.md, Groups and limits, has the protocol. Its words:
-//
-//	key       the group or the limit of a job
-//	room      free capacity: how many more jobs of a limit may start
-//	parked    of a ready job: a claim found that it may not start yet, and later claims do not look at it
-//	mark      a row that says that jobs with some keys have ended, so that parked ones may have room
-//	followed  of a running job: others of its group are parked, so its end must leave a mark
+// A careful claim handles jobs that may not all run at once: jobs with a group or a limit, and all jobs in a limited
+// queue. See docs/internals.md, Groups and limits, for the protocol. Terms:
+//   - key: a job's group or limit.
+//   - room: free capacity, that is, how many more jobs of a limit may start.
+//   - parked: a ready job that a claim found unable to start. Later claims skip it.
+//   - mark: a row recording that jobs with certain keys have ended, so parked jobs may be able to start.
+//   - followed: a running job whose group has parked jobs, so its end must write a mark.
 
-// Keys are what a job shares with others that may not run beside it; "": nothing.
+// Keys are a job's group and limit, which restrict the jobs it may run concurrently with. Empty means none.
 type Keys struct {
 	Group string
 	Limit string
@@ -27,14 +26,14 @@ type Keys struct {
 func (k Keys) any() bool { return k.Group != "" || k.Limit != "" }
 
 const (
-	// unparkMost bounds the marks that one careful claim consumes: it takes no further one once it has so many keys of limits.
+	// unparkMost bounds the marks that one careful claim consumes: it stops once it has this many limit keys.
 	unparkMost = 1_000
-	// lookLeast and lookMost bound the jobs with keys that a careful claim looks at: twice as many as it may take, and more when
-	// those have no room. They are parked, so that the next one looks at others.
+	// lookLeast and lookMost bound the keyed jobs that a careful claim examines: twice as many as it may claim, and
+	// more if those cannot start. Blocked jobs are parked, so the next claim examines others.
 	lookLeast, lookMost = 50, 1_000
 )
 
-// nextToken notes that a token comes after so many milliseconds; negative: none is waited for.
+// nextToken records that a rate token is due in ms milliseconds. Negative means no job is waiting for one.
 func (c *Claimed) nextToken(ms int64) {
 	d := max(time.Duration(ms)*time.Millisecond, 0)
 	if ms >= 0 && (c.NextDue < 0 || d < c.NextDue) {
@@ -42,30 +41,31 @@ func (c *Claimed) nextToken(ms int64) {
 	}
 }
 
-// lockedAgain is when a claim looks again for parked jobs that others have locked.
+// lockedAgain is the delay before a claim retries parked jobs that another transaction has locked.
 const lockedAgain = 100 * time.Millisecond
 
-// carefulRounds bounds how often one claim looks again when what it looked at had no room.
+// carefulRounds bounds the rounds of one claim when the jobs it examines cannot start.
 const carefulRounds = 5
 
-// carefulClaim is one that is under way.
+// carefulClaim is the state of a careful claim in progress.
 type carefulClaim struct {
 	ClaimRequest
 	*Claimed
-	free           int    // slots, when it began
-	look           int    // at most at so many jobs with keys
-	before, behind []step // of its first transaction
+	free           int    // free slots at the start
+	look           int    // maximum number of keyed jobs to examine
+	before, behind []step // extra steps for the first transaction
 	looking
 
-	// What the last transaction left.
+	// The queue's state after the last transaction.
 	front        int64 // the first job with keys; 0: none
 	frontLimited bool
 	marks        bool
-	limited      bool // the queue is
+	limited      bool // the queue has a limit
 }
 
-// claimCarefully takes what may be started now, with steps before and behind in its first transaction. Its commits need not wait
-// for the disk either: what they consumed, parked and spent is forgotten with what they claimed.
+// claimCarefully claims the jobs that may start now. In the first transaction, the steps in before precede the claim
+// and those in behind follow it. Commits need not wait for the disk: a crash that loses a claim also undoes its changes
+// to marks, parked jobs and tokens.
 func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed, before, behind []step) error {
 	c := carefulClaim{
 		ClaimRequest: r, Claimed: got, free: max(r.Free, 0), look: min(max(2*r.Limit, lookLeast), lookMost),
@@ -81,19 +81,19 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 		c.ClaimRequest.Flowing = false
 		if err != nil {
 			if len(got.Jobs) > 0 {
-				break // what was taken before is the worker's
+				break // the worker already owns the jobs from earlier rounds
 			}
 			return err
 		}
 		c.before, c.behind, c.look = nil, nil, min(4*c.look, lookMost)
 		got.Jobs = append(got.Jobs, jobs...)
-		if flowing { // too few, and another look says what is left
+		if flowing { // if there were too few, another round finds what is left
 			got.More = len(got.Jobs) < r.Limit
 			continue
 		}
-		// The same job in front as before: others have locked it, and say when it is free.
+		// If the first job is unchanged, another transaction has it locked and will signal when it is free.
 		_, locked := c.locked[r.Queue]
-		if locked { // its marks are there again, and would be for as long as others like
+		if locked { // the marks were put back, and would be for as long as the lock is held
 			got.nextToken(lockedAgain.Milliseconds())
 		}
 		got.More = c.marks && !locked || c.front != 0 && (len(jobs) > 0 || c.front != front)
@@ -122,7 +122,7 @@ func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err e
 		{sql: soleSQL, args: []any{"coppice claim " + s.schema}},
 		s.unparkStep(c.Queue, c.upTo(unparkMost), c.looking),
 	}
-	steps = append(steps, c.before...) // only now: unparkSQL may wait for the rows of limits, and what follows it waits for none
+	steps = append(steps, c.before...) // after unparkSQL, which may wait for limit rows; later steps do not
 	pick := step{
 		sql: but(s.admitSQL, c.Except),
 		args: []any{

@@ -1,23 +1,23 @@
 package store
 
-// carefulSQL says, to the statements that follow it in the transaction too, whether the queue needs a careful claim: it is
-// limited (queues_pkey), jobs with keys may have room (jobs_keyed), somebody made room (marks_pkey), or a token has
-// come (limits_retry).
+// carefulSQL returns whether the queue needs a careful claim, and stores the result for the rest of the transaction. It
+// needs one if it is limited (queues_pkey), keyed jobs may be able to start (jobs_keyed), capacity was freed
+// (marks_pkey), or a rate token is due (limits_retry).
 const carefulSQL = `SELECT set_config('coppice.careful', CASE WHEN
 		EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL)
 		OR EXISTS (SELECT FROM {s}.jobs j WHERE ` + keyedReady + `)
 		OR ` + madeRoom + `
 	THEN 't' ELSE 'f' END, true)`
 
-// soleSQL lets one careful claim of the schema work at a time. It is a statement of its own, so that those behind it see what
-// the one before has committed: no two give the same room away, and no mark that comes after a job was parked is
-// consumed before it.
+// soleSQL serializes the schema's careful claims. It is a separate statement so that later statements see what the
+// previous claim committed. Thus two claims never use the same capacity, and a mark written after a job was parked is
+// consumed only by a claim that sees the parked job.
 const soleSQL = `SELECT pg_advisory_xact_lock(hashtextextended($1::text, 7305))`
 
-// Both kinds of careful claims have a CTE, turn, of the jobs j that they look at, with who comes first in the group of each.
+// Both forms of careful claim have a CTE, turn, that pairs each examined job j with the first job in its group.
 const (
 	withFirst = `LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS runs, f.followed ` + firstInLine + `) f ON true`
-	// tellFirst has those of turn that run know that somebody is parked behind them, but for whom somebody has locked.
+	// tellFirst sets followed on the running jobs that block a job in turn, skipping locked rows.
 	tellFirst = `told AS (
 	UPDATE {s}.jobs j SET followed = true
 	FROM (SELECT DISTINCT first FROM turn WHERE runs AND NOT followed) r
@@ -27,13 +27,16 @@ const (
 )`
 )
 
-// admitSQL picks, in the queue's order, from its plain jobs (jobs_ready) and those with keys (jobs_keyed), locking only what
-// nobody else has locked. A job with a group is admitted if it is the first in the line (jobs_group); one with a limit, while its key
-// has room. Those with keys that are not admitted are parked, but for those behind a running job that could not be told
-// (its settle may be on its way). Of the queue's own limit, max_running, what runs is counted by worker (jobs_running). Started jobs take a token each,
-// and where there was none for a parked one, the limit's row says when it comes. Where the group kept a job from using its limit's
-// room, a mark lets others of the limit look. $5 is how many jobs are wanted, $7 for how many of these slots are free: those
-// with a limit must be among the first so many, and where the queue is limited all must.
+// admitSQL claims plain jobs (jobs_ready) and keyed jobs (jobs_keyed) in queue order, skipping locked rows. A job with
+// a group is admitted if it is first in the group (jobs_group), and a job with a limit if its key has capacity. Other
+// keyed jobs are parked, unless they are blocked by a running job that could not be marked as followed, since its
+// settle may be in progress. For the queue's max_running, running jobs are counted per worker (jobs_running).
+//
+// Each started job consumes a rate token. If a job is parked for lack of one, the limit's row records when the next is
+// due. If a group keeps a job from using its limit's capacity, a mark offers it to the limit's other jobs.
+//
+// $5 is the number of jobs wanted and $7 the number of free slots. Jobs with a limit, and all jobs in a limited queue,
+// must be among the first $7.
 var admitSQL = `WITH room AS MATERIALIZED (
 	SELECT CASE WHEN q.max_running IS NULL THEN $5::bigint ELSE least($5::bigint, $7::bigint, q.max_running - (
 		SELECT coalesce(sum((SELECT count(*) FROM {s}.jobs r WHERE r.state = 'running' AND r.worker_id = w.id AND r.queue = $1::text)), 0)
@@ -103,9 +106,9 @@ FROM picked
 WHERE j.ctid = picked.place
 RETURNING ` + claimedColumns + `, coalesce(j.group_key, ''), coalesce(j.limit_key, '')`
 
-// flowSQL is admitSQL for a queue in which there have lately been jobs with groups alone, and more than were wanted: without limits there is nothing to rank, and
-// with no plain jobs nothing to merge. Where that is over, if only for one job that it sees, it takes nothing, for slots go to who
-// is first; then admitSQL follows. $5 is how many jobs are wanted.
+// flowSQL is a simpler admitSQL for a queue that recently had only jobs with groups, and more of them than were
+// requested: there are no limits to rank and no plain jobs to merge. If it sees any other job it claims nothing, to
+// preserve the queue's order, and admitSQL runs next. $5 is the number of jobs wanted.
 var flowSQL = `WITH turn AS MATERIALIZED (
 	SELECT j.*, f.id AS first, f.runs, f.followed
 	FROM (
@@ -131,9 +134,9 @@ SET worker_id = $4::bigint, followed = j.id IN (SELECT first FROM turn WHERE fir
 WHERE j.ctid = ANY (ARRAY(SELECT place FROM turn WHERE first = id)) AND NOT EXISTS (SELECT FROM turn WHERE limit_key IS NOT NULL)
 RETURNING ` + claimedColumns + `, j.group_key, ''`
 
-// leftSQL is when the next token comes for a job of the queue that was parked for want of one (limits_retry), the first of the
-// jobs with keys that are left to look at (jobs_keyed) and whether it has a limit, whether there are marks (marks_pkey), and
-// whether the queue is limited (queues_pkey).
+// leftSQL returns the time until the next rate token for a parked job of the queue (limits_retry), the first keyed job
+// left to examine (jobs_keyed) and whether it has a limit, whether there are marks (marks_pkey), and whether the queue
+// is limited (queues_pkey).
 const leftSQL = `
 SELECT coalesce((SELECT ceil(extract(epoch FROM l.retry_at - clock_timestamp()) * 1000)::bigint
 	FROM {s}.limits l WHERE l.retry_queue = $1::text AND l.retry_at IS NOT NULL ORDER BY l.retry_at LIMIT 1), -1),

@@ -12,13 +12,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Fence names one claim of one job. A write under a fence that has been passed changes nothing.
+// Fence identifies one claim of one job. A write with a stale fence changes nothing.
 type Fence struct {
 	ID  tree.ID
 	Seq int64
 }
 
-// Claim is a job that a worker has just taken, with what it needs to run it.
+// Claim is a job that a worker has just claimed, with the data needed to run it.
 type Claim struct {
 	Fence
 	RootID      tree.ID
@@ -28,24 +28,24 @@ type Claim struct {
 	Args        []byte
 	Tags        []string
 	Meta        []byte // JSON, nil: none
-	Attempt     int    // this one, from 1
+	Attempt     int    // the current attempt, from 1
 	MaxAttempts int
-	Round       int           // 0: works; else finalizes
+	Round       int           // 0: run Work; otherwise Finalize
 	Timeout     time.Duration // 0: the worker decides; negative: none
-	AgeLeft     time.Duration // what was left of the retry budget in time at the claim; meaningful with HasAge
+	AgeLeft     time.Duration // time left until the maximum age when claimed; valid only if HasAge
 	HasAge      bool
 	Backoff     *tree.Backoff // nil: the worker decides
 	KeepFor     *time.Duration
 	Checkpoint  []byte // JSON that an earlier attempt recorded; nil: none
 	Keys        Keys
-	Completed   int // children, by how they ended
+	Completed   int // numbers of children, by outcome
 	Dead        int
 	Cancelled   int
 	Removed     int
 	CreatedAt   time.Time
 	Position    Position
-	MustBegin   bool      // should its worker be lost, it must be known whether it began: it may start once Begin has noted that
-	TakenAt     time.Time // for the caller, who may note when it had the claim; Claim leaves it zero
+	MustBegin   bool      // Store.Begin must record the start before the job runs, in case the worker is lost
+	TakenAt     time.Time // for the caller to record when it received the claim; Store.Claim leaves it zero
 }
 
 // InTree reports whether settling the job touches another job's row.
@@ -54,50 +54,51 @@ func (c *Claim) InTree() bool { return c.ParentID != 0 || c.Round > 0 }
 // ClaimRequest says which jobs a worker wants. Flags that depend on the previous claim of the queue are
 // copied from its [Claimed].
 type ClaimRequest struct {
-	WorkerID      tree.WorkerID // who claims; gets nothing without a lease
+	WorkerID      tree.WorkerID // the claiming worker; it gets no jobs without a lease
 	Queue         string        // the one queue to claim from
-	Limit         int           // at most so many jobs, 1 or more
+	Limit         int           // maximum number of jobs, at least 1
 	WorkKinds     []string      // kinds whose Work handler the worker has
 	FinalizeKinds []string      // kinds whose Finalize handler it has
-	Within        []Range       // look only there, in this order, for jobs without keys; nil: everywhere
-	Except        []tree.ID     // leave these out: see [Store.Unclaimable]
-	// Free is how many of the worker's slots are free. Jobs with a limit are claimed for free slots only:
-	// one that waited for a slot would use up the limit. 0: as many as Limit; negative: none.
+	Within        []Range       // ranges to search, in order, for jobs without keys; nil: the whole queue
+	Except        []tree.ID     // jobs to skip; see [Store.Unclaimable]
+	// Free is the number of free slots. Jobs with a limit are claimed only for free slots, because a job waiting for a
+	// slot would consume the limit's capacity. Zero means Limit; negative means none.
 	Free int
-	// Keyed and Flowing are those of the queue's last [Claimed]. They let the claim begin with jobs that
-	// have keys.
+	// Keyed and Flowing are copied from the queue's last [Claimed]. They let the claim start with keyed jobs.
 	Keyed, Flowing bool
-	// Buffer is memory that [Claimed.Jobs] may use, such as that of the previous claim. It is overwritten. nil: allocate.
+	// Buffer is memory that [Claimed.Jobs] may use, such as that of the previous claim. It is overwritten. nil:
+	// allocate.
 	Buffer []Claim
-	// Most is how many rows each statement of the claim may change, about: fewer than it likes to, where the server has cut one off. 0: as many as it likes.
+	// Most is the approximate maximum number of rows that each statement may change. Set it after the server has
+	// cancelled a statement. Zero keeps the default batch sizes.
 	Most int
-	// Promote also makes scheduled jobs ready that have come due, at most Limit or promoteFloor, whichever
-	// is more, and asks when the next comes due.
+	// Promote also makes due scheduled jobs ready, at most max(Limit, promoteFloor) of them, and looks up the next due
+	// time.
 	Promote bool
 }
 
 // Claimed is the result of a claim. "Keys" are groups and limits.
 type Claimed struct {
 	Jobs []Claim // in the queue's order
-	// Due is how many scheduled jobs were made ready on the way.
+	// Due is the number of scheduled jobs that the claim made ready.
 	Due int
-	// NextDue is the time until there may be something new to claim: until the next scheduled job comes due
-	// (only with Promote), or until a rate has a token for a parked job. Negative: not known.
+	// NextDue is the time until the next scheduled job is due (only with Promote) or a rate limit has a token for a
+	// parked job. It is negative if unknown.
 	NextDue time.Duration
-	// Keyed: the queue has a limit, or has had jobs with keys.
+	// Keyed is set if the queue has a limit or has had jobs with keys.
 	Keyed bool
-	// Flowing: every job has a group and none a limit, and the claim brought all that was asked for.
+	// Flowing is set if the claim returned as many jobs as requested, all with a group and none with a limit.
 	Flowing bool
-	// Careful: claim no more jobs than there are free slots. The queue or its next jobs have limits, or
-	// fewer jobs with keys could start than were asked for; a job that waited here might start elsewhere.
+	// Careful tells the worker not to prefetch, because a prefetched job could have started on another worker. It is
+	// set if the queue or its next jobs have limits, or fewer keyed jobs could start than were requested.
 	Careful bool
-	// More: the claim stopped before it had looked at every job with keys that might start. Claim again.
+	// More is set if the claim stopped before examining every keyed job that might start. Claim again.
 	More bool
 	// Asked is how many jobs the claim could have returned: Limit, or the free slots where there are limits.
 	Asked int
-	// Woken are other queues whose jobs may start now, ascending.
+	// Woken lists other queues whose jobs may now start, in ascending order.
 	Woken []string
-	// NoLease: nothing was claimed because the worker's lease is over or its row gone. Only set with
+	// NoLease is set if nothing was claimed because the worker's lease has expired or its row is gone. It requires
 	// Promote.
 	NoLease bool
 }
@@ -105,7 +106,7 @@ type Claimed struct {
 // promoteFloor is how many due jobs a claim may make ready even if it asks for fewer.
 const promoteFloor = 100
 
-// upTo is n, or as many rows as a statement may change.
+// upTo caps n at r.Most, if that is set.
 func (r *ClaimRequest) upTo(n int) int32 {
 	if r.Most > 0 {
 		n = min(n, r.Most)
@@ -113,16 +114,16 @@ func (r *ClaimRequest) upTo(n int) int32 {
 	return int32(n)
 }
 
-// ahead says whether the claim may bring more jobs than can start at once.
+// ahead reports whether the claim may prefetch, that is, return more jobs than can start immediately.
 func (r *ClaimRequest) ahead() bool { return r.Free != 0 && r.Limit > r.Free }
 
-// mayStart says of a row j of jobs that it may start if it is ready: it is of the queue $1, and has neither a group nor a limit; $2 and $3 are the kinds
-// that the worker works on and finalizes. As jobs_ready has it.
+// mayStart is the condition for ready job j to be eligible for a plain claim, written to match jobs_ready: it is in
+// queue $1, is not held, and has no group or limit. $2 and $3 are the worker's Work and Finalize kinds.
 const mayStart = `j.queue = $1::text AND NOT j.held AND j.group_key IS NULL AND j.limit_key IS NULL
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))`
 
-// claimSQL picks by jobs_ready, in its order, locking only what it takes: FOR UPDATE SKIP LOCKED never
-// waits, so it needs no order with others. Jobs of kinds that this worker does not know stay for one that does.
+// claimSQL picks jobs in jobs_ready order and locks only those it claims. SKIP LOCKED never waits, so lock order does
+// not matter. Jobs of kinds that this worker cannot handle are left for other workers.
 var claimSQL = claimText(`
 	SELECT j.ctid AS place FROM {s}.jobs j
 	WHERE j.state = 'ready' AND ` + mayStart + ` AND ` + mayClaim + `
@@ -130,8 +131,9 @@ var claimSQL = claimText(`
 	LIMIT $4::integer
 	FOR UPDATE OF j SKIP LOCKED`)
 
-// claimWithinSQL is claimSQL for some ranges of the queue, one after the other. A range of one job goes by jobs_pkey, the only index that serves
-// where the state is part of an expression: of a comparison of whole keys only a difference in the priority ends a walk through jobs_ready.
+// claimWithinSQL is claimSQL restricted to ranges of the queue, searched in order. A single-job range uses jobs_pkey,
+// which is forced by wrapping state in an expression. jobs_ready would not do, because a row comparison ends its scan
+// only when the priority changes.
 var claimWithinSQL = claimText(`
 	SELECT found.place
 	FROM (SELECT unnest($7::smallint[]), unnest($8::timestamptz[]), unnest($9::bigint[]), unnest($10::smallint[]), unnest($11::timestamptz[]),
@@ -152,13 +154,15 @@ var claimWithinSQL = claimText(`
 	WHERE ` + mayClaim + `
 	LIMIT $4::integer`)
 
-// mayClaim is evaluated once a statement: the queue $1 is not paused (queues_pkey) and needs no careful claim, and the worker $5 has its lease (workers_pkey).
+// mayClaim checks, once per statement, that queue $1 is not paused (queues_pkey) and needs no careful claim, and that
+// worker $5 has a valid lease (workers_pkey).
 const mayClaim = `NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.paused_at IS NOT NULL)
 		AND current_setting('coppice.careful', true) IS DISTINCT FROM 't'
 		AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $5::bigint AND w.expires_at > now())`
 
-// claimText takes the rows that pick has locked, by their place. A job that somebody changed between the look and the lock is at
-// another place, and is left; whoever changes a ready job wakes its queue. An array of places is one scan; a join would restart it for each row.
+// claimText builds the UPDATE that claims, by ctid, the rows that pick has locked. A job modified between the snapshot
+// and the lock has a new ctid and is skipped; any change to a ready job wakes its queue. An array of ctids takes one
+// scan, whereas a join would restart the scan for each row.
 func claimText(pick string) string {
 	return `
 WITH picked AS MATERIALIZED (` + pick + `
@@ -169,15 +173,15 @@ WHERE j.ctid = ANY (ARRAY(SELECT place FROM picked))
 RETURNING ` + claimedColumns
 }
 
-// claimed is what a claim makes of a row j; ahead is the parameter that says whether it is made ahead of free slots. Where it must be known whether the
-// job has begun, should its worker be lost, started_at waits for [Store.Begin]: where that costs the job its life, and where the job was claimed ahead
-// and a worker was lost with it before, which cost it nothing then.
+// claimed returns the assignments that claim row j; ahead names the parameter that marks a prefetching claim.
+// started_at is left for [Store.Begin] to set if a rescue must know whether the job started: when losing the worker
+// would dead-letter the job, or when the job is prefetched and has already lost a worker once at no cost.
 func claimed(ahead string) string {
 	return `state = 'running', claim_seq = j.claim_seq + 1, attempt = j.attempt + 1, ahead = ` + ahead + `::boolean,
 	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter' AND (j.lost = 0 OR NOT ` + ahead + `::boolean) THEN now() END`
 }
 
-// claimedColumns is what a claim answers of the rows j that it has taken.
+// claimedColumns are the columns that a claim returns for each claimed row j.
 const claimedColumns = `j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
 	j.round, j.timeout_ms,
 	CASE WHEN j.max_age_ms IS NOT NULL THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
@@ -185,7 +189,7 @@ const claimedColumns = `j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), 
 	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
 	j.started_at IS NULL`
 
-// promoteSQL makes due jobs ready, by jobs_scheduled, skipping what others have locked.
+// promoteSQL makes due jobs ready, using jobs_scheduled and skipping locked rows.
 const promoteSQL = `
 UPDATE {s}.jobs j SET state = 'ready'
 FROM (
@@ -198,8 +202,8 @@ FROM (
 ) due
 WHERE j.id = ANY (ARRAY[due.id])`
 
-// nextDueSQL reads the first entry of jobs_scheduled that is not due yet, and whether the worker has its lease
-// (workers_pkey).
+// nextDueSQL returns the milliseconds until the next job is due (jobs_scheduled) and until the next rate token, each -1
+// if there is none, and whether the worker has a valid lease (workers_pkey).
 const nextDueSQL = `
 SELECT coalesce((
 	SELECT ceil(extract(epoch FROM j.run_at - now()) * 1000)::bigint
@@ -211,10 +215,10 @@ SELECT coalesce((
 	FROM {s}.limits l WHERE l.retry_queue = $1::text AND l.retry_at IS NOT NULL ORDER BY l.retry_at LIMIT 1), -1),
 	EXISTS (SELECT FROM {s}.workers w WHERE w.id = $2::bigint AND w.expires_at > now())`
 
-// Claim takes ready jobs of one queue for a worker (docs/internals.md, Claim). The claim is committed and
-// read to the end when it returns, so a job may be run and settled at once. Its commit does not wait for
-// the disk: a crash of the server that forgets a claim leaves the job ready, and the fence, which is worker
-// and number together, keeps the forgotten claim's outcome apart from another worker's.
+// Claim claims ready jobs from one queue for a worker (docs/internals.md, Claim). The claim is committed and fully read
+// before Claim returns, so the jobs may be run and settled immediately. The commit does not wait for the disk. If a
+// server crash loses a claim, the job is ready again, and the fence (worker id and claim number) distinguishes the lost
+// claim's outcome from another worker's.
 func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	got := &Claimed{Jobs: r.Buffer[:0], NextDue: -1, Asked: r.Limit, Keyed: r.Keyed}
 	var before, behind []step
@@ -264,19 +268,19 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	if err != nil {
 		return nil, fmt.Errorf("claim from queue %q: %w", r.Queue, err)
 	}
-	// RETURNING has the order of the update's join, whatever that was.
+	// RETURNING does not preserve the queue's order.
 	slices.SortFunc(got.Jobs, func(a, b Claim) int { return a.Position.Compare(b.Position) })
 	return got, nil
 }
 
-// scanClaims reads what a claim answers; that of a careful one has the jobs' keys besides.
+// scanClaims reads the rows returned by a claim. Those of a careful claim (keyed) also include the jobs' keys.
 func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
-	var ( // one for all rows: they are on the heap, and a claim often has a thousand
+	var ( // reused for all rows: these escape to the heap, and a claim often has a thousand rows
 		c                                           Claim
 		timeout, age, backoffBase, backoffCap, keep pgtype.Int8
 		factor, jitter                              pgtype.Float4
 	)
-	fields := []any{ // of types that pgx fills without reflection
+	fields := []any{ // types that pgx scans without reflection
 		(*int64)(&c.ID), &c.Seq, (*int64)(&c.RootID), (*int64)(&c.ParentID), &c.Kind, &c.Args, (*pgtype.FlatArray[string])(&c.Tags), &c.Meta, &c.Attempt,
 		&c.MaxAttempts, &c.Round, &timeout, &age, &backoffBase, &backoffCap, &factor, &jitter, &keep,
 		&c.Completed, &c.Dead, &c.Cancelled, &c.Removed, &c.CreatedAt, &c.Position.Priority, &c.Position.RunAt, &c.Checkpoint, &c.MustBegin,
@@ -292,7 +296,7 @@ func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
 		}
 		c.Queue = queue
 		c.Position.ID = c.ID
-		if len(*into) == cap(*into) { // by more than append does: claims are large, and often a thousand
+		if len(*into) == cap(*into) { // grow faster than append: there are often a thousand large claims
 			*into = slices.Grow(*into, 3*len(*into)+4)
 		}
 		c.Timeout, c.HasAge, c.AgeLeft = ofMillis(timeout), age.Valid, ofMillis(age)
@@ -309,5 +313,5 @@ func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
 	return rows.Err()
 }
 
-// ofMillis is a duration that came as milliseconds; 0 for NULL.
+// ofMillis converts milliseconds to a duration, and NULL to 0.
 func ofMillis(ms pgtype.Int8) time.Duration { return time.Duration(ms.Int64) * time.Millisecond }

@@ -1,10 +1,10 @@
-// Package store is Coppice on PostgreSQL: the statements that insert, claim, settle and read jobs, one file
-// per concern, plain SQL beside the Go method that runs it. Squirrel builds the filters of lists; the hot
+// Package store implements Coppice on PostgreSQL. It holds the statements that insert, claim, settle and read jobs, one
+// file per concern, with plain SQL next to the Go method that runs it. List filters are built with Squirrel; the hot
 // path is literal SQL.
 //
-// Every query says which index it is meant to use, and every one that locks, which rows and in which
-// order. docs/internals.md has the protocols and the lock order as a whole.
+// Every query documents the index it should use and, if it takes locks, which rows it locks and in what order.
+// docs/internals.md describes the protocols and the overall lock order.
 //
-// What does not live here: what a job means (package tree), when to claim and how to run handlers (package
-// engine), and the tables themselves (package migrations).
+// Other packages define what a job is (tree), when to claim and how to run handlers (engine), and the tables themselves
+// (migrations).
 package store

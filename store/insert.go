@@ -16,10 +16,10 @@ import (
 type Inserted struct {
 	ID        tree.ID
 	Duplicate bool // a live job held its dedup key: ID is that job's, and nothing was inserted for the spec
-	Closing   bool // and that job is being cancelled or stopped: the key will be free when it has ended
-	Stalled   bool // and that job waits in a tree that dead letters hold up: the key stays held until these are retried or deleted
-	Replaced  bool // and that job has taken the spec's place (tree.Replace)
-	Skipped   bool // it was left out of its tree (tree.Skip): its key is held, by ID, or that of one above it, and ID is 0
+	Closing   bool // the holder is being cancelled or stopped, and frees the key when it ends
+	Stalled   bool // the holder waits in a stalled tree until the tree's dead letters are retried or deleted
+	Replaced  bool // the spec replaced the holder's definition (tree.Replace)
+	Skipped   bool // omitted from its tree (tree.Skip): job ID holds its key, or ID is 0 and an ancestor was skipped
 }
 
 // bulk is the size from which a plan without dedup keys is streamed with COPY.
@@ -40,8 +40,8 @@ func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error)
 		return s.insertBulk(ctx, plan)
 	}
 	if !hasDedup(plan) {
-		// One statement is a transaction of its own: one round trip, and isolation does not matter to
-		// rows that nobody else can know of yet.
+		// A single statement is its own transaction and takes one round trip. The isolation level does not matter for
+		// rows that no other session knows of yet.
 		var out []Inserted
 		err := s.again(ctx, func() error {
 			return s.withConn(ctx, func(q querier) (err error) {
@@ -76,7 +76,7 @@ func (s *Store) InsertTx(ctx context.Context, tx Tx, plan *tree.Plan) ([]Inserte
 	if len(plan.Specs) <= chunk {
 		out, err = s.insertAtOnce(ctx, tx, plan)
 	} else {
-		// A part of a plan that takes several statements must not stay behind: the caller may commit.
+		// If one of several statements fails, undo the others, since the caller may still commit.
 		err = tx.guard(ctx, func(tx Tx) (err error) {
 			out, err = s.insertChunks(ctx, tx, plan, nil)
 			return err
@@ -96,9 +96,9 @@ func (s *Store) wrapInsert(err error) error {
 	return fmt.Errorf("insert jobs: %w", s.explainMissing(err))
 }
 
-// insertText is the INSERT, from arrays, one element a spec. The expressions for id, parent and root differ
-// between a plan whose ids are drawn in the statement itself and one whose ids are known. Spans count from the statement: the caller's transaction may have
-// begun long ago.
+// insertText builds an INSERT from arrays with one element per spec. The expressions for id, parent and root depend on
+// whether ids are allocated in the statement or known beforehand. Durations count from the start of the statement,
+// because the caller's transaction may be much older.
 func insertText(with, id, parent, root, from, order string) string {
 	return with + `
 	INSERT INTO {s}.jobs (id, parent_id, root_id, state, run_at, pending, round, kind, args, queue, priority,
@@ -118,23 +118,23 @@ func insertText(with, id, parent, root, from, order string) string {
 	FROM ` + from + specRows + order
 }
 
-// drawingText is insertText for ids that are drawn in the statement: id, parent and root are places in the plan, from 1. The ids
-// are an array looked into by place, not a join, so that no plan can make it quadratic.
+// drawingText is insertText for ids allocated in the statement: id, parent and root are 1-based indexes into the plan.
+// The ids are subscripted as an array rather than joined, so that no query plan can be quadratic.
 func drawingText(answer string) string {
 	return insertText(`WITH drawn AS MATERIALIZED (
 		SELECT array(SELECT nextval({seq}) FROM generate_series(1, $34::integer)) AS ids
 	), made AS (`, `d.ids[n.id]`, `d.ids[n.parent]`, `d.ids[n.root]`, `drawn d CROSS JOIN `, answer)
 }
 
-// insertOnceSQL answers the ids.
+// insertOnceSQL allocates ids, inserts the jobs and returns the ids.
 var insertOnceSQL = drawingText(` RETURNING 1) SELECT d.ids FROM drawn d`)
 
-// insertAloneSQL answers no id for a job whose dedup key is held (jobs_dedup). It sets the keepalives itself: its key stays
-// locked until the client's last message, which a broken network may never deliver.
+// insertAloneSQL returns no id if the job's dedup key is held (jobs_dedup). It sets the keepalives itself, because the
+// key stays locked until the client's last message, which a broken network may never deliver.
 var insertAloneSQL = drawingText(` ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id)
 	SELECT array(SELECT id FROM made) FROM (SELECT ` + keepalives + `) AS settings`)
 
-// insertKnownSQL takes ids that were drawn before.
+// insertKnownSQL inserts jobs with preallocated ids.
 var insertKnownSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ` RETURNING id`)
 
 const drawSQL = `SELECT array(SELECT nextval({seq}) FROM generate_series(1, $1::integer))`

@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// places lists the places of a plan's specs, in order.
+// places returns the indexes of a plan's specs, in order.
 func places(plan *tree.Plan) []int {
 	all := make([]int, len(plan.Specs))
 	for i := range all {
@@ -21,17 +21,17 @@ func places(plan *tree.Plan) []int {
 	return all
 }
 
-// graft says where the roots of a fan-out's plan go: under a job that exists. nil: they are roots of trees.
+// graft identifies the existing job under which a fan-out's roots are inserted. With nil, they start new trees.
 type graft struct {
 	parent int64
-	root   int64 // of the parent's tree
-	round  int32 // of the parent, that the children are made for
-	held   bool  // what is added is held like the parent
+	root   int64 // the root of the parent's tree
+	round  int32 // the parent's round that the children belong to
+	held   bool  // the new jobs inherit the parent's hold
 	bulk   int64 // the parent's bulk operation; 0: none
 }
 
-// specRows turns the arrays of specArgs into rows n, one a spec. In a select list unnest hands on its elements one by
-// one; in FROM it would first copy each array into a table of its own.
+// specRows turns the arrays of specArgs into rows n, one per spec. In a select list, unnest streams its elements; in
+// FROM, it would first materialize each array.
 const specRows = `(SELECT unnest($1::integer[]) AS children, unnest($2::boolean[]) AS finalizes, unnest($3::text[]) AS kind,
 		unnest($4::text[]) AS args, unnest($5::text[]) AS queue, unnest($6::integer[]) AS priority, unnest($7::bigint[]) AS delay_ms,
 		unnest($8::timestamptz[]) AS due_at, unnest($9::integer[]) AS max_attempts, unnest($10::bigint[]) AS timeout_ms,
@@ -43,7 +43,7 @@ const specRows = `(SELECT unnest($1::integer[]) AS children, unnest($2::boolean[
 		unnest($28::real[]) AS tolerate_ratio, unnest($29::text[]) AS group_key, unnest($30::text[]) AS limit_key,
 		unnest($31::bigint[]) AS deadline_ms, unnest($32::bigint[]) AS seal_ms) AS n`
 
-// parentOf is the id of a spec's parent; nil: it is a root. ids has one for every spec of the plan.
+// parentOf returns the id of a spec's parent, or nil for a root. ids has one element per spec of the plan.
 func (g *graft) parentOf(s *tree.Spec, ids []int64) *int64 {
 	switch {
 	case s.Parent >= 0:
@@ -62,7 +62,7 @@ func (g *graft) rootOf(s *tree.Spec, ids []int64) int64 {
 	return ids[s.Root]
 }
 
-// roundOf is the round of its parent that a spec is made for; nil: the first.
+// roundOf returns the parent's round that a spec belongs to, or nil for the first round.
 func (g *graft) roundOf(s *tree.Spec) *int32 {
 	if g == nil || s.Parent >= 0 {
 		return nil
@@ -70,8 +70,9 @@ func (g *graft) roundOf(s *tree.Spec) *int32 {
 	return &g.round
 }
 
-// specArgs turns the specs at some places of the plan into the parameters of specRows, and whether they are held. ids
-// has one for every spec of the plan; without, places in the plan, from 1, stand for them. A fan-out has ids and a graft.
+// specArgs returns the parameters of specRows for the specs at the given indexes, followed by whether they are held.
+// ids has one element per spec of the plan; if it is nil, 1-based indexes are used instead. A fan-out passes both ids
+// and a graft.
 func specArgs(plan *tree.Plan, at []int, ids []int64, on *graft) []any {
 	if ids == nil {
 		ids = column(places(plan), func(i int) int64 { return int64(i + 1) })
@@ -135,7 +136,7 @@ func ofBackoff[T any](s *tree.Spec, f func(*tree.Backoff) T) *T {
 	return &v
 }
 
-// orNullMillis keeps zero as NULL ("not said") and any negative duration as -1 ("none").
+// orNullMillis converts d to milliseconds, mapping zero to NULL (unset) and any negative duration to -1 (none).
 func orNullMillis(d time.Duration) *int64 {
 	if d == 0 {
 		return nil
@@ -147,7 +148,7 @@ func orNullMillis(d time.Duration) *int64 {
 	return &ms
 }
 
-// millisUp rounds up: a wait that was asked for is never cut to nothing.
+// millisUp rounds d up to milliseconds, so that a positive duration never becomes zero.
 func millisUp(d time.Duration) int64 {
 	ms := d / time.Millisecond
 	if d%time.Millisecond > 0 {
@@ -168,7 +169,7 @@ func dueAt(s *tree.Spec) pgtype.Timestamptz {
 	if s.DueAt.IsZero() {
 		return pgtype.Timestamptz{}
 	}
-	return pgtype.Timestamptz{Time: s.DueAt, Valid: true} // cut to microseconds on its way
+	return pgtype.Timestamptz{Time: s.DueAt, Valid: true} // truncated to microseconds when sent
 }
 
 // arrayLiteral writes words as a PostgreSQL array, for a parameter that is itself an element of one.
@@ -211,7 +212,7 @@ func metaJSON(meta map[string]string) *string {
 // idArray scans a bigint[] whichever way the driver hands it over: pgx as numbers, database/sql as text.
 type idArray struct{ into *[]int64 }
 
-// SetDimensions makes room. It and the next two are pgtype's way to fill a Go slice from an array.
+// SetDimensions allocates the slice. With ScanIndex and ScanIndexType, it lets pgtype fill a slice from an array.
 func (a idArray) SetDimensions(dims []pgtype.ArrayDimension) error {
 	n := 0
 	for _, d := range dims {
@@ -221,10 +222,10 @@ func (a idArray) SetDimensions(dims []pgtype.ArrayDimension) error {
 	return nil
 }
 
-// ScanIndex returns where element i goes.
+// ScanIndex returns the scan target for element i.
 func (a idArray) ScanIndex(i int) any { return &(*a.into)[i] }
 
-// ScanIndexType returns what an element is.
+// ScanIndexType returns a scan target of the element type.
 func (a idArray) ScanIndexType() any { return new(int64) }
 
 // Scan reads the array's text, for database/sql.

@@ -10,8 +10,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// insertBulk streams a plan with COPY: faster than arrays, but it cannot look at dedup keys. Spans
-// are counted from a time that is asked of the database.
+// insertBulk streams a plan with COPY, which is faster than arrays but cannot handle dedup keys. Durations count from a
+// time read from the database.
 func (s *Store) insertBulk(ctx context.Context, plan *tree.Plan) ([]Inserted, error) {
 	var ids []int64
 	err := s.atomically(ctx, func(tx pgx.Tx) (err error) {
@@ -24,7 +24,7 @@ func (s *Store) insertBulk(ctx context.Context, plan *tree.Plan) ([]Inserted, er
 	return fresh(ids), nil
 }
 
-// copyIn draws ids and streams the plan in.
+// copyIn allocates ids and streams the plan with COPY.
 func (s *Store) copyIn(ctx context.Context, tx pgx.Tx, plan *tree.Plan, on *graft) (ids []int64, err error) {
 	var began, now time.Time
 	err = tx.QueryRow(ctx, s.sql(`SELECT now(), statement_timestamp(), array(SELECT nextval({seq}) FROM generate_series(1, $1::integer))`),
@@ -55,7 +55,7 @@ func always[T any](plan *tree.Plan, name string, f func(*tree.Spec) T) copyColum
 	return copyColumn{name, func(i int) any { return f(&plan.Specs[i]) }}
 }
 
-// unless is a column that is left out if all specs have the value that is the table's default: every column costs every row.
+// unless returns a column that is omitted if all specs have the table's default, since each column has a per-row cost.
 func unless[T comparable](plan *tree.Plan, name string, byDefault T, f func(*tree.Spec) T) copyColumn {
 	for i := range plan.Specs {
 		if f(&plan.Specs[i]) != byDefault {
@@ -65,16 +65,16 @@ func unless[T comparable](plan *tree.Plan, name string, byDefault T, f func(*tre
 	return copyColumn{}
 }
 
-// bulkRows is a plan on its way to COPY.
+// bulkRows is a plan being converted to COPY rows.
 type bulkRows struct {
 	plan  *tree.Plan
 	ids   []int64
-	began time.Time // the transaction: what may run at once is due since then
+	began time.Time // the transaction's start, which is the due time of jobs that may run immediately
 	now   time.Time
 	on    *graft
 }
 
-// columns are those that the plan needs.
+// columns returns the columns that the plan needs.
 func (b bulkRows) columns() []copyColumn {
 	p, now := b.plan, any(b.now)
 	held := func(*tree.Spec) bool { return b.on != nil && b.on.held }
@@ -138,7 +138,7 @@ func (b bulkRows) runAt(s *tree.Spec) time.Time {
 	return b.began
 }
 
-// after is a time so long after the insert, or NULL for zero.
+// after returns the time d after the insert, or nil if d is not positive.
 func (b bulkRows) after(d time.Duration) *time.Time {
 	if d <= 0 {
 		return nil

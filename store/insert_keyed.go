@@ -16,11 +16,11 @@ type DuplicateError struct {
 	Path string  // the node, as tree.Plan.Path gives it
 	Key  string  // its dedup key
 	ID   tree.ID // the live job that holds the key
-	// Waits: the holder is the job that fans out, or one of its ancestors. It cannot end before the refused
-	// children have, so trying again is of no use.
+	// Waits is set if the holder is the job that fans out or one of its ancestors. It cannot end before the rejected
+	// children do, so retrying is pointless.
 	Waits bool
-	// Behind: the holder is behind the job that fans out in their group, and cannot start before that one has ended.
-	// Trying again is of no use either.
+	// Behind is set if the holder follows the job that fans out in their group, and so cannot start until that job
+	// ends. Retrying is pointless.
 	Behind bool
 }
 
@@ -37,23 +37,23 @@ func (e *DuplicateError) Error() string {
 		e.Key, e.Path, e.ID)
 }
 
-// insertKeyedSQL takes ids that were drawn before and leaves out whose dedup key is held (jobs_dedup). Keys
-// are taken in ascending order, so that two batches of the same keys cannot wait for each other.
+// insertKeyedSQL inserts jobs with preallocated ids, skipping those whose dedup key is held (jobs_dedup). Keys are
+// taken in ascending order, so that two batches with the same keys cannot deadlock.
 var insertKeyedSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ` ORDER BY n.dedup_key COLLATE "C" NULLS FIRST, n.id
 	ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id`)
 
-// keyTries bounds how often an insert is tried again because holders of its keys came and went while it was on its way.
+// keyTries bounds the tries of an insert whose keys keep changing holders.
 const keyTries = 12
 
-// errKeyFreed says that whoever held a key cannot be answered: it has ended since.
+// errKeyFreed means that a key's holder cannot be reported because it has since ended.
 var errKeyFreed = errors.New("the holders of a dedup key came and went too fast; insert again")
 
 func hasDedup(plan *tree.Plan) bool {
 	return slices.ContainsFunc(plan.Specs, func(s tree.Spec) bool { return s.DedupKey != "" })
 }
 
-// insertAlone inserts one job with a dedup key by a statement that is a transaction of its own: it has no other key that it could
-// take out of order. If the key is held a second one says by whom. Errors: errKeyFreed, if nobody does by then.
+// insertAlone inserts one job with a dedup key in a single-statement transaction; one key cannot be taken out of order.
+// If the key is held, a second statement finds the holder. It returns errKeyFreed if there is none by then.
 func (s *Store) insertAlone(ctx context.Context, plan *tree.Plan) (out []Inserted, err error) {
 	args, key := append(specArgs(plan, places(plan), nil, nil), int32(1)), plan.Specs[0].DedupKey
 	err = s.again(ctx, func() error {
@@ -80,12 +80,12 @@ func (s *Store) insertAlone(ctx context.Context, plan *tree.Plan) (out []Inserte
 	return out, nil
 }
 
-// insertKeyed inserts a plan with dedup keys, in what in makes: a transaction, or a savepoint of one. A holder
-// that ends while we look frees its key; then all is undone and tried again, rather than the one key
-// taken late, since keys that are not taken in order can deadlock. From then on those count as holders who were there when the insert came.
+// insertKeyed inserts a plan with dedup keys, inside the transaction or savepoint that in provides. If a holder ends
+// before it is looked up, the whole insert is rolled back and retried, because taking the freed key out of order could
+// deadlock. On retries, jobs that held a key just before the insert count as its holders.
 func (s *Store) insertKeyed(ctx context.Context, plan *tree.Plan, in func(func(Tx) error) error) ([]Inserted, error) {
 	all := make([]Inserted, len(plan.Specs))
-	origin := places(plan) // of what is left of the plan, in the plan
+	origin := places(plan) // maps indexes in the remaining plan to the original plan
 	for try := 1; ; try++ {
 		var out []Inserted
 		err := in(func(tx Tx) (err error) {
@@ -124,8 +124,8 @@ func (s *Store) insertKeyed(ctx context.Context, plan *tree.Plan, in func(func(T
 	}
 }
 
-// heldError undoes an insert of trees whose nodes at these places, ascending, are to be skipped: live jobs
-// hold their keys.
+// heldError rolls back an insert in which tree nodes must be skipped because live jobs hold their keys. places are the
+// nodes' indexes, in ascending order.
 type heldError struct {
 	places  []int
 	holders []holder
@@ -135,11 +135,11 @@ func (e *heldError) Error() string {
 	return fmt.Sprintf("the keys of %d nodes are held", len(e.places))
 }
 
-// insertSkipping inserts children below a job in a savepoint, again without those that are to be skipped
-// because their keys are held. It returns what was left of the plan, and the result for each spec of all of it.
+// insertSkipping inserts children under a job in a savepoint, and retries without any that must be skipped because
+// their keys are held. It returns the remaining plan and a result for each spec of the original plan.
 func (s *Store) insertSkipping(ctx context.Context, tx Tx, plan *tree.Plan, on *graft) (made *tree.Plan, all []Inserted, err error) {
 	all = make([]Inserted, len(plan.Specs))
-	origin := places(plan) // of what is left of the plan, in the plan
+	origin := places(plan) // maps indexes in the remaining plan to the original plan
 	for again := false; ; {
 		var out []Inserted
 		err := tx.guard(ctx, func(tx Tx) (err error) {
@@ -165,8 +165,9 @@ func (s *Store) insertSkipping(ctx context.Context, tx Tx, plan *tree.Plan, on *
 	}
 }
 
-// insertKeyedOnce inserts the plan, or says why not. again: holders have ended while an earlier try looked who they were. So it looks before it inserts too,
-// and who held a key then is answered, whatever has become of it since: of thousands that are being worked off, some end during each try.
+// insertKeyedOnce makes one try at inserting the plan. again means that holders ended before an earlier try could look
+// them up. It then also looks them up before inserting, and reports them even if they have since ended: with thousands
+// of holders being processed, some end during every try.
 func (s *Store) insertKeyedOnce(ctx context.Context, tx Tx, plan *tree.Plan, on *graft, again bool) ([]Inserted, error) {
 	locked, err := s.lockReplaced(ctx, tx, plan, again)
 	if err != nil {
@@ -192,7 +193,7 @@ func (s *Store) insertKeyedOnce(ctx context.Context, tx Tx, plan *tree.Plan, on 
 	if len(made) == len(ids) {
 		return out, nil
 	}
-	var missed []int // places in the plan
+	var missed []int // indexes in the plan
 	var keys []string
 	for i, id := range ids {
 		if _, ok := made[id]; !ok {
@@ -209,7 +210,7 @@ func (s *Store) insertKeyedOnce(ctx context.Context, tx Tx, plan *tree.Plan, on 
 	for n, i := range missed {
 		holder, ok := holders[keys[n]]
 		replaces := plan.Specs[i].OnDuplicate == tree.Replace
-		if replaces && holder.replaceable { // but only by whoever has locked or made it
+		if replaces && holder.replaceable { // only if this insert locked or created it
 			_, ours := made[int64(holder.id)]
 			if !ours {
 				_, ours = locked[int64(holder.id)]
@@ -254,8 +255,8 @@ func dedupKeys(plan *tree.Plan) (keys []string) {
 	return keys
 }
 
-// leftOut says whether a node is below one that is to be skipped, at one of these places, ascending: it goes
-// with that one, whoever holds its own key.
+// leftOut reports whether node i has an ancestor in skipped, a sorted list of indexes. Such a node is skipped too, even
+// if its own key is held.
 func leftOut(plan *tree.Plan, i int, skipped []int) bool {
 	for i = plan.Specs[i].Parent; i >= 0 && len(skipped) > 0; i = plan.Specs[i].Parent {
 		if _, is := slices.BinarySearch(skipped, i); is {
@@ -265,8 +266,8 @@ func leftOut(plan *tree.Plan, i int, skipped []int) bool {
 	return false
 }
 
-// byKey lists the places of a plan's specs in the order in which their keys are to be taken, across all
-// statements of the insert. There is no foreign key, so a child may go in before its parent.
+// byKey returns the indexes of a plan's specs in the order in which their keys must be taken, across all statements of
+// the insert. There is no foreign key, so a child may be inserted before its parent.
 func byKey(plan *tree.Plan) []int {
 	order := places(plan)
 	slices.SortStableFunc(order, func(a, b int) int {
@@ -275,7 +276,7 @@ func byKey(plan *tree.Plan) []int {
 	return order
 }
 
-// holdersSQL reads by jobs_dedup, and by jobs_stalled for those that wait. It locks nothing.
+// holdersSQL uses jobs_dedup, and jobs_stalled for waiting holders. It takes no locks.
 const holdersSQL = `SELECT dedup_key, id, closing IS NOT NULL, CASE WHEN state = 'waiting' AND closing IS NULL
 		THEN (SELECT true FROM {s}.jobs s WHERE s.root_id = j.root_id AND ` + stalled + ` LIMIT 1) END IS TRUE, ` + replaceable + `
 	FROM {s}.jobs j WHERE dedup_key = ANY ($1::text[])`
@@ -311,8 +312,8 @@ func (s *Store) holders(ctx context.Context, on querier, keys []string) (map[str
 	return found, err
 }
 
-// snapshotTooOld explains the serialization failure with which PostgreSQL answers, in a transaction of one
-// snapshot, when a key is held by a job that the snapshot does not show.
+// snapshotTooOld explains the serialization failure that PostgreSQL returns, in a single-snapshot transaction, when a
+// key's holder is not visible in the snapshot.
 func snapshotTooOld(err error) error {
 	var state interface{ SQLState() string }
 	if !errors.As(err, &state) || state.SQLState() != "40001" {

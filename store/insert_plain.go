@@ -2,9 +2,9 @@ package store
 
 import "github.com/coppicehq/coppice/tree"
 
-// insertPlainSQL is insertOnceSQL for jobs outside trees that have only the most common options. The server
-// binds and sets up every array and expression of a statement each time it runs, which is much of the time of a small
-// insert. It answers the ids in the plan's order, and locks only the new rows. Beside the unnests, nextval would draw one id too many.
+// insertPlainSQL is insertOnceSQL for standalone jobs with only the most common options. The server binds and sets up
+// every array and expression on each execution, which is much of the cost of a small insert. It returns the ids in plan
+// order and locks only the new rows. In the same select list as the unnests, nextval would allocate an extra id.
 const insertPlainSQL = `WITH n AS MATERIALIZED (
 	SELECT nextval({seq}) AS id, * FROM (SELECT unnest($1::text[]) AS kind, unnest($2::text[]) AS args, unnest($3::text[]) AS queue,
 		unnest($4::integer[]) AS priority, unnest($5::integer[]) AS max_attempts, unnest($6::text[]) AS tags, unnest($7::text[]) AS meta) AS u
@@ -14,7 +14,7 @@ const insertPlainSQL = `WITH n AS MATERIALIZED (
 )
 SELECT array(SELECT id FROM n)`
 
-// isPlain reports whether insertPlainSQL stores all that a plan says.
+// isPlain reports whether insertPlainSQL supports every option that the plan uses.
 func isPlain(plan *tree.Plan) bool {
 	for i := range plan.Specs {
 		s := &plan.Specs[i]

@@ -8,23 +8,23 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// replaceable says which live jobs may be replaced: those that neither run nor are, or were, parents, and
-// that are not being closed.
+// replaceable matches live jobs that may be replaced: they are not running or closing, and have never been parents.
 const replaceable = `state IN ('ready', 'scheduled') AND round = 0 AND closing IS NULL`
 
-// lockReplacedSQL finds the jobs that hold some keys and may be replaced (jobs_dedup), and locks them by
-// jobs_pkey in ascending id. It comes before the insert takes any key: rows of jobs are locked first, as a
-// fan-out does that takes keys for the children of such a job. Others are left alone, so that nobody's
-// settle waits for a caller's transaction. It answers also which of them could not be replaced any more when their
-// lock came. OFFSET 0 has them sorted when they are found: in the order of their ids it could go through all jobs for them.
+// lockReplacedSQL finds the replaceable holders of the given keys (jobs_dedup) and locks them by ascending id
+// (jobs_pkey). It returns whether each was still replaceable once locked. It runs before the insert takes any key,
+// because a fan-out also locks its job first and then takes keys. Other holders are not locked, so that no settle waits
+// for a caller's transaction. OFFSET 0 forces the sort to follow the lookup; otherwise the planner could scan all jobs
+// in id order.
 const lockReplacedSQL = `
 SELECT u.id, l.id IS NOT NULL FROM (SELECT id FROM (
 	SELECT id FROM {s}.jobs WHERE dedup_key = ANY ($1::text[]) AND ` + replaceable + ` OFFSET 0) h ORDER BY id) u
 LEFT JOIN LATERAL (SELECT id FROM {s}.jobs j WHERE j.id = u.id AND ` + replaceable + ` FOR UPDATE) l ON true`
 
-// lockReplaced locks what the plan may replace, and returns the ids. A job that began to run while its lock was waited for is
-// locked all the same: all is undone then, or that job's outcome would wait for the caller's commit. again: it may wait, for of
-// thousands that are being worked off some begin each time.
+// lockReplaced locks the jobs that the plan may replace and returns their ids. A job that starts running during the
+// lock wait is locked anyway. lockReplaced then returns errKeyFreed to force a rollback, so that the job's settle does
+// not wait for the caller's commit. With again it accepts that wait, because among thousands of jobs being processed
+// some start during every try.
 func (s *Store) lockReplaced(ctx context.Context, tx Tx, plan *tree.Plan, again bool) (map[int64]struct{}, error) {
 	var keys []string
 	for i := range plan.Specs {
@@ -55,9 +55,9 @@ func (s *Store) lockReplaced(ctx context.Context, tx Tx, plan *tree.Plan, again 
 	})
 }
 
-// replaceSQL puts specs in the place of live jobs that hold their keys, which are locked, by jobs_pkey. They
-// begin anew, and what they were in a group or a limit is marked, for the queue that they are in now: that
-// is the one that is woken. The parameters are those of insertText; ids are the holders'.
+// replaceSQL overwrites the already locked holders of dedup keys with new specs, using jobs_pkey, and resets their
+// attempts and progress. It writes marks for their former groups and limits in their new queue, which is the one that
+// gets woken. The parameters are those of insertText, with the holders' ids.
 const replaceSQL = `WITH held AS MATERIALIZED (
 	SELECT j.id, u.queue, j.group_key, j.limit_key
 	FROM unnest($23::bigint[], $5::text[]) AS u(id, queue) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id LIMIT 1) j
@@ -82,10 +82,10 @@ const replaceSQL = `WITH held AS MATERIALIZED (
 )
 SELECT id FROM replaced`
 
-// replace lets the specs at these places take the place of the jobs that hold their keys, whose ids are in ids. Those may be
-// replaced, and are locked, or the insert made them itself.
+// replace overwrites key holders, whose ids are in ids, with the specs at the given indexes. The holders must be
+// replaceable, and either locked or created by this insert.
 func (s *Store) replace(ctx context.Context, tx Tx, plan *tree.Plan, at []int, ids []int64, out []Inserted) error {
-	// Of two specs with one key the later counts, as if they had come one after the other.
+	// If two specs share a key, the later wins, as if they had been inserted in sequence.
 	last := make(map[int64]int, len(at))
 	for _, i := range at {
 		last[ids[i]] = i

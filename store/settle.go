@@ -15,38 +15,38 @@ import (
 // End is how an attempt ended.
 type End uint8
 
-// The ends of attempts.
+// The ways an attempt can end.
 const (
-	EndCompleted End = iota // to the history, with Result; with an Error it was skipped, for that reason
+	EndCompleted End = iota // to the history, with Result; if Error is set, the job was skipped for that reason
 	EndCancelled            // to the history, with Error as the reason
 	EndRetry                // due again after Delay; the attempt failed with Outcome and Error
-	EndSnoozed              // due again after Delay at no cost
-	EndReleased             // ready again at its old place, at no cost
+	EndSnoozed              // due again after Delay, without consuming an attempt
+	EndReleased             // ready again at its previous position, without consuming an attempt
 	EndDead                 // to the dead-letter queue, for Reason, with Outcome and Error
-	EndStopped              // as the row's closing says: it was asked to stop. With an Outcome, the attempt failed on the way
+	EndStopped              // asked to stop, and ends as jobs.closing specifies; Outcome is set if it also failed
 )
 
-// Ending is one ended attempt. Texts must have been through tree.CleanText.
+// Ending is the outcome of one attempt. Its texts must have been cleaned with tree.CleanText.
 type Ending struct {
 	Fence
 	ParentID tree.ID // 0: a root
-	Round    int     // of the job itself
-	Queue    string  // read if there are Keys, and else for the caller alone
-	Keys     Keys    // of the job
+	Round    int     // the job's own round
+	Queue    string  // used only if Keys are set; otherwise for the caller's use
+	Keys     Keys    // the job's group and limit
 	End      End
 	Result   []byte        // JSON; nil: none
 	Keep     bool          // write history
-	Delay    time.Duration // EndRetry, EndSnoozed; of EndReleased 0 keeps its place
+	Delay    time.Duration // EndRetry, EndSnoozed, EndReleased (where 0 keeps the job's position)
 	Reason   tree.Reason   // EndDead
 	Outcome  tree.Outcome  // EndRetry, EndDead, EndStopped
-	Circuit  string        // EndSnoozed: the open circuit that put it off; "": it put itself off
+	Circuit  string        // EndSnoozed: the open circuit that postponed the job; "": the handler snoozed
 	Error    string
 	Stack    string // "": none
 }
 
 func (e *Ending) inTree() bool { return e.ParentID != 0 || e.Round > 0 }
 
-// goesBack tells whether the job stays live, which changes nothing of its parent.
+// goesBack reports whether the job stays live, which leaves its parent unchanged.
 func (e *Ending) goesBack() bool {
 	return e.End == EndRetry || e.End == EndSnoozed || e.End == EndReleased
 }
@@ -54,16 +54,18 @@ func (e *Ending) goesBack() bool {
 // settleWithin is how long Settle waits for a connection of the pool.
 const settleWithin = time.Second
 
-// Settle records the outcomes of attempts of one worker, in one transaction and one round trip
-// (docs/internals.md, Settle). Meant for up to a few thousand. An outcome whose claim is over is returned as
-// lost and changes nothing, so a settle that may or may not have been committed can be sent again. If the
-// pool has no free connection for a second it opens one of its own, since handlers may keep the pool busy
-// for as long as they run.
-// Where others keep one of the rows locked it gives up after two seconds, or half of a shorter statement_timeout ([IsLockedOut]). If there
-// is an answer beside the error, all is written but what that calls lost, which is to be sent again. Among endings these are then [EndStopped].
+// Settle records the outcomes of one worker's attempts in one transaction and one round trip (docs/internals.md,
+// Settle). It is meant for up to a few thousand outcomes. An outcome with a stale claim changes nothing and is reported
+// as lost, so it is safe to repeat a settle that may have committed.
 //
-// Locks: members of trees, and the parents of those that end, first, by ascending id. A batch without any needs no such lock:
-// its one statement takes the jobs by ascending id itself. So does that of a batch of completions, for the leaves behind the last parent.
+// If the pool has no free connection for a second, Settle opens its own, since handlers may occupy the pool for as long
+// as they run. It waits for a locked row for two seconds or half the statement_timeout, whichever is shorter
+// ([IsLockedOut]). If it returns both a result and an error, everything was written except the outcomes reported as
+// lost, which must be sent again. Unless they are completions, Settle changes these to [EndStopped] in endings.
+//
+// Locks: jobs in trees and the parents of those that end are locked first, by ascending id. A batch without such jobs
+// needs no lock step, because its single statement locks by ascending id. A batch of completions relies on the same for
+// leaves with ids above the last parent's.
 func (s *Store) Settle(ctx context.Context, worker tree.WorkerID, endings []Ending) (*Settled, error) {
 	batch := pointers(endings)
 	sortByID(batch)
@@ -132,14 +134,14 @@ func (s *Store) Settle(ctx context.Context, worker tree.WorkerID, endings []Endi
 	return settled, nil
 }
 
-// pipePromptly is pipe for those who do not stand in the pool's line for long.
+// pipePromptly is like pipe, but waits at most settleWithin for the pool before opening its own connection.
 func (s *Store) pipePromptly(ctx context.Context, steps []step) error {
 	return s.again(ctx, func() error {
 		return s.withPromptConn(ctx, settleWithin, func(conn *pgx.Conn) error { return pipeOn(ctx, conn, begin, steps) })
 	})
 }
 
-// promptly is atomically for the same.
+// promptly runs f in a transaction, getting its connection as pipePromptly does.
 func (s *Store) promptly(ctx context.Context, f func(pgx.Tx) error) error {
 	return s.again(ctx, func() error {
 		return s.withPromptConn(ctx, settleWithin, func(conn *pgx.Conn) error {
@@ -148,8 +150,8 @@ func (s *Store) promptly(ctx context.Context, f func(pgx.Tx) error) error {
 	})
 }
 
-// stopInstead ends those of the batch that could not go back, die or cancel themselves because they had been asked to stop, which their
-// worker had not heard of yet, and those that could not go back because a once-only step was in flight.
+// stopInstead ends the jobs that could not be rescheduled, dead-lettered or cancelled because of a stop request that
+// their worker had not yet seen, and those that could not be rescheduled because a once-only step was in flight.
 func (s *Store) stopInstead(ctx context.Context, worker tree.WorkerID, batch []*Ending, settled *Settled) error {
 	if len(settled.Lost) == 0 {
 		return nil
@@ -192,7 +194,7 @@ func (s *Store) stopInstead(ctx context.Context, worker tree.WorkerID, batch []*
 	return nil
 }
 
-// union merges what is sorted and has nothing twice.
+// union merges two sorted slices that have no duplicates.
 func union[T cmp.Ordered](a, b []T) []T {
 	if len(b) == 0 {
 		return a
@@ -206,7 +208,8 @@ func sortByID(endings []*Ending) {
 	slices.SortFunc(endings, func(a, b *Ending) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// lockOrder lists the rows that a mixed batch locks first, ascending: everything in it, and the parents of what ends.
+// lockOrder returns the rows that a mixed batch locks first, by ascending id: all its jobs, and the parents of those
+// that end.
 func lockOrder(endings []*Ending) (rows, parents []int64) {
 	rows = make([]int64, 0, 2*len(endings))
 	for _, e := range endings {
@@ -222,7 +225,7 @@ func lockOrder(endings []*Ending) (rows, parents []int64) {
 	return slices.Compact(rows), parents
 }
 
-// aboveLeaves is how many of the ascending rows there are up to the last parent or finalizer of a batch.
+// aboveLeaves returns the number of sorted rows up to and including the batch's last parent or finalizer.
 func aboveLeaves(rows []int64, batch []*Ending) int {
 	var last tree.ID
 	for _, e := range batch {

@@ -10,24 +10,23 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Settled is what a settle did.
+// Settled is the result of a settle.
 type Settled struct {
-	// Lost are the attempts whose fence had been passed: nothing was written for them.
+	// Lost lists the attempts with a stale fence. Nothing was written for them.
 	Lost []Fence
-	// Woken names the queues in which something became ready, or due at a time that nobody waits for yet,
-	// once each.
+	// Woken lists, once each, the queues in which a job became ready or got a due time that workers do not know yet.
 	Woken []string
-	// Ready is where in their queues finalizers became ready.
+	// Ready holds the positions of finalizers that became ready, by queue.
 	Ready map[string][]Position
-	// Closing are the trees, ascending, of which a finalizer is being closed and may be able to end now, or has
-	// just begun to: they want a [Store.Sweep].
+	// Closing lists the trees that need a [Store.Sweep], in ascending order. Each has a finalizer that has just started
+	// closing, or is closing and may now be able to end.
 	Closing []tree.ID
-	// Ended are the jobs, ascending, that have ended and whose end somebody waits for ([Store.Await]).
+	// Ended lists the awaited jobs ([Store.Await]) that ended, in ascending order.
 	Ended []tree.ID
 }
 
-// settleReader gathers what the statements of a settle report: claims that were settled, queues that woke. It
-// goes by the whole fence, since a batch may hold an old claim of a job beside the newer one.
+// settleReader collects the results of a settle's statements, such as settled claims and queues to wake. It is keyed by
+// the whole fence, since a batch may hold both an old and a new claim of one job.
 type settleReader struct {
 	found   map[Fence]struct{}
 	woken   map[string]struct{}
@@ -40,8 +39,8 @@ func newSettleReader(n int) settleReader {
 	return settleReader{found: make(map[Fence]struct{}, n), woken: map[string]struct{}{}, ready: map[string][]Position{}, closing: map[tree.ID]struct{}{}, ended: map[tree.ID]struct{}{}}
 }
 
-// begin reads the first step of a try. What an earlier one reported was rolled back, and others may have
-// taken those jobs since.
+// begin reads the first step of a try and discards the results of earlier tries. Those were rolled back, and other
+// workers may have claimed the jobs since.
 func (r settleReader) begin(rows pgx.Rows) error {
 	clear(r.found)
 	clear(r.woken)

@@ -14,7 +14,7 @@ func fenceArgs(endings []*Ending) (ids, seqs []int64) {
 	return ids, seqs
 }
 
-// microsUp rounds up to what a timestamp can hold: a delay that was asked for is never cut short.
+// microsUp rounds d up to microseconds, the precision of a timestamp, so that a delay is never shortened.
 func microsUp(d time.Duration) int64 { return int64((d + time.Microsecond - 1) / time.Microsecond) }
 
 func completeArgs(worker tree.WorkerID, endings []*Ending) []any {

@@ -2,16 +2,16 @@ package store
 
 import "strings"
 
-// lockSQL locks live rows by jobs_pkey in the order of the array, which is ascending: ancestors first. The
-// statements that follow it have a snapshot taken behind the locks, so what they read of these rows
-// is what there is.
+// lockSQL locks live rows using jobs_pkey, in the array's ascending order, so ancestors come first. Later statements
+// take their snapshots after the locks are held, so they see the current state of these rows.
 const lockSQL = `
 SELECT count(*) FROM unnest($1::bigint[]) AS u(id)
 CROSS JOIN LATERAL (SELECT FROM {s}.jobs j WHERE j.id = u.id FOR UPDATE) AS l`
 
-// lockAboveSQL is lockSQL for a batch that one statement completes. It locks the rows up to the last parent ($1) and leaves the rest ($2) to that
-// statement's DELETE, which goes on in the same order: a wide tree saves a lookup and a WAL record for each child. If a row is missing it locks the
-// rest too, because that may be a dead parent, and dead rows are locked after all live ones.
+// lockAboveSQL is lockSQL for a batch that one statement completes. It locks the rows up to the last parent ($1) and
+// leaves the rest ($2) to that statement's DELETE, which goes on in the same order: a wide tree saves a lookup and a
+// WAL record for each child. If a row is missing it locks the rest too, because that may be a dead parent, and dead
+// rows are locked after all live ones.
 var lockAboveSQL = `SELECT CASE WHEN (` + lockSQL + `) < cardinality($1::bigint[]) THEN (` + strings.Replace(lockSQL, "$1", "$2", 1) + `) END`
 
 // lockDeadSQL is lockSQL for parents that are dead letters; dead rows come after live ones.
@@ -19,27 +19,27 @@ const lockDeadSQL = `
 SELECT count(*) FROM unnest($1::bigint[]) AS u(id)
 CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs j WHERE j.id = u.id FOR UPDATE) AS l`
 
-// The one rule for when a finalizer may run, over its row p and what a batch does to it, m: no child is pending,
-// no more can come, and its policy counts the dead as settled. The share of the dead is rounded as tolerate_ratio was, to a real:
-// one of three is then no more than a third, and seven of ten no more than 0.7.
+// These conditions define when finalizer p may run after a batch applies the changes m: no child is pending, it is
+// sealed, and its policy tolerates its dead children. The share of dead children is rounded to a real, like
+// tolerate_ratio, so that one in three does not exceed a third, nor seven in ten 0.7.
 const (
 	pendingAfter = `(p.pending - m.n)`
 	deadAfter    = `(p.dead + m.dead)`
 	childrenAll  = `(p.pending + p.completed + p.cancelled + p.removed + p.dead)`
 	tolerated    = `(` + deadAfter + ` = 0 OR p.on_dead = 'proceed' OR ` + deadAfter + ` <= p.tolerate_count
 			OR (` + deadAfter + `::float8 / greatest(` + childrenAll + `, 1))::real <= p.tolerate_ratio)`
-	sealedGate = `(` + pendingAfter + ` = 0 AND p.closing IS NULL AND ` + tolerated + `)` // once it is sealed
+	sealedGate = `(` + pendingAfter + ` = 0 AND p.closing IS NULL AND ` + tolerated + `)` // assumes p is sealed
 	gate       = `(p.sealed AND ` + sealedGate + `)`
 
-	// failsFast: with this batch the finalizer gives up, and what is left of its subtree with it. While more children may come nobody knows what share
-	// of them all has died: sealSQL looks at that.
+	// failsFast is true if this batch fails the finalizer and the rest of its subtree. The share of dead children is
+	// unknown until the finalizer is sealed, so sealSQL checks it then.
 	failsFast = `(p.on_dead = 'fail' AND m.dead > 0 AND p.state = 'waiting' AND p.closing IS NULL AND (p.sealed OR p.tolerate_ratio = 0)
 			AND NOT ` + tolerated + `)`
 	failsSealed = `(p.on_dead = 'fail' AND p.tolerate_ratio > 0 AND NOT ` + tolerated + `)`
 )
 
-// parentsSQL lowers the counters of the parents of the rows in gone, live or dead, once each, and makes
-// those ready that have nothing left to wait for. The rows are locked already, in order.
+// parentsSQL updates the counters of the live and dead parents of the rows in gone, once per parent, and makes parents
+// ready that have nothing left to wait for. The rows are already locked, in order.
 const parentsSQL = `
 moved AS (
 	SELECT parent_id, count(*)::integer AS n,
@@ -73,8 +73,8 @@ moved AS (
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 )`
 
-// whatEnded answers in one row what was settled, as the ids and their claim_seqs, and whose end somebody waits for; the queues in which
-// something became ready, the trees that want a sweep, and where in their queues finalizers became ready, are of whatHappened.
+// whatEnded returns one row with the settled ids, their claim_seqs and the awaited ids. whatHappened also returns the
+// queues to wake, the trees that need a sweep, and the positions of finalizers that became ready.
 const whatEnded = `
 SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER (WHERE awaited), ` + nothingMoved + ` FROM gone`
 
@@ -87,20 +87,21 @@ SELECT * FROM (SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER 
 		array_agg(run_at) FILTER (WHERE ready IS NOT NULL), array_agg(ready) FILTER (WHERE ready IS NOT NULL)
 	FROM live_parents) AS moved`
 
-// takeOut removes the rows whose fence still holds, by jobs_pkey, driven by the batch in ascending id. The
-// worker is compared in a way that no index serves, so that the running jobs' index is no temptation. So is the id in a way that
-// only leads from the batch to the table: ANY (ARRAY[...]) looks up an index, and gives no order to walk a whole one by. A plan made while
-// a drained queue is empty would otherwise do that, and still when the next burst is there.
+// takeOut deletes the rows whose fence is still valid, using jobs_pkey, in the batch's ascending id order. worker_id +
+// 0 keeps the planner from choosing jobs_running. ANY (ARRAY[...]) allows an index lookup from the batch but offers no
+// order that would justify scanning a whole index. A plan made while the queue was empty would otherwise do that, and
+// would still be in use at the next burst.
 const takeOut = `
 	DELETE FROM {s}.jobs j USING b
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint`
 
-// goneSQL lists the columns of a row j that is taken out. Several parts of a statement read them, each only as far as the
-// last that it needs, so what they go by comes first.
+// goneSQL lists the columns of a deleted row j. Several parts of a statement read the row, each only up to the last
+// column it needs, so the columns they filter on come first.
 var goneSQL = jobColumnsFrom("j", "id", "claim_seq", "awaited", "parent_id", "round", "followed", "limit_key",
 	"parent_round", "child_key", "kind", "worker_id", "dedup_key")
 
-// completeBatchSQL ends jobs as their handlers say. One that was asked to stop may still complete; that it cancels itself is not for it to say any more: it is stopSQL's.
+// completeBatchSQL completes or cancels jobs as their handlers decided. A job that was asked to stop may still
+// complete, but if it cancels itself it is left to stopSQL.
 var completeBatchSQL = `b AS (
 	SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($4::boolean[]) AS cancels,
 		unnest($5::text[]) AS new_result, unnest($6::text[]) AS note, unnest($7::boolean[]) AS keep
@@ -114,20 +115,20 @@ var completeBatchSQL = `b AS (
 	FROM gone WHERE keep
 )`
 
-// marked tells the groups and limits of what has ended that there is room. A group has to know only if somebody may be parked in it.
+// marked writes marks for the groups and limits of ended jobs. A group needs one only if it may have parked jobs.
 const marked = `marked AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
 	SELECT queue, ` + markedKeys + ` FROM gone WHERE followed OR limit_key IS NOT NULL GROUP BY queue
 )`
 
-// completeSQL settles jobs that stand alone: it touches no other job.
+// completeSQL settles standalone jobs. It touches no other job.
 var completeSQL = `WITH ` + completeBatchSQL + whatEnded
 
-// completeKeyedSQL does so where some of them have a group or a limit.
+// completeKeyedSQL is completeSQL for a batch in which some jobs have a group or a limit.
 var completeKeyedSQL = `WITH ` + completeBatchSQL + `, ` + marked + whatEnded
 
-// completeTreeSQL settles members of trees too: results go to the parent, a finalizer's own children's
-// results go away with it, and parents move on.
+// completeTreeSQL also settles jobs in trees. It stores their results for their parents, deletes the results of each
+// finalizer's own children, and updates the parents.
 var completeTreeSQL = `WITH ` + completeBatchSQL + `, handed AS (
 	INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key, value)
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, new_result
@@ -136,8 +137,8 @@ var completeTreeSQL = `WITH ` + completeBatchSQL + `, handed AS (
 	DELETE FROM {s}.results r USING gone g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
 ), ` + marked + `, ` + parentsSQL + whatHappened
 
-// deadLetterSQL moves jobs whole to the dead-letter queue, with the error of the attempt that was the last. One that
-// was asked to stop is stopSQL's. Whatever the reason was, a once-only step in flight outweighs it.
+// deadLetterSQL moves jobs to the dead-letter queue with the last attempt's error. Jobs that were asked to stop are
+// left to stopSQL. A once-only step in flight overrides any other reason.
 var deadLetterSQL = `WITH b AS (
 	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::text[], $8::text[])
 		AS b(id, seq, new_reason, new_outcome, new_error, new_stack, new_fingerprint)
@@ -153,9 +154,9 @@ var deadLetterSQL = `WITH b AS (
 	SELECT id, root_id, worker_id, attempt, round, new_outcome, new_error, new_stack FROM gone
 ), ` + parentsSQL + whatHappened
 
-// rescheduleSQL gives jobs back to their queue: to run again later, or now, with the error that made it
-// necessary if there is one. One that was asked to stop is stopSQL's, and so is one with a once-only step in flight, which
-// must not run again by itself. One that snoozes is well: if it dies later, that is not for the same reason again.
+// rescheduleSQL returns jobs to their queue, to run now or later, and records the error if there is one. It leaves to
+// stopSQL jobs that were asked to stop and jobs with a once-only step in flight, which must not rerun automatically. A
+// snooze resets restores: the job is healthy, so a later death does not count as a repeat.
 const rescheduleSQL = `WITH b AS (
 	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::bigint[], $5::integer[], $6::integer[], $7::text[], $8::text[], $9::text[], $10::text[])
 		AS b(id, seq, delay_us, give_back, snoozed, new_outcome, new_error, new_stack, new_circuit)

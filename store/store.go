@@ -18,8 +18,8 @@ import (
 // DefaultSchema is the schema that Coppice's tables live in unless told otherwise.
 const DefaultSchema = "coppice"
 
-// Store runs Coppice's statements on one schema of one database. It is safe for concurrent use and holds
-// nothing that needs closing; the pool is its maker's.
+// Store runs Coppice's statements on one schema of one database. It is safe for concurrent use and does not need to be
+// closed; the caller owns the pool.
 type Store struct {
 	pool   *pgxpool.Pool
 	schema string            // as given
@@ -32,7 +32,7 @@ type Store struct {
 
 	claimSQL         string
 	claimWithinSQL   string
-	carefulSQL       string // whether the next one must be careful
+	carefulSQL       string // checks whether a careful claim is needed
 	unparkSQL        string
 	admitSQL         string
 	flowSQL          string
@@ -43,9 +43,9 @@ type Store struct {
 	lockSQL          string
 	lockAboveSQL     string
 	lockDeadSQL      string
-	completeSQL      string // of jobs outside trees
-	completeKeyedSQL string // of those with groups or limits
-	completeTreeSQL  string // of members of trees
+	completeSQL      string // for jobs outside trees
+	completeKeyedSQL string // for jobs outside trees with groups or limits
+	completeTreeSQL  string // for jobs in trees
 	deadLetterSQL    string
 	rescheduleSQL    string
 	stopSQL          string
@@ -59,7 +59,7 @@ type Store struct {
 	holdersSQL       string
 }
 
-// New makes a store on a pool. An empty schema is [DefaultSchema]; a name that cannot be one is refused.
+// New returns a store that uses pool. An empty schema means [DefaultSchema]; an invalid schema name is an error.
 func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	if pool == nil {
 		return nil, fmt.Errorf("coppice: a store needs a pool")
@@ -115,11 +115,12 @@ func (s *Store) PoolExhausted() bool {
 	return stat.AcquiredConns() >= stat.MaxConns()
 }
 
-// PoolPrepares reports whether the pool has a hook that gets the context for which a connection is acquired, and
-// may prepare it for that: the statements of two callers may need different connections then.
+// PoolPrepares reports whether the pool has a hook that receives the acquiring caller's context. Such a hook may
+// prepare a connection for one caller, so two callers' statements may need different connections.
 func (s *Store) PoolPrepares() bool { return prepareHook(s.pool.Config()) != nil }
 
-// prepareHook is what a pool calls before it gives a connection out, as [pgxpool.Config.PrepareConn]; nil: nothing.
+// prepareHook returns the hook that the pool calls before handing out a connection, in the form of
+// [pgxpool.Config.PrepareConn], or nil if there is none.
 func prepareHook(c *pgxpool.Config) func(context.Context, *pgx.Conn) (bool, error) {
 	older := c.BeforeAcquire //nolint:staticcheck // programs have it still
 	if c.PrepareConn != nil || older == nil {
@@ -132,14 +133,13 @@ func prepareHook(c *pgxpool.Config) func(context.Context, *pgx.Conn) (bool, erro
 // is reset.
 const pongWithin = 5 * time.Second
 
-// acquire gets a connection of the pool. The pool pings a connection that was idle before it gives it out,
-// and if a router has forgotten the connection, that may take a quarter of an hour for each. So after
-// pongWithin the pool is reset, and makes new ones. The error tells a pool that is too small from a server
-// that cannot be reached.
+// acquire gets a connection from the pool. The pool pings idle connections before handing them out, which can take 15
+// minutes for each one that a router has dropped, so acquire resets the pool after pongWithin. The error distinguishes
+// an exhausted pool from an unreachable server.
 func (s *Store) acquire(ctx context.Context) (*pgxpool.Conn, error) {
 	renewPatience(ctx)
 	limited, cancel := ctx, context.CancelFunc(func() {})
-	if !s.PoolExhausted() { // else it would lose its place in the line
+	if !s.PoolExhausted() { // a timeout would lose our place among the pool's waiters
 		limited, cancel = context.WithTimeout(ctx, pongWithin)
 	}
 	conn, err := s.pool.Acquire(limited)
@@ -160,9 +160,9 @@ func (s *Store) acquire(ctx context.Context) (*pgxpool.Conn, error) {
 	return nil, fmt.Errorf("get a connection: %w", err)
 }
 
-// placeholders are the words that statements contain in braces, each with its SQL: {s} is the schema; {seq}
-// and {workers} are the sequences of jobs' and workers' ids, and {history} is that table, each as a
-// regclass; {discreet} is whether the store withholds what queues hide.
+// placeholders returns pairs of a placeholder and its SQL. {s} is the schema. {seq} and {workers} are the job and
+// worker id sequences and {history} is the history table, each as a regclass. {discreet} is whether the store redacts
+// the data that queues hide.
 func (s *Store) placeholders(discreet bool) []string {
 	return []string{
 		"{s}", s.quoted,
@@ -174,7 +174,7 @@ func (s *Store) placeholders(discreet bool) []string {
 // sql fills in a statement's placeholders.
 func (s *Store) sql(text string) string { return s.names.Replace(text) }
 
-// millis is how durations travel to SQL.
+// millis converts a duration to milliseconds for use as an SQL parameter.
 func millis(d time.Duration) int64 { return d.Milliseconds() }
 
 // CheckSchema reports whether the schema's tables are those that this program was built for. Errors:
@@ -183,9 +183,8 @@ func (s *Store) CheckSchema(ctx context.Context) error {
 	return migrations.Check(ctx, s.pool, s.schema)
 }
 
-// explainMissing makes the error of a statement whose tables are missing say what to run. Workers check the
-// schema when they start; a program that only inserts learns of it here. Tables that a user's trigger misses
-// are left to its own error.
+// explainMissing adds what to run to an error caused by missing tables. Workers check the schema at startup, but a
+// program that only inserts finds out here. An error from a user's trigger is returned unchanged.
 func (s *Store) explainMissing(err error) error {
 	var pg *pgconn.PgError
 	if errors.As(err, &pg) && (pg.Code == "3F000" || pg.Code == "42P01") && !byTrigger(pg) {
