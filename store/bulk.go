@@ -12,7 +12,7 @@ import (
 // [DeadFilter.All] if every dead letter is meant.
 var ErrAll = errors.New("coppice: the filter is empty, which means every dead letter; set All if that is meant")
 
-// ErrNoBulk is in the chain of the error for the id of a bulk operation that does not exist.
+// ErrNoBulk is wrapped by the error returned for a bulk operation that does not exist.
 var ErrNoBulk = errors.New("no such bulk operation")
 
 // BulkID names a bulk operation; ids start at 1 and ascend.
@@ -33,10 +33,10 @@ type BulkState string
 // The states.
 const (
 	BulkRunning   BulkState = "running"
-	BulkCanary    BulkState = "canary"    // it restores the trees of its canary, or waits for how they end
-	BulkPaused    BulkState = "paused"    // by somebody, until it is resumed
-	BulkStopped   BulkState = "stopped"   // by its own condition
-	BulkCancelled BulkState = "cancelled" // by somebody
+	BulkCanary    BulkState = "canary"    // restoring the canary's trees or waiting for their outcome
+	BulkPaused    BulkState = "paused"    // paused on request, until resumed
+	BulkStopped   BulkState = "stopped"   // stopped by its canary or stop condition
+	BulkCancelled BulkState = "cancelled" // cancelled on request
 	BulkDone      BulkState = "done"
 )
 
@@ -45,8 +45,8 @@ func (s BulkState) Ended() bool { return s == BulkStopped || s == BulkCancelled 
 
 // Bounds of a bulk operation.
 const (
-	MaxBulkIDs      = MaxRestoreEntries // entries that one may name
-	MaxBulkPace     = MaxLimitRate      // entries a second; the least pace is one a day
+	MaxBulkIDs      = MaxRestoreEntries // entries that an operation may name
+	MaxBulkPace     = MaxLimitRate      // entries per second; the minimum is one per day
 	MaxCanaryTrees  = 1_000
 	MinCanaryWithin = time.Second
 	MaxCanaryWithin = tree.MaxDuration
@@ -64,10 +64,11 @@ type BulkSpec struct {
 	IDs    []tree.ID
 	// Options apply to a retry.
 	Options RestoreOptions
-	// Pace is the average number of dead letters to restore or delete a second, from one a day up to
-	// MaxBulkPace; 0: no limit. A tree is restored whole, and the next one waits accordingly longer.
+	// Pace is the average number of dead letters to restore or delete per second, from one per day to MaxBulkPace. Zero
+	// means no limit. A tree is restored all at once, and the next one waits correspondingly longer.
 	Pace float64
-	// Canary makes a retry restore a few trees first, and stop if these fail; nil: none. It goes with no Delay and no Spread.
+	// Canary, if not nil, makes a retry restore a few trees first and stop if they fail. It cannot be combined with
+	// Delay or Spread.
 	Canary *Canary
 	// Stop ends a retry when too many restored jobs die again; nil: never.
 	Stop *BulkStop
@@ -75,20 +76,20 @@ type BulkSpec struct {
 
 // Canary lets a retry restore its oldest trees first. The others follow only if enough of these complete.
 type Canary struct {
-	Trees int // 1 to MaxCanaryTrees; with Only so many dead letters, and those that a finalizer would otherwise run without
-	// Share of the trees in which every restored job must complete, with its new children and the finalizers that it lets run:
-	// above 0 and at most 1. 0: all of them.
+	Trees int // 1 to MaxCanaryTrees; with Only, dead letters, plus any that a finalizer would otherwise run without
+	// Share is the fraction of the trees that must succeed, above 0 and at most 1; zero means all. A tree succeeds if
+	// every restored job completes, along with its new children and the finalizers that it unblocks.
 	Share float64
-	// Within is the time they have for it, counted from the restore of the last of them, MinCanaryWithin to
-	// MaxCanaryWithin. 0: DefaultCanaryWithin.
+	// Within is the time allowed, from the restore of the last tree. It ranges from MinCanaryWithin to MaxCanaryWithin;
+	// zero means DefaultCanaryWithin.
 	Within time.Duration
 }
 
-// BulkStop ends a retry when more than Share of the restored jobs that have ended since died again. Jobs that are added below
-// restored ones meanwhile count as those do.
+// BulkStop stops a retry when, of the restored jobs that have ended, more than Share died again. New descendants of
+// restored jobs are counted too.
 type BulkStop struct {
-	Share float64 // 0 to less than 1; 0: a single one is too many
-	After int     // do not judge before so many jobs have ended; 0: DefaultStopAfter
+	Share float64 // at least 0 and less than 1; 0 tolerates no deaths
+	After int     // jobs that must end before Share applies; 0: DefaultStopAfter
 }
 
 // Check reports what is wrong with the operation, or nil. [Store.StartBulk] makes the same check.
@@ -140,7 +141,7 @@ func (p BulkSpec) checked() (BulkSpec, error) {
 		}
 	}
 	if len(p.IDs) == 0 {
-		if err := p.Filter.check(); err != nil { // which may change the filter
+		if err := p.Filter.check(); err != nil { // check may modify the filter
 			return p, err
 		}
 	}
@@ -186,36 +187,36 @@ func (s BulkStop) check() error {
 	return nil
 }
 
-// Bulk is a bulk operation as its row says.
+// Bulk is the stored state of a bulk operation.
 type Bulk struct {
 	ID    BulkID
 	Kind  BulkKind
 	State BulkState
 	By    By     // who started it, and why
-	Why   string // of one that stopped, or that waits for somebody's open transaction: why
+	Why   string // why it stopped, or which lock it is waiting for
 
 	Filter  *DeadFilter // nil: the entries were named
 	Options RestoreOptions
-	Pace    float64 // dead letters a second; 0: as fast as it goes
+	Pace    float64 // dead letters per second; 0: no limit
 	Canary  *Canary
 	Stop    *BulkStop
 
-	StartedAt  time.Time // what died at this moment or later is not taken
+	StartedAt  time.Time // jobs that died at or after this time are excluded
 	FinishedAt time.Time // zero: it has not ended
-	SteppedAt  time.Time // of the last step that found something that others had not locked; zero: none did
+	SteppedAt  time.Time // time of the last step that found unlocked entries; zero: none yet
 	Took       time.Duration
 
 	Matched int64 // entries at the start
-	Done    int64 // entries whose turn has come; what came back with an earlier one, or matches no more, has none
+	Done    int64 // entries processed, excluding those restored with an earlier entry or no longer matching
 	Entries int64 // entries whose own retry restored a tree, or that were deleted
-	Trees   int64 // in which something came back
-	Jobs    int64 // dead letters that came back, or are gone
-	Resumed int64 // finalizers that a delete let go on
-	Refused int64 // entries that could not come back, or be deleted
+	Trees   int64 // trees in which jobs were restored
+	Jobs    int64 // dead letters restored or deleted
+	Resumed int64 // finalizers unblocked by a delete
+	Refused int64 // entries that could not be restored or deleted
 	Failed  int64 // entries whose trees the database refused
-	Died    int64 // of what came back, and its new children that were judged, those that died: the count is some seconds old, and ends at 100,000 new ones a look
+	Died    int64 // restored jobs and judged new children that died; may lag by seconds; a read adds at most 100,000
 	Sums    BulkSums
-	// RefusedBy says how many were refused for what; Refusals and Failures are the first of them.
+	// RefusedBy counts refusals by reason. Refusals and Failures list only the first few.
 	RefusedBy map[RefusedBecause]int64
 	Refusals  []Refusal
 	Failures  []BulkFailure
@@ -224,15 +225,15 @@ type Bulk struct {
 	CanaryPassed bool
 }
 
-// BulkSums are further totals of a retry. But for Along the fields mean what they mean in [Restored].
+// BulkSums are additional totals of a retry. Except for Along, the fields have the same meaning as in [Restored].
 type BulkSums struct {
 	Waiting  int64 `json:"waiting"`
 	Again    int64 `json:"again"`
 	Stopped  int64 `json:"stopped"`
-	Reopened int64 `json:"reopened"` // they are not among Jobs
+	Reopened int64 `json:"reopened"` // not included in Jobs
 	Detached int64 `json:"detached"`
 	Keys     int64 `json:"keys"`
-	Along    int64 `json:"along"` // entries that came back with another of their tree before their turn
+	Along    int64 `json:"along"` // entries restored early, along with another entry of their tree
 }
 
 func (b *BulkSums) add(r *Restored) {
@@ -250,7 +251,7 @@ type BulkFailure struct {
 	Error string  `json:"error"`
 }
 
-// Tried is how much of the canary came back: trees, or with Only dead letters.
+// Tried returns how many of the canary's trees, or with Only its dead letters, have been restored.
 func (b *Bulk) Tried() int {
 	if b.Options.Only {
 		return int(b.Entries)
@@ -258,8 +259,9 @@ func (b *Bulk) Tried() int {
 	return len(b.CanaryTrees)
 }
 
-// Left is how many of the entries that matched at the start are still to have their turn, or somewhat less. Those that came back with another one
-// are none of them; but with Only, and where others retried or deleted some, they count until the operation is done.
+// Left estimates how many of the initially matching entries remain to be processed; it may be slightly low. It excludes
+// entries restored along with another. With Only, however, such entries may count until the operation is done, as do
+// entries that someone else retried or deleted.
 func (b *Bulk) Left() int64 {
 	if b.State == BulkDone {
 		return 0

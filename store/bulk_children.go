@@ -2,8 +2,9 @@ package store
 
 import "context"
 
-// adoptSQL gives new jobs ($2) the bulk operation of their parent ($1), if that still judges what it restored, and notes how many they are. The
-// operation's row is only read: nobody who holds a job waits for it. By bulks_pkey and jobs_pkey; the jobs are this transaction's own.
+// adoptSQL assigns new jobs ($2) to their parent's bulk operation ($1) and records their number, if the operation's
+// canary or stop condition is still active. It only reads the operation's row, because a transaction that has locked a
+// job must not wait for it. It uses bulks_pkey and jobs_pkey; the jobs were inserted by this transaction.
 const adoptSQL = `WITH adopted AS (
 		UPDATE {s}.jobs SET bulk_id = $1::bigint, judged = true WHERE id = ANY ($2::bigint[]) AND (
 			SELECT b.finished_at IS NULL AND (b.stop_share IS NOT NULL OR b.canary_trees IS NOT NULL AND NOT b.canary_passed)
@@ -12,7 +13,8 @@ const adoptSQL = `WITH adopted AS (
 	)
 	INSERT INTO {s}.bulk_children (bulk_id, first_id, jobs) SELECT $1::bigint, min(id), count(*) FROM adopted HAVING count(*) > 0`
 
-// adopt lets the canary and the stop condition of a bulk operation see the new children of a job that it restored; zero: none restored it.
+// adopt makes a bulk operation's canary and stop condition count the new children of a job that it restored. bulk is
+// zero if no operation restored the job.
 func (s *Store) adopt(ctx context.Context, tx Tx, bulk int64, children []Inserted) error {
 	if bulk == 0 {
 		return nil

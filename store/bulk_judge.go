@@ -12,13 +12,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// bulkCheckEvery is how often the steps of a bulk operation count what died again.
+// bulkCheckEvery is how often a bulk operation counts the restored jobs that died again.
 const bulkCheckEvery = time.Second
 
-// countAgainSQL counts what died again. What died more than a minute ago is added to died_before once, and
-// what died since is counted every time: a transaction that began in the last minute may not have committed
-// yet. By bulks_pkey and dead_jobs_bulk; the live ones by jobs_bulk, as far as a hundred thousand. The row
-// is locked. It consumes the counts of new children, by bulk_children_pkey, in the snapshot in which it counts the live ones.
+// countAgainSQL counts the restored jobs that died again (bulks_pkey, dead_jobs_bulk) and up to 100,000 that are live
+// (jobs_bulk). Deaths older than a minute are added to died_before once. Newer ones are recounted each time, because a
+// transaction that began in the last minute may not have committed yet. It consumes the counts of new children
+// (bulk_children_pkey) in the same snapshot. The operation's row is already locked.
 const countAgainSQL = `WITH seen AS (
 		SELECT b.id, c.cut,
 			(SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= b.died_from AND d.failed_at < c.cut) AS old,
@@ -34,9 +34,9 @@ const countAgainSQL = `WITH seen AS (
 	SELECT died, (SELECT coalesce(sum(jobs), 0)::bigint FROM children),
 		(SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE $2::boolean AND j.judged AND j.bulk_id = $1::bigint LIMIT 100000) j) FROM counted`
 
-// countAgain counts, every bulkCheckEvery, what died again, and stops an operation of which too much has. It
-// reports whether the row changed. The share is of what has ended: what came back and its new children, less what lives. Of more
-// than a hundred thousand that live so many are taken off, so the share is never said too high.
+// countAgain counts the jobs that died again, every bulkCheckEvery, and stops the operation if their share is too high.
+// It reports whether the row changed. The share is relative to ended jobs: restored jobs plus their new children, minus
+// live ones. At most 100,000 live jobs are subtracted, so the share is never overestimated.
 func (s *Store) countAgain(ctx context.Context, tx pgx.Tx, b *bulkRow) (bool, error) {
 	if b.Kind == BulkDelete || b.Jobs == 0 || b.checkedAt != nil && b.clock.Sub(*b.checkedAt) < bulkCheckEvery {
 		return false, nil
@@ -61,10 +61,12 @@ func (s *Store) countAgain(ctx context.Context, tx pgx.Tx, b *bulkRow) (bool, er
 	return true, nil
 }
 
-// canaryAbove bounds the live finalizers that a canary watches, for they are written with every step. It keeps those with the lowest ids, so the topmost.
+// canaryAbove bounds the live finalizers that a canary watches, since every step writes the list. The lowest ids, and
+// thus the topmost finalizers, are kept.
 const canaryAbove = 10_000
 
-// liveAboveSQL lists the live ancestors of what a bulk operation restored in some trees, but for those that it restored itself. By jobs_bulk and jobs_pkey. No locks.
+// liveAboveSQL lists the live ancestors of the jobs that a bulk operation restored in the given trees, excluding
+// ancestors that it restored itself. It uses jobs_bulk and jobs_pkey, and takes no locks.
 const liveAboveSQL = `WITH RECURSIVE up AS (
 		SELECT NULL::bigint AS id, j.parent_id FROM unnest($2::bigint[]) AS u(root)
 		CROSS JOIN LATERAL (SELECT parent_id FROM {s}.jobs j WHERE j.judged AND j.bulk_id = $1::bigint AND j.root_id = u.root OFFSET 0) j
@@ -73,7 +75,7 @@ const liveAboveSQL = `WITH RECURSIVE up AS (
 		WHERE p.bulk_id IS DISTINCT FROM $1::bigint
 	) SELECT id FROM up WHERE id IS NOT NULL`
 
-// watchAbove notes the live finalizers that a step of a canary may let run.
+// watchAbove records the live finalizers that a canary step may unblock.
 func (s *Store) watchAbove(ctx context.Context, tx Tx, b *bulkRow, got *Restored) error {
 	above := slices.Clone(b.notes.Above)
 	err := tx.query(ctx, s.sql(liveAboveSQL), []any{int64(b.ID), rootsOf(got)}, func(rows scanner) error {
@@ -93,14 +95,20 @@ func (s *Store) watchAbove(ctx context.Context, tx Tx, b *bulkRow, got *Restored
 	return nil
 }
 
-// canarySQL looks at the trees of a canary. One has come through when nothing that was restored in it lives
-// or is dead any more, nobody but this operation has restored, deleted or cancelled anything in it
-// since, and nothing that was restored in it has cancelled itself, as far as the history is kept: that is read once of each tree, and
-// not of those that had come through before ($4). Those that were lost before ($5) are lost. With Only ($6) a finalizer that waits, and has not run
-// since it came back, does not count as living: it may wait for what stays dead, or is yet to come back, and what came back below it counts itself.
-// A purge says something only if it can have taken what has died since the start.
-// Finalizers above that were live already ($7) count as living once they can run, or have begun, and as lost when they have died or were cancelled.
-// By jobs_bulk, dead_jobs_bulk, jobs_pkey, dead_jobs_pkey, audit_tree, queues_pkey, and of trees that have ended history_id and history_tree.
+// canarySQL returns the canary trees that have passed, those that have failed, and one that is still live. A tree that
+// failed earlier ($5) stays failed. Otherwise it passes when:
+//   - none of its restored jobs is live or dead;
+//   - nothing but this operation has restored, deleted or cancelled any of its jobs since the start; and
+//   - no restored job has cancelled itself, as far as the history shows. The history is read once per tree, and not for
+//     trees that passed earlier ($4).
+//
+// A purge counts only if it could have removed a job that died since the start. With Only ($6), a waiting finalizer
+// that has not run since its restore does not count as live: it may be waiting for children that are still dead, and
+// its restored descendants are counted separately. Ancestors that were already live ($7) count as live once they can
+// run or have started, and fail the tree if they die or are cancelled.
+//
+// It uses jobs_bulk, dead_jobs_bulk, jobs_pkey, dead_jobs_pkey, audit_tree, queues_pkey, and for ended trees history_id
+// and history_tree.
 const canarySQL = `WITH again AS MATERIALIZED (SELECT DISTINCT root_id FROM {s}.dead_jobs d WHERE d.bulk_id = $1::bigint),
 	above AS MATERIALIZED (SELECT p.* FROM unnest($7::bigint[]) AS u(id) CROSS JOIN LATERAL (
 		SELECT root_id, NOT held AND (state IN ('ready', 'running') OR started_at >= $3::timestamptz) AS runs, false AS failed FROM {s}.jobs WHERE id = u.id
@@ -121,13 +129,13 @@ const canarySQL = `WITH again AS MATERIALIZED (SELECT DISTINCT root_id FROM {s}.
 			OR EXISTS (SELECT FROM {s}.history h WHERE h.root_id = ANY (ARRAY[u.root]) AND h.parent_id IS NOT NULL AND h.bulk_id = $1::bigint
 				AND h.state = 'cancelled')) AS lost) l`
 
-// notToTheEnd has the server cut a statement off before a transaction_timeout ends all of the transaction, and with it the step that would say so.
+// notToTheEnd makes a statement time out before transaction_timeout can abort the whole transaction, so that the step
+// can still record the timeout.
 const notToTheEnd = `SELECT set_config('statement_timeout', coalesce(ceil(1000 * extract(epoch FROM least(
 	nullif(current_setting('statement_timeout')::interval, '0'), nullif(current_setting('transaction_timeout', true)::interval, '0') / 2)))::text, '0'), true)`
 
-// judgeCanary decides whether an operation goes on after its canary: yes if enough trees completed, no if
-// they cannot any more or the time is over. It returns how long to wait before looking again; zero: it is
-// decided.
+// judgeCanary lets the operation continue if enough canary trees have completed, and stops it if that has become
+// impossible or time has run out. It returns the time until the next check, or zero once it has decided.
 func (s *Store) judgeCanary(ctx context.Context, tx pgx.Tx, b *bulkRow) (time.Duration, error) {
 	trees := make([]int64, len(b.CanaryTrees))
 	for i, id := range b.CanaryTrees {
@@ -144,7 +152,7 @@ func (s *Store) judgeCanary(ctx context.Context, tx pgx.Tx, b *bulkRow) (time.Du
 			return scanAll(rows, func() error { return rows.Scan(&ended, &gone, &oneLive) })
 		})
 	})
-	if left <= 0 && IsStatementCancelled(err) { // as it may be each time
+	if left <= 0 && IsStatementCancelled(err) { // it might time out on every check
 		b.State, b.Why = BulkStopped, fmt.Sprintf("its canary was not through within %v, as far as the database could tell: %v", b.Canary.Within, err)
 		return 0, nil
 	}

@@ -11,33 +11,38 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// What others have locked when its turn comes is put off, and has it when all else has had its own (docs/internals-dlq.md, Bulks).
+// Entries that another transaction has locked are deferred until all others have been processed (docs/internals-dlq.md,
+// Bulks).
 
-// stepPlan is for the steps of a bulk operation. They wait for a lock for a moment only, for whoever steps it may have others to step.
+// stepPlan holds the settings for a bulk step. Its lock timeout is short, because the caller may have other operations
+// to advance.
 const stepPlan = keptPlan + `, set_config('lock_timeout', '100', true)`
 
-// bulkLater is how much may be put off before an operation waits for that and goes no further: it is written with every step.
+// bulkLater is the number of deferred items at which an operation waits for them instead of advancing. Every step
+// writes the list.
 const bulkLater = 10_000
 
-// bulkLockedWait is how long an operation of which all that is left is locked rests at most.
+// bulkLockedWait is the longest wait between steps when all remaining entries are locked.
 const bulkLockedWait = 10 * time.Second
 
-// putOff is a tree whose entries behind After are taken later; nil: all of them. With Entry it is that one alone.
+// putOff is a deferred tree. It covers the entries that follow After, or all of them if After is nil. If Entry is set,
+// it covers only that entry.
 type putOff struct {
 	Root  int64    `json:"root"`
 	Entry tree.ID  `json:"entry,omitempty"`
 	After *DeadKey `json:"after,omitempty"`
-	Row   int64    `json:"row,omitempty"` // the job that was locked; 0: it was none
+	Row   int64    `json:"row,omitempty"` // the job that was locked; 0: the lock was not on a job
 }
 
-// bulkTurn is what had been put off and has its turn now: entries, or all that matches of trees. While there is neither the next is to be chosen.
+// bulkTurn is the deferred work now being processed: either entries or all matches in some trees. If both are empty,
+// the next batch has yet to be chosen.
 type bulkTurn struct {
 	Roots   []int64   `json:"roots,omitempty"`
 	Entries []tree.ID `json:"entries,omitempty"`
 }
 
-// lockedOf says what of an attempt that waited in vain others have locked. A retry takes a tree whole or not at all. Of a delete it is the entry alone, unless
-// its parent is locked, which may have a million of them.
+// lockedOf returns what to defer after an attempt timed out on a lock. A retry defers whole trees. A delete defers
+// single entries, or the tree if the lock is on the parent, which may have a million dead children.
 func (s *Store) lockedOf(ctx context.Context, tx pgx.Tx, b *bulkRow, t *attempt) (found []putOff, err error) {
 	var rows map[int64]int64
 	if b.Kind == BulkDelete {
@@ -70,7 +75,7 @@ func (s *Store) lockedOf(ctx context.Context, tx pgx.Tx, b *bulkRow, t *attempt)
 	return found, err
 }
 
-// putOff leaves entries out of the next attempt, and adds them to those that are put off already.
+// putOff excludes the found entries from the next attempt and adds them to later.
 func (t *attempt) putOff(later, found []putOff) []putOff {
 	trees, alone := map[int64]bool{}, map[tree.ID]bool{}
 	for _, p := range found {
@@ -86,11 +91,11 @@ func (t *attempt) putOff(later, found []putOff) []putOff {
 	for i, k := range t.list {
 		t.list[i].later = k.later || alone[k.ID]
 	}
-	later = slices.DeleteFunc(later, func(p putOff) bool { return trees[p.Root] }) // entries of it, which have their turn with it now
+	later = slices.DeleteFunc(later, func(p putOff) bool { return trees[p.Root] }) // now deferred with their whole tree
 	return append(later, found...)
 }
 
-// putOffTrees are the trees that are put off whole.
+// putOffTrees returns the trees that are deferred as a whole.
 func (b *bulkRow) putOffTrees() []int64 {
 	out := []int64{} // NULL would leave out everything
 	for _, p := range b.notes.Later {
@@ -101,8 +106,8 @@ func (b *bulkRow) putOffTrees() []int64 {
 	return out
 }
 
-// nextTurn gives what was put off its turn when all else has had its own, as far as it is free by then. It reports whether there is nothing to do but to wait for
-// what is locked, and then says in Why what that is.
+// nextTurn selects deferred work that is no longer locked, once all other entries have been processed. It reports
+// whether the operation can only wait for locks, and if so describes one in Why.
 func (s *Store) nextTurn(ctx context.Context, tx pgx.Tx, b *bulkRow) (waits bool, err error) {
 	turn, later := b.notes.Turn, b.notes.Later
 	if turn == nil && len(later) < bulkLater || turn != nil && len(turn.Roots)+len(turn.Entries) > 0 {
@@ -152,7 +157,7 @@ func samePlace(a, b *DeadKey) bool {
 	return a == b || a != nil && b != nil && a.ID == b.ID && a.FailedAt.Equal(b.FailedAt)
 }
 
-// waitFor says what an operation waits for.
+// waitFor sets Why to describe the lock that the operation is waiting for.
 func (s *Store) waitFor(ctx context.Context, tx pgx.Tx, b *bulkRow, p putOff) error {
 	by, err := s.lockerOf(ctx, pgxTx{tx}, p.Row)
 	b.Why = fmt.Sprintf("it waits for what others have locked, such as some of tree %d: %v", p.Root, &LockedError{ID: tree.ID(p.Row), By: by})
@@ -162,7 +167,8 @@ func (s *Store) waitFor(ctx context.Context, tx pgx.Tx, b *bulkRow, p putOff) er
 	return err
 }
 
-// lockedWait is how long to rest while all that is left is locked: a tenth of the time that it has been.
+// lockedWait returns how long to wait when all remaining entries are locked: a tenth of the time since the last
+// progress, between bulkRestWait and bulkLockedWait.
 func (b *bulkRow) lockedWait() time.Duration {
 	since := b.StartedAt
 	if !b.SteppedAt.IsZero() {

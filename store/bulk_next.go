@@ -10,15 +10,16 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// nextEntry is an entry whose turn it is, and its place. An id of zero: what was named is no dead letter any more.
+// nextEntry is an entry that is next to be processed. A zero id means that a named entry is no longer a dead letter.
 type nextEntry struct {
 	DeadKey
 	entryPlace
-	later bool // it is put off
+	later bool // it is deferred
 }
 
-// namedNextSQL lists the next of the named entries, behind the first $2 of them, that are dead letters, died before the start and
-// were not restored by this operation already, but for those of some trees ($4): by bulks_pkey and dead_jobs_pkey. It returns how many it looked at too.
+// namedNextSQL returns a row for each of the next $3 named entries after the first $2. The id is NULL unless the entry
+// is a dead letter that died before the start, was not already restored by this operation, and is outside the trees $4.
+// It uses bulks_pkey and dead_jobs_pkey.
 const namedNextSQL = `SELECT d.id, d.failed_at, ` + placeColumns + ` FROM {s}.bulks b
 	CROSS JOIN LATERAL unnest(b.ids[$2::integer + 1:$2::integer + $3::integer]) WITH ORDINALITY AS u(id, n)
 	LEFT JOIN LATERAL (SELECT * FROM {s}.dead_jobs d
@@ -26,9 +27,9 @@ const namedNextSQL = `SELECT d.id, d.failed_at, ` + placeColumns + ` FROM {s}.bu
 			AND d.root_id <> ALL ($4::bigint[]) OFFSET 0) d ON true
 	WHERE b.id = $1::bigint ORDER BY u.n`
 
-// nextEntries lists the next entries, oldest first, without locks: those behind the cursor that match, died before the start, and
-// were not restored by this operation already. Of named ones the answer has those with an id of zero that are dead letters
-// no more, so that their turn passes. It walks the index that [Store.DeadLetters] walks.
+// nextEntries lists the matching entries after the cursor, oldest first, that died before the start and were not
+// already restored by this operation. Named entries that are no longer dead are returned with a zero id, so that the
+// operation advances past them. It uses the same index as [Store.DeadLetters] and takes no locks.
 func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit int) (list []nextEntry, err error) {
 	list = make([]nextEntry, 0, limit)
 	f := b.meant()
@@ -72,7 +73,7 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 	})
 }
 
-// meant is what the operation is to take: what matched when it started, less what it has restored.
+// meant returns the filter for the operation's entries: those that matched at the start, minus those it has restored.
 func (b *bulkRow) meant() DeadFilter {
 	f := DeadFilter{ofBulk: b.ID}
 	if b.Filter != nil {
@@ -89,9 +90,9 @@ const stillMeantSQL = `SELECT d.id, ` + placeColumns + ` FROM unnest($1::bigint[
 	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 	WHERE d.failed_at < $2::timestamptz AND d.bulk_id IS DISTINCT FROM $3::bigint ORDER BY u.n`
 
-// stillMeant leaves of entries those that died before the start and have not come back since, and says where they are.
+// stillMeant returns the entries that died before the start and have not been restored since, with their places.
 func (s *Store) stillMeant(ctx context.Context, tx pgx.Tx, b *bulkRow, ids []tree.ID) (left []tree.ID, places []entryPlace, err error) {
-	asked := make([]int64, len(ids)) // where nothing is prepared, pgx goes by the Go type alone
+	asked := make([]int64, len(ids)) // without prepared statements, pgx relies on the Go type alone
 	for i, id := range ids {
 		asked[i] = int64(id)
 	}
@@ -109,7 +110,8 @@ func rootsAt(places []entryPlace) []int64 {
 	return out
 }
 
-// moveBehind moves the cursor behind some entries. Of named ones, those that are no dead letters, or of trees that are put off, have no place.
+// moveBehind advances the cursor past list. Named entries that are not dead or are in deferred trees have no position
+// and are ignored.
 func (b *bulkRow) moveBehind(list []nextEntry) {
 	for _, k := range slices.Backward(list) {
 		if k.ID != 0 {

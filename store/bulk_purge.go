@@ -8,9 +8,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// purgeBulksSQL looks at the oldest bulk operations by bulks_pkey, SKIP LOCKED: one that has not ended
-// stays, and hides nothing behind it that is among the oldest. It locks them only if one is due, as
-// purgeAuditSQL does. What no step has counted of their children goes with them, by bulk_children_pkey.
+// purgeBulksSQL examines the oldest bulk operations (bulks_pkey, SKIP LOCKED). An unfinished one stays and does not
+// block the rest of the batch. Like purgeAuditSQL, it takes locks only if a row has expired. It also deletes the child
+// counts that no step consumed (bulk_children_pkey).
 const purgeBulksSQL = `WITH old AS MATERIALIZED (
 		SELECT id, finished_at FROM {s}.bulks
 		WHERE (SELECT min(finished_at) FROM (SELECT finished_at FROM {s}.bulks ORDER BY id LIMIT $2::integer) o) < now() - $1::bigint * interval '1 microsecond'
@@ -20,9 +20,9 @@ const purgeBulksSQL = `WITH old AS MATERIALIZED (
 	)
 	DELETE FROM {s}.bulks b USING old o WHERE b.id = o.id AND o.finished_at < now() - $1::bigint * interval '1 microsecond'`
 
-// PurgeBulks forgets bulk operations that ended longer ago than keep, the oldest first, some thousand at
-// most, and returns how many. Any number of processes may do so at once. keep of zero or less keeps them for
-// ever. Locks: the oldest rows, SKIP LOCKED.
+// PurgeBulks deletes up to 1,000 bulk operations that ended more than keep ago, oldest first, and returns their number.
+// If keep is zero or negative, they are kept forever. Any number of processes may call it concurrently. Locks: the
+// oldest rows, SKIP LOCKED.
 func (s *Store) PurgeBulks(ctx context.Context, keep time.Duration) (removed int, err error) {
 	if keep <= 0 {
 		return 0, nil

@@ -12,11 +12,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// bulkRow is a bulk operation with what only its steps need.
+// bulkRow is a bulk operation with the internal state of its steps.
 type bulkRow struct {
 	Bulk
-	clock     time.Time // of the database, when it was read
-	cursor    *DeadKey  // of the last entry taken; nil: none
+	clock     time.Time // database time when the row was read
+	cursor    *DeadKey  // the last entry processed; nil: none
 	named     int       // entries that were named
 	pacedAt   time.Time
 	tokens    float64
@@ -24,27 +24,31 @@ type bulkRow struct {
 	checkedAt *time.Time
 	chunk     int
 	notes     bulkNotes
-	idle      bool // this step found nothing but what others have locked
+	idle      bool // this step found only locked entries
 }
 
-// bulkNotes are what later steps have to know beside the cursor. They are in the column of the sums, and gone when the operation is over.
+// bulkNotes is the state, besides the cursor, that is passed between steps. It is stored in the sums column and cleared
+// by the step that ends the operation.
 type bulkNotes struct {
-	// Apart are trees that it made of orphans of the filter's tree, and in which others were still dead, which may have their turn yet.
+	// Apart lists trees detached from the filter's tree that still had dead letters, which may yet be processed.
 	Apart []int64 `json:"apart,omitempty"`
-	// Met are the last large trees that had a turn and of which more stayed dead than had: orphans, say, or with Only what was no entry.
+	// Met lists recent large trees in which a step left dead letters beyond its own entries, such as orphans or, with
+	// Only, jobs that were not entries.
 	Met []int64 `json:"met,omitempty"`
-	// GivenUp are the last large trees whose restore failed: their other entries fail without another try.
+	// GivenUp lists recent large trees whose restore failed. Their other entries fail without another try.
 	GivenUp []int64 `json:"given_up,omitempty"`
-	// Through and Lost are the trees of the canary that have ended, well or not, as far as it was looked at.
+	// Through and Lost are the canary trees that had passed and failed at the last check.
 	Through []int64 `json:"through,omitempty"`
 	Lost    []int64 `json:"lost,omitempty"`
-	// Above are the finalizers above the jobs of the canary that were live already, ascending, at most canaryAbove.
+	// Above lists the already live ancestors of the canary's jobs, by ascending id, at most canaryAbove.
 	Above []int64 `json:"above,omitempty"`
 	// Children counts the jobs that were added below restored ones, and are judged with them.
 	Children int64 `json:"children,omitempty"`
-	// Often are the last entries that were refused because they died again and again: the refusal is taken back if their tree comes back by another.
+	// Often lists recent entries refused with RefusedOften. The refusal is withdrawn if another entry restores the
+	// tree.
 	Often []oftenRefused `json:"often,omitempty"`
-	// Later is what others had locked when its turn came, and Turn what of it has its turn now; nil: all else has not had its own yet.
+	// Later is the work deferred because of locks, and Turn the part of it now being processed. Turn is nil until all
+	// other entries have been processed.
 	Later []putOff  `json:"later,omitempty"`
 	Turn  *bulkTurn `json:"turn,omitempty"`
 }
@@ -56,16 +60,16 @@ const (
 		b.started_at, b.finished_at, b.stepped_at, clock_timestamp(), b.matched, b.done, b.entries, b.trees, b.jobs, b.resumed, b.refused, b.failed,
 		b.sums, b.refused_by, b.refusals, b.failures, b.canary, b.canary_passed,
 		b.after_at, b.after_id, coalesce(cardinality(b.ids), 0), b.paced_at, b.tokens, b.canary_at, b.checked_at, b.chunk`
-	// diedSince adds to what the steps counted what has died again since, a hundred thousand at most, by dead_jobs_bulk.
+	// diedSince adds up to 100,000 more recent deaths to the count made by the steps, using dead_jobs_bulk.
 	diedSince = `greatest(b.died, b.died_before + (SELECT count(*) FROM (
 		SELECT FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= b.died_from LIMIT 100000) d))`
-	// bulkSQL reads one by bulks_pkey, without a lock; lockBulkSQL locks it, unless somebody steps it.
+	// bulkSQL reads one operation using bulks_pkey, without a lock. lockBulkSQL locks it, unless it is already locked.
 	bulkSQL     = `SELECT ` + bulkRowColumns + `, ` + diedSince + ` FROM {s}.bulks b WHERE b.id = $1::bigint`
 	lockBulkSQL = `SELECT ` + bulkRowColumns + `, b.died FROM {s}.bulks b WHERE b.id = $1::bigint FOR UPDATE OF b SKIP LOCKED`
 	// bulksSQL lists the newest, by bulks_pkey, without a lock.
 	bulksSQL = `SELECT ` + bulkRowColumns + `, ` + diedSince + ` FROM {s}.bulks b
 		WHERE $1::bigint = 0 OR b.id < $1::bigint ORDER BY b.id DESC LIMIT $2::integer`
-	// openBulksSQL lists those that are to be carried on, by bulks_open, without a lock.
+	// openBulksSQL lists the operations that need further steps, using bulks_open, without a lock.
 	openBulksSQL = `SELECT b.id FROM {s}.bulks b WHERE b.state IN ('running', 'canary') ORDER BY b.id LIMIT $1::integer`
 )
 
@@ -139,8 +143,8 @@ func (s *Store) Bulk(ctx context.Context, id BulkID) (*Bulk, error) {
 	return &found[0].Bulk, nil
 }
 
-// Bulks lists bulk operations, the newest first, those before an id (zero: from the newest on); limit is 1 to MaxPage; zero:
-// DefaultPage. No locks.
+// Bulks lists bulk operations with ids below before, newest first; zero starts at the newest. limit is 1 to MaxPage, or
+// zero for DefaultPage. It takes no locks.
 func (s *Store) Bulks(ctx context.Context, before BulkID, limit int) ([]Bulk, error) {
 	found, err := readRowsBy(ctx, s, scanBulk, bulksSQL, int64(before), int32(pageSize(limit)))
 	if err != nil {
@@ -153,7 +157,7 @@ func (s *Store) Bulks(ctx context.Context, before BulkID, limit int) ([]Bulk, er
 	return out, nil
 }
 
-// OpenBulks lists bulk operations that are to be carried on, the oldest first, at most limit (1 to MaxPage). No locks.
+// OpenBulks lists up to limit (1 to MaxPage) bulk operations that need further steps, oldest first. It takes no locks.
 func (s *Store) OpenBulks(ctx context.Context, limit int) ([]BulkID, error) {
 	rows, err := s.pool.Query(ctx, s.sql(openBulksSQL), int32(min(max(limit, 1), MaxPage)))
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// refuse counts refusals, and lists the first.
+// refuse counts refusals and records the first bulkListed.
 func (b *bulkRow) refuse(refused []Refusal) {
 	if b.RefusedBy == nil {
 		b.RefusedBy = map[RefusedBecause]int64{}
@@ -24,7 +24,7 @@ func (b *bulkRow) refuse(refused []Refusal) {
 	}
 }
 
-// fail counts entries that the database refused, and lists the first.
+// fail counts entries that the database rejected and records the first bulkListed.
 func (b *bulkRow) fail(entries []nextEntry, why error) {
 	b.Failed += int64(len(entries))
 	for _, e := range entries {
@@ -49,17 +49,17 @@ func (b *bulkRow) giveUp(t *attempt, why error) {
 	b.notes.GivenUp = b.notes.GivenUp[max(0, len(b.notes.GivenUp)-bulkGivenUp):]
 }
 
-// oftenRefused is an entry of a tree that has more that is dead.
+// oftenRefused is an entry refused with RefusedOften whose tree has other dead letters.
 type oftenRefused struct {
 	Root int64   `json:"r"`
 	ID   tree.ID `json:"i"`
 }
 
-// bulkOften bounds the refusals that a bulk operation can take back: they are written with every step.
+// bulkOften bounds the refusals that a bulk operation can withdraw, since every step writes the list.
 const bulkOften = 1_000
 
-// heedOften takes refusals back of what had died again and again and came back with one of the trees of a step, and notes those of the step, if their trees
-// have more that is dead. By dead_jobs_pkey and dead_jobs_tree.
+// heedOften withdraws the RefusedOften refusals of entries that this step restored with their trees. It records the
+// step's own such refusals if their trees have other dead letters. It uses dead_jobs_pkey and dead_jobs_tree.
 func (s *Store) heedOften(ctx context.Context, tx pgx.Tx, b *bulkRow, list []nextEntry, trees []int64, refused []Refusal) error {
 	var ids []int64
 	for _, o := range b.notes.Often {
@@ -99,7 +99,7 @@ func (s *Store) heedOften(ctx context.Context, tx pgx.Tx, b *bulkRow, list []nex
 	return err
 }
 
-// takeBack takes refusals back of what died again and again.
+// takeBack withdraws the RefusedOften refusals of the given entries.
 func (b *bulkRow) takeBack(back map[tree.ID]bool) {
 	b.Refused -= int64(len(back))
 	if b.RefusedBy[RefusedOften] -= int64(len(back)); b.RefusedBy[RefusedOften] == 0 {
@@ -109,7 +109,7 @@ func (b *bulkRow) takeBack(back map[tree.ID]bool) {
 	b.notes.Often = slices.DeleteFunc(b.notes.Often, func(o oftenRefused) bool { return back[o.ID] })
 }
 
-// turned leaves of refusals those of entries that have had their turn: the others will be looked at again.
+// turned keeps only the refusals of entries in list. The others will be examined again.
 func turned(list []nextEntry, refused []Refusal) []Refusal {
 	if len(refused) == 0 {
 		return nil

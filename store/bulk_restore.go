@@ -7,8 +7,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// restoreEntries restores the first of the entries, as many as have restoreChunk dead letters in their trees, and notes how many
-// those are, of which trees, and which it refused: if there is an error, at the first look. What came back with another meanwhile is no refusal.
+// restoreEntries restores the first entries of t, until their trees total about restoreChunk dead letters. It records
+// their number, trees and refusals in t; after an error, these reflect the initial lookup. An entry restored meanwhile
+// along with another is not a refusal.
 func (s *Store) restoreEntries(ctx context.Context, tx Tx, b *bulkRow, t *attempt, after *Restored) error {
 	o := b.Options
 	meant := b.meant()
@@ -73,8 +74,9 @@ func (s *Store) restoreEntries(ctx context.Context, tx Tx, b *bulkRow, t *attemp
 	return nil
 }
 
-// along counts, in each tree of a step, the entries behind the last of the step: they come back with it, and have no turn. Of named ones each has its turn,
-// and with Only most have. By dead_jobs_tree, where a tree has more than the step has of it. No locks.
+// along counts, for each tree in a step, the entries after the step's last one. They are restored with the tree and
+// never processed separately. This does not apply to named entries, which are all processed, or with Only, where most
+// are. It uses dead_jobs_tree for trees with dead letters outside the step, and takes no locks.
 func (s *Store) along(ctx context.Context, tx Tx, b *bulkRow, e *restoreEntries, last DeadKey) (map[int64]int64, error) {
 	found := map[int64]int64{}
 	var more []int64
@@ -103,8 +105,8 @@ func (s *Store) along(ctx context.Context, tx Tx, b *bulkRow, e *restoreEntries,
 	})
 }
 
-// newTrees counts those of the restored trees that the operation had not restored anything in before: with Only a tree may take many
-// steps. By audit_tree.
+// newTrees counts the restored trees that are new to the operation, using audit_tree. With Only, a tree may take many
+// steps.
 func (s *Store) newTrees(ctx context.Context, tx Tx, b *bulkRow, got *Restored) (n int, err error) {
 	if !b.Options.Only || len(got.Roots) == 0 {
 		return got.Trees, nil

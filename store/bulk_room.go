@@ -7,15 +7,15 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// bulkMet bounds the trees that a bulk operation remembers to have met, and bulkLarge says from how many dead letters on it does: smaller ones
-// do not fill a step.
+// bulkMet bounds the trees in bulkNotes.Met. bulkLarge is their minimum number of dead letters; smaller trees do not
+// fill a step.
 const (
 	bulkMet   = 1_000
 	bulkLarge = restoreChunk / 50
 )
 
-// room is how many trees a step may restore: with a canary what that still lacks. each: entries count one by one, for they have turns of their own,
-// or may become trees of their own.
+// room returns how many trees a step may restore, which during a canary is the number it still needs. each means that
+// entries count individually, because they are processed separately or may become separate trees.
 func (b *bulkRow) room() (trees int, each bool) {
 	if b.State != BulkCanary {
 		return math.MaxInt, false
@@ -23,8 +23,9 @@ func (b *bulkRow) room() (trees int, each bool) {
 	return max(1, b.Canary.Trees-b.Tried()), b.Options.Only || b.Options.Detach
 }
 
-// cut leaves of the entries so many, in the order of the list, as have restoreChunk dead letters in their trees, or one tree, and as there is room for:
-// for trees, or for entries if each counts. It answers how far of the list that is. What is refused already takes no room.
+// cut trims e to a prefix of list and returns the prefix's length. The prefix's trees total about restoreChunk dead
+// letters, unless there is only one. It has at most room trees, or room entries if each is set. Entries that were
+// already refused do not count.
 func (e *restoreEntries) cut(list []nextEntry, room int, each bool) int {
 	if len(list) <= min(room, restoreChunk) && e.allSingle(e.roots) {
 		return len(list)
@@ -54,7 +55,7 @@ func (e *restoreEntries) cut(list []nextEntry, room int, each bool) int {
 	return len(list)
 }
 
-// keep leaves the entries of the list.
+// keep reduces e to the entries in list.
 func (e *restoreEntries) keep(list []nextEntry, rootOf map[int64]int64) {
 	e.roots, e.of = nil, map[int64][]int64{}
 	for _, k := range list {
@@ -69,7 +70,8 @@ func (e *restoreEntries) keep(list []nextEntry, rootOf map[int64]int64) {
 	}
 }
 
-// countMet has a tree that had a turn, and stayed dead, count by its entries: it would fill a step at each of them, though it does not come back whole.
+// countMet sizes each tree in bulkNotes.Met by its entries. Otherwise each of them would fill a step, although the tree
+// is not restored as a whole.
 func (b *bulkRow) countMet(e *restoreEntries) map[int64]bool {
 	met := make(map[int64]bool, len(b.notes.Met))
 	for _, root := range b.notes.Met {
@@ -81,7 +83,7 @@ func (b *bulkRow) countMet(e *restoreEntries) map[int64]bool {
 	return met
 }
 
-// meet remembers the trees that had their turn and did not come back whole.
+// meet records the large trees that were processed but not fully restored.
 func (b *bulkRow) meet(e *restoreEntries, met map[int64]bool, got *Restored) {
 	for _, root := range e.roots {
 		if met[root] || e.size[root] < bulkLarge {

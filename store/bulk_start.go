@@ -12,11 +12,12 @@ import (
 )
 
 const (
-	// namedSQL lists those of some ids that are dead letters, oldest first, by dead_jobs_pkey. No locks.
+	// namedSQL lists the dead letters among the given ids, oldest first, using dead_jobs_pkey. It takes no locks.
 	namedSQL = `SELECT d.id FROM (SELECT DISTINCT unnest($1::bigint[]) AS id) u
 		CROSS JOIN LATERAL (SELECT id, failed_at FROM {s}.dead_jobs d WHERE d.id = u.id AND d.failed_at < now() OFFSET 0) d
 		ORDER BY d.failed_at, d.id`
-	// startBulkSQL writes the row, and the audit, with the filter as it is: a null among its args says something.
+	// startBulkSQL writes the operation's row and the audit. The filter is copied verbatim, because nulls in its args
+	// are significant.
 	startBulkSQL = `WITH made AS (
 			INSERT INTO {s}.bulks (kind, state, actor, reason, filter, ids, options, pace, canary_trees, canary_share, canary_ms,
 				stop_share, stop_after, matched, refused, refused_by, refusals, chunk)
@@ -32,13 +33,13 @@ const (
 		SELECT id FROM made`
 )
 
-// StartBulk starts a bulk operation (docs/internals-dlq.md, Bulks): it counts what matches and writes a row;
-// nothing is restored or deleted yet. Whoever calls [Store.StepBulk] carries it on; reapers do. What dies at
-// its start or later is not taken. The tree of a filter's ParentID is looked up now and goes with it. Of
-// named entries those that are no dead letters are refused now.
+// StartBulk starts a bulk operation (docs/internals-dlq.md, Bulks). It only counts the matches and writes a row;
+// [Store.StepBulk], which reapers call, does the work. Jobs that die at or after the start are excluded. The tree of a
+// filter's ParentID is looked up now and stored with the filter. Named entries that are not dead letters are refused
+// immediately.
 //
-// Errors: [ErrAll], [ErrBadFilter]. Locks: none. The count reads all that matches, by the index that
-// [Store.DeadLetters] walks.
+// Errors: [ErrAll], [ErrBadFilter]. Locks: none. The count reads every match, using the same index as
+// [Store.DeadLetters].
 func (s *Store) StartBulk(ctx context.Context, p BulkSpec, by By) (*Bulk, error) {
 	p, err := p.checked()
 	if err == nil {
@@ -49,7 +50,7 @@ func (s *Store) StartBulk(ctx context.Context, p BulkSpec, by By) (*Bulk, error)
 		err = s.atomicallyBy(ctx, freePlan, func(tx pgx.Tx) error {
 			id, err := s.startBulk(ctx, tx, p, by)
 			if err == nil {
-				b, err = s.readBulk(ctx, tx, bulkSQL, id) // before the commit: nothing may fail once it has begun
+				b, err = s.readBulk(ctx, tx, bulkSQL, id) // before the commit, so a started operation is not an error
 			}
 			return err
 		})
@@ -130,7 +131,7 @@ func (s *Store) nameEntries(ctx context.Context, tx pgx.Tx, ids []tree.ID, b *bu
 	return named, err
 }
 
-// countMatching counts what matches and died before this transaction.
+// countMatching counts the matches that died before this transaction began.
 func (s *Store) countMatching(ctx context.Context, tx pgx.Tx, f DeadFilter) (n int64, err error) {
 	var now time.Time
 	if err := tx.QueryRow(ctx, `SELECT now()`).Scan(&now); err != nil {

@@ -11,21 +11,21 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// How many entries a step takes at most: the first few, so that something is seen at once, and every step that went well lets
-// the next take twice as many.
+// Maximum entries per step. The first step is small, so that progress shows quickly, and each successful step doubles
+// the size.
 const (
 	bulkFirst = 1_000
 	bulkChunk = 4_000
 )
 
-// How long whoever carries a bulk operation on does well to wait.
+// Suggested waits before the next step.
 const (
-	bulkBusyWait   = 250 * time.Millisecond // somebody else steps it
-	bulkRestWait   = time.Second            // it rests
-	bulkCanaryWait = time.Second            // between two looks at a canary
+	bulkBusyWait   = 250 * time.Millisecond // another process is running a step
+	bulkRestWait   = time.Second            // the operation is paused or blocked
+	bulkCanaryWait = time.Second            // between canary checks
 )
 
-// Of what a bulk operation lists, the first so many; of an error so many bytes.
+// Limits on the number of listed refusals and failures, and on the size of each error in bytes.
 const (
 	bulkListed     = 20
 	bulkErrorBytes = 500
@@ -36,24 +36,24 @@ type BulkStep struct {
 	Bulk
 	// Taken is how many entries the step has handled.
 	Taken int
-	// Busy: another process works on the operation, and this step did nothing.
+	// Busy is set if the step did nothing because another process is working on the operation.
 	Busy bool
-	// Locked: others keep locked all that is left of it, as Why says, and this step did nothing.
+	// Locked is set if the step did nothing because all remaining entries are locked. Why has the details.
 	Locked bool
-	// Over: this step ended the operation.
+	// Over is set if this step ended the operation.
 	Over bool
-	// Wait is the time to let pass before the next step; zero: none, or the operation has ended.
+	// Wait is the delay before the next step. It is zero if none is needed or the operation has ended.
 	Wait time.Duration
 }
 
-// StepBulk carries a bulk operation on by one step, of at most four thousand entries. Each step is one
-// transaction: it locks the operation's row, restores or deletes the next entries, and moves the operation's
-// cursor behind them. So any number of processes may call it at any time, and after a crash the next caller
-// goes on behind the last step that committed. If another process has the row locked, nothing is done. A tree that
-// others have locked has its turn when all others have had theirs, or later, when it is free: a step waits for no lock for long.
+// StepBulk advances a bulk operation by one step of at most 4,000 entries. Each step is one transaction that locks the
+// operation's row, restores or deletes the next entries, and moves the cursor past them. Any number of processes may
+// therefore call it at any time, and after a crash the next caller resumes from the last committed step. It does
+// nothing if another process has the row locked. A step waits only briefly for other locks: a locked tree is deferred
+// until all others have been processed and it is free.
 //
-// If the database refuses a step it is tried again in halves, down to a single entry or tree, which is then
-// counted as failed. Errors: [ErrNoBulk], and errors of the database after which the step may be repeated.
+// A step that the database rejects is retried in halves, down to a single entry or tree, which is then counted as
+// failed. Errors: [ErrNoBulk], and database errors, after which the step may be repeated.
 //
 // Locks: the operation's row, SKIP LOCKED; then as [Store.Restore] or [Store.DeleteDead].
 func (s *Store) StepBulk(ctx context.Context, id BulkID) (*BulkStep, error) {
@@ -73,7 +73,7 @@ func (s *Store) StepBulk(ctx context.Context, id BulkID) (*BulkStep, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bulk operation %d: %w", id, err)
 	}
-	_ = s.AfterRestore(context.WithoutCancel(ctx), &after) // the step has committed, so its hints are sent even if ctx has ended
+	_ = s.AfterRestore(context.WithoutCancel(ctx), &after) // the step has committed, so send hints even if ctx has ended
 	return out, nil
 }
 
@@ -106,7 +106,7 @@ func (s *Store) stepBulk(ctx context.Context, tx pgx.Tx, id BulkID, out *BulkSte
 	return s.saveBulk(ctx, tx, b, was)
 }
 
-// stepLocked does what there is to do, and reports whether the row is to be written.
+// stepLocked runs a step with the operation's row locked, and reports whether the row must be saved.
 func (s *Store) stepLocked(ctx context.Context, tx pgx.Tx, b *bulkRow, out *BulkStep, after *Restored) (changed bool, err error) {
 	if changed, err = s.countAgain(ctx, tx, b); err != nil || b.State.Ended() {
 		return true, err
@@ -126,12 +126,12 @@ func (s *Store) stepLocked(ctx context.Context, tx pgx.Tx, b *bulkRow, out *Bulk
 		out.Wait = b.lockedWait()
 		return changed || b.Why != why, err
 	}
-	if b.notes.Turn != nil { // it was free a moment ago: who has it now is likely to let it go
+	if b.notes.Turn != nil { // it was unlocked a moment ago, so any new lock is probably brief
 		if _, err := tx.Exec(ctx, `SELECT `+briefLocks); err != nil {
 			return changed, err
 		}
 	}
-	list, err := s.nextEntries(ctx, tx, b, want+1) // one more, to know whether that is all
+	list, err := s.nextEntries(ctx, tx, b, want+1) // one extra, to detect the end
 	if err != nil {
 		return changed, err
 	}
@@ -141,7 +141,7 @@ func (s *Store) stepLocked(ctx context.Context, tx pgx.Tx, b *bulkRow, out *Bulk
 			return changed, err
 		}
 	}
-	// A tree comes back whole, however large it is: what comes after it waits until the pace has caught up.
+	// A tree of any size is restored at once, so later entries wait until the pace has caught up.
 	b.tokens -= max(float64(out.Taken), float64(b.Jobs-jobs))
 	b.Why = ""
 	over, second := last && all, b.notes.Turn != nil
@@ -151,7 +151,7 @@ func (s *Store) stepLocked(ctx context.Context, tx pgx.Tx, b *bulkRow, out *Bulk
 	switch later := b.notes.Later; {
 	case over && len(later) == 0:
 		b.State = BulkDone
-	case over && second && b.idle && later[len(later)-1].Row == 0: // nobody can tell when that is free
+	case over && second && b.idle && later[len(later)-1].Row == 0: // no row to watch for the lock's release
 		out.Locked, out.Wait = true, b.lockedWait()
 		return true, s.waitFor(ctx, tx, b, later[len(later)-1])
 	case b.State == BulkCanary && b.Tried() >= b.Canary.Trees:
@@ -162,7 +162,7 @@ func (s *Store) stepLocked(ctx context.Context, tx pgx.Tx, b *bulkRow, out *Bulk
 	return true, nil
 }
 
-// wanted is how many entries a step takes: few with a pace, so that it is even.
+// wanted returns the number of entries for a step. With a pace, steps are small to keep the rate even.
 func (b *bulkRow) wanted() int {
 	n := min(b.chunk, bulkChunk)
 	if b.Pace > 0 {
@@ -171,7 +171,8 @@ func (b *bulkRow) wanted() int {
 	return n
 }
 
-// heedClock has what is counted from a time that is yet to come count from now, for the database's clock has gone back since, and reports whether there was any.
+// heedClock resets stored times that are in the future because the database clock moved backward. It reports whether
+// the row must be saved.
 func (b *bulkRow) heedClock() (changed bool) {
 	for _, at := range []*time.Time{&b.pacedAt, b.canaryAt} {
 		if at != nil && at.After(b.clock) {
@@ -179,13 +180,13 @@ func (b *bulkRow) heedClock() (changed bool) {
 		}
 	}
 	if b.checkedAt != nil && b.checkedAt.After(b.clock) {
-		b.checkedAt = nil // it is looked at now, which writes the time
+		b.checkedAt = nil // forces a check now, which stores the time
 	}
 	return changed
 }
 
-// refill adds the tokens of the time that has passed, at most one second's, by the database's clock, and says how many entries
-// the step wants.
+// refill adds tokens for the elapsed database time, up to one second's worth, and returns the number of entries for the
+// step.
 func (b *bulkRow) refill() int {
 	if b.Pace > 0 {
 		b.tokens = min(max(1, b.Pace), b.tokens+b.Pace*b.clock.Sub(b.pacedAt).Seconds())
@@ -194,16 +195,16 @@ func (b *bulkRow) refill() int {
 	return b.wanted()
 }
 
-// paceWait is how long it takes until there are tokens for so many entries.
+// paceWait returns the time until there are tokens for want entries.
 func (b *bulkRow) paceWait(want int) time.Duration {
-	const slack = 1e-6 // of what adding up loses
+	const slack = 1e-6 // allows for rounding errors
 	if b.Pace == 0 || b.tokens >= float64(want)-slack {
 		return 0
 	}
 	return time.Duration((float64(want)-b.tokens)/b.Pace*float64(time.Second)) + time.Microsecond
 }
 
-// lists are the columns that hold JSON.
+// lists encodes the refusals and failures for their JSON columns.
 func (b *bulkRow) lists() (refusedBy, refusals, failures string, err error) {
 	write := func(v any, none bool, empty string) string {
 		text, failed := json.Marshal(v)
@@ -215,7 +216,7 @@ func (b *bulkRow) lists() (refusedBy, refusals, failures string, err error) {
 	return write(b.RefusedBy, b.RefusedBy == nil, "{}"), write(b.Refusals, b.Refusals == nil, "[]"), write(b.Failures, b.Failures == nil, "[]"), err
 }
 
-// saveBulkSQL writes the row, by bulks_pkey, which is locked; the end of an operation, and of its canary, goes to the audit.
+// saveBulkSQL updates the already locked row, using bulks_pkey, and audits the end of an operation or its canary.
 const saveBulkSQL = `WITH saved AS (
 		UPDATE {s}.bulks b SET state = $2::text, why = $3::text,
 			finished_at = CASE WHEN $2::text IN ('stopped', 'done') THEN clock_timestamp() END, stepped_at = CASE WHEN $24::boolean THEN b.stepped_at ELSE clock_timestamp() END,

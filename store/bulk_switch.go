@@ -7,21 +7,22 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// PauseBulk has a bulk operation rest until it is resumed or cancelled. A step that runs is ended first. It
-// returns false, and changes nothing, if it is not on its way. Errors: [ErrNoBulk]. Locks: its row.
+// PauseBulk pauses a bulk operation until it is resumed or cancelled. It waits for a step in progress to finish. It
+// returns false and changes nothing if the operation is already paused or has ended. Errors: [ErrNoBulk]. Locks: the
+// operation's row.
 func (s *Store) PauseBulk(ctx context.Context, id BulkID, by By) (bool, error) {
 	return s.switchBulk(ctx, id, by, "bulk_pause", `state = 'paused'`, `state IN ('running', 'canary')`)
 }
 
-// ResumeBulk has a bulk operation that rests go on where it was; the time of a canary went on meanwhile. It
-// returns false, and changes nothing, if it does not rest. Errors and locks: as PauseBulk.
+// ResumeBulk resumes a paused bulk operation. A canary's time limit keeps running during a pause. It returns false and
+// changes nothing if the operation is not paused. Errors and locks: as PauseBulk.
 func (s *Store) ResumeBulk(ctx context.Context, id BulkID, by By) (bool, error) {
 	return s.switchBulk(ctx, id, by, "bulk_resume",
 		`state = CASE WHEN canary_trees IS NULL OR canary_passed THEN 'running' ELSE 'canary' END`, `state = 'paused'`)
 }
 
-// CancelBulk ends a bulk operation: what it did stays done. It returns false, and changes nothing, if it has
-// ended. Errors and locks: as PauseBulk.
+// CancelBulk ends a bulk operation without undoing its work. It returns false and changes nothing if the operation has
+// already ended. Errors and locks: as PauseBulk.
 func (s *Store) CancelBulk(ctx context.Context, id BulkID, by By) (bool, error) {
 	return s.switchBulk(ctx, id, by, "bulk_cancel", `state = 'cancelled', finished_at = clock_timestamp()`, `finished_at IS NULL`)
 }

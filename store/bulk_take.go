@@ -13,12 +13,12 @@ import (
 // attempt is one try at the entries of a step.
 type attempt struct {
 	list    []nextEntry
-	ids     []tree.ID    // of those that are neither gone nor put off
-	places  []entryPlace // theirs
-	took    int          // how many of the list have their turn
-	trees   []int64      // of a retry those that it takes, of a delete that of each entry
+	ids     []tree.ID    // entries that are neither gone nor deferred
+	places  []entryPlace // parallel to ids
+	took    int          // length of the processed prefix of list
+	trees   []int64      // for a retry, the trees processed; for a delete, each entry's tree
 	refused []Refusal
-	entries restoreEntries // of a retry: those that it takes
+	entries restoreEntries // for a retry, the entries processed
 	options RestoreOptions
 }
 
@@ -33,8 +33,9 @@ func newAttempt(list []nextEntry) *attempt {
 	return t
 }
 
-// takeEntries restores or deletes entries, and counts. Those that others have locked are put off, and the rest is taken. It returns how many had
-// their turn, and whether that is all that are not put off: it is less if their trees are large, and nothing if the database refused several.
+// takeEntries restores or deletes entries and updates the counters, deferring entries that are locked. It returns the
+// number processed and whether that covers all entries not deferred. It processes fewer if their trees are large, and
+// none if the database rejects a batch of several.
 func (s *Store) takeEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, list []nextEntry, after *Restored) (taken int, all bool, err error) {
 	var later []putOff
 	t := newAttempt(list)
@@ -53,7 +54,7 @@ func (s *Store) takeEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, list []n
 			if len(t.trees) > 1 {
 				break
 			}
-			found = []putOff{{Root: t.trees[0], After: b.cursor}} // it is no job that is locked
+			found = []putOff{{Root: t.trees[0], After: b.cursor}} // the lock is not on a job
 			if b.Kind == BulkDelete {
 				found[0] = putOff{Root: t.trees[0], Entry: t.ids[0]}
 			}
@@ -65,15 +66,15 @@ func (s *Store) takeEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, list []n
 	case err == nil:
 		b.chunk = min(bulkChunk, 2*b.chunk)
 		s.most.bulk.Through(t.took)
-	case tx.Conn().IsClosed(): // so a smaller chunk cannot be noted either
+	case tx.Conn().IsClosed(): // a smaller chunk cannot be saved in the row
 		s.most.bulk.CutOff(t.took)
 		return 0, false, err
 	case !IsLockedOut(err) && !ofOneTree(err) && !errors.Is(err, errGivenUp):
 		return 0, false, err
 	case len(t.trees) > 1:
 		b.chunk = max(1, t.took/2)
-		return 0, false, nil // what was put off is found again
-	default: // one tree that is refused alone
+		return 0, false, nil // deferred entries will be found again
+	default: // a single tree was rejected
 		its := map[tree.ID]bool{}
 		for i, id := range t.ids {
 			its[id] = t.places[i].root == t.trees[0]
@@ -96,7 +97,7 @@ func (s *Store) takeEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, list []n
 	switch {
 	case b.Filter != nil:
 		b.Done += int64(taken)
-	case b.notes.Turn == nil: // of named ones it is where the next begin
+	case b.notes.Turn == nil: // for named entries, Done is the offset of the next step
 		b.Done += int64(t.took)
 	}
 	b.notes.Later = append(b.notes.Later, later...)
@@ -117,7 +118,7 @@ func (s *Store) try(ctx context.Context, tx pgx.Tx, b *bulkRow, t *attempt, afte
 		if !errors.Is(err, errMoved) || try >= restoreTries {
 			return err
 		}
-		// A tree may have become part of another, and an entry may have come back and died again, which is not meant.
+		// A tree may have become part of another, and an entry that was restored and died again no longer qualifies.
 		if t.ids, t.places, err = s.stillMeant(ctx, tx, b, t.ids); err != nil {
 			return err
 		}
@@ -126,7 +127,8 @@ func (s *Store) try(ctx context.Context, tx pgx.Tx, b *bulkRow, t *attempt, afte
 	return nil
 }
 
-// deleteEntries deletes the entries, but for those that are not meant any more, such as what came back and died again.
+// deleteEntries deletes the entries, except those that no longer qualify, such as jobs that were restored and died
+// again.
 func (s *Store) deleteEntries(ctx context.Context, tx Tx, b *bulkRow, ids []tree.ID, after *Restored) error {
 	asked := make([]int64, len(ids))
 	for i, id := range ids {

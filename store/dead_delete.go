@@ -18,18 +18,19 @@ const MaxDeleteEntries = MaxRestoreEntries
 // deleteChunk bounds the dead letters of one transaction of a delete.
 const deleteChunk = 1_000
 
-// RefusedLiveChildren refuses a delete of what has children that live on: cancel them first, or wait for them.
+// RefusedLiveChildren means that a dead letter cannot be deleted because it has live children. Cancel them or wait for
+// them first.
 const RefusedLiveChildren RefusedBecause = "live_children"
 
-// Deleted is what a delete, or a purge of one queue, did.
+// Deleted is the result of a delete, or of a purge of one queue.
 type Deleted struct {
-	Entries int       `json:"entries"` // dead letters that are gone
-	Resumed int       `json:"resumed"` // finalizers that had nothing left to wait for, and go on
-	Refused []Refusal `json:"refused"` // in the order asked
-	Woken   []string  `json:"-"`       // queues in which something became ready, or comes due at a time that their workers do not know, ascending
+	Entries int       `json:"entries"` // dead letters removed
+	Resumed int       `json:"resumed"` // finalizers that have nothing left to wait for
+	Refused []Refusal `json:"refused"` // in request order
+	Woken   []string  `json:"-"`       // queues in which a job became ready or scheduled, ascending
 }
 
-// Add adds what another did.
+// Add merges another result into d.
 func (d *Deleted) Add(more *Deleted) {
 	d.Entries += more.Entries
 	d.Resumed += more.Resumed
@@ -37,38 +38,39 @@ func (d *Deleted) Add(more *Deleted) {
 	d.Woken = union(d.Woken, more.Woken)
 }
 
-// DeletePlan is what a delete of all that matches a filter would find now.
+// DeletePlan describes what deleting all matches of a filter would do now.
 type DeletePlan struct {
 	Matched      int64 // dead letters
-	LiveChildren int64 // of these, what would be refused, for its children live on
-	Finalizers   int64 // live ones that are stalled by what matches: they go on without it, once nothing else holds them up
-	Kept         int64 // of what would go, what is held against retention
-	Orphans      int64 // dead letters that stay, and whose parents would go
-	AtLeast      bool  // of more than DeletePlanEntries no more were looked at: there may be more of all these, and fewer Orphans too
+	LiveChildren int64 // matches that would be refused because they have live children
+	Finalizers   int64 // live finalizers stalled by matches; they proceed once nothing else blocks them
+	Kept         int64 // matches that would be deleted although exempt from retention
+	Orphans      int64 // remaining dead letters whose parents would be deleted
+	AtLeast      bool  // only DeletePlanEntries matches were examined: counts may be higher, and Orphans also lower
 }
 
-// DeletePlanEntries is how many dead letters a [DeletePlan] looks at for what is around them.
+// DeletePlanEntries is the maximum number of dead letters whose relatives a [DeletePlan] examines.
 const DeletePlanEntries = 100_000
 
-// orphansLeft counts, of dead letters d that would go, the dead children that would not. Each adds its own to its id, and takes itself from its
-// parent's: a join of d with itself may become a nested loop over all of both.
+// orphansLeft counts the dead children that would remain after deleting dead letters d. Each row adds its dead children
+// to its own total and subtracts one from its parent's. A self-join of d could become a quadratic nested loop.
 const orphansLeft = `(SELECT coalesce(sum(o.n), 0)::bigint FROM (SELECT sum(u.n) AS n FROM d
 	CROSS JOIN LATERAL (VALUES (d.id, d.dead), (d.parent_id, -1)) AS u(id, n) WHERE d.pending = 0 GROUP BY u.id HAVING sum(u.n) > 0) o)`
 
-// freed counts the stalled finalizers whose dead children go, of dead letters d, by a look at each by jobs_pkey: OFFSET 0 keeps the rest of the
-// condition from being one on all that is stalled.
+// freed counts the stalled parents of the deletable dead letters in d, looking each up in jobs_pkey. OFFSET 0 keeps the
+// planner from scanning all stalled jobs instead.
 const freed = `(SELECT count(*) FROM (SELECT DISTINCT parent_id FROM d WHERE d.pending = 0) u
 	CROSS JOIN LATERAL (SELECT state, stalled_at FROM {s}.jobs p WHERE p.id = u.parent_id OFFSET 0) p WHERE p.state = 'waiting' AND p.stalled_at IS NOT NULL)`
 
-// PlanDelete says what a delete of the dead letters that match a filter would find. It counts them as [Store.CountDead] does, finds
-// some as [Store.DeadLetters] does, the newest first, and their parents by jobs_pkey, whatever the statistics say. No locks. Errors: [ErrBadFilter].
+// PlanDelete reports what deleting the dead letters that match f would do. It counts them like [Store.CountDead],
+// samples the newest like [Store.DeadLetters], and looks up their parents in jobs_pkey regardless of statistics. It
+// takes no locks. Errors: [ErrBadFilter].
 func (s *Store) PlanDelete(ctx context.Context, f DeadFilter) (plan DeletePlan, err error) {
 	if plan.Matched, err = s.CountDead(ctx, f); err != nil || plan.Matched == 0 {
 		return plan, err
 	}
 	var looked int64
 	err = s.readDead(ctx, &f, true, func() (string, []any, error) {
-		// No more than there are, or it would go through all the others for one more.
+		// Ask for no more than match, or the scan would read all other rows in search of one more.
 		some := f.someDead(int(min(plan.Matched, DeletePlanEntries)), "d.id, d.parent_id, d.pending, d.dead, d.kept").PlaceholderFormat(sq.Question)
 		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)", freed, "count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeft).
 			PlaceholderFormat(sq.Dollar).PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", some, ")")).From("d").ToSql()
@@ -85,23 +87,25 @@ func (s *Store) PlanDelete(ctx context.Context, f DeadFilter) (plan DeletePlan, 
 	return plan, nil
 }
 
-// DeleteDead removes dead letters for good, with their errors and what their children left for them. A finalizer that
-// has nothing left to wait for then goes on without them. Dead letters below a deleted one become orphans. Those that
-// are no dead letters, or have live children, are refused and hold up no other. Nor do those that the database would not let go
-// ([PassedBy]), or that somebody's open transaction keeps locked, themselves or their parent, for two seconds or the session's own lock_timeout
-// ([*LockedError]): all others are gone, and the error says which was the first. After another error those before it are gone, as the answer says.
+// DeleteDead permanently removes dead letters, with their errors and their children's results. A finalizer with nothing
+// left to wait for then proceeds without them. Dead children of a deleted job become orphans.
 //
-// Locks: live parents by ascending id, then dead parents, then parents in the history, which are not reopened meanwhile, then the
-// other dead letters.
+// Jobs that are not dead letters or have live children are refused and do not affect the others. An entry is skipped if
+// the database rejects it ([PassedBy]), or if another transaction keeps it or its parent locked for two seconds or the
+// session's own lock_timeout ([*LockedError]). The others are still deleted, and the error names the first skipped
+// entry. After any other error, the result reports what was deleted so far.
+//
+// Locks: live parents by ascending id, then dead parents, then parents in the history, so that they cannot be reopened,
+// then the other dead letters.
 func (s *Store) DeleteDead(ctx context.Context, ids []tree.ID, by By) (*Deleted, error) {
 	var passed PassedBy
 	out, err := s.deleteDead(ctx, ids, &removal{by: by, action: "delete"}, &passed)
 	return out, errors.Join(err, passed.Err("delete dead letters"))
 }
 
-// DeleteStillMatching is DeleteDead for dead letters that matched a filter a moment ago: one that matches no more behind its lock, because it came back
-// and died again, say, or is held now, is left alone, and is no refusal. What the database would not let go is not in the error but in passed,
-// which is that of all calls for the filter.
+// DeleteStillMatching is DeleteDead for dead letters that recently matched f. It silently skips any that no longer
+// match once locked, for example because they were restored and died again, or are now kept. Entries that the database
+// rejects are recorded in passed rather than in the error; use the same passed in all calls for the filter.
 func (s *Store) DeleteStillMatching(ctx context.Context, f DeadFilter, ids []tree.ID, by By, passed *PassedBy) (*Deleted, error) {
 	if err := f.check(); err != nil {
 		return &Deleted{}, fmt.Errorf("delete dead letters: %w", err)
@@ -133,19 +137,21 @@ func (s *Store) deleteDead(ctx context.Context, ids []tree.ID, why *removal, pas
 	return out, nil
 }
 
-// maxPassedBy bounds what the database may refuse before an act gives up: it may be refusing everything.
+// maxPassedBy bounds the database rejections that an operation tolerates, since the database may be rejecting
+// everything.
 const maxPassedBy = 100
 
-// PassedBy is what the database refused, as a trigger may, or others kept locked, while an act on many dead letters went on with the others. Of
-// what is refused it is a hundred dead letters, or trees, at most, for one more ends the act. Its zero value: nothing yet.
+// PassedBy records the dead letters or trees that an operation skipped because the database rejected them, for example
+// in a trigger, or another transaction kept them locked. More than 100 rejections end the operation. The zero value is
+// empty.
 type PassedBy struct {
 	first   error
 	n       int
-	refused int            // of these, by the database
-	left    map[int64]bool // trees of a restore, of which a later call may have more entries, and dead letters of a delete: they are not tried again
+	refused int            // how many of n the database rejected
+	left    map[int64]bool // trees (restore) or dead letters (delete) that later calls must not try again
 }
 
-// Err says what was passed by, and in doing what; nil: nothing.
+// Err returns an error, prefixed with doing, that describes what was skipped, or nil if nothing was.
 func (p *PassedBy) Err(doing string) error {
 	switch p.n {
 	case 0:
@@ -156,7 +162,7 @@ func (p *PassedBy) Err(doing string) error {
 	return fmt.Errorf("%s: %w; and %d more", doing, p.first, p.n-1)
 }
 
-// add passes one by that the database refused, or gives the error back.
+// add records a database rejection, or returns err if there have been too many.
 func (p *PassedBy) add(err error) error {
 	if p.refused == maxPassedBy {
 		return err
@@ -172,7 +178,7 @@ func (p *PassedBy) pass(err error) {
 	}
 }
 
-// leave has later calls leave a tree, or a dead letter, that was passed by alone.
+// leave makes later calls ignore a skipped tree or dead letter.
 func (p *PassedBy) leave(id int64) {
 	if p.left == nil {
 		p.left = map[int64]bool{}
@@ -180,12 +186,12 @@ func (p *PassedBy) leave(id int64) {
 	p.left[id] = true
 }
 
-// rest returns those that are not left alone.
+// rest returns the ids that have not been passed to leave.
 func (p *PassedBy) rest(ids []int64) []int64 {
 	return slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return p.left[id] })
 }
 
-// addTree passes by a tree that the database refused, or gives the error back.
+// addTree skips a tree that the database rejected, or returns an error if there have been too many.
 func (p *PassedBy) addTree(root int64, err error) error {
 	if err := p.add(fmt.Errorf("tree %d: %w", root, err)); err != nil {
 		return err
@@ -194,7 +200,8 @@ func (p *PassedBy) addTree(root int64, err error) error {
 	return nil
 }
 
-// removeAll removes dead letters, together if it can be. When the database refuses more than may be passed by it ends, and those before are gone.
+// removeAll removes dead letters, in one transaction if possible. It stops after too many rejections; earlier removals
+// remain committed.
 func (s *Store) removeAll(ctx context.Context, ids []int64, why *removal, passed *PassedBy, out *Deleted) error {
 	return inParts(&s.most.remove, ids, func(ids []int64) error {
 		one, err := s.removeFree(ctx, ids, why, passed)
@@ -205,10 +212,10 @@ func (s *Store) removeAll(ctx context.Context, ids []int64, why *removal, passed
 	}, func(id int64, err error) error { return passed.add(fmt.Errorf("dead letter %d: %w", id, err)) })
 }
 
-// removeFree removes dead letters in one transaction, but for those that others keep locked: they are passed by.
+// removeFree removes dead letters in one transaction, skipping those that other transactions keep locked.
 func (s *Store) removeFree(ctx context.Context, ids []int64, why *removal, passed *PassedBy) (*Deleted, error) {
 	for tries := 0; ; {
-		ids = passed.rest(ids) // part of them may have been tried before
+		ids = passed.rest(ids) // an earlier try may have skipped some
 		if len(ids) == 0 {
 			return &Deleted{}, nil
 		}

@@ -12,28 +12,29 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ErrNotDead is in the chain of the error for an id that is not in the dead-letter queue.
+// ErrNotDead is wrapped by the error returned for an id that is not in the dead-letter queue.
 var ErrNotDead = errors.New("not in the dead-letter queue")
 
-// DeadEdit says what to change in a dead letter before it is restored. What is nil stays.
+// DeadEdit describes changes to a dead letter before it is restored. Nil fields are left unchanged.
 type DeadEdit struct {
 	Args        json.RawMessage // at most tree.MaxArgsBytes
 	Tags        *[]string
 	Priority    *int
 	MaxAttempts *int // 1 to tree.MaxAttemptLimit
-	// StepDone names a once-only step that the job died in the middle of, and says that it was done: a retry goes on behind it. "": says
-	// nothing.
+	// StepDone, if not empty, marks the named once-only step, during which the job died, as done. A retry then skips
+	// it.
 	StepDone string
-	// StepResult is what the handler is to get as the result of that step, as JSON, at most tree.MaxCheckpointBytes; nil: the zero value.
+	// StepResult is the result that the handler receives for that step, as JSON of at most tree.MaxCheckpointBytes. Nil
+	// means the zero value.
 	StepResult json.RawMessage
 }
 
-// Empty says that it changes nothing.
+// Empty reports whether the edit changes nothing.
 func (e *DeadEdit) Empty() bool {
 	return e.Args == nil && e.Tags == nil && e.Priority == nil && e.MaxAttempts == nil && e.StepDone == ""
 }
 
-// Check reports whether the edit can be made, without the database: [Store.EditDead] refuses it otherwise.
+// Check validates the edit without using the database. [Store.EditDead] makes the same check.
 func (e *DeadEdit) Check() error { return e.check() }
 
 func (e *DeadEdit) check() error {
@@ -80,21 +81,21 @@ func (e *DeadEdit) check() error {
 	return nil
 }
 
-// ErrNotInStep is in the chain of the error for a step that a dead letter did not die in the middle of.
+// ErrNotInStep is wrapped by the error returned for a step that was not in flight when the job died.
 var ErrNotInStep = errors.New("it did not die in the middle of that step")
 
-// editedDetail is what the audit keeps of an edit, of what was before, p, and is now, e.
+// editedDetail is the audit detail of an edit, from the old row p and the new row e.
 const editedDetail = `
 	'before', json_build_object('args', p.args, 'tags', p.tags, 'priority', p.priority, 'max_attempts', p.max_attempts),
 	'after', json_build_object('args', e.args, 'tags', e.tags, 'priority', e.priority, 'max_attempts', e.max_attempts)`
 
-// editSQL changes one dead letter (dead_jobs_pkey) and keeps what was before in the audit. A step that was done goes from the list of
-// those in flight, which are joined by commas, to those that are done.
+// editSQL changes one dead letter (dead_jobs_pkey) and saves its old values in the audit. A step marked as done moves
+// from the comma-separated list of steps in flight to the completed steps.
 var editSQL = editOf("dead_jobs", `CASE WHEN $9::text IS NULL THEN d.effect ELSE nullif(left(right(
 	replace(', ' || d.effect || ', ', ', ' || $9::text || ', ', ', '), -2), -2), '') END`)
 
-// editBackSQL does the same with a job that the transaction has restored, and that nobody else sees (jobs_pkey). A restore is the say that no
-// step is in flight any more.
+// editBackSQL is editSQL for a job that this transaction has restored and no other can see yet (jobs_pkey). A restore
+// clears all steps in flight.
 var editBackSQL = editOf("jobs", "NULL")
 
 func editOf(table, effect string) string {
@@ -117,9 +118,9 @@ func editOf(table, effect string) string {
 	SELECT (SELECT count(*) FROM p), (SELECT count(*) FROM edited)`
 }
 
-// EditDead changes a dead letter, with what it was before and after in the audit. Only dead letters can be edited: the error for
-// any other job has [ErrNotDead] in its chain, and for one that somebody's open transaction keeps locked for two seconds [*LockedError]. Invalid edits are
-// refused before anything is written. Locks: the dead letter.
+// EditDead changes a dead letter and records its old and new values in the audit. The error wraps [ErrNotDead] if the
+// job is not a dead letter, and [*LockedError] if another transaction keeps it locked for two seconds. Invalid edits
+// are rejected before anything is written. Locks: the dead letter.
 func (s *Store) EditDead(ctx context.Context, id tree.ID, edit DeadEdit, by By) error {
 	if err := errors.Join(edit.check(), by.Check()); err != nil {
 		return err
@@ -133,9 +134,11 @@ func (s *Store) EditDead(ctx context.Context, id tree.ID, edit DeadEdit, by By) 
 	return err
 }
 
-// EditDeadTx does the same in the caller's transaction, which may go on to restore the dead letter. After an error it is as it was before the
-// call. Locks: those of a restore, whatever its options, for these come before the dead letter itself; so who edits several in one transaction
-// does well to take them by ascending id of their trees.
+// EditDeadTx is [Store.EditDead] in the caller's transaction, which may then restore the dead letter. An error leaves
+// the transaction as it was before the call.
+//
+// Locks: those of a restore with any options, since they precede the dead letter in the lock order. To edit several
+// dead letters in one transaction, order them by ascending tree id.
 func (s *Store) EditDeadTx(ctx context.Context, tx Tx, id tree.ID, edit DeadEdit, by By) error {
 	if err := errors.Join(edit.check(), by.Check()); err != nil {
 		return err
@@ -155,9 +158,9 @@ func (s *Store) EditDeadTx(ctx context.Context, tx Tx, id tree.ID, edit DeadEdit
 	}
 }
 
-// EditAndRestore edits a dead letter and brings it back, in one transaction: if either is refused, nothing is written. A refusal of
-// the restore is in the answer's Refused, and a priority among the options goes before that of the edit. Errors: as EditDead
-// and Restore. Locks: as [Store.Restore], for the edit is made when the dead letter is back.
+// EditAndRestore edits and restores a dead letter in one transaction. If either is refused, nothing is written. A
+// refused restore is reported in the result's Refused. o.Priority overrides the edit's priority. Errors: as EditDead
+// and Restore. Locks: as [Store.Restore], since the edit is applied after the restore.
 func (s *Store) EditAndRestore(ctx context.Context, id tree.ID, edit DeadEdit, o RestoreOptions, by By) (*Restored, error) {
 	if err := edit.check(); err != nil {
 		return &Restored{}, err
@@ -165,7 +168,7 @@ func (s *Store) EditAndRestore(ctx context.Context, id tree.ID, edit DeadEdit, o
 	if o.Priority != nil {
 		edit.Priority = nil
 	}
-	o.edit, o.Again = &edit, true // it is not what died so often
+	o.edit, o.Again = &edit, true // earlier deaths do not count against an edited job
 	out, err := s.Restore(ctx, []tree.ID{id}, o, by)
 	if err == nil && len(out.Refused) > 0 && out.Refused[0].Because == RefusedNotDead {
 		err = fmt.Errorf("edit dead letter %d: %w", id, ErrNotDead)
@@ -220,9 +223,10 @@ func (s *Store) edit(ctx context.Context, tx Tx, change string, id tree.ID, edit
 	return nil
 }
 
-// KeepDead holds dead letters against retention, or lets go of them. It answers how many changed; ids that are no dead letters,
-// or were so already, are none. What somebody's open transaction keeps locked for two seconds is left as it is, and the error says so
-// ([*LockedError]): a purge may be near, and the others are held by then. Locks: dead parents by ascending id, then the others.
+// KeepDead exempts dead letters from retention, or removes the exemption, and returns how many changed. It ignores ids
+// that are not dead letters or already have that setting. Rows that another transaction keeps locked for two seconds
+// are skipped and reported with [*LockedError]; the others are still changed, since a purge may be imminent. Locks:
+// dead parents by ascending id, then the others.
 func (s *Store) KeepDead(ctx context.Context, ids []tree.ID, keep bool, by By) (changed int, err error) {
 	if err := by.Check(); err != nil {
 		return 0, err
@@ -279,7 +283,8 @@ func (s *Store) KeepDead(ctx context.Context, ids []tree.ID, keep bool, by By) (
 	return changed, nil
 }
 
-// lockDeadOrderSQL locks dead letters in the order of docs/internals.md, Lock order: parents first, each by ascending id.
+// lockDeadOrderSQL locks dead letters in the order of docs/internals.md, Lock order: parents first, each by ascending
+// id.
 const lockDeadOrderSQL = `SELECT count(*) FROM (
 		SELECT d.id FROM (SELECT DISTINCT unnest($1::bigint[]) AS id) u CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d ORDER BY d.dead + d.pending = 0, d.id) u
 	CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs d WHERE d.id = u.id FOR UPDATE) l`

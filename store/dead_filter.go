@@ -17,7 +17,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ErrBadFilter is in the chain of the error for a [DeadFilter] that cannot mean anything; the text says why.
+// ErrBadFilter is wrapped by the error returned for an invalid [DeadFilter]. The error's text gives the reason.
 var ErrBadFilter = errors.New("bad filter")
 
 // MaxFilterText is the longest text, in characters, that a filter looks for in errors.
@@ -29,36 +29,36 @@ const (
 	MaxFilterIDs  = 10_000  // ids that a filter names
 )
 
-// DeadFilter says which dead letters are meant: those that match every field that is set. Its zero value
-// means all of them ([DeadFilter.IsZero]).
+// DeadFilter selects the dead letters that match every field that is set. The zero value matches all of them
+// ([DeadFilter.IsZero]).
 type DeadFilter struct {
-	// IDs are the jobs that are meant, in any order, each as often as you like, at most MaxFilterIDs. nil: any. A list
-	// that is empty and not nil means none.
+	// IDs lists at most MaxFilterIDs jobs, in any order; duplicates are allowed. Nil matches any job, and an empty
+	// non-nil list matches none.
 	IDs []tree.ID `json:"ids,omitzero"`
 
 	Queue    string      `json:"queue,omitempty"`     // "": any
 	Kind     string      `json:"kind,omitempty"`      // "": any
 	Reason   tree.Reason `json:"reason,omitempty"`    // one of tree.Reasons; "": any
-	RootID   tree.ID     `json:"root_id,omitempty"`   // the root's id, wherever the root is; zero: any
-	ParentID tree.ID     `json:"parent_id,omitempty"` // children of this job, wherever it is; zero: any
+	RootID   tree.ID     `json:"root_id,omitempty"`   // the root's id, in any state; zero: any
+	ParentID tree.ID     `json:"parent_id,omitempty"` // the parent's id, in any state; zero: any
 
-	// Fingerprint is that of the error (tree.Fingerprint), whole; "": any. Dead letters that were put into the table by hand
-	// may have none.
+	// Fingerprint is the error's complete tree.Fingerprint; empty matches any. Rows inserted manually may have none.
 	Fingerprint string `json:"fingerprint,omitempty"`
 
 	// RootsOnly leaves out children. A job that never had children is a root too.
 	RootsOnly bool `json:"roots_only,omitempty"`
-	// Text is looked for in the error, in any case: letter by letter, as Unicode folds single letters and
-	// whatever the database's locale. No character has a meaning of its own. At most MaxFilterText; "": any.
+	// Text is a literal substring of the error, of at most MaxFilterText characters; empty matches any. Case is
+	// ignored, using Unicode simple folding regardless of the database's locale.
 	Text string `json:"text,omitempty"`
-	// Args is JSON that the args contain, as PostgreSQL's jsonb has it: an object's members, an array's elements in any order,
-	// or the value itself. At most MaxFilterArgs bytes; nil: any. Args with a number that jsonb cannot hold contain nothing.
+	// Args is JSON that the args must contain, by the rules of PostgreSQL's jsonb: an object's members, an array's
+	// elements in any order, or the value itself. It is at most MaxFilterArgs bytes; nil matches any. Args with a
+	// number that jsonb cannot represent never match.
 	Args json.RawMessage `json:"args,omitempty"`
-	// Tags must all be there, in any order, and others may be. Empty: any.
+	// Tags must all be present, in any order; the job may have others too. Empty matches any.
 	Tags []string `json:"tags,omitempty"`
 
-	// FailedAfter and FailedBefore bound when the job died: at FailedAfter or later, and before FailedBefore. They
-	// are moments that somebody names, of the years 1 to 9999; zero: no bound.
+	// FailedAfter (inclusive) and FailedBefore (exclusive) bound when the job died. They are absolute times in the
+	// years 1 to 9999; zero means no bound.
 	FailedAfter  time.Time `json:"failed_after,omitzero"`
 	FailedBefore time.Time `json:"failed_before,omitzero"`
 
@@ -66,22 +66,22 @@ type DeadFilter struct {
 	MinAttempts int `json:"min_attempts,omitempty"`
 	MaxAttempts int `json:"max_attempts,omitempty"`
 
-	// Kept asks for those that are held against retention, or for those that are not. nil: either.
+	// Kept selects dead letters that are, or are not, exempt from retention. Nil matches both.
 	Kept *bool `json:"kept,omitempty"`
 
-	// All says that every dead letter is meant. Lists go by an empty filter as it is; acts on all that matches refuse one without
-	// All, for it is likely a mistake. It does not widen a filter that narrows.
+	// All confirms that every dead letter is intended. Lists accept an empty filter, but operations on all matches
+	// reject one without All as a likely mistake. All does not override the other fields.
 	All bool `json:"all,omitempty"`
 
-	overdue bool    // only those that are held against a retention that is over
-	notBulk BulkID  // leaves out what this bulk operation restored last; zero: nothing
-	ofBulk  BulkID  // leaves out what this bulk operation does not name; zero: nothing
+	overdue bool    // only kept dead letters whose retention has expired
+	notBulk BulkID  // excludes jobs last restored by this bulk operation; zero: none
+	ofBulk  BulkID  // only jobs named by this bulk operation; zero: any
 	except  []int64 // leaves out these trees
-	apart   []int64 // trees that were part of RootID a moment ago, and are meant too
+	apart   []int64 // also includes these trees, recently detached from RootID
 }
 
-// IsZero reports whether the filter means all dead letters because nothing in it is set, not even All. What changes dead letters in bulk
-// asks for another word then: an empty filter is easily written by mistake.
+// IsZero reports whether no field is set, not even All. Such a filter matches every dead letter and is easy to write by
+// mistake, so bulk changes reject it.
 func (f DeadFilter) IsZero() bool {
 	if len(f.Tags) == 0 {
 		f.Tags = nil
@@ -95,14 +95,14 @@ func (f DeadFilter) IsZero() bool {
 	return reflect.ValueOf(f).IsZero()
 }
 
-// Follow has a filter of a tree mean also what a restore has made trees of their own of: what else is dead there may still have its turn.
+// Follow extends a filter with a RootID to the trees that r detached, so that their remaining dead letters still match.
 func (f *DeadFilter) Follow(r *Restored) {
 	if f.RootID != 0 {
 		f.apart = append(f.apart, r.apart...)
 	}
 }
 
-// rootSQL reads the tree of a job, wherever that is, by jobs_pkey, dead_jobs_pkey and history_id. No locks.
+// rootSQL reads the tree of a job in any state, using jobs_pkey, dead_jobs_pkey and history_id. It takes no locks.
 const rootSQL = `SELECT coalesce((SELECT root_id FROM {s}.jobs WHERE id = $1::bigint), (SELECT root_id FROM {s}.dead_jobs WHERE id = $1::bigint),
 	(SELECT root_id FROM {s}.history WHERE id = $1::bigint LIMIT 1), 0)`
 
@@ -118,12 +118,12 @@ func (s *Store) locate(ctx context.Context, tx pgx.Tx, f *DeadFilter) error {
 	return tx.QueryRow(ctx, s.sql(rootSQL), int64(f.ParentID)).Scan(&f.RootID)
 }
 
-// narrow reports whether the filter is of a tree, or of named dead letters: these are found by an index, whatever the statistics say. What others match may
-// be most of the table, and the planner may read that in sequence where nobody needs an order.
+// narrow reports whether the filter names a tree or ids, which are always found through an index regardless of
+// statistics. Other filters may match most of the table, so a sequential scan is allowed if no order is needed.
 func (f *DeadFilter) narrow() bool { return f.RootID != 0 || f.IDs != nil }
 
-// readDead answers a question about the dead letters that match a filter, in one snapshot: query writes the statement, for the filter
-// with the tree of its parent. Unless the plan is fixed, or the filter narrow, the planner is to choose.
+// readDead runs a query on the dead letters that match f, in one snapshot. query builds the statement after the tree of
+// f's parent has been filled in. The planner is unrestricted unless fixed is set or the filter is narrow.
 func (s *Store) readDead(ctx context.Context, f *DeadFilter, fixed bool, query func() (string, []any, error), read func(pgx.Rows) error) error {
 	if err := f.check(); err != nil {
 		return err
@@ -161,12 +161,12 @@ func (s *Store) readDead(ctx context.Context, f *DeadFilter, fixed bool, query f
 	})
 }
 
-// deadFrom selects columns of d, the dead letters that match all of the filter but its queue and its times:
-// those are left to whoever needs them in the order of an index.
+// deadFrom selects columns of the dead letters d that match the filter, ignoring its queue and times. The caller adds
+// those in the form that suits its index.
 //
-// OFFSET 0 keeps a tree's members together, and what was named: without it the planner may walk through
-// everyone's dead letters, in the order that the list wants, to find them. What was named is looked up one by one, by dead_jobs_pkey: ten looks at it seem
-// longer than to read all of another index, where there are none yet.
+// OFFSET 0 makes the planner fetch a tree's members or the named ids first; otherwise it may scan all dead letters in
+// list order. Named ids are looked up one at a time in dead_jobs_pkey, because on an empty table the ten lookups
+// assumed for an array look more expensive than a full scan of another index.
 func (f *DeadFilter) deadFrom(columns ...string) sq.SelectBuilder {
 	from := sq.Select(columns...).PlaceholderFormat(sq.Dollar)
 	switch {
@@ -193,7 +193,8 @@ func (f *DeadFilter) deadFrom(columns ...string) sq.SelectBuilder {
 	return from
 }
 
-// named is IDs as every protocol can send them: where nothing is prepared, pgx goes by the Go type alone.
+// named returns IDs in a type that works in every query mode. Without prepared statements, pgx relies on the Go type
+// alone.
 func (f *DeadFilter) named() []int64 {
 	out := make([]int64, len(f.IDs))
 	for i, id := range f.IDs {
@@ -202,7 +203,7 @@ func (f *DeadFilter) named() []int64 {
 	return out
 }
 
-// conditions are all of the filter, of dead letters d, but its tree, its queue and its times.
+// conditions returns the filter's conditions on dead letters d, except its tree, queue and times.
 func (f *DeadFilter) conditions() (all sq.And) {
 	if f.RootID == 0 && f.ParentID != 0 {
 		all = append(all, sq.Eq{"d.parent_id": int64(f.ParentID)})
@@ -255,13 +256,13 @@ func (f *DeadFilter) conditions() (all sq.And) {
 	return all
 }
 
-// anyCase writes a regular expression of PostgreSQL's that matches the text literally and in any case. The
-// cases are spelled out, because what ILIKE, lower() and ~* know of letters depends on the database's locale:
-// in the C locale, of ASCII only. The text is cleaned as the errors were, which may make three bytes of one.
+// anyCase builds a PostgreSQL regular expression that matches text literally, ignoring case. The cases are spelled out
+// because ILIKE, lower() and ~* depend on the database's locale, and fold only ASCII in the C locale. The text is
+// cleaned like stored errors, which may turn one byte into three.
 //
-// A database that is not in UTF-8 refuses a text with a character that its encoding lacks, though nobody typed it: the sign of Kelvin for a "k". So
-// only the other case is written as it is, and of Latin-1 only where it is of Latin-1 too. The rest are escapes, which mean the same in
-// UTF-8, and elsewhere match nothing.
+// A database not in UTF-8 rejects characters outside its encoding, even ones that only folding introduced, such as the
+// Kelvin sign for "k". So only the plain upper or lower case is written literally, and for a Latin-1 character only if
+// that is also in Latin-1. Other variants are escapes, which are equivalent in UTF-8 and match nothing elsewhere.
 func anyCase(text string) string {
 	var out strings.Builder
 	for _, r := range tree.CleanText(text, 3*len(text)) {

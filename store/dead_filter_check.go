@@ -13,11 +13,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Check reports whether the filter can mean anything, without the database: whatever takes a filter refuses it otherwise,
-// with an error that has [ErrBadFilter] in its chain.
+// Check validates the filter without using the database. Every function that takes a filter makes the same check. The
+// error wraps [ErrBadFilter].
 func (f DeadFilter) Check() error { return f.check() }
 
-// check refuses what no dead letter can match because it is a mistake, and what PostgreSQL would not take.
+// check rejects mistaken values that no dead letter can match, and values that PostgreSQL would not accept.
 func (f *DeadFilter) check() error {
 	if f.Reason != "" && !slices.Contains(tree.Reasons(), f.Reason) {
 		var known []string
@@ -27,7 +27,7 @@ func (f *DeadFilter) check() error {
 		return fmt.Errorf("%w: %q is no reason; the reasons are %s",
 			ErrBadFilter, tree.Clip(string(f.Reason), tree.MaxKindBytes), strings.Join(known, ", "))
 	}
-	f.Text = tree.CleanText(f.Text, 3*len(f.Text)) // as errors are, and so that it can be written down
+	f.Text = tree.CleanText(f.Text, 3*len(f.Text)) // to match stored errors, and so that it can be stored
 	if n := utf8.RuneCountInString(f.Text); n > MaxFilterText {
 		return fmt.Errorf("%w: the text has %d characters; at most %d are looked for", ErrBadFilter, n, MaxFilterText)
 	}
@@ -51,7 +51,7 @@ func (f *DeadFilter) check() error {
 	return f.checkArgs()
 }
 
-// checkIDs also sorts the ids and takes out what is twice.
+// checkIDs also sorts the ids and removes duplicates.
 func (f *DeadFilter) checkIDs() error {
 	if f.IDs == nil {
 		return nil
@@ -69,8 +69,8 @@ func (f *DeadFilter) checkIDs() error {
 	return nil
 }
 
-// checkArgs refuses what jsonb would not take. Its numbers go further than those that are taken here, and never as far as
-// json's.
+// checkArgs rejects args that jsonb would not accept. Its limit on numbers is stricter than jsonb's, which is stricter
+// than json's.
 func (f *DeadFilter) checkArgs() error {
 	if f.Args == nil {
 		return nil

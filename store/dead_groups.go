@@ -14,7 +14,7 @@ import (
 // MaxDeadGroups is the most groups that [Store.DeadGroups] returns.
 const MaxDeadGroups = 1000
 
-// DeadGroup is what dead letters of one queue, kind, reason and fingerprint have in common.
+// DeadGroup summarizes the dead letters with the same queue, kind, reason and fingerprint.
 type DeadGroup struct {
 	Queue       string        `db:"queue"`
 	Kind        string        `db:"kind"`
@@ -25,19 +25,17 @@ type DeadGroup struct {
 	Last        time.Time     `db:"last"`      // and the last
 	FirstAge    time.Duration `db:"first_age"` // since First
 	LastAge     time.Duration `db:"last_age"`  // since Last
-	Sample      tree.ID       `db:"sample"`    // one of them, to look at; which is not promised
+	Sample      tree.ID       `db:"sample"`    // an arbitrary member
 	Error       string        `db:"error"`     // of Sample, at most tree.MaxErrorBytes; "": none was given
 }
 
-// DeadGroups counts dead letters by queue, kind, reason and fingerprint, the largest group first, and reports whether
-// there are more groups than the MaxDeadGroups that it returns. The error has [ErrBadFilter] in its chain when the
-// filter was refused.
+// DeadGroups counts dead letters by queue, kind, reason and fingerprint, largest group first. It returns at most
+// MaxDeadGroups and reports whether there are more. The error wraps [ErrBadFilter] if the filter is invalid.
 //
-// The counts are exact. Of a filter by no more than queue, kind, reason and fingerprint they come from the tallies, however many
-// dead letters there are (a row a group; [Store.FoldTallies]), and the times of each group from both ends of dead_jobs_group.
-// Of any other filter they cost one pass over what it means: of a tree by dead_jobs_tree, of a queue or a time by
-// dead_jobs_queue or dead_jobs_failed where that is shorter than the table, else of the table in sequence, by several
-// processes where the server allows it. No locks.
+// The counts are exact. If the filter uses only those four fields, they come from the tallies (one row per group; see
+// [Store.FoldTallies]) and the times from each group's ends in dead_jobs_group, however many dead letters there are.
+// Any other filter needs a scan: of dead_jobs_tree for a tree, of dead_jobs_queue or dead_jobs_failed for a selective
+// queue or time range, and otherwise of the whole table, in parallel if the server allows it. It takes no locks.
 func (s *Store) DeadGroups(ctx context.Context, f DeadFilter) (groups []DeadGroup, more bool, err error) {
 	groups, err = s.deadGroups(ctx, f)
 	if err != nil {
@@ -62,7 +60,7 @@ func (s *Store) deadGroups(ctx context.Context, f DeadFilter) (groups []DeadGrou
 	return groups, err
 }
 
-// ofGroups reports whether the filter means whole groups.
+// ofGroups reports whether the filter selects whole groups.
 func (f *DeadFilter) ofGroups() bool {
 	rest := *f
 	rest.Queue, rest.Kind, rest.Reason, rest.Fingerprint, rest.All = "", "", "", "", false
@@ -72,12 +70,12 @@ func (f *DeadFilter) ofGroups() bool {
 const (
 	groupColumns = "queue, kind, reason, fingerprint"
 	largestFirst = "count DESC, queue, kind, reason, fingerprint"
-	// toCutOff is for picking the largest: of many groups of one size only the fingerprints are compared.
+	// toCutOff is the order for picking the largest groups. Most ties are broken by comparing only fingerprints.
 	toCutOff = "count DESC, fingerprint, queue, kind, reason"
 )
 
-// groups selects the groups that the filter means and how many dead letters there are of each, as count. The tallies have a
-// row a group already: only the changes, which are few, are added up.
+// groups selects the matching groups, with their sizes as count. The tallies already have one row per group, so only
+// the few changes are aggregated.
 func (f *DeadFilter) groups() sq.SelectBuilder {
 	folded := sq.Select("n", groupColumns).From("{s}.dead_tallies")
 	since := sq.Select("sum(n)::bigint AS n", groupColumns).From("{s}.dead_changes").GroupBy(groupColumns)
@@ -94,7 +92,7 @@ func (f *DeadFilter) groups() sq.SelectBuilder {
 		Where(n + " > 0")
 }
 
-// talliedGroups reads the tallies whole, and the first and the last of the largest groups.
+// talliedGroups reads all tallies, then the first and last dead letter of each of the largest groups.
 func (f *DeadFilter) talliedGroups() sq.SelectBuilder {
 	largest := f.groups().OrderBy(toCutOff).Limit(MaxDeadGroups + 1)
 	return sq.Select(
@@ -110,7 +108,7 @@ func (f *DeadFilter) talliedGroups() sq.SelectBuilder {
 		OrderBy(largestFirst)
 }
 
-// countGroups makes the pass, and looks at the samples by dead_jobs_pkey.
+// countGroups counts groups by scanning the matches, and reads the samples using dead_jobs_pkey.
 func (f *DeadFilter) countGroups() sq.SelectBuilder {
 	q := f.deadFrom("d.queue, d.kind, d.reason, d.fingerprint, count(*) AS count", "min(d.failed_at) AS first, max(d.failed_at) AS last",
 		"max(d.id) AS sample")
@@ -124,8 +122,8 @@ func (f *DeadFilter) countGroups() sq.SelectBuilder {
 		OrderBy(largestFirst)
 }
 
-// placed adds the filter's queue and times, for queries that need no order. Comparisons of whole keys, which walks in order are
-// bounded by, would each be taken for half of all that there is.
+// placed adds the filter's queue and times, for queries that need no order. It avoids the row comparisons of ordered
+// scans, each of which the planner would estimate to match half the table.
 func (f *DeadFilter) placed(q sq.SelectBuilder) sq.SelectBuilder {
 	if f.Queue != "" {
 		q = q.Where(sq.Eq{"d.queue": f.Queue})
@@ -139,14 +137,14 @@ func (f *DeadFilter) placed(q sq.SelectBuilder) sq.SelectBuilder {
 	return q
 }
 
-// CountDead counts the dead letters that match a filter. Of a filter by no more than queue, kind, reason and fingerprint the count
-// is read off the tallies, as in [Store.DeadGroups]; what others match is counted one by one. No locks.
+// CountDead counts the dead letters that match f. If f uses only queue, kind, reason and fingerprint, the count comes
+// from the tallies, as in [Store.DeadGroups]; otherwise every match is read. It takes no locks.
 func (s *Store) CountDead(ctx context.Context, f DeadFilter) (int64, error) {
 	return s.countDead(ctx, &f, f.count)
 }
 
-// PlanUnkeep is [Store.PlanDelete] of those dead letters that match a filter, are held against retention, and are older than their queue keeps them: once
-// they are let go of, the next purges take them. By queues_pkey too.
+// PlanUnkeep is [Store.PlanDelete] for the matches that are kept past their queue's retention, and so would be purged
+// once no longer kept. It also uses queues_pkey.
 func (s *Store) PlanUnkeep(ctx context.Context, f DeadFilter) (DeletePlan, error) {
 	f.overdue = true
 	return s.PlanDelete(ctx, f)
@@ -163,7 +161,7 @@ func (s *Store) countDead(ctx context.Context, f *DeadFilter, query func() (stri
 	return n, nil
 }
 
-// count writes the statement that counts what the filter means.
+// count builds the statement that counts the filter's matches.
 func (f *DeadFilter) count() (string, []any, error) {
 	if f.ofGroups() {
 		return sq.Select("coalesce(sum(count), 0)::bigint").PlaceholderFormat(sq.Dollar).FromSelect(f.groups(), "g").ToSql()

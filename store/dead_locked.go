@@ -11,13 +11,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// What an act on dead letters could not have, for others keep it locked: it goes on with the rest.
+// This file finds the locked rows that block an operation on dead letters, so that it can continue with the rest.
 
-// looksForLocks is [Store.locked], or [Store.keptLocked] where a lock that passes from one transaction to the next is none.
+// looksForLocks is [Store.locked], or [Store.keptLocked] to ignore locks that pass from one transaction to the next.
 type looksForLocks func(ctx context.Context, tx pgx.Tx, ids []int64) (Locks, error)
 
-// lockedTrees says which of some trees a restore would have to wait for, each with a job that others have locked. It plans the restore, without locks, to know
-// which jobs those are: what else is locked in a tree is not in its way. What is locked in other tables, or as a table, it does not find.
+// lockedTrees maps each tree whose restore would block to a job that another transaction has locked. It plans the
+// restore without locks, so that it considers only the rows that the restore needs. It does not detect table locks or
+// locks in other tables.
 func (s *Store) lockedTrees(ctx context.Context, tx pgx.Tx, e restoreEntries, roots []int64, o RestoreOptions, look looksForLocks) (map[int64]int64, error) {
 	e, _, err := s.together(ctx, pgxTx{tx}, e, roots, o)
 	if err != nil {
@@ -30,7 +31,7 @@ func (s *Store) lockedTrees(ctx context.Context, tx pgx.Tx, e restoreEntries, ro
 	if err == nil {
 		err = s.decideAll(ctx, pgxTx{tx}, plan, e, roots, o)
 	}
-	if errors.Is(err, errMoved) { // so it is to be tried again
+	if errors.Is(err, errMoved) { // the caller tries again
 		return nil, nil
 	}
 	if err != nil {
@@ -65,7 +66,7 @@ func (s *Store) lockedTrees(ctx context.Context, tx pgx.Tx, e restoreEntries, ro
 	return found, err
 }
 
-// lockedEntries says which of some dead letters a delete would have to wait for, each with the job that others have locked: itself, or its parent.
+// lockedEntries maps each dead letter whose delete would block to the locked job: the dead letter or its parent.
 func (s *Store) lockedEntries(ctx context.Context, tx pgx.Tx, ids []int64, look looksForLocks) (map[int64]int64, error) {
 	parentOf := make(map[int64]int64, len(ids))
 	in, err := tx.Query(ctx, s.sql(deadPlacesSQL), ids)
@@ -98,8 +99,8 @@ func (s *Store) lockedEntries(ctx context.Context, tx pgx.Tx, ids []int64, look 
 	return found, nil
 }
 
-// passLocked has an act that waited in vain for a lock, which err says, pass by what is in its way, and says what that is. Where nobody keeps anything locked
-// it is to begin again, but not for ever: tries counts that.
+// passLocked handles the lock timeout err by finding the blocked items, recording them in passed and returning them. If
+// there are none, the caller should try again; tries counts these cases, up to lineTries.
 func (s *Store) passLocked(ctx context.Context, err error, what string, passed *PassedBy, tries *int, look func(tx pgx.Tx) (map[int64]int64, error)) (map[int64]int64, error) {
 	var found map[int64]int64
 	failed := s.promptly(ctx, func(tx pgx.Tx) (err error) {
@@ -119,7 +120,7 @@ func (s *Store) passLocked(ctx context.Context, err error, what string, passed *
 	}
 	for _, id := range keysOf(found) {
 		locked := &LockedError{ID: tree.ID(found[id])}
-		if passed.n == 0 { // the one that will be named
+		if passed.n == 0 { // only the first is named in the error
 			locked = s.lockedOut(ctx, found[id])
 		}
 		passed.pass(fmt.Errorf("%s %d: %w", what, id, locked))

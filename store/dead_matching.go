@@ -8,14 +8,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// mayLapse reports whether a dead letter that matches the filter can cease to while it stays dead: by an edit, a hold, or
-// because it is detached from its tree. Why, when and in which queue it died never changes.
+// mayLapse reports whether a dead letter can stop matching the filter while it stays dead, by being edited, kept or
+// detached. Why, when and in which queue it died never change.
 func (f *DeadFilter) mayLapse() bool {
 	return f.Args != nil || len(f.Tags) > 0 || f.Kept != nil || f.RootID != 0 || f.ParentID != 0
 }
 
-// stillAmong leaves of the entries of some trees those that match the filter by which they were found: others may have been edited, or held, while the locks
-// were waited for. What died again and again is refused if nothing else of its tree is left.
+// stillAmong keeps the entries that still match the filter that found them; some may have been edited or kept during
+// the lock wait. An entry that died too often is refused if its tree has no other entry left.
 func (s *Store) stillAmong(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions) (restoreEntries, []Refusal, error) {
 	entries, _ := e.within(roots)
 	match, err := s.matching(ctx, tx, o.among, entries)
@@ -31,8 +31,8 @@ func (s *Store) stillAmong(ctx context.Context, tx Tx, e restoreEntries, roots [
 	return e, refused, nil
 }
 
-// StillRefused leaves out, of refusals of an act on all that matches a filter, those of what had died again and again and came back with another
-// dead letter of its tree since. By dead_jobs_pkey. No locks.
+// StillRefused filters the refusals of an operation on all matches of f. It drops those with RefusedOften whose entries
+// have since been restored along with another dead letter of their tree. It uses dead_jobs_pkey and takes no locks.
 func (s *Store) StillRefused(ctx context.Context, f DeadFilter, refused []Refusal) ([]Refusal, error) {
 	var often []int64
 	for _, r := range refused {
@@ -50,10 +50,10 @@ func (s *Store) StillRefused(ctx context.Context, f DeadFilter, refused []Refusa
 	return slices.DeleteFunc(refused, func(r Refusal) bool { return r.Because == RefusedOften && !match[int64(r.ID)] }), nil
 }
 
-// matching says which of some dead letters match a filter, by dead_jobs_pkey. No locks.
+// matching returns which of the given dead letters match f. It uses dead_jobs_pkey and takes no locks.
 func (s *Store) matching(ctx context.Context, tx Tx, f *DeadFilter, ids []int64) (map[int64]bool, error) {
 	of := *f
-	of.RootID, of.IDs = 0, make([]tree.ID, len(ids)) // they are not looked up by their tree, which may be large
+	of.RootID, of.IDs = 0, make([]tree.ID, len(ids)) // look up by id, since the tree may be large
 	for i, id := range ids {
 		of.IDs[i] = tree.ID(id)
 	}

@@ -11,17 +11,18 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// PurgeLimit is how many dead letters of one queue a pass of a reaper removes at most.
+// PurgeLimit is the maximum number of dead letters that one reaper pass removes from a queue.
 const PurgeLimit = 1_000
 
-// purgePages bounds how often a purge looks on behind dead letters that others have locked, or that have to stay for what is below their
-// children. After as many it begins anew with those alone that have no dead children: nothing but a lock keeps them, so there is always
-// some progress, however many trees have to stay.
+// purgePages bounds the pages that a purge reads to get past dead letters that are locked or must stay because of
+// deeper descendants. It then starts over with only those that have no dead children. Only a lock can block these, so
+// the purge makes progress however many trees must stay.
 const purgePages = 50
 
-// purgeableSQL lists dead letters of a queue whose retention is over, oldest first, behind ($2, $3), by dead_jobs_due. Of those that
-// have children, which are few, it counts by dead_jobs_tree whether all of them are due too; with $5 it leaves them out. The walk ends because what lies past the due ones passes
-// without a look at it, and fills the limit (see deadPart). It begins only if the first is due.
+// purgeableSQL lists a queue's expired dead letters after ($2, $3), oldest first, using dead_jobs_due. For the few with
+// dead children, it checks that these have all expired too (dead_jobs_tree); with $5 it omits such parents. The scan
+// starts only if the first row has expired, and ends because rows past the expired range bypass the filter and fill the
+// limit (see deadPart).
 const purgeableSQL = `SELECT d.failed_at, d.id
 	FROM (SELECT now() - (` + deadRetention + `) AS before FROM {s}.queues q WHERE q.name = $1::text AND q.dead_retention IS NOT NULL) r
 	CROSS JOIN LATERAL (
@@ -36,12 +37,13 @@ const purgeableSQL = `SELECT d.failed_at, d.id
 		ORDER BY d.queue, d.failed_at, d.id LIMIT $4::integer) d
 	WHERE oldest.queue = $1::text AND oldest.failed_at < r.before AND d.queue = $1::text AND d.failed_at < r.before`
 
-// PurgeDead removes the dead letters of a queue that are older than its retention and not held against it, oldest first,
-// at most limit (1 to PurgeLimit). One with children goes with the last of those, or later, so that none becomes an orphan: it stays for as
-// long as one of them is held, or lives, or is of a queue that keeps it for longer. Finalizers without
-// anything left to wait for go on, as in DeleteDead. What others have locked it passes by, and what the database would not let go, which the
-// error says at the end. Of a retry and a purge of one dead letter exactly one wins. Any number of processes may run it at once.
-// A queue without a retention keeps its dead letters for ever.
+// PurgeDead removes up to limit (1 to PurgeLimit) of a queue's dead letters that are past its retention and not kept,
+// oldest first. A queue without a retention keeps them forever. To avoid orphans, a parent is removed no earlier than
+// its last child, so it stays while a child is kept, live, or in a queue with a longer retention. Finalizers with
+// nothing left to wait for proceed, as in DeleteDead.
+//
+// It skips locked rows. It also skips rows that the database rejects, and reports them in the error. If a retry and a
+// purge race for a dead letter, exactly one wins. Any number of processes may call it concurrently.
 //
 // Locks: as DeleteDead, SKIP LOCKED.
 func (s *Store) PurgeDead(ctx context.Context, queue string, limit int) (*Deleted, error) {
@@ -83,7 +85,7 @@ func (s *Store) PurgeDead(ctx context.Context, queue string, limit int) (*Delete
 	return out, errors.Join(err, passed.Err(doing))
 }
 
-// PurgeableQueues lists the queues that have a retention of dead letters, ascending. By queues, whole.
+// PurgeableQueues lists the queues that have a dead-letter retention, in ascending order. It scans all of queues.
 func (s *Store) PurgeableQueues(ctx context.Context) ([]string, error) {
 	rows, err := s.pool.Query(ctx, s.sql(`SELECT name FROM {s}.queues WHERE dead_retention IS NOT NULL ORDER BY name`))
 	if err != nil {
@@ -96,7 +98,8 @@ func (s *Store) PurgeableQueues(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// DueDead counts the dead letters that purges would remove now, in all queues: by queues, whole, and dead_jobs_due. No locks.
+// DueDead counts the dead letters in all queues that are past their retention and not kept. It scans all of queues,
+// uses dead_jobs_due and takes no locks.
 func (s *Store) DueDead(ctx context.Context) (int64, error) {
 	n, err := readRowsBy(ctx, s, pgx.RowTo[int64], `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
 		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+deadRetention+`) AND NOT d.kept) d
@@ -113,9 +116,9 @@ const (
 	MaxDeadRetention = tree.MaxDuration
 )
 
-// SetDeadRetention sets how long a queue keeps its dead letters; every reaper goes by it from its next pass on. nil keeps them
-// for ever, which is what a queue does until told. It is at least MinDeadRetention, and not less than the queue's floor. It
-// answers false if it was so already. Errors: [*FloorError]. Locks: the queue's row.
+// SetDeadRetention sets how long a queue keeps its dead letters, effective from each reaper's next pass. Nil, the
+// default, keeps them forever. keep must be at least MinDeadRetention and the queue's floor. It returns false if the
+// value is unchanged. Errors: [*FloorError]. Locks: the queue's row.
 func (s *Store) SetDeadRetention(ctx context.Context, queue string, keep *time.Duration, by By) (bool, error) {
 	if keep != nil && (*keep < MinDeadRetention || *keep > MaxDeadRetention) {
 		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep dead letters for ever, set none", *keep, MinDeadRetention, MaxDeadRetention)
@@ -132,8 +135,8 @@ func (s *Store) SetDeadRetention(ctx context.Context, queue string, keep *time.D
 	return false, s.belowFloor(ctx, queue, *keep)
 }
 
-// SetDeadFloor sets the least retention that a queue may have: no dead letter of it is purged sooner, and no shorter retention
-// is taken. A retention that is shorter already is outvoted. nil: none. Errors and locks: as SetDeadRetention.
+// SetDeadFloor sets a queue's minimum dead-letter retention; nil removes it. The floor overrides an existing shorter
+// retention, and new shorter ones are rejected. Bounds, result and locks: as SetDeadRetention.
 func (s *Store) SetDeadFloor(ctx context.Context, queue string, floor *time.Duration, by By) (bool, error) {
 	if floor != nil && (*floor < MinDeadRetention || *floor > MaxDeadRetention) {
 		return false, fmt.Errorf("coppice: a floor of %v is outside %v to %v; to lift it, set none", *floor, MinDeadRetention, MaxDeadRetention)
@@ -144,7 +147,7 @@ func (s *Store) SetDeadFloor(ctx context.Context, queue string, floor *time.Dura
 		RETURNING true`, queue, orNullMicros(floor))
 }
 
-// FloorError refuses a retention that is shorter than the queue's floor.
+// FloorError is returned for a retention shorter than the queue's floor.
 type FloorError struct {
 	Queue       string
 	Keep, Floor time.Duration

@@ -11,10 +11,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// DeadKey is the place of a dead letter in the order of the list: by when it died, and by id among those
-// that died in one transaction.
+// DeadKey is a dead letter's position in list order: by time of death, then by id for those that died in one
+// transaction.
 type DeadKey struct {
-	FailedAt time.Time // to the microsecond, of the years 1 to 9999
+	FailedAt time.Time // microsecond precision, in the years 1 to 9999
 	ID       tree.ID
 }
 
@@ -26,9 +26,9 @@ func (k DeadKey) before(other DeadKey) bool {
 	return k.FailedAt.Before(other.FailedAt)
 }
 
-// DeadPage says which part of a list of dead letters to read. Its zero value: the newest DefaultPage.
+// DeadPage selects a page of a dead-letter list. The zero value selects the newest DefaultPage rows.
 type DeadPage struct {
-	After       *DeadKey // the next of the page before; nil: from the start
+	After       *DeadKey // the key returned with the previous page; nil: from the start
 	OldestFirst bool     // false: the newest first
 	Limit       int      // 1 to MaxPage; zero: DefaultPage
 }
@@ -41,28 +41,28 @@ type DeadRow struct {
 	Kind        string        `db:"kind"`
 	Queue       string        `db:"queue"`
 	Reason      tree.Reason   `db:"reason"`
-	Fingerprint string        `db:"fingerprint"` // tree.Fingerprint of Error; "": it was put into the table by hand
+	Fingerprint string        `db:"fingerprint"` // tree.Fingerprint of Error; "": row inserted manually
 	Error       string        `db:"error"`       // at most tree.MaxErrorBytes; "": none was given
 	FailedAt    time.Time     `db:"failed_at"`
 	DeadFor     time.Duration `db:"dead_for"` // since FailedAt
 	Attempt     int           `db:"attempt"`  // attempts started
 	MaxAttempts int           `db:"max_attempts"`
 	Lost        int           `db:"lost"`      // times a worker died on it
-	WorkerID    tree.WorkerID `db:"worker_id"` // who ran it last; zero: not known
+	WorkerID    tree.WorkerID `db:"worker_id"` // the last worker to run it; zero: unknown
 	CreatedAt   time.Time     `db:"created_at"`
-	DroppedKey  string        `db:"dropped_key"` // the dedup key that it held when it lived; "": none
+	DroppedKey  string        `db:"dropped_key"` // its former dedup key; "": none
 	Counters                  // of its own children
 	Tags        []string      `db:"tags"`
-	Kept        bool          `db:"kept"` // held against retention
+	Kept        bool          `db:"kept"` // exempt from retention
 }
 
-// DeadLetters lists dead letters by when they died, and returns the After of the next page; nil when there
-// is none. The error has [ErrBadFilter] in its chain when the filter was refused.
+// DeadLetters lists dead letters by time of death, and returns the After of the next page, or nil if there is none. The
+// error wraps [ErrBadFilter] if the filter is invalid.
 //
-// Each page walks an index from where it starts and stops when it is full: dead_jobs_queue for one queue,
-// dead_jobs_failed for all, and dead_jobs_group for each group that has the filter's fingerprint. Other filters that few dead
-// letters match read on past the rest. Of one tree, or of one parent, it reads all dead members by dead_jobs_tree and keeps
-// the first of them, and what is named it reads by dead_jobs_pkey. No locks.
+// Each call scans an index until the page is full: dead_jobs_queue for one queue, dead_jobs_failed for all queues, or
+// dead_jobs_group for each group with the filter's fingerprint. Other conditions are applied during the scan, so
+// selective ones read many rows. For a tree or a parent it reads all dead members using dead_jobs_tree and returns the
+// first; for ids it uses dead_jobs_pkey. It takes no locks.
 func (s *Store) DeadLetters(ctx context.Context, f DeadFilter, p DeadPage) ([]DeadRow, *DeadKey, error) {
 	out, next, err := s.deadLetters(ctx, f, p)
 	if err != nil {
@@ -96,13 +96,14 @@ func deadRowColumns() string {
 // MaxDeadIDs is how many ids one call of DeadIDs reads at most.
 const MaxDeadIDs = 10_000
 
-// DeadIDs lists the ids of dead letters, oldest first, behind after (nil: from the start), limit of them at most (1 to
-// MaxDeadIDs), and the after of the next call; nil when there is none. It reads as [Store.DeadLetters] does.
+// DeadIDs lists up to limit (1 to MaxDeadIDs) ids of dead letters, oldest first, starting past after, or at the
+// beginning if that is nil. It also returns after for the next call, or nil at the end. It reads like
+// [Store.DeadLetters].
 func (s *Store) DeadIDs(ctx context.Context, f DeadFilter, after *DeadKey, limit int) ([]tree.ID, *DeadKey, error) {
 	limit = min(max(limit, 1), MaxDeadIDs)
 	var ids []tree.ID
 	var last DeadKey
-	// Of long pages the planner would rather sort what is left of all, each time.
+	// Fix the plan: for large pages, the planner would otherwise sort all remaining rows each time.
 	err := s.readDead(ctx, &f, true, func() (string, []any, error) {
 		return deadSQL(&f, DeadPage{After: after, OldestFirst: true}, limit, "d.id, d.failed_at")
 	}, func(rows pgx.Rows) error {
@@ -128,8 +129,9 @@ func deadSQL(f *DeadFilter, p DeadPage, limit int, columns string) (string, []an
 	return q.OrderBy(order...).Suffix("LIMIT ?", limit).ToSql()
 }
 
-// someDead selects some of the dead letters that match a filter, the newest as a rule, by the index that a page of them goes by. Of a tree, and of what died
-// alike, they are just the first that it finds: which are the newest would be known when all of the tree, or as many of every group, had been read.
+// someDead selects a sample of the matches, usually the newest, using the same index as a page. For a tree or a
+// fingerprint it takes the first rows found, because finding the newest would mean reading the whole tree, or limit
+// rows of every group.
 func (f *DeadFilter) someDead(limit int, columns string) sq.SelectBuilder {
 	q, order := f.walk(DeadPage{}, limit, columns)
 	if f.RootID == 0 && f.Fingerprint == "" {
@@ -138,7 +140,7 @@ func (f *DeadFilter) someDead(limit int, columns string) sq.SelectBuilder {
 	return q.Suffix("LIMIT ?", limit)
 }
 
-// walk selects what a page is taken from, with the first of it, and says in which order it is to be.
+// walk returns a query whose first rows, in the returned order, form the page.
 func (f *DeadFilter) walk(p DeadPage, limit int, columns string) (q sq.SelectBuilder, order []string) {
 	first, last := f.span()
 	if p.OldestFirst {
@@ -166,8 +168,8 @@ func (f *DeadFilter) walk(p DeadPage, limit int, columns string) (q sq.SelectBui
 	return q, part.order(p.OldestFirst)
 }
 
-// span is the filter's times as keys: what is meant lies between them; nil: no bound. No id is zero, so
-// (FailedAfter, 0) is before everything of that time, and (FailedBefore, 0) before everything that is too late.
+// span returns the filter's times as exclusive key bounds; nil means unbounded. No id is zero, so (t, 0) precedes every
+// dead letter that died at t.
 func (f *DeadFilter) span() (first, last *DeadKey) {
 	if !f.FailedAfter.IsZero() {
 		first = &DeadKey{FailedAt: f.FailedAfter}
@@ -178,8 +180,8 @@ func (f *DeadFilter) span() (first, last *DeadKey) {
 	return first, last
 }
 
-// between bounds a walk through dead_jobs_failed at one key a side: of two on one side the index
-// takes one to start from, and not always the closer.
+// between bounds a scan of dead_jobs_failed with one key per side. Given two on one side, the scan may not start from
+// the tighter one.
 func between(q sq.SelectBuilder, first, last *DeadKey) sq.SelectBuilder {
 	if first != nil {
 		q = q.Where("(d.failed_at, d.id) > (?, ?)", first.FailedAt, int64(first.ID))
@@ -190,7 +192,8 @@ func between(q sq.SelectBuilder, first, last *DeadKey) sq.SelectBuilder {
 	return q
 }
 
-// Now is the database's clock: what a sweep through dead letters that goes on while others die begins with.
+// Now returns the database's current time. It serves as the cutoff for iterating over dead letters while other jobs are
+// dying.
 func (s *Store) Now(ctx context.Context) (now time.Time, err error) {
 	if err = s.pool.QueryRow(ctx, `SELECT now()`).Scan(&now); err != nil {
 		err = fmt.Errorf("read the clock: %w", err)

@@ -10,28 +10,28 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// removal says why dead letters go.
+// removal describes why dead letters are removed.
 type removal struct {
 	by     By
-	action string      // as the audit calls it
-	queue  string      // of a purge: only what is of this queue, older than its retention and not kept; "": whatever is named
-	still  *DeadFilter // of an act on all that matches: only what does behind its lock; nil: whatever is named
+	action string      // the audit action
+	queue  string      // for a purge, remove only this queue's expired rows that are not kept; "": no restriction
+	still  *DeadFilter // remove only rows that still match once locked; nil: no restriction
 }
 
-// doomed is a dead letter as it is behind its lock.
+// doomed is a dead letter as read under its lock.
 type doomed struct {
 	id, root, parent int64
 	pending, dead    int
-	due              bool // it is still meant
+	due              bool // it still qualifies for removal
 }
 
 const (
-	// deadPlacesSQL says where dead letters hang, and whether they have children that are dead or live, by dead_jobs_pkey. It locks
-	// nothing.
+	// deadPlacesSQL returns each dead letter's parent and whether it has dead or live children. It uses dead_jobs_pkey
+	// and takes no locks.
 	deadPlacesSQL = `SELECT d.id, coalesce(d.parent_id, 0), d.dead + d.pending > 0 FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
-	// lockDoomedSQL locks dead letters in the order of the array, and says of each whether its queue's retention is over, by
-	// dead_jobs_pkey and queues_pkey.
+	// lockDoomedSQL locks dead letters in array order and returns whether each has expired, using dead_jobs_pkey and
+	// queues_pkey.
 	lockDoomedSQL = `SELECT d.id, d.root_id, coalesce(d.parent_id, 0), d.pending, d.dead,
 			$2::text IS NULL OR (d.queue = $2::text AND NOT d.kept AND d.failed_at < now() - (
 				SELECT ` + deadRetention + ` FROM {s}.queues q WHERE q.name = $2::text))
@@ -39,13 +39,13 @@ const (
 		CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id FOR UPDATE`
 	forShare   = ` FOR SHARE`
 	skipLocked = ` SKIP LOCKED`
-	// deadRetention is how long a queue keeps its dead letters; NULL: for ever.
+	// deadRetention is how long a queue keeps its dead letters; NULL means forever.
 	deadRetention = `CASE WHEN q.dead_retention IS NOT NULL THEN greatest(q.dead_retention, q.dead_floor) END`
 
-	// removeSQL removes locked dead letters ($1), their errors and the results that they had for a roll-up; remembers the keys of
-	// children ($2 is those whose parent stays), so that a fan-out does not make them again; lowers what parents count
-	// ($3 ids, $4 how many), and lets those go on that have nothing left to wait for. By the primary keys and
-	// job_errors_job; everything is locked.
+	// removeSQL removes dead letters ($1) with their errors and their children's results. For those whose parent
+	// remains ($2), it keeps the child key so that a fan-out does not recreate them. It lowers the parents' dead counts
+	// ($3 ids, $4 amounts) and unblocks parents with nothing left to wait for. It uses the primary keys and
+	// job_errors_job; all jobs are already locked.
 	removeSQL = `WITH gone AS (
 			DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id]) RETURNING d.*
 		), forgotten AS (
@@ -74,7 +74,7 @@ const (
 		UNION ALL SELECT count(*), NULL, NULL, NULL FROM gone`
 )
 
-// removeDead removes dead letters in one transaction. A purge skips what is locked: the next pass looks again.
+// removeDead removes dead letters in one transaction. A purge leaves locked rows for its next pass.
 func (s *Store) removeDead(ctx context.Context, ids []int64, why *removal) (out *Deleted, err error) {
 	plan := actPlan
 	if why.queue != "" {
@@ -180,7 +180,7 @@ func (s *Store) stillMatching(ctx context.Context, tx Tx, f *DeadFilter, ids []i
 	return err
 }
 
-// removable is what is known of dead letters that are to go, behind the locks.
+// removable describes the dead letters to remove, as read under the locks.
 type removable struct {
 	ids, parents []int64 // ascending
 	order        map[int64]int
@@ -213,7 +213,7 @@ func (s *Store) lockDoomed(ctx context.Context, tx Tx, ids []int64, queue *strin
 	return out, err
 }
 
-// others are those parents that are not among the live and the dead ones that are locked.
+// others returns the parents that were locked neither as live jobs nor as dead letters.
 func others(parents []int64, live map[int64]bool, locked map[int64]doomed) (out []int64) {
 	for _, id := range parents {
 		_, lives := live[id]
@@ -224,8 +224,8 @@ func others(parents []int64, live map[int64]bool, locked map[int64]doomed) (out 
 	return out
 }
 
-// parentsAwaySQL lists parents that have ended and cannot come back now: those of them that the history has are locked ($2). By
-// the primary keys and history_id.
+// parentsAwaySQL lists the ended parents that cannot be reopened concurrently, because their history row is locked ($2)
+// or gone. It uses the primary keys and history_id.
 const parentsAwaySQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id)
 	WHERE NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) AND NOT EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0)
 		AND (u.id = ANY ($2::bigint[]) OR NOT EXISTS (SELECT FROM {s}.history h WHERE h.id = u.id OFFSET 0))`
@@ -246,9 +246,9 @@ func (s *Store) parentsAway(ctx context.Context, tx Tx, parents, past []int64) (
 	return away, err
 }
 
-// childrenFirst leaves of what is to go, ascending, those whose dead children all go too.
+// childrenFirst reduces the ascending list gone to the dead letters whose dead children are all removed too.
 func (r *removable) childrenFirst(gone []int64, goes map[int64]bool) []int64 {
-	children := map[int64]int{} // that go
+	children := map[int64]int{} // children being removed, per parent
 	for _, id := range slices.Backward(gone) {
 		if d := r.locked[id]; children[id] < d.dead {
 			delete(goes, id)
@@ -259,7 +259,7 @@ func (r *removable) childrenFirst(gone []int64, goes map[int64]bool) []int64 {
 	return slices.DeleteFunc(gone, func(id int64) bool { return !goes[id] })
 }
 
-// removeDecided goes by what is locked.
+// removeDecided decides from the locked rows which dead letters to remove, and removes them.
 func (s *Store) removeDecided(ctx context.Context, tx Tx, r removable, why *removal) (*Deleted, error) {
 	out := &Deleted{}
 	purge := why.queue != ""
@@ -272,7 +272,7 @@ func (s *Store) removeDecided(ctx context.Context, tx Tx, r removable, why *remo
 		switch {
 		case !there && !purge:
 			missing = append(missing, id)
-		case !there || !d.due: // not meant any more, or, of a purge, for another pass
+		case !there || !d.due: // no longer qualifies, or is left for a later purge
 		case d.pending > 0:
 			out.Refused = append(out.Refused, Refusal{ID: tree.ID(id), Because: RefusedLiveChildren})
 		case d.parent == 0 || lives || dead || r.away[d.parent]:
@@ -295,7 +295,7 @@ func (s *Store) removeDecided(ctx context.Context, tx Tx, r removable, why *remo
 		return out, nil
 	}
 	less := map[int64]int32{}
-	var told []int64 // whose parents stay
+	var told []int64 // entries whose parents remain
 	for _, id := range gone {
 		if parent := r.locked[id].parent; parent != 0 && !goes[parent] && !r.away[parent] {
 			told = append(told, id)

@@ -7,20 +7,20 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// deadTallies are the counts of dead letters by group, in parts whose n add up: exact, like a count of dead_jobs in the
-// same snapshot.
+// deadTallies selects partial counts of dead letters by group. The sum of n equals a count of dead_jobs in the same
+// snapshot.
 const deadTallies = `(SELECT n, queue, kind, reason, fingerprint FROM {s}.dead_tallies
 	UNION ALL SELECT n, queue, kind, reason, fingerprint FROM {s}.dead_changes)`
 
 // foldChunk is how many changes one transaction of a fold adds up.
 const foldChunk = 20_000
 
-// foldLockSQL lets one fold of the schema work at a time: two would wait for each other's rows.
+// foldLockSQL allows one fold per schema at a time, since two would wait for each other's rows.
 const foldLockSQL = `SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 7305))`
 
-// foldSQL moves changes, whichever come first, into the tallies. It answers how many in a row without a group, and the groups that
-// are empty now. It takes changes by their place in the table and tallies by dead_tallies_pkey; nobody else changes rows of
-// either, so it waits for none.
+// foldSQL moves an arbitrary batch of changes into the tallies. It returns their number, in a row with a NULL group,
+// and the groups that are now empty. It finds changes by ctid and tallies by dead_tallies_pkey. Nothing else modifies
+// these rows, so it never waits.
 const foldSQL = `WITH gone AS (
 	DELETE FROM {s}.dead_changes WHERE ctid = ANY (ARRAY(SELECT ctid FROM {s}.dead_changes LIMIT $1::integer))
 	RETURNING n, queue, kind, reason, fingerprint
@@ -38,12 +38,12 @@ const forgetTalliesSQL = `DELETE FROM {s}.dead_tallies t
 	USING unnest($1::text[], $2::text[], $3::text[], $4::text[]) AS u(queue, kind, reason, fingerprint)
 	WHERE t.queue = u.queue AND t.kind = u.kind AND t.reason = u.reason AND t.fingerprint = u.fingerprint AND t.n = 0`
 
-// FoldTallies adds up what dead letters have come and gone since the last time, so that [Store.DeadGroups] and
-// [Store.Queues] read a row a group; they are exact without it too, and slower with every statement that changed the
-// dead-letter queue. It works in transactions of at most some ten thousand rows until nothing is left, and answers how many
-// changes it added up: zero also while somebody else is at it, in any process.
+// FoldTallies merges recent changes to the dead-letter queue into the tallies, so that [Store.DeadGroups] and
+// [Store.Queues] read one row per group. Without it they are still exact, but slow down with every statement that
+// changes the dead-letter queue. It runs transactions of at most 20,000 rows until none are left, and returns the
+// number of changes merged. It returns zero if another fold is running in any process.
 //
-// Locks: an advisory lock, without waiting, and rows that nobody else changes.
+// Locks: an advisory lock, without waiting, and rows that nothing else modifies.
 func (s *Store) FoldTallies(ctx context.Context) (int, error) {
 	total := 0
 	for {

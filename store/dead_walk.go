@@ -6,23 +6,23 @@ import (
 	sq "github.com/Masterminds/squirrel"
 )
 
-// deadPart is the part of an index of dead letters d in which some columns are given; failed_at and id follow them there. It is walked from one
-// end until a page is full.
+// deadPart is a range of an index on dead letters d, defined by fixed leading columns that are followed by failed_at
+// and id. It is scanned from one end until a page is full.
 //
-// Its start is a comparison of whole keys, and it is ordered by whole keys: with queue = $1 the index of all queues would have the right
-// order too, and where one queue has nearly everything the planner may walk through that to find the few of another.
+// Both the start condition and the order use the whole key. With queue = $1, the index over all queues would also
+// provide the order, and if one queue holds nearly all rows the planner may scan that index for the few of another.
 //
-// Its end is no condition of the walk: PostgreSQL goes on behind it, through all that is left of the index, unless the first column
-// alone says that it is over. What lies past the end passes without a look at the rest of the filter instead, and fills the page, from
-// which it is taken out again.
+// The end is not a scan condition, because PostgreSQL would continue through the rest of the index unless the first
+// column alone ends the scan. Instead, rows past the end bypass the rest of the filter and fill the page, and are
+// removed afterward.
 type deadPart struct {
 	columns []string // each with "d." in front
 	is      string   // their values
-	args    []any    // of the values
-	size    string   // how many dead letters it has, where that is known: the walk ends with them
+	args    []any    // parameters of the values
+	size    string   // number of rows, if known, which limits the scan
 }
 
-// keys compares the place of d with one of the part's; with nil with all of them, and then equal is meant too.
+// keys compares d's index key with a key in the part. If key is nil, it compares only the leading columns, inclusively.
 func (p deadPart) keys(than string, key *DeadKey) sq.Sqlizer {
 	columns := strings.Join(p.columns, ", ")
 	if key == nil {
@@ -31,7 +31,7 @@ func (p deadPart) keys(than string, key *DeadKey) sq.Sqlizer {
 	return sq.Expr("("+columns+", d.failed_at, d.id) "+than+" ("+p.is+", ?, ?)", append(append([]any{}, p.args...), key.FailedAt, int64(key.ID))...)
 }
 
-// order is that of the index, or the other way round.
+// order returns the index order or its reverse.
 func (p deadPart) order(oldestFirst bool) []string {
 	out := append(append([]string{}, p.columns...), "d.failed_at", "d.id")
 	if !oldestFirst {
@@ -42,8 +42,8 @@ func (p deadPart) order(oldestFirst bool) []string {
 	return out
 }
 
-// walk selects the first dead letters of the part that are between two keys and match the rest of a filter, and others behind them: inside
-// says which of d are meant.
+// walk selects the part's first dead letters that lie between two keys and match rest, possibly followed by rows past
+// the end. inside is the condition on d that excludes those.
 func (p deadPart) walk(rest sq.And, first, last *DeadKey, oldestFirst bool, limit int) (walk sq.SelectBuilder, inside sq.Sqlizer) {
 	start, inside := p.keys("<", last), p.keys(">", first)
 	if oldestFirst {

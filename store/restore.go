@@ -15,42 +15,40 @@ import (
 // MaxRestoreEntries is how many dead letters one call may name.
 const MaxRestoreEntries = 10_000
 
-// MaxRestores is how often a job may come back from the dead-letter queue and die again before somebody has to insist
-// ([RestoreOptions.Again]). An edit begins the count anew, and so does an attempt that goes well: a snooze, or a fan-out. The index
-// dead_jobs_often has the number too.
+// MaxRestores is how many times a job may be restored and die again before a restore requires [RestoreOptions.Again].
+// An edit, a snooze or a fan-out resets the count. The index dead_jobs_often also contains this number.
 const MaxRestores = 5
 
-// restoreChunk is how many dead letters one transaction of a restore has at least, if there are so many, and less than twice that at
-// most, unless one tree has more: a tree is restored whole, or not at all.
+// restoreChunk is the target number of dead letters per restore transaction. A transaction has fewer than twice as many
+// unless a single tree is larger, since a tree is restored atomically.
 const restoreChunk = 5_000
 
-// RestoreOptions say how dead letters are to come back. Its zero value: with their whole trees, at once.
+// RestoreOptions control how dead letters are restored. The zero value restores their whole trees without delay.
 type RestoreOptions struct {
-	// Only narrows the restore to the entries, their dead ancestors, and what is dead below the entries. Other dead
-	// letters of the tree stay, and hold their parents up as before.
+	// Only narrows the restore to the entries and their dead ancestors and descendants. The tree's other dead letters
+	// remain and continue to block their parents.
 	Only bool `json:"only,omitempty"`
-	// Detach lets an orphan come back as the root of a tree of its own, with what is below it. Without it an orphan is
-	// refused.
+	// Detach restores an orphan, with its descendants, as the root of a new tree. Otherwise an orphan is refused.
 	Detach bool `json:"detach,omitempty"`
-	// Reopen lets an orphan whose ancestors have completed bring those back from the history, as finalizers that wait, so that
-	// their roll-ups are made again. It needs their history, and that of their children. With Detach too, what
-	// cannot be reopened is detached.
+	// Reopen brings an orphan's completed ancestors back from the history as waiting finalizers, so that they recompute
+	// their results. It needs their history and their children's. If Detach is also set, orphans whose ancestors cannot
+	// be reopened are detached.
 	Reopen bool `json:"reopen,omitempty"`
-	// Again takes also entries that have come back MaxRestores times, and died again each time, and what was stopped with such a one. Without it
-	// they are refused, but for those that come back with another entry of their tree.
+	// Again also accepts entries that have died again after each of MaxRestores restores, and jobs that were stopped
+	// along with them. Otherwise these are refused, unless they are restored with another entry of their tree.
 	Again bool `json:"again,omitempty"`
-	// Delay is how long jobs that could run at once are put off; zero: not at all. At most tree.MaxDuration. A job with a group keeps its place
-	// in the line, which is by id, and holds up live jobs behind it meanwhile.
+	// Delay postpones jobs that could run immediately. It ranges from zero (no delay) to tree.MaxDuration. A delayed
+	// job keeps its position in its group, which is ordered by id, and blocks the group's later jobs.
 	Delay time.Duration `json:"delay_ns,omitempty"`
-	// Spread puts them off by up to so much more, evenly, in the order of their ids. At most tree.MaxDuration.
+	// Spread adds a further delay of up to this duration, distributed evenly in id order. At most tree.MaxDuration.
 	Spread time.Duration `json:"spread_ns,omitempty"`
-	// Priority is given to every job that comes back; nil: they keep theirs.
+	// Priority is assigned to every restored job. If nil, jobs keep their priority.
 	Priority *int `json:"priority,omitempty"`
 
 	bulk   int64       // the bulk operation that restores; zero: none
-	judged bool        // its canary or stop condition counts what comes back
-	edit   *DeadEdit   // of the one entry, once it is back; nil: none
-	among  *DeadFilter // what somebody asked for, of which the entries are a part; nil: they are all of it
+	judged bool        // the bulk's canary or stop condition counts the restored jobs
+	edit   *DeadEdit   // applied to the single entry after its restore; nil: none
+	among  *DeadFilter // the request that the entries are part of; nil: they are the whole request
 }
 
 func (o *RestoreOptions) check() error {
@@ -76,33 +74,35 @@ func (o *RestoreOptions) priority() *int16 {
 	return new(int16(*o.Priority))
 }
 
-// Restored is what a restore did.
+// Restored is the result of a restore.
 type Restored struct {
-	Entries  int `json:"entries"`  // entries whose own retry restored a tree: of those in one tree, the first
-	Trees    int `json:"trees"`    // trees in which something came back
-	Jobs     int `json:"jobs"`     // dead letters that came back
+	Entries  int `json:"entries"`  // entries that caused a tree's restore: the first in each tree
+	Trees    int `json:"trees"`    // trees in which jobs were restored
+	Jobs     int `json:"jobs"`     // dead letters restored
 	Waiting  int `json:"waiting"`  // of these, finalizers that wait for children
-	Again    int `json:"again"`    // live finalizers that had been made ready, and wait again
-	Stopped  int `json:"stopped"`  // of these, those that ran: their claims are void, and their handlers are cancelled
-	Reopened int `json:"reopened"` // finalizers that came back from the history
+	Again    int `json:"again"`    // live finalizers that had been made ready and now wait again
+	Stopped  int `json:"stopped"`  // of these, running ones: their claims are void and handlers cancelled
+	Reopened int `json:"reopened"` // finalizers reopened from the history
 	Detached int `json:"detached"` // orphans that became roots
 	Keys     int `json:"keys"`     // dedup keys that were dropped
-	// Left counts the dead letters of these trees that stay: orphans, what is below what closes, and with Only the others.
+	// Left counts the dead letters that remain in these trees: orphans, descendants of closing jobs, and those excluded
+	// by Only.
 	Left int `json:"left"`
-	// Refused are the entries that did not come back, and why, in the order asked.
+	// Refused lists the entries that were not restored, with reasons, in request order.
 	Refused []Refusal `json:"refused"`
-	// Roots are the trees, ascending.
+	// Roots lists the restored trees, in ascending order.
 	Roots []tree.ID `json:"-"`
-	// Woken are the queues in which something became ready, or comes due at a time that their workers do not know, ascending.
+	// Woken lists the queues in which a job became ready or got a due time that workers do not know yet, in ascending
+	// order.
 	Woken []string `json:"-"`
-	// Workers are those whose claims are void; they have been told, by a hint.
+	// Workers lists the workers whose claims were voided. They are notified on a best-effort basis.
 	Workers []tree.WorkerID `json:"-"`
 
-	apart []int64       // trees that were made of orphans, and have more that is dead
-	parts map[int64]int // with Only, which may take a tree in parts: how much of each tree is left
+	apart []int64       // trees of detached orphans that still have dead letters
+	parts map[int64]int // dead letters left per tree; set with Only, which may restore a tree in parts
 }
 
-// Add adds what another did, later.
+// Add merges the result of a later restore into r.
 func (r *Restored) Add(more *Restored) {
 	r.Entries += more.Entries
 	r.Trees += more.Trees
@@ -131,29 +131,30 @@ func (r *Restored) Add(more *Restored) {
 	}
 }
 
-// Restore brings dead letters back to life, each with the dead letters of its tree that can come back with it
-// (docs/internals-dlq.md, Restore): the dead root, and every dead letter whose chain of parents is live or comes back too. They keep
-// what they are and start again: attempts, errors, age and holds are cleared, they are due at once, and dedup keys are dropped,
-// for a newer job may own them by now. A finalizer that has children pending again waits for them, also when it was
-// ready, and also when it ran: its claim is void then, and the attempt is given back.
+// Restore makes dead letters live again, together with the other restorable dead letters of their trees: the dead root,
+// and every dead letter whose ancestors are live or also restored (docs/internals-dlq.md, Restore). Jobs keep their
+// definition and start afresh. Attempts, errors, age and holds are cleared, the jobs are due immediately, and dedup
+// keys are dropped, because newer jobs may hold them. A finalizer that regains pending children waits for them, even if
+// it was ready or running. A running finalizer loses its claim without consuming an attempt.
 //
-// Entries that cannot come back are refused, each with its reason, and hold up no other. Those named twice, and
-// those that came back with another, count once. Each tree is restored in one transaction, or not at all; several small
-// trees share one. A tree that the database refuses holds up no other ([PassedBy]): all others are back, and the error says which was the
-// first. So it is with a tree of which somebody's open transaction keeps something locked for two seconds, or the session's own lock_timeout
-// ([*LockedError]). After another error those before it are back, as the answer says. The call may be repeated.
+// Entries that cannot be restored are refused with a reason and do not affect the others. Repeated entries, and entries
+// restored along with another, count once. Each tree is restored atomically; small trees share a transaction. A tree
+// that the database rejects is skipped ([PassedBy]): the others are restored, and the error names the first skipped
+// tree. The same applies to a tree in which another transaction holds a lock for two seconds, or for the session's own
+// lock_timeout ([*LockedError]). After any other error, the result reports the trees restored so far. The call is safe
+// to repeat.
 //
-// Locks: jobs that may take children back, by ascending id; then dead parents, by ascending id; then ancestors that have ended, in
-// the history, by ascending id; then what comes back, by ascending id.
+// Locks, each set by ascending id: live jobs that may regain children, dead parents, ended ancestors in the history,
+// and finally the dead letters to restore.
 func (s *Store) Restore(ctx context.Context, ids []tree.ID, o RestoreOptions, by By) (*Restored, error) {
 	var passed PassedBy
 	out, err := s.restore(ctx, ids, o, by, &passed)
 	return out, errors.Join(err, passed.Err("restore dead letters"))
 }
 
-// RestoreMatching is Restore for some of the dead letters that match a filter, all of which are asked for: one that died in the middle of a
-// once-only step may come back with another. The trees that the database refused are not in the error but in passed, which is that of all
-// calls for the filter.
+// RestoreMatching is Restore for a subset of the dead letters that match f. Every match counts as requested, so one
+// that died during a once-only step may be restored along with another. Trees that the database rejects are recorded in
+// passed rather than in the error; use the same passed in all calls for the filter.
 func (s *Store) RestoreMatching(ctx context.Context, f DeadFilter, ids []tree.ID, o RestoreOptions, by By, passed *PassedBy) (*Restored, error) {
 	if err := f.check(); err != nil {
 		return &Restored{}, fmt.Errorf("restore dead letters: %w", err)
@@ -181,9 +182,9 @@ func (s *Store) restore(ctx context.Context, ids []tree.ID, o RestoreOptions, by
 	return out, nil
 }
 
-// RestoreTx does the same in the caller's transaction, all or nothing: after an error the transaction is as it was before the
-// call. Workers whose claims became void hear of it with their next beat, and nobody is woken before a poll, unless the
-// caller tells them after the commit ([Store.AfterRestore]).
+// RestoreTx is [Store.Restore] in the caller's transaction. It is atomic: an error leaves the transaction as it was
+// before the call. Unless the caller calls [Store.AfterRestore] after the commit, workers learn of voided claims only
+// at their next heartbeat, and of restored jobs at their next poll.
 func (s *Store) RestoreTx(ctx context.Context, tx Tx, ids []tree.ID, o RestoreOptions, by By) (*Restored, error) {
 	for try := 1; ; try++ {
 		var out *Restored
@@ -218,7 +219,7 @@ func (s *Store) restoreNow(ctx context.Context, tx Tx, ids []tree.ID, o RestoreO
 	return out, nil
 }
 
-// AfterRestore hints to workers what a restore in a caller's transaction did, once that has committed.
+// AfterRestore notifies workers of a restore made in the caller's transaction. Call it after the commit.
 func (s *Store) AfterRestore(ctx context.Context, r *Restored) error {
 	s.hintDirectives(ctx, r.Workers)
 	if len(r.Woken) == 0 {
@@ -227,7 +228,7 @@ func (s *Store) AfterRestore(ctx context.Context, r *Restored) error {
 	return s.Notify(ctx, r.Woken)
 }
 
-// restoreAll restores trees, as many small ones in a transaction as make restoreChunk dead letters.
+// restoreAll restores trees, batching small ones into transactions of about restoreChunk dead letters.
 func (s *Store) restoreAll(ctx context.Context, e restoreEntries, o RestoreOptions, by By, passed *PassedBy, out *Restored) error {
 	for rest := passed.rest(e.roots); len(rest) > 0; {
 		n, size := 0, 0
@@ -250,10 +251,10 @@ func (s *Store) restoreAll(ctx context.Context, e restoreEntries, o RestoreOptio
 	return nil
 }
 
-// restoreFree restores trees in one transaction, but for those that others keep locked: they are passed by.
+// restoreFree restores trees in one transaction, skipping those that other transactions keep locked.
 func (s *Store) restoreFree(ctx context.Context, e restoreEntries, roots []int64, o RestoreOptions, by By, passed *PassedBy) (*Restored, error) {
 	for tries := 0; ; {
-		roots = passed.rest(roots) // part of them may have been tried before
+		roots = passed.rest(roots) // an earlier try may have skipped some
 		if len(roots) == 0 {
 			return &Restored{}, nil
 		}
@@ -273,29 +274,30 @@ func (s *Store) restoreFree(ctx context.Context, e restoreEntries, roots []int64
 	}
 }
 
-// ofOneTree says whether an error may be about one of several trees alone, so that the others are to be tried without it.
+// ofOneTree reports whether err may concern only one of several trees, so the others should be tried without it.
 func ofOneTree(err error) bool {
 	return IsRefused(err) || IsStatementCancelled(err) || errors.Is(err, errMoved) || errors.Is(err, errCounters)
 }
 
-// fits says whether a tree of so many dead letters may come back together with so many others.
+// fits reports whether a tree may join a transaction, given the number of dead letters in each.
 func fits(others, tree int) bool {
 	return others == 0 || others < restoreChunk && tree <= restoreChunk
 }
 
-// restoreTries bounds how often a restore begins anew because a tree moved between its look and its locks.
+// restoreTries bounds the tries of a restore whose trees change between the survey and the locks.
 const restoreTries = 10
 
-// errMoved: something died, or ended, between the look at a tree and the locks.
+// errMoved means that a job died or ended between the survey of its tree and the locks.
 var errMoved = errors.New("coppice: the tree moved while it was restored; try again")
 
-// moved says whether a restore should begin anew. Counters that do not fit may be those of a tree in which something died between
-// the look at it and the locks; when they do not fit again and again they are wrong.
+// moved reports whether a restore should start over. Counters may mismatch because a job died between the survey and
+// the locks; if the mismatch persists, they are wrong.
 func moved(err error, try int) bool {
 	return errors.Is(err, errMoved) && try < restoreTries || errors.Is(err, errCounters) && try < 3
 }
 
-// restoreOwn restores trees in a transaction of its own. If they moved, the entries are looked up again: they may be part of another tree.
+// restoreOwn restores trees in its own transaction. If they changed concurrently, it looks the entries up again, since
+// they may now belong to another tree.
 func (s *Store) restoreOwn(ctx context.Context, e restoreEntries, roots []int64, o RestoreOptions, by By) (out *Restored, err error) {
 	for try := 1; ; try++ {
 		err = s.atomicallyBy(ctx, actPlan, func(tx pgx.Tx) (err error) {
@@ -315,11 +317,11 @@ func (s *Store) restoreOwn(ctx context.Context, e restoreEntries, roots []int64,
 	}
 }
 
-// restoreTrees restores in one transaction what it can of some trees.
+// restoreTrees restores as much of the given trees as it can, in one transaction.
 func (s *Store) restoreTrees(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions, by By) (*Restored, error) {
 	e, added, err := s.together(ctx, tx, e, roots, o)
 	if err != nil {
-		return nil, joinedError{err} // even to list them may take too long
+		return nil, joinedError{err} // even listing the added entries may time out
 	}
 	out, err := s.restoreJoined(ctx, tx, e, added, roots, o, by)
 	if err != nil && len(added) > 0 {

@@ -12,17 +12,20 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// errCounters: a tree's counters are not what its rows say, so a restore would leave it worse.
+// errCounters means that a tree's counters do not match its rows, so a restore would add to the damage.
 var errCounters = errors.New("coppice: the counters of the tree do not fit its dead letters; run coppice doctor")
 
-// suspendedAgain makes a live finalizer, row p, wait again. If it had been made ready, its round begins anew, and if it runs its
-// claim is void and the attempt is given back.
+// suspendedAgain returns live finalizer p to waiting. If it had been made ready, its round restarts. If it is running,
+// its claim is voided and the attempt is not counted.
 const suspendedAgain = `state = 'waiting', worker_id = NULL, parked = false, checkpoint = p.round_checkpoint,
 	claim_seq = p.claim_seq + (p.state <> 'waiting')::integer, attempt = p.attempt - (p.state = 'running')::integer`
 
-// pickedSQL lists what comes back: seeds ($1 ids, $2 whether with all that is below, $3 how many children they get back if
-// not, $4 whether they are held), what is dead below some live jobs ($5 ids, $6 trees, $7 held), what is dead below all those, and
-// all that is dead in some trees ($8). By dead_jobs_pkey and dead_jobs_tree. tid is the version of the row that was seen.
+// pickedSQL lists the dead letters to restore, using dead_jobs_pkey and dead_jobs_tree. tid identifies the row version
+// that it saw. The list consists of:
+//   - seeds: $1 ids, $2 whether to include all dead descendants, $3 otherwise the number of children regained, $4
+//     whether held;
+//   - the dead descendants of live jobs: $5 ids, $6 trees, $7 whether held;
+//   - all dead letters of the trees $8.
 const pickedSQL = `picked AS (
 	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, s.whole, CASE WHEN s.whole THEN d.dead ELSE s.back END AS back, s.below_held
 	FROM (SELECT unnest($1::bigint[]), unnest($2::boolean[]), unnest($3::integer[]), unnest($4::boolean[])) AS s(id, whole, back, below_held)
@@ -44,24 +47,29 @@ const pickedSQL = `picked AS (
 	WHERE b.whole AND b.round > 0
 )`
 
-// pickedColumns are named one by one: the server fills in a NULL for every column of a * that nobody reads.
+// pickedColumns are listed explicitly, because with * the server fills in a NULL for every unused column.
 const pickedColumns = `ctid AS tid, id, root_id, parent_id, round, dead`
 
-// restoresSQL is the restores column of dead letter p once it is back.
+// restoresSQL is the value of the restores column after dead letter p is restored.
 var restoresSQL = `p.restores + (` + strings.ReplaceAll(diedItself, "d.", "p.") + `)::integer`
 
 // keysAnAudit bounds the dropped keys that one row of the audit names.
 const keysAnAudit = 1_000
 
-// restoreSQL moves what was picked back to the live table and lets live parents wait again. Everything that has dead
-// children, and every live parent, is locked, so a parent gets back exactly the children that it counts as dead.
-// It locks what it moves, by ascending id. All is to be undone if the answer says that a version was changed or removed since it was
-// seen, and so is not moved; that an entry ($18, of the trees $19, or 0) is not where it was, or has come back since, and died again ($21: its version, as it was); or that a parent is not among those that are
-// locked ($20). So rows of this width are read once, straight into the live table. Spans count from the statement: the transaction may be a caller's, and
-// has waited for locks.
+// restoreSQL moves the picked rows to jobs, locking them by ascending id, and returns live parents to waiting. Every
+// job with dead children and every live parent is already locked, so a parent regains exactly the children that it
+// counts as dead. Durations count from the start of the statement, because the transaction may be the caller's and has
+// waited for locks.
 //
-// gone answers the place of the version that it deleted, not of the one that was seen. Older minor versions of PostgreSQL, such as
-// 14.5, delete the newer version of a row that they waited for; this statement cannot see that one, so it counts as not moved.
+// It validates after moving, so that these wide rows are read only once. The caller must roll back if the result shows
+// that:
+//   - a row was changed or deleted after it was seen, and so was not moved;
+//   - an entry ($18) has left its tree ($19; 0 for any), or was restored and died again ($21: its expected version); or
+//   - a parent is not among the locked ones ($20).
+//
+// gone returns the ctid of the version it deleted, not of the one that was seen. Older minor versions of PostgreSQL,
+// such as 14.5, delete the newer version of a row they waited for. This statement cannot see that version, so the row
+// counts as not moved.
 var restoreSQL = `WITH RECURSIVE ` + pickedSQL + `, ordered AS MATERIALIZED (
 	SELECT tid, back, below_held, $12::bigint AS spread_us FROM below ORDER BY id
 ), gone AS (
@@ -81,7 +89,7 @@ var restoreSQL = `WITH RECURSIVE ` + pickedSQL + `, ordered AS MATERIALIZED (
 	"priority":   `coalesce($13::smallint, p.priority)`,
 	"held":       `g.below_held`,
 	"hold_below": `g.below_held`,
-	"effect":     `CASE WHEN $17::boolean THEN p.effect END`, // for an edit that says what came of it
+	"effect":     `CASE WHEN $17::boolean THEN p.effect END`, // kept for an edit that resolves the step
 }) + `, $22::boolean, CASE WHEN NOT open THEN 'waiting' WHEN g.delay_us > 0 THEN 'scheduled' ELSE 'ready' END
 	FROM gone g JOIN {s}.dead_jobs p ON p.ctid = g.tid
 	CROSS JOIN LATERAL (SELECT -g.back AS n, -g.back AS dead) m
@@ -114,11 +122,11 @@ UNION ALL SELECT 5, 0, (SELECT count(*) FROM ordered) - (SELECT count(*) FROM re
 		) AS e(id, root, seq)
 		WHERE (SELECT e.root IN (0, d.root_id) AND d.claim_seq = e.seq FROM {s}.dead_jobs d WHERE d.id = e.id) IS NOT TRUE), 0, 0, 0, NULL`
 
-// restoreSpreadSQL is restoreSQL for a spread: each of what comes back has its share of $12, in the order of the ids.
+// restoreSpreadSQL is restoreSQL with a spread: each job is delayed by its share of $12, in id order.
 var restoreSpreadSQL = strings.Replace(restoreSQL, `$12::bigint AS spread_us FROM below`,
 	`(row_number() OVER (ORDER BY id) - 1) * $12::bigint / count(*) OVER () AS spread_us FROM below`, 1)
 
-// cameBack is what a restore did in one queue of a tree, for its audit.
+// cameBack is the audit detail of a restore, for one queue of one tree.
 type cameBack struct {
 	queue string
 
@@ -139,25 +147,25 @@ func (o *RestoreOptions) cameBack(queue string, jobs, finalizers, keys int) came
 	}
 }
 
-// bringBack moves what was decided on, writes the audit, and leaves marks where a claim became void.
+// bringBack moves the chosen dead letters, writes the audit, and writes marks for voided claims.
 func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEntries, o RestoreOptions, by By, out *Restored) error {
 	args, takers := look.pick()
 	back := make([]int32, len(takers))
 	ids := make([]int64, len(takers))
-	got := 0 // children that somebody takes back
+	got := 0 // children that parents regain
 	for i, p := range takers {
 		ids[i], back[i] = p.id, int32(p.dead)
 		got += p.dead
 	}
 	args = append(args, ids, back, o.Delay.Microseconds(), o.Spread.Microseconds(), o.priority(), by.Actor, orNull(by.Reason), orNull(o.bulk), o.edit != nil && o.edit.StepDone != "")
-	var entries, of []int64 // those that were gone through one by one are known to be there
+	var entries, of []int64 // to verify; entries already checked individually are known to exist
 	switch {
 	case look.intact:
 		entries, of = e.within(look.chosen)
-	case o.bulk != 0: // which takes nothing that has died since it began
+	case o.bulk != 0: // a bulk must not restore jobs that died after it started
 		entries, of = e.within(e.roots)
-		clear(of) // a detached one is a tree of its own by now
-	default: // nobody has looked below single jobs
+		clear(of) // a detached entry has its own tree by now
+	default: // single jobs were not checked for children
 		entries = slices.DeleteFunc(slices.Clone(look.chosen), func(root int64) bool { return !e.at[root].alone })
 		of = entries
 	}
@@ -191,7 +199,7 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 				got += taken
 			case 2:
 				children = n
-				if finalizers != 0 { // here: parents that nobody locked
+				if finalizers != 0 { // in this row, the number of unlocked parents
 					return errMoved
 				}
 			case 3:
@@ -240,13 +248,13 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 		return err
 	}
 	left := look.chosen
-	if o.bulk != 0 { // it takes a large tree in many steps, and asks of new ones only
+	if o.bulk != 0 { // a bulk restores a large tree in many steps, so count only new trees
 		left = slices.DeleteFunc(slices.Clone(left), func(root int64) bool { return !look.detached[root] })
 	}
 	return s.countLeft(ctx, tx, look, left, out)
 }
 
-// pick gives the parameters of pickedSQL, and the live jobs that take children back.
+// pick returns the parameters of pickedSQL and the live jobs that regain children.
 func (look *survey) pick() ([]any, []*liveParent) {
 	takers := look.takers()
 	var seeds, below, roots, all []int64
@@ -268,7 +276,7 @@ func (look *survey) pick() ([]any, []*liveParent) {
 			alive[p.root] = true
 		}
 		for _, root := range look.chosen {
-			// Below a dead root all is dead, but for what is below a live job: it need not be climbed through.
+			// With a dead root and no live parents, take the whole tree without traversing it.
 			if look.intact && look.inner[root] && !alive[root] {
 				all = append(all, root)
 				continue
@@ -282,7 +290,8 @@ func (look *survey) pick() ([]any, []*liveParent) {
 	return []any{seeds, whole, back, held, below, roots, belowHeld, all}, takers
 }
 
-// heldPaths says of a job whether it, if it lives, or else the live job above it holds what is added below.
+// heldPaths returns a function that reports whether jobs added under a given job must be held, as determined by that
+// job if it is live, or else by its nearest live ancestor.
 func (look *survey) heldPaths() func(int64) bool {
 	return func(id int64) bool {
 		d, dead := look.dead[id]
@@ -294,7 +303,7 @@ func (look *survey) heldPaths() func(int64) bool {
 	}
 }
 
-// suspend counts a live finalizer that waits again, once.
+// suspend counts a live finalizer that returns to waiting. Each is counted only once.
 func (look *survey) suspend(p *liveParent, out *Restored) {
 	if p.waits {
 		return
@@ -307,11 +316,12 @@ func (look *survey) suspend(p *liveParent, out *Restored) {
 	}
 }
 
-// noteRestored writes the audit: a row for each tree and queue. Small trees are mostly alike, so each distinct detail is sent and parsed once.
+// noteRestored writes the audit: a row for each tree and queue. Small trees are mostly alike, so each distinct detail
+// is sent and parsed once.
 func (s *Store) noteRestored(ctx context.Context, tx Tx, look *survey, trees map[int64][]cameBack, by By) error {
 	roots, entries, which := make([]int64, 0, len(trees)), make([]int64, 0, len(trees)), make([]int32, 0, len(trees))
 	var queues, details []string
-	numbers := map[cameBack]int32{} // in queues and details, from 1
+	numbers := map[cameBack]int32{} // 1-based indexes into queues and details
 	for _, root := range look.chosen {
 		for _, did := range trees[root] {
 			n, known := numbers[did]
@@ -333,8 +343,9 @@ func (s *Store) noteRestored(ctx context.Context, tx Tx, look *survey, trees map
 		roots, entries, which, queues, details, by.Actor, orNull(by.Reason))
 }
 
-// markAgain leaves marks for the groups and limits of finalizers that wait again: they have left them. One that was ready, or scheduled, stood in
-// the line of its group too. Where one ran, its queue is looked at all the same: if that is limited, it has room now.
+// markAgain writes marks for the groups and limits of finalizers that returned to waiting. Ready and scheduled
+// finalizers also had a position in their group. The queue of a running finalizer is woken even without keys, because a
+// limited queue now has free capacity.
 func (s *Store) markAgain(ctx context.Context, tx Tx, look *survey, out *Restored) error {
 	if out.Again == 0 {
 		return nil
@@ -358,7 +369,7 @@ func (s *Store) markAgain(ctx context.Context, tx Tx, look *survey, out *Restore
 	return nil
 }
 
-// countLeft counts what stays dead in trees, by dead_jobs_tree.
+// countLeft counts the dead letters that remain in the trees, using dead_jobs_tree.
 func (s *Store) countLeft(ctx context.Context, tx Tx, look *survey, roots []int64, out *Restored) error {
 	if len(roots) == 0 {
 		return nil

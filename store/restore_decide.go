@@ -7,16 +7,16 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// onlyPaths is what a narrowed restore brings back beside what is below the entries.
+// onlyPaths describes the jobs covered by a restore with Only.
 type onlyPaths struct {
-	whole map[int64]bool // entries: with all that is dead below them
-	back  map[int64]int  // of ancestors, dead, live or reopened: how many children they get back
+	whole map[int64]bool // entries, restored with all their dead descendants
+	back  map[int64]int  // number of children regained by each dead, live or reopened ancestor
 }
 
-// decide says of every entry whether it comes back, and how. It goes by what is locked.
+// decide determines whether and how each entry is restored, based on the locked rows.
 func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) error {
 	for _, id := range e.closing {
-		if _, dead := look.dead[id]; dead || look.past[id] != nil { // it refuses no longer, so more may have to join
+		if _, dead := look.dead[id]; dead || look.past[id] != nil { // no longer closing: more entries may have to join
 			return errMoved
 		}
 	}
@@ -25,7 +25,7 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 	if o.Only {
 		look.only = &onlyPaths{whole: map[int64]bool{}, back: map[int64]int{}}
 	}
-	if look.intact { // everything comes back
+	if look.intact { // everything is restored
 		look.chosen = slices.Clone(roots)
 		for _, root := range roots {
 			look.first[root] = e.of[root][0]
@@ -37,14 +37,14 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 		path     []ancestor
 	}
 	var back []accepted
-	fresh := map[int64]bool{} // trees of which an entry comes back that did not die again and again
+	fresh := map[int64]bool{} // trees with a restorable entry that has not died too often
 	for _, root := range roots {
 		for _, id := range e.of[root] {
 			switch d, dead := look.dead[id]; {
 			case !dead:
 				look.vanished = append(look.vanished, id)
 				continue
-			case d.root != root: // it was detached meanwhile, or what is above it was
+			case d.root != root: // it or an ancestor was detached meanwhile
 				return errMoved
 			}
 			path, refusal, err := look.path(id, o)
@@ -64,7 +64,7 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 		}
 	}
 	for _, a := range back {
-		if !fresh[a.root] { // what was to bring it back does not come
+		if !fresh[a.root] { // the entry that it would have accompanied is not restored
 			look.refused = append(look.refused, e.refusedOften(a.id))
 			continue
 		}
@@ -80,7 +80,7 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 	return nil
 }
 
-// ancestor is one step on the way up from an entry.
+// ancestor is one node on the path up from an entry.
 type ancestor struct {
 	id    int64
 	where ancestorIs
@@ -91,17 +91,17 @@ type ancestorIs uint8
 const (
 	isDead ancestorIs = iota
 	isReopened
-	isDetached // dead, and the end of the way
-	isLive     // the end of the way
+	isDetached // dead; ends the path
+	isLive     // ends the path
 )
 
-// path climbs from an entry to the root, or to a live job. Whatever it goes by is locked, or it says errMoved.
+// path climbs from an entry to the root or a live job. It returns errMoved if an ancestor on the way is not locked.
 func (look *survey) path(id int64, o RestoreOptions) ([]ancestor, *Refusal, error) {
 	path := []ancestor{{id, isDead}}
 	refuse := func(because RefusedBecause, ancestor int64) ([]ancestor, *Refusal, error) {
 		return nil, &Refusal{ID: tree.ID(id), Because: because, Ancestor: tree.ID(ancestor)}, nil
 	}
-	top := 0 // of the path: the orphan that could be detached
+	top := 0 // length of the path up to the orphan that could be detached
 	for at := id; ; {
 		parent := look.dead[at].parent
 		if past := look.past[at]; past != nil {
@@ -151,7 +151,7 @@ func (look *survey) path(id int64, o RestoreOptions) ([]ancestor, *Refusal, erro
 	}
 }
 
-// refuses says why an ancestor that has ended cannot take children back; "": it can.
+// refuses returns the reason why an ended ancestor cannot regain children, or "" if it can.
 func (p *ended) refuses(o RestoreOptions) RefusedBecause {
 	switch {
 	case p.state == tree.Cancelled:
@@ -168,7 +168,7 @@ func (p *ended) refuses(o RestoreOptions) RefusedBecause {
 	return ""
 }
 
-// take notes what comes back with an entry.
+// take records the jobs that are restored with an entry.
 func (look *survey) take(id int64, path []ancestor) {
 	for _, a := range path {
 		switch a.where {
@@ -187,10 +187,10 @@ func (look *survey) take(id int64, path []ancestor) {
 	}
 }
 
-// countPaths counts, for every ancestor on the paths, its children on them. What is below another entry comes back with that
-// one.
+// countPaths counts, for every ancestor on the paths, its children on those paths. Descendants of another entry are
+// excluded, since they are restored with it.
 func (look *survey) countPaths() {
-	below := func(id int64) bool { // an entry that is whole is above it
+	below := func(id int64) bool { // whether an ancestor is in only.whole
 		for d, dead := look.dead[id]; dead; d, dead = look.dead[d.parent] {
 			if look.only.whole[d.parent] {
 				return true
@@ -222,7 +222,7 @@ func (look *survey) countPaths() {
 	}
 }
 
-// takers are the live jobs that take dead children back, ascending, and with them those that are reopened, or will be.
+// takers returns the jobs that regain dead children, by ascending id: live jobs and those that are or will be reopened.
 func (look *survey) takers() []*liveParent {
 	if len(look.live)+len(look.reopened) == 0 {
 		return nil

@@ -11,21 +11,21 @@ import (
 // restoreEntries are dead letters to restore, by tree.
 type restoreEntries struct {
 	roots []int64           // in the order of their first entries
-	of    map[int64][]int64 // the entries of each, in order
-	size  map[int64]int     // how many dead letters each branched tree has; at most restoreChunk and one
-	place map[int64]int     // of entries and refusals: their order
+	of    map[int64][]int64 // each tree's entries, in order
+	size  map[int64]int     // dead letters per branched tree, capped at restoreChunk+1
+	place map[int64]int     // request order of entries and refusals
 	at    map[int64]entryPlace
-	weary map[int64]int64 // of trees with entries that were stopped: a dead letter that died again and again
+	weary map[int64]int64 // per tree with stopped entries, a dead letter that died too often
 
 	closing []int64 // ancestors below which [Store.together] added nothing, because they were closing
 }
 
-// inOrder puts refusals into the order in which their entries were asked for.
+// inOrder sorts refusals into request order.
 func (e *restoreEntries) inOrder(refused []Refusal) {
 	slices.SortStableFunc(refused, func(a, b Refusal) int { return e.place[int64(a.ID)] - e.place[int64(b.ID)] })
 }
 
-// within gives the entries of trees, and the tree of each.
+// within returns the entries of the given trees, and the tree of each entry.
 func (e *restoreEntries) within(roots []int64) (entries, of []int64) {
 	entries, of = make([]int64, 0, len(roots)), make([]int64, 0, len(roots))
 	for _, root := range roots {
@@ -36,7 +36,7 @@ func (e *restoreEntries) within(roots []int64) (entries, of []int64) {
 	return entries, of
 }
 
-// among gives those of some trees, and of their entries, that are to stay.
+// among filters the given trees' entries with stays. It returns the trees that have entries left, and those entries.
 func (e *restoreEntries) among(roots []int64, stays func(id int64) bool) (left []int64, of map[int64][]int64) {
 	of = make(map[int64][]int64, len(roots))
 	for _, root := range roots {
@@ -61,8 +61,8 @@ func (e *restoreEntries) idsWithin(roots []int64) (ids []tree.ID) {
 	return ids
 }
 
-// entryPlace is the tree of an entry, its version, which rises whenever it comes back, and how often it has come back and died again; -1: it did not die
-// itself, but was stopped with others.
+// entryPlace holds an entry's tree, its version, which increases with every restore, and how often it was restored and
+// died again. restores is -1 if the entry did not fail itself but was stopped along with other jobs.
 type entryPlace struct {
 	root     int64
 	seq      int64
@@ -87,8 +87,8 @@ func scanPlaces(each func(id int64, at entryPlace)) func(scanner) error {
 	}
 }
 
-// branched leaves out the trees that are a single job: there is nothing to look up about them. restoreSQL checks
-// their versions, so it notices one that has come back and got children meanwhile.
+// branched omits single-job trees, which need no further lookups. restoreSQL checks their versions, so it detects one
+// that has been restored and gained children meanwhile.
 func (e *restoreEntries) branched(roots []int64) []int64 {
 	return slices.DeleteFunc(slices.Clone(roots), func(root int64) bool { return e.at[root].alone })
 }
@@ -99,14 +99,15 @@ func (e *restoreEntries) allSingle(roots []int64) bool {
 }
 
 const (
-	// diedItself says of dead letter d that nobody sent it there, and that it was not stopped with others.
+	// diedItself is true if dead letter d was neither dead-lettered manually nor stopped along with other jobs.
 	diedItself = `d.reason NOT IN ('by_hand', 'fail_fast') AND (d.reason <> 'never_sealed' OR NOT d.sealed)`
-	// placeColumns are those of an entryPlace, of dead letter d. What somebody sent there has not died.
+	// placeColumns select the entryPlace of dead letter d. Manual dead-lettering does not count as dying again.
 	placeColumns = `d.root_id, d.claim_seq, CASE WHEN d.reason = 'by_hand' THEN 0 WHEN NOT (` + diedItself + `) THEN -1 ELSE d.restores END,
 		d.round = 0 AND d.parent_id IS NULL`
 )
 
-// restorable looks the entries up, unless their places are known. Refused are those that are no dead letters, and those that died too often.
+// restorable looks up the entries, unless places is given. It refuses those that are not dead letters or have died too
+// often.
 func (s *Store) restorable(ctx context.Context, tx Tx, ids []tree.ID, places []entryPlace, o RestoreOptions, by By, out *Restored) (restoreEntries, error) {
 	e := restoreEntries{of: make(map[int64][]int64, len(ids)), place: make(map[int64]int, len(ids)), at: make(map[int64]entryPlace, len(ids))}
 	out.Refused = nil
@@ -164,7 +165,7 @@ func (s *Store) restorable(ctx context.Context, tx Tx, ids []tree.ID, places []e
 // weight is how much of a transaction's restoreChunk a tree takes.
 func (e *restoreEntries) weight(root int64) int { return max(e.size[root], 1) }
 
-// sizes counts the dead letters of trees, no further than limit.
+// sizes counts each tree's dead letters, up to limit.
 func (s *Store) sizes(ctx context.Context, tx Tx, roots []int64, limit int32) (map[int64]int, error) {
 	size := make(map[int64]int, len(roots))
 	if len(roots) == 0 {
@@ -181,7 +182,8 @@ func (s *Store) sizes(ctx context.Context, tx Tx, roots []int64, limit int32) (m
 	})
 }
 
-// weary finds, in the trees of entries that were stopped with others, what died again and again: it would come back with them, and stop them again.
+// weary finds a job that died too often in each tree that has stopped entries. Such a job would be restored with those
+// entries and stop them again.
 func (s *Store) weary(ctx context.Context, tx Tx, e *restoreEntries) (map[int64]int64, error) {
 	roots := slices.DeleteFunc(slices.Clone(e.roots), func(root int64) bool {
 		return !slices.ContainsFunc(e.of[root], func(id int64) bool { return e.at[id].restores < 0 })
@@ -200,7 +202,7 @@ func (s *Store) weary(ctx context.Context, tx Tx, e *restoreEntries) (map[int64]
 	})
 }
 
-// often says whether an entry died again and again, or was stopped with one that did.
+// often reports whether an entry died too often, or was stopped along with a job that did.
 func (e *restoreEntries) often(id int64) bool {
 	at := e.at[id]
 	return at.restores >= MaxRestores || at.restores < 0 && e.weary[at.root] != 0
@@ -214,8 +216,8 @@ func (e *restoreEntries) refusedOften(id int64) Refusal {
 	return r
 }
 
-// refuseOften leaves out entries that died again and again. Those of a whole tree stay if one of them did not, for they come back with it, if
-// that does: [survey.decide] sees to it.
+// refuseOften removes entries that died too often. In a whole-tree restore it keeps them if the tree has another entry,
+// since they are restored with that entry if [survey.decide] accepts it.
 func (e *restoreEntries) refuseOften(only bool) (refused []Refusal) {
 	e.roots = slices.DeleteFunc(e.roots, func(root int64) bool {
 		if !slices.ContainsFunc(e.of[root], e.often) {
@@ -240,7 +242,7 @@ const (
 	// entriesSQL reads by dead_jobs_pkey, without locks.
 	entriesSQL = `SELECT d.id, ` + placeColumns + ` FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
-	// sizesSQL counts by dead_jobs_tree, without locks, no further than it matters to what shares a transaction.
+	// sizesSQL counts using dead_jobs_tree, without locks, and only as far as needed to batch trees.
 	sizesSQL = `SELECT u.root, (SELECT count(*) FROM (SELECT FROM {s}.dead_jobs d WHERE d.root_id = u.root LIMIT $2::integer) d)
 		FROM unnest($1::bigint[]) AS u(root)`
 )

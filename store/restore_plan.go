@@ -14,37 +14,37 @@ import (
 
 // Bounds of what a plan shows.
 const (
-	planSample   = 10  // dead letters that would come back
+	planSample   = 10  // dead letters that would be restored
 	planKeys     = 100 // dedup keys that newer jobs hold
 	plannedSteps = 10  // dead letters that died in the middle of a once-only step
 )
 
-// RestorePlan is what a restore would do now. Its numbers are those of [Restored]; nothing was written or locked, so what
-// moves meanwhile may make them differ.
+// RestorePlan describes what a restore would do now, with the same counts as [Restored]. Planning writes and locks
+// nothing, so concurrent changes may make the actual counts differ.
 type RestorePlan struct {
 	Restored
-	// Sample are some of the dead letters that would come back, those with the lowest ids.
+	// Sample lists the lowest ids among the dead letters that would be restored.
 	Sample []tree.ID `json:"sample"`
-	// HeldKeys are dedup keys that would be dropped and that newer live jobs hold: both jobs would run. At most 100 of them;
-	// KeysHeld is how many there are.
+	// HeldKeys lists up to 100 dedup keys that would be dropped and that newer live jobs hold, so both jobs would run.
+	// KeysHeld is their total number.
 	HeldKeys []HeldKey `json:"held_keys"`
 	KeysHeld int       `json:"keys_held"`
-	// KeysShared counts the dead letters that would come back and had a dedup key that others of them had too, such as those of a job that died
-	// each hour: all of them would run, side by side.
+	// KeysShared counts the dead letters to be restored that had the same dedup key as another of them, such as those
+	// of an hourly job that kept dying. They would all run concurrently.
 	KeysShared int `json:"keys_shared"`
-	// HalfDone are dead letters that would come back and that died in the middle of a step that must not be repeated: it would be, unless
-	// an edit says that it was done. At most 10 of them; InFlight is how many there are, of all that match a filter.
+	// HalfDone lists up to 10 dead letters to be restored that died during a once-only step. The step would be repeated
+	// unless an edit marks it as done. InFlight is their total number; with a filter, it covers all matches.
 	HalfDone []HalfDone `json:"half_done"`
 	InFlight int        `json:"in_flight"`
-	// Groups is how many groups have live jobs that would wait for what Delay or Spread puts off: what comes back keeps its place in the line, which is
-	// by id.
+	// Groups counts the groups whose live jobs would wait for jobs postponed by Delay or Spread. A restored job keeps
+	// its position in its group, which is ordered by id.
 	Groups int `json:"groups"`
 }
 
-// HalfDone is a dead letter that died in the middle of a once-only step, or of several.
+// HalfDone is a dead letter that died during one or more once-only steps.
 type HalfDone struct {
 	ID   tree.ID `json:"id"`
-	Step string  `json:"step"` // their names, with tree.StepSeparator between them
+	Step string  `json:"step"` // the steps' names, joined by tree.StepSeparator
 }
 
 // HeldKey is a dedup key that a dead letter once held, and the live job that holds it now.
@@ -54,8 +54,8 @@ type HeldKey struct {
 	By  tree.ID `json:"by"`
 }
 
-// planSQL counts what pickedSQL picks, by dead_jobs_pkey and dead_jobs_tree, jobs_dedup, and jobs_group. $9 are the parents of ancestors that would be
-// reopened, and waited for; $10 says whether it is put off. No locks.
+// planSQL counts the rows of pickedSQL, using dead_jobs_pkey, dead_jobs_tree, jobs_dedup and jobs_group. $9 lists the
+// parents that would wait for a reopened child, and $10 is whether jobs are postponed. It takes no locks.
 var planSQL = `WITH RECURSIVE ` + pickedSQL + `, all_of AS MATERIALIZED (
 	SELECT p.id, p.root_id, p.round, p.dropped_key, p.effect, p.round = 0 OR (p.sealed AND ` + pendingAfter + ` = 0 AND ` + tolerated + ` AND p.id <> ALL ($9::bigint[])) AS open, h.id AS by,
 		CASE WHEN $10::boolean AND (SELECT true FROM {s}.jobs g
@@ -73,8 +73,8 @@ UNION ALL SELECT 5, coalesce(sum(n), 0)::bigint, 0, 0, 0, 0, NULL FROM (
 	SELECT count(*) AS n FROM all_of WHERE dropped_key IS NOT NULL GROUP BY dropped_key HAVING count(*) > 1) shared
 UNION ALL SELECT 6, 0, count(DISTINCT ahead), 0, 0, 0, NULL FROM all_of WHERE open AND ahead IS NOT NULL`
 
-// PlanRestore says what [Store.Restore] of these dead letters would do now, and writes nothing. It reads all that would come
-// back; it takes no locks.
+// PlanRestore reports what [Store.Restore] would do with these dead letters now. It reads every row that would be
+// restored, but writes nothing and takes no locks.
 func (s *Store) PlanRestore(ctx context.Context, ids []tree.ID, o RestoreOptions) (*RestorePlan, error) {
 	out := &RestorePlan{}
 	err := s.inSnapshot(ctx, func(tx pgx.Tx) error {
@@ -89,9 +89,9 @@ func (s *Store) PlanRestore(ctx context.Context, ids []tree.ID, o RestoreOptions
 	return out, nil
 }
 
-// PlanMatching says what a restore of the oldest [MaxRestoreEntries] dead letters that match a filter would do now, and how many match in
-// all, of one snapshot. Errors: [ErrAll], [ErrBadFilter]. It writes nothing and takes no locks. The count costs what [Store.CountDead]
-// does.
+// PlanMatching plans a restore of the oldest [MaxRestoreEntries] dead letters that match f, and counts all matches in
+// the same snapshot. It writes nothing and takes no locks. The count costs as much as [Store.CountDead]. Errors:
+// [ErrAll], [ErrBadFilter].
 func (s *Store) PlanMatching(ctx context.Context, f DeadFilter, o RestoreOptions) (plan *RestorePlan, matched int64, err error) {
 	if f.IsZero() {
 		return nil, 0, ErrAll
@@ -144,10 +144,11 @@ func (s *Store) planMatching(ctx context.Context, tx pgx.Tx, f DeadFilter, o Res
 	return matched, s.planSteps(ctx, tx, &f, plan)
 }
 
-// planSteps counts, and lists the first, of all that match a filter and died in the middle of a once-only step, however many others there are: by
-// dead_jobs_effect. A retry of all that matches repeats those steps, and whoever is asked has to know.
+// planSteps counts all matches of f that died during a once-only step and lists the first few. It uses
+// dead_jobs_effect, so the number of other matches does not matter. Retrying all matches repeats these steps, which the
+// user must know before confirming.
 func (s *Store) planSteps(ctx context.Context, tx pgx.Tx, f *DeadFilter, plan *RestorePlan) error {
-	// In the order of that index, so that the planner does not go through a queue, or all there is, to find a few.
+	// Order by that index, so that the planner does not scan a queue or the whole table for a few rows.
 	few := sq.Select("*").From("{s}.dead_jobs").Where("effect IS NOT NULL").OrderBy("root_id").Offset(0)
 	rest := *f
 	rest.RootID = 0
@@ -170,7 +171,7 @@ func (s *Store) planSteps(ctx context.Context, tx pgx.Tx, f *DeadFilter, plan *R
 	})
 }
 
-// planRestore plans in a snapshot. places are those of the ids; nil: they are not known.
+// planRestore plans a restore within a snapshot. places corresponds to ids, or is nil if not known.
 func (s *Store) planRestore(ctx context.Context, tx Tx, ids []tree.ID, places []entryPlace, o RestoreOptions, out *RestorePlan) error {
 	e, err := s.restorable(ctx, tx, ids, places, o, By{Actor: "plan"}, &out.Restored)
 	if err != nil || len(e.roots) == 0 {
@@ -211,7 +212,7 @@ func (s *Store) planRestore(ctx context.Context, tx Tx, ids []tree.ID, places []
 		return scanAll(rows, func() error {
 			var what, waiting, keys, held int
 			var id, n int64
-			var key *string // or the step
+			var key *string // a dedup key or a step name
 			if err := rows.Scan(&what, &id, &n, &waiting, &keys, &held, &key); err != nil {
 				return err
 			}
@@ -256,7 +257,7 @@ func (s *Store) planRestore(ctx context.Context, tx Tx, ids []tree.ID, places []
 				var top int64
 				var n int
 				err := rows.Scan(&top, &n)
-				if !slices.Contains(look.chosen, look.dead[top].root) { // or they are counted with that tree
+				if !slices.Contains(look.chosen, look.dead[top].root) { // otherwise already counted with that tree
 					out.Left += n
 				}
 				return err
@@ -270,8 +271,8 @@ func (s *Store) planRestore(ctx context.Context, tx Tx, ids []tree.ID, places []
 	return nil
 }
 
-// planReopened counts the dedup keys that ancestors had which would be reopened, and lists those that newer jobs hold, by history_id and
-// jobs_dedup.
+// planReopened counts the dedup keys of the ancestors that would be reopened and lists those held by newer jobs, using
+// history_id and jobs_dedup.
 func (s *Store) planReopened(ctx context.Context, tx Tx, ids []int64, out *RestorePlan) error {
 	if len(ids) == 0 {
 		return nil

@@ -8,47 +8,50 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// RefusedBecause says why a dead letter cannot come back. A word keeps its meaning.
+// RefusedBecause is the reason why a dead letter cannot be restored. Existing values never change their meaning.
 type RefusedBecause string
 
-// The reasons.
+// Reasons for a refusal.
 const (
-	// RefusedNotDead: it is not in the dead-letter queue. It lives, has ended, was deleted, or never was.
+	// RefusedNotDead means that the job is not a dead letter: it is live, has ended, was deleted or never existed.
 	RefusedNotDead RefusedBecause = "not_dead"
-	// RefusedOrphan: its parent has completed, and would not take it back; it can be reopened, or detached.
+	// RefusedOrphan means that the parent has completed. The parent can be reopened, or the entry detached.
 	RefusedOrphan RefusedBecause = "orphan"
-	// RefusedCancelled: its parent was cancelled; it can be detached.
+	// RefusedCancelled means that the parent was cancelled. The entry can be detached.
 	RefusedCancelled RefusedBecause = "parent_cancelled"
-	// RefusedGone: nothing is known of its parent any more: it was deleted, or its history was not kept; it can be detached.
+	// RefusedGone means that the parent was deleted or its history was not kept. The entry can be detached.
 	RefusedGone RefusedBecause = "parent_gone"
-	// RefusedResultsGone: its parent has completed, and cannot be reopened, for the history of children of it is gone.
+	// RefusedResultsGone means that the completed parent cannot be reopened because the history of some of its children
+	// is gone.
 	RefusedResultsGone RefusedBecause = "results_gone"
-	// RefusedHalfDone: its parent has completed, and is not reopened, for it ended in the middle of a step that must not be repeated; it can be
-	// detached.
+	// RefusedHalfDone means that the parent cannot be reopened because it completed with a once-only step in flight.
+	// The entry can be detached.
 	RefusedHalfDone RefusedBecause = "half_done"
-	// RefusedClosing: an ancestor is being cancelled or stopped. When that has ended it may be tried again.
+	// RefusedClosing means that an ancestor is being cancelled or stopped. Try again after it has ended.
 	RefusedClosing RefusedBecause = "closing"
-	// RefusedBusy: its parent runs, in the middle of a step that must not be repeated. When that has ended it may be tried again.
+	// RefusedBusy means that the parent is running a once-only step. Try again after the step.
 	RefusedBusy RefusedBecause = "busy"
-	// RefusedInFlight: another dead letter would come back with it that died in the middle of a step that must not be repeated. It comes back if
-	// it is named too.
+	// RefusedInFlight means that the restore would include another dead letter that died during a once-only step. Name
+	// both to restore them.
 	RefusedInFlight RefusedBecause = "in_flight"
-	// RefusedOften: it has come back MaxRestores times, and died again each time, or was stopped with one that did. It comes back with
-	// RestoreOptions.Again, after an edit of what died, or with another dead letter of its tree.
+	// RefusedOften means that the entry died again after each of MaxRestores restores, or was stopped along with a job
+	// that did. It can be restored with RestoreOptions.Again, after an edit of the job that died, or along with another
+	// dead letter of its tree.
 	RefusedOften RefusedBecause = "died_often"
 )
 
-// Refusal is one entry that does not come back.
+// Refusal describes an entry that was refused.
 type Refusal struct {
 	ID      tree.ID        `json:"id"`
 	Because RefusedBecause `json:"because"`
-	// Ancestor is the one that keeps it, or, for RefusedInFlight and RefusedOften, the other dead letter; zero: none.
+	// Ancestor is the ancestor that caused the refusal or, for RefusedInFlight and RefusedOften, the other dead letter.
+	// Zero means none.
 	Ancestor tree.ID `json:"ancestor,omitempty"`
-	// State of the entry, if it is no dead letter; "": there is no such job, or nothing is known of it any more.
+	// State is the entry's state if it is not a dead letter. It is empty if there is no record of the job.
 	State tree.State `json:"state,omitempty"`
 }
 
-// String says it in a sentence, with what can be done.
+// String describes the refusal and possible remedies in one sentence.
 func (r Refusal) String() string {
 	switch r.Because {
 	case RefusedNotDead:
@@ -88,7 +91,7 @@ func (r Refusal) String() string {
 	return fmt.Sprintf("dead letter %d: %s", r.ID, r.Because)
 }
 
-// refuseMissing says where jobs are that are no dead letters: by jobs_pkey and history_id.
+// refuseMissing returns refusals for jobs that are not dead letters, with their states (jobs_pkey, history_id).
 func (s *Store) refuseMissing(ctx context.Context, tx Tx, ids []int64) ([]Refusal, error) {
 	if len(ids) == 0 {
 		return nil, nil
@@ -112,8 +115,8 @@ func (s *Store) refuseMissing(ctx context.Context, tx Tx, ids []int64) ([]Refusa
 	return out, err
 }
 
-// Lasting leaves out the refusals of what is dead no more: of an act on all that matches, those came back or went with another
-// entry of it.
+// Lasting removes the refusals of jobs that are no longer dead. In an operation on all matches of a filter, these were
+// restored or deleted along with another entry.
 func Lasting(refused []Refusal) []Refusal {
 	return slices.DeleteFunc(refused, func(r Refusal) bool { return r.Because == RefusedNotDead })
 }

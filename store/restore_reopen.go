@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// liveBelowSQL lists live jobs below dead letters, through dead ones, by dead_jobs_pkey, dead_jobs_tree and jobs_tree.
+	// liveBelowSQL lists the live descendants of dead letters, passing through dead ones. It uses dead_jobs_pkey,
+	// dead_jobs_tree and jobs_tree.
 	liveBelowSQL = `WITH RECURSIVE below AS (
 			SELECT d.id, d.root_id, false AS live FROM unnest($1::bigint[]) AS u(id)
 			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
@@ -16,7 +17,7 @@ const (
 				UNION ALL
 				SELECT j.id, j.root_id, true FROM {s}.jobs j WHERE j.root_id = b.root_id AND j.parent_id = b.id) c
 		) SELECT id FROM below WHERE live`
-	// belowOrphansSQL lists orphans ($1) and all that is below them in any table, down to the next of these orphans: by
+	// belowOrphansSQL lists orphans ($1) and their descendants in any table, stopping at other orphans in $1. It uses
 	// dead_jobs_pkey, dead_jobs_tree, jobs_tree and history_tree.
 	belowOrphansSQL = `below AS (
 			SELECT d.id, d.root_id, d.id AS top, 'd' AS place FROM unnest($1::bigint[]) AS u(id)
@@ -30,11 +31,11 @@ const (
 				UNION ALL
 				SELECT h.id, h.root_id, 'h' FROM {s}.history h WHERE h.root_id = b.root_id AND h.parent_id = b.id) c
 		)`
-	// countDetachedSQL counts the dead letters that would be of each orphan's tree.
+	// countDetachedSQL counts the dead letters that each orphan's new tree would contain.
 	countDetachedSQL = `WITH RECURSIVE ` + belowOrphansSQL + ` SELECT top, count(*) FROM below WHERE place = 'd' GROUP BY top`
-	// detachSQL gives orphans, and all that is below them in any table, a tree of their own: the orphan's. It locks dead letters
-	// by ascending id; live ones are locked already. By the primary keys, dead_jobs_tree, jobs_tree, history_tree and history_id,
-	// and job_errors_job.
+	// detachSQL makes each orphan the root of a new tree containing its descendants in any table. It locks dead letters
+	// by ascending id; live jobs are already locked. It uses the primary keys, dead_jobs_tree, jobs_tree, history_tree,
+	// history_id and job_errors_job.
 	detachSQL = `WITH RECURSIVE ` + belowOrphansSQL + `, ordered AS MATERIALIZED (SELECT * FROM below ORDER BY id
 		), moved_dead AS (
 			UPDATE {s}.dead_jobs p SET root_id = o.top,
@@ -56,7 +57,8 @@ const (
 		SELECT count(*) FROM moved_dead WHERE id = top`
 )
 
-// moves lists all that comes back, and what else is below detached orphans, ascending, by what pickedSQL and belowOrphansSQL read. No locks.
+// moves lists the dead letters to restore and the other dead descendants of detached orphans, by ascending id. It uses
+// pickedSQL and belowOrphansSQL, and takes no locks.
 func (s *Store) moves(ctx context.Context, tx Tx, look *survey) (moved []int64, err error) {
 	if len(look.detached) > 0 {
 		moved, err = s.idsOf(ctx, tx, `WITH RECURSIVE `+belowOrphansSQL+` SELECT id FROM below WHERE place = 'd'`, keysOf(look.detached))
@@ -77,7 +79,7 @@ func (s *Store) moves(ctx context.Context, tx Tx, look *survey) (moved []int64, 
 	return slices.Compact(moved), err
 }
 
-// detach makes roots of orphans.
+// detach turns orphans into roots.
 func (s *Store) detach(ctx context.Context, tx Tx, look *survey, by By, out *Restored) error {
 	if len(look.detached) == 0 {
 		return nil
@@ -87,7 +89,7 @@ func (s *Store) detach(ctx context.Context, tx Tx, look *survey, by By, out *Res
 	if err != nil {
 		return err
 	}
-	// detachSQL takes what is below orphans first, wherever that is among the others.
+	// Lock all rows now, since detachSQL would lock the orphans' descendants first, out of id order.
 	if _, err := s.idsOf(ctx, tx, lockInnerSQL+forUpdate+`) AS l`, moved); err != nil {
 		return err
 	}
@@ -102,7 +104,7 @@ func (s *Store) detach(ctx context.Context, tx Tx, look *survey, by By, out *Res
 		return err
 	}
 	if len(away) != len(parents) {
-		return errMoved // somebody reopened one meanwhile
+		return errMoved // a parent was reopened meanwhile
 	}
 	err = tx.query(ctx, s.sql(detachSQL), []any{tops, by.Actor, orNull(by.Reason)}, func(rows scanner) error {
 		return scanAll(rows, func() error { return rows.Scan(&out.Detached) })
@@ -114,8 +116,8 @@ func (s *Store) detach(ctx context.Context, tx Tx, look *survey, by By, out *Res
 }
 
 var (
-	// reopenSQL brings a completed finalizer back from the history (history_id), to wait, and its former result to the audit. Dead
-	// children that were deleted or detached since it completed are removed ones (dead_jobs_tree).
+	// reopenSQL moves a completed finalizer from the history (history_id) back to waiting and saves its former result
+	// in the audit. Dead children deleted or detached since it completed count as removed (dead_jobs_tree).
 	reopenSQL = `WITH p AS (
 			DELETE FROM {s}.history h WHERE h.id = $1::bigint AND h.state = 'completed' RETURNING h.*,
 				(SELECT count(*)::integer FROM {s}.dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id) AS dead_now
@@ -137,7 +139,7 @@ var (
 				json_build_object('finished_at', finished_at, 'key', dedup_key, 'result', result) FROM p
 		)
 		SELECT root_id, dead_now, dedup_key IS NOT NULL, queue FROM p`
-	// reopenResultsSQL gives a reopened finalizer the results of its children again, from the history (history_tree).
+	// reopenResultsSQL restores the results of a reopened finalizer's children from the history (history_tree).
 	reopenResultsSQL = `WITH c AS (
 			SELECT * FROM {s}.history c WHERE c.root_id = $1::bigint AND c.parent_id = $2::bigint AND NOT c.id = ANY ($3::bigint[])
 		), given AS (
@@ -146,7 +148,7 @@ var (
 			FROM c WHERE child_key IS NOT NULL OR (state = 'completed' AND result IS NOT NULL)
 		)
 		SELECT count(*) FILTER (WHERE state = 'completed') FROM c`
-	// reopenAboveSQL takes a completed child back from its parent, live or dead (jobs_pkey, dead_jobs_pkey, results_pkey).
+	// reopenAboveSQL undoes a child's completion in its live or dead parent (jobs_pkey, dead_jobs_pkey, results_pkey).
 	reopenAboveSQL = `WITH live AS (
 			UPDATE {s}.jobs p SET pending = p.pending + 1, completed = p.completed - 1, ` + suspendedAgain + `
 			WHERE p.id = $1::bigint RETURNING 1
@@ -158,7 +160,7 @@ var (
 		SELECT (SELECT count(*) FROM live) + (SELECT count(*) FROM dead)`
 )
 
-// reopen brings completed ancestors back, those above first.
+// reopen reopens completed ancestors, from the top down.
 func (s *Store) reopen(ctx context.Context, tx Tx, look *survey, o RestoreOptions, by By, out *Restored) error {
 	ids := keysOf(look.reopened)
 	heldBy := look.heldPaths()

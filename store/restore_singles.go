@@ -8,10 +8,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// restoreSinglesSQL is restoreSQL and its audit for dead letters without parent or children, which is what most outages leave.
-// It locks and moves the given versions ($1 ids, ascending; $2 their claim_seq) by dead_jobs_pkey, and returns how many jobs
-// it moved in each queue, and how many dedup keys it dropped in all. As in restoreSQL, a row that changed while the statement waited for it is deleted but
-// not inserted, so the caller must roll back unless every job is counted.
+// restoreSinglesSQL is restoreSQL and its audit for dead letters without parent or children, which is what most outages
+// leave. It locks and moves the given versions ($1 ids, ascending; $2 their claim_seq) by dead_jobs_pkey, and returns
+// how many jobs it moved in each queue, and how many dedup keys it dropped in all. As in restoreSQL, a row that changed
+// while the statement waited for it is deleted but not inserted, so the caller must roll back unless every job is
+// counted.
 var restoreSinglesSQL = `WITH gone AS (
 	DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq) u
 	WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq
@@ -47,7 +48,7 @@ func (s *Store) restoreSingles(ctx context.Context, tx Tx, e restoreEntries, roo
 		ids, column(ids, func(id int64) int64 { return e.at[id].seq }),
 		o.Delay.Microseconds(), o.priority(), orNull(o.bulk), o.judged, by.Actor, orNull(by.Reason),
 	}
-	for keys := range 2 { // the audit's detail of a job without a dedup key, and of one with
+	for keys := range 2 { // audit details for a job without and with a dedup key
 		detail, err := json.Marshal(o.cameBack("", 1, 0, keys))
 		if err != nil {
 			return nil, err

@@ -7,9 +7,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// halfDoneSQL lists dead letters that would come back with others although they died in the middle of a step that must not
-// be repeated and are no entries ($9) themselves. Unless one of the trees ($10) has such a dead letter, by dead_jobs_effect, nothing else is
-// read. No locks.
+// halfDoneSQL lists dead letters that died during a once-only step and would be restored without being entries ($9)
+// themselves. It reads nothing else unless dead_jobs_effect shows an interrupted step in one of the trees ($10). It
+// takes no locks.
 const halfDoneSQL = `WITH RECURSIVE ` + pickedSQL + `
 SELECT b.id FROM below b
 WHERE NOT b.id = ANY ($9::bigint[])
@@ -17,8 +17,8 @@ WHERE NOT b.id = ANY ($9::bigint[])
 	AND (SELECT true FROM unnest($10::bigint[]) AS u(root)
 		WHERE (SELECT true FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.effect IS NOT NULL LIMIT 1) LIMIT 1)`
 
-// decideAll says of every entry whether it comes back, and how. Those that would repeat a once-only step of a dead letter that nobody asked for
-// do not: a person has to look at that one first.
+// decideAll determines whether and how each entry is restored. It refuses entries that would repeat a once-only step of
+// a dead letter that was not requested, since an operator must review that one first.
 func (s *Store) decideAll(ctx context.Context, tx Tx, look *survey, e restoreEntries, roots []int64, o RestoreOptions) error {
 	if err := look.decide(e, roots, o); err != nil || len(look.chosen) == 0 {
 		return err
@@ -71,16 +71,17 @@ func (s *Store) halfDone(ctx context.Context, tx Tx, args []any) (ids []int64, e
 	return ids, err
 }
 
-// repeating says which entries would bring back one of some dead letters, and the first of those. Whole trees come back together, so does what
-// is below an orphan that becomes a root, and what is below a reopened ancestor with whatever reopens that one. With Only an entry
-// brings what is above it and what is below it. above are the chains of all of them.
+// repeating maps each entry to the first dead letter in halfDone that would be restored with it, or to 0. A whole tree
+// is restored as a unit, as is a detached orphan's subtree. The descendants of a reopened ancestor are restored with
+// any entry that reopens it. With Only, an entry includes just its ancestors and descendants. above holds the ancestor
+// chains of the entries and of halfDone.
 func (look *survey) repeating(e restoreEntries, roots, halfDone []int64, above map[int64]deadRow) map[int64]int64 {
 	up := func(id int64, visit func(id int64) (on bool)) {
 		for d, dead := above[id]; dead && visit(id); d, dead = above[id] {
 			id = d.parent
 		}
 	}
-	whole := func(id, root int64) (unit, parent int64) { // parent is that of the topmost dead one, if it is not detached
+	whole := func(id, root int64) (unit, parent int64) { // parent of the topmost dead job, unless that is detached
 		up(id, func(at int64) bool {
 			if parent = above[at].parent; look.detached[at] {
 				root, parent = at, 0
@@ -89,7 +90,7 @@ func (look *survey) repeating(e restoreEntries, roots, halfDone []int64, above m
 		})
 		return root, parent
 	}
-	with := map[int64]int64{} // entries, or roots of what comes back together, and the first dead letter that comes with them
+	with := map[int64]int64{} // maps an entry, or a unit's root, to the first of halfDone restored with it
 	for _, id := range slices.Backward(halfDone) {
 		if look.only == nil {
 			unit, parent := whole(id, above[id].root)

@@ -8,55 +8,55 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// survey is what a restore knows of its trees: first as it saw them without locks, to know what to lock, and then as they
-// are behind the locks, which keep what it goes by from changing.
+// survey is a restore's view of its trees. It is first read without locks, to determine what to lock, and then read
+// again under the locks, which keep it stable.
 type survey struct {
-	// intact: every parent of a dead letter of these trees is live or dead, so that there are no orphans. Then nothing depends on
-	// where a dead letter hangs, unless something is being closed, and dead has nothing.
+	// intact is set if every parent of a dead letter in these trees is live or dead, so there are no orphans. Unless a
+	// job is closing, a dead letter's position in its tree then does not matter, and dead is empty.
 	intact bool
 
-	lockLive []int64 // who may take children back, and live jobs below what will be detached: ascending
-	lockDead []int64 // parents that are dead letters themselves: ascending
+	lockLive []int64 // jobs that may regain children, and live descendants of orphans to detach; ascending
+	lockDead []int64 // dead parents, ascending
 
 	dead  map[int64]deadRow // the entries and their dead ancestors
 	live  map[int64]*liveParent
 	inner map[int64]bool   // dead parents that are locked
-	past  map[int64]*ended // ancestors that have ended, by the history
+	past  map[int64]*ended // ended ancestors, from the history
 
-	// What decide makes of it.
+	// The results of decide.
 
-	chosen   []int64         // trees that come back, in the order of their entries; a detached orphan is one of its own
+	chosen   []int64         // trees to restore, in entry order; a detached orphan is its own tree
 	first    map[int64]int64 // the entry whose retry restores the tree
 	refused  []Refusal
-	vanished []int64        // entries that are dead letters no more
-	reopened map[int64]bool // of past
+	vanished []int64        // entries that are no longer dead letters
+	reopened map[int64]bool // a subset of past
 	detached map[int64]bool // orphans that become roots
 	only     *onlyPaths     // nil: whole trees
 }
 
-// deadRow is where a dead letter hangs.
+// deadRow is a dead letter's position in its tree.
 type deadRow struct{ parent, root int64 }
 
-// liveParent is a live job that may take children back, as it is behind its lock.
+// liveParent is a live job that may regain children, as read under its lock.
 type liveParent struct {
 	id, root int64
 	dead     int // children in the dead-letter queue
 	ran      bool
 	worker   int64
 	closing  bool // it, or a live ancestor, is being closed
-	busy     bool // it runs, in the middle of a once-only step, and may not begin again
-	held     bool // what is added below it is held
+	busy     bool // it is running a once-only step and must not be restarted
+	held     bool // jobs added under it are held
 	queue    string
 	keys     Keys
 	waits    bool
-	again    bool // it waits, and did not before the restore
+	again    bool // this restore returned it to waiting
 }
 
 // ended is an ancestor that has left the live table and the dead-letter queue.
 type ended struct {
 	id, parent, root int64
-	state            tree.State // "": nothing is known of it any more
-	completed, kept  int        // children that completed, and those of them that the history has
+	state            tree.State // "": there is no record of it
+	completed, kept  int        // completed children, and how many of them are in the history
 	dead             int        // children in the dead-letter queue
 	halfDone         bool       // it completed in the middle of a once-only step
 }
@@ -69,7 +69,8 @@ const (
 			UNION
 			SELECT d.id, d.parent_id, d.root_id FROM up CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = up.parent_id OFFSET 0) d
 		) SELECT id, coalesce(parent_id, 0), root_id FROM up`
-	// placesSQL says what became of jobs that are not dead letters: by jobs_pkey, and history_id, history_tree and dead_jobs_tree.
+	// placesSQL finds the state of jobs that are not dead letters, using jobs_pkey, history_id, history_tree and
+	// dead_jobs_tree.
 	placesSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0), coalesce(h.state, ''), coalesce(h.parent_id, 0),
 			coalesce(h.root_id, 0), CASE WHEN $2::boolean AND h.state = 'completed' THEN (
 				SELECT count(*) FROM {s}.dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id)
@@ -78,8 +79,8 @@ const (
 			ELSE 0 END, h.effect IS NOT NULL
 		FROM unnest($1::bigint[]) AS u(id)
 		LEFT JOIN LATERAL (SELECT * FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true`
-	// deadParentsSQL lists the parents of the dead letters of trees, by dead_jobs_tree alone, and whether they are dead or live
-	// themselves, by dead_jobs_pkey and, if not, jobs_pkey. With EXISTS the planner may read all ids of a table first.
+	// deadParentsSQL lists the parents of the trees' dead letters, using only dead_jobs_tree, and whether each is dead
+	// (dead_jobs_pkey) or live (jobs_pkey). It avoids EXISTS, for which the planner may first read all ids of a table.
 	deadParentsSQL = `SELECT p.parent_id, coalesce((SELECT 'dead' FROM {s}.dead_jobs d WHERE d.id = p.parent_id),
 			(SELECT 'live' FROM {s}.jobs j WHERE j.id = p.parent_id), '')
 		FROM unnest($1::bigint[]) AS u(root)
@@ -103,11 +104,11 @@ const (
 	// lockInnerSQL locks by dead_jobs_pkey, in the order of the array.
 	lockInnerSQL = `SELECT l.id FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT id FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0`
-	// lockPastSQL locks by history_id, in the order of the array: who has ended is not reopened by another meanwhile.
+	// lockPastSQL locks ended jobs using history_id, in array order, so that they cannot be reopened concurrently.
 	lockPastSQL = `SELECT l.id FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT id FROM {s}.history h WHERE h.id = u.id OFFSET 0`
-	// closingAboveSQL lists those of some live jobs of which an ancestor is being closed, by jobs_pkey. It is asked only if
-	// something in their trees is (jobs_closing).
+	// closingAboveSQL lists the given live jobs that are closing or have a closing ancestor, using jobs_pkey. It climbs
+	// only in trees that have a closing job (jobs_closing).
 	closingAboveSQL = `WITH RECURSIVE up AS (
 			SELECT j.id AS start, j.parent_id, j.closing FROM unnest($1::bigint[], $2::bigint[]) AS u(id, root)
 			CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j
@@ -117,8 +118,8 @@ const (
 		) SELECT DISTINCT start FROM up WHERE closing IS NOT NULL`
 )
 
-// survey looks at trees without locks: where the entries hang, what became of the ancestors that are neither live nor dead,
-// and whom to lock.
+// survey reads trees without locks to find the entries' ancestors, the state of those that are neither live nor dead,
+// and the rows to lock.
 func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions) (*survey, error) {
 	look := &survey{dead: map[int64]deadRow{}, past: map[int64]*ended{}}
 	lock := map[int64]struct{}{}
@@ -147,7 +148,7 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 			}
 		}
 		for _, id := range climb {
-			note(id) // a parent of one that has ended
+			note(id) // the parent of an ended job
 		}
 		for _, d := range look.dead {
 			note(d.parent)
@@ -190,7 +191,7 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 	below := entries
 	var under []int64
 	if o.Detach {
-		tops := look.tops() // with all that is below them
+		tops := look.tops() // these are detached with all their descendants
 		var err error
 		if under, err = s.idsOf(ctx, tx, liveBelowSQL, tops); err != nil {
 			return nil, err
@@ -206,13 +207,13 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 			lock[id] = struct{}{}
 		}
 	}
-	look.lockDead = slices.Sorted(maps.Keys(lock)) // each may be here or there
+	look.lockDead = slices.Sorted(maps.Keys(lock)) // each may be live or dead
 	look.lockLive = union(slices.Clone(look.lockDead), under)
 	return look, nil
 }
 
-// surveyParents looks at the parents of all that is dead in trees: usually there is nothing else to know. It answers those that are
-// neither live nor dead.
+// surveyParents looks up the parents of all dead letters in the trees, which is usually all that a restore needs. It
+// returns those that are neither live nor dead.
 func (s *Store) surveyParents(ctx context.Context, tx Tx, look *survey, roots []int64) (unknown []int64, err error) {
 	if len(roots) == 0 {
 		look.intact = true
@@ -241,7 +242,7 @@ func (s *Store) surveyParents(ctx context.Context, tx Tx, look *survey, roots []
 	return unknown, err
 }
 
-// tops are the orphans of the chains: dead letters whose parent is neither live nor dead. Ascending.
+// tops returns the orphans in the chains, by ascending id: dead letters whose parent is neither live nor dead.
 func (look *survey) tops() []int64 {
 	var tops []int64
 	for id, d := range look.dead {
@@ -267,7 +268,7 @@ func (s *Store) readChain(ctx context.Context, tx Tx, from []int64, into map[int
 	})
 }
 
-// idsOf runs a query of ids over ids.
+// idsOf runs a query that takes an array of ids and returns ids.
 func (s *Store) idsOf(ctx context.Context, tx Tx, query string, of []int64) (out []int64, err error) {
 	err = tx.query(ctx, s.sql(query), []any{of}, func(rows scanner) error {
 		out = nil
@@ -283,12 +284,13 @@ func (s *Store) idsOf(ctx context.Context, tx Tx, query string, of []int64) (out
 	return out, err
 }
 
-// lockSurveyed takes the locks, and reads again behind them what it goes by.
+// lockSurveyed takes the locks and rereads the surveyed rows under them.
 func (s *Store) lockSurveyed(ctx context.Context, tx Tx, look *survey, e restoreEntries, roots []int64) error {
 	return s.readLocked(ctx, tx, look, e, roots, forUpdate)
 }
 
-// lockAround takes the locks that a restore of a dead letter would, with whatever options. What is no dead letter has none.
+// lockAround takes the locks that a restore of the dead letter would take with any options. It locks nothing if the job
+// is not a dead letter.
 func (s *Store) lockAround(ctx context.Context, tx Tx, id tree.ID) error {
 	o := RestoreOptions{Again: true, Detach: true, Reopen: true}
 	e, err := s.restorable(ctx, tx, []tree.ID{id}, nil, o, By{Actor: "lock"}, &Restored{})
@@ -302,7 +304,7 @@ func (s *Store) lockAround(ctx context.Context, tx Tx, id tree.ID) error {
 	return s.lockSurveyed(ctx, tx, look, e, e.roots)
 }
 
-// lockPast locks the ancestors that have ended, as far as the history has them.
+// lockPast locks the ended ancestors that are in the history.
 func (s *Store) lockPast(ctx context.Context, tx Tx, look *survey, lock string) error {
 	var past []int64
 	for id, p := range look.past {
@@ -316,7 +318,7 @@ func (s *Store) lockPast(ctx context.Context, tx Tx, look *survey, lock string) 
 	slices.Sort(past)
 	there, err := s.idsOf(ctx, tx, lockPastSQL+lock+`) AS l`, past)
 	if err == nil && len(there) != len(past) {
-		err = errMoved // somebody reopened one, or its history was purged
+		err = errMoved // one was reopened, or its history was purged
 	}
 	return err
 }
@@ -349,7 +351,7 @@ func (s *Store) readLocked(ctx context.Context, tx Tx, look *survey, e restoreEn
 	return s.readChain(ctx, tx, was, look.dead)
 }
 
-// readLive locks and reads the live jobs that may take children back.
+// readLive locks and reads the live jobs that may regain children.
 func (s *Store) readLive(ctx context.Context, tx Tx, look *survey, lock string) error {
 	look.live = make(map[int64]*liveParent, len(look.lockLive))
 	if len(look.lockLive) == 0 {
@@ -387,11 +389,11 @@ func (s *Store) readClosing(ctx context.Context, tx Tx, look *survey) error {
 	})
 }
 
-// stillIntact holds what a survey saw of whole trees against what is there behind the locks. If it is no longer so, or if something is
-// being closed, the entries are gone through one by one.
+// stillIntact verifies the survey of intact trees under the locks, and returns errMoved if a parent is missing. If a
+// live parent is closing or busy, it reads the entries' chains so that they can be decided individually.
 func (s *Store) stillIntact(ctx context.Context, tx Tx, look *survey, e restoreEntries, roots []int64) error {
 	if len(look.live)+len(look.inner) != len(look.lockLive)+len(look.lockDead) {
-		return errMoved // a parent has ended, died or come back
+		return errMoved // a parent has ended, died or been restored
 	}
 	for _, p := range look.live {
 		look.intact = look.intact && !p.closing && !p.busy

@@ -6,12 +6,14 @@ import (
 	"slices"
 )
 
-// A retry with Only of all that matches is done in steps, or pages. A finalizer that tolerates dead children could complete between two of them, and
-// the entries that are left below it would be orphans. Those entries join the earlier step (docs/internals-dlq.md, Bulks).
+// A retry by filter with Only proceeds in steps or pages. A finalizer that tolerates dead children could complete
+// between two of them and orphan its remaining entries, so those entries join the earlier step (docs/internals-dlq.md,
+// Bulks).
 
 const (
-	// movedAboveSQL lists dead letters ($1) and the ancestors that their restore may let run: dead ones, completed ones if they are reopened ($2), and
-	// from the first live one on only live ones, up to one that is closing. By dead_jobs_pkey, jobs_pkey and history_id. No locks.
+	// movedAboveSQL lists dead letters ($1) and the ancestors that their restore may allow to run. It climbs through
+	// dead ancestors, and completed ones if these are reopened ($2). From the first live ancestor it follows only live
+	// ones, and it stops at a closing one. It uses dead_jobs_pkey, jobs_pkey and history_id, and takes no locks.
 	movedAboveSQL = `WITH RECURSIVE up AS (
 			SELECT d.id, d.parent_id, d.dead, 'dead' AS place FROM unnest($1::bigint[]) AS u(id)
 			CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d WHERE d.parent_id IS NOT NULL
@@ -26,8 +28,9 @@ const (
 			WHERE up.place <> 'closing'
 		) SELECT id, coalesce(parent_id, 0), dead, place = 'dead', place = 'live', place = 'closing' FROM up`
 	policyColumns = `id, root_id, pending, completed, cancelled, removed, dead, on_dead, tolerate_count, tolerate_ratio`
-	// leftBehindSQL lists the dead letters that finalizers ($1) would run without once they have got so many children back ($2), and what is dead below
-	// them. $3 is what comes back. By jobs_pkey, dead_jobs_pkey, history_id and dead_jobs_tree. No locks.
+	// leftBehindSQL lists the dead letters that finalizers ($1) would run without after regaining $2 children each, and
+	// their dead descendants. $3 lists the jobs being restored. It uses jobs_pkey, dead_jobs_pkey, history_id and
+	// dead_jobs_tree, and takes no locks.
 	leftBehindSQL = `WITH RECURSIVE below AS (
 			SELECT p.id, p.root_id, p.dead, true AS top FROM (SELECT id, -back AS dead FROM unnest($1::bigint[], $2::integer[]) AS u(id, back)) m
 			CROSS JOIN LATERAL (
@@ -42,13 +45,15 @@ const (
 		) SELECT id FROM below WHERE NOT top`
 )
 
-// joinedError marks the failure of a restore that took in entries of later steps, or tried to: those steps would repeat the same restore.
+// joinedError marks the failure of a restore that took in entries of later steps, or tried to: those steps would repeat
+// the same restore.
 type joinedError struct{ error }
 
 func (e joinedError) Unwrap() error { return e.error }
 
-// together adds to the entries of some trees those of later steps, or pages, that a finalizer could otherwise run without, and says which it added.
-// Their refusals are not to be reported: what stays dead has its own turn. By dead_jobs_pkey. No locks.
+// together adds to the trees' entries those of later steps or pages that a finalizer could otherwise run without, and
+// returns the added set. Refusals of added entries must not be reported, because an entry that stays dead is processed
+// again in its own step. It uses dead_jobs_pkey and takes no locks.
 func (s *Store) together(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions) (restoreEntries, map[int64]bool, error) {
 	if !o.Only || o.among == nil {
 		return e, nil, nil
@@ -63,7 +68,7 @@ func (s *Store) together(ctx context.Context, tx Tx, e restoreEntries, roots []i
 	if err != nil || len(added) == 0 {
 		return e, nil, err
 	}
-	e.roots, e.of = e.among(roots, func(int64) bool { return true }) // a copy: the caller may try again with what it has
+	e.roots, e.of = e.among(roots, func(int64) bool { return true }) // copy: the caller may retry with the original
 	e.at = maps.Clone(e.at)
 	err = tx.query(ctx, s.sql(entriesSQL), []any{keysOf(added)}, scanPlaces(func(id int64, at entryPlace) {
 		e.at[id], e.of[at.root] = at, append(e.of[at.root], id)
@@ -80,11 +85,11 @@ type onPath struct {
 	parent       int64
 	deadChildren int32
 	dead, live   bool
-	closing      bool // or below one that is
+	closing      bool // it or an ancestor is closing
 }
 
-// leftBehind lists the dead letters that finalizers above some entries could run without once these have come back, and the closing
-// ancestors, which take nothing back.
+// leftBehind lists the dead letters that the entries' ancestors could run without after the restore. It also returns
+// the closing ancestors, which regain no children.
 func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o RestoreOptions) (left, closing []int64, err error) {
 	path := map[int64]onPath{}
 	err = tx.query(ctx, s.sql(movedAboveSQL), []any{entries, o.Reopen}, func(rows scanner) error {
@@ -109,13 +114,13 @@ func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o Restor
 		case p.closing, above.closing:
 			path[id] = onPath{closing: true} // it gets no children back
 		case !below && p.parent != 0 && !p.live && !o.Detach:
-			delete(path, id) // an orphan, or below one: it is refused
+			delete(path, id) // an orphan or its descendant, which is refused
 		case p.dead:
 			back[p.parent]++
 		}
 	}
 	for _, id := range entries {
-		back[id] = path[id].deadChildren // an entry brings all that is below it
+		back[id] = path[id].deadChildren // an entry is restored with all its descendants
 	}
 	parents := slices.DeleteFunc(keysOf(path), func(id int64) bool { return path[id].deadChildren <= back[id] })
 	if len(parents) == 0 {
