@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// ASCII returns e with its texts in ASCII, which every encoding has, and whether that changed anything. Its
-// result stays the same as JSON.
+// ASCII returns e with its texts escaped to ASCII, which every database encoding accepts, and reports whether anything
+// changed. Result remains equivalent JSON.
 func (e Ending) ASCII() (plain Ending, changed bool) {
 	plain = e
 	if e.Result != nil {
@@ -18,7 +18,8 @@ func (e Ending) ASCII() (plain Ending, changed bool) {
 	return plain, len(plain.Result) != len(e.Result) || plain.Error != e.Error || plain.Stack != e.Stack || plain.Circuit != e.Circuit
 }
 
-// asciiCircuits returns the reports with their names and errors in ASCII. Escaping their JSON instead would fail whoever reads it.
+// asciiCircuits returns the reports with their names and errors escaped to ASCII. Escaping the encoded JSON instead
+// would make later reads fail.
 func asciiCircuits(all []CircuitReport) []CircuitReport {
 	plain := make([]CircuitReport, len(all))
 	for i, c := range all {
@@ -28,7 +29,8 @@ func asciiCircuits(all []CircuitReport) []CircuitReport {
 	return plain
 }
 
-// escaped writes what is not ASCII as JSON's \u escapes. In JSON it can only be in strings, where they mean the same.
+// escaped replaces non-ASCII characters with JSON \u escapes. In JSON these characters occur only in strings, where the
+// escapes are equivalent.
 func escaped(text string) string {
 	var b strings.Builder
 	for _, r := range text {

@@ -1,6 +1,7 @@
 package store
 
-// AuditActions are the actions of the audit ([AuditRow]), by what they are done to. docs/operations.md says what the detail of each is.
+// AuditActions returns the possible actions of an [AuditRow], grouped by subject. docs/operations.md describes the
+// detail of each.
 func AuditActions() []string {
 	return []string{
 		"cancel", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "rescue", "seal",

@@ -18,8 +18,9 @@ type auditFront struct {
 	Standby bool     `db:"standby"`
 }
 
-// auditFrontSQL reads at most $2 ids above the cursor $1, by audit_pkey, and the writers of table $3: all, or those among $4. A prepared transaction
-// always counts, because a restart changes its virtual id. pg_locks is read after the statement's snapshot is taken. No locks.
+// auditFrontSQL reads at most $2 ids above the cursor $1, by audit_pkey, and the writers of table $3: all, or those
+// among $4. A prepared transaction always counts, because a restart changes its virtual id. pg_locks is read after the
+// statement's snapshot is taken. No locks.
 const auditFrontSQL = `SELECT coalesce((SELECT id FROM {s}.audit ORDER BY id DESC LIMIT 1), 0) AS newest,
 	(SELECT coalesce(max(id), $1::bigint) FROM (
 		SELECT id, row_number() OVER (ORDER BY id) AS n FROM {s}.audit WHERE id > $1::bigint ORDER BY id LIMIT $2::integer) a
@@ -33,14 +34,17 @@ const auditFrontSQL = `SELECT coalesce((SELECT id FROM {s}.audit ORDER BY id DES
 
 var errAuditOnStandby = errors.New("a standby cannot tell which rows are still being written; connect to the primary")
 
-// AuditAfter lists a page of the matching rows with ids above after, the oldest first, and returns the value of after for the next call. Zero starts
-// at the oldest row. Successive calls return every row exactly once, even if rows commit out of order. A page may be short although more rows follow;
-// an empty page means that no matching row had committed when the call began.
+// AuditAfter lists a page of the matching rows with ids above after, the oldest first, and returns the value of after
+// for the next call. Zero starts at the oldest row. Successive calls return every row exactly once, even if rows commit
+// out of order. A page may be short although more rows follow; an empty page means that no matching row had committed
+// when the call began.
 //
-// If the next id is missing, it waits until that row commits, the transactions that had written to the audit when the call began have ended, or ctx
-// ends. So do not call it while a transaction of your own has written to the audit. Other transactions do not delay it, and it delays none.
+// If the next id is missing, it waits until that row commits, the transactions that had written to the audit when the
+// call began have ended, or ctx ends. So do not call it while a transaction of your own has written to the audit. Other
+// transactions do not delay it, and it delays none.
 //
-// It fails on a standby. With an error, next is after. A server that loses commits in a failover may give their ids out again. No locks.
+// It fails on a standby. With an error, next is after. A server that loses commits in a failover may give their ids out
+// again. No locks.
 func (s *Store) AuditAfter(ctx context.Context, after int64, f AuditFilter) (rows []AuditRow, next int64, err error) {
 	if rows, next, err = s.auditAfter(ctx, max(after, 0), f); err != nil {
 		return nil, after, fmt.Errorf("read the audit after row %d: %w", after, err)

@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// AuditFilter says which rows of the audit are meant: those that match every field that is set. Its zero
-// value: the newest DefaultPage.
+// AuditFilter selects the audit rows that match every field that is set. The zero value selects the newest DefaultPage
+// rows.
 type AuditFilter struct {
 	RootID tree.ID // zero: any
 	JobID  tree.ID // zero: any
@@ -23,13 +23,13 @@ type AuditFilter struct {
 	Limit  int     // 1 to MaxPage; zero: DefaultPage
 }
 
-// AuditRow is what somebody did, written in the transaction that did it.
+// AuditRow records an action. It is written in the same transaction as the action.
 type AuditRow struct {
-	ID     int64           `db:"id"` // ascending as rows are written, not as they commit: poll with [Store.AuditAfter]
+	ID     int64           `db:"id"` // in write order, not commit order: poll with [Store.AuditAfter]
 	At     time.Time       `db:"at"`
 	Age    time.Duration   `db:"age"` // since At
 	RootID tree.ID         `db:"root_id"`
-	JobID  tree.ID         `db:"job_id"` // zero: of no job in particular
+	JobID  tree.ID         `db:"job_id"` // zero: no specific job
 	Action string          `db:"action"`
 	Queue  string          `db:"queue"`
 	Actor  string          `db:"actor"`
@@ -46,9 +46,10 @@ const treesOfSQL = `WITH RECURSIVE trees AS (
 )
 SELECT root FROM trees`
 
-// Audit lists who did what, the newest first, and the Before of the next page; 0 when there is none. Of a
-// tree, or of a job that the tables or the audit know, it reads by audit_tree, and else backwards by audit_pkey past what does not match. Of a job it has the
-// restores of its tree too, and what was done to the tree, or to a branch that it is in: they reach more than they name. No locks.
+// Audit lists audit rows, newest first, and returns the Before of the next page, or 0 if there is none. The rows for a
+// job include restores of its tree and actions on its tree or an enclosing branch, since these affect more jobs than
+// they name. It uses audit_tree for a tree or for a job known to the job tables or the audit, and otherwise scans
+// audit_pkey backward. It takes no locks.
 func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, error) {
 	limit := pageSize(f.Limit)
 	out, err := s.auditRows(ctx, f, 0, "a.id DESC", limit+1)
@@ -106,7 +107,8 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 	return readRows[AuditRow](ctx, s, text, args...)
 }
 
-// listedInAudit says of row a that it is about a job among others: what is done to dead letters by name lists them, a row a tree.
+// listedInAudit returns the condition that audit row a lists the job in its detail. Actions on named dead letters list
+// them in one row per tree.
 func listedInAudit(id tree.ID) string {
 	return fmt.Sprintf(`CASE WHEN a.action IN ('keep', 'unkeep', 'delete', 'purge') THEN a.detail::jsonb -> 'jobs' @> '%[1]d'
 		WHEN a.action = 'drop_keys' THEN a.detail::jsonb -> 'keys' @> '[{"job": %[1]d}]' END`, id)
@@ -123,7 +125,7 @@ const ancestorsSQL = `WITH RECURSIVE up AS (
 		WHERE p.parent_id IS NOT NULL
 	) SELECT id FROM up`
 
-// aboveInAudit finds the tree of a job, and what it is below of it. That of a job that is gone is in the newest row about it.
+// aboveInAudit finds a job's tree and ancestors. If the job no longer exists, the tree comes from its newest audit row.
 func (s *Store) aboveInAudit(ctx context.Context, id tree.ID) (root int64, above []int64, err error) {
 	if err := s.pool.QueryRow(ctx, s.sql(rootSQL), int64(id)).Scan(&root); err != nil {
 		return 0, nil, err

@@ -2,18 +2,20 @@ package store
 
 import "sync"
 
-// batchGrowth is by how much a size grows with each batch that went through. All but one of a dozen do, where each row takes as long.
+// batchGrowth is the fraction by which the size grows after each successful batch. With a constant cost per row, about
+// one batch in twelve then times out.
 const batchGrowth = 1.0 / 16
 
-// BatchSize is how many rows a transaction of one kind may have. The server may cut off what takes too long ([IsStatementCancelled]), and how many rows that is
-// nobody can know before: a trigger may take its time for each. So there may be half as many after one was cut off, and little by little more with each that
-// went through. Its zero value is no limit. It is safe for concurrent use.
+// BatchSize adapts the number of rows in one kind of transaction. The server may cancel a slow transaction
+// ([IsStatementCancelled]), and the number of rows that fit is not known in advance, since a trigger may be slow. The
+// size therefore halves after a cancellation and grows gradually with each success. The zero value imposes no limit. It
+// is safe for concurrent use.
 type BatchSize struct {
 	mu   sync.Mutex // protects following field
 	most float64    // 0: no limit; else 1 or more
 }
 
-// Of returns how many of n rows, 1 or more, the next transaction is to have.
+// Of returns how many of n rows the next transaction should have, at least 1 if n is positive.
 func (s *BatchSize) Of(n int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -32,7 +34,7 @@ func (s *BatchSize) CutOff(n int) {
 	}
 }
 
-// Through notes that a transaction with n rows went through. One with fewer than it might have had says nothing.
+// Through records that a transaction with n rows succeeded. It has no effect if n is below the current size.
 func (s *BatchSize) Through(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

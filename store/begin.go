@@ -9,7 +9,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// beginSQL notes the start of running jobs, by jobs_pkey, driven by the batch, SKIP LOCKED. It answers with false for those that it skipped.
+// beginSQL records the start of running jobs, using jobs_pkey, driven by the batch, with SKIP LOCKED. It returns false
+// for skipped jobs.
 const beginSQL = `
 WITH free AS MATERIALIZED (
 	SELECT j.id FROM unnest($1::bigint[], $2::bigint[]) AS b(id, seq)
@@ -22,16 +23,16 @@ UNION ALL
 SELECT b.id, b.seq, false FROM unnest($1::bigint[], $2::bigint[]) AS b(id, seq)
 CROSS JOIN LATERAL (SELECT ` + stillHeld + `) j WHERE b.id NOT IN (SELECT id FROM free)`
 
-// stillHeld is the row of a claim b while that holds.
+// stillHeld selects the job of claim b if the claim is still valid.
 const stillHeld = `FROM {s}.jobs j WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint`
 
-// Begin records that the handlers of some claims are about to start. It is needed for claims with MustBegin
-// set: if their worker is lost before Begin they go back to their queue at no cost, and after it that costs
-// them an attempt, or sends them to the dead-letter queue.
+// Begin records that the handlers of the given claims are about to start. It is required for claims with MustBegin set.
+// If their worker is lost before Begin, they return to their queue without consuming an attempt; after Begin, the loss
+// consumes an attempt or dead-letters them.
 //
-// hold has true for claims that still hold, and nothing for those that are over. False means that others have
-// locked the job: nothing is recorded, and Begin is to be called again. The record is on disk when it
-// returns. The call may be repeated. Locks: the jobs, SKIP LOCKED.
+// hold maps valid claims to true and omits stale ones. False means that another transaction has locked the job: nothing
+// was recorded, and Begin must be called again. The record is on disk when Begin returns. The call is safe to repeat.
+// Locks: the jobs, SKIP LOCKED.
 func (s *Store) Begin(ctx context.Context, worker tree.WorkerID, claims []Fence) (hold map[Fence]bool, err error) {
 	ids, seqs := make([]int64, len(claims)), make([]int64, len(claims))
 	for i, f := range claims {

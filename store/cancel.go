@@ -15,8 +15,8 @@ import (
 type Cancelled struct {
 	RootID tree.ID
 	Swept
-	// Already: the job was being stopped before, by a cancellation, a deadline or a dead child, and ends as
-	// that one decided.
+	// Already is set if the job was already closing because of a cancellation, a deadline or a dead child. The earlier
+	// cause determines how it ends.
 	Already bool
 }
 
@@ -30,24 +30,22 @@ func (e *HasChildrenError) Error() string {
 	return fmt.Sprintf("coppice: job %d has %d live children; name its branch, or them", e.ID, e.Children)
 }
 
-// Cancel cancels a job and everything below it. Jobs that do not run go to the history as cancelled. Running
-// ones are asked to stop, and are cancelled when their handlers return, or completed if these return without
-// an error. Dead letters stay where they are. Parents outside the scope count a cancelled child as settled.
-// [ScopeTree] cancels the whole tree, even if the job itself has ended; [ScopeJob] is refused for a job with
-// live children.
+// Cancel cancels a job and its descendants. Jobs that are not running go to the history as cancelled. Running jobs are
+// asked to stop and are cancelled when their handlers return, or completed if these return no error. Dead letters are
+// unaffected. Parents outside the scope count a cancelled child as settled. [ScopeTree] cancels the whole tree, even if
+// the job itself has ended; [ScopeJob] is refused for a job with live children.
 //
-// Large trees take several transactions. When Cancel returns nil, everything that was not running has ended.
-// After an error it may be partly done, and reapers finish it. Errors: [*NotLiveError], [*HasChildrenError],
-// the database's.
+// Large trees take several transactions. When Cancel returns nil, everything that was not running has ended. After an
+// error it may be partly done, and reapers finish it. Errors: [*NotLiveError], [*HasChildrenError], database errors.
 //
 // Locks: docs/internals.md, Closing.
 func (s *Store) Cancel(ctx context.Context, id tree.ID, scope Scope, by By) (Cancelled, error) {
 	return s.CancelWithProgress(ctx, id, scope, by, nil)
 }
 
-// CancelWithProgress is [Store.Cancel] that calls progress, unless it is nil, after each transaction that
-// has committed, with the totals so far. After the first call reapers finish the cancellation if ctx ends.
-// If ctx ends before, nothing was cancelled, unless the connection broke during the first commit.
+// CancelWithProgress is like [Store.Cancel], but calls progress, if not nil, with the running totals after each commit.
+// If ctx ends after the first call, reapers finish the cancellation. If it ends earlier, nothing was cancelled, unless
+// the connection broke during the first commit.
 func (s *Store) CancelWithProgress(ctx context.Context, id tree.ID, scope Scope, by By, progress func(Swept)) (Cancelled, error) {
 	return s.closeScope(ctx, id, scope, closing{as: string(tree.Cancelled), action: "cancel", by: by}, progress)
 }
@@ -81,7 +79,7 @@ func (s *Store) closeScope(ctx context.Context, id tree.ID, scope Scope, start c
 	done := tally{progress: progress}
 	rows = union(seeds, rows)
 	marked, err := s.closeRows(ctx, rows, &start, &done)
-	if IsStatementCancelled(err) && ctx.Err() == nil { // they are too many after all: a sweep does the rest
+	if IsStatementCancelled(err) && ctx.Err() == nil { // too many rows: leave the rest to a sweep
 		s.most.closing.CutOff(len(rows))
 		marked, err = s.closeAll(ctx, seeds, &start, &done)
 	}
@@ -95,13 +93,13 @@ func (s *Store) closeScope(ctx context.Context, id tree.ID, scope Scope, start c
 		if out.Already = len(marked) == 0 && out.Stopping == 0 && ours == 0; out.Already && out.Cancelled+out.DeadLettered == 0 && scope != ScopeTree {
 			row, not := s.closable(ctx, id, scope)
 			switch {
-			case not != nil: // it has ended meanwhile, or got children
+			case not != nil: // it has since ended or gained children
 				return out, not
 			case !row.closing: // it had children, which have ended since
 				return s.closeScope(ctx, id, scope, start, progress)
 			}
 		}
-		done.Workers = nil // they have been told
+		done.Workers = nil // already notified
 		err = s.sweep(ctx, out.RootID, &done)
 		s.hintDirectives(ctx, done.Workers)
 		done.Workers = union(out.Workers, done.Workers)
@@ -156,7 +154,8 @@ func (s *Store) closable(ctx context.Context, id tree.ID, scope Scope) (row live
 	return row, err
 }
 
-// topmostSQL lists the live jobs of a tree whose parent is not live: its root, if that lives. By jobs_pkey and jobs_tree.
+// topmostSQL lists the live jobs of a tree whose parent is not live: its root, if that lives. By jobs_pkey and
+// jobs_tree.
 const topmostSQL = `
 SELECT id FROM {s}.jobs WHERE id = $1::bigint
 UNION ALL
@@ -165,21 +164,21 @@ WHERE j.root_id = $1::bigint AND j.parent_id IS NOT NULL
 	AND NOT EXISTS (SELECT FROM {s}.jobs r WHERE r.id = $1::bigint)
 	AND NOT EXISTS (SELECT FROM {s}.jobs p WHERE p.id = j.parent_id OFFSET 0)`
 
-// overdueChunks bounds how many transactions of each kind one call of CloseOverdue makes; with more than overduePast that it had to leave, it ends where the
-// server refuses one.
+// overdueChunks bounds the transactions of each kind in one call of CloseOverdue. Once more than overduePast jobs have
+// been skipped, the call also stops at the next rejection by the server.
 const (
 	overdueChunks = 40
 	overduePast   = 1_000
 )
 
-// CloseOverdue starts to cancel jobs that are past their deadline, and to dead-letter parents that were not
-// sealed in time, with everything below them. It takes limit jobs a transaction, and at most 40 transactions
-// of each kind. It returns what ended at once; [Store.Sweep] of the trees that [Store.ClosingTrees] lists
-// does the rest. What others keep locked for seconds is left to a later call, which is no error. What the server refuses is, but holds up no other. Locks:
-// docs/internals.md, Closing.
+// CloseOverdue starts cancelling jobs that are past their deadline and dead-lettering parents that were not sealed in
+// time, along with their descendants. It handles limit jobs per transaction, in at most 40 transactions of each kind.
+// It reports what ended immediately; to finish, call [Store.Sweep] on the trees from [Store.ClosingTrees]. Jobs that
+// stay locked for seconds are left for a later call without an error. Jobs that the server rejects cause an error but
+// do not block the others. Locks: docs/internals.md, Closing.
 func (s *Store) CloseOverdue(ctx context.Context, limit int) (Swept, error) {
 	total := background()
-	var failed []error // what the server refused is in total
+	var failed []error // rejections by the server are collected in total
 	for _, kind := range []struct {
 		sql  string
 		what closing
@@ -189,7 +188,7 @@ func (s *Store) CloseOverdue(ctx context.Context, limit int) (Swept, error) {
 			as: string(tree.ReasonNeverSealed), action: "never_sealed", by: By{Reason: neverSealed},
 		}},
 	} {
-		for range overdueChunks { // what is closed is overdue no more: the next are in front
+		for range overdueChunks { // no cursor is needed, since closing jobs no longer match
 			rows, err := s.ids(ctx, kind.sql, int32(limit+len(total.past)))
 			rows = total.ahead(rows, nil)
 			rows = rows[:min(limit, len(rows))]
@@ -213,13 +212,14 @@ const (
 	// overdueSQL reads by jobs_deadline.
 	overdueSQL = `
 		SELECT id FROM {s}.jobs WHERE deadline_at <= now() AND closing IS NULL ORDER BY deadline_at LIMIT $1::integer`
-	// unsealedSQL reads by jobs_unsealed. What is held keeps its state until it is released, and has its time again then.
+	// unsealedSQL uses jobs_unsealed. It skips held jobs, whose time to seal restarts when they are released.
 	unsealedSQL = `
 		SELECT id FROM {s}.jobs WHERE seal_by <= now() AND NOT sealed AND closing IS NULL AND NOT held ORDER BY seal_by LIMIT $1::integer`
 )
 
-// ClosingTrees lists trees in which something closes that does not run, with ids above after, ascending, at most limit: a
-// [Store.Sweep] may have work in them. By jobs_closing, skipping from tree to tree; no locks.
+// ClosingTrees lists trees in which [Store.Sweep] may have work, because a closing job is not running. It examines up
+// to limit closing trees with ids above after, in ascending order. It skips from tree to tree in jobs_closing and takes
+// no locks.
 func (s *Store) ClosingTrees(ctx context.Context, after tree.ID, limit int) ([]tree.ID, error) {
 	roots, err := s.ids(ctx, closingTreesSQL, int64(after), int32(limit))
 	if err != nil {
@@ -242,7 +242,7 @@ WITH RECURSIVE closing AS (
 SELECT c.root_id FROM closing c
 WHERE (SELECT true FROM {s}.jobs j WHERE j.root_id = c.root_id AND j.closing IS NOT NULL AND j.state <> 'running' LIMIT 1)`
 
-// liveRow is what acts on a job need to know of it first.
+// liveRow holds what an operation on a job needs to know first.
 type liveRow struct {
 	root    tree.ID
 	pending int
@@ -263,7 +263,7 @@ func (s *Store) liveRow(ctx context.Context, id tree.ID) (liveRow, error) {
 	return found[0], nil
 }
 
-// rootOf finds the tree of a job, wherever the job is.
+// rootOf finds the tree of a job in any state.
 func (s *Store) rootOf(ctx context.Context, id tree.ID) (tree.ID, error) {
 	job, err := s.Job(ctx, id)
 	if errors.Is(err, ErrNotFound) {

@@ -27,7 +27,7 @@ type CheckOptions struct {
 	History bool
 }
 
-// Report is what a check found, all of it in one snapshot.
+// Report holds the findings of a check, all from one snapshot.
 type Report struct {
 	At       time.Time // the database's clock when the check began
 	Checked  int       // how many invariants were checked
@@ -37,7 +37,7 @@ type Report struct {
 // Finding is one broken invariant.
 type Finding struct {
 	Invariant Invariant
-	Rule      string // the sentence that does not hold
+	Rule      string // the violated rule, as a sentence
 	Total     int64  // how many rows break it
 	Rows      []Offender
 }
@@ -45,14 +45,14 @@ type Finding struct {
 // Offender is one row that breaks an invariant.
 type Offender struct {
 	Job    tree.ID
-	RootID tree.ID // zero where the row does not know its tree
+	RootID tree.ID // zero if the row does not identify its tree
 	Detail string  // in words, with numbers: "pending is 3, live children are 2"
 }
 
 // OK reports whether every invariant holds.
 func (r Report) OK() bool { return len(r.Findings) == 0 }
 
-// String is the report for people: a line, then one for each finding and each row that it names.
+// String formats the report as a summary line, followed by a line for each finding and each listed row.
 func (r Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d of %d invariants are broken\n", len(r.Findings), r.Checked)
@@ -71,22 +71,21 @@ func (r Report) String() string {
 // snapshot begins a transaction that reads what had committed when it began, and nothing later.
 const snapshot = `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
 
-// checkSettings gives the check's hash tables room: at the default work_mem of 4 MB they would go to disk
-// from some 50,000 jobs on. jit costs more than it saves on statements this simple. Both end with the
-// transaction.
+// checkSettings raises work_mem, because at the default of 4 MB the check's hash tables spill to disk at about 50,000
+// jobs. It disables JIT, which costs more than it saves on such simple statements. Both end with the transaction.
 const checkSettings = `SELECT now() FROM (SELECT set_config('work_mem', '64MB', true), set_config('jit', 'off', true)) s`
 
-// noTimeLimit lifts a role's limits of time, which are for its work, from a transaction that reads whole tables while somebody waits for it. It holds from the
-// next statement on, and ends with the transaction. Servers before 17 have no transaction_timeout.
+// noTimeLimit lifts the role's timeouts, which are meant for routine work, for a transaction that reads whole tables.
+// It applies from the next statement to the end of the transaction. Servers before 17 have no transaction_timeout.
 const noTimeLimit = `SELECT set_config(name, '0', true) FROM pg_settings WHERE name IN ('statement_timeout', 'transaction_timeout')`
 
-// Check looks for rows that break an invariant of docs/internals.md, over the whole schema. It reads one
-// snapshot (a REPEATABLE READ, READ ONLY transaction), so that work going on meanwhile neither waits for
-// it nor shows up as half done, and takes no lock that anything but DDL would notice. It changes nothing.
+// Check searches the whole schema for rows that violate an invariant in docs/internals.md. It reads one snapshot
+// (REPEATABLE READ, READ ONLY), so concurrent work is neither blocked nor seen half done. It changes nothing, and its
+// locks conflict only with DDL.
 //
-// Its cost is a fixed number of passes over jobs, dead_jobs and results, joined by hash, and an index probe
-// of every history partition for each live or dead job; 64 MB of memory a hash table. ctx alone bounds its time.
-// An error means that the check could not be made, never that it found something.
+// It costs a fixed number of hash-joined scans of jobs, dead_jobs and results, with 64 MB of memory per hash table, and
+// an index probe of every history partition for each live or dead job. Only ctx limits its duration. An error means
+// that the check could not be completed, never that it found a violation.
 func (s *Store) Check(ctx context.Context, opts CheckOptions) (Report, error) {
 	limit := opts.Rows
 	if limit <= 0 {
@@ -126,7 +125,7 @@ func (s *Store) Check(ctx context.Context, opts CheckOptions) (Report, error) {
 	return r, nil
 }
 
-// offendersSQL counts what a rule's query finds and returns the first rows of it. Were it not MATERIALIZED, the planner would take what is quick for
-// the first rows, such as a look through all jobs for each of them, although all are counted.
+// offendersSQL counts the rows of a rule's query and returns the first ones. Without MATERIALIZED, the planner would
+// optimize for the first rows, for example by scanning all jobs for each, although all rows must be counted.
 const offendersSQL = `WITH found AS MATERIALIZED (%s)
 	SELECT job, root, detail, count(*) OVER () AS total FROM found ORDER BY job, detail LIMIT $1`

@@ -3,7 +3,7 @@ package store
 // Invariant is the stable name of a rule that no committed state may break.
 type Invariant string
 
-// The invariants that [Store.Check] knows. A name keeps its meaning for ever.
+// The invariants that [Store.Check] verifies. Existing names never change their meaning.
 const (
 	PendingCount   Invariant = "pending_count"   // pending is the number of live children
 	DeadCount      Invariant = "dead_count"      // dead is the number of dead children
@@ -15,7 +15,7 @@ const (
 	TwoPlaces      Invariant = "two_places"      // no job in two tables
 	HistoryTwice   Invariant = "history_twice"   // no job in the history twice
 	RunningWorker  Invariant = "running_worker"  // running jobs, and only they, name a worker
-	MissingWorker  Invariant = "missing_worker"  // and that worker has a lease
+	MissingWorker  Invariant = "missing_worker"  // a running job's worker has a row in workers
 	DeadDedupKey   Invariant = "dead_dedup_key"  // no dead letter holds a dedup key
 	Lineage        Invariant = "lineage"         // root and parent links agree
 	NegativeCount  Invariant = "negative_count"  // no counter is negative
@@ -24,24 +24,23 @@ const (
 	StrandedJob    Invariant = "stranded_job"    // no job is parked without a reason
 	StrayEffect    Invariant = "stray_effect"    // only a running job is in the middle of a step
 	TallyCount     Invariant = "tally_count"     // the tallies count the dead letters of each group
-	HistoryDefault Invariant = "history_default" // the history takes what ends on any day
+	HistoryDefault Invariant = "history_default" // the history has a default partition
 	HistoryDay     Invariant = "history_day"     // only a purge drops a day of the history
 )
 
-// rule is one invariant with the query that finds what breaks it: rows of (job, root, detail). The queries
-// run in one transaction that takes no row locks; they read whole tables in sequence and join by hash,
-// and where one needs an index it says so.
+// rule is an invariant and a query that returns its violations as (job, root, detail). The queries run in one
+// transaction without row locks. They use sequential scans and hash joins unless their comment names an index.
 type rule struct {
 	invariant Invariant
 	sentence  string
 	sql       string
 }
 
-// gateOpen says of a row of jobs that nothing keeps its finalizer from running.
+// gateOpen is true for a row of jobs if nothing blocks its finalizer.
 const gateOpen = `(pending = 0 AND sealed AND (dead = 0 OR on_dead = 'proceed' OR dead <= tolerate_count
 	OR (dead::float8 / greatest(completed + dead + cancelled + removed, 1))::real <= tolerate_ratio))`
 
-// gateDetail is what gateOpen looked at, in words.
+// gateDetail describes the inputs of gateOpen.
 const gateDetail = `format('it is %s in round %s, with pending %s and %s of %s settled children dead; on_dead is %s, %s',
 	state, round, pending, dead, completed + dead + cancelled + removed, on_dead,
 	CASE WHEN sealed THEN 'sealed' ELSE 'not sealed' END)`
@@ -123,13 +122,13 @@ func rules(history bool) []rule {
 	return all
 }
 
-// droppedDay says of a row h of history_parts that its day's table is gone; a purge removes both in one transaction. It reads pg_class, by its
-// name index, since to_regclass would not go by the check's snapshot.
+// droppedDay is true if the table for row h of history_parts is gone; a purge removes both in one transaction. It reads
+// pg_class by its name index, because to_regclass ignores the check's snapshot.
 const droppedDay = `h.name ~ '^history_[0-9]{8}$' AND NOT EXISTS (SELECT FROM pg_class c
 	WHERE c.relname = h.name::name AND c.relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = {history}))`
 
-// The children are counted once, by hash, and joined to all rows that may be parents: also those that
-// count children but have none.
+// These rules count children once, by hashing, and join the counts to all possible parents, including those with a
+// nonzero counter but no children.
 const (
 	pendingRule = `SELECT p.id AS job, p.root_id AS root,
 	   format('pending is %s, live children are %s', p.pending, coalesce(c.n, 0)) AS detail
@@ -153,8 +152,8 @@ const tallyRule = `SELECT 0::bigint AS job, 0::bigint AS root,
 	GROUP BY queue, kind, reason, fingerprint) t USING (queue, kind, reason, fingerprint)
  WHERE coalesce(d.n, 0) <> coalesce(t.n, 0)`
 
-// A dead parent may have live children while it is being closed. Dead children may have lost their parent:
-// they are orphans, which the dead-letter queue reports.
+// missingParentRule accepts a dead parent, which may have live children while it is being closed. It ignores dead
+// children without a parent: these are orphans, which the dead-letter queue reports.
 const missingParentRule = `SELECT c.id AS job, c.root_id AS root,
    format('parent %s is neither live nor dead', c.parent_id) AS detail
  FROM {s}.jobs c
@@ -174,10 +173,9 @@ const earlyResultRule = `SELECT j.id AS job, j.root_id AS root,
  FROM (SELECT id, root_id, state FROM {s}.jobs UNION ALL SELECT id, root_id, state FROM {s}.dead_jobs) j
  JOIN {s}.results r ON r.child_id = j.id`
 
-// The history may be a hundred times the size of the rest, so it is never read whole: the aggregate in
-// LATERAL leaves no plan but a probe of history_id for each live or dead id (LIMIT 1 would tempt the planner
-// to scan), and a probe that finds nothing, as all should, does not touch the table. What a job became it
-// became after its creation, which spares it the partitions of the days before.
+// twoPlacesRule never scans the history, which may be a hundred times larger than the other tables. The aggregate in
+// LATERAL forces a probe of history_id for each live or dead id (LIMIT 1 could lead to a scan), and a probe that finds
+// nothing, as expected, does not touch the table. A job finishes after its creation, so earlier partitions are skipped.
 const twoPlacesRule = `SELECT j.id AS job, j.root_id AS root, 'it is live and in the dead-letter queue' AS detail
  FROM {s}.jobs j JOIN {s}.dead_jobs d USING (id)
 UNION ALL
@@ -188,11 +186,11 @@ UNION ALL
 	WHERE h.id = j.id AND h.finished_at >= j.created_at) h
  WHERE h.state IS NOT NULL`
 
-// Reads history_id of every partition, index only where vacuum has been.
+// historyTwiceRule reads history_id in every partition, with index-only scans where vacuumed.
 const historyTwiceRule = `SELECT h.id AS job, 0::bigint AS root, format('it is there %s times', count(*)) AS detail
  FROM {s}.history h GROUP BY h.id HAVING count(*) > 1`
 
-// A parent in the history cannot be compared with: its row may be gone, and a dead child may be an orphan.
+// lineageRule ignores parents in the history, since their rows may be gone and a dead child may be an orphan.
 const lineageRule = `SELECT c.id AS job, c.root_id AS root, CASE
    WHEN c.parent_id IS NULL THEN format('it is a root, but names tree %s', c.root_id)
    ELSE format('it is of tree %s, its parent %s of tree %s', c.root_id, p.id, p.root_id) END AS detail

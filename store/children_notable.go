@@ -12,18 +12,18 @@ import (
 // NotableChild is a child as [Store.NotableChildren] lists it.
 type NotableChild struct {
 	ChildRow
-	Stalled bool `db:"stalled"` // a dead child of its own holds it up
+	Stalled bool `db:"stalled"` // blocked by a dead child of its own
 }
 
 const (
-	notableLive    = 2_000  // live children that are looked at, from the oldest on
-	notableRunning = 10_000 // running jobs, of whatever tree, among which children are looked for
+	notableLive    = 2_000  // live children examined, oldest first
+	notableRunning = 10_000 // running jobs, from all trees, searched for children
 )
 
-// notableSQL ranks the children of one parent. No index knows what a person wants to see first, so of the
-// live ones the oldest are read, by jobs_tree, and besides those that are stalled (jobs_stalled) or run
-// (jobs_running); they are sorted down to the page. Of dead_jobs_tree and of each history partition's
-// history_tree a page is read. Only the rows of the page look up their last error. No locks.
+// notableSQL ranks the children of one parent. No index has this order, so it sorts a subset of the live children: the
+// oldest (jobs_tree), the stalled (jobs_stalled) and the running (jobs_running). It reads one page of results from
+// dead_jobs_tree and from each partition's history_tree. The last error is looked up only for the returned rows. It
+// takes no locks.
 var notableSQL = `WITH live AS MATERIALIZED (
 	(SELECT id FROM {s}.jobs ` + childrenInOrder + ` LIMIT $4)
 	UNION
@@ -55,11 +55,10 @@ LEFT JOIN LATERAL (
 ) e ON true
 ORDER BY rank, id`
 
-// NotableChildren lists the children of one parent in the order in which a person wants to see them: dead,
-// stalled, running, other waiting finalizers, retried after a failure, ready, scheduled, and last those that
-// have ended; each oldest first. limit is 1 to MaxPage; zero: DefaultPage. Fewer rows than limit are all
-// there are. If the parent has more than 2,000 live children, only the oldest of them are considered, and
-// those that are stalled or run.
+// NotableChildren lists the children of one parent in order of interest: dead, stalled, running, other waiting
+// finalizers, retrying after a failure, ready, scheduled and ended, each oldest first. limit is 1 to MaxPage, or zero
+// for DefaultPage. A result shorter than limit is complete. Of the live children, it considers only the oldest 2,000
+// and those that are stalled or running.
 func (s *Store) NotableChildren(ctx context.Context, root, parent tree.ID, limit int) ([]NotableChild, error) {
 	out, err := readRows[NotableChild](ctx, s, notableSQL, int64(root), int64(parent), pageSize(limit), notableLive, notableRunning)
 	if err != nil {

@@ -15,15 +15,15 @@ type ChildRow struct {
 	State       tree.State  `db:"state"`
 	Queue       string      `db:"queue"`
 	ChildKey    string      `db:"child_key"` // "": none
-	Held        bool        `db:"held"`      // by a person; of a job that has ended, or died: when it did
+	Held        bool        `db:"held"`      // on hold; for an ended or dead job, as of its end
 	Closing     string      `db:"closing"`   // as in [JobRow]
 	Round       int         `db:"round"`     // above zero: it has, or had, children of its own
 	Attempt     int         `db:"attempt"`
 	MaxAttempts int         `db:"max_attempts"`
 	Reason      tree.Reason `db:"reason"` // of a dead letter
 	Counters
-	// LastError is the start, at most 500 characters, of why it died or was cancelled; of a live job, of
-	// what failed last since it was inserted or restored. "": nothing failed.
+	// LastError is the first 500 characters of the reason why the job died or was cancelled or, for a live job, of its
+	// latest error since it was inserted or restored. It is empty if there is none.
 	LastError string `db:"last_error"`
 }
 
@@ -35,17 +35,17 @@ const childColumns = `id, kind, state, queue, coalesce(child_key, '') AS child_k
 const childRange = `WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND (parent_id, id) > ($2::bigint, $3::bigint) AND parent_id <= $2::bigint
 		ORDER BY parent_id, id LIMIT $4`
 
-// childrenInOrder is all of them, in an order that the primary key does not have: see childrenSQL.
+// childrenInOrder selects all children, in an order that the primary key cannot provide; see childrenSQL.
 const childrenInOrder = `WHERE root_id = $1::bigint AND parent_id BETWEEN $2::bigint AND $2::bigint ORDER BY parent_id, id`
 
-// lastErrorSQL is that of a child p, which died with it, or which e has.
+// lastErrorSQL selects the last error of child p: the one it ended with, or else the one in e.
 var lastErrorSQL = `coalesce(left(` + discreetly("coalesce(p.error, e.error)", "p.queue") + `, 500), '') AS last_error`
 
-// childrenSQL merges three ranges that are in id order already, each cut to the page's size: jobs_tree,
-// dead_jobs_tree, and each history partition's history_tree. Their order names the parent, because for
-// root_id = $1 AND parent_id = $2 the primary key has the right order too, and the planner may walk through
-// everyone's jobs by it. Where they end is said of the parent alone: a comparison of several columns ends no
-// walk but by its first. Only the rows of the page look up their last error, by job_errors_job. No locks.
+// childrenSQL merges three ranges that are already in id order, each limited to the page size: jobs_tree,
+// dead_jobs_tree, and each partition's history_tree. They are ordered by parent too, because with root_id = $1 AND
+// parent_id = $2 the primary key would also provide the order, and the planner might scan all jobs. The upper bound is
+// on the parent alone, because a row comparison ends a scan only by its first column. The last error is looked up only
+// for the returned rows (job_errors_job). It takes no locks.
 var childrenSQL = `SELECT place, ` + childColumns + `, reason, ` + lastErrorSQL + `
 FROM (
 	(SELECT 'live' AS place, ` + childColumns + `, '' AS reason, NULL AS error,

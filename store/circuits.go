@@ -13,16 +13,16 @@ type CircuitState string
 
 // The states of a circuit that is not closed.
 const (
-	CircuitOpen     CircuitState = "open"      // its jobs are put off
-	CircuitHalfOpen CircuitState = "half_open" // some jobs may try; the others are put off
+	CircuitOpen     CircuitState = "open"      // its jobs are postponed
+	CircuitHalfOpen CircuitState = "half_open" // some jobs may run as probes; the others are postponed
 )
 
 // CircuitReport is what a worker reports about one of its circuits that is not closed.
 type CircuitReport struct {
 	Name   string        // the kind, and the key if there is one
 	State  CircuitState  //
-	For    time.Duration // CircuitOpen: until jobs may try
-	Queues []string      // whose jobs it concerns
+	For    time.Duration // CircuitOpen: time until a probe may run
+	Queues []string      // the affected queues
 	Error  string        // of the newest failure
 }
 
@@ -45,23 +45,23 @@ func circuitsText(all []CircuitReport) *string {
 	}
 	raw, err := json.Marshal(out)
 	if err != nil {
-		return nil // there is nothing in it that does not encode
+		return nil // these fields always encode
 	}
 	return orNull(string(raw))
 }
 
-// CircuitRow is a circuit that is not closed, as its workers said with their newest beats.
+// CircuitRow is an open or half-open circuit, as reported by its workers' latest heartbeats.
 type CircuitRow struct {
 	Name string
 	// State is [CircuitHalfOpen] only if no worker has it open.
 	State   CircuitState
-	In      time.Duration // CircuitOpen: until jobs may try, at the worker where that is soonest; zero: now
-	Workers int           // where it is not closed
-	Error   string        // a newest failure
+	In      time.Duration // CircuitOpen: time until the first worker allows a probe; zero: now
+	Workers int           // workers on which it is not closed
+	Error   string        // the latest failure on one of the workers
 }
 
-// circuitsSQL reads the circuits of live workers that are not closed, a row a queue and name. It reads
-// workers whole, a row a process. An error may be that of a job of any of its queues.
+// circuitsSQL reads live workers' open and half-open circuits, one row per queue and name. It scans workers, which has
+// one row per process. The error may come from a job in any of the circuit's queues.
 var circuitsSQL = `
 	SELECT u.queue, c.name, CASE WHEN bool_or(c.state = 'open') THEN 'open' ELSE 'half_open' END AS state,
 		coalesce(min(greatest((c.for_ms * 1000000 - extract(epoch FROM now() - w.beat_at) * 1000000000)::bigint, 0)) FILTER (WHERE c.state = 'open'), 0) AS in_ns,
@@ -72,8 +72,8 @@ var circuitsSQL = `
 	WHERE w.expires_at > now()
 	GROUP BY u.queue, c.name`
 
-// openCircuits reads them for every queue. It is a query of its own: in a larger one the planner takes the
-// rows that JSON may have for many, and compiles for seconds.
+// openCircuits reads the open and half-open circuits of every queue. It is a separate query because, in a larger one,
+// the planner overestimates the rows in the JSON and spends seconds compiling.
 func (s *Store) openCircuits(ctx context.Context) (map[string][]CircuitRow, error) {
 	rows, err := s.pool.Query(ctx, s.sql(circuitsSQL+` ORDER BY 1, 2`))
 	if err != nil {

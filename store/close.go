@@ -2,22 +2,23 @@ package store
 
 import "strings"
 
-// Closing (docs/internals.md, Closing) is how a job, and all that is below it, is ended from outside:
-// cancelled, or dead for a reason. `jobs.closing` says which: 'cancelled', or a tree.Reason. It is set on
-// finalizers that wait and on jobs that run; everything else ends where it stands.
+// Closing (docs/internals.md, Closing) ends a job and its descendants from outside, by cancelling or dead-lettering
+// them. jobs.closing holds the outcome: 'cancelled' or a tree.Reason. It is set on waiting finalizers and running jobs;
+// all other jobs end immediately.
 
-// closedError is the error that a row in gone leaves as a dead letter.
+// closedError is the error recorded when a row in gone becomes a dead letter.
 const closedError = `coalesce(closed_why, CASE WHEN closed = 'by_hand' THEN '` + sentByHand + `' ELSE 'it was asked to stop' END)`
 
-// closedPrint is tree.Fingerprint of that error: of "job 17 died", of what sealSQL says, of neverSealed, of sentByHand whatever reason was given,
-// of inFlight, or of why nobody said. That is all there is, and fingerprints do not change, so they are written down here.
+// closedPrint is the tree.Fingerprint of closedError. The only possible texts are "job 17 died", the message of
+// sealSQL, neverSealed, sentByHand (used whatever reason was given), inFlight, and the default for no reason.
+// Fingerprints never change, so they are hard-coded.
 const closedPrint = `CASE WHEN closed_why IS NULL AND closed <> 'by_hand' THEN '` + printAsked + `'
 		WHEN closed = 'fail_fast' AND closed_why LIKE '%sealed' THEN '` + printFailSealed + `' WHEN closed = 'fail_fast' THEN '` + printFailFast + `'
 		WHEN closed = 'never_sealed' THEN '` + printNeverSealed + `' WHEN closed = 'by_hand' THEN '` + printByHand + `' WHEN closed = 'effect_in_flight' THEN '` + printInFlight + `'
 		ELSE '` + printAsked + `' END`
 
-// inFlight says of row j that it ended in the middle of a once-only step. What would end a quotation early
-// is left out of the name, so that all such texts have one fingerprint.
+// inFlight is the error text for a job j that ended during a once-only step. Quotes and backslashes are removed from
+// the name, so that all such texts have the same fingerprint.
 const inFlight = `'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"'`
 
 const (
@@ -32,9 +33,9 @@ const (
 	printInFlight    = "21f6feab2727f469" // of inFlight
 )
 
-// closedTailSQL takes the rows in gone, with what they became, to where they belong: cancelled ones to the history, if it
-// is kept for them, and the others to the dead-letter queue. Parents move on as in a settle. closed, closed_by and
-// closed_why are the closing that ended the row: its own, or its parent's.
+// closedTailSQL moves the rows in gone to their destination: cancelled jobs to the history, if it is kept for them, and
+// others to the dead-letter queue. It updates parents as a settle does. closed, closed_by and closed_why describe the
+// closing that ended the row, either its own or its parent's.
 var closedTailSQL = `kept AS (
 	INSERT INTO {s}.history (` + jobColumns + `, worker_id, state, dedup_key, error, actor)
 	SELECT ` + jobColumns + `, worker_id, became, dedup_key, closed_why, closed_by
@@ -56,9 +57,9 @@ var closedTailSQL = `kept AS (
 	SELECT queue, ` + markedKeys + ` FROM gone WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 ), ` + parentsSQL
 
-// stopSQL ends attempts of jobs that were asked to stop, under their fence, as their closing says. A job
-// with a once-only step in flight, asked or not, is a dead letter whatever its closing says: somebody has to
-// look whether the step was done.
+// stopSQL ends the attempts of jobs that were asked to stop, under their fence, as their closing specifies. A job with
+// a once-only step in flight is always dead-lettered, whether or not it was asked to stop, because an operator must
+// check whether the step took effect.
 var stopSQL = `WITH b AS (
 	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[])
 		AS b(id, seq, new_outcome, new_error, new_stack)
@@ -74,9 +75,9 @@ var stopSQL = `WITH b AS (
 	FROM gone WHERE new_outcome IS NOT NULL AND became = 'dead'
 ), ` + closedTailSQL + whatHappened
 
-// endSQL ends those of some rows that are being closed, or whose parent is, that do not run and have no live
-// children. The rows and their parents are locked already, in order (jobs_pkey), but for one that died and
-// came back while the lock step waited: another row, of which the DELETE must look again whether it runs.
+// endSQL ends the given jobs that are closing or have a closing parent, unless they are running or have live children.
+// The jobs and their parents are already locked, in order (jobs_pkey). The exception is a job that died and was
+// restored during the lock step. That is a new row, so the DELETE rechecks whether it is running.
 var endSQL = `WITH picked AS MATERIALIZED (
 	SELECT j.id,
 		CASE WHEN j.closing IS NULL THEN p.closing ELSE j.closing END AS closed,
@@ -95,10 +96,9 @@ UNION ALL SELECT NULL, queue, 0, NULL FROM live_parents WHERE queue IS NOT NULL
 UNION ALL SELECT NULL, NULL, 0, id FROM gone WHERE awaited
 UNION ALL SELECT DISTINCT NULL, queue, 0, NULL::bigint FROM gone WHERE group_key IS NOT NULL OR limit_key IS NOT NULL`
 
-// handOnSQL hands the closing of parents on to those children that cannot end where they stand: they run, or
-// have live children. It answers who runs them. The rows and their parents are locked already (jobs_pkey).
-// Whether a parent closes is asked in a way that jobs_closing does not serve: for each child, all that
-// closes would be gone through.
+// handOnSQL propagates a parent's closing to children that cannot end immediately because they are running or have live
+// children, and returns their workers. The jobs and their parents are already locked (jobs_pkey). The test on the
+// parent is written to avoid jobs_closing, which would be scanned in full for each child.
 const handOnSQL = `
 UPDATE {s}.jobs c
 SET closing = p.closing, closing_by = p.closing_by, closing_why = p.closing_why

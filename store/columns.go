@@ -43,7 +43,8 @@ func columnsOr(instead map[string]string) string {
 	return strings.Join(columns, ", ")
 }
 
-// restartedColumns is columnsOr for a job that returns to the live table: it also resets what belonged to the job's earlier attempts.
+// restartedColumns is columnsOr for a job that returns to the live table: it also resets what belonged to the job's
+// earlier attempts.
 func restartedColumns(instead map[string]string) string {
 	all := map[string]string{
 		"claim_seq":   `p.claim_seq + 1`,

@@ -10,14 +10,12 @@ import (
 	"github.com/jackc/puddle/v2"
 )
 
-// What an error of the database means for whoever got it: whether the same transaction may be tried again, a
-// smaller one, or none. An error that none of these functions knows is most likely a broken connection, after
-// which the outcome is unknown.
+// These functions classify database errors, so that the caller can decide whether to retry the same transaction, try a
+// smaller one or give up. An error that matches none is most likely a broken connection, with an unknown outcome.
 
-// IsRetryable reports whether the transaction did not happen and may be tried again as it was: err is a
-// deadlock, a serialization failure, a prepared statement that the connection has lost (DISCARD ALL, a
-// pooler) or whose tables have changed since, or a row that was on its way to the history's default
-// partition while its day got a partition of its own.
+// IsRetryable reports whether the transaction was rolled back and may be retried unchanged. That covers a deadlock, a
+// serialization failure, a prepared statement that was lost (DISCARD ALL, a pooler) or whose tables have changed, and a
+// row routed to the history's default partition while its day's partition was being created.
 func IsRetryable(err error) bool {
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) {
@@ -27,35 +25,35 @@ func IsRetryable(err error) bool {
 	case "40001", "40P01", "26000", "0A000":
 		return true
 	}
-	return pg.Code == "23514" && pg.ConstraintName == "" // a partition: a CHECK constraint has a name
+	return pg.Code == "23514" && pg.ConstraintName == "" // a partition constraint; CHECK constraints have names
 }
 
-// IsRefused reports whether the server refused the transaction for what is in it: a value out of range, a
-// constraint, a limit, a trigger's exception, whatever its code is. It did not happen, and trying it again
-// unchanged will fail again.
+// IsRefused reports whether the server rejected the transaction because of its contents, such as a value out of range,
+// a constraint, a limit or a trigger's exception. It was rolled back and would fail again if retried unchanged.
 func IsRefused(err error) bool {
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) || len(pg.Code) != 5 || pg.Severity == "FATAL" || pg.Severity == "PANIC" {
 		return false
 	}
 	switch pg.Code[:2] {
-	case "25", "26", "40", "53", "57", "58": // the session, a race, the server
+	case "25", "26", "40", "53", "57", "58": // session state, a race or a server problem
 		return false
-	case "08", "0A", "28", "3D", "3F", "42", "55": // the role, the tables, locks; or what a trigger wanted
+	case "08", "0A", "28", "3D", "3F", "42", "55": // the role, tables or locks, unless raised by a trigger
 		return byTrigger(pg) && pg.Code != "55P03"
 	}
 	return true
 }
 
-// byTrigger tells whether an error came from the middle of a function, as that of a trigger. Behind such a context, or alone, the server may name the
-// statement's parameters (log_parameter_max_length_on_error), in the language of lc_messages.
+// byTrigger reports whether an error was raised inside a function, such as a trigger. The server may also list the
+// statement's parameters (log_parameter_max_length_on_error) in the error context, alone or after the function, in the
+// language of lc_messages.
 func byTrigger(pg *pgconn.PgError) bool {
 	first, _, _ := strings.Cut(pg.Where, "\n")
 	return first != "" && !strings.Contains(first, "$1 = ")
 }
 
-// IsForbidden reports whether the statement cannot work until somebody changes the database: the role lacks
-// a right, the tables are missing or of another version, or the server is read-only, as a standby is.
+// IsForbidden reports whether the statement cannot succeed until the database is changed: the role lacks a privilege,
+// the tables are missing or have another version, or the server is read-only, like a standby.
 func IsForbidden(err error) bool {
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) || len(pg.Code) != 5 {
@@ -68,14 +66,14 @@ func IsForbidden(err error) bool {
 	return IsReadOnly(err)
 }
 
-// IsReadOnly reports whether the statement wanted to write where nothing may be written, as on a standby.
+// IsReadOnly reports whether the statement tried to write in a read-only transaction, as on a standby.
 func IsReadOnly(err error) bool {
 	var pg *pgconn.PgError
 	return errors.As(err, &pg) && pg.Code == "25006"
 }
 
-// IsStatementCancelled reports whether the server cancelled the statement, because of statement_timeout,
-// transaction_timeout, which ends the connection too, or pg_cancel_backend. The transaction did not happen; a
+// IsStatementCancelled reports whether the server cancelled the statement because of statement_timeout,
+// pg_cancel_backend or transaction_timeout (which also closes the connection). The transaction was rolled back; a
 // smaller one may succeed.
 func IsStatementCancelled(err error) bool {
 	var pg *pgconn.PgError
@@ -88,8 +86,8 @@ func IsServerAnswer(err error) bool {
 	return IsRefused(err) || IsStatementCancelled(err) || IsRetryable(err) || IsLockedOut(err) || notAllowed(err)
 }
 
-// IsBroken reports whether the connection broke, or none could be made: the server went away, or ended the session for a reason of its own. What the
-// statement did is unknown.
+// IsBroken reports whether the connection broke or could not be made, because the server is unreachable or terminated
+// the session. The statement's outcome is unknown.
 func IsBroken(err error) bool {
 	var connect *pgconn.ConnectError
 	var network *net.OpError
@@ -97,7 +95,7 @@ func IsBroken(err error) bool {
 		return true
 	}
 	var pg *pgconn.PgError
-	if !errors.As(err, &pg) || pg.Severity != "FATAL" && pg.SeverityUnlocalized != "FATAL" { // as where a trigger could not reach another server
+	if !errors.As(err, &pg) || pg.Severity != "FATAL" && pg.SeverityUnlocalized != "FATAL" { // e.g. a trigger's own connection failed
 		return false
 	}
 	return strings.HasPrefix(pg.Code, "08") || strings.HasPrefix(pg.Code, "57P")
@@ -112,14 +110,14 @@ func IsUnencodable(err error) bool {
 	return errors.As(err, &pg) && (pg.Code == "22P05" || pg.Code == "22021")
 }
 
-// IsLockedOut reports whether lock_timeout ran out, NOWAIT found a lock taken, or something was left undone because others keep it locked. The
-// transaction did not happen.
+// IsLockedOut reports whether lock_timeout expired, NOWAIT found a lock held, or work was skipped because another
+// transaction keeps it locked. The blocked transaction had no effect.
 func IsLockedOut(err error) bool {
 	var pg *pgconn.PgError
 	return errors.Is(err, errLocked) || errors.As(err, &pg) && pg.Code == "55P03"
 }
 
-// notAllowed reports whether the role lacks a right, such as being a member of the tables' owner.
+// notAllowed reports whether the role lacks a privilege, such as membership in the role that owns the tables.
 func notAllowed(err error) bool {
 	var pg *pgconn.PgError
 	return errors.As(err, &pg) && pg.Code == "42501"

@@ -14,17 +14,16 @@ import (
 // Directive tells a worker what to do about a job that it has claimed.
 type Directive struct {
 	Fence
-	// Held: do not start the job; give it back if it has not started.
+	// Held means that the job must be returned to its queue unless it has already started.
 	Held bool
-	// Closing: stop the job, which then ends as this says: "cancelled", or a [tree.Reason]. "": go on.
+	// Closing, if not empty, means that the job must stop. It holds the outcome: "cancelled" or a [tree.Reason].
 	Closing string
-	Actor   string // who said so; "": the engine itself
+	Actor   string // who requested it; "": the engine itself
 	Why     string
 }
 
-// directivesSQL looks at each claim by jobs_pkey, and not for all that the worker runs by jobs_running:
-// while some old transaction holds its snapshot open, that index has an entry for every job that the worker
-// ever ran.
+// directivesSQL looks up each claim in jobs_pkey. It avoids jobs_running, which keeps an entry for every job the worker
+// has run while an old transaction holds its snapshot.
 const directivesSQL = `
 SELECT u.id, u.seq, j.id IS NULL, coalesce(j.held, false), coalesce(j.closing, ''), coalesce(j.closing_by, ''), coalesce(j.closing_why, '')
 FROM unnest($2::bigint[], $3::bigint[]) AS u(id, seq)
@@ -36,10 +35,9 @@ WHERE j.id IS NULL OR j.held OR j.closing IS NOT NULL`
 // directivesWithin is how long Directives waits for a connection of the pool.
 const directivesWithin = 100 * time.Millisecond
 
-// Directives lists what a worker has to do about its claims (hold, stop), and which of them are gone:
-// settled, taken back, or waiting again after a restore. No locks. It waits for a connection of the pool for
-// a moment only, and then opens one of its own: the handlers that keep the pool busy may be the ones to
-// stop.
+// Directives returns the holds and stop requests for a worker's claims, and the claims that are gone: settled, rescued,
+// or waiting again after a restore. It takes no locks. It waits only briefly for the pool before opening its own
+// connection, because the handlers that occupy the pool may be the ones to stop.
 func (s *Store) Directives(ctx context.Context, worker tree.WorkerID, claims []Fence) (told []Directive, gone []Fence, err error) {
 	ids, seqs := make([]int64, len(claims)), make([]int64, len(claims))
 	for i, f := range claims {
@@ -69,11 +67,11 @@ func (s *Store) Directives(ctx context.Context, worker tree.WorkerID, claims []F
 	return told, gone, nil
 }
 
-// directiveChannel is where workers hear that there is something for them in [Store.Directives]; the payload
-// is the worker's id.
+// directiveChannel is the channel that tells a worker to call [Store.Directives]. The payload is the worker's id.
 func (s *Store) directiveChannel() string { return s.channel("coppice_told") }
 
-// hintDirectives hints to workers that they should look at [Store.Directives]. A hint that does not arrive costs a beat.
+// hintDirectives notifies workers to call [Store.Directives]. If the notification is lost, they do so at their next
+// heartbeat.
 func (s *Store) hintDirectives(ctx context.Context, workers []tree.WorkerID) {
 	if len(workers) == 0 {
 		return

@@ -10,19 +10,20 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Begun is what [Store.BeginStep] found. The step may begin if Held is set and nothing else.
+// Begun is the result of [Store.BeginStep]. The step may begin if Held is the only field set.
 type Begun struct {
-	Held   bool       // the claim holds; if not, nothing was written
+	Held   bool       // the claim is valid; otherwise nothing was written
 	Asked  *Directive // the job was asked to stop; nil: it was not
-	Done   bool       // an earlier attempt has done the step
-	Result []byte     // what came of it then, as JSON
-	Full   bool       // the results of the job's steps take [tree.MaxStepsBytes]: no more can be kept
+	Done   bool       // an earlier attempt completed the step
+	Result []byte     // that attempt's result, as JSON
+	Full   bool       // the job's step results have reached [tree.MaxStepsBytes]
 }
 
-// durable makes the commit wait for the disk where the server's default is not to.
+// durable makes the commit wait for the disk even if synchronous_commit is off by default.
 const durable = `SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'`
 
-// beginStepSQL marks a running job, by jobs_pkey, unless something speaks against the step.
+// beginStepSQL writes a running job's step marker, using jobs_pkey, unless the job is closing, the step is already done
+// or the step results are full.
 const beginStepSQL = `
 UPDATE {s}.jobs j
 SET effect = CASE WHEN j.closing IS NULL AND (j.steps -> $5::text) IS NULL AND coalesce(octet_length(j.steps::text), 0) < $6::integer
@@ -31,24 +32,25 @@ WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigin
 RETURNING (j.steps -> $5::text)::text, coalesce(octet_length(j.steps::text), 0) >= $6::integer,
 	coalesce(j.closing, ''), coalesce(j.closing_by, ''), coalesce(j.closing_why, '')`
 
-// stepAdded is the steps of a row with one more that was done, of a name and with a result. It is written behind the others as text, for json has
-// no operator that adds.
+// stepAdded returns the expression for a row's steps plus one completed step. It appends as text, because json has no
+// concatenation operator.
 func stepAdded(row, name, result string) string {
 	one := `json_build_object(` + name + `::text, ` + result + `::text::json)`
 	return `CASE WHEN ` + row + `.steps IS NULL THEN ` + one + `
 		ELSE (left(` + row + `.steps::text, -1) || ', ' || right(` + one + `::text, -1))::json END`
 }
 
-// endStepSQL leaves the marker that there is still need for, by jobs_pkey, and keeps what was done, once however often it is sent.
+// endStepSQL sets the marker to the steps still in flight and records a completed step, using jobs_pkey. It is
+// idempotent.
 var endStepSQL = `
 UPDATE {s}.jobs j
 SET effect = $4::text, steps = CASE WHEN $5::boolean AND (j.steps -> $6::text) IS NULL THEN ` + stepAdded("j", "$6", "$7") + ` ELSE j.steps END
 WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigint RETURNING true`
 
-// BeginStep marks a running job before a step that must not be repeated. Until [Store.EndStep] the job can
-// only go to the dead-letter queue, however its attempt ends (docs/internals.md, Effects). inFlight names
-// all such steps of the job that have begun, this one included. The mark is on disk when BeginStep returns,
-// whatever the server's synchronous_commit says. The call may be repeated. Locks: the job's row.
+// BeginStep marks a running job before a once-only step. Until [Store.EndStep], the job is dead-lettered rather than
+// returned to its queue (docs/internals.md, Effects). inFlight names all of the job's steps in flight, including this
+// one. The marker is on disk when BeginStep returns, regardless of the server's synchronous_commit. The call is safe to
+// repeat. Locks: the job's row.
 func (s *Store) BeginStep(ctx context.Context, worker tree.WorkerID, f Fence, name, inFlight string) (b Begun, err error) {
 	err = s.pipe(ctx, step{sql: keptPlan}, step{sql: durable}, step{
 		sql:  s.sql(beginStepSQL),
@@ -79,9 +81,10 @@ func (s *Store) BeginStep(ctx context.Context, worker tree.WorkerID, f Fence, na
 // endStepWithin is how long EndStep waits for a connection of the pool.
 const endStepWithin = 500 * time.Millisecond
 
-// EndStep says that a once-only step has ended: it was done, with a result as JSON, or it did not happen. inFlight names the steps
-// that have not ended; "": none. It returns false, and changes nothing, if the claim is over. It may be sent again. It stands in no long line for a connection: what
-// cannot be recorded while the lease lasts is unknown for ever. Locks: the job's row.
+// EndStep records that a once-only step either was done, with a JSON result, or did not take effect. inFlight names the
+// steps still in flight, if any. It returns false and changes nothing if the claim is stale. The call is safe to
+// repeat. It waits only briefly for the pool, because an outcome not recorded within the lease stays unknown forever.
+// Locks: the job's row.
 func (s *Store) EndStep(ctx context.Context, worker tree.WorkerID, f Fence, name, inFlight string, done bool, result []byte) (bool, error) {
 	if len(result) == 0 {
 		result = []byte("null")

@@ -16,19 +16,18 @@ import (
 // Ended is how a job ended.
 type Ended struct {
 	ID     tree.ID
-	State  tree.State // completed, cancelled or dead; "": not known, since its history was not kept, or there is no such job yet or any more
+	State  tree.State // completed, cancelled or dead; "": the history was not kept, or the job does not exist
 	Result json.RawMessage
-	// Skipped: it completed without running.
+	// Skipped is set if the job completed without running.
 	Skipped bool
 	Reason  tree.Reason // of a dead letter
 	Actor   string      // who cancelled it; "": itself, or the engine
 	Error   string      // why it died, was cancelled or was skipped
 }
 
-// awaitSQL marks live jobs, so that their end is told, by jobs_pkey. It waits for nobody (SKIP LOCKED): a
-// caller's transaction may hold one row for long, and all who wait by one client share this statement. What
-// it skips is asked for again. A claim that came by meanwhile has passed over what was locked here, and so
-// the queues of ready jobs are answered.
+// awaitSQL marks live jobs so that their end is notified, using jobs_pkey. It uses SKIP LOCKED, because a caller's
+// transaction may lock a row for a long time and all of a client's waits share this statement. Skipped jobs are tried
+// again later. It returns the queues of ready jobs, because a concurrent claim may have skipped the rows locked here.
 const awaitSQL = `
 UPDATE {s}.jobs j SET awaited = true
 FROM unnest($1::bigint[]) AS u(id)
@@ -36,9 +35,8 @@ CROSS JOIN LATERAL (SELECT l.id FROM {s}.jobs l WHERE l.id = u.id AND NOT l.awai
 WHERE j.id = ANY (ARRAY[l.id])
 RETURNING CASE WHEN j.state = 'ready' THEN j.queue ELSE '' END`
 
-// endedSQL looks for each job where it may be: by jobs_pkey, dead_jobs_pkey and history_id of every
-// partition; and by results_pkey with a parent that is known. It answers for live ones too, as long as their
-// parents are not known or they are not marked. No locks.
+// endedSQL looks up each job in jobs_pkey, dead_jobs_pkey, every partition's history_id and, if its parent is known,
+// results_pkey. It also returns live jobs that are unmarked or whose parent is not yet known. It takes no locks.
 const endedSQL = `
 SELECT u.id, j.live IS NOT NULL, coalesce(NOT j.awaited, false), coalesce(j.parent_id, -1), coalesce(d.state, h.state, r.state, ''), coalesce(h.result, r.value),
 	coalesce(h.skipped, false), coalesce(d.reason, ''), coalesce(h.actor, ''), coalesce(d.error, h.error, '')
@@ -53,26 +51,25 @@ WHERE j.live IS NULL OR u.parent = 0 OR NOT j.awaited`
 // NoParent is the Parent of a job that has none.
 const NoParent tree.ID = -1
 
-// Awaited is a job that somebody waits for.
+// Awaited is a job that a caller is waiting for.
 type Awaited struct {
 	ID tree.ID
-	// Parent is the job's parent, which keeps the result where the job's history is not kept. 0: not known,
-	// [Store.Await] returns it; [NoParent]: a root.
+	// Parent is the job's parent, which stores the result even without history. It is [NoParent] for a root, or 0 if
+	// unknown, in which case [Store.Await] returns it.
 	Parent tree.ID
 }
 
-// Ends is what [Store.Await] found out.
+// Ends is the result of [Store.Await].
 type Ends struct {
-	Ended  []Ended   // those that have ended
-	Live   []Awaited // those that live and whose parents were not known, with their parents
-	Missed []tree.ID // live ones that others have locked, and whose ends are not told therefore: ask again soon
-	Woken  []string  // queues, ascending, in which a claim may have passed over ready jobs, because this locked them
+	Ended  []Ended   // jobs that have ended
+	Live   []Awaited // live jobs that were missed or whose parents were unknown, with their parents
+	Missed []tree.ID // live jobs that were locked and not marked for notification: ask again soon
+	Woken  []string  // queues, ascending, in which a claim may have skipped ready jobs that Await locked
 }
 
-// Await returns which of some jobs have ended, and marks the others so that their end is notified
-// ([Store.ListenEnded]). For live jobs with an unknown parent it returns the parent, to be given with the
-// next call. Meant for up to a few thousand jobs. Locks: live jobs that nobody waited for yet, SKIP LOCKED;
-// those skipped are in Missed.
+// Await returns the given jobs that have ended, and marks the others so that their end is notified
+// ([Store.ListenEnded]). For live jobs with an unknown parent it returns the parent, to be passed in the next call. It
+// is meant for up to a few thousand jobs. Locks: unmarked live jobs, SKIP LOCKED; skipped jobs are listed in Missed.
 func (s *Store) Await(ctx context.Context, jobs []Awaited) (*Ends, error) {
 	out := &Ends{}
 	sorted := slices.SortedFunc(slices.Values(jobs), func(a, b Awaited) int { return cmp.Compare(a.ID, b.ID) })
@@ -112,14 +109,14 @@ func (s *Store) Await(ctx context.Context, jobs []Awaited) (*Ends, error) {
 		return nil, fmt.Errorf("wait for jobs: %w", s.explainMissing(err))
 	}
 	slices.Sort(out.Woken)
-	out.Woken = slices.DeleteFunc(slices.Compact(out.Woken), func(queue string) bool { return queue == "" }) // of those that are not ready
+	out.Woken = slices.DeleteFunc(slices.Compact(out.Woken), func(queue string) bool { return queue == "" }) // "": not ready
 	return out, nil
 }
 
-// endedChannel is where the ends of awaited jobs are told; the payload is a job's id.
+// endedChannel is the channel that announces the end of awaited jobs. The payload is a job's id.
 func (s *Store) endedChannel() string { return s.channel("coppice_ended") }
 
-// NotifyEnded hints to those who wait that jobs have ended.
+// NotifyEnded notifies waiters that the jobs have ended.
 func (s *Store) NotifyEnded(ctx context.Context, ids []tree.ID) error {
 	words := make([]string, len(ids))
 	for i, id := range ids {
@@ -128,8 +125,8 @@ func (s *Store) NotifyEnded(ctx context.Context, ids []tree.ID) error {
 	return s.hint(ctx, s.endedChannel(), words)
 }
 
-// ListenEnded hands the ids of awaited jobs that ended to ended until ctx ends or the connection breaks, on
-// a connection of its own that is made with the pool's settings. ready is called once it listens.
+// ListenEnded calls ended for each awaited job that ends, until ctx is done or the connection breaks. It opens its own
+// connection with the pool's settings, and calls ready once it is listening.
 func (s *Store) ListenEnded(ctx context.Context, ready func(), ended func(tree.ID)) error {
 	return s.listen(ctx, askEvery, ready, map[string]func(string){s.endedChannel(): func(payload string) {
 		if id, err := strconv.ParseInt(payload, 10, 64); err == nil {

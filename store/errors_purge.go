@@ -16,10 +16,9 @@ const ErrorChunk = purgeChunk
 // purgeChunk is how many rows one transaction of a purge looks at.
 const purgeChunk = 1_000
 
-// purgeErrorsSQL looks at errors in the order of their jobs, by job_errors_job, and deletes by address those
-// that are old and whose job is in none of jobs, dead_jobs and history (jobs_pkey, dead_jobs_pkey,
-// history_id), SKIP LOCKED: only a restore that detaches, or a delete of the dead letter, may have one of
-// them, and those have a job.
+// purgeErrorsSQL scans errors in job order (job_errors_job) and deletes, by ctid, old ones whose job is not in jobs,
+// dead_jobs or history (jobs_pkey, dead_jobs_pkey, history_id). It uses SKIP LOCKED. Only a detaching restore or a
+// dead-letter delete also locks errors, and only those of existing jobs.
 const purgeErrorsSQL = `WITH seen AS MATERIALIZED (
 		SELECT e.ctid AS at, e.job_id, e.at < now() - $2::bigint * interval '1 microsecond' AS old
 		FROM {s}.job_errors e WHERE e.job_id > $1::bigint ORDER BY e.job_id LIMIT $3::integer
@@ -34,10 +33,10 @@ const purgeErrorsSQL = `WITH seen AS MATERIALIZED (
 	)
 	SELECT (SELECT count(*) FROM gone), count(*), coalesce(max(job_id), 0) FROM seen`
 
-// PurgeErrors removes errors of failed attempts that are older than keep and whose job is nowhere any more:
-// it has left the history too, or never was in it. It looks at ErrorChunk rows, of jobs with ids above
-// after, and returns how many it removed and where to go on; 0: it was at the end. Any number of processes
-// may do so at once. keep of zero or less keeps them for ever. Locks: what it removes, SKIP LOCKED.
+// PurgeErrors removes attempt errors older than keep whose job no longer exists, even in the history. It examines
+// ErrorChunk rows with job ids above after, and returns the number removed and the next value of after, or 0 at the
+// end. If keep is zero or negative, errors are kept forever. Any number of processes may call it concurrently. Locks:
+// the removed rows, SKIP LOCKED.
 func (s *Store) PurgeErrors(ctx context.Context, keep time.Duration, after tree.ID) (removed int, next tree.ID, err error) {
 	if keep <= 0 {
 		return 0, 0, nil
@@ -65,9 +64,9 @@ func (s *Store) PurgeErrors(ctx context.Context, keep time.Duration, after tree.
 	return removed, next, nil
 }
 
-// RandomErrorPosition returns a random job id up to the highest that has errors, 0 if there are none, to
-// start [Store.PurgeErrors] at: processes that make a single pass each would otherwise all look at the same
-// rows. By job_errors_job.
+// RandomErrorPosition returns a random starting point for [Store.PurgeErrors], so that processes that make only one
+// pass do not all examine the same rows. It is a job id up to the highest with errors, or 0 if there are none. It uses
+// job_errors_job.
 func (s *Store) RandomErrorPosition(ctx context.Context) (id tree.ID, err error) {
 	err = s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(floor(random() * max(job_id)), 0)::bigint FROM {s}.job_errors`)).Scan(&id)
 	if err != nil {
@@ -76,9 +75,9 @@ func (s *Store) RandomErrorPosition(ctx context.Context) (id tree.ID, err error)
 	return id, nil
 }
 
-// purgeAuditSQL looks at the oldest rows of the audit by audit_pkey, whose order is that of time but for
-// transactions that overlapped, SKIP LOCKED, and locks them only if one is due: every process does so every
-// minute, and a lock is a write.
+// purgeAuditSQL examines the oldest audit rows using audit_pkey, which is in time order except for overlapping
+// transactions. It locks them (SKIP LOCKED) only if one has expired, because every process runs it every minute and
+// locking is a write.
 const purgeAuditSQL = `WITH old AS MATERIALIZED (
 		SELECT id, at FROM {s}.audit
 		WHERE (SELECT min(at) FROM (SELECT at FROM {s}.audit ORDER BY id LIMIT $2::integer) o) < now() - $1::bigint * interval '1 microsecond'
@@ -86,9 +85,9 @@ const purgeAuditSQL = `WITH old AS MATERIALIZED (
 	)
 	DELETE FROM {s}.audit a USING old o WHERE a.id = o.id AND o.at < now() - $1::bigint * interval '1 microsecond'`
 
-// PurgeAudit removes rows of the audit that are older than keep, the oldest first, some thousand at most,
-// and returns how many. Any number of processes may do so at once. keep of zero or less keeps them for ever.
-// Locks: the oldest rows, SKIP LOCKED.
+// PurgeAudit removes up to 1,000 audit rows older than keep, oldest first, and returns their number. If keep is zero or
+// negative, rows are kept forever. Any number of processes may call it concurrently. Locks: the oldest rows, SKIP
+// LOCKED.
 func (s *Store) PurgeAudit(ctx context.Context, keep time.Duration) (removed int, err error) {
 	if keep <= 0 {
 		return 0, nil

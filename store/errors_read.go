@@ -12,7 +12,7 @@ import (
 type AttemptError struct {
 	At       time.Time     `db:"at"`
 	Age      time.Duration `db:"age"`     // since At
-	Attempt  int           `db:"attempt"` // from 1 in each of the job's lives: a restore starts again
+	Attempt  int           `db:"attempt"` // from 1; a restore resets it
 	Round    int           `db:"round"`
 	Outcome  tree.Outcome  `db:"outcome"`
 	WorkerID tree.WorkerID `db:"worker_id"` // zero: not known
@@ -20,13 +20,13 @@ type AttemptError struct {
 	Stack    string        `db:"stack"`     // of a panic; at most tree.MaxStackBytes
 }
 
-// errorsReadSQL walks job_errors_job backwards and sorts only what happened at one time. No locks.
+// errorsReadSQL scans job_errors_job backward and sorts only rows with equal times. It takes no locks.
 var errorsReadSQL = `SELECT at, ` + nanos("now() - at") + ` AS age, attempt, round, outcome,
 	coalesce(worker_id, 0) AS worker_id, ` + discreetly("error", queueOfJob) + ` AS error, coalesce(` + discreetly("stack", queueOfJob) + `, '') AS stack
 FROM {s}.job_errors WHERE job_id = $1 ORDER BY at DESC, round DESC, attempt DESC LIMIT $2`
 
-// Errors lists the newest failed attempts of a job, newest first, those of its lives before a restore
-// included. limit is 1 to MaxPage; zero: DefaultPage. A job without failures, or without a row, has none.
+// Errors lists a job's failed attempts, newest first, including those from before a restore. limit is 1 to MaxPage, or
+// zero for DefaultPage. The list is empty for an unknown job or one without failures.
 func (s *Store) Errors(ctx context.Context, id tree.ID, limit int) ([]AttemptError, error) {
 	out, err := readRows[AttemptError](ctx, s, errorsReadSQL, int64(id), pageSize(limit))
 	if err != nil {

@@ -13,29 +13,30 @@ import (
 // Because is the kind of an [Obstacle]: why a job does not run. The values are stable.
 type Because string
 
-// The reasons why a job does not run. One that runs, has ended or is dead has one of the last four.
+// The reasons why a job does not run. The last four are for running, ended and dead jobs. The comments name the
+// [Obstacle] fields that are set.
 const (
-	BecauseClosing   Because = "closing"    // it is being cancelled or stopped, by Actor, for Why, and waits for Count live children to end
-	BecauseHeld      Because = "held"       // by Actor, Since, for Why
-	BecausePaused    Because = "paused"     // its queue is, by Actor, Since
-	BecauseDue       Because = "due"        // it is due later, In so long; after a failed attempt Why has its error
-	BecauseCircuit   Because = "circuit"    // the circuit Key put it off, In so long; Count workers have it open, for Why
-	BecauseComeDue   Because = "come_due"   // its time has come; the next claim of its queue makes it ready
-	BecauseChildren  Because = "children"   // it waits for Count of its Most children; Jobs has some of those
-	BecauseStalled   Because = "stalled"    // Count dead children hold it up, Since; Jobs has some
-	BecauseUnsealed  Because = "unsealed"   // more children may come, Since; it is given up in In
-	BecauseGroup     Because = "group"      // Jobs[0] of its group, Key, comes first
-	BecauseLimit     Because = "limit"      // Count jobs of its limit, Key, run, and Most may; or there is no token, until In
-	BecauseQueueFull Because = "queue_full" // Count jobs of its queue run, and Most may
+	BecauseClosing   Because = "closing"    // being cancelled or stopped (Actor, Why); Count live children must end
+	BecauseHeld      Because = "held"       // on hold (Actor, Since, Why)
+	BecausePaused    Because = "paused"     // queue Key is paused (Actor, Since, Why)
+	BecauseDue       Because = "due"        // due after In; Why is the error if an attempt failed
+	BecauseCircuit   Because = "circuit"    // postponed for In by circuit Key, open on Count workers because of Why
+	BecauseComeDue   Because = "come_due"   // due; the next claim on its queue makes it ready
+	BecauseChildren  Because = "children"   // waiting for Count of its Most children; Jobs lists some
+	BecauseStalled   Because = "stalled"    // blocked by Count dead children (Since); Jobs lists some
+	BecauseUnsealed  Because = "unsealed"   // open to more children (Since); In is the time to the seal deadline
+	BecauseGroup     Because = "group"      // behind Jobs[0] in group Key
+	BecauseLimit     Because = "limit"      // limit Key has Count of Most jobs running, or no rate token for In
+	BecauseQueueFull Because = "queue_full" // its queue has Count of Most jobs running
 	BecauseNoWorker  Because = "no_worker"  // no live worker serves its queue, Key
-	BecauseNoHandler Because = "no_handler" // no live worker of its queue has the handler that it needs for its kind, Key: Why is "Work", or "Finalize" for a job with children
-	BecauseLocked    Because = "locked"     // somebody's open transaction, of the role Actor, keeps it locked, Since; Key is the process id of its server, to end it by. All three are empty where it may be one of several
-	BecauseTurn      Because = "turn"       // nothing keeps it but its turn for a free slot: Count jobs of its queue come before it, counted up to 1,000
+	BecauseNoHandler Because = "no_handler" // its queue's live workers lack handler Why (Work, Finalize) for kind Key
+	BecauseLocked    Because = "locked"     // locked by a transaction (role Actor, pid Key, Since; unset if ambiguous)
+	BecauseTurn      Because = "turn"       // waiting only for a free slot, behind Count jobs (counted up to 1,000)
 
-	BecauseRunning Because = "running" // it runs, Since; on worker Worker
-	BecauseEnded   Because = "ended"   // it has ended: completed, skipped or cancelled, with the reason, as Why says; the latter by Actor
-	BecauseDead    Because = "dead"    // it is in the dead-letter queue: Why
-	BecauseLost    Because = "lost"    // it runs on a worker whose lease is over: a reaper takes it back
+	BecauseRunning Because = "running" // running on Worker (Since)
+	BecauseEnded   Because = "ended"   // completed, skipped, or cancelled by Actor; Why says which, and the reason
+	BecauseDead    Because = "dead"    // in the dead-letter queue (Why)
+	BecauseLost    Because = "lost"    // running on a worker whose lease has expired; a reaper will rescue it
 )
 
 // Explanation lists why a job does not run, or says what it does instead.
@@ -45,7 +46,7 @@ type Explanation struct {
 	Kind   string
 	Queue  string
 	State  tree.State
-	// Reasons are never empty; the one that decides comes first.
+	// Reasons is never empty. The decisive reason comes first.
 	Reasons []Obstacle
 }
 
@@ -76,8 +77,8 @@ const (
 	explainTurn = 1_000
 )
 
-// Explain returns why a job does not run. It reads a bounded number of rows, by indexes, however large the
-// tree or the queue is. No locks. The error has [ErrNotFound] in its chain when the job is in no table.
+// Explain reports why a job is not running. It reads a bounded number of rows through indexes, however large the tree
+// or queue is, and takes no locks. The error wraps [ErrNotFound] if the job is in no table.
 func (s *Store) Explain(ctx context.Context, id tree.ID) (*Explanation, error) {
 	job, err := s.Job(ctx, id)
 	if err != nil {
@@ -119,7 +120,7 @@ type explainer struct {
 
 func (x *explainer) add(o Obstacle) { x.e.Reasons = append(x.e.Reasons, o) }
 
-// read runs one query under fixedPlan: whatever the statistics say, it goes by the index that its comment names.
+// read runs one query under fixedPlan, so that it uses its documented index regardless of statistics.
 func (x *explainer) read(sql string, args []any, rows func(pgx.Rows) error) {
 	if x.err == nil {
 		x.err = x.s.pipe(x.ctx, step{sql: fixedPlan}, step{sql: x.s.sql(sql), args: args, rows: rows})

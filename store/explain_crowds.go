@@ -10,31 +10,32 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Crowd is the jobs of a tree that one reason keeps from running: of all reasons that keep a job, the one
-// that decides. Each job is in one crowd. That of [BecauseDead] is of dead letters, which stall parents.
+// Crowd is the set of a tree's jobs with the same decisive reason for not running. Each job is in one crowd. The
+// [BecauseDead] crowd consists of dead letters that stall their parents.
 type Crowd struct {
 	Because Because
-	// Key is what they have in common: a queue, a kind, a group, a limit or a circuit, as in [Obstacle]; ""
-	// where the reason has none, and where Keys is more than one.
+	// Key is the jobs' common queue, kind, group, limit or circuit, as in [Obstacle]. It is empty if the reason has no
+	// key or Keys is more than one.
 	Key string
-	// Keys is how many keys are taken together, one at least: of a reason with many, the ten largest crowds stand alone.
+	// Keys is the number of keys combined in this crowd, at least one. For each reason, the ten largest crowds are
+	// listed separately and the rest are combined.
 	Keys  int
 	Count int // how many jobs; never zero
-	// AtLeast: there may be more, since not all were looked at.
+	// AtLeast is set if Count is a lower bound because not all jobs were examined.
 	AtLeast bool
-	In      time.Duration // BecauseDue, BecauseCircuit: until the first is due; BecauseLimit: until there is a token, zero if there is one
+	In      time.Duration // time until the first is due (BecauseDue, BecauseCircuit) or has a token (BecauseLimit)
 	First   tree.ID       // BecauseGroup: the job that comes first
 	Jobs    []tree.ID     // some of them, at most three
 }
 
 const (
-	explainLook = 2_500 // jobs that are looked at from each end of a tree
-	crowdKeys   = 500   // groups, limits and queues that are looked up, of each so many
-	crowdLines  = 10    // crowds of one reason that stand alone
+	explainLook = 2_500 // jobs examined at each end of a tree
+	crowdKeys   = 500   // maximum lookups each for groups, limits and queues
+	crowdLines  = 10    // crowds listed separately per reason
 	crowdJobs   = 3
 )
 
-// member is a live job, as it is sorted into a crowd.
+// member holds the fields needed to assign a live job to a crowd.
 type member struct {
 	ID, Parent         int64
 	State              tree.State
@@ -42,10 +43,10 @@ type member struct {
 	Group, Limit       string
 	Held, Closing      bool
 	Finalizes          bool
-	Stalled, Unsettled bool // dead children hold it up; it has live ones
+	Stalled, Unsettled bool // blocked by dead children; has live children
 	Due                time.Duration
 	Worker             tree.WorkerID
-	Circuit            string // that put it off, if it is scheduled
+	Circuit            string // the circuit that postponed it, if it is scheduled
 }
 
 // members reads jobs, in the order of member's fields.
@@ -60,10 +61,10 @@ func (x *explainer) members(where string, args ...any) (out []member) {
 	return out
 }
 
-// crowds sorts the tree's live jobs by what keeps them.
+// crowds groups the tree's live jobs by what blocks them.
 func (x *explainer) crowds(out *TreeExplanation) {
 	root := int64(out.RootID)
-	// By jobs_pkey; then by jobs_tree from its first entry of the tree on, and from its last one back. No locks.
+	// Uses jobs_pkey, then jobs_tree from both ends of the tree. No locks.
 	all := x.members(`WHERE id = $1::bigint AND parent_id IS NULL`, root)
 	head := x.members(`WHERE root_id = $1::bigint AND parent_id IS NOT NULL ORDER BY parent_id, id LIMIT $2::integer`, root, int32(explainLook))
 	all = append(all, head...)
@@ -99,8 +100,8 @@ func (x *explainer) crowds(out *TreeExplanation) {
 	}
 }
 
-// stallers are the dead letters that stall parents of the tree, of at most crowdKeys parents: counted by
-// jobs_stalled, and some of them named by dead_jobs_tree. No locks.
+// stallers returns the dead letters that stall up to crowdKeys of the tree's parents. It counts them using jobs_stalled
+// and finds examples using dead_jobs_tree. It takes no locks.
 func (x *explainer) stallers(root int64) Crowd {
 	out := Crowd{Because: BecauseDead, Keys: 1}
 	var parents []int64
@@ -128,7 +129,7 @@ type crowdKey struct {
 	key     string
 }
 
-// add takes another crowd in.
+// add merges another crowd into c.
 func (c *Crowd) add(more Crowd) {
 	c.Count += more.Count
 	c.In = min(c.In, more.In)
@@ -139,7 +140,7 @@ func (c *Crowd) add(more Crowd) {
 	}
 }
 
-// largest lists crowds by their size, those of one reason beyond the largest ten taken together.
+// largest sorts crowds by size, combining all but the ten largest for each reason.
 func largest(found map[crowdKey]*Crowd) (out []Crowd) {
 	bySize := func(a, b Crowd) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Because, b.Because), cmp.Compare(a.Key, b.Key))

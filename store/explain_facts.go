@@ -9,14 +9,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// facts are what the jobs of a tree are sorted into crowds by, each read once for all of them.
+// facts is the shared data needed to assign a tree's jobs to crowds, read once for all of them.
 type facts struct {
 	queues  map[string]queueFact
-	heads   map[string]int64 // of each group, the job that comes first
+	heads   map[string]int64 // the first job of each group
 	limits  map[string]limitFact
-	workers map[tree.WorkerID]bool // those whose lease is not over
-	serves  map[string]bool        // queues that such a worker serves, and goes on to
-	handles map[handlerKey]bool    // what one has a handler for
+	workers map[tree.WorkerID]bool // workers with a valid lease
+	serves  map[string]bool        // queues served by a live worker that is not stopping
+	handles map[handlerKey]bool    // handlers that such workers have
 }
 
 // handlerKey names a handler that a worker of a queue may have.
@@ -25,13 +25,13 @@ type handlerKey struct {
 	finalizes   bool
 }
 
-// queueFact is what a queue keeps its jobs from. A queue without one keeps them from nothing.
+// queueFact records whether a queue blocks its jobs. A queue without one does not.
 type queueFact struct {
 	Name         string
 	Paused, Full bool
 }
 
-// limitFact is what a limit keeps its jobs from. A key without one is not limited.
+// limitFact records whether a limit blocks its jobs. A key without one is not limited.
 type limitFact struct {
 	Key  string
 	Full bool
@@ -41,7 +41,7 @@ type limitFact struct {
 // keySet is the keys of one kind that are looked up.
 type keySet map[string]struct{}
 
-// fits says whether the key is one of them, or there is room for it.
+// fits reports whether key is in the set or can be added.
 func (s keySet) fits(key string) bool {
 	_, in := s[key]
 	return key == "" || in || len(s) < crowdKeys
@@ -62,12 +62,12 @@ func (s keySet) sorted() []string {
 	return out
 }
 
-// facts reads what some jobs are to be sorted by, and returns those that it suffices for: those whose queue,
-// group or limit is one too many are left out.
+// facts reads the facts for the given jobs and returns the jobs that they cover. It omits jobs whose queue, group or
+// limit would exceed crowdKeys.
 func (x *explainer) facts(all []member) (f *facts, enough []member) {
 	queues, groups, limits := keySet{}, keySet{}, keySet{}
 	for _, m := range all {
-		if m.State == tree.Ready || m.State == tree.Scheduled && m.Due <= 0 { // nothing else depends on them
+		if m.State == tree.Ready || m.State == tree.Scheduled && m.Due <= 0 { // other jobs do not need these facts
 			if !queues.fits(m.Queue) || !groups.fits(m.Group) || !limits.fits(m.Limit) {
 				continue
 			}
@@ -85,7 +85,8 @@ func (x *explainer) facts(all []member) (f *facts, enough []member) {
 	return f, enough
 }
 
-// queueFacts reads by queues_pkey; what runs is counted by worker (jobs_running), of queues with a limit alone. No locks.
+// queueFacts uses queues_pkey and, for limited queues only, counts running jobs per worker (jobs_running). It takes no
+// locks.
 func (x *explainer) queueFacts(f *facts, names []string) {
 	x.read(`
 		SELECT q.name, q.paused_at IS NOT NULL, CASE WHEN q.max_running IS NULL THEN false ELSE q.max_running <= (
@@ -135,7 +136,7 @@ func (x *explainer) limitFacts(f *facts, keys []string) {
 	})
 }
 
-// workerFacts reads all of workers: a row a process. No locks.
+// workerFacts scans workers, which has one row per process. It takes no locks.
 func (x *explainer) workerFacts(f *facts) {
 	x.read(`SELECT id, stopping, queues, kinds, finalizes FROM {s}.workers WHERE expires_at > now()`, nil, func(rows pgx.Rows) error {
 		f.workers, f.serves, f.handles = map[tree.WorkerID]bool{}, map[string]bool{}, map[handlerKey]bool{}
@@ -157,8 +158,8 @@ func (x *explainer) workerFacts(f *facts) {
 	})
 }
 
-// crowdOf names the reason that keeps a job, in the order of [Store.Explain], without counting the job. One
-// that runs as it should has [BecauseRunning].
+// crowdOf returns an empty crowd with the job's decisive reason, in the order of [Store.Explain]. A job that is running
+// normally gets [BecauseRunning].
 func (f *facts) crowdOf(m *member) Crowd {
 	c := Crowd{Keys: 1}
 	limit, limited := f.limits[m.Limit]

@@ -20,7 +20,7 @@ func (x *explainer) running() {
 	x.add(o)
 }
 
-// live explains a job that is scheduled, ready or waiting. What keeps it for certain comes before what may pass.
+// live explains a scheduled, ready or waiting job. Definite obstacles come before those that may be transient.
 func (x *explainer) live() {
 	j := x.job
 	x.closing()
@@ -35,7 +35,7 @@ func (x *explainer) live() {
 	if j.Due || j.State == tree.Ready {
 		x.locked()
 	}
-	if j.Due { // behind what keeps the queue's workers from the claim that makes it ready
+	if j.Due { // listed after anything that prevents the claim that would make it ready
 		x.add(Obstacle{Because: BecauseComeDue})
 	}
 	if j.State == tree.Ready {
@@ -60,8 +60,8 @@ func closingWords(as, why string) string {
 	return "it ends as " + as + ": " + why
 }
 
-// held finds who holds the job: the newest hold of the job itself, or of a tree or branch above it, among
-// the newest 10,000 acts on its tree (audit_tree).
+// held finds the latest hold on the job, its tree or an enclosing branch, among the tree's newest 10,000 audit rows
+// (audit_tree).
 func (x *explainer) held() {
 	if !x.job.Held {
 		return
@@ -84,7 +84,7 @@ func (x *explainer) held() {
 // waiting explains a finalizer that waits.
 func (x *explainer) waiting() {
 	j := x.job
-	if j.Closing != "" { // it ends with the last of them, whatever its policy, seal and due time say
+	if j.Closing != "" { // it ends with its last child, regardless of its policy, seal and due time
 		x.children()
 		return
 	}
@@ -107,7 +107,7 @@ func (x *explainer) waiting() {
 	}
 }
 
-// children lists live ones that a finalizer waits for.
+// children lists the live children that a finalizer is waiting for.
 func (x *explainer) children() {
 	j := x.job
 	if j.Pending > 0 {
@@ -130,13 +130,14 @@ func (x *explainer) scheduled() {
 	j := x.job
 	if j.Circuit != "" {
 		o := Obstacle{Because: BecauseCircuit, In: j.DueIn, Key: j.Circuit}
-		// By workers whole, a row a process.
+		// Scans workers, which has one row per process.
 		x.one([]any{&o.Count, &o.Why}, `SELECT workers, error FROM (`+circuitsSQL+`) c WHERE c.queue = $1::text AND c.name = $2::text`, j.Queue, j.Circuit)
 		x.add(o)
 		return
 	}
 	o := Obstacle{Because: BecauseDue, In: j.DueIn, Count: j.Attempt}
-	// By job_errors_job. An error from before the newest claim is not why it is put off: it snoozed since, or was restored.
+	// Uses job_errors_job. An error from before the latest claim did not cause the delay: the job has since snoozed or
+	// been restored.
 	if j.StartedAt != nil && j.Attempt+j.Lost > 0 {
 		x.one([]any{&o.Why}, `SELECT `+discreetly("error", "$3::text")+` FROM {s}.job_errors WHERE job_id = $1::bigint AND at >= $2::timestamptz
 			ORDER BY at DESC LIMIT 1`, int64(j.ID), *j.StartedAt, j.Queue)
@@ -144,13 +145,13 @@ func (x *explainer) scheduled() {
 	x.add(o)
 }
 
-// queue explains what the job's queue keeps it from: a pause, its limit, that nobody serves it.
+// queue adds the obstacles of the job's queue: a pause, its limit, or a missing worker or handler.
 func (x *explainer) queue() {
 	j := x.job
 	var pausedAt *time.Time
 	var by string
 	var most, running int
-	// By queues_pkey; what runs is counted by worker (jobs_running), and only if there is a limit.
+	// Uses queues_pkey. Running jobs are counted per worker (jobs_running), and only if there is a limit.
 	x.one([]any{&pausedAt, &by, &most, &running}, `
 		SELECT q.paused_at, coalesce(q.paused_by, ''), coalesce(q.max_running, 0), CASE WHEN q.max_running IS NULL THEN 0 ELSE (
 			SELECT coalesce(sum((SELECT count(*) FROM {s}.jobs r WHERE r.state = 'running' AND r.worker_id = w.id AND r.queue = q.name)), 0)
@@ -194,7 +195,7 @@ func (x *explainer) group() {
 	}
 }
 
-// limit says what the job's limit has no room for (limits_pkey, jobs_limit_running).
+// limit adds an obstacle if the job's limit has no capacity or token (limits_pkey, jobs_limit_running).
 func (x *explainer) limit() {
 	j := x.job
 	if j.LimitKey == "" {
@@ -217,7 +218,8 @@ func (x *explainer) limit() {
 	}
 }
 
-// locked names the transaction that has kept the row of a job locked for a second or more: claims pass it over. Coppice's own take some milliseconds.
+// locked identifies a transaction that has kept the job locked for a second or more, so that claims skip it. Coppice's
+// own transactions take milliseconds.
 func (x *explainer) locked() {
 	o := Obstacle{Because: BecauseLocked}
 	var pid int
@@ -229,9 +231,8 @@ func (x *explainer) locked() {
 	}
 }
 
-// turn counts what comes before a job that nothing keeps from running (jobs_ready, jobs_keyed). Each of its
-// parts ends where the index does with one column: a comparison of several goes on through all that lies
-// behind (see deadPart).
+// turn counts the jobs ahead of an unblocked job (jobs_ready, jobs_keyed). Each subquery has an upper bound on a single
+// column, because a row comparison would not end the index scan (see deadPart).
 func (x *explainer) turn() {
 	const ready = `(SELECT FROM {s}.jobs b WHERE b.queue = $1::text AND b.state = 'ready' AND NOT b.held AND `
 	var parts []string

@@ -11,26 +11,25 @@ import (
 // TreeExplanation says what a tree waits for.
 type TreeExplanation struct {
 	RootID tree.ID
-	// Jobs are the root, what it waits for, and what that waits for in turn. If the root has gone and
-	// nothing is known of it: the job that was asked for.
+	// Jobs explains the root and, recursively, the jobs that it is waiting for. If there is no record of the root, it
+	// starts with the requested job.
 	Jobs []*Explanation
-	// Crowds are the live jobs of the tree that do not run, by the reason that decides, the largest first;
-	// and the dead letters that hold up parents.
+	// Crowds groups the tree's live jobs that are not running by decisive reason, largest first, followed by the dead
+	// letters that stall parents.
 	Crowds []Crowd
-	// Looked is how many live jobs were looked at for the crowds, those that run included.
+	// Looked is the number of live jobs examined for the crowds, including running ones.
 	Looked int
-	// Running is how many of those run.
+	// Running is the number of examined jobs that are running.
 	Running int
-	// More: there are live jobs that were not looked at.
+	// More is set if some live jobs were not examined.
 	More bool
 }
 
-// ExplainTree explains the root of the tree that a job is in, and then what it waits for, and what that
-// waits for, down to jobs that run or that something else keeps: at most most jobs, those above first. Of
-// many children it explains the first ten. It also sorts the tree's live jobs by what keeps them: all of
-// them in a tree of at most 5,000; of a larger one the first and the last 2,500, in the order of their
-// parents and by id. Every query goes by an index and reads a bounded number of rows. No locks. The error
-// has [ErrNotFound] in its chain when nothing is known of the tree.
+// ExplainTree explains the root of a job's tree and then, breadth-first, the jobs that it is waiting for, down to those
+// that are running or blocked by something else. It explains up to most jobs, and the first ten children of each
+// parent. It also groups the tree's live jobs by what blocks them: all of them if there are at most 5,000, and
+// otherwise the first and last 2,500, ordered by parent and id. Every query reads a bounded number of rows through an
+// index, without locks. The error wraps [ErrNotFound] if there is no record of the tree.
 func (s *Store) ExplainTree(ctx context.Context, id tree.ID, most int) (*TreeExplanation, error) {
 	job, err := s.Job(ctx, id)
 	if err != nil {
@@ -59,7 +58,7 @@ func (s *Store) explainDown(ctx context.Context, job *JobRow, most int) (out []*
 		id, todo = todo[0], todo[1:]
 		e, err := s.Explain(ctx, id)
 		if errors.Is(err, ErrNotFound) && (len(out) > 0 || id != job.ID) {
-			if id == job.RootID { // it was deleted, or its history is not kept: what is left of its tree is dead, or has ended
+			if id == job.RootID { // deleted or not in the history, so the rest of the tree is dead or has ended
 				todo = append(todo, job.ID)
 			}
 			continue // it has ended since, and its history is not kept

@@ -14,17 +14,17 @@ import (
 
 // FannedOut is the result of [Store.FanOut].
 type FannedOut struct {
-	// Lost: the worker no longer has the claim, and nothing was written.
+	// Lost is set if nothing was written because the worker no longer has the claim.
 	Lost bool
-	// Stopped: the job was asked to stop, or is in the middle of a once-only step, and nothing was written.
-	// Settle it as [EndStopped].
+	// Stopped is set if nothing was written because the job was asked to stop or is in a once-only step. Settle it as
+	// [EndStopped].
 	Stopped bool
 	// Made is how many children were inserted.
 	Made int
 	// Found is how many children existed already, by their keys.
 	Found int
-	// Woken are the queues in which something became ready: those of the children, and the parent's own when it
-	// has nothing to wait for. Ascending.
+	// Woken lists the queues to wake, unsorted: the children's, and the parent's if it has a group or limit or nothing
+	// to wait for.
 	Woken []string
 }
 
@@ -33,7 +33,7 @@ type FannedOut struct {
 type DeadChildError struct {
 	Key string
 	ID  tree.ID // the dead letter
-	// Places are those of all such children in the plan, ascending; Key and ID are of the first.
+	// Places lists the plan indexes of all such children, in ascending order. Key and ID refer to the first.
 	Places []int
 }
 
@@ -45,18 +45,18 @@ func (e *DeadChildError) Error() string {
 	return fmt.Sprintf("coppice: child key %q is that of dead letter %d%s; retry or delete what is dead, or use other keys", e.Key, e.ID, more)
 }
 
-// ErrNoNewChild refuses a fan-out from the last attempt of a finalizer that would make no child.
+// ErrNoNewChild is returned if a finalizer's last attempt fans out without creating a child.
 var ErrNoNewChild = errors.New("no child of it is new, and that costs an attempt, of which none is left; return a result when there is nothing more to do")
 
-// FanOut ends an attempt by giving its job children. In one transaction the children are inserted and the
-// job starts to wait for them, in a new round with a new budget of attempts. Without children it is ready at
-// once; a finalizer then goes on with the attempts that it has left, or would go round for ever. A child with
-// the key of an existing or earlier child of the job is not made again. With plan.SealBy the job stays open to
-// more children until it is sealed. Errors, after which nothing was written and the claim still holds:
-// [*DeadChildError]; [*DuplicateError] for a dedup key that is held; [ErrNoNewChild].
+// FanOut ends an attempt by giving its job children. In one transaction, it inserts the children and makes the job wait
+// for them, in a new round with its attempts reset. Without children the job is ready immediately; a finalizer's
+// attempts are then not reset, so that it cannot loop forever. A child with the key of a current or former child is not
+// created again. With plan.SealBy, the job stays open to more children until it is sealed.
 //
-// Locks: the job's row, then the rows it makes, which have higher ids, and their unique keys in ascending
-// order.
+// After these errors, nothing was written and the claim is still valid: [*DeadChildError], [*DuplicateError] for a held
+// dedup key, and [ErrNoNewChild].
+//
+// Locks: the job's row, then the new rows, which have higher ids, and their unique keys in ascending order.
 func (s *Store) FanOut(ctx context.Context, worker tree.WorkerID, f Fence, plan *tree.Plan) (*FannedOut, error) {
 	for try := 1; ; try++ {
 		var out *FannedOut
@@ -106,8 +106,7 @@ func (s *Store) fanOut(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, f F
 	if goesRound && last {
 		return nil, ErrNoNewChild
 	}
-	// Every child has settled when a finalizer runs, and a job that works has none, so what is pending now is
-	// what was made.
+	// A running job has no unsettled children, so only the new ones are pending.
 	var state tree.State
 	var keys Keys
 	var seal *int64
@@ -140,8 +139,8 @@ func (s *Store) fanOut(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, f F
 	return out, nil
 }
 
-// tellWaits has an error that refuses the children of a job for a dedup key say whether the holder waits for them, or is behind
-// that job in its group: one that fans out runs, and comes back to its place in the line. An open one is not in the line.
+// tellWaits sets Waits and Behind if err is a *DuplicateError for the children of parent. Behind applies only to a
+// running parent, which returns to its position in its group; an open parent has no position there.
 func (s *Store) tellWaits(ctx context.Context, on querier, parent tree.ID, err error) error {
 	var held *DuplicateError
 	if !errors.As(err, &held) {
@@ -153,7 +152,7 @@ func (s *Store) tellWaits(ctx context.Context, on querier, parent tree.ID, err e
 	}))
 }
 
-// aboveSQL tells whether a job is another, or an ancestor of it, by jobs_pkey. It locks nothing.
+// aboveSQL reports whether job $2 is job $1 or one of its ancestors. It uses jobs_pkey and takes no locks.
 const aboveSQL = `
 WITH RECURSIVE up AS (
 	SELECT id, parent_id FROM {s}.jobs WHERE id = $1::bigint
@@ -162,14 +161,15 @@ WITH RECURSIVE up AS (
 )
 SELECT EXISTS (SELECT FROM up WHERE id = $2::bigint)`
 
-// groupSQL finds a live job j if it is of the group of another, r, by jobs_pkey. It locks nothing.
+// groupSQL finds live job j if it is in the same group as job r and is not closing. It uses jobs_pkey and takes no
+// locks.
 const groupSQL = `
 SELECT FROM {s}.jobs r JOIN {s}.jobs j ON j.group_key = r.group_key AND j.closing IS NULL WHERE r.id = $1::bigint AND j.id = $2::bigint`
 
-// WaitsFor tells whether a live job cannot end before another, which runs: it is that one, an ancestor of it, or of its
-// group. The claim tells that one from a job of the same id in another schema or database, which is none of this one's.
+// WaitsFor reports whether live job id cannot end before a running job, because it is that job, its ancestor, or in its
+// group. The fence distinguishes the running job from one with the same id in another schema or database.
 //
-// By jobs_pkey, whatever the statistics say: each Wait of a handler asks this. It locks nothing.
+// Every Wait in a handler calls it, so it uses jobs_pkey regardless of statistics. It takes no locks.
 func (s *Store) WaitsFor(ctx context.Context, id tree.ID, running Fence) (waits bool, err error) {
 	err = s.pipe(ctx, step{sql: fixedPlan}, step{
 		sql:  s.sql(`SELECT EXISTS (SELECT FROM {s}.jobs WHERE id = $1::bigint AND claim_seq = $3::bigint) AND ((` + aboveSQL + `) OR EXISTS (` + groupSQL + `))`),
@@ -185,8 +185,8 @@ func (s *Store) WaitsFor(ctx context.Context, id tree.ID, running Fence) (waits 
 	return waits, nil
 }
 
-// insertGraft inserts the children by the way that suits their number, keys and transaction. It returns those that were made,
-// all but what was to be skipped, and the result for each spec of the plan.
+// insertGraft inserts children by the method that suits their number, keys and transaction. It returns the plan without
+// skipped nodes, and a result for each spec of the original plan.
 func (s *Store) insertGraft(ctx context.Context, tx Tx, plan *tree.Plan, on *graft) (made *tree.Plan, rows []Inserted, err error) {
 	own, copies := tx.(pgxTx)
 	switch {
@@ -206,9 +206,8 @@ func (s *Store) insertGraft(ctx context.Context, tx Tx, plan *tree.Plan, on *gra
 	return plan, rows, err
 }
 
-// childrenThereSQL looks for children of a job by their keys, driven by the keys: live ones (jobs_child), ones that ended,
-// which are remembered in results (results_child), and dead letters (dead_jobs_child). A job that has a million of either
-// costs a look for each key and index. It locks nothing.
+// childrenThereSQL looks up a job's children by key: live (jobs_child), ended (results_child) and dead
+// (dead_jobs_child). It costs one lookup per key and index, even with a million children, and takes no locks.
 const childrenThereSQL = `
 SELECT u.n::integer, coalesce(d.id, l.id, e.child_id), d.id IS NOT NULL
 FROM unnest($2::text[]) WITH ORDINALITY AS u(key, n)
@@ -217,8 +216,9 @@ LEFT JOIN LATERAL (SELECT c.child_id FROM {s}.results c WHERE c.parent_id = $1::
 LEFT JOIN LATERAL (SELECT c.id FROM {s}.dead_jobs c WHERE c.parent_id = $1::bigint AND c.child_key = u.key LIMIT 1) d ON true
 WHERE l.id IS NOT NULL OR e.child_id IS NOT NULL OR d.id IS NOT NULL`
 
-// childrenThere finds the children of the plan whose keys children of the parent have already, and returns the ids of these by place. The parent is
-// locked, so that no child can go from one table to another meanwhile. may: it may have had children.
+// childrenThere finds the plan's children whose keys the parent already has, and maps their plan indexes to the
+// existing ids. The parent is locked, so no child can move between tables meanwhile. may is false if the parent cannot
+// have had children.
 func (s *Store) childrenThere(ctx context.Context, tx Tx, on graft, plan *tree.Plan, may bool) (there map[int]tree.ID, err error) {
 	var at []int
 	var keys []string
@@ -232,7 +232,7 @@ func (s *Store) childrenThere(ctx context.Context, tx Tx, on graft, plan *tree.P
 		return nil, nil
 	}
 	there = map[int]tree.ID{}
-	var died []int // places
+	var died []int // plan indexes
 	err = tx.query(ctx, s.sql(childrenThereSQL), []any{on.parent, keys}, func(rows scanner) error {
 		var n int
 		var id int64

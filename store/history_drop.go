@@ -8,23 +8,24 @@ import (
 )
 
 const (
-	// brieflyOnly bounds how long a drop waits for the history: all who complete jobs wait behind it as long.
+	// brieflyOnly bounds a drop's wait for the lock on the history, which blocks all job completions meanwhile.
 	brieflyOnly = `SET LOCAL lock_timeout = '200ms'`
-	// lookWait bounds the look at a whole partition; one that takes longer is walked instead.
+	// lookWait bounds the scan of a whole partition. A partition that takes longer is purged incrementally instead.
 	lookWait = `SET LOCAL statement_timeout = '20s'`
 
-	// historyFew is how many rows a day may have left to be joined with others: so many are moved in some ten milliseconds.
+	// historyFew is the most rows that a day may have left to be merged into the default partition. Moving this many
+	// takes tens of milliseconds.
 	historyFew = 5_000
 
-	// historyStaysSQL lists rows of a partition that must stay, and stops at the limit: in sequence, by address. No locks.
+	// historyStaysSQL lists a partition's rows that must be kept, in ctid order, up to a limit. It takes no locks.
 	historyStaysSQL = `SELECT h.ctid::text FROM {part} h ` + historyExpiry + ` WHERE h.ctid >= '(0,0)'::tid AND ` + historyKept + ` LIMIT $1::bigint`
-	// historyBackSQL puts what must stay back into the history. The table is nobody else's by now.
+	// historyBackSQL copies the rows that must be kept back into the history. Nothing else uses the detached table.
 	historyBackSQL = `INSERT INTO {s}.history SELECT h.* FROM {part} h ` + historyExpiry + ` WHERE h.ctid >= '(0,0)'::tid AND ` + historyKept
 )
 
-// mayDrop says whether all of a partition may go, or, of an old one, all but a few rows. A walk that has
-// begun to delete goes on to its end first. taken: somebody else is looking, and will do what is to be done. The
-// reapers of all processes begin at the same second, and a look reads the whole day.
+// mayDrop reports whether all of a partition's rows may be removed (whole) or, for an old one, all but a few (almost).
+// An incremental purge in progress must finish first. taken means that another process is checking the partition and
+// will handle it. This matters because all reapers start in the same second and a check reads the whole day.
 func (s *Store) mayDrop(ctx context.Context, p historyPart) (whole, almost, taken bool, err error) {
 	err = s.atomically(ctx, func(tx pgx.Tx) error {
 		whole, almost, taken = false, false, false
@@ -53,12 +54,12 @@ func (s *Store) mayDrop(ctx context.Context, p historyPart) (whole, almost, take
 		return err
 	})
 	if undefinedTable(err) || (IsStatementCancelled(err) && ctx.Err() == nil) {
-		return false, false, false, nil // somebody else has dropped it; or it is large
+		return false, false, false, nil // already dropped, or too large
 	}
 	return whole && err == nil, almost && err == nil, taken, err
 }
 
-// stays lists the addresses of rows that must stay.
+// stays lists the ctids of rows that must be kept.
 func (s *Store) stays(ctx context.Context, tx pgx.Tx, p historyPart, limit int) ([]string, error) {
 	rows, err := tx.Query(ctx, s.ofPart(historyStaysSQL, p.name), int64(limit))
 	if err != nil {
@@ -67,11 +68,12 @@ func (s *Store) stays(ctx context.Context, tx pgx.Tx, p historyPart, limit int) 
 	return pgx.CollectRows(rows, pgx.RowTo[string])
 }
 
-// joinPart moves the few rows of an old day that must stay to the default partition, and drops the day. Dead
-// letters are kept for ever by default, and their trees' histories with them: without this every day would
-// leave a partition, and who looks for a job locks them all, of which the server takes some thousand at a
-// time. In one transaction, so that a restore finds what it needs before and after. Nobody writes to the day
-// while its rows are looked for; the history itself is locked for as long as it takes to move them.
+// joinPart moves an old day's few remaining rows to the default partition and drops the day. By default, dead letters
+// and their trees' history are kept forever, so every day could otherwise leave a partition. A job lookup locks them
+// all, and the server allows only a few thousand locks at a time.
+//
+// It uses one transaction, so a restore always finds the rows. Writes to the day are blocked during the scan, and the
+// history itself is locked while the rows are moved.
 func (s *Store) joinPart(ctx context.Context, p historyPart, out *HistoryPurged) (joined bool, err error) {
 	err = s.atomically(ctx, func(tx pgx.Tx) error {
 		joined = false
@@ -112,9 +114,8 @@ func (s *Store) joinPart(ctx context.Context, p historyPart, out *HistoryPurged)
 	return joined, err
 }
 
-// detachPart takes a partition out of the history, under the lock that keeps makeDay out; the lock on the
-// history itself is held for a change of the catalogue only. It returns false where others are at it, or
-// hold the history.
+// detachPart detaches a partition from the history, under the lock that excludes makeDay. The history itself is locked
+// only for the catalog change. It returns false if another transaction holds either lock.
 func (s *Store) detachPart(ctx context.Context, p historyPart) (detached bool, err error) {
 	err = s.atomically(ctx, func(tx pgx.Tx) error {
 		detached = false
@@ -139,10 +140,9 @@ func (s *Store) detachPart(ctx context.Context, p historyPart) (detached bool, e
 	return detached && err == nil, err
 }
 
-// dropPart drops a detached partition. A row that came since it was looked at, of a transaction that began
-// on that day, or whose queue's retention is longer by now, goes back to the history first, to the default
-// partition, which is walked every hour. No other row of history_parts is locked: who changes a retention
-// locks all of them.
+// dropPart drops a detached partition. Rows that must be kept after all, because a transaction that began on that day
+// committed late or a retention was extended, first move to the default partition, which is purged hourly. It locks no
+// other row of history_parts, because a retention change locks them all.
 func (s *Store) dropPart(ctx context.Context, p historyPart, out *HistoryPurged) error {
 	dropped := false
 	err := s.atomically(ctx, func(tx pgx.Tx) error {
@@ -152,7 +152,7 @@ func (s *Store) dropPart(ctx context.Context, p historyPart, out *HistoryPurged)
 			return err
 		}
 		for _, text := range []string{
-			brieflyOnly, noTimeLimit, historyBackSQL, `DROP TABLE {part}`, // it is detached: it must go, however large it is
+			brieflyOnly, noTimeLimit, historyBackSQL, `DROP TABLE {part}`, // once detached, drop it at any size
 			`DELETE FROM {s}.history_parts WHERE name = {name}`,
 		} {
 			if _, err := tx.Exec(ctx, s.ofPart(text, p.name)); err != nil {
@@ -171,7 +171,7 @@ func (s *Store) dropPart(ctx context.Context, p historyPart, out *HistoryPurged)
 	return err
 }
 
-// myTurn takes the lock of those who make and drop partitions, and the partition's row, without waiting.
+// myTurn takes the lock for creating and dropping partitions, and locks the partition's row, without waiting.
 func (s *Store) myTurn(ctx context.Context, tx pgx.Tx, p historyPart) (mine bool, err error) {
 	err = tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 0))`, s.quoted+".history").Scan(&mine)
 	if err != nil || !mine {

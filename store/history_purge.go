@@ -13,37 +13,37 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// HistoryPages is the number of table pages, of 8 KiB and some thirty small rows each, that one pass of a
-// reaper reads at most.
+// HistoryPages is the maximum number of table pages that one reaper pass reads. A page is 8 KiB, or about thirty small
+// rows.
 const HistoryPages = 8_192
 
 const (
-	// historyStep is how many pages one transaction of a walk looks at, unless the server cuts that off: some thousand rows.
+	// historyStep is the number of pages, about a thousand rows, that one transaction of a walk (an incremental purge)
+	// reads, unless the server times out.
 	historyStep = 32
-	// historyAgain is when a partition that may still get rows is walked again.
+	// historyAgain is the interval between walks of a partition that may still get rows.
 	historyAgain = `interval '1 hour'`
-	// historyLater is when one is walked again that has a row h past its window whose tree is not over: the
-	// older it is, the later, for there may be hundreds of such days, and reading all of them every hour
-	// would leave no time for the others.
+	// historyLater is the interval between walks of a partition with an expired row h whose tree is still live or dead.
+	// It grows with age, since reading hundreds of such days every hour would leave no time for the others.
 	historyLater = `greatest(` + historyAgain + `, (now() - h.finished_at) / 24)`
-	// historyAtLeast is when a partition is walked again at the latest, whatever was seen of it: a restore
-	// that detaches moves rows within it, behind a walk's back.
+	// historyAtLeast is the longest interval between walks of a partition. A detaching restore moves rows within the
+	// partition, so a walk may miss them.
 	historyAtLeast = `interval '7 days'`
-	// historyOld is when a day of which few rows are left is joined with others.
+	// historyOld is the age at which a day with few rows left is merged into the default partition.
 	historyOld = `interval '30 days'`
 )
 
 // HistoryPurged is the result of [Store.PurgeHistory].
 type HistoryPurged struct {
-	Rows    int64 // that it deleted; those of dropped days are not counted
-	Dropped int   // days' partitions that it dropped whole
-	Pages   int   // that it walked
-	More    bool  // there is more to do now; false also where it waits for a lock that others have
+	Rows    int64 // rows deleted, excluding those in dropped partitions
+	Dropped int   // daily partitions dropped
+	Pages   int   // pages read
+	More    bool  // more work can be done now; false if the rest is blocked by a lock
 }
 
-// historyKept says of a row h of the history, p.expiry being the end of its window, whether it must stay:
-// before its window is over, and while anything of its tree is live or dead, for that can be reopened. By
-// queues_pkey; jobs_pkey, jobs_tree and dead_jobs_tree, which only rows of trees ask.
+// historyKept is true if history row h must be kept: until p.expiry, and while any job in its tree is live or dead,
+// since the tree can then be reopened. It uses queues_pkey and, for rows in trees only, jobs_pkey, jobs_tree and
+// dead_jobs_tree.
 const (
 	historyKept = `(p.expiry >= now() OR ((h.parent_id IS NOT NULL OR h.round > 0) AND (
 		EXISTS (SELECT FROM {s}.jobs j WHERE j.id = h.root_id)
@@ -52,11 +52,10 @@ const (
 	historyExpiry = `CROSS JOIN LATERAL (SELECT h.finished_at + coalesce(h.keep_ms * interval '1 millisecond',
 		(SELECT q.history_retention FROM {s}.queues q WHERE q.name = h.queue), {keep}) AS expiry OFFSET 0) p`
 
-	// historyPartsSQL lists the partitions that have something to do now, the oldest first, and the default
-	// one last; by the catalogue. The third column says that a partition may still get rows: those of a
-	// transaction that began on its day come late. The fourth says that it is old. The second says that its
-	// drop was begun and did not end; what somebody else detached is left alone, and what somebody attached
-	// again is like any other.
+	// historyPartsSQL lists the partitions due for a purge from the catalog, oldest first and the default partition
+	// last. Its columns are the fields of historyPart. detached means that a purge began a drop and did not finish;
+	// manually detached partitions are ignored, and reattached ones are treated normally. open means that rows may
+	// still arrive, possibly late from a transaction that began on that day.
 	historyPartsSQL = `WITH all_of AS (
 			SELECT c.relname AS name, false AS detached FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhrelid
 			WHERE i.inhparent = $1::text::regclass
@@ -73,18 +72,18 @@ const (
 		WHERE (d.day IS NULL OR d.day <= now()) AND (h.name IS NULL OR h.due_at <= now() OR d.detached)
 		ORDER BY d.day NULLS LAST, d.name`
 
-	// historyForgetSQL forgets the days that somebody else has detached, so that dropping them later is no damage. Reads history_parts whole, and
-	// pg_class by its name index. Locks: the rows that it deletes, SKIP LOCKED.
+	// historyForgetSQL forgets manually detached days, so that dropping them later is not reported as damage. It scans
+	// history_parts and uses pg_class's name index. Locks: the deleted rows, SKIP LOCKED.
 	historyForgetSQL = `DELETE FROM {s}.history_parts WHERE name IN (SELECT h.name FROM {s}.history_parts h
 		WHERE NOT h.dropping AND EXISTS (SELECT FROM pg_class c WHERE c.relname = h.name::name AND NOT c.relispartition
 			AND c.relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = {history}))
 		FOR UPDATE SKIP LOCKED)`
 
-	// historyTurnSQL takes a partition's turn: its row of history_parts, SKIP LOCKED.
+	// historyTurnSQL reserves a partition by locking its row in history_parts, SKIP LOCKED.
 	historyTurnSQL = `SELECT page, pg_relation_size($2::text::regclass) / current_setting('block_size')::integer FROM {s}.history_parts
 		WHERE name = $1::text AND due_at <= now() FOR UPDATE SKIP LOCKED`
-	// historyStepSQL deletes what may go from some pages of one partition, by their addresses, which no index must be kept
-	// for. Nobody else is after these rows: a restore moves and takes only rows of trees that have dead letters.
+	// historyStepSQL deletes the removable rows in a range of a partition's pages. It uses ctids, so it needs no index.
+	// Nothing competes for these rows, because a restore touches only trees with dead letters.
 	historyStepSQL = `WITH seen AS MATERIALIZED (
 			SELECT h.ctid AS at, CASE WHEN p.expiry < now() THEN now() + ` + historyLater + ` ELSE p.expiry END AS again, ` + historyKept + ` AS kept FROM {part} h ` + historyExpiry + `
 			WHERE h.ctid >= $1::text::tid AND h.ctid < $2::text::tid
@@ -93,7 +92,7 @@ const (
 		)
 		SELECT (SELECT count(*) FROM gone),
 			min(again) FILTER (WHERE kept) FROM seen`
-	// historyTurnedSQL says how far a walk has come, by history_parts_pkey; the row is locked.
+	// historyTurnedSQL saves a walk's progress in the already locked row, using history_parts_pkey.
 	historyTurnedSQL = `UPDATE {s}.history_parts SET dropping = false,
 			page = CASE WHEN $3::boolean THEN 0 ELSE $2::bigint END,
 			next_due = CASE WHEN NOT $3::boolean THEN least(next_due, $4::timestamptz) END,
@@ -104,25 +103,24 @@ const (
 		WHERE name = $1::text`
 )
 
-// historyPart is a partition of the history that has something to do.
+// historyPart is a history partition that is due for a purge.
 type historyPart struct {
 	name           string
 	detached, open bool
-	old            bool // few rows are reason enough to join it with others
-	unknown        bool // it has no row of its own yet
+	old            bool // may be merged into the default partition if few rows are left
+	unknown        bool // has no row in history_parts yet
 }
 
-// PurgeHistory removes finished jobs that are past their retention: their tree.KeepFor, or else their
-// queue's history retention. Jobs of a tree in which anything is live or dead stay. When all rows of a day
-// may go, its partition is dropped; before that, rows are deleted. A row goes within about an hour after its
-// retention ends.
+// PurgeHistory removes finished jobs that are past their retention: their tree.KeepFor, or else their queue's history
+// retention. It keeps jobs whose tree has live or dead jobs. It drops a day's partition once all its rows can be
+// removed, and deletes individual rows until then. A row is removed within about an hour after its retention ends.
 //
-// It begins with the oldest day and reads at most pages table pages (at least 1), in transactions of some
-// thousand rows. Any number of processes may purge at once. An error in one partition does not stop the
-// others; the result has what was done in any case.
+// It starts with the oldest day and reads at most pages table pages (at least 1), in transactions of about a thousand
+// rows. Any number of processes may call it concurrently. A rejection or timeout in one partition does not stop the
+// others, and the result is valid even with an error.
 //
-// docs/internals-dlq.md, Retention, has the protocol. Locks: one row of history_parts, SKIP LOCKED, and an advisory lock, without waiting; to drop a
-// day, the history for as long as it takes to detach a partition, waiting at most brieflyOnly.
+// See docs/internals-dlq.md, Retention, for the protocol. Locks: one row of history_parts, SKIP LOCKED, and an advisory
+// lock, without waiting. To drop a day it locks the history while detaching the partition, waiting at most 200 ms.
 func (s *Store) PurgeHistory(ctx context.Context, pages int) (*HistoryPurged, error) {
 	out := &HistoryPurged{}
 	parts, err := s.historyParts(ctx)
@@ -141,7 +139,7 @@ func (s *Store) PurgeHistory(ctx context.Context, pages int) (*HistoryPurged, er
 		if err := s.purgePart(ctx, p, max(pages, 1), out); err != nil {
 			failed = append(failed, fmt.Errorf("purge %s: %w", p.name, err))
 			if ctx.Err() != nil || (!IsRefused(err) && !IsStatementCancelled(err)) {
-				break // the database is away
+				break // the database is unavailable
 			}
 		}
 	}
@@ -160,7 +158,8 @@ func (s *Store) historyParts(ctx context.Context) ([]historyPart, error) {
 
 func (s *Store) purgePart(ctx context.Context, p historyPart, pages int, out *HistoryPurged) error {
 	if p.unknown {
-		// Naming the partition locks it against a drop: a row for one that another purge has dropped would look like damage.
+		// Naming the partition locks it against a drop: a row for one that another purge has dropped would look like
+		// damage.
 		_, err := s.pool.Exec(ctx, s.ofPart(`INSERT INTO {s}.history_parts (name)
 			SELECT {name} WHERE NOT EXISTS (SELECT FROM {part} WHERE false) ON CONFLICT DO NOTHING`, p.name))
 		if undefinedTable(err) {
@@ -188,7 +187,7 @@ func (s *Store) purgePart(ctx context.Context, p historyPart, pages int, out *Hi
 			detached, err := s.detachPart(ctx, p)
 			switch {
 			case notAllowed(err):
-				refused = err // its rows can go all the same
+				refused = err // its rows can still be deleted
 			case err != nil || !detached:
 				return err
 			default:
@@ -206,7 +205,7 @@ func (s *Store) purgePart(ctx context.Context, p historyPart, pages int, out *Hi
 	return refused
 }
 
-// walkPart is one transaction of a walk. It returns true if there is no more to do, or others are at it.
+// walkPart runs one transaction of a walk. It returns true if the walk is finished or another process is running it.
 func (s *Store) walkPart(ctx context.Context, p historyPart, out *HistoryPurged) (done bool, err error) {
 	var gone int64
 	walked, step := false, s.most.history.Of(historyStep)
@@ -231,7 +230,7 @@ func (s *Store) walkPart(ctx context.Context, p historyPart, out *HistoryPurged)
 		return err
 	})
 	if undefinedTable(err) {
-		return true, nil // somebody else has dropped it
+		return true, nil // already dropped
 	}
 	if IsStatementCancelled(err) && step > 1 && ctx.Err() == nil {
 		s.most.history.CutOff(step)
@@ -248,12 +247,12 @@ func (s *Store) walkPart(ctx context.Context, p historyPart, out *HistoryPurged)
 // part is a partition's name as SQL.
 func (s *Store) part(name string) string { return s.quoted + "." + pgx.Identifier{name}.Sanitize() }
 
-// ofPart is sql for statements that also leave open a partition's name, as SQL and as a literal, and how
-// long history is kept unless somebody says otherwise. All goes in at once: a schema may be called {part}.
+// ofPart is like sql, but also fills in the partition's name as an identifier ({part}) and a literal ({name}), and the
+// default retention ({keep}). It replaces everything in one pass, since a schema could be named {part}.
 func (s *Store) ofPart(text, name string) string {
 	return strings.NewReplacer(append(s.placeholders(false), "{part}", s.part(name), "{name}", literal(name),
 		"{keep}", "interval '"+strconv.Itoa(int(tree.DefaultHistoryRetention.Seconds()))+" seconds'")...).Replace(text)
 }
 
-// pageAddress is the address of the first row of a page.
+// pageAddress returns the lowest ctid of a page.
 func pageAddress(page int64) string { return "(" + strconv.FormatInt(page, 10) + ",0)" }

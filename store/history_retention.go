@@ -23,7 +23,7 @@ func (s *Store) SetHistoryRetention(ctx context.Context, queue string, keep *tim
 	if keep != nil && *keep != 0 && (*keep < MinHistoryRetention || *keep > tree.MaxDuration) {
 		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep no history, set zero", *keep, MinHistoryRetention, tree.MaxDuration)
 	}
-	// What is in the history may be due sooner than the last walks saw.
+	// Existing rows may now expire sooner than the last walks computed.
 	return s.switchQueue(ctx, queue, by, "history_retention", `
 		WITH changed AS (
 			INSERT INTO {s}.queues AS q (name, history_retention) VALUES ($1::text, $2::bigint * interval '1 microsecond')
@@ -35,11 +35,11 @@ func (s *Store) SetHistoryRetention(ctx context.Context, queue string, keep *tim
 		) SELECT true FROM changed`, queue, orNullMicros(keep))
 }
 
-// walkAnewSQL has the next purges read every partition of the history from its beginning.
+// walkAnewSQL makes later purges read every history partition from the beginning.
 const walkAnewSQL = `UPDATE {s}.history_parts SET due_at = '-infinity', page = 0, next_due = NULL`
 
-// WalkHistoryAnew has the next [Store.PurgeHistory] look at every partition, and not only at those in which something was seen to be due by now: rows come
-// after a walk, and trees end. Locks: all rows of history_parts.
+// WalkHistoryAnew makes the next [Store.PurgeHistory] examine every partition, not only those known to be due. Rows may
+// have arrived and trees ended since a partition was last read. Locks: all rows of history_parts.
 func (s *Store) WalkHistoryAnew(ctx context.Context) error {
 	err := s.atomically(ctx, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, s.sql(walkAnewSQL))
@@ -51,11 +51,11 @@ func (s *Store) WalkHistoryAnew(ctx context.Context) error {
 	return nil
 }
 
-// Retention is how long a queue keeps what has ended.
+// Retention holds how long a queue keeps dead and finished jobs.
 type Retention struct {
-	Dead      *time.Duration `db:"dead_retention"`    // of dead letters; nil: for ever
-	DeadFloor *time.Duration `db:"dead_floor"`        // the least that Dead may be, and that counts; nil: none
-	History   *time.Duration `db:"history_retention"` // of finished jobs; nil: tree.DefaultHistoryRetention; zero: none are kept
+	Dead      *time.Duration `db:"dead_retention"`    // for dead letters; nil: forever
+	DeadFloor *time.Duration `db:"dead_floor"`        // the minimum for Dead, overriding a shorter value; nil: none
+	History   *time.Duration `db:"history_retention"` // finished jobs; nil: tree.DefaultHistoryRetention; zero: none kept
 }
 
 // Retention reads the retention settings of a queue, by queues_pkey. A queue without a row has the defaults.

@@ -7,23 +7,23 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// LaggingSequence is an id sequence that stands below an id in use: it will give out some ids a second time.
+// LaggingSequence is an id sequence whose value is below an id in use, so it will produce duplicate ids.
 type LaggingSequence struct {
 	Sequence string // as SQL
-	Taken    int64  // the highest id there is
+	Taken    int64  // the highest id in use
 }
 
-// behindSQL compares each sequence with the highest ids in use, by the ends of jobs_pkey, dead_jobs_pkey,
-// history_id of every partition, workers_pkey and jobs_running. A sequence that the role may not read is
-// passed over. No locks.
+// behindSQL compares each sequence with the highest id in use, read from the ends of jobs_pkey, dead_jobs_pkey, every
+// partition's history_id, workers_pkey and jobs_running. It skips sequences that the role cannot read, and takes no
+// locks.
 const behindSQL = `SELECT name, taken FROM (
 	SELECT 'job_ids' AS name, {seq} AS seq, greatest((SELECT max(id) FROM {s}.jobs), (SELECT max(id) FROM {s}.dead_jobs), (SELECT max(id) FROM {s}.history)) AS taken
 	UNION ALL
 	SELECT 'worker_ids', {workers}, greatest((SELECT max(id) FROM {s}.workers), (SELECT max(worker_id) FROM {s}.jobs WHERE state = 'running'))
 ) s WHERE taken > CASE WHEN has_sequence_privilege(seq, 'SELECT, USAGE') THEN coalesce(pg_sequence_last_value(seq), 0) END`
 
-// LaggingSequences lists the id sequences that stand below the ids in use. That happens when rows were
-// copied without their sequences, as logical replication does; new jobs would then get the ids of others.
+// LaggingSequences lists the id sequences that are below the ids in use. This happens when rows are copied without
+// their sequences, as in logical replication; new jobs would then get duplicate ids.
 func (s *Store) LaggingSequences(ctx context.Context) ([]LaggingSequence, error) {
 	rows, err := s.pool.Query(ctx, s.sql(behindSQL))
 	if err != nil {

@@ -12,9 +12,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// JobRow is everything that is stored about one job. Strings that were never set are empty, and so are
-// durations and numbers where zero says "none" or "the worker's default"; times that may be missing are
-// pointers.
+// JobRow is everything stored about one job. Unset strings are empty. Durations and numbers use zero for "none" or "the
+// worker's default". Optional times are pointers.
 type JobRow struct {
 	Place    Place      `db:"place"`
 	ID       tree.ID    `db:"id"`
@@ -23,17 +22,17 @@ type JobRow struct {
 	Kind     string     `db:"kind"`
 	Queue    string     `db:"queue"`
 	State    tree.State `db:"state"`
-	Held     bool       `db:"held"`     // an operator's hold, apart from the state
-	Due      bool       `db:"due"`      // scheduled, and its time has come
+	Held     bool       `db:"held"`     // on hold, independent of State
+	Due      bool       `db:"due"`      // scheduled and now due
 	Priority int        `db:"priority"` // lower first
 
 	CreatedAt  time.Time     `db:"created_at"`
 	RunAt      time.Time     `db:"run_at"`      // due time
 	StartedAt  *time.Time    `db:"started_at"`  // of the newest attempt
-	AgeFrom    *time.Time    `db:"age_from"`    // where the age budget starts; nil: CreatedAt
-	StalledAt  *time.Time    `db:"stalled_at"`  // since when a dead child holds it up
-	DeadlineAt *time.Time    `db:"deadline_at"` // what is left of the tree is cancelled then
-	SealBy     *time.Time    `db:"seal_by"`     // unsealed, it is dead-lettered then
+	AgeFrom    *time.Time    `db:"age_from"`    // when MaxAge starts counting; nil: CreatedAt
+	StalledAt  *time.Time    `db:"stalled_at"`  // when a dead child began to block it
+	DeadlineAt *time.Time    `db:"deadline_at"` // when the rest of the tree is cancelled
+	SealBy     *time.Time    `db:"seal_by"`     // when it is dead-lettered unless sealed
 	Age        time.Duration `db:"age"`         // since it was created
 	DueIn      time.Duration `db:"due_in"`      // until RunAt if it is scheduled, or waits; zero: now
 	RunningFor time.Duration `db:"running_for"` // since StartedAt if it is running
@@ -43,11 +42,11 @@ type JobRow struct {
 	MaxAttempts   int             `db:"max_attempts"`
 	Lost          int             `db:"lost"` // times a worker died on it
 	Snoozes       int             `db:"snoozes"`
-	Restores      int             `db:"restores"` // times it died itself and came back, since its insert, or its last edit, snooze or fan-out
+	Restores      int             `db:"restores"` // restores after its own death since its last edit, snooze or fan-out
 	ClaimSeq      int64           `db:"claim_seq"`
-	WorkerID      tree.WorkerID   `db:"worker_id"` // live: who runs it; else who ran it last, if that is known
+	WorkerID      tree.WorkerID   `db:"worker_id"` // live: its current worker; otherwise its last, if known
 	Timeout       time.Duration   `db:"timeout"`   // of one attempt; zero: the worker's default; tree.NoTimeout: none
-	MaxAge        time.Duration   `db:"max_age"`   // retry budget in time; zero: none
+	MaxAge        time.Duration   `db:"max_age"`   // maximum age for retries; zero: none
 	BackoffBase   time.Duration   `db:"backoff_base"`
 	BackoffCap    time.Duration   `db:"backoff_cap"`
 	BackoffFactor float32         `db:"backoff_factor"`
@@ -56,36 +55,36 @@ type JobRow struct {
 	Progress      *float32        `db:"progress"` // 0 to 1
 
 	Counters
-	Round         int             `db:"round"`        // zero: works; n: the n-th roll-up of a finalizer
-	ParentRound   int             `db:"parent_round"` // the parent's round that it was made for
+	Round         int             `db:"round"`        // zero: Work; n: a finalizer's nth round
+	ParentRound   int             `db:"parent_round"` // the parent's round that it belongs to
 	Sealed        bool            `db:"sealed"`       // no more children will come
-	Closing       string          `db:"closing"`      // what becomes of it: "cancelled", or the reason of a dead letter
-	ClosingBy     string          `db:"closing_by"`   // who says so; "": the engine itself
+	Closing       string          `db:"closing"`      // the pending outcome: "cancelled" or a dead-letter reason
+	ClosingBy     string          `db:"closing_by"`   // who requested it; "": the engine itself
 	ClosingWhy    string          `db:"closing_why"`
 	OnDead        tree.DeadPolicy `db:"on_dead"`
-	TolerateCount int             `db:"tolerate_count"` // so many dead children count as settled
-	TolerateRatio float32         `db:"tolerate_ratio"` // or such a share of them
+	TolerateCount int             `db:"tolerate_count"` // number of dead children that count as settled
+	TolerateRatio float32         `db:"tolerate_ratio"` // share of the children that may be dead
 
 	DedupKey string          `db:"dedup_key"`
 	ChildKey string          `db:"child_key"`
 	GroupKey string          `db:"group_key"`
 	LimitKey string          `db:"limit_key"`
-	Effect   string          `db:"effect"`  // the once-only steps in flight; of a job that has ended, those that it ended in the middle of
-	Circuit  string          `db:"circuit"` // the open circuit that put it off; "": none did, or it is not scheduled
+	Effect   string          `db:"effect"`  // once-only steps in flight, now or when the job ended
+	Circuit  string          `db:"circuit"` // the open circuit that postponed it, if it is scheduled
 	KeepFor  *time.Duration  `db:"keep"`    // history retention; nil: the queue's; zero: none
 	Tags     []string        `db:"tags"`
 	Args     json.RawMessage `db:"args"` // the bytes that were inserted
-	Meta     json.RawMessage `db:"meta"` // nil where there is none, as are the next two
+	Meta     json.RawMessage `db:"meta"` // nil if absent, like Checkpoint and Steps
 
 	Checkpoint json.RawMessage `db:"checkpoint"`
 	Steps      json.RawMessage `db:"steps"` // once-only steps that were done, with their results; nil: none
 
 	// In the dead-letter queue.
 	FailedAt    *time.Time  `db:"failed_at"`
-	Kept        bool        `db:"kept"` // held against retention
+	Kept        bool        `db:"kept"` // exempt from retention
 	Reason      tree.Reason `db:"reason"`
 	Fingerprint string      `db:"fingerprint"`
-	DroppedKey  string      `db:"dropped_key"` // the dedup key that it held when it lived
+	DroppedKey  string      `db:"dropped_key"` // its former dedup key
 
 	// Actor is who cancelled it, or sent it to the dead-letter queue.
 	Actor string `db:"actor"`
@@ -137,7 +136,7 @@ FROM (
 	FROM {s}.history WHERE id = $1 LIMIT 1)
 ) found LIMIT 1`
 
-// Job reads one job from wherever it is. The error has [ErrNotFound] in its chain when it is nowhere.
+// Job reads one job, whether live, dead or in the history. The error wraps [ErrNotFound] if it is in no table.
 func (s *Store) Job(ctx context.Context, id tree.ID) (*JobRow, error) {
 	found, err := readRowsBy(ctx, s, pgx.RowToAddrOfStructByName[JobRow], jobSQL, int64(id))
 	if err == nil && len(found) == 0 {
@@ -149,7 +148,7 @@ func (s *Store) Job(ctx context.Context, id tree.ID) (*JobRow, error) {
 	return found[0], nil
 }
 
-// JobAndErrors is [Store.Job] and [Store.Errors], of one snapshot: the attempts are those of the job as it is shown.
+// JobAndErrors runs [Store.Job] and [Store.Errors] in one snapshot, so that their results are consistent.
 func (s *Store) JobAndErrors(ctx context.Context, id tree.ID, limit int) (job *JobRow, failed []AttemptError, err error) {
 	err = s.pipeOnce(ctx, snapshot, []step{
 		{sql: fixedPlan},

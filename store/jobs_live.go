@@ -8,14 +8,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// LiveFilter says which live jobs to list. Its zero value: all.
+// LiveFilter selects the live jobs to list. The zero value selects all.
 type LiveFilter struct {
 	Queue string     // "": any
 	Kind  string     // "": any
 	State tree.State // "": any
-	Tags  []string   // these and maybe others; empty: any
-	Held  bool       // only those that an operator holds
-	After tree.ID    // the next of the page before; zero: from the oldest
+	Tags  []string   // all must be present; empty: any
+	Held  bool       // only jobs on hold
+	After tree.ID    // the id returned with the previous page; zero: from the oldest
 	Limit int        // 1 to MaxPage; zero: DefaultPage
 }
 
@@ -23,14 +23,14 @@ type LiveFilter struct {
 type LiveRow struct {
 	ChildRow
 	RootID    tree.ID       `db:"root_id"`
-	WorkerID  tree.WorkerID `db:"worker_id"` // zero: it does not run
+	WorkerID  tree.WorkerID `db:"worker_id"` // zero: not running
 	CreatedAt time.Time     `db:"created_at"`
 	Age       time.Duration `db:"age"`  // since CreatedAt
-	Runs      time.Duration `db:"runs"` // since it was claimed; zero: it does not run
+	Runs      time.Duration `db:"runs"` // time since the attempt started; zero: not running
 }
 
-// liveSQL reads jobs in the order of jobs_pkey until the page is full: where few match, all of it. Only the
-// rows of the page look up their last error, by job_errors_job. No locks.
+// liveSQL scans jobs_pkey until the page is full, which reads all of it if few jobs match. The last error is looked up
+// only for the returned rows (job_errors_job). It takes no locks.
 var liveSQL = `SELECT 'live' AS place, ` + childColumns + `, '' AS reason, root_id, coalesce(worker_id, 0) AS worker_id, created_at, ` + nanos("now() - created_at") + ` AS age,
 	CASE WHEN state = 'running' THEN coalesce(greatest(` + nanos("now() - started_at") + `, 0), 0) ELSE 0 END AS runs, ` + lastErrorSQL + `
 FROM (

@@ -14,20 +14,20 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Limit is what jobs of one key (tree.Limit) may do together, across all processes and queues.
+// Limit restricts the jobs with one key (tree.Limit), across all processes and queues.
 type Limit struct {
-	// MaxRunning is how many of them may run at a time; 0: any number.
+	// MaxRunning is the maximum number of concurrent jobs. Zero means no limit.
 	MaxRunning int
-	// Rate is how many of them may be started a second, over time; 0: any number.
+	// Rate is the maximum average number of starts per second. Zero means no limit.
 	Rate float64
-	// Burst is how many may be started at once after a rest, 1 or more; 0: one second's worth, at least 1.
+	// Burst is how many jobs may start at once after an idle period, at least 1. Zero means max(1, Rate).
 	Burst float64
 }
 
-// Limits of a Limit.
+// Bounds of a Limit.
 const (
 	MaxLimitRunning = 1_000_000
-	MaxLimitRate    = 1_000_000 // a second; its least is one in a day
+	MaxLimitRate    = 1_000_000 // per second; the minimum is one per day
 )
 
 // Check reports what is wrong with the limit, or nil.
@@ -46,7 +46,7 @@ func (l Limit) Check() error {
 	return nil
 }
 
-// WithDefaults returns the limit with the burst that a zero stands for.
+// WithDefaults returns the limit with a zero Burst replaced by its default.
 func (l Limit) WithDefaults() Limit {
 	if l.Burst == 0 {
 		l.Burst = math.Max(1, l.Rate)
@@ -54,15 +54,15 @@ func (l Limit) WithDefaults() Limit {
 	return l
 }
 
-// SetLimit limits the jobs of a key from the next claim on; jobs that run go on. The token bucket of a rate
-// starts full. Setting the same limit again changes nothing. Locks: the limit's row; then, in chunks, the
-// key's parked jobs by ascending id, which are considered for a claim again.
+// SetLimit sets the limit for a key, effective from the next claim; running jobs are unaffected. A rate's token bucket
+// starts full. Setting the same limit again changes nothing. Locks: the limit's row; then, in chunks by ascending id,
+// the key's parked jobs, which become claimable again.
 func (s *Store) SetLimit(ctx context.Context, key string, limit Limit, by By) error {
 	if err := limit.Check(); err != nil {
 		return err
 	}
 	limit = limit.WithDefaults()
-	most := MaxLimitRunning // that may find room
+	most := MaxLimitRunning // the most jobs that could start
 	if limit.MaxRunning > 0 {
 		most = limit.MaxRunning
 	}
@@ -79,7 +79,7 @@ func (s *Store) SetLimit(ctx context.Context, key string, limit Limit, by By) er
 	return err
 }
 
-// LimitOf is the limit of a key; zero: there is none. By limits_pkey; no locks.
+// LimitOf returns a key's limit, or the zero value if it has none. It uses limits_pkey and takes no locks.
 func (s *Store) LimitOf(ctx context.Context, key string) (l Limit, err error) {
 	err = s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(max_running, 0), coalesce(rate, 0), burst FROM {s}.limits WHERE key = $1::text`), key).
 		Scan(&l.MaxRunning, &l.Rate, &l.Burst)
@@ -94,8 +94,7 @@ func (s *Store) DeleteLimit(ctx context.Context, key string, by By) (bool, error
 	return s.changeLimit(ctx, key, math.MaxInt32, by, "limit_delete", `DELETE FROM {s}.limits WHERE key = $1::text`)
 }
 
-// changeLimit changes a limit's row, with its audit, and lets as many parked jobs of the key look for room
-// again as may find any.
+// changeLimit changes a limit's row, writes the audit, and unparks as many of the key's jobs as could start.
 func (s *Store) changeLimit(ctx context.Context, key string, most int, by By, action, change string, args ...any) (changed bool, err error) {
 	if err := tree.CheckKey(key); err != nil {
 		return false, fmt.Errorf("coppice: limit key %w", err)
@@ -130,15 +129,15 @@ func (s *Store) changeLimit(ctx context.Context, key string, most int, by By, ac
 		return changed, fmt.Errorf("%s %q: %w", action, key, err)
 	}
 	if len(woken) > 0 {
-		_ = s.Notify(ctx, woken) // a hint that is not sent costs a poll
+		_ = s.Notify(ctx, woken) // if this fails, the next poll finds the jobs
 	}
 	return changed, nil
 }
 
-// unparkKey lets parked jobs of a limit's key look for room again, in each queue the first so many. By jobs_limit_parked.
+// unparkKey unparks up to most of a limit key's first jobs in each queue, using jobs_limit_parked.
 func (s *Store) unparkKey(ctx context.Context, key string, most int) (woken []string, err error) {
 	var ids []int64
-	sole := step{sql: soleSQL, args: []any{"coppice claim " + s.schema}} // a claim on its way may park some by what the limit was
+	sole := step{sql: soleSQL, args: []any{"coppice claim " + s.schema}} // a claim may be parking jobs by the old limit
 	err = s.pipe(ctx, step{sql: fixedPlan}, sole, step{
 		sql: s.sql(`SELECT p.id FROM (SELECT $1::text AS limit_key) k CROSS JOIN LATERAL (` + parkedQueues + `) q CROSS JOIN LATERAL (
 				SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue AND ` + wantsRoom + `
@@ -175,8 +174,8 @@ func (s *Store) limitNow(ctx context.Context, tx pgx.Tx, key string) (limit *str
 	return limit, err
 }
 
-// LimitQueue limits how many jobs of a queue may run at a time, across all processes, from the next claim on; 0 lifts the
-// limit. What runs goes on. Locks: the queue's row.
+// LimitQueue limits a queue's concurrency across all processes, effective from the next claim; 0 removes the limit.
+// Running jobs are unaffected. Locks: the queue's row.
 func (s *Store) LimitQueue(ctx context.Context, name string, maxRunning int, by By) (bool, error) {
 	if maxRunning < 0 || maxRunning > MaxLimitRunning {
 		return false, fmt.Errorf("coppice: max running %d is outside 0 to %d", maxRunning, MaxLimitRunning)
@@ -186,21 +185,21 @@ func (s *Store) LimitQueue(ctx context.Context, name string, maxRunning int, by 
 		ON CONFLICT (name) DO UPDATE SET max_running = $2::integer WHERE q.max_running IS DISTINCT FROM $2::integer
 		RETURNING true`, name, orNullInt(maxRunning))
 	if changed {
-		_ = s.Notify(ctx, []string{name}) // there may be more room
+		_ = s.Notify(ctx, []string{name}) // there may be more capacity
 	}
 	return changed, err
 }
 
-// LimitRow is the limit of one key, and what there is of it.
+// LimitRow is a key's limit and its current usage.
 type LimitRow struct {
 	Key        string
-	MaxRunning int           // 0: any number
-	Rate       float64       // a second; 0: any number
+	MaxRunning int           // 0: no limit
+	Rate       float64       // per second; 0: no limit
 	Burst      float64       // of the rate
-	Tokens     float64       // that may be taken now, with a rate
-	NextToken  time.Duration // until the next, if somebody waits for it; else 0
-	Running    int           // jobs of the key that run
-	Parked     int           // that have found no room, counted up to 1,000
+	Tokens     float64       // rate tokens available now
+	NextToken  time.Duration // time until the next token, if a job is waiting for it; otherwise 0
+	Running    int           // running jobs with the key
+	Parked     int           // jobs waiting for capacity, counted up to 1,000
 }
 
 // limitUse counts Running and Parked of the key l.key.
@@ -220,8 +219,8 @@ func (s *Store) LimitUse(ctx context.Context, key string) (running, parked int, 
 	return use[0], use[1], nil
 }
 
-// Limits lists the limits of keys above after, in the order of the keys, at most limit; "": from the first.
-// By limits_pkey, jobs_limit_running and jobs_limit_parked; no locks. Errors: [ErrBadFilter].
+// Limits lists up to limit rows for keys greater than after, in key order; "" starts at the first. It uses limits_pkey,
+// jobs_limit_running and jobs_limit_parked, and takes no locks. Errors: [ErrBadFilter].
 func (s *Store) Limits(ctx context.Context, after string, limit int) ([]LimitRow, error) {
 	if err := checkWord("key", after); err != nil {
 		return nil, fmt.Errorf("list limits: %w", err)

@@ -13,19 +13,20 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// briefWait is how long a transaction waits for a lock at most: somebody's open transaction would hold up all that is in it, and all behind it. Nor for as
-// long as a short statement_timeout or transaction_timeout, which would leave unsaid that it was for a lock. Servers before 17 have no transaction_timeout.
+// briefWait bounds a lock wait, since another open transaction would otherwise block the whole batch and all that
+// follow. It is shorter than statement_timeout and transaction_timeout, whose errors would not reveal that a lock was
+// the cause. Servers before 17 have no transaction_timeout.
 const briefWait = `least('2s', ` + halfOfLimits + `)`
 
-// halfOfLimits is null where there are none.
+// halfOfLimits lists half of statement_timeout and half of transaction_timeout, each NULL if unset.
 const halfOfLimits = `nullif(current_setting('statement_timeout')::interval, '0') / 2, nullif(current_setting('transaction_timeout', true)::interval, '0') / 2`
 
 const (
 	briefLocks = `set_config('lock_timeout', ceil(1000 * extract(epoch FROM ` + briefWait + `))::text, true)`
-	// actLocks is for what somebody waits for, who may have said for how long.
+	// actLocks is for interactive operations, and respects the session's own lock_timeout.
 	actLocks = `set_config('lock_timeout', ceil(1000 * extract(epoch FROM
 		least(coalesce(nullif(current_setting('lock_timeout')::interval, '0'), '2s'), ` + halfOfLimits + `)))::text, true)`
-	// patientLocks is for what waits for as long as the session lets it.
+	// patientLocks waits as long as the session's timeouts allow.
 	patientLocks = `set_config('lock_timeout', ceil(1000 * extract(epoch FROM
 		coalesce(least(nullif(current_setting('lock_timeout')::interval, '0'), ` + halfOfLimits + `), '0')))::text, true)`
 )
@@ -33,36 +34,37 @@ const (
 const (
 	settlePlan  = keptPlan + `, ` + briefLocks    // for settles
 	passingPlan = fixedPlan + `, ` + briefLocks   // for background passes
-	actPlan     = keptPlan + `, ` + actLocks      // for acts on dead letters
+	actPlan     = keptPlan + `, ` + actLocks      // for operations on dead letters
 	closePlan   = fixedPlan + `, ` + patientLocks // for cancellations
 )
 
-// errLocked says that something was left undone for others' locks.
+// errLocked means that work was skipped because of another transaction's locks.
 var errLocked = errors.New("somebody's open transaction keeps them locked; coppice doctor names it")
 
-// lockedSQL lists those of some jobs and dead letters that others have locked, by jobs_pkey and dead_jobs_pkey, and who. Locks others that ever were locked,
-// without waiting.
+// lockedSQL lists the given jobs and dead letters that other transactions have locked, with the transaction ids, using
+// jobs_pkey and dead_jobs_pkey. As a side effect it locks, without waiting, free rows that were locked in the past.
 const lockedSQL = `
 WITH live AS MATERIALIZED (SELECT id FROM {s}.jobs WHERE id = ANY ($1::bigint[]) AND xmax <> 0 FOR UPDATE SKIP LOCKED),
 	dead AS MATERIALIZED (SELECT id FROM {s}.dead_jobs WHERE id = ANY ($1::bigint[]) AND xmax <> 0 FOR UPDATE SKIP LOCKED)
 SELECT id, xmax FROM {s}.jobs WHERE id = ANY ($1::bigint[]) AND xmax <> 0 AND id NOT IN (SELECT id FROM live)
 UNION ALL SELECT id, xmax FROM {s}.dead_jobs WHERE id = ANY ($1::bigint[]) AND xmax <> 0 AND id NOT IN (SELECT id FROM dead)`
 
-// looksApart is how long one transaction must keep a row locked to count as open. Coppice's own take some
-// milliseconds each, but a parent of which many workers settle children is locked by one after the other.
+// looksApart is how long one transaction must hold a row lock to count as left open. Coppice's own take milliseconds,
+// but a parent whose children are settled by many workers is locked by one after another.
 const looksApart = 100 * time.Millisecond
 
-// Locks are jobs and dead letters that open transactions keep locked, and the number of the transaction.
+// Locks maps jobs and dead letters to the id of the open transaction that keeps them locked.
 type Locks map[tree.ID]uint32
 
-// Block tells whether an outcome would have to wait: its job is locked, or the job's parent, and the job does not go back to its queue.
+// Block reports whether settling e would have to wait: either its job is locked, or its parent is locked and the job
+// does not return to its queue.
 func (l Locks) Block(e *Ending) bool {
 	_, job := l[e.ID]
 	_, parent := l[e.ParentID]
 	return job || parent && !e.goesBack()
 }
 
-// rows are the ids of what is locked, ascending.
+// rows returns the locked ids, in ascending order.
 func (l Locks) rows() []int64 {
 	ids := make([]int64, 0, len(l))
 	for id := range l {
@@ -72,8 +74,8 @@ func (l Locks) rows() []int64 {
 	return ids
 }
 
-// OpenLocks tells which jobs of some endings, and which parents of those that end, are kept locked by one transaction for a tenth of a second or more. If
-// any are locked it takes as long.
+// OpenLocks returns the endings' jobs, and the parents of those that end, that one transaction keeps locked for 100 ms
+// or more. The call takes that long if any row is locked.
 func (s *Store) OpenLocks(ctx context.Context, endings []Ending) (found Locks, err error) {
 	rows, _ := lockOrder(pointers(endings))
 	return s.openLocksOf(ctx, rows)
@@ -100,11 +102,12 @@ func (s *Store) keptLocked(ctx context.Context, tx pgx.Tx, ids []int64) (Locks, 
 	}
 }
 
-// lineTries is how often a transaction that waited in vain for a lock begins again where nobody keeps one: who had it is through, or there is a long line.
+// lineTries bounds the tries after a lock timeout when no lasting lock is found, either because the holder has finished
+// or because many transactions are queued for the lock.
 const lineTries = 3
 
-// inTheWay tells which rows are kept locked, of those that a transaction locks which has failed with err, for having waited in vain. Where there are none the
-// transaction is to begin again, but not for ever: tries counts that.
+// inTheWay returns which of ids are kept locked, after a transaction failed with the lock timeout err. If there are
+// none, the caller should try again; tries counts these cases, up to lineTries.
 func (s *Store) inTheWay(ctx context.Context, err error, ids []int64, tries *int) (Locks, error) {
 	found, failed := s.openLocksOf(ctx, ids)
 	if failed != nil {
@@ -118,7 +121,7 @@ func (s *Store) inTheWay(ctx context.Context, err error, ids []int64, tries *int
 	return found, nil
 }
 
-// StillLocked tells which locks are still there, by the same transactions.
+// StillLocked returns the locks that are still held by the same transactions.
 func (s *Store) StillLocked(ctx context.Context, locks Locks) (still Locks, err error) {
 	err = s.promptly(ctx, func(tx pgx.Tx) error {
 		still, err = s.stillLocked(ctx, tx, locks)
@@ -133,7 +136,8 @@ func (s *Store) stillLocked(ctx context.Context, tx pgx.Tx, locks Locks) (Locks,
 	return found, err
 }
 
-// locked tells which rows others have locked at the moment. The savepoint that it is undone to lets go of the rest.
+// locked returns the rows that other transactions have locked now. It rolls back to a savepoint to release its own
+// locks on the rest.
 func (s *Store) locked(ctx context.Context, tx pgx.Tx, ids []int64) (Locks, error) {
 	found := Locks{}
 	err := pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error {

@@ -10,14 +10,15 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Locker is the open transaction that keeps a job locked. Its zero value: it may be one of several, or this role may not see whose it is.
+// Locker is the open transaction that keeps a job locked. The zero value means that there are several candidates or
+// that this role cannot see the transaction.
 type Locker struct {
-	PID   int // of its server's process, to end it by
+	PID   int // the backend process, for terminating it
 	Role  string
-	Since time.Time // it has been open
+	Since time.Time // when the transaction began
 }
 
-// String says whose it is, and how to end it.
+// String describes who owns the transaction and how to terminate it.
 func (l Locker) String() string {
 	if l.PID == 0 {
 		return "somebody's open transaction; coppice doctor lists such"
@@ -25,24 +26,26 @@ func (l Locker) String() string {
 	return fmt.Sprintf("the transaction that %s has had open since %s; SELECT pg_terminate_backend(%d) ends it", l.Role, l.Since.UTC().Format(time.DateTime+" MST"), l.PID)
 }
 
-// LockedError says that an act left something undone, for somebody's open transaction keeps a job locked. [IsLockedOut] knows it. The act may be
-// repeated when that has ended.
+// LockedError reports that an operation skipped work because another transaction keeps a job locked. It satisfies
+// [IsLockedOut]. The operation may be repeated after that transaction ends.
 type LockedError struct {
-	ID tree.ID // of the job, live or dead: the one that was meant, or another of its tree
+	ID tree.ID // the locked live or dead job: the requested one, or another in its tree
 	By Locker
 }
 
 func (e *LockedError) Error() string { return fmt.Sprintf("job %d is locked by %s", e.ID, e.By) }
 
-// Unwrap makes it one of those that IsLockedOut knows.
+// Unwrap returns the error that [IsLockedOut] recognizes.
 func (e *LockedError) Unwrap() error { return errLocked }
 
-// lockerSQL names the transaction that has kept a job locked, live or dead, if it is $2 seconds old. Without a row nobody keeps it, and without a process it
-// may be one of several.
+// lockerSQL identifies the transaction that has locked a live or dead job, if it is at least $2 seconds old. It returns
+// no row if there is none, and a pid of 0 if there are several candidates.
 //
-// The row says which transaction locked it last, or which savepoint of one, and the server whether that is still open (epoch and all: pg_xact_status fails
-// for those to come). Whose a released savepoint was nobody says: of the transactions that are as old and have locked jobs it is named if there is but one.
-// A row that several share a lock of is not found out. By jobs_pkey and dead_jobs_pkey, and without a lock, which would have claims pass the job over.
+// The row's xmax gives the transaction or savepoint that locked it last, and the server reports whether that is still
+// open. The id needs its correct epoch, because pg_xact_status fails for future ids. The owner of a released savepoint
+// is not visible, so it is identified only if exactly one transaction is old enough and has locked jobs. Locks shared
+// by several transactions are not detected. It uses jobs_pkey and dead_jobs_pkey, and takes no lock, which would make
+// claims skip the job.
 const lockerSQL = `
 	WITH j AS MATERIALIZED (
 		SELECT place, by, top - mod(top - by::text::bigint + (1::bigint << 32), 1::bigint << 32) AS whole, top
@@ -62,7 +65,7 @@ const lockerSQL = `
 	SELECT CASE WHEN n = 1 THEN pid ELSE 0 END, CASE WHEN n = 1 THEN coalesce(usename, '') ELSE '' END, CASE WHEN n = 1 THEN xact_start END
 	FROM may WHERE NOT EXISTS (SELECT FROM may WHERE xact_start > clock_timestamp() - $2::float8 * interval '1 second') LIMIT 1`
 
-// lockerOf names who keeps a job locked, for somebody who has waited in vain.
+// lockerOf identifies the transaction that keeps a job locked, after a lock timeout.
 func (s *Store) lockerOf(ctx context.Context, tx Tx, id int64) (l Locker, err error) {
 	return l, tx.query(ctx, s.sql(lockerSQL), []any{id, 0.0}, func(rows scanner) error {
 		return scanAll(rows, func() error {
@@ -76,7 +79,7 @@ func (s *Store) lockerOf(ctx context.Context, tx Tx, id int64) (l Locker, err er
 	})
 }
 
-// whoLocks makes the error of a transaction that waited in vain for one of some jobs say who keeps it locked, if one transaction does.
+// whoLocks turns the lock timeout err into a *LockedError if a transaction keeps one of the jobs locked.
 func (s *Store) whoLocks(ctx context.Context, err error, ids []int64) error {
 	found, failed := s.openLocksOf(ctx, ids)
 	if failed != nil || len(found) == 0 {
@@ -85,7 +88,7 @@ func (s *Store) whoLocks(ctx context.Context, err error, ids []int64) error {
 	return s.lockedOut(ctx, found.rows()[0])
 }
 
-// lockedOut makes an error of one job of an act that gave up on a lock say who has it, as far as that can be told.
+// lockedOut returns the error for a locked job, identifying the lock's holder if possible.
 func (s *Store) lockedOut(ctx context.Context, id int64) *LockedError {
 	out := &LockedError{ID: tree.ID(id)}
 	_ = s.promptly(ctx, func(tx pgx.Tx) (err error) {

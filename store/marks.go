@@ -2,15 +2,15 @@ package store
 
 import "slices"
 
-// Marks (docs/internals.md, Groups and limits) tell careful claims that there may be room for parked jobs.
+// Marks (docs/internals.md, Groups and limits) tell careful claims that parked jobs may be able to start.
 
-// markedKeys is the mark of a queue's rows, of which each has a group_key or a limit_key.
+// markedKeys aggregates a queue's rows, each with a group_key or a limit_key, into one mark.
 const markedKeys = `array_agg(group_key), array_agg(limit_key)`
 
-// markSQL notes that somebody of groups and limits has left, or changed.
+// markSQL records that jobs with the given groups and limits have left or changed.
 const markSQL = `INSERT INTO {s}.marks (queue, group_keys, limit_keys) VALUES ($1::text, $2::text[], $3::text[])`
 
-// markSteps are the steps of a settle that mark the keys of what has ended, or gone back: one for each queue of these.
+// markSteps returns the steps that write marks for the keys of ended or rescheduled jobs, one per queue.
 func (s *Store) markSteps(endings []*Ending) []step {
 	var steps []step
 	for _, queue := range markedQueues(endings) {
@@ -25,7 +25,7 @@ func (s *Store) markSteps(endings []*Ending) []step {
 	return steps
 }
 
-// markedQueues are the queues whose lanes are to look at the marks of a settle.
+// markedQueues returns the queues to wake so that they consume a settle's marks.
 func markedQueues(endings []*Ending) []string {
 	var queues []string
 	for _, e := range endings {

@@ -18,12 +18,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Channel is the name under which wake-ups of a schema are sent; the payload is a queue's name, optionally
-// followed by a tab and the sender. PostgreSQL
-// takes 63 bytes, so a long schema is named by its hash.
+// Channel returns the NOTIFY channel for the schema's wake-ups. The payload is a queue name, optionally followed by a
+// tab and the sender. PostgreSQL limits channel names to 63 bytes, so a long schema name is replaced by its hash.
 func (s *Store) Channel() string { return s.channel("coppice") }
 
-// settingsChannel is where changes of a queue's row are told; the payload is the queue's name.
+// settingsChannel is the channel that announces changes to a queue's row. The payload is the queue's name.
 func (s *Store) settingsChannel() string { return s.channel("coppice_queue") }
 
 func (s *Store) channel(prefix string) string {
@@ -42,7 +41,7 @@ func (s *Store) Notify(ctx context.Context, queues []string) error {
 	return s.NotifyOthers(ctx, "", queues)
 }
 
-// wakePayload is a queue's name and, behind the last tab, the sender.
+// wakePayload encodes a queue's name and, after the last tab, the sender.
 func wakePayload(queue, sender string) string {
 	if sender == "" && !strings.Contains(queue, "\t") {
 		return queue
@@ -64,11 +63,11 @@ func (s *Store) NotifyOthers(ctx context.Context, sender string, queues []string
 	return s.hint(ctx, s.Channel(), column(queues, func(q string) string { return wakePayload(q, sender) }))
 }
 
-// hintWithin bounds a hint. It follows a commit, often under a context that never ends.
+// hintWithin is the timeout for sending a hint, which follows a commit and often has a context that never ends.
 const hintWithin = 10 * time.Second
 
-// hint sends messages to who listens. The commit waits for no disk: a hint is nothing to keep, and whoever
-// waits for the disk meanwhile would wait behind it.
+// hint sends best-effort notifications. The commit does not wait for the disk: hints need not be durable, and the flush
+// would delay other commits.
 func (s *Store) hint(ctx context.Context, channel string, messages []string) error {
 	ctx, cancel := context.WithTimeout(ctx, hintWithin)
 	defer cancel()
@@ -82,11 +81,11 @@ func (s *Store) hint(ctx context.Context, channel string, messages []string) err
 // Hints are the functions that [Store.Listen] calls, one for each kind of notification. They run on the
 // listening goroutine, so a slow one delays the next. All functions must be set.
 type Hints struct {
-	Sender     string                     // whose wake-ups are ignored, see [Store.NotifyOthers]; "": nobody's
+	Sender     string                     // the sender whose wake-ups are ignored ([Store.NotifyOthers]); "": none
 	Ready      func()                     // called once it listens
 	Wake       func(queue string)         // a queue got work
 	Changed    func(queue string)         // a queue's settings have changed
-	Directives func(worker tree.WorkerID) // there is something for a worker in [Store.Directives]
+	Directives func(worker tree.WorkerID) // the worker should call [Store.Directives]
 }
 
 // Listen calls the functions of on for each notification until ctx ends or the connection breaks. It uses a
@@ -111,11 +110,10 @@ func (s *Store) hear(ctx context.Context, every time.Duration, on Hints) error {
 	})
 }
 
-// listen hands the payloads of channels to whom they are for. every is how long it hears nothing before it
-// asks whether anybody is there, and how long it waits for the answer: a connection that has gone dark is as
-// quiet as one on which nothing happens. It begins to listen within four times that, or gives up. It is ready once it
-// has heard a word of its own, sent over another connection: behind PgBouncer in transaction mode LISTEN succeeds, and
-// nothing ever comes.
+// listen dispatches notifications to the function for their channel. A dead connection looks like an idle one, so after
+// a silence of every it pings the server and waits as long again for the reply. Setup times out after four times every.
+// It calls ready only after receiving its own test notification, sent over another connection, because behind PgBouncer
+// in transaction mode LISTEN succeeds but nothing is delivered.
 func (s *Store) listen(ctx context.Context, every time.Duration, ready func(), on map[string]func(payload string)) error {
 	soon, cancel := context.WithTimeout(ctx, 4*every)
 	defer cancel()
@@ -124,7 +122,7 @@ func (s *Store) listen(ctx context.Context, every time.Duration, ready func(), o
 		return fmt.Errorf("listen: %w", err)
 	}
 	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // nobody may be there to say goodbye to
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second) // the server may be gone
 		defer cancel()
 		_ = conn.Close(ctx)
 	}()
@@ -156,22 +154,23 @@ func (s *Store) listen(ctx context.Context, every time.Duration, ready func(), o
 		if err != nil {
 			return fmt.Errorf("listen: %w", err)
 		}
-		if n.Channel == echo && !heard { // that of others does as well
+		if n.Channel == echo && !heard { // another listener's test notification also counts
 			heard = true
 			ready()
 		}
-		if hear := on[n.Channel]; hear != nil { // the pool's AfterConnect may listen for the program's own
+		if hear := on[n.Channel]; hear != nil { // AfterConnect may listen on the application's own channels
 			hear(n.Payload)
 		}
 	}
 }
 
-// echoWithin is how long a listener's word to itself waits for a connection of the pool.
+// echoWithin is how long a listener's test notification waits for a pool connection.
 const echoWithin = time.Second
 
 var errDeaf = errors.New("listen: nothing is heard, as behind a pooler that gives each transaction another connection")
 
-// stillWrites asks whether somebody is there, and sends wake-ups: after a failover a connection may lead to what is a standby now.
+// stillWrites checks that the server responds and accepts writes. After a failover, a connection may lead to a standby,
+// which sends no wake-ups.
 func stillWrites(ctx context.Context, conn *pgx.Conn, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -185,8 +184,8 @@ func stillWrites(ctx context.Context, conn *pgx.Conn, within time.Duration) erro
 	return nil
 }
 
-// connect makes a connection beside the pool's, as the pool makes its own and gives them out: BeforeConnect may
-// bring a password that is good for minutes, and PrepareConn the role that may write.
+// connect opens a connection outside the pool, running the pool's hooks: BeforeConnect may supply a short-lived
+// password, and PrepareConn may set the role that can write.
 func (s *Store) connect(ctx context.Context) (*pgx.Conn, error) {
 	config := s.pool.Config()
 	if config.BeforeConnect != nil {
@@ -194,7 +193,7 @@ func (s *Store) connect(ctx context.Context) (*pgx.Conn, error) {
 			return nil, fmt.Errorf("the pool's BeforeConnect: %w", err)
 		}
 	}
-	config.ConnConfig.OnNotification = nil // with one, pgx keeps none for WaitForNotification
+	config.ConnConfig.OnNotification = nil // if set, pgx buffers nothing for WaitForNotification
 	conn, err := pgx.ConnectConfig(ctx, config.ConnConfig)
 	if err != nil {
 		return nil, err
@@ -220,5 +219,5 @@ func (s *Store) connect(ctx context.Context) (*pgx.Conn, error) {
 	return conn, nil
 }
 
-// askEvery is that for all listeners.
+// askEvery is how long a listener stays idle before it checks its connection.
 const askEvery = 15 * time.Second

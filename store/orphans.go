@@ -7,8 +7,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Orphans are the dead letters of a tree below one job that no table knows any more: it was deleted, or has
-// left the history.
+// Orphans counts the dead children of a job that is no longer in any table, because it was deleted or purged from the
+// history.
 type Orphans struct {
 	ParentID tree.ID `db:"parent_id" json:"parent"`
 	Dead     int64   `db:"dead"      json:"dead"`
@@ -25,8 +25,8 @@ WHERE NOT EXISTS (SELECT FROM {s}.jobs WHERE id = g.parent_id) AND NOT EXISTS (S
 	AND NOT EXISTS (SELECT FROM {s}.history WHERE id = g.parent_id)
 ORDER BY parent_id LIMIT $3::integer`
 
-// Orphans lists the dead letters of a tree that hang from nothing, by their parents, at most limit of these.
-// Of a tree with more than 10,000 dead letters it knows the first.
+// Orphans counts a tree's dead letters whose parent no longer exists, for up to limit parents. It examines only the
+// tree's first 10,000 dead letters.
 func (s *Store) Orphans(ctx context.Context, root tree.ID, limit int) ([]Orphans, error) {
 	out, err := readRows[Orphans](ctx, s, orphansSQL, int64(root), int32(10_000), int32(pageSize(limit)))
 	if err != nil {

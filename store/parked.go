@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// parkedQueues are the queues in which jobs want room in the limit k.limit_key (jobs_limit_parked, skipping
-// from queue to queue).
+// parkedQueues lists the queues with jobs waiting for capacity in limit k.limit_key. It skips from queue to queue in
+// jobs_limit_parked.
 const parkedQueues = `WITH RECURSIVE queues AS (
 			(SELECT j.queue FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND ` + wantsRoom + ` ORDER BY j.queue LIMIT 1)
 			UNION ALL
@@ -19,11 +19,11 @@ const parkedQueues = `WITH RECURSIVE queues AS (
 			FROM queues q WHERE q.queue IS NOT NULL
 		) SELECT queue FROM queues WHERE queue IS NOT NULL`
 
-// letLook ends a statement whose CTE next has parked jobs that are to look for room again. It skips what
-// others have locked: a caller's transaction that replaces such a job may stay open for long, and all claims
-// would wait. For these it leaves marks, in their own queues; and also where no worker of the queue has a
-// handler for one of them, as after a deploy: those behind it are to have the room. It returns the queues of
-// those who look, and, with true, of those that are locked. By jobs_pkey.
+// letLook ends a statement by unparking the jobs in its CTE next, using jobs_pkey. It skips locked jobs, because a
+// caller's transaction that replaces one may stay open for a long time and would block all claims. It writes marks for
+// skipped jobs, in their own queues. It also writes one if no worker of the queue has a job's handler, as after a
+// deploy, so that later jobs get the capacity. It returns the queues of unparked jobs with false, and those of locked
+// jobs with true.
 const letLook = `loose AS MATERIALIZED (
 	SELECT l.id FROM next n
 	CROSS JOIN LATERAL (SELECT l.id FROM {s}.jobs l WHERE l.id = ANY (ARRAY[n.id]) AND l.parked FOR UPDATE SKIP LOCKED) l
@@ -46,9 +46,9 @@ const letLook = `loose AS MATERIALIZED (
 )
 SELECT DISTINCT queue, false FROM freed UNION ALL SELECT queue, true FROM locked`
 
-// unparkSQL consumes marks of the queue, and tokens that have come, and lets those look for room again who are next: the
-// first in the line of each group (jobs_group), and of each limit, in every queue, as many as there is room for and whose
-// turn it is in their group, at least one (jobs_limit_parked).
+// unparkSQL consumes the queue's marks and due token timers, and unparks the next jobs. For a group, that is its first
+// job (jobs_group). For a limit, it is as many jobs per queue as there is capacity for, at least one, excluding jobs
+// blocked by their group (jobs_limit_parked).
 const unparkSQL = `WITH taken AS MATERIALIZED (
 	DELETE FROM {s}.marks m WHERE m.queue = $1::text AND m.id = ANY (array(
 		SELECT id FROM (
@@ -78,40 +78,41 @@ const unparkSQL = `WITH taken AS MATERIALIZED (
 ), ` + letLook
 
 const (
-	// roomForParked says of a row j of jobs that it is parked although it would find room, and that nobody
-	// of its limit who looks for room in its queue will let it have it in the end.
+	// roomForParked is true if job j is parked although it could start, and its queue has no unparked ready job of the
+	// same limit that would eventually pass the capacity on.
 	roomForParked = `j.parked AND NOT j.held AND ` + itsTurn + `
 		AND NOT EXISTS (SELECT FROM {s}.limits l WHERE l.key = j.limit_key AND (l.retry_at > now() - interval '10 seconds'
 			OR l.max_running <= (SELECT count(*) FROM {s}.jobs r WHERE r.limit_key = l.key AND r.state = 'running')))
 		AND NOT EXISTS (SELECT FROM {s}.jobs r WHERE r.queue = j.queue AND r.limit_key = j.limit_key AND r.state = 'ready'
 			AND NOT r.held AND NOT r.parked)`
-	// unmarked says of a row that no mark is about its group or limit: the claim that consumes one lets those look for room who are next.
+	// unmarked is true if no mark names job j's group or limit. The claim that consumes a mark unparks the next jobs.
 	unmarked = `NOT EXISTS (SELECT FROM {s}.marks m WHERE j.group_key = ANY (m.group_keys) OR j.limit_key = ANY (m.limit_keys))`
-	// strandedJob says of a row that it is parked, and that nobody will let it look for room: neither a
-	// mark, nor the end of the job of its group that runs.
+	// strandedJob is true if job j is parked and nothing will unpark it: no mark, no rate token, and not the end of its
+	// group's running job.
 	strandedJob = `(` + roomForParked + ` OR j.parked AND (SELECT f.state = 'running' AND NOT f.followed ` + firstInLine + `))
 		AND ` + unmarked + `
 		AND NOT EXISTS (SELECT FROM {s}.limits l WHERE l.key = j.limit_key AND l.retry_at IS NOT NULL)`
 )
 
-// stuckSQL looks through those that are parked, by jobs_group_parked and jobs_limit_parked, and not through all live jobs: every reaper does so every minute, one at a time.
+// stuckSQL scans only parked jobs (jobs_group_parked, jobs_limit_parked) rather than all live ones, because every
+// reaper runs it every minute, one at a time.
 const stuckSQL = `SELECT id FROM (
 		SELECT j.id FROM {s}.jobs j WHERE j.group_key IS NOT NULL AND ` + roomForParked + `
 		UNION ALL
 		SELECT j.id FROM {s}.jobs j WHERE j.group_key IS NULL AND j.limit_key IS NOT NULL AND NOT j.followed AND ` + roomForParked + `
 	) s WHERE (SELECT pg_try_advisory_xact_lock(hashtextextended($2::text, 7305))) ORDER BY id LIMIT $1::integer`
 
-// looking are the queues in which parked jobs look for room again.
+// looking collects the queues in which jobs were unparked.
 type looking struct {
 	woken map[string]struct{}
-	// locked are those with jobs that others have locked, which are marked again. They are not woken: two of
-	// them would wake each other without end.
+	// locked holds the queues with jobs that were locked and so marked again. They are not woken, since two such queues
+	// would wake each other forever.
 	locked map[string]struct{}
 }
 
 func newLooking() looking { return looking{map[string]struct{}{}, map[string]struct{}{}} }
 
-// read reads what letLook answers.
+// read reads the rows returned by letLook.
 func (l looking) read(rows pgx.Rows) error {
 	var queue string
 	var locked bool
@@ -131,10 +132,10 @@ func (s *Store) unparkStep(queue string, most int32, into looking) step {
 	return step{sql: s.unparkSQL, args: []any{queue, most}, rows: into.read}
 }
 
-// PassOnCapacity offers capacity that jobs of a queue have freed in groups and limits to jobs of other
-// queues, and returns these queues, ascending: their workers should look for jobs. A claim of the queue does
-// the same, so only a worker that claims nothing from it, because its slots are full or the queue is paused,
-// has to call this. If nothing was freed it costs one read (marks_pkey, limits_retry). Locks: as a claim.
+// PassOnCapacity offers the group and limit capacity freed by a queue's jobs to other queues, and returns the queues to
+// wake, in ascending order. A claim does the same, so a worker needs it only while it is not claiming from the queue,
+// because its slots are full or the queue is paused. If nothing was freed it costs one read (marks_pkey, limits_retry).
+// Locks: as a claim.
 func (s *Store) PassOnCapacity(ctx context.Context, queue string) ([]string, error) {
 	look := newLooking()
 	for range carefulRounds {
@@ -144,7 +145,7 @@ func (s *Store) PassOnCapacity(ctx context.Context, queue string) ([]string, err
 			return err
 		}})
 		if err == nil && some {
-			err = upTo(ctx, &s.most.unpark, unparkMost, func(most int) (int, error) { // once is enough: the next round looks again
+			err = upTo(ctx, &s.most.unpark, unparkMost, func(most int) (int, error) { // once per round
 				return unparkMost, s.pipe(ctx, step{sql: claimPlan}, step{sql: soleSQL, args: []any{"coppice claim " + s.schema}}, s.unparkStep(queue, int32(most), look))
 			})
 		}
@@ -155,7 +156,7 @@ func (s *Store) PassOnCapacity(ctx context.Context, queue string) ([]string, err
 			break
 		}
 	}
-	delete(look.woken, queue) // its other workers have heard of the marks themselves
+	delete(look.woken, queue) // its other workers were already notified of the marks
 	return slices.Sorted(maps.Keys(look.woken)), nil
 }
 
@@ -182,13 +183,14 @@ func (s *Store) PassOnUnservedCapacity(ctx context.Context) (woken []string, err
 	return woken, err
 }
 
-// Unpark finds parked jobs whose group and limit have capacity after all, at most limit of them, makes them
-// claimable, and returns their queues. Normally the end of another job does that; a reaper calls Unpark for
-// the cases in which nobody served its queue, or somebody changed the tables. The search runs without the
-// lock that claims take, since it takes seconds where hundreds of thousands are parked, and each job found
-// is checked again under it: one that a mark is about is left to the claim that consumes the mark. The reapers
-// of all processes begin at the same second, so one searches at a time, and who comes meanwhile finds nothing.
-// If the server's clock was put back, rates first start to refill from now.
+// Unpark makes up to limit parked jobs claimable if their group and limit have capacity, and returns their queues.
+// Normally the end of another job does this; reapers call Unpark in case that job's queue had no worker or the tables
+// were changed manually. If the server's clock has moved backward, it first makes token buckets refill from now.
+//
+// The search can take seconds with hundreds of thousands of parked jobs, so it runs without the claim lock. Each job is
+// then rechecked under that lock, and jobs covered by a mark are left to the claim that consumes it. All reapers start
+// in the same second, so only one searches at a time and concurrent calls find nothing.
+//
 // Locks: the limits; an advisory lock, without waiting; the jobs, SKIP LOCKED.
 func (s *Store) Unpark(ctx context.Context, limit int) (woken []string, err error) {
 	sole := step{sql: soleSQL, args: []any{"coppice claim " + s.schema}}

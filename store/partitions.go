@@ -12,14 +12,13 @@ import (
 // historyAhead is how many days of history have their partition made in advance, today included.
 const historyAhead = 8
 
-// EnsureHistory creates the missing partitions of the history for today (UTC) and the next days, and returns
-// how many it created. Many processes may call it at once. A day of which the default partition has rows
-// already gets none.
+// EnsureHistory creates the missing history partitions for today (UTC) and the following days, and returns how many it
+// created. It skips days that already have rows in the default partition. Any number of processes may call it
+// concurrently.
 //
-// A partition is created on its own and then attached, so inserts into the history go on, except into the
-// default partition, which PostgreSQL reads in full meanwhile. No lock is waited for longer than lockWait.
-// While today's rows go to the default partition, only tomorrow's partition is created, and the others
-// follow.
+// A partition is created separately and then attached, which blocks only inserts into the default partition, while
+// PostgreSQL scans it. Lock waits are limited to two seconds. While today's rows are going to the default partition,
+// only tomorrow's partition is created; the others follow later.
 func (s *Store) EnsureHistory(ctx context.Context) (int, error) {
 	days, err := s.missingDays(ctx)
 	if err != nil {
@@ -63,21 +62,21 @@ func (s *Store) missingDays(ctx context.Context) ([]time.Time, error) {
 	return pgx.CollectRows(rows, pgx.RowTo[time.Time])
 }
 
-// dayElsewhereSQL looks for a row of a day in the default partition: near its end, where the newest are as a
-// rule, and then everywhere, which may take long. No locks.
+// dayElsewhereSQL looks for a day's rows in the default partition: first near its end, where the newest rows usually
+// are, and then throughout, which may be slow. It takes no locks.
 const dayElsewhereSQL = `SELECT EXISTS (SELECT FROM {s}.history_default WHERE {day}
 		AND ctid >= (SELECT ('(' || greatest(pg_relation_size($1::text::regclass) / current_setting('block_size')::integer - 100, 0) || ',0)')::tid))
 	OR EXISTS (SELECT FROM {s}.history_default WHERE {day})`
 
-// makeDay makes one day's partition, unless somebody else did or is at it, or its rows are elsewhere: in the
-// default partition.
+// makeDay creates one day's partition, unless it exists, another process is changing partitions, or the day has rows in
+// the default partition (elsewhere).
 func (s *Store) makeDay(ctx context.Context, day time.Time) (made, elsewhere bool, err error) {
 	from, to := day.Format(time.DateOnly)+" 00:00:00+00", day.AddDate(0, 0, 1).Format(time.DateOnly)+" 00:00:00+00"
 	name := partitionName(day)
 	err = s.atomically(ctx, func(tx pgx.Tx) error {
 		made, elsewhere = false, false
-		// One maker at a time, whatever the day: each reads the default partition and then locks it, and two
-		// that do so wait for each other. The others leave the day to the one that works.
+		// Create one partition at a time, across all days. Each transaction reads the default partition and then locks
+		// it, so two would deadlock. The others leave the work to the lock's holder.
 		var mine, there bool
 		err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 0))`,
 			s.quoted+".history").Scan(&mine)
@@ -88,10 +87,10 @@ func (s *Store) makeDay(ctx context.Context, day time.Time) (made, elsewhere boo
 		if err != nil || there {
 			return err
 		}
-		if _, err := tx.Exec(ctx, noTimeLimit); err != nil { // the longer it is put off, the more there is to read
+		if _, err := tx.Exec(ctx, noTimeLimit); err != nil { // postponing would only leave more to read
 			return err
 		}
-		// The day is a constant: worked out for every row it took ten times as long.
+		// Inline the day as a constant; computing it per row took ten times as long.
 		look := strings.ReplaceAll(dayElsewhereSQL, "{day}", "finished_at >= '"+from+"' AND finished_at < '"+to+"'")
 		err = tx.QueryRow(ctx, s.sql(look), s.part("history_default")).Scan(&elsewhere)
 		if err != nil || elsewhere {
@@ -113,11 +112,9 @@ func (s *Store) makeDay(ctx context.Context, day time.Time) (made, elsewhere boo
 	return made && err == nil, elsewhere, err
 }
 
-// lockWait bounds how long upkeep waits for a lock on a table: whoever queues for a strong lock holds up
-// everybody behind.
+// lockWait bounds upkeep's wait for a table lock, since a queued request for a strong lock blocks all later ones.
 const lockWait = `SET LOCAL lock_timeout = '2s'`
 
-// asOwner has the rest of the transaction done by the owner of the history, whoever of its members makes a
-// partition: the others could not purge what is his alone, and the owner's default privileges are for it
-// too.
+// asOwner switches to the role that owns the history for the rest of the transaction. A partition owned by one member
+// of that role could not be purged by the others, and would not get the owner's default privileges.
 const asOwner = `SELECT set_config('role', pg_get_userbyid(relowner)::text, true) FROM pg_class WHERE oid = {history}`

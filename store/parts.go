@@ -2,24 +2,24 @@ package store
 
 import "context"
 
-// sizes are those of transactions that do the same to many rows: smaller where the server has cut larger ones off.
+// sizes holds the batch sizes of multi-row transactions, which shrink when the server cancels them.
 type sizes struct {
-	trial   BatchSize // jobs of which it is tried whether they can be claimed
+	trial   BatchSize // jobs in a trial claim
 	restore BatchSize // trees
 	remove  BatchSize // dead letters
-	bulk    BatchSize // entries of a step of a bulk operation, where its savepoints are no help: transaction_timeout ends the connection
-	closing BatchSize // jobs that end, or are asked to
+	bulk    BatchSize // entries per bulk step, for transaction_timeout, which closes the connection despite savepoints
+	closing BatchSize // jobs ended or asked to stop
 	steer   BatchSize // jobs
 	rescue  BatchSize // jobs of a dead worker
-	unpark  BatchSize // jobs that look for room again
-	errors  BatchSize // that a purge looks at
-	audit   BatchSize // likewise
-	history BatchSize // pages, likewise
+	unpark  BatchSize // jobs unparked
+	errors  BatchSize // error rows examined by a purge
+	audit   BatchSize // audit rows examined by a purge
+	history BatchSize // pages examined by a purge
 	folds   BatchSize // changes of tallies
 }
 
-// inParts does something with all of some things, in transactions as large as the server lets them be. What it refuses together, or cuts off, is tried in
-// halves, so that the others go. What it refuses by itself goes to alone, whose error ends it all.
+// inParts calls do for all items, in batches as large as the server allows. A batch that is rejected or times out is
+// retried in halves. An item that fails by itself is passed to alone; if that returns an error, inParts stops.
 func inParts[T any](size *BatchSize, all []T, do func([]T) error, alone func(T, error) error) error {
 	for len(all) > 0 {
 		n := size.Of(len(all))
@@ -50,8 +50,8 @@ func inParts[T any](size *BatchSize, all []T, do func([]T) error, alone func(T, 
 	return nil
 }
 
-// upTo does something with at most n rows that it finds itself, in transactions as large as the server lets them be. do answers how many it found: fewer
-// than it was to are the last.
+// upTo processes up to n rows, in batches as large as the server allows. do finds the rows itself and returns their
+// number; a short batch is the last.
 func upTo(ctx context.Context, size *BatchSize, n int, do func(n int) (int, error)) error {
 	for n > 0 {
 		most := size.Of(n)

@@ -17,14 +17,14 @@ const KeptPasses = 1_000
 // Pass is one pass of a reaper.
 type Pass struct {
 	ID        int64          `db:"id"`
-	Name      string         `db:"name"` // what it was for
+	Name      string         `db:"name"` // the kind of pass
 	Host      string         `db:"host"`
 	PID       int            `db:"pid"`
 	StartedAt time.Time      `db:"started_at"`
-	Took      *time.Duration `db:"took"`   // nil: it runs still, or its process died
-	Rows      int64          `db:"rows"`   // that it moved, changed or removed
-	Queues    []string       `db:"queues"` // that they were of, ascending, where it knows
-	Error     string         `db:"error"`  // "": it went well
+	Took      *time.Duration `db:"took"`   // nil: still running, or its process died
+	Rows      int64          `db:"rows"`   // rows moved, changed or removed
+	Queues    []string       `db:"queues"` // the affected queues, if known, ascending
+	Error     string         `db:"error"`  // "": success
 }
 
 const passColumns = `id, name, host, pid, started_at, ` + tookNanos + ` AS took, rows, queues, coalesce(error, '') AS error`
@@ -32,8 +32,8 @@ const passColumns = `id, name, host, pid, started_at, ` + tookNanos + ` AS took,
 const tookNanos = `(extract(epoch FROM ended_at - started_at) * 1000000000)::bigint`
 
 const (
-	// noteBeginSQL writes a pass and forgets the oldest of its name, which another pass may be at: by
-	// passes_name, SKIP LOCKED.
+	// noteBeginSQL inserts a pass and deletes the oldest with the same name, using passes_name. It skips locked rows,
+	// which another pass may be deleting.
 	noteBeginSQL = `WITH old AS (
 			DELETE FROM {s}.passes p USING (
 				SELECT o.id FROM {s}.passes o WHERE o.name = $1::text AND o.id <= (
@@ -51,7 +51,8 @@ const (
 // are deleted beyond the newest KeptPasses.
 func (s *Store) BeginPass(ctx context.Context, name, host string, pid int) (int64, error) {
 	var id int64
-	// A reaper's connections are idle for most of the time, and this is the first thing that it does: they may have gone dark, or lead to a standby now.
+	// This is the first statement of a pass, and a reaper's connections are mostly idle. They may have been dropped
+	// silently, or may now lead to a standby.
 	err := s.atomically(ctx, func(tx pgx.Tx) error {
 		return tx.QueryRow(ctx, s.sql(noteBeginSQL), name, host, int32(pid), int32(KeptPasses)).Scan(&id)
 	})

@@ -13,10 +13,10 @@ var ErrUnanswered = errors.New("the database did not answer")
 // patienceKey is the context key of the function that restarts the timer of [Store.WithPatience].
 type patienceKey struct{}
 
-// WithPatience returns a context for a long series of short transactions. It ends when limit has passed since
-// the newest of them began, however long the series takes. The pool is then reset, because if one connection
-// has gone dark, the others probably have too. Call stop after the last transaction: it lifts the limit. The
-// context's resources are released when ctx ends.
+// WithPatience returns a context for a long series of short transactions. It is cancelled when limit has passed since
+// the latest one began, however long the series takes. The pool is then reset, because if one connection is
+// unresponsive the others probably are too. Call stop after the last transaction to lift the limit. The context's
+// resources are released when ctx ends.
 func (s *Store) WithPatience(ctx context.Context, limit time.Duration) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(limit, func() {

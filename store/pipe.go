@@ -14,12 +14,12 @@ import (
 type step struct {
 	sql  string
 	args []any
-	// rows reads the statement's rows; nil for none. It may run again when the transaction is tried
-	// again, so it must begin by forgetting what it read before.
+	// rows reads the statement's rows, or is nil to ignore them. It runs again if the transaction is retried, so it
+	// must first discard any earlier results.
 	rows func(pgx.Rows) error
 }
 
-// whether notes if a statement answers a row.
+// whether returns a reader that records whether a statement returned a row.
 func whether(found *bool) func(pgx.Rows) error {
 	return func(rows pgx.Rows) error {
 		*found = rows.Next()
@@ -28,13 +28,11 @@ func whether(found *bool) func(pgx.Rows) error {
 	}
 }
 
-// fixedPlan (docs/internals.md, The fixed plan) leaves the planner one way to run the statements of the hot
-// path: nested loops that are driven by the batch and reach the tables through an index. The statistics of
-// a queue table are always stale (it was empty when it was analysed, or full), and a prepared statement
-// keeps the plan that they gave it; a hash join over the table or a scan by another index would then be
-// chosen for a batch of a thousand, and cost a hundred times as much. The settings end with the
-// transaction, so that they work behind a transaction pooler. jit goes off because the planner's penalty
-// for what is forbidden counts as cost, and cost is what switches jit on.
+// fixedPlan (docs/internals.md, The fixed plan) restricts the planner to nested loops that are driven by the batch and
+// reach tables through an index. A queue table's statistics are always stale, since it was either empty or full when
+// analyzed, and a prepared statement keeps the resulting plan. A batch of a thousand could otherwise get a hash join or
+// a scan of the wrong index, at a hundred times the cost. The settings are local to the transaction, so they work
+// behind a transaction pooler. JIT is off because the cost penalty for disabled plans would trigger it.
 const fixedPlan = `SELECT set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 'off', true),
 	set_config('enable_mergejoin', 'off', true), set_config('enable_bitmapscan', 'off', true),
 	set_config('enable_sort', 'off', true), set_config('jit', 'off', true), ` + keepalives
@@ -50,7 +48,7 @@ const keepalives = `set_config('tcp_keepalives_idle', '30', true), set_config('t
 // takes four times as long as settling one job, and milliseconds for the statements of a restore.
 const keptPlan = fixedPlan + `, set_config('plan_cache_mode', 'force_generic_plan', true)`
 
-// byIndex forbids sequential scans alone: for what compares many rows with many, which nested loops would take for ever for.
+// byIndex disables sequential scans but allows all join methods, for large joins that nested loops would make too slow.
 const byIndex = `SELECT set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true), ` + keepalives
 
 // claimPlan is keptPlan, and lets the commit return before its WAL is on disk.
@@ -62,15 +60,15 @@ const begin = `BEGIN ISOLATION LEVEL READ COMMITTED`
 // maxTries bounds how often a transaction that lost a deadlock or a serialization race is tried again.
 const maxTries = 8
 
-// pipe runs the steps in one READ COMMITTED transaction, sent in one go: one round trip. Rows are read to
-// the end, and the commit's answer awaited, before it returns. A deadlock or a serialization failure is
-// tried again; any other error leaves the outcome unknown when the connection broke, and rolled back
-// otherwise.
+// pipe runs the steps in one READ COMMITTED transaction and one round trip. It returns after reading all rows and the
+// result of the commit. Deadlocks and serialization failures are retried. After any other error, the outcome is unknown
+// if the connection broke; otherwise the transaction was rolled back.
 func (s *Store) pipe(ctx context.Context, steps ...step) error {
 	return s.again(ctx, func() error { return s.pipeOnce(ctx, begin, steps) })
 }
 
-// again runs f until it has not lost a deadlock or a serialization race, and once more if another server has taken over meanwhile.
+// again runs f, up to maxTries times while its error is retryable. After a read-only error it also reconnects and tries
+// once more, in case of a failover.
 func (s *Store) again(ctx context.Context, f func() error) error {
 	for try := 1; ; try++ {
 		err := f()
@@ -89,19 +87,19 @@ func (s *Store) again(ctx context.Context, f func() error) error {
 	}
 }
 
-// anew has a pool connect anew, once a second at most, and ever less often while that does not help: a server that
-// takes no writes for hours has readers too.
+// anew limits pool resets to one per second, and backs off while they do not help, because a server that is read-only
+// for hours still has readers.
 type anew struct {
 	mu     sync.Mutex // protects following fields
 	lately bool
-	rest   time.Duration // behind the newest time
+	rest   time.Duration // the wait after the latest reset
 }
 
-// longestRest bounds how long a pool is left alone: another server may take over at any time.
+// longestRest bounds the wait between resets, since a failover may happen at any time.
 const longestRest = 10 * time.Second
 
-// connect returns once the pool has let go of its connections, whoever told it to. After a failover they may be to what is a standby now, where they
-// would stay for as long as the pool lets them live; the URL leads to the server that takes writes, if there is one.
+// connect returns once the pool has been reset, by this call or a recent one. After a failover, connections would
+// otherwise stay with the new standby for their whole lifetime. The URL leads to the writable server, if there is one.
 func (a *anew) connect(reset func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -118,14 +116,14 @@ func (a *anew) connect(reset func()) {
 	reset()
 }
 
-// helped notes that a write succeeded behind connect.
+// helped records that a write succeeded after connect.
 func (a *anew) helped() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.rest = 0
 }
 
-// pipeOnce tries once, with a transaction that begins as start says.
+// pipeOnce runs the steps without retries, in a transaction opened by the statement start.
 func (s *Store) pipeOnce(ctx context.Context, start string, steps []step) error {
 	conn, err := s.acquire(ctx)
 	if err != nil {
@@ -195,7 +193,7 @@ func rollback(conn *pgx.Conn) {
 	}
 }
 
-// pause waits a little longer with every try, with jitter, so that those who collided do not again.
+// pause backs off exponentially, with jitter so that conflicting transactions do not collide again.
 func pause(ctx context.Context, try int) error {
 	d := time.Duration(float64(time.Millisecond) * float64(int(1)<<try) * (0.5 + rand.Float64()))
 	select {
@@ -212,7 +210,7 @@ func (s *Store) atomically(ctx context.Context, f func(pgx.Tx) error) error {
 	return s.atomicallyBy(ctx, fixedPlan, f)
 }
 
-// freePlan lets the planner choose: for transactions that read tables whole.
+// freePlan leaves the planner unrestricted, for transactions that read whole tables.
 const freePlan = `SELECT ` + keepalives
 
 // atomicallyBy is atomically with other settings.

@@ -23,12 +23,12 @@ func (p Position) Compare(q Position) int {
 
 // Range is a part of a queue that a claim searches.
 type Range struct {
-	After Position // it begins behind this; with a RunAt of zero before all of the priority
-	Until Position // and ends with this; with a RunAt of zero behind all of the priority
-	Only  tree.ID  // not 0: it has this job alone, whatever the rest says
+	After Position // exclusive start; with a zero RunAt, the start of the priority
+	Until Position // inclusive end; with a zero RunAt, the end of the priority
+	Only  tree.ID  // if not 0, the range is just this job and the other fields are ignored
 }
 
-// rangeArgs are the parameters of claimWithinSQL that say where to look.
+// rangeArgs returns the range parameters of claimWithinSQL.
 func rangeArgs(ranges []Range) []any {
 	n := len(ranges)
 	after, until := make([]int16, n), make([]int16, n)

@@ -27,18 +27,17 @@ func scanAll(rows scanner, one func() error) error {
 	return rows.Err()
 }
 
-// Tx is the caller's transaction, of pgx or of database/sql, as the statements of an insert see it.
+// Tx is the caller's pgx or database/sql transaction. Create one with [PgxTx] or [SQLTx].
 type Tx interface {
 	query(ctx context.Context, text string, args []any, rows func(scanner) error) error
-	// guard runs f so that a refused insert inside it leaves the transaction as it was.
+	// guard runs f so that an error from it leaves the transaction unchanged.
 	guard(ctx context.Context, f func(Tx) error) error
 }
 
-// PgxTx lets statements run in a transaction of pgx.
+// PgxTx wraps a pgx transaction.
 func PgxTx(tx pgx.Tx) Tx { return pgxTx{tx} }
 
-// SQLTx lets statements run in a transaction of database/sql, of any driver for PostgreSQL: parameters
-// travel as text.
+// SQLTx wraps a database/sql transaction. Any PostgreSQL driver works, because arrays are sent as text.
 func SQLTx(tx *sql.Tx) Tx { return sqlTx{tx} }
 
 type pgxTx struct{ tx pgx.Tx }
@@ -47,8 +46,8 @@ func (t pgxTx) query(ctx context.Context, text string, args []any, read func(sca
 	return queryPgx(ctx, t.tx, text, args, read)
 }
 
-// queryPgx runs a statement on a connection or in a transaction of pgx. The rows are closed before it looks for
-// their error, which is where pgx reports what failed on the way.
+// queryPgx runs a statement on a pgx connection or transaction. It closes the rows before checking their error, because
+// pgx reports some failures only then.
 func queryPgx(ctx context.Context, on interface {
 	Query(ctx context.Context, text string, args ...any) (pgx.Rows, error)
 }, text string, args []any, read func(scanner) error,
@@ -79,8 +78,8 @@ func (t pgxTx) guard(ctx context.Context, f func(Tx) error) error {
 	return inner.Commit(ctx)
 }
 
-// lastWord is the context that ends a savepoint. The caller's may be what failed; the savepoint must be ended all
-// the same, for the caller may go on with its transaction and commit it.
+// lastWord returns the context for ending a savepoint. This must happen even if the caller's context is done, because
+// the caller may still commit its transaction.
 func lastWord(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 }
@@ -122,7 +121,7 @@ func (t sqlTx) guard(ctx context.Context, f func(Tx) error) error {
 	defer cancel()
 	if err != nil {
 		_, undo := t.tx.ExecContext(ctx, "ROLLBACK TO SAVEPOINT coppice_insert")
-		if undo == nil { // it would still be there, and what is around it would go back to this one and not to its own
+		if undo == nil { // release it too, or an enclosing guard would roll back to this savepoint instead of its own
 			_, undo = t.tx.ExecContext(ctx, "RELEASE SAVEPOINT coppice_insert")
 		}
 		return undone(err, undo)
@@ -131,8 +130,8 @@ func (t sqlTx) guard(ctx context.Context, f func(Tx) error) error {
 	return err
 }
 
-// asText writes array parameters as PostgreSQL's array literals, which every driver can send: each
-// statement casts its parameters, so their text is all that has to arrive.
+// asText encodes array parameters as PostgreSQL array literals, which every driver can send. Text is sufficient because
+// each statement casts its parameters.
 func asText(types *pgtype.Map, a any) (any, error) {
 	var oid uint32
 	switch a := a.(type) {
@@ -174,7 +173,7 @@ func (t poolTx) query(ctx context.Context, text string, args []any, read func(sc
 
 func (t poolTx) guard(_ context.Context, f func(Tx) error) error { return f(t) }
 
-// planned runs f in a caller's transaction under the fixed plan, and puts the caller's settings back.
+// planned runs f in the caller's transaction under the fixed plan, then restores the caller's planner settings.
 func planned(ctx context.Context, tx Tx, f func() error) error {
 	var was [6]string
 	err := tx.query(ctx, `SELECT current_setting('enable_seqscan'), current_setting('enable_hashjoin'),
@@ -190,7 +189,7 @@ func planned(ctx context.Context, tx Tx, f func() error) error {
 		return err
 	}
 	if err := f(); err != nil {
-		return err // the savepoint that it runs in is undone, and the settings with it
+		return err // rolling back the enclosing savepoint restores the settings
 	}
 	return tx.query(ctx, `SELECT set_config('enable_seqscan', $1::text, true), set_config('enable_hashjoin', $2::text, true),
 		set_config('enable_mergejoin', $3::text, true), set_config('enable_bitmapscan', $4::text, true),

@@ -9,9 +9,8 @@ import (
 )
 
 const (
-	// idleQueuesSQL notes since when a queue has had no worker, dead letter or setting, and takes the note
-	// back when it has: by queues and workers, whole, which are small, and dead_jobs_queue. Rows that others
-	// have it passes by.
+	// idleQueuesSQL sets idle_since for queues without workers, dead letters or settings, and clears it for others. It
+	// scans the small tables queues and workers, uses dead_jobs_queue, and skips locked rows.
 	idleQueuesSQL = `WITH now_idle AS MATERIALIZED (
 			SELECT q.name, q.idle_since, ` + nothingSet + `
 				AND NOT EXISTS (SELECT FROM {s}.workers w WHERE q.name = ANY (w.queues))
@@ -22,11 +21,11 @@ const (
 			CROSS JOIN LATERAL (SELECT q.name FROM {s}.queues q WHERE q.name = n.name FOR UPDATE SKIP LOCKED) q
 		)
 		UPDATE {s}.queues q SET idle_since = CASE WHEN m.idle THEN now() END FROM mine m WHERE q.name = ANY (ARRAY[m.name])`
-	// longIdleSQL lists queues that have been idle for long. By queues, whole.
+	// longIdleSQL scans queues for those that have been idle for more than $1 microseconds.
 	longIdleSQL = `SELECT name FROM {s}.queues WHERE idle_since < now() - $1::bigint * interval '1 microsecond' ORDER BY name LIMIT 1000`
-	// forgetIdleSQL removes the rows of such queues, by queues_pkey, but for those with live jobs, which are
-	// looked at again after as long. That costs one pass over the live jobs, however many queues there are.
-	// The history is not asked: it may take minutes to read.
+	// forgetIdleSQL removes the rows of those queues, using queues_pkey. For queues with live jobs it restarts the idle
+	// period instead. It costs one scan of jobs for any number of queues. It ignores the history, which may take
+	// minutes to read.
 	forgetIdleSQL = `WITH q AS MATERIALIZED (
 			SELECT name FROM {s}.queues WHERE name = ANY ($1::text[]) AND idle_since < now() - $2::bigint * interval '1 microsecond'
 				AND ` + nothingSet + `
@@ -39,10 +38,10 @@ const (
 		DELETE FROM {s}.queues WHERE name IN (SELECT name FROM q) AND name NOT IN (SELECT name FROM used)`
 )
 
-// ForgetIdleQueues removes the rows of unused queues: those without live jobs that have had no worker, dead
-// letter or setting in any call for longer than idle. Nothing is lost, since a queue without a row has the
-// defaults and its next worker creates the row again. It returns how many it removed. An idle of zero or
-// less removes none.
+// ForgetIdleQueues removes the rows of unused queues and returns their number. A queue is unused if it has no live jobs
+// and, for longer than idle, no call has seen it with a worker, dead letter or setting. Nothing is lost, since a queue
+// without a row has the defaults and its next worker creates the row again. If idle is zero or negative, nothing is
+// removed.
 //
 // Locks: rows of queues, SKIP LOCKED.
 func (s *Store) ForgetIdleQueues(ctx context.Context, idle time.Duration) (forgotten int, err error) {

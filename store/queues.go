@@ -20,7 +20,7 @@ func (s *Store) makeQueues(ctx context.Context, tx pgx.Tx, names []string) error
 	return err
 }
 
-// QueueSettings is what a queue's row says to its workers.
+// QueueSettings are the settings of a queue that its workers need.
 type QueueSettings struct {
 	KeepHistory time.Duration // how long finished jobs are kept; zero: not at all
 	Paused      bool          // nothing is claimed from it

@@ -13,7 +13,7 @@ import (
 // By names who changes jobs or queues, and why. It is written to the audit.
 type By struct {
 	Actor  string // a person or a program; at most MaxActorBytes, never empty
-	Reason string // at most MaxReasonBytes; "": not said
+	Reason string // at most MaxReasonBytes; optional
 }
 
 // Limits of By, in bytes.
@@ -22,7 +22,7 @@ const (
 	MaxReasonBytes = 2_048
 )
 
-// Check reports what is wrong with it, or nil.
+// Check returns an error if b is invalid.
 func (b By) Check() error {
 	switch {
 	case b.Actor == "":
@@ -35,10 +35,9 @@ func (b By) Check() error {
 	return nil
 }
 
-// PauseQueue stops all workers from claiming jobs of a queue until it is resumed. Running jobs go on. Jobs
-// that were claimed but not started go back at no cost when the worker learns of the pause: at once by
-// LISTEN, otherwise with its next heartbeat. It returns false if the queue was paused already. Locks: the
-// queue's row.
+// PauseQueue stops all workers from claiming a queue's jobs until it is resumed. Running jobs continue. Workers return
+// claimed but unstarted jobs, without consuming attempts, when they learn of the pause: immediately through LISTEN, or
+// otherwise at the next heartbeat. It returns false if the queue was already paused. Locks: the queue's row.
 func (s *Store) PauseQueue(ctx context.Context, name string, by By) (bool, error) {
 	return s.switchQueue(ctx, name, by, "queue_pause", `
 		INSERT INTO {s}.queues AS q (name, paused_at, paused_by) VALUES ($1::text, now(), $2::text)
@@ -52,13 +51,13 @@ func (s *Store) ResumeQueue(ctx context.Context, name string, by By) (bool, erro
 		UPDATE {s}.queues SET paused_at = NULL, paused_by = NULL WHERE name = $1::text AND paused_at IS NOT NULL
 		RETURNING true`, name)
 	if changed {
-		_ = s.Notify(ctx, []string{name}) // also for workers that never heard of the pause, and found nothing meanwhile
+		_ = s.Notify(ctx, []string{name}) // also wakes workers that missed the pause and found no jobs
 	}
 	return changed, err
 }
 
-// queueSetting is what of a queue's row the audit has as it was before a change and is behind it, by the
-// action; "": nothing. Times are in seconds.
+// queueSetting returns the expression whose old and new values the audit records for an action, or "" if there is none.
+// Durations are in seconds.
 func queueSetting(action string) string {
 	switch action {
 	case "dead_retention", "dead_floor", "history_retention":
@@ -105,7 +104,7 @@ func (s *Store) switchQueue(ctx context.Context, name string, by By, action, cha
 		if err != nil {
 			return err
 		}
-		if setting != "" && before == nil && after == nil { // a row was made, for what holds without one
+		if setting != "" && before == nil && after == nil { // the change only created a row with the defaults
 			changed = false
 			return errUndo
 		}
@@ -121,7 +120,7 @@ func (s *Store) switchQueue(ctx context.Context, name string, by By, action, cha
 	if !changed {
 		return false, nil
 	}
-	// The change is made; a hint that does not arrive costs a beat.
+	// The change has committed. If the hint is lost, workers see it at their next heartbeat.
 	_ = s.hint(ctx, s.settingsChannel(), []string{name})
 	return true, nil
 }

@@ -15,10 +15,10 @@ type QueueRow struct {
 	Name      string `db:"name"`
 	Ready     int64  `db:"ready"`     // may be claimed now
 	Scheduled int64  `db:"scheduled"` // due later
-	Due       int64  `db:"due"`       // scheduled, and its time has come: the next promotion takes it
+	Due       int64  `db:"due"`       // scheduled and now due; the next promotion makes them ready
 	Running   int64  `db:"running"`   //
 	Waiting   int64  `db:"waiting"`   // for children
-	Held      int64  `db:"held"`      // by an operator, in whatever state but running
+	Held      int64  `db:"held"`      // on hold and not running
 	Dead      int64  `db:"dead"`      // in the dead-letter queue
 
 	// OldestReady is how long the job that has been due longest has waited to be claimed; zero: none waits.
@@ -28,16 +28,16 @@ type QueueRow struct {
 	PausedBy         string         `db:"paused_by"`
 	MaxRunning       int            `db:"max_running"`       // across all processes; zero: no limit
 	HistoryRetention *time.Duration `db:"history_retention"` // nil: tree.DefaultHistoryRetention; zero: none
-	DeadRetention    *time.Duration `db:"dead_retention"`    // nil: for ever
+	DeadRetention    *time.Duration `db:"dead_retention"`    // nil: forever
 	DeadFloor        *time.Duration `db:"dead_floor"`        // nil: none
 	Hidden           bool           `db:"hidden"`            // see [Store.SetHidden]
 
-	// Circuits are those that concern its jobs and are not closed, by name.
+	// Circuits lists the open and half-open circuits that affect the queue, ordered by name.
 	Circuits []CircuitRow `db:"-"`
 }
 
-// queuesSQL reads jobs once, in sequence and by several processes where the server allows it, and the tallies of dead
-// letters whole (a row a group). No locks.
+// queuesSQL scans jobs once, in parallel if the server allows it, and all dead-letter tallies (one row per group). It
+// takes no locks.
 var queuesSQL = `WITH live AS (
 	SELECT queue,
 		count(*) FILTER (WHERE state = 'ready' AND NOT held) AS ready,
@@ -66,15 +66,15 @@ ORDER BY name LIMIT $3::integer`
 
 // QueueFilter says which queues to list.
 type QueueFilter struct {
-	Name  string // this one alone; "": all
-	After string // those behind this name; "": from the first on
+	Name  string // only this queue; "": all
+	After string // only names after this one; "": from the first
 	Limit int    // 1 to MaxPage; zero: DefaultPage
 }
 
 // Queues lists queues that have a row, a live job or a dead letter, by name.
 //
-// The counts are exact, and cost one pass over the live jobs and one over the groups of dead letters, however many queues
-// and dead letters there are: ask every few seconds, not for every job.
+// The counts are exact, and cost one pass over the live jobs and one over the groups of dead letters, however many
+// queues and dead letters there are: ask every few seconds, not for every job.
 func (s *Store) Queues(ctx context.Context, f QueueFilter) ([]QueueRow, error) {
 	if err := cmp.Or(checkWord("queue", f.Name), checkWord("queue", f.After)); err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)

@@ -10,14 +10,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ErrNotFound is in the chain of the error for a job or a tree of which no table has a row: the id was never
-// given out, or the job has ended and its history is no longer kept.
+// ErrNotFound is wrapped by the error returned for a job or tree that is in no table: either the id was never assigned,
+// or the job has ended and its history is no longer kept.
 var ErrNotFound = errors.New("not live, not in the dead-letter queue and not in the history")
 
 // Page sizes of every list that the store reads.
 const (
-	DefaultPage = 100  // rows, where the caller says zero or less
-	MaxPage     = 1000 // rows; more is cut to this
+	DefaultPage = 100  // rows, if the limit is zero or negative
+	MaxPage     = 1000 // rows; larger limits are reduced to this
 )
 
 // Place is the table that has a job's row.
@@ -30,7 +30,7 @@ const (
 	PlaceHistory Place = "history" // history
 )
 
-// Counters are what a parent knows of its children.
+// Counters are a parent's counts of its children.
 type Counters struct {
 	Pending   int `db:"pending"`   // not yet settled
 	Completed int `db:"completed"` //
@@ -47,7 +47,7 @@ func pageSize(limit int) int {
 	return min(limit, MaxPage)
 }
 
-// checkWord refuses to look for a word that PostgreSQL cannot read: nothing is called so.
+// checkWord rejects a search term that PostgreSQL cannot store, and that therefore matches nothing.
 func checkWord(what, word string) error {
 	if word != tree.CleanText(word, len(word)) {
 		return fmt.Errorf("%w: the %s %q has NUL or bytes that are not UTF-8, which none has", ErrBadFilter, what, tree.Clip(word, tree.MaxKindBytes))
@@ -55,8 +55,8 @@ func checkWord(what, word string) error {
 	return nil
 }
 
-// page cuts rows, which were read with one more than limit, to limit, and says where the next page starts:
-// after the last id of this one, or nowhere (zero).
+// page trims rows, which were read with limit+1, to limit. It also returns the id after which the next page starts, or
+// zero if there is none.
 func page[T any](rows []T, limit int, id func(T) tree.ID) ([]T, tree.ID) {
 	if len(rows) <= limit {
 		return rows, 0
@@ -65,8 +65,8 @@ func page[T any](rows []T, limit int, id func(T) tree.ID) ([]T, tree.ID) {
 	return rows, id(rows[limit-1])
 }
 
-// readRows runs one query under fixedPlan, in one round trip: the lists of a tree must walk their index in its order
-// and stop, and not gather and sort a million rows to show ten because the statistics are stale.
+// readRows runs one query under fixedPlan, in one round trip. A list must scan its index in order and stop early; with
+// stale statistics it could otherwise sort a million rows to show ten.
 func readRows[T any](ctx context.Context, s *Store, text string, args ...any) (out []T, err error) {
 	return readRowsBy(ctx, s, pgx.RowToStructByName[T], text, args...)
 }
@@ -84,9 +84,9 @@ func (s *Store) inSnapshot(ctx context.Context, f func(pgx.Tx) error) error {
 	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, f)
 }
 
-// nanos writes an interval as a time.Duration, which ends at 292 years: a job may be due in the year 9999. The database subtracts its own times: Go's
-// clock may differ.
+// nanos returns SQL that converts an interval to a time.Duration, clamped to its range of 292 years, since a job may be
+// due in the year 9999. Times are subtracted in the database because Go's clock may differ.
 func nanos(interval string) string {
-	seconds := "extract(epoch FROM " + interval + ")" // least and greatest would make something of NULL
+	seconds := "extract(epoch FROM " + interval + ")" // least and greatest would not preserve NULL
 	return "(CASE WHEN abs(" + seconds + ") < 9223372036 THEN " + seconds + " * 1000000000 ELSE sign(" + seconds + ") * 9223372036000000000 END)::bigint"
 }

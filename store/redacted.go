@@ -5,26 +5,25 @@ import (
 	"strings"
 )
 
-// Hidden stands in the place of every value that a [Store.Redacted] store withholds. Where JSON is expected
-// it is this word as a JSON string.
+// Hidden replaces every value that a [Store.Redacted] store withholds. In JSON values it appears as a JSON string.
 const Hidden = "(hidden)"
 
 // hiddenJSON is Hidden where JSON is expected.
 const hiddenJSON = `"` + Hidden + `"`
 
-// Redacted returns a store for showing jobs to people. For queues that hide their contents
-// ([Store.SetHidden]) it returns [Hidden] in the place of args, results, checkpoints, results of steps,
-// error texts and stacks. Kinds, keys, tags and metadata are shown. Writes are not affected, and filters
-// still match what is really there. It is no access control: whoever may read the tables sees everything.
+// Redacted returns a store for displaying jobs. For hidden queues ([Store.SetHidden]), it returns [Hidden] in place of
+// args, results, checkpoints, step results, error texts and stacks. Kinds, keys, tags and metadata are shown. Writes
+// are unaffected, and filters still match the real data. This is not access control: anyone who can read the tables
+// sees everything.
 func (s *Store) Redacted() *Store {
 	discreet := *s
 	discreet.names = strings.NewReplacer(s.placeholders(true)...)
 	return &discreet
 }
 
-// SetHidden makes a queue hide what its jobs carry, and the texts of their errors, from a [Store.Redacted]
-// store, which the coppice command uses; or shows them again. It takes effect at once, for finished jobs
-// too. It returns false if nothing changed. Locks: the queue's row.
+// SetHidden sets whether a queue's job data and error texts are hidden from a [Store.Redacted] store, which the coppice
+// command uses. It takes effect immediately, including for finished jobs. It returns false if nothing changed. Locks:
+// the queue's row.
 func (s *Store) SetHidden(ctx context.Context, queue string, hidden bool, by By) (bool, error) {
 	if !hidden {
 		return s.switchQueue(ctx, queue, by, "queue_unhide", `
@@ -35,23 +34,23 @@ func (s *Store) SetHidden(ctx context.Context, queue string, hidden bool, by By)
 		ON CONFLICT (name) DO UPDATE SET hidden = true WHERE NOT q.hidden RETURNING true`, queue)
 }
 
-// Whatever a query answers of jobs that may be hidden goes through these two, and nothing else decides about
-// it. queue is an expression for the job's queue; if that is not known any more it counts as hidden. The
-// planner takes {discreet} for what it is, so that other stores pay nothing.
+// hides returns the condition for redacting a job's data. Queries must return all such data through discreetly or
+// discreetJSON, so that only this condition decides. queue is an expression for the job's queue; an unknown queue
+// counts as hidden. {discreet} is a constant to the planner, so unredacted stores pay nothing.
 func hides(queue string) string {
 	return `{discreet} AND coalesce((SELECT hidden FROM {s}.queues WHERE name = ` + queue + `), ` + queue + ` IS NULL)`
 }
 
-// discreetly is a text, such as an error; NULL and "" stay.
+// discreetly redacts a text expression, such as an error. NULL and "" are unchanged.
 func discreetly(text, queue string) string {
 	return `CASE WHEN ` + text + ` <> '' AND ` + hides(queue) + ` THEN '` + Hidden + `' ELSE ` + text + ` END`
 }
 
-// discreetJSON is a value of type json; NULL stays.
+// discreetJSON redacts a json expression. NULL is unchanged.
 func discreetJSON(value, queue string) string {
 	return `CASE WHEN ` + value + ` IS NOT NULL AND ` + hides(queue) + ` THEN '` + hiddenJSON + `'::json ELSE ` + value + ` END`
 }
 
-// queueOfJob is the queue of job $1, wherever that is, by jobs_pkey, dead_jobs_pkey and history_id.
+// queueOfJob selects the queue of job $1 in any state, using jobs_pkey, dead_jobs_pkey and history_id.
 const queueOfJob = `coalesce((SELECT queue FROM {s}.jobs WHERE id = $1), (SELECT queue FROM {s}.dead_jobs WHERE id = $1),
 	(SELECT queue FROM {s}.history WHERE id = $1 LIMIT 1))`

@@ -11,31 +11,30 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Repaired is what a repair did about one invariant.
+// Repaired is the result of repairing one invariant.
 type Repaired struct {
 	Invariant Invariant `json:"invariant"`
-	Rows      int64     `json:"rows"` // that were changed, made or removed
+	Rows      int64     `json:"rows"` // rows changed, created or removed
 }
 
 // repairTries bounds how often a repair asks for its locks.
 const repairTries = 12
 
-// Repair corrects rows that break an invariant, as far as the right values follow from other rows, in one
-// transaction. It returns what it changed; nothing if nothing was broken.
+// Repair corrects rows that violate an invariant, where the correct values follow from other rows, in one transaction.
+// It returns what it changed, which is empty if nothing was broken.
 //
-// Child counters are counted anew; a missing child counts as removed. Finalizers then wait or become ready
-// as their counters say; one that runs too early loses its claim, and gets the attempt back. A live job
-// whose parent is gone becomes a root. Results without a parent are deleted. Running jobs of workers without
-// a row are taken back like those of a dead worker. A dropped day of the history is forgotten; its rows are lost.
-// It does not decide which of two places a job belongs in,
-// nor undo what ran twice: [Store.Check] names these.
+// Child counters are recomputed, and a missing child counts as removed. Finalizers then wait or become ready
+// accordingly; one that is running too early loses its claim without consuming an attempt. A live job whose parent is
+// gone becomes a root. Results without a parent are deleted. Running jobs of workers without a row are rescued. A
+// dropped day of the history is forgotten, and its rows are lost. Repair does not resolve a job that is in two tables
+// or undo one that ran twice; [Store.Check] reports these.
 //
-// Repair locks jobs and dead_jobs against every writer while it works, and reads each about a dozen times.
-// If it does not get the locks within about a minute, because somebody keeps a row locked, it returns an error
-// ([IsLockedOut]) and has changed nothing. Others can write between its tries.
+// Repair locks jobs and dead_jobs against all writers and reads each about a dozen times. If a row lock keeps it from
+// getting these locks for about a minute, it changes nothing and returns an error ([IsLockedOut]). Other transactions
+// can write between its tries.
 //
-// Once that is done it goes on like a reaper: it takes jobs back, and ends what closes. Where that fails it is
-// no error, but left to the reapers.
+// Afterward it rescues jobs and ends closing ones, like a reaper. Failures in that phase are not reported; reapers
+// finish the work.
 func (s *Store) Repair(ctx context.Context, by By) ([]Repaired, error) {
 	if err := by.Check(); err != nil {
 		return nil, err
@@ -57,7 +56,7 @@ func (s *Store) Repair(ctx context.Context, by By) ([]Repaired, error) {
 		if !IsLockedOut(err) || try >= repairTries {
 			return nil, fmt.Errorf("repair: %w", err)
 		}
-		if err := pause(ctx, 11); err != nil { // for 1 to 3 s: everybody waited behind it for as long
+		if err := pause(ctx, 11); err != nil { // 1 to 3 s, about as long as the try blocked others
 			return nil, fmt.Errorf("repair: %w", err)
 		}
 	}
@@ -65,7 +64,8 @@ func (s *Store) Repair(ctx context.Context, by By) ([]Repaired, error) {
 	return done, nil
 }
 
-// endVacuum has an autovacuum of the dead-letter queue make way: it does for whoever has waited for it for a second, which lockAll cannot. It holds up no writer.
+// endVacuum makes an autovacuum of dead_jobs yield. Autovacuum yields after a lock wait of one second, which is longer
+// than lockAll can wait. It blocks no writers.
 func (s *Store) endVacuum(ctx context.Context) {
 	_ = s.atomically(ctx, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `SET LOCAL lock_timeout = '3s'`); err != nil {
@@ -76,9 +76,9 @@ func (s *Store) endVacuum(ctx context.Context) {
 	})
 }
 
-// lockAll keeps everybody but readers from the live table and the dead-letter queue, and who locks rows of them too: a repair that waited for such a row
-// would have all others wait. It waits for the first table alone, long enough for an autovacuum to make way, and only for a moment for the second, and for
-// rows of other tables: others take them in any order, and would wait for each other.
+// lockAll locks jobs and dead_jobs against everything but plain reads. That includes row locks, since a repair waiting
+// for one would block everyone else. It waits for jobs long enough for autovacuum to yield, but only briefly for
+// dead_jobs and for rows of other tables, because other transactions lock these in any order and could deadlock.
 func (s *Store) lockAll(ctx context.Context, tx pgx.Tx) error {
 	for _, text := range []string{
 		`SET LOCAL lock_timeout = '3s'`, `LOCK TABLE {s}.jobs IN EXCLUSIVE MODE`,
@@ -128,7 +128,7 @@ func (s *Store) mend(ctx context.Context, tx pgx.Tx, by By) ([]Repaired, error) 
 	return done, err
 }
 
-// mendDefault gives the history its default partition again: the table of that name, if it was only detached.
+// mendDefault recreates the history's default partition, or reattaches it if it was only detached.
 func (s *Store) mendDefault(ctx context.Context, tx pgx.Tx) (made bool, err error) {
 	err = tx.QueryRow(ctx, s.sql(`SELECT partdefid = 0 FROM pg_partitioned_table WHERE partrelid = {history}`)).Scan(&made)
 	if err != nil || !made {
@@ -145,9 +145,8 @@ func (s *Store) mendDefault(ctx context.Context, tx pgx.Tx) (made bool, err erro
 	return true, nil
 }
 
-// carryOn does what reapers would do next: days of the history that lack their partition get it, jobs of
-// workers without a row go back, and what closes ends. What fails of that holds up none of the rest, and is
-// theirs to try again, and to report.
+// carryOn does what reapers would do next: it creates missing history partitions, rescues jobs of workers without a
+// row, and ends closing jobs. It ignores failures, which reapers will retry and report.
 func (s *Store) carryOn(ctx context.Context) {
 	_, _ = s.EnsureHistory(ctx)
 	_, _ = s.Rescue(ctx, 1_000)
@@ -163,14 +162,14 @@ func (s *Store) carryOn(ctx context.Context) {
 	}
 }
 
-// mending is the statement that mends one invariant.
+// mending is a statement that repairs one invariant.
 type mending struct {
 	invariant Invariant
 	sql       string
 }
 
-// mends are the statements of a repair, in an order in which none breaks what one before it has mended. Each
-// changes only what is broken. They read whole tables, which are locked.
+// mends returns the statements of a repair, ordered so that none undoes an earlier one. Each changes only broken rows.
+// They scan whole tables, which are locked.
 func mends() []mending {
 	return []mending{
 		{HistoryDay, `DELETE FROM {s}.history_parts h WHERE ` + droppedDay},
@@ -195,7 +194,7 @@ func mends() []mending {
 		{NegativeCount, mendNegative("dead_jobs")},
 		{StuckFinalizer, `UPDATE {s}.jobs SET state = CASE WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END
 		WHERE state = 'waiting' AND round > 0 AND closing IS NULL AND ` + gateOpen},
-		// Nobody knows whether the step was done, so it goes to the dead-letter queue, by carryOn.
+		// The step's outcome is unknown, so carryOn dead-letters the job.
 		{StrayEffect, `UPDATE {s}.jobs j SET state = 'waiting', parked = false, closing = 'effect_in_flight', closing_why = ` + inFlight + `
 		WHERE j.effect IS NOT NULL AND j.state <> 'running' AND j.pending = 0`},
 		{StrandedJob, `UPDATE {s}.jobs j SET parked = false WHERE (j.parked AND j.state <> 'ready') OR ` + strandedJob},
@@ -207,13 +206,13 @@ func mends() []mending {
 	}
 }
 
-// nobody says that an id is neither that of a live job nor that of a dead letter.
+// nobody returns the condition that id is neither a live job nor a dead letter.
 func nobody(id string) string {
 	return `(NOT EXISTS (SELECT FROM {s}.jobs p WHERE p.id = ` + id + `) AND NOT EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.id = ` + id + `))`
 }
 
-// mendLineage gives every job the root of the chain above it, and takes along what has ended below those
-// that move. Where a parent has ended the tree is what the child says.
+// mendLineage sets every job's root from its chain of ancestors, and also updates the ended descendants of changed
+// jobs. If a parent has ended, its child's root_id is trusted.
 const mendLineage = `WITH RECURSIVE there AS MATERIALIZED (
 		SELECT id, root_id, parent_id FROM {s}.jobs UNION ALL SELECT id, root_id, parent_id FROM {s}.dead_jobs
 	), down AS (
@@ -246,8 +245,8 @@ func mendNegative(table string) string {
 	return `UPDATE {s}.` + table + ` SET ` + strings.Join(columns, ", ") + ` WHERE ` + negative
 }
 
-// mendCounters counts the children of every parent. One that was there, by the counters, and is not in
-// either table now is taken as removed, so that a finalizer can tell that it is missing.
+// mendCounters recounts every parent's children. A child that was counted but is in neither table counts as removed, so
+// that the finalizer can tell it is missing.
 func mendCounters(table string) string {
 	return `UPDATE {s}.` + table + ` p SET pending = c.live, dead = c.dead,
 			removed = p.removed + greatest(p.pending + p.dead - c.live - c.dead, 0)

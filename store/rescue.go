@@ -13,38 +13,39 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Rescued is what a rescue did.
+// Rescued is the result of a rescue.
 type Rescued struct {
-	Workers      int       // whose lease was over and who have no jobs left
+	Workers      int       // workers with an expired lease and no jobs left
 	Retried      int       // jobs that went back to their queue
 	DeadLettered int       // jobs that went to the dead-letter queue as lost
-	Stopped      int       // jobs that had been asked to stop, and ended so
+	Stopped      int       // jobs that had been asked to stop and ended as requested
 	Woken        []string  // queues in which something became ready
-	Closing      []tree.ID // trees that want a [Store.Sweep]
-	Ended        []tree.ID // jobs that ended and whose end somebody waits for
-	Suspects     []tree.ID // jobs that had begun, and that SuspectAfter workers or more have died with: they may be why
+	Closing      []tree.ID // trees that need a [Store.Sweep]
+	Ended        []tree.ID // awaited jobs that ended
+	Suspects     []tree.ID // started jobs that have lost SuspectAfter or more workers, and may be the cause
 }
 
-// SuspectAfter is how many workers die with a job before it is suspected.
+// SuspectAfter is how many workers must die while holding a job before it is suspected as the cause.
 const SuspectAfter = 3
 
-// rescueWorkers is how many workers a rescue looks at in one go.
+// rescueWorkers is how many workers a rescue lists per query.
 const rescueWorkers = 100
 
-// leaseEnd is when the lease of a row of workers is over. A server that has just started gives everybody the time of a lease to be heard: nobody could
-// renew any while it was away, and the outcomes of what ended meanwhile are on their way.
+// leaseEnd is when a worker's lease expires. After a server start every worker gets a full lease, because none could
+// renew during the downtime and outcomes from that period have yet to arrive.
 const leaseEnd = `CASE WHEN isfinite(expires_at) AND pg_postmaster_start_time() <= now() THEN greatest(expires_at, pg_postmaster_start_time() + (expires_at - beat_at)) ELSE expires_at END`
 
-// sameOutage says of a row of workers that an extension now belongs to the outage that was counted last. Each reaper reports an outage
+// sameOutage is true for a worker if an extension now belongs to the last counted outage. Each reaper reports an outage
 // separately, so all reports within a lease of the first count as one.
 const sameOutage = `now() <= outage_at + (expires_at - beat_at)`
 
-// maxOutages is for how many outages the lease of a silent worker is extended. A reaper cannot tell an outage from trouble of its own, so
-// without a bound slow reapers would keep a dead worker alive for ever.
+// maxOutages bounds the outages for which a silent worker's lease is extended. A reaper cannot tell an outage from its
+// own problems, so without a bound slow reapers would keep a dead worker alive forever.
 const maxOutages = `3`
 
-// anewSQL moves leases later by $1 milliseconds, but lets none begin after now. That also corrects those whose last beat is in the future because the
-// clock has gone back: a dead worker would keep its jobs for as long. Reads workers whole. Locks: the rows that it changes, without waiting.
+// anewSQL shifts leases later by $1 milliseconds, but lets none start in the future. This also corrects heartbeats that
+// are in the future because the clock moved backward, which would delay a dead worker's rescue. It scans workers.
+// Locks: the changed rows, without waiting.
 const anewSQL = `UPDATE {s}.workers SET beat_at = least(now(), beat_at + $1::bigint * interval '1 millisecond'),
 	expires_at = least(now(), beat_at + $1::bigint * interval '1 millisecond') + (expires_at - beat_at),
 	outages = CASE WHEN ` + sameOutage + ` THEN outages ELSE outages + 1 END,
@@ -53,8 +54,8 @@ WHERE id IN (SELECT id FROM {s}.workers
 	WHERE isfinite(expires_at) AND (beat_at > now() + interval '10 seconds' OR $1::bigint > 0 AND (outages < ` + maxOutages + ` OR ` + sameOutage + `))
 	FOR UPDATE SKIP LOCKED)`
 
-// silentSQL lists workers whose lease is over, but for $2, and those that jobs name although they have no row: the distinct
-// workers of jobs_running, found by skipping from one to the next.
+// silentSQL lists workers whose lease has expired or that have running jobs but no row, excluding $2. It finds the
+// latter by skipping from worker to worker in jobs_running.
 const silentSQL = `
 WITH RECURSIVE named AS (
 	(SELECT worker_id FROM {s}.jobs WHERE state = 'running' ORDER BY worker_id LIMIT 1)
@@ -70,19 +71,19 @@ SELECT id FROM (
 	WHERE worker_id IS NOT NULL AND worker_id <> ALL ($2::bigint[]) AND NOT EXISTS (SELECT FROM {s}.workers w WHERE w.id = n.worker_id)
 ) AS silent ORDER BY expires_at LIMIT $1::integer`
 
-// Rescue takes back the running jobs of workers whose lease is over by the database's clock, beginning with
-// the lease that ended first, in transactions of limit jobs (at least 1). A job goes back to its queue if it
-// has attempts left; otherwise, or if its [tree.OnLost] policy says so, to the dead-letter queue. Many
-// processes may rescue at once. docs/internals.md, Lease, has the protocol.
+// Rescue recovers the running jobs of workers whose lease has expired by the database clock, earliest expiry first, in
+// transactions of limit jobs (at least 1). A job returns to its queue, or is dead-lettered if it has no attempts left
+// or its [tree.OnLost] policy requires it. Any number of processes may call it concurrently. See docs/internals.md,
+// Lease, for the protocol.
 //
-// Locks: the worker's row, SKIP LOCKED, where the lease is checked again; then jobs and parents in ascending
-// id, like a settle.
+// Locks: the worker's row, SKIP LOCKED, under which the lease is rechecked; then jobs and parents by ascending id, like
+// a settle.
 func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 	var total Rescued
 	if err := s.ExtendLeases(ctx, func() time.Duration { return 0 }); err != nil {
 		return total, fmt.Errorf("rescue: %w", err)
 	}
-	var failed []error // of one worker: the others are rescued all the same
+	var failed []error // one worker's error does not stop the others' rescue
 	locks, left := Locks{}, []int64{}
 	for more := true; more; {
 		silent, err := readRowsBy(ctx, s, pgx.RowTo[int64], silentSQL, int32(rescueWorkers), left)
@@ -95,11 +96,11 @@ func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 			if err := s.rescueAll(ctx, tree.WorkerID(id), limit, locks, &total); err != nil {
 				failed = append(failed, fmt.Errorf("rescue from worker %d: %w", id, err))
 				if !IsRefused(err) && !IsStatementCancelled(err) && !IsLockedOut(err) {
-					more = false // the database is away
+					more = false // the database is unavailable
 					break
 				}
 			}
-			if total.Workers == before { // something is left, or others are at it
+			if total.Workers == before { // jobs remain, or another process is rescuing them
 				left = append(left, id)
 			}
 		}
@@ -111,11 +112,11 @@ func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 	return total, errors.Join(failed...)
 }
 
-// ExtendLeases gives workers back the time during which the server was out of reach and nobody could renew a
-// lease. A reaper calls it after an outage, before it rescues again: the outcomes of jobs that ended
-// meanwhile are still on their way. A worker that really died counts as alive for that much longer, at most one lease from now.
-// Between two of its beats a worker gets this for three outages; calls within a lease of the first count as one outage.
-// outage returns its length so far. It is called once the server has answered, since the outage may last until then.
+// ExtendLeases credits workers with the time during which the server was unreachable and no lease could be renewed. A
+// reaper calls it after an outage and before the next rescue, so that pending outcomes can still be written. A dead
+// worker counts as alive for that much longer, at most one lease from now. A worker gets at most three extensions
+// between heartbeats; calls within a lease of the first count as one. outage returns the outage's length so far. It is
+// called after the server has responded, since the outage may last until then.
 func (s *Store) ExtendLeases(ctx context.Context, outage func() time.Duration) error {
 	err := s.atomically(ctx, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, s.sql(anewSQL), millis(outage()))
@@ -127,10 +128,10 @@ func (s *Store) ExtendLeases(ctx context.Context, outage func() time.Duration) e
 	return nil
 }
 
-// TakeOver takes back, like [Store.Rescue], the jobs of earlier workers with the same name as this one, and
-// ends their leases. It is for names that only one process has at a time. If an earlier one is alive after
-// all, it loses its claims and registers again. What the server refuses to move, or others keep locked, is left
-// to a reaper, and is no error. Locks: their rows, and as Rescue.
+// TakeOver ends the leases of earlier workers with the same name as this one and recovers their jobs, like
+// [Store.Rescue]. Use it only for names that one process has at a time. An earlier worker that is still alive loses its
+// claims and registers again. Jobs that are locked or that the server rejects are left to a reaper, without an error.
+// Locks: the earlier workers' rows, then as Rescue.
 func (s *Store) TakeOver(ctx context.Context, id tree.WorkerID) (Rescued, error) {
 	var total Rescued
 	rows, err := s.pool.Query(ctx, s.sql(`UPDATE {s}.workers w SET expires_at = '-infinity' FROM {s}.workers mine
@@ -143,7 +144,7 @@ func (s *Store) TakeOver(ctx context.Context, id tree.WorkerID) (Rescued, error)
 	for _, old := range before {
 		err = s.rescueAll(ctx, tree.WorkerID(old), rescueChunk, locks, &total)
 		if IsLockedOut(err) || IsRefused(err) || IsStatementCancelled(err) {
-			err = nil // a reaper takes back what is left, or says why it cannot
+			err = nil // a reaper rescues the rest or reports why it cannot
 		}
 		if err != nil {
 			break
@@ -155,12 +156,12 @@ func (s *Store) TakeOver(ctx context.Context, id tree.WorkerID) (Rescued, error)
 	return total, nil
 }
 
-// rescueChunk is how many jobs of a worker one transaction takes back.
+// rescueChunk is how many of a worker's jobs one transaction rescues.
 const rescueChunk = 1_000
 
-// rescueAll takes back what one worker held, limit jobs a transaction, until nothing is left or others are at it. Of jobs
-// that the server refuses, or cuts off, half as many are tried next, and what it will not take by itself is left behind. So are jobs that others keep locked, for
-// which it waits once: locks are those that are known, and it adds to them.
+// rescueAll rescues one worker's jobs, limit per transaction, until none are left or another process takes over. It
+// halves a batch that is rejected or times out, and skips a job that fails by itself. It also skips locked jobs after
+// waiting once. locks holds the known locks, and rescueAll adds to it.
 func (s *Store) rescueAll(ctx context.Context, worker tree.WorkerID, limit int, locks Locks, total *Rescued) error {
 	var refused error
 	var locked, tries int
@@ -221,21 +222,21 @@ func (s *Store) rescueAll(ctx context.Context, worker tree.WorkerID, limit int, 
 	}
 }
 
-// lookAtLost is what a transaction of a rescue looks at, and what it found, also when it fails.
+// lookAtLost holds the inputs and findings of a rescue transaction. The findings are valid even if it fails.
 type lookAtLost struct {
 	limit int     // jobs
-	after tree.ID // with ids above it; above 0 once something was left behind
-	locks Locks   // known ones: what they block is passed by
+	after tree.ID // only higher ids; nonzero once a job was skipped
+	locks Locks   // known locks; the jobs they block are skipped
 
-	last   tree.ID // of the jobs; 0: there are none
-	rows   []int64 // that it locks
-	locked int     // jobs that it passed by
+	last   tree.ID // the last job found; 0: none
+	rows   []int64 // the rows to lock
+	locked int     // jobs skipped because of locks
 }
 
 // rescueFrom is one transaction of a rescue.
 func (s *Store) rescueFrom(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, look *lookAtLost) (out Rescued, err error) {
 	look.last, look.rows, look.locked = 0, nil, 0
-	// The row is locked if it is there and silent still; if it is not there, nobody can renew it.
+	// Lock the worker's row if its lease is still expired. Without a row, the lease cannot be renewed.
 	var silent bool
 	err = tx.QueryRow(ctx, s.sql(`
 		WITH mine AS MATERIALIZED (
@@ -254,7 +255,7 @@ func (s *Store) rescueFrom(ctx context.Context, tx pgx.Tx, worker tree.WorkerID,
 		look.last = held[all-1].ID
 	}
 	held = slices.DeleteFunc(held, look.locks.Block)
-	if len(look.locks) > 0 && len(held) > 0 { // whose transactions may keep more: to look is quicker than to wait
+	if len(look.locks) > 0 && len(held) > 0 { // the same transactions may lock more; checking beats waiting
 		rows, _ := lockOrder(held)
 		found, err := s.keptLocked(ctx, tx, rows)
 		if err != nil {
@@ -275,18 +276,19 @@ func (s *Store) rescueFrom(ctx context.Context, tx pgx.Tx, worker tree.WorkerID,
 		}
 	}
 	if all == look.limit || look.after > 0 || look.locked > 0 {
-		return out, nil // there may be more: the worker's row stays until they are back
+		return out, nil // jobs may remain, so keep the worker's row
 	}
 	out.Workers = 1
 	_, err = tx.Exec(ctx, s.sql(`DELETE FROM {s}.workers WHERE id = $1::bigint`), int64(worker))
 	return out, err
 }
 
-// lostColumns are what decides about a running job whose worker is silent.
+// lostColumns determine the outcome of a running job whose worker is lost.
 const lostColumns = `id, claim_seq, coalesce(parent_id, 0), round, attempt >= max_attempts OR on_lost = 'dead_letter', closing IS NOT NULL,
 	queue, coalesce(group_key, ''), coalesce(limit_key, ''), coalesce(effect, ''), started_at IS NULL, ahead AND lost = 0`
 
-// lost reads lostColumns, and decides. begun: whoever asks has seen that the handlers run.
+// lost returns a function that reads lostColumns and decides the job's outcome. begun means that the caller knows the
+// handlers have started.
 func lost(worker tree.WorkerID, begun bool) pgx.RowToFunc[*Ending] {
 	return func(row pgx.CollectableRow) (*Ending, error) {
 		e := &Ending{End: EndRetry, Outcome: tree.OutcomeLost, Error: fmt.Sprintf("worker %d died: its lease ran out while it held the job", worker)}
@@ -301,7 +303,7 @@ func lost(worker tree.WorkerID, begun bool) pgx.RowToFunc[*Ending] {
 			e.End = EndStopped
 		case effect != "":
 			e.End, e.Reason = EndDead, tree.ReasonEffectInFlight
-		case waited, unsure && !begun && !give: // its handler has not begun, or may not have: the next claim has that noted
+		case waited, unsure && !begun && !give: // not started, or possibly not; the next claim records the start
 			e.End, e.Outcome, e.Error = EndReleased, "", ""
 		case give:
 			e.End, e.Reason = EndDead, tree.ReasonLost
@@ -310,7 +312,8 @@ func lost(worker tree.WorkerID, begun bool) pgx.RowToFunc[*Ending] {
 	}
 }
 
-// heldBy lists jobs that a worker runs, by jobs_running, and what becomes of them as far as can be seen without locks: that is how it knows what to lock.
+// heldBy lists a worker's running jobs, using jobs_running, with provisional outcomes read without locks. These
+// determine which rows to lock.
 func (s *Store) heldBy(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, limit int, after tree.ID) ([]*Ending, error) {
 	rows, err := tx.Query(ctx, s.sql(`SELECT `+lostColumns+` FROM {s}.jobs
 		WHERE state = 'running' AND worker_id = $1::bigint AND id > $3::bigint ORDER BY id LIMIT $2::integer`), int64(worker), int32(limit), int64(after))
@@ -320,9 +323,9 @@ func (s *Store) heldBy(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, lim
 	return pgx.CollectRows(rows, lost(worker, false))
 }
 
-// lostBy locks some jobs of a silent worker, and the parents of those that seem to end, and then decides for each of those that it still has, by the row
-// alone (jobs_pkey). It looks behind the locks because a worker that was only frozen may begin a job until then. If one is to end by now whose parent is not
-// locked, that is errMoved.
+// lostBy locks a lost worker's jobs and the parents of those expected to end, then decides the outcome of each job that
+// the worker still holds, from its row alone (jobs_pkey). It decides under the locks because a worker that was only
+// frozen may start a job until then. It returns errMoved if a job must now end but its parent is not locked.
 func (s *Store) lostBy(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, held []*Ending, begun bool) ([]*Ending, error) {
 	locked, parents := lockOrder(held)
 	for _, st := range []step{{sql: passingPlan}, {sql: s.lockSQL, args: []any{locked}}, {sql: s.lockDeadSQL, args: []any{parents}}} {
@@ -394,7 +397,7 @@ func (s *Store) settleLost(ctx context.Context, tx pgx.Tx, worker tree.WorkerID,
 	}
 	settled := done.settled(endings)
 	out.Closing, out.Ended = settled.Closing, settled.Ended
-	// Their queues are looked at all the same: one that is limited has room now.
+	// Wake every job's queue, since a limited queue now has free capacity.
 	for _, e := range endings {
 		settled.Woken = append(settled.Woken, e.Queue)
 	}

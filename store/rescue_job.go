@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// NotRunningError refuses to take a job from its worker that has none.
+// NotRunningError is returned when a job to be rescued is live but not running.
 type NotRunningError struct {
 	ID    tree.ID
 	State tree.State
@@ -20,8 +20,9 @@ func (e *NotRunningError) Error() string {
 	return fmt.Sprintf("coppice: job %d does not run: it is %s", e.ID, e.State)
 }
 
-// RescueJob takes a running job from its worker, as [Store.Rescue] would if that had died: for a handler that never returns. The attempt counts as lost, and
-// what the handler returns after all is not recorded; its context ends within a heartbeat. A job that is to be stopped ends so.
+// RescueJob takes a running job from its worker, as [Store.Rescue] would if the worker had died. Use it for a handler
+// that never returns. The attempt counts as lost, any later outcome is discarded, and the handler's context is
+// cancelled within a heartbeat. A job that was asked to stop ends as requested.
 //
 // Locks: as Rescue, without the worker's row. Errors: [*NotRunningError], [*NotLiveError].
 func (s *Store) RescueJob(ctx context.Context, id tree.ID, by By) (Rescued, error) {
@@ -43,7 +44,7 @@ func (s *Store) RescueJob(ctx context.Context, id tree.ID, by By) (Rescued, erro
 		if err != nil {
 			return err
 		}
-		held, err := pgx.CollectRows(rows, lost(tree.WorkerID(worker), true)) // which says whether its parent is to be locked
+		held, err := pgx.CollectRows(rows, lost(tree.WorkerID(worker), true)) // determines whether to lock the parent
 		if err != nil || len(held) == 0 {
 			return err
 		}
@@ -67,7 +68,7 @@ func (s *Store) RescueJob(ctx context.Context, id tree.ID, by By) (Rescued, erro
 		return err
 	}
 	err := errMoved
-	for errors.Is(err, errMoved) { // it is to end by now, or was to
+	for errors.Is(err, errMoved) { // the outcome changed before the job was locked
 		err = s.atomically(ctx, take)
 	}
 	if err != nil {
@@ -75,7 +76,7 @@ func (s *Store) RescueJob(ctx context.Context, id tree.ID, by By) (Rescued, erro
 	}
 	if out.Retried+out.DeadLettered+out.Stopped > 0 {
 		s.hintDirectives(ctx, []tree.WorkerID{tree.WorkerID(worker)})
-		for _, root := range out.Closing { // what is left of it a reaper does
+		for _, root := range out.Closing { // a reaper finishes whatever is left
 			swept, _ := s.Sweep(ctx, root)
 			out.Woken, out.Ended = union(out.Woken, swept.Woken), append(out.Ended, swept.Ended...)
 		}

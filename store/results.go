@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ResultRow is one child's result, as its parent's roll-up reads it.
+// ResultRow is one child's result, as read by its parent's finalizer.
 type ResultRow struct {
 	ChildID tree.ID `db:"child_id"`
 	Kind    string  `db:"kind"`
@@ -17,14 +17,14 @@ type ResultRow struct {
 	Value   []byte  `db:"value"`     // JSON
 }
 
-// resultsSQL walks results_pkey from its place on; locks nothing.
+// resultsSQL scans results_pkey from the given position. It takes no locks.
 const resultsSQL = `SELECT child_id, kind, coalesce(child_key, '') AS child_key, value FROM {s}.results
 	WHERE parent_id = $1::bigint AND child_id > $2::bigint AND value IS NOT NULL
 		AND ($3::integer = 0 OR round = $3::integer)
 	ORDER BY child_id LIMIT $4::integer`
 
-// Results reads a page of a parent's results in child order, behind the child after: those of the children that
-// were made for one round of the parent, or of all for round 0.
+// Results reads a page of a parent's results, ordered by child id and starting above after. round selects the children
+// of one round, or of all rounds if it is 0.
 func (s *Store) Results(ctx context.Context, parent tree.ID, round int, after tree.ID, limit int) ([]ResultRow, error) {
 	page, err := readRows[ResultRow](ctx, s, resultsSQL, int64(parent), int64(after), int32(round), int32(limit))
 	if err != nil {
@@ -37,18 +37,19 @@ func (s *Store) Results(ctx context.Context, parent tree.ID, round int, after tr
 type ResultsQuery struct {
 	Worker tree.WorkerID
 	Parent Fence
-	Round  int     // those of the children that were made for this round of the parent; 0: all
-	After  tree.ID // behind this child
+	Round  int     // only children of this round; 0: all
+	After  tree.ID // only children with higher ids
 	Limit  int
 }
 
 // ResultsPage is a page in child order.
 type ResultsPage struct {
 	Rows []ResultRow
-	Held bool // the claim holds; otherwise the page may be incomplete, or have results of a later round
+	Held bool // the claim is valid; otherwise the page may be incomplete or include a later round
 }
 
-// Results of many parents: a page each. Nested loops keep the order of the questions and that of the pages.
+// These statements read one page of results for each of many parents. Nested loops preserve the order of the queries
+// and of each page's rows.
 const (
 	resultsForSQL = `SELECT q.n, r.child_id, r.kind, r.child_key, r.value
 		FROM unnest($1::bigint[], $2::bigint[], $3::integer[], $4::integer[]) WITH ORDINALITY AS q(parent, after, round, size, n)
@@ -58,12 +59,12 @@ const (
 			ORDER BY child_id LIMIT q.size
 		) AS r`
 
-	// holdingSQL tells which claims hold, by jobs_pkey. LIMIT keeps the planner from beginning with all jobs.
+	// holdingSQL returns which claims are valid, using jobs_pkey. LIMIT keeps the planner from scanning all jobs.
 	holdingSQL = `SELECT q.n FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) WITH ORDINALITY AS q(id, seq, worker, n)
 		CROSS JOIN LATERAL (SELECT FROM {s}.jobs j WHERE j.id = q.id AND j.claim_seq = q.seq AND j.worker_id + 0 = q.worker LIMIT 1) AS held`
 )
 
-// ResultsFor reads a page for each question, in one round trip. It locks nothing.
+// ResultsFor reads a page for each query, in one round trip. It takes no locks.
 func (s *Store) ResultsFor(ctx context.Context, questions ...ResultsQuery) ([]ResultsPage, error) {
 	n := len(questions)
 	parents, after, seqs, workers := make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n)
@@ -86,7 +87,7 @@ func (s *Store) ResultsFor(ctx context.Context, questions ...ResultsQuery) ([]Re
 			return err
 		},
 	}, step{
-		sql: s.sql(holdingSQL), args: []any{parents, seqs, workers}, // behind the results: then nothing of them has gone meanwhile
+		sql: s.sql(holdingSQL), args: []any{parents, seqs, workers}, // last, so a valid claim means no result is gone
 		rows: func(rows pgx.Rows) error {
 			var at int
 			_, err := pgx.ForEachRow(rows, []any{&at}, func() error {
@@ -102,7 +103,7 @@ func (s *Store) ResultsFor(ctx context.Context, questions ...ResultsQuery) ([]Re
 	return out, nil
 }
 
-// DeadChild is a child in the dead-letter queue, as its parent's roll-up may list it.
+// DeadChild is a child in the dead-letter queue, as listed for its parent's finalizer.
 type DeadChild struct {
 	ID     tree.ID     `db:"id"`
 	Kind   string      `db:"kind"`
@@ -111,15 +112,15 @@ type DeadChild struct {
 	Error  string      `db:"error"`
 }
 
-// deadChildrenSQL walks dead_jobs_tree from its place on; locks nothing. The order names the parent, so that
-// no other index will do.
+// deadChildrenSQL scans dead_jobs_tree from the given position, without locks. Ordering by the parent too rules out
+// other indexes.
 const deadChildrenSQL = `SELECT id, kind, coalesce(child_key, '') AS child_key, reason, coalesce(error, '') AS error
 	FROM {s}.dead_jobs
 	WHERE root_id = $1::bigint AND (parent_id, id) > ($2::bigint, $3::bigint) AND parent_id <= $2::bigint
 		AND ($5::integer = 0 OR coalesce(parent_round, 1) = $5::integer)
 	ORDER BY parent_id, id LIMIT $4::integer`
 
-// DeadChildren reads a page of a parent's dead children in child order, behind the child after.
+// DeadChildren reads a page of a parent's dead children, ordered by id and starting above after.
 func (s *Store) DeadChildren(ctx context.Context, root, parent, after tree.ID, limit int) ([]DeadChild, error) {
 	page, err := readRows[DeadChild](ctx, s, deadChildrenSQL, int64(root), int64(parent), int64(after), int32(limit), int32(0))
 	if err != nil {
@@ -128,8 +129,8 @@ func (s *Store) DeadChildren(ctx context.Context, root, parent, after tree.ID, l
 	return page, nil
 }
 
-// DeadChildrenFor is [Store.DeadChildren] for the handler of a claim, of one round or, with 0, of all. held
-// is false if the claim is over; dead children may then have been restored.
+// DeadChildrenFor is [Store.DeadChildren] for a claim's handler, limited to one round unless round is 0. held is false
+// if the claim is stale, in which case dead children may have been restored.
 func (s *Store) DeadChildrenFor(ctx context.Context, worker tree.WorkerID, f Fence, root tree.ID, round int, after tree.ID, limit int) (page []DeadChild, held bool, err error) {
 	page, held, err = readHeld[DeadChild](ctx, s, worker, f, deadChildrenSQL, int64(root), int64(f.ID), int64(after), int32(limit), int32(round))
 	if err != nil {
@@ -138,11 +139,11 @@ func (s *Store) DeadChildrenFor(ctx context.Context, worker tree.WorkerID, f Fen
 	return page, held, nil
 }
 
-// holdsSQL tells whether a claim holds, by jobs_pkey. It locks nothing.
+// holdsSQL returns a row if a claim is valid. It uses jobs_pkey and takes no locks.
 const holdsSQL = `SELECT true FROM {s}.jobs WHERE id = $1::bigint AND claim_seq = $2::bigint AND worker_id + 0 = $3::bigint`
 
-// readHeld is [readRows], and asks behind it, in the same round trip, whether a claim holds still: then
-// nothing of its job's has gone meanwhile.
+// readHeld is [readRows] followed, in the same round trip, by a check of the claim. If the claim is still valid, none
+// of its job's data was removed meanwhile.
 func readHeld[T any](ctx context.Context, s *Store, worker tree.WorkerID, f Fence, text string, args ...any) (out []T, held bool, err error) {
 	err = s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(text), args: args, rows: func(rows pgx.Rows) (err error) {
 		out, err = pgx.CollectRows(rows, pgx.RowToStructByName[T])

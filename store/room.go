@@ -1,8 +1,7 @@
 package store
 
-// keyedReady is the condition for a row j of jobs that is in queue $1, has a group or a limit, and may start
-// as far as is known. $2 and $3 are the kinds that the worker works on and finalizes. It is that of the
-// index jobs_keyed.
+// keyedReady is true if job j is in queue $1, has a group or a limit, and is not known to be blocked. It is written to
+// match jobs_keyed. $2 and $3 are the worker's Work and Finalize kinds.
 const keyedReady = `j.queue = $1::text AND j.state = 'ready' AND NOT j.held AND NOT j.parked
 		AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)
 		AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))`
@@ -15,7 +14,7 @@ const madeRoom = `(EXISTS (SELECT FROM {s}.marks m WHERE m.queue = $1::text)
 // bucketNow is how many tokens the bucket of a limit l has now. If the clock was put back it loses none.
 const bucketNow = `least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at)))`
 
-// roomOf is how many more jobs may start by the row l of limits. Running jobs are counted by
+// roomOf is the free capacity of limit l: how many more jobs may start. It counts running jobs using
 // jobs_limit_running.
 const roomOf = `greatest(0, least(
 		CASE WHEN l.max_running IS NULL THEN 2147483647

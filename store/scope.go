@@ -13,11 +13,11 @@ import (
 // Scope says how much of a tree an operation applies to. Only live jobs are affected.
 type Scope string
 
-// The scopes. Acts reach live jobs alone.
+// The scopes of an operation.
 const (
 	ScopeJob    Scope = "job"    // the job
 	ScopeBranch Scope = "branch" // the job and everything below it
-	ScopeTree   Scope = "tree"   // the whole tree that the job is in, whatever became of the job itself
+	ScopeTree   Scope = "tree"   // the job's whole tree, even if the job itself is no longer live
 )
 
 func (s Scope) check() error {
@@ -31,8 +31,8 @@ func (s Scope) check() error {
 // NotLiveError is returned by operations on a job, or a tree, that is not live.
 type NotLiveError struct {
 	ID    tree.ID
-	State tree.State // of the job; "": there is no such job, or nothing is known of it any more
-	Tree  bool       // nothing of tree ID is live
+	State tree.State // the job's state; "": there is no record of the job
+	Tree  bool       // tree ID has no live jobs
 }
 
 func (e *NotLiveError) Error() string {
@@ -47,7 +47,7 @@ func (e *NotLiveError) Error() string {
 	return fmt.Sprintf("coppice: there is no job %d, or its history was not kept", e.ID)
 }
 
-// notLive says what became of a job that is not live.
+// notLive returns the error for a job that is not live, including its state.
 func (s *Store) notLive(ctx context.Context, id tree.ID) error {
 	job, err := s.Job(ctx, id)
 	switch {
@@ -59,19 +59,19 @@ func (s *Store) notLive(ctx context.Context, id tree.ID) error {
 	return &NotLiveError{ID: id, State: job.State}
 }
 
-// Reach counts the live jobs that an act would reach.
+// Reach counts the live jobs that an operation would affect.
 type Reach struct {
 	RootID    tree.ID `json:"root_id"`
-	Jobs      int     `json:"jobs"` // all of them; the next four by state
+	Jobs      int     `json:"jobs"` // the total of the next four
 	Ready     int     `json:"ready"`
 	Scheduled int     `json:"scheduled"`
 	Running   int     `json:"running"`
 	Waiting   int     `json:"waiting"`
-	Held      int     `json:"held"` // of all, those on hold
+	Held      int     `json:"held"` // jobs on hold, in any state
 }
 
-// Reach counts what an act of the scope would reach now. It reads every one of those jobs. By jobs_tree and jobs_pkey; no
-// locks. Errors: [*NotLiveError].
+// Reach counts the jobs that an operation with this scope would affect now. It reads each of them, using jobs_tree and
+// jobs_pkey, and takes no locks. Errors: [*NotLiveError].
 func (s *Store) Reach(ctx context.Context, id tree.ID, scope Scope) (Reach, error) {
 	out, err := s.reached(ctx, id, scope)
 	if err != nil {

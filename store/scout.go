@@ -11,14 +11,15 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// scoutPages is how many pages of the table one statement reads, unless the server cuts that off.
+// scoutPages is how many table pages one statement reads, unless that times out.
 const scoutPages = 2_048
 
 // scoutSQL lists what claimSQL would pick, by jobs_ready. No locks.
 const scoutSQL = `SELECT j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'ready' AND ` + mayStart + `
 ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
 
-// scoutPagesSQL is scoutSQL for the pages of the table from $5 to before $6. It uses no index, since the state is part of an expression. No locks.
+// scoutPagesSQL is scoutSQL for the pages of the table from $5 to before $6. It uses no index, since the state is part
+// of an expression. No locks.
 const scoutPagesSQL = `SELECT j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state || '' = 'ready' AND ` + mayStart + `
 	AND j.ctid >= (SELECT format('(%s,0)', $5::bigint)::tid) AND j.ctid < (SELECT format('(%s,0)', $6::bigint)::tid)
 ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
@@ -30,20 +31,20 @@ const scoutStartSQL = `SELECT now(), pg_relation_size($1::text::regclass) / curr
 type ScoutRequest struct {
 	Queue                    string        // the one queue to search
 	WorkKinds, FinalizeKinds []string      // as in [ClaimRequest]
-	Limit                    int           // at most so many jobs, 1 or more
-	Patience                 time.Duration // how long to wait for each answer of the server; positive
+	Limit                    int           // maximum number of jobs, at least 1
+	Patience                 time.Duration // timeout for each response from the server; must be positive
 }
 
 // Scouted is the result of [Store.Scout].
 type Scouted struct {
-	Ready  []Position    // the first ready jobs, in the queue's order; one that changed during the search may be missing
+	Ready  []Position    // the first ready jobs, in queue order; one that changed during the search may be missing
 	At     time.Time     // when the search began, by the database's clock
-	Took   time.Duration // how long the look from the front of the queue took on the server; 0 with CutOff
-	CutOff bool          // that look did not finish, and the table was read instead
+	Took   time.Duration // server time of the search from the front of the queue; 0 with CutOff
+	CutOff bool          // that search timed out, and the table was read instead
 }
 
-// Scout finds the first ready jobs without keys of a queue, however many dead index entries lie before them (docs/internals.md, Claim: the scout).
-// It changes nothing. It may take long, so it uses a connection outside the pool if the server allows one.
+// Scout finds a queue's first ready jobs without keys, however many dead index entries precede them (docs/internals.md,
+// Claim). It changes nothing. It may be slow, so it uses a connection outside the pool if the server allows one.
 func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 	var got Scouted
 	var pages int
@@ -71,11 +72,11 @@ func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 	return &got, nil
 }
 
-// scoutTable reads the table in slices. A range of pages bounds the work of a statement; a range of index keys does not, because no query can
-// tell where the dead entries are.
+// scoutTable reads the table in slices. A range of pages bounds the work of a statement; a range of index keys does
+// not, because no query can tell where the dead entries are.
 func (s *Store) scoutTable(ctx context.Context, r ScoutRequest, pages int) (ready []Position, err error) {
 	var size BatchSize
-	for from, n := 0, 0; ; size.CutOff(n) { // connects anew, since transaction_timeout ends the connection
+	for from, n := 0, 0; ; size.CutOff(n) { // reconnects, since transaction_timeout closes the connection
 		n = 0 // a failure to connect is not the fault of a slice
 		err = s.withOwnConn(ctx, r.Patience, func(run func(...step) error) error {
 			for ; from < pages; from += n {
@@ -93,7 +94,7 @@ func (s *Store) scoutTable(ctx context.Context, r ScoutRequest, pages int) (read
 	}
 }
 
-// tookTooLong reports whether the server or the caller's patience cut a statement off while ctx is still live.
+// tookTooLong reports whether a statement hit a server timeout or ScoutRequest.Patience while ctx is still live.
 func tookTooLong(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && (IsStatementCancelled(err) || errors.Is(err, context.DeadlineExceeded))
 }
@@ -115,8 +116,8 @@ func FirstPositions(places []Position, n int) []Position {
 	return places[:min(len(places), n)]
 }
 
-// withOwnConn lets f run transactions under the fixed plan, on a connection outside the pool. If the server refuses that
-// connection, they use the pool. patience bounds connecting, and each transaction.
+// withOwnConn lets f run transactions under the fixed plan, on a connection outside the pool. If the server refuses
+// that connection, they use the pool. patience bounds connecting, and each transaction.
 func (s *Store) withOwnConn(ctx context.Context, patience time.Duration, f func(run func(...step) error) error) error {
 	soon, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

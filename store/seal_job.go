@@ -10,8 +10,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// SealJob is [Store.Seal] for a person, who seals a job whose producer is gone. It writes to the audit if
-// the job was open. Locks and errors: as Seal.
+// SealJob is [Store.Seal] for an operator, for jobs whose producer is gone. It writes to the audit if the job was open.
+// Locks and errors: as Seal.
 func (s *Store) SealJob(ctx context.Context, id tree.ID, by By) (Sealed, error) {
 	var out Sealed
 	if err := by.Check(); err != nil {
@@ -21,7 +21,7 @@ func (s *Store) SealJob(ctx context.Context, id tree.ID, by By) (Sealed, error) 
 	err := s.atomically(ctx, func(tx pgx.Tx) error {
 		var root int64
 		var queue string
-		// By jobs_pkey, with the lock that the seal takes: what it finds open is sealed here.
+		// Uses jobs_pkey and takes the same lock as the seal, so a job found open is sealed by this transaction.
 		err := tx.QueryRow(ctx, s.sql(`SELECT root_id, queue FROM {s}.jobs WHERE id = $1::bigint AND sealed IS NOT TRUE FOR NO KEY UPDATE`),
 			int64(id)).Scan(&root, &queue)
 		open := !errors.Is(err, pgx.ErrNoRows)

@@ -11,10 +11,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// steerChunk bounds the rows of one transaction of an act on many jobs.
+// steerChunk bounds the rows per transaction of an operation on many jobs.
 const steerChunk = 5_000
 
-// steerPasses bounds how often an act looks again for jobs that were added while it went through a tree.
+// steerPasses bounds an operation's passes over a tree to catch jobs that were added meanwhile.
 const steerPasses = 10
 
 // Steered is the result of [Store.Hold], [Store.Release], [Store.RunNow] and [Store.SetPriority].
@@ -24,20 +24,21 @@ type Steered struct {
 	Woken   []string // queues in which something became ready, ascending
 }
 
-// act is one way to steer jobs: which of a scope's jobs it is for, and what it changes in each.
+// act describes a steering operation: which jobs in a scope it applies to, and what it changes.
 type act struct {
-	action string // as the audit calls it
-	want   string // over a row of scopeSQL, and of jobs again behind the lock
+	action string // the audit action
+	want   string // condition on a row of scopeSQL, rechecked on jobs under the lock
 	set    string
-	woken  bool // what it changed may be claimed now, or comes due at a time that its workers do not know
-	again  bool // jobs that come while it runs are wanted too
+	woken  bool // changed jobs may be claimable now, or have a due time that workers do not know
+	again  bool // also applies to jobs added during the operation
 }
 
-// Hold keeps live jobs from being started until they are released. Running jobs go on, and are held if they
-// come back to their queue; jobs that a worker has claimed but not started go back at no cost. A held
-// finalizer stays held when its children have settled. With [ScopeBranch] and [ScopeTree] jobs that are
-// added below later are held too. Locks: jobs by ascending id, in chunks. Errors: [*NotLiveError]; [*LockedError] for a job that somebody's open
-// transaction keeps locked for two seconds: those before it are held.
+// Hold keeps live jobs from starting until they are released. Running jobs continue, and are held if they return to
+// their queue. Claimed but unstarted jobs are returned without consuming an attempt. A held finalizer stays held after
+// its children have settled. With [ScopeBranch] and [ScopeTree], descendants added later are held too.
+//
+// Locks: jobs by ascending id, in chunks. Errors: [*NotLiveError]; [*LockedError] if another transaction keeps a job
+// locked for two seconds, in which case earlier chunks remain held.
 func (s *Store) Hold(ctx context.Context, id tree.ID, scope Scope, by By) (Steered, error) {
 	a := act{action: "hold", want: `NOT held`, set: `held = true`}
 	if scope != ScopeJob {
@@ -46,7 +47,7 @@ func (s *Store) Hold(ctx context.Context, id tree.ID, scope Scope, by By) (Steer
 	return s.steer(ctx, id, scope, by, a, nil)
 }
 
-// Release lifts holds. An open job has its time to be sealed again, a day of it at most. Locks and errors: as Hold.
+// Release lifts holds. An open job's time to be sealed restarts, for at most a day. Locks and errors: as Hold.
 func (s *Store) Release(ctx context.Context, id tree.ID, scope Scope, by By) (Steered, error) {
 	return s.steer(ctx, id, scope, by, act{
 		action: "release", want: `(held OR hold_below)`, woken: true, again: scope != ScopeJob,
@@ -54,9 +55,9 @@ func (s *Store) Release(ctx context.Context, id tree.ID, scope Scope, by By) (St
 	}, nil)
 }
 
-// RunNow makes scheduled jobs ready at once, those included that wait for a retry. A waiting finalizer with
-// a later due time will run as soon as its children have settled. Holds, pauses, groups and limits stay in
-// force. Locks and errors: as Hold.
+// RunNow makes scheduled jobs ready immediately, including those waiting for a retry. A waiting finalizer with a later
+// due time will run as soon as its children have settled. Holds, pauses, groups and limits still apply. Locks and
+// errors: as Hold.
 func (s *Store) RunNow(ctx context.Context, id tree.ID, scope Scope, by By) (Steered, error) {
 	return s.steer(ctx, id, scope, by, act{
 		action: "run_now", want: `(state = 'scheduled' OR state = 'waiting' AND run_at > now())`,
@@ -65,8 +66,8 @@ func (s *Store) RunNow(ctx context.Context, id tree.ID, scope Scope, by By) (Ste
 	}, nil)
 }
 
-// SetPriority gives jobs another priority, [tree.MinPriority] to [tree.MaxPriority]; what runs has it when it comes back.
-// Locks and errors: as Hold.
+// SetPriority changes the priority of jobs to a value from [tree.MinPriority] to [tree.MaxPriority]. For a running job
+// it takes effect if the job returns to its queue. Locks and errors: as Hold.
 func (s *Store) SetPriority(ctx context.Context, id tree.ID, scope Scope, priority int, by By) (Steered, error) {
 	if priority < tree.MinPriority || priority > tree.MaxPriority {
 		return Steered{}, fmt.Errorf("coppice: priority %d is outside %d to %d", priority, tree.MinPriority, tree.MaxPriority)
@@ -77,9 +78,10 @@ func (s *Store) SetPriority(ctx context.Context, id tree.ID, scope Scope, priori
 }
 
 const (
-	// timeToSeal is how long an open job was given to be sealed: by its insert, its newest attempt or a restore.
+	// timeToSeal is the time that an open job was given to be sealed, from its insert, latest attempt or restore.
 	timeToSeal = `greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute')`
-	// sealAnew is until when an open job may be sealed that is released now. What it was given since counts too, so it is bounded.
+	// sealAnew is the seal deadline of an open job that is released now. It is capped because timeToSeal includes
+	// earlier extensions.
 	sealAnew = `greatest(seal_by, now() + least(` + timeToSeal + `, interval '1 day'))`
 )
 
@@ -129,8 +131,8 @@ func (s *Store) steer(ctx context.Context, id tree.ID, scope Scope, by By, a act
 	return out, nil
 }
 
-// wanted lists the jobs of the scope that the act would change, ascending, and says how many jobs the scope
-// has. Without a lock: they are looked at again.
+// wanted lists the jobs in the scope that a would change, by ascending id, and counts all jobs in the scope. It takes
+// no locks; the jobs are rechecked later.
 func (s *Store) wanted(ctx context.Context, id, root tree.ID, scope Scope, a act, priority *int) (rows []int64, seen int, err error) {
 	args := []any{int64(id), int64(root)}
 	if priority != nil {
@@ -158,10 +160,9 @@ func (s *Store) wanted(ctx context.Context, id, root tree.ID, scope Scope, a act
 	return rows, seen, err
 }
 
-// steerRows changes one chunk: it locks the rows by ascending id, and looks at each again (jobs_pkey). The
-// first chunk that changes something carries the audit's row, with the queue of the job that was named: that
-// may be any of the tree, ended ones (dead_jobs_pkey, history_id) too. It returns the workers that run what
-// is now held.
+// steerRows changes one chunk, locking the rows by ascending id and rechecking each (jobs_pkey). The first chunk that
+// changes anything writes the audit row, with the queue of the named job, which may be any job in the tree, even an
+// ended one (dead_jobs_pkey, history_id). It returns the workers that are running jobs now on hold.
 func (s *Store) steerRows(ctx context.Context, id tree.ID, scope Scope, by By, a act, rows []int64, priority *int, noted bool, out *Steered) ([]tree.WorkerID, error) {
 	args := []any{rows, noted, priority, int64(id), int64(out.RootID), a.action, string(scope), by.Actor, orNull(by.Reason)}
 	var changed int

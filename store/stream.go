@@ -16,19 +16,19 @@ import (
 // Added is the result of [Store.AddChildren].
 type Added struct {
 	Made    int      // children that are new
-	Found   int      // children that were there already, by their keys
+	Found   int      // children that already existed, matched by key
 	Skipped int      // children that were left out because live jobs hold their dedup keys ([tree.Skip])
-	Woken   []string // the queues of what was made
-	// IDs are those of the children, in the order of the plan, also of those that were there. 0 for one that was left out.
+	Woken   []string // the queues of the new jobs
+	// IDs lists the ids of new and existing children, in plan order, with 0 for a skipped child.
 	IDs []tree.ID
 }
 
 // NotOpenError is returned when children cannot be added to a job, or it cannot be sealed.
 type NotOpenError struct {
 	ID      tree.ID
-	State   tree.State // "": there is no such job, or nothing is known of it any more
+	State   tree.State // "": there is no record of the job
 	Sealed  bool       // it is live, and sealed: no more children will come
-	Closing string     // it is live, and about to end so: "cancelled", or a [tree.Reason]
+	Closing string     // it is live but closing, with this outcome: "cancelled" or a [tree.Reason]
 }
 
 func (e *NotOpenError) Error() string {
@@ -49,14 +49,14 @@ func (e *NotOpenError) Error() string {
 	return fmt.Sprintf("coppice: job %d takes no children: it is %s", e.ID, e.State)
 }
 
-// AddChildren adds children to a job that was inserted with [tree.Open] and is not sealed, in one
-// transaction. Earlier children may be running, or have ended. A child with the key of an existing or
-// earlier child of the job is not made again, so a producer that gives its children keys can simply start
-// over after a crash or a lost connection, even if the job was sealed in between. Errors, after which
-// nothing was added: [*NotOpenError]; [*DeadChildError]; [*DuplicateError] for a dedup key that is held.
+// AddChildren adds children, in one transaction, to a job that was inserted with [tree.Open] and is not sealed. Earlier
+// children may be running or have ended. A child with the key of a current or former child is not created again, so a
+// producer that uses keys can start over after a crash or a lost connection, even if the job has since been sealed.
+// After these errors, nothing was added: [*NotOpenError], [*DeadChildError], and [*DuplicateError] for a held dedup
+// key.
 //
-// Locks: the parent, before its rows if keys must be compared, else after them, for a moment; its new rows,
-// which have higher ids; unique keys in ascending order.
+// Locks: the parent, before the insert if keys must be compared and otherwise briefly after it; the new rows, which
+// have higher ids; unique keys in ascending order.
 func (s *Store) AddChildren(ctx context.Context, parent tree.ID, plan *tree.Plan) (*Added, error) {
 	return s.addingChildren(ctx, poolTx{s}, parent, func() (out *Added, err error) {
 		err = s.atomically(ctx, func(tx pgx.Tx) (err error) {
@@ -67,10 +67,9 @@ func (s *Store) AddChildren(ctx context.Context, parent tree.ID, plan *tree.Plan
 	})
 }
 
-// AddChildrenTx is [Store.AddChildren] in the caller's transaction. After an error of AddChildren the
-// transaction can still be used. Until it ends, the parent's row is locked, and workers that settle one of
-// the parent's other children wait, with all their outcomes: commit soon, and add to several parents in the
-// order of their ids.
+// AddChildrenTx is [Store.AddChildren] in the caller's transaction, which remains usable after the errors listed there.
+// The parent stays locked until the transaction ends, which delays the whole batch of any worker that settles one of
+// its children. Commit promptly, and add to multiple parents in id order.
 func (s *Store) AddChildrenTx(ctx context.Context, tx Tx, parent tree.ID, plan *tree.Plan) (*Added, error) {
 	return s.addingChildren(ctx, tx, parent, func() (out *Added, err error) {
 		err = tx.guard(ctx, func(tx Tx) (err error) {
@@ -81,7 +80,8 @@ func (s *Store) AddChildrenTx(ctx context.Context, tx Tx, parent tree.ID, plan *
 	})
 }
 
-// addingChildren adds children, again if keys or the parent changed under it. What a refusal says is read on the querier.
+// addingChildren calls add, and retries if keys or the parent changed concurrently. It uses on to read the details of a
+// rejection.
 func (s *Store) addingChildren(ctx context.Context, on querier, parent tree.ID, add func() (*Added, error)) (*Added, error) {
 	for try := 1; ; try++ {
 		out, err := add()
@@ -97,7 +97,8 @@ func (s *Store) addingChildren(ctx context.Context, on querier, parent tree.ID, 
 	}
 }
 
-// errParentChanged says that the parent's branch was held or released while its children were on their way, or that the parent ran and is open again, in another round.
+// errParentChanged means that, during the insert, the parent's branch was held or released, or the parent ran and
+// became open again in another round.
 var errParentChanged = errors.New("the parent's hold or round changed; add the children again")
 
 // addChildren works in a transaction of its own, or in a savepoint of the caller's.
@@ -110,11 +111,11 @@ func (s *Store) addChildren(ctx context.Context, tx Tx, parent tree.ID, plan *tr
 	// By jobs_pkey.
 	refused := s.openParent(ctx, tx, `SELECT root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, '') FROM {s}.jobs WHERE id = $1::bigint`+lock, &on)
 	var not *NotOpenError
-	sealed := errors.As(refused, &not) && not.Sealed && not.Closing == "" // its children may all be there already, by their keys
+	sealed := errors.As(refused, &not) && not.Sealed && not.Closing == "" // all the children may already exist
 	if refused != nil && (lock == "" || !sealed) {
 		return nil, refused
 	}
-	var there map[int]tree.ID // by place in the plan
+	var there map[int]tree.ID // by plan index
 	if lock != "" {
 		look := func(tx Tx) (err error) {
 			there, err = s.childrenThere(ctx, tx, on, plan, true)
@@ -132,7 +133,7 @@ func (s *Store) addChildren(ctx context.Context, tx Tx, parent tree.ID, plan *tr
 	for place, id := range there {
 		all[place] = id
 	}
-	if refused != nil { // it is sealed; whoever adds again what it has, since an answer or a process was lost, adds nothing
+	if refused != nil { // sealed, but a producer may resend existing children after a lost response or a crash
 		if len(there) < plan.Roots {
 			return nil, refused
 		}
@@ -144,7 +145,7 @@ func (s *Store) addChildren(ctx context.Context, tx Tx, parent tree.ID, plan *tr
 		return nil, err
 	}
 	seen := on
-	// With more children, a share of dead ones may be tolerated that was not before.
+	// More children may bring the share of dead ones within the tolerated ratio.
 	err = s.openParent(ctx, tx, `
 		UPDATE {s}.jobs p SET pending = pending + $2::integer,
 			stalled_at = CASE WHEN (p.dead::float8 / greatest(`+childrenAll+` + $2::integer, 1))::real <= p.tolerate_ratio THEN NULL ELSE p.stalled_at END
@@ -162,7 +163,7 @@ func (s *Store) addChildren(ctx context.Context, tx Tx, parent tree.ID, plan *tr
 	return &Added{Made: rest.Roots, Found: len(there), Skipped: asked.Roots - rest.Roots, Woken: rest.Queues(), IDs: rootIDs(plan, all)}, nil
 }
 
-// rootIDs lists those of the ids of all specs of a plan that are of its roots.
+// rootIDs returns the ids of a plan's roots, given the ids of all its specs.
 func rootIDs(plan *tree.Plan, all []tree.ID) (ids []tree.ID) {
 	for i := range plan.Specs {
 		if plan.Specs[i].Parent < 0 {
@@ -172,11 +173,11 @@ func rootIDs(plan *tree.Plan, all []tree.ID) (ids []tree.ID) {
 	return ids
 }
 
-// errAside undoes what only looked.
+// errAside rolls back the savepoint of a read-only query.
 var errAside = errors.New("it only looked")
 
-// aside runs f, which only reads, under the fixed plan, in a savepoint of the caller's transaction that is undone: the caller's own statements are planned as
-// if nothing had been.
+// aside runs the read-only f under the fixed plan, in a savepoint that it then rolls back, so that the settings do not
+// affect the caller's statements.
 func aside(ctx context.Context, tx Tx, f func(Tx) error) error {
 	err := tx.guard(ctx, func(tx Tx) error {
 		if err := tx.query(ctx, fixedPlan, nil, drain); err != nil {
@@ -193,7 +194,7 @@ func aside(ctx context.Context, tx Tx, f func(Tx) error) error {
 	return err
 }
 
-// openParent reads what the children need to know of their parent, and refuses one that takes none.
+// openParent reads the parent's fields into on, and returns an error if the parent does not accept children.
 func (s *Store) openParent(ctx context.Context, tx Tx, text string, on *graft, more ...any) error {
 	p := NotOpenError{ID: tree.ID(on.parent)}
 	found := false
@@ -227,7 +228,8 @@ SELECT state, sealed, closing FROM (
 	(SELECT state, false, '' FROM {s}.history WHERE id = $1::bigint LIMIT 1)) AS found
 LIMIT 1`
 
-// notOpen says what keeps a job from taking children, or being sealed: a [*NotOpenError], unless the look fails.
+// notOpen returns a [*NotOpenError] that explains why a job cannot accept children or be sealed, or the error from
+// looking it up.
 func (s *Store) notOpen(ctx context.Context, on querier, id tree.ID) error {
 	e := &NotOpenError{ID: id}
 	err := on.query(ctx, s.sql(notOpenSQL), []any{int64(id)}, func(rows scanner) error {
@@ -253,8 +255,9 @@ func hasChildKeys(plan *tree.Plan) bool {
 	return false
 }
 
-// sealSQL seals an open job, by jobs_pkey (asked so, jobs_unsealed is no temptation), and makes it ready if it has nothing to wait for, or has it give up
-// if a larger share of its children died than it tolerates. A settle that holds the row is waited for, and what it made of the row is what counts.
+// sealSQL seals an open job, using jobs_pkey; the condition is written to avoid jobs_unsealed. The job becomes ready if
+// it has nothing to wait for, or fails if its share of dead children exceeds its tolerance. If a settle has the row
+// locked, the statement waits and uses the updated row.
 const sealSQL = `
 UPDATE {s}.jobs p SET sealed = true, seal_by = NULL,
 	closing = CASE WHEN ` + failsSealed + ` THEN 'fail_fast' END,
@@ -268,13 +271,13 @@ RETURNING CASE WHEN p.state = 'waiting' THEN '' ELSE p.queue END, CASE WHEN p.cl
 type Sealed struct {
 	Changed bool // it was open
 	GivesUp bool // more of its children had died than it tolerates
-	Swept        // what ended because of that
+	Swept        // the jobs that ended as a result
 }
 
-// Seal declares that an open job gets no more children. It becomes ready when those that it has are settled.
-// If that is now, Woken has its queue. If more of them have died than [tree.TolerateRatio] allows, and [tree.Fail] applies, the
-// job gives up, and what is below it is stopped as by [Store.Sweep]. Sealing a job that is sealed, or has completed, does
-// nothing: whoever lost the answer may repeat it. Errors: [*NotOpenError]. Locks: the job's row; then those of a sweep.
+// Seal declares that an open job gets no more children. It becomes ready once its children have settled; if they
+// already have, Woken contains its queue. If more have died than [tree.TolerateRatio] allows and the policy is
+// [tree.Fail], the job fails and its descendants are stopped, as by [Store.Sweep]. Sealing a sealed or completed job
+// does nothing, so the call is safe to repeat. Errors: [*NotOpenError]. Locks: the job's row, then those of a sweep.
 func (s *Store) Seal(ctx context.Context, parent tree.ID) (out Sealed, err error) {
 	var closing tree.ID
 	err = s.again(ctx, func() (err error) {
@@ -285,22 +288,22 @@ func (s *Store) Seal(ctx context.Context, parent tree.ID) (out Sealed, err error
 	return out, err
 }
 
-// SealTx is [Store.Seal] in the caller's transaction. After a [*NotOpenError] the transaction can still be
-// used. Until it ends the job's row is locked, and settles of its children wait for it. A job that gives up is left to a later
-// sweep, as a reaper's.
+// SealTx is [Store.Seal] in the caller's transaction, which remains usable after a [*NotOpenError]. The job stays
+// locked until the transaction ends, which blocks settles of its children. A job that fails is left to a later sweep,
+// such as a reaper's.
 func (s *Store) SealTx(ctx context.Context, tx Tx, parent tree.ID) (woken []string, err error) {
 	out, _, err := s.seal(ctx, tx, parent)
 	return out.Woken, err
 }
 
-// sweepSealed ends what is below a job that gave up when it was sealed, in the tree that closes; 0: none does.
+// sweepSealed sweeps the tree of a job that failed when it was sealed. closing is the tree, or 0 for none.
 func (s *Store) sweepSealed(ctx context.Context, out *Sealed, closing tree.ID) {
 	if closing != 0 {
-		out.Swept, _ = s.Sweep(ctx, closing) // what is left of it a reaper does
+		out.Swept, _ = s.Sweep(ctx, closing) // a reaper finishes whatever is left
 	}
 }
 
-// seal returns also the root of the tree that the job is in, if it gives up.
+// seal seals a job. If that makes the job fail, it also returns the root of its tree.
 func (s *Store) seal(ctx context.Context, on querier, parent tree.ID) (out Sealed, closing tree.ID, err error) {
 	err = on.query(ctx, s.sql(sealSQL), []any{int64(parent)}, func(rows scanner) error {
 		var queue string
@@ -328,8 +331,8 @@ func (s *Store) seal(ctx context.Context, on querier, parent tree.ID) (out Seale
 	return out, closing, nil
 }
 
-// KeepOpen gives the producer of an open job more time: at least d from now to seal it, which is more
-// than zero and at most [tree.MaxDuration]. Errors: [*NotOpenError]. Locks: the job's row, by jobs_pkey.
+// KeepOpen extends an open job's seal deadline to at least d from now. d must be positive and at most
+// [tree.MaxDuration]. Errors: [*NotOpenError]. Locks: the job's row, using jobs_pkey.
 func (s *Store) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) error {
 	if d <= 0 || d > tree.MaxDuration {
 		return fmt.Errorf("coppice: %v to be sealed is not more than 0 and at most %v", d, tree.MaxDuration)

@@ -23,13 +23,13 @@ type Swept struct {
 	Stopping     int // running jobs that were asked to stop
 	// Woken are the queues in which something became ready, ascending.
 	Woken []string
-	// Workers are those who run jobs that were asked to stop; they have been told, by a hint.
+	// Workers lists the workers whose jobs were asked to stop. They are notified on a best-effort basis.
 	Workers []tree.WorkerID
-	// Ended are the jobs that have ended and whose end somebody waits for ([Store.Await]).
+	// Ended lists the awaited jobs ([Store.Await]) that ended.
 	Ended []tree.ID
 }
 
-// Add adds what another sweep did.
+// Add merges the result of another sweep into s.
 func (s *Swept) Add(more Swept) {
 	s.Cancelled += more.Cancelled
 	s.DeadLettered += more.DeadLettered
@@ -39,21 +39,21 @@ func (s *Swept) Add(more Swept) {
 	s.Ended = append(s.Ended, more.Ended...)
 }
 
-// tally adds up what the transactions of a sweep did, and reports the sum after each.
+// tally accumulates the results of a sweep's transactions and reports the total after each.
 type tally struct {
 	Swept
 	progress func(Swept) // called after each commit; may be nil
-	// past are the rows that are left to a later sweep: true where others have locked the row, false where it is the parent that is locked, or the server
-	// refuses to close the row.
-	// nil: the sweep waits for locks.
+	// past holds the rows left for a later sweep: true if the row is locked, false if its parent is locked or the
+	// server rejected it. If past is nil, the sweep waits for locks instead.
 	past    map[int64]bool
-	refused []error // why, of each that the server refuses to close
+	refused []error // one error for each row that the server rejected
 }
 
-// background is the tally of a sweep that goes past what others have locked. A caller's transaction may stay open for hours, and all else that is to close would wait with it.
+// background returns the tally for a sweep that skips locked rows. A caller's transaction may stay open for hours, and
+// would otherwise block all other closings.
 func background() tally { return tally{past: map[int64]bool{}} }
 
-// ahead returns which of the rows the sweep has not gone past. It goes past those whose parent is locked, by parentOf; nil: as far as is known.
+// ahead returns the rows that the sweep has not skipped. Given parentOf, it also skips rows whose parent is locked.
 func (t *tally) ahead(rows []int64, parentOf map[int64]int64) (out []int64) {
 	for _, id := range rows {
 		if _, past := t.past[id]; past {
@@ -68,7 +68,7 @@ func (t *tally) ahead(rows []int64, parentOf map[int64]int64) (out []int64) {
 	return out
 }
 
-// Add adds what a transaction did that has committed.
+// Add adds the result of a committed transaction.
 func (t *tally) Add(more Swept) {
 	t.Swept.Add(more)
 	if t.progress != nil {
@@ -76,12 +76,11 @@ func (t *tally) Add(more Swept) {
 	}
 }
 
-// Sweep finishes the cancellations and failures that are under way in a tree (docs/internals.md, Closing),
-// as far as is possible now. Jobs below a closing finalizer end if they do not run, and are asked to stop if
-// they do; a closing finalizer without live children ends. It works in transactions of at most a few
-// thousand rows, may be interrupted at any time, and may run in several processes at once. What others keep
-// locked for seconds is left to a later Sweep, which is no error. What the server refuses to close is one, and holds up no other. On an error Swept has what
-// was done before.
+// Sweep advances the cancellations and failures in progress in a tree as far as it can (docs/internals.md, Closing).
+// Descendants of a closing finalizer end, or are asked to stop if they are running; a closing finalizer without live
+// children ends. It uses transactions of at most a few thousand rows, may be interrupted at any time, and may run in
+// several processes at once. Jobs that stay locked for seconds are left for a later Sweep without an error. Jobs that
+// the server rejects cause an error but do not block the others. After an error, the result reports the work done.
 func (s *Store) Sweep(ctx context.Context, root tree.ID) (Swept, error) {
 	total := background()
 	err := s.sweep(ctx, root, &total)
@@ -92,10 +91,10 @@ func (s *Store) Sweep(ctx context.Context, root tree.ID) (Swept, error) {
 	return total.Swept, nil
 }
 
-// SweepMany does the part of a [Store.Sweep] that can be done for many trees in one transaction: it ends
-// closing jobs without live children, from the leaves up. After an outage there may be a hundred thousand
-// small trees that need no more. It returns the trees that still need a Sweep. On an error Swept has what
-// was done before, and what needs a Sweep is among the trees that are returned.
+// SweepMany does the part of [Store.Sweep] that can be batched across trees: it ends closing jobs without live
+// children, from the leaves up. After an outage, a hundred thousand small trees may need nothing more. It returns the
+// trees that still need a Sweep. After an error, the result reports the work done, and the list may also include
+// finished trees.
 func (s *Store) SweepMany(ctx context.Context, roots []tree.ID) (Swept, []tree.ID, error) {
 	total := background()
 	var left []tree.ID
@@ -124,7 +123,7 @@ func (s *Store) SweepMany(ctx context.Context, roots []tree.ID) (Swept, []tree.I
 	return total.Swept, left, nil
 }
 
-// endMany goes up in all of the trees at once.
+// endMany ends closing jobs from the leaves up, in all the trees at once.
 func (s *Store) endMany(ctx context.Context, roots []int64, total *tally) error {
 	for {
 		was := total.Cancelled + total.DeadLettered
@@ -136,7 +135,7 @@ func (s *Store) endMany(ctx context.Context, roots []int64, total *tally) error 
 			return err
 		}
 		if total.Cancelled+total.DeadLettered == was {
-			return nil // others have ended them
+			return nil // another process ended them
 		}
 	}
 }
@@ -150,17 +149,16 @@ func (s *Store) sweep(ctx context.Context, root tree.ID, total *tally) error {
 		if err := s.sweepUp(ctx, root, total); err != nil {
 			return err
 		}
-		// What ended may have made a finalizer further up give up in its turn.
+		// Ending these jobs may have made an ancestor fail in turn.
 		if total.Cancelled+total.DeadLettered == was.Cancelled+was.DeadLettered {
 			return nil
 		}
 	}
 }
 
-// sweepDown visits every child of a closing finalizer once, the youngest first, and the children of those
-// that it marks: workers take the oldest first, and would stay ahead of it until most of a large tree had
-// run. None can be added meanwhile: a closing finalizer takes no more, and a job that was asked to stop
-// cannot fan out.
+// sweepDown visits every child of a closing finalizer once, then the children of those it marks. It goes newest first,
+// because workers claim oldest first and would otherwise stay ahead until most of a large tree had run. No children can
+// be added meanwhile: a closing finalizer accepts none, and a job that was asked to stop cannot fan out.
 func (s *Store) sweepDown(ctx context.Context, root tree.ID, total *tally) error {
 	parents, err := s.ids(ctx, closingParentsSQL, int64(root))
 	for before := int64(math.MaxInt64); err == nil && len(parents) > 0; {
@@ -199,7 +197,7 @@ func (s *Store) sweepUp(ctx context.Context, root tree.ID, total *tally) error {
 				return err
 			}
 			if endable = total.ahead(endable, nil); len(endable) == 0 {
-				break // or they ended, by others' hands
+				break // none can end, or another process ended them
 			}
 			if _, err := s.closeAll(ctx, endable, nil, total); err != nil {
 				return err
@@ -208,8 +206,8 @@ func (s *Store) sweepUp(ctx context.Context, root tree.ID, total *tally) error {
 	}
 }
 
-// openChildren lists children of closing finalizers that are not closing, in the order of the parents and by
-// descending id, below the ids in from; and the place of the parent that the last of them is of.
+// openChildren lists the parents' children that are not yet closing, in parent order and by descending id, below the
+// ids in from. It also returns the index of the last child's parent.
 func (s *Store) openChildren(ctx context.Context, root tree.ID, parents, from []int64) (children []int64, reached int, err error) {
 	err = s.pipe(ctx, step{sql: fixedPlan}, step{
 		sql: s.sql(openChildrenSQL), args: []any{int64(root), parents, from, int32(sweepChunk)},
@@ -230,9 +228,8 @@ const (
 	// closingParentsSQL reads by jobs_closing.
 	closingParentsSQL = `
 		SELECT id FROM {s}.jobs WHERE root_id = $1::bigint AND closing IS NOT NULL AND state = 'waiting' AND pending > 0 ORDER BY id`
-	// openChildrenSQL reads by jobs_tree, driven by the array: its order is that of the answer. The parent
-	// is given as a range, for else jobs_pkey had the order too, and all newer jobs were gone through for
-	// the last few children.
+	// openChildrenSQL uses jobs_tree and returns rows in array order. The parent is given as a range; otherwise
+	// jobs_pkey would also provide the order, and all newer jobs might be scanned for the last few children.
 	openChildrenSQL = `
 		SELECT u.n, c.id
 		FROM unnest($2::bigint[], $3::bigint[]) WITH ORDINALITY AS u(parent, below, n)
@@ -241,7 +238,7 @@ const (
 			WHERE c.root_id = $1::bigint AND c.parent_id >= u.parent AND c.parent_id <= u.parent AND c.id < u.below AND c.closing IS NULL
 			ORDER BY c.parent_id DESC, c.id DESC LIMIT $4::integer) c
 		LIMIT $4::integer`
-	// closingRowsSQL reads by jobs_closing, backwards. 0: from the end.
+	// closingRowsSQL scans jobs_closing backward from $2, or from the end if $2 is 0.
 	closingRowsSQL = `
 		SELECT id FROM {s}.jobs
 		WHERE root_id = $1::bigint AND closing IS NOT NULL AND state <> 'running'
@@ -254,7 +251,7 @@ const (
 			SELECT c.id FROM {s}.jobs c
 			WHERE c.root_id = u.root AND c.closing IS NOT NULL AND c.state <> 'running' AND c.pending = 0 OFFSET 0) j
 		LIMIT $2::integer`
-	// stillClosingSQL reads by jobs_closing, an entry a tree.
+	// stillClosingSQL reads one entry of jobs_closing per tree.
 	stillClosingSQL = `
 		SELECT u.root FROM unnest($1::bigint[]) AS u(root)
 		WHERE (SELECT true FROM {s}.jobs c WHERE c.root_id = u.root AND c.closing IS NOT NULL LIMIT 1)`
@@ -274,18 +271,18 @@ func (s *Store) ids(ctx context.Context, sql string, args ...any) (ids []int64, 
 	return ids, err
 }
 
-// closing says what becomes of some rows, and all that is below them, and who says so.
+// closing describes how some jobs and their descendants are to end, and who requested it.
 type closing struct {
 	as     string // 'cancelled', or a tree.Reason
-	action string // as the audit calls it
+	action string // the audit action
 	by     By     // without an actor: the engine itself
 	seeds  []int64
-	// childless: a seed that has live children by the time that it is locked is left as it is.
+	// childless skips any seed that has live children once it is locked.
 	childless bool
 }
 
-// closeAll is closeRows in as many transactions as the server wants; with start, all of the rows are seeds. A background sweep goes past what the server
-// refuses to close: that holds up no other.
+// closeAll is closeRows in batches as large as the server allows. With start, all rows are seeds. A background sweep
+// skips rows that the server rejects, so that they do not block others.
 func (s *Store) closeAll(ctx context.Context, rows []int64, start *closing, total *tally) (marked []int64, err error) {
 	err = inParts(&s.most.closing, rows, func(part []int64) error {
 		var what *closing
@@ -307,10 +304,10 @@ func (s *Store) closeAll(ctx context.Context, rows []int64, start *closing, tota
 	return marked, err
 }
 
-// closeRows ends what can end of some rows, and marks what cannot and whose parent closes; with start, the
-// seeds among the rows are closed first, and the other rows are what is below them. It returns the
-// finalizers that were marked. One transaction; locks: the rows and their live parents by ascending id, then
-// parents that are dead letters. A background sweep leaves out what others have locked.
+// closeRows ends the given rows that can end, and marks the others as closing if their parent is. With start, it first
+// closes the seeds among the rows; the other rows are their descendants. It returns the finalizers that it marked, and
+// uses one transaction. Locks: the rows and their live parents by ascending id, then dead parents. A background sweep
+// skips locked rows.
 func (s *Store) closeRows(ctx context.Context, rows []int64, start *closing, total *tally) (marked []int64, err error) {
 	rows = slices.Sorted(slices.Values(rows))
 	for tries := 0; ; {
@@ -397,7 +394,7 @@ const parentsOfSQL = `
 SELECT u.id, j.parent_id FROM unnest($1::bigint[]) AS u(id)
 CROSS JOIN LATERAL (SELECT parent_id FROM {s}.jobs j WHERE j.id = ANY (ARRAY[u.id]) AND coalesce(parent_id, 0) <> 0) j`
 
-// parentsOf tells the parents of those rows that have one.
+// parentsOf maps each job that has a parent to that parent.
 func (s *Store) parentsOf(ctx context.Context, ids []int64) (of map[int64]int64, err error) {
 	err = s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(parentsOfSQL), args: []any{ids}, rows: func(rows pgx.Rows) error {
 		of = map[int64]int64{}
@@ -408,11 +405,11 @@ func (s *Store) parentsOf(ctx context.Context, ids []int64) (of map[int64]int64,
 	return of, err
 }
 
-// startSQL closes the seeds among some rows and marks what is below them, by jobs_pkey (each of the rows is
-// read once, and found among them), down to what is closing already: the first who says so wins, there and
-// below. Whatever does not run and has no live children ends in the same transaction. The rows are locked
-// already; what was overdue may have been put off since. That is asked in a way that jobs_deadline and
-// jobs_unsealed do not serve: for each seed, all that is overdue would be gone through.
+// startSQL marks the seeds, and their descendants among the given rows, as closing. It reads each row once, using
+// jobs_pkey. It stops at jobs that are already closing, so the first request wins for a whole subtree. Jobs that are
+// not running and have no live children end in the same transaction. The rows are already locked. It rechecks
+// deadlines, which may have been extended, in a form that avoids jobs_deadline and jobs_unsealed, where each seed would
+// scan all overdue jobs.
 const startSQL = `WITH RECURSIVE below AS (
 	SELECT j.id, j.root_id
 	FROM unnest($6::bigint[]) AS u(id)
@@ -436,7 +433,7 @@ const startSQL = `WITH RECURSIVE below AS (
 )
 SELECT id, worker_id FROM started`
 
-// readEnded reads what endSQL answers: how many rows ended, and the queues in which parents became ready.
+// readEnded reads the result of endSQL: the numbers of ended jobs, the awaited ones, and the queues to wake.
 func (r settleReader) readEnded(rows pgx.Rows, into *Swept) error {
 	var became, queue *string
 	var n int

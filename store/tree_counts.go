@@ -10,11 +10,10 @@ import (
 // TreeCountCap is how many members of a tree [Store.TreeCounts] counts in each table before it gives up.
 const TreeCountCap = 100_000
 
-// TreeCounts says how many jobs of a tree, its root included, are in which state.
+// TreeCounts holds the number of a tree's jobs, including its root, in each state.
 type TreeCounts struct {
-	States map[tree.State]int64 // states that no job is in are not there
-	// More reports that a table has more of the tree than TreeCountCap, so that the counts are only
-	// what was seen.
+	States map[tree.State]int64 // states without jobs are omitted
+	// More is set if a table has more than TreeCountCap of the tree's jobs, so the counts are lower bounds.
 	More bool
 }
 
@@ -25,10 +24,10 @@ type treeCount struct {
 	Jobs  int64      `db:"jobs"`
 }
 
-// treeCountsSQL reads the root by its primary key and the members by jobs_tree, dead_jobs_tree and history_tree,
-// in their order, so that no other plan is cheaper, and never more than $2 of each. A member whose parent
-// is not the root has a parent with a higher id than the root's: one probe of each index says whether the
-// tree has a second level. In a tree of one level the root's counters say how its children ended. No locks.
+// treeCountsSQL reads the root by primary key, and at most $2 members each from jobs_tree, dead_jobs_tree and
+// history_tree, in index order so that no other plan is cheaper. Any parent other than the root has a higher id, so one
+// probe of each index detects a second level. In a one-level tree, ended children are counted from the root's counters.
+// It takes no locks.
 const treeCountsSQL = `WITH root AS (
 	SELECT state, completed, dead, cancelled, true AS counts FROM {s}.jobs WHERE id = $1
 	UNION ALL SELECT state, completed, dead, cancelled, true FROM {s}.dead_jobs WHERE id = $1
@@ -60,11 +59,10 @@ SELECT 'history', state, count(*) FROM (
 	ORDER BY parent_id, id LIMIT $2
 ) m GROUP BY state`
 
-// TreeCounts counts the jobs of a tree by state. In a tree of one level whose root is live or dead, children
-// that ended are counted from the root's counters: they are exact, at no cost, and include those whose
-// history is gone. In any other tree they are counted as the tables have them. At most TreeCountCap rows
-// of each table are read, which bounds the cost whatever the size of the tree. The error has
-// [ErrNotFound] in its chain when nothing is left of the tree.
+// TreeCounts counts a tree's jobs by state. In a one-level tree with a live or dead root, ended children are counted
+// from the root's counters, which are exact, cost nothing, and include children whose history is gone. Otherwise it
+// counts rows, at most TreeCountCap per table, which bounds the cost for any tree. The error wraps [ErrNotFound] if
+// nothing is left of the tree.
 func (s *Store) TreeCounts(ctx context.Context, root tree.ID) (TreeCounts, error) {
 	rows, err := readRows[treeCount](ctx, s, treeCountsSQL, int64(root), TreeCountCap+1)
 	if err == nil && len(rows) == 0 {

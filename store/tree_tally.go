@@ -7,17 +7,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Tally is how the jobs of a tree, its root included, have ended, counted row by row.
+// Tally holds the row counts of a tree's jobs, including its root, by outcome.
 type Tally struct {
-	Live       int64   `db:"live"`       // not ended, in whatever state
-	Completed  int64   `db:"completed"`  // in the history; without those of which none is kept
-	Cancelled  int64   `db:"cancelled"`  // in the history, likewise
+	Live       int64   `db:"live"`       // in any live state
+	Completed  int64   `db:"completed"`  // only those kept in the history
+	Cancelled  int64   `db:"cancelled"`  // only those kept in the history
 	Dead       int64   `db:"dead"`       // in the dead-letter queue
-	Finalizers int64   `db:"finalizers"` // of Completed, those that had children, or could have had
+	Finalizers int64   `db:"finalizers"` // completed finalizers, with or without children
 	FirstDead  tree.ID `db:"first_dead"` // the oldest dead letter; zero: none
 }
 
-// Jobs is how many there are in all.
+// Jobs returns the total number of jobs.
 func (t Tally) Jobs() int64 { return t.Live + t.Completed + t.Cancelled + t.Dead }
 
 // tallySQL reads the root by the tables' primary keys and history_id, and the members by jobs_tree, dead_jobs_tree
@@ -37,8 +37,8 @@ FROM (
 	UNION ALL SELECT 'history', id, state, round FROM {s}.history WHERE root_id = $1 AND parent_id IS NOT NULL
 ) m`
 
-// TreeTally counts every row of a tree, however many there are. It is meant for tests and reports; screens
-// have [Store.TreeCounts], which is bounded. For a tree that is unknown all counts are zero.
+// TreeTally counts every row of a tree, without a limit. It is meant for tests and reports; for interactive use, prefer
+// the bounded [Store.TreeCounts]. All counts are zero for an unknown tree.
 func (s *Store) TreeTally(ctx context.Context, root tree.ID) (Tally, error) {
 	t, err := readRows[Tally](ctx, s, tallySQL, int64(root))
 	if err != nil {

@@ -14,11 +14,11 @@ import (
 
 // TreeFilter selects trees. The zero value selects those whose root is live or dead.
 type TreeFilter struct {
-	StalledOnly bool    // only those that a dead child holds up somewhere; Finished has no meaning then
+	StalledOnly bool    // only trees stalled by a dead child; Finished is then ignored
 	Finished    bool    // also those whose root is in the history
 	Queue       string  // the root's; "": any
 	Kind        string  // the root's; "": any
-	After       tree.ID // the next of the page before; zero: from the newest
+	After       tree.ID // the id returned with the previous page; zero: from the newest
 	Limit       int     // 1 to MaxPage; zero: DefaultPage
 }
 
@@ -32,14 +32,14 @@ type TreeRow struct {
 	Held      bool          `db:"held"`
 	Round     int           `db:"round"`
 	Sealed    bool          `db:"sealed"`  // no more children will come
-	Closing   string        `db:"closing"` // what becomes of it when its last child settles; "": it is not closing
+	Closing   string        `db:"closing"` // its outcome once its last child settles; "": not closing
 	CreatedAt time.Time     `db:"created_at"`
 	Age       time.Duration `db:"age"`      // since CreatedAt
 	EndedAt   *time.Time    `db:"ended_at"` // when the root died or finished; nil: it is live
 	Reason    tree.Reason   `db:"reason"`   // why the root is dead
 	Counters                // of the root's own children
 
-	StalledAt  *time.Time    `db:"stalled_at"` // since when a dead child holds up the root or a finalizer below it
+	StalledAt  *time.Time    `db:"stalled_at"` // when a dead child began to block the root or a descendant
 	StalledFor time.Duration `db:"stalled_for"`
 	// StalledBy is the oldest dead child of that finalizer, and StalledReason why it is dead; zero: nothing is stalled.
 	StalledBy     tree.ID     `db:"stalled_by"`
@@ -50,17 +50,17 @@ type TreeRow struct {
 const treeColumns = `r.id, r.kind, r.queue, r.state, r.held, r.round, r.sealed, coalesce(r.closing, '') AS closing,
 	r.created_at, r.pending, r.completed, r.dead, r.cancelled, r.removed`
 
-// stalled says of a live row that it is held up now: stalled_at stays when what held it up is gone. One that
-// is being closed waits for nobody's decision.
+// stalled is true if a live job is stalled now. stalled_at alone is not enough, since it can outlast its cause. A
+// closing job does not count, because it needs no operator's decision.
 const stalled = `state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL`
 
-// Trees lists trees, the newest first, and returns the After of the next page; zero when there is none. Jobs
-// that never had children are not trees. Dead children whose root has left the dead-letter queue are listed
-// there only. Errors: [ErrBadFilter].
+// Trees lists trees, newest first, and returns the After of the next page, or zero if there is none. Jobs that never
+// had children are not trees. Dead children whose root has left the dead-letter queue appear only in dead-letter lists.
+// Errors: [ErrBadFilter].
 //
-// Each table gives at most a page, in the order of its index: jobs_roots, dead_jobs_roots, and history_roots
-// of every partition; a stalled tree is found by jobs_stalled, its root by jobs_pkey, and what stalls it by
-// dead_jobs_tree. If few trees match a queue or kind, the search reads past the others. No locks.
+// It reads at most one page of results per table, in index order: jobs_roots, dead_jobs_roots, and every partition's
+// history_roots. It finds a stalled tree using jobs_stalled, its root using jobs_pkey, and the cause using
+// dead_jobs_tree. A selective queue or kind makes it scan past other trees. It takes no locks.
 func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, error) {
 	limit := pageSize(f.Limit)
 	err := errors.Join(checkWord("queue", f.Queue), checkWord("kind", f.Kind))

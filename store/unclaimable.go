@@ -15,19 +15,20 @@ import (
 )
 
 const (
-	// unclaimableLook is how many jobs of each kind of line are tried: as many as a claim may reach.
+	// unclaimableLook is how many plain, keyed and due jobs are tried, each: as many as a claim may reach.
 	unclaimableLook = 2_000
-	// unclaimableMost bounds those that are found. Where there are more it is no matter of single jobs.
+	// unclaimableMost bounds the jobs reported. With more, the problem is not specific to individual jobs.
 	unclaimableMost = 100
 )
 
-// inLineSQL lists what a claim may touch, by the indexes that claims go by: plain jobs that are ready, those with keys, and what has come due. No locks.
+// inLineSQL lists the jobs that a claim may touch, using the same indexes: ready plain jobs, keyed jobs and due
+// scheduled jobs. It takes no locks.
 const inLineSQL = `(SELECT j.id FROM {s}.jobs j WHERE j.state = 'ready' AND ` + mayStart + ` ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer)
 UNION ALL (SELECT j.id FROM {s}.jobs j WHERE ` + keyedReady + ` ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer)
 UNION ALL (SELECT d.id FROM {s}.jobs d WHERE d.queue = $1::text AND d.state = 'scheduled' AND NOT d.held AND d.run_at <= now() ORDER BY d.run_at, d.id LIMIT $4::integer)`
 
-// tryClaimSQL does to some jobs what a claim does, to be undone: it takes them, or parks those behind others of their group. By jobs_pkey and jobs_group; it
-// skips what others have locked.
+// tryClaimSQL simulates a claim, to be rolled back: it claims the given jobs, or parks those blocked by their group. It
+// uses jobs_pkey and jobs_group, and skips locked rows.
 var tryClaimSQL = `WITH line AS MATERIALIZED (
 	SELECT j.id, ` + itsTurn + ` AS its FROM {s}.jobs j WHERE j.id = ANY ($1::bigint[]) AND j.state IN ('ready', 'scheduled') FOR UPDATE OF j SKIP LOCKED
 ), parked AS (
@@ -38,8 +39,9 @@ FROM line l
 WHERE j.id = ANY (ARRAY[l.id]) AND l.its
 RETURNING ` + claimedColumns
 
-// Unclaimable looks for the jobs for which the server refuses a claim ([IsRefused]), as where a trigger objects or a row is damaged, or cuts it off: one of them
-// keeps all of its queue from being claimed, until [ClaimRequest.Except] names it. It tries them, by halves, and takes everything back.
+// Unclaimable finds jobs whose claim times out or is rejected ([IsRefused]), for example by a trigger or because the
+// row is damaged. One such job blocks its whole queue until it is listed in [ClaimRequest.Except]. Unclaimable bisects
+// with trial claims and rolls them all back.
 func (s *Store) Unclaimable(ctx context.Context, r ClaimRequest) ([]tree.ID, error) {
 	line, err := readRowsBy(ctx, s, pgx.RowTo[tree.ID], inLineSQL, r.Queue, r.WorkKinds, r.FinalizeKinds, int32(unclaimableLook))
 	if err != nil {
@@ -71,14 +73,15 @@ func (s *Store) Unclaimable(ctx context.Context, r ClaimRequest) ([]tree.ID, err
 }
 
 var (
-	// errUndo ends a transaction that was only to try something.
+	// errUndo rolls back a trial transaction.
 	errUndo   = errors.New("undo")
 	errEnough = errors.New("enough")
 )
 
 var notHeld = regexp.MustCompile(`NOT (\w)\.held`)
 
-// but has a statement of a claim pass by the jobs that planOfClaim names. Where there are none its text, and so its plan, is what it always was.
+// but rewrites a claim statement to skip the jobs given to planOfClaim. If there are none, the text and therefore the
+// plan are unchanged.
 func but(text string, except []tree.ID) string {
 	if len(except) == 0 {
 		return text
@@ -86,7 +89,7 @@ func but(text string, except []tree.ID) string {
 	return notHeld.ReplaceAllString(text, `NOT $1.held AND $1.id <> ALL (current_setting('coppice.except')::bigint[])`)
 }
 
-// planOfClaim begins the transaction of a claim that is to pass by some jobs.
+// planOfClaim returns the first step of a claim, which applies claimPlan and sets the jobs to skip.
 func planOfClaim(except []tree.ID) step {
 	if len(except) == 0 {
 		return step{sql: claimPlan}

@@ -18,10 +18,10 @@ type Unserved struct {
 	Jobs      int64  `db:"jobs"`
 }
 
-// hasHandler says of a row of workers that it has the handler that jobs d need.
+// hasHandler is true if a worker has the handler that jobs d need.
 const hasHandler = `d.kind = ANY (CASE WHEN d.finalizes THEN finalizes ELSE kinds END)`
 
-// unservedSQL reads jobs once, in sequence, and workers, a row a process, for each kind that is due. No locks.
+// unservedSQL scans jobs once, and workers (one row per process) for each kind that is due. It takes no locks.
 var unservedSQL = `SELECT d.*, w.served FROM (
 	SELECT queue, kind, round > 0 AS finalizes, count(*) AS jobs FROM {s}.jobs
 	WHERE (state = 'ready' OR state = 'scheduled' AND run_at <= now()) AND NOT held GROUP BY 1, 2, 3
@@ -45,7 +45,7 @@ func (s *Store) Unserved(ctx context.Context) ([]Unserved, error) {
 	return out, nil
 }
 
-// Unhandled is a kind of which jobs are ready, and no live worker of their queue has the handler.
+// Unhandled is a kind with ready jobs for which no live worker of their queue has a handler.
 type Unhandled struct {
 	Queue     string  `db:"queue"`
 	Kind      string  `db:"kind"`
@@ -53,10 +53,11 @@ type Unhandled struct {
 	First     tree.ID `db:"first"`     // one of them
 }
 
-// unhandledLook is how many jobs of each line are looked at. What nobody takes comes to its front.
+// unhandledLook is how many plain and keyed jobs are examined per queue. Unclaimed jobs collect at the front.
 const unhandledLook = 100
 
-// unhandledSQL reads the fronts of each queue's two lines, by jobs_ready and jobs_keyed, and workers, a row a process, for each kind there. No locks.
+// unhandledSQL reads the front of each queue in jobs_ready and jobs_keyed, and scans workers (one row per process) for
+// each kind found. It takes no locks.
 var unhandledSQL = `SELECT d.queue, d.kind, d.finalizes, min(d.id) AS first FROM unnest($1::text[]) AS q(name) CROSS JOIN LATERAL (
 	(SELECT j.queue, j.kind, j.round > 0 AS finalizes, j.id FROM {s}.jobs j
 	WHERE j.queue = q.name AND j.state = 'ready' AND NOT j.held AND j.group_key IS NULL AND j.limit_key IS NULL
@@ -69,8 +70,8 @@ var unhandledSQL = `SELECT d.queue, d.kind, d.finalizes, min(d.id) AS first FROM
 HAVING NOT EXISTS (SELECT FROM {s}.workers WHERE expires_at > now() AND NOT stopping AND d.queue = ANY (queues) AND ` + hasHandler + `)
 ORDER BY 1, 2, 3`
 
-// Unhandled lists kinds that no live worker of these queues has the handler for, as far as the first jobs of each show. It costs next to nothing, so
-// workers ask with their beats; [Store.Unserved] looks at everything.
+// Unhandled lists the kinds at the front of these queues for which no live worker has a handler. It is cheap enough for
+// workers to call with their heartbeats; [Store.Unserved] examines all jobs.
 func (s *Store) Unhandled(ctx context.Context, queues []string) ([]Unhandled, error) {
 	out, err := readRows[Unhandled](ctx, s, unhandledSQL, queues, int32(unhandledLook))
 	if err != nil {

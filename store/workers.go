@@ -18,17 +18,18 @@ type WorkerInfo struct {
 	Host      string
 	PID       int
 	Queues    []string
-	Kinds     []string      // whose Work handler it has
-	Finalizes []string      // whose Finalize handler it has
-	Lease     time.Duration // how long it may stay silent
+	Kinds     []string      // kinds with a Work handler
+	Finalizes []string      // kinds with a Finalize handler
+	Lease     time.Duration // how long it may go without a heartbeat
 }
 
-// bornAt is when a row of workers was made, in microseconds since 1970: a number, for text would go by the session's datestyle.
+// bornAt is a worker row's creation time in microseconds since 1970. As text, it would depend on the session's
+// DateStyle.
 const bornAt = `(extract(epoch FROM started_at) * 1000000)::bigint`
 
-// Register creates the row of a worker process, with its lease, and returns its id and, for [Store.Beat], when it was
-// born. An id names one run of one process. Where the schema was made anew, or restored, ids of processes that live are
-// given again: the births tell them apart. Queues that have no row get one.
+// Register creates a worker's row and lease, and any missing rows for its queues. It returns the worker's id, which
+// identifies one run of one process, and its creation time, for [Store.Beat]. If the schema is recreated or restored, a
+// live worker's id may be reused; the creation time tells the two apart.
 func (s *Store) Register(ctx context.Context, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
 	err = s.atomically(ctx, func(tx pgx.Tx) error {
 		if err := s.makeQueues(ctx, tx, w.Queues); err != nil {
@@ -47,10 +48,10 @@ func (s *Store) Register(ctx context.Context, w WorkerInfo) (id tree.WorkerID, b
 	return id, born, nil
 }
 
-// Beat renews the lease of a worker, named as by [Store.Register], and reports its circuits that are not closed. It
-// returns false when the worker's row is gone, or another's: its jobs have been taken back. One UPDATE by workers_pkey,
-// which locks that row alone. If the pool has no free connection for a ninth of the lease, Beat opens one of its own, since a
-// worker whose handlers keep the pool busy must not lose its lease for that.
+// Beat renews the lease of the worker with the id and born from [Store.Register], and records its open and half-open
+// circuits. It returns false if the row is gone or belongs to another worker, which means that its claims are lost. It
+// is one UPDATE, using workers_pkey, and locks only that row. If the pool has no free connection for a ninth of the
+// lease, Beat opens its own, so that handlers that occupy the pool cannot cost the worker its lease.
 func (s *Store) Beat(ctx context.Context, id tree.WorkerID, born int64, lease time.Duration, stopping bool, circuits ...CircuitReport) (bool, error) {
 	var tag pgconn.CommandTag
 	beat := func() error {
@@ -97,8 +98,8 @@ func (s *Store) withPromptConn(ctx context.Context, within time.Duration, f func
 	return f(conn.Conn())
 }
 
-// Unregister removes a worker that holds no jobs (jobs_running). One that does is left for its lease to run out:
-// a job must never name a worker that is not there.
+// Unregister removes a worker that holds no jobs (jobs_running). Otherwise it leaves the row until the lease expires,
+// because a job must never refer to a missing worker.
 func (s *Store) Unregister(ctx context.Context, id tree.WorkerID) error {
 	err := s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(`
 		DELETE FROM {s}.workers WHERE id = $1::bigint
@@ -109,8 +110,9 @@ func (s *Store) Unregister(ctx context.Context, id tree.WorkerID) error {
 	return nil
 }
 
-// CountUnrescued counts workers whose lease has been over for five minutes or more, if no reaper has begun a rescue for as long: one removes
-// them within seconds, but for those with jobs that it had to leave. Reads the few rows of workers and of passes; no locks.
+// CountUnrescued counts workers whose lease expired over five minutes ago, or returns 0 if a rescue pass has begun in
+// that time. A reaper removes such workers within seconds, unless it had to skip some of their jobs. It scans the small
+// tables workers and passes, without locks.
 func (s *Store) CountUnrescued(ctx context.Context) (n int, err error) {
 	err = s.pool.QueryRow(ctx, s.sql(`SELECT count(*) FROM {s}.workers WHERE `+leaseEnd+` < now() - interval '5 minutes'
 		AND NOT EXISTS (SELECT FROM {s}.passes WHERE name = 'rescue' AND started_at > now() - interval '5 minutes')`)).Scan(&n)
@@ -120,7 +122,8 @@ func (s *Store) CountUnrescued(ctx context.Context) (n int, err error) {
 	return n, nil
 }
 
-// ShortestLease returns the length of the shortest lease that any worker has; 0 if there is none. Reads the few rows of workers; no locks.
+// ShortestLease returns the length of the shortest lease that any worker has; 0 if there is none. Reads the few rows of
+// workers; no locks.
 func (s *Store) ShortestLease(ctx context.Context) (lease time.Duration, err error) {
 	err = s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(extract(epoch FROM min(expires_at - beat_at)) * 1000000000, 0)::bigint
 		FROM {s}.workers WHERE isfinite(expires_at) AND expires_at > beat_at`)).Scan(&lease)
@@ -139,7 +142,8 @@ type Holding struct {
 	Closing  bool // it cannot go back to its queue: it was asked to stop, or a once-only step is in flight
 }
 
-// ClaimsOf lists what the database says a worker holds, ascending. By jobs_running; locks nothing.
+// ClaimsOf lists a worker's claims as recorded in the database, by ascending id. It uses jobs_running and takes no
+// locks.
 func (s *Store) ClaimsOf(ctx context.Context, id tree.WorkerID) ([]Holding, error) {
 	claims, err := readRowsBy(ctx, s, func(row pgx.CollectableRow) (h Holding, err error) {
 		return h, row.Scan(&h.ID, &h.Seq, &h.ParentID, &h.Queue, &h.Keys.Group, &h.Keys.Limit, &h.Closing)

@@ -8,14 +8,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Lease says how a worker process stands with its lease.
+// Lease is the state of a worker's lease.
 type Lease string
 
 // The states of a lease.
 const (
-	LeaseHeld     Lease = "held"     // it beats in time
-	LeaseStopping Lease = "stopping" // it beats, and takes no more jobs
-	LeaseOver     Lease = "over"     // it was silent for too long: what it ran will be taken back
+	LeaseHeld     Lease = "held"     // heartbeats are on time
+	LeaseStopping Lease = "stopping" // still sending heartbeats, but claiming no more jobs
+	LeaseOver     Lease = "over"     // expired; the worker's jobs will be rescued
 )
 
 // WorkerRow is one worker process.
@@ -25,18 +25,19 @@ type WorkerRow struct {
 	Host      string        `db:"host"`
 	PID       int           `db:"pid"`
 	Queues    []string      `db:"queues"`
-	Kinds     []string      `db:"kinds"`     // whose Work handler it has
-	Finalizes []string      `db:"finalizes"` // whose Finalize handler it has
+	Kinds     []string      `db:"kinds"`     // kinds with a Work handler
+	Finalizes []string      `db:"finalizes"` // kinds with a Finalize handler
 	Lease     Lease         `db:"lease"`
 	StartedAt time.Time     `db:"started_at"`
 	BeatAt    time.Time     `db:"beat_at"`
 	SilentFor time.Duration `db:"silent_for"` // since BeatAt
-	ExpiresIn time.Duration `db:"expires_in"` // until the lease is over; negative: since it was
-	Running   int64         `db:"running"`    // jobs that name it
+	ExpiresIn time.Duration `db:"expires_in"` // time until the lease expires; negative once it has
+	Running   int64         `db:"running"`    // jobs that it has claimed
 }
 
-// workersSQL reads the few rows of workers whole, and jobs_running once: as many entries as jobs run. A lease that somebody ended ([Store.TakeOver]) ended for
-// ever ago, and servers before 17 know no span as long. No locks.
+// workersSQL scans the small workers table and, once, jobs_running, which has an entry per running job. It clamps
+// expires_at, which [Store.TakeOver] sets to -infinity, because servers before 17 have no infinite intervals. It takes
+// no locks.
 var workersSQL = `SELECT id, name, host, pid, queues, kinds, finalizes,
 	CASE WHEN expires_at <= now() THEN 'over' WHEN stopping THEN 'stopping' ELSE 'held' END AS lease,
 	started_at, beat_at, ` + nanos("now() - beat_at") + ` AS silent_for,
@@ -46,8 +47,8 @@ LEFT JOIN (SELECT worker_id, count(*) AS running FROM {s}.jobs WHERE state = 'ru
 	ON j.worker_id = w.id
 WHERE id > $1::bigint ORDER BY id LIMIT $2::integer`
 
-// Workers lists worker processes that have a row, the oldest first, with an id above after (zero: from the start): those that stopped as they
-// should have none. limit is 1 to MaxPage; zero: DefaultPage.
+// Workers lists registered workers with ids above after, oldest first; zero starts at the beginning. Workers that
+// stopped cleanly are not listed. limit is 1 to MaxPage, or zero for DefaultPage.
 func (s *Store) Workers(ctx context.Context, after tree.WorkerID, limit int) ([]WorkerRow, error) {
 	out, err := readRows[WorkerRow](ctx, s, workersSQL, int64(after), int32(pageSize(limit)))
 	if err != nil {
