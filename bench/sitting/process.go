@@ -52,6 +52,9 @@ func family(pid int) map[int]stat {
 			}
 		}
 	}
+	if readStat(strconv.Itoa(pid)).waited != root.waited { // a child ended meanwhile, and may be counted nowhere
+		return family(pid)
+	}
 	return members
 }
 
