@@ -217,9 +217,9 @@ const (
 		SELECT id FROM {s}.jobs WHERE seal_by <= now() AND NOT sealed AND closing IS NULL AND NOT held ORDER BY seal_by LIMIT $1::integer`
 )
 
-// ClosingTrees lists trees in which [Store.Sweep] may have work, because a closing job is not running. It examines up
-// to limit closing trees with ids above after, in ascending order. It skips from tree to tree in jobs_closing and takes
-// no locks.
+// ClosingTrees lists trees in which [Store.Sweep] may have work, because a closing job is not running. It returns up
+// to limit trees with ids above after, in ascending order; fewer means that there are no more. It skips from tree to
+// tree in jobs_closing and takes no locks.
 func (s *Store) ClosingTrees(ctx context.Context, after tree.ID, limit int) ([]tree.ID, error) {
 	roots, err := s.ids(ctx, closingTreesSQL, int64(after), int32(limit))
 	if err != nil {
@@ -234,13 +234,14 @@ func (s *Store) ClosingTrees(ctx context.Context, after tree.ID, limit int) ([]t
 
 const closingTreesSQL = `
 WITH RECURSIVE closing AS (
-	(SELECT root_id, 1 AS n FROM {s}.jobs WHERE closing IS NOT NULL AND root_id > $1::bigint ORDER BY root_id LIMIT 1)
+	(SELECT root_id FROM {s}.jobs WHERE closing IS NOT NULL AND root_id > $1::bigint ORDER BY root_id LIMIT 1)
 	UNION ALL
-	SELECT (SELECT j.root_id FROM {s}.jobs j WHERE j.closing IS NOT NULL AND j.root_id > c.root_id ORDER BY j.root_id LIMIT 1), n + 1
-	FROM closing c WHERE c.root_id IS NOT NULL AND n < $2::integer
+	SELECT (SELECT j.root_id FROM {s}.jobs j WHERE j.closing IS NOT NULL AND j.root_id > c.root_id ORDER BY j.root_id LIMIT 1)
+	FROM closing c WHERE c.root_id IS NOT NULL
 )
 SELECT c.root_id FROM closing c
-WHERE (SELECT true FROM {s}.jobs j WHERE j.root_id = c.root_id AND j.closing IS NOT NULL AND j.state <> 'running' LIMIT 1)`
+WHERE (SELECT true FROM {s}.jobs j WHERE j.root_id = c.root_id AND j.closing IS NOT NULL AND j.state <> 'running' LIMIT 1)
+LIMIT $2::integer`
 
 // liveRow holds what an operation on a job needs to know first.
 type liveRow struct {

@@ -403,3 +403,14 @@ func TestAJobThatGetsChildrenWhileItsCancellationWaitsKeepsThem(t *testing.T) {
 	require.Equal(t, 2, k.number(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1 AND closing IS NULL`, int64(parent)))
 	require.Equal(t, 1, k.number(`SELECT count(*) FROM coppice.jobs WHERE id = $1 AND closing IS NULL`, int64(parent)))
 }
+
+func TestTreesThatWaitForAHandlerToStopHideNoOtherClosingTree(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	ids := k.insert(tree.New(task{}), tree.New(task{}), parentOf(1, "a"), parentOf(1, "b"), parentOf(1, "c"))
+	require.Len(t, k.claim(k.worker(), tree.DefaultQueue, 2), 2)
+	k.exec(`UPDATE coppice.jobs SET closing = 'cancelled', closing_by = 'me' WHERE parent_id IS NULL`)
+	roots, err := k.ClosingTrees(t.Context(), 0, 2)
+	require.NoError(t, err)
+	require.Equal(t, []tree.ID{ids[2], ids[4]}, roots)
+}
