@@ -115,7 +115,7 @@ func (s *Store) try(ctx context.Context, tx pgx.Tx, b *bulkRow, t *attempt, afte
 			}
 			return s.restoreEntries(ctx, tx, b, t, after)
 		})
-		if !errors.Is(err, errMoved) || try >= restoreTries {
+		if !moved(err, try) {
 			return err
 		}
 		// A tree may have become part of another, and an entry that was restored and died again no longer qualifies.

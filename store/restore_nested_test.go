@@ -210,3 +210,18 @@ func TestAParentThatIsOftenGivenUpIsOpenForAsLongAsAtFirst(t *testing.T) {
 		}
 	}
 }
+
+// Counters may disagree for a moment if a job dies between the survey and the locks.
+func TestABulkTriesATreeAgainWhoseCountersDidNotFitOnce(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	ids := k.deadTree(k.worker(), 2)
+	k.exec(`UPDATE coppice.dead_jobs SET dead = 3 WHERE id = $1`, int64(ids[0]))
+	s := k.onCue(cue{"d.bulk_id IS DISTINCT FROM $3::bigint", func() { // the entries are read again
+		k.exec(`UPDATE coppice.dead_jobs SET dead = 2 WHERE id = $1`, int64(ids[0]))
+	}})
+	got, err := s.StepBulk(t.Context(), k.bulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids}).ID)
+	require.NoError(t, err)
+	require.Zero(t, got.Failed)
+	require.EqualValues(t, 3, got.Jobs)
+}
