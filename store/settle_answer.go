@@ -14,7 +14,7 @@ import (
 type Settled struct {
 	// Lost lists the attempts with a stale fence. Nothing was written for them.
 	Lost []Fence
-	// Woken lists, once each, the queues in which a job became ready or got a due time that workers do not know yet.
+	// Woken lists, once each, the queues in which a job became ready or a finalizer became scheduled.
 	Woken []string
 	// Ready holds the positions of finalizers that became ready, by queue.
 	Ready map[string][]Position

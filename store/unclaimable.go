@@ -51,7 +51,7 @@ func (s *Store) Unclaimable(ctx context.Context, r ClaimRequest) ([]tree.ID, err
 	var found []tree.ID
 	err = inParts(&s.most.trial, line, func(ids []tree.ID) error {
 		err := s.atomically(ctx, func(tx pgx.Tx) error {
-			if _, err := tx.Exec(ctx, s.sql(tryClaimSQL), ids, int64(r.WorkerID)); err != nil {
+			if _, err := tx.Exec(ctx, s.sql(tryClaimSQL), column(ids, func(id tree.ID) int64 { return int64(id) }), int64(r.WorkerID)); err != nil {
 				return err
 			}
 			return errUndo

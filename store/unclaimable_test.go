@@ -3,6 +3,8 @@ package store_test
 import (
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/store"
@@ -20,7 +22,14 @@ func TestAJobThatWaitsForItsGroupIsNotUnclaimable(t *testing.T) {
 		CREATE TRIGGER object BEFORE UPDATE ON coppice.jobs FOR EACH ROW WHEN ('bad' = ANY (new.tags)) EXECUTE FUNCTION object()`)
 	ids := k.insert(tree.New(task{}, tree.Group("g")), tree.New(task{}, tree.Group("h")), tree.New(task{}, tree.Group("h")),
 		tree.New(task{}, tree.Group("g"), tree.Tags("bad")), tree.New(task{}, tree.Tags("bad")))
-	found, err := k.Unclaimable(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, WorkKinds: []string{"task"}})
+	config := k.db.Pool.Config()
+	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // parameters are encoded by their Go types alone
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	require.NoError(t, err)
+	defer pool.Close()
+	s, err := store.New(pool, k.db.Schema)
+	require.NoError(t, err)
+	found, err := s.Unclaimable(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, WorkKinds: []string{"task"}})
 	require.NoError(t, err)
 	require.ElementsMatch(t, ids[3:], found)
 }
