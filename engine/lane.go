@@ -134,6 +134,7 @@ func (l *lane) runOne(claim *store.Claim) {
 		}
 	}()
 	if l.worker.releasing.Load() || l.paused.Load() {
+		worked = false
 		l.release(claim)
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func TestNoMoreIsClaimedAheadThanFitsIntoMemory(t *testing.T) {
@@ -69,5 +70,17 @@ func TestFullLanesAskLittle(t *testing.T) {
 		c := claimer{lane: w.lanes["0"]}
 		c.wake()
 		require.Equal(t, often, c.passIn(0))
+	}
+}
+
+func TestJobsThatNeverStartDoNotCountAsShortOnes(t *testing.T) {
+	t.Parallel()
+	w := &Worker{held: newClaims(), handlers: t.Context(), work: map[string]*handler{"": {}}}
+	w.settler = newSettler(nil, nil, nil, slog.New(slog.DiscardHandler))
+	l := newLane(w, "default", 1)
+	for _, paused := range []bool{true, false} { // released, then lost
+		l.paused.Store(paused)
+		l.runOne(&store.Claim{Backoff: &tree.Backoff{}})
+		require.Zero(t, l.meanRun.Load(), "paused: %v", paused)
 	}
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// run runs one claimed job and hands its outcome to the settler. It returns false if the job was postponed before it
-// ran, by its circuit or because the database did not let it start.
+// run runs one claimed job and hands its outcome to the settler. It returns false if the handler was not called.
 func (w *Worker) run(claim *store.Claim) (worked bool) {
 	h := w.work[claim.Kind]
 	if claim.Round > 0 {
@@ -27,7 +26,7 @@ func (w *Worker) run(claim *store.Claim) (worked bool) {
 	ctx = context.WithValue(ctx, jobKey{}, a.info)
 	if do := w.held.start(ctx, claim.Fence, cancel); do != goRun {
 		w.decline(claim, do)
-		return true
+		return false
 	}
 	defer func() { // also when the handler calls runtime.Goexit
 		cancel(nil)

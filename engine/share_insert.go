@@ -61,7 +61,14 @@ func canShare(plan *tree.Plan) bool {
 
 func bytesOf(plan *tree.Plan) (n int) {
 	for i := range plan.Specs {
-		n += len(plan.Specs[i].Args) + len(plan.Specs[i].Meta)
+		s := &plan.Specs[i]
+		n += len(s.Args)
+		for key, value := range s.Meta {
+			n += len(key) + len(value)
+		}
+		for _, tag := range s.Tags {
+			n += len(tag)
+		}
 	}
 	return n
 }

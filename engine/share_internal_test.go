@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/tree"
 )
 
 // turnstile is a sharing whose transactions last until the test ends them. It runs on synctest's clock.
@@ -115,4 +117,10 @@ func TestACrowdIsNotSplitOverTwoTransactions(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMetadataAndTagsCountTowardTheSizeOfASharedInsert(t *testing.T) {
+	t.Parallel()
+	spec := tree.Spec{Args: []byte("{}"), Meta: map[string]string{"key": "value"}, Tags: []string{"tag"}}
+	require.Equal(t, 13, bytesOf(&tree.Plan{Specs: []tree.Spec{spec}}))
 }
