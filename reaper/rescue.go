@@ -77,7 +77,7 @@ func (r *Reaper) closeTrees(ctx context.Context) (done store.Swept, err error) {
 	defer r.closing.Unlock()
 	done, err = r.store.CloseOverdue(ctx, closeLimit)
 	for pages := 0; pages < closePages; pages++ {
-		roots, listed := r.store.ClosingTrees(ctx, r.closedUpTo, closeLimit)
+		roots, next, listed := r.store.ClosingTrees(ctx, r.closedUpTo, closeLimit)
 		swept, left, failed := r.store.SweepMany(ctx, roots)
 		done.Add(swept)
 		err = errors.Join(err, listed, failed)
@@ -89,11 +89,7 @@ func (r *Reaper) closeTrees(ctx context.Context) (done store.Swept, err error) {
 			}
 			r.closedUpTo = root // so that every tree has its turn, however many there are
 		}
-		if len(roots) > 0 {
-			r.closedUpTo = roots[len(roots)-1]
-		}
-		if len(roots) < closeLimit {
-			r.closedUpTo = 0
+		if r.closedUpTo = next; next == 0 {
 			break
 		}
 	}

@@ -217,31 +217,40 @@ const (
 		SELECT id FROM {s}.jobs WHERE seal_by <= now() AND NOT sealed AND closing IS NULL AND NOT held ORDER BY seal_by LIMIT $1::integer`
 )
 
-// ClosingTrees lists trees in which [Store.Sweep] may have work, because a closing job is not running. It returns up
-// to limit trees with ids above after, in ascending order; fewer means that there are no more. It skips from tree to
-// tree in jobs_closing and takes no locks.
-func (s *Store) ClosingTrees(ctx context.Context, after tree.ID, limit int) ([]tree.ID, error) {
-	roots, err := s.ids(ctx, closingTreesSQL, int64(after), int32(limit))
+// ClosingTrees lists trees in which [Store.Sweep] may have work, because a closing job is not running. It examines up
+// to limit closing trees with ids above after, in ascending order, so a page may be short or empty although more
+// follow. next is the after of the following page; 0: there is none. It skips from tree to tree in jobs_closing and
+// takes no locks.
+func (s *Store) ClosingTrees(ctx context.Context, after tree.ID, limit int) (roots []tree.ID, next tree.ID, err error) {
+	type examined struct {
+		Root    tree.ID
+		HasWork bool
+	}
+	page, err := readRowsBy(ctx, s, pgx.RowToStructByPos[examined], closingTreesSQL, int64(after), int32(limit))
 	if err != nil {
-		return nil, fmt.Errorf("list closing trees: %w", err)
+		return nil, 0, fmt.Errorf("list closing trees: %w", err)
 	}
-	out := make([]tree.ID, len(roots))
-	for i, id := range roots {
-		out[i] = tree.ID(id)
+	roots = make([]tree.ID, 0, len(page))
+	for _, t := range page {
+		if t.HasWork {
+			roots = append(roots, t.Root)
+		}
 	}
-	return out, nil
+	if n := len(page); n > 0 && n >= limit {
+		next = page[n-1].Root
+	}
+	return roots, next, nil
 }
 
 const closingTreesSQL = `
 WITH RECURSIVE closing AS (
-	(SELECT root_id FROM {s}.jobs WHERE closing IS NOT NULL AND root_id > $1::bigint ORDER BY root_id LIMIT 1)
+	(SELECT root_id, 1 AS n FROM {s}.jobs WHERE closing IS NOT NULL AND root_id > $1::bigint ORDER BY root_id LIMIT 1)
 	UNION ALL
-	SELECT (SELECT j.root_id FROM {s}.jobs j WHERE j.closing IS NOT NULL AND j.root_id > c.root_id ORDER BY j.root_id LIMIT 1)
-	FROM closing c WHERE c.root_id IS NOT NULL
+	SELECT (SELECT j.root_id FROM {s}.jobs j WHERE j.closing IS NOT NULL AND j.root_id > c.root_id ORDER BY j.root_id LIMIT 1), n + 1
+	FROM closing c WHERE c.root_id IS NOT NULL AND n < $2::integer
 )
-SELECT c.root_id FROM closing c
-WHERE (SELECT true FROM {s}.jobs j WHERE j.root_id = c.root_id AND j.closing IS NOT NULL AND j.state <> 'running' LIMIT 1)
-LIMIT $2::integer`
+SELECT c.root_id, (SELECT true FROM {s}.jobs j WHERE j.root_id = c.root_id AND j.closing IS NOT NULL AND j.state <> 'running' LIMIT 1) IS TRUE
+FROM closing c WHERE c.root_id IS NOT NULL`
 
 // liveRow holds what an operation on a job needs to know first.
 type liveRow struct {

@@ -266,7 +266,7 @@ func TestADeadlineCancelsWhatIsLeft(t *testing.T) {
 	swept, err = k.CloseOverdue(t.Context(), 10)
 	require.NoError(t, err)
 	require.Equal(t, 1, swept.Cancelled, "the lone job")
-	roots, err := k.ClosingTrees(t.Context(), 0, 10)
+	roots, _, err := k.ClosingTrees(t.Context(), 0, 10)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{ids[0]}, roots)
 	_, err = k.Sweep(t.Context(), ids[0])
@@ -322,7 +322,7 @@ func TestManySmallTreesThatCloseEndTogether(t *testing.T) {
 	last := ids[3*trees]
 	running := k.claim(w, tree.DefaultQueue, 1)
 	require.Len(t, running, 1)
-	roots, err := k.ClosingTrees(t.Context(), 0, 2*trees)
+	roots, _, err := k.ClosingTrees(t.Context(), 0, 2*trees)
 	require.NoError(t, err)
 	require.Len(t, roots, trees+1)
 	s, r := k.recorded()
@@ -410,7 +410,12 @@ func TestTreesThatWaitForAHandlerToStopHideNoOtherClosingTree(t *testing.T) {
 	ids := k.insert(tree.New(task{}), tree.New(task{}), parentOf(1, "a"), parentOf(1, "b"), parentOf(1, "c"))
 	require.Len(t, k.claim(k.worker(), tree.DefaultQueue, 2), 2)
 	k.exec(`UPDATE coppice.jobs SET closing = 'cancelled', closing_by = 'me' WHERE parent_id IS NULL`)
-	roots, err := k.ClosingTrees(t.Context(), 0, 2)
-	require.NoError(t, err)
-	require.Equal(t, []tree.ID{ids[2], ids[4]}, roots)
+	var after tree.ID
+	for _, want := range [][]tree.ID{{}, {ids[2], ids[4]}, {ids[6]}} {
+		roots, next, err := k.ClosingTrees(t.Context(), after, 2)
+		require.NoError(t, err)
+		require.Equal(t, want, roots)
+		after = next
+	}
+	require.Zero(t, after)
 }

@@ -172,7 +172,7 @@ func (g *grove) outcome() string {
 	ctx := g.t.Context()
 	_, err := g.CloseOverdue(ctx, 10) // a pass leaves what the other move keeps locked for two seconds to the next
 	require.NoError(g.t, err)
-	roots, err := g.ClosingTrees(ctx, 0, 10)
+	roots, _, err := g.ClosingTrees(ctx, 0, 10)
 	require.NoError(g.t, err)
 	for _, root := range roots {
 		_, err := g.Sweep(ctx, root)

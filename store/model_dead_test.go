@@ -118,7 +118,7 @@ func (c *copse) sweep() {
 			}
 		}
 	}
-	roots, err := c.ClosingTrees(c.t.Context(), 0, 100)
+	roots, _, err := c.ClosingTrees(c.t.Context(), 0, 100)
 	require.NoError(c.t, err)
 	for _, root := range roots {
 		_, err := c.Sweep(c.t.Context(), root)

@@ -170,7 +170,7 @@ func (m *machine) saveProgress(t *rapid.T) {
 
 // sweepSome closes as much of some tree as can be closed now.
 func (m *machine) sweepSome(t *rapid.T) {
-	roots, err := m.ClosingTrees(m.t.Context(), 0, 1_000)
+	roots, _, err := m.ClosingTrees(m.t.Context(), 0, 1_000)
 	require.NoError(t, err)
 	if len(roots) == 0 {
 		t.Skip("nothing closes")

@@ -150,14 +150,13 @@ func (s *Store) mendDefault(ctx context.Context, tx pgx.Tx) (made bool, err erro
 func (s *Store) carryOn(ctx context.Context) {
 	_, _ = s.EnsureHistory(ctx)
 	_, _ = s.Rescue(ctx, 1_000)
-	for after, most := int64(0), 1_000; ; {
-		roots, err := s.ids(ctx, closingTreesSQL, after, int32(most))
-		if err != nil || len(roots) == 0 {
-			return
-		}
+	for after := tree.ID(0); ; {
+		roots, next, err := s.ClosingTrees(ctx, after, 1_000)
 		for _, root := range roots {
-			_ = s.sweep(ctx, tree.ID(root), &tally{})
-			after = root
+			_ = s.sweep(ctx, root, &tally{})
+		}
+		if after = next; err != nil || next == 0 {
+			return
 		}
 	}
 }

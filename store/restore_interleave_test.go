@@ -304,7 +304,7 @@ func happenings() map[string]felling {
 func (d *deadwood) outcome() string {
 	d.t.Helper()
 	ctx := d.t.Context()
-	roots, err := d.ClosingTrees(ctx, 0, 10)
+	roots, _, err := d.ClosingTrees(ctx, 0, 10)
 	require.NoError(d.t, err)
 	for _, root := range roots {
 		_, err := d.Sweep(ctx, root)

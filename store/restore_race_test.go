@@ -172,7 +172,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 	r := rand.New(rand.NewPCG(9, 9))
 	for turn := 0; k.number(`SELECT count(*) FROM coppice.jobs WHERE state IN ('ready', 'scheduled') OR closing IS NOT NULL`) > 0; turn++ {
 		require.Less(t, turn, len(all), "something can neither run nor end")
-		closing, err := s.ClosingTrees(ctx, 0, 100)
+		closing, _, err := s.ClosingTrees(ctx, 0, 100)
 		require.NoError(t, err)
 		for _, root := range closing {
 			_, err := s.Sweep(ctx, root)

@@ -79,7 +79,7 @@ func TestAnInterruptedCancellationSaysWhatIsLeftAndOthersEndIt(t *testing.T) {
 	got.fails(exitInterrupted, "interrupted: what is left is being closed, and workers or the next pass of a reaper end it; "+
 		`see "coppice tree show `+id+`", or repeat the command to end it now`)
 	require.Contains(t, w.run("tree", "explain", id).ok(), "it is being closed")
-	trees, err := st.ClosingTrees(t.Context(), 0, 10)
+	trees, _, err := st.ClosingTrees(t.Context(), 0, 10)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{root}, trees, "a reaper finds it")
 	_, err = st.Sweep(t.Context(), root)
@@ -92,7 +92,7 @@ func TestACancellationThatIsInterruptedBeforeItBeginsSaysSo(t *testing.T) {
 	w := newWorld(t)
 	st, root, _ := w.forest()
 	w.interrupted("jobs", root, "tree", "cancel", root.String(), "--yes").fails(exitInterrupted, "interrupted: nothing had begun; see")
-	trees, err := st.ClosingTrees(t.Context(), 0, 10)
+	trees, _, err := st.ClosingTrees(t.Context(), 0, 10)
 	require.NoError(t, err)
 	require.Empty(t, trees)
 }
