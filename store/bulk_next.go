@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,7 +23,7 @@ type nextEntry struct {
 // It uses bulks_pkey and dead_jobs_pkey.
 const namedNextSQL = `SELECT d.id, d.failed_at, ` + placeColumns + ` FROM {s}.bulks b
 	CROSS JOIN LATERAL unnest(b.ids[$2::integer + 1:$2::integer + $3::integer]) WITH ORDINALITY AS u(id, n)
-	LEFT JOIN LATERAL (SELECT * FROM {s}.dead_jobs d
+	LEFT JOIN LATERAL (SELECT *, ctid FROM {s}.dead_jobs d
 		WHERE d.id = u.id AND d.failed_at < b.started_at AND d.bulk_id IS DISTINCT FROM b.id
 			AND d.root_id <> ALL ($4::bigint[]) OFFSET 0) d ON true
 	WHERE b.id = $1::bigint ORDER BY u.n`
@@ -45,12 +46,13 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 				var at *time.Time
 				var restores *int
 				var alone *bool
-				if err := rows.Scan(&id, &at, &root, &seq, &restores, &alone); err != nil {
+				var tid pgtype.TID
+				if err := rows.Scan(&id, &at, &root, &seq, &restores, &alone, &tid); err != nil {
 					return err
 				}
 				k := nextEntry{}
 				if id != nil {
-					k = nextEntry{DeadKey: DeadKey{FailedAt: *at, ID: tree.ID(*id)}, entryPlace: entryPlace{*root, *seq, *restores, *alone}}
+					k = nextEntry{DeadKey: DeadKey{FailedAt: *at, ID: tree.ID(*id)}, entryPlace: entryPlace{*root, *seq, *restores, *alone, tid}}
 				}
 				list = append(list, k)
 				return nil
@@ -87,7 +89,7 @@ func (b *bulkRow) meant() DeadFilter {
 
 // stillMeantSQL reads by dead_jobs_pkey, without locks.
 const stillMeantSQL = `SELECT d.id, ` + placeColumns + ` FROM unnest($1::bigint[]) WITH ORDINALITY AS u(id, n)
-	CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
+	CROSS JOIN LATERAL (SELECT *, ctid FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d
 	WHERE d.failed_at < $2::timestamptz AND d.bulk_id IS DISTINCT FROM $3::bigint ORDER BY u.n`
 
 // stillMeant returns the entries that died before the start and have not been restored since, with their places.

@@ -78,6 +78,9 @@ func (s *Store) heedOften(ctx context.Context, tx pgx.Tx, b *bulkRow, list []nex
 		}
 		b.takeBack(back)
 	}
+	if len(refused) == 0 {
+		return nil
+	}
 	rootOf := make(map[tree.ID]int64, len(list))
 	for _, k := range list {
 		rootOf[k.ID] = k.root

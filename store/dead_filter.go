@@ -171,7 +171,7 @@ func (f *DeadFilter) deadFrom(columns ...string) sq.SelectBuilder {
 	from := sq.Select(columns...).PlaceholderFormat(sq.Dollar)
 	switch {
 	case f.RootID != 0:
-		members := sq.Select("*").From("{s}.dead_jobs").Offset(0)
+		members := sq.Select("*, ctid").From("{s}.dead_jobs").Offset(0)
 		if len(f.apart) == 0 {
 			members = members.Where(sq.Eq{"root_id": int64(f.RootID)})
 		} else {
@@ -183,7 +183,7 @@ func (f *DeadFilter) deadFrom(columns ...string) sq.SelectBuilder {
 		from = from.FromSelect(members, "d")
 	case f.IDs != nil:
 		from = from.FromSelect(sq.Select().Column("unnest(?::bigint[]) AS id", f.named()), "u").
-			JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d")
+			JoinClause("CROSS JOIN LATERAL (SELECT *, ctid FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d")
 	default:
 		from = from.From("{s}.dead_jobs d")
 	}

@@ -49,7 +49,7 @@ func (p deadPart) walk(rest sq.And, first, last *DeadKey, oldestFirst bool, limi
 	if oldestFirst {
 		start, inside = inside, start
 	}
-	walk = sq.Select("*").From("{s}.dead_jobs d").Where(start)
+	walk = sq.Select("*, ctid").From("{s}.dead_jobs d").Where(start)
 	if len(rest) > 0 {
 		walk = walk.Where(sq.Or{sq.ConcatExpr("NOT ", inside), rest})
 	}

@@ -147,6 +147,8 @@ func asText(types *pgtype.Map, a any) (any, error) {
 		oid = pgtype.BoolArrayOID
 	case []pgtype.Timestamptz:
 		oid = pgtype.TimestamptzArrayOID
+	case []pgtype.TID:
+		oid = pgtype.TIDArrayOID
 	case int32:
 		return int64(a), nil
 	case *int16:

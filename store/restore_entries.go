@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jackc/pgx/v5/pgtype"
+
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -67,11 +69,14 @@ type entryPlace struct {
 	root     int64
 	seq      int64
 	restores int
-	alone    bool // this version has no parent and never had children
+	alone    bool       // this version has no parent and never had children
+	tid      pgtype.TID // where the row was; any update moves it
 }
 
 // fields are the scan targets of placeColumns.
-func (at *entryPlace) fields() []any { return []any{&at.root, &at.seq, &at.restores, &at.alone} }
+func (at *entryPlace) fields() []any {
+	return []any{&at.root, &at.seq, &at.restores, &at.alone, &at.tid}
+}
 
 // scanPlaces reads rows of an id and placeColumns.
 func scanPlaces(each func(id int64, at entryPlace)) func(scanner) error {
@@ -103,7 +108,7 @@ const (
 	diedItself = `d.reason NOT IN ('by_hand', 'fail_fast') AND (d.reason <> 'never_sealed' OR NOT d.sealed)`
 	// placeColumns select the entryPlace of dead letter d. Manual dead-lettering does not count as dying again.
 	placeColumns = `d.root_id, d.claim_seq, CASE WHEN d.reason = 'by_hand' THEN 0 WHEN NOT (` + diedItself + `) THEN -1 ELSE d.restores END,
-		d.round = 0 AND d.parent_id IS NULL`
+		d.round = 0 AND d.parent_id IS NULL, d.ctid`
 )
 
 // restorable looks up the entries, unless places is given. It refuses those that are not dead letters or have died too
@@ -138,21 +143,25 @@ func (s *Store) restorable(ctx context.Context, tx Tx, ids []tree.ID, places []e
 		return e, err
 	}
 	var missing []int64
-	for _, id := range asked {
+	var mayBeOften bool
+	e.roots = make([]int64, 0, len(asked))
+	for i, id := range asked {
 		at, dead := e.at[id]
 		if !dead {
 			missing = append(missing, id)
 			continue
 		}
-		if e.of[at.root] == nil {
-			e.roots = append(e.roots, at.root)
+		mayBeOften = mayBeOften || at.restores < 0 || at.restores >= MaxRestores
+		if others := e.of[at.root]; others != nil {
+			e.of[at.root] = append(others, id)
+		} else { // most trees have one entry, which needs no memory of its own
+			e.roots, e.of[at.root] = append(e.roots, at.root), asked[i:i+1:i+1]
 		}
-		e.of[at.root] = append(e.of[at.root], id)
 	}
 	if out.Refused, err = s.refuseMissing(ctx, tx, missing); err != nil {
 		return e, err
 	}
-	if !o.Again {
+	if mayBeOften && !o.Again {
 		if e.weary, err = s.weary(ctx, tx, &e); err != nil {
 			return e, err
 		}
@@ -241,7 +250,7 @@ func (e *restoreEntries) refuseOften(only bool) (refused []Refusal) {
 const (
 	// entriesSQL reads by dead_jobs_pkey, without locks.
 	entriesSQL = `SELECT d.id, ` + placeColumns + ` FROM unnest($1::bigint[]) AS u(id)
-		CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
+		CROSS JOIN LATERAL (SELECT *, ctid FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
 	// sizesSQL counts using dead_jobs_tree, without locks, and only as far as needed to batch trees.
 	sizesSQL = `SELECT u.root, (SELECT count(*) FROM (SELECT FROM {s}.dead_jobs d WHERE d.root_id = u.root LIMIT $2::integer) d)
 		FROM unnest($1::bigint[]) AS u(root)`

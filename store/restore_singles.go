@@ -5,17 +5,19 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/jackc/pgx/v5/pgtype"
+
 	"github.com/coppicehq/coppice/tree"
 )
 
 // restoreSinglesSQL is restoreSQL and its audit for dead letters without parent or children, which is what most outages
-// leave. It locks and moves the given versions ($1 ids, ascending; $2 their claim_seq) by dead_jobs_pkey, and returns
-// how many jobs it moved in each queue, and how many dedup keys it dropped in all. As in restoreSQL, a row that changed
-// while the statement waited for it is deleted but not inserted, so the caller must roll back unless every job is
-// counted.
+// leave. It locks and moves the given rows ($1 ids, ascending; $2 their claim_seq) by their ctids ($11), and returns
+// how many jobs it moved in each queue, and how many dedup keys it dropped in all. A row that has changed since it was
+// looked up is not inserted, though it may be deleted, so the caller must roll back unless every job is counted.
+// id + 0 keeps the planner from choosing dead_jobs_pkey.
 var restoreSinglesSQL = `WITH gone AS (
-	DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq) u
-	WHERE d.id = ANY (ARRAY[u.id]) AND d.claim_seq = u.seq
+	DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($11::tid[]) AS tid) u
+	WHERE d.ctid = u.tid AND d.id + 0 = u.id AND d.claim_seq = u.seq
 	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key
 ), restored AS (
 	INSERT INTO {s}.jobs (` + jobColumns + `, judged, state)
@@ -44,8 +46,9 @@ SELECT queue, count(*), (SELECT count(dropped_key) FROM gone) FROM restored GROU
 // restoreSingles restores trees that are one job each, and adds them to out.
 func (s *Store) restoreSingles(ctx context.Context, tx Tx, e restoreEntries, roots []int64, o RestoreOptions, by By, out *Restored) (*Restored, error) {
 	ids := slices.Sorted(slices.Values(roots))
+	places := column(ids, func(id int64) entryPlace { return e.at[id] })
 	args := []any{
-		ids, column(ids, func(id int64) int64 { return e.at[id].seq }),
+		ids, column(places, func(at entryPlace) int64 { return at.seq }),
 		o.Delay.Microseconds(), o.priority(), orNull(o.bulk), o.judged, by.Actor, orNull(by.Reason),
 	}
 	for keys := range 2 { // audit details for a job without and with a dedup key
@@ -55,6 +58,7 @@ func (s *Store) restoreSingles(ctx context.Context, tx Tx, e restoreEntries, roo
 		}
 		args = append(args, string(detail))
 	}
+	args = append(args, column(places, func(at entryPlace) pgtype.TID { return at.tid }))
 	err := tx.query(ctx, s.sql(restoreSinglesSQL), args, func(rows scanner) error {
 		return scanAll(rows, func() error {
 			var queue string
