@@ -30,6 +30,8 @@ type claimer struct {
 	promote   bool // look for due jobs with the next claim
 	keyed     bool // the last claim found jobs with keys
 	flowing   bool // it also returned as many jobs as requested
+	streaming bool // it was part of a fast stream of jobs
+	arrivals  arrivals
 	cursor    cursor
 	buffer    []store.Claim   // the last claim's slice, reused by the next
 	polled    time.Duration   // since the worker's start: the last claim
@@ -191,6 +193,7 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	if len(got.Woken) > 0 {
 		w.client.Wake(got.Woken...)
 	}
+	c.streaming = c.arrivals.streaming(got, c.polled)
 	c.handOut(got.Jobs)
 	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && len(c.cursor.told) < maxKnown
 	if got.Keyed {
@@ -216,7 +219,7 @@ func (c *claimer) failed(err error, n int) {
 	w := c.worker
 	w.client.unanswered(err)
 	w.claimFailures.Failed(err, "queue", c.queue)
-	c.dry, c.promote = true, true
+	c.dry, c.promote, c.streaming = true, true, false
 	rest := min(claimRetry<<min(c.failures, 10), maxClaimRetry)
 	if store.IsStatementCancelled(err) && c.size.Of(maxClaim) > 1 { // the server is up; make the next claim smaller
 		c.size.CutOff(n)

@@ -276,6 +276,7 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 		}
 	}
 	if job := JobFrom(ctx); job != nil && job.worker != nil {
+		job.worker.linger.pause()
 		job.worker.missSuccessor(job, out)
 	}
 	return out, nil

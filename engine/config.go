@@ -16,6 +16,7 @@ const (
 	DefaultMaxRunning   = 100
 	DefaultPollInterval = time.Second
 	DefaultLease        = 30 * time.Second
+	DefaultLinger       = 20 * time.Millisecond
 	DefaultGrace        = 10 * time.Second
 )
 
@@ -45,6 +46,11 @@ type WorkerConfig struct {
 	PollInterval time.Duration
 	// PollOnly disables LISTEN and its connection, for use with PgBouncer in transaction mode.
 	PollOnly bool
+	// Linger is how long a busy worker may wait for a larger batch, at most 1 s. It records successful jobs that are
+	// outside trees, groups and limits at most this often, unless a batch is full. Claims do the same while more than
+	// 5,000 such jobs a second arrive in a queue. An idle worker never waits. Zero means DefaultLinger; a negative
+	// value disables it, at the cost of more transactions.
+	Linger time.Duration
 	// Lease is how long the worker may fail to reach the database before its jobs are rescued, from 1 s to an hour.
 	// Zero means DefaultLease.
 	Lease time.Duration
@@ -95,6 +101,10 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	}
 	if c.PollInterval < 10*time.Millisecond || c.PollInterval > time.Hour {
 		complain("PollInterval: %v is outside 10ms to 1h", c.PollInterval)
+	}
+	setDefault(&c.Linger, DefaultLinger)
+	if c.Linger > time.Second {
+		complain("Linger: %v is over 1s", c.Linger)
 	}
 	setDefault(&c.Lease, DefaultLease)
 	if c.Lease < time.Second || c.Lease > time.Hour {

@@ -23,6 +23,7 @@ func TestEveryProblemOfAWorkersConfigurationIsListedAtOnce(t *testing.T) {
 		PollInterval:   time.Microsecond,
 		Lease:          time.Millisecond,
 		RenewInterval:  time.Second,
+		Linger:         time.Minute,
 		Timeout:        -2,
 		Backoff:        &tree.Backoff{Factor: 0.5},
 		MaxResultBytes: -1,
@@ -34,7 +35,7 @@ func TestEveryProblemOfAWorkersConfigurationIsListedAtOnce(t *testing.T) {
 		"Queues: name is empty", `Queues["few"].MaxRunning: -1 is outside 1 to 10000`, `Queues["many"].MaxRunning: 10001`,
 		"holds a NUL", "has 129 bytes", "PollInterval: 1µs is outside 10ms to 1h", "Lease: 1ms is outside 1s to 1h",
 		"Timeout: -2ns is outside", "Backoff: factor 0.5", "MaxResultBytes: -1", "Middleware[0]: is nil", "Middleware[2]: is nil",
-		"Sole: the Name is over 128 bytes", "RenewInterval: 1s is outside 100ms to half of the Lease of 1ms",
+		"Linger: 1m0s is over 1s", "Sole: the Name is over 128 bytes", "RenewInterval: 1s is outside 100ms to half of the Lease of 1ms",
 	} {
 		require.ErrorContains(t, err, problem)
 	}

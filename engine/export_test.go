@@ -41,3 +41,9 @@ func (s *sharing[Q, A]) gathered() int {
 	defer s.mu.Unlock()
 	return len(s.waiting)
 }
+
+// LingerFor sets the linger beyond what the configuration allows. The worker must not have started.
+func (w *Worker) LingerFor(d time.Duration) { w.linger.interval = d }
+
+// LingerWasPaused reports whether the worker has ever paused its lingering.
+func (w *Worker) LingerWasPaused() bool { return w.linger.resumeAt.Load() != nil }

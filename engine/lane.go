@@ -212,6 +212,11 @@ func (l *lane) loop(ctx context.Context) {
 			c.wait(ctx, full)
 			continue
 		}
+		began := time.Now()
 		c.claim(ctx, want)
+		if c.dry && c.streaming {
+			l.busySince.Store(0)
+			l.worker.linger.wait(ctx, began, nil, c.isDue)
+		}
 	}
 }

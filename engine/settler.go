@@ -28,9 +28,11 @@ const (
 )
 
 // settler writes outcomes. One batch is in flight at a time, and the outcomes that accumulate meanwhile form the next.
-// Thus a single outcome is written immediately, and under load outcomes share commits.
+// Thus a single outcome is written immediately, and under load outcomes share commits. Outcomes that nothing waits for
+// also linger.
 type settler struct {
 	store     *store.Store
+	linger    *linger
 	worker    func() tree.WorkerID
 	limit     func(try int) time.Duration                    // timeout of one settle
 	failed    func(error)                                    // called when a settle got no response
@@ -49,6 +51,7 @@ type settler struct {
 	newest   int              // bytes in the last batch
 	bytes    int              // bytes in all batches and in outcomes set aside
 	spare    [][]store.Ending // slices of written batches, for reuse
+	urgent   bool             // something gathered must not linger
 	closing  bool             // loop ends when nothing is gathered
 
 	logger  *slog.Logger
@@ -73,11 +76,37 @@ func newSettler(st *store.Store, worker func() tree.WorkerID, limit func(int) ti
 	}
 }
 
+// add queues outcomes to be written as soon as possible.
 func (s *settler) add(endings ...store.Ending) {
 	s.mu.Lock()
 	s.addLocked(endings)
+	s.urgent = true
 	s.mu.Unlock()
 	s.nudge()
+}
+
+// addLazily queues an outcome that may linger.
+func (s *settler) addLazily(ending store.Ending) {
+	s.mu.Lock()
+	first := len(s.gathered) == 0
+	s.addLocked([]store.Ending{ending})
+	full := s.fullLocked()
+	s.mu.Unlock()
+	if first || full {
+		s.nudge()
+	}
+}
+
+// fullLocked reports whether the first batch can take no more outcomes.
+func (s *settler) fullLocked() bool {
+	return len(s.gathered) > 1 || len(s.gathered) == 1 && (len(s.gathered[0]) == maxSettle || s.newest >= maxSettleBytes)
+}
+
+// due reports whether the next batch must be written without lingering.
+func (s *settler) due() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.urgent || s.closing || s.fullLocked()
 }
 
 func (s *settler) addLocked(endings []store.Ending) {
@@ -126,6 +155,7 @@ func (s *settler) take() (batch []store.Ending, last bool) {
 		batch = s.gathered[0]
 		s.gathered = slices.Delete(s.gathered, 0, 1)
 	}
+	s.urgent = s.urgent && len(s.gathered) > 0
 	for i := range batch {
 		s.bytes -= sizeOf(&batch[i])
 	}
@@ -149,6 +179,7 @@ func (s *settler) goOn(some []store.Ending) {
 	}
 	s.newest = maxSettleBytes
 	s.addLocked(some)
+	s.urgent = s.urgent || len(some) > 0
 	s.newest = maxSettleBytes
 	s.mu.Unlock()
 	s.nudge()
@@ -233,6 +264,7 @@ func (s *settler) loop(ctx context.Context) {
 			}
 			continue
 		}
+		began := time.Now()
 		if !s.flush(ctx, batch, false) {
 			s.left = len(batch) + s.waiting() + len(s.aside) + len(s.locked)
 			return
@@ -241,6 +273,7 @@ func (s *settler) loop(ctx context.Context) {
 		if len(s.aside) == 0 && s.waiting() == 0 {
 			s.refused.Recovered()
 		}
+		s.linger.wait(ctx, began, s.kick, s.due)
 	}
 }
 

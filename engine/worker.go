@@ -45,6 +45,7 @@ type Worker struct {
 	held                     *claims
 	sweeper                  *sweeper
 	settler                  *settler
+	linger                   linger
 	beginner                 *beginner
 	results                  *sharing[store.ResultsQuery, store.ResultsPage]
 	born                     time.Time // for the monotonic clock
@@ -148,6 +149,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	w.sweeper = newSweeper(client, config.Logger)
 	w.results = newResults(client.store)
 	w.settler = newSettler(client.store, w.ID, config.patience, config.Logger)
+	w.linger.interval, w.settler.linger = config.Linger, &w.linger
 	w.beginner = &beginner{worker: w}
 	w.settler.written, w.settler.failed, w.settler.shorter = w.written, client.unanswered, w.nudge
 	return w, nil
@@ -239,6 +241,9 @@ func (w *Worker) unregister(ctx context.Context) {
 func (w *Worker) takeOver(ctx context.Context) error {
 	got, err := w.client.store.TakeOver(ctx, w.ID())
 	w.client.wakeAll(got.Woken)
+	if len(got.Ended) > 0 {
+		w.linger.pause()
+	}
 	w.client.ended(got.Ended)
 	w.sweeper.add(got.Closing)
 	if got.Workers > 0 {
