@@ -12,7 +12,7 @@ import (
 
 // ErrStopRequested is wrapped by the cause of a handler's context when the job is asked to stop, because it was
 // cancelled or its tree failed. The cause itself is a [*StopError]. If the handler then returns nil, the job completes;
-// otherwise it does not matter which error it returns.
+// otherwise it ends as requested, whichever error the handler returns.
 var ErrStopRequested = errors.New("coppice: the job was asked to stop")
 
 // StopError is the cause of a handler's context when its job is asked to stop. It records who asked and why.
@@ -63,7 +63,7 @@ func (w *Worker) concludeStopped(a *attempt, stop *StopError) {
 	case a.panicked:
 		e.Outcome = tree.OutcomePanic
 	case walk(a.err, func(err error) bool { return err == context.Canceled || err == error(stop) }): //nolint:errorlint // walk visits the chain
-	case findControl(a.err) == nil:
+	case Failed(a.err):
 		e.Outcome = tree.OutcomeError
 	}
 	if e.Outcome != "" {

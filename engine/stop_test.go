@@ -213,3 +213,39 @@ func TestTheReaperClosesWhatIsPastItsDeadlineOrWasLeftHalfClosed(t *testing.T) {
 	require.NoError(t, rp.Pass(t.Context()))
 	require.Equal(t, "them", k.await(half.ID, tree.Cancelled).Actor)
 }
+
+func TestAControlErrorAfterAStopRequestIsRecordedIfItIsAFailure(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	cleanup := errors.New("the cleanup failed")
+	cases := []struct {
+		err      error
+		failures int
+	}{
+		{engine.Fatal(cleanup), 1},
+		{engine.RetryAfter(time.Hour, cleanup), 1},
+		{engine.Fatal(context.Canceled), 0},
+		{engine.Cancel(cleanup), 0},
+		{engine.Snooze(time.Hour), 0},
+	}
+	started := make(chan struct{}, 1)
+	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
+		started <- struct{}{}
+		<-ctx.Done()
+		return nil, cases[job.Args.N].err
+	})
+	w := k.work(engine.WorkerConfig{Lease: time.Hour})
+	for n, c := range cases {
+		id := k.insert(tree.New(task{n})).ID
+		receive(t, started)
+		_, err := k.remote().DeadLetter(t.Context(), id, store.ScopeJob, me())
+		require.NoError(t, err)
+		w.BeatSoon()
+		require.Equal(t, tree.ReasonByHand, k.await(id, tree.Dead).Reason)
+		failures := k.failures(id)
+		require.Len(t, failures, c.failures, "case %d", n)
+		for _, f := range failures {
+			require.Equal(t, cleanup.Error(), f.Error)
+		}
+	}
+}
