@@ -33,9 +33,12 @@ func whether(found *bool) func(pgx.Rows) error {
 // analyzed, and a prepared statement keeps the resulting plan. A batch of a thousand could otherwise get a hash join or
 // a scan of the wrong index, at a hundred times the cost. The settings are local to the transaction, so they work
 // behind a transaction pooler. JIT is off because the cost penalty for disabled plans would trigger it.
-const fixedPlan = `SELECT set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 'off', true),
+const fixedPlan = plannerSettings + `, ` + keepalives
+
+// plannerSettings is the part of fixedPlan that is also used in a caller's transaction.
+const plannerSettings = `SELECT set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 'off', true),
 	set_config('enable_mergejoin', 'off', true), set_config('enable_bitmapscan', 'off', true),
-	set_config('enable_sort', 'off', true), set_config('jit', 'off', true), ` + keepalives
+	set_config('enable_sort', 'off', true), set_config('jit', 'off', true)`
 
 // keepalives makes the server notice within a minute that a client has vanished from the network in the
 // middle of a transaction, and release its locks. The kernel's defaults take from a quarter of an hour to

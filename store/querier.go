@@ -187,7 +187,7 @@ func planned(ctx context.Context, tx Tx, f func() error) error {
 		return err
 	}
 	ignore := func(rows scanner) error { return scanAll(rows, func() error { return nil }) }
-	if err := tx.query(ctx, fixedPlan, nil, ignore); err != nil {
+	if err := tx.query(ctx, plannerSettings, nil, ignore); err != nil {
 		return err
 	}
 	if err := f(); err != nil {

@@ -582,7 +582,9 @@ func TestARestoreInTheCallersTransactionIsAllOrNothing(t *testing.T) {
 	k := in.kit
 	w := k.worker()
 	first := k.deadTree(w, 2)
-	settings := `SELECT current_setting('enable_sort') || current_setting('enable_seqscan') || current_setting('jit')`
+	// On a Unix socket the TCP settings always read as 0, so only their source shows a change.
+	settings := `SELECT string_agg(concat_ws(' ', name, setting, CASE WHEN name LIKE 'tcp%' THEN source END), chr(10) ORDER BY name)
+		FROM pg_settings WHERE context = 'user' AND name NOT LIKE '%.%'`
 	do := func(tx store.Tx, say func(string) string) {
 		was := say(settings)
 		got, err := in.RestoreTx(t.Context(), tx, []tree.ID{first[1]}, store.RestoreOptions{}, me())

@@ -180,7 +180,7 @@ var errAside = errors.New("it only looked")
 // affect the caller's statements.
 func aside(ctx context.Context, tx Tx, f func(Tx) error) error {
 	err := tx.guard(ctx, func(tx Tx) error {
-		if err := tx.query(ctx, fixedPlan, nil, drain); err != nil {
+		if err := tx.query(ctx, plannerSettings, nil, drain); err != nil {
 			return err
 		}
 		if err := f(tx); err != nil {
