@@ -64,7 +64,7 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 	if err != nil {
 		return nil, err
 	}
-	return list, pgxTx{tx}.query(ctx, s.sql(text), args, func(rows scanner) error {
+	err = pgxTx{tx}.query(ctx, s.sql(text), args, func(rows scanner) error {
 		var k nextEntry
 		fields := append([]any{(*int64)(&k.ID), &k.FailedAt}, k.fields()...)
 		return scanAll(rows, func() error {
@@ -73,6 +73,7 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 			return err
 		})
 	})
+	return list, err
 }
 
 // meant returns the filter for the operation's entries: those that matched at the start, minus those it has restored.

@@ -99,7 +99,8 @@ func (s *Store) startBulk(ctx context.Context, tx pgx.Tx, p BulkSpec, by By) (id
 	if c := p.Stop; c != nil {
 		args[11], args[12] = c.Share, c.After
 	}
-	return id, tx.QueryRow(ctx, s.sql(startBulkSQL), args...).Scan(&id)
+	err = tx.QueryRow(ctx, s.sql(startBulkSQL), args...).Scan(&id)
+	return id, err
 }
 
 // nameEntries lists the named entries that are dead, and refuses the others.
@@ -145,7 +146,8 @@ func (s *Store) countMatching(ctx context.Context, tx pgx.Tx, f DeadFilter) (n i
 	if err != nil {
 		return 0, err
 	}
-	return n, tx.QueryRow(ctx, s.sql(text), args...).Scan(&n)
+	err = tx.QueryRow(ctx, s.sql(text), args...).Scan(&n)
+	return n, err
 }
 
 // before narrows a filter to what died before a moment.

@@ -262,7 +262,8 @@ type liveRow struct {
 // liveRow reads by jobs_pkey, without a lock. Errors: *NotLiveError.
 func (s *Store) liveRow(ctx context.Context, id tree.ID) (liveRow, error) {
 	found, err := readRowsBy(ctx, s, func(r pgx.CollectableRow) (row liveRow, err error) {
-		return row, r.Scan(&row.root, &row.pending, &row.closing)
+		err = r.Scan(&row.root, &row.pending, &row.closing)
+		return row, err
 	}, `SELECT root_id, pending, closing IS NOT NULL FROM {s}.jobs WHERE id = $1::bigint`, int64(id))
 	switch {
 	case err != nil:

@@ -152,7 +152,8 @@ func (s *Store) historyParts(ctx context.Context) ([]historyPart, error) {
 		return nil, err
 	}
 	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (p historyPart, err error) {
-		return p, row.Scan(&p.name, &p.detached, &p.open, &p.old, &p.unknown)
+		err = row.Scan(&p.name, &p.detached, &p.open, &p.old, &p.unknown)
+		return p, err
 	})
 }
 

@@ -26,19 +26,21 @@ func (in *intake) paths(modes ...pgx.QueryExecMode) []path {
 		s := in.over(func(c *pgxpool.Config) { c.ConnConfig.DefaultQueryExecMode = mode })
 		all = append(all, path{mode.String() + " own", func(p *tree.Plan) ([]store.Inserted, error) { return s.Insert(ctx, p) }},
 			path{mode.String() + " pgx.Tx", func(p *tree.Plan) (out []store.Inserted, err error) {
-				return out, pgx.BeginFunc(ctx, s.Pool(), func(tx pgx.Tx) (err error) {
+				err = pgx.BeginFunc(ctx, s.Pool(), func(tx pgx.Tx) (err error) {
 					out, err = s.InsertTx(ctx, store.PgxTx(tx), p)
 					return err
 				})
+				return out, err
 			}})
 	}
 	for _, driver := range []string{"pgx", "postgres"} {
 		db := in.open(driver)
 		all = append(all, path{driver + " sql.Tx", func(p *tree.Plan) (out []store.Inserted, err error) {
-			return out, inSQL(ctx, db, func(tx *sql.Tx) (err error) {
+			err = inSQL(ctx, db, func(tx *sql.Tx) (err error) {
 				out, err = in.InsertTx(ctx, store.SQLTx(tx), p)
 				return err
 			})
+			return out, err
 		}})
 	}
 	return all

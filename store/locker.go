@@ -67,7 +67,7 @@ const lockerSQL = `
 
 // lockerOf identifies the transaction that keeps a job locked, after a lock timeout.
 func (s *Store) lockerOf(ctx context.Context, tx Tx, id int64) (l Locker, err error) {
-	return l, tx.query(ctx, s.sql(lockerSQL), []any{id, 0.0}, func(rows scanner) error {
+	err = tx.query(ctx, s.sql(lockerSQL), []any{id, 0.0}, func(rows scanner) error {
 		return scanAll(rows, func() error {
 			var since *time.Time
 			err := rows.Scan(&l.PID, &l.Role, &since)
@@ -77,6 +77,7 @@ func (s *Store) lockerOf(ctx context.Context, tx Tx, id int64) (l Locker, err er
 			return err
 		})
 	})
+	return l, err
 }
 
 // whoLocks turns the lock timeout err into a *LockedError if a transaction keeps one of the jobs locked.

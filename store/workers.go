@@ -146,7 +146,8 @@ type Holding struct {
 // locks.
 func (s *Store) ClaimsOf(ctx context.Context, id tree.WorkerID) ([]Holding, error) {
 	claims, err := readRowsBy(ctx, s, func(row pgx.CollectableRow) (h Holding, err error) {
-		return h, row.Scan(&h.ID, &h.Seq, &h.ParentID, &h.Queue, &h.Keys.Group, &h.Keys.Limit, &h.Closing)
+		err = row.Scan(&h.ID, &h.Seq, &h.ParentID, &h.Queue, &h.Keys.Group, &h.Keys.Limit, &h.Closing)
+		return h, err
 	}, `
 		SELECT id, claim_seq, coalesce(parent_id, 0), queue, coalesce(group_key, ''), coalesce(limit_key, ''),
 			coalesce(closing, '') <> '' OR effect IS NOT NULL
