@@ -28,7 +28,7 @@ type bulkRow struct {
 }
 
 // bulkNotes is the state, besides the cursor, that is passed between steps. It is stored in the sums column and cleared
-// by the step that ends the operation.
+// when the operation ends.
 type bulkNotes struct {
 	// Apart lists trees detached from the filter's tree that still had dead letters, which may yet be processed.
 	Apart []int64 `json:"apart,omitempty"`

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -24,7 +25,14 @@ func (s *Store) ResumeBulk(ctx context.Context, id BulkID, by By) (bool, error) 
 // CancelBulk ends a bulk operation without undoing its work. It returns false and changes nothing if the operation has
 // already ended. Errors and locks: as PauseBulk.
 func (s *Store) CancelBulk(ctx context.Context, id BulkID, by By) (bool, error) {
-	return s.switchBulk(ctx, id, by, "bulk_cancel", `state = 'cancelled', finished_at = clock_timestamp()`, `finished_at IS NULL`)
+	// The sums column also holds the bulkNotes, which may be large. Only the keys of BulkSums are kept.
+	keep, err := json.Marshal(BulkSums{})
+	if err != nil {
+		return false, fmt.Errorf("bulk_cancel %d: %w", id, err)
+	}
+	return s.switchBulk(ctx, id, by, "bulk_cancel", `state = 'cancelled', finished_at = clock_timestamp(),
+		sums = (SELECT coalesce(json_object_agg(key, value), '{}') FROM json_each(sums) WHERE '`+string(keep)+`'::jsonb ? key)`,
+		`finished_at IS NULL`)
 }
 
 // switchBulk changes the state, by bulks_pkey, and writes the audit if that changed anything.

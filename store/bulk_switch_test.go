@@ -1,0 +1,25 @@
+package store_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/store"
+)
+
+func TestCancellingABulkClearsItsNotesAndKeepsItsSums(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	ids := k.deadTree(k.worker(), 1)
+	for before, after := range map[string]string{
+		`{}`: `{}`,
+		`{"waiting": 2, "along": 3, "children": 4, "later": [{"root": 1}], "turn": {}}`: `{"waiting": 2, "along": 3}`,
+	} {
+		id := k.bulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids}).ID
+		k.exec(`UPDATE coppice.bulks SET sums = $2::text::json WHERE id = $1`, int64(id), before)
+		_, err := k.CancelBulk(t.Context(), id, me())
+		require.NoError(t, err)
+		require.JSONEq(t, after, k.text(`SELECT sums::text FROM coppice.bulks WHERE id = $1`, int64(id)))
+	}
+}
