@@ -131,7 +131,7 @@ func (s *Store) endMany(ctx context.Context, roots []int64, total *tally) error 
 		if endable = total.ahead(endable, nil); err != nil || len(endable) == 0 {
 			return err
 		}
-		if _, err := s.closeAll(ctx, endable, nil, total); err != nil {
+		if err := s.endUpward(ctx, endable, total); err != nil {
 			return err
 		}
 		if total.Cancelled+total.DeadLettered == was {
@@ -199,11 +199,31 @@ func (s *Store) sweepUp(ctx context.Context, root tree.ID, total *tally) error {
 			if endable = total.ahead(endable, nil); len(endable) == 0 {
 				break // none can end, or another process ended them
 			}
-			if _, err := s.closeAll(ctx, endable, nil, total); err != nil {
+			if err := s.endUpward(ctx, endable, total); err != nil {
 				return err
 			}
 		}
 	}
+}
+
+// endUpward ends the given closing jobs, then those of their parents that can now end, and so on. It follows parent
+// links because searching all closing jobs again for each level would be quadratic in the depth of the tree.
+func (s *Store) endUpward(ctx context.Context, rows []int64, total *tally) error {
+	for len(rows) > 0 {
+		parentOf, err := s.parentsOf(ctx, rows)
+		if err != nil {
+			return err
+		}
+		if _, err := s.closeAll(ctx, rows, nil, total); err != nil || len(parentOf) == 0 {
+			return err
+		}
+		endable, err := s.ids(ctx, endableSQL, slices.Compact(slices.Sorted(maps.Values(parentOf))))
+		if err != nil {
+			return err
+		}
+		rows = total.ahead(endable, nil)
+	}
+	return nil
 }
 
 // openChildren lists the parents' children that are not yet closing, in parent order and by descending id, below the
