@@ -104,7 +104,7 @@ func (c *cursor) ranges(now time.Duration, k *known) []store.Range {
 
 // between appends the ranges for the priorities from first to last, which have no cursor.
 func (c *cursor) between(out []store.Range, first, last int16) []store.Range {
-	if !c.scout.narrow {
+	if c.scout.skips < skipPriorities {
 		return append(out, store.Range{After: store.Position{Priority: first}, Until: store.Position{Priority: last}})
 	}
 	for _, place := range c.told {
@@ -137,7 +137,7 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 	}
 	c.short = len(jobs) < asked
 	c.scout.stalled = c.scout.stalled || stalls(took, len(jobs))
-	if len(jobs) == 0 && len(c.told) == 0 && c.scout.more { // the lane is idle, and the scout left jobs unreported
+	if len(jobs) == 0 && len(c.told) == 0 && c.scout.full { // the lane is idle, and the scout left jobs unreported
 		c.scout.next = 0
 	}
 	if c.last == nil {
@@ -149,7 +149,7 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 			continue
 		}
 		was, ok := c.last[p.Priority]
-		if !ok && c.scout.active() && (c.scout.narrow || len(c.last) == maxPriorities) {
+		if !ok && c.scout.active() && (c.scout.skips == skipPriorities || len(c.last) == maxPriorities) {
 			continue
 		}
 		// Otherwise the claim returned only finalizers, and the jobs between them and the cursor are gone.

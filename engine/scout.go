@@ -24,10 +24,18 @@ type scouting struct {
 	rounds  int           // consecutive slow reports; while nonzero, claims do no full search
 	futile  int           // scouts in a row that failed or were fast
 	stalled bool          // since the last report, a claim took longer than stall or was cut off
-	moved   bool          // a report has moved the cursor forward because of that
-	narrow  bool          // priorities without a cursor are left to the scout too
-	more    bool          // the last report was full
+	full    bool          // the last report listed maxScouted jobs, so there may be more
+	skips   skipLevel
 }
+
+// skipLevel is how much of the queue claims leave to the scout. It rises while they stall, until scouting ends.
+type skipLevel uint8
+
+const (
+	skipClaimed    skipLevel = iota // everything before the last job claimed at each priority
+	skipPast                        // also what was due before a scout began: the cursor has moved forward
+	skipPriorities                  // also the priorities without a cursor
+)
 
 // report is the result of a scout.
 type report struct {
@@ -54,7 +62,7 @@ func (s *scouting) backOff(r report) {
 	if r.found != nil || !s.active() || s.futile+1 >= scoutTries {
 		s.end()
 	}
-	s.out, s.more, s.next = nil, false, r.ended+longestSkip(s.futile)
+	s.out, s.full, s.next = nil, false, r.ended+longestSkip(s.futile)
 	s.futile++
 }
 
@@ -94,8 +102,13 @@ func (c *cursor) reported(r report, k *known) {
 	k.merge(ready)
 	// Only a stall moves the cursor to the present: scheduled jobs that become ready late would land in front of it.
 	forward := s.stalled && s.active()
-	s.narrow = s.narrow || len(c.last) == 0 || forward && s.moved
-	s.more = len(ready) == maxScouted
+	switch {
+	case len(c.last) == 0:
+		s.skips = skipPriorities
+	case forward:
+		s.skips = min(s.skips+1, skipPriorities)
+	}
+	s.full = len(ready) == maxScouted
 	if c.last == nil {
 		c.last = map[int16]store.Position{}
 	}
@@ -104,20 +117,20 @@ func (c *cursor) reported(r report, k *known) {
 			c.last[p] = store.Position{Priority: p, RunAt: r.found.At}
 		}
 	}
-	if s.narrow {
+	if s.skips == skipPriorities {
 		c.watch(0, r.found.At) // the default priority
 		for _, place := range ready {
 			c.watch(place.Priority, r.found.At)
 		}
 	}
-	if s.more { // too many to list, so claims continue where the report ends
+	if s.full { // too many to list, so claims continue where the report ends
 		end := ready[len(ready)-1]
 		if last, ok := c.last[end.Priority]; ok && end.Compare(last) < 0 {
 			c.last[end.Priority] = end
 		}
 	}
 	c.till = 0
-	s.out, s.stalled, s.moved = nil, false, s.moved || forward
+	s.out, s.stalled = nil, false
 	s.next = r.ended + skipAfter(r.took, s.rounds)
 	s.rounds++
 }
