@@ -10,3 +10,6 @@ func (r *Reaper) OnlyStopHurries() { r.patience, r.noteFor = time.Hour, time.Hou
 
 // Ended is closed when no pass of a stopped reaper runs any more.
 func (r *Reaper) Ended() <-chan struct{} { return r.cron.Stop().Done() }
+
+// ClosingTreesPerPass is how many closing trees one pass examines.
+const ClosingTreesPerPass = closePages * closeLimit

@@ -2,6 +2,8 @@ package store_test
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
@@ -39,11 +42,7 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 		}
 		return map[string]string{"scout": testdb.CutOff}[name]
 	})
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
-	require.NoError(t, err)
-	defer pool.Close()
-	hasty, err := store.New(pool, k.db.Schema)
-	require.NoError(t, err)
+	hasty, pool := k.storeOn(config)
 	for _, limit := range []int{200, 1_000} {
 		r := store.ScoutRequest{Queue: "crowd", WorkKinds: []string{"task"}, Limit: limit, Patience: time.Minute}
 		want, err := k.Scout(t.Context(), r)
@@ -70,4 +69,97 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 		}
 		k.exec(`ANALYZE coppice.jobs`)
 	}
+}
+
+// expiring is a tracer that makes chosen batches reach their deadline immediately, if they have one.
+type expiring struct {
+	testdb.Intercept
+	slow func(*pgx.QueuedQuery) bool
+}
+
+func (e expiring) TraceBatchStart(ctx context.Context, _ *pgx.Conn, b pgx.TraceBatchStartData) context.Context {
+	if _, ok := ctx.Deadline(); !ok || !slices.ContainsFunc(b.Batch.QueuedQueries, e.slow) {
+		return ctx
+	}
+	expired, cancel := context.WithTimeout(ctx, 0)
+	defer cancel()
+	return expired
+}
+
+// TraceBatchEnd closes the connection, as pgx does when a deadline passes during a statement.
+func (expiring) TraceBatchEnd(ctx context.Context, conn *pgx.Conn, _ pgx.TraceBatchEndData) {
+	if ctx.Err() != nil {
+		_ = conn.Close(context.WithoutCancel(ctx))
+	}
+}
+
+func TestAScoutHalvesItsSlicesAfterAClientSideTimeout(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.insert(parentOf(400, "a"))
+	r := store.ScoutRequest{Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 1_000, Patience: time.Hour}
+	want, err := k.Scout(t.Context(), r)
+	require.NoError(t, err)
+	require.Len(t, want.Ready, 400)
+
+	mostPages := int64(2)
+	var sizes []int64
+	config := k.db.Pool.Config()
+	config.ConnConfig.Tracer = expiring{slow: func(q *pgx.QueuedQuery) bool {
+		if name := store.StatementName(k.Store, q.SQL); name != "scout pages" {
+			return name == "scout"
+		}
+		from, _ := q.Arguments[4].(int64)
+		to, _ := q.Arguments[5].(int64)
+		sizes = append(sizes, to-from)
+		return to-from > mostPages
+	}}
+	s, _ := k.storeOn(config)
+	got, err := s.Scout(t.Context(), r)
+	require.NoError(t, err)
+	require.True(t, got.CutOff)
+	require.Equal(t, want.Ready, got.Ready)
+	require.Greater(t, sizes[0], 2*mostPages)
+	require.InDelta(t, sizes[0], 2*sizes[1], 1)
+
+	mostPages = 0
+	_, err = s.Scout(t.Context(), r)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.EqualValues(t, 1, sizes[len(sizes)-1], "it gives up when a single page times out")
+}
+
+func TestAScoutUsesThePoolOnlyIfTheServerRefusesAConnection(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.insert(tree.New(task{}))
+	config := k.db.Pool.Config()
+	database := config.ConnConfig.Database
+	var unreachable error
+	config.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
+		c.Database = database
+		return unreachable
+	}
+	s, pool := k.storeOn(config)
+	require.NoError(t, pool.Ping(t.Context()))
+	r := store.ScoutRequest{Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 10, Patience: time.Hour}
+
+	database = "no_such_database"
+	got, err := s.Scout(t.Context(), r)
+	require.NoError(t, err)
+	require.Len(t, got.Ready, 1)
+
+	unreachable = errors.New("no route to host")
+	_, err = s.Scout(t.Context(), r)
+	require.ErrorIs(t, err, unreachable)
+}
+
+// storeOn returns a store on a new pool, which is closed with the test.
+func (k *kit) storeOn(config *pgxpool.Config) (*store.Store, *pgxpool.Pool) {
+	k.t.Helper()
+	pool, err := pgxpool.NewWithConfig(k.t.Context(), config)
+	require.NoError(k.t, err)
+	k.t.Cleanup(pool.Close)
+	s, err := store.New(pool, k.db.Schema)
+	require.NoError(k.t, err)
+	return s, pool
 }
