@@ -1,6 +1,7 @@
 package sitting
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -18,8 +19,8 @@ type stat struct {
 	running bool
 }
 
-func readStat(pid string) stat {
-	text, err := os.ReadFile(filepath.Join("/proc", pid, "stat"))
+func readStat(proc fs.FS, pid string) stat {
+	text, err := fs.ReadFile(proc, pid+"/stat")
 	if err != nil {
 		return stat{}
 	}
@@ -38,22 +39,24 @@ func readStat(pid string) stat {
 }
 
 // family is a process and its children, by id; empty if it does not run.
-func family(pid int) map[int]stat {
-	root := readStat(strconv.Itoa(pid))
+func family(pid int) map[int]stat { return familyIn(os.DirFS("/proc"), pid) }
+
+func familyIn(proc fs.FS, pid int) map[int]stat {
+	root := readStat(proc, strconv.Itoa(pid))
 	if !root.running {
 		return nil
 	}
 	members := map[int]stat{pid: root}
-	entries, _ := os.ReadDir("/proc")
+	entries, _ := fs.ReadDir(proc, ".")
 	for _, entry := range entries {
 		if id, err := strconv.Atoi(entry.Name()); err == nil {
-			if s := readStat(entry.Name()); s.running && s.parent == pid {
+			if s := readStat(proc, entry.Name()); s.running && s.parent == pid {
 				members[id] = s
 			}
 		}
 	}
-	if readStat(strconv.Itoa(pid)).waited != root.waited { // a child ended meanwhile, and may be counted nowhere
-		return family(pid)
+	if readStat(proc, strconv.Itoa(pid)).waited != root.waited { // a child ended meanwhile, and may be counted nowhere
+		return familyIn(proc, pid)
 	}
 	return members
 }
