@@ -61,12 +61,12 @@ func parseCursor(text string, oldest bool) (*store.DeadKey, error) {
 	case order(oldest):
 		return &key, nil
 	case order(!oldest):
-		return nil, fmt.Errorf("list dead letters: %w: %q is of a list in the other order", ErrBadCursor, text)
+		return nil, fmt.Errorf("list dead letters: %w: %q belongs to a list with the opposite sort order", ErrBadCursor, text)
 	}
 	return nil, notACursor(text)
 }
 
 func notACursor(text string) error {
-	return fmt.Errorf("list dead letters: %w: %q is not one that a list returned; start again without one",
+	return fmt.Errorf("list dead letters: %w: %q was not returned by a list; start again without a cursor",
 		ErrBadCursor, tree.Clip(text, 64))
 }

@@ -24,7 +24,7 @@ func TestACursorThatNoListReturnedIsRefused(t *testing.T) {
 	} {
 		_, _, err := f.List(t.Context(), dlq.Filter{}, dlq.Page{Cursor: cursor})
 		require.ErrorIs(t, err, dlq.ErrBadCursor, "%.40q", cursor)
-		require.ErrorContains(t, err, "is not one that a list returned")
+		require.ErrorContains(t, err, "was not returned by a list")
 		require.Less(t, len(err.Error()), 400)
 	}
 	_, _, err := f.List(t.Context(), dlq.Filter{}, dlq.Page{Cursor: encode("newest 253402300799999999 1")})
@@ -42,5 +42,5 @@ func TestACursorOfTheOtherOrderIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	_, _, err = f.List(t.Context(), dlq.Filter{}, dlq.Page{Cursor: next})
 	require.ErrorIs(t, err, dlq.ErrBadCursor)
-	require.ErrorContains(t, err, "the other order")
+	require.ErrorContains(t, err, "opposite sort order")
 }

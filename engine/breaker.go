@@ -102,7 +102,7 @@ func (s *circuits) turn(c *circuit, from, to gobreaker.State) {
 	c.mu.Unlock()
 	switch {
 	case from == gobreaker.StateClosed:
-		s.logger.Warn("coppice: a circuit is open; its jobs are put off", "circuit", c.name, "for", s.config.Cooldown, "error", err)
+		s.logger.Warn("coppice: a circuit is open; its jobs are postponed", "circuit", c.name, "for", s.config.Cooldown, "error", err)
 	case to == gobreaker.StateClosed:
 		s.logger.Info("coppice: a circuit is closed again", "circuit", c.name)
 	}

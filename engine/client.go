@@ -290,7 +290,7 @@ func (w *Worker) missSuccessor(job *JobInfo, inserted []Receipt) {
 	}
 	if w.warnsFirst(inOwnWay, job.Kind) {
 		w.config.Logger.LogAttrs(context.Background(), slog.LevelWarn,
-			"coppice: a handler has inserted nothing, for its own job holds the dedup key until it has ended; give the job's next run a key of its own, or return Snooze", job.LogAttrs()...)
+			"coppice: a handler's insert was skipped because its own job holds the dedup key until it ends; give the next run a different key, or return Snooze", job.LogAttrs()...)
 	}
 }
 

@@ -144,7 +144,7 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	}
 	name := tree.CleanText(c.Name, tree.MaxKindBytes)
 	if c.Sole && name != c.Name {
-		complain("Sole: the Name is over %d bytes, or no text: as it would be stored it may be another's", tree.MaxKindBytes)
+		complain("Sole: the Name is over %d bytes or not valid text, so once stored it could match another worker's", tree.MaxKindBytes)
 	}
 	c.Name = name
 	if c.Logger == nil {

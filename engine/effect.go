@@ -139,14 +139,14 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 	j.steps.writing.Lock()
 	defer j.steps.writing.Unlock()
 	if slices.Contains(j.steps.names, name) {
-		return nil, false, fmt.Errorf("coppice: the step %q has begun already in this attempt, and nobody knows how it ended", name)
+		return nil, false, fmt.Errorf("coppice: the step %q was already started in this attempt, and its outcome is unknown", name)
 	}
 	names := append(slices.Clip(j.steps.names), name)
 	var begun store.Begun
 	for try := 0; ; try++ {
 		if err := endedBy(ctx); err != nil {
 			if try > 0 { // remove any marker from an earlier try, or the step would appear to have been interrupted
-				_ = j.tellEnd(name, j.steps.names, false, nil, "coppice: a once-only step has not begun, and may be marked as if it had")
+				_ = j.tellEnd(name, j.steps.names, false, nil, "coppice: a once-only step did not start, but may be recorded as started")
 			}
 			return nil, false, err
 		}

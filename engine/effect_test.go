@@ -214,7 +214,7 @@ func TestStepsSideBySideAreEachOnRecord(t *testing.T) {
 	row := k.await(id, tree.Dead)
 	require.Equal(t, "b", row.Effect)
 	require.JSONEq(t, `{"a": null}`, string(row.Steps))
-	require.Contains(t, row.Error, "has begun already")
+	require.Contains(t, row.Error, "was already started")
 }
 
 func TestAStepIsRefusedBeforeItBegins(t *testing.T) {
@@ -239,7 +239,7 @@ func TestAStepIsRefusedBeforeItBegins(t *testing.T) {
 	k.work(engine.WorkerConfig{})
 	k.insert(tree.New(task{}))
 	require.ErrorContains(t, receive(t, errs), "the name of a step")
-	require.ErrorContains(t, receive(t, errs), `stands between the names of steps`)
+	require.ErrorContains(t, receive(t, errs), `separates step names`)
 	require.ErrorIs(t, receive(t, errs), engine.ErrClaimLost)
 	require.ErrorIs(t, receive(t, errs), engine.ErrClaimLost)
 }

@@ -67,10 +67,10 @@ func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 				if plan.SealBy > 0 && got.Made == 0 && plan.Roots > 0 {
 					// For example, each round gives the producing child the same key, or a live job holds its dedup
 					// key.
-					w.log(slog.LevelWarn, "coppice: a job waits for more children, and none of those that it asked for was made, for their keys are taken: if nobody else seals it, it is given up", claim)
+					w.log(slog.LevelWarn, "coppice: an open fan-out created no children because their keys are taken; the job will be dead-lettered unless something else seals it", claim)
 				}
 			case try == 0:
-				w.log(slog.LevelWarn, "coppice: the claim was lost; its fan-out is not made", claim)
+				w.log(slog.LevelWarn, "coppice: the claim was lost; its fan-out is discarded", claim)
 			}
 			if w.lanes[claim.Queue].makesRoom() {
 				got.Woken = append(got.Woken, claim.Queue)

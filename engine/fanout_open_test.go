@@ -88,7 +88,7 @@ func TestAnOpenFanOutThatNobodySealsIsGivenUpAndNonsenseIsRefused(t *testing.T) 
 	k.work(engine.WorkerConfig{})
 	row := k.await(k.insert(tree.New(task{-1})).ID, tree.Dead)
 	require.Equal(t, tree.ReasonBadFanOut, row.Reason)
-	require.Contains(t, row.Error, "-1ns to be sealed is outside 0 to")
+	require.Contains(t, row.Error, "seal timeout -1ns is outside 0 to")
 	open := k.await(k.insert(tree.New(task{1})).ID, tree.Waiting)
 	require.False(t, open.Sealed)
 	require.NotNil(t, open.SealBy)
@@ -217,7 +217,7 @@ func TestAnOpenFanOutWithoutANewChildIsLogged(t *testing.T) {
 	k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	r := k.insert(tree.New(site{}))
 	for n := range again {
-		k.eventually(func() bool { return log.count("if nobody else seals it, it is given up") == n+1 }, "nothing was logged")
+		k.eventually(func() bool { return log.count("unless something else seals it") == n+1 }, "nothing was logged")
 		require.NoError(t, k.Seal(t.Context(), r.ID))
 	}
 	k.await(r.ID, tree.Completed)

@@ -32,10 +32,10 @@ func (h Health) Err() error {
 	}
 	var errs []error
 	if h.LeaseLeft <= 0 {
-		errs = append(errs, errors.New("coppice: the worker's lease is over: the database has not answered in time"))
+		errs = append(errs, errors.New("coppice: the worker's lease has expired: the database has not answered in time"))
 	}
 	if len(h.Stuck) > 0 {
-		errs = append(errs, fmt.Errorf("coppice: nothing is claimed any more of the queues %q", h.Stuck))
+		errs = append(errs, fmt.Errorf("coppice: claiming has stalled in the queues %q", h.Stuck))
 	}
 	return errors.Join(errs...)
 }

@@ -39,7 +39,7 @@ func TestHealthTellsAnIdleWorkerFromOneWithoutADatabase(t *testing.T) {
 	_, err = tx.Exec(t.Context(), "LOCK TABLE "+k.db.Schema+".workers") // beats get no answer
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return w.Health().Err() != nil }, patience, time.Millisecond)
-	require.ErrorContains(t, w.Health().Err(), "lease is over")
+	require.ErrorContains(t, w.Health().Err(), "lease has expired")
 	require.True(t, w.Health().Working)
 	require.NoError(t, tx.Rollback(t.Context()))
 	require.Eventually(t, func() bool { return w.Health().Err() == nil }, patience, time.Millisecond)

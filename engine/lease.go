@@ -66,7 +66,7 @@ func (w *Worker) keepLease(ctx context.Context) {
 		case err == nil:
 			w.leaseTill.Store(int64(w.sinceStart()))
 			w.held.loseAll(ErrClaimLost)
-			w.config.Logger.Warn("coppice: the lease was lost; handlers are cancelled and the worker registers anew")
+			w.config.Logger.Warn("coppice: the lease was lost; handlers are cancelled and the worker re-registers")
 			limited, cancel := context.WithTimeout(ctx, min(w.config.Lease, w.config.patience(maxPatience)))
 			err := w.register(limited)
 			cancel()
@@ -122,7 +122,7 @@ func (w *Worker) tellUnrescued(ctx context.Context) {
 	n, err := w.client.store.CountUnrescued(ctx)
 	switch {
 	case err != nil:
-		w.config.Logger.Debug("coppice: dead workers not counted", "error", err)
+		w.config.Logger.Debug("coppice: could not count dead workers", "error", err)
 	case n == 0:
 		w.unrescued = 0
 		w.noReaper.Recovered()
@@ -256,7 +256,7 @@ func (w *Worker) onHint(ctx context.Context, do func(context.Context)) {
 // it logs that once, and the worker continues by polling.
 func (w *Worker) listen(ctx context.Context) {
 	deaf := faultlog.Once(w.config.Logger, slog.LevelWarn,
-		"coppice: not listening for wake-ups; jobs are found by polling, and it is tried again; set PollOnly where LISTEN cannot be had",
+		"coppice: not listening for wake-ups; polling for jobs and trying again; set PollOnly if LISTEN is unavailable",
 		"coppice: listening for wake-ups again")
 	for wait := 100 * time.Millisecond; ; wait = min(2*wait, 30*time.Second) {
 		err := w.client.store.Listen(ctx, store.Hints{

@@ -81,7 +81,7 @@ func TestABeatThatFailsIsRetriedBeforeTheNextIsDue(t *testing.T) {
 
 func TestRetriesOfFanOutsAndStepsDoNotFloodTheLog(t *testing.T) {
 	t.Parallel()
-	for line, when := range map[string]string{"fan-out not written yet": "new.state = 'waiting'", "step is not marked yet": "new.effect IS NOT NULL"} {
+	for line, when := range map[string]string{"fan-out not written yet": "new.state = 'waiting'", "start of a once-only step": "new.effect IS NOT NULL"} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			k := newKit(t)

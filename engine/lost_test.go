@@ -354,10 +354,10 @@ func TestWorkersSayThatNobodyTakesBackWhatDeadOnesRan(t *testing.T) {
 	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	k.exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
 		VALUES (1000, now() - interval '6 minutes', 1, 'dead', '', '{}', '{}', '{}')`)
-	k.eventually(func() bool { return log.count("nobody takes back") == 1 }, "it does not say that no reaper runs")
+	k.eventually(func() bool { return log.count("no reaper is rescuing") == 1 }, "it does not say that no reaper runs")
 	_, err := k.Store().Rescue(t.Context(), 1)
 	require.NoError(t, err)
-	k.eventually(func() bool { return log.count("are taken back again") == 1 }, "it does not say that one does")
+	k.eventually(func() bool { return log.count("are being rescued again") == 1 }, "it does not say that one does")
 }
 
 // TestWhatStartsBehindALapsedLeaseEndsTooIfThatIsNotRenewed has the lease be given back, as a reaper does after an outage, and no beat succeed from then on.

@@ -100,7 +100,7 @@ func (n *notifier) send() {
 		}
 		if len(ended) > 0 {
 			if err := n.store.NotifyEnded(ctx, ended); err != nil {
-				n.logger.Debug("coppice: ends of jobs not told; polling will find them", "error", err)
+				n.logger.Debug("coppice: could not send notifications of finished jobs; polling will find them", "error", err)
 			}
 		}
 		cancel()

@@ -66,7 +66,7 @@ func TestTheFirstFailureIsLoggedAndNotEveryOther(t *testing.T) {
 	var log logText
 	k.work(engine.WorkerConfig{Backoff: fast(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	k.await(k.insert(tree.New(task{})).ID, tree.Completed)
-	require.Equal(t, 1, log.count("an attempt failed and will be made again"))
+	require.Equal(t, 1, log.count("an attempt failed and will be tried again"))
 	require.Equal(t, 1, log.count(errBoom.Error()))
 }
 

@@ -288,7 +288,7 @@ func TestAStartThatIsCutOffOnceIsRecordedAtOnce(t *testing.T) {
 	k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	k.await(k.insert(tree.New(task{}, tree.MaxAttempts(1))).ID, tree.Completed)
 	require.Equal(t, 2, one[int](k, `SELECT last_value FROM tries`))
-	require.Zero(t, log.count("the database does not let some jobs be claimed, or begin"), "it was put off")
+	require.Zero(t, log.count("the database rejects claiming or starting some jobs"), "it was put off")
 }
 
 // TestAJobThatTheDatabaseDoesNotLetBeClaimedHoldsUpNoOther has triggers object to the first job of a queue, alone, in a group and on its way to come due.

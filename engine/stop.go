@@ -43,7 +43,7 @@ func (w *Worker) followDirectives(ctx context.Context) {
 	told, gone, err := w.client.store.Directives(ctx, w.ID(), w.held.open())
 	if err != nil {
 		if ctx.Err() == nil {
-			w.config.Logger.Debug("coppice: not heard what is asked of running jobs; the next beat asks again", "error", err)
+			w.config.Logger.Debug("coppice: could not read stop requests and holds; trying again at the next heartbeat", "error", err)
 		}
 		return
 	}

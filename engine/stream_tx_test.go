@@ -75,7 +75,7 @@ func TestAProducerKeepsItsJobOpen(t *testing.T) {
 	id := k.insert(tree.New(roll{}, tree.Open(time.Minute))).ID
 	require.NoError(t, k.KeepOpen(t.Context(), id, time.Hour))
 	require.True(t, one[bool](k, `SELECT seal_by > now() + interval '50 minutes' FROM coppice.jobs WHERE id = $1`, int64(id)))
-	require.ErrorContains(t, k.KeepOpen(t.Context(), id, 0), "not more than 0")
+	require.ErrorContains(t, k.KeepOpen(t.Context(), id, 0), "must be more than 0")
 	require.NoError(t, k.Seal(t.Context(), id))
 	var not *engine.NotOpenError
 	require.ErrorAs(t, k.KeepOpen(t.Context(), id, time.Hour), &not)

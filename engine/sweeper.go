@@ -68,7 +68,7 @@ func (s *sweeper) loop(ctx context.Context) {
 			cancel()
 			s.tell(swept)
 			if roots = left; err != nil && ctx.Err() == nil {
-				s.logger.Debug("coppice: trees could not be closed together; each is tried", "trees", len(roots), "error", err)
+				s.logger.Debug("coppice: could not close trees in a batch; closing them one by one", "trees", len(roots), "error", err)
 			}
 		}
 		for _, root := range roots {

@@ -295,7 +295,7 @@ func (w *waits) look(ctx context.Context, ids []tree.ID) (missed bool) {
 	if err != nil {
 		w.unanswered++
 		w.client.unanswered(err)
-		w.client.logger.Debug("coppice: ends of jobs not read; looking again", "error", err)
+		w.client.logger.Debug("coppice: could not check for finished jobs; trying again", "error", err)
 		return false
 	}
 	w.unanswered, w.answered = 0, true
@@ -344,7 +344,7 @@ func (w *waits) listen(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		w.client.logger.Debug("coppice: not listening for the ends of jobs; polling goes on", "error", err, "again_in", wait)
+		w.client.logger.Debug("coppice: not listening for finished jobs; polling continues", "error", err, "again_in", wait)
 		select {
 		case <-ctx.Done():
 			return

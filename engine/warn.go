@@ -26,7 +26,7 @@ func (w *Worker) warnsFirst(what, kind string) bool {
 // it. [Worker.tellUnhandled] detects if none does, but only after the children have finished, which may take hours.
 func (w *Worker) missFinalizer(claim *store.Claim) {
 	if w.finalize[claim.Kind] == nil && w.warnsFirst(noFinalize, claim.Kind) {
-		w.log(slog.LevelWarn, "coppice: a job has fanned out and this worker has no Finalize handler for its kind; if no other has one, it never goes on", claim)
+		w.log(slog.LevelWarn, "coppice: a job has fanned out and this worker has no Finalize handler for its kind; it cannot finish unless another worker has one", claim)
 	}
 }
 
@@ -41,7 +41,7 @@ func (w *Worker) tellUnhandled(ctx context.Context) {
 	found, err := w.client.store.Unhandled(ctx, w.queueNames())
 	w.unhandledAt = restAfter(began, w.sinceStart())
 	if err != nil {
-		w.config.Logger.Debug("coppice: jobs without a handler not looked for", "error", err)
+		w.config.Logger.Debug("coppice: could not check for jobs without a handler", "error", err)
 		return
 	}
 	before := w.unhandled

@@ -27,7 +27,7 @@ var (
 	// ErrUnrecorded is returned by Stop if some outcomes were not written, because the database was unavailable for a
 	// whole lease or refused them, or the pool was already closed. The worker has stopped. Those jobs run again when a
 	// reaper rescues them, which consumes an attempt.
-	ErrUnrecorded = errors.New("coppice: outcomes could not be recorded; those jobs run again when the worker's lease is over")
+	ErrUnrecorded = errors.New("coppice: outcomes could not be recorded; those jobs run again when the worker's lease expires")
 )
 
 // Worker claims jobs from its queues, runs their handlers and settles them. Create one with [NewWorker]. It runs
@@ -129,16 +129,16 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	w.turns = make(chan struct{}, client.store.Pool().Config().MaxConns)
 	w.claimFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: claim failed; trying again", "coppice: claims succeed again")
 	w.refusedClaims = faultlog.New(config.Logger, slog.LevelError,
-		"coppice: the database does not let some jobs be claimed, or begin; they are left out and tried again, others run", "")
+		"coppice: the database rejects claiming or starting some jobs; they are skipped and tried again later, while others run", "")
 	w.leaseFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: lease not renewed; trying again", "coppice: the lease is renewed again")
 	w.fanOutFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: fan-out not written yet; trying again", "coppice: fan-outs are written again")
 	w.stepFailures = faultlog.New(config.Logger, slog.LevelWarn,
-		"coppice: a once-only step is not marked yet and has not begun; trying again", "coppice: once-only steps are marked again")
+		"coppice: could not record the start of a once-only step, so it has not run; trying again", "coppice: once-only steps can be recorded again")
 	w.deadJobs = faultlog.Events(config.Logger, slog.LevelWarn, "coppice: job is dead", deadLines)
-	w.failedAttempts = faultlog.Events(config.Logger, slog.LevelInfo, "coppice: an attempt failed and will be made again", 1)
-	w.panics = faultlog.Events(config.Logger, slog.LevelWarn, "coppice: a handler panicked and will be tried again; coppice job show --stacks has where", 1)
+	w.failedAttempts = faultlog.Events(config.Logger, slog.LevelInfo, "coppice: an attempt failed and will be tried again", 1)
+	w.panics = faultlog.Events(config.Logger, slog.LevelWarn, "coppice: a handler panicked and will be tried again; coppice job show --stacks prints the stack trace", 1)
 	w.noReaper = faultlog.Once(config.Logger, slog.LevelWarn,
-		"coppice: nobody takes back the jobs of workers that died: they stay running", "coppice: the jobs of workers that died are taken back again")
+		"coppice: no reaper is rescuing the jobs of dead workers: they stay running", "coppice: the jobs of dead workers are being rescued again")
 	w.workKinds, w.finalizeKinds = sortedKeys(w.work), sortedKeys(w.finalize)
 	w.shedAfter = stuckAfter
 	w.lanes = make(map[string]*lane, len(config.Queues))
@@ -247,7 +247,7 @@ func (w *Worker) takeOver(ctx context.Context) error {
 	w.client.ended(got.Ended)
 	w.sweeper.add(got.Closing)
 	if got.Workers > 0 {
-		w.config.Logger.Info("coppice: took back the jobs of the process before", "name", w.config.Name, "retried", got.Retried, "dead", got.DeadLettered)
+		w.config.Logger.Info("coppice: rescued the jobs of this worker's previous process", "name", w.config.Name, "retried", got.Retried, "dead", got.DeadLettered)
 	}
 	return err
 }
@@ -396,7 +396,7 @@ func (w *Worker) end() {
 			w.ended = fmt.Errorf("%w: %w", w.ended, why)
 			attrs = append(attrs, "error", why)
 		}
-		w.config.Logger.Warn("coppice: the worker stops without having written every outcome; those jobs run again when its lease is over", attrs...)
+		w.config.Logger.Warn("coppice: the worker stops without having written every outcome; those jobs run again when its lease expires", attrs...)
 	}
 	w.upkeep.Wait()
 	w.endFanOuts()

@@ -87,7 +87,7 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (did, error) 
 func (r *Reaper) finished(ctx context.Context) (int64, bool, error) {
 	got, err := r.store.PurgeHistory(ctx, store.HistoryPages)
 	if got.Dropped > 0 {
-		r.config.Logger.Info("coppice: dropped days of the history", "days", got.Dropped)
+		r.config.Logger.Info("coppice: dropped expired history partitions", "days", got.Dropped)
 	}
 	return got.Rows + int64(got.Dropped), got.More || got.Rows > 0 || got.Dropped > 0, err
 }

@@ -162,8 +162,8 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	config.Logger = faultlog.Guard(config.Logger)
 	r := &Reaper{store: st, config: config, telling: make(chan struct{}, 1), patience: hookLimit, over: make(chan struct{}), grace: stopGrace, noteFor: noteLimit}
 	r.hookFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: a reaper's OnPass hangs; passes go on without it", "coppice: a reaper's OnPass returns again")
-	r.bulkFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: bulk operations on dead letters cannot be looked for; the next pass will try again",
-		"coppice: bulk operations on dead letters are looked for again")
+	r.bulkFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: could not list bulk operations on dead letters; the next pass will try again",
+		"coppice: bulk operations on dead letters can be listed again")
 	r.stepFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: a step of a bulk operation failed; it will be tried again",
 		"coppice: steps of bulk operations succeed again")
 	r.ctx, r.cancel = context.WithCancel(context.Background())

@@ -22,10 +22,10 @@ const (
 func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (did, error) {
 	got, err := r.takeBack(ctx)
 	if got.Retried+got.DeadLettered+got.Workers > 0 {
-		r.config.Logger.Warn("coppice: took back the jobs of dead workers", "workers", got.Workers, "retried", got.Retried, "dead", got.DeadLettered)
+		r.config.Logger.Warn("coppice: rescued the jobs of dead workers", "workers", got.Workers, "retried", got.Retried, "dead", got.DeadLettered)
 	}
 	if n := len(got.Suspects); n > 0 {
-		r.config.Logger.Warn("coppice: several workers have died on the same jobs, which may be why", "jobs", n, "among_them", got.Suspects[:min(n, 10)])
+		r.config.Logger.Warn("coppice: several workers have died on the same jobs; these jobs may be crashing them", "jobs", n, "among_them", got.Suspects[:min(n, 10)])
 	}
 	done, failed := r.closeTrees(ctx)
 	passed, unpassed := r.store.PassOnUnservedCapacity(ctx)
@@ -106,7 +106,7 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (did, error) {
 	}
 	woken, failed := r.store.Unpark(ctx, rescueLimit)
 	if len(woken) > 0 {
-		r.config.Logger.Warn("coppice: jobs were parked although their group or limit had room; they are looked at again", "queues", woken)
+		r.config.Logger.Warn("coppice: jobs were parked although their group or limit had free capacity; they can be claimed again", "queues", woken)
 		failed = errors.Join(failed, r.store.Notify(ctx, woken))
 	}
 	forgotten, unforgotten := r.store.ForgetIdleQueues(ctx, *r.config.KeepIdle)

@@ -121,11 +121,11 @@ func (p BulkSpec) checked() (BulkSpec, error) {
 		return p, err
 	}
 	if p.Pace != 0 && p.Options.Spread != 0 {
-		return p, errors.New("coppice: a pace and a spread exclude each other: what comes back at a pace is spread already")
+		return p, errors.New("coppice: a pace and a spread exclude each other: a pace already spreads the retries over time")
 	}
 	if p.Canary != nil {
 		if p.Options.Delay+p.Options.Spread > 0 {
-			return p, errors.New("coppice: a canary goes with no delay and no spread, for its time begins when it comes back; set a pace (--rate) instead")
+			return p, errors.New("coppice: a canary cannot have a delay or a spread, because its time limit starts when it is restored; set a pace (--rate) instead")
 		}
 		c := p.Canary.withDefaults()
 		p.Canary = &c
@@ -182,7 +182,7 @@ func (s BulkStop) check() error {
 	case !(s.Share >= 0 && s.Share < 1):
 		return fmt.Errorf("coppice: the share %v that may die again is outside 0 to less than 1; 20%% are 0.2", s.Share)
 	case s.After < 1 || s.After > MaxBulkPace:
-		return fmt.Errorf("coppice: to stop after %d that have ended is outside 1 to %d", s.After, MaxBulkPace)
+		return fmt.Errorf("coppice: the stop condition's minimum of %d finished jobs is outside 1 to %d", s.After, MaxBulkPace)
 	}
 	return nil
 }

@@ -237,7 +237,7 @@ func TestABulkRefusesWhatCannotBeMeant(t *testing.T) {
 		"a canary of 1001 trees":             {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1001}},
 		"the share 2 of a canary":            {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1, Share: 2}},
 		"the time 1ms of a canary":           {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1, Within: time.Millisecond}},
-		"with no delay and no spread":        {Kind: store.BulkRetry, IDs: []tree.ID{1}, Options: store.RestoreOptions{Spread: 1}, Canary: &store.Canary{Trees: 1}},
+		"cannot have a delay or a spread":    {Kind: store.BulkRetry, IDs: []tree.ID{1}, Options: store.RestoreOptions{Spread: 1}, Canary: &store.Canary{Trees: 1}},
 		"the share 1 that may die again":     {Kind: store.BulkRetry, IDs: []tree.ID{1}, Stop: &store.BulkStop{Share: 1}},
 		"the delay -1ns":                     {Kind: store.BulkRetry, IDs: []tree.ID{1}, Options: store.RestoreOptions{Delay: -1}},
 		`bad filter: "broken" is no reason;`: {Kind: store.BulkRetry, Filter: store.DeadFilter{Reason: "broken"}},

@@ -27,7 +27,7 @@ type HasChildrenError struct {
 }
 
 func (e *HasChildrenError) Error() string {
-	return fmt.Sprintf("coppice: job %d has %d live children; name its branch, or them", e.ID, e.Children)
+	return fmt.Sprintf("coppice: job %d has %d live children; use the branch scope, or end the children first", e.ID, e.Children)
 }
 
 // Cancel cancels a job and its descendants. Jobs that are not running go to the history as cancelled. Running jobs are

@@ -43,7 +43,7 @@ func (e *DeadEdit) check() error {
 	}
 	if e.StepResult != nil {
 		if e.StepDone == "" {
-			return fmt.Errorf("coppice: the result of which step?")
+			return fmt.Errorf("coppice: a step result needs the name of its step")
 		}
 		if !json.Valid(e.StepResult) {
 			return fmt.Errorf("coppice: the result of the step is not JSON: %q", tree.Clip(string(e.StepResult), 64))
@@ -59,7 +59,7 @@ func (e *DeadEdit) check() error {
 	}
 	for _, value := range []json.RawMessage{e.Args, e.StepResult} {
 		if string(bytes.TrimSpace(value)) == hiddenJSON {
-			return fmt.Errorf("coppice: %s is what is shown in place of what the queue hides: look at the job with --reveal", hiddenJSON)
+			return fmt.Errorf("coppice: %s is the placeholder for a redacted value: show the job with --reveal", hiddenJSON)
 		}
 	}
 	if e.Args != nil {

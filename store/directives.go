@@ -62,7 +62,7 @@ func (s *Store) Directives(ctx context.Context, worker tree.WorkerID, claims []F
 	}}
 	err = s.withPromptConn(ctx, directivesWithin, func(conn *pgx.Conn) error { return pipeOn(ctx, conn, begin, steps) })
 	if err != nil {
-		return nil, nil, fmt.Errorf("read what is asked of worker %d: %w", worker, err)
+		return nil, nil, fmt.Errorf("read stop requests and holds of worker %d: %w", worker, err)
 	}
 	return told, gone, nil
 }

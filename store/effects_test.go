@@ -194,7 +194,7 @@ func TestAPlanNamesTheStepsThatARetryRepeatsAndAnEditSaysThatOneWasDone(t *testi
 	edit := func(e store.DeadEdit) error { return k.EditDead(context.Background(), id, e, me()) }
 	require.ErrorIs(t, edit(store.DeadEdit{StepDone: "c"}), store.ErrNotInStep)
 	require.ErrorContains(t, edit(store.DeadEdit{StepDone: "a, b"}), "one step at a time")
-	require.ErrorContains(t, edit(store.DeadEdit{StepResult: []byte("1")}), "of which step")
+	require.ErrorContains(t, edit(store.DeadEdit{StepResult: []byte("1")}), "needs the name of its step")
 	require.ErrorContains(t, edit(store.DeadEdit{StepDone: "a", StepResult: []byte(`"\u0000"`)}), "the result of the step")
 	require.NoError(t, edit(store.DeadEdit{StepDone: "a", StepResult: []byte(`"ch_1"`)}))
 	require.Equal(t, "b", k.job(id).Effect)

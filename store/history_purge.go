@@ -129,7 +129,7 @@ func (s *Store) PurgeHistory(ctx context.Context, pages int) (*HistoryPurged, er
 	}
 	var failed []error
 	if _, err := s.pool.Exec(ctx, s.sql(historyForgetSQL)); err != nil {
-		failed = append(failed, fmt.Errorf("forget detached days of the history: %w", err))
+		failed = append(failed, fmt.Errorf("forget detached history partitions: %w", err))
 	}
 	for _, p := range parts {
 		if out.Pages >= max(pages, 1) {

@@ -46,7 +46,7 @@ func (s *Store) WalkHistoryAnew(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("walk the history anew: %w", err)
+		return fmt.Errorf("restart the history purge: %w", err)
 	}
 	return nil
 }

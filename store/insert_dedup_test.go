@@ -184,7 +184,7 @@ func TestHoldersThatComeAndGoForEverAreGivenUpOn(t *testing.T) {
 		_, err := in.InsertTx(t.Context(), store.PgxTx(meddling{tx, comeAndGo}), planOf(t, keyed("a")))
 		return err
 	})
-	require.ErrorContains(t, err, "came and went too fast; insert again")
+	require.ErrorContains(t, err, "taken and released during the insert; insert again")
 }
 
 // TestAnInsertOfKeysThatAreBeingWorkedOffTakesTwoTries ends one holder each time that the insert has met them, as busy workers do

@@ -46,7 +46,7 @@ var insertKeyedSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ` ORDER BY
 const keyTries = 12
 
 // errKeyFreed means that a key's holder cannot be reported because it has since ended.
-var errKeyFreed = errors.New("the holders of a dedup key came and went too fast; insert again")
+var errKeyFreed = errors.New("a dedup key was repeatedly taken and released during the insert; insert again")
 
 func hasDedup(plan *tree.Plan) bool {
 	return slices.ContainsFunc(plan.Specs, func(s tree.Spec) bool { return s.DedupKey != "" })

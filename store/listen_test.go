@@ -58,7 +58,7 @@ func TestAListenerLeavesAServerThatTakesNoWrites(t *testing.T) {
 	ready := false
 	err = s.Hear(ctx, 10*time.Second, store.Hints{Ready: func() { ready = true }})
 	require.True(t, ready, "%v", err)
-	require.ErrorContains(t, err, "takes no writes")
+	require.ErrorContains(t, err, "has become read-only")
 }
 
 // TestAListenerConnectsAsThePoolDoes has a pool whose password comes with each connection, as with the identities of cloud providers.

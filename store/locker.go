@@ -21,7 +21,7 @@ type Locker struct {
 // String describes who owns the transaction and how to terminate it.
 func (l Locker) String() string {
 	if l.PID == 0 {
-		return "somebody's open transaction; coppice doctor lists such"
+		return "another open transaction; coppice doctor lists open transactions"
 	}
 	return fmt.Sprintf("the transaction that %s has had open since %s; SELECT pg_terminate_backend(%d) ends it", l.Role, l.Since.UTC().Format(time.DateTime+" MST"), l.PID)
 }

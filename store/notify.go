@@ -167,7 +167,7 @@ func (s *Store) listen(ctx context.Context, every time.Duration, ready func(), o
 // echoWithin is how long a listener's test notification waits for a pool connection.
 const echoWithin = time.Second
 
-var errDeaf = errors.New("listen: nothing is heard, as behind a pooler that gives each transaction another connection")
+var errDeaf = errors.New("listen: no notifications arrive, which is typical behind a pooler in transaction mode")
 
 // stillWrites checks that the server responds and accepts writes. After a failover, a connection may lead to a standby,
 // which sends no wake-ups.
@@ -179,7 +179,7 @@ func stillWrites(ctx context.Context, conn *pgx.Conn, within time.Duration) erro
 		return err
 	}
 	if only {
-		return errors.New("the server takes no writes any more, as a standby")
+		return errors.New("the server has become read-only, and may now be a standby")
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ func (s *Store) connect(ctx context.Context) (*pgx.Conn, error) {
 		case failed != nil:
 			err = fmt.Errorf("the pool's PrepareConn: %w", failed)
 		case !ok:
-			err = errors.New("the pool's PrepareConn does not want a new connection")
+			err = errors.New("the pool's PrepareConn rejected a new connection")
 		}
 	}
 	if err != nil {

@@ -150,7 +150,7 @@ func (s *Store) PassOnCapacity(ctx context.Context, queue string) ([]string, err
 			})
 		}
 		if err != nil {
-			return nil, fmt.Errorf("pass on the room of queue %q: %w", queue, err)
+			return nil, fmt.Errorf("pass on the free capacity of queue %q: %w", queue, err)
 		}
 		if _, locked := look.locked[queue]; locked || !some {
 			break

@@ -86,7 +86,7 @@ func lastWord(ctx context.Context) (context.Context, context.CancelFunc) {
 
 func undone(err, undo error) error {
 	if undo != nil {
-		return fmt.Errorf("%w (and the savepoint could not be undone: %w)", err, undo)
+		return fmt.Errorf("%w (and the savepoint could not be rolled back: %w)", err, undo)
 	}
 	return err
 }

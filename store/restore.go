@@ -288,7 +288,7 @@ func fits(others, tree int) bool {
 const restoreTries = 10
 
 // errMoved means that a job died or ended between the survey of its tree and the locks.
-var errMoved = errors.New("coppice: the tree moved while it was restored; try again")
+var errMoved = errors.New("coppice: the tree changed during the restore; try again")
 
 // moved reports whether a restore should start over. Counters may mismatch because a job died between the survey and
 // the locks; if the mismatch persists, they are wrong.

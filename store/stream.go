@@ -335,7 +335,7 @@ func (s *Store) seal(ctx context.Context, on querier, parent tree.ID) (out Seale
 // [tree.MaxDuration]. Errors: [*NotOpenError]. Locks: the job's row, using jobs_pkey.
 func (s *Store) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) error {
 	if d <= 0 || d > tree.MaxDuration {
-		return fmt.Errorf("coppice: %v to be sealed is not more than 0 and at most %v", d, tree.MaxDuration)
+		return fmt.Errorf("coppice: the seal timeout %v must be more than 0 and at most %v", d, tree.MaxDuration)
 	}
 	err := s.again(ctx, func() error {
 		kept := false

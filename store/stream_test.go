@@ -133,7 +133,7 @@ func TestOnlyAnOpenJobTakesChildren(t *testing.T) {
 	_, err = k.Seal(t.Context(), ids[3])
 	require.ErrorContains(t, err, "it is in the dead-letter queue; retry it first")
 	require.ErrorContains(t, k.KeepOpen(t.Context(), 1_000_000, time.Hour), "there is no job 1000000")
-	require.ErrorContains(t, k.KeepOpen(t.Context(), ids[0], 0), "not more than 0")
+	require.ErrorContains(t, k.KeepOpen(t.Context(), ids[0], 0), "must be more than 0")
 }
 
 func TestAStreamOfChildrenWithKeysMayBeginAnew(t *testing.T) {

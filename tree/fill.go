@@ -134,7 +134,7 @@ func CheckKey(key string) error { return checkName(key, MaxKeyBytes) }
 // CheckStep reports what is wrong with the name of a once-only step, or nil. The name must not contain [StepSeparator].
 func CheckStep(name string) error {
 	if strings.Contains(name, StepSeparator) {
-		return fmt.Errorf("%q has %q in it, which stands between the names of steps: name one step at a time", Clip(name, 40), StepSeparator)
+		return fmt.Errorf("%q has %q in it, which separates step names: name one step at a time", Clip(name, 40), StepSeparator)
 	}
 	return CheckKey(name)
 }

@@ -39,7 +39,7 @@ func NewFanOut(children ...*Node) (*Plan, error) {
 // most [MaxDuration]; zero means [DefaultSealBy].
 func NewOpenFanOut(d time.Duration, children ...*Node) (*Plan, error) {
 	if d < 0 || d > MaxDuration {
-		return nil, fmt.Errorf("coppice: invalid fan-out: %v to be sealed is outside 0 to %v", d, MaxDuration)
+		return nil, fmt.Errorf("coppice: invalid fan-out: the seal timeout %v is outside 0 to %v", d, MaxDuration)
 	}
 	plan, err := NewFanOut(children...)
 	if err == nil {
@@ -117,7 +117,7 @@ func (p *Plan) walk(most, first int, nodes []*Node) error {
 			return p.invalid(i, "node", "is nil; make nodes with tree.New")
 		}
 		if _, again := seen[f.node]; again {
-			return p.invalid(i, "node", "stands in the forest twice; every node needs a tree.New of its own")
+			return p.invalid(i, "node", "appears in the insert twice; every node needs a tree.New of its own")
 		}
 		seen[f.node] = struct{}{}
 		switch {

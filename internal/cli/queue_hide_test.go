@@ -90,7 +90,7 @@ func TestWhatAQueueHidesIsShownByNoCommandUnlessAsked(t *testing.T) {
 	args.fails(exitUsage, "queue vault hides what its jobs carry: add --reveal")
 	require.Empty(t, args.out)
 	require.Contains(t, w.run("dlq", "show", "2", "--args", "--reveal").ok(), secret)
-	w.run("dlq", "edit", "2", "--args", `"`+store.Hidden+`"`).fails(exitUsage, "what is shown in place of what the queue hides")
+	w.run("dlq", "edit", "2", "--args", `"`+store.Hidden+`"`).fails(exitUsage, "placeholder for a redacted value")
 	require.Contains(t, w.run("queue", "unhide", "vault").ok(), "hidden no more")
 	require.Contains(t, w.run("dlq", "show", "2").ok(), secret)
 }
