@@ -241,9 +241,6 @@ func (w *Worker) unregister(ctx context.Context) {
 func (w *Worker) takeOver(ctx context.Context) error {
 	got, err := w.client.store.TakeOver(ctx, w.ID())
 	w.client.wakeAll(got.Woken)
-	if len(got.Ended) > 0 {
-		w.linger.pause()
-	}
 	w.client.ended(got.Ended)
 	w.sweeper.add(got.Closing)
 	if got.Workers > 0 {
@@ -449,6 +446,9 @@ func (w *Worker) written(batch []store.Ending, got *store.Settled) {
 		w.client.Wake(got.Woken...)
 	}
 	w.sweeper.add(got.Closing)
+	if len(got.Ended) > 0 {
+		w.linger.pause()
+	}
 	w.client.ended(got.Ended)
 	w.logCompleted(batch, got)
 }
