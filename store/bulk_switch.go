@@ -31,12 +31,13 @@ func (s *Store) CancelBulk(ctx context.Context, id BulkID, by By) (bool, error) 
 		return false, fmt.Errorf("bulk_cancel %d: %w", id, err)
 	}
 	return s.switchBulk(ctx, id, by, "bulk_cancel", `state = 'cancelled', finished_at = clock_timestamp(),
-		sums = (SELECT coalesce(json_object_agg(key, value), '{}') FROM json_each(sums) WHERE '`+string(keep)+`'::jsonb ? key)`,
-		`finished_at IS NULL`)
+		sums = (SELECT coalesce(json_object_agg(key, value), '{}') FROM json_each(sums) WHERE $5::text::jsonb ? key)`,
+		`finished_at IS NULL`, string(keep))
 }
 
-// switchBulk changes the state, by bulks_pkey, and writes the audit if that changed anything.
-func (s *Store) switchBulk(ctx context.Context, id BulkID, by By, action, set, where string) (bool, error) {
+// switchBulk changes the state, by bulks_pkey, and writes the audit if that changed anything. more are the parameters
+// from $5 on.
+func (s *Store) switchBulk(ctx context.Context, id BulkID, by By, action, set, where string, more ...any) (bool, error) {
 	if err := by.Check(); err != nil {
 		return false, err
 	}
@@ -49,7 +50,7 @@ func (s *Store) switchBulk(ctx context.Context, id BulkID, by By, action, set, w
 				SELECT $2::text, queue, $3::text, $4::text, json_build_object('bulk', id, 'done', done) FROM changed
 			)
 			SELECT EXISTS (SELECT FROM changed), EXISTS (SELECT FROM {s}.bulks WHERE id = $1::bigint)`),
-			int64(id), action, by.Actor, orNull(by.Reason)).Scan(&changed, &there)
+			append([]any{int64(id), action, by.Actor, orNull(by.Reason)}, more...)...).Scan(&changed, &there)
 	})
 	if err == nil && !there {
 		err = ErrNoBulk
