@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/tree"
 )
@@ -46,7 +45,7 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 				var at *time.Time
 				var restores *int
 				var alone *bool
-				var tid pgtype.TID
+				var tid scannedTID
 				if err := rows.Scan(&id, &at, &root, &seq, &restores, &alone, &tid); err != nil {
 					return err
 				}

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jackc/pgx/v5/pgtype"
-
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -70,7 +68,7 @@ type entryPlace struct {
 	seq      int64
 	restores int
 	alone    bool       // this version has no parent and never had children
-	tid      pgtype.TID // where the row was; any update moves it
+	tid      scannedTID // where the row was; any update moves it
 }
 
 // fields are the scan targets of placeColumns.

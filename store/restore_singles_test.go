@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/store"
@@ -47,6 +49,41 @@ func TestSingleJobsComeBackTheSameWithAndWithoutATree(t *testing.T) {
 		require.Contains(t, alone, "drop_keys")
 		require.Equal(t, &store.Restored{Entries: 3, Trees: 3, Jobs: 3, Keys: 1, Roots: singles, Woken: []string{tree.DefaultQueue, "other"}}, got)
 	}
+}
+
+func TestSingleJobsAreRestoredThroughEveryDriverAndProtocol(t *testing.T) {
+	t.Parallel()
+	in := newIntake(t)
+	ids := in.corpses(in.worker(), 10)
+	next := func() (two []tree.ID) {
+		two, ids = ids[:2], ids[2:]
+		return two
+	}
+	in.inEach(func(_ string, tx store.Tx, _ func(string) error) error {
+		_, err := in.RestoreTx(t.Context(), tx, next(), store.RestoreOptions{}, me())
+		return err
+	})
+	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
+		s := in.over(func(c *pgxpool.Config) { c.ConnConfig.DefaultQueryExecMode = mode })
+		_, err := s.Restore(t.Context(), next(), store.RestoreOptions{}, me())
+		require.NoError(t, err, mode)
+	}
+	require.Equal(t, 10, in.number(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
+}
+
+func TestARestoreLeavesTheRowThatHasTakenItsEntrysPlace(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	ids := k.corpses(k.worker(), 2)
+	const sameVersions = `UPDATE coppice.dead_jobs SET claim_seq = 1`
+	k.exec(sameVersions)
+	s := k.onCue(cue{"::tid[]", func() { // rewrite the table with the two rows swapped
+		k.exec(`CREATE TEMP TABLE old ON COMMIT DROP AS SELECT * FROM coppice.dead_jobs ORDER BY ctid DESC;
+			TRUNCATE coppice.dead_jobs; INSERT INTO coppice.dead_jobs SELECT * FROM old; ` + sameVersions)
+	}})
+	_, err := s.Restore(t.Context(), ids[:1], store.RestoreOptions{}, me())
+	require.NoError(t, err)
+	require.Equal(t, int(ids[0]), k.number(`SELECT sum(id)::bigint FROM coppice.jobs`))
 }
 
 func TestOnlyBulksThatJudgeIndexWhatTheyRestore(t *testing.T) {
