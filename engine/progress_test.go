@@ -117,7 +117,7 @@ func TestALostClaimRecordsNoProgressAndEndsItsHandler(t *testing.T) {
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		close(started)
 		<-lost
-		errs <- job.SetProgress(ctx, 0.5, "mine")
+		errs <- job.SetProgress(context.WithoutCancel(ctx), 0.5, "mine") // the worker may notice the loss first, and end ctx
 		<-ctx.Done()
 		errs <- context.Cause(ctx)
 		return "mine", nil
