@@ -104,11 +104,11 @@ const patience = time.Minute
 func (k *kit) await(id tree.ID, state tree.State) *store.JobRow {
 	k.t.Helper()
 	var row *store.JobRow
-	require.Eventually(k.t, func() bool {
+	k.eventually(func() bool {
 		var err error
 		row, err = k.Store().Job(k.t.Context(), id)
 		return err == nil && row.State == state
-	}, patience, 5*time.Millisecond, "job %d did not become %s", id, state)
+	}, "job %d did not become %s", id, state)
 	return row
 }
 

@@ -162,7 +162,7 @@ func growAndCompare(t *rapid.T, k *kit, g *garden) {
 		var busy int
 		err := k.db.Pool.QueryRow(k.t.Context(), `SELECT count(*) FROM coppice.jobs WHERE id >= $1 AND state <> 'waiting'`, int64(first)).Scan(&busy)
 		return err == nil && busy == 0
-	}, patience, 2*time.Millisecond, "the trees do not come to rest")
+	}, patience, 10*time.Millisecond, "the trees do not come to rest")
 	ended := readEnds(t, k, first)
 	require.Len(t, ended, len(places))
 	for id, p := range places {

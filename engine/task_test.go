@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -78,5 +79,5 @@ func one[T any](k *kit, sql string, args ...any) (v T) {
 // eventually polls until the condition holds. Use it for what has no signal of its own.
 func (k *kit) eventually(holds func() bool, message string, a ...any) {
 	k.t.Helper()
-	require.Eventually(k.t, holds, patience, 5*time.Millisecond, append([]any{message}, a...)...)
+	require.Eventually(k.t, testdb.Paced(holds), patience, 5*time.Millisecond, append([]any{message}, a...)...)
 }

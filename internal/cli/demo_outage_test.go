@@ -156,7 +156,7 @@ func TestADemoThatIsKilledInItsOutageIsResumed(t *testing.T) {
 		var n int
 		err := w.Pool.QueryRow(t.Context(), "SELECT count(*) FROM "+w.Schema+".dead_jobs").Scan(&n)
 		return err == nil && n > 0
-	}, 2*time.Minute, time.Millisecond)
+	}, 2*time.Minute, 20*time.Millisecond)
 	require.NoError(t, killed.Process.Kill())
 	require.Error(t, killed.Wait())
 	letGo()
