@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -62,8 +63,23 @@ func (f goFile) at(node ast.Node) string {
 	return f.name + ":" + strconv.Itoa(p.Line)
 }
 
-// goFiles returns every Go file of the repository, parsed.
+// parsed holds the result of parseAll, which takes seconds under the race detector.
+//
+//nolint:gochecknoglobals // tests have nothing else to share it through
+var parsed struct {
+	once  sync.Once
+	files []goFile
+}
+
+// goFiles returns every Go file of the repository, parsed. Tests share the result and must not change it.
 func goFiles(t testing.TB) []goFile {
+	t.Helper()
+	parsed.once.Do(func() { parsed.files = parseAll(t) })
+	require.NotEmpty(t, parsed.files)
+	return parsed.files
+}
+
+func parseAll(t testing.TB) []goFile {
 	t.Helper()
 	var all []goFile
 	base := root(t)
@@ -94,6 +110,5 @@ func goFiles(t testing.TB) []goFile {
 		return err
 	})
 	require.NoError(t, err)
-	require.NotEmpty(t, all)
 	return all
 }

@@ -91,6 +91,7 @@ func TestPapersAreShortAndLinkToWhatIsThere(t *testing.T) {
 	heading := regexp.MustCompile(`(?m)^#+ +(.+)$`)
 	code := regexp.MustCompile("(?s)```.*?```|`[^`\n]*`")
 	notInAnchors := regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+	anchors := map[string][]string{} // by file
 	for name := range strings.FieldsSeq(string(out)) {
 		text := read(t, name)
 		assert.LessOrEqual(t, strings.Count(text, "\n"), maxLines, name)
@@ -104,11 +105,12 @@ func TestPapersAreShortAndLinkToWhatIsThere(t *testing.T) {
 			if !assert.NoError(t, err, "%s links to %s", name, link[1]) || anchor == "" {
 				continue
 			}
-			var anchors []string
-			for _, h := range heading.FindAllStringSubmatch(read(t, target), -1) {
-				anchors = append(anchors, strings.ReplaceAll(notInAnchors.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-"))
+			if anchors[target] == nil {
+				for _, h := range heading.FindAllStringSubmatch(read(t, target), -1) {
+					anchors[target] = append(anchors[target], strings.ReplaceAll(notInAnchors.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-"))
+				}
 			}
-			assert.Contains(t, anchors, anchor, "%s links to %s", name, link[1])
+			assert.Contains(t, anchors[target], anchor, "%s links to %s", name, link[1])
 		}
 	}
 }
