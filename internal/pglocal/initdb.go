@@ -89,10 +89,11 @@ func (f folder) makeData(ctx context.Context, unsafe bool, b binaries, acc *acco
 			"--pwfile=" + pwfile,
 			"--auth=scram-sha-256", // not used by us, but by whoever starts this folder by hand
 			"--encoding=UTF8",
-			"--data-checksums",
 		}, locale...)
 		if unsafe {
 			args = append(args, "--no-sync")
+		} else {
+			args = append(args, "--data-checksums")
 		}
 		failed = initdb(ctx, b, acc, work, args)
 		if failed == nil {

@@ -71,6 +71,9 @@ func settings(f folder, a address, unsafe bool, memory uint64) string {
 		set("fsync", "off")
 		set("full_page_writes", "off")
 		set("synchronous_commit", "off")
+		set("wal_level", "minimal") // a test's database is then copied without also being written to the log
+		set("max_wal_senders", "0")
+		set("wal_init_zero", "off")
 	} else {
 		set("max_connections", "100")
 	}
