@@ -15,6 +15,10 @@ TESTS ?= 4
 # SEED= has them draw anew; so do make soak and go test.
 SEED ?= 1
 
+# go test under the race detector, without costs that find nothing here: the second that each process sleeps when it exits,
+# debugging symbols, checks of unsafe pointers (Coppice has none), and go vet (make vet runs it).
+RACE_TEST := GORACE="atexit_sleep_ms=0 $$GORACE" go test -race -vet=off -gcflags='all=-dwarf=false -d=checkptr=0'
+
 # What make test-versions runs on.
 VERSIONS ?= 15 18
 
@@ -28,9 +32,10 @@ PGBOUNCER ?= $(shell command -v pgbouncer || echo /usr/sbin/pgbouncer)
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-# The packages that take longest come first, or one of them runs alone in the end.
+# The packages that take longest come first, or one of them runs alone in the end. Those that mostly wait
+# come next, so that they run beside store, which keeps the cores busy.
 test: ## run every test under the race detector, against a real PostgreSQL
-	COPPICE_SEED=$(SEED) go test -race -timeout 20m -p $(PARALLEL) -parallel $(TESTS) ./store ./engine ./...
+	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 20m -p $(PARALLEL) -parallel $(TESTS) ./store ./engine ./internal/chaos ./internal/testdb ./reaper ./...
 
 test-short: ## run the tests that take no time, without the race detector
 	go test -short -timeout 5m -p $(PARALLEL) ./...
@@ -81,7 +86,7 @@ test-versions: ## run every test on each version of PostgreSQL in VERSIONS, such
 	done
 
 test-pgbouncer: ## run the core behind PgBouncer in transaction mode; PGBOUNCER names the program
-	COPPICE_PGBOUNCER=$(PGBOUNCER) go test -race -run BehindPgBouncer -count 1 -timeout 5m ./engine
+	COPPICE_PGBOUNCER=$(PGBOUNCER) $(RACE_TEST) -run BehindPgBouncer -count 1 -timeout 5m ./engine
 
 readme-check: ## run the commands that the README shows
 	COPPICE_README_CHECK=1 go test -run TestReadmeCommandsRun -count 1 -v -timeout 30m ./internal/house
