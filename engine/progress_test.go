@@ -117,9 +117,9 @@ func TestALostClaimRecordsNoProgressAndEndsItsHandler(t *testing.T) {
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		close(started)
 		<-lost
-		errs <- job.SetProgress(context.WithoutCancel(ctx), 0.5, "mine") // the worker may notice the loss first, and end ctx
+		errs <- job.SetProgress(ctx, 0.5, "mine")
 		<-ctx.Done()
-		errs <- context.Cause(ctx)
+		errs <- job.SetProgress(ctx, 0.5, "mine") // now the context's cause must tell
 		return "mine", nil
 	})
 	k.work(engine.WorkerConfig{Lease: time.Hour, PollInterval: time.Hour, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 1}}})

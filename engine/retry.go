@@ -22,6 +22,9 @@ func (w *Worker) retryUnanswered(ctx context.Context, f func(ctx context.Context
 		err := f(limited)
 		over := limited.Err() != nil
 		cancel()
+		if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {
+			return fmt.Errorf("%w: %w", cause, err) // the driver reports only ctx.Err()
+		}
 		if err == nil || !over && !store.IsBroken(err) || ctx.Err() != nil || w.releasing.Load() && w.sinceStart() > deadline {
 			return err
 		}
