@@ -112,7 +112,7 @@ func TestAStepOfABulkReadsNothingOfTheOrphansThatCameBackBefore(t *testing.T) {
 	require.Equal(t, 3_100, k.number(`SELECT count(*) FROM coppice.jobs`))
 	looks := 0
 	for sql, pages := range k.pagesOf(slices.DeleteFunc(r.sent, func(st statement) bool { return strings.Contains(strings.ToLower(st.sql), "savepoint") })) {
-		if strings.Contains(sql, "d.parent_id IS NULL FROM (") || strings.Contains(sql, ".audit WHERE") {
+		if strings.Contains(sql, "d.ctid FROM (") || strings.Contains(sql, ".audit WHERE") {
 			looks++
 			require.Less(t, pages, 500, "pages of %s", sql)
 		}
