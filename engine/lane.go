@@ -214,9 +214,6 @@ func (l *lane) loop(ctx context.Context) {
 		}
 		began := time.Now()
 		c.claim(ctx, want)
-		if c.dry && c.streaming {
-			l.busySince.Store(0)
-			l.worker.linger.wait(ctx, began, nil, c.isDue)
-		}
+		c.gather(ctx, began)
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // The worker lingers for an hour here, so any outcome that is written did not linger.
-func TestOnlyOutcomesThatNothingWaitsForLinger(t *testing.T) {
+func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 	t.Parallel()
 	const fails, inserts = 1, 2
 	k := newKit(t)
@@ -38,6 +38,8 @@ func TestOnlyOutcomesThatNothingWaitsForLinger(t *testing.T) {
 		require.NoError(t, err)
 		w.LingerFor(time.Hour)
 		require.NoError(t, w.Start(t.Context()))
+		stop := w.Stop
+		t.Cleanup(func() { require.NoError(t, stop(context.Background())) })
 	}
 	run := func(n *tree.Node, state tree.State) {
 		k.await(k.insert(n).ID, state)

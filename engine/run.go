@@ -114,8 +114,7 @@ func (w *Worker) conclude(a *attempt) {
 		ending.Result, ending.Error = nil, tree.CleanText(a.skipped, tree.MaxErrorBytes)
 	}
 	ending.Queue, ending.Keys, ending.Keep = a.claim.Queue, a.claim.Keys, w.keeps(a.claim)
-	// MustBegin: if the worker died before the settle, the job might be dead-lettered instead of run again.
-	if a.err == nil && independent(a.claim) && !a.claim.MustBegin && !w.lanes[a.claim.Queue].makesRoom() {
+	if w.mayLinger(a) {
 		w.settler.addLazily(ending)
 	} else {
 		w.settler.add(ending)

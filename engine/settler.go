@@ -28,8 +28,8 @@ const (
 )
 
 // settler writes outcomes. One batch is in flight at a time, and the outcomes that accumulate meanwhile form the next.
-// Thus a single outcome is written immediately, and under load outcomes share commits. Outcomes that nothing waits for
-// also linger.
+// Thus the first outcome after a quiet interval is written immediately, and under load outcomes share commits. Some
+// also wait for a larger batch: see [Worker.mayLinger].
 type settler struct {
 	store     *store.Store
 	linger    *linger
