@@ -113,7 +113,7 @@ func (w *Worker) conclude(a *attempt) {
 	case a.skipped != "":
 		ending.Result, ending.Error = nil, tree.CleanText(a.skipped, tree.MaxErrorBytes)
 	}
-	ending.Queue, ending.Keys, ending.Keep = a.claim.Queue, a.claim.Keys, w.keeps(a.claim)
+	ending.Queue, ending.Keys, ending.Location, ending.Keep = a.claim.Queue, a.claim.Keys, a.claim.Location, w.keeps(a.claim)
 	if w.mayLinger(a) {
 		w.settler.addLazily(ending)
 	} else {

@@ -45,7 +45,7 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 				var at *time.Time
 				var restores *int
 				var alone *bool
-				var tid scannedTID
+				var tid Location
 				if err := rows.Scan(&id, &at, &root, &seq, &restores, &alone, &tid); err != nil {
 					return err
 				}

@@ -44,6 +44,7 @@ type Claim struct {
 	Removed     int
 	CreatedAt   time.Time
 	Position    Position
+	Location    Location  // for Ending.Location
 	MustBegin   bool      // Store.Begin must record the start before the job runs, in case the worker is lost
 	TakenAt     time.Time // for the caller to record when it received the claim; Store.Claim leaves it zero
 }
@@ -187,7 +188,7 @@ const claimedColumns = `j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), 
 	CASE WHEN j.max_age_ms IS NOT NULL THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
 	j.backoff_base_ms, j.backoff_cap_ms, j.backoff_factor, j.backoff_jitter, j.keep_ms,
 	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
-	j.started_at IS NULL`
+	j.started_at IS NULL, j.ctid`
 
 // promoteSQL makes due jobs ready, using jobs_scheduled and skipping locked rows.
 const promoteSQL = `
@@ -284,7 +285,7 @@ func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
 		(*int64)(&c.ID), &c.Seq, (*int64)(&c.RootID), (*int64)(&c.ParentID), &c.Kind, &c.Args, (*pgtype.FlatArray[string])(&c.Tags), &c.Meta, &c.Attempt,
 		&c.MaxAttempts, &c.Round, &timeout, &age, &backoffBase, &backoffCap, &factor, &jitter, &keep,
 		&c.Completed, &c.Dead, &c.Cancelled, &c.Removed, &c.CreatedAt, &c.Position.Priority, &c.Position.RunAt, &c.Checkpoint, &c.MustBegin,
-		&c.Keys.Group, &c.Keys.Limit,
+		&c.Location, &c.Keys.Group, &c.Keys.Limit,
 	}
 	if !keyed {
 		fields = fields[:len(fields)-2]

@@ -14,11 +14,30 @@ func (s *Store) Hear(ctx context.Context, every time.Duration, on Hints) error {
 func StatementName(s *Store, sql string) string {
 	return map[string]string{
 		s.claimSQL: "claim", s.carefulSQL: "careful", s.unparkSQL: "unpark", s.admitSQL: "admit", s.flowSQL: "flow", s.leftSQL: "left", s.markSQL: "mark", s.promoteSQL: "promote", s.nextDueSQL: "next due", s.lockSQL: "lock",
-		s.lockDeadSQL: "lock dead", s.completeSQL: "complete", s.completeKeyedSQL: "complete keyed", s.completeTreeSQL: "complete in trees", s.deadLetterSQL: "dead letter",
+		s.lockDeadSQL: "lock dead", s.completeByID.alone: "complete", s.completeByID.keyed: "complete keyed", s.completeByID.trees: "complete in trees", s.deadLetterSQL: "dead letter",
 		s.rescheduleSQL: "reschedule", s.insertOnceSQL: "insert at once", s.sql(resultsForSQL): "results", s.sql(holdingSQL): "holding",
-		s.claimWithinSQL: "claim within", s.lockAboveSQL: "lock above", s.sql(scoutSQL): "scout", s.sql(scoutPagesSQL): "scout pages",
+		s.completeLocated.alone: "complete located", s.completeLocated.keyed: "complete located keyed", s.completeLocated.trees: "complete located in trees",
+		s.claimWithinSQL: "claim within", s.sql(scoutSQL): "scout", s.sql(scoutPagesSQL): "scout pages",
 		s.sql(deadChildrenSQL): "dead children", s.sql(childrenThereSQL): "children there", s.sql(holdsSQL): "holds",
 	}[sql]
+}
+
+// MinLocated is the number of completions from which a batch is settled by location.
+const MinLocated = minLocated
+
+// Locating returns a copy of the store that settles batches of any size by location.
+func (s *Store) Locating() *Store {
+	other := *s
+	other.minLocated = 1
+	return &other
+}
+
+// Resettled adds to the result of a partly failed settle, if there was one, that of the outcomes that were sent again.
+func Resettled(first, again *Settled) *Settled {
+	if first != nil {
+		again.add(first)
+	}
+	return again
 }
 
 // FixedPlan is what fixes the plans of a transaction.

@@ -82,9 +82,12 @@ func moves() map[string]move {
 	}
 	return map[string]move{
 		"settle complete": settle(2, completed),
-		"settle dead":     settle(7, dead),
-		"fail fast":       settle(3, dead),
-		"stop":            settle(9, func(c *store.Claim) store.Ending { return ending(c, store.EndStopped) }),
+		"settle located": func(ctx context.Context, g *grove, s *store.Store) error {
+			return g.ends(ctx, s.Locating(), g.ids[2], completed)
+		},
+		"settle dead": settle(7, dead),
+		"fail fast":   settle(3, dead),
+		"stop":        settle(9, func(c *store.Claim) store.Ending { return ending(c, store.EndStopped) }),
 		"snooze": settle(2, func(c *store.Claim) store.Ending {
 			e := ending(c, store.EndSnoozed)
 			e.Delay = time.Hour

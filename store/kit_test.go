@@ -3,6 +3,7 @@ package store_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -81,7 +82,11 @@ type calm struct{ *store.Store }
 
 func (c calm) Settle(ctx context.Context, w tree.WorkerID, endings []store.Ending) (got *store.Settled, err error) {
 	err = calmly(func() error {
-		got, err = c.Store.Settle(ctx, w, endings)
+		more, err := c.Store.Settle(ctx, w, endings)
+		if more != nil {
+			got = store.Resettled(got, more)
+			endings = slices.DeleteFunc(slices.Clone(endings), func(e store.Ending) bool { return err != nil && !slices.Contains(more.Lost, e.Fence) })
+		}
 		return err
 	})
 	return got, err
@@ -251,7 +256,7 @@ func failed(c *store.Claim) store.Ending {
 }
 
 func ending(c *store.Claim, end store.End) store.Ending {
-	return store.Ending{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, Keys: c.Keys, End: end, Keep: true}
+	return store.Ending{Fence: c.Fence, Location: c.Location, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, Keys: c.Keys, End: end, Keep: true}
 }
 
 // blocked waits until n statements of the test's database wait for a lock.

@@ -621,7 +621,7 @@ func TestEveryStepWithDeadLettersIsTheModels(t *testing.T) {
 	for n := range machines {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newMachine(t, n)
 			k.retention(tree.DefaultQueue, time.Hour)
 			c := &copse{kit: k}
 			takeSteps(t, n, modelSteps()/2/machines, &c.steps, c.walk)

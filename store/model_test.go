@@ -30,6 +30,16 @@ func modelSteps() int {
 // machines is on how many databases, side by side, a test takes its steps.
 const machines = 2
 
+// newMachine returns the kit of the n-th machine. Every other one settles even small batches by location.
+func newMachine(t *testing.T, n int) *kit {
+	t.Helper()
+	k := newKit(t)
+	if n%2 == 1 {
+		k.Store = k.Locating()
+	}
+	return k
+}
+
 // takeSteps repeats a walk, which counts its steps, until there are enough. rapid asks for a hundred walks at a time: those that are too many
 // do nothing, but not when one has failed, for rapid then looks for the shortest that does. The machines of a test,
 // of which this is the n-th, take other walks.
@@ -64,7 +74,7 @@ func TestEveryStepIsTheModels(t *testing.T) {
 	for n := range machines {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newMachine(t, n)
 			steps := 0
 			takeSteps(t, n, modelSteps()/machines, &steps, func(rt *rapid.T) { k.walk(rt, &steps) })
 		})

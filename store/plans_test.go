@@ -80,23 +80,24 @@ func (k *kit) crowd(n int) {
 // indexes are what each statement of the hot path may read its tables by.
 func indexes() map[string][]string {
 	return map[string][]string{
-		"claim":             {"jobs_ready", "queues_pkey", "workers_pkey"},
-		"claim within":      {"jobs_pkey", "jobs_ready", "queues_pkey", "workers_pkey"},
-		"careful":           {"jobs_keyed", "limits_retry", "marks_pkey", "queues_pkey"},
-		"promote":           {"jobs_pkey", "jobs_scheduled"},
-		"next due":          {"jobs_scheduled", "limits_retry", "workers_pkey"},
-		"lock":              {"jobs_pkey"},
-		"lock above":        {"jobs_pkey"},
-		"lock dead":         {"dead_jobs_pkey"},
-		"complete":          {"jobs_pkey"},
-		"complete in trees": {"dead_jobs_pkey", "jobs_pkey", "results_pkey"},
-		"dead letter":       {"dead_jobs_pkey", "jobs_pkey"},
-		"reschedule":        {"jobs_pkey"},
-		"insert at once":    nil,
-		"results":           {"results_pkey"},
-		"holds":             {"jobs_pkey"},
-		"holding":           {"jobs_pkey"},
-		"dead children":     {"dead_jobs_tree"},
+		"claim":                     {"jobs_ready", "queues_pkey", "workers_pkey"},
+		"claim within":              {"jobs_pkey", "jobs_ready", "queues_pkey", "workers_pkey"},
+		"careful":                   {"jobs_keyed", "limits_retry", "marks_pkey", "queues_pkey"},
+		"promote":                   {"jobs_pkey", "jobs_scheduled"},
+		"next due":                  {"jobs_scheduled", "limits_retry", "workers_pkey"},
+		"lock":                      {"jobs_pkey"},
+		"complete located":          nil,
+		"complete located in trees": {"dead_jobs_pkey", "jobs_pkey", "results_pkey"},
+		"lock dead":                 {"dead_jobs_pkey"},
+		"complete":                  {"jobs_pkey"},
+		"complete in trees":         {"dead_jobs_pkey", "jobs_pkey", "results_pkey"},
+		"dead letter":               {"dead_jobs_pkey", "jobs_pkey"},
+		"reschedule":                {"jobs_pkey"},
+		"insert at once":            nil,
+		"results":                   {"results_pkey"},
+		"holds":                     {"jobs_pkey"},
+		"holding":                   {"jobs_pkey"},
+		"dead children":             {"dead_jobs_tree"},
 	}
 }
 
@@ -161,8 +162,11 @@ func (k *kit) hotPath(w tree.WorkerID, queue string) [][]statement {
 		later.Delay = time.Hour
 		members = append(members, []store.Ending{completed(c), dead(c), later}[i%3])
 	}
-	last := []store.Ending{completed(&got.Jobs[11])} // a batch of nothing but completed leaves
-	for _, batch := range [][]store.Ending{members[:7], last, alone} {
+	last := []store.Ending{completed(&got.Jobs[11])}
+	for i, batch := range [][]store.Ending{members[:7], alone[1:], last, alone[:1]} {
+		if i == 2 {
+			s = s.Locating()
+		}
 		settled, err := s.Settle(k.t.Context(), w, batch)
 		require.NoError(k.t, err)
 		require.Empty(k.t, settled.Lost)

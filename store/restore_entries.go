@@ -67,8 +67,8 @@ type entryPlace struct {
 	root     int64
 	seq      int64
 	restores int
-	alone    bool       // this version has no parent and never had children
-	tid      scannedTID // where the row was; any update moves it
+	alone    bool     // this version has no parent and never had children
+	tid      Location // where the row was; any update moves it
 }
 
 // fields are the scan targets of placeColumns.

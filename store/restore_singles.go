@@ -58,7 +58,7 @@ func (s *Store) restoreSingles(ctx context.Context, tx Tx, e restoreEntries, roo
 		}
 		args = append(args, string(detail))
 	}
-	args = append(args, column(places, func(at entryPlace) pgtype.TID { return at.tid.TID }))
+	args = append(args, column(places, func(at entryPlace) pgtype.TID { return at.tid.tid() }))
 	err := tx.query(ctx, s.sql(restoreSinglesSQL), args, func(rows scanner) error {
 		return scanAll(rows, func() error {
 			var queue string

@@ -29,10 +29,11 @@ const (
 // Ending is the outcome of one attempt. Its texts must have been cleaned with tree.CleanText.
 type Ending struct {
 	Fence
-	ParentID tree.ID // 0: a root
-	Round    int     // the job's own round
-	Queue    string  // used only if Keys are set; otherwise for the caller's use
-	Keys     Keys    // the job's group and limit
+	Location Location // from the claim; it only makes large batches faster
+	ParentID tree.ID  // 0: a root
+	Round    int      // the job's own round
+	Queue    string   // used only if Keys are set; otherwise for the caller's use
+	Keys     Keys     // the job's group and limit
 	End      End
 	Result   []byte        // JSON; nil: none
 	Keep     bool          // write history
@@ -54,64 +55,76 @@ func (e *Ending) goesBack() bool {
 // settleWithin is how long Settle waits for a connection of the pool.
 const settleWithin = time.Second
 
-// Settle records the outcomes of one worker's attempts in one transaction and one round trip (docs/internals.md,
-// Settle). It is meant for up to a few thousand outcomes. An outcome with a stale claim changes nothing and is reported
-// as lost, so it is safe to repeat a settle that may have committed.
+// Settle records the outcomes of one worker's attempts (docs/internals.md, Settle). It is meant for up to a few
+// thousand outcomes. An outcome with a stale claim changes nothing and is reported as lost, so it is safe to repeat a
+// settle that may have committed. It usually takes one transaction and one round trip. If a batch has hundreds of
+// completions with a Location, these are written first, and whatever is left in a second transaction.
 //
 // If the pool has no free connection for a second, Settle opens its own, since handlers may occupy the pool for as long
 // as they run. It waits for a locked row for two seconds or half the statement_timeout, whichever is shorter
 // ([IsLockedOut]). If it returns both a result and an error, everything was written except the outcomes reported as
-// lost, which must be sent again. Unless they are completions, Settle changes these to [EndStopped] in endings.
-//
-// Locks: jobs in trees and the parents of those that end are locked first, by ascending id. A batch without such jobs
-// needs no lock step, because its single statement locks by ascending id. A batch of completions relies on the same for
-// leaves with ids above the last parent's.
+// lost, which must be sent again. Settle may change these to [EndStopped] in endings, unless they are completions.
 func (s *Store) Settle(ctx context.Context, worker tree.WorkerID, endings []Ending) (*Settled, error) {
 	batch := pointers(endings)
 	sortByID(batch)
-	var alone, members, dead, back, stopped []*Ending
+	settled, err := s.settle(ctx, worker, batch)
+	if err != nil {
+		err = fmt.Errorf("settle %d jobs: %w", len(endings), err)
+	}
+	return settled, err
+}
+
+// settle tries three ways to write a sorted batch, each for the outcomes that the ways before it have left.
+func (s *Store) settle(ctx context.Context, worker tree.WorkerID, batch []*Ending) (*Settled, error) {
+	settled, err := s.settleLocated(ctx, worker, batch)
+	switch {
+	case err != nil:
+		return nil, err
+	case settled == nil:
+		if settled, err = s.settleByID(ctx, worker, batch); err != nil {
+			return nil, err
+		}
+	case len(settled.Lost) > 0:
+		batch = settled.lostOf(batch)
+		more, err := s.settleByID(ctx, worker, batch)
+		if err != nil {
+			return settled, err
+		}
+		settled.Lost = more.Lost
+		settled.add(more)
+	}
+	return settled, s.stopInstead(ctx, worker, batch, settled)
+}
+
+// settleByID writes a sorted batch in one transaction.
+//
+// Locks: jobs in trees and the parents of those that end are locked first, by ascending id. A batch without such jobs
+// needs no lock step, because its single statement locks by ascending id.
+func (s *Store) settleByID(ctx context.Context, worker tree.WorkerID, batch []*Ending) (*Settled, error) {
+	var ended, dead, back, stopped []*Ending
 	for _, e := range batch {
 		switch e.End {
 		case EndDead:
 			dead = append(dead, e)
 		case EndCompleted, EndCancelled:
-			if e.inTree() {
-				members = append(members, e)
-			} else {
-				alone = append(alone, e)
-			}
+			ended = append(ended, e)
 		case EndStopped:
 			stopped = append(stopped, e)
 		default:
 			back = append(back, e)
 		}
 	}
-	if len(members) > 0 && len(alone) > 0 {
-		members, alone = append(members, alone...), nil
-		sortByID(members)
-	}
-	done := newSettleReader(len(endings))
+	done := newSettleReader(len(batch))
 	steps := append(make([]step, 0, 9), step{sql: settlePlan, rows: done.begin})
-	if len(members)+len(dead)+len(stopped) > 0 || (len(alone) > 0 && len(back) > 0) {
+	if len(dead)+len(stopped) > 0 || len(ended) > 0 && len(back) > 0 || slices.ContainsFunc(ended, (*Ending).inTree) {
 		rows, parents := lockOrder(batch)
-		if n := aboveLeaves(rows, members); len(members) == len(batch) && n < len(rows) {
-			steps = append(steps, step{sql: s.lockAboveSQL, args: []any{rows[:n], rows[n:]}})
-		} else {
-			steps = append(steps, step{sql: s.lockSQL, args: []any{rows}})
-		}
+		steps = append(steps, step{sql: s.lockSQL, args: []any{rows}})
 		if len(parents) > 0 {
 			steps = append(steps, step{sql: s.lockDeadSQL, args: []any{parents}})
 		}
 	}
-	if len(alone) > 0 {
-		sql := s.completeSQL
-		if slices.ContainsFunc(alone, func(e *Ending) bool { return e.Keys.any() }) {
-			sql = s.completeKeyedSQL
-		}
-		steps = append(steps, step{sql: sql, args: completeArgs(worker, alone), rows: done.read})
-	}
-	if len(members) > 0 {
-		steps = append(steps, step{sql: s.completeTreeSQL, args: completeArgs(worker, members), rows: done.read})
+	if len(ended) > 0 {
+		steps = append(steps, step{sql: s.completeByID.of(ended), args: completeArgs(worker, ended), rows: done.read})
 	}
 	if len(dead) > 0 {
 		steps = append(steps, step{sql: s.deadLetterSQL, args: deadLetterArgs(worker, dead), rows: done.read})
@@ -124,13 +137,10 @@ func (s *Store) Settle(ctx context.Context, worker tree.WorkerID, endings []Endi
 	}
 	steps = append(steps, s.markSteps(slices.Concat(dead, back, stopped))...)
 	if err := s.pipePromptly(ctx, steps); err != nil {
-		return nil, fmt.Errorf("settle %d jobs: %w", len(endings), err)
+		return nil, err
 	}
 	settled := done.settled(batch)
 	settled.Woken = union(settled.Woken, markedQueues(batch))
-	if err := s.stopInstead(ctx, worker, batch, settled); err != nil {
-		return settled, fmt.Errorf("settle %d jobs: %w", len(endings), err)
-	}
 	return settled, nil
 }
 
@@ -153,18 +163,10 @@ func (s *Store) promptly(ctx context.Context, f func(pgx.Tx) error) error {
 // stopInstead ends the jobs that could not be rescheduled, dead-lettered or cancelled because of a stop request that
 // their worker had not yet seen, and those that could not be rescheduled because a once-only step was in flight.
 func (s *Store) stopInstead(ctx context.Context, worker tree.WorkerID, batch []*Ending, settled *Settled) error {
-	if len(settled.Lost) == 0 {
-		return nil
-	}
-	lost := make(map[Fence]struct{}, len(settled.Lost))
-	for _, f := range settled.Lost {
-		lost[f] = struct{}{}
-	}
-	batch = slices.DeleteFunc(batch, func(e *Ending) bool { _, is := lost[e.Fence]; return !is || e.End == EndCompleted })
+	batch = slices.DeleteFunc(settled.lostOf(batch), func(e *Ending) bool { return e.End == EndCompleted })
 	if len(batch) == 0 {
 		return nil
 	}
-	sortByID(batch)
 	asked := make([]*Ending, len(batch))
 	for i, e := range batch {
 		asked[i] = &Ending{Fence: e.Fence, ParentID: e.ParentID, End: EndStopped}
@@ -184,13 +186,7 @@ func (s *Store) stopInstead(ctx context.Context, worker tree.WorkerID, batch []*
 		return err
 	}
 	settled.Lost = slices.DeleteFunc(settled.Lost, func(f Fence) bool { _, found := done.found[f]; return found })
-	more := done.settled(nil)
-	settled.Woken = union(settled.Woken, more.Woken)
-	for queue, ready := range more.Ready {
-		settled.Ready[queue] = append(settled.Ready[queue], ready...)
-	}
-	settled.Closing = union(settled.Closing, more.Closing)
-	settled.Ended = union(settled.Ended, more.Ended)
+	settled.add(done.settled(nil))
 	return nil
 }
 
@@ -211,28 +207,19 @@ func sortByID(endings []*Ending) {
 // lockOrder returns the rows that a mixed batch locks first, by ascending id: all its jobs, and the parents of those
 // that end.
 func lockOrder(endings []*Ending) (rows, parents []int64) {
-	rows = make([]int64, 0, 2*len(endings))
+	parents = parentsOf(endings)
+	rows = append(column(endings, func(e *Ending) int64 { return int64(e.ID) }), parents...)
+	slices.Sort(rows)
+	return slices.Compact(rows), parents
+}
+
+// parentsOf returns the parents of the jobs that end, by ascending id.
+func parentsOf(endings []*Ending) (parents []int64) {
 	for _, e := range endings {
-		rows = append(rows, int64(e.ID))
 		if e.ParentID != 0 && !e.goesBack() {
 			parents = append(parents, int64(e.ParentID))
 		}
 	}
 	slices.Sort(parents)
-	parents = slices.Compact(parents)
-	rows = append(rows, parents...)
-	slices.Sort(rows)
-	return slices.Compact(rows), parents
-}
-
-// aboveLeaves returns the number of sorted rows up to and including the batch's last parent or finalizer.
-func aboveLeaves(rows []int64, batch []*Ending) int {
-	var last tree.ID
-	for _, e := range batch {
-		if last = max(last, e.ParentID); e.Round > 0 {
-			last = max(last, e.ID)
-		}
-	}
-	n, _ := slices.BinarySearch(rows, int64(last)+1)
-	return n
+	return slices.Compact(parents)
 }

@@ -25,6 +25,28 @@ type Settled struct {
 	Ended []tree.ID
 }
 
+// add merges what a later transaction reports, except for Lost.
+func (s *Settled) add(more *Settled) {
+	s.Woken = union(s.Woken, more.Woken)
+	for queue, ready := range more.Ready {
+		s.Ready[queue] = append(s.Ready[queue], ready...)
+	}
+	s.Closing = union(s.Closing, more.Closing)
+	s.Ended = union(s.Ended, more.Ended)
+}
+
+// lostOf returns the outcomes of a batch that are listed as lost, in the batch's order.
+func (s *Settled) lostOf(batch []*Ending) []*Ending {
+	if len(s.Lost) == 0 {
+		return nil
+	}
+	lost := make(map[Fence]bool, len(s.Lost))
+	for _, f := range s.Lost {
+		lost[f] = true
+	}
+	return slices.DeleteFunc(slices.Clone(batch), func(e *Ending) bool { return !lost[e.Fence] })
+}
+
 // settleReader collects the results of a settle's statements, such as settled claims and queues to wake. It is keyed by
 // the whole fence, since a batch may hold both an old and a new claim of one job.
 type settleReader struct {

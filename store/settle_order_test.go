@@ -33,13 +33,14 @@ func shuffled(rng *rand.Rand, claims []store.Claim) []store.Ending {
 }
 
 // TestBatchesThatShareParentsNeverDeadlock deals the children of a few trees, and jobs that stand alone, to several
-// connections at random, so that every batch shares parents with every other, in another order.
+// connections at random, so that every batch shares parents with every other, in another order. Half of them settle by
+// location.
 func TestBatchesThatShareParentsNeverDeadlock(t *testing.T) {
 	t.Parallel()
 	const hands, parents, children = 6, 8, 12
 	times := rounds(40)
 	k := newKit(t)
-	s, w := k.onPool(hands), k.worker()
+	stores, w := []*store.Store{k.onPool(hands / 2), k.onPool(hands / 2).Locating()}, k.worker()
 	k.watchReadiness()
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range times {
@@ -61,7 +62,7 @@ func TestBatchesThatShareParentsNeverDeadlock(t *testing.T) {
 				hand[i%hands] = append(hand[i%hands], e)
 			}
 			together(t, hands, func(i int) error {
-				got, err := calm{s}.Settle(t.Context(), w, hand[i])
+				got, err := calm{stores[i%2]}.Settle(t.Context(), w, hand[i])
 				if err == nil && len(got.Lost) > 0 {
 					t.Errorf("lost %v", got.Lost)
 				}

@@ -1,18 +1,12 @@
 package store
 
-import "strings"
+import "slices"
 
 // lockSQL locks live rows using jobs_pkey, in the array's ascending order, so ancestors come first. Later statements
 // take their snapshots after the locks are held, so they see the current state of these rows.
 const lockSQL = `
 SELECT count(*) FROM unnest($1::bigint[]) AS u(id)
 CROSS JOIN LATERAL (SELECT FROM {s}.jobs j WHERE j.id = u.id FOR UPDATE) AS l`
-
-// lockAboveSQL is lockSQL for a batch that one statement completes. It locks the rows up to the last parent ($1) and
-// leaves the rest ($2) to that statement's DELETE, which goes on in the same order: a wide tree saves a lookup and a
-// WAL record for each child. If a row is missing it locks the rest too, because that may be a dead parent, and dead
-// rows are locked after all live ones.
-var lockAboveSQL = `SELECT CASE WHEN (` + lockSQL + `) < cardinality($1::bigint[]) THEN (` + strings.Replace(lockSQL, "$1", "$2", 1) + `) END`
 
 // lockDeadSQL is lockSQL for parents that are dead letters; dead rows come after live ones.
 const lockDeadSQL = `
@@ -100,15 +94,18 @@ const takeOut = `
 var goneSQL = jobColumnsFrom("j", "id", "claim_seq", "awaited", "parent_id", "round", "followed", "limit_key",
 	"parent_round", "child_key", "kind", "worker_id", "dedup_key")
 
-// completeBatchSQL completes or cancels jobs as their handlers decided. A job that was asked to stop may still
-// complete, but if it cancels itself it is left to stopSQL.
-var completeBatchSQL = `b AS (
+// completeByID completes or cancels jobs as their handlers decided. A job that was asked to stop may still complete,
+// but if it cancels itself it is left to stopSQL.
+var completeByID = `b AS (
 	SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($4::boolean[]) AS cancels,
 		unnest($5::text[]) AS new_result, unnest($6::text[]) AS note, unnest($7::boolean[]) AS keep
 ), gone AS (` + takeOut + ` AND (NOT b.cancels OR j.closing IS NULL)
 	RETURNING b.keep, CASE WHEN b.cancels THEN 'cancelled' ELSE 'completed' END AS became, b.new_result::json AS new_result, b.note,
 		` + goneSQL + `
-), kept AS (
+)`
+
+// kept writes the history of the rows in gone.
+const kept = `kept AS (
 	INSERT INTO {s}.history (` + jobColumns + `, worker_id, state, dedup_key, error, result, skipped)
 	SELECT ` + jobColumns + `, worker_id, became, dedup_key, note, new_result,
 		became = 'completed' AND note IS NOT NULL
@@ -121,21 +118,44 @@ const marked = `marked AS (
 	SELECT queue, ` + markedKeys + ` FROM gone WHERE followed OR limit_key IS NOT NULL GROUP BY queue
 )`
 
-// completeSQL settles standalone jobs. It touches no other job.
-var completeSQL = `WITH ` + completeBatchSQL + whatEnded
-
-// completeKeyedSQL is completeSQL for a batch in which some jobs have a group or a limit.
-var completeKeyedSQL = `WITH ` + completeBatchSQL + `, ` + marked + whatEnded
-
-// completeTreeSQL also settles jobs in trees. It stores their results for their parents, deletes the results of each
-// finalizer's own children, and updates the parents.
-var completeTreeSQL = `WITH ` + completeBatchSQL + `, handed AS (
+// handed stores the results of the rows in gone for their parents, and deletes the results of their own children, using
+// results_pkey.
+const handed = `handed AS (
 	INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key, value)
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, new_result
 	FROM gone WHERE parent_id IS NOT NULL AND (new_result IS NOT NULL OR child_key IS NOT NULL)
 ), used AS (
 	DELETE FROM {s}.results r USING gone g WHERE g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
-), ` + marked + `, ` + parentsSQL + whatHappened
+)`
+
+// completeSQL holds the statements that move jobs to the history. Each does only what its batch needs, since the server
+// sets up every part of a statement on each execution.
+type completeSQL struct {
+	alone string // for standalone jobs; it touches no other job
+	keyed string // the same if some have a group or a limit
+	trees string // if some are in trees; it also updates their parents
+}
+
+// completing returns the statements for a CTE named gone, which deletes the jobs.
+func (s *Store) completing(gone string) completeSQL {
+	with := `WITH ` + gone + `, ` + kept
+	return completeSQL{
+		alone: s.sql(with + whatEnded),
+		keyed: s.sql(with + `, ` + marked + whatEnded),
+		trees: s.sql(with + `, ` + handed + `, ` + marked + `, ` + parentsSQL + whatHappened),
+	}
+}
+
+// of returns the statement for a batch.
+func (c completeSQL) of(batch []*Ending) string {
+	switch {
+	case slices.ContainsFunc(batch, (*Ending).inTree):
+		return c.trees
+	case slices.ContainsFunc(batch, func(e *Ending) bool { return e.Keys.any() }):
+		return c.keyed
+	}
+	return c.alone
+}
 
 // deadLetterSQL moves jobs to the dead-letter queue with the last attempt's error. Jobs that were asked to stop are
 // left to stopSQL. A once-only step in flight overrides any other reason.

@@ -28,35 +28,35 @@ type Store struct {
 	anew   *anew
 	most   *sizes
 
+	minLocated int // the constant, except in tests
+
 	// Statements of the hot paths, with their names filled in once.
 
-	claimSQL         string
-	claimWithinSQL   string
-	carefulSQL       string // checks whether a careful claim is needed
-	unparkSQL        string
-	admitSQL         string
-	flowSQL          string
-	leftSQL          string
-	markSQL          string
-	promoteSQL       string
-	nextDueSQL       string
-	lockSQL          string
-	lockAboveSQL     string
-	lockDeadSQL      string
-	completeSQL      string // for jobs outside trees
-	completeKeyedSQL string // for jobs outside trees with groups or limits
-	completeTreeSQL  string // for jobs in trees
-	deadLetterSQL    string
-	rescheduleSQL    string
-	stopSQL          string
-	endSQL           string
-	insertPlainSQL   string
-	insertOnceSQL    string
-	insertAloneSQL   string
-	insertKnownSQL   string
-	insertKeyedSQL   string
-	drawSQL          string
-	holdersSQL       string
+	claimSQL        string
+	claimWithinSQL  string
+	carefulSQL      string // checks whether a careful claim is needed
+	unparkSQL       string
+	admitSQL        string
+	flowSQL         string
+	leftSQL         string
+	markSQL         string
+	promoteSQL      string
+	nextDueSQL      string
+	lockSQL         string
+	lockDeadSQL     string
+	completeByID    completeSQL
+	completeLocated completeSQL
+	deadLetterSQL   string
+	rescheduleSQL   string
+	stopSQL         string
+	endSQL          string
+	insertPlainSQL  string
+	insertOnceSQL   string
+	insertAloneSQL  string
+	insertKnownSQL  string
+	insertKeyedSQL  string
+	drawSQL         string
+	holdersSQL      string
 }
 
 // New returns a store that uses pool. An empty schema means [DefaultSchema]; an invalid schema name is an error.
@@ -70,7 +70,7 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	if err := migrations.ValidSchema(schema); err != nil {
 		return nil, err
 	}
-	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
+	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes), minLocated: minLocated}
 	s.names = strings.NewReplacer(s.placeholders(false)...)
 	s.claimSQL = s.sql(claimSQL)
 	s.claimWithinSQL = s.sql(claimWithinSQL)
@@ -83,11 +83,9 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	s.markSQL = s.sql(markSQL)
 	s.nextDueSQL = s.sql(nextDueSQL)
 	s.lockSQL = s.sql(lockSQL)
-	s.lockAboveSQL = s.sql(lockAboveSQL)
 	s.lockDeadSQL = s.sql(lockDeadSQL)
-	s.completeSQL = s.sql(completeSQL)
-	s.completeKeyedSQL = s.sql(completeKeyedSQL)
-	s.completeTreeSQL = s.sql(completeTreeSQL)
+	s.completeByID = s.completing(completeByID)
+	s.completeLocated = s.completing(completeLocated)
 	s.deadLetterSQL = s.sql(deadLetterSQL)
 	s.rescheduleSQL = s.sql(rescheduleSQL)
 	s.stopSQL = s.sql(stopSQL)

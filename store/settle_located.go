@@ -1,0 +1,91 @@
+package store
+
+import (
+	"context"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// minLocated is the number of completions from which a batch is settled by location. Fewer would save less time than it
+// takes to write the rest of the batch in a second transaction.
+const minLocated = 200
+
+// inBatch is the 1-based position of row j in the ascending ids $1, by binary search. If j is not among them, it is
+// that of another job, or 0.
+const inBatch = `width_bucket(j.id, $1::bigint[])`
+
+// completeLocated is completeByID without its index lookups. It deletes the rows that are still at their locations
+// ($4), under a valid fence, and not locked. It never waits for a row, so lock order does not matter.
+//
+// A join with the batch would restart the scan for each row, which costs as much as the index. So each row looks up its
+// values in the arrays. The results are one string of bytes ($6) with their offsets ($7), because reaching the nth
+// element of a text[] reads all elements before it.
+var completeLocated = `gone AS (
+	DELETE FROM {s}.jobs j
+	WHERE j.ctid = ANY (ARRAY(
+		SELECT j.ctid FROM {s}.jobs j
+		WHERE j.ctid = ANY ($4::tid[]) AND j.worker_id + 0 = $3::bigint
+			AND j.id + 0 = ($1::bigint[])[` + inBatch + `] AND j.claim_seq = ($2::bigint[])[` + inBatch + `]
+		FOR UPDATE SKIP LOCKED))
+	RETURNING ($5::boolean[])[` + inBatch + `] AS keep, 'completed'::text AS became,
+		CASE WHEN $6::bytea IS NOT NULL THEN nullif(convert_from(
+			substr($6::bytea, ($7::integer[])[` + inBatch + `], ($8::integer[])[` + inBatch + `]), pg_client_encoding()), '')::json END AS new_result,
+		NULL::text AS note, ` + goneSQL + `
+)`
+
+// located reports whether completeLocated can write the outcome.
+func (e *Ending) located() bool {
+	return e.End == EndCompleted && e.Error == "" && e.Location != Location{}
+}
+
+// settleLocated writes the completions of a sorted batch whose rows have not moved since their claims, in one
+// transaction, and reports all other outcomes as lost. It returns nil if there are too few to be worth it.
+//
+// Locks: the parents by ascending id, then the jobs with SKIP LOCKED.
+func (s *Store) settleLocated(ctx context.Context, worker tree.WorkerID, batch []*Ending) (*Settled, error) {
+	if len(batch) < s.minLocated {
+		return nil, nil //nolint:nilnil // nothing was tried
+	}
+	located := slices.DeleteFunc(slices.Clone(batch), func(e *Ending) bool { return !e.located() })
+	if len(located) < s.minLocated {
+		return nil, nil //nolint:nilnil // nothing was tried
+	}
+	done := newSettleReader(len(located))
+	steps := []step{{sql: settlePlan, rows: done.begin}}
+	if parents := parentsOf(located); len(parents) > 0 {
+		steps = append(steps, step{sql: s.lockSQL, args: []any{parents}}, step{sql: s.lockDeadSQL, args: []any{parents}})
+	}
+	steps = append(steps, step{sql: s.completeLocated.of(located), args: locatedArgs(worker, located), rows: done.read})
+	if err := s.pipePromptly(ctx, steps); err != nil {
+		return nil, err
+	}
+	settled := done.settled(batch)
+	settled.Woken = union(settled.Woken, markedQueues(located))
+	return settled, nil
+}
+
+// locatedArgs returns the parameters of completeLocated.
+func locatedArgs(worker tree.WorkerID, endings []*Ending) []any {
+	var results []byte
+	var starts, sizes []int32
+	for i, e := range endings {
+		if len(e.Result) == 0 {
+			continue
+		}
+		if starts == nil {
+			starts, sizes = make([]int32, len(endings)), make([]int32, len(endings))
+		}
+		starts[i], sizes[i] = int32(len(results)+1), int32(len(e.Result))
+		results = append(results, e.Result...)
+	}
+	ids, seqs := fenceArgs(endings)
+	return []any{
+		ids, seqs, int64(worker),
+		column(endings, func(e *Ending) pgtype.TID { return e.Location.tid() }),
+		column(endings, func(e *Ending) bool { return e.Keep }),
+		results, starts, sizes,
+	}
+}
