@@ -128,9 +128,6 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	if c.scheduled.Swap(false) || due {
 		c.promote = true
 	}
-	if c.promote {
-		c.dueAt.Store(0) // the claim returns the next due time
-	}
 	started := w.sinceStart()
 	if started >= c.asideTill {
 		c.except = nil
@@ -140,6 +137,10 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	request := store.ClaimRequest{
 		WorkerID: w.ID(), Queue: c.queue, Limit: n, Most: most, Free: c.free(), Keyed: c.keyed, Flowing: c.flowing, Buffer: c.buffer, Except: c.except,
 		WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Within: c.cursor.ranges(started, &c.known), Promote: c.promote,
+	}
+	c.cursor.due.apply(&request)
+	if c.promote = request.Promote; c.promote {
+		c.dueAt.Store(0) // the claim returns the next due time
 	}
 	c.claiming <- struct{}{}
 	defer func() { <-c.claiming }()
@@ -165,6 +166,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	if len(got.Jobs) > 0 || got.Due > 0 || got.More { // a claim that changed no rows does not test the batch size
 		c.size.Through(most)
 	}
+	c.cursor.due.took(&request, got)
 	c.claimed(got, n, started)
 	if len(got.Jobs) > 0 || !due { // an empty poll drops the buffer
 		clear(got.Jobs) // frees the args

@@ -40,6 +40,7 @@ type cursor struct {
 	slows int                      // consecutive slow full searches
 	dense time.Time                // jobs due before this time are too many to rescan for late arrivals
 	told  []store.Position         // known jobs passed to the last claim
+	due   dueCursor
 	scout scouting
 }
 

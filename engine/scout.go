@@ -108,6 +108,9 @@ func (c *cursor) reported(r report, k *known) {
 	case forward:
 		s.skips = min(s.skips+1, skipPriorities)
 	}
+	if forward || c.due.after.RunAt.IsZero() {
+		c.due.moveTo(store.Position{RunAt: r.found.At})
+	}
 	s.full = len(ready) == maxScouted
 	if c.last == nil {
 		c.last = map[int16]store.Position{}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
@@ -54,6 +55,29 @@ func TestAWorkerThatCannotLookFromTheFrontFindsEveryJob(t *testing.T) {
 	require.Equal(t, 3, receive(t, started), "of a priority without a cursor")
 	short.Store(true)
 	k.eventually(back.Load, "claims do not return to the front")
+}
+
+func TestAWorkerThatCannotLookForDueJobsFromTheFrontRunsThemAll(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	config := k.db.Pool.Config()
+	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
+		if strings.Contains(sql, "(d.run_at, d.id) >") && args[2] == (pgtype.Timestamptz{InfinityModifier: pgtype.NegativeInfinity, Valid: true}) {
+			return testdb.CutOff
+		}
+		return ""
+	})
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	require.NoError(t, err)
+	t.Cleanup(pool.Close)
+	k = newKitOn(t, k.db, pool)
+	started := k.starts()
+	late := k.insert(tree.New(task{2}, tree.Delay(time.Hour)))
+	k.work(engine.WorkerConfig{PollInterval: time.Hour})
+	k.insert(tree.New(task{1}, tree.Delay(time.Millisecond)))
+	require.Equal(t, 1, receive(t, started))
+	k.exec(`UPDATE coppice.jobs SET run_at = now() - interval '1 day' WHERE id = $1`, int64(late.ID))
+	require.Equal(t, 2, receive(t, started), "in front of the cursor")
 }
 
 func TestALongLookFromTheFrontHoldsUpNeitherClaimsNorStop(t *testing.T) {

@@ -76,6 +76,8 @@ type ClaimRequest struct {
 	// Promote also makes due scheduled jobs ready, at most max(Limit, promoteFloor) of them, and looks up the next due
 	// time.
 	Promote bool
+	// PromoteAfter restricts Promote to jobs after this position; its Priority is ignored. The zero value means all.
+	PromoteAfter Position
 }
 
 // Claimed is the result of a claim. "Keys" are groups and limits.
@@ -83,6 +85,9 @@ type Claimed struct {
 	Jobs []Claim // in the queue's order
 	// Due is the number of scheduled jobs that the claim made ready.
 	Due int
+	// PromotedTo is how far Promote got, for the next PromoteAfter. If no due jobs are left, it has the database's time
+	// and no ID; otherwise it is the position of the last job made ready.
+	PromotedTo Position
 	// NextDue is the time until the next scheduled job is due (only with Promote) or a rate limit has a token for a
 	// parked job. It is negative if unknown.
 	NextDue time.Duration
@@ -103,9 +108,6 @@ type Claimed struct {
 	// Promote.
 	NoLease bool
 }
-
-// promoteFloor is how many due jobs a claim may make ready even if it asks for fewer.
-const promoteFloor = 100
 
 // upTo caps n at r.Most, if that is set.
 func (r *ClaimRequest) upTo(n int) int32 {
@@ -190,32 +192,6 @@ const claimedColumns = `j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), 
 	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
 	j.started_at IS NULL, j.ctid`
 
-// promoteSQL makes due jobs ready, using jobs_scheduled and skipping locked rows.
-const promoteSQL = `
-UPDATE {s}.jobs j SET state = 'ready'
-FROM (
-	SELECT d.id
-	FROM {s}.jobs d
-	WHERE d.queue = $1::text AND d.state = 'scheduled' AND NOT d.held AND d.run_at <= now()
-	ORDER BY d.run_at, d.id
-	LIMIT $2::integer
-	FOR UPDATE OF d SKIP LOCKED
-) due
-WHERE j.id = ANY (ARRAY[due.id])`
-
-// nextDueSQL returns the milliseconds until the next job is due (jobs_scheduled) and until the next rate token, each -1
-// if there is none, and whether the worker has a valid lease (workers_pkey).
-const nextDueSQL = `
-SELECT coalesce((
-	SELECT ceil(extract(epoch FROM j.run_at - now()) * 1000)::bigint
-	FROM {s}.jobs j
-	WHERE j.queue = $1::text AND j.state = 'scheduled' AND NOT j.held AND j.run_at > now()
-	ORDER BY j.run_at LIMIT 1), -1),
-	coalesce((
-	SELECT ceil(extract(epoch FROM l.retry_at - now()) * 1000)::bigint
-	FROM {s}.limits l WHERE l.retry_queue = $1::text AND l.retry_at IS NOT NULL ORDER BY l.retry_at LIMIT 1), -1),
-	EXISTS (SELECT FROM {s}.workers w WHERE w.id = $2::bigint AND w.expires_at > now())`
-
 // Claim claims ready jobs from one queue for a worker (docs/internals.md, Claim). The claim is committed and fully read
 // before Claim returns, so the jobs may be run and settled immediately. The commit does not wait for the disk. If a
 // server crash loses a claim, the job is ready again, and the fence (worker id and claim number) distinguishes the lost
@@ -224,22 +200,7 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	got := &Claimed{Jobs: r.Buffer[:0], NextDue: -1, Asked: r.Limit, Keyed: r.Keyed}
 	var before, behind []step
 	if r.Promote {
-		before = []step{{
-			sql: but(s.promoteSQL, r.Except), args: []any{r.Queue, r.upTo(max(r.Limit, promoteFloor))},
-			rows: func(rows pgx.Rows) error {
-				rows.Close()
-				got.Due = int(rows.CommandTag().RowsAffected())
-				return rows.Err()
-			},
-		}}
-		behind = []step{{sql: s.nextDueSQL, args: []any{r.Queue, int64(r.WorkerID)}, rows: func(rows pgx.Rows) error {
-			var ms, token int64
-			var leased bool
-			_, err := pgx.ForEachRow(rows, []any{&ms, &token, &leased}, func() error { return nil })
-			got.NextDue, got.NoLease = time.Duration(ms)*time.Millisecond, !leased
-			got.nextToken(token)
-			return err
-		}}}
+		before, behind = s.promoteSteps(&r, got)
 	}
 	var err error
 	if !r.Keyed {

@@ -39,12 +39,13 @@ type ScoutRequest struct {
 type Scouted struct {
 	Ready  []Position    // the first ready jobs, in queue order; one that changed during the search may be missing
 	At     time.Time     // when the search began, by the database's clock
-	Took   time.Duration // server time of the search from the front of the queue; 0 with CutOff
-	CutOff bool          // that search timed out, and the table was read instead
+	Took   time.Duration // server time of the searches from the front of the queue; 0 with CutOff
+	CutOff bool          // one of them timed out, and the table was read instead
 }
 
-// Scout finds a queue's first ready jobs without keys, however many dead index entries precede them (docs/internals.md,
-// Claim). It changes nothing. It may be slow, so it uses a connection outside the pool if the server allows one.
+// Scout makes a queue's first due jobs ready and then finds its first ready jobs without keys, however many dead index
+// entries precede them (docs/internals.md, Claim). It may be slow, so it uses a connection outside the pool if the
+// server allows one. Locks: the due jobs, SKIP LOCKED.
 func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 	var got Scouted
 	var pages int
@@ -56,20 +57,31 @@ func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 		if err != nil {
 			return err
 		}
-		err = run(r.gather(&got.Ready, s.sql(scoutSQL)), step{sql: `SELECT ` + nanos("clock_timestamp() - now()"), rows: func(rows pgx.Rows) error {
-			_, err := pgx.ForEachRow(rows, []any{(*int64)(&got.Took)}, func() error { return nil })
-			return err
-		}})
+		// Two transactions, so that the jobs made ready do not stay locked during the second search.
+		err = run(step{sql: s.promoteSQL, args: promoteArgs(r.Queue, int32(r.Limit), Position{})}, got.addTime())
+		if err == nil {
+			err = run(r.gather(&got.Ready, s.sql(scoutSQL)), got.addTime())
+		}
 		got.CutOff = tookTooLong(ctx, err)
 		return err
 	})
 	if got.CutOff {
+		got.Took = 0
 		got.Ready, err = s.scoutTable(ctx, r, pages)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("look for ready jobs of queue %q: %w", r.Queue, err)
 	}
 	return &got, nil
+}
+
+// addTime is a step that adds the duration of its transaction to Took.
+func (s *Scouted) addTime() step {
+	return step{sql: `SELECT ` + nanos("clock_timestamp() - now()"), rows: func(rows pgx.Rows) error {
+		took, err := pgx.CollectOneRow(rows, pgx.RowTo[int64])
+		s.Took += time.Duration(took)
+		return err
+	}}
 }
 
 // scoutTable reads the table in slices. A range of pages bounds the work of a statement; a range of index keys does
@@ -81,7 +93,8 @@ func (s *Store) scoutTable(ctx context.Context, r ScoutRequest, pages int) (read
 		err = s.withOwnConn(ctx, r.Patience, func(run func(...step) error) error {
 			for ; from < pages; from += n {
 				n = size.Of(min(scoutPages, pages-from))
-				if err := run(r.gather(&ready, s.sql(scoutPagesSQL), int64(from), int64(from+n))); err != nil {
+				promote := step{sql: s.sql(promotePagesSQL), args: []any{r.Queue, int32(r.Limit), int64(from), int64(from + n)}}
+				if err := run(promote, r.gather(&ready, s.sql(scoutPagesSQL), int64(from), int64(from+n))); err != nil {
 					return err
 				}
 				size.Through(n)

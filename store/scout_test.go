@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,13 +32,13 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 	config := k.db.Pool.Config()
 	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
 		name := store.StatementName(k.Store, sql)
-		if name == "scout pages" {
-			from, _ := args[4].(int64)
-			if to, _ := args[5].(int64); to-from > mostPages {
+		if strings.HasSuffix(name, " pages") {
+			from, _ := args[len(args)-2].(int64)
+			if to, _ := args[len(args)-1].(int64); to-from > mostPages {
 				return testdb.CutOff
 			}
 		}
-		if name != "" && len(sent) < 3 {
+		if name != "" && !slices.ContainsFunc(sent, func(st statement) bool { return st.sql == sql }) {
 			sent = append(sent, statement{sql, args})
 		}
 		return map[string]string{"scout": testdb.CutOff}[name]
@@ -60,12 +61,14 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 		for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
 			plans := k.explain(sent, mode, true)
 			requirePlan(t, plans["scout"], []string{"jobs_ready"}, mode)
-			plans["scout pages"].walk(func(n *node) {
-				if n.Table != "" {
-					require.Equal(t, "Tid Range Scan", n.Type, mode)
-					require.Less(t, n.buffers(), 3*mostPages, mode)
-				}
-			})
+			for _, name := range []string{"scout pages", "promote pages"} {
+				plans[name].walk(func(n *node) {
+					if n.Table != "" && n.Type != "ModifyTable" {
+						require.Contains(t, []string{"Tid Range Scan", "Tid Scan"}, n.Type, mode)
+						require.Less(t, n.buffers(), 3*mostPages, mode)
+					}
+				})
+			}
 		}
 		k.exec(`ANALYZE coppice.jobs`)
 	}

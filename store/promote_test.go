@@ -1,0 +1,87 @@
+package store_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// comeDue inserts n scheduled jobs that all came due at the same time, an interval ago.
+func (k *kit) comeDue(n int, ago string) {
+	k.t.Helper()
+	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, run_at, args)
+		SELECT i, i, 'scheduled', 'task', 'default', now() - $2::interval, '{}'
+		FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, $1::integer)) ids`, n, ago)
+}
+
+func TestPromotionResumesWhereItStopped(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.comeDue(250, "1 hour")
+	r := request(k.worker(), tree.DefaultQueue, 100)
+	r.Promote = true
+	promote := func() int {
+		got, err := k.Claim(t.Context(), r)
+		require.NoError(t, err)
+		r.PromoteAfter = got.PromotedTo
+		return got.Due
+	}
+	require.Equal(t, 100, promote())
+	k.comeDue(1, "2 hours")
+	require.Equal(t, 100, promote(), "among jobs with one due time")
+	require.NotZero(t, r.PromoteAfter.ID)
+	require.Equal(t, 50, promote(), "not the job before the position")
+	require.Zero(t, r.PromoteAfter.ID)
+	require.WithinDuration(t, time.Now(), r.PromoteAfter.RunAt, patience)
+	r.PromoteAfter = store.Position{}
+	require.Equal(t, 1, promote())
+}
+
+func TestPromotionAfterAPositionSkipsTheDeadEntriesOfAnOldSnapshot(t *testing.T) {
+	t.Parallel()
+	k := newSparseCrowd(t)
+	w := k.worker()
+	k.comeDue(5_000, "1 hour")
+	old, err := k.db.Pool.BeginTx(t.Context(), pgx.TxOptions{BeginQuery: `BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1`})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, old.Rollback(t.Context())) }()
+	k.exec(`DELETE FROM coppice.jobs`)
+	s, scribe := k.recorded()
+	r := request(w, tree.DefaultQueue, 1)
+	r.Promote = true
+	pages := func() int {
+		scribe.sent = nil
+		got, err := s.Claim(t.Context(), r)
+		require.NoError(t, err)
+		r.PromoteAfter = got.PromotedTo
+		return k.explain(scribe.sent, "force_generic_plan", true)["promote"].buffers()
+	}
+	require.Greater(t, pages(), 500, "from the front")
+	require.Less(t, pages(), 10)
+}
+
+func TestAScoutMakesDueJobsReadyEvenIfItsSearchIsCutOff(t *testing.T) {
+	t.Parallel()
+	k := newSparseCrowd(t)
+	config := k.db.Pool.Config()
+	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, _ []any) string {
+		return map[string]string{"promote": testdb.CutOff}[store.StatementName(k.Store, sql)]
+	})
+	hasty, _ := k.storeOn(config)
+	k.insert(tree.New(task{}, tree.Delay(time.Hour)))
+	for i, s := range []*store.Store{k.Store, hasty} {
+		k.comeDue(30, "1 hour")
+		got, err := s.Scout(t.Context(), store.ScoutRequest{Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 100, Patience: patience})
+		require.NoError(t, err)
+		require.Equal(t, s == hasty, got.CutOff)
+		require.Equal(t, 30*(i+1), k.number(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
+		require.GreaterOrEqual(t, len(got.Ready), 30)
+	}
+}
