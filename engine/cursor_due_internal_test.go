@@ -24,3 +24,15 @@ func TestAFullSearchLooksForTheDueJobsThatEarlierClaimsSkipped(t *testing.T) {
 	require.Equal(t, store.ClaimRequest{Promote: true}, claim(full, at(0, 80, 0)))
 	require.False(t, claim(full, store.Position{}).Promote)
 }
+
+func TestClaimsContinueWhereAScoutStoppedMakingJobsReady(t *testing.T) {
+	t.Parallel()
+	var c cursor
+	report := func(to store.Position) store.Position {
+		c.reported(report{found: &store.Scouted{CutOff: true, At: at(0, 90, 0).RunAt, PromotedTo: to}}, new(known))
+		return c.due.after
+	}
+	require.Equal(t, at(0, 59, 0), report(at(0, 60, 0)), "a new worker has no position")
+	require.Equal(t, at(0, 59, 0), report(at(0, 70, 0)), "claims keep theirs unless they stall")
+	require.Equal(t, at(0, 5, 7), report(at(0, 5, 7)), "a backlog")
+}

@@ -108,8 +108,8 @@ func (c *cursor) reported(r report, k *known) {
 	case forward:
 		s.skips = min(s.skips+1, skipPriorities)
 	}
-	if forward || c.due.after.RunAt.IsZero() {
-		c.due.moveTo(store.Position{RunAt: r.found.At})
+	if to := r.found.PromotedTo; forward || c.due.after.RunAt.IsZero() || to.ID != 0 { // claims continue where a full promotion ends
+		c.due.moveTo(to)
 	}
 	s.full = len(ready) == maxScouted
 	if c.last == nil {

@@ -85,8 +85,8 @@ type Claimed struct {
 	Jobs []Claim // in the queue's order
 	// Due is the number of scheduled jobs that the claim made ready.
 	Due int
-	// PromotedTo is how far Promote got, for the next PromoteAfter. If no due jobs are left, it has the database's time
-	// and no ID; otherwise it is the position of the last job made ready.
+	// PromotedTo is how far Promote got, for the next PromoteAfter. If it stopped at its limit, this is the position of
+	// the last job made ready; otherwise it has the database's time and no ID. Locked jobs may remain before it.
 	PromotedTo Position
 	// NextDue is the time until the next scheduled job is due (only with Promote) or a rate limit has a token for a
 	// parked job. It is negative if unknown.
@@ -258,6 +258,9 @@ func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
 		}
 		c.Queue = queue
 		c.Position.ID = c.ID
+		if c.MustBegin { // recording the start will move the row
+			c.Location = Location{}
+		}
 		if len(*into) == cap(*into) { // grow faster than append: there are often a thousand large claims
 			*into = slices.Grow(*into, 3*len(*into)+4)
 		}

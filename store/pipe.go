@@ -28,6 +28,14 @@ func whether(found *bool) func(pgx.Rows) error {
 	}
 }
 
+// oneValue returns a reader for a statement that returns one row with one column.
+func oneValue[T any](into *T) func(pgx.Rows) error {
+	return func(rows pgx.Rows) (err error) {
+		*into, err = pgx.CollectOneRow(rows, pgx.RowTo[T])
+		return err
+	}
+}
+
 // fixedPlan (docs/internals.md, The fixed plan) restricts the planner to nested loops that are driven by the batch and
 // reach tables through an index. A queue table's statistics are always stale, since it was either empty or full when
 // analyzed, and a prepared statement keeps the resulting plan. A batch of a thousand could otherwise get a hash join or

@@ -21,22 +21,55 @@ var promoteSQL = promoteText(`d.state = 'scheduled' AND (d.run_at, d.id) > ($3::
 var promotePagesSQL = promoteText(`d.state || '' = 'scheduled'
 		AND d.ctid >= (SELECT format('(%s,0)', $3::bigint)::tid) AND d.ctid < (SELECT format('(%s,0)', $4::bigint)::tid)`)
 
-// promoteText builds an UPDATE of the first $2 due jobs in queue $1 that meet a condition.
+// promoteText builds an UPDATE of the first $2 due jobs in queue $1 that meet a condition. It updates by jobs_pkey: by
+// ctid it would miss a job that changed before it was locked, and the short count would suggest that none is left.
 func promoteText(among string) string {
 	return `
 UPDATE {s}.jobs j SET state = 'ready'
-WHERE j.ctid = ANY (ARRAY(
-	SELECT d.ctid FROM {s}.jobs d
+FROM (
+	SELECT d.id FROM {s}.jobs d
 	WHERE d.queue = $1::text AND NOT d.held AND d.run_at <= now() AND ` + among + `
 	ORDER BY d.run_at, d.id
 	LIMIT $2::integer
-	FOR UPDATE OF d SKIP LOCKED))
+	FOR UPDATE OF d SKIP LOCKED
+) due
+WHERE j.id = ANY (ARRAY[due.id])
 RETURNING j.run_at, j.id`
 }
 
-// promoteArgs returns the parameters of promoteSQL.
-func promoteArgs(queue string, limit int32, after Position) []any {
-	return []any{queue, limit, bound(after.RunAt, pgtype.NegativeInfinity), int64(after.ID)}
+// promotion is one run of promoteSQL.
+type promotion struct {
+	queue string
+	limit int32
+	after Position
+	jobs  int      // made ready
+	last  Position // of those jobs
+}
+
+// step returns the statement, given its text.
+func (p *promotion) step(text string) step {
+	args := []any{p.queue, p.limit, bound(p.after.RunAt, pgtype.NegativeInfinity), int64(p.after.ID)}
+	return step{sql: text, args: args, rows: func(rows pgx.Rows) error {
+		var at pgtype.Timestamptz // may be -infinity if set by hand
+		var id int64
+		p.last = Position{}
+		tag, err := pgx.ForEachRow(rows, []any{&at, &id}, func() error {
+			if job := (Position{RunAt: at.Time, ID: tree.ID(id)}); job.Compare(p.last) > 0 {
+				p.last = job
+			}
+			return nil
+		})
+		p.jobs = int(tag.RowsAffected())
+		return err
+	}}
+}
+
+// reached returns [Claimed.PromotedTo], given the time of the transaction or an earlier one.
+func (p *promotion) reached(now time.Time) Position {
+	if p.jobs < int(p.limit) {
+		return Position{RunAt: now}
+	}
+	return p.last
 }
 
 // nextDueSQL returns the time, the milliseconds until the next job is due (jobs_scheduled) and until the next rate
@@ -54,20 +87,7 @@ SELECT now(), coalesce((
 
 // promoteSteps returns the steps for [ClaimRequest.Promote] that precede and follow the claim's own.
 func (s *Store) promoteSteps(r *ClaimRequest, got *Claimed) (before, behind []step) {
-	limit := r.upTo(max(r.Limit, promoteFloor))
-	promote := step{sql: but(s.promoteSQL, r.Except), args: promoteArgs(r.Queue, limit, r.PromoteAfter), rows: func(rows pgx.Rows) error {
-		var at pgtype.Timestamptz // may be -infinity if set by hand
-		var id int64
-		got.PromotedTo = Position{}
-		tag, err := pgx.ForEachRow(rows, []any{&at, &id}, func() error {
-			if p := (Position{RunAt: at.Time, ID: tree.ID(id)}); p.Compare(got.PromotedTo) > 0 {
-				got.PromotedTo = p
-			}
-			return nil
-		})
-		got.Due = int(tag.RowsAffected())
-		return err
-	}}
+	p := &promotion{queue: r.Queue, limit: r.upTo(max(r.Limit, promoteFloor)), after: r.PromoteAfter}
 	next := step{sql: s.nextDueSQL, args: []any{r.Queue, int64(r.WorkerID)}, rows: func(rows pgx.Rows) error {
 		var now time.Time
 		var ms, token int64
@@ -75,10 +95,8 @@ func (s *Store) promoteSteps(r *ClaimRequest, got *Claimed) (before, behind []st
 		_, err := pgx.ForEachRow(rows, []any{&now, &ms, &token, &leased}, func() error { return nil })
 		got.NextDue, got.NoLease = time.Duration(ms)*time.Millisecond, !leased
 		got.nextToken(token)
-		if got.Due < int(limit) {
-			got.PromotedTo = Position{RunAt: now}
-		}
+		got.Due, got.PromotedTo = p.jobs, p.reached(now)
 		return err
 	}}
-	return []step{promote}, []step{next}
+	return []step{p.step(but(s.promoteSQL, r.Except))}, []step{next}
 }

@@ -82,6 +82,19 @@ func TestAScoutMakesDueJobsReadyEvenIfItsSearchIsCutOff(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, s == hasty, got.CutOff)
 		require.Equal(t, 30*(i+1), k.number(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
-		require.GreaterOrEqual(t, len(got.Ready), 30)
+		require.Len(t, got.Ready, 30*(i+1))
+		require.Equal(t, store.Position{RunAt: got.At}, got.PromotedTo)
+	}
+
+	k.comeDue(30, "1 hour")
+	got, err := k.Scout(t.Context(), store.ScoutRequest{Queue: tree.DefaultQueue, Limit: 20, Patience: patience})
+	require.NoError(t, err)
+	require.EqualValues(t, k.number(`SELECT max(id) FROM coppice.jobs WHERE state = 'ready'`), got.PromotedTo.ID, "it stopped at its limit")
+
+	k.exec(`ALTER TABLE coppice.jobs ADD CHECK (state <> 'ready') NOT VALID`)
+	for _, s := range []*store.Store{k.Store, hasty} {
+		got, err := s.Scout(t.Context(), store.ScoutRequest{Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 100, Patience: patience})
+		require.NoError(t, err)
+		require.Len(t, got.Ready, 80, "although the server refuses the due jobs")
 	}
 }

@@ -24,8 +24,8 @@ const scoutPagesSQL = `SELECT j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j
 	AND j.ctid >= (SELECT format('(%s,0)', $5::bigint)::tid) AND j.ctid < (SELECT format('(%s,0)', $6::bigint)::tid)
 ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
 
-// scoutStartSQL reads the clock and the number of pages of the table $1. No rows, no row locks.
-const scoutStartSQL = `SELECT now(), pg_relation_size($1::text::regclass) / current_setting('block_size')::integer`
+// tablePagesSQL reads the number of pages of the table $1. No rows, no row locks.
+const tablePagesSQL = `SELECT pg_relation_size($1::text::regclass) / current_setting('block_size')::integer`
 
 // ScoutRequest says which jobs [Store.Scout] looks for.
 type ScoutRequest struct {
@@ -37,10 +37,11 @@ type ScoutRequest struct {
 
 // Scouted is the result of [Store.Scout].
 type Scouted struct {
-	Ready  []Position    // the first ready jobs, in queue order; one that changed during the search may be missing
-	At     time.Time     // when the search began, by the database's clock
-	Took   time.Duration // server time of the searches from the front of the queue; 0 with CutOff
-	CutOff bool          // one of them timed out, and the table was read instead
+	Ready      []Position    // the first ready jobs, in queue order; one that changed during the search may be missing
+	PromotedTo Position      // as in [Claimed]
+	At         time.Time     // when the search began, by the database's clock
+	Took       time.Duration // server time of the searches from the front of the queue; 0 with CutOff
+	CutOff     bool          // one of them timed out, and the table was read instead
 }
 
 // Scout makes a queue's first due jobs ready and then finds its first ready jobs without keys, however many dead index
@@ -48,18 +49,14 @@ type Scouted struct {
 // server allows one. Locks: the due jobs, SKIP LOCKED.
 func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 	var got Scouted
-	var pages int
+	due := promotion{queue: r.Queue, limit: int32(r.Limit)}
 	err := s.withOwnConn(ctx, r.Patience, func(run func(...step) error) error {
-		err := run(step{sql: scoutStartSQL, args: []any{s.quoted + ".jobs"}, rows: func(rows pgx.Rows) error {
-			_, err := pgx.ForEachRow(rows, []any{&got.At, &pages}, func() error { return nil })
-			return err
-		}})
-		if err != nil {
+		if err := run(step{sql: `SELECT now()`, rows: oneValue(&got.At)}); err != nil {
 			return err
 		}
 		// Two transactions, so that the jobs made ready do not stay locked during the second search.
-		err = run(step{sql: s.promoteSQL, args: promoteArgs(r.Queue, int32(r.Limit), Position{})}, got.addTime())
-		if err == nil {
+		err := run(due.step(s.promoteSQL), got.addTime())
+		if err = unlessRefused(err); err == nil {
 			err = run(r.gather(&got.Ready, s.sql(scoutSQL)), got.addTime())
 		}
 		got.CutOff = tookTooLong(ctx, err)
@@ -67,12 +64,21 @@ func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 	})
 	if got.CutOff {
 		got.Took = 0
-		got.Ready, err = s.scoutTable(ctx, r, pages)
+		got.Ready, err = s.scoutTable(ctx, r)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("look for ready jobs of queue %q: %w", r.Queue, err)
 	}
+	got.PromotedTo = due.reached(got.At)
 	return &got, nil
+}
+
+// unlessRefused drops the error of a promotion that the server refused. One bad job must not hide the ready ones.
+func unlessRefused(err error) error {
+	if IsRefused(err) {
+		return nil
+	}
+	return err
 }
 
 // addTime is a step that adds the duration of its transaction to Took.
@@ -84,17 +90,34 @@ func (s *Scouted) addTime() step {
 	}}
 }
 
-// scoutTable reads the table in slices. A range of pages bounds the work of a statement; a range of index keys does
-// not, because no query can tell where the dead entries are.
-func (s *Store) scoutTable(ctx context.Context, r ScoutRequest, pages int) (ready []Position, err error) {
+// scoutTable does a scout's work without indexes. It takes two passes, because a job that is made ready moves to any page.
+func (s *Store) scoutTable(ctx context.Context, r ScoutRequest) (ready []Position, err error) {
+	err = s.inSlices(ctx, r.Patience, func(run func(...step) error, from, to int64) error {
+		return unlessRefused(run(step{sql: s.sql(promotePagesSQL), args: []any{r.Queue, int32(r.Limit), from, to}}))
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = s.inSlices(ctx, r.Patience, func(run func(...step) error, from, to int64) error {
+		return run(r.gather(&ready, s.sql(scoutPagesSQL), from, to))
+	})
+	return ready, err
+}
+
+// inSlices calls f for ranges of the pages of jobs, and halves a range that takes too long. A range of pages bounds the
+// work of a statement; a range of index keys does not, because no query can tell where the dead entries are.
+func (s *Store) inSlices(ctx context.Context, patience time.Duration, f func(run func(...step) error, from, to int64) error) error {
 	var size BatchSize
 	for from, n := 0, 0; ; size.CutOff(n) { // reconnects, since transaction_timeout closes the connection
 		n = 0 // a failure to connect is not the fault of a slice
-		err = s.withOwnConn(ctx, r.Patience, func(run func(...step) error) error {
+		err := s.withOwnConn(ctx, patience, func(run func(...step) error) error {
+			var pages int
+			if err := run(step{sql: tablePagesSQL, args: []any{s.quoted + ".jobs"}, rows: oneValue(&pages)}); err != nil {
+				return err
+			}
 			for ; from < pages; from += n {
 				n = size.Of(min(scoutPages, pages-from))
-				promote := step{sql: s.sql(promotePagesSQL), args: []any{r.Queue, int32(r.Limit), int64(from), int64(from + n)}}
-				if err := run(promote, r.gather(&ready, s.sql(scoutPagesSQL), int64(from), int64(from+n))); err != nil {
+				if err := f(run, int64(from), int64(from+n)); err != nil {
 					return err
 				}
 				size.Through(n)
@@ -102,7 +125,7 @@ func (s *Store) scoutTable(ctx context.Context, r ScoutRequest, pages int) (read
 			return nil
 		})
 		if !tookTooLong(ctx, err) || n <= 1 {
-			return ready, err
+			return err
 		}
 	}
 }

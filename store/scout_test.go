@@ -63,8 +63,8 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 			requirePlan(t, plans["scout"], []string{"jobs_ready"}, mode)
 			for _, name := range []string{"scout pages", "promote pages"} {
 				plans[name].walk(func(n *node) {
-					if n.Table != "" && n.Type != "ModifyTable" {
-						require.Contains(t, []string{"Tid Range Scan", "Tid Scan"}, n.Type, mode)
+					if n.Table != "" && n.Type != "ModifyTable" && n.Index != "jobs_pkey" {
+						require.Equal(t, "Tid Range Scan", n.Type, mode)
 						require.Less(t, n.buffers(), 3*mostPages, mode)
 					}
 				})

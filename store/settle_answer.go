@@ -12,7 +12,8 @@ import (
 
 // Settled is the result of a settle.
 type Settled struct {
-	// Lost lists the attempts with a stale fence. Nothing was written for them.
+	// Lost lists the attempts for which nothing was written: those with a stale fence, and after an error also those
+	// that must be sent again.
 	Lost []Fence
 	// Woken lists, once each, the queues in which a job became ready or a finalizer became scheduled.
 	Woken []string

@@ -21,8 +21,8 @@ const inBatch = `width_bucket(j.id, $1::bigint[])`
 // ($4), under a valid fence, and not locked. It never waits for a row, so lock order does not matter.
 //
 // A join with the batch would restart the scan for each row, which costs as much as the index. So each row looks up its
-// values in the arrays. The results are one string of bytes ($6) with their offsets ($7), because reaching the nth
-// element of a text[] reads all elements before it.
+// values in the arrays. The results are one string of bytes ($6) with their starts ($7) and sizes ($8), because
+// reaching the nth element of a text[] reads all elements before it.
 var completeLocated = `gone AS (
 	DELETE FROM {s}.jobs j
 	WHERE j.ctid = ANY (ARRAY(
