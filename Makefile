@@ -63,7 +63,7 @@ soak: ## walk the model for a million steps, run a tree of a million, list ten m
 fuzz: ## try any input on everything that takes some, SECONDS_EACH (20) a target: five minutes
 	.ci/fuzz
 
-model: ## check the formal model of the protocol, and that it catches what is broken on purpose: three minutes; needs spin
+model: ## check the formal model of the protocol, and that it catches what is broken on purpose: four minutes; needs spin
 	docs/model/check
 
 bench: ## measure Coppice and other job systems side by side, for almost an hour; BENCH="--peer coppice,river" measures some

@@ -47,7 +47,7 @@ inline settle() {
 		fi;
 		d_step {
 			printf("worker %d settles %d completed, %d dead, %d to retry\n", me, completes, dies, retries);
-			completeTreeSQL(completes);
+			completeSQL(completes);
 			deadLetterSQL(dies);
 			rescheduleSQL(retries);
 			commit();
@@ -62,6 +62,36 @@ inline settle() {
 		}
 	}
 }
+
+#ifdef LOCATED
+/* Store.settleLocated: the parents are locked in order, and then the jobs with SKIP LOCKED. Any row may have moved, and is then skipped too. */
+inline settleLocated() {
+	lockSQL(0, took);
+	lockDeadSQL(took);
+	atomic {
+		if
+		:: completes = took
+		:: completes = took & ~LOWEST(took)
+		fi;
+		sees[_pid] = completes & jobs
+	};
+	lockFree();
+	atomic {
+		skip;
+		d_step {
+			printf("worker %d settles %d by location\n", me, completes & mine);
+			completeSQL(completes & mine);
+			commit();
+			took = took & ~done;
+			completes = 0
+		}
+	};
+	if
+	:: took -> settle()
+	:: else
+	fi
+}
+#endif
 
 /* Store.FanOut, from the handler's slot. */
 #define FANS_OUT (SPROUTS && took == SET(SPROUTER) && !(finalizers & SET(SPROUTER)))
@@ -117,6 +147,9 @@ end2:
 		atomic { claimSQL() };
 		if
 		:: took -> settle()
+#ifdef LOCATED
+		:: took -> settleLocated()
+#endif
 #ifdef LEASES
 		:: me == 1 && !died -> died = true; break
 #endif

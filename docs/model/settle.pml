@@ -170,7 +170,7 @@ inline takeOut(id) {
 	done = done | SET(id)
 }
 
-inline completeTreeSQL(ids) {
+inline completeSQL(ids) {
 	for (k : 1 .. JOBS) {
 		if
 		:: ((ids) & SET(k)) && FENCE(k) -> takeOut(k); move(k, Completed)
