@@ -1,11 +1,13 @@
 package store_test
 
 import (
+	"fmt"
 	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -20,17 +22,22 @@ const (
 // feed is a queue with a steady backlog.
 type feed struct {
 	*drainer
-	groups int // that its jobs are of, in turn; 0: none
-	next   int
+	groups   int // that its jobs are of, in turn; 0: none
+	children int // of each root
+	next     int
+	end      func(*store.Claim) store.Ending
 }
 
 func newFeed(b *testing.B, groups int) *feed {
 	b.Helper()
-	return &feed{drainer: newDrainer(newKit(b)), groups: groups}
+	return &feed{drainer: newDrainer(newKit(b)), groups: groups, end: completed}
 }
 
 func (f *feed) addBatch() {
-	nodes := singles(batchJobs)
+	nodes := singles(batchJobs / (1 + f.children))
+	for _, root := range nodes {
+		root.Add(singles(f.children)...)
+	}
 	for i := 0; f.groups > 0 && i < len(nodes); i++ {
 		nodes[i] = tree.New(task{}, tree.Group(strconv.Itoa(f.next%f.groups)))
 		f.next++
@@ -45,13 +52,13 @@ func compareFeeds(b *testing.B, base, other *feed) {
 		for range backlogBatches {
 			f.addBatch()
 		}
-		f.drain(2*batchJobs, completed) // plans its statements
+		f.drain(2*batchJobs, f.end) // plans its statements
 		f.claiming, f.settling = 0, 0
 	}
 	for b.Loop() {
 		for _, f := range []*feed{base, other} {
 			f.addBatch()
-			f.drain(batchJobs, completed)
+			f.drain(batchJobs, f.end)
 		}
 	}
 	b.ReportMetric(float64(other.claiming)/float64(base.claiming), "claim-ratio")
@@ -75,6 +82,45 @@ func BenchmarkUnusedIndexes(b *testing.B) {
 				without.exec(`DROP INDEX coppice.` + index)
 			}
 			compareFeeds(b, without, newFeed(b, 0))
+		})
+	}
+}
+
+// BenchmarkUnusedColumns measures what the NULL columns of progress and effects cost. The statements name them, so they
+// cannot be dropped; the second database has as many again instead.
+func BenchmarkUnusedColumns(b *testing.B) {
+	for _, feature := range []struct{ name, columns string }{
+		{"progress", "ADD progress2 real, ADD checkpoint2 json, ADD round_checkpoint2 json"},
+		{"effects", "ADD effect2 text, ADD steps2 json"},
+	} {
+		b.Run(feature.name, func(b *testing.B) {
+			more := newFeed(b, 0)
+			more.exec(`ALTER TABLE coppice.jobs ` + feature.columns + `; ALTER TABLE coppice.history ` + feature.columns)
+			compareFeeds(b, newFeed(b, 0), more)
+		})
+	}
+}
+
+// BenchmarkUnusedAudit drains plain jobs without the audit table, and with it.
+func BenchmarkUnusedAudit(b *testing.B) {
+	without := newFeed(b, 0)
+	without.exec(`ALTER TABLE coppice.audit RENAME TO hidden`)
+	defer without.exec(`ALTER TABLE coppice.hidden RENAME TO audit`)
+	compareFeeds(b, without, newFeed(b, 0))
+}
+
+// BenchmarkSettleByLocation drains with settles by id, and with settles by location.
+func BenchmarkSettleByLocation(b *testing.B) {
+	for _, children := range []int{0, 99} {
+		b.Run(fmt.Sprint("children=", children), func(b *testing.B) {
+			byID, byLocation := newFeed(b, 0), newFeed(b, 0)
+			byID.children, byLocation.children = children, children
+			byID.end = func(c *store.Claim) store.Ending {
+				e := completed(c)
+				e.Location = store.Location{}
+				return e
+			}
+			compareFeeds(b, byID, byLocation)
 		})
 	}
 }

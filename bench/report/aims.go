@@ -67,6 +67,8 @@ func aims() []aim {
 		aim{on: "growth/dead10", value: wire.Paired, least: 0.9},
 		aim{on: "growth/parked", value: wire.Paired, least: 0.9},
 		aim{on: "endurance/snapshot", value: sustained, least: 0.8},
+		aim{on: "endurance/due", value: sustained, least: 0.8},
+		aim{on: "endurance/groups", value: sustained, least: 0.8},
 		aim{on: "workers/2", least: 0.85},
 		aim{on: "workers/4", least: 0.85},
 		aim{on: "workers/8", least: 0.85},

@@ -193,7 +193,11 @@ func endurance(s size) []testCase {
 	}
 	free := add("endurance/free", "endurance", "without", wire.Rate, task)
 	free.only = ours("river-bench")
-	list := []testCase{held, free}
+	due, groups := add("endurance/due", "endurance", "with an old snapshot held, and jobs that are due after 50 ms", wire.Rate, task),
+		add("endurance/groups", "endurance", "with an old snapshot held, and jobs of 100,000 groups", wire.Rate, task)
+	due.task.Due, due.snapshot, due.only = 0.05, true, ours()
+	groups.task.Groups, groups.snapshot, groups.only = 100_000, true, ours()
+	list := []testCase{held, due, groups, free}
 	for i := range list {
 		list[i].once, list[i].Joint = true, true
 	}

@@ -66,7 +66,7 @@ type Task struct {
 	History     int     `json:"history"`     // jobs that ended before
 	Dead        int     `json:"dead"`        // jobs that died before
 	Parked      int     `json:"parked"`      // jobs that are due in a year
-	Due         float64 `json:"due"`         // jobs of a burst are due so many seconds after their insert
+	Due         float64 `json:"due"`         // jobs are due so many seconds after their insert
 	Serve       bool    `json:"serve"`       // what an outage's restore brings back is run at once
 	Burn        float64 `json:"burn"`        // seconds for which a backend only computes, in place of an outage's restore
 	Pairs       int     `json:"pairs"`       // of short drains after a flat one: one in Database, one in Control
