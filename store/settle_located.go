@@ -17,13 +17,13 @@ const minLocated = 200
 // that of another job, or 0.
 const inBatch = `width_bucket(j.id, $1::bigint[])`
 
-// completeLocated is completeByID without its index lookups. It deletes the rows that are still at their locations
+// completeLocatedSQL is completeByIDSQL without its index lookups. It deletes the rows that are still at their locations
 // ($4), under a valid fence, and not locked. It never waits for a row, so lock order does not matter.
 //
 // A join with the batch would restart the scan for each row, which costs as much as the index. So each row looks up its
 // values in the arrays. The results are one string of bytes ($6) with their starts ($7) and sizes ($8), because
 // reaching the nth element of a text[] reads all elements before it.
-var completeLocated = `gone AS (
+var completeLocatedSQL = `gone AS (
 	DELETE FROM {s}.jobs j
 	WHERE j.ctid = ANY (ARRAY(
 		SELECT j.ctid FROM {s}.jobs j
@@ -36,7 +36,7 @@ var completeLocated = `gone AS (
 		NULL::text AS note, ` + goneSQL + `
 )`
 
-// located reports whether completeLocated can write the outcome.
+// located reports whether completeLocatedSQL can write the outcome.
 func (e *Ending) located() bool {
 	return e.End == EndCompleted && e.Error == "" && e.Location != Location{}
 }

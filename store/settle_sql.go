@@ -94,9 +94,9 @@ const takeOut = `
 var goneSQL = jobColumnsFrom("j", "id", "claim_seq", "awaited", "parent_id", "round", "followed", "limit_key",
 	"parent_round", "child_key", "kind", "worker_id", "dedup_key")
 
-// completeByID completes or cancels jobs as their handlers decided. A job that was asked to stop may still complete,
+// completeByIDSQL completes or cancels jobs as their handlers decided. A job that was asked to stop may still complete,
 // but if it cancels itself it is left to stopSQL.
-var completeByID = `b AS (
+var completeByIDSQL = `b AS (
 	SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($4::boolean[]) AS cancels,
 		unnest($5::text[]) AS new_result, unnest($6::text[]) AS note, unnest($7::boolean[]) AS keep
 ), gone AS (` + takeOut + ` AND (NOT b.cancels OR j.closing IS NULL)
