@@ -62,7 +62,8 @@ func TestAWorkerThatCannotLookForDueJobsFromTheFrontRunsThemAll(t *testing.T) {
 	k := newKit(t)
 	config := k.db.Pool.Config()
 	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
-		if strings.Contains(sql, "(d.run_at, d.id) >") && args[2] == (pgtype.Timestamptz{InfinityModifier: pgtype.NegativeInfinity, Valid: true}) {
+		front := pgtype.Timestamptz{InfinityModifier: pgtype.NegativeInfinity, Valid: true}
+		if strings.Contains(sql, "(j.run_at, j.id) >") && args[2] == front || strings.HasPrefix(sql, "SELECT 0::smallint") && !strings.Contains(sql, "ctid") {
 			return testdb.CutOff
 		}
 		return ""

@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -67,34 +68,39 @@ func TestPromotionAfterAPositionSkipsTheDeadEntriesOfAnOldSnapshot(t *testing.T)
 	require.Less(t, pages(), 10)
 }
 
-func TestAScoutMakesDueJobsReadyEvenIfItsSearchIsCutOff(t *testing.T) {
+func TestAScoutMakesDueJobsReadyPastThoseThatTheServerRejects(t *testing.T) {
 	t.Parallel()
-	k := newSparseCrowd(t)
-	config := k.db.Pool.Config()
-	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, _ []any) string {
-		return map[string]string{"promote": testdb.CutOff}[store.StatementName(k.Store, sql)]
-	})
-	hasty, _ := k.storeOn(config)
-	k.insert(tree.New(task{}, tree.Delay(time.Hour)))
-	for i, s := range []*store.Store{k.Store, hasty} {
-		k.comeDue(30, "1 hour")
-		got, err := s.Scout(t.Context(), store.ScoutRequest{Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 100, Patience: patience})
-		require.NoError(t, err)
-		require.Equal(t, s == hasty, got.CutOff)
-		require.Equal(t, 30*(i+1), k.number(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
-		require.Len(t, got.Ready, 30*(i+1))
-		require.Equal(t, store.Position{RunAt: got.At}, got.PromotedTo)
-	}
+	for _, cutOff := range []bool{false, true} {
+		t.Run(fmt.Sprint("cut off=", cutOff), func(t *testing.T) {
+			t.Parallel()
+			k := newSparseCrowd(t)
+			config := k.db.Pool.Config()
+			config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, _ []any) string {
+				if cutOff && store.StatementName(k.Store, sql) == "scout due" {
+					return testdb.CutOff
+				}
+				return ""
+			})
+			s, _ := k.storeOn(config)
+			k.comeDue(50, "1 hour")
+			k.comeDue(1, "-1 hour")
+			k.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+					IF NEW.id = 3 THEN RAISE 'refused'; ELSIF NEW.id = 9 THEN RAISE query_canceled; END IF;
+					RETURN NEW;
+				END $$;
+				CREATE TRIGGER reject BEFORE UPDATE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION reject()`)
+			r := store.ScoutRequest{Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 30, Patience: patience}
+			got, err := s.Scout(t.Context(), r)
+			require.NoError(t, err)
+			require.Equal(t, cutOff, got.CutOff)
+			require.Len(t, got.Ready, 28)
+			require.EqualValues(t, 30, got.PromotedTo.ID, "it stopped at its limit")
 
-	k.comeDue(30, "1 hour")
-	got, err := k.Scout(t.Context(), store.ScoutRequest{Queue: tree.DefaultQueue, Limit: 20, Patience: patience})
-	require.NoError(t, err)
-	require.EqualValues(t, k.number(`SELECT max(id) FROM coppice.jobs WHERE state = 'ready'`), got.PromotedTo.ID, "it stopped at its limit")
-
-	k.exec(`ALTER TABLE coppice.jobs ADD CHECK (state <> 'ready') NOT VALID`)
-	for _, s := range []*store.Store{k.Store, hasty} {
-		got, err := s.Scout(t.Context(), store.ScoutRequest{Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 100, Patience: patience})
-		require.NoError(t, err)
-		require.Len(t, got.Ready, 80, "although the server refuses the due jobs")
+			r.Limit = 100
+			got, err = s.Scout(t.Context(), r)
+			require.NoError(t, err)
+			require.Len(t, got.Ready, 48)
+			require.Equal(t, store.Position{RunAt: got.At}, got.PromotedTo)
+		})
 	}
 }

@@ -24,6 +24,15 @@ const scoutPagesSQL = `SELECT j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j
 	AND j.ctid >= (SELECT format('(%s,0)', $5::bigint)::tid) AND j.ctid < (SELECT format('(%s,0)', $6::bigint)::tid)
 ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
 
+// scoutDueSQL lists what promoteSQL would pick from the front, by jobs_scheduled, whose order has no priority. No locks.
+const scoutDueSQL = `SELECT 0::smallint, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'scheduled' AND ` + isDue + `
+ORDER BY j.run_at, j.id LIMIT $2::integer`
+
+// scoutDuePagesSQL is scoutDueSQL for the pages from $3 to before $4, like scoutPagesSQL.
+const scoutDuePagesSQL = `SELECT 0::smallint, j.run_at, j.id FROM {s}.jobs j WHERE j.state || '' = 'scheduled' AND ` + isDue + `
+	AND j.ctid >= (SELECT format('(%s,0)', $3::bigint)::tid) AND j.ctid < (SELECT format('(%s,0)', $4::bigint)::tid)
+ORDER BY j.run_at, j.id LIMIT $2::integer`
+
 // tablePagesSQL reads the number of pages of the table $1. No rows, no row locks.
 const tablePagesSQL = `SELECT pg_relation_size($1::text::regclass) / current_setting('block_size')::integer`
 
@@ -38,7 +47,7 @@ type ScoutRequest struct {
 // Scouted is the result of [Store.Scout].
 type Scouted struct {
 	Ready      []Position    // the first ready jobs, in queue order; one that changed during the search may be missing
-	PromotedTo Position      // as in [Claimed]
+	PromotedTo Position      // as in [Claimed]; jobs that the server refused also remain before it
 	At         time.Time     // when the search began, by the database's clock
 	Took       time.Duration // server time of the searches from the front of the queue; 0 with CutOff
 	CutOff     bool          // one of them timed out, and the table was read instead
@@ -49,36 +58,39 @@ type Scouted struct {
 // server allows one. Locks: the due jobs, SKIP LOCKED.
 func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 	var got Scouted
-	due := promotion{queue: r.Queue, limit: int32(r.Limit)}
-	err := s.withOwnConn(ctx, r.Patience, func(run func(...step) error) error {
-		if err := run(step{sql: `SELECT now()`, rows: oneValue(&got.At)}); err != nil {
+	var due []Position
+	err := s.withOwnConn(ctx, r.Patience, func(run runSteps) error {
+		err := run(step{sql: `SELECT now()`, rows: oneValue(&got.At)})
+		if err != nil {
 			return err
 		}
-		// Two transactions, so that the jobs made ready do not stay locked during the second search.
-		err := run(due.step(s.promoteSQL), got.addTime())
-		if err = unlessRefused(err); err == nil {
-			err = run(r.gather(&got.Ready, s.sql(scoutSQL)), got.addTime())
+		if err = run(r.gatherDue(&due, s.sql(scoutDueSQL)), got.addTime()); err == nil {
+			err = s.promoteThese(run, r.Queue, due)
+		}
+		if err == nil {
+			err = run(r.gatherReady(&got.Ready, s.sql(scoutSQL)), got.addTime())
 		}
 		got.CutOff = tookTooLong(ctx, err)
 		return err
 	})
 	if got.CutOff {
 		got.Took = 0
-		got.Ready, err = s.scoutTable(ctx, r)
+		due, got.Ready, err = s.scoutTable(ctx, r)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("look for ready jobs of queue %q: %w", r.Queue, err)
 	}
-	got.PromotedTo = due.reached(got.At)
+	if got.PromotedTo = (Position{RunAt: got.At}); len(due) == r.Limit {
+		got.PromotedTo = due[len(due)-1]
+	}
 	return &got, nil
 }
 
-// unlessRefused drops the error of a promotion that the server refused. One bad job must not hide the ready ones.
-func unlessRefused(err error) error {
-	if IsRefused(err) {
-		return nil
-	}
-	return err
+// promoteThese makes due jobs ready, except those that the server refuses or cancels even on their own.
+func (s *Store) promoteThese(run runSteps, queue string, due []Position) error {
+	return inParts(new(BatchSize), column(due, func(p Position) int64 { return int64(p.ID) }), func(ids []int64) error {
+		return run(step{sql: s.sql(promoteTheseSQL), args: []any{queue, ids}})
+	}, func(int64, error) error { return nil })
 }
 
 // addTime is a step that adds the duration of its transaction to Took.
@@ -90,34 +102,36 @@ func (s *Scouted) addTime() step {
 	}}
 }
 
-// scoutTable does a scout's work without indexes. It takes two passes, because a job that is made ready moves to any page.
-func (s *Store) scoutTable(ctx context.Context, r ScoutRequest) (ready []Position, err error) {
-	err = s.inSlices(ctx, r.Patience, func(run func(...step) error, from, to int64) error {
-		return unlessRefused(run(step{sql: s.sql(promotePagesSQL), args: []any{r.Queue, int32(r.Limit), from, to}}))
-	})
-	if err != nil {
-		return nil, err
+// scoutTable does a scout's work without searching an index. It reads the table twice, because a job that is made ready
+// moves to any page.
+func (s *Store) scoutTable(ctx context.Context, r ScoutRequest) (due, ready []Position, err error) {
+	err = s.inSlices(ctx, r.Patience, func(from, to int64) step { return r.gatherDue(&due, s.sql(scoutDuePagesSQL), from, to) })
+	if err == nil && len(due) > 0 {
+		err = s.withOwnConn(ctx, r.Patience, func(run runSteps) error { return s.promoteThese(run, r.Queue, due) })
+		if tookTooLong(ctx, err) { // a job that hangs must not hide the ready ones
+			err = nil
+		}
 	}
-	err = s.inSlices(ctx, r.Patience, func(run func(...step) error, from, to int64) error {
-		return run(r.gather(&ready, s.sql(scoutPagesSQL), from, to))
-	})
-	return ready, err
+	if err == nil {
+		err = s.inSlices(ctx, r.Patience, func(from, to int64) step { return r.gatherReady(&ready, s.sql(scoutPagesSQL), from, to) })
+	}
+	return due, ready, err
 }
 
-// inSlices calls f for ranges of the pages of jobs, and halves a range that takes too long. A range of pages bounds the
+// inSlices runs a step for ranges of the pages of jobs, and halves a range that takes too long. A range of pages bounds the
 // work of a statement; a range of index keys does not, because no query can tell where the dead entries are.
-func (s *Store) inSlices(ctx context.Context, patience time.Duration, f func(run func(...step) error, from, to int64) error) error {
+func (s *Store) inSlices(ctx context.Context, patience time.Duration, read func(from, to int64) step) error {
 	var size BatchSize
 	for from, n := 0, 0; ; size.CutOff(n) { // reconnects, since transaction_timeout closes the connection
 		n = 0 // a failure to connect is not the fault of a slice
-		err := s.withOwnConn(ctx, patience, func(run func(...step) error) error {
+		err := s.withOwnConn(ctx, patience, func(run runSteps) error {
 			var pages int
 			if err := run(step{sql: tablePagesSQL, args: []any{s.quoted + ".jobs"}, rows: oneValue(&pages)}); err != nil {
 				return err
 			}
 			for ; from < pages; from += n {
 				n = size.Of(min(scoutPages, pages-from))
-				if err := f(run, int64(from), int64(from+n)); err != nil {
+				if err := run(read(int64(from), int64(from+n))); err != nil {
 					return err
 				}
 				size.Through(n)
@@ -135,12 +149,20 @@ func tookTooLong(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && (IsStatementCancelled(err) || errors.Is(err, context.DeadlineExceeded))
 }
 
-// gather is a step that merges the positions that a statement lists into ready.
-func (r ScoutRequest) gather(ready *[]Position, text string, more ...any) step {
-	args := append([]any{r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit)}, more...)
+// gatherReady and gatherDue supply the parameters of scoutSQL and scoutDueSQL, followed by more.
+func (r ScoutRequest) gatherReady(into *[]Position, text string, more ...any) step {
+	return r.gather(into, text, append([]any{r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit)}, more...))
+}
+
+func (r ScoutRequest) gatherDue(into *[]Position, text string, more ...any) step {
+	return r.gather(into, text, append([]any{r.Queue, int32(r.Limit)}, more...))
+}
+
+// gather is a step that merges the positions that a statement lists into those found so far.
+func (r ScoutRequest) gather(into *[]Position, text string, args []any) step {
 	return step{sql: text, args: args, rows: func(rows pgx.Rows) error {
 		found, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Position])
-		*ready = FirstPositions(append(*ready, found...), r.Limit)
+		*into = FirstPositions(append(*into, found...), r.Limit)
 		return err
 	}}
 }
@@ -152,9 +174,12 @@ func FirstPositions(places []Position, n int) []Position {
 	return places[:min(len(places), n)]
 }
 
+// runSteps runs steps in one transaction.
+type runSteps func(...step) error
+
 // withOwnConn lets f run transactions under the fixed plan, on a connection outside the pool. If the server refuses
 // that connection, they use the pool. patience bounds connecting, and each transaction.
-func (s *Store) withOwnConn(ctx context.Context, patience time.Duration, f func(run func(...step) error) error) error {
+func (s *Store) withOwnConn(ctx context.Context, patience time.Duration, f func(run runSteps) error) error {
 	soon, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	own, err := s.connect(soon)

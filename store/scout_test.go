@@ -23,6 +23,7 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 	k := newSparseCrowd(t)
 	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, priority, args)
 		SELECT i, i, 'ready', 'task', 'crowd', -(i % 3), '{}' FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, 1000)) ids`)
+	k.exec(`UPDATE coppice.jobs SET state = 'scheduled' WHERE id <= 4`)
 	old, err := k.db.Pool.BeginTx(t.Context(), pgx.TxOptions{BeginQuery: `BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1`})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, old.Rollback(t.Context())) }()
@@ -46,13 +47,13 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 	hasty, pool := k.storeOn(config)
 	for _, limit := range []int{200, 1_000} {
 		r := store.ScoutRequest{Queue: "crowd", WorkKinds: []string{"task"}, Limit: limit, Patience: time.Minute}
+		got, err := hasty.Scout(t.Context(), r)
+		require.NoError(t, err)
+		require.True(t, got.CutOff)
 		want, err := k.Scout(t.Context(), r)
 		require.NoError(t, err)
 		require.Len(t, want.Ready, min(limit, 500))
 		require.Positive(t, want.Took)
-		got, err := hasty.Scout(t.Context(), r)
-		require.NoError(t, err)
-		require.True(t, got.CutOff)
 		require.Equal(t, want.Ready, got.Ready)
 	}
 	require.Zero(t, pool.Stat().AcquireCount())
@@ -61,9 +62,11 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 		for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
 			plans := k.explain(sent, mode, true)
 			requirePlan(t, plans["scout"], []string{"jobs_ready"}, mode)
-			for _, name := range []string{"scout pages", "promote pages"} {
+			requirePlan(t, plans["scout due"], []string{"jobs_scheduled"}, mode)
+			requirePlan(t, plans["promote these"], []string{"jobs_pkey"}, mode)
+			for _, name := range []string{"scout pages", "scout due pages"} {
 				plans[name].walk(func(n *node) {
-					if n.Table != "" && n.Type != "ModifyTable" && n.Index != "jobs_pkey" {
+					if n.Table != "" {
 						require.Equal(t, "Tid Range Scan", n.Type, mode)
 						require.Less(t, n.buffers(), 3*mostPages, mode)
 					}
