@@ -18,8 +18,8 @@ import (
 
 // Texts by which the proxy knows a transaction.
 const (
-	claimText  = "FOR UPDATE OF j SKIP LOCKED"
-	settleText = "DELETE FROM \"coppice\".jobs j USING b"
+	claimText  = "WITH picked AS"
+	settleText = "DELETE FROM \"coppice\".jobs j" // by id or by location
 	insertText = "INSERT INTO \"coppice\".jobs"
 	markText   = "SET effect = CASE WHEN"
 )
