@@ -1,5 +1,5 @@
-// Program coppice is this repository's engine under measurement, as its README shows it: a client and a worker with their
-// defaults.
+// Program coppice is this repository's engine under measurement, as its README shows it: a client, a worker and a reaper
+// with their defaults.
 package main
 
 import (
@@ -19,7 +19,7 @@ import (
 func main() {
 	drive.Main(drive.Program{Variants: []drive.Variant{
 		{
-			Variant: wire.Variant{Name: "coppice", Settings: "defaults: 100 handlers at once, finished jobs kept for a week", Can: map[string]int{
+			Variant: wire.Variant{Name: "coppice", Settings: "defaults: 100 handlers at once, finished jobs kept for a week, a reaper beside each worker", Can: map[string]int{
 				wire.Flat: 50_000, wire.Trees: 40_000, wire.Steady: 20_000, wire.Latency: 5_000,
 				wire.Restore: 50_000, wire.RestoreTrees: 50_000, wire.Outage: 50_000, wire.Last: 5_000, wire.Own: 1,
 			}},

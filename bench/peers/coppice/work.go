@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"github.com/coppicehq/coppice/bench/drive"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -66,8 +68,12 @@ func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Contex
 	if err != nil {
 		return nil, err
 	}
+	upkeep, err := reaper.New(s.client.Store(), reaper.Config{})
+	if err != nil {
+		return nil, err
+	}
 	if err := worker.Start(ctx); err != nil {
 		return nil, err
 	}
-	return worker.Stop, nil
+	return func(ctx context.Context) error { return errors.Join(worker.Stop(ctx), upkeep.Stop(ctx)) }, upkeep.Start()
 }
