@@ -220,6 +220,7 @@ func (c *claimer) free() int {
 func (c *claimer) failed(err error, n int) {
 	w := c.worker
 	w.client.unanswered(err)
+	w.doubtClaims()
 	w.claimFailures.Failed(err, "queue", c.queue)
 	c.dry, c.promote, c.streaming = true, true, false
 	rest := min(claimRetry<<min(c.failures, 10), maxClaimRetry)

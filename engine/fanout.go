@@ -102,6 +102,7 @@ func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 			// The fan-out may or may not have committed. If not, the job returns to its queue when the next heartbeat
 			// finds the unknown claim or the lease expires.
 			w.held.forget(claim.Fence)
+			w.doubtClaims()
 			w.fanOutsLeft.Add(1)
 			w.log(slog.LevelWarn, "coppice: fan-out given up", claim, slog.String("error", err.Error()))
 			return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/faultlog"
@@ -28,6 +27,7 @@ func (w *Worker) keepLease(ctx context.Context) {
 	failures := 0              // in a row
 	failed := func(err error) {
 		w.leaseFailures.Failed(err)
+		w.doubtClaims() // a standby without the latest settles may take over
 		wait := retryIn(failures)
 		if !over { // the lease can still be saved
 			wait = min(wait, w.config.Lease/20)
@@ -40,6 +40,7 @@ func (w *Worker) keepLease(ctx context.Context) {
 			return
 		case <-fence.C:
 			w.held.loseAll(errLapsed)
+			w.doubtClaims()
 			if !over {
 				w.config.Logger.Warn("coppice: the lease could not be renewed in time; handlers are cancelled")
 			}
@@ -152,97 +153,13 @@ func (w *Worker) beat(ctx context.Context, limit time.Duration) (bool, error) {
 	}
 	w.tellUnrescued(ctx)
 	w.tellUnhandled(ctx)
-	if w.sinceStart() < w.compareAt {
+	if !w.comparisons.due(w.sinceStart(), w.config.Lease) {
 		return true, nil
 	}
 	if err := w.giveBackUnknown(ctx); err != nil {
 		w.config.Logger.Debug("coppice: claims not compared", "error", err)
 	}
 	return true, nil
-}
-
-// giveBackUnknown releases the jobs of claims whose response was lost: the database assigns them to this worker, but
-// the worker does not know them. The jobs of a claim in flight look the same, so it checks a second time while the
-// affected lanes are blocked from claiming.
-func (w *Worker) giveBackUnknown(ctx context.Context) error {
-	unknown, err := w.unknownClaims(ctx)
-	if err != nil || len(unknown) == 0 {
-		return err
-	}
-	waiting := map[*lane]bool{}
-	defer func() {
-		for l := range waiting {
-			<-l.claiming
-		}
-	}()
-	for _, e := range unknown {
-		l := w.lanes[e.Queue]
-		if l == nil || waiting[l] {
-			continue
-		}
-		select {
-		case l.claiming <- struct{}{}:
-			waiting[l] = true
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	if unknown, err = w.unknownClaims(ctx); err != nil {
-		return err
-	}
-	unknown = slices.DeleteFunc(unknown, func(e store.Ending) bool {
-		l := w.lanes[e.Queue]
-		return l != nil && !waiting[l] // from a claim that began since the first check; left to the next heartbeat
-	})
-	if len(unknown) == 0 {
-		return nil
-	}
-	locks, err := w.client.store.OpenLocks(ctx, unknown) // lanes are blocked, so do not wait for locked rows
-	if err != nil {
-		return err
-	}
-	return w.giveBack(ctx, slices.DeleteFunc(unknown, func(e store.Ending) bool { return locks.Block(&e) }))
-}
-
-// giveBack releases jobs, splitting the batch in half if the server refuses or cancels it.
-func (w *Worker) giveBack(ctx context.Context, jobs []store.Ending) error {
-	if len(jobs) == 0 {
-		return nil
-	}
-	settled, err := w.client.store.Settle(ctx, w.ID(), jobs)
-	if len(jobs) > 1 && (store.IsRefused(err) || store.IsStatementCancelled(err)) {
-		half := len(jobs) / 2
-		return errors.Join(w.giveBack(ctx, jobs[:half]), w.giveBack(ctx, jobs[half:]))
-	}
-	if settled != nil && len(settled.Woken) > 0 { // even after an error, some jobs may have been released
-		w.client.Wake(settled.Woken...)
-	}
-	return err
-}
-
-// unknownClaims returns an ending for each of this worker's claims in the database that the worker does not know. The
-// endings are releases, except that jobs that cannot return to their queue are marked as stopped, because ending them
-// updates the parent, which may be locked.
-func (w *Worker) unknownClaims(ctx context.Context) ([]store.Ending, error) {
-	began := w.sinceStart()
-	mine, err := w.client.store.ClaimsOf(ctx, w.ID())
-	now := w.sinceStart()
-	w.compareAt = min(restAfter(began, now), now+w.config.Lease) // no later than if the worker had died
-	if err != nil {
-		return nil, err
-	}
-	var unknown []store.Ending
-	for _, c := range mine {
-		if w.held.holds(c.Fence) {
-			continue
-		}
-		e := store.Ending{Fence: c.Fence, ParentID: c.ParentID, Queue: c.Queue, Keys: c.Keys, End: store.EndReleased}
-		if c.Closing {
-			e.End = store.EndStopped
-		}
-		unknown = append(unknown, e)
-	}
-	return unknown, nil
 }
 
 // onHint handles a notification by calling do. The timeout can be short, because the next heartbeat does the same work.

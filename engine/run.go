@@ -95,6 +95,7 @@ func (w *Worker) conclude(a *attempt) {
 	observe(&w.lanes[a.claim.Queue].resultSize, int64(len(a.result)))
 	if errors.Is(a.cause, ErrClaimLost) && (!errors.Is(a.cause, errLapsed) || !a.finished()) {
 		w.held.forget(a.claim.Fence)
+		w.doubtClaims()
 		w.log(slog.LevelDebug, "coppice: claim lost while the handler ran", a.claim)
 		return
 	}

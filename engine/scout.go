@@ -14,6 +14,9 @@ const (
 	maxScouted = maxWaiting / 2
 	// scoutTries is how many consecutive scouts must fail before claims search from the front again.
 	scoutTries = 3
+	// indexShare limits a scout's searches of indexes to 1/indexShare of the time that the previous one needed to read the
+	// table instead. They are bound to time out again until the old snapshot is gone.
+	indexShare = 10
 )
 
 // scouting is a cursor's state for the scout, a goroutine that searches from the front of the queue while the lane
@@ -26,6 +29,7 @@ type scouting struct {
 	stalled bool          // since the last report, a claim took longer than stall or was cut off
 	full    bool          // the last report listed maxScouted jobs, so there may be more
 	skips   skipLevel
+	hurry   time.Duration // the next scout's IndexPatience
 }
 
 // skipLevel is how much of the queue claims leave to the scout. It rises while they stall, until scouting ends.
@@ -74,13 +78,18 @@ func (c *claimer) sendScout(ctx context.Context) {
 	}
 	out := make(chan report, 1)
 	c.cursor.scout.out = out
+	request := store.ScoutRequest{
+		Queue: l.queue, WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Limit: maxScouted,
+		Patience: w.config.patience(0), IndexPatience: c.cursor.scout.hurry,
+	}
 	w.claims.Go(func() {
 		w.scouting.Lock() // its holder ends with the same ctx
 		defer w.scouting.Unlock()
 		began := w.sinceStart()
-		found, err := w.client.store.Scout(ctx, store.ScoutRequest{
-			Queue: l.queue, WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Limit: maxScouted, Patience: w.config.patience(0),
-		})
+		found, err := w.client.store.Scout(ctx, request)
+		if err == nil && len(found.Refused) > 0 {
+			w.refusedClaims.Failed(found.Refusal, "queue", l.queue, "jobs", len(found.Refused), "first", int64(found.Refused[0]))
+		}
 		if err != nil && ctx.Err() == nil { // claims take over, and warn if they fail too
 			w.config.Logger.Debug("coppice: the search for jobs at the front of a queue failed", "queue", l.queue, "error", err)
 		}
@@ -97,7 +106,9 @@ func (c *cursor) reported(r report, k *known) {
 		s.backOff(r)
 		return
 	}
-	s.futile = 0
+	if s.futile, s.hurry = 0, 0; r.found.CutOff {
+		s.hurry = max(r.found.Took/indexShare, stall+maxScouted*slowJob) // long enough for a search that does not stall
+	}
 	ready := r.found.Ready
 	k.merge(ready)
 	// Only a stall moves the cursor to the present: scheduled jobs that become ready late would land in front of it.

@@ -43,6 +43,22 @@ func TestScoutsReplaceLooksEverywhereWhileTheyAreSlow(t *testing.T) {
 	}
 }
 
+func TestAScoutAfterOneThatReadTheTableGivesTheIndexLittleTime(t *testing.T) {
+	t.Parallel()
+	c, k := cursor{}, new(known)
+	for _, r := range []struct {
+		found store.Scouted
+		hurry time.Duration
+	}{
+		{store.Scouted{CutOff: true, Took: time.Minute}, time.Minute / indexShare},
+		{store.Scouted{CutOff: true, Took: time.Millisecond}, stall + maxScouted*slowJob},
+		{store.Scouted{Took: time.Second}, 0},
+	} {
+		c.reported(report{found: &r.found}, k)
+		require.Equal(t, r.hurry, c.scout.hurry)
+	}
+}
+
 func TestClaimsThatStallBehindTheCursorLeaveMoreToTheScout(t *testing.T) {
 	t.Parallel()
 	c, k := cursor{}, new(known)

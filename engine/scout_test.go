@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,15 +20,20 @@ import (
 // longFront returns the kit on a pool of one connection, where instead replaces each statement that walks the queue from its front.
 func (k *kit) longFront(instead func(ctx context.Context, claim bool) string) *kit {
 	k.t.Helper()
-	config := k.db.Pool.Config()
-	config.MaxConns = 1
-	config.ConnConfig.Tracer = testdb.Intercept(func(ctx context.Context, sql string, _ []any) string {
+	return k.intercepted(1, func(ctx context.Context, sql string, _ []any) string {
 		claim := strings.Contains(sql, "picked AS") && !strings.Contains(sql, "only_id")
-		if claim || strings.HasPrefix(sql, "SELECT j.priority, j.run_at, j.id") && !strings.Contains(sql, "ctid") {
+		if claim || strings.HasPrefix(sql, "SELECT false, j.priority") {
 			return instead(ctx, claim)
 		}
 		return ""
 	})
+}
+
+// intercepted returns the kit on a pool of n connections whose statements pass through intercept.
+func (k *kit) intercepted(n int32, intercept testdb.Intercept) *kit {
+	k.t.Helper()
+	config := k.db.Pool.Config()
+	config.MaxConns, config.ConnConfig.Tracer = n, intercept
 	pool, err := pgxpool.NewWithConfig(k.t.Context(), config)
 	require.NoError(k.t, err)
 	k.t.Cleanup(pool.Close)
@@ -59,19 +65,13 @@ func TestAWorkerThatCannotLookFromTheFrontFindsEveryJob(t *testing.T) {
 
 func TestAWorkerThatCannotLookForDueJobsFromTheFrontRunsThemAll(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	config := k.db.Pool.Config()
-	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
+	k := newKit(t).intercepted(8, func(_ context.Context, sql string, args []any) string {
 		front := pgtype.Timestamptz{InfinityModifier: pgtype.NegativeInfinity, Valid: true}
-		if strings.Contains(sql, "(j.run_at, j.id) >") && args[2] == front || strings.HasPrefix(sql, "SELECT 0::smallint") && !strings.Contains(sql, "ctid") {
+		if strings.Contains(sql, "(j.run_at, j.id) >") && args[2] == front || strings.HasPrefix(sql, "SELECT true, j.priority") {
 			return testdb.CutOff
 		}
 		return ""
 	})
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
-	require.NoError(t, err)
-	t.Cleanup(pool.Close)
-	k = newKitOn(t, k.db, pool)
 	started := k.starts()
 	late := k.insert(tree.New(task{2}, tree.Delay(time.Hour)))
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
@@ -79,6 +79,27 @@ func TestAWorkerThatCannotLookForDueJobsFromTheFrontRunsThemAll(t *testing.T) {
 	require.Equal(t, 1, receive(t, started))
 	k.exec(`UPDATE coppice.jobs SET run_at = now() - interval '1 day' WHERE id = $1`, int64(late.ID))
 	require.Equal(t, 2, receive(t, started), "in front of the cursor")
+}
+
+func TestADueJobThatTheServerRefusesToAScoutIsLogged(t *testing.T) {
+	t.Parallel()
+	k := newKit(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
+		if strings.Contains(sql, "(j.run_at, j.id) >") { // no claim reaches the job
+			return testdb.CutOff
+		}
+		return ""
+	})
+	k.starts()
+	k.insert(tree.New(task{1}, tree.Delay(time.Hour)))
+	k.exec(`UPDATE coppice.jobs SET run_at = now()`)
+	k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			IF current_query() LIKE '%WITH promoted AS%' THEN RAISE 'not for a scout'; END IF;
+			RETURN NULL;
+		END $$;
+		CREATE TRIGGER object BEFORE UPDATE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION object()`)
+	var log logText
+	k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	k.eventually(func() bool { return log.count("not for a scout") > 0 }, "nothing is logged")
 }
 
 func TestALongLookFromTheFrontHoldsUpNeitherClaimsNorStop(t *testing.T) {

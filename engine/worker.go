@@ -65,12 +65,12 @@ type Worker struct {
 	idBorn int64 // creation time of the worker's row; owned by keepLease once it runs
 	// renewed is when the current lease was requested, since the worker's start. Owned by keepLease once it runs.
 	renewed       time.Duration
-	leaseTill     atomic.Int64     // ns since the worker's start; 0: it has not started
-	listening     atomic.Bool      // wake-ups are being received
-	reading       chan struct{}    // cap 1: holds a value while refreshQueues reads
-	lapsed        chan struct{}    // cap 1: requests an early heartbeat
-	compareAt     time.Duration    // since the worker's start: earliest check for unknown claims; owned by keepLease
-	unhandledAt   time.Duration    // likewise, for jobs without a handler
+	leaseTill     atomic.Int64  // ns since the worker's start; 0: it has not started
+	listening     atomic.Bool   // wake-ups are being received
+	reading       chan struct{} // cap 1: holds a value while refreshQueues reads
+	lapsed        chan struct{} // cap 1: requests an early heartbeat
+	comparisons   comparisons
+	unhandledAt   time.Duration    // since the worker's start: earliest check for jobs without a handler; owned by keepLease
 	unhandled     map[warning]bool // handlers missing at the last check, true if logged; owned by keepLease
 	claimFailures *faultlog.Log
 	leaseFailures *faultlog.Log

@@ -85,8 +85,22 @@ func whileCut(t *testing.T, s *store.Store, left *atomic.Int64, do func() error,
 
 func TestASettleWhoseAnswerIsLostAnywhereMayBeSentAgain(t *testing.T) {
 	t.Parallel()
+	for name, way := range map[string]func(*store.Store) *store.Store{
+		"by id":       func(s *store.Store) *store.Store { return s },
+		"by location": (*store.Store).Locating,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			loseAnswersToSettles(t, way)
+		})
+	}
+}
+
+func loseAnswersToSettles(t *testing.T, way func(*store.Store) *store.Store) {
+	t.Helper()
 	k := newKit(t)
 	s, left := k.cut()
+	s = way(s)
 	w := k.worker()
 	k.watchReadiness()
 	var claims []store.Claim

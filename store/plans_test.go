@@ -1,12 +1,14 @@
 package store_test
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/store"
@@ -49,6 +51,14 @@ func newSparseCrowd(t *testing.T) *kit {
 		END LOOP;
 	END $$`)
 	return k
+}
+
+// holdSnapshot keeps rows that are deleted from now on, and their index entries, until the test ends.
+func (k *kit) holdSnapshot() {
+	k.t.Helper()
+	old, err := k.db.Pool.BeginTx(k.t.Context(), pgx.TxOptions{BeginQuery: `BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1`})
+	require.NoError(k.t, err)
+	k.t.Cleanup(func() { require.NoError(k.t, old.Rollback(context.Background())) })
 }
 
 // crowd fills a database: n ready jobs, n that are scheduled, n that are dead, each in trees of a hundred, and n results.

@@ -12,8 +12,8 @@ import (
 // promoteFloor is how many due jobs a claim may make ready even if it asks for fewer.
 const promoteFloor = 100
 
-// isDue is the condition for scheduled job j to be made ready in queue $1.
-const isDue = `j.queue = $1::text AND NOT j.held AND j.run_at <= now()`
+// mayPromote is the condition for scheduled job j to be made ready in queue $1.
+const mayPromote = `j.queue = $1::text AND NOT j.held AND j.run_at <= now()`
 
 // promoteSQL makes the first $2 due jobs ready, starting after the due time $3 and the id $4. It uses jobs_scheduled
 // and skips locked rows. It updates by jobs_pkey: by ctid it would miss a job that changed before it was locked, and
@@ -22,7 +22,7 @@ const promoteSQL = `
 UPDATE {s}.jobs j SET state = 'ready'
 FROM (
 	SELECT j.id FROM {s}.jobs j
-	WHERE j.state = 'scheduled' AND ` + isDue + ` AND (j.run_at, j.id) > ($3::timestamptz, $4::bigint)
+	WHERE j.state = 'scheduled' AND ` + mayPromote + ` AND (j.run_at, j.id) > ($3::timestamptz, $4::bigint)
 	ORDER BY j.run_at, j.id
 	LIMIT $2::integer
 	FOR UPDATE OF j SKIP LOCKED
@@ -30,13 +30,16 @@ FROM (
 WHERE j.id = ANY (ARRAY[due.id])
 RETURNING j.run_at, j.id`
 
-// promoteTheseSQL makes the jobs $2 ready if they are still due. It uses jobs_pkey, since the state is part of an
-// expression, and skips locked rows.
-const promoteTheseSQL = `
-UPDATE {s}.jobs j SET state = 'ready'
-FROM unnest($2::bigint[]) AS u(id)
-CROSS JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.id = u.id AND j.state || '' = 'scheduled' AND ` + isDue + ` FOR UPDATE SKIP LOCKED) due
-WHERE j.id = ANY (ARRAY[due.id])`
+// promoteTheseSQL makes the jobs $4 ready if they are still due, and returns the positions of those that a plain claim
+// may take. It uses jobs_pkey, since the state is part of an expression, and skips locked rows.
+const promoteTheseSQL = `WITH promoted AS (
+	UPDATE {s}.jobs j SET state = 'ready'
+	FROM unnest($4::bigint[]) AS u(id)
+	CROSS JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.id = u.id AND j.state || '' = 'scheduled' AND ` + mayPromote + ` FOR UPDATE SKIP LOCKED) due
+	WHERE j.id = ANY (ARRAY[due.id])
+	RETURNING j.priority, j.run_at, j.id, ` + mayStart + ` AS plain
+)
+SELECT false, priority, run_at, id FROM promoted WHERE plain`
 
 // nextDueSQL returns the time, the milliseconds until the next job is due (jobs_scheduled) and until the next rate
 // token, each -1 if there is none, and whether the worker has a valid lease (workers_pkey).

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
@@ -50,9 +49,7 @@ func TestPromotionAfterAPositionSkipsTheDeadEntriesOfAnOldSnapshot(t *testing.T)
 	k := newSparseCrowd(t)
 	w := k.worker()
 	k.comeDue(5_000, "1 hour")
-	old, err := k.db.Pool.BeginTx(t.Context(), pgx.TxOptions{BeginQuery: `BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1`})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, old.Rollback(t.Context())) }()
+	k.holdSnapshot()
 	k.exec(`DELETE FROM coppice.jobs`)
 	s, scribe := k.recorded()
 	r := request(w, tree.DefaultQueue, 1)
@@ -94,6 +91,8 @@ func TestAScoutMakesDueJobsReadyPastThoseThatTheServerRejects(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, cutOff, got.CutOff)
 			require.Len(t, got.Ready, 28)
+			require.Equal(t, []tree.ID{3, 9}, got.Refused)
+			require.ErrorContains(t, got.Refusal, "refused")
 			require.EqualValues(t, 30, got.PromotedTo.ID, "it stopped at its limit")
 
 			r.Limit = 100

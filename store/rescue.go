@@ -54,27 +54,13 @@ WHERE id IN (SELECT id FROM {s}.workers
 	WHERE isfinite(expires_at) AND (beat_at > now() + interval '10 seconds' OR $1::bigint > 0 AND (outages < ` + maxOutages + ` OR ` + sameOutage + `))
 	FOR UPDATE SKIP LOCKED)`
 
-// silentSQL lists workers whose lease has expired or that have running jobs but no row, excluding $2. It finds the
-// latter by skipping from worker to worker in jobs_running.
-const silentSQL = `
-WITH RECURSIVE named AS (
-	(SELECT worker_id FROM {s}.jobs WHERE state = 'running' ORDER BY worker_id LIMIT 1)
-	UNION ALL
-	SELECT (SELECT j.worker_id FROM {s}.jobs j WHERE j.state = 'running' AND j.worker_id > n.worker_id
-		ORDER BY j.worker_id LIMIT 1)
-	FROM named n WHERE n.worker_id IS NOT NULL
-)
-SELECT id FROM (
-	(SELECT id, expires_at FROM {s}.workers WHERE ` + leaseEnd + ` < now() AND id <> ALL ($2::bigint[]) ORDER BY expires_at LIMIT $1::integer)
-	UNION ALL
-	SELECT worker_id, '-infinity' FROM named n
-	WHERE worker_id IS NOT NULL AND worker_id <> ALL ($2::bigint[]) AND NOT EXISTS (SELECT FROM {s}.workers w WHERE w.id = n.worker_id)
-) AS silent ORDER BY expires_at LIMIT $1::integer`
+// expiredSQL lists $1 workers whose lease has expired, excluding $2. It scans workers, without locks.
+const expiredSQL = `SELECT id FROM {s}.workers WHERE ` + leaseEnd + ` < now() AND id <> ALL ($2::bigint[]) ORDER BY expires_at LIMIT $1::integer`
 
 // Rescue recovers the running jobs of workers whose lease has expired by the database clock, earliest expiry first, in
 // transactions of limit jobs (at least 1). A job returns to its queue, or is dead-lettered if it has no attempts left
 // or its [tree.OnLost] policy requires it. Any number of processes may call it concurrently. See docs/internals.md,
-// Lease, for the protocol.
+// Lease, for the protocol. Jobs whose worker has no row are rescued last.
 //
 // Locks: the worker's row, SKIP LOCKED, under which the lease is rechecked; then jobs and parents by ascending id, like
 // a settle.
@@ -85,18 +71,22 @@ func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 	}
 	var failed []error // one worker's error does not stop the others' rescue
 	locks, left := Locks{}, []int64{}
-	for more := true; more; {
-		silent, err := readRowsBy(ctx, s, pgx.RowTo[int64], silentSQL, int32(rescueWorkers), left)
+	lists := []func(context.Context, []int64) ([]int64, error){s.expiredWorkers, s.rowlessWorkers}
+	for len(lists) > 0 {
+		silent, err := lists[0](ctx, left)
 		if err != nil {
-			return total, fmt.Errorf("rescue: %w", err)
+			failed = append(failed, fmt.Errorf("rescue: %w", err))
+			break
 		}
-		more = len(silent) == rescueWorkers
+		if len(silent) < rescueWorkers {
+			lists = lists[1:]
+		}
 		for _, id := range silent {
 			before := total.Workers
 			if err := s.rescueAll(ctx, tree.WorkerID(id), limit, locks, &total); err != nil {
 				failed = append(failed, fmt.Errorf("rescue from worker %d: %w", id, err))
 				if !IsRefused(err) && !IsStatementCancelled(err) && !IsLockedOut(err) {
-					more = false // the database is unavailable
+					lists = nil // the database is unavailable
 					break
 				}
 			}
@@ -110,6 +100,10 @@ func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 	slices.Sort(total.Closing)
 	total.Closing = slices.Compact(total.Closing)
 	return total, errors.Join(failed...)
+}
+
+func (s *Store) expiredWorkers(ctx context.Context, except []int64) ([]int64, error) {
+	return readRowsBy(ctx, s, pgx.RowTo[int64], expiredSQL, int32(rescueWorkers), except)
 }
 
 // ExtendLeases credits workers with the time during which the server was unreachable and no lease could be renewed. A

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,29 +10,33 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/coppicehq/coppice/tree"
 )
 
 // scoutPages is how many table pages one statement reads, unless that times out.
 const scoutPages = 2_048
 
-// scoutSQL lists what claimSQL would pick, by jobs_ready. No locks.
-const scoutSQL = `SELECT j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'ready' AND ` + mayStart + `
+// A scout's statements list jobs as rows of whether the job is due rather than ready, and its position. None takes locks.
+const (
+	// scoutSQL lists what claimSQL would pick, by jobs_ready.
+	scoutSQL = `SELECT false, j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'ready' AND ` + mayStart + `
 ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
 
-// scoutPagesSQL is scoutSQL for the pages of the table from $5 to before $6. It uses no index, since the state is part
-// of an expression. No locks.
-const scoutPagesSQL = `SELECT j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state || '' = 'ready' AND ` + mayStart + `
-	AND j.ctid >= (SELECT format('(%s,0)', $5::bigint)::tid) AND j.ctid < (SELECT format('(%s,0)', $6::bigint)::tid)
-ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
-
-// scoutDueSQL lists what promoteSQL would pick from the front, by jobs_scheduled, whose order has no priority. No locks.
-const scoutDueSQL = `SELECT 0::smallint, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'scheduled' AND ` + isDue + `
+	// scoutDueSQL lists what promoteSQL would pick from the front, by jobs_scheduled.
+	scoutDueSQL = `SELECT true, j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'scheduled' AND ` + mayPromote + `
 ORDER BY j.run_at, j.id LIMIT $2::integer`
 
-// scoutDuePagesSQL is scoutDueSQL for the pages from $3 to before $4, like scoutPagesSQL.
-const scoutDuePagesSQL = `SELECT 0::smallint, j.run_at, j.id FROM {s}.jobs j WHERE j.state || '' = 'scheduled' AND ` + isDue + `
-	AND j.ctid >= (SELECT format('(%s,0)', $3::bigint)::tid) AND j.ctid < (SELECT format('(%s,0)', $4::bigint)::tid)
-ORDER BY j.run_at, j.id LIMIT $2::integer`
+	// scoutPagesSQL is both, for the pages of the table from $5 to before $6. It uses no index, since the state is part
+	// of an expression.
+	scoutPagesSQL = `WITH live AS MATERIALIZED (
+	SELECT j.state = 'scheduled' AS due, j.priority, j.run_at, j.id FROM {s}.jobs j
+	WHERE j.ctid >= (SELECT format('(%s,0)', $5::bigint)::tid) AND j.ctid < (SELECT format('(%s,0)', $6::bigint)::tid)
+		AND (j.state || '' = 'ready' AND ` + mayStart + ` OR j.state || '' = 'scheduled' AND ` + mayPromote + `)
+)
+(SELECT * FROM live WHERE NOT due ORDER BY priority, run_at, id LIMIT $4::integer)
+UNION ALL (SELECT * FROM live WHERE due ORDER BY run_at, id LIMIT $4::integer)`
+)
 
 // tablePagesSQL reads the number of pages of the table $1. No rows, no row locks.
 const tablePagesSQL = `SELECT pg_relation_size($1::text::regclass) / current_setting('block_size')::integer`
@@ -42,80 +47,121 @@ type ScoutRequest struct {
 	WorkKinds, FinalizeKinds []string      // as in [ClaimRequest]
 	Limit                    int           // maximum number of jobs, at least 1
 	Patience                 time.Duration // timeout for each response from the server; must be positive
+	IndexPatience            time.Duration // shorter timeout for each search of an index; 0: Patience
 }
 
 // Scouted is the result of [Store.Scout].
 type Scouted struct {
 	Ready      []Position    // the first ready jobs, in queue order; one that changed during the search may be missing
-	PromotedTo Position      // as in [Claimed]; jobs that the server refused also remain before it
+	PromotedTo Position      // as in [Claimed]; the jobs in Refused also remain before it
+	Refused    []tree.ID     // due jobs that the server refused to make ready, or cancelled even on their own
+	Refusal    error         // the error for the first of them
 	At         time.Time     // when the search began, by the database's clock
-	Took       time.Duration // server time of the searches from the front of the queue; 0 with CutOff
-	CutOff     bool          // one of them timed out, and the table was read instead
+	CutOff     bool          // the search of an index timed out, and the table was read instead
+	Took       time.Duration // server time of the searches of indexes or, with CutOff, the time to read the table
 }
 
-// Scout makes a queue's first due jobs ready and then finds its first ready jobs without keys, however many dead index
+// scout is the state of a [Store.Scout] in progress.
+type scout struct {
+	ScoutRequest
+	Scouted
+	store *Store
+	due   []Position // the first due jobs, without priorities, which do not affect the order of promotion
+}
+
+// Scout makes a queue's first due jobs ready and finds its first ready jobs without keys, however many dead index
 // entries precede them (docs/internals.md, Claim). It may be slow, so it uses a connection outside the pool if the
 // server allows one. Locks: the due jobs, SKIP LOCKED.
 func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
-	var got Scouted
-	var due []Position
-	err := s.withOwnConn(ctx, r.Patience, func(run runSteps) error {
-		err := run(step{sql: `SELECT now()`, rows: oneValue(&got.At)})
-		if err != nil {
-			return err
-		}
-		if err = run(r.gatherDue(&due, s.sql(scoutDueSQL)), got.addTime()); err == nil {
-			err = s.promoteThese(run, r.Queue, due)
-		}
-		if err == nil {
-			err = run(r.gatherReady(&got.Ready, s.sql(scoutSQL)), got.addTime())
-		}
-		got.CutOff = tookTooLong(ctx, err)
-		return err
-	})
-	if got.CutOff {
-		got.Took = 0
-		due, got.Ready, err = s.scoutTable(ctx, r)
+	c := scout{ScoutRequest: r, store: s}
+	err := s.withOwnConn(ctx, r.Patience, func(run runSteps) error { return c.searchIndexes(ctx, run) })
+	if c.CutOff {
+		err = c.readTable(ctx)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("look for ready jobs of queue %q: %w", r.Queue, err)
 	}
-	if got.PromotedTo = (Position{RunAt: got.At}); len(due) == r.Limit {
-		got.PromotedTo = due[len(due)-1]
+	if c.PromotedTo = (Position{RunAt: c.At}); len(c.due) == r.Limit {
+		c.PromotedTo = c.due[len(c.due)-1]
 	}
-	return &got, nil
+	return &c.Scouted, nil
 }
 
-// promoteThese makes due jobs ready, except those that the server refuses or cancels even on their own.
-func (s *Store) promoteThese(run runSteps, queue string, due []Position) error {
-	return inParts(new(BatchSize), column(due, func(p Position) int64 { return int64(p.ID) }), func(ids []int64) error {
-		return run(step{sql: s.sql(promoteTheseSQL), args: []any{queue, ids}})
-	}, func(int64, error) error { return nil })
+func (c *scout) searchIndexes(ctx context.Context, run runSteps) error {
+	if err := run(ctx, step{sql: `SELECT now()`, rows: oneValue(&c.At)}); err != nil {
+		return err
+	}
+	search := func(list step) error {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.IndexPatience, c.Patience))
+		defer cancel()
+		return run(ctx, list, c.addTime())
+	}
+	err := search(c.list(scoutDueSQL, c.Queue, int32(c.Limit)))
+	if err == nil {
+		err = c.promote(ctx, run)
+	}
+	if err == nil {
+		err = search(c.listForWorker(scoutSQL, int32(c.Limit)))
+	}
+	c.CutOff = tookTooLong(ctx, err)
+	return err
+}
+
+// readTable does a scout's work without searching an index.
+func (c *scout) readTable(ctx context.Context) error {
+	c.due, c.Ready, c.Refused, c.Refusal = nil, nil, nil, nil
+	began := time.Now()
+	err := c.store.inSlices(ctx, c.Patience, func(from, to int64) step { return c.listForWorker(scoutPagesSQL, int32(c.Limit), from, to) })
+	if c.Took = time.Since(began); err != nil || len(c.due) == 0 {
+		return err
+	}
+	err = c.store.withOwnConn(ctx, c.Patience, func(run runSteps) error { return c.promote(ctx, run) })
+	if tookTooLong(ctx, err) { // a job that hangs must not hide the ready ones
+		return nil
+	}
+	return err
+}
+
+// promote makes the due jobs ready and lists them as such.
+func (c *scout) promote(ctx context.Context, run runSteps) error {
+	return inParts(new(BatchSize), column(c.due, func(p Position) int64 { return int64(p.ID) }), func(ids []int64) error {
+		return run(ctx, c.listForWorker(promoteTheseSQL, ids))
+	}, func(id int64, err error) error {
+		c.Refused, c.Refusal = append(c.Refused, tree.ID(id)), cmp.Or(c.Refusal, err)
+		return nil
+	})
 }
 
 // addTime is a step that adds the duration of its transaction to Took.
-func (s *Scouted) addTime() step {
+func (c *scout) addTime() step {
 	return step{sql: `SELECT ` + nanos("clock_timestamp() - now()"), rows: func(rows pgx.Rows) error {
 		took, err := pgx.CollectOneRow(rows, pgx.RowTo[int64])
-		s.Took += time.Duration(took)
+		c.Took += time.Duration(took)
 		return err
 	}}
 }
 
-// scoutTable does a scout's work without searching an index. It reads the table twice, because a job that is made ready
-// moves to any page.
-func (s *Store) scoutTable(ctx context.Context, r ScoutRequest) (due, ready []Position, err error) {
-	err = s.inSlices(ctx, r.Patience, func(from, to int64) step { return r.gatherDue(&due, s.sql(scoutDuePagesSQL), from, to) })
-	if err == nil && len(due) > 0 {
-		err = s.withOwnConn(ctx, r.Patience, func(run runSteps) error { return s.promoteThese(run, r.Queue, due) })
-		if tookTooLong(ctx, err) { // a job that hangs must not hide the ready ones
-			err = nil
-		}
-	}
-	if err == nil {
-		err = s.inSlices(ctx, r.Patience, func(from, to int64) step { return r.gatherReady(&ready, s.sql(scoutPagesSQL), from, to) })
-	}
-	return due, ready, err
+// listForWorker is list for a statement whose first parameters are those of mayStart.
+func (c *scout) listForWorker(text string, more ...any) step {
+	return c.list(text, append([]any{c.Queue, c.WorkKinds, c.FinalizeKinds}, more...)...)
+}
+
+// list is a step that merges the jobs that a statement lists into those found so far.
+func (c *scout) list(text string, args ...any) step {
+	return step{sql: c.store.sql(text), args: args, rows: func(rows pgx.Rows) error {
+		var due bool
+		var p Position
+		_, err := pgx.ForEachRow(rows, []any{&due, &p.Priority, &p.RunAt, &p.ID}, func() error {
+			if due {
+				c.due = append(c.due, Position{RunAt: p.RunAt, ID: p.ID})
+			} else {
+				c.Ready = append(c.Ready, p)
+			}
+			return nil
+		})
+		c.due, c.Ready = FirstPositions(c.due, c.Limit), FirstPositions(c.Ready, c.Limit)
+		return err
+	}}
 }
 
 // inSlices runs a step for ranges of the pages of jobs, and halves a range that takes too long. A range of pages bounds the
@@ -126,12 +172,12 @@ func (s *Store) inSlices(ctx context.Context, patience time.Duration, read func(
 		n = 0 // a failure to connect is not the fault of a slice
 		err := s.withOwnConn(ctx, patience, func(run runSteps) error {
 			var pages int
-			if err := run(step{sql: tablePagesSQL, args: []any{s.quoted + ".jobs"}, rows: oneValue(&pages)}); err != nil {
+			if err := run(ctx, step{sql: tablePagesSQL, args: []any{s.quoted + ".jobs"}, rows: oneValue(&pages)}); err != nil {
 				return err
 			}
 			for ; from < pages; from += n {
 				n = size.Of(min(scoutPages, pages-from))
-				if err := run(read(int64(from), int64(from+n))); err != nil {
+				if err := run(ctx, read(int64(from), int64(from+n))); err != nil {
 					return err
 				}
 				size.Through(n)
@@ -144,27 +190,9 @@ func (s *Store) inSlices(ctx context.Context, patience time.Duration, read func(
 	}
 }
 
-// tookTooLong reports whether a statement hit a server timeout or ScoutRequest.Patience while ctx is still live.
+// tookTooLong reports whether a statement hit a server timeout or one of ScoutRequest while ctx is still live.
 func tookTooLong(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && (IsStatementCancelled(err) || errors.Is(err, context.DeadlineExceeded))
-}
-
-// gatherReady and gatherDue supply the parameters of scoutSQL and scoutDueSQL, followed by more.
-func (r ScoutRequest) gatherReady(into *[]Position, text string, more ...any) step {
-	return r.gather(into, text, append([]any{r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit)}, more...))
-}
-
-func (r ScoutRequest) gatherDue(into *[]Position, text string, more ...any) step {
-	return r.gather(into, text, append([]any{r.Queue, int32(r.Limit)}, more...))
-}
-
-// gather is a step that merges the positions that a statement lists into those found so far.
-func (r ScoutRequest) gather(into *[]Position, text string, args []any) step {
-	return step{sql: text, args: args, rows: func(rows pgx.Rows) error {
-		found, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Position])
-		*into = FirstPositions(append(*into, found...), r.Limit)
-		return err
-	}}
 }
 
 // FirstPositions sorts places in place and returns the first n distinct ones.
@@ -175,7 +203,7 @@ func FirstPositions(places []Position, n int) []Position {
 }
 
 // runSteps runs steps in one transaction.
-type runSteps func(...step) error
+type runSteps func(context.Context, ...step) error
 
 // withOwnConn lets f run transactions under the fixed plan, on a connection outside the pool. If the server refuses
 // that connection, they use the pool. patience bounds connecting, and each transaction.
@@ -188,7 +216,7 @@ func (s *Store) withOwnConn(ctx context.Context, patience time.Duration, f func(
 	} else if refusal := (*pgconn.PgError)(nil); !errors.As(err, &refusal) {
 		return err
 	}
-	return f(func(steps ...step) error {
+	return f(func(ctx context.Context, steps ...step) error {
 		steps = append([]step{{sql: fixedPlan}}, steps...)
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -24,16 +23,14 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, priority, args)
 		SELECT i, i, 'ready', 'task', 'crowd', -(i % 3), '{}' FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, 1000)) ids`)
 	k.exec(`UPDATE coppice.jobs SET state = 'scheduled' WHERE id <= 4`)
-	old, err := k.db.Pool.BeginTx(t.Context(), pgx.TxOptions{BeginQuery: `BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1`})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, old.Rollback(t.Context())) }()
+	k.holdSnapshot()
 	k.exec(`DELETE FROM coppice.jobs WHERE id % 2 = 1`)
 
 	sent := []statement{{sql: store.FixedPlan}}
 	config := k.db.Pool.Config()
 	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
 		name := store.StatementName(k.Store, sql)
-		if strings.HasSuffix(name, " pages") {
+		if name == "scout pages" {
 			from, _ := args[len(args)-2].(int64)
 			if to, _ := args[len(args)-1].(int64); to-from > mostPages {
 				return testdb.CutOff
@@ -64,14 +61,12 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 			requirePlan(t, plans["scout"], []string{"jobs_ready"}, mode)
 			requirePlan(t, plans["scout due"], []string{"jobs_scheduled"}, mode)
 			requirePlan(t, plans["promote these"], []string{"jobs_pkey"}, mode)
-			for _, name := range []string{"scout pages", "scout due pages"} {
-				plans[name].walk(func(n *node) {
-					if n.Table != "" {
-						require.Equal(t, "Tid Range Scan", n.Type, mode)
-						require.Less(t, n.buffers(), 3*mostPages, mode)
-					}
-				})
-			}
+			plans["scout pages"].walk(func(n *node) {
+				if n.Table != "" {
+					require.Equal(t, "Tid Range Scan", n.Type, mode)
+					require.Less(t, n.buffers(), 3*mostPages, mode)
+				}
+			})
 		}
 		k.exec(`ANALYZE coppice.jobs`)
 	}
@@ -132,6 +127,30 @@ func TestAScoutHalvesItsSlicesAfterAClientSideTimeout(t *testing.T) {
 	_, err = s.Scout(t.Context(), r)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.EqualValues(t, 1, sizes[len(sizes)-1], "it gives up when a single page times out")
+}
+
+func TestAScoutInAHurryGivesUpOnTheIndexButNotOnTheTable(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.comeDue(2, "1 hour")
+	k.exec(`UPDATE coppice.jobs SET kind = 'other' WHERE id = 1`)
+	k.insert(tree.New(task{}, tree.Priority(-1)))
+	config := k.db.Pool.Config()
+	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, _ []any) string {
+		return map[string]string{"scout due": `SELECT pg_sleep(600)`}[store.StatementName(k.Store, sql)]
+	})
+	s, _ := k.storeOn(config)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	got, err := s.Scout(ctx, store.ScoutRequest{
+		Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 10, Patience: time.Hour, IndexPatience: time.Microsecond,
+	})
+	require.NoError(t, err)
+	require.True(t, got.CutOff)
+	require.Positive(t, got.Took)
+	require.Len(t, got.Ready, 2, "not the job of another kind")
+	require.Equal(t, []tree.ID{3, 2}, []tree.ID{got.Ready[0].ID, got.Ready[1].ID})
+	k.requireState(tree.Ready, 1, 2, 3)
 }
 
 func TestAScoutUsesThePoolOnlyIfTheServerRefusesAConnection(t *testing.T) {

@@ -28,6 +28,8 @@ type Store struct {
 	anew   *anew
 	most   *sizes
 
+	rowless *rareSearch // for workers without a row
+
 	minLocated int // the constant, except in tests
 
 	// Statements of the hot paths, with their names filled in once.
@@ -70,7 +72,8 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	if err := migrations.ValidSchema(schema); err != nil {
 		return nil, err
 	}
-	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes), minLocated: minLocated}
+	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
+	s.rowless, s.minLocated = new(rareSearch), minLocated
 	s.names = strings.NewReplacer(s.placeholders(false)...)
 	s.claimSQL = s.sql(claimSQL)
 	s.claimWithinSQL = s.sql(claimWithinSQL)

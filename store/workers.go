@@ -132,28 +132,3 @@ func (s *Store) ShortestLease(ctx context.Context) (lease time.Duration, err err
 	}
 	return lease, nil
 }
-
-// Holding is a claim that a worker holds.
-type Holding struct {
-	Fence
-	ParentID tree.ID // 0: a root
-	Queue    string
-	Keys     Keys
-	Closing  bool // it cannot go back to its queue: it was asked to stop, or a once-only step is in flight
-}
-
-// ClaimsOf lists a worker's claims as recorded in the database, by ascending id. It uses jobs_running and takes no
-// locks.
-func (s *Store) ClaimsOf(ctx context.Context, id tree.WorkerID) ([]Holding, error) {
-	claims, err := readRowsBy(ctx, s, func(row pgx.CollectableRow) (h Holding, err error) {
-		err = row.Scan(&h.ID, &h.Seq, &h.ParentID, &h.Queue, &h.Keys.Group, &h.Keys.Limit, &h.Closing)
-		return h, err
-	}, `
-		SELECT id, claim_seq, coalesce(parent_id, 0), queue, coalesce(group_key, ''), coalesce(limit_key, ''),
-			coalesce(closing, '') <> '' OR effect IS NOT NULL
-		FROM {s}.jobs WHERE state = 'running' AND worker_id = $1::bigint ORDER BY id`, int64(id))
-	if err != nil {
-		return nil, fmt.Errorf("list claims: %w", err)
-	}
-	return claims, nil
-}

@@ -171,7 +171,7 @@ end:	do
 	od
 }
 
-/* Store.Rescue, by a reaper. silentSQL lists workers whose lease is over, and such as have no row and are named by jobs. */
+/* Store.Rescue, by a reaper. expiredSQL lists workers whose lease is over, and rowlessSQL such as have no row and are named by jobs. */
 #define NAMED(id) (job[id].worker_id == 1)
 #define SILENT (lease == Over || (lease == Gone && (NAMED(1) || NAMED(2) || NAMED(3) || NAMED(4) || NAMED(5) || NAMED(6))))
 
