@@ -8,19 +8,19 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // comparisons decides when a worker compares its claims with the database's (docs/internals.md, Claim: unknown
-// outcome). Times are relative to the worker's start. Except for doubted, keepLease owns it.
+// outcome). Times are relative to the worker's start. Except for doubted, inspect owns it.
 type comparisons struct {
 	doubted      atomic.Int64  // ns: the latest event that may have left an unknown claim; 0: none
 	began, ended time.Duration // of the latest search
 	covered      time.Duration // when the latest search began that left nothing to release
 }
 
-// due reports whether a heartbeat should compare. Slow searches are spaced out, but after a doubt by at most a lease,
-// so that a job waits no longer than if the worker had died. A doubt lasts for a lease, because a claim that timed out
-// may commit later.
+// due reports whether a heartbeat should compare. Slow searches are spaced out, but after a doubt by at most a lease.
+// A doubt lasts for a lease, because a claim that timed out may commit later.
 func (c *comparisons) due(now, lease time.Duration) bool {
 	doubted := time.Duration(c.doubted.Load())
 	return now >= restAfter(c.began, c.ended) || doubted != 0 && doubted+lease > c.covered && now >= c.ended+lease
@@ -30,30 +30,34 @@ func (c *comparisons) due(now, lease time.Duration) bool {
 func (w *Worker) doubtClaims() { w.comparisons.doubted.Store(int64(w.sinceStart())) }
 
 // giveBackUnknown releases the jobs of claims whose response was lost: the database assigns them to this worker, but
-// the worker does not know them. The jobs of a claim in flight look the same, and so do jobs settled during the search.
-// It therefore looks them up again while their lanes are blocked from claiming.
+// the worker does not know them. Jobs that were settled during the search look the same, so it looks them up again. So
+// do the jobs of a claim in flight, so it looks up the rest once more while their lanes are blocked from claiming.
 func (w *Worker) giveBackUnknown(ctx context.Context) error {
-	c := &w.comparisons
+	c, id := &w.comparisons, w.ID()
 	c.began = w.sinceStart()
-	mine, err := w.client.store.ClaimsOf(ctx, w.ID())
+	suspects, err := w.client.store.ClaimsOf(ctx, id, w.config.patience(0))
 	if c.ended = w.sinceStart(); err != nil {
 		return err
 	}
-	suspects := w.unknownAmong(mine)
+	ctx, cancel := context.WithTimeout(ctx, w.config.patience(0))
+	defer cancel()
+	if suspects, err = w.stillUnknown(ctx, id, suspects); err != nil {
+		return err
+	}
 	unblock, err := w.blockClaims(ctx, suspects)
 	defer unblock()
-	if err == nil && len(suspects) > 0 {
-		suspects, err = w.client.store.StillHeld(ctx, w.ID(), suspects)
+	if err == nil {
+		suspects, err = w.stillUnknown(ctx, id, suspects)
 	}
 	if err != nil {
 		return err
 	}
-	unknown := releasesOf(w.unknownAmong(suspects))
-	if len(unknown) == 0 {
+	if len(suspects) == 0 {
 		c.covered = c.began
 		return nil
 	}
-	w.doubtClaims()                                      // some may be locked or refused
+	w.doubtClaims() // some may be locked or refused
+	unknown := releasesOf(suspects)
 	locks, err := w.client.store.OpenLocks(ctx, unknown) // lanes are blocked, so do not wait for locked rows
 	if err != nil {
 		return err
@@ -61,9 +65,13 @@ func (w *Worker) giveBackUnknown(ctx context.Context) error {
 	return w.giveBack(ctx, slices.DeleteFunc(unknown, func(e store.Ending) bool { return locks.Block(&e) }))
 }
 
-// unknownAmong removes the claims that the worker knows.
-func (w *Worker) unknownAmong(claims []store.Holding) []store.Holding {
-	return slices.DeleteFunc(claims, func(c store.Holding) bool { return w.held.holds(c.Fence) })
+// stillUnknown returns those claims that the database still has and the worker does not know.
+func (w *Worker) stillUnknown(ctx context.Context, id tree.WorkerID, claims []store.Holding) (_ []store.Holding, err error) {
+	known := func(c store.Holding) bool { return w.held.holds(c.Fence) }
+	if claims = slices.DeleteFunc(claims, known); len(claims) > 0 {
+		claims, err = w.client.store.StillHeld(ctx, id, claims)
+	}
+	return slices.DeleteFunc(claims, known), err
 }
 
 // blockClaims waits for the claims in flight on the queues of these jobs, and prevents further ones until unblock is

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -41,4 +42,32 @@ func TestNoSearchForUnknownClaimsBlocksAQueue(t *testing.T) {
 	require.Equal(t, 1, receive(t, started))
 	resume <- struct{}{}
 	require.Zero(t, k.await(lost, tree.Ready).Attempt, "without a second search")
+}
+
+func TestAFailureCutsShortThePauseAfterASlowSearchForUnknownClaims(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]string{"claim": "UPDATE ON coppice.jobs", "heartbeat": "UPDATE ON coppice.workers"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := newKit(t)
+			k.starts()
+			lost := k.insert(tree.New(roll{})).ID // the worker has no handler for it
+			w, err := engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Lease: 3 * time.Second})
+			require.NoError(t, err)
+			w.RestComparisons()
+			require.NoError(t, w.Start(t.Context()))
+			defer func() { require.NoError(t, w.Stop(context.Background())) }()
+			k.eventually(func() bool { // a claim finds nothing while the short lease has lapsed
+				got, err := k.Store().Claim(t.Context(), store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}})
+				return err == nil && len(got.Jobs) == 1
+			}, "the job is not claimed")
+			k.exec(`CREATE SEQUENCE tries;
+				CREATE FUNCTION once() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+					IF nextval('tries') = 1 THEN RAISE 'not now'; END IF;
+					RETURN NULL;
+				END $$;
+				CREATE TRIGGER once BEFORE ` + change + ` EXECUTE FUNCTION once()`)
+			k.await(lost, tree.Ready)
+		})
+	}
 }

@@ -5,6 +5,12 @@ import "time"
 // BeatSoon has the worker renew its lease now, and do what is due with every beat: no test need have a lease so short that a busy machine loses it.
 func (w *Worker) BeatSoon() { w.renewSoon() }
 
+// DoubtClaims does what a failed claim does for the worker's next comparison of its claims with the database's.
+func (w *Worker) DoubtClaims() { w.doubtClaims() }
+
+// RestComparisons pretends that the last such comparison took an hour. The worker must not have started.
+func (w *Worker) RestComparisons() { w.comparisons.began = -time.Hour }
+
 // Lapse cancels the handlers as a lease does that could not be renewed.
 func (w *Worker) Lapse() { w.held.loseAll(errLapsed) }
 

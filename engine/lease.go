@@ -152,14 +152,31 @@ func (w *Worker) beat(ctx context.Context, limit time.Duration) (bool, error) {
 		w.config.Logger.Debug("coppice: queues not read", "error", err)
 	}
 	w.tellUnrescued(ctx)
-	w.tellUnhandled(ctx)
-	if !w.comparisons.due(w.sinceStart(), w.config.Lease) {
-		return true, nil
-	}
-	if err := w.giveBackUnknown(ctx); err != nil {
-		w.config.Logger.Debug("coppice: claims not compared", "error", err)
+	select {
+	case w.beaten <- struct{}{}:
+	default:
 	}
 	return true, nil
+}
+
+// inspect runs the searches of jobs that follow heartbeats. Under an old snapshot they can take longer than a lease, so
+// they have a goroutine of their own.
+func (w *Worker) inspect(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-w.beaten:
+		}
+		if w.comparisons.due(w.sinceStart(), w.config.Lease) {
+			if err := w.giveBackUnknown(ctx); err != nil && ctx.Err() == nil {
+				w.config.Logger.Debug("coppice: claims not compared", "error", err)
+			}
+		}
+		limited, cancel := context.WithTimeout(ctx, w.config.patience(0))
+		w.tellUnhandled(limited)
+		cancel()
+	}
 }
 
 // onHint handles a notification by calling do. The timeout can be short, because the next heartbeat does the same work.

@@ -237,6 +237,7 @@ func TestALostClaimThatWasCancelledWaitsForNoLock(t *testing.T) {
 // claimLost claims n jobs in the worker's name that it has no handler for, and does not tell it.
 func (k *kit) claimLost(w *engine.Worker, n int) {
 	k.t.Helper()
+	defer w.DoubtClaims()
 	got, err := k.Store().Claim(k.t.Context(), store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: n, WorkKinds: []string{"roll"}})
 	require.NoError(k.t, err)
 	require.Len(k.t, got.Jobs, n)

@@ -29,7 +29,8 @@ type scouting struct {
 	stalled bool          // since the last report, a claim took longer than stall or was cut off
 	full    bool          // the last report listed maxScouted jobs, so there may be more
 	skips   skipLevel
-	hurry   time.Duration // the next scout's IndexPatience
+	// indexPatience is set while scouts have to read the table.
+	indexPatience time.Duration
 }
 
 // skipLevel is how much of the queue claims leave to the scout. It rises while they stall, until scouting ends.
@@ -80,7 +81,7 @@ func (c *claimer) sendScout(ctx context.Context) {
 	c.cursor.scout.out = out
 	request := store.ScoutRequest{
 		Queue: l.queue, WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Limit: maxScouted,
-		Patience: w.config.patience(0), IndexPatience: c.cursor.scout.hurry,
+		Patience: w.config.patience(0), IndexPatience: c.cursor.scout.indexPatience,
 	}
 	w.claims.Go(func() {
 		w.scouting.Lock() // its holder ends with the same ctx
@@ -106,8 +107,9 @@ func (c *cursor) reported(r report, k *known) {
 		s.backOff(r)
 		return
 	}
-	if s.futile, s.hurry = 0, 0; r.found.CutOff {
-		s.hurry = max(r.found.Took/indexShare, stall+maxScouted*slowJob) // long enough for a search that does not stall
+	s.futile, s.indexPatience = 0, 0
+	if r.found.CutOff {
+		s.indexPatience = max(r.found.Took/indexShare, stall+maxScouted*slowJob) // enough for a search that does not stall
 	}
 	ready := r.found.Ready
 	k.merge(ready)

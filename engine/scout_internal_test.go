@@ -48,14 +48,14 @@ func TestAScoutAfterOneThatReadTheTableGivesTheIndexLittleTime(t *testing.T) {
 	c, k := cursor{}, new(known)
 	for _, r := range []struct {
 		found store.Scouted
-		hurry time.Duration
+		limit time.Duration
 	}{
 		{store.Scouted{CutOff: true, Took: time.Minute}, time.Minute / indexShare},
 		{store.Scouted{CutOff: true, Took: time.Millisecond}, stall + maxScouted*slowJob},
 		{store.Scouted{Took: time.Second}, 0},
 	} {
 		c.reported(report{found: &r.found}, k)
-		require.Equal(t, r.hurry, c.scout.hurry)
+		require.Equal(t, r.limit, c.scout.indexPatience)
 	}
 }
 

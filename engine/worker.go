@@ -69,9 +69,10 @@ type Worker struct {
 	listening     atomic.Bool   // wake-ups are being received
 	reading       chan struct{} // cap 1: holds a value while refreshQueues reads
 	lapsed        chan struct{} // cap 1: requests an early heartbeat
+	beaten        chan struct{} // cap 1: a heartbeat has succeeded; beat sends, inspect receives
 	comparisons   comparisons
-	unhandledAt   time.Duration    // since the worker's start: earliest check for jobs without a handler; owned by keepLease
-	unhandled     map[warning]bool // handlers missing at the last check, true if logged; owned by keepLease
+	unhandledAt   time.Duration    // since the worker's start: earliest check for jobs without a handler; owned by inspect
+	unhandled     map[warning]bool // handlers missing at the last check, true if logged; owned by inspect
 	claimFailures *faultlog.Log
 	leaseFailures *faultlog.Log
 	refusedClaims *faultlog.Log // the database refuses to claim or start some jobs
@@ -95,7 +96,7 @@ type Worker struct {
 	stopUpkeep     context.CancelFunc
 	slots          sync.WaitGroup // slot goroutines
 	claims         sync.WaitGroup // claiming goroutines
-	upkeep         sync.WaitGroup // lease, listener
+	upkeep         sync.WaitGroup // lease, inspections, sweeper, listener
 
 	mu      sync.Mutex // protects following fields
 	started bool
@@ -125,7 +126,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 		client: client, config: config, work: work, finalize: finalize, handle: handle, held: newClaims(), born: time.Now(), stopped: make(chan struct{}),
 	}
 	w.starts, w.endStart = context.WithCancel(context.Background())
-	w.lapsed, w.reading = make(chan struct{}, 1), make(chan struct{}, 1)
+	w.lapsed, w.reading, w.beaten = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	w.turns = make(chan struct{}, client.store.Pool().Config().MaxConns)
 	w.claimFailures = faultlog.New(config.Logger, slog.LevelWarn, "coppice: claim failed; trying again", "coppice: claims succeed again")
 	w.refusedClaims = faultlog.New(config.Logger, slog.LevelError,
@@ -201,6 +202,7 @@ func (w *Worker) Start(ctx context.Context) error {
 	}
 	go w.settler.loop(keeping)
 	w.upkeep.Go(func() { w.keepLease(keeping) })
+	w.upkeep.Go(func() { w.inspect(keeping) })
 	w.upkeep.Go(func() { w.sweeper.loop(keeping) })
 	if !w.config.PollOnly {
 		w.upkeep.Go(func() { w.listen(keeping) })

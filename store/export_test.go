@@ -18,9 +18,13 @@ func StatementName(s *Store, sql string) string {
 		s.rescheduleSQL: "reschedule", s.insertOnceSQL: "insert at once", s.sql(resultsForSQL): "results", s.sql(holdingSQL): "holding",
 		s.completeLocated.alone: "complete located", s.completeLocated.keyed: "complete located keyed", s.completeLocated.trees: "complete located in trees",
 		s.claimWithinSQL: "claim within", s.sql(promoteTheseSQL): "promote these", s.sql(scoutDueSQL): "scout due", s.sql(scoutSQL): "scout", s.sql(scoutPagesSQL): "scout pages",
-		s.sql(rowlessSQL): "rowless", s.sql(deadChildrenSQL): "dead children", s.sql(childrenThereSQL): "children there", s.sql(holdsSQL): "holds",
+		s.sql(rowlessSQL): "rowless", s.sql(claimsOfSQL): "claims of", s.sql(heldBySQL): "held by",
+		s.sql(deadChildrenSQL): "dead children", s.sql(childrenThereSQL): "children there", s.sql(holdsSQL): "holds",
 	}[sql]
 }
+
+// RowlessRest is how many rescues skip a search for workers without a row that was cancelled.
+const RowlessRest = rowlessRest
 
 // MinLocated is the number of completions from which a batch is settled by location.
 const MinLocated = minLocated

@@ -122,7 +122,7 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 		"progress":       func() error { _, err := s.SaveProgress(ctx, w, c.Fence, 0.5, nil); return err },
 		"begin a step":   func() error { _, err := s.BeginStep(ctx, w, c.Fence, "step", "step"); return err },
 		"end a step":     func() error { _, err := s.EndStep(ctx, w, c.Fence, "step", "", true, nil); return err },
-		"claims":         func() error { _, err := s.ClaimsOf(ctx, w); return err },
+		"claims":         func() error { _, err := s.ClaimsOf(ctx, w, patience); return err },
 		"still held":     func() error { _, err := s.StillHeld(ctx, w, []store.Holding{{Fence: c.Fence}}); return err },
 		"unregister":     func() error { return s.Unregister(ctx, w) },
 		"rescue":         func() error { _, err := s.Rescue(ctx, 100); return err },

@@ -144,23 +144,28 @@ func (s *Store) pipeOnce(ctx context.Context, start string, steps []step) error 
 	return pipeOn(ctx, conn.Conn(), start, steps)
 }
 
-func pipeOn(ctx context.Context, conn *pgx.Conn, start string, steps []step) (err error) {
+func pipeOn(ctx context.Context, conn *pgx.Conn, start string, steps []step) error {
+	err := sendBetween(ctx, conn, start, "COMMIT", steps)
+	if err != nil {
+		rollback(conn)
+	}
+	return err
+}
+
+// sendBetween runs start, the steps and end in one round trip.
+func sendBetween(ctx context.Context, conn *pgx.Conn, start, end string, steps []step) error {
 	var batch pgx.Batch
 	batch.Queue(start)
 	for _, st := range steps {
 		batch.Queue(st.sql, st.args...)
 	}
-	batch.Queue("COMMIT")
+	batch.Queue(end)
 	results := conn.SendBatch(ctx, &batch)
-	if err = readSteps(results, steps); err == nil {
-		if err = results.Close(); err == nil {
-			return nil
-		}
-	} else {
+	if err := readSteps(results, steps); err != nil {
 		_ = results.Close() // it repeats the error that we have
+		return err
 	}
-	rollback(conn)
-	return err
+	return results.Close()
 }
 
 func readSteps(results pgx.BatchResults, steps []step) error {

@@ -71,29 +71,33 @@ func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 	}
 	var failed []error // one worker's error does not stop the others' rescue
 	locks, left := Locks{}, []int64{}
-	lists := []func(context.Context, []int64) ([]int64, error){s.expiredWorkers, s.rowlessWorkers}
-	for len(lists) > 0 {
-		silent, err := lists[0](ctx, left)
-		if err != nil {
-			failed = append(failed, fmt.Errorf("rescue: %w", err))
-			break
-		}
-		if len(silent) < rescueWorkers {
-			lists = lists[1:]
-		}
-		for _, id := range silent {
-			before := total.Workers
-			if err := s.rescueAll(ctx, tree.WorkerID(id), limit, locks, &total); err != nil {
-				failed = append(failed, fmt.Errorf("rescue from worker %d: %w", id, err))
-				if !IsRefused(err) && !IsStatementCancelled(err) && !IsLockedOut(err) {
-					lists = nil // the database is unavailable
-					break
+	// rescueListed rescues the workers that list returns, page by page, and reports whether the database is available.
+	rescueListed := func(list func(ctx context.Context, except []int64) ([]int64, error)) bool {
+		for {
+			silent, err := list(ctx, left)
+			if err != nil {
+				failed = append(failed, fmt.Errorf("rescue: %w", err))
+				return false
+			}
+			for _, id := range silent {
+				before := total.Workers
+				if err := s.rescueAll(ctx, tree.WorkerID(id), limit, locks, &total); err != nil {
+					failed = append(failed, fmt.Errorf("rescue from worker %d: %w", id, err))
+					if !IsRefused(err) && !IsStatementCancelled(err) && !IsLockedOut(err) {
+						return false
+					}
+				}
+				if total.Workers == before { // jobs remain, or another process is rescuing them
+					left = append(left, id)
 				}
 			}
-			if total.Workers == before { // jobs remain, or another process is rescuing them
-				left = append(left, id)
+			if len(silent) < rescueWorkers {
+				return true
 			}
 		}
+	}
+	if rescueListed(s.expiredWorkers) {
+		rescueListed(s.rowlessWorkers)
 	}
 	slices.Sort(total.Woken)
 	total.Woken = slices.Compact(total.Woken)
@@ -153,6 +157,9 @@ func (s *Store) TakeOver(ctx context.Context, id tree.WorkerID) (Rescued, error)
 // rescueChunk is how many of a worker's jobs one transaction rescues.
 const rescueChunk = 1_000
 
+// rescuePatience is the timeout for each transaction of a rescue's search in ranges of ids.
+const rescuePatience = 4 * slowSearch
+
 // rescueAll rescues one worker's jobs, limit per transaction, until none are left or another process takes over. It
 // halves a batch that is rejected or times out, and skips a job that fails by itself. It also skips locked jobs after
 // waiting once. locks holds the known locks, and rescueAll adds to it.
@@ -178,6 +185,13 @@ func (s *Store) rescueAll(ctx context.Context, worker tree.WorkerID, limit int, 
 				return err
 			}
 			maps.Copy(locks, found)
+			continue
+		case look.last == 0 && look.among == nil && IsStatementCancelled(err):
+			claims, err := s.claimsInRanges(ctx, worker, rescuePatience)
+			if err != nil {
+				return err
+			}
+			look.among = append([]int64{}, holdingIDs(claims)...)
 			continue
 		case look.last == 0 || (!IsRefused(err) && !IsStatementCancelled(err)):
 			return err
@@ -221,6 +235,7 @@ type lookAtLost struct {
 	limit int     // jobs
 	after tree.ID // only higher ids; nonzero once a job was skipped
 	locks Locks   // known locks; the jobs they block are skipped
+	among []int64 // the worker's jobs, ascending, if one statement could not find them in time; otherwise nil
 
 	last   tree.ID // the last job found; 0: none
 	rows   []int64 // the rows to lock
@@ -240,7 +255,7 @@ func (s *Store) rescueFrom(ctx context.Context, tx pgx.Tx, worker tree.WorkerID,
 	if err != nil || !silent {
 		return out, err
 	}
-	held, err := s.heldBy(ctx, tx, worker, look.limit, look.after)
+	held, err := s.heldBy(ctx, tx, worker, look)
 	if err != nil {
 		return out, err
 	}
@@ -306,15 +321,27 @@ func lost(worker tree.WorkerID, begun bool) pgx.RowToFunc[*Ending] {
 	}
 }
 
-// heldBy lists a worker's running jobs, using jobs_running, with provisional outcomes read without locks. These
-// determine which rows to lock.
-func (s *Store) heldBy(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, limit int, after tree.ID) ([]*Ending, error) {
-	rows, err := tx.Query(ctx, s.sql(`SELECT `+lostColumns+` FROM {s}.jobs
-		WHERE state = 'running' AND worker_id = $1::bigint AND id > $3::bigint ORDER BY id LIMIT $2::integer`), int64(worker), int32(limit), int64(after))
-	if err != nil {
-		return nil, err
+// These list $2 jobs of worker $1 above the id $3, without locks: by jobs_running, and among the ids $4 by jobs_pkey.
+const (
+	heldBySQL = `SELECT ` + lostColumns + ` FROM {s}.jobs
+WHERE state = 'running' AND worker_id = $1::bigint AND id > $3::bigint ORDER BY id LIMIT $2::integer`
+	heldAmongSQL = `SELECT h.* FROM unnest($4::bigint[]) AS u(job) CROSS JOIN LATERAL (
+	SELECT ` + lostColumns + ` FROM {s}.jobs WHERE id = ANY (ARRAY[u.job]) AND worker_id + 0 = $1::bigint OFFSET 0) h
+WHERE u.job > $3::bigint LIMIT $2::integer`
+)
+
+// heldBy lists a worker's running jobs, with provisional outcomes. These determine which rows to lock.
+func (s *Store) heldBy(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, look *lookAtLost) (held []*Ending, err error) {
+	list := step{sql: s.sql(heldBySQL), args: []any{int64(worker), int32(look.limit), int64(look.after)}, rows: func(rows pgx.Rows) (err error) {
+		held, err = pgx.CollectRows(rows, lost(worker, false))
+		return err
+	}}
+	if look.among != nil {
+		list.sql, list.args = s.sql(heldAmongSQL), append(list.args, look.among)
 	}
-	return pgx.CollectRows(rows, lost(worker, false))
+	// The savepoint ends the shorter timeout.
+	err = sendBetween(ctx, tx.Conn(), `SAVEPOINT search`, `RELEASE search`, []step{cancelAfter(slowSearch), list, {sql: `ROLLBACK TO search`}})
+	return held, err
 }
 
 // lostBy locks a lost worker's jobs and the parents of those expected to end, then decides the outcome of each job that

@@ -2,8 +2,6 @@ package store
 
 import (
 	"context"
-	"sync/atomic"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -22,39 +20,26 @@ WITH RECURSIVE named AS (
 )
 SELECT id FROM named WHERE rowless AND id IS NOT NULL AND id <> ALL ($2::bigint[]) ORDER BY id LIMIT $1::integer`
 
-// A search for workers without a row still reads the dead entries of workers that have stopped since the snapshot was
-// taken. It rarely finds any, so one that takes over slowSearch is not repeated for searchRest.
-const (
-	slowSearch = 2 * time.Second
-	searchRest = 5 * time.Minute
-)
+// rowlessRest is how many rescues skip the search for workers without a row after it was cancelled.
+const rowlessRest = 30
 
-// rareSearch spaces out a search that has become slow. The zero value allows it.
-type rareSearch struct {
-	next atomic.Pointer[time.Time]
-}
-
-func (r *rareSearch) resting(now time.Time) bool {
-	next := r.next.Load()
-	return next != nil && now.Before(*next)
-}
-
-// ran records a search that returned err.
-func (r *rareSearch) ran(began, ended time.Time, err error) {
-	if ended.Sub(began) > slowSearch || IsStatementCancelled(err) {
-		r.next.Store(new(ended.Add(searchRest)))
-	}
-}
-
-// rowlessWorkers lists workers whose row was deleted by hand, or by a rescue while a claim of theirs was in flight.
-func (s *Store) rowlessWorkers(ctx context.Context, except []int64) ([]int64, error) {
-	began := time.Now()
-	if s.rowless.resting(began) {
+// rowlessWorkers lists workers whose row was deleted by hand, or by a rescue while a claim of theirs was in flight. It
+// still reads the dead entries of workers that have stopped under an old snapshot. There is rarely anything to find, so
+// if that takes too long it finds nothing until the entries are gone.
+func (s *Store) rowlessWorkers(ctx context.Context, except []int64) (ids []int64, err error) {
+	if s.rowlessSkips.Add(-1) >= 0 {
 		return nil, nil
 	}
-	ids, err := readRowsBy(ctx, s, pgx.RowTo[int64], rowlessSQL, int32(rescueWorkers), except)
-	if len(ids) == 0 {
-		s.rowless.ran(began, time.Now(), err)
+	err = s.pipe(ctx, step{sql: fixedPlan}, cancelAfter(slowSearch), step{
+		sql: s.sql(rowlessSQL), args: []any{int32(rescueWorkers), except},
+		rows: func(rows pgx.Rows) (err error) {
+			ids, err = pgx.CollectRows(rows, pgx.RowTo[int64])
+			return err
+		},
+	})
+	if IsStatementCancelled(err) {
+		s.rowlessSkips.Store(rowlessRest)
+		return nil, nil
 	}
 	return ids, err
 }

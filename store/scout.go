@@ -47,7 +47,7 @@ type ScoutRequest struct {
 	WorkKinds, FinalizeKinds []string      // as in [ClaimRequest]
 	Limit                    int           // maximum number of jobs, at least 1
 	Patience                 time.Duration // timeout for each response from the server; must be positive
-	IndexPatience            time.Duration // shorter timeout for each search of an index; 0: Patience
+	IndexPatience            time.Duration // server time allowed for each search of an index; 0: only Patience applies
 }
 
 // Scouted is the result of [Store.Scout].
@@ -58,7 +58,7 @@ type Scouted struct {
 	Refusal    error         // the error for the first of them
 	At         time.Time     // when the search began, by the database's clock
 	CutOff     bool          // the search of an index timed out, and the table was read instead
-	Took       time.Duration // server time of the searches of indexes or, with CutOff, the time to read the table
+	Took       time.Duration // server time of the searches of indexes or, with CutOff, of reading the table
 }
 
 // scout is the state of a [Store.Scout] in progress.
@@ -88,17 +88,18 @@ func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 }
 
 func (c *scout) searchIndexes(ctx context.Context, run runSteps) error {
-	if err := run(ctx, step{sql: `SELECT now()`, rows: oneValue(&c.At)}); err != nil {
+	if err := run(step{sql: `SELECT now()`, rows: oneValue(&c.At)}); err != nil {
 		return err
 	}
 	search := func(list step) error {
-		ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.IndexPatience, c.Patience))
-		defer cancel()
-		return run(ctx, list, c.addTime())
+		if c.IndexPatience == 0 {
+			return run(list, addTime(&c.Took))
+		}
+		return run(cancelAfter(c.IndexPatience), list, addTime(&c.Took))
 	}
 	err := search(c.list(scoutDueSQL, c.Queue, int32(c.Limit)))
 	if err == nil {
-		err = c.promote(ctx, run)
+		err = c.promote(run)
 	}
 	if err == nil {
 		err = search(c.listForWorker(scoutSQL, int32(c.Limit)))
@@ -109,13 +110,14 @@ func (c *scout) searchIndexes(ctx context.Context, run runSteps) error {
 
 // readTable does a scout's work without searching an index.
 func (c *scout) readTable(ctx context.Context) error {
-	c.due, c.Ready, c.Refused, c.Refusal = nil, nil, nil, nil
-	began := time.Now()
-	err := c.store.inSlices(ctx, c.Patience, func(from, to int64) step { return c.listForWorker(scoutPagesSQL, int32(c.Limit), from, to) })
-	if c.Took = time.Since(began); err != nil || len(c.due) == 0 {
+	c.due, c.Scouted = nil, Scouted{At: c.At, CutOff: true}
+	err := c.store.inSlices(ctx, c.Patience, func(run runSteps, from, to int64) error {
+		return run(c.listForWorker(scoutPagesSQL, int32(c.Limit), from, to), addTime(&c.Took))
+	})
+	if err != nil || len(c.due) == 0 {
 		return err
 	}
-	err = c.store.withOwnConn(ctx, c.Patience, func(run runSteps) error { return c.promote(ctx, run) })
+	err = c.store.withOwnConn(ctx, c.Patience, c.promote)
 	if tookTooLong(ctx, err) { // a job that hangs must not hide the ready ones
 		return nil
 	}
@@ -123,22 +125,13 @@ func (c *scout) readTable(ctx context.Context) error {
 }
 
 // promote makes the due jobs ready and lists them as such.
-func (c *scout) promote(ctx context.Context, run runSteps) error {
+func (c *scout) promote(run runSteps) error {
 	return inParts(new(BatchSize), column(c.due, func(p Position) int64 { return int64(p.ID) }), func(ids []int64) error {
-		return run(ctx, c.listForWorker(promoteTheseSQL, ids))
+		return run(c.listForWorker(promoteTheseSQL, ids))
 	}, func(id int64, err error) error {
 		c.Refused, c.Refusal = append(c.Refused, tree.ID(id)), cmp.Or(c.Refusal, err)
 		return nil
 	})
-}
-
-// addTime is a step that adds the duration of its transaction to Took.
-func (c *scout) addTime() step {
-	return step{sql: `SELECT ` + nanos("clock_timestamp() - now()"), rows: func(rows pgx.Rows) error {
-		took, err := pgx.CollectOneRow(rows, pgx.RowTo[int64])
-		c.Took += time.Duration(took)
-		return err
-	}}
 }
 
 // listForWorker is list for a statement whose first parameters are those of mayStart.
@@ -164,20 +157,20 @@ func (c *scout) list(text string, args ...any) step {
 	}}
 }
 
-// inSlices runs a step for ranges of the pages of jobs, and halves a range that takes too long. A range of pages bounds the
+// inSlices calls read for ranges of the pages of jobs, and halves a range that takes too long. A range of pages bounds the
 // work of a statement; a range of index keys does not, because no query can tell where the dead entries are.
-func (s *Store) inSlices(ctx context.Context, patience time.Duration, read func(from, to int64) step) error {
+func (s *Store) inSlices(ctx context.Context, patience time.Duration, read func(run runSteps, from, to int64) error) error {
 	var size BatchSize
 	for from, n := 0, 0; ; size.CutOff(n) { // reconnects, since transaction_timeout closes the connection
 		n = 0 // a failure to connect is not the fault of a slice
 		err := s.withOwnConn(ctx, patience, func(run runSteps) error {
 			var pages int
-			if err := run(ctx, step{sql: tablePagesSQL, args: []any{s.quoted + ".jobs"}, rows: oneValue(&pages)}); err != nil {
+			if err := run(step{sql: tablePagesSQL, args: []any{s.quoted + ".jobs"}, rows: oneValue(&pages)}); err != nil {
 				return err
 			}
 			for ; from < pages; from += n {
 				n = size.Of(min(scoutPages, pages-from))
-				if err := run(ctx, read(int64(from), int64(from+n))); err != nil {
+				if err := read(run, int64(from), int64(from+n)); err != nil {
 					return err
 				}
 				size.Through(n)
@@ -190,7 +183,7 @@ func (s *Store) inSlices(ctx context.Context, patience time.Duration, read func(
 	}
 }
 
-// tookTooLong reports whether a statement hit a server timeout or one of ScoutRequest while ctx is still live.
+// tookTooLong reports whether a statement hit a server timeout or ScoutRequest.Patience while ctx is still live.
 func tookTooLong(ctx context.Context, err error) bool {
 	return ctx.Err() == nil && (IsStatementCancelled(err) || errors.Is(err, context.DeadlineExceeded))
 }
@@ -203,7 +196,7 @@ func FirstPositions(places []Position, n int) []Position {
 }
 
 // runSteps runs steps in one transaction.
-type runSteps func(context.Context, ...step) error
+type runSteps func(...step) error
 
 // withOwnConn lets f run transactions under the fixed plan, on a connection outside the pool. If the server refuses
 // that connection, they use the pool. patience bounds connecting, and each transaction.
@@ -216,7 +209,7 @@ func (s *Store) withOwnConn(ctx context.Context, patience time.Duration, f func(
 	} else if refusal := (*pgconn.PgError)(nil); !errors.As(err, &refusal) {
 		return err
 	}
-	return f(func(ctx context.Context, steps ...step) error {
+	return f(func(steps ...step) error {
 		steps = append([]step{{sql: fixedPlan}}, steps...)
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()

@@ -135,15 +135,11 @@ func TestAScoutInAHurryGivesUpOnTheIndexButNotOnTheTable(t *testing.T) {
 	k.comeDue(2, "1 hour")
 	k.exec(`UPDATE coppice.jobs SET kind = 'other' WHERE id = 1`)
 	k.insert(tree.New(task{}, tree.Priority(-1)))
-	config := k.db.Pool.Config()
-	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, _ []any) string {
-		return map[string]string{"scout due": `SELECT pg_sleep(600)`}[store.StatementName(k.Store, sql)]
-	})
-	s, _ := k.storeOn(config)
+	s := k.intercepted(func(name string, _ []any) string { return map[string]string{"scout due": `SELECT pg_sleep(600)`}[name] })
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	got, err := s.Scout(ctx, store.ScoutRequest{
-		Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 10, Patience: time.Hour, IndexPatience: time.Microsecond,
+		Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 10, Patience: time.Hour, IndexPatience: 100 * time.Millisecond,
 	})
 	require.NoError(t, err)
 	require.True(t, got.CutOff)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -28,7 +29,7 @@ type Store struct {
 	anew   *anew
 	most   *sizes
 
-	rowless *rareSearch // for workers without a row
+	rowlessSkips *atomic.Int64 // searches for workers without a row that are left to skip, if positive
 
 	minLocated int // the constant, except in tests
 
@@ -73,7 +74,7 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
-	s.rowless, s.minLocated = new(rareSearch), minLocated
+	s.rowlessSkips, s.minLocated = new(atomic.Int64), minLocated
 	s.names = strings.NewReplacer(s.placeholders(false)...)
 	s.claimSQL = s.sql(claimSQL)
 	s.claimWithinSQL = s.sql(claimWithinSQL)

@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"fmt"
+	"math"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -21,29 +23,84 @@ type Holding struct {
 const holdingColumns = `j.id, j.claim_seq, coalesce(j.parent_id, 0), j.queue, coalesce(j.group_key, ''), coalesce(j.limit_key, ''),
 	coalesce(j.closing, '') <> '' OR j.effect IS NOT NULL`
 
-// claimsOfSQL uses jobs_running, and stillHeldSQL jobs_pkey. Neither takes locks.
+// claimsOfSQL uses jobs_running, for the ids above $2 and up to $3, and stillHeldSQL uses jobs_pkey. Neither takes locks.
 const (
-	claimsOfSQL  = `SELECT ` + holdingColumns + ` FROM {s}.jobs j WHERE j.state = 'running' AND j.worker_id = $1::bigint ORDER BY j.id`
+	claimsOfSQL = `SELECT ` + holdingColumns + ` FROM {s}.jobs j
+WHERE j.state = 'running' AND j.worker_id = $1::bigint AND j.id > $2::bigint AND j.id <= $3::bigint ORDER BY j.id`
 	stillHeldSQL = `SELECT h.* FROM unnest($2::bigint[], $3::bigint[]) AS u(id, seq) CROSS JOIN LATERAL (
 	SELECT ` + holdingColumns + ` FROM {s}.jobs j
 	WHERE j.id = ANY (ARRAY[u.id]) AND j.claim_seq = u.seq AND j.worker_id + 0 = $1::bigint OFFSET 0) h`
 )
 
+// A search of a worker's claims that takes too long is repeated in ranges of ids. These begin at firstSpan ids, double
+// after one that takes less than fastRange, and are halved after a cancellation, down to leastSpan.
+const (
+	firstSpan = 1 << 18
+	leastSpan = 1 << 10
+	fastRange = 100 * time.Millisecond
+)
+
 // ClaimsOf lists a worker's claims as recorded in the database, by ascending id. While an old transaction holds its
-// snapshot, it reads an index entry for every job that the worker has run since. It takes no locks.
-func (s *Store) ClaimsOf(ctx context.Context, id tree.WorkerID) ([]Holding, error) {
-	claims, err := readRowsBy(ctx, s, rowToHolding, claimsOfSQL, int64(id))
+// snapshot, it reads an index entry for every job that the worker has run since, in as many transactions as that needs.
+// patience is the timeout for each of them, and must be positive. It takes no locks.
+func (s *Store) ClaimsOf(ctx context.Context, id tree.WorkerID, patience time.Duration) ([]Holding, error) {
+	claims, _, err := s.claimsBetween(ctx, id, math.MinInt64, math.MaxInt64, patience)
+	if IsStatementCancelled(err) {
+		claims, err = s.claimsInRanges(ctx, id, patience)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("list claims: %w", err)
 	}
 	return claims, nil
 }
 
+// claimsInRanges searches from the newest id down, because most dead entries are those of recent jobs.
+func (s *Store) claimsInRanges(ctx context.Context, id tree.WorkerID, patience time.Duration) (claims []Holding, err error) {
+	var top int64
+	soon, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if err := s.pipe(soon, step{sql: s.sql(`SELECT coalesce(pg_sequence_last_value({seq}), 0)`), rows: oneValue(&top)}); err != nil {
+		return nil, err
+	}
+	for span, upTo := int64(firstSpan), int64(math.MaxInt64); upTo > math.MinInt64; {
+		after := min(top, upTo) - span
+		if after <= 0 {
+			after, span = math.MinInt64, min(top, upTo)
+		}
+		found, took, err := s.claimsBetween(ctx, id, after, upTo, patience)
+		switch {
+		case err == nil:
+			claims, upTo = append(found, claims...), after
+			if took < fastRange && span < top/2 {
+				span *= 2
+			}
+		case IsStatementCancelled(err) && span > leastSpan:
+			span /= 2
+		default:
+			return nil, err
+		}
+	}
+	return claims, nil
+}
+
+func (s *Store) claimsBetween(ctx context.Context, id tree.WorkerID, after, upTo int64, patience time.Duration) (claims []Holding, took time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err = s.pipe(ctx, step{sql: fixedPlan}, cancelAfter(min(slowSearch, patience/2)), step{
+		sql: s.sql(claimsOfSQL), args: []any{int64(id), after, upTo},
+		rows: func(rows pgx.Rows) (err error) {
+			claims, err = pgx.CollectRows(rows, rowToHolding)
+			return err
+		},
+	}, addTime(&took))
+	return claims, took, err
+}
+
 // StillHeld returns the current state of those claims that the worker still holds, in the given order. Unlike
 // [Store.ClaimsOf], it reads only these jobs. It takes no locks.
 func (s *Store) StillHeld(ctx context.Context, id tree.WorkerID, claims []Holding) ([]Holding, error) {
 	claims, err := readRowsBy(ctx, s, rowToHolding, stillHeldSQL, int64(id),
-		column(claims, func(h Holding) int64 { return int64(h.ID) }), column(claims, func(h Holding) int64 { return h.Seq }))
+		holdingIDs(claims), column(claims, func(h Holding) int64 { return h.Seq }))
 	if err != nil {
 		return nil, fmt.Errorf("look up claims: %w", err)
 	}
@@ -53,4 +110,8 @@ func (s *Store) StillHeld(ctx context.Context, id tree.WorkerID, claims []Holdin
 func rowToHolding(row pgx.CollectableRow) (h Holding, err error) {
 	err = row.Scan(&h.ID, &h.Seq, &h.ParentID, &h.Queue, &h.Keys.Group, &h.Keys.Limit, &h.Closing)
 	return h, err
+}
+
+func holdingIDs(claims []Holding) []int64 {
+	return column(claims, func(h Holding) int64 { return int64(h.ID) })
 }

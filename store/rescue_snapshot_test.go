@@ -1,0 +1,155 @@
+package store_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// busyWorkers registers n workers that hold one job each.
+func (k *kit) busyWorkers(n int) (workers []tree.WorkerID, jobs []tree.ID) {
+	k.t.Helper()
+	for range n {
+		k.insert(tree.New(task{}))
+		w := k.worker()
+		workers, jobs = append(workers, w), append(jobs, k.claim(w, tree.DefaultQueue, 1)[0].ID)
+	}
+	return workers, jobs
+}
+
+func TestWorkersWithoutARowAreFoundBeforeBetweenAndAfterTheOthers(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	workers, jobs := k.busyWorkers(6)
+	k.exec(`DELETE FROM coppice.workers WHERE id NOT IN ($1, $2)`, int64(workers[1]), int64(workers[4]))
+	require.Equal(t, 4, k.rescue(10).Retried)
+	require.Equal(t, []tree.State{tree.Ready, tree.Running, tree.Ready, tree.Ready, tree.Running, tree.Ready}, k.states(jobs...))
+}
+
+func TestASlowSearchForWorkersWithoutARowDelaysOnlyThem(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	workers, jobs := k.busyWorkers(2)
+	k.expire(workers[0])
+	k.exec(`DELETE FROM coppice.workers WHERE id = $1`, int64(workers[1]))
+	slow := true
+	s := k.intercepted(func(name string, _ []any) string {
+		if name == "rowless" && slow {
+			slow = false
+			return `SELECT pg_sleep(600)`
+		}
+		return ""
+	})
+	for range 1 + store.RowlessRest {
+		_, err := s.Rescue(t.Context(), 10)
+		require.NoError(t, err)
+		require.Equal(t, []tree.State{tree.Ready, tree.Running}, k.states(jobs...))
+	}
+	_, err := s.Rescue(t.Context(), 10)
+	require.NoError(t, err)
+	k.requireState(tree.Ready, jobs...)
+}
+
+// intercepted returns a store whose statements are replaced by what instead returns for their names, unless that is "".
+func (k *kit) intercepted(instead func(name string, args []any) string) *store.Store {
+	k.t.Helper()
+	config := k.db.Pool.Config()
+	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
+		return instead(store.StatementName(k.Store, sql), args)
+	})
+	s, _ := k.storeOn(config)
+	return s
+}
+
+// The ids from 3 to 4 million stand for dead entries, of which one statement can pass 100,000.
+func TestAWorkersJobsAreFoundAndRescuedBehindAnyNumberOfDeadEntries(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w, other := k.worker(), k.worker()
+	var jobs []tree.ID
+	for _, id := range []int64{1, 1 << 18, 3_500_000, 1<<40 - 1<<18, 1<<40 - 1, 1 << 40} {
+		k.exec(`SELECT setval('coppice.job_ids', $1, false)`, id)
+		k.insert(tree.New(task{}))
+		holder := w
+		if id == 1<<40-1 {
+			holder = other
+		}
+		if c := k.claim(holder, tree.DefaultQueue, 1)[0]; holder == w {
+			jobs = append(jobs, c.ID)
+		}
+	}
+	searches, most := 0, int64(100_000)
+	s := k.intercepted(func(name string, args []any) string {
+		switch name {
+		case "held by":
+			return `SELECT pg_sleep(600)`
+		case "claims of":
+			searches++
+			after, _ := args[1].(int64)
+			if upTo, _ := args[2].(int64); min(upTo, 4_000_000)-max(after, 3_000_000) > most {
+				return testdb.CutOff
+			}
+		}
+		return ""
+	})
+	claims, err := s.ClaimsOf(t.Context(), w, patience)
+	require.NoError(t, err)
+	require.Len(t, claims, len(jobs))
+	for i, c := range claims {
+		require.Equal(t, jobs[i], c.ID)
+	}
+	require.Less(t, searches, 1_000)
+
+	k.expire(w)
+	got, err := s.Rescue(t.Context(), 2)
+	require.NoError(t, err)
+	require.Equal(t, [2]int{1, len(jobs)}, [2]int{got.Workers, got.Retried})
+	k.requireState(tree.Ready, jobs...)
+	k.requireState(tree.Running, 1<<40-1)
+
+	most = 10
+	_, err = s.ClaimsOf(t.Context(), other, patience)
+	require.True(t, store.IsStatementCancelled(err), "it gives up: %v", err)
+}
+
+func TestPeriodicChecksSkipTheDeadEntriesOfALiveWorker(t *testing.T) {
+	t.Parallel()
+	k := newSparseCrowd(t)
+	w := k.worker()
+	k.comeDue(5_001, "1 hour")
+	k.holdSnapshot()
+	k.exec(`UPDATE coppice.jobs SET state = 'running', worker_id = $1`, int64(w))
+	k.exec(`DELETE FROM coppice.jobs WHERE id <= 5000`)
+	s, scribe := k.recorded()
+	pages := func() (sum int) {
+		for _, n := range k.pagesOf(scribe.sent) {
+			sum += n
+		}
+		scribe.sent = nil
+		return sum
+	}
+	mine, err := s.ClaimsOf(t.Context(), w, patience)
+	require.NoError(t, err)
+	require.Len(t, mine, 1)
+	require.Greater(t, pages(), 500, "a search of the worker's jobs")
+
+	stale, gone := mine[0], mine[0]
+	stale.Seq--
+	gone.ID--
+	held, err := s.StillHeld(t.Context(), w, []store.Holding{gone, stale, mine[0]})
+	require.NoError(t, err)
+	require.Equal(t, mine, held)
+	held, err = s.StillHeld(t.Context(), w+1, mine)
+	require.NoError(t, err)
+	require.Empty(t, held)
+	require.Less(t, pages(), 50, "a lookup of claims")
+
+	_, err = s.Rescue(t.Context(), 10)
+	require.NoError(t, err)
+	require.Less(t, pages(), 50, "a rescue")
+}

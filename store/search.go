@@ -1,0 +1,32 @@
+package store
+
+import (
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// While an old transaction holds its snapshot, the index entries of finished jobs remain, and a search that passes them
+// can take any time (docs/internals.md, Old snapshots). These steps bound and measure such searches.
+
+// slowSearch is how long a search of jobs_running may take.
+const slowSearch = 2 * time.Second
+
+// cancelAfterSQL lowers statement_timeout to $1 milliseconds for the rest of the transaction.
+const cancelAfterSQL = `SELECT set_config('statement_timeout',
+	least($1::bigint, nullif(extract(epoch FROM current_setting('statement_timeout')::interval) * 1000, 0)::bigint)::text, true)`
+
+// cancelAfter is a step after which the server cancels statements that take longer than d. Unlike a context's
+// deadline, this does not count the network or the wait for a connection, and it keeps the connection open.
+func cancelAfter(d time.Duration) step {
+	return step{sql: cancelAfterSQL, args: []any{max(millis(d), 1)}}
+}
+
+// addTime is a step that adds the duration of its transaction so far to took.
+func addTime(took *time.Duration) step {
+	return step{sql: `SELECT ` + nanos("clock_timestamp() - now()"), rows: func(rows pgx.Rows) error {
+		d, err := pgx.CollectOneRow(rows, pgx.RowTo[int64])
+		*took += time.Duration(d)
+		return err
+	}}
+}
