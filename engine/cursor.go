@@ -137,7 +137,7 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 		}
 	}
 	c.short = len(jobs) < asked
-	c.scout.stalled = c.scout.stalled || stalls(took, len(jobs))
+	c.scout.claimed(took, len(jobs), everywhere)
 	if len(jobs) == 0 && len(c.told) == 0 && c.scout.full { // the lane is idle, and the scout left jobs unreported
 		c.scout.next = 0
 	}

@@ -10,6 +10,8 @@ import (
 const (
 	// stall is how long a search from the front of a queue may take before it is left to the scout.
 	stall = 100 * time.Millisecond
+	// longStall is a stall that is unlikely to come from a busy processor or a new connection.
+	longStall = time.Second
 	// maxScouted bounds the jobs of one report.
 	maxScouted = maxWaiting / 2
 	// scoutTries is how many consecutive scouts must fail before claims search from the front again.
@@ -26,9 +28,11 @@ type scouting struct {
 	next    time.Duration // since the worker's start: the earliest start of the next scout
 	rounds  int           // consecutive slow reports; while nonzero, claims do no full search
 	futile  int           // scouts in a row that failed or were fast
-	stalled bool          // since the last report, a claim took longer than stall or was cut off
+	stalled bool          // since the last report, claims have stalled or one was cut off
 	full    bool          // the last report listed maxScouted jobs, so there may be more
 	skips   skipLevel
+	// Whether the last full search stalled, and whether the last claim that used the cursor did.
+	searchStalled, cursorStalled bool
 	// indexPatience is set while scouts have to read the table.
 	indexPatience time.Duration
 }
@@ -60,6 +64,18 @@ func (s *scouting) end() { *s = scouting{out: s.out, next: s.next, futile: s.fut
 
 // stalls reports whether a search took too long for the number of jobs that it returned.
 func stalls(took time.Duration, jobs int) bool { return took > stall+time.Duration(jobs)*slowJob }
+
+// claimed records how long a claim took. A single short stall starts no scout: on a busy server that would only add
+// load.
+func (s *scouting) claimed(took time.Duration, jobs int, everywhere bool) {
+	last := &s.cursorStalled
+	if everywhere {
+		last = &s.searchStalled
+	}
+	again := *last
+	*last = stalls(took, jobs)
+	s.stalled = s.stalled || *last && (again || s.active() || took >= longStall)
+}
 
 // backOff delays the next scout after one that failed or was fast. Claims also stall on a slow network or a full pool,
 // where scouts do not help, and each scout costs a new connection.

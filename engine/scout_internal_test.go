@@ -43,6 +43,21 @@ func TestScoutsReplaceLooksEverywhereWhileTheyAreSlow(t *testing.T) {
 	}
 }
 
+func TestOneShortStallStartsNoScout(t *testing.T) {
+	t.Parallel()
+	c, now := cursor{}, time.Duration(0)
+	search := func(took time.Duration) bool {
+		now += time.Hour
+		c.took(claimedAt(at(0, 10, 70)), 1, now, took)
+		c.took(claimedAt(at(0, 11, 71)), 1, now+1, 1) // after a slow search, this one uses the cursor
+		return c.scout.due(now + 1)
+	}
+	require.False(t, search(2*stall))
+	require.False(t, search(stall))
+	require.False(t, search(2*stall))
+	require.True(t, search(2*stall))
+}
+
 func TestAScoutAfterOneThatReadTheTableGivesTheIndexLittleTime(t *testing.T) {
 	t.Parallel()
 	c, k := cursor{}, new(known)
