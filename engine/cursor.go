@@ -16,6 +16,12 @@ const (
 	// takes 20 to 40 µs.
 	slowClaim = 4 * time.Millisecond
 	slowJob   = 60 * time.Microsecond
+	// A lane is in a flood once it has taken floodJobs in claims of at least largeClaim jobs, with no pause of
+	// floodPause. It then leaves thousands of dead index pages between two vacuums, which add half to the cost of a full
+	// search without making it slow.
+	largeClaim = maxClaim / 2
+	floodJobs  = 200_000
+	floodPause = 10 * time.Second
 	// everywhereShare limits slow full searches to 1/everywhereShare of a lane's time.
 	everywhereShare = 10
 	// firstSkip and maxSkip limit how long a lane goes without a full search. The limit is firstSkip after one slow
@@ -32,7 +38,7 @@ const (
 
 // cursor decides which part of a queue a lane's claims search (docs/internals.md, Claim: the cursor). Normally they do
 // a full search, from the front of the queue. If that becomes slow because an old snapshot retains dead index entries,
-// they start after the last job claimed.
+// or the lane is in a flood, most of them start after the last job claimed.
 type cursor struct {
 	last  map[int16]store.Position // the last job claimed at each priority
 	till  time.Duration            // since the worker's start: claims use last until then; 0: full searches
@@ -40,6 +46,7 @@ type cursor struct {
 	slows int                      // consecutive slow full searches
 	dense time.Time                // jobs due before this time are too many to rescan for late arrivals
 	told  []store.Position         // known jobs passed to the last claim
+	flood flood
 	due   dueCursor
 	scout scouting
 }
@@ -137,6 +144,7 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 		}
 	}
 	c.short = len(jobs) < asked
+	flooded := c.flood.took(len(jobs), ended)
 	c.scout.claimed(took, len(jobs), everywhere)
 	if len(jobs) == 0 && len(c.told) == 0 && c.scout.full { // the lane is idle, and the scout left jobs unreported
 		c.scout.next = 0
@@ -165,12 +173,14 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 	if !everywhere {
 		return
 	}
-	c.till = 0
-	if !slow || len(c.last) == 0 {
-		c.slows = 0
+	if slow && len(c.last) > 0 {
+		c.stayBehind(ended, took)
 		return
 	}
-	c.stayBehind(ended, took)
+	c.till, c.slows = 0, 0
+	if flooded {
+		c.till = ended + skipAfter(took, 0)
+	}
 }
 
 // failed records a failed claim. The next one does a full search, because the known jobs given to this one may still be
@@ -202,6 +212,24 @@ func skipAfter(took time.Duration, slows int) time.Duration {
 
 // longestSkip returns firstSkip doubled n times, capped at maxSkip.
 func longestSkip(n int) time.Duration { return min(firstSkip<<min(n, 6), maxSkip) }
+
+// flood counts the jobs of a lane's recent large claims.
+type flood struct {
+	jobs int
+	last time.Duration // since the worker's start: the latest large claim
+}
+
+// took records a claim, and reports whether it is part of a flood.
+func (f *flood) took(jobs int, now time.Duration) bool {
+	if jobs < largeClaim {
+		return false
+	}
+	if now-f.last >= floodPause {
+		f.jobs = 0
+	}
+	f.jobs, f.last = min(f.jobs+jobs, floodJobs), now
+	return f.jobs == floodJobs
+}
 
 // known holds the positions of finalizers that this worker's settles made ready, and of jobs that the scout found. A
 // finalizer is as old as its tree, so it sorts before the cursor, and a claim that does not search the whole queue

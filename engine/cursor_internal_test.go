@@ -49,8 +49,8 @@ func finds(ranges []store.Range, p store.Position) int {
 	return n
 }
 
-// TestTheCursorIsForSlowClaimsAlone: where claims are fast there is nothing to walk past, and the order of the queue counts.
-func TestTheCursorIsForSlowClaimsAlone(t *testing.T) {
+// TestSmallFastClaimsUseNoCursor: where claims are fast there is nothing to walk past, and the order of the queue counts.
+func TestSmallFastClaimsUseNoCursor(t *testing.T) {
 	t.Parallel()
 	c := cursor{}
 	limit := slowClaim + slowJob
@@ -58,6 +58,32 @@ func TestTheCursorIsForSlowClaimsAlone(t *testing.T) {
 	require.Nil(t, c.ranges(time.Minute, new(known)), "just fast enough")
 	c.took(claimedAt(at(0, 0, 7)), 10, time.Minute, limit+1)
 	require.NotNil(t, c.ranges(time.Minute, new(known)))
+}
+
+func TestAFloodOfLargeClaimsUsesTheCursorButNeverForLong(t *testing.T) {
+	t.Parallel()
+	const took = 10 * time.Millisecond
+	jobs := make([]store.Claim, largeClaim)
+	for i := range jobs {
+		jobs[i].Position = at(0, 0, tree.ID(i+1))
+	}
+	c, now := cursor{}, time.Hour
+	search := func(jobs []store.Claim, after, took time.Duration) bool {
+		now += after
+		c.took(jobs, maxClaim, now, took)
+		return c.behind(now)
+	}
+	for range floodJobs/largeClaim - 1 {
+		require.False(t, search(jobs, time.Second, took))
+	}
+	for range 10 {
+		require.True(t, search(jobs, time.Second, took))
+		require.Equal(t, 9*took, c.overIn(now))
+	}
+	require.False(t, search(jobs[1:], time.Second, took), "a smaller claim")
+	require.True(t, search(jobs, 3*time.Second, time.Second))
+	require.Equal(t, firstSkip, c.overIn(now), "the earlier ones did not count as slow")
+	require.False(t, search(jobs, floodPause, took), "after a pause")
 }
 
 func TestSlowClaimsThatLookEverywhereGetATenthOfTheTime(t *testing.T) {
