@@ -77,7 +77,8 @@ const checkSettings = `SELECT now() FROM (SELECT set_config('work_mem', '64MB', 
 
 // noTimeLimit lifts the role's timeouts, which are meant for routine work, for a transaction that reads whole tables.
 // It applies from the next statement to the end of the transaction. Servers before 17 have no transaction_timeout.
-const noTimeLimit = `SELECT set_config(name, '0', true) FROM pg_settings WHERE name IN ('statement_timeout', 'transaction_timeout')`
+const noTimeLimit = `SELECT set_config(name, '0', true) FROM (VALUES ('statement_timeout'), ('transaction_timeout')) AS limits(name)
+	WHERE current_setting(name, true) IS NOT NULL`
 
 // Check searches the whole schema for rows that violate an invariant in docs/internals.md. It reads one snapshot
 // (REPEATABLE READ, READ ONLY), so concurrent work is neither blocked nor seen half done. It changes nothing, and its

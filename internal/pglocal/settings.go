@@ -71,7 +71,8 @@ func settings(f folder, a address, unsafe bool, memory uint64) string {
 		set("fsync", "off")
 		set("full_page_writes", "off")
 		set("synchronous_commit", "off")
-		set("wal_level", "minimal") // a test's database is then copied without also being written to the log
+		set("wal_level", "minimal")    // a test's database is then copied without also being written to the log
+		set("wal_skip_threshold", "0") // nor are its small tables
 		set("max_wal_senders", "0")
 		set("wal_init_zero", "off")
 	} else {
