@@ -14,7 +14,7 @@ import (
 )
 
 // Under an old snapshot such a search takes seconds. A second one, while the queue is blocked, would never end here.
-func TestNoSearchForUnknownClaimsBlocksAQueue(t *testing.T) {
+func TestNoSearchForUnknownClaimsBlocksAQueueOrAHeartbeat(t *testing.T) {
 	t.Parallel()
 	searches, resume := make(chan struct{}), make(chan struct{})
 	over, end := context.WithCancel(t.Context())
@@ -40,6 +40,10 @@ func TestNoSearchForUnknownClaimsBlocksAQueue(t *testing.T) {
 	receive(t, searches)
 	k.insert(tree.New(task{1}))
 	require.Equal(t, 1, receive(t, started))
+	const beatAt = `SELECT beat_at FROM coppice.workers`
+	last := one[time.Time](k, beatAt)
+	w.BeatSoon()
+	k.eventually(func() bool { return one[time.Time](k, beatAt).After(last) }, "heartbeats wait for the search")
 	resume <- struct{}{}
 	require.Zero(t, k.await(lost, tree.Ready).Attempt, "without a second search")
 }

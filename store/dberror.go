@@ -83,7 +83,8 @@ func IsStatementCancelled(err error) bool {
 // IsServerAnswer reports whether err shows that the server is up and working: it refused, cancelled or
 // disallowed the statement, or a lock was taken. False for a connection that failed.
 func IsServerAnswer(err error) bool {
-	return IsRefused(err) || IsStatementCancelled(err) || IsRetryable(err) || IsLockedOut(err) || notAllowed(err)
+	return IsRefused(err) || IsStatementCancelled(err) || IsRetryable(err) || IsLockedOut(err) || notAllowed(err) ||
+		errors.Is(err, errSearchUnfinished)
 }
 
 // IsBroken reports whether the connection broke or could not be made, because the server is unreachable or terminated

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/tree"
 )
@@ -60,7 +61,8 @@ const expiredSQL = `SELECT id FROM {s}.workers WHERE ` + leaseEnd + ` < now() AN
 // Rescue recovers the running jobs of workers whose lease has expired by the database clock, earliest expiry first, in
 // transactions of limit jobs (at least 1). A job returns to its queue, or is dead-lettered if it has no attempts left
 // or its [tree.OnLost] policy requires it. Any number of processes may call it concurrently. See docs/internals.md,
-// Lease, for the protocol. Jobs whose worker has no row are rescued last.
+// Lease, for the protocol. Jobs whose worker has no row are rescued last. If an old snapshot makes a worker's jobs slow
+// to find, Rescue returns an error for that worker after 15 seconds, and the next call continues the search.
 //
 // Locks: the worker's row, SKIP LOCKED, under which the lease is rechecked; then jobs and parents by ascending id, like
 // a settle.
@@ -70,7 +72,7 @@ func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 		return total, fmt.Errorf("rescue: %w", err)
 	}
 	var failed []error // one worker's error does not stop the others' rescue
-	locks, left := Locks{}, []int64{}
+	locks, left, budget := Locks{}, []int64{}, searchBudget
 	// rescueListed rescues the workers that list returns, page by page, and reports whether the database is available.
 	rescueListed := func(list func(ctx context.Context, except []int64) ([]int64, error)) bool {
 		for {
@@ -81,9 +83,9 @@ func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 			}
 			for _, id := range silent {
 				before := total.Workers
-				if err := s.rescueAll(ctx, tree.WorkerID(id), limit, locks, &total); err != nil {
+				if err := s.rescueAll(ctx, tree.WorkerID(id), limit, locks, &budget, &total); err != nil {
 					failed = append(failed, fmt.Errorf("rescue from worker %d: %w", id, err))
-					if !IsRefused(err) && !IsStatementCancelled(err) && !IsLockedOut(err) {
+					if !ofOneWorker(err) {
 						return false
 					}
 				}
@@ -128,8 +130,8 @@ func (s *Store) ExtendLeases(ctx context.Context, outage func() time.Duration) e
 
 // TakeOver ends the leases of earlier workers with the same name as this one and recovers their jobs, like
 // [Store.Rescue]. Use it only for names that one process has at a time. An earlier worker that is still alive loses its
-// claims and registers again. Jobs that are locked or that the server rejects are left to a reaper, without an error.
-// Locks: the earlier workers' rows, then as Rescue.
+// claims and registers again. Jobs that are locked, that the server rejects or that take long to find are left to a
+// reaper, without an error. Locks: the earlier workers' rows, then as Rescue.
 func (s *Store) TakeOver(ctx context.Context, id tree.WorkerID) (Rescued, error) {
 	var total Rescued
 	rows, err := s.pool.Query(ctx, s.sql(`UPDATE {s}.workers w SET expires_at = '-infinity' FROM {s}.workers mine
@@ -140,8 +142,8 @@ func (s *Store) TakeOver(ctx context.Context, id tree.WorkerID) (Rescued, error)
 	before, err := pgx.CollectRows(rows, pgx.RowTo[int64])
 	locks := Locks{}
 	for _, old := range before {
-		err = s.rescueAll(ctx, tree.WorkerID(old), rescueChunk, locks, &total)
-		if IsLockedOut(err) || IsRefused(err) || IsStatementCancelled(err) {
+		err = s.rescueAll(ctx, tree.WorkerID(old), rescueChunk, locks, new(time.Duration), &total)
+		if ofOneWorker(err) {
 			err = nil // a reaper rescues the rest or reports why it cannot
 		}
 		if err != nil {
@@ -157,13 +159,15 @@ func (s *Store) TakeOver(ctx context.Context, id tree.WorkerID) (Rescued, error)
 // rescueChunk is how many of a worker's jobs one transaction rescues.
 const rescueChunk = 1_000
 
-// rescuePatience is the timeout for each transaction of a rescue's search in ranges of ids.
-const rescuePatience = 4 * slowSearch
+// ofOneWorker reports whether the error of a worker's rescue leaves the database available for those of others.
+func ofOneWorker(err error) bool {
+	return IsRefused(err) || IsStatementCancelled(err) || IsLockedOut(err) || errors.Is(err, errSearchUnfinished)
+}
 
 // rescueAll rescues one worker's jobs, limit per transaction, until none are left or another process takes over. It
 // halves a batch that is rejected or times out, and skips a job that fails by itself. It also skips locked jobs after
-// waiting once. locks holds the known locks, and rescueAll adds to it.
-func (s *Store) rescueAll(ctx context.Context, worker tree.WorkerID, limit int, locks Locks, total *Rescued) error {
+// waiting once. locks holds the known locks, and rescueAll adds to it. budget is as for findSlowly.
+func (s *Store) rescueAll(ctx context.Context, worker tree.WorkerID, limit int, locks Locks, budget *time.Duration, total *Rescued) error {
 	var refused error
 	var locked, tries int
 	look, most := lookAtLost{locks: locks}, limit
@@ -187,13 +191,11 @@ func (s *Store) rescueAll(ctx context.Context, worker tree.WorkerID, limit int, 
 			maps.Copy(locks, found)
 			continue
 		case look.last == 0 && look.among == nil && IsStatementCancelled(err):
-			claims, err := s.claimsInRanges(ctx, worker, rescuePatience)
-			if err != nil {
+			if err := s.findSlowly(ctx, worker, &look, budget); err != nil {
 				return err
 			}
-			look.among = append([]int64{}, holdingIDs(claims)...)
 			continue
-		case look.last == 0 || (!IsRefused(err) && !IsStatementCancelled(err)):
+		case look.last == 0 && (look.among == nil || look.limit == 1), !IsRefused(err) && !IsStatementCancelled(err):
 			return err
 		case look.limit > 1:
 			if IsStatementCancelled(err) {
@@ -232,10 +234,11 @@ func (s *Store) rescueAll(ctx context.Context, worker tree.WorkerID, limit int, 
 
 // lookAtLost holds the inputs and findings of a rescue transaction. The findings are valid even if it fails.
 type lookAtLost struct {
-	limit int     // jobs
-	after tree.ID // only higher ids; nonzero once a job was skipped
-	locks Locks   // known locks; the jobs they block are skipped
-	among []int64 // the worker's jobs, ascending, if one statement could not find them in time; otherwise nil
+	limit int       // jobs
+	after tree.ID   // only higher ids; nonzero once a job was skipped
+	locks Locks     // known locks; the jobs they block are skipped
+	among []int64   // the worker's jobs, ascending, if one statement could not find them in time; otherwise nil
+	beat  time.Time // the worker's last heartbeat; zero without a row
 
 	last   tree.ID // the last job found; 0: none
 	rows   []int64 // the rows to lock
@@ -247,13 +250,17 @@ func (s *Store) rescueFrom(ctx context.Context, tx pgx.Tx, worker tree.WorkerID,
 	look.last, look.rows, look.locked = 0, nil, 0
 	// Lock the worker's row if its lease is still expired. Without a row, the lease cannot be renewed.
 	var silent bool
+	var beat pgtype.Timestamptz
 	err = tx.QueryRow(ctx, s.sql(`
 		WITH mine AS MATERIALIZED (
-			SELECT FROM {s}.workers WHERE id = $1::bigint AND `+leaseEnd+` < now() FOR UPDATE SKIP LOCKED)
-		SELECT EXISTS (SELECT FROM mine) OR NOT EXISTS (SELECT FROM {s}.workers WHERE id = $1::bigint)`),
-		int64(worker)).Scan(&silent)
+			SELECT beat_at FROM {s}.workers WHERE id = $1::bigint AND `+leaseEnd+` < now() FOR UPDATE SKIP LOCKED)
+		SELECT EXISTS (SELECT FROM mine) OR NOT EXISTS (SELECT FROM {s}.workers WHERE id = $1::bigint), (SELECT beat_at FROM mine)`),
+		int64(worker)).Scan(&silent, &beat)
 	if err != nil || !silent {
 		return out, err
+	}
+	if !beat.Time.Equal(look.beat) { // it may have claimed more jobs since they were listed
+		look.beat, look.among = beat.Time, nil
 	}
 	held, err := s.heldBy(ctx, tx, worker, look)
 	if err != nil {
@@ -319,29 +326,6 @@ func lost(worker tree.WorkerID, begun bool) pgx.RowToFunc[*Ending] {
 		}
 		return e, err
 	}
-}
-
-// These list $2 jobs of worker $1 above the id $3, without locks: by jobs_running, and among the ids $4 by jobs_pkey.
-const (
-	heldBySQL = `SELECT ` + lostColumns + ` FROM {s}.jobs
-WHERE state = 'running' AND worker_id = $1::bigint AND id > $3::bigint ORDER BY id LIMIT $2::integer`
-	heldAmongSQL = `SELECT h.* FROM unnest($4::bigint[]) AS u(job) CROSS JOIN LATERAL (
-	SELECT ` + lostColumns + ` FROM {s}.jobs WHERE id = ANY (ARRAY[u.job]) AND worker_id + 0 = $1::bigint OFFSET 0) h
-WHERE u.job > $3::bigint LIMIT $2::integer`
-)
-
-// heldBy lists a worker's running jobs, with provisional outcomes. These determine which rows to lock.
-func (s *Store) heldBy(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, look *lookAtLost) (held []*Ending, err error) {
-	list := step{sql: s.sql(heldBySQL), args: []any{int64(worker), int32(look.limit), int64(look.after)}, rows: func(rows pgx.Rows) (err error) {
-		held, err = pgx.CollectRows(rows, lost(worker, false))
-		return err
-	}}
-	if look.among != nil {
-		list.sql, list.args = s.sql(heldAmongSQL), append(list.args, look.among)
-	}
-	// The savepoint ends the shorter timeout.
-	err = sendBetween(ctx, tx.Conn(), `SAVEPOINT search`, `RELEASE search`, []step{cancelAfter(slowSearch), list, {sql: `ROLLBACK TO search`}})
-	return held, err
 }
 
 // lostBy locks a lost worker's jobs and the parents of those expected to end, then decides the outcome of each job that

@@ -27,7 +27,7 @@ const rowlessRest = 30
 // still reads the dead entries of workers that have stopped under an old snapshot. There is rarely anything to find, so
 // if that takes too long it finds nothing until the entries are gone.
 func (s *Store) rowlessWorkers(ctx context.Context, except []int64) (ids []int64, err error) {
-	if s.rowlessSkips.Add(-1) >= 0 {
+	if s.searches.rowlessSkips.Add(-1) >= 0 {
 		return nil, nil
 	}
 	err = s.pipe(ctx, step{sql: fixedPlan}, cancelAfter(slowSearch), step{
@@ -38,7 +38,7 @@ func (s *Store) rowlessWorkers(ctx context.Context, except []int64) (ids []int64
 		},
 	})
 	if IsStatementCancelled(err) {
-		s.rowlessSkips.Store(rowlessRest)
+		s.searches.rowlessSkips.Store(rowlessRest)
 		return nil, nil
 	}
 	return ids, err

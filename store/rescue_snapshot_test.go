@@ -67,7 +67,7 @@ func (k *kit) intercepted(instead func(name string, args []any) string) *store.S
 }
 
 // The ids from 3 to 4 million stand for dead entries, of which one statement can pass 100,000.
-func TestAWorkersJobsAreFoundAndRescuedBehindAnyNumberOfDeadEntries(t *testing.T) {
+func TestAWorkersJobsAreFoundAndRescuedBehindManyDeadEntries(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
 	w, other := k.worker(), k.worker()
@@ -87,9 +87,11 @@ func TestAWorkersJobsAreFoundAndRescuedBehindAnyNumberOfDeadEntries(t *testing.T
 	s := k.intercepted(func(name string, args []any) string {
 		switch name {
 		case "held by":
-			return `SELECT pg_sleep(600)`
+			return testdb.CutOff
 		case "claims of":
-			searches++
+			if searches++; searches == 1 {
+				return `SELECT pg_sleep(600)`
+			}
 			after, _ := args[1].(int64)
 			if upTo, _ := args[2].(int64); min(upTo, 4_000_000)-max(after, 3_000_000) > most {
 				return testdb.CutOff
@@ -107,14 +109,72 @@ func TestAWorkersJobsAreFoundAndRescuedBehindAnyNumberOfDeadEntries(t *testing.T
 
 	k.expire(w)
 	got, err := s.Rescue(t.Context(), 2)
-	require.NoError(t, err)
+	require.ErrorContains(t, err, "the next pass continues")
+	require.True(t, store.IsServerAnswer(err), "it is no outage")
+	for passes := 1; err != nil; passes++ {
+		require.Less(t, passes, 10, "%v", err)
+		got, err = s.Rescue(t.Context(), 2)
+	}
 	require.Equal(t, [2]int{1, len(jobs)}, [2]int{got.Workers, got.Retried})
 	k.requireState(tree.Ready, jobs...)
 	k.requireState(tree.Running, 1<<40-1)
 
-	most = 10
+	most = 0
 	_, err = s.ClaimsOf(t.Context(), other, patience)
 	require.True(t, store.IsStatementCancelled(err), "it gives up: %v", err)
+}
+
+func TestASlowSearchForOneWorkersJobsHoldsUpNoOtherRescue(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.exec(`SELECT setval('coppice.job_ids', 1000000)`)
+	workers, jobs := k.busyWorkers(2)
+	k.expire(workers[0])
+	k.expire(workers[1])
+	// The second worker's job also takes longer to rescue than a search may.
+	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(2.1); RETURN new; END $$;
+		CREATE TRIGGER dawdle BEFORE UPDATE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION dawdle()`)
+	s := k.intercepted(func(name string, args []any) string {
+		switch {
+		case name == "held by" && args[0] == int64(workers[0]):
+			return `SELECT pg_sleep(600)`
+		case name == "claims of":
+			return testdb.CutOff
+		}
+		return ""
+	})
+	_, err := s.Rescue(t.Context(), 10)
+	require.ErrorContains(t, err, "the next pass continues")
+	require.Equal(t, []tree.State{tree.Running, tree.Ready}, k.states(jobs...))
+}
+
+func TestAJobClaimedDuringASlowSearchIsRescuedWithTheOthers(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	workers, jobs := k.busyWorkers(1)
+	w := workers[0]
+	jobs = append(jobs, k.insert(tree.New(task{}))...)
+	k.expire(w)
+	lists := 0
+	s := k.intercepted(func(name string, _ []any) string {
+		switch name {
+		case "held by":
+			if lists++; lists == 1 {
+				return testdb.CutOff
+			}
+		case "claims of": // the worker wakes, claims in a range that has been searched, and dies
+			k.exec(`UPDATE coppice.workers SET beat_at = now(), expires_at = now() + interval '1 hour'`)
+			k.claim(w, tree.DefaultQueue, 1)
+			k.expire(w)
+			return `SELECT 1::bigint, 0::bigint, 0::bigint, '', '', '', false`
+		case "rowless":
+			return testdb.CutOff
+		}
+		return ""
+	})
+	_, err := s.Rescue(t.Context(), 10)
+	require.NoError(t, err)
+	k.requireState(tree.Ready, jobs...)
 }
 
 func TestPeriodicChecksSkipTheDeadEntriesOfALiveWorker(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -29,7 +28,7 @@ type Store struct {
 	anew   *anew
 	most   *sizes
 
-	rowlessSkips *atomic.Int64 // searches for workers without a row that are left to skip, if positive
+	searches *searches
 
 	minLocated int // the constant, except in tests
 
@@ -74,7 +73,7 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
-	s.rowlessSkips, s.minLocated = new(atomic.Int64), minLocated
+	s.searches, s.minLocated = new(searches), minLocated
 	s.names = strings.NewReplacer(s.placeholders(false)...)
 	s.claimSQL = s.sql(claimSQL)
 	s.claimWithinSQL = s.sql(claimWithinSQL)

@@ -32,53 +32,18 @@ WHERE j.state = 'running' AND j.worker_id = $1::bigint AND j.id > $2::bigint AND
 	WHERE j.id = ANY (ARRAY[u.id]) AND j.claim_seq = u.seq AND j.worker_id + 0 = $1::bigint OFFSET 0) h`
 )
 
-// A search of a worker's claims that takes too long is repeated in ranges of ids. These begin at firstSpan ids, double
-// after one that takes less than fastRange, and are halved after a cancellation, down to leastSpan.
-const (
-	firstSpan = 1 << 18
-	leastSpan = 1 << 10
-	fastRange = 100 * time.Millisecond
-)
-
 // ClaimsOf lists a worker's claims as recorded in the database, by ascending id. While an old transaction holds its
 // snapshot, it reads an index entry for every job that the worker has run since, in as many transactions as that needs.
 // patience is the timeout for each of them, and must be positive. It takes no locks.
 func (s *Store) ClaimsOf(ctx context.Context, id tree.WorkerID, patience time.Duration) ([]Holding, error) {
 	claims, _, err := s.claimsBetween(ctx, id, math.MinInt64, math.MaxInt64, patience)
 	if IsStatementCancelled(err) {
-		claims, err = s.claimsInRanges(ctx, id, patience)
+		search := &rangedSearch{worker: id}
+		err = s.searchRanges(ctx, search, patience, new(time.Duration(math.MaxInt64)))
+		claims = search.found
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list claims: %w", err)
-	}
-	return claims, nil
-}
-
-// claimsInRanges searches from the newest id down, because most dead entries are those of recent jobs.
-func (s *Store) claimsInRanges(ctx context.Context, id tree.WorkerID, patience time.Duration) (claims []Holding, err error) {
-	var top int64
-	soon, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if err := s.pipe(soon, step{sql: s.sql(`SELECT coalesce(pg_sequence_last_value({seq}), 0)`), rows: oneValue(&top)}); err != nil {
-		return nil, err
-	}
-	for span, upTo := int64(firstSpan), int64(math.MaxInt64); upTo > math.MinInt64; {
-		after := min(top, upTo) - span
-		if after <= 0 {
-			after, span = math.MinInt64, min(top, upTo)
-		}
-		found, took, err := s.claimsBetween(ctx, id, after, upTo, patience)
-		switch {
-		case err == nil:
-			claims, upTo = append(found, claims...), after
-			if took < fastRange && span < top/2 {
-				span *= 2
-			}
-		case IsStatementCancelled(err) && span > leastSpan:
-			span /= 2
-		default:
-			return nil, err
-		}
 	}
 	return claims, nil
 }
