@@ -17,7 +17,7 @@ const (
 )
 
 // errSearchUnfinished is returned when a rangedSearch has used up its budget.
-var errSearchUnfinished = errors.New("an old snapshot slows the search for its jobs, which the next pass continues; coppice doctor names the transaction")
+var errSearchUnfinished = errors.New("an old snapshot slows the search for its jobs, which the next pass continues; see coppice doctor")
 
 // rangedSearch is the progress of such a search. It goes from the newest id down, because most dead entries are those of
 // recent jobs.

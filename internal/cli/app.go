@@ -30,6 +30,8 @@ type App struct {
 
 	// After is time.After, for commands that look again and again.
 	After func(time.Duration) <-chan time.Time
+
+	oldSnapshot time.Duration // the constant if zero, which it is except in tests
 }
 
 // System returns the App of this process.

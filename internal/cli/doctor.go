@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -99,7 +100,11 @@ transactions that somebody left open, and sequences that were left behind when t
 			if err != nil {
 				return err
 			}
-			notes = slices.Insert(notes, 0, locks...)
+			snapshots, err := snapshotNotes(ctx, db, cmp.Or(a.oldSnapshot, oldSnapshot))
+			if err != nil {
+				return err
+			}
+			notes = slices.Insert(notes, 0, slices.Concat(locks, snapshots)...)
 			if db.onlyReads(ctx) {
 				notes = append([]string{"nothing can be written: " + onlyReads}, notes...)
 			}

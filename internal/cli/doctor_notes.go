@@ -68,6 +68,31 @@ func lockNotes(ctx context.Context, db *database) (notes []string, blocked bool,
 	return notes, blocked, err
 }
 
+// oldSnapshot is the age from which a transaction is noted for keeping the rows of finished jobs.
+const oldSnapshot = 5 * time.Minute
+
+// snapshotNotes names the database's oldest transaction if it has kept vacuum from removing rows for longer than age. It
+// reads pg_stat_activity, like lockNotes.
+func snapshotNotes(ctx context.Context, db *database, age time.Duration) ([]string, error) {
+	rows, err := db.pool.Query(ctx, `
+		SELECT pid, coalesce(usename, ''), coalesce(application_name, ''), coalesce(state, ''), extract(epoch FROM now() - xact_start)::float8
+		FROM pg_stat_activity
+		WHERE datname = current_database() AND pid <> pg_backend_pid() AND backend_type = 'client backend'
+			AND (backend_xmin IS NOT NULL OR backend_xid IS NOT NULL) AND xact_start < now() - $1::bigint * interval '1 microsecond'
+		ORDER BY xact_start LIMIT 1`, age.Microseconds())
+	if err != nil {
+		return nil, err
+	}
+	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (string, error) {
+		var pid int
+		var who, app, state string
+		var seconds float64
+		err := row.Scan(&pid, &who, &app, &state, &seconds)
+		return fmt.Sprintf("the transaction of %s (%s, %s) has been open for %s, so vacuum cannot remove finished jobs and claims may slow down: SELECT pg_terminate_backend(%d) ends it",
+			oneLine(who, 60), oneLine(app, 60), state, duration(time.Duration(seconds*float64(time.Second))), pid), err
+	})
+}
+
 func sequenceNotes(ctx context.Context, st *store.Store, _ time.Time) (out []string, err error) {
 	behind, err := st.LaggingSequences(ctx)
 	for _, b := range behind {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"regexp"
 	"strings"
@@ -134,6 +135,25 @@ func TestDoctorNamesATransactionThatKeepsEverybodyWaiting(t *testing.T) {
 		said.String())
 	require.NoError(t, tx.Rollback(t.Context()))
 	require.Contains(t, w.run("doctor", "--json").ok(), `"notes": []`)
+}
+
+func TestDoctorNamesATransactionThatOnlyHoldsAnOldSnapshot(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	doctor := func(age time.Duration) string {
+		var out strings.Builder
+		app := &App{In: strings.NewReader(""), Out: &out, Err: io.Discard, Env: func(name string) string { return w.env[name] }, oldSnapshot: age}
+		require.Zero(t, app.Run(t.Context(), []string{"doctor"}))
+		return out.String()
+	}
+	tx, err := w.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
+	require.NotContains(t, doctor(time.Microsecond), "vacuum", "it has no snapshot yet")
+	_, err = tx.Exec(t.Context(), `SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT 1`)
+	require.NoError(t, err)
+	require.NotContains(t, doctor(0), "vacuum", "it is not old")
+	require.Contains(t, doctor(time.Microsecond), fmt.Sprintf("claims may slow down: SELECT pg_terminate_backend(%d) ends it", tx.Conn().PgConn().PID()))
 }
 
 func TestDoctorRepairsAfterShowingTheDamage(t *testing.T) {
