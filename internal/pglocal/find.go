@@ -2,6 +2,7 @@ package pglocal
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
+	"time"
 )
 
 // binaries is a folder with the programs of one PostgreSQL version.
@@ -130,10 +133,29 @@ func serverFolder(folder string) (string, bool) {
 
 var versionPattern = regexp.MustCompile(`\(PostgreSQL\) ((\d+)\S*)`)
 
+// longestBusyPause ends the doubling pauses for a busy program, after about two seconds in all.
+const longestBusyPause = 1024 * time.Millisecond
+
+// askVersion runs a program with --version. One that was just unpacked may be busy for a moment: a process that another
+// goroutine forked meanwhile has the file open for writing until it execs (go.dev/issue/22315).
+func askVersion(ctx context.Context, program string) ([]byte, error) {
+	for pause := time.Millisecond; ; pause *= 2 {
+		out, err := exec.CommandContext(ctx, program, "--version").Output()
+		if !errors.Is(err, syscall.ETXTBSY) || pause > longestBusyPause {
+			return out, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(pause):
+		}
+	}
+}
+
 // inspect asks the server program in folder for its version.
 func inspect(ctx context.Context, folder string) (binaries, error) {
 	b := binaries{folder: folder}
-	out, err := exec.CommandContext(ctx, b.path("postgres"), "--version").Output()
+	out, err := askVersion(ctx, b.path("postgres"))
 	if err != nil {
 		return b, fmt.Errorf("pglocal: ask %s for its version: %w", b.path("postgres"), err)
 	}
