@@ -19,6 +19,7 @@ func StatementName(s *Store, sql string) string {
 		s.completeLocated.alone: "complete located", s.completeLocated.keyed: "complete located keyed", s.completeLocated.trees: "complete located in trees",
 		s.claimWithinSQL: "claim within", s.sql(promoteTheseSQL): "promote these", s.sql(scoutDueSQL): "scout due", s.sql(scoutSQL): "scout", s.sql(scoutPagesSQL): "scout pages",
 		s.sql(rowlessSQL): "rowless", s.sql(claimsOfSQL): "claims of", s.sql(heldBySQL): "held by",
+		s.sql(heldAmongSQL): "held among", s.sql(stillHeldSQL): "still held",
 		s.sql(deadChildrenSQL): "dead children", s.sql(childrenThereSQL): "children there", s.sql(holdsSQL): "holds",
 	}[sql]
 }

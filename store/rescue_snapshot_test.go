@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -212,4 +213,52 @@ func TestPeriodicChecksSkipTheDeadEntriesOfALiveWorker(t *testing.T) {
 	_, err = s.Rescue(t.Context(), 10)
 	require.NoError(t, err)
 	require.Less(t, pages(), 50, "a rescue")
+}
+
+func TestSearchesOfAWorkersJobsUseTheirIndexes(t *testing.T) {
+	t.Parallel()
+	k := newSparseCrowd(t)
+	k.exec(`ANALYZE coppice.jobs`) // while it is empty
+	workers, _ := k.busyWorkers(1)
+	sent, lists := []statement{{sql: store.FixedPlan}}, 0
+	config := k.db.Pool.Config()
+	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
+		name := store.StatementName(k.Store, sql)
+		if slices.Contains([]string{"claims of", "still held", "held by", "held among", "rowless"}, name) {
+			sent = append(sent, statement{sql, args})
+		}
+		if name == "held by" {
+			if lists++; lists == 1 {
+				return testdb.CutOff
+			}
+		}
+		return ""
+	})
+	s, _ := k.storeOn(config)
+	mine, err := s.ClaimsOf(t.Context(), workers[0], patience)
+	require.NoError(t, err)
+	_, err = s.StillHeld(t.Context(), workers[0], mine)
+	require.NoError(t, err)
+	k.expire(workers[0])
+	_, err = s.Rescue(t.Context(), 10)
+	require.NoError(t, err)
+
+	k.comeDue(2_000, "1 hour")
+	for range 2 {
+		for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
+			plans := k.explain(sent, mode, true) // the subplans of a recursive part show only when it runs
+			for name, want := range map[string]string{
+				"claims of": "jobs_running", "held by": "jobs_running", "rowless": "jobs_running", "still held": "jobs_pkey", "held among": "jobs_pkey",
+			} {
+				var used []string
+				plans[name].walk(func(n *node) {
+					if n.Table == "jobs" {
+						used = append(used, n.Index)
+					}
+				})
+				require.Equal(t, []string{want}, used, "%s, %s", name, mode)
+			}
+		}
+		k.exec(`ANALYZE coppice.jobs`)
+	}
 }
