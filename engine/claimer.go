@@ -137,6 +137,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	request := store.ClaimRequest{
 		WorkerID: w.ID(), Queue: c.queue, Limit: n, Most: most, Free: c.free(), Keyed: c.keyed, Flowing: c.flowing, Buffer: c.buffer, Except: c.except,
 		WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Within: c.cursor.ranges(started, &c.known), Promote: c.promote,
+		UnparkedFor: c.cursor.unparkedFor(started),
 	}
 	c.cursor.due.apply(&request)
 	if c.promote = request.Promote; c.promote {
@@ -197,14 +198,9 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	}
 	c.streaming = c.arrivals.streaming(got, c.polled)
 	c.handOut(got.Jobs)
-	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && len(c.cursor.told) < maxKnown
-	if got.Keyed {
-		c.cursor.till = 0 // a careful claim always searches the whole queue
-		c.cursor.scout.end()
-		return
-	}
-	c.known.add(c.cursor.missed(got.Jobs, got.Asked))
-	c.cursor.took(got.Jobs, got.Asked, c.polled, c.polled-started)
+	c.known.add(slices.Concat(got.Missed, got.Unparked))
+	c.cursor.took(got, started, c.polled)
+	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && !c.known.hasNew(c.cursor.told)
 }
 
 // free returns the number of free slots for store.ClaimRequest. It returns -1 for none, because 0 means unlimited.

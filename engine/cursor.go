@@ -4,7 +4,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/store"
@@ -46,9 +45,11 @@ type cursor struct {
 	slows int                      // consecutive slow full searches
 	dense time.Time                // jobs due before this time are too many to rescan for late arrivals
 	told  []store.Position         // known jobs passed to the last claim
-	flood flood
-	due   dueCursor
-	scout scouting
+	// listed is, since the worker's start, the beginning of the last claim that saw all unparked jobs.
+	listed time.Duration
+	flood  flood
+	due    dueCursor
+	scout  scouting
 }
 
 // behind reports whether claims start after the last job claimed instead of doing a full search.
@@ -98,7 +99,7 @@ func (c *cursor) ranges(now time.Duration, k *known) []store.Range {
 		}
 		for _, place := range places {
 			if place.Priority == p && place.Compare(from) <= 0 {
-				out = append(out, store.Range{Only: place.ID})
+				out = append(out, store.Range{Only: place})
 			}
 		}
 		out = append(out, store.Range{After: from, Until: store.Position{Priority: p}})
@@ -117,25 +118,22 @@ func (c *cursor) between(out []store.Range, first, last int16) []store.Range {
 	}
 	for _, place := range c.told {
 		if first <= place.Priority && place.Priority <= last {
-			out = append(out, store.Range{Only: place.ID})
+			out = append(out, store.Range{Only: place})
 		}
 	}
 	return out
 }
 
-// missed returns the known jobs that the last claim was given but did not reach, because earlier jobs filled it.
-func (c *cursor) missed(jobs []store.Claim, asked int) []store.Position {
-	if len(jobs) == 0 || len(jobs) < asked {
-		return nil
-	}
-	last := jobs[len(jobs)-1].Position
-	return slices.DeleteFunc(slices.Clone(c.told), func(p store.Position) bool { return p.Compare(last) <= 0 })
+// unparkedFor returns how far back a claim looks for unparked jobs. Older ones are left to the next full search.
+func (c *cursor) unparkedFor(now time.Duration) time.Duration {
+	return min(now-c.listed+lateness, maxSkip)
 }
 
-// took records the result of a claim for up to asked jobs: the jobs in queue order, its end time and its duration.
-func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) {
-	everywhere := !c.behind(ended - took)
-	slow := took > slowClaim+time.Duration(len(jobs))*slowJob
+// took records the result of a claim, given its start and end.
+func (c *cursor) took(got *store.Claimed, began, ended time.Duration) {
+	jobs, everywhere := got.Jobs, !c.behind(began)
+	took, examined := max(ended-began-got.Waited, 0), max(len(jobs), got.Examined)
+	slow := took > slowClaim+time.Duration(examined)*slowJob
 	if slow && !everywhere && c.short {
 		for _, last := range c.last {
 			if dense := last.RunAt.Add(lateness); dense.After(c.dense) {
@@ -143,29 +141,17 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 			}
 		}
 	}
-	c.short = len(jobs) < asked
-	flooded := c.flood.took(len(jobs), ended)
-	c.scout.claimed(took, len(jobs), everywhere)
+	if len(got.Unparked) < store.MaxUnparked {
+		c.listed = began
+	}
+	c.short = len(jobs) < got.Asked
+	// With the cursor, an unparked job takes a second claim. That is worthwhile only if full searches are slow.
+	flooded := !got.Keyed && c.flood.took(len(jobs), ended)
+	c.scout.claimed(took, examined, everywhere)
 	if len(jobs) == 0 && len(c.told) == 0 && c.scout.full { // the lane is idle, and the scout left jobs unreported
 		c.scout.next = 0
 	}
-	if c.last == nil {
-		c.last = map[int16]store.Position{}
-	}
-	for i := range jobs {
-		p := jobs[i].Position
-		if i+1 < len(jobs) && jobs[i+1].Position.Priority == p.Priority {
-			continue
-		}
-		was, ok := c.last[p.Priority]
-		if !ok && c.scout.active() && (c.scout.skips == skipPriorities || len(c.last) == maxPriorities) {
-			continue
-		}
-		// Otherwise the claim returned only finalizers, and the jobs between them and the cursor are gone.
-		if everywhere || !ok || was.Compare(p) < 0 {
-			c.last[p.Priority] = p
-		}
-	}
+	c.advance(got, everywhere)
 	if len(c.last) > maxPriorities {
 		c.last, c.till = nil, 0
 		return
@@ -183,12 +169,42 @@ func (c *cursor) took(jobs []store.Claim, asked int, ended, took time.Duration) 
 	}
 }
 
+// advance moves the cursor to the last job claimed at each priority, but not past a job that the claim left behind.
+func (c *cursor) advance(got *store.Claimed, everywhere bool) {
+	if c.last == nil {
+		c.last = map[int16]store.Position{}
+	}
+	for i := range got.Jobs {
+		p := got.Jobs[i].Position
+		if i+1 < len(got.Jobs) && got.Jobs[i+1].Position.Priority == p.Priority {
+			continue
+		}
+		if left := got.Left; left.ID != 0 && left.Compare(p) < 0 {
+			if left.Priority != p.Priority {
+				return
+			}
+			p = store.Position{Priority: left.Priority, RunAt: left.RunAt, ID: left.ID - 1}
+		}
+		was, ok := c.last[p.Priority]
+		if !ok && c.scout.active() && (c.scout.skips == skipPriorities || len(c.last) == maxPriorities) {
+			continue
+		}
+		// Otherwise the claim returned only known jobs, and the jobs between them and the cursor are gone.
+		if everywhere || !ok || was.Compare(p) < 0 {
+			c.last[p.Priority] = p
+		}
+	}
+}
+
 // failed records a failed claim. The next one does a full search, because the known jobs given to this one may still be
 // ready. The exception is a full search that grew slower until it was cancelled: repeating it would block the queue for
 // as long as the snapshot is held. While the scout is active, it does the search instead.
 func (c *cursor) failed(cutOff bool, ended, took time.Duration) {
 	everywhere := !c.behind(ended - took)
 	c.till = 0
+	if cutOff { // a longer list of unparked jobs would be cut off too
+		c.listed = ended
+	}
 	c.scout.stalled = c.scout.stalled || cutOff
 	if cutOff && c.scout.active() {
 		c.scout.next = 0
@@ -229,47 +245,4 @@ func (f *flood) took(jobs int, now time.Duration) bool {
 	}
 	f.jobs, f.last = min(f.jobs+jobs, floodJobs), now
 	return f.jobs == floodJobs
-}
-
-// known holds the positions of finalizers that this worker's settles made ready, and of jobs that the scout found. A
-// finalizer is as old as its tree, so it sorts before the cursor, and a claim that does not search the whole queue
-// needs its position.
-type known struct {
-	mu     sync.Mutex // protects following fields
-	places []store.Position
-	lost   bool // places overflowed, so the next claim must do a full search
-}
-
-func (k *known) add(places []store.Position) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.places = append(k.places, places...)
-	if len(k.places) > maxWaiting { // the lane is not claiming
-		k.places, k.lost = nil, true
-	}
-}
-
-// merge adds what a scout found. What does not fit is left for the next scout.
-func (k *known) merge(places []store.Position) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.places = store.FirstPositions(append(k.places, places...), maxScouted+maxKnown)
-}
-
-// take removes and returns up to maxKnown positions, in queue order. It returns false if some were lost to an overflow.
-func (k *known) take() ([]store.Position, bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.places = store.FirstPositions(k.places, maxWaiting)
-	n := min(len(k.places), maxKnown)
-	out, all := k.places[:n:n], !k.lost
-	k.places, k.lost = k.places[n:], false
-	return out, all
-}
-
-// clear discards the positions before a full search, which does not need them.
-func (k *known) clear() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.places, k.lost = nil, false
 }

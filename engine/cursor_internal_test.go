@@ -25,6 +25,11 @@ func claimedAt(places ...store.Position) []store.Claim {
 	return jobs
 }
 
+// plainClaim records a claim of jobs without keys.
+func (c *cursor) plainClaim(jobs []store.Claim, asked int, ended, took time.Duration) {
+	c.took(&store.Claimed{Jobs: jobs, Asked: asked}, ended-took, ended)
+}
+
 // finds says whether a job at a place is in one of the ranges; nil is everywhere.
 func finds(ranges []store.Range, p store.Position) int {
 	if ranges == nil {
@@ -32,8 +37,8 @@ func finds(ranges []store.Range, p store.Position) int {
 	}
 	n := 0
 	for _, r := range ranges {
-		if r.Only != 0 {
-			if r.Only == p.ID {
+		if r.Only.ID != 0 {
+			if r.Only == p {
 				n++
 			}
 			continue
@@ -54,9 +59,9 @@ func TestSmallFastClaimsUseNoCursor(t *testing.T) {
 	t.Parallel()
 	c := cursor{}
 	limit := slowClaim + slowJob
-	c.took(claimedAt(at(0, 0, 7)), 10, time.Minute, limit)
+	c.plainClaim(claimedAt(at(0, 0, 7)), 10, time.Minute, limit)
 	require.Nil(t, c.ranges(time.Minute, new(known)), "just fast enough")
-	c.took(claimedAt(at(0, 0, 7)), 10, time.Minute, limit+1)
+	c.plainClaim(claimedAt(at(0, 0, 7)), 10, time.Minute, limit+1)
 	require.NotNil(t, c.ranges(time.Minute, new(known)))
 }
 
@@ -70,7 +75,7 @@ func TestAFloodOfLargeClaimsUsesTheCursorButNeverForLong(t *testing.T) {
 	c, now := cursor{}, time.Hour
 	search := func(jobs []store.Claim, after, took time.Duration) bool {
 		now += after
-		c.took(jobs, maxClaim, now, took)
+		c.plainClaim(jobs, maxClaim, now, took)
 		return c.behind(now)
 	}
 	for range floodJobs/largeClaim - 1 {
@@ -98,16 +103,16 @@ func TestSlowClaimsThatLookEverywhereGetATenthOfTheTime(t *testing.T) {
 		c, now := cursor{}, time.Hour
 		for _, skip := range skips {
 			now += took
-			c.took(claimedAt(at(0, 0, 7)), 1, now, took)
+			c.plainClaim(claimedAt(at(0, 0, 7)), 1, now, took)
 			require.True(t, c.behind(now+skip-1), "%v", took)
-			c.took(claimedAt(at(0, 1, 8)), 1, now+skip-1, 1)
+			c.plainClaim(claimedAt(at(0, 1, 8)), 1, now+skip-1, 1)
 			now += skip
 			require.True(t, c.over(now), "%v: claims in between do not put it off", took)
 			require.Nil(t, c.ranges(now, new(known)))
 		}
-		c.took(nil, 1, now+1, 1)
+		c.plainClaim(nil, 1, now+1, 1)
 		require.False(t, c.over(2*now), "it was fast: no more of this")
-		c.took(claimedAt(at(0, 0, 7)), 1, now+took+2, took)
+		c.plainClaim(claimedAt(at(0, 0, 7)), 1, now+took+2, took)
 		require.True(t, c.over(now+took+2+firstSkip), "and the next begins anew")
 	}
 }
@@ -115,9 +120,9 @@ func TestSlowClaimsThatLookEverywhereGetATenthOfTheTime(t *testing.T) {
 func TestTheCursorFindsAllThatComesBehindWhatWasTakenInEachPriority(t *testing.T) {
 	t.Parallel()
 	c := cursor{}
-	c.took(claimedAt(at(-5, 10, 70), at(-5, 20, 80), at(3, 30, 50)), 3, time.Minute, time.Second)
+	c.plainClaim(claimedAt(at(-5, 10, 70), at(-5, 20, 80), at(3, 30, 50)), 3, time.Minute, time.Second)
 	full := c.ranges(time.Minute, new(known))
-	c.took(nil, 3, time.Minute, 1)
+	c.plainClaim(nil, 3, time.Minute, 1)
 	short := c.ranges(time.Minute, new(known))
 	for _, r := range []struct {
 		place       store.Position
@@ -145,21 +150,21 @@ func TestTheCursorFindsAllThatComesBehindWhatWasTakenInEachPriority(t *testing.T
 func TestTheCursorGoesBackForFinalizersThatAreKnown(t *testing.T) {
 	t.Parallel()
 	c := cursor{}
-	c.took(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
+	c.plainClaim(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
 	k := new(known)
 	k.add([]store.Position{at(0, 3, 5), at(0, 2, 9), at(0, 40, 90), at(7, 0, 1)})
 	ranges := c.ranges(time.Minute, k)
 	for place, n := range map[store.Position]int{at(0, 2, 9): 1, at(0, 3, 5): 1, at(0, 40, 90): 1, at(7, 0, 1): 1, at(0, 3, 4): 0, at(0, 3, 6): 0} {
 		require.Equal(t, n, finds(ranges, place), "%v", place)
 	}
-	require.Equal(t, []tree.ID{9, 5}, []tree.ID{ranges[1].Only, ranges[2].Only}, "in the queue's order")
+	require.Equal(t, []tree.ID{9, 5}, []tree.ID{ranges[1].Only.ID, ranges[2].Only.ID}, "in the queue's order")
 	require.Len(t, c.ranges(time.Minute, k), 3, "and they are told once")
 }
 
 func TestFinalizersOfWhichThereAreTooManyForOneClaimWaitForTheNext(t *testing.T) {
 	t.Parallel()
 	c, k := cursor{}, new(known)
-	c.took(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
+	c.plainClaim(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
 	bare := len(c.ranges(time.Minute, k))
 	for i := range tree.ID(maxKnown + 1) {
 		k.add([]store.Position{at(0, 1, i+1)})
@@ -167,10 +172,12 @@ func TestFinalizersOfWhichThereAreTooManyForOneClaimWaitForTheNext(t *testing.T)
 	require.Len(t, c.ranges(time.Minute, k), bare+maxKnown)
 	require.Len(t, c.ranges(time.Minute, k), bare+1)
 	require.Len(t, c.ranges(time.Minute, k), bare)
-	k.add(make([]store.Position, maxWaiting+1))
+	for i := range tree.ID(maxWaiting + 1) {
+		k.add([]store.Position{at(0, 1, i+1)})
+	}
 	require.Nil(t, c.ranges(time.Minute, k), "too many to remember: it looks everywhere")
 	require.False(t, c.behind(time.Minute))
-	c.took(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
+	c.plainClaim(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
 	require.Len(t, c.ranges(time.Minute, k), bare)
 }
 
@@ -178,14 +185,14 @@ func TestFinalizersOfWhichThereAreTooManyForOneClaimWaitForTheNext(t *testing.T)
 func TestTheCursorDoesNotGoBackAgainAndAgainOverManyJobsOfOneMoment(t *testing.T) {
 	t.Parallel()
 	c := cursor{}
-	c.took(claimedAt(at(0, 10, 70)), 2, time.Minute, time.Second)
+	c.plainClaim(claimedAt(at(0, 10, 70)), 2, time.Minute, time.Second)
 	require.Equal(t, 1, finds(c.ranges(time.Minute, new(known)), at(0, 10, 1)))
 	now := time.Minute + 100*time.Millisecond
-	c.took(nil, 2, now, 50*time.Millisecond)
+	c.plainClaim(nil, 2, now, 50*time.Millisecond)
 	require.Zero(t, finds(c.ranges(now, new(known)), at(0, 10, 1)), "it was slow")
 	require.Equal(t, 1, finds(c.ranges(now, new(known)), at(0, 10, 71)))
 	now += 100 * time.Millisecond
-	c.took(claimedAt(at(0, 12, 90)), 2, now, time.Millisecond)
+	c.plainClaim(claimedAt(at(0, 12, 90)), 2, now, time.Millisecond)
 	require.NotNil(t, c.ranges(now, new(known)))
 	require.Equal(t, 1, finds(c.ranges(now, new(known)), at(0, 12, 80)), "later ones are few again")
 }
@@ -194,24 +201,10 @@ func TestTooManyPrioritiesAreNotRemembered(t *testing.T) {
 	t.Parallel()
 	c := cursor{}
 	for p := range int16(maxPriorities + 1) {
-		c.took(claimedAt(at(p, 0, 1)), 1, time.Minute, time.Second)
+		c.plainClaim(claimedAt(at(p, 0, 1)), 1, time.Minute, time.Second)
 	}
 	require.False(t, c.behind(time.Minute))
 	require.Nil(t, c.ranges(time.Minute, new(known)))
-}
-
-// TestAFinalizerBehindMoreUrgentJobsIsNotForgotten tells a claim of two finalizers of different priorities, of which it brings one.
-func TestAFinalizerBehindMoreUrgentJobsIsNotForgotten(t *testing.T) {
-	t.Parallel()
-	c, k := cursor{}, new(known)
-	c.took(claimedAt(at(0, 10, 70), at(1, 10, 71)), 2, time.Minute, time.Second)
-	k.add([]store.Position{at(0, 1, 5), at(1, 1, 6)})
-	require.Contains(t, c.ranges(time.Minute, k), store.Range{Only: 6})
-	brought := claimedAt(at(0, 1, 5))
-	k.add(c.missed(brought, 1))
-	c.took(brought, 1, time.Minute, time.Millisecond)
-	require.Contains(t, c.ranges(time.Minute, k), store.Range{Only: 6})
-	require.Empty(t, c.missed(claimedAt(at(1, 1, 6)), 2), "it looked everywhere that it was told of")
 }
 
 // TestFinalizersDoNotTakeTheCursorBack : what lies between them and the last job is gone, however long it takes to walk over.
@@ -219,15 +212,84 @@ func TestFinalizersDoNotTakeTheCursorBack(t *testing.T) {
 	t.Parallel()
 	for _, asked := range []int{1, 2} {
 		c, k := cursor{}, new(known)
-		c.took(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
+		c.plainClaim(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
 		k.add([]store.Position{at(0, 1, 5), at(0, 2, 6)})
 		require.Len(t, c.ranges(time.Minute, k), 5)
 		brought := claimedAt(at(0, 1, 5), at(0, 2, 6))[:asked]
-		k.add(c.missed(brought, asked))
-		c.took(brought, asked, time.Minute, time.Millisecond)
+		k.add(c.told[asked:])
+		c.plainClaim(brought, asked, time.Minute, time.Millisecond)
 		ranges := c.ranges(time.Minute, k)
 		require.Zero(t, finds(ranges, at(0, 5, 20)), "asked for %d", asked)
 		require.Equal(t, 1, finds(ranges, at(0, 10, 71)))
 		require.Equal(t, 2-asked, finds(ranges, at(0, 2, 6)), "the one that it did not come to is told of again")
 	}
+}
+
+func TestTheCursorStopsBeforeAJobThatACarefulClaimHasLeft(t *testing.T) {
+	t.Parallel()
+	c, left := cursor{}, at(0, 5, 50)
+	c.took(&store.Claimed{Jobs: claimedAt(at(-1, 9, 90), at(0, 10, 70), at(1, 10, 71)), Asked: 3, Keyed: true, Left: left}, 0, time.Second)
+	ranges := c.ranges(time.Second, new(known))
+	for place, n := range map[store.Position]int{at(-1, 8, 80): 0, at(0, 5, 49): 0, left: 1, at(0, 6, 60): 1, at(1, 1, 10): 1} {
+		require.Equal(t, n, finds(ranges, place), "%v", place)
+	}
+}
+
+func TestOnlyItsSearchMakesACarefulClaimSlow(t *testing.T) {
+	t.Parallel()
+	const took = 2 * time.Second
+	for name, r := range map[string]struct {
+		got  store.Claimed
+		slow bool
+	}{
+		"it waited for others": {store.Claimed{Waited: took}, false},
+		"it parked many jobs":  {store.Claimed{Examined: int(took / slowJob)}, false},
+		"it did neither":       {store.Claimed{}, true},
+	} {
+		c := cursor{}
+		r.got.Jobs, r.got.Asked, r.got.Keyed = claimedAt(at(0, 10, 70)), 1, true
+		c.took(&r.got, 0, took)
+		require.Equal(t, r.slow, c.behind(took), name)
+		require.Equal(t, r.slow, c.scout.due(took), name)
+	}
+}
+
+func TestAFloodOfCarefulClaimsUsesNoCursor(t *testing.T) {
+	t.Parallel()
+	c, got := cursor{}, store.Claimed{Jobs: make([]store.Claim, maxClaim), Asked: maxClaim, Keyed: true}
+	for range 2 * floodJobs / maxClaim {
+		c.took(&got, 0, time.Millisecond)
+		require.False(t, c.behind(time.Millisecond))
+	}
+}
+
+func TestClaimsLookForUnparkedJobsSinceTheLastOneThatSawAll(t *testing.T) {
+	t.Parallel()
+	c := cursor{}
+	require.Equal(t, maxSkip, c.unparkedFor(time.Hour))
+	c.took(&store.Claimed{}, time.Hour, time.Hour)
+	c.took(&store.Claimed{Unparked: make([]store.Position, store.MaxUnparked)}, time.Hour+time.Second, time.Hour+time.Second)
+	c.failed(false, time.Hour+2*time.Second, 0)
+	require.Equal(t, 3*time.Second+lateness, c.unparkedFor(time.Hour+3*time.Second))
+	c.failed(true, time.Hour+3*time.Second, 0)
+	require.Equal(t, lateness, c.unparkedFor(time.Hour+3*time.Second))
+}
+
+// Known jobs that lack capacity come back from every claim. They must not keep the lane claiming, nor overflow.
+func TestOnlyKnownJobsThatTheLastClaimWasNotGivenAreNew(t *testing.T) {
+	t.Parallel()
+	k := new(known)
+	for i := range tree.ID(maxKnown + 1) {
+		k.add([]store.Position{at(0, 1, i+1)})
+	}
+	told, _ := k.take()
+	require.True(t, k.hasNew(told))
+	for range 2 * maxWaiting / maxKnown {
+		k.add(told)
+	}
+	require.False(t, k.hasNew(told))
+	k.add([]store.Position{at(0, 0, 9_000)})
+	require.True(t, k.hasNew(told))
+	_, all := k.take()
+	require.True(t, all)
 }

@@ -23,9 +23,9 @@ func TestScoutsReplaceLooksEverywhereWhileTheyAreSlow(t *testing.T) {
 		{{found: &store.Scouted{Took: 2 * stall, Ready: make([]store.Position, maxScouted)}}}, // only a backlog
 	} {
 		c, k := cursor{}, new(known)
-		c.took(claimedAt(at(0, 10, 70)), 1, time.Second, stall)
+		c.plainClaim(claimedAt(at(0, 10, 70)), 1, time.Second, stall)
 		require.False(t, c.scout.due(time.Hour))
-		c.took(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
+		c.plainClaim(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
 		require.True(t, c.scout.due(time.Minute))
 		for range 5 {
 			c.reported(slowReport(at(0, 1, 5)), k)
@@ -48,8 +48,8 @@ func TestOneShortStallStartsNoScout(t *testing.T) {
 	c, now := cursor{}, time.Duration(0)
 	search := func(took time.Duration) bool {
 		now += time.Hour
-		c.took(claimedAt(at(0, 10, 70)), 1, now, took)
-		c.took(claimedAt(at(0, 11, 71)), 1, now+1, 1) // after a slow search, this one uses the cursor
+		c.plainClaim(claimedAt(at(0, 10, 70)), 1, now, took)
+		c.plainClaim(claimedAt(at(0, 11, 71)), 1, now+1, 1) // after a slow search, this one uses the cursor
 		return c.scout.due(now + 1)
 	}
 	require.False(t, search(2*stall))
@@ -77,7 +77,7 @@ func TestAScoutAfterOneThatReadTheTableGivesTheIndexLittleTime(t *testing.T) {
 func TestClaimsThatStallBehindTheCursorLeaveMoreToTheScout(t *testing.T) {
 	t.Parallel()
 	c, k := cursor{}, new(known)
-	c.took(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
+	c.plainClaim(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
 	for _, want := range [][]int{{1, 1, 1}, {0, 1, 1}, {0, 0, 1}} {
 		c.reported(slowReport(), k)
 		ranges := c.ranges(time.Minute, k)
@@ -99,7 +99,7 @@ func TestReportedJobsAreClaimedWhateverTheNumberOfPriorities(t *testing.T) {
 	for _, place := range ready {
 		require.Equal(t, 1, finds(ranges, place))
 	}
-	c.took(claimedAt(ready...), len(ready), time.Minute, 1)
+	c.plainClaim(claimedAt(ready...), len(ready), time.Minute, 1)
 	require.Len(t, c.last, maxPriorities)
 }
 
@@ -118,7 +118,7 @@ func TestScoutsThatDoNotHelpBecomeRare(t *testing.T) {
 	t.Parallel()
 	c, k, sent := cursor{}, new(known), 0
 	for now := time.Second; now < 10*time.Minute; now += time.Second {
-		if c.took(nil, 1, now, 2*stall); c.scout.due(now) {
+		if c.plainClaim(nil, 1, now, 2*stall); c.scout.due(now) {
 			sent++
 			c.reported(report{found: &store.Scouted{}, ended: now}, k)
 		}

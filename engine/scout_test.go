@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -79,6 +80,58 @@ func TestAWorkerThatCannotLookForDueJobsFromTheFrontRunsThemAll(t *testing.T) {
 	require.Equal(t, 1, receive(t, started))
 	k.exec(`UPDATE coppice.jobs SET run_at = now() - interval '1 day' WHERE id = $1`, int64(late.ID))
 	require.Equal(t, 2, receive(t, started), "in front of the cursor")
+}
+
+// Once the scouts hang, only the list of unparked jobs can lead a claim to a job before its cursor.
+func TestGroupsAndLimitsGoOnWithoutLookingFromTheFront(t *testing.T) {
+	t.Parallel()
+	const jobs = 20
+	for name, key := range map[string]tree.Option{"group": tree.Group("one"), "limit": tree.Limit("one")} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var hang atomic.Bool
+			held, release := context.WithCancel(t.Context())
+			defer release()
+			k := newKit(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
+				if strings.HasPrefix(sql, "SELECT false, j.priority") && hang.Load() {
+					<-held.Done()
+				}
+				if strings.Contains(sql, "ORDER BY j.priority, j.run_at, j.id LIMIT") && strings.Contains(sql, "j.kind = ANY") {
+					return testdb.CutOff
+				}
+				return ""
+			})
+			require.NoError(t, k.Store().SetLimit(t.Context(), "one", store.Limit{MaxRunning: 1}, store.By{Actor: "test"}))
+			started, first := make(chan int, jobs+2), make(chan struct{})
+			engine.MustWork(k.reg, func(ctx context.Context, job *engine.Job[task]) (engine.None, error) {
+				if started <- job.Args.N; job.Args.N == 0 {
+					select {
+					case <-first:
+					case <-ctx.Done():
+					}
+				}
+				return engine.None{}, nil
+			})
+			queues := []string{"a", "b"}
+			for n := range jobs {
+				k.insert(tree.New(task{n}, key, tree.Queue(queues[n%2])))
+			}
+			work := func(queue string) {
+				k.work(engine.WorkerConfig{Queues: map[string]engine.QueueConfig{queue: {}}, PollInterval: time.Hour})
+			}
+			work("a")
+			require.Zero(t, receive(t, started))
+			work("b")
+			k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE parked`) == jobs-1 }, "the others are not parked")
+			hang.Store(true)
+			close(first)
+			for n := 1; n < jobs; n++ {
+				if got := receive(t, started); name == "group" {
+					require.Equal(t, n, got)
+				}
+			}
+		})
+	}
 }
 
 func TestADueJobThatTheServerRefusesToAScoutIsLogged(t *testing.T) {

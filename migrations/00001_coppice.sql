@@ -60,6 +60,7 @@ CREATE TABLE "${COPPICE_SCHEMA:-coppice}".jobs (
   started_at      timestamptz,                        -- when the newest claim was made
   age_from        timestamptz,                        -- where the age budget starts; NULL: created_at
   stalled_at      timestamptz,                        -- since when a dead child holds this parent up
+  unparked_at     timestamptz,                        -- when it was last unparked
   deadline_at     timestamptz,                        -- what is left of the tree is cancelled then
   seal_by         timestamptz,                        -- an unsealed parent is dead-lettered then
   timeout_ms      bigint,                             -- NULL: the worker's default for the kind
@@ -104,6 +105,9 @@ CREATE INDEX jobs_ready ON "${COPPICE_SCHEMA:-coppice}".jobs (queue, priority, r
 -- The careful claim: jobs with a group or a limit that may have room.
 CREATE INDEX jobs_keyed ON "${COPPICE_SCHEMA:-coppice}".jobs (queue, priority, run_at, id)
   WHERE (group_key IS NOT NULL OR limit_key IS NOT NULL) AND state = 'ready' AND NOT held AND NOT parked;
+-- Unparked jobs return to their old place in jobs_keyed. A claim that starts behind that place finds them here.
+CREATE INDEX jobs_unparked ON "${COPPICE_SCHEMA:-coppice}".jobs (queue, unparked_at)
+  WHERE unparked_at IS NOT NULL AND state = 'ready' AND NOT parked;
 -- The line of a group: who runs, of whom there is one at most, and then the others by id. And who of it is parked.
 CREATE UNIQUE INDEX jobs_group ON "${COPPICE_SCHEMA:-coppice}".jobs (group_key, (CASE WHEN state = 'running' THEN 0 ELSE id END))
   WHERE group_key IS NOT NULL AND state <> 'waiting';

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/tree"
 )
 
 // A careful claim handles jobs that may not all run at once: jobs with a group or a limit, and all jobs in a limited
@@ -57,8 +59,7 @@ type carefulClaim struct {
 	looking
 
 	// The queue's state after the last transaction.
-	front        int64 // the first job with keys; 0: none
-	frontLimited bool
+	frontLimited bool // the job in Left has a limit
 	marks        bool
 	limited      bool // the queue has a limit
 }
@@ -75,7 +76,7 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 		c.free = r.Limit
 	}
 	got.More = true
-	for round, front := 0, int64(-1); got.More && round < carefulRounds && len(got.Jobs) < r.Limit; round++ {
+	for round, front := 0, tree.ID(-1); got.More && round < carefulRounds && len(got.Jobs) < r.Limit; round++ {
 		flowing := c.ClaimRequest.Flowing
 		jobs, err := s.admit(ctx, &c)
 		c.ClaimRequest.Flowing = false
@@ -96,8 +97,8 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 		if locked { // the marks were put back, and would be for as long as the lock is held
 			got.nextToken(lockedAgain.Milliseconds())
 		}
-		got.More = c.marks && !locked || c.front != 0 && (len(jobs) > 0 || c.front != front)
-		front = c.front
+		got.More = c.marks && !locked || c.Left.ID != 0 && (len(jobs) > 0 || c.Left.ID != front)
+		front = c.Left.ID
 		if (c.limited || c.frontLimited) && len(got.Jobs) >= c.free {
 			break
 		}
@@ -107,7 +108,7 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 		got.Careful, got.Asked = true, min(r.Limit, c.free)
 	}
 	keyed := slices.ContainsFunc(got.Jobs, func(j Claim) bool { return j.Keys.any() })
-	got.Keyed = c.limited || c.marks || c.front != 0 || keyed
+	got.Keyed = c.limited || c.marks || c.Left.ID != 0 || keyed
 	got.Flowing = keyed && !got.Careful && !slices.ContainsFunc(got.Jobs, func(j Claim) bool { return j.Keys.Group == "" || j.Keys.Limit != "" })
 	delete(c.woken, r.Queue)
 	got.Woken = slices.Sorted(maps.Keys(c.woken))
@@ -116,37 +117,32 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 
 // admit is one transaction of a careful claim.
 func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err error) {
-	token := int64(-1)
+	r, token := &c.ClaimRequest, int64(-1)
 	steps := []step{
 		planOfClaim(c.Except),
-		{sql: soleSQL, args: []any{"coppice claim " + s.schema}},
+		{sql: soleSQL, args: []any{"coppice claim " + s.schema}, rows: addDuration(&c.Waited)},
 		s.unparkStep(c.Queue, c.upTo(unparkMost), c.looking),
 	}
 	steps = append(steps, c.before...) // after unparkSQL, which may wait for limit rows; later steps do not
-	pick := step{
-		sql: but(s.admitSQL, c.Except),
-		args: []any{
-			c.Queue, c.WorkKinds, c.FinalizeKinds, int64(c.WorkerID), int64(c.Limit - len(c.Jobs)), c.upTo(c.look), int64(c.free - len(c.Jobs)),
-			c.ahead(),
-		},
-		rows: func(rows pgx.Rows) error {
-			jobs = c.Jobs[len(c.Jobs):] // the buffer's free part
-			return scanClaims(rows, c.Queue, true, &jobs)
-		},
+	picked := func(rows pgx.Rows) error {
+		jobs = c.Jobs[len(c.Jobs):] // the buffer's free part
+		return scanClaims(rows, c.Queue, true, &jobs)
 	}
-	if c.ClaimRequest.Flowing {
-		pick.sql, pick.args = but(s.flowSQL, c.Except), append(pick.args[:5], c.ahead())
-		steps = append(steps, pick)
+	worker, want := int64(c.WorkerID), int64(c.Limit-len(c.Jobs))
+	if r.Flowing {
+		c.Examined += int(want)
+		steps = append(steps, s.flowSQL.step(r, picked, worker, want, c.ahead()))
 	} else {
-		steps = append(steps, pick, step{
-			sql: but(s.leftSQL, c.Except), args: []any{c.Queue, c.WorkKinds, c.FinalizeKinds},
-			rows: func(rows pgx.Rows) error {
-				_, err := pgx.ForEachRow(rows, []any{&token, &c.front, &c.frontLimited, &c.marks, &c.limited}, func() error { return nil })
+		c.Examined += int(c.upTo(c.look))
+		steps = append(steps,
+			s.admitSQL.step(r, picked, worker, want, c.upTo(c.look), int64(c.free-len(c.Jobs)), c.ahead()),
+			s.leftSQL.step(r, func(rows pgx.Rows) error {
+				fields := []any{&token, &c.Left.Priority, &c.Left.RunAt, (*int64)(&c.Left.ID), &c.frontLimited, &c.marks, &c.limited}
+				_, err := pgx.ForEachRow(rows, fields, func() error { return nil })
 				return err
-			},
-		})
+			}))
 	}
-	if err = s.pipe(ctx, append(steps, c.behind...)...); err == nil {
+	if err = s.pipe(ctx, slices.Concat(steps, s.missedSteps(r, c.Claimed), s.unparkedSteps(r, c.Claimed), c.behind)...); err == nil {
 		c.nextToken(token)
 	}
 	return jobs, err

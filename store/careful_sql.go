@@ -3,16 +3,18 @@ package store
 // carefulSQL returns whether the queue needs a careful claim, and stores the result for the rest of the transaction. It
 // needs one if it is limited (queues_pkey), keyed jobs may be able to start (jobs_keyed), capacity was freed
 // (marks_pkey), or a rate token is due (limits_retry).
-const carefulSQL = `SELECT set_config('coppice.careful', CASE WHEN
+func carefulSQL(ranges int) string {
+	return `SELECT set_config('coppice.careful', CASE WHEN
 		EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL)
-		OR EXISTS (SELECT FROM {s}.jobs j WHERE ` + keyedReady + `)
+		OR ` + search{where: mayStartKeyed}.exists(ranges) + `
 		OR ` + madeRoom + `
 	THEN 't' ELSE 'f' END, true)`
+}
 
 // soleSQL serializes the schema's careful claims. It is a separate statement so that later statements see what the
 // previous claim committed. Thus two claims never use the same capacity, and a mark written after a job was parked is
-// consumed only by a claim that sees the parked job.
-const soleSQL = `SELECT pg_advisory_xact_lock(hashtextextended($1::text, 7305))`
+// consumed only by a claim that sees the parked job. It returns the nanoseconds that it waited.
+var soleSQL = `SELECT ` + nanos("clock_timestamp() - statement_timestamp()") + ` FROM pg_advisory_xact_lock(hashtextextended($1::text, 7305))`
 
 // Both forms of careful claim have a CTE, turn, that pairs each examined job j with the first job in its group.
 const (
@@ -37,26 +39,23 @@ const (
 //
 // $5 is the number of jobs wanted and $7 the number of free slots. Jobs with a limit, and all jobs in a limited queue,
 // must be among the first $7.
-var admitSQL = `WITH room AS MATERIALIZED (
+func admitSQL(ranges int) string {
+	const columns = `j.ctid AS place, j.id, j.priority, j.run_at`
+	plain := search{columns: columns, where: mayStart, limit: `coalesce((SELECT greatest(room, 0) FROM room), 0)`, lock: true}
+	keyed := search{
+		columns: columns + `, j.group_key, j.limit_key`, where: mayStartKeyed,
+		limit: `coalesce((SELECT CASE WHEN room > 0 THEN $6::integer END FROM room), 0)`, lock: true,
+	}
+	return `WITH room AS MATERIALIZED (
 	SELECT CASE WHEN q.max_running IS NULL THEN $5::bigint ELSE least($5::bigint, $7::bigint, q.max_running - (
 		SELECT coalesce(sum((SELECT count(*) FROM {s}.jobs r WHERE r.state = 'running' AND r.worker_id = w.id AND r.queue = $1::text)), 0)
 		FROM {s}.workers w)::bigint) END AS room
 	FROM (SELECT 1) one LEFT JOIN {s}.queues q ON q.name = $1::text
 	WHERE q.paused_at IS NULL AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $4::bigint AND w.expires_at > now())
 ), plain AS MATERIALIZED (
-	SELECT j.ctid AS place, j.id, j.priority, j.run_at
-	FROM {s}.jobs j
-	WHERE j.state = 'ready' AND ` + mayStart + `
-	ORDER BY j.priority, j.run_at, j.id
-	LIMIT coalesce((SELECT greatest(room, 0) FROM room), 0)
-	FOR UPDATE OF j SKIP LOCKED
+	` + plain.text(ranges) + `
 ), keyed AS MATERIALIZED (
-	SELECT j.ctid AS place, j.id, j.priority, j.run_at, j.group_key, j.limit_key
-	FROM {s}.jobs j
-	WHERE ` + keyedReady + `
-	ORDER BY j.priority, j.run_at, j.id
-	LIMIT coalesce((SELECT CASE WHEN room > 0 THEN $6::integer END FROM room), 0)
-	FOR UPDATE OF j SKIP LOCKED
+	` + keyed.text(ranges) + `
 ), turn AS MATERIALIZED (
 	SELECT j.*, f.id AS first, f.runs, f.followed, f.id IS NULL OR f.id = j.id AS its
 	FROM keyed j
@@ -105,23 +104,21 @@ SET worker_id = $4::bigint, followed = picked.led OR EXISTS (SELECT FROM {s}.job
 FROM picked
 WHERE j.ctid = picked.place
 RETURNING ` + claimedColumns + `, coalesce(j.group_key, ''), coalesce(j.limit_key, '')`
+}
 
 // flowSQL is a simpler admitSQL for a queue that recently had only jobs with groups, and more of them than were
 // requested: there are no limits to rank and no plain jobs to merge. If it sees any other job it claims nothing, to
 // preserve the queue's order, and admitSQL runs next. $5 is the number of jobs wanted.
-var flowSQL = `WITH turn AS MATERIALIZED (
+func flowSQL(ranges int) string {
+	keyed := search{
+		columns: `j.ctid AS place, j.id, j.group_key, j.limit_key`, where: mayStartKeyed, limit: `$5::bigint`, lock: true,
+		when: `EXISTS (SELECT FROM {s}.workers w WHERE w.id = $4::bigint AND w.expires_at > now())
+		AND NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND (q.paused_at IS NOT NULL OR q.max_running IS NOT NULL))
+		AND NOT ` + search{where: mayStart}.exists(ranges),
+	}
+	return `WITH turn AS MATERIALIZED (
 	SELECT j.*, f.id AS first, f.runs, f.followed
-	FROM (
-		SELECT j.ctid AS place, j.id, j.group_key, j.limit_key
-		FROM {s}.jobs j
-		WHERE ` + keyedReady + `
-			AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $4::bigint AND w.expires_at > now())
-			AND NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND (q.paused_at IS NOT NULL OR q.max_running IS NOT NULL))
-			AND NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.state = 'ready' AND ` + mayStart + `)
-		ORDER BY j.priority, j.run_at, j.id
-		LIMIT $5::bigint
-		FOR UPDATE OF j SKIP LOCKED
-	) j ` + withFirst + `
+	FROM (` + keyed.text(ranges) + `) j ` + withFirst + `
 ), ` + tellFirst + `, parked AS (
 	UPDATE {s}.jobs j SET parked = true
 	FROM turn
@@ -133,14 +130,19 @@ SET worker_id = $4::bigint, followed = j.id IN (SELECT first FROM turn WHERE fir
 	` + claimed("$6") + `
 WHERE j.ctid = ANY (ARRAY(SELECT place FROM turn WHERE first = id)) AND NOT EXISTS (SELECT FROM turn WHERE limit_key IS NOT NULL)
 RETURNING ` + claimedColumns + `, j.group_key, ''`
+}
 
 // leftSQL returns the time until the next rate token for a parked job of the queue (limits_retry), the first keyed job
 // left to examine (jobs_keyed) and whether it has a limit, whether there are marks (marks_pkey), and whether the queue
 // is limited (queues_pkey).
-const leftSQL = `
+func leftSQL(ranges int) string {
+	first := search{columns: `j.priority, j.run_at, j.id, j.limit_key IS NOT NULL AS limited`, where: mayStartKeyed, limit: `1`}
+	return `
 SELECT coalesce((SELECT ceil(extract(epoch FROM l.retry_at - clock_timestamp()) * 1000)::bigint
 	FROM {s}.limits l WHERE l.retry_queue = $1::text AND l.retry_at IS NOT NULL ORDER BY l.retry_at LIMIT 1), -1),
-	coalesce(f.id, 0), coalesce(f.limited, false), EXISTS (SELECT FROM {s}.marks m WHERE m.queue = $1::text),
+	coalesce(f.priority, 0::smallint), coalesce(f.run_at, now()), coalesce(f.id, 0), coalesce(f.limited, false),
+	EXISTS (SELECT FROM {s}.marks m WHERE m.queue = $1::text),
 	EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL)
 FROM (SELECT) AS one
-LEFT JOIN LATERAL (SELECT j.id, j.limit_key IS NOT NULL AS limited FROM {s}.jobs j WHERE ` + keyedReady + ` ORDER BY j.priority, j.run_at, j.id LIMIT 1) f ON true`
+LEFT JOIN LATERAL (` + first.text(ranges) + `) f ON true`
+}

@@ -406,6 +406,9 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 				_, err = s.Settle(t.Context(), w, []store.Ending{completed(&got.Jobs[i])})
 				require.NoError(t, err)
 			}
+			asked.Within, asked.UnparkedFor = append(only(got.Jobs[0].Position), store.Range{After: got.Jobs[0].Position}), time.Second
+			_, err = s.Claim(t.Context(), asked)
+			require.NoError(t, err)
 			seen := map[string]bool{}
 			for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
 				for of, p := range k.explain(r.sent, mode, false) {
@@ -423,7 +426,10 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 					})
 				}
 			}
-			for _, of := range []string{"careful", "unpark", "flow", "admit", "left", "complete keyed"} {
+			for _, of := range []string{
+				"careful", "unpark", "flow", "admit", "left", "complete keyed",
+				"careful within", "flow within", "admit within", "left within", "still ready", "unparked",
+			} {
 				require.True(t, seen[of], of)
 			}
 		})

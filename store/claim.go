@@ -60,7 +60,7 @@ type ClaimRequest struct {
 	Limit         int           // maximum number of jobs, at least 1
 	WorkKinds     []string      // kinds whose Work handler the worker has
 	FinalizeKinds []string      // kinds whose Finalize handler it has
-	Within        []Range       // ranges to search, in order, for jobs without keys; nil: the whole queue
+	Within        []Range       // ranges to search, in queue order; nil: the whole queue
 	Except        []tree.ID     // jobs to skip; see [Store.Unclaimable]
 	// Free is the number of free slots. Jobs with a limit are claimed only for free slots, because a job waiting for a
 	// slot would consume the limit's capacity. Zero means Limit; negative means none.
@@ -78,6 +78,9 @@ type ClaimRequest struct {
 	Promote bool
 	// PromoteAfter restricts Promote to jobs after this position; its Priority is ignored. The zero value means all.
 	PromoteAfter Position
+	// UnparkedFor makes a claim with Within report the jobs that were unparked during so long a time before it, because
+	// they are usually outside its ranges. Zero means none.
+	UnparkedFor time.Duration
 }
 
 // Claimed is the result of a claim. "Keys" are groups and limits.
@@ -107,6 +110,17 @@ type Claimed struct {
 	// NoLease is set if nothing was claimed because the worker's lease has expired or its row is gone. It requires
 	// Promote.
 	NoLease bool
+	// Missed lists the jobs of single-job ranges that a later claim should be given again.
+	Missed []Position
+	// Unparked lists up to [MaxUnparked] ready jobs for [ClaimRequest.UnparkedFor], those unparked first.
+	Unparked []Position
+	// Left is the first job with keys that the claim left neither running nor parked. It may precede claimed jobs. Its ID
+	// is 0 if there is none, or if all such jobs follow the claimed ones.
+	Left Position
+	// Examined is an upper bound on the jobs with keys that the claim looked at, and Waited is the time that it waited
+	// for other claims of such jobs. Together they explain a long claim that did not have to search for long.
+	Examined int
+	Waited   time.Duration
 }
 
 // upTo caps n at r.Most, if that is set.
@@ -120,61 +134,38 @@ func (r *ClaimRequest) upTo(n int) int32 {
 // ahead reports whether the claim may prefetch, that is, return more jobs than can start immediately.
 func (r *ClaimRequest) ahead() bool { return r.Free != 0 && r.Limit > r.Free }
 
-// mayStart is the condition for ready job j to be eligible for a plain claim, written to match jobs_ready: it is in
-// queue $1, is not held, and has no group or limit. $2 and $3 are the worker's Work and Finalize kinds.
-const mayStart = `j.queue = $1::text AND NOT j.held AND j.group_key IS NULL AND j.limit_key IS NULL
+// These are conditions for a claim to consider ready job j. $1 is the queue, and $2 and $3 are the worker's Work and
+// Finalize kinds.
+const (
+	handled = `j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))`
+	// inLine is for jobs with or without keys.
+	inLine = handled + ` AND NOT j.parked`
+	// mayStart is for jobs without keys, and matches jobs_ready.
+	mayStart = handled + ` AND j.group_key IS NULL AND j.limit_key IS NULL`
+)
 
 // claimSQL picks jobs in jobs_ready order and locks only those it claims. SKIP LOCKED never waits, so lock order does
 // not matter. Jobs of kinds that this worker cannot handle are left for other workers.
-var claimSQL = claimText(`
-	SELECT j.ctid AS place FROM {s}.jobs j
-	WHERE j.state = 'ready' AND ` + mayStart + ` AND ` + mayClaim + `
-	ORDER BY j.priority, j.run_at, j.id
-	LIMIT $4::integer
-	FOR UPDATE OF j SKIP LOCKED`)
-
-// claimWithinSQL is claimSQL restricted to ranges of the queue, searched in order. A single-job range uses jobs_pkey,
-// which is forced by wrapping state in an expression. jobs_ready would not do, because a row comparison ends its scan
-// only when the priority changes.
-var claimWithinSQL = claimText(`
-	SELECT found.place
-	FROM (SELECT unnest($7::smallint[]), unnest($8::timestamptz[]), unnest($9::bigint[]), unnest($10::smallint[]), unnest($11::timestamptz[]),
-		unnest($12::bigint[]), unnest($13::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
-	CROSS JOIN LATERAL (
-		SELECT place FROM (
-			SELECT j.ctid AS place FROM {s}.jobs j
-			WHERE r.only_id <> 0 AND j.id = ANY (ARRAY[r.only_id]) AND j.state || '' = 'ready' AND ` + mayStart + `
-			FOR UPDATE OF j SKIP LOCKED) AS one
-		UNION ALL
-		SELECT place FROM (
-			SELECT j.ctid AS place FROM {s}.jobs j
-			WHERE r.only_id = 0 AND j.state = 'ready' AND ` + mayStart + `
-				AND (j.priority, j.run_at, j.id) > (r.priority, r.run_at, r.id)
-				AND (j.priority, j.run_at, j.id) <= (r.until_priority, r.until_run_at, r.until_id)
-			ORDER BY j.priority, j.run_at, j.id
-			FOR UPDATE OF j SKIP LOCKED) AS many) found
-	WHERE ` + mayClaim + `
-	LIMIT $4::integer`)
-
-// mayClaim checks, once per statement, that queue $1 is not paused (queues_pkey) and needs no careful claim, and that
-// worker $5 has a valid lease (workers_pkey).
-const mayClaim = `NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.paused_at IS NOT NULL)
-		AND current_setting('coppice.careful', true) IS DISTINCT FROM 't'
-		AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $5::bigint AND w.expires_at > now())`
-
-// claimText builds the UPDATE that claims, by ctid, the rows that pick has locked. A job modified between the snapshot
-// and the lock has a new ctid and is skipped; any change to a ready job wakes its queue. An array of ctids takes one
-// scan, whereas a join would restart the scan for each row.
-func claimText(pick string) string {
+//
+// It updates by ctid. A job modified between the snapshot and the lock has a new ctid and is skipped; any change to a
+// ready job wakes its queue. An array of ctids takes one scan, whereas a join would restart the scan for each row.
+func claimSQL(ranges int) string {
 	return `
-WITH picked AS MATERIALIZED (` + pick + `
+WITH picked AS MATERIALIZED (
+	` + search{columns: `j.ctid AS place`, where: mayStart, when: mayClaim, limit: `$4::integer`, lock: true}.text(ranges) + `
 )
 UPDATE {s}.jobs j
 SET worker_id = $5::bigint, ` + claimed("$6") + `
 WHERE j.ctid = ANY (ARRAY(SELECT place FROM picked))
 RETURNING ` + claimedColumns
 }
+
+// mayClaim checks, once per statement, that queue $1 is not paused (queues_pkey) and needs no careful claim, and that
+// worker $5 has a valid lease (workers_pkey).
+const mayClaim = `NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.paused_at IS NOT NULL)
+		AND current_setting('coppice.careful', true) IS DISTINCT FROM 't'
+		AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $5::bigint AND w.expires_at > now())`
 
 // claimed returns the assignments that claim row j; ahead names the parameter that marks a prefetching claim.
 // started_at is left for [Store.Begin] to set if a rescue must know whether the job started: when losing the worker
@@ -204,27 +195,11 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	}
 	var err error
 	if !r.Keyed {
-		text, args := s.claimSQL, []any{r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit), int64(r.WorkerID), r.ahead()}
-		if r.Within != nil {
-			text, args = s.claimWithinSQL, append(args, rangeArgs(r.Within)...)
-		}
-		steps := append([]step{planOfClaim(r.Except)}, before...)
-		steps = append(steps, step{sql: but(s.carefulSQL, r.Except), args: []any{r.Queue, r.WorkKinds, r.FinalizeKinds}, rows: func(rows pgx.Rows) error {
-			var is string
-			_, err := pgx.ForEachRow(rows, []any{&is}, func() error { return nil })
-			got.Keyed = is == "t"
-			return err
-		}}, step{
-			sql: but(text, r.Except), args: args,
-			rows: func(rows pgx.Rows) error {
-				got.Jobs = got.Jobs[:0]
-				return scanClaims(rows, r.Queue, false, &got.Jobs)
-			},
-		})
-		err = s.pipe(ctx, append(steps, behind...)...)
+		err = s.pipe(ctx, slices.Concat([]step{planOfClaim(r.Except)}, before, s.plainSteps(&r, got), s.unparkedSteps(&r, got), behind)...)
 		before, behind = nil, nil
 	}
-	if err == nil && got.Keyed {
+	careful := got.Keyed
+	if err == nil && careful {
 		err = s.claimCarefully(ctx, r, got, before, behind)
 	}
 	if err != nil {
@@ -232,7 +207,26 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	}
 	// RETURNING does not preserve the queue's order.
 	slices.SortFunc(got.Jobs, func(a, b Claim) int { return a.Position.Compare(b.Position) })
+	if !careful {
+		got.Missed = r.unreached(got.Jobs)
+	}
 	return got, nil
+}
+
+// plainSteps returns the steps that claim jobs without keys, unless they find that the queue needs a careful claim.
+func (s *Store) plainSteps(r *ClaimRequest, got *Claimed) []step {
+	return []step{
+		s.carefulSQL.step(r, func(rows pgx.Rows) error {
+			var is string
+			_, err := pgx.ForEachRow(rows, []any{&is}, func() error { return nil })
+			got.Keyed = is == "t"
+			return err
+		}),
+		s.claimSQL.step(r, func(rows pgx.Rows) error {
+			got.Jobs = got.Jobs[:0]
+			return scanClaims(rows, r.Queue, false, &got.Jobs)
+		}, int32(r.Limit), int64(r.WorkerID), r.ahead()),
+	}
 }
 
 // scanClaims reads the rows returned by a claim. Those of a careful claim (keyed) also include the jobs' keys.

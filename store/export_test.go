@@ -12,12 +12,20 @@ func (s *Store) Hear(ctx context.Context, every time.Duration, on Hints) error {
 
 // StatementName names a statement of the hot path by its text; "" is none of them.
 func StatementName(s *Store, sql string) string {
+	for name, q := range map[string]searchSQL{"claim": s.claimSQL, "careful": s.carefulSQL, "admit": s.admitSQL, "flow": s.flowSQL, "left": s.leftSQL} {
+		switch sql {
+		case q.whole:
+			return name
+		case q.within:
+			return name + " within"
+		}
+	}
 	return map[string]string{
-		s.claimSQL: "claim", s.carefulSQL: "careful", s.unparkSQL: "unpark", s.admitSQL: "admit", s.flowSQL: "flow", s.leftSQL: "left", s.markSQL: "mark", s.promoteSQL: "promote", s.nextDueSQL: "next due", s.lockSQL: "lock",
+		s.unparkSQL: "unpark", s.unparkedSQL: "unparked", s.stillReadySQL: "still ready", s.markSQL: "mark", s.promoteSQL: "promote", s.nextDueSQL: "next due", s.lockSQL: "lock",
 		s.lockDeadSQL: "lock dead", s.completeByID.alone: "complete", s.completeByID.keyed: "complete keyed", s.completeByID.trees: "complete in trees", s.deadLetterSQL: "dead letter",
 		s.rescheduleSQL: "reschedule", s.insertOnceSQL: "insert at once", s.sql(resultsForSQL): "results", s.sql(holdingSQL): "holding",
 		s.completeLocated.alone: "complete located", s.completeLocated.keyed: "complete located keyed", s.completeLocated.trees: "complete located in trees",
-		s.claimWithinSQL: "claim within", s.sql(promoteTheseSQL): "promote these", s.sql(scoutDueSQL): "scout due", s.sql(scoutSQL): "scout", s.sql(scoutPagesSQL): "scout pages",
+		s.sql(scoutKeyedSQL): "scout keyed", s.sql(promoteTheseSQL): "promote these", s.sql(scoutDueSQL): "scout due", s.sql(scoutSQL): "scout", s.sql(scoutPagesSQL): "scout pages",
 		s.sql(rowlessSQL): "rowless", s.sql(claimsOfSQL): "claims of", s.sql(heldBySQL): "held by",
 		s.sql(heldAmongSQL): "held among", s.sql(stillHeldSQL): "still held",
 		s.sql(deadChildrenSQL): "dead children", s.sql(childrenThereSQL): "children there", s.sql(holdsSQL): "holds",

@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"slices"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -107,6 +108,43 @@ func (m *machine) line(t *rapid.T, queue string) (line []tree.ID, parked map[tre
 	return line, parked
 }
 
+// narrow restricts a claim to the jobs after a random one, and to some of the others. It returns those jobs.
+func (m *machine) narrow(t *rapid.T, r *store.ClaimRequest) (line []tree.ID) {
+	places := m.places(`state = 'ready' AND queue = $1`, r.Queue)
+	behind := rapid.IntRange(0, len(places)).Draw(t, "jobs before the cursor")
+	rest := store.Range{After: store.Position{Priority: tree.MinPriority}, Until: store.Position{Priority: tree.MaxPriority}}
+	for i, p := range places {
+		if i < behind {
+			if rest.After = p; !rapid.Bool().Draw(t, "known") {
+				continue
+			}
+			r.Within = append(r.Within, store.Range{Only: p})
+		}
+		line = append(line, p.ID)
+	}
+	r.Within, r.UnparkedFor = append(r.Within, rest), time.Hour
+	return line
+}
+
+// requireReported expects that a claim with a cursor reports every job that it was given or has unparked, if that job is still to be claimed.
+func (m *machine) requireReported(t *rapid.T, r *store.ClaimRequest, got *store.Claimed, wasParked map[tree.ID]bool) {
+	if r.Within == nil {
+		return
+	}
+	var missed []store.Position
+	for _, p := range m.places(`state = 'ready' AND queue = $1 AND NOT held AND NOT parked`, r.Queue) {
+		if slices.Contains(r.Within, store.Range{Only: p}) {
+			missed = append(missed, p)
+		}
+		if wasParked[p.ID] {
+			require.Contains(t, got.Unparked, p)
+		}
+	}
+	if !m.paused[r.Queue] { // its jobs are left to the next full search
+		require.Subset(t, got.Missed, missed)
+	}
+}
+
 // claimSome claims. What it gets must be what the model's claim of the same line gets, one by one. Two things are let through: a job that is
 // parked although there would be room may be passed by once, until a claim comes by that looks at who has the room; it may not be left
 // by a claim that had nobody else to take. And a claim need not see the marks of another queue.
@@ -123,8 +161,12 @@ func (m *machine) claimSome(t *rapid.T) {
 	if rapid.IntRange(0, 3).Draw(t, "slots") == 0 {
 		r.Free = rapid.IntRange(-1, r.Limit).Draw(t, "free")
 	}
+	if rapid.IntRange(0, 2).Draw(t, "with a cursor") == 0 {
+		line = m.narrow(t, &r)
+	}
 	got, err := m.Claim(m.t.Context(), r)
 	require.NoError(t, err)
+	m.requireReported(t, &r, got, parked)
 	require.Zero(t, got.Due, "what is due was made ready before")
 	most, free := r.Limit, r.Limit
 	if r.Free != 0 {

@@ -28,7 +28,7 @@ const letLook = `loose AS MATERIALIZED (
 	SELECT l.id FROM next n
 	CROSS JOIN LATERAL (SELECT l.id FROM {s}.jobs l WHERE l.id = ANY (ARRAY[n.id]) AND l.parked FOR UPDATE SKIP LOCKED) l
 ), freed AS (
-	UPDATE {s}.jobs j SET parked = false FROM loose l
+	UPDATE {s}.jobs j SET parked = false, unparked_at = clock_timestamp() FROM loose l
 	WHERE j.id = ANY (ARRAY[l.id])
 	RETURNING j.queue, j.kind, j.round, j.limit_key
 ), locked AS (
@@ -217,7 +217,8 @@ func (s *Store) Unpark(ctx context.Context, limit int) (woken []string, err erro
 			sql: s.sql(`WITH stuck AS MATERIALIZED (
 					SELECT j.id FROM {s}.jobs j WHERE j.id = ANY ($1::bigint[]) AND ` + roomForParked + ` AND ` + unmarked + ` ORDER BY j.id FOR UPDATE OF j SKIP LOCKED
 				), freed AS (
-					UPDATE {s}.jobs j SET parked = false FROM stuck WHERE j.id = ANY (ARRAY[stuck.id]) RETURNING j.queue
+					UPDATE {s}.jobs j SET parked = false, unparked_at = clock_timestamp() FROM stuck
+					WHERE j.id = ANY (ARRAY[stuck.id]) RETURNING j.queue
 				)
 				SELECT DISTINCT queue FROM freed ORDER BY queue`),
 			args: []any{part},

@@ -93,6 +93,8 @@ func indexes() map[string][]string {
 		"claim":                     {"jobs_ready", "queues_pkey", "workers_pkey"},
 		"claim within":              {"jobs_pkey", "jobs_ready", "queues_pkey", "workers_pkey"},
 		"careful":                   {"jobs_keyed", "limits_retry", "marks_pkey", "queues_pkey"},
+		"careful within":            {"jobs_keyed", "jobs_pkey", "limits_retry", "marks_pkey", "queues_pkey"},
+		"unparked":                  {"jobs_unparked"},
 		"promote":                   {"jobs_pkey", "jobs_scheduled"},
 		"next due":                  {"jobs_scheduled", "limits_retry", "workers_pkey"},
 		"lock":                      {"jobs_pkey"},
@@ -157,7 +159,7 @@ func (k *kit) hotPath(w tree.WorkerID, queue string) [][]statement {
 	require.NoError(k.t, err)
 	require.Len(k.t, got.Jobs, 12)
 	take()
-	request.Promote, request.Within = false, []store.Range{{}}
+	request.Promote, request.Within, request.UnparkedFor = false, []store.Range{{}}, time.Second
 	_, err = s.Claim(k.t.Context(), request)
 	require.NoError(k.t, err)
 	take()
@@ -265,14 +267,8 @@ func TestAClaimOfKnownJobsReadsNoOthers(t *testing.T) {
 	w := k.worker()
 	k.crowd(3_000)
 	s, r := k.recorded()
-	var within []store.Range
-	ids, err := k.ids(`SELECT id FROM coppice.jobs WHERE state = 'ready' ORDER BY priority, run_at, id LIMIT $1`, known)
-	require.NoError(t, err)
-	for _, id := range ids {
-		within = append(within, store.Range{Only: id})
-	}
 	asked := request(w, "crowd", 1_000)
-	asked.Within = within
+	asked.Within = only(k.places(`state = 'ready'`)[:known]...)
 	got, err := s.Claim(t.Context(), asked)
 	require.NoError(t, err)
 	require.Len(t, got.Jobs, known)

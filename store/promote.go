@@ -30,16 +30,16 @@ FROM (
 WHERE j.id = ANY (ARRAY[due.id])
 RETURNING j.run_at, j.id`
 
-// promoteTheseSQL makes the jobs $4 ready if they are still due, and returns the positions of those that a plain claim
+// promoteTheseSQL makes the jobs $4 ready if they are still due, and returns the positions of those that a claim
 // may take. It uses jobs_pkey, since the state is part of an expression, and skips locked rows.
 const promoteTheseSQL = `WITH promoted AS (
 	UPDATE {s}.jobs j SET state = 'ready'
 	FROM unnest($4::bigint[]) AS u(id)
 	CROSS JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.id = u.id AND j.state || '' = 'scheduled' AND ` + mayPromote + ` FOR UPDATE SKIP LOCKED) due
 	WHERE j.id = ANY (ARRAY[due.id])
-	RETURNING j.priority, j.run_at, j.id, ` + mayStart + ` AS plain
+	RETURNING j.priority, j.run_at, j.id, ` + inLine + ` AS claimable
 )
-SELECT false, priority, run_at, id FROM promoted WHERE plain`
+SELECT false, priority, run_at, id FROM promoted WHERE claimable`
 
 // nextDueSQL returns the time, the milliseconds until the next job is due (jobs_scheduled) and until the next rate
 // token, each -1 if there is none, and whether the worker has a valid lease (workers_pkey).

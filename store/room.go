@@ -1,10 +1,11 @@
 package store
 
-// keyedReady is true if job j is in queue $1, has a group or a limit, and is not known to be blocked. It is written to
-// match jobs_keyed. $2 and $3 are the worker's Work and Finalize kinds.
-const keyedReady = `j.queue = $1::text AND j.state = 'ready' AND NOT j.held AND NOT j.parked
-		AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)
-		AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))`
+// mayStartKeyed is mayStart for jobs with a group or a limit that are not known to be blocked. With the state, which
+// keyedReady adds, it matches jobs_keyed.
+const (
+	mayStartKeyed = inLine + ` AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)`
+	keyedReady    = `j.state = 'ready' AND ` + mayStartKeyed
+)
 
 // madeRoom is true if capacity was freed for parked jobs: there is a mark of queue $1, or a rate has a new
 // token.

@@ -23,16 +23,20 @@ const (
 	scoutSQL = `SELECT false, j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'ready' AND ` + mayStart + `
 ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
 
+	// scoutKeyedSQL lists the jobs with keys that admitSQL would examine, by jobs_keyed.
+	scoutKeyedSQL = `SELECT false, j.priority, j.run_at, j.id FROM {s}.jobs j WHERE ` + keyedReady + `
+ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
+
 	// scoutDueSQL lists what promoteSQL would pick from the front, by jobs_scheduled.
 	scoutDueSQL = `SELECT true, j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'scheduled' AND ` + mayPromote + `
 ORDER BY j.run_at, j.id LIMIT $2::integer`
 
-	// scoutPagesSQL is both, for the pages of the table from $5 to before $6. It uses no index, since the state is part
+	// scoutPagesSQL is all three, for the pages of the table from $5 to before $6. It uses no index, since the state is part
 	// of an expression.
 	scoutPagesSQL = `WITH live AS MATERIALIZED (
 	SELECT j.state = 'scheduled' AS due, j.priority, j.run_at, j.id FROM {s}.jobs j
 	WHERE j.ctid >= (SELECT format('(%s,0)', $5::bigint)::tid) AND j.ctid < (SELECT format('(%s,0)', $6::bigint)::tid)
-		AND (j.state || '' = 'ready' AND ` + mayStart + ` OR j.state || '' = 'scheduled' AND ` + mayPromote + `)
+		AND (j.state || '' = 'ready' AND ` + inLine + ` OR j.state || '' = 'scheduled' AND ` + mayPromote + `)
 )
 (SELECT * FROM live WHERE NOT due ORDER BY priority, run_at, id LIMIT $4::integer)
 UNION ALL (SELECT * FROM live WHERE due ORDER BY run_at, id LIMIT $4::integer)`
@@ -69,7 +73,7 @@ type scout struct {
 	due   []Position // the first due jobs, without priorities, which do not affect the order of promotion
 }
 
-// Scout makes a queue's first due jobs ready and finds its first ready jobs without keys, however many dead index
+// Scout makes a queue's first due jobs ready and finds its first ready jobs that are not parked, however many dead index
 // entries precede them (docs/internals.md, Claim). It may be slow, so it uses a connection outside the pool if the
 // server allows one. Locks: the due jobs, SKIP LOCKED.
 func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
@@ -101,8 +105,10 @@ func (c *scout) searchIndexes(ctx context.Context, run runSteps) error {
 	if err == nil {
 		err = c.promote(run)
 	}
-	if err == nil {
-		err = search(c.listForWorker(scoutSQL, int32(c.Limit)))
+	for _, text := range []string{scoutSQL, scoutKeyedSQL} {
+		if err == nil {
+			err = search(c.listForWorker(text, int32(c.Limit)))
+		}
 	}
 	c.CutOff = tookTooLong(ctx, err)
 	return err

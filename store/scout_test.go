@@ -20,8 +20,9 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 	t.Parallel()
 	const mostPages = 20
 	k := newSparseCrowd(t)
-	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, priority, args)
-		SELECT i, i, 'ready', 'task', 'crowd', -(i % 3), '{}' FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, 1000)) ids`)
+	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, priority, args, group_key)
+		SELECT i, i, 'ready', 'task', 'crowd', -(i % 3), '{}', CASE WHEN i % 4 = 0 THEN 'g' || i END
+		FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, 1000)) ids`)
 	k.exec(`UPDATE coppice.jobs SET state = 'scheduled' WHERE id <= 4`)
 	k.holdSnapshot()
 	k.exec(`DELETE FROM coppice.jobs WHERE id % 2 = 1`)
@@ -39,7 +40,7 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 		if name != "" && !slices.ContainsFunc(sent, func(st statement) bool { return st.sql == sql }) {
 			sent = append(sent, statement{sql, args})
 		}
-		return map[string]string{"scout": testdb.CutOff}[name]
+		return map[string]string{"scout keyed": testdb.CutOff}[name]
 	})
 	hasty, pool := k.storeOn(config)
 	for _, limit := range []int{200, 1_000} {
@@ -59,6 +60,7 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 		for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
 			plans := k.explain(sent, mode, true)
 			requirePlan(t, plans["scout"], []string{"jobs_ready"}, mode)
+			requirePlan(t, plans["scout keyed"], []string{"jobs_keyed"}, mode)
 			requirePlan(t, plans["scout due"], []string{"jobs_scheduled"}, mode)
 			requirePlan(t, plans["promote these"], []string{"jobs_pkey"}, mode)
 			plans["scout pages"].walk(func(n *node) {

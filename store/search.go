@@ -31,9 +31,14 @@ func cancelAfter(d time.Duration) step {
 
 // addTime is a step that adds the duration of its transaction so far to took.
 func addTime(took *time.Duration) step {
-	return step{sql: `SELECT ` + nanos("clock_timestamp() - now()"), rows: func(rows pgx.Rows) error {
+	return step{sql: `SELECT ` + nanos("clock_timestamp() - now()"), rows: addDuration(took)}
+}
+
+// addDuration reads a number of nanoseconds and adds it to sum.
+func addDuration(sum *time.Duration) func(pgx.Rows) error {
+	return func(rows pgx.Rows) error {
 		d, err := pgx.CollectOneRow(rows, pgx.RowTo[int64])
-		*took += time.Duration(d)
+		*sum += time.Duration(d)
 		return err
-	}}
+	}
 }

@@ -34,13 +34,14 @@ type Store struct {
 
 	// Statements of the hot paths, with their names filled in once.
 
-	claimSQL        string
-	claimWithinSQL  string
-	carefulSQL      string // checks whether a careful claim is needed
+	claimSQL        searchSQL
+	carefulSQL      searchSQL // checks whether a careful claim is needed
+	admitSQL        searchSQL
+	flowSQL         searchSQL
+	leftSQL         searchSQL
 	unparkSQL       string
-	admitSQL        string
-	flowSQL         string
-	leftSQL         string
+	unparkedSQL     string
+	stillReadySQL   string
 	markSQL         string
 	promoteSQL      string
 	nextDueSQL      string
@@ -75,14 +76,15 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
 	s.searches, s.minLocated = new(searches), minLocated
 	s.names = strings.NewReplacer(s.placeholders(false)...)
-	s.claimSQL = s.sql(claimSQL)
-	s.claimWithinSQL = s.sql(claimWithinSQL)
+	s.claimSQL = s.searching(claimSQL, 6)
+	s.carefulSQL = s.searching(carefulSQL, 3)
+	s.admitSQL = s.searching(admitSQL, 8)
+	s.flowSQL = s.searching(flowSQL, 6)
+	s.leftSQL = s.searching(leftSQL, 3)
 	s.promoteSQL = s.sql(promoteSQL)
-	s.carefulSQL = s.sql(carefulSQL)
 	s.unparkSQL = s.sql(unparkSQL)
-	s.admitSQL = s.sql(admitSQL)
-	s.flowSQL = s.sql(flowSQL)
-	s.leftSQL = s.sql(leftSQL)
+	s.unparkedSQL = s.sql(unparkedSQL)
+	s.stillReadySQL = s.sql(stillReadySQL)
 	s.markSQL = s.sql(markSQL)
 	s.nextDueSQL = s.sql(nextDueSQL)
 	s.lockSQL = s.sql(lockSQL)

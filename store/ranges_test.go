@@ -1,0 +1,165 @@
+package store_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// places lists the live jobs that meet a condition, in queue order.
+func (k *kit) places(where string, args ...any) []store.Position {
+	k.t.Helper()
+	rows, err := k.db.Pool.Query(k.t.Context(), `SELECT priority, run_at, id FROM coppice.jobs WHERE `+where+` ORDER BY 1, 2, 3`, args...)
+	require.NoError(k.t, err)
+	places, err := pgx.CollectRows(rows, pgx.RowToStructByPos[store.Position])
+	require.NoError(k.t, err)
+	return places
+}
+
+// only returns a range for each position.
+func only(places ...store.Position) []store.Range {
+	ranges := make([]store.Range, len(places))
+	for i, p := range places {
+		ranges[i].Only = p
+	}
+	return ranges
+}
+
+// claimWithin claims up to n jobs from ranges of a queue.
+func (k *kit) claimWithin(w tree.WorkerID, queue string, n int, ranges ...store.Range) *store.Claimed {
+	k.t.Helper()
+	r := request(w, queue, n)
+	r.Within, r.UnparkedFor = ranges, time.Minute
+	got, err := k.Claim(k.t.Context(), r)
+	require.NoError(k.t, err)
+	return got
+}
+
+func TestACarefulClaimBehindFinishedJobsReadsNoneOfThem(t *testing.T) {
+	t.Parallel()
+	const finished, mostPages = 4_000, 400
+	k := newSparseCrowd(t)
+	w := k.worker()
+	k.holdSnapshot()
+	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, group_key, unparked_at)
+		SELECT i, i, 'ready', 'task', 'crowd', '{}', CASE WHEN i % 2 = 0 THEN 'g' || i END, CASE WHEN i % 2 = 0 THEN now() - interval '1 hour' END
+		FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, $1::integer)) ids`, finished)
+	places := k.places(`true`)
+	k.exec(`DELETE FROM coppice.jobs WHERE id <> 2`)
+	k.insert(grouped("new", tree.Queue("crowd")))
+
+	s, r := k.recorded()
+	asked := request(w, "crowd", 10)
+	asked.Flowing, asked.UnparkedFor = true, time.Minute
+	for _, asked.Within = range [][]store.Range{{{Only: places[1]}, {After: places[finished-1]}}, nil} {
+		got, err := s.Claim(t.Context(), asked)
+		require.NoError(t, err)
+		require.Len(t, got.Jobs, 2)
+		k.exec(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL`)
+	}
+	pages := map[string]int{}
+	for _, st := range r.sent { // each on its own, so that all find the jobs ready
+		for name, p := range k.explain([]statement{{sql: store.FixedPlan}, st}, "force_generic_plan", true) {
+			pages[name] = p.buffers()
+		}
+	}
+	t.Log(pages)
+	for _, name := range []string{"careful within", "flow within", "admit within", "left within", "still ready", "unparked"} {
+		require.Contains(t, pages, name)
+		require.Less(t, pages[name], mostPages, name)
+	}
+	require.Greater(t, pages["admit"], 5*mostPages, "the finished jobs cost a full search nothing")
+}
+
+func TestAClaimReportsJobsBeforeItsRangesThatAnotherQueueHasUnparked(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	k.insert(grouped("g", tree.Queue("a")), grouped("g", tree.Queue("b")))
+	first := k.claim(w, "a", 1)
+	require.Empty(t, k.claim(w, "b", 1))
+	second := k.places(`parked`)
+	rest := store.Range{After: second[0]}
+	require.Empty(t, k.claimWithin(w, "b", 1, rest).Unparked)
+
+	k.settle(w, completed(&first[0]))
+	require.Empty(t, k.claim(w, "a", 1))
+	got := k.claimWithin(w, "b", 1, rest)
+	require.Empty(t, got.Jobs)
+	require.Equal(t, second, got.Unparked)
+
+	got = k.claimWithin(w, "b", 1, store.Range{Only: second[0]}, rest)
+	require.Len(t, got.Jobs, 1)
+	require.Empty(t, got.Unparked)
+}
+
+func TestAClaimReportsTheKnownJobsThatALaterOneCanTake(t *testing.T) {
+	t.Parallel()
+	for _, maxRunning := range []int{0, 1} {
+		k := newKit(t)
+		w := k.worker()
+		_, err := k.LimitQueue(t.Context(), tree.DefaultQueue, maxRunning, me())
+		require.NoError(t, err)
+		k.insert(singles(4)...)
+		places := k.places(`true`)
+		commit := k.lock(`UPDATE coppice.jobs SET snoozes = 1 WHERE id = $1`, int64(places[0].ID))
+		got := k.claimWithin(w, tree.DefaultQueue, 1+9*maxRunning, only(places...)...)
+		require.Equal(t, []tree.ID{places[1].ID}, idsOf(got.Jobs))
+		require.Equal(t, places[2:], got.Missed, "neither the locked job nor the claimed one")
+		commit()
+
+		got = k.claimWithin(w, tree.DefaultQueue, 10, only(places[1:]...)...)
+		require.Len(t, got.Jobs, 2*(1-maxRunning))
+		require.Len(t, got.Missed, 2*maxRunning)
+	}
+}
+
+// A job that has moved since it became known would be in two ranges, and would count twice against its limit.
+func TestAKnownJobThatHasMovedIsExaminedOnce(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 2}, me()))
+	k.insert(limited("l"))
+	was := k.places(`true`)[0]
+	k.exec(`UPDATE coppice.jobs SET run_at = now()`)
+	k.insert(limited("l"))
+	require.Len(t, k.claimWithin(w, tree.DefaultQueue, 10, store.Range{Only: was}, store.Range{After: was}).Jobs, 2)
+}
+
+func TestACarefulClaimReportsAJobThatItHasOvertaken(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	ids := k.insert(grouped("a"), limited("l"), grouped("b"))
+	r := request(k.worker(), tree.DefaultQueue, 10)
+	r.Free = 1
+	got, err := k.Claim(t.Context(), r)
+	require.NoError(t, err)
+	require.Equal(t, []tree.ID{ids[0], ids[2]}, idsOf(got.Jobs), "a job with a limit is not prefetched")
+	require.Equal(t, k.places(`state = 'ready'`), []store.Position{got.Left})
+}
+
+func TestACarefulClaimReportsHowLongItWaitedForOthers(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	k.insert(grouped("a"))
+	done := k.alone("coppice claim coppice")
+	claimed := make(chan *store.Claimed, 1)
+	go func() {
+		got, _ := k.Claim(t.Context(), request(w, tree.DefaultQueue, 1))
+		claimed <- got
+	}()
+	k.blocked(1)
+	waited := k.number(`SELECT (extract(epoch FROM clock_timestamp() - query_start) * 1e6)::bigint FROM pg_stat_activity
+		WHERE datname = current_database() AND wait_event_type = 'Lock'`)
+	done()
+	got := <-claimed
+	require.NotNil(t, got)
+	require.GreaterOrEqual(t, got.Waited, time.Duration(waited)*time.Microsecond)
+}
