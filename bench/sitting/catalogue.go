@@ -177,9 +177,12 @@ func fleets(s size) []testCase {
 	}
 	list = append(list, add("workers/groups", "workers", "1, with jobs of 10,000 groups", wire.Rate,
 		wire.Task{Workload: wire.Flat, Jobs: jobs, Processes: 1, Groups: 10_000}))
+	list = append(list, add("workers/groups-8", "workers", "8, with jobs of 10,000 groups (÷ the row above)", wire.Rate,
+		wire.Task{Workload: wire.Flat, Jobs: jobs, Processes: 8, Groups: 10_000}))
 	for i := range list {
 		list[i].only, list[i].Base, list[i].Joint = ours(), list[0].Name, true
 	}
+	list[len(list)-1].Base = "workers/groups"
 	return list
 }
 
@@ -197,7 +200,9 @@ func endurance(s size) []testCase {
 		add("endurance/groups", "endurance", "with an old snapshot held, and jobs of 100,000 groups", wire.Rate, task)
 	due.task.Due, due.snapshot, due.only = 0.05, true, ours()
 	groups.task.Groups, groups.snapshot, groups.only = 100_000, true, ours()
-	list := []testCase{held, due, groups, free}
+	mixed := add("endurance/mixed", "endurance", "with an old snapshot held, and a group for one job in a hundred", wire.Rate, groups.task)
+	mixed.task.GroupEvery, mixed.snapshot, mixed.only = 100, true, ours()
+	list := []testCase{held, due, mixed, groups, free}
 	for i := range list {
 		list[i].once, list[i].Joint = true, true
 	}

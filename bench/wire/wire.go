@@ -62,6 +62,7 @@ type Task struct {
 	Rate        float64 `json:"rate"`        // inserts a second; 0: as fast as workers keep up
 	Producers   int     `json:"producers"`   // that insert one job at a time; 0: one that inserts batches
 	Groups      int     `json:"groups"`      // jobs are of so many groups, of which one job runs at a time
+	GroupEvery  int     `json:"group_every"` // only one job in so many has a group; 0: all have
 	Processes   int     `json:"processes"`   // workers, each in a process of its own; 0: one, in this process
 	History     int     `json:"history"`     // jobs that ended before
 	Dead        int     `json:"dead"`        // jobs that died before

@@ -87,8 +87,8 @@ func (s *system) job(n int) *tree.Node {
 	if s.env.Task.Due > 0 {
 		node = node.With(tree.Delay(time.Duration(s.env.Task.Due * float64(time.Second))))
 	}
-	if s.env.Task.Groups > 0 {
-		node = node.With(tree.Group(strconv.Itoa(n % s.env.Task.Groups)))
+	if every := max(s.env.Task.GroupEvery, 1); s.env.Task.Groups > 0 && n%every == 0 {
+		node = node.With(tree.Group(strconv.Itoa(n / every % s.env.Task.Groups)))
 	}
 	return node
 }
