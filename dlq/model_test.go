@@ -168,21 +168,22 @@ func (p *pile) gather(t *rapid.T) {
 	batch.Queue(`DELETE FROM coppice.dead_jobs`)
 	for _, l := range p.jobs {
 		dead, live, state := kids[l.ID][isDead], kids[l.ID][isLive], tree.Ready
+		round := min(len(kids[l.ID]), 1) // a job that has ever had children is a finalizer
 		if dead+live > 0 {
 			state = tree.Waiting
 		}
 		switch l.Place {
 		case isLive:
 			batch.Queue(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, args, round, pending, dead, stalled_at)
-				VALUES ($1, $2, nullif($3::bigint, 0), $4, $5, $6, $7::text::json, least($8::int + $9::int, 1), $8, $9, CASE WHEN $9 > 0 THEN now() END)`,
-				l.ID, l.RootID, l.ParentID, state, l.Kind, l.Queue, l.Args, live, dead)
+				VALUES ($1, $2, nullif($3::bigint, 0), $4, $5, $6, $7::text::json, $10, $8, $9, CASE WHEN $9 > 0 THEN now() END)`,
+				l.ID, l.RootID, l.ParentID, state, l.Kind, l.Queue, l.Args, live, dead, round)
 		case isDead:
 			batch.Queue(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, args, round, pending, dead,
 					reason, fingerprint, error, tags, failed_at, attempt, kept)
-				VALUES ($1, $2, nullif($3::bigint, 0), 'dead', $4, $5, $6::text::json, least($7::int + $8::int, 1), $7, $8,
+				VALUES ($1, $2, nullif($3::bigint, 0), 'dead', $4, $5, $6::text::json, $16, $7, $8,
 					$9, $10, nullif($11, ''), $12, $13, $14, $15)`,
 				l.ID, l.RootID, l.ParentID, l.Kind, l.Queue, l.Args, live, dead,
-				l.Reason, l.Fingerprint, l.Error, l.Tags, l.FailedAt, l.Attempt, l.Kept)
+				l.Reason, l.Fingerprint, l.Error, l.Tags, l.FailedAt, l.Attempt, l.Kept, round)
 		}
 	}
 	require.NoError(t, p.db.Pool.SendBatch(p.t.Context(), batch).Close())
