@@ -198,9 +198,14 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	}
 	c.streaming = c.arrivals.streaming(got, c.polled)
 	c.handOut(got.Jobs)
-	c.known.add(slices.Concat(got.Missed, got.Unparked))
+	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && len(c.cursor.told) < maxKnown
+	if got.Limited {
+		c.dry = c.dry && !c.cursor.behind(started)
+		c.cursor.suspend()
+		return
+	}
+	c.known.add(c.cursor.missed(got))
 	c.cursor.took(got, started, c.polled)
-	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && !c.known.hasNew(c.cursor.told)
 }
 
 // free returns the number of free slots for store.ClaimRequest. It returns -1 for none, because 0 means unlimited.

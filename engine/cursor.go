@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 const (
@@ -45,11 +46,12 @@ type cursor struct {
 	slows int                      // consecutive slow full searches
 	dense time.Time                // jobs due before this time are too many to rescan for late arrivals
 	told  []store.Position         // known jobs passed to the last claim
-	// listed is, since the worker's start, the beginning of the last claim that saw all unparked jobs.
-	listed time.Duration
-	flood  flood
-	due    dueCursor
-	scout  scouting
+	left  tree.ID                  // the job that the last claim left; 0: none
+	// unparked is, since the worker's start, the time before which no job was unparked that is still to be claimed.
+	unparked time.Duration
+	flood    flood
+	due      dueCursor
+	scout    scouting
 }
 
 // behind reports whether claims start after the last job claimed instead of doing a full search.
@@ -124,9 +126,38 @@ func (c *cursor) between(out []store.Range, first, last int16) []store.Range {
 	return out
 }
 
+// bound returns the job that a careful claim left and that the cursor must not pass, or nil. A job that two claims in a
+// row have left is locked, perhaps for hours, so only its position is kept.
+func (c *cursor) bound(got *store.Claimed) *store.Position {
+	if got.Left.ID == 0 || got.Left.ID == c.left {
+		return nil
+	}
+	return &got.Left
+}
+
+// missed returns the jobs that the next claim must be told of: known jobs that the last one did not reach, and the job
+// that it left.
+func (c *cursor) missed(got *store.Claimed) []store.Position {
+	full, bound := len(got.Jobs) > 0 && len(got.Jobs) >= got.Asked, c.bound(got)
+	places := slices.DeleteFunc(slices.Clone(c.told), func(p store.Position) bool {
+		return (!full || p.Compare(got.Jobs[len(got.Jobs)-1].Position) <= 0) && (bound == nil || p.Compare(*bound) < 0)
+	})
+	if got.Left.ID != 0 {
+		places = append(places, got.Left)
+	}
+	return places
+}
+
+// suspend makes the next claim a full search. A queue with a limit has no cursor: its full searches would mostly come
+// while it has no capacity, so that jobs before the cursor would starve.
+func (c *cursor) suspend() {
+	c.till = 0
+	c.scout.end()
+}
+
 // unparkedFor returns how far back a claim looks for unparked jobs. Older ones are left to the next full search.
 func (c *cursor) unparkedFor(now time.Duration) time.Duration {
-	return min(now-c.listed+lateness, maxSkip)
+	return min(now-c.unparked+lateness, maxSkip)
 }
 
 // took records the result of a claim, given its start and end.
@@ -141,17 +172,16 @@ func (c *cursor) took(got *store.Claimed, began, ended time.Duration) {
 			}
 		}
 	}
-	if len(got.Unparked) < store.MaxUnparked {
-		c.listed = began
-	}
+	c.unparked = began - got.UnparkedFor
 	c.short = len(jobs) < got.Asked
-	// With the cursor, an unparked job takes a second claim. That is worthwhile only if full searches are slow.
+	// With the cursor a careful claim has to merge two searches. That is worthwhile only if full searches are slow.
 	flooded := !got.Keyed && c.flood.took(len(jobs), ended)
 	c.scout.claimed(took, examined, everywhere)
-	if len(jobs) == 0 && len(c.told) == 0 && c.scout.full { // the lane is idle, and the scout left jobs unreported
+	if len(jobs) == 0 && len(c.told) == 0 && !got.More && c.scout.full { // the lane is idle, and the scout left jobs unreported
 		c.scout.next = 0
 	}
-	c.advance(got, everywhere)
+	c.advance(jobs, c.bound(got), everywhere)
+	c.left = got.Left.ID
 	if len(c.last) > maxPriorities {
 		c.last, c.till = nil, 0
 		return
@@ -169,21 +199,22 @@ func (c *cursor) took(got *store.Claimed, began, ended time.Duration) {
 	}
 }
 
-// advance moves the cursor to the last job claimed at each priority, but not past a job that the claim left behind.
-func (c *cursor) advance(got *store.Claimed, everywhere bool) {
+// advance moves the cursor to the last job claimed at each priority, but not past bound, if there is one.
+func (c *cursor) advance(jobs []store.Claim, bound *store.Position, everywhere bool) {
 	if c.last == nil {
 		c.last = map[int16]store.Position{}
 	}
-	for i := range got.Jobs {
-		p := got.Jobs[i].Position
-		if i+1 < len(got.Jobs) && got.Jobs[i+1].Position.Priority == p.Priority {
+	for i := range jobs {
+		p := jobs[i].Position
+		if i+1 < len(jobs) && jobs[i+1].Position.Priority == p.Priority {
 			continue
 		}
-		if left := got.Left; left.ID != 0 && left.Compare(p) < 0 {
-			if left.Priority != p.Priority {
+		if bound != nil && bound.Compare(p) < 0 {
+			if bound.Priority != p.Priority {
 				return
 			}
-			p = store.Position{Priority: left.Priority, RunAt: left.RunAt, ID: left.ID - 1}
+			p = *bound
+			p.ID--
 		}
 		was, ok := c.last[p.Priority]
 		if !ok && c.scout.active() && (c.scout.skips == skipPriorities || len(c.last) == maxPriorities) {
@@ -202,8 +233,8 @@ func (c *cursor) advance(got *store.Claimed, everywhere bool) {
 func (c *cursor) failed(cutOff bool, ended, took time.Duration) {
 	everywhere := !c.behind(ended - took)
 	c.till = 0
-	if cutOff { // a longer list of unparked jobs would be cut off too
-		c.listed = ended
+	if cutOff { // a search for unparked jobs over a longer time would be cut off too
+		c.unparked = ended
 	}
 	c.scout.stalled = c.scout.stalled || cutOff
 	if cutOff && c.scout.active() {

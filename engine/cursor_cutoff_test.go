@@ -1,11 +1,14 @@
 package engine_test
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,4 +32,35 @@ func TestAQueueGoesOnWhenClaimsFromItsFrontAreCutOff(t *testing.T) {
 	k.eventually(func() bool { return one[int](k, `SELECT last_value FROM looks`) > 1 }, "no claim is cut off")
 	k.insert(tree.New(task{2}))
 	require.Equal(t, 2, receive(t, started))
+}
+
+// A full search that finds the queue at its limit sees no job, so a cursor would pass the first job over again and again.
+func TestALimitedQueueKeepsItsOrderThoughItsClaimsAreSlow(t *testing.T) {
+	t.Parallel()
+	const jobs = 8
+	k := newKit(t)
+	_, err := k.Store().LimitQueue(t.Context(), tree.DefaultQueue, 1, store.By{Actor: "test"})
+	require.NoError(t, err)
+	k.exec(`CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			IF current_query() LIKE '%WITH room AS%' AND current_query() NOT LIKE '%only_id%' THEN PERFORM pg_sleep(0.02); END IF;
+			RETURN NULL;
+		END $$;
+		CREATE TRIGGER slow BEFORE UPDATE ON coppice.jobs EXECUTE FUNCTION slow()`)
+	started, goOn := make(chan int, jobs), make(chan struct{})
+	defer close(goOn)
+	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[task]) (engine.None, error) {
+		started <- job.Args.N
+		<-goOn
+		return engine.None{}, nil
+	})
+	for n := range jobs {
+		k.insert(tree.New(task{n}))
+	}
+	k.work(engine.WorkerConfig{PollInterval: time.Hour})
+	require.Zero(t, receive(t, started))
+	for n := jobs - 1; n > 0; n-- {
+		k.exec(`UPDATE coppice.jobs SET run_at = now() - interval '1 day' WHERE (args ->> 'n')::int = $1`, n)
+		goOn <- struct{}{}
+		require.Equal(t, n, receive(t, started))
+	}
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"math"
 	"testing"
 	"time"
@@ -172,9 +173,7 @@ func TestFinalizersOfWhichThereAreTooManyForOneClaimWaitForTheNext(t *testing.T)
 	require.Len(t, c.ranges(time.Minute, k), bare+maxKnown)
 	require.Len(t, c.ranges(time.Minute, k), bare+1)
 	require.Len(t, c.ranges(time.Minute, k), bare)
-	for i := range tree.ID(maxWaiting + 1) {
-		k.add([]store.Position{at(0, 1, i+1)})
-	}
+	k.add(make([]store.Position, maxWaiting+1))
 	require.Nil(t, c.ranges(time.Minute, k), "too many to remember: it looks everywhere")
 	require.False(t, c.behind(time.Minute))
 	c.plainClaim(claimedAt(at(0, 10, 70)), 1, time.Minute, time.Second)
@@ -207,6 +206,28 @@ func TestTooManyPrioritiesAreNotRemembered(t *testing.T) {
 	require.Nil(t, c.ranges(time.Minute, new(known)))
 }
 
+func TestKnownJobsThatAClaimDidNotReachAreNotForgotten(t *testing.T) {
+	t.Parallel()
+	told := []store.Position{at(0, 1, 5), at(0, 10, 6), at(1, 1, 7)} // the second is in the range for late arrivals
+	for name, r := range map[string]struct {
+		got    store.Claimed
+		missed []store.Position
+	}{
+		"a full claim":          {store.Claimed{Jobs: claimedAt(told[0]), Asked: 1}, told[1:]},
+		"a short claim":         {store.Claimed{Jobs: claimedAt(told[0]), Asked: 2}, nil},
+		"one that left a job":   {store.Claimed{Jobs: claimedAt(told[2]), Asked: 2, Left: told[0]}, told},
+		"and left it before":    {store.Claimed{Asked: 2, Left: at(0, 0, 4)}, []store.Position{at(0, 0, 4)}},
+		"one that left another": {store.Claimed{Asked: 2, Left: at(1, 0, 8)}, []store.Position{at(1, 0, 8), told[2]}},
+	} {
+		c, k := cursor{}, new(known)
+		c.took(&store.Claimed{Jobs: claimedAt(at(0, 10, 70), at(1, 10, 71)), Asked: 3}, 0, time.Second)
+		c.left = 4
+		k.add(told)
+		c.ranges(time.Second, k)
+		require.Equal(t, fmt.Sprint(r.missed), fmt.Sprint(store.FirstPositions(c.missed(&r.got), maxKnown)), name)
+	}
+}
+
 // TestFinalizersDoNotTakeTheCursorBack : what lies between them and the last job is gone, however long it takes to walk over.
 func TestFinalizersDoNotTakeTheCursorBack(t *testing.T) {
 	t.Parallel()
@@ -216,7 +237,7 @@ func TestFinalizersDoNotTakeTheCursorBack(t *testing.T) {
 		k.add([]store.Position{at(0, 1, 5), at(0, 2, 6)})
 		require.Len(t, c.ranges(time.Minute, k), 5)
 		brought := claimedAt(at(0, 1, 5), at(0, 2, 6))[:asked]
-		k.add(c.told[asked:])
+		k.add(c.missed(&store.Claimed{Jobs: brought, Asked: asked}))
 		c.plainClaim(brought, asked, time.Minute, time.Millisecond)
 		ranges := c.ranges(time.Minute, k)
 		require.Zero(t, finds(ranges, at(0, 5, 20)), "asked for %d", asked)
@@ -233,6 +254,8 @@ func TestTheCursorStopsBeforeAJobThatACarefulClaimHasLeft(t *testing.T) {
 	for place, n := range map[store.Position]int{at(-1, 8, 80): 0, at(0, 5, 49): 0, left: 1, at(0, 6, 60): 1, at(1, 1, 10): 1} {
 		require.Equal(t, n, finds(ranges, place), "%v", place)
 	}
+	c.took(&store.Claimed{Jobs: claimedAt(at(0, 20, 99)), Asked: 1, Keyed: true, Left: left}, time.Second, time.Second)
+	require.Zero(t, finds(c.ranges(time.Second, new(known)), at(0, 6, 60)), "a job that is left again is locked")
 }
 
 func TestOnlyItsSearchMakesACarefulClaimSlow(t *testing.T) {
@@ -263,33 +286,13 @@ func TestAFloodOfCarefulClaimsUsesNoCursor(t *testing.T) {
 	}
 }
 
-func TestClaimsLookForUnparkedJobsSinceTheLastOneThatSawAll(t *testing.T) {
+func TestClaimsLookForUnparkedJobsSinceTheFirstThatWasLeft(t *testing.T) {
 	t.Parallel()
 	c := cursor{}
 	require.Equal(t, maxSkip, c.unparkedFor(time.Hour))
-	c.took(&store.Claimed{}, time.Hour, time.Hour)
-	c.took(&store.Claimed{Unparked: make([]store.Position, store.MaxUnparked)}, time.Hour+time.Second, time.Hour+time.Second)
+	c.took(&store.Claimed{UnparkedFor: time.Second}, time.Hour+time.Second, time.Hour+time.Second)
 	c.failed(false, time.Hour+2*time.Second, 0)
 	require.Equal(t, 3*time.Second+lateness, c.unparkedFor(time.Hour+3*time.Second))
 	c.failed(true, time.Hour+3*time.Second, 0)
 	require.Equal(t, lateness, c.unparkedFor(time.Hour+3*time.Second))
-}
-
-// Known jobs that lack capacity come back from every claim. They must not keep the lane claiming, nor overflow.
-func TestOnlyKnownJobsThatTheLastClaimWasNotGivenAreNew(t *testing.T) {
-	t.Parallel()
-	k := new(known)
-	for i := range tree.ID(maxKnown + 1) {
-		k.add([]store.Position{at(0, 1, i+1)})
-	}
-	told, _ := k.take()
-	require.True(t, k.hasNew(told))
-	for range 2 * maxWaiting / maxKnown {
-		k.add(told)
-	}
-	require.False(t, k.hasNew(told))
-	k.add([]store.Position{at(0, 0, 9_000)})
-	require.True(t, k.hasNew(told))
-	_, all := k.take()
-	require.True(t, all)
 }

@@ -1,15 +1,14 @@
 package engine
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/coppicehq/coppice/store"
 )
 
 // known holds the positions of jobs that sort before the cursor: finalizers that this worker's settles made ready, which
-// are as old as their trees; unparked jobs; and jobs that the scout found. A claim that does not search the whole queue
-// needs their positions.
+// are as old as their trees, and jobs that the scout found or a claim left. A claim that does not search the whole
+// queue needs their positions.
 type known struct {
 	mu     sync.Mutex // protects following fields
 	places []store.Position
@@ -20,9 +19,6 @@ func (k *known) add(places []store.Position) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.places = append(k.places, places...)
-	if len(k.places) > maxWaiting {
-		k.places = store.FirstPositions(k.places, len(k.places)) // unparked jobs are reported more than once
-	}
 	if len(k.places) > maxWaiting { // the lane is not claiming
 		k.places, k.lost = nil, true
 	}
@@ -51,15 +47,4 @@ func (k *known) clear() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.places, k.lost = nil, false
-}
-
-// hasNew reports whether the next take would return a position that is not in told, which must be in queue order.
-func (k *known) hasNew(told []store.Position) bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.places = store.FirstPositions(k.places, maxWaiting)
-	return slices.ContainsFunc(k.places[:min(len(k.places), maxKnown)], func(p store.Position) bool {
-		_, found := slices.BinarySearchFunc(told, p, store.Position.Compare)
-		return !found
-	})
 }

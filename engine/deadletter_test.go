@@ -20,8 +20,8 @@ func TestADeadLetterIsTheWholeRow(t *testing.T) {
 		err     error
 		changed map[string]any // by column: what the move makes of it
 	}{
-		"dead_jobs": {engine.Fatal(errBoom), map[string]any{"state": "dead", "dedup_key": nil, "circuit": nil}},
-		"history":   {engine.Cancel(errBoom), map[string]any{"state": "cancelled", "circuit": nil}},
+		"dead_jobs": {engine.Fatal(errBoom), map[string]any{"state": "dead", "dedup_key": nil, "circuit": nil, "unparked_at": nil}},
+		"history":   {engine.Cancel(errBoom), map[string]any{"state": "cancelled", "circuit": nil, "unparked_at": nil}},
 	} {
 		t.Run(table, func(t *testing.T) {
 			t.Parallel()
@@ -44,7 +44,7 @@ func TestADeadLetterIsTheWholeRow(t *testing.T) {
 			id := receive(t, running)
 			// What no option sets yet, the move must take along all the same.
 			k.exec(`UPDATE coppice.jobs SET age_from = now(), deadline_at = now() + interval '1 day', seal_by = now(),
-				stalled_at = now(), completed = 1, cancelled = 2, removed = 3, lost = 4, snoozes = 5, parent_round = 6, restores = 8, bulk_id = 9,
+				stalled_at = now(), unparked_at = now(), completed = 1, cancelled = 2, removed = 3, lost = 4, snoozes = 5, parent_round = 6, restores = 8, bulk_id = 9,
 				tolerate_count = 7, tolerate_ratio = 0.5, progress = 0.25, group_key = 'g', limit_key = 'l', effect = 'e',
 				checkpoint = '[1 ,2]', round_checkpoint = '[1]', steps = '{"s" : 1}', circuit = 'c', held = true, hold_below = true, closing_by = 'b', closing_why = 'w' WHERE id = $1`, id)
 			read := func(from string) (row map[string]any) {

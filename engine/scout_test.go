@@ -82,7 +82,7 @@ func TestAWorkerThatCannotLookForDueJobsFromTheFrontRunsThemAll(t *testing.T) {
 	require.Equal(t, 2, receive(t, started), "in front of the cursor")
 }
 
-// Once the scouts hang, only the list of unparked jobs can lead a claim to a job before its cursor.
+// Once the scouts hang, only the index of unparked jobs can lead a claim to a job before its cursor.
 func TestGroupsAndLimitsGoOnWithoutLookingFromTheFront(t *testing.T) {
 	t.Parallel()
 	const jobs = 20
@@ -96,7 +96,7 @@ func TestGroupsAndLimitsGoOnWithoutLookingFromTheFront(t *testing.T) {
 				if strings.HasPrefix(sql, "SELECT false, j.priority") && hang.Load() {
 					<-held.Done()
 				}
-				if strings.Contains(sql, "ORDER BY j.priority, j.run_at, j.id LIMIT") && strings.Contains(sql, "j.kind = ANY") {
+				if strings.Contains(sql, "ORDER BY j.priority") && strings.Contains(sql, "j.kind = ANY") && !strings.Contains(sql, "only_id") {
 					return testdb.CutOff
 				}
 				return ""

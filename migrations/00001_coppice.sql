@@ -105,7 +105,7 @@ CREATE INDEX jobs_ready ON "${COPPICE_SCHEMA:-coppice}".jobs (queue, priority, r
 -- The careful claim: jobs with a group or a limit that may have room.
 CREATE INDEX jobs_keyed ON "${COPPICE_SCHEMA:-coppice}".jobs (queue, priority, run_at, id)
   WHERE (group_key IS NOT NULL OR limit_key IS NOT NULL) AND state = 'ready' AND NOT held AND NOT parked;
--- Unparked jobs return to their old place in jobs_keyed. A claim that starts behind that place finds them here.
+-- Unparked jobs return to their old place in jobs_keyed. A claim that starts after that place finds them here.
 CREATE INDEX jobs_unparked ON "${COPPICE_SCHEMA:-coppice}".jobs (queue, unparked_at)
   WHERE unparked_at IS NOT NULL AND state = 'ready' AND NOT parked;
 -- The line of a group: who runs, of whom there is one at most, and then the others by id. And who of it is parked.

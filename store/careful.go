@@ -61,7 +61,6 @@ type carefulClaim struct {
 	// The queue's state after the last transaction.
 	frontLimited bool // the job in Left has a limit
 	marks        bool
-	limited      bool // the queue has a limit
 }
 
 // claimCarefully claims the jobs that may start now. In the first transaction, the steps in before precede the claim
@@ -99,16 +98,16 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 		}
 		got.More = c.marks && !locked || c.Left.ID != 0 && (len(jobs) > 0 || c.Left.ID != front)
 		front = c.Left.ID
-		if (c.limited || c.frontLimited) && len(got.Jobs) >= c.free {
+		if (c.Limited || c.frontLimited) && len(got.Jobs) >= c.free {
 			break
 		}
 	}
 	got.Careful = len(got.Jobs) < r.Limit
-	if c.limited || c.frontLimited {
+	if c.Limited || c.frontLimited {
 		got.Careful, got.Asked = true, min(r.Limit, c.free)
 	}
 	keyed := slices.ContainsFunc(got.Jobs, func(j Claim) bool { return j.Keys.any() })
-	got.Keyed = c.limited || c.marks || c.Left.ID != 0 || keyed
+	got.Keyed = c.Limited || c.marks || c.Left.ID != 0 || keyed
 	got.Flowing = keyed && !got.Careful && !slices.ContainsFunc(got.Jobs, func(j Claim) bool { return j.Keys.Group == "" || j.Keys.Limit != "" })
 	delete(c.woken, r.Queue)
 	got.Woken = slices.Sorted(maps.Keys(c.woken))
@@ -137,12 +136,12 @@ func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err e
 		steps = append(steps,
 			s.admitSQL.step(r, picked, worker, want, c.upTo(c.look), int64(c.free-len(c.Jobs)), c.ahead()),
 			s.leftSQL.step(r, func(rows pgx.Rows) error {
-				fields := []any{&token, &c.Left.Priority, &c.Left.RunAt, (*int64)(&c.Left.ID), &c.frontLimited, &c.marks, &c.limited}
+				fields := []any{&token, &c.Left.Priority, &c.Left.RunAt, (*int64)(&c.Left.ID), &c.frontLimited, &c.marks, &c.Limited}
 				_, err := pgx.ForEachRow(rows, fields, func() error { return nil })
 				return err
 			}))
 	}
-	if err = s.pipe(ctx, slices.Concat(steps, s.missedSteps(r, c.Claimed), s.unparkedSteps(r, c.Claimed), c.behind)...); err == nil {
+	if err = s.pipe(ctx, slices.Concat(steps, s.unparkedSteps(r, c.Claimed), c.behind)...); err == nil {
 		c.nextToken(token)
 	}
 	return jobs, err

@@ -6,7 +6,7 @@ package store
 func carefulSQL(ranges int) string {
 	return `SELECT set_config('coppice.careful', CASE WHEN
 		EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL)
-		OR ` + search{where: mayStartKeyed}.exists(ranges) + `
+		OR ` + search{keyed: true}.exists(ranges) + `
 		OR ` + madeRoom + `
 	THEN 't' ELSE 'f' END, true)`
 }
@@ -40,10 +40,9 @@ const (
 // $5 is the number of jobs wanted and $7 the number of free slots. Jobs with a limit, and all jobs in a limited queue,
 // must be among the first $7.
 func admitSQL(ranges int) string {
-	const columns = `j.ctid AS place, j.id, j.priority, j.run_at`
-	plain := search{columns: columns, where: mayStart, limit: `coalesce((SELECT greatest(room, 0) FROM room), 0)`, lock: true}
+	plain := search{limit: `coalesce((SELECT greatest(room, 0) FROM room), 0)`, lock: true}
 	keyed := search{
-		columns: columns + `, j.group_key, j.limit_key`, where: mayStartKeyed,
+		keyed: true, columns: `, j.group_key, j.limit_key`,
 		limit: `coalesce((SELECT CASE WHEN room > 0 THEN $6::integer END FROM room), 0)`, lock: true,
 	}
 	return `WITH room AS MATERIALIZED (
@@ -111,10 +110,10 @@ RETURNING ` + claimedColumns + `, coalesce(j.group_key, ''), coalesce(j.limit_ke
 // preserve the queue's order, and admitSQL runs next. $5 is the number of jobs wanted.
 func flowSQL(ranges int) string {
 	keyed := search{
-		columns: `j.ctid AS place, j.id, j.group_key, j.limit_key`, where: mayStartKeyed, limit: `$5::bigint`, lock: true,
+		keyed: true, columns: `, j.group_key, j.limit_key`, limit: `$5::bigint`, lock: true,
 		when: `EXISTS (SELECT FROM {s}.workers w WHERE w.id = $4::bigint AND w.expires_at > now())
 		AND NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND (q.paused_at IS NOT NULL OR q.max_running IS NOT NULL))
-		AND NOT ` + search{where: mayStart}.exists(ranges),
+		AND NOT ` + search{}.exists(ranges),
 	}
 	return `WITH turn AS MATERIALIZED (
 	SELECT j.*, f.id AS first, f.runs, f.followed
@@ -136,7 +135,7 @@ RETURNING ` + claimedColumns + `, j.group_key, ''`
 // left to examine (jobs_keyed) and whether it has a limit, whether there are marks (marks_pkey), and whether the queue
 // is limited (queues_pkey).
 func leftSQL(ranges int) string {
-	first := search{columns: `j.priority, j.run_at, j.id, j.limit_key IS NOT NULL AS limited`, where: mayStartKeyed, limit: `1`}
+	first := search{keyed: true, columns: `, j.limit_key IS NOT NULL AS limited`, limit: `1`}
 	return `
 SELECT coalesce((SELECT ceil(extract(epoch FROM l.retry_at - clock_timestamp()) * 1000)::bigint
 	FROM {s}.limits l WHERE l.retry_queue = $1::text AND l.retry_at IS NOT NULL ORDER BY l.retry_at LIMIT 1), -1),

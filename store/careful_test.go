@@ -428,7 +428,7 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 			}
 			for _, of := range []string{
 				"careful", "unpark", "flow", "admit", "left", "complete keyed",
-				"careful within", "flow within", "admit within", "left within", "still ready", "unparked",
+				"careful within", "flow within", "admit within", "left within", "unparked",
 			} {
 				require.True(t, seen[of], of)
 			}

@@ -78,8 +78,7 @@ type ClaimRequest struct {
 	Promote bool
 	// PromoteAfter restricts Promote to jobs after this position; its Priority is ignored. The zero value means all.
 	PromoteAfter Position
-	// UnparkedFor makes a claim with Within report the jobs that were unparked during so long a time before it, because
-	// they are usually outside its ranges. Zero means none.
+	// UnparkedFor adds to Within the jobs that were unparked during so long a time before the claim, or by it.
 	UnparkedFor time.Duration
 }
 
@@ -110,10 +109,10 @@ type Claimed struct {
 	// NoLease is set if nothing was claimed because the worker's lease has expired or its row is gone. It requires
 	// Promote.
 	NoLease bool
-	// Missed lists the jobs of single-job ranges that a later claim should be given again.
-	Missed []Position
-	// Unparked lists up to [MaxUnparked] ready jobs for [ClaimRequest.UnparkedFor], those unparked first.
-	Unparked []Position
+	// Limited is set if the queue has a limit. The claim may then have searched nothing, for lack of capacity.
+	Limited bool
+	// UnparkedFor is, for a claim with Within, how long ago the first job was unparked that it left ready. Zero: none.
+	UnparkedFor time.Duration
 	// Left is the first job with keys that the claim left neither running nor parked. It may precede claimed jobs. Its ID
 	// is 0 if there is none, or if all such jobs follow the claimed ones.
 	Left Position
@@ -153,7 +152,7 @@ const (
 func claimSQL(ranges int) string {
 	return `
 WITH picked AS MATERIALIZED (
-	` + search{columns: `j.ctid AS place`, where: mayStart, when: mayClaim, limit: `$4::integer`, lock: true}.text(ranges) + `
+	` + search{when: mayClaim, limit: `$4::integer`, lock: true}.text(ranges) + `
 )
 UPDATE {s}.jobs j
 SET worker_id = $5::bigint, ` + claimed("$6") + `
@@ -195,11 +194,10 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	}
 	var err error
 	if !r.Keyed {
-		err = s.pipe(ctx, slices.Concat([]step{planOfClaim(r.Except)}, before, s.plainSteps(&r, got), s.unparkedSteps(&r, got), behind)...)
+		err = s.pipe(ctx, slices.Concat([]step{planOfClaim(r.Except)}, before, s.plainSteps(&r, got), behind)...)
 		before, behind = nil, nil
 	}
-	careful := got.Keyed
-	if err == nil && careful {
+	if err == nil && got.Keyed {
 		err = s.claimCarefully(ctx, r, got, before, behind)
 	}
 	if err != nil {
@@ -207,9 +205,6 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	}
 	// RETURNING does not preserve the queue's order.
 	slices.SortFunc(got.Jobs, func(a, b Claim) int { return a.Position.Compare(b.Position) })
-	if !careful {
-		got.Missed = r.unreached(got.Jobs)
-	}
 	return got, nil
 }
 

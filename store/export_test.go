@@ -21,7 +21,7 @@ func StatementName(s *Store, sql string) string {
 		}
 	}
 	return map[string]string{
-		s.unparkSQL: "unpark", s.unparkedSQL: "unparked", s.stillReadySQL: "still ready", s.markSQL: "mark", s.promoteSQL: "promote", s.nextDueSQL: "next due", s.lockSQL: "lock",
+		s.unparkSQL: "unpark", s.unparkedSQL: "unparked", s.markSQL: "mark", s.promoteSQL: "promote", s.nextDueSQL: "next due", s.lockSQL: "lock",
 		s.lockDeadSQL: "lock dead", s.completeByID.alone: "complete", s.completeByID.keyed: "complete keyed", s.completeByID.trees: "complete in trees", s.deadLetterSQL: "dead letter",
 		s.rescheduleSQL: "reschedule", s.insertOnceSQL: "insert at once", s.sql(resultsForSQL): "results", s.sql(holdingSQL): "holding",
 		s.completeLocated.alone: "complete located", s.completeLocated.keyed: "complete located keyed", s.completeLocated.trees: "complete located in trees",

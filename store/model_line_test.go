@@ -108,41 +108,26 @@ func (m *machine) line(t *rapid.T, queue string) (line []tree.ID, parked map[tre
 	return line, parked
 }
 
-// narrow restricts a claim to the jobs after a random one, and to some of the others. It returns those jobs.
+// narrow restricts a claim to the jobs after a random one, and to some of the others, including all that are or were
+// parked, which it may find by themselves. It returns those jobs.
 func (m *machine) narrow(t *rapid.T, r *store.ClaimRequest) (line []tree.ID) {
 	places := m.places(`state = 'ready' AND queue = $1`, r.Queue)
+	unparked := m.places(`parked OR unparked_at IS NOT NULL`)
 	behind := rapid.IntRange(0, len(places)).Draw(t, "jobs before the cursor")
 	rest := store.Range{After: store.Position{Priority: tree.MinPriority}, Until: store.Position{Priority: tree.MaxPriority}}
 	for i, p := range places {
 		if i < behind {
-			if rest.After = p; !rapid.Bool().Draw(t, "known") {
+			rest.After = p
+			if rapid.Bool().Draw(t, "known") {
+				r.Within = append(r.Within, store.Range{Only: p})
+			} else if !slices.Contains(unparked, p) {
 				continue
 			}
-			r.Within = append(r.Within, store.Range{Only: p})
 		}
 		line = append(line, p.ID)
 	}
 	r.Within, r.UnparkedFor = append(r.Within, rest), time.Hour
 	return line
-}
-
-// requireReported expects that a claim with a cursor reports every job that it was given or has unparked, if that job is still to be claimed.
-func (m *machine) requireReported(t *rapid.T, r *store.ClaimRequest, got *store.Claimed, wasParked map[tree.ID]bool) {
-	if r.Within == nil {
-		return
-	}
-	var missed []store.Position
-	for _, p := range m.places(`state = 'ready' AND queue = $1 AND NOT held AND NOT parked`, r.Queue) {
-		if slices.Contains(r.Within, store.Range{Only: p}) {
-			missed = append(missed, p)
-		}
-		if wasParked[p.ID] {
-			require.Contains(t, got.Unparked, p)
-		}
-	}
-	if !m.paused[r.Queue] { // its jobs are left to the next full search
-		require.Subset(t, got.Missed, missed)
-	}
 }
 
 // claimSome claims. What it gets must be what the model's claim of the same line gets, one by one. Two things are let through: a job that is
@@ -166,7 +151,6 @@ func (m *machine) claimSome(t *rapid.T) {
 	}
 	got, err := m.Claim(m.t.Context(), r)
 	require.NoError(t, err)
-	m.requireReported(t, &r, got, parked)
 	require.Zero(t, got.Due, "what is due was made ready before")
 	most, free := r.Limit, r.Limit
 	if r.Free != 0 {

@@ -1,17 +1,14 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 )
-
-// MaxUnparked is how many recently unparked jobs one claim reports in [Claimed.Unparked].
-const MaxUnparked = 1_000
 
 // Range is a part of a queue that a claim searches. The ranges of one claim must not overlap.
 type Range struct {
@@ -22,51 +19,77 @@ type Range struct {
 
 // search describes a subquery that lists ready jobs j in queue order.
 type search struct {
-	columns string
-	where   string // everything but the state, so as to match jobs_ready or jobs_keyed
+	keyed   bool   // jobs with keys (jobs_keyed) instead of those without (jobs_ready)
+	columns string // besides place (the ctid), priority, run_at and id, each after a comma
 	when    string // a condition that does not depend on j; "": none
 	limit   string
 	lock    bool // lock the jobs, and skip those that are locked
 }
 
+// queueOrder is the order of jobs_ready and jobs_keyed.
+const queueOrder = ` ORDER BY j.priority, j.run_at, j.id`
+
 // text returns the subquery. ranges is the number of the first parameter from rangeArgs, or 0 for the whole queue.
+func (q search) text(ranges int) string {
+	parts := q.parts(ranges)
+	if len(parts) == 1 {
+		return parts[0]
+	}
+	return `SELECT DISTINCT ON (j.priority, j.run_at, j.id) j.* FROM (SELECT * FROM (` + parts[0] + `) AS ranges
+	UNION ALL SELECT * FROM (` + parts[1] + `) AS unparked) j` + queueOrder + ` LIMIT ` + q.limit
+}
+
+// exists returns the condition that the search finds a job. OFFSET keeps the planner from dropping the order, which
+// decides the index.
+func (q search) exists(ranges int) string {
+	q.limit = "1"
+	return `(EXISTS (` + strings.Join(q.parts(ranges), ` OFFSET 0) OR EXISTS (`) + ` OFFSET 0))`
+}
+
+// parts returns the one or two subqueries whose union is the search.
 //
 // A single position is found by jobs_pkey, which is forced by wrapping state in an expression. The index of the queue's
 // order would not do, because a row comparison ends its scan only when the priority changes.
-func (q search) text(ranges int) string {
-	when, lock := "true", ""
-	if q.when != "" {
-		when = q.when
+//
+// An unparked job returns to its old position, which is usually outside the ranges. A search for keyed jobs therefore
+// includes those unparked recently (jobs_unparked). Otherwise newer jobs would take the capacity meant for them.
+func (q search) parts(ranges int) []string {
+	where, when, lock := mayStart, cmp.Or(q.when, "true"), ""
+	if q.keyed {
+		where = mayStartKeyed
 	}
 	if q.lock {
 		lock = ` FOR UPDATE OF j SKIP LOCKED`
 	}
-	from := `SELECT ` + q.columns + ` FROM {s}.jobs j WHERE ` + q.where
+	from := `SELECT j.ctid AS place, j.priority, j.run_at, j.id` + q.columns + ` FROM {s}.jobs j WHERE `
 	if ranges == 0 {
-		return from + ` AND j.state = 'ready' AND ` + when + `
-	ORDER BY j.priority, j.run_at, j.id LIMIT ` + q.limit + lock
+		return []string{from + where + ` AND j.state = 'ready' AND ` + when + queueOrder + ` LIMIT ` + q.limit + lock}
 	}
 	arrays := []string{"smallint", "timestamptz", "bigint", "smallint", "timestamptz", "bigint", "bigint"}
 	for i, of := range arrays {
 		arrays[i] = fmt.Sprintf("unnest($%d::%s[])", ranges+i, of)
 	}
-	return `SELECT found.*
+	within := `SELECT found.*
 	FROM (SELECT ` + strings.Join(arrays, ", ") + `) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
 	CROSS JOIN LATERAL (
-		SELECT * FROM (` + from + ` AND j.state || '' = 'ready'
+		SELECT * FROM (` + from + where + ` AND j.state || '' = 'ready'
 			AND r.only_id <> 0 AND j.id = ANY (ARRAY[r.only_id]) AND j.priority = r.priority AND j.run_at = r.run_at` + lock + `) AS one
 		UNION ALL
-		SELECT * FROM (` + from + ` AND j.state = 'ready'
+		SELECT * FROM (` + from + where + ` AND j.state = 'ready'
 			AND r.only_id = 0 AND (j.priority, j.run_at, j.id) > (r.priority, r.run_at, r.id)
-			AND (j.priority, j.run_at, j.id) <= (r.until_priority, r.until_run_at, r.until_id)
-			ORDER BY j.priority, j.run_at, j.id` + lock + `) AS many) found
+			AND (j.priority, j.run_at, j.id) <= (r.until_priority, r.until_run_at, r.until_id)` + queueOrder + lock + `) AS many) found
 	WHERE ` + when + ` LIMIT ` + q.limit
+	if !q.keyed {
+		return []string{within}
+	}
+	return []string{within, from + when + ` AND ` + unparkedSince(ranges+len(arrays)) + ` LIMIT ` + q.limit + lock}
 }
 
-// exists returns the condition that the search finds a job.
-func (q search) exists(ranges int) string {
-	q.columns, q.limit = "j.id", "1"
-	return `(` + q.text(ranges) + `) IS NOT NULL`
+// unparkedSince ends a query for the ready jobs that were unparked during so many milliseconds as a parameter says. It
+// does not ask for keys, so that jobs_unparked is the only index that matches.
+func unparkedSince(parameter int) string {
+	return inLine + fmt.Sprintf(` AND j.state = 'ready' AND j.unparked_at > now() - $%d::bigint * interval '1 millisecond'
+	ORDER BY j.unparked_at`, parameter)
 }
 
 // rangeArgs returns the parameters of a search of ranges.
@@ -93,84 +116,37 @@ func bound(at time.Time, open pgtype.InfinityModifier) pgtype.Timestamptz {
 }
 
 // searchSQL holds both forms of a statement that searches a queue.
-type searchSQL struct{ whole, within string }
-
-// searching builds both forms of a statement with so many parameters of its own. The ranges follow these.
-func (s *Store) searching(text func(ranges int) string, parameters int) searchSQL {
-	return searchSQL{whole: s.sql(text(0)), within: s.sql(text(parameters + 1))}
+type searchSQL struct {
+	whole, within string
+	keyed         bool // it searches for jobs with keys, and so takes ClaimRequest.UnparkedFor after the ranges
 }
 
-// step returns the form that a claim needs. Its parameters are the queue, the two lists of kinds, and more.
+// searching builds both forms of a statement with so many parameters of its own. The ranges follow these.
+func (s *Store) searching(text func(ranges int) string, parameters int, keyed bool) searchSQL {
+	return searchSQL{whole: s.sql(text(0)), within: s.sql(text(parameters + 1)), keyed: keyed}
+}
+
+// step returns the form that a claim needs. Its own parameters are the queue, the two lists of kinds, and more.
 func (q searchSQL) step(r *ClaimRequest, rows func(pgx.Rows) error, more ...any) step {
 	text, args := q.whole, append([]any{r.Queue, r.WorkKinds, r.FinalizeKinds}, more...)
 	if r.Within != nil {
 		text, args = q.within, append(args, rangeArgs(r.Within)...)
+		if q.keyed {
+			args = append(args, millis(r.UnparkedFor))
+		}
 	}
 	return step{sql: but(text, r.Except), args: args, rows: rows}
 }
 
-// named returns the positions of the request's single-job ranges.
-func (r *ClaimRequest) named() (places []Position) {
-	for _, part := range r.Within {
-		if part.Only.ID != 0 {
-			places = append(places, part.Only)
-		}
-	}
-	return places
-}
+// unparkedSQL returns the nanoseconds since the first job was unparked that is still ready, or 0, among those of the
+// last $4 milliseconds. It uses jobs_unparked and takes no locks.
+var unparkedSQL = `SELECT greatest(0, (SELECT ` + nanos("now() - j.unparked_at") + ` FROM {s}.jobs j WHERE ` + unparkedSince(4) + ` LIMIT 1))`
 
-// unreached returns the named jobs that a plain claim did not reach, because earlier jobs filled it.
-func (r *ClaimRequest) unreached(jobs []Claim) []Position {
-	if len(jobs) < max(r.Limit, 1) {
-		return nil
-	}
-	last := jobs[len(jobs)-1].Position
-	return slices.DeleteFunc(r.named(), func(p Position) bool { return p.Compare(last) <= 0 })
-}
-
-// stillReadySQL lists the jobs $4 that a later claim may take, using jobs_pkey. It skips locked rows, which could
-// otherwise fill the ranges of every claim for as long as they stay locked.
-const stillReadySQL = `SELECT j.* FROM unnest($4::bigint[]) AS u(id) CROSS JOIN LATERAL (
-	SELECT j.priority, j.run_at, j.id FROM {s}.jobs j
-	WHERE j.id = ANY (ARRAY[u.id]) AND j.state || '' = 'ready' AND ` + inLine + ` FOR UPDATE OF j SKIP LOCKED) j`
-
-// missedSteps returns the step, if one is needed, that finds the named jobs left by a careful claim. Such a claim may
-// leave jobs anywhere, and may stop for lack of capacity without being full.
-func (s *Store) missedSteps(r *ClaimRequest, got *Claimed) []step {
-	ids := column(r.named(), func(p Position) int64 { return int64(p.ID) })
-	if len(ids) == 0 {
-		return nil
-	}
-	return []step{{sql: but(s.stillReadySQL, r.Except), args: []any{r.Queue, r.WorkKinds, r.FinalizeKinds, ids}, rows: positions(&got.Missed)}}
-}
-
-// unparkedSQL lists the first $5 jobs that were unparked in the last $4 milliseconds and are still ready, using
-// jobs_unparked. It takes no locks.
-const unparkedSQL = `SELECT j.priority, j.run_at, j.id FROM {s}.jobs j
-WHERE j.state = 'ready' AND ` + inLine + ` AND j.unparked_at > now() - $4::bigint * interval '1 millisecond'
-ORDER BY j.unparked_at LIMIT $5::integer`
-
-// unparkedSteps returns the step for [ClaimRequest.UnparkedFor], if the claim needs it.
+// unparkedSteps returns the step for [Claimed.UnparkedFor], if the claim needs it.
 func (s *Store) unparkedSteps(r *ClaimRequest, got *Claimed) []step {
-	if r.Within == nil || r.UnparkedFor <= 0 {
+	if r.Within == nil {
 		return nil
 	}
-	args := []any{r.Queue, r.WorkKinds, r.FinalizeKinds, millis(r.UnparkedFor), int32(MaxUnparked)}
-	return []step{{sql: but(s.unparkedSQL, r.Except), args: args, rows: positions(&got.Unparked)}}
-}
-
-// positions reads rows of a priority, a due time and an id.
-func positions(into *[]Position) func(pgx.Rows) error {
-	return func(rows pgx.Rows) error {
-		var p Position
-		var places []Position
-		_, err := pgx.ForEachRow(rows, []any{&p.Priority, &p.RunAt, (*int64)(&p.ID)}, func() error {
-			places = append(places, p)
-			return nil
-		})
-		if err == nil {
-			*into = places
-		}
-		return err
-	}
+	args := []any{r.Queue, r.WorkKinds, r.FinalizeKinds, millis(r.UnparkedFor)}
+	return []step{{sql: but(s.unparkedSQL, r.Except), args: args, rows: oneValue((*int64)(&got.UnparkedFor))}}
 }

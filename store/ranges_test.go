@@ -34,7 +34,7 @@ func only(places ...store.Position) []store.Range {
 func (k *kit) claimWithin(w tree.WorkerID, queue string, n int, ranges ...store.Range) *store.Claimed {
 	k.t.Helper()
 	r := request(w, queue, n)
-	r.Within, r.UnparkedFor = ranges, time.Minute
+	r.Within, r.UnparkedFor = ranges, time.Hour
 	got, err := k.Claim(k.t.Context(), r)
 	require.NoError(k.t, err)
 	return got
@@ -69,65 +69,57 @@ func TestACarefulClaimBehindFinishedJobsReadsNoneOfThem(t *testing.T) {
 		}
 	}
 	t.Log(pages)
-	for _, name := range []string{"careful within", "flow within", "admit within", "left within", "still ready", "unparked"} {
+	for _, name := range []string{"careful within", "flow within", "admit within", "left within", "unparked"} {
 		require.Contains(t, pages, name)
 		require.Less(t, pages[name], mostPages, name)
 	}
 	require.Greater(t, pages["admit"], 5*mostPages, "the finished jobs cost a full search nothing")
 }
 
-func TestAClaimReportsJobsBeforeItsRangesThatAnotherQueueHasUnparked(t *testing.T) {
+func TestAClaimTakesJobsBeforeItsRangesThatAnotherQueueHasUnparked(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
-	k.insert(grouped("g", tree.Queue("a")), grouped("g", tree.Queue("b")))
-	first := k.claim(w, "a", 1)
+	ids := k.insert(grouped("g", tree.Queue("a")), grouped("h", tree.Queue("a")), grouped("g", tree.Queue("b")), grouped("h", tree.Queue("b")))
+	first := k.claim(w, "a", 2)
 	require.Empty(t, k.claim(w, "b", 1))
-	second := k.places(`parked`)
-	rest := store.Range{After: second[0]}
-	require.Empty(t, k.claimWithin(w, "b", 1, rest).Unparked)
-
-	k.settle(w, completed(&first[0]))
+	rest := store.Range{After: k.places(`parked`)[1]}
+	k.settle(w, completed(&first[0]), completed(&first[1]))
 	require.Empty(t, k.claim(w, "a", 1))
+	k.exec(`UPDATE coppice.jobs SET unparked_at = unparked_at - interval '2 hours' + id * interval '1 second'`)
+	require.Empty(t, k.claimWithin(w, "b", 1, rest).Jobs, "unparked too long ago")
+
+	k.exec(`UPDATE coppice.jobs SET unparked_at = unparked_at + interval '90 minutes'`)
 	got := k.claimWithin(w, "b", 1, rest)
-	require.Empty(t, got.Jobs)
-	require.Equal(t, second, got.Unparked)
-
-	got = k.claimWithin(w, "b", 1, store.Range{Only: second[0]}, rest)
-	require.Len(t, got.Jobs, 1)
-	require.Empty(t, got.Unparked)
+	require.Equal(t, ids[2:3], idsOf(got.Jobs))
+	require.InDelta(t, 30, got.UnparkedFor.Minutes(), patience.Minutes()+1, "the other one is left")
+	got = k.claimWithin(w, "b", 1, rest)
+	require.Equal(t, ids[3:], idsOf(got.Jobs))
+	require.Zero(t, got.UnparkedFor)
 }
 
-func TestAClaimReportsTheKnownJobsThatALaterOneCanTake(t *testing.T) {
+func TestANewJobDoesNotTakeTheCapacityOfAnUnparkedOneBeforeTheRanges(t *testing.T) {
 	t.Parallel()
-	for _, maxRunning := range []int{0, 1} {
-		k := newKit(t)
-		w := k.worker()
-		_, err := k.LimitQueue(t.Context(), tree.DefaultQueue, maxRunning, me())
-		require.NoError(t, err)
-		k.insert(singles(4)...)
-		places := k.places(`true`)
-		commit := k.lock(`UPDATE coppice.jobs SET snoozes = 1 WHERE id = $1`, int64(places[0].ID))
-		got := k.claimWithin(w, tree.DefaultQueue, 1+9*maxRunning, only(places...)...)
-		require.Equal(t, []tree.ID{places[1].ID}, idsOf(got.Jobs))
-		require.Equal(t, places[2:], got.Missed, "neither the locked job nor the claimed one")
-		commit()
-
-		got = k.claimWithin(w, tree.DefaultQueue, 10, only(places[1:]...)...)
-		require.Len(t, got.Jobs, 2*(1-maxRunning))
-		require.Len(t, got.Missed, 2*maxRunning)
-	}
+	k := newKit(t)
+	w := k.worker()
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, me()))
+	ids := k.insert(limited("l"), limited("l"))
+	first := k.claim(w, tree.DefaultQueue, 2)
+	rest := store.Range{After: k.places(`parked`)[0]}
+	k.insert(limited("l"))
+	k.settle(w, completed(&first[0]))
+	require.Equal(t, ids[1:], idsOf(k.claimWithin(w, tree.DefaultQueue, 2, rest).Jobs))
 }
 
-// A job that has moved since it became known would be in two ranges, and would count twice against its limit.
-func TestAKnownJobThatHasMovedIsExaminedOnce(t *testing.T) {
+// A job that has moved since it became known, or was unparked inside a range, could count twice against its limit.
+func TestAJobThatAClaimCouldFindInSeveralWaysIsExaminedOnce(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
 	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 2}, me()))
 	k.insert(limited("l"))
 	was := k.places(`true`)[0]
-	k.exec(`UPDATE coppice.jobs SET run_at = now()`)
+	k.exec(`UPDATE coppice.jobs SET run_at = now(), unparked_at = now()`)
 	k.insert(limited("l"))
 	require.Len(t, k.claimWithin(w, tree.DefaultQueue, 10, store.Range{Only: was}, store.Range{After: was}).Jobs, 2)
 }

@@ -41,7 +41,6 @@ type Store struct {
 	leftSQL         searchSQL
 	unparkSQL       string
 	unparkedSQL     string
-	stillReadySQL   string
 	markSQL         string
 	promoteSQL      string
 	nextDueSQL      string
@@ -76,15 +75,14 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
 	s.searches, s.minLocated = new(searches), minLocated
 	s.names = strings.NewReplacer(s.placeholders(false)...)
-	s.claimSQL = s.searching(claimSQL, 6)
-	s.carefulSQL = s.searching(carefulSQL, 3)
-	s.admitSQL = s.searching(admitSQL, 8)
-	s.flowSQL = s.searching(flowSQL, 6)
-	s.leftSQL = s.searching(leftSQL, 3)
+	s.claimSQL = s.searching(claimSQL, 6, false)
+	s.carefulSQL = s.searching(carefulSQL, 3, true)
+	s.admitSQL = s.searching(admitSQL, 8, true)
+	s.flowSQL = s.searching(flowSQL, 6, true)
+	s.leftSQL = s.searching(leftSQL, 3, true)
 	s.promoteSQL = s.sql(promoteSQL)
 	s.unparkSQL = s.sql(unparkSQL)
 	s.unparkedSQL = s.sql(unparkedSQL)
-	s.stillReadySQL = s.sql(stillReadySQL)
 	s.markSQL = s.sql(markSQL)
 	s.nextDueSQL = s.sql(nextDueSQL)
 	s.lockSQL = s.sql(lockSQL)
