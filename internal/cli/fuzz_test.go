@@ -65,7 +65,9 @@ func FuzzCommandLine(f *testing.F) {
 		s.env[databaseEnv] = url
 		got := s.run(line...)
 		require.Contains(t, []int{exitOK, exitFailed, exitUsage, exitDatabase}, got.code)
-		require.NotRegexp(t, secret, got.err, "%q", line)
+		if !secret.MatchString(text) { // errors quote their input
+			require.NotRegexp(t, secret, got.err, "%q", line)
+		}
 		for _, shown := range []string{got.err, got.out} {
 			require.True(t, utf8.ValidString(shown), "%q: %q", line, shown)
 			require.False(t, strings.ContainsFunc(shown, func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }), "%q: %q", line, shown)
