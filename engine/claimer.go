@@ -198,13 +198,15 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	}
 	c.streaming = c.arrivals.streaming(got, c.polled)
 	c.handOut(got.Jobs)
-	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && len(c.cursor.told) < maxKnown
+	missed := c.cursor.missed(got, started)
+	moreKnown := len(c.cursor.told) == maxKnown && len(missed) < maxKnown
+	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && !moreKnown
 	if got.Limited {
 		c.dry = c.dry && !c.cursor.behind(started)
 		c.cursor.suspend()
 		return
 	}
-	c.known.add(c.cursor.missed(got))
+	c.known.add(missed)
 	c.cursor.took(got, started, c.polled)
 }
 

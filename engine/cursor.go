@@ -46,7 +46,9 @@ type cursor struct {
 	slows int                      // consecutive slow full searches
 	dense time.Time                // jobs due before this time are too many to rescan for late arrivals
 	told  []store.Position         // known jobs passed to the last claim
-	left  tree.ID                  // the job that the last claim left; 0: none
+	// passed is the job that claims have been passing over, and passedAt, since the worker's start, the first such claim.
+	passed   tree.ID
+	passedAt time.Duration
 	// unparked is, since the worker's start, the time before which no job was unparked that is still to be claimed.
 	unparked time.Duration
 	flood    flood
@@ -126,19 +128,10 @@ func (c *cursor) between(out []store.Range, first, last int16) []store.Range {
 	return out
 }
 
-// bound returns the job that a careful claim left and that the cursor must not pass, or nil. A job that two claims in a
-// row have left is locked, perhaps for hours, so only its position is kept.
-func (c *cursor) bound(got *store.Claimed) *store.Position {
-	if got.Left.ID == 0 || got.Left.ID == c.left {
-		return nil
-	}
-	return &got.Left
-}
-
 // missed returns the jobs that the next claim must be told of: known jobs that the last one did not reach, and the job
 // that it left.
-func (c *cursor) missed(got *store.Claimed) []store.Position {
-	full, bound := len(got.Jobs) > 0 && len(got.Jobs) >= got.Asked, c.bound(got)
+func (c *cursor) missed(got *store.Claimed, began time.Duration) []store.Position {
+	full, bound := len(got.Jobs) > 0 && len(got.Jobs) >= got.Asked, c.bound(got, began)
 	places := slices.DeleteFunc(slices.Clone(c.told), func(p store.Position) bool {
 		return (!full || p.Compare(got.Jobs[len(got.Jobs)-1].Position) <= 0) && (bound == nil || p.Compare(*bound) < 0)
 	})
@@ -146,18 +139,6 @@ func (c *cursor) missed(got *store.Claimed) []store.Position {
 		places = append(places, got.Left)
 	}
 	return places
-}
-
-// suspend makes the next claim a full search. A queue with a limit has no cursor: its full searches would mostly come
-// while it has no capacity, so that jobs before the cursor would starve.
-func (c *cursor) suspend() {
-	c.till = 0
-	c.scout.end()
-}
-
-// unparkedFor returns how far back a claim looks for unparked jobs. Older ones are left to the next full search.
-func (c *cursor) unparkedFor(now time.Duration) time.Duration {
-	return min(now-c.unparked+lateness, maxSkip)
 }
 
 // took records the result of a claim, given its start and end.
@@ -172,16 +153,18 @@ func (c *cursor) took(got *store.Claimed, began, ended time.Duration) {
 			}
 		}
 	}
-	c.unparked = began - got.UnparkedFor
 	c.short = len(jobs) < got.Asked
+	if !everywhere || c.short && got.Left.ID == 0 { // other full searches do not tell which unparked jobs they left
+		c.unparked = began - got.UnparkedFor
+	}
 	// With the cursor a careful claim has to merge two searches. That is worthwhile only if full searches are slow.
 	flooded := !got.Keyed && c.flood.took(len(jobs), ended)
 	c.scout.claimed(took, examined, everywhere)
 	if len(jobs) == 0 && len(c.told) == 0 && !got.More && c.scout.full { // the lane is idle, and the scout left jobs unreported
 		c.scout.next = 0
 	}
-	c.advance(jobs, c.bound(got), everywhere)
-	c.left = got.Left.ID
+	c.advance(jobs, c.bound(got, began), everywhere)
+	c.notePassed(got, began)
 	if len(c.last) > maxPriorities {
 		c.last, c.till = nil, 0
 		return
@@ -199,10 +182,18 @@ func (c *cursor) took(got *store.Claimed, began, ended time.Duration) {
 	}
 }
 
-// advance moves the cursor to the last job claimed at each priority, but not past bound, if there is one.
+// advance moves the cursor to the last job claimed at each priority, but not past bound, if there is one. A full search
+// also moves it back to bound.
 func (c *cursor) advance(jobs []store.Claim, bound *store.Position, everywhere bool) {
 	if c.last == nil {
 		c.last = map[int16]store.Position{}
+	}
+	var stop store.Position
+	if bound != nil {
+		stop = store.Position{Priority: bound.Priority, RunAt: bound.RunAt, ID: bound.ID - 1}
+		if was, ok := c.last[stop.Priority]; everywhere && ok && stop.Compare(was) < 0 {
+			c.last[stop.Priority] = stop
+		}
 	}
 	for i := range jobs {
 		p := jobs[i].Position
@@ -213,8 +204,7 @@ func (c *cursor) advance(jobs []store.Claim, bound *store.Position, everywhere b
 			if bound.Priority != p.Priority {
 				return
 			}
-			p = *bound
-			p.ID--
+			p = stop
 		}
 		was, ok := c.last[p.Priority]
 		if !ok && c.scout.active() && (c.scout.skips == skipPriorities || len(c.last) == maxPriorities) {

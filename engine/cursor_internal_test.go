@@ -221,10 +221,10 @@ func TestKnownJobsThatAClaimDidNotReachAreNotForgotten(t *testing.T) {
 	} {
 		c, k := cursor{}, new(known)
 		c.took(&store.Claimed{Jobs: claimedAt(at(0, 10, 70), at(1, 10, 71)), Asked: 3}, 0, time.Second)
-		c.left = 4
+		c.passed, c.passedAt = 4, 0
 		k.add(told)
 		c.ranges(time.Second, k)
-		require.Equal(t, fmt.Sprint(r.missed), fmt.Sprint(store.FirstPositions(c.missed(&r.got), maxKnown)), name)
+		require.Equal(t, fmt.Sprint(r.missed), fmt.Sprint(store.FirstPositions(c.missed(&r.got, time.Second), maxKnown)), name)
 	}
 }
 
@@ -237,7 +237,7 @@ func TestFinalizersDoNotTakeTheCursorBack(t *testing.T) {
 		k.add([]store.Position{at(0, 1, 5), at(0, 2, 6)})
 		require.Len(t, c.ranges(time.Minute, k), 5)
 		brought := claimedAt(at(0, 1, 5), at(0, 2, 6))[:asked]
-		k.add(c.missed(&store.Claimed{Jobs: brought, Asked: asked}))
+		k.add(c.missed(&store.Claimed{Jobs: brought, Asked: asked}, time.Minute))
 		c.plainClaim(brought, asked, time.Minute, time.Millisecond)
 		ranges := c.ranges(time.Minute, k)
 		require.Zero(t, finds(ranges, at(0, 5, 20)), "asked for %d", asked)
@@ -254,8 +254,29 @@ func TestTheCursorStopsBeforeAJobThatACarefulClaimHasLeft(t *testing.T) {
 	for place, n := range map[store.Position]int{at(-1, 8, 80): 0, at(0, 5, 49): 0, left: 1, at(0, 6, 60): 1, at(1, 1, 10): 1} {
 		require.Equal(t, n, finds(ranges, place), "%v", place)
 	}
-	c.took(&store.Claimed{Jobs: claimedAt(at(0, 20, 99)), Asked: 1, Keyed: true, Left: left}, time.Second, time.Second)
-	require.Zero(t, finds(c.ranges(time.Second, new(known)), at(0, 6, 60)), "a job that is left again is locked")
+}
+
+func TestTheCursorMovesOnOnlyIfAJobHasBeenPassedOverForLong(t *testing.T) {
+	t.Parallel()
+	c, left := cursor{till: time.Hour}, at(0, 5, 50)
+	holds := func(claimed store.Position, now time.Duration) bool {
+		c.took(&store.Claimed{Jobs: claimedAt(claimed), Asked: 1, Keyed: true, Left: left}, now, now)
+		return finds(c.ranges(now, new(known)), at(0, 6, 60)) == 1
+	}
+	require.True(t, holds(at(0, 4, 40), 0), "it is next in line")
+	require.True(t, holds(at(0, 7, 70), time.Minute))
+	require.True(t, holds(at(0, 8, 80), time.Minute+lateness-1))
+	require.False(t, holds(at(0, 9, 90), time.Minute+lateness))
+}
+
+// As when a hold is released on more blocked jobs than one claim parks.
+func TestAFullSearchThatClaimsNothingTakesTheCursorBackToTheJobItLeft(t *testing.T) {
+	t.Parallel()
+	c := cursor{}
+	c.plainClaim(claimedAt(at(0, 10, 70)), 1, 0, 0)
+	c.took(&store.Claimed{Asked: 1, Keyed: true, More: true, Left: at(0, 1, 5)}, 0, time.Second)
+	ranges := c.ranges(time.Second, new(known))
+	require.Equal(t, []int{0, 1, 1}, []int{finds(ranges, at(0, -1, 4)), finds(ranges, at(0, 1, 5)), finds(ranges, at(0, 2, 6))})
 }
 
 func TestOnlyItsSearchMakesACarefulClaimSlow(t *testing.T) {
@@ -288,10 +309,11 @@ func TestAFloodOfCarefulClaimsUsesNoCursor(t *testing.T) {
 
 func TestClaimsLookForUnparkedJobsSinceTheFirstThatWasLeft(t *testing.T) {
 	t.Parallel()
-	c := cursor{}
+	c := cursor{till: 2 * time.Hour}
 	require.Equal(t, maxSkip, c.unparkedFor(time.Hour))
 	c.took(&store.Claimed{UnparkedFor: time.Second}, time.Hour+time.Second, time.Hour+time.Second)
 	c.failed(false, time.Hour+2*time.Second, 0)
+	c.plainClaim(claimedAt(at(0, 10, 70)), 1, time.Hour+2*time.Second, 0) // a full search, filled by more urgent jobs
 	require.Equal(t, 3*time.Second+lateness, c.unparkedFor(time.Hour+3*time.Second))
 	c.failed(true, time.Hour+3*time.Second, 0)
 	require.Equal(t, lateness, c.unparkedFor(time.Hour+3*time.Second))

@@ -113,8 +113,8 @@ type Claimed struct {
 	Limited bool
 	// UnparkedFor is, for a claim with Within, how long ago the first job was unparked that it left ready. Zero: none.
 	UnparkedFor time.Duration
-	// Left is the first job with keys that the claim left neither running nor parked. It may precede claimed jobs. Its ID
-	// is 0 if there is none, or if all such jobs follow the claimed ones.
+	// Left is the first job with keys that the claim left neither running nor parked. It may precede claimed jobs. If its
+	// ID is 0, no such job precedes them.
 	Left Position
 	// Examined is an upper bound on the jobs with keys that the claim looked at, and Waited is the time that it waited
 	// for other claims of such jobs. Together they explain a long claim that did not have to search for long.

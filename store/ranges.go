@@ -52,7 +52,8 @@ func (q search) exists(ranges int) string {
 // order would not do, because a row comparison ends its scan only when the priority changes.
 //
 // An unparked job returns to its old position, which is usually outside the ranges. A search for keyed jobs therefore
-// includes those unparked recently (jobs_unparked). Otherwise newer jobs would take the capacity meant for them.
+// includes those unparked recently (jobs_unparked). Otherwise newer jobs would take the capacity meant for them. If they
+// exceed the limit, it takes those that were unparked first.
 func (q search) parts(ranges int) []string {
 	where, when, lock := mayStart, cmp.Or(q.when, "true"), ""
 	if q.keyed {
@@ -86,9 +87,10 @@ func (q search) parts(ranges int) []string {
 }
 
 // unparkedSince ends a query for the ready jobs that were unparked during so many milliseconds as a parameter says. It
-// does not ask for keys, so that jobs_unparked is the only index that matches.
+// asks for keys through an expression, so that jobs_unparked is the only index that matches.
 func unparkedSince(parameter int) string {
-	return inLine + fmt.Sprintf(` AND j.state = 'ready' AND j.unparked_at > now() - $%d::bigint * interval '1 millisecond'
+	return inLine + fmt.Sprintf(` AND j.state = 'ready' AND coalesce(j.group_key, j.limit_key) IS NOT NULL
+		AND j.unparked_at > now() - $%d::bigint * interval '1 millisecond'
 	ORDER BY j.unparked_at`, parameter)
 }
 

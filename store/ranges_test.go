@@ -124,6 +124,14 @@ func TestAJobThatAClaimCouldFindInSeveralWaysIsExaminedOnce(t *testing.T) {
 	require.Len(t, k.claimWithin(w, tree.DefaultQueue, 10, store.Range{Only: was}, store.Range{After: was}).Jobs, 2)
 }
 
+func TestAnUnparkedJobThatHasLostItsKeysIsPickedOnce(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	ids := k.insert(append(singles(2), grouped("g"))...)
+	k.exec(`UPDATE coppice.jobs SET unparked_at = now()`)
+	require.Equal(t, ids[:2], idsOf(k.claimWithin(k.worker(), tree.DefaultQueue, 2, store.Range{}).Jobs))
+}
+
 func TestACarefulClaimReportsAJobThatItHasOvertaken(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
