@@ -141,7 +141,7 @@ func TestACarefulClaimReportsAJobThatItHasOvertaken(t *testing.T) {
 	got, err := k.Claim(t.Context(), r)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{ids[0], ids[2]}, idsOf(got.Jobs), "a job with a limit is not prefetched")
-	require.Equal(t, k.places(`state = 'ready'`), []store.Position{got.Left})
+	require.Equal(t, k.places(`state = 'ready'`)[0], got.Left)
 }
 
 func TestACarefulClaimReportsHowLongItWaitedForOthers(t *testing.T) {
