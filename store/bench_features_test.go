@@ -72,7 +72,7 @@ func BenchmarkUnusedIndexes(b *testing.B) {
 		indexes []string
 	}{
 		{"none", nil},
-		{"groups", []string{"jobs_group", "jobs_group_parked"}},
+		{"groups", []string{"jobs_group", "jobs_group_parked", "jobs_unparked"}},
 		{"limits", []string{"jobs_limit_running", "jobs_limit_parked"}},
 		{"dedup", []string{"jobs_dedup", "jobs_child"}},
 	} {
