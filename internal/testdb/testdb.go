@@ -60,6 +60,9 @@ func open(t tb, m Migrator, user string) *DB {
 	if err != nil {
 		t.Fatalf("read the URL of the server for tests: %v", err)
 	}
+	if shared.local != nil {
+		admin.DriverName = fileCopyDriver()
+	}
 	db := &DB{Schema: Schema, log: shared.logPosition()}
 	made := pgtestdb.Custom(t, admin, adapter{m})
 	db.URL, db.Name = made.URL(), made.Database
