@@ -137,7 +137,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	request := store.ClaimRequest{
 		WorkerID: w.ID(), Queue: c.queue, Limit: n, Most: most, Free: c.free(), Keyed: c.keyed, Flowing: c.flowing, Buffer: c.buffer, Except: c.except,
 		WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Within: c.cursor.ranges(started, &c.known), Promote: c.promote,
-		UnparkedFor: c.cursor.unparkedFor(started),
+		UnparkedFor: c.cursor.unparkedFor(started), PastBlocked: c.cursor.blocked(started),
 	}
 	c.cursor.due.apply(&request)
 	if c.promote = request.Promote; c.promote {
@@ -198,7 +198,7 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	}
 	c.streaming = c.arrivals.streaming(got, c.polled)
 	c.handOut(got.Jobs)
-	missed := c.cursor.missed(got, started)
+	missed := c.cursor.missed(got)
 	moreKnown := len(c.cursor.told) == maxKnown && len(missed) < maxKnown
 	c.dry = len(got.Jobs) < got.Asked && !c.promote && !got.More && !moreKnown
 	if got.Limited {
@@ -208,6 +208,9 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	}
 	c.known.add(missed)
 	c.cursor.took(got, started, c.polled)
+	if c.cursor.passed.ID != 0 && !c.cursor.blocked(started) { // the job may hide others until a claim looks past it
+		c.dueIn(lateness)
+	}
 }
 
 // free returns the number of free slots for store.ClaimRequest. It returns -1 for none, because 0 means unlimited.

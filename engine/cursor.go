@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 const (
@@ -16,6 +15,9 @@ const (
 	// takes 20 to 40 µs.
 	slowClaim = 4 * time.Millisecond
 	slowJob   = 60 * time.Microsecond
+	// slowCareful replaces slowClaim for a careful claim. It has several statements and rounds, and passes dead entries of
+	// single groups, which no cursor skips.
+	slowCareful = 25 * time.Millisecond
 	// A lane is in a flood once it has taken floodJobs in claims of at least largeClaim jobs, with no pause of
 	// floodPause. It then leaves thousands of dead index pages between two vacuums, which add half to the cost of a full
 	// search without making it slow.
@@ -47,7 +49,7 @@ type cursor struct {
 	dense time.Time                // jobs due before this time are too many to rescan for late arrivals
 	told  []store.Position         // known jobs passed to the last claim
 	// passed is the job that claims have been passing over, and passedAt, since the worker's start, the first such claim.
-	passed   tree.ID
+	passed   store.Position
 	passedAt time.Duration
 	// unparked is, since the worker's start, the time before which no job was unparked that is still to be claimed.
 	unparked time.Duration
@@ -128,81 +130,95 @@ func (c *cursor) between(out []store.Range, first, last int16) []store.Range {
 	return out
 }
 
-// missed returns the jobs that the next claim must be told of: known jobs that the last one did not reach, and the job
+// missed returns the jobs that the next claim must be told of: known jobs that the last one did not reach, and the jobs
 // that it left.
-func (c *cursor) missed(got *store.Claimed, began time.Duration) []store.Position {
-	full, bound := len(got.Jobs) > 0 && len(got.Jobs) >= got.Asked, c.bound(got, began)
+func (c *cursor) missed(got *store.Claimed) []store.Position {
+	full := len(got.Jobs) > 0 && len(got.Jobs) >= got.Asked
 	places := slices.DeleteFunc(slices.Clone(c.told), func(p store.Position) bool {
-		return (!full || p.Compare(got.Jobs[len(got.Jobs)-1].Position) <= 0) && (bound == nil || p.Compare(*bound) < 0)
+		return (!full || p.Compare(got.Jobs[len(got.Jobs)-1].Position) <= 0) && (got.Left.ID == 0 || p.Compare(got.Left) < 0)
 	})
-	if got.Left.ID != 0 {
-		places = append(places, got.Left)
+	for _, p := range []store.Position{got.Blocked, got.Left} {
+		if p.ID != 0 {
+			places = append(places, p)
+		}
 	}
 	return places
 }
 
 // took records the result of a claim, given its start and end.
 func (c *cursor) took(got *store.Claimed, began, ended time.Duration) {
-	jobs, everywhere := got.Jobs, !c.behind(began)
-	took, examined := max(ended-began-got.Waited, 0), max(len(jobs), got.Examined)
-	slow := took > slowClaim+time.Duration(examined)*slowJob
+	everywhere := !c.behind(began)
+	took, examined := max(ended-began-got.Waited, 0), max(len(got.Jobs), got.Examined)
+	slow := took > slowAfter(got)+time.Duration(examined)*slowJob
 	if slow && !everywhere && c.short {
-		for _, last := range c.last {
-			if dense := last.RunAt.Add(lateness); dense.After(c.dense) {
-				c.dense = dense
-			}
-		}
+		c.stopRescanning()
 	}
-	c.short = len(jobs) < got.Asked
+	c.short = len(got.Jobs) < got.Asked
 	if !everywhere || c.short && got.Left.ID == 0 { // other full searches do not tell which unparked jobs they left
 		c.unparked = began - got.UnparkedFor
 	}
 	// With the cursor a careful claim has to merge two searches. That is worthwhile only if full searches are slow.
-	flooded := !got.Keyed && c.flood.took(len(jobs), ended)
+	flooded := !got.Keyed && c.flood.took(len(got.Jobs), ended)
 	c.scout.claimed(took, examined, everywhere)
-	if len(jobs) == 0 && len(c.told) == 0 && !got.More && c.scout.full { // the lane is idle, and the scout left jobs unreported
+	if len(got.Jobs) == 0 && len(c.told) == 0 && !got.More && c.scout.full { // the lane is idle, and the scout left jobs unreported
 		c.scout.next = 0
 	}
-	c.advance(jobs, c.bound(got, began), everywhere)
+	c.advance(got.Jobs, got.Left, everywhere)
 	c.notePassed(got, began)
-	if len(c.last) > maxPriorities {
+	switch {
+	case len(c.last) > maxPriorities:
 		c.last, c.till = nil, 0
-		return
-	}
-	if !everywhere {
-		return
-	}
-	if slow && len(c.last) > 0 {
+	case !everywhere:
+	case slow && len(c.last) > 0:
 		c.stayBehind(ended, took)
-		return
-	}
-	c.till, c.slows = 0, 0
-	if flooded {
-		c.till = ended + skipAfter(took, 0)
+	case flooded:
+		c.till, c.slows = ended+skipAfter(took, 0), 0
+	default:
+		c.till, c.slows = 0, 0
 	}
 }
 
-// advance moves the cursor to the last job claimed at each priority, but not past bound, if there is one. A full search
-// also moves it back to bound.
-func (c *cursor) advance(jobs []store.Claim, bound *store.Position, everywhere bool) {
+// slowAfter returns the fixed part of the time that a claim may take without being slow.
+func slowAfter(got *store.Claimed) time.Duration {
+	if got.Examined > 0 {
+		return slowCareful
+	}
+	return slowClaim
+}
+
+// stopRescanning ends the search for late arrivals among the jobs claimed so far.
+func (c *cursor) stopRescanning() {
+	for _, last := range c.last {
+		if dense := last.RunAt.Add(lateness); dense.After(c.dense) {
+			c.dense = dense
+		}
+	}
+}
+
+// advance moves the cursor to the last job claimed at each priority. It does not move forward past left, the job that
+// the claim left, if there is one. Only a full search moves it back.
+func (c *cursor) advance(jobs []store.Claim, left store.Position, everywhere bool) {
 	if c.last == nil {
 		c.last = map[int16]store.Position{}
 	}
-	var stop store.Position
-	if bound != nil {
-		stop = store.Position{Priority: bound.Priority, RunAt: bound.RunAt, ID: bound.ID - 1}
-		if was, ok := c.last[stop.Priority]; everywhere && ok && stop.Compare(was) < 0 {
-			c.last[stop.Priority] = stop
+	back := func(to store.Position) {
+		if was, ok := c.last[to.Priority]; everywhere && ok && to.Compare(was) < 0 {
+			c.last[to.Priority] = to
 		}
+	}
+	stop := store.Position{Priority: left.Priority, RunAt: left.RunAt, ID: left.ID - 1}
+	if left.ID != 0 {
+		back(stop)
 	}
 	for i := range jobs {
 		p := jobs[i].Position
 		if i+1 < len(jobs) && jobs[i+1].Position.Priority == p.Priority {
 			continue
 		}
-		if bound != nil && bound.Compare(p) < 0 {
-			if bound.Priority != p.Priority {
-				return
+		if left.ID != 0 && left.Compare(p) < 0 {
+			if left.Priority != p.Priority { // jobs before p may have been left too
+				back(p)
+				continue
 			}
 			p = stop
 		}

@@ -216,15 +216,14 @@ func TestKnownJobsThatAClaimDidNotReachAreNotForgotten(t *testing.T) {
 		"a full claim":          {store.Claimed{Jobs: claimedAt(told[0]), Asked: 1}, told[1:]},
 		"a short claim":         {store.Claimed{Jobs: claimedAt(told[0]), Asked: 2}, nil},
 		"one that left a job":   {store.Claimed{Jobs: claimedAt(told[2]), Asked: 2, Left: told[0]}, told},
-		"and left it before":    {store.Claimed{Asked: 2, Left: at(0, 0, 4)}, []store.Position{at(0, 0, 4)}},
+		"a blocked job":         {store.Claimed{Asked: 2, Blocked: at(0, 0, 4)}, []store.Position{at(0, 0, 4)}},
 		"one that left another": {store.Claimed{Asked: 2, Left: at(1, 0, 8)}, []store.Position{at(1, 0, 8), told[2]}},
 	} {
 		c, k := cursor{}, new(known)
 		c.took(&store.Claimed{Jobs: claimedAt(at(0, 10, 70), at(1, 10, 71)), Asked: 3}, 0, time.Second)
-		c.passed, c.passedAt = 4, 0
 		k.add(told)
 		c.ranges(time.Second, k)
-		require.Equal(t, fmt.Sprint(r.missed), fmt.Sprint(store.FirstPositions(c.missed(&r.got, time.Second), maxKnown)), name)
+		require.Equal(t, fmt.Sprint(r.missed), fmt.Sprint(store.FirstPositions(c.missed(&r.got), maxKnown)), name)
 	}
 }
 
@@ -237,7 +236,7 @@ func TestFinalizersDoNotTakeTheCursorBack(t *testing.T) {
 		k.add([]store.Position{at(0, 1, 5), at(0, 2, 6)})
 		require.Len(t, c.ranges(time.Minute, k), 5)
 		brought := claimedAt(at(0, 1, 5), at(0, 2, 6))[:asked]
-		k.add(c.missed(&store.Claimed{Jobs: brought, Asked: asked}, time.Minute))
+		k.add(c.missed(&store.Claimed{Jobs: brought, Asked: asked}))
 		c.plainClaim(brought, asked, time.Minute, time.Millisecond)
 		ranges := c.ranges(time.Minute, k)
 		require.Zero(t, finds(ranges, at(0, 5, 20)), "asked for %d", asked)
@@ -256,17 +255,32 @@ func TestTheCursorStopsBeforeAJobThatACarefulClaimHasLeft(t *testing.T) {
 	}
 }
 
-func TestTheCursorMovesOnOnlyIfAJobHasBeenPassedOverForLong(t *testing.T) {
+func TestClaimsLookPastAJobOnlyIfTheyHavePassedItOverForLong(t *testing.T) {
 	t.Parallel()
-	c, left := cursor{till: time.Hour}, at(0, 5, 50)
-	holds := func(claimed store.Position, now time.Duration) bool {
-		c.took(&store.Claimed{Jobs: claimedAt(claimed), Asked: 1, Keyed: true, Left: left}, now, now)
-		return finds(c.ranges(now, new(known)), at(0, 6, 60)) == 1
+	c, stuck := cursor{}, at(0, 5, 50)
+	claim := func(got store.Claimed, claimed store.Position, now time.Duration) {
+		got.Jobs, got.Asked, got.Keyed = claimedAt(claimed), 1, true
+		c.took(&got, now, now)
 	}
-	require.True(t, holds(at(0, 4, 40), 0), "it is next in line")
-	require.True(t, holds(at(0, 7, 70), time.Minute))
-	require.True(t, holds(at(0, 8, 80), time.Minute+lateness-1))
-	require.False(t, holds(at(0, 9, 90), time.Minute+lateness))
+	claim(store.Claimed{Left: stuck}, at(0, 4, 40), 0)
+	require.False(t, c.blocked(time.Minute), "it is next in line")
+	claim(store.Claimed{Left: stuck}, at(0, 7, 70), time.Minute)
+	claim(store.Claimed{Left: at(-1, 8, 75)}, at(0, 8, 80), time.Minute+lateness-1)
+	require.False(t, c.blocked(time.Minute+lateness-1))
+	require.True(t, c.blocked(time.Minute+lateness), "a more urgent job has only hidden it")
+	claim(store.Claimed{Blocked: stuck, Left: at(0, 6, 60)}, at(0, 9, 90), time.Hour)
+	require.True(t, c.blocked(time.Hour))
+	claim(store.Claimed{Left: at(0, 6, 60)}, at(0, 10, 100), time.Hour)
+	require.False(t, c.blocked(time.Hour), "it is gone")
+}
+
+// As when a hold is released on many jobs while a more urgent one waits for a settle.
+func TestAFullSearchTakesTheCursorBackBehindTheJobItLeft(t *testing.T) {
+	t.Parallel()
+	c := cursor{}
+	c.plainClaim(claimedAt(at(1, 10, 70)), 1, 0, 0)
+	c.took(&store.Claimed{Jobs: claimedAt(at(1, 1, 10)), Asked: 1, Keyed: true, Left: at(0, 5, 50)}, 0, time.Second)
+	require.Equal(t, 1, finds(c.ranges(time.Second, new(known)), at(1, 2, 11)))
 }
 
 // As when a hold is released on more blocked jobs than one claim parks.

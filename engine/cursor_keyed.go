@@ -8,22 +8,21 @@ import (
 
 // What a cursor does for careful claims, which may leave jobs behind them (docs/internals.md, Claim: the cursor).
 
-// bound returns the job that a careful claim left and that the cursor must not pass, or nil. A job that claims have been
-// passing over for longer than a settle takes is locked, perhaps for hours, so only its position is kept.
-func (c *cursor) bound(got *store.Claimed, now time.Duration) *store.Position {
-	if got.Left.ID == 0 || got.Left.ID == c.passed && now-c.passedAt >= lateness {
-		return nil
-	}
-	return &got.Left
+// blocked reports whether claims have been passing over a job for longer than a settle takes. Another transaction blocks
+// it, perhaps for hours, so claims have to look past it.
+func (c *cursor) blocked(now time.Duration) bool {
+	return c.passed.ID != 0 && now-c.passedAt >= lateness
 }
 
-// notePassed records since when claims have been passing over the job that this one left, if it did so. The job may also
-// just be next in line.
+// notePassed records since when claims have been passing over a job. The job that a claim left may also just be next in
+// line. One that is left before the recorded job does not show that this is gone.
 func (c *cursor) notePassed(got *store.Claimed, now time.Duration) {
-	n := len(got.Jobs)
-	passed := n < got.Asked && !got.More || n > 0 && got.Left.Compare(got.Jobs[n-1].Position) < 0
-	if passed && got.Left.ID != c.passed {
-		c.passed, c.passedAt = got.Left.ID, now
+	if got.Blocked.ID != 0 || got.Left.ID != 0 && c.passed.ID != 0 && got.Left.Compare(c.passed) <= 0 {
+		return
+	}
+	c.passed = store.Position{}
+	if n := len(got.Jobs); n < got.Asked && !got.More || n > 0 && got.Left.Compare(got.Jobs[n-1].Position) < 0 {
+		c.passed, c.passedAt = got.Left, now
 	}
 }
 

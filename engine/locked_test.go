@@ -275,3 +275,19 @@ func TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers(t *testing.T) {
 	k.await(free, tree.Completed)
 	commit()
 }
+
+// A claim parks a bounded number of jobs. The locked one stays first, which must not pass for a lack of progress.
+func TestALockedJobOfAGroupHidesNoJobBehindManyThatHaveToWait(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	started := k.starts()
+	locked := k.insert(tree.New(task{1}, tree.Group("locked")))
+	k.insert(tree.New(task{2}, tree.Group("crowd"), tree.Delay(time.Hour)))
+	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, group_key)
+		SELECT id, id, 'ready', 'task', 'default', '{}', 'crowd' FROM (SELECT nextval('coppice.job_ids') AS id FROM generate_series(1, 3000)) n`)
+	k.insert(tree.New(task{3}, tree.Group("last")))
+	commit := k.lock(locked.ID)
+	defer commit()
+	k.work(engine.WorkerConfig{PollInterval: time.Hour})
+	require.Equal(t, 3, receive(t, started))
+}

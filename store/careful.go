@@ -107,7 +107,7 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 		got.Careful, got.Asked = true, min(r.Limit, c.free)
 	}
 	keyed := slices.ContainsFunc(got.Jobs, func(j Claim) bool { return j.Keys.any() })
-	got.Keyed = c.Limited || c.marks || c.Left.ID != 0 || keyed
+	got.Keyed = c.Limited || c.marks || c.Left.ID != 0 || c.Blocked.ID != 0 || keyed
 	got.Flowing = keyed && !got.Careful && !slices.ContainsFunc(got.Jobs, func(j Claim) bool { return j.Keys.Group == "" || j.Keys.Limit != "" })
 	delete(c.woken, r.Queue)
 	got.Woken = slices.Sorted(maps.Keys(c.woken))
@@ -116,7 +116,7 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 
 // admit is one transaction of a careful claim.
 func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err error) {
-	r, token := &c.ClaimRequest, int64(-1)
+	r, token, waited := &c.ClaimRequest, int64(-1), c.Waited
 	steps := []step{
 		planOfClaim(c.Except),
 		{sql: soleSQL, args: []any{"coppice claim " + s.schema}, rows: addDuration(&c.Waited)},
@@ -140,9 +140,23 @@ func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err e
 				_, err := pgx.ForEachRow(rows, fields, func() error { return nil })
 				return err
 			}))
+		if r.PastBlocked {
+			steps = append(steps, s.unblockedSQL.step(r, c.scanUnblocked, c.upTo(lookMost)))
+		}
 	}
 	if err = s.pipe(ctx, slices.Concat(steps, s.unparkedSteps(r, c.Claimed), c.behind)...); err == nil {
 		c.nextToken(token)
 	}
+	r.UnparkedFor += c.Waited - waited // the next transaction counts back from its own start
 	return jobs, err
+}
+
+// scanUnblocked reads the row of unblockedSQL, if any, which replaces the job that leftSQL returned.
+func (c *carefulClaim) scanUnblocked(rows pgx.Rows) error {
+	c.Blocked, c.Left, c.frontLimited = c.Left, Position{}, false
+	_, err := pgx.ForEachRow(rows, []any{&c.Left.Priority, &c.Left.RunAt, (*int64)(&c.Left.ID), &c.frontLimited}, func() error { return nil })
+	if c.Blocked.ID == c.Left.ID {
+		c.Blocked = Position{}
+	}
+	return err
 }

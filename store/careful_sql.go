@@ -145,3 +145,13 @@ SELECT coalesce((SELECT ceil(extract(epoch FROM l.retry_at - clock_timestamp()) 
 FROM (SELECT) AS one
 LEFT JOIN LATERAL (` + first.text(ranges) + `) f ON true`
 }
+
+// unblockedSQL returns the first keyed job left to examine that no other transaction blocks, and whether it has a limit.
+// A job is blocked if it is locked, or if its group's running job is locked and not followed. It tries $4 jobs at most.
+func unblockedSQL(ranges int) string {
+	keyed := search{keyed: true, columns: `, j.group_key, j.limit_key`, limit: `$4::integer`, lock: true}
+	return `SELECT j.priority, j.run_at, j.id, j.limit_key IS NOT NULL FROM (` + keyed.text(ranges) + `) j
+` + withFirst + `
+WHERE f.runs IS NOT TRUE OR f.followed OR EXISTS (SELECT FROM {s}.jobs l WHERE l.id = ANY (ARRAY[f.id]) FOR UPDATE SKIP LOCKED)
+LIMIT 1`
+}

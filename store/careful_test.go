@@ -398,7 +398,7 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 			k.exec(when[1])
 			s, r := k.recorded()
 			asked := request(w, "crowd", 20)
-			asked.Keyed, asked.Flowing = false, true
+			asked.Keyed, asked.Flowing, asked.PastBlocked = false, true, true
 			got, err := s.Claim(t.Context(), asked)
 			require.NoError(t, err)
 			require.Len(t, got.Jobs, 20)
@@ -428,7 +428,7 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 			}
 			for _, of := range []string{
 				"careful", "unpark", "flow", "admit", "left", "complete keyed",
-				"careful within", "flow within", "admit within", "left within", "unparked",
+				"careful within", "flow within", "admit within", "left within", "unparked", "unblocked", "unblocked within",
 			} {
 				require.True(t, seen[of], of)
 			}

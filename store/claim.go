@@ -80,6 +80,9 @@ type ClaimRequest struct {
 	PromoteAfter Position
 	// UnparkedFor adds to Within the jobs that were unparked during so long a time before the claim, or by it.
 	UnparkedFor time.Duration
+	// PastBlocked makes [Claimed.Left] skip jobs that are locked, or that wait for a running job that is. It costs a
+	// statement, so set it only once claims have been leaving a job for longer than a settle takes.
+	PastBlocked bool
 }
 
 // Claimed is the result of a claim. "Keys" are groups and limits.
@@ -116,6 +119,8 @@ type Claimed struct {
 	// Left is the first job with keys that the claim left neither running nor parked. It may precede claimed jobs. If its
 	// ID is 0, no such job precedes them.
 	Left Position
+	// Blocked is the first job that Left has skipped because of [ClaimRequest.PastBlocked]. If its ID is 0, there is none.
+	Blocked Position
 	// Examined is an upper bound on the jobs with keys that the claim looked at, and Waited is the time that it waited
 	// for other claims of such jobs. Together they explain a long claim that did not have to search for long.
 	Examined int

@@ -12,7 +12,7 @@ func (s *Store) Hear(ctx context.Context, every time.Duration, on Hints) error {
 
 // StatementName names a statement of the hot path by its text; "" is none of them.
 func StatementName(s *Store, sql string) string {
-	for name, q := range map[string]searchSQL{"claim": s.claimSQL, "careful": s.carefulSQL, "admit": s.admitSQL, "flow": s.flowSQL, "left": s.leftSQL} {
+	for name, q := range map[string]searchSQL{"claim": s.claimSQL, "careful": s.carefulSQL, "admit": s.admitSQL, "flow": s.flowSQL, "left": s.leftSQL, "unblocked": s.unblockedSQL} {
 		switch sql {
 		case q.whole:
 			return name

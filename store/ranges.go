@@ -83,7 +83,7 @@ func (q search) parts(ranges int) []string {
 	if !q.keyed {
 		return []string{within}
 	}
-	return []string{within, from + when + ` AND ` + unparkedSince(ranges+len(arrays)) + ` LIMIT ` + q.limit + lock}
+	return []string{within, from + when + ` AND ` + unparkedSince(ranges+rangeParameters) + ` LIMIT ` + q.limit + lock}
 }
 
 // unparkedSince ends a query for the ready jobs that were unparked during so many milliseconds as a parameter says. It
@@ -93,6 +93,9 @@ func unparkedSince(parameter int) string {
 		AND j.unparked_at > now() - $%d::bigint * interval '1 millisecond'
 	ORDER BY j.unparked_at`, parameter)
 }
+
+// rangeParameters is how many parameters rangeArgs returns.
+const rangeParameters = 7
 
 // rangeArgs returns the parameters of a search of ranges.
 func rangeArgs(ranges []Range) []any {
@@ -123,9 +126,20 @@ type searchSQL struct {
 	keyed         bool // it searches for jobs with keys, and so takes ClaimRequest.UnparkedFor after the ranges
 }
 
-// searching builds both forms of a statement with so many parameters of its own. The ranges follow these.
-func (s *Store) searching(text func(ranges int) string, parameters int, keyed bool) searchSQL {
-	return searchSQL{whole: s.sql(text(0)), within: s.sql(text(parameters + 1)), keyed: keyed}
+// searching builds both forms of a statement. The parameters of the ranges follow its own.
+func (s *Store) searching(text func(ranges int) string) searchSQL {
+	whole := text(0)
+	ranges := parameterCount(whole) + 1
+	within := text(ranges)
+	return searchSQL{whole: s.sql(whole), within: s.sql(within), keyed: parameterCount(within) == ranges+rangeParameters}
+}
+
+// parameterCount returns the number of the highest parameter in a statement that uses them all, each with a cast.
+func parameterCount(text string) (n int) {
+	for strings.Contains(text, fmt.Sprintf("$%d::", n+1)) {
+		n++
+	}
+	return n
 }
 
 // step returns the form that a claim needs. Its own parameters are the queue, the two lists of kinds, and more.

@@ -163,3 +163,45 @@ func TestACarefulClaimReportsHowLongItWaitedForOthers(t *testing.T) {
 	require.NotNil(t, got)
 	require.GreaterOrEqual(t, got.Waited, time.Duration(waited)*time.Microsecond)
 }
+
+// More jobs than a claim parks follow the blocked ones, so it has to know that it is getting somewhere.
+func TestACarefulClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
+	t.Parallel()
+	for name, within := range map[string][]store.Range{"a full search": nil, "with a cursor": {{}}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := newKit(t)
+			w := k.worker()
+			running := k.insert(grouped("locked while it runs"), grouped("crowd"))
+			require.Len(t, k.claimWithin(w, tree.DefaultQueue, 2).Jobs, 2)
+			blocked := k.insert(grouped("locked"), grouped("locked while it runs"))
+			crowd := make([]*tree.Node, 300)
+			for i := range crowd {
+				crowd[i] = grouped("crowd")
+			}
+			k.insert(crowd...)
+			last := k.insert(grouped("last"))
+			holder, err := k.db.Pool.Begin(t.Context())
+			require.NoError(t, err)
+			defer func() { require.NoError(t, holder.Rollback(t.Context())) }()
+			_, err = holder.Exec(t.Context(), `SELECT FROM coppice.jobs WHERE id IN ($1, $2) FOR UPDATE`, int64(running[0]), int64(blocked[0]))
+			require.NoError(t, err)
+
+			r := request(w, tree.DefaultQueue, 1)
+			r.Within, r.PastBlocked, r.Most = within, true, 40
+			got, err := k.Claim(t.Context(), r)
+			require.NoError(t, err)
+			require.Empty(t, got.Jobs)
+			require.True(t, got.More)
+			require.Equal(t, k.places(`state = 'ready' AND NOT parked`)[:3], []store.Position{got.Blocked, k.places(`id = $1`, int64(blocked[1]))[0], got.Left})
+
+			got, err = k.Claim(t.Context(), r)
+			require.NoError(t, err)
+			require.Equal(t, last, idsOf(got.Jobs))
+			require.Equal(t, blocked[0], got.Blocked.ID)
+			require.Zero(t, got.Left.ID)
+			require.True(t, got.Keyed)
+			require.False(t, got.More)
+		})
+	}
+}

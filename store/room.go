@@ -1,11 +1,7 @@
 package store
 
-// mayStartKeyed is mayStart for jobs with a group or a limit that are not known to be blocked. With the state, which
-// keyedReady adds, it matches jobs_keyed.
-const (
-	mayStartKeyed = inLine + ` AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)`
-	keyedReady    = `j.state = 'ready' AND ` + mayStartKeyed
-)
+// mayStartKeyed is mayStart for jobs with a group or a limit that are not known to be blocked. It matches jobs_keyed.
+const mayStartKeyed = inLine + ` AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)`
 
 // madeRoom is true if capacity was freed for parked jobs: there is a mark of queue $1, or a rate has a new
 // token.

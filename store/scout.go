@@ -18,14 +18,12 @@ import (
 const scoutPages = 2_048
 
 // A scout's statements list jobs as rows of whether the job is due rather than ready, and its position. None takes locks.
-const (
+var (
 	// scoutSQL lists what claimSQL would pick, by jobs_ready.
-	scoutSQL = `SELECT false, j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'ready' AND ` + mayStart + `
-ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
+	scoutSQL = scoutReady(false)
 
 	// scoutKeyedSQL lists the jobs with keys that admitSQL would examine, by jobs_keyed.
-	scoutKeyedSQL = `SELECT false, j.priority, j.run_at, j.id FROM {s}.jobs j WHERE ` + keyedReady + `
-ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer`
+	scoutKeyedSQL = scoutReady(true)
 
 	// scoutDueSQL lists what promoteSQL would pick from the front, by jobs_scheduled.
 	scoutDueSQL = `SELECT true, j.priority, j.run_at, j.id FROM {s}.jobs j WHERE j.state = 'scheduled' AND ` + mayPromote + `
@@ -41,6 +39,10 @@ ORDER BY j.run_at, j.id LIMIT $2::integer`
 (SELECT * FROM live WHERE NOT due ORDER BY priority, run_at, id LIMIT $4::integer)
 UNION ALL (SELECT * FROM live WHERE due ORDER BY run_at, id LIMIT $4::integer)`
 )
+
+func scoutReady(keyed bool) string {
+	return `SELECT false, j.priority, j.run_at, j.id FROM (` + search{keyed: keyed, limit: `$4::integer`}.text(0) + `) j`
+}
 
 // tablePagesSQL reads the number of pages of the table $1. No rows, no row locks.
 const tablePagesSQL = `SELECT pg_relation_size($1::text::regclass) / current_setting('block_size')::integer`

@@ -39,6 +39,7 @@ type Store struct {
 	admitSQL        searchSQL
 	flowSQL         searchSQL
 	leftSQL         searchSQL
+	unblockedSQL    searchSQL
 	unparkSQL       string
 	unparkedSQL     string
 	markSQL         string
@@ -75,11 +76,12 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
 	s.searches, s.minLocated = new(searches), minLocated
 	s.names = strings.NewReplacer(s.placeholders(false)...)
-	s.claimSQL = s.searching(claimSQL, 6, false)
-	s.carefulSQL = s.searching(carefulSQL, 3, true)
-	s.admitSQL = s.searching(admitSQL, 8, true)
-	s.flowSQL = s.searching(flowSQL, 6, true)
-	s.leftSQL = s.searching(leftSQL, 3, true)
+	s.claimSQL = s.searching(claimSQL)
+	s.carefulSQL = s.searching(carefulSQL)
+	s.admitSQL = s.searching(admitSQL)
+	s.flowSQL = s.searching(flowSQL)
+	s.leftSQL = s.searching(leftSQL)
+	s.unblockedSQL = s.searching(unblockedSQL)
 	s.promoteSQL = s.sql(promoteSQL)
 	s.unparkSQL = s.sql(unparkSQL)
 	s.unparkedSQL = s.sql(unparkedSQL)

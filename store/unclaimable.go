@@ -23,8 +23,8 @@ const (
 
 // inLineSQL lists the jobs that a claim may touch, using the same indexes: ready plain jobs, keyed jobs and due
 // scheduled jobs. It takes no locks.
-const inLineSQL = `(SELECT j.id FROM {s}.jobs j WHERE j.state = 'ready' AND ` + mayStart + ` ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer)
-UNION ALL (SELECT j.id FROM {s}.jobs j WHERE ` + keyedReady + ` ORDER BY j.priority, j.run_at, j.id LIMIT $4::integer)
+var inLineSQL = `SELECT id FROM (` + search{limit: `$4::integer`}.text(0) + `) plain
+UNION ALL SELECT id FROM (` + search{keyed: true, limit: `$4::integer`}.text(0) + `) keyed
 UNION ALL (SELECT d.id FROM {s}.jobs d WHERE d.queue = $1::text AND d.state = 'scheduled' AND NOT d.held AND d.run_at <= now() ORDER BY d.run_at, d.id LIMIT $4::integer)`
 
 // tryClaimSQL simulates a claim, to be rolled back: it claims the given jobs, or parks those blocked by their group. It
