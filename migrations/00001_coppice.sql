@@ -111,7 +111,8 @@ CREATE INDEX jobs_unparked ON "${COPPICE_SCHEMA:-coppice}".jobs (queue, unparked
 -- The line of a group: who runs, of whom there is one at most, and then the others by id. And who of it is parked.
 CREATE UNIQUE INDEX jobs_group ON "${COPPICE_SCHEMA:-coppice}".jobs (group_key, (CASE WHEN state = 'running' THEN 0 ELSE id END))
   WHERE group_key IS NOT NULL AND state <> 'waiting';
-CREATE INDEX jobs_group_parked ON "${COPPICE_SCHEMA:-coppice}".jobs (group_key)
+-- The last come first, because jobs leave a group from its front: a probe then passes no dead entries.
+CREATE INDEX jobs_group_parked ON "${COPPICE_SCHEMA:-coppice}".jobs (group_key, id DESC)
   WHERE group_key IS NOT NULL AND parked;
 -- Who counts against a limit, and who waits for it.
 CREATE INDEX jobs_limit_running ON "${COPPICE_SCHEMA:-coppice}".jobs (limit_key)
