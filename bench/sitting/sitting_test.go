@@ -32,7 +32,7 @@ func TestASittingMeasuresAndLeavesNothing(t *testing.T) {
 		Short: true, Folder: folder, Workloads: []string{"flat", "trees/100"}, Peers: []string{"coppice", "bare"}, Progress: func(line string) { t.Log(line) },
 	})
 	require.NoError(t, err)
-	require.Len(t, got.Runs, 3+2)
+	require.Len(t, got.Runs, 4+3)
 	for _, r := range got.Runs {
 		require.Empty(t, r.Error)
 		require.Positive(t, r.Figures.Values[wire.Rate], "%s at %s", r.Peer, r.Case)
@@ -51,7 +51,7 @@ func TestAnInterruptedSittingKeepsWhatItHasAndLeavesNothing(t *testing.T) {
 	got, err := Run(ctx, Options{
 		Short: true, Folder: folder, Workloads: []string{"flat"}, Peers: []string{"bare", "coppice"},
 		Progress: func(line string) {
-			if strings.Contains(line, "1 of 3") {
+			if strings.Contains(line, "1 of 4") {
 				interrupt(stop)
 			}
 		},

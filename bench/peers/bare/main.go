@@ -1,6 +1,8 @@
 // Program bare is the limit: what PostgreSQL does of a queue's work with nothing around it. One loop on one connection
 // claims a thousand rows of a minimal table with SKIP LOCKED, calls the handlers and deletes the rows, in one
 // transaction. It has no retries, no leases, no history and no wake-ups: it is there to be held against, not to be used.
+//
+// The variant bare-claims shows what the row writes of an engine cost by themselves, on the same minimal table.
 package main
 
 import (
@@ -23,6 +25,13 @@ func main() {
 			Can: map[string]int{wire.Flat: 90_000, wire.Trees: 60_000, wire.Steady: 5_000, wire.Restore: 60_000},
 		},
 		Open: open,
+	}, {
+		Variant: wire.Variant{
+			Name:     claiming,
+			Settings: "the same, but claims commit, and rows move to a history or to a table of dead rows; two loops",
+			Can:      map[string]int{wire.Flat: 90_000, wire.Trees: 60_000, wire.Restore: 60_000},
+		},
+		Open: open,
 	}}})
 }
 
@@ -31,11 +40,18 @@ CREATE TABLE task (id bigint PRIMARY KEY, parent bigint, pending int NOT NULL, a
 CREATE INDEX task_ready ON task (id) WHERE pending = 0;
 CREATE TABLE result (parent bigint, child bigint, value text NOT NULL, PRIMARY KEY (parent, child));`
 
-type system struct{ env drive.Env }
+type system struct {
+	env drive.Env
+	protocol
+}
 
 func open(ctx context.Context, env drive.Env) (drive.System, error) {
-	_, err := env.Pool.Exec(ctx, tables)
-	return &system{env}, err
+	s := &system{env, inPlace()}
+	if env.Task.Variant == claiming {
+		s.protocol = withClaims()
+	}
+	_, err := env.Pool.Exec(ctx, tables+s.moreTables)
+	return s, err
 }
 
 // row is a task that was claimed.
@@ -79,44 +95,48 @@ func (s *system) InsertTrees(ctx context.Context, roots []drive.Node) error {
 }
 
 func (s *system) Busy(ctx context.Context) (busy bool, err error) {
-	err = s.env.Pool.QueryRow(ctx, "SELECT EXISTS (SELECT FROM task WHERE pending >= 0)").Scan(&busy)
+	err = s.env.Pool.QueryRow(ctx, s.busySQL).Scan(&busy)
 	return busy, err
 }
 
-// Restore is one UPDATE of the column that says what is ready; dead is -1.
 func (s *system) Restore(ctx context.Context) (int, error) {
-	done, err := s.env.Pool.Exec(ctx, "UPDATE task SET pending = 0 WHERE pending = -1")
+	done, err := s.env.Pool.Exec(ctx, s.restoreSQL)
 	return int(done.RowsAffected()), err
 }
 
 func (s *system) Close() {}
 
 func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Context) error, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan error, s.loops)
+	for range s.loops {
+		go func() {
+			err := s.loop(ctx, h)
+			if errors.Is(err, context.Canceled) {
+				err = nil
+			}
+			ended <- err
+		}()
+	}
+	return func(context.Context) (err error) {
+		cancel()
+		for range s.loops {
+			err = errors.Join(err, <-ended)
+		}
+		return err
+	}, nil
+}
+
+// loop does rounds on a connection of its own until ctx ends.
+func (s *system) loop(ctx context.Context, h drive.Handler) error {
 	pooled, err := s.env.Pool.Acquire(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	conn := pooled.Hijack() // its settings must not get back into the pool
-	if _, err := conn.Exec(ctx, pinSQL); err != nil {
-		return nil, errors.Join(err, conn.Close(ctx))
+	defer conn.Close(ctx)   //nolint:errcheck // the run is over
+	for _, err = conn.Exec(ctx, pinSQL); err == nil && ctx.Err() == nil; {
+		err = s.round(ctx, conn, h)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan error, 1)
-	go func() {
-		defer conn.Close(ctx) //nolint:errcheck // the run is over
-		for ctx.Err() == nil {
-			if err := s.round(ctx, conn, h); err != nil {
-				ended <- err
-				return
-			}
-		}
-		ended <- nil
-	}()
-	return func(context.Context) error {
-		cancel()
-		if err := <-ended; !errors.Is(err, context.Canceled) {
-			return err
-		}
-		return nil
-	}, nil
+	return err
 }

@@ -13,31 +13,29 @@ import (
 // pinSQL keeps the loop to index lookups. A plan made while the tables were nearly empty would scan them in every round.
 const pinSQL = `SET enable_seqscan = off; SET jit = off`
 
-// claimSQL takes the first rows that are ready, and locks them.
-const claimSQL = `SELECT id, parent, args FROM task WHERE pending = 0 ORDER BY id LIMIT $1 FOR UPDATE SKIP LOCKED`
-
 // resultsSQL reads what the children of parents returned.
 const resultsSQL = `SELECT parent, value FROM result WHERE parent = ANY ($1)`
 
-// What ends tasks: their rows go, their results stay for their parents, and the parents count them off.
+// When tasks end, their results stay for their parents, and the parents count them off.
 const (
-	burySQL   = `UPDATE task SET pending = -1 WHERE id = ANY ($1)` // all of a batch, or none
-	deleteSQL = `DELETE FROM task WHERE id = ANY ($1)`
-	spentSQL  = `DELETE FROM result WHERE parent = ANY ($1)`
-	keepSQL   = `INSERT INTO result SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::text[])`
+	spentSQL = `DELETE FROM result WHERE parent = ANY ($1)`
+	keepSQL  = `INSERT INTO result SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::text[])`
 	// countSQL has no join, which would walk all of task_pkey if the table was analysed when nearly empty.
 	countSQL = `UPDATE task SET pending = pending - ($2::int[])[array_position($1::bigint[], id)] WHERE id = ANY ($1)`
 )
 
-// round is one transaction: claim, run, delete.
+// round claims, runs and ends one batch.
 func (s *system) round(ctx context.Context, conn *pgx.Conn, h drive.Handler) error {
 	begin := &pgx.Batch{}
 	begin.Queue("BEGIN")
 	var tasks []row
-	begin.Queue(claimSQL, batch).Query(func(rows pgx.Rows) (err error) {
+	begin.Queue(s.claimSQL, batch).Query(func(rows pgx.Rows) (err error) {
 		tasks, err = pgx.CollectRows(rows, pgx.RowToStructByPos[row])
 		return err
 	})
+	for _, text := range s.afterClaim {
+		begin.Queue(text)
+	}
 	if err := conn.SendBatch(ctx, begin).Close(); err != nil {
 		return err
 	}
@@ -67,13 +65,13 @@ func (s *system) do(ctx context.Context, conn *pgx.Conn, h drive.Handler, tasks 
 			}
 		}
 		if len(dead) > 0 {
-			end.Queue(burySQL, dead)
+			end.Queue(s.burySQL, dead)
 			return nil
 		}
-		end.Queue(deleteSQL, ids)
+		end.Queue(s.endSQL, ids)
 		return nil
 	}
-	end.Queue(deleteSQL, ids)
+	end.Queue(s.endSQL, ids)
 	type read struct{ results, sum int }
 	gathered := map[int]read{}
 	rows, err := conn.Query(ctx, resultsSQL, ids)
