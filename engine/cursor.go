@@ -15,7 +15,7 @@ const (
 	// takes 20 to 40 µs.
 	slowClaim = 4 * time.Millisecond
 	slowJob   = 60 * time.Microsecond
-	// slowCareful replaces slowClaim for a careful claim. It has several statements and rounds, and passes dead entries of
+	// A careful claim is not slow below slowCareful. It has several statements and rounds, and passes dead entries of
 	// single groups, which no cursor skips.
 	slowCareful = 25 * time.Millisecond
 	// A lane is in a flood once it has taken floodJobs in claims of at least largeClaim jobs, with no pause of
@@ -133,9 +133,9 @@ func (c *cursor) between(out []store.Range, first, last int16) []store.Range {
 // missed returns the jobs that the next claim must be told of: known jobs that the last one did not reach, and the jobs
 // that it left.
 func (c *cursor) missed(got *store.Claimed) []store.Position {
-	full := len(got.Jobs) > 0 && len(got.Jobs) >= got.Asked
+	full, left := len(got.Jobs) > 0 && len(got.Jobs) >= got.Asked, c.left(got)
 	places := slices.DeleteFunc(slices.Clone(c.told), func(p store.Position) bool {
-		return (!full || p.Compare(got.Jobs[len(got.Jobs)-1].Position) <= 0) && (got.Left.ID == 0 || p.Compare(got.Left) < 0)
+		return (!full || p.Compare(got.Jobs[len(got.Jobs)-1].Position) <= 0) && (left.ID == 0 || p.Compare(left) < 0)
 	})
 	for _, p := range []store.Position{got.Blocked, got.Left} {
 		if p.ID != 0 {
@@ -149,7 +149,7 @@ func (c *cursor) missed(got *store.Claimed) []store.Position {
 func (c *cursor) took(got *store.Claimed, began, ended time.Duration) {
 	everywhere := !c.behind(began)
 	took, examined := max(ended-began-got.Waited, 0), max(len(got.Jobs), got.Examined)
-	slow := took > slowAfter(got)+time.Duration(examined)*slowJob
+	slow := took > slowAfter(examined, got.Examined > 0)
 	if slow && !everywhere && c.short {
 		c.stopRescanning()
 	}
@@ -163,7 +163,7 @@ func (c *cursor) took(got *store.Claimed, began, ended time.Duration) {
 	if len(got.Jobs) == 0 && len(c.told) == 0 && !got.More && c.scout.full { // the lane is idle, and the scout left jobs unreported
 		c.scout.next = 0
 	}
-	c.advance(got.Jobs, got.Left, everywhere)
+	c.advance(got.Jobs, c.left(got), everywhere)
 	c.notePassed(got, began)
 	switch {
 	case len(c.last) > maxPriorities:
@@ -178,12 +178,13 @@ func (c *cursor) took(got *store.Claimed, began, ended time.Duration) {
 	}
 }
 
-// slowAfter returns the fixed part of the time that a claim may take without being slow.
-func slowAfter(got *store.Claimed) time.Duration {
-	if got.Examined > 0 {
-		return slowCareful
+// slowAfter returns how long a claim that examined so many jobs may take without being slow.
+func slowAfter(jobs int, careful bool) time.Duration {
+	d := slowClaim + time.Duration(jobs)*slowJob
+	if careful {
+		return max(d, slowCareful)
 	}
-	return slowClaim
+	return d
 }
 
 // stopRescanning ends the search for late arrivals among the jobs claimed so far.

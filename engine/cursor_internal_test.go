@@ -221,6 +221,7 @@ func TestKnownJobsThatAClaimDidNotReachAreNotForgotten(t *testing.T) {
 	} {
 		c, k := cursor{}, new(known)
 		c.took(&store.Claimed{Jobs: claimedAt(at(0, 10, 70), at(1, 10, 71)), Asked: 3}, 0, time.Second)
+		c.passed = at(0, 0, 4)
 		k.add(told)
 		c.ranges(time.Second, k)
 		require.Equal(t, fmt.Sprint(r.missed), fmt.Sprint(store.FirstPositions(c.missed(&r.got), maxKnown)), name)
@@ -274,6 +275,18 @@ func TestClaimsLookPastAJobOnlyIfTheyHavePassedItOverForLong(t *testing.T) {
 	require.False(t, c.blocked(time.Hour), "it is gone")
 }
 
+func TestTheCursorPassesOnlyTheJobThatHasBeenBlockedForLong(t *testing.T) {
+	t.Parallel()
+	for blocked, passes := range map[store.Position]bool{at(0, 5, 50): true, at(0, 4, 40): false} {
+		c := cursor{till: time.Hour, passed: at(0, 5, 50)}
+		c.took(&store.Claimed{Jobs: claimedAt(at(0, 9, 90)), Asked: 1, Keyed: true, Blocked: blocked}, time.Minute, time.Minute)
+		require.Equal(t, passes, finds(c.ranges(time.Minute, new(known)), at(0, 6, 60)) == 0)
+		require.Equal(t, passes, c.blocked(time.Minute))
+		c.suspend()
+		require.False(t, c.blocked(time.Hour))
+	}
+}
+
 // As when a hold is released on many jobs while a more urgent one waits for a settle.
 func TestAFullSearchTakesTheCursorBackBehindTheJobItLeft(t *testing.T) {
 	t.Parallel()
@@ -309,6 +322,15 @@ func TestOnlyItsSearchMakesACarefulClaimSlow(t *testing.T) {
 		c.took(&r.got, 0, took)
 		require.Equal(t, r.slow, c.behind(took), name)
 		require.Equal(t, r.slow, c.scout.due(took), name)
+	}
+}
+
+func TestASmallCarefulClaimMayTakeLongerThanAPlainOne(t *testing.T) {
+	t.Parallel()
+	for took, slow := range map[time.Duration]bool{slowCareful: false, slowCareful + 1: true} {
+		c := cursor{}
+		c.took(&store.Claimed{Jobs: claimedAt(at(0, 10, 70)), Asked: 1, Keyed: true, Examined: 50}, 0, took)
+		require.Equal(t, slow, c.behind(took), "%v", took)
 	}
 }
 

@@ -76,7 +76,7 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 	}
 	got.More = true
 	for round, front := 0, tree.ID(-1); got.More && round < carefulRounds && len(got.Jobs) < r.Limit; round++ {
-		flowing := c.ClaimRequest.Flowing
+		flowing, mayLookFurther := c.ClaimRequest.Flowing, c.look < lookMost
 		jobs, err := s.admit(ctx, &c)
 		c.ClaimRequest.Flowing = false
 		if err != nil {
@@ -97,6 +97,9 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 			got.nextToken(lockedAgain.Milliseconds())
 		}
 		got.More = c.marks && !locked || c.Left.ID != 0 && (len(jobs) > 0 || c.Left.ID != front)
+		if c.Blocked.ID != 0 { // blocked jobs may have been all that the round examined
+			got.More = got.More || len(jobs) > 0 || c.Left.ID != 0 && mayLookFurther
+		}
 		front = c.Left.ID
 		if (c.Limited || c.frontLimited) && len(got.Jobs) >= c.free {
 			break

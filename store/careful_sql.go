@@ -148,10 +148,14 @@ LEFT JOIN LATERAL (` + first.text(ranges) + `) f ON true`
 
 // unblockedSQL returns the first keyed job left to examine that no other transaction blocks, and whether it has a limit.
 // A job is blocked if it is locked, or if its group's running job is locked and not followed. It tries $4 jobs at most.
+// The search itself takes no locks, since with a cursor it would take them on all of these.
 func unblockedSQL(ranges int) string {
-	keyed := search{keyed: true, columns: `, j.group_key, j.limit_key`, limit: `$4::integer`, lock: true}
+	keyed := search{keyed: true, columns: `, j.group_key, j.limit_key`, limit: `$4::integer`}
+	unlocked := func(id string) string {
+		return `EXISTS (SELECT FROM {s}.jobs l WHERE l.id = ANY (ARRAY[` + id + `]) FOR UPDATE SKIP LOCKED)`
+	}
 	return `SELECT j.priority, j.run_at, j.id, j.limit_key IS NOT NULL FROM (` + keyed.text(ranges) + `) j
 ` + withFirst + `
-WHERE f.runs IS NOT TRUE OR f.followed OR EXISTS (SELECT FROM {s}.jobs l WHERE l.id = ANY (ARRAY[f.id]) FOR UPDATE SKIP LOCKED)
+WHERE CASE WHEN f.runs IS NOT TRUE OR f.followed OR ` + unlocked("f.id") + ` THEN ` + unlocked("j.id") + ` END
 LIMIT 1`
 }

@@ -175,17 +175,9 @@ func TestACarefulClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
 			running := k.insert(grouped("locked while it runs"), grouped("crowd"))
 			require.Len(t, k.claimWithin(w, tree.DefaultQueue, 2).Jobs, 2)
 			blocked := k.insert(grouped("locked"), grouped("locked while it runs"))
-			crowd := make([]*tree.Node, 300)
-			for i := range crowd {
-				crowd[i] = grouped("crowd")
-			}
-			k.insert(crowd...)
+			k.insertGroup("crowd", 300)
 			last := k.insert(grouped("last"))
-			holder, err := k.db.Pool.Begin(t.Context())
-			require.NoError(t, err)
-			defer func() { require.NoError(t, holder.Rollback(t.Context())) }()
-			_, err = holder.Exec(t.Context(), `SELECT FROM coppice.jobs WHERE id IN ($1, $2) FOR UPDATE`, int64(running[0]), int64(blocked[0]))
-			require.NoError(t, err)
+			defer k.lock(`SELECT FROM coppice.jobs WHERE id IN ($1, $2) FOR UPDATE`, int64(running[0]), int64(blocked[0]))()
 
 			r := request(w, tree.DefaultQueue, 1)
 			r.Within, r.PastBlocked, r.Most = within, true, 40
@@ -193,15 +185,46 @@ func TestACarefulClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
 			require.NoError(t, err)
 			require.Empty(t, got.Jobs)
 			require.True(t, got.More)
-			require.Equal(t, k.places(`state = 'ready' AND NOT parked`)[:3], []store.Position{got.Blocked, k.places(`id = $1`, int64(blocked[1]))[0], got.Left})
+			unparked := k.places(`state = 'ready' AND NOT parked`) // the two blocked jobs, and then those not examined yet
+			require.Equal(t, unparked[0], got.Blocked)
+			require.Equal(t, unparked[2], got.Left)
 
 			got, err = k.Claim(t.Context(), r)
 			require.NoError(t, err)
 			require.Equal(t, last, idsOf(got.Jobs))
 			require.Equal(t, blocked[0], got.Blocked.ID)
 			require.Zero(t, got.Left.ID)
+
+			got, err = k.Claim(t.Context(), r)
+			require.NoError(t, err)
+			require.Empty(t, got.Jobs)
 			require.True(t, got.Keyed)
-			require.False(t, got.More)
+			require.False(t, got.More, "only blocked jobs are left")
 		})
 	}
+}
+
+func TestACarefulClaimExaminesMoreJobsWhileAllAreBlocked(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	running := k.insert(grouped("crowd"))
+	require.Len(t, k.claimWithin(w, tree.DefaultQueue, 1).Jobs, 1)
+	k.insertGroup("crowd", 900)
+	last := k.insert(grouped("last"))
+	defer k.lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(running[0]))()
+	r := request(w, tree.DefaultQueue, 1)
+	r.PastBlocked = true
+	got, err := k.Claim(t.Context(), r)
+	require.NoError(t, err)
+	require.Equal(t, last, idsOf(got.Jobs))
+}
+
+func (k *kit) insertGroup(group string, n int) {
+	k.t.Helper()
+	jobs := make([]*tree.Node, n)
+	for i := range jobs {
+		jobs[i] = grouped(group)
+	}
+	k.insert(jobs...)
 }

@@ -23,6 +23,7 @@ var fileCopyDriver = sync.OnceValue(func() string {
 
 type fileCopy struct{}
 
+// Open returns a plain connection to PostgreSQL 14, which always copies files and has no option for it.
 func (fileCopy) Open(url string) (driver.Conn, error) {
 	conn, err := stdlib.GetDefaultDriver().Open(url)
 	if c, ok := conn.(*stdlib.Conn); ok && !strings.HasPrefix(c.Conn().PgConn().ParameterStatus("server_version"), "14.") {
@@ -33,6 +34,7 @@ func (fileCopy) Open(url string) (driver.Conn, error) {
 
 type fileCopyConn struct{ *stdlib.Conn }
 
+// ExecContext adds the strategy to statements that create a database.
 func (c fileCopyConn) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
 	if strings.HasPrefix(query, "CREATE DATABASE ") {
 		query += " STRATEGY FILE_COPY"
