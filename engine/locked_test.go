@@ -287,7 +287,9 @@ func TestALockedJobOfAGroupHidesNoJobBehindManyThatHaveToWait(t *testing.T) {
 		SELECT id, id, 'ready', 'task', 'default', '{}', 'crowd' FROM (SELECT nextval('coppice.job_ids') AS id FROM generate_series(1, 3000)) n`)
 	k.insert(tree.New(task{3}, tree.Group("last")))
 	commit := k.lock(locked.ID)
-	defer commit()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	require.Equal(t, 3, receive(t, started))
+	commit()
+	k.Wake(tree.DefaultQueue)
+	require.Equal(t, 1, receive(t, started), "it is not forgotten")
 }

@@ -164,6 +164,33 @@ func TestACarefulClaimReportsHowLongItWaitedForOthers(t *testing.T) {
 	require.GreaterOrEqual(t, got.Waited, time.Duration(waited)*time.Microsecond)
 }
 
+func TestALaterRoundLooksBackForUnparkedJobsAsFarAsTheFirst(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	r := request(k.worker(), tree.DefaultQueue, 2)
+	r.Keyed, r.Flowing, r.Within, r.UnparkedFor = true, true, []store.Range{{}}, time.Second
+	s, recorded := k.recorded()
+	done := k.alone("coppice claim coppice")
+	claimed := make(chan error, 1)
+	go func() {
+		_, err := s.Claim(t.Context(), r)
+		claimed <- err
+	}()
+	k.blocked(1)
+	k.exec(`SELECT pg_sleep(0.01)`) // the window is in whole milliseconds
+	done()
+	require.NoError(t, <-claimed)
+	var windows []int64
+	for _, st := range recorded.sent {
+		if store.StatementName(s, st.sql) == "unparked" {
+			window, _ := st.args[3].(int64)
+			windows = append(windows, window)
+		}
+	}
+	require.Len(t, windows, 2)
+	require.GreaterOrEqual(t, windows[1], windows[0]+10)
+}
+
 // More jobs than a claim parks follow the blocked ones, so it has to know that it is getting somewhere.
 func TestACarefulClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
 	t.Parallel()
