@@ -16,6 +16,7 @@ import (
 //   - key: a job's group or limit.
 //   - room: free capacity, that is, how many more jobs of a limit may start.
 //   - parked: a ready job that a claim found unable to start. Later claims skip it.
+//   - blocked: a ready job that another transaction's lock keeps from being either claimed or parked.
 //   - mark: a row recording that jobs with certain keys have ended, so parked jobs may be able to start.
 //   - followed: a running job whose group has parked jobs, so its end must write a mark.
 
@@ -31,7 +32,7 @@ const (
 	// unparkMost bounds the marks that one careful claim consumes: it stops once it has this many limit keys.
 	unparkMost = 1_000
 	// lookLeast and lookMost bound the keyed jobs that a careful claim examines: twice as many as it may claim, and
-	// more if those cannot start. Blocked jobs are parked, so the next claim examines others.
+	// more if those cannot start. Such jobs are parked, so the next claim examines others.
 	lookLeast, lookMost = 50, 1_000
 )
 

@@ -1,6 +1,6 @@
 package store
 
-// mayStartKeyed is mayStart for jobs with a group or a limit that are not known to be blocked. It matches jobs_keyed.
+// mayStartKeyed is mayStart for jobs with a group or a limit that are not parked. It matches jobs_keyed.
 const mayStartKeyed = inLine + ` AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)`
 
 // madeRoom is true if capacity was freed for parked jobs: there is a mark of queue $1, or a rate has a new
