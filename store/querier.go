@@ -174,27 +174,3 @@ func (t poolTx) query(ctx context.Context, text string, args []any, read func(sc
 }
 
 func (t poolTx) guard(_ context.Context, f func(Tx) error) error { return f(t) }
-
-// planned runs f in the caller's transaction under the fixed plan, then restores the caller's planner settings.
-func planned(ctx context.Context, tx Tx, f func() error) error {
-	var was [6]string
-	err := tx.query(ctx, `SELECT current_setting('enable_seqscan'), current_setting('enable_hashjoin'),
-		current_setting('enable_mergejoin'), current_setting('enable_bitmapscan'), current_setting('enable_sort'), current_setting('jit')`,
-		nil, func(rows scanner) error {
-			return scanAll(rows, func() error { return rows.Scan(&was[0], &was[1], &was[2], &was[3], &was[4], &was[5]) })
-		})
-	if err != nil {
-		return err
-	}
-	ignore := func(rows scanner) error { return scanAll(rows, func() error { return nil }) }
-	if err := tx.query(ctx, plannerSettings, nil, ignore); err != nil {
-		return err
-	}
-	if err := f(); err != nil {
-		return err // rolling back the enclosing savepoint restores the settings
-	}
-	return tx.query(ctx, `SELECT set_config('enable_seqscan', $1::text, true), set_config('enable_hashjoin', $2::text, true),
-		set_config('enable_mergejoin', $3::text, true), set_config('enable_bitmapscan', $4::text, true),
-		set_config('enable_sort', $5::text, true), set_config('jit', $6::text, true)`,
-		[]any{was[0], was[1], was[2], was[3], was[4], was[5]}, ignore)
-}
