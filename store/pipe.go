@@ -3,8 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -39,70 +37,11 @@ func oneValue[T any](into *T) func(pgx.Rows) error {
 // begin sets the isolation that the protocols are written for, whatever the database's default is.
 const begin = `BEGIN ISOLATION LEVEL READ COMMITTED`
 
-// maxTries bounds how often a transaction that lost a deadlock or a serialization race is tried again.
-const maxTries = 8
-
 // pipe runs the steps in one READ COMMITTED transaction and one round trip. It returns after reading all rows and the
 // result of the commit. Deadlocks and serialization failures are retried. After any other error, the outcome is unknown
 // if the connection broke; otherwise the transaction was rolled back.
 func (s *Store) pipe(ctx context.Context, steps ...step) error {
 	return s.again(ctx, func() error { return s.pipeOnce(ctx, begin, steps) })
-}
-
-// again runs f, up to maxTries times while its error is retryable. After a read-only error it also reconnects and tries
-// once more, in case of a failover.
-func (s *Store) again(ctx context.Context, f func() error) error {
-	for try := 1; ; try++ {
-		err := f()
-		if IsReadOnly(err) {
-			s.anew.connect(s.pool.Reset)
-			if err = f(); err == nil {
-				s.anew.helped()
-			}
-		}
-		if err == nil || try >= maxTries || !IsRetryable(err) {
-			return err
-		}
-		if err := pause(ctx, try); err != nil {
-			return err
-		}
-	}
-}
-
-// anew limits pool resets to one per second, and backs off while they do not help, because a server that is read-only
-// for hours still has readers.
-type anew struct {
-	mu     sync.Mutex // protects following fields
-	lately bool
-	rest   time.Duration // the wait after the latest reset
-}
-
-// longestRest bounds the wait between resets, since a failover may happen at any time.
-const longestRest = 10 * time.Second
-
-// connect returns once the pool has been reset, by this call or a recent one. After a failover, connections would
-// otherwise stay with the new standby for their whole lifetime. The URL leads to the writable server, if there is one.
-func (a *anew) connect(reset func()) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.lately {
-		return
-	}
-	a.lately = true
-	a.rest = min(max(2*a.rest, time.Second), longestRest)
-	time.AfterFunc(a.rest, func() {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		a.lately = false
-	})
-	reset()
-}
-
-// helped records that a write succeeded after connect.
-func (a *anew) helped() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.rest = 0
 }
 
 // pipeOnce runs the steps without retries, in a transaction opened by the statement start.
@@ -177,17 +116,6 @@ func rollback(conn *pgx.Conn) {
 	defer cancel()
 	if _, err := conn.Exec(ctx, "ROLLBACK"); err != nil {
 		_ = conn.Close(ctx)
-	}
-}
-
-// pause backs off exponentially, with jitter so that conflicting transactions do not collide again.
-func pause(ctx context.Context, try int) error {
-	d := time.Duration(float64(time.Millisecond) * float64(int(1)<<try) * (0.5 + rand.Float64()))
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
 	}
 }
 
