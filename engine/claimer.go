@@ -46,53 +46,6 @@ type claimer struct {
 	asideTill time.Duration   // since the worker's start: claims skip those jobs until then
 }
 
-// isDue reports whether a scheduled job is known to be due or the poll interval has elapsed. Thus even a lane that is
-// never dry checks for due jobs once per interval.
-func (c *claimer) isDue() bool {
-	now := c.worker.sinceStart()
-	due := time.Duration(c.dueAt.Load())
-	return (due != 0 && due <= now) || now-c.promoted >= c.worker.config.PollInterval
-}
-
-// wait sleeps until something changes: a wake-up, a free slot, a due job, the poll interval.
-func (c *claimer) wait(ctx context.Context, full bool) {
-	now := c.worker.sinceStart()
-	d := c.promoted + c.worker.config.PollInterval - now
-	if due := time.Duration(c.dueAt.Load()); due != 0 {
-		d = min(d, due-now)
-	}
-	if full {
-		d = c.passIn(now)
-	}
-	if len(c.work) > 0 {
-		d = min(d, stuckAfter)
-	}
-	if !full {
-		d = min(d, c.cursor.overIn(now))
-	}
-	if c.restTill > now {
-		d = c.restTill - now
-	}
-	t := time.NewTimer(max(d, 0))
-	defer t.Stop()
-	c.busySince.Store(0)
-	select {
-	case <-ctx.Done():
-	case <-c.signal:
-	case <-t.C:
-	}
-}
-
-// passIn returns how long a full lane waits before it checks for capacity to pass on. A claim counts as a check.
-func (c *claimer) passIn(now time.Duration) time.Duration {
-	every := c.worker.config.PollInterval
-	if c.mayPassOn.Load() {
-		// Rate-limited, because every insert sends a wake-up, even while all slots are busy.
-		every = min(every, max(passEvery, time.Duration(len(c.worker.lanes))*askEvery))
-	}
-	return max(c.polled, c.passed) + every - now
-}
-
 // passOn lets jobs of other queues use the group and limit capacity that this queue's jobs have freed. Claims normally
 // consume a queue's marks, but a lane that is full or paused may not claim for hours.
 func (c *claimer) passOn(ctx context.Context) {
@@ -251,36 +204,4 @@ func (c *claimer) putAside(ctx context.Context, r store.ClaimRequest, why error)
 	}
 	c.except = slices.Concat(c.except, ids)
 	c.worker.refusedClaims.Failed(why, "queue", c.queue, "jobs", len(ids), "first", int64(ids[0]))
-}
-
-// shed releases prefetched jobs if no slot has started a job for a while: the current jobs take longer than earlier
-// ones, and other workers may have free slots. Prefetching stays off until short jobs have run again.
-func (c *claimer) shed() {
-	now := c.worker.sinceStart()
-	if n := c.started.Load(); n != c.begun || len(c.work) == 0 {
-		c.begun, c.begunAt = n, now
-		return
-	}
-	if now-c.begunAt < c.worker.shedAfter {
-		return
-	}
-	c.meanRun.Store(max(c.meanRun.Load(), int64(stuckAfter)))
-	c.releaseAhead()
-}
-
-func (c *claimer) handOut(jobs []store.Claim) {
-	fresh := c.worker.held.take(jobs)
-	now, size := time.Now(), 0
-	c.held.Add(int64(len(fresh)))
-	if len(c.work) == 0 {
-		c.begun, c.begunAt = c.started.Load(), c.polled
-	}
-	for _, claim := range fresh { // copy each claim, or one long job would keep the whole batch in memory
-		claim.TakenAt = now
-		size += len(claim.Args)
-		c.work <- &claim
-	}
-	if len(fresh) > 0 {
-		c.argSize.Store(int64(size / len(fresh)))
-	}
 }
