@@ -121,8 +121,8 @@ func noServer(err error) error {
 	return &databaseError{err: err}
 }
 
-// connectPool prepares statements only if told to: few commands run one twice, and a PgBouncer in
-// transaction mode may not be able to keep them. A mode that the URL names stays.
+// connectPool uses prepared statements only if prepare is set and the connection is direct: few commands run a statement
+// twice, and a PgBouncer in transaction mode may not be able to keep them. A mode that the URL names always applies.
 func connectPool(ctx context.Context, url string, prepare bool) (*pgxpool.Pool, error) {
 	const like = "give it as in postgres://user@host:5432/database"
 	// pgx takes another database's URL for words, and shows the password in it.
@@ -136,9 +136,29 @@ func connectPool(ctx context.Context, url string, prepare bool) (*pgxpool.Pool, 
 	conn := config.ConnConfig
 	conn.RuntimeParams["application_name"] = cmp.Or(conn.RuntimeParams["application_name"], "coppice")
 	conn.ConnectTimeout = cmp.Or(conn.ConnectTimeout, connectTimeout)
-	if !prepare && !strings.Contains(url, "default_query_exec_mode") {
-		conn.DefaultQueryExecMode = pgx.QueryExecModeExec
+	if strings.Contains(url, "default_query_exec_mode") {
+		return openPool(ctx, config)
 	}
+	unprepared := config.Copy()
+	unprepared.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec
+	pool, err := openPool(ctx, unprepared)
+	if err != nil || !prepare || !isDirect(ctx, pool) {
+		return pool, err
+	}
+	pool.Close()
+	return openPool(ctx, config)
+}
+
+// isDirect reports whether the pool's connections lead straight to PostgreSQL. A pooler announces a process id of its
+// own at login, since the client has no single backend.
+func isDirect(ctx context.Context, pool *pgxpool.Pool) (direct bool) {
+	err := pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
+		return conn.QueryRow(ctx, `SELECT pg_backend_pid() = $1::bigint`, conn.Conn().PgConn().PID()).Scan(&direct)
+	})
+	return err == nil && direct
+}
+
+func openPool(ctx context.Context, config *pgxpool.Config) (*pgxpool.Pool, error) {
 	pool, err := pgxpool.NewWithConfig(ctx, config)
 	if err != nil {
 		return nil, &databaseError{err: err}
