@@ -18,8 +18,8 @@ import (
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
-// shell runs commands as a user would, in this process.
-type shell struct {
+// console runs commands as a user would, in this process.
+type console struct {
 	t        testing.TB
 	env      map[string]string
 	terminal bool   // a person sits there
@@ -30,14 +30,14 @@ type shell struct {
 }
 
 // newShell is one without a database.
-func newShell(t testing.TB) *shell {
+func newShell(t testing.TB) *console {
 	t.Helper()
 	// A URL that leads nowhere, so that no test starts a private server by mistake.
-	return &shell{t: t, env: map[string]string{databaseEnv: "postgres://127.0.0.1:1/none?connect_timeout=1"}}
+	return &console{t: t, env: map[string]string{databaseEnv: "postgres://127.0.0.1:1/none?connect_timeout=1"}}
 }
 
-// on points the shell at a test's database.
-func (s *shell) on(db *testdb.DB) *shell {
+// on points the console at a test's database.
+func (s *console) on(db *testdb.DB) *console {
 	s.env[databaseEnv] = db.URL
 	return s
 }
@@ -60,12 +60,12 @@ func (p pause) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-func (s *shell) run(args ...string) said {
+func (s *console) run(args ...string) said {
 	s.t.Helper()
 	return s.runUntil(s.t.Context(), args...)
 }
 
-func (s *shell) runUntil(ctx context.Context, args ...string) said {
+func (s *console) runUntil(ctx context.Context, args ...string) said {
 	s.t.Helper()
 	var out, err strings.Builder
 	app := &App{
@@ -110,7 +110,7 @@ func parseJSON[T any](t testing.TB, text string) (v T) {
 // world is a database with jobs in it.
 type world struct {
 	*testdb.DB
-	*shell
+	*console
 }
 
 func newWorld(t testing.TB) *world {
