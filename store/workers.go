@@ -31,22 +31,33 @@ const bornAt = `(extract(epoch FROM started_at) * 1000000)::bigint`
 // identifies one run of one process, and its creation time, for [Store.Beat]. If the schema is recreated or restored, a
 // live worker's id may be reused; the creation time tells the two apart.
 func (s *Store) Register(ctx context.Context, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
-	err = s.atomically(ctx, func(tx pgx.Tx) error {
-		if err := s.makeQueues(ctx, tx, w.Queues); err != nil {
-			return err
-		}
-		return tx.QueryRow(ctx, s.sql(`
-			INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
-			VALUES (nextval({workers}), now() + $1::bigint * interval '1 millisecond', $2::integer, $3::text, $4::text,
-				$5::text[], coalesce($6::text[], '{}'), coalesce($7::text[], '{}'))
-			RETURNING id, `+bornAt),
-			millis(w.Lease), int32(w.PID), w.Name, w.Host, w.Queues, w.Kinds, w.Finalizes).Scan(&id, &born)
+	err = s.atomically(ctx, func(tx pgx.Tx) (err error) {
+		id, born, err = s.register(ctx, tx, w)
+		return err
 	})
 	if err != nil {
 		return 0, 0, fmt.Errorf("register worker: %w", err)
 	}
 	return id, born, nil
 }
+
+func (s *Store) register(ctx context.Context, tx pgx.Tx, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
+	if err := s.makeQueues(ctx, tx, w.Queues); err != nil {
+		return 0, 0, err
+	}
+	err = tx.QueryRow(ctx, s.sql(`
+		INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
+		VALUES (nextval({workers}), now() + $1::bigint * interval '1 millisecond', $2::integer, $3::text, $4::text,
+			$5::text[], coalesce($6::text[], '{}'), coalesce($7::text[], '{}'))
+		RETURNING id, `+bornAt),
+		millis(w.Lease), int32(w.PID), w.Name, w.Host, w.Queues, w.Kinds, w.Finalizes).Scan(&id, &born)
+	return id, born, err
+}
+
+// beatSQL renews one worker's lease, using workers_pkey.
+const beatSQL = `UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond', stopping = $3::boolean,
+		circuits = $4::text::json, outages = 0, outage_at = NULL
+	WHERE id = $1::bigint AND ` + bornAt + ` = $5::bigint`
 
 // Beat renews the lease of the worker with the id and born from [Store.Register], and records its open and half-open
 // circuits. It returns false if the row is gone or belongs to another worker, which means that its claims are lost. It
@@ -56,10 +67,7 @@ func (s *Store) Beat(ctx context.Context, id tree.WorkerID, born int64, lease ti
 	var tag pgconn.CommandTag
 	beat := func() error {
 		return s.withPromptConn(ctx, lease/9, func(conn *pgx.Conn) (err error) {
-			tag, err = conn.Exec(ctx, s.sql(`
-				UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond', stopping = $3::boolean,
-					circuits = $4::text::json, outages = 0, outage_at = NULL
-				WHERE id = $1::bigint AND `+bornAt+` = $5::bigint`), int64(id), millis(lease), stopping, circuitsText(circuits), born)
+			tag, err = conn.Exec(ctx, s.sql(beatSQL), int64(id), millis(lease), stopping, circuitsText(circuits), born)
 			return err
 		})
 	}
@@ -98,12 +106,14 @@ func (s *Store) withPromptConn(ctx context.Context, within time.Duration, f func
 	return f(conn.Conn())
 }
 
+// unregisterSQL deletes one worker's row, using workers_pkey and jobs_running.
+const unregisterSQL = `DELETE FROM {s}.workers WHERE id = $1::bigint
+	AND NOT EXISTS (SELECT FROM {s}.jobs WHERE state = 'running' AND worker_id = $1::bigint)`
+
 // Unregister removes a worker that holds no jobs (jobs_running). Otherwise it leaves the row until the lease expires,
 // because a job must never refer to a missing worker.
 func (s *Store) Unregister(ctx context.Context, id tree.WorkerID) error {
-	err := s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(`
-		DELETE FROM {s}.workers WHERE id = $1::bigint
-			AND NOT EXISTS (SELECT FROM {s}.jobs WHERE state = 'running' AND worker_id = $1::bigint)`), args: []any{int64(id)}})
+	err := s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(unregisterSQL), args: []any{int64(id)}})
 	if err != nil {
 		return fmt.Errorf("unregister worker: %w", err)
 	}
