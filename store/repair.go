@@ -119,13 +119,17 @@ func (s *Store) mend(ctx context.Context, tx pgx.Tx, by By) ([]Repaired, error) 
 	if len(done) == 0 {
 		return nil, nil
 	}
+	return done, s.auditRepair(ctx, tx, done, by)
+}
+
+func (s *Store) auditRepair(ctx context.Context, tx pgx.Tx, done []Repaired, by By) error {
 	detail, err := json.Marshal(done)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	_, err = tx.Exec(ctx, s.sql(`INSERT INTO {s}.audit (action, actor, reason, detail) VALUES ('repair', $1::text, $2::text, $3::json)`),
 		by.Actor, orNull(by.Reason), string(detail))
-	return done, err
+	return err
 }
 
 // mendDefault recreates the history's default partition, or reattaches it if it was only detached.

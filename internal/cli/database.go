@@ -26,6 +26,8 @@ type database struct {
 	schema string
 	server *pglocal.Server // the private server; nil if the database was named
 	reveal bool            // show what queues hide
+
+	ignored *ignoredVariables // set if the private server is used although the environment names another
 }
 
 // open returns the database with its schema ready for use. A schema in the private server is migrated, since nobody
@@ -95,7 +97,10 @@ func (a *App) connect(ctx context.Context, g *globals) (*database, error) {
 	}
 	url := a.databaseURL(g)
 	if url == "" {
-		if !g.prepare { // a demo, or a bench, belongs there
+		if db.ignored = a.ignoredVariables(); db.ignored != nil {
+			fmt.Fprintf(a.Err, "warning: %s; %s\n", db.ignored.what, db.ignored.remedy)
+		}
+		if !g.prepare || db.ignored != nil { // a demo, or a bench, belongs there
 			fmt.Fprintf(a.Err, "on the private PostgreSQL, for neither --database-url nor %s is set\n", databaseEnv)
 		}
 		server, err := pglocal.Start(ctx, a.local())

@@ -33,3 +33,8 @@ func TestBenchWorksBehindPgBouncer(t *testing.T) {
 	require.Equal(t, 200, readJSON[benchJSON](w.run("bench", "flat", "--jobs", "200", "--json")).Jobs)
 	require.Equal(t, 10, readJSON[benchJSON](w.run("bench", "trees", "--jobs", "100", "--children", "9", "--json")).Trees)
 }
+
+func TestDoctorWorksBehindPgBouncer(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "passed", behindPgBouncer(t).doctor().Writes)
+}

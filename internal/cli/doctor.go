@@ -2,171 +2,214 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
-// diagnosis is the output of "doctor --json".
-type diagnosis struct {
-	Healthy  bool             `json:"healthy"` // no invariant is broken
-	At       time.Time        `json:"at"`      // by the database's clock
-	Checked  int              `json:"checked"` // invariants
-	Findings []findingJSON    `json:"findings"`
-	Repaired []store.Repaired `json:"repaired"` // with --repair: what was mended before; the findings are what is left
-	Notes    []string         `json:"notes"`    // no damage, but worth a look
-}
-
-type findingJSON struct {
-	Invariant store.Invariant `json:"invariant"`
-	Rule      string          `json:"rule"`
-	Total     int64           `json:"total"`
-	Rows      []offenderJSON  `json:"rows"` // the first of them
-}
-
-type offenderJSON struct {
-	Job    tree.ID `json:"job"`
-	Tree   tree.ID `json:"tree,omitempty"`
-	Detail string  `json:"detail"`
+// doctorOptions are the flags of "doctor".
+type doctorOptions struct {
+	asJSON, repair, yes bool
+	check               store.CheckOptions
+	by                  store.By
 }
 
 func (a *App) doctor(g *globals) *cobra.Command {
-	var (
-		asJSON, repair, yes bool
-		opts                store.CheckOptions
-		by                  store.By
-	)
+	var o doctorOptions
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Say what keeps work from being done, and find and mend damage",
-		Long: `Check every job, dead letter and result against the invariants that Coppice keeps: counters that match the
-children, no finalizer that waits for nothing or runs too early, no job in two places. It looks at one
-snapshot and may be run while workers work; it costs a few passes over the live tables, and changes nothing.
+		Short: "Check that jobs can run, and find and repair damage",
+		Long: `Check that jobs can run in this database, and say what to do if they cannot. It commits nothing and may be run while
+workers work. It names the database first, and then checks:
 
-The exit code is 1 if anything is broken, and each finding names the rule and the jobs. Damage means a bug, or
-that somebody changed the tables by hand: please report it with the output of --json.
+  write paths  it inserts, runs, dead-letters, restores and purges a small tree, and rolls all of that back
+  setup        settings, privileges, triggers, indexes, replica identities, row-level security, owners and sequences
+  reapers      passes that keep failing
+  invariants   every job, dead letter and result in one snapshot, which costs a few passes over the live tables
 
-With --repair it shows the damage, asks, and mends what can be derived from the rest: counters are counted anew,
-finalizers wait or go on as these then say, live jobs whose parent is gone become roots. Nobody can write
-meanwhile. What it cannot know it leaves, such as which of two places a job belongs in. The audit has what it did.
+"healthy" means that all of these passed. The exit code is 1 if there is a problem or damage. On a standby, or with a
+role that may only read, the write paths are not tested: doctor says so, and exits with 0 if the rest passed. Settings
+and privileges are those of the role that runs doctor, so run it as your workers' role.
 
-Notes are no damage, and still keep work from being done: workers that have gone silent, paused queues, held jobs,
-open circuits, due jobs that no worker takes, trees that dead letters stall, a server that only reads, no reaper,
-transactions that somebody left open, and sequences that were left behind when the tables were copied.`,
+Damage means a bug, or that somebody changed the tables by hand: please report it with the output of --json.
+
+With --repair it shows the damage, asks, and fixes what can be derived from the rest: sequences are advanced past the
+ids in use, counters are recomputed, finalizers wait or go on accordingly, and live jobs whose parent is gone become
+roots. Nobody can write meanwhile. It leaves what it cannot know, such as which of two places a job belongs in. The
+audit records what it did.
+
+Notes do not affect the exit code, but may explain why work is not done: workers that have gone silent, paused queues,
+held jobs, open circuits, due jobs that no worker takes, trees that dead letters stall, no reaper, transactions that
+were left open, autovacuum that is off, and an encoding other than UTF-8.`,
 		Example: `  coppice doctor
   coppice doctor --repair --why "a DELETE by hand"
   coppice doctor --history --rows 1000 --json`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx := cmd.Context()
-			if opts.Rows < 1 || opts.Rows > store.MaxCheckRows {
-				return usage(cmd, "--rows: %d is outside 1 to %d", opts.Rows, store.MaxCheckRows)
+			if o.check.Rows < 1 || o.check.Rows > store.MaxCheckRows {
+				return usage(cmd, "--rows: %d is outside 1 to %d", o.check.Rows, store.MaxCheckRows)
 			}
-			db, st, err := a.open(ctx, g)
+			db, err := a.connect(cmd.Context(), g)
 			if err != nil {
 				return err
 			}
-			defer db.close(ctx)
-			locks, blocked, err := lockNotes(ctx, db)
-			if err != nil {
-				return err
-			}
-			if blocked { // the check waits for it
-				fmt.Fprintln(a.Err, strings.Join(locks, "\n"))
-			}
-			report, err := st.Check(ctx, opts)
-			if err != nil {
-				return err
-			}
-			var mended []store.Repaired
-			if repair && !report.OK() {
-				if err := a.confirm(cmd, yes, shown(report).String()+"What can be derived is mended; nobody can write meanwhile."); err != nil {
-					return err
-				}
-				if mended, err = st.Repair(ctx, by); err != nil {
-					return err
-				}
-				if report, err = st.Check(ctx, opts); err != nil {
-					return err
-				}
-			}
-			notes, err := notes(ctx, st, report.At)
-			if err != nil {
-				return err
-			}
-			snapshots, err := snapshotNotes(ctx, db, cmp.Or(a.oldSnapshot, oldSnapshot))
-			if err != nil {
-				return err
-			}
-			notes = slices.Insert(notes, 0, slices.Concat(locks, snapshots)...)
-			if db.onlyReads(ctx) {
-				notes = append([]string{"nothing can be written: " + onlyReads}, notes...)
-			}
-			if asJSON {
-				err = a.writeJSON(diagnose(report, mended, notes))
-			} else {
-				err = a.writeDiagnosis(report, mended, notes)
-			}
-			if err == nil && !report.OK() {
-				err = errAnswered
-			}
-			return err
+			defer db.close(cmd.Context())
+			return a.runDoctor(cmd, db, o)
 		},
 	}
-	cmd.Flags().IntVar(&opts.Rows, "rows", store.DefaultCheckRows, "name at most so many jobs for each broken rule")
-	cmd.Flags().BoolVar(&opts.History, "history", false, "also look for jobs that are in the history twice, which reads all of it")
-	cmd.Flags().BoolVar(&repair, "repair", false, "mend what can be derived, after showing it")
-	yesFlag(cmd, &yes)
-	byFlags(cmd, &by)
-	jsonFlag(cmd, &asJSON)
+	cmd.Flags().IntVar(&o.check.Rows, "rows", store.DefaultCheckRows, "name at most this many jobs for each broken rule")
+	cmd.Flags().BoolVar(&o.check.History, "history", false, "also look for jobs that are in the history twice, which reads all of it")
+	cmd.Flags().BoolVar(&o.repair, "repair", false, "fix what can be derived, after showing it")
+	yesFlag(cmd, &o.yes)
+	byFlags(cmd, &o.by)
+	jsonFlag(cmd, &o.asJSON)
 	return cmd
 }
 
-func (a *App) writeDiagnosis(r store.Report, mended []store.Repaired, notes []string) error {
-	var b strings.Builder
-	for _, m := range mended {
-		fmt.Fprintf(&b, "%s %s, %s\n", a.paint(a.OutTerminal, green, "mended:"), m.Invariant, plural(m.Rows, "row", "rows"))
+func (a *App) runDoctor(cmd *cobra.Command, db *database, o doctorOptions) error {
+	ctx := cmd.Context()
+	examined, err := identify(ctx, db)
+	if err != nil {
+		return err
 	}
-	if r.OK() {
-		fmt.Fprintf(&b, "%s all %d invariants hold\n", a.paint(a.OutTerminal, green, "healthy:"), r.Checked)
+	if !o.asJSON {
+		fmt.Fprintln(a.Out, "database:", examined)
+	}
+	st, err := db.usable(ctx)
+	if err != nil {
+		return err
+	}
+	locks, blocked, err := lockNotes(ctx, db)
+	if err != nil {
+		return err
+	}
+	if blocked { // the check waits for it
+		fmt.Fprintln(a.Err, strings.Join(locks, "\n"))
+	}
+	c, err := a.examine(ctx, st, o.check)
+	if err == nil && o.repair {
+		c, err = a.repair(cmd, st, c, o)
+	}
+	if err != nil {
+		return err
+	}
+	c.notes = locks
+	if err := a.addObservations(ctx, db, st, c); err != nil {
+		return err
+	}
+	if o.asJSON {
+		err = a.writeJSON(diagnose(examined, c))
 	} else {
-		fmt.Fprintf(&b, "%s %s", a.paint(a.OutTerminal, red, "damaged:"), shown(r))
+		err = a.writeCheckup(c)
 	}
-	for _, n := range notes {
-		fmt.Fprintf(&b, "%s %s\n", a.paint(a.OutTerminal, yellow, "note:"), n)
+	if err == nil && !c.healthy() {
+		err = errAnswered
 	}
-	_, err := fmt.Fprint(a.Out, b.String())
 	return err
 }
 
-// shown is the report for people: its details quote names that programs chose.
-func shown(r store.Report) store.Report {
-	r.Findings = slices.Clone(r.Findings)
-	for i, f := range r.Findings {
-		r.Findings[i].Rows = slices.Clone(f.Rows)
-		for k, o := range f.Rows {
-			r.Findings[i].Rows[k].Detail = oneLine(o.Detail, 2_000)
+// identify asks the server for the database and the role, which a URL may leave to defaults or to a pooler.
+func identify(ctx context.Context, db *database) (examinedJSON, error) {
+	config := db.pool.Config().ConnConfig
+	e := examinedJSON{Host: config.Host, Port: config.Port, Schema: db.schema, Private: db.server != nil}
+	several := slices.ContainsFunc(config.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.Host != e.Host || f.Port != e.Port })
+	err := db.pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
+		if reached, is := conn.Conn().PgConn().Conn().RemoteAddr().(*net.TCPAddr); is && several {
+			e.Host, e.Port = reached.IP.String(), reached.AddrPort().Port()
 		}
-	}
-	return r
+		return conn.QueryRow(ctx, `SELECT current_database()::text, current_user::text`).Scan(&e.Name, &e.User)
+	})
+	return e, err
 }
 
-func diagnose(r store.Report, mended []store.Repaired, notes []string) diagnosis {
-	d := diagnosis{
-		Healthy: r.OK(), At: r.At, Checked: r.Checked, Findings: []findingJSON{}, Repaired: append([]store.Repaired{}, mended...), Notes: notes,
+// examine checks the setup, the write paths and the invariants.
+func (a *App) examine(ctx context.Context, st *store.Store, opts store.CheckOptions) (c *checkup, err error) {
+	c = &checkup{}
+	if c.Diagnosis, err = st.Diagnose(ctx); err != nil {
+		return nil, err
 	}
-	for _, f := range r.Findings {
-		finding := findingJSON{Invariant: f.Invariant, Rule: f.Rule, Total: f.Total, Rows: []offenderJSON{}}
-		for _, o := range f.Rows {
-			finding.Rows = append(finding.Rows, offenderJSON{o.Job, o.RootID, o.Detail})
+	if c.report, err = st.Check(ctx, opts); err != nil {
+		fmt.Fprint(a.Err, a.problemLines(a.ErrTerminal, c.Problems)) // one of them is the likely cause
+		return nil, err
+	}
+	return c, nil
+}
+
+// repair asks, fixes what it can, and returns what is left.
+func (a *App) repair(cmd *cobra.Command, st *store.Store, c *checkup, o doctorOptions) (*checkup, error) {
+	ctx := cmd.Context()
+	behind, err := st.LaggingSequences(ctx)
+	if err != nil || len(behind) == 0 && c.report.OK() {
+		return c, err
+	}
+	var plan strings.Builder
+	for _, q := range behind {
+		fmt.Fprintf(&plan, "sequence %s is behind id %d\n", harmless(q.Sequence), q.Taken)
+	}
+	if !c.report.OK() {
+		plan.WriteString(shown(c.report).String())
+	}
+	if err := a.confirm(cmd, o.yes, plan.String()+"What can be derived is repaired; nobody can write meanwhile."); err != nil {
+		return nil, err
+	}
+	repaired, err := st.RepairSequences(ctx, o.by) // first, because a repair needs an id for its audit row
+	if err != nil {
+		return nil, err
+	}
+	if !c.report.OK() {
+		more, err := st.Repair(ctx, o.by)
+		if err != nil {
+			return nil, err
 		}
-		d.Findings = append(d.Findings, finding)
+		repaired = append(repaired, more...)
 	}
-	return d
+	if c, err = a.examine(ctx, st, o.check); err != nil {
+		return nil, err
+	}
+	c.repaired = repaired
+	return c, nil
+}
+
+// addObservations adds what the environment, reapers, workers and other transactions show.
+func (a *App) addObservations(ctx context.Context, db *database, st *store.Store, c *checkup) error {
+	if db.ignored != nil {
+		c.Problems = slices.Insert(c.Problems, 0, store.Problem{
+			Check: "environment", Detail: db.ignored.what + ", so doctor examined the private PostgreSQL instead", Remedy: db.ignored.remedy,
+		})
+	}
+	failing, passes, err := checkPasses(ctx, st, c.report.At)
+	if err != nil {
+		return c.unlessExplained(err)
+	}
+	c.Problems = append(c.Problems, failing...)
+	snapshots, err := snapshotNotes(ctx, db, cmp.Or(a.oldSnapshot, oldSnapshot))
+	if err != nil {
+		return err
+	}
+	if db.onlyReads(ctx) {
+		c.notes = slices.Insert(c.notes, 0, "nothing can be written: "+onlyReads)
+	}
+	c.notes = slices.Concat(c.notes, snapshots, passes)
+	for _, w := range c.Warnings {
+		c.notes = append(c.notes, asNote(w))
+	}
+	work, err := notes(ctx, st, c.report.At)
+	c.notes = append(c.notes, work...)
+	return c.unlessExplained(err)
+}
+
+// unlessExplained drops the error of reading a table if a missing table or privilege is already among the problems.
+func (c *checkup) unlessExplained(err error) error {
+	if store.IsForbidden(err) && slices.ContainsFunc(c.Problems, func(p store.Problem) bool { return p.Check == "table" || p.Check == "privilege" }) {
+		return nil
+	}
+	return err
 }

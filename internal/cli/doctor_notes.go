@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -21,8 +20,8 @@ const reaperMissed = 10 * time.Minute
 
 // notes looks for what is no damage and still keeps work from being done. now is the database's.
 func notes(ctx context.Context, st *store.Store, now time.Time) ([]string, error) {
-	out := []string{} // not nil, for JSON
-	for _, look := range []func(context.Context, *store.Store, time.Time) ([]string, error){sequenceNotes, workerNotes, queueNotes, treeNotes} {
+	var out []string
+	for _, look := range []func(context.Context, *store.Store, time.Time) ([]string, error){workerNotes, queueNotes, treeNotes} {
 		found, err := look(ctx, st, now)
 		if err != nil {
 			return nil, err
@@ -41,11 +40,12 @@ func notes(ctx context.Context, st *store.Store, now time.Time) ([]string, error
 func lockNotes(ctx context.Context, db *database) (notes []string, blocked bool, err error) {
 	rows, err := db.pool.Query(ctx, `
 		SELECT a.pid, coalesce(a.usename, ''), coalesce(a.application_name, ''), coalesce(a.state, ''),
-			greatest(extract(epoch FROM now() - a.xact_start), 0)::float8, bool_or(l.mode = 'AccessExclusiveLock')
+			greatest(extract(epoch FROM now() - a.xact_start), 0)::float8, bool_or(l.mode = 'AccessExclusiveLock'),
+			bool_or(l.mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock'))
 		FROM pg_locks l JOIN pg_class c ON c.oid = l.relation JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_stat_activity a ON a.pid = l.pid
 		WHERE n.nspname = $1::text AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
 			AND l.granted AND l.mode <> 'AccessShareLock' AND a.backend_type = 'client backend'
-			AND (l.mode = 'AccessExclusiveLock' OR a.xact_start < now() - interval '1 minute')
+			AND (l.mode IN ('ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock') OR a.xact_start < now() - interval '1 minute')
 		GROUP BY 1, 2, 3, 4, 5 ORDER BY 5 DESC`, db.schema)
 	if err != nil {
 		return nil, false, err
@@ -54,12 +54,15 @@ func lockNotes(ctx context.Context, db *database) (notes []string, blocked bool,
 		pid             int
 		who, app, state string
 		seconds         float64
-		all             bool
+		all, writers    bool
 	)
-	_, err = pgx.ForEachRow(rows, []any{&pid, &who, &app, &state, &seconds, &all}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{&pid, &who, &app, &state, &seconds, &all, &writers}, func() error {
 		what := "what it changed stays locked"
-		if all {
+		switch {
+		case all:
 			what, blocked = "it lets nobody else read a table", true
+		case writers:
+			what = "it lets nobody else write to a table"
 		}
 		notes = append(notes, fmt.Sprintf("the transaction of %s (%s, %s) has been open for %s, and %s: SELECT pg_terminate_backend(%d) ends it",
 			oneLine(who, 60), oneLine(app, 60), state, duration(time.Duration(seconds*float64(time.Second))), what, pid))
@@ -91,15 +94,6 @@ func snapshotNotes(ctx context.Context, db *database, age time.Duration) ([]stri
 		return fmt.Sprintf("the transaction of %s (%s, %s) has been open for %s, so vacuum cannot remove finished jobs and claims may slow down: SELECT pg_terminate_backend(%d) ends it",
 			oneLine(who, 60), oneLine(app, 60), state, duration(time.Duration(seconds*float64(time.Second))), pid), err
 	})
-}
-
-func sequenceNotes(ctx context.Context, st *store.Store, _ time.Time) (out []string, err error) {
-	behind, err := st.LaggingSequences(ctx)
-	for _, b := range behind {
-		out = append(out, fmt.Sprintf("%s is behind id %d and will give ids that are taken, as after a copy without sequences: before anything runs, SELECT setval('%s', %d)",
-			b.Sequence, b.Taken, strings.ReplaceAll(b.Sequence, "'", "''"), b.Taken))
-	}
-	return out, err
 }
 
 // pages reads a list to its end, each page behind the last row of the one before.
@@ -149,7 +143,8 @@ func workerNotes(ctx context.Context, st *store.Store, now time.Time) (out []str
 		out = append(out, note)
 	}
 	if missed {
-		out = append(out, "no reaper runs, though workers do: "+last+"; nothing takes jobs back from workers that die, keeps deadlines, purges, or carries bulk operations on: see \"coppice reaper\"")
+		out = append(out, "no reaper runs, though workers do: "+last+"; nothing takes jobs back from workers that die, keeps deadlines, purges, or carries bulk operations on: see \"coppice reaper\"; "+
+			"a reaper that does run but cannot record its passes says why in its log")
 	}
 	return out, nil
 }

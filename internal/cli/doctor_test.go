@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -15,12 +14,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
+// advanceSequences moves the sequences past the ids that a test has chosen itself.
+func (w *world) advanceSequences() {
+	w.exec(`SELECT setval('{s}.job_ids', 1000), setval('{s}.worker_ids', 1000)`)
+}
+
 func TestDoctorFindsDamage(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.album()
-	w.exec(`SELECT setval('{s}.job_ids', 1000), setval('{s}.worker_ids', 1000)`)
-	require.Regexp(t, `^healthy: all \d+ invariants hold\n`, w.run("doctor").ok())
+	w.advanceSequences()
+	require.Regexp(t, `^database: .*\nhealthy: all \d+ invariants hold\n`, w.run("doctor").ok())
 	require.True(t, readJSON[diagnosis](w.run("doctor", "--json", "--history")).Healthy)
 
 	w.exec(`UPDATE {s}.jobs SET pending = 5 WHERE id = 1`)
@@ -57,19 +61,13 @@ func TestDoctorNotesWhatKeepsWorkFromBeingDone(t *testing.T) {
 		INSERT INTO {s}.queues (name, paused_at) VALUES ('idle', now())`)
 	w.put("jobs", row{"id": 50, "queue": "idle"})
 	w.put("jobs", row{"id": 49, "queue": "idle", "held": true})
+	w.advanceSequences()
 	out := w.run("doctor").ok()
 	require.Regexp(t, `note: worker 9 \(w, process 1 on h\) has been silent for \S+; its 1 running job will be taken back by a reaper: none has run yet; "coppice reaper run" does it now`, out)
 	require.Contains(t, out, `note: queue "media" has 1 due job and no worker`)
 	require.Contains(t, out, `note: queue "idle" is paused with 1 due job`)
 	require.Contains(t, out, `note: queue "idle" has 1 held job; "coppice audit --action hold" says`)
 	require.Contains(t, out, `note: 1 tree is stalled by dead letters: see "coppice tree list --stalled"`)
-
-	// The rows were put there without their sequences, as logical replication would.
-	for _, advice := range regexp.MustCompile(`SELECT setval.*`).FindAllString(out, -1) {
-		w.exec(advice)
-	}
-	require.NotContains(t, w.run("doctor").ok(), "setval")
-	w.exec(`DO $$ BEGIN ASSERT nextval('{s}.job_ids') = 51; END $$`)
 }
 
 func TestDoctorNotesWhatADeployLeftOut(t *testing.T) {
@@ -83,6 +81,7 @@ func TestDoctorNotesWhatADeployLeftOut(t *testing.T) {
 	w.put("jobs", row{"id": 4, "kind": "later", "state": "scheduled", "run_at": time.Now().Add(24 * time.Hour)})
 	w.put("jobs", row{"id": 5, "queue": "other", "state": "scheduled", "run_at": time.Now().Add(-25 * time.Hour)}) // failed once, and then its workers went away
 	w.exec(`INSERT INTO {s}.jobs (id, root_id, kind, queue, args, state) SELECT n, n, 'k', 'tenant-' || n, '{}', 'ready' FROM generate_series(100, 199) n`)
+	w.advanceSequences()
 	out := w.run("doctor").ok()
 	require.Contains(t, out, `note: queue "q" has 1 due job of kind bill, and none of its workers the Work handler for it`)
 	require.Contains(t, out, `note: queue "q" has 1 due job of kind k, and none of its workers the Finalize handler for it`)
@@ -96,6 +95,7 @@ func TestDoctorNotesThatNobodyReapsOrMayWrite(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds) VALUES (9, now() + interval '1 hour', 1, 'w', 'h', '{q}', '{k}')`)
+	w.advanceSequences()
 	require.NotContains(t, w.run("doctor").ok(), "no reaper runs", "the worker has only begun")
 	w.exec(`UPDATE {s}.workers SET started_at = now() - interval '1 hour'`)
 	require.Contains(t, w.run("doctor").ok(), "note: no reaper runs, though workers do: none has run yet; ")
@@ -160,13 +160,14 @@ func TestDoctorRepairsAfterShowingTheDamage(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.album()
+	w.advanceSequences()
 	w.exec(`UPDATE {s}.jobs SET pending = 5 WHERE id = 1`)
 	w.run("doctor", "--repair").fails(exitUsage, "add --yes")
 	require.Equal(t, exitFailed, w.run("doctor").code, "nothing was done")
 	got := w.run("doctor", "--repair", "--yes", "--actor", "ann", "--why", "a slip")
 	require.Zero(t, got.code)
 	require.Contains(t, got.err, "job 1 of tree 1: pending is 5, live children are 3")
-	require.Regexp(t, `^mended: pending_count, 1 row\nhealthy: all \d+ invariants hold\n`, got.out)
+	require.Regexp(t, `^database: .*\nmended: pending_count, 1 row\nhealthy: all \d+ invariants hold\n`, got.out)
 	require.Regexp(t, `repair .*ann.*a slip`, w.run("audit").ok())
 	require.Empty(t, readJSON[diagnosis](w.run("doctor", "--repair", "--json")).Repaired, "there is nothing to ask about")
 }

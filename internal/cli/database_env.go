@@ -1,0 +1,38 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+)
+
+// ignoredVariables describes the variables that name a database for other programs. Coppice does not follow them,
+// because a command that deletes jobs must not reach a database by accident. Their values may hold passwords and are
+// never printed.
+type ignoredVariables struct {
+	what   string // "PGHOST is set but ignored"
+	remedy string
+}
+
+// ignoredVariables returns nil if none is set.
+func (a *App) ignoredVariables() *ignoredVariables {
+	names := slices.DeleteFunc([]string{"DATABASE_URL", "PGHOST", "PGHOSTADDR", "PGPORT", "PGDATABASE", "PGUSER", "PGPASSWORD", "PGSERVICE"},
+		func(name string) bool { return strings.TrimSpace(a.Env(name)) == "" })
+	if len(names) == 0 {
+		return nil
+	}
+	url := "postgres://" // the driver fills in what a URL omits from the PG variables
+	switch names[0] {
+	case "DATABASE_URL":
+		url = `"$DATABASE_URL"`
+	case "PGHOSTADDR": // except from this one
+		url = `"host=$PGHOSTADDR"`
+	}
+	verb := " is"
+	if len(names) > 1 {
+		verb = " are"
+	}
+	return &ignoredVariables{
+		what:   strings.Join(names, ", ") + verb + " set but ignored",
+		remedy: "to use that database, pass --database-url " + url + " or export " + databaseEnv + "=" + url,
+	}
+}
