@@ -53,7 +53,7 @@ type member struct {
 func (x *explainer) members(where string, args ...any) (out []member) {
 	x.read(`
 		SELECT id, coalesce(parent_id, 0), state, queue, kind, coalesce(group_key, ''), coalesce(limit_key, ''), held, closing IS NOT NULL, round > 0,
-			dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0, `+nanos("run_at - now()")+`, coalesce(worker_id, 0), coalesce(circuit, '')
+			dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0, `+nanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, '')
 		FROM {s}.jobs `+where, args, func(rows pgx.Rows) (err error) {
 		out, err = pgx.CollectRows(rows, pgx.RowToStructByPos[member])
 		return err

@@ -124,7 +124,7 @@ func (x *explainer) limitFacts(f *facts, keys []string) {
 		SELECT l.key,
 			CASE WHEN l.max_running IS NULL THEN false ELSE l.max_running <= (
 				SELECT count(*) FROM {s}.jobs r WHERE r.limit_key = l.key AND r.state = 'running') END,
-			CASE WHEN l.rate > 0 THEN (greatest(0, 1 - `+bucketNow+`) / l.rate * 1000000000)::bigint ELSE 0 END
+			`+tokenIn+`
 		FROM unnest($1::text[]) AS u(key)
 		CROSS JOIN LATERAL (SELECT * FROM {s}.limits l WHERE l.key = u.key) l`, []any{keys}, func(rows pgx.Rows) error {
 		all, err := pgx.CollectRows(rows, pgx.RowToStructByPos[limitFact])

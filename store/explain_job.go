@@ -98,7 +98,8 @@ func (x *explainer) waiting() {
 	if !j.Sealed {
 		o := Obstacle{Because: BecauseUnsealed}
 		// By jobs_pkey. It was opened by its insert, its newest attempt or a restore.
-		x.one([]any{&o.In, &o.Since}, `SELECT coalesce(`+nanos("CASE WHEN held THEN "+sealAnew+" ELSE seal_by END - now()")+`, 0), greatest(created_at, age_from, started_at)
+		x.one([]any{&o.In, &o.Since}, `SELECT coalesce(`+nanosBetween("now()", "CASE WHEN held AND isfinite(seal_by) THEN "+sealAnew+" ELSE seal_by END")+`, 0),
+				greatest(created_at, age_from, started_at)
 			FROM {s}.jobs WHERE id = $1::bigint`, int64(j.ID))
 		x.add(o)
 	}
@@ -195,6 +196,9 @@ func (x *explainer) group() {
 	}
 }
 
+// tokenIn is the time until limit l has a rate token, or zero if it has one or needs none.
+const tokenIn = `CASE WHEN l.rate > 0 THEN (least(greatest(1 - ` + bucketNow + `, 0) / l.rate, ` + maxSeconds + `) * 1000000000)::bigint ELSE 0 END`
+
 // limit adds an obstacle if the job's limit has no capacity or token (limits_pkey, jobs_limit_running).
 func (x *explainer) limit() {
 	j := x.job
@@ -202,18 +206,11 @@ func (x *explainer) limit() {
 		return
 	}
 	o := Obstacle{Because: BecauseLimit, Key: j.LimitKey}
-	var tokens, rate float64
-	found := x.one([]any{&o.Most, &o.Count, &tokens, &rate}, `
+	found := x.one([]any{&o.Most, &o.Count, &o.In}, `
 		SELECT coalesce(l.max_running, 0), (SELECT count(*) FROM {s}.jobs r WHERE r.limit_key = l.key AND r.state = 'running'),
-			CASE WHEN l.rate IS NULL THEN 1 ELSE `+bucketNow+` END, coalesce(l.rate, 0)
+			`+tokenIn+`
 		FROM {s}.limits l WHERE l.key = $1::text`, j.LimitKey)
-	if !found {
-		return
-	}
-	if tokens < 1 && rate > 0 {
-		o.In = time.Duration((1 - tokens) / rate * float64(time.Second))
-	}
-	if o.Most > 0 && o.Count >= o.Most || o.In > 0 {
+	if found && (o.Most > 0 && o.Count >= o.Most || o.In > 0) {
 		x.add(o)
 	}
 }

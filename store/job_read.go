@@ -13,7 +13,7 @@ import (
 )
 
 // JobRow is everything stored about one job. Unset strings are empty. Durations and numbers use zero for "none" or "the
-// worker's default". Optional times are pointers.
+// worker's default". Optional times are pointers. Ages are never negative, and no duration exceeds about 292 years.
 type JobRow struct {
 	Place    Place      `db:"place"`
 	ID       tree.ID    `db:"id"`
@@ -100,7 +100,8 @@ type JobRow struct {
 
 // sharedSQL reads what jobs, dead_jobs and history have in common, under the names of JobRow's tags.
 var sharedSQL = `id, root_id, coalesce(parent_id, 0) AS parent_id, kind, queue, state, held, priority,
-	created_at, run_at, started_at, age_from, stalled_at, deadline_at, seal_by,
+	created_at, started_at, age_from, stalled_at,
+	` + finite("run_at") + ` AS run_at, ` + finite("deadline_at") + ` AS deadline_at, ` + finite("seal_by") + ` AS seal_by,
 	attempt, max_attempts, lost, snoozes, restores, claim_seq, coalesce(worker_id, 0) AS worker_id,
 	CASE WHEN timeout_ms < 0 THEN -1 ELSE coalesce(timeout_ms, 0) * 1000000 END AS timeout,
 	coalesce(max_age_ms, 0) * 1000000 AS max_age, coalesce(backoff_base_ms, 0) * 1000000 AS backoff_base,
@@ -118,7 +119,7 @@ var sharedSQL = `id, root_id, coalesce(parent_id, 0) AS parent_id, kind, queue, 
 var jobSQL = `SELECT found.*,
 	state = 'scheduled' AND run_at <= now() AS due,
 	` + nanos("now() - created_at") + ` AS age,
-	CASE WHEN state IN ('scheduled', 'waiting') THEN greatest(` + nanos("run_at - now()") + `, 0) ELSE 0 END AS due_in,
+	CASE WHEN state IN ('scheduled', 'waiting') THEN ` + nanos("run_at - now()") + ` ELSE 0 END AS due_in,
 	CASE WHEN state = 'running' THEN coalesce(` + nanos("now() - started_at") + `, 0) ELSE 0 END AS running_for,
 	CASE WHEN state = 'waiting' AND closing = '' THEN coalesce(` + nanos("now() - stalled_at") + `, 0) ELSE 0 END AS stalled_for
 FROM (

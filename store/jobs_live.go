@@ -32,7 +32,7 @@ type LiveRow struct {
 // liveSQL scans jobs_pkey until the page is full, which reads all of it if few jobs match. The last error is looked up
 // only for the returned rows (job_errors_job). It takes no locks.
 var liveSQL = `SELECT 'live' AS place, ` + childColumns + `, '' AS reason, root_id, coalesce(worker_id, 0) AS worker_id, created_at, ` + nanos("now() - created_at") + ` AS age,
-	CASE WHEN state = 'running' THEN coalesce(greatest(` + nanos("now() - started_at") + `, 0), 0) ELSE 0 END AS runs, ` + lastErrorSQL + `
+	CASE WHEN state = 'running' THEN coalesce(` + nanos("now() - started_at") + `, 0) ELSE 0 END AS runs, ` + lastErrorSQL + `
 FROM (
 	SELECT *, NULL AS error, CASE WHEN attempt + lost > 0 THEN coalesce(age_from, created_at) END AS errors_from FROM {s}.jobs
 	WHERE id > $1::bigint AND ($2::text = '' OR queue = $2::text) AND ($3::text = '' OR kind = $3::text) AND ($4::text = '' OR state = $4::text)

@@ -43,14 +43,14 @@ SELECT false, priority, run_at, id FROM promoted WHERE claimable`
 
 // nextDueSQL returns the time, the milliseconds until the next job is due (jobs_scheduled) and until the next rate
 // token, each -1 if there is none, and whether the worker has a valid lease (workers_pkey).
-const nextDueSQL = `
+var nextDueSQL = `
 SELECT now(), coalesce((
-	SELECT ceil(extract(epoch FROM j.run_at - now()) * 1000)::bigint
+	SELECT ` + millisUntil("j.run_at") + `
 	FROM {s}.jobs j
 	WHERE j.queue = $1::text AND j.state = 'scheduled' AND NOT j.held AND j.run_at > now()
 	ORDER BY j.run_at LIMIT 1), -1),
 	coalesce((
-	SELECT ceil(extract(epoch FROM l.retry_at - now()) * 1000)::bigint
+	SELECT ` + millisUntil("l.retry_at") + `
 	FROM {s}.limits l WHERE l.retry_queue = $1::text AND l.retry_at IS NOT NULL ORDER BY l.retry_at LIMIT 1), -1),
 	EXISTS (SELECT FROM {s}.workers w WHERE w.id = $2::bigint AND w.expires_at > now())`
 

@@ -39,19 +39,19 @@ func (s *Store) Settings(ctx context.Context, names []string) (map[string]QueueS
 	}
 	// By queues_pkey; locks nothing.
 	rows, err := s.pool.Query(ctx, s.sql(`
-		SELECT name, (extract(epoch FROM history_retention) * 1000)::bigint, paused_at IS NOT NULL FROM {s}.queues
+		SELECT name, `+nanos("history_retention")+`, paused_at IS NOT NULL FROM {s}.queues
 		WHERE name = ANY ($1::text[])`), names)
 	if err != nil {
 		return nil, fmt.Errorf("read queues: %w", err)
 	}
 	var name string
-	var keepMillis *int64
+	var keep *int64
 	var paused bool
-	_, err = pgx.ForEachRow(rows, []any{&name, &keepMillis, &paused}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{&name, &keep, &paused}, func() error {
 		q := out[name]
 		q.Paused = paused
-		if keepMillis != nil {
-			q.KeepHistory = time.Duration(*keepMillis) * time.Millisecond
+		if keep != nil {
+			q.KeepHistory = time.Duration(*keep)
 		}
 		out[name] = q
 		return nil

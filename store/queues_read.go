@@ -53,7 +53,7 @@ var queuesSQL = `WITH live AS (
 )
 SELECT name, coalesce(ready, 0) AS ready, coalesce(scheduled, 0) AS scheduled, coalesce(due, 0) AS due,
 	coalesce(running, 0) AS running, coalesce(waiting, 0) AS waiting, coalesce(held, 0) AS held,
-	coalesce(dead, 0) AS dead, coalesce(greatest(` + nanos("now() - oldest") + `, 0), 0) AS oldest_ready,
+	coalesce(dead, 0) AS dead, coalesce(` + nanosBetween("oldest", "now()") + `, 0) AS oldest_ready,
 	paused_at, coalesce(paused_by, '') AS paused_by, coalesce(max_running, 0) AS max_running,
 	` + nanos("history_retention") + ` AS history_retention, ` + nanos("dead_retention") + ` AS dead_retention,
 	` + nanos("dead_floor") + ` AS dead_floor, coalesce(hidden, false) AS hidden

@@ -135,7 +135,7 @@ func (s *Store) CountUnrescued(ctx context.Context) (n int, err error) {
 // ShortestLease returns the length of the shortest lease that any worker has; 0 if there is none. Reads the few rows of
 // workers; no locks.
 func (s *Store) ShortestLease(ctx context.Context) (lease time.Duration, err error) {
-	err = s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(extract(epoch FROM min(expires_at - beat_at)) * 1000000000, 0)::bigint
+	err = s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(`+nanos("min(expires_at - beat_at)")+`, 0)
 		FROM {s}.workers WHERE isfinite(expires_at) AND expires_at > beat_at`)).Scan(&lease)
 	if err != nil {
 		return 0, fmt.Errorf("read the shortest lease: %w", err)

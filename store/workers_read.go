@@ -36,12 +36,11 @@ type WorkerRow struct {
 }
 
 // workersSQL scans the small workers table and, once, jobs_running, which has an entry per running job. It clamps
-// expires_at, which [Store.TakeOver] sets to -infinity, because servers before 17 have no infinite intervals. It takes
-// no locks.
+// expires_at, which [Store.TakeOver] sets to -infinity, to the last heartbeat. It takes no locks.
 var workersSQL = `SELECT id, name, host, pid, queues, kinds, finalizes,
 	CASE WHEN expires_at <= now() THEN 'over' WHEN stopping THEN 'stopping' ELSE 'held' END AS lease,
 	started_at, beat_at, ` + nanos("now() - beat_at") + ` AS silent_for,
-	` + nanos("greatest(expires_at, beat_at) - now()") + ` AS expires_in, coalesce(running, 0) AS running
+	` + signedNanosBetween("now()", "greatest(expires_at, beat_at)") + ` AS expires_in, coalesce(running, 0) AS running
 FROM {s}.workers w
 LEFT JOIN (SELECT worker_id, count(*) AS running FROM {s}.jobs WHERE state = 'running' GROUP BY worker_id) j
 	ON j.worker_id = w.id

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"time"
 )
@@ -34,10 +35,11 @@ func size(bytes int64) string {
 
 // duration writes at most two units, the larger first: what matters is whether it is seconds or days.
 func duration(d time.Duration) string {
-	if d < 0 {
-		return "-" + duration(-d)
-	}
 	switch {
+	case d < 0:
+		return "-" + duration(-max(d, -math.MaxInt64))
+	case d >= time.Duration(math.MaxInt64).Truncate(time.Second): // where the store clamps longer times
+		return ">292y"
 	case d == 0:
 		return "0s"
 	case d < time.Millisecond:

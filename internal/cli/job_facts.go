@@ -76,7 +76,7 @@ func (a *App) jobState(j *store.JobRow) string {
 		said += ", due in " + duration(j.DueIn)
 	case j.State == tree.Running:
 		said += " for " + duration(j.RunningFor)
-	case j.StalledFor > 0:
+	case j.State == tree.Waiting && j.StalledAt != nil && j.Closing == "":
 		said += ", " + a.state(stalled) + " for " + duration(j.StalledFor)
 	}
 	if j.Held && j.State.Live() {

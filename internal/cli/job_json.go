@@ -87,14 +87,22 @@ func countersOf(c store.Counters) countersJSON {
 	return countersJSON{c.Pending, c.Completed, c.Dead, c.Cancelled, c.Removed}
 }
 
+// encodable returns t in UTC if it is past the year 9999 in the local zone, which JSON encoding refuses.
+func encodable(t *time.Time) *time.Time {
+	if t != nil && t.Year() > 9999 {
+		return new(t.UTC())
+	}
+	return t
+}
+
 func jobOf(j *store.JobRow, failed []store.AttemptError) jobJSON {
 	out := jobJSON{
 		ID: j.ID, Place: j.Place, Tree: j.RootID, Parent: j.ParentID, Kind: j.Kind, Queue: j.Queue, State: j.State,
-		Held: j.Held, Priority: j.Priority, CreatedAt: j.CreatedAt, RunAt: j.RunAt, StartedAt: j.StartedAt,
+		Held: j.Held, Priority: j.Priority, CreatedAt: j.CreatedAt, RunAt: *encodable(&j.RunAt), StartedAt: j.StartedAt,
 		StalledAt: j.StalledAt, FailedAt: j.FailedAt, FinishedAt: j.FinishedAt, Attempt: j.Attempt,
 		MaxAttempts: j.MaxAttempts, Lost: j.Lost, Snoozes: j.Snoozes, Restores: j.Restores, Worker: j.WorkerID,
 		TimeoutSeconds: j.Timeout.Seconds(), Round: j.Round, Sealed: j.Sealed, Closing: j.Closing, ClosingBy: j.ClosingBy, ClosingWhy: j.ClosingWhy,
-		SealBy: j.SealBy, DeadlineAt: j.DeadlineAt, Progress: j.Progress, Checkpoint: j.Checkpoint, StepInFlight: j.Effect, Steps: j.Steps, Circuit: j.Circuit, Skipped: j.Skipped,
+		SealBy: encodable(j.SealBy), DeadlineAt: encodable(j.DeadlineAt), Progress: j.Progress, Checkpoint: j.Checkpoint, StepInFlight: j.Effect, Steps: j.Steps, Circuit: j.Circuit, Skipped: j.Skipped,
 		Actor: j.Actor, Group: j.GroupKey, Limit: j.LimitKey, OnDead: j.OnDead,
 		Children: countersOf(j.Counters), Key: j.ChildKey, DedupKey: j.DedupKey, DroppedKey: j.DroppedKey,
 		Tags: append([]string{}, j.Tags...), Args: j.Args, Meta: j.Meta, Result: j.Result, Reason: j.Reason,
