@@ -75,8 +75,8 @@ func (b *beginner) again(some []beginning) {
 func (b *beginner) take(n int) []beginning {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.worker.handlers.Err() != nil {
-		b.waiting = nil // their callers have stopped waiting
+	if b.worker.handlers.Err() != nil || len(b.waiting) == 0 {
+		b.waiting = nil // no caller is waiting
 	}
 	batch := slices.Clone(b.waiting[:min(len(b.waiting), n)])
 	b.active = len(batch) > 0

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
 const (
@@ -32,10 +33,10 @@ type lane struct {
 	worker *Worker
 	queue  string
 	slots  int
-	work   chan *store.Claim // claimer sends; slots receive; the claimer closes
-	signal chan struct{}     // cap 1: something changed that the claimer waits for
-	keeps  atomic.Bool       // history is kept for jobs that do not set KeepFor
-	paused atomic.Bool       // unstarted jobs are released; claims detect the pause on their own
+	work   *slotPool     // the claimer adds to it and closes it
+	signal chan struct{} // cap 1: something changed that the claimer waits for
+	keeps  atomic.Bool   // history is kept for jobs that do not set KeepFor
+	paused atomic.Bool   // unstarted jobs are released; claims detect the pause on their own
 	// careful disables prefetching. It is set if the last claim encountered limits or took all runnable keyed jobs.
 	careful atomic.Bool
 
@@ -56,11 +57,8 @@ type lane struct {
 }
 
 func newLane(w *Worker, queue string, slots int) *lane {
-	l := &lane{
-		worker: w, queue: queue, slots: slots,
-		work: make(chan *store.Claim, slots+maxPrefetch), signal: make(chan struct{}, 1),
-		claiming: make(chan struct{}, 1),
-	}
+	l := &lane{worker: w, queue: queue, slots: slots, signal: make(chan struct{}, 1), claiming: make(chan struct{}, 1)}
+	l.work = newSlotPool(slots, l.runOne, &w.slots)
 	l.keeps.Store(true)
 	return l
 }
@@ -91,7 +89,7 @@ func (l *lane) makesRoom() bool { return l != nil && l.careful.Load() }
 
 // dueIn tells the claimer that something comes due after d.
 func (l *lane) dueIn(d time.Duration) {
-	at := int64(l.worker.sinceStart() + d)
+	at := int64(l.worker.sinceStart() + min(d, tree.MaxDuration)) // the sum must not overflow
 	for {
 		old := l.dueAt.Load()
 		if old != 0 && old <= at {
@@ -102,23 +100,6 @@ func (l *lane) dueIn(d time.Duration) {
 			return
 		}
 	}
-}
-
-// slot runs jobs until the lane is closed.
-func (l *lane) slot() {
-	ended := false
-	defer func() {
-		if !ended {
-			// A handler called runtime.Goexit: its outcome is recorded, this goroutine is lost.
-			go l.slot()
-			return
-		}
-		l.worker.slots.Done()
-	}()
-	for claim := range l.work {
-		l.runOne(claim)
-	}
-	ended = true
 }
 
 func (l *lane) runOne(claim *store.Claim) {
@@ -146,17 +127,12 @@ func (l *lane) release(claim *store.Claim) {
 	l.worker.settler.add(l.worker.ending(claim, store.EndReleased))
 }
 
-// releaseAhead releases all jobs that no slot has taken yet, since the slots of a paused queue may stay busy for a long
+// releaseAhead releases the jobs for which no slot is free, since the slots of a paused queue may stay busy for a long
 // time.
 func (l *lane) releaseAhead() {
-	for {
-		select {
-		case claim := <-l.work:
-			l.release(claim)
-			l.held.Add(-1)
-		default:
-			return
-		}
+	for _, claim := range l.work.takePrefetched() {
+		l.release(claim)
+		l.held.Add(-1)
 	}
 }
 
@@ -189,7 +165,7 @@ func (l *lane) lowWater(ahead int) int {
 
 // loop claims until ctx ends, and then closes the lane.
 func (l *lane) loop(ctx context.Context) {
-	defer close(l.work)
+	defer l.work.close()
 	defer l.releaseAhead()     // all slots may stay busy for hours
 	defer l.busySince.Store(0) // the loop may end during a claim, and handlers may run for hours after that
 	c := claimer{lane: l, promote: true}
@@ -203,6 +179,7 @@ func (l *lane) loop(ctx context.Context) {
 		paused := l.paused.Load()
 		if paused {
 			l.releaseAhead()
+			c.buffer = nil // otherwise dropped by an empty poll
 		}
 		full := paused || held > l.lowWater(ahead) || l.worker.settler.waiting() > len(l.worker.lanes)*maxBacklog || l.worker.settler.behind()
 		if full || resting || (c.dry && !l.woken.Load() && !c.isDue() && !c.cursor.over(l.worker.sinceStart())) {

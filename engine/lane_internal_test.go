@@ -17,6 +17,8 @@ import (
 func TestNoMoreIsClaimedAheadThanFitsIntoMemory(t *testing.T) {
 	t.Parallel()
 	c := claimer{lane: newLane(&Worker{held: newClaims()}, "default", 100)}
+	c.work.run = func(*store.Claim) {}
+	defer c.work.close()
 	observe(&c.meanRun, int64(10*time.Microsecond))
 	require.Equal(t, maxPrefetch, c.ahead())
 	for i, size := range []int{1 << 20, 1 << 10} {
@@ -34,14 +36,17 @@ func TestNoMoreIsClaimedAheadThanFitsIntoMemory(t *testing.T) {
 // TestAJobThatRunsLongKeepsNoOtherInMemory is about those that were claimed with it.
 func TestAJobThatRunsLongKeepsNoOtherInMemory(t *testing.T) {
 	t.Parallel()
-	c := claimer{lane: newLane(&Worker{held: newClaims()}, "default", 2)}
+	c := claimer{lane: newLane(&Worker{held: newClaims()}, "default", 1)}
+	started := make(chan *store.Claim)
+	c.work.run = func(claim *store.Claim) { started <- claim }
+	defer c.work.close()
 	short, long := claimOf(1, 1), claimOf(2, 1)
 	short.Args = make([]byte, 1<<20)
 	args := weak.Make(&short.Args[0])
 	c.handOut([]store.Claim{short, long})
 	short.Args = nil
-	<-c.work
-	running := <-c.work
+	<-started
+	running := <-started
 	runtime.GC()
 	require.Nil(t, args.Value())
 	runtime.KeepAlive(running)

@@ -23,7 +23,7 @@ func (c *claimer) wait(ctx context.Context, full bool) {
 	if full {
 		d = c.passIn(now)
 	}
-	if len(c.work) > 0 {
+	if c.work.prefetched() > 0 {
 		d = min(d, stuckAfter)
 	}
 	if !full {

@@ -1,16 +1,145 @@
 package engine
 
 import (
+	"sync"
 	"time"
 
 	"github.com/coppicehq/coppice/store"
 )
 
+// slotIdleTime is the least time for which a goroutine without a job is kept for the next one. It ends within twice that.
+const slotIdleTime = time.Second
+
+// slotPool runs the claimed jobs of a lane in order, up to limit at a time. It starts goroutines as jobs need them and
+// reuses them while jobs keep coming, so an idle lane has neither goroutines nor a buffer (docs/internals.md, Run).
+type slotPool struct {
+	limit int
+	run   func(*store.Claim)
+	group *sync.WaitGroup // counts the goroutines
+
+	mu         sync.Mutex // protects following fields
+	changed    sync.Cond  // idle goroutines wait on it
+	queue      []*store.Claim
+	goroutines int         // at least demandLocked()
+	busy       int         // goroutines that have a job
+	peak       int         // the highest demand since the last trim
+	keep       int         // idle goroutines end while there are more goroutines than this
+	trimmer    *time.Timer // calls trim; nil: no goroutine has become idle since the last trim
+	closed     bool
+}
+
+func newSlotPool(limit int, run func(*store.Claim), group *sync.WaitGroup) *slotPool {
+	p := &slotPool{limit: limit, run: run, group: group}
+	p.changed.L = &p.mu
+	return p
+}
+
+// demandLocked returns the number of goroutines that the current jobs can use.
+func (p *slotPool) demandLocked() int { return min(p.busy+len(p.queue), p.limit) }
+
+// add queues jobs. It must not be called after close.
+func (p *slotPool) add(jobs []*store.Claim) {
+	p.mu.Lock()
+	p.queue = append(p.queue, jobs...)
+	demand := p.demandLocked()
+	p.peak, p.keep = max(p.peak, demand), max(p.keep, demand)
+	wake, start := min(len(jobs), p.goroutines-p.busy), max(demand-p.goroutines, 0)
+	p.goroutines += start
+	p.mu.Unlock()
+	for range wake {
+		p.changed.Signal()
+	}
+	p.group.Add(start)
+	for range start {
+		go p.work(false)
+	}
+}
+
+// work runs jobs until next has none for it. finished is as for next.
+func (p *slotPool) work(finished bool) {
+	returned := false
+	defer func() {
+		if returned {
+			p.group.Done()
+		} else { // a handler called runtime.Goexit: its outcome is recorded, and this goroutine is lost
+			go p.work(true)
+		}
+	}()
+	for claim := p.next(finished); claim != nil; claim = p.next(true) {
+		p.run(claim)
+	}
+	returned = true
+}
+
+// next waits for a job, and returns nil if the calling goroutine must end. finished is true if it had a job until now.
+func (p *slotPool) next(finished bool) *store.Claim {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if finished {
+		p.busy--
+	}
+	for len(p.queue) == 0 {
+		if p.closed || p.goroutines > p.keep {
+			p.goroutines--
+			return nil
+		}
+		if p.trimmer == nil {
+			p.trimmer = time.AfterFunc(slotIdleTime, p.trim)
+		}
+		p.changed.Wait()
+	}
+	claim := p.queue[0]
+	p.queue[0], p.queue = nil, p.queue[1:]
+	p.busy++
+	return claim
+}
+
+// trim ends the goroutines that were not needed since the last trim. Those that stay idle schedule the next one.
+func (p *slotPool) trim() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.keep, p.peak, p.trimmer = p.peak, p.demandLocked(), nil
+	if len(p.queue) == 0 {
+		p.queue = nil
+	}
+	p.changed.Broadcast()
+}
+
+// prefetched returns the number of queued jobs for which no slot is free.
+func (p *slotPool) prefetched() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.prefetchedLocked()
+}
+
+func (p *slotPool) prefetchedLocked() int { return max(p.busy+len(p.queue)-p.limit, 0) }
+
+// takePrefetched removes and returns the jobs that prefetched counts.
+func (p *slotPool) takePrefetched() []*store.Claim {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := len(p.queue) - p.prefetchedLocked()
+	jobs := p.queue[n:]
+	p.queue = append([]*store.Claim(nil), p.queue[:n]...)
+	return jobs
+}
+
+// close ends the goroutines once the queue is empty.
+func (p *slotPool) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+	if p.trimmer != nil {
+		p.trimmer.Stop()
+	}
+	p.changed.Broadcast()
+}
+
 // shed releases prefetched jobs if no slot has started a job for a while: the current jobs take longer than earlier
 // ones, and other workers may have free slots. Prefetching stays off until short jobs have run again.
 func (c *claimer) shed() {
 	now := c.worker.sinceStart()
-	if n := c.started.Load(); n != c.begun || len(c.work) == 0 {
+	if n := c.started.Load(); n != c.begun || c.work.prefetched() == 0 {
 		c.begun, c.begunAt = n, now
 		return
 	}
@@ -21,19 +150,23 @@ func (c *claimer) shed() {
 	c.releaseAhead()
 }
 
+// handOut records the jobs of a claim and queues them for the slots.
 func (c *claimer) handOut(jobs []store.Claim) {
 	fresh := c.worker.held.take(jobs)
+	if len(fresh) == 0 {
+		return
+	}
 	now, size := time.Now(), 0
 	c.held.Add(int64(len(fresh)))
-	if len(c.work) == 0 {
+	if c.work.prefetched() == 0 {
 		c.begun, c.begunAt = c.started.Load(), c.polled
 	}
-	for _, claim := range fresh { // copy each claim, or one long job would keep the whole batch in memory
+	copies := make([]*store.Claim, len(fresh))
+	for i, claim := range fresh { // copy each claim, or one long job would keep the whole batch in memory
 		claim.TakenAt = now
 		size += len(claim.Args)
-		c.work <- &claim
+		copies[i] = &claim
 	}
-	if len(fresh) > 0 {
-		c.argSize.Store(int64(size / len(fresh)))
-	}
+	c.argSize.Store(int64(size / len(fresh)))
+	c.work.add(copies)
 }

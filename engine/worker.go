@@ -194,10 +194,6 @@ func (w *Worker) Start(ctx context.Context) error {
 	keeping, w.stopUpkeep = context.WithCancel(context.Background())
 	w.client.addWaker(w) // before the first claims, so that no insert is missed
 	for _, l := range w.lanes {
-		w.slots.Add(l.slots)
-		for range l.slots {
-			go l.slot()
-		}
 		w.claims.Go(func() { l.loop(claiming) })
 	}
 	go w.settler.loop(keeping)

@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"runtime"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// gatedPool is a slotPool whose jobs wait until finish calls them. It must be used in a synctest bubble.
+type gatedPool struct {
+	*slotPool
+	gate chan func()
+}
+
+func newGatedPool(t *testing.T, limit int) gatedPool {
+	t.Helper()
+	var group sync.WaitGroup
+	gate := make(chan func())
+	p := newSlotPool(limit, func(*store.Claim) { (<-gate)() }, &group)
+	t.Cleanup(func() {
+		p.close()
+		group.Wait()
+	})
+	return gatedPool{p, gate}
+}
+
+func (p gatedPool) start(n int) {
+	jobs := make([]*store.Claim, n)
+	for i := range jobs {
+		jobs[i] = new(claimOf(tree.ID(i+1), 1))
+	}
+	p.add(jobs)
+	synctest.Wait()
+}
+
+func (p gatedPool) finish(n int) {
+	for range n {
+		p.gate <- func() {}
+	}
+	synctest.Wait()
+}
+
+// after lets time pass, and returns the numbers of goroutines and of busy ones.
+func (p gatedPool) after(d time.Duration) [2]int {
+	<-time.After(d)
+	synctest.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return [2]int{p.goroutines, p.busy}
+}
+
+func TestSlotsAreReusedWhileJobsFlowAndEndAfterwards(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newGatedPool(t, 100)
+		require.Equal(t, [2]int{0, 0}, p.after(0))
+		for range 10 {
+			p.start(60)
+			p.finish(60)
+			require.Equal(t, [2]int{60, 0}, p.after(slotIdleTime*7/10))
+		}
+		for range 10 {
+			p.start(2)
+			p.finish(2)
+			p.after(slotIdleTime * 3 / 10)
+		}
+		require.Equal(t, [2]int{2, 0}, p.after(0), "a trickle does not keep the goroutines of a burst")
+		require.Equal(t, [2]int{0, 0}, p.after(2*slotIdleTime))
+		require.Nil(t, p.queue)
+		require.Nil(t, p.trimmer)
+
+		p.start(5)
+		p.finish(4)
+		require.Equal(t, [2]int{1, 1}, p.after(3*slotIdleTime), "nor does a long job")
+		p.start(3)
+		require.Equal(t, [2]int{4, 4}, p.after(0))
+		p.finish(4)
+	})
+}
+
+func TestSlotsRunNoMoreThanTheirLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newGatedPool(t, 3)
+		p.start(6)
+		require.Equal(t, [2]int{3, 3}, p.after(0))
+		require.Equal(t, 3, p.prefetched())
+
+		p.gate <- runtime.Goexit
+		require.Equal(t, [2]int{3, 3}, p.after(0))
+		left := p.takePrefetched()
+		require.Len(t, left, 2)
+		require.Equal(t, tree.ID(5), left[0].ID, "jobs start in order")
+		p.finish(3)
+		require.Equal(t, [2]int{3, 0}, p.after(0))
+	})
+}
