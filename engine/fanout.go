@@ -39,17 +39,26 @@ type badFanOutError struct{ err error }
 func (e *badFanOutError) Error() string { return "fan-out refused: " + e.err.Error() }
 func (e *badFanOutError) Unwrap() error { return e.err }
 
-// fanOutEach is the time per job added to a fan-out's timeout, many times what is normally needed. With less, a fan-out
-// of a million jobs on a slow database would time out and be retried forever.
-const fanOutEach = time.Millisecond
+// A fan-out's timeout grows by these times, many times what is normally needed. With less, a fan-out of a million jobs
+// or of a gigabyte on a slow database would time out and be retried forever.
+const (
+	fanOutEach    = time.Millisecond      // per job
+	fanOutPerByte = 250 * time.Nanosecond // of args, metadata and tags
+)
 
-// writeFanOut writes a fan-out. Like a settle, it retries until the database responds or, if the worker is stopping,
-// for the length of a lease. The fence makes this safe: repeating a committed fan-out reports a lost claim.
+// writeFanOut writes a fan-out. Like a settle, it retries until the database is available or, if the worker is
+// stopping, for the length of a lease. The fence makes this safe: repeating a committed fan-out reports a lost claim.
+// If tries keep failing for a lease although the database is available, it returns the error.
 func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 	deadline := w.sinceStart() + w.config.Lease
+	failAt := deadline // a lease after the database was last unavailable
+	forSize := time.Duration(len(plan.Specs))*fanOutEach + time.Duration(bytesOf(plan))*fanOutPerByte
 	for try := 0; ; try++ {
-		ctx, cancel := context.WithTimeout(w.fanOuts, w.config.patience(try)+time.Duration(len(plan.Specs))*fanOutEach)
+		ctx, cancel := context.WithTimeout(w.fanOuts, w.config.patience(try)+forSize)
 		got, err := w.client.store.FanOut(ctx, w.ID(), claim.Fence, plan)
+		if err != nil && (ctx.Err() != nil || unavailable(err)) {
+			failAt = w.sinceStart() + w.config.Lease
+		}
 		cancel()
 		var dead *DeadChildError
 		var duplicate *DuplicateError
@@ -106,11 +115,18 @@ func (w *Worker) writeFanOut(claim *store.Claim, plan *tree.Plan) error {
 			w.fanOutsLeft.Add(1)
 			w.log(slog.LevelWarn, "coppice: fan-out given up", claim, slog.String("error", err.Error()))
 			return nil
+		case w.sinceStart() > failAt:
+			return err // for example a missing privilege, or a server without enough memory
 		}
 		w.client.unanswered(err)
 		w.fanOutFailures.Failed(err, "job_id", int64(claim.ID), "kind", claim.Kind)
 		<-time.After(retryIn(try))
 	}
+}
+
+// unavailable reports whether err means that the database cannot take a write at the moment, whatever it contains.
+func unavailable(err error) bool {
+	return store.IsBroken(err) || store.IsReadOnly(err) || store.IsLockedOut(err) || store.IsPoolClosed(err)
 }
 
 // retryIn returns the delay before another try to write an outcome.

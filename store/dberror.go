@@ -1,9 +1,12 @@
 package store
 
 import (
+	"cmp"
+	"database/sql/driver"
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -11,14 +14,76 @@ import (
 )
 
 // These functions classify database errors, so that the caller can decide whether to retry the same transaction, try a
-// smaller one or give up. An error that matches none is most likely a broken connection, with an unknown outcome.
+// smaller one or give up. An error that matches none is most likely a broken connection, with an unknown outcome. They
+// go by the SQLSTATE, and accept the errors of pgx, lib/pq and any other driver whose errors have a SQLState method.
+
+// serverError returns the server's error in err's chain, in pgx's form whichever driver received it, or nil if there is
+// none.
+func serverError(err error) *pgconn.PgError {
+	var pg *pgconn.PgError
+	if errors.As(err, &pg) {
+		return pg
+	}
+	var state interface{ SQLState() string }
+	if !errors.As(err, &state) {
+		return nil
+	}
+	fields, ok := state.(interface{ Get(field byte) string }) // lib/pq, by the protocol's field codes
+	if !ok {
+		// Without a constraint's name, a CHECK violation would count as retryable.
+		return &pgconn.PgError{Code: state.SQLState(), Message: err.Error(), ConstraintName: "unknown"}
+	}
+	return &pgconn.PgError{
+		Code: state.SQLState(), Severity: fields.Get('S'), Message: fields.Get('M'), Detail: fields.Get('D'), Hint: fields.Get('H'),
+		Where: fields.Get('W'), SchemaName: fields.Get('s'), TableName: fields.Get('t'), ColumnName: fields.Get('c'), ConstraintName: fields.Get('n'),
+	}
+}
+
+// withPgError lets errors.As find a *pgconn.PgError in another driver's error, besides that driver's own type.
+func withPgError(err error) error {
+	if pg := serverError(err); pg != nil && !errors.Is(err, pg) {
+		return &driverError{err, pg}
+	}
+	return err
+}
+
+// driverError is another driver's error, with its equivalent in pgx.
+type driverError struct {
+	err error
+	pg  *pgconn.PgError
+}
+
+func (e *driverError) Error() string { return e.err.Error() }
+
+func (e *driverError) Unwrap() error { return e.err }
+
+// As lets errors.As find the *pgconn.PgError.
+func (e *driverError) As(target any) bool {
+	pg, ok := target.(**pgconn.PgError)
+	if ok {
+		*pg = e.pg
+	}
+	return ok
+}
+
+// hasCode reports whether err is a server's error with one of the SQLSTATEs.
+func hasCode(err error, codes ...string) bool {
+	pg := serverError(err)
+	return pg != nil && slices.Contains(codes, pg.Code)
+}
+
+// endsSession reports whether the server closes the connection after the error.
+func endsSession(pg *pgconn.PgError) bool {
+	severity := cmp.Or(pg.SeverityUnlocalized, pg.Severity)
+	return severity == "FATAL" || severity == "PANIC"
+}
 
 // IsRetryable reports whether the transaction was rolled back and may be retried unchanged. That covers a deadlock, a
 // serialization failure, a prepared statement that was lost (DISCARD ALL, a pooler) or whose tables have changed, and a
 // row routed to the history's default partition while its day's partition was being created.
 func IsRetryable(err error) bool {
-	var pg *pgconn.PgError
-	if !errors.As(err, &pg) {
+	pg := serverError(err)
+	if pg == nil {
 		return false
 	}
 	switch pg.Code {
@@ -31,8 +96,8 @@ func IsRetryable(err error) bool {
 // IsRefused reports whether the server rejected the transaction because of its contents, such as a value out of range,
 // a constraint, a limit or a trigger's exception. It was rolled back and would fail again if retried unchanged.
 func IsRefused(err error) bool {
-	var pg *pgconn.PgError
-	if !errors.As(err, &pg) || len(pg.Code) != 5 || pg.Severity == "FATAL" || pg.Severity == "PANIC" {
+	pg := serverError(err)
+	if pg == nil || len(pg.Code) != 5 || endsSession(pg) {
 		return false
 	}
 	switch pg.Code[:2] {
@@ -55,8 +120,8 @@ func byTrigger(pg *pgconn.PgError) bool {
 // IsForbidden reports whether the statement cannot succeed until the database is changed: the role lacks a privilege,
 // the tables are missing or have another version, or the server is read-only, like a standby.
 func IsForbidden(err error) bool {
-	var pg *pgconn.PgError
-	if !errors.As(err, &pg) || len(pg.Code) != 5 {
+	pg := serverError(err)
+	if pg == nil || len(pg.Code) != 5 {
 		return false
 	}
 	switch pg.Code[:2] {
@@ -67,18 +132,12 @@ func IsForbidden(err error) bool {
 }
 
 // IsReadOnly reports whether the statement tried to write in a read-only transaction, as on a standby.
-func IsReadOnly(err error) bool {
-	var pg *pgconn.PgError
-	return errors.As(err, &pg) && pg.Code == "25006"
-}
+func IsReadOnly(err error) bool { return hasCode(err, "25006") }
 
 // IsStatementCancelled reports whether the server cancelled the statement because of statement_timeout,
 // pg_cancel_backend or transaction_timeout (which also closes the connection). The transaction was rolled back; a
 // smaller one may succeed.
-func IsStatementCancelled(err error) bool {
-	var pg *pgconn.PgError
-	return errors.As(err, &pg) && (pg.Code == "57014" || pg.Code == "25P04")
-}
+func IsStatementCancelled(err error) bool { return hasCode(err, "57014", "25P04") }
 
 // IsServerAnswer reports whether err shows that the server is up and working: it refused, cancelled or
 // disallowed the statement, or a lock was taken. False for a connection that failed.
@@ -92,11 +151,12 @@ func IsServerAnswer(err error) bool {
 func IsBroken(err error) bool {
 	var connect *pgconn.ConnectError
 	var network *net.OpError
-	if errors.As(err, &connect) || errors.As(err, &network) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed) {
+	if errors.As(err, &connect) || errors.As(err, &network) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed) ||
+		errors.Is(err, driver.ErrBadConn) { // which lib/pq returns in place of a fatal error
 		return true
 	}
-	var pg *pgconn.PgError
-	if !errors.As(err, &pg) || pg.Severity != "FATAL" && pg.SeverityUnlocalized != "FATAL" { // e.g. a trigger's own connection failed
+	pg := serverError(err)
+	if pg == nil || !endsSession(pg) { // e.g. a trigger's own connection failed
 		return false
 	}
 	return strings.HasPrefix(pg.Code, "08") || strings.HasPrefix(pg.Code, "57P")
@@ -106,25 +166,17 @@ func IsBroken(err error) bool {
 func IsPoolClosed(err error) bool { return errors.Is(err, puddle.ErrClosedPool) }
 
 // IsUnencodable reports whether the server refused a character that the database's encoding does not have.
-func IsUnencodable(err error) bool {
-	var pg *pgconn.PgError
-	return errors.As(err, &pg) && (pg.Code == "22P05" || pg.Code == "22021")
-}
+func IsUnencodable(err error) bool { return hasCode(err, "22P05", "22021") }
 
 // IsLockedOut reports whether lock_timeout expired, NOWAIT found a lock held, or work was skipped because another
 // transaction keeps it locked. The blocked transaction had no effect.
 func IsLockedOut(err error) bool {
-	var pg *pgconn.PgError
-	return errors.Is(err, errLocked) || errors.As(err, &pg) && pg.Code == "55P03"
+	return errors.Is(err, errLocked) || lockTimedOut(err)
 }
+
+func lockTimedOut(err error) bool { return hasCode(err, "55P03") }
 
 // notAllowed reports whether the role lacks a privilege, such as membership in the role that owns the tables.
-func notAllowed(err error) bool {
-	var pg *pgconn.PgError
-	return errors.As(err, &pg) && pg.Code == "42501"
-}
+func notAllowed(err error) bool { return hasCode(err, "42501") }
 
-func undefinedTable(err error) bool {
-	var pg *pgconn.PgError
-	return errors.As(err, &pg) && pg.Code == "42P01"
-}
+func undefinedTable(err error) bool { return hasCode(err, "42P01") }

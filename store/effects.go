@@ -52,7 +52,7 @@ WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigin
 // one. The marker is on disk when BeginStep returns, regardless of the server's synchronous_commit. The call is safe to
 // repeat. Locks: the job's row.
 func (s *Store) BeginStep(ctx context.Context, worker tree.WorkerID, f Fence, name, inFlight string) (b Begun, err error) {
-	err = s.pipe(ctx, step{sql: keptPlan}, step{sql: durable}, step{
+	err = s.pipePatiently(ctx, step{sql: keptPlan}, step{sql: durable}, step{
 		sql:  s.sql(beginStepSQL),
 		args: []any{int64(f.ID), f.Seq, int64(worker), inFlight, name, int32(tree.MaxStepsBytes)},
 		rows: func(rows pgx.Rows) error {
@@ -93,7 +93,7 @@ func (s *Store) EndStep(ctx context.Context, worker tree.WorkerID, f Fence, name
 	steps := []step{{sql: keptPlan}, {
 		sql: s.sql(endStepSQL), args: []any{int64(f.ID), f.Seq, int64(worker), orNull(inFlight), done, name, string(result)}, rows: whether(&held),
 	}}
-	err := s.again(ctx, func() error {
+	err := s.againPatiently(ctx, func() error {
 		return s.withPromptConn(ctx, endStepWithin, func(conn *pgx.Conn) error { return pipeOn(ctx, conn, begin, steps) })
 	})
 	if err != nil {

@@ -77,7 +77,7 @@ func (s *Store) Await(ctx context.Context, jobs []Awaited) (*Ends, error) {
 	for i, job := range sorted {
 		ids[i], parents[i] = int64(job.ID), int64(job.Parent)
 	}
-	err := s.pipe(ctx, step{sql: keptPlan}, step{
+	err := s.pipePatiently(ctx, step{sql: keptPlan}, step{
 		sql: s.sql(awaitSQL), args: []any{ids},
 		rows: func(rows pgx.Rows) (err error) {
 			out.Woken, err = pgx.CollectRows(rows, pgx.RowTo[string])

@@ -60,7 +60,7 @@ var ErrNoNewChild = errors.New("no child of it is new, and that costs an attempt
 func (s *Store) FanOut(ctx context.Context, worker tree.WorkerID, f Fence, plan *tree.Plan) (*FannedOut, error) {
 	for try := 1; ; try++ {
 		var out *FannedOut
-		err := s.atomically(ctx, func(tx pgx.Tx) (err error) {
+		err := s.patiently(ctx, func(tx pgx.Tx) (err error) {
 			out, err = s.fanOut(ctx, tx, worker, f, plan)
 			return err
 		})
@@ -233,21 +233,24 @@ func (s *Store) childrenThere(ctx context.Context, tx Tx, on graft, plan *tree.P
 	}
 	there = map[int]tree.ID{}
 	var died []int // plan indexes
-	err = tx.query(ctx, s.sql(childrenThereSQL), []any{on.parent, keys}, func(rows scanner) error {
-		var n int
-		var id int64
-		var dead bool
-		return scanAll(rows, func() error {
-			if err := rows.Scan(&n, &id, &dead); err != nil {
-				return err
-			}
-			there[at[n-1]] = tree.ID(id)
-			if dead {
-				died = append(died, at[n-1])
-			}
-			return nil
+	for from := 0; from < len(keys) && err == nil; from += chunk {
+		err = tx.query(ctx, s.sql(childrenThereSQL), []any{on.parent, keys[from:min(from+chunk, len(keys))]}, func(rows scanner) error {
+			var n int
+			var id int64
+			var dead bool
+			return scanAll(rows, func() error {
+				if err := rows.Scan(&n, &id, &dead); err != nil {
+					return err
+				}
+				place := at[from+n-1]
+				there[place] = tree.ID(id)
+				if dead {
+					died = append(died, place)
+				}
+				return nil
+			})
 		})
-	})
+	}
 	if err == nil && len(died) > 0 {
 		slices.Sort(died)
 		err = &DeadChildError{Places: died, Key: plan.Specs[died[0]].ChildKey, ID: there[died[0]]}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -25,9 +24,6 @@ type Inserted struct {
 // bulk is the size from which a plan without dedup keys is streamed with COPY.
 const bulk = 400
 
-// chunk bounds the arrays of one INSERT.
-const chunk = 5_000
-
 // Insert writes a plan in one transaction (docs/internals.md, Insert). If a live job holds the dedup key of
 // a single job, nothing is inserted and the result has the live job's id; a tree with such a node is refused
 // with [*DuplicateError]. For both the spec's [tree.DuplicatePolicy] may say otherwise. Locks: only the new
@@ -39,11 +35,22 @@ func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error)
 	if len(plan.Specs) >= bulk && !hasDedup(plan) {
 		return s.insertBulk(ctx, plan)
 	}
+	if !hasDedup(plan) && !fitsOneChunk(plan) {
+		var out []Inserted
+		err := s.patiently(ctx, func(tx pgx.Tx) (err error) {
+			out, err = s.insertChunks(ctx, pgxTx{tx}, plan, nil)
+			return err
+		})
+		if err != nil {
+			return nil, s.wrapInsert(err)
+		}
+		return out, nil
+	}
 	if !hasDedup(plan) {
 		// A single statement is its own transaction and takes one round trip. The isolation level does not matter for
 		// rows that no other session knows of yet.
 		var out []Inserted
-		err := s.again(ctx, func() error {
+		err := s.againPatiently(ctx, func() error {
 			return s.withConn(ctx, func(q querier) (err error) {
 				out, err = s.insertAtOnce(ctx, q, plan)
 				return err
@@ -57,7 +64,7 @@ func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error)
 		}
 	}
 	return s.insertKeyed(ctx, plan, func(f func(Tx) error) error {
-		return s.atomically(ctx, func(tx pgx.Tx) error { return f(pgxTx{tx}) })
+		return s.patiently(ctx, func(tx pgx.Tx) error { return f(pgxTx{tx}) })
 	})
 }
 
@@ -73,7 +80,7 @@ func (s *Store) InsertTx(ctx context.Context, tx Tx, plan *tree.Plan) ([]Inserte
 	}
 	var out []Inserted
 	var err error
-	if len(plan.Specs) <= chunk {
+	if fitsOneChunk(plan) {
 		out, err = s.insertAtOnce(ctx, tx, plan)
 	} else {
 		// If one of several statements fails, undo the others, since the caller may still commit.
@@ -134,8 +141,8 @@ var insertOnceSQL = drawingText(` RETURNING 1) SELECT d.ids FROM drawn d`)
 var insertAloneSQL = drawingText(` ON CONFLICT (dedup_key) WHERE dedup_key IS NOT NULL DO NOTHING RETURNING id)
 	SELECT array(SELECT id FROM made) FROM (SELECT ` + keepalives + `) AS settings`)
 
-// insertKnownSQL inserts jobs with preallocated ids.
-var insertKnownSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ` RETURNING id`)
+// insertKnownSQL inserts jobs with preallocated ids. It has no RETURNING, which would need the SELECT privilege.
+var insertKnownSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ``)
 
 const drawSQL = `SELECT array(SELECT nextval({seq}) FROM generate_series(1, $1::integer))`
 
@@ -169,7 +176,7 @@ func (s *Store) insertChunks(ctx context.Context, tx Tx, plan *tree.Plan, on *gr
 	if err != nil {
 		return nil, err
 	}
-	for part := range slices.Chunk(places(plan), chunk) {
+	for part := range chunks(plan, places(plan)) {
 		if err := tx.query(ctx, s.insertKnownSQL, specArgs(plan, part, ids, on), drain); err != nil {
 			return nil, err
 		}

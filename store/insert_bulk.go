@@ -14,7 +14,7 @@ import (
 // time read from the database.
 func (s *Store) insertBulk(ctx context.Context, plan *tree.Plan) ([]Inserted, error) {
 	var ids []int64
-	err := s.atomically(ctx, func(tx pgx.Tx) (err error) {
+	err := s.patiently(ctx, func(tx pgx.Tx) (err error) {
 		ids, err = s.copyIn(ctx, tx, plan, nil)
 		return err
 	})

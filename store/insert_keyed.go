@@ -56,7 +56,7 @@ func hasDedup(plan *tree.Plan) bool {
 // If the key is held, a second statement finds the holder. It returns errKeyFreed if there is none by then.
 func (s *Store) insertAlone(ctx context.Context, plan *tree.Plan) (out []Inserted, err error) {
 	args, key := append(specArgs(plan, places(plan), nil, nil), int32(1)), plan.Specs[0].DedupKey
-	err = s.again(ctx, func() error {
+	err = s.againPatiently(ctx, func() error {
 		var ids []int64
 		err := s.withConn(ctx, func(q querier) error { return q.query(ctx, s.insertAloneSQL, args, readIDs(&ids)) })
 		if err != nil || len(ids) > 0 {
@@ -184,7 +184,7 @@ func (s *Store) insertKeyedOnce(ctx context.Context, tx Tx, plan *tree.Plan, on 
 		return nil, err
 	}
 	made := make(map[int64]struct{}, len(ids))
-	for part := range slices.Chunk(byKey(plan), chunk) {
+	for part := range chunks(plan, byKey(plan)) {
 		if err := tx.query(ctx, s.insertKeyedSQL, specArgs(plan, part, ids, on), readSet(made)); err != nil {
 			return nil, err
 		}
@@ -298,7 +298,7 @@ func (h holder) duplicate() Inserted {
 // waited for it.
 func (s *Store) holders(ctx context.Context, on querier, keys []string) (map[string]holder, error) {
 	found := make(map[string]holder, len(keys))
-	err := on.query(ctx, s.holdersSQL, []any{keys}, func(rows scanner) error {
+	read := func(rows scanner) error {
 		var key string
 		var id int64
 		var h holder
@@ -308,15 +308,19 @@ func (s *Store) holders(ctx context.Context, on querier, keys []string) (map[str
 			found[key] = h
 			return err
 		})
-	})
-	return found, err
+	}
+	for part := range slices.Chunk(keys, chunk) {
+		if err := on.query(ctx, s.holdersSQL, []any{part}, read); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
 }
 
 // snapshotTooOld explains the serialization failure that PostgreSQL returns, in a single-snapshot transaction, when a
 // key's holder is not visible in the snapshot.
 func snapshotTooOld(err error) error {
-	var state interface{ SQLState() string }
-	if !errors.As(err, &state) || state.SQLState() != "40001" {
+	if !hasCode(err, "40001") {
 		return err
 	}
 	return fmt.Errorf("a dedup key is held by a job that this transaction cannot see, because it began before that job was inserted; run the transaction again, use READ COMMITTED, or insert outside of it: %w", err)

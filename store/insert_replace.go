@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/coppicehq/coppice/tree"
@@ -11,14 +12,16 @@ import (
 // replaceable matches live jobs that may be replaced: they are not running or closing, and have never been parents.
 const replaceable = `state IN ('ready', 'scheduled') AND round = 0 AND closing IS NULL`
 
-// lockReplacedSQL finds the replaceable holders of the given keys (jobs_dedup) and locks them by ascending id
-// (jobs_pkey). It returns whether each was still replaceable once locked. It runs before the insert takes any key,
-// because a fan-out also locks its job first and then takes keys. Other holders are not locked, so that no settle waits
-// for a caller's transaction. OFFSET 0 forces the sort to follow the lookup; otherwise the planner could scan all jobs
-// in id order.
+// replaceableSQL finds the replaceable holders of the keys $1, using jobs_dedup. It takes no locks.
+const replaceableSQL = `SELECT id FROM {s}.jobs WHERE dedup_key = ANY ($1::text[]) AND ` + replaceable
+
+// lockReplacedSQL locks the replaceable holders of the keys $1, and the jobs $2, by ascending id (jobs_pkey). It returns
+// whether each was still replaceable once locked. It runs before the insert takes any key, because a fan-out also locks
+// its job first and then takes keys. Other holders are not locked, so that no settle waits for a caller's transaction.
+// OFFSET 0 forces the sort to follow the lookup; otherwise the planner could scan all jobs in id order.
 const lockReplacedSQL = `
 SELECT u.id, l.id IS NOT NULL FROM (SELECT id FROM (
-	SELECT id FROM {s}.jobs WHERE dedup_key = ANY ($1::text[]) AND ` + replaceable + ` OFFSET 0) h ORDER BY id) u
+	` + replaceableSQL + ` UNION ALL SELECT unnest($2::bigint[]) OFFSET 0) h ORDER BY id) u
 LEFT JOIN LATERAL (SELECT id FROM {s}.jobs j WHERE j.id = u.id AND ` + replaceable + ` FOR UPDATE) l ON true`
 
 // lockReplaced locks the jobs that the plan may replace and returns their ids. A job that starts running during the
@@ -36,7 +39,14 @@ func (s *Store) lockReplaced(ctx context.Context, tx Tx, plan *tree.Plan, again 
 	if len(keys) == 0 {
 		return locked, nil
 	}
-	return locked, tx.query(ctx, s.sql(lockReplacedSQL), []any{keys}, func(rows scanner) error {
+	// One statement must take all the locks, for their order. Keys that do not fit in it are looked up beforehand.
+	found := map[int64]struct{}{}
+	for ; len(keys) > chunk; keys = keys[chunk:] {
+		if err := tx.query(ctx, s.sql(replaceableSQL), []any{keys[:chunk]}, readSet(found)); err != nil {
+			return nil, err
+		}
+	}
+	return locked, tx.query(ctx, s.sql(lockReplacedSQL), []any{keys, slices.Collect(maps.Keys(found))}, func(rows scanner) error {
 		var id int64
 		var may, changed bool
 		for rows.Next() {
@@ -93,8 +103,10 @@ func (s *Store) replace(ctx context.Context, tx Tx, plan *tree.Plan, at []int, i
 	at = slices.DeleteFunc(at, func(i int) bool { return last[ids[i]] != i })
 	slices.SortFunc(at, func(a, b int) int { return cmp.Compare(ids[a], ids[b]) })
 	done := map[int64]struct{}{}
-	if err := tx.query(ctx, s.sql(replaceSQL), specArgs(plan, at, ids, nil), readSet(done)); err != nil {
-		return err
+	for part := range chunks(plan, at) {
+		if err := tx.query(ctx, s.sql(replaceSQL), specArgs(plan, part, ids, nil), readSet(done)); err != nil {
+			return err
+		}
 	}
 	for _, i := range at {
 		_, out[i].Replaced = done[ids[i]]

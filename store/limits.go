@@ -102,7 +102,7 @@ func (s *Store) changeLimit(ctx context.Context, key string, most int, by By, ac
 	if err := by.Check(); err != nil {
 		return false, err
 	}
-	err = s.atomically(ctx, func(tx pgx.Tx) error {
+	err = s.patiently(ctx, func(tx pgx.Tx) error {
 		before, err := s.limitNow(ctx, tx, key)
 		if err != nil {
 			return err
@@ -138,7 +138,7 @@ func (s *Store) changeLimit(ctx context.Context, key string, most int, by By, ac
 func (s *Store) unparkKey(ctx context.Context, key string, most int) (woken []string, err error) {
 	var ids []int64
 	sole := step{sql: soleSQL, args: []any{"coppice claim " + s.schema}} // a claim may be parking jobs by the old limit
-	err = s.pipe(ctx, step{sql: fixedPlan}, sole, step{
+	err = s.pipePatiently(ctx, step{sql: fixedPlan}, sole, step{
 		sql: s.sql(`SELECT p.id FROM (SELECT $1::text AS limit_key) k CROSS JOIN LATERAL (` + parkedQueues + `) q CROSS JOIN LATERAL (
 				SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue AND ` + wantsRoom + `
 				ORDER BY j.priority, j.run_at, j.id LIMIT $2::integer) p`),
@@ -154,7 +154,7 @@ func (s *Store) unparkKey(ctx context.Context, key string, most int) (woken []st
 	slices.Sort(ids)
 	look := newLooking()
 	for chunk := range slices.Chunk(ids, steerChunk) {
-		err = s.pipe(ctx, step{sql: fixedPlan}, sole, step{
+		err = s.pipePatiently(ctx, step{sql: fixedPlan}, sole, step{
 			sql: s.sql(`WITH next AS MATERIALIZED (SELECT unnest($1::bigint[]) AS id), ` + letLook), args: []any{chunk}, rows: look.read,
 		})
 		if err != nil {

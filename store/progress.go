@@ -13,7 +13,7 @@ import (
 func (s *Store) SaveProgress(ctx context.Context, worker tree.WorkerID, f Fence, fraction float64, checkpoint []byte) (bool, error) {
 	held := false
 	save := func(checkpoint string) error {
-		return s.pipe(ctx, step{sql: keptPlan}, step{
+		return s.pipePatiently(ctx, step{sql: keptPlan}, step{
 			sql: s.sql(`
 				UPDATE {s}.jobs SET progress = $4::real, checkpoint = coalesce($5::text::json, checkpoint)
 				WHERE id = $1::bigint AND claim_seq = $2::bigint AND worker_id = $3::bigint RETURNING true`),

@@ -65,26 +65,32 @@ func queryPgx(ctx context.Context, on interface {
 }
 
 func (t pgxTx) guard(ctx context.Context, f func(Tx) error) error {
-	inner, err := t.tx.Begin(ctx)
-	if err != nil {
+	return inSavepoint(ctx, t.exec, func() error { return f(t) })
+}
+
+func (t pgxTx) exec(ctx context.Context, text string) error {
+	_, err := t.tx.Exec(ctx, text)
+	return err
+}
+
+// inSavepoint runs f in a savepoint, which it rolls back if f fails and releases in either case. A savepoint that is
+// only rolled back, as pgx's nested transactions are, stays open: each one that encloses a later write holds an entry of
+// the server's shared lock table until the commit.
+func inSavepoint(ctx context.Context, exec func(context.Context, string) error, f func() error) error {
+	if err := exec(ctx, "SAVEPOINT coppice"); err != nil {
 		return err
 	}
-	err = f(pgxTx{inner})
-	ctx, cancel := lastWord(ctx)
+	err := f()
+	// The savepoint must end even if the context is done, because the caller may still commit its transaction.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	if err != nil {
-		return undone(err, inner.Rollback(ctx))
+	if err == nil {
+		return exec(ctx, "RELEASE SAVEPOINT coppice")
 	}
-	return inner.Commit(ctx)
-}
-
-// lastWord returns the context for ending a savepoint. This must happen even if the caller's context is done, because
-// the caller may still commit its transaction.
-func lastWord(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-}
-
-func undone(err, undo error) error {
+	undo := exec(ctx, "ROLLBACK TO SAVEPOINT coppice")
+	if undo == nil {
+		undo = exec(ctx, "RELEASE SAVEPOINT coppice")
+	}
 	if undo != nil {
 		return fmt.Errorf("%w (and the savepoint could not be rolled back: %w)", err, undo)
 	}
@@ -103,31 +109,22 @@ func (t sqlTx) query(ctx context.Context, text string, args []any, read func(sca
 	}
 	rows, err := t.tx.QueryContext(ctx, text, plain...)
 	if err != nil {
-		return err
+		return withPgError(err)
 	}
 	defer func() { _ = rows.Close() }()
 	if err := read(rows); err != nil {
-		return err
+		return withPgError(err)
 	}
-	return rows.Err()
+	return withPgError(rows.Err())
 }
 
 func (t sqlTx) guard(ctx context.Context, f func(Tx) error) error {
-	if _, err := t.tx.ExecContext(ctx, "SAVEPOINT coppice_insert"); err != nil {
-		return err
-	}
-	err := f(t)
-	ctx, cancel := lastWord(ctx)
-	defer cancel()
-	if err != nil {
-		_, undo := t.tx.ExecContext(ctx, "ROLLBACK TO SAVEPOINT coppice_insert")
-		if undo == nil { // release it too, or an enclosing guard would roll back to this savepoint instead of its own
-			_, undo = t.tx.ExecContext(ctx, "RELEASE SAVEPOINT coppice_insert")
-		}
-		return undone(err, undo)
-	}
-	_, err = t.tx.ExecContext(ctx, "RELEASE SAVEPOINT coppice_insert")
-	return err
+	return inSavepoint(ctx, t.exec, func() error { return f(t) })
+}
+
+func (t sqlTx) exec(ctx context.Context, text string) error {
+	_, err := t.tx.ExecContext(ctx, text)
+	return withPgError(err)
 }
 
 // asText encodes array parameters as PostgreSQL array literals, which every driver can send. Text is sufficient because

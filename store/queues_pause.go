@@ -87,7 +87,7 @@ func (s *Store) switchQueue(ctx context.Context, name string, by By, action, cha
 		}
 		return value, err
 	}
-	err := s.atomically(ctx, func(tx pgx.Tx) error {
+	err := s.patiently(ctx, func(tx pgx.Tx) error {
 		before, err := read(tx)
 		if err != nil {
 			return err

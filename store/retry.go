@@ -2,9 +2,12 @@ package store
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // maxTries bounds how often a transaction that lost a deadlock or a serialization race is tried again.
@@ -28,6 +31,47 @@ func (s *Store) again(ctx context.Context, f func() error) error {
 			return err
 		}
 	}
+}
+
+// lockRetryFor is how long after its first lock timeout a transaction is still tried again. It is a time rather than a
+// number of tries, because lock_timeout may be a millisecond or a minute.
+const lockRetryFor = 5 * time.Second
+
+// retryLockTimeouts runs f again while it fails because the session's lock_timeout expired, for up to lockRetryFor. f
+// must use transactions of its own, never the caller's. Work that sets its own lock timeout, in order to give way or to
+// report the blocker, does not use it.
+func retryLockTimeouts(ctx context.Context, f func() error) error {
+	var first time.Time
+	for try := 1; ; try++ {
+		err := f()
+		if !lockTimedOut(err) {
+			return err
+		}
+		if try == 1 {
+			first = time.Now()
+		}
+		if time.Since(first) >= lockRetryFor {
+			return err
+		}
+		if ended := pause(ctx, min(try, 7)); ended != nil {
+			return fmt.Errorf("%w: %w", ended, err)
+		}
+	}
+}
+
+// patiently is atomically, and also retries lock timeouts.
+func (s *Store) patiently(ctx context.Context, f func(pgx.Tx) error) error {
+	return retryLockTimeouts(ctx, func() error { return s.atomically(ctx, f) })
+}
+
+// pipePatiently is pipe, and also retries lock timeouts.
+func (s *Store) pipePatiently(ctx context.Context, steps ...step) error {
+	return retryLockTimeouts(ctx, func() error { return s.pipe(ctx, steps...) })
+}
+
+// againPatiently is again, and also retries lock timeouts.
+func (s *Store) againPatiently(ctx context.Context, f func() error) error {
+	return retryLockTimeouts(ctx, func() error { return s.again(ctx, f) })
 }
 
 // anew limits pool resets to one per second, and backs off while they do not help, because a server that is read-only

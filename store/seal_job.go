@@ -18,7 +18,7 @@ func (s *Store) SealJob(ctx context.Context, id tree.ID, by By) (Sealed, error) 
 		return out, err
 	}
 	var closing tree.ID
-	err := s.atomically(ctx, func(tx pgx.Tx) error {
+	err := s.patiently(ctx, func(tx pgx.Tx) error {
 		var root int64
 		var queue string
 		// Uses jobs_pkey and takes the same lock as the seal, so a job found open is sealed by this transaction.

@@ -56,9 +56,10 @@ func (e *Ending) goesBack() bool {
 const settleWithin = time.Second
 
 // Settle records the outcomes of one worker's attempts (docs/internals.md, Settle). It is meant for up to a few
-// thousand outcomes. An outcome with a stale claim changes nothing and is reported as lost, so it is safe to repeat a
-// settle that may have committed. It usually takes one transaction and one round trip. If a batch has hundreds of
-// completions with a Location, these are written first, and whatever is left in a second transaction.
+// thousand outcomes and tens of megabytes of results and errors, which it sends in one message. An outcome with a stale
+// claim changes nothing and is reported as lost, so it is safe to repeat a settle that may have committed. It usually
+// takes one transaction and one round trip. If a batch has hundreds of completions with a Location, these are written
+// first, and whatever is left in a second transaction.
 //
 // If the pool has no free connection for a second, Settle opens its own, since handlers may occupy the pool for as long
 // as they run. It waits for a locked row for two seconds or half the statement_timeout, whichever is shorter

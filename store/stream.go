@@ -59,7 +59,7 @@ func (e *NotOpenError) Error() string {
 // have higher ids; unique keys in ascending order.
 func (s *Store) AddChildren(ctx context.Context, parent tree.ID, plan *tree.Plan) (*Added, error) {
 	return s.addingChildren(ctx, poolTx{s}, parent, func() (out *Added, err error) {
-		err = s.atomically(ctx, func(tx pgx.Tx) (err error) {
+		err = s.patiently(ctx, func(tx pgx.Tx) (err error) {
 			out, err = s.addChildren(ctx, pgxTx{tx}, parent, plan, false)
 			return err
 		})
@@ -89,7 +89,7 @@ func (s *Store) addingChildren(ctx context.Context, on querier, parent tree.ID, 
 			return out, nil
 		}
 		if try >= keyTries || !errors.Is(err, errKeyFreed) && !errors.Is(err, errParentChanged) {
-			return nil, fmt.Errorf("add children to job %d: %w", parent, s.tellWaits(ctx, on, parent, err))
+			return nil, fmt.Errorf("add children to job %d: %w", parent, s.explainMissing(s.tellWaits(ctx, on, parent, err)))
 		}
 		if err := pause(ctx, min(try, 6)); err != nil {
 			return nil, err
@@ -280,7 +280,7 @@ type Sealed struct {
 // does nothing, so the call is safe to repeat. Errors: [*NotOpenError]. Locks: the job's row, then those of a sweep.
 func (s *Store) Seal(ctx context.Context, parent tree.ID) (out Sealed, err error) {
 	var closing tree.ID
-	err = s.again(ctx, func() (err error) {
+	err = s.againPatiently(ctx, func() (err error) {
 		out, closing, err = s.seal(ctx, poolTx{s}, parent)
 		return err
 	})
@@ -326,7 +326,7 @@ func (s *Store) seal(ctx context.Context, on querier, parent tree.ID) (out Seale
 		}
 	}
 	if err != nil {
-		return Sealed{}, 0, fmt.Errorf("seal job %d: %w", parent, err)
+		return Sealed{}, 0, fmt.Errorf("seal job %d: %w", parent, s.explainMissing(err))
 	}
 	return out, closing, nil
 }
@@ -337,7 +337,7 @@ func (s *Store) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) e
 	if d <= 0 || d > tree.MaxDuration {
 		return fmt.Errorf("coppice: the seal timeout %v must be more than 0 and at most %v", d, tree.MaxDuration)
 	}
-	err := s.again(ctx, func() error {
+	err := s.againPatiently(ctx, func() error {
 		kept := false
 		err := poolTx{s}.query(ctx, s.sql(`
 			UPDATE {s}.jobs SET seal_by = greatest(seal_by, now() + $2::bigint * interval '1 millisecond')
@@ -354,7 +354,7 @@ func (s *Store) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) e
 		return s.notOpen(ctx, poolTx{s}, parent)
 	})
 	if err != nil {
-		return fmt.Errorf("keep job %d open: %w", parent, err)
+		return fmt.Errorf("keep job %d open: %w", parent, s.explainMissing(err))
 	}
 	return nil
 }
