@@ -41,17 +41,17 @@ const tablesSQL = `SELECT c.oid, c.relname::text, $3::text || '.' || quote_ident
 	WHERE n.nspname = $1::text AND c.relkind IN ('r', 'p') AND (c.relname = ANY ($2::text[]) OR h.oid IS NOT NULL)
 	ORDER BY c.relname`
 
-// catalogRows runs a query on the catalog, whose columns are the fields of T.
-func catalogRows[T any](ctx context.Context, s *Store, sql string, args ...any) ([]T, error) {
-	rows, err := s.pool.Query(ctx, sql, args...)
-	if err != nil {
-		return nil, err
-	}
-	return pgx.CollectRows(rows, pgx.RowToStructByPos[T])
+// inspect runs a query whose columns are the fields of T. Like [Store.Check], it is exempt from the role's timeouts.
+func inspect[T any](ctx context.Context, s *Store, sql string, args ...any) (out []T, err error) {
+	err = s.pipe(ctx, step{sql: freePlan}, step{sql: noTimeLimit}, step{sql: sql, args: args, rows: func(rows pgx.Rows) (err error) {
+		out, err = pgx.CollectRows(rows, pgx.RowToStructByPos[T])
+		return err
+	}})
+	return out, err
 }
 
 func (e *examination) readTables(ctx context.Context) (err error) {
-	e.tables, err = catalogRows[tableState](ctx, e.store, tablesSQL, e.store.schema, e.want.tables, e.store.quoted)
+	e.tables, err = inspect[tableState](ctx, e.store, tablesSQL, e.store.schema, e.want.tables, e.store.quoted)
 	return err
 }
 
@@ -117,7 +117,7 @@ func (e *examination) checkIndexes(ctx context.Context) error {
 		Name, SQL                     string
 		Valid, Partitioned, Partition bool
 	}
-	have, err := catalogRows[index](ctx, e.store, indexesSQL, e.tableOIDs(), e.store.quoted)
+	have, err := inspect[index](ctx, e.store, indexesSQL, e.tableOIDs(), e.store.quoted)
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ const miscounted = "so the counts of dead letters go wrong"
 
 func (e *examination) checkTriggers(ctx context.Context) error {
 	type trigger struct{ Name, Enabled string }
-	have, err := catalogRows[trigger](ctx, e.store, triggersSQL, e.tableOIDs())
+	have, err := inspect[trigger](ctx, e.store, triggersSQL, e.tableOIDs())
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ const publishedSQL = `SELECT DISTINCT t.tablename::text FROM pg_publication p JO
 
 func (e *examination) checkPublications(ctx context.Context) error {
 	type table struct{ Name string }
-	published, err := catalogRows[table](ctx, e.store, publishedSQL, e.store.schema)
+	published, err := inspect[table](ctx, e.store, publishedSQL, e.store.schema)
 	if err != nil {
 		return err
 	}

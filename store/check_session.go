@@ -11,7 +11,7 @@ import (
 // pg_settings.
 type session struct {
 	Database, Role, Login          string
-	Standby                        bool
+	Standby, Subscribed            bool
 	ReadOnly                       bool
 	ReadOnlySource                 string
 	Replica                        bool // session_replication_role
@@ -20,20 +20,28 @@ type session struct {
 	ServerEncoding, ClientEncoding string
 }
 
-// sessionSQL reads no table.
-const sessionSQL = `SELECT quote_ident(current_database()), quote_ident(current_user), quote_ident(session_user), pg_is_in_recovery(),
+// subscribedSQL is true if an enabled subscription replicates into the jobs of schema $1. It reads only the catalog.
+const subscribedSQL = `EXISTS (SELECT FROM pg_subscription u JOIN pg_subscription_rel r ON r.srsubid = u.oid
+	JOIN pg_class c ON c.oid = r.srrelid JOIN pg_namespace n ON n.oid = c.relnamespace
+	WHERE u.subenabled AND n.nspname = $1::text AND c.relname = 'jobs')`
+
+// sessionSQL reads settings and the catalog.
+const sessionSQL = `SELECT quote_ident(current_database()), quote_ident(current_user), quote_ident(session_user), pg_is_in_recovery(), ` + subscribedSQL + `,
 	current_setting('default_transaction_read_only')::boolean, (SELECT source FROM pg_settings WHERE name = 'default_transaction_read_only'),
 	current_setting('session_replication_role') = 'replica', (SELECT source FROM pg_settings WHERE name = 'session_replication_role'),
 	current_setting('autovacuum')::boolean AND current_setting('track_counts')::boolean,
 	current_setting('server_encoding'), current_setting('client_encoding')`
 
 func (e *examination) readSession(ctx context.Context) error {
-	rows, err := catalogRows[session](ctx, e.store, sessionSQL)
+	rows, err := inspect[session](ctx, e.store, sessionSQL, e.store.schema)
 	if err != nil {
 		return err
 	}
 	if e.session = rows[0]; e.session.Standby {
 		e.skipWrites("the server is a standby")
+	}
+	if e.session.Subscribed { // the trial's ids could collide with rows that arrive
+		e.skipWrites("a subscription replicates into the tables")
 	}
 	return nil
 }
@@ -124,7 +132,7 @@ const forbiddenFunctionsSQL = `SELECT $2::text || '.' || quote_ident(p.proname) 
 	WHERE n.nspname = $1::text AND p.proname = 'args_contain' AND NOT has_function_privilege(p.oid, 'EXECUTE')`
 
 func (e *examination) checkFunctions(ctx context.Context) error {
-	forbidden, err := catalogRows[struct{ SQL string }](ctx, e.store, forbiddenFunctionsSQL, e.store.schema, e.store.quoted)
+	forbidden, err := inspect[struct{ SQL string }](ctx, e.store, forbiddenFunctionsSQL, e.store.schema, e.store.quoted)
 	for _, f := range forbidden {
 		e.warning("privilege", "role "+e.session.Role+" cannot filter dead letters by their args, because it lacks EXECUTE on "+f.SQL,
 			"grant it as the owner of the tables", "GRANT EXECUTE ON FUNCTION "+f.SQL+" TO "+e.session.Role)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 
@@ -47,7 +48,7 @@ const (
 )
 
 func (s *Store) sequences(ctx context.Context, tables []string) ([]sequence, error) {
-	return catalogRows[sequence](ctx, s, sequencesSQL, s.schema, tables, s.quoted)
+	return inspect[sequence](ctx, s, sequencesSQL, s.schema, tables, s.quoted)
 }
 
 // positionSQL returns a statement that reads the last id that q gave and the highest id in use. A sequence is read
@@ -73,10 +74,9 @@ func (s *Store) eachPosition(ctx context.Context, all []sequence, f func(q seque
 		if !q.MayRead && !q.MayUse {
 			continue
 		}
-		var last, taken int64
-		switch err := s.pool.QueryRow(ctx, s.positionSQL(q)).Scan(&last, &taken); {
+		switch at, err := inspect[struct{ Last, Taken int64 }](ctx, s, s.positionSQL(q)); {
 		case err == nil:
-			f(q, last, taken)
+			f(q, at[0].Last, at[0].Taken)
 		case !notAllowed(err) && !undefinedTable(err):
 			return err
 		}
@@ -105,7 +105,8 @@ func (s *Store) LaggingSequences(ctx context.Context) ([]LaggingSequence, error)
 
 // RepairSequences advances the lagging sequences that the role owns to the highest id in use, and records that in the
 // audit. It never moves a sequence back. It returns one entry for the invariant "sequence", which counts them, or
-// nothing if none was advanced.
+// nothing if none was advanced. It returns an error while a subscription still replicates into the tables, because its
+// audit row would collide with the next one to arrive.
 //
 // Locks: each lagging sequence, against new ids. If a transaction that has used one stays open for half a second, it
 // changes nothing and returns an error ([IsLockedOut]).
@@ -136,6 +137,16 @@ func (s *Store) RepairSequences(ctx context.Context, by By) ([]Repaired, error) 
 }
 
 func (s *Store) advance(ctx context.Context, tx pgx.Tx, behind []sequence, by By) ([]Repaired, error) {
+	var subscribed bool
+	if err := tx.QueryRow(ctx, `SELECT `+subscribedSQL, s.schema).Scan(&subscribed); err != nil {
+		return nil, err
+	}
+	if subscribed {
+		return nil, errors.New("a subscription still replicates into the tables; disable or drop it first")
+	}
+	if _, err := tx.Exec(ctx, noTimeLimit); err != nil {
+		return nil, err
+	}
 	done := Repaired{Invariant: "sequence"}
 	for _, q := range behind {
 		// LOCK TABLE refuses sequences. ALTER SEQUENCE blocks nextval, and makes the setval part of the transaction.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"time"
 
@@ -99,6 +100,8 @@ func (a *App) connect(ctx context.Context, g *globals) (*database, error) {
 	if url == "" {
 		if db.ignored = a.ignoredVariables(); db.ignored != nil {
 			fmt.Fprintf(a.Err, "warning: %s; %s\n", db.ignored.what, db.ignored.remedy)
+			// The URL overrides the other variables, but the driver would still read this service, and fail if it is unknown.
+			_ = os.Unsetenv("PGSERVICE")
 		}
 		if !g.prepare || db.ignored != nil { // a demo, or a bench, belongs there
 			fmt.Fprintf(a.Err, "on the private PostgreSQL, for neither --database-url nor %s is set\n", databaseEnv)

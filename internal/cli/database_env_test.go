@@ -33,7 +33,6 @@ func TestCommandsNameTheVariablesThatTheyIgnore(t *testing.T) {
 }
 
 func TestDoctorDoesNotCallThePrivateServerHealthyInPlaceOfAnother(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("slow: starts a server")
 	}
@@ -42,11 +41,12 @@ func TestDoctorDoesNotCallThePrivateServerHealthyInPlaceOfAnother(t *testing.T) 
 		require.NoError(t, os.Chmod(path, 0o755))
 	}
 	s := newShell(t)
-	s.env = map[string]string{cacheEnv: folder, "DATABASE_URL": "postgres://ann:secret@127.0.0.1:1/app"}
+	s.env = map[string]string{cacheEnv: folder, "DATABASE_URL": "postgres://ann:secret@127.0.0.1:1/app", "PGSERVICE": "secret"}
+	t.Setenv("PGSERVICE", "secret") // where the driver looks
 	got := s.run("doctor")
 	require.Equal(t, exitFailed, got.code, got.out+got.err)
 	require.Regexp(t, `^database: .* on the private PostgreSQL`, got.out)
-	require.Contains(t, got.out, "problem: DATABASE_URL is set but ignored")
+	require.Contains(t, got.out, "problem: DATABASE_URL, PGSERVICE are set but ignored")
 	require.NotContains(t, got.out, "healthy")
 	require.NotContains(t, got.out+got.err, "secret")
 }
