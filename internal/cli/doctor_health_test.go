@@ -115,6 +115,9 @@ func TestDoctorTriesTheWritePathsAndLeavesNothing(t *testing.T) {
 
 func TestDoctorNamesTheWriteThatFails(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("slow: runs doctor once for each step")
+	}
 	w := checked(t, newWorld(t))
 	w.exec(`CREATE FUNCTION {s}.refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''not here''; END';
 		CREATE FUNCTION {s}.swallow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'`)
@@ -192,6 +195,9 @@ func TestDoctorSuggestsStatementsThatUndoAdministrativeMistakes(t *testing.T) {
 
 func TestDoctorKnowsEveryIndexAndTrigger(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("slow: rebuilds every index")
+	}
 	w := checked(t, newWorld(t))
 	const definitions = `SELECT string_agg(d, E'\n' ORDER BY d) FROM (
 		SELECT indexdef FROM pg_indexes WHERE schemaname = '{s}' UNION ALL SELECT pg_get_triggerdef(oid) FROM pg_trigger) AS every(d)`
