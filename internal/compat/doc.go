@@ -1,0 +1,22 @@
+// Package compat tests that the current code keeps the promises of every release. It has no code of its own.
+//
+// Each release has a folder in testdata, such as testdata/0.1.0, which is never edited:
+//
+//	api.txt        every exported name of the public packages, with its type
+//	commands.txt   the commands, aliases, flags and environment variables of the command line
+//	json.txt       the fields of everything that --json prints
+//	scripts/       command lines and programs to run, with the release's results
+//	programs/      the README's program and the examples
+//	SHA256SUMS     the checksums of all these files
+//
+// Additions pass. A removal or a change fails.
+//
+// To record a release, run this in a checkout of it:
+//
+//	COPPICE_RECORD=0.2.0 go test -count 1 -run TestRecordRelease ./internal/compat
+//
+// COPPICE_RECORD_SOURCE names another checkout to record. Recording refuses a version that has a folder. It runs the
+// scripts of the newest release, and the files in testdata/next/scripts, which add to them or replace them by name.
+// It fails until the scripts cover every command, flag and JSON field. Delete testdata/next afterwards. The format of
+// scripts is described in script_test.go.
+package compat
