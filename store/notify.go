@@ -67,11 +67,11 @@ func (s *Store) NotifyOthers(ctx context.Context, sender string, queues []string
 const hintWithin = 10 * time.Second
 
 // hint sends best-effort notifications. The commit does not wait for the disk: hints need not be durable, and the flush
-// would delay other commits.
+// would delay other commits. No other setting matters to it.
 func (s *Store) hint(ctx context.Context, channel string, messages []string) error {
 	ctx, cancel := context.WithTimeout(ctx, hintWithin)
 	defer cancel()
-	_, err := s.pool.Exec(ctx, `SELECT pg_notify($1::text, m), set_config('synchronous_commit', 'off', true) FROM unnest($2::text[]) AS m`, channel, messages)
+	_, err := s.Pool().Exec(ctx, `SELECT pg_notify($1::text, m), set_config('synchronous_commit', 'off', true) FROM unnest($2::text[]) AS m`, channel, messages)
 	if err != nil {
 		return fmt.Errorf("notify: %w", err)
 	}

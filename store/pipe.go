@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -54,7 +55,11 @@ func (s *Store) pipeOnce(ctx context.Context, start string, steps []step) error 
 	return pipeOn(ctx, conn.Conn(), start, steps)
 }
 
+// pipeOn runs the steps on conn, under freePlan unless the first one is a plan.
 func pipeOn(ctx context.Context, conn *pgx.Conn, start string, steps []step) error {
+	if len(steps) > 0 && !strings.HasPrefix(steps[0].sql, pinned) {
+		steps = append([]step{{sql: freePlan}}, steps...)
+	}
 	err := sendBetween(ctx, conn, start, "COMMIT", steps)
 	if err != nil {
 		rollback(conn)
@@ -71,14 +76,14 @@ func sendBetween(ctx context.Context, conn *pgx.Conn, start, end string, steps [
 	}
 	batch.Queue(end)
 	results := conn.SendBatch(ctx, &batch)
-	if err := readSteps(results, steps); err != nil {
+	if err := readSteps(conn, results, steps); err != nil {
 		_ = results.Close() // it repeats the error that we have
 		return err
 	}
 	return results.Close()
 }
 
-func readSteps(results pgx.BatchResults, steps []step) error {
+func readSteps(conn *pgx.Conn, results pgx.BatchResults, steps []step) error {
 	if _, err := results.Exec(); err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}
@@ -93,7 +98,7 @@ func readSteps(results pgx.BatchResults, steps []step) error {
 		if err != nil {
 			return err
 		}
-		err = st.rows(rows)
+		err = st.rows(inUTF8(conn, rows))
 		rows.Close()
 		if err == nil {
 			err = rows.Err()

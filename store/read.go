@@ -81,5 +81,6 @@ func readRowsBy[T any](ctx context.Context, s *Store, scan pgx.RowToFunc[T], tex
 
 // inSnapshot runs f in a transaction that reads what had committed when it began, and nothing later.
 func (s *Store) inSnapshot(ctx context.Context, f func(pgx.Tx) error) error {
-	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, f)
+	options := pgx.TxOptions{BeginQuery: snapshot + "; " + freePlan} // in one round trip
+	return pgx.BeginTxFunc(ctx, s.pool, options, func(tx pgx.Tx) error { return f(convertingTx{tx}) })
 }

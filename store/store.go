@@ -21,7 +21,7 @@ const DefaultSchema = "coppice"
 // Store runs Coppice's statements on one schema of one database. It is safe for concurrent use and does not need to be
 // closed; the caller owns the pool.
 type Store struct {
-	pool   *pgxpool.Pool
+	pool   pinnedPool
 	schema string            // as given
 	quoted string            // as SQL
 	names  *strings.Replacer // fills in placeholders
@@ -73,7 +73,7 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	if err := migrations.ValidSchema(schema); err != nil {
 		return nil, err
 	}
-	s := &Store{pool: pool, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
+	s := &Store{pool: pinnedPool{pool}, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
 	s.searches, s.minLocated = new(searches), minLocated
 	s.names = strings.NewReplacer(s.placeholders(false)...)
 	s.claimSQL = s.searching(claimSQL)
@@ -109,7 +109,7 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 func (s *Store) Schema() string { return s.schema }
 
 // Pool returns the pool that the store runs on.
-func (s *Store) Pool() *pgxpool.Pool { return s.pool }
+func (s *Store) Pool() *pgxpool.Pool { return s.pool.Pool }
 
 // PoolExhausted reports whether every connection that the pool may open is in use, so that the next caller
 // has to wait for one.
@@ -183,7 +183,7 @@ func millis(d time.Duration) int64 { return d.Milliseconds() }
 // CheckSchema reports whether the schema's tables are those that this program was built for. Errors:
 // *migrations.MissingError, *migrations.OutdatedError, *migrations.NewerError, each saying what to run.
 func (s *Store) CheckSchema(ctx context.Context) error {
-	return migrations.Check(ctx, s.pool, s.schema)
+	return migrations.Check(ctx, s.Pool(), s.schema)
 }
 
 // explainMissing adds what to run to an error caused by missing tables. Workers check the schema at startup, but a

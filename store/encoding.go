@@ -1,0 +1,122 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/japanese"
+	"golang.org/x/text/encoding/korean"
+	"golang.org/x/text/encoding/simplifiedchinese"
+)
+
+// pgx neither sets client_encoding nor converts text. A connection with another encoding than UTF8 therefore reads what
+// such connections wrote as UTF-8, and what all others wrote in its own encoding. Pinning client_encoding would garble
+// the former, so the latter is converted here (docs/database-settings.md, Encodings).
+
+// charset returns the encoding that PostgreSQL knows by name, or nil if it needs no conversion or is not supported.
+func charset(name string) encoding.Encoding {
+	if name == "UTF8" {
+		return nil
+	}
+	return map[string]encoding.Encoding{
+		"LATIN1": charmap.ISO8859_1, "LATIN2": charmap.ISO8859_2, "LATIN3": charmap.ISO8859_3, "LATIN4": charmap.ISO8859_4,
+		"LATIN5": charmap.ISO8859_9, "LATIN6": charmap.ISO8859_10, "LATIN7": charmap.ISO8859_13, "LATIN8": charmap.ISO8859_14,
+		"LATIN9": charmap.ISO8859_15, "LATIN10": charmap.ISO8859_16, "ISO_8859_5": charmap.ISO8859_5, "ISO_8859_6": charmap.ISO8859_6,
+		"ISO_8859_7": charmap.ISO8859_7, "ISO_8859_8": charmap.ISO8859_8, "KOI8R": charmap.KOI8R, "KOI8U": charmap.KOI8U,
+		"WIN866": charmap.CodePage866, "WIN874": charmap.Windows874, "WIN1250": charmap.Windows1250, "WIN1251": charmap.Windows1251,
+		"WIN1252": charmap.Windows1252, "WIN1253": charmap.Windows1253, "WIN1254": charmap.Windows1254, "WIN1255": charmap.Windows1255,
+		"WIN1256": charmap.Windows1256, "WIN1257": charmap.Windows1257, "WIN1258": charmap.Windows1258,
+		"EUC_JP": japanese.EUCJP, "EUC_KR": korean.EUCKR, "EUC_CN": simplifiedchinese.GBK,
+	}[name]
+}
+
+func clientEncoding(conn *pgx.Conn) string { return conn.PgConn().ParameterStatus("client_encoding") }
+
+func isASCII(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf })
+}
+
+// toUTF8 converts text from the named encoding, unless it is valid UTF-8 already or cannot be converted.
+func toUTF8(text []byte, from string) []byte {
+	if utf8.Valid(text) {
+		return text
+	}
+	if set := charset(from); set != nil {
+		if out, err := set.NewDecoder().Bytes(text); err == nil && !bytes.ContainsRune(out, utf8.RuneError) {
+			return out
+		}
+	}
+	return text
+}
+
+// isContent reports whether a column holds what handlers and people read. Names, such as those of queues and groups, are
+// never converted: they are sent back in later statements, where they must equal the stored bytes.
+func isContent(column pgconn.FieldDescription) bool {
+	switch column.Name {
+	case "tags", "child_key", "error", "stack", "actor", "reason", "closing_by", "closing_why":
+		return true
+	}
+	return column.DataTypeOID == pgtype.JSONOID
+}
+
+// inUTF8 returns rows of conn whose content is in UTF-8.
+func inUTF8(conn *pgx.Conn, rows pgx.Rows) pgx.Rows {
+	if clientEncoding(conn) == "UTF8" {
+		return rows
+	}
+	return convertedRows{rows}
+}
+
+// convertedRows applies toUTF8 to content. Unlike other rows, it stays open after an error from Scan.
+type convertedRows struct{ pgx.Rows }
+
+// Scan implements pgx.Rows.
+func (r convertedRows) Scan(into ...any) error {
+	if len(into) == 1 {
+		if whole, ok := into[0].(pgx.RowScanner); ok {
+			return whole.ScanRow(r)
+		}
+	}
+	types, from := r.Conn().TypeMap(), clientEncoding(r.Conn())
+	columns, values := r.FieldDescriptions(), slices.Clone(r.RawValues())
+	for i, column := range columns {
+		switch {
+		case !isContent(column):
+		case column.DataTypeOID == pgtype.TextArrayOID && column.Format == pgx.BinaryFormatCode:
+			values[i] = arrayToUTF8(types, values[i], from)
+		case column.Format == pgx.TextFormatCode, column.DataTypeOID == pgtype.TextOID, column.DataTypeOID == pgtype.JSONOID:
+			values[i] = toUTF8(values[i], from)
+		}
+	}
+	return pgx.ScanRow(types, columns, values, into...)
+}
+
+// arrayToUTF8 applies toUTF8 to each element of a text[] in binary form. It leaves a malformed array for Scan to report.
+func arrayToUTF8(types *pgtype.Map, array []byte, from string) []byte {
+	var texts []string
+	if types.Scan(pgtype.TextArrayOID, pgx.BinaryFormatCode, array, &texts) != nil {
+		return array
+	}
+	texts = column(texts, func(text string) string { return string(toUTF8([]byte(text), from)) })
+	if out, err := types.Encode(pgtype.TextArrayOID, pgx.BinaryFormatCode, texts, nil); err == nil && array != nil {
+		return out
+	}
+	return array
+}
+
+// convertingTx applies inUTF8 to the rows of Query.
+type convertingTx struct{ pgx.Tx }
+
+// Query implements pgx.Tx.
+func (t convertingTx) Query(ctx context.Context, text string, args ...any) (pgx.Rows, error) {
+	rows, err := t.Tx.Query(ctx, text, args...)
+	return inUTF8(t.Conn(), rows), err
+}
