@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -16,6 +17,10 @@ const (
 	claimRetry = 100 * time.Millisecond
 	// maxClaimRetry caps that delay.
 	maxClaimRetry = 5 * time.Second
+	// maxPreview bounds a claim whose jobs are read before they are claimed.
+	maxPreview = 100
+	// maxUnreadable bounds the unreadable jobs that claims skip. With more, the lane does not claim.
+	maxUnreadable = 1_000
 	// stuckAfter is how long prefetched jobs may wait while no slot starts a job.
 	stuckAfter = time.Second
 	// passEvery is the minimum interval at which wake-ups make a full lane pass on capacity. If askEvery times the
@@ -26,24 +31,26 @@ const (
 // claimer is the state of a lane's claiming goroutine.
 type claimer struct {
 	*lane
-	dry       bool // the last claim returned fewer jobs than requested
-	promote   bool // look for due jobs with the next claim
-	keyed     bool // the last claim found jobs with keys
-	flowing   bool // it also returned as many jobs as requested
-	streaming bool // it was part of a fast stream of jobs
-	arrivals  arrivals
-	cursor    cursor
-	buffer    []store.Claim   // the last claim's slice, reused by the next
-	polled    time.Duration   // since the worker's start: the last claim
-	promoted  time.Duration   // since the worker's start: the last check for due jobs
-	passed    time.Duration   // since the worker's start: the last check for capacity to pass on
-	failures  int             // claims that failed in a row
-	restTill  time.Duration   // since the worker's start: the end of the backoff after a failure
-	size      store.BatchSize // how many rows a statement of a claim may change
-	begun     int64           // the last observed value of lane.started
-	begunAt   time.Duration   // since the worker's start: when begun was set
-	except    []tree.ID       // jobs for which the database refuses a claim
-	asideTill time.Duration   // since the worker's start: claims skip those jobs until then
+	dry        bool // the last claim returned fewer jobs than requested
+	promote    bool // look for due jobs with the next claim
+	keyed      bool // the last claim found jobs with keys
+	flowing    bool // it also returned as many jobs as requested
+	streaming  bool // it was part of a fast stream of jobs
+	arrivals   arrivals
+	cursor     cursor
+	buffer     []store.Claim   // the last claim's slice, reused by the next
+	polled     time.Duration   // since the worker's start: the last claim
+	promoted   time.Duration   // since the worker's start: the last check for due jobs
+	passed     time.Duration   // since the worker's start: the last check for capacity to pass on
+	failures   int             // claims that failed in a row
+	restTill   time.Duration   // since the worker's start: the end of the backoff after a failure
+	size       store.BatchSize // how many rows a statement of a claim may change
+	begun      int64           // the last observed value of lane.started
+	begunAt    time.Duration   // since the worker's start: when begun was set
+	except     []tree.ID       // jobs that cannot be claimed or read
+	preview    bool            // read jobs before claiming them, until a claim returns jobs
+	unreadable bool            // except has jobs that cannot be read
+	asideTill  time.Duration   // since the worker's start: claims skip those jobs until then
 }
 
 // passOn lets jobs of other queues use the group and limit capacity that this queue's jobs have freed. Claims normally
@@ -83,10 +90,13 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	}
 	started := w.sinceStart()
 	if started >= c.asideTill {
-		c.except = nil
+		c.except, c.preview, c.unreadable = nil, c.preview || c.unreadable, false
 	}
 	most := c.size.Of(maxClaim)
 	n := min(want, most)
+	if c.preview {
+		n = min(n, maxPreview)
+	}
 	request := store.ClaimRequest{
 		WorkerID: w.ID(), Queue: c.queue, Limit: n, Most: most, Free: c.free(), Keyed: c.keyed, Flowing: c.flowing, Buffer: c.buffer, Except: c.except,
 		WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Within: c.cursor.ranges(started, &c.known), Promote: c.promote,
@@ -104,7 +114,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	defer cancel()
 	// Stop waits only for the initial timeout, not for one extended by failures.
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.config.patience(0), cancel) })()
-	got, err := w.client.store.Claim(limited, request)
+	got, err := c.send(limited, request)
 	c.polled, c.buffer = w.sinceStart(), nil
 	defer c.sendScout(ctx)
 	if err != nil {
@@ -128,11 +138,47 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	}
 }
 
+// send makes a claim. A claim that cannot be read still commits and keeps its jobs from other workers, so after one the
+// lane checks that it can read the next jobs, and skips those that it cannot.
+func (c *claimer) send(ctx context.Context, r store.ClaimRequest) (*store.Claimed, error) {
+	s := c.worker.client.store
+	if c.preview {
+		found, err := s.Unreadable(ctx, r)
+		if err != nil && !store.IsUnencodable(err) { // which rolls a claim back, and putAside handles it
+			return nil, err
+		}
+		if len(found) > 0 {
+			c.skipUnreadable(found...)
+			return nil, fmt.Errorf("claim from queue %q: %w", c.queue, found[0])
+		}
+	}
+	got, err := s.Claim(ctx, r)
+	if unreadable := (*store.UnreadableError)(nil); errors.As(err, &unreadable) {
+		c.skipUnreadable(unreadable)
+	} else if err == nil && len(got.Jobs) > 0 {
+		c.preview = false
+	}
+	return got, err
+}
+
+func (c *claimer) skipUnreadable(jobs ...*store.UnreadableError) {
+	c.preview, c.unreadable = true, true
+	if len(c.except) == 0 {
+		c.asideTill = c.worker.sinceStart() + asideFor
+	}
+	for _, job := range jobs {
+		if job.ID != 0 && len(c.except) < maxUnreadable {
+			c.except = append(c.except, job.ID)
+		}
+	}
+}
+
 // claimed updates the claimer's state after a claim for n jobs and hands the jobs to the slots. started is when the
 // claim began, relative to the worker's start.
 func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	w := c.worker
 	w.claimFailures.Recovered()
+	w.held.health.succeeded(c.queue, len(got.Jobs))
 	c.failures = 0
 	if c.promote {
 		c.promoted = c.polled
@@ -180,6 +226,7 @@ func (c *claimer) failed(err error, n int) {
 	w := c.worker
 	w.client.unanswered(err)
 	w.doubtClaims()
+	w.held.health.failed(c.queue, err)
 	w.claimFailures.Failed(err, "queue", c.queue)
 	c.dry, c.promote, c.streaming = true, true, false
 	rest := min(claimRetry<<min(c.failures, 10), maxClaimRetry)

@@ -12,6 +12,8 @@ import (
 // claims are the jobs that this worker holds: from the commit of a claim until its outcome is written, or
 // until the claim is known to be lost.
 type claims struct {
+	health claimHealth
+
 	mu   sync.Mutex // protects following fields
 	jobs map[tree.ID]held
 	// left holds claims whose handlers are still running although this worker has claimed their jobs again.

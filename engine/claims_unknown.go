@@ -62,7 +62,9 @@ func (w *Worker) giveBackUnknown(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return w.giveBack(ctx, slices.DeleteFunc(unknown, func(e store.Ending) bool { return locks.Block(&e) }))
+	unknown = slices.DeleteFunc(unknown, func(e store.Ending) bool { return locks.Block(&e) })
+	w.held.health.released(unknown)
+	return w.giveBack(ctx, unknown)
 }
 
 // stillUnknown returns those claims that the database still has and the worker does not know.

@@ -18,6 +18,9 @@ type Health struct {
 	// Stuck lists the queues whose next claim is long overdue, sorted by name. An empty, paused or busy queue is not
 	// stuck.
 	Stuck []string
+	// ClaimErr is why the worker cannot claim jobs from one of its queues, or nil. It is set after three failed claims in
+	// a row, and at once if the worker cannot read a job; then it stays until a claim of that queue returns jobs.
+	ClaimErr error
 	// Running is the number of handlers that run, or are about to.
 	Running int
 	// Unwritten is the number of jobs that have ended but whose outcomes are not in the database yet.
@@ -37,13 +40,13 @@ func (h Health) Err() error {
 	if len(h.Stuck) > 0 {
 		errs = append(errs, fmt.Errorf("coppice: claiming has stalled in the queues %q", h.Stuck))
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, h.ClaimErr)...)
 }
 
 // Health returns the state of the worker, without a query. It is safe for concurrent use.
 func (w *Worker) Health() Health {
 	now := w.sinceStart()
-	h := Health{Listening: w.listening.Load(), Running: len(w.held.running()), Unwritten: w.held.unwritten()}
+	h := Health{Listening: w.listening.Load(), Running: len(w.held.running()), Unwritten: w.held.unwritten(), ClaimErr: w.held.health.err()}
 	if till := time.Duration(w.leaseTill.Load()); till != 0 {
 		h.Working, h.LeaseLeft = !w.releasing.Load(), till-now
 	}

@@ -190,7 +190,7 @@ const claimedColumns = `j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), 
 // Claim claims ready jobs from one queue for a worker (docs/internals.md, Claim). The claim is committed and fully read
 // before Claim returns, so the jobs may be run and settled immediately. The commit does not wait for the disk. If a
 // server crash loses a claim, the job is ready again, and the fence (worker id and claim number) distinguishes the lost
-// claim's outcome from another worker's.
+// claim's outcome from another worker's. A response that cannot be decoded is an [*UnreadableError].
 func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	got := &Claimed{Jobs: r.Buffer[:0], NextDue: -1, Asked: r.Limit, Keyed: r.Keyed}
 	var before, behind []step
@@ -206,7 +206,7 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 		err = s.claimCarefully(ctx, r, got, before, behind)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("claim from queue %q: %w", r.Queue, err)
+		return nil, fmt.Errorf("claim from queue %q: %w", r.Queue, explainClaim(err))
 	}
 	// RETURNING does not preserve the queue's order.
 	slices.SortFunc(got.Jobs, func(a, b Claim) int { return a.Position.Compare(b.Position) })
@@ -247,8 +247,12 @@ func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
 	}
 	for rows.Next() {
 		c = Claim{}
-		if err := rows.Scan(fields...); err != nil {
-			return err
+		err := rows.Scan(fields...)
+		if err == nil {
+			err = c.checkText()
+		}
+		if err != nil {
+			return &UnreadableError{ID: c.ID, Err: err}
 		}
 		c.Queue = queue
 		c.Position.ID = c.ID
