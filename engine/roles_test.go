@@ -36,12 +36,6 @@ func newRoleKit(t *testing.T, grants string) (*kit, string) {
 	return k, url
 }
 
-// requireNothingDenied catches the errors that background work only logs.
-func (k *kit) requireNothingDenied() {
-	k.t.Helper()
-	require.NotContains(k.t, k.db.ServerLog(k.t), "permission denied")
-}
-
 func numberedTasks(n int, options func(i int) []tree.Option) []*tree.Node {
 	nodes := make([]*tree.Node, n)
 	for i := range nodes {
@@ -106,7 +100,7 @@ func TestTheInsertingRolesInsertOnEveryPath(t *testing.T) {
 				}
 				callers.Wait()
 				require.NoError(t, k.Close(t.Context()))
-				k.requireNothingDenied()
+				testroles.AssertNothingDenied(t, k.db)
 			})
 		}
 	}
@@ -193,7 +187,7 @@ func TestTheWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
 	require.NoError(t, err)
 	ok(letters.Run(ctx, bulk.ID, nil))
 	require.Equal(t, tree.Waiting, k.state(failing.ID))
-	k.requireNothingDenied()
+	testroles.AssertNothingDenied(t, k.db)
 }
 
 func TestTheReaperRoleRunsEveryPass(t *testing.T) {
@@ -214,7 +208,7 @@ func TestTheReaperRoleRunsEveryPass(t *testing.T) {
 	require.NotEqual(t, tree.Running, k.state(lost))
 	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.dead_jobs`))
 	require.Greater(t, one[int](k, `SELECT count(*) FROM pg_inherits WHERE inhparent = 'coppice.history'::regclass`), 1)
-	k.requireNothingDenied()
+	testroles.AssertNothingDenied(t, k.db)
 }
 
 func TestTheMigratingRoleNeedsOnlyCreate(t *testing.T) {

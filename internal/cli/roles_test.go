@@ -45,7 +45,7 @@ func (w *world) permitted(commands ...string) {
 		got := w.run(strings.Fields(command)...)
 		assert.Equal(w.t, exitOK, got.code, "%s\n%s%s", command, got.out, got.err)
 	}
-	assert.NotContains(w.t, w.ServerLog(w.t), "permission denied")
+	testroles.AssertNothingDenied(w.t, w.DB)
 }
 
 func TestTheReadRoleRunsEveryReadingCommand(t *testing.T) {
@@ -64,6 +64,9 @@ func TestTheReadRoleRunsEveryReadingCommand(t *testing.T) {
 
 func TestTheWorkerRoleRunsEveryCommandThatChangesJobs(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("slow: runs two dozen commands that write")
+	}
 	w := newRoleWorld(t, testroles.Worker)
 	w.permitted(
 		"job hold 5 --yes", "job release 5 --yes", "job priority 5 3 --yes", "job run-now 5 --yes", "job rescue 6 --yes",

@@ -7,10 +7,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"net/url"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
@@ -75,6 +77,15 @@ func URL(t testing.TB, db *testdb.DB, grants string) string {
 	require.NoError(t, err)
 	u.User = url.UserPassword(role, password)
 	return u.String()
+}
+
+// AssertNothingDenied fails the test if the server has denied a statement, which background work only logs. It does
+// nothing on an external server, whose log cannot be read.
+func AssertNothingDenied(t testing.TB, db *testdb.DB) {
+	t.Helper()
+	if os.Getenv(testdb.URLEnv) == "" {
+		assert.NotContains(t, db.ServerLog(t), "permission denied")
+	}
 }
 
 // administer runs statements as a superuser.
