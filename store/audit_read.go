@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
@@ -21,6 +22,27 @@ type AuditFilter struct {
 	Queue  string  // "": any
 	Before int64   // only rows below this number; zero: from the newest
 	Limit  int     // 1 to MaxPage; zero: DefaultPage
+
+	OneOf *AuditLists // further conditions with several values each; nil: none
+}
+
+// AuditLists selects the audit rows that have one of the values in each list. Nil matches any, and an empty non-nil
+// list matches none.
+type AuditLists struct {
+	RootIDs []tree.ID
+	JobIDs  []tree.ID
+	Actions []string
+	Actors  []string
+	Queues  []string
+}
+
+// lists returns the filter's single values as lists, and OneOf. Both must hold.
+func (f AuditFilter) lists() []AuditLists {
+	all := []AuditLists{{listOf(f.RootID), listOf(f.JobID), listOf(f.Action), listOf(f.Actor), listOf(f.Queue)}}
+	if f.OneOf != nil {
+		all = append(all, *f.OneOf)
+	}
+	return all
 }
 
 // AuditRow records an action. It is written in the same transaction as the action.
@@ -69,29 +91,34 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 		CASE WHEN a.action IN ('edit', 'reopen') THEN ` + discreetJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`).
 		PlaceholderFormat(sq.Dollar)
 	from := sq.Select("*").From("{s}.audit")
-	if f.RootID != 0 {
-		q = q.Where(sq.Eq{"a.root_id": int64(f.RootID)})
-	}
-	if f.JobID != 0 {
-		root, above, err := s.aboveInAudit(ctx, f.JobID)
-		if err != nil {
-			return nil, err
+	for _, l := range f.lists() {
+		var trees []int64
+		if len(l.RootIDs) == 1 {
+			q = q.Where(sq.Eq{"a.root_id": int64(l.RootIDs[0])}) // audit_tree then has the rows in order
+		} else if l.RootIDs != nil {
+			trees = slices.Compact(slices.Sorted(slices.Values(bigints(l.RootIDs))))
+			q = q.Where("a.root_id = ANY (?::bigint[])", bigints(l.RootIDs))
 		}
-		if root != 0 {
-			trees, err := s.ids(ctx, treesOfSQL, root)
+		if l.JobIDs != nil {
+			concerns, theirs, err := s.jobsInAudit(ctx, l.JobIDs)
 			if err != nil {
 				return nil, err
 			}
+			q, trees = q.Where(concerns), theirs
+		}
+		if trees != nil {
 			from = sq.Select("a.*").FromSelect(sq.Select().Column("unnest(?::bigint[]) AS root", trees), "t").
 				JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.audit WHERE root_id = t.root OFFSET 0) a")
 		}
-		q = q.Where(`(a.job_id = ? OR a.root_id = ? AND (a.action = 'restore' OR a.detail ->> 'scope' = 'tree'
-				OR a.job_id = ANY (?::bigint[]) AND (a.action IN ('cancel', 'dead_letter', 'deadline', 'never_sealed') OR a.detail ->> 'scope' = 'branch'))
-			OR `+listedInAudit(f.JobID)+`)`, int64(f.JobID), root, above)
-	}
-	for column, word := range map[string]string{"a.action": f.Action, "a.actor": f.Actor, "a.queue": f.Queue} {
-		if word != "" {
-			q = q.Where(sq.Eq{column: tree.CleanText(word, MaxReasonBytes)})
+		for column, words := range map[string][]string{"a.action": l.Actions, "a.actor": l.Actors, "a.queue": l.Queues} {
+			if words == nil {
+				continue
+			}
+			words = slices.Clone(words)
+			for i, word := range words {
+				words[i] = tree.CleanText(word, MaxReasonBytes)
+			}
+			q = q.Where(sq.Eq{column: words})
 		}
 	}
 	if after != 0 {
@@ -105,6 +132,32 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 		return nil, err
 	}
 	return readRows[AuditRow](ctx, s, text, args...)
+}
+
+// jobsInAudit returns the condition that audit row a concerns one of the jobs, and the trees that hold all such rows.
+// These are nil if the tree of a job is not known.
+func (s *Store) jobsInAudit(ctx context.Context, jobs []tree.ID) (concerns sq.Or, trees []int64, err error) {
+	concerns, known := sq.Or{}, true
+	for _, job := range jobs {
+		root, above, err := s.aboveInAudit(ctx, job)
+		if err != nil {
+			return nil, nil, err
+		}
+		if known = known && root != 0; known {
+			more, err := s.ids(ctx, treesOfSQL, root)
+			if err != nil {
+				return nil, nil, err
+			}
+			trees = append(trees, more...)
+		}
+		concerns = append(concerns, sq.Expr(`(a.job_id = ? OR a.root_id = ? AND (a.action = 'restore' OR a.detail ->> 'scope' = 'tree'
+				OR a.job_id = ANY (?::bigint[]) AND (a.action IN ('cancel', 'dead_letter', 'deadline', 'never_sealed') OR a.detail ->> 'scope' = 'branch'))
+			OR `+listedInAudit(job)+`)`, int64(job), root, above))
+	}
+	if !known {
+		return concerns, nil, nil
+	}
+	return concerns, slices.Compact(slices.Sorted(slices.Values(trees))), nil
 }
 
 // listedInAudit returns the condition that audit row a lists the job in its detail. Actions on named dead letters list

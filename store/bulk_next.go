@@ -35,9 +35,10 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 	f := b.meant()
 	f.except = b.putOffTrees()
 	if turn := b.notes.Turn; turn != nil && turn.Entries != nil {
-		f.RootID, f.IDs, f.except = 0, turn.Entries, nil
+		f.setTrees()
+		f.IDs, f.except = turn.Entries, nil
 	} else if turn != nil {
-		f.RootID, f.apart = tree.ID(turn.Roots[0]), turn.Roots[1:]
+		f.setTrees(turn.Roots...)
 	} else if b.Filter == nil {
 		err = pgxTx{tx}.query(ctx, s.sql(namedNextSQL), []any{int64(b.ID), b.Done, int32(limit), f.except}, func(rows scanner) error {
 			return scanAll(rows, func() error {

@@ -88,10 +88,13 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 	if err != nil {
 		return nil, err
 	}
+	if b.Filter, err = decodeBulkFilter(filter); err != nil {
+		return nil, fmt.Errorf("bulk operation %d: %w", b.ID, err)
+	}
 	for _, part := range []struct {
 		text []byte
 		into any
-	}{{filter, &b.Filter}, {options, &b.Options}, {sums, &b.Sums}, {sums, &b.notes}, {refusedBy, &b.RefusedBy}, {refusals, &b.Refusals}, {failures, &b.Failures}} {
+	}{{options, &b.Options}, {sums, &b.Sums}, {sums, &b.notes}, {refusedBy, &b.RefusedBy}, {refusals, &b.Refusals}, {failures, &b.Failures}} {
 		if len(part.text) == 0 {
 			continue
 		}

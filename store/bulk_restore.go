@@ -3,8 +3,6 @@ package store
 import (
 	"context"
 	"slices"
-
-	"github.com/coppicehq/coppice/tree"
 )
 
 // restoreEntries restores the first entries of t, until their trees total about restoreChunk dead letters. It records
@@ -58,7 +56,7 @@ func (s *Store) restoreEntries(ctx context.Context, tx Tx, b *bulkRow, t *attemp
 	if b.notes.Turn != nil {
 		b.notes.Turn.Roots = append(b.notes.Turn.Roots, got.apart...)
 	}
-	if b.Filter != nil && b.Filter.RootID != 0 {
+	if b.Filter != nil && b.Filter.byTree() {
 		b.notes.Apart = append(b.notes.Apart, got.apart...)
 	}
 	b.meet(&e, met, got)
@@ -89,7 +87,7 @@ func (s *Store) along(ctx context.Context, tx Tx, b *bulkRow, e *restoreEntries,
 		return found, nil
 	}
 	f := b.meant()
-	f.RootID, f.apart = tree.ID(more[0]), more[1:]
+	f.setTrees(more...)
 	text, args, err := f.placed(f.deadFrom("d.root_id", "count(*)")).
 		Where("(d.failed_at, d.id) > (?, ?)", last.FailedAt, int64(last.ID)).GroupBy("d.root_id").ToSql()
 	if err != nil {

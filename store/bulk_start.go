@@ -21,7 +21,7 @@ const (
 	startBulkSQL = `WITH made AS (
 			INSERT INTO {s}.bulks (kind, state, actor, reason, filter, ids, options, pace, canary_trees, canary_share, canary_ms,
 				stop_share, stop_after, matched, refused, refused_by, refusals, chunk)
-			VALUES ($1::text, $2::text, $3::text, $4::text, $5::json, $6::bigint[], $7::json, $8::double precision, $9::integer,
+			VALUES ($1::text, $2::text, $3::text, $4::text, $19::json, $6::bigint[], $7::json, $8::double precision, $9::integer,
 				$10::double precision, $11::bigint, $12::double precision, $13::integer, $14::bigint, $15::bigint, $16::json, $17::json, $18::integer)
 			RETURNING id
 		), noted AS (
@@ -64,7 +64,7 @@ func (s *Store) StartBulk(ctx context.Context, p BulkSpec, by By) (*Bulk, error)
 func (s *Store) startBulk(ctx context.Context, tx pgx.Tx, p BulkSpec, by By) (id BulkID, err error) {
 	b := &bulkRow{Bulk: Bulk{State: BulkRunning, RefusedBy: map[RefusedBecause]int64{}, Refusals: []Refusal{}}}
 	var named []int64
-	var filter []byte
+	var filter, stored []byte
 	if len(p.IDs) > 0 {
 		if named, err = s.nameEntries(ctx, tx, p.IDs, b); err != nil {
 			return 0, err
@@ -74,7 +74,7 @@ func (s *Store) startBulk(ctx context.Context, tx pgx.Tx, p BulkSpec, by By) (id
 		if err = s.locate(ctx, tx, &p.Filter); err != nil {
 			return 0, err
 		}
-		if filter, err = json.Marshal(p.Filter); err != nil {
+		if filter, stored, err = encodeBulkFilter(p.Filter); err != nil {
 			return 0, err
 		}
 		if b.Matched, err = s.countMatching(ctx, tx, p.Filter); err != nil {
@@ -91,7 +91,7 @@ func (s *Store) startBulk(ctx context.Context, tx pgx.Tx, p BulkSpec, by By) (id
 	}
 	args := []any{
 		string(p.Kind), string(BulkRunning), by.Actor, orNull(by.Reason), orNull(string(filter)), named, string(options), orNullFloat(p.Pace),
-		nil, nil, nil, nil, nil, b.Matched, b.Refused, refusedBy, refusals, bulkFirst,
+		nil, nil, nil, nil, nil, b.Matched, b.Refused, refusedBy, refusals, bulkFirst, orNull(string(stored)),
 	}
 	if c := p.Canary; c != nil {
 		args[1], args[8], args[9], args[10] = string(BulkCanary), c.Trees, c.Share, millis(c.Within)

@@ -223,7 +223,8 @@ const saveBulkSQL = `WITH saved AS (
 			after_at = $4::timestamptz, after_id = $5::bigint, paced_at = $6::timestamptz, tokens = $7::double precision,
 			canary_at = $8::timestamptz, canary = $9::bigint[], canary_passed = $10::boolean, chunk = $11::integer, done = $12::bigint,
 			entries = $13::bigint, trees = $14::bigint, jobs = $15::bigint, resumed = $16::bigint, refused = $17::bigint, failed = $18::bigint,
-			refused_by = $19::json, refusals = $20::json, failures = $21::json, sums = $23::json
+			refused_by = $19::json, refusals = $20::json, failures = $21::json, sums = $23::json,
+			filter = CASE WHEN $2::text IN ('stopped', 'done') THEN ` + unguardedFilter + ` ELSE filter END
 		WHERE b.id = $1::bigint RETURNING finished_at, filter ->> 'queue' AS queue
 	), noted AS (
 		INSERT INTO {s}.audit (action, queue, actor, reason, detail)

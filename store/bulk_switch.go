@@ -30,7 +30,7 @@ func (s *Store) CancelBulk(ctx context.Context, id BulkID, by By) (bool, error) 
 	if err != nil {
 		return false, fmt.Errorf("bulk_cancel %d: %w", id, err)
 	}
-	return s.switchBulk(ctx, id, by, "bulk_cancel", `state = 'cancelled', finished_at = clock_timestamp(),
+	return s.switchBulk(ctx, id, by, "bulk_cancel", `state = 'cancelled', finished_at = clock_timestamp(), filter = `+unguardedFilter+`,
 		sums = (SELECT coalesce(json_object_agg(key, value), '{}') FROM json_each(sums) WHERE $5::text::jsonb ? key)`,
 		`finished_at IS NULL`, string(keep))
 }

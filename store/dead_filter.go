@@ -23,7 +23,7 @@ const MaxFilterText = 512
 // Limits of filters.
 const (
 	MaxFilterArgs = 8 << 10 // bytes of JSON that a filter looks for in args
-	MaxFilterIDs  = 10_000  // ids that a filter names
+	MaxFilterIDs  = 10_000  // ids that a filter names, and values in each of its other lists
 )
 
 // DeadFilter selects the dead letters that match every field that is set. The zero value matches all of them
@@ -54,6 +54,19 @@ type DeadFilter struct {
 	// Tags must all be present, in any order; the job may have others too. Empty matches any.
 	Tags []string `json:"tags,omitempty"`
 
+	// A dead letter must have one of the values in each of these lists. As with IDs, nil matches any, and an empty
+	// non-nil list matches none. A value must not be empty or zero.
+	Queues       []string      `json:"queues,omitzero"`
+	Kinds        []string      `json:"kinds,omitzero"`
+	Reasons      []tree.Reason `json:"reasons,omitzero"`
+	Fingerprints []string      `json:"fingerprints,omitzero"`
+	RootIDs      []tree.ID     `json:"root_ids,omitzero"`
+	ParentIDs    []tree.ID     `json:"parent_ids,omitzero"`
+
+	// AllTexts and AllArgs are further values of Text and Args, all of which must match. Empty matches any.
+	AllTexts []string          `json:"all_texts,omitempty"`
+	AllArgs  []json.RawMessage `json:"all_args,omitempty"`
+
 	// FailedAfter (inclusive) and FailedBefore (exclusive) bound when the job died. They are absolute times in the
 	// years 1 to 9999; zero means no bound.
 	FailedAfter  time.Time `json:"failed_after,omitzero"`
@@ -74,7 +87,7 @@ type DeadFilter struct {
 	notBulk BulkID  // excludes jobs last restored by this bulk operation; zero: none
 	ofBulk  BulkID  // only jobs named by this bulk operation; zero: any
 	except  []int64 // leaves out these trees
-	apart   []int64 // also includes these trees, recently detached from RootID
+	apart   []int64 // also includes these trees, recently detached from RootID or RootIDs
 }
 
 // IsZero reports whether no field is set, not even All. Such a filter matches every dead letter and is easy to write by
@@ -82,6 +95,12 @@ type DeadFilter struct {
 func (f DeadFilter) IsZero() bool {
 	if len(f.Tags) == 0 {
 		f.Tags = nil
+	}
+	if len(f.AllTexts) == 0 {
+		f.AllTexts = nil
+	}
+	if len(f.AllArgs) == 0 {
+		f.AllArgs = nil
 	}
 	if f.FailedAfter.IsZero() {
 		f.FailedAfter = time.Time{} // without a time zone
@@ -92,9 +111,9 @@ func (f DeadFilter) IsZero() bool {
 	return reflect.ValueOf(f).IsZero()
 }
 
-// Follow extends a filter with a RootID to the trees that r detached, so that their remaining dead letters still match.
+// Follow extends a filter by tree to the trees that r detached, so that their remaining dead letters still match.
 func (f *DeadFilter) Follow(r *Restored) {
-	if f.RootID != 0 {
+	if f.byTree() {
 		f.apart = append(f.apart, r.apart...)
 	}
 }
@@ -103,8 +122,22 @@ func (f *DeadFilter) Follow(r *Restored) {
 const rootSQL = `SELECT coalesce((SELECT root_id FROM {s}.jobs WHERE id = $1::bigint), (SELECT root_id FROM {s}.dead_jobs WHERE id = $1::bigint),
 	(SELECT root_id FROM {s}.history WHERE id = $1::bigint LIMIT 1), 0)`
 
+// byTree reports whether the filter names one or more trees.
+func (f *DeadFilter) byTree() bool { return f.RootID != 0 || f.RootIDs != nil }
+
+// byParent reports whether the filter names one or more parents.
+func (f *DeadFilter) byParent() bool { return f.ParentID != 0 || f.ParentIDs != nil }
+
+// setTrees replaces the filter's trees. Without roots, it matches any tree.
+func (f *DeadFilter) setTrees(roots ...int64) {
+	f.RootID, f.RootIDs, f.apart = 0, nil, nil
+	if len(roots) > 0 {
+		f.RootID, f.apart = tree.ID(roots[0]), roots[1:]
+	}
+}
+
 // unplaced reports whether the filter has a parent whose tree is not known.
-func (f *DeadFilter) unplaced() bool { return f.ParentID != 0 && f.RootID == 0 }
+func (f *DeadFilter) unplaced() bool { return f.byParent() && !f.byTree() }
 
 // locate fills in the tree of the filter's parent, because the index of dead children begins with the tree. A
 // parent that no table knows any more leaves it zero, and its orphans are then found without that index.
@@ -112,12 +145,22 @@ func (s *Store) locate(ctx context.Context, tx pgx.Tx, f *DeadFilter) error {
 	if !f.unplaced() {
 		return nil
 	}
-	return tx.QueryRow(ctx, s.sql(rootSQL), int64(f.ParentID)).Scan(&f.RootID)
+	if f.ParentID != 0 {
+		return tx.QueryRow(ctx, s.sql(rootSQL), int64(f.ParentID)).Scan(&f.RootID)
+	}
+	roots := make([]tree.ID, len(f.ParentIDs))
+	for i, parent := range f.ParentIDs {
+		if err := tx.QueryRow(ctx, s.sql(rootSQL), int64(parent)).Scan(&roots[i]); err != nil || roots[i] == 0 {
+			return err
+		}
+	}
+	f.RootIDs = roots
+	return nil
 }
 
 // narrow reports whether the filter names a tree or ids, which are always found through an index regardless of
 // statistics. Other filters may match most of the table, so a sequential scan is allowed if no order is needed.
-func (f *DeadFilter) narrow() bool { return f.RootID != 0 || f.IDs != nil }
+func (f *DeadFilter) narrow() bool { return f.byTree() || f.IDs != nil }
 
 // readDead runs a query on the dead letters that match f, in one snapshot. query builds the statement after the tree of
 // f's parent has been filled in. The planner is unrestricted unless fixed is set or the filter is narrow.
@@ -179,8 +222,10 @@ func (f *DeadFilter) deadFrom(columns ...string) sq.SelectBuilder {
 		}
 		from = from.FromSelect(members, "d")
 	case f.IDs != nil:
-		from = from.FromSelect(sq.Select().Column("unnest(?::bigint[]) AS id", f.named()), "u").
+		from = from.FromSelect(sq.Select().Column("unnest(?::bigint[]) AS id", bigints(f.IDs)), "u").
 			JoinClause("CROSS JOIN LATERAL (SELECT *, ctid FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d")
+	case f.RootIDs != nil:
+		from = from.FromSelect(sq.Select("*, ctid").From("{s}.dead_jobs").Where("root_id = ANY (?::bigint[])", f.listedTrees()).Offset(0), "d")
 	default:
 		from = from.From("{s}.dead_jobs d")
 	}
@@ -190,17 +235,7 @@ func (f *DeadFilter) deadFrom(columns ...string) sq.SelectBuilder {
 	return from
 }
 
-// named returns IDs in a type that works in every query mode. Without prepared statements, pgx relies on the Go type
-// alone.
-func (f *DeadFilter) named() []int64 {
-	out := make([]int64, len(f.IDs))
-	for i, id := range f.IDs {
-		out[i] = int64(id)
-	}
-	return out
-}
-
-// conditions returns the filter's conditions on dead letters d, except its tree, queue and times.
+// conditions returns the filter's conditions on dead letters d, except RootID, Queue and the times.
 func (f *DeadFilter) conditions() (all sq.And) {
 	if f.RootID == 0 && f.ParentID != 0 {
 		all = append(all, sq.Eq{"d.parent_id": int64(f.ParentID)})
@@ -215,16 +250,23 @@ func (f *DeadFilter) conditions() (all sq.And) {
 		all = append(all, sq.Eq{"d.fingerprint": f.Fingerprint})
 	}
 	if f.RootID != 0 && f.IDs != nil {
-		all = append(all, sq.Expr("d.id = ANY (?::bigint[])", f.named()))
+		all = append(all, sq.Expr("d.id = ANY (?::bigint[])", bigints(f.IDs)))
 	}
 	if f.RootsOnly {
 		all = append(all, sq.Expr("d.parent_id IS NULL"))
 	}
-	if f.Text != "" {
-		all = append(all, sq.Expr("d.error ~ ?", anyCase(f.Text)))
+	all = append(all, f.groupLists("d.")...)
+	if f.RootIDs != nil {
+		all = append(all, sq.Expr("d.root_id = ANY (?::bigint[])", f.listedTrees()))
 	}
-	if f.Args != nil {
-		all = append(all, sq.Expr("{s}.args_contain(d.args, ?::jsonb)", string(f.Args)))
+	if f.ParentIDs != nil {
+		all = append(all, sq.Expr("d.parent_id = ANY (?::bigint[])", bigints(f.ParentIDs)))
+	}
+	for _, text := range f.texts() {
+		all = append(all, sq.Expr("d.error ~ ?", anyCase(text)))
+	}
+	for _, args := range f.args() {
+		all = append(all, sq.Expr("{s}.args_contain(d.args, ?::jsonb)", string(args)))
 	}
 	if f.MinAttempts > 0 {
 		all = append(all, sq.GtOrEq{"d.attempt": f.MinAttempts})

@@ -19,19 +19,31 @@ func (f DeadFilter) Check() error { return f.check() }
 
 // check rejects mistaken values that no dead letter can match, and values that PostgreSQL would not accept.
 func (f *DeadFilter) check() error {
-	if f.Reason != "" && !slices.Contains(tree.Reasons(), f.Reason) {
+	if err := f.checkLists(); err != nil {
+		return err
+	}
+	for _, reason := range append([]tree.Reason{f.Reason}, f.Reasons...) {
+		if reason == "" || slices.Contains(tree.Reasons(), reason) {
+			continue
+		}
 		var known []string
 		for _, r := range tree.Reasons() {
 			known = append(known, string(r))
 		}
 		return fmt.Errorf("%w: %q is no reason; the reasons are %s",
-			ErrBadFilter, tree.Clip(string(f.Reason), tree.MaxKindBytes), strings.Join(known, ", "))
+			ErrBadFilter, tree.Clip(string(reason), tree.MaxKindBytes), strings.Join(known, ", "))
 	}
 	f.Text = tree.CleanText(f.Text, 3*len(f.Text)) // to match stored errors, and so that it can be stored
-	if n := utf8.RuneCountInString(f.Text); n > MaxFilterText {
-		return fmt.Errorf("%w: the text has %d characters; at most %d are looked for", ErrBadFilter, n, MaxFilterText)
+	f.AllTexts = slices.Clone(f.AllTexts)
+	for i, text := range f.AllTexts {
+		f.AllTexts[i] = tree.CleanText(text, 3*len(text))
 	}
-	for _, word := range append([]string{f.Queue, f.Kind, f.Fingerprint}, f.Tags...) {
+	for _, text := range f.texts() {
+		if n := utf8.RuneCountInString(text); n > MaxFilterText {
+			return fmt.Errorf("%w: the text has %d characters; at most %d are looked for", ErrBadFilter, n, MaxFilterText)
+		}
+	}
+	for _, word := range slices.Concat([]string{f.Queue, f.Kind, f.Fingerprint}, f.Tags, f.Queues, f.Kinds, f.Fingerprints) {
 		if word != tree.CleanText(word, len(word)) {
 			return fmt.Errorf("%w: %q has NUL or bytes that are not UTF-8, which no queue, kind, tag or fingerprint has",
 				ErrBadFilter, tree.Clip(word, tree.MaxKindBytes))
@@ -48,7 +60,12 @@ func (f *DeadFilter) check() error {
 	if err := f.checkIDs(); err != nil {
 		return err
 	}
-	return f.checkArgs()
+	for _, args := range f.args() {
+		if err := checkFilterArgs(args); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkIDs also sorts the ids and removes duplicates.
@@ -69,20 +86,17 @@ func (f *DeadFilter) checkIDs() error {
 	return nil
 }
 
-// checkArgs rejects args that jsonb would not accept. Its limit on numbers is stricter than jsonb's, which is stricter
+// checkFilterArgs rejects args that jsonb would not accept. Its limit on numbers is stricter than jsonb's, which is stricter
 // than json's.
-func (f *DeadFilter) checkArgs() error {
-	if f.Args == nil {
-		return nil
+func checkFilterArgs(args json.RawMessage) error {
+	if !json.Valid(args) {
+		return fmt.Errorf("%w: the args to look for are not JSON: %q", ErrBadFilter, tree.Clip(string(args), 64))
 	}
-	if !json.Valid(f.Args) {
-		return fmt.Errorf("%w: the args to look for are not JSON: %q", ErrBadFilter, tree.Clip(string(f.Args), 64))
-	}
-	if err := tree.CheckJSON(f.Args, MaxFilterArgs); err != nil {
+	if err := tree.CheckJSON(args, MaxFilterArgs); err != nil {
 		return fmt.Errorf("%w: the args to look for: %w", ErrBadFilter, err)
 	}
 	const most = 1000
-	words := json.NewDecoder(bytes.NewReader(f.Args))
+	words := json.NewDecoder(bytes.NewReader(args))
 	words.UseNumber()
 	for {
 		word, err := words.Token()

@@ -64,6 +64,7 @@ func (s *Store) deadGroups(ctx context.Context, f DeadFilter) (groups []DeadGrou
 func (f *DeadFilter) ofGroups() bool {
 	rest := *f
 	rest.Queue, rest.Kind, rest.Reason, rest.Fingerprint, rest.All = "", "", "", "", false
+	rest.Queues, rest.Kinds, rest.Reasons, rest.Fingerprints = nil, nil, nil, nil
 	return rest.IsZero()
 }
 
@@ -85,6 +86,9 @@ func (f *DeadFilter) groups() sq.SelectBuilder {
 		if is.value != "" {
 			folded, since = folded.Where(sq.Eq{is.column: is.value}), since.Where(sq.Eq{is.column: is.value})
 		}
+	}
+	for _, list := range f.groupLists("") {
+		folded, since = folded.Where(list), since.Where(list)
 	}
 	const n = "coalesce(t.n, 0) + coalesce(c.n, 0)"
 	return sq.Select(groupColumns, n+" AS count").FromSelect(folded, "t").

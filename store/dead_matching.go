@@ -11,7 +11,7 @@ import (
 // mayLapse reports whether a dead letter can stop matching the filter while it stays dead, by being edited, kept or
 // detached. Why, when and in which queue it died never change.
 func (f *DeadFilter) mayLapse() bool {
-	return f.Args != nil || len(f.Tags) > 0 || f.Kept != nil || f.RootID != 0 || f.ParentID != 0
+	return len(f.args()) > 0 || len(f.Tags) > 0 || f.Kept != nil || f.byTree() || f.byParent()
 }
 
 // stillAmong keeps the entries that still match the filter that found them; some may have been edited or kept during
@@ -59,7 +59,7 @@ func (s *Store) matching(ctx context.Context, tx Tx, f *DeadFilter, ids []int64)
 	}
 	q := of.placed(of.deadFrom("d.id"))
 	if f.IDs != nil {
-		q = q.Where("d.id = ANY (?::bigint[])", f.named())
+		q = q.Where("d.id = ANY (?::bigint[])", bigints(f.IDs))
 	}
 	if f.RootID != 0 {
 		q = q.Where("d.root_id = ANY (?::bigint[])", append(slices.Clone(f.apart), int64(f.RootID)))

@@ -134,7 +134,7 @@ func deadSQL(f *DeadFilter, p DeadPage, limit int, columns string) (string, []an
 // rows of every group.
 func (f *DeadFilter) someDead(limit int, columns string) sq.SelectBuilder {
 	q, order := f.walk(DeadPage{}, limit, columns)
-	if f.RootID == 0 && f.Fingerprint == "" {
+	if !f.byTree() && !f.byFingerprint() {
 		q = q.OrderBy(order...)
 	}
 	return q.Suffix("LIMIT ?", limit)
@@ -150,10 +150,10 @@ func (f *DeadFilter) walk(p DeadPage, limit int, columns string) (q sq.SelectBui
 	} else if p.After != nil && (last == nil || p.After.before(*last)) {
 		last = p.After
 	}
-	everyones := f.RootID == 0 && f.IDs == nil
+	everyones := !f.narrow()
 	part := deadPart{}
 	switch {
-	case everyones && f.Fingerprint != "":
+	case everyones && f.byFingerprint():
 		q = f.alike(columns, first, last, p.OldestFirst, limit)
 	case everyones && f.Queue != "":
 		part = deadPart{columns: []string{"d.queue"}, is: "?", args: []any{f.Queue}}

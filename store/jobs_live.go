@@ -17,6 +17,11 @@ type LiveFilter struct {
 	Held  bool       // only jobs on hold
 	After tree.ID    // the id returned with the previous page; zero: from the oldest
 	Limit int        // 1 to MaxPage; zero: DefaultPage
+
+	// A job must have one of the values in each of these lists. Nil matches any, and an empty non-nil list matches none.
+	Queues []string
+	Kinds  []string
+	States []tree.State
 }
 
 // LiveRow is one live job in a list.
@@ -37,6 +42,8 @@ FROM (
 	SELECT *, NULL AS error, CASE WHEN attempt + lost > 0 THEN coalesce(age_from, created_at) END AS errors_from FROM {s}.jobs
 	WHERE id > $1::bigint AND ($2::text = '' OR queue = $2::text) AND ($3::text = '' OR kind = $3::text) AND ($4::text = '' OR state = $4::text)
 		AND ($6::text[] IS NULL OR tags @> $6::text[]) AND (NOT $7::boolean OR held)
+		AND ($8::text[] IS NULL OR queue = ANY ($8::text[])) AND ($9::text[] IS NULL OR kind = ANY ($9::text[]))
+		AND ($10::text[] IS NULL OR state = ANY ($10::text[]))
 	ORDER BY id LIMIT $5::integer
 ) p
 LEFT JOIN LATERAL (
@@ -47,21 +54,22 @@ ORDER BY id`
 // LiveJobs lists live jobs, whatever tree they are in, the oldest first, and returns the After of the next
 // page; zero when there is none.
 func (s *Store) LiveJobs(ctx context.Context, f LiveFilter) ([]LiveRow, tree.ID, error) {
-	for what, word := range map[string]string{"queue": f.Queue, "kind": f.Kind, "state": string(f.State)} {
-		if err := checkWord(what, word); err != nil {
-			return nil, 0, fmt.Errorf("list jobs: %w", err)
-		}
-	}
-	for _, tag := range f.Tags {
-		if err := checkWord("tag", tag); err != nil {
-			return nil, 0, fmt.Errorf("list jobs: %w", err)
+	for what, words := range map[string][]string{
+		"queue": append([]string{f.Queue}, f.Queues...), "kind": append([]string{f.Kind}, f.Kinds...),
+		"state": append(plainStrings(f.States), string(f.State)), "tag": f.Tags,
+	} {
+		for _, word := range words {
+			if err := checkWord(what, word); err != nil {
+				return nil, 0, fmt.Errorf("list jobs: %w", err)
+			}
 		}
 	}
 	if len(f.Tags) == 0 {
 		f.Tags = nil
 	}
 	limit := pageSize(f.Limit)
-	out, err := readRows[LiveRow](ctx, s, liveSQL, int64(f.After), f.Queue, f.Kind, string(f.State), int32(limit+1), f.Tags, f.Held)
+	out, err := readRows[LiveRow](ctx, s, liveSQL, int64(f.After), f.Queue, f.Kind, string(f.State), int32(limit+1), f.Tags, f.Held,
+		f.Queues, f.Kinds, plainStrings(f.States))
 	if err != nil {
 		return nil, 0, fmt.Errorf("list jobs: %w", err)
 	}
