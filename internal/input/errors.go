@@ -1,0 +1,49 @@
+package input
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// quote returns the beginning of a text, in quotes.
+func quote(text string) string {
+	const limit = 60
+	if len(text) > limit {
+		return strconv.Quote(tree.Clip(text, limit)) + "..."
+	}
+	return strconv.Quote(text)
+}
+
+// problem is the error of a parser.
+type problem struct {
+	ambiguous        bool
+	what, text, hint string
+}
+
+func (p *problem) Error() string {
+	verdict := "invalid"
+	if p.ambiguous {
+		verdict = "ambiguous"
+	}
+	return fmt.Sprintf("%s %s %s: %s", verdict, p.what, quote(p.text), p.hint)
+}
+
+func invalid(what, text, format string, args ...any) error {
+	return &problem{false, what, text, fmt.Sprintf(format, args...)}
+}
+
+func ambiguous(what, text, format string, args ...any) error {
+	return &problem{true, what, text, fmt.Sprintf(format, args...)}
+}
+
+// FieldError says which field of a [Filter] is wrong.
+type FieldError struct {
+	Field string // named like its flag, as in "min-attempts"
+	Err   error
+}
+
+func (e *FieldError) Error() string { return e.Field + ": " + e.Err.Error() }
+
+func (e *FieldError) Unwrap() error { return e.Err }

@@ -1,0 +1,133 @@
+package input
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Filter is a filter of dead letters as it was typed, with every value that was given for each field.
+type Filter struct {
+	// A dead letter must have one of the values of each of these.
+	Queues, Kinds, Reasons, Fingerprints, IDs, Trees, Parents []string
+	// All values of these must hold.
+	Texts, Args, Tags, After, Before, MinAttempts, MaxAttempts []string
+
+	RootsOnly bool
+	Kept      *bool // nil: both
+	All       bool
+}
+
+// Selection is a parsed [Filter]. Its fingerprints may be prefixes and its trees may be named by any member: resolving them takes a
+// database.
+type Selection struct {
+	filter        store.DeadFilter
+	after, before []Moment
+}
+
+// At returns the filter, with ages counted from now.
+func (s Selection) At(now time.Time) store.DeadFilter {
+	f := s.filter
+	for _, m := range s.after {
+		if at := m.From(now); f.FailedAfter.IsZero() || at.After(f.FailedAfter) {
+			f.FailedAfter = at
+		}
+	}
+	for _, m := range s.before {
+		if at := m.From(now); f.FailedBefore.IsZero() || at.Before(f.FailedBefore) {
+			f.FailedBefore = at
+		}
+	}
+	return f
+}
+
+// Relative reports whether the result of At depends on now.
+func (s Selection) Relative() bool {
+	return slices.ContainsFunc(slices.Concat(s.after, s.before), func(m Moment) bool { return m.At.IsZero() })
+}
+
+// Parse parses and checks the filter. now only serves to refuse bounds that contradict each other. The error for a single field is a
+// [*FieldError].
+func (f Filter) Parse(now time.Time) (Selection, error) {
+	var errs []error
+	check := func(field string, err error) {
+		if err != nil {
+			errs = append(errs, &FieldError{field, err})
+		}
+	}
+	s := Selection{filter: store.DeadFilter{
+		Queues: f.Queues, Kinds: f.Kinds, Fingerprints: f.Fingerprints, AllTexts: f.Texts, Tags: f.Tags, RootsOnly: f.RootsOnly, Kept: f.Kept, All: f.All,
+	}}
+	check("queue", noneEmpty(f.Queues))
+	check("kind", noneEmpty(f.Kinds))
+	check("reason", noneEmpty(f.Reasons))
+	check("fingerprint", noneEmpty(f.Fingerprints))
+	check("text", noneEmpty(f.Texts))
+	check("tag", noneEmpty(f.Tags))
+	var err error
+	s.filter.Reasons, err = Names("reason", f.Reasons, tree.Reasons())
+	check("reason", err)
+	s.filter.IDs, err = JobIDs(f.IDs, IDList)
+	check("id", err)
+	s.filter.RootIDs, err = JobIDs(f.Trees, IDs)
+	check("tree", err)
+	s.filter.ParentIDs, err = JobIDs(f.Parents, IDs)
+	check("parent", err)
+	s.filter.AllArgs, err = parseEach(f.Args, JSON)
+	check("args", err)
+	s.after, err = parseEach(f.After, Time)
+	check("after", err)
+	s.before, err = parseEach(f.Before, Time)
+	check("before", err)
+	s.filter.MinAttempts, err = attempts(f.MinAttempts, 0, slices.Max)
+	check("min-attempts", err)
+	s.filter.MaxAttempts, err = attempts(f.MaxAttempts, 1, slices.Min) // to the filter, zero is no bound
+	check("max-attempts", err)
+	switch got := s.At(now); {
+	case len(errs) > 0:
+	case s.after != nil && s.before != nil && !got.FailedAfter.Before(got.FailedBefore):
+		check("after", fmt.Errorf("nothing died after %s and before %s: the lower bound is the earlier time, which is the greater age",
+			got.FailedAfter.UTC().Format(time.RFC3339), got.FailedBefore.UTC().Format(time.RFC3339)))
+	case got.MaxAttempts > 0 && got.MinAttempts > got.MaxAttempts:
+		check("min-attempts", fmt.Errorf("%d is more than the maximum, %d", got.MinAttempts, got.MaxAttempts))
+	default:
+		return s, got.Check()
+	}
+	return Selection{}, errs[0]
+}
+
+// JobIDs parses lists of ids, with [IDs] or [IDList], and joins them. No texts give nil.
+func JobIDs(texts []string, parse func(string) ([]int64, error)) (ids []tree.ID, err error) {
+	lists, err := parseEach(texts, parse)
+	for _, id := range slices.Concat(lists...) {
+		ids = append(ids, tree.ID(id))
+	}
+	return ids, err
+}
+
+// noneEmpty refuses an empty value, which must not come to mean any.
+func noneEmpty(values []string) error {
+	if slices.Contains(values, "") {
+		return errors.New("the value is empty, as from a variable that is not set; to match any, leave it out")
+	}
+	return nil
+}
+
+// attempts returns the tightest of some bounds, or zero if there is none.
+func attempts(texts []string, least int64, tightest func([]int64) int64) (int, error) {
+	bounds, err := parseEach(texts, Int)
+	switch {
+	case len(bounds) == 0:
+		return 0, err
+	case slices.Min(bounds) < 0:
+		return 0, errors.New("no job has fewer than 0 attempts")
+	case slices.Min(bounds) < least:
+		return 0, errors.New("must be 1 or more; select jobs that never started by their reason, such as by_hand or fail_fast")
+	}
+	return int(min(tightest(bounds), math.MaxInt32)), nil
+}

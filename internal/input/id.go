@@ -1,0 +1,89 @@
+package input
+
+import (
+	"io"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// maxIDBytes is how much [ReadIDs] reads at most: enough for 10,000 ids of any length in UTF-16.
+const maxIDBytes = 1 << 20
+
+//nolint:gochecknoglobals // compiled once, never changed
+var (
+	groupedID = regexp.MustCompile(`^#?[1-9]\d{0,2}(,\d{3})+$`)
+	emptyItem = regexp.MustCompile(`^\s*,|,\s*,`)
+)
+
+// ID parses the id of a job or a bulk operation: a decimal number from 1, with or without "#".
+func ID(text string) (int64, error) {
+	s := strings.TrimPrefix(strings.TrimSpace(text), "#")
+	if groupedID.MatchString(s) {
+		return 0, ambiguousIDs(s)
+	}
+	if !wholeForm.MatchString(s) {
+		return 0, invalid("id", text, "expected a number, such as 4711")
+	}
+	id, err := strconv.ParseInt(strings.ReplaceAll(s, "_", ""), 10, 64)
+	switch {
+	case id < 1:
+		return 0, invalid("id", text, "ids start at 1")
+	case err != nil:
+		return 0, invalid("id", text, "out of range")
+	}
+	return id, nil
+}
+
+// IDs parses one or more ids, separated by commas or white space. It refuses a list that reads as well as one number with thousands
+// separators, such as 1,234. Ids of the same length, such as 101,102, are a list.
+func IDs(text string) ([]int64, error) {
+	for word := range strings.FieldsSeq(text) {
+		if word = strings.TrimSuffix(word, ","); LooksGrouped(word) && strings.Index(strings.TrimPrefix(word, "#"), ",") < len("100") {
+			return nil, ambiguousIDs(word)
+		}
+	}
+	return IDList(text)
+}
+
+// IDList is [IDs] for a place that is known to take a list. It refuses only what no list of ids looks like, such as 1,000.
+func IDList(text string) ([]int64, error) {
+	var ids []int64
+	for word := range strings.FieldsSeq(text) {
+		if word = strings.TrimSuffix(word, ","); LooksGrouped(word) && strings.Contains(word, ",0") {
+			return nil, ambiguousIDs(word)
+		}
+	}
+	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
+		id, err := ID(word)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	if len(ids) == 0 {
+		return nil, invalid("id list", text, "it has no ids")
+	}
+	if emptyItem.MatchString(text) {
+		return nil, invalid("id list", text, "an id is missing before a comma")
+	}
+	return ids, nil
+}
+
+// LooksGrouped reports whether a list of ids could also be one number with thousands separators.
+func LooksGrouped(text string) bool { return groupedID.MatchString(strings.TrimSpace(text)) }
+
+func ambiguousIDs(s string) error {
+	return ambiguous("id", s, "a comma may separate thousands or ids; write %s for one id, or put a space after each comma for several",
+		strings.ReplaceAll(s, ",", ""))
+}
+
+// ReadIDs reads [IDs] from a text file of at most 1 MiB. A file without ids is an error.
+func ReadIDs(r io.Reader) ([]int64, error) {
+	text, err := readText(r, maxIDBytes)
+	if err != nil {
+		return nil, err
+	}
+	return IDs(text)
+}

@@ -1,0 +1,76 @@
+package input
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// JSON checks that text is one JSON value and returns it unchanged. An error gives the line, the column and the cause.
+func JSON(text string) (json.RawMessage, error) {
+	if json.Valid([]byte(text)) {
+		return json.RawMessage(text), nil
+	}
+	if strings.TrimSpace(text) == "" {
+		return nil, errors.New("invalid JSON: it is empty")
+	}
+	// With a NUL appended, an early end is an error at that byte, and so differs from an error at the last one.
+	var syntax *json.SyntaxError
+	if err := json.Unmarshal([]byte(text+"\x00"), new(json.RawMessage)); !errors.As(err, &syntax) {
+		return nil, fmt.Errorf("invalid JSON: %w", err)
+	}
+	at := min(max(int(syntax.Offset)-1, 0), len(text))
+	return nil, fmt.Errorf("invalid JSON at %s: %s", position(text, at), syntaxCause(text, at, syntax.Error()))
+}
+
+// syntaxCause names the usual mistakes. For any other it returns the decoder's message.
+func syntaxCause(text string, at int, message string) string {
+	rest := text[at:]
+	r, _ := utf8.DecodeRuneInString(rest)
+	switch {
+	case rest == "":
+		return "unexpected end: a closing quote, bracket or value is missing"
+	case strings.Contains(message, "in string literal"):
+		return fmt.Sprintf("unescaped control character %q in a string", r)
+	case strings.Contains(message, "escape"):
+		return `invalid escape sequence; write \\ for a backslash`
+	case (r == '}' || r == ']') && strings.HasSuffix(strings.TrimSpace(text[:at]), ","):
+		return "trailing comma"
+	case strings.HasPrefix(rest, "//"), strings.HasPrefix(rest, "/*"), r == '#':
+		return "comments are not allowed"
+	case strings.ContainsRune("'“”„‘’", r):
+		return fmt.Sprintf("strings need plain double quotes, not %c", r)
+	case strings.Contains(message, "after top-level value"):
+		return "unexpected text after the value; only one value is allowed"
+	case strings.Contains(message, "beginning of object key") && unicode.IsLetter(r):
+		return "keys need double quotes"
+	case r == '"' && strings.Contains(message, "after") && !strings.HasSuffix(message, "object key"):
+		return "a comma is missing"
+	case strings.HasPrefix(rest, "NaN"), strings.HasPrefix(rest, "Infinity"):
+		return "NaN and Infinity are not allowed"
+	case r >= utf8.RuneSelf: // the decoder would show one byte of it
+		return fmt.Sprintf("unexpected character %#U", r)
+	}
+	return message
+}
+
+// ReadJSON reads one JSON value of at most limit bytes from a file in UTF-8 or UTF-16, and trims the white space around it. It reads at most
+// four times the limit, which leaves room for both.
+func ReadJSON(r io.Reader, limit int) (json.RawMessage, error) {
+	text, err := readText(r, 4*limit)
+	if err != nil {
+		return nil, fmt.Errorf("read JSON of at most %d bytes: %w", limit, err)
+	}
+	value := strings.TrimSpace(text)
+	switch {
+	case len(value) > limit:
+		return nil, fmt.Errorf("the JSON is larger than %d bytes", limit)
+	case json.Valid([]byte(value)):
+		return json.RawMessage(value), nil
+	}
+	return JSON(text) // untrimmed, for the position
+}
