@@ -31,6 +31,7 @@ type App struct {
 	// After is time.After, for commands that look again and again.
 	After func(time.Duration) <-chan time.Time
 
+	rawOut      io.Writer     // Out without escaping, for data that is saved and not looked at
 	oldSnapshot time.Duration // the constant if zero, which it is except in tests
 }
 
@@ -54,7 +55,8 @@ func (a *App) Run(ctx context.Context, args []string) int {
 	ctx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
 	here := *a
-	here.Out, here.Err = output{a.Out, hangUp}, output{a.Err, hangUp}
+	here.rawOut = output{a.Out, hangUp}
+	here.Out, here.Err = escaping{here.rawOut}, escaping{output{a.Err, hangUp}}
 	return here.run(ctx, args)
 }
 

@@ -78,30 +78,8 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 	if !errors.As(err, &invalid) {
 		return usage(cmd, "%v", err)
 	}
-	flag := invalid.GetFlag()
-	wants, ok := map[string]string{
-		"int": "a whole number", "int64": "a whole number", "float64": "a number", "duration": "a time, as in 10s or 1h30m", "retention": "a time, as in 90d or 36h",
-		"int64Slice": "numbers, as in 4711,4712", "bool": "true or false",
-	}[flag.Value.Type()]
-	switch {
-	case errors.Is(err, strconv.ErrRange):
-		return usage(cmd, "--%s: %s is too large", flag.Name, invalid.GetValue())
-	case ok:
-		return usage(cmd, "--%s: %q is not %s", flag.Name, invalid.GetValue(), wants)
+	if flag := invalid.GetFlag(); flag.Value.Type() == "bool" && errors.Is(err, strconv.ErrSyntax) {
+		return usage(cmd, "--%s: %q is not true or false", flag.Name, invalid.GetValue())
 	}
-	return usage(cmd, "%v", err)
-}
-
-// parseID reads a job's id.
-func parseID(cmd *cobra.Command, text string) (tree.ID, error) {
-	id, err := strconv.ParseInt(text, 10, 64)
-	switch {
-	case errors.Is(err, strconv.ErrRange):
-		return 0, usage(cmd, "%s is no job id: it is too large", text)
-	case err == nil && id < 1:
-		return 0, usage(cmd, "%s is no job id: ids start at 1", text)
-	case err != nil:
-		return 0, usage(cmd, "%q is no job id: it is a number, as in %q", text, "coppice tree list")
-	}
-	return tree.ID(id), nil
+	return usage(cmd, "--%s: %v", invalid.GetFlag().Name, invalid.Unwrap())
 }

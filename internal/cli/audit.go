@@ -4,13 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -44,14 +43,16 @@ func newAuditJSON(rows []store.AuditRow, next int64) auditJSON {
 func (a *App) audit(g *globals) *cobra.Command {
 	var asJSON, follow bool
 	var filter store.AuditFilter
-	var root, job, after int64
+	var after int64
+	var selectors auditFlags
 	cmd := &cobra.Command{
 		Use:   "audit",
 		Short: "List who did what, the newest first",
 		Long: `List who did what to which jobs, when and why, the newest first. Every act of a person, and what the engine does by
 itself to dead letters, is written down in the transaction that does it: restore, reopen, detach, drop_keys, edit,
 keep, unkeep, delete, purge, dead_letter, cancel, deadline, hold, release, run_now, priority, queue_pause, limit_set
-and others: an --action that does not exist is refused with a list of them.
+and others: an --action that does not exist is refused with a list of them. The name of a command, such as retry,
+stands for the actions that it records. If you repeat a filter flag, any one of its values may match.
 
   AGE     since it was done
   TREE    the tree, and the job if there is one in particular
@@ -76,33 +77,38 @@ one line for each page.`,
 			switch {
 			case filter.Limit < 1 || filter.Limit > store.MaxPage:
 				return usage(cmd, "--limit: %d is outside 1 to %d", filter.Limit, store.MaxPage)
-			case root < 0 || job < 0 || filter.Before < 0:
-				return usage(cmd, "--tree, --job and --before are numbers above 0")
+			case filter.Before < 0:
+				return usage(cmd, "--before: %d is below 0", filter.Before)
 			case after < 0:
 				return usage(cmd, "--after: %d is below 0", after)
 			case forward && filter.Before != 0:
 				return usage(cmd, "give --after or --before, not both")
 			case follow && !forward:
 				return usage(cmd, "--follow needs --after; --after 0 starts at the oldest row")
-			case filter.Action != "" && !slices.Contains(store.AuditActions(), filter.Action):
-				return usage(cmd, "--action: %q is none; the actions are %s", filter.Action, strings.Join(store.AuditActions(), ", "))
 			}
-			filter.JobID = tree.ID(job)
+			lists, err := selectors.parse(cmd)
+			if err != nil {
+				return err
+			}
+			filter.OneOf = &lists
 			db, st, err := a.open(cmd.Context(), g)
 			if err != nil {
 				return err
 			}
 			defer db.close(cmd.Context())
-			if filter.RootID, err = treeOf(cmd.Context(), st, tree.ID(root)); err != nil {
+			if lists.RootIDs, err = rootsOf(cmd, st, lists.RootIDs); err != nil {
 				return err
 			}
+			named := names{store.QueueName: lists.Queues, store.ActorName: lists.Actors}
 			if forward {
+				named.warnOfUnknown(cmd, st, !follow) // an empty page is usual in a poll
 				return a.auditAfter(cmd.Context(), st, after, filter, follow, asJSON)
 			}
 			rows, next, err := st.Audit(cmd.Context(), filter)
 			if err != nil {
 				return err
 			}
+			named.warnOfUnknown(cmd, st, len(rows) > 0)
 			if asJSON {
 				return a.writeJSON(newAuditJSON(rows, next))
 			}
@@ -110,17 +116,35 @@ one line for each page.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.Int64Var(&root, "tree", 0, "only what was done to the tree that this job is in")
-	flags.Int64Var(&job, "job", 0, "only what was done to this job, or to all that it is below, and the retries of its tree; also if it is gone")
-	flags.StringVar(&filter.Action, "action", "", "only this action")
-	flags.StringVar(&filter.Actor, "actor", "", "only what this one did")
-	flags.StringVar(&filter.Queue, "queue", "", "only what was done to this queue, or to jobs of it, as QUEUE says")
+	repeatable(cmd, &selectors.trees, "tree", "int", "only what was done to the tree that this job is in")
+	repeatable(cmd, &selectors.jobs, "job", "int", "only what was done to this job, or to all that it is below, and the retries of its tree; also if it is gone")
+	repeatable(cmd, &selectors.actions, "action", "string", "only this action, or those of this command")
+	repeatable(cmd, &selectors.actors, "actor", "string", "only what this one did")
+	repeatable(cmd, &selectors.queues, "queue", "string", "only what was done to this queue, or to jobs of it, as QUEUE says")
 	flags.Int64Var(&filter.Before, "before", 0, "go on below this number, as the page before said")
 	flags.Int64Var(&after, "after", 0, "list the rows above this number, the oldest first")
 	flags.BoolVar(&follow, "follow", false, "with --after: keep listing new rows")
 	flags.IntVar(&filter.Limit, "limit", 50, "list so many at most")
 	jsonFlag(cmd, &asJSON)
 	return cmd
+}
+
+// auditFlags are the values of the flags that select audit rows.
+type auditFlags struct{ trees, jobs, actions, actors, queues []string }
+
+func (f auditFlags) parse(cmd *cobra.Command) (lists store.AuditLists, err error) {
+	ids := func(text string) ([]int64, error) { return parseIDs(cmd, text) }
+	if lists.RootIDs, err = input.JobIDs(given(f.trees, "0"), ids); err != nil {
+		return lists, usage(cmd, "--tree: %v", err)
+	}
+	if lists.JobIDs, err = input.JobIDs(given(f.jobs, "0"), ids); err != nil {
+		return lists, usage(cmd, "--job: %v", err)
+	}
+	if lists.Actions, err = input.Actions(given(f.actions, "")); err != nil {
+		return lists, usage(cmd, "--action: %v", err)
+	}
+	lists.Actors, lists.Queues = given(f.actors, ""), given(f.queues, "")
+	return lists, nil
 }
 
 // auditAfter prints the next page of the audit, or with follow all pages until ctx ends.

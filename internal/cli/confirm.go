@@ -3,10 +3,14 @@ package cli
 import (
 	"bufio"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 )
+
+// maxAnswerBytes is how much of an answer is read.
+const maxAnswerBytes = 4 << 10
 
 // yesFlag gives a command that asks its --yes.
 func yesFlag(cmd *cobra.Command, yes *bool) {
@@ -26,7 +30,7 @@ func (a *App) confirm(cmd *cobra.Command, yes bool, what string) error {
 	fmt.Fprint(a.Err, "Go on? [y/N] ")
 	answers := make(chan string, 1)
 	go func() { // which stays behind after Ctrl-C: nothing ends the reading of a terminal
-		answer, _ := bufio.NewReader(a.In).ReadString('\n')
+		answer, _ := bufio.NewReader(io.LimitReader(a.In, maxAnswerBytes)).ReadString('\n')
 		answers <- answer
 	}()
 	select {

@@ -1,56 +1,54 @@
 package cli
 
 import (
-	"fmt"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/tree"
 )
 
-// days is a flag for a length of time that people count in days: what Go writes, and before it a number of
-// days, as in 90d or 1d12h.
+// days is a flag for a retention. The command checks its range.
 type days struct {
-	time.Duration
+	time.Duration // the longest retention that can be stored, if forever is set
+
+	forever bool
 }
 
 // String returns what Set takes.
 func (d *days) String() string {
-	if d.Duration == 0 {
+	switch {
+	case d.forever:
+		return "forever"
+	case d.Duration == 0:
 		return ""
 	}
 	return d.Duration.String()
 }
 
-// Type names what is wanted, for wrongFlag.
+// Type names the type in the help.
 func (*days) Type() string { return "retention" }
 
-// Set reads it. What is not above zero, and what a flag of its own is for, the command refuses.
-func (d *days) Set(text string) error {
-	const day = 24 * time.Hour
-	whole, rest, found := strings.Cut(text, "d")
-	if !found {
-		whole, rest = "0", text
+// Set parses a retention.
+func (d *days) Set(text string) (err error) {
+	if d.Duration, d.forever, err = input.Retention(text); d.forever {
+		d.Duration = tree.MaxDuration
 	}
-	n, err := strconv.ParseInt(whole, 10, 64)
-	if err != nil {
-		return err
-	}
-	if most := int64(1<<63-1) / int64(day); n > most || n < -most {
-		return fmt.Errorf("%s days: %w", whole, strconv.ErrRange)
-	}
-	d.Duration = time.Duration(n) * day
-	if rest == "" && found {
+	return err
+}
+
+// daysOrNone is a flag for a retention that may also be "none".
+type daysOrNone struct {
+	*days
+
+	none *bool
+}
+
+// Set parses a retention or "none".
+func (d *daysOrNone) Set(text string) error {
+	if *d.none = strings.EqualFold(strings.TrimSpace(text), "none"); *d.none {
+		*d.days = days{}
 		return nil
 	}
-	more, err := time.ParseDuration(rest)
-	if err != nil {
-		return err
-	}
-	if more < 0 && found {
-		return fmt.Errorf("%q has a sign in the middle", text)
-	}
-	if d.Duration += more; n > 0 && d.Duration < 0 {
-		return fmt.Errorf("%s: %w", text, strconv.ErrRange)
-	}
-	return nil
+	return d.days.Set(text)
 }

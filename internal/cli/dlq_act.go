@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/shell"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -74,23 +76,20 @@ func newTargetFlags(cmd *cobra.Command) *targetFlags {
 func (f *targetFlags) open(a *App, cmd *cobra.Command, g *globals, args []string) (t target, db *database, st *store.Store, err error) {
 	narrowed := false
 	cmd.Flags().Visit(func(flag *pflag.Flag) { narrowed = narrowed || f.names[flag.Name] })
+	f.filter.typed.All = f.all
 	if err = f.filter.check(cmd); err != nil {
 		return t, nil, nil, err
 	}
-	f.filter.said.All = f.all
-	for _, arg := range args {
-		id, err := parseID(cmd, arg)
-		if err != nil {
-			return t, nil, nil, err
-		}
-		t.ids = append(t.ids, id)
+	if t.ids, err = input.JobIDs(args, func(arg string) ([]int64, error) { return parseIDs(cmd, arg) }); err != nil {
+		return t, nil, nil, usage(cmd, "%v", err)
 	}
+	warnIfGrouped(cmd, args...)
 	switch {
 	case len(t.ids) > 0 && (narrowed || f.matching):
 		err = usage(cmd, "name dead letters by their ids, or by a filter, not by both")
 	case len(t.ids) > dlq.MaxEntries:
 		err = usage(cmd, "%s ids; at most %s at a time", count(len(t.ids)), count(dlq.MaxEntries))
-	case len(t.ids) == 0 && f.filter.said.IsZero() && f.filter.sinceAgo == 0 && f.filter.untilAgo == 0:
+	case len(t.ids) == 0 && f.filter.isZero():
 		err = usage(cmd, "which dead letters? Name their ids, or a filter such as --queue or --tree, or say --all")
 	}
 	if err != nil {
@@ -99,7 +98,7 @@ func (f *targetFlags) open(a *App, cmd *cobra.Command, g *globals, args []string
 	if db, st, err = a.open(cmd.Context(), g); err != nil {
 		return t, nil, nil, err
 	}
-	if t.filter, err = f.filter.filter(cmd.Context(), db, st); err != nil {
+	if t.filter, err = f.filter.filter(cmd, st); err != nil {
 		db.close(cmd.Context())
 	}
 	return t, db, st, err
@@ -202,8 +201,8 @@ Who did it, when and why is kept in the audit: "coppice audit".`,
 	flags.BoolVar(&o.Detach, "detach", false, "orphans come back as roots")
 	flags.BoolVar(&o.Reopen, "reopen", false, "completed ancestors of orphans come back too")
 	flags.BoolVar(&o.Again, "again", false, "also what has died again and again")
-	flags.DurationVar(&o.Delay, "delay", 0, "put off what could run at once")
-	flags.DurationVar(&o.Spread, "spread", 0, "put it off by up to so much more, evenly")
+	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run at once, as in 30m or 1d")
+	flags.DurationVar(&o.Spread, "spread", 0, "add a further delay of up to this much, spread evenly")
 	flags.IntVar(&priority, "priority", 0, "give all of it this priority (default: they keep theirs)")
 	bulk.add(flags)
 	flags.BoolVar(&dryRun, "dry-run", false, "only show what would come back")
@@ -240,6 +239,7 @@ Who did it, when and why is kept in the audit: "coppice audit".`,
 		answer.Groups = plan.Groups
 		answer.InFlight, answer.HalfDone = plan.InFlight, append([]store.HalfDone{}, plan.HalfDone...)
 		none := matched != nil && *matched == 0
+		read.filter.warnOfUnknown(cmd, st, !none)
 		if !dryRun && !none && !onlyRefusals(answer, plan) {
 			// Of those that are named there are as many as somebody typed.
 			if len(t.ids) == 0 && (plan.Jobs > 0 || answer.More) || plan.InFlight > 0 {
@@ -404,8 +404,8 @@ func (a *App) writeRetry(r retryJSON) error {
 	for _, h := range r.HalfDone {
 		for step := range strings.SplitSeq(h.Step, tree.StepSeparator) {
 			if r.DryRun {
-				fmt.Fprintf(a.Out, "  %d died in the middle of the step %q, and would repeat it; if that was done: coppice dlq edit %d --step-done %q\n",
-					h.ID, oneLine(step, 60), h.ID, step)
+				fmt.Fprintf(a.Out, "  %d died in the middle of the step %q, and would repeat it; if that was done: coppice dlq edit %d --step-done %s\n",
+					h.ID, oneLine(step, 60), h.ID, shell.Quote(step))
 			}
 		}
 	}
@@ -423,7 +423,7 @@ func (a *App) writeRefusals(counts map[store.RefusedBecause]int, first []refusal
 	}
 	fmt.Fprintf(a.Out, "refused: %s\n", count(n))
 	for _, r := range first {
-		fmt.Fprintln(a.Out, "  "+strings.TrimPrefix(r.Sentence, "coppice: "))
+		fmt.Fprintln(a.Out, "  "+harmless(strings.TrimPrefix(r.Sentence, "coppice: ")))
 	}
 	if n > len(first) {
 		fmt.Fprintf(a.Out, "  and %s more\n", count(n-len(first)))

@@ -135,7 +135,7 @@ func TestARetryOfMuchIsABulkOperation(t *testing.T) {
 	w.run("dlq", "retry", "--all", "--rate", "8", "--spread", "10m").fails(exitUsage, "--rate and --spread exclude each other")
 	w.run("dlq", "retry", "31", "--canary-share", "0.5").fails(exitUsage, "--canary-share says nothing without --canary")
 	w.run("dlq", "retry", "--all", "--stop", "20").fails(exitUsage, "the share 20 that may die again is outside 0 to less than 1; 20% are 0.2")
-	w.run("dlq", "retry", "--all", "--rate", "fast").fails(exitUsage, `--rate: "fast" is not a number`)
+	w.run("dlq", "retry", "--all", "--rate", "fast").fails(exitUsage, `--rate: invalid rate "fast"`)
 	w.run("dlq", "retry", "--all", "--delay", "-5m").fails(exitUsage, "the delay -5m0s is outside")
 	require.Equal(t, "no dead letter matches; nothing was done\n", w.run("dlq", "retry", "--matching", "--queue", "mial", "--yes").ok())
 	require.Zero(t, readJSON[retryJSON](w.run("dlq", "retry", "--queue", "mial", "--json")).Jobs)
@@ -152,18 +152,18 @@ func TestActsOnDeadLettersNeedATarget(t *testing.T) {
 	for _, act := range []string{"retry", "delete", "keep", "unkeep"} {
 		w.run("dlq", act).fails(exitUsage, "which dead letters? Name their ids, or a filter such as --queue or --tree, or say --all")
 		w.run("dlq", act, "10", "--queue", "mail").fails(exitUsage, "by their ids, or by a filter, not by both")
-		w.run("dlq", act, "x").fails(exitUsage, `"x" is no job id`)
-		w.run("dlq", act, "--after", "yesterday").fails(exitUsage, `--after: "yesterday" is no time`)
-		w.run("dlq", act, "--queue", "mail", "--max-attempts", "0").fails(exitUsage, "--max-attempts is 1 or more")
-		w.run("dlq", act, "--after", "1h", "--before", "2h").fails(exitUsage, "nothing died after 1h and before 2h")
-		w.run("dlq", act, "--min-attempts", "5", "--max-attempts", "2").fails(exitUsage, "--min-attempts 5 is more than --max-attempts 2")
+		w.run("dlq", act, "x").fails(exitUsage, `invalid id "x"`)
+		w.run("dlq", act, "--after", "yesterday").fails(exitUsage, `--after: ambiguous time "yesterday"`)
+		w.run("dlq", act, "--queue", "mail", "--max-attempts", "0").fails(exitUsage, "--max-attempts: must be 1 or more")
+		w.run("dlq", act, "--after", "1h", "--before", "2h").fails(exitUsage, "--after: nothing died after")
+		w.run("dlq", act, "--min-attempts", "5", "--max-attempts", "2").fails(exitUsage, "--min-attempts: 5 is more than the maximum, 2")
 		w.run("dlq", act, "--queue", "mail", "--reason", "smtp is back").fails(exitUsage, "effect_in_flight; why you do this goes with --why")
-		w.run("dlq", act, "--args", "{").fails(exitUsage, "it is not JSON")
+		w.run("dlq", act, "--args", "{").fails(exitUsage, "invalid JSON")
 		for _, flag := range []string{"queue", "kind", "reason", "fingerprint", "text", "tag"} {
-			w.run("dlq", act, "--"+flag, "").fails(exitUsage, "--"+flag+" is empty, as a shell makes it of a variable that is not set")
+			w.run("dlq", act, "--"+flag, "").fails(exitUsage, "--"+flag+": the value is empty, as from a variable that is not set")
 		}
 		w.run("dlq", act, "--roots=false").fails(exitUsage, "which dead letters?")
-		w.run("dlq", act, "--id", "").fails(exitUsage, `--id: "" is not numbers, as in 4711,4712`)
+		w.run("dlq", act, "--id", "").fails(exitUsage, `--id: invalid id list "": it has no ids`)
 	}
 }
 
@@ -274,7 +274,7 @@ func TestATimeThatAProgramDoesNotKnowIsRefused(t *testing.T) {
 	w.deadWood()
 	for _, flag := range []string{"--before", "--after"} {
 		for _, zero := range []string{"0001-01-01", "0001-01-01T00:00:00Z", "0001-01-01T01:00:00+01:00"} {
-			w.run("dlq", "delete", "--queue", "mail", flag, zero, "--yes").fails(exitUsage, flag+`: "`+zero+`" is no time`)
+			w.run("dlq", "delete", "--queue", "mail", flag, zero, "--yes").fails(exitUsage, flag+`: invalid time "`+zero+`"`)
 		}
 	}
 }
@@ -288,7 +288,7 @@ func TestHowLongAgoMayBeInDays(t *testing.T) {
 	}
 	require.Equal(t, "1 dead letter would be deleted; nothing was done\n", w.run("dlq", "delete", "--before", "30d", "--dry-run").ok())
 	require.Equal(t, "1 dead letter would be deleted; nothing was done\n", w.run("dlq", "delete", "--after", "29d12h", "--dry-run").ok())
-	w.run("dlq", "list", "--after", "0d").fails(exitUsage, "is no time")
+	w.run("dlq", "list", "--after", "0d").fails(exitUsage, "invalid time")
 }
 
 func TestAnActOnDeadLettersSaysWhichOfThemAreNone(t *testing.T) {
@@ -318,7 +318,7 @@ func TestAnEditChangesADeadLetterAndMayRetryIt(t *testing.T) {
 	w := newWorld(t)
 	w.deadWood()
 	w.run("dlq", "edit", "11").fails(exitUsage, "nothing to edit")
-	w.run("dlq", "edit", "11", "--args", "{").fails(exitUsage, `--args: "{" is not JSON`)
+	w.run("dlq", "edit", "11", "--args", "{").fails(exitUsage, "--args: invalid JSON at line 1, column 2")
 	w.run("dlq", "edit", "11", "--max-attempts", "0").fails(exitUsage, "max attempts 0 is outside 1 to 10000")
 	w.run("dlq", "edit", "99", "--priority", "1").fails(exitFailed, "job 99: not in the dead-letter queue")
 	w.run("dlq", "edit", "31", "--priority", "1", "--detach").fails(exitUsage, "--detach says nothing without --retry")

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
@@ -44,11 +43,8 @@ cancelled by somebody, or stopped by its own condition.`,
 
 // parseBulkID reads the id of a bulk operation.
 func parseBulkID(cmd *cobra.Command, text string) (store.BulkID, error) {
-	id, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || id < 1 {
-		return 0, usage(cmd, "%q is no id of a bulk operation: it is a number, as in %q", text, "coppice dlq bulk list")
-	}
-	return store.BulkID(id), nil
+	id, err := parseID(cmd, text)
+	return store.BulkID(id), err
 }
 
 // noBulk says it without the operation that failed.

@@ -147,7 +147,7 @@ func (a *App) bulkFacts(b *store.Bulk) []fact {
 		fact{"done", bulkSum(b)},
 	)
 	for _, r := range b.Refusals {
-		facts = append(facts, fact{"refused", r.String()})
+		facts = append(facts, fact{"refused", harmless(r.String())})
 	}
 	for _, f := range b.Failures {
 		facts = append(facts, fact{"failed", fmt.Sprintf("dead letter %d: %s", f.ID, oneLine(f.Error, 300))})

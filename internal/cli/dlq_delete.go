@@ -80,6 +80,7 @@ Who did it, when and why is kept in the audit.`,
 		if err != nil {
 			return err
 		}
+		read.filter.warnOfUnknown(cmd, st, plan.Matched > 0)
 		answer.Matched, answer.Children, answer.Stalled, answer.AtLeast = plan.Matched, plan.LiveChildren, plan.Finalizers, plan.AtLeast
 		answer.Kept, answer.Orphans = plan.Kept, plan.Orphans
 		goes := answer.Matched > answer.Children || answer.AtLeast
@@ -253,6 +254,7 @@ take it as before. What is dead below it is purged in its time: --tree means a w
 			if n, err = letters.Count(ctx, t.filter); err != nil {
 				return err
 			}
+			read.filter.warnOfUnknown(cmd, st, n > 0)
 			err = a.metered(name, n, func(done func(int)) (err error) {
 				answer.Changed, err = letters.KeepMatching(ctx, by, keep, t.filter, done)
 				return err

@@ -1,11 +1,8 @@
 package cli
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -34,7 +31,7 @@ func (a *App) dlqEdit(g *globals) *cobra.Command {
 		Long: `Change the args, tags, priority or budget of attempts of a dead letter. What is not named stays. What it was before,
 and is now, is kept in the audit. Only dead letters can be edited.
 
-  --args       JSON, as a word; @FILE reads it from a file, and @- from the standard input
+  --args       JSON of at most 1 MiB; @FILE reads it from a file in UTF-8 or UTF-16, and @- from standard input
   --tag        the tags that it has from now on, several times; --tag "" for none
   --step-done  the step that it died in the middle of was done: a retry goes on behind it, and does not repeat it.
                --step-result is what the handler then gets for it, as JSON
@@ -47,12 +44,12 @@ and is now, is kept in the audit. Only dead letters can be edited.
 		Args: operands("ID"),
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.args, "args", "", "the args, as JSON")
+	flags.StringVar(&f.args, "args", "", "the args, as JSON or @FILE")
 	flags.StringArrayVar(&f.tags, "tag", nil, "a tag")
 	flags.IntVar(&f.priority, "priority", 0, "the priority")
 	flags.IntVar(&f.attempts, "max-attempts", 0, "the budget of attempts")
 	flags.StringVar(&f.stepDone, "step-done", "", "a step that it died in the middle of, and that was done")
-	flags.StringVar(&f.stepResult, "step-result", "", "what came of that step, as JSON")
+	flags.StringVar(&f.stepResult, "step-result", "", "what came of that step, as JSON or @FILE")
 	flags.BoolVar(&retry, "retry", false, "and bring it back, in one transaction")
 	flags.BoolVar(&o.Only, "only", false, "of a retry: not the whole tree")
 	flags.BoolVar(&o.Detach, "detach", false, "of a retry: an orphan comes back as a root")
@@ -72,7 +69,7 @@ and is now, is kept in the audit. Only dead letters can be edited.
 				return usage(cmd, "--%s says nothing without --retry", name)
 			}
 		}
-		edit, err := a.readEdit(cmd, &f)
+		edit, err := readEdit(cmd, &f)
 		if err != nil {
 			return err
 		}
@@ -115,11 +112,11 @@ type editFlags struct {
 }
 
 // readEdit makes an edit of the flags that were given, and checks it.
-func (a *App) readEdit(cmd *cobra.Command, f *editFlags) (edit dlq.Edit, err error) {
+func readEdit(cmd *cobra.Command, f *editFlags) (edit dlq.Edit, err error) {
 	given := cmd.Flags().Changed
 	if given("args") {
-		if edit.Args, err = a.readJSONFlag(f.args); err != nil {
-			return edit, usage(cmd, "--args: %s", err)
+		if edit.Args, err = readJSONFlag(cmd, "args", f.args, tree.MaxArgsBytes); err != nil {
+			return edit, err
 		}
 	}
 	if given("tag") {
@@ -135,8 +132,8 @@ func (a *App) readEdit(cmd *cobra.Command, f *editFlags) (edit dlq.Edit, err err
 		edit.MaxAttempts = &f.attempts
 	}
 	if edit.StepDone = f.stepDone; given("step-result") {
-		if edit.StepResult, err = a.readJSONFlag(f.stepResult); err != nil {
-			return edit, usage(cmd, "--step-result: %s", err)
+		if edit.StepResult, err = readJSONFlag(cmd, "step-result", f.stepResult, tree.MaxCheckpointBytes); err != nil {
+			return edit, err
 		}
 	}
 	if edit.Empty() && edit.StepResult == nil {
@@ -158,7 +155,7 @@ func (a *App) writeEdited(answer editJSON, retried, asJSON bool) (err error) {
 	}
 	switch {
 	case !answer.Edited:
-		fmt.Fprintln(a.Err, "nothing was edited: "+answer.Refusals[0].Sentence)
+		fmt.Fprintln(a.Err, "nothing was edited: "+harmless(answer.Refusals[0].Sentence))
 	case retried:
 		fmt.Fprintf(a.Out, "dead letter %d edited; %s came back\n", answer.ID, jobs(answer.Retried))
 	default:
@@ -176,25 +173,4 @@ func (a *App) confirmRepeat(cmd *cobra.Command, yes bool, letters *dlq.Letters, 
 	}
 	const asked = "dead letter %d died in the middle of %q, which must not be repeated; a retry repeats what --step-done does not name."
 	return a.confirm(cmd, yes, fmt.Sprintf(asked, id, oneLine(plan.HalfDone[0].Step, 200)))
-}
-
-// readJSONFlag reads a flag's value: JSON, or @ and the name of a file that has it.
-func (a *App) readJSONFlag(value string) (json.RawMessage, error) {
-	raw := []byte(value)
-	if name, isFile := strings.CutPrefix(value, "@"); isFile {
-		var err error
-		if name == "-" {
-			raw, err = io.ReadAll(a.In)
-		} else {
-			raw, err = os.ReadFile(name) //nolint:gosec // the user names it
-		}
-		if err != nil {
-			return nil, err
-		}
-		raw = []byte(strings.TrimSpace(string(raw)))
-	}
-	if !json.Valid(raw) {
-		return nil, fmt.Errorf("%q is not JSON", tree.Clip(string(raw), 60))
-	}
-	return raw, nil
 }

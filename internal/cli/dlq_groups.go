@@ -72,7 +72,7 @@ all that match are counted.`,
 				return err
 			}
 			defer db.close(ctx)
-			filter, err := flags.filter(ctx, db, st)
+			filter, err := flags.filter(cmd, st)
 			if err != nil {
 				return err
 			}
@@ -80,6 +80,7 @@ all that match are counted.`,
 			if err != nil {
 				return err
 			}
+			flags.warnOfUnknown(cmd, st, len(groups) > 0)
 			if len(groups) > limit {
 				groups, more = groups[:limit], true
 			}

@@ -81,7 +81,7 @@ One page is listed; the last line says how to get the next.`,
 				return err
 			}
 			defer db.close(ctx)
-			filter, err := flags.filter(ctx, db, st)
+			filter, err := flags.filter(cmd, st)
 			if err != nil {
 				return err
 			}
@@ -89,6 +89,7 @@ One page is listed; the last line says how to get the next.`,
 			if err != nil {
 				return err
 			}
+			flags.warnOfUnknown(cmd, st, len(entries) > 0)
 			if asJSON {
 				return a.writeJSON(lettersOf(entries, next))
 			}

@@ -25,7 +25,7 @@ type bulkFlags struct {
 
 // addPace adds those that a delete has too.
 func (b *bulkFlags) addPace(flags *pflag.FlagSet) {
-	flags.Float64Var(&b.rate, "rate", 0, "so many dead letters a second (default: as fast as it goes)")
+	flags.Float64Var(&b.rate, "rate", 0, "dead letters per second, or a rate such as 30/min (default: no limit)")
 	flags.BoolVar(&b.leave, "leave", false, "do not follow it")
 	b.names = append(b.names, "rate", "leave")
 }
@@ -34,9 +34,9 @@ func (b *bulkFlags) addPace(flags *pflag.FlagSet) {
 func (b *bulkFlags) add(flags *pflag.FlagSet) {
 	b.addPace(flags)
 	flags.IntVar(&b.canary.Trees, "canary", 0, "try so many trees first")
-	flags.Float64Var(&b.canary.Share, "canary-share", 1, "go on if this share of them comes through")
-	flags.DurationVar(&b.canary.Within, "canary-within", store.DefaultCanaryWithin, "within this time")
-	flags.Float64Var(&b.stop.Share, "stop", 0, "stop when more than this share of what came back died again, as in 0.2")
+	flags.Float64Var(&b.canary.Share, "canary-share", 1, "continue if this share of them succeeds, as in 0.8 or 80%")
+	flags.DurationVar(&b.canary.Within, "canary-within", store.DefaultCanaryWithin, "how long they have to succeed, as in 30m or 1d")
+	flags.Float64Var(&b.stop.Share, "stop", 0, "stop when more than this share of what came back died again, as in 0.2 or 20%")
 	flags.IntVar(&b.stop.After, "stop-after", store.DefaultStopAfter, "not before so many of it have ended")
 	b.names = append(b.names, "canary", "canary-share", "canary-within", "stop", "stop-after")
 }

@@ -26,7 +26,8 @@ if the job is somewhere else: the exit code is 1 then.
   dropped key  the dedup key that it held when it lived
   held         retention passes it by
 
-With --args it writes nothing but the args, byte for byte, for "coppice dlq edit" to read.`,
+With --args it writes nothing but the args, byte for byte, for "coppice dlq edit" to read. On a terminal,
+invisible characters are escaped.`,
 		Example: `  coppice dlq show 4711
   coppice dlq show 4711 --failures 50 --stacks
   coppice dlq show 4711 --args > args.json`,
@@ -62,7 +63,11 @@ With --args it writes nothing but the args, byte for byte, for "coppice dlq edit
 				if !g.reveal && string(letter.Args) == `"`+store.Hidden+`"` { // whoever keeps a copy has nothing
 					return usage(cmd, "queue %s hides what its jobs carry: add --reveal", oneLine(letter.Queue, 60))
 				}
-				_, err = fmt.Fprintf(a.Out, "%s\n", letter.Args)
+				out := a.rawOut
+				if a.OutTerminal {
+					out = a.Out
+				}
+				_, err = fmt.Fprintf(out, "%s\n", letter.Args)
 				return err
 			}
 			failed := letter.Errors[:min(failures, len(letter.Errors))]

@@ -2,12 +2,12 @@ package cli
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -30,10 +30,9 @@ func (a *App) jobList(g *globals) *cobra.Command {
 	var (
 		asJSON bool
 		filter store.LiveFilter
-		state  string
+		states []string
 		after  int64
 	)
-	live := []string{string(tree.Ready), string(tree.Scheduled), string(tree.Running), string(tree.Waiting)}
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List live jobs, the oldest first",
@@ -56,10 +55,12 @@ One page is listed; the last line says how to get the next.`,
 				return usage(cmd, "--limit: %d is outside 1 to %d", filter.Limit, store.MaxPage)
 			case after < 0:
 				return usage(cmd, "--after: %d is no job's id", after)
-			case state != "" && !slices.Contains(live, state):
-				return usage(cmd, "--state: %q is none of %v", state, live)
 			}
-			filter.After, filter.State = tree.ID(after), tree.State(state)
+			var err error
+			if filter.States, err = input.LiveStates(given(states, "")); err != nil {
+				return usage(cmd, "--state: %v", err)
+			}
+			filter.After, filter.Queues, filter.Kinds = tree.ID(after), given(filter.Queues, ""), given(filter.Kinds, "")
 			db, st, err := a.open(ctx, g)
 			if err != nil {
 				return err
@@ -69,6 +70,7 @@ One page is listed; the last line says how to get the next.`,
 			if err != nil {
 				return err
 			}
+			names{store.QueueName: filter.Queues, store.KindName: filter.Kinds, store.TagName: filter.Tags}.warnOfUnknown(cmd, st, len(found) > 0)
 			if asJSON {
 				out := jobsJSON{Jobs: make([]liveJSON, len(found)), Next: next}
 				for i, j := range found {
@@ -84,10 +86,10 @@ One page is listed; the last line says how to get the next.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&filter.Queue, "queue", "", "only jobs in this queue")
-	flags.StringVar(&filter.Kind, "kind", "", "only jobs of this kind")
-	flags.StringVar(&state, "state", "", "only jobs in this state: ready, scheduled, running or waiting")
-	flags.StringArrayVar(&filter.Tags, "tag", nil, "only jobs with this tag; give it again for more")
+	repeatable(cmd, &filter.Queues, "queue", "string", "only jobs in this queue; repeat for any of several")
+	repeatable(cmd, &filter.Kinds, "kind", "string", "only jobs of this kind; repeat for any of several")
+	repeatable(cmd, &states, "state", "string", "only jobs in this state: ready, scheduled, running or waiting; repeat for any of several")
+	repeatable(cmd, &filter.Tags, "tag", "stringArray", "only jobs with this tag; repeat to require several")
 	flags.BoolVar(&filter.Held, "held", false, "only jobs that an operator holds")
 	flags.IntVar(&filter.Limit, "limit", 50, "list so many at most")
 	flags.Int64Var(&after, "after", 0, "go on above this id, as the page before said")

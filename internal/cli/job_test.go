@@ -60,7 +60,7 @@ func TestJobsAreListedWhereverTheyAre(t *testing.T) {
 	got := readJSON[jobsJSON](w.run("job", "list", "--after", "5", "--kind", "resize", "--json"))
 	require.Len(t, got.Jobs, 1)
 	require.Equal(t, tree.ID(1), got.Jobs[0].Tree)
-	w.run("job", "list", "--state", "dead").fails(exitUsage, "is none of [ready scheduled running waiting]")
+	w.run("job", "list", "--state", "dead").fails(exitUsage, "expected one of scheduled, ready, running, waiting")
 }
 
 func TestAttemptsAreCountedInWords(t *testing.T) {

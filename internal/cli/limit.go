@@ -6,6 +6,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/shell"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -68,7 +69,7 @@ func (a *App) limitList(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer noteMore(a, rows, limit, func(last store.LimitRow) string { return fmt.Sprintf("--after %q", last.Key) })
+			defer noteMore(a, rows, limit, func(last store.LimitRow) string { return "--after " + shell.Quote(last.Key) })
 			if asJSON {
 				out := make([]limitJSON, len(rows))
 				for i, l := range rows {
@@ -126,6 +127,7 @@ attempts; others pass them. The limit is set as a whole: what is not said is not
 				return err
 			}
 			defer db.close(cmd.Context())
+			names{store.LimitName: args}.warnOfUnknown(cmd, st, false)
 			if err := a.confirmLimit(cmd, st, yes, args[0]); err != nil {
 				return err
 			}
@@ -148,7 +150,7 @@ attempts; others pass them. The limit is set as a whole: what is not said is not
 		},
 	}
 	cmd.Flags().IntVar(&l.MaxRunning, "max", 0, "so many at a time; 0: any number")
-	cmd.Flags().Float64Var(&l.Rate, "rate", 0, "start so many a second; 0: any number")
+	cmd.Flags().Float64Var(&l.Rate, "rate", 0, "starts per second, or a rate such as 30/min; 0: no limit")
 	cmd.Flags().Float64Var(&l.Burst, "burst", 0, "of the rate, so many at once after a rest; 0: one second's worth")
 	yesFlag(cmd, &yes)
 	byFlags(cmd, &by)
@@ -183,6 +185,7 @@ func (a *App) limitDelete(g *globals) *cobra.Command {
 				return err
 			}
 			defer db.close(cmd.Context())
+			names{store.LimitName: args}.warnOfUnknown(cmd, st, false)
 			if err := a.confirm(cmd, yes, fmt.Sprintf("the key %s will have no limit, in any queue", oneLine(args[0], 60))); err != nil {
 				return err
 			}

@@ -46,7 +46,7 @@ the database. Who hid it, when and why is kept in the audit.`,
 			return err
 		}
 		defer db.close(cmd.Context())
-		if _, err := a.lookUp(cmd.Context(), st, args[0]); err != nil {
+		if _, err := a.lookUp(cmd, st, args[0]); err != nil {
 			return err
 		}
 		changed, err := st.SetHidden(cmd.Context(), args[0], hide, by)

@@ -7,6 +7,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/shell"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -102,7 +103,7 @@ The counts cost a pass over all live jobs: ask every few seconds, not all the ti
 			if err != nil {
 				return err
 			}
-			defer noteMore(a, queues, filter.Limit, func(last store.QueueRow) string { return fmt.Sprintf("--after %q", last.Name) })
+			defer noteMore(a, queues, filter.Limit, func(last store.QueueRow) string { return "--after " + shell.Quote(last.Name) })
 			if asJSON {
 				out := make([]queueJSON, len(queues))
 				for i, q := range queues {

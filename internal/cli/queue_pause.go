@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -83,7 +84,7 @@ func (a *App) queueSwitch(g *globals, pause bool, cmd *cobra.Command,
 // confirmQueue says what is in a queue that is about to be changed, and returns it. On a terminal it asks
 // first: where nobody can be asked the change is made, for it can be undone.
 func (a *App) confirmQueue(cmd *cobra.Command, st *store.Store, yes bool, name string) (ready, running int64, err error) {
-	q, err := a.lookUp(cmd.Context(), st, name)
+	q, err := a.lookUp(cmd, st, name)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -93,13 +94,15 @@ func (a *App) confirmQueue(cmd *cobra.Command, st *store.Store, yes bool, name s
 
 // lookUp reads what is in a queue that a command is about, and says if nobody has heard of it: one may be set up before its first job, or
 // the name is mistyped, and another goes without what was meant for it.
-func (a *App) lookUp(ctx context.Context, st *store.Store, name string) (store.QueueRow, error) {
-	queues, err := st.Queues(ctx, store.QueueFilter{Name: name})
+func (a *App) lookUp(cmd *cobra.Command, st *store.Store, name string) (store.QueueRow, error) {
+	queues, err := st.Queues(cmd.Context(), store.QueueFilter{Name: name})
 	if err != nil {
 		return store.QueueRow{}, err
 	}
 	if len(queues) == 0 {
-		fmt.Fprintf(a.Err, "queue %s is new: no job has been in it, and no worker serves it; \"coppice queue list\" has the others\n", oneLine(name, 60))
+		similar, _ := st.LookUpNames(cmd.Context(), store.QueueName, []string{name}) // a hint must not fail the command
+		hint := cmp.Or(nameHint(cmd, store.QueueName, name, similar.Known), `; "coppice queue list" has the others`)
+		fmt.Fprintf(a.Err, "queue %s is new: no job has been in it, and no worker serves it%s\n", oneLine(name, 60), hint)
 		return store.QueueRow{}, nil
 	}
 	return queues[0], nil

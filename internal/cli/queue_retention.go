@@ -26,10 +26,11 @@ type retentionJSON struct {
 
 // retentionFlags are what "queue retention" is told to set.
 type retentionFlags struct {
-	dead, floor, history                         days
-	floorText                                    string
-	forever, historyNone, historyDefault         bool
-	setsDead, setsFloor, setsHistory, liftsFloor bool
+	dead, floor, history                 days
+	floorText                            string
+	forever, historyNone, historyDefault bool
+	setsDead, setsFloor, setsHistory     bool
+	liftsFloor, noHistory                bool // the value of the flag is "none"
 }
 
 func (a *App) queueRetention(g *globals) *cobra.Command {
@@ -40,7 +41,8 @@ func (a *App) queueRetention(g *globals) *cobra.Command {
 		Use:   "retention QUEUE",
 		Short: "Show or set how long a queue keeps dead letters and finished jobs",
 		Long: `Show how long a queue keeps dead letters and finished jobs, or set it. Reapers purge by it from their next pass on.
-Times are written as in 90d, 36h or 1d12h.
+Durations are written like 90d, 36h, 2w or "30 days". "forever" is the same as --dead-forever for --dead; for
+--dead-floor and --history it means the longest time that they allow, ten years.
 
   --dead           dead letters are purged when they are older; without it they are kept for ever
   --dead-floor     the least that --dead may be, for whoever sets it: a guard against mistakes
@@ -64,7 +66,7 @@ letters that are purged runs without them: it is told how many were removed.`,
 				return err
 			}
 			defer db.close(cmd.Context())
-			there, err := a.lookUp(cmd.Context(), st, args[0])
+			there, err := a.lookUp(cmd, st, args[0])
 			if err != nil {
 				return err
 			}
@@ -88,10 +90,10 @@ letters that are purged runs without them: it is told how many were removed.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.Var(&f.dead, "dead", "keep dead letters so long")
+	flags.Var(&f.dead, "dead", `how long to keep dead letters, or "forever"`)
 	flags.BoolVar(&f.forever, "dead-forever", false, "keep dead letters until somebody retries or deletes them")
 	flags.StringVar(&f.floorText, "dead-floor", "", `refuse a shorter --dead; "none" lifts it`)
-	flags.Var(&f.history, "history", "keep finished jobs so long")
+	flags.Var(&daysOrNone{&f.history, &f.noHistory}, "history", `how long to keep finished jobs, or "none"`)
 	flags.BoolVar(&f.historyNone, "history-none", false, "keep no finished jobs, and purge those that were kept")
 	flags.BoolVar(&f.historyDefault, "history-default", false, "keep finished jobs for "+duration(tree.DefaultHistoryRetention))
 	yesFlag(cmd, &yes)
@@ -174,10 +176,9 @@ func (f *retentionFlags) check(cmd *cobra.Command) error {
 	f.setsDead = flags.Changed("dead") || f.forever
 	f.setsFloor = flags.Changed("dead-floor")
 	f.setsHistory = flags.Changed("history") || f.historyNone || f.historyDefault
-	f.liftsFloor = f.floorText == "none"
-	if f.setsFloor && !f.liftsFloor {
-		if err := f.floor.Set(f.floorText); err != nil {
-			return usage(cmd, "--dead-floor: %q is not a time, as in 90d or 36h, nor none", f.floorText)
+	if f.setsFloor {
+		if err := (&daysOrNone{&f.floor, &f.liftsFloor}).Set(f.floorText); err != nil {
+			return usage(cmd, "--dead-floor: %v", err)
 		}
 	}
 	historyWays := 0
@@ -186,13 +187,17 @@ func (f *retentionFlags) check(cmd *cobra.Command) error {
 			historyWays++
 		}
 	}
+	f.forever, f.historyNone = f.forever || f.dead.forever, f.historyNone || f.noHistory
 	for name, d := range map[string]*days{"dead": &f.dead, "dead-floor": &f.floor, "history": &f.history} {
+		if d.forever && name != "dead" {
+			warn(cmd, "--%s forever means %s, the longest time that it allows", name, duration(d.Duration))
+		}
 		if d.Duration > tree.MaxDuration {
 			return usage(cmd, "--%s: at most %s", name, duration(tree.MaxDuration))
 		}
 	}
 	switch {
-	case flags.Changed("dead") && f.forever:
+	case flags.Changed("dead") && f.forever && !f.dead.forever:
 		return usage(cmd, "--dead and --dead-forever exclude each other")
 	case historyWays > 1:
 		return usage(cmd, "--history, --history-none and --history-default exclude each other")
@@ -200,7 +205,7 @@ func (f *retentionFlags) check(cmd *cobra.Command) error {
 		return usage(cmd, "--dead: %v is less than %v; to keep dead letters for ever say --dead-forever", f.dead.Duration, store.MinDeadRetention)
 	case f.setsFloor && !f.liftsFloor && f.floor.Duration < store.MinDeadRetention:
 		return usage(cmd, "--dead-floor: %v is less than %v; to lift the floor say --dead-floor none", f.floor.Duration, store.MinDeadRetention)
-	case flags.Changed("history") && f.history.Duration < store.MinHistoryRetention:
+	case flags.Changed("history") && !f.noHistory && f.history.Duration < store.MinHistoryRetention:
 		return usage(cmd, "--history: %v is less than %v; to keep no history say --history-none", f.history.Duration, store.MinHistoryRetention)
 	case flags.Changed("dead") && f.setsFloor && f.dead.Duration < f.floor.Duration:
 		return usage(cmd, "--dead: %s is less than the floor, %s", duration(f.dead.Duration), duration(f.floor.Duration))

@@ -78,6 +78,7 @@ Exit codes:
 		a.db(g),
 		a.version(),
 	)
+	installParsers(root)
 	return root
 }
 

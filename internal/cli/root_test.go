@@ -44,7 +44,7 @@ func TestTheCommandLineIsChecked(t *testing.T) {
 		newShell(t).run(append(words, "--no-such-flag")...).fails(exitUsage, "unknown flag: --no-such-flag (see "+cmd.CommandPath()+" --help)")
 		says := "coppice: un"
 		if strings.Contains(cmd.Use, "...") {
-			says = `"surplus" is no job id`
+			says = `invalid id "surplus"`
 		}
 		newShell(t).run(append(words, "1", "surplus")...).fails(exitUsage, says)
 	}
@@ -53,9 +53,9 @@ func TestTheCommandLineIsChecked(t *testing.T) {
 		"tree shwo":                              `unknown command "shwo", did you mean "show"?`,
 		"tree frobnicate":                        `unknown command "frobnicate" (see coppice tree --help)`,
 		"tree show":                              "ID is missing",
-		"tree show x":                            `"x" is no job id`,
+		"tree show x":                            `invalid id "x"`,
 		"tree show 0":                            "ids start at 1",
-		"tree show 99999999999999999999":         "it is too large",
+		"tree show 99999999999999999999":         "out of range",
 		"foo":                                    `unknown command "foo" (see coppice --help)`,
 		"help nope":                              `unknown command "nope" (see coppice --help)`,
 		"help tree shwo":                         `unknown command "shwo", did you mean "show"?`,
@@ -66,21 +66,21 @@ func TestTheCommandLineIsChecked(t *testing.T) {
 		"tree list --limit 1001":                 "outside 1 to 1000",
 		"tree list --stalled --finished":         "exclude each other",
 		"dlq list --limit 0":                     "outside 1 to 1000",
-		"dlq list --reason tired":                `"tired" is no reason; the reasons are fatal`,
-		"dlq list --args {a}":                    "--args: it is not JSON",
-		"dlq list --after yesterday":             `--after: "yesterday" is no time`,
+		"dlq list --reason tired":                `invalid reason "tired": expected one of fatal`,
+		"dlq list --args {a}":                    "--args: invalid JSON",
+		"dlq list --after yesterday":             `--after: ambiguous time "yesterday"`,
 		"dlq list --min-attempts -1":             "no job has fewer than 0",
-		"dlq list --tree -1":                     "--tree: -1 is no job's id",
-		"dlq list --id 0":                        "0 is no job's id",
+		"dlq list --tree -1":                     `--tree: invalid id "-1"`,
+		"dlq list --id 0":                        "ids start at 1",
 		"dlq list --cursor nonsense":             "bad cursor",
 		"dlq groups --limit 1001":                "outside 1 to 1000",
 		"dlq show":                               "ID is missing",
 		"tree watch 1 --every 1ms":               "below 100ms",
 		"job show 1 --failures -1":               "outside 0",
 		"doctor --rows 0":                        "outside 1",
-		"tree list --limit lots":                 `--limit: "lots" is not a whole number (see`,
-		"tree list --limit 99999999999999999999": "--limit: 99999999999999999999 is too large (see",
-		"tree watch 1 --every soon":              `--every: "soon" is not a time, as in 10s`,
+		"tree list --limit lots":                 `--limit: invalid number "lots": expected a whole decimal number (see`,
+		"tree list --limit 99999999999999999999": "out of range (see",
+		"tree watch 1 --every soon":              `--every: invalid duration "soon"`,
 		"doctor --json=perhaps":                  `--json: "perhaps" is not true or false (see`,
 		"migrate down --to -1":                   "below 0",
 	} {

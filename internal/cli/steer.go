@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -199,12 +199,14 @@ func (a *App) steerBy(g *globals, v verb, trees bool) *cobra.Command {
 			return err
 		}
 		if v.operand != "" {
-			if s.priority, err = strconv.Atoi(args[1]); err != nil {
-				return usage(cmd, "unreadable PRIORITY %q: it is a whole number", args[1])
+			priority, err := input.Int(args[1])
+			if err != nil {
+				return usage(cmd, "PRIORITY: %v", err)
 			}
-			if s.priority < tree.MinPriority || s.priority > tree.MaxPriority {
-				return usage(cmd, "PRIORITY %d is outside %d to %d", s.priority, tree.MinPriority, tree.MaxPriority)
+			if priority < tree.MinPriority || priority > tree.MaxPriority {
+				return usage(cmd, "PRIORITY %d is outside %d to %d", priority, tree.MinPriority, tree.MaxPriority)
 			}
+			s.priority = int(priority)
 		}
 		if below {
 			s.scope = store.ScopeBranch

@@ -42,7 +42,7 @@ func TestANegativeNumberIsNoFlag(t *testing.T) {
 
 func TestAnUnknownActionOfTheAuditIsRefused(t *testing.T) {
 	t.Parallel()
-	newShell(t).run("audit", "--action", "restored").fails(exitUsage, `"restored" is none; the actions are cancel, deadline,`)
+	newShell(t).run("audit", "--action", "restored").fails(exitUsage, `invalid action "restored": expected one of cancel, deadline,`)
 }
 
 func TestADeadLetterIsSteeredElsewhere(t *testing.T) {
