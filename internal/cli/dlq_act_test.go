@@ -323,7 +323,7 @@ func TestAnEditChangesADeadLetterAndMayRetryIt(t *testing.T) {
 	w.run("dlq", "edit", "99", "--priority", "1").fails(exitFailed, "job 99: not in the dead-letter queue")
 	w.run("dlq", "edit", "31", "--priority", "1", "--detach").fails(exitUsage, "--detach says nothing without --retry")
 	w.answer = `"` + strings.Repeat("x", 2*tree.MaxArgsBytes) + `"`
-	w.run("dlq", "edit", "11", "--args", "@-").fails(exitUsage, "2097154 bytes of JSON are more than 1048576")
+	w.run("dlq", "edit", "11", "--args", "@-").fails(exitUsage, "larger than 1048576 bytes")
 	file := filepath.Join(t.TempDir(), "args.json")
 	require.NoError(t, os.WriteFile(file, []byte("{\"path\": \"b\"}\n"), 0o600))
 	require.Equal(t, "dead letter 11 edited\n", w.run("dlq", "edit", "11", "--args", "@"+file, "--tag", "a", "--tag", "b").ok())

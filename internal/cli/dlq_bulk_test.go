@@ -70,7 +70,7 @@ func TestBulkOperationsFromTheCommandLine(t *testing.T) {
 	w.run("dlq", "bulk", "show", "9").fails(exitFailed, "there is no bulk operation 9")
 	w.run("dlq", "bulk", "pause", "9").fails(exitFailed, "there is no bulk operation 9")
 	w.run("dlq", "bulk", "watch", "9").fails(exitFailed, "there is no bulk operation 9")
-	w.run("dlq", "bulk", "show", "x").fails(exitUsage, `"x" is no id of a bulk operation`)
+	w.run("dlq", "bulk", "show", "x").fails(exitUsage, `invalid id "x"`)
 	w.run("dlq", "bulk", "list", "--limit", "0").fails(exitUsage, "--limit")
 }
 

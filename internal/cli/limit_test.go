@@ -20,7 +20,7 @@ func TestLimitsOfKeysAndQueuesFromTheCommandLine(t *testing.T) {
 	require.Regexp(t, `^mail +0 +5/s, burst 20 +20.0 +0$`, got[2])
 	rows := readJSON[[]limitJSON](w.run("limit", "list", "--json", "--after", "api"))
 	require.Equal(t, []limitJSON{{Key: "mail", Rate: 5, Burst: 20, Tokens: 20}}, rows)
-	require.Equal(t, "there may be more: --after \"api\"\n", w.run("limit", "list", "--json", "--limit", "1").err)
+	require.Equal(t, "there may be more: --after api\n", w.run("limit", "list", "--json", "--limit", "1").err)
 	w.run("limit", "set", "api").fails(2, "a limit needs a number of running jobs or a rate; to lift one, delete it")
 	w.run("limit", "set", "api", "--max", "2", "--burst", "9").fails(exitUsage, "say --rate too")
 	w.run("limit", "set", "api", "--rate", "0.0000001").fails(2, "outside one a day")

@@ -45,6 +45,8 @@ func TestTheCommandLineIsChecked(t *testing.T) {
 		says := "coppice: un"
 		if strings.Contains(cmd.Use, "...") {
 			says = `invalid id "surplus"`
+		} else if strings.Contains(cmd.Use, "PRIORITY") {
+			says = `invalid number "surplus"`
 		}
 		newShell(t).run(append(words, "1", "surplus")...).fails(exitUsage, says)
 	}

@@ -82,7 +82,7 @@ func TestCancelShowsACountAndAsksFirst(t *testing.T) {
 	w.run("tree", "cancel", id, "--yes").fails(1, "no job of tree "+id+" is live")
 	w.run("job", "cancel", id, "--yes").fails(1, "has ended already: it is cancelled")
 	require.NotContains(t, w.run("tree", "list", "--finished").ok(), "closing")
-	w.run("job", "cancel", "0", "--yes").fails(2, "no job id")
+	w.run("job", "cancel", "0", "--yes").fails(2, "ids start at 1")
 	w.run("job", "cancel", "999999", "--yes").fails(1, "there is no job 999999")
 }
 
@@ -235,7 +235,7 @@ func TestHoldsPrioritiesAndRunNowFromTheCommandLine(t *testing.T) {
 	require.Equal(t, 1, got.Changed)
 	require.Equal(t, store.ScopeJob, got.Scope)
 	require.Contains(t, w.run("job", "priority", "--help").ok(), "coppice job priority 4711 5 --dry-run --json\n", "the ID comes first")
-	w.run("job", "priority", ids[2].String(), "high").fails(2, `unreadable PRIORITY "high"`)
+	w.run("job", "priority", ids[2].String(), "high").fails(2, `PRIORITY: invalid number "high"`)
 	w.run("job", "priority", ids[2].String(), "40000").fails(exitUsage, "PRIORITY 40000 is outside")
 	w.run("job", "priority", ids[2].String()).fails(2, "PRIORITY")
 	var n int
