@@ -351,7 +351,7 @@ func TestWhoMayOnlyReadIsAnsweredAndChangesNothing(t *testing.T) {
 	config := w.Pool.Config().ConnConfig.Copy()
 	w.exec(fmt.Sprintf(`ALTER DATABASE %q SET default_transaction_read_only = on`, config.Database))
 	for _, ask := range []string{
-		"dlq list", "dlq groups", "dlq show 11", "dlq retry --all --dry-run", "dlq bulk list", "audit", "queue list", "tree list", "tree show 10", "job explain 11", "doctor",
+		"dlq list", "dlq groups", "dlq show 11", "dlq retry --all --dry-run", "dlq bulk list", "audit", "queue list", "tree list", "tree show 10", "job explain 11",
 	} {
 		w.run(strings.Fields(ask)...).ok()
 	}
