@@ -23,7 +23,7 @@ const (
 	BecauseCircuit   Because = "circuit"    // postponed for In by circuit Key, open on Count workers because of Why
 	BecauseComeDue   Because = "come_due"   // due; the next claim on its queue makes it ready
 	BecauseChildren  Because = "children"   // waiting for Count of its Most children; Jobs lists some
-	BecauseStalled   Because = "stalled"    // blocked by Count dead children (Since); Jobs lists some
+	BecauseStalled   Because = "stalled"    // blocked by Count dead letters (Since, Indirect, Cause, Why); Jobs lists some
 	BecauseUnsealed  Because = "unsealed"   // open to more children (Since); In is the time to the seal deadline
 	BecauseGroup     Because = "group"      // behind Jobs[0] in group Key
 	BecauseLimit     Because = "limit"      // limit Key has Count of Most jobs running, or no rate token for In
@@ -63,6 +63,12 @@ type Obstacle struct {
 	Why     string
 	Worker  tree.WorkerID
 	Jobs    []ObstacleJob // at most explainJobs
+	// Indirect is set if the dead letters of a [BecauseStalled] are below the job's live children, at any depth.
+	// Otherwise they are its own children. A job with both has two obstacles.
+	Indirect bool
+	// Cause is the dead letter whose reason and error are in Why: Jobs[0] or, if that failed fast, the descendant that
+	// made it fail.
+	Cause tree.ID
 }
 
 // ObstacleJob is a job that another waits for.
@@ -77,15 +83,21 @@ const (
 	explainTurn = 1_000
 )
 
-// Explain reports why a job is not running. It reads a bounded number of rows through indexes, however large the tree
-// or queue is, and takes no locks. The error wraps [ErrNotFound] if the job is in no table.
+// Explain reports why a job is not running. A job that waits for a stalled descendant is stalled too. Explain reads the
+// tree's stalled jobs and their ancestors, and otherwise a bounded number of rows through indexes, however large the
+// tree or queue is. It takes no locks. The error wraps [ErrNotFound] if the job is in no table.
 func (s *Store) Explain(ctx context.Context, id tree.ID) (*Explanation, error) {
+	return s.explain(ctx, id, nil)
+}
+
+// explain is Explain with the stalls of the job's tree, or nil to read them if they are needed.
+func (s *Store) explain(ctx context.Context, id tree.ID, known stalls) (*Explanation, error) {
 	job, err := s.Job(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	e := &Explanation{ID: job.ID, RootID: job.RootID, Kind: job.Kind, Queue: job.Queue, State: job.State}
-	x := explainer{s: s, ctx: ctx, job: job, e: e}
+	x := explainer{s: s, ctx: ctx, job: job, e: e, stalls: known}
 	switch {
 	case job.Place == PlaceDead:
 		x.add(Obstacle{Because: BecauseDead, Since: job.FailedAt, Why: string(job.Reason) + ": " + job.Error})
@@ -116,6 +128,8 @@ type explainer struct {
 	job *JobRow
 	e   *Explanation
 	err error
+
+	stalls stalls // nil: not read yet
 }
 
 func (x *explainer) add(o Obstacle) { x.e.Reasons = append(x.e.Reasons, o) }

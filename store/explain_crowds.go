@@ -43,7 +43,7 @@ type member struct {
 	Group, Limit       string
 	Held, Closing      bool
 	Finalizes          bool
-	Stalled, Unsettled bool // blocked by dead children; has live children
+	Stalled, Unsettled bool // blocked by dead letters; has live children
 	Due                time.Duration
 	Worker             tree.WorkerID
 	Circuit            string // the circuit that postponed it, if it is scheduled
@@ -82,6 +82,7 @@ func (x *explainer) crowds(out *TreeExplanation) {
 	out.Looked = len(looked)
 	found := map[crowdKey]*Crowd{}
 	for i := range looked {
+		looked[i].Stalled = looked[i].Stalled || x.stalls[tree.ID(looked[i].ID)] != nil
 		c, id := facts.crowdOf(&looked[i]), tree.ID(looked[i].ID)
 		if c.Because == BecauseRunning {
 			out.Running++

@@ -88,12 +88,7 @@ func (x *explainer) waiting() {
 		x.children()
 		return
 	}
-	if j.Dead > 0 && (j.StalledAt != nil || j.Pending == 0 && j.Sealed) {
-		// By dead_jobs_tree.
-		x.add(Obstacle{Because: BecauseStalled, Since: j.StalledAt, Count: j.Dead, Jobs: x.jobs(`
-			SELECT id, kind, state FROM {s}.dead_jobs `+childrenInOrder+` LIMIT $3::integer`,
-			int64(j.RootID), int64(j.ID), int32(explainJobs))})
-	}
+	x.stalled()
 	x.children()
 	if !j.Sealed {
 		o := Obstacle{Because: BecauseUnsealed}

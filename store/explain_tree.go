@@ -28,18 +28,22 @@ type TreeExplanation struct {
 // ExplainTree explains the root of a job's tree and then, breadth-first, the jobs that it is waiting for, down to those
 // that are running or blocked by something else. It explains up to most jobs, and the first ten children of each
 // parent. It also groups the tree's live jobs by what blocks them: all of them if there are at most 5,000, and
-// otherwise the first and last 2,500, ordered by parent and id. Every query reads a bounded number of rows through an
-// index, without locks. The error wraps [ErrNotFound] if there is no record of the tree.
+// otherwise the first and last 2,500, ordered by parent and id. It reads the tree's stalled jobs and their
+// ancestors once; every other query reads a bounded number of rows through an index. It takes no locks. The error
+// wraps [ErrNotFound] if there is no record of the tree.
 func (s *Store) ExplainTree(ctx context.Context, id tree.ID, most int) (*TreeExplanation, error) {
 	job, err := s.Job(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	out := &TreeExplanation{RootID: job.RootID}
-	if out.Jobs, err = s.explainDown(ctx, job, most); err != nil {
+	x := explainer{s: s, ctx: ctx}
+	if x.stalls, err = s.readStalls(ctx, job.RootID, job.RootID); err != nil {
+		return nil, fmt.Errorf("explain tree %d: %w", job.RootID, err)
+	}
+	if out.Jobs, err = s.explainDown(ctx, job, most, x.stalls); err != nil {
 		return nil, err
 	}
-	x := explainer{s: s, ctx: ctx}
 	x.crowds(out)
 	if x.err != nil {
 		return nil, fmt.Errorf("explain tree %d: %w", job.RootID, x.err)
@@ -51,12 +55,12 @@ func (s *Store) ExplainTree(ctx context.Context, id tree.ID, most int) (*TreeExp
 }
 
 // explainDown walks from the root of a job's tree to what it waits for.
-func (s *Store) explainDown(ctx context.Context, job *JobRow, most int) (out []*Explanation, err error) {
+func (s *Store) explainDown(ctx context.Context, job *JobRow, most int, known stalls) (out []*Explanation, err error) {
 	var id tree.ID
 	todo, seen := []tree.ID{job.RootID}, map[tree.ID]bool{job.RootID: true}
 	for len(todo) > 0 && len(out) < most {
 		id, todo = todo[0], todo[1:]
-		e, err := s.Explain(ctx, id)
+		e, err := s.explain(ctx, id, known)
 		if errors.Is(err, ErrNotFound) && (len(out) > 0 || id != job.ID) {
 			if id == job.RootID { // deleted or not in the history, so the rest of the tree is dead or has ended
 				todo = append(todo, job.ID)
@@ -69,7 +73,7 @@ func (s *Store) explainDown(ctx context.Context, job *JobRow, most int) (out []*
 		out = append(out, e)
 		for _, o := range e.Reasons {
 			for _, j := range o.Jobs {
-				if !seen[j.ID] {
+				if !seen[j.ID] && !o.Indirect { // an indirect one is reached through its parent
 					seen[j.ID], todo = true, append(todo, j.ID)
 				}
 			}

@@ -63,9 +63,8 @@ func TestATreesJobsAreSortedByWhatKeepsThem(t *testing.T) {
 		fmt.Sprintf("no_worker lonely: 3 %v", ids[7:10]),
 		fmt.Sprintf("limit l: 2 %v", ids[19:21]),
 		fmt.Sprintf("no_handler rare: 2 %v", ids[21:23]),
-		fmt.Sprintf("children : 1 %v", ids[:1]),
+		fmt.Sprintf("stalled : 2 [%d %d]", ids[0], ids[24]),
 		fmt.Sprintf("held : 1 %v", ids[27:28]),
-		fmt.Sprintf("stalled : 1 %v", ids[24:25]),
 		fmt.Sprintf("unsealed : 1 %v", ids[23:24]),
 		fmt.Sprintf("dead : 1 %v", ids[25:26]),
 	}, said)

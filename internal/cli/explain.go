@@ -33,7 +33,9 @@ type obstacleJSON struct {
 	Actor     string        `json:"actor,omitempty"`
 	Why       string        `json:"why,omitempty"`
 	Worker    tree.WorkerID `json:"worker,omitempty"`
-	Jobs      []waitedJSON  `json:"jobs,omitempty"` // at most 10
+	Jobs      []waitedJSON  `json:"jobs,omitempty"`     // at most 10
+	Indirect  bool          `json:"indirect,omitempty"` // the dead letters are below its live children
+	Cause     tree.ID       `json:"cause,omitempty"`    // the dead letter that why is about
 }
 
 type waitedJSON struct {
@@ -45,7 +47,7 @@ type waitedJSON struct {
 func explanationOf(e *store.Explanation) explanationJSON {
 	out := explanationJSON{Job: e.ID, Tree: e.RootID, Kind: e.Kind, Queue: e.Queue, State: e.State}
 	for _, o := range e.Reasons {
-		r := obstacleJSON{o.Because, obstacle(o), o.Since, o.In.Seconds(), o.Count, o.Most, o.Key, o.Actor, o.Why, o.Worker, nil}
+		r := obstacleJSON{o.Because, obstacle(o), o.Since, o.In.Seconds(), o.Count, o.Most, o.Key, o.Actor, o.Why, o.Worker, nil, o.Indirect, o.Cause}
 		for _, j := range o.Jobs {
 			r.Jobs = append(r.Jobs, waitedJSON(j))
 		}
@@ -71,9 +73,7 @@ func obstacle(o store.Obstacle) string {
 		store.BecauseChildren: func() string {
 			return fmt.Sprintf("it waits for %s of its %s%s", count(o.Count), plural(int64(o.Most), "child", "children"), which(o))
 		},
-		store.BecauseStalled: func() string {
-			return fmt.Sprintf("it is stalled%s by %s in the dead-letter queue%s", since(o), jobs(o.Count), which(o))
-		},
+		store.BecauseStalled: func() string { return stalledBy(o) },
 		store.BecauseUnsealed: func() string {
 			return fmt.Sprintf("it is open to more children%s; unless it is sealed, as by \"coppice job seal\", it is given up in %s", since(o), duration(o.In))
 		},
@@ -138,6 +138,19 @@ func byWhom(o store.Obstacle) string {
 	return said
 }
 
+// stalledBy names the dead letters that block a job, and the error behind the first.
+func stalledBy(o store.Obstacle) string {
+	dead := jobs(o.Count)
+	if o.Indirect {
+		dead = plural(o.Count, "descendant", "descendants")
+	}
+	text := fmt.Sprintf("it is stalled%s by %s in the dead-letter queue%s", since(o), dead, which(o))
+	if o.Cause != 0 {
+		text += fmt.Sprintf("; job %d died, %s", o.Cause, oneLine(o.Why, 500))
+	}
+	return text
+}
+
 func due(o store.Obstacle) string {
 	switch {
 	case o.Why != "":
@@ -184,8 +197,8 @@ func (a *App) jobExplain(g *globals) *cobra.Command {
 		Short: "Say why a job does not run",
 		Long: `Say why a job does not run: when it is due, who holds it, which open circuit puts it off, that its queue is paused
 or full or served by nobody, who of its group comes first, that its limit has no room, which children it waits for,
-which dead letter stalls it. Of several reasons the one that decides comes first. For a job that runs, has ended or
-is dead it says that.`,
+which dead letter stalls it, at any depth. Of several reasons the one that decides comes first. For a job that runs,
+has ended or is dead it says that.`,
 		Example: `  coppice job explain 4711
   coppice job explain 4711 --json | jq '.[0].reasons[0].because'`,
 		Args: operands("ID"),

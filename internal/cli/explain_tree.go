@@ -47,7 +47,7 @@ func crowd(c store.Crowd) string {
 		store.BecauseCircuit:   "put off by the circuit " + key + ", the first for " + duration(c.In) + " more",
 		store.BecauseComeDue:   "come due, for the next claim of its queue",
 		store.BecauseChildren:  "waiting for live children",
-		store.BecauseStalled:   "stalled by dead children",
+		store.BecauseStalled:   "stalled by dead letters",
 		store.BecauseUnsealed:  "open to more children",
 		store.BecauseGroup:     "behind others of group " + key,
 		store.BecauseLimit:     "limit " + key + " is reached",
