@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/coppicehq/coppice/tree"
 )
@@ -24,21 +25,27 @@ type treeCount struct {
 	Jobs  int64      `db:"jobs"`
 }
 
-// treeCountsSQL reads the root by primary key, and at most $2 members each from jobs_tree, dead_jobs_tree and
-// history_tree, in index order so that no other plan is cheaper. Any parent other than the root has a higher id, so one
-// probe of each index detects a second level. In a one-level tree, ended children are counted from the root's counters.
-// It takes no locks.
-const treeCountsSQL = `WITH root AS (
-	SELECT state, completed, dead, cancelled, true AS counts FROM {s}.jobs WHERE id = $1
-	UNION ALL SELECT state, completed, dead, cancelled, true FROM {s}.dead_jobs WHERE id = $1
-	UNION ALL SELECT state, completed, dead, cancelled, false FROM {s}.history WHERE id = $1
-), flat AS (
-	SELECT completed, dead, cancelled FROM root
+// treeRootSQL returns two CTEs for the tree with the given id: root, read by primary key, and flat, which has the root's
+// counters if they cover the whole tree. Any parent other than the root has a higher id, so one probe each of jobs_tree,
+// dead_jobs_tree and history_tree detects a second level.
+func treeRootSQL(id string) string {
+	return strings.ReplaceAll(`root AS (
+	SELECT state, pending, completed, dead, cancelled, true AS counts FROM {s}.jobs WHERE id = $1
+	UNION ALL SELECT state, pending, completed, dead, cancelled, true FROM {s}.dead_jobs WHERE id = $1
+	UNION ALL SELECT state, pending, completed, dead, cancelled, false FROM {s}.history WHERE id = $1
+), flat AS MATERIALIZED (
+	SELECT pending, completed, dead, cancelled FROM root
 	WHERE counts
 	AND NOT EXISTS (SELECT FROM {s}.jobs WHERE root_id = $1 AND parent_id > $1)
 	AND NOT EXISTS (SELECT FROM {s}.dead_jobs WHERE root_id = $1 AND parent_id > $1)
 	AND NOT EXISTS (SELECT FROM {s}.history WHERE root_id = $1 AND parent_id > $1)
-)
+)`, "$1", id)
+}
+
+// treeCountsSQL reads the root, and at most $2 members each from jobs_tree, dead_jobs_tree and history_tree, in index
+// order so that no other plan is cheaper. In a one-level tree, ended children are counted from the root's counters. It
+// takes no locks.
+var treeCountsSQL = `WITH ` + treeRootSQL("$1") + `
 SELECT '' AS place, state, 1::bigint AS jobs FROM root
 UNION ALL
 SELECT '', c.state, c.n FROM flat,

@@ -20,6 +20,7 @@ type TreeFilter struct {
 	Kind        string  // the root's; "": any
 	After       tree.ID // the id returned with the previous page; zero: from the newest
 	Limit       int     // 1 to MaxPage; zero: DefaultPage
+	Totals      bool    // also set [TreeRow.Totals]
 }
 
 // TreeRow is one tree in a list, seen from its root.
@@ -44,6 +45,8 @@ type TreeRow struct {
 	// StalledBy is the oldest dead child of that finalizer, and StalledReason why it is dead; zero: nothing is stalled.
 	StalledBy     tree.ID     `db:"stalled_by"`
 	StalledReason tree.Reason `db:"stalled_reason"`
+
+	Totals TreeTotals `db:"-"` // of the whole tree; zero unless [TreeFilter.Totals] is set
 }
 
 // treeColumns are the root's columns that the three tables share.
@@ -61,6 +64,9 @@ const stalled = `state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NUL
 // It reads at most one page of results per table, in index order: jobs_roots, dead_jobs_roots, and every partition's
 // history_roots. It finds a stalled tree using jobs_stalled, its root using jobs_pkey, and the cause using
 // dead_jobs_tree. A selective queue or kind makes it scan past other trees. It takes no locks.
+//
+// Totals take a second query. One-level trees with a live or dead root cost nothing to count. For the others it reads
+// up to [TreeCountCap] rows per tree and table, and fewer on a page of over ten trees: a million per table in all.
 func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, error) {
 	limit := pageSize(f.Limit)
 	err := errors.Join(checkWord("queue", f.Queue), checkWord("kind", f.Kind))
@@ -76,6 +82,11 @@ func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, er
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
 	out, next := page(out, limit, func(r TreeRow) tree.ID { return r.RootID })
+	if f.Totals {
+		if err := s.countTotals(ctx, out); err != nil {
+			return nil, 0, fmt.Errorf("count the jobs of trees: %w", err)
+		}
+	}
 	return out, next, nil
 }
 

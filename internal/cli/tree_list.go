@@ -34,7 +34,16 @@ type treeJSON struct {
 	// StalledReason is why that child is dead.
 	StalledReason tree.Reason  `json:"stalled_reason,omitempty"`
 	Reason        tree.Reason  `json:"reason,omitempty"`
-	Children      countersJSON `json:"children"`
+	Children      countersJSON `json:"children"` // of the root
+	Jobs          totalsJSON   `json:"jobs"`     // of the whole tree, including the root
+}
+
+type totalsJSON struct {
+	Live      int64 `json:"live"`
+	Completed int64 `json:"completed"`
+	Cancelled int64 `json:"cancelled"`
+	Dead      int64 `json:"dead"`
+	More      bool  `json:"at_least"` // the counts are lower bounds
 }
 
 func (a *App) treeList(g *globals) *cobra.Command {
@@ -50,12 +59,15 @@ func (a *App) treeList(g *globals) *cobra.Command {
 that have ended. Single jobs are no trees. You need it to find the tree that somebody asks about; with
 --stalled, to find those that wait for a decision about a dead child.
 
-  TREE      the id of the root
-  STATE     of the root; "stalled" if a dead child holds up it or a finalizer below it
-  CHILDREN  of the root alone: settled of all
-  DEAD      of the root's children, in the dead-letter queue
-  AGE       since it was inserted
-  NOTE      how long it is stalled and by which dead child, why it is dead, whether it is closing
+  TREE   the id of the root
+  STATE  of the root; "stalled" if a dead child holds up it or a finalizer below it
+  JOBS   of the whole tree, including the root: settled of all
+  DEAD   of the whole tree, in the dead-letter queue
+  AGE    since it was inserted
+  NOTE   how long it is stalled and by which dead child, why it is dead, whether it is closing
+
+A "+" marks counts that are lower bounds, because the tree is too large to count in full. In a tree of several levels,
+ended jobs are counted only while their history is kept.
 
 One page is listed; the last line says how to get the next.`,
 		Example: `  coppice tree list
@@ -72,7 +84,7 @@ One page is listed; the last line says how to get the next.`,
 			case filter.StalledOnly && filter.Finished:
 				return usage(cmd, "--stalled and --finished exclude each other: what has ended is not stalled")
 			}
-			filter.After = tree.ID(after)
+			filter.After, filter.Totals = tree.ID(after), true
 			db, st, err := a.open(ctx, g)
 			if err != nil {
 				return err
@@ -113,17 +125,20 @@ func (a *App) writeNoTrees(f store.TreeFilter) {
 }
 
 func (a *App) writeTrees(trees []store.TreeRow, next tree.ID) error {
-	t := a.newTable("tree>", "kind~", "queue~", "state", "children>", "dead>", "age>", "note")
+	t := a.newTable("tree>", "kind~", "queue~", "state", "jobs>", "dead>", "age>", "note")
 	for _, r := range trees {
 		state := r.State
 		if r.StalledAt != nil {
 			state = stalled
 		}
-		c := r.Counters
-		settled := c.Completed + c.Cancelled + c.Dead + c.Removed
+		c, more := r.Totals, ""
+		if c.More {
+			more = "+"
+		}
+		settled := c.Completed + c.Cancelled + c.Dead
 		t.AppendRow(table.Row{
 			r.RootID, oneLine(r.Kind, 40), oneLine(r.Queue, 30), a.state(state),
-			count(settled) + "/" + count(settled+c.Pending), count(c.Dead), duration(r.Age), treeNote(r),
+			count(settled) + "/" + count(settled+c.Live) + more, count(c.Dead) + more, duration(r.Age), treeNote(r),
 		})
 	}
 	if err := a.writeTable(t); err != nil {
@@ -162,7 +177,7 @@ func treesOf(trees []store.TreeRow, next tree.ID) treesJSON {
 			ID: r.RootID, Place: r.Place, Kind: r.Kind, Queue: r.Queue, State: r.State, Held: r.Held, Sealed: r.Sealed,
 			Closing: r.Closing, Round: r.Round, CreatedAt: r.CreatedAt, EndedAt: r.EndedAt, StalledAt: r.StalledAt,
 			StalledBy: r.StalledBy, StalledReason: r.StalledReason,
-			Reason: r.Reason, Children: countersOf(r.Counters),
+			Reason: r.Reason, Children: countersOf(r.Counters), Jobs: totalsJSON(r.Totals),
 		})
 	}
 	return out

@@ -1,0 +1,63 @@
+package store_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestListedTreesAreCountedAtEveryDepth(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	w := k.worker()
+	for _, depth := range []int{1, 3} {
+		ids := k.insert(nested(depth, nil,
+			tree.New(task{}), tree.New(task{}, tree.Queue("good")), tree.New(task{}, tree.Queue("bad")), tree.New(task{}, tree.Queue("bad")), tree.New(task{})))
+		k.cancel(ids[depth], store.ScopeJob)
+	}
+	k.finish(w, "good", 2)
+	k.kill(w, "bad", 4)
+	k.cancel(k.insert(nested(2, nil, tree.New(task{})))[0], store.ScopeTree)
+
+	trees, _, err := k.Trees(t.Context(), store.TreeFilter{Finished: true, Totals: true})
+	require.NoError(t, err)
+	require.Len(t, trees, 3)
+	require.Equal(t, store.TreeTotals{Cancelled: 3}, trees[0].Totals)
+	require.Equal(t, store.TreeTotals{Live: 4, Completed: 1, Cancelled: 1, Dead: 2}, trees[1].Totals)
+	require.Equal(t, store.Counters{Pending: 1}, trees[1].Counters)
+	require.Equal(t, store.TreeTotals{Live: 2, Completed: 1, Cancelled: 1, Dead: 2}, trees[2].Totals)
+}
+
+func TestAPageOfTreesCountsABoundedNumberOfJobs(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("slow: lists a full page of trees")
+	}
+	const share, wide = 1_000, 3_000
+	k := newKit(t)
+	leaves := func() (out []*tree.Node) {
+		for range wide {
+			out = append(out, tree.New(task{}))
+		}
+		return out
+	}
+	var trees []*tree.Node
+	for range store.MaxPage - 2 {
+		trees = append(trees, nested(1, nil, tree.New(task{})))
+	}
+	k.insert(trees...)
+	k.insert(nested(2, nil, leaves()...))
+	k.insert(nested(1, nil, leaves()...))
+
+	s, r := k.recorded()
+	page, _, err := s.Trees(t.Context(), store.TreeFilter{Totals: true, Limit: store.MaxPage})
+	require.NoError(t, err)
+	require.Equal(t, store.TreeTotals{Live: wide + 1}, page[0].Totals, "one level is counted by the root")
+	require.Equal(t, store.TreeTotals{Live: share + 2, More: true}, page[1].Totals)
+	for sql, pages := range k.pagesOf(r.sent) {
+		require.Less(t, pages, 30*store.MaxPage, "pages of %s", sql)
+	}
+}
