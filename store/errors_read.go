@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -18,6 +20,10 @@ type AttemptError struct {
 	WorkerID tree.WorkerID `db:"worker_id"` // zero: not known
 	Error    string        `db:"error"`     // at most tree.MaxErrorBytes
 	Stack    string        `db:"stack"`     // of a panic; at most tree.MaxStackBytes
+	// Restore is the restore of the job after which the attempt ran, from 1; zero: before the first. Reopening counts as
+	// a restore. It is derived from the audit log and the attempts; docs/trees.md, Errors and restores, says when it can
+	// be off.
+	Restore int `db:"-"`
 }
 
 // errorsReadSQL scans job_errors_job backward and sorts only rows with equal times. It takes no locks.
@@ -25,11 +31,18 @@ var errorsReadSQL = `SELECT at, ` + nanos("now() - at") + ` AS age, attempt, rou
 	coalesce(worker_id, 0) AS worker_id, ` + discreetly("error", queueOfJob) + ` AS error, coalesce(` + discreetly("stack", queueOfJob) + `, '') AS stack
 FROM {s}.job_errors WHERE job_id = $1 ORDER BY at DESC, round DESC, attempt DESC LIMIT $2`
 
+// readErrors returns a step that reads a page of a job's errors.
+func (s *Store) readErrors(id tree.ID, limit int, into *[]AttemptError) step {
+	return step{sql: s.sql(errorsReadSQL), args: []any{int64(id), pageSize(limit)}, rows: func(rows pgx.Rows) (err error) {
+		*into, err = pgx.CollectRows(rows, pgx.RowToStructByName[AttemptError])
+		return err
+	}}
+}
+
 // Errors lists a job's failed attempts, newest first, including those from before a restore. limit is 1 to MaxPage, or
 // zero for DefaultPage. The list is empty for an unknown job or one without failures.
-func (s *Store) Errors(ctx context.Context, id tree.ID, limit int) ([]AttemptError, error) {
-	out, err := readRows[AttemptError](ctx, s, errorsReadSQL, int64(id), pageSize(limit))
-	if err != nil {
+func (s *Store) Errors(ctx context.Context, id tree.ID, limit int) (out []AttemptError, err error) {
+	if err := s.pipe(ctx, step{sql: fixedPlan}, s.readErrors(id, limit, &out), s.numberRestores(id, &out)); err != nil {
 		return nil, fmt.Errorf("read errors of job %d: %w", id, err)
 	}
 	return out, nil

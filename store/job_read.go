@@ -160,10 +160,8 @@ func (s *Store) JobAndErrors(ctx context.Context, id tree.ID, limit int) (job *J
 			}
 			return err
 		}},
-		{sql: s.sql(errorsReadSQL), args: []any{int64(id), pageSize(limit)}, rows: func(rows pgx.Rows) (err error) {
-			failed, err = pgx.CollectRows(rows, pgx.RowToStructByName[AttemptError])
-			return err
-		}},
+		s.readErrors(id, limit, &failed),
+		s.numberRestores(id, &failed),
 	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("read job %d: %w", id, err)

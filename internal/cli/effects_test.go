@@ -17,7 +17,7 @@ func TestAPersonDecidesAboutAStepThatADeadLetterWasInTheMiddleOf(t *testing.T) {
 	w.exec(`UPDATE {s}.dead_jobs SET effect = 'charge card', reason = 'effect_in_flight', steps = '{"reserve" : 7}' WHERE id = 12`)
 	shown := w.run("dlq", "show", "12").ok()
 	require.Regexp(t, `(?m)^in the middle of +charge card$`, shown)
-	require.Contains(t, shown, "coppice dlq edit 12 --step-done NAME says that it was.")
+	require.Contains(t, shown, "coppice dlq edit 12 --step-done 'charge card'\n")
 	require.Regexp(t, `(?m)^steps done +\{"reserve" : 7\}$`, shown)
 	require.Equal(t, "charge card", readJSON[jobJSON](w.run("dlq", "show", "12", "--json")).StepInFlight)
 

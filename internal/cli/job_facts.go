@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/shell"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -222,8 +223,14 @@ func stepInFlight(j *store.JobRow) string {
 	}
 	said := oneLine(j.Effect, tree.MaxKeyBytes)
 	if j.Place == store.PlaceDead {
-		said += fmt.Sprintf("\nNobody knows whether that was done. Look first: a retry does it again, unless\n"+
-			"coppice dlq edit %d --step-done NAME says that it was.", j.ID)
+		said += "\nNobody knows whether that was done. Look first: a retry does it again. If it was done:"
+		for step := range strings.SplitSeq(j.Effect, ", ") {
+			word := shell.Quote(step)
+			if strings.Contains(word, "\n") { // indenting the lines would change the name
+				word = "NAME"
+			}
+			said += fmt.Sprintf("\ncoppice dlq edit %d --step-done %s", j.ID, word)
+		}
 	}
 	return said
 }

@@ -68,6 +68,7 @@ type failureJSON struct {
 	At      time.Time     `json:"at"`
 	Attempt int           `json:"attempt"`
 	Round   int           `json:"round"`
+	Restore int           `json:"restore"` // after which restore of the job; 0: before the first
 	Outcome tree.Outcome  `json:"outcome"`
 	Worker  tree.WorkerID `json:"worker,omitempty"`
 	Error   string        `json:"error"`
@@ -112,7 +113,7 @@ func jobOf(j *store.JobRow, failed []store.AttemptError) jobJSON {
 		out.TimeoutSeconds = -1
 	}
 	for _, f := range failed {
-		out.Failures = append(out.Failures, failureJSON{f.At, f.Attempt, f.Round, f.Outcome, f.WorkerID, f.Error, f.Stack})
+		out.Failures = append(out.Failures, failureJSON{f.At, f.Attempt, f.Round, f.Restore, f.Outcome, f.WorkerID, f.Error, f.Stack})
 	}
 	return out
 }
