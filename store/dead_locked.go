@@ -55,10 +55,11 @@ func (s *Store) lockedTrees(ctx context.Context, tx pgx.Tx, e restoreEntries, ro
 	if err != nil {
 		return nil, err
 	}
-	found := map[int64]int64{}
+	found, asked := map[int64]int64{}, slices.Sorted(slices.Values(roots))
 	var id, root int64
 	_, err = pgx.ForEachRow(in, []any{&id, &root}, func() error {
-		if first, there := found[root]; slices.Contains(roots, root) && (!there || id < first) {
+		_, wanted := slices.BinarySearch(asked, root)
+		if first, there := found[root]; wanted && (!there || id < first) {
 			found[root] = id
 		}
 		return nil

@@ -54,7 +54,7 @@ const (
 			DELETE FROM {s}.results r USING (SELECT unnest($1::bigint[]) AS id) u WHERE r.parent_id = u.id
 		), handed AS (
 			INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key)
-			SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key FROM gone WHERE child_key IS NOT NULL AND id = ANY ($2::bigint[])
+			SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key FROM gone WHERE child_key IS NOT NULL AND (id IN (SELECT unnest($2::bigint[]))) IS TRUE
 		), live_parents AS (
 			UPDATE {s}.jobs p SET dead = p.dead + m.dead, removed = p.removed - m.dead,
 				stalled_at = CASE WHEN ` + tolerated + ` THEN NULL ELSE p.stalled_at END,
@@ -228,7 +228,7 @@ func others(parents []int64, live map[int64]bool, locked map[int64]doomed) (out 
 // or gone. It uses the primary keys and history_id.
 const parentsAwaySQL = `SELECT u.id FROM unnest($1::bigint[]) AS u(id)
 	WHERE NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) AND NOT EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0)
-		AND (u.id = ANY ($2::bigint[]) OR NOT EXISTS (SELECT FROM {s}.history h WHERE h.id = u.id OFFSET 0))`
+		AND (u.id IN (SELECT unnest($2::bigint[])) OR NOT EXISTS (SELECT FROM {s}.history h WHERE h.id = u.id OFFSET 0))`
 
 func (s *Store) parentsAway(ctx context.Context, tx Tx, parents, past []int64) (map[int64]bool, error) {
 	away := map[int64]bool{}

@@ -293,14 +293,13 @@ func (look *survey) pick() ([]any, []*liveParent) {
 // heldPaths returns a function that reports whether jobs added under a given job must be held, as determined by that
 // job if it is live, or else by its nearest live ancestor.
 func (look *survey) heldPaths() func(int64) bool {
-	return func(id int64) bool {
-		d, dead := look.dead[id]
-		for ; dead; d, dead = look.dead[id] {
-			id = d.parent
+	return nearest(func(id int64) (int64, bool) {
+		if d, dead := look.dead[id]; dead {
+			return d.parent, false
 		}
 		live := look.live[id]
-		return live != nil && live.held
-	}
+		return 0, live != nil && live.held
+	})
 }
 
 // suspend counts a live finalizer that returns to waiting. Each is counted only once.

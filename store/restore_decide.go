@@ -34,9 +34,10 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 	}
 	type accepted struct {
 		id, root int64
-		path     []ancestor
+		top      int64 // the orphan to detach; 0: none
 	}
 	var back []accepted
+	endOfPath, orphanAbove := look.pathEnds(o), look.orphansAbove()
 	fresh := map[int64]bool{} // trees with a restorable entry that has not died too often
 	for _, root := range roots {
 		for _, id := range e.of[root] {
@@ -47,22 +48,22 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 			case d.root != root: // it or an ancestor was detached meanwhile
 				return errMoved
 			}
-			path, refusal, err := look.path(id, o)
-			if err != nil {
-				return err
-			}
-			if refusal != nil {
-				look.refused = append(look.refused, *refusal)
+			a := accepted{id: id, root: root}
+			switch end := endOfPath(id); {
+			case end.moved:
+				return errMoved
+			case end.ended && o.Detach: // nothing above the first orphan is reopened then
+				a.top = orphanAbove(id)
+				a.root = a.top
+			case end.because != "":
+				look.refused = append(look.refused, Refusal{ID: tree.ID(id), Because: end.because, Ancestor: tree.ID(end.ancestor)})
 				continue
 			}
-			root := root
-			if last := path[len(path)-1]; last.where == isDetached {
-				root = last.id
-			}
-			back = append(back, accepted{id, root, path})
-			fresh[root] = fresh[root] || o.Again || !e.often(id)
+			back = append(back, a)
+			fresh[a.root] = fresh[a.root] || o.Again || !e.often(id)
 		}
 	}
+	taken := map[int64]bool{}
 	for _, a := range back {
 		if !fresh[a.root] { // the entry that it would have accompanied is not restored
 			look.refused = append(look.refused, e.refusedOften(a.id))
@@ -72,7 +73,7 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 			look.chosen = append(look.chosen, a.root)
 			look.first[a.root] = a.id
 		}
-		look.take(a.id, a.path)
+		look.take(a.id, a.top, taken)
 	}
 	if look.only != nil {
 		look.countPaths()
@@ -80,75 +81,58 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 	return nil
 }
 
-// ancestor is one node on the path up from an entry.
-type ancestor struct {
-	id    int64
-	where ancestorIs
+// pathEnd is where the climb from an entry ends. The zero value is the root, or a live job that can regain children.
+type pathEnd struct {
+	because  RefusedBecause // why ancestor cannot regain children
+	ancestor int64
+	ended    bool // ancestor is neither live nor dead
+	moved    bool // an ancestor on the way is not locked
 }
 
-type ancestorIs uint8
-
-const (
-	isDead ancestorIs = iota
-	isReopened
-	isDetached // dead; ends the path
-	isLive     // ends the path
-)
-
-// path climbs from an entry to the root or a live job. It returns errMoved if an ancestor on the way is not locked.
-func (look *survey) path(id int64, o RestoreOptions) ([]ancestor, *Refusal, error) {
-	path := []ancestor{{id, isDead}}
-	refuse := func(because RefusedBecause, ancestor int64) ([]ancestor, *Refusal, error) {
-		return nil, &Refusal{ID: tree.ID(id), Because: because, Ancestor: tree.ID(ancestor)}, nil
+// parentOf returns the parent of a surveyed dead letter or ended job, or 0 for a root.
+func (look *survey) parentOf(id int64) int64 {
+	if past := look.past[id]; past != nil {
+		return past.parent
 	}
-	top := 0 // length of the path up to the orphan that could be detached
-	for at := id; ; {
-		parent := look.dead[at].parent
-		if past := look.past[at]; past != nil {
-			parent = past.parent
+	return look.dead[id].parent
+}
+
+// pathEnds returns a function that climbs from an entry through dead ancestors and those that can be reopened.
+func (look *survey) pathEnds(o RestoreOptions) func(int64) pathEnd {
+	return nearest(func(id int64) (int64, pathEnd) {
+		parent := look.parentOf(id)
+		_, dead := look.dead[parent]
+		live, past := look.live[parent], look.past[parent]
+		switch {
+		case parent == 0:
+			return 0, pathEnd{}
+		case dead && look.inner[parent]:
+			return parent, pathEnd{}
+		case dead, live == nil && past == nil: // it died, or was live or dead a moment ago
+			return 0, pathEnd{moved: true}
+		case live != nil && live.closing:
+			return 0, pathEnd{because: RefusedClosing, ancestor: parent}
+		case live != nil && live.busy:
+			return 0, pathEnd{because: RefusedBusy, ancestor: parent}
+		case live != nil:
+			return 0, pathEnd{}
 		}
-		if parent == 0 {
-			return path, nil, nil
+		if because := past.refuses(o); because != "" {
+			return 0, pathEnd{because: because, ancestor: parent, ended: true}
 		}
+		return parent, pathEnd{}
+	})
+}
+
+// orphansAbove returns a function that finds the top of a dead letter's unbroken chain of dead ancestors.
+func (look *survey) orphansAbove() func(int64) int64 {
+	return nearest(func(id int64) (next, top int64) {
+		parent := look.dead[id].parent
 		if _, dead := look.dead[parent]; dead {
-			if !look.inner[parent] {
-				return nil, nil, errMoved
-			}
-			at = parent
-			path = append(path, ancestor{at, isDead})
-			continue
+			return parent, 0
 		}
-		if live := look.live[parent]; live != nil {
-			if live.closing {
-				return refuse(RefusedClosing, parent)
-			}
-			if live.busy {
-				return refuse(RefusedBusy, parent)
-			}
-			return append(path, ancestor{parent, isLive}), nil, nil
-		}
-		past := look.past[parent]
-		if past == nil {
-			return nil, nil, errMoved // it was live or dead a moment ago
-		}
-		because := past.refuses(o)
-		if because == "" {
-			if top == 0 {
-				top = len(path)
-			}
-			at = parent
-			path = append(path, ancestor{at, isReopened})
-			continue
-		}
-		if !o.Detach {
-			return refuse(because, parent)
-		}
-		if top > 0 { // nothing above the first orphan is reopened then
-			path = path[:top]
-		}
-		path[len(path)-1].where = isDetached
-		return path, nil, nil
-	}
+		return 0, id
+	})
 }
 
 // refuses returns the reason why an ended ancestor cannot regain children, or "" if it can.
@@ -168,36 +152,43 @@ func (p *ended) refuses(o RestoreOptions) RefusedBecause {
 	return ""
 }
 
-// take records the jobs that are restored with an entry.
-func (look *survey) take(id int64, path []ancestor) {
-	for _, a := range path {
-		switch a.where {
-		case isReopened:
-			look.reopened[a.id] = true
-		case isDetached:
-			look.detached[a.id] = true
+// take records the jobs that are restored with an entry, up to the orphan top if that is not 0. taken holds the jobs
+// whose ancestors are already recorded.
+func (look *survey) take(id, top int64, taken map[int64]bool) {
+	if top != 0 {
+		look.detached[top] = true
+	}
+	if look.only != nil {
+		look.only.whole[id] = true
+	}
+	for id != top && !taken[id] {
+		taken[id] = true
+		if id = look.parentOf(id); id == 0 {
+			return
 		}
-	}
-	if look.only == nil {
-		return
-	}
-	look.only.whole[id] = true
-	for _, a := range path[1:] {
-		look.only.back[a.id] += 0
+		if look.only != nil {
+			look.only.back[id] = 0
+		}
+		if _, dead := look.dead[id]; dead {
+			continue
+		}
+		if look.live[id] != nil {
+			return
+		}
+		look.reopened[id] = true
 	}
 }
 
 // countPaths counts, for every ancestor on the paths, its children on those paths. Descendants of another entry are
 // excluded, since they are restored with it.
 func (look *survey) countPaths() {
-	below := func(id int64) bool { // whether an ancestor is in only.whole
-		for d, dead := look.dead[id]; dead; d, dead = look.dead[d.parent] {
-			if look.only.whole[d.parent] {
-				return true
-			}
+	below := nearest(func(id int64) (int64, bool) { // whether an ancestor is in only.whole
+		parent := look.dead[id].parent
+		if look.only.whole[parent] {
+			return 0, true
 		}
-		return false
-	}
+		return parent, false
+	})
 	nodes := make([]int64, 0, len(look.only.whole)+len(look.only.back))
 	for id := range look.only.whole {
 		if below(id) {

@@ -57,7 +57,7 @@ type HeldKey struct {
 // planSQL counts the rows of pickedSQL, using dead_jobs_pkey, dead_jobs_tree, jobs_dedup and jobs_group. $9 lists the
 // parents that would wait for a reopened child, and $10 is whether jobs are postponed. It takes no locks.
 var planSQL = `WITH RECURSIVE ` + pickedSQL + `, all_of AS MATERIALIZED (
-	SELECT p.id, p.root_id, p.round, p.dropped_key, p.effect, p.round = 0 OR (p.sealed AND ` + pendingAfter + ` = 0 AND ` + tolerated + ` AND p.id <> ALL ($9::bigint[])) AS open, h.id AS by,
+	SELECT p.id, p.root_id, p.round, p.dropped_key, p.effect, p.round = 0 OR (p.sealed AND ` + pendingAfter + ` = 0 AND ` + tolerated + ` AND p.id NOT IN (SELECT unnest($9::bigint[]))) AS open, h.id AS by,
 		CASE WHEN $10::boolean AND (SELECT true FROM {s}.jobs g
 			WHERE g.group_key = p.group_key AND g.state <> 'waiting' AND CASE WHEN g.state = 'running' THEN 0 ELSE g.id END > p.id LIMIT 1) THEN p.group_key END AS ahead
 	FROM below b
@@ -257,7 +257,7 @@ func (s *Store) planRestore(ctx context.Context, tx Tx, ids []tree.ID, places []
 				var top int64
 				var n int
 				err := rows.Scan(&top, &n)
-				if !slices.Contains(look.chosen, look.dead[top].root) { // otherwise already counted with that tree
+				if _, counted := slices.BinarySearch(out.Roots, tree.ID(look.dead[top].root)); !counted { // with its former tree
 					out.Left += n
 				}
 				return err

@@ -25,7 +25,7 @@ const (
 			UNION
 			SELECT c.id, c.root_id, b.top, c.place FROM below b CROSS JOIN LATERAL (
 				SELECT d.id, d.root_id, 'd' AS place FROM {s}.dead_jobs d
-				WHERE d.root_id = b.root_id AND d.parent_id = b.id AND d.id <> ALL ($1::bigint[])
+				WHERE d.root_id = b.root_id AND d.parent_id = b.id AND d.id NOT IN (SELECT unnest($1::bigint[]))
 				UNION ALL
 				SELECT j.id, j.root_id, 'j' FROM {s}.jobs j WHERE j.root_id = b.root_id AND j.parent_id = b.id
 				UNION ALL
@@ -116,10 +116,12 @@ func (s *Store) detach(ctx context.Context, tx Tx, look *survey, by By, out *Res
 }
 
 var (
-	// reopenSQL moves a completed finalizer from the history (history_id) back to waiting and saves its former result
-	// in the audit. Dead children deleted or detached since it completed count as removed (dead_jobs_tree).
+	// reopenSQL moves completed finalizers ($1; $5: whether held) from the history (history_id) back to waiting and
+	// saves their former results in the audit. Dead children deleted or detached since they completed count as removed
+	// (dead_jobs_tree). The rows are already locked.
 	reopenSQL = `WITH p AS (
-			DELETE FROM {s}.history h WHERE h.id = $1::bigint AND h.state = 'completed' RETURNING h.*,
+			DELETE FROM {s}.history h USING unnest($1::bigint[], $5::boolean[]) AS u(id, held)
+			WHERE h.id = ANY (ARRAY[u.id]) AND h.state = 'completed' RETURNING h.*, u.held AS below_held,
 				(SELECT count(*)::integer FROM {s}.dead_jobs c WHERE c.root_id = h.root_id AND c.parent_id = h.id) AS dead_now
 		), made AS (
 			INSERT INTO {s}.jobs (` + jobColumns + `, judged, state)
@@ -130,99 +132,130 @@ var (
 		"dead":       `p.dead_now`,
 		"removed":    `p.removed + p.dead - p.dead_now`,
 		"checkpoint": `p.round_checkpoint`,
-		"held":       `$5::boolean`,
-		"hold_below": `$5::boolean`,
+		"held":       `p.below_held`,
+		"hold_below": `p.below_held`,
 	}) + `, $6::boolean, 'waiting' FROM p
 		), noted AS (
 			INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 			SELECT root_id, id, 'reopen', queue, $2::text, $3::text,
 				json_build_object('finished_at', finished_at, 'key', dedup_key, 'result', result) FROM p
 		)
-		SELECT root_id, dead_now, dedup_key IS NOT NULL, queue FROM p`
-	// reopenResultsSQL restores the results of a reopened finalizer's children from the history (history_tree).
+		SELECT id, root_id, dead_now, dedup_key IS NOT NULL, queue FROM p`
+	// reopenResultsSQL restores the results of the children of reopened finalizers ($1, in the trees $2) from the
+	// history (history_tree), and counts each finalizer's completed children there.
 	reopenResultsSQL = `WITH c AS (
-			SELECT * FROM {s}.history c WHERE c.root_id = $1::bigint AND c.parent_id = $2::bigint AND NOT c.id = ANY ($3::bigint[])
+			SELECT c.* FROM unnest($1::bigint[], $2::bigint[]) AS u(id, root) CROSS JOIN LATERAL (
+				SELECT parent_id, id, parent_round, kind, child_key, state, result FROM {s}.history c
+				WHERE c.root_id = u.root AND c.parent_id = u.id OFFSET 0) c
 		), given AS (
 			INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key, value)
 			SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key, CASE WHEN state = 'completed' THEN result END
 			FROM c WHERE child_key IS NOT NULL OR (state = 'completed' AND result IS NOT NULL)
 		)
-		SELECT count(*) FILTER (WHERE state = 'completed') FROM c`
-	// reopenAboveSQL undoes a child's completion in its live or dead parent (jobs_pkey, dead_jobs_pkey, results_pkey).
-	reopenAboveSQL = `WITH live AS (
-			UPDATE {s}.jobs p SET pending = p.pending + 1, completed = p.completed - 1, ` + suspendedAgain + `
-			WHERE p.id = $1::bigint RETURNING 1
+		SELECT parent_id, count(*) FROM c WHERE state = 'completed' GROUP BY parent_id`
+	// reopenAboveSQL undoes the completion of children ($2) in their live or dead parents ($1), and counts these parents.
+	// It uses jobs_pkey, dead_jobs_pkey and results_pkey; the parents are already locked or have just been reopened.
+	reopenAboveSQL = `WITH m AS (
+			SELECT id, count(*)::integer AS n FROM unnest($1::bigint[]) AS u(id) GROUP BY id
+		), live AS (
+			UPDATE {s}.jobs p SET pending = p.pending + m.n, completed = p.completed - m.n, ` + suspendedAgain + `
+			FROM m WHERE p.id = ANY (ARRAY[m.id]) RETURNING 1
 		), dead AS (
-			UPDATE {s}.dead_jobs p SET pending = p.pending + 1, completed = p.completed - 1 WHERE p.id = $1::bigint RETURNING 1
+			UPDATE {s}.dead_jobs p SET pending = p.pending + m.n, completed = p.completed - m.n FROM m WHERE p.id = ANY (ARRAY[m.id]) RETURNING 1
 		), unsaid AS (
-			DELETE FROM {s}.results r WHERE r.parent_id = $1::bigint AND r.child_id = $2::bigint
+			DELETE FROM {s}.results r USING unnest($1::bigint[], $2::bigint[]) AS u(parent, child)
+			WHERE r.parent_id = ANY (ARRAY[u.parent]) AND r.child_id = ANY (ARRAY[u.child])
 		)
 		SELECT (SELECT count(*) FROM live) + (SELECT count(*) FROM dead)`
 )
 
-// reopen reopens completed ancestors, from the top down.
+// reopen reopens completed ancestors.
 func (s *Store) reopen(ctx context.Context, tx Tx, look *survey, o RestoreOptions, by By, out *Restored) error {
 	ids := keysOf(look.reopened)
+	if len(ids) == 0 {
+		return nil
+	}
 	heldBy := look.heldPaths()
-	for _, id := range ids {
-		past := look.past[id]
-		p := liveParent{id: id, waits: true, held: heldBy(past.parent)}
-		found, key := false, false
-		err := tx.query(ctx, s.sql(reopenSQL), []any{id, by.Actor, orNull(by.Reason), orNull(o.bulk), p.held, o.judged}, func(rows scanner) error {
-			return scanAll(rows, func() error {
-				found = true
-				return rows.Scan(&p.root, &p.dead, &key, &p.queue)
-			})
-		})
-		if err != nil {
-			return err
-		}
-		if !found {
-			return errMoved
-		}
-		kept := 0
-		err = tx.query(ctx, s.sql(reopenResultsSQL), []any{p.root, id, ids}, func(rows scanner) error {
-			return scanAll(rows, func() error { return rows.Scan(&kept) })
-		})
-		if err != nil {
-			return err
-		}
-		if kept+look.reopenedBelow(id) < past.completed {
-			return errMoved // the history was purged meanwhile
-		}
-		if past.parent != 0 {
-			above := 0
-			err = tx.query(ctx, s.sql(reopenAboveSQL), []any{past.parent, id}, func(rows scanner) error {
-				return scanAll(rows, func() error { return rows.Scan(&above) })
-			})
-			if err != nil {
+	held := make([]bool, len(ids))
+	for i, id := range ids { // ancestors first, since a hold is inherited
+		held[i] = heldBy(look.past[id].parent)
+		look.live[id] = &liveParent{id: id, waits: true, held: held[i]}
+	}
+	err := tx.query(ctx, s.sql(reopenSQL), []any{ids, by.Actor, orNull(by.Reason), orNull(o.bulk), held, o.judged}, func(rows scanner) error {
+		return scanAll(rows, func() error {
+			var got liveParent
+			var key bool
+			if err := rows.Scan(&got.id, &got.root, &got.dead, &key, &got.queue); err != nil {
 				return err
 			}
-			if above != 1 {
-				return errMoved
+			p := look.live[got.id]
+			p.root, p.dead, p.queue = got.root, got.dead, got.queue
+			if out.Reopened++; key {
+				out.Keys++
 			}
-			if live := look.live[past.parent]; live != nil {
-				look.suspend(live, out)
-			}
-		}
-		look.live[id] = &p
-		if key {
-			out.Keys++
-		}
-		out.Reopened++
+			return nil
+		})
+	})
+	if err != nil {
+		return err
 	}
-	return nil
+	if out.Reopened != len(ids) {
+		return errMoved
+	}
+	if err := s.reopenResults(ctx, tx, look, ids); err != nil {
+		return err
+	}
+	return s.reopenAbove(ctx, tx, look, ids, out)
 }
 
-// reopenedBelow counts the children of a reopened finalizer that are reopened too.
-func (look *survey) reopenedBelow(id int64) int {
-	n := 0
-	for other := range look.reopened {
-		if look.past[other].parent == id {
-			n++
+// reopenResults gives reopened finalizers the results of their children that remain completed.
+func (s *Store) reopenResults(ctx context.Context, tx Tx, look *survey, ids []int64) error {
+	roots := make([]int64, len(ids))
+	found := make(map[int64]int, len(ids)) // children that were reopened too or are in the history, by parent
+	for i, id := range ids {
+		roots[i] = look.live[id].root
+		found[look.past[id].parent]++
+	}
+	err := tx.query(ctx, s.sql(reopenResultsSQL), []any{ids, roots}, func(rows scanner) error {
+		return scanAll(rows, func() error {
+			var id int64
+			var kept int
+			err := rows.Scan(&id, &kept)
+			found[id] += kept
+			return err
+		})
+	})
+	if err == nil && slices.ContainsFunc(ids, func(id int64) bool { return found[id] < look.past[id].completed }) {
+		return errMoved // the history was purged meanwhile
+	}
+	return err
+}
+
+// reopenAbove makes the parents of reopened finalizers wait for them.
+func (s *Store) reopenAbove(ctx context.Context, tx Tx, look *survey, ids []int64, out *Restored) error {
+	var parents, children []int64
+	distinct := map[int64]bool{}
+	for _, id := range ids {
+		parent := look.past[id].parent
+		if parent == 0 {
+			continue
+		}
+		parents, children, distinct[parent] = append(parents, parent), append(children, id), true
+		if live := look.live[parent]; live != nil {
+			look.suspend(live, out)
 		}
 	}
-	return n
+	if len(parents) == 0 {
+		return nil
+	}
+	updated := 0
+	err := tx.query(ctx, s.sql(reopenAboveSQL), []any{parents, children}, func(rows scanner) error {
+		return scanAll(rows, func() error { return rows.Scan(&updated) })
+	})
+	if err == nil && updated != len(distinct) {
+		return errMoved
+	}
+	return err
 }
 
 func keysOf[V any](set map[int64]V) []int64 {

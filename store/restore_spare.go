@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -12,7 +13,7 @@ import (
 // takes no locks.
 const halfDoneSQL = `WITH RECURSIVE ` + pickedSQL + `
 SELECT b.id FROM below b
-WHERE NOT b.id = ANY ($9::bigint[])
+WHERE b.id NOT IN (SELECT unnest($9::bigint[]))
 	AND (SELECT d.effect FROM {s}.dead_jobs d WHERE d.id = b.id) IS NOT NULL
 	AND (SELECT true FROM unnest($10::bigint[]) AS u(root)
 		WHERE (SELECT true FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.effect IS NOT NULL LIMIT 1) LIMIT 1)`
@@ -76,51 +77,73 @@ func (s *Store) halfDone(ctx context.Context, tx Tx, args []any) (ids []int64, e
 // any entry that reopens it. With Only, an entry includes just its ancestors and descendants. above holds the ancestor
 // chains of the entries and of halfDone.
 func (look *survey) repeating(e restoreEntries, roots, halfDone []int64, above map[int64]deadRow) map[int64]int64 {
-	up := func(id int64, visit func(id int64) (on bool)) {
-		for d, dead := above[id]; dead && visit(id); d, dead = above[id] {
-			id = d.parent
-		}
-	}
-	whole := func(id, root int64) (unit, parent int64) { // parent of the topmost dead job, unless that is detached
-		up(id, func(at int64) bool {
-			if parent = above[at].parent; look.detached[at] {
-				root, parent = at, 0
-			}
-			return root != at
-		})
-		return root, parent
-	}
-	with := map[int64]int64{} // maps an entry, or a unit's root, to the first of halfDone restored with it
-	for _, id := range slices.Backward(halfDone) {
-		if look.only == nil {
-			unit, parent := whole(id, above[id].root)
-			if look.reopened[parent] {
-				unit = parent
-			}
-			with[unit] = id
-			continue
-		}
-		up(id, func(at int64) bool { with[at] = id; return true })
+	first := look.firstInUnit(halfDone, above)
+	if look.only != nil {
+		first = firstOnPath(halfDone, above)
 	}
 	refused := map[int64]int64{}
 	for _, root := range roots {
 		for _, id := range e.of[root] {
-			if look.only == nil {
-				unit, parent := whole(id, root)
-				refused[id] = with[unit]
-				for ; refused[id] == 0 && look.reopened[parent]; parent = look.past[parent].parent {
-					refused[id] = with[parent]
-				}
-				continue
-			}
-			refused[id] = with[id]
-			up(id, func(at int64) bool {
-				if _, is := slices.BinarySearch(halfDone, at); is {
-					refused[id] = at
-				}
-				return refused[id] == 0
-			})
+			refused[id] = first(id, root)
 		}
 	}
 	return refused
+}
+
+// firstInUnit returns a function that finds the first of halfDone that is restored with an entry and its whole tree.
+func (look *survey) firstInUnit(halfDone []int64, above map[int64]deadRow) func(id, root int64) int64 {
+	topOf := nearest(func(id int64) (next, top int64) {
+		if _, dead := above[above[id].parent]; dead && !look.detached[id] {
+			return above[id].parent, 0
+		}
+		return 0, id
+	})
+	unitOf := func(id, root int64) (unit, parent int64) { // parent of the topmost dead job, unless that is detached
+		top := topOf(id)
+		if look.detached[top] {
+			return top, 0
+		}
+		return root, above[top].parent
+	}
+	with := map[int64]int64{} // by a unit's root
+	for _, id := range slices.Backward(halfDone) {
+		unit, parent := unitOf(id, above[id].root)
+		if look.reopened[parent] {
+			unit = parent
+		}
+		with[unit] = id
+	}
+	withReopened := nearest(func(id int64) (next, first int64) {
+		switch {
+		case !look.reopened[id]:
+			return 0, 0
+		case with[id] != 0:
+			return 0, with[id]
+		}
+		return look.past[id].parent, 0
+	})
+	return func(id, root int64) int64 {
+		unit, parent := unitOf(id, root)
+		return cmp.Or(with[unit], withReopened(parent))
+	}
+}
+
+// firstOnPath returns a function that finds the first of halfDone below an entry, or else the nearest above it.
+func firstOnPath(halfDone []int64, above map[int64]deadRow) func(id, root int64) int64 {
+	below := map[int64]int64{}
+	for _, id := range halfDone {
+		for at := id; below[at] == 0; at = above[at].parent {
+			if _, dead := above[at]; !dead {
+				break
+			}
+			below[at] = id
+		}
+	}
+	ancestor := nearest(func(id int64) (next, first int64) {
+		if below[id] == id { // a job precedes its descendants
+			return 0, id
+		}
+		return above[id].parent, 0
+	})
+	return func(id, _ int64) int64 { return cmp.Or(below[id], ancestor(id)) }
 }

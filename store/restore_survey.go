@@ -69,6 +69,18 @@ const (
 			UNION
 			SELECT d.id, d.parent_id, d.root_id FROM up CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = up.parent_id OFFSET 0) d
 		) SELECT id, coalesce(parent_id, 0), root_id FROM up`
+	// reopenableSQL lists jobs and their ancestors, climbing through dead letters and completed jobs. It uses
+	// dead_jobs_pkey and history_id.
+	reopenableSQL = `WITH RECURSIVE up AS (
+			SELECT unnest($1::bigint[]) AS id
+			UNION
+			SELECT p.parent_id FROM up CROSS JOIN LATERAL (
+				SELECT parent_id FROM {s}.dead_jobs WHERE id = up.id
+				UNION ALL
+				SELECT parent_id FROM {s}.history WHERE id = up.id AND state = 'completed'
+				LIMIT 1) p
+			WHERE p.parent_id IS NOT NULL
+		) SELECT id FROM up`
 	// placesSQL finds the state of jobs that are not dead letters, using jobs_pkey, history_id, history_tree and
 	// dead_jobs_tree.
 	placesSQL = `SELECT u.id, EXISTS (SELECT FROM {s}.jobs j WHERE j.id = u.id OFFSET 0), coalesce(h.state, ''), coalesce(h.parent_id, 0),
@@ -107,15 +119,15 @@ const (
 	// lockPastSQL locks ended jobs using history_id, in array order, so that they cannot be reopened concurrently.
 	lockPastSQL = `SELECT l.id FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT id FROM {s}.history h WHERE h.id = u.id OFFSET 0`
-	// closingAboveSQL lists the given live jobs that are closing or have a closing ancestor, using jobs_pkey. It climbs
-	// only in trees that have a closing job (jobs_closing).
+	// closingAboveSQL lists the given live jobs and their ancestors up to the first that is closing, each once, using
+	// jobs_pkey. It skips trees that have no closing job (jobs_closing).
 	closingAboveSQL = `WITH RECURSIVE up AS (
-			SELECT j.id AS start, j.parent_id, j.closing FROM unnest($1::bigint[], $2::bigint[]) AS u(id, root)
+			SELECT j.id, j.parent_id, j.closing FROM unnest($1::bigint[], $2::bigint[]) AS u(id, root)
 			CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j
 			WHERE (SELECT true FROM {s}.jobs c WHERE c.root_id = u.root AND c.closing IS NOT NULL LIMIT 1)
-			UNION ALL
-			SELECT up.start, p.parent_id, p.closing FROM up CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = up.parent_id OFFSET 0) p WHERE up.closing IS NULL
-		) SELECT DISTINCT start FROM up WHERE closing IS NOT NULL`
+			UNION
+			SELECT p.id, p.parent_id, p.closing FROM up CROSS JOIN LATERAL (SELECT * FROM {s}.jobs p WHERE p.id = up.parent_id OFFSET 0) p WHERE up.closing IS NULL
+		) SELECT id, coalesce(parent_id, 0), closing IS NOT NULL FROM up`
 )
 
 // survey reads trees without locks to find the entries' ancestors, the state of those that are neither live nor dead,
@@ -136,14 +148,18 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 	}
 	entries, _ := e.within(roots)
 	placed := map[int64]struct{}{}
+	isNew := func(id int64) bool {
+		_, dead := look.dead[id]
+		_, known := placed[id]
+		return id != 0 && !dead && !known
+	}
 	for climb := entries; len(climb) > 0; {
 		if err := s.readChain(ctx, tx, climb, look.dead); err != nil {
 			return nil, err
 		}
 		var unknown []int64
 		note := func(id int64) {
-			_, dead := look.dead[id]
-			if _, known := placed[id]; id != 0 && !dead && !known {
+			if isNew(id) {
 				unknown = append(unknown, id)
 			}
 		}
@@ -168,12 +184,15 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 					return nil
 				}
 				look.past[p.id] = &p
-				if _, known := placed[p.parent]; o.Reopen && p.state == tree.Completed && p.parent != 0 && !known {
+				if o.Reopen && p.state == tree.Completed && isNew(p.parent) {
 					climb = append(climb, p.parent)
 				}
 				return nil
 			})
 		})
+		if err == nil && len(climb) > 0 {
+			climb, err = s.idsOf(ctx, tx, reopenableSQL, climb)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -377,16 +396,29 @@ func (s *Store) readClosing(ctx context.Context, tx Tx, look *survey) error {
 	for i, id := range ids {
 		of[i] = look.live[id].root
 	}
-	return tx.query(ctx, s.sql(closingAboveSQL), []any{ids, of}, func(rows scanner) error {
+	parentOf, closing := map[int64]int64{}, map[int64]bool{}
+	err := tx.query(ctx, s.sql(closingAboveSQL), []any{ids, of}, func(rows scanner) error {
 		return scanAll(rows, func() error {
-			var id int64
-			if err := rows.Scan(&id); err != nil {
-				return err
-			}
-			look.live[id].closing = true
-			return nil
+			var id, parent int64
+			var closes bool
+			err := rows.Scan(&id, &parent, &closes)
+			parentOf[id], closing[id] = parent, closes
+			return err
 		})
 	})
+	if err != nil || len(parentOf) == 0 {
+		return err
+	}
+	closed := nearest(func(id int64) (int64, bool) {
+		if closing[id] {
+			return 0, true
+		}
+		return parentOf[id], false
+	})
+	for id, p := range look.live {
+		p.closing = p.closing || closed(id)
+	}
+	return nil
 }
 
 // stillIntact verifies the survey of intact trees under the locks, and returns errMoved if a parent is missing. If a
