@@ -32,10 +32,10 @@ const (
 )
 
 const (
-	settlePlan  = keptPlan + `, ` + briefLocks    // for settles
-	passingPlan = fixedPlan + `, ` + briefLocks   // for background passes
-	actPlan     = keptPlan + `, ` + actLocks      // for operations on dead letters
-	closePlan   = fixedPlan + `, ` + patientLocks // for cancellations
+	settlePlan  = keptPlan + `, ` + briefLocks   // for settles and sweeps
+	passingPlan = fixedPlan + `, ` + briefLocks  // for background passes
+	actPlan     = keptPlan + `, ` + actLocks     // for operations on dead letters
+	closePlan   = keptPlan + `, ` + patientLocks // for cancellations
 )
 
 // errLocked means that work was skipped because of another transaction's locks.

@@ -41,9 +41,17 @@ func hides(queue string) string {
 	return `{discreet} AND coalesce((SELECT hidden FROM {s}.queues WHERE name = ` + queue + `), ` + queue + ` IS NULL)`
 }
 
-// discreetly redacts a text expression, such as an error. NULL and "" are unchanged.
+// failurePrefix matches the start of a failureError, up to the quoted error. The group is the queue, with its quotes
+// doubled.
+const failurePrefix = `job [0-9]+ died in queue "(([^"]|"")*)": `
+
+// discreetly redacts a text expression, such as an error. NULL and "" are unchanged. If the text quotes the error of a
+// job in a hidden queue, the quotation is redacted.
 func discreetly(text, queue string) string {
-	return `CASE WHEN ` + text + ` <> '' AND ` + hides(queue) + ` THEN '` + Hidden + `' ELSE ` + text + ` END`
+	quoted := `replace(substring(` + text + ` FROM '^` + failurePrefix + `'), '""', '"')`
+	return `CASE WHEN ` + text + ` <> '' AND ` + hides(queue) + ` THEN '` + Hidden + `'
+		WHEN {discreet} AND ` + text + ` LIKE 'job %' AND (SELECT hidden FROM {s}.queues WHERE name = ` + quoted + `)
+		THEN substring(` + text + ` FROM '^(` + failurePrefix + `)') || '` + Hidden + `' ELSE ` + text + ` END`
 }
 
 // discreetJSON redacts a json expression. NULL is unchanged.

@@ -132,11 +132,13 @@ func (s *Store) reached(ctx context.Context, id tree.ID, scope Scope) (out Reach
 var scopeSQL = map[Scope]string{
 	ScopeJob: `SELECT id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $1::bigint AND $2::bigint IS NOT NULL`,
 	ScopeBranch: `WITH RECURSIVE branch AS (
-		SELECT id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $1::bigint
+		SELECT id, state, held, hold_below, priority, run_at, pending FROM {s}.jobs WHERE id = $1::bigint
 		UNION ALL
-		SELECT c.id, c.state, c.held, c.hold_below, c.priority, c.run_at
-		FROM branch b JOIN {s}.jobs c ON c.root_id = $2::bigint AND c.parent_id = b.id
-	) SELECT * FROM branch`,
+		SELECT c.* FROM branch b CROSS JOIN LATERAL (
+			SELECT id, state, held, hold_below, priority, run_at, pending FROM {s}.jobs c
+			WHERE c.root_id = $2::bigint AND c.parent_id = b.id OFFSET 0) c
+		WHERE b.pending > 0
+	) SELECT id, state, held, hold_below, priority, run_at FROM branch`,
 	ScopeTree: `SELECT id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $2::bigint AND $1::bigint IS NOT NULL
 		UNION ALL
 		SELECT id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE root_id = $2::bigint AND parent_id IS NOT NULL`,

@@ -30,26 +30,34 @@ const (
 	failsFast = `(p.on_dead = 'fail' AND m.dead > 0 AND p.state = 'waiting' AND p.closing IS NULL AND (p.sealed OR p.tolerate_ratio = 0)
 			AND NOT ` + tolerated + `)`
 	failsSealed = `(p.on_dead = 'fail' AND p.tolerate_ratio > 0 AND NOT ` + tolerated + `)`
+
+	stalledAfter = `CASE WHEN m.dead > 0 AND p.on_dead <> 'fail' AND NOT ` + tolerated + ` THEN coalesce(p.stalled_at, now())
+			ELSE p.stalled_at END`
 )
 
 // parentsSQL updates the counters of the live and dead parents of the rows in gone, once per parent, and makes parents
 // ready that have nothing left to wait for. The rows are already locked, in order.
-const parentsSQL = `
+var parentsSQL = parentsOfRowsSQL(`true`)
+
+// parentsOfRowsSQL is parentsSQL for the rows in gone that meet a condition. A parent that fails takes over the cause of
+// a child that failed in the same way, so that every level names the job where the failure began.
+func parentsOfRowsSQL(condition string) string {
+	return `
 moved AS (
 	SELECT parent_id, count(*)::integer AS n,
 		(count(*) FILTER (WHERE became = 'completed'))::integer AS completed,
 		(count(*) FILTER (WHERE became = 'cancelled'))::integer AS cancelled,
 		(count(*) FILTER (WHERE became = 'dead'))::integer AS dead,
-		min(id) FILTER (WHERE became = 'dead') AS first_dead
-	FROM gone WHERE parent_id IS NOT NULL GROUP BY parent_id
+		min(id) FILTER (WHERE became = 'dead') AS first_dead,
+		min(closing_why) FILTER (WHERE became = 'dead' AND closing = 'fail_fast') AS cause
+	FROM gone WHERE parent_id IS NOT NULL AND ` + condition + ` GROUP BY parent_id
 ), live_parents AS (
 	UPDATE {s}.jobs p
 	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
 		dead = p.dead + m.dead,
-		stalled_at = CASE WHEN m.dead > 0 AND p.on_dead <> 'fail' AND NOT ` + tolerated + ` THEN coalesce(p.stalled_at, now())
-			ELSE p.stalled_at END,
+		stalled_at = ` + stalledAfter + `,
 		closing = CASE WHEN ` + failsFast + ` THEN 'fail_fast' ELSE p.closing END,
-		closing_why = CASE WHEN ` + failsFast + ` THEN 'job ' || m.first_dead || ' died' ELSE p.closing_why END,
+		closing_why = CASE WHEN ` + failsFast + ` THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
 		state = CASE
 			WHEN p.state <> 'waiting' OR NOT ` + gate + ` THEN p.state
 			WHEN p.run_at > now() THEN 'scheduled'
@@ -66,6 +74,7 @@ moved AS (
 	FROM moved m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 )`
+}
 
 // whatEnded returns one row with the settled ids, their claim_seqs and the awaited ids. whatHappened also returns the
 // queues to wake, the trees that need a sweep, and the positions of finalizers that became ready.
@@ -92,7 +101,7 @@ const takeOut = `
 // goneSQL lists the columns of a deleted row j. Several parts of a statement read the row, each only up to the last
 // column it needs, so the columns they filter on come first.
 var goneSQL = jobColumnsFrom("j", "id", "claim_seq", "awaited", "parent_id", "round", "followed", "limit_key",
-	"parent_round", "child_key", "kind", "worker_id", "dedup_key")
+	"closing", "closing_why", "parent_round", "child_key", "kind", "worker_id", "dedup_key")
 
 // completeByIDSQL completes or cancels jobs as their handlers decided. A job that was asked to stop may still complete,
 // but if it cancels itself it is left to stopSQL.

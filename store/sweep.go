@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 
@@ -15,6 +14,13 @@ import (
 
 // sweepChunk bounds the rows of one transaction of a sweep.
 const sweepChunk = 2_000
+
+// A step of a sweep toward the root includes at most minClimb more jobs, plus climbGrowth for each job that the sweep
+// has ended. A deep tree thus takes few transactions, and a sweep that cannot get far locks few rows in vain.
+const (
+	minClimb    = 8
+	climbGrowth = 4
+)
 
 // Swept is the result of a sweep.
 type Swept struct {
@@ -157,17 +163,18 @@ func (s *Store) sweep(ctx context.Context, root tree.ID, total *tally) error {
 }
 
 // sweepDown visits every child of a closing finalizer once, then the children of those it marks. It goes newest first,
-// because workers claim oldest first and would otherwise stay ahead until most of a large tree had run. No children can
-// be added meanwhile: a closing finalizer accepts none, and a job that was asked to stop cannot fan out.
+// because workers claim oldest first and would otherwise stay ahead until most of a large tree had run. A transaction
+// with room to spare also takes deeper descendants. No children can be added meanwhile: a closing finalizer accepts
+// none, and a job that was asked to stop cannot fan out.
 func (s *Store) sweepDown(ctx context.Context, root tree.ID, total *tally) error {
 	parents, err := s.ids(ctx, closingParentsSQL, int64(root))
 	for before := int64(math.MaxInt64); err == nil && len(parents) > 0; {
 		batch := parents[:min(len(parents), sweepChunk)]
 		from := slices.Repeat([]int64{math.MaxInt64}, len(batch))
 		from[0] = before
-		var children, marked []int64
+		var children, deeper, marked []int64
 		var reached int
-		if children, reached, err = s.openChildren(ctx, root, batch, from); err != nil {
+		if children, deeper, reached, err = s.openChildren(ctx, root, batch, from); err != nil {
 			break
 		}
 		if len(children) < sweepChunk {
@@ -176,7 +183,7 @@ func (s *Store) sweepDown(ctx context.Context, root tree.ID, total *tally) error
 			parents, before = parents[reached:], children[len(children)-1]
 		}
 		if len(children) > 0 {
-			marked, err = s.closeAll(ctx, children, nil, total)
+			marked, err = s.closeAll(ctx, append(children, deeper...), nil, total)
 			parents = append(parents, marked...)
 		}
 	}
@@ -206,18 +213,19 @@ func (s *Store) sweepUp(ctx context.Context, root tree.ID, total *tally) error {
 	}
 }
 
-// endUpward ends the given closing jobs, then those of their parents that can now end, and so on. It follows parent
-// links because searching all closing jobs again for each level would be quadratic in the depth of the tree.
+// endUpward ends the given closing jobs, then those of their ancestors that can now end, many levels per transaction.
+// It follows parent links because searching all closing jobs again would be quadratic in the depth of the tree.
 func (s *Store) endUpward(ctx context.Context, rows []int64, total *tally) error {
 	for len(rows) > 0 {
-		parentOf, err := s.parentsOf(ctx, rows)
+		room := min(sweepChunk, minClimb+climbGrowth*(total.Cancelled+total.DeadLettered))
+		batch, parents, err := s.upward(ctx, rows, room)
 		if err != nil {
 			return err
 		}
-		if _, err := s.closeAll(ctx, rows, nil, total); err != nil || len(parentOf) == 0 {
+		if _, err := s.closeAll(ctx, batch, nil, total); err != nil || len(parents) == 0 {
 			return err
 		}
-		endable, err := s.ids(ctx, endableSQL, slices.Compact(slices.Sorted(maps.Values(parentOf))))
+		endable, err := s.ids(ctx, endableSQL, parents)
 		if err != nil {
 			return err
 		}
@@ -226,22 +234,48 @@ func (s *Store) endUpward(ctx context.Context, rows []int64, total *tally) error
 	return nil
 }
 
-// openChildren lists the parents' children that are not yet closing, in parent order and by descending id, below the
-// ids in from. It also returns the index of the last child's parent.
-func (s *Store) openChildren(ctx context.Context, root tree.ID, parents, from []int64) (children []int64, reached int, err error) {
-	err = s.pipe(ctx, step{sql: fixedPlan}, step{
-		sql: s.sql(openChildrenSQL), args: []any{int64(root), parents, from, int32(sweepChunk)},
+// upward lists closing jobs, followed by up to room others that may end with them. It also returns the parents of all
+// these, in ascending order.
+func (s *Store) upward(ctx context.Context, rows []int64, room int) (batch, parents []int64, err error) {
+	err = s.pipe(ctx, step{sql: keptPlan}, step{
+		sql: s.sql(upwardSQL), args: []any{rows, int32(len(rows) + room)},
 		rows: func(rows pgx.Rows) error {
-			children = nil
-			var n, id int64
-			_, err := pgx.ForEachRow(rows, []any{&n, &id}, func() error {
-				children, reached = append(children, id), int(n-1)
+			batch, parents = nil, nil
+			var id, parent int64
+			_, err := pgx.ForEachRow(rows, []any{&id, &parent}, func() error {
+				if batch = append(batch, id); parent != 0 {
+					parents = append(parents, parent)
+				}
 				return nil
 			})
 			return err
 		},
 	})
-	return children, reached, err
+	slices.Sort(parents)
+	return batch, slices.Compact(parents), err
+}
+
+// openChildren lists the parents' children that are not yet closing, in parent order and by descending id, below the
+// ids in from. If they are fewer than sweepChunk, deeper lists their descendants, level by level, up to that total.
+// reached is the index of the last child's parent.
+func (s *Store) openChildren(ctx context.Context, root tree.ID, parents, from []int64) (children, deeper []int64, reached int, err error) {
+	err = s.pipe(ctx, step{sql: fixedPlan}, step{
+		sql: s.sql(openChildrenSQL), args: []any{int64(root), parents, from, int32(sweepChunk)},
+		rows: func(rows pgx.Rows) error {
+			children, deeper = nil, nil
+			var n, id int64
+			_, err := pgx.ForEachRow(rows, []any{&n, &id}, func() error {
+				if n == 0 {
+					deeper = append(deeper, id)
+				} else {
+					children, reached = append(children, id), int(n-1)
+				}
+				return nil
+			})
+			return err
+		},
+	})
+	return children, deeper, reached, err
 }
 
 const (
@@ -250,14 +284,33 @@ const (
 		SELECT id FROM {s}.jobs WHERE root_id = $1::bigint AND closing IS NOT NULL AND state = 'waiting' AND pending > 0 ORDER BY id`
 	// openChildrenSQL uses jobs_tree and returns rows in array order. The parent is given as a range; otherwise
 	// jobs_pkey would also provide the order, and all newer jobs might be scanned for the last few children.
-	openChildrenSQL = `
-		SELECT u.n, c.id
-		FROM unnest($2::bigint[], $3::bigint[]) WITH ORDINALITY AS u(parent, below, n)
-		CROSS JOIN LATERAL (
-			SELECT c.id FROM {s}.jobs c
-			WHERE c.root_id = $1::bigint AND c.parent_id >= u.parent AND c.parent_id <= u.parent AND c.id < u.below AND c.closing IS NULL
-			ORDER BY c.parent_id DESC, c.id DESC LIMIT $4::integer) c
-		LIMIT $4::integer`
+	openChildrenSQL = `WITH RECURSIVE below AS (
+			SELECT u.n, c.id, c.pending
+			FROM unnest($2::bigint[], $3::bigint[]) WITH ORDINALITY AS u(parent, below, n)
+			CROSS JOIN LATERAL (
+				SELECT c.id, c.pending FROM {s}.jobs c
+				WHERE c.root_id = $1::bigint AND c.parent_id >= u.parent AND c.parent_id <= u.parent AND c.id < u.below AND c.closing IS NULL
+				ORDER BY c.parent_id DESC, c.id DESC LIMIT $4::integer) c
+			UNION ALL
+			SELECT 0, c.id, c.pending FROM below b CROSS JOIN LATERAL (
+				SELECT c.id, c.pending FROM {s}.jobs c WHERE c.root_id = $1::bigint AND c.parent_id = b.id AND c.closing IS NULL OFFSET 0) c
+			WHERE b.pending > 0
+		) SELECT n, id FROM below LIMIT $4::integer`
+	// upwardSQL lists closing jobs ($1) and, nearest first, what may end with them: ancestors that are closing or would
+	// fail, and the other descendants of those that would fail. It uses jobs_pkey and jobs_tree and takes no locks, so
+	// the list is only a proposal.
+	upwardSQL = `WITH RECURSIVE near AS (
+			SELECT j.* FROM unnest($1::bigint[]) AS u(id)
+			CROSS JOIN LATERAL (SELECT id, root_id, parent_id, pending, closing FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j
+			UNION
+			SELECT j.* FROM near n CROSS JOIN LATERAL (
+				(SELECT id, root_id, parent_id, pending, closing FROM {s}.jobs c
+				WHERE n.closing IS NULL AND n.pending > 0 AND c.root_id = n.root_id AND c.parent_id = n.id AND c.closing IS NULL OFFSET 0)
+				UNION ALL
+				SELECT p.id, p.root_id, p.parent_id, p.pending, p.closing
+				FROM (SELECT * FROM {s}.jobs p WHERE p.id = n.parent_id OFFSET 0) p, ` + oneDeath + `
+				WHERE p.closing IS NOT NULL OR coalesce(n.closing, 'fail_fast') = 'fail_fast' AND ` + failsFast + `) j
+		) SELECT id, coalesce(parent_id, 0) FROM near LIMIT $2::integer`
 	// closingRowsSQL scans jobs_closing backward from $2, or from the end if $2 is 0.
 	closingRowsSQL = `
 		SELECT id FROM {s}.jobs
@@ -289,187 +342,4 @@ func (s *Store) ids(ctx context.Context, sql string, args ...any) (ids []int64, 
 		return err
 	}})
 	return ids, err
-}
-
-// closing describes how some jobs and their descendants are to end, and who requested it.
-type closing struct {
-	as     string // 'cancelled', or a tree.Reason
-	action string // the audit action
-	by     By     // without an actor: the engine itself
-	seeds  []int64
-	// childless skips any seed that has live children once it is locked.
-	childless bool
-}
-
-// closeAll is closeRows in batches as large as the server allows. With start, all rows are seeds. A background sweep
-// skips rows that the server rejects, so that they do not block others.
-func (s *Store) closeAll(ctx context.Context, rows []int64, start *closing, total *tally) (marked []int64, err error) {
-	err = inParts(&s.most.closing, rows, func(part []int64) error {
-		var what *closing
-		if start != nil {
-			of := *start
-			of.seeds, what = part, &of
-		}
-		more, err := s.closeRows(ctx, part, what, total)
-		marked = append(marked, more...)
-		return err
-	}, func(id int64, err error) error {
-		err = fmt.Errorf("job %d: %w", id, err)
-		if total.past == nil {
-			return err
-		}
-		total.past[id], total.refused = false, append(total.refused, err)
-		return nil
-	})
-	return marked, err
-}
-
-// closeRows ends the given rows that can end, and marks the others as closing if their parent is. With start, it first
-// closes the seeds among the rows; the other rows are their descendants. It returns the finalizers that it marked, and
-// uses one transaction. Locks: the rows and their live parents by ascending id, then dead parents. A background sweep
-// skips locked rows.
-func (s *Store) closeRows(ctx context.Context, rows []int64, start *closing, total *tally) (marked []int64, err error) {
-	rows = slices.Sorted(slices.Values(rows))
-	for tries := 0; ; {
-		parentOf, err := s.parentsOf(ctx, rows)
-		if err != nil {
-			return nil, err
-		}
-		if rows = total.ahead(rows, parentOf); len(rows) == 0 {
-			return nil, nil
-		}
-		var parents []int64
-		for _, id := range rows {
-			if parent, has := parentOf[id]; has {
-				parents = append(parents, parent)
-			}
-		}
-		slices.Sort(parents)
-		parents = slices.Compact(parents)
-		marked, err = s.closeTogether(ctx, rows, parents, start, total)
-		if total.past == nil || !IsLockedOut(err) {
-			return marked, err
-		}
-		locks, err := s.inTheWay(ctx, err, union(rows, parents), &tries)
-		if err != nil {
-			return nil, err
-		}
-		for id := range locks {
-			total.past[int64(id)] = true
-		}
-	}
-}
-
-func (s *Store) closeTogether(ctx context.Context, rows, parents []int64, start *closing, total *tally) (marked []int64, err error) {
-	plan := closePlan
-	if total.past != nil {
-		plan = passingPlan
-	}
-	done := newSettleReader(len(rows))
-	var got Swept
-	workers := map[tree.WorkerID]struct{}{}
-	told := func(rows pgx.Rows) error {
-		var id int64
-		var worker *int64
-		_, err := pgx.ForEachRow(rows, []any{&id, &worker}, func() error {
-			if worker == nil {
-				marked = append(marked, id)
-				return nil
-			}
-			got.Stopping++
-			workers[tree.WorkerID(*worker)] = struct{}{}
-			return nil
-		})
-		return err
-	}
-	steps := []step{
-		{sql: plan, rows: func(r pgx.Rows) error {
-			marked, got = nil, Swept{}
-			clear(workers)
-			return done.begin(r)
-		}},
-		{sql: s.lockSQL, args: []any{union(rows, parents)}},
-		{sql: s.lockDeadSQL, args: []any{parents}},
-	}
-	if start != nil {
-		steps = append(steps, step{sql: s.sql(startSQL), args: []any{
-			rows, start.as, orNull(start.by.Actor), orNull(start.by.Reason), start.action, total.ahead(start.seeds, nil), start.childless,
-		}, rows: told})
-	}
-	steps = append(steps,
-		step{sql: s.sql(handOnSQL), args: []any{rows}, rows: told},
-		step{sql: s.endSQL, args: []any{rows}, rows: func(r pgx.Rows) error {
-			return done.readEnded(r, &got)
-		}})
-	if err := s.pipe(ctx, steps...); err != nil {
-		return nil, err
-	}
-	got.Woken, got.Workers = done.settled(nil).Woken, slices.Collect(maps.Keys(workers))
-	total.Add(got)
-	return marked, nil
-}
-
-// parentsOfSQL reads by jobs_pkey.
-const parentsOfSQL = `
-SELECT u.id, j.parent_id FROM unnest($1::bigint[]) AS u(id)
-CROSS JOIN LATERAL (SELECT parent_id FROM {s}.jobs j WHERE j.id = ANY (ARRAY[u.id]) AND coalesce(parent_id, 0) <> 0) j`
-
-// parentsOf maps each job that has a parent to that parent.
-func (s *Store) parentsOf(ctx context.Context, ids []int64) (of map[int64]int64, err error) {
-	err = s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(parentsOfSQL), args: []any{ids}, rows: func(rows pgx.Rows) error {
-		of = map[int64]int64{}
-		var id, parent int64
-		_, err := pgx.ForEachRow(rows, []any{&id, &parent}, func() error { of[id] = parent; return nil })
-		return err
-	}})
-	return of, err
-}
-
-// startSQL marks the seeds, and their descendants among the given rows, as closing. It reads each row once, using
-// jobs_pkey. It stops at jobs that are already closing, so the first request wins for a whole subtree. Jobs that are
-// not running and have no live children end in the same transaction. The rows are already locked. It rechecks
-// deadlines, which may have been extended, in a form that avoids jobs_deadline and jobs_unsealed, where each seed would
-// scan all overdue jobs.
-const startSQL = `WITH RECURSIVE below AS (
-	SELECT j.id, j.root_id
-	FROM unnest($6::bigint[]) AS u(id)
-	CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = ANY (ARRAY[u.id])) j
-	WHERE j.closing IS NULL AND NOT ($7::boolean AND j.pending > 0) AND CASE $5::text
-		WHEN 'deadline' THEN coalesce(j.deadline_at, 'infinity') <= now()
-		WHEN 'never_sealed' THEN j.sealed IS NOT TRUE AND NOT j.held AND coalesce(j.seal_by, 'infinity') <= now()
-		ELSE true END
-	UNION ALL
-	SELECT c.id, c.root_id
-	FROM below b JOIN {s}.jobs c ON coalesce(c.parent_id, 0) = b.id
-	WHERE c.closing IS NULL AND c.id = ANY ($1::bigint[])
-), started AS (
-	UPDATE {s}.jobs j SET closing = $2::text, closing_by = $3::text, closing_why = $4::text
-	FROM below b
-	WHERE j.id = ANY (ARRAY[b.id]) AND (j.state = 'running' OR j.pending > 0 OR j.id = ANY ($6::bigint[]))
-	RETURNING j.id, j.root_id, j.worker_id, j.queue
-), noted AS (
-	INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason)
-	SELECT root_id, id, $5::text, queue, coalesce($3::text, 'coppice'), $4::text FROM started WHERE id = ANY ($6::bigint[])
-)
-SELECT id, worker_id FROM started`
-
-// readEnded reads the result of endSQL: the numbers of ended jobs, the awaited ones, and the queues to wake.
-func (r settleReader) readEnded(rows pgx.Rows, into *Swept) error {
-	var became, queue *string
-	var n int
-	var ended *int64
-	_, err := pgx.ForEachRow(rows, []any{&became, &queue, &n, &ended}, func() error {
-		switch {
-		case ended != nil:
-			into.Ended = append(into.Ended, tree.ID(*ended))
-		case queue != nil:
-			r.woken[*queue] = struct{}{}
-		case *became == string(tree.Cancelled):
-			into.Cancelled += n
-		default:
-			into.DeadLettered += n
-		}
-		return nil
-	})
-	return err
 }
