@@ -12,24 +12,28 @@ const closedError = `coalesce(` + failureError + `, closed_why, CASE WHEN closed
 // failureError adds the queue and error of job 17 to the cause "job 17 died" of a row in gone, using dead_jobs_pkey and
 // queues_pkey. It is NULL for other causes, and if that job is no longer a dead letter. The error is kept out of
 // closing_why, which is never redacted, and is not copied from a hidden queue to another queue. discreetly recognizes
-// this text, in case the queue is hidden later. Version 0.1.0 names the nearest child instead, whose error already has
-// this form.
+// this text, in case the queue is hidden later. Version 0.1.0 names the nearest child instead, whose own error is then
+// taken as it is.
 const failureError = `CASE WHEN closed = 'fail_fast' AND closed_why ~ '^job [0-9]+ died$' THEN (
-		SELECT CASE WHEN o.reason = 'fail_fast' THEN o.error ELSE gone.closed_why || ' in queue "' || replace(o.queue, '"', '""') || '": ' || CASE
-			WHEN o.queue <> gone.queue AND (SELECT q.hidden FROM {s}.queues q WHERE q.name = o.queue) THEN '` + Hidden + `'
-			ELSE ` + shortError + ` END END
+		SELECT CASE WHEN o.reason = 'fail_fast' THEN o.error ELSE gone.closed_why || ' in queue ' || to_json(o.queue)::text || ': ' || CASE
+			WHEN o.queue <> gone.queue AND (SELECT q.hidden FROM {s}.queues q WHERE q.name = o.queue) THEN '` + hiddenQuote + `'
+			ELSE ` + quotedError + ` END END
 		FROM {s}.dead_jobs o WHERE o.id = split_part(gone.closed_why, ' ', 2)::bigint) END`
 
-// shortError is the first 500 characters of o.error. A database that takes UTF-8 for single bytes could split a
-// character, so the last multibyte sequence is dropped.
-const shortError = `CASE WHEN substr(o.error, 501, 1) = '' THEN nullif(o.error, '')
-		ELSE regexp_replace(left(o.error, 500), E'[\\xC0-\\xFF][\\x80-\\xBF]*$', '') || '...' END`
+// quotedError is the first 500 characters of o.error, on one line and in backquotes, so that all such texts have the
+// same fingerprint. A final backslash would escape the closing quote, and is followed by a space. When the error is
+// cut, its last multibyte sequence is dropped, because a database that takes UTF-8 for single bytes may have split it.
+const quotedError = `chr(96) || translate(CASE
+			WHEN substr(o.error, 501, 1) <> '' THEN regexp_replace(left(o.error, 500), E'[\\xC0-\\xFF][\\x80-\\xBF]*$', '') || '...'
+			WHEN right(o.error, 1) = chr(92) THEN o.error || ' '
+			ELSE o.error END, chr(96) || chr(10), chr(39) || ' ') || chr(96)`
 
-// closedPrint is the tree.Fingerprint of closedError, without what failureError adds. The only possible texts are "job
-// 17 died", the message of sealSQL, neverSealed, sentByHand (used whatever reason was given), inFlight, and the default
-// for no reason. Fingerprints never change, so they are hard-coded.
+// closedPrint is the tree.Fingerprint of closed_error. The only possible texts are "job 17 died", failureError, the
+// message of sealSQL, neverSealed, sentByHand (used whatever reason was given), inFlight, and the default for no reason.
+// Fingerprints never change, so they are hard-coded.
 const closedPrint = `CASE WHEN closed_why IS NULL AND closed <> 'by_hand' THEN '` + printAsked + `'
-		WHEN closed = 'fail_fast' AND closed_why LIKE '%sealed' THEN '` + printFailSealed + `' WHEN closed = 'fail_fast' THEN '` + printFailFast + `'
+		WHEN closed = 'fail_fast' AND right(closed_error, 1) = chr(96) THEN '` + printFailCause + `'
+		WHEN closed = 'fail_fast' AND closed_error LIKE '%sealed' THEN '` + printFailSealed + `' WHEN closed = 'fail_fast' THEN '` + printFailFast + `'
 		WHEN closed = 'never_sealed' THEN '` + printNeverSealed + `' WHEN closed = 'by_hand' THEN '` + printByHand + `' WHEN closed = 'effect_in_flight' THEN '` + printInFlight + `'
 		ELSE '` + printAsked + `' END`
 
@@ -42,6 +46,7 @@ const (
 	sentByHand  = "it was sent to the dead-letter queue by hand"
 
 	printFailFast    = "f3bfc9cdff87ef8b"
+	printFailCause   = "b30cbf4f308e9b7b" // of failureError
 	printFailSealed  = "c8bea053a265e770"
 	printNeverSealed = "21b1c86d9219eab9"
 	printByHand      = "a57bd676711172f3" // of sentByHand
@@ -60,8 +65,8 @@ var closedTailSQL = `kept AS (
 		THEN NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
 ), dead_lettered AS (
 	INSERT INTO {s}.dead_jobs (` + jobColumns + `, worker_id, state, dedup_key, dropped_key, reason, error, fingerprint, failed_at)
-	SELECT ` + strings.Replace(jobColumns, "closing_by", "closed_by", 1) + `, worker_id, became, NULL, dedup_key, closed, ` + closedError + `, ` + closedPrint + `, failed_at
-	FROM gone WHERE became = 'dead'
+	SELECT ` + strings.Replace(jobColumns, "closing_by", "closed_by", 1) + `, worker_id, became, NULL, dedup_key, closed, closed_error, ` + closedPrint + `, failed_at
+	FROM gone CROSS JOIN LATERAL (SELECT ` + closedError + ` AS closed_error OFFSET 0) e WHERE became = 'dead'
 ), handed AS (
 	INSERT INTO {s}.results (parent_id, child_id, round, kind, child_key)
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key

@@ -25,6 +25,11 @@ func (k *kit) sweepTree(root tree.ID) {
 	require.NoError(k.t, errorOf(k.Sweep(k.t.Context(), root)))
 }
 
+// diedOf is the error of the jobs that failed because of a leaf in the default queue.
+func diedOf(leaf tree.ID, text string) string {
+	return fmt.Sprintf("job %d died in queue \"default\": `%s`", leaf, text)
+}
+
 func failing(children ...*tree.Node) *tree.Node {
 	return tree.New(task{}, tree.OnDead(tree.Fail)).Add(children...)
 }
@@ -41,11 +46,23 @@ func TestEveryJobThatAFailureStopsNamesTheLeafAndItsError(t *testing.T) {
 	k.sweepTree(ids[0])
 	for _, id := range ids {
 		if id != leaf {
-			require.Equal(t, fmt.Sprintf(`job %d died in queue "default": no such file`, leaf), k.job(id).Error, "job %d", id)
+			require.Equal(t, diedOf(leaf, "no such file"), k.job(id).Error, "job %d", id)
 		}
 	}
-	fingerprint := k.text(`SELECT string_agg(DISTINCT fingerprint, ',') FROM coppice.dead_jobs WHERE reason = 'fail_fast'`)
-	require.Equal(t, tree.Fingerprint("job 17 died"), fingerprint)
+}
+
+func TestJobsThatFailFastHaveOneFingerprintWhateverTheyQuote(t *testing.T) {
+	t.Parallel()
+	const queue = `a\"b`
+	k := newKit(t)
+	w := k.worker()
+	for _, text := range []string{"", `open "a": it's gone`, "two\nlines", "run `ls` first", `in C:\`, "it was sealed", strings.Repeat(`\`, 501)} {
+		root := k.insert(failing(tree.New(task{}, tree.Queue(queue))))[0]
+		k.dieOf(w, queue, text)
+		k.sweepTree(root)
+		require.Equal(t, "job # died in queue #: #", tree.FoldError(k.job(root).Error), text)
+		require.Equal(t, tree.Fingerprint(k.job(root).Error), k.text(`SELECT fingerprint FROM coppice.dead_jobs WHERE id = $1`, int64(root)), text)
+	}
 }
 
 func TestBranchesThatFailTogetherNameTheirOwnLeaves(t *testing.T) {
@@ -57,8 +74,8 @@ func TestBranchesThatFailTogetherNameTheirOwnLeaves(t *testing.T) {
 	k.dieOf(w, tree.DefaultQueue, "first")
 	k.dieOf(w, tree.DefaultQueue, "second")
 	k.sweepTree(ids[0])
-	require.Equal(t, fmt.Sprintf(`job %d died in queue "default": first`, ids[6]), k.job(ids[1]).Error)
-	require.Equal(t, fmt.Sprintf(`job %d died in queue "default": second`, ids[12]), k.job(ids[7]).Error)
+	require.Equal(t, diedOf(ids[6], "first"), k.job(ids[1]).Error)
+	require.Equal(t, diedOf(ids[12], "second"), k.job(ids[7]).Error)
 	k.requireState(tree.Waiting, ids[0])
 }
 
@@ -68,12 +85,12 @@ func TestTheErrorOfAFailedChainIsShortAtAnyDepth(t *testing.T) {
 	ids := k.insert(chainShape().build(50, tree.OnDead(tree.Fail)))
 	leaf := k.dieOf(k.worker(), tree.DefaultQueue, strings.Repeat("語", 2_000))
 	k.sweepTree(ids[0])
-	require.Equal(t, fmt.Sprintf(`job %d died in queue "default": %s...`, leaf, strings.Repeat("語", 500)), k.job(ids[0]).Error)
+	require.Equal(t, diedOf(leaf, strings.Repeat("語", 500)+"..."), k.job(ids[0]).Error)
 }
 
 func TestAFailureDoesNotCarryTheErrorOutOfAHiddenQueue(t *testing.T) {
 	t.Parallel()
-	const queue = `pay": "roll`
+	const queue = `pay": "roll\`
 	k := newKit(t)
 	w := k.worker()
 	fail := func() (root, leaf tree.ID) {
@@ -87,15 +104,15 @@ func TestAFailureDoesNotCarryTheErrorOutOfAHiddenQueue(t *testing.T) {
 		require.NoError(t, err)
 		return job.ClosingWhy + " / " + job.Error
 	}
-	const want = `job %[1]d died / job %[1]d died in queue "pay"": ""roll": %[2]s`
+	const want = "job %[1]d died / job %[1]d died in queue %[3]q: `%[2]s`"
 
 	root, leaf := fail()
-	require.Equal(t, fmt.Sprintf(want, leaf, "card 4111 declined"), shown(root))
+	require.Equal(t, fmt.Sprintf(want, leaf, "card 4111 declined", queue), shown(root))
 	require.NoError(t, errorOf(k.SetHidden(t.Context(), queue, true, me())))
-	require.Equal(t, fmt.Sprintf(want, leaf, store.Hidden), shown(root), "hidden after the failure")
+	require.Equal(t, fmt.Sprintf(want, leaf, store.Hidden, queue), shown(root), "hidden after the failure")
 
 	root, leaf = fail()
-	require.Equal(t, fmt.Sprintf(want, leaf, store.Hidden), shown(root), "hidden before the failure")
+	require.Equal(t, fmt.Sprintf(want, leaf, store.Hidden, queue), shown(root), "hidden before the failure")
 	require.NotContains(t, k.job(root).Error, "declined")
 }
 

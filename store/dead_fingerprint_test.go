@@ -1,7 +1,6 @@
 package store_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -66,7 +65,6 @@ func TestHoweverAJobDiesItHasTheFingerprintOfItsError(t *testing.T) {
 	reasons := map[tree.Reason]int{}
 	_, err = pgx.ForEachRow(rows, []any{&reason, &text, &kept}, func() error {
 		reasons[reason]++
-		text, _, _ = strings.Cut(text, " in queue ") // jobs that failed fast form one group, whatever the cause
 		require.Equal(t, tree.Fingerprint(text), kept, text)
 		return nil
 	})

@@ -11,6 +11,9 @@ const Hidden = "(hidden)"
 // hiddenJSON is Hidden where JSON is expected.
 const hiddenJSON = `"` + Hidden + `"`
 
+// hiddenQuote is Hidden where the error of another job is quoted.
+const hiddenQuote = "`" + Hidden + "`"
+
 // Redacted returns a store for displaying jobs. For hidden queues ([Store.SetHidden]), it returns [Hidden] in place of
 // args, results, checkpoints, step results, error texts and stacks. Kinds, keys, tags and metadata are shown. Writes
 // are unaffected, and filters still match the real data. This is not access control: anyone who can read the tables
@@ -41,17 +44,16 @@ func hides(queue string) string {
 	return `{discreet} AND coalesce((SELECT hidden FROM {s}.queues WHERE name = ` + queue + `), ` + queue + ` IS NULL)`
 }
 
-// failurePrefix matches the start of a failureError, up to the quoted error. The group is the queue, with its quotes
-// doubled.
-const failurePrefix = `job [0-9]+ died in queue "(([^"]|"")*)": `
+// failurePrefix matches the start of a failureError, up to the quoted error. Its first group is the queue, as JSON.
+const failurePrefix = `job [0-9]+ died in queue ("([^"\\\\]|\\\\.)*"): `
 
 // discreetly redacts a text expression, such as an error. NULL and "" are unchanged. If the text quotes the error of a
-// job in a hidden queue, the quotation is redacted.
+// job in a hidden queue, the quotation is redacted; that reads all of queues_pkey, once per statement.
 func discreetly(text, queue string) string {
-	quoted := `replace(substring(` + text + ` FROM '^` + failurePrefix + `'), '""', '"')`
 	return `CASE WHEN ` + text + ` <> '' AND ` + hides(queue) + ` THEN '` + Hidden + `'
-		WHEN {discreet} AND ` + text + ` LIKE 'job %' AND (SELECT hidden FROM {s}.queues WHERE name = ` + quoted + `)
-		THEN substring(` + text + ` FROM '^(` + failurePrefix + `)') || '` + Hidden + `' ELSE ` + text + ` END`
+		WHEN {discreet} AND ` + text + ` LIKE 'job %' AND substring(` + text + ` FROM E'^` + failurePrefix + `')
+			IN (SELECT to_json(name)::text FROM {s}.queues WHERE name > '' AND hidden)
+		THEN substring(` + text + ` FROM E'^(` + failurePrefix + `)') || '` + hiddenQuote + `' ELSE ` + text + ` END`
 }
 
 // discreetJSON redacts a json expression. NULL is unchanged.
