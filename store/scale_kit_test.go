@@ -125,8 +125,6 @@ type treeOperation struct {
 
 type scaleRun func(ctx context.Context, s *store.Store) error
 
-func errorOf[T any](_ T, err error) error { return err }
-
 func treeChanges() []treeOperation {
 	return slices.Concat(liveTreeOperations(), closingOperations(), deadTreeOperations())
 }
