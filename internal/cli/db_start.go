@@ -18,7 +18,7 @@ what is printed is the server's URL and nothing else, so that a shell can take i
 already is kept up from now on.
 
 The first start makes the database, which takes a second or two. Where no PostgreSQL is installed, one is
-downloaded.`,
+downloaded: see "coppice db --help".`,
 		Example: `  coppice db start
   export COPPICE_DATABASE_URL=$(coppice db start)`,
 		Args: operands(),

@@ -64,7 +64,7 @@ func TestAllOfItWorksWithoutRoot(t *testing.T) {
 	self := filepath.Join(folder, filepath.Base(os.Args[0]))
 	copyProgram(t, os.Args[0], self)
 	cmd := exec.Command(self, "-test.run="+
-		"Durable|Listens|DoesNotRunAsRoot|Adopted|KilledServer|ProcessID|HalfMade|TwoPrograms|InTheCacheFolder", "-test.v")
+		"Durable|Listens|DoesNotRunAsRoot|Adopted|KilledServer|ProcessID|HalfMade|TwoPrograms|InTheCacheFolder|WithoutACacheFolder", "-test.v")
 	cmd.Dir = home
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "TMPDIR=" + home}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}
@@ -97,9 +97,6 @@ func TestTheClusterIsInTheCacheFolderUnlessSaidOtherwise(t *testing.T) {
 		require.NotContains(t, base, home, "root's own folder lets no other account pass")
 	} else {
 		require.Contains(t, base, home)
-		t.Setenv("HOME", "")
-		_, err := pglocal.Path(t.Context(), pglocal.Options{})
-		require.ErrorContains(t, err, pglocal.CacheDirEnv)
 	}
 	t.Setenv(pglocal.CacheDirEnv, "/by/env")
 	require.Equal(t, "/by/env", filepath.Dir(path(t, pglocal.Options{})))

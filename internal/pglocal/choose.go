@@ -101,9 +101,9 @@ func (t target) obtain(ctx context.Context, o Options) (binaries, error) {
 	}
 	fetch := o.fetch
 	if fetch == nil {
-		fetch = fetchFrom("")
+		fetch = o.repository().fetch
 	}
-	o.progress("fetching PostgreSQL %d", t.major)
+	o.progress("downloading PostgreSQL %d", t.major)
 	folder, err := fetch(ctx, t.major, downloads(t.base))
 	if err == nil {
 		var b binaries

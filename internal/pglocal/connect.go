@@ -24,10 +24,11 @@ const maxSocketPath = 100
 // connectTimeout bounds one attempt to connect to a server on this machine.
 const connectTimeout = 5 * time.Second
 
-// usesSocket reports whether the cluster's server listens on a unix socket.
+// usesSocket reports whether the cluster's server listens on a unix socket. Clients would read a path with a comma as a
+// list of hosts.
 func (f folder) usesSocket() bool {
 	socket := filepath.Join(f.run(), fmt.Sprintf(".s.PGSQL.%d", localPort))
-	return runtime.GOOS != "windows" && len(socket) <= maxSocketPath
+	return runtime.GOOS != "windows" && len(socket) <= maxSocketPath && !strings.Contains(socket, ",")
 }
 
 // newAddress is where a new server of the cluster is to listen.
@@ -140,4 +141,14 @@ func notYet(err error) bool {
 		return pgErr.Code == "57P03"
 	}
 	return !errors.Is(err, errStranger)
+}
+
+// freePort returns a port that nothing on the loopback address listens on just now.
+func freePort() (int, error) {
+	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		return 0, fmt.Errorf("find a free port: %w", err)
+	}
+	port := l.Addr().(*net.TCPAddr).Port
+	return port, l.Close()
 }

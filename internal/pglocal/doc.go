@@ -6,6 +6,9 @@
 // on a unix socket that only its owner can reach, or on the loopback address with a
 // password where a unix socket cannot be had. It never runs as root.
 //
+// Binaries are downloaded from Maven Central, or from the mirror that [MirrorEnv] names,
+// and verified against the SHA-256 checksum published beside them.
+//
 // Programs that start the same cluster share one server. Each holds a file lock
 // while it uses the server, and the last one out stops it. The kernel releases the
 // lock of a program that was killed, so nothing has to be cleaned up by hand:

@@ -4,26 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
-
-	embedded "github.com/fergusstrange/embedded-postgres"
 )
 
 // downloads is the folder of the binaries that were fetched, one folder a version.
 func downloads(base string) string { return filepath.Join(base, "binaries") }
 
 // publishedVersions are the releases that can be fetched, by major version.
-func publishedVersions() map[int]embedded.PostgresVersion {
-	return map[int]embedded.PostgresVersion{
-		14: embedded.V14,
-		15: embedded.V15,
-		16: embedded.V16,
-		17: embedded.V17,
-		18: embedded.V18,
-	}
+func publishedVersions() map[int]string {
+	return map[int]string{14: "14.18.0", 15: "15.13.0", 16: "16.9.0", 17: "17.5.0", 18: "18.3.0"}
 }
 
 // fetching is how the folders start in which binaries are being unpacked.
@@ -32,99 +24,70 @@ const fetching = ".fetching-"
 // removeBroken removes what downloads left that were killed: what is older than any
 // download takes.
 func removeBroken(folder string) {
-	leftovers, _ := filepath.Glob(filepath.Join(folder, fetching+"*")) // the only error is a bad pattern
-	for _, path := range leftovers {
-		if info, err := os.Stat(path); err == nil && time.Since(info.ModTime()) > 24*time.Hour {
-			_ = os.RemoveAll(path) // tried again at the next download
+	entries, _ := os.ReadDir(folder) // tried again at the next download, as is the removal
+	for _, entry := range entries {
+		info, err := entry.Info()
+		if err == nil && strings.HasPrefix(entry.Name(), fetching) && time.Since(info.ModTime()) > 24*time.Hour {
+			_ = os.RemoveAll(filepath.Join(folder, entry.Name()))
 		}
 	}
 }
 
-// fetchFrom returns a fetchFunc that gets binaries from a Maven repository. Empty
-// means Maven Central.
-func fetchFrom(repository string) fetchFunc {
-	return func(ctx context.Context, major int, folder string) (string, error) {
-		version, ok := publishedVersions()[major]
-		if !ok {
-			return "", fmt.Errorf("no binaries of PostgreSQL %d are published", major)
-		}
-		if err := os.MkdirAll(folder, 0o755); err != nil {
-			return "", err
-		}
-		removeBroken(folder)
-		work, err := os.MkdirTemp(folder, fetching)
-		if err != nil {
-			return "", err
-		}
-		done := make(chan error, 1)
-		go func() {
-			// The download cannot be cancelled. A caller that gives up leaves it running
-			// to its end, in a folder that is then removed.
-			err := unpack(repository, version, work, filepath.Join(folder, string(version)))
-			done <- errors.Join(err, os.RemoveAll(work))
-		}()
-		select {
-		case err := <-done:
-			return filepath.Join(folder, string(version), "bin"), err
-		case <-ctx.Done():
-			return "", ctx.Err()
-		}
-	}
-}
-
-// unpack fetches a version into work and moves it to target once it is whole.
-//
-// The library only knows how to fetch, unpack, initialise and start in one go, and
-// its server would listen on TCP with a well-known password. A locale that does not
-// exist ends it after the unpacking, so its error says nothing: whether the server
-// program runs is what counts.
-func unpack(repository string, version embedded.PostgresVersion, work, target string) error {
-	port, err := freePort()
-	if err != nil {
-		return err
-	}
-	unpacked := filepath.Join(work, "unpacked")
-	config := embedded.DefaultConfig().
-		Version(version).
-		Port(uint32(port)).
-		CachePath(filepath.Join(work, "archive")).
-		RuntimePath(filepath.Join(work, "runtime")).
-		DataPath(filepath.Join(work, "data")).
-		BinariesPath(unpacked).
-		Locale("none: unpack only").
-		Logger(nil)
-	if repository != "" {
-		config = config.BinaryRepositoryURL(repository)
-	}
-	server := embedded.NewDatabase(config)
-	fetchErr := server.Start()
-	if fetchErr == nil {
-		return errors.Join(errors.New("the server started in a locale that does not exist"), server.Stop())
-	}
-	bin, ok := serverFolder(filepath.Join(unpacked, "bin"))
+// fetch is the fetchFunc of a repository. The binaries appear in folder complete or not at all.
+func (r repository) fetch(ctx context.Context, major int, folder string) (bin string, err error) {
+	version, ok := publishedVersions()[major]
 	if !ok {
-		return fetchErr
+		return "", fmt.Errorf("no binaries of PostgreSQL %d are published", major)
 	}
-	if _, err := inspect(context.Background(), bin); err != nil {
-		return errors.Join(err, fetchErr)
+	if err := makeFolders(folder); err != nil {
+		return "", err
 	}
-	// The account that the server runs as must be able to read what root fetched.
-	if err := os.Chmod(unpacked, 0o755); err != nil {
-		return err
+	removeBroken(folder)
+	work, err := os.MkdirTemp(folder, fetching)
+	if err != nil {
+		return "", err
 	}
-	err = os.Rename(unpacked, target)
-	if _, ok := serverFolder(filepath.Join(target, "bin")); ok {
-		return nil // here, or by a program that fetched it at the same time
+	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
+
+	jar, unpacked := filepath.Join(work, "postgres.jar"), filepath.Join(work, "unpacked")
+	if err := r.download(ctx, thisPlatform().jarPath(version), jar); err != nil {
+		return "", err
 	}
+	if err := unpackJar(ctx, jar, unpacked); err != nil {
+		return "", fmt.Errorf("unpack PostgreSQL %s: %w", version, err)
+	}
+	if err := runnable(ctx, unpacked); err != nil {
+		return "", fmt.Errorf("the downloaded PostgreSQL %s does not run on this system: %w", version, err)
+	}
+	target := filepath.Join(folder, version)
+	if err := install(ctx, unpacked, target, filepath.Join(work, "replaced")); err != nil {
+		return "", err
+	}
+	return filepath.Join(target, "bin"), nil
+}
+
+// runnable returns an error unless folder holds a server that runs.
+func runnable(ctx context.Context, folder string) error {
+	bin, ok := serverFolder(filepath.Join(folder, "bin"))
+	if !ok {
+		return errors.New("initdb, postgres or pg_ctl is missing or not executable")
+	}
+	_, err := inspect(ctx, bin)
 	return err
 }
 
-// freePort returns a port that nothing on the loopback address listens on just now.
-func freePort() (int, error) {
-	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		return 0, fmt.Errorf("find a free port: %w", err)
+// install renames unpacked to target. It keeps a working copy that another program installed first, and moves a
+// broken one to trash.
+func install(ctx context.Context, unpacked, target, trash string) error {
+	err := os.Rename(unpacked, target)
+	if err == nil || runnable(ctx, target) == nil {
+		return nil
 	}
-	port := l.Addr().(*net.TCPAddr).Port
-	return port, l.Close()
+	if ctx.Err() != nil {
+		return ctx.Err() // the other copy could not be checked
+	}
+	if os.Rename(target, trash) != nil {
+		return err
+	}
+	return os.Rename(unpacked, target)
 }

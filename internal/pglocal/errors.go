@@ -34,13 +34,15 @@ func (e *NoBinariesError) Error() string {
 		fmt.Fprintf(&b, "  %s\n", place)
 	}
 	fmt.Fprintf(&b, "and could not fetch it: %v\n", e.Fetch)
-	b.WriteString("install it:\n")
+	fmt.Fprintf(&b, "set %s to a mirror of Maven Central, or install it:\n", MirrorEnv)
 	if e.Major == 0 {
 		b.WriteString("  Debian, Ubuntu   sudo apt install postgresql\n")
 		b.WriteString("  Fedora, RHEL     sudo dnf install postgresql-server\n")
+		b.WriteString("  Alpine           apk add postgresql\n")
 	} else {
 		fmt.Fprintf(&b, "  Debian, Ubuntu   sudo apt install postgresql-%s\n", major)
 		fmt.Fprintf(&b, "  Fedora, RHEL     sudo dnf install postgresql%s-server\n", major)
+		fmt.Fprintf(&b, "  Alpine           apk add postgresql%s\n", major)
 	}
 	fmt.Fprintf(&b, "  macOS            brew install postgresql@%s\n", major)
 	if e.Cluster != "" {

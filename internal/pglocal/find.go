@@ -47,6 +47,7 @@ func usualPlaces(base string) places {
 		globs: []string{
 			"/usr/lib/postgresql/*/bin",                                  // Debian
 			"/usr/pgsql-*/bin",                                           // RPM from postgresql.org
+			"/usr/libexec/postgresql*",                                   // Alpine
 			"/opt/homebrew/opt/postgresql*/bin",                          // Homebrew, Apple silicon
 			"/usr/local/opt/postgresql*/bin",                             // Homebrew, Intel
 			"/home/linuxbrew/.linuxbrew/opt/postgresql*/bin",             // Homebrew, Linux
@@ -54,7 +55,7 @@ func usualPlaces(base string) places {
 			"/Library/PostgreSQL/*/bin",                                  // EDB installer, macOS
 			"/usr/local/pgsql/bin",                                       // built from source
 			filepath.Join(os.Getenv("ProgramFiles"), `PostgreSQL\*\bin`), // EDB installer, Windows
-			filepath.Join(downloads(base), "*", "bin"),                   // fetched earlier
+			filepath.Join(literal(downloads(base)), "*", "bin"),          // fetched earlier
 		},
 	}
 	if runtime.GOOS != "windows" {
@@ -64,6 +65,11 @@ func usualPlaces(base string) places {
 		p.pgConfig = found
 	}
 	return p
+}
+
+// literal escapes a path for use in a pattern.
+func literal(path string) string {
+	return strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]").Replace(path)
 }
 
 // described lists the places for a person to read.

@@ -54,7 +54,7 @@ func (f folder) kept() bool {
 // another account could tamper with.
 func (f folder) prepare() error {
 	base := filepath.Dir(string(f))
-	if err := os.MkdirAll(base, 0o755); err != nil {
+	if err := makeFolders(base); err != nil {
 		return fmt.Errorf("pglocal: make the folder for databases: %w", err)
 	}
 	// Once more, now that it exists.
@@ -89,4 +89,24 @@ func folderMode() os.FileMode {
 		return 0o755
 	}
 	return 0o700
+}
+
+// makeFolders creates a folder and its missing parents. Root's are readable whatever the umask, because its server runs
+// as another account.
+func makeFolders(path string) error {
+	var missing []string
+	for folder := path; runningAsRoot() && folder != filepath.Dir(folder); folder = filepath.Dir(folder) {
+		if _, err := os.Lstat(folder); os.IsNotExist(err) {
+			missing = append(missing, folder)
+		}
+	}
+	if err := os.MkdirAll(path, 0o755); err != nil {
+		return err
+	}
+	for _, folder := range missing {
+		if err := os.Chmod(folder, 0o755); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // ownFolder refuses a folder that is a link, or that belongs to another account,
@@ -80,4 +82,35 @@ func accountName(uid int) string {
 		return u.Username
 	}
 	return "account " + strconv.Itoa(uid)
+}
+
+// userBase returns the base folder of a user other than root. It is in the user's cache folder or, if that is unknown or
+// cannot be created, as in many containers, in the temporary folder.
+func userBase() (string, error) {
+	if cache, err := os.UserCacheDir(); err == nil {
+		if base := filepath.Join(cache, "coppice"); existsOrCreatable(base) {
+			return base, nil
+		}
+	}
+	base, err := filepath.Abs(filepath.Join(os.TempDir(), "coppice-"+strconv.Itoa(os.Geteuid())))
+	if err == nil {
+		err = os.Mkdir(base, 0o700) // now, so that nobody else can create it after the checks
+	}
+	if err != nil && !errors.Is(err, os.ErrExist) {
+		return "", fmt.Errorf("pglocal: no writable cache or temporary folder (%v): set %s", err, CacheDirEnv) //nolint:errorlint // callers add the same hint to a path error
+	}
+	if info, err := os.Lstat(base); err != nil || !info.IsDir() || ownerOf(info) != os.Geteuid() || info.Mode().Perm()&0o022 != 0 {
+		return "", fmt.Errorf("pglocal: %s is not a private folder of this user: set %s to a folder of your own", base, CacheDirEnv)
+	}
+	return base, nil
+}
+
+func existsOrCreatable(path string) bool {
+	for folder := path; ; folder = filepath.Dir(folder) {
+		info, err := os.Stat(folder)
+		if errors.Is(err, os.ErrNotExist) && folder != filepath.Dir(folder) {
+			continue
+		}
+		return err == nil && (folder == path || info.IsDir() && unix.Access(folder, unix.W_OK|unix.X_OK) == nil)
+	}
 }

@@ -57,7 +57,7 @@ func (f folder) clearData(unsafe bool) error {
 // removeHalfMade removes what initdb left when it was killed. What cannot be removed
 // does no harm, and is tried again next time.
 func (f folder) removeHalfMade() {
-	leftovers, _ := filepath.Glob(f.at(halfMade + "*")) // the only error is a bad pattern
+	leftovers, _ := filepath.Glob(literal(f.at(halfMade)) + "*") // the only error is a bad pattern
 	for _, path := range leftovers {
 		_ = os.RemoveAll(path)
 	}

@@ -2,7 +2,6 @@ package pglocal
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -31,7 +30,8 @@ const defaultStartTimeout = 2 * time.Minute
 type Options struct {
 	// Folder is the base folder, which holds one folder for each cluster. Empty means
 	// $COPPICE_CACHE_DIR, or else the user's cache folder (for root, a folder in
-	// /var/cache or /var/tmp that another account can read).
+	// /var/cache or /var/tmp that another account can read; without a usable cache folder, a
+	// private one in the temporary folder).
 	Folder string
 
 	// Major is the major version of PostgreSQL, 14 to 18. Zero means $COPPICE_POSTGRES, or else that of the
@@ -100,12 +100,11 @@ func (o Options) base() (string, error) {
 	if runningAsRoot() {
 		return rootBase(), nil
 	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", errors.New("pglocal: there is no cache folder to keep a database in: set " + CacheDirEnv + " to a folder of your own")
-	}
-	return filepath.Join(cache, "coppice"), nil
+	return userBase()
 }
+
+// repository returns where binaries are downloaded from.
+func (Options) repository() repository { return newRepository(os.Getenv(MirrorEnv)) }
 
 // rootBase is root's base folder. Root's own cache folder will not do: the account
 // that runs the server cannot enter /root.
