@@ -1,6 +1,6 @@
 // Package sourcestats counts a folder of source code as a tree of jobs: a job for every file, a finalizer
-// for every folder, and at the root a report of the whole. Without a folder of yours it takes the source
-// of the Go toolchain, some 11,500 files in 1,300 folders.
+// for every folder, and at the root a report of the whole. Without a folder of yours its command takes the source
+// of the Go toolchain, some 11,500 files in 1,300 folders, or generated files if Go is not installed.
 //
 // [Tree] describes the work as nodes of package tree, and [Register] gives an engine the two handlers:
 // [Measure] reads one file, and a folder adds up its children with a [Rollup]. [Walk] comes to the same

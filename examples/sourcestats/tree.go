@@ -64,6 +64,13 @@ const (
 	metaOutage = "outage" // the folder whose disk was away; none: there was no outage
 )
 
+// Origin returns the folder and the limit on files (0: none) of the tree with the given root. It fails for a job that
+// is not the root of a [Tree].
+func Origin(root *store.JobRow) (path string, files int, err error) {
+	path, files, _, err = origin(root)
+	return path, files, err
+}
+
 // origin returns the folder and the limit that a tree was made with, and the folder whose disk was away. It
 // fails for a job that [Tree] did not make.
 func origin(root *store.JobRow) (path string, files int, away string, err error) {

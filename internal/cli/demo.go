@@ -3,7 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,41 +22,32 @@ func (a *App) demo(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Count a folder of source code as a tree of jobs",
-		Long: `Count the files, lines and bytes of a folder as one tree of jobs, and check the answer. You need it to see a
-tree at work before you write one: it takes well under a minute and needs nothing but this program.
+		Long: `Count the files, lines and bytes of a folder as one tree of jobs, recover from a simulated outage, and check the
+result. The demo needs only this program: without --database-url it uses the private server of "coppice db".
 
-Every file is a job, every folder a finalizer that runs when all below it has ended and adds up the results of
-its children, and the root's result is the report. A worker and a reaper run in this process; the worker waits
-for work before the first job is inserted. In the end a plain walk counts the same files again, without
-jobs, and if both agree to the last byte the last word is "verified". The numbers of jobs are counted from
-the database.
+Each file is a job. Each folder is a finalizer: a job that waits for its children and adds up their results.
+The default folder is the source code of Go. If Go is not installed, the demo generates sample files in a
+temporary folder and removes them afterwards.
 
-Half-way through there is an outage: the files of one top folder cannot be read, as if a disk were away. Their jobs
-die and become dead letters, the finalizers above them wait, and when nothing else is left to do the disk is back. You
-see what one does then, with the command for each step:
+Partway through, one folder becomes unreadable and its jobs go to the dead-letter queue. The demo then shows how to
+recover, with the command for each step:
 
-  what died       one group: a thousand failures of one cause are one line
-  what to expect  a plan says what a retry would bring back, and writes nothing
-  an orphan       one small folder does not wait for dead files (tree.Proceed) and has added up without them; its dead
-                  letters have no parent to come back to. A plain retry refuses them. A retry with --reopen
-                  brings the folder's finalizer back too, and it adds up again
-  the rest        a bulk retry: a row in the database that outlives this program. It takes letter by letter (--only),
-                  for all of it is one tree here, which would come back at once: one as a canary, and when that one
-                  has completed so many a second
+  tree show            see which finalizers are stalled
+  dlq groups           find the cause
+  dlq retry            restore the whole tree
+  dlq retry --reopen   restore orphans: dead letters whose finalizer completed without them
 
-It is the largest top folder in the later half that has at most 2,000 files and a small folder below it. Where there
-is none, as in a folder without folders in its folders, there is no outage; nor is there with --no-outage.
+The outage affects the largest top-level folder in the second half of the tree that has at most 2,000 files and a
+small subfolder. If there is no such folder, there is no outage.
 
-Every run has a queue of its own, so that two at once, or one that was killed, do not get in each other's way.
-Ctrl-C stops the run and leaves what is not done in the database, where "coppice tree show" finds it; --resume
-goes on with it, also after kill -9, and also in the middle of the outage: jobs that a killed worker had are taken
-back when its lease of ten seconds is over, the disk is back, and what died of it is retried.
+Finally, the demo counts the same files again without jobs. If the totals match, it prints "verified" and exits
+with 0.
 
-With --json: dead and stalled_trees are those at the peak of the outage, restored is how many came back, reopened how
-many finalizers that had completed.
+Each run has its own queue, so runs do not affect each other. Ctrl-C leaves the unfinished jobs in the database, and
+--resume finishes them. After kill -9, --resume first waits up to ten seconds for the old worker's lease to expire.
 
-Without --database-url it all happens in the private PostgreSQL of "coppice db". The exit code is 0 only if the
-answer is verified.`,
+With --json, dead and stalled_trees are counted at the peak of the outage, restored is the number of dead letters
+retried, and reopened is the number of completed finalizers that ran again.`,
 		Example: `  coppice demo
   coppice demo --path ~/src --files 500
   coppice demo --json | jq .jobs_per_second
@@ -66,48 +57,51 @@ answer is verified.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case cmd.Flags().Changed("files") && files < 1:
-				return usage(cmd, "--files: %d is below 1; leave it out to count all", files)
+				return usage(cmd, "invalid --files %d: expected at least 1; omit it to count all files", files)
 			case cmd.Flags().Changed("path") && path == "":
 				return usage(cmd, "--path is empty")
 			case cmd.Flags().Changed("resume") && resume < 1:
-				return usage(cmd, "--resume: %d is no tree's id", resume)
+				return usage(cmd, "invalid --resume %d: expected a tree ID", resume)
 			case resume > 0 && (path != "" || files > 0 || noOutage):
-				return usage(cmd, "--resume goes without --path, --files and --no-outage: the tree knows them")
+				return usage(cmd, "--resume cannot be combined with --path, --files or --no-outage")
 			}
-			d := demo{app: a, path: path, files: files, resume: tree.ID(resume), noOutage: noOutage, asJSON: asJSON}
+			d := demo{app: a, invocation: a.invocation(g), path: path, files: files, resume: tree.ID(resume), noOutage: noOutage, asJSON: asJSON}
 			return d.run(cmd.Context(), g)
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&path, "path", "", "count this folder (default: the source of the Go toolchain)")
-	flags.IntVar(&files, "files", 0, "count only the first so many files (default: all)")
-	flags.Int64Var(&resume, "resume", 0, "go on with the tree of a demo that was stopped")
-	flags.BoolVar(&noOutage, "no-outage", false, "let nothing fail")
+	flags.StringVar(&path, "path", "", "folder to count (default: Go's source code, or generated sample files)")
+	flags.IntVar(&files, "files", 0, "maximum number of files to count (default: all)")
+	flags.Int64Var(&resume, "resume", 0, "finish the interrupted demo with this tree ID")
+	flags.BoolVar(&noOutage, "no-outage", false, "do not simulate an outage")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }
 
-// readable reports why the folder cannot be counted, before anything is started for it.
-func readable(path string) error {
-	_, err := os.ReadDir(path)
-	if info, failed := os.Stat(path); failed == nil && !info.IsDir() {
-		return fmt.Errorf("--path: %s is no folder", path)
+// advise adds the next step to errors that have one.
+func (d *demo) advise(err error) error {
+	if err == nil {
+		return nil
 	}
-	if err != nil {
-		return fmt.Errorf("--path: %w", err)
+	var invalid *tree.InvalidError
+	if errors.As(err, &invalid) {
+		return fmt.Errorf("%w; use --files to count fewer files", err)
 	}
-	return nil
+	// The example's own hint assumes that coppice is installed.
+	id := d.root.String()
+	text := strings.Replace(err.Error(), "coppice tree show "+id, d.invocation.command("tree", "show", id), 1)
+	var dead *sourcestats.DeadError
+	if errors.As(err, &dead) {
+		text += "; the files must stay readable while the demo runs"
+	}
+	return &rewordedError{err, text}
 }
 
-// advise adds the next step to errors that have one.
-func advise(err error) error {
-	var invalid *tree.InvalidError
-	var dead *sourcestats.DeadError
-	switch {
-	case errors.As(err, &invalid):
-		return fmt.Errorf("%w: count fewer with --files", err)
-	case errors.As(err, &dead):
-		return fmt.Errorf("%w; the demo needs files that stay where they are and can be read", err)
-	}
-	return err
+// rewordedError is an error with another message.
+type rewordedError struct {
+	err  error
+	text string
 }
+
+func (e *rewordedError) Error() string { return e.text }
+func (e *rewordedError) Unwrap() error { return e.err }

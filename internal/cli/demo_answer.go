@@ -60,8 +60,8 @@ func (d *demo) answer(ctx context.Context, report sourcestats.Report) error {
 		return d.app.writeJSON(d.said)
 	}
 	if old := d.unfinished(ctx); len(old) > 0 {
-		fmt.Fprintf(d.app.Err, "%s left unfinished, which this one did not touch: coppice demo --resume %d\n",
-			plural(len(old), "earlier demo was", "earlier demos were"), old[0])
+		heading := plural(len(old), "earlier demo is unfinished. To continue it:", "earlier demos are unfinished. To continue the latest:")
+		d.suggest(d.app.Err, heading, resumeArgs(old[0]))
 	}
 	if !completed {
 		return nil // the error says it all
@@ -70,6 +70,8 @@ func (d *demo) answer(ctx context.Context, report sourcestats.Report) error {
 	if err := report.Text(d.app.Out); err != nil {
 		return err
 	}
+	id := d.root.String()
+	d.suggest(d.app.Out, "\nTo explore the finished tree:", []string{"tree", "show", id}, []string{"job", "show", id}, []string{"tree", "list", "--finished"})
 	fmt.Fprintln(d.app.Out)
 	return d.app.writeFacts(d.facts()...)
 }
@@ -79,24 +81,23 @@ func (d *demo) facts() []fact {
 	seconds := func(s float64) string { return duration(time.Duration(s * float64(time.Second))) }
 	rate := ""
 	if j.JobsPerSecond > 0 && j.Jobs >= 1_000 { // fewer say nothing
-		rate = fmt.Sprintf(", %s a second", count(int64(j.JobsPerSecond)))
+		rate = fmt.Sprintf(" (%s per second)", count(int64(j.JobsPerSecond)))
 	}
-	took := fmt.Sprintf("%s in all\n%s until the database was there\n%s for the jobs%s\n",
+	took := fmt.Sprintf("%s in total\n%s to open the database\n%s to run the jobs%s\n",
 		seconds(j.Seconds), seconds(j.StartSeconds), seconds(j.JobsSeconds), rate)
 	outage := ""
 	if j.Restored > 0 {
-		took += seconds(j.OutageSeconds) + " for the retries\n"
-		outage = fmt.Sprintf("%s died, %s came back, and %s", plural(j.Dead, "job", "jobs"), count(j.Restored), plural(j.Reopened, "finalizer was reopened", "finalizers were reopened"))
+		took += seconds(j.OutageSeconds) + " to retry the dead letters\n"
+		outage = fmt.Sprintf("%s failed, %s restored, %s reopened", plural(j.Dead, "job", "jobs"), count(j.Restored), plural(j.Reopened, "finalizer", "finalizers"))
 	}
-	took += seconds(j.WalkSeconds) + " for the plain walk"
+	took += seconds(j.WalkSeconds) + " to verify the totals"
 	facts := []fact{
-		{"jobs", fmt.Sprintf("%s completed, %s dead; %s", count(j.Completed), count(d.tally.Dead), plural(j.Finalizers, "was a finalizer", "were finalizers"))},
+		{"jobs", fmt.Sprintf("%s completed (including %s), %s dead", count(j.Completed), plural(j.Finalizers, "finalizer", "finalizers"), count(d.tally.Dead))},
 		{"outage", outage},
 		{"time", took},
-		{"look", fmt.Sprintf("coppice tree show %d\ncoppice job show %d\ncoppice tree list --finished", j.Tree, j.Tree)},
 	}
 	if j.Verified {
-		facts = append(facts, fact{"checked", "by a plain walk of the same files: " + d.app.paint(d.app.OutTerminal, green, "verified")})
+		facts = append(facts, fact{"totals", "match a direct count of the same files: " + d.app.paint(d.app.OutTerminal, green, "verified")})
 	}
 	return facts
 }

@@ -2,10 +2,9 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"math"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/examples/sourcestats"
@@ -13,201 +12,164 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// How the demo's bulk retry goes: in about retrySeconds, but at least so many entries a second.
-const (
-	retrySeconds = 2.5
-	leastPace    = 50
-)
-
 // demoBy is who acts in the demo, for the audit.
 func demoBy() store.By { return store.By{Actor: "coppice demo", Reason: "the disk is back"} }
 
-// mend brings back what died in the outage, as an operator would, and shows each step. It may have been
-// begun before by a run that was stopped: orphans come back before the others, so that the root does not
-// complete without them, and the bulk retry is carried on where it is.
-func (d *demo) mend(ctx context.Context, root tree.ID, away string) error {
+// recoverOutage retries the jobs that died in the outage, as an operator would, and shows each step. An earlier run may
+// have retried some of them.
+func (d *demo) recoverOutage(ctx context.Context, root tree.ID, folder string) error {
 	from := time.Now()
 	defer func() { d.said.OutageSeconds += time.Since(from).Seconds() }()
 	if !d.asJSON { // else nothing is written beside its bar
 		d.meter.end(false)
+		defer func() { d.meter = d.app.newMeter("jobs", d.meter.total) }()
 	}
 	letters := dlq.New(d.store)
 	filter := dlq.Filter{RootID: root, Text: sourcestats.ErrAway.Error()}
-	dead, err := d.peak(ctx, letters, filter, away)
-	if err != nil {
-		return err
-	}
-	if dead == 0 {
-		return nil // of other things alone
-	}
-	bulk, err := d.openBulk(ctx, letters, root)
-	if err == nil && bulk == nil {
-		if err = d.reopen(ctx, letters, filter); err == nil {
-			bulk, err = d.startBulk(ctx, letters, filter)
-		}
-	} else if err == nil {
-		d.step("the rest of the bulk retry", "dlq bulk watch %d", bulk.ID)
-	}
-	if err != nil {
-		return err
-	}
-	if err := d.follow(ctx, letters, bulk); err != nil {
-		return err
-	}
-	if !d.asJSON {
-		d.meter = d.app.newMeter("jobs", d.meter.total)
-	}
-	return nil
-}
-
-// out is where the steps are shown.
-func (d *demo) out() io.Writer {
-	if d.asJSON {
-		return io.Discard
-	}
-	return d.app.Out
-}
-
-// step introduces one, with the command that does it.
-func (d *demo) step(what, command string, args ...any) {
-	fmt.Fprintf(d.out(), "\n%s: coppice %s\n", what, fmt.Sprintf(command, args...))
-}
-
-// peak says what is dead, and of what, and returns how many are.
-func (d *demo) peak(ctx context.Context, letters *dlq.Letters, filter dlq.Filter, away string) (int64, error) {
 	dead, err := letters.Count(ctx, filter)
-	if err != nil || dead == 0 {
-		return 0, err
+	if err != nil || dead == 0 { // jobs that died of something else end the run
+		return err
 	}
-	groups, more, err := letters.Groups(ctx, dlq.Filter{RootID: filter.RootID})
+	if err := d.showOutage(ctx, letters, folder, dead); err != nil {
+		return err
+	}
+	if err := d.finishBulk(ctx, letters); err != nil {
+		return err
+	}
+	plan, _, err := letters.PlanMatching(ctx, dlq.Options{Only: true}, filter)
 	if err != nil {
-		return 0, err
+		return err
 	}
+	retries := demoRetries(plan)
+	if err := d.retry(ctx, letters, retries); err != nil {
+		return err
+	}
+	return d.showRetries(retries)
+}
+
+// showOutage shows the stalled tree and its dead letters.
+func (d *demo) showOutage(ctx context.Context, letters *dlq.Letters, folder string, dead int64) error {
 	stalled, _, err := d.store.Trees(ctx, store.TreeFilter{StalledOnly: true, Queue: d.queue})
 	if err != nil {
-		return 0, err
-	}
-	tally, err := d.store.TreeTally(ctx, filter.RootID)
-	if err != nil {
-		return 0, err
+		return err
 	}
 	d.said.Dead, d.said.StalledTrees = dead, len(stalled)
-	fmt.Fprintf(d.out(), "\nthe disk with %s was away: %s died, and %s above them\n", away, plural(dead, "job", "jobs"),
-		plural(tally.Live, "finalizer waits", "finalizers wait"))
-	d.step("what died", "dlq groups --tree %d", filter.RootID)
-	if d.asJSON {
-		return dead, nil
-	}
-	return dead, d.app.writeGroups(groups, more)
-}
-
-// reopen says what a retry would do, has it refused for the orphans, and brings these back with the
-// finalizers that had completed without them.
-func (d *demo) reopen(ctx context.Context, letters *dlq.Letters, filter dlq.Filter) error {
-	only := dlq.Options{Only: true}
-	d.step("what a retry would do", `dlq retry --tree %d --text %q --only --dry-run`, filter.RootID, filter.Text)
-	plan, _, err := letters.PlanMatching(ctx, only, filter)
-	if err != nil {
-		return err
-	}
-	if err := d.show(&plan.Restored, true); err != nil {
-		return err
-	}
-	var orphans []tree.ID
-	ids := ""
-	for _, r := range plan.Refused {
-		if r.Because == store.RefusedOrphan {
-			orphans = append(orphans, r.ID)
-			ids += r.ID.String() + " "
-		}
-	}
-	if len(orphans) == 0 {
-		return nil
-	}
-	d.step("the orphans all the same", "dlq retry %s--only", ids)
-	refused, err := letters.Retry(ctx, demoBy(), only, orphans...)
-	if err != nil {
-		return err
-	}
-	if err := d.show(refused, false); err != nil {
-		return err
-	}
-	d.step("with the finalizers above them", "dlq retry %s--only --reopen", ids)
-	got, err := letters.Retry(ctx, demoBy(), dlq.Options{Only: true, Reopen: true}, orphans...)
-	if err != nil {
-		return err
-	}
-	d.said.Restored += int64(got.Jobs)
-	d.said.Reopened += got.Reopened
-	return d.show(got, false)
-}
-
-// show writes what a retry did, or would do.
-func (d *demo) show(r *dlq.Retried, dryRun bool) error {
 	if d.asJSON {
 		return nil
 	}
-	answer := retryJSON{DryRun: dryRun}
-	answer.fill(r)
-	return d.app.writeRetry(answer)
+	d.say("A simulated disk failure made %s/ unreadable, and %s. Failed jobs are kept in the dead-letter queue. "+
+		"The finalizers above them are stalled: they wait instead of reporting wrong totals.", folder, plural(dead, "job failed", "jobs failed"))
+	if err := d.showTree(ctx); err != nil {
+		return err
+	}
+	groups, more, err := letters.Groups(ctx, dlq.Filter{RootID: d.root})
+	if err != nil {
+		return err
+	}
+	d.say("Grouping the dead letters by error shows the cause.")
+	d.step("dlq", "groups", "--tree", d.root.String())
+	return d.app.writeGroups(groups, more)
 }
 
-// openBulk finds the bulk retry of a run that was stopped; nil: there is none.
-func (d *demo) openBulk(ctx context.Context, letters *dlq.Letters, root tree.ID) (*dlq.Bulk, error) {
+// finishBulk completes a bulk retry that the demo of version 0.1.0 left unfinished.
+func (d *demo) finishBulk(ctx context.Context, letters *dlq.Letters) error {
 	if d.resume == 0 {
-		return nil, nil //nolint:nilnil // as said
+		return nil
 	}
 	bulks, err := letters.Bulks(ctx, 0, dlq.MaxPage)
 	if err != nil {
-		return nil, err
-	}
-	for i := range bulks {
-		if b := &bulks[i]; b.By.Actor == demoBy().Actor && b.Filter != nil && b.Filter.RootID == root && !b.State.Ended() {
-			return b, nil
-		}
-	}
-	return nil, nil //nolint:nilnil // as said
-}
-
-func (d *demo) startBulk(ctx context.Context, letters *dlq.Letters, filter dlq.Filter) (*dlq.Bulk, error) {
-	left, err := letters.Count(ctx, filter)
-	if err != nil {
-		return nil, err
-	}
-	pace := max(leastPace, math.Floor(float64(left)/retrySeconds))
-	d.step("the rest, as a bulk retry", "dlq retry --tree %d --text %q --only --rate %.0f --canary 1", filter.RootID, filter.Text, pace)
-	return letters.Start(ctx, demoBy(), dlq.BulkSpec{
-		Kind: dlq.BulkRetry, Filter: filter, Options: dlq.Options{Only: true},
-		Pace: pace, Canary: &dlq.Canary{Trees: 1, Within: time.Minute},
-	})
-}
-
-// follow carries a bulk retry on to its end.
-func (d *demo) follow(ctx context.Context, letters *dlq.Letters, b *dlq.Bulk) error {
-	fmt.Fprintf(d.out(), "%s, one of them as a canary, then %s a second\n", plural(b.Matched, "dead letter", "dead letters"), count(int64(b.Pace)))
-	f := &follower{app: d.app}
-	see := func(dlq.Bulk) {}
-	if !d.asJSON {
-		f.meter = d.app.newMeter(bulkWords(b), max(1, b.Matched))
-		see = f.see
-	}
-	ended, err := letters.Run(ctx, b.ID, see)
-	if f.meter != nil {
-		f.meter.end(err == nil && ended.State == store.BulkDone)
-	}
-	if err != nil {
 		return err
 	}
-	d.said.Restored += ended.Jobs
-	fmt.Fprintf(d.out(), "bulk %d %s: %s came back\n", ended.ID, ended.State, plural(ended.Jobs, "dead letter", "dead letters"))
-	if ended.State != store.BulkDone {
-		return fmt.Errorf("bulk retry %d %s: %s (coppice demo --resume %d tries again)", ended.ID, ended.State, ended.Why, d.root)
+	for _, b := range bulks {
+		if b.By.Actor == demoBy().Actor && b.Filter != nil && b.Filter.RootID == d.root && !b.State.Ended() {
+			d.say("Finishing bulk retry %d, which the interrupted run started.", b.ID)
+			ended, err := letters.Run(ctx, b.ID, nil)
+			if err != nil {
+				return err
+			}
+			d.said.Restored += ended.Jobs
+		}
 	}
 	return nil
 }
 
-// mendable reports whether --resume would go on with a tree: nothing holds it up, or the outage does.
-func (d *demo) mendable(ctx context.Context, t *store.TreeRow) bool {
+// demoRetry is one retry that the demo performs and explains.
+type demoRetry struct {
+	why    string
+	id     tree.ID
+	reopen bool
+	result *dlq.Retried
+}
+
+// demoRetries returns the retries that restore everything in a plan: the plain one, then those of the orphans.
+func demoRetries(plan *dlq.Plan) (retries []*demoRetry) {
+	if len(plan.Sample) > 0 {
+		retries = append(retries, &demoRetry{
+			id: plan.Sample[0],
+			why: "The disk is back. Retrying any one dead letter restores the other dead letters of its tree too. " +
+				"Jobs that have completed do not run again.",
+		})
+	}
+	for _, refusal := range plan.Refused {
+		if refusal.Because == store.RefusedOrphan {
+			return append(retries, &demoRetry{
+				id: refusal.ID,
+				why: "A special case remains. One small folder was set up not to wait for failed children (tree.Proceed), so it " +
+					"completed without them. Its dead letters are orphans, which a plain retry refuses.",
+			}, &demoRetry{
+				id: refusal.ID, reopen: true,
+				why: "With --reopen, the completed finalizer is restored too and adds up its totals again.",
+			})
+		}
+	}
+	return retries
+}
+
+// retry performs the retries in one transaction, so that the root cannot complete between them without the orphans.
+func (d *demo) retry(ctx context.Context, letters *dlq.Letters, retries []*demoRetry) error {
+	err := pgx.BeginTxFunc(ctx, d.store.Pool(), pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) (err error) {
+		for _, r := range retries {
+			if r.result, err = letters.InTx(tx).Retry(ctx, demoBy(), dlq.Options{Reopen: r.reopen}, r.id); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, r := range retries {
+		d.said.Restored += int64(r.result.Jobs)
+		d.said.Reopened += r.result.Reopened
+		_ = letters.Wake(ctx, r.result) // otherwise the worker finds the jobs at its next poll
+	}
+	return nil
+}
+
+// showRetries writes each retry as "dlq retry" does.
+func (d *demo) showRetries(retries []*demoRetry) error {
+	if d.asJSON {
+		return nil
+	}
+	for _, r := range retries {
+		d.say("%s", r.why)
+		args := []string{"dlq", "retry", r.id.String()}
+		if r.reopen {
+			args = append(args, "--reopen")
+		}
+		d.step(args...)
+		var answer retryJSON
+		answer.fill(r.result)
+		if err := d.app.writeRetry(answer); err != nil {
+			return err
+		}
+	}
+	d.say("The worker now runs the restored jobs and the finalizers above them.")
+	return nil
+}
+
+// resumable reports whether --resume would finish a tree: it is not stalled, or only by the outage.
+func (d *demo) resumable(ctx context.Context, t *store.TreeRow) bool {
 	if t.StalledAt == nil {
 		return true
 	}

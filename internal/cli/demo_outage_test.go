@@ -33,34 +33,35 @@ func grove(t testing.TB) string {
 	return root
 }
 
-func TestDemoMendsAnOutageAndShowsHow(t *testing.T) {
+func TestDemoShowsTheTreeThenThePlainRetryThenTheSpecialCase(t *testing.T) {
 	t.Parallel()
 	w := checked(t, newWorld(t))
-	got := w.run("demo", "--path", grove(t))
-	out := got.ok()
+	out := w.run("demo", "--path", grove(t)).ok()
+	rest := out
 	for _, words := range []string{
-		"the disk with pkg005 was away: 24 jobs died, and 3 finalizers wait above them",
-		"what died: coppice dlq groups --tree 1",
-		"open #: the disk is away",
-		`what a retry would do: coppice dlq retry --tree 1 --text "the disk is away" --only --dry-run`,
-		"23 jobs of 1 tree would come back, 1 dead letter of these trees stays\nrefused: 1\n  dead letter ",
-		"is an orphan: its ancestor ",
-		"0 jobs of 0 trees came back\nrefused: 1\n",
-		"1 job of 1 tree came back, 1 reopened from the history, 23 dead letters of these trees stay",
-		`the rest, as a bulk retry: coppice dlq retry --tree 1 --text "the disk is away" --only --rate 50 --canary 1` +
-			"\n23 dead letters, one of them as a canary, then 50 a second\nbulk 1 done: 23 dead letters came back\n",
-		"271 completed, 0 dead; 31 were finalizers",
-		"24 jobs died, 24 came back, and 1 finalizer was reopened",
+		"├─ pkg000/  finalizer with 22 children\n│  ├─ f00.go  job\n",
+		"pkg005/ unreadable, and 24 jobs failed",
+		"$ coppice tree show 1 ", "stalled",
+		"$ coppice dlq groups --tree 1 ", "the disk is away",
+		"$ coppice dlq retry ", "\n23 jobs ",
+		"A special case", "$ coppice dlq retry ", "refused",
+		"$ coppice dlq retry ", " --reopen ",
+		"271 completed (including 31 finalizers), 0 dead",
+		"24 jobs failed, 24 restored, 1 finalizer reopened",
 	} {
-		require.Contains(t, out, words)
+		var found bool
+		_, rest, found = strings.Cut(rest, words)
+		require.True(t, found, "%q is missing or out of order in:\n%s", words, out)
 	}
+	plain, _, _ := strings.Cut(out, "A special case")
+	require.NotContains(t, plain, "refused")
 	require.True(t, strings.HasSuffix(strings.TrimSpace(out), "verified"))
 	require.Contains(t, w.run("audit", "--tree", "1").ok(), "coppice demo")
-	// Each of the commands that it shows is one, and finds nothing to do any more.
-	require.Contains(t, w.run("dlq", "groups", "--tree", "1").err, "there are no such dead letters")
-	w.run("dlq", "retry", "--tree", "1", "--text", "the disk is away", "--only", "--dry-run").ok()
-	w.run("dlq", "retry", "--tree", "1", "--text", "the disk is away", "--only", "--rate", "50", "--canary", "1").ok()
-	require.Contains(t, w.run("dlq", "bulk", "watch", "1").ok(), "bulk 1 done")
+	for line := range strings.Lines(out) {
+		if strings.Contains(line, "coppice ") {
+			require.Regexp(t, `^[$ ] coppice .* --database-url `, line, "every command names the database")
+		}
+	}
 }
 
 func TestDemoWithAnOutageAnswersInOneJSONObject(t *testing.T) {
@@ -86,13 +87,12 @@ func TestDemoWithAnOutageAnswersInOneJSONObject(t *testing.T) {
 	require.Zero(t, got.OutageSeconds)
 }
 
-func TestDemoDrawsABarOfTheBulkRetryOnATerminal(t *testing.T) {
+func TestDemoDrawsItsBarAgainAfterTheOutage(t *testing.T) {
 	t.Parallel()
 	w := checked(t, newWorld(t))
 	w.terminal, w.columns = true, 100
 	got := w.run("demo", "--path", grove(t))
 	got.ok()
-	require.Contains(t, got.err, " done [23 of 23 in ")
 	require.Contains(t, got.err, "jobs done [271 of 271 in ")
 }
 
@@ -110,16 +110,14 @@ func stopDemo(t *testing.T, w *world, path, words string) {
 
 func TestADemoThatIsInterruptedInItsOutageIsResumed(t *testing.T) {
 	t.Parallel()
-	const last = "bulk 1 done" // the root may have completed by then
-	for _, words := range []string{
-		"the disk with", "would come back", "refused: 1", "0 jobs of 0 trees", "reopened from the history", "as a canary", last,
-	} {
+	const last = "The disk is back" // the root may have completed by then
+	for _, words := range []string{"disk failure", "dlq groups", last} {
 		t.Run(words, func(t *testing.T) {
 			t.Parallel()
 			w := checked(t, newWorld(t))
 			path := grove(t)
 			stopDemo(t, w, path, words)
-			hint := "1 earlier demo was left unfinished, which this one did not touch: coppice demo --resume 1\n"
+			hint := "1 earlier demo is unfinished. To continue it:\n  coppice demo --resume 1 "
 			if other := w.run("demo", "--path", path, "--no-outage"); words != last {
 				require.Contains(t, other.err, hint)
 			}
@@ -135,13 +133,23 @@ func TestADemoThatIsInterruptedInItsOutageIsResumed(t *testing.T) {
 func TestAResumedDemoReopensTheRootThatCompletedWithoutAnOrphan(t *testing.T) {
 	t.Parallel()
 	w := checked(t, newWorld(t))
-	stopDemo(t, w, grove(t), "the disk with")
-	require.Contains(t, w.run("dlq", "retry", "--tree", "1", "--only", "--yes").ok(), "23 dead letters came back")
+	stopDemo(t, w, grove(t), "disk failure")
+	w.run("dlq", "retry", "--tree", "1", "--only", "--yes").ok()
 	got := readJSON[demoJSON](w.run("demo", "--resume", "1", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 1, got.Dead)
 	require.EqualValues(t, 1, got.Restored)
 	require.Equal(t, 3, got.Reopened, "the folder, its parent, and the root")
+	require.EqualValues(t, 271, got.Completed)
+}
+
+func TestAResumedDemoFinishesTheBulkRetryOfAnEarlierVersion(t *testing.T) {
+	t.Parallel()
+	w := checked(t, newWorld(t))
+	stopDemo(t, w, grove(t), "disk failure")
+	w.run("dlq", "retry", "--tree", "1", "--only", "--rate", "500", "--canary", "1", "--leave", "--yes", "--actor", demoBy().Actor).ok()
+	got := readJSON[demoJSON](w.run("demo", "--resume", "1", "--json"))
+	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)
 }
 
@@ -173,11 +181,11 @@ func TestDemoNamesAFileThatIsGoneBesideTheOutage(t *testing.T) {
 	w := checked(t, newWorld(t))
 	path := grove(t)
 	w.exec(`CREATE FUNCTION {s}.vanish() RETURNS trigger LANGUAGE plpgsql AS
-		$$ BEGIN NEW.args := replace(NEW.args::text, 'pkg001/f07.go', 'pkg001/f07.gone')::json; RETURN NEW; END $$`)
+		$$ BEGIN NEW.args := replace(NEW.args::text, 'pkg001/f07.go"', 'pkg001/f07.gone"')::json; RETURN NEW; END $$`)
 	w.exec(`CREATE TRIGGER vanish BEFORE INSERT ON {s}.jobs FOR EACH ROW EXECUTE FUNCTION {s}.vanish()`)
 	got := w.run("demo", "--path", path, "--json")
 	got.fails(exitFailed, "died: open "+filepath.Join(path, "pkg001", "f07.gone")+": no such file")
 	said := parseJSON[demoJSON](t, got.out)
 	require.False(t, said.Verified)
-	require.EqualValues(t, 24, said.Restored, "those of the outage are mended all the same")
+	require.EqualValues(t, 25, said.Restored, "the retry restores the whole tree, and the missing file fails again")
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -24,13 +23,17 @@ const farewell = 3 * time.Second
 
 // demo is one run of the demo.
 type demo struct {
-	app    *App
-	path   string // the folder; empty: the toolchain's, or the resumed tree's
+	app        *App
+	invocation invocation
+
+	path   string // the folder; empty: the default, or the resumed tree's
 	files  int    // zero: all
 	resume tree.ID
 	// noOutage lets nothing fail.
 	noOutage bool
 	asJSON   bool
+
+	generated string // the folder of sample files to remove at the end; empty: none
 
 	store *store.Store
 	queue string
@@ -53,7 +56,8 @@ func (d *demo) run(ctx context.Context, g *globals) error {
 	defer db.close(ctx)
 	d.store = st
 	d.said.StartSeconds = time.Since(started).Seconds()
-	if err := d.chooseQueue(ctx); err != nil {
+	defer d.removeGenerated()
+	if err := d.prepare(ctx); err != nil {
 		return err
 	}
 	report, err := d.work(ctx)
@@ -74,35 +78,18 @@ func (d *demo) run(ctx context.Context, g *globals) error {
 	return errors.Join(d.answer(ctx, report), err)
 }
 
-func (d *demo) choosePath(ctx context.Context) (err error) {
-	switch {
-	case d.resume != 0:
-		return nil
-	case d.path == "":
-		if d.path, err = sourcestats.DefaultRoot(ctx); err != nil {
-			return fmt.Errorf("%w; name a folder to count with --path", err)
-		}
-	}
-	if err := readable(d.path); err != nil {
-		return err
-	}
-	d.path, err = filepath.Abs(d.path)
-	return err
-}
-
-// chooseQueue gives a run a queue that no other run has. The name says when and by which process it was made, for
-// those who find it in a list.
-func (d *demo) chooseQueue(ctx context.Context) error {
+// prepare sets up the queue and the files. A new run gets a queue of its own, named after the time and the process.
+func (d *demo) prepare(ctx context.Context) error {
 	if d.resume == 0 {
 		d.queue = fmt.Sprintf("%s%s-%d", demoQueue, time.Now().Format("20060102-150405"), os.Getpid())
-		return nil
+		return d.generate(ctx)
 	}
 	job, err := d.store.Job(ctx, d.resume)
 	if err != nil {
 		return notFound(err, "tree", d.resume)
 	}
 	d.queue, d.root = job.Queue, job.ID
-	return nil
+	return d.regenerate(ctx, job)
 }
 
 // demoReaper configures the demo's reaper. The schema may be that of a service, whose own reapers decide how long errors, the audit and idle queues are kept.
@@ -139,11 +126,14 @@ func (d *demo) count(ctx context.Context, client *engine.Client) (sourcestats.Re
 			jobs := counts.Files + counts.Folders
 			fmt.Fprintf(d.app.Err, "tree %d: %s for %s in %s\n", id, plural(jobs, "job", "jobs"),
 				plural(counts.Files, "file", "files"), plural(counts.Folders, "folder", "folders"))
+			if err := d.introduce(ctx, counts); err != nil && ctx.Err() == nil {
+				fmt.Fprintln(d.app.Err, "warning: could not draw the tree:", err)
+			}
 			d.meter = d.app.newMeter("jobs", int64(jobs))
 		},
 		Progress: func(completed int64) { d.meter.set(completed) },
 		Outage:   !d.noOutage,
-		Mend:     d.mend,
+		Mend:     d.recoverOutage,
 	}
 	run := func() (sourcestats.Report, error) { return sourcestats.Run(ctx, client, config) }
 	if d.resume != 0 {
@@ -157,7 +147,7 @@ func (d *demo) count(ctx context.Context, client *engine.Client) (sourcestats.Re
 		}
 		fmt.Fprintf(d.app.Err, "tree %d: %s of %s left%s\n", d.resume, count(tally.Live), plural(tally.Jobs(), "job", "jobs"), andDead(tally))
 		if n := counts.States[tree.Running]; n > 0 {
-			fmt.Fprintf(d.app.Err, "%s of them with the worker before, whose lease is over in 10 seconds at the most\n", count(n))
+			fmt.Fprintf(d.app.Err, "waiting up to 10 seconds for the previous worker's lease on %s to expire\n", plural(n, "job", "jobs"))
 		}
 		from = time.Now()
 		d.meter = d.app.newMeter("jobs", max(tally.Jobs(), 1))
@@ -175,19 +165,19 @@ func (d *demo) count(ctx context.Context, client *engine.Client) (sourcestats.Re
 // numbers, or an error that says why they are not to be trusted.
 func (d *demo) judge(ctx context.Context, report sourcestats.Report, failed error) (sourcestats.FolderStats, error) {
 	if d.root == 0 {
-		return report.FolderStats, advise(failed)
+		return report.FolderStats, d.advise(failed)
 	}
 	tally, err := d.store.TreeTally(ctx, d.root)
 	if err != nil {
 		if failed == nil {
 			failed = err // else it is the cause of this one too
 		}
-		return report.FolderStats, fmt.Errorf("%w; coppice demo --resume %d goes on with what is left", failed, d.root)
+		return report.FolderStats, fmt.Errorf("%w; to continue, run: %s", failed, d.invocation.command(resumeArgs(d.root)...))
 	}
 	d.tally = tally
 	d.said.tallied(d.root, d.queue, tally)
 	if failed != nil {
-		return report.FolderStats, advise(failed)
+		return report.FolderStats, d.advise(failed)
 	}
 	from := time.Now()
 	walked, err := d.walk(ctx, report)
@@ -198,7 +188,8 @@ func (d *demo) judge(ctx context.Context, report sourcestats.Report, failed erro
 	files, folders := report.Files, report.Folders
 	if tally.Completed != files+folders || tally.Jobs() != tally.Completed || tally.Finalizers != folders {
 		return report.FolderStats, fmt.Errorf("the database has %d jobs of tree %d, %d of them completed, %d of those finalizers; "+
-			"%d files in %d folders need %d (coppice doctor)", tally.Jobs(), d.root, tally.Completed, tally.Finalizers, files, folders, files+folders)
+			"%d files in %d folders need %d; run: %s",
+			tally.Jobs(), d.root, tally.Completed, tally.Finalizers, files, folders, files+folders, d.invocation.command("doctor"))
 	}
 	if differs := sourcestats.Verify(report.FolderStats, walked); differs != nil {
 		return report.FolderStats, d.explain(ctx, report.Root, differs)
@@ -223,7 +214,7 @@ func (d *demo) walk(ctx context.Context, report sourcestats.Report) (sourcestats
 		return sourcestats.FolderStats{}, ctx.Err()
 	case a := <-done:
 		if a.err != nil {
-			return a.stats, fmt.Errorf("the plain walk, after the jobs, failed: %w", a.err)
+			return a.stats, fmt.Errorf("verify the totals: %w", a.err)
 		}
 		return a.stats, nil
 	}
@@ -236,9 +227,9 @@ func (d *demo) explain(ctx context.Context, path string, differs error) error {
 	case err != nil:
 		return errors.Join(differs, err)
 	case changed != "":
-		return fmt.Errorf("%s; run the demo again, or on a folder that nobody writes to", changed)
+		return fmt.Errorf("%s; run the demo again, or use a folder that does not change", changed)
 	}
-	return fmt.Errorf("the jobs and a plain walk disagree, and no file has changed: %w", differs)
+	return fmt.Errorf("the totals differ from a direct count, although no file has changed: %w", differs)
 }
 
 // interrupted says what a run that was stopped has left behind. ctx has ended.
@@ -257,16 +248,16 @@ func (d *demo) interrupted(ctx context.Context) {
 	}
 	tally, err := d.store.TreeTally(ctx, d.root)
 	switch {
-	case err != nil:
-		fmt.Fprintf(d.app.Err, "interrupted: the jobs stay in queue %s (coppice tree list --queue %s)\n", d.queue, d.queue)
+	case err != nil || d.root == 0:
+		d.suggest(d.app.Err, "interrupted: any unfinished jobs remain in the database. To list them:", []string{"tree", "list", "--queue", d.queue})
+		return
 	case tally.Live+tally.Dead == 0:
-		fmt.Fprintf(d.app.Err, "interrupted: tree %d is done, but not verified\n", d.root)
+		fmt.Fprintf(d.app.Err, "interrupted: tree %d has finished but was not verified\n", d.root)
 	default:
-		fmt.Fprintf(d.app.Err, "interrupted: %s of tree %d stay in the database, %s have completed%s\n",
-			plural(tally.Live, "job", "jobs"), d.root, count(tally.Completed), andDead(tally))
+		fmt.Fprintf(d.app.Err, "interrupted: tree %d has %s, %s completed%s\n",
+			d.root, plural(tally.Live, "unfinished job", "unfinished jobs"), count(tally.Completed), andDead(tally))
 	}
-	fmt.Fprintf(d.app.Err, "  coppice tree show %d      shows what became of them\n", d.root)
-	fmt.Fprintf(d.app.Err, "  coppice demo --resume %d  goes on from there\n", d.root)
+	d.suggest(d.app.Err, "To inspect the tree or to continue:", []string{"tree", "show", d.root.String()}, resumeArgs(d.root))
 }
 
 // andDead ends a sentence about a tree.
@@ -274,7 +265,7 @@ func andDead(t store.Tally) string {
 	if t.Dead == 0 {
 		return ""
 	}
-	return ", " + plural(t.Dead, "is a dead letter", "are dead letters")
+	return ", " + count(t.Dead) + " in the dead-letter queue"
 }
 
 // unfinished lists the trees of other demos that nobody works on, the newest first. Errors are kept: it is a hint.
@@ -295,7 +286,7 @@ func (d *demo) unfinished(ctx context.Context) []tree.ID {
 	}
 	var out []tree.ID
 	for _, t := range trees {
-		if strings.HasPrefix(t.Queue, demoQueue) && t.RootID != d.root && t.Place == store.PlaceLive && !served[t.Queue] && d.mendable(ctx, &t) {
+		if strings.HasPrefix(t.Queue, demoQueue) && t.RootID != d.root && t.Place == store.PlaceLive && !served[t.Queue] && d.resumable(ctx, &t) {
 			out = append(out, t.RootID)
 		}
 	}

@@ -50,7 +50,7 @@ func TestDemoCountsAFolderAndVerifiesIt(t *testing.T) {
 	require.Contains(t, got.err, "211 jobs for 200 files in 11 folders")
 	require.Contains(t, out, "Totals of "+path)
 	require.Contains(t, out, "pkg009")
-	require.Contains(t, out, "211 completed, 0 dead; 11 were finalizers")
+	require.Contains(t, out, "211 completed (including 11 finalizers), 0 dead")
 	require.True(t, strings.HasSuffix(strings.TrimSpace(out), "verified"))
 	require.Contains(t, w.run("queue", "list").err, "there are no queues", "it leaves no queue behind")
 	require.Contains(t, w.run("tree", "list", "--finished").ok(), "completed")
@@ -94,13 +94,13 @@ func TestDemoRefusesFoldersThatItCannotCount(t *testing.T) {
 	gone := filepath.Join(t.TempDir(), "gone")
 	s.run("demo", "--path", gone).fails(exitFailed, "--path: open "+gone+": no such file")
 	file := filepath.Join(forest(t, 1), "pkg000", "f00.go")
-	s.run("demo", "--path", file).fails(exitFailed, file+" is no folder")
+	s.run("demo", "--path", file).fails(exitFailed, file+" is not a folder")
 	for words, says := range map[string]string{
-		"demo --files 0":              "--files: 0 is below 1; leave it out",
-		"demo --files -3":             "--files: -3 is below 1",
+		"demo --files 0":              "invalid --files 0: expected at least 1",
+		"demo --files -3":             "invalid --files -3",
 		"demo --path=":                "--path is empty",
-		"demo --resume 0":             "no tree's id",
-		"demo --resume 1 --files 100": "goes without --path, --files and --no-outage",
+		"demo --resume 0":             "expected a tree ID",
+		"demo --resume 1 --files 100": "cannot be combined with --path, --files or --no-outage",
 	} {
 		s.run(strings.Fields(words)...).fails(exitUsage, says)
 	}
@@ -150,7 +150,7 @@ func TestDemoNamesTheFileThatChangedAfterItsJob(t *testing.T) {
 	require.NoError(t, os.Remove(added))
 	again().ok()
 	require.NoError(t, os.RemoveAll(path))
-	again().fails(exitFailed, "the plain walk, after the jobs, failed")
+	again().fails(exitFailed, "verify the totals: ")
 }
 
 func TestDemoResumesNothingButItsOwn(t *testing.T) {
@@ -188,7 +188,7 @@ func TestDemoInterruptedSaysWhatIsLeft(t *testing.T) {
 	require.Equal(t, exitInterrupted, code)
 	require.Empty(t, out.String())
 	require.Contains(t, stderr.String(), "interrupted: ")
-	require.Contains(t, stderr.String(), "jobs of tree 1 stay in the database")
+	require.Contains(t, stderr.String(), "interrupted: tree 1 has ")
 	require.Contains(t, stderr.String(), "coppice tree show 1 ")
 	require.Contains(t, w.run("tree", "show", "1").ok(), "2,101 jobs")
 
@@ -258,8 +258,8 @@ func TestAKilledDemoDoesNotDisturbTheNextAndCanBeResumed(t *testing.T) {
 	w.exec(`UPDATE {s}.workers SET expires_at = '-infinity'`)
 
 	next := w.run("demo", "--path", forest(t, 200))
-	require.Contains(t, next.ok(), "211 completed, 0 dead; 11 were finalizers")
-	require.Contains(t, next.err, "1 earlier demo was left unfinished, which this one did not touch: coppice demo --resume "+first.String())
+	require.Contains(t, next.ok(), "211 completed (including 11 finalizers), 0 dead")
+	require.Contains(t, next.err, "1 earlier demo is unfinished. To continue it:\n  coppice demo --resume "+first.String())
 	require.Contains(t, w.run("tree", "list").ok(), "waiting")
 
 	got := readJSON[demoJSON](w.run("demo", "--resume", first.String(), "--json"))

@@ -1,7 +1,7 @@
 // Command cmd makes albums of the folders of some source code, removes every other one, lets a worker clean
 // up, and says what is left. It works in a folder of its own that it removes at the end.
 //
-//	go run ./examples/cleanupjournal/cmd              # albums of Go's own packages, on a private PostgreSQL
+//	go run ./examples/cleanupjournal/cmd              # albums of generated files, on a private PostgreSQL
 //	go run ./examples/cleanupjournal/cmd ~/src/project
 package main
 
@@ -14,14 +14,15 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime"
 	"strings"
+	"syscall"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/examples/cleanupjournal"
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/sample"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -30,8 +31,8 @@ import (
 const most = 40
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	from := filepath.Join(runtime.GOROOT(), "src") //nolint:staticcheck // the source that this Go came with is what is wanted
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	from := ""
 	if len(os.Args) > 1 {
 		from = os.Args[1]
 	}
@@ -44,6 +45,12 @@ func main() {
 }
 
 func run(ctx context.Context, from string) (err error) {
+	if from == "" {
+		if from, err = sample.Create(ctx, "cleanupjournal-", 0); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(from)) }()
+	}
 	url := os.Getenv("COPPICE_DATABASE_URL")
 	if url == "" {
 		server, err := pglocal.Start(ctx, pglocal.Options{})

@@ -1,7 +1,7 @@
 // Command cmd counts a folder of source code as a tree of jobs, prints the report, and checks it against a plain
 // walk of the same files.
 //
-//	go run ./examples/sourcestats/cmd                    # the source of Go, on a private PostgreSQL
+//	go run ./examples/sourcestats/cmd                    # Go's source or generated files, on a private PostgreSQL
 //	go run ./examples/sourcestats/cmd -files 500 ~/src
 //	COPPICE_DATABASE_URL=postgres://... go run ./examples/sourcestats/cmd -json .
 package main
@@ -10,25 +10,28 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
+	"syscall"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/examples/sourcestats"
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/sample"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func main() {
-	files := flag.Int("files", 0, "count only the first so many files")
+	files := flag.Int("files", 0, "maximum number of files to count")
 	asJSON := flag.Bool("json", false, "print the report as JSON")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, flag.Arg(0), *files, *asJSON)
 	stop()
 	if err != nil {
@@ -37,12 +40,15 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, root string, files int, asJSON bool) error {
+func run(ctx context.Context, root string, files int, asJSON bool) (err error) {
 	if root == "" {
-		var err error
-		if root, err = sourcestats.DefaultRoot(ctx); err != nil {
+		root, _ = sourcestats.DefaultRoot(ctx) // empty without Go's source
+	}
+	if root == "" {
+		if root, err = sample.Create(ctx, "sourcestats-", files); err != nil {
 			return err
 		}
+		defer func() { err = errors.Join(err, os.RemoveAll(root)) }()
 	}
 	url := os.Getenv("COPPICE_DATABASE_URL")
 	if url == "" {
