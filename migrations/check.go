@@ -16,13 +16,19 @@ type Querier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// Check reports whether the tables in schema are those that this program needs.
-// It is one cheap query, made to be run at every start, and writes nothing.
+// Check reports whether this program can use the tables in schema: they are at
+// [Latest], or at a later version that declares itself compatible with it. It is
+// cheap, made to be run at every start, and writes nothing.
 //
-// Errors: *[MissingError], *[OutdatedError], *[NewerError], *[TakenError] or *[LostError] if they are not;
+// Errors: *[MissingError], *[OutdatedError], *[NewerError], *[TakenError] or *[LostError] if it cannot;
 // [ErrSchemaName] in the chain if schema is not a usable name; anything else is
 // the server's. Inside a transaction, any error leaves it aborted.
 func Check(ctx context.Context, db Querier, schema string) error {
+	return check(ctx, db, schema, Latest())
+}
+
+// check is [Check] for a program that was built for version want.
+func check(ctx context.Context, db Querier, schema string, want int64) error {
 	if err := ValidSchema(schema); err != nil {
 		return err
 	}
@@ -30,11 +36,11 @@ func Check(ctx context.Context, db Querier, schema string) error {
 	if err != nil {
 		return err
 	}
-	switch want := Latest(); {
+	switch {
 	case have < want:
 		return &OutdatedError{Schema: schema, Have: have, Want: want}
 	case have > want:
-		return &NewerError{Schema: schema, Have: have, Want: want}
+		return checkNewer(ctx, db, schema, have, want)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@
 //   - by the command line: coppice migrate up, down, status;
 //
 //   - by hand: [Print] writes the whole as SQL for psql, or for another
-//     migration tool;
+//     migration tool, and [PrintUpgrade] what an existing schema lacks;
 //
 //   - by plain goose, from this folder, once the schema exists:
 //
@@ -39,11 +39,19 @@
 //
 // # Beside live traffic
 //
-// A migration that a [Migrator] runs in a transaction waits half a second for each
-// lock. Then it is rolled back, so that what has queued behind it goes on, and is
-// tried again after a pause of up to five seconds, until the context ends. So it
-// waits out a long transaction or a vacuum. Plain goose and the output of [Print]
-// go by the session's lock_timeout, and do not try again.
+// A migration that a [Migrator] runs in a transaction waits half a second at most
+// for each lock that blocks others. Then it is rolled back, so that what has queued
+// behind it goes on, and is tried again after a pause of up to five seconds, until
+// the context ends. So it waits out a long transaction. The output of [Print] has
+// the same timeouts and does not try again. Plain goose goes by the session's
+// lock_timeout.
+//
+// # Older programs on a newer schema
+//
+// A program's version, here, is the schema version that it was built for: [Latest].
+// Every migration after the first declares the oldest program version that can use
+// it, and [Check] and [Migrator.Up] accept a newer schema whose declaration includes
+// the program. Only Down needs a program that knows the migration.
 //
 // # Writing a migration
 //
@@ -53,6 +61,26 @@
 // the server is written twice: the body of a function stands between $$$$ and
 // $$$$. In a string literal the placeholder must come first, as in
 // nextval('"${COPPICE_SCHEMA:-coppice}".job_id'). A file neither creates nor drops
-// the schema: the version table is in it. A file that builds an index
-// CONCURRENTLY says NO TRANSACTION and does nothing else.
+// the schema: the version table is in it.
+//
+// The tests of this package hold every file to these rules:
+//
+//   - It is never edited once it is on main. Its checksum goes into testdata/checksums.
+//
+//   - Up makes the declaration, and Down restores the one before it:
+//
+//     COMMENT ON TABLE "${COPPICE_SCHEMA:-coppice}".goose_db_version
+//     IS 'Coppice schema version 3; oldest program version 1';
+//
+//   - Up only adds. It drops, renames and retypes nothing, and neither rewrites nor
+//     scans an existing table under a lock that blocks writers.
+//
+//   - An index on an existing table is built CONCURRENTLY, in a file that says NO
+//     TRANSACTION. Such a file must be able to run again after any failure, so it
+//     first drops the index, CONCURRENTLY and IF EXISTS.
+//
+//   - No function has the schema's name in its body, and every table has a replica
+//     identity.
+//
+//   - Down restores the schema of the version before it.
 package migrations

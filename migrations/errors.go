@@ -61,8 +61,8 @@ func (e *LostError) Error() string {
 		"or make it anew by the statements about it that `coppice migrate print` writes", e.Schema)
 }
 
-// NewerError says that a schema is ahead of the program: a newer Coppice has
-// migrated it.
+// NewerError says that a newer Coppice has migrated a schema to a version that this
+// program cannot use, or cannot take back.
 type NewerError struct {
 	// Schema is the schema that was looked at.
 	Schema string
@@ -70,10 +70,16 @@ type NewerError struct {
 	Have int64
 	// Want is the version this program needs.
 	Want int64
+	// Oldest is the lowest Want that the schema declares itself compatible with; zero if unknown.
+	Oldest int64
 }
 
 // Error says what to do.
 func (e *NewerError) Error() string {
+	if e.Oldest > 0 {
+		return fmt.Sprintf("schema %q is at version %d, which needs a program built for version %d or later; "+
+			"this one is built for %d: upgrade the program", e.Schema, e.Have, e.Oldest, e.Want)
+	}
 	return fmt.Sprintf("schema %q is at version %d, this program knows none past %d: upgrade the program",
 		e.Schema, e.Have, e.Want)
 }

@@ -1,4 +1,17 @@
 package migrations
 
+import "testing/fstest"
+
 // LockKey is the key of the advisory lock, for tests to hold it.
 var LockKey = lockKey //nolint:gochecknoglobals // An alias for the tests outside, never assigned.
+
+// With returns the migrator of a later program, which has one more migration.
+func (m *Migrator) With(name, text string) *Migrator {
+	files := fstest.MapFS{name: {Data: []byte(text)}}
+	for _, s := range sources(m.files) {
+		files[s.name] = &fstest.MapFile{Data: []byte(s.text)}
+	}
+	later := *m
+	later.files = files
+	return &later
+}

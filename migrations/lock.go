@@ -71,6 +71,12 @@ func tryLock(ctx context.Context, db *sql.DB, schema string) (release func(), er
 		rollback()
 		return nil, nil
 	}
+	// The server keeps the snapshot of a statement with parameters until the next statement.
+	// This one has none, so it goes by the simple protocol and leaves no snapshot.
+	if _, err := tx.ExecContext(ctx, `SELECT`); err != nil {
+		rollback()
+		return nil, err
+	}
 	return rollback, nil
 }
 

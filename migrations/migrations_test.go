@@ -75,7 +75,7 @@ func catalog(t *testing.T, pool *pgxpool.Pool, schema string) []string {
 			LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
 			WHERE c.relnamespace = (SELECT oid FROM ns)
 			UNION ALL
-			SELECT format('relation %s %s %s', relname, relkind, reloptions) FROM pg_class
+			SELECT format('relation %s %s %s %s %s', relname, relkind, reloptions, relreplident, obj_description(oid, 'pg_class')) FROM pg_class
 			WHERE relnamespace = (SELECT oid FROM ns)
 			UNION ALL
 			SELECT format('constraint %s %s', conname, pg_get_constraintdef(oid)) FROM pg_constraint
@@ -376,5 +376,7 @@ func TestAMigrationThatWaitsForALockLetsTrafficPassAndTriesAgain(t *testing.T) {
 		require.NotEmpty(t, done)
 	}
 	behind(`CREATE TABLE coppice.jobs ()`, `CREATE SEQUENCE coppice.job_ids; DROP SEQUENCE coppice.job_ids`, m.Up)
-	behind(`SELECT FROM coppice.jobs`, `DELETE FROM coppice.jobs`, m.Down)
+	behind(`SELECT FROM coppice.job_errors`, `DELETE FROM coppice.history; DELETE FROM coppice.job_errors`, func(ctx context.Context) ([]migrations.Applied, error) { return m.DownTo(ctx, 1) })
+	behind(`DELETE FROM coppice.dead_changes`, `DELETE FROM coppice.history; DELETE FROM coppice.job_errors`, m.Up)
+	behind(`SELECT FROM coppice.jobs`, `DELETE FROM coppice.jobs`, func(ctx context.Context) ([]migrations.Applied, error) { return m.DownTo(ctx, 0) })
 }

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"path"
 	"slices"
@@ -24,6 +25,7 @@ var ErrUnknownVersion = errors.New("unknown version")
 // holds no connection between calls, needs no closing, and is safe for concurrent
 // use. The zero value is not usable: see [New] and [ForPool].
 type Migrator struct {
+	files   fs.FS // the embedded migrations, except in tests
 	schema  string
 	config  *pgx.ConnConfig
 	options []stdlib.OptionOpenDB
@@ -80,7 +82,7 @@ func forConfig(config *pgx.ConnConfig, schema string, options ...stdlib.OptionOp
 	// goose records when it applied a migration without a time zone. PgBouncer knows
 	// this parameter and lets it through.
 	config.RuntimeParams["timezone"] = "UTC"
-	return &Migrator{schema: schema, config: config, options: options}, nil
+	return &Migrator{files: embedded, schema: schema, config: config, options: options}, nil
 }
 
 // Schema returns the name of the schema, unquoted.
@@ -90,10 +92,10 @@ func (m *Migrator) Schema() string { return m.schema }
 // those; none is not an error. Each is applied in a transaction of its own, unless
 // its file says otherwise, and stays applied if a later one fails: the ones
 // before it are returned along with the error. The schema is created if it is not
-// there.
+// there. A newer schema that the program can use is left as it is.
 //
 // Errors: *[NewerError], *[TakenError] or *[LostError], and nothing is changed, if the schema is
-// ahead of the program, or the versions in it are another program's, or lost; otherwise the
+// too new for the program, or the versions in it are another program's, or lost; otherwise the
 // server's.
 func (m *Migrator) Up(ctx context.Context) ([]Applied, error) {
 	return m.up(ctx, math.MaxInt64)
@@ -102,7 +104,7 @@ func (m *Migrator) Up(ctx context.Context) ([]Applied, error) {
 // UpTo is [Migrator.Up] that stops after the given version, which must be one of
 // the program's: [ErrUnknownVersion] is in the chain of the error if it is not.
 func (m *Migrator) UpTo(ctx context.Context, version int64) ([]Applied, error) {
-	if err := known(version); err != nil {
+	if err := known(m.files, version); err != nil {
 		return nil, err
 	}
 	return m.up(ctx, version)
@@ -119,7 +121,8 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 		if err := ensureSchema(ctx, db, m.schema); err != nil {
 			return err
 		}
-		if err := m.refuseNewer(ctx, provider); err != nil {
+		// A newer program may have held the lock meanwhile.
+		if err := m.check(ctx, db); err == nil || errors.As(err, new(*NewerError)) {
 			return err
 		}
 		results, err = retryLockedOut(ctx, func() ([]*goose.MigrationResult, error) { return provider.UpTo(ctx, last) })
@@ -154,7 +157,7 @@ func (m *Migrator) Down(ctx context.Context) ([]Applied, error) {
 // of the error if it is not. Otherwise it is like [Migrator.Down].
 func (m *Migrator) DownTo(ctx context.Context, version int64) ([]Applied, error) {
 	if version != 0 {
-		if err := known(version); err != nil {
+		if err := known(m.files, version); err != nil {
 			return nil, err
 		}
 	}
@@ -215,7 +218,7 @@ func (m *Migrator) connected(do func(*sql.DB, *goose.Provider) error) error {
 	if err != nil {
 		return err
 	}
-	provider, err := goose.NewProvider(goose.DialectCustom, db, rendered{m.schema},
+	provider, err := goose.NewProvider(goose.DialectCustom, db, rendered{m.files, m.schema},
 		goose.WithStore(store),
 		// Migrations that the program registered with goose for its own tables are not ours.
 		goose.WithDisableGlobalRegistry(true))
@@ -234,13 +237,13 @@ func (m *Migrator) exists(ctx context.Context, db *sql.DB) (bool, error) {
 	return store.TableExists(ctx, db)
 }
 
-// refuseNewer returns *[NewerError] if the schema is ahead of the program.
+// refuseNewer returns *[NewerError] if the schema is ahead of the program, even compatibly.
 func (m *Migrator) refuseNewer(ctx context.Context, provider *goose.Provider) error {
 	have, err := provider.GetDBVersion(ctx)
 	if err != nil {
 		return fmt.Errorf("read the version: %w", err)
 	}
-	if want := Latest(); have > want {
+	if want := latest(m.files); have > want {
 		return &NewerError{Schema: m.schema, Have: have, Want: want}
 	}
 	return nil
@@ -265,9 +268,9 @@ func applied(results []*goose.MigrationResult) []Applied {
 }
 
 // known returns [ErrUnknownVersion] if the program has no migration of that version.
-func known(version int64) error {
-	if !slices.ContainsFunc(sources(), func(s source) bool { return s.version == version }) {
-		return fmt.Errorf("%w %d: the newest is %d", ErrUnknownVersion, version, Latest())
+func known(files fs.FS, version int64) error {
+	if !slices.ContainsFunc(sources(files), func(s source) bool { return s.version == version }) {
+		return fmt.Errorf("%w %d: the newest is %d", ErrUnknownVersion, version, latest(files))
 	}
 	return nil
 }

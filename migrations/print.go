@@ -1,6 +1,7 @@
 package migrations
 
 import (
+	"errors"
 	"fmt"
 	"io"
 )
@@ -30,7 +31,46 @@ func Print(w io.Writer, schema string) error {
 );`, versionTable(schema))
 	p.record(schema, 0)
 	p.line("COMMIT;")
-	for _, s := range sources() {
+	return p.migrations(schema, 0)
+}
+
+// PrintUpgrade writes the SQL that brings a schema from the given version to [Latest],
+// in the form of [Print]. The SQL fails, and changes nothing, if the schema is at any
+// other version. A migration that does not get its locks in time fails too: print the
+// rest and run it again.
+//
+// Errors: [ErrSchemaName] or [ErrUnknownVersion] in the chain, or w's.
+func PrintUpgrade(w io.Writer, schema string, from int64) error {
+	if err := errors.Join(ValidSchema(schema), known(embedded, from)); err != nil {
+		return err
+	}
+	p := printer{w: w}
+	p.line("-- Upgrades the tables of Coppice from version %d to %d. Stop at the first error:", from, Latest())
+	p.line("-- psql -v ON_ERROR_STOP=1 -f FILE DATABASE")
+	p.line("")
+	p.line("BEGIN;")
+	p.line("SELECT set_config('coppice.version', max(version_id)::text, true) FROM %s WHERE is_applied;", versionTable(schema))
+	p.line(`DO $$ BEGIN
+  IF current_setting('coppice.version') <> '%[1]d' THEN
+    RAISE 'this script upgrades from version %[1]d, but the schema is at version %%', current_setting('coppice.version');
+  END IF;
+END $$;`, from)
+	p.line("COMMIT;")
+	return p.migrations(schema, from)
+}
+
+// printer writes lines until one fails.
+type printer struct {
+	w   io.Writer
+	err error // the first error; nothing is written after it
+}
+
+// migrations writes the Up sections of the migrations after a version.
+func (p *printer) migrations(schema string, after int64) error {
+	for _, s := range sources(embedded) {
+		if s.version <= after {
+			continue
+		}
 		parsed, err := parse(s.text, schema)
 		if err != nil {
 			return fmt.Errorf("parse %s: %w", s.name, err)
@@ -42,17 +82,11 @@ func Print(w io.Writer, schema string) error {
 			continue
 		}
 		p.line("BEGIN;")
-		p.line("%s", withoutBlocks(parsed.up))
+		p.line("%s", withoutBlocks(lockTimeout+parsed.up))
 		p.record(schema, s.version)
 		p.line("COMMIT;")
 	}
 	return p.err
-}
-
-// printer writes lines until one fails.
-type printer struct {
-	w   io.Writer
-	err error // the first error; nothing is written after it
 }
 
 // line writes one formatted line.

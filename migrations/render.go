@@ -129,12 +129,15 @@ func withoutBlocks(section string) string {
 	return b.String()
 }
 
-// rendered is the embedded files with one schema filled in.
-type rendered struct{ schema string }
+// rendered is the migration files with one schema filled in.
+type rendered struct {
+	files  fs.FS
+	schema string
+}
 
 // Open opens a migration as goose should read it, or a folder as it is.
 func (r rendered) Open(name string) (fs.File, error) {
-	file, err := files.Open(name)
+	file, err := r.files.Open(name)
 	if err != nil || !strings.HasSuffix(name, ".sql") {
 		return file, err
 	}

@@ -1,7 +1,6 @@
 package migrations
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -49,19 +48,4 @@ func TestAFileOutsideATransactionKeepsItsStatementsApart(t *testing.T) {
 	require.NoError(t, err)
 	assert.True(t, parsed.noTransaction)
 	assert.Equal(t, text, parsed.gooseFile())
-}
-
-func TestEveryMigrationFollowsTheRules(t *testing.T) {
-	t.Parallel()
-	ownSchema := regexp.MustCompile(`(?i)\b(CREATE|DROP)\s+SCHEMA\b`)
-	for i, s := range sources() {
-		assert.EqualValues(t, i+1, s.version, "%s: versions are counted from 1 without gaps", s.name)
-		parsed, err := parse(s.text, "some schema")
-		require.NoError(t, err, s.name)
-		assert.NotEmpty(t, parsed.up, s.name)
-		assert.NotEmpty(t, parsed.down, s.name)
-		assert.NotRegexp(t, `(?i)\bREFERENCES\b`, parsed.up, "%s: a foreign key locks parents in an order of its own", s.name)
-		assert.NotRegexp(t, ownSchema, s.text, "%s: the version table is in the schema", s.name)
-		assert.NotRegexp(t, `\bcoppice"?\.`, parsed.up+parsed.down, "%s: the schema has another name here", s.name)
-	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -45,16 +44,10 @@ func retryLockedOut(ctx context.Context, migrate func() ([]*goose.MigrationResul
 	}
 }
 
-// lockedOut reports whether a migration failed for a lock and was rolled back. One
-// outside a transaction may be half done.
+// lockedOut reports whether a migration failed for a lock. One in a transaction was
+// rolled back; one outside a transaction is written so that it can run again.
 func lockedOut(failure *goose.PartialError) bool {
 	const lockNotAvailable, deadlockDetected = "55P03", "40P01"
 	var pg *pgconn.PgError
-	if !errors.As(failure.Err, &pg) || pg.Code != lockNotAvailable && pg.Code != deadlockDetected {
-		return false
-	}
-	return slices.ContainsFunc(sources(), func(s source) bool {
-		parsed, err := parse(s.text, DefaultSchema)
-		return s.version == failure.Failed.Source.Version && err == nil && !parsed.noTransaction
-	})
+	return errors.As(failure.Err, &pg) && (pg.Code == lockNotAvailable || pg.Code == deadlockDetected)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 //go:embed *.sql
-var files embed.FS
+var embedded embed.FS
 
 // source is one migration as it is embedded.
 type source struct {
@@ -22,11 +22,11 @@ type source struct {
 	text    string // as written, placeholders and all
 }
 
-// sources returns every embedded migration, in ascending order of version.
+// sources returns every migration in files, in ascending order of version.
 //
 // It panics if a file cannot be read or has no version in its name, which only a
 // mistake in this package can cause and its tests would catch.
-func sources() []source {
+func sources(files fs.FS) []source {
 	names, err := fs.Glob(files, "*.sql")
 	if err != nil {
 		panic(fmt.Sprintf("migrations: list the embedded files: %v", err))
@@ -37,7 +37,7 @@ func sources() []source {
 		if err != nil {
 			panic(fmt.Sprintf("migrations: version of %s: %v", name, err))
 		}
-		text, err := files.ReadFile(name)
+		text, err := fs.ReadFile(files, name)
 		if err != nil {
 			panic(fmt.Sprintf("migrations: read %s: %v", name, err))
 		}
@@ -48,9 +48,12 @@ func sources() []source {
 }
 
 // Latest returns the version of the newest migration: the one that this build of
-// Coppice needs.
-func Latest() int64 {
-	all := sources()
+// Coppice needs. It is also the program's version when a newer schema names the
+// oldest program that can use it.
+func Latest() int64 { return latest(embedded) }
+
+func latest(files fs.FS) int64 {
+	all := sources(files)
 	return all[len(all)-1].version
 }
 
@@ -59,7 +62,7 @@ func Latest() int64 {
 // database that tests are cloned from.
 func Hash() string {
 	digest := sha256.New()
-	for _, s := range sources() {
+	for _, s := range sources(embedded) {
 		// The lengths keep "ab" + "c" apart from "a" + "bc". A hash never fails to write.
 		fmt.Fprintf(digest, "%d %s %d %s\n", len(s.name), s.name, len(s.text), s.text)
 	}

@@ -28,10 +28,10 @@ func (s Status) Pending() bool { return s.AppliedAt.IsZero() }
 // Status returns every migration of the program, in ascending order of version,
 // and whether it is applied. It writes nothing, takes no lock, and reports all as
 // pending where there is no schema. Versions that only a newer program knows are
-// not listed: [Check] finds those.
+// not listed: see [Migrator.Version].
 func (m *Migrator) Status(ctx context.Context) ([]Status, error) {
-	all := make([]Status, 0, len(sources()))
-	for _, s := range sources() {
+	var all []Status
+	for _, s := range sources(m.files) {
 		all = append(all, Status{Version: s.version, Name: s.name})
 	}
 	err := m.connected(func(db *sql.DB, provider *goose.Provider) error {
@@ -57,14 +57,32 @@ func (m *Migrator) Status(ctx context.Context) ([]Status, error) {
 
 // Check is the function [Check] on a connection of its own.
 func (m *Migrator) Check(ctx context.Context) error {
-	return m.connected(func(db *sql.DB, _ *goose.Provider) error {
-		conn, err := db.Conn(ctx)
-		if err != nil {
-			return fmt.Errorf("check schema %q: %w", m.schema, err)
-		}
-		defer conn.Close() //nolint:errcheck // The whole db is closed next.
-		return conn.Raw(func(driver any) error {
-			return Check(ctx, driver.(*stdlib.Conn).Conn(), m.schema)
+	return m.connected(func(db *sql.DB, _ *goose.Provider) error { return m.check(ctx, db) })
+}
+
+func (m *Migrator) check(ctx context.Context, db *sql.DB) error {
+	return m.withConn(ctx, db, func(conn Querier) error { return check(ctx, conn, m.schema, latest(m.files)) })
+}
+
+// Version returns the version that the schema is at, which may be past [Latest].
+//
+// Errors: *[MissingError], *[TakenError] or *[LostError]; otherwise the server's.
+func (m *Migrator) Version(ctx context.Context) (have int64, err error) {
+	err = m.connected(func(db *sql.DB, _ *goose.Provider) error {
+		return m.withConn(ctx, db, func(conn Querier) (err error) {
+			have, err = version(ctx, conn, m.schema)
+			return err
 		})
 	})
+	return have, err
+}
+
+// withConn calls do with one of db's connections.
+func (m *Migrator) withConn(ctx context.Context, db *sql.DB, do func(Querier) error) error {
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return fmt.Errorf("check schema %q: %w", m.schema, err)
+	}
+	defer conn.Close() //nolint:errcheck // It only returns the connection to db.
+	return conn.Raw(func(driver any) error { return do(driver.(*stdlib.Conn).Conn()) })
 }

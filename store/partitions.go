@@ -14,7 +14,7 @@ const historyAhead = 8
 
 // EnsureHistory creates the missing history partitions for today (UTC) and the following days, and returns how many it
 // created. It skips days that already have rows in the default partition. Any number of processes may call it
-// concurrently.
+// concurrently. It also gives a replica identity to partitions that lack one.
 //
 // A partition is created separately and then attached, which blocks only inserts into the default partition, while
 // PostgreSQL scans it. Lock waits are limited to two seconds. While today's rows are going to the default partition,
@@ -41,7 +41,44 @@ func (s *Store) EnsureHistory(ctx context.Context) (int, error) {
 			last = day.AddDate(0, 0, 1)
 		}
 	}
+	if err := s.identifyPartitions(ctx); err != nil {
+		return made, fmt.Errorf("set the replica identity of the history's partitions: %w", err)
+	}
 	return made, nil
+}
+
+// fullIdentity gives a partition the replica identity without which a published table refuses deletes and updates.
+// Partitions do not inherit it.
+const fullIdentity = `ALTER TABLE {part} REPLICA IDENTITY FULL`
+
+// unidentifiedSQL lists the history's partitions that have no replica identity, of those that the role may alter. It
+// reads the catalog and takes no locks.
+const unidentifiedSQL = `SELECT c.relname::text FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhrelid
+	JOIN pg_class h ON h.oid = i.inhparent AND h.relnamespace = c.relnamespace
+	WHERE h.oid = {history} AND c.relkind = 'r' AND c.relreplident = 'd' AND c.relowner = h.relowner AND pg_has_role(h.relowner, 'MEMBER')
+		AND NOT EXISTS (SELECT FROM pg_index x WHERE x.indrelid = c.oid AND x.indisprimary)`
+
+// identifyPartitions sets the replica identity of partitions that were made by hand, or by a 0.1.0 process during an
+// upgrade. A partition that is in use is left for the next call.
+func (s *Store) identifyPartitions(ctx context.Context) error {
+	rows, err := s.pool.Query(ctx, s.sql(unidentifiedSQL))
+	if err != nil {
+		return err
+	}
+	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		err := s.atomically(ctx, func(tx pgx.Tx) error {
+			_, err := tx.Exec(ctx, s.ofPart(brieflyOnly+"; "+asOwner+"; "+fullIdentity, name))
+			return err
+		})
+		if err != nil && !IsLockedOut(err) && !undefinedTable(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 // partitionName is history_YYYYMMDD.
@@ -99,6 +136,7 @@ func (s *Store) makeDay(ctx context.Context, day time.Time) (made, elsewhere boo
 		for _, text := range []string{
 			lockWait, asOwner,
 			`CREATE TABLE {part} (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`,
+			fullIdentity,
 			`ALTER TABLE {s}.history ATTACH PARTITION {part}
 				FOR VALUES FROM ('` + from + `') TO ('` + to + `')`,
 		} {

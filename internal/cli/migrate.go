@@ -16,7 +16,8 @@ func (a *App) migrate(g *globals) *cobra.Command {
 
 Run "migrate up" once before the first program starts, and again with every upgrade, before the new
 programs start. It is safe to run it from many machines at once: one does the work, the others wait.
-Programs that find a schema of another version refuse to start.`,
+Running programs keep working meanwhile. A program refuses to start on an older schema, and on a newer
+one unless that declares itself compatible.`,
 		`  coppice migrate status
   coppice migrate up
   coppice migrate print | less`,

@@ -24,7 +24,7 @@ everything. What a migration created is dropped with the data in it: taking back
 all jobs. It says what it would take back and asks first.
 
 You need it when an upgrade has to be undone, and then with the newer program: the older one does not know
-what to take back.`,
+what to take back. A 0.1.0 program starts only on version 1: "migrate down --to 1" keeps all jobs.`,
 		Example: `  coppice migrate down
   coppice migrate down --to 0 --yes`,
 		Args: operands(),

@@ -14,7 +14,8 @@ import (
 // migrateStatusJSON is the output of "migrate status --json".
 type migrateStatusJSON struct {
 	Schema     string          `json:"schema"`
-	Current    bool            `json:"current"`           // the schema is what this program needs
+	Current    bool            `json:"current"`           // this program can use the schema
+	Version    int64           `json:"version"`           // of the schema; may be past this program's migrations
 	Problem    string          `json:"problem,omitempty"` // why it is not
 	Migrations []migrationJSON `json:"migrations"`
 }
@@ -25,8 +26,8 @@ func (a *App) migrateStatus(g *globals) *cobra.Command {
 		Use:   "status",
 		Short: "Show which migrations are applied",
 		Long: `Show this program's migrations and when each was applied to the schema. Nothing is changed, and a schema that
-does not exist is shown as one without migrations. The exit code is 0 if the schema is the one that this
-program needs and 1 if it is not, so that a deployment can ask first.`,
+does not exist is shown as one without migrations. The exit code is 0 if this program can use the
+schema, which may be newer than the program, and 1 if it cannot, so that a deployment can ask first.`,
 		Example: `  coppice migrate status
   coppice migrate status --json || coppice migrate up`,
 		Args: operands(),
@@ -41,7 +42,14 @@ program needs and 1 if it is not, so that a deployment can ask first.`,
 				if problem != nil && !wrongVersion(problem) {
 					return problem
 				}
-				return a.writeMigrations(db.schema, all, problem, asJSON)
+				version, err := m.Version(ctx)
+				if err != nil && !wrongVersion(err) {
+					return err
+				}
+				if problem == nil && version > migrations.Latest() && !asJSON {
+					defer fmt.Fprintf(a.Err, "schema %q is at version %d, which is newer than this program and compatible with it\n", db.schema, version)
+				}
+				return a.writeMigrations(db.schema, version, all, problem, asJSON)
 			})
 		},
 	}
@@ -49,8 +57,8 @@ program needs and 1 if it is not, so that a deployment can ask first.`,
 	return cmd
 }
 
-func (a *App) writeMigrations(schema string, all []migrations.Status, problem error, asJSON bool) error {
-	answer := migrateStatusJSON{Schema: schema, Current: problem == nil, Migrations: []migrationJSON{}}
+func (a *App) writeMigrations(schema string, version int64, all []migrations.Status, problem error, asJSON bool) error {
+	answer := migrateStatusJSON{Schema: schema, Current: problem == nil, Version: version, Migrations: []migrationJSON{}}
 	t := a.newTable("version>", "name~", "applied at")
 	for _, m := range all {
 		line := migrationJSON{Version: m.Version, Name: m.Name}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -30,7 +31,7 @@ func TestMigrateGoesUpAndDown(t *testing.T) {
 
 	s.run("migrate", "up", "--to", "77").fails(exitUsage, "unknown version 77")
 	s.run("migrate", "down", "--to", "77").fails(exitUsage, "unknown version 77")
-	require.Regexp(t, `^nothing to do: schema "\w+" has no migration after 1\n$`, s.run("migrate", "down", "--to", "1").err)
+	require.Regexp(t, `^nothing to do: schema "\w+" has no migration after \d+\n$`, s.run("migrate", "down", "--to", fmt.Sprint(migrations.Latest())).err)
 	down := s.run("migrate", "down", "--to", "0", "--yes")
 	down.ok()
 	require.Contains(t, down.err, "took back 1, ")
@@ -56,4 +57,28 @@ func TestMigrateDownAsksFirst(t *testing.T) {
 func TestMigratePrintNeedsNoDatabase(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, newShell(t).run("migrate", "print", "--schema", "mine").ok(), `CREATE SCHEMA IF NOT EXISTS "mine"`)
+}
+
+func TestMigratePrintWritesAnUpgrade(t *testing.T) {
+	t.Parallel()
+	db := testdb.NewWith(t, testdb.Empty{})
+	s := newShell(t).on(db)
+	s.run("migrate", "up", "--to", "1").ok()
+	_, err := db.Pool.Exec(t.Context(), s.run("migrate", "print", "--from", "1").ok())
+	require.NoError(t, err)
+	require.Equal(t, migrations.Latest(), readJSON[migrateStatusJSON](s.run("migrate", "status", "--json")).Version)
+	s.run("migrate", "print", "--from", "77").fails(exitUsage, "unknown version 77")
+}
+
+func TestCommandsWorkOnANewerCompatibleSchema(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.exec(`INSERT INTO {s}.goose_db_version (version_id, is_applied) VALUES (999, true)`)
+	w.exec(`COMMENT ON TABLE {s}.goose_db_version IS 'Coppice schema version 999; oldest program version 2'`)
+	status := w.run("migrate", "status")
+	status.ok()
+	require.Contains(t, status.err, "version 999, which is newer than this program and compatible")
+	require.Contains(t, w.run("migrate", "up").err, "nothing to do")
+	w.run("dlq", "list").ok()
+	w.run("migrate", "down", "--yes").fails(exitDatabase, "upgrade the program")
 }

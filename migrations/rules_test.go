@@ -1,0 +1,104 @@
+package migrations
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestNoMigrationIsEverEdited(t *testing.T) {
+	t.Parallel()
+	recorded, err := os.ReadFile("testdata/checksums")
+	require.NoError(t, err)
+	var now strings.Builder
+	for _, s := range sources(embedded) {
+		fmt.Fprintf(&now, "%x  %s\n", sha256.Sum256([]byte(strings.ReplaceAll(s.text, "\r\n", "\n"))), s.name)
+	}
+	assert.Equal(t, strings.ReplaceAll(string(recorded), "\r\n", "\n"), now.String(),
+		"a migration on main is never edited: add another, and append its line from sha256sum to testdata/checksums")
+}
+
+func TestEveryMigrationFollowsTheRules(t *testing.T) {
+	t.Parallel()
+	ownSchema := regexp.MustCompile(`(?i)\b(CREATE|DROP)\s+SCHEMA\b`)
+	for i, s := range sources(embedded) {
+		assert.EqualValues(t, i+1, s.version, "%s: versions are counted from 1 without gaps", s.name)
+		parsed, err := parse(s.text, "some schema")
+		require.NoError(t, err, s.name)
+		assert.NotEmpty(t, parsed.up, s.name)
+		assert.NotEmpty(t, parsed.down, s.name)
+		assert.NotRegexp(t, `(?i)\bREFERENCES\b`, parsed.up, "%s: a foreign key locks parents in an order of its own", s.name)
+		assert.NotRegexp(t, ownSchema, s.text, "%s: the version table is in the schema", s.name)
+		assert.NotRegexp(t, `(^|[^'])\bcoppice"?\.`, parsed.up+parsed.down, "%s: the schema has another name here", s.name)
+		if s.version > 1 {
+			assert.Empty(t, unsafeUpgrade(s.version, parsed), s.name)
+		}
+	}
+}
+
+func TestTheRulesCatchAnUnsafeUpgrade(t *testing.T) {
+	t.Parallel()
+	const declared = "COMMENT ON TABLE s.goose_db_version IS 'Coppice schema version 3; oldest program version 2';\n"
+	const concurrently = "CREATE INDEX CONCURRENTLY i ON s.jobs (kind);\n"
+	for up, want := range map[string]string{
+		"SELECT 1;":                             "declare",
+		strings.Replace(declared, "3", "2", 1):  "declare",
+		strings.Replace(declared, "2", "4", 1):  "declare",
+		declared + "DROP TABLE s.marks;":        "only add",
+		declared + "ALTER TABLE s.jobs DROP a;": "only add",
+
+		declared + "ALTER TABLE s.jobs RENAME a TO b;":              "only add",
+		declared + "ALTER TABLE s.jobs ALTER a TYPE bigint;":        "only add",
+		declared + "ALTER TABLE s.jobs ALTER a SET NOT NULL;":       "scans",
+		declared + "ALTER TABLE s.jobs ADD CHECK (a > 0);":          "scans",
+		declared + "ALTER TABLE s.job_errors ADD PRIMARY KEY (id);": "scans",
+		declared + "ALTER TABLE s.job_errors ADD id bigserial;":     "scans",
+		declared + "CREATE INDEX i ON s.jobs (kind);":               "CONCURRENTLY",
+		declared + concurrently:                                     "run again",
+
+		declared + "ALTER TABLE s.jobs ADD a integer NOT NULL DEFAULT 0;":        "",
+		declared + "ALTER TABLE s.jobs ADD CHECK (a > 0) NOT VALID;":             "",
+		declared + "CREATE TABLE s.new (a text);\nCREATE INDEX i ON s.new (a);":  "",
+		"DROP INDEX CONCURRENTLY IF EXISTS s.i;\n" + concurrently + declared:     "",
+		declared + "-- DROP TABLE s.jobs would break the programs that use it\n": "",
+	} {
+		got := unsafeUpgrade(3, script{up: up, noTransaction: strings.Contains(up, "CONCURRENTLY")})
+		if want == "" {
+			assert.Empty(t, got, up)
+		} else {
+			assert.Contains(t, got, want, up)
+		}
+	}
+}
+
+// unsafeUpgrade says why a migration could harm programs that are running, or returns the empty string.
+func unsafeUpgrade(version int64, s script) string {
+	up := regexp.MustCompile(`(?m)--.*$`).ReplaceAllString(s.up, "")
+	has := func(pattern, text string) bool { return regexp.MustCompile(`(?is)` + pattern).MatchString(text) }
+	var declared, oldest int64
+	_, comment, _ := strings.Cut(up, "goose_db_version IS '")
+	if _, err := fmt.Sscanf(comment, declaration, &declared, &oldest); err != nil || declared != version || oldest < 1 || oldest > version {
+		return "it must declare its version and the oldest program that can use it"
+	}
+	for statement := range strings.SplitSeq(up, ";") {
+		index := regexp.MustCompile(`(?is)CREATE\s+(?:UNIQUE\s+)?INDEX\s+(CONCURRENTLY\s+)?(\w+)\s+ON\s[^(]*\.(\w+)`).FindStringSubmatch(statement)
+		switch {
+		case has(`\b(DROP|RENAME|TRUNCATE)\b|\bALTER\b.*\bTYPE\b`, statement) && !has(`DROP INDEX CONCURRENTLY IF EXISTS`, statement):
+			return "it may only add: " + statement
+		case has(`ALTER TABLE.*(SET NOT NULL|\b(CHECK|UNIQUE|PRIMARY KEY|GENERATED|\w*serial)\b)`, statement) && !has(`NOT VALID|USING INDEX`, statement):
+			return "it scans or rewrites a table while writers wait: " + statement
+		case index == nil || has(`CREATE TABLE [^(]*\.`+index[3]+`\b`, up):
+		case index[1] == "" || !s.noTransaction:
+			return "it must build the index CONCURRENTLY, with NO TRANSACTION: " + statement
+		case !has(`DROP INDEX CONCURRENTLY IF EXISTS [^;]*\.`+index[2]+`\b`, up):
+			return "it must drop the index first, so that it can run again: " + statement
+		}
+	}
+	return ""
+}
