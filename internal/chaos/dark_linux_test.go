@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -111,7 +112,7 @@ func TestTheServerLetsGoOfAForgottenTransaction(t *testing.T) {
 		t.Skip("the server's kernel takes over a minute: make chaos")
 	}
 	// With no room for the name of a unix socket it listens on the loopback address.
-	s := newServerIn(t, filepath.Join(shortFolder(t), strings.Repeat("long", 30)))
+	s := newServerIn(t, filepath.Join(testdb.ServerFolder(t), strings.Repeat("long", 30)))
 	held := &fault{t: t, name: "the network forgets a connection in the middle of a transaction, for whose locks others wait", pool: open(t, s.up.URL(), 1)}
 	t.Cleanup(func() { held.tell(held.times, 0) })
 	var both sync.WaitGroup // parallel subtests would queue behind all other tests, and then wait for their minute

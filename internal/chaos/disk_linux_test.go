@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -53,7 +54,7 @@ func (s *server) revive() {
 // then, or stops altogether, until there is room.
 func TestNothingIsLostWhenTheServersDiskIsFull(t *testing.T) {
 	t.Parallel()
-	folder := shortFolder(t)
+	folder := testdb.ServerFolder(t)
 	if err := syscall.Mount("tmpfs", folder, "tmpfs", 0, "size=256m,mode=755"); err != nil {
 		t.Skip("only root may mount a small file system: ", err)
 	}

@@ -36,17 +36,7 @@ type server struct {
 
 func newServer(t *testing.T) *server {
 	t.Helper()
-	return newServerIn(t, shortFolder(t))
-}
-
-// shortFolder makes a folder whose name leaves room for that of a socket, and removes it when the test ends.
-func shortFolder(t *testing.T) string {
-	t.Helper()
-	folder, err := os.MkdirTemp("", "pg") //nolint:usetesting // it is short
-	require.NoError(t, err)
-	require.NoError(t, os.Chmod(folder, 0o755)) // root's server runs as another account
-	t.Cleanup(func() { require.NoError(t, os.RemoveAll(folder)) })
-	return folder
+	return newServerIn(t, testdb.ServerFolder(t))
 }
 
 func newServerIn(t *testing.T, folder string) *server {
