@@ -148,6 +148,7 @@ func TestJSONFiles(t *testing.T) {
 		"!UTF-32":                            {"\xff\xfe\x00\x001\x00\x00\x00"},
 		"!plain double quotes":               {"{'a':1}", "{“a”:1}"},
 		"!keys need double quotes":           {"{a:1}"},
+		"!code fence":                        {"```json\n1\n```"},
 		"!comments":                          {"// x\n1"},
 		"!comma is missing":                  {`{"a":1 "b":2}`},
 		"!only one value":                    {"{}\n{}"},

@@ -42,6 +42,8 @@ func syntaxCause(text string, at int, message string) string {
 		return "trailing comma"
 	case strings.HasPrefix(rest, "//"), strings.HasPrefix(rest, "/*"), r == '#':
 		return "comments are not allowed"
+	case strings.HasPrefix(rest, "```"):
+		return "remove the Markdown code fence around the value"
 	case strings.ContainsRune("'“”„‘’", r):
 		return fmt.Sprintf("strings need plain double quotes, not %c", r)
 	case strings.Contains(message, "after top-level value"):
