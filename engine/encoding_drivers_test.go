@@ -1,0 +1,71 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestTextReachesHandlersWhoeverStoredIt has a worker with a plain URL. The server converts what lib/pq and a URL with
+// client_encoding=UTF8 send, and stores the UTF-8 of a plain URL as if it were the client's encoding.
+func TestTextReachesHandlersWhoeverStoredIt(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ server, client, text string }{
+		{"LATIN1", "LATIN1", "Müller"},
+		{"UTF8", "LATIN1", "Müller"},
+		{"WIN1252", "WIN1252", "Müller, 5 €"},
+		{"SQL_ASCII", "SQL_ASCII", "Müller 漢"},
+		{"EUC_JP", "EUC_JP", "Müller"},
+		{"KOI8R", "KOI8R", "Мюллер"},
+	} {
+		t.Run(c.server+" with client "+c.client, func(t *testing.T) {
+			if testing.Short() && c.client != "LATIN1" {
+				t.Skip("slow: migrates a database for each encoding")
+			}
+			t.Parallel()
+			db := testdb.NewEncoded(t, c.server)
+			db.Set(t, "client_encoding = "+c.client)
+			k, converting := newKitOn(t, db, db.Pool), newKitOn(t, db, db.NewPool(t, "&client_encoding=UTF8"))
+			seen := make(chan []string, 4)
+			engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[letter]) (string, error) {
+				seen <- []string{job.Args.To, job.Tags[0], job.Meta()["to"]}
+				return "", nil
+			})
+			send := tree.New(letter{c.text}, tree.Tags(c.text), tree.Meta("to", c.text))
+			k.insert(send)
+			converting.insert(send)
+			k.inTx("pq", "", func(in engine.Inserter, _ store.Tx) {
+				_, err := in.Insert(t.Context(), send)
+				require.NoError(t, err)
+			})
+			w := k.work(engine.WorkerConfig{})
+			for range 3 {
+				require.Equal(t, []string{c.text, c.text, c.text}, receive(t, seen))
+			}
+			require.NoError(t, w.Stop(t.Context()))
+
+			// What a worker with client_encoding=UTF8 has written.
+			engine.MustWork(converting.reg, func(ctx context.Context, job *engine.Job[letter]) (string, error) {
+				if job.Args.To == "nobody" {
+					return "", engine.Fatal(errors.Join(errors.New(c.text), job.SetProgress(ctx, 1, c.text)))
+				}
+				return c.text, nil
+			})
+			converting.work(engine.WorkerConfig{})
+			done, failed := k.insert(tree.New(letter{})).ID, k.insert(tree.New(letter{"nobody"})).ID
+			result, err := engine.Wait[string](t.Context(), k.Client, done)
+			require.NoError(t, err)
+			require.Equal(t, c.text, result)
+			dead := k.await(failed, tree.Dead)
+			require.Equal(t, c.text, dead.Error)
+			require.JSONEq(t, jsonOf(t, c.text), string(dead.Checkpoint))
+		})
+	}
+}
