@@ -28,11 +28,13 @@ var (
 	ErrForeign = errors.New("the schema " + Schema + " was not made by a bench, which would drop it: rename it or use another database")
 )
 
-// lockSQL takes the advisory lock that says a bench runs; it is over with its connection. No rows.
-const lockSQL = `SELECT pg_try_advisory_lock(hashtextextended($1, 0))`
+// beginSQL opens the transaction that holds the lock. A session lock would not survive a pooler in transaction mode. At
+// this isolation level, an idle transaction holds no snapshot. No rows are locked.
+const beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED;
+SELECT set_config(name, '0', true) FROM pg_settings WHERE name IN ('idle_in_transaction_session_timeout', 'transaction_timeout')`
 
-// unlockSQL gives that lock back. No rows.
-const unlockSQL = `SELECT pg_advisory_unlock(hashtextextended($1, 0))`
+// lockSQL takes the advisory lock that says a bench runs, until the transaction ends. No rows.
+const lockSQL = `SELECT pg_try_advisory_xact_lock(hashtextextended('` + Schema + `', 0))`
 
 // markedSQL reads the catalogue: no row if there is no such schema. No locks.
 const markedSQL = `SELECT coalesce(obj_description(oid, 'pg_namespace'), '') FROM pg_namespace WHERE nspname = $1`
@@ -47,18 +49,22 @@ func WithSchema(ctx context.Context, pool *pgxpool.Pool, do func(context.Context
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the lock ends with the connection either way
-	var ours bool
-	if err := conn.QueryRow(ctx, lockSQL, Schema).Scan(&ours); err != nil {
+	if _, err := conn.Exec(ctx, beginSQL); err != nil {
 		return fmt.Errorf("lock the schema %s: %w", Schema, err)
-	}
-	if !ours {
-		return ErrBusy
 	}
 	// The server notices the end of a connection in its own time: a bench that starts right after this one would
 	// find it running.
 	defer release(ctx, conn)
+	// The extended protocol would leave a portal open, and with it a snapshot.
+	locked, err := conn.PgConn().Exec(ctx, lockSQL).ReadAll()
+	if err != nil {
+		return fmt.Errorf("lock the schema %s: %w", Schema, err)
+	}
+	if string(locked[0].Rows[0][0]) != "t" {
+		return ErrBusy
+	}
 	var comment string
-	err = conn.QueryRow(ctx, markedSQL, Schema).Scan(&comment)
+	err = pool.QueryRow(ctx, markedSQL, Schema).Scan(&comment)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 	case err != nil:
@@ -66,19 +72,19 @@ func WithSchema(ctx context.Context, pool *pgxpool.Pool, do func(context.Context
 	case comment != mark:
 		return ErrForeign
 	default:
-		if err := drop(ctx, conn); err != nil {
+		if err := drop(ctx, pool); err != nil {
 			return err
 		}
 	}
 	defer func() {
 		after, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTime)
 		defer cancel()
-		if failed := drop(after, conn); failed != nil {
+		if failed := drop(after, pool); failed != nil {
 			err = errors.Join(err, fmt.Errorf("%w: %w", ErrLeft, failed))
 		}
 	}()
 	// Statements that are sent together are one transaction: it never stands without its mark.
-	_, err = conn.Exec(ctx, fmt.Sprintf("CREATE SCHEMA %s; COMMENT ON SCHEMA %[1]s IS '%s'", Schema, mark),
+	_, err = pool.Exec(ctx, fmt.Sprintf("CREATE SCHEMA %s; COMMENT ON SCHEMA %[1]s IS '%s'", Schema, mark),
 		pgx.QueryExecModeSimpleProtocol)
 	if err != nil {
 		return fmt.Errorf("make the schema %s: %w", Schema, err)
@@ -97,11 +103,11 @@ func WithSchema(ctx context.Context, pool *pgxpool.Pool, do func(context.Context
 func release(ctx context.Context, conn *pgx.Conn) {
 	after, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTime)
 	defer cancel()
-	_, _ = conn.Exec(after, unlockSQL, Schema)
+	_, _ = conn.Exec(after, "ROLLBACK")
 }
 
-func drop(ctx context.Context, conn *pgx.Conn) error {
-	if _, err := conn.Exec(ctx, "DROP SCHEMA IF EXISTS "+Schema+" CASCADE"); err != nil {
+func drop(ctx context.Context, pool *pgxpool.Pool) error {
+	if _, err := pool.Exec(ctx, "DROP SCHEMA IF EXISTS "+Schema+" CASCADE"); err != nil {
 		return fmt.Errorf("drop the schema %s: %w", Schema, err)
 	}
 	return nil

@@ -1,0 +1,29 @@
+//go:build unix
+
+package cli
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/bench"
+)
+
+func TestOneBenchAtATimeBehindPgBouncer(t *testing.T) {
+	t.Parallel()
+	w := behindPgBouncer(t)
+	pool, err := connectPool(t.Context(), w.env[databaseEnv], false)
+	require.NoError(t, err)
+	defer pool.Close()
+	require.NoError(t, bench.WithSchema(t.Context(), pool, func(ctx context.Context) error {
+		w.run("bench", "flat", "--jobs", "10").fails(exitFailed, "another bench runs in this database")
+		var snapshots int
+		require.NoError(t, w.Pool.QueryRow(ctx, `SELECT count(backend_xmin) FROM pg_stat_activity
+			WHERE datname = current_database() AND state = 'idle in transaction'`).Scan(&snapshots))
+		require.Zero(t, snapshots, "the lock holds no snapshot, which would slow down what is measured")
+		return nil
+	}))
+	w.run("bench", "flat", "--jobs", "10").ok()
+}
