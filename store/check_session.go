@@ -62,7 +62,7 @@ func (e *examination) checkSession(context.Context) error {
 	}
 	if s.ServerEncoding != "UTF8" || s.ClientEncoding != "UTF8" {
 		e.warning("setting", fmt.Sprintf("the database's encoding is %s and the client encoding is %s, so text outside ASCII may be refused or misread",
-			s.ServerEncoding, s.ClientEncoding), "use UTF8 for both where you can")
+			s.ServerEncoding, s.ClientEncoding), "see docs/database-settings.md before you change either")
 	}
 	return nil
 }

@@ -140,9 +140,9 @@ func (s *Store) mendDefault(ctx context.Context, tx pgx.Tx) (made bool, err erro
 	}
 	for _, text := range []string{
 		lockWait, asOwner, `CREATE TABLE IF NOT EXISTS {s}.history_default (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`,
-		`ALTER TABLE {s}.history ATTACH PARTITION {s}.history_default DEFAULT`,
+		fullIdentity, `ALTER TABLE {s}.history ATTACH PARTITION {s}.history_default DEFAULT`,
 	} {
-		if _, err := tx.Exec(ctx, s.sql(text)); err != nil {
+		if _, err := tx.Exec(ctx, s.ofPart(text, "history_default")); err != nil {
 			return false, err
 		}
 	}

@@ -314,3 +314,11 @@ func TestDoctorReportsReaperPassesThatKeepFailing(t *testing.T) {
 	require.True(t, v.Healthy, "another reaper does the work")
 	require.Regexp(t, "process 2 on h .*must be owner", strings.Join(v.Notes, "\n"))
 }
+
+func TestDoctorRepairsAPublishedHistoryInARenamedSchema(t *testing.T) {
+	t.Parallel()
+	w := checked(t, newWorld(t))
+	w.admin(`CREATE PUBLICATION p FOR ALL TABLES; DROP TABLE {s}.history_default; ALTER SCHEMA {s} RENAME TO jobs`)
+	defer w.admin(`ALTER SCHEMA jobs RENAME TO {s}`)
+	require.Contains(t, w.run("doctor", "--schema", "jobs", "--repair", "--yes").ok(), "history_default, 1 row\nhealthy: ")
+}
