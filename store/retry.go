@@ -41,17 +41,19 @@ const lockRetryFor = 5 * time.Second
 // must use transactions of its own, never the caller's. Work that sets its own lock timeout, in order to give way or to
 // report the blocker, does not use it.
 func retryLockTimeouts(ctx context.Context, f func() error) error {
-	var first time.Time
+	var expired <-chan time.Time
 	for try := 1; ; try++ {
 		err := f()
 		if !lockTimedOut(err) {
 			return err
 		}
 		if try == 1 {
-			first = time.Now()
+			expired = time.After(lockRetryFor)
 		}
-		if time.Since(first) >= lockRetryFor {
+		select {
+		case <-expired:
 			return err
+		default:
 		}
 		if ended := pause(ctx, min(try, 7)); ended != nil {
 			return fmt.Errorf("%w: %w", ended, err)
