@@ -34,6 +34,18 @@ func TestBenchWorksBehindPgBouncer(t *testing.T) {
 	require.Equal(t, 10, readJSON[benchJSON](w.run("bench", "trees", "--jobs", "100", "--children", "9", "--json")).Trees)
 }
 
+func TestBenchReleasesItsLockBehindPgBouncer(t *testing.T) {
+	t.Parallel()
+	w := checked(t, newWorld(t))
+	port := testpooler.Start(t, w.URL, "server_round_robin = 1\nserver_idle_timeout = 600") // the next statement gets another session
+	w.env[databaseEnv] = fmt.Sprintf("postgres://anyone@127.0.0.1:%d/%s?sslmode=disable", port, w.Name)
+	for range 3 {
+		w.run("bench", "flat", "--jobs", "50").ok()
+		require.Equal(t, "0", w.text(`SELECT count(*)::text FROM pg_locks l JOIN pg_database d ON d.oid = l.database
+			WHERE l.locktype = 'advisory' AND d.datname = current_database()`))
+	}
+}
+
 func TestDoctorWorksBehindPgBouncer(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "passed", behindPgBouncer(t).doctor().Writes)
