@@ -19,8 +19,13 @@ SEED ?= 1
 # debugging symbols, checks of unsafe pointers (Coppice has none), and go vet (make vet runs it).
 RACE_TEST := GORACE="atexit_sleep_ms=0 $$GORACE" go test -race -vet=off -gcflags='all=-dwarf=false -d=checkptr=0'
 
-# What make test-versions runs on.
-VERSIONS ?= 15 18
+# The packages that take longest come first, or one of them runs alone in the end. Those that mostly wait
+# come next, so that they run beside store, which keeps the cores busy.
+PACKAGES := ./store ./engine ./internal/chaos ./internal/testdb ./reaper ./internal/cli ./...
+
+# What make test-versions runs on, and which of the test targets.
+VERSIONS ?= 14 15 16 17 18
+SUITE ?= test
 
 # What make bench-page reads, relative to bench/: one sitting, or several with --long, the oldest first.
 RESULTS ?= out/results.json
@@ -32,13 +37,11 @@ PGBOUNCER ?= $(shell command -v pgbouncer || echo /usr/sbin/pgbouncer)
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-# The packages that take longest come first, or one of them runs alone in the end. Those that mostly wait
-# come next, so that they run beside store, which keeps the cores busy.
-test: ## run every test under the race detector, against a real PostgreSQL
-	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 20m -p $(PARALLEL) -parallel $(TESTS) ./store ./engine ./internal/chaos ./internal/testdb ./reaper ./...
+test: ## run the tests against a real PostgreSQL, except the slow ones: under five minutes on two cores
+	COPPICE_SEED=$(SEED) go test -short -vet=off -timeout 15m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
 
-test-short: ## run the tests that take no time, without the race detector
-	go test -short -timeout 5m -p $(PARALLEL) ./...
+test-full: ## run every test under the race detector, with fault injection, all interleavings and the upgrade from the release
+	COPPICE_SEED=$(SEED) $(RACE_TEST) -timeout 40m -p $(PARALLEL) -parallel $(TESTS) $(PACKAGES)
 
 cover: ## run the tests and print the coverage of each package
 	go test -timeout 20m -p $(PARALLEL) -coverpkg=./... -coverprofile=coverage.out ./...
@@ -78,11 +81,11 @@ bench-page: ## write what make bench has measured into docs/performance.md and t
 bench-go: ## run the benchmarks of single functions, with their memory
 	go test -run '^$$' -bench . -benchmem -timeout 30m -p 1 ./...
 
-test-versions: ## run every test on each version of PostgreSQL in VERSIONS, such as 18 or 14.5; micromamba fetches those that are not installed
+test-versions: ## run make test, or SUITE, on each version of PostgreSQL in VERSIONS, such as 18 or 14.5; micromamba fetches those that are not installed
 	@set -e; for version in $(VERSIONS); do \
 		bin=$$(.ci/postgres $$version); \
 		echo "=== PostgreSQL $$version: $$bin"; \
-		PATH="$$bin:$$PATH" COPPICE_POSTGRES=$${version%%.*} go test -count 1 -timeout 20m -p $(PARALLEL) -parallel $(TESTS) ./store ./engine ./...; \
+		PATH="$$bin:$$PATH" COPPICE_POSTGRES=$${version%%.*} $(MAKE) --no-print-directory $(SUITE); \
 	done
 
 test-pgbouncer: ## run the core behind PgBouncer in transaction mode; PGBOUNCER names the program
@@ -113,4 +116,4 @@ $(GOLANGCI):
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-short test-versions test-pgbouncer cover chaos reliability soak fuzz model bench bench-short bench-page bench-go readme-check build fmt vet lint clean
+.PHONY: help test test-full test-versions test-pgbouncer cover chaos reliability soak fuzz model bench bench-short bench-page bench-go readme-check build fmt vet lint clean

@@ -16,7 +16,7 @@ import (
 )
 
 // recursive matches the commands that would run this test again.
-var recursive = regexp.MustCompile(`^(make (test|test-short|cover|readme-check)|go test .*\./\.\.\.)\b`)
+var recursive = regexp.MustCompile(`^(make (test|test-full|cover|readme-check)|go test .*\./\.\.\.)\b`)
 
 // runnable returns the scripts of a Markdown text: its code blocks that begin with
 // ```sh run. GitHub shows them as any other sh block.
@@ -29,9 +29,9 @@ func runnable(markdown string) []string {
 	return scripts
 }
 
-func TestReadmeSaysHowToRunTheTests(t *testing.T) {
+func TestReadmeShowsTheDemoAndThenTheTests(t *testing.T) {
 	t.Parallel()
-	assert.Contains(t, strings.Join(runnable(read(t, "README.md")), ""), "make test\n")
+	assert.Regexp(t, `^go run ./cmd/coppice demo\n(?s:.*)make test\n`, strings.Join(runnable(read(t, "README.md")), ""))
 }
 
 // TestReadmeCommandsRun runs every runnable block of README.md as one script, in

@@ -165,6 +165,8 @@ func finish(t *testing.T, client *engine.Client) {
 	upkeep, err := reaper.New(st, reaper.Config{Rescue: "@every 1s"})
 	require.NoError(t, err)
 
+	// On a server that started after a worker's last heartbeat, the reaper gives it one more lease to come back.
+	ok(st.Pool().Exec(ctx, `UPDATE coppice.workers SET expires_at = beat_at + interval '100 milliseconds'`))
 	ok(st.ResumeQueue(ctx, pipeline.PausedQueue, by))
 	for _, id := range list[tree.ID](t, st.Pool(), `SELECT id FROM coppice.jobs WHERE NOT sealed`) {
 		ok(nil, client.Seal(ctx, id))
