@@ -40,5 +40,5 @@ func (l *Letters) Get(ctx context.Context, id tree.ID) (*Letter, error) {
 	}
 	// The database took both ages from one now().
 	died := job.FailedAt.Sub(job.CreatedAt)
-	return &Letter{JobRow: *job, DeadFor: job.Age - died, Errors: failed}, nil
+	return &Letter{JobRow: *job, DeadFor: max(job.Age-died, 0), Errors: failed}, nil
 }

@@ -140,7 +140,7 @@ func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err e
 		steps = append(steps,
 			s.admitSQL.step(r, picked, worker, want, c.upTo(c.look), int64(c.free-len(c.Jobs)), c.ahead()),
 			s.leftSQL.step(r, func(rows pgx.Rows) error {
-				fields := []any{&token, &c.Left.Priority, &c.Left.RunAt, (*int64)(&c.Left.ID), &c.frontLimited, &c.marks, &c.Limited}
+				fields := []any{&token, &c.Left.Priority, (*dueTime)(&c.Left.RunAt), (*int64)(&c.Left.ID), &c.frontLimited, &c.marks, &c.Limited}
 				_, err := pgx.ForEachRow(rows, fields, func() error { return nil })
 				return err
 			}))
@@ -158,7 +158,7 @@ func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err e
 // scanUnblocked reads the row of unblockedSQL, if any, which replaces the job that leftSQL returned.
 func (c *carefulClaim) scanUnblocked(rows pgx.Rows) error {
 	c.Blocked, c.Left, c.frontLimited = c.Left, Position{}, false
-	_, err := pgx.ForEachRow(rows, []any{&c.Left.Priority, &c.Left.RunAt, (*int64)(&c.Left.ID), &c.frontLimited}, func() error { return nil })
+	_, err := pgx.ForEachRow(rows, []any{&c.Left.Priority, (*dueTime)(&c.Left.RunAt), (*int64)(&c.Left.ID), &c.frontLimited}, func() error { return nil })
 	if c.Blocked.ID == c.Left.ID {
 		c.Blocked = Position{}
 	}

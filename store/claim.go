@@ -239,7 +239,7 @@ func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
 	fields := []any{ // types that pgx scans without reflection
 		(*int64)(&c.ID), &c.Seq, (*int64)(&c.RootID), (*int64)(&c.ParentID), &c.Kind, &c.Args, (*pgtype.FlatArray[string])(&c.Tags), &c.Meta, &c.Attempt,
 		&c.MaxAttempts, &c.Round, &timeout, &age, &backoffBase, &backoffCap, &factor, &jitter, &keep,
-		&c.Completed, &c.Dead, &c.Cancelled, &c.Removed, &c.CreatedAt, &c.Position.Priority, &c.Position.RunAt, &c.Checkpoint, &c.MustBegin,
+		&c.Completed, &c.Dead, &c.Cancelled, &c.Removed, &c.CreatedAt, &c.Position.Priority, (*dueTime)(&c.Position.RunAt), &c.Checkpoint, &c.MustBegin,
 		&c.Location, &c.Keys.Group, &c.Keys.Limit,
 	}
 	if !keyed {

@@ -159,7 +159,7 @@ func (e *FloorError) Error() string {
 
 func (s *Store) belowFloor(ctx context.Context, queue string, keep time.Duration) error {
 	var floor time.Duration
-	err := s.pool.QueryRow(ctx, s.sql(`SELECT coalesce((extract(epoch FROM dead_floor) * 1000000000)::bigint, 0) FROM {s}.queues WHERE name = $1::text`), queue).Scan(&floor)
+	err := s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(`+nanos("dead_floor")+`, 0) FROM {s}.queues WHERE name = $1::text`), queue).Scan(&floor)
 	if err != nil {
 		return fmt.Errorf("read queue %q: %w", queue, err)
 	}

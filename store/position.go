@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgtype"
+
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -12,6 +14,15 @@ type Position struct {
 	Priority int16
 	RunAt    time.Time
 	ID       tree.ID
+}
+
+// dueTime scans the due time of a job that has come due. One set with SQL may be -infinity, which is read as the zero time.
+type dueTime time.Time
+
+// ScanTimestamptz implements pgtype.TimestamptzScanner.
+func (t *dueTime) ScanTimestamptz(v pgtype.Timestamptz) error {
+	*t = dueTime(v.Time)
+	return nil
 }
 
 // Compare orders positions.

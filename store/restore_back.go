@@ -124,7 +124,7 @@ UNION ALL SELECT 5, 0, (SELECT count(*) FROM ordered) - (SELECT count(*) FROM re
 
 // restoreSpreadSQL is restoreSQL with a spread: each job is delayed by its share of $12, in id order.
 var restoreSpreadSQL = strings.Replace(restoreSQL, `$12::bigint AS spread_us FROM below`,
-	`(row_number() OVER (ORDER BY id) - 1) * $12::bigint / count(*) OVER () AS spread_us FROM below`, 1)
+	`div((row_number() OVER (ORDER BY id) - 1)::numeric * $12::bigint, count(*) OVER ())::bigint AS spread_us FROM below`, 1)
 
 // cameBack is the audit detail of a restore, for one queue of one tree.
 type cameBack struct {

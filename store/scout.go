@@ -152,7 +152,7 @@ func (c *scout) list(text string, args ...any) step {
 	return step{sql: c.store.sql(text), args: args, rows: func(rows pgx.Rows) error {
 		var due bool
 		var p Position
-		_, err := pgx.ForEachRow(rows, []any{&due, &p.Priority, &p.RunAt, &p.ID}, func() error {
+		_, err := pgx.ForEachRow(rows, []any{&due, &p.Priority, (*dueTime)(&p.RunAt), &p.ID}, func() error {
 			if due {
 				c.due = append(c.due, Position{RunAt: p.RunAt, ID: p.ID})
 			} else {

@@ -15,7 +15,13 @@ func fenceArgs(endings []*Ending) (ids, seqs []int64) {
 }
 
 // microsUp rounds d up to microseconds, the precision of a timestamp, so that a delay is never shortened.
-func microsUp(d time.Duration) int64 { return int64((d + time.Microsecond - 1) / time.Microsecond) }
+func microsUp(d time.Duration) int64 {
+	us := d.Microseconds()
+	if d%time.Microsecond > 0 {
+		us++
+	}
+	return us
+}
 
 func completeArgs(worker tree.WorkerID, endings []*Ending) []any {
 	ids, seqs := fenceArgs(endings)
