@@ -74,7 +74,7 @@ invisible characters are escaped.`,
 			if asJSON {
 				return a.writeJSON(jobOf(&letter.JobRow, failed))
 			}
-			return a.writeJob(&letter.JobRow, failed, stacks)
+			return a.writeJob(&letter.JobRow, 0, failed, stacks)
 		},
 	}
 	cmd.Flags().IntVar(&failures, "failures", 5, "show at most so many failed attempts, the newest")

@@ -82,7 +82,7 @@ func (a *App) summary(p *picture) string {
 // describe is the line of one job.
 func (a *App) describe(b *branch) string {
 	state := b.State
-	if b.Stalled {
+	if b.Stalled || b.stalledBy != 0 {
 		state = stalled
 	}
 	words := []string{b.ID.String(), a.state(state), oneLine(b.Kind, 60)}
@@ -92,6 +92,9 @@ func (a *App) describe(b *branch) string {
 	line := strings.Join(words, " ")
 	if kids := children(b.Round, b.Counters); kids != "" {
 		line += ", " + kids
+	}
+	if b.stalledBy != 0 && !b.Stalled { // otherwise its dead children come next
+		line += ", held up by dead " + b.stalledBy.String()
 	}
 	if b.Closing != "" && b.State.Live() {
 		line += ", closing as " + b.Closing

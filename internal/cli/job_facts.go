@@ -16,11 +16,12 @@ import (
 const longestJSON = 4000
 
 // jobFacts describes a job to people: what is not set is left out.
-func (a *App) jobFacts(j *store.JobRow) []fact {
+func (a *App) jobFacts(j *store.JobRow, stalledBy tree.ID) []fact {
 	facts := []fact{
 		{"job", j.ID.String()},
 		{"kind", oneLine(j.Kind, tree.MaxKindBytes)},
 		{"state", a.jobState(j)},
+		{"stalled by", deadLetter(stalledBy)},
 		{"reason", string(j.Reason)},
 		{"error", indent(j.Error)},
 		{"fingerprint", oneLine(j.Fingerprint, 40)},
@@ -168,6 +169,13 @@ func id(id tree.ID) string {
 		return ""
 	}
 	return id.String()
+}
+
+func deadLetter(id tree.ID) string {
+	if id == 0 {
+		return ""
+	}
+	return "dead letter " + id.String()
 }
 
 func worker(id tree.WorkerID) string {

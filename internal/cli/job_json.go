@@ -23,6 +23,7 @@ type jobJSON struct {
 	RunAt          time.Time       `json:"run_at"`
 	StartedAt      *time.Time      `json:"started_at"`
 	StalledAt      *time.Time      `json:"stalled_at"`
+	StalledBy      tree.ID         `json:"stalled_by,omitempty"` // a dead letter that holds it up, at any depth
 	FailedAt       *time.Time      `json:"failed_at"`
 	FinishedAt     *time.Time      `json:"finished_at"`
 	Attempt        int             `json:"attempt"`

@@ -26,6 +26,7 @@ and what the job waits for.
   attempts   started of allowed; snoozes and lost workers are counted apart
   children   of a finalizer: settled of all, and how they ended
   stalled    since when a dead child holds it up
+  stalled by a dead letter that holds it up, at any depth
   round      of a finalizer: how often it was made ready
 
 The exit code is 1 if there is no such job, which is also the case when its history is no longer kept.`,
@@ -52,10 +53,18 @@ The exit code is 1 if there is no such job, which is also the case when its hist
 				return notFound(err, "job", id)
 			}
 			failed = failed[:min(failures, len(failed))]
-			if asJSON {
-				return a.writeJSON(jobOf(job, failed))
+			var stalledBy map[tree.ID]tree.ID
+			if job.State == tree.Waiting {
+				if stalledBy, err = st.StalledJobs(ctx, job.RootID); err != nil {
+					return err
+				}
 			}
-			return a.writeJob(job, failed, stacks)
+			if asJSON {
+				out := jobOf(job, failed)
+				out.StalledBy = stalledBy[id]
+				return a.writeJSON(out)
+			}
+			return a.writeJob(job, stalledBy[id], failed, stacks)
 		},
 	}
 	cmd.Flags().IntVar(&failures, "failures", 5, "show at most so many failed attempts, the newest")
@@ -85,8 +94,8 @@ func notFound(err error, what string, id tree.ID) error {
 	return err
 }
 
-func (a *App) writeJob(j *store.JobRow, failed []store.AttemptError, stacks bool) error {
-	if err := a.writeFacts(a.jobFacts(j)...); err != nil {
+func (a *App) writeJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError, stacks bool) error {
+	if err := a.writeFacts(a.jobFacts(j, stalledBy)...); err != nil {
 		return err
 	}
 	for _, f := range failed {
@@ -94,6 +103,9 @@ func (a *App) writeJob(j *store.JobRow, failed []store.AttemptError, stacks bool
 		fmt.Fprintf(&b, "\nattempt %d", f.Attempt)
 		if f.Round > 0 {
 			fmt.Fprintf(&b, " of round %d", f.Round)
+		}
+		if f.Restore > 0 {
+			fmt.Fprintf(&b, " after restore %d", f.Restore)
 		}
 		fmt.Fprintf(&b, ", %s ago: %s", duration(f.Age), a.paint(a.OutTerminal, red, string(f.Outcome)))
 		if f.WorkerID != 0 {

@@ -30,10 +30,11 @@ type picture struct {
 // branch is one job in a picture.
 type branch struct {
 	store.NotableChild
-	children []*branch
-	hidden   map[tree.State]int64 // children that are there and are not among children
-	gone     int64                // ended children of which nothing is kept
-	closed   bool                 // it was not looked for children, for want of depth or room
+	stalledBy tree.ID // a dead letter that holds it up, at any depth; zero: none
+	children  []*branch
+	hidden    map[tree.State]int64 // children that are there and are not among children
+	gone      int64                // ended children of which nothing is kept
+	closed    bool                 // it was not looked for children, for want of depth or room
 }
 
 // takePicture reads the tree below a job level by level, so that the room is spent on what is close to the job,
@@ -52,6 +53,11 @@ func takePicture(ctx context.Context, st *store.Store, id tree.ID, v view) (*pic
 			return nil, err
 		}
 	}
+	stalledBy, err := st.StalledJobs(ctx, job.RootID)
+	if err != nil {
+		return nil, err
+	}
+	p.top.stalledBy = stalledBy[id]
 	room := maxShown
 	level := []*branch{p.top}
 	for depth := 0; len(level) > 0; depth++ {
@@ -66,6 +72,9 @@ func takePicture(ctx context.Context, st *store.Store, id tree.ID, v view) (*pic
 			}
 			if err := b.open(ctx, st, p.root, min(v.children, room)); err != nil {
 				return nil, err
+			}
+			for _, c := range b.children {
+				c.stalledBy = stalledBy[c.ID]
 			}
 			room -= len(b.children)
 			next = append(next, b.children...)
@@ -83,7 +92,7 @@ func branchOf(j *store.JobRow) *branch {
 			Round: j.Round, Attempt: j.Attempt, MaxAttempts: j.MaxAttempts, Reason: j.Reason, Counters: j.Counters,
 			LastError: j.Error,
 		},
-		Stalled: j.StalledFor > 0,
+		Stalled: j.State == tree.Waiting && j.StalledAt != nil && j.Closing == "",
 	}}
 }
 
@@ -94,7 +103,7 @@ func (b *branch) rank() int {
 	switch {
 	case b.State == tree.Dead:
 		return 0
-	case b.Stalled:
+	case b.Stalled || b.stalledBy != 0:
 		return 1
 	case b.State.Live():
 		return 2

@@ -29,7 +29,8 @@ type childJSON struct {
 	Kind        string        `json:"kind"`
 	Key         string        `json:"key,omitempty"`
 	State       tree.State    `json:"state"`
-	Stalled     bool          `json:"stalled,omitempty"`
+	Stalled     bool          `json:"stalled,omitempty"`    // by a dead child of its own
+	StalledBy   tree.ID       `json:"stalled_by,omitempty"` // a dead letter that holds it up, at any depth
 	Held        bool          `json:"held,omitempty"`
 	Closing     string        `json:"closing,omitempty"` // what becomes of a live job that is being closed
 	Queue       string        `json:"queue"`
@@ -62,7 +63,7 @@ func (p *picture) json() pictureJSON {
 
 func (b *branch) json() branchJSON {
 	out := branchJSON{childJSON: childOf(b.ChildRow), Children: []branchJSON{}, Hidden: b.hidden, Gone: b.gone, Closed: b.closed}
-	out.Stalled = b.Stalled
+	out.Stalled, out.StalledBy = b.Stalled, b.stalledBy
 	for _, c := range b.children {
 		out.Children = append(out.Children, c.json())
 	}

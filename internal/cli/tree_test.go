@@ -63,7 +63,7 @@ func TestTreeShowDrawsWhatIsWorthALookFirst(t *testing.T) {
 	w.album()
 	require.Equal(t, []string{
 		`tree 1: 8 jobs: 2 dead, 1 running, 2 waiting, 1 ready, 2 completed`,
-		`1 waiting album, 4 of 7 settled, 1 dead`,
+		`1 stalled album, 4 of 7 settled, 1 dead, held up by dead 8`,
 		`├─ 4 dead resize "4.png", attempt 3 of 3, attempts_spent: no such file ` + "\ufffd" + `[2J`,
 		`├─ 7 stalled chapter "7.png", 1 of 1 settled, 1 dead`,
 		`│  ╰─ 8 dead resize, fatal`,
@@ -75,7 +75,7 @@ func TestTreeShowDrawsWhatIsWorthALookFirst(t *testing.T) {
 	}, lines(w.run("tree", "show", "1").ok()))
 
 	require.Equal(t, []string{
-		`1 waiting album, 4 of 7 settled, 1 dead`,
+		`1 stalled album, 4 of 7 settled, 1 dead, held up by dead 8`,
 		`├─ 4 dead resize "4.png", attempt 3 of 3, attempts_spent: no such file ` + "\ufffd" + `[2J`,
 		`├─ 7 stalled chapter "7.png", 1 of 1 settled, 1 dead`,
 		`│  ╰─ … 1 child: coppice tree show 7`,
