@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +22,15 @@ type TreeFilter struct {
 	After       tree.ID // the id returned with the previous page; zero: from the newest
 	Limit       int     // 1 to MaxPage; zero: DefaultPage
 	Totals      bool    // also set [TreeRow.Totals]
+
+	OneOf *TreeLists // further conditions with several values each; nil: none
+}
+
+// TreeLists selects the trees whose root has one of the values in each list. Nil matches any, and an empty non-nil list
+// matches none.
+type TreeLists struct {
+	Queues []string
+	Kinds  []string
 }
 
 // TreeRow is one tree in a list, seen from its root.
@@ -70,6 +80,11 @@ const stalled = `state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NUL
 func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, error) {
 	limit := pageSize(f.Limit)
 	err := errors.Join(checkWord("queue", f.Queue), checkWord("kind", f.Kind))
+	if f.OneOf != nil {
+		for _, name := range slices.Concat(f.OneOf.Queues, f.OneOf.Kinds) {
+			err = errors.Join(err, checkWord("name", name))
+		}
+	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
@@ -153,6 +168,12 @@ func filterTrees(f TreeFilter) sq.And {
 	}
 	if f.Kind != "" {
 		where = append(where, sq.Eq{"r.kind": f.Kind})
+	}
+	if f.OneOf != nil && f.OneOf.Queues != nil {
+		where = append(where, sq.Eq{"r.queue": f.OneOf.Queues})
+	}
+	if f.OneOf != nil && f.OneOf.Kinds != nil {
+		where = append(where, sq.Eq{"r.kind": f.OneOf.Kinds})
 	}
 	return where
 }

@@ -61,8 +61,10 @@ With --drain it goes on until nothing that is due is left, and reads all of the 
   coppice reaper run --drain --json | jq 'map(.rows) | add'`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			for name, keep := range map[string]days{"keep-errors": keepErrors, "keep-audit": keepAudit, "keep-idle": keepIdle} {
-				if cmd.Flags().Changed(name) && (keep.Duration <= 0 || keep.Duration > tree.MaxDuration) {
+			for name, keep := range map[string]*days{"keep-errors": &keepErrors, "keep-audit": &keepAudit, "keep-idle": &keepIdle} {
+				if keep.forever {
+					keep.Duration = 0
+				} else if cmd.Flags().Changed(name) && (keep.Duration <= 0 || keep.Duration > tree.MaxDuration) {
 					return usage(cmd, "--%s is more than 0 and at most %s; leave it out to remove nothing", name, duration(tree.MaxDuration))
 				}
 			}

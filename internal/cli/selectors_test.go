@@ -199,3 +199,20 @@ func TestInputIsAcceptedAsPeopleTypeIt(t *testing.T) {
 	b := readJSON[retryJSON](w.run(strings.Fields("dlq retry --all --rate 500/s --canary 1 --canary-share 80% --canary-within 1d --stop 10% --leave --yes --json")...)).Bulk
 	assert.Equal(t, "500 0.8 86400 0.1", fmt.Sprint(b.Pace, b.Canary.Share, b.Canary.WithinSeconds, b.Stop.Share))
 }
+
+func TestRepeatedFlagsOfTreeListCombine(t *testing.T) {
+	t.Parallel()
+	w := newMixedWorld(t)
+	w.exec(`UPDATE {s}.dead_jobs SET round = 1`)
+	assert.Len(t, readJSON[treesJSON](w.run("tree", "list", "--queue", "mail", "--queue", "media", "--json")).Trees, 2)
+	assert.Len(t, readJSON[treesJSON](w.run("tree", "list", "--kind", "other", "--kind", "mail.send", "--json")).Trees, 3)
+	assert.Contains(t, w.run("tree", "list", "--queue", "mial").err, `did you mean "mail"?`)
+}
+
+func TestAReaperRunCanKeepForever(t *testing.T) {
+	t.Parallel()
+	w := newMixedWorld(t)
+	w.exec(`INSERT INTO {s}.audit (at, action, actor) VALUES (now() - interval '11 years', 'hold', 'ann')`)
+	w.run("reaper", "run", "--keep-audit", "forever").ok()
+	assert.Contains(t, w.run("audit").ok(), "ann")
+}

@@ -50,6 +50,7 @@ func (a *App) treeList(g *globals) *cobra.Command {
 	var (
 		asJSON bool
 		filter store.TreeFilter
+		lists  store.TreeLists
 		after  int64
 	)
 	cmd := &cobra.Command{
@@ -85,6 +86,9 @@ One page is listed; the last line says how to get the next.`,
 				return usage(cmd, "--stalled and --finished exclude each other: what has ended is not stalled")
 			}
 			filter.After, filter.Totals = tree.ID(after), true
+			if lists.Queues, lists.Kinds = given(lists.Queues, ""), given(lists.Kinds, ""); lists.Queues != nil || lists.Kinds != nil {
+				filter.OneOf = &lists
+			}
 			db, st, err := a.open(ctx, g)
 			if err != nil {
 				return err
@@ -94,6 +98,7 @@ One page is listed; the last line says how to get the next.`,
 			if err != nil {
 				return err
 			}
+			names{store.QueueName: lists.Queues, store.KindName: lists.Kinds}.warnOfUnknown(cmd, st, len(trees) > 0)
 			if asJSON {
 				return a.writeJSON(treesOf(trees, next))
 			}
@@ -107,8 +112,8 @@ One page is listed; the last line says how to get the next.`,
 	flags := cmd.Flags()
 	flags.BoolVar(&filter.StalledOnly, "stalled", false, "only trees that a dead child holds up")
 	flags.BoolVar(&filter.Finished, "finished", false, "also trees that have ended")
-	flags.StringVar(&filter.Queue, "queue", "", "only trees whose root is in this queue")
-	flags.StringVar(&filter.Kind, "kind", "", "only trees whose root is of this kind")
+	repeatable(cmd, &lists.Queues, "queue", "string", "only trees whose root is in this queue; repeat for any of several")
+	repeatable(cmd, &lists.Kinds, "kind", "string", "only trees whose root is of this kind; repeat for any of several")
 	flags.IntVar(&filter.Limit, "limit", 50, "list so many at most")
 	flags.Int64Var(&after, "after", 0, "go on below this id, as the page before said")
 	jsonFlag(cmd, &asJSON)
