@@ -1,6 +1,7 @@
 package input
 
 import (
+	"errors"
 	"io"
 	"regexp"
 	"strconv"
@@ -17,17 +18,16 @@ var (
 	emptyItem = regexp.MustCompile(`^\s*,|,\s*,`)
 )
 
-// ID parses the id of a job or a bulk operation: a decimal number from 1, with or without "#".
+// ID parses the id of a job or a bulk operation: a whole number from 1, with or without "#".
 func ID(text string) (int64, error) {
 	s := strings.TrimPrefix(strings.TrimSpace(text), "#")
 	if groupedID.MatchString(s) {
 		return 0, ambiguousIDs(s)
 	}
-	if !wholeForm.MatchString(s) {
-		return 0, invalid("id", text, "expected a number, such as 4711")
-	}
-	id, err := strconv.ParseInt(strings.ReplaceAll(s, "_", ""), 10, 64)
+	id, err := whole(s)
 	switch {
+	case errors.Is(err, strconv.ErrSyntax):
+		return 0, invalid("id", text, "expected a number, such as 4711")
 	case id < 1:
 		return 0, invalid("id", text, "ids start at 1")
 	case err != nil:

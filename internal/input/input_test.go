@@ -33,9 +33,9 @@ func parses[T any](t *testing.T, parse func(string) (T, error), table map[string
 func TestNumbersAreDecimalAndNeverGuessed(t *testing.T) {
 	t.Parallel()
 	parses(t, input.Int, map[string][]string{
-		"10": {"10", "010", "+10", " 10\r"}, "-8": {"-08"}, "1000000": {"1,000,000", "1_000_000"},
+		"10": {"10", "010", "0xA", "0o12", "0b1010", "+10", " 10\r"}, "-8": {"-08"}, "1000000": {"1,000,000", "1_000_000"},
 		"!ambiguous": {"1,000", "12,249", "1.000"}, "!out of range": {"9223372036854775808"},
-		"!invalid": {"", "0x10", "0b1", "1.5", "1e3", "1,2", "_1", "1,000,000.5"},
+		"!invalid": {"", "0x", "0b2", "1.5", "1e3", "1,2", "_1", "1,000,000.5"},
 	})
 	parses(t, input.Float, map[string][]string{
 		"1": {"1.000"}, "0.125": {".125", "0,125", "125e-3"}, "1000.5": {"1,000.5"}, "!ambiguous": {"1,500"}, "!invalid": {"NaN", "inf", "0x1p2", "1e400"},
@@ -52,7 +52,7 @@ func TestIDsAreListsOrRefused(t *testing.T) {
 	parses(t, input.IDs, map[string][]string{
 		"[10]": {"10", "0010", "#10", "10\r\n"}, "[3 4]": {"3,4", "3, 4", "#3 #4", "3\r\n4\r\n", "3,4,"}, "[101 102]": {"101,102"}, "[1 234]": {"1, 234"},
 		"!ambiguous": {"1,000", "#1,024", "1,234", "12,249", "100,000", "7\n1,000\n", "1,000, 2,000"}, "!start at 1": {"0", "-1", "1,0"},
-		"!no ids": {"", " ", ","}, "!missing": {"1,,2", ",1"}, "!invalid id": {"0x10", "3-5", "1.0", "9223372036854775808"},
+		"!no ids": {"", " ", ","}, "!missing": {"1,,2", ",1"}, "!invalid id": {"1f", "3-5", "1.0", "9223372036854775808"},
 	})
 	parses(t, input.IDList, map[string][]string{"[98 100]": {"98,100"}, "!ambiguous": {"1,000", "1,024"}})
 }

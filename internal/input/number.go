@@ -1,6 +1,7 @@
 package input
 
 import (
+	"errors"
 	"math"
 	"regexp"
 	"strconv"
@@ -10,7 +11,9 @@ import (
 
 //nolint:gochecknoglobals // compiled once, never changed
 var (
-	wholeForm   = regexp.MustCompile(`^[+-]?\d+(_\d+)*$`)
+	wholeForm = regexp.MustCompile(`^[+-]?\d+(_\d+)*$`)
+	// basedForm names its base, so it is as unambiguous as a decimal number.
+	basedForm   = regexp.MustCompile(`(?i)^[+-]?0(x[\da-f_]+|o[0-7_]+|b[01_]+)$`)
 	decimalForm = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
 	// oneSeparator has a comma or point that may group thousands or begin a fraction.
 	oneSeparator = regexp.MustCompile(`^[+-]?[1-9]\d{0,2}[,.]\d{3}$`)
@@ -19,7 +22,7 @@ var (
 	ratePeriod   = regexp.MustCompile(`(?i)\s*/\s*|\s+(?:per|an?)\s+`)
 )
 
-// Int parses a whole number. It is always decimal: 010 is ten. Digits may be grouped by "_", or by two or more commas.
+// Int parses a whole number. It is decimal unless it begins with 0x, 0o or 0b: 010 is ten. Digits may be grouped by "_", or by two or more commas.
 func Int(text string) (int64, error) {
 	s := strings.TrimSpace(text)
 	if oneSeparator.MatchString(s) {
@@ -28,14 +31,25 @@ func Int(text string) (int64, error) {
 	if groupedForm.MatchString(s) {
 		s = strings.ReplaceAll(s, ",", "")
 	}
-	if !wholeForm.MatchString(s) {
+	n, err := whole(s)
+	switch {
+	case errors.Is(err, strconv.ErrRange):
+		return 0, invalid("number", text, "out of range")
+	case err != nil:
 		return 0, invalid("number", text, "expected a whole decimal number")
 	}
-	n, err := strconv.ParseInt(strings.ReplaceAll(s, "_", ""), 10, 64)
-	if err != nil {
-		return 0, invalid("number", text, "out of range")
-	}
 	return n, nil
+}
+
+// whole parses a whole number without commas. Its errors are those of strconv.
+func whole(s string) (int64, error) {
+	switch {
+	case basedForm.MatchString(s):
+		return strconv.ParseInt(s, 0, 64)
+	case wholeForm.MatchString(s):
+		return strconv.ParseInt(strings.ReplaceAll(s, "_", ""), 10, 64)
+	}
+	return 0, strconv.ErrSyntax
 }
 
 func ambiguousSeparator(s string) error {
