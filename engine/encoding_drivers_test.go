@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -68,4 +69,32 @@ func TestTextReachesHandlersWhoeverStoredIt(t *testing.T) {
 			require.JSONEq(t, jsonOf(t, c.text), string(dead.Checkpoint))
 		})
 	}
+}
+
+func TestATransactionWithAnotherEncodingThanThePoolChangesNoText(t *testing.T) {
+	t.Parallel()
+	db := testdb.NewEncoded(t, "LATIN1")
+	k := newKitOn(t, db, db.Pool)
+	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[letter]) (string, error) { return job.Args.To, nil })
+	const ambiguous = "CAFÉ»" // in LATIN1, its last two bytes are a character of UTF-8
+	var id tree.ID
+	k.inTx("pq", "", func(in engine.Inserter, _ store.Tx) {
+		open, err := in.Insert(t.Context(), tree.New(task{}, tree.Open(time.Hour)))
+		require.NoError(t, err)
+		for _, option := range []tree.Option{
+			tree.Queue("größe"), tree.Dedup("größe"), tree.Group("größe"), tree.Tags(ambiguous), tree.Meta("k", ambiguous),
+		} {
+			_, err := in.Insert(t.Context(), tree.New(letter{}, option))
+			require.ErrorContains(t, err, "client_encoding=UTF8")
+		}
+		_, err = in.AddChildren(t.Context(), open.ID, tree.New(letter{}, tree.Key("größe")))
+		require.ErrorContains(t, err, "client_encoding=UTF8")
+		job, err := in.Insert(t.Context(), tree.New(letter{ambiguous}))
+		require.NoError(t, err)
+		id = job.ID
+	})
+	k.work(engine.WorkerConfig{})
+	got, err := engine.Wait[string](t.Context(), k.Client, id)
+	require.NoError(t, err)
+	require.Equal(t, ambiguous, got)
 }

@@ -64,7 +64,7 @@ func (s setup) open(t *testing.T) (k *kit, params string) {
 		"default_transaction_isolation = '"+s.isolation+"'")
 	if s.dateStyle != "ISO, MDY" {
 		db.Set(t, "intervalstyle = sql_standard", "extra_float_digits = -15", "bytea_output = escape", "transform_null_equals = on",
-			"quote_all_identifiers = on", "search_path = ''", "default_transaction_deferrable = on")
+			"quote_all_identifiers = on", "search_path = ''", "default_transaction_deferrable = on", "array_nulls = off")
 		if s.mode != "simple_protocol" { // which pgx refuses with this setting
 			db.Set(t, "standard_conforming_strings = off")
 		}
@@ -159,6 +159,14 @@ func TestJobsLiveThroughEveryPairOfSettings(t *testing.T) {
 				jobs, err = in.InsertMany(ctx, send().Add(send(tree.Key("k"))), send(), send(tree.At(far)))
 				require.NoError(t, err)
 			})
+			later := []*tree.Node{send(tree.At(far)), send(tree.At(far), tree.Group("g"))} // an array with a NULL element
+			_, err := k.InsertMany(ctx, later...)
+			require.NoError(t, err)
+			k.insert(send(tree.At(far)))
+			k.insert(send(tree.At(far), tree.Dedup("d")))
+			var grouped int
+			require.NoError(t, k.db.Pool.QueryRow(ctx, `SELECT count(group_key) FROM coppice.jobs`).Scan(&grouped))
+			require.Equal(t, 1, grouped)
 			root, child, single := jobs[0].ID, jobs[0].IDs[1], jobs[1].ID
 			require.True(t, far.Equal(k.await(jobs[2].ID, tree.Scheduled).RunAt))
 			w := k.work(engine.WorkerConfig{PollInterval: 50 * time.Millisecond})
@@ -172,7 +180,7 @@ func TestJobsLiveThroughEveryPairOfSettings(t *testing.T) {
 				require.Contains(t, dead[0].Error, addressee)
 				require.WithinDuration(t, time.Now(), dead[0].FailedAt, 10*time.Minute)
 			}
-			_, err := st.PlanRestore(ctx, []tree.ID{child}, store.RestoreOptions{})
+			_, err = st.PlanRestore(ctx, []tree.ID{child}, store.RestoreOptions{})
 			require.NoError(t, err)
 			restored.Store(true)
 			k.inTx(s.driver, params, func(_ engine.Inserter, tx store.Tx) {

@@ -82,6 +82,8 @@ func forConfig(config *pgx.ConnConfig, schema string, options ...stdlib.OptionOp
 	// goose records when it applied a migration without a time zone. PgBouncer knows
 	// this parameter and lets it through.
 	config.RuntimeParams["timezone"] = "UTC"
+	// This mode reads times as text, which pgx parses only in this style. PgBouncer knows it too.
+	config.RuntimeParams["datestyle"] = "ISO, MDY"
 	return &Migrator{files: embedded, schema: schema, config: config, options: options}, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
@@ -40,8 +39,13 @@ func charset(name string) encoding.Encoding {
 
 func clientEncoding(conn *pgx.Conn) string { return conn.PgConn().ParameterStatus("client_encoding") }
 
-func isASCII(text string) bool {
-	return !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf })
+func isASCII[T ~string | ~[]byte](text T) bool {
+	for i := range len(text) {
+		if text[i] >= utf8.RuneSelf {
+			return false
+		}
+	}
+	return true
 }
 
 // toUTF8 converts text from the named encoding, unless it is valid UTF-8 already or cannot be converted.
@@ -61,7 +65,7 @@ func toUTF8(text []byte, from string) []byte {
 // never converted: they are sent back in later statements, where they must equal the stored bytes.
 func isContent(column pgconn.FieldDescription) bool {
 	switch column.Name {
-	case "tags", "child_key", "error", "stack", "actor", "reason", "closing_by", "closing_why":
+	case "tags", "child_key", "step_result", "error", "stack", "actor", "reason", "closing_by", "closing_why":
 		return true
 	}
 	return column.DataTypeOID == pgtype.JSONOID

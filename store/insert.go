@@ -50,7 +50,11 @@ func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error)
 		// A single statement is its own transaction and takes one round trip. The isolation level does not matter for
 		// rows that no other session knows of yet.
 		var out []Inserted
-		err := s.againPatiently(ctx, func() error {
+		err := s.againPatiently(ctx, func() (err error) {
+			if s.sendsText && len(plan.Specs) > 1 { // arrays may have NULL elements, which depend on array_nulls
+				out, err = s.insertAtOnce(ctx, poolTx{s}, plan)
+				return err
+			}
 			return s.withConn(ctx, func(q querier) (err error) {
 				out, err = s.insertAtOnce(ctx, q, plan)
 				return err
@@ -70,10 +74,21 @@ func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error)
 
 // InsertTx is [Store.Insert] in the caller's transaction. Workers see the jobs after its commit. After a
 // [*DuplicateError] the transaction can still be used.
-func (s *Store) InsertTx(ctx context.Context, tx Tx, plan *tree.Plan) ([]Inserted, error) {
+func (s *Store) InsertTx(ctx context.Context, tx Tx, plan *tree.Plan) (out []Inserted, err error) {
 	if len(plan.Specs) == 0 {
 		return nil, nil
 	}
+	err = s.inCallersSession(ctx, tx, plan, func(tx Tx, plan *tree.Plan) (err error) {
+		out, err = s.insertTx(ctx, tx, plan)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (s *Store) insertTx(ctx context.Context, tx Tx, plan *tree.Plan) ([]Inserted, error) {
 	if hasDedup(plan) {
 		out, err := s.insertKeyed(ctx, plan, func(f func(Tx) error) error { return tx.guard(ctx, f) })
 		return out, snapshotTooOld(err)

@@ -156,7 +156,7 @@ func (s *Store) pipePromptly(ctx context.Context, steps []step) error {
 func (s *Store) promptly(ctx context.Context, f func(pgx.Tx) error) error {
 	return s.again(ctx, func() error {
 		return s.withPromptConn(ctx, settleWithin, func(conn *pgx.Conn) error {
-			return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: begin + "; SELECT " + keepalives}, f)
+			return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: begin + "; " + freePlan}, f)
 		})
 	})
 }

@@ -30,6 +30,9 @@ type Store struct {
 
 	searches *searches
 
+	sessions  *sessions
+	sendsText bool // the pool sends parameters as text
+
 	minLocated int // the constant, except in tests
 
 	// Statements of the hot paths, with their names filled in once.
@@ -75,6 +78,7 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	}
 	s := &Store{pool: pinnedPool{pool}, schema: schema, quoted: pgx.Identifier{schema}.Sanitize(), anew: new(anew), most: new(sizes)}
 	s.searches, s.minLocated = new(searches), minLocated
+	s.sessions, s.sendsText = new(sessions), sendsText(pool.Config().ConnConfig)
 	s.names = strings.NewReplacer(s.placeholders(false)...)
 	s.claimSQL = s.searching(claimSQL)
 	s.carefulSQL = s.searching(carefulSQL)

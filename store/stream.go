@@ -72,9 +72,11 @@ func (s *Store) AddChildren(ctx context.Context, parent tree.ID, plan *tree.Plan
 // its children. Commit promptly, and add to multiple parents in id order.
 func (s *Store) AddChildrenTx(ctx context.Context, tx Tx, parent tree.ID, plan *tree.Plan) (*Added, error) {
 	return s.addingChildren(ctx, tx, parent, func() (out *Added, err error) {
-		err = tx.guard(ctx, func(tx Tx) (err error) {
-			out, err = s.addChildren(ctx, tx, parent, plan, true)
-			return err
+		err = s.inCallersSession(ctx, tx, plan, func(tx Tx, plan *tree.Plan) error {
+			return tx.guard(ctx, func(tx Tx) (err error) {
+				out, err = s.addChildren(ctx, tx, parent, plan, true)
+				return err
+			})
 		})
 		return out, err
 	})

@@ -42,7 +42,7 @@ func TestCommandsWorkWithAnotherDateStyle(t *testing.T) {
 		"dlq bulk list", "dlq bulk show 1", "limit set mail --rate 5", "limit list", "limit delete mail --yes", "queue pause q", "queue resume q",
 		"queue limit q --max 3", "queue retention q --dead 90d --yes", "queue retention q", "job hold 2", "job release 2", "job priority 2 5",
 		"job run-now 2", "job rescue 3 --yes", "job dead-letter 2 --yes", "tree cancel 1 --yes", "tree show 1", "reaper run", "reaper status",
-		"audit", "migrate up", "doctor",
+		"audit", "migrate up", "migrate status", "doctor",
 	} {
 		got := w.run(strings.Fields(command)...)
 		assert.Equal(t, exitOK, got.code, "%s: %s%s", command, got.out, got.err)
