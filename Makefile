@@ -89,7 +89,7 @@ test-versions: ## run make test, or SUITE, on each version of PostgreSQL in VERS
 	done
 
 test-pgbouncer: ## run the core behind PgBouncer in transaction mode; PGBOUNCER names the program
-	COPPICE_PGBOUNCER=$(PGBOUNCER) $(RACE_TEST) -run BehindPgBouncer -count 1 -timeout 5m ./engine
+	COPPICE_PGBOUNCER=$(PGBOUNCER) $(RACE_TEST) -run BehindPgBouncer -count 1 -timeout 5m ./engine ./internal/cli
 
 readme-check: ## run the commands that the README shows
 	COPPICE_README_CHECK=1 go test -run TestReadmeCommandsRun -count 1 -v -timeout 30m ./internal/house
