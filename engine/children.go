@@ -58,6 +58,8 @@ const (
 	// finalizer.
 	firstResults = 128
 	resultsBytes = 8 << 20
+	// maxResultsBytes ends a page whose results are much larger than expected.
+	maxResultsBytes = firstResults * tree.MaxResultBytes
 )
 
 // newResults returns a sharing that batches reads of first pages. Small trees have only one page, and 100 concurrent
@@ -86,13 +88,16 @@ func Results[T any](ctx context.Context, kids *Children) iter.Seq2[Result[T], er
 		var after tree.ID
 		for limit := min(firstResults, kids.Completed+1); ; {
 			var page []store.ResultRow
+			var cut bool
 			err := kids.ask(ctx, func(ctx context.Context, w *Worker) (held bool, err error) {
 				read := w.results.alone
 				if after == 0 {
 					read = w.results.ask
 				}
-				answer, err := read(ctx, store.ResultsQuery{Worker: w.ID(), Parent: kids.claim, Round: kids.Round, After: after, Limit: limit})
-				page = answer.Rows
+				answer, err := read(ctx, store.ResultsQuery{
+					Worker: w.ID(), Parent: kids.claim, Round: kids.Round, After: after, Limit: limit, MaxBytes: maxResultsBytes,
+				})
+				page, cut = answer.Rows, answer.Cut
 				return answer.Held, err
 			})
 			if err != nil {
@@ -111,7 +116,7 @@ func Results[T any](ctx context.Context, kids *Children) iter.Seq2[Result[T], er
 					return
 				}
 			}
-			if len(page) < limit {
+			if len(page) < limit && !cut {
 				return
 			}
 			after, limit = page[len(page)-1].ChildID, min(max(resultsBytes/(size/len(page)+1), 1), resultsPage)

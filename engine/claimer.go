@@ -101,6 +101,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		WorkerID: w.ID(), Queue: c.queue, Limit: n, Most: most, Free: c.free(), Keyed: c.keyed, Flowing: c.flowing, Buffer: c.buffer, Except: c.except,
 		WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Within: c.cursor.ranges(started, &c.known), Promote: c.promote,
 		UnparkedFor: c.cursor.unparkedFor(started), PastBlocked: c.cursor.blocked(started),
+		MaxBytes: maxPrefetchBytes + c.slots*tree.MaxArgsBytes, // the number to prefetch assumes jobs as small as the last ones
 	}
 	c.cursor.due.apply(&request)
 	if c.promote = request.Promote; c.promote {

@@ -157,16 +157,20 @@ func (c *claimer) handOut(jobs []store.Claim) {
 		return
 	}
 	now, size := time.Now(), 0
-	c.held.Add(int64(len(fresh)))
 	if c.work.prefetched() == 0 {
 		c.begun, c.begunAt = c.started.Load(), c.polled
 	}
-	copies := make([]*store.Claim, len(fresh))
-	for i, claim := range fresh { // copy each claim, or one long job would keep the whole batch in memory
+	copies := make([]*store.Claim, 0, len(fresh))
+	for _, claim := range fresh { // copy each claim, or one long job would keep the whole batch in memory
+		if claim.Dropped {
+			c.release(&claim)
+			continue
+		}
 		claim.TakenAt = now
 		size += len(claim.Args)
-		copies[i] = &claim
+		copies = append(copies, &claim)
 	}
-	c.argSize.Store(int64(size / len(fresh)))
+	c.held.Add(int64(len(copies)))
+	c.argSize.Store(int64(size / max(len(copies), 1)))
 	c.work.add(copies)
 }

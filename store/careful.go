@@ -129,7 +129,7 @@ func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err e
 	steps = append(steps, c.before...) // after unparkSQL, which may wait for limit rows; later steps do not
 	picked := func(rows pgx.Rows) error {
 		jobs = c.Jobs[len(c.Jobs):] // the buffer's free part
-		return scanClaims(rows, c.Queue, true, &jobs)
+		return scanClaims(rows, r, true, &jobs)
 	}
 	worker, want := int64(c.WorkerID), int64(c.Limit-len(c.Jobs))
 	if r.Flowing {

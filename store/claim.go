@@ -46,6 +46,7 @@ type Claim struct {
 	Position    Position
 	Location    Location  // for Ending.Location
 	MustBegin   bool      // Store.Begin must record the start before the job runs, in case the worker is lost
+	Dropped     bool      // Args, Meta and Checkpoint were dropped because of ClaimRequest.MaxBytes; the job must be released
 	TakenAt     time.Time // for the caller to record when it received the claim; Store.Claim leaves it zero
 }
 
@@ -73,6 +74,9 @@ type ClaimRequest struct {
 	// Most is the approximate maximum number of rows that each statement may change. Set it after the server has
 	// cancelled a statement. Zero keeps the default batch sizes.
 	Most int
+	// MaxBytes bounds the args that the claim keeps from each statement. Jobs beyond it are claimed too, and marked as
+	// Dropped. Zero means no limit.
+	MaxBytes int
 	// Promote also makes due scheduled jobs ready, at most max(Limit, promoteFloor) of them, and looks up the next due
 	// time.
 	Promote bool
@@ -224,13 +228,13 @@ func (s *Store) plainSteps(r *ClaimRequest, got *Claimed) []step {
 		}),
 		s.claimSQL.step(r, func(rows pgx.Rows) error {
 			got.Jobs = got.Jobs[:0]
-			return scanClaims(rows, r.Queue, false, &got.Jobs)
+			return scanClaims(rows, r, false, &got.Jobs)
 		}, int32(r.Limit), int64(r.WorkerID), r.ahead()),
 	}
 }
 
 // scanClaims reads the rows returned by a claim. Those of a careful claim (keyed) also include the jobs' keys.
-func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
+func scanClaims(rows pgx.Rows, r *ClaimRequest, keyed bool, into *[]Claim) error {
 	var ( // reused for all rows: these escape to the heap, and a claim often has a thousand rows
 		c                                           Claim
 		timeout, age, backoffBase, backoffCap, keep pgtype.Int8
@@ -245,6 +249,7 @@ func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
 	if !keyed {
 		fields = fields[:len(fields)-2]
 	}
+	size := 0
 	for rows.Next() {
 		c = Claim{}
 		err := rows.Scan(fields...)
@@ -254,7 +259,10 @@ func scanClaims(rows pgx.Rows, queue string, keyed bool, into *[]Claim) error {
 		if err != nil {
 			return &UnreadableError{ID: c.ID, Err: err}
 		}
-		c.Queue = queue
+		if size += len(c.Args); r.MaxBytes > 0 && size > r.MaxBytes {
+			c.Args, c.Meta, c.Checkpoint, c.Dropped = nil, nil, nil, true
+		}
+		c.Queue = r.Queue
 		c.Position.ID = c.ID
 		if c.MustBegin { // recording the start will move the row
 			c.Location = Location{}

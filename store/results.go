@@ -40,12 +40,15 @@ type ResultsQuery struct {
 	Round  int     // only children of this round; 0: all
 	After  tree.ID // only children with higher ids
 	Limit  int
+	// MaxBytes ends the page early, once its values take this many bytes. Zero means no limit.
+	MaxBytes int
 }
 
 // ResultsPage is a page in child order.
 type ResultsPage struct {
 	Rows []ResultRow
 	Held bool // the claim is valid; otherwise the page may be incomplete or include a later round
+	Cut  bool // MaxBytes ended the page, and more results follow
 }
 
 // These statements read one page of results for each of many parents. Nested loops preserve the order of the queries
@@ -74,14 +77,20 @@ func (s *Store) ResultsFor(ctx context.Context, questions ...ResultsQuery) ([]Re
 		seqs[i], workers[i] = q.Parent.Seq, int64(q.Worker)
 	}
 	var out []ResultsPage
-	err := s.pipe(ctx, step{sql: keptPlan}, step{
+	err := s.pipePatiently(ctx, step{sql: keptPlan}, step{
 		sql: s.sql(resultsForSQL), args: []any{parents, after, rounds, limits},
 		rows: func(rows pgx.Rows) error {
 			out = make([]ResultsPage, n)
+			sizes := make([]int, n)
 			var at int
 			var r ResultRow
 			_, err := pgx.ForEachRow(rows, []any{&at, &r.ChildID, &r.Kind, &r.Key, &r.Value}, func() error {
+				if most := questions[at-1].MaxBytes; most > 0 && sizes[at-1] >= most {
+					out[at-1].Cut = true
+					return nil
+				}
 				out[at-1].Rows = append(out[at-1].Rows, r)
+				sizes[at-1] += len(r.Value)
 				return nil
 			})
 			return err
@@ -145,7 +154,7 @@ const holdsSQL = `SELECT true FROM {s}.jobs WHERE id = $1::bigint AND claim_seq 
 // readHeld is [readRows] followed, in the same round trip, by a check of the claim. If the claim is still valid, none
 // of its job's data was removed meanwhile.
 func readHeld[T any](ctx context.Context, s *Store, worker tree.WorkerID, f Fence, text string, args ...any) (out []T, held bool, err error) {
-	err = s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(text), args: args, rows: func(rows pgx.Rows) (err error) {
+	err = s.pipePatiently(ctx, step{sql: fixedPlan}, step{sql: s.sql(text), args: args, rows: func(rows pgx.Rows) (err error) {
 		out, err = pgx.CollectRows(rows, pgx.RowToStructByName[T])
 		return err
 	}}, step{sql: s.sql(holdsSQL), args: []any{int64(f.ID), f.Seq, int64(worker)}, rows: func(rows pgx.Rows) error {

@@ -66,7 +66,7 @@ func (s *Store) Unreadable(ctx context.Context, r ClaimRequest) (found []*Unread
 		err = s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(previewSQL), args: []any{line}, rows: func(rows pgx.Rows) error {
 			for found = nil; ; {
 				var unreadable *UnreadableError
-				if err := scanClaims(convertedRows{rows}, r.Queue, false, new([]Claim)); !errors.As(err, &unreadable) {
+				if err := scanClaims(convertedRows{rows}, &r, false, new([]Claim)); !errors.As(err, &unreadable) {
 					return err
 				}
 				found = append(found, unreadable)
