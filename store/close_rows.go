@@ -93,9 +93,9 @@ func newClosingBatch(rows []int64, parentOf map[int64]int64, failing bool) *clos
 }
 
 func (s *Store) closeTogether(ctx context.Context, b *closingBatch, start *closing, total *tally) (marked []int64, err error) {
-	plan := closePlan
+	plan, pipe := closePlan, s.pipePatiently
 	if total.past != nil {
-		plan = settlePlan
+		plan, pipe = settlePlan, s.pipe
 	}
 	rows, parents := b.rows, slices.Compact(slices.Clone(b.parents))
 	done := newSettleReader(len(rows))
@@ -137,7 +137,7 @@ func (s *Store) closeTogether(ctx context.Context, b *closingBatch, start *closi
 		step{sql: s.endSQL, args: []any{rows}, rows: func(r pgx.Rows) error {
 			return done.readEnded(r, &got)
 		}})
-	if err := s.pipe(ctx, steps...); err != nil {
+	if err := pipe(ctx, steps...); err != nil {
 		return nil, err
 	}
 	got.Woken, got.Workers = done.settled(nil).Woken, slices.Collect(maps.Keys(workers))

@@ -84,6 +84,11 @@ func TestLockTimeoutsInOwnTransactionsAreRetried(t *testing.T) {
 		{"fan out", rows, func() error { return errorOf(s.FanOut(ctx, w, running, child)) }},
 		{"pause a queue", table, func() error { return errorOf(s.PauseQueue(ctx, "q", me())) }},
 		{"set a limit", table, func() error { return s.SetLimit(ctx, "l", store.Limit{MaxRunning: 1}, me()) }},
+		{"cancel", rows, func() error { return errorOf(s.Cancel(ctx, open, store.ScopeTree, me())) }},
+		{"register", table, func() error {
+			_, _, err := s.Register(ctx, store.WorkerInfo{Queues: []string{"new"}, Lease: patience})
+			return err
+		}},
 	} {
 		holder, err = k.db.Pool.Begin(ctx)
 		require.NoError(t, err)

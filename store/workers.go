@@ -31,7 +31,7 @@ const bornAt = `(extract(epoch FROM started_at) * 1000000)::bigint`
 // identifies one run of one process, and its creation time, for [Store.Beat]. If the schema is recreated or restored, a
 // live worker's id may be reused; the creation time tells the two apart.
 func (s *Store) Register(ctx context.Context, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
-	err = s.atomically(ctx, func(tx pgx.Tx) (err error) {
+	err = s.patiently(ctx, func(tx pgx.Tx) (err error) {
 		id, born, err = s.register(ctx, tx, w)
 		return err
 	})
