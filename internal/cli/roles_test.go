@@ -12,16 +12,13 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// executeArgsFilter is what --args needs in a database where functions are not executable by everybody.
-const executeArgsFilter = `GRANT EXECUTE ON FUNCTION coppice.args_contain TO {role}`
-
 // newRoleWorld returns a world with jobs in every state, whose commands have only the given grants. Jobs 1 to 8 are a
 // live tree, 20 is a dead letter, and 21 is an orphan whose parent 19 is in the history.
 func newRoleWorld(t *testing.T, grants string) *world {
 	t.Helper()
 	db := testroles.New(t)
 	w := &world{db, newShell(t).on(db)}
-	url := testroles.URL(t, db, grants+"; "+executeArgsFilter)
+	url := testroles.URL(t, db, grants)
 	owner, err := store.New(db.Pool, db.Schema)
 	require.NoError(t, err)
 	_, err = owner.EnsureHistory(t.Context()) // partitions that are newer than the grants
