@@ -127,6 +127,9 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 		if err := m.check(ctx, db); err == nil || errors.As(err, new(*NewerError)) {
 			return err
 		}
+		if err := m.advanceVersionIDs(ctx, db); err != nil {
+			return err
+		}
 		results, err = retryLockedOut(ctx, func() ([]*goose.MigrationResult, error) { return provider.UpTo(ctx, last) })
 		return err
 	})
@@ -237,6 +240,23 @@ func (m *Migrator) exists(ctx context.Context, db *sql.DB) (bool, error) {
 		return false, err
 	}
 	return store.TableExists(ctx, db)
+}
+
+// advanceVersionIDs moves the version table's sequence past its rows. Logical replication copies the rows but not the
+// sequence, and the next migration could not be recorded.
+func (m *Migrator) advanceVersionIDs(ctx context.Context, db *sql.DB) error {
+	exists, err := m.exists(ctx, db)
+	if err != nil || !exists {
+		return err
+	}
+	// Reads the whole version table; no locks.
+	_, err = db.ExecContext(ctx, `SELECT setval(s.name, v.id)
+		FROM (SELECT max(id) AS id FROM `+versionTable(m.schema)+`) v, pg_get_serial_sequence($1, 'id') AS s(name)
+		WHERE v.id > coalesce(pg_sequence_last_value(s.name::regclass), 0)`, versionTable(m.schema))
+	if err != nil {
+		return fmt.Errorf("advance the version table's sequence: %w", err)
+	}
+	return nil
 }
 
 // refuseNewer returns *[NewerError] if the schema is ahead of the program, even compatibly.

@@ -161,3 +161,13 @@ func TestNothingInTheSchemaDependsOnItsNameOrLacksAReplicaIdentity(t *testing.T)
 	require.NoError(t, second(m.DownTo(ctx, 1)))
 	assert.ElementsMatch(t, []string{"tally_dead", "tally_dead_moved", "tally_dead_truncated"}, faults(), "published tables keep their identity")
 }
+
+func TestACopyWhoseSequencesAreBehindIsMigrated(t *testing.T) {
+	t.Parallel()
+	ctx, pool := t.Context(), database(t)
+	m := migrator(t, pool, migrations.DefaultSchema)
+	require.NoError(t, second(m.UpTo(ctx, 1)))
+	exec(t, pool, `ALTER TABLE coppice.goose_db_version ALTER id RESTART`)
+	require.NoError(t, second(m.Up(ctx)))
+	require.NoError(t, m.Check(ctx))
+}
