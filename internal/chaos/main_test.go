@@ -2,6 +2,7 @@ package chaos_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/signal"
@@ -24,6 +25,9 @@ const (
 func TestMain(m *testing.M) {
 	url := os.Getenv(workerEnv)
 	if url == "" {
+		if flag.Parse(); testing.Short() {
+			return // fault injection is slow: make test-full runs it
+		}
 		testdb.Main(m)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
