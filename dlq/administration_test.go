@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -124,9 +125,7 @@ func TestEverythingWorksWhenAllTablesArePublished(t *testing.T) {
 
 // TestASubscriberFollowsEveryChange sets up logical replication as docs/operations.md says.
 func TestASubscriberFollowsEveryChange(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: starts a server of its own, twice")
-	}
+	testspeed.Slow(t)
 	t.Parallel()
 	ctx := t.Context()
 	options := pglocal.Options{Folder: testdb.ServerFolder(t), Unsafe: true}

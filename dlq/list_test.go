@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,6 +23,7 @@ func (f *fixture) massacre(n int) {
 }
 
 func TestTenThousandThatDiedTogetherAreVisitedOnceEach(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.massacre(10_000)

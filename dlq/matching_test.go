@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -134,6 +135,7 @@ func TestWhatTheDatabaseRefusesOfAllThatMatchesHoldsUpNoOther(t *testing.T) {
 
 // TestWhatOthersKeepLockedKeepsNoOtherFromBeingHeld : a purge may come before somebody's open transaction ends.
 func TestWhatOthersKeepLockedKeepsNoOtherFromBeingHeld(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.heap(5_003)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -50,6 +51,7 @@ func (f *fixture) disturbed(change func()) (*dlq.Letters, *intruder) {
 // TestAnAnswerAboutDeadLettersIsOfOneSnapshot changes in the middle of an answer what it is about: it tells what was there, or what is,
 // and never a mixture.
 func TestAnAnswerAboutDeadLettersIsOfOneSnapshot(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	// An orphan (2) with two dead children, one of which failed before.
 	grove := func(t *testing.T) *fixture {

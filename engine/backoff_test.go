@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -40,6 +41,7 @@ func TestDelaysGrowFromTheBaseToTheCapInTheDatabase(t *testing.T) {
 }
 
 func TestABackoffIsTakenFromTheNearestThatSetsOne(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	of := func(d time.Duration) *tree.Backoff { return &tree.Backoff{Base: d, Cap: d} }
 	job, registration, worker := of(1*time.Minute), of(2*time.Minute), of(3*time.Minute)
@@ -111,6 +113,7 @@ func TestADelayBelowAMillisecondIsADelay(t *testing.T) {
 }
 
 func TestARetryComesWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {

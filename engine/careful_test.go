@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -43,6 +44,7 @@ func (l *diary) end(key string, n int, completed bool) {
 }
 
 func TestGroupsRunInOrderAcrossProcessesWithoutWaitingForAPoll(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const groups, each = 100, 10
@@ -90,6 +92,7 @@ func TestGroupsRunInOrderAcrossProcessesWithoutWaitingForAPoll(t *testing.T) {
 }
 
 func TestLimitsHoldAcrossProcessesAndNoPollShows(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	require.NoError(t, k.Store().SetLimit(t.Context(), "api", store.Limit{MaxRunning: 3}, me()))

@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestAnOpenCircuitPutsJobsOffAtNoCostAndSaysSo(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	var ran, wrapped atomic.Int32

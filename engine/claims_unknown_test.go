@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -49,6 +50,7 @@ func TestNoSearchForUnknownClaimsBlocksAQueueOrAHeartbeat(t *testing.T) {
 }
 
 func TestAFailureCutsShortThePauseAfterASlowSearchForUnknownClaims(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, change := range map[string]string{"claim": "UPDATE ON coppice.jobs", "heartbeat": "UPDATE ON coppice.workers"} {
 		t.Run(name, func(t *testing.T) {

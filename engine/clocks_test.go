@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -18,6 +19,7 @@ import (
 // TestWorkersWhoseClocksAreOffWorkLikeOthers has a database whose clock is apart from that of this machine: its now() is found before PostgreSQL's, also by
 // the defaults of the tables.
 func TestWorkersWhoseClocksAreOffWorkLikeOthers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, off := range []string{"5 minutes", "-5 minutes"} {
 		t.Run(off, func(t *testing.T) {

@@ -8,12 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // A trigger stands in for millions of dead index entries: claims from the front are slow, and cut off once a job has been claimed.
 func TestAQueueGoesOnWhenClaimsFromItsFrontAreCutOff(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	started := k.starts()

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -43,6 +44,7 @@ func (k *kit) stallLargeBatches(change, when string) (n func() int) {
 
 // TestFewBatchesAreCutOff lets only small claims, or small settles, go through: the worker finds their size, and remembers it.
 func TestFewBatchesAreCutOff(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, setting := range []string{"statement_timeout", "transaction_timeout"} {
 		for name, slow := range map[string]struct{ change, when, through string }{
@@ -79,6 +81,7 @@ func TestFewBatchesAreCutOff(t *testing.T) {
 
 // TestJobsComeDueWhereFewCanAtATime has fewer jobs come due before the server cuts that off than a claim likes to have come due, however few it takes.
 func TestJobsComeDueWhereFewCanAtATime(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -95,6 +98,7 @@ func TestJobsComeDueWhereFewCanAtATime(t *testing.T) {
 
 // TestAStreamsChunksAreMadeSmallerWhereTheServerCutsThemOff : repeated, the stream would come no further.
 func TestAStreamsChunksAreMadeSmallerWhereTheServerCutsThemOff(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.dawdle(10, "INSERT", "true")
@@ -115,6 +119,7 @@ func TestAStreamsChunksAreMadeSmallerWhereTheServerCutsThemOff(t *testing.T) {
 
 // TestSharedInsertsGoInSmallerPartsWhereTheServerCutsThemOff has many callers insert at once, again and again.
 func TestSharedInsertsGoInSmallerPartsWhereTheServerCutsThemOff(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.dawdle(10, "INSERT", "true")
@@ -137,6 +142,7 @@ func TestSharedInsertsGoInSmallerPartsWhereTheServerCutsThemOff(t *testing.T) {
 
 // TestAJobThatTakesTooLongToClaimHoldsUpNoOther has the first job of a queue take longer than the server lets any statement run.
 func TestAJobThatTakesTooLongToClaimHoldsUpNoOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.dawdle(3_000, "UPDATE", "'slow' = ANY (new.tags)")

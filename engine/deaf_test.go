@@ -16,6 +16,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -41,6 +42,7 @@ func (l *logText) count(words string) int {
 // TestAWorkerThatCannotListenWorksOnByPollingAndSaysSoOnce has a server that takes no more connections: those of the pool are
 // there already, and LISTEN wants one of its own.
 func TestAWorkerThatCannotListenWorksOnByPollingAndSaysSoOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, lost := range map[string]bool{"refused from the start": false, "lost while it listened": true} {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -161,6 +162,7 @@ func TestAShutdownInTheMiddleOfAStepDoesNotGiveTheJobBack(t *testing.T) {
 // TestAClaimThatIsGivenUpInTheMiddleOfAStepIsNotGivenBack makes the worker believe that its claims are lost while the database says that
 // they are its own: the next beat finds the job, whose handler has ended and left no outcome.
 func TestAClaimThatIsGivenUpInTheMiddleOfAStepIsNotGivenBack(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	started := make(chan struct{}, 2)

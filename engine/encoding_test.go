@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -19,6 +20,7 @@ import (
 
 // TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters has a database that knows some two hundred characters, and a handler that knows more.
 func TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
 	config, err := pgxpool.ParseConfig(db.Admin)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -135,6 +136,7 @@ func moods(k *kit) {
 }
 
 func TestTheCoreWorksUnder(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, e := range environments() {
 		t.Run(e.name, func(t *testing.T) {

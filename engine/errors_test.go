@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestWhateverAnErrorSaysItIsStoredAndTheJobGoesOn(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	cases := []struct{ text, want string }{
 		{"", ""},
@@ -60,6 +62,7 @@ func TestWhateverAnErrorSaysItIsStoredAndTheJobGoesOn(t *testing.T) {
 }
 
 func TestHugeErrorsOfManyChildrenAreBounded(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const children = 200

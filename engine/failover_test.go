@@ -13,12 +13,14 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // TestAJobWhoseIdIsGivenAgainLeavesNothingToTheNext has a standby take over that had not heard of the newest job, whose handler runs: the next job gets its id.
 func TestAJobWhoseIdIsGivenAgainLeavesNothingToTheNext(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.NewWith(t, testdb.Empty{}) // for the tables as everybody has them
 	tables, err := migrations.ForPool(db.Pool, db.Schema)
@@ -135,6 +137,7 @@ func (k *kit) connection() *pgxpool.Conn {
 
 // TestWhoWaitsForAJobGoesOnThroughAFailover has the address lead to the old server for some time after that takes no writes any more.
 func TestWhoWaitsForAJobGoesOnThroughAFailover(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	var f failover
 	looks := make(chan struct{}, 100)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -27,6 +28,7 @@ type lister struct {
 func (lister) Kind() string { return "lister" }
 
 func TestARunningJobMayGetChildrenFromAStreamThatSurvivesItsProducer(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const pages = 700
@@ -103,6 +105,7 @@ func TestAnOpenFanOutThatNobodySealsIsGivenUpAndNonsenseIsRefused(t *testing.T) 
 
 // TestChildrenThatAddOneMoreBeforeTheyEndAreAllWaitedFor has each child but the last add the next one just before its own end.
 func TestChildrenThatAddOneMoreBeforeTheyEndAreAllWaitedFor(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const trees, chain = 200, 5

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -96,6 +97,7 @@ func TestAJobThatFansOutMakesRoomInItsQueue(t *testing.T) {
 }
 
 func TestAChildMayFanOutInItsTurn(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.grow()
@@ -111,6 +113,7 @@ func TestAChildMayFanOutInItsTurn(t *testing.T) {
 }
 
 func TestFanOutsOfThousandsGoInByCopy(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.grow()
@@ -123,6 +126,7 @@ func TestFanOutsOfThousandsGoInByCopy(t *testing.T) {
 }
 
 func TestAChildWithAKeyIsMadeOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.grow()
@@ -135,6 +139,7 @@ func TestAChildWithAKeyIsMadeOnce(t *testing.T) {
 
 // TestAFinalizerThatAsksForNoNewChildAgainAndAgainDies is for one whose last round asks for nothing, or for what it has.
 func TestAFinalizerThatAsksForNoNewChildAgainAndAgainDies(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	var rounds atomic.Int64
@@ -320,6 +325,7 @@ func (k *kit) slowly(seconds float64) {
 }
 
 func TestALargeFanOutMayTakeLongerThanALease(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.slowly(2)
@@ -337,6 +343,7 @@ func TestALargeFanOutMayTakeLongerThanALease(t *testing.T) {
 }
 
 func TestAFanOutThatTheServerAlwaysCutsOffIsAFailedAttempt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.exec(`CREATE FUNCTION cut() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN

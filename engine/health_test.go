@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestHealthTellsAnIdleWorkerFromOneWithoutADatabase(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	inside, goOn := make(chan struct{}), make(chan struct{})

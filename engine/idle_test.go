@@ -16,6 +16,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -68,9 +69,7 @@ func usage() (goroutines, bytes int) {
 
 // This test is not parallel, because it measures the process.
 func TestAThousandIdleQueuesNeedLittleMemory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: polls 1,000 queues")
-	}
+	testspeed.Slow(t)
 	const n = 1_000
 	var polls atomic.Int64
 	k := newPollingKit(t, func([]any) { polls.Add(1) })
@@ -89,9 +88,7 @@ func TestAThousandIdleQueuesNeedLittleMemory(t *testing.T) {
 
 // This test is not parallel, because it measures the process.
 func TestGoroutinesFollowTheRunningJobs(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: waits for idle goroutines to end")
-	}
+	testspeed.Slow(t)
 	const burst = 500
 	k := newKit(t)
 	started, finish := make(chan struct{}, burst), make(chan struct{})

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -97,6 +98,7 @@ func TestJobsOfACallersTransactionExistWhenItCommits(t *testing.T) {
 
 // TestATreeOfAHundredThousandIsInsertedAtOnce spans queues.
 func TestATreeOfAHundredThousandIsInsertedAtOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const branches, each = 100, 999
@@ -138,6 +140,7 @@ func TestAKeyIsFreeOnceItsJobHasEnded(t *testing.T) {
 
 // TestAJobWithAKeyIsRetriedWithoutMeetingItself fails a keyed job a hundred times.
 func TestAJobWithAKeyIsRetriedWithoutMeetingItself(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const failures = 100

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,6 +33,7 @@ func (k *kit) another(config engine.WorkerConfig, register func(*engine.Registry
 }
 
 func TestAJobOfAnUnknownKindStaysForAWorkerThatKnowsIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -48,6 +50,7 @@ func TestAJobOfAnUnknownKindStaysForAWorkerThatKnowsIt(t *testing.T) {
 }
 
 func TestAWorkerTakesOfAKindOnlyWhatItHasAHandlerFor(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		knows, learns func(*engine.Registry)

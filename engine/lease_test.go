@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -80,6 +81,7 @@ func TestABeatThatFailsIsRetriedBeforeTheNextIsDue(t *testing.T) {
 }
 
 func TestRetriesOfFanOutsAndStepsDoNotFloodTheLog(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for line, when := range map[string]string{"fan-out not written yet": "new.state = 'waiting'", "start of a once-only step": "new.effect IS NOT NULL"} {
 		t.Run(line, func(t *testing.T) {
@@ -130,6 +132,7 @@ func TestALeaseIsRenewedAsOftenAsConfiguredWithOneUpdateHoweverManyJobsRun(t *te
 
 // TestALimitOfOneHasOneValidHolderThoughWorkersFreeze takes the lease from a handler that notices nothing, 20 times, and lets it go on beside its successor.
 func TestALimitOfOneHasOneValidHolderThoughWorkersFreeze(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	require.NoError(t, k.Store().SetLimit(t.Context(), "one", store.Limit{MaxRunning: 1}, me()))

@@ -16,12 +16,14 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // TestAnOpenTransactionHoldsUpTheOutcomesThatItIsInTheWayOfAndNoOther has one lock a job that runs, and a parent of another.
 func TestAnOpenTransactionHoldsUpTheOutcomesThatItIsInTheWayOfAndNoOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, client := range map[string]func(*kit) *kit{
 		"however long": func(k *kit) *kit { return k }, "where statements are cut off sooner than locks are given up": (*kit).hasty,
@@ -103,6 +105,7 @@ func (k *kit) lock(ids ...tree.ID) (commit func()) {
 
 // TestALockedJobKeepsNoOtherFromBeginning has somebody lock a job between its claim and the record of its start.
 func TestALockedJobKeepsNoOtherFromBeginning(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
 	config := db.Pool.Config()
@@ -126,6 +129,7 @@ func TestALockedJobKeepsNoOtherFromBeginning(t *testing.T) {
 
 // TestAnAttemptThatWasToStopAndWhoseParentIsLockedHoldsUpNoOther has a job be cancelled and fail before its worker hears of that.
 func TestAnAttemptThatWasToStopAndWhoseParentIsLockedHoldsUpNoOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	began, goOn := make(chan struct{}, 1), make(chan struct{})
@@ -157,6 +161,7 @@ func TestAnAttemptThatWasToStopAndWhoseParentIsLockedHoldsUpNoOther(t *testing.T
 // TestOutcomesThatWaitedForALockAreWrittenInTheUsualBatches has a parent be locked until all of its many children have ended: more than may wait to be
 // written. The worker does not poll.
 func TestOutcomesThatWaitedForALockAreWrittenInTheUsualBatches(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const n = 10_000
@@ -188,6 +193,7 @@ func TestOutcomesThatWaitedForALockAreWrittenInTheUsualBatches(t *testing.T) {
 // TestALockedJobOfALostClaimKeepsNoOtherFromGoingBack claims three jobs by hand in the worker's name, as a claim does whose answer never came. Somebody keeps
 // one locked, and a trigger objects to the return of another.
 func TestALockedJobOfALostClaimKeepsNoOtherFromGoingBack(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
@@ -212,6 +218,7 @@ func TestALockedJobOfALostClaimKeepsNoOtherFromGoingBack(t *testing.T) {
 // TestALostClaimThatWasCancelledWaitsForNoLock claims two jobs by hand in the worker's name, as a claim does whose answer never came. One is cancelled then,
 // and its parent is locked: while the worker gives claims back, nothing is claimed.
 func TestALostClaimThatWasCancelledWaitsForNoLock(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -245,6 +252,7 @@ func (k *kit) claimLost(w *engine.Worker, n int) {
 
 // TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers has a lost claim be cancelled while it is on its way back, and its parent be locked.
 func TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
 	config := db.Pool.Config()
@@ -278,6 +286,7 @@ func TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers(t *testing.T) {
 
 // A claim parks a bounded number of jobs. The locked one stays first, which must not pass for a lack of progress.
 func TestALockedJobOfAGroupHidesNoJobBehindManyThatHaveToWait(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	started := k.starts()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -20,6 +21,7 @@ func (h logHook) WithAttrs([]slog.Attr) slog.Handler        { return h }
 func (h logHook) WithGroup(string) slog.Handler             { return h }
 
 func TestALogThatPanicsOrBlocksChangesNoOutcome(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	over := make(chan struct{})
 	t.Cleanup(func() { close(over) }) // once the workers have stopped

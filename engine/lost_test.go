@@ -13,6 +13,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -123,6 +124,7 @@ func TestAWorkerWhoseIdIsAnothersRegistersAnew(t *testing.T) {
 // TestALeaseThatCannotBeRenewedEndsByTheWorkersOwnClock holds the worker's row locked, so that no beat gets through,
 // for longer than the lease; nobody takes the job meanwhile.
 func TestALeaseThatCannotBeRenewedEndsByTheWorkersOwnClock(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	started, causes, goOn := make(chan int, 10), make(chan error, 1), make(chan struct{})
@@ -164,6 +166,7 @@ func TestALeaseThatCannotBeRenewedEndsByTheWorkersOwnClock(t *testing.T) {
 
 // TestALapsedLeaseIsRenewedByAServerThatTakesItsTime has beats take a fifth of a second once the lease is over, as over a long way.
 func TestALapsedLeaseIsRenewedByAServerThatTakesItsTime(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	started, lapsed := make(chan struct{}, 10), make(chan error, 10)
@@ -217,6 +220,7 @@ func TestWhatCompletesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *testing.T
 
 // TestAJobMayRunForLongerThanTheLease runs rescues all the while; the beats keep the job.
 func TestAJobMayRunForLongerThanTheLease(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	started, goOn := make(chan struct{}), make(chan struct{})
@@ -290,6 +294,7 @@ func TestAProcessOfItsOwnNameTakesBackAtOnceWhatTheOneBeforeLeft(t *testing.T) {
 
 // TestAJobThatIsNotToRunTwiceDiesWithItsWorkerOnlyIfItHadBegun kills a worker that holds jobs ahead of its one slot.
 func TestAJobThatIsNotToRunTwiceDiesWithItsWorkerOnlyIfItHadBegun(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, option := range map[string]tree.Option{"one attempt": tree.MaxAttempts(1), "policy": tree.OnLost(tree.LostDeadLetter)} {
 		t.Run(name, func(t *testing.T) {
@@ -331,6 +336,7 @@ func TestAJobThatIsNotToRunTwiceDiesWithItsWorkerOnlyIfItHadBegun(t *testing.T) 
 }
 
 func TestManyJobsThatAreNotToRunTwiceBeginTogether(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -362,6 +368,7 @@ func TestWorkersSayThatNobodyTakesBackWhatDeadOnesRan(t *testing.T) {
 
 // TestWhatStartsBehindALapsedLeaseEndsTooIfThatIsNotRenewed has the lease be given back, as a reaper does after an outage, and no beat succeed from then on.
 func TestWhatStartsBehindALapsedLeaseEndsTooIfThatIsNotRenewed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	began, ended := make(chan int, 100), make(chan int, 100)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -70,6 +71,7 @@ func ends() []end {
 
 // TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent is the table of docs/trees.md, Dead children.
 func TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	policies := map[string]struct {
 		options []tree.Option

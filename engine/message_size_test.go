@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -102,9 +103,7 @@ func TestAFanOutOfLargeJobsIsSentInBoundedMessages(t *testing.T) {
 
 func TestLongKeysAreSentInBoundedMessages(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: writes 20,000 jobs with long keys")
-	}
+	testspeed.Slow(t)
 	k, meter := newMeteredKit(t)
 	ctx, open := t.Context(), k.insert(tree.New(roll{}, tree.Open(0))).ID
 	var jobs, children []*tree.Node
@@ -147,9 +146,7 @@ func TestAFailedLaterStatementOfALargeInsertLeavesNothing(t *testing.T) {
 
 func TestAFanOutThatKeepsFailingFailsItsAttempt(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: waits for a lease")
-	}
+	testspeed.Slow(t)
 	k := newKit(t)
 	k.exec(`CREATE FUNCTION exhaust() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE out_of_memory; END $$;
 		CREATE TRIGGER exhaust BEFORE INSERT ON coppice.jobs FOR EACH ROW WHEN (new.parent_id IS NOT NULL) EXECUTE FUNCTION exhaust()`)

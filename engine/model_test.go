@@ -17,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -114,6 +115,7 @@ func modelRounds(t *testing.T, each int) int {
 // TestRandomTreesEndAsTheModelSays runs trees of every shape through three workers, each with a client and two of the three
 // queues of its own, and compares how every job ended with what follows from the tree.
 func TestRandomTreesEndAsTheModelSays(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	g := &garden{}

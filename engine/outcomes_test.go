@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -29,6 +30,7 @@ func TestAJobThatSucceedsIsInTheHistoryWithItsResult(t *testing.T) {
 }
 
 func TestAJobStartsExactlyAsOftenAsItMayAndThenIsOneDeadLetter(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, limit := range []int{1, 2, 5} {
 		t.Run(fmt.Sprint(limit), func(t *testing.T) {
@@ -79,6 +81,7 @@ func TestFatalOfNothingIsFatal(t *testing.T) {
 }
 
 func TestRetryAfterReplacesTheBackoffWithinItsBounds(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ asked, want time.Duration }{
 		"asked":         {40 * time.Minute, 40 * time.Minute},
@@ -115,6 +118,7 @@ func TestRetryAfterLessThanNothingIsAtOnce(t *testing.T) {
 }
 
 func TestARetryPastTheAgeBudgetIsADeadLetterInstead(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, err := range map[string]error{
 		"by backoff":      errBoom,
@@ -190,6 +194,7 @@ func TestASnoozeCostsNothing(t *testing.T) {
 }
 
 func TestARowDoesNotGrowWithItsSnoozes(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	n := make(chan struct{}, 1_000)

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestAPausedQueueStartsNothingAndGivesBackWhatHasNotStarted(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, config := range map[string]engine.WorkerConfig{
 		"told by LISTEN":     {PollInterval: time.Hour, Lease: time.Hour},

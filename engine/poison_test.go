@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -39,6 +40,7 @@ type unnameable struct{ name *string }
 func (u unnameable) Kind() string { return *u.name }
 
 func TestAPanicIsLoggedBeforeTheLastAttempt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -71,6 +73,7 @@ func TestTheFirstFailureIsLoggedAndNotEveryOther(t *testing.T) {
 }
 
 func TestAPanicFailsTheAttemptAndKeepsItsStack(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	cases := map[int]struct {
 		panics func()
@@ -180,6 +183,7 @@ func TestArgsThatDoNotDecodeAreDeadAtOnceWithTheirBytesIntact(t *testing.T) {
 }
 
 func TestAPanicWhileDecodingOrEncodingIsAPanicOfTheHandler(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[rude]) (engine.None, error) { return engine.None{}, nil })

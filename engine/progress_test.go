@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -183,6 +184,7 @@ func TestAGuardSkipsWorkThatTheWorldHasOvertaken(t *testing.T) {
 }
 
 func TestAGuardThatRunsLongerThanTheJobsTimeoutIsOverWithIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const heeds, skips, goesOn = 1, 2, 3

@@ -12,14 +12,13 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestLargeJobsAfterSmallOnesAreNotAllPrefetched(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: claims 80 MB")
-	}
+	testspeed.Slow(t)
 	k := newKit(t)
 	proceed := make(chan struct{})
 	engine.MustWork(k.reg, func(ctx context.Context, job *engine.Job[padded]) (any, error) {
@@ -44,9 +43,7 @@ func TestLargeJobsAfterSmallOnesAreNotAllPrefetched(t *testing.T) {
 
 func TestAPageOfResultsIsBoundedInBytes(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: reads 40 MB")
-	}
+	testspeed.Slow(t)
 	var pages atomic.Int64
 	k := newKit(t)
 	config := k.db.Pool.Config()

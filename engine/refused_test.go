@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -63,6 +64,7 @@ func TestAnOutcomeThatTheDatabaseRefusesHoldsUpNoOther(t *testing.T) {
 // TestATimeoutOfStatementsMakesBatchesSmaller lets every row of a batch take so long that a large batch is cut off. The
 // timeout is for the worker alone, and long enough for any other statement on a busy machine.
 func TestATimeoutOfStatementsMakesBatchesSmaller(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -108,6 +110,7 @@ func (k *kit) limited(setting, value string) *kit {
 
 // TestAnOutcomeThatIsCutOffByItselfHoldsUpNoOther has one outcome take longer than the server lets any statement run, until the worker stops.
 func TestAnOutcomeThatIsCutOffByItselfHoldsUpNoOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -206,6 +209,7 @@ func TestAClaimWhoseAnswerWasLostIsGivenBackWhileOtherQueuesAreBusy(t *testing.T
 // TestJobsClaimedAheadGoBackWhenTheSlotsAreStuck has jobs so short that the worker claims ahead of its slot, and then one
 // that does not end.
 func TestJobsClaimedAheadGoBackWhenTheSlotsAreStuck(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for of, group := range map[string]func(int) []tree.Option{
 		"no groups":   func(int) []tree.Option { return nil },
@@ -251,6 +255,7 @@ func claimedAheadGoBack(t *testing.T, group func(int) []tree.Option) {
 // TestJobsWhoseStartTheDatabaseRefusesHoldUpNoOther is about jobs of which it is recorded that they begin. There are more that may not than slots. A trigger
 // lets all of them be claimed.
 func TestJobsWhoseStartTheDatabaseRefusesHoldUpNoOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
@@ -293,6 +298,7 @@ func TestAStartThatIsCutOffOnceIsRecordedAtOnce(t *testing.T) {
 
 // TestAJobThatTheDatabaseDoesNotLetBeClaimedHoldsUpNoOther has triggers object to the first job of a queue, alone, in a group and on its way to come due.
 func TestAJobThatTheDatabaseDoesNotLetBeClaimedHoldsUpNoOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, options := range map[string][]tree.Option{
 		"alone": nil, "in a group": {tree.Group("g")}, "with a limit": {tree.Limit("l")}, "due later": {tree.Delay(50 * time.Millisecond)},

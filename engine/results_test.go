@@ -15,6 +15,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -51,6 +52,7 @@ func watched(t *testing.T, f eachInBatch) *kit {
 }
 
 func TestLargeResultsAreReadInSmallerPages(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	var most atomic.Int64 // results of one query
 	k := watched(t, func(data pgx.TraceBatchQueryData) {

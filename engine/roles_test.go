@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testroles"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -108,9 +109,7 @@ func TestTheInsertingRolesInsertOnEveryPath(t *testing.T) {
 
 func TestTheWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: runs 1,500 jobs")
-	}
+	testspeed.Slow(t)
 	k, url := newRoleKit(t, testroles.Worker)
 	ctx, by, letters := t.Context(), store.By{Actor: "test"}, dlq.New(k.Store())
 	owner, err := store.New(k.db.Pool, k.db.Schema)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -42,6 +43,7 @@ func (k *kit) intercepted(n int32, intercept testdb.Intercept) *kit {
 }
 
 func TestAWorkerThatCannotLookFromTheFrontFindsEveryJob(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	var short, back atomic.Bool
 	k := newKit(t).longFront(func(_ context.Context, claim bool) string {
@@ -84,6 +86,7 @@ func TestAWorkerThatCannotLookForDueJobsFromTheFrontRunsThemAll(t *testing.T) {
 
 // Once the scouts hang, only the index of unparked jobs can lead a claim to a job before its cursor.
 func TestGroupsAndLimitsGoOnWithoutLookingFromTheFront(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const jobs = 20
 	for name, key := range map[string]tree.Option{"group": tree.Group("one"), "limit": tree.Limit("one")} {

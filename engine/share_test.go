@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -233,6 +234,7 @@ func TestInsertsThatAreStuckDoNotHoldUpOthers(t *testing.T) {
 
 // TestInsertsThatAreStuckDoNotTakeTheWholePool has all of them wait for a lock on the table, as a migration keeps it.
 func TestInsertsThatAreStuckDoNotTakeTheWholePool(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const n = 60

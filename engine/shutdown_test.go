@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -73,6 +74,7 @@ func TestStopLetsHandlersFinishWithinTheGracePeriod(t *testing.T) {
 }
 
 func TestStopInterruptsHandlersAfterTheGracePeriodAtNoCost(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, grace := range map[string]time.Duration{"some": 20 * time.Millisecond, "none": -1} {
 		t.Run(name, func(t *testing.T) {
@@ -99,6 +101,7 @@ func TestStopInterruptsHandlersAfterTheGracePeriodAtNoCost(t *testing.T) {
 }
 
 func TestWhatAnInterruptedHandlerSaysCounts(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		result any
@@ -232,6 +235,7 @@ func TestStopWaitsForNoStartThatIsBeingRecorded(t *testing.T) {
 
 // TestStopWaitsForNoStartThatNobodyWaitsForAnyMore has the database be away for longer than the lease, so that the job has left its slot.
 func TestStopWaitsForNoStartThatNobodyWaitsForAnyMore(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -253,6 +257,7 @@ func TestStopWaitsForNoStartThatNobodyWaitsForAnyMore(t *testing.T) {
 
 // TestADeployLoopBurnsNoAttempts starts and stops workers under load, at random moments of their work.
 func TestADeployLoopBurnsNoAttempts(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const jobs, cycles = 3_000, 30
@@ -319,6 +324,7 @@ func TestAParentDoesNotRunForAnInterruptedChild(t *testing.T) {
 
 // TestAWorkerThatStopsLeavesNoWakeUpUnsent has a program end, and its pool with it, as soon as its worker has stopped. Others never poll.
 func TestAWorkerThatStopsLeavesNoWakeUpUnsent(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	done := make(chan struct{})
@@ -355,6 +361,7 @@ func TestAWorkerThatStopsLeavesNoWakeUpUnsent(t *testing.T) {
 
 // TestStopAndWaitSayAtOnceThatThePoolWasClosed has a program that closes its pool first, and stops its worker then.
 func TestStopAndWaitSayAtOnceThatThePoolWasClosed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, outcome := range map[string]error{"a result": nil, "a fan-out": engine.FanOut(tree.New(task{}))} {
 		t.Run(name, func(t *testing.T) {
@@ -412,6 +419,7 @@ func TestStopGivesUpOnADatabaseThatIsAwayForLongerThanTheLease(t *testing.T) {
 
 // TestStopGivesUpOnALargeFanOutWhereNobodyAnswers has one that is given a minute for each try. Locks stand for the network.
 func TestStopGivesUpOnALargeFanOutWhereNobodyAnswers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	started, goOn := make(chan struct{}), make(chan struct{})
@@ -441,6 +449,7 @@ func TestStopGivesUpOnALargeFanOutWhereNobodyAnswers(t *testing.T) {
 // TestStopGivesUpOnAHandlerThatSavesItsProgressWhereNobodyAnswers has the handler do so beyond its context, as it must at the end. A lock stands for a network
 // that has gone dark for good.
 func TestStopGivesUpOnAHandlerThatSavesItsProgressWhereNobodyAnswers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	started := make(chan struct{})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -57,6 +58,7 @@ func TestAnInsertWithoutTimeCostsNobodyAConnection(t *testing.T) {
 // TestHandlersThatKeepThePoolBusyDoNotCostTheWorkerItsLease has more handlers than connections, as a program has that knows of no rule for
 // its pool: whoever asks for a connection stands in a line for as long as they run.
 func TestHandlersThatKeepThePoolBusyDoNotCostTheWorkerItsLease(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k, client := busy(t)
 	w, err := engine.NewWorker(client, k.reg, engine.WorkerConfig{Lease: 20 * time.Second, Grace: -1})
@@ -100,6 +102,7 @@ func (k *kit) sleeping(n int) {
 
 // TestHandlersThatKeepThePoolBusyCanBeCancelled has all connections taken by those whose handlers are to stop.
 func TestHandlersThatKeepThePoolBusyCanBeCancelled(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k, client := busy(t)
 	w, err := engine.NewWorker(client, k.reg, engine.WorkerConfig{Lease: 10 * time.Second, PollOnly: true})
@@ -168,6 +171,7 @@ func TestAStepThatWasDoneIsRecordedAlsoWhereThePoolIsBusyForLongerThanTheLease(t
 
 // TestHandlersThatKeepThePoolBusyHoldUpNoOutcomeOfOthers has a job end while two others keep all connections for as long as they may.
 func TestHandlersThatKeepThePoolBusyHoldUpNoOutcomeOfOthers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k, client := busy(t)
 	goOn := make(chan struct{})
@@ -188,6 +192,7 @@ func TestHandlersThatKeepThePoolBusyHoldUpNoOutcomeOfOthers(t *testing.T) {
 
 // TestHandlersThatKeepThePoolBusyHoldUpNoAttemptThatWasToStop has a job be cancelled, and fail before its worker hears of that.
 func TestHandlersThatKeepThePoolBusyHoldUpNoAttemptThatWasToStop(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k, client := busy(t)
 	goOn := make(chan struct{})

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -26,6 +27,7 @@ func (k *kit) remote() *engine.Client {
 }
 
 func TestACancelledJobsHandlerSeesItsContextEndWithAndWithoutListen(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, config := range map[string]engine.WorkerConfig{
 		"told by LISTEN":     {PollInterval: time.Hour, Lease: time.Hour},
@@ -70,6 +72,7 @@ func TestACancelledJobsHandlerSeesItsContextEndWithAndWithoutListen(t *testing.T
 
 // TestAHandlerMayCancelItsOwnTree: what it asks for ends its own context, and not the asking.
 func TestAHandlerMayCancelItsOwnTree(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const trees = 20
@@ -185,6 +188,7 @@ func TestWhatWasClaimedAndNotStartedNeverRunsOnceItIsCancelledOrHeld(t *testing.
 }
 
 func TestTheReaperClosesWhatIsPastItsDeadlineOrWasLeftHalfClosed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	started := make(chan struct{})
@@ -215,6 +219,7 @@ func TestTheReaperClosesWhatIsPastItsDeadlineOrWasLeftHalfClosed(t *testing.T) {
 }
 
 func TestAControlErrorAfterAStopRequestIsRecordedIfItIsAFailure(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	cleanup := errors.New("the cleanup failed")

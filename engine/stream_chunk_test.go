@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -21,6 +22,7 @@ func (parcel) Kind() string { return "task" }
 // TestAStreamsChunksAreBoundedInNumberAndBytesAndJobs streams many small children, and then large ones and ones with many
 // below them, when the chunks have become long.
 func TestAStreamsChunksAreBoundedInNumberAndBytesAndJobs(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	idle := tree.Queue("nobody")
@@ -61,6 +63,7 @@ func TestAStreamsChunksAreBoundedInNumberAndBytesAndJobs(t *testing.T) {
 
 // TestASlowStreamsChildrenDoNotWaitForOthersToFillTheirChunk yields a child now and then until the first has run.
 func TestASlowStreamsChildrenDoNotWaitForOthersToFillTheirChunk(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	ran := make(chan struct{}, 1_000)
@@ -85,6 +88,7 @@ func TestASlowStreamsChildrenDoNotWaitForOthersToFillTheirChunk(t *testing.T) {
 
 // TestAStreamMayTakeLongerThanItsParentHasToBeSealed: whoever streams learns of the parent when it is over, and could not keep it open.
 func TestAStreamMayTakeLongerThanItsParentHasToBeSealed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	left := func() float64 {

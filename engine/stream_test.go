@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -32,6 +33,7 @@ func tasks(n int, err error) iter.Seq2[*tree.Node, error] {
 }
 
 func TestAStreamsChildrenRunWhileItGoesOn(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	ran := make(chan int, 10_000)
@@ -69,6 +71,7 @@ func TestAStreamsChildrenRunWhileItGoesOn(t *testing.T) {
 }
 
 func TestAStreamThatStopsIsContinuedWithoutDuplicates(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	var ran atomic.Int64
@@ -107,6 +110,7 @@ func TestAStreamThatStopsIsContinuedWithoutDuplicates(t *testing.T) {
 
 // TestAStreamIsContinuedThoughSomeOfItsChildrenHaveDied has a producer that ends half-way, and children that die until it is back.
 func TestAStreamIsContinuedThoughSomeOfItsChildrenHaveDied(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -225,9 +229,7 @@ func TestAStreamIsCancelledLikeAnyTree(t *testing.T) {
 }
 
 func TestAStreamsMemoryDoesNotGrowWithItsLength(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it streams fifty thousand jobs")
-	}
+	testspeed.Slow(t)
 	k := newKit(t) // not in parallel: it measures
 	heap := func() uint64 {
 		runtime.GC()

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -33,6 +34,7 @@ func TestTheJobsTimeoutEndsItsContextWithACauseOfItsOwn(t *testing.T) {
 }
 
 func TestATimeoutIsTakenFromTheNearestThatSetsOne(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const job, registration, worker, none = 1 * time.Hour, 2 * time.Hour, 3 * time.Hour, tree.NoTimeout
 	for name, c := range map[string]struct{ job, registration, worker, want time.Duration }{

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -230,6 +231,7 @@ func TestAResultOfAnotherTypeIsAnErrorOfThatChildAlone(t *testing.T) {
 }
 
 func TestAFinalizerReadsTheSameResultsAgainWhenItIsRetried(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, last := range map[string]error{"until it completes": nil, "until it is dead": engine.Fatal(errBoom)} {
 		t.Run(name, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -134,6 +135,7 @@ func TestALostWakeUpCostsAPollInterval(t *testing.T) {
 }
 
 func TestOneJobHasEachIdleWorkerAskTwiceAtMost(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const workers = 20
 	var claims atomic.Int64

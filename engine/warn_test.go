@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // TestAHandlerThatNobodyHasIsMissedOnce is for who forgot to register one: its jobs are ready for ever.
 func TestAHandlerThatNobodyHasIsMissedOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 )
 
@@ -140,6 +141,7 @@ func TestStatusListsEveryMigration(t *testing.T) {
 }
 
 func TestPrintMakesTheSameTablesAsUp(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, schema := range []string{migrations.DefaultSchema, `our "job's" -- $$`} {
 		t.Run(schema, func(t *testing.T) {

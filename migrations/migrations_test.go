@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 )
 
@@ -160,6 +161,7 @@ func TestDownOfAMissingSchemaDoesNothing(t *testing.T) {
 }
 
 func TestAnySchemaNameIsTakenLiterally(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	pool := database(t)
 	for _, schema := range []string{
@@ -221,6 +223,7 @@ func TestTheEnvironmentPlaysNoPart(t *testing.T) {
 }
 
 func TestConcurrentUpsMigrateOnceAndAllSucceed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	pool := database(t)
 	const programs = 10

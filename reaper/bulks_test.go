@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 )
@@ -73,6 +74,7 @@ func TestAPassDoesAStepOfEachBulk(t *testing.T) {
 
 // TestABulkThatIsCancelledWhileItWaitsForItsPaceHoldsUpNoOther : the wait may be long, after a large tree too.
 func TestABulkThatIsCancelledWhileItWaitsForItsPaceHoldsUpNoOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	slow := startBulk(t, s, db, 2, 0.001)
@@ -109,6 +111,7 @@ func TestABulkThatIsCancelledWhileItWaitsForItsPaceHoldsUpNoOther(t *testing.T) 
 
 // TestABulkThatWaitsForALockHoldsUpNoOther and is told from the others by whom it waits for.
 func TestABulkThatWaitsForALockHoldsUpNoOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	locked := startBulk(t, s, db, 500, 0)

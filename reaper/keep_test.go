@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -35,6 +36,7 @@ func TestErrorsOutliveTheirJobForAsLongAsTheyAreKept(t *testing.T) {
 
 // TestOldErrorsGoAsFastAsTheyCome puts errors that stay, of dead letters, before many that go.
 func TestOldErrorsGoAsFastAsTheyCome(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args) SELECT i, i, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(1, 6000) i`)

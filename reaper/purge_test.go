@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -170,6 +171,7 @@ func TestADrainLeavesNothingThatIsDue(t *testing.T) {
 }
 
 func TestADrainGoesOnPastADeadLetterThatCannotBeRemoved(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -92,6 +93,7 @@ func TestJobsOfADeadWorkerComeBackOrDieByTheirOwnRows(t *testing.T) {
 
 // TestALockedJobIsNoOutage has somebody keep the job of a dead worker locked: the server is there, others' jobs come back, and no lease counts anew.
 func TestALockedJobIsNoOutage(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	w := claimAll(t, s, db, tree.New(job{}))
@@ -215,6 +217,7 @@ func TestTheScheduleRescues(t *testing.T) {
 }
 
 func TestTheDefaultScheduleRescuesSoonerWhereLeasesAreShort(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds)

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -35,6 +36,7 @@ func (c darkConn) Write(p []byte) (int, error) {
 }
 
 func TestStopReturnsWhileTheNetworkIsDark(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, from := range map[string]string{"in a pass": ".workers", "after the commit of a bulk step": "pg_notify"} {
 		t.Run(name, func(t *testing.T) {

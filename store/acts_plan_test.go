@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -61,6 +62,7 @@ func (k *kit) acts(w tree.WorkerID) []statement {
 // TestActsTouchPagesByWhatTheyReachAndNotByTheTables steers, closes, opens, seals, waits for and stops jobs of small trees in tables
 // of more than a thousand pages, and runs every statement of it again as a generic plan.
 func TestActsTouchPagesByWhatTheyReachAndNotByTheTables(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const crowd = 5_000
 	for _, analysed := range []string{"never", "when empty", "when full"} {
@@ -92,6 +94,7 @@ func TestActsTouchPagesByWhatTheyReachAndNotByTheTables(t *testing.T) {
 // TestNoPlanOfAnActWalksAWholeIndex looks at the plans that a connection makes and keeps while a queue is drained, or while nothing of
 // it closes. What is a page then is a million rows a minute later.
 func TestNoPlanOfAnActWalksAWholeIndex(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, analysed := range []string{"never", "when empty", "when nothing closes"} {
 		t.Run(analysed, func(t *testing.T) {
@@ -159,6 +162,7 @@ func closePastARefusal(t *testing.T, limit int, code string) {
 // TestManyOverdueJobsAreClosedByALookAtEach has jobs with deadlines of their own wait for a worker that does not come, in a table that was
 // never analysed, and closes them as a reaper does.
 func TestManyOverdueJobsAreClosedByALookAtEach(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newCrowd(t)
 	const jobs, limit = 1_000, 100

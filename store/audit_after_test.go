@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -32,6 +33,7 @@ func (k *kit) onceItWaits(do func()) *store.Store {
 }
 
 func TestAPollOfTheAuditWaitsForALowerIDThatCommitsLater(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	all := store.AuditFilter{}

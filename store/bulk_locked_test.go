@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -55,6 +56,7 @@ func TestABulkGoesOnPastWhatOthersHaveLocked(t *testing.T) {
 
 // TestABulkRestsOnlyWhenAllThatIsLeftIsLocked : what was locked for a moment does not wait for what is locked for hours.
 func TestABulkRestsOnlyWhenAllThatIsLeftIsLocked(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	ids := k.corpses(k.worker(), 2)
@@ -90,6 +92,7 @@ func TestABulkRestsOnlyWhenAllThatIsLeftIsLocked(t *testing.T) {
 
 // TestABulkDeleteTakesTheOthersOfATreeOfWhichOneIsLocked : a tree is no unit of it.
 func TestABulkDeleteTakesTheOthersOfATreeOfWhichOneIsLocked(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, named := range []bool{false, true} {
 		k := newKit(t)
@@ -114,6 +117,7 @@ func TestABulkDeleteTakesTheOthersOfATreeOfWhichOneIsLocked(t *testing.T) {
 
 // TestWhatWasRefusedBeforeItsTreeWasPutOffHasNoOtherTurn, of named entries, the last of which in a step is of another tree that is put off.
 func TestWhatWasRefusedBeforeItsTreeWasPutOffHasNoOtherTurn(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -141,6 +145,7 @@ func TestWhatWasRefusedBeforeItsTreeWasPutOffHasNoOtherTurn(t *testing.T) {
 
 // TestWhatWasRefusedInATreeThatWasPutOffHasNoTurnWithTheNext : an orphan of the first became a tree of its own.
 func TestWhatWasRefusedInATreeThatWasPutOffHasNoTurnWithTheNext(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, restores, failed_at)
@@ -164,6 +169,7 @@ func TestWhatWasRefusedInATreeThatWasPutOffHasNoTurnWithTheNext(t *testing.T) {
 
 // TestAStepGoesPastAllThatOthersHaveLocked, however many trees that is, and takes them together when they are free.
 func TestAStepGoesPastAllThatOthersHaveLocked(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, kind := range []store.BulkKind{store.BulkRetry, store.BulkDelete} {
 		k := newKit(t)
@@ -188,6 +194,7 @@ func TestAStepGoesPastAllThatOthersHaveLocked(t *testing.T) {
 
 // TestABulkRemembersABoundedNumberOfLockedTrees and goes no further while they are locked.
 func TestABulkRemembersABoundedNumberOfLockedTrees(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const locked, free = 16_000, 10
@@ -229,6 +236,7 @@ func TestABulkWaitsForATableThatIsLocked(t *testing.T) {
 
 // TestABulkRestsWhereWhatIsLockedIsNoJob : of such a lock it does not know whether it is still there.
 func TestABulkRestsWhereWhatIsLockedIsNoJob(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, kind := range []store.BulkKind{store.BulkRetry, store.BulkDelete} {
 		t.Run(string(kind), func(t *testing.T) {
@@ -256,6 +264,7 @@ func TestABulkRestsWhereWhatIsLockedIsNoJob(t *testing.T) {
 
 // TestABulkAmongLocksThatComeAndGoTakesEverythingOnce lets locks on some of the dead letters, and on live parents, come and go between its steps.
 func TestABulkAmongLocksThatComeAndGoTakesEverythingOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, spec := range map[string]store.BulkSpec{
 		"retry":  {Kind: store.BulkRetry},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -15,6 +16,7 @@ import (
 // TestStepsOfABulkTouchPagesByWhatTheyTakeAndNotByTheTables steps bulk operations with a canary, a pace and a condition to stop, of a filter
 // and of named entries, in tables of more than a thousand pages, and runs every statement of it again as a generic plan.
 func TestStepsOfABulkTouchPagesByWhatTheyTakeAndNotByTheTables(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const crowd = 5_000
 	for _, analysed := range []string{"never", "when empty", "when full"} {
@@ -98,6 +100,7 @@ func TestStepsOfABulkTouchPagesByWhatTheyTakeAndNotByTheTables(t *testing.T) {
 
 // TestAStepOfABulkReadsNothingOfTheOrphansThatCameBackBefore : each of them is a tree of its own by then.
 func TestAStepOfABulkReadsNothingOfTheOrphansThatCameBackBefore(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newCrowd(t)
 	k.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, failed_at)

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -32,6 +33,7 @@ func (k *kit) requireRestoredOnce(n int) {
 }
 
 func TestTenProcessesStepOneBulkAndNothingIsDoneTwice(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -71,6 +73,7 @@ func TestTenProcessesStepOneBulkAndNothingIsDoneTwice(t *testing.T) {
 }
 
 func TestAProcessThatDiesInAStepLeavesNoTraceAndAnotherGoesOn(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -121,6 +124,7 @@ func TestAStepThatIsInterruptedIsTakenBack(t *testing.T) {
 }
 
 func TestABulkRunsBesideRetriesDeletesEditsPurgesAndWorkers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -220,6 +224,7 @@ func (k *kit) retentionOf(queue string) {
 
 // TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsItsSums, in its canary and behind it.
 func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsItsSums(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, cancelled := range []bool{false, true} {
 		k := newKit(t)

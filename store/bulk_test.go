@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -54,6 +55,7 @@ func (k *kit) corpses(w tree.WorkerID, n int, options ...tree.Option) []tree.ID 
 }
 
 func TestABulkRetryTakesWhatMatchedAtItsStartOldestFirstAndIsOneRow(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -84,6 +86,7 @@ func TestABulkRetryTakesWhatMatchedAtItsStartOldestFirstAndIsOneRow(t *testing.T
 }
 
 func TestABulkOfExactlyOneFullStepEndsWithIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	ids := k.corpses(k.worker(), 1000)
@@ -386,6 +389,7 @@ func TestABulkTellsWhatItRefusedFromWhatTheDatabaseDid(t *testing.T) {
 
 // TestALargeTreeThatStaysDeadTakesNoStepForEachEntry : its orphans died between others, and are refused, or become roots one by one.
 func TestALargeTreeThatStaysDeadTakesNoStepForEachEntry(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, detach := range []bool{false, true} {
 		k := newKit(t)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -92,6 +93,7 @@ func TestCancelOfABranchCountsForItsParentAndOfATreeTakesAll(t *testing.T) {
 }
 
 func TestWhatRunsIsAskedToStopAndTheFirstOutcomeWins(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		end   func(*store.Claim) store.Ending
@@ -278,6 +280,7 @@ func TestADeadlineCancelsWhatIsLeft(t *testing.T) {
 }
 
 func TestCancelOfALargeTreeTakesManySmallTransactions(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -342,6 +345,7 @@ func TestManySmallTreesThatCloseEndTogether(t *testing.T) {
 
 // TestWhatOthersHaveLockedHoldsUpNoOtherThatIsToClose has a transaction stay open on an overdue job and on the parent of others.
 func TestWhatOthersHaveLockedHoldsUpNoOtherThatIsToClose(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	due := tree.Deadline(time.Hour)

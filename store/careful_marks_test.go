@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -136,6 +137,7 @@ func TestRoomGoesPastAKindThatNobodyHandlesAnyMore(t *testing.T) {
 
 // TestALimitsRoomIsNotLookedForAmongThoseBehindTheirGroup has a limit that a group shares of which nearly all jobs are.
 func TestALimitsRoomIsNotLookedForAmongThoseBehindTheirGroup(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newCrowd(t)
 	w := k.worker()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -245,6 +246,7 @@ func TestALimitedQueueRunsSoManyAcrossAllWorkersAndTheDeadMakeRoom(t *testing.T)
 }
 
 func TestALimitOfAKeyHoldsAcrossQueuesChangesAtOnceAndLetsOthersPass(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -378,6 +380,7 @@ func TestALimitThatIsSetAgainAndAgainDisturbsNobody(t *testing.T) {
 }
 
 func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	analyze := `ANALYZE coppice.jobs, coppice.limits, coppice.marks, coppice.queues, coppice.workers`
 	for name, when := range map[string][2]string{
@@ -438,6 +441,7 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 
 // TestGroupsAndLimitsHoldUnderTenRacingWorkers records every start and end in a table of its own, in the order of claims.
 func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.exec(`CREATE TABLE over (what text NOT NULL);

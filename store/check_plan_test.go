@@ -5,12 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
 // TestACheckIsPlannedForAllThatItCountsHoweverFewRowsItIsToName : a plan that is quick for the first rows alone took a minute for the thirty
 // thousand that it went through.
 func TestACheckIsPlannedForAllThatItCountsHoweverFewRowsItIsToName(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newSparseCrowd(t)
 	k.crowd(1_000)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -230,6 +231,7 @@ func TestCheckFindsADefaultPartitionThatWasDetached(t *testing.T) {
 }
 
 func TestCheckFindsADayThatWasDroppedByHand(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	part := k.past(3, 1, 10, "a")

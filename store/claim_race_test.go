@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -101,6 +102,7 @@ func before(a, b store.Position) bool {
 // TestAJobIsNeverHeldTwiceWhileItGoesRound claims and gives back few jobs with many workers, so that each claim meets rows
 // that others have just changed.
 func TestAJobIsNeverHeldTwiceWhileItGoesRound(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const workers, jobs = 8, 30
 	turns := rounds(100)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -123,6 +124,7 @@ func TestAPurgeTakesAThousandOfAQueueAtATimeOldestFirstAndWakesParents(t *testin
 }
 
 func TestKeptAndLockedDeadLettersDoNotStarveAPurge(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at, kept)
@@ -144,6 +146,7 @@ func TestKeptAndLockedDeadLettersDoNotStarveAPurge(t *testing.T) {
 
 // TestAPlanOfADeleteLooksAroundSoManyDeadLettersAndCountsTheRest : of millions nobody waits for all parents.
 func TestAPlanOfADeleteLooksAroundSoManyDeadLettersAndCountsTheRest(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -28,6 +29,7 @@ func (p plan) deadScans() []string {
 // TestGroupsAndWhatDiedAlikeWalkTheGroups holds also where nearly all is of one group, and another of few is among the
 // oldest.
 func TestGroupsAndWhatDiedAlikeWalkTheGroups(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newMorgue(t)
 	middle := &store.DeadKey{FailedAt: deadBase().Add(2500 * 1e9), ID: 26005}
@@ -85,6 +87,7 @@ func TestGroupsAndWhatDiedAlikeWalkTheGroups(t *testing.T) {
 
 // TestWhatIsCountedOfAShortTimeIsReadAlone: of a table of any size only the rows of that time are looked at.
 func TestWhatIsCountedOfAShortTimeIsReadAlone(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newMorgue(t)
 	f.exec(analyseAll)
@@ -118,6 +121,7 @@ func TestWhatIsCountedOfAShortTimeIsReadAlone(t *testing.T) {
 }
 
 func TestACountOfGroupsIsReadOffTheTallies(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newMorgue(t)
 	for range 2 {

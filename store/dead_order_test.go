@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -75,6 +76,7 @@ func TestActsOnTheSameDeadLettersTakeThemInOneOrder(t *testing.T) {
 // TestAReopenTakesTurnsWithWhoDeletesADeadFinalizer: a completed ancestor is locked between dead parents and the other dead letters,
 // by everybody.
 func TestAReopenTakesTurnsWithWhoDeletesADeadFinalizer(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -102,6 +104,7 @@ func TestAReopenTakesTurnsWithWhoDeletesADeadFinalizer(t *testing.T) {
 
 // TestARestoreFindsItsEntryInAnotherTree: somebody detaches the orphan above it between the look and the locks.
 func TestARestoreFindsItsEntryInAnotherTree(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -136,6 +139,7 @@ func TestARestoreFindsItsEntryInAnotherTree(t *testing.T) {
 // TestARestoreOfManyFindsTheOneWhoseTreeWasSplit : somebody detaches what is above it between the look and the locks, and the other entry comes
 // back with or without it.
 func TestARestoreOfManyFindsTheOneWhoseTreeWasSplit(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	detach := store.RestoreOptions{Detach: true}
 	for name, restore := range map[string]func(*kit, *store.Store, []tree.ID) error{

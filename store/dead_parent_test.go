@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -62,6 +63,7 @@ func TestADeadParentCountsTheChildrenThatLivedOn(t *testing.T) {
 }
 
 func TestChildrenOfADeadParentSettleAtOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const parents, children = 30, 8
 	k := newKit(t)

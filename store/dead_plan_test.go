@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -60,6 +61,7 @@ const analyseAll = `SET default_statistics_target = 200; ANALYZE; RESET default_
 // TestPagesOfDeadLettersWalkAnIndex holds for a table that was never analysed and for one that was, for plans that
 // know their parameters and for generic ones.
 func TestPagesOfDeadLettersWalkAnIndex(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newMorgue(t)
 	at := func(seconds int) time.Time { return deadBase().Add(time.Duration(seconds) * time.Second) }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -56,9 +57,7 @@ func TestAFloorOfCenturiesIsReported(t *testing.T) {
 
 func TestTheLongestSpreadWorksOnALargeTree(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: restores 30,000 jobs")
-	}
+	testspeed.Slow(t)
 	const n = 30_000 // times the microseconds of tree.MaxDuration is more than a bigint holds
 	k := newKit(t)
 	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, dead, stalled_at, args)

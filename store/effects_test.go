@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -24,6 +25,7 @@ func (k *kit) begin(w tree.WorkerID, c *store.Claim, step string) {
 // TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue ends attempts as workers do that know nothing of the marker, in every way
 // that brings a job back to its queue, or ends it otherwise than by completing.
 func TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	settled := func(end string) func(*kit, tree.WorkerID, *store.Claim) {
 		return func(k *kit, w tree.WorkerID, c *store.Claim) { k.settle(w, allEnds(c)[end]) }

@@ -6,12 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // TestExplainReadsABoundedNumberOfPagesWhateverTheStatistics runs each query of an explanation again, as a generic plan, in
 // a tree of 30,000 children, and counts what it touches.
 func TestExplainReadsABoundedNumberOfPagesWhateverTheStatistics(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const children, last = 30_000, 30_001
 	for _, analysed := range []string{"never", "when empty", "when full"} {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -154,6 +155,7 @@ func TestExplainTellsAMissingWorkHandlerFromAMissingFinalizeHandler(t *testing.T
 
 // TestExplainNamesTheTransactionThatKeepsAJobLocked : claims pass the job over, so it was said to be the next, for hours.
 func TestExplainNamesTheTransactionThatKeepsAJobLocked(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.worker()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -140,6 +141,7 @@ func TestTheOnlyCrowdBeyondTheLargestKeepsItsName(t *testing.T) {
 }
 
 func TestALargeTreeIsLookedAtFromBothEnds(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.worker()

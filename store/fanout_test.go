@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -85,6 +86,7 @@ func TestAFanOutThatDoesNotCommitLeavesNoChildren(t *testing.T) {
 // TestChildrenThatEndTheMomentTheyAreThereWakeTheirParentOnce lets two workers settle children as soon as they can
 // be claimed, while other jobs fan out.
 func TestChildrenThatEndTheMomentTheyAreThereWakeTheirParentOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.watchReadiness()

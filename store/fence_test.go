@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -77,6 +78,7 @@ func forms() map[string]func(*kit, tree.WorkerID) *store.Claim {
 }
 
 func TestALateAcknowledgementIsLostAndChangesNothing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for form, claim := range forms() {
 		t.Run(form, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -26,6 +27,7 @@ func (k *kit) rolledUp(w tree.WorkerID, partition string) []tree.ID {
 
 // TestOldDaysOfWhichLittleIsLeftAreJoined : a dead letter that is kept for ever keeps its tree's history, and there are some on most days.
 func TestOldDaysOfWhichLittleIsLeftAreJoined(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.db.PastMidnight(t)

@@ -7,12 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
 // TestAStepOfAPurgeReadsItsRowsAndProbesIndexes holds for tables that were never analysed and for those that were, for plans
 // that know their parameters and for generic ones.
 func TestAStepOfAPurgeReadsItsRowsAndProbesIndexes(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(unvacuumed + `INSERT INTO {s}.history (id, root_id, parent_id, state, kind, queue, args, round, finished_at)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -45,6 +46,7 @@ func (k *kit) keepHistory(queue string, d *time.Duration) {
 func (k *kit) history() int { return k.number(`SELECT count(*) FROM coppice.history`) }
 
 func TestADayWhoseRowsAreAllPastTheirWindowIsDropped(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.db.PastMidnight(t)
@@ -217,6 +219,7 @@ func TestADayThatIsAttachedAgainAfterItsDropStoppedHalfWayKeepsWhatItHas(t *test
 }
 
 func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.db.PastMidnight(t)

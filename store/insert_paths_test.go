@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -49,6 +50,7 @@ func (in *intake) paths(modes ...pgx.QueryExecMode) []path {
 // TestEveryPathStoresTheSameRows compares all columns, ids and times aside. 399, 400 and 5,001 are on either side of
 // where plans are streamed and where arrays are cut.
 func TestEveryPathStoresTheSameRows(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, keys := range []bool{false, true} {
 		for _, n := range []int{1, 100, 399, 400, 5_001} {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -66,6 +67,7 @@ func drawForest(t *rapid.T) []*tree.Node {
 // TestWhateverAPlanAcceptsIsInsertedAndReadBack draws forests, and inserts each accepted one in a transaction of its
 // own or of the caller's.
 func TestWhateverAPlanAcceptsIsInsertedAndReadBack(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	in := newIntake(t)
 	accepted := 0

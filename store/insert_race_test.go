@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -57,6 +58,7 @@ func TestFiftyInsertsOfOneKeyMakeOneJobAndAllGetItsID(t *testing.T) {
 // TestInsertsThatRaceTheHoldersEndAllSucceed ends the holder while others insert its key: each is answered with a job
 // that was live meanwhile, and at most one is at the end.
 func TestInsertsThatRaceTheHoldersEndAllSucceed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	in := newIntake(t)
 	const callers = 6
@@ -117,6 +119,7 @@ func TestInsertsThatRaceTheHoldersEndAllSucceed(t *testing.T) {
 
 // TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock also cuts them into several statements.
 func TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	in := newIntake(t)
 	for _, c := range []struct{ keys, rounds int }{{50, 40}, {5_200, 2}} {
@@ -144,6 +147,7 @@ func TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock(t *testing.T) {
 // TestInsertsWorkWhateverTheDatabasesDefaultIsolation races every kind of insert where transactions are of one
 // snapshot unless they say otherwise.
 func TestInsertsWorkWhateverTheDatabasesDefaultIsolation(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, level := range []string{"repeatable read", "serializable"} {
 		in := newIntake(t)

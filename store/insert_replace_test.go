@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -86,6 +87,7 @@ func TestAParentOfTheSameInsertIsNotReplacedByAJobBehindIt(t *testing.T) {
 }
 
 func TestOfManyReplacementsAtOnceOneJobIsLeftAndTheLastCounts(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	s := k.onPool(10)

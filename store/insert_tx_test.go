@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -39,6 +40,7 @@ func (in *intake) inEach(f func(name string, tx store.Tx, exec func(string) erro
 var errChanged = errors.New("the caller changed its mind")
 
 func TestARollbackLeavesNothing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	in := newIntake(t)
 	for _, n := range []int{1, 5_001} {
@@ -89,6 +91,7 @@ func TestARefusedTreeLeavesTheCallersTransactionUsable(t *testing.T) {
 
 // TestAnInsertThatFailsHalfWayLeavesNothingToCommit breaks the second statement of plans that take several.
 func TestAnInsertThatFailsHalfWayLeavesNothingToCommit(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	in := newIntake(t)
 	in.exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -273,6 +274,7 @@ func (k *kit) until(done <-chan error, reached func() bool) (ended bool, err err
 // third change, lets another move run into it, and expects that all ends as if one had come after the other. Each run tries every pair of
 // the twelve main moves in both orders, those that found a fault once, and some others by the seed; make soak tries all.
 func TestEveryPairOfMovesEndsAsOneAfterTheOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	all := moves()
 	var known sync.Map // what two moves come to, one after the other: the same on every database

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -17,6 +18,7 @@ import (
 // a plan for the parameters five times, and goes on with that for ever where the arrays look shorter to it than it would
 // guess: for a single job, that takes longer than the rest.
 func TestWhatWorkersSendOftenIsNotPlannedAnewEachTime(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -95,6 +97,7 @@ func TestWhatWorkersSendOftenIsNotPlannedAnewEachTime(t *testing.T) {
 // TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes has a connection plan while there is next to nothing, when to read a table whole is the
 // shortest way. It keeps these plans until the next ANALYZE, and a burst of jobs comes before that.
 func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newSparseCrowd(t)
 	w := k.worker()

@@ -12,11 +12,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestAListenerHearsAfterASilenceAndNoticesThatNobodyIsThere(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	ready, heard, ended := make(chan struct{}), make(chan string), make(chan error, 1)
@@ -44,6 +46,7 @@ func TestAListenerHearsAfterASilenceAndNoticesThatNobodyIsThere(t *testing.T) {
 
 // TestAListenerLeavesAServerThatTakesNoWrites has one that has become a standby and keeps its connections: nobody sends wake-ups there.
 func TestAListenerLeavesAServerThatTakesNoWrites(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	config := k.db.Pool.Config()

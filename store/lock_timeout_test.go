@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -119,9 +120,7 @@ func TestALockTimeoutInTheCallersTransactionIsNotRetried(t *testing.T) {
 
 func TestRetriesOfLockTimeoutsEnd(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: waits until the retries end")
-	}
+	testspeed.Slow(t)
 	k := newKit(t)
 	open := k.insert(tree.New(task{}, tree.Open(0)))[0]
 	k.lock(`SELECT FROM coppice.jobs FOR UPDATE`)

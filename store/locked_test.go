@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -42,6 +43,7 @@ func TestALockThatPassesFromOneTransactionToTheNextIsNoOpenTransaction(t *testin
 // TestWhatGoesBackWaitsForNoParent has somebody keep the parent of two jobs locked. One of them goes back to its queue, beside a job that completes, and the
 // other was to stop, which its worker had not heard of: that one needs the parent.
 func TestWhatGoesBackWaitsForNoParent(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
@@ -91,6 +93,7 @@ func TestAJobThatIsTakenFromItsWorkerAndGoesBackWaitsForNoParent(t *testing.T) {
 
 // TestALockThatIsGoneByTheTimeThatSomebodyLooksWhoHasItIsNoFailure has it kept for just as long as a background pass waits.
 func TestALockThatIsGoneByTheTimeThatSomebodyLooksWhoHasItIsNoFailure(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	id := k.insert(tree.New(task{}, tree.Deadline(time.Hour)))[0]

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -84,6 +85,7 @@ func whileCut(t *testing.T, s *store.Store, left *atomic.Int64, do func() error,
 }
 
 func TestASettleWhoseAnswerIsLostAnywhereMayBeSentAgain(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, way := range map[string]func(*store.Store) *store.Store{
 		"by id":       func(s *store.Store) *store.Store { return s },
@@ -138,6 +140,7 @@ func loseAnswersToSettles(t *testing.T, way func(*store.Store) *store.Store) {
 }
 
 func TestAKeyedInsertWhoseAnswerIsLostAnywhereIsAnsweredWithTheSameJob(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, nodes := range [][]*tree.Node{{keyed("a")}, {keyed("a"), keyed("b")}} { // by one statement, and by several
 		in := newIntake(t)

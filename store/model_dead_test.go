@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -617,6 +618,7 @@ func (c *copse) compare(t *rapid.T) {
 // TestEveryStepWithDeadLettersIsTheModels takes random steps on trees and their dead letters, on the store and on the model, and
 // compares all rows after each.
 func TestEveryStepWithDeadLettersIsTheModels(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for n := range machines {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

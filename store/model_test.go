@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -70,6 +71,7 @@ func takeSteps(t *testing.T, n, enough int, steps *int, walk func(*rapid.T)) {
 // TestEveryStepIsTheModels takes random steps on the store and on the model, compares all rows after each, and checks all
 // invariants after every fourth: what breaks one stays broken.
 func TestEveryStepIsTheModels(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for n := range machines {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -40,6 +41,7 @@ func (k *kit) limited(setting, value string) *store.Store {
 
 // TestWhatTakesTooLongTogetherIsDoneInParts is about all that is done to many rows at once, and tried again by somebody, or for ever.
 func TestWhatTakesTooLongTogetherIsDoneInParts(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const n = 150 // of which a hundred are too many
 	many := func(options ...tree.Option) (nodes []*tree.Node) {
@@ -147,6 +149,7 @@ func TestAJobThatCannotBeClosedHoldsUpNoOther(t *testing.T) {
 
 // TestADayIsMadeHoweverLongThatTakes reads a default partition, which takes longer than the server lets statements run that others wait for.
 func TestADayIsMadeHoweverLongThatTakes(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.db.PastMidnight(t)

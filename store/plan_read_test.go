@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -169,6 +170,7 @@ func newWood(t *testing.T) *fixture {
 // TestReadsUseTheirIndexes holds for tables that were never analysed and for those that were, for plans that know
 // their parameters and for generic ones.
 func TestReadsUseTheirIndexes(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newWood(t)
 	reads := []struct {
@@ -227,6 +229,7 @@ func TestReadsUseTheirIndexes(t *testing.T) {
 }
 
 func TestCheckProbesTheHistoryByItsIndex(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newWood(t)
 	probe := func(statistics string) {

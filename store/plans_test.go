@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -207,6 +208,7 @@ func (k *kit) requireHotPath(t *testing.T, w tree.WorkerID, statistics string) {
 }
 
 func TestTheHotPathsPlansDoNotDependOnStatistics(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const rows = 3_000
 	analyze := `ANALYZE coppice.jobs, coppice.dead_jobs, coppice.results, coppice.history, coppice.job_errors, coppice.queues, coppice.workers`
@@ -279,6 +281,7 @@ func TestAClaimOfKnownJobsReadsNoOthers(t *testing.T) {
 
 // TestASettleTouchesPagesByItsSizeAndNotByTheTables is the guard against plans that look right and are quadratic.
 func TestASettleTouchesPagesByItsSizeAndNotByTheTables(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const running, batch = 10_000, 1_000
 	k := newSparseCrowd(t)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -66,6 +67,7 @@ func TestPromotionAfterAPositionSkipsTheDeadEntriesOfAnOldSnapshot(t *testing.T)
 }
 
 func TestAScoutMakesDueJobsReadyPastThoseThatTheServerRejects(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, cutOff := range []bool{false, true} {
 		t.Run(fmt.Sprint("cut off=", cutOff), func(t *testing.T) {

@@ -8,11 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // TestAPurgeReadsNothingOfWhatIsHeldInFront : it comes by every minute, and what is held stays.
 func TestAPurgeReadsNothingOfWhatIsHeldInFront(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {

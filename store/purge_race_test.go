@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -197,6 +198,7 @@ func TestADeadLetterThatTheDatabaseWillNotLetGoKeepsNoOther(t *testing.T) {
 
 // TestTreesThatHaveToStayKeepAPurgeFromNothing has more trees stay, for what another queue keeps below their children, than a purge looks at.
 func TestTreesThatHaveToStayKeepAPurgeFromNothing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	die := func(n *tree.Node) tree.ID {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -81,6 +82,7 @@ func (k *kit) requirePages(t *testing.T, asks map[string]ask) {
 
 // TestWhatIsAskedOfDeadLettersTouchesPagesByTheAnswer is for lists, plans, counts and deletes.
 func TestWhatIsAskedOfDeadLettersTouchesPagesByTheAnswer(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {
@@ -151,6 +153,7 @@ func TestWhatIsAskedOfDeadLettersTouchesPagesByTheAnswer(t *testing.T) {
 
 // TestWhatIsAskedOfLiveJobsTouchesPagesByTheAnswer is for doctors, reapers, lists and inserts with a key.
 func TestWhatIsAskedOfLiveJobsTouchesPagesByTheAnswer(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -38,6 +39,7 @@ func TestARepairLetsAFinalizerGoOnWithoutAChildThatSomebodyDeletedByHand(t *test
 
 // TestRepairsBesideWorkersBreakNothingAndDeadlockWithNobody has repairs ask for whole tables while trees die, come back and end.
 func TestRepairsBesideWorkersBreakNothingAndDeadlockWithNobody(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	ctx, stop := context.WithTimeout(t.Context(), 2*time.Second)
@@ -80,6 +82,7 @@ func TestRepairsBesideWorkersBreakNothingAndDeadlockWithNobody(t *testing.T) {
 
 // TestARepairHoldsNobodyUpForARowThatSomebodyKeepsLocked has somebody look at the very row that is to be mended, with FOR UPDATE, and leave it at that.
 func TestARepairHoldsNobodyUpForARowThatSomebodyKeepsLocked(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	parent := k.insert(tree.New(task{}).Add(tree.New(task{})))[0]

@@ -6,12 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // TestAJobThatWasClaimedAheadCostsNothingWhenItsWorkerIsLostFirst loses one worker after the other.
 func TestAJobThatWasClaimedAheadCostsNothingWhenItsWorkerIsLostFirst(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, option := range map[string]tree.Option{"plain": tree.Priority(1), "group": tree.Group("g")} {
 		t.Run(name, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -149,6 +150,7 @@ func TestARescueBeginsWithTheOldestLeaseAndSkipsALockedWorker(t *testing.T) {
 
 // TestTenThousandExemptJobsDoNotStarveOneBehindThem has them belong to a living worker first, and then to the dead one, but locked.
 func TestTenThousandExemptJobsDoNotStarveOneBehindThem(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	first, second := k.worker(), k.worker()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -41,6 +42,7 @@ func TestAJobThatCannotBeRescuedHoldsUpNoOther(t *testing.T) {
 
 // TestALockedJobOfAnEarlierWorkerIsLeftByWhoTakesOver has somebody keep one of two jobs locked.
 func TestALockedJobOfAnEarlierWorkerIsLeftByWhoTakesOver(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	ids := k.insert(tree.New(task{}), tree.New(task{}))
@@ -79,6 +81,7 @@ func TestWhoTakesOverLeavesWhatCannotBeMoved(t *testing.T) {
 
 // TestALockedJobOfADeadWorkerHoldsUpNoOther has a stranger keep the first of many jobs, and a parent, locked.
 func TestALockedJobOfADeadWorkerHoldsUpNoOther(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	first, second := k.worker(), k.worker()
@@ -102,6 +105,7 @@ func TestALockedJobOfADeadWorkerHoldsUpNoOther(t *testing.T) {
 // TestOneOpenTransactionHoldsUpNoRescueForEachWorker has a stranger keep locked what many dead workers had: the parent of some jobs that were on their last attempt,
 // and others themselves. Who died last had one of each, and a third.
 func TestOneOpenTransactionHoldsUpNoRescueForEachWorker(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const each = 30 // with 2 s for every worker the time would be up
@@ -161,6 +165,7 @@ func TestAWorkerWithoutALeaseClaimsNothing(t *testing.T) {
 // TestTheJobsOfManyWorkersThatDieAtOnceComeBackAtOnce is for fleets that are evicted together, and for processes that die as soon as they have started. The job
 // of the one that has been silent for the longest is locked.
 func TestTheJobsOfManyWorkersThatDieAtOnceComeBackAtOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	last := k.worker()

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -33,6 +34,7 @@ func TestWorkersWithoutARowAreFoundBeforeBetweenAndAfterTheOthers(t *testing.T) 
 }
 
 func TestASlowSearchForWorkersWithoutARowDelaysOnlyThem(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	workers, jobs := k.busyWorkers(2)
@@ -69,6 +71,7 @@ func (k *kit) intercepted(instead func(name string, args []any) string) *store.S
 
 // The ids from 3 to 4 million stand for dead entries, of which one statement can pass 100,000.
 func TestAWorkersJobsAreFoundAndRescuedBehindManyDeadEntries(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w, other := k.worker(), k.worker()
@@ -126,6 +129,7 @@ func TestAWorkersJobsAreFoundAndRescuedBehindManyDeadEntries(t *testing.T) {
 }
 
 func TestASlowSearchForOneWorkersJobsHoldsUpNoOtherRescue(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	k.exec(`SELECT setval('coppice.job_ids', 1000000)`)

@@ -18,6 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -473,6 +474,7 @@ func merged(several ...map[string]felling) map[string]felling {
 // TestARestoreStoppedBeforeAnyStatementEndsAsIfItHadBeenAlone stops restores, deletes and purges before each of their statements, lets
 // something else run into them there, and expects that all ends as if one had come after the other.
 func TestARestoreStoppedBeforeAnyStatementEndsAsIfItHadBeenAlone(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	stopped := merged(restores(), removals())
 	all := merged(stopped, happenings())
@@ -536,6 +538,7 @@ func (d *deadwood) runInto(h *halt, at int, x, y func() error) bool {
 // TestARestoreRunsIntoWhatIsInTheMiddle stops everything else in the middle of a transaction and lets a restore, a delete or a purge
 // run into it.
 func TestARestoreRunsIntoWhatIsInTheMiddle(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	into := merged(restores(), removals())
 	all := merged(into, happenings())

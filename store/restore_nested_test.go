@@ -7,12 +7,14 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // TestOrphansBelowOneAnotherAreDetachedEachAsARoot: old ✓ [mid † [low ✓ [leaf †]]], of which mid and leaf are orphans.
 func TestOrphansBelowOneAnotherAreDetachedEachAsARoot(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, only := range []bool{false, true} {
 		for _, order := range [][2]int{{1, 3}, {3, 1}} {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -14,6 +15,7 @@ import (
 // TestARestoreTouchesPagesByWhatComesBackAndNotByTheTables restores small trees in all ways beside thousands of dead letters
 // and live jobs, whatever the statistics say, and runs every statement of it again as a generic plan.
 func TestARestoreTouchesPagesByWhatComesBackAndNotByTheTables(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {
@@ -108,6 +110,7 @@ func TestARestoreReadsWhatItMovesByItsPlace(t *testing.T) {
 
 // TestNoPlanOfARestoreReadsAWholeIndex looks at the plans that a connection makes of a restore's statements, and keeps.
 func TestNoPlanOfARestoreReadsAWholeIndex(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {

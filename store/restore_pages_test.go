@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -16,6 +17,7 @@ import (
 // tables of more than a thousand pages, and runs every statement again as a generic plan. What it runs again is still there: the
 // commits are refused.
 func TestRestoresTouchPagesByTheirTreesAndNotByTheTables(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const crowd = 5_000
 	for _, analysed := range []string{"never", "when empty", "when full"} {

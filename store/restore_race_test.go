@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -19,6 +20,7 @@ import (
 // ways at once, while workers claim and settle batches from both in opposite order, others insert, hold, delete, purge, cancel,
 // dead-letter by hand, rescue and pause.
 func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const parties = 8

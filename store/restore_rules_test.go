@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -423,6 +424,7 @@ func TestEntriesOfOneTreeCountOnceInAnyOrder(t *testing.T) {
 }
 
 func TestAWideAndADeepTreeComeBackWhole(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const width = 4_000
 	k := newKit(t)
@@ -577,6 +579,7 @@ func TestBadRestoresAreRefusedBeforeAnythingIsWritten(t *testing.T) {
 }
 
 func TestARestoreInTheCallersTransactionIsAllOrNothing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	in := newIntake(t)
 	k := in.kit

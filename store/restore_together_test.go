@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -100,6 +101,7 @@ func TestAReopenedFinalizerIsNotStalledByWhatItToleratedBefore(t *testing.T) {
 }
 
 func TestABulkTriesALargeRestoreThatFailsOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	const n = 5_001

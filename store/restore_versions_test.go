@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -30,6 +31,7 @@ func (k *kit) behindOf(commit func(), ids ...tree.ID) *store.Restored {
 }
 
 func TestWhatIsEditedWhileARestoreWaitsComesBackEdited(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, grow := range map[string]func(*kit, tree.WorkerID) (edited, entry tree.ID){
 		"a lone job": func(k *kit, w tree.WorkerID) (tree.ID, tree.ID) {

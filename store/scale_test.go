@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -72,9 +73,7 @@ func (k *kit) workOf(run scaleRun, before ...scaleRun) (work serverWork) {
 
 func TestTheServersWorkIsLinearInTheSizeOfATree(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: runs every operation on trees of three shapes and two sizes")
-	}
+	testspeed.Slow(t)
 	const small, factor = 25, 4
 	for _, c := range []struct {
 		shape    treeShape

@@ -12,11 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const mostPages = 20
 	k := newSparseCrowd(t)

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -115,6 +116,7 @@ func TestOnlyLargeBatchesAreSettledByLocation(t *testing.T) {
 }
 
 func TestAStaleLocationLosesNoOutcomeAndEndsNoOtherJob(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, move := range map[string]func(k *kit, batch []store.Ending, other *store.Claim){
 		"the rows were updated": func(k *kit, _ []store.Ending, _ *store.Claim) {
@@ -169,6 +171,7 @@ func TestASettleByLocationChecksTheFence(t *testing.T) {
 }
 
 func TestALockedJobHoldsUpNoOtherCompletionOfALargeBatch(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()

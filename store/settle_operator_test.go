@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -31,6 +32,7 @@ func (k *kit) behind(commit func(), w tree.WorkerID, endings ...store.Ending) *s
 // TestASettleWaitsForAnOperatorsChangeAndGoesOn changes rows that a settle is about to take, in ways that leave the claim
 // as it was.
 func TestASettleWaitsForAnOperatorsChangeAndGoesOn(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	changes := map[string]string{
 		"hold":       `UPDATE coppice.jobs SET held = true WHERE id = $1`,
@@ -94,6 +96,7 @@ func TestASettleWaitsForAChangeOfTheParentAndGoesOn(t *testing.T) {
 }
 
 func TestAForcedChangeOfTheFenceIsTheOneThingThatLosesAClaim(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for form, claim := range forms() {
 		t.Run(form, func(t *testing.T) {

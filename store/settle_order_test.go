@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -36,6 +37,7 @@ func shuffled(rng *rand.Rand, claims []store.Claim) []store.Ending {
 // connections at random, so that every batch shares parents with every other, in another order. Half of them settle by
 // location.
 func TestBatchesThatShareParentsNeverDeadlock(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const hands, parents, children = 6, 8, 12
 	times := rounds(40)

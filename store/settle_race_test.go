@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -55,6 +56,7 @@ func pairs(n int, options ...tree.Option) []*tree.Node {
 }
 
 func TestTheLastTwoChildrenSettledAtOnceMakeTheirParentReadyOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	parents := rounds(1_000)
 	k := newKit(t)
@@ -72,6 +74,7 @@ func TestTheLastTwoChildrenSettledAtOnceMakeTheirParentReadyOnce(t *testing.T) {
 }
 
 func TestTheLastTwoChildrenMayEndInEveryTwoWaysAtOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	ends := map[string]func(*store.Claim) store.Ending{
 		"completed": completed, "dead": dead,
@@ -200,6 +203,7 @@ func TestChildrenThatDieAtOnceStallTheirParentOnce(t *testing.T) {
 }
 
 func TestSixtyFourChildrenEndAtOnce(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const children = 64
 	times := rounds(25)

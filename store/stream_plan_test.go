@@ -6,12 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // TestKeysOfChildrenAreLookedUpOneByOneWhateverTheStatistics guards streams that begin anew beside all the children that they
 // had: a look through the parent's results for each chunk, as a generic plan, took ten seconds beside 400,000.
 func TestKeysOfChildrenAreLookedUpOneByOneWhateverTheStatistics(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const there, chunk = 4_000, 500
 	for _, analysed := range []string{"never", "when empty", "when full"} {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -33,9 +34,7 @@ func TestListedTreesAreCountedAtEveryDepth(t *testing.T) {
 
 func TestAPageOfTreesCountsABoundedNumberOfJobs(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: lists a full page of trees")
-	}
+	testspeed.Slow(t)
 	const share, wide = 1_000, 3_000
 	k := newKit(t)
 	leaves := func() (out []*tree.Node) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -149,6 +150,7 @@ func TestTreeCountsOfAFinishedTreeAreThoseOfTheTables(t *testing.T) {
 }
 
 func TestTreeCountsSayWhenTheyGaveUp(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.put("jobs", row{"id": 1, "state": "waiting", "round": 1, "pending": store.TreeCountCap + 1})

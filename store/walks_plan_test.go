@@ -6,12 +6,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
 // TestAWalkEndsWithItsPartOfTheIndex : of a comparison of several columns PostgreSQL lets only the first end a walk, and goes on through all
 // that lies behind. Neither the rows that a plan reads nor those that it removes show that, but the pages do.
 func TestAWalkEndsWithItsPartOfTheIndex(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	// One tree: a thousand parents below its root, with twenty children each in every table. Most of it lies behind the first parent.

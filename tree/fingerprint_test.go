@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -144,6 +145,7 @@ func hostile() map[string]string {
 // TestFoldingTakesTimeInProportion compares a text with one that is 32 times as long: what looks ahead over and over would
 // take a thousand times as long. The bound between leaves room for a machine that is busy.
 func TestFoldingTakesTimeInProportion(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for name, unit := range hostile() {
 		best := func(size int) time.Duration {

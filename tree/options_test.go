@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -221,6 +222,7 @@ func TestADeadlineOrMaxAgeThatIsOverBeforeTheJobIsDueIsRefused(t *testing.T) {
 }
 
 func TestAMillionOptionsTakeNoLongerThanTheyMust(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	tags, meta := make([]tree.Option, 1_000_000), make([]tree.Option, 1_000_000)
 	for i := range tags {

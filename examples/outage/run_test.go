@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -15,6 +16,7 @@ import (
 func TestMain(m *testing.M) { testdb.Main(m) }
 
 func TestWhatAnOperatorSeesAfterAnOutage(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
 	var out strings.Builder

@@ -8,12 +8,14 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
 func TestWhatIsPurgedAndWhatIsKept(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
 	var out strings.Builder

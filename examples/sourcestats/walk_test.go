@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/examples/sourcestats"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -140,6 +141,7 @@ func rollUp(t *testing.T, plan *tree.Plan) sourcestats.FolderStats {
 }
 
 func TestWalkOfTheToolchainIsLargeAndTheTreeFits(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	root, err := sourcestats.DefaultRoot(t.Context())
 	if err != nil {

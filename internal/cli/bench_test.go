@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/bench"
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 // schemas lists those of the database that are not PostgreSQL's.
@@ -21,6 +22,7 @@ func (w *world) schemas() (names []string) {
 }
 
 func TestBenchMeasuresBothWorkloadsAndLeavesNothing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	before := w.schemas()
@@ -43,6 +45,7 @@ func TestBenchMeasuresBothWorkloadsAndLeavesNothing(t *testing.T) {
 }
 
 func TestBenchTellsTheSettings(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	text := w.run("bench", "flat", "--jobs", "100", "--json").ok()
@@ -80,6 +83,7 @@ func TestBenchRefusesNonsense(t *testing.T) {
 }
 
 func TestBenchInterruptedDropsItsSchema(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	before := w.schemas()
@@ -131,6 +135,7 @@ func TestBenchSaysWhichRightIsMissing(t *testing.T) {
 }
 
 func TestBenchMeasuresARestoreAndLeavesNothing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	before := w.schemas()

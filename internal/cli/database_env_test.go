@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 func TestCommandsNameTheVariablesThatTheyIgnore(t *testing.T) {
@@ -33,9 +34,7 @@ func TestCommandsNameTheVariablesThatTheyIgnore(t *testing.T) {
 }
 
 func TestDoctorDoesNotCallThePrivateServerHealthyInPlaceOfAnother(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: starts a server")
-	}
+	testspeed.Slow(t)
 	folder := t.TempDir()
 	for _, path := range []string{folder + "/..", folder} { // root's server runs as another account
 		require.NoError(t, os.Chmod(path, 0o755))

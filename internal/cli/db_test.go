@@ -9,9 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 func TestThePrivateServerIsStartedUsedAndDeleted(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	folder := t.TempDir()
 	for _, path := range []string{folder + "/..", folder} { // root's server runs as another account

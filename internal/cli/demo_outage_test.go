@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -65,6 +66,7 @@ func TestDemoShowsTheTreeThenThePlainRetryThenTheSpecialCase(t *testing.T) {
 }
 
 func TestDemoWithAnOutageAnswersInOneJSONObject(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := checked(t, newWorld(t))
 	path := grove(t)
@@ -109,6 +111,7 @@ func stopDemo(t *testing.T, w *world, path, words string) {
 }
 
 func TestADemoThatIsInterruptedInItsOutageIsResumed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	const last = "The disk is back" // the root may have completed by then
 	for _, words := range []string{"disk failure", "dlq groups", last} {
@@ -131,6 +134,7 @@ func TestADemoThatIsInterruptedInItsOutageIsResumed(t *testing.T) {
 }
 
 func TestAResumedDemoReopensTheRootThatCompletedWithoutAnOrphan(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := checked(t, newWorld(t))
 	stopDemo(t, w, grove(t), "disk failure")
@@ -154,6 +158,7 @@ func TestAResumedDemoFinishesTheBulkRetryOfAnEarlierVersion(t *testing.T) {
 }
 
 func TestADemoThatIsKilledInItsOutageIsResumed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := checked(t, newWorld(t))
 	killed := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDemoProcess$")
@@ -177,6 +182,7 @@ func TestADemoThatIsKilledInItsOutageIsResumed(t *testing.T) {
 }
 
 func TestDemoNamesAFileThatIsGoneBesideTheOutage(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := checked(t, newWorld(t))
 	path := grove(t)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 )
 
@@ -41,9 +42,7 @@ func suggestions(t *testing.T, out string) (commands []string) {
 }
 
 func TestDemoAsAProgram(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: builds the command")
-	}
+	testspeed.Slow(t)
 	t.Parallel()
 	module, err := filepath.Abs("../..")
 	require.NoError(t, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -57,6 +58,7 @@ func TestDemoCountsAFolderAndVerifiesIt(t *testing.T) {
 }
 
 func TestDemoAnswersInOneJSONObject(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := checked(t, newWorld(t))
 	got := readJSON[demoJSON](w.run("demo", "--path", forest(t, 200), "--files", "50", "--json"))
@@ -126,6 +128,7 @@ func TestDemoNamesTheFileThatNoJobCanRead(t *testing.T) {
 }
 
 func TestDemoNamesTheFileThatChangedAfterItsJob(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := checked(t, newWorld(t))
 	path := forest(t, 60)
@@ -177,6 +180,7 @@ func (i *interrupter) Write(p []byte) (int, error) {
 }
 
 func TestDemoInterruptedSaysWhatIsLeft(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := checked(t, newWorld(t))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -239,6 +243,7 @@ func (w *world) holdUp(what string) (letGo func()) {
 }
 
 func TestAKilledDemoDoesNotDisturbTheNextAndCanBeResumed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := checked(t, newWorld(t))
 	killed := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDemoProcess$")

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -345,6 +346,7 @@ func TestAnEditChangesADeadLetterAndMayRetryIt(t *testing.T) {
 
 // TestWhoMayOnlyReadIsAnsweredAndChangesNothing is somebody whose database refuses every write.
 func TestWhoMayOnlyReadIsAnsweredAndChangesNothing(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.deadWood()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -53,6 +54,7 @@ func TestDeadLettersAreListed(t *testing.T) {
 }
 
 func TestEveryFilterOfDeadLettersIsAFlag(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.morgue()

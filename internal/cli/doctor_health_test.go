@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 )
 
@@ -115,9 +116,7 @@ func TestDoctorTriesTheWritePathsAndLeavesNothing(t *testing.T) {
 
 func TestDoctorNamesTheWriteThatFails(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: runs doctor once for each step")
-	}
+	testspeed.Slow(t)
 	w := checked(t, newWorld(t))
 	w.exec(`CREATE FUNCTION {s}.refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''not here''; END';
 		CREATE FUNCTION {s}.swallow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'`)
@@ -179,9 +178,7 @@ func TestDoctorSuggestsStatementsThatUndoAdministrativeMistakes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			if testing.Short() {
-				t.Skip("slow: a database for each mistake")
-			}
+			testspeed.Slow(t)
 			w := checked(t, newWorld(t))
 			w.admin(c.mistake)
 			v := w.doctor()
@@ -195,9 +192,7 @@ func TestDoctorSuggestsStatementsThatUndoAdministrativeMistakes(t *testing.T) {
 
 func TestDoctorKnowsEveryIndexAndTrigger(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: rebuilds every index")
-	}
+	testspeed.Slow(t)
 	w := checked(t, newWorld(t))
 	const definitions = `SELECT string_agg(d, E'\n' ORDER BY d) FROM (
 		SELECT indexdef FROM pg_indexes WHERE schemaname = '{s}' UNION ALL SELECT pg_get_triggerdef(oid) FROM pg_trigger) AS every(d)`

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -20,6 +21,7 @@ func (w *world) advanceSequences() {
 }
 
 func TestDoctorFindsDamage(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.album()
@@ -92,6 +94,7 @@ func TestDoctorNotesWhatADeployLeftOut(t *testing.T) {
 }
 
 func TestDoctorNotesThatNobodyReapsOrMayWrite(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds) VALUES (9, now() + interval '1 hour', 1, 'w', 'h', '{q}', '{k}')`)
@@ -157,6 +160,7 @@ func TestDoctorNamesATransactionThatOnlyHoldsAnOldSnapshot(t *testing.T) {
 }
 
 func TestDoctorRepairsAfterShowingTheDamage(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.album()

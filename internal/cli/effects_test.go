@@ -5,12 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // TestAPersonDecidesAboutAStepThatADeadLetterWasInTheMiddleOf goes the way from the list to a retry that does not charge twice.
 func TestAPersonDecidesAboutAStepThatADeadLetterWasInTheMiddleOf(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.deadWood()

@@ -7,11 +7,14 @@ import (
 	"unicode"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 // TestWordsInTheDatabaseCannotActUponTheTerminal has all words that programs choose, or that errors bring along, repaint the terminal and break lines, and looks
 // at them with every command that only looks.
 func TestWordsInTheDatabaseCannotActUponTheTerminal(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.album()

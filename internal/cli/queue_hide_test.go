@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -36,6 +37,7 @@ func (w *world) vault() {
 
 // TestWhatAQueueHidesIsShownByNoCommandUnlessAsked runs everything that answers questions, also commands that nobody has thought of yet.
 func TestWhatAQueueHidesIsShownByNoCommandUnlessAsked(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.vault()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testroles"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -61,9 +62,7 @@ func TestTheReadRoleRunsEveryReadingCommand(t *testing.T) {
 
 func TestTheWorkerRoleRunsEveryCommandThatChangesJobs(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: runs two dozen commands that write")
-	}
+	testspeed.Slow(t)
 	w := newRoleWorld(t, testroles.Worker)
 	w.permitted(
 		"job hold 5 --yes", "job release 5 --yes", "job priority 5 3 --yes", "job run-now 5 --yes", "job rescue 6 --yes",

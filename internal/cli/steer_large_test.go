@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -33,6 +34,7 @@ func (w *world) forest() (st *store.Store, root, last tree.ID) {
 }
 
 func TestTheCancellationOfALargeTreeShowsHowFarItIs(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.terminal, w.columns = true, 100
@@ -70,6 +72,7 @@ func (w *world) interrupted(table string, locked tree.ID, args ...string) said {
 }
 
 func TestAnInterruptedCancellationSaysWhatIsLeftAndOthersEndIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	st, root, last := w.forest()
@@ -98,6 +101,7 @@ func TestACancellationThatIsInterruptedBeforeItBeginsSaysSo(t *testing.T) {
 }
 
 func TestActsThatAreInterruptedHalfWaySayWhatTheyDid(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	_, root, _ := w.forest()
@@ -118,6 +122,7 @@ func TestActsThatAreInterruptedHalfWaySayWhatTheyDid(t *testing.T) {
 
 // TestActsSayWhoKeepsWhatTheyNeedLocked and do not wait for ever.
 func TestActsSayWhoKeepsWhatTheyNeedLocked(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	w.deadWood()

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -169,6 +170,7 @@ func TestADeadLetterByHandCountsWhatFailsWithIt(t *testing.T) {
 
 // TestEveryActCountsFirstAndAsksAPersonUnlessToldNotTo goes through all verbs, for a tree, a job and a queue.
 func TestEveryActCountsFirstAndAsksAPersonUnlessToldNotTo(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	id := w.plant()[0].String()
@@ -219,6 +221,7 @@ func TestWhatTheAuditCannotTakeIsAWrongCommandLine(t *testing.T) {
 }
 
 func TestHoldsPrioritiesAndRunNowFromTheCommandLine(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	w := newWorld(t)
 	ids := w.plant()

@@ -16,6 +16,7 @@ import (
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
 )
@@ -222,9 +223,7 @@ func TestReleasedScriptsGetTheSameAnswers(t *testing.T) {
 
 func TestReleasedProgramsAndSlowScriptsRun(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow: builds programs, runs workers and starts a private server")
-	}
+	testspeed.Slow(t)
 	eachRelease(t, func(t *testing.T, r release) {
 		t.Helper()
 		replay(t, r, build(t, moduleRoot, r), true)

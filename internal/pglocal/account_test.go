@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 // strangerOf starts a process of the account that owns a folder.
@@ -45,6 +46,7 @@ func runAsOwner(t *testing.T, cmd *exec.Cmd, folder string) {
 // Root runs the tests of this package once more as an account without rights; others
 // have them run without rights as it is.
 func TestAllOfItWorksWithoutRoot(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		return

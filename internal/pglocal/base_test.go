@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 func TestWithoutACacheFolderTheClusterIsInAPrivateTemporaryOne(t *testing.T) {
@@ -40,9 +41,7 @@ func TestWithoutACacheFolderTheClusterIsInAPrivateTemporaryOne(t *testing.T) {
 
 // The umask belongs to the process, so this test does not run in parallel.
 func TestTheServerStartsUnderAStrictUmask(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: creates a cluster")
-	}
+	testspeed.Slow(t)
 	o := pglocal.Options{Folder: filepath.Join(testFolder(t), "a", "b"), Unsafe: true}
 	defer syscall.Umask(syscall.Umask(0o077))
 	require.Equal(t, "1", ask(t, start(t, o).URL(), "SELECT 1"))

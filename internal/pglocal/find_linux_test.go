@@ -8,9 +8,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 func TestAProgramThatWasJustWrittenIsInspectedOnceItIsClosed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	folder := t.TempDir()
 	file, err := os.OpenFile(filepath.Join(folder, "postgres"), os.O_CREATE|os.O_WRONLY, 0o755)

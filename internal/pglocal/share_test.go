@@ -8,9 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 func TestTwoProgramsShareOneServerAndTheLastOneStopsIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	other := startProgram(t, o.Folder)
@@ -32,6 +34,7 @@ func TestTwoProgramsShareOneServerAndTheLastOneStopsIt(t *testing.T) {
 }
 
 func TestTheServerOutlivesTheProgramThatStartedIt(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	first := startProgram(t, o.Folder)
@@ -44,6 +47,7 @@ func TestTheServerOutlivesTheProgramThatStartedIt(t *testing.T) {
 }
 
 func TestTenProgramsThatStartAtOnceShareOneServer(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	programs := make([]*program, 10)
@@ -65,6 +69,7 @@ func TestTenProgramsThatStartAtOnceShareOneServer(t *testing.T) {
 }
 
 func TestProgramsThatComeAndGoNeverFindTheServerGone(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	var group sync.WaitGroup
@@ -88,6 +93,7 @@ func TestProgramsThatComeAndGoNeverFindTheServerGone(t *testing.T) {
 }
 
 func TestAServerStartedExplicitlyOutlivesItsUsers(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
 	s, err := pglocal.StartDetached(t.Context(), o)
@@ -110,6 +116,7 @@ func TestAServerStartedExplicitlyOutlivesItsUsers(t *testing.T) {
 }
 
 func TestStopAndResetRefuseWhileProgramsUseTheServer(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	require.Equal(t, pglocal.Absent, status(t, o).State)

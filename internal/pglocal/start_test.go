@@ -14,9 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 func TestStartMakesADurableDatabaseAndTheSecondStartNone(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	made := 0
 	o := pglocal.Options{Folder: testFolder(t), Progress: func(string) { made++ }}
@@ -55,6 +57,7 @@ func asScalar(query string) string {
 }
 
 func TestAnyFolderWillDo(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for _, name := range []string{"my cache", "a+b", "50%20 \"ü\" 木's"} {
 		s := start(t, pglocal.Options{Folder: filepath.Join(testFolder(t), name)})
@@ -64,6 +67,7 @@ func TestAnyFolderWillDo(t *testing.T) {
 }
 
 func TestUnsafeIsAClusterOfItsOwn(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
 	durable, err := pglocal.Path(t.Context(), o)
@@ -77,6 +81,7 @@ func TestUnsafeIsAClusterOfItsOwn(t *testing.T) {
 }
 
 func TestTheServerListensOnNothingButItsSocket(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s := start(t, pglocal.Options{Folder: testFolder(t), Unsafe: true})
 	require.Empty(t, ask(t, s.URL(), "SHOW listen_addresses"))
@@ -87,6 +92,7 @@ func TestTheServerListensOnNothingButItsSocket(t *testing.T) {
 }
 
 func TestTheServerDoesNotRunAsRoot(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	s := start(t, pglocal.Options{Folder: testFolder(t), Unsafe: true})
 	out, err := exec.Command("ps", "-o", "uid=", "-p", strconv.Itoa(s.Info().PID)).Output()
@@ -95,6 +101,7 @@ func TestTheServerDoesNotRunAsRoot(t *testing.T) {
 }
 
 func TestWithoutRoomForASocketTheServerListensOnLoopbackWithAPassword(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	folder := filepath.Join(testFolder(t), strings.Repeat("long", 25))
 	o := pglocal.Options{Folder: folder, Unsafe: true}
@@ -119,6 +126,7 @@ func TestWithoutRoomForASocketTheServerListensOnLoopbackWithAPassword(t *testing
 }
 
 func TestADroppedDatabaseIsMadeAgain(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	s := start(t, o)
@@ -127,6 +135,7 @@ func TestADroppedDatabaseIsMadeAgain(t *testing.T) {
 }
 
 func TestStartGivesUpWhenItsContextEnds(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true, Progress: func(string) { cancel() }}

@@ -15,9 +15,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 func TestTheServerOfAKilledProgramIsAdopted(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	p := startProgram(t, o.Folder)
@@ -37,6 +39,7 @@ func TestTheServerOfAKilledProgramIsAdopted(t *testing.T) {
 }
 
 func TestAKilledServerIsStartedAgainWithItsData(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
 	s := start(t, o)
@@ -52,6 +55,7 @@ func TestAKilledServerIsStartedAgainWithItsData(t *testing.T) {
 }
 
 func TestAServerWhoseChildStillWorksIsStartedOnceTheChildIsGone(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
 	s := start(t, o)
@@ -98,6 +102,7 @@ func kill(t *testing.T, pid int) {
 }
 
 func TestAProcessIDThatWasGivenToAnotherProcessIsNotInTheWay(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
 	s := start(t, o)
@@ -121,6 +126,7 @@ func TestAProcessIDThatWasGivenToAnotherProcessIsNotInTheWay(t *testing.T) {
 }
 
 func TestAClusterThatWasHalfMadeIsMadeAgain(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	var o pglocal.Options
 	for half := false; !half; { // it may be through before it is killed
@@ -141,6 +147,7 @@ func TestAClusterThatWasHalfMadeIsMadeAgain(t *testing.T) {
 }
 
 func TestAnUnsafeClusterThatCannotStartIsMadeAnew(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	s := start(t, o)
@@ -150,6 +157,7 @@ func TestAnUnsafeClusterThatCannotStartIsMadeAnew(t *testing.T) {
 }
 
 func TestGarbageInTheFolders(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
 	folder, err := pglocal.Path(t.Context(), o)
@@ -176,6 +184,7 @@ func TestGarbageInTheFolders(t *testing.T) {
 }
 
 func TestAServerThatDoesNotComeUpShowsTheEndOfItsLog(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
 	s := start(t, o)

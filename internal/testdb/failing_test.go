@@ -13,6 +13,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 // failingEnv says which way TestFailing fails, in a test program of its own.
@@ -70,6 +71,7 @@ func privateFolder(t *testing.T) string {
 }
 
 func TestAFailedTestKeepsItsDatabaseAndTheServer(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	said, o := runFailing(t, "assertion")
 	url := regexp.MustCompile(`psql '(.*)'`).FindStringSubmatch(said)
@@ -88,6 +90,7 @@ func TestAFailedTestKeepsItsDatabaseAndTheServer(t *testing.T) {
 }
 
 func TestEveryWayToFailIsReported(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	for way, want := range map[string]string{
 		"migrator":   "no such migration",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
 func TestMain(m *testing.M) { testdb.Main(m) }
@@ -103,6 +104,7 @@ func deadlock(t *testing.T, db *testdb.DB) {
 }
 
 func TestAnotherServerCanBeUsed(t *testing.T) {
+	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: privateFolder(t), Unsafe: true}
 	s, err := pglocal.Start(t.Context(), o)

@@ -14,13 +14,12 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
 func TestUpgradeFromTheRelease(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: builds the release and this code")
-	}
+	testspeed.Slow(t)
 	t.Parallel()
 	old, current := buildRelease(t), build(t, repository)
 	for name, run := range map[string]func(*testing.T, *testdb.DB, programs, programs){
