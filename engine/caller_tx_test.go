@@ -121,6 +121,7 @@ func forEachDriver(t *testing.T, f func(t *testing.T, k *kit, driver string)) {
 func TestCallsInTheCallersTransactionLeaveNoLocksOrSettings(t *testing.T) {
 	t.Parallel()
 	forEachDriver(t, func(t *testing.T, k *kit, driver string) {
+		t.Helper()
 		ctx, by := t.Context(), store.By{Actor: "test"}
 		k.insert(tree.New(task{}, tree.Dedup("held")))
 		open, sealed := k.insert(tree.New(roll{}, tree.Open(0))).ID, k.insert(tree.New(task{})).ID
@@ -183,6 +184,7 @@ func TestErrorsAreClassifiedAlikeForEveryDriver(t *testing.T) {
 		return `DO $$ BEGIN RAISE EXCEPTION 'no' USING ERRCODE = ` + options + `; END $$`
 	}
 	forEachDriver(t, func(t *testing.T, k *kit, driver string) {
+		t.Helper()
 		ctx := t.Context()
 		tx := k.beginAs(driver, k.db.URL)
 		require.NoError(t, tx.exec(`SAVEPOINT start`))

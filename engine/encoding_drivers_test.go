@@ -27,10 +27,10 @@ func TestTextReachesHandlersWhoeverStoredIt(t *testing.T) {
 		{"KOI8R", "KOI8R", "Мюллер"},
 	} {
 		t.Run(c.server+" with client "+c.client, func(t *testing.T) {
+			t.Parallel()
 			if testing.Short() && c.client != "LATIN1" {
 				t.Skip("slow: migrates a database for each encoding")
 			}
-			t.Parallel()
 			db := testdb.NewEncoded(t, c.server)
 			db.Set(t, "client_encoding = "+c.client)
 			k, converting := newKitOn(t, db, db.Pool), newKitOn(t, db, db.NewPool(t, "&client_encoding=UTF8"))

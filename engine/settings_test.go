@@ -120,10 +120,10 @@ func TestJobsLiveThroughEveryPairOfSettings(t *testing.T) {
 	t.Parallel()
 	for n, s := range setups() {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
+			t.Parallel()
 			if testing.Short() && n != 5 && n != 6 && n != 14 {
 				t.Skip("slow: a database for each combination")
 			}
-			t.Parallel()
 			k, params := s.open(t)
 			ctx, st, by := t.Context(), k.Store(), store.By{Actor: "ann"}
 			var restored atomic.Bool

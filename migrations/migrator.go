@@ -250,6 +250,7 @@ func (m *Migrator) advanceVersionIDs(ctx context.Context, db *sql.DB) error {
 		return err
 	}
 	// Reads the whole version table; no locks.
+	//nolint:gosec // the table's name is quoted
 	_, err = db.ExecContext(ctx, `SELECT setval(s.name, v.id)
 		FROM (SELECT max(id) AS id FROM `+versionTable(m.schema)+`) v, pg_get_serial_sequence($1, 'id') AS s(name)
 		WHERE v.id > coalesce(pg_sequence_last_value(s.name::regclass), 0)`, versionTable(m.schema))

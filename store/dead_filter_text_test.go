@@ -34,10 +34,10 @@ func TestTheTextFilterMatchesCharactersInEveryEncoding(t *testing.T) {
 		{"EUC_JP", "EUC_JP", []string{"Müller エラー", "失敗"}, map[string][]int{"エラ": {0}, "敗": {1}, "Ü": {0}, "ñ": nil}},
 	} {
 		t.Run(c.server+" with client "+c.client, func(t *testing.T) {
+			t.Parallel()
 			if testing.Short() && c.client != "LATIN1" {
 				t.Skip("slow: migrates a database for each encoding")
 			}
-			t.Parallel()
 			db := testdb.NewEncoded(t, c.server)
 			db.Set(t, "client_encoding = "+c.client)
 			plain, err := store.New(db.Pool, db.Schema)

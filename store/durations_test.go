@@ -13,14 +13,14 @@ import (
 // centuries is close to the longest duration.
 const centuries = 290 * 365 * 24 * time.Hour
 
-func TestAJobDueInTheFarFutureIsReadAsSuch(t *testing.T) {
+func TestAJobDueInTheFarFutureIsReadAsSuch(t *testing.T) { //nolint:tparallel // the cases share the job
 	t.Parallel()
 	k := newKit(t)
 	w := k.worker()
 	id := k.insert(tree.New(task{}, tree.Delay(time.Hour)))[0]
 	for _, due := range []string{"2400-01-01", "2700-01-01", "9999-12-31 23:59:59+00", "294276-01-01", "infinity"} {
 		k.exec(`UPDATE coppice.jobs SET run_at = $1::text::timestamptz`, due)
-		t.Run(due, func(t *testing.T) { //nolint:tparallel // they share the job
+		t.Run(due, func(t *testing.T) {
 			got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}, Promote: true})
 			require.NoError(t, err)
 			require.Greater(t, got.NextDue, centuries)

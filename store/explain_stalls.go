@@ -133,13 +133,13 @@ func (x *explainer) addStall(o Obstacle, parents ...tree.ID) {
 		LIMIT $3::integer`, int64(x.job.RootID), ids, int32(explainJobs))
 	if len(o.Jobs) > 0 && !x.one([]any{&o.Cause, &o.Why}, causeSQL, int64(o.Jobs[0].ID)) {
 		// The cause has been deleted. By dead_jobs_pkey.
-		x.one([]any{&o.Cause, &o.Why}, `SELECT id, `+whyDead+` FROM {s}.dead_jobs d WHERE id = $1::bigint`, int64(o.Jobs[0].ID))
+		x.one([]any{&o.Cause, &o.Why}, `SELECT id, `+whyDeadSQL+` FROM {s}.dead_jobs d WHERE id = $1::bigint`, int64(o.Jobs[0].ID))
 	}
 	x.add(o)
 }
 
-// whyDead is the reason and the error of dead letter d.
-var whyDead = `d.reason || coalesce(': ' || nullif(` + discreetly("d.error", "d.queue") + `, ''), '')`
+// whyDeadSQL is the reason and the error of dead letter d.
+var whyDeadSQL = `d.reason || coalesce(': ' || nullif(` + discreetly("d.error", "d.queue") + `, ''), '')`
 
 // causeSQL returns dead letter $1 (dead_jobs_pkey) or, if it failed fast, the nearest descendant that made it fail
 // (dead_jobs_tree). The search is breadth-first and ends with the first match. It takes no locks.
@@ -150,5 +150,5 @@ var causeSQL = `WITH RECURSIVE below AS (
 		SELECT id, root_id, reason, on_dead FROM {s}.dead_jobs WHERE root_id = b.root_id AND parent_id BETWEEN b.id AND b.id ORDER BY parent_id, id) c
 	WHERE b.on_dead = 'fail'
 )
-SELECT d.id, ` + whyDead + ` FROM (SELECT id FROM below WHERE reason <> 'fail_fast' LIMIT 1) cause
+SELECT d.id, ` + whyDeadSQL + ` FROM (SELECT id FROM below WHERE reason <> 'fail_fast' LIMIT 1) cause
 CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs WHERE id = cause.id OFFSET 0) d`

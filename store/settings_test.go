@@ -107,7 +107,7 @@ func TestTheCallersSettingsAreLeftAsTheyWere(t *testing.T) {
 		before := settings(tx.QueryRow)
 		restored, err := s.RestoreTx(t.Context(), store.PgxTx(tx), []tree.ID{id}, store.RestoreOptions{}, store.By{Actor: "ann"})
 		require.NoError(t, err)
-		require.EqualValues(t, 1, restored.Jobs)
+		require.Equal(t, 1, restored.Jobs)
 		require.Equal(t, before, settings(tx.QueryRow))
 		return nil
 	}))

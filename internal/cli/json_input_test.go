@@ -24,7 +24,7 @@ func TestJSONFilesAreReadAsEditorsSaveThem(t *testing.T) {
 		w.run("dlq", "edit", "1", "--args", "{}").ok()
 		require.NoError(t, os.WriteFile(path, content, 0o600))
 		assert.Empty(t, w.run("dlq", "edit", "1", "--args", "@"+path).err)
-		assert.Equal(t, args+"\n", w.run("dlq", "show", "1", "--args").ok())
+		assert.Equal(t, args+"\n", w.run("dlq", "show", "1", "--args").ok()) //nolint:testifylint // the bytes count
 	}
 	assert.Contains(t, w.run("dlq", "edit", "1", "--args", path).err, "to read a file, put @ before its name")
 	require.NoError(t, os.WriteFile(path, []byte("{\n  \"ä\": 1,\n}"), 0o600))

@@ -94,7 +94,7 @@ func (d *apiDescriber) object(obj types.Object) {
 }
 
 func (d *apiDescriber) declaration(name, params string, named *types.Named) {
-	kind := ""
+	var kind string
 	switch u := named.Underlying().(type) {
 	case *types.Struct:
 		kind = "struct"

@@ -9,7 +9,6 @@ import (
 
 const day = 24 * time.Hour
 
-//nolint:gochecknoglobals // compiled once, never changed
 var (
 	durationTerm = regexp.MustCompile(`^(\d+(?:[.,]\d+)*|\.\d+)\s*(\pL+)(?:\s*,)?\s*(?:and\s+)?`)
 	// clockForm is how psql prints the time part of an interval.

@@ -12,7 +12,6 @@ import (
 // maxIDBytes is how much [ReadIDs] reads at most: enough for 10,000 ids of any length in UTF-16.
 const maxIDBytes = 1 << 20
 
-//nolint:gochecknoglobals // compiled once, never changed
 var (
 	groupedID = regexp.MustCompile(`^#?[1-9]\d{0,2}(,\d{3})+$`)
 	emptyItem = regexp.MustCompile(`^\s*,|,\s*,`)

@@ -9,7 +9,6 @@ import (
 	"time"
 )
 
-//nolint:gochecknoglobals // compiled once, never changed
 var (
 	wholeForm = regexp.MustCompile(`^[+-]?\d+(_\d+)*$`)
 	// basedForm names its base, so it is as unambiguous as a decimal number.

@@ -27,7 +27,6 @@ func (m Moment) From(now time.Time) time.Time {
 
 // The forms are matched against text in upper case, with single spaces.
 //
-//nolint:gochecknoglobals // compiled once, never changed
 var (
 	relativeForm = regexp.MustCompile(`(?i)^(?:(.+) ago|now ?- ?(.+)|now ?\+ ?(.+)|in (.+))$`)
 	// timeForm has a date, and optionally hour, minute, second, fraction, AM or PM, and zone.

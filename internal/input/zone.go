@@ -5,7 +5,6 @@ import (
 	"time"
 )
 
-//nolint:gochecknoglobals // compiled once, never changed
 var (
 	// offsetForm may be followed by what Go and JavaScript print after an offset: the zone's name, and a monotonic clock reading.
 	offsetForm = regexp.MustCompile(`^(?:UTC|GMT)?([+-])(\d\d?)(?::?([0-5]\d))?(?::([0-5]\d))?(?: [A-Z]+| [+-]\d+| \(.*\))?(?: M=[+-][\d.]+)?$`)
@@ -22,13 +21,13 @@ func zoneOffset(text, zone string) (time.Duration, error) {
 		return offset, nil
 	}
 	// Only abbreviations with one meaning. CST, PST, BST and IST each name several zones.
-	hours, ok := map[string]time.Duration{
+	hours, ok := map[string]int{
 		"": 0, "Z": 0, "UTC": 0, "GMT": 0, "WET": 0, "WEST": 1, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "JST": 9, "KST": 9,
 		"AEST": 10, "AEDT": 11, "NZST": 12, "NZDT": 13, "EST": -5, "EDT": -4, "MDT": -6, "PDT": -7,
 	}[zone]
 	switch {
 	case ok:
-		return hours * time.Hour, nil
+		return time.Duration(hours) * time.Hour, nil
 	case zoneName.MatchString(zone):
 		return 0, ambiguous("time", text, "the abbreviation %s does not identify one time zone; write its offset, such as +01:00", zone)
 	}

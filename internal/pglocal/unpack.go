@@ -113,7 +113,7 @@ func extract(root *os.Root, header *tar.Header, content io.Reader) error {
 		if header.Mode&0o111 != 0 {
 			mode = 0o755
 		}
-		_, err = io.Copy(file, content) //nolint:gosec // G110: untar bounds the size
+		_, err = io.Copy(file, content)
 		return errors.Join(err, file.Chmod(mode), file.Close())
 	}
 	return fmt.Errorf("unsupported type %q", header.Typeflag)

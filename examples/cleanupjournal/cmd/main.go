@@ -49,7 +49,7 @@ func run(ctx context.Context, from string) (err error) {
 		if from, err = sample.Create(ctx, "cleanupjournal-", 0); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, os.RemoveAll(from)) }()
+		defer func() { err = errors.Join(err, os.RemoveAll(from)) }() //nolint:gosec // the folder is one that this program made
 	}
 	url := os.Getenv("COPPICE_DATABASE_URL")
 	if url == "" {

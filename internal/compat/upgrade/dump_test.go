@@ -140,8 +140,9 @@ func requireReadable(t *testing.T, st *store.Store) {
 		for _, id := range list[int64](t, st.Pool(), `SELECT id FROM coppice.`+table) {
 			job, err := st.Job(t.Context(), tree.ID(id))
 			require.NoError(t, err)
-			require.Equal(t, list[[]string](t, st.Pool(), `SELECT ARRAY[kind, queue, state, args::text] FROM coppice.`+table+` WHERE id = $1`, id)[0],
-				[]string{job.Kind, job.Queue, string(job.State), string(job.Args)})
+			row := list[[]string](t, st.Pool(), `SELECT ARRAY[kind, queue, state, args::text] FROM coppice.`+table+` WHERE id = $1`, id)[0]
+			read := []string{job.Kind, job.Queue, string(job.State), string(job.Args)}
+			require.Equal(t, row, read)
 			failures, err := st.Errors(t.Context(), job.ID, 0)
 			require.NoError(t, err)
 			require.Len(t, failures, count(t, st.Pool(), `job_errors WHERE job_id = $1`, id))
