@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // guardedFilter is how an unfinished bulk operation stores a filter that release 0.1.0 cannot apply. That release
@@ -20,8 +22,10 @@ type guardedFilter struct {
 const unguardedFilter = `coalesce(filter -> 'guarded', filter)`
 
 // encodeBulkFilter returns a checked filter as plain JSON, and as it is stored in bulks.filter.
-func encodeBulkFilter(f DeadFilter) (plain, stored []byte, err error) {
-	if plain, err = json.Marshal(f); err != nil || !f.hasLists() {
+func encodeBulkFilter(conn *pgx.Conn, f DeadFilter) (plain, stored []byte, err error) {
+	// Outside UTF-8, release 0.1.0 matches single bytes of a character.
+	misread := !isASCII(f.Text) && (clientEncoding(conn) != "UTF8" || conn.PgConn().ParameterStatus("server_encoding") != "UTF8")
+	if plain, err = json.Marshal(f); err != nil || !f.hasLists() && !misread {
 		return plain, plain, err
 	}
 	stored, err = json.Marshal(guardedFilter{Guard: "this filter needs a Coppice newer than 0.1.0", Queue: f.Queue, Filter: plain})

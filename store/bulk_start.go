@@ -74,7 +74,7 @@ func (s *Store) startBulk(ctx context.Context, tx pgx.Tx, p BulkSpec, by By) (id
 		if err = s.locate(ctx, tx, &p.Filter); err != nil {
 			return 0, err
 		}
-		if filter, stored, err = encodeBulkFilter(p.Filter); err != nil {
+		if filter, stored, err = encodeBulkFilter(tx.Conn(), p.Filter); err != nil {
 			return 0, err
 		}
 		if b.Matched, err = s.countMatching(ctx, tx, p.Filter); err != nil {
