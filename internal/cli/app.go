@@ -32,6 +32,7 @@ type App struct {
 	After func(time.Duration) <-chan time.Time
 
 	rawOut      io.Writer     // Out without escaping, for data that is saved and not looked at
+	target      []string      // flags that suggested commands repeat; see retarget
 	oldSnapshot time.Duration // the constant if zero, which it is except in tests
 }
 
@@ -88,6 +89,14 @@ func (a *App) run(ctx context.Context, args []string) int {
 		err = ctx.Err() // whatever broke off, such as a connection in the middle of a query, did so because of it
 	}
 	return a.report(err)
+}
+
+// dataOut is where to write what a program reads verbatim. It escapes only for a terminal.
+func (a *App) dataOut() io.Writer {
+	if a.OutTerminal {
+		return a.Out
+	}
+	return a.rawOut
 }
 
 func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }

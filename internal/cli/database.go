@@ -98,7 +98,7 @@ func (a *App) connect(ctx context.Context, g *globals) (*database, error) {
 	}
 	url := a.databaseURL(g)
 	if url == "" {
-		if db.ignored = a.ignoredVariables(); db.ignored != nil {
+		if db.ignored = a.ignoredVariables(ctx); db.ignored != nil {
 			fmt.Fprintf(a.Err, "warning: %s; %s\n", db.ignored.what, db.ignored.remedy)
 			// The URL overrides the other variables, but the driver would still read this service, and fail if it is unknown.
 			_ = os.Unsetenv("PGSERVICE")

@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"context"
 	"slices"
 	"strings"
+
+	"github.com/coppicehq/coppice/internal/pglocal"
 )
 
 // ignoredVariables describes the variables that name a database for other programs. Coppice does not follow them,
@@ -13,8 +16,8 @@ type ignoredVariables struct {
 	remedy string
 }
 
-// ignoredVariables returns nil if none is set.
-func (a *App) ignoredVariables() *ignoredVariables {
+// ignoredVariables returns nil if none is set, or if DATABASE_URL names the private server.
+func (a *App) ignoredVariables(ctx context.Context) *ignoredVariables {
 	names := slices.DeleteFunc([]string{"DATABASE_URL", "PGHOST", "PGHOSTADDR", "PGPORT", "PGDATABASE", "PGUSER", "PGPASSWORD", "PGSERVICE"},
 		func(name string) bool { return strings.TrimSpace(a.Env(name)) == "" })
 	if len(names) == 0 {
@@ -23,6 +26,9 @@ func (a *App) ignoredVariables() *ignoredVariables {
 	url := "postgres://" // the driver fills in what a URL omits from the PG variables
 	switch names[0] {
 	case "DATABASE_URL":
+		if private, err := pglocal.GetStatus(ctx, a.local()); err == nil && private.URL == strings.TrimSpace(a.Env("DATABASE_URL")) {
+			return nil
+		}
 		url = `"$DATABASE_URL"`
 	case "PGHOSTADDR": // except from this one
 		url = `"host=$PGHOSTADDR"`

@@ -22,7 +22,7 @@ yet: the first command that needs the server makes it.`,
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(a.Out, folder)
+			_, err = fmt.Fprintln(a.dataOut(), folder)
 			return err
 		},
 	}

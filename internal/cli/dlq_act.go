@@ -404,8 +404,8 @@ func (a *App) writeRetry(r retryJSON) error {
 	for _, h := range r.HalfDone {
 		for step := range strings.SplitSeq(h.Step, tree.StepSeparator) {
 			if r.DryRun {
-				fmt.Fprintf(a.Out, "  %d died in the middle of the step %q, and would repeat it; if that was done: coppice dlq edit %d --step-done %s\n",
-					h.ID, oneLine(step, 60), h.ID, shell.Quote(step))
+				fmt.Fprintf(a.Out, "  %d died in the middle of the step %q, and would repeat it; if that was done: %s\n",
+					h.ID, oneLine(step, 60), a.stepDoneCommand(h.ID, shell.Quote(step)))
 			}
 		}
 	}
@@ -423,7 +423,7 @@ func (a *App) writeRefusals(counts map[store.RefusedBecause]int, first []refusal
 	}
 	fmt.Fprintf(a.Out, "refused: %s\n", count(n))
 	for _, r := range first {
-		fmt.Fprintln(a.Out, "  "+harmless(strings.TrimPrefix(r.Sentence, "coppice: ")))
+		fmt.Fprintln(a.Out, "  "+a.retarget(harmless(strings.TrimPrefix(r.Sentence, "coppice: "))))
 	}
 	if n > len(first) {
 		fmt.Fprintf(a.Out, "  and %s more\n", count(n-len(first)))

@@ -85,18 +85,18 @@ func (a *App) followBulk(ctx context.Context, st *store.Store, id store.BulkID, 
 		}
 	}
 	if !asJSON && ended.Refused+ended.Failed > 0 {
-		fmt.Fprintf(a.Err, "coppice dlq bulk show %d says what was refused, and why\n", id)
+		fmt.Fprintln(a.Err, a.retarget(fmt.Sprintf("coppice dlq bulk show %d says what was refused, and why", id)))
 	}
 	return bulkCame(ended)
 }
 
 // detached says that a bulk operation goes on, and how to come back to it.
 func (a *App) detached(id store.BulkID) {
-	fmt.Fprintf(a.Err, `bulk %[1]d goes on where a reaper runs
+	fmt.Fprint(a.Err, a.retarget(fmt.Sprintf(`bulk %[1]d goes on where a reaper runs
   come back    coppice dlq bulk watch %[1]d
   let it rest  coppice dlq bulk pause %[1]d
   end it       coppice dlq bulk cancel %[1]d
-`, id)
+`, id)))
 }
 
 // follower shows what one sees of a bulk operation.

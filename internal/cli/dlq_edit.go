@@ -155,7 +155,7 @@ func (a *App) writeEdited(answer editJSON, retried, asJSON bool) (err error) {
 	}
 	switch {
 	case !answer.Edited:
-		fmt.Fprintln(a.Err, "nothing was edited: "+harmless(answer.Refusals[0].Sentence))
+		fmt.Fprintln(a.Err, "nothing was edited: "+a.retarget(harmless(answer.Refusals[0].Sentence)))
 	case retried:
 		fmt.Fprintf(a.Out, "dead letter %d edited; %s came back\n", answer.ID, jobs(answer.Retried))
 	default:

@@ -98,7 +98,7 @@ all that match are counted.`,
 
 func (a *App) writeGroups(groups []dlq.Group, more bool) error {
 	if len(groups) == 0 {
-		fmt.Fprintln(a.Err, noLetters)
+		fmt.Fprintln(a.Err, a.retarget(noLetters))
 		return nil
 	}
 	t := a.newTable("count>", "queue~", "kind~", "reason", "fingerprint?", "last>", "first>?", "sample>", "error")

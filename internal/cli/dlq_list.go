@@ -109,7 +109,7 @@ const noLetters = `there are no such dead letters; jobs that failed and will be 
 
 func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 	if len(entries) == 0 {
-		fmt.Fprintln(a.Err, noLetters)
+		fmt.Fprintln(a.Err, a.retarget(noLetters))
 		return nil
 	}
 	t := a.newTable("job>", "died>", "queue~", "kind~", "reason", "attempts>", "tree>", "error")

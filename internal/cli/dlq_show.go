@@ -63,11 +63,7 @@ invisible characters are escaped.`,
 				if !g.reveal && string(letter.Args) == `"`+store.Hidden+`"` { // whoever keeps a copy has nothing
 					return usage(cmd, "queue %s hides what its jobs carry: add --reveal", oneLine(letter.Queue, 60))
 				}
-				out := a.rawOut
-				if a.OutTerminal {
-					out = a.Out
-				}
-				_, err = fmt.Fprintf(out, "%s\n", letter.Args)
+				_, err = fmt.Fprintf(a.dataOut(), "%s\n", letter.Args)
 				return err
 			}
 			failed := letter.Errors[:min(failures, len(letter.Errors))]

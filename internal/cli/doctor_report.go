@@ -106,7 +106,7 @@ func (a *App) writeCheckup(c *checkup) error {
 	}
 	b.WriteString(a.problemLines(a.OutTerminal, c.Problems))
 	for _, n := range c.notes {
-		fmt.Fprintf(&b, "%s %s\n", a.paint(a.OutTerminal, yellow, "note:"), n)
+		fmt.Fprintf(&b, "%s %s\n", a.paint(a.OutTerminal, yellow, "note:"), a.retarget(n))
 	}
 	_, err := fmt.Fprint(a.Out, b.String())
 	return err
@@ -116,7 +116,7 @@ func (a *App) writeCheckup(c *checkup) error {
 func (a *App) problemLines(terminal bool, problems []store.Problem) string {
 	var b strings.Builder
 	for _, p := range problems {
-		fmt.Fprintf(&b, "%s %s\n  hint: %s\n", a.paint(terminal, red, "problem:"), oneLine(p.Detail, maxErrorBytes), oneLine(p.Remedy, maxErrorBytes))
+		fmt.Fprintf(&b, "%s %s\n  hint: %s\n", a.paint(terminal, red, "problem:"), oneLine(p.Detail, maxErrorBytes), a.retarget(oneLine(p.Remedy, maxErrorBytes)))
 		for _, sql := range p.SQL {
 			fmt.Fprintf(&b, "    %s;\n", harmless(sql))
 		}

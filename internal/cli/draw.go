@@ -40,8 +40,8 @@ func (a *App) lines(p *picture) []string {
 		lines = append(lines, strings.Split(l.Render(), "\n")...)
 	}
 	for _, o := range p.orphans {
-		lines = append(lines, a.paint(a.OutTerminal, faint, fmt.Sprintf("… %s below %d, which is gone: coppice dlq list --parent %d",
-			plural(o.Dead, "dead letter", "dead letters"), o.ParentID, o.ParentID)))
+		lines = append(lines, a.paint(a.OutTerminal, faint, a.retarget(fmt.Sprintf("… %s below %d, which is gone: coppice dlq list --parent %d",
+			plural(o.Dead, "dead letter", "dead letters"), o.ParentID, o.ParentID))))
 	}
 	if width := a.width(); width > 0 {
 		for i, line := range lines {
@@ -62,7 +62,7 @@ func (a *App) hang(l list.Writer, b *branch) {
 		}
 	}
 	if rest := b.remainder(); rest != "" {
-		l.AppendItem(a.paint(a.OutTerminal, faint, rest))
+		l.AppendItem(a.paint(a.OutTerminal, faint, a.retarget(rest)))
 	}
 }
 

@@ -67,6 +67,9 @@ func (a *App) report(err error) int {
 			err = &databaseError{err, next}
 		}
 		text := harmless(tree.CleanText(strings.TrimPrefix(err.Error(), "coppice: "), maxErrorBytes)) // the packages below say so too
+		if code != exitUsage {                                                                        // which suggests only --help
+			text = a.retarget(text)
+		}
 		fmt.Fprintln(a.Err, a.paint(a.ErrTerminal, red, "coppice:"), text)
 	}
 	return code

@@ -232,7 +232,7 @@ func (a *App) explained(e *store.Explanation) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "job %d, %s, %s\n", e.ID, oneLine(e.Kind, tree.MaxKindBytes), a.state(e.State))
 	for _, o := range e.Reasons {
-		fmt.Fprintf(&b, "  %s\n", obstacle(o))
+		fmt.Fprintf(&b, "  %s\n", a.retarget(obstacle(o)))
 	}
 	return b.String()
 }

@@ -46,7 +46,7 @@ func (a *App) jobFacts(j *store.JobRow, stalledBy tree.ID) []fact {
 		fact{"progress", howFar(j)},
 		fact{"checkpoint", shownJSON(j.Checkpoint)},
 		fact{"steps done", shownJSON(j.Steps)},
-		fact{"in the middle of", stepInFlight(j)},
+		fact{"in the middle of", a.stepInFlight(j)},
 		fact{"deadline", moment(j.DeadlineAt)},
 		fact{"group", oneLine(j.GroupKey, tree.MaxKeyBytes)},
 		fact{"limit", oneLine(j.LimitKey, tree.MaxKeyBytes)},
@@ -225,7 +225,7 @@ func shownJSON(raw json.RawMessage) string {
 
 // stepInFlight names the once-only step that a job is, or was, in the middle of, and says what that means
 // for a dead letter.
-func stepInFlight(j *store.JobRow) string {
+func (a *App) stepInFlight(j *store.JobRow) string {
 	if j.Effect == "" {
 		return ""
 	}
@@ -237,7 +237,7 @@ func stepInFlight(j *store.JobRow) string {
 			if strings.Contains(word, "\n") { // indenting the lines would change the name
 				word = "NAME"
 			}
-			said += fmt.Sprintf("\ncoppice dlq edit %d --step-done %s", j.ID, word)
+			said += "\n" + a.stepDoneCommand(j.ID, word)
 		}
 	}
 	return said

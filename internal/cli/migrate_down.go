@@ -85,5 +85,8 @@ func whatDown(db *database, applied []migrations.Status, to int64) string {
 			fmt.Fprintf(&b, "  %d, %s\n", m.Version, m.Name)
 		}
 	}
-	return strings.TrimSuffix(b.String(), "\n")
+	if to == 0 {
+		return b.String() + "All jobs and dead letters are deleted."
+	}
+	return b.String() + "Jobs and dead letters are kept."
 }

@@ -22,9 +22,9 @@ prints the upgrade of an existing schema. It records the versions as "migrate up
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if from == 0 {
-				return migrations.Print(a.Out, a.schema(g))
+				return migrations.Print(a.dataOut(), a.schema(g))
 			}
-			err := migrations.PrintUpgrade(a.Out, a.schema(g), from)
+			err := migrations.PrintUpgrade(a.dataOut(), a.schema(g), from)
 			if errors.Is(err, migrations.ErrUnknownVersion) {
 				return usage(cmd, "--from: %v", err)
 			}

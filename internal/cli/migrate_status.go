@@ -84,7 +84,7 @@ func (a *App) writeMigrations(schema string, version int64, all []migrations.Sta
 		return err
 	}
 	if !asJSON {
-		fmt.Fprintln(a.Err, problem)
+		fmt.Fprintln(a.Err, a.retarget(problem.Error()))
 	}
 	return errAnswered
 }

@@ -49,11 +49,14 @@ Exit codes:
   coppice tree show 4711
   coppice dlq groups
   coppice doctor --json`,
-		Args:              noSubcommand,
-		PersistentPreRunE: namesDatabase,
-		RunE:              showHelp,
-		SilenceErrors:     true, // exit.go prints them
-		SilenceUsage:      true,
+		Args: noSubcommand,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			a.target = a.targetWords(g)
+			return namesDatabase(cmd)
+		},
+		RunE:          showHelp,
+		SilenceErrors: true, // exit.go prints them
+		SilenceUsage:  true,
 	}
 	flags := root.PersistentFlags()
 	flags.StringVar(&g.databaseURL, "database-url", "",
@@ -83,7 +86,7 @@ Exit codes:
 }
 
 // namesDatabase refuses an empty name of the database: the answer would be about another one.
-func namesDatabase(cmd *cobra.Command, _ []string) error {
+func namesDatabase(cmd *cobra.Command) error {
 	for _, name := range []string{"database-url", "schema"} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && strings.TrimSpace(f.Value.String()) == "" {
 			return usage(cmd, "--%s is empty, as a shell makes it of a variable that is not set; to mean the default, leave it out", name)

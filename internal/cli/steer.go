@@ -221,7 +221,7 @@ func (a *App) steerBy(g *globals, v verb, trees bool) *cobra.Command {
 			_, err = fmt.Fprintf(a.Out, "%s; nothing was done\n", reached(v, s, reach))
 			return err
 		}
-		_, unwritten := fmt.Fprintln(a.Out, answer.sentence(v, group))
+		_, unwritten := fmt.Fprintln(a.Out, a.retarget(answer.sentence(v, group)))
 		return errors.Join(unwritten, err)
 	}
 	if !trees && !v.single {
@@ -336,7 +336,7 @@ func (a *App) steerWatched(ctx context.Context, st *store.Store, v verb, s steer
 			left = "what is left is being closed, and workers or the next pass of a reaper end it"
 			or = ", or repeat the command to end it now"
 		}
-		fmt.Fprintf(a.Err, "interrupted: %s; see \"coppice tree show %d\"%s\n", left, reach.RootID, or)
+		fmt.Fprintln(a.Err, a.retarget(fmt.Sprintf("interrupted: %s; see \"coppice tree show %d\"%s", left, reach.RootID, or)))
 	}
 	return did, err
 }
