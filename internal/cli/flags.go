@@ -97,10 +97,11 @@ func canonically[T any](parse func(string) (T, error)) func(string) (string, err
 	}
 }
 
-// isSelector reports whether a flag of this name chooses the rows that a command lists or changes.
+// isSelector reports whether a flag of this name chooses what a command lists or changes.
 func isSelector(name string) bool {
 	switch name {
-	case "queue", "kind", "state", "action", "fingerprint", "tree", "parent", "job", "pass", "resume", "held", "roots", "stalled", "finished", "all":
+	case "queue", "kind", "state", "action", "fingerprint", "tree", "parent", "job", "pass", "resume", "held", "roots", "stalled", "finished", "all",
+		"step-done":
 		return true
 	}
 	return false
