@@ -96,9 +96,10 @@ func (s *Store) steer(ctx context.Context, id tree.ID, scope Scope, by By, a act
 		return out, err
 	}
 	held := map[tree.WorkerID]struct{}{}
+	var before []int64 // the jobs in the scope on the previous pass
 	for pass := 1; ; pass++ {
-		rows, seen, err := s.wanted(ctx, id, reach.RootID, scope, a, priority)
-		if err == nil && pass == 1 && seen == 0 {
+		rows, all, err := s.wanted(ctx, id, reach.RootID, scope, a, priority)
+		if err == nil && pass == 1 && len(all) == 0 {
 			err = &NotLiveError{ID: reach.RootID, Tree: true}
 		}
 		if err != nil {
@@ -107,6 +108,12 @@ func (s *Store) steer(ctx context.Context, id tree.ID, scope Scope, by By, a act
 		if len(rows) == 0 {
 			break
 		}
+		if _, undone := slices.BinarySearch(before, rows[0]); undone {
+			// A job is not new, so the opposite operation is in progress. If each changed only the jobs that it had
+			// listed, they could swap two halves of the scope on every pass.
+			rows = all
+		}
+		before = all
 		for chunk := range slices.Chunk(rows, steerChunk) {
 			err := inParts(&s.most.steer, chunk, func(part []int64) error {
 				noted := out.Changed == 0
@@ -131,9 +138,9 @@ func (s *Store) steer(ctx context.Context, id tree.ID, scope Scope, by By, a act
 	return out, nil
 }
 
-// wanted lists the jobs in the scope that a would change, by ascending id, and counts all jobs in the scope. It takes
+// wanted lists the jobs in the scope that a would change, and all jobs in the scope, both by ascending id. It takes
 // no locks; the jobs are rechecked later.
-func (s *Store) wanted(ctx context.Context, id, root tree.ID, scope Scope, a act, priority *int) (rows []int64, seen int, err error) {
+func (s *Store) wanted(ctx context.Context, id, root tree.ID, scope Scope, a act, priority *int) (rows, all []int64, err error) {
 	args := []any{int64(id), int64(root)}
 	if priority != nil {
 		args = append(args, int16(*priority))
@@ -141,11 +148,11 @@ func (s *Store) wanted(ctx context.Context, id, root tree.ID, scope Scope, a act
 	err = s.pipe(ctx, step{sql: fixedPlan}, step{
 		sql: s.sql(`SELECT id, ` + a.want + ` FROM (` + scopeSQL[scope] + `) AS reached`), args: args,
 		rows: func(r pgx.Rows) error {
-			rows, seen = nil, 0
+			rows, all = nil, nil
 			var id int64
 			var want bool
 			_, err := pgx.ForEachRow(r, []any{&id, &want}, func() error {
-				if seen++; want {
+				if all = append(all, id); want {
 					rows = append(rows, id)
 				}
 				return nil
@@ -154,10 +161,11 @@ func (s *Store) wanted(ctx context.Context, id, root tree.ID, scope Scope, a act
 		},
 	})
 	slices.Sort(rows)
+	slices.Sort(all)
 	if err != nil {
 		err = fmt.Errorf("list jobs: %w", err)
 	}
-	return rows, seen, err
+	return rows, all, err
 }
 
 // steerRows changes one chunk, locking the rows by ascending id and rechecking each (jobs_pkey). The first chunk that
