@@ -75,7 +75,7 @@ type ClaimRequest struct {
 	// cancelled a statement. Zero keeps the default batch sizes.
 	Most int
 	// MaxBytes bounds the args that the claim keeps from each statement. Jobs beyond it are claimed too, and marked as
-	// Dropped. Zero means no limit.
+	// Dropped. The first job is kept whatever its size. Zero means no limit.
 	MaxBytes int
 	// Promote also makes due scheduled jobs ready, at most max(Limit, promoteFloor) of them, and looks up the next due
 	// time.
@@ -259,9 +259,10 @@ func scanClaims(rows pgx.Rows, r *ClaimRequest, keyed bool, into *[]Claim) error
 		if err != nil {
 			return &UnreadableError{ID: c.ID, Err: err}
 		}
-		if size += len(c.Args); r.MaxBytes > 0 && size > r.MaxBytes {
+		if r.MaxBytes > 0 && size > 0 && size+len(c.Args) > r.MaxBytes {
 			c.Args, c.Meta, c.Checkpoint, c.Dropped = nil, nil, nil, true
 		}
+		size += len(c.Args)
 		c.Queue = r.Queue
 		c.Position.ID = c.ID
 		if c.MustBegin { // recording the start will move the row
