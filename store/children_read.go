@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/coppicehq/coppice/tree"
 )
@@ -38,8 +39,11 @@ const childRange = `WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND (pa
 // childrenInOrder selects all children, in an order that the primary key cannot provide; see childrenSQL.
 const childrenInOrder = `WHERE root_id = $1::bigint AND parent_id BETWEEN $2::bigint AND $2::bigint ORDER BY parent_id, id`
 
+// lastErrorLength bounds [ChildRow.LastError], in characters of the database's encoding.
+const lastErrorLength = 500
+
 // lastErrorSQL selects the last error of child p: the one it ended with, or else the one in e.
-var lastErrorSQL = `coalesce(left(` + discreetly("coalesce(p.error, e.error)", "p.queue") + `, 500), '') AS last_error`
+var lastErrorSQL = `coalesce(left(` + discreetly("coalesce(p.error, e.error)", "p.queue") + `, ` + strconv.Itoa(lastErrorLength) + `), '') AS last_error`
 
 // childrenSQL merges three ranges that are already in id order, each limited to the page size: jobs_tree,
 // dead_jobs_tree, and each partition's history_tree. They are ordered by parent too, because with root_id = $1 AND

@@ -25,7 +25,8 @@ type Directive struct {
 // directivesSQL looks up each claim in jobs_pkey. It avoids jobs_running, which keeps an entry for every job the worker
 // has run while an old transaction holds its snapshot.
 const directivesSQL = `
-SELECT u.id, u.seq, j.id IS NULL, coalesce(j.held, false), coalesce(j.closing, ''), coalesce(j.closing_by, ''), coalesce(j.closing_why, '')
+SELECT u.id, u.seq, j.id IS NULL, coalesce(j.held, false), coalesce(j.closing, ''),
+	coalesce(j.closing_by, '') AS closing_by, coalesce(j.closing_why, '') AS closing_why
 FROM unnest($2::bigint[], $3::bigint[]) AS u(id, seq)
 LEFT JOIN LATERAL (
 	SELECT j.id, j.held, j.closing, j.closing_by, j.closing_why FROM {s}.jobs j

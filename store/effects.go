@@ -30,7 +30,7 @@ SET effect = CASE WHEN j.closing IS NULL AND (j.steps -> $5::text) IS NULL AND c
 	THEN $4::text ELSE j.effect END
 WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigint
 RETURNING (j.steps -> $5::text)::text AS step_result, coalesce(octet_length(j.steps::text), 0) >= $6::integer,
-	coalesce(j.closing, ''), coalesce(j.closing_by, ''), coalesce(j.closing_why, '')`
+	coalesce(j.closing, ''), coalesce(j.closing_by, '') AS closing_by, coalesce(j.closing_why, '') AS closing_why`
 
 // stepAdded returns the expression for a row's steps plus one completed step. It appends as text, because json has no
 // concatenation operator.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"unicode/utf8"
@@ -55,17 +56,45 @@ func toUTF8(text []byte, from string) []byte {
 	}
 	if set := charset(from); set != nil {
 		if out, err := set.NewDecoder().Bytes(text); err == nil && !bytes.ContainsRune(out, utf8.RuneError) {
-			return out
+			return likeServer(out, from)
+		}
+	}
+	return text
+}
+
+// likeServer replaces the few characters that golang.org/x/text decodes differently than PostgreSQL.
+func likeServer(text []byte, from string) []byte {
+	differences := map[string]map[rune]rune{
+		"EUC_CN": {'\u00b7': '\u30fb', '\u2014': '\u2015'},
+		"EUC_JP": {'\u00a6': '\uffe4'},
+		"KOI8U":  {'\u045e': '\u255d', '\u040e': '\u256c'},
+	}[from]
+	if differences == nil {
+		return text
+	}
+	return bytes.Map(func(r rune) rune { return cmp.Or(differences[r], r) }, text)
+}
+
+// withoutSplitRune removes the start of a UTF-8 sequence from the end of a last_error, if the server has cut it there.
+// The rest would otherwise be taken for text in the client's encoding.
+func withoutSplitRune(text []byte) []byte {
+	if len(text) < lastErrorLength {
+		return text
+	}
+	for end := len(text) - 1; end > len(text)-utf8.UTFMax; end-- {
+		if !utf8.FullRune(text[end:]) && utf8.Valid(text[:end]) {
+			return text[:end]
 		}
 	}
 	return text
 }
 
 // isContent reports whether a column holds what handlers and people read. Names, such as those of queues and groups, are
-// never converted: they are sent back in later statements, where they must equal the stored bytes.
+// never converted: they are sent back in later statements, where they must equal the stored bytes. An expression that
+// returns content needs one of these names as its alias.
 func isContent(column pgconn.FieldDescription) bool {
 	switch column.Name {
-	case "tags", "child_key", "step_result", "error", "stack", "actor", "reason", "closing_by", "closing_why":
+	case "tags", "child_key", "step_result", "error", "last_error", "stack", "actor", "reason", "closing_by", "closing_why", "paused_by":
 		return true
 	}
 	return column.DataTypeOID == pgtype.JSONOID
@@ -94,6 +123,8 @@ func (r convertedRows) Scan(into ...any) error {
 	for i, column := range columns {
 		switch {
 		case !isContent(column):
+		case column.Name == "last_error":
+			values[i] = toUTF8(withoutSplitRune(values[i]), from)
 		case column.DataTypeOID == pgtype.TextArrayOID && column.Format == pgx.BinaryFormatCode:
 			values[i] = arrayToUTF8(types, values[i], from)
 		case column.Format == pgx.TextFormatCode, column.DataTypeOID == pgtype.TextOID, column.DataTypeOID == pgtype.JSONOID:

@@ -39,7 +39,7 @@ RETURNING CASE WHEN j.state = 'ready' THEN j.queue ELSE '' END`
 // results_pkey. It also returns live jobs that are unmarked or whose parent is not yet known. It takes no locks.
 const endedSQL = `
 SELECT u.id, j.live IS NOT NULL, coalesce(NOT j.awaited, false), coalesce(j.parent_id, -1), coalesce(d.state, h.state, r.state, ''), coalesce(h.result, r.value),
-	coalesce(h.skipped, false), coalesce(d.reason, ''), coalesce(h.actor, ''), coalesce(d.error, h.error, '')
+	coalesce(h.skipped, false), coalesce(d.reason, ''), coalesce(h.actor, '') AS actor, coalesce(d.error, h.error, '') AS error
 FROM unnest($1::bigint[], $2::bigint[]) AS u(id, parent)
 LEFT JOIN LATERAL (SELECT true AS live, j.parent_id, j.awaited FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j ON true
 LEFT JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d ON true

@@ -135,7 +135,7 @@ func (x *explainer) scheduled() {
 	// Uses job_errors_job. An error from before the latest claim did not cause the delay: the job has since snoozed or
 	// been restored.
 	if j.StartedAt != nil && j.Attempt+j.Lost > 0 {
-		x.one([]any{&o.Why}, `SELECT `+discreetly("error", "$3::text")+` FROM {s}.job_errors WHERE job_id = $1::bigint AND at >= $2::timestamptz
+		x.one([]any{&o.Why}, `SELECT `+discreetly("error", "$3::text")+` AS error FROM {s}.job_errors WHERE job_id = $1::bigint AND at >= $2::timestamptz
 			ORDER BY at DESC LIMIT 1`, int64(j.ID), *j.StartedAt, j.Queue)
 	}
 	x.add(o)
@@ -149,7 +149,7 @@ func (x *explainer) queue() {
 	var most, running int
 	// Uses queues_pkey. Running jobs are counted per worker (jobs_running), and only if there is a limit.
 	x.one([]any{&pausedAt, &by, &most, &running}, `
-		SELECT q.paused_at, coalesce(q.paused_by, ''), coalesce(q.max_running, 0), CASE WHEN q.max_running IS NULL THEN 0 ELSE (
+		SELECT q.paused_at, coalesce(q.paused_by, '') AS paused_by, coalesce(q.max_running, 0), CASE WHEN q.max_running IS NULL THEN 0 ELSE (
 			SELECT coalesce(sum((SELECT count(*) FROM {s}.jobs r WHERE r.state = 'running' AND r.worker_id = w.id AND r.queue = q.name)), 0)
 			FROM {s}.workers w)::integer END
 		FROM {s}.queues q WHERE q.name = $1::text`, j.Queue)
