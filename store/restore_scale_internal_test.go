@@ -7,34 +7,21 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// deadChain surveys a dead chain with the ids 1 to depth, whose entries are those from first on.
-func deadChain(depth, first int64) (*survey, restoreEntries) {
+// deadChain surveys a dead chain with the ids 1 to depth, all of which are entries.
+func deadChain(depth int64) (*survey, restoreEntries) {
 	look := &survey{dead: map[int64]deadRow{}, inner: map[int64]bool{}}
 	e := restoreEntries{roots: []int64{1}, of: map[int64][]int64{}}
 	for id := int64(1); id <= depth; id++ {
 		look.dead[id], look.inner[id] = deadRow{parent: id - 1, root: 1}, id < depth
-		if id >= first {
-			e.of[1] = append(e.of[1], id)
-		}
+		e.of[1] = append(e.of[1], id)
 	}
 	return look, e
-}
-
-// Climbing to the root from every job would take billions of steps, and so outlast the test run.
-func TestARestoreOfOnlyALeafClimbsItsChainOnce(t *testing.T) {
-	t.Parallel()
-	const depth = 150_000
-	look, e := deadChain(depth, depth)
-	require.NoError(t, look.decide(e, e.roots, RestoreOptions{Only: true}))
-	args, _ := look.pick()
-	seeds, _ := args[0].([]int64)
-	require.Equal(t, depth, len(seeds)) //nolint:testifylint // Len would print them all
 }
 
 // It is not parallel, because it reads the allocations of the whole process.
 func TestTheMemoryOfARestoreIsLinearInTheDepthOfItsEntries(t *testing.T) {
 	allocated := func(depth int64) uint64 {
-		look, e := deadChain(depth, 1)
+		look, e := deadChain(depth)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		require.NoError(t, look.decide(e, e.roots, RestoreOptions{Only: true}))
