@@ -7,6 +7,22 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
+// Counting millions of dead letters takes seconds, so their number is maintained for each group: a queue, kind, reason
+// and fingerprint. A group's count is the sum of n over two tables:
+//
+//   - dead_changes is append-only. Triggers on dead_jobs add one row per statement and group, positive or negative, in
+//     the same transaction. No writer updates a shared row, so jobs that die together neither wait nor deadlock.
+//   - dead_tallies has one row per group. Reapers move the changes into it with [Store.FoldTallies].
+//
+// Triggers do the counting so that no statement can omit it, including one typed into psql. Those for INSERT and DELETE
+// run once per statement, on transition tables. Only a manual UPDATE moves a dead letter to another group, so that
+// trigger runs per row and only for the four columns: settles, which often update dead parents, do not fire it.
+// TRUNCATE empties both tables.
+//
+// Grouping that filters on at most those four columns reads the tallies, and finds each group's first and last dead
+// letter at the two ends of its range in dead_jobs_group. A list by fingerprint takes its groups from the tallies and
+// reads a page of each. Any other filter counts the matching rows.
+
 // deadTallies selects partial counts of dead letters by group. The sum of n equals a count of dead_jobs in the same
 // snapshot.
 const deadTallies = `(SELECT n, queue, kind, reason, fingerprint FROM {s}.dead_tallies
