@@ -27,7 +27,7 @@ PACKAGES := ./store ./engine ./internal/chaos ./internal/testdb ./reaper ./inter
 VERSIONS ?= 14 15 16 17 18
 SUITE ?= test
 
-# What make bench-page reads, relative to bench/: one sitting, or several with --long, the oldest first.
+# What make bench-page reads, relative to bench/: one results file, or several from --long runs, oldest first.
 RESULTS ?= out/results.json
 
 PGBOUNCER ?= $(shell command -v pgbouncer || echo /usr/sbin/pgbouncer)
@@ -75,7 +75,7 @@ bench: ## measure Coppice and other job systems side by side, for almost an hour
 bench-short: ## the same at small sizes, in a few minutes: it shows that all of it works
 	cd bench && go build -o out/ . && out/bench run --short $(BENCH)
 
-bench-page: ## write what make bench has measured into docs/performance.md and the README; RESULTS names other files
+bench-page: ## write the results of make bench into bench/RESULTS.md, docs/performance.md and the README; RESULTS names other files
 	cd bench && go run . page $(RESULTS)
 
 bench-go: ## run the benchmarks of single functions, with their memory

@@ -1,4 +1,4 @@
-// Command bench measures Coppice and other job systems side by side. See docs/performance.md.
+// Command bench measures Coppice and other job systems side by side. See README.md.
 package main
 
 import (

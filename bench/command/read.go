@@ -1,15 +1,13 @@
 package command
 
 import (
-	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/bench/record"
 	"github.com/coppicehq/coppice/bench/report"
-	"github.com/coppicehq/coppice/bench/sitting"
+	"github.com/coppicehq/coppice/bench/suite"
 )
 
 func show() *cobra.Command {
@@ -28,40 +26,33 @@ func show() *cobra.Command {
 }
 
 func page() *cobra.Command {
-	var docs, readme string
+	var root string
 	cmd := &cobra.Command{
 		Use:   "page FILE...",
-		Short: `Write what "bench run --json FILE" has measured into the documentation`,
-		Long: `Write what "bench run --json FILE" has measured into the documentation: the tables and plots of performance.md, and
-the line of the README that has the ratios. Only what is between their marks is replaced. A sitting with --long
-goes to performance-long.md instead, and leaves the README alone.
+		Short: `Write the results of "bench run --json FILE" into the documentation`,
+		Long: `Write the results of "bench run --json FILE" into the documentation: all tables into bench/RESULTS.md, the plots into
+bench/plots, the summary into docs/performance.md and the ratios into README.md. Only the text between each page's
+"measured" markers is replaced.
 
-Several sittings with --long are combined: a later file replaces an earlier one's runs of the same case and peer.`,
+Results of --long runs go to bench/RESULTS-long.md and bench/plots-long instead. Several such files can be combined:
+a later file replaces an earlier one's results for the same case and peer.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			var parts []*record.Sitting
+			var parts []*record.Results
 			for _, name := range args {
 				part, err := record.Read(name)
 				if err != nil {
 					return err
 				}
 				if len(args) > 1 && part.Size != "long" {
-					return fmt.Errorf("%s: only sittings with --long can be combined", name)
+					return fmt.Errorf("%s: only results of --long runs can be combined", name)
 				}
 				parts = append(parts, part)
 			}
-			s := record.Combine(sitting.Cases(), parts...)
-			write := func(name string) error {
-				return errors.Join(report.Charts(s, filepath.Join(docs, name)), report.Fill(filepath.Join(docs, name+".md"), report.Page(s, name)))
-			}
-			if s.Size == "long" {
-				return write("performance-long")
-			}
-			return errors.Join(write("performance"), report.Fill(readme, report.Headline(s)))
+			return report.Write(record.Combine(suite.Cases(), parts...), root)
 		},
 	}
-	cmd.Flags().StringVar(&docs, "docs", "../docs", "the folder of performance.md")
-	cmd.Flags().StringVar(&readme, "readme", "../README.md", "the README")
+	cmd.Flags().StringVar(&root, "root", "..", "root of the repository")
 	return cmd
 }
 
@@ -71,7 +62,7 @@ func list() *cobra.Command {
 		Short: "List the cases",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			for _, c := range sitting.Cases() {
+			for _, c := range suite.Cases() {
 				if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%-20s %s\n", c.Name, c.Title); err != nil {
 					return err
 				}

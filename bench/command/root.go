@@ -12,7 +12,7 @@ func Root() *cobra.Command {
 
 "bench run" starts a PostgreSQL of its own, and a Redis where a peer needs it, has every peer do every workload in
 turn, and prints tables. All of it is on unix sockets or the loopback address, and gone when it ends, also after
-Ctrl-C. docs/performance.md says how it measures, and what came of it.`,
+Ctrl-C. bench/README.md describes the method, and bench/RESULTS.md has the results.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}

@@ -10,11 +10,11 @@ import (
 
 	"github.com/coppicehq/coppice/bench/record"
 	"github.com/coppicehq/coppice/bench/report"
-	"github.com/coppicehq/coppice/bench/sitting"
+	"github.com/coppicehq/coppice/bench/suite"
 )
 
 func run() *cobra.Command {
-	var o sitting.Options
+	var o suite.Options
 	var jsonFile, svgFolder string
 	cmd := &cobra.Command{
 		Use:   "run",
@@ -34,13 +34,13 @@ It exits with 1 if Coppice or the limit failed at something. Other peers that fa
 	flags.IntVar(&o.Rounds, "rounds", 0, "how many times each case is measured (default 3, with --short 1)")
 	flags.StringSliceVar(&o.Workloads, "workload", nil, `only these workloads or cases, as in "flat,trees/100"; see "bench list"`)
 	flags.StringSliceVar(&o.Peers, "peer", nil, `only these peers, as in "coppice,river" or "river-bench"`)
-	flags.StringVar(&o.Folder, "folder", sitting.DefaultFolder, "have servers keep their data in a folder below this one meanwhile: on the disk that counts")
+	flags.StringVar(&o.Folder, "folder", suite.DefaultFolder, "have servers keep their data in a folder below this one meanwhile: on the disk that counts")
 	flags.StringVar(&jsonFile, "json", "", "write everything that was measured to this file")
 	flags.StringVar(&svgFolder, "svg", "", "draw plots into this folder")
 	cmd.MarkFlagsMutuallyExclusive("short", "long")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		o.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
-		out, err := sitting.Run(cmd.Context(), o)
+		out, err := suite.Run(cmd.Context(), o)
 		if out == nil || len(out.Runs) == 0 {
 			return err
 		}
@@ -50,7 +50,7 @@ It exits with 1 if Coppice or the limit failed at something. Other peers that fa
 	return cmd
 }
 
-func keep(s *record.Sitting, jsonFile, svgFolder string) error {
+func keep(s *record.Results, jsonFile, svgFolder string) error {
 	var err error
 	if jsonFile != "" {
 		err = writeFile(jsonFile, s.Write)
@@ -70,7 +70,7 @@ func writeFile(name string, write func(io.Writer) error) error {
 }
 
 // broken says what failed that must not.
-func broken(s *record.Sitting) error {
+func broken(s *record.Results) error {
 	var all []error
 	for _, r := range s.Runs {
 		if r.Error != "" && (r.Peer == report.Ours || r.Peer == report.Limit) {

@@ -34,7 +34,7 @@ func (p Program) main(args []string) error {
 	case len(args) == 1 && args[0] == "run":
 		return p.run(os.Stdin, os.NewFile(3, "messages"))
 	}
-	return errors.New("this program is a part of the benchmarks: see docs/performance.md")
+	return errors.New("this program is a part of the benchmarks: see bench/README.md")
 }
 
 func (p Program) describe() wire.Description {

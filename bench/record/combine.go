@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// Combine makes one record of one or more sittings. A later one replaces all of an earlier one's runs of the same case and
+// Combine makes one record of one or more benchmark runs. A later one replaces all of an earlier one's runs of the same case and
 // peer, even if its own failed. Cases are sorted as in order, unknown ones last. Times, commits, rounds and machines are
 // found in the Parts alone.
-func Combine(order []Case, parts ...*Sitting) *Sitting {
+func Combine(order []Case, parts ...*Results) *Results {
 	if len(parts) == 1 {
 		return parts[0]
 	}
-	out := &Sitting{Size: parts[0].Size, Settings: map[string]string{}, Parts: parts}
+	out := &Results{Size: parts[0].Size, Settings: map[string]string{}, Parts: parts}
 	for i, part := range parts {
 		maps.Copy(out.Settings, part.Settings)
 		for _, c := range part.Cases {
@@ -36,8 +36,8 @@ func Combine(order []Case, parts ...*Sitting) *Sitting {
 	return out
 }
 
-// MachineOf says where one of the sitting's runs was measured.
-func (s *Sitting) MachineOf(r Run) Machine {
+// MachineOf says where a run was measured.
+func (s *Results) MachineOf(r Run) Machine {
 	if s.Parts == nil {
 		return s.Machine
 	}

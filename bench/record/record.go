@@ -1,5 +1,5 @@
-// Package record is what a sitting leaves behind: everything that was measured, with what it means nothing without. It
-// is written as JSON, and tables, plots and pages are made from it alone.
+// Package record holds benchmark results, together with the machine and settings that produced them. They are stored as
+// JSON, which is the only input of the tables, plots and pages.
 package record
 
 import (
@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// Sitting is one call of the benchmarks: several rounds, in each of which every peer does every case.
-type Sitting struct {
+// Results are those of one benchmark run: several rounds, in each of which every peer does every case.
+type Results struct {
 	Began    time.Time         `json:"began"`
 	Ended    time.Time         `json:"ended"` // of the last run
 	Size     string            `json:"size"`  // short, full or long; short shows that everything works, and little else
@@ -24,8 +24,8 @@ type Sitting struct {
 	Peers    []Peer            `json:"peers"`
 	Cases    []Case            `json:"cases"`
 	Runs     []Run             `json:"runs"`
-	// Parts are the sittings that [Combine] made this one of; nil: it is a single one.
-	Parts []*Sitting `json:"-"`
+	// Parts are the results that [Combine] merged; nil for a single benchmark run.
+	Parts []*Results `json:"-"`
 }
 
 // Machine is where it was measured.
@@ -67,7 +67,7 @@ type Run struct {
 	Figures     *wire.Figures `json:"figures,omitempty"`
 	Cost        Cost          `json:"cost"`
 	Error       string        `json:"error,omitempty"` // why there are no figures
-	Part        int           `json:"-"`               // index into the sitting's Parts, if it has any
+	Part        int           `json:"-"`               // index into Results.Parts, if there are any
 }
 
 // Calibration is how fast the machine was right before a run, at work that is always the same.
@@ -88,28 +88,28 @@ type Cost struct {
 	IndexBytes   int64    `json:"index_bytes"`  // of its indexes
 }
 
-// Read reads a sitting.
-func Read(name string) (*Sitting, error) {
+// Read reads results from a JSON file.
+func Read(name string) (*Results, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
-	var s Sitting
+	var s Results
 	if err := json.Unmarshal(text, &s); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return &s, nil
 }
 
-// Write writes a sitting.
-func (s *Sitting) Write(w io.Writer) error {
+// Write writes the results as JSON.
+func (s *Results) Write(w io.Writer) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", " ")
 	return enc.Encode(s)
 }
 
 // Peer finds a peer by its name.
-func (s *Sitting) Peer(name string) (Peer, bool) {
+func (s *Results) Peer(name string) (Peer, bool) {
 	for _, p := range s.Peers {
 		if p.Name == name {
 			return p, true
@@ -119,7 +119,7 @@ func (s *Sitting) Peer(name string) (Peer, bool) {
 }
 
 // Of returns the runs of a peer at a case that have figures, in the order of their rounds.
-func (s *Sitting) Of(name, peer string) []Run {
+func (s *Results) Of(name, peer string) []Run {
 	var out []Run
 	for _, r := range s.Runs {
 		if r.Case == name && r.Peer == peer && r.Figures != nil {

@@ -19,7 +19,7 @@ type Chart struct {
 const mostLines = 8
 
 // charts are the plots of a workload. Some have none.
-func charts(s *record.Sitting, workload string) []Chart {
+func charts(s *record.Results, workload string) []Chart {
 	var out []Chart
 	keep := func(name string, c plot.Chart) {
 		c.Lines = slices.DeleteFunc(c.Lines, func(l plot.Line) bool { return len(l.Points) == 0 })
@@ -37,7 +37,7 @@ func charts(s *record.Sitting, workload string) []Chart {
 	case "growth":
 		keep("growth", overCases(s, []string{"growth/none", "growth/history", "growth/history10"}, plot.Chart{
 			Title: "Jobs drained, by what the tables hold",
-			X:     plot.Axis{Name: "jobs that have ended", Names: []string{"none", "1 million", "10 million"}}, Y: plot.Axis{Name: "jobs a second"},
+			X:     plot.Axis{Name: "finished jobs", Names: []string{"none", "1 million", "10 million"}}, Y: plot.Axis{Name: "jobs a second"},
 		}))
 	case "latency":
 		for _, c := range s.Cases {
@@ -57,12 +57,12 @@ func charts(s *record.Sitting, workload string) []Chart {
 }
 
 // major are the peers that have lines.
-func major(s *record.Sitting) []record.Peer {
+func major(s *record.Results) []record.Peer {
 	return slices.DeleteFunc(slices.Clone(s.Peers), func(p record.Peer) bool { return p.Minor })
 }
 
 // overCases has a point for each case.
-func overCases(s *record.Sitting, cases []string, c plot.Chart) plot.Chart {
+func overCases(s *record.Results, cases []string, c plot.Chart) plot.Chart {
 	for _, p := range major(s) {
 		line := plot.Line{Name: p.Name}
 		for i, name := range cases {
@@ -76,8 +76,8 @@ func overCases(s *record.Sitting, cases []string, c plot.Chart) plot.Chart {
 }
 
 // distributions has a line for each peer: of each percentile the median of all rounds.
-func distributions(s *record.Sitting, c record.Case) plot.Chart {
-	out := plot.Chart{Title: c.Title, X: plot.Axis{Name: "so many jobs waited at most"}, Y: plot.Axis{Name: "ms", Log: true}, Percent: true}
+func distributions(s *record.Results, c record.Case) plot.Chart {
+	out := plot.Chart{Title: c.Title, X: plot.Axis{Name: "percentile"}, Y: plot.Axis{Name: "ms", Log: true}, Percent: true}
 	for _, p := range major(s) {
 		runs := s.Of(c.Name, p.Name)
 		line := plot.Line{Name: p.Name}
@@ -96,7 +96,7 @@ func distributions(s *record.Sitting, c record.Case) plot.Chart {
 const mostPoints = 60
 
 // overTime has a line for each peer: of its first run, what each second had, or the mean of a few.
-func overTime[T int | uint64](s *record.Sitting, name string, c plot.Chart, series func(record.Run) []T, times float64) plot.Chart {
+func overTime[T int | uint64](s *record.Results, name string, c plot.Chart, series func(record.Run) []T, times float64) plot.Chart {
 	for _, p := range major(s) {
 		runs := s.Of(name, p.Name)
 		if len(runs) == 0 {

@@ -22,6 +22,25 @@ const (
 // ErrNoMarks says that a page has no place for figures.
 var ErrNoMarks = errors.New("the page has no lines " + beginMark + " and " + endMark)
 
+// Write updates the generated pages and plots of the repository at root. Results of long runs have a page of their own,
+// which is written whole.
+func Write(s *record.Results, root string) error {
+	bench := filepath.Join(root, "bench")
+	if s.Size == "long" {
+		page := "# Results of long benchmark runs\n" + Page(s, "plots-long")
+		return errors.Join(
+			Charts(s, filepath.Join(bench, "plots-long")),
+			os.WriteFile(filepath.Join(bench, "RESULTS-long.md"), []byte(page), 0o644), //nolint:gosec // it is a page to be read
+		)
+	}
+	return errors.Join(
+		Charts(s, filepath.Join(bench, "plots")),
+		Fill(filepath.Join(bench, "RESULTS.md"), Page(s, "plots")),
+		Fill(filepath.Join(root, "docs", "performance.md"), Summary(s)),
+		Fill(filepath.Join(root, "README.md"), Headline(s)),
+	)
+}
+
 // Fill writes text between the marks of a page, and leaves the rest as it is.
 func Fill(page, text string) error {
 	old, err := os.ReadFile(page)
@@ -36,14 +55,11 @@ func Fill(page, text string) error {
 	return os.WriteFile(page, []byte(before+beginMark+"\n"+text+endMark+after), 0o644) //nolint:gosec // it is a page to be read
 }
 
-// Page is the measured part of the page on performance. Charts are linked in a folder beside it.
-func Page(s *record.Sitting, folder string) string {
+// Page is the generated part of RESULTS.md: every table, with links to the charts in folder.
+func Page(s *record.Results, folder string) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format, args...) }
 	say("\n%s", originInWords(s))
-	if t := Standing(s); len(t.Rows) > 0 {
-		say("## Where it stands\n\nRatios are of medians; in brackets, those of single rounds.\n\n%s\n", t.Markdown())
-	}
 	for _, section := range Sections(s) {
 		say("## %s\n\n", section.Title)
 		for _, c := range section.Charts {
@@ -60,8 +76,8 @@ func Page(s *record.Sitting, folder string) string {
 	return b.String()
 }
 
-// Charts writes the plots of a sitting into a folder, and removes those that were there.
-func Charts(s *record.Sitting, folder string) error {
+// Charts writes the plots of a benchmark run into a folder, and removes those that were there.
+func Charts(s *record.Results, folder string) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // they are to be looked at
 		return err
 	}
@@ -89,15 +105,15 @@ func Charts(s *record.Sitting, folder string) error {
 }
 
 // originInWords says when and where the figures were measured.
-func originInWords(s *record.Sitting) string {
-	describe := func(s *record.Sitting, layout string) string {
+func originInWords(s *record.Results) string {
+	describe := func(s *record.Results, layout string) string {
 		return fmt.Sprintf("Measured on %s%s: %s. %s\n\n%s",
 			s.Began.UTC().Format(layout), commitInWords(s), sizeInWords(s), machineInWords(s.Machine), calibrationInWords(s))
 	}
 	if s.Parts == nil {
 		return describe(s, "2006-01-02")
 	}
-	words := "The figures are from separate sittings. A machine's speed differs between them, so no ratio is taken across sittings. " +
+	words := "The figures are from separate benchmark runs. A machine's speed varies between runs, so no ratio spans two of them. " +
 		"The versions and settings at the end are those last used.\n\n"
 	for i, part := range s.Parts {
 		if cases := casesInWords(s, i); cases != "" {
@@ -107,8 +123,8 @@ func originInWords(s *record.Sitting) string {
 	return words
 }
 
-// casesInWords names the cases and peers whose runs are from one of a sitting's parts.
-func casesInWords(s *record.Sitting, part int) string {
+// casesInWords names the cases and peers whose runs are from one part of combined results.
+func casesInWords(s *record.Results, part int) string {
 	var cases []string
 	for _, c := range s.Cases {
 		var peers []string
@@ -124,14 +140,14 @@ func casesInWords(s *record.Sitting, part int) string {
 	return strings.Join(cases, ", ")
 }
 
-func commitInWords(s *record.Sitting) string {
+func commitInWords(s *record.Results) string {
 	if s.Commit == "" {
 		return ""
 	}
 	return " at commit " + s.Commit
 }
 
-func sizeInWords(s *record.Sitting) string {
+func sizeInWords(s *record.Results) string {
 	word := "medians of " + fmt.Sprint(s.Rounds) + " rounds"
 	if s.Rounds == 1 {
 		word = "one round"
@@ -143,7 +159,7 @@ func sizeInWords(s *record.Sitting) string {
 }
 
 func machineInWords(m record.Machine) string {
-	words := fmt.Sprintf("The machine: %d cores", m.Cores)
+	words := fmt.Sprintf("Machine: %d cores", m.Cores)
 	if m.Processor != "" {
 		words += " of " + m.Processor
 	}
@@ -154,17 +170,17 @@ func machineInWords(m record.Machine) string {
 	if m.Node != "" {
 		words += ", Node " + m.Node
 	}
-	return words + ". Servers and peers shared it."
+	return words + ". Servers and workers shared it."
 }
 
 // calibrationInWords says how even the machine was.
-func calibrationInWords(s *record.Sitting) string {
+func calibrationInWords(s *record.Results) string {
 	processor := of(s.Runs, func(r record.Run) float64 { return r.Calibration.CPU })
 	disk := of(s.Runs, func(r record.Run) float64 { return r.Calibration.Fsync })
 	return fmt.Sprintf("Right before each run a fixed computation took %s ms, and a write to the disk %s ms.\n\n", withSpread(processor), withSpread(disk))
 }
 
-func peersTable(s *record.Sitting) Table {
+func peersTable(s *record.Results) Table {
 	t := Table{Title: "Peers", Header: []string{"name", "version", "settings"}, Texts: 3}
 	for _, p := range s.Peers {
 		if p.Missing != "" {
@@ -176,7 +192,7 @@ func peersTable(s *record.Sitting) Table {
 	return t
 }
 
-func settingsTable(s *record.Sitting) Table {
+func settingsTable(s *record.Results) Table {
 	t := Table{Title: "Settings", Header: []string{"setting", "value"}, Texts: 2}
 	for _, name := range slices.Sorted(maps.Keys(s.Settings)) {
 		t.Rows = append(t.Rows, []string{name, s.Settings[name]})

@@ -12,9 +12,13 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// sitting has two rounds of a case, in which one peer fails once and one is missing.
-func sitting() *record.Sitting {
-	s := &record.Sitting{
+func measured(name, peer string, values map[string]float64) record.Run {
+	return record.Run{Case: name, Peer: peer, Round: 1, Figures: &wire.Figures{Values: values}}
+}
+
+// sample has two rounds of a case, in which one peer fails once and one is missing.
+func sample() *record.Results {
+	s := &record.Results{
 		Rounds: 2, Machine: record.Machine{Cores: 2},
 		Peers: []record.Peer{
 			{Name: Ours, Version: "1", Settings: "defaults"},
@@ -46,10 +50,10 @@ func sitting() *record.Sitting {
 
 func TestTablesNameWhoFailedAndWhatItCosts(t *testing.T) {
 	t.Parallel()
-	sections := Sections(sitting())
+	sections := Sections(sample())
 	require.Len(t, sections, 2, "what was not come to has no section")
 	flat := sections[0].Tables[0]
-	require.Equal(t, []string{"peer", "a second", "jobs", "coppice ÷ this", "processors busy", "client µs/job", "server µs/job", "log bytes/job"}, flat.Header)
+	require.Equal(t, []string{"peer", "jobs/s", "jobs", "coppice ÷ this", "CPU busy", "client µs/job", "server µs/job", "WAL bytes/job"}, flat.Header)
 	require.Equal(t, [][]string{
 		{Ours, "32,000 (30,000–34,000)", "10,000", "", "50%", "100", "200", "500"},
 		{"river-bench", "10,000", "10,000", "3.20", "50%", "100", "200", "500"},
@@ -60,22 +64,37 @@ func TestTablesNameWhoFailedAndWhatItCosts(t *testing.T) {
 
 func TestMisleadingCostsPerJobAreHidden(t *testing.T) {
 	t.Parallel()
-	s := sitting()
+	s := sample()
 	for i := range s.Runs {
 		s.Runs[i].Cost.ClientCPU, s.Runs[i].Cost.ServerCPU = 0.04, 0.05
 	}
 	c := s.Cases[0]
-	require.Equal(t, []string{"server µs/job", "log bytes/job"}, tableOf(s, c).Header[5:])
+	require.Equal(t, []string{"server µs/job", "WAL bytes/job"}, tableOf(s, c).Header[5:])
 	c.Workload = "outage"
 	require.Empty(t, tableOf(s, c).Header[5:])
 }
 
-func TestStandingSaysWhatWasNotMet(t *testing.T) {
+func TestGrowthHasPairedAndUnpairedRatios(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, [][]string{
-		{"flat", "rate ÷ river-bench's", "3.20", "at least 2.2", "yes"},
-		{"growth/history", "rate ÷ that of an empty database, paired", "0.60", "at least 0.9", "no"},
-	}, Standing(sitting()).Rows)
+	s := sample()
+	s.Of("growth/none", Ours)[0].Figures.Values[wire.Paired] = 1.02
+	s.Runs = append(s.Runs, measured("growth/history", "river-bench", map[string]float64{wire.Rate: 1}))
+	table := Sections(s)[1].Tables[0]
+	require.Equal(t, []string{"÷ first", "÷ empty, paired"}, table.Header[4:6])
+	for i, want := range [][]string{{"", "1.02"}, {"0.50", "0.60"}, {"", ""}} {
+		require.Equal(t, want, table.Rows[i][4:6])
+	}
+}
+
+func TestOutageControlHasNoCostPerJob(t *testing.T) {
+	t.Parallel()
+	s := &record.Results{
+		Peers: []record.Peer{{Name: Ours}},
+		Cases: []record.Case{{Name: "outage/control", Workload: "outage", Value: wire.P99}},
+		Runs:  []record.Run{measured("outage/control", Ours, map[string]float64{wire.P99: 8, wire.BeforeP99: 4, wire.Rise: 2})},
+	}
+	s.Runs[0].Cost.ServerCPU = 1.5
+	require.Equal(t, [][]string{{Ours, "8.0", "4.0", "2.00"}}, Sections(s)[0].Tables[0].Rows)
 }
 
 func TestAPageIsFilledBetweenItsMarksAgainAndAgain(t *testing.T) {
@@ -83,7 +102,7 @@ func TestAPageIsFilledBetweenItsMarksAgainAndAgain(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "page.md")
 	require.NoError(t, os.WriteFile(name, []byte("before\n"+beginMark+"\nold\n"+endMark+"\nafter\n"), 0o600))
 	for range 2 {
-		require.NoError(t, Fill(name, Page(sitting(), "plots")))
+		require.NoError(t, Fill(name, Page(sample(), "plots")))
 		text, err := os.ReadFile(name)
 		require.NoError(t, err)
 		require.True(t, strings.HasPrefix(string(text), "before\n"+beginMark+"\n"))
@@ -96,9 +115,37 @@ func TestAPageIsFilledBetweenItsMarksAgainAndAgain(t *testing.T) {
 	require.ErrorIs(t, Fill(name, "text"), ErrNoMarks)
 }
 
-func TestTheHeadlineHasOnlyWhatWasMeasured(t *testing.T) {
+// TestWriteUpdatesThePagesOfTheRepository works on copies of the real pages, so it fails if one loses its markers.
+func TestWriteUpdatesThePagesOfTheRepository(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, Headline(sitting()), "3.2 times as fast as River at jobs that stand alone")
-	require.NotContains(t, Headline(sitting()), "BullMQ")
-	require.Empty(t, Headline(&record.Sitting{}))
+	root := t.TempDir()
+	read := func(root, name string) string {
+		text, err := os.ReadFile(filepath.Join(root, name))
+		require.NoError(t, err)
+		return string(text)
+	}
+	pages := map[string]string{
+		"README.md":           "3.2 times River's rate",
+		"docs/performance.md": "| `flat` | 32,000 | 10,000 |",
+		"bench/RESULTS.md":    "![Jobs drained, by what the tables hold](plots/growth.svg)",
+	}
+	for name := range pages {
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(read("../..", name)), 0o600))
+	}
+
+	long := sample()
+	long.Size = "long"
+	require.NoError(t, Write(long, root))
+	require.Contains(t, read(root, "bench/RESULTS-long.md"), "(plots-long/growth.svg)")
+	require.FileExists(t, filepath.Join(root, "bench/plots-long/growth.svg"))
+	for name := range pages {
+		require.Equal(t, read("../..", name), read(root, name), "long runs leave %s alone", name)
+	}
+
+	require.NoError(t, Write(sample(), root))
+	require.FileExists(t, filepath.Join(root, "bench/plots/growth.svg"))
+	for name, want := range pages {
+		require.Contains(t, read(root, name), want)
+	}
 }

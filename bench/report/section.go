@@ -18,14 +18,14 @@ type Section struct {
 // titles of the workloads.
 func title(workload string) string {
 	return map[string]string{
-		"flat": "Flat drain", "burst": "A burst after a quiet time", "steady": "Producers and workers together", "trees": "Trees", "latency": "Latency",
-		"last": "From the last child to its parent", "restore": "Restore", "outage": "Beside a restore", "growth": "Large tables",
-		"workers": "Many workers", "endurance": "Steady work for a while", "commands": "Commands",
+		"flat": "Flat drain", "burst": "A burst after an idle period", "steady": "Producers and workers together", "trees": "Trees", "latency": "Latency",
+		"last": "From the last child to its parent", "restore": "Restore", "outage": "Latency during a restore", "growth": "Large tables",
+		"workers": "Many workers", "endurance": "Sustained load", "commands": "Commands",
 	}[workload]
 }
 
 // Sections are those of the workloads that were measured, in their order.
-func Sections(s *record.Sitting) []Section {
+func Sections(s *record.Results) []Section {
 	var out []Section
 	var last string
 	for _, c := range s.Cases {
@@ -47,7 +47,7 @@ func Sections(s *record.Sitting) []Section {
 }
 
 // tableOf has a row for each peer.
-func tableOf(s *record.Sitting, c record.Case) Table {
+func tableOf(s *record.Results, c record.Case) Table {
 	t := Table{Title: c.Title, Texts: 1, Header: []string{"peer"}}
 	t.fill(s, c, append(append(results(c), against(s, c)), costs(s, c)...), nil)
 	t.dropEmpty()
@@ -55,7 +55,7 @@ func tableOf(s *record.Sitting, c record.Case) Table {
 }
 
 // joint has the rows of all cases of a workload.
-func joint(s *record.Sitting, workload string) Table {
+func joint(s *record.Results, workload string) Table {
 	t := Table{Title: title(workload), Texts: 2, Header: []string{"", "peer"}}
 	for _, c := range s.Cases {
 		if c.Workload == workload {
@@ -67,7 +67,7 @@ func joint(s *record.Sitting, workload string) Table {
 }
 
 // fill adds a row for each peer that did the case, and a note for each that failed at it.
-func (t *Table) fill(s *record.Sitting, c record.Case, columns []column, first []string) {
+func (t *Table) fill(s *record.Results, c record.Case, columns []column, first []string) {
 	if len(t.Rows) == 0 {
 		t.Header = t.Header[:t.Texts]
 		for _, col := range columns {
@@ -110,7 +110,7 @@ func factorColumn(name, ofValue string) column {
 func results(c record.Case) []column {
 	if c.Value == wire.Rate {
 		return []column{
-			spreadColumn("a second", wire.Rate),
+			spreadColumn("jobs/s", wire.Rate),
 			{"jobs", func(_ string, runs []record.Run) string {
 				return number(of(runs, func(r record.Run) float64 { return float64(r.Figures.Jobs) }).Median)
 			}},
@@ -139,7 +139,7 @@ func results(c record.Case) []column {
 }
 
 // against is the column that holds ours against the others.
-func against(s *record.Sitting, c record.Case) column {
+func against(s *record.Results, c record.Case) column {
 	mine := s.Of(c.Name, Ours)
 	return column{Ours + " ÷ this", func(peer string, runs []record.Run) string {
 		if peer == Ours {
@@ -150,7 +150,7 @@ func against(s *record.Sitting, c record.Case) column {
 }
 
 // ofBase is the column that holds a peer against itself at another case.
-func ofBase(s *record.Sitting, c record.Case) column {
+func ofBase(s *record.Results, c record.Case) column {
 	return column{"÷ first", func(peer string, runs []record.Run) string {
 		if c.Base == "" || c.Base == c.Name {
 			return ""
@@ -163,7 +163,7 @@ func ofBase(s *record.Sitting, c record.Case) column {
 const leastCPU = 49_999
 
 // costs are the columns that say what bounds a peer.
-func costs(s *record.Sitting, on record.Case) []column {
+func costs(s *record.Results, on record.Case) []column {
 	each := func(name string, least float64, cost func(record.Cost) float64) column {
 		return column{name, func(_ string, runs []record.Run) string {
 			total := of(runs, func(r record.Run) float64 { return cost(r.Cost) }).Median
@@ -175,7 +175,7 @@ func costs(s *record.Sitting, on record.Case) []column {
 		}}
 	}
 	return []column{
-		{"processors busy", func(_ string, runs []record.Run) string {
+		{"CPU busy", func(_ string, runs []record.Run) string {
 			busy := of(runs, func(r record.Run) float64 {
 				if r.Figures.Seconds == 0 {
 					return 0
@@ -189,7 +189,7 @@ func costs(s *record.Sitting, on record.Case) []column {
 		}},
 		each("client µs/job", leastCPU, func(c record.Cost) float64 { return c.ClientCPU * 1e6 }),
 		each("server µs/job", leastCPU, func(c record.Cost) float64 { return c.ServerCPU * 1e6 }),
-		each("log bytes/job", 0, func(c record.Cost) float64 { return float64(c.WALBytes) }),
+		each("WAL bytes/job", 0, func(c record.Cost) float64 { return float64(c.WALBytes) }),
 		each("commits/job", 0, func(c record.Cost) float64 { return float64(c.Transactions) }),
 		{"memory MB", func(_ string, runs []record.Run) string {
 			return number(of(runs, func(r record.Run) float64 { return float64(r.Cost.PeakMemory) / 1e6 }).Median)

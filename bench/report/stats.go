@@ -38,13 +38,13 @@ func of(runs []record.Run, number func(record.Run) float64) Spread {
 	return spreadOf(values)
 }
 
+// sustained names a value that no peer reports: see sustainedRate.
+const sustained = "sustained"
+
 // numberOf takes a value of the figures, or a derived one; NaN if the run has none.
 func numberOf(value string) func(record.Run) float64 {
 	return func(r record.Run) float64 {
-		switch value {
-		case peakMemory:
-			return float64(r.Cost.PeakMemory)
-		case sustained:
+		if value == sustained {
 			return sustainedRate(r.Figures.PerSecond)
 		}
 		if v, ok := r.Figures.Values[value]; ok {
@@ -70,7 +70,7 @@ func sustainedRate(perSecond []int) float64 {
 }
 
 // ratio holds ours against theirs: the median is that of the two medians, low and high are those of single rounds, in
-// which both were measured within minutes. Runs of different sittings have no ratio.
+// which both were measured within minutes. Results from different files have no ratio.
 func ratio(ours, theirs []record.Run, number func(record.Run) float64) Spread {
 	a, b := of(ours, number), of(theirs, number)
 	if a.N == 0 || b.N == 0 || b.Median == 0 || ours[0].Part != theirs[0].Part {

@@ -1,4 +1,4 @@
-// Package report makes tables, plots and pages from the record of a sitting.
+// Package report makes tables, plots and pages from the record of a benchmark run.
 package report
 
 import (

@@ -8,17 +8,12 @@ import (
 )
 
 // Text writes all tables for a terminal.
-func Text(s *record.Sitting, out io.Writer) error {
+func Text(s *record.Results, out io.Writer) error {
 	for _, section := range Sections(s) {
 		for _, t := range section.Tables {
 			if err := t.Text(out); err != nil {
 				return err
 			}
-		}
-	}
-	if t := Standing(s); len(t.Rows) > 0 {
-		if err := t.Text(out); err != nil {
-			return err
 		}
 	}
 	for _, p := range s.Peers {

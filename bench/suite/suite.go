@@ -1,10 +1,10 @@
-// Package sitting runs the benchmarks: it starts the servers, has every peer do every case in several rounds, and
+// Package suite runs the benchmarks: it starts the servers, has every peer do every case in several rounds, and
 // records what came of it. Within a round the peers take turns at each case (A B C, A B C), so that a machine that
 // slows down slows all of them, and right before each run the machine is measured at work that is always the same.
 //
-// Everything listens on unix sockets, or the loopback address. When a sitting ends, also by Ctrl-C, its programs and
+// Everything listens on unix sockets, or the loopback address. When a benchmark run ends, also by Ctrl-C, its programs and
 // servers have ended and their data is deleted.
-package sitting
+package suite
 
 import (
 	"context"
@@ -30,7 +30,7 @@ type Options struct {
 }
 
 // Run does what the options say. With an error it returns what it has measured until then, or nil.
-func Run(ctx context.Context, o Options) (out *record.Sitting, err error) {
+func Run(ctx context.Context, o Options) (out *record.Results, err error) {
 	if o.Rounds == 0 {
 		o.Rounds = 3
 		if o.Short {
@@ -54,7 +54,7 @@ func Run(ctx context.Context, o Options) (out *record.Sitting, err error) {
 	if len(ready) == 0 {
 		return nil, errors.Join(errors.New("none of the peers can be measured"), reasons(gone))
 	}
-	out = &record.Sitting{Began: time.Now(), Size: size.String(), Rounds: o.Rounds, Commit: commit(ctx), Machine: machine(ctx, ready)}
+	out = &record.Results{Began: time.Now(), Size: size.String(), Rounds: o.Rounds, Commit: commit(ctx), Machine: machine(ctx, ready)}
 	if out.Settings, err = s.settings(ctx); err != nil {
 		return nil, err
 	}

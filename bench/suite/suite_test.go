@@ -1,4 +1,4 @@
-package sitting
+package suite
 
 import (
 	"context"
@@ -26,7 +26,7 @@ func inModule(t *testing.T) string {
 	return folder
 }
 
-func TestASittingMeasuresAndLeavesNothing(t *testing.T) {
+func TestABenchmarkRunMeasuresAndLeavesNothing(t *testing.T) {
 	folder := inModule(t)
 	got, err := Run(t.Context(), Options{
 		Short: true, Folder: folder, Workloads: []string{"flat", "trees/100"}, Peers: []string{"coppice", "bare"}, Progress: func(line string) { t.Log(line) },
@@ -44,7 +44,7 @@ func TestASittingMeasuresAndLeavesNothing(t *testing.T) {
 	require.Equal(t, "on", got.Settings["PostgreSQL synchronous_commit"])
 }
 
-func TestAnInterruptedSittingKeepsWhatItHasAndLeavesNothing(t *testing.T) {
+func TestAnInterruptedBenchmarkRunKeepsWhatItHasAndLeavesNothing(t *testing.T) {
 	folder := inModule(t)
 	ctx, interrupt := context.WithCancelCause(t.Context())
 	stop := errors.New("Ctrl-C")

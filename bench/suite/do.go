@@ -1,4 +1,4 @@
-package sitting
+package suite
 
 import (
 	"bufio"

@@ -1,4 +1,4 @@
-package sitting
+package suite
 
 import (
 	"context"
@@ -66,7 +66,7 @@ func (r *redis) socket() string { return filepath.Join(r.folder, redisSocket) }
 
 const redisSocket = "redis.sock"
 
-// endLeftRedis ends the servers that a sitting which was killed has left below folder, and deletes their data.
+// endLeftRedis ends the servers that a benchmark run which was killed has left below folder, and deletes their data.
 func endLeftRedis(ctx context.Context, folder string) error {
 	left, err := filepath.Glob(filepath.Join(folder, "redis-*"))
 	for _, dir := range left {

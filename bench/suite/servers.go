@@ -1,4 +1,4 @@
-package sitting
+package suite
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// DefaultFolder is where the folder of a sitting is made: on a disk, which /tmp may not be.
+// DefaultFolder is where the folder of a benchmark run is made: on a disk, which /tmp may not be.
 const DefaultFolder = "/var/tmp"
 
 // servers are those that peers keep their jobs in.
@@ -23,7 +23,7 @@ type servers struct {
 }
 
 // startServers starts what all peers need, in a folder of its own below another. The folder has always the same name, so
-// that the next sitting finds what one that was killed has left.
+// that the next benchmark run finds what one that was killed has left.
 func startServers(ctx context.Context, below string, progress func(string)) (*servers, error) {
 	folder := filepath.Join(below, "coppice-bench-"+strconv.Itoa(os.Getuid()))
 	// The account that runs PostgreSQL must be able to pass.

@@ -1,4 +1,4 @@
-package sitting
+package suite
 
 import (
 	"context"
@@ -19,9 +19,6 @@ func machine(ctx context.Context, ready []program) record.Machine {
 	kilobytes, _, _ := strings.Cut(line("/proc/meminfo", "MemTotal"), " ")
 	n, _ := strconv.ParseUint(kilobytes, 10, 64)
 	m.Memory = n << 10
-	if release, err := os.ReadFile("/proc/sys/kernel/osrelease"); err == nil {
-		m.System += ", Linux " + strings.TrimSpace(string(release))
-	}
 	for _, p := range ready {
 		if p.node {
 			out, _ := exec.CommandContext(ctx, p.command[0], "--version").Output()

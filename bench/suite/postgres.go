@@ -1,4 +1,4 @@
-package sitting
+package suite
 
 import (
 	"context"
@@ -43,7 +43,7 @@ type postgres struct {
 // errBusy says that the servers are somebody else's.
 var errBusy = errors.New("another run of the benchmarks is under way")
 
-// startPostgres makes a server of its own below folder. What a sitting that was killed left there is deleted; one
+// startPostgres makes a server of its own below folder. What a benchmark run that was killed left there is deleted; one
 // that goes on is an error.
 func startPostgres(ctx context.Context, folder string, progress func(string)) (_ *postgres, err error) {
 	p := &postgres{options: pglocal.Options{Folder: folder, Progress: progress}}

@@ -1,4 +1,4 @@
-package sitting
+package suite
 
 import (
 	"fmt"
@@ -51,7 +51,7 @@ func add(name, workload, title, value string, task wire.Task) testCase {
 func drains(s size) []testCase {
 	period := float64(s.pick(2, 5))
 	list := []testCase{
-		add("flat", "flat", "Jobs that do nothing, all there before the workers start", wire.Rate,
+		add("flat", "flat", "No-op jobs, all inserted before the workers start", wire.Rate,
 			wire.Task{Workload: wire.Flat, Jobs: s.pick(10_000, 100_000)}),
 		add("steady/batches", "steady", "A producer that inserts batches of 1,000, and workers", wire.Rate,
 			wire.Task{Workload: wire.Steady, Seconds: period}),
@@ -73,18 +73,18 @@ func drains(s size) []testCase {
 
 // bursts are drains that come all at once.
 func bursts(s size) []testCase {
-	flat := add("burst/flat", "burst", "Many jobs at once for workers that had next to none when the tables were last vacuumed and analysed", wire.Rate,
+	flat := add("burst/flat", "burst", "A burst of jobs into tables that were nearly empty when last vacuumed and analyzed", wire.Rate,
 		wire.Task{Workload: wire.Burst, Jobs: s.pick(5_000, 50_000)})
 	flat.only = ours("bare", "river-bench", "graphile-local")
-	trees := add("burst/trees", "burst", "As many in trees of 100", wire.Rate,
+	trees := add("burst/trees", "burst", "The same in trees of 100", wire.Rate,
 		wire.Task{Workload: wire.Burst, Jobs: s.pick(5_000, 50_000), Levels: 1, Children: 99})
 	trees.only = ours("bare")
-	groups := add("burst/groups", "burst", "As many of 1,000 groups, of which one job runs at a time", wire.Rate,
+	groups := add("burst/groups", "burst", "The same in 1,000 groups, each running one job at a time", wire.Rate,
 		wire.Task{Workload: wire.Burst, Jobs: s.pick(5_000, 50_000), Groups: 1_000})
 	groups.only = ours()
-	due := add("burst/due", "burst", "As many that come due at once", wire.Rate,
+	due := add("burst/due", "burst", "The same with jobs that all become due at once", wire.Rate,
 		wire.Task{Workload: wire.Burst, Jobs: s.pick(5_000, 50_000), Due: float64(s.pick(1, 4))})
-	due.only, due.Base = ours(), flat.Name
+	due.only = ours()
 	return []testCase{flat, trees, groups, due}
 }
 
@@ -96,7 +96,7 @@ func latencies(s size) []testCase {
 			wire.Task{Workload: wire.Latency, Seconds: 1.5 * period, Rate: 20}),
 		add("latency/300", "latency", "From an insert to the handler's start, 300 jobs a second", wire.P99,
 			wire.Task{Workload: wire.Latency, Seconds: period, Rate: 300}),
-		add("latency/3000", "latency", "From an insert to the handler's start, 3,000 jobs a second: peers that insert as many, one at a time", wire.P99,
+		add("latency/3000", "latency", "From an insert to the handler's start, 3,000 jobs a second (only peers that sustain this rate of single inserts)", wire.P99,
 			wire.Task{Workload: wire.Latency, Seconds: period, Rate: 3_000}),
 		add("last/idle", "last", "From the end of the last of 10 children to its parent's start, 5 trees a second", wire.P50,
 			wire.Task{Workload: wire.Last, Seconds: 2 * period, Rate: 55, Levels: 1, Children: 10}),
@@ -109,10 +109,10 @@ func latencies(s size) []testCase {
 func restores(s size) []testCase {
 	dead := s.pick(3_000, 50_000)
 	limit := ours("bare")
-	tree := add("restore/100", "restore", "Dead trees of 100 jobs are restored (the jobs of the limit stand alone)", wire.Rate,
+	tree := add("restore/100", "restore", "Dead trees of 100 jobs are restored (bare restores independent jobs)", wire.Rate,
 		wire.Task{Workload: wire.Restore, Jobs: dead, Levels: 1, Children: 99})
 	tree.only = limit
-	one := add("restore/all", "restore", "One dead tree of as many jobs is restored (the jobs of the limit stand alone)", wire.Rate,
+	one := add("restore/all", "restore", "One large dead tree is restored (bare restores independent jobs)", wire.Rate,
 		wire.Task{Workload: wire.Restore, Jobs: dead, Levels: 1, Children: dead - 1})
 	one.only = limit
 	beside := wire.Task{Workload: wire.Outage, Jobs: dead, Seconds: float64(s.pick(1, 4)), Rate: 300}
@@ -121,7 +121,7 @@ func restores(s size) []testCase {
 	control := add("outage/control", "outage", "Control: the same 300 jobs a second, beside a backend that keeps one processor busy and touches no table", wire.P99, beside)
 	control.only, control.task.Jobs, control.task.Burn = ours(), 0, 1.5
 	return []testCase{
-		add("restore/1", "restore", "Dead jobs that stand alone are made runnable", wire.Rate, wire.Task{Workload: wire.Restore, Jobs: dead}),
+		add("restore/1", "restore", "Independent dead jobs are restored", wire.Rate, wire.Task{Workload: wire.Restore, Jobs: dead}),
 		tree,
 		one,
 		add("outage/restored", "outage", "From an insert to the handler's start, 300 jobs a second, while dead jobs of another queue are restored",
@@ -142,13 +142,13 @@ func growth(s size) []testCase {
 	}
 	titles := [][2]string{
 		{"growth/none", "new tables"},
-		{"growth/history", count("%d jobs that have ended", million)},
+		{"growth/history", count("%d finished jobs", million)},
 		{"growth/dead", count("%d dead jobs", million)},
 		{"growth/parked", count("%d jobs that are due in a year", million)},
 	}
 	if s == long {
 		rows["growth/history10"], rows["growth/dead10"] = wire.Task{History: 10 * million}, wire.Task{Dead: 10 * million}
-		titles = append(titles, [2]string{"growth/history10", count("%d jobs that have ended", 10*million)},
+		titles = append(titles, [2]string{"growth/history10", count("%d finished jobs", 10*million)},
 			[2]string{"growth/dead10", count("%d dead jobs", 10*million)})
 	}
 	var list []testCase
@@ -194,7 +194,7 @@ func endurance(s size) []testCase {
 	if s == short {
 		held.only = ours()
 	}
-	free := add("endurance/free", "endurance", "without", wire.Rate, task)
+	free := add("endurance/free", "endurance", "without an old snapshot", wire.Rate, task)
 	free.only = ours("river-bench")
 	due, groups := add("endurance/due", "endurance", "with an old snapshot held, and jobs that are due after 50 ms", wire.Rate, task),
 		add("endurance/groups", "endurance", "with an old snapshot held, and jobs of 100,000 groups", wire.Rate, task)

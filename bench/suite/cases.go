@@ -1,4 +1,4 @@
-package sitting
+package suite
 
 import (
 	"slices"
@@ -68,7 +68,7 @@ func (c testCase) taskFor(v wire.Variant, s size) (wire.Task, bool) {
 		task.Levels, task.Children = 0, 0
 	}
 	if !slices.Contains(ours(), v.Name) {
-		task.Pairs, task.PairJobs = 0, 0 // they take time, and only decide our own aim
+		task.Pairs, task.PairJobs = 0, 0 // they take time, and only Coppice's are reported
 	}
 	most := max(int(float64(pace)*s.drainSeconds()), 100)
 	if task.Levels == 1 && task.Jobs == 1 { // one tree is smaller, not rarer
