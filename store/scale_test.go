@@ -82,6 +82,8 @@ func TestTheServersWorkIsLinearInTheSizeOfATree(t *testing.T) {
 		t.Run(c.shape.name+", analyzed "+c.analyzed, func(t *testing.T) {
 			t.Parallel()
 			k := newKit(t)
+			// As a worker does. PostgreSQL 18 ignores enable_seqscan on a table with one partition, and scans it while it is small.
+			require.NoError(t, errorOf(k.EnsureHistory(t.Context())))
 			work := func(op treeOperation, size int) serverWork {
 				f := k.emptyFor(c.shape, size)
 				analyze := func(when string) {
