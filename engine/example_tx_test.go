@@ -64,7 +64,7 @@ func ExampleClient_InTx() {
 	// queue default: 2 ready
 }
 
-// README.md shows this transaction.
+// A job in the caller's transaction takes the same options as any other.
 func ExampleClient_InTx_options() {
 	defer databaseOfExample()()
 	ctx := context.Background()

@@ -1,6 +1,6 @@
 // Package reaper runs scheduled maintenance on a Coppice schema. It rescues the jobs of dead workers, enforces
 // deadlines, creates history partitions, purges expired dead letters and finished jobs, and executes bulk
-// operations on dead letters. See docs/retention.md for the retention rules. Every pass is recorded
+// operations on dead letters. See docs/operations.md for the retention rules. Every pass is recorded
 // ([store.Store.Passes], coppice reaper status).
 //
 // There is no leader election. One reaper is enough, and any number can safely run concurrently. A program that

@@ -1,6 +1,6 @@
 package store
 
-// AuditActions returns the possible actions of an [AuditRow], grouped by subject. docs/operations.md describes the
+// AuditActions returns the possible actions of an [AuditRow], grouped by subject. docs/schema.md describes the
 // detail of each.
 func AuditActions() []string {
 	return []string{

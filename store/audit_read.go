@@ -56,7 +56,7 @@ type AuditRow struct {
 	Queue  string          `db:"queue"`
 	Actor  string          `db:"actor"`
 	Reason string          `db:"reason"`
-	Detail json.RawMessage `db:"detail"` // by action, see docs/operations.md, Audit; nil: none
+	Detail json.RawMessage `db:"detail"` // by action, see docs/schema.md, Audit log; nil: none
 }
 
 // treesOfSQL lists a tree, and those that it was part of before a restore detached it, by audit_tree.

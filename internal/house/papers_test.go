@@ -72,7 +72,7 @@ func TestChangelogHasAnUnreleasedSection(t *testing.T) {
 func TestSemanticsListsEveryReason(t *testing.T) {
 	t.Parallel()
 	said := read(t, "docs/semantics.md")
-	for _, file := range []string{"tree/reason.go", "tree/state.go", "store/explain.go"} {
+	for _, file := range []string{"tree/reason.go", "tree/state.go", "store/explain.go", "store/restore_refuse.go"} {
 		values := regexp.MustCompile(`(?m)^\t\w+ +[A-Z]\w+ += "(\w+)"`).FindAllStringSubmatch(read(t, file), -1)
 		require.NotEmpty(t, values, file)
 		for _, v := range values {
@@ -140,11 +140,11 @@ func TestTheActionsOfTheAuditAreKnown(t *testing.T) {
 	delete(written, "coppice") // an actor
 	assert.ElementsMatch(t, slices.Collect(maps.Keys(written)), store.AuditActions())
 
-	_, table, _ := strings.Cut(read(t, "docs/operations.md"), "\n## Audit\n")
+	_, table, _ := strings.Cut(read(t, "docs/schema.md"), "\n## Audit log\n")
 	table, _, _ = strings.Cut(table, "\n## ")
 	var told []string
 	for _, match := range regexp.MustCompile("(?m)^\\| (`[^|]+) \\|").FindAllStringSubmatch(table, -1) {
 		told = append(told, strings.Split(strings.Trim(match[1], "`"), "`, `")...)
 	}
-	assert.ElementsMatch(t, store.AuditActions(), told, "the table of docs/operations.md")
+	assert.ElementsMatch(t, store.AuditActions(), told, "the table of docs/schema.md")
 }

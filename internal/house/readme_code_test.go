@@ -2,6 +2,7 @@ package house_test
 
 import (
 	"go/ast"
+	"path"
 	"regexp"
 	"strconv"
 	"strings"
@@ -26,9 +27,32 @@ func TestReadmeShowsTheProgramThatTheTestsRun(t *testing.T) {
 	require.NotEmpty(t, blocks)
 	assert.Equal(t, "package main\n\n"+strings.TrimSpace(program)+"\n", blocks[0][1],
 		"README.md's first block of Go is the program of engine/example_test.go")
-	flat := func(code string) string { return regexp.MustCompile(`(?m)^\t+`).ReplaceAllString(code, "") }
-	for _, block := range blocks[1:] {
-		assert.Contains(t, flat(read(t, "engine/example_tx_test.go")), flat(block[1]), "the tests run README.md's other blocks of Go, too")
+}
+
+// TestManualShowsOnlyCodeFromExamples requires each block of Go in the manual to be an excerpt of an example test,
+// apart from its indentation. The README's program and the recipes' test are compared whole by their own tests.
+func TestManualShowsOnlyCodeFromExamples(t *testing.T) {
+	t.Parallel()
+	indent := regexp.MustCompile(`(?m)^\t+`)
+	var examples strings.Builder
+	for _, f := range goFiles(t) {
+		if f.isTest() && strings.HasPrefix(path.Base(f.name), "example_") {
+			examples.WriteString(indent.ReplaceAllString(f.text, ""))
+		}
+	}
+	comparedWhole := map[string]string{"README.md": "package main\n", "docs/recipes.md": "func TestWordsAreCounted("}
+	goBlock := regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
+	for _, page := range []string{"README.md", "docs/getting-started.md", "docs/trees.md", "docs/dead-letters.md", "docs/recipes.md"} {
+		blocks := goBlock.FindAllStringSubmatch(read(t, page), -1)
+		require.NotEmpty(t, blocks, page)
+		for _, block := range blocks {
+			if prefix, ok := comparedWhole[page]; ok && strings.HasPrefix(block[1], prefix) {
+				continue
+			}
+			if !strings.Contains(examples.String(), indent.ReplaceAllString(block[1], "")) {
+				t.Errorf("%s shows code that is in no example test:\n%s", page, block[1])
+			}
+		}
 	}
 }
 
@@ -44,8 +68,8 @@ func TestRecipesShowCodeThatRuns(t *testing.T) {
 	assert.Contains(t, read(t, "docs/recipes.md"), "```go\n"+reindex+"\n```\n")
 }
 
-// TestReadmeNamesTheLimits holds README.md's table of limits against the constants of package tree.
-func TestReadmeNamesTheLimits(t *testing.T) {
+// TestManualNamesTheLimits compares the table in docs/limits.md with the constants of package tree.
+func TestManualNamesTheLimits(t *testing.T) {
 	t.Parallel()
 	want := map[string]int{
 		"MaxArgsBytes": tree.MaxArgsBytes, "MaxResultBytes": tree.MaxResultBytes, "MaxMetaBytes": tree.MaxMetaBytes, "MaxCheckpointBytes": tree.MaxCheckpointBytes, "MaxStepsBytes": tree.MaxStepsBytes,
@@ -61,12 +85,12 @@ func TestReadmeNamesTheLimits(t *testing.T) {
 	}
 	got := map[string]int{}
 	row := regexp.MustCompile("(?m)^\\|[^|]+\\| (-?[0-9,]+)[^|]*\\| `tree\\.([A-Za-z]+)` \\|$")
-	for _, match := range row.FindAllStringSubmatch(read(t, "README.md"), -1) {
+	for _, match := range row.FindAllStringSubmatch(read(t, "docs/limits.md"), -1) {
 		n, err := strconv.Atoi(strings.ReplaceAll(match[1], ",", ""))
 		require.NoError(t, err)
 		got[match[2]] = n
 	}
-	assert.Equal(t, want, got, "the table of limits in README.md")
+	assert.Equal(t, want, got, "the table in docs/limits.md")
 }
 
 // limitsOfTree lists the constants of package tree that are limits.
