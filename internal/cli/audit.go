@@ -47,26 +47,24 @@ func (a *App) audit(g *globals) *cobra.Command {
 	var selectors auditFlags
 	cmd := &cobra.Command{
 		Use:   "audit",
-		Short: "List who did what, the newest first",
-		Long: `List who did what to which jobs, when and why, the newest first. Every act of a person, and what the engine does by
-itself to dead letters, is written down in the transaction that does it: restore, reopen, detach, drop_keys, edit,
-keep, unkeep, delete, purge, dead_letter, cancel, deadline, hold, release, run_now, priority, queue_pause, limit_set
-and others: an --action that does not exist is refused with a list of them. The name of a command, such as retry,
-stands for the actions that it records. If you repeat a filter flag, any one of its values may match.
+		Short: "List the audit log",
+		Long: `List the audit log: who did what to which jobs, when and why, newest first.
 
-  AGE     since it was done
-  TREE    the tree, and the job if there is one in particular
-  QUEUE   the queue, or that of the job that was named; dead letters of a tree that come back, go or are kept have
-          a row for each of their queues
-  BY      who did it; "coppice" is the engine itself
-  WHY     the reason that was given
-  DETAIL  what else is known, as JSON: counts, keys, what was before and after, times in seconds
+Operator actions, and what the engine does to dead letters, are recorded in the same transaction as
+the change. --action takes an action (restore, edit, purge, cancel, hold, ...) or a command name
+such as retry; an invalid value lists the valid ones. A repeated filter flag matches any of its
+values.
 
-One page is listed; the last line says how to get the next.
+Columns:
+  AGE     time since the action
+  TREE    the tree, and the job if one was named
+  QUEUE   the queue; restoring, deleting or keeping a tree's dead letters writes one row per queue
+  BY      the actor; "coppice" is the engine
+  WHY     the reason given
+  DETAIL  JSON with counts, keys, old and new values, and times in seconds
 
-With --after the rows above that number are listed, the oldest first, and a poll misses none: if an open transaction
-may still commit the next row, the command waits for it. --follow keeps polling until Ctrl-C; with --json it prints
-one line for each page.`,
+--after lists rows oldest first and never skips one: it waits for any open transaction that may
+still commit the next row. With --follow and --json, each page is printed on one line.`,
 		Example: `  coppice audit
   coppice audit --tree 4711
   coppice audit --action edit --actor alice@ops --json
@@ -116,15 +114,15 @@ one line for each page.`,
 		},
 	}
 	flags := cmd.Flags()
-	repeatable(cmd, &selectors.trees, "tree", "int", "only what was done to the tree that this job is in")
-	repeatable(cmd, &selectors.jobs, "job", "int", "only what was done to this job, or to all that it is below, and the retries of its tree; also if it is gone")
-	repeatable(cmd, &selectors.actions, "action", "string", "only this action, or those of this command")
-	repeatable(cmd, &selectors.actors, "actor", "string", "only what this one did")
-	repeatable(cmd, &selectors.queues, "queue", "string", "only what was done to this queue, or to jobs of it, as QUEUE says")
-	flags.Int64Var(&filter.Before, "before", 0, "go on below this number, as the page before said")
-	flags.Int64Var(&after, "after", 0, "list the rows above this number, the oldest first")
-	flags.BoolVar(&follow, "follow", false, "with --after: keep listing new rows")
-	flags.IntVar(&filter.Limit, "limit", 50, "list so many at most")
+	repeatable(cmd, &selectors.trees, "tree", "int", "only actions on the tree that contains this job")
+	repeatable(cmd, &selectors.jobs, "job", "int", "only actions on this job (even if gone) or its ancestors, and tree retries")
+	repeatable(cmd, &selectors.actions, "action", "string", "only this action, or the actions of this command")
+	repeatable(cmd, &selectors.actors, "actor", "string", "only actions by this actor")
+	repeatable(cmd, &selectors.queues, "queue", "string", "only actions on this queue or its jobs")
+	flags.Int64Var(&filter.Before, "before", 0, "list rows before this row ID (for paging)")
+	flags.Int64Var(&after, "after", 0, "list rows after this row ID, oldest first")
+	flags.BoolVar(&follow, "follow", false, "keep polling for new rows (requires --after)")
+	flags.IntVar(&filter.Limit, "limit", 50, "maximum number of rows")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

@@ -14,17 +14,16 @@ import (
 
 func (a *App) bench(g *globals) *cobra.Command {
 	return group("bench",
-		"Measure how fast jobs are worked off here",
-		`Measure how many jobs a second one worker gets through on this machine and this database, with handlers that do
-nothing: the ceiling of what you can expect, and the cost of a setting. See the workloads.
+		"Measure job throughput",
+		`Measure the throughput of one worker on this machine and database, using no-op handlers.
 
-Jobs are inserted first. The clock runs from the worker's start, with every job waiting, until the last outcome is
-committed. A rate is only told if every job ran exactly once, every finalizer read exactly its children's results,
-and the tables are left as they should be. The settings that matter are told with it.
+Jobs are inserted first; the clock runs from the worker's start until the last outcome is committed.
+A rate is reported only if every job ran exactly once, every finalizer read exactly its children's
+results, and the tables are consistent.
 
-Nothing of yours is touched: a bench has its tables in a schema of its own, `+bench.Schema+`, whatever --schema
-says, and drops it when it ends, also after Ctrl-C. What a killed bench left is dropped by the next. It does load
-the server, and its disk: one at a time, and not where others work.`,
+A benchmark ignores --schema. It uses the schema `+bench.Schema+` and drops it on exit, even after
+Ctrl-C; the next run drops what a killed one left. It loads the server and its disk, so run one at a
+time, and not on a shared server.`,
 		`  coppice bench flat --jobs 200000
   coppice bench trees --children 20 --json`,
 		a.benchFlat(g),
@@ -43,16 +42,11 @@ type benchJSON struct {
 func (a *App) benchFlat(g *globals) *cobra.Command {
 	return a.benchCommand(g, &cobra.Command{
 		Use:   "flat",
-		Short: "Measure jobs that stand alone",
-		Long: `Measure jobs that stand alone: how fast they are claimed, run and settled, without any tree. This is the number
-to hold against other job queues, on the same machine and the same PostgreSQL.
+		Short: "Benchmark independent jobs",
+		Long: `Measure how fast independent jobs are claimed, run and settled.
 
-  --jobs         how many; run long enough, ten seconds or more, for a rate that means something
-  --groups       put them into so many groups, of which one job runs at a time
-  --max-running  handlers at once
-  --no-history   keep no row of a finished job, which spares the database an insert for each
-
-Read more with "coppice bench --help".`,
+Use this figure to compare with other job queues on the same machine and PostgreSQL server. Choose
+--jobs so that the run takes at least ten seconds. See also "coppice bench --help".`,
 		Example: `  coppice bench flat
   coppice bench flat --jobs 200000 --no-history
   coppice bench flat --json | jq .jobs_per_second`,
@@ -62,16 +56,11 @@ Read more with "coppice bench --help".`,
 func (a *App) benchTrees(g *globals) *cobra.Command {
 	return a.benchCommand(g, &cobra.Command{
 		Use:   "trees",
-		Short: "Measure trees of a root and its children",
-		Long: `Measure trees of one level: children that give a result, and a root that runs when the last of them has ended
-and reads every result. It shows what counters, results and finalizers cost beside "coppice bench flat".
+		Short: "Benchmark trees of one level",
+		Long: `Measure the throughput of trees in which a root reads the results of all its children.
 
-  --jobs         how many in all, roots included; trees are whole, so there may be a few more
-  --children     of each tree
-  --max-running  handlers at once
-  --no-history   keep no row of a finished job, which spares the database an insert for each
-
-Read more with "coppice bench --help".`,
+Compare with "coppice bench flat" to see the cost of counters, results and finalizers. --jobs
+includes the roots and is rounded up to whole trees. See also "coppice bench --help".`,
 		Example: `  coppice bench trees
   coppice bench trees --jobs 50000 --children 1000
   coppice bench trees --json | jq .jobs_per_second`,
@@ -81,15 +70,11 @@ Read more with "coppice bench --help".`,
 func (a *App) benchStream(g *globals) *cobra.Command {
 	return a.benchCommand(g, &cobra.Command{
 		Use:   "stream",
-		Short: "Measure one tree whose children come in while others run",
-		Long: `Measure one tree of any size whose children are streamed in, in chunks, while a worker runs those that are there;
-the root runs at the end and reads every result. It shows what a tree of a million costs, in time and in memory.
+		Short: "Benchmark one large tree with streamed children",
+		Long: `Measure the time and memory used by one large tree whose children are streamed in chunks.
 
-  --jobs         how many in all, the root included
-  --max-running  handlers at once
-  --no-history   keep no row of a finished job, which spares the database an insert for each
-
-Read more with "coppice bench --help".`,
+A worker runs the children as they arrive. The root runs last and reads every result. --jobs
+includes the root. See also "coppice bench --help".`,
 		Example: `  coppice bench stream --jobs 1000000
   coppice bench stream --json | jq .peak_memory_bytes`,
 	}, 0, true)
@@ -100,15 +85,15 @@ func (a *App) benchCommand(g *globals, cmd *cobra.Command, children int, stream 
 	var asJSON bool
 	o := bench.Options{Stream: stream}
 	flags := cmd.Flags()
-	flags.IntVar(&o.Jobs, "jobs", 100_000, "run so many jobs")
+	flags.IntVar(&o.Jobs, "jobs", 100_000, "total number of jobs")
 	if children > 0 {
-		flags.IntVar(&o.Children, "children", children, "give each tree so many children")
+		flags.IntVar(&o.Children, "children", children, "number of children per tree")
 	}
 	if children == 0 && !stream {
-		flags.IntVar(&o.Groups, "groups", 0, "put the jobs into so many groups, of which one job runs at a time")
+		flags.IntVar(&o.Groups, "groups", 0, "number of groups; each runs one job at a time")
 	}
-	flags.IntVar(&o.MaxRunning, "max-running", engine.DefaultMaxRunning, "run so many handlers at once")
-	flags.BoolVar(&o.KeepNone, "no-history", false, "keep no row of finished jobs")
+	flags.IntVar(&o.MaxRunning, "max-running", engine.DefaultMaxRunning, "number of concurrent handlers")
+	flags.BoolVar(&o.KeepNone, "no-history", false, "do not record finished jobs, which saves one insert per job")
 	jsonFlag(cmd, &asJSON)
 	cmd.Args = operands()
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -21,26 +21,21 @@ func (a *App) benchRestore(g *globals) *cobra.Command {
 	o := bench.RestoreOptions{}
 	cmd := &cobra.Command{
 		Use:   "restore",
-		Short: "Measure bringing dead letters back",
-		Long: `Measure bringing dead letters back with their trees. Trees are made of which every job dies; then one retry brings
-all of them back. A worker serves another queue all the while: how long its jobs wait for their handlers is told
-as it was before, and during the retry. A small tree comes back first, for the first retry on a connection takes
-longer: the server has to plan its statements.
+		Short: "Benchmark retrying dead letters",
+		Long: `Measure how fast one retry restores trees in which every job is a dead letter.
 
-  --trees     how many
-  --children  of each tree's root; 0 for jobs that stand alone
-  --levels    make each tree a chain of so many jobs instead
-
-Read more with "coppice bench --help".`,
+A worker serves another queue throughout, and its latency is reported before and during the retry.
+One small tree is restored first, so that statement planning is not measured. See also
+"coppice bench --help".`,
 		Example: `  coppice bench restore
   coppice bench restore --trees 1 --children 100000
   coppice bench restore --trees 1 --levels 1000 --json | jq .entries_per_second`,
 		Args: operands(),
 	}
 	flags := cmd.Flags()
-	flags.IntVar(&o.Trees, "trees", 1_000, "make so many trees")
-	flags.IntVar(&o.Children, "children", 99, "give each tree so many children")
-	flags.IntVar(&o.Levels, "levels", 0, "make each tree a chain of so many jobs, without other children")
+	flags.IntVar(&o.Trees, "trees", 1_000, "number of trees")
+	flags.IntVar(&o.Children, "children", 99, "number of children per tree; 0 for independent jobs")
+	flags.IntVar(&o.Levels, "levels", 0, "make each tree a chain of this many jobs instead")
 	jsonFlag(cmd, &asJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if o.Levels > 0 && !flags.Changed("children") {

@@ -20,10 +20,10 @@ func byFlags(cmd *cobra.Command, by *store.By) {
 		}
 		return nil
 	}
-	cmd.Flags().StringVar(&by.Actor, "actor", whoAmI(), "who does this, for the audit")
-	cmd.Flags().StringVar(&by.Reason, "why", "", "why, for the audit")
+	cmd.Flags().StringVar(&by.Actor, "actor", whoAmI(), "name to record in the audit log")
+	cmd.Flags().StringVar(&by.Reason, "why", "", "reason to record in the audit log")
 	if cmd.Flags().Lookup("reason") == nil {
-		cmd.Flags().StringVar(&by.Reason, "reason", "", "the same as --why")
+		cmd.Flags().StringVar(&by.Reason, "reason", "", "alias for --why")
 	}
 }
 

@@ -14,7 +14,7 @@ const maxAnswerBytes = 4 << 10
 
 // yesFlag gives a command that asks its --yes.
 func yesFlag(cmd *cobra.Command, yes *bool) {
-	cmd.Flags().BoolVar(yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVarP(yes, "yes", "y", false, "do not ask for confirmation")
 }
 
 // confirm says what is about to be changed and returns nil if that is wanted: by --yes, or by an

@@ -11,9 +11,10 @@ import (
 func (a *App) dbPath() *cobra.Command {
 	return &cobra.Command{
 		Use:   "path",
-		Short: "Print the private server's folder",
-		Long: `Print the folder of the private PostgreSQL, which holds its data, its settings and its log. It need not exist
-yet: the first command that needs the server makes it.`,
+		Short: "Print the private server's directory",
+		Long: `Print the directory that holds the private server's data, configuration and log.
+
+The directory is created when a command first needs the server.`,
 		Example: `  coppice db path
   tail "$(coppice db path)/server.log"`,
 		Args: operands(),

@@ -13,8 +13,9 @@ func (a *App) dbReset() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset",
 		Short: "Delete the private server's data",
-		Long: `Stop the private PostgreSQL and delete its database with all that is in it. The next command that needs it
-starts with an empty one. It says what it would delete and asks first.`,
+		Long: `Stop the private server and delete all its data, after confirmation.
+
+The next command that needs the server starts with an empty database.`,
 		Example: `  coppice db reset
   coppice db reset --yes`,
 		Args: operands(),
@@ -40,7 +41,7 @@ starts with an empty one. It says what it would delete and asks first.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "delete it even if programs use it")
+	cmd.Flags().BoolVar(&force, "force", false, "delete the data even if the server is in use")
 	yesFlag(cmd, &yes)
 	return cmd
 }

@@ -12,13 +12,12 @@ import (
 func (a *App) dbStart(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use:   "start",
-		Short: "Start the private server and keep it up",
-		Long: `Start the private PostgreSQL and keep it up until "coppice db stop". The schema (--schema) is migrated, and
-what is printed is the server's URL and nothing else, so that a shell can take it. A server that runs
-already is kept up from now on.
+		Short: "Start the private server and keep it running",
+		Long: `Start the private server and keep it running until "coppice db stop".
 
-The first start makes the database, which takes a second or two. Where no PostgreSQL is installed, one is
-downloaded: see "coppice db --help".`,
+The command migrates the schema and prints only the server's URL to standard output. A server that
+is already running is kept running. The first start creates the database, and downloads PostgreSQL
+if it is not installed: see "coppice db --help".`,
 		Example: `  coppice db start
   export COPPICE_DATABASE_URL=$(coppice db start)`,
 		Args: operands(),

@@ -31,14 +31,14 @@ func (a *App) dbStatus() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Say whether the private server runs",
-		Long: `Say whether the private PostgreSQL runs, where its data is and how large, and which programs use it. Nothing
-is started.
+		Short: "Show the status of the private server",
+		Long: `Show the status of the private server without starting it.
 
-  state   "no database" (never started), stopped, starting (or just stopping), running
-  kept    whether it stays up when the last program that uses it ends ("coppice db start")
-  url     how to connect while it runs
-  users   programs that started it or found it running, with their process ids`,
+Fields:
+  state  "no database" (never started), stopped, starting (or stopping), or running
+  kept   whether it keeps running after its last user exits (see "coppice db start")
+  url    the connection URL, while it is running
+  users  the programs that started it or attached to it, with their process IDs`,
 		Example: `  coppice db status
   coppice db status --json`,
 		Args: operands(),

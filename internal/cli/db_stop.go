@@ -14,9 +14,10 @@ func (a *App) dbStop() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stop",
 		Short: "Stop the private server",
-		Long: `Stop the private PostgreSQL; its data stays. While programs use it the command refuses and names them, unless
---force is given. Stopping what does not run is a success. Programs that merely connect to its URL
-are not known as users and lose their connections.`,
+		Long: `Stop the private server and keep its data.
+
+The command fails if programs are using the server, unless you pass --force. Programs that only
+connect to its URL are not tracked and lose their connections. Stopping a stopped server succeeds.`,
 		Example: `  coppice db stop
   coppice db stop --force`,
 		Args: operands(),
@@ -30,7 +31,7 @@ are not known as users and lose their connections.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "stop it even if programs use it")
+	cmd.Flags().BoolVar(&force, "force", false, "stop the server even if it is in use")
 	return cmd
 }
 

@@ -21,33 +21,23 @@ func (a *App) demo(g *globals) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Count a folder of source code as a tree of jobs",
-		Long: `Count the files, lines and bytes of a folder as one tree of jobs, recover from a simulated outage, and check the
-result. The demo needs only this program: without --database-url it uses the private server of "coppice db".
+		Short: "Run a demo of job trees and outage recovery",
+		Long: `Count the files, lines and bytes of a folder as a tree of jobs, and recover from a simulated outage.
 
-Each file is a job. Each folder is a finalizer: a job that waits for its children and adds up their results.
-The default folder is the source code of Go. If Go is not installed, the demo generates sample files in a
-temporary folder and removes them afterwards.
+Each file is a job. Each folder is a finalizer: a job that waits for its children and adds up their
+results. The default folder is Go's source code, or temporary sample files if Go is not installed.
+Without a configured database, the demo uses the private server (see "coppice db").
 
-Partway through, one folder becomes unreadable and its jobs go to the dead-letter queue. The demo then shows how to
-recover, with the command for each step:
+Partway through, one folder becomes unreadable and its jobs go to the dead-letter queue. This is the
+largest top-level folder in the second half of the tree with at most 2,000 files and a small
+subfolder; without one there is no outage. The demo shows each recovery command, then counts the
+files again without jobs. If the totals match, it prints "verified" and exits with 0.
 
-  tree show            see which finalizers are stalled
-  dlq groups           find the cause
-  dlq retry            restore the whole tree
-  dlq retry --reopen   restore orphans: dead letters whose finalizer completed without them
+Each run has its own queue. Ctrl-C leaves the unfinished jobs for --resume. After kill -9, --resume
+waits up to ten seconds for the old worker's lease to expire.
 
-The outage affects the largest top-level folder in the second half of the tree that has at most 2,000 files and a
-small subfolder. If there is no such folder, there is no outage.
-
-Finally, the demo counts the same files again without jobs. If the totals match, it prints "verified" and exits
-with 0.
-
-Each run has its own queue, so runs do not affect each other. Ctrl-C leaves the unfinished jobs in the database, and
---resume finishes them. After kill -9, --resume first waits up to ten seconds for the old worker's lease to expire.
-
-With --json, dead and stalled_trees are counted at the peak of the outage, restored is the number of dead letters
-retried, and reopened is the number of completed finalizers that ran again.`,
+With --json, dead and stalled_trees are counted at the peak of the outage, restored counts the
+retried dead letters, and reopened counts the completed finalizers that ran again.`,
 		Example: `  coppice demo
   coppice demo --path ~/src --files 500
   coppice demo --json | jq .jobs_per_second

@@ -4,12 +4,11 @@ import "github.com/spf13/cobra"
 
 func (a *App) dlq(g *globals) *cobra.Command {
 	return group("dlq",
-		"See what died and why, bring it back, or delete it",
-		`Work with the dead-letter queue: the jobs that automatic work has given up on, each kept whole with the errors of its
-attempts.
+		"Inspect, retry and delete dead letters",
+		`Inspect, retry and delete dead letters: jobs that failed permanently, kept with their errors.
 
-After an outage begin with the groups: they say what is wrong, how often, and since when. "retry --dry-run" says what
-a retry would do; "retry ID" tries one, and "retry --queue ..." brings the rest back, whole trees at a time.`,
+After an outage, start with "groups" to see what failed, how often and since when. Preview a retry
+with "retry --dry-run", try one job with "retry ID", then retry the rest with a filter.`,
 		`  coppice dlq groups
   coppice dlq list --queue mail --after 2h
   coppice dlq show 4711

@@ -62,11 +62,11 @@ func (t *target) until(at time.Time) {
 
 func newTargetFlags(cmd *cobra.Command) *targetFlags {
 	f := &targetFlags{names: map[string]bool{}}
-	cmd.Flags().BoolVar(&f.matching, "matching", false, "all that the filter flags match, as goes without saying if no ID is named")
+	cmd.Flags().BoolVar(&f.matching, "matching", false, "select by filter (the default without IDs)")
 	before := map[string]bool{}
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) { before[flag.Name] = true })
 	f.filter = newFilterFlags(cmd)
-	cmd.Flags().BoolVar(&f.all, "all", false, "every dead letter, if no other flag narrows it")
+	cmd.Flags().BoolVar(&f.all, "all", false, "select all dead letters, unless a filter narrows the selection")
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) { f.names[flag.Name] = !before[flag.Name] })
 	cmd.Args = cobra.ArbitraryArgs
 	return f
@@ -162,50 +162,45 @@ func (a *App) dlqRetry(g *globals) *cobra.Command {
 	var bulk bulkFlags
 	cmd := &cobra.Command{
 		Use:   "retry [ID ...]",
-		Short: "Bring dead letters back, with the whole trees that contain them",
-		Long: `Bring dead letters back to life, those that are named or all that match a filter, each with its tree: the dead root,
-dead siblings, what is below them, and the finalizers above, which wait again. Attempts, errors, age and holds are
-cleared; dedup keys are dropped, for a newer job may own them. Jobs that have completed are not touched.
+		Short: "Retry dead letters with their trees",
+		Long: `Retry dead letters, selected by ID or by filter, together with the rest of their trees.
 
-With --dry-run it only shows what would come back. With a filter it shows that too, asks, and then starts a bulk
-operation and follows it: it takes what was there when it began, oldest first, and nothing twice. Ctrl-C ends the
-following, not the operation, which any reaper carries on: see "coppice dlq bulk".
+A retry restores the dead root, dead siblings and their descendants; the finalizers above them wait
+again. It resets attempts, errors, age and holds (a job restored into a held branch is held), and
+drops dedup keys, which newer jobs may own. Completed jobs do not run again. An orphan (a dead
+letter whose parent has finished) needs --reopen or --detach. Delayed jobs keep their place in their
+groups, so later jobs of those groups wait for them.
 
-It also asks if something would come back that died in the middle of a step that must not be repeated, for that would
-repeat it. If the step was done, say so first: coppice dlq edit ID --step-done NAME.
+With a filter, the command shows the plan, asks for confirmation, then starts and watches a bulk
+operation. This retries the dead letters that existed when it started, oldest first and once each.
+After Ctrl-C, any reaper continues it: see "coppice dlq bulk". --rate never splits a tree; the next
+tree waits longer instead.
 
-` + filterHelp + `
+--canary retries a few trees first (dead letters, with --only) and continues if enough succeed in
+time. Jobs that can never succeed fail the canary, so select one cause with --fingerprint and
+--only. Dead letters that a finalizer would otherwise run without are always restored together.
 
-  --only      not the whole tree: the entry, its dead ancestors, and what is below the entry
-  --detach    an orphan, whose parent has ended, comes back as the root of a tree of its own
-  --reopen    an orphan's completed ancestors come back from the history, and make their roll-ups again
-  --again     also what was retried five times and died again each time, which is refused otherwise
-  --delay     put off what could run at once; live jobs of its groups wait for it, for it keeps its place in the line
-  --spread    and by up to so much more, evenly, so that what has recovered is not run over; not with --rate
-  --rate      so many dead letters a second, over time: a tree comes back whole, and the next one waits accordingly
-  --canary    so many trees first, with --only dead letters; the others follow if enough of them come through in time.
-              What no retry can mend would fail it: take what died alike, with --fingerprint and --only.
-              Dead letters that a finalizer would otherwise run without come back together, however many they are
-  --stop      stop by itself when more than this share of what came back died again, once --stop-after have ended
-  --leave     start it and do not follow it
+The command also asks before it repeats an interrupted step that must not run twice. If the step did
+complete, record that first with "coppice dlq edit ID --step-done NAME".
 
-Who did it, when and why is kept in the audit: "coppice audit".`,
+` + filterHelp,
 		Example: `  coppice dlq retry 4711
-  coppice dlq retry --fingerprint 71c0a9f4d2e85b36 --only --rate 500 --canary 20 --why "smtp is back"
+  coppice dlq retry --fingerprint 71c0a9f4d2e85b36 --only --rate 500 --canary 20
   coppice dlq retry --text "connection refused" --dry-run
   coppice dlq retry 4711 --reopen --yes --json`,
 	}
 	flags := cmd.Flags()
 	read := newTargetFlags(cmd)
-	flags.BoolVar(&o.Only, "only", false, "not the whole tree")
-	flags.BoolVar(&o.Detach, "detach", false, "orphans come back as roots")
-	flags.BoolVar(&o.Reopen, "reopen", false, "completed ancestors of orphans come back too")
-	flags.BoolVar(&o.Again, "again", false, "also what has died again and again")
-	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run at once, as in 30m or 1d")
-	flags.DurationVar(&o.Spread, "spread", 0, "add a further delay of up to this much, spread evenly")
-	flags.IntVar(&priority, "priority", 0, "give all of it this priority (default: they keep theirs)")
+	flags.BoolVar(&o.Only, "only", false, "restore only the job and its dead ancestors and descendants")
+	flags.BoolVar(&o.Detach, "detach", false, "restore each orphan as the root of a new tree")
+	flags.BoolVar(&o.Reopen, "reopen", false, "restore the completed ancestors of orphans and run them again")
+	flags.BoolVar(&o.Again, "again", false, "include jobs that failed again after five retries")
+	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
+	flags.DurationVar(&o.Spread, "spread", 0, "spread start times evenly over this duration (not with --rate)")
+	flags.IntVar(&priority, "priority", 0, "set the priority of the restored jobs (default: unchanged)")
+	groupFlags(flags, retryGroup, "only", "detach", "reopen", "again", "delay", "spread", "priority")
 	bulk.add(flags)
-	flags.BoolVar(&dryRun, "dry-run", false, "only show what would come back")
+	flags.BoolVar(&dryRun, "dry-run", false, "show what would be restored, without changing anything")
 	yesFlag(cmd, &yes)
 	byFlags(cmd, &by)
 	jsonFlag(cmd, &asJSON)

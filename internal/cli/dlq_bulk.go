@@ -12,12 +12,19 @@ import (
 
 func (a *App) dlqBulk(g *globals) *cobra.Command {
 	return group("bulk",
-		"Follow and steer bulk operations on dead letters",
-		`Follow and steer bulk operations on dead letters. A bulk retry or delete is a row in the database: it goes on when the
-program that began it has ended, carried on by any reaper and by everyone who watches it, and does nothing twice.
+		"Manage bulk retries and deletes",
+		`Manage bulk retries and deletes of dead letters.
 
-A bulk is running; in its canary, when it waits for how its first trees end; paused by somebody; or it has ended: done,
-cancelled by somebody, or stopped by its own condition.`,
+A bulk operation is stored in the database and outlives the program that started it. Any reaper or
+"watch" command continues it, and no dead letter is processed twice.
+
+States:
+  running    in progress
+  canary     waiting for the outcome of its first trees
+  paused     paused by an operator
+  done       finished
+  cancelled  cancelled by an operator
+  stopped    ended by its canary or stop condition`,
 		`  coppice dlq bulk list
   coppice dlq bulk watch 3
   coppice dlq bulk pause 3 --why "the disk is full again"`,
@@ -25,18 +32,17 @@ cancelled by somebody, or stopped by its own condition.`,
 		a.bulkShow(g),
 		a.bulkWatch(g),
 		a.bulkSwitch(g, bulkVerb{
-			use: "pause", short: "Let a bulk operation rest", done: "rests",
-			long: "Let a bulk operation rest until it is resumed or cancelled. A step that is on its way, of at most 4,000 entries,\n" +
-				"is ended first.",
-			act: (*store.Store).PauseBulk,
+			use: "pause", short: "Pause a bulk operation", done: "rests",
+			long: "Pause a bulk operation until it is resumed or cancelled.\n\nA batch in progress, of at most 4,000 dead letters, finishes first.",
+			act:  (*store.Store).PauseBulk,
 		}),
 		a.bulkSwitch(g, bulkVerb{
-			use: "resume", short: "Let a bulk operation go on", done: "goes on",
-			long: "Let a bulk operation that rests go on where it was.", act: (*store.Store).ResumeBulk,
+			use: "resume", short: "Resume a paused bulk operation", done: "goes on",
+			long: "Resume a paused bulk operation where it left off.", act: (*store.Store).ResumeBulk,
 		}),
 		a.bulkSwitch(g, bulkVerb{
-			use: "cancel", short: "End a bulk operation", done: "is cancelled", ends: true,
-			long: "End a bulk operation where it is. What it did stays done.", act: (*store.Store).CancelBulk,
+			use: "cancel", short: "Cancel a bulk operation", done: "is cancelled", ends: true,
+			long: "Cancel a bulk operation without undoing the work it has done.", act: (*store.Store).CancelBulk,
 		}),
 	)
 }
@@ -61,14 +67,15 @@ func (a *App) bulkList(g *globals) *cobra.Command {
 	var before int64
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List bulk operations, the newest first",
-		Long: `List bulk operations, the newest first, with how far each is:
+		Short: "List bulk operations",
+		Long: `List bulk operations and their progress, newest first.
 
-  matched   entries at its start
-  left      of these, still to come; what came back with another is none of them
-  jobs      dead letters that came back, or are gone
-  refused   entries that could not come back
-  died      jobs that came back and died again`,
+Columns:
+  MATCHED  dead letters selected at the start
+  LEFT     those still to process, excluding any restored along with another
+  JOBS     dead letters restored or deleted
+  REFUSED  dead letters that could not be processed
+  DIED     restored jobs that failed again`,
 		Example: "  coppice dlq bulk list\n  coppice dlq bulk list --json",
 		Args:    operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -107,8 +114,8 @@ func (a *App) bulkList(g *globals) *cobra.Command {
 			return a.writeTable(t)
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", 20, "list so many at most")
-	cmd.Flags().Int64Var(&before, "before", 0, "go on behind this one; 0: from the newest")
+	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of rows")
+	cmd.Flags().Int64Var(&before, "before", 0, "list operations before this ID (for paging)")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }
@@ -116,10 +123,9 @@ func (a *App) bulkList(g *globals) *cobra.Command {
 func (a *App) bulkShow(g *globals) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "show ID",
-		Short: "Show a bulk operation",
-		Long: `Show a bulk operation: what it is to do, how far it is, and what was refused for what. It shows the first entries that
-were refused, and that the database would not let go.`,
+		Use:     "show ID",
+		Short:   "Show a bulk operation",
+		Long:    `Show the settings and progress of a bulk operation, with its first refusals and database errors.`,
 		Example: "  coppice dlq bulk show 3\n  coppice dlq bulk show 3 --json",
 		Args:    operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -159,7 +165,7 @@ func (a *App) bulkSwitch(g *globals, v bulkVerb) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     v.use + " ID",
 		Short:   v.short,
-		Long:    v.long + " Who did it, when and why is kept in the audit.",
+		Long:    v.long + "\n\nThe action is recorded in the audit log.",
 		Example: fmt.Sprintf("  coppice dlq bulk %s 3\n  coppice dlq bulk %s 3 --why \"on call\" --json", v.use, v.use),
 		Args:    operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -15,13 +15,15 @@ func (a *App) bulkWatch(g *globals) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "watch ID",
-		Short: "Follow a bulk operation until it ends",
-		Long: `Follow a bulk operation until it ends, and carry it on meanwhile if nobody else does. On a terminal it draws a bar;
-elsewhere it writes a line now and then, with --json an object whenever it has moved. Where somebody's open transaction
-has locked all that is left it waits, and says which tree, whose transaction, and how to end that.
+		Short: "Watch a bulk operation until it ends",
+		Long: `Watch a bulk operation until it ends, and run it if no other process does.
 
-Ctrl-C ends the watching, not the operation, which any reaper carries on. The exit code says how it ended: 0 if it is
-done, 1 if it stopped or was cancelled, or if all of it was refused.`,
+On a terminal, the command draws a progress bar. Otherwise it prints a line periodically, or with
+--json an object on each change. If an open transaction has locked all the remaining work, it waits
+and reports the tree, the transaction and how to end it.
+
+Ctrl-C stops watching; any reaper continues the operation. The exit code is 0 if the operation is
+done, and 1 if it stopped, was cancelled, or had all its dead letters refused.`,
 		Example: "  coppice dlq bulk watch 3\n  coppice dlq bulk watch 3 --json",
 		Args:    operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {

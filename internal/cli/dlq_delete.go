@@ -36,26 +36,22 @@ func (a *App) dlqDelete(g *globals) *cobra.Command {
 	var bulk bulkFlags
 	cmd := &cobra.Command{
 		Use:   "delete [ID ...]",
-		Short: "Delete dead letters for good",
-		Long: `Delete dead letters for good, those that are named or all that match a filter, with their errors. Nothing undoes this.
-A finalizer that has nothing left to wait for goes on without them. Dead letters below a deleted one become orphans;
-one with children that live on is refused. What is held against retention goes too.
+		Short: "Delete dead letters permanently",
+		Long: `Permanently delete dead letters and their errors, selected by ID or by filter.
 
-They are counted first, and it asks before it goes on. With a filter it then starts a bulk operation and follows it.
-Ctrl-C ends the following, not the operation, which any reaper carries on: see "coppice dlq bulk".
+A finalizer with nothing else to wait for runs without them. Dead letters below a deleted job become
+orphans. Dead letters with live children are refused; those held against retention are deleted.
 
-` + filterHelp + `
+The command counts the dead letters and asks for confirmation. With a filter, it then starts and
+watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice dlq bulk".
 
-  --rate      so many dead letters a second, over time
-  --leave     start it and do not follow it
-
-Who did it, when and why is kept in the audit.`,
+` + filterHelp,
 		Example: `  coppice dlq delete 4711 --why "nobody needs it"
   coppice dlq delete --queue mail --before 30d --dry-run
   coppice dlq delete --fingerprint 5b9c0d3e1f2a4b68 --yes --json`,
 	}
 	read := newTargetFlags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only count what would be deleted")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be deleted, without changing anything")
 	bulk.addPace(cmd.Flags())
 	yesFlag(cmd, &yes)
 	byFlags(cmd, &by)
@@ -201,16 +197,17 @@ func (a *App) dlqKeep(g *globals, keep bool) *cobra.Command {
 	var by store.By
 	name, alias, short, done, asks := "keep", "hold", "Hold dead letters against retention", "held against retention", ""
 	if !keep {
-		name, alias, short, done = "unkeep", "release", "Let go of dead letters that are held against retention", "let go of"
-		asks = "It asks if the next pass of a reaper would delete some of them.\n\n"
+		name, alias, short, done = "unkeep", "release", "Release dead letters held against retention", "let go of"
+		asks = "The command asks for confirmation if the next reaper pass would delete any of them.\n\n"
 	}
 	cmd := &cobra.Command{
 		Use:     name + " [ID ...]",
 		Aliases: []string{alias},
 		Short:   short,
-		Long: short + `,
-those that are named or all that match a filter. What is held is not purged however old it is; retries and deletes
-take it as before. What is dead below it is purged in its time: --tree means a whole tree.
+		Long: short + `, selected by ID or by filter.
+
+A held dead letter is never purged, but can still be retried or deleted. The hold does not cover
+dead letters below it; use --tree to select a whole tree.
 
 ` + asks + filterHelp,
 		Example: fmt.Sprintf("  coppice dlq %s 4711 --why \"evidence\"\n  coppice dlq %s --tree 4700 --json", name, name),

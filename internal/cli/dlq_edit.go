@@ -27,16 +27,16 @@ func (a *App) dlqEdit(g *globals) *cobra.Command {
 	var f editFlags
 	cmd := &cobra.Command{
 		Use:   "edit ID",
-		Short: "Change a dead letter before it is retried",
-		Long: `Change the args, tags, priority or budget of attempts of a dead letter. What is not named stays. What it was before,
-and is now, is kept in the audit. Only dead letters can be edited.
+		Short: "Edit a dead letter before retrying it",
+		Long: `Edit the args, tags, priority or attempt limit of a dead letter.
 
-  --args       JSON of at most 1 MiB; @FILE reads it from a file in UTF-8 or UTF-16, and @- from standard input
-  --tag        the tags that it has from now on, several times; --tag "" for none
-  --step-done  the step that it died in the middle of was done: a retry goes on behind it, and does not repeat it.
-               --step-result is what the handler then gets for it, as JSON
-  --retry      bring it back in the same transaction, as "coppice dlq retry" does: if that is refused nothing is
-               edited. It asks if that would repeat a step that must not be repeated`,
+Other fields are unchanged, and the audit log records the old and new values. JSON can be given
+inline, as @FILE (UTF-8 or UTF-16), or as @- for standard input. Args are limited to 1 MiB.
+
+If the job was interrupted in a step that did complete, pass --step-done so that a retry skips it.
+
+With --retry, nothing is edited if the retry is refused. The command asks for confirmation before it
+repeats an interrupted step that must not run twice.`,
 		Example: `  coppice dlq edit 4711 --args '{"path": "b.png"}' --why "wrong path"
   coppice dlq show 4711 --args > args.json
   coppice dlq edit 4711 --args @args.json --retry
@@ -44,17 +44,19 @@ and is now, is kept in the audit. Only dead letters can be edited.
 		Args: operands("ID"),
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.args, "args", "", "the args, as JSON or @FILE")
-	flags.StringArrayVar(&f.tags, "tag", nil, "a tag")
-	flags.IntVar(&f.priority, "priority", 0, "the priority")
-	flags.IntVar(&f.attempts, "max-attempts", 0, "the budget of attempts")
-	flags.StringVar(&f.stepDone, "step-done", "", "a step that it died in the middle of, and that was done")
-	flags.StringVar(&f.stepResult, "step-result", "", "what came of that step, as JSON or @FILE")
-	flags.BoolVar(&retry, "retry", false, "and bring it back, in one transaction")
-	flags.BoolVar(&o.Only, "only", false, "of a retry: not the whole tree")
-	flags.BoolVar(&o.Detach, "detach", false, "of a retry: an orphan comes back as a root")
-	flags.BoolVar(&o.Reopen, "reopen", false, "of a retry: completed ancestors of an orphan come back too")
-	flags.DurationVar(&o.Delay, "delay", 0, "of a retry: put off what could run at once")
+	flags.StringVar(&f.args, "args", "", "replace the args with this JSON or @FILE")
+	flags.StringArrayVar(&f.tags, "tag", nil, `replace the tags; repeat for several, or pass "" for none`)
+	flags.IntVar(&f.priority, "priority", 0, "set the priority")
+	flags.IntVar(&f.attempts, "max-attempts", 0, "set the maximum number of attempts")
+	flags.StringVar(&f.stepDone, "step-done", "", "mark this interrupted step as completed")
+	flags.StringVar(&f.stepResult, "step-result", "", "result of that step for the handler, as JSON or @FILE")
+	flags.BoolVar(&retry, "retry", false, "retry the job in the same transaction")
+	flags.BoolVar(&o.Only, "only", false, "restore only the job and its dead ancestors and descendants")
+	flags.BoolVar(&o.Detach, "detach", false, "restore an orphan as the root of a new tree")
+	flags.BoolVar(&o.Reopen, "reopen", false, "restore the completed ancestors of an orphan and run them again")
+	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
+	groupFlags(flags, editGroup, "args", "tag", "priority", "max-attempts", "step-done", "step-result")
+	groupFlags(flags, retryGroup, "retry", "only", "detach", "reopen", "delay")
 	yesFlag(cmd, &yes)
 	byFlags(cmd, &by)
 	jsonFlag(cmd, &asJSON)

@@ -15,12 +15,11 @@ import (
 )
 
 // filterHelp is what the help of every command with these flags says of them.
-const filterHelp = `A dead letter must match every filter flag. If you repeat --queue, --kind, --reason, --fingerprint, --tree, --parent
-or --id, any one of the values may match; if you repeat another flag, all of them must. Names match exactly, without
-patterns. --text is searched for in errors literally, in any case. --args is JSON that the args must contain:
-'{"user": {"id": 7}}' finds the jobs of that user. A time is like 2026-01-31, "2026-01-31 15:04" (UTC) or
-2026-01-31T15:04+01:00, or an age like 90m, 30d or "2h ago". Ids can be listed as 4711,4712, or read from standard
-input with "-".`
+const filterHelp = `A dead letter must match every filter flag. A repeated --queue, --kind, --reason, --fingerprint,
+--tree, --parent or --id matches any of its values; other repeated flags must all match. Names match
+exactly, without patterns. A time is 2026-01-31, "2026-01-31 15:04" (UTC), 2026-01-31T15:04+01:00,
+or an age such as 90m, 30d or "2h ago". IDs can be listed as 4711,4712, or read from standard input
+with "-".`
 
 // filterFlags are the flags that select dead letters.
 type filterFlags struct {
@@ -32,22 +31,24 @@ type filterFlags struct {
 // newFilterFlags gives a command the flags. It calls check before it opens the database, and filter after that.
 func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	f := &filterFlags{}
-	repeatable(cmd, &f.typed.Queues, "queue", "string", "only in this queue; repeat for any of several")
-	repeatable(cmd, &f.typed.Kinds, "kind", "string", "only of this kind; repeat for any of several")
-	repeatable(cmd, &f.typed.Reasons, "reason", "string", "only those that died for this reason, such as attempts_spent; repeat for any of several")
-	repeatable(cmd, &f.typed.Trees, "tree", "int", "only in the tree of this job; repeat for any of several")
-	repeatable(cmd, &f.typed.Parents, "parent", "int", "only children of this job; repeat for any of several")
-	repeatable(cmd, &f.typed.Fingerprints, "fingerprint", "string", `only with this fingerprint from "coppice dlq groups", or a unique prefix; repeat for any of several`)
-	repeatable(cmd, &f.typed.IDs, "id", "ints", `only these jobs: 4711,4712, or "-" for standard input`)
-	repeatable(cmd, &f.typed.Texts, "text", "string", "only those with this in their error; repeat to require several")
-	repeatable(cmd, &f.typed.Args, "args", "string", "only those whose args contain this JSON, or that of @FILE; repeat to require several")
-	repeatable(cmd, &f.typed.Tags, "tag", "stringArray", "only those with this tag; repeat to require several")
-	repeatable(cmd, &f.typed.After, "after", "string", "only those that died at this time or later")
-	repeatable(cmd, &f.typed.Before, "before", "string", "only those that died before this time")
-	repeatable(cmd, &f.typed.MinAttempts, "min-attempts", "int", "only those with at least this many attempts")
-	repeatable(cmd, &f.typed.MaxAttempts, "max-attempts", "int", "only those with at most this many attempts")
-	cmd.Flags().BoolVar(&f.typed.RootsOnly, "roots", false, "only jobs without a parent")
-	cmd.Flags().BoolVar(&f.held, "held", false, "only those that are held against retention; --held=false: only others")
+	repeatable(cmd, &f.typed.Queues, "queue", "string", "in this queue")
+	repeatable(cmd, &f.typed.Kinds, "kind", "string", "of this kind")
+	repeatable(cmd, &f.typed.Reasons, "reason", "string", "failed for this reason, e.g. attempts_spent")
+	repeatable(cmd, &f.typed.Trees, "tree", "int", "in the tree that contains this job")
+	repeatable(cmd, &f.typed.Parents, "parent", "int", "children of this job")
+	repeatable(cmd, &f.typed.Fingerprints, "fingerprint", "string", `with this fingerprint or unique prefix (see "coppice dlq groups")`)
+	repeatable(cmd, &f.typed.IDs, "id", "ints", "with these job IDs")
+	repeatable(cmd, &f.typed.Texts, "text", "string", "with this case-insensitive substring in the error")
+	repeatable(cmd, &f.typed.Args, "args", "string", `with args that contain this JSON or @FILE, e.g. '{"user": {"id": 7}}'`)
+	repeatable(cmd, &f.typed.Tags, "tag", "stringArray", "with this tag")
+	repeatable(cmd, &f.typed.After, "after", "string", "failed at or after this time")
+	repeatable(cmd, &f.typed.Before, "before", "string", "failed before this time")
+	repeatable(cmd, &f.typed.MinAttempts, "min-attempts", "int", "with at least this many attempts")
+	repeatable(cmd, &f.typed.MaxAttempts, "max-attempts", "int", "with at most this many attempts")
+	cmd.Flags().BoolVar(&f.typed.RootsOnly, "roots", false, "without a parent")
+	cmd.Flags().BoolVar(&f.held, "held", false, "held against retention; --held=false selects the others")
+	groupFlags(cmd.Flags(), filterGroup, "queue", "kind", "reason", "tree", "parent", "fingerprint", "id", "text", "args", "tag",
+		"after", "before", "min-attempts", "max-attempts", "roots", "held")
 	return f
 }
 

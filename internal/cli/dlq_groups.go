@@ -38,23 +38,22 @@ func (a *App) dlqGroups(g *globals) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "groups",
-		Short: "Count dead letters by what they died of",
-		Long: `Count dead letters by queue, kind, reason and the fingerprint of their error, the largest group first. Begin here:
-errors that differ only in numbers, ids, addresses and quoted names have one fingerprint: a thousand failures of
-one cause are one line.
+		Short: "Group dead letters by error",
+		Long: `Count dead letters by queue, kind, reason and error fingerprint, largest group first.
 
-` + filterHelp + `
+Errors that differ only in numbers, IDs, addresses and quoted names share a fingerprint. Grouping is
+fast at any size when unfiltered or filtered by queue, kind, reason and fingerprint; other filters
+read every match.
 
-  COUNT        dead letters of the group
-  FINGERPRINT  for --fingerprint of "coppice dlq list"
-  LAST, FIRST  when the last and the first of them died, so long ago
-  SAMPLE       one of them, for "coppice dlq show"
-  ERROR        of the sample, with # for what differs within a group
+Columns:
+  COUNT        dead letters in the group
+  FINGERPRINT  value for --fingerprint (hidden on a narrow terminal)
+  LAST         time since the latest failure
+  FIRST        time since the earliest failure (hidden on a narrow terminal)
+  SAMPLE       ID of one job, for "coppice dlq show"
+  ERROR        the sample's error, with # for the parts that vary
 
-A narrow terminal goes without FINGERPRINT and FIRST.
-
-Without a filter, or by queue, kind, reason and fingerprint, it is quick however many there are. By anything else
-all that match are counted.`,
+` + filterHelp,
 		Example: `  coppice dlq groups
   coppice dlq groups --queue mail --after 24h
   coppice dlq groups --tree 4711 --json`,
@@ -91,7 +90,7 @@ all that match are counted.`,
 		},
 	}
 	flags = newFilterFlags(cmd)
-	cmd.Flags().IntVar(&limit, "limit", 50, "list so many at most")
+	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of groups")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

@@ -47,19 +47,16 @@ func (a *App) dlqList(g *globals) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List dead letters, the newest first",
-		Long: `List dead letters by when they died, the newest first. You need it to see which jobs a failure has taken, once
-"coppice dlq groups" has said what there is.
+		Short: "List dead letters",
+		Long: `List dead letters, most recent failure first.
 
-` + filterHelp + `
+Columns:
+  DIED      time since the job became a dead letter
+  REASON    why it did; "held" means held against retention
+  ATTEMPTS  attempts started / allowed
+  TREE      ID of the root; empty if the job is a root
 
-  JOB       its id
-  DIED      so long ago
-  REASON    why automatic work gave up on it; "held" is held against retention
-  ATTEMPTS  started of allowed
-  TREE      the root of its tree; empty for a job that is its own
-
-One page is listed; the last line says how to get the next.`,
+` + filterHelp,
 		Example: `  coppice dlq list --queue mail
   coppice dlq list --text "connection refused" --after 2h
   coppice dlq list --args '{"customer": 42}' --roots
@@ -97,9 +94,9 @@ One page is listed; the last line says how to get the next.`,
 		},
 	}
 	flags = newFilterFlags(cmd)
-	cmd.Flags().BoolVar(&page.OldestFirst, "oldest", false, "the oldest first")
-	cmd.Flags().IntVar(&page.Limit, "limit", dlq.DefaultPage, "list so many at most")
-	cmd.Flags().StringVar(&page.Cursor, "cursor", "", "go on where the page before ended, as it said")
+	cmd.Flags().BoolVar(&page.OldestFirst, "oldest", false, "list the oldest first")
+	cmd.Flags().IntVar(&page.Limit, "limit", dlq.DefaultPage, "maximum number of rows")
+	cmd.Flags().StringVar(&page.Cursor, "cursor", "", "continue from the cursor printed with the previous page")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

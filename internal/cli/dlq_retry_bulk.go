@@ -25,20 +25,24 @@ type bulkFlags struct {
 
 // addPace adds those that a delete has too.
 func (b *bulkFlags) addPace(flags *pflag.FlagSet) {
-	flags.Float64Var(&b.rate, "rate", 0, "dead letters per second, or a rate such as 30/min (default: no limit)")
-	flags.BoolVar(&b.leave, "leave", false, "do not follow it")
-	b.names = append(b.names, "rate", "leave")
+	flags.Float64Var(&b.rate, "rate", 0, "maximum dead letters per second, or e.g. 30/min (default: no limit)")
+	flags.BoolVar(&b.leave, "no-wait", false, "start the operation and exit without watching it")
+	flags.BoolVar(&b.leave, "leave", false, "alias for --no-wait")
+	flags.Lookup("leave").Hidden = true
+	b.names = append(b.names, "rate", "no-wait", "leave")
+	groupFlags(flags, bulkGroup, b.names...)
 }
 
 // add adds those of a retry.
 func (b *bulkFlags) add(flags *pflag.FlagSet) {
 	b.addPace(flags)
-	flags.IntVar(&b.canary.Trees, "canary", 0, "try so many trees first")
-	flags.Float64Var(&b.canary.Share, "canary-share", 1, "continue if this share of them succeeds, as in 0.8 or 80%")
-	flags.DurationVar(&b.canary.Within, "canary-within", store.DefaultCanaryWithin, "how long they have to succeed, as in 30m or 1d")
-	flags.Float64Var(&b.stop.Share, "stop", 0, "stop when more than this share of what came back died again, as in 0.2 or 20%")
-	flags.IntVar(&b.stop.After, "stop-after", store.DefaultStopAfter, "not before so many of it have ended")
+	flags.IntVar(&b.canary.Trees, "canary", 0, "number of trees to retry first as a test")
+	flags.Float64Var(&b.canary.Share, "canary-share", 1, "share of the canary that must succeed, e.g. 0.8 or 80%")
+	flags.DurationVar(&b.canary.Within, "canary-within", store.DefaultCanaryWithin, "time allowed for the canary to succeed")
+	flags.Float64Var(&b.stop.Share, "stop", 0, "stop if more than this share of jobs fails again, e.g. 0.2 or 20%")
+	flags.IntVar(&b.stop.After, "stop-after", store.DefaultStopAfter, "minimum number of finished jobs before --stop applies")
 	b.names = append(b.names, "canary", "canary-share", "canary-within", "stop", "stop-after")
+	groupFlags(flags, bulkGroup, b.names...)
 }
 
 // asked reports whether one of them was given.

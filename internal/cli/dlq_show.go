@@ -17,17 +17,18 @@ func (a *App) dlqShow(g *globals) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "show ID",
-		Short: "Show a dead letter whole",
-		Long: `Show a dead letter with everything that is known about it: the args as they were inserted, why it died, and its failed
-attempts with their errors, the newest first. It is "coppice job show" for jobs in the dead-letter queue, and says so
-if the job is somewhere else: the exit code is 1 then.
+		Short: "Show the details of a dead letter",
+		Long: `Show a dead letter with its args, the reason it failed, and its failed attempts, newest first.
 
-  fingerprint  what its error is about, without numbers and names: --fingerprint of "coppice dlq list" finds others
-  dropped key  the dedup key that it held when it lived
-  held         retention passes it by
+The exit code is 1 if the job is not in the dead-letter queue; "coppice job show" shows any job.
 
-With --args it writes nothing but the args, byte for byte, for "coppice dlq edit" to read. On a terminal,
-invisible characters are escaped.`,
+Fields:
+  fingerprint  identifies similar errors; pass it to "coppice dlq list --fingerprint"
+  dropped key  the dedup key that the job held while it was live
+  held         the dead letter is exempt from retention
+
+--args prints the args byte for byte, as input for "coppice dlq edit". On a terminal, invisible
+characters are escaped.`,
 		Example: `  coppice dlq show 4711
   coppice dlq show 4711 --failures 50 --stacks
   coppice dlq show 4711 --args > args.json`,
@@ -73,9 +74,9 @@ invisible characters are escaped.`,
 			return a.writeJob(&letter.JobRow, 0, failed, stacks)
 		},
 	}
-	cmd.Flags().IntVar(&failures, "failures", 5, "show at most so many failed attempts, the newest")
-	cmd.Flags().BoolVar(&stacks, "stacks", false, "show the stacks of panics")
-	cmd.Flags().BoolVar(&justArgs, "args", false, "write nothing but the args, as they are stored")
+	cmd.Flags().IntVar(&failures, "failures", 5, "maximum number of failed attempts to show")
+	cmd.Flags().BoolVar(&stacks, "stacks", false, "show the stack traces of panics")
+	cmd.Flags().BoolVar(&justArgs, "args", false, "print only the args, exactly as stored")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

@@ -26,29 +26,27 @@ func (a *App) doctor(g *globals) *cobra.Command {
 	var o doctorOptions
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Check that jobs can run, and find and repair damage",
-		Long: `Check that jobs can run in this database, and say what to do if they cannot. It commits nothing and may be run while
-workers work. It names the database first, and then checks:
+		Short: "Diagnose problems and repair damage",
+		Long: `Check that jobs can run in this database, and suggest a fix for each problem.
 
-  write paths  it inserts, runs, dead-letters, restores and purges a small tree, and rolls all of that back
-  setup        settings, privileges, triggers, indexes, replica identities, row-level security, owners and sequences
+Without --repair, doctor commits nothing and is safe to run alongside workers. It checks:
+  write paths  inserts, runs, dead-letters, restores and purges a small tree, then rolls back
+  setup        settings, privileges, triggers, indexes, replica identities, row-level security,
+               owners and sequences
   reapers      passes that keep failing
-  invariants   every job, dead letter and result in one snapshot, which costs a few passes over the live tables
+  invariants   all jobs, dead letters and results in one snapshot (a few scans of the live tables)
 
-"healthy" means that all of these passed. The exit code is 1 if there is a problem or damage. On a standby, or with a
-role that may only read, the write paths are not tested: doctor says so, and exits with 0 if the rest passed. Settings
-and privileges are those of the role that runs doctor, so run it as your workers' role.
+The exit code is 1 if there is a problem or damage. On a standby or with a read-only role, the write
+paths are skipped. Run doctor as your workers' role: it checks that role's settings and privileges.
+Damage means a bug or a manual change to the tables; please report it with the output of --json.
 
-Damage means a bug, or that somebody changed the tables by hand: please report it with the output of --json.
+--repair shows the damage, asks for confirmation, and blocks writes while it advances sequences,
+recomputes counters, updates finalizers, and turns live jobs without a parent into roots. It leaves
+ambiguous damage, such as a job that is in two tables, and records its changes in the audit log.
 
-With --repair it shows the damage, asks, and fixes what can be derived from the rest: sequences are advanced past the
-ids in use, counters are recomputed, finalizers wait or go on accordingly, and live jobs whose parent is gone become
-roots. Nobody can write meanwhile. It leaves what it cannot know, such as which of two places a job belongs in. The
-audit records what it did.
-
-Notes do not affect the exit code, but may explain why work is not done: workers that have gone silent, paused queues,
-held jobs, open circuits, due jobs that no worker takes, trees that dead letters stall, no reaper, transactions that
-were left open, autovacuum that is off, and an encoding other than UTF-8.`,
+Notes do not affect the exit code but may explain why jobs are not running: silent workers, paused
+queues, held jobs, open circuits, due jobs without a worker, stalled trees, no reaper, long
+transactions, disabled autovacuum, or an encoding other than UTF-8.`,
 		Example: `  coppice doctor
   coppice doctor --repair --why "a DELETE by hand"
   coppice doctor --history --rows 1000 --json`,
@@ -65,9 +63,9 @@ were left open, autovacuum that is off, and an encoding other than UTF-8.`,
 			return a.runDoctor(cmd, db, o)
 		},
 	}
-	cmd.Flags().IntVar(&o.check.Rows, "rows", store.DefaultCheckRows, "name at most this many jobs for each broken rule")
-	cmd.Flags().BoolVar(&o.check.History, "history", false, "also look for jobs that are in the history twice, which reads all of it")
-	cmd.Flags().BoolVar(&o.repair, "repair", false, "fix what can be derived, after showing it")
+	cmd.Flags().IntVar(&o.check.Rows, "rows", store.DefaultCheckRows, "maximum number of jobs to list per violated invariant")
+	cmd.Flags().BoolVar(&o.check.History, "history", false, "also check the history for duplicates (reads all of it)")
+	cmd.Flags().BoolVar(&o.repair, "repair", false, "show the damage and repair it where possible")
 	yesFlag(cmd, &o.yes)
 	byFlags(cmd, &o.by)
 	jsonFlag(cmd, &o.asJSON)

@@ -194,11 +194,12 @@ func (a *App) jobExplain(g *globals) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "explain ID",
-		Short: "Say why a job does not run",
-		Long: `Say why a job does not run: when it is due, who holds it, which open circuit puts it off, that its queue is paused
-or full or served by nobody, who of its group comes first, that its limit has no room, which children it waits for,
-which dead letter stalls it, at any depth. Of several reasons the one that decides comes first. For a job that runs,
-has ended or is dead it says that.`,
+		Short: "Explain why a job is not running",
+		Long: `Explain why a job is not running, with the deciding reason first.
+
+Reasons include its scheduled time, a hold, an open circuit, a paused or full queue, a missing
+worker, an earlier job in its group, a limit, unfinished children, and a dead letter at any depth.
+For a running, finished or dead job, the command reports that state.`,
 		Example: `  coppice job explain 4711
   coppice job explain 4711 --json | jq '.[0].reasons[0].because'`,
 		Args: operands("ID"),

@@ -108,13 +108,13 @@ func (a *App) treeExplain(g *globals) *cobra.Command {
 	most := 20
 	cmd := &cobra.Command{
 		Use:   "explain ID",
-		Short: "Say what a tree waits for",
-		Long: `Say what a tree waits for: why its root does not run, then the same of the children that the root waits for, and of
-theirs, down to what runs or what something else keeps. ID may be any job of the tree. Of many children it explains
-the first ten.
+		Short: "Explain what a tree is waiting for",
+		Long: `Explain what a tree is waiting for, from its root down to the jobs that are running or blocked.
 
-Then all live jobs of the tree that do not run, by the reason that decides: how many, and some of them. Of a tree of
-more than 5,000 live jobs it looks at the first and the last 2,500; counts are of those, and say "at least".`,
+ID can be any job in the tree. The first ten children of each parent are explained.
+
+A summary then groups the live jobs that are not running by reason. In a tree of more than 5,000
+live jobs, only the first and last 2,500 are examined, and counts are marked "at least".`,
 		Example: `  coppice tree explain 4711
   coppice tree explain 4711 --jobs 100 --json
   coppice tree explain 4711 --json | jq '.reasons[] | {because, count, jobs}'`,
@@ -153,7 +153,7 @@ more than 5,000 live jobs it looks at the first and the last 2,500; counts are o
 		_, err = fmt.Fprint(a.Out, b.String())
 		return err
 	}
-	cmd.Flags().IntVar(&most, "jobs", most, "explain so many jobs at most")
+	cmd.Flags().IntVar(&most, "jobs", most, "maximum number of jobs to explain")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

@@ -33,7 +33,7 @@ func TestEveryFlagUsesTheInputParsers(t *testing.T) {
 				}
 			default:
 				assert.Contains(t, []string{"bool", "string", "stringArray"}, flag.Value.Type(), "%s has pflag's own parser", name)
-				assert.NotContains(t, strings.ToLower(flag.Usage), "only those", "%s selects rows, and a repetition would replace it", name)
+				assert.False(t, groupOf(flag) == filterGroup || strings.HasPrefix(flag.Usage, "only "), "%s selects rows, and a repetition would replace it", name)
 			}
 		})
 		assert.NotContains(t, cmd.LocalFlags().FlagUsages(), "(default 0", cmd.CommandPath())

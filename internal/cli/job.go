@@ -4,8 +4,8 @@ import "github.com/spf13/cobra"
 
 func (a *App) job(g *globals) *cobra.Command {
 	return group("job",
-		"Look at single jobs, and steer them",
-		`Look at single jobs: what was stored, what went wrong, and where the job stands now; and cancel, hold or hurry them.`,
+		"Inspect and control individual jobs",
+		`Inspect individual jobs, and cancel, hold, reschedule or reprioritize them.`,
 		`  coppice job list --queue mail
   coppice job show 4711
   coppice job explain 4711

@@ -35,15 +35,15 @@ func (a *App) jobList(g *globals) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List live jobs, the oldest first",
-		Long: `List live jobs, the oldest first, in a tree or not. You need it to get from a queue that does not move to a job that
-"coppice job explain" can tell about. Dead letters are in "coppice dlq list".
+		Short: "List live jobs",
+		Long: `List live jobs, oldest first.
 
-  AGE    since it was inserted
-  RUNS   since a worker took it
-  ERROR  of the last attempt that failed
+Use "coppice job explain" to see why one is not running, and "coppice dlq list" for dead letters.
 
-One page is listed; the last line says how to get the next.`,
+Columns:
+  AGE    time since the job was inserted
+  RUNS   time since a worker claimed it
+  ERROR  error of the last failed attempt`,
 		Example: `  coppice job list --queue mail --state ready --limit 3
   coppice job list --tag album:7
   coppice job list --state running --json | jq '.jobs[] | select(.running_seconds > 600) | .id'`,
@@ -88,11 +88,11 @@ One page is listed; the last line says how to get the next.`,
 	flags := cmd.Flags()
 	repeatable(cmd, &filter.Queues, "queue", "string", "only jobs in this queue; repeat for any of several")
 	repeatable(cmd, &filter.Kinds, "kind", "string", "only jobs of this kind; repeat for any of several")
-	repeatable(cmd, &states, "state", "string", "only jobs in this state: ready, scheduled, running or waiting; repeat for any of several")
+	repeatable(cmd, &states, "state", "string", "only ready, scheduled, running or waiting jobs; repeat for any of several")
 	repeatable(cmd, &filter.Tags, "tag", "stringArray", "only jobs with this tag; repeat to require several")
-	flags.BoolVar(&filter.Held, "held", false, "only jobs that an operator holds")
-	flags.IntVar(&filter.Limit, "limit", 50, "list so many at most")
-	flags.Int64Var(&after, "after", 0, "go on above this id, as the page before said")
+	flags.BoolVar(&filter.Held, "held", false, "only held jobs")
+	flags.IntVar(&filter.Limit, "limit", 50, "maximum number of rows")
+	flags.Int64Var(&after, "after", 0, "list jobs after this ID (for paging)")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

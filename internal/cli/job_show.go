@@ -18,18 +18,17 @@ func (a *App) jobShow(g *globals) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "show ID",
-		Short: "Show everything that is known about a job",
-		Long: `Show a job from wherever it is: live, in the dead-letter queue or in the history. You need it when something
-went wrong: it has the args as they were inserted, the failed attempts with their errors, the newest first,
-and what the job waits for.
+		Short: "Show the details of a job",
+		Long: `Show a live, dead or finished job with its args, its failed attempts and what it is waiting for.
 
-  attempts   started of allowed; snoozes and lost workers are counted apart
-  children   of a finalizer: settled of all, and how they ended
-  stalled    since when a dead child holds it up
-  stalled by a dead letter that holds it up, at any depth
-  round      of a finalizer: how often it was made ready
+Fields:
+  attempts    attempts started and allowed; snoozes and lost workers are counted separately
+  children    a finalizer's settled and total children, and their outcomes
+  stalled     how long a dead child has blocked the job
+  stalled by  a dead letter, at any depth, that blocks the job
+  round       how many times a finalizer has been made ready
 
-The exit code is 1 if there is no such job, which is also the case when its history is no longer kept.`,
+The exit code is 1 if the job does not exist or is no longer in the history.`,
 		Example: `  coppice job show 4711
   coppice job show 4711 --failures 50 --stacks
   coppice job show 4711 --json | jq .args`,
@@ -67,8 +66,8 @@ The exit code is 1 if there is no such job, which is also the case when its hist
 			return a.writeJob(job, stalledBy[id], failed, stacks)
 		},
 	}
-	cmd.Flags().IntVar(&failures, "failures", 5, "show at most so many failed attempts, the newest")
-	cmd.Flags().BoolVar(&stacks, "stacks", false, "show the stacks of panics")
+	cmd.Flags().IntVar(&failures, "failures", 5, "maximum number of failed attempts to show")
+	cmd.Flags().BoolVar(&stacks, "stacks", false, "show the stack traces of panics")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

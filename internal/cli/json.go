@@ -9,7 +9,7 @@ import (
 
 // jsonFlag gives a reading command its --json.
 func jsonFlag(cmd *cobra.Command, on *bool) {
-	cmd.Flags().BoolVar(on, "json", false, "answer in JSON")
+	cmd.Flags().BoolVar(on, "json", false, "print JSON")
 }
 
 // noteMore says on stderr that a list may go on, and which flag has the rest, beside JSON too: a list that was cut looks like all there is.

@@ -12,10 +12,11 @@ import (
 
 func (a *App) limit(g *globals) *cobra.Command {
 	return group("limit",
-		"Limit the jobs of a key",
-		`Limit jobs that share a key (tree.Limit), across all processes and queues: how many of them may run at a time, and
-how many may be started a second. A key without a limit limits nothing. For all jobs of a queue there is
-"coppice queue limit".`,
+		"Manage concurrency and rate limits by key",
+		`Manage concurrency and rate limits for jobs that share a key (tree.Limit).
+
+A limit applies across all processes and queues. A key without a limit is unrestricted. To limit a
+whole queue, use "coppice queue limit".`,
 		`  coppice limit list
   coppice limit set api.example.com --max 10 --rate 50
   coppice limit delete api.example.com`,
@@ -47,13 +48,14 @@ func (a *App) limitList(g *globals) *cobra.Command {
 	var after string
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the limits of keys",
-		Long: `List the limits of keys with what there is of each:
+		Short: "List limits",
+		Long: `List limits and their current usage.
 
-  running   of so many
-  rate      starts a second, and how many at once after a rest
-  tokens    that may be taken now
-  parked    jobs that are ready and have found no room, counted up to 1,000`,
+Columns:
+  RUNNING  running jobs / maximum
+  RATE     starts per second, and the burst size
+  TOKENS   starts available now
+  PARKED   ready jobs waiting for capacity, counted up to 1,000`,
 		Example: "  coppice limit list\n  coppice limit list --json",
 		Args:    operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -96,8 +98,8 @@ func (a *App) limitList(g *globals) *cobra.Command {
 			return a.writeTable(t)
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", 100, "list so many at most")
-	cmd.Flags().StringVar(&after, "after", "", "go on behind this key")
+	cmd.Flags().IntVar(&limit, "limit", 100, "maximum number of rows")
+	cmd.Flags().StringVar(&after, "after", "", "list keys after this one (for paging)")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }
@@ -108,9 +110,11 @@ func (a *App) limitSet(g *globals) *cobra.Command {
 	var l store.Limit
 	cmd := &cobra.Command{
 		Use:   "set KEY",
-		Short: "Limit the jobs of a key, or change their limit",
-		Long: `Limit the jobs of a key from the next claim on. What runs goes on, and jobs that find no room wait at no cost in
-attempts; others pass them. The limit is set as a whole: what is not said is not limited.`,
+		Short: "Set the limit for a key",
+		Long: `Set the concurrency and rate limit for a key, effective from the next claim.
+
+The command replaces the whole limit: an omitted flag means no limit. Running jobs continue. Jobs
+over the limit wait without using an attempt and do not block other jobs.`,
 		Example: `  coppice limit set api.example.com --max 10
   coppice limit set mail --rate 5 --burst 20 --why "their new terms"`,
 		Args: operands("KEY"),
@@ -149,9 +153,9 @@ attempts; others pass them. The limit is set as a whole: what is not said is not
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&l.MaxRunning, "max", 0, "so many at a time; 0: any number")
-	cmd.Flags().Float64Var(&l.Rate, "rate", 0, "starts per second, or a rate such as 30/min; 0: no limit")
-	cmd.Flags().Float64Var(&l.Burst, "burst", 0, "of the rate, so many at once after a rest; 0: one second's worth")
+	cmd.Flags().IntVar(&l.MaxRunning, "max", 0, "maximum number of running jobs; 0 for no limit")
+	cmd.Flags().Float64Var(&l.Rate, "rate", 0, "maximum starts per second, or e.g. 30/min; 0 for no limit")
+	cmd.Flags().Float64Var(&l.Burst, "burst", 0, "maximum starts at once under --rate; 0 for one second's worth")
 	yesFlag(cmd, &yes)
 	byFlags(cmd, &by)
 	jsonFlag(cmd, &asJSON)
@@ -175,8 +179,8 @@ func (a *App) limitDelete(g *globals) *cobra.Command {
 	var by store.By
 	cmd := &cobra.Command{
 		Use:     "delete KEY",
-		Short:   "Lift the limit of a key",
-		Long:    `Lift the limit of a key: jobs that wait for it are looked at again at once.`,
+		Short:   "Remove the limit for a key",
+		Long:    `Remove the limit for a key, so that the jobs waiting for it can start immediately.`,
 		Example: "  coppice limit delete api.example.com\n  coppice limit delete api.example.com --yes",
 		Args:    operands("KEY"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -219,9 +223,10 @@ func (a *App) queueLimit(g *globals) *cobra.Command {
 	var most int
 	cmd := &cobra.Command{
 		Use:   "limit QUEUE",
-		Short: "Limit how many jobs of a queue run at a time",
-		Long: `Limit how many jobs of a queue may run at a time, across all workers, from the next claim on. What runs goes on.
-While a queue is limited its workers claim nothing ahead.`,
+		Short: "Limit the number of running jobs in a queue",
+		Long: `Limit the number of running jobs in a queue across all workers, effective from the next claim.
+
+Running jobs continue. Workers do not prefetch from a limited queue.`,
 		Example: `  coppice queue limit mail --max 20
   coppice queue limit mail --none`,
 		Args: operands("QUEUE"),
@@ -262,8 +267,8 @@ While a queue is limited its workers claim nothing ahead.`,
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&most, "max", 0, "so many at a time")
-	cmd.Flags().BoolVar(&none, "none", false, "lift the limit")
+	cmd.Flags().IntVar(&most, "max", 0, "maximum number of running jobs")
+	cmd.Flags().BoolVar(&none, "none", false, "remove the limit")
 	yesFlag(cmd, &yes)
 	byFlags(cmd, &by)
 	jsonFlag(cmd, &asJSON)

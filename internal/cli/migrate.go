@@ -11,13 +11,12 @@ import (
 
 func (a *App) migrate(g *globals) *cobra.Command {
 	return group("migrate",
-		"Bring the schema to this program's version",
-		`Bring Coppice's tables, which live in one schema of your database, to the version that this program needs.
+		"Manage the database schema",
+		`Create or upgrade Coppice's tables, which are in one schema of your database.
 
-Run "migrate up" once before the first program starts, and again with every upgrade, before the new
-programs start. It is safe to run it from many machines at once: one does the work, the others wait.
-Running programs keep working meanwhile. A program refuses to start on an older schema, and on a newer
-one unless that declares itself compatible.`,
+Run "migrate up" before the first program starts, and before you deploy each upgrade. Running
+programs keep working, and concurrent runs are safe: one migrates while the others wait. A program
+refuses to start on an older schema, or on a newer one that is not marked as compatible.`,
 		`  coppice migrate status
   coppice migrate up
   coppice migrate print | less`,

@@ -18,13 +18,14 @@ func (a *App) migrateDown(g *globals) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "down",
-		Short: "Take migrations back, with the data in what they made",
-		Long: `Take back the migration that was applied last, or with --to all that come after a version; --to 0 takes back
-everything. What a migration created is dropped with the data in it: taking back the first drops
-all jobs. It says what it would take back and asks first.
+		Short: "Roll back migrations",
+		Long: `Roll back the last migration, or with --to all migrations after a version.
 
-You need it when an upgrade has to be undone, and then with the newer program: the older one does not know
-what to take back. A 0.1.0 program starts only on version 1: "migrate down --to 1" keeps all jobs.`,
+Everything a migration created is dropped with its data: --to 0 deletes all jobs. The command lists
+the migrations and asks for confirmation.
+
+To undo an upgrade, run this with the newer program, which knows the migrations to roll back. A
+0.1.0 program starts only on version 1; "migrate down --to 1" keeps all jobs.`,
 		Example: `  coppice migrate down
   coppice migrate down --to 0 --yes`,
 		Args: operands(),
@@ -63,7 +64,7 @@ what to take back. A 0.1.0 program starts only on version 1: "migrate down --to 
 			})
 		},
 	}
-	cmd.Flags().Int64Var(&to, "to", 0, "take back all after this version (default: the last migration alone)")
+	cmd.Flags().Int64Var(&to, "to", 0, "roll back to this version (default: the previous version)")
 	yesFlag(cmd, &yes)
 	return cmd
 }

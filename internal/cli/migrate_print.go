@@ -12,10 +12,11 @@ func (a *App) migratePrint(g *globals) *cobra.Command {
 	var from int64
 	cmd := &cobra.Command{
 		Use:   "print",
-		Short: "Print the SQL that makes or upgrades the tables",
-		Long: `Print the SQL that brings an empty database to the newest version, for people who may not, or do not want to,
-let a program make tables: to be read, run with psql, or put into another migration tool. With --from it
-prints the upgrade of an existing schema. It records the versions as "migrate up" does. No database is needed.`,
+		Short: "Print the migration SQL",
+		Long: `Print the SQL that creates the tables, or with --from upgrades an existing schema.
+
+Review it, run it with psql, or add it to another migration tool. The SQL records versions as
+"migrate up" does. No database connection is needed.`,
 		Example: `  coppice migrate print > coppice.sql
   coppice migrate print --schema jobs | psql -v ON_ERROR_STOP=1 app
   coppice migrate print --from 1 > upgrade.sql`,
@@ -31,6 +32,6 @@ prints the upgrade of an existing schema. It records the versions as "migrate up
 			return err
 		},
 	}
-	cmd.Flags().Int64Var(&from, "from", 0, `version that the schema is at, as "migrate status" shows it (default: no tables yet)`)
+	cmd.Flags().Int64Var(&from, "from", 0, `current version, as shown by "migrate status" (default: no tables yet)`)
 	return cmd
 }

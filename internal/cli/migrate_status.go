@@ -25,9 +25,10 @@ func (a *App) migrateStatus(g *globals) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show which migrations are applied",
-		Long: `Show this program's migrations and when each was applied to the schema. Nothing is changed, and a schema that
-does not exist is shown as one without migrations. The exit code is 0 if this program can use the
-schema, which may be newer than the program, and 1 if it cannot, so that a deployment can ask first.`,
+		Long: `Show this program's migrations and when each was applied.
+
+A missing schema is shown with no migrations applied. The exit code is 0 if this program can use the
+schema, which may be newer than the program, and 1 if it cannot.`,
 		Example: `  coppice migrate status
   coppice migrate status --json || coppice migrate up`,
 		Args: operands(),

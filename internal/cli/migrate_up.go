@@ -14,10 +14,11 @@ func (a *App) migrateUp(g *globals) *cobra.Command {
 	var to int64
 	cmd := &cobra.Command{
 		Use:   "up",
-		Short: "Apply the migrations that are missing",
-		Long: `Apply every migration that the schema does not have yet, in order, each in a transaction of its own. The schema
-is created if it is not there. With nothing left to do it succeeds. A migration that fails leaves those
-before it applied; mend the cause and run it again.`,
+		Short: "Apply pending migrations",
+		Long: `Apply pending migrations in order, creating the schema if necessary.
+
+Each migration runs in its own transaction. If one fails, the earlier ones stay applied; fix the
+cause and run the command again. It succeeds if there is nothing to apply.`,
 		Example: `  coppice migrate up
   coppice migrate up --schema jobs --database-url postgres://owner@db.example.com/app
   coppice migrate up --to 1`,
@@ -41,6 +42,6 @@ before it applied; mend the cause and run it again.`,
 			})
 		},
 	}
-	cmd.Flags().Int64Var(&to, "to", 0, "stop after this version (default: the newest)")
+	cmd.Flags().Int64Var(&to, "to", 0, "migrate up to this version (default: the latest)")
 	return cmd
 }

@@ -20,21 +20,23 @@ func (a *App) queueHide(g *globals, hide bool) *cobra.Command {
 	var by store.By
 	cmd := &cobra.Command{
 		Use:   "hide QUEUE",
-		Short: "Show no args, results and errors of a queue's jobs",
-		Long: `Have every command, of everybody, write ` + store.Hidden + ` in place of what the jobs of a queue carry and of what their errors
-say: args, results, checkpoints, texts and stacks. You need it where those have personal data or secrets.
+		Short: "Redact the args, results and errors of a queue's jobs",
+		Long: `Redact the args, results, checkpoints, errors and stack traces of a queue's jobs.
 
-Kinds, keys, tags, metadata and the fingerprints of errors are still shown, and filters still find jobs by their args
-and errors. --reveal, with any command, shows everything: this guards against looks, not against people who may read
-the database. Who hid it, when and why is kept in the audit.`,
+Every command then prints ` + store.Hidden + ` in their place, for all users. Use this for queues with
+personal data or secrets. Kinds, keys, tags, metadata and fingerprints stay visible, and filters
+still match args and errors.
+
+This is not access control: --reveal shows everything, and the data stays readable in the database.
+The action is recorded in the audit log.`,
 		Example: `  coppice queue hide payments --why "card numbers in errors"
   coppice dlq show 4711 --reveal`,
 		Args: operands("QUEUE"),
 	}
 	done, already := "is hidden", "was hidden already"
 	if !hide {
-		cmd.Use, cmd.Short = "unhide QUEUE", "Show args, results and errors of a queue's jobs again"
-		cmd.Long = `Undo "coppice queue hide": every command shows what the jobs of the queue carry, and what their errors say.`
+		cmd.Use, cmd.Short = "unhide QUEUE", "Stop redacting a queue's jobs"
+		cmd.Long = `Undo "coppice queue hide", so that commands show the queue's args, results and errors again.`
 		cmd.Example = "  coppice queue unhide payments"
 		done, already = "is hidden no more", "was not hidden"
 	}

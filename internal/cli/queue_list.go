@@ -14,9 +14,10 @@ import (
 
 func (a *App) queue(g *globals) *cobra.Command {
 	return group("queue",
-		"Look at queues, pause, resume, limit and hide them, and say how long they keep what has ended",
-		`Look at queues, pause, resume, limit and hide them, and say how long they keep what has ended. A queue is there
-as soon as a job or a worker names it; jobs of one tree may be in several.`,
+		"Inspect and configure queues",
+		`Inspect queues, pause and resume them, and set their limits, redaction and retention.
+
+A queue exists as soon as a job or a worker names it. A tree can span several queues.`,
 		`  coppice queue list
   coppice queue pause mail --why "the mail server is down"`,
 		a.queueList(g),
@@ -64,29 +65,25 @@ func (a *App) queueList(g *globals) *cobra.Command {
 	var filter store.QueueFilter
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List queues with what is in them",
-		Long: `List every queue that has a job, a dead letter or a setting. You need it to see where work piles up: a queue
-whose OLDEST rises has too few workers, or none.
+		Short: "List queues and their job counts",
+		Long: `List every queue that has a job, a dead letter or a setting.
 
-  READY      jobs that may be claimed now
-  OLDEST     how long the one that has been due longest has waited for a worker
-  SCHEDULED  jobs that are due later, or back off after a failure; "+3 due" is about to become ready
-  RUNNING    jobs that a worker has, and "/ 10" if no more may run at a time
-  WAITING    finalizers whose children are not settled
-  HELD       jobs that an operator holds, in whatever state
+Columns:
+  READY      jobs that can be claimed now
+  OLDEST     longest wait of a due job; if it keeps rising, the queue needs more workers
+  SCHEDULED  jobs due later or backing off; "+3 due" jobs are about to become ready
+  RUNNING    claimed jobs, followed by "/ 10" if the queue has a limit
+  WAITING    finalizers with unsettled children
+  HELD       held jobs, in any state
   DEAD       dead letters
-  HISTORY    how long finished jobs are kept
-  DLQ        how long dead letters are kept
-  PAUSED     since when nothing is claimed from it, and who decided that
+  HISTORY    retention of finished jobs (hidden on a narrow terminal)
+  DLQ        retention of dead letters (hidden on a narrow terminal)
+  PAUSED     when the queue was paused, and by whom
 
-A narrow terminal goes without HISTORY and DLQ.
+"(hidden)" marks a redacted queue: see "coppice queue hide". Open and half-open circuits are listed
+below the table; an open circuit defers all jobs of its kind or key.
 
-What the jobs of a queue that is "(hidden)" carry, and what their errors say, is not shown: see "coppice queue hide".
-
-Below the table are the circuits that are not closed: an open one puts off all jobs of its kind, or of one key, until
-some may try again.
-
-The counts cost a pass over all live jobs: ask every few seconds, not all the time.`,
+The command scans all live jobs, so poll it at most every few seconds.`,
 		Example: `  coppice queue list
   coppice queue list --json | jq -r '.[] | select(.oldest_ready_seconds > 60) | .name'`,
 		Args: operands(),
@@ -114,8 +111,8 @@ The counts cost a pass over all live jobs: ask every few seconds, not all the ti
 			return a.writeQueues(queues)
 		},
 	}
-	cmd.Flags().IntVar(&filter.Limit, "limit", store.MaxPage, "list so many at most")
-	cmd.Flags().StringVar(&filter.After, "after", "", "go on behind this name")
+	cmd.Flags().IntVar(&filter.Limit, "limit", store.MaxPage, "maximum number of rows")
+	cmd.Flags().StringVar(&filter.After, "after", "", "list queues after this name (for paging)")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

@@ -22,12 +22,11 @@ type switchJSON struct {
 func (a *App) queuePause(g *globals) *cobra.Command {
 	return a.queueSwitch(g, true, &cobra.Command{
 		Use:   "pause QUEUE",
-		Short: "Start no more jobs of a queue",
-		Long: `Keep all workers from starting jobs of a queue, until it is resumed. You need it when what the jobs depend on is
-down or must be spared, and as the first step of finding out what is wrong.
+		Short: "Pause a queue",
+		Long: `Stop all workers from starting jobs in a queue until it is resumed.
 
-Jobs that run go on to their end. What workers have claimed and not started goes back to the queue, at no
-cost in attempts. Inserts go on. Who paused it, when and why is kept in the audit.`,
+Running jobs finish, and inserts continue. Jobs that were claimed but not started return to the
+queue without using an attempt. The action is recorded in the audit log.`,
 		Example: `  coppice queue pause mail --why "the mail server is down"`,
 	}, (*store.Store).PauseQueue)
 }
@@ -35,8 +34,8 @@ cost in attempts. Inserts go on. Who paused it, when and why is kept in the audi
 func (a *App) queueResume(g *globals) *cobra.Command {
 	return a.queueSwitch(g, false, &cobra.Command{
 		Use:     "resume QUEUE",
-		Short:   "Let jobs of a paused queue start again",
-		Long:    `Undo "coppice queue pause": workers claim from the queue again, at once.`,
+		Short:   "Resume a paused queue",
+		Long:    `Resume a paused queue, so that workers claim its jobs again immediately.`,
 		Example: `  coppice queue resume mail`,
 	}, (*store.Store).ResumeQueue)
 }

@@ -39,20 +39,18 @@ func (a *App) queueRetention(g *globals) *cobra.Command {
 	var f retentionFlags
 	cmd := &cobra.Command{
 		Use:   "retention QUEUE",
-		Short: "Show or set how long a queue keeps dead letters and finished jobs",
-		Long: `Show how long a queue keeps dead letters and finished jobs, or set it. Reapers purge by it from their next pass on.
-Durations are written like 90d, 36h, 2w or "30 days". "forever" is the same as --dead-forever for --dead; for
---dead-floor and --history it means the longest time that they allow, ten years.
+		Short: "Show or set a queue's retention",
+		Long: `Show or set how long a queue keeps dead letters and finished jobs.
 
-  --dead           dead letters are purged when they are older; without it they are kept for ever
-  --dead-floor     the least that --dead may be, for whoever sets it: a guard against mistakes
-  --history        finished jobs are kept so long, those with a time of their own excepted
+Reapers apply a change from their next pass. Dead letters are kept forever unless --dead is set.
+--history does not apply to jobs with their own retention. Durations are written as 90d, 36h, 2w or
+"30 days". For --dead-floor and --history, "forever" means the maximum of ten years.
 
-It asks before it sets a --dead, or lowers a --dead-floor, by which dead letters that are there would go, and before it
-shortens a --history.
+The command asks for confirmation if a change would purge existing dead letters or shorten
+--history.
 
-Nothing of a tree that is live or has a dead letter is purged from the history. A finalizer that waited only for dead
-letters that are purged runs without them: it is told how many were removed.`,
+The history of a tree is kept while the tree is live or has a dead letter. A finalizer that waited
+only for purged dead letters runs without them, and sees how many were removed.`,
 		Example: `  coppice queue retention mail
   coppice queue retention mail --dead 90d --dead-floor 30d --why "the auditors want a month"
   coppice queue retention mail --history-none`,
@@ -91,10 +89,10 @@ letters that are purged runs without them: it is told how many were removed.`,
 	}
 	flags := cmd.Flags()
 	flags.Var(&f.dead, "dead", `how long to keep dead letters, or "forever"`)
-	flags.BoolVar(&f.forever, "dead-forever", false, "keep dead letters until somebody retries or deletes them")
-	flags.StringVar(&f.floorText, "dead-floor", "", `refuse a shorter --dead; "none" lifts it`)
+	flags.BoolVar(&f.forever, "dead-forever", false, "keep dead letters until they are retried or deleted")
+	flags.StringVar(&f.floorText, "dead-floor", "", `minimum allowed value of --dead, or "none"`)
 	flags.Var(&daysOrNone{&f.history, &f.noHistory}, "history", `how long to keep finished jobs, or "none"`)
-	flags.BoolVar(&f.historyNone, "history-none", false, "keep no finished jobs, and purge those that were kept")
+	flags.BoolVar(&f.historyNone, "history-none", false, "keep no finished jobs, and purge the existing ones")
 	flags.BoolVar(&f.historyDefault, "history-default", false, "keep finished jobs for "+duration(tree.DefaultHistoryRetention))
 	yesFlag(cmd, &yes)
 	byFlags(cmd, &by)

@@ -16,9 +16,11 @@ import (
 
 func (a *App) reaper(g *globals) *cobra.Command {
 	return group("reaper",
-		"Look at what reapers did, and do a pass by hand",
-		`Look at what reapers did, and do a pass by hand. Reapers run in programs (package reaper), any number of them beside
-each other. They take back the jobs of workers that died, close what is past its time, and purge by retention.`,
+		"Inspect and run background maintenance",
+		`Inspect reaper passes, or run one manually.
+
+Reapers run inside your programs (package reaper), any number at once. They rescue the jobs of dead
+workers, enforce deadlines and apply retention.`,
 		`  coppice reaper status
   coppice reaper run --drain`,
 		a.reaperRun(g),
@@ -43,20 +45,19 @@ func (a *App) reaperRun(g *globals) *cobra.Command {
 	var keepErrors, keepAudit, keepIdle days // zero: for ever
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Do what a reaper does, once and now",
-		Long: `Do what a reaper does, once and now, whatever else runs:
+		Short: "Run all reaper passes once",
+		Long: `Run all reaper passes once, even if other reapers are running.
 
-  rescue   takes back the jobs of dead workers, and closes what is past its deadline or was never sealed
-  upkeep   makes the history's partitions, and with --keep-idle forgets queues that nobody uses
-  purge    removes dead letters past their queue's retention, at most ` + count(store.PurgeLimit) + ` of a queue
-  history  removes finished jobs past theirs; with --keep-errors and --keep-audit also old errors and old audit
+Passes:
+  rescue   rescues the jobs of dead workers; closes jobs past their deadline or never sealed
+  upkeep   creates history partitions; with --keep-idle, removes unused queues
+  purge    deletes expired dead letters, at most ` + count(store.PurgeLimit) + ` per queue
+  history  deletes expired finished jobs; with --keep-errors and --keep-audit, those records too
 
-How long errors, the audit and idle queues are kept is set in the programs that run reapers, and the database does not
-know it. So this command removes none of them unless a flag says how long to keep them.
+The command also advances each active bulk operation by one batch (see "coppice dlq bulk list").
 
-It also does a step of each bulk operation on dead letters that is on its way ("coppice dlq bulk list").
-
-With --drain it goes on until nothing that is due is left, and reads all of the history for that.`,
+The retention of errors, the audit log and idle queues is configured in your programs, not in the
+database, so this command deletes them only if you pass the matching --keep flag.`,
 		Example: `  coppice reaper run
   coppice reaper run --drain --json | jq 'map(.rows) | add'`,
 		Args: operands(),
@@ -92,10 +93,10 @@ With --drain it goes on until nothing that is due is left, and reads all of the 
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&drain, "drain", false, "go on until nothing that is due is left")
-	cmd.Flags().Var(&keepErrors, "keep-errors", "remove older errors of jobs that are gone, as in 30d")
-	cmd.Flags().Var(&keepAudit, "keep-audit", "remove older audit and ended bulk operations, as in 400d")
-	cmd.Flags().Var(&keepIdle, "keep-idle", "forget queues that nobody has used for so long, as in 30d")
+	cmd.Flags().BoolVar(&drain, "drain", false, "repeat until no work is due (reads the whole history)")
+	cmd.Flags().Var(&keepErrors, "keep-errors", "delete errors of removed jobs older than this, e.g. 30d")
+	cmd.Flags().Var(&keepAudit, "keep-audit", "delete audit rows and ended bulk operations after this, e.g. 400d")
+	cmd.Flags().Var(&keepIdle, "keep-idle", "remove queues unused for this long, e.g. 30d")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }
@@ -121,14 +122,16 @@ func (a *App) reaperStatus(g *globals) *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the last passes of reapers",
-		Long: `Show the last passes of all reapers, the newest first. You need it to see whether a reaper runs at all, and why one
-fails. The newest ` + count(store.KeptPasses) + ` of each kind are kept.
+		Short: "Show recent reaper passes",
+		Long: `Show the recent passes of all reapers, newest first.
 
-  PASS    what it was for; see "coppice reaper run --help"
-  TOOK    "-" while it runs, or if its process died
-  ROWS    that it moved, changed or removed; a day of the history that it dropped counts as one
-  QUEUES  that they were of`,
+The latest ` + count(store.KeptPasses) + ` passes of each type are kept.
+
+Columns:
+  PASS    type of pass; see "coppice reaper run --help"
+  TOOK    duration; "-" if the pass is running or its process died
+  ROWS    rows moved, changed or deleted; a dropped day of history counts as one
+  QUEUES  queues affected`,
 		Example: `  coppice reaper status --pass purge
   coppice reaper status --json | jq '.[] | select(.error)'`,
 		Args: operands(),
@@ -157,8 +160,8 @@ fails. The newest ` + count(store.KeptPasses) + ` of each kind are kept.
 			return a.writePasses(passes, asJSON)
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", 20, "show so many at most")
-	cmd.Flags().StringVar(&name, "pass", "", "show only those of this name")
+	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of rows")
+	cmd.Flags().StringVar(&name, "pass", "", "only passes of this type")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

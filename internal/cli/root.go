@@ -28,27 +28,15 @@ func (a *App) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:     "coppice",
 		Version: thisBuild().Version, // for --version, which people try first
-		Short:   "Operate Coppice, the job engine whose jobs form trees",
-		Long: `Operate Coppice, the job engine for Go and PostgreSQL whose jobs form trees.
+		Short:   "Operate the Coppice job engine",
+		Long: `Operate Coppice, a job engine for Go and PostgreSQL in which jobs form trees.
 
-The database is the one that --database-url or COPPICE_DATABASE_URL names. Without either, coppice
-runs a private PostgreSQL of its own, in your cache folder, for as long as a command needs it: see
-"coppice db". A schema in the private server is migrated by itself; any other is only migrated by
-"coppice migrate up".
+Without --database-url or COPPICE_DATABASE_URL, commands use a private server: see "coppice db".
 
-Where work does not get done, begin with "coppice doctor": it says what keeps it, and which command comes next.
-
-Exit codes:
-  0    done, and the answer is good
-  1    the command's own negative answer (damage found, no such job, not confirmed), or it failed
-  2    the command line is wrong
-  3    the database cannot be reached, or its schema is not the one this program needs
-  130  interrupted, or nobody reads its output any more`,
-		Example: `  coppice migrate up --database-url postgres://app@db.example.com/app
-  coppice tree list --stalled
-  coppice tree show 4711
-  coppice dlq groups
-  coppice doctor --json`,
+Exit codes: 0 success, 1 failure or negative result (damage found, no such job, not confirmed), 2
+usage error, 3 database unreachable or schema incompatible, 130 interrupted or output closed.`,
+		Example: `  coppice doctor       # find out why jobs are not running
+  coppice dlq groups   # see what failed`,
 		Args: noSubcommand,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			a.target = a.targetWords(g)
@@ -60,11 +48,12 @@ Exit codes:
 	}
 	flags := root.PersistentFlags()
 	flags.StringVar(&g.databaseURL, "database-url", "",
-		"PostgreSQL to use, as a URL or key=value words (env "+databaseEnv+"; default: a private server)")
+		"PostgreSQL URL or key=value string (env "+databaseEnv+")")
 	flags.StringVar(&g.schema, "schema", "",
 		"schema of Coppice's tables (env "+schemaEnv+`; default "`+migrations.DefaultSchema+`")`)
-	flags.BoolVar(&g.reveal, "reveal", false, `show what queues hide: see "coppice queue hide"`)
+	flags.BoolVar(&g.reveal, "reveal", false, `show data redacted by "coppice queue hide"`)
 	root.SetFlagErrorFunc(wrongFlag)
+	root.SetUsageFunc(writeUsage)
 	root.AddCommand(
 		a.demo(g),
 		a.bench(g),

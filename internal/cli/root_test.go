@@ -28,7 +28,7 @@ func TestEveryCommandTeaches(t *testing.T) {
 		require.NotNil(t, cmd.RunE, path)
 		require.NotNil(t, cmd.Args, "%s checks its arguments", path)
 		for line := range strings.Lines(cmd.Long) {
-			require.LessOrEqual(t, len(line), 120, "%s: a line is too wide for a terminal", path)
+			require.LessOrEqual(t, len(line), 101, "%s: a line is too wide for a terminal", path)
 		}
 
 		help := newShell(t).run(append(strings.Fields(path)[1:], "--help")...).ok()

@@ -84,51 +84,57 @@ func verbs() []verb {
 	return []verb{
 		{
 			name: "cancel", short: "Cancel %s", destroys: true, done: "cancelled",
-			long: `What does not run ends at once, as cancelled, and is in the history with who did it and why. What runs is asked
-to stop, and ends when its handler returns: as cancelled, unless it completes. Nothing undoes this: what may be wanted
-again is to go to the dead-letter queue instead ("dead-letter"). Dead letters stay where they are. Of 10,000 jobs or
-more it shows how far it is. Interrupted, what has begun is finished by workers or by a reaper.`,
+			long: `Jobs that are not running are cancelled immediately and move to the history. Running jobs are asked
+to stop, and are cancelled when their handler returns, unless they complete. Dead letters are not
+affected. This cannot be undone: use "dead-letter" for jobs that you may want to retry.
+
+Progress is shown for 10,000 jobs or more. If the command is interrupted, workers or a reaper finish
+what it started.`,
 			act: closed((*store.Store).CancelWithProgress),
 		},
 		{
-			name: "dead-letter", short: "Send %s to the dead-letter queue", destroys: true, done: "in the dead-letter queue",
-			long: `What does not run goes there at once, for the reason by_hand, with your --why as its error. What runs is asked to
-stop, and goes there when its handler returns, unless it completes. "coppice dlq retry" brings all of it back.
-For a finalizer above, it is a child that died: one that fails with it (tree.Fail) takes what else is below along.`,
+			name: "dead-letter", short: "Move %s to the dead-letter queue", destroys: true, done: "in the dead-letter queue",
+			long: `Jobs that are not running move immediately, with the reason by_hand and --why as their error.
+Running jobs are asked to stop, and move when their handler returns, unless they complete.
+"coppice dlq retry" restores them.
+
+A finalizer above sees a dead child. If its policy is tree.Fail, it fails along with its other
+descendants.`,
 			act: closed((*store.Store).DeadLetter),
 		},
 		{
-			name: "hold", short: "Start nothing more of %s", done: "held",
-			long: `Held jobs are not started until they are released, whatever else happens to them. What runs goes on, and is held
-if it comes back.`,
+			name: "hold", short: "Hold %s", done: "held",
+			long: `Held jobs do not start until they are released. Running jobs continue, and are held if they return
+to the queue.`,
 			act: steered((*store.Store).Hold),
 		},
 		{
-			name: "release", short: "Undo holds of %s", done: "released",
-			long: `Jobs that were held may start again, at once if they are ready.`,
+			name: "release", short: "Release the holds on %s", done: "released",
+			long: `Released jobs can start again, immediately if they are ready.`,
 			act:  steered((*store.Store).Release),
 		},
 		{
-			name: "run-now", short: "Run what is due later of %s", done: "due now",
-			long: `Scheduled jobs become ready, those that back off after a failure included, at no cost in attempts. Holds, pauses
-and limits stay in force.`,
+			name: "run-now", short: "Run %s now instead of at the scheduled time", done: "due now",
+			long: `Scheduled jobs become ready without using an attempt, including jobs that are backing off after a
+failure. Holds, pauses and limits still apply.`,
 			act: steered((*store.Store).RunNow),
 		},
 		{
-			name: "rescue", short: "Take %s from its worker", single: true, destroys: true, done: "rescued",
-			long: `For a handler that never returns: the job goes on as if its worker had died. While its attempts last it runs again,
-also beside that handler, whose outcome counts no more; otherwise it goes to the dead-letter queue, as lost. What was
-to be cancelled is. The handler keeps its slot until it returns or its process ends.`,
+			name: "rescue", short: "Rescue %s from a stuck worker", single: true, destroys: true, done: "rescued",
+			long: `Use this when a handler never returns. The job is treated as if its worker had died: it runs again
+if it has attempts left, and otherwise becomes a dead letter with the reason lost. A pending
+cancellation takes effect. The old handler may still be running, and keeps its slot until it returns
+or its process exits; its outcome is ignored.`,
 			act: func(ctx context.Context, st *store.Store, s steering) (acted, error) {
 				out, err := st.RescueJob(ctx, s.id, s.by)
 				return acted{changed: out.Retried + out.DeadLettered + out.Stopped}, wakeUp(ctx, st, out.Woken, out.Ended, err)
 			},
 		},
 		{
-			name: "seal", short: "Say that no more children come to %s", single: true, destroys: true, done: "sealed",
-			long: `For an open job whose producer is gone: it runs as soon as the children that it has are settled, or gives up, with what
-is below it, if more of them have died than it tolerates and it is to fail then (tree.Fail). Left alone, it goes to the
-dead-letter queue when its time to be sealed is over. A producer that lives after all can add no more.`,
+			name: "seal", short: "Seal %s so that no more children can be added", single: true, destroys: true, done: "sealed",
+			long: `Use this for an open job whose producer is gone. The job runs once its existing children have
+settled. If its policy is tree.Fail and too many children are dead, it fails with its descendants. A
+job that is never sealed becomes a dead letter at its seal deadline.`,
 			act: func(ctx context.Context, st *store.Store, s steering) (acted, error) {
 				out, err := st.SealJob(ctx, s.id, s.by)
 				did := acted{stopping: out.Stopping, givesUp: out.GivesUp}
@@ -139,8 +145,8 @@ dead-letter queue when its time to be sealed is over. A producer that lives afte
 			},
 		},
 		{
-			name: "priority", operand: "PRIORITY", short: "Give %s another priority", done: "with another priority now",
-			long: fmt.Sprintf(`Lower runs first: %d to %d, and 0 unless the inserter said otherwise. A negative one needs "--" before it.`, tree.MinPriority, tree.MaxPriority),
+			name: "priority", operand: "PRIORITY", short: "Set the priority of %s", done: "with another priority now",
+			long: fmt.Sprintf("Lower values run first. The range is %d to %d and the default is 0.\nPut \"--\" before a negative value.", tree.MinPriority, tree.MaxPriority),
 			act: func(ctx context.Context, st *store.Store, s steering) (acted, error) {
 				out, err := st.SetPriority(ctx, s.id, s.scope, s.priority, s.by)
 				return acted{changed: out.Changed}, wakeUp(ctx, st, out.Woken, nil, err)
@@ -173,13 +179,13 @@ func (a *App) steer(g *globals, trees bool) (out []*cobra.Command) {
 func (a *App) steerBy(g *globals, v verb, trees bool) *cobra.Command {
 	var asJSON, yes, dryRun, below bool
 	s := steering{scope: store.ScopeJob}
-	group, on, what := "job", "a job", "The job that ID names, alone; with --below, everything below it too."
+	group, on, what := "job", "a job", "Only the job itself is affected, unless you pass --below."
 	if v.single {
 		what = ""
 	}
 	if trees {
-		s.scope, group, on = store.ScopeTree, "tree", "a whole tree"
-		what = "The tree is the one that job ID is in, whatever became of that job."
+		s.scope, group, on = store.ScopeTree, "tree", "a tree"
+		what = "ID can be any job in the tree, in any state."
 	}
 	operandNames := strings.Fields("ID " + v.operand)
 	example := fmt.Sprintf("  coppice %[1]s %[2]s 4711 --why \"the input was wrong\"\n  coppice %[1]s %[2]s 4711 --dry-run --json", group, v.name)
@@ -189,7 +195,7 @@ func (a *App) steerBy(g *globals, v verb, trees bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     v.name + " " + strings.Join(operandNames, " "),
 		Short:   fmt.Sprintf(v.short, on),
-		Long:    strings.TrimSpace(fmt.Sprintf(v.short, on)+". "+what) + "\n\n" + v.long + "\n\nWhat it reaches is counted first. Who did it, when and why is kept in the audit.",
+		Long:    strings.TrimSpace(fmt.Sprintf(v.short, on)+".\n\n"+what) + "\n\n" + v.long + "\n\nThe affected jobs are counted first. The action is recorded in the audit log.",
 		Example: example,
 		Args:    operands(operandNames...),
 	}
@@ -225,9 +231,9 @@ func (a *App) steerBy(g *globals, v verb, trees bool) *cobra.Command {
 		return errors.Join(unwritten, err)
 	}
 	if !trees && !v.single {
-		cmd.Flags().BoolVar(&below, "below", false, "everything below the job too")
+		cmd.Flags().BoolVar(&below, "below", false, "include all descendants of the job")
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only count what it would reach")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "count the affected jobs without changing anything")
 	yesFlag(cmd, &yes)
 	byFlags(cmd, &s.by)
 	jsonFlag(cmd, &asJSON)

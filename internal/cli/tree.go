@@ -4,9 +4,10 @@ import "github.com/spf13/cobra"
 
 func (a *App) tree(g *globals) *cobra.Command {
 	return group("tree",
-		"Look at trees of jobs, and steer them",
-		`Look at trees of jobs: which there are, how far they have come, and what holds them up; and cancel, hold or hurry
-them. A tree is named by the id of its root.`,
+		"Inspect and control trees of jobs",
+		`Inspect trees of jobs, and cancel, hold, reschedule or reprioritize them.
+
+A tree is identified by the ID of its root.`,
 		`  coppice tree list --stalled
   coppice tree show 4711
   coppice tree explain 4711

@@ -55,22 +55,21 @@ func (a *App) treeList(g *globals) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List trees, the newest first",
-		Long: `List trees, the newest first: those that live and those whose root is dead, and with --finished also those
-that have ended. Single jobs are no trees. You need it to find the tree that somebody asks about; with
---stalled, to find those that wait for a decision about a dead child.
+		Short: "List trees",
+		Long: `List live trees and trees with a dead root, newest first.
 
-  TREE   the id of the root
-  STATE  of the root; "stalled" if a dead child holds up it or a finalizer below it
-  JOBS   of the whole tree, including the root: settled of all
-  DEAD   of the whole tree, in the dead-letter queue
-  AGE    since it was inserted
-  NOTE   how long it is stalled and by which dead child, why it is dead, whether it is closing
+Jobs without children are not listed; use "coppice job list".
 
-A "+" marks counts that are lower bounds, because the tree is too large to count in full. In a tree of several levels,
-ended jobs are counted only while their history is kept.
+Columns:
+  TREE   ID of the root
+  STATE  state of the root; "stalled" if a dead child blocks it or a finalizer below it
+  JOBS   settled / total jobs in the tree, including the root
+  DEAD   dead letters in the tree
+  AGE    time since the tree was inserted
+  NOTE   how long it has been stalled and by which job, why it is dead, or whether it is closing
 
-One page is listed; the last line says how to get the next.`,
+"+" marks a lower bound in a tree too large to count in full. In a tree of several levels, finished
+jobs are counted only while they are in the history.`,
 		Example: `  coppice tree list
   coppice tree list --stalled --queue media
   coppice tree list --finished --kind sourcestats.folder --limit 10 --json`,
@@ -110,12 +109,12 @@ One page is listed; the last line says how to get the next.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&filter.StalledOnly, "stalled", false, "only trees that a dead child holds up")
-	flags.BoolVar(&filter.Finished, "finished", false, "also trees that have ended")
+	flags.BoolVar(&filter.StalledOnly, "stalled", false, "only trees blocked by a dead child")
+	flags.BoolVar(&filter.Finished, "finished", false, "include finished trees")
 	repeatable(cmd, &lists.Queues, "queue", "string", "only trees whose root is in this queue; repeat for any of several")
 	repeatable(cmd, &lists.Kinds, "kind", "string", "only trees whose root is of this kind; repeat for any of several")
-	flags.IntVar(&filter.Limit, "limit", 50, "list so many at most")
-	flags.Int64Var(&after, "after", 0, "go on below this id, as the page before said")
+	flags.IntVar(&filter.Limit, "limit", 50, "maximum number of rows")
+	flags.Int64Var(&after, "after", 0, "continue after this tree ID (for paging)")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

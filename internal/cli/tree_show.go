@@ -22,15 +22,12 @@ func (a *App) treeShow(g *globals) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "show ID",
-		Short: "Draw a tree with the states of its jobs",
-		Long: `Draw the tree below a job, which is the whole tree if ID names its root. Of every parent's children those come
-first that you look for at two in the morning: the dead with their error, then the stalled, the running,
-what waits, and at the end what has ended well. Whatever does not fit is counted in one line, so that a tree
-of a hundred thousand jobs is still a page; --depth and --children show more.
+		Short: "Show a tree and the states of its jobs",
+		Long: `Show the tree below a job, or the whole tree if ID is its root.
 
-With --all it lists every child of the job instead, oldest first, as a table; --after goes on behind a child.
-
-The first lines count the jobs of the whole tree, "at least" where there are too many to count.`,
+Children are listed in this order: dead (with their errors), stalled, running, waiting, finished.
+Those beyond --depth and --children are summarized in one line. The first line counts the jobs of
+the whole tree, and says "at least" if there are too many to count.`,
 		Example: `  coppice tree show 4711
   coppice tree show 4711 --depth 1 --children 50
   coppice tree show 4712 --all --after 9000
@@ -64,10 +61,10 @@ The first lines count the jobs of the whole tree, "at least" where there are too
 		},
 	}
 	flags := cmd.Flags()
-	flags.IntVar(&v.depth, "depth", 3, "show so many levels below the job")
-	flags.IntVar(&v.children, "children", 10, "show so many children of a parent")
-	flags.BoolVar(&v.all, "all", false, "list every child of the job, oldest first")
-	flags.Int64Var(&v.after, "after", 0, "with --all, start behind this child")
+	flags.IntVar(&v.depth, "depth", 3, "number of levels to show below the job")
+	flags.IntVar(&v.children, "children", 10, "maximum number of children to show per parent")
+	flags.BoolVar(&v.all, "all", false, "list all direct children as a table, oldest first")
+	flags.Int64Var(&v.after, "after", 0, "with --all, list children after this ID")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

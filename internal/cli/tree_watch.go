@@ -22,13 +22,15 @@ func (a *App) treeWatch(g *globals) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "watch ID",
-		Short: "Follow a tree until it ends",
-		Long: `Draw a tree as "tree show" does and draw it again until it ends. Where the output is no terminal it prints a
-line with the counts whenever they have changed, with --json an object.
+		Short: "Watch a tree until it finishes",
+		Long: `Show a tree as "tree show" does, and refresh it until the root completes, is cancelled or fails.
 
-A tree ends when its root completes, is cancelled or dies. The exit code says which: 0 if it completed (or
-ended so that no history is kept, which a dead tree never does), 1 if not. A stalled tree has not ended:
-somebody may retry what is dead. Ctrl-C ends the watching, not the tree.`,
+If the output is not a terminal, the command prints a line whenever the counts change, or with
+--json an object. A stalled tree has not finished, because its dead letters can be retried. Ctrl-C
+stops watching and does not affect the tree.
+
+The exit code is 0 if the tree completed, or finished without leaving history (a dead tree always
+leaves a record), and 1 otherwise.`,
 		Example: `  coppice tree watch 4711
   coppice tree watch 4711 --every 10s --json
   coppice tree watch 4711 && echo completed`,
@@ -55,9 +57,9 @@ somebody may retry what is dead. Ctrl-C ends the watching, not the tree.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.DurationVar(&every, "every", time.Second, "look so often")
-	flags.IntVar(&v.depth, "depth", 3, "show so many levels")
-	flags.IntVar(&v.children, "children", 10, "show so many children of a parent")
+	flags.DurationVar(&every, "every", time.Second, "refresh interval")
+	flags.IntVar(&v.depth, "depth", 3, "number of levels to show")
+	flags.IntVar(&v.children, "children", 10, "maximum number of children to show per parent")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }

@@ -25,9 +25,10 @@ func (a *App) version() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Say which version this is",
-		Long: `Say which version of Coppice this is, from which revision and with which Go it was built, and which version
-of the schema it needs. Name these in reports about problems.`,
+		Short: "Print version information",
+		Long: `Print the Coppice version, source revision, Go version and required schema version.
+
+Include this output in bug reports.`,
 		Example: `  coppice version
   coppice version --json`,
 		Args: operands(),

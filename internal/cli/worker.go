@@ -14,9 +14,11 @@ import (
 
 func (a *App) worker(g *globals) *cobra.Command {
 	return group("worker",
-		"Look at the processes that run jobs",
-		`Look at the processes that run jobs. A worker is there from its start until it has stopped; one that died stays until
-a reaper has taken its jobs back.`,
+		"Inspect workers",
+		`Inspect the workers that run jobs.
+
+A worker is listed from when it starts until it stops. A dead worker stays listed until a reaper has
+rescued its jobs.`,
 		`  coppice worker list`,
 		a.workerList(g),
 	)
@@ -43,14 +45,14 @@ func (a *App) workerList(g *globals) *cobra.Command {
 	var after int64
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List workers with what they serve",
-		Long: `List workers, the oldest first. You need it to see whether any runs at all, and after a deploy, whether all of them
-are new and have the handlers that they should.
+		Short: "List workers",
+		Long: `List workers with their queues and handlers, oldest first.
 
-  LEASE    held; stopping, and starting nothing more; or over: it died or is cut off, and a reaper takes its jobs
-  SILENT   since its last heartbeat
-  RUNNING  jobs that it has
-  KINDS    that it has handlers for; those of finalizers are in brackets`,
+Columns:
+  LEASE    held; stopping (starts no new jobs); or over (expired: a reaper will rescue its jobs)
+  SILENT   time since the last heartbeat
+  RUNNING  jobs claimed by the worker
+  KINDS    kinds it has handlers for, with finalizer kinds in parentheses`,
 		Example: `  coppice worker list
   coppice worker list --json | jq '.[] | select(.lease == "over")'`,
 		Args: operands(),
@@ -82,8 +84,8 @@ are new and have the handlers that they should.
 			return a.writeWorkers(workers)
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", store.MaxPage, "list so many at most")
-	cmd.Flags().Int64Var(&after, "after", 0, "go on behind this worker")
+	cmd.Flags().IntVar(&limit, "limit", store.MaxPage, "maximum number of rows")
+	cmd.Flags().Int64Var(&after, "after", 0, "list workers after this ID (for paging)")
 	jsonFlag(cmd, &asJSON)
 	return cmd
 }
