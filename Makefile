@@ -51,10 +51,6 @@ cover: ## run the tests and print the coverage of each package
 chaos: ## kill, freeze, cut off and starve workers and the server, for less than five minutes; RUN names one test
 	COPPICE_CHAOS=1 COPPICE_PGBOUNCER=$$(command -v $(PGBOUNCER)) go test -count 1 -v -timeout 15m -parallel 4 -run '$(RUN)' ./internal/chaos
 
-reliability: ## run make chaos and write its figures into docs/reliability.md; needs root, PgBouncer and an idle machine
-	$(MAKE) --no-print-directory chaos >chaos.log 2>&1 || { grep -A 30 -e '--- FAIL' chaos.log; exit 1; }
-	go run ./internal/chaos/table <chaos.log
-
 soak: ## walk the model for a million steps, run a tree of a million, list ten million dead letters, keep the server away for half an hour and race everything many times: hours
 	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestEveryStepIsTheModels' ./store
 	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./store ./engine
@@ -109,11 +105,11 @@ lint: $(GOLANGCI) ## run the linters of .golangci.yml
 	cd bench && $(GOLANGCI) run ./...
 
 clean: ## remove what the other targets built
-	rm -rf bin coverage.out chaos.log bench/out bench/peers/node/node_modules
+	rm -rf bin coverage.out bench/out bench/peers/node/node_modules
 
 $(GOLANGCI):
 	GOBIN=$(TOOLS)/install go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION)
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-versions test-pgbouncer cover chaos reliability soak fuzz model bench bench-short bench-page bench-go readme-check build fmt vet lint clean
+.PHONY: help test test-full test-versions test-pgbouncer cover chaos soak fuzz model bench bench-short bench-page bench-go readme-check build fmt vet lint clean

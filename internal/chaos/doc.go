@@ -4,7 +4,7 @@
 // Workers note starts and settles in a file, which a checker compares with the database in the end.
 //
 // Most tests run in a short form with the others; "make chaos" runs the long ones, for less than five
-// minutes, and "make reliability" writes what came of them into docs/reliability.md.
+// minutes. README.md describes what they check.
 //
 // What does not live here: races that can be forced within one process, which are tests of store and engine.
 package chaos

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fault counts what a test breaks, and how long work then takes to go on. It is a row of the table in docs/reliability.md, which the program in table
-// makes of what tell prints.
+// fault counts what a test breaks, and how long work then takes to resume. The recovery times in docs/failures.md come from
+// what tell prints.
 type fault struct {
 	t    testing.TB
 	name string        // the row's first cell
