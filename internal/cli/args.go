@@ -30,7 +30,7 @@ func operands(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) < len(names):
-			return usage(cmd, "%s is missing", names[len(args)])
+			return usage(cmd, "missing argument %s", names[len(args)])
 		case len(args) > len(names):
 			return usage(cmd, "unexpected argument %q", args[len(names)])
 		}
@@ -79,7 +79,7 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 		return usage(cmd, "%v", err)
 	}
 	if flag := invalid.GetFlag(); flag.Value.Type() == "bool" && errors.Is(err, strconv.ErrSyntax) {
-		return usage(cmd, "--%s: %q is not true or false", flag.Name, invalid.GetValue())
+		return usage(cmd, "--%s: invalid value %q: expected true or false", flag.Name, invalid.GetValue())
 	}
 	return usage(cmd, "--%s: %v", invalid.GetFlag().Name, invalid.Unwrap())
 }

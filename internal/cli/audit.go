@@ -59,7 +59,7 @@ Columns:
   AGE     time since the action
   TREE    the tree, and the job if one was named
   QUEUE   the queue; restoring, deleting or keeping a tree's dead letters writes one row per queue
-  BY      the actor; "coppice" is the engine
+  ACTOR   who did it; "coppice" is the engine
   WHY     the reason given
   DETAIL  JSON with counts, keys, old and new values, and times in seconds
 
@@ -74,15 +74,15 @@ still commit the next row. With --follow and --json, each page is printed on one
 			forward := cmd.Flags().Changed("after")
 			switch {
 			case filter.Limit < 1 || filter.Limit > store.MaxPage:
-				return usage(cmd, "--limit: %d is outside 1 to %d", filter.Limit, store.MaxPage)
+				return usage(cmd, "invalid --limit %d: expected 1 to %d", filter.Limit, store.MaxPage)
 			case filter.Before < 0:
-				return usage(cmd, "--before: %d is below 0", filter.Before)
+				return usage(cmd, "invalid --before %d: expected 0 or more", filter.Before)
 			case after < 0:
-				return usage(cmd, "--after: %d is below 0", after)
+				return usage(cmd, "invalid --after %d: expected 0 or more", after)
 			case forward && filter.Before != 0:
-				return usage(cmd, "give --after or --before, not both")
+				return usage(cmd, "--after and --before cannot be used together")
 			case follow && !forward:
-				return usage(cmd, "--follow needs --after; --after 0 starts at the oldest row")
+				return usage(cmd, "--follow requires --after; --after 0 starts at the oldest row")
 			}
 			lists, err := selectors.parse(cmd)
 			if err != nil {
@@ -163,7 +163,7 @@ func (a *App) auditAfter(ctx context.Context, st *store.Store, after int64, filt
 			err = a.writeJSON(newAuditJSON(rows, next))
 		default:
 			if err = a.writeAudit(rows, 0); err == nil {
-				fmt.Fprintf(a.Err, "for later rows: --after %d\n", next)
+				fmt.Fprintf(a.Err, "to continue: --after %d\n", next)
 			}
 		}
 		if err != nil || !follow {
@@ -175,10 +175,10 @@ func (a *App) auditAfter(ctx context.Context, st *store.Store, after int64, filt
 
 func (a *App) writeAudit(rows []store.AuditRow, next int64) error {
 	if len(rows) == 0 {
-		fmt.Fprintln(a.Err, "there is nothing like that in the audit")
+		fmt.Fprintln(a.Err, "no audit rows found")
 		return nil
 	}
-	t := a.newTable("age>", "action", "tree>", "queue~", "by~", "why~", "detail~")
+	t := a.newTable("age>", "action", "tree>", "queue~", "actor~", "why~", "detail~")
 	for _, r := range rows {
 		of := ""
 		switch {
@@ -196,7 +196,7 @@ func (a *App) writeAudit(rows []store.AuditRow, next int64) error {
 		return err
 	}
 	if next != 0 {
-		fmt.Fprintf(a.Err, "there are more: --before %d\n", next)
+		fmt.Fprintf(a.Err, "next page: --before %d\n", next)
 	}
 	return nil
 }

@@ -16,9 +16,9 @@ func TestAuditListsAndFollowsTheRowsAfterOne(t *testing.T) {
 	require.Regexp(t, `ann.*\n.*bob`, got.ok())
 	require.Contains(t, got.err, "--after 2")
 	require.Equal(t, auditJSON{Rows: []auditRowJSON{}, Next: 3}, readJSON[auditJSON](w.run("audit", "--after", "3", "--json")))
-	w.run("audit", "--follow").fails(exitUsage, "needs --after")
-	w.run("audit", "--after", "-1").fails(exitUsage, "below 0")
-	w.run("audit", "--after", "1", "--before", "3").fails(exitUsage, "not both")
+	w.run("audit", "--follow").fails(exitUsage, "requires --after")
+	w.run("audit", "--after", "-1").fails(exitUsage, "expected 0 or more")
+	w.run("audit", "--after", "1", "--before", "3").fails(exitUsage, "--after and --before cannot be used together")
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -99,16 +99,16 @@ func (a *App) benchCommand(g *globals, cmd *cobra.Command, children int, stream 
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch {
 		case o.Jobs < 1 || o.Jobs > bench.MaxJobs:
-			return usage(cmd, "--jobs: %d is outside 1 to %s; 100000 is a good start", o.Jobs, count(bench.MaxJobs))
+			return usage(cmd, "invalid --jobs %d: expected 1 to %s; the default is 100000", o.Jobs, count(bench.MaxJobs))
 		case stream && o.Jobs < 2:
-			return usage(cmd, "--jobs: a stream is of 2 or more: a root and its children")
+			return usage(cmd, "--jobs must be at least 2: a root and one child")
 		case children > 0 && (o.Children < 1 || o.Children > bench.MaxChildren):
-			return usage(cmd, `--children: %d is outside 1 to %s; for jobs without children there is "coppice bench flat"`,
+			return usage(cmd, `invalid --children %d: expected 1 to %s; for jobs without children, use "coppice bench flat"`,
 				o.Children, count(bench.MaxChildren))
 		case o.Groups < 0 || o.Groups > bench.MaxChildren:
-			return usage(cmd, "--groups: %d is outside 0 to %s", o.Groups, count(bench.MaxChildren))
+			return usage(cmd, "invalid --groups %d: expected 0 to %s", o.Groups, count(bench.MaxChildren))
 		case o.MaxRunning < 1 || o.MaxRunning > 10_000:
-			return usage(cmd, "--max-running: %d is outside 1 to 10,000; the default is %d", o.MaxRunning, engine.DefaultMaxRunning)
+			return usage(cmd, "invalid --max-running %d: expected 1 to 10,000; the default is %d", o.MaxRunning, engine.DefaultMaxRunning)
 		}
 		out, err := a.measure(cmd.Context(), g, o)
 		if err != nil {
@@ -157,12 +157,12 @@ func (a *App) inBenchSchema(ctx context.Context, g *globals, settings *bench.Set
 		if errors.Is(err, bench.ErrLeft) {
 			fmt.Fprintln(a.Err, "interrupted:", err)
 		} else {
-			fmt.Fprintln(a.Err, "interrupted: nothing was measured, and nothing is left in the database")
+			fmt.Fprintln(a.Err, "interrupted: no result; nothing was left in the database")
 		}
 		return ctx.Err()
 	case errors.As(err, &pg) && pg.Code == "42501": // insufficient privilege
-		return fmt.Errorf("%w; the bench makes a schema of its own: GRANT CREATE ON DATABASE to this role, or leave "+
-			"--database-url and %s out for the private PostgreSQL", err, databaseEnv)
+		return fmt.Errorf("%w; the benchmark creates its own schema: GRANT CREATE ON DATABASE to this role, or omit "+
+			"--database-url and %s to use the private PostgreSQL", err, databaseEnv)
 	}
 	return err
 }
@@ -212,12 +212,12 @@ func benchFacts(b benchJSON) []fact {
 	}
 	return []fact{
 		{"jobs", jobs + "; each ran once"},
-		{"rate", count(int64(b.JobsPerSecond)) + " jobs a second"},
+		{"rate", count(int64(b.JobsPerSecond)) + " jobs per second"},
 		{"time", fmt.Sprintf("%.2fs", b.Seconds)},
-		{"insert", fmt.Sprintf("%.2fs, %s jobs a second%s", b.InsertSeconds, count(int64(b.InsertsPerSecond)), before)},
-		{"worker", fmt.Sprintf("1, with %s at once; history %s", plural(b.MaxRunning, "handler", "handlers"), history)},
+		{"insert", fmt.Sprintf("%.2fs, %s jobs per second%s", b.InsertSeconds, count(int64(b.InsertsPerSecond)), before)},
+		{"worker", fmt.Sprintf("1, with up to %s; history %s", plural(b.MaxRunning, "handler", "handlers"), history)},
 		{"server", serverFact(b.Settings)},
-		{"here", hereFact(b.Settings)},
+		{"client", hereFact(b.Settings)},
 		{"memory", peak(b.PeakMemoryBytes)},
 	}
 }
@@ -227,7 +227,7 @@ func peak(bytes uint64) string {
 	if bytes == 0 {
 		return ""
 	}
-	return size(int64(bytes)) + " at most, of this process"
+	return size(int64(bytes)) + " peak (this process)"
 }
 
 func serverFact(b bench.Settings) string {

@@ -46,7 +46,7 @@ One small tree is restored first, so that statement planning is not measured. Se
 		}
 		var out restoreJSON
 		err := a.inBenchSchema(cmd.Context(), g, &out.Settings, func(ctx context.Context, client *engine.Client) (err error) {
-			watch := benchMeter{first: "die    ", second: "restore"}
+			watch := benchMeter{first: "fail   ", second: "restore"}
 			o.Progress = watch.follow(a, o.Total())
 			out.RestoreResult, err = bench.Restore(ctx, client, o)
 			watch.end(err == nil)
@@ -69,15 +69,15 @@ func restoreFacts(b restoreJSON) []fact {
 		shape = plural(b.Levels, "level", "levels") + " each"
 	}
 	wait := func(l bench.Latency) string {
-		return fmt.Sprintf("p50 %.1f ms, p99 %.1f ms, of %s", l.P50, l.P99, plural(l.Jobs, "job", "jobs"))
+		return fmt.Sprintf("p50 %.1f ms, p99 %.1f ms, over %s", l.P50, l.P99, plural(l.Jobs, "job", "jobs"))
 	}
 	return []fact{
 		{"entries", fmt.Sprintf("%s in %s, %s", plural(b.Entries, "dead letter", "dead letters"), plural(b.Trees, "tree", "trees"), shape)},
-		{"rate", count(int64(b.EntriesPerSecond)) + " entries a second"},
-		{"time", fmt.Sprintf("%.2fs; a plan %.2fs", b.Seconds, b.PlanSeconds)},
+		{"rate", count(int64(b.EntriesPerSecond)) + " entries per second"},
+		{"time", fmt.Sprintf("%.2fs; planning %.2fs", b.Seconds, b.PlanSeconds)},
 		{"foreground", "before: " + wait(b.Before) + "\nduring: " + wait(b.During)},
 		{"server", serverFact(b.Settings)},
-		{"here", hereFact(b.Settings)},
+		{"client", hereFact(b.Settings)},
 		{"memory", restoreMemory(b.RestoreResult)},
 	}
 }
@@ -87,5 +87,5 @@ func restoreMemory(b bench.RestoreResult) string {
 	if b.PeakMemoryBytes == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s at most while they came back, of this process; %s before", size(int64(b.PeakMemoryBytes)), size(int64(b.MemoryBytes)))
+	return fmt.Sprintf("%s peak during the restore, %s before (this process)", size(int64(b.PeakMemoryBytes)), size(int64(b.MemoryBytes)))
 }

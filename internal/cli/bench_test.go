@@ -67,16 +67,16 @@ func TestBenchTellsTheSettings(t *testing.T) {
 func TestBenchRefusesNonsense(t *testing.T) {
 	t.Parallel()
 	for words, says := range map[string]string{
-		"bench flat --jobs 0":             "0 is outside 1 to 10,000,000; 100000 is a good start",
-		"bench flat --jobs -5":            "-5 is outside 1",
-		"bench trees --jobs 10000001":     "10000001 is outside 1",
-		"bench flat --max-running 0":      "--max-running: 0 is outside 1 to 10,000",
-		"bench trees --children 0":        `for jobs without children there is "coppice bench flat"`,
-		"bench trees --children 100001":   "outside 1 to 100,000",
+		"bench flat --jobs 0":             "0: expected 1 to 10,000,000; the default is 100000",
+		"bench flat --jobs -5":            "-5: expected 1",
+		"bench trees --jobs 10000001":     "10000001: expected 1",
+		"bench flat --max-running 0":      "invalid --max-running 0: expected 1 to 10,000",
+		"bench trees --children 0":        `for jobs without children, use "coppice bench flat"`,
+		"bench trees --children 100001":   "expected 1 to 100,000",
 		"bench flat --children 3":         "unknown flag: --children",
 		"bench --jobs 5":                  "unknown flag: --jobs",
 		"bench frobnicate":                `unknown command "frobnicate"`,
-		"bench flat --jobs 1000000000000": "outside 1 to 10,000,000",
+		"bench flat --jobs 1000000000000": "expected 1 to 10,000,000",
 	} {
 		newShell(t).run(strings.Fields(words)...).fails(exitUsage, says)
 	}
@@ -95,7 +95,7 @@ func TestBenchInterruptedDropsItsSchema(t *testing.T) {
 		ErrTerminal: true,
 	}
 	require.Equal(t, exitInterrupted, app.Run(ctx, []string{"bench", "flat", "--jobs", "20000"}))
-	require.Contains(t, stderr.String(), "interrupted: nothing was measured, and nothing is left in the database")
+	require.Contains(t, stderr.String(), "interrupted: no result; nothing was left in the database")
 	require.Equal(t, before, w.schemas())
 }
 

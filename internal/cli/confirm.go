@@ -25,9 +25,9 @@ func (a *App) confirm(cmd *cobra.Command, yes bool, what string) error {
 		return nil
 	}
 	if !a.InTerminal {
-		return usage(cmd, "nobody is here to confirm it: add --yes")
+		return usage(cmd, "stdin is not a terminal; pass --yes to confirm")
 	}
-	fmt.Fprint(a.Err, "Go on? [y/N] ")
+	fmt.Fprint(a.Err, "Continue? [y/N] ")
 	answers := make(chan string, 1)
 	go func() { // which stays behind after Ctrl-C: nothing ends the reading of a terminal
 		answer, _ := bufio.NewReader(io.LimitReader(a.In, maxAnswerBytes)).ReadString('\n')
@@ -35,7 +35,7 @@ func (a *App) confirm(cmd *cobra.Command, yes bool, what string) error {
 	}()
 	select {
 	case <-cmd.Context().Done():
-		fmt.Fprintln(a.Err, "\ninterrupted: nothing was done")
+		fmt.Fprintln(a.Err, "\ninterrupted: no changes made")
 		return cmd.Context().Err()
 	case answer := <-answers:
 		if !strings.HasSuffix(answer, "\n") {
@@ -45,6 +45,6 @@ func (a *App) confirm(cmd *cobra.Command, yes bool, what string) error {
 		case "y", "yes":
 			return nil
 		}
-		return fmt.Errorf("nothing was done")
+		return fmt.Errorf("aborted: no changes made")
 	}
 }

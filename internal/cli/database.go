@@ -72,7 +72,7 @@ func (d *database) elsewhere(ctx context.Context, err error) error {
 		WHERE c.relname = 'dead_jobs' AND c.relkind = 'r'`).Scan(&schema) != nil {
 		return err
 	}
-	return &databaseError{err, fmt.Sprintf("or is it schema %q, which has them? Say so with --schema or %s", schema, schemaEnv)}
+	return &databaseError{err, fmt.Sprintf("the tables exist in schema %q: select it with --schema or %s", schema, schemaEnv)}
 }
 
 // onlyReads reports whether the server lets nobody write, or not this role.
@@ -94,7 +94,7 @@ func (d *database) migrate(ctx context.Context) error {
 func (a *App) connect(ctx context.Context, g *globals) (*database, error) {
 	db := &database{schema: a.schema(g), reveal: g.reveal}
 	if err := migrations.ValidSchema(db.schema); err != nil {
-		return nil, &databaseError{err, "give another with --schema or " + schemaEnv}
+		return nil, &databaseError{err, "check --schema or " + schemaEnv}
 	}
 	url := a.databaseURL(g)
 	if url == "" {
@@ -104,7 +104,7 @@ func (a *App) connect(ctx context.Context, g *globals) (*database, error) {
 			_ = os.Unsetenv("PGSERVICE")
 		}
 		if !g.prepare || db.ignored != nil { // a demo, or a bench, belongs there
-			fmt.Fprintf(a.Err, "on the private PostgreSQL, for neither --database-url nor %s is set\n", databaseEnv)
+			fmt.Fprintf(a.Err, "using the private PostgreSQL: neither --database-url nor %s is set\n", databaseEnv)
 		}
 		server, err := pglocal.Start(ctx, a.local())
 		if err != nil {
@@ -124,7 +124,7 @@ func (a *App) connect(ctx context.Context, g *globals) (*database, error) {
 func noServer(err error) error {
 	var file *fs.PathError
 	if errors.As(err, &file) {
-		return &databaseError{err, "set " + cacheEnv + " to a folder that you may write to"}
+		return &databaseError{err, "set " + cacheEnv + " to a writable directory"}
 	}
 	return &databaseError{err: err}
 }
@@ -132,10 +132,10 @@ func noServer(err error) error {
 // connectPool uses prepared statements only if prepare is set and the connection is direct: few commands run a statement
 // twice, and a PgBouncer in transaction mode may not be able to keep them. A mode that the URL names always applies.
 func connectPool(ctx context.Context, url string, prepare bool) (*pgxpool.Pool, error) {
-	const like = "give it as in postgres://user@host:5432/database"
+	const like = "expected a URL such as postgres://user@host:5432/database"
 	// pgx takes another database's URL for words, and shows the password in it.
 	if scheme, _, is := strings.Cut(url, "://"); is && !strings.ContainsAny(scheme, "= ") && scheme != "postgres" && scheme != "postgresql" {
-		return nil, &databaseError{fmt.Errorf("%s://... is no URL of a PostgreSQL", scheme), like}
+		return nil, &databaseError{fmt.Errorf("%s://... is not a PostgreSQL URL", scheme), like}
 	}
 	config, err := pgxpool.ParseConfig(url)
 	if err != nil {

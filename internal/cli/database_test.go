@@ -25,7 +25,7 @@ func TestADatabaseThatCannotBeReachedHasItsOwnExitCode(t *testing.T) {
 	for _, url := range []string{"postgres://ann:secret@127.0.0.1:no/none", "mysql://ann:secret@127.0.0.1/none", "mysql://ann:secret@127.0.0.1/none?tls=true"} {
 		s.env[databaseEnv] = url
 		got = s.run("tree", "list")
-		got.fails(exitDatabase, "give it as in postgres://")
+		got.fails(exitDatabase, "expected a URL such as postgres://")
 		require.NotContains(t, got.err, "secret")
 	}
 }
@@ -65,7 +65,7 @@ func TestTheSpaceAroundAURLIsNoPartOfIt(t *testing.T) {
 func TestAnEmptyNameOfTheDatabaseIsRefused(t *testing.T) {
 	t.Parallel()
 	s := newShell(t).on(testdb.New(t))
-	s.run("doctor", "--database-url", "").fails(exitUsage, "--database-url is empty, as a shell makes it of a variable that is not set")
+	s.run("doctor", "--database-url", "").fails(exitUsage, "--database-url is empty (is a shell variable unset?)")
 	s.run("tree", "list", "--schema=").fails(exitUsage, "--schema is empty")
 }
 
@@ -75,18 +75,18 @@ func TestARoleWithoutRightsIsToldWhichItNeeds(t *testing.T) {
 	a := &App{Err: &said, Env: func(string) string { return "" }}
 	refused := &pgconn.PgError{Severity: "ERROR", Code: "42501", Message: "permission denied for table jobs"}
 	require.Equal(t, exitFailed, a.report(fmt.Errorf("hold: %w", refused)))
-	require.Contains(t, said.String(), "permission denied for table jobs (SQLSTATE 42501); ask the owner of the tables: to look takes USAGE")
+	require.Contains(t, said.String(), "permission denied for table jobs (SQLSTATE 42501); ask the owner of the tables: reading requires USAGE")
 	said.Reset()
 	a.report(fmt.Errorf("create schema: %w; ask an administrator", refused))
 	require.NotContains(t, said.String(), "USAGE")
 	a.report(&pgconn.PgError{Code: "42501", Message: "must be owner of table jobs"})
 	require.NotContains(t, said.String(), "USAGE")
 	a.report(&pgconn.PgError{Code: "25006", Message: "cannot execute INSERT in a read-only transaction"})
-	require.Contains(t, said.String(), "the server is a standby, or it or this role was made read-only")
+	require.Contains(t, said.String(), "the server is a standby, or the server or role is read-only")
 	a.report(&pgconn.PgError{Code: "53100", Message: "could not extend file"})
 	require.Contains(t, said.String(), "the disk of the database server is full")
 	a.report(&pgconn.PgError{Code: "55P03", Message: "canceling statement due to lock timeout"})
-	require.Contains(t, said.String(), "canceling statement due to lock timeout (SQLSTATE 55P03); somebody's open transaction keeps that locked: coppice doctor names it")
+	require.Contains(t, said.String(), "canceling statement due to lock timeout (SQLSTATE 55P03); another transaction holds the lock; to identify it, run coppice doctor")
 }
 
 func TestASchemaThatIsNotThisProgramsIsRefusedWithTheNextStep(t *testing.T) {
@@ -96,7 +96,7 @@ func TestASchemaThatIsNotThisProgramsIsRefusedWithTheNextStep(t *testing.T) {
 		s.run(words...).fails(exitDatabase, "run `coppice migrate up`")
 	}
 	other := newShell(t).on(testdb.New(t))
-	other.run("queue", "list", "--schema", "copice").fails(exitDatabase, "run `coppice migrate up --schema copice`; or is it schema \"coppice\", which has them? Say so with --schema or COPPICE_SCHEMA")
+	other.run("queue", "list", "--schema", "copice").fails(exitDatabase, "run `coppice migrate up --schema copice`; the tables exist in schema \"coppice\": select it with --schema or COPPICE_SCHEMA")
 	s.run("tree", "list", "--schema", "pg_mine").fails(exitDatabase, "invalid schema name")
 
 	w := newWorld(t)

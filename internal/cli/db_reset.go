@@ -29,7 +29,7 @@ The next command that needs the server starts with an empty database.`,
 				fmt.Fprintln(a.Err, "there is no private database in", st.Folder)
 				return nil
 			}
-			what := fmt.Sprintf("This deletes the database in %s (%s) with all the jobs in it.", st.Data, size(st.Size))
+			what := fmt.Sprintf("This deletes the database in %s (%s) and all its jobs.", st.Data, size(st.Size))
 			if err := a.confirm(cmd, yes, what); err != nil {
 				return err
 			}

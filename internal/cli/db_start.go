@@ -40,7 +40,7 @@ if it is not installed: see "coppice db --help".`,
 				return err
 			}
 			info := server.Info()
-			fmt.Fprintf(a.Err, "PostgreSQL %s runs as process %d in %s\n", info.Version, info.PID, info.Folder)
+			fmt.Fprintf(a.Err, "PostgreSQL %s is running as process %d in %s\n", info.Version, info.PID, info.Folder)
 			_, err = fmt.Fprintln(a.Out, server.URL())
 			return err
 		},

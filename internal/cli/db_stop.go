@@ -39,7 +39,7 @@ connect to its URL are not tracked and lose their connections. Stopping a stoppe
 func inUse(err error) error {
 	var busy *pglocal.InUseError
 	if errors.As(err, &busy) {
-		return fmt.Errorf("%w; end them first, or add --force", err)
+		return fmt.Errorf("%w; stop them first, or pass --force", err)
 	}
 	return err
 }

@@ -33,7 +33,7 @@ func TestThePrivateServerIsStartedUsedAndDeleted(t *testing.T) {
 
 	// A command by itself: the server is there for as long as it takes, and the schema is made.
 	require.Contains(t, s.run("doctor").ok(), "healthy")
-	require.Contains(t, s.run("doctor").err, "on the private PostgreSQL, for neither --database-url nor COPPICE_DATABASE_URL is set")
+	require.Contains(t, s.run("doctor").err, "using the private PostgreSQL: neither --database-url nor COPPICE_DATABASE_URL is set")
 	require.Equal(t, pglocal.Stopped, readJSON[dbStatusJSON](s.run("db", "status", "--json")).State)
 
 	url := strings.TrimSpace(s.run("db", "start").ok())
@@ -44,10 +44,10 @@ func TestThePrivateServerIsStartedUsedAndDeleted(t *testing.T) {
 	require.Contains(t, s.run("db", "status").ok(), url)
 	s.run("tree", "list", "--database-url", url).ok() // migrated, so that others can use it
 
-	s.run("db", "reset").fails(exitUsage, "add --yes")
+	s.run("db", "reset").fails(exitUsage, "pass --yes")
 	s.run("db", "stop").ok()
 	reset := s.run("db", "reset", "--yes")
 	reset.ok()
-	require.Contains(t, reset.err, "with all the jobs in it")
+	require.Contains(t, reset.err, "and all its jobs")
 	require.Equal(t, pglocal.Absent, readJSON[dbStatusJSON](s.run("db", "status", "--json")).State)
 }

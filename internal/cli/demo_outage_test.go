@@ -128,7 +128,7 @@ func TestADemoThatIsInterruptedInItsOutageIsResumed(t *testing.T) {
 			require.True(t, got.Verified)
 			require.EqualValues(t, 271, got.Completed)
 			require.EqualValues(t, 31, got.Finalizers)
-			require.Contains(t, w.run("dlq", "list", "--tree", "1").err, "there are no such dead letters")
+			require.Contains(t, w.run("dlq", "list", "--tree", "1").err, "no dead letters found")
 		})
 	}
 }

@@ -53,7 +53,7 @@ func TestDemoCountsAFolderAndVerifiesIt(t *testing.T) {
 	require.Contains(t, out, "pkg009")
 	require.Contains(t, out, "211 completed (including 11 finalizers), 0 dead")
 	require.True(t, strings.HasSuffix(strings.TrimSpace(out), "verified"))
-	require.Contains(t, w.run("queue", "list").err, "there are no queues", "it leaves no queue behind")
+	require.Contains(t, w.run("queue", "list").err, "no queues found", "it leaves no queue behind")
 	require.Contains(t, w.run("tree", "list", "--finished").ok(), "completed")
 }
 
@@ -161,7 +161,7 @@ func TestDemoResumesNothingButItsOwn(t *testing.T) {
 	w := newWorld(t)
 	w.album()
 	w.run("demo", "--resume", "1").fails(exitFailed, "job 1 is not the root of a tree that counts a folder")
-	w.run("demo", "--resume", "1000").fails(exitFailed, "there is no tree 1000")
+	w.run("demo", "--resume", "1000").fails(exitFailed, "tree 1000 not found")
 }
 
 // interrupter cancels the run as soon as stderr has the words.
@@ -209,7 +209,7 @@ func TestDemoInterruptedAtOnceLeavesNothing(t *testing.T) {
 	got := w.runUntil(ctx, "demo", "--path", forest(t, 20))
 	require.Equal(t, exitInterrupted, got.code)
 	require.Empty(t, got.out)
-	require.Contains(t, w.run("tree", "list").err, "there are no such trees")
+	require.Contains(t, w.run("tree", "list").err, "no trees found")
 }
 
 // demoProcess, if set, makes TestDemoProcess a demo of that folder, to be killed.
@@ -271,7 +271,7 @@ func TestAKilledDemoDoesNotDisturbTheNextAndCanBeResumed(t *testing.T) {
 	require.True(t, got.Verified)
 	require.EqualValues(t, 2_101, got.Completed)
 	require.EqualValues(t, 101, got.Finalizers)
-	require.Contains(t, w.run("queue", "list").err, "there are no queues")
+	require.Contains(t, w.run("queue", "list").err, "no queues found")
 }
 
 func TestTwoDemosAtOnceDoNotMix(t *testing.T) {

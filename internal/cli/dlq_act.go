@@ -28,7 +28,7 @@ type target struct {
 // chosen names the target in a sentence.
 func (t target) chosen() string {
 	if len(t.ids) == 0 {
-		return "what matches"
+		return "the matching dead letters"
 	}
 	if len(t.ids) == 1 {
 		return fmt.Sprintf("dead letter %d", t.ids[0])
@@ -86,11 +86,11 @@ func (f *targetFlags) open(a *App, cmd *cobra.Command, g *globals, args []string
 	warnIfGrouped(cmd, args...)
 	switch {
 	case len(t.ids) > 0 && (narrowed || f.matching):
-		err = usage(cmd, "name dead letters by their ids, or by a filter, not by both")
+		err = usage(cmd, "IDs and filter flags cannot be used together")
 	case len(t.ids) > dlq.MaxEntries:
-		err = usage(cmd, "%s ids; at most %s at a time", count(len(t.ids)), count(dlq.MaxEntries))
+		err = usage(cmd, "too many IDs: got %s, the maximum is %s", count(len(t.ids)), count(dlq.MaxEntries))
 	case len(t.ids) == 0 && f.filter.isZero():
-		err = usage(cmd, "which dead letters? Name their ids, or a filter such as --queue or --tree, or say --all")
+		err = usage(cmd, "no dead letters selected: pass IDs, a filter such as --queue or --tree, or --all")
 	}
 	if err != nil {
 		return t, nil, nil, err
@@ -260,7 +260,7 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".
 			return errors.Join(a.writeJSON(answer), err)
 		}
 		if none {
-			_, err := fmt.Fprintln(a.Out, "no dead letter matches; nothing was done")
+			_, err := fmt.Fprintln(a.Out, "no dead letters match; no changes made")
 			return err
 		}
 		return errors.Join(a.writeRetry(answer), err)
@@ -310,30 +310,30 @@ func onlyRefusals(r retryJSON, plan *dlq.Plan) bool {
 
 // planSentence says what a retry is about to do.
 func planSentence(t target, r retryJSON, plan *dlq.Plan) string {
-	text := fmt.Sprintf("retry %s: %s", t.chosen(), cameBack(r, "would come back"))
+	text := fmt.Sprintf("retry %s: %s", t.chosen(), cameBack(r, "would be restored"))
 	if r.Matched != nil {
-		text = fmt.Sprintf("retry %s: ", plural(*r.Matched, "dead letter that matches", "dead letters that match"))
+		text = fmt.Sprintf("retry %s: ", plural(*r.Matched, "matching dead letter", "matching dead letters"))
 		if r.More {
-			text += fmt.Sprintf("with the oldest %s of them ", count(dlq.PlanEntries))
+			text += fmt.Sprintf("for the oldest %s, ", count(dlq.PlanEntries))
 		}
-		text += cameBack(r, "would come back")
+		text += cameBack(r, "would be restored")
 	}
 	if r.KeysHeld > 0 {
-		text += fmt.Sprintf("; %s held by newer jobs, which run too", plural(r.KeysHeld, "dedup key is", "dedup keys are"))
+		text += fmt.Sprintf("; %s held by newer jobs, which will also run", plural(r.KeysHeld, "dedup key is", "dedup keys are"))
 	}
 	if r.KeysShared > 0 {
-		text += fmt.Sprintf("; %s of these jobs share dedup keys, and run side by side", count(r.KeysShared))
+		text += fmt.Sprintf("; %s of these jobs share dedup keys and may run concurrently", count(r.KeysShared))
 	}
 	if r.Groups > 0 {
-		text += fmt.Sprintf("; live jobs of %s wait for what is put off", plural(r.Groups, "group", "groups"))
+		text += fmt.Sprintf("; live jobs of %s will wait for the delayed jobs", plural(r.Groups, "group", "groups"))
 	}
 	if r.InFlight > 0 {
-		text += fmt.Sprintf("; %s of it died in the middle of a step that must not be repeated, and would repeat it%s", count(r.InFlight), halfDone(r.HalfDone))
+		text += fmt.Sprintf("; %s would repeat an interrupted step that must not run twice%s", count(r.InFlight), halfDone(r.HalfDone))
 	}
 	if n := len(plan.Refused); n > 0 {
 		text += fmt.Sprintf("; %s refused", count(n))
 		if often := r.Refused[store.RefusedOften]; often > 0 {
-			text += fmt.Sprintf(", %s of which died again and again: --again takes them too", count(often))
+			text += fmt.Sprintf(", %s of them for failing repeatedly (use --again to include them)", count(often))
 		}
 	}
 	return text + "."
@@ -353,18 +353,18 @@ func halfDone(some []store.HalfDone) string {
 
 // cameBack says what comes back.
 func cameBack(r retryJSON, verb string) string {
-	text := fmt.Sprintf("%s of %s %s", jobs(r.Jobs), plural(r.Trees, "tree", "trees"), verb)
+	text := fmt.Sprintf("%s in %s %s", jobs(r.Jobs), plural(r.Trees, "tree", "trees"), verb)
 	for _, part := range []struct {
 		n         int
 		one, many string
 	}{
 		{r.Waiting, "waits for children", "wait for children"},
 		{r.Again, "live finalizer waits again", "live finalizers wait again"},
-		{r.Stopped, "of those is stopped while it runs", "of those are stopped while they run"},
+		{r.Stopped, "of them is running and is stopped", "of them are running and are stopped"},
 		{r.Reopened, "reopened from the history", "reopened from the history"},
 		{r.Detached, "detached as a root", "detached as roots"},
 		{r.Keys, "dedup key dropped", "dedup keys dropped"},
-		{r.Left, "dead letter of these trees stays", "dead letters of these trees stay"},
+		{r.Left, "dead letter remains in these trees", "dead letters remain in these trees"},
 	} {
 		if part.n > 0 {
 			text += ", " + plural(part.n, part.one, part.many)
@@ -374,32 +374,32 @@ func cameBack(r retryJSON, verb string) string {
 }
 
 func (a *App) writeRetry(r retryJSON) error {
-	verb := "came back"
+	verb := "restored"
 	if r.DryRun {
-		verb = "would come back"
+		verb = "would be restored"
 	}
 	if _, err := fmt.Fprintln(a.Out, cameBack(r, verb)); err != nil {
 		return err
 	}
 	if r.DryRun && r.More {
-		fmt.Fprintf(a.Out, "that is of the oldest %s; %s match\n", count(dlq.PlanEntries), plural(*r.Matched, "dead letter", "dead letters"))
+		fmt.Fprintf(a.Out, "the plan covers the oldest %s; %s match\n", count(dlq.PlanEntries), plural(*r.Matched, "dead letter", "dead letters"))
 	}
 	if r.DryRun && len(r.Sample) > 0 {
-		fmt.Fprintf(a.Out, "  such as %s\n", strings.Trim(fmt.Sprint(r.Sample), "[]"))
+		fmt.Fprintf(a.Out, "  for example: %s\n", strings.Trim(fmt.Sprint(r.Sample), "[]"))
 	}
 	if r.Groups > 0 {
-		fmt.Fprintf(a.Out, "  live jobs of %s wait for what is put off, which comes before them\n", plural(r.Groups, "group", "groups"))
+		fmt.Fprintf(a.Out, "  live jobs of %s will wait for the delayed jobs ahead of them\n", plural(r.Groups, "group", "groups"))
 	}
 	for _, k := range r.HeldKeys {
-		fmt.Fprintf(a.Out, "  key %s of %d is held by live job %d: both run\n", oneLine(k.Key, 60), k.ID, k.By)
+		fmt.Fprintf(a.Out, "  dedup key %s of job %d is held by live job %d; both will run\n", oneLine(k.Key, 60), k.ID, k.By)
 	}
 	if r.KeysShared > 0 {
-		fmt.Fprintf(a.Out, "  %s of these jobs share dedup keys: they run side by side\n", count(r.KeysShared))
+		fmt.Fprintf(a.Out, "  %s of these jobs share dedup keys and may run concurrently\n", count(r.KeysShared))
 	}
 	for _, h := range r.HalfDone {
 		for step := range strings.SplitSeq(h.Step, tree.StepSeparator) {
 			if r.DryRun {
-				fmt.Fprintf(a.Out, "  %d died in the middle of the step %q, and would repeat it; if that was done: %s\n",
+				fmt.Fprintf(a.Out, "  job %d would repeat the interrupted step %q; if the step completed, run: %s\n",
 					h.ID, oneLine(step, 60), a.stepDoneCommand(h.ID, shell.Quote(step)))
 			}
 		}
@@ -424,13 +424,13 @@ func (a *App) writeRefusals(counts map[store.RefusedBecause]int, first []refusal
 		fmt.Fprintf(a.Out, "  and %s more\n", count(n-len(first)))
 	}
 	if counts[store.RefusedOften] > 0 {
-		fmt.Fprintln(a.Out, "retry with --again to insist on what died again and again, or edit it first")
+		fmt.Fprintln(a.Out, "hint: these jobs failed repeatedly; check the error and edit them, or force with --again")
 	}
 	switch {
 	case counts[store.RefusedOrphan] > 0:
-		fmt.Fprintln(a.Out, "retry with --reopen to bring completed ancestors back too, or with --detach to make a root of each orphan")
+		fmt.Fprintln(a.Out, "hint: use --reopen to restore completed ancestors too, or --detach to make each orphan a root")
 	case counts[store.RefusedCancelled]+counts[store.RefusedGone]+counts[store.RefusedResultsGone]+counts[store.RefusedHalfDone] > 0:
-		fmt.Fprintln(a.Out, "retry with --detach to make a root of each orphan")
+		fmt.Fprintln(a.Out, "hint: use --detach to make each orphan a root")
 	}
 	return nil
 }

@@ -47,19 +47,19 @@ func TestARetryShowsWhatItWouldDoAndDoesIt(t *testing.T) {
 	require.Equal(t, [...]int{2, 2, 6, 2, 4, 1}, [...]int{dry.Entries, dry.Trees, dry.Jobs, dry.Waiting, dry.Keys, dry.KeysHeld})
 	require.Equal(t, []store.HeldKey{{ID: 12, Key: "key-12", By: 99}}, dry.HeldKeys)
 	text := w.run("dlq", "retry", "--queue", "mail", "--dry-run").ok()
-	require.Contains(t, text, "6 jobs of 2 trees would come back, 2 wait for children, 4 dedup keys dropped")
-	require.Contains(t, text, "key key-12 of 12 is held by live job 99: both run")
+	require.Contains(t, text, "6 jobs in 2 trees would be restored, 2 wait for children, 4 dedup keys dropped")
+	require.Contains(t, text, "dedup key key-12 of job 12 is held by live job 99; both will run")
 
 	w.put("dead_jobs", row{"id": 13, "queue": "later", "group_key": "g"})
 	w.put("jobs", row{"id": 98, "group_key": "g"})
-	require.Contains(t, w.run("dlq", "retry", "13", "--dry-run", "--delay", "1h").ok(), "live jobs of 1 group wait for what is put off")
+	require.Contains(t, w.run("dlq", "retry", "13", "--dry-run", "--delay", "1h").ok(), "live jobs of 1 group will wait for the delayed jobs")
 	require.NotContains(t, w.run("dlq", "retry", "13", "--dry-run").ok(), "group")
 
-	w.run("dlq", "retry", "--queue", "mail").fails(exitUsage, "nobody is here to confirm it: add --yes")
+	w.run("dlq", "retry", "--queue", "mail").fails(exitUsage, "stdin is not a terminal; pass --yes to confirm")
 	w.terminal, w.answer = true, "n\n"
-	w.run("dlq", "retry", "--queue", "mail").fails(exitFailed, "nothing was done")
+	w.run("dlq", "retry", "--queue", "mail").fails(exitFailed, "aborted: no changes made")
 	w.answer = "y\n"
-	require.Contains(t, w.run("dlq", "retry", "--queue", "mail", "--why", "the disk is back").ok(), "bulk 1 done: 6 dead letters came back, in 2 trees")
+	require.Contains(t, w.run("dlq", "retry", "--queue", "mail", "--why", "the disk is back").ok(), "bulk 1 done: 6 dead letters restored in 2 trees")
 	w.terminal = false
 	got := readJSON[auditJSON](w.run("audit", "--action", "restore", "--json"))
 	require.Len(t, got.Rows, 2)
@@ -73,8 +73,8 @@ func TestARetrySaysWhichJobsRunSideBySide(t *testing.T) {
 	w := newWorld(t)
 	w.deadWood()
 	w.exec(`UPDATE {s}.dead_jobs SET dropped_key = 'hourly' WHERE parent_id = 10`)
-	require.Contains(t, w.run("dlq", "retry", "--queue", "mail").err, "4 dedup keys dropped; 2 of these jobs share dedup keys, and run side by side.")
-	require.Contains(t, w.run("dlq", "retry", "--queue", "mail", "--dry-run").ok(), "2 of these jobs share dedup keys: they run side by side\n")
+	require.Contains(t, w.run("dlq", "retry", "--queue", "mail").err, "4 dedup keys dropped; 2 of these jobs share dedup keys and may run concurrently.")
+	require.Contains(t, w.run("dlq", "retry", "--queue", "mail", "--dry-run").ok(), "2 of these jobs share dedup keys and may run concurrently\n")
 	require.Equal(t, 2, readJSON[retryJSON](w.run("dlq", "retry", "--queue", "mail", "--dry-run", "--json")).KeysShared)
 }
 
@@ -85,7 +85,7 @@ func TestARetryOfNamedDeadLettersSaysWhatIsRefused(t *testing.T) {
 	refused := w.run("dlq", "retry", "31", "4711")
 	require.Equal(t, exitFailed, refused.code)
 	require.Contains(t, refused.out, "refused: 2\n  dead letter 31 is an orphan: nothing is known of its ancestor 30 any more; it can only be detached\n"+
-		"  job 4711 is not in the dead-letter queue, and neither live nor in the history\nretry with --detach to make a root of each orphan\n")
+		"  job 4711 is not in the dead-letter queue, and neither live nor in the history\nhint: use --detach to make each orphan a root\n")
 	got := readJSON[retryJSON](w.run("dlq", "retry", "11", "31", "--json"))
 	require.Equal(t, 3, got.Jobs)
 	require.Equal(t, map[store.RefusedBecause]int{store.RefusedGone: 1}, got.Refused)
@@ -101,18 +101,18 @@ func TestARetryOfWhatDiedAgainAndAgainWantsToBeInsistedOn(t *testing.T) {
 	refused := w.run("dlq", "retry", "11")
 	require.Equal(t, exitFailed, refused.code)
 	require.Contains(t, refused.out, "dead letter 11 was retried 5 times or more, and died again each time; see what it dies of, or insist\n"+
-		"retry with --again to insist on what died again and again, or edit it first\n")
-	require.Contains(t, w.run("dlq", "show", "11").ok(), "7 times, and it died again")
+		"hint: these jobs failed repeatedly; check the error and edit them, or force with --again\n")
+	require.Contains(t, w.run("dlq", "show", "11").ok(), "7 times, and failed again")
 	w.terminal, w.answer = true, "n\n"
-	require.Contains(t, w.run("dlq", "retry", "--queue", "mail").err, "retry 6 dead letters that match: 3 jobs of 1 tree would come back, 1 waits for children, "+
-		"2 dedup keys dropped; 3 refused, 3 of which died again and again: --again takes them too.")
+	require.Contains(t, w.run("dlq", "retry", "--queue", "mail").err, "retry 6 matching dead letters: 3 jobs in 1 tree would be restored, 1 waits for children, "+
+		"2 dedup keys dropped; 3 refused, 3 of them for failing repeatedly (use --again to include them).")
 	w.terminal = false
 	refused = w.run("dlq", "retry", "--tree", "10")
 	require.Equal(t, exitFailed, refused.code, "no bulk operation is started for what would all be refused")
-	require.Contains(t, refused.out, "0 jobs of 0 trees came back\nrefused: 3\n")
-	require.Contains(t, refused.out, "retry with --again")
-	require.Contains(t, w.run("dlq", "bulk", "list").err, "there are no such bulk operations")
-	require.Contains(t, w.run("dlq", "retry", "--queue", "mail", "--again", "--yes").ok(), "6 dead letters came back, in 2 trees")
+	require.Contains(t, refused.out, "0 jobs in 0 trees restored\nrefused: 3\n")
+	require.Contains(t, refused.out, "force with --again")
+	require.Contains(t, w.run("dlq", "bulk", "list").err, "no bulk operations found")
+	require.Contains(t, w.run("dlq", "retry", "--queue", "mail", "--again", "--yes").ok(), "6 dead letters restored in 2 trees")
 }
 
 func TestARetryOfMuchIsABulkOperation(t *testing.T) {
@@ -122,26 +122,26 @@ func TestARetryOfMuchIsABulkOperation(t *testing.T) {
 	started := w.run("dlq", "retry", "--tree", "10", "--rate", "500", "--leave", "--yes")
 	require.Equal(t, "bulk 1 of 3 dead letters started\n", started.ok())
 	require.Contains(t, started.err, "coppice dlq bulk watch 1")
-	require.Contains(t, w.run("dlq", "bulk", "watch", "1").ok(), "bulk 1 done: 3 dead letters came back, in 1 tree")
+	require.Contains(t, w.run("dlq", "bulk", "watch", "1").ok(), "bulk 1 done: 3 dead letters restored in 1 tree")
 	got := readJSON[retryJSON](w.run("dlq", "retry", "--all", "--yes", "--json"))
 	require.Equal(t, [...]int{1, 1, 3}, [...]int{got.Entries, got.Trees, got.Jobs})
 	require.Equal(t, map[store.RefusedBecause]int{store.RefusedGone: 1}, got.Refused)
 	require.Equal(t, store.BulkDone, got.Bulk.State)
 	w.run("dlq", "retry", "31", "--rate", "-1").fails(exitUsage, "a pace of -1 is outside")
-	w.run("dlq", "retry", "--all", "--rate", "0", "--yes").fails(exitUsage, "--rate 0 could mean none")
-	w.run("dlq", "delete", "--all", "--rate", "0.0", "--yes").fails(exitUsage, "--rate 0 could mean none")
-	w.run("dlq", "retry", "--all", "--canary", "0", "--yes").fails(exitUsage, "--canary 0 would try nothing first")
+	w.run("dlq", "retry", "--all", "--rate", "0", "--yes").fails(exitUsage, "--rate 0 is ambiguous")
+	w.run("dlq", "delete", "--all", "--rate", "0.0", "--yes").fails(exitUsage, "--rate 0 is ambiguous")
+	w.run("dlq", "retry", "--all", "--canary", "0", "--yes").fails(exitUsage, "--canary must be at least 1")
 	w.run("dlq", "retry", "31", "--canary", "-1").fails(exitUsage, "canary")
 	w.run("dlq", "retry", "--all", "--canary", "2", "--spread", "30m").fails(exitUsage, "set a pace (--rate) instead")
-	w.run("dlq", "retry", "--all", "--rate", "8", "--spread", "10m").fails(exitUsage, "--rate and --spread exclude each other")
-	w.run("dlq", "retry", "31", "--canary-share", "0.5").fails(exitUsage, "--canary-share says nothing without --canary")
+	w.run("dlq", "retry", "--all", "--rate", "8", "--spread", "10m").fails(exitUsage, "--rate and --spread cannot be used together")
+	w.run("dlq", "retry", "31", "--canary-share", "0.5").fails(exitUsage, "--canary-share requires --canary")
 	w.run("dlq", "retry", "--all", "--stop", "20").fails(exitUsage, "the share 20 that may die again is outside 0 to less than 1; 20% are 0.2")
 	w.run("dlq", "retry", "--all", "--rate", "fast").fails(exitUsage, `--rate: invalid rate "fast"`)
 	w.run("dlq", "retry", "--all", "--delay", "-5m").fails(exitUsage, "the delay -5m0s is outside")
-	require.Equal(t, "no dead letter matches; nothing was done\n", w.run("dlq", "retry", "--matching", "--queue", "mial", "--yes").ok())
+	require.Equal(t, "no dead letters match; no changes made\n", w.run("dlq", "retry", "--matching", "--queue", "mial", "--yes").ok())
 	require.Zero(t, readJSON[retryJSON](w.run("dlq", "retry", "--queue", "mial", "--json")).Jobs)
 	require.Len(t, readJSON[[]bulkJSON](w.run("dlq", "bulk", "list", "--json")), 2, "none was begun for nothing")
-	w.run("dlq", "retry", "31", "--matching").fails(exitUsage, "by their ids, or by a filter, not by both")
+	w.run("dlq", "retry", "31", "--matching").fails(exitUsage, "IDs and filter flags cannot be used together")
 	stop := readJSON[retryJSON](w.run("dlq", "retry", "31", "--detach", "--stop", "0", "--json")).Bulk.Stop
 	require.NotNil(t, stop, "0 is the strictest, and not none")
 }
@@ -151,19 +151,19 @@ func TestActsOnDeadLettersNeedATarget(t *testing.T) {
 	w := newWorld(t)
 	w.deadWood()
 	for _, act := range []string{"retry", "delete", "keep", "unkeep"} {
-		w.run("dlq", act).fails(exitUsage, "which dead letters? Name their ids, or a filter such as --queue or --tree, or say --all")
-		w.run("dlq", act, "10", "--queue", "mail").fails(exitUsage, "by their ids, or by a filter, not by both")
+		w.run("dlq", act).fails(exitUsage, "no dead letters selected: pass IDs, a filter such as --queue or --tree, or --all")
+		w.run("dlq", act, "10", "--queue", "mail").fails(exitUsage, "IDs and filter flags cannot be used together")
 		w.run("dlq", act, "x").fails(exitUsage, `invalid id "x"`)
 		w.run("dlq", act, "--after", "yesterday").fails(exitUsage, `--after: ambiguous time "yesterday"`)
 		w.run("dlq", act, "--queue", "mail", "--max-attempts", "0").fails(exitUsage, "--max-attempts: must be 1 or more")
 		w.run("dlq", act, "--after", "1h", "--before", "2h").fails(exitUsage, "--after: nothing died after")
 		w.run("dlq", act, "--min-attempts", "5", "--max-attempts", "2").fails(exitUsage, "--min-attempts: 5 is more than the maximum, 2")
-		w.run("dlq", act, "--queue", "mail", "--reason", "smtp is back").fails(exitUsage, "effect_in_flight; why you do this goes with --why")
+		w.run("dlq", act, "--queue", "mail", "--reason", "smtp is back").fails(exitUsage, "effect_in_flight; to give a reason for the audit log, use --why")
 		w.run("dlq", act, "--args", "{").fails(exitUsage, "invalid JSON")
 		for _, flag := range []string{"queue", "kind", "reason", "fingerprint", "text", "tag"} {
 			w.run("dlq", act, "--"+flag, "").fails(exitUsage, "--"+flag+": the value is empty, as from a variable that is not set")
 		}
-		w.run("dlq", act, "--roots=false").fails(exitUsage, "which dead letters?")
+		w.run("dlq", act, "--roots=false").fails(exitUsage, "no dead letters selected")
 		w.run("dlq", act, "--id", "").fails(exitUsage, `--id: invalid id list "": it has no ids`)
 	}
 }
@@ -184,12 +184,12 @@ func TestADeleteCountsFirst(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.deadWood()
-	require.Equal(t, "4 dead letters would be deleted; nothing was done\n", w.run("dlq", "delete", "--text", "IS FULL", "--dry-run").ok())
-	w.run("dlq", "delete", "--text", "IS FULL").fails(exitUsage, "delete 4 dead letters for good.")
+	require.Equal(t, "4 dead letters would be deleted; no changes made\n", w.run("dlq", "delete", "--text", "IS FULL", "--dry-run").ok())
+	w.run("dlq", "delete", "--text", "IS FULL").fails(exitUsage, "permanently delete 4 dead letters.")
 	w.run("dlq", "delete", "999", "--yes").fails(exitFailed, "")
 	require.Equal(t, exitFailed, w.run("dlq", "delete", "999", "--yes", "--json").code)
 	got := readJSON[deleteJSON](w.run("dlq", "delete", "--text", "IS FULL", "--yes", "--json"))
-	require.Equal(t, store.BulkDone, got.Bulk.State, "it waits for nobody's lock")
+	require.Equal(t, store.BulkDone, got.Bulk.State, "it is waiting for nobody's lock")
 	got.Bulk = nil
 	require.Equal(t, deleteJSON{Matched: 4, Deleted: 4, Refused: map[store.RefusedBecause]int{}, Refusals: []refusalJSON{}}, got)
 	require.Equal(t, "1 dead letter held against retention\n", w.run("dlq", "keep", "10").ok())
@@ -202,9 +202,9 @@ func TestADeleteSaysThatEvidenceGoesAndWhatIsOrphaned(t *testing.T) {
 	w := newWorld(t)
 	w.deadWood()
 	w.run("dlq", "keep", "10", "11").ok()
-	require.Equal(t, "2 dead letters would be deleted; 1 of them is held against retention; 4 dead letters below them become orphans; nothing was done\n",
+	require.Equal(t, "2 dead letters would be deleted; 1 of them is held against retention; 4 dead letters below them become orphans; no changes made\n",
 		w.run("dlq", "delete", "--queue", "mail", "--roots", "--dry-run").ok())
-	w.run("dlq", "delete", "--queue", "mail").fails(exitUsage, "delete 6 dead letters for good; 2 of them are held against retention.")
+	w.run("dlq", "delete", "--queue", "mail").fails(exitUsage, "permanently delete 6 dead letters; 2 of them are held against retention.")
 }
 
 func TestArgsToEditAreWrittenAsTheyAreStored(t *testing.T) {
@@ -213,7 +213,7 @@ func TestArgsToEditAreWrittenAsTheyAreStored(t *testing.T) {
 	const args = `{"id":1234567890123456789, "a" : "<&>", "a":1.0}`
 	w.put("dead_jobs", row{"id": 1, "args": args})
 	require.Equal(t, args+"\n", w.run("dlq", "show", "1", "--args").ok()) //nolint:testifylint // byte for byte
-	w.run("dlq", "show", "1", "--args", "--json").fails(exitUsage, "exclude each other")
+	w.run("dlq", "show", "1", "--args", "--json").fails(exitUsage, "cannot be used together")
 }
 
 func TestADeleteSaysWhichFinalizersGoOnWithoutTheDead(t *testing.T) {
@@ -227,12 +227,12 @@ func TestADeleteSaysWhichFinalizersGoOnWithoutTheDead(t *testing.T) {
 	}
 	w.put("dead_jobs", row{"id": 6, "round": 1, "pending": 1})
 	w.put("jobs", row{"id": 7, "root_id": 6, "parent_id": 6})
-	const finalizers = "; 2 finalizers that wait go on without them, once nothing else holds them up; 1 refused, for their children live"
-	require.Equal(t, "3 dead letters would be deleted"+finalizers+"; nothing was done\n", w.run("dlq", "delete", "--all", "--dry-run").ok())
-	w.run("dlq", "delete", "--all").fails(exitUsage, "delete 3 dead letters for good"+finalizers+".")
+	const finalizers = "; 2 waiting finalizers would run without them once otherwise unblocked; 1 refused because of live children"
+	require.Equal(t, "3 dead letters would be deleted"+finalizers+"; no changes made\n", w.run("dlq", "delete", "--all", "--dry-run").ok())
+	w.run("dlq", "delete", "--all").fails(exitUsage, "permanently delete 3 dead letters"+finalizers+".")
 	require.Equal(t, int64(1), readJSON[deleteJSON](w.run("dlq", "delete", "2", "3", "--dry-run", "--json")).Stalled)
 	require.Equal(t, exitFailed, w.run("dlq", "delete", "999", "--dry-run").code)
-	require.Equal(t, "bulk 1 done: 3 dead letters deleted, 2 finalizers go on; 1 refused (1 live_children)\n", w.run("dlq", "delete", "--all", "--yes").ok())
+	require.Equal(t, "bulk 1 done: 3 dead letters deleted, 2 finalizers resumed; 1 refused (1 live_children)\n", w.run("dlq", "delete", "--all", "--yes").ok())
 }
 
 func TestWhatDiesWhileSomebodyIsAskedIsNeitherRetriedNorDeleted(t *testing.T) {
@@ -244,7 +244,7 @@ func TestWhatDiesWhileSomebodyIsAskedIsNeitherRetriedNorDeleted(t *testing.T) {
 		id++
 		w.put("dead_jobs", row{"id": id, "queue": "mail"})
 	}
-	require.Contains(t, w.run("dlq", "retry", "--queue", "mail").ok(), "6 dead letters came back")
+	require.Contains(t, w.run("dlq", "retry", "--queue", "mail").ok(), "6 dead letters restored")
 	require.Contains(t, w.run("dlq", "delete", "--queue", "mail").ok(), "1 dead letter deleted")
 	require.Contains(t, w.run("dlq", "list", "--queue", "mail").ok(), "102")
 }
@@ -265,7 +265,7 @@ func TestCtrlCAtAQuestionIsAnAnswer(t *testing.T) {
 	got := w.runUntil(ctx, "dlq", "delete", "--queue", "mail")
 	close(ended)
 	require.Equal(t, exitInterrupted, got.code)
-	require.Equal(t, "delete 6 dead letters for good.\nGo on? [y/N] \ninterrupted: nothing was done\n", got.err)
+	require.Equal(t, "permanently delete 6 dead letters.\nContinue? [y/N] \ninterrupted: no changes made\n", got.err)
 }
 
 // TestATimeThatAProgramDoesNotKnowIsRefused has a script pass on Go's zero time.
@@ -287,8 +287,8 @@ func TestHowLongAgoMayBeInDays(t *testing.T) {
 		w.put("dead_jobs", row{"id": i + 1})
 		w.exec(fmt.Sprintf(`UPDATE {s}.dead_jobs SET failed_at = now() - interval '%s' WHERE id = %d`, ago, i+1))
 	}
-	require.Equal(t, "1 dead letter would be deleted; nothing was done\n", w.run("dlq", "delete", "--before", "30d", "--dry-run").ok())
-	require.Equal(t, "1 dead letter would be deleted; nothing was done\n", w.run("dlq", "delete", "--after", "29d12h", "--dry-run").ok())
+	require.Equal(t, "1 dead letter would be deleted; no changes made\n", w.run("dlq", "delete", "--before", "30d", "--dry-run").ok())
+	require.Equal(t, "1 dead letter would be deleted; no changes made\n", w.run("dlq", "delete", "--after", "29d12h", "--dry-run").ok())
 	w.run("dlq", "list", "--after", "0d").fails(exitUsage, "invalid time")
 }
 
@@ -305,7 +305,7 @@ func TestAnActOnDeadLettersSaysWhichOfThemAreNone(t *testing.T) {
 		require.Equal(t, exitFailed, w.run(append(append([]string{"dlq"}, act...), "4711", "--json")...).code, act)
 	}
 	require.Contains(t, w.run("dlq", "retry", "99").out, "job 99 is not in the dead-letter queue: it is ready (see coppice job show 99)\n")
-	require.Contains(t, w.run("dlq", "bulk", "list").err, "there are no such bulk operations")
+	require.Contains(t, w.run("dlq", "bulk", "list").err, "no bulk operations found")
 	require.Equal(t, "1 dead letter held against retention\n"+unknown, w.run("dlq", "keep", "10", "4711").ok())
 	require.Equal(t, "0 dead letters held against retention\n"+unknown, w.run("dlq", "keep", "10", "4711").ok(), "the same again is no failure")
 	require.Equal(t, "0 dead letters held against retention\n", w.run("dlq", "keep", "10").ok(), "it is so already")
@@ -322,7 +322,7 @@ func TestAnEditChangesADeadLetterAndMayRetryIt(t *testing.T) {
 	w.run("dlq", "edit", "11", "--args", "{").fails(exitUsage, "--args: invalid JSON at line 1, column 2")
 	w.run("dlq", "edit", "11", "--max-attempts", "0").fails(exitUsage, "max attempts 0 is outside 1 to 10000")
 	w.run("dlq", "edit", "99", "--priority", "1").fails(exitFailed, "job 99: not in the dead-letter queue")
-	w.run("dlq", "edit", "31", "--priority", "1", "--detach").fails(exitUsage, "--detach says nothing without --retry")
+	w.run("dlq", "edit", "31", "--priority", "1", "--detach").fails(exitUsage, "--detach requires --retry")
 	w.answer = `"` + strings.Repeat("x", 2*tree.MaxArgsBytes) + `"`
 	w.run("dlq", "edit", "11", "--args", "@-").fails(exitUsage, "larger than 1048576 bytes")
 	file := filepath.Join(t.TempDir(), "args.json")
@@ -331,7 +331,7 @@ func TestAnEditChangesADeadLetterAndMayRetryIt(t *testing.T) {
 	got := w.run("dlq", "edit", "31", "--priority", "1", "--retry")
 	require.Equal(t, exitFailed, got.code)
 	require.Contains(t, got.err, "nothing was edited: dead letter 31 is an orphan")
-	require.Equal(t, "dead letter 11 edited; 3 jobs came back\n", w.run("dlq", "edit", "11", "--tag", "", "--retry", "--delay", "1h").ok())
+	require.Equal(t, "dead letter 11 edited; 3 jobs restored\n", w.run("dlq", "edit", "11", "--tag", "", "--retry", "--delay", "1h").ok())
 	var args, tags, state *string
 	require.NoError(t, w.Pool.QueryRow(context.Background(), `SELECT args::text, tags::text, state FROM `+w.Schema+`.jobs WHERE id = 11`).Scan(&args, &tags, &state))
 	require.Equal(t, "scheduled", *state)
@@ -384,9 +384,9 @@ func TestWhatTheDatabaseRefusesHidesNothingOfWhatWasDone(t *testing.T) {
 	require.Contains(t, gone.Bulk.Failures[0].Error, "not this one")
 	got = w.run("dlq", "delete", "31", "4711", "21", "--yes")
 	got.fails(exitFailed, "dead letter 21: ")
-	require.Equal(t, "1 dead letter deleted, 0 finalizers go on\nrefused: 1\n"+
+	require.Equal(t, "1 dead letter deleted, 0 finalizers resumed\nrefused: 1\n"+
 		"  job 4711 is not in the dead-letter queue, and neither live nor in the history\n", got.out)
-	require.NotContains(t, got.err, "repeat the command", "it would be refused again")
+	require.NotContains(t, got.err, "run the command again", "it would be refused again")
 }
 
 func TestADeleteOfWhichAllIsRefusedIsANegativeAnswer(t *testing.T) {
@@ -397,7 +397,7 @@ func TestADeleteOfWhichAllIsRefusedIsANegativeAnswer(t *testing.T) {
 	for _, how := range [][]string{nil, {"--yes"}, {"--json"}, {"--rate", "100"}} {
 		require.Equal(t, exitFailed, w.run(append([]string{"dlq", "delete", "--all"}, how...)...).code, how)
 	}
-	require.Equal(t, "0 dead letters would be deleted; 1 refused, for their children live; nothing was done\n", w.run("dlq", "delete", "--all").out)
+	require.Equal(t, "0 dead letters would be deleted; 1 refused because of live children; no changes made\n", w.run("dlq", "delete", "--all").out)
 	require.Equal(t, exitFailed, w.run("dlq", "delete", "6").code)
 	w.run("dlq", "delete", "--queue", "none", "--yes").ok()
 }
@@ -411,7 +411,7 @@ func TestReasonGoesToTheAuditWhereItIsNoFilter(t *testing.T) {
 	w.run("job", "release", "1", "--yes", "--reason", "b").ok()
 	w.run("queue", "pause", "q", "--yes", "--reason", "c").ok()
 	require.Equal(t, "1 dead letter held against retention\n", w.run("dlq", "hold", "--reason", "fatal", "--why", "d").ok())
-	require.Equal(t, "1 dead letter let go of\n", w.run("dlq", "release", "2", "--why", "e").ok())
+	require.Equal(t, "1 dead letter released\n", w.run("dlq", "release", "2", "--why", "e").ok())
 	var reasons string
 	require.NoError(t, w.Pool.QueryRow(t.Context(), `SELECT string_agg(reason, '' ORDER BY id) FROM coppice.audit`).Scan(&reasons))
 	require.Equal(t, "abcde", reasons)
@@ -422,7 +422,7 @@ func TestARetryOfWhatMatchesShowsASampleAndTakesAPaceAndACanary(t *testing.T) {
 	w := newWorld(t)
 	w.put("dead_jobs", row{"id": 1})
 	w.put("dead_jobs", row{"id": 2})
-	require.Contains(t, w.run("dlq", "retry", "--matching", "--queue", "q", "--dry-run").ok(), "\n  such as 1 2\n")
+	require.Contains(t, w.run("dlq", "retry", "--matching", "--queue", "q", "--dry-run").ok(), "\n  for example: 1 2\n")
 	got := readJSON[retryJSON](w.run("dlq", "retry", "--matching", "--queue", "q", "--rate", "500", "--canary", "20", "--yes", "--json"))
 	require.Equal(t, 2, got.Jobs)
 	require.Len(t, got.Bulk.Canary.Restored, 2)

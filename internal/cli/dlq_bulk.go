@@ -32,16 +32,16 @@ States:
 		a.bulkShow(g),
 		a.bulkWatch(g),
 		a.bulkSwitch(g, bulkVerb{
-			use: "pause", short: "Pause a bulk operation", done: "rests",
+			use: "pause", short: "Pause a bulk operation", done: "paused",
 			long: "Pause a bulk operation until it is resumed or cancelled.\n\nA batch in progress, of at most 4,000 dead letters, finishes first.",
 			act:  (*store.Store).PauseBulk,
 		}),
 		a.bulkSwitch(g, bulkVerb{
-			use: "resume", short: "Resume a paused bulk operation", done: "goes on",
+			use: "resume", short: "Resume a paused bulk operation", done: "resumed",
 			long: "Resume a paused bulk operation where it left off.", act: (*store.Store).ResumeBulk,
 		}),
 		a.bulkSwitch(g, bulkVerb{
-			use: "cancel", short: "Cancel a bulk operation", done: "is cancelled", ends: true,
+			use: "cancel", short: "Cancel a bulk operation", done: "cancelled", ends: true,
 			long: "Cancel a bulk operation without undoing the work it has done.", act: (*store.Store).CancelBulk,
 		}),
 	)
@@ -56,7 +56,7 @@ func parseBulkID(cmd *cobra.Command, text string) (store.BulkID, error) {
 // noBulk says it without the operation that failed.
 func noBulk(id store.BulkID, err error) error {
 	if errors.Is(err, store.ErrNoBulk) {
-		return fmt.Errorf("there is no bulk operation %d", id)
+		return fmt.Errorf("bulk operation %d not found", id)
 	}
 	return err
 }
@@ -80,7 +80,7 @@ Columns:
 		Args:    operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 || limit > store.MaxPage {
-				return usage(cmd, "--limit: %d is outside 1 to %d", limit, store.MaxPage)
+				return usage(cmd, "invalid --limit %d: expected 1 to %d", limit, store.MaxPage)
 			}
 			db, st, err := a.open(cmd.Context(), g)
 			if err != nil {
@@ -100,10 +100,10 @@ Columns:
 				return a.writeJSON(out)
 			}
 			if len(rows) == 0 {
-				fmt.Fprintln(a.Err, "there are no such bulk operations")
+				fmt.Fprintln(a.Err, "no bulk operations found")
 				return nil
 			}
-			t := a.newTable("id>", "kind", "state", "matched>", "left>", "jobs>", "refused>", "died>", "took>", "by~")
+			t := a.newTable("id>", "kind", "state", "matched>", "left>", "jobs>", "refused>", "died>", "duration>", "actor~")
 			for i := range rows {
 				b := &rows[i]
 				t.AppendRow(table.Row{
@@ -183,7 +183,7 @@ func (a *App) bulkSwitch(g *globals, v bulkVerb) *cobra.Command {
 				return noBulk(id, err)
 			}
 			if v.ends && !b.State.Ended() {
-				what := fmt.Sprintf("bulk %d, a %s, will end for good, with %s of %s left", id, b.Kind, count(b.Left()), count(b.Matched))
+				what := fmt.Sprintf("This permanently cancels bulk %d (%s), with %s of %s left.", id, b.Kind, count(b.Left()), count(b.Matched))
 				if err := a.confirm(cmd, yes, what); err != nil {
 					return err
 				}
@@ -203,7 +203,7 @@ func (a *App) bulkSwitch(g *globals, v bulkVerb) *cobra.Command {
 				}{changed, bulkOf(b)})
 			}
 			if !changed {
-				_, err = fmt.Fprintf(a.Out, "bulk %d stays as it is: %s\n", id, b.State)
+				_, err = fmt.Fprintf(a.Out, "bulk %d unchanged: %s\n", id, b.State)
 				return err
 			}
 			_, err = fmt.Fprintf(a.Out, "bulk %d %s, with %s of %s left\n", id, v.done, count(b.Left()), count(b.Matched))

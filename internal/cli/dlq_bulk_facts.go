@@ -110,23 +110,23 @@ func bulkColor(s store.BulkState) text.Color {
 
 // bulkFacts describes one.
 func (a *App) bulkFacts(b *store.Bulk) []fact {
-	what := "entries that were named"
+	what := "selected by ID"
 	if b.Filter != nil {
 		filter, _ := json.Marshal(b.Filter) // of words and numbers only
 		what = oneLine(string(filter), 1000)
 	}
 	facts := []fact{
-		{"bulk", fmt.Sprintf("%d, a %s", b.ID, b.Kind)},
+		{"bulk", fmt.Sprintf("%d (%s)", b.ID, b.Kind)},
 		{"state", a.paint(a.OutTerminal, bulkColor(b.State), string(b.State))},
-		{"why", oneLine(b.Why, 1000)},
-		{"of", what},
+		{"detail", oneLine(b.Why, 1000)},
+		{"filter", what},
 		{"options", optionWords(b.Options)},
-		{"by", oneLine(b.By.Actor, 300)},
+		{"actor", oneLine(b.By.Actor, 300)},
 		{"reason", oneLine(b.By.Reason, 2000)},
-		{"took", duration(b.Took)},
+		{"elapsed", duration(b.Took)},
 	}
 	if b.Pace > 0 {
-		facts = append(facts, fact{"pace", fmt.Sprintf("%g dead letters a second", b.Pace)})
+		facts = append(facts, fact{"rate", fmt.Sprintf("%g dead letters per second", b.Pace)})
 	}
 	if c := b.Canary; c != nil {
 		size := plural(c.Trees, "tree", "trees")
@@ -135,15 +135,15 @@ func (a *App) bulkFacts(b *store.Bulk) []fact {
 		}
 		passed := fmt.Sprintf("%s of %s restored", count(b.Tried()), size)
 		if b.CanaryPassed {
-			passed = "came through"
+			passed = "passed"
 		}
-		facts = append(facts, fact{"canary", fmt.Sprintf("%s; %g%% are to come through within %s", passed, c.Share*100, duration(c.Within))})
+		facts = append(facts, fact{"canary", fmt.Sprintf("%s; %g%% must succeed within %s", passed, c.Share*100, duration(c.Within))})
 	}
 	if c := b.Stop; c != nil {
-		facts = append(facts, fact{"stops", fmt.Sprintf("when more than %g%% died again, once %s ended", c.Share*100, jobs(c.After))})
+		facts = append(facts, fact{"stop", fmt.Sprintf("when more than %g%% fail again, after %s finished", c.Share*100, jobs(c.After))})
 	}
 	facts = append(facts,
-		fact{"matched", plural(b.Matched, "entry", "entries") + " at its start, " + count(b.Left()) + " left"},
+		fact{"matched", plural(b.Matched, "entry", "entries") + " at the start, " + count(b.Left()) + " left"},
 		fact{"done", bulkSum(b)},
 	)
 	for _, r := range b.Refusals {
@@ -180,11 +180,11 @@ func optionWords(o store.RestoreOptions) string {
 
 // bulkSum says what one did, in a sentence.
 func bulkSum(b *store.Bulk) string {
-	sum := plural(b.Jobs, "dead letter", "dead letters") + " came back, in " + plural(b.Trees, "tree", "trees")
+	sum := plural(b.Jobs, "dead letter", "dead letters") + " restored in " + plural(b.Trees, "tree", "trees")
 	if b.Kind == store.BulkDelete {
 		sum = plural(b.Jobs, "dead letter", "dead letters") + " deleted"
 		if b.Resumed > 0 {
-			sum += ", " + plural(b.Resumed, "finalizer goes", "finalizers go") + " on"
+			sum += ", " + plural(b.Resumed, "finalizer", "finalizers") + " resumed"
 		}
 	}
 	if b.Refused > 0 {
@@ -195,10 +195,10 @@ func bulkSum(b *store.Bulk) string {
 		sum += fmt.Sprintf("; %s refused (%s)", count(b.Refused), strings.Join(why, ", "))
 	}
 	if b.Failed > 0 {
-		sum += fmt.Sprintf("; %s that the database refused", count(b.Failed))
+		sum += fmt.Sprintf("; %s rejected by the database", count(b.Failed))
 	}
 	if b.Died > 0 {
-		sum += fmt.Sprintf("; %s died again", count(b.Died))
+		sum += fmt.Sprintf("; %s failed again", count(b.Died))
 	}
 	return sum
 }

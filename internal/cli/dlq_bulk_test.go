@@ -28,26 +28,26 @@ func (w *world) bulk(n int, spec store.BulkSpec) (*store.Store, store.BulkID) {
 func TestBulkOperationsFromTheCommandLine(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	require.Contains(t, w.run("dlq", "bulk", "list").err, "there are no such bulk operations")
+	require.Contains(t, w.run("dlq", "bulk", "list").err, "no bulk operations found")
 	require.Equal(t, "[]\n", w.run("dlq", "bulk", "list", "--json").ok())
 	st, _ := w.bulk(1500, store.BulkSpec{
 		Kind: store.BulkRetry, Pace: 0.01, Canary: &store.Canary{Trees: 5, Share: 0.5}, Stop: &store.BulkStop{Share: 0.2},
 		Options: store.RestoreOptions{Only: true, Again: true, Priority: new(3)},
 	})
 	got := lines(w.run("dlq", "bulk", "list").ok())
-	require.Regexp(t, `^ID +KIND +STATE +MATCHED +LEFT +JOBS +REFUSED +DIED +TOOK +BY$`, got[0])
+	require.Regexp(t, `^ID +KIND +STATE +MATCHED +LEFT +JOBS +REFUSED +DIED +DURATION +ACTOR$`, got[0])
 	require.Regexp(t, `^ *1 +retry +canary +1,500 +1,500 +0 +0 +0 +\S+ +ann$`, got[1])
 
-	require.Equal(t, "bulk 1 rests, with 1,500 of 1,500 left\n", w.run("dlq", "bulk", "pause", "1", "--actor", "bob", "--why", "hot").ok())
-	require.Equal(t, "bulk 1 stays as it is: paused\n", w.run("dlq", "bulk", "pause", "1").ok())
-	require.Equal(t, "bulk 1 goes on, with 1,500 of 1,500 left\n", w.run("dlq", "bulk", "resume", "1").ok())
+	require.Equal(t, "bulk 1 paused, with 1,500 of 1,500 left\n", w.run("dlq", "bulk", "pause", "1", "--actor", "bob", "--why", "hot").ok())
+	require.Equal(t, "bulk 1 unchanged: paused\n", w.run("dlq", "bulk", "pause", "1").ok())
+	require.Equal(t, "bulk 1 resumed, with 1,500 of 1,500 left\n", w.run("dlq", "bulk", "resume", "1").ok())
 	_, err := st.StepBulk(t.Context(), 1)
 	require.NoError(t, err)
 	shown := w.run("dlq", "bulk", "show", "1").ok()
 	for _, words := range []string{
-		"bulk     1, a retry", "state    canary", `of       {"queue":"q"}`, "options  only, again, priority 3", "by       ann", "reason   storm",
-		"pace     0.01 dead letters a second", "50% are to come through within 10m00s", "when more than 20% died again, once 100 jobs ended",
-		"1,500 entries at its start, 1,499 left", "1 dead letter came back, in 1 tree",
+		"bulk     1 (retry)", "state    canary", `filter   {"queue":"q"}`, "options  only, again, priority 3", "actor    ann", "reason   storm",
+		"rate     0.01 dead letters per second", "50% must succeed within 10m00s", "when more than 20% fail again, after 100 jobs finished",
+		"1,500 entries at the start, 1,499 left", "1 dead letter restored in 1 tree",
 	} {
 		require.Contains(t, shown, words)
 	}
@@ -57,7 +57,7 @@ func TestBulkOperationsFromTheCommandLine(t *testing.T) {
 	require.EqualValues(t, 1, b.Jobs)
 	require.Len(t, b.Canary.Restored, 1)
 	require.Equal(t, "q", b.Filter.Queue)
-	w.run("dlq", "bulk", "cancel", "1").fails(exitUsage, "nobody is here to confirm it")
+	w.run("dlq", "bulk", "cancel", "1").fails(exitUsage, "stdin is not a terminal")
 	ended := readJSON[struct {
 		Changed bool     `json:"changed"`
 		Bulk    bulkJSON `json:"bulk"`
@@ -65,11 +65,11 @@ func TestBulkOperationsFromTheCommandLine(t *testing.T) {
 	require.True(t, ended.Changed)
 	require.Equal(t, store.BulkCancelled, ended.Bulk.State)
 	got = lines(w.run("dlq", "bulk", "watch", "1").out)
-	require.Equal(t, []string{"bulk 1 cancelled: 1 dead letter came back, in 1 tree"}, got)
+	require.Equal(t, []string{"bulk 1 cancelled: 1 dead letter restored in 1 tree"}, got)
 
-	w.run("dlq", "bulk", "show", "9").fails(exitFailed, "there is no bulk operation 9")
-	w.run("dlq", "bulk", "pause", "9").fails(exitFailed, "there is no bulk operation 9")
-	w.run("dlq", "bulk", "watch", "9").fails(exitFailed, "there is no bulk operation 9")
+	w.run("dlq", "bulk", "show", "9").fails(exitFailed, "bulk operation 9 not found")
+	w.run("dlq", "bulk", "pause", "9").fails(exitFailed, "bulk operation 9 not found")
+	w.run("dlq", "bulk", "watch", "9").fails(exitFailed, "bulk operation 9 not found")
 	w.run("dlq", "bulk", "show", "x").fails(exitUsage, `invalid id "x"`)
 	w.run("dlq", "bulk", "list", "--limit", "0").fails(exitUsage, "--limit")
 }
@@ -87,7 +87,7 @@ func TestBulkWatchCarriesItOnToItsEnd(t *testing.T) {
 		done = append(done, parseJSON[bulkJSON](t, line).Done)
 	}
 	require.Equal(t, []int64{1000, 2500}, done, "each step may take twice as many as the one before")
-	require.Equal(t, []string{"bulk 1 done: 2,500 dead letters deleted, 1 finalizer goes on"}, lines(w.run("dlq", "bulk", "watch", "1").ok()))
+	require.Equal(t, []string{"bulk 1 done: 2,500 dead letters deleted, 1 finalizer resumed"}, lines(w.run("dlq", "bulk", "watch", "1").ok()))
 }
 
 func TestADeleteCanBeABulkOperation(t *testing.T) {
@@ -111,11 +111,11 @@ func TestABulkRetryOfWhichNothingCameBackFails(t *testing.T) {
 		CREATE TRIGGER refuse BEFORE INSERT ON {s}.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
 	got := w.run("dlq", "retry", "--queue", "mail", "--stop", "0.1", "--stop-after", "5", "--yes")
 	require.Equal(t, exitFailed, got.code, got.out)
-	require.Contains(t, got.out, "bulk 1 done: 0 dead letters came back")
+	require.Contains(t, got.out, "bulk 1 done: 0 dead letters restored")
 	got = w.run("dlq", "retry", "--queue", "mail", "--yes", "--json")
 	require.Equal(t, exitFailed, got.code, got.out)
 	require.Equal(t, 5, readJSON[bulkJSON](w.run("dlq", "bulk", "show", "1", "--json")).Stop.After)
-	w.run("dlq", "retry", "--all", "--stop-after", "5").fails(exitUsage, "--stop-after says nothing without --stop")
+	w.run("dlq", "retry", "--all", "--stop-after", "5").fails(exitUsage, "--stop-after requires --stop")
 }
 
 // TestWhoFollowsABulkLearnsThatItWaitsForALock has others keep two of four trees.
@@ -148,7 +148,7 @@ func TestWhoFollowsABulkLearnsThatItWaitsForALock(t *testing.T) {
 	f.meter = f.app.newMeter("running", 4)
 	f.see(*b)
 	f.see(*b)
-	require.Equal(t, "waits  ", f.meter.what)
+	require.Equal(t, "waiting", f.meter.what)
 	require.Equal(t, b.Why+"\n", said.String())
 	b.Why = ""
 	f.see(*b)
@@ -173,7 +173,7 @@ func TestABulkWhoseDatabaseGoesAwaySaysHowToComeBack(t *testing.T) {
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
-	got.fails(exitDatabase, "bulk 1 goes on where a reaper runs")
+	got.fails(exitDatabase, "bulk 1 continues in the background if a reaper is running")
 	require.Contains(t, got.err, "coppice dlq bulk watch 1")
 }
 
@@ -195,7 +195,7 @@ func TestBulkWatchDrawsABarAndCtrlCLeavesTheBulkAlone(t *testing.T) {
 	require.Equal(t, exitInterrupted, got.code)
 	require.Contains(t, got.err, "running")
 	require.Contains(t, got.err, "of 1,000")
-	require.Contains(t, got.err, "bulk 1 goes on where a reaper runs")
+	require.Contains(t, got.err, "bulk 1 continues in the background if a reaper is running")
 	require.Contains(t, got.err, "coppice dlq bulk watch 1")
 	require.Contains(t, got.err, "coppice dlq bulk pause 1")
 	require.Contains(t, got.err, "coppice dlq bulk cancel 1")

@@ -80,24 +80,24 @@ func (a *App) followBulk(ctx context.Context, st *store.Store, id store.BulkID, 
 		}
 		why := ""
 		if ended.Why != "" {
-			why = "; it stopped because " + oneLine(ended.Why, 1000)
+			why = "; reason: " + oneLine(ended.Why, 1000)
 		}
 		if _, err := fmt.Fprintf(a.Out, "bulk %d %s: %s%s\n", id, ended.State, bulkSum(ended), why); err != nil {
 			return err
 		}
 	}
 	if !asJSON && ended.Refused+ended.Failed > 0 {
-		fmt.Fprintln(a.Err, a.retarget(fmt.Sprintf("coppice dlq bulk show %d says what was refused, and why", id)))
+		fmt.Fprintln(a.Err, a.retarget(fmt.Sprintf("to see what was refused and why, run: coppice dlq bulk show %d", id)))
 	}
 	return bulkCame(ended)
 }
 
 // detached says that a bulk operation goes on, and how to come back to it.
 func (a *App) detached(id store.BulkID) {
-	fmt.Fprint(a.Err, a.retarget(fmt.Sprintf(`bulk %[1]d goes on where a reaper runs
-  come back    coppice dlq bulk watch %[1]d
-  let it rest  coppice dlq bulk pause %[1]d
-  end it       coppice dlq bulk cancel %[1]d
+	fmt.Fprint(a.Err, a.retarget(fmt.Sprintf(`bulk %[1]d continues in the background if a reaper is running
+  watch   coppice dlq bulk watch %[1]d
+  pause   coppice dlq bulk pause %[1]d
+  cancel  coppice dlq bulk cancel %[1]d
 `, id)))
 }
 
@@ -133,7 +133,7 @@ func (f *follower) see(b store.Bulk) {
 // bulkWords says in front of a bar what an operation does, its state or that it waits: all of one length.
 func bulkWords(b *dlq.Bulk) string {
 	if b.Why != "" && !b.State.Ended() { // for locks: for which trees changes while it waits
-		return "waits  "
+		return "waiting"
 	}
 	return fmt.Sprintf("%-7s", b.State)
 }

@@ -91,7 +91,7 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice dl
 			none = none || !dryRun && answer.Children > 0
 		} else {
 			if goes {
-				if err := a.confirm(cmd, yes, "delete "+answer.sentence(" for good")+"."); err != nil {
+				if err := a.confirm(cmd, yes, "permanently delete "+answer.sentence("")+"."); err != nil {
 					return err
 				}
 			}
@@ -113,9 +113,9 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice dl
 			return errors.Join(a.writeJSON(answer), err)
 		}
 		if idle {
-			fmt.Fprintln(a.Out, answer.sentence(" would be deleted")+"; nothing was done")
+			fmt.Fprintln(a.Out, answer.sentence(" would be deleted")+"; no changes made")
 		} else {
-			fmt.Fprintf(a.Out, "%s deleted, %s\n", plural(answer.Deleted, "dead letter", "dead letters"), plural(answer.Resumed, "finalizer goes on", "finalizers go on"))
+			fmt.Fprintf(a.Out, "%s deleted, %s\n", plural(answer.Deleted, "dead letter", "dead letters"), plural(answer.Resumed, "finalizer resumed", "finalizers resumed"))
 		}
 		return errors.Join(a.writeRefusals(answer.Refused, answer.Refusals), err)
 	}
@@ -137,7 +137,7 @@ func (r *deleteJSON) sentence(how string) string {
 	}
 	said += goOn(r.Stalled, r.AtLeast)
 	if r.Children > 0 {
-		said += fmt.Sprintf("; %s%s refused, for their children live", least, count(r.Children))
+		said += fmt.Sprintf("; %s%s refused because of live children", least, count(r.Children))
 	}
 	return said
 }
@@ -147,8 +147,8 @@ func goOn(finalizers int64, atLeast bool) string {
 	if finalizers == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; %s%s without them, once nothing else holds them up",
-		map[bool]string{true: "at least "}[atLeast], plural(finalizers, "finalizer that waits goes on", "finalizers that wait go on"))
+	return fmt.Sprintf("; %s%s without them once otherwise unblocked",
+		map[bool]string{true: "at least "}[atLeast], plural(finalizers, "waiting finalizer would run", "waiting finalizers would run"))
 }
 
 // metered shows how far an act on all that matches is, if that is much.
@@ -197,7 +197,7 @@ func (a *App) dlqKeep(g *globals, keep bool) *cobra.Command {
 	var by store.By
 	name, alias, short, done, asks := "keep", "hold", "Hold dead letters against retention", "held against retention", ""
 	if !keep {
-		name, alias, short, done = "unkeep", "release", "Release dead letters held against retention", "let go of"
+		name, alias, short, done = "unkeep", "release", "Release dead letters held against retention", "released"
 		asks = "The command asks for confirmation if the next reaper pass would delete any of them.\n\n"
 	}
 	cmd := &cobra.Command{
@@ -232,8 +232,8 @@ dead letters below it; use --tree to select a whole tree.
 				return err
 			}
 			if overdue.Matched > 0 {
-				what := plural(overdue.Matched, "dead letter is older than its queue keeps them", "dead letters are older than their queues keep them") +
-					", and would be deleted for good from the next pass of a reaper on" + goOn(overdue.Finalizers, overdue.AtLeast) + "."
+				what := plural(overdue.Matched, "dead letter is past its queue's retention", "dead letters are past their queues' retention") +
+					", and would be permanently deleted, starting with the next reaper pass" + goOn(overdue.Finalizers, overdue.AtLeast) + "."
 				if err := a.confirm(cmd, yes, what); err != nil {
 					return err
 				}

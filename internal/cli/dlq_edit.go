@@ -68,7 +68,7 @@ repeats an interrupted step that must not run twice.`,
 		}
 		for _, name := range []string{"only", "detach", "reopen", "delay"} {
 			if flags.Changed(name) && !retry {
-				return usage(cmd, "--%s says nothing without --retry", name)
+				return usage(cmd, "--%s requires --retry", name)
 			}
 		}
 		edit, err := readEdit(cmd, &f)
@@ -139,7 +139,7 @@ func readEdit(cmd *cobra.Command, f *editFlags) (edit dlq.Edit, err error) {
 		}
 	}
 	if edit.Empty() && edit.StepResult == nil {
-		return edit, usage(cmd, "nothing to edit: name --args, --tag, --priority, --max-attempts or --step-done")
+		return edit, usage(cmd, "nothing to edit: pass --args, --tag, --priority, --max-attempts or --step-done")
 	}
 	if err := edit.Check(); err != nil {
 		return edit, usage(cmd, "%s", strings.TrimPrefix(err.Error(), "coppice: "))
@@ -159,7 +159,7 @@ func (a *App) writeEdited(answer editJSON, retried, asJSON bool) (err error) {
 	case !answer.Edited:
 		fmt.Fprintln(a.Err, "nothing was edited: "+a.retarget(harmless(answer.Refusals[0].Sentence)))
 	case retried:
-		fmt.Fprintf(a.Out, "dead letter %d edited; %s came back\n", answer.ID, jobs(answer.Retried))
+		fmt.Fprintf(a.Out, "dead letter %d edited; %s restored\n", answer.ID, jobs(answer.Retried))
 	default:
 		fmt.Fprintf(a.Out, "dead letter %d edited\n", answer.ID)
 	}
@@ -173,6 +173,6 @@ func (a *App) confirmRepeat(cmd *cobra.Command, yes bool, letters *dlq.Letters, 
 	if err != nil || len(plan.HalfDone) == 0 || plan.HalfDone[0].Step == stepDone {
 		return err
 	}
-	const asked = "dead letter %d died in the middle of %q, which must not be repeated; a retry repeats what --step-done does not name."
+	const asked = "dead letter %d was interrupted in %q, which must not run twice; a retry repeats any step not marked with --step-done."
 	return a.confirm(cmd, yes, fmt.Sprintf(asked, id, oneLine(plan.HalfDone[0].Step, 200)))
 }

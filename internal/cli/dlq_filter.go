@@ -65,7 +65,7 @@ func (f *filterFlags) check(cmd *cobra.Command) (err error) {
 	var field *input.FieldError
 	switch {
 	case errors.As(err, &field) && field.Field == "reason" && cmd.Flags().Lookup("why") != nil && !slices.Contains(f.typed.Reasons, ""):
-		return usage(cmd, "--%v; why you do this goes with --why", err)
+		return usage(cmd, "--%v; to give a reason for the audit log, use --why", err)
 	case field != nil:
 		return usage(cmd, "--%v", err)
 	case err != nil:

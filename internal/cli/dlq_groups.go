@@ -61,7 +61,7 @@ Columns:
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			if limit < 1 || limit > dlq.MaxGroups {
-				return usage(cmd, "--limit: %d is outside 1 to %d", limit, dlq.MaxGroups)
+				return usage(cmd, "invalid --limit %d: expected 1 to %d", limit, dlq.MaxGroups)
 			}
 			if err := flags.check(cmd); err != nil {
 				return err
@@ -111,7 +111,7 @@ func (a *App) writeGroups(groups []dlq.Group, more bool) error {
 		return err
 	}
 	if more {
-		fmt.Fprintf(a.Err, "there are smaller groups: --limit lists up to %s, a filter finds the others\n", count(dlq.MaxGroups))
+		fmt.Fprintf(a.Err, "more groups exist: raise --limit (up to %s) or add a filter\n", count(dlq.MaxGroups))
 	}
 	return nil
 }

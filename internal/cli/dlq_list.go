@@ -65,7 +65,7 @@ Columns:
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			if page.Limit < 1 || page.Limit > dlq.MaxPage {
-				return usage(cmd, "--limit: %d is outside 1 to %d", page.Limit, dlq.MaxPage)
+				return usage(cmd, "invalid --limit %d: expected 1 to %d", page.Limit, dlq.MaxPage)
 			}
 			if err := page.Check(); err != nil {
 				return usage(cmd, "--cursor: %s", strings.TrimPrefix(err.Error(), "list dead letters: "))
@@ -102,7 +102,7 @@ Columns:
 }
 
 // noLetters is said to those who look for a job that failed, too: it may have attempts left.
-const noLetters = `there are no such dead letters; jobs that failed and will be tried again are in "coppice job list"`
+const noLetters = `no dead letters found; for failed jobs that will be retried, see "coppice job list"`
 
 func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 	if len(entries) == 0 {
@@ -128,7 +128,7 @@ func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 		return err
 	}
 	if next != "" {
-		fmt.Fprintf(a.Err, "there are more: --cursor %s\n", next)
+		fmt.Fprintf(a.Err, "next page: --cursor %s\n", next)
 	}
 	return nil
 }

@@ -72,20 +72,20 @@ func (b *bulkFlags) check(cmd *cobra.Command, o dlq.Options) error {
 	given := cmd.Flags().Changed
 	switch { // a script may have worked a zero out
 	case given("rate") && b.rate == 0:
-		return usage(cmd, "--rate 0 could mean none, or no limit; leave it out for no limit")
+		return usage(cmd, "--rate 0 is ambiguous; omit --rate for no limit")
 	case b.rate != 0 && o.Spread != 0: // which is over what a step takes: at eight a second, one
-		return usage(cmd, "--rate and --spread exclude each other: what comes back at a rate is spread already")
+		return usage(cmd, "--rate and --spread cannot be used together: a rate already spreads the jobs")
 	case given("canary") && b.canary.Trees == 0:
-		return usage(cmd, "--canary 0 would try nothing first; leave it out if that is meant")
+		return usage(cmd, "--canary must be at least 1; omit it for no canary")
 	}
 	for _, name := range []string{"canary-share", "canary-within"} {
 		if cmd.Flags().Changed(name) && b.canary.Trees == 0 {
-			return usage(cmd, "--%s says nothing without --canary, the number of trees to try first", name)
+			return usage(cmd, "--%s requires --canary, the number of trees to try first", name)
 		}
 	}
 	b.stops = cmd.Flags().Changed("stop") // 0 is the strictest
 	if cmd.Flags().Changed("stop-after") && !b.stops {
-		return usage(cmd, "--stop-after says nothing without --stop, the share that may die again")
+		return usage(cmd, "--stop-after requires --stop, the share of jobs that may fail again")
 	}
 	spec := b.spec(o)
 	spec.Filter.All = true

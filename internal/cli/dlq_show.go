@@ -40,10 +40,10 @@ characters are escaped.`,
 				return err
 			}
 			if failures < 0 || failures > dlq.MaxErrors {
-				return usage(cmd, "--failures: %d is outside 0 to %d", failures, dlq.MaxErrors)
+				return usage(cmd, "invalid --failures %d: expected 0 to %d", failures, dlq.MaxErrors)
 			}
 			if justArgs && asJSON {
-				return usage(cmd, "--args and --json exclude each other")
+				return usage(cmd, "--args and --json cannot be used together")
 			}
 			db, st, err := a.open(ctx, g)
 			if err != nil {
@@ -62,7 +62,7 @@ characters are escaped.`,
 			}
 			if justArgs {
 				if !g.reveal && string(letter.Args) == `"`+store.Hidden+`"` { // whoever keeps a copy has nothing
-					return usage(cmd, "queue %s hides what its jobs carry: add --reveal", oneLine(letter.Queue, 60))
+					return usage(cmd, "queue %s is hidden; pass --reveal to show the args", oneLine(letter.Queue, 60))
 				}
 				_, err = fmt.Fprintf(a.dataOut(), "%s\n", letter.Args)
 				return err

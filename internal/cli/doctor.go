@@ -53,7 +53,7 @@ transactions, disabled autovacuum, or an encoding other than UTF-8.`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.check.Rows < 1 || o.check.Rows > store.MaxCheckRows {
-				return usage(cmd, "--rows: %d is outside 1 to %d", o.check.Rows, store.MaxCheckRows)
+				return usage(cmd, "invalid --rows %d: expected 1 to %d", o.check.Rows, store.MaxCheckRows)
 			}
 			db, err := a.connect(cmd.Context(), g)
 			if err != nil {
@@ -155,7 +155,7 @@ func (a *App) repair(cmd *cobra.Command, st *store.Store, c *checkup, o doctorOp
 	if !c.report.OK() {
 		plan.WriteString(shown(c.report).String())
 	}
-	if err := a.confirm(cmd, o.yes, plan.String()+"What can be derived is repaired; nobody can write meanwhile."); err != nil {
+	if err := a.confirm(cmd, o.yes, plan.String()+"This repairs the damage where possible and blocks all writes while it runs."); err != nil {
 		return nil, err
 	}
 	repaired, err := st.RepairSequences(ctx, o.by) // first, because a repair needs an id for its audit row
@@ -193,7 +193,7 @@ func (a *App) addObservations(ctx context.Context, db *database, st *store.Store
 		return err
 	}
 	if db.onlyReads(ctx) {
-		c.notes = slices.Insert(c.notes, 0, "nothing can be written: "+onlyReads)
+		c.notes = slices.Insert(c.notes, 0, "the database is read-only: "+onlyReads)
 	}
 	c.notes = slices.Concat(c.notes, snapshots, passes)
 	for _, w := range c.Warnings {

@@ -155,7 +155,7 @@ func TestDoctorGivesUpOnALockThatBlocksWrites(t *testing.T) {
 	w.env[databaseEnv] += "&lock_timeout=20"
 	v := w.doctor()
 	require.Regexp(t, "cannot insert a tree: .*55P03", v.says())
-	require.Contains(t, strings.Join(v.Notes, "\n"), "it lets nobody else write to a table: SELECT pg_terminate_backend(")
+	require.Contains(t, strings.Join(v.Notes, "\n"), "blocks writes to a table; to end it, run SELECT pg_terminate_backend(")
 }
 
 func TestDoctorSuggestsStatementsThatUndoAdministrativeMistakes(t *testing.T) {

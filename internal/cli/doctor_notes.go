@@ -27,7 +27,7 @@ func notes(ctx context.Context, st *store.Store, now time.Time) ([]string, error
 			return nil, err
 		}
 		if more := len(found) - maxNotes; more > 0 {
-			found = append(found[:maxNotes], fmt.Sprintf("there are %s more such notes", count(more)))
+			found = append(found[:maxNotes], fmt.Sprintf("%s similar notes omitted", count(more)))
 		}
 		out = append(out, found...)
 	}
@@ -57,14 +57,14 @@ func lockNotes(ctx context.Context, db *database) (notes []string, blocked bool,
 		all, writers    bool
 	)
 	_, err = pgx.ForEachRow(rows, []any{&pid, &who, &app, &state, &seconds, &all, &writers}, func() error {
-		what := "what it changed stays locked"
+		what := "holds locks on the rows it changed"
 		switch {
 		case all:
-			what, blocked = "it lets nobody else read a table", true
+			what, blocked = "blocks reads of a table", true
 		case writers:
-			what = "it lets nobody else write to a table"
+			what = "blocks writes to a table"
 		}
-		notes = append(notes, fmt.Sprintf("the transaction of %s (%s, %s) has been open for %s, and %s: SELECT pg_terminate_backend(%d) ends it",
+		notes = append(notes, fmt.Sprintf("the transaction of %s (%s, %s) has been open for %s, and %s; to end it, run SELECT pg_terminate_backend(%d)",
 			oneLine(who, 60), oneLine(app, 60), state, duration(time.Duration(seconds*float64(time.Second))), what, pid))
 		return nil
 	})
@@ -91,7 +91,7 @@ func snapshotNotes(ctx context.Context, db *database, age time.Duration) ([]stri
 		var who, app, state string
 		var seconds float64
 		err := row.Scan(&pid, &who, &app, &state, &seconds)
-		return fmt.Sprintf("the transaction of %s (%s, %s) has been open for %s, so vacuum cannot remove finished jobs and claims may slow down: SELECT pg_terminate_backend(%d) ends it",
+		return fmt.Sprintf("the transaction of %s (%s, %s) has been open for %s, so vacuum cannot remove finished jobs and claims may slow down; to end it, run SELECT pg_terminate_backend(%d)",
 			oneLine(who, 60), oneLine(app, 60), state, duration(time.Duration(seconds*float64(time.Second))), pid), err
 	})
 }
@@ -137,14 +137,14 @@ func workerNotes(ctx context.Context, st *store.Store, now time.Time) (out []str
 		}
 		note := fmt.Sprintf("worker %d (%s, process %d on %s) has been silent for %s", w.ID, oneLine(w.Name, 60), w.PID, oneLine(w.Host, 60), duration(w.SilentFor))
 		if w.Running > 0 {
-			note += fmt.Sprintf("; its %s will be taken back by a reaper: %s; \"coppice reaper run\" does it now",
+			note += fmt.Sprintf("; its %s will be rescued by a reaper: %s; to do it now, run \"coppice reaper run\"",
 				plural(w.Running, "running job", "running jobs"), last)
 		}
 		out = append(out, note)
 	}
 	if missed {
-		out = append(out, "no reaper runs, though workers do: "+last+"; nothing takes jobs back from workers that die, keeps deadlines, purges, or carries bulk operations on: see \"coppice reaper\"; "+
-			"a reaper that does run but cannot record its passes says why in its log")
+		out = append(out, "workers are running but no reaper is: "+last+"; without one, nothing rescues the jobs of dead workers, enforces deadlines, applies retention or continues bulk operations: see \"coppice reaper\"; "+
+			"if a reaper is running but cannot record its passes, check its log")
 	}
 	return out, nil
 }
@@ -169,13 +169,13 @@ func queueNotes(ctx context.Context, st *store.Store, _ time.Time) (out []string
 	for _, q := range queues {
 		if due := q.Ready + q.Due; q.PausedAt != nil && due > 0 {
 			paused[q.Name] = true
-			out = append(out, fmt.Sprintf("queue %q is paused with %s; \"coppice queue resume\" lets them start", q.Name, plural(due, "due job", "due jobs")))
+			out = append(out, fmt.Sprintf("queue %q is paused with %s; resume it with \"coppice queue resume\"", q.Name, plural(due, "due job", "due jobs")))
 		}
 		if q.Held > 0 {
-			out = append(out, fmt.Sprintf("queue %q has %s; \"coppice audit --action hold\" says who holds them", q.Name, plural(q.Held, "held job", "held jobs")))
+			out = append(out, fmt.Sprintf("queue %q has %s; see \"coppice audit --action hold\"", q.Name, plural(q.Held, "held job", "held jobs")))
 		}
 		for _, c := range q.Circuits {
-			out = append(out, fmt.Sprintf("queue %q puts jobs off, for its circuit %s is not closed: %s", q.Name, oneLine(c.Name, 60), oneLine(c.Error, 200)))
+			out = append(out, fmt.Sprintf("queue %q is deferring jobs because its circuit %s is not closed: %s", q.Name, oneLine(c.Name, 60), oneLine(c.Error, 200)))
 		}
 	}
 	served := func(u store.Unserved) string {
@@ -183,7 +183,7 @@ func queueNotes(ctx context.Context, st *store.Store, _ time.Time) (out []string
 		if u.Finalizes {
 			handler = "Finalize"
 		}
-		return fmt.Sprintf("queue %q has %s of kind %s, and none of its workers the %s handler for it", u.Queue, plural(u.Jobs, "due job", "due jobs"), oneLine(u.Kind, 60), handler)
+		return fmt.Sprintf("queue %q has %s of kind %s, but none of its workers has a %s handler for it", u.Queue, plural(u.Jobs, "due job", "due jobs"), oneLine(u.Kind, 60), handler)
 	}
 	waiting := map[string]int64{}
 	for _, u := range untaken {

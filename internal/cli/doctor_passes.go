@@ -39,7 +39,7 @@ func checkPasses(ctx context.Context, st *store.Store, now time.Time) (problems 
 				Check: "reaper",
 				Detail: fmt.Sprintf("the last %s %s passes failed, the latest %s ago: %s",
 					count(n), name, duration(max(now.Sub(passes[0].StartedAt), 0)), passFailure(passes[0])),
-				Remedy: "see " + status + `, remove the cause, and try again with "coppice reaper run"`,
+				Remedy: "see " + status + `, fix the cause, and try again with "coppice reaper run"`,
 			})
 		}
 	}
@@ -62,7 +62,7 @@ func inconclusive(p store.Pass, now time.Time) bool {
 // passFailure returns why a pass failed, or "" if it succeeded.
 func passFailure(p store.Pass) string {
 	if p.Took == nil {
-		return "it never recorded its end, so only the reaper's log can say why"
+		return "it did not record a result; check the reaper's log"
 	}
 	return oneLine(p.Error, 500)
 }

@@ -88,7 +88,7 @@ func (c *checkup) writes() string {
 func (a *App) writeCheckup(c *checkup) error {
 	var b strings.Builder
 	for _, m := range c.repaired {
-		fmt.Fprintf(&b, "%s %s, %s\n", a.paint(a.OutTerminal, green, "mended:"), m.Invariant, plural(m.Rows, "row", "rows"))
+		fmt.Fprintf(&b, "%s %s, %s\n", a.paint(a.OutTerminal, green, "repaired:"), m.Invariant, plural(m.Rows, "row", "rows"))
 	}
 	switch {
 	case !c.report.OK():

@@ -65,10 +65,10 @@ func TestDoctorNotesWhatKeepsWorkFromBeingDone(t *testing.T) {
 	w.put("jobs", row{"id": 49, "queue": "idle", "held": true})
 	w.advanceSequences()
 	out := w.run("doctor").ok()
-	require.Regexp(t, `note: worker 9 \(w, process 1 on h\) has been silent for \S+; its 1 running job will be taken back by a reaper: none has run yet; "coppice reaper run" does it now`, out)
+	require.Regexp(t, `note: worker 9 \(w, process 1 on h\) has been silent for \S+; its 1 running job will be rescued by a reaper: none has run yet; to do it now, run "coppice reaper run"`, out)
 	require.Contains(t, out, `note: queue "media" has 1 due job and no worker`)
 	require.Contains(t, out, `note: queue "idle" is paused with 1 due job`)
-	require.Contains(t, out, `note: queue "idle" has 1 held job; "coppice audit --action hold" says`)
+	require.Contains(t, out, `note: queue "idle" has 1 held job; see "coppice audit --action hold"`)
 	require.Contains(t, out, `note: 1 tree is stalled by dead letters: see "coppice tree list --stalled"`)
 }
 
@@ -85,11 +85,11 @@ func TestDoctorNotesWhatADeployLeftOut(t *testing.T) {
 	w.exec(`INSERT INTO {s}.jobs (id, root_id, kind, queue, args, state) SELECT n, n, 'k', 'tenant-' || n, '{}', 'ready' FROM generate_series(100, 199) n`)
 	w.advanceSequences()
 	out := w.run("doctor").ok()
-	require.Contains(t, out, `note: queue "q" has 1 due job of kind bill, and none of its workers the Work handler for it`)
-	require.Contains(t, out, `note: queue "q" has 1 due job of kind k, and none of its workers the Finalize handler for it`)
+	require.Contains(t, out, `note: queue "q" has 1 due job of kind bill, but none of its workers has a Work handler for it`)
+	require.Contains(t, out, `note: queue "q" has 1 due job of kind k, but none of its workers has a Finalize handler for it`)
 	require.Contains(t, out, `note: queue "other" has 1 due job and no worker`)
 	require.NotContains(t, out, "later")
-	require.Contains(t, out, "note: there are 83 more such notes\n")
+	require.Contains(t, out, "note: 83 similar notes omitted\n")
 	require.Regexp(t, `(?m)^other +0 +1d`, w.run("queue", "list").ok(), "OLDEST tells too")
 }
 
@@ -99,15 +99,15 @@ func TestDoctorNotesThatNobodyReapsOrMayWrite(t *testing.T) {
 	w := newWorld(t)
 	w.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds) VALUES (9, now() + interval '1 hour', 1, 'w', 'h', '{q}', '{k}')`)
 	w.advanceSequences()
-	require.NotContains(t, w.run("doctor").ok(), "no reaper runs", "the worker has only begun")
+	require.NotContains(t, w.run("doctor").ok(), "but no reaper is", "the worker has only begun")
 	w.exec(`UPDATE {s}.workers SET started_at = now() - interval '1 hour'`)
-	require.Contains(t, w.run("doctor").ok(), "note: no reaper runs, though workers do: none has run yet; ")
+	require.Contains(t, w.run("doctor").ok(), "note: workers are running but no reaper is: none has run yet; ")
 	w.exec(`INSERT INTO {s}.passes (name, host, pid) VALUES ('rescue', 'h', 1)`)
-	require.NotContains(t, w.run("doctor").ok(), "no reaper runs")
+	require.NotContains(t, w.run("doctor").ok(), "but no reaper is")
 
-	require.NotContains(t, w.run("doctor").ok(), "nothing can be written")
+	require.NotContains(t, w.run("doctor").ok(), "the database is read-only")
 	w.env[databaseEnv] += "&default_transaction_read_only=on"
-	require.Contains(t, w.run("doctor").ok(), "note: nothing can be written: the server is a standby")
+	require.Contains(t, w.run("doctor").ok(), "note: the database is read-only: the server is a standby")
 }
 
 // interrupting is what a person reads who presses Ctrl-C at the first line.
@@ -134,7 +134,7 @@ func TestDoctorNamesATransactionThatKeepsEverybodyWaiting(t *testing.T) {
 	said := &interrupting{interrupt: cancel}
 	app := &App{In: strings.NewReader(""), Out: io.Discard, Err: said, Env: func(name string) string { return w.env[name] }}
 	require.Equal(t, exitInterrupted, app.Run(ctx, []string{"doctor"}), "the check itself has to wait")
-	require.Regexp(t, `^the transaction of \S+ \(.*idle in transaction\) has been open for \S+, and it lets nobody else read a table: SELECT pg_terminate_backend\(\d+\) ends it\n$`,
+	require.Regexp(t, `^the transaction of \S+ \(.*idle in transaction\) has been open for \S+, and blocks reads of a table; to end it, run SELECT pg_terminate_backend\(\d+\)\n$`,
 		said.String())
 	require.NoError(t, tx.Rollback(t.Context()))
 	require.Contains(t, w.run("doctor", "--json").ok(), `"notes": []`)
@@ -156,7 +156,7 @@ func TestDoctorNamesATransactionThatOnlyHoldsAnOldSnapshot(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT 1`)
 	require.NoError(t, err)
 	require.NotContains(t, doctor(0), "vacuum", "it is not old")
-	require.Contains(t, doctor(time.Microsecond), fmt.Sprintf("claims may slow down: SELECT pg_terminate_backend(%d) ends it", tx.Conn().PgConn().PID()))
+	require.Contains(t, doctor(time.Microsecond), fmt.Sprintf("claims may slow down; to end it, run SELECT pg_terminate_backend(%d)", tx.Conn().PgConn().PID()))
 }
 
 func TestDoctorRepairsAfterShowingTheDamage(t *testing.T) {
@@ -166,12 +166,12 @@ func TestDoctorRepairsAfterShowingTheDamage(t *testing.T) {
 	w.album()
 	w.advanceSequences()
 	w.exec(`UPDATE {s}.jobs SET pending = 5 WHERE id = 1`)
-	w.run("doctor", "--repair").fails(exitUsage, "add --yes")
-	require.Equal(t, exitFailed, w.run("doctor").code, "nothing was done")
+	w.run("doctor", "--repair").fails(exitUsage, "pass --yes")
+	require.Equal(t, exitFailed, w.run("doctor").code, "aborted: no changes made")
 	got := w.run("doctor", "--repair", "--yes", "--actor", "ann", "--why", "a slip")
 	require.Zero(t, got.code)
 	require.Contains(t, got.err, "job 1 of tree 1: pending is 5, live children are 3")
-	require.Regexp(t, `^database: .*\nmended: pending_count, 1 row\nhealthy: all \d+ invariants hold\n`, got.out)
+	require.Regexp(t, `^database: .*\nrepaired: pending_count, 1 row\nhealthy: all \d+ invariants hold\n`, got.out)
 	require.Regexp(t, `repair .*ann.*a slip`, w.run("audit").ok())
 	require.Empty(t, readJSON[diagnosis](w.run("doctor", "--repair", "--json")).Repaired, "there is nothing to ask about")
 }

@@ -40,7 +40,7 @@ func (a *App) lines(p *picture) []string {
 		lines = append(lines, strings.Split(l.Render(), "\n")...)
 	}
 	for _, o := range p.orphans {
-		lines = append(lines, a.paint(a.OutTerminal, faint, a.retarget(fmt.Sprintf("… %s below %d, which is gone: coppice dlq list --parent %d",
+		lines = append(lines, a.paint(a.OutTerminal, faint, a.retarget(fmt.Sprintf("… %s below removed job %d: coppice dlq list --parent %d",
 			plural(o.Dead, "dead letter", "dead letters"), o.ParentID, o.ParentID))))
 	}
 	if width := a.width(); width > 0 {
@@ -94,7 +94,7 @@ func (a *App) describe(b *branch) string {
 		line += ", " + kids
 	}
 	if b.stalledBy != 0 && !b.Stalled { // otherwise its dead children come next
-		line += ", held up by dead " + b.stalledBy.String()
+		line += ", blocked by dead letter " + b.stalledBy.String()
 	}
 	if b.Closing != "" && b.State.Live() {
 		line += ", closing as " + b.Closing
@@ -126,7 +126,7 @@ func (b *branch) remainder() string {
 	case more > 0:
 		return fmt.Sprintf("… %s more: %s (coppice tree show %d --all)", count(more), countStates(b.hidden), b.ID)
 	case b.gone > 0:
-		return fmt.Sprintf("… %s that ended and of which no history is kept", plural(b.gone, "child", "children"))
+		return fmt.Sprintf("… %s finished and not kept in the history", plural(b.gone, "child", "children"))
 	}
 	return ""
 }

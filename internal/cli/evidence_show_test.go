@@ -23,8 +23,8 @@ func TestShowNamesTheDeadLeafAboveIt(t *testing.T) {
 	w := newWorld(t)
 	w.stalledChain()
 	require.Equal(t, []string{
-		"1 stalled k, 0 of 1 settled, held up by dead 4",
-		"╰─ 2 stalled k, 0 of 1 settled, held up by dead 4",
+		"1 stalled k, 0 of 1 settled, blocked by dead letter 4",
+		"╰─ 2 stalled k, 0 of 1 settled, blocked by dead letter 4",
 	}, lines(w.run("tree", "show", "1", "--depth", "1").ok())[1:3])
 	require.Contains(t, w.run("tree", "show", "2", "--json").ok(), `"stalled_by": 4`)
 	require.Regexp(t, `(?m)^stalled by +dead letter 4$`, w.run("job", "show", "1").ok())

@@ -29,7 +29,7 @@ func TestExplainNamesTheDeadLeafBelowEveryAncestor(t *testing.T) {
 		first := readJSON[[]explanationJSON](w.run("job", "explain", id, "--json"))[0].Reasons[0]
 		require.Equal(t, store.BecauseStalled, first.Because, id)
 		require.Equal(t, 2, first.Count)
-		require.Regexp(t, `^it is stalled since .* in the dead-letter queue: 4 leaf \(dead\), 5 leaf \(dead\); job 4 died, fatal: no such file$`, first.Text)
+		require.Regexp(t, `^it has been stalled since .* in the dead-letter queue: 4 leaf \(dead\), 5 leaf \(dead\); job 4 failed, fatal: no such file$`, first.Text)
 	}
 	require.Contains(t, w.run("tree", "explain", "1").ok(), "\n  stalled by dead letters: 3 (1, 2, 3)\n")
 }

@@ -75,7 +75,7 @@ func (a *App) report(err error) int {
 	return code
 }
 
-const onlyReads = "the server is a standby, or it or this role was made read-only, as some are when their disk is full"
+const onlyReads = "the server is a standby, or the server or role is read-only (possibly because the disk is full)"
 
 // nextStep says where to go on with a dead letter, and what to do about what the server refuses for its own reasons. Errors of migrations say it themselves.
 func nextStep(err error) string {
@@ -92,13 +92,13 @@ func nextStep(err error) string {
 		if strings.Contains(pg.Message, "must be owner") {
 			return "ask the owner of the tables: a reaper needs membership in their role"
 		}
-		return "ask the owner of the tables: to look takes USAGE of their schema and SELECT, to act also INSERT, UPDATE and DELETE"
+		return "ask the owner of the tables: reading requires USAGE on the schema and SELECT; changes also require INSERT, UPDATE and DELETE"
 	case "25006":
 		return onlyReads
 	case "55P03":
-		return "somebody's open transaction keeps that locked: coppice doctor names it"
+		return "another transaction holds the lock; to identify it, run coppice doctor"
 	case "53100":
-		return "the disk of the database server is full: no job can be inserted, claimed or settled until it has room"
+		return "the disk of the database server is full: no job can be inserted, claimed or settled until space is freed"
 	}
 	return ""
 }

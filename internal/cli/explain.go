@@ -63,31 +63,33 @@ func obstacle(o store.Obstacle) string {
 			if o.Count == 0 {
 				return "it is being closed" + byWhom(o)
 			}
-			return fmt.Sprintf("it is being closed%s; it waits for %s to end", byWhom(o), plural(int64(o.Count), "live child", "live children"))
+			return fmt.Sprintf("it is being closed%s; waiting for %s to finish", byWhom(o), plural(int64(o.Count), "live child", "live children"))
 		},
-		store.BecauseHeld:    func() string { return "it is held" + since(o) + byWhom(o) },
-		store.BecausePaused:  func() string { return fmt.Sprintf("queue %s is paused%s%s", oneLine(o.Key, 60), since(o), byWhom(o)) },
+		store.BecauseHeld: func() string { return "it has been held" + since(o) + byWhom(o) },
+		store.BecausePaused: func() string {
+			return fmt.Sprintf("queue %s has been paused%s%s", oneLine(o.Key, 60), since(o), byWhom(o))
+		},
 		store.BecauseDue:     func() string { return due(o) },
 		store.BecauseCircuit: func() string { return putOff(o) },
-		store.BecauseComeDue: func() string { return "it has come due; the next claim of its queue makes it ready" },
+		store.BecauseComeDue: func() string { return "it is due and becomes ready at the next claim on its queue" },
 		store.BecauseChildren: func() string {
-			return fmt.Sprintf("it waits for %s of its %s%s", count(o.Count), plural(int64(o.Most), "child", "children"), which(o))
+			return fmt.Sprintf("it is waiting for %s of its %s%s", count(o.Count), plural(int64(o.Most), "child", "children"), which(o))
 		},
 		store.BecauseStalled: func() string { return stalledBy(o) },
 		store.BecauseUnsealed: func() string {
-			return fmt.Sprintf("it is open to more children%s; unless it is sealed, as by \"coppice job seal\", it is given up in %s", since(o), duration(o.In))
+			return fmt.Sprintf("it has been open to more children%s; unless it is sealed (see \"coppice job seal\"), it fails in %s", since(o), duration(o.In))
 		},
 		store.BecauseGroup: func() string {
-			return fmt.Sprintf("of its group %s another comes first%s", oneLine(o.Key, 60), which(o))
+			return fmt.Sprintf("another job is ahead of it in group %s%s", oneLine(o.Key, 60), which(o))
 		},
 		store.BecauseLimit: func() string {
 			if o.In > 0 {
 				return fmt.Sprintf("its limit %s is reached: the next may start in %s", oneLine(o.Key, 60), duration(o.In))
 			}
-			return fmt.Sprintf("its limit %s is reached: %s run, of %s", oneLine(o.Key, 60), count(o.Count), count(o.Most))
+			return fmt.Sprintf("its limit %s is reached: %s of %s running", oneLine(o.Key, 60), count(o.Count), count(o.Most))
 		},
 		store.BecauseQueueFull: func() string {
-			return fmt.Sprintf("the limit of queue %s is reached: %s run, of %s", oneLine(o.Key, 60), count(o.Count), count(o.Most))
+			return fmt.Sprintf("the limit of queue %s is reached: %s of %s running", oneLine(o.Key, 60), count(o.Count), count(o.Most))
 		},
 		store.BecauseNoWorker: func() string { return fmt.Sprintf("no live worker serves queue %s", oneLine(o.Key, 60)) },
 		store.BecauseNoHandler: func() string {
@@ -95,23 +97,23 @@ func obstacle(o store.Obstacle) string {
 		},
 		store.BecauseLocked: func() string {
 			if o.Key == "" {
-				return "one of several open transactions keeps it locked: \"coppice doctor\" lists them"
+				return "it is locked by one of several open transactions; see \"coppice doctor\""
 			}
-			return fmt.Sprintf("somebody's open transaction keeps it locked%s%s: SELECT pg_terminate_backend(%s) ends that", since(o), byWhom(o), o.Key)
+			return fmt.Sprintf("an open transaction has held a lock on it%s%s; to end it, run SELECT pg_terminate_backend(%s)", since(o), byWhom(o), o.Key)
 		},
 		store.BecauseTurn: func() string {
 			if o.Count == 0 {
-				return "nothing keeps it but its turn: it is the next of its queue, for the first worker with a free slot"
+				return "it is next in its queue, waiting for a worker with a free slot"
 			}
-			return fmt.Sprintf("nothing keeps it but its turn: %s of its queue come before it%s", jobs(o.Count), map[bool]string{true: ", or more"}[o.Count >= 1_000])
+			return fmt.Sprintf("it is waiting its turn in the queue, behind %s%s", jobs(o.Count), map[bool]string{true: " or more"}[o.Count >= 1_000])
 		},
-		store.BecauseRunning: func() string { return fmt.Sprintf("it runs%s, on worker %d", since(o), o.Worker) },
+		store.BecauseRunning: func() string { return fmt.Sprintf("it has been running%s on worker %d", since(o), o.Worker) },
 		store.BecauseLost: func() string {
-			return fmt.Sprintf("worker %d, which ran it, has lost its lease: a reaper takes the job back", o.Worker)
+			return fmt.Sprintf("its worker %d has lost its lease; a reaper will rescue the job", o.Worker)
 		},
-		store.BecauseEnded: func() string { return "it has ended" + since(o) + byWhom(o) },
+		store.BecauseEnded: func() string { return "it finished" + strings.Replace(since(o), "since", "at", 1) + byWhom(o) },
 		store.BecauseDead: func() string {
-			return "it is a dead letter" + since(o) + ", " + oneLine(o.Why, 500) + "; \"coppice dlq retry\" brings it back"
+			return "it has been a dead letter" + since(o) + ", " + oneLine(o.Why, 500) + "; restore it with \"coppice dlq retry\""
 		},
 	}[o.Because]
 	if said == nil {
@@ -144,9 +146,9 @@ func stalledBy(o store.Obstacle) string {
 	if o.Indirect {
 		dead = plural(o.Count, "descendant", "descendants")
 	}
-	text := fmt.Sprintf("it is stalled%s by %s in the dead-letter queue%s", since(o), dead, which(o))
+	text := fmt.Sprintf("it has been stalled%s by %s in the dead-letter queue%s", since(o), dead, which(o))
 	if o.Cause != 0 {
-		text += fmt.Sprintf("; job %d died, %s", o.Cause, oneLine(o.Why, 500))
+		text += fmt.Sprintf("; job %d failed, %s", o.Cause, oneLine(o.Why, 500))
 	}
 	return text
 }
@@ -154,9 +156,9 @@ func stalledBy(o store.Obstacle) string {
 func due(o store.Obstacle) string {
 	switch {
 	case o.Why != "":
-		return fmt.Sprintf("it backs off after attempt %d, for %s more: %s", o.Count, duration(o.In), oneLine(o.Why, 500))
+		return fmt.Sprintf("it is backing off after attempt %d, for another %s: %s", o.Count, duration(o.In), oneLine(o.Why, 500))
 	case o.Count > 0:
-		return fmt.Sprintf("it has put itself off, for %s more", duration(o.In))
+		return fmt.Sprintf("it is snoozed for another %s", duration(o.In))
 	}
 	return "it is due in " + duration(o.In)
 }
@@ -165,9 +167,9 @@ func due(o store.Obstacle) string {
 func putOff(o store.Obstacle) string {
 	name := oneLine(o.Key, 60)
 	if o.Count == 0 {
-		return fmt.Sprintf("the circuit %s was open and put it off, for %s more; no worker reports it open now, and each reports a hundred at most", name, duration(o.In))
+		return fmt.Sprintf("circuit %s deferred it for another %s; no worker reports the circuit open now (each reports at most 100)", name, duration(o.In))
 	}
-	said := fmt.Sprintf("the circuit %s is open, on %s; the job is put off for %s more", name, plural(o.Count, "worker", "workers"), duration(o.In))
+	said := fmt.Sprintf("circuit %s is open on %s; the job is deferred for another %s", name, plural(o.Count, "worker", "workers"), duration(o.In))
 	if o.Why != "" {
 		said += ": " + oneLine(o.Why, 500)
 	}

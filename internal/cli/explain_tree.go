@@ -44,19 +44,19 @@ func crowd(c store.Crowd) string {
 		store.BecauseHeld:      "held",
 		store.BecausePaused:    "queue " + key + " is paused",
 		store.BecauseDue:       "due later, the first in " + duration(c.In),
-		store.BecauseCircuit:   "put off by the circuit " + key + ", the first for " + duration(c.In) + " more",
-		store.BecauseComeDue:   "come due, for the next claim of its queue",
+		store.BecauseCircuit:   "deferred by circuit " + key + ", the first due in " + duration(c.In),
+		store.BecauseComeDue:   "due, waiting for the next claim on the queue",
 		store.BecauseChildren:  "waiting for live children",
 		store.BecauseStalled:   "stalled by dead letters",
 		store.BecauseUnsealed:  "open to more children",
-		store.BecauseGroup:     "behind others of group " + key,
+		store.BecauseGroup:     "behind other jobs in group " + key,
 		store.BecauseLimit:     "limit " + key + " is reached",
 		store.BecauseQueueFull: "the limit of queue " + key + " is reached",
 		store.BecauseNoWorker:  "due, and no live worker serves queue " + key,
-		store.BecauseNoHandler: "due, and no live worker has the handler for " + key + " that they need",
-		store.BecauseTurn:      "ready, and kept by nothing but their turn",
-		store.BecauseLost:      "running on workers that have lost their lease, for a reaper to take back",
-		store.BecauseDead:      "dead letters that hold up their parents",
+		store.BecauseNoHandler: "due, and no live worker has the required handler for " + key,
+		store.BecauseTurn:      "ready, waiting their turn",
+		store.BecauseLost:      "on workers that lost their lease, waiting to be rescued",
+		store.BecauseDead:      "dead letters blocking their parents",
 	}[c.Because]
 	switch {
 	case said == "":
@@ -126,7 +126,7 @@ live jobs, only the first and last 2,500 are examined, and counts are marked "at
 			return err
 		}
 		if most < 1 || most > store.MaxPage {
-			return usage(cmd, "--jobs: %d is outside 1 to %d", most, store.MaxPage)
+			return usage(cmd, "invalid --jobs %d: expected 1 to %d", most, store.MaxPage)
 		}
 		db, st, err := a.open(cmd.Context(), g)
 		if err != nil {
@@ -162,7 +162,7 @@ live jobs, only the first and last 2,500 are examined, and counts are marked "at
 func lookedAt(e *store.TreeExplanation) string {
 	of := jobs(e.Looked) + " live"
 	if e.More {
-		of = "of its live jobs " + count(e.Looked) + " were looked at, the first and the last"
+		of = count(e.Looked) + " live jobs examined (the first and the last)"
 	}
-	return fmt.Sprintf("%s; %s running; the others are", of, count(e.Running))
+	return fmt.Sprintf("%s; %s running; the rest by reason:", of, count(e.Running))
 }

@@ -103,6 +103,6 @@ func TestWhatCommandsPrintIsParsedBack(t *testing.T) {
 		require.Equal(t, fmt.Sprint(rate), fmt.Sprint(parsed))
 	})
 	var keep days
-	require.NoError(t, keep.Set("for ever"))
+	require.NoError(t, keep.Set("forever"))
 	require.True(t, keep.forever)
 }

@@ -37,7 +37,7 @@ func (a *App) jobFacts(j *store.JobRow, stalledBy tree.ID) []fact {
 	if j.Round > 0 {
 		facts = append(facts, fact{"round", fmt.Sprint(j.Round)}, fact{"on dead", string(j.OnDead)})
 		if !j.Sealed {
-			facts = append(facts, fact{"sealed", "no: more children may come, until " + moment(j.SealBy)})
+			facts = append(facts, fact{"sealed", "no: children can be added until " + moment(j.SealBy)})
 		}
 	}
 	facts = append(facts,
@@ -46,7 +46,7 @@ func (a *App) jobFacts(j *store.JobRow, stalledBy tree.ID) []fact {
 		fact{"progress", howFar(j)},
 		fact{"checkpoint", shownJSON(j.Checkpoint)},
 		fact{"steps done", shownJSON(j.Steps)},
-		fact{"in the middle of", a.stepInFlight(j)},
+		fact{"current step", a.stepInFlight(j)},
 		fact{"deadline", moment(j.DeadlineAt)},
 		fact{"group", oneLine(j.GroupKey, tree.MaxKeyBytes)},
 		fact{"limit", oneLine(j.LimitKey, tree.MaxKeyBytes)},
@@ -93,7 +93,7 @@ func retried(j *store.JobRow) string {
 	case j.Restores == 0:
 		return ""
 	case j.Place == store.PlaceDead:
-		return plural(j.Restores, "time", "times") + ", and it died again"
+		return plural(j.Restores, "time", "times") + ", and failed again"
 	}
 	return plural(j.Restores, "time", "times") + " from the dead-letter queue"
 }
@@ -111,7 +111,7 @@ func closingOf(j *store.JobRow) string {
 	if j.Closing == "" || !j.State.Live() {
 		return ""
 	}
-	said := "it ends as " + j.Closing
+	said := "will end as " + j.Closing
 	if j.ClosingBy != "" {
 		said += ", by " + oneLine(j.ClosingBy, 200)
 	}
@@ -125,7 +125,7 @@ func skipped(j *store.JobRow) string {
 	if !j.Skipped {
 		return ""
 	}
-	return "it completed without running"
+	return "completed without running"
 }
 
 func howFar(j *store.JobRow) string {
@@ -218,7 +218,7 @@ func shownJSON(raw json.RawMessage) string {
 		}
 	}
 	if len(said) > longestJSON {
-		said = tree.Clip(said, longestJSON) + fmt.Sprintf("\n... (%s in all: --json)", size(int64(len(raw))))
+		said = tree.Clip(said, longestJSON) + fmt.Sprintf("\n... (%s in total; use --json to see it all)", size(int64(len(raw))))
 	}
 	return strings.ReplaceAll(indent(said), "\n  ", "\n") // writeFacts indents
 }
@@ -231,7 +231,7 @@ func (a *App) stepInFlight(j *store.JobRow) string {
 	}
 	said := oneLine(j.Effect, tree.MaxKeyBytes)
 	if j.Place == store.PlaceDead {
-		said += "\nNobody knows whether that was done. Look first: a retry does it again. If it was done:"
+		said += "\nThis step may have completed. Check before retrying, because a retry repeats it. If it completed, run:"
 		for step := range strings.SplitSeq(j.Effect, ", ") {
 			word := shell.Quote(step)
 			if strings.Contains(word, "\n") { // indenting the lines would change the name

@@ -41,9 +41,9 @@ func (a *App) jobList(g *globals) *cobra.Command {
 Use "coppice job explain" to see why one is not running, and "coppice dlq list" for dead letters.
 
 Columns:
-  AGE    time since the job was inserted
-  RUNS   time since a worker claimed it
-  ERROR  error of the last failed attempt`,
+  AGE      time since the job was inserted
+  RUNTIME  time since a worker claimed it
+  ERROR    error of the last failed attempt`,
 		Example: `  coppice job list --queue mail --state ready --limit 3
   coppice job list --tag album:7
   coppice job list --state running --json | jq '.jobs[] | select(.running_seconds > 600) | .id'`,
@@ -52,9 +52,9 @@ Columns:
 			ctx := cmd.Context()
 			switch {
 			case filter.Limit < 1 || filter.Limit > store.MaxPage:
-				return usage(cmd, "--limit: %d is outside 1 to %d", filter.Limit, store.MaxPage)
+				return usage(cmd, "invalid --limit %d: expected 1 to %d", filter.Limit, store.MaxPage)
 			case after < 0:
-				return usage(cmd, "--after: %d is no job's id", after)
+				return usage(cmd, "invalid --after %d: expected a job ID", after)
 			}
 			var err error
 			if filter.States, err = input.LiveStates(given(states, "")); err != nil {
@@ -79,7 +79,7 @@ Columns:
 				return a.writeJSON(out)
 			}
 			if len(found) == 0 {
-				fmt.Fprintln(a.Err, "there are no such live jobs")
+				fmt.Fprintln(a.Err, "no live jobs found")
 				return nil
 			}
 			return a.writeJobs(found, next)
@@ -98,7 +98,7 @@ Columns:
 }
 
 func (a *App) writeJobs(found []store.LiveRow, next tree.ID) error {
-	t := a.newTable("job>", "state", "queue~", "kind~", "tree>", "attempts>", "age>", "runs>", "error")
+	t := a.newTable("job>", "state", "queue~", "kind~", "tree>", "attempts>", "age>", "runtime>", "error")
 	for _, j := range found {
 		runs := "-"
 		if j.State == tree.Running {
@@ -117,7 +117,7 @@ func (a *App) writeJobs(found []store.LiveRow, next tree.ID) error {
 		return err
 	}
 	if next != 0 {
-		fmt.Fprintf(a.Err, "there are more: --after %d\n", next)
+		fmt.Fprintf(a.Err, "next page: --after %d\n", next)
 	}
 	return nil
 }

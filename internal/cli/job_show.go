@@ -40,7 +40,7 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 				return err
 			}
 			if failures < 0 || failures > store.MaxPage {
-				return usage(cmd, "--failures: %d is outside 0 to %d", failures, store.MaxPage)
+				return usage(cmd, "invalid --failures %d: expected 0 to %d", failures, store.MaxPage)
 			}
 			db, st, err := a.open(ctx, g)
 			if err != nil {
@@ -80,7 +80,7 @@ type notFoundError struct {
 }
 
 func (e *notFoundError) Error() string {
-	return fmt.Sprintf("there is no %s %d: the id is wrong, or it has ended and its history is no longer kept; coppice audit --job %d says if it was deleted", e.what, e.id, e.id)
+	return fmt.Sprintf("%s %d not found: the ID is wrong, or it finished and is no longer in the history; to check for a deletion, run coppice audit --job %d", e.what, e.id, e.id)
 }
 
 func (e *notFoundError) Unwrap() error { return e.err }
@@ -115,7 +115,7 @@ func (a *App) writeJob(j *store.JobRow, stalledBy tree.ID, failed []store.Attemp
 		case f.Stack != "" && stacks:
 			fmt.Fprintf(&b, "\n  %s\n", indent(f.Stack))
 		case f.Stack != "":
-			b.WriteString("  (there is a stack: --stacks)\n")
+			b.WriteString("  (use --stacks to show the stack trace)\n")
 		}
 		if _, err := fmt.Fprint(a.Out, b.String()); err != nil {
 			return err

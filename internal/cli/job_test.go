@@ -17,7 +17,7 @@ func TestJobShowTellsTheStoryOfAJob(t *testing.T) {
 	require.Regexp(t, `(?m)^state +running for \S+$`, running)
 	require.Regexp(t, `(?m)^attempts +2 of 10$`, running)
 	require.Regexp(t, `(?m)^key +6.png$`, running)
-	require.Regexp(t, `(?m)^attempt 1, \S+ ago: panic, worker 9\n  panic: nil map\n  \(there is a stack: --stacks\)$`, running)
+	require.Regexp(t, `(?m)^attempt 1, \S+ ago: panic, worker 9\n  panic: nil map\n  \(use --stacks to show the stack trace\)$`, running)
 	require.Contains(t, w.run("job", "show", "6", "--stacks").ok(), "goroutine 1\n      main.go:3")
 	require.NotContains(t, w.run("job", "show", "6", "--failures", "0").ok(), "panic")
 
@@ -26,7 +26,7 @@ func TestJobShowTellsTheStoryOfAJob(t *testing.T) {
 	require.NotContains(t, dead, "\x1b", "an error cannot repaint the terminal")
 	require.Regexp(t, `(?m)^state +waiting, stalled for `, w.run("job", "show", "7").ok())
 	require.Regexp(t, `(?m)^children +4 of 7 settled, 1 dead$`, w.run("job", "show", "1").ok())
-	w.run("job", "show", "999").fails(exitFailed, "there is no job 999: the id is wrong, or it has ended")
+	w.run("job", "show", "999").fails(exitFailed, "job 999 not found: the ID is wrong, or it finished")
 }
 
 func TestJobShowAnswersInJSON(t *testing.T) {
@@ -43,7 +43,7 @@ func TestJobShowAnswersInJSON(t *testing.T) {
 func TestJobsAreListedWhereverTheyAre(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	require.Contains(t, w.run("job", "list").err, "there are no such live jobs")
+	require.Contains(t, w.run("job", "list").err, "no live jobs found")
 	w.album()
 	w.put("jobs", row{"id": 20, "queue": "mail", "kind": "letter"})
 	require.Len(t, lines(w.run("job", "list").ok()), 6, "a heading, four of the tree and one that is alone")
@@ -56,7 +56,7 @@ func TestJobsAreListedWhereverTheyAre(t *testing.T) {
 		require.Regexp(t, `^ *JOB .*\n +21 +ready, held +mail .*\n$`, w.run(append([]string{"job", "list"}, by...)...).ok())
 	}
 	first := w.run("job", "list", "--limit", "2")
-	require.Contains(t, first.err, "there are more: --after 5")
+	require.Contains(t, first.err, "next page: --after 5")
 	got := readJSON[jobsJSON](w.run("job", "list", "--after", "5", "--kind", "resize", "--json"))
 	require.Len(t, got.Jobs, 1)
 	require.Equal(t, tree.ID(1), got.Jobs[0].Tree)

@@ -16,7 +16,7 @@ func jsonFlag(cmd *cobra.Command, on *bool) {
 // Commands defer it, for it comes below the list.
 func noteMore[R any](a *App, rows []R, limit int, flag func(last R) string) {
 	if len(rows) == limit {
-		fmt.Fprintln(a.Err, "there may be more: "+flag(rows[limit-1]))
+		fmt.Fprintln(a.Err, "there may be more rows; next page: "+flag(rows[limit-1]))
 	}
 }
 

@@ -50,7 +50,7 @@ func TestStandardInputIsReadUpToALimit(t *testing.T) {
 		"dlq edit 1 --step-done s --step-result @-": "larger than",
 		"dlq list --args @-":                        "larger than",
 		"dlq delete -":                              "larger than",
-		"dlq delete 1":                              "nothing was done",
+		"dlq delete 1":                              "aborted: no changes made",
 	} {
 		var in digits
 		var out strings.Builder

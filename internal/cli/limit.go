@@ -60,7 +60,7 @@ Columns:
 		Args:    operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 || limit > store.MaxPage {
-				return usage(cmd, "--limit: %d is outside 1 to %d", limit, store.MaxPage)
+				return usage(cmd, "invalid --limit %d: expected 1 to %d", limit, store.MaxPage)
 			}
 			db, st, err := a.open(cmd.Context(), g)
 			if err != nil {
@@ -80,7 +80,7 @@ Columns:
 				return a.writeJSON(out)
 			}
 			if len(rows) == 0 {
-				fmt.Fprintln(a.Err, "there are no such limits")
+				fmt.Fprintln(a.Err, "no limits found")
 				return nil
 			}
 			t := a.newTable("key~", "running>", "rate>", "tokens>", "parked>")
@@ -120,7 +120,7 @@ over the limit wait without using an attempt and do not block other jobs.`,
 		Args: operands("KEY"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if l.Burst != 0 && l.Rate == 0 {
-				return usage(cmd, "--burst is of a rate: say --rate too")
+				return usage(cmd, "--burst requires --rate")
 			}
 			if err := l.Check(); err != nil {
 				return usage(cmd, "%v", err)
@@ -164,7 +164,7 @@ over the limit wait without using an attempt and do not block other jobs.`,
 
 // limitSaid says all of a limit.
 func limitSaid(l store.Limit) string {
-	running, rate := "any number at a time", "any rate"
+	running, rate := "no concurrency limit", "no rate limit"
 	if l.MaxRunning > 0 {
 		running = count(l.MaxRunning) + " at a time"
 	}
@@ -190,7 +190,7 @@ func (a *App) limitDelete(g *globals) *cobra.Command {
 			}
 			defer db.close(cmd.Context())
 			names{store.LimitName: args}.warnOfUnknown(cmd, st, false)
-			if err := a.confirm(cmd, yes, fmt.Sprintf("the key %s will have no limit, in any queue", oneLine(args[0], 60))); err != nil {
+			if err := a.confirm(cmd, yes, fmt.Sprintf("This removes the limit for key %s in all queues.", oneLine(args[0], 60))); err != nil {
 				return err
 			}
 			changed, err := st.DeleteLimit(cmd.Context(), args[0], by)
@@ -205,7 +205,7 @@ func (a *App) limitDelete(g *globals) *cobra.Command {
 			}
 			done := "was not limited"
 			if changed {
-				done = "is limited no more"
+				done = "is no longer limited"
 			}
 			_, err = fmt.Fprintf(a.Out, "key %s %s\n", oneLine(args[0], 60), done)
 			return err
@@ -232,10 +232,10 @@ Running jobs continue. Workers do not prefetch from a limited queue.`,
 		Args: operands("QUEUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if none == (most != 0) || most < 0 {
-				return usage(cmd, "say either --max N, above 0, or --none")
+				return usage(cmd, "pass either --max N (at least 1) or --none")
 			}
 			if most > store.MaxLimitRunning {
-				return usage(cmd, "--max: at most %d", store.MaxLimitRunning)
+				return usage(cmd, "--max must be at most %d", store.MaxLimitRunning)
 			}
 			db, st, err := a.open(cmd.Context(), g)
 			if err != nil {
@@ -261,7 +261,7 @@ Running jobs continue. Workers do not prefetch from a limited queue.`,
 				said = jobs(most) + " at a time"
 			}
 			if !changed {
-				said += ", as before"
+				said += " (unchanged)"
 			}
 			_, err = fmt.Fprintf(a.Out, "queue %s runs %s\n", oneLine(args[0], 60), said)
 			return err
@@ -281,5 +281,5 @@ func (a *App) confirmLimit(cmd *cobra.Command, st *store.Store, yes bool, key st
 	if err != nil {
 		return err
 	}
-	return a.confirm(cmd, yes || !a.InTerminal, fmt.Sprintf("limit key %s: %s running, %s without room.", oneLine(key, 60), count(running), count(parked)))
+	return a.confirm(cmd, yes || !a.InTerminal, fmt.Sprintf("limit key %s: %s running, %s waiting for capacity.", oneLine(key, 60), count(running), count(parked)))
 }

@@ -32,7 +32,7 @@ To undo an upgrade, run this with the newer program, which knows the migrations 
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			if to < 0 {
-				return usage(cmd, "--to: %d is below 0, which takes back everything", to)
+				return usage(cmd, "invalid --to %d: expected 0 or more", to)
 			}
 			return a.migrator(ctx, g, func(db *database, m *migrations.Migrator) error {
 				all, err := m.Status(ctx)
@@ -53,7 +53,7 @@ To undo an upgrade, run this with the newer program, which knows the migrations 
 					}
 				}
 				done, err := m.DownTo(ctx, to)
-				a.writeApplied("took back", done)
+				a.writeApplied("rolled back", done)
 				if errors.Is(err, migrations.ErrUnknownVersion) {
 					return usage(cmd, "--to: %v", err)
 				}
@@ -80,7 +80,7 @@ func before(applied []migrations.Status) int64 {
 // whatDown says what going down to a version destroys.
 func whatDown(db *database, applied []migrations.Status, to int64) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "This takes back from schema %q of %s, with all data in what they made:\n", db.schema, db.where())
+	fmt.Fprintf(&b, "This rolls back these migrations in schema %q of %s, and drops the data they store:\n", db.schema, db.where())
 	for _, m := range slices.Backward(applied) {
 		if m.Version > to {
 			fmt.Fprintf(&b, "  %d, %s\n", m.Version, m.Name)

@@ -63,7 +63,7 @@ func (a *App) writeMigrations(schema string, version int64, all []migrations.Sta
 	t := a.newTable("version>", "name~", "applied at")
 	for _, m := range all {
 		line := migrationJSON{Version: m.Version, Name: m.Name}
-		at := "not yet"
+		at := "pending"
 		if !m.Pending() {
 			line.Applied = m.AppliedAt.UTC().Format(time.RFC3339)
 			at = m.AppliedAt.UTC().Format(printedMoment)

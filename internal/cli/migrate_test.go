@@ -34,7 +34,7 @@ func TestMigrateGoesUpAndDown(t *testing.T) {
 	require.Regexp(t, `^nothing to do: schema "\w+" has no migration after \d+\n$`, s.run("migrate", "down", "--to", fmt.Sprint(migrations.Latest())).err)
 	down := s.run("migrate", "down", "--to", "0", "--yes")
 	down.ok()
-	require.Contains(t, down.err, "took back 1, ")
+	require.Contains(t, down.err, "rolled back 1, ")
 	require.Contains(t, s.run("migrate", "down", "--yes").err, "nothing to do")
 }
 
@@ -42,12 +42,12 @@ func TestMigrateDownAsksFirst(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	got := w.run("migrate", "down")
-	got.fails(exitUsage, "add --yes")
-	require.Contains(t, got.err, "with all data in what they made:\n")
+	got.fails(exitUsage, "pass --yes")
+	require.Contains(t, got.err, "and drops the data they store:\n")
 	w.terminal = true
 	for answer, code := range map[string]int{"": exitFailed, "\n": exitFailed, "n\n": exitFailed, "yesterday\n": exitFailed} {
 		w.answer = answer
-		w.run("migrate", "down").fails(code, "nothing was done")
+		w.run("migrate", "down").fails(code, "aborted: no changes made")
 	}
 	require.True(t, readJSON[migrateStatusJSON](w.run("migrate", "status", "--json")).Current)
 	w.answer = "y\n"

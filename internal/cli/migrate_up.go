@@ -36,7 +36,7 @@ cause and run the command again. It succeeds if there is nothing to apply.`,
 					return usage(cmd, "--to: %v", err)
 				}
 				if err == nil && len(done) == 0 {
-					fmt.Fprintf(a.Err, "nothing to do: schema %q has every migration that was asked for\n", db.schema)
+					fmt.Fprintf(a.Err, "nothing to do: schema %q already has the requested migrations\n", db.schema)
 				}
 				return err
 			})

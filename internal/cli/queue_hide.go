@@ -33,12 +33,12 @@ The action is recorded in the audit log.`,
   coppice dlq show 4711 --reveal`,
 		Args: operands("QUEUE"),
 	}
-	done, already := "is hidden", "was hidden already"
+	done, already := "is hidden", "was already hidden"
 	if !hide {
 		cmd.Use, cmd.Short = "unhide QUEUE", "Stop redacting a queue's jobs"
 		cmd.Long = `Undo "coppice queue hide", so that commands show the queue's args, results and errors again.`
 		cmd.Example = "  coppice queue unhide payments"
-		done, already = "is hidden no more", "was not hidden"
+		done, already = "is no longer hidden", "was not hidden"
 	}
 	byFlags(cmd, &by)
 	jsonFlag(cmd, &asJSON)
@@ -61,7 +61,7 @@ The action is recorded in the audit log.`,
 		if !changed {
 			done = already
 		}
-		_, err = fmt.Fprintf(a.Out, "what the jobs of queue %s carry %s\n", oneLine(args[0], 60), done)
+		_, err = fmt.Fprintf(a.Out, "job data of queue %s %s\n", oneLine(args[0], 60), done)
 		return err
 	}
 	return cmd

@@ -79,8 +79,8 @@ func TestWhatAQueueHidesIsShownByNoCommandUnlessAsked(t *testing.T) {
 	}
 	require.Greater(t, strings.Count(said(), "\n"), 30, "nothing is hidden yet")
 	open := said("--reveal")
-	require.Contains(t, w.run("queue", "hide", "vault", "--why", "card numbers").ok(), "what the jobs of queue vault carry is hidden\n")
-	require.Contains(t, w.run("queue", "hide", "vault").ok(), "was hidden already")
+	require.Contains(t, w.run("queue", "hide", "vault", "--why", "card numbers").ok(), "job data of queue vault is hidden\n")
+	require.Contains(t, w.run("queue", "hide", "vault").ok(), "was already hidden")
 	require.Empty(t, said(), "these show it")
 	require.Equal(t, strings.Count(open, secret), strings.Count(said("--reveal"), secret))
 	require.Contains(t, w.run("dlq", "show", "2").ok(), store.Hidden)
@@ -89,10 +89,10 @@ func TestWhatAQueueHidesIsShownByNoCommandUnlessAsked(t *testing.T) {
 	require.Contains(t, w.run("queue", "list").ok(), "vault (hidden)")
 	require.Contains(t, w.run("dlq", "list", "--text", secret).ok(), store.Hidden, "filters find it")
 	args := w.run("dlq", "show", "2", "--args")
-	args.fails(exitUsage, "queue vault hides what its jobs carry: add --reveal")
+	args.fails(exitUsage, "queue vault is hidden; pass --reveal to show the args")
 	require.Empty(t, args.out)
 	require.Contains(t, w.run("dlq", "show", "2", "--args", "--reveal").ok(), secret)
 	w.run("dlq", "edit", "2", "--args", `"`+store.Hidden+`"`).fails(exitUsage, "placeholder for a redacted value")
-	require.Contains(t, w.run("queue", "unhide", "vault").ok(), "hidden no more")
+	require.Contains(t, w.run("queue", "unhide", "vault").ok(), "no longer hidden")
 	require.Contains(t, w.run("dlq", "show", "2").ok(), secret)
 }

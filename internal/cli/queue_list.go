@@ -69,16 +69,16 @@ func (a *App) queueList(g *globals) *cobra.Command {
 		Long: `List every queue that has a job, a dead letter or a setting.
 
 Columns:
-  READY      jobs that can be claimed now
-  OLDEST     longest wait of a due job; if it keeps rising, the queue needs more workers
-  SCHEDULED  jobs due later or backing off; "+3 due" jobs are about to become ready
-  RUNNING    claimed jobs, followed by "/ 10" if the queue has a limit
-  WAITING    finalizers with unsettled children
-  HELD       held jobs, in any state
-  DEAD       dead letters
-  HISTORY    retention of finished jobs (hidden on a narrow terminal)
-  DLQ        retention of dead letters (hidden on a narrow terminal)
-  PAUSED     when the queue was paused, and by whom
+  READY          jobs that can be claimed now
+  OLDEST         longest wait of a due job; if it keeps rising, the queue needs more workers
+  SCHEDULED      jobs due later or backing off; "+3 due" jobs are about to become ready
+  RUNNING        claimed jobs, followed by "/ 10" if the queue has a limit
+  WAITING        finalizers with unsettled children
+  HELD           held jobs, in any state
+  DEAD           dead letters
+  HISTORY        retention of finished jobs (hidden on a narrow terminal)
+  DLQ RETENTION  retention of dead letters (hidden on a narrow terminal)
+  PAUSED         when the queue was paused, and by whom
 
 "(hidden)" marks a redacted queue: see "coppice queue hide". Open and half-open circuits are listed
 below the table; an open circuit defers all jobs of its kind or key.
@@ -89,7 +89,7 @@ The command scans all live jobs, so poll it at most every few seconds.`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if filter.Limit < 1 || filter.Limit > store.MaxPage {
-				return usage(cmd, "--limit: %d is outside 1 to %d", filter.Limit, store.MaxPage)
+				return usage(cmd, "invalid --limit %d: expected 1 to %d", filter.Limit, store.MaxPage)
 			}
 			db, st, err := a.open(cmd.Context(), g)
 			if err != nil {
@@ -119,10 +119,10 @@ The command scans all live jobs, so poll it at most every few seconds.`,
 
 func (a *App) writeQueues(queues []store.QueueRow) error {
 	if len(queues) == 0 {
-		fmt.Fprintln(a.Err, "there are no queues yet")
+		fmt.Fprintln(a.Err, "no queues found")
 		return nil
 	}
-	t := a.newTable("queue~", "ready>", "oldest>", "scheduled>", "running>", "waiting>", "held>", "dead>", "history>?", "dlq>?", "paused")
+	t := a.newTable("queue~", "ready>", "oldest>", "scheduled>", "running>", "waiting>", "held>", "dead>", "history>?", "dlq retention>?", "paused")
 	for _, q := range queues {
 		oldest, scheduled, running, paused := "-", count(q.Scheduled), count(q.Running), ""
 		if q.OldestReady > 0 {
@@ -158,10 +158,10 @@ func (a *App) writeQueues(queues []store.QueueRow) error {
 	}
 	for _, q := range queues {
 		for _, c := range q.Circuits {
-			state := a.paint(a.OutTerminal, red, "open") + ", some jobs may try "
+			state := a.paint(a.OutTerminal, red, "open") + ", trial jobs allowed "
 			switch {
 			case c.State == store.CircuitHalfOpen:
-				state = a.paint(a.OutTerminal, yellow, "half open") + ", some jobs may try"
+				state = a.paint(a.OutTerminal, yellow, "half open") + ", trial jobs allowed"
 			case c.In > 0:
 				state += "in " + duration(c.In)
 			default:
@@ -184,7 +184,7 @@ func historyRetention(set *time.Duration) time.Duration {
 
 func deadRetention(q store.QueueRow) string {
 	if q.DeadRetention == nil {
-		return "ever"
+		return "forever"
 	}
 	return retention(*q.DeadRetention)
 }

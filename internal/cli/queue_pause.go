@@ -65,7 +65,7 @@ func (a *App) queueSwitch(g *globals, pause bool, cmd *cobra.Command,
 		}
 		done, already := "resumed", "was not paused"
 		if pause {
-			done, already = "paused", "was paused already"
+			done, already = "paused", "was already paused"
 		}
 		if !answer.Changed {
 			done = already
@@ -100,8 +100,8 @@ func (a *App) lookUp(cmd *cobra.Command, st *store.Store, name string) (store.Qu
 	}
 	if len(queues) == 0 {
 		similar, _ := st.LookUpNames(cmd.Context(), store.QueueName, []string{name}) // a hint must not fail the command
-		hint := cmp.Or(nameHint(cmd, store.QueueName, name, similar.Known), `; "coppice queue list" has the others`)
-		fmt.Fprintf(a.Err, "queue %s is new: no job has been in it, and no worker serves it%s\n", oneLine(name, 60), hint)
+		hint := cmp.Or(nameHint(cmd, store.QueueName, name, similar.Known), `; see "coppice queue list" for existing queues`)
+		fmt.Fprintf(a.Err, "queue %s is new: it has had no jobs and has no workers%s\n", oneLine(name, 60), hint)
 		return store.QueueRow{}, nil
 	}
 	return queues[0], nil

@@ -124,7 +124,7 @@ func (a *App) confirmPurge(cmd *cobra.Command, yes bool, st *store.Store, queue 
 	if len(goes) == 0 {
 		return nil
 	}
-	return a.confirm(cmd, yes, strings.Join(goes, ", and ")+" would be deleted for good from the next pass of a reaper on"+goOn(dead.Finalizers, dead.AtLeast)+".")
+	return a.confirm(cmd, yes, strings.Join(goes, ", and ")+" would be permanently deleted, starting with the next reaper pass"+goOn(dead.Finalizers, dead.AtLeast)+".")
 }
 
 // deadPurged looks at the dead letters that would be past their retention, r by now, and are not yet.
@@ -188,23 +188,23 @@ func (f *retentionFlags) check(cmd *cobra.Command) error {
 	f.forever, f.historyNone = f.forever || f.dead.forever, f.historyNone || f.noHistory
 	for name, d := range map[string]*days{"dead": &f.dead, "dead-floor": &f.floor, "history": &f.history} {
 		if d.forever && name != "dead" {
-			warn(cmd, "--%s forever means %s, the longest time that it allows", name, duration(d.Duration))
+			warn(cmd, "--%s forever means the maximum, %s", name, duration(d.Duration))
 		}
 		if d.Duration > tree.MaxDuration {
-			return usage(cmd, "--%s: at most %s", name, duration(tree.MaxDuration))
+			return usage(cmd, "--%s must be at most %s", name, duration(tree.MaxDuration))
 		}
 	}
 	switch {
 	case flags.Changed("dead") && f.forever && !f.dead.forever:
-		return usage(cmd, "--dead and --dead-forever exclude each other")
+		return usage(cmd, "--dead and --dead-forever cannot be used together")
 	case historyWays > 1:
-		return usage(cmd, "--history, --history-none and --history-default exclude each other")
+		return usage(cmd, "--history, --history-none and --history-default cannot be used together")
 	case flags.Changed("dead") && f.dead.Duration < store.MinDeadRetention:
-		return usage(cmd, "--dead: %v is less than %v; to keep dead letters for ever say --dead-forever", f.dead.Duration, store.MinDeadRetention)
+		return usage(cmd, "--dead: %v is less than %v; to keep dead letters forever, use --dead-forever", f.dead.Duration, store.MinDeadRetention)
 	case f.setsFloor && !f.liftsFloor && f.floor.Duration < store.MinDeadRetention:
-		return usage(cmd, "--dead-floor: %v is less than %v; to lift the floor say --dead-floor none", f.floor.Duration, store.MinDeadRetention)
+		return usage(cmd, "--dead-floor: %v is less than %v; to remove the floor, use --dead-floor none", f.floor.Duration, store.MinDeadRetention)
 	case flags.Changed("history") && !f.noHistory && f.history.Duration < store.MinHistoryRetention:
-		return usage(cmd, "--history: %v is less than %v; to keep no history say --history-none", f.history.Duration, store.MinHistoryRetention)
+		return usage(cmd, "--history: %v is less than %v; to keep no history, use --history-none", f.history.Duration, store.MinHistoryRetention)
 	case flags.Changed("dead") && f.setsFloor && f.dead.Duration < f.floor.Duration:
 		return usage(cmd, "--dead: %s is less than the floor, %s", duration(f.dead.Duration), duration(f.floor.Duration))
 	}
@@ -231,7 +231,7 @@ func (f *retentionFlags) set(ctx context.Context, st *store.Store, queue string,
 		did, err := one.set(ctx, queue, one.to, by)
 		var floor *store.FloorError
 		if errors.As(err, &floor) {
-			return changed, fmt.Errorf("queue %q keeps dead letters for %s at least; %s is less; --dead-floor says how long that is",
+			return changed, fmt.Errorf("queue %q must keep dead letters for at least %s; %s is below that floor (see --dead-floor)",
 				queue, duration(floor.Floor), duration(floor.Keep))
 		}
 		if err != nil {
@@ -243,11 +243,11 @@ func (f *retentionFlags) set(ctx context.Context, st *store.Store, queue string,
 }
 
 func retentionFacts(queue string, r store.Retention) []fact {
-	dead, floor, history := "for ever", "none", duration(tree.DefaultHistoryRetention)+", the default"
+	dead, floor, history := "forever", "none", duration(tree.DefaultHistoryRetention)+" (default)"
 	if keep := purgesAfter(r); keep != nil {
 		dead = duration(*keep)
 		if *keep > *r.Dead {
-			dead += ", by the floor"
+			dead += " (raised to the floor)"
 		}
 	}
 	if r.DeadFloor != nil {

@@ -66,7 +66,7 @@ database, so this command deletes them only if you pass the matching --keep flag
 				if keep.forever {
 					keep.Duration = 0
 				} else if cmd.Flags().Changed(name) && (keep.Duration <= 0 || keep.Duration > tree.MaxDuration) {
-					return usage(cmd, "--%s is more than 0 and at most %s; leave it out to remove nothing", name, duration(tree.MaxDuration))
+					return usage(cmd, "--%s must be more than 0 and at most %s; omit it to delete nothing", name, duration(tree.MaxDuration))
 				}
 			}
 			db, st, err := a.open(cmd.Context(), g)
@@ -128,16 +128,16 @@ func (a *App) reaperStatus(g *globals) *cobra.Command {
 The latest ` + count(store.KeptPasses) + ` passes of each type are kept.
 
 Columns:
-  PASS    type of pass; see "coppice reaper run --help"
-  TOOK    duration; "-" if the pass is running or its process died
-  ROWS    rows moved, changed or deleted; a dropped day of history counts as one
-  QUEUES  queues affected`,
+  PASS      type of pass; see "coppice reaper run --help"
+  DURATION  "-" if the pass is running or its process died
+  ROWS      rows moved, changed or deleted; a dropped day of history counts as one
+  QUEUES    queues affected`,
 		Example: `  coppice reaper status --pass purge
   coppice reaper status --json | jq '.[] | select(.error)'`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 || limit > store.MaxPage {
-				return usage(cmd, "--limit: %d is outside 1 to %d", limit, store.MaxPage)
+				return usage(cmd, "invalid --limit %d: expected 1 to %d", limit, store.MaxPage)
 			}
 			db, st, err := a.open(cmd.Context(), g)
 			if err != nil {
@@ -151,7 +151,7 @@ Columns:
 			switch {
 			case asJSON || len(passes) > 0:
 			case name != "":
-				fmt.Fprintf(a.Err, "no pass of the name %q is known; see \"coppice reaper run --help\"\n", oneLine(name, 40))
+				fmt.Fprintf(a.Err, "no passes named %q found; see \"coppice reaper run --help\"\n", oneLine(name, 40))
 				return nil
 			default:
 				fmt.Fprintln(a.Err, `no reaper has run; see "coppice reaper --help"`)
@@ -177,7 +177,7 @@ func (a *App) writePasses(passes []store.Pass, asJSON bool) error {
 	if len(passes) == 0 { // it failed before the first
 		return nil
 	}
-	t := a.newTable("pass", "started", "took>", "rows>", "where~", "queues~", "error")
+	t := a.newTable("pass", "started", "duration>", "rows>", "host/pid~", "queues~", "error")
 	for _, p := range passes {
 		took := "-"
 		if p.Took != nil {

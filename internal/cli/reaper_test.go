@@ -14,13 +14,13 @@ func TestAReaperByHandAndWhatItDid(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	require.Contains(t, w.run("reaper", "status").err, "no reaper has run")
-	require.Contains(t, w.run("reaper", "status", "--pass", "purges").err, `no pass of the name "purges" is known`)
+	require.Contains(t, w.run("reaper", "status", "--pass", "purges").err, `no passes named "purges" found`)
 	require.Equal(t, "[]\n", w.run("reaper", "status", "--json").ok())
 	w.exec(`INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
 		SELECT i, i, 'dead', 'k', 'media', 'fatal', '1', now() - interval '8 days' FROM generate_series(1, 2100) i`)
 	w.exec(`INSERT INTO {s}.queues (name, dead_retention) VALUES ('media', '7 days')`)
 	got := lines(w.run("reaper", "run").ok())
-	require.Regexp(t, `^PASS +STARTED +TOOK +ROWS +WHERE +QUEUES +ERROR$`, got[0])
+	require.Regexp(t, `^PASS +STARTED +DURATION +ROWS +HOST/PID +QUEUES +ERROR$`, got[0])
 	require.Regexp(t, `^purge +20\S+ \S+ UTC +\S+ +1,000 +\S+/\d+ +media$`, got[3])
 	passes := readJSON[[]passJSON](w.run("reaper", "run", "--drain", "--json"))
 	require.Len(t, passes, 4)
@@ -44,7 +44,7 @@ func TestAQueuesRetentionIsShownAndSet(t *testing.T) {
 	set := func(args ...string) retentionJSON {
 		return readJSON[retentionJSON](w.run(append([]string{"queue", "retention", "mail", "--json", "--yes"}, args...)...))
 	}
-	require.Equal(t, []string{"queue         mail", "dead letters  for ever", "floor         none", "history       7d00h, the default"},
+	require.Equal(t, []string{"queue         mail", "dead letters  forever", "floor         none", "history       7d00h (default)"},
 		lines(w.run("queue", "retention", "mail").ok()))
 	day := (24 * time.Hour).Seconds()
 	require.Equal(t, retentionJSON{Queue: "mail", HistorySeconds: 7 * day, HistoryDefault: true}, set())
@@ -52,25 +52,25 @@ func TestAQueuesRetentionIsShownAndSet(t *testing.T) {
 		Queue: "mail", DeadSeconds: new(90 * day), FloorSeconds: new(30 * day), HistorySeconds: 1.5 * day, Changed: true,
 	}, set("--dead", "90d", "--dead-floor", "720h", "--history", "1d12h", "--why", "auditors", "--actor", "ann"))
 	require.False(t, set("--dead", "90d").Changed)
-	w.run("queue", "retention", "mail", "--dead", "29d").fails(1, "keeps dead letters for 30d00h at least; 29d00h is less; --dead-floor")
+	w.run("queue", "retention", "mail", "--dead", "29d").fails(1, "must keep dead letters for at least 30d00h; 29d00h is below that floor (see --dead-floor)")
 	require.InDelta(t, 1, *set("--dead", "1s", "--dead-floor", "none").DeadSeconds, 0)
-	require.Contains(t, w.run("queue", "retention", "mail", "--dead-floor", "2h").ok(), "dead letters  2h00m, by the floor")
+	require.Contains(t, w.run("queue", "retention", "mail", "--dead-floor", "2h").ok(), "dead letters  2h00m (raised to the floor)")
 	require.Zero(t, set("--history-none").HistorySeconds)
 	require.True(t, set("--history-default", "--dead-forever").HistoryDefault)
 	require.Nil(t, set().DeadSeconds)
 	for args, says := range map[[2]string]string{
-		{"--dead", "0"}:                    "say --dead-forever",
-		{"--dead=-5m", ""}:                 "say --dead-forever",
-		{"--dead", "0d"}:                   "say --dead-forever",
-		{"--dead-floor", "0s"}:             "say --dead-floor none",
+		{"--dead", "0"}:                    "use --dead-forever",
+		{"--dead=-5m", ""}:                 "use --dead-forever",
+		{"--dead", "0d"}:                   "use --dead-forever",
+		{"--dead-floor", "0s"}:             "use --dead-floor none",
 		{"--dead-floor", "soon"}:           `--dead-floor: invalid duration "soon"`,
-		{"--history", "-1d"}:               "say --history-none",
-		{"--history", "0"}:                 "say --history-none",
+		{"--history", "-1d"}:               "use --history-none",
+		{"--history", "0"}:                 "use --history-none",
 		{"--history", "week"}:              `invalid duration "week"`,
 		{"--history", "1d-2h"}:             "invalid duration",
 		{"--history", "999999999d"}:        "out of range",
-		{"--dead=1h", "--dead-forever"}:    "exclude each other",
-		{"--history=1h", "--history-none"}: "exclude each other",
+		{"--dead=1h", "--dead-forever"}:    "cannot be used together",
+		{"--history=1h", "--history-none"}: "cannot be used together",
 		{"--dead=1h", "--dead-floor=2h"}:   "less than the floor",
 	} {
 		list := []string{"queue", "retention", "mail"}
@@ -91,34 +91,34 @@ func TestARetentionThatWouldPurgeWhatIsThereAsksFirst(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.put("dead_jobs", row{"id": 7, "queue": "mail", "failed_at": time.Now().Add(-24 * time.Hour)})
-	w.run("queue", "retention", "mail", "--dead", "2h").fails(exitUsage, "add --yes")
+	w.run("queue", "retention", "mail", "--dead", "2h").fails(exitUsage, "pass --yes")
 	require.Nil(t, readJSON[retentionJSON](w.run("queue", "retention", "mail", "--json")).DeadSeconds)
 	set := w.run("queue", "retention", "mail", "--dead", "2h", "--yes")
 	require.Contains(t, set.ok(), "dead letters  2h00m")
-	require.Contains(t, set.err, "1 dead letter of queue mail would be deleted for good from the next pass of a reaper on.")
-	require.Contains(t, w.run("queue", "retention", "mail", "--dead-floor", "3650d").ok(), "by the floor", "which outvotes the retention")
+	require.Contains(t, set.err, "1 dead letter of queue mail would be permanently deleted, starting with the next reaper pass.")
+	require.Contains(t, w.run("queue", "retention", "mail", "--dead-floor", "3650d").ok(), "raised to the floor", "which outvotes the retention")
 	for _, floor := range []string{"none", "3h"} {
-		w.run("queue", "retention", "mail", "--dead-floor", floor).fails(exitUsage, "1 dead letter of queue mail would be deleted for good")
+		w.run("queue", "retention", "mail", "--dead-floor", floor).fails(exitUsage, "1 dead letter of queue mail would be permanently deleted")
 	}
 	w.run("queue", "retention", "mail", "--dead", "3650d").ok()
 	w.run("queue", "retention", "mail", "--dead-floor", "none").ok()
 	w.run("queue", "retention", "mail", "--dead-floor", "3h").ok()
-	w.run("queue", "retention", "mail", "--dead", "2h").fails(exitFailed, "keeps dead letters for 3h00m at least") // and asks nobody about it
+	w.run("queue", "retention", "mail", "--dead", "2h").fails(exitFailed, "must keep dead letters for at least 3h00m") // and asks nobody about it
 
 	for _, shorter := range []string{"--history=6d", "--history-none"} {
 		w.run("queue", "retention", "mail", shorter).fails(exitUsage, "finished jobs of queue mail, with their results,")
 	}
 	w.run("queue", "retention", "mail", "--history", "8d").ok()
-	w.run("queue", "retention", "mail", "--history-default").fails(exitUsage, "would be deleted for good from the next pass of a reaper on.")
+	w.run("queue", "retention", "mail", "--history-default").fails(exitUsage, "would be permanently deleted, starting with the next reaper pass.")
 	w.run("queue", "retention", "mail", "--history-default", "--yes").ok()
 	w.run("queue", "retention", "mail", "--history-default").ok()
 
 	w.run("dlq", "keep", "7").ok()
 	w.run("queue", "retention", "mail", "--dead", "3h").ok()
 	for _, which := range []string{"7", "--all"} {
-		w.run("dlq", "unkeep", which).fails(exitUsage, "1 dead letter is older than its queue keeps them, and would be deleted for good")
+		w.run("dlq", "unkeep", which).fails(exitUsage, "1 dead letter is past its queue's retention, and would be permanently deleted")
 	}
-	require.Equal(t, "1 dead letter let go of\n", w.run("dlq", "unkeep", "7", "--yes").ok())
+	require.Equal(t, "1 dead letter released\n", w.run("dlq", "unkeep", "7", "--yes").ok())
 }
 
 // TestWhoeverHasDeadLettersPurgedHearsOfTheFinalizersThatRunWithoutThem, as who deletes them does.
@@ -128,11 +128,11 @@ func TestWhoeverHasDeadLettersPurgedHearsOfTheFinalizersThatRunWithoutThem(t *te
 	w.put("jobs", row{"id": 1, "state": "waiting", "round": 1, "dead": 2, "stalled_at": "now"})
 	w.put("dead_jobs", row{"id": 2, "root_id": 1, "parent_id": 1, "queue": "mail", "failed_at": "2026-01-01"})
 	w.put("dead_jobs", row{"id": 3, "root_id": 1, "parent_id": 1, "queue": "mail", "failed_at": "2026-01-01", "kept": true})
-	const goesOn = " would be deleted for good from the next pass of a reaper on; " +
-		"1 finalizer that waits goes on without them, once nothing else holds them up."
+	const goesOn = " would be permanently deleted, starting with the next reaper pass; " +
+		"1 waiting finalizer would run without them once otherwise unblocked."
 	w.run("queue", "retention", "mail", "--dead", "2h").fails(exitUsage, "1 dead letter of queue mail"+goesOn)
 	w.run("queue", "retention", "mail", "--dead", "2h", "--yes").ok()
-	w.run("dlq", "unkeep", "--queue", "mail").fails(exitUsage, "1 dead letter is older than its queue keeps them, and"+goesOn)
+	w.run("dlq", "unkeep", "--queue", "mail").fails(exitUsage, "1 dead letter is past its queue's retention, and"+goesOn)
 }
 
 func TestCommandsRemoveOldErrorsAndAuditOnlyWhenToldTo(t *testing.T) {
@@ -156,5 +156,5 @@ func TestCommandsRemoveOldErrorsAndAuditOnlyWhenToldTo(t *testing.T) {
 	require.Equal(t, [2]int{0, 1}, left())
 	w.run("reaper", "run", "--keep-audit", "400d", "--keep-idle", "30d").ok()
 	require.Equal(t, [2]int{0, 0}, left())
-	w.run("reaper", "run", "--keep-audit", "0").fails(exitUsage, "leave it out")
+	w.run("reaper", "run", "--keep-audit", "0").fails(exitUsage, "omit it")
 }

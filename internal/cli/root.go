@@ -78,7 +78,7 @@ usage error, 3 database unreachable or schema incompatible, 130 interrupted or o
 func namesDatabase(cmd *cobra.Command) error {
 	for _, name := range []string{"database-url", "schema"} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && strings.TrimSpace(f.Value.String()) == "" {
-			return usage(cmd, "--%s is empty, as a shell makes it of a variable that is not set; to mean the default, leave it out", name)
+			return usage(cmd, "--%s is empty (is a shell variable unset?); omit it to use the default", name)
 		}
 	}
 	return nil

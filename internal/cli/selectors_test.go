@@ -191,7 +191,7 @@ func TestInputIsAcceptedAsPeopleTypeIt(t *testing.T) {
 		"dlq retry 1 --delay 1d --spread 1d --dry-run":           "1 job",
 		"limit set k --rate 500/s":                               "500/s",
 		"limit set l --rate 30/min":                              "0.5/s",
-		"queue retention mail --dead forever --history 1w --yes": "for ever",
+		"queue retention mail --dead forever --history 1w --yes": "forever",
 	} {
 		got := w.run(strings.Fields(line)...)
 		assert.Contains(t, got.out, says, "%s: %s", line, got.err)

@@ -145,7 +145,7 @@ job that is never sealed becomes a dead letter at its seal deadline.`,
 			},
 		},
 		{
-			name: "priority", operand: "PRIORITY", short: "Set the priority of %s", done: "with another priority now",
+			name: "priority", operand: "PRIORITY", short: "Set the priority of %s", done: "reprioritized",
 			long: fmt.Sprintf("Lower values run first. The range is %d to %d and the default is 0.\nPut \"--\" before a negative value.", tree.MinPriority, tree.MaxPriority),
 			act: func(ctx context.Context, st *store.Store, s steering) (acted, error) {
 				out, err := st.SetPriority(ctx, s.id, s.scope, s.priority, s.by)
@@ -210,7 +210,7 @@ func (a *App) steerBy(g *globals, v verb, trees bool) *cobra.Command {
 				return usage(cmd, "PRIORITY: %v", err)
 			}
 			if priority < tree.MinPriority || priority > tree.MaxPriority {
-				return usage(cmd, "PRIORITY %d is outside %d to %d", priority, tree.MinPriority, tree.MaxPriority)
+				return usage(cmd, "invalid PRIORITY %d: expected %d to %d", priority, tree.MinPriority, tree.MaxPriority)
 			}
 			s.priority = int(priority)
 		}
@@ -224,7 +224,7 @@ func (a *App) steerBy(g *globals, v verb, trees bool) *cobra.Command {
 		case asJSON:
 			return errors.Join(a.writeJSON(answer), err)
 		case dryRun:
-			_, err = fmt.Fprintf(a.Out, "%s; nothing was done\n", reached(v, s, reach))
+			_, err = fmt.Fprintf(a.Out, "%s; no changes made\n", reached(v, s, reach))
 			return err
 		}
 		_, unwritten := fmt.Fprintln(a.Out, a.retarget(answer.sentence(v, group)))
@@ -286,22 +286,22 @@ func (a *App) runSteer(cmd *cobra.Command, g *globals, v verb, s steering, flags
 func (j *steerJSON) sentence(v verb, group string) string {
 	said := fmt.Sprintf("%s of %s %s", count(j.Changed), jobs(j.Reached.Jobs), v.done)
 	if j.Changed > j.Reached.Jobs { // a finalizer above failed with it, or jobs were added
-		said = fmt.Sprintf("%s %s, %s more than were named", jobs(j.Changed), v.done, count(j.Changed-j.Reached.Jobs))
+		said = fmt.Sprintf("%s %s, %s more than selected", jobs(j.Changed), v.done, count(j.Changed-j.Reached.Jobs))
 	}
 	if j.Stopping > 0 {
 		said += fmt.Sprintf(", %s running asked to stop", count(j.Stopping))
 	}
 	if j.GivesUp {
-		said += "; it gives up, for more of its children have died than it tolerates"
+		said += "; it fails because too many of its children are dead"
 	}
 	if j.Already {
-		said += fmt.Sprintf("; it is being closed already: \"coppice %s explain %d\" says how and by whom", group, j.Job)
+		said += fmt.Sprintf("; it is already being closed: see \"coppice %s explain %d\"", group, j.Job)
 	}
 	return said
 }
 
 func hasChildren(cmd *cobra.Command, id tree.ID, n int) error {
-	return usage(cmd, "job %d has %s; to %s what is below it too, add --below", id, plural(n, "live child", "live children"), cmd.Name())
+	return usage(cmd, "job %d has %s; to %s its descendants too, pass --below", id, plural(n, "live child", "live children"), cmd.Name())
 }
 
 // meterFrom is how many jobs an act reaches that shows how far it is.
@@ -337,10 +337,10 @@ func (a *App) steerWatched(ctx context.Context, st *store.Store, v verb, s steer
 		m.end(err == nil)
 	}
 	if err != nil && ctx.Err() != nil {
-		left, or := "nothing had begun", ""
+		left, or := "no changes made", ""
 		if begun {
-			left = "what is left is being closed, and workers or the next pass of a reaper end it"
-			or = ", or repeat the command to end it now"
+			left = "workers or the next reaper pass will close the remaining jobs"
+			or = ", or run the command again to finish now"
 		}
 		fmt.Fprintln(a.Err, a.retarget(fmt.Sprintf("interrupted: %s; see \"coppice tree show %d\"%s", left, reach.RootID, or)))
 	}
@@ -351,7 +351,7 @@ func (a *App) steerWatched(ctx context.Context, st *store.Store, v verb, s steer
 // that is done, it refuses again. What was done is in the act's answer either way.
 func (a *App) halfWay(ctx context.Context, err error) {
 	if err != nil && ctx.Err() != nil {
-		fmt.Fprintln(a.Err, "interrupted: to go on, repeat the command")
+		fmt.Fprintln(a.Err, "interrupted: run the command again to continue")
 	}
 }
 
@@ -362,7 +362,7 @@ func reached(v verb, s steering, r store.Reach) string {
 	case store.ScopeJob:
 		of = "job " + s.id.String()
 	case store.ScopeBranch:
-		of = "job " + s.id.String() + " and what is below it"
+		of = "job " + s.id.String() + " and its descendants"
 	}
 	return fmt.Sprintf("%s %s: %s live: %s running, %s ready, %s scheduled, %s waiting; %s of them held",
 		v.name, of, jobs(r.Jobs), count(r.Running), count(r.Ready), count(r.Scheduled), count(r.Waiting), count(r.Held))

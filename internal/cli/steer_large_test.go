@@ -79,8 +79,8 @@ func TestAnInterruptedCancellationSaysWhatIsLeftAndOthersEndIt(t *testing.T) {
 	id := root.String()
 	got := w.interrupted("jobs", last, "tree", "cancel", id, "--yes")
 	require.Contains(t, got.out, " of 10,001 jobs cancelled\n")
-	got.fails(exitInterrupted, "interrupted: what is left is being closed, and workers or the next pass of a reaper end it; "+
-		`see "coppice tree show `+id+`", or repeat the command to end it now`)
+	got.fails(exitInterrupted, "interrupted: workers or the next reaper pass will close the remaining jobs; "+
+		`see "coppice tree show `+id+`", or run the command again to finish now`)
 	require.Contains(t, w.run("tree", "explain", id).ok(), "it is being closed")
 	trees, _, err := st.ClosingTrees(t.Context(), 0, 10)
 	require.NoError(t, err)
@@ -94,7 +94,7 @@ func TestACancellationThatIsInterruptedBeforeItBeginsSaysSo(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	st, root, _ := w.forest()
-	w.interrupted("jobs", root, "tree", "cancel", root.String(), "--yes").fails(exitInterrupted, "interrupted: nothing had begun; see")
+	w.interrupted("jobs", root, "tree", "cancel", root.String(), "--yes").fails(exitInterrupted, "interrupted: no changes made; see")
 	trees, _, err := st.ClosingTrees(t.Context(), 0, 10)
 	require.NoError(t, err)
 	require.Empty(t, trees)
@@ -106,7 +106,7 @@ func TestActsThatAreInterruptedHalfWaySayWhatTheyDid(t *testing.T) {
 	w := newWorld(t)
 	_, root, _ := w.forest()
 	got := w.interrupted("jobs", root+meterFrom, "tree", "hold", root.String())
-	got.fails(exitInterrupted, "interrupted: to go on, repeat the command\n")
+	got.fails(exitInterrupted, "interrupted: run the command again to continue\n")
 	require.Equal(t, "10,000 of 10,001 jobs held\n", got.out)
 	require.Contains(t, w.run("tree", "hold", root.String()).ok(), "1 of 10,001 jobs held")
 
@@ -116,7 +116,7 @@ func TestActsThatAreInterruptedHalfWaySayWhatTheyDid(t *testing.T) {
 		retry = append(retry, strconv.Itoa(id))
 	}
 	got = w.interrupted("dead_jobs", 25_001, retry...)
-	got.fails(exitInterrupted, "interrupted: to go on, repeat the command\n")
+	got.fails(exitInterrupted, "interrupted: run the command again to continue\n")
 	require.Equal(t, 5_000, parseJSON[retryJSON](t, got.out).Jobs)
 }
 

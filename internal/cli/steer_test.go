@@ -61,15 +61,15 @@ func TestCancelShowsACountAndAsksFirst(t *testing.T) {
 	ids := w.plant()
 	id := ids[0].String()
 	dry := w.run("tree", "cancel", ids[2].String(), "--dry-run")
-	require.Equal(t, "cancel tree "+id+": 5 jobs live: 0 running, 2 ready, 1 scheduled, 2 waiting; 0 of them held; nothing was done\n", dry.ok())
-	w.run("tree", "cancel", id).fails(2, "nobody is here to confirm it: add --yes")
+	require.Equal(t, "cancel tree "+id+": 5 jobs live: 0 running, 2 ready, 1 scheduled, 2 waiting; 0 of them held; no changes made\n", dry.ok())
+	w.run("tree", "cancel", id).fails(2, "stdin is not a terminal; pass --yes to confirm")
 	w.terminal, w.answer = true, "n\n"
-	w.run("tree", "cancel", id).fails(1, "nothing was done")
+	w.run("tree", "cancel", id).fails(1, "aborted: no changes made")
 	w.terminal = false
 
-	w.run("job", "cancel", ids[1].String(), "--yes").fails(2, "has 2 live children; to cancel what is below it too, add --below")
+	w.run("job", "cancel", ids[1].String(), "--yes").fails(2, "has 2 live children; to cancel its descendants too, pass --below")
 	refused := w.run("job", "dead-letter", ids[1].String(), "--dry-run")
-	refused.fails(2, "has 2 live children; to dead-letter what is below it too, add --below")
+	refused.fails(2, "has 2 live children; to dead-letter its descendants too, pass --below")
 	require.NotContains(t, refused.err, "1 job live", "nobody is asked about what is refused")
 	got := readJSON[steerJSON](w.run("job", "cancel", ids[1].String(), "--below", "--yes", "--json", "--actor", "ann", "--why", "storm"))
 	require.Equal(t, steerJSON{
@@ -92,7 +92,7 @@ func TestWhatIsBeingClosedAlreadyIsSaid(t *testing.T) {
 	w := newWorld(t)
 	w.album()
 	require.Equal(t, "0 of 1 job cancelled, 1 running asked to stop\n", w.run("job", "cancel", "6", "--yes").ok())
-	require.Equal(t, "0 of 1 job in the dead-letter queue; it is being closed already: \"coppice job explain 6\" says how and by whom\n",
+	require.Equal(t, "0 of 1 job in the dead-letter queue; it is already being closed: see \"coppice job explain 6\"\n",
 		w.run("job", "dead-letter", "6", "--yes").ok())
 	require.True(t, readJSON[steerJSON](w.run("job", "cancel", "6", "--yes", "--json")).Already)
 	require.Regexp(t, `(?m) 6 running resize .*, closing as cancelled, attempt 2`, w.run("tree", "show", "1").ok())
@@ -119,8 +119,8 @@ func TestSealLetsAJobRunWhoseProducerIsGone(t *testing.T) {
 	rows, err := st.Insert(t.Context(), plan)
 	require.NoError(t, err)
 	id := rows[0].ID.String()
-	require.Contains(t, w.run("job", "explain", id).ok(), `unless it is sealed, as by "coppice job seal", it is given up in 59m`)
-	w.run("job", "seal", id).fails(exitUsage, "add --yes")
+	require.Contains(t, w.run("job", "explain", id).ok(), `unless it is sealed (see "coppice job seal"), it fails in 59m`)
+	w.run("job", "seal", id).fails(exitUsage, "pass --yes")
 	require.Equal(t, "1 of 1 job sealed\n", w.run("job", "seal", id, "--yes", "--why", "the import died").ok())
 	require.Contains(t, w.run("job", "show", id).ok(), "ready")
 	require.Regexp(t, `seal .*the import died`, w.run("audit", "--job", id).ok())
@@ -141,7 +141,7 @@ func TestASealThatHasAJobGiveUpSaysSoAndEndsIt(t *testing.T) {
 	})
 	w.put("dead_jobs", row{"id": 2, "root_id": 1, "parent_id": 1})
 	w.put("jobs", row{"id": 3, "root_id": 1, "parent_id": 1})
-	require.Equal(t, "1 of 1 job sealed; it gives up, for more of its children have died than it tolerates\n", w.run("job", "seal", "1", "--yes").ok())
+	require.Equal(t, "1 of 1 job sealed; it fails because too many of its children are dead\n", w.run("job", "seal", "1", "--yes").ok())
 	require.Contains(t, w.run("dlq", "show", "1").ok(), "1 of 2 children of job 1 had died when it was sealed")
 	w.run("dlq", "show", "3").ok()
 }
@@ -153,10 +153,10 @@ func TestATreeThatIsBeingCancelledIsNotStalled(t *testing.T) {
 	w.exec(`UPDATE {s}.jobs SET stalled_at = now() WHERE id = 1`)
 	require.Regexp(t, `(?m)^ +1 +album +media +stalled `, w.run("tree", "list", "--stalled").ok())
 	w.run("tree", "cancel", "1", "--yes").ok()
-	require.Contains(t, w.run("tree", "list", "--stalled").err, "there are no such trees")
+	require.Contains(t, w.run("tree", "list", "--stalled").err, "no trees found")
 	require.Contains(t, w.run("tree", "list").ok(), "closing as cancelled")
 	for _, look := range []string{"tree show", "job show", "tree explain"} {
-		require.NotRegexp(t, `1 stalled|waiting, stalled|hold up their parents`, w.run(append(strings.Fields(look), "1")...).ok(), look)
+		require.NotRegexp(t, `1 stalled|waiting, stalled|blocking their parents`, w.run(append(strings.Fields(look), "1")...).ok(), look)
 	}
 }
 
@@ -165,7 +165,7 @@ func TestADeadLetterByHandCountsWhatFailsWithIt(t *testing.T) {
 	w := newWorld(t)
 	ids := w.plant()
 	w.exec(`UPDATE {s}.jobs SET on_dead = 'fail'`)
-	require.Equal(t, "5 jobs in the dead-letter queue, 4 more than were named\n", w.run("job", "dead-letter", ids[2].String(), "--yes").ok())
+	require.Equal(t, "5 jobs in the dead-letter queue, 4 more than selected\n", w.run("job", "dead-letter", ids[2].String(), "--yes").ok())
 }
 
 // TestEveryActCountsFirstAndAsksAPersonUnlessToldNotTo goes through all verbs, for a tree, a job and a queue.
@@ -194,14 +194,14 @@ func TestEveryActCountsFirstAndAsksAPersonUnlessToldNotTo(t *testing.T) {
 	}
 	w.terminal, w.answer = true, "n\n"
 	for _, act := range acts {
-		w.run(act...).fails(1, "Go on? [y/N]")
+		w.run(act...).fails(1, "Continue? [y/N]")
 		require.Regexp(t, `(^|\n)`+act[1]+` .*[0-9] ready`, w.run(act...).err, "%v", act)
 	}
-	require.Zero(t, audits(), "nothing was done")
+	require.Zero(t, audits(), "aborted: no changes made")
 	for _, act := range acts {
 		got := w.run(append(act, "--yes", "--json", "--actor", "ann", "--why", "storm")...)
 		got.ok()
-		require.NotContains(t, got.err, "Go on?")
+		require.NotContains(t, got.err, "Continue?")
 		require.Regexp(t, `[0-9] ready`, got.err, "%v", act)
 	}
 	require.Positive(t, audits())
@@ -233,13 +233,13 @@ func TestHoldsPrioritiesAndRunNowFromTheCommandLine(t *testing.T) {
 	require.Equal(t, "1 of 1 job released\n", w.run("job", "release", ids[4].String()).ok())
 	require.Equal(t, "3 of 3 jobs released\n", w.run("job", "release", ids[1].String(), "--below").ok())
 	require.Equal(t, "1 of 5 jobs due now\n", w.run("tree", "run-now", id).ok())
-	require.Equal(t, "5 of 5 jobs with another priority now\n", w.run("tree", "priority", id, "--", "-10").ok())
+	require.Equal(t, "5 of 5 jobs reprioritized\n", w.run("tree", "priority", id, "--", "-10").ok())
 	got := readJSON[steerJSON](w.run("job", "priority", ids[2].String(), "7", "--json"))
 	require.Equal(t, 1, got.Changed)
 	require.Equal(t, store.ScopeJob, got.Scope)
 	require.Contains(t, w.run("job", "priority", "--help").ok(), "coppice job priority 4711 5 --dry-run --json\n", "the ID comes first")
 	w.run("job", "priority", ids[2].String(), "high").fails(2, `PRIORITY: invalid number "high"`)
-	w.run("job", "priority", ids[2].String(), "40000").fails(exitUsage, "PRIORITY 40000 is outside")
+	w.run("job", "priority", ids[2].String(), "40000").fails(exitUsage, "invalid PRIORITY 40000: expected")
 	w.run("job", "priority", ids[2].String()).fails(2, "PRIORITY")
 	var n int
 	require.NoError(t, w.Pool.QueryRow(t.Context(), fmt.Sprintf(

@@ -35,7 +35,7 @@ func (a *App) listChildren(ctx context.Context, st *store.Store, id, after tree.
 				return err
 			}
 		case first:
-			fmt.Fprintf(a.Err, "job %d has no such children\n", id)
+			fmt.Fprintf(a.Err, "no children found for job %d\n", id)
 		}
 	}
 	return nil

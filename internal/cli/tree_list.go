@@ -78,11 +78,11 @@ jobs are counted only while they are in the history.`,
 			ctx := cmd.Context()
 			switch {
 			case filter.Limit < 1 || filter.Limit > store.MaxPage:
-				return usage(cmd, "--limit: %d is outside 1 to %d", filter.Limit, store.MaxPage)
+				return usage(cmd, "invalid --limit %d: expected 1 to %d", filter.Limit, store.MaxPage)
 			case after < 0:
-				return usage(cmd, "--after: %d is no tree's id", after)
+				return usage(cmd, "invalid --after %d: expected a tree ID", after)
 			case filter.StalledOnly && filter.Finished:
-				return usage(cmd, "--stalled and --finished exclude each other: what has ended is not stalled")
+				return usage(cmd, "--stalled and --finished cannot be used together: a finished tree is never stalled")
 			}
 			filter.After, filter.Totals = tree.ID(after), true
 			if lists.Queues, lists.Kinds = given(lists.Queues, ""), given(lists.Kinds, ""); lists.Queues != nil || lists.Kinds != nil {
@@ -122,10 +122,10 @@ jobs are counted only while they are in the history.`,
 // writeNoTrees says how to find what a list without --finished leaves out.
 func (a *App) writeNoTrees(f store.TreeFilter) {
 	if f.Finished || f.StalledOnly {
-		fmt.Fprintln(a.Err, "there are no such trees")
+		fmt.Fprintln(a.Err, "no trees found")
 		return
 	}
-	fmt.Fprintln(a.Err, "there are no such trees; --finished lists those that have ended as well")
+	fmt.Fprintln(a.Err, "no trees found; use --finished to include finished trees")
 }
 
 func (a *App) writeTrees(trees []store.TreeRow, next tree.ID) error {
@@ -149,7 +149,7 @@ func (a *App) writeTrees(trees []store.TreeRow, next tree.ID) error {
 		return err
 	}
 	if next != 0 {
-		fmt.Fprintf(a.Err, "there are more: --after %d\n", next)
+		fmt.Fprintf(a.Err, "next page: --after %d\n", next)
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (a *App) writeTrees(trees []store.TreeRow, next tree.ID) error {
 func treeNote(r store.TreeRow) string {
 	switch {
 	case r.StalledAt != nil && r.StalledBy != 0:
-		return fmt.Sprintf("for %s by dead %d: %s", duration(r.StalledFor), r.StalledBy, r.StalledReason)
+		return fmt.Sprintf("for %s by dead letter %d: %s", duration(r.StalledFor), r.StalledBy, r.StalledReason)
 	case r.StalledAt != nil:
 		return "for " + duration(r.StalledFor)
 	case r.Reason != "":
@@ -169,7 +169,7 @@ func treeNote(r store.TreeRow) string {
 	case r.Held:
 		return "held by an operator"
 	case !r.Sealed:
-		return "more children may come"
+		return "not sealed"
 	}
 	return ""
 }

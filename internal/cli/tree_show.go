@@ -72,13 +72,13 @@ the whole tree, and says "at least" if there are too many to count.`,
 func (v view) check(cmd *cobra.Command) error {
 	switch {
 	case v.depth < 0:
-		return usage(cmd, "--depth: %d is below 0", v.depth)
+		return usage(cmd, "invalid --depth %d: expected 0 or more", v.depth)
 	case v.children < 1 || v.children > store.MaxPage:
-		return usage(cmd, "--children: %d is outside 1 to %d; for all there is --all", v.children, store.MaxPage)
+		return usage(cmd, "invalid --children %d: expected 1 to %d; use --all to list every child", v.children, store.MaxPage)
 	case v.after != 0 && !v.all:
-		return usage(cmd, "--after goes with --all")
+		return usage(cmd, "--after requires --all")
 	case v.all && (cmd.Flags().Changed("depth") || cmd.Flags().Changed("children")):
-		return usage(cmd, "--depth and --children go without --all, which lists the job's own children")
+		return usage(cmd, "--depth and --children cannot be used with --all")
 	}
 	return nil
 }

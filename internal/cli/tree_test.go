@@ -23,7 +23,7 @@ func lines(text string) []string {
 func TestTreeListShowsTreesAndPages(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	require.Contains(t, w.run("tree", "list").err, "there are no such trees")
+	require.Contains(t, w.run("tree", "list").err, "no trees found")
 	require.JSONEq(t, `{"trees": [], "next": 0}`, w.run("tree", "list", "--json").ok())
 	w.album()
 	w.put("jobs", row{"id": 20, "state": "waiting", "round": 1, "sealed": false})
@@ -33,8 +33,8 @@ func TestTreeListShowsTreesAndPages(t *testing.T) {
 	got := lines(w.run("tree", "list").ok())
 	require.Len(t, got, 3)
 	require.Regexp(t, `^TREE +KIND +QUEUE +STATE +JOBS +DEAD +AGE +NOTE$`, got[0])
-	require.Regexp(t, `^ +20 +k +q +waiting +0/1 +0 +\S+ +more children may come$`, got[1])
-	require.Regexp(t, `^ +1 +album +media +stalled +4/8 +2 +\S+ +for \S+ by dead 8: fatal$`, got[2])
+	require.Regexp(t, `^ +20 +k +q +waiting +0/1 +0 +\S+ +not sealed$`, got[1])
+	require.Regexp(t, `^ +1 +album +media +stalled +4/8 +2 +\S+ +for \S+ by dead letter 8: fatal$`, got[2])
 	require.Len(t, lines(w.run("tree", "list", "--finished").ok()), 4)
 	require.Len(t, lines(w.run("tree", "list", "--queue", "media").ok()), 2)
 
@@ -63,7 +63,7 @@ func TestTreeShowDrawsWhatIsWorthALookFirst(t *testing.T) {
 	w.album()
 	require.Equal(t, []string{
 		`tree 1: 8 jobs: 2 dead, 1 running, 2 waiting, 1 ready, 2 completed`,
-		`1 stalled album, 4 of 7 settled, 1 dead, held up by dead 8`,
+		`1 stalled album, 4 of 7 settled, 1 dead, blocked by dead letter 8`,
 		`├─ 4 dead resize "4.png", attempt 3 of 3, attempts_spent: no such file ` + "\ufffd" + `[2J`,
 		`├─ 7 stalled chapter "7.png", 1 of 1 settled, 1 dead`,
 		`│  ╰─ 8 dead resize, fatal`,
@@ -71,11 +71,11 @@ func TestTreeShowDrawsWhatIsWorthALookFirst(t *testing.T) {
 		`├─ 5 ready resize "5.png"`,
 		`├─ 2 completed resize "2.png"`,
 		`├─ 3 completed resize "3.png"`,
-		`╰─ … 1 child that ended and of which no history is kept`,
+		`╰─ … 1 child finished and not kept in the history`,
 	}, lines(w.run("tree", "show", "1").ok()))
 
 	require.Equal(t, []string{
-		`1 stalled album, 4 of 7 settled, 1 dead, held up by dead 8`,
+		`1 stalled album, 4 of 7 settled, 1 dead, blocked by dead letter 8`,
 		`├─ 4 dead resize "4.png", attempt 3 of 3, attempts_spent: no such file ` + "\ufffd" + `[2J`,
 		`├─ 7 stalled chapter "7.png", 1 of 1 settled, 1 dead`,
 		`│  ╰─ … 1 child: coppice tree show 7`,
@@ -84,7 +84,7 @@ func TestTreeShowDrawsWhatIsWorthALookFirst(t *testing.T) {
 
 	below := lines(w.run("tree", "show", "7").ok())
 	require.Equal(t, []string{`7 stalled chapter "7.png", 1 of 1 settled, 1 dead`, `╰─ 8 dead resize, fatal`}, below[1:])
-	w.run("tree", "show", "999").fails(exitFailed, "coppice: there is no job 999: ")
+	w.run("tree", "show", "999").fails(exitFailed, "coppice: job 999 not found: ")
 }
 
 func TestTreeShowNamesWhatHangsFromNothing(t *testing.T) {
@@ -97,10 +97,10 @@ func TestTreeShowNamesWhatHangsFromNothing(t *testing.T) {
 	}
 	out := w.run("tree", "show", "1").ok()
 	require.Contains(t, out, "4 jobs: 2 dead")
-	require.Contains(t, out, "\n… 2 dead letters below 2, which is gone: coppice dlq list --parent 2\n")
+	require.Contains(t, out, "\n… 2 dead letters below removed job 2: coppice dlq list --parent 2\n")
 	require.Equal(t, []store.Orphans{{ParentID: 2, Dead: 2}}, readJSON[pictureJSON](w.run("tree", "show", "1", "--json")).Orphans)
 	require.Len(t, lines(w.run("dlq", "list", "--parent", "2").ok()), 3, "a heading and both")
-	require.NotContains(t, w.run("tree", "show", "5").ok(), "gone")
+	require.NotContains(t, w.run("tree", "show", "5").ok(), "removed job")
 }
 
 func TestTreeShowAnswersInJSON(t *testing.T) {
@@ -126,8 +126,8 @@ func TestTreeShowListsAllChildrenAsATable(t *testing.T) {
 	require.Regexp(t, `^JOB +STATE +KIND +KEY +CHILDREN +ATTEMPTS +ERROR$`, got[0])
 	require.Regexp(t, `^ +4 +dead +resize +4.png +- +3/3 +attempts_spent: no such file`, got[3])
 	require.Len(t, lines(w.run("tree", "show", "1", "--all", "--after", "5").ok()), 3)
-	require.Contains(t, w.run("tree", "show", "1", "--all", "--after", "50").err, "no such children")
-	w.run("tree", "show", "1", "--all", "--depth", "5").fails(exitUsage, "--depth and --children go without --all")
+	require.Contains(t, w.run("tree", "show", "1", "--all", "--after", "50").err, "no children found")
+	w.run("tree", "show", "1", "--all", "--depth", "5").fails(exitUsage, "--depth and --children cannot be used with --all")
 	last := lines(w.run("tree", "show", "1", "--all", "--json").ok())
 	require.Len(t, last, 6)
 	require.Equal(t, tree.ID(7), parseJSON[childJSON](t, last[5]).ID)

@@ -42,7 +42,7 @@ leaves a record), and 1 otherwise.`,
 				return err
 			}
 			if every < 100*time.Millisecond {
-				return usage(cmd, "--every: %v is below 100ms", every)
+				return usage(cmd, "invalid --every %v: expected at least 100ms", every)
 			}
 			if err := v.check(cmd); err != nil {
 				return err
@@ -81,7 +81,7 @@ func (w *watch) run(ctx context.Context, after func(time.Duration) <-chan time.T
 	for {
 		p, err := takePicture(ctx, w.store, w.id, w.view)
 		if errors.Is(err, store.ErrNotFound) && w.seen {
-			fmt.Fprintf(w.app.Err, "tree %d has ended, and its history is not kept\n", w.id)
+			fmt.Fprintf(w.app.Err, "tree %d has finished; its history is not kept\n", w.id)
 			return nil
 		}
 		if err != nil {

@@ -61,7 +61,7 @@ func TestTreeWatchAnswersHowTheTreeEnded(t *testing.T) {
 	require.Len(t, objects, 2)
 	require.Equal(t, tree.Cancelled, parseJSON[pictureJSON](t, objects[1]).Job.State)
 
-	w.run("tree", "watch", "1000").fails(exitFailed, "there is no job 1000")
+	w.run("tree", "watch", "1000").fails(exitFailed, "job 1000 not found")
 }
 
 func TestTreeWatchSeesATreeVanish(t *testing.T) {
@@ -112,7 +112,7 @@ func TestAClosedOutputInterrupts(t *testing.T) {
 	_, err = st.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{All: true}, Pace: 1.0 / 3600}, store.By{Actor: "ann"})
 	require.NoError(t, err)
 	require.Equal(t, exitInterrupted, app.Run(t.Context(), []string{"dlq", "bulk", "watch", "1", "--json"}))
-	require.Contains(t, said.String(), "bulk 1 goes on where a reaper runs")
+	require.Contains(t, said.String(), "bulk 1 continues in the background if a reaper is running")
 }
 
 func TestInterruptingAWatchLeavesTheTreeAlone(t *testing.T) {

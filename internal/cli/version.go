@@ -39,12 +39,12 @@ Include this output in bug reports.`,
 			}
 			revision := b.Revision
 			if b.Modified {
-				revision += " (with changes)"
+				revision += " (modified)"
 			}
 			return a.writeFacts(
 				fact{"coppice", b.Version},
 				fact{"revision", revision},
-				fact{"from", b.Time},
+				fact{"date", b.Time},
 				fact{"go", b.Go + " " + b.Platform},
 				fact{"schema", fmt.Sprintf("version %d", b.Schema)},
 			)

@@ -58,7 +58,7 @@ Columns:
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 || limit > store.MaxPage {
-				return usage(cmd, "--limit: %d is outside 1 to %d", limit, store.MaxPage)
+				return usage(cmd, "invalid --limit %d: expected 1 to %d", limit, store.MaxPage)
 			}
 			db, st, err := a.open(cmd.Context(), g)
 			if err != nil {
@@ -78,7 +78,7 @@ Columns:
 				return a.writeJSON(out)
 			}
 			if len(workers) == 0 {
-				fmt.Fprintln(a.Err, "there are no workers")
+				fmt.Fprintln(a.Err, "no workers found")
 				return nil
 			}
 			return a.writeWorkers(workers)
@@ -91,7 +91,7 @@ Columns:
 }
 
 func (a *App) writeWorkers(workers []store.WorkerRow) error {
-	t := a.newTable("worker>", "name~", "where~", "lease", "silent>", "running>", "started", "queues~", "kinds")
+	t := a.newTable("worker>", "name~", "host/pid~", "lease", "silent>", "running>", "started", "queues~", "kinds")
 	for _, w := range workers {
 		lease := string(w.Lease)
 		if w.Lease == store.LeaseOver {

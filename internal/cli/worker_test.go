@@ -11,7 +11,7 @@ import (
 func TestWorkersAreListedWithWhatTheyServe(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	require.Contains(t, w.run("worker", "list").err, "there are no workers")
+	require.Contains(t, w.run("worker", "list").err, "no workers found")
 	require.Equal(t, "[]\n", w.run("worker", "list", "--json").ok())
 	w.album()
 	w.exec(`INSERT INTO {s}.workers (id, beat_at, expires_at, pid, name, host, queues, kinds, finalizes)
