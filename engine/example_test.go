@@ -35,7 +35,7 @@ func main() {
 	defer pool.Close()
 	tables, err := migrations.ForPool(pool, migrations.DefaultSchema)
 	orExit(err)
-	_, err = tables.Up(ctx) // finds nothing to do from the second time on
+	_, err = tables.Up(ctx) // does nothing if the schema is current
 	orExit(err)
 
 	handlers := engine.NewRegistry()
@@ -51,21 +51,21 @@ func main() {
 			total += kid.Value
 		}
 		fmt.Printf("%s: %d words in %d texts\n", job.Args.Title, total, kids.Completed)
-		stop() // a service would go on
+		stop() // a service would keep running
 		return total, nil
 	})
 
-	client, err := engine.NewClient(pool, engine.ClientConfig{Logger: slog.Default()}) // without one, jobs die in silence
+	client, err := engine.NewClient(pool, engine.ClientConfig{Logger: slog.Default()}) // without a logger, nothing is logged
 	orExit(err)
 	_, err = client.Insert(ctx, tree.New(Report{"Poems"}).Add(
 		tree.New(CountWords{"the woods are lovely"}), tree.New(CountWords{"dark and deep"})))
 	orExit(err)
-	upkeep, err := reaper.New(client.Store(), reaper.Config{Logger: slog.Default()}) // takes back the jobs of workers that died, and purges
+	upkeep, err := reaper.New(client.Store(), reaper.Config{Logger: slog.Default()}) // rescues the jobs of crashed workers, and purges
 	orExit(err)
 	orExit(upkeep.Start())
 	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{})
 	orExit(err)
-	orExit(worker.Run(ctx)) // until ctx ends, and the last handler has
+	orExit(worker.Run(ctx)) // returns when ctx has ended and the last handler has returned
 	orExit(upkeep.Stop(context.Background()))
 }
 
