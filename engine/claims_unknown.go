@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// comparisons decides when a worker compares its claims with the database's (docs/internals.md, Claim: unknown
-// outcome). Times are relative to the worker's start. Except for doubted, inspect owns it.
+// comparisons decides when a worker compares its claims with the database's (docs/internals/claim.md, Plain
+// claims). Times are relative to the worker's start. Except for doubted, inspect owns it.
 type comparisons struct {
 	doubted      atomic.Int64  // ns: the latest event that may have left an unknown claim; 0: none
 	began, ended time.Duration // of the latest search

@@ -38,7 +38,7 @@ const (
 	maxWaiting    = 10_000
 )
 
-// cursor decides which part of a queue a lane's claims search (docs/internals.md, Claim: the cursor). Normally they do
+// cursor decides which part of a queue a lane's claims search (docs/internals/claim.md, Cursor). Normally they do
 // a full search, from the front of the queue. If that becomes slow because an old snapshot retains dead index entries,
 // or the lane is in a flood, most of them start after the last job claimed.
 type cursor struct {

@@ -6,7 +6,7 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// What a cursor does for careful claims, which may leave jobs behind them (docs/internals.md, Claim: the cursor).
+// What a cursor does for careful claims, which may leave jobs behind them (docs/internals/claim.md, Cursor).
 
 // blocked reports whether claims have been passing over a job for longer than a settle takes. Another transaction blocks
 // it, perhaps for hours, so claims have to look past it.

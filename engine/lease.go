@@ -13,7 +13,7 @@ import (
 
 // keepLease renews the worker's lease every RenewInterval. If it fails for a whole lease, by the worker's monotonic
 // clock, it must assume that the jobs are being rescued, and cancels the handlers. Every heartbeat also refreshes the
-// queue settings. See docs/internals.md, Lease, for the protocol.
+// queue settings. See docs/internals/leases.md, Heartbeats, for the protocol.
 func (w *Worker) keepLease(ctx context.Context) {
 	if w.sinceStart()-w.renewed > w.config.RenewInterval { // a heartbeat is already due
 		w.renewSoon()

@@ -26,8 +26,8 @@ const (
 	keptRate      = 0.8
 )
 
-// linger decides how long claims and settles may wait for larger batches (docs/internals.md, Linger). The zero value
-// never waits.
+// linger decides how long claims and settles may wait for larger batches (docs/internals/settle.md, Linger). The zero
+// value never waits.
 type linger struct {
 	interval time.Duration
 	resumeAt atomic.Pointer[time.Time] // nil: never paused

@@ -18,7 +18,7 @@ import (
 // transactions that insert and settle nor once for each of them.
 const notifyEvery = 10 * time.Millisecond
 
-// notifier sends the names of queues that got work, coalesced (docs/internals.md, Wake-up).
+// notifier sends the names of queues that got work, coalesced (docs/internals/claim.md, Wake-ups).
 type notifier struct {
 	store  *store.Store
 	sender string // lets the client's workers ignore its wake-ups, which would each cause an empty claim

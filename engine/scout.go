@@ -22,7 +22,7 @@ const (
 )
 
 // scouting is a cursor's state for the scout, a goroutine that searches from the front of the queue while the lane
-// continues to claim (docs/internals.md, Claim: the scout). Only the claimer uses it.
+// continues to claim (docs/internals/claim.md, Background head scan). Only the claimer uses it.
 type scouting struct {
 	out     chan report   // cap 1: the scout sends once; nil: no scout is running
 	next    time.Duration // since the worker's start: the earliest start of the next scout

@@ -11,7 +11,7 @@ import (
 const slotIdleTime = time.Second
 
 // slotPool runs the claimed jobs of a lane in order, up to limit at a time. It starts goroutines as jobs need them and
-// reuses them while jobs keep coming, so an idle lane has neither goroutines nor a buffer (docs/internals.md, Run).
+// reuses them while jobs keep coming, so an idle lane has neither goroutines nor a buffer (docs/internals/claim.md).
 type slotPool struct {
 	limit int
 	run   func(*store.Claim)

@@ -16,7 +16,7 @@ import (
 const sweepLimit = time.Minute
 
 // sweeper finishes the cancellations and failures of trees that this worker's settles found under way
-// (docs/internals.md, Closing). Reapers do what it leaves.
+// (docs/internals/settle.md, Closing). Reapers do what it leaves.
 type sweeper struct {
 	client *Client
 	logger *slog.Logger

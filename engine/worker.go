@@ -361,7 +361,7 @@ func (w *Worker) Stop(ctx context.Context) error {
 // stopLinger is how long Stop waits for cancelled handlers to return after its own context has ended.
 const stopLinger = 250 * time.Millisecond
 
-// end shuts the worker down in an order that loses nothing (docs/internals.md, Stop).
+// end shuts the worker down in an order that loses nothing (docs/internals/leases.md, Shutdown).
 func (w *Worker) end() {
 	w.client.removeWaker(w)
 	w.stopClaims()

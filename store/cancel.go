@@ -38,7 +38,7 @@ func (e *HasChildrenError) Error() string {
 // Large trees take several transactions. When Cancel returns nil, everything that was not running has ended. After an
 // error it may be partly done, and reapers finish it. Errors: [*NotLiveError], [*HasChildrenError], database errors.
 //
-// Locks: docs/internals.md, Closing.
+// Locks: docs/internals/settle.md, Closing.
 func (s *Store) Cancel(ctx context.Context, id tree.ID, scope Scope, by By) (Cancelled, error) {
 	return s.CancelWithProgress(ctx, id, scope, by, nil)
 }
@@ -175,7 +175,7 @@ const (
 // time, along with their descendants. It handles limit jobs per transaction, in at most 40 transactions of each kind.
 // It reports what ended immediately; to finish, call [Store.Sweep] on the trees from [Store.ClosingTrees]. Jobs that
 // stay locked for seconds are left for a later call without an error. Jobs that the server rejects cause an error but
-// do not block the others. Locks: docs/internals.md, Closing.
+// do not block the others. Locks: docs/internals/settle.md, Closing.
 func (s *Store) CloseOverdue(ctx context.Context, limit int) (Swept, error) {
 	total := background()
 	var failed []error // rejections by the server are collected in total

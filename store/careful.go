@@ -12,7 +12,7 @@ import (
 )
 
 // A careful claim handles jobs that may not all run at once: jobs with a group or a limit, and all jobs in a limited
-// queue. See docs/internals.md, Groups and limits, for the protocol. Terms:
+// queue. See docs/internals/claim.md, Groups and limits, for the protocol. Terms:
 //   - key: a job's group or limit.
 //   - room: free capacity, that is, how many more jobs of a limit may start.
 //   - parked: a ready job that a claim found unable to start. Later claims skip it.

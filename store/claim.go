@@ -191,7 +191,7 @@ const claimedColumns = `j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), 
 	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
 	j.started_at IS NULL, j.ctid`
 
-// Claim claims ready jobs from one queue for a worker (docs/internals.md, Claim). The claim is committed and fully read
+// Claim claims ready jobs from one queue for a worker (docs/internals/claim.md). The claim is committed and fully read
 // before Claim returns, so the jobs may be run and settled immediately. The commit does not wait for the disk. If a
 // server crash loses a claim, the job is ready again, and the fence (worker id and claim number) distinguishes the lost
 // claim's outcome from another worker's. A response that cannot be decoded is an [*UnreadableError].

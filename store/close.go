@@ -2,9 +2,9 @@ package store
 
 import "strings"
 
-// Closing (docs/internals.md, Closing) ends a job and its descendants from outside, by cancelling or dead-lettering
-// them. jobs.closing holds the outcome: 'cancelled' or a tree.Reason. It is set on waiting finalizers and running jobs;
-// all other jobs end immediately.
+// Closing (docs/internals/settle.md, Closing) ends a job and its descendants from outside, by cancelling or
+// dead-lettering them. jobs.closing holds the outcome: 'cancelled' or a tree.Reason. It is set on waiting finalizers
+// and running jobs; all other jobs end immediately.
 
 // closedError is the error recorded when a row in gone becomes a dead letter.
 const closedError = `coalesce(` + failureError + `, closed_why, CASE WHEN closed = 'by_hand' THEN '` + sentByHand + `' ELSE 'it was asked to stop' END)`

@@ -48,9 +48,9 @@ SET effect = $4::text, steps = CASE WHEN $5::boolean AND (j.steps -> $6::text) I
 WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigint RETURNING true`
 
 // BeginStep marks a running job before a once-only step. Until [Store.EndStep], the job is dead-lettered rather than
-// returned to its queue (docs/internals.md, Effects). inFlight names all of the job's steps in flight, including this
-// one. The marker is on disk when BeginStep returns, regardless of the server's synchronous_commit. The call is safe to
-// repeat. Locks: the job's row.
+// returned to its queue (docs/internals/settle.md, Effects). inFlight names all of the job's steps in flight, including
+// this one. The marker is on disk when BeginStep returns, regardless of the server's synchronous_commit. The call is
+// safe to repeat. Locks: the job's row.
 func (s *Store) BeginStep(ctx context.Context, worker tree.WorkerID, f Fence, name, inFlight string) (b Begun, err error) {
 	err = s.pipePatiently(ctx, step{sql: keptPlan}, step{sql: durable}, step{
 		sql:  s.sql(beginStepSQL),

@@ -24,7 +24,7 @@ type Inserted struct {
 // bulk is the size from which a plan without dedup keys is streamed with COPY.
 const bulk = 400
 
-// Insert writes a plan in one transaction (docs/internals.md, Insert). If a live job holds the dedup key of
+// Insert writes a plan in one transaction (docs/internals/settle.md, Inserts). If a live job holds the dedup key of
 // a single job, nothing is inserted and the result has the live job's id; a tree with such a node is refused
 // with [*DuplicateError]. For both the spec's [tree.DuplicatePolicy] may say otherwise. Locks: only the new
 // rows and their unique keys, in ascending order of key.

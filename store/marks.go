@@ -2,7 +2,7 @@ package store
 
 import "slices"
 
-// Marks (docs/internals.md, Groups and limits) tell careful claims that parked jobs may be able to start.
+// Marks (docs/internals/claim.md, Unpark requests) tell careful claims that parked jobs may be able to start.
 
 // markedKeys aggregates a queue's rows, each with a group_key or a limit_key, into one mark.
 const markedKeys = `array_agg(group_key), array_agg(limit_key)`

@@ -60,9 +60,10 @@ const expiredSQL = `SELECT id FROM {s}.workers WHERE ` + leaseEnd + ` < now() AN
 
 // Rescue recovers the running jobs of workers whose lease has expired by the database clock, earliest expiry first, in
 // transactions of limit jobs (at least 1). A job returns to its queue, or is dead-lettered if it has no attempts left
-// or its [tree.OnLost] policy requires it. Any number of processes may call it concurrently. See docs/internals.md,
-// Lease, for the protocol. Jobs whose worker has no row are rescued last. If an old snapshot makes a worker's jobs slow
-// to find, Rescue returns an error for that worker after 15 seconds, and the next call continues the search.
+// or its [tree.OnLost] policy requires it. Any number of processes may call it concurrently. See
+// docs/internals/leases.md, Rescue, for the protocol. Jobs whose worker has no row are rescued last. If an old snapshot
+// makes a worker's jobs slow to find, Rescue returns an error for that worker after 15 seconds, and the next call
+// continues the search.
 //
 // Locks: the worker's row, SKIP LOCKED, under which the lease is rechecked; then jobs and parents by ascending id, like
 // a settle.

@@ -76,8 +76,8 @@ type scout struct {
 }
 
 // Scout makes a queue's first due jobs ready and finds its first ready jobs that are not parked, however many dead index
-// entries precede them (docs/internals.md, Claim). It may be slow, so it uses a connection outside the pool if the
-// server allows one. Locks: the due jobs, SKIP LOCKED.
+// entries precede them (docs/internals/claim.md, Background head scan). It may be slow, so it uses a connection outside
+// the pool if the server allows one. Locks: the due jobs, SKIP LOCKED.
 func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 	c := scout{ScoutRequest: r, store: s}
 	err := s.withOwnConn(ctx, r.Patience, func(run runSteps) error { return c.searchIndexes(ctx, run) })

@@ -8,7 +8,7 @@ import (
 )
 
 // While an old transaction holds its snapshot, the index entries of finished jobs remain, and a search that passes them
-// can take any time (docs/internals.md, Old snapshots). These steps bound and measure such searches.
+// can take any time (docs/internals/sql.md, Old snapshots). These steps bound and measure such searches.
 
 // slowSearch is how long a search of jobs_running may take.
 const slowSearch = 2 * time.Second

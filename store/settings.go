@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// fixedPlan (docs/internals.md, The fixed plan) restricts the planner to nested loops that are driven by the batch and
-// reach tables through an index. A queue table's statistics are always stale, since it was either empty or full when
-// analyzed, and a prepared statement keeps the resulting plan. A batch of a thousand could otherwise get a hash join or
-// a scan of the wrong index, at a hundred times the cost. The settings are local to the transaction, so they work
-// behind a transaction pooler. JIT is off because the cost penalty for disabled plans would trigger it.
+// fixedPlan (docs/internals/sql.md, The fixed plan) restricts the planner to nested loops that are driven by the batch
+// and reach tables through an index. A queue table's statistics are always stale, since it was either empty or full
+// when analyzed, and a prepared statement keeps the resulting plan. A batch of a thousand could otherwise get a hash
+// join or a scan of the wrong index, at a hundred times the cost. The settings are local to the transaction, so they
+// work behind a transaction pooler. JIT is off because the cost penalty for disabled plans would trigger it.
 const fixedPlan = plannerSettings + `, ` + keepalives
 
 // pinned begins every plan (docs/database-settings.md). It fixes the text forms of values, which pgx uses in its exec and

@@ -55,7 +55,7 @@ func (e *Ending) goesBack() bool {
 // settleWithin is how long Settle waits for a connection of the pool.
 const settleWithin = time.Second
 
-// Settle records the outcomes of one worker's attempts (docs/internals.md, Settle). It is meant for up to a few
+// Settle records the outcomes of one worker's attempts (docs/internals/settle.md, Settle). It is meant for up to a few
 // thousand outcomes and tens of megabytes of results and errors, which it sends in one message. An outcome with a stale
 // claim changes nothing and is reported as lost, so it is safe to repeat a settle that may have committed. It usually
 // takes one transaction and one round trip. If a batch has hundreds of completions with a Location, these are written

@@ -82,11 +82,12 @@ func (t *tally) Add(more Swept) {
 	}
 }
 
-// Sweep advances the cancellations and failures in progress in a tree as far as it can (docs/internals.md, Closing).
-// Descendants of a closing finalizer end, or are asked to stop if they are running; a closing finalizer without live
-// children ends. It uses transactions of at most a few thousand rows, may be interrupted at any time, and may run in
-// several processes at once. Jobs that stay locked for seconds are left for a later Sweep without an error. Jobs that
-// the server rejects cause an error but do not block the others. After an error, the result reports the work done.
+// Sweep advances the cancellations and failures in progress in a tree as far as it can (docs/internals/settle.md,
+// Closing). Descendants of a closing finalizer end, or are asked to stop if they are running; a closing finalizer
+// without live children ends. It uses transactions of at most a few thousand rows, may be interrupted at any time, and
+// may run in several processes at once. Jobs that stay locked for seconds are left for a later Sweep without an error.
+// Jobs that the server rejects cause an error but do not block the others. After an error, the result reports the work
+// done.
 func (s *Store) Sweep(ctx context.Context, root tree.ID) (Swept, error) {
 	total := background()
 	err := s.sweep(ctx, root, &total)
