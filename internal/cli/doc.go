@@ -14,7 +14,7 @@
 // Commands are made by functions that take the [App], so tests run them in-process. There is no state but
 // the App's.
 //
-// What does not live here: anything that a program could want to do without a shell. Commands only ask
-// the packages store, migrations, pglocal, bench and, for the demo, examples/sourcestats, and write down the
-// answers.
+// What does not live here: anything that a program could want to do without a shell. Commands parse their input
+// with package input, call store, dlq, engine, reaper, migrations, pglocal, bench or, for the demo,
+// examples/sourcestats, and print the results.
 package cli
