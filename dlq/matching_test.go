@@ -146,7 +146,7 @@ func TestWhatOthersKeepLockedKeepsNoOtherFromBeingHeld(t *testing.T) {
 	_, err = open.Exec(t.Context(), `SELECT FROM coppice.dead_jobs WHERE id IN (4000, 5000) FOR UPDATE`)
 	require.NoError(t, err)
 	n, err := f.KeepMatching(t.Context(), me(), true, all, nil)
-	require.ErrorContains(t, err, "keep dead letters: 2 left as they were: job 4000 is locked by the transaction that ")
+	require.ErrorContains(t, err, "keep dead letters: 2 left unchanged: job 4000 is locked by the transaction that ")
 	require.Equal(t, 5_001, n)
 	require.Equal(t, []tree.ID{4000, 5000}, f.matching(dlq.Filter{Kept: new(false)}))
 	require.NoError(t, open.Rollback(t.Context()))

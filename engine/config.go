@@ -138,7 +138,7 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	}
 	if c.Name == "" {
 		if c.Sole {
-			complain("Sole: needs a Name of the process's own")
+			complain("Sole: needs a Name that is unique to the process")
 		}
 		c.Name, _ = os.Hostname()
 	}

@@ -31,7 +31,7 @@ type Health struct {
 // only Stuck, since restarting the process does not fix a database outage.
 func (h Health) Err() error {
 	if !h.Working {
-		return errors.New("coppice: the worker has not started, or was told to stop")
+		return errors.New("coppice: the worker has not started, or is stopping")
 	}
 	var errs []error
 	if h.LeaseLeft <= 0 {

@@ -106,7 +106,7 @@ const minBeat = 100 * time.Millisecond
 func (w *Worker) tellUnheeding() {
 	for _, ctx := range w.held.unheeding() {
 		cause := context.Cause(ctx)
-		text := "coppice: a handler runs on though its context has ended; it keeps its slot until it returns"
+		text := "coppice: a handler is still running after its context ended; it keeps its slot until it returns"
 		if !errors.Is(cause, ErrClaimLost) { // otherwise a rescue would take the job from its new owner
 			text += "; \"coppice job rescue\" takes the job from it"
 		}
@@ -134,7 +134,7 @@ func (w *Worker) tellUnrescued(ctx context.Context) {
 	}
 }
 
-var errNoReaper = errors.New("does a reaper run? See package reaper")
+var errNoReaper = errors.New("check that a reaper is running; see package reaper")
 
 // beat renews the lease within limit and then runs the tasks that accompany every heartbeat.
 func (w *Worker) beat(ctx context.Context, limit time.Duration) (bool, error) {
@@ -149,7 +149,7 @@ func (w *Worker) beat(ctx context.Context, limit time.Duration) (bool, error) {
 	w.followDirectives(ctx) // first, because the calls below may wait for a connection
 	w.tellUnheeding()
 	if err := w.refreshQueues(ctx); err != nil {
-		w.config.Logger.Debug("coppice: queues not read", "error", err)
+		w.config.Logger.Debug("coppice: could not read the queues", "error", err)
 	}
 	w.tellUnrescued(ctx)
 	select {
@@ -170,7 +170,7 @@ func (w *Worker) inspect(ctx context.Context) {
 		}
 		if w.comparisons.due(w.sinceStart(), w.config.Lease) {
 			if err := w.giveBackUnknown(ctx); err != nil && ctx.Err() == nil {
-				w.config.Logger.Debug("coppice: claims not compared", "error", err)
+				w.config.Logger.Debug("coppice: could not compare claims with the database", "error", err)
 			}
 		}
 		limited, cancel := context.WithTimeout(ctx, w.config.patience(0))
@@ -206,7 +206,7 @@ func (w *Worker) listen(ctx context.Context) {
 			Changed: func(string) {
 				w.onHint(ctx, func(ctx context.Context) {
 					if err := w.refreshQueues(ctx); err != nil {
-						w.config.Logger.Debug("coppice: queues not read", "error", err)
+						w.config.Logger.Debug("coppice: could not read the queues", "error", err)
 					}
 				})
 			},

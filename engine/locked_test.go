@@ -235,7 +235,7 @@ func TestALostClaimThatWasCancelledWaitsForNoLock(t *testing.T) {
 	isGivenBack()
 	k.claimLost(w, 1)
 	isGivenBack() // by another beat: the first is over
-	require.Zero(t, log.count("claims not compared"))
+	require.Zero(t, log.count("could not compare claims"))
 	require.Equal(t, tree.Running, k.state(parent.IDs[1]))
 	commit()
 	k.eventually(func() bool { w.BeatSoon(); return k.state(parent.IDs[1]) == tree.Cancelled }, "it does not end")

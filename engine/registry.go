@@ -16,7 +16,7 @@ import (
 )
 
 // ErrRegistered is wrapped by the error returned for a second Work or Finalize handler for one kind.
-var ErrRegistered = errors.New("coppice: the kind has such a handler already")
+var ErrRegistered = errors.New("coppice: the kind already has a handler of this type")
 
 var errNilRegistration = errors.New("coppice: registering needs a registry and a handler; one is nil")
 

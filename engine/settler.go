@@ -69,7 +69,7 @@ func newSettler(st *store.Store, worker func() tree.WorkerID, limit func(int) ti
 	return &settler{
 		store: st, worker: worker, limit: limit, logger: logger, kick: make(chan struct{}, 1), done: make(chan struct{}),
 		away:    faultlog.New(logger, slog.LevelWarn, "coppice: outcomes not written yet; trying again", "coppice: outcomes are written again"),
-		blocked: faultlog.New(logger, slog.LevelWarn, "coppice: somebody's open transaction keeps jobs locked; their outcomes wait for it, others are written. coppice doctor names it", ""),
+		blocked: faultlog.New(logger, slog.LevelWarn, "coppice: an open transaction keeps jobs locked; their outcomes wait for it, others are written. coppice doctor names it", ""),
 		refused: faultlog.New(logger, slog.LevelError,
 			"coppice: the database refuses an outcome, which is kept and tried again; others are written. Run coppice doctor",
 			"coppice: no outcome is refused any more"),

@@ -77,7 +77,7 @@ func (s *sweeper) loop(ctx context.Context) {
 			cancel()
 			s.tell(swept)
 			if err != nil && ctx.Err() == nil {
-				s.logger.Debug("coppice: a tree is not closed yet; a reaper carries on", "root_id", int64(root), "error", err)
+				s.logger.Debug("coppice: a tree is not closed yet; a reaper will continue", "root_id", int64(root), "error", err)
 			}
 		}
 	}

@@ -34,14 +34,14 @@ func TestAHandlerThatRunsOnAfterItsTimeoutIsLoggedOnceWithItsJob(t *testing.T) {
 	deaf := k.insert(tree.New(task{1}, tree.Timeout(time.Millisecond))).ID
 	heeds := k.insert(tree.New(task{2}, tree.Timeout(time.Millisecond))).ID
 	receive(t, first)
-	k.eventually(func() bool { return log.count("runs on though its context has ended") > 0 }, "nothing was logged")
+	k.eventually(func() bool { return log.count("still running after its context ended") > 0 }, "nothing was logged")
 	k.await(heeds, tree.Completed)
 	beats := func() time.Time { return one[time.Time](k, `SELECT beat_at FROM coppice.workers`) }
 	for range 2 { // it looks with every beat
 		last := beats()
 		k.eventually(func() bool { return beats().After(last) }, "no beat")
 	}
-	require.Equal(t, 1, log.count("runs on though its context has ended"))
+	require.Equal(t, 1, log.count("still running after its context ended"))
 	require.Equal(t, 1, log.count("job_id="+deaf.String()+" kind=task queue=default attempt=1"))
 	require.Equal(t, 1, log.count("the job's timeout is over"))
 	close(goOn)
@@ -83,7 +83,7 @@ func TestAJobIsRescuedFromAHandlerThatNeverReturns(t *testing.T) {
 	_, err = k.RescueJob(t.Context(), id, by)
 	require.ErrorAs(t, err, &ended)
 	_, err = k.RescueJob(t.Context(), k.insert(tree.New(task{}, tree.Delay(time.Hour))).ID, by)
-	require.ErrorContains(t, err, "does not run: it is scheduled")
+	require.ErrorContains(t, err, "is not running: it is scheduled")
 }
 
 // TestAHandlerThatLostItsJobStillRunsForWhoStopsTheWorker has the same worker run the job again meanwhile.

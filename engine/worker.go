@@ -20,7 +20,7 @@ import (
 // Errors from starting and stopping a worker.
 var (
 	// ErrStarted is returned by Start if the worker has already been started or stopped.
-	ErrStarted = errors.New("coppice: the worker was started before; make a new one")
+	ErrStarted = errors.New("coppice: the worker was already started; create a new one")
 	// ErrHandlersRunning is returned by Stop if its context ends before the handlers do. They keep running, and the
 	// worker's lease is renewed until they end.
 	ErrHandlersRunning = errors.New("coppice: handlers are still running")
@@ -231,7 +231,7 @@ func (w *Worker) unregister(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second) // ctx may have ended
 	defer cancel()
 	if err := w.client.store.Unregister(ctx, id); err != nil {
-		w.config.Logger.Debug("coppice: worker not unregistered; its lease will run out", "error", err)
+		w.config.Logger.Debug("coppice: could not unregister the worker; its lease will expire", "error", err)
 	}
 }
 
@@ -251,7 +251,7 @@ func (w *Worker) takeOver(ctx context.Context) error {
 // be allowed to create tables, and outcomes then go to the default partition.
 func (w *Worker) prepareHistory(ctx context.Context) {
 	if _, err := w.client.store.EnsureHistory(ctx); err != nil {
-		w.config.Logger.Warn("coppice: the history's partitions could not be made; finished jobs go to its default partition", "error", err)
+		w.config.Logger.Warn("coppice: could not create history partitions; finished jobs go to the default partition", "error", err)
 	}
 }
 
@@ -398,10 +398,10 @@ func (w *Worker) end() {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if err := w.giveBackUnknown(ctx); err != nil {
-		w.config.Logger.Debug("coppice: claims not compared", "error", err)
+		w.config.Logger.Debug("coppice: could not compare claims with the database", "error", err)
 	}
 	if err := w.client.store.Unregister(ctx, w.ID()); err != nil {
-		w.config.Logger.Debug("coppice: worker not unregistered; its lease will run out", "error", err)
+		w.config.Logger.Debug("coppice: could not unregister the worker; its lease will expire", "error", err)
 	}
 	if err := w.client.notes.flush(ctx); err != nil { // or an exit would lose the wake-ups for released jobs
 		w.config.Logger.Debug("coppice: wake-ups not sent; polling will find the jobs", "error", err)

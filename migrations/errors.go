@@ -46,7 +46,7 @@ type TakenError struct {
 
 // Error says what to do.
 func (e *TakenError) Error() string {
-	return fmt.Sprintf("schema %q has a goose_db_version of other tables than Coppice's: give Coppice a schema of its own", e.Schema)
+	return fmt.Sprintf("schema %q has a goose_db_version table that belongs to another application: give Coppice a schema of its own", e.Schema)
 }
 
 // LostError says that a schema has the tables, and that their versions are gone: somebody dropped or emptied goose_db_version, or left it out of a dump.
@@ -58,7 +58,7 @@ type LostError struct {
 // Error says what to do.
 func (e *LostError) Error() string {
 	return fmt.Sprintf("schema %q has Coppice's tables, but their versions are lost: restore goose_db_version from a backup, "+
-		"or make it anew by the statements about it that `coppice migrate print` writes", e.Schema)
+		"or recreate it with the goose_db_version statements that `coppice migrate print` writes", e.Schema)
 }
 
 // NewerError says that a newer Coppice has migrated a schema to a version that this
@@ -80,7 +80,7 @@ func (e *NewerError) Error() string {
 		return fmt.Sprintf("schema %q is at version %d, which needs a program built for version %d or later; "+
 			"this one is built for %d: upgrade the program", e.Schema, e.Have, e.Oldest, e.Want)
 	}
-	return fmt.Sprintf("schema %q is at version %d, this program knows none past %d: upgrade the program",
+	return fmt.Sprintf("schema %q is at version %d, this program supports up to %d: upgrade the program",
 		e.Schema, e.Have, e.Want)
 }
 

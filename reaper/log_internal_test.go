@@ -81,7 +81,7 @@ func TestABulkThatStopsByItselfIsLogged(t *testing.T) {
 	}
 	require.Equal(t, 1, strings.Count(out.String(), "\n"), out.String())
 	require.Contains(t, out.String(), "level=WARN")
-	require.Contains(t, out.String(), "its canary failed")
+	require.Contains(t, out.String(), "canary failed")
 }
 
 func TestAPanicOfACallbackIsLoggedAndStopsNoFurtherPass(t *testing.T) {

@@ -171,7 +171,7 @@ func (r *Reaper) report(ctx context.Context, p *store.Pass) {
 // hookLimit is how long a pass waits for OnPass: one that hangs must not stop the schedule for ever.
 const hookLimit = 10 * time.Second
 
-var errHookHangs = errors.New("it has not returned in time")
+var errHookHangs = errors.New("it did not return in time")
 
 // tell calls OnPass, unless an earlier call is taking too long. It stops waiting when ctx ends.
 func (r *Reaper) tell(ctx context.Context, p store.Pass) {
@@ -223,5 +223,5 @@ type panics struct{ logger *slog.Logger }
 func (panics) Info(string, ...any) {}
 
 func (p panics) Error(err error, _ string, more ...any) {
-	p.logger.Error("coppice: a reaper's pass panicked; the next will run all the same", append([]any{"error", err}, more...)...)
+	p.logger.Error("coppice: a reaper's pass panicked; the next will still run", append([]any{"error", err}, more...)...)
 }

@@ -85,7 +85,7 @@ type Config struct {
 }
 
 // ErrStarted is returned by [Reaper.Start] if the reaper has already been started or stopped.
-var ErrStarted = errors.New("coppice: the reaper was started before; make a new one")
+var ErrStarted = errors.New("coppice: the reaper was already started; create a new one")
 
 // Reaper runs maintenance passes between Start and Stop. It cannot be restarted.
 type Reaper struct {

@@ -15,7 +15,7 @@ import (
 func schedule(spec string) (s cron.Schedule, err error) {
 	defer func() {
 		if recover() != nil { // the parser panics on a time zone with nothing after it
-			s, err = nil, fmt.Errorf("%q is no schedule", tree.CleanText(spec, 100))
+			s, err = nil, fmt.Errorf("%q is not a valid schedule", tree.CleanText(spec, 100))
 		}
 	}()
 	if s, err = cron.ParseStandard(spec); err != nil {

@@ -10,7 +10,7 @@ import (
 
 // ErrAll is returned by operations on everything that matches a filter when the filter is empty. Set
 // [DeadFilter.All] if every dead letter is meant.
-var ErrAll = errors.New("coppice: the filter is empty, which means every dead letter; set All if that is meant")
+var ErrAll = errors.New("coppice: the filter is empty and matches every dead letter; set All to confirm")
 
 // ErrNoBulk is wrapped by the error returned for a bulk operation that does not exist.
 var ErrNoBulk = errors.New("no such bulk operation")
@@ -113,7 +113,7 @@ func (p BulkSpec) checked() (BulkSpec, error) {
 	case len(p.IDs) == 0 && p.Filter.IsZero():
 		return p, ErrAll
 	case p.Kind == BulkDelete && (p.Options != RestoreOptions{} || p.Canary != nil || p.Stop != nil):
-		return p, errors.New("coppice: a bulk delete has no options of a retry, no canary and no condition to stop")
+		return p, errors.New("coppice: a bulk delete does not accept retry options, a canary or a stop condition")
 	case p.Pace != 0 && !(p.Pace >= leastPace && p.Pace <= MaxBulkPace): // written so that NaN fails
 		return p, fmt.Errorf("coppice: a pace of %v is outside one a day to %d a second", p.Pace, MaxBulkPace)
 	}
@@ -163,9 +163,9 @@ func (c Canary) check() error {
 	case c.Trees < 1 || c.Trees > MaxCanaryTrees:
 		return fmt.Errorf("coppice: a canary of %d trees is outside 1 to %d", c.Trees, MaxCanaryTrees)
 	case !(c.Share > 0 && c.Share <= 1):
-		return fmt.Errorf("coppice: the share %v of a canary is outside 0 to 1; 80%% are 0.8", c.Share)
+		return fmt.Errorf("coppice: the canary's success share %v is outside 0 to 1 (80%% is 0.8)", c.Share)
 	case c.Within < MinCanaryWithin || c.Within > MaxCanaryWithin:
-		return fmt.Errorf("coppice: the time %v of a canary is outside %v to %v", c.Within, MinCanaryWithin, MaxCanaryWithin)
+		return fmt.Errorf("coppice: the canary's timeout %v is outside %v to %v", c.Within, MinCanaryWithin, MaxCanaryWithin)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (s BulkStop) withDefaults() BulkStop {
 func (s BulkStop) check() error {
 	switch {
 	case !(s.Share >= 0 && s.Share < 1):
-		return fmt.Errorf("coppice: the share %v that may die again is outside 0 to less than 1; 20%% are 0.2", s.Share)
+		return fmt.Errorf("coppice: the stop condition's share %v must be at least 0 and less than 1 (20%% is 0.2)", s.Share)
 	case s.After < 1 || s.After > MaxBulkPace:
 		return fmt.Errorf("coppice: the stop condition's minimum of %d finished jobs is outside 1 to %d", s.After, MaxBulkPace)
 	}

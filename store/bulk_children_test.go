@@ -46,7 +46,7 @@ func TestTheConditionToStopCountsTheChildrenOfRestoredJobs(t *testing.T) {
 	k.kill(w, "grandchildren", 1)
 	got := look()
 	require.Equal(t, store.BulkStopped, got.State)
-	require.Contains(t, got.Why, "3 of 5 jobs")
+	require.Contains(t, got.Why, "3 of 5 finished jobs")
 
 	k.fanOutNext(w, "grandchildren", 1, "late")
 	require.Zero(t, k.number(`SELECT count(bulk_id) FROM coppice.jobs WHERE queue = 'late'`), "nothing is judged any more")

@@ -54,7 +54,7 @@ func (s *Store) countAgain(ctx context.Context, tx pgx.Tx, b *bulkRow) (bool, er
 		return children > 0, nil
 	}
 	b.State = BulkStopped
-	b.Why = fmt.Sprintf("%d of %d jobs that it restored and that have ended died again; it stops above %g%%", b.Died, ended, b.Stop.Share*100)
+	b.Why = fmt.Sprintf("%d of %d finished jobs died again after the retry; the limit is %g%%", b.Died, ended, b.Stop.Share*100)
 	if b.notes.Children > 0 {
 		b.Why += "; new children of restored jobs are counted too"
 	}
@@ -153,7 +153,7 @@ func (s *Store) judgeCanary(ctx context.Context, tx pgx.Tx, b *bulkRow) (time.Du
 		})
 	})
 	if left <= 0 && IsStatementCancelled(err) { // it might time out on every check
-		b.State, b.Why = BulkStopped, fmt.Sprintf("its canary was not through within %v, as far as the database could tell: %v", b.Canary.Within, err)
+		b.State, b.Why = BulkStopped, fmt.Sprintf("canary timed out after %v; its result could not be read: %v", b.Canary.Within, err)
 		return 0, nil
 	}
 	if err != nil {
@@ -168,9 +168,9 @@ func (s *Store) judgeCanary(ctx context.Context, tx pgx.Tx, b *bulkRow) (time.Du
 		b.notes.Through, b.notes.Lost, b.notes.Above = nil, nil, nil
 		return 0, nil
 	case lost > len(trees)-need:
-		b.Why = fmt.Sprintf("its canary failed: of %d trees %d came through, %d were to, and %d did not, such as %d", len(trees), through, need, lost, gone[0])
+		b.Why = fmt.Sprintf("canary failed: %[2]d of %[1]d trees succeeded (%[3]d required); %[4]d failed, including %[5]d", len(trees), through, need, lost, gone[0])
 	case left <= 0:
-		b.Why = fmt.Sprintf("its canary was not through within %v: of %d trees %d came through, %d were to, and %d have not ended, such as %d",
+		b.Why = fmt.Sprintf("canary timed out after %[1]v: %[3]d of %[2]d trees succeeded (%[4]d required); %[5]d unfinished, including %[6]d",
 			b.Canary.Within, len(trees), through, need, len(trees)-through-lost, oneLive)
 	default:
 		return min(left, bulkCanaryWait), nil

@@ -57,7 +57,7 @@ func TestACanaryOfWhichTooMuchDiesAgainStopsTheBulk(t *testing.T) {
 	k.kill(w, tree.DefaultQueue, 1)
 	got := k.step(b.ID)
 	require.Equal(t, store.BulkStopped, got.State)
-	require.Equal(t, "its canary failed: of 3 trees 0 came through, 2 were to, and 2 did not, such as "+ids[0].String(), got.Why)
+	require.Equal(t, "canary failed: 0 of 3 trees succeeded (2 required); 2 failed, including "+ids[0].String(), got.Why)
 	require.Zero(t, got.Wait)
 	require.EqualValues(t, 3, got.Jobs)
 	require.Equal(t, got.Why, k.text(`SELECT reason FROM coppice.audit WHERE action = 'bulk_stop'`))
@@ -80,7 +80,7 @@ func TestACanaryThatIsOutOfTimeStopsTheBulk(t *testing.T) {
 	k.pass(b.ID, 31*time.Minute)
 	got := k.step(b.ID)
 	require.Equal(t, store.BulkStopped, got.State)
-	require.Equal(t, "its canary was not through within 1h0m0s: of 3 trees 1 came through, 2 were to, and 2 have not ended, such as "+ids[1].String(), got.Why)
+	require.Equal(t, "canary timed out after 1h0m0s: 1 of 3 trees succeeded (2 required); 2 unfinished, including "+ids[1].String(), got.Why)
 }
 
 func TestACanaryTreeThatSomebodyElseMendedOrEndedHasNotComeThrough(t *testing.T) {
@@ -192,7 +192,7 @@ func TestTheConditionToStopGoesByWhatHasEnded(t *testing.T) {
 	k.pass(b.ID, time.Second)
 	got := k.step(b.ID)
 	require.Equal(t, store.BulkStopped, got.State)
-	require.Equal(t, "9 of 10 jobs that it restored and that have ended died again; it stops above 50%", got.Why)
+	require.Equal(t, "9 of 10 finished jobs died again after the retry; the limit is 50%", got.Why)
 	require.EqualValues(t, 9, got.Died)
 	require.EqualValues(t, 1000, got.Jobs)
 }

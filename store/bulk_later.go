@@ -160,9 +160,9 @@ func samePlace(a, b *DeadKey) bool {
 // waitFor sets Why to describe the lock that the operation is waiting for.
 func (s *Store) waitFor(ctx context.Context, tx pgx.Tx, b *bulkRow, p putOff) error {
 	by, err := s.lockerOf(ctx, pgxTx{tx}, p.Row)
-	b.Why = fmt.Sprintf("it waits for what others have locked, such as some of tree %d: %v", p.Root, &LockedError{ID: tree.ID(p.Row), By: by})
+	b.Why = fmt.Sprintf("waiting for locked rows, including rows of tree %d: %v", p.Root, &LockedError{ID: tree.ID(p.Row), By: by})
 	if p.Row == 0 {
-		b.Why = fmt.Sprintf("it waits for what others have locked, such as something that tree %d needs, by %v", p.Root, by)
+		b.Why = fmt.Sprintf("waiting for rows that tree %d needs, locked by %v", p.Root, by)
 	}
 	return err
 }

@@ -42,7 +42,7 @@ func TestABulkGoesOnPastWhatOthersHaveLocked(t *testing.T) {
 			}
 			require.Positive(t, got.Wait)
 			require.EqualValues(t, 2, got.Jobs, "all but what is locked")
-			require.Contains(t, got.Why, "it waits for what others have locked, such as some of tree "+ids[0].String()+": job "+ids[0].String()+" is locked by the transaction that ")
+			require.Contains(t, got.Why, "waiting for locked rows, including rows of tree "+ids[0].String()+": job "+ids[0].String()+" is locked by the transaction that ")
 			k.requireState(tree.Dead, ids[1:]...)
 			commit()
 			got = k.carry(b.ID)
@@ -81,7 +81,7 @@ func TestABulkRestsOnlyWhenAllThatIsLeftIsLocked(t *testing.T) {
 	require.EqualValues(t, 1, untilLocked().Jobs)
 	before, err := k.Bulk(t.Context(), b.ID)
 	require.NoError(t, err)
-	require.Contains(t, before.Why, "some of tree "+ids[0].String())
+	require.Contains(t, before.Why, "rows of tree "+ids[0].String())
 	untilLocked()
 	after, err := k.Bulk(t.Context(), b.ID)
 	require.NoError(t, err)
@@ -252,7 +252,7 @@ func TestABulkRestsWhereWhatIsLockedIsNoJob(t *testing.T) {
 			for ; !got.Locked; got = k.step(b.ID) {
 			}
 			require.EqualValues(t, 2, got.Jobs)
-			require.Contains(t, got.Why, "such as something that tree "+ids[1].String()+" needs")
+			require.Contains(t, got.Why, "waiting for rows that tree "+ids[1].String()+" needs")
 			require.True(t, k.step(b.ID).Locked)
 			commit()
 			got = k.carry(b.ID)

@@ -66,7 +66,7 @@ func (s *Store) StepBulk(ctx context.Context, id BulkID) (*BulkStep, error) {
 	if IsLockedOut(err) {
 		var b *Bulk
 		if b, err = s.Bulk(ctx, id); err == nil {
-			b.Why = fmt.Sprintf("it waits for a table that is locked by %v", Locker{})
+			b.Why = fmt.Sprintf("waiting for a table that is locked by %v", Locker{})
 			return &BulkStep{Bulk: *b, Locked: true, Wait: bulkRestWait}, nil
 		}
 	}

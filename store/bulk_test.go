@@ -231,20 +231,20 @@ func TestABulkRefusesWhatCannotBeMeant(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
 	for want, spec := range map[string]store.BulkSpec{
-		"the filter is empty":                {Kind: store.BulkRetry},
-		"no entries are named":               {Kind: store.BulkRetry, IDs: []tree.ID{}},
-		"a BulkRetry or a BulkDelete":        {Kind: "forget", Filter: store.DeadFilter{All: true}},
-		"either a filter or a list":          {Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "q"}, IDs: []tree.ID{1}},
-		"has no options of a retry":          {Kind: store.BulkDelete, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1}},
-		"a pace of -1":                       {Kind: store.BulkRetry, IDs: []tree.ID{1}, Pace: -1},
-		"a canary of 1001 trees":             {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1001}},
-		"the share 2 of a canary":            {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1, Share: 2}},
-		"the time 1ms of a canary":           {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1, Within: time.Millisecond}},
-		"cannot have a delay or a spread":    {Kind: store.BulkRetry, IDs: []tree.ID{1}, Options: store.RestoreOptions{Spread: 1}, Canary: &store.Canary{Trees: 1}},
-		"the share 1 that may die again":     {Kind: store.BulkRetry, IDs: []tree.ID{1}, Stop: &store.BulkStop{Share: 1}},
-		"the delay -1ns":                     {Kind: store.BulkRetry, IDs: []tree.ID{1}, Options: store.RestoreOptions{Delay: -1}},
-		`bad filter: "broken" is no reason;`: {Kind: store.BulkRetry, Filter: store.DeadFilter{Reason: "broken"}},
-		"10001 entries":                      {Kind: store.BulkDelete, IDs: make([]tree.ID, 10_001)},
+		"the filter is empty":                  {Kind: store.BulkRetry},
+		"no entries are named":                 {Kind: store.BulkRetry, IDs: []tree.ID{}},
+		"a BulkRetry or a BulkDelete":          {Kind: "forget", Filter: store.DeadFilter{All: true}},
+		"either a filter or a list":            {Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "q"}, IDs: []tree.ID{1}},
+		"does not accept retry options":        {Kind: store.BulkDelete, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1}},
+		"a pace of -1":                         {Kind: store.BulkRetry, IDs: []tree.ID{1}, Pace: -1},
+		"a canary of 1001 trees":               {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1001}},
+		"the canary's success share 2":         {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1, Share: 2}},
+		"the canary's timeout 1ms":             {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1, Within: time.Millisecond}},
+		"cannot have a delay or a spread":      {Kind: store.BulkRetry, IDs: []tree.ID{1}, Options: store.RestoreOptions{Spread: 1}, Canary: &store.Canary{Trees: 1}},
+		"the stop condition's share 1":         {Kind: store.BulkRetry, IDs: []tree.ID{1}, Stop: &store.BulkStop{Share: 1}},
+		"the delay -1ns":                       {Kind: store.BulkRetry, IDs: []tree.ID{1}, Options: store.RestoreOptions{Delay: -1}},
+		`bad filter: invalid reason "broken":`: {Kind: store.BulkRetry, Filter: store.DeadFilter{Reason: "broken"}},
+		"10001 entries":                        {Kind: store.BulkDelete, IDs: make([]tree.ID, 10_001)},
 	} {
 		_, err := k.StartBulk(t.Context(), spec, me())
 		require.ErrorContains(t, err, want)

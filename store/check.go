@@ -57,7 +57,7 @@ func (r Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d of %d invariants are broken\n", len(r.Findings), r.Checked)
 	for _, f := range r.Findings {
-		fmt.Fprintf(&b, "%s: %s Rows that break it: %d.\n", f.Invariant, f.Rule, f.Total)
+		fmt.Fprintf(&b, "%s: %s Violating rows: %d.\n", f.Invariant, f.Rule, f.Total)
 		for _, o := range f.Rows {
 			fmt.Fprintf(&b, "  job %d of tree %d: %s\n", o.Job, o.RootID, o.Detail)
 		}

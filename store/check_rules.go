@@ -51,7 +51,7 @@ func rules(history bool) []rule {
 		{PendingCount, "A parent's pending is the number of its live children.", pendingRule},
 		{DeadCount, "A parent's dead is the number of its children in the dead-letter queue.", deadRule},
 		{
-			ClosedGate, "No job is ready, running or scheduled while a child, or the lack of a seal, keeps it from running.",
+			ClosedGate, "No job is ready, running or scheduled while it must wait for a child or a seal.",
 			`SELECT id AS job, root_id AS root, ` + gateDetail + ` AS detail FROM {s}.jobs
 			 WHERE state IN ('ready', 'running', 'scheduled') AND NOT ` + gateOpen,
 		},
@@ -65,7 +65,7 @@ func rules(history bool) []rule {
 		{EarlyResult, "A job has a result only once it has completed.", earlyResultRule},
 		{TwoPlaces, "A job is in one of jobs, dead_jobs and history.", twoPlacesRule},
 		{
-			RunningWorker, "A running job names a worker, and no other live job does.",
+			RunningWorker, "Running jobs have a worker, and other live jobs have none.",
 			`SELECT id AS job, root_id AS root,
 			   format('it is %s and names %s', state, coalesce('worker ' || worker_id, 'no worker')) AS detail
 			 FROM {s}.jobs WHERE (state = 'running') <> (worker_id IS NOT NULL)`,
@@ -81,7 +81,7 @@ func rules(history bool) []rule {
 			`SELECT id AS job, root_id AS root, format('it holds the dedup key %L', dedup_key) AS detail
 			 FROM {s}.dead_jobs WHERE dedup_key IS NOT NULL`,
 		},
-		{Lineage, "A root names itself as root; a child has its parent's root.", lineageRule},
+		{Lineage, "A root job is its own root; a child has its parent's root.", lineageRule},
 		{NegativeCount, "No counter is negative.", `SELECT ` + negativeColumns + ` FROM {s}.jobs WHERE ` + negative + `
 			UNION ALL SELECT ` + negativeColumns + ` FROM {s}.dead_jobs WHERE ` + negative},
 		{
@@ -90,34 +90,34 @@ func rules(history bool) []rule {
 			 FROM {s}.jobs WHERE state = 'waiting' AND round <= 0`,
 		},
 		{
-			ClosingState, "Only a waiting or running job closes, to end as cancelled or dead.",
+			ClosingState, "Only a waiting or running job can be closing, and only as cancelled or dead.",
 			`SELECT id AS job, root_id AS root, format('it is %s and closing as %s', state, closing) AS detail
 			 FROM {s}.jobs WHERE closing IS NOT NULL
 			   AND (state NOT IN ('waiting', 'running') OR closing NOT IN ('cancelled', 'fail_fast', 'never_sealed', 'by_hand', 'effect_in_flight'))`,
 		},
 	}
 	all = append(all, rule{
-		StrayEffect, "A live job that is in the middle of a once-only step runs.",
+		StrayEffect, "A live job that is in the middle of a once-only step is running.",
 		`SELECT id AS job, root_id AS root, format('it is %s, in the middle of the step %L', state, effect) AS detail
 		 FROM {s}.jobs WHERE effect IS NOT NULL AND state <> 'running'`,
 	})
 	all = append(all, rule{
-		StrandedJob, "A parked job is ready, and its group or limit has no room, or somebody is told to look.",
+		StrandedJob, "A parked job is ready, and either its group or limit is full or an unpark request is pending.",
 		`SELECT j.id AS job, j.root_id AS root, format('it is %s and parked, of group %L and limit %L, which have room', j.state, j.group_key, j.limit_key) AS detail
 		 FROM {s}.jobs j WHERE (j.parked AND j.state <> 'ready') OR ` + strandedJob,
 	})
 	all = append(all, rule{TallyCount, "The tallies of a group of dead letters add up to their number.", tallyRule}, rule{
-		HistoryDefault, "The history has its default partition, which takes what no day's partition does.",
+		HistoryDefault, "The history has a default partition for rows that fit no daily partition.",
 		`SELECT 0::bigint AS job, 0::bigint AS root, 'jobs cannot end on a day without a partition of its own' AS detail
 		 WHERE NOT EXISTS (SELECT FROM pg_partitioned_table p WHERE p.partrelid = {history} AND p.partdefid <> 0)`,
 	}, rule{
-		HistoryDay, "A day's partition of the history exists until a purge drops it.",
+		HistoryDay, "A daily history partition exists until a purge drops it.",
 		`SELECT 0::bigint AS job, 0::bigint AS root,
 		   format('%s was dropped with its finished jobs; restore it from a backup, or accept the loss with a repair', h.name) AS detail
 		 FROM {s}.history_parts h WHERE ` + droppedDay,
 	})
 	if history {
-		all = append(all, rule{HistoryTwice, "A job is in the history once.", historyTwiceRule})
+		all = append(all, rule{HistoryTwice, "A job appears in the history at most once.", historyTwiceRule})
 	}
 	return all
 }

@@ -82,7 +82,7 @@ func (e *DeadEdit) check() error {
 }
 
 // ErrNotInStep is wrapped by the error returned for a step that was not in flight when the job died.
-var ErrNotInStep = errors.New("it did not die in the middle of that step")
+var ErrNotInStep = errors.New("the job did not die in the middle of that step")
 
 // editedDetail is the audit detail of an edit, from the old row p and the new row e.
 const editedDetail = `
@@ -278,7 +278,7 @@ func (s *Store) KeepDead(ctx context.Context, ids []tree.ID, keep bool, by By) (
 	case err != nil:
 		return 0, fmt.Errorf("%s dead letters: %w", action, err)
 	case left > 0:
-		return changed, fmt.Errorf("%s dead letters: %d left as they were: %w", action, left, s.lockedOut(ctx, first))
+		return changed, fmt.Errorf("%s dead letters: %d left unchanged: %w", action, left, s.lockedOut(ctx, first))
 	}
 	return changed, nil
 }

@@ -30,7 +30,7 @@ func (f *DeadFilter) check() error {
 		for _, r := range tree.Reasons() {
 			known = append(known, string(r))
 		}
-		return fmt.Errorf("%w: %q is no reason; the reasons are %s",
+		return fmt.Errorf("%w: invalid reason %q: expected one of %s",
 			ErrBadFilter, tree.Clip(string(reason), tree.MaxKindBytes), strings.Join(known, ", "))
 	}
 	f.Text = tree.CleanText(f.Text, 3*len(f.Text)) // to match stored errors, and so that it can be stored
@@ -40,12 +40,12 @@ func (f *DeadFilter) check() error {
 	}
 	for _, text := range f.texts() {
 		if n := utf8.RuneCountInString(text); n > MaxFilterText {
-			return fmt.Errorf("%w: the text has %d characters; at most %d are looked for", ErrBadFilter, n, MaxFilterText)
+			return fmt.Errorf("%w: the text has %d characters; the limit is %d", ErrBadFilter, n, MaxFilterText)
 		}
 	}
 	for _, word := range slices.Concat([]string{f.Queue, f.Kind, f.Fingerprint}, f.Tags, f.Queues, f.Kinds, f.Fingerprints) {
 		if word != tree.CleanText(word, len(word)) {
-			return fmt.Errorf("%w: %q has NUL or bytes that are not UTF-8, which no queue, kind, tag or fingerprint has",
+			return fmt.Errorf("%w: %q contains NUL or invalid UTF-8",
 				ErrBadFilter, tree.Clip(word, tree.MaxKindBytes))
 		}
 	}
@@ -55,7 +55,7 @@ func (f *DeadFilter) check() error {
 		}
 	}
 	if f.MinAttempts < 0 || f.MaxAttempts < 0 {
-		return fmt.Errorf("%w: %d to %d attempts: no job has fewer than 0", ErrBadFilter, f.MinAttempts, f.MaxAttempts)
+		return fmt.Errorf("%w: invalid range of %d to %d attempts: must not be negative", ErrBadFilter, f.MinAttempts, f.MaxAttempts)
 	}
 	if err := f.checkIDs(); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (f *DeadFilter) checkIDs() error {
 		return fmt.Errorf("%w: it names %d jobs; at most %d at a time", ErrBadFilter, len(f.IDs), MaxFilterIDs)
 	}
 	if len(f.IDs) > 0 && f.IDs[0] < 1 {
-		return fmt.Errorf("%w: %d is no job's id: they start at 1", ErrBadFilter, f.IDs[0])
+		return fmt.Errorf("%w: invalid job id %d: ids start at 1", ErrBadFilter, f.IDs[0])
 	}
 	return nil
 }
@@ -90,10 +90,10 @@ func (f *DeadFilter) checkIDs() error {
 // than json's.
 func checkFilterArgs(args json.RawMessage) error {
 	if !json.Valid(args) {
-		return fmt.Errorf("%w: the args to look for are not JSON: %q", ErrBadFilter, tree.Clip(string(args), 64))
+		return fmt.Errorf("%w: the args filter is not JSON: %q", ErrBadFilter, tree.Clip(string(args), 64))
 	}
 	if err := tree.CheckJSON(args, MaxFilterArgs); err != nil {
-		return fmt.Errorf("%w: the args to look for: %w", ErrBadFilter, err)
+		return fmt.Errorf("%w: the args filter: %w", ErrBadFilter, err)
 	}
 	const most = 1000
 	words := json.NewDecoder(bytes.NewReader(args))
@@ -114,7 +114,7 @@ func checkFilterArgs(args json.RawMessage) error {
 			}
 		}
 		if len(number) > most || max(exponent, -exponent) > most {
-			return fmt.Errorf("%w: the args to look for have a number of more than %d digits", ErrBadFilter, most)
+			return fmt.Errorf("%w: the args filter has a number of more than %d digits", ErrBadFilter, most)
 		}
 	}
 }

@@ -45,7 +45,7 @@ func (s *Store) StillRefused(ctx context.Context, f DeadFilter, refused []Refusa
 	}
 	match, err := s.matching(ctx, poolTx{s}, &f, often)
 	if err != nil {
-		return refused, fmt.Errorf("look at what was refused: %w", err)
+		return refused, fmt.Errorf("check refused dead letters: %w", err)
 	}
 	return slices.DeleteFunc(refused, func(r Refusal) bool { return r.Because == RefusedOften && !match[int64(r.ID)] }), nil
 }

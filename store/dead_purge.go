@@ -121,7 +121,7 @@ const (
 // value is unchanged. Errors: [*FloorError]. Locks: the queue's row.
 func (s *Store) SetDeadRetention(ctx context.Context, queue string, keep *time.Duration, by By) (bool, error) {
 	if keep != nil && (*keep < MinDeadRetention || *keep > MaxDeadRetention) {
-		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep dead letters for ever, set none", *keep, MinDeadRetention, MaxDeadRetention)
+		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep dead letters forever, set none", *keep, MinDeadRetention, MaxDeadRetention)
 	}
 	changed, err := s.switchQueue(ctx, queue, by, "dead_retention", `
 		INSERT INTO {s}.queues AS q (name, dead_retention) VALUES ($1::text, $2::bigint * interval '1 microsecond')
@@ -154,7 +154,7 @@ type FloorError struct {
 }
 
 func (e *FloorError) Error() string {
-	return fmt.Sprintf("coppice: queue %q keeps dead letters for %v at least; %v is less", e.Queue, e.Floor, e.Keep)
+	return fmt.Sprintf("coppice: queue %q keeps dead letters for at least %v; %v is too short", e.Queue, e.Floor, e.Keep)
 }
 
 func (s *Store) belowFloor(ctx context.Context, queue string, keep time.Duration) error {

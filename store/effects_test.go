@@ -246,7 +246,7 @@ func TestARetryDoesNotRepeatTheStepOfAnother(t *testing.T) {
 	require.Equal(t, []store.Refusal{
 		{ID: ids[1], Because: store.RefusedInFlight, Ancestor: ids[2]}, {ID: ids[3], Because: store.RefusedInFlight, Ancestor: ids[2]},
 	}, got.Refused)
-	require.Contains(t, got.Refused[0].String(), "name both")
+	require.Contains(t, got.Refused[0].String(), "retry both by id")
 	require.Equal(t, 1, got.Jobs, "others are not held up")
 	got = restore(store.RestoreOptions{Only: true}, ids[1])
 	require.Empty(t, got.Refused, "it comes back alone")

@@ -39,7 +39,7 @@ const (
 )
 
 // errLocked means that work was skipped because of another transaction's locks.
-var errLocked = errors.New("somebody's open transaction keeps them locked; coppice doctor names it")
+var errLocked = errors.New("an open transaction keeps them locked; coppice doctor names it")
 
 // lockedSQL lists the given jobs and dead letters that other transactions have locked, with the transaction ids, using
 // jobs_pkey and dead_jobs_pkey. As a side effect it locks, without waiting, free rows that were locked in the past.

@@ -57,7 +57,7 @@ func (s *Store) BeginPass(ctx context.Context, name, host string, pid int) (int6
 		return tx.QueryRow(ctx, s.sql(noteBeginSQL), name, host, int32(pid), int32(KeptPasses)).Scan(&id)
 	})
 	if err != nil {
-		return 0, fmt.Errorf("note a pass: %w", err)
+		return 0, fmt.Errorf("record a reaper pass: %w", err)
 	}
 	return id, nil
 }
@@ -75,11 +75,11 @@ func (s *Store) EndPass(ctx context.Context, id, rows int64, queues []string, fa
 	}
 	got, err := s.pool.Query(ctx, s.sql(noteEndSQL), id, rows, queues, why)
 	if err != nil {
-		return nil, fmt.Errorf("note a pass: %w", err)
+		return nil, fmt.Errorf("record a reaper pass: %w", err)
 	}
 	p, err := pgx.CollectExactlyOneRow(got, pgx.RowToAddrOfStructByName[Pass])
 	if err != nil {
-		return nil, fmt.Errorf("note a pass: %w", err)
+		return nil, fmt.Errorf("record a reaper pass: %w", err)
 	}
 	return p, nil
 }

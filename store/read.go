@@ -50,7 +50,7 @@ func pageSize(limit int) int {
 // checkWord rejects a search term that PostgreSQL cannot store, and that therefore matches nothing.
 func checkWord(what, word string) error {
 	if word != tree.CleanText(word, len(word)) {
-		return fmt.Errorf("%w: the %s %q has NUL or bytes that are not UTF-8, which none has", ErrBadFilter, what, tree.Clip(word, tree.MaxKindBytes))
+		return fmt.Errorf("%w: the %s %q contains NUL or invalid UTF-8", ErrBadFilter, what, tree.Clip(word, tree.MaxKindBytes))
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ type NotRunningError struct {
 }
 
 func (e *NotRunningError) Error() string {
-	return fmt.Sprintf("coppice: job %d does not run: it is %s", e.ID, e.State)
+	return fmt.Sprintf("coppice: job %d is not running: it is %s", e.ID, e.State)
 }
 
 // RescueJob takes a running job from its worker, as [Store.Rescue] would if the worker had died. Use it for a handler

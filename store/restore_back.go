@@ -13,7 +13,7 @@ import (
 )
 
 // errCounters means that a tree's counters do not match its rows, so a restore would add to the damage.
-var errCounters = errors.New("coppice: the counters of the tree do not fit its dead letters; run coppice doctor")
+var errCounters = errors.New("coppice: the counters of the tree do not match its dead letters; run coppice doctor")
 
 // suspendedAgain returns live finalizer p to waiting. If it had been made ready, its round restarts. If it is running,
 // its claim is voided and the attempt is not counted.

@@ -113,7 +113,7 @@ func TestWhatWasStoppedStaysWithWhatDiedAgainAndAgain(t *testing.T) {
 				{ID: culprit, Because: store.RefusedOften},
 				{ID: stopped, Because: store.RefusedOften, Ancestor: culprit},
 			}, got.Refused)
-			require.Contains(t, got.Refused[0].String(), "of which "+culprit.String()+" was retried 5 times or more")
+			require.Contains(t, got.Refused[0].String(), "in which job "+culprit.String()+" was retried 5 times or more")
 		}
 		mend(culprit)
 		require.GreaterOrEqual(t, k.restore(store.RestoreOptions{}, root).Jobs, 2, name)

@@ -60,32 +60,32 @@ func (r Refusal) String() string {
 		}
 		return fmt.Sprintf("job %d is not in the dead-letter queue: it is %s", r.ID, r.State)
 	case RefusedOrphan:
-		return fmt.Sprintf("dead letter %d is an orphan: its ancestor %d has completed; reopen that one, or detach the dead letter", r.ID, r.Ancestor)
+		return fmt.Sprintf("dead letter %d is an orphan: its ancestor %d has completed; reopen the ancestor, or detach the dead letter", r.ID, r.Ancestor)
 	case RefusedCancelled:
 		return fmt.Sprintf("dead letter %d is an orphan: its ancestor %d was cancelled; it can only be detached", r.ID, r.Ancestor)
 	case RefusedGone:
-		return fmt.Sprintf("dead letter %d is an orphan: nothing is known of its ancestor %d any more; it can only be detached", r.ID, r.Ancestor)
+		return fmt.Sprintf("dead letter %d is an orphan: there is no record of its ancestor %d; it can only be detached", r.ID, r.Ancestor)
 	case RefusedResultsGone:
-		return fmt.Sprintf("dead letter %d is an orphan, and its ancestor %d cannot be reopened: the history of children of it is gone; it can only be detached",
+		return fmt.Sprintf("dead letter %d is an orphan, and its ancestor %d cannot be reopened: the history of its children is gone; it can only be detached",
 			r.ID, r.Ancestor)
 	case RefusedHalfDone:
-		return fmt.Sprintf("dead letter %d is an orphan, and its ancestor %d is not reopened: it completed in the middle of a step that must not be repeated; it can only be detached",
+		return fmt.Sprintf("dead letter %d is an orphan, and its ancestor %d cannot be reopened: it completed in the middle of a step that must not be repeated; it can only be detached",
 			r.ID, r.Ancestor)
 	case RefusedLiveChildren:
-		return fmt.Sprintf("dead letter %d has children that live on; cancel them first, or wait for them", r.ID)
+		return fmt.Sprintf("dead letter %d has live children; cancel them first, or wait for them", r.ID)
 	case RefusedClosing:
 		return fmt.Sprintf("dead letter %d has to wait: its ancestor %d is being cancelled or stopped; try again when that has ended", r.ID, r.Ancestor)
 	case RefusedInFlight:
-		return fmt.Sprintf("dead letter %d would bring back %d, which died in the middle of a step that must not be repeated; look at that one first, and name both",
+		return fmt.Sprintf("dead letter %d would also restore %d, which died in the middle of a step that must not be repeated; check that job first, then retry both by id",
 			r.ID, r.Ancestor)
 	case RefusedOften:
 		if r.Ancestor != 0 {
-			return fmt.Sprintf("dead letter %d was stopped with its tree, of which %d was retried %d times or more, and died again each time; see what that dies of, or insist",
+			return fmt.Sprintf("dead letter %d was stopped with its tree, in which job %d was retried %d times or more, and died again each time; check its error, or force the retry",
 				r.ID, r.Ancestor, MaxRestores)
 		}
-		return fmt.Sprintf("dead letter %d was retried %d times or more, and died again each time; see what it dies of, or insist", r.ID, MaxRestores)
+		return fmt.Sprintf("dead letter %d was retried %d times or more, and died again each time; check the error, or force the retry", r.ID, MaxRestores)
 	case RefusedBusy:
-		return fmt.Sprintf("dead letter %d has to wait: its parent %d runs, in the middle of a step that must not be repeated; try again when that has ended",
+		return fmt.Sprintf("dead letter %d has to wait: its parent %d is running a step that must not be repeated; try again when that has ended",
 			r.ID, r.Ancestor)
 	}
 	return fmt.Sprintf("dead letter %d: %s", r.ID, r.Because)

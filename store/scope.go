@@ -25,7 +25,7 @@ func (s Scope) check() error {
 	case ScopeJob, ScopeBranch, ScopeTree:
 		return nil
 	}
-	return fmt.Errorf("coppice: %q is no scope; there are %q, %q and %q", tree.Clip(string(s), 40), ScopeJob, ScopeBranch, ScopeTree)
+	return fmt.Errorf("coppice: invalid scope %q: expected %q, %q or %q", tree.Clip(string(s), 40), ScopeJob, ScopeBranch, ScopeTree)
 }
 
 // NotLiveError is returned by operations on a job, or a tree, that is not live.
@@ -42,7 +42,7 @@ func (e *NotLiveError) Error() string {
 	case e.State == tree.Dead:
 		return fmt.Sprintf("coppice: job %d is in the dead-letter queue, not live", e.ID)
 	case e.State != "":
-		return fmt.Sprintf("coppice: job %d has ended already: it is %s", e.ID, e.State)
+		return fmt.Sprintf("coppice: job %d has already finished: it is %s", e.ID, e.State)
 	}
 	return fmt.Sprintf("coppice: there is no job %d, or its history was not kept", e.ID)
 }

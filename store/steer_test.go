@@ -147,7 +147,7 @@ func TestActsRefuseWhatTheyCannotKnow(t *testing.T) {
 	_, err := k.Hold(t.Context(), ids[1], store.ScopeJob, me())
 	require.ErrorContains(t, err, "is in the dead-letter queue, not live")
 	_, err = k.Hold(t.Context(), ids[0], "all", me())
-	require.ErrorContains(t, err, `"all" is no scope; there are "job", "branch" and "tree"`)
+	require.ErrorContains(t, err, `invalid scope "all": expected "job", "branch" or "tree"`)
 	_, err = k.Cancel(t.Context(), ids[0], store.ScopeJob, store.By{})
 	require.ErrorContains(t, err, "needs an actor")
 	_, err = k.RunNow(t.Context(), 999_999, store.ScopeTree, me())

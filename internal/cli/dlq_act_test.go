@@ -84,7 +84,7 @@ func TestARetryOfNamedDeadLettersSaysWhatIsRefused(t *testing.T) {
 	w.deadWood()
 	refused := w.run("dlq", "retry", "31", "4711")
 	require.Equal(t, exitFailed, refused.code)
-	require.Contains(t, refused.out, "refused: 2\n  dead letter 31 is an orphan: nothing is known of its ancestor 30 any more; it can only be detached\n"+
+	require.Contains(t, refused.out, "refused: 2\n  dead letter 31 is an orphan: there is no record of its ancestor 30; it can only be detached\n"+
 		"  job 4711 is not in the dead-letter queue, and neither live nor in the history\nhint: use --detach to make each orphan a root\n")
 	got := readJSON[retryJSON](w.run("dlq", "retry", "11", "31", "--json"))
 	require.Equal(t, 3, got.Jobs)
@@ -100,7 +100,7 @@ func TestARetryOfWhatDiedAgainAndAgainWantsToBeInsistedOn(t *testing.T) {
 	w.exec(`UPDATE {s}.dead_jobs SET restores = 7 WHERE root_id = 10`)
 	refused := w.run("dlq", "retry", "11")
 	require.Equal(t, exitFailed, refused.code)
-	require.Contains(t, refused.out, "dead letter 11 was retried 5 times or more, and died again each time; see what it dies of, or insist\n"+
+	require.Contains(t, refused.out, "dead letter 11 was retried 5 times or more, and died again each time; check the error, or force the retry\n"+
 		"hint: these jobs failed repeatedly; check the error and edit them, or force with --again\n")
 	require.Contains(t, w.run("dlq", "show", "11").ok(), "7 times, and failed again")
 	w.terminal, w.answer = true, "n\n"
@@ -135,7 +135,7 @@ func TestARetryOfMuchIsABulkOperation(t *testing.T) {
 	w.run("dlq", "retry", "--all", "--canary", "2", "--spread", "30m").fails(exitUsage, "set a pace (--rate) instead")
 	w.run("dlq", "retry", "--all", "--rate", "8", "--spread", "10m").fails(exitUsage, "--rate and --spread cannot be used together")
 	w.run("dlq", "retry", "31", "--canary-share", "0.5").fails(exitUsage, "--canary-share requires --canary")
-	w.run("dlq", "retry", "--all", "--stop", "20").fails(exitUsage, "the share 20 that may die again is outside 0 to less than 1; 20% are 0.2")
+	w.run("dlq", "retry", "--all", "--stop", "20").fails(exitUsage, "the stop condition's share 20 must be at least 0 and less than 1 (20% is 0.2)")
 	w.run("dlq", "retry", "--all", "--rate", "fast").fails(exitUsage, `--rate: invalid rate "fast"`)
 	w.run("dlq", "retry", "--all", "--delay", "-5m").fails(exitUsage, "the delay -5m0s is outside")
 	require.Equal(t, "no dead letters match; no changes made\n", w.run("dlq", "retry", "--matching", "--queue", "mial", "--yes").ok())

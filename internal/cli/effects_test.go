@@ -23,7 +23,7 @@ func TestAPersonDecidesAboutAStepThatADeadLetterWasInTheMiddleOf(t *testing.T) {
 	require.Regexp(t, `(?m)^steps done +\{"reserve" : 7\}$`, shown)
 	require.Equal(t, "charge card", readJSON[jobJSON](w.run("dlq", "show", "12", "--json")).StepInFlight)
 
-	require.Contains(t, w.run("dlq", "retry", "11").out, "dead letter 11 would bring back 12, which died in the middle of a step")
+	require.Contains(t, w.run("dlq", "retry", "11").out, "dead letter 11 would also restore 12, which died in the middle of a step")
 	plan := readJSON[retryJSON](w.run("dlq", "retry", "11", "12", "--dry-run", "--json"))
 	require.Equal(t, 1, plan.InFlight)
 	require.Equal(t, []store.HalfDone{{ID: 12, Step: "charge card"}}, plan.HalfDone)
@@ -32,7 +32,7 @@ func TestAPersonDecidesAboutAStepThatADeadLetterWasInTheMiddleOf(t *testing.T) {
 	refused.fails(exitUsage, "stdin is not a terminal")
 	require.Contains(t, refused.err, `1 would repeat an interrupted step that must not run twice ("charge card" of 12)`)
 
-	w.run("dlq", "edit", "12", "--step-done", "ship").fails(exitFailed, "it did not die in the middle of that step")
+	w.run("dlq", "edit", "12", "--step-done", "ship").fails(exitFailed, "the job did not die in the middle of that step")
 	w.run("dlq", "edit", "12", "--step-done", "charge card", "--step-result", "{").fails(exitUsage, "invalid JSON")
 	w.exec(`UPDATE {s}.dead_jobs SET effect = 'charge card, ship' WHERE id = 12`)
 	w.run("dlq", "edit", "12", "--step-done", "charge card, ship").fails(exitUsage, "name one step at a time")

@@ -81,7 +81,7 @@ func TestCancelShowsACountAndAsksFirst(t *testing.T) {
 	require.Regexp(t, `(?m)^error +storm$`, shown)
 	require.Equal(t, "2 of 2 jobs cancelled\n", w.run("tree", "cancel", id, "--yes").ok())
 	w.run("tree", "cancel", id, "--yes").fails(1, "no job of tree "+id+" is live")
-	w.run("job", "cancel", id, "--yes").fails(1, "has ended already: it is cancelled")
+	w.run("job", "cancel", id, "--yes").fails(1, "has already finished: it is cancelled")
 	require.NotContains(t, w.run("tree", "list", "--finished").ok(), "closing")
 	w.run("job", "cancel", "0", "--yes").fails(2, "ids start at 1")
 	w.run("job", "cancel", "999999", "--yes").fails(1, "there is no job 999999")
@@ -104,7 +104,7 @@ func TestRescueTakesARunningJobFromItsWorker(t *testing.T) {
 	w.album()
 	w.run("job", "rescue", "6").fails(2, "--yes")
 	require.Equal(t, "1 of 1 job rescued\n", w.run("job", "rescue", "6", "--yes", "--why", "it hangs").ok())
-	w.run("job", "rescue", "1", "--yes").fails(1, "job 1 does not run: it is waiting")
+	w.run("job", "rescue", "1", "--yes").fails(1, "job 1 is not running: it is waiting")
 	require.Contains(t, w.run("audit", "--tree", "1").ok(), "it hangs")
 }
 

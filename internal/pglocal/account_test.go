@@ -124,7 +124,7 @@ func TestRootRefusesFoldersThatOthersCanChange(t *testing.T) {
 		require.NoError(t, pglocal.Stop(t.Context(), pglocal.Options{Folder: base, Unsafe: true, Force: true}))
 		return
 	}
-	require.ErrorContains(t, err, "others may write to")
+	require.ErrorContains(t, err, "is writable by other users")
 	require.NoError(t, os.Chmod(base, 0o755))
 	require.NoError(t, os.Chown(base, 65534, 65534))
 	_, err = pglocal.Start(t.Context(), pglocal.Options{Folder: base})

@@ -36,7 +36,7 @@ func serverAccount(ctx context.Context, f folder, b binaries) (*account, error) 
 	if f.major() != 0 {
 		info, err := os.Stat(f.data())
 		if err != nil {
-			return nil, fmt.Errorf("pglocal: look at the data folder: %w", err)
+			return nil, fmt.Errorf("pglocal: stat the data folder: %w", err)
 		}
 		owner := ownerOf(info)
 		if owner == 0 {

@@ -46,7 +46,7 @@ func (e *NoBinariesError) Error() string {
 	}
 	fmt.Fprintf(&b, "  macOS            brew install postgresql@%s\n", major)
 	if e.Cluster != "" {
-		b.WriteString("or start afresh with `coppice db reset`, which deletes that database with all the jobs in it")
+		b.WriteString("or start over with `coppice db reset`, which deletes that database with all the jobs in it")
 	} else {
 		b.WriteString("or point the program at a server that you have")
 	}

@@ -55,7 +55,7 @@ func (f folder) kept() bool {
 func (f folder) prepare() error {
 	base := filepath.Dir(string(f))
 	if err := makeFolders(base); err != nil {
-		return fmt.Errorf("pglocal: make the folder for databases: %w", err)
+		return fmt.Errorf("pglocal: create the folder for databases: %w", err)
 	}
 	// Once more, now that it exists.
 	if err := safeBase(base); err != nil {
@@ -69,14 +69,14 @@ func (f folder) prepare() error {
 		{f.users(), 0o700},
 	} {
 		if err := os.Mkdir(made.path, made.mode); err != nil && !os.IsExist(err) {
-			return fmt.Errorf("pglocal: make the database's folder: %w", err)
+			return fmt.Errorf("pglocal: create the database's folder: %w", err)
 		}
 		if err := ownFolder(made.path); err != nil {
 			return err
 		}
 		// Mkdir's mode went through the umask, and an old folder has the mode it had.
 		if err := os.Chmod(made.path, made.mode); err != nil {
-			return fmt.Errorf("pglocal: close the database's folder to others: %w", err)
+			return fmt.Errorf("pglocal: restrict access to the database's folder: %w", err)
 		}
 	}
 	return nil

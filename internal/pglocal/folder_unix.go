@@ -20,10 +20,10 @@ import (
 func ownFolder(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
-		return fmt.Errorf("pglocal: look at the database's folder: %w", err)
+		return fmt.Errorf("pglocal: stat the database's folder: %w", err)
 	}
 	if !info.IsDir() {
-		return fmt.Errorf("pglocal: %s is in the way: it is not a folder", path)
+		return fmt.Errorf("pglocal: %s exists and is not a folder", path)
 	}
 	if owner := ownerOf(info); owner != os.Geteuid() {
 		return fmt.Errorf("pglocal: %s belongs to %s and this program runs as %s: set %s to a folder of your own",
@@ -45,18 +45,18 @@ func safeBase(base string) error {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("pglocal: look at the folder for databases: %w", err)
+			return fmt.Errorf("pglocal: stat the folder for databases: %w", err)
 		}
 		folder = resolved
 		info, err := os.Stat(folder)
 		if err != nil {
-			return fmt.Errorf("pglocal: look at the folder for databases: %w", err)
+			return fmt.Errorf("pglocal: stat the folder for databases: %w", err)
 		}
 		if owner := ownerOf(info); owner != 0 {
 			return fmt.Errorf("pglocal: %s belongs to %s: root keeps a database only in a folder of its own", folder, accountName(owner))
 		}
 		if info.Mode().Perm()&0o022 != 0 && info.Mode()&os.ModeSticky == 0 {
-			return fmt.Errorf("pglocal: others may write to %s: root keeps a database only in a folder that is closed to them", folder)
+			return fmt.Errorf("pglocal: %s is writable by other users: root keeps a database only in a folder that they cannot write to", folder)
 		}
 		if folder == filepath.Dir(folder) {
 			return nil

@@ -22,7 +22,7 @@ func (f folder) ensureData(ctx context.Context, o Options, b binaries, acc *acco
 	case major == b.major:
 		return nil
 	case major != 0:
-		return fmt.Errorf("pglocal: %s was made by PostgreSQL %d, and the program at hand is %s", f.data(), major, b.version)
+		return fmt.Errorf("pglocal: %s was made by PostgreSQL %d, but the selected program is %s", f.data(), major, b.version)
 	}
 	if err := f.clearData(o.Unsafe); err != nil {
 		return err
@@ -157,7 +157,7 @@ func (f folder) ensurePassword() (string, error) {
 	}
 	password = rand.Text()
 	if err := writeFile(f.password(), password+"\n", 0o600); err != nil {
-		return "", fmt.Errorf("pglocal: keep the database's password: %w", err)
+		return "", fmt.Errorf("pglocal: save the database's password: %w", err)
 	}
 	return password, nil
 }

@@ -50,7 +50,7 @@ func (f folder) makeRun(acc *account) error {
 		err = acc.own(f.run())
 	}
 	if err != nil {
-		return fmt.Errorf("pglocal: make the folder of the socket: %w", err)
+		return fmt.Errorf("pglocal: create the socket folder: %w", err)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ const (
 func (f folder) openLog() (*os.File, int64, error) {
 	if info, err := os.Stat(f.log()); err == nil && info.Size() > logLimit {
 		if err := os.Rename(f.log(), f.log()+".1"); err != nil {
-			return nil, 0, fmt.Errorf("pglocal: put the old log aside: %w", err)
+			return nil, 0, fmt.Errorf("pglocal: rotate the server's log: %w", err)
 		}
 	}
 	file, err := os.OpenFile(f.log(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)

@@ -69,7 +69,7 @@ func (f folder) clearStale(acc *account) error {
 	for _, name := range []string{".s.PGSQL.%d", ".s.PGSQL.%d.lock"} {
 		path := filepath.Join(f.run(), fmt.Sprintf(name, localPort))
 		if err := os.Remove(path); err != nil && !os.IsNotExist(err) {
-			return fmt.Errorf("pglocal: remove what a killed server left: %w", err)
+			return fmt.Errorf("pglocal: remove a killed server's stale file: %w", err)
 		}
 	}
 	text, err := readPlain(f.pidFile())
@@ -77,14 +77,14 @@ func (f folder) clearStale(acc *account) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("pglocal: read what a killed server left: %w", err)
+		return fmt.Errorf("pglocal: read a killed server's stale file: %w", err)
 	}
 	_, rest, _ := strings.Cut(string(text), "\n")
 	// The file stays, for its shared memory id: with it the new server finds out
 	// whether a child of the old one is still at work. A server takes its parent's
 	// process id for a stale one.
 	if err := f.replacePidFile(acc, strconv.Itoa(os.Getpid())+"\n"+rest); err != nil {
-		return fmt.Errorf("pglocal: rewrite what a killed server left: %w", err)
+		return fmt.Errorf("pglocal: rewrite a killed server's stale file: %w", err)
 	}
 	return nil
 }

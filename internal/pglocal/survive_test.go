@@ -212,6 +212,6 @@ func TestALinkIsNotTakenForTheClustersFolder(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.Symlink(t.TempDir(), folder))
 	_, err = pglocal.Start(t.Context(), o)
-	require.ErrorContains(t, err, "is in the way")
+	require.ErrorContains(t, err, "exists and is not a folder")
 	require.NoError(t, os.Remove(folder))
 }

@@ -68,7 +68,7 @@ func (f folder) count(sweep bool) ([]User, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("pglocal: see who uses the database: %w", err)
+		return nil, fmt.Errorf("pglocal: list the programs using the database: %w", err)
 	}
 	var users []User
 	for _, entry := range entries {
@@ -83,7 +83,7 @@ func (f folder) count(sweep bool) ([]User, error) {
 			continue // left just now
 		}
 		if err != nil {
-			return nil, fmt.Errorf("pglocal: see who uses the database: %w", err)
+			return nil, fmt.Errorf("pglocal: list the programs using the database: %w", err)
 		}
 		err = lockHandle(file, shared) // shared, so that two who count do not count each other
 		if err == nil {
