@@ -71,7 +71,7 @@ func TestTheCommandLineIsChecked(t *testing.T) {
 		"dlq list --reason tired":                `invalid reason "tired": expected one of fatal`,
 		"dlq list --args {a}":                    "--args: invalid JSON",
 		"dlq list --after yesterday":             `--after: ambiguous time "yesterday"`,
-		"dlq list --min-attempts -1":             "no job has fewer than 0",
+		"dlq list --min-attempts -1":             "must not be negative",
 		"dlq list --tree -1":                     `--tree: invalid id "-1"`,
 		"dlq list --id 0":                        "ids start at 1",
 		"dlq list --cursor nonsense":             "bad cursor",

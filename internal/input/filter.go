@@ -125,7 +125,7 @@ func attempts(texts []string, least int64, tightest func([]int64) int64) (int, e
 	case len(bounds) == 0:
 		return 0, err
 	case slices.Min(bounds) < 0:
-		return 0, errors.New("no job has fewer than 0 attempts")
+		return 0, errors.New("the number of attempts must not be negative")
 	case slices.Min(bounds) < least:
 		return 0, errors.New("must be 1 or more; select jobs that never started by their reason, such as by_hand or fail_fast")
 	}
