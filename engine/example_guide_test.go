@@ -20,7 +20,7 @@ type SendMail struct{ To string }
 func (SendMail) Kind() string { return "send_mail" }
 
 func send(_ context.Context, to string) error {
-	fmt.Println("sent to", to)
+	fmt.Println("sent to", to) //nolint:forbidigo // the examples show this output
 	return nil
 }
 

@@ -59,7 +59,8 @@ func TestErrorsAndReasonsAreReadAsUTF8WhoeverStoredThem(t *testing.T) {
 		k.settle(w, ending(&claims[1], store.EndStopped))
 		ends, err = reader.Await(ctx, []store.Awaited{{ID: stopped.ID}})
 		require.NoError(t, err)
-		assert.Equal(t, by, store.By{Actor: ends.Ended[0].Actor, Reason: ends.Ended[0].Error}, "Await")
+		awaited := store.By{Actor: ends.Ended[0].Actor, Reason: ends.Ended[0].Error}
+		assert.Equal(t, by, awaited, "Await")
 		require.NoError(t, errorOf(k.ResumeQueue(ctx, tree.DefaultQueue, by)))
 	}
 }

@@ -16,8 +16,14 @@ func TestSummaryComparesWithTheBestConfigurationOfOtherSystems(t *testing.T) {
 		name      string
 		rate, p50 float64
 	}{
-		{Ours, 3_000, 4}, {"coppice-no-history", 9_000, 1}, {"bare", 9_000, 1}, {"bare-claims", 9_000, 1},
-		{"river-bench", 2_000, 9}, {"river-defaults", 1_000, 5}, {"pgboss", 4_000, 7}, {"bullmq", 1_500, 3},
+		{Ours, 3_000, 4},
+		{"coppice-no-history", 9_000, 1},
+		{"bare", 9_000, 1},
+		{"bare-claims", 9_000, 1},
+		{"river-bench", 2_000, 9},
+		{"river-defaults", 1_000, 5},
+		{"pgboss", 4_000, 7},
+		{"bullmq", 1_500, 3},
 	} {
 		s.Peers = append(s.Peers, record.Peer{Name: p.name})
 		s.Runs = append(s.Runs,

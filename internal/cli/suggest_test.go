@@ -9,6 +9,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/shell"
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -62,9 +63,7 @@ func TestMigrateDownSaysWhetherJobsAreDeleted(t *testing.T) {
 }
 
 func TestDoctorAcceptsADatabaseURLThatNamesThePrivateServer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow: starts a server")
-	}
+	testspeed.Slow(t)
 	t.Parallel()
 	folder := t.TempDir()
 	for _, path := range []string{folder + "/..", folder} { // root's server runs as another account

@@ -26,7 +26,6 @@ func (m Moment) From(now time.Time) time.Time {
 }
 
 // The forms are matched against text in upper case, with single spaces.
-//
 var (
 	relativeForm = regexp.MustCompile(`(?i)^(?:(.+) ago|now ?- ?(.+)|now ?\+ ?(.+)|in (.+))$`)
 	// timeForm has a date, and optionally hour, minute, second, fraction, AM or PM, and zone.
