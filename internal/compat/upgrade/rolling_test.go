@@ -39,7 +39,7 @@ func TestUpgradeFromTheRelease(t *testing.T) {
 	}
 }
 
-// rollingUpgrade has the release insert trees throughout. One item of each dies, and is restored by either version.
+// rollingUpgrade has the release insert trees throughout. Part of each dies, and is restored by either version.
 func rollingUpgrade(t *testing.T, db *testdb.DB, old, current programs) {
 	t.Helper()
 	outage := filepath.Join(t.TempDir(), "outage")
@@ -83,7 +83,7 @@ func rollingUpgrade(t *testing.T, db *testdb.DB, old, current programs) {
 	require.NoError(t, err, "no insert failed")
 	logs += second.stop(t) + back.stop(t)
 	require.NoError(t, os.Remove(outage))
-	eventually(t, "only stalled trees are left", func() bool { return count(t, db.Pool, `jobs WHERE state <> 'waiting'`) == 0 })
+	eventually(t, "only stalled trees are left", func() bool { return count(t, db.Pool, `jobs WHERE state <> 'waiting' OR closing IS NOT NULL`) == 0 })
 	coppice(current, "dlq", "retry", "--all", "--yes")
 	eventually(t, "every job ends", func() bool { return count(t, db.Pool, `jobs`) == 0 })
 	coppice(current, "doctor")

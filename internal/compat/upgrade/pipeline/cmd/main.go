@@ -75,7 +75,7 @@ func work(ctx context.Context, client *engine.Client, log *slog.Logger, outageFi
 }
 
 func load(ctx context.Context, client *engine.Client) error {
-	tick := time.Tick(10 * time.Millisecond)
+	tick := time.Tick(20 * time.Millisecond)
 	for jobs := 0; ; {
 		select {
 		case <-ctx.Done():
@@ -84,8 +84,9 @@ func load(ctx context.Context, client *engine.Client) error {
 		case <-tick:
 		}
 		const fan = 10
-		got, err := client.Insert(context.WithoutCancel(ctx), pipeline.Total(fan+7, []*tree.Node{
+		got, err := client.Insert(context.WithoutCancel(ctx), pipeline.Total(fan+8, []*tree.Node{
 			tree.New(pipeline.Sum{Want: fan, Fan: fan}),
+			failingFast(4),
 			tree.New(pipeline.Item{Value: 1, Fault: pipeline.Dies}),
 			tree.New(pipeline.Item{Value: 2}, tree.Group(fmt.Sprint(jobs%7))),
 			tree.New(pipeline.Item{Value: 4}),
@@ -95,6 +96,14 @@ func load(ctx context.Context, client *engine.Client) error {
 		}
 		jobs += len(got.IDs) + fan
 	}
+}
+
+// failingFast returns a chain that fails level by level in an outage. Workers and reapers of any version may close a level.
+func failingFast(depth int) *tree.Node {
+	if depth == 0 {
+		return tree.New(pipeline.Item{Value: 1, Fault: pipeline.Dies})
+	}
+	return pipeline.Total(1, []*tree.Node{failingFast(depth - 1)}, tree.OnDead(tree.Fail))
 }
 
 func seed(ctx context.Context, client *engine.Client) error {
