@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -33,7 +34,7 @@ func TestTheLastDueTimeIsValidJSONInEveryZone(t *testing.T) {
 	t.Parallel()
 	last := time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC).In(time.FixedZone("east", 3600))
 	var out strings.Builder
-	require.NoError(t, (&App{Out: &out}).writeJSON(jobOf(&store.JobRow{RunAt: last, SealBy: &last, DeadlineAt: &last}, nil)))
+	require.NoError(t, (&App{Out: &out}).writeJSON(view.NewJob(&store.JobRow{RunAt: last, SealBy: &last, DeadlineAt: &last}, nil)))
 	require.Contains(t, out.String(), `"run_at": "9999-12-31T23:59:59Z"`)
 }
 

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -10,35 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
-
-// auditJSON is the output of "audit --json".
-type auditJSON struct {
-	Rows []auditRowJSON `json:"rows"`
-	Next int64          `json:"next"` // for --before, 0 if this was the last page; with --after, for the next --after
-}
-
-type auditRowJSON struct {
-	ID     int64           `json:"id"`
-	At     time.Time       `json:"at"`
-	Action string          `json:"action"`
-	Tree   tree.ID         `json:"tree,omitempty"`
-	Job    tree.ID         `json:"job,omitempty"`
-	Queue  string          `json:"queue,omitempty"`
-	Actor  string          `json:"actor"`
-	Reason string          `json:"reason,omitempty"`
-	Detail json.RawMessage `json:"detail,omitempty"`
-}
-
-func newAuditJSON(rows []store.AuditRow, next int64) auditJSON {
-	out := auditJSON{Rows: []auditRowJSON{}, Next: next}
-	for _, r := range rows {
-		out.Rows = append(out.Rows, auditRowJSON{r.ID, r.At, r.Action, r.RootID, r.JobID, r.Queue, r.Actor, r.Reason, r.Detail})
-	}
-	return out
-}
 
 func (a *App) audit(g *globals) *cobra.Command {
 	var asJSON, follow bool
@@ -108,7 +81,7 @@ still commit the next row. With --follow and --json, each page is printed on one
 			}
 			named.warnOfUnknown(cmd, st, len(rows) > 0)
 			if asJSON {
-				return a.writeJSON(newAuditJSON(rows, next))
+				return a.writeJSON(view.NewAudit(rows, next))
 			}
 			return a.writeAudit(rows, next)
 		},
@@ -158,9 +131,9 @@ func (a *App) auditAfter(ctx context.Context, st *store.Store, after int64, filt
 			case <-a.After(time.Second):
 			}
 		case follow && asJSON:
-			err = a.writeJSONLine(newAuditJSON(rows, next))
+			err = a.writeJSONLine(view.NewAudit(rows, next))
 		case asJSON:
-			err = a.writeJSON(newAuditJSON(rows, next))
+			err = a.writeJSON(view.NewAudit(rows, next))
 		default:
 			if err = a.writeAudit(rows, 0); err == nil {
 				fmt.Fprintf(a.Err, "to continue: --after %d\n", next)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/view"
 )
 
 func TestAuditListsAndFollowsTheRowsAfterOne(t *testing.T) {
@@ -15,7 +17,7 @@ func TestAuditListsAndFollowsTheRowsAfterOne(t *testing.T) {
 	got := w.run("audit", "--after", "0", "--limit", "2")
 	require.Regexp(t, `ann.*\n.*bob`, got.ok())
 	require.Contains(t, got.err, "--after 2")
-	require.Equal(t, auditJSON{Rows: []auditRowJSON{}, Next: 3}, readJSON[auditJSON](w.run("audit", "--after", "3", "--json")))
+	require.Equal(t, view.Audit{Rows: []view.AuditRow{}, Next: 3}, readJSON[view.Audit](w.run("audit", "--after", "3", "--json")))
 	w.run("audit", "--follow").fails(exitUsage, "requires --after")
 	w.run("audit", "--after", "-1").fails(exitUsage, "expected 0 or more")
 	w.run("audit", "--after", "1", "--before", "3").fails(exitUsage, "--after and --before cannot be used together")
@@ -32,7 +34,7 @@ func TestAuditListsAndFollowsTheRowsAfterOne(t *testing.T) {
 	require.Equal(t, exitInterrupted, got.code)
 	var actors []string
 	for _, line := range lines(got.out) {
-		for _, r := range parseJSON[auditJSON](t, line).Rows {
+		for _, r := range parseJSON[view.Audit](t, line).Rows {
 			actors = append(actors, r.Actor)
 		}
 	}

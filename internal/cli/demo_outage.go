@@ -8,6 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/examples/sourcestats"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -158,8 +159,8 @@ func (d *demo) showRetries(retries []*demoRetry) error {
 			args = append(args, "--reopen")
 		}
 		d.step(args...)
-		var answer retryJSON
-		answer.fill(r.result)
+		var answer view.Retry
+		answer.Fill(r.result)
 		if err := d.app.writeRetry(answer); err != nil {
 			return err
 		}

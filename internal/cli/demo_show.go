@@ -129,7 +129,7 @@ var treeHint = regexp.MustCompile(` \(coppice tree show [^)]*\)|: coppice (tree 
 
 // showTree draws the tree as "tree show" does, without the hints: they would assume that coppice is installed.
 func (d *demo) showTree(ctx context.Context) error {
-	v := view{depth: 2, children: 2}
+	v := viewport{depth: 2, children: 2}
 	d.step("tree", "show", d.root.String(), "--depth", strconv.Itoa(v.depth), "--children", strconv.Itoa(v.children))
 	p, err := takePicture(ctx, d.store, d.root, v)
 	if err != nil {

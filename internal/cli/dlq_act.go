@@ -15,6 +15,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -104,56 +105,6 @@ func (f *targetFlags) open(a *App, cmd *cobra.Command, g *globals, args []string
 	return t, db, st, err
 }
 
-// retryJSON is the output of "dlq retry --json".
-type retryJSON struct {
-	DryRun  bool   `json:"dry_run"`
-	Matched *int64 `json:"matched,omitempty"` // by the filter
-	More    bool   `json:"more"`              // of a dry run: it looked at the oldest 10,000 alone
-
-	Entries  int `json:"entries"` // whose own retry restored a tree
-	Trees    int `json:"trees"`
-	Jobs     int `json:"jobs"`
-	Waiting  int `json:"waiting"`
-	Again    int `json:"again"`
-	Stopped  int `json:"stopped"`
-	Reopened int `json:"reopened"`
-	Detached int `json:"detached"`
-	Keys     int `json:"keys"`
-	Left     int `json:"left"` // zero of a bulk operation, which does not count them
-
-	KeysHeld   int             `json:"keys_held"`   // dropped keys that newer jobs hold
-	HeldKeys   []store.HeldKey `json:"held_keys"`   // the first of them
-	KeysShared int             `json:"keys_shared"` // that come back with a key that others of them had too
-	Sample     []tree.ID       `json:"sample"`      // of what comes back
-
-	Groups int `json:"groups"` // whose live jobs wait for what is put off
-
-	InFlight int              `json:"in_flight"` // that died in the middle of a step that must not be repeated, and now is
-	HalfDone []store.HalfDone `json:"half_done"` // the first of them
-
-	Refused  map[store.RefusedBecause]int `json:"refused"`  // how many, by why
-	Refusals []refusalJSON                `json:"refusals"` // the first of them
-
-	Bulk *bulkJSON `json:"bulk,omitempty"` // how the bulk operation ended that did it
-}
-
-// fill takes over what a plan, or a retry, says.
-func (r *retryJSON) fill(p *dlq.Retried) {
-	r.Entries, r.Trees, r.Jobs, r.Waiting, r.Again, r.Stopped = p.Entries, p.Trees, p.Jobs, p.Waiting, p.Again, p.Stopped
-	r.Reopened, r.Detached, r.Keys, r.Left = p.Reopened, p.Detached, p.Keys, p.Left
-	r.Refused, r.Refusals = refusals(p.Refused)
-}
-
-type refusalJSON struct {
-	ID       tree.ID              `json:"id"`
-	Because  store.RefusedBecause `json:"because"`
-	Ancestor tree.ID              `json:"ancestor,omitempty"`
-	Sentence string               `json:"sentence"`
-}
-
-// shownRefusals is how many a command lists.
-const shownRefusals = 20
-
 func (a *App) dlqRetry(g *globals) *cobra.Command {
 	var asJSON, yes, dryRun bool
 	var by store.By
@@ -218,7 +169,7 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".
 		}
 		defer db.close(ctx)
 		letters := dlq.New(st)
-		answer := retryJSON{DryRun: dryRun}
+		answer := view.Retry{DryRun: dryRun}
 		began, err := st.Now(ctx)
 		if err != nil {
 			return err
@@ -227,7 +178,7 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".
 		if err != nil {
 			return err
 		}
-		answer.fill(&plan.Restored)
+		answer.Fill(&plan.Restored)
 		answer.Matched, answer.More = matched, matched != nil && *matched > dlq.PlanEntries
 		answer.Sample, answer.HeldKeys, answer.KeysHeld = append([]tree.ID{}, plan.Sample...), append([]store.HeldKey{}, plan.HeldKeys...), plan.KeysHeld
 		answer.KeysShared = plan.KeysShared
@@ -251,7 +202,7 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".
 			var got *dlq.Retried
 			got, err = letters.Retry(ctx, by, o, t.ids...)
 			a.halfWay(ctx, err)
-			answer.fill(got)
+			answer.Fill(got)
 		}
 		if err == nil {
 			err = nothingCame(t, answer)
@@ -278,25 +229,9 @@ func (a *App) planRetry(ctx context.Context, letters *dlq.Letters, t target, o d
 	return plan, &matched, err
 }
 
-// refusals counts refusals by why, and gives the first of them.
-func refusals(all []store.Refusal) (map[store.RefusedBecause]int, []refusalJSON) {
-	counts, first := map[store.RefusedBecause]int{}, []refusalJSON{}
-	for _, r := range all {
-		counts[r.Because]++
-		if len(first) < shownRefusals {
-			sentence := r.String()
-			if r.State != "" {
-				sentence += fmt.Sprintf(" (see coppice job show %d)", r.ID)
-			}
-			first = append(first, refusalJSON{r.ID, r.Because, r.Ancestor, sentence})
-		}
-	}
-	return counts, first
-}
-
 // nothingCame makes a retry of dead letters of which none came back a negative answer, but for a filter that
 // nothing matches.
-func nothingCame(t target, r retryJSON) error {
+func nothingCame(t target, r view.Retry) error {
 	if r.Jobs == 0 && (len(t.ids) > 0 || len(r.Refused) > 0 && !r.DryRun) {
 		return errAnswered
 	}
@@ -304,12 +239,12 @@ func nothingCame(t target, r retryJSON) error {
 }
 
 // onlyRefusals says that all that is meant would be refused: no bulk operation is started for that.
-func onlyRefusals(r retryJSON, plan *dlq.Plan) bool {
+func onlyRefusals(r view.Retry, plan *dlq.Plan) bool {
 	return !r.More && plan.Jobs == 0 && plan.Reopened == 0 && len(plan.Refused) > 0
 }
 
 // planSentence says what a retry is about to do.
-func planSentence(t target, r retryJSON, plan *dlq.Plan) string {
+func planSentence(t target, r view.Retry, plan *dlq.Plan) string {
 	text := fmt.Sprintf("retry %s: %s", t.chosen(), cameBack(r, "would be restored"))
 	if r.Matched != nil {
 		text = fmt.Sprintf("retry %s: ", plural(*r.Matched, "matching dead letter", "matching dead letters"))
@@ -352,7 +287,7 @@ func halfDone(some []store.HalfDone) string {
 }
 
 // cameBack says what comes back.
-func cameBack(r retryJSON, verb string) string {
+func cameBack(r view.Retry, verb string) string {
 	text := fmt.Sprintf("%s in %s %s", jobs(r.Jobs), plural(r.Trees, "tree", "trees"), verb)
 	for _, part := range []struct {
 		n         int
@@ -373,7 +308,7 @@ func cameBack(r retryJSON, verb string) string {
 	return text
 }
 
-func (a *App) writeRetry(r retryJSON) error {
+func (a *App) writeRetry(r view.Retry) error {
 	verb := "restored"
 	if r.DryRun {
 		verb = "would be restored"
@@ -408,7 +343,7 @@ func (a *App) writeRetry(r retryJSON) error {
 }
 
 // writeRefusals lists what was refused.
-func (a *App) writeRefusals(counts map[store.RefusedBecause]int, first []refusalJSON) error {
+func (a *App) writeRefusals(counts map[store.RefusedBecause]int, first []view.Refusal) error {
 	n := 0
 	for _, because := range slices.Sorted(maps.Keys(counts)) {
 		n += counts[because]

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -41,7 +42,7 @@ func TestARetryShowsWhatItWouldDoAndDoesIt(t *testing.T) {
 	w := newWorld(t)
 	w.deadWood()
 	w.put("jobs", row{"id": 99, "dedup_key": "key-12"})
-	dry := readJSON[retryJSON](w.run("dlq", "retry", "--queue", "mail", "--dry-run", "--json"))
+	dry := readJSON[view.Retry](w.run("dlq", "retry", "--queue", "mail", "--dry-run", "--json"))
 	require.True(t, dry.DryRun)
 	require.EqualValues(t, 6, *dry.Matched)
 	require.Equal(t, [...]int{2, 2, 6, 2, 4, 1}, [...]int{dry.Entries, dry.Trees, dry.Jobs, dry.Waiting, dry.Keys, dry.KeysHeld})
@@ -61,7 +62,7 @@ func TestARetryShowsWhatItWouldDoAndDoesIt(t *testing.T) {
 	w.answer = "y\n"
 	require.Contains(t, w.run("dlq", "retry", "--queue", "mail", "--why", "the disk is back").ok(), "bulk 1 done: 6 dead letters restored in 2 trees")
 	w.terminal = false
-	got := readJSON[auditJSON](w.run("audit", "--action", "restore", "--json"))
+	got := readJSON[view.Audit](w.run("audit", "--action", "restore", "--json"))
 	require.Len(t, got.Rows, 2)
 	require.Equal(t, "the disk is back", got.Rows[0].Reason)
 	require.Contains(t, w.run("audit", "--tree", "11").ok(), `{"jobs":3,"finalizers":1,"keys":2,"bulk":1}`)
@@ -75,7 +76,7 @@ func TestARetrySaysWhichJobsRunSideBySide(t *testing.T) {
 	w.exec(`UPDATE {s}.dead_jobs SET dropped_key = 'hourly' WHERE parent_id = 10`)
 	require.Contains(t, w.run("dlq", "retry", "--queue", "mail").err, "4 dedup keys dropped; 2 of these jobs share dedup keys and may run concurrently.")
 	require.Contains(t, w.run("dlq", "retry", "--queue", "mail", "--dry-run").ok(), "2 of these jobs share dedup keys and may run concurrently\n")
-	require.Equal(t, 2, readJSON[retryJSON](w.run("dlq", "retry", "--queue", "mail", "--dry-run", "--json")).KeysShared)
+	require.Equal(t, 2, readJSON[view.Retry](w.run("dlq", "retry", "--queue", "mail", "--dry-run", "--json")).KeysShared)
 }
 
 func TestARetryOfNamedDeadLettersSaysWhatIsRefused(t *testing.T) {
@@ -86,11 +87,11 @@ func TestARetryOfNamedDeadLettersSaysWhatIsRefused(t *testing.T) {
 	require.Equal(t, exitFailed, refused.code)
 	require.Contains(t, refused.out, "refused: 2\n  dead letter 31 is an orphan: there is no record of its ancestor 30; it can only be detached\n"+
 		"  job 4711 is not in the dead-letter queue, and neither live nor in the history\nhint: use --detach to make each orphan a root\n")
-	got := readJSON[retryJSON](w.run("dlq", "retry", "11", "31", "--json"))
+	got := readJSON[view.Retry](w.run("dlq", "retry", "11", "31", "--json"))
 	require.Equal(t, 3, got.Jobs)
 	require.Equal(t, map[store.RefusedBecause]int{store.RefusedGone: 1}, got.Refused)
-	require.Equal(t, 1, readJSON[retryJSON](w.run("dlq", "retry", "31", "--detach", "--json")).Detached)
-	require.Equal(t, 2, readJSON[retryJSON](w.run("dlq", "retry", "22", "--only", "--json")).Jobs)
+	require.Equal(t, 1, readJSON[view.Retry](w.run("dlq", "retry", "31", "--detach", "--json")).Detached)
+	require.Equal(t, 2, readJSON[view.Retry](w.run("dlq", "retry", "22", "--only", "--json")).Jobs)
 }
 
 func TestARetryOfWhatDiedAgainAndAgainWantsToBeInsistedOn(t *testing.T) {
@@ -123,7 +124,7 @@ func TestARetryOfMuchIsABulkOperation(t *testing.T) {
 	require.Equal(t, "bulk 1 of 3 dead letters started\n", started.ok())
 	require.Contains(t, started.err, "coppice dlq bulk watch 1")
 	require.Contains(t, w.run("dlq", "bulk", "watch", "1").ok(), "bulk 1 done: 3 dead letters restored in 1 tree")
-	got := readJSON[retryJSON](w.run("dlq", "retry", "--all", "--yes", "--json"))
+	got := readJSON[view.Retry](w.run("dlq", "retry", "--all", "--yes", "--json"))
 	require.Equal(t, [...]int{1, 1, 3}, [...]int{got.Entries, got.Trees, got.Jobs})
 	require.Equal(t, map[store.RefusedBecause]int{store.RefusedGone: 1}, got.Refused)
 	require.Equal(t, store.BulkDone, got.Bulk.State)
@@ -139,10 +140,10 @@ func TestARetryOfMuchIsABulkOperation(t *testing.T) {
 	w.run("dlq", "retry", "--all", "--rate", "fast").fails(exitUsage, `--rate: invalid rate "fast"`)
 	w.run("dlq", "retry", "--all", "--delay", "-5m").fails(exitUsage, "the delay -5m0s is outside")
 	require.Equal(t, "no dead letters match; no changes made\n", w.run("dlq", "retry", "--matching", "--queue", "mial", "--yes").ok())
-	require.Zero(t, readJSON[retryJSON](w.run("dlq", "retry", "--queue", "mial", "--json")).Jobs)
-	require.Len(t, readJSON[[]bulkJSON](w.run("dlq", "bulk", "list", "--json")), 2, "none was begun for nothing")
+	require.Zero(t, readJSON[view.Retry](w.run("dlq", "retry", "--queue", "mial", "--json")).Jobs)
+	require.Len(t, readJSON[[]view.Bulk](w.run("dlq", "bulk", "list", "--json")), 2, "none was begun for nothing")
 	w.run("dlq", "retry", "31", "--matching").fails(exitUsage, "IDs and filter flags cannot be used together")
-	stop := readJSON[retryJSON](w.run("dlq", "retry", "31", "--detach", "--stop", "0", "--json")).Bulk.Stop
+	stop := readJSON[view.Retry](w.run("dlq", "retry", "31", "--detach", "--stop", "0", "--json")).Bulk.Stop
 	require.NotNil(t, stop, "0 is the strictest, and not none")
 }
 
@@ -173,11 +174,11 @@ func TestTheReasonOfADeadLetterNarrowsWhatIsDeleted(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.morgue()
-	require.Equal(t, 5, readJSON[deleteJSON](w.run("dlq", "delete", "--queue", "mail", "--reason", "attempts_spent", "--why", "too late", "--yes", "--json")).Deleted)
-	left := readJSON[lettersJSON](w.run("dlq", "list", "--queue", "mail", "--json")).Letters
+	require.Equal(t, 5, readJSON[view.Delete](w.run("dlq", "delete", "--queue", "mail", "--reason", "attempts_spent", "--why", "too late", "--yes", "--json")).Deleted)
+	left := readJSON[view.DeadLetters](w.run("dlq", "list", "--queue", "mail", "--json")).Letters
 	require.Len(t, left, 1)
 	require.EqualValues(t, 6, left[0].ID)
-	require.Equal(t, "too late", readJSON[auditJSON](w.run("audit", "--action", "delete", "--json")).Rows[0].Reason)
+	require.Equal(t, "too late", readJSON[view.Audit](w.run("audit", "--action", "delete", "--json")).Rows[0].Reason)
 }
 
 func TestADeleteCountsFirst(t *testing.T) {
@@ -188,12 +189,12 @@ func TestADeleteCountsFirst(t *testing.T) {
 	w.run("dlq", "delete", "--text", "IS FULL").fails(exitUsage, "permanently delete 4 dead letters.")
 	w.run("dlq", "delete", "999", "--yes").fails(exitFailed, "")
 	require.Equal(t, exitFailed, w.run("dlq", "delete", "999", "--yes", "--json").code)
-	got := readJSON[deleteJSON](w.run("dlq", "delete", "--text", "IS FULL", "--yes", "--json"))
+	got := readJSON[view.Delete](w.run("dlq", "delete", "--text", "IS FULL", "--yes", "--json"))
 	require.Equal(t, store.BulkDone, got.Bulk.State, "it is waiting for nobody's lock")
 	got.Bulk = nil
-	require.Equal(t, deleteJSON{Matched: 4, Deleted: 4, Refused: map[store.RefusedBecause]int{}, Refusals: []refusalJSON{}}, got)
+	require.Equal(t, view.Delete{Matched: 4, Deleted: 4, Refused: map[store.RefusedBecause]int{}, Refusals: []view.Refusal{}}, got)
 	require.Equal(t, "1 dead letter held against retention\n", w.run("dlq", "keep", "10").ok())
-	require.Equal(t, 1, readJSON[keepJSON](w.run("dlq", "unkeep", "--all", "--json")).Changed)
+	require.Equal(t, 1, readJSON[view.Keep](w.run("dlq", "unkeep", "--all", "--json")).Changed)
 	require.Equal(t, "bulk 2 done: 3 dead letters deleted\n", w.run("dlq", "delete", "--all", "--yes").ok())
 }
 
@@ -230,7 +231,7 @@ func TestADeleteSaysWhichFinalizersGoOnWithoutTheDead(t *testing.T) {
 	const finalizers = "; 2 waiting finalizers would run without them once otherwise unblocked; 1 refused because of live children"
 	require.Equal(t, "3 dead letters would be deleted"+finalizers+"; no changes made\n", w.run("dlq", "delete", "--all", "--dry-run").ok())
 	w.run("dlq", "delete", "--all").fails(exitUsage, "permanently delete 3 dead letters"+finalizers+".")
-	require.Equal(t, int64(1), readJSON[deleteJSON](w.run("dlq", "delete", "2", "3", "--dry-run", "--json")).Stalled)
+	require.Equal(t, int64(1), readJSON[view.Delete](w.run("dlq", "delete", "2", "3", "--dry-run", "--json")).Stalled)
 	require.Equal(t, exitFailed, w.run("dlq", "delete", "999", "--dry-run").code)
 	require.Equal(t, "bulk 1 done: 3 dead letters deleted, 2 finalizers resumed; 1 refused (1 live_children)\n", w.run("dlq", "delete", "--all", "--yes").ok())
 }
@@ -338,7 +339,7 @@ func TestAnEditChangesADeadLetterAndMayRetryIt(t *testing.T) {
 	require.Contains(t, *args, `{"path": "b"}`)
 	require.Nil(t, tags)
 	var edits []json.RawMessage
-	for _, r := range readJSON[auditJSON](w.run("audit", "--action", "edit", "--json")).Rows {
+	for _, r := range readJSON[view.Audit](w.run("audit", "--action", "edit", "--json")).Rows {
 		edits = append(edits, r.Detail)
 	}
 	require.Len(t, edits, 2)
@@ -362,7 +363,7 @@ func TestWhoMayOnlyReadIsAnsweredAndChangesNothing(t *testing.T) {
 	} {
 		w.run(strings.Fields(act)...).fails(exitFailed, "read-only transaction")
 	}
-	require.Len(t, readJSON[lettersJSON](w.run("dlq", "list", "--json")).Letters, 7)
+	require.Len(t, readJSON[view.DeadLetters](w.run("dlq", "list", "--json")).Letters, 7)
 }
 
 // TestWhatTheDatabaseRefusesHidesNothingOfWhatWasDone has a trigger keep one dead letter of each tree where it is.
@@ -374,11 +375,11 @@ func TestWhatTheDatabaseRefusesHidesNothingOfWhatWasDone(t *testing.T) {
 		CREATE TRIGGER no BEFORE DELETE ON {s}.dead_jobs FOR EACH ROW WHEN (old.id IN (11, 21)) EXECUTE FUNCTION {s}.no()`)
 	got := w.run("dlq", "retry", "11", "22", "31", "4711", "--only", "--json")
 	got.fails(exitFailed, "tree 10: ")
-	back := parseJSON[retryJSON](t, got.out)
+	back := parseJSON[view.Retry](t, got.out)
 	require.Equal(t, 2, back.Jobs)
 	require.Len(t, back.Refusals, 2)
 
-	gone := readJSON[deleteJSON](w.run("dlq", "delete", "--queue", "mail", "--yes", "--json"))
+	gone := readJSON[view.Delete](w.run("dlq", "delete", "--queue", "mail", "--yes", "--json"))
 	require.Equal(t, 2, gone.Deleted)
 	require.Len(t, gone.Bulk.Failures, 2)
 	require.Contains(t, gone.Bulk.Failures[0].Error, "not this one")
@@ -423,7 +424,7 @@ func TestARetryOfWhatMatchesShowsASampleAndTakesAPaceAndACanary(t *testing.T) {
 	w.put("dead_jobs", row{"id": 1})
 	w.put("dead_jobs", row{"id": 2})
 	require.Contains(t, w.run("dlq", "retry", "--matching", "--queue", "q", "--dry-run").ok(), "\n  for example: 1 2\n")
-	got := readJSON[retryJSON](w.run("dlq", "retry", "--matching", "--queue", "q", "--rate", "500", "--canary", "20", "--yes", "--json"))
+	got := readJSON[view.Retry](w.run("dlq", "retry", "--matching", "--queue", "q", "--rate", "500", "--canary", "20", "--yes", "--json"))
 	require.Equal(t, 2, got.Jobs)
 	require.Len(t, got.Bulk.Canary.Restored, 2)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -93,9 +94,9 @@ Columns:
 			}
 			defer noteMore(a, rows, limit, func(last store.Bulk) string { return fmt.Sprintf("--before %d", last.ID) })
 			if asJSON {
-				out := make([]bulkJSON, len(rows))
+				out := make([]view.Bulk, len(rows))
 				for i := range rows {
-					out[i] = bulkOf(&rows[i])
+					out[i] = view.NewBulk(&rows[i])
 				}
 				return a.writeJSON(out)
 			}
@@ -143,7 +144,7 @@ func (a *App) bulkShow(g *globals) *cobra.Command {
 				return noBulk(id, err)
 			}
 			if asJSON {
-				return a.writeJSON(bulkOf(b))
+				return a.writeJSON(view.NewBulk(b))
 			}
 			return a.writeFacts(a.bulkFacts(b)...)
 		},
@@ -197,10 +198,7 @@ func (a *App) bulkSwitch(g *globals, v bulkVerb) *cobra.Command {
 				return err
 			}
 			if asJSON {
-				return a.writeJSON(struct {
-					Changed bool     `json:"changed"` // false: it was so already, or has ended
-					Bulk    bulkJSON `json:"bulk"`
-				}{changed, bulkOf(b)})
+				return a.writeJSON(view.BulkChange{Changed: changed, Bulk: view.NewBulk(b)})
 			}
 			if !changed {
 				_, err = fmt.Fprintf(a.Out, "bulk %d unchanged: %s\n", id, b.State)

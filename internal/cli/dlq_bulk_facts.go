@@ -7,94 +7,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // steersBulk is PauseBulk, ResumeBulk or CancelBulk.
 type steersBulk func(*store.Store, context.Context, store.BulkID, store.By) (bool, error)
-
-// bulkJSON is a bulk operation in the output of "dlq bulk --json".
-type bulkJSON struct {
-	ID      store.BulkID         `json:"id"`
-	Kind    store.BulkKind       `json:"kind"`
-	State   store.BulkState      `json:"state"`
-	Why     string               `json:"why,omitempty"` // it stopped, or waits
-	Actor   string               `json:"actor"`
-	Reason  string               `json:"reason,omitempty"`
-	Filter  *store.DeadFilter    `json:"filter"` // null: the entries were named
-	Options store.RestoreOptions `json:"options"`
-	Pace    float64              `json:"pace"` // dead letters a second; 0: as fast as it goes
-	Canary  *canaryJSON          `json:"canary"`
-	Stop    *stopJSON            `json:"stop"`
-
-	StartedAt   time.Time  `json:"started_at"`
-	FinishedAt  *time.Time `json:"finished_at"`
-	SteppedAt   *time.Time `json:"stepped_at"`
-	TookSeconds float64    `json:"took_seconds"`
-
-	Matched   int64                          `json:"matched"`
-	Done      int64                          `json:"done"`
-	Left      int64                          `json:"left"`
-	Entries   int64                          `json:"entries"`
-	Trees     int64                          `json:"trees"`
-	Jobs      int64                          `json:"jobs"`
-	Resumed   int64                          `json:"resumed"`
-	Refused   int64                          `json:"refused"`
-	Failed    int64                          `json:"failed"`
-	Died      int64                          `json:"died"`
-	Sums      store.BulkSums                 `json:"sums"` // of a retry
-	RefusedBy map[store.RefusedBecause]int64 `json:"refused_by"`
-	Refusals  []store.Refusal                `json:"refusals"` // the first
-	Failures  []store.BulkFailure            `json:"failures"` // the first
-}
-
-type canaryJSON struct {
-	Trees         int       `json:"trees"`
-	Share         float64   `json:"share"`
-	WithinSeconds float64   `json:"within_seconds"`
-	Restored      []tree.ID `json:"restored"` // roots
-	Passed        bool      `json:"passed"`
-}
-
-type stopJSON struct {
-	Share float64 `json:"share"`
-	After int     `json:"after"`
-}
-
-func bulkOf(b *store.Bulk) bulkJSON {
-	out := bulkJSON{
-		ID: b.ID, Kind: b.Kind, State: b.State, Why: b.Why, Actor: b.By.Actor, Reason: b.By.Reason, Filter: b.Filter, Options: b.Options, Pace: b.Pace,
-		StartedAt: b.StartedAt, FinishedAt: orNil(b.FinishedAt), SteppedAt: orNil(b.SteppedAt), TookSeconds: b.Took.Seconds(),
-		Matched: b.Matched, Done: b.Done, Left: b.Left(), Entries: b.Entries, Trees: b.Trees, Jobs: b.Jobs, Resumed: b.Resumed,
-		Refused: b.Refused, Failed: b.Failed, Died: b.Died, Sums: b.Sums, RefusedBy: b.RefusedBy, Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures),
-	}
-	if c := b.Canary; c != nil {
-		out.Canary = &canaryJSON{c.Trees, c.Share, c.Within.Seconds(), orEmpty(b.CanaryTrees), b.CanaryPassed}
-	}
-	if c := b.Stop; c != nil {
-		out.Stop = &stopJSON{c.Share, c.After}
-	}
-	return out
-}
-
-func orNil(t time.Time) *time.Time {
-	if t.IsZero() {
-		return nil
-	}
-	return &t
-}
-
-func orEmpty[T any](list []T) []T {
-	if list == nil {
-		return []T{}
-	}
-	return list
-}
 
 func bulkColor(s store.BulkState) text.Color {
 	switch s {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -52,15 +53,15 @@ func TestBulkOperationsFromTheCommandLine(t *testing.T) {
 		require.Contains(t, shown, words)
 	}
 	require.Equal(t, "delay 1m00s, spread 30m00s", optionWords(store.RestoreOptions{Delay: time.Minute, Spread: 30 * time.Minute}))
-	b := readJSON[bulkJSON](w.run("dlq", "bulk", "show", "1", "--json"))
+	b := readJSON[view.Bulk](w.run("dlq", "bulk", "show", "1", "--json"))
 	require.Equal(t, store.BulkCanary, b.State)
 	require.EqualValues(t, 1, b.Jobs)
 	require.Len(t, b.Canary.Restored, 1)
 	require.Equal(t, "q", b.Filter.Queue)
 	w.run("dlq", "bulk", "cancel", "1").fails(exitUsage, "stdin is not a terminal")
 	ended := readJSON[struct {
-		Changed bool     `json:"changed"`
-		Bulk    bulkJSON `json:"bulk"`
+		Changed bool      `json:"changed"`
+		Bulk    view.Bulk `json:"bulk"`
 	}](w.run("dlq", "bulk", "cancel", "1", "--yes", "--json"))
 	require.True(t, ended.Changed)
 	require.Equal(t, store.BulkCancelled, ended.Bulk.State)
@@ -84,7 +85,7 @@ func TestBulkWatchCarriesItOnToItsEnd(t *testing.T) {
 	var done []int64
 	out := w.run("dlq", "bulk", "watch", "1", "--json").ok()
 	for _, line := range lines(out) {
-		done = append(done, parseJSON[bulkJSON](t, line).Done)
+		done = append(done, parseJSON[view.Bulk](t, line).Done)
 	}
 	require.Equal(t, []int64{1000, 2500}, done, "each step may take twice as many as the one before")
 	require.Equal(t, []string{"bulk 1 done: 2,500 dead letters deleted, 1 finalizer resumed"}, lines(w.run("dlq", "bulk", "watch", "1").ok()))
@@ -96,7 +97,7 @@ func TestADeleteCanBeABulkOperation(t *testing.T) {
 	w.deadWood()
 	require.Equal(t, "bulk 1 of 4 dead letters started\n", w.run("dlq", "delete", "--text", "IS FULL", "--leave", "--yes").out)
 	require.Equal(t, "bulk 1 done: 4 dead letters deleted\n", w.run("dlq", "bulk", "watch", "1").out)
-	got := readJSON[deleteJSON](w.run("dlq", "delete", "--all", "--rate", "1000", "--yes", "--json"))
+	got := readJSON[view.Delete](w.run("dlq", "delete", "--all", "--rate", "1000", "--yes", "--json"))
 	require.Equal(t, 3, got.Deleted)
 	require.Equal(t, store.BulkDelete, got.Bulk.Kind)
 	w.run("dlq", "delete", "--all", "--rate", "-1").fails(exitUsage, "a pace of -1")
@@ -114,7 +115,7 @@ func TestABulkRetryOfWhichNothingCameBackFails(t *testing.T) {
 	require.Contains(t, got.out, "bulk 1 done: 0 dead letters restored")
 	got = w.run("dlq", "retry", "--queue", "mail", "--yes", "--json")
 	require.Equal(t, exitFailed, got.code, got.out)
-	require.Equal(t, 5, readJSON[bulkJSON](w.run("dlq", "bulk", "show", "1", "--json")).Stop.After)
+	require.Equal(t, 5, readJSON[view.Bulk](w.run("dlq", "bulk", "show", "1", "--json")).Stop.After)
 	w.run("dlq", "retry", "--all", "--stop-after", "5").fails(exitUsage, "--stop-after requires --stop")
 }
 
@@ -137,7 +138,7 @@ func TestWhoFollowsABulkLearnsThatItWaitsForALock(t *testing.T) {
 	require.NoError(t, lock.Rollback(t.Context()))
 	var waits int
 	for _, line := range lines((<-done).ok()) {
-		if parseJSON[bulkJSON](t, line).Why != "" {
+		if parseJSON[view.Bulk](t, line).Why != "" {
 			waits++
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -126,7 +127,7 @@ func (f *follower) see(b store.Bulk) {
 	}
 	f.last, f.words = now, words
 	if f.asJSON && moved {
-		f.failed = errors.Join(f.failed, f.app.writeJSONLine(bulkOf(&b)))
+		f.failed = errors.Join(f.failed, f.app.writeJSONLine(view.NewBulk(&b)))
 	}
 }
 

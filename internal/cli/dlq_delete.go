@@ -9,26 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// deleteJSON is the output of "dlq delete --json".
-type deleteJSON struct {
-	DryRun   bool                         `json:"dry_run"`
-	Matched  int64                        `json:"matched"`       // before
-	Children int64                        `json:"live_children"` // of these, that have some, and are refused
-	Stalled  int64                        `json:"stalled"`       // finalizers that wait for them
-	Kept     int64                        `json:"kept"`          // of those that would go, that are held against retention
-	Orphans  int64                        `json:"orphans"`       // dead letters below them that would stay, without a parent
-	AtLeast  bool                         `json:"at_least"`      // of so many only some were looked at: there may be more of these four
-	Deleted  int                          `json:"deleted"`
-	Resumed  int                          `json:"resumed"`  // finalizers that go on
-	Refused  map[store.RefusedBecause]int `json:"refused"`  // how many, by why
-	Refusals []refusalJSON                `json:"refusals"` // the first of them
-
-	Bulk *bulkJSON `json:"bulk,omitempty"` // the bulk operation that deletes, if they were not named
-}
 
 func (a *App) dlqDelete(g *globals) *cobra.Command {
 	var asJSON, yes, dryRun bool
@@ -67,7 +51,7 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice dl
 		}
 		defer db.close(ctx)
 		letters := dlq.New(st)
-		answer := deleteJSON{DryRun: dryRun, Refused: map[store.RefusedBecause]int{}, Refusals: []refusalJSON{}}
+		answer := view.Delete{DryRun: dryRun, Refused: map[store.RefusedBecause]int{}, Refusals: []view.Refusal{}}
 		began, err := st.Now(ctx)
 		if err != nil {
 			return err
@@ -87,11 +71,11 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice dl
 			if refused, none, err = notDead(ctx, letters, t.ids); err != nil {
 				return err
 			}
-			answer.Refused, answer.Refusals = refusals(refused)
+			answer.Refused, answer.Refusals = view.Refusals(refused)
 			none = none || !dryRun && answer.Children > 0
 		} else {
 			if goes {
-				if err := a.confirm(cmd, yes, "permanently delete "+answer.sentence("")+"."); err != nil {
+				if err := a.confirm(cmd, yes, "permanently delete "+deleteSentence(answer, "")+"."); err != nil {
 					return err
 				}
 			}
@@ -103,7 +87,7 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice dl
 			got, err = letters.Delete(ctx, by, t.ids...)
 			a.halfWay(ctx, err)
 			answer.Deleted, answer.Resumed = got.Entries, got.Resumed
-			answer.Refused, answer.Refusals = refusals(got.Refused)
+			answer.Refused, answer.Refusals = view.Refusals(got.Refused)
 			none = answer.Deleted == 0
 		}
 		if none && err == nil {
@@ -113,7 +97,7 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice dl
 			return errors.Join(a.writeJSON(answer), err)
 		}
 		if idle {
-			fmt.Fprintln(a.Out, answer.sentence(" would be deleted")+"; no changes made")
+			fmt.Fprintln(a.Out, deleteSentence(answer, " would be deleted")+"; no changes made")
 		} else {
 			fmt.Fprintf(a.Out, "%s deleted, %s\n", plural(answer.Deleted, "dead letter", "dead letters"), plural(answer.Resumed, "finalizer resumed", "finalizers resumed"))
 		}
@@ -122,8 +106,8 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice dl
 	return cmd
 }
 
-// sentence says what is to be deleted, and what comes of it.
-func (r *deleteJSON) sentence(how string) string {
+// deleteSentence says what is to be deleted, and what comes of it.
+func deleteSentence(r view.Delete, how string) string {
 	said := plural(r.Matched-r.Children, "dead letter", "dead letters") + how
 	least := map[bool]string{true: "at least "}[r.AtLeast]
 	if r.Kept > 0 {
@@ -160,13 +144,6 @@ func (a *App) metered(what string, matched int64, act func(done func(int)) error
 	err := act(func(n int) { m.set(int64(n)) })
 	m.end(err == nil)
 	return err
-}
-
-// keepJSON is what "dlq keep --json" and "dlq unkeep --json" answer.
-type keepJSON struct {
-	Changed  int                          `json:"changed"`
-	Refused  map[store.RefusedBecause]int `json:"refused"`  // how many of those that were named, by why
-	Refusals []refusalJSON                `json:"refusals"` // the first of them
 }
 
 // notDead refuses those of some ids that are no dead letters, and says whether that is all of them.
@@ -239,12 +216,12 @@ dead letters below it; use --tree to select a whole tree.
 				}
 			}
 		}
-		var answer keepJSON
+		var answer view.Keep
 		refused, none, err := notDead(ctx, letters, t.ids)
 		if err != nil {
 			return err
 		}
-		answer.Refused, answer.Refusals = refusals(refused)
+		answer.Refused, answer.Refusals = view.Refusals(refused)
 		switch {
 		case len(t.ids) == 0:
 			var n int64

@@ -8,17 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// editJSON is the output of "dlq edit --json".
-type editJSON struct {
-	ID       tree.ID       `json:"id"`
-	Edited   bool          `json:"edited"`
-	Retried  int           `json:"retried"` // jobs that came back with it
-	Refusals []refusalJSON `json:"refusals"`
-}
 
 func (a *App) dlqEdit(g *globals) *cobra.Command {
 	var asJSON, retry, yes bool
@@ -81,14 +74,14 @@ repeats an interrupted step that must not run twice.`,
 		}
 		defer db.close(ctx)
 		letters := dlq.New(st)
-		answer := editJSON{ID: id, Refusals: []refusalJSON{}}
+		answer := view.Edit{ID: id, Refusals: []view.Refusal{}}
 		if retry {
 			if err := a.confirmRepeat(cmd, yes, letters, id, o, f.stepDone); err != nil {
 				return err
 			}
 			var got *dlq.Retried
 			if got, err = letters.EditAndRetry(ctx, by, id, edit, o); err == nil {
-				_, answer.Refusals = refusals(got.Refused)
+				_, answer.Refusals = view.Refusals(got.Refused)
 				if answer.Edited = len(got.Refused) == 0; answer.Edited {
 					answer.Retried = got.Jobs
 				}
@@ -148,7 +141,7 @@ func readEdit(cmd *cobra.Command, f *editFlags) (edit dlq.Edit, err error) {
 }
 
 // writeEdited writes the result; one that was refused makes the command fail.
-func (a *App) writeEdited(answer editJSON, retried, asJSON bool) (err error) {
+func (a *App) writeEdited(answer view.Edit, retried, asJSON bool) (err error) {
 	if !answer.Edited {
 		err = errAnswered
 	}

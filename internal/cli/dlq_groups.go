@@ -2,33 +2,14 @@ package cli
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// deadGroupsJSON is the output of "dlq groups --json".
-type deadGroupsJSON struct {
-	Groups []deadGroupJSON `json:"groups"`
-	More   bool            `json:"more"` // there are smaller ones
-}
-
-type deadGroupJSON struct {
-	Queue       string      `json:"queue"`
-	Kind        string      `json:"kind"`
-	Reason      tree.Reason `json:"reason"`
-	Fingerprint string      `json:"fingerprint"`
-	Count       int64       `json:"count"`
-	First       time.Time   `json:"first"`
-	Last        time.Time   `json:"last"`
-	Sample      tree.ID     `json:"sample"`
-	Error       string      `json:"error"` // of the sample
-	Folded      string      `json:"folded"`
-}
 
 func (a *App) dlqGroups(g *globals) *cobra.Command {
 	var (
@@ -84,7 +65,7 @@ Columns:
 				groups, more = groups[:limit], true
 			}
 			if asJSON {
-				return a.writeJSON(deadGroupsOf(groups, more))
+				return a.writeJSON(view.NewDeadGroups(groups, more))
 			}
 			return a.writeGroups(groups, more)
 		},
@@ -114,15 +95,4 @@ func (a *App) writeGroups(groups []dlq.Group, more bool) error {
 		fmt.Fprintf(a.Err, "more groups exist: raise --limit (up to %s) or add a filter\n", count(dlq.MaxGroups))
 	}
 	return nil
-}
-
-func deadGroupsOf(groups []dlq.Group, more bool) deadGroupsJSON {
-	out := deadGroupsJSON{Groups: []deadGroupJSON{}, More: more}
-	for _, g := range groups {
-		out.Groups = append(out.Groups, deadGroupJSON{
-			Queue: g.Queue, Kind: g.Kind, Reason: g.Reason, Fingerprint: g.Fingerprint, Count: g.Count, First: g.First, Last: g.Last,
-			Sample: g.Sample, Error: g.Error, Folded: tree.FoldError(g.Error),
-		})
-	}
-	return out
 }

@@ -3,41 +3,13 @@ package cli
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/view"
 )
-
-// lettersJSON is the output of "dlq list --json".
-type lettersJSON struct {
-	Letters []letterJSON `json:"letters"`
-	Next    string       `json:"next"` // for --cursor; "": this was the last page
-}
-
-type letterJSON struct {
-	ID          tree.ID       `json:"id"`
-	Tree        tree.ID       `json:"tree"`
-	Parent      tree.ID       `json:"parent,omitempty"`
-	Kind        string        `json:"kind"`
-	Queue       string        `json:"queue"`
-	Reason      tree.Reason   `json:"reason"`
-	Fingerprint string        `json:"fingerprint"`
-	Error       string        `json:"error"`
-	FailedAt    time.Time     `json:"failed_at"`
-	CreatedAt   time.Time     `json:"created_at"`
-	Attempt     int           `json:"attempt"`
-	MaxAttempts int           `json:"max_attempts"`
-	Lost        int           `json:"lost"`
-	Worker      tree.WorkerID `json:"worker,omitempty"`
-	DroppedKey  string        `json:"dropped_key,omitempty"`
-	Children    countersJSON  `json:"children"`
-	Tags        []string      `json:"tags"`
-	Kept        bool          `json:"kept"`
-}
 
 func (a *App) dlqList(g *globals) *cobra.Command {
 	var (
@@ -88,7 +60,7 @@ Columns:
 			}
 			flags.warnOfUnknown(cmd, st, len(entries) > 0)
 			if asJSON {
-				return a.writeJSON(lettersOf(entries, next))
+				return a.writeJSON(view.NewDeadLetters(entries, next))
 			}
 			return a.writeLetters(entries, next)
 		},
@@ -131,16 +103,4 @@ func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 		fmt.Fprintf(a.Err, "next page: --cursor %s\n", next)
 	}
 	return nil
-}
-
-func lettersOf(entries []dlq.Entry, next string) lettersJSON {
-	out := lettersJSON{Letters: []letterJSON{}, Next: next}
-	for _, e := range entries {
-		out.Letters = append(out.Letters, letterJSON{
-			ID: e.ID, Tree: e.RootID, Parent: e.ParentID, Kind: e.Kind, Queue: e.Queue, Reason: e.Reason, Fingerprint: e.Fingerprint,
-			Error: e.Error, FailedAt: e.FailedAt, CreatedAt: e.CreatedAt, Attempt: e.Attempt, MaxAttempts: e.MaxAttempts, Lost: e.Lost,
-			Worker: e.WorkerID, DroppedKey: e.DroppedKey, Children: countersOf(e.Counters), Tags: append([]string{}, e.Tags...), Kept: e.Kept,
-		})
-	}
-	return out
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -129,18 +130,8 @@ func bulkCame(b *dlq.Bulk) error {
 	return nil
 }
 
-// refusedBy counts the refusals of a bulk operation by why, and gives the first of them.
-func refusedBy(b *dlq.Bulk) (map[store.RefusedBecause]int, []refusalJSON) {
-	_, first := refusals(b.Refusals)
-	counts := map[store.RefusedBecause]int{}
-	for because, n := range b.RefusedBy {
-		counts[because] = int(n)
-	}
-	return counts, first
-}
-
 // retryBulk has a bulk operation retry a target.
-func (a *App) retryBulk(ctx context.Context, st *store.Store, t target, by store.By, o dlq.Options, flags *bulkFlags, answer retryJSON, asJSON bool) error {
+func (a *App) retryBulk(ctx context.Context, st *store.Store, t target, by store.By, o dlq.Options, flags *bulkFlags, answer view.Retry, asJSON bool) error {
 	b, err := a.runBulk(ctx, st, t, by, flags.spec(o), flags.leave, asJSON)
 	if err != nil || b == nil {
 		return err
@@ -149,21 +140,21 @@ func (a *App) retryBulk(ctx context.Context, st *store.Store, t target, by store
 	answer.Waiting, answer.Again, answer.Stopped = int(b.Sums.Waiting), int(b.Sums.Again), int(b.Sums.Stopped)
 	answer.Reopened, answer.Detached, answer.Keys = int(b.Sums.Reopened), int(b.Sums.Detached), int(b.Sums.Keys)
 	answer.Left = 0
-	answer.Refused, answer.Refusals = refusedBy(b)
-	told := bulkOf(b)
+	answer.Refused, answer.Refusals = view.BulkRefusals(b)
+	told := view.NewBulk(b)
 	answer.Bulk, answer.More, answer.Matched = &told, false, &b.Matched
 	return errors.Join(a.writeJSON(answer), bulkCame(b))
 }
 
 // deleteBulk has a bulk operation delete a target.
-func (a *App) deleteBulk(ctx context.Context, st *store.Store, t target, by store.By, flags *bulkFlags, answer deleteJSON, asJSON bool) error {
+func (a *App) deleteBulk(ctx context.Context, st *store.Store, t target, by store.By, flags *bulkFlags, answer view.Delete, asJSON bool) error {
 	b, err := a.runBulk(ctx, st, t, by, dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: flags.rate}, flags.leave, asJSON)
 	if err != nil || b == nil {
 		return err
 	}
 	answer.Deleted, answer.Resumed = int(b.Entries), int(b.Resumed)
-	answer.Refused, answer.Refusals = refusedBy(b)
-	told := bulkOf(b)
+	answer.Refused, answer.Refusals = view.BulkRefusals(b)
+	told := view.NewBulk(b)
 	answer.Bulk = &told
 	return errors.Join(a.writeJSON(answer), bulkCame(b))
 }

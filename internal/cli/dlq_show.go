@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -69,7 +70,7 @@ characters are escaped.`,
 			}
 			failed := letter.Errors[:min(failures, len(letter.Errors))]
 			if asJSON {
-				return a.writeJSON(jobOf(&letter.JobRow, failed))
+				return a.writeJSON(view.NewJob(&letter.JobRow, failed))
 			}
 			return a.writeJob(&letter.JobRow, 0, failed, stacks)
 		},

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -85,13 +86,13 @@ func TestEveryFilterOfDeadLettersIsAFlag(t *testing.T) {
 		{[]tree.ID{11}, []string{"--held=false", "--queue", "q"}},
 		{[]tree.ID{6, 2}, []string{"--id", "2,6", "--id", "999"}},
 	} {
-		got := readJSON[lettersJSON](w.run(append([]string{"dlq", "list", "--json"}, c.flags...)...))
+		got := readJSON[view.DeadLetters](w.run(append([]string{"dlq", "list", "--json"}, c.flags...)...))
 		var ids []tree.ID
 		for _, l := range got.Letters {
 			ids = append(ids, l.ID)
 		}
 		require.ElementsMatch(t, c.want, ids, c.flags)
-		groups := readJSON[deadGroupsJSON](w.run(append([]string{"dlq", "groups", "--json"}, c.flags...)...))
+		groups := readJSON[view.DeadGroups](w.run(append([]string{"dlq", "groups", "--json"}, c.flags...)...))
 		var count int64
 		for _, g := range groups.Groups {
 			count += g.Count
@@ -113,7 +114,7 @@ func TestDeadLettersAreGroupedByWhatTheyDiedOf(t *testing.T) {
 	few := w.run("dlq", "groups", "--limit", "1")
 	require.NotContains(t, few.ok(), "mailbox")
 	require.Contains(t, few.err, "more groups exist: raise --limit (up to 1,000)")
-	got := readJSON[deadGroupsJSON](w.run("dlq", "groups", "--json"))
+	got := readJSON[view.DeadGroups](w.run("dlq", "groups", "--json"))
 	require.Len(t, got.Groups, 3)
 	require.Equal(t, "dial tcp #:#: connect: connection refused", got.Groups[0].Folded)
 }
@@ -131,7 +132,7 @@ func TestADeadLetterIsShownWhole(t *testing.T) {
 	require.Regexp(t, `(?m)^held +against retention$`, w.run("dlq", "show", "6").ok())
 	require.Regexp(t, `it has been a dead letter since .*; restore it with "coppice dlq retry"\n`, w.run("job", "explain", "1").ok())
 	require.Regexp(t, `(?m)^dropped key +d$`, w.run("dlq", "show", "11").ok())
-	require.True(t, readJSON[jobJSON](w.run("dlq", "show", "6", "--json")).Kept)
+	require.True(t, readJSON[view.Job](w.run("dlq", "show", "6", "--json")).Kept)
 	w.run("dlq", "show", "10").fails(exitFailed, "job 10: not in the dead-letter queue: it is waiting (see coppice job show 10)")
 	w.run("dlq", "show", "999").fails(exitFailed, "job 999 not found: the ID is wrong")
 }

@@ -16,5 +16,6 @@
 //
 // What does not live here: anything that a program could want to do without a shell. Commands parse their input
 // with package input, call store, dlq, engine, reaper, migrations, pglocal, bench or, for the demo,
-// examples/sourcestats, and print the results.
+// examples/sourcestats, and print the results. The shapes that --json prints are in package view, except those of
+// the local commands: bench, db, demo and version.
 package cli

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -79,7 +80,7 @@ func (a *App) runDoctor(cmd *cobra.Command, db *database, o doctorOptions) error
 		return err
 	}
 	if !o.asJSON {
-		fmt.Fprintln(a.Out, "database:", examined)
+		fmt.Fprintln(a.Out, "database:", describeDatabase(examined))
 	}
 	st, err := db.usable(ctx)
 	if err != nil {
@@ -115,9 +116,9 @@ func (a *App) runDoctor(cmd *cobra.Command, db *database, o doctorOptions) error
 }
 
 // identify asks the server for the database and the role, which a URL may leave to defaults or to a pooler.
-func identify(ctx context.Context, db *database) (examinedJSON, error) {
+func identify(ctx context.Context, db *database) (view.Database, error) {
 	config := db.pool.Config().ConnConfig
-	e := examinedJSON{Host: config.Host, Port: config.Port, Schema: db.schema, Private: db.server != nil}
+	e := view.Database{Host: config.Host, Port: config.Port, Schema: db.schema, Private: db.server != nil}
 	several := slices.ContainsFunc(config.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.Host != e.Host || f.Port != e.Port })
 	err := db.pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
 		if reached, is := conn.Conn().PgConn().Conn().RemoteAddr().(*net.TCPAddr); is && several {

@@ -4,62 +4,18 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
-// diagnosis is the output of "doctor --json".
-type diagnosis struct {
-	Database examinedJSON     `json:"database"`
-	Healthy  bool             `json:"healthy"` // there are no findings and no problems
-	At       time.Time        `json:"at"`      // by the database's clock
-	Checked  int              `json:"checked"` // invariants
-	Findings []findingJSON    `json:"findings"`
-	Problems []problemJSON    `json:"problems"`
-	Writes   string           `json:"writes"`                      // "passed", "failed" or "not_tested"
-	Untested string           `json:"writes_not_tested,omitempty"` // why not
-	Repaired []store.Repaired `json:"repaired"`                    // with --repair: what was fixed before; the findings are what is left
-	Notes    []string         `json:"notes"`                       // no damage, but worth a look
-}
-
-// examinedJSON says which database doctor examined.
-type examinedJSON struct {
-	Name    string `json:"name"`
-	Host    string `json:"host"`
-	Port    uint16 `json:"port"`
-	User    string `json:"user"`
-	Schema  string `json:"schema"`
-	Private bool   `json:"private"` // it is on the private PostgreSQL
-}
-
-func (e examinedJSON) String() string {
+// describeDatabase names the examined database in one line.
+func describeDatabase(e view.Database) string {
 	server := fmt.Sprintf("%s:%d", oneLine(e.Host, 200), e.Port)
 	if e.Private {
 		server = "the private PostgreSQL"
 	}
 	return fmt.Sprintf("%q on %s, schema %q, as %q", e.Name, server, e.Schema, e.User)
-}
-
-type findingJSON struct {
-	Invariant store.Invariant `json:"invariant"`
-	Rule      string          `json:"rule"`
-	Total     int64           `json:"total"`
-	Rows      []offenderJSON  `json:"rows"` // the first of them
-}
-
-type offenderJSON struct {
-	Job    tree.ID `json:"job"`
-	Tree   tree.ID `json:"tree,omitempty"`
-	Detail string  `json:"detail"`
-}
-
-type problemJSON struct {
-	Check  string   `json:"check"`
-	Detail string   `json:"detail"`
-	Remedy string   `json:"remedy"`
-	SQL    []string `json:"sql"`
 }
 
 // checkup is everything that doctor found.
@@ -145,20 +101,20 @@ func shown(r store.Report) store.Report {
 	return r
 }
 
-func diagnose(examined examinedJSON, c *checkup) diagnosis {
-	d := diagnosis{
-		Database: examined, Healthy: c.healthy(), At: c.report.At, Checked: c.report.Checked, Findings: []findingJSON{}, Problems: []problemJSON{},
+func diagnose(examined view.Database, c *checkup) view.Diagnosis {
+	d := view.Diagnosis{
+		Database: examined, Healthy: c.healthy(), At: c.report.At, Checked: c.report.Checked, Findings: []view.Finding{}, Problems: []view.Problem{},
 		Writes: c.writes(), Untested: c.Untested, Repaired: append([]store.Repaired{}, c.repaired...), Notes: append([]string{}, c.notes...),
 	}
 	for _, f := range c.report.Findings {
-		finding := findingJSON{Invariant: f.Invariant, Rule: f.Rule, Total: f.Total, Rows: []offenderJSON{}}
+		finding := view.Finding{Invariant: f.Invariant, Rule: f.Rule, Total: f.Total, Rows: []view.Offender{}}
 		for _, o := range f.Rows {
-			finding.Rows = append(finding.Rows, offenderJSON{o.Job, o.RootID, o.Detail})
+			finding.Rows = append(finding.Rows, view.Offender{Job: o.Job, Tree: o.RootID, Detail: o.Detail})
 		}
 		d.Findings = append(d.Findings, finding)
 	}
 	for _, p := range c.Problems {
-		d.Problems = append(d.Problems, problemJSON{p.Check, p.Detail, p.Remedy, append([]string{}, p.SQL...)})
+		d.Problems = append(d.Problems, view.Problem{Check: p.Check, Detail: p.Detail, Remedy: p.Remedy, SQL: append([]string{}, p.SQL...)})
 		if p.Check == "sequence" { // scripts take the statement from the notes
 			d.Notes = append(d.Notes, asNote(p))
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -27,7 +28,7 @@ func TestDoctorFindsDamage(t *testing.T) {
 	w.album()
 	w.advanceSequences()
 	require.Regexp(t, `^database: .*\nhealthy: all \d+ invariants hold\n`, w.run("doctor").ok())
-	require.True(t, readJSON[diagnosis](w.run("doctor", "--json", "--history")).Healthy)
+	require.True(t, readJSON[view.Diagnosis](w.run("doctor", "--json", "--history")).Healthy)
 
 	w.exec(`UPDATE {s}.jobs SET pending = 5 WHERE id = 1`)
 	got := w.run("doctor")
@@ -37,7 +38,7 @@ func TestDoctorFindsDamage(t *testing.T) {
 	require.Contains(t, got.out, "job 1 of tree 1: pending is 5, live children are 3")
 	got = w.run("doctor", "--json")
 	require.Equal(t, exitFailed, got.code)
-	d := parseJSON[diagnosis](t, got.out)
+	d := parseJSON[view.Diagnosis](t, got.out)
 	require.False(t, d.Healthy)
 	require.Equal(t, store.PendingCount, d.Findings[0].Invariant)
 	require.Equal(t, tree.ID(1), d.Findings[0].Rows[0].Job)
@@ -173,5 +174,5 @@ func TestDoctorRepairsAfterShowingTheDamage(t *testing.T) {
 	require.Contains(t, got.err, "job 1 of tree 1: pending is 5, live children are 3")
 	require.Regexp(t, `^database: .*\nrepaired: pending_count, 1 row\nhealthy: all \d+ invariants hold\n`, got.out)
 	require.Regexp(t, `repair .*ann.*a slip`, w.run("audit").ok())
-	require.Empty(t, readJSON[diagnosis](w.run("doctor", "--repair", "--json")).Repaired, "there is nothing to ask about")
+	require.Empty(t, readJSON[view.Diagnosis](w.run("doctor", "--repair", "--json")).Repaired, "there is nothing to ask about")
 }

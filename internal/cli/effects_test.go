@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -21,10 +22,10 @@ func TestAPersonDecidesAboutAStepThatADeadLetterWasInTheMiddleOf(t *testing.T) {
 	require.Regexp(t, `(?m)^current step +charge card$`, shown)
 	require.Contains(t, shown, "coppice dlq edit 12 --step-done 'charge card'\n")
 	require.Regexp(t, `(?m)^steps done +\{"reserve" : 7\}$`, shown)
-	require.Equal(t, "charge card", readJSON[jobJSON](w.run("dlq", "show", "12", "--json")).StepInFlight)
+	require.Equal(t, "charge card", readJSON[view.Job](w.run("dlq", "show", "12", "--json")).StepInFlight)
 
 	require.Contains(t, w.run("dlq", "retry", "11").out, "dead letter 11 would also restore 12, which died in the middle of a step")
-	plan := readJSON[retryJSON](w.run("dlq", "retry", "11", "12", "--dry-run", "--json"))
+	plan := readJSON[view.Retry](w.run("dlq", "retry", "11", "12", "--dry-run", "--json"))
 	require.Equal(t, 1, plan.InFlight)
 	require.Equal(t, []store.HalfDone{{ID: 12, Step: "charge card"}}, plan.HalfDone)
 	require.Contains(t, w.run("dlq", "retry", "12", "--dry-run").ok(), `if the step completed, run: coppice dlq edit 12 --step-done 'charge card'`)
@@ -44,10 +45,10 @@ func TestAPersonDecidesAboutAStepThatADeadLetterWasInTheMiddleOf(t *testing.T) {
 		asked.fails(exitUsage, "stdin is not a terminal")
 		require.Contains(t, asked.err, `dead letter 12 was interrupted in "charge card, ship", which must not run twice`)
 	}
-	require.Equal(t, tree.Dead, readJSON[jobJSON](w.run("job", "show", "12", "--json")).State)
+	require.Equal(t, tree.Dead, readJSON[view.Job](w.run("job", "show", "12", "--json")).State)
 	w.exec(`UPDATE {s}.dead_jobs SET effect = 'charge card' WHERE id = 12`)
 	w.run("dlq", "edit", "12", "--step-done", "charge card", "--step-result", `"ch_81"`, "--retry").ok()
-	job := readJSON[jobJSON](w.run("job", "show", "12", "--json"))
+	job := readJSON[view.Job](w.run("job", "show", "12", "--json"))
 	require.Equal(t, tree.Ready, job.State)
 	require.JSONEq(t, `{"reserve": 7, "charge card": "ch_81"}`, string(job.Steps))
 	require.Empty(t, job.StepInFlight)
@@ -67,11 +68,11 @@ func TestOpenCircuitsAreShownWithTheirQueuesAndJobs(t *testing.T) {
 	require.Regexp(t, `(?m)^circuit k of queue mail is open, trial jobs allowed in 1h59m \(2 workers\): refused$`, got)
 	require.Regexp(t, `(?m)^circuit k/eu of queue mail is open, trial jobs allowed now \(1 worker\): x$`, got)
 	require.NotContains(t, got, "gone")
-	queues := readJSON[[]queueJSON](w.run("queue", "list", "--json"))
+	queues := readJSON[[]view.Queue](w.run("queue", "list", "--json"))
 	require.Len(t, queues[0].Circuits, 2)
 	require.Equal(t, store.CircuitOpen, queues[0].Circuits[0].State)
 	require.Regexp(t, `circuit k is open on 2 workers; the job is deferred for another \S+: refused`, w.run("job", "explain", "5").ok())
 	require.Contains(t, w.run("job", "explain", "6").ok(), "no worker reports the circuit open now (each reports at most 100)")
 	require.Contains(t, w.run("tree", "explain", "5").ok(), "deferred by circuit k, the first due in ")
-	require.Equal(t, "k", readJSON[jobJSON](w.run("job", "show", "5", "--json")).Circuit)
+	require.Equal(t, "k", readJSON[view.Job](w.run("job", "show", "5", "--json")).Circuit)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -26,7 +27,7 @@ func TestExplainNamesTheDeadLeafBelowEveryAncestor(t *testing.T) {
 	w := newWorld(t)
 	w.stalledChain()
 	for _, id := range []string{"1", "2", "3"} {
-		first := readJSON[[]explanationJSON](w.run("job", "explain", id, "--json"))[0].Reasons[0]
+		first := readJSON[[]view.Explanation](w.run("job", "explain", id, "--json"))[0].Reasons[0]
 		require.Equal(t, store.BecauseStalled, first.Because, id)
 		require.Equal(t, 2, first.Count)
 		require.Regexp(t, `^it has been stalled since .* in the dead-letter queue: 4 leaf \(dead\), 5 leaf \(dead\); job 4 failed, fatal: no such file$`, first.Text)

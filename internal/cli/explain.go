@@ -3,53 +3,23 @@ package cli
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// explanationJSON is one job in the output of "job explain --json" and "tree explain --json".
-type explanationJSON struct {
-	Job     tree.ID        `json:"job"`
-	Tree    tree.ID        `json:"tree"`
-	Kind    string         `json:"kind"`
-	Queue   string         `json:"queue"`
-	State   tree.State     `json:"state"`
-	Reasons []obstacleJSON `json:"reasons"` // the one that decides comes first
-}
-
-// obstacleJSON is one reason, with the data that goes with it.
-type obstacleJSON struct {
-	Because   store.Because `json:"because"`
-	Text      string        `json:"text"`
-	Since     *time.Time    `json:"since,omitempty"`
-	InSeconds float64       `json:"in_seconds,omitempty"`
-	Count     int           `json:"count,omitempty"`
-	Most      int           `json:"most,omitempty"`
-	Key       string        `json:"key,omitempty"`
-	Actor     string        `json:"actor,omitempty"`
-	Why       string        `json:"why,omitempty"`
-	Worker    tree.WorkerID `json:"worker,omitempty"`
-	Jobs      []waitedJSON  `json:"jobs,omitempty"`     // at most 10
-	Indirect  bool          `json:"indirect,omitempty"` // the dead letters are below its live children
-	Cause     tree.ID       `json:"cause,omitempty"`    // the dead letter that why is about
-}
-
-type waitedJSON struct {
-	ID    tree.ID    `json:"id"`
-	Kind  string     `json:"kind"`
-	State tree.State `json:"state"`
-}
-
-func explanationOf(e *store.Explanation) explanationJSON {
-	out := explanationJSON{Job: e.ID, Tree: e.RootID, Kind: e.Kind, Queue: e.Queue, State: e.State}
+func explanationOf(e *store.Explanation) view.Explanation {
+	out := view.Explanation{Job: e.ID, Tree: e.RootID, Kind: e.Kind, Queue: e.Queue, State: e.State}
 	for _, o := range e.Reasons {
-		r := obstacleJSON{o.Because, obstacle(o), o.Since, o.In.Seconds(), o.Count, o.Most, o.Key, o.Actor, o.Why, o.Worker, nil, o.Indirect, o.Cause}
+		r := view.Obstacle{
+			Because: o.Because, Text: obstacle(o), Since: o.Since, InSeconds: o.In.Seconds(), Count: o.Count, Most: o.Most,
+			Key: o.Key, Actor: o.Actor, Why: o.Why, Worker: o.Worker, Indirect: o.Indirect, Cause: o.Cause,
+		}
 		for _, j := range o.Jobs {
-			r.Jobs = append(r.Jobs, waitedJSON(j))
+			r.Jobs = append(r.Jobs, view.RelatedJob(j))
 		}
 		out.Reasons = append(out.Reasons, r)
 	}
@@ -221,7 +191,7 @@ For a running, finished or dead job, the command reports that state.`,
 			return notFound(err, "job", id)
 		}
 		if asJSON {
-			return a.writeJSON([]explanationJSON{explanationOf(e)})
+			return a.writeJSON([]view.Explanation{explanationOf(e)})
 		}
 		_, err = fmt.Fprint(a.Out, a.explained(e))
 		return err

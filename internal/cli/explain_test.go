@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -23,7 +24,7 @@ func TestExplainSaysInWordsAndDataWhatATreeWaitsFor(t *testing.T) {
 	require.Contains(t, got, "\n  due, and no live worker serves queue default: 2 ("+ids[4].String()+", "+ids[2].String()+")\n")
 	require.Contains(t, got, "\n  due later, the first in 59m")
 	require.Equal(t, 1, strings.Count(w.run("tree", "explain", ids[0].String(), "--jobs", "1").ok(), "job "+ids[0].String()))
-	all := readJSON[treeExplanationJSON](w.run("tree", "explain", ids[2].String(), "--json"))
+	all := readJSON[view.TreeExplanation](w.run("tree", "explain", ids[2].String(), "--json"))
 	require.Equal(t, ids[0], all.Jobs[0].Job)
 	require.Equal(t, []store.Because{store.BecauseChildren, store.BecauseNoWorker, store.BecauseDue},
 		[]store.Because{all.Reasons[0].Because, all.Reasons[1].Because, all.Reasons[2].Because})
@@ -31,7 +32,7 @@ func TestExplainSaysInWordsAndDataWhatATreeWaitsFor(t *testing.T) {
 	require.Equal(t, 5, all.Looked)
 	require.False(t, all.AtLeast)
 	w.run("tree", "hold", ids[0].String(), "--actor", "ann", "--why", "look first").ok()
-	one := readJSON[[]explanationJSON](w.run("job", "explain", ids[4].String(), "--json"))
+	one := readJSON[[]view.Explanation](w.run("job", "explain", ids[4].String(), "--json"))
 	require.Len(t, one, 1)
 	require.Equal(t, store.BecauseHeld, one[0].Reasons[0].Because)
 	require.Equal(t, "ann", one[0].Reasons[0].Actor)

@@ -6,32 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
-
-// treeExplanationJSON is the output of "tree explain --json".
-type treeExplanationJSON struct {
-	Tree    tree.ID           `json:"tree"`
-	Jobs    []explanationJSON `json:"jobs"`    // the root, what it waits for, and so on
-	Reasons []crowdJSON       `json:"reasons"` // why live jobs do not run, by the number of jobs
-	Running int               `json:"running"` // live jobs that do, of those that were looked at
-	Looked  int               `json:"looked_at"`
-	AtLeast bool              `json:"at_least"` // there are jobs that were not looked at: counts may be higher
-}
-
-// crowdJSON is the jobs that one reason keeps from running.
-type crowdJSON struct {
-	Because   store.Because `json:"because"`
-	Text      string        `json:"text"`
-	Key       string        `json:"key,omitempty"`
-	Keys      int           `json:"keys"` // how many keys are taken together
-	Count     int           `json:"count"`
-	AtLeast   bool          `json:"at_least"`
-	InSeconds float64       `json:"in_seconds,omitempty"`
-	First     tree.ID       `json:"first,omitempty"`
-	Jobs      []tree.ID     `json:"jobs"` // at most 3
-}
 
 // crowd says in words what keeps jobs, and how many.
 func crowd(c store.Crowd) string {
@@ -89,16 +66,19 @@ func samples(c store.Crowd) string {
 	return " (" + eg + strings.Join(ids, ", ") + ")"
 }
 
-func treeExplanationOf(e *store.TreeExplanation) treeExplanationJSON {
-	out := treeExplanationJSON{
+func treeExplanationOf(e *store.TreeExplanation) view.TreeExplanation {
+	out := view.TreeExplanation{
 		Tree: e.RootID, Running: e.Running, Looked: e.Looked, AtLeast: e.More,
-		Jobs: make([]explanationJSON, len(e.Jobs)), Reasons: make([]crowdJSON, len(e.Crowds)),
+		Jobs: make([]view.Explanation, len(e.Jobs)), Reasons: make([]view.ReasonGroup, len(e.Crowds)),
 	}
 	for i, j := range e.Jobs {
 		out.Jobs[i] = explanationOf(j)
 	}
 	for i, c := range e.Crowds {
-		out.Reasons[i] = crowdJSON{c.Because, crowd(c), c.Key, c.Keys, c.Count, c.AtLeast, c.In.Seconds(), c.First, c.Jobs}
+		out.Reasons[i] = view.ReasonGroup{
+			Because: c.Because, Text: crowd(c), Key: c.Key, Keys: c.Keys, Count: c.Count,
+			AtLeast: c.AtLeast, InSeconds: c.In.Seconds(), First: c.First, Jobs: c.Jobs,
+		}
 	}
 	return out
 }

@@ -2,29 +2,15 @@ package cli
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// jobsJSON is the output of "job list --json".
-type jobsJSON struct {
-	Jobs []liveJSON `json:"jobs"`
-	Next tree.ID    `json:"next"` // for --after; 0: this was the last page
-}
-
-type liveJSON struct {
-	childJSON
-	Tree           tree.ID       `json:"tree"`
-	CreatedAt      time.Time     `json:"created_at"`
-	Worker         tree.WorkerID `json:"worker,omitempty"`
-	RunningSeconds float64       `json:"running_seconds"`
-}
 
 func (a *App) jobList(g *globals) *cobra.Command {
 	var (
@@ -72,11 +58,7 @@ Columns:
 			}
 			names{store.QueueName: filter.Queues, store.KindName: filter.Kinds, store.TagName: filter.Tags}.warnOfUnknown(cmd, st, len(found) > 0)
 			if asJSON {
-				out := jobsJSON{Jobs: make([]liveJSON, len(found)), Next: next}
-				for i, j := range found {
-					out.Jobs[i] = liveJSON{childOf(j.ChildRow), j.RootID, j.CreatedAt, j.WorkerID, j.Runs.Seconds()}
-				}
-				return a.writeJSON(out)
+				return a.writeJSON(view.NewJobs(found, next))
 			}
 			if len(found) == 0 {
 				fmt.Fprintln(a.Err, "no live jobs found")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -59,7 +60,7 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 				}
 			}
 			if asJSON {
-				out := jobOf(job, failed)
+				out := view.NewJob(job, failed)
 				out.StalledBy = stalledBy[id]
 				return a.writeJSON(out)
 			}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -33,10 +34,10 @@ func TestJobShowAnswersInJSON(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.album()
-	job := readJSON[jobJSON](w.run("job", "show", "6", "--json"))
+	job := readJSON[view.Job](w.run("job", "show", "6", "--json"))
 	require.Equal(t, tree.Running, job.State)
 	require.Equal(t, "panic: nil map", job.Failures[0].Error)
-	require.JSONEq(t, `{"album":7}`, string(readJSON[jobJSON](w.run("job", "show", "1", "--json")).Args))
+	require.JSONEq(t, `{"album":7}`, string(readJSON[view.Job](w.run("job", "show", "1", "--json")).Args))
 	require.Contains(t, w.run("job", "show", "2", "--json").ok(), `"failures": []`)
 }
 
@@ -57,7 +58,7 @@ func TestJobsAreListedWhereverTheyAre(t *testing.T) {
 	}
 	first := w.run("job", "list", "--limit", "2")
 	require.Contains(t, first.err, "next page: --after 5")
-	got := readJSON[jobsJSON](w.run("job", "list", "--after", "5", "--kind", "resize", "--json"))
+	got := readJSON[view.Jobs](w.run("job", "list", "--after", "5", "--kind", "resize", "--json"))
 	require.Len(t, got.Jobs, 1)
 	require.Equal(t, tree.ID(1), got.Jobs[0].Tree)
 	w.run("job", "list", "--state", "dead").fails(exitUsage, "expected one of scheduled, ready, running, waiting")

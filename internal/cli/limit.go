@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -24,22 +25,6 @@ whole queue, use "coppice queue limit".`,
 		a.limitSet(g),
 		a.limitDelete(g),
 	)
-}
-
-// limitJSON is one limit in the output of "limit --json".
-type limitJSON struct {
-	Key              string  `json:"key"`
-	MaxRunning       int     `json:"max_running"` // 0: any number
-	Rate             float64 `json:"rate"`        // a second; 0: any number
-	Burst            float64 `json:"burst"`
-	Tokens           float64 `json:"tokens"`
-	NextTokenSeconds float64 `json:"next_token_seconds"` // 0: nobody waits for one
-	Running          int     `json:"running"`
-	Parked           int     `json:"parked"` // counted up to 1,000
-}
-
-func limitOf(l store.LimitRow) limitJSON {
-	return limitJSON{l.Key, l.MaxRunning, l.Rate, l.Burst, l.Tokens, l.NextToken.Seconds(), l.Running, l.Parked}
 }
 
 func (a *App) limitList(g *globals) *cobra.Command {
@@ -73,9 +58,9 @@ Columns:
 			}
 			defer noteMore(a, rows, limit, func(last store.LimitRow) string { return "--after " + shell.Quote(last.Key) })
 			if asJSON {
-				out := make([]limitJSON, len(rows))
+				out := make([]view.Limit, len(rows))
 				for i, l := range rows {
-					out[i] = limitOf(l)
+					out[i] = view.NewLimit(l)
 				}
 				return a.writeJSON(out)
 			}
@@ -143,7 +128,7 @@ over the limit wait without using an attempt and do not block other jobs.`,
 				return err
 			}
 			if asJSON {
-				return a.writeJSON(limitJSON{Key: args[0], MaxRunning: l.MaxRunning, Rate: l.Rate, Burst: l.Burst})
+				return a.writeJSON(view.Limit{Key: args[0], MaxRunning: l.MaxRunning, Rate: l.Rate, Burst: l.Burst})
 			}
 			before := ""
 			if was != (store.Limit{}) {
@@ -198,10 +183,7 @@ func (a *App) limitDelete(g *globals) *cobra.Command {
 				return err
 			}
 			if asJSON {
-				return a.writeJSON(struct {
-					Key     string `json:"key"`
-					Changed bool   `json:"changed"`
-				}{args[0], changed})
+				return a.writeJSON(view.LimitRemoval{Key: args[0], Changed: changed})
 			}
 			done := "was not limited"
 			if changed {
@@ -250,11 +232,7 @@ Running jobs continue. Workers do not prefetch from a limited queue.`,
 				return err
 			}
 			if asJSON {
-				return a.writeJSON(struct {
-					Queue      string `json:"queue"`
-					MaxRunning int    `json:"max_running"` // 0: any number
-					Changed    bool   `json:"changed"`     // false: it was so already
-				}{args[0], most, changed})
+				return a.writeJSON(view.QueueLimit{Queue: args[0], MaxRunning: most, Changed: changed})
 			}
 			said := "any number of jobs"
 			if most > 0 {

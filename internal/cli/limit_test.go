@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/view"
 )
 
 func TestLimitsOfKeysAndQueuesFromTheCommandLine(t *testing.T) {
@@ -18,8 +20,8 @@ func TestLimitsOfKeysAndQueuesFromTheCommandLine(t *testing.T) {
 	require.Regexp(t, `^KEY +RUNNING +RATE +TOKENS +PARKED$`, got[0])
 	require.Regexp(t, `^api +0 / 10 +- +- +0$`, got[1])
 	require.Regexp(t, `^mail +0 +5/s, burst 20 +20.0 +0$`, got[2])
-	rows := readJSON[[]limitJSON](w.run("limit", "list", "--json", "--after", "api"))
-	require.Equal(t, []limitJSON{{Key: "mail", Rate: 5, Burst: 20, Tokens: 20}}, rows)
+	rows := readJSON[[]view.Limit](w.run("limit", "list", "--json", "--after", "api"))
+	require.Equal(t, []view.Limit{{Key: "mail", Rate: 5, Burst: 20, Tokens: 20}}, rows)
 	require.Equal(t, "there may be more rows; next page: --after api\n", w.run("limit", "list", "--json", "--limit", "1").err)
 	w.run("limit", "set", "api").fails(2, "a limit needs a number of running jobs or a rate; to lift one, delete it")
 	w.run("limit", "set", "api", "--max", "2", "--burst", "9").fails(exitUsage, "--burst requires --rate")

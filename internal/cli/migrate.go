@@ -41,13 +41,6 @@ func (a *App) migrator(ctx context.Context, g *globals, do func(*database, *migr
 	return do(db, m)
 }
 
-// migrationJSON is one migration in the output of "migrate".
-type migrationJSON struct {
-	Version int64  `json:"version"`
-	Name    string `json:"name"`
-	Applied string `json:"applied_at,omitempty"` // empty: it is not applied
-}
-
 // writeApplied says what a migration did. It is progress, not an answer, hence not on stdout.
 func (a *App) writeApplied(verb string, done []migrations.Applied) {
 	for _, m := range done {

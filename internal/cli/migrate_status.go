@@ -8,17 +8,9 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/migrations"
 )
-
-// migrateStatusJSON is the output of "migrate status --json".
-type migrateStatusJSON struct {
-	Schema     string          `json:"schema"`
-	Current    bool            `json:"current"`           // this program can use the schema
-	Version    int64           `json:"version"`           // of the schema; may be past this program's migrations
-	Problem    string          `json:"problem,omitempty"` // why it is not
-	Migrations []migrationJSON `json:"migrations"`
-}
 
 func (a *App) migrateStatus(g *globals) *cobra.Command {
 	var asJSON bool
@@ -59,10 +51,10 @@ schema, which may be newer than the program, and 1 if it cannot.`,
 }
 
 func (a *App) writeMigrations(schema string, version int64, all []migrations.Status, problem error, asJSON bool) error {
-	answer := migrateStatusJSON{Schema: schema, Current: problem == nil, Version: version, Migrations: []migrationJSON{}}
+	answer := view.MigrationStatus{Schema: schema, Current: problem == nil, Version: version, Migrations: []view.Migration{}}
 	t := a.newTable("version>", "name~", "applied at")
 	for _, m := range all {
-		line := migrationJSON{Version: m.Version, Name: m.Name}
+		line := view.Migration{Version: m.Version, Name: m.Name}
 		at := "pending"
 		if !m.Pending() {
 			line.Applied = m.AppliedAt.UTC().Format(time.RFC3339)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/migrations"
 )
 
@@ -15,7 +16,7 @@ func TestMigrateGoesUpAndDown(t *testing.T) {
 	s := newShell(t).on(testdb.NewWith(t, testdb.Empty{}))
 	before := s.run("migrate", "status", "--json")
 	require.Equal(t, exitFailed, before.code)
-	status := parseJSON[migrateStatusJSON](t, before.out)
+	status := parseJSON[view.MigrationStatus](t, before.out)
 	require.False(t, status.Current)
 	require.Empty(t, status.Migrations[0].Applied)
 	s.run("migrate", "status").fails(exitFailed, "run `coppice migrate up`")
@@ -24,7 +25,7 @@ func TestMigrateGoesUpAndDown(t *testing.T) {
 	up.ok()
 	require.Contains(t, up.err, "applied 1, 00001_coppice.sql, in ")
 	require.Contains(t, s.run("migrate", "up").err, "nothing to do")
-	status = readJSON[migrateStatusJSON](s.run("migrate", "status", "--json"))
+	status = readJSON[view.MigrationStatus](s.run("migrate", "status", "--json"))
 	require.True(t, status.Current)
 	require.Equal(t, migrations.Latest(), status.Migrations[len(status.Migrations)-1].Version)
 	require.Contains(t, s.run("migrate", "status").ok(), "00001_coppice.sql")
@@ -49,7 +50,7 @@ func TestMigrateDownAsksFirst(t *testing.T) {
 		w.answer = answer
 		w.run("migrate", "down").fails(code, "aborted: no changes made")
 	}
-	require.True(t, readJSON[migrateStatusJSON](w.run("migrate", "status", "--json")).Current)
+	require.True(t, readJSON[view.MigrationStatus](w.run("migrate", "status", "--json")).Current)
 	w.answer = "y\n"
 	w.run("migrate", "down").ok()
 }
@@ -66,7 +67,7 @@ func TestMigratePrintWritesAnUpgrade(t *testing.T) {
 	s.run("migrate", "up", "--to", "1").ok()
 	_, err := db.Pool.Exec(t.Context(), s.run("migrate", "print", "--from", "1").ok())
 	require.NoError(t, err)
-	require.Equal(t, migrations.Latest(), readJSON[migrateStatusJSON](s.run("migrate", "status", "--json")).Version)
+	require.Equal(t, migrations.Latest(), readJSON[view.MigrationStatus](s.run("migrate", "status", "--json")).Version)
 	s.run("migrate", "print", "--from", "77").fails(exitUsage, "unknown version 77")
 }
 

@@ -39,7 +39,7 @@ type branch struct {
 
 // takePicture reads the tree below a job level by level, so that the room is spent on what is close to the job,
 // and within a level on what is worth a look.
-func takePicture(ctx context.Context, st *store.Store, id tree.ID, v view) (*picture, error) {
+func takePicture(ctx context.Context, st *store.Store, id tree.ID, v viewport) (*picture, error) {
 	job, err := st.Job(ctx, id)
 	if err != nil {
 		return nil, notFound(err, "job", id)

@@ -5,15 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
-
-// hideJSON is the output of "queue hide --json" and "queue unhide --json".
-type hideJSON struct {
-	Queue   string `json:"queue"`
-	Hidden  bool   `json:"hidden"`
-	Changed bool   `json:"changed"` // false: it was so already
-}
 
 func (a *App) queueHide(g *globals, hide bool) *cobra.Command {
 	var asJSON bool
@@ -56,7 +50,7 @@ The action is recorded in the audit log.`,
 			return err
 		}
 		if asJSON {
-			return a.writeJSON(hideJSON{args[0], hide, changed})
+			return a.writeJSON(view.QueueHide{Queue: args[0], Hidden: hide, Changed: changed})
 		}
 		if !changed {
 			done = already

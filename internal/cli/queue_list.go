@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 func (a *App) queue(g *globals) *cobra.Command {
@@ -28,36 +28,6 @@ A queue exists as soon as a job or a worker names it. A tree can span several qu
 		a.queueHide(g, true),
 		a.queueHide(g, false),
 	)
-}
-
-// queueJSON is one queue in the output of "queue list --json".
-type queueJSON struct {
-	Name               string     `json:"name"`
-	Ready              int64      `json:"ready"`
-	Due                int64      `json:"due"`
-	Scheduled          int64      `json:"scheduled"`
-	Running            int64      `json:"running"`
-	Waiting            int64      `json:"waiting"`
-	Held               int64      `json:"held"`
-	Dead               int64      `json:"dead"`
-	OldestReadySeconds float64    `json:"oldest_ready_seconds"`
-	PausedAt           *time.Time `json:"paused_at"`
-	PausedBy           string     `json:"paused_by,omitempty"`
-	MaxRunning         int        `json:"max_running"`               // 0: no limit
-	HistorySeconds     float64    `json:"history_retention_seconds"` // 0: nothing is kept
-	DeadSeconds        *float64   `json:"dead_retention_seconds"`    // null: for ever
-	Hidden             bool       `json:"hidden"`                    // args, results and errors are not shown
-
-	Circuits []openCircuitJSON `json:"circuits"` // that are not closed
-}
-
-// openCircuitJSON is a circuit that is not closed.
-type openCircuitJSON struct {
-	Name      string             `json:"name"`
-	State     store.CircuitState `json:"state"`
-	InSeconds float64            `json:"in_seconds"` // until jobs may try
-	Workers   int                `json:"workers"`    // where it is not closed
-	Error     string             `json:"error"`
 }
 
 func (a *App) queueList(g *globals) *cobra.Command {
@@ -102,9 +72,9 @@ The command scans all live jobs, so poll it at most every few seconds.`,
 			}
 			defer noteMore(a, queues, filter.Limit, func(last store.QueueRow) string { return "--after " + shell.Quote(last.Name) })
 			if asJSON {
-				out := make([]queueJSON, len(queues))
+				out := make([]view.Queue, len(queues))
 				for i, q := range queues {
-					out[i] = queueOf(q)
+					out[i] = view.NewQueue(q)
 				}
 				return a.writeJSON(out)
 			}
@@ -150,7 +120,7 @@ func (a *App) writeQueues(queues []store.QueueRow) error {
 		}
 		t.AppendRow(table.Row{
 			name, count(q.Ready), oldest, scheduled, running, count(q.Waiting),
-			count(q.Held), dead, retention(historyRetention(q.HistoryRetention)), deadRetention(q), paused,
+			count(q.Held), dead, retention(view.HistoryRetention(q.HistoryRetention)), deadRetention(q), paused,
 		})
 	}
 	if err := a.writeTable(t); err != nil {
@@ -174,14 +144,6 @@ func (a *App) writeQueues(queues []store.QueueRow) error {
 	return nil
 }
 
-// historyRetention is how long finished jobs are kept by the setting of a queue; nil: it has none.
-func historyRetention(set *time.Duration) time.Duration {
-	if set == nil {
-		return tree.DefaultHistoryRetention
-	}
-	return *set
-}
-
 func deadRetention(q store.QueueRow) string {
 	if q.DeadRetention == nil {
 		return "forever"
@@ -194,21 +156,4 @@ func retention(d time.Duration) string {
 		return "none"
 	}
 	return duration(d)
-}
-
-func queueOf(q store.QueueRow) queueJSON {
-	out := queueJSON{
-		Name: q.Name, Ready: q.Ready, Due: q.Due, Scheduled: q.Scheduled, Running: q.Running, Waiting: q.Waiting,
-		Held: q.Held, Dead: q.Dead, OldestReadySeconds: q.OldestReady.Seconds(), PausedAt: q.PausedAt,
-		PausedBy: q.PausedBy, MaxRunning: q.MaxRunning, HistorySeconds: historyRetention(q.HistoryRetention).Seconds(), Hidden: q.Hidden,
-	}
-	out.Circuits = make([]openCircuitJSON, len(q.Circuits))
-	for i, c := range q.Circuits {
-		out.Circuits[i] = openCircuitJSON{c.Name, c.State, c.In.Seconds(), c.Workers, c.Error}
-	}
-	if q.DeadRetention != nil {
-		seconds := q.DeadRetention.Seconds()
-		out.DeadSeconds = &seconds
-	}
-	return out
 }

@@ -7,17 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
-
-// switchJSON is the output of "queue pause --json" and "queue resume --json".
-type switchJSON struct {
-	Queue   string `json:"queue"`
-	Paused  bool   `json:"paused"`
-	Changed bool   `json:"changed"` // false: it was so already
-	Ready   int64  `json:"ready"`   // when it was asked
-	Running int64  `json:"running"`
-}
 
 func (a *App) queuePause(g *globals) *cobra.Command {
 	return a.queueSwitch(g, true, &cobra.Command{
@@ -53,7 +45,7 @@ func (a *App) queueSwitch(g *globals, pause bool, cmd *cobra.Command,
 			return err
 		}
 		defer db.close(cmd.Context())
-		answer := switchJSON{Queue: args[0], Paused: pause}
+		answer := view.QueuePause{Queue: args[0], Paused: pause}
 		if answer.Ready, answer.Running, err = a.confirmQueue(cmd, st, yes, args[0]); err != nil {
 			return err
 		}

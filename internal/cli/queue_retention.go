@@ -10,19 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// retentionJSON is the output of "queue retention --json".
-type retentionJSON struct {
-	Queue          string   `json:"queue"`
-	DeadSeconds    *float64 `json:"dead_retention_seconds"`    // null: for ever
-	FloorSeconds   *float64 `json:"dead_floor_seconds"`        // null: none
-	HistorySeconds float64  `json:"history_retention_seconds"` // 0: nothing is kept
-	HistoryDefault bool     `json:"history_default"`           // nobody has set it
-	Changed        bool     `json:"changed"`
-}
 
 // retentionFlags are what "queue retention" is told to set.
 type retentionFlags struct {
@@ -82,7 +73,7 @@ only for purged dead letters runs without them, and sees how many were removed.`
 				return err
 			}
 			if asJSON {
-				return a.writeJSON(retentionOf(args[0], r, changed))
+				return a.writeJSON(view.NewRetention(args[0], r, changed))
 			}
 			return a.writeFacts(retentionFacts(args[0], r)...)
 		},
@@ -116,7 +107,7 @@ func (a *App) confirmPurge(cmd *cobra.Command, yes bool, st *store.Store, queue 
 		goes = append(goes, fmt.Sprintf("%s of queue %s", plural(dead.Matched, "dead letter", "dead letters"), oneLine(queue, 60)))
 	}
 	if f.setsHistory {
-		was, keep := historyRetention(r.History), historyRetention(orNone(&f.history, f.historyDefault))
+		was, keep := view.HistoryRetention(r.History), view.HistoryRetention(orNone(&f.history, f.historyDefault))
 		if keep < was {
 			goes = append(goes, fmt.Sprintf("finished jobs of queue %s, with their results, that ended more than %s ago", oneLine(queue, 60), duration(keep)))
 		}
@@ -257,19 +248,4 @@ func retentionFacts(queue string, r store.Retention) []fact {
 		history = retention(*r.History)
 	}
 	return []fact{{"queue", oneLine(queue, 60)}, {"dead letters", dead}, {"floor", floor}, {"history", history}}
-}
-
-func retentionOf(queue string, r store.Retention, changed bool) retentionJSON {
-	return retentionJSON{
-		Queue: queue, DeadSeconds: orNullSeconds(r.Dead), FloorSeconds: orNullSeconds(r.DeadFloor),
-		HistorySeconds: historyRetention(r.History).Seconds(), HistoryDefault: r.History == nil, Changed: changed,
-	}
-}
-
-func orNullSeconds(d *time.Duration) *float64 {
-	if d == nil {
-		return nil
-	}
-	seconds := d.Seconds()
-	return &seconds
 }

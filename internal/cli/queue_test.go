@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/view"
 )
 
 func TestQueueListShowsWhatIsInQueues(t *testing.T) {
@@ -20,7 +22,7 @@ func TestQueueListShowsWhatIsInQueues(t *testing.T) {
 	require.Regexp(t, `^idle +0 +- +0 +0 / 10 +0 +0 +0 +none +30d00h +2026-01-02 03:04:05 UTC by ann$`, got[1])
 	require.Regexp(t, `^media +1 +\S+ +0 +1 +2 +0 +2 +7d00h +forever$`, got[2])
 
-	queues := readJSON[[]queueJSON](w.run("queue", "list", "--json"))
+	queues := readJSON[[]view.Queue](w.run("queue", "list", "--json"))
 	require.Equal(t, "media", queues[1].Name)
 	require.Nil(t, queues[1].DeadSeconds)
 	require.InDelta(t, 7*24*3600, queues[1].HistorySeconds, 0)
@@ -32,8 +34,8 @@ func TestQueuePauseAndResumeSayWhatTheyDidAndKeepWhy(t *testing.T) {
 	w.album()
 	require.Regexp(t, `^queue media paused; 1 ready, 1 running$`, lines(w.run("queue", "pause", "media", "--actor", "ann", "--why", "storm").ok())[0])
 	require.Regexp(t, `UTC by ann$`, lines(w.run("queue", "list").ok())[1])
-	again := readJSON[switchJSON](w.run("queue", "pause", "media", "--json"))
-	require.Equal(t, switchJSON{Queue: "media", Paused: true, Ready: 1, Running: 1}, again)
+	again := readJSON[view.QueuePause](w.run("queue", "pause", "media", "--json"))
+	require.Equal(t, view.QueuePause{Queue: "media", Paused: true, Ready: 1, Running: 1}, again)
 	require.Contains(t, w.run("queue", "resume", "media", "--actor", "bob").ok(), "queue media resumed")
 	require.Contains(t, w.run("queue", "resume", "media").ok(), "queue media was not paused")
 	unheard := w.run("queue", "resume", "unheard of")

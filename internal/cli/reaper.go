@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -26,18 +26,6 @@ workers, enforce deadlines and apply retention.`,
 		a.reaperRun(g),
 		a.reaperStatus(g),
 	)
-}
-
-// passJSON is one pass in the output of "reaper --json".
-type passJSON struct {
-	Pass      string    `json:"pass"`
-	StartedAt time.Time `json:"started_at"`
-	Seconds   *float64  `json:"seconds"` // null: it runs, or its process died
-	Rows      int64     `json:"rows"`
-	Queues    []string  `json:"queues"`
-	Host      string    `json:"host"`
-	PID       int       `json:"pid"`
-	Error     string    `json:"error,omitempty"`
 }
 
 func (a *App) reaperRun(g *globals) *cobra.Command {
@@ -168,9 +156,9 @@ Columns:
 
 func (a *App) writePasses(passes []store.Pass, asJSON bool) error {
 	if asJSON {
-		out := make([]passJSON, len(passes))
+		out := make([]view.Pass, len(passes))
 		for i, p := range passes {
-			out[i] = passJSON{p.Name, p.StartedAt, orNullSeconds(p.Took), p.Rows, p.Queues, p.Host, p.PID, p.Error}
+			out[i] = view.NewPass(p)
 		}
 		return a.writeJSON(out)
 	}

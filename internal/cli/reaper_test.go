@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 )
@@ -22,11 +23,11 @@ func TestAReaperByHandAndWhatItDid(t *testing.T) {
 	got := lines(w.run("reaper", "run").ok())
 	require.Regexp(t, `^PASS +STARTED +DURATION +ROWS +HOST/PID +QUEUES +ERROR$`, got[0])
 	require.Regexp(t, `^purge +20\S+ \S+ UTC +\S+ +1,000 +\S+/\d+ +media$`, got[3])
-	passes := readJSON[[]passJSON](w.run("reaper", "run", "--drain", "--json"))
+	passes := readJSON[[]view.Pass](w.run("reaper", "run", "--drain", "--json"))
 	require.Len(t, passes, 4)
 	require.Equal(t, int64(1100), passes[2].Rows)
 	require.NotNil(t, passes[2].Seconds)
-	last := readJSON[[]passJSON](w.run("reaper", "status", "--json", "--pass", "purge", "--limit", "2"))
+	last := readJSON[[]view.Pass](w.run("reaper", "status", "--json", "--pass", "purge", "--limit", "2"))
 	require.Equal(t, []int64{1100, 1000}, []int64{last[0].Rows, last[1].Rows})
 	require.Equal(t, []string{"media"}, last[0].Queues)
 	require.Len(t, lines(w.run("reaper", "status").ok()), 9)
@@ -41,14 +42,14 @@ func TestAReaperByHandAndWhatItDid(t *testing.T) {
 func TestAQueuesRetentionIsShownAndSet(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	set := func(args ...string) retentionJSON {
-		return readJSON[retentionJSON](w.run(append([]string{"queue", "retention", "mail", "--json", "--yes"}, args...)...))
+	set := func(args ...string) view.Retention {
+		return readJSON[view.Retention](w.run(append([]string{"queue", "retention", "mail", "--json", "--yes"}, args...)...))
 	}
 	require.Equal(t, []string{"queue         mail", "dead letters  forever", "floor         none", "history       7d00h (default)"},
 		lines(w.run("queue", "retention", "mail").ok()))
 	day := (24 * time.Hour).Seconds()
-	require.Equal(t, retentionJSON{Queue: "mail", HistorySeconds: 7 * day, HistoryDefault: true}, set())
-	require.Equal(t, retentionJSON{
+	require.Equal(t, view.Retention{Queue: "mail", HistorySeconds: 7 * day, HistoryDefault: true}, set())
+	require.Equal(t, view.Retention{
 		Queue: "mail", DeadSeconds: new(90 * day), FloorSeconds: new(30 * day), HistorySeconds: 1.5 * day, Changed: true,
 	}, set("--dead", "90d", "--dead-floor", "720h", "--history", "1d12h", "--why", "auditors", "--actor", "ann"))
 	require.False(t, set("--dead", "90d").Changed)
@@ -92,7 +93,7 @@ func TestARetentionThatWouldPurgeWhatIsThereAsksFirst(t *testing.T) {
 	w := newWorld(t)
 	w.put("dead_jobs", row{"id": 7, "queue": "mail", "failed_at": time.Now().Add(-24 * time.Hour)})
 	w.run("queue", "retention", "mail", "--dead", "2h").fails(exitUsage, "pass --yes")
-	require.Nil(t, readJSON[retentionJSON](w.run("queue", "retention", "mail", "--json")).DeadSeconds)
+	require.Nil(t, readJSON[view.Retention](w.run("queue", "retention", "mail", "--json")).DeadSeconds)
 	set := w.run("queue", "retention", "mail", "--dead", "2h", "--yes")
 	require.Contains(t, set.ok(), "dead letters  2h00m")
 	require.Contains(t, set.err, "1 dead letter of queue mail would be permanently deleted, starting with the next reaper pass.")

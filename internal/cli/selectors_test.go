@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -37,7 +38,7 @@ func (w *world) listed(flags ...string) []tree.ID {
 		return nil
 	}
 	var ids []tree.ID
-	for _, l := range parseJSON[lettersJSON](w.t, got.out).Letters {
+	for _, l := range parseJSON[view.DeadLetters](w.t, got.out).Letters {
 		ids = append(ids, l.ID)
 	}
 	return ids
@@ -196,7 +197,7 @@ func TestInputIsAcceptedAsPeopleTypeIt(t *testing.T) {
 		got := w.run(strings.Fields(line)...)
 		assert.Contains(t, got.out, says, "%s: %s", line, got.err)
 	}
-	b := readJSON[retryJSON](w.run(strings.Fields("dlq retry --all --rate 500/s --canary 1 --canary-share 80% --canary-within 1d --stop 10% --leave --yes --json")...)).Bulk
+	b := readJSON[view.Retry](w.run(strings.Fields("dlq retry --all --rate 500/s --canary 1 --canary-share 80% --canary-within 1d --stop 10% --leave --yes --json")...)).Bulk
 	assert.Equal(t, "500 0.8 86400 0.1", fmt.Sprint(b.Pace, b.Canary.Share, b.Canary.WithinSeconds, b.Stop.Share))
 }
 
@@ -204,8 +205,8 @@ func TestRepeatedFlagsOfTreeListCombine(t *testing.T) {
 	t.Parallel()
 	w := newMixedWorld(t)
 	w.exec(`UPDATE {s}.dead_jobs SET round = 1`)
-	assert.Len(t, readJSON[treesJSON](w.run("tree", "list", "--queue", "mail", "--queue", "media", "--json")).Trees, 2)
-	assert.Len(t, readJSON[treesJSON](w.run("tree", "list", "--kind", "other", "--kind", "mail.send", "--json")).Trees, 3)
+	assert.Len(t, readJSON[view.Trees](w.run("tree", "list", "--queue", "mail", "--queue", "media", "--json")).Trees, 2)
+	assert.Len(t, readJSON[view.Trees](w.run("tree", "list", "--kind", "other", "--kind", "mail.send", "--json")).Trees, 3)
 	assert.Contains(t, w.run("tree", "list", "--queue", "mial").err, `did you mean "mail"?`)
 }
 

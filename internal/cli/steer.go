@@ -9,36 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// steerJSON is the output of the commands that steer jobs, with --json.
-type steerJSON struct {
-	Action  string      `json:"action"`
-	Job     tree.ID     `json:"job"`
-	Tree    tree.ID     `json:"tree"`
-	Scope   store.Scope `json:"scope"`
-	Reached reachJSON   `json:"reached"` // before
-	DryRun  bool        `json:"dry_run"`
-	Changed int         `json:"changed"` // jobs: cancelled and dead-lettered ones, or those that are now as was asked
-	// Stopping are running jobs that were asked to stop.
-	Stopping int `json:"stopping"`
-	// Already: all of it was being closed before, and ends as was said then.
-	Already bool `json:"already"`
-	// GivesUp: it was sealed, and more of its children had died than it tolerates.
-	GivesUp bool `json:"gives_up"`
-}
-
-// reachJSON counts live jobs.
-type reachJSON struct {
-	Jobs      int `json:"jobs"`
-	Ready     int `json:"ready"`
-	Scheduled int `json:"scheduled"`
-	Running   int `json:"running"`
-	Waiting   int `json:"waiting"`
-	Held      int `json:"held"`
-}
 
 // verb is one way to steer jobs: it is a command for a tree, and one for a job.
 type verb struct {
@@ -227,7 +201,7 @@ func (a *App) steerBy(g *globals, v verb, trees bool) *cobra.Command {
 			_, err = fmt.Fprintf(a.Out, "%s; no changes made\n", reached(v, s, reach))
 			return err
 		}
-		_, unwritten := fmt.Fprintln(a.Out, a.retarget(answer.sentence(v, group)))
+		_, unwritten := fmt.Fprintln(a.Out, a.retarget(steerSentence(answer, v, group)))
 		return errors.Join(unwritten, err)
 	}
 	if !trees && !v.single {
@@ -243,7 +217,7 @@ func (a *App) steerBy(g *globals, v verb, trees bool) *cobra.Command {
 type steerFlags struct{ dryRun, yes, asJSON bool }
 
 // runSteer counts what the command reaches, asks whether that is meant, and does it. With an error the answer has what was done before.
-func (a *App) runSteer(cmd *cobra.Command, g *globals, v verb, s steering, flags steerFlags) (reach store.Reach, answer steerJSON, err error) {
+func (a *App) runSteer(cmd *cobra.Command, g *globals, v verb, s steering, flags steerFlags) (reach store.Reach, answer view.Steer, err error) {
 	ctx := cmd.Context()
 	db, st, err := a.open(ctx, g)
 	if err != nil {
@@ -262,9 +236,9 @@ func (a *App) runSteer(cmd *cobra.Command, g *globals, v verb, s steering, flags
 			return reach, answer, hasChildren(cmd, s.id, job.Pending)
 		}
 	}
-	answer = steerJSON{
+	answer = view.Steer{
 		Action: v.name, Job: s.id, Tree: reach.RootID, Scope: s.scope, DryRun: flags.dryRun,
-		Reached: reachJSON{reach.Jobs, reach.Ready, reach.Scheduled, reach.Running, reach.Waiting, reach.Held},
+		Reached: view.NewReach(reach),
 	}
 	if flags.dryRun {
 		return reach, answer, nil
@@ -282,8 +256,8 @@ func (a *App) runSteer(cmd *cobra.Command, g *globals, v verb, s steering, flags
 	return reach, answer, err
 }
 
-// sentence says what was done; group is the command's, "tree" or "job".
-func (j *steerJSON) sentence(v verb, group string) string {
+// steerSentence says what was done; group is the command's, "tree" or "job".
+func steerSentence(j view.Steer, v verb, group string) string {
 	said := fmt.Sprintf("%s of %s %s", count(j.Changed), jobs(j.Reached.Jobs), v.done)
 	if j.Changed > j.Reached.Jobs { // a finalizer above failed with it, or jobs were added
 		said = fmt.Sprintf("%s %s, %s more than selected", jobs(j.Changed), v.done, count(j.Changed-j.Reached.Jobs))

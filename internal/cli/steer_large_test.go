@@ -12,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -44,7 +45,7 @@ func TestTheCancellationOfALargeTreeShowsHowFarItIs(t *testing.T) {
 	require.Contains(t, got.err, "cancel done [10,001 of 10,001 in ")
 	_, root, _ = w.forest()
 	quiet := w.run("tree", "cancel", root.String(), "--yes", "--json")
-	require.Equal(t, 10_001, readJSON[steerJSON](quiet).Changed)
+	require.Equal(t, 10_001, readJSON[view.Steer](quiet).Changed)
 	require.NotContains(t, quiet.err, "done")
 }
 
@@ -117,7 +118,7 @@ func TestActsThatAreInterruptedHalfWaySayWhatTheyDid(t *testing.T) {
 	}
 	got = w.interrupted("dead_jobs", 25_001, retry...)
 	got.fails(exitInterrupted, "interrupted: run the command again to continue\n")
-	require.Equal(t, 5_000, parseJSON[retryJSON](t, got.out).Jobs)
+	require.Equal(t, 5_000, parseJSON[view.Retry](t, got.out).Jobs)
 }
 
 // TestActsSayWhoKeepsWhatTheyNeedLocked and do not wait for ever.

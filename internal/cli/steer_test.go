@@ -10,6 +10,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -71,10 +72,10 @@ func TestCancelShowsACountAndAsksFirst(t *testing.T) {
 	refused := w.run("job", "dead-letter", ids[1].String(), "--dry-run")
 	refused.fails(2, "has 2 live children; to dead-letter its descendants too, pass --below")
 	require.NotContains(t, refused.err, "1 job live", "nobody is asked about what is refused")
-	got := readJSON[steerJSON](w.run("job", "cancel", ids[1].String(), "--below", "--yes", "--json", "--actor", "ann", "--why", "storm"))
-	require.Equal(t, steerJSON{
+	got := readJSON[view.Steer](w.run("job", "cancel", ids[1].String(), "--below", "--yes", "--json", "--actor", "ann", "--why", "storm"))
+	require.Equal(t, view.Steer{
 		Action: "cancel", Job: ids[1], Tree: ids[0], Scope: store.ScopeBranch,
-		Reached: reachJSON{Jobs: 3, Ready: 1, Scheduled: 1, Waiting: 1}, Changed: 3,
+		Reached: view.Reach{Jobs: 3, Ready: 1, Scheduled: 1, Waiting: 1}, Changed: 3,
 	}, got)
 	shown := w.run("job", "show", ids[1].String()).ok()
 	require.Regexp(t, `(?m)^by +ann$`, shown)
@@ -94,7 +95,7 @@ func TestWhatIsBeingClosedAlreadyIsSaid(t *testing.T) {
 	require.Equal(t, "0 of 1 job cancelled, 1 running asked to stop\n", w.run("job", "cancel", "6", "--yes").ok())
 	require.Equal(t, "0 of 1 job in the dead-letter queue; it is already being closed: see \"coppice job explain 6\"\n",
 		w.run("job", "dead-letter", "6", "--yes").ok())
-	require.True(t, readJSON[steerJSON](w.run("job", "cancel", "6", "--yes", "--json")).Already)
+	require.True(t, readJSON[view.Steer](w.run("job", "cancel", "6", "--yes", "--json")).Already)
 	require.Regexp(t, `(?m) 6 running resize .*, closing as cancelled, attempt 2`, w.run("tree", "show", "1").ok())
 }
 
@@ -234,7 +235,7 @@ func TestHoldsPrioritiesAndRunNowFromTheCommandLine(t *testing.T) {
 	require.Equal(t, "3 of 3 jobs released\n", w.run("job", "release", ids[1].String(), "--below").ok())
 	require.Equal(t, "1 of 5 jobs due now\n", w.run("tree", "run-now", id).ok())
 	require.Equal(t, "5 of 5 jobs reprioritized\n", w.run("tree", "priority", id, "--", "-10").ok())
-	got := readJSON[steerJSON](w.run("job", "priority", ids[2].String(), "7", "--json"))
+	got := readJSON[view.Steer](w.run("job", "priority", ids[2].String(), "7", "--json"))
 	require.Equal(t, 1, got.Changed)
 	require.Equal(t, store.ScopeJob, got.Scope)
 	require.Contains(t, w.run("job", "priority", "--help").ok(), "coppice job priority 4711 5 --dry-run --json\n", "the ID comes first")

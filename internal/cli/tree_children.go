@@ -6,6 +6,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -26,7 +27,7 @@ func (a *App) listChildren(ctx context.Context, st *store.Store, id, after tree.
 		switch {
 		case asJSON:
 			for _, r := range rows {
-				if err := a.writeJSONLine(childOf(r)); err != nil {
+				if err := a.writeJSONLine(view.NewChild(r)); err != nil {
 					return err
 				}
 			}

@@ -2,49 +2,14 @@ package cli
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// treesJSON is the output of "tree list --json".
-type treesJSON struct {
-	Trees []treeJSON `json:"trees"`
-	Next  tree.ID    `json:"next"` // for --after; 0: this was the last page
-}
-
-type treeJSON struct {
-	ID        tree.ID     `json:"id"`
-	Place     store.Place `json:"place"`
-	Kind      string      `json:"kind"`
-	Queue     string      `json:"queue"`
-	State     tree.State  `json:"state"`
-	Held      bool        `json:"held"`
-	Sealed    bool        `json:"sealed"`
-	Closing   string      `json:"closing,omitempty"`
-	Round     int         `json:"round"`
-	CreatedAt time.Time   `json:"created_at"`
-	EndedAt   *time.Time  `json:"ended_at"`
-	StalledAt *time.Time  `json:"stalled_at"`
-	StalledBy tree.ID     `json:"stalled_by,omitempty"` // the oldest dead child that holds it up
-	// StalledReason is why that child is dead.
-	StalledReason tree.Reason  `json:"stalled_reason,omitempty"`
-	Reason        tree.Reason  `json:"reason,omitempty"`
-	Children      countersJSON `json:"children"` // of the root
-	Jobs          totalsJSON   `json:"jobs"`     // of the whole tree, including the root
-}
-
-type totalsJSON struct {
-	Live      int64 `json:"live"`
-	Completed int64 `json:"completed"`
-	Cancelled int64 `json:"cancelled"`
-	Dead      int64 `json:"dead"`
-	More      bool  `json:"at_least"` // the counts are lower bounds
-}
 
 func (a *App) treeList(g *globals) *cobra.Command {
 	var (
@@ -99,7 +64,7 @@ jobs are counted only while they are in the history.`,
 			}
 			names{store.QueueName: lists.Queues, store.KindName: lists.Kinds}.warnOfUnknown(cmd, st, len(trees) > 0)
 			if asJSON {
-				return a.writeJSON(treesOf(trees, next))
+				return a.writeJSON(view.NewTrees(trees, next))
 			}
 			if len(trees) == 0 {
 				a.writeNoTrees(filter)
@@ -172,17 +137,4 @@ func treeNote(r store.TreeRow) string {
 		return "not sealed"
 	}
 	return ""
-}
-
-func treesOf(trees []store.TreeRow, next tree.ID) treesJSON {
-	out := treesJSON{Trees: []treeJSON{}, Next: next}
-	for _, r := range trees {
-		out.Trees = append(out.Trees, treeJSON{
-			ID: r.RootID, Place: r.Place, Kind: r.Kind, Queue: r.Queue, State: r.State, Held: r.Held, Sealed: r.Sealed,
-			Closing: r.Closing, Round: r.Round, CreatedAt: r.CreatedAt, EndedAt: r.EndedAt, StalledAt: r.StalledAt,
-			StalledBy: r.StalledBy, StalledReason: r.StalledReason,
-			Reason: r.Reason, Children: countersOf(r.Counters), Jobs: totalsJSON(r.Totals),
-		})
-	}
-	return out
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// view says how much of a tree is shown.
-type view struct {
+// viewport says how much of a tree is shown.
+type viewport struct {
 	depth    int // levels below the job
 	children int // of one parent
 	all      bool
@@ -18,7 +18,7 @@ type view struct {
 func (a *App) treeShow(g *globals) *cobra.Command {
 	var (
 		asJSON bool
-		v      view
+		v      viewport
 	)
 	cmd := &cobra.Command{
 		Use:   "show ID",
@@ -69,7 +69,7 @@ the whole tree, and says "at least" if there are too many to count.`,
 	return cmd
 }
 
-func (v view) check(cmd *cobra.Command) error {
+func (v viewport) check(cmd *cobra.Command) error {
 	switch {
 	case v.depth < 0:
 		return usage(cmd, "invalid --depth %d: expected 0 or more", v.depth)

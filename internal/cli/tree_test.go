@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -40,8 +41,8 @@ func TestTreeListShowsTreesAndPages(t *testing.T) {
 
 	page := w.run("tree", "list", "--limit", "1")
 	require.Contains(t, page.err, "--after 20")
-	first := readJSON[treesJSON](w.run("tree", "list", "--limit", "1", "--json"))
-	second := readJSON[treesJSON](w.run("tree", "list", "--limit", "1", "--json", "--after", fmt.Sprint(first.Next)))
+	first := readJSON[view.Trees](w.run("tree", "list", "--limit", "1", "--json"))
+	second := readJSON[view.Trees](w.run("tree", "list", "--limit", "1", "--json", "--after", fmt.Sprint(first.Next)))
 	require.Equal(t, tree.ID(1), second.Trees[0].ID)
 	require.NotNil(t, second.Trees[0].StalledAt)
 	require.Zero(t, second.Next)
@@ -98,7 +99,7 @@ func TestTreeShowNamesWhatHangsFromNothing(t *testing.T) {
 	out := w.run("tree", "show", "1").ok()
 	require.Contains(t, out, "4 jobs: 2 dead")
 	require.Contains(t, out, "\n… 2 dead letters below removed job 2: coppice dlq list --parent 2\n")
-	require.Equal(t, []store.Orphans{{ParentID: 2, Dead: 2}}, readJSON[pictureJSON](w.run("tree", "show", "1", "--json")).Orphans)
+	require.Equal(t, []store.Orphans{{ParentID: 2, Dead: 2}}, readJSON[view.TreeDetail](w.run("tree", "show", "1", "--json")).Orphans)
 	require.Len(t, lines(w.run("dlq", "list", "--parent", "2").ok()), 3, "a heading and both")
 	require.NotContains(t, w.run("tree", "show", "5").ok(), "removed job")
 }
@@ -107,7 +108,7 @@ func TestTreeShowAnswersInJSON(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.album()
-	got := readJSON[pictureJSON](w.run("tree", "show", "1", "--json", "--children", "2", "--depth", "1"))
+	got := readJSON[view.TreeDetail](w.run("tree", "show", "1", "--json", "--children", "2", "--depth", "1"))
 	require.Equal(t, int64(2), got.States[tree.Dead])
 	require.Equal(t, store.PlaceLive, got.Job.Place)
 	require.Equal(t, tree.ID(4), got.Job.Children[0].ID)
@@ -130,7 +131,7 @@ func TestTreeShowListsAllChildrenAsATable(t *testing.T) {
 	w.run("tree", "show", "1", "--all", "--depth", "5").fails(exitUsage, "--depth and --children cannot be used with --all")
 	last := lines(w.run("tree", "show", "1", "--all", "--json").ok())
 	require.Len(t, last, 6)
-	require.Equal(t, tree.ID(7), parseJSON[childJSON](t, last[5]).ID)
+	require.Equal(t, tree.ID(7), parseJSON[view.Child](t, last[5]).ID)
 }
 
 func TestTreeShowOfManyChildrenStaysAPage(t *testing.T) {

@@ -18,7 +18,7 @@ func (a *App) treeWatch(g *globals) *cobra.Command {
 	var (
 		asJSON bool
 		every  time.Duration
-		v      view
+		v      viewport
 	)
 	cmd := &cobra.Command{
 		Use:   "watch ID",
@@ -52,7 +52,7 @@ leaves a record), and 1 otherwise.`,
 				return err
 			}
 			defer db.close(ctx)
-			w := watch{app: a, store: st, id: id, view: v, asJSON: asJSON}
+			w := watch{app: a, store: st, id: id, viewport: v, asJSON: asJSON}
 			return w.run(ctx, a.After, every)
 		},
 	}
@@ -66,11 +66,11 @@ leaves a record), and 1 otherwise.`,
 
 // watch follows one tree.
 type watch struct {
-	app    *App
-	store  *store.Store
-	id     tree.ID
-	view   view
-	asJSON bool
+	app      *App
+	store    *store.Store
+	id       tree.ID
+	viewport viewport
+	asJSON   bool
 
 	seen  bool                 // it was there
 	last  map[tree.State]int64 // what was printed last
@@ -79,7 +79,7 @@ type watch struct {
 
 func (w *watch) run(ctx context.Context, after func(time.Duration) <-chan time.Time, every time.Duration) error {
 	for {
-		p, err := takePicture(ctx, w.store, w.id, w.view)
+		p, err := takePicture(ctx, w.store, w.id, w.viewport)
 		if errors.Is(err, store.ErrNotFound) && w.seen {
 			fmt.Fprintf(w.app.Err, "tree %d has finished; its history is not kept\n", w.id)
 			return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -59,7 +60,7 @@ func TestTreeWatchAnswersHowTheTreeEnded(t *testing.T) {
 	require.Empty(t, got.err)
 	objects := lines(got.out)
 	require.Len(t, objects, 2)
-	require.Equal(t, tree.Cancelled, parseJSON[pictureJSON](t, objects[1]).Job.State)
+	require.Equal(t, tree.Cancelled, parseJSON[view.TreeDetail](t, objects[1]).Job.State)
 
 	w.run("tree", "watch", "1000").fails(exitFailed, "job 1000 not found")
 }

@@ -3,11 +3,11 @@ package cli
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,21 +22,6 @@ rescued its jobs.`,
 		`  coppice worker list`,
 		a.workerList(g),
 	)
-}
-
-// workerJSON is one worker in the output of "worker list --json".
-type workerJSON struct {
-	ID            tree.WorkerID `json:"id"`
-	Name          string        `json:"name"`
-	Host          string        `json:"host"`
-	PID           int           `json:"pid"`
-	Lease         store.Lease   `json:"lease"`
-	Running       int64         `json:"running"`
-	StartedAt     time.Time     `json:"started_at"`
-	SilentSeconds float64       `json:"silent_seconds"` // since its last heartbeat
-	Queues        []string      `json:"queues"`
-	Kinds         []string      `json:"kinds"`     // whose Work handler it has
-	Finalizes     []string      `json:"finalizes"` // whose Finalize handler it has
 }
 
 func (a *App) workerList(g *globals) *cobra.Command {
@@ -71,9 +56,9 @@ Columns:
 			}
 			defer noteMore(a, workers, limit, func(last store.WorkerRow) string { return fmt.Sprintf("--after %d", last.ID) })
 			if asJSON {
-				out := make([]workerJSON, len(workers))
+				out := make([]view.Worker, len(workers))
 				for i, w := range workers {
-					out[i] = workerJSON{w.ID, w.Name, w.Host, w.PID, w.Lease, w.Running, w.StartedAt, w.SilentFor.Seconds(), w.Queues, w.Kinds, w.Finalizes}
+					out[i] = view.NewWorker(w)
 				}
 				return a.writeJSON(out)
 			}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -19,7 +20,7 @@ func TestWorkersAreListedWithWhatTheyServe(t *testing.T) {
 	out := w.run("worker", "list").ok()
 	require.Regexp(t, `(?m)^ +9 +w +h/1 +held +\S+ +1 .* media$`, out)
 	require.Regexp(t, `(?m)^ +10 +old +h2/7 +over +2h00m +0 .* media mail +resize \(album\)$`, out)
-	got := readJSON[[]workerJSON](w.run("worker", "list", "--json"))
+	got := readJSON[[]view.Worker](w.run("worker", "list", "--json"))
 	require.Equal(t, store.LeaseOver, got[1].Lease)
 	require.Equal(t, []string{}, got[0].Kinds)
 }

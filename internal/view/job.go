@@ -1,4 +1,4 @@
-package cli
+package view
 
 import (
 	"encoding/json"
@@ -8,8 +8,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// jobJSON is the output of "job show --json". Durations are in seconds.
-type jobJSON struct {
+// Job is a job in full, as "job show" and "dlq show" print it.
+type Job struct {
 	ID             tree.ID         `json:"id"`
 	Place          store.Place     `json:"place"`
 	Tree           tree.ID         `json:"tree"`
@@ -50,7 +50,7 @@ type jobJSON struct {
 	Group          string          `json:"group,omitempty"`
 	Limit          string          `json:"limit,omitempty"`
 	OnDead         tree.DeadPolicy `json:"on_dead"`
-	Children       countersJSON    `json:"children"`
+	Children       Counters        `json:"children"`
 	Key            string          `json:"key,omitempty"`
 	DedupKey       string          `json:"dedup_key,omitempty"`
 	DroppedKey     string          `json:"dropped_key,omitempty"`
@@ -62,10 +62,11 @@ type jobJSON struct {
 	Error          string          `json:"error,omitempty"`
 	Fingerprint    string          `json:"fingerprint,omitempty"` // of a dead letter
 	Kept           bool            `json:"kept,omitempty"`        // a dead letter that is held against retention
-	Failures       []failureJSON   `json:"failures"`              // the newest first
+	Failures       []Failure       `json:"failures"`              // the newest first
 }
 
-type failureJSON struct {
+// Failure is one failed attempt of a job.
+type Failure struct {
 	At      time.Time     `json:"at"`
 	Attempt int           `json:"attempt"`
 	Round   int           `json:"round"`
@@ -76,8 +77,8 @@ type failureJSON struct {
 	Stack   string        `json:"stack,omitempty"`
 }
 
-// countersJSON is what a parent knows of its children.
-type countersJSON struct {
+// Counters counts the children of a job by outcome.
+type Counters struct {
 	Pending   int `json:"pending"`
 	Completed int `json:"completed"`
 	Dead      int `json:"dead"`
@@ -85,20 +86,24 @@ type countersJSON struct {
 	Removed   int `json:"removed"`
 }
 
-func countersOf(c store.Counters) countersJSON {
-	return countersJSON{c.Pending, c.Completed, c.Dead, c.Cancelled, c.Removed}
+// Jobs is a page of live jobs, as "job list" prints it.
+type Jobs struct {
+	Jobs []LiveJob `json:"jobs"`
+	Next tree.ID   `json:"next"` // for --after; 0: this was the last page
 }
 
-// encodable returns t in UTC if it is past the year 9999 in the local zone, which JSON encoding refuses.
-func encodable(t *time.Time) *time.Time {
-	if t != nil && t.Year() > 9999 {
-		return new(t.UTC())
-	}
-	return t
+// LiveJob is one job of [Jobs].
+type LiveJob struct {
+	Child
+	Tree           tree.ID       `json:"tree"`
+	CreatedAt      time.Time     `json:"created_at"`
+	Worker         tree.WorkerID `json:"worker,omitempty"`
+	RunningSeconds float64       `json:"running_seconds"`
 }
 
-func jobOf(j *store.JobRow, failed []store.AttemptError) jobJSON {
-	out := jobJSON{
+// NewJob returns the view of a job and its failed attempts.
+func NewJob(j *store.JobRow, failed []store.AttemptError) Job {
+	out := Job{
 		ID: j.ID, Place: j.Place, Tree: j.RootID, Parent: j.ParentID, Kind: j.Kind, Queue: j.Queue, State: j.State,
 		Held: j.Held, Priority: j.Priority, CreatedAt: j.CreatedAt, RunAt: *encodable(&j.RunAt), StartedAt: j.StartedAt,
 		StalledAt: j.StalledAt, FailedAt: j.FailedAt, FinishedAt: j.FinishedAt, Attempt: j.Attempt,
@@ -106,15 +111,29 @@ func jobOf(j *store.JobRow, failed []store.AttemptError) jobJSON {
 		TimeoutSeconds: j.Timeout.Seconds(), Round: j.Round, Sealed: j.Sealed, Closing: j.Closing, ClosingBy: j.ClosingBy, ClosingWhy: j.ClosingWhy,
 		SealBy: encodable(j.SealBy), DeadlineAt: encodable(j.DeadlineAt), Progress: j.Progress, Checkpoint: j.Checkpoint, StepInFlight: j.Effect, Steps: j.Steps, Circuit: j.Circuit, Skipped: j.Skipped,
 		Actor: j.Actor, Group: j.GroupKey, Limit: j.LimitKey, OnDead: j.OnDead,
-		Children: countersOf(j.Counters), Key: j.ChildKey, DedupKey: j.DedupKey, DroppedKey: j.DroppedKey,
+		Children: NewCounters(j.Counters), Key: j.ChildKey, DedupKey: j.DedupKey, DroppedKey: j.DroppedKey,
 		Tags: append([]string{}, j.Tags...), Args: j.Args, Meta: j.Meta, Result: j.Result, Reason: j.Reason,
-		Error: j.Error, Fingerprint: j.Fingerprint, Kept: j.Kept, Failures: []failureJSON{},
+		Error: j.Error, Fingerprint: j.Fingerprint, Kept: j.Kept, Failures: []Failure{},
 	}
 	if j.Timeout == tree.NoTimeout {
 		out.TimeoutSeconds = -1
 	}
 	for _, f := range failed {
-		out.Failures = append(out.Failures, failureJSON{f.At, f.Attempt, f.Round, f.Restore, f.Outcome, f.WorkerID, f.Error, f.Stack})
+		out.Failures = append(out.Failures, Failure{f.At, f.Attempt, f.Round, f.Restore, f.Outcome, f.WorkerID, f.Error, f.Stack})
+	}
+	return out
+}
+
+// NewCounters returns the view of a job's child counters.
+func NewCounters(c store.Counters) Counters {
+	return Counters{c.Pending, c.Completed, c.Dead, c.Cancelled, c.Removed}
+}
+
+// NewJobs returns a page of live jobs. next is the cursor of the following page, or 0.
+func NewJobs(found []store.LiveRow, next tree.ID) Jobs {
+	out := Jobs{Jobs: make([]LiveJob, len(found)), Next: next}
+	for i, j := range found {
+		out.Jobs[i] = LiveJob{NewChild(j.ChildRow), j.RootID, j.CreatedAt, j.WorkerID, j.Runs.Seconds()}
 	}
 	return out
 }

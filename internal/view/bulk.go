@@ -1,0 +1,92 @@
+package view
+
+import (
+	"time"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Bulk is the settings and progress of a bulk operation, as the "dlq bulk" commands print them.
+type Bulk struct {
+	ID      store.BulkID         `json:"id"`
+	Kind    store.BulkKind       `json:"kind"`
+	State   store.BulkState      `json:"state"`
+	Why     string               `json:"why,omitempty"` // it stopped, or waits
+	Actor   string               `json:"actor"`
+	Reason  string               `json:"reason,omitempty"`
+	Filter  *store.DeadFilter    `json:"filter"` // null: the entries were named
+	Options store.RestoreOptions `json:"options"`
+	Pace    float64              `json:"pace"` // dead letters a second; 0: as fast as it goes
+	Canary  *Canary              `json:"canary"`
+	Stop    *BulkStop            `json:"stop"`
+
+	StartedAt   time.Time  `json:"started_at"`
+	FinishedAt  *time.Time `json:"finished_at"`
+	SteppedAt   *time.Time `json:"stepped_at"`
+	TookSeconds float64    `json:"took_seconds"`
+
+	Matched   int64                          `json:"matched"`
+	Done      int64                          `json:"done"`
+	Left      int64                          `json:"left"`
+	Entries   int64                          `json:"entries"`
+	Trees     int64                          `json:"trees"`
+	Jobs      int64                          `json:"jobs"`
+	Resumed   int64                          `json:"resumed"`
+	Refused   int64                          `json:"refused"`
+	Failed    int64                          `json:"failed"`
+	Died      int64                          `json:"died"`
+	Sums      store.BulkSums                 `json:"sums"` // of a retry
+	RefusedBy map[store.RefusedBecause]int64 `json:"refused_by"`
+	Refusals  []store.Refusal                `json:"refusals"` // the first
+	Failures  []store.BulkFailure            `json:"failures"` // the first
+}
+
+// Canary is the trial that a bulk retry runs on a few trees before it restores the rest.
+type Canary struct {
+	Trees         int       `json:"trees"`
+	Share         float64   `json:"share"`
+	WithinSeconds float64   `json:"within_seconds"`
+	Restored      []tree.ID `json:"restored"` // roots
+	Passed        bool      `json:"passed"`
+}
+
+// BulkStop is the failure threshold at which a bulk retry stops itself.
+type BulkStop struct {
+	Share float64 `json:"share"`
+	After int     `json:"after"`
+}
+
+// BulkChange is the result of pausing, resuming or cancelling a bulk operation.
+type BulkChange struct {
+	Changed bool `json:"changed"` // false: it was so already, or has ended
+	Bulk    Bulk `json:"bulk"`
+}
+
+// NewBulk returns the view of a bulk operation.
+func NewBulk(b *store.Bulk) Bulk {
+	out := Bulk{
+		ID: b.ID, Kind: b.Kind, State: b.State, Why: b.Why, Actor: b.By.Actor, Reason: b.By.Reason, Filter: b.Filter, Options: b.Options, Pace: b.Pace,
+		StartedAt: b.StartedAt, FinishedAt: orNil(b.FinishedAt), SteppedAt: orNil(b.SteppedAt), TookSeconds: b.Took.Seconds(),
+		Matched: b.Matched, Done: b.Done, Left: b.Left(), Entries: b.Entries, Trees: b.Trees, Jobs: b.Jobs, Resumed: b.Resumed,
+		Refused: b.Refused, Failed: b.Failed, Died: b.Died, Sums: b.Sums, RefusedBy: b.RefusedBy, Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures),
+	}
+	if c := b.Canary; c != nil {
+		out.Canary = &Canary{c.Trees, c.Share, c.Within.Seconds(), orEmpty(b.CanaryTrees), b.CanaryPassed}
+	}
+	if c := b.Stop; c != nil {
+		out.Stop = &BulkStop{c.Share, c.After}
+	}
+	return out
+}
+
+// BulkRefusals counts the refusals of a bulk operation by cause and returns the first of them.
+func BulkRefusals(b *dlq.Bulk) (map[store.RefusedBecause]int, []Refusal) {
+	_, first := Refusals(b.Refusals)
+	counts := map[store.RefusedBecause]int{}
+	for because, n := range b.RefusedBy {
+		counts[because] = int(n)
+	}
+	return counts, first
+}

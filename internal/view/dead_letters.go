@@ -1,0 +1,81 @@
+package view
+
+import (
+	"time"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// DeadLetters is a page of dead letters, as "dlq list" prints it.
+type DeadLetters struct {
+	Letters []DeadLetter `json:"letters"`
+	Next    string       `json:"next"` // for --cursor; "": this was the last page
+}
+
+// DeadLetter is one entry of [DeadLetters].
+type DeadLetter struct {
+	ID          tree.ID       `json:"id"`
+	Tree        tree.ID       `json:"tree"`
+	Parent      tree.ID       `json:"parent,omitempty"`
+	Kind        string        `json:"kind"`
+	Queue       string        `json:"queue"`
+	Reason      tree.Reason   `json:"reason"`
+	Fingerprint string        `json:"fingerprint"`
+	Error       string        `json:"error"`
+	FailedAt    time.Time     `json:"failed_at"`
+	CreatedAt   time.Time     `json:"created_at"`
+	Attempt     int           `json:"attempt"`
+	MaxAttempts int           `json:"max_attempts"`
+	Lost        int           `json:"lost"`
+	Worker      tree.WorkerID `json:"worker,omitempty"`
+	DroppedKey  string        `json:"dropped_key,omitempty"`
+	Children    Counters      `json:"children"`
+	Tags        []string      `json:"tags"`
+	Kept        bool          `json:"kept"`
+}
+
+// DeadGroups lists the largest groups of dead letters, as "dlq groups" prints them.
+type DeadGroups struct {
+	Groups []DeadGroup `json:"groups"`
+	More   bool        `json:"more"` // there are smaller ones
+}
+
+// DeadGroup summarizes dead letters that failed in the same way.
+type DeadGroup struct {
+	Queue       string      `json:"queue"`
+	Kind        string      `json:"kind"`
+	Reason      tree.Reason `json:"reason"`
+	Fingerprint string      `json:"fingerprint"`
+	Count       int64       `json:"count"`
+	First       time.Time   `json:"first"`
+	Last        time.Time   `json:"last"`
+	Sample      tree.ID     `json:"sample"`
+	Error       string      `json:"error"` // of the sample
+	Folded      string      `json:"folded"`
+}
+
+// NewDeadLetters returns a page of dead letters. next is the cursor of the following page, or empty.
+func NewDeadLetters(entries []dlq.Entry, next string) DeadLetters {
+	out := DeadLetters{Letters: []DeadLetter{}, Next: next}
+	for _, e := range entries {
+		out.Letters = append(out.Letters, DeadLetter{
+			ID: e.ID, Tree: e.RootID, Parent: e.ParentID, Kind: e.Kind, Queue: e.Queue, Reason: e.Reason, Fingerprint: e.Fingerprint,
+			Error: e.Error, FailedAt: e.FailedAt, CreatedAt: e.CreatedAt, Attempt: e.Attempt, MaxAttempts: e.MaxAttempts, Lost: e.Lost,
+			Worker: e.WorkerID, DroppedKey: e.DroppedKey, Children: NewCounters(e.Counters), Tags: append([]string{}, e.Tags...), Kept: e.Kept,
+		})
+	}
+	return out
+}
+
+// NewDeadGroups returns the view of groups. more reports whether smaller groups were left out.
+func NewDeadGroups(groups []dlq.Group, more bool) DeadGroups {
+	out := DeadGroups{Groups: []DeadGroup{}, More: more}
+	for _, g := range groups {
+		out.Groups = append(out.Groups, DeadGroup{
+			Queue: g.Queue, Kind: g.Kind, Reason: g.Reason, Fingerprint: g.Fingerprint, Count: g.Count, First: g.First, Last: g.Last,
+			Sample: g.Sample, Error: g.Error, Folded: tree.FoldError(g.Error),
+		})
+	}
+	return out
+}

@@ -1,0 +1,33 @@
+package view
+
+import "github.com/coppicehq/coppice/store"
+
+// Limit is the settings and current use of a named limit.
+type Limit struct {
+	Key              string  `json:"key"`
+	MaxRunning       int     `json:"max_running"` // 0: any number
+	Rate             float64 `json:"rate"`        // a second; 0: any number
+	Burst            float64 `json:"burst"`
+	Tokens           float64 `json:"tokens"`
+	NextTokenSeconds float64 `json:"next_token_seconds"` // 0: nobody waits for one
+	Running          int     `json:"running"`
+	Parked           int     `json:"parked"` // counted up to 1,000
+}
+
+// LimitRemoval is the result of removing a named limit.
+type LimitRemoval struct {
+	Key     string `json:"key"`
+	Changed bool   `json:"changed"`
+}
+
+// QueueLimit is the result of setting how many jobs of a queue may run at once.
+type QueueLimit struct {
+	Queue      string `json:"queue"`
+	MaxRunning int    `json:"max_running"` // 0: any number
+	Changed    bool   `json:"changed"`     // false: it was so already
+}
+
+// NewLimit returns the view of a named limit.
+func NewLimit(l store.LimitRow) Limit {
+	return Limit{l.Key, l.MaxRunning, l.Rate, l.Burst, l.Tokens, l.NextToken.Seconds(), l.Running, l.Parked}
+}

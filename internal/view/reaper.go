@@ -1,0 +1,24 @@
+package view
+
+import (
+	"time"
+
+	"github.com/coppicehq/coppice/store"
+)
+
+// Pass is one run of a maintenance pass, as "reaper" prints it.
+type Pass struct {
+	Pass      string    `json:"pass"`
+	StartedAt time.Time `json:"started_at"`
+	Seconds   *float64  `json:"seconds"` // null: it runs, or its process died
+	Rows      int64     `json:"rows"`
+	Queues    []string  `json:"queues"`
+	Host      string    `json:"host"`
+	PID       int       `json:"pid"`
+	Error     string    `json:"error,omitempty"`
+}
+
+// NewPass returns the view of a maintenance pass.
+func NewPass(p store.Pass) Pass {
+	return Pass{p.Name, p.StartedAt, orNullSeconds(p.Took), p.Rows, p.Queues, p.Host, p.PID, p.Error}
+}

@@ -1,0 +1,113 @@
+package view
+
+import (
+	"time"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Trees is a page of trees, as "tree list" prints it.
+type Trees struct {
+	Trees []Tree  `json:"trees"`
+	Next  tree.ID `json:"next"` // for --after; 0: this was the last page
+}
+
+// Tree summarizes a tree: the state of its root and the number of its jobs.
+type Tree struct {
+	ID        tree.ID     `json:"id"`
+	Place     store.Place `json:"place"`
+	Kind      string      `json:"kind"`
+	Queue     string      `json:"queue"`
+	State     tree.State  `json:"state"`
+	Held      bool        `json:"held"`
+	Sealed    bool        `json:"sealed"`
+	Closing   string      `json:"closing,omitempty"`
+	Round     int         `json:"round"`
+	CreatedAt time.Time   `json:"created_at"`
+	EndedAt   *time.Time  `json:"ended_at"`
+	StalledAt *time.Time  `json:"stalled_at"`
+	StalledBy tree.ID     `json:"stalled_by,omitempty"` // the oldest dead child that holds it up
+	// StalledReason is why that child is dead.
+	StalledReason tree.Reason `json:"stalled_reason,omitempty"`
+	Reason        tree.Reason `json:"reason,omitempty"`
+	Children      Counters    `json:"children"` // of the root
+	Jobs          Totals      `json:"jobs"`     // of the whole tree, including the root
+}
+
+// Totals counts the jobs of a whole tree.
+type Totals struct {
+	Live      int64 `json:"live"`
+	Completed int64 `json:"completed"`
+	Cancelled int64 `json:"cancelled"`
+	Dead      int64 `json:"dead"`
+	More      bool  `json:"at_least"` // the counts are lower bounds
+}
+
+// TreeDetail is a job with its descendants, as "tree show" and "tree watch" print it.
+type TreeDetail struct {
+	Tree    tree.ID              `json:"tree"`
+	States  map[tree.State]int64 `json:"states"`          // jobs of the whole tree
+	AtLeast bool                 `json:"states_at_least"` // there are more than States counts
+	Job     Branch               `json:"job"`
+	Orphans []store.Orphans      `json:"orphans,omitempty"` // dead letters below jobs that are gone
+}
+
+// Branch is one job of a [TreeDetail], with the children that are listed below it.
+type Branch struct {
+	Child
+	Children []Branch             `json:"children"`
+	Hidden   map[tree.State]int64 `json:"hidden,omitempty"` // children that are not listed
+	Gone     int64                `json:"gone,omitempty"`   // ended children of which nothing is kept
+	Closed   bool                 `json:"closed,omitempty"` // children were not looked for: see --depth
+}
+
+// Child is the short form of a job, used in trees and lists.
+type Child struct {
+	ID          tree.ID     `json:"id"`
+	Place       store.Place `json:"place"`
+	Kind        string      `json:"kind"`
+	Key         string      `json:"key,omitempty"`
+	State       tree.State  `json:"state"`
+	Stalled     bool        `json:"stalled,omitempty"`    // by a dead child of its own
+	StalledBy   tree.ID     `json:"stalled_by,omitempty"` // a dead letter that holds it up, at any depth
+	Held        bool        `json:"held,omitempty"`
+	Closing     string      `json:"closing,omitempty"` // what becomes of a live job that is being closed
+	Queue       string      `json:"queue"`
+	Round       int         `json:"round"`
+	Attempt     int         `json:"attempt"`
+	MaxAttempts int         `json:"max_attempts"`
+	Reason      tree.Reason `json:"reason,omitempty"`
+	LastError   string      `json:"last_error,omitempty"`
+	Counters    *Counters   `json:"counters,omitempty"` // of its children, if it has or had any
+}
+
+// NewTrees returns a page of trees. next is the cursor of the following page, or 0.
+func NewTrees(trees []store.TreeRow, next tree.ID) Trees {
+	out := Trees{Trees: []Tree{}, Next: next}
+	for _, r := range trees {
+		out.Trees = append(out.Trees, Tree{
+			ID: r.RootID, Place: r.Place, Kind: r.Kind, Queue: r.Queue, State: r.State, Held: r.Held, Sealed: r.Sealed,
+			Closing: r.Closing, Round: r.Round, CreatedAt: r.CreatedAt, EndedAt: r.EndedAt, StalledAt: r.StalledAt,
+			StalledBy: r.StalledBy, StalledReason: r.StalledReason,
+			Reason: r.Reason, Children: NewCounters(r.Counters), Jobs: Totals(r.Totals),
+		})
+	}
+	return out
+}
+
+// NewChild returns the short form of a job. The caller sets Stalled and StalledBy.
+func NewChild(c store.ChildRow) Child {
+	out := Child{
+		ID: c.ID, Place: c.Place, Kind: c.Kind, Key: c.ChildKey, State: c.State, Held: c.Held, Queue: c.Queue,
+		Round: c.Round, Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, Reason: c.Reason, LastError: c.LastError,
+	}
+	if c.State.Live() {
+		out.Closing = c.Closing
+	}
+	if c.Round > 0 {
+		counters := NewCounters(c.Counters)
+		out.Counters = &counters
+	}
+	return out
+}

@@ -1,0 +1,28 @@
+package view
+
+import (
+	"time"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Worker is a registered worker, as "worker list" prints it.
+type Worker struct {
+	ID            tree.WorkerID `json:"id"`
+	Name          string        `json:"name"`
+	Host          string        `json:"host"`
+	PID           int           `json:"pid"`
+	Lease         store.Lease   `json:"lease"`
+	Running       int64         `json:"running"`
+	StartedAt     time.Time     `json:"started_at"`
+	SilentSeconds float64       `json:"silent_seconds"` // since its last heartbeat
+	Queues        []string      `json:"queues"`
+	Kinds         []string      `json:"kinds"`     // whose Work handler it has
+	Finalizes     []string      `json:"finalizes"` // whose Finalize handler it has
+}
+
+// NewWorker returns the view of a worker.
+func NewWorker(w store.WorkerRow) Worker {
+	return Worker{w.ID, w.Name, w.Host, w.PID, w.Lease, w.Running, w.StartedAt, w.SilentFor.Seconds(), w.Queues, w.Kinds, w.Finalizes}
+}
