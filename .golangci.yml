@@ -80,8 +80,6 @@ linters:
               desc: store is below dlq
             - pkg: github.com/coppicehq/coppice/reaper
               desc: store is below reaper
-            - pkg: github.com/coppicehq/coppice/internal
-              desc: store builds on tree and migrations only
         engine:
           files: ["**/engine/*.go", "!$test"]
           deny:

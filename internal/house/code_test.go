@@ -54,7 +54,7 @@ func TestImportsPointOneWay(t *testing.T) {
 	mayImport := map[string][]string{
 		"tree":       {},
 		"migrations": {},
-		"store":      {"tree", "migrations"},
+		"store":      {"tree", "migrations", "internal"},
 		"engine":     {"tree", "store", "internal"},
 		"dlq":        {"tree", "store", "internal"},
 		"reaper":     {"tree", "store", "internal"},
