@@ -22,11 +22,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-type chore struct{ Fails bool }
+type task struct{ Fails bool }
 
-func (chore) Kind() string { return "chore" }
+func (task) Kind() string { return "task" }
 
-// useEveryTable has jobs die, and then deletes, reopens, detaches and purges, which updates or deletes rows of every
+// useEveryTable lets jobs die, and then deletes, reopens, detaches and purges, which updates or deletes rows of every
 // table that has no primary key.
 func useEveryTable(t *testing.T, pool *pgxpool.Pool, schema string) {
 	t.Helper()
@@ -37,13 +37,13 @@ func useEveryTable(t *testing.T, pool *pgxpool.Pool, schema string) {
 	st, letters, by := client.Store(), dlq.New(client.Store()), dlq.By{Actor: "test"}
 	defer testcheck.AssertInvariants(t, st)
 	handlers := engine.NewRegistry()
-	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[chore]) (int, error) {
+	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[task]) (int, error) {
 		if job.Args.Fails {
 			return 0, engine.Fatal(errors.New("broken"))
 		}
 		return 1, nil
 	})
-	engine.MustFinalize(handlers, func(context.Context, *engine.Job[chore], *engine.Children) (int, error) { return 1, nil })
+	engine.MustFinalize(handlers, func(context.Context, *engine.Job[task], *engine.Children) (int, error) { return 1, nil })
 	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{})
 	require.NoError(t, err)
 	require.NoError(t, worker.Start(ctx))
@@ -52,7 +52,8 @@ func useEveryTable(t *testing.T, pool *pgxpool.Pool, schema string) {
 
 	var dead []tree.ID
 	for range 3 {
-		got, err := client.Insert(ctx, tree.New(chore{}, tree.OnDead(tree.Proceed), tree.KeepFor(time.Millisecond)).Add(tree.New(chore{Fails: true})))
+		root := tree.New(task{}, tree.OnDead(tree.Proceed), tree.KeepFor(time.Millisecond))
+		got, err := client.Insert(ctx, root.Add(tree.New(task{Fails: true})))
 		require.NoError(t, err)
 		_, err = engine.Wait[int](ctx, client, got.IDs[0])
 		require.NoError(t, err)
@@ -78,7 +79,7 @@ func useEveryTable(t *testing.T, pool *pgxpool.Pool, schema string) {
 	require.Positive(t, purged.Rows)
 }
 
-func asAdmin(t *testing.T, url, sql string) {
+func execAt(t *testing.T, url, sql string) {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), url)
 	require.NoError(t, err)
@@ -87,28 +88,28 @@ func asAdmin(t *testing.T, url, sql string) {
 	require.NoError(t, err, sql)
 }
 
-func TestEverythingWorksInARenamedSchema(t *testing.T) {
+func TestOperationsWorkInARenamedSchema(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	const name = `"$user"'s %I jobs`
 	schema := pgx.Identifier{name}.Sanitize()
-	asAdmin(t, db.Admin, `ALTER SCHEMA coppice RENAME TO `+schema)
+	execAt(t, db.Admin, `ALTER SCHEMA coppice RENAME TO `+schema)
 	useEveryTable(t, db.Pool, name)
 
-	asAdmin(t, db.URL, `INSERT INTO `+schema+`.dead_jobs (id, root_id, state, queue, kind, args, reason) VALUES (1, 1, 'dead', 'a', 'k', '{}', 'fatal');
+	execAt(t, db.URL, `INSERT INTO `+schema+`.dead_jobs (id, root_id, state, queue, kind, args, reason) VALUES (1, 1, 'dead', 'a', 'k', '{}', 'fatal');
 		UPDATE `+schema+`.dead_jobs SET queue = 'b'`)
 	st, err := store.New(db.Pool, name)
 	require.NoError(t, err)
 	testcheck.AssertInvariants(t, st)
-	asAdmin(t, db.URL, `TRUNCATE `+schema+`.dead_jobs`)
+	execAt(t, db.URL, `TRUNCATE `+schema+`.dead_jobs`)
 	testcheck.AssertInvariants(t, st)
 }
 
-func TestEverythingWorksWhenAllTablesArePublished(t *testing.T) {
+func TestOperationsWorkWhenAllTablesArePublished(t *testing.T) {
 	t.Parallel()
 	for name, setUp := range map[string]string{
-		"partitions that a worker makes": ``,
-		"a partition that was made without a replica identity": `DO $$ DECLARE day timestamp := date_trunc('day', now() AT TIME ZONE 'UTC'); BEGIN
+		"partitions created by a worker": ``,
+		"a partition created without a replica identity": `DO $$ DECLARE day timestamp := date_trunc('day', now() AT TIME ZONE 'UTC'); BEGIN
 			EXECUTE format('CREATE TABLE coppice.history_%s PARTITION OF coppice.history FOR VALUES FROM (%L) TO (%L)',
 				to_char(day, 'YYYYMMDD'), day AT TIME ZONE 'UTC', (day + interval '1 day') AT TIME ZONE 'UTC'); END $$`,
 	} {
@@ -116,23 +117,23 @@ func TestEverythingWorksWhenAllTablesArePublished(t *testing.T) {
 			t.Parallel()
 			db := testdb.New(t)
 			db.PastMidnight(t)
-			asAdmin(t, db.URL, setUp)
-			asAdmin(t, db.Admin, `CREATE PUBLICATION p FOR ALL TABLES`)
+			execAt(t, db.URL, setUp)
+			execAt(t, db.Admin, `CREATE PUBLICATION p FOR ALL TABLES`)
 			useEveryTable(t, db.Pool, db.Schema)
 		})
 	}
 }
 
-// TestASubscriberFollowsEveryChange sets up logical replication as docs/operations.md says.
-func TestASubscriberFollowsEveryChange(t *testing.T) {
+// TestLogicalReplicationCopiesEveryChange sets up logical replication as docs/operations.md says.
+func TestLogicalReplicationCopiesEveryChange(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	ctx := t.Context()
 	options := pglocal.Options{Folder: testdb.ServerFolder(t), Unsafe: true}
 	server, err := pglocal.Start(ctx, options)
 	require.NoError(t, err)
-	asAdmin(t, server.URL(), `ALTER SYSTEM SET wal_level = logical`)
-	asAdmin(t, server.URL(), `ALTER SYSTEM SET max_wal_senders = 4`)
+	execAt(t, server.URL(), `ALTER SYSTEM SET wal_level = logical`)
+	execAt(t, server.URL(), `ALTER SYSTEM SET max_wal_senders = 4`)
 	require.NoError(t, server.Close(ctx))
 	server, err = pglocal.Start(ctx, options)
 	require.NoError(t, err)
@@ -140,7 +141,7 @@ func TestASubscriberFollowsEveryChange(t *testing.T) {
 
 	pools := map[string]*pgxpool.Pool{}
 	for _, name := range []string{"origin", "copy"} {
-		asAdmin(t, server.URL(), `CREATE DATABASE `+name)
+		execAt(t, server.URL(), `CREATE DATABASE `+name)
 		config, err := pgxpool.ParseConfig(server.URL())
 		require.NoError(t, err)
 		config.ConnConfig.Database = name

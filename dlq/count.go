@@ -12,13 +12,27 @@ func (l *Letters) Count(ctx context.Context, f Filter) (int64, error) {
 	return l.store.CountDead(ctx, f)
 }
 
-// PlanDelete reports the effects of deleting the dead letters that match f. It writes nothing.
-func (l *Letters) PlanDelete(ctx context.Context, f Filter) (store.DeletePlan, error) {
-	return l.store.PlanDelete(ctx, f)
-}
+// MaxGroups is the maximum number of groups that [Letters.Groups] returns.
+const MaxGroups = store.MaxDeadGroups
 
-// PlanUnkeep reports what would be purged if the dead letters that match f lost their exemption from retention.
-// It writes nothing.
-func (l *Letters) PlanUnkeep(ctx context.Context, f Filter) (store.DeletePlan, error) {
-	return l.store.PlanUnkeep(ctx, f)
+// Group summarizes the dead letters that share a queue, kind, reason and fingerprint. Fields:
+//
+//   - Queue, Kind, Fingerprint (string): what the members share.
+//   - Reason (tree.Reason): why they died.
+//   - Count (int64): the number of members.
+//   - First, Last (time.Time): when the first and the last member died.
+//   - FirstAge, LastAge (time.Duration): the time since First and Last, by the database clock.
+//   - Sample (tree.ID): an arbitrary member.
+//   - Error (string): the error of Sample, if any, in at most [tree.MaxErrorBytes].
+type Group = store.DeadGroup
+
+// Groups returns exact counts of the dead letters that match f by queue, kind, reason and fingerprint, largest
+// group first. more reports whether the list was truncated to [MaxGroups].
+//
+// A filter on only those four fields is fast regardless of the number of dead letters. Any other filter reads
+// all matching rows, so use it at most every few seconds, not once per job.
+//
+// Errors: [ErrBadFilter].
+func (l *Letters) Groups(ctx context.Context, f Filter) (groups []Group, more bool, err error) {
+	return l.store.DeadGroups(ctx, f)
 }

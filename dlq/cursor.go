@@ -17,9 +17,9 @@ var ErrBadCursor = errors.New("bad cursor")
 // A cursor encodes the sort order and the key of a page's last entry, with the time in Unix microseconds. It uses
 // base64 that needs no quoting in a shell or a URL.
 const (
-	cursorForm  = "%s %d %d"
-	newestFirst = "newest"
-	oldestFirst = "oldest"
+	cursorFormat = "%s %d %d"
+	newestFirst  = "newest"
+	oldestFirst  = "oldest"
 )
 
 func order(oldest bool) string {
@@ -34,7 +34,7 @@ func formatCursor(key *store.DeadKey, order string) string {
 	if key == nil {
 		return ""
 	}
-	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, cursorForm, order, key.FailedAt.UnixMicro(), key.ID))
+	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, cursorFormat, order, key.FailedAt.UnixMicro(), key.ID))
 }
 
 // parseCursor accepts only the exact output of formatCursor, not other encodings of the same key.
@@ -44,29 +44,29 @@ func parseCursor(text string, oldest bool) (*store.DeadKey, error) {
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
-		return nil, notACursor(text)
+		return nil, malformedCursor(text)
 	}
-	var was string
+	var direction string
 	var micros int64
 	var key store.DeadKey
-	if _, err := fmt.Sscanf(string(raw), cursorForm, &was, &micros, &key.ID); err != nil {
-		return nil, notACursor(text)
+	if _, err := fmt.Sscanf(string(raw), cursorFormat, &direction, &micros, &key.ID); err != nil {
+		return nil, malformedCursor(text)
 	}
 	key.FailedAt = time.UnixMicro(micros)
 	year := key.FailedAt.UTC().Year()
-	if formatCursor(&key, was) != text || year < 1 || year > 9999 || key.ID <= 0 {
-		return nil, notACursor(text)
+	if formatCursor(&key, direction) != text || year < 1 || year > 9999 || key.ID <= 0 {
+		return nil, malformedCursor(text)
 	}
-	switch was {
+	switch direction {
 	case order(oldest):
 		return &key, nil
 	case order(!oldest):
 		return nil, fmt.Errorf("list dead letters: %w: %q belongs to a list with the opposite sort order", ErrBadCursor, text)
 	}
-	return nil, notACursor(text)
+	return nil, malformedCursor(text)
 }
 
-func notACursor(text string) error {
+func malformedCursor(text string) error {
 	return fmt.Errorf("list dead letters: %w: %q was not returned by a list; start again without a cursor",
 		ErrBadCursor, tree.Clip(text, 64))
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 )
 
-func TestACursorThatNoListReturnedIsRefused(t *testing.T) {
+func TestMalformedCursorIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
@@ -33,7 +33,7 @@ func TestACursorThatNoListReturnedIsRefused(t *testing.T) {
 	require.NoError(t, err, "%d", math.MaxInt64)
 }
 
-func TestACursorOfTheOtherOrderIsRefused(t *testing.T) {
+func TestCursorForTheOppositeOrderIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.put(row{"id": 1})

@@ -8,9 +8,9 @@
 //
 // # Finding dead letters
 //
-// A [Filter] selects by id, queue, kind, reason, tree, error fingerprint or text, args, tags, time and attempts. Its
-// fields are documented at [store.DeadFilter]. [Letters.Groups] counts the matches by cause, [Letters.Count] totals
-// them, and [Letters.List] returns a [Page] of them. [Letters.Get] returns one with its args and failed attempts.
+// A [Filter] selects by id, queue, kind, reason, tree, error fingerprint or text, args, tags, time and attempts.
+// [Letters.Groups] counts the matches by cause, [Letters.Count] totals them, and [Letters.List] returns a [Page] of
+// them. [Letters.Get] returns one with its args and failed attempts.
 //
 //	mail := dlq.Filter{Queue: "mail"}
 //	entries, next, err := letters.List(ctx, mail, dlq.Page{})
@@ -20,13 +20,16 @@
 //
 // [Letters.Retry] restores dead letters by id, and [Letters.RetryMatching] by filter. Each is restored atomically with
 // the other dead letters of its tree. An entry that cannot be restored is not an error, so check the result's Refused
-// field. [Letters.Plan] and [Letters.PlanMatching] are dry runs.
+// field, which has a [Refusal] for each. [Letters.Plan] and [Letters.PlanMatching] are dry runs.
 //
 //	retried, err := letters.Retry(ctx, by, dlq.Options{}, letter.ID)
+//	if len(retried.Refused) > 0 && retried.Refused[0].Because == dlq.RefusedOrphan {
+//		retried, err = letters.Retry(ctx, by, dlq.Options{Reopen: true}, letter.ID)
+//	}
 //
 // [Options] can restore only part of a tree, detach or reopen orphans, lift the limit on repeated restores, delay or
-// spread the jobs, and set their priority; see [store.RestoreOptions]. An operation on all matches rejects an empty
-// filter with [ErrAll] unless its All field is set.
+// spread the jobs, and set their priority. An operation on all matches rejects an empty filter with
+// [ErrAll] unless its All field is set.
 //
 // # Editing and deleting
 //
@@ -45,6 +48,7 @@
 //
 //	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: mail, Pace: 100})
 //	bulk, err = letters.Run(ctx, bulk.ID, nil)
+//	finished := bulk.State == dlq.BulkDone
 //
 // [Letters.Bulk] and [Letters.Bulks] report progress. [Letters.Pause], [Letters.Resume] and [Letters.Cancel] control it.
 //

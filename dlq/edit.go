@@ -9,11 +9,20 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Edit describes changes to a dead letter. Nil fields are left unchanged.
+// Edit describes changes to a dead letter. Nil fields are left unchanged. Its Empty method reports whether it changes
+// nothing, and its Check method validates it without using the database. Fields:
+//
+//   - Args (json.RawMessage): the new args, in at most [tree.MaxArgsBytes].
+//   - Tags (*[]string): the new tags.
+//   - Priority (*int): the new priority.
+//   - MaxAttempts (*int): the new attempt limit, from 1 to [tree.MaxAttemptLimit].
+//   - StepDone (string): the once-only step during which the job died, to be marked as done so that a retry skips it.
+//   - StepResult (json.RawMessage): the result that the handler receives for that step, in at most
+//     [tree.MaxCheckpointBytes]. Nil means the zero value.
 type Edit = store.DeadEdit
 
-// Deleted is the result of a delete.
-type Deleted = store.Deleted
+// ErrNotInStep is wrapped by the error returned for an [Edit] whose StepDone is not a step during which the job died.
+var ErrNotInStep = store.ErrNotInStep
 
 // Edit changes a dead letter and records the old and new values in the audit log. Invalid edits are rejected
 // before anything is written. Live jobs cannot be edited: if id is not a dead letter, the error wraps
@@ -35,23 +44,4 @@ func notFound(id tree.ID, err error) error {
 		return fmt.Errorf("job %d: %w", id, ErrNotFound)
 	}
 	return err
-}
-
-// Keep exempts dead letters from retention until [Letters.Unkeep] is called. It returns the number changed,
-// even with an error; see [store.Store.KeepDead].
-func (l *Letters) Keep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
-	return l.store.KeepDead(ctx, ids, true, by)
-}
-
-// Unkeep makes dead letters subject to retention again. It returns the number changed.
-func (l *Letters) Unkeep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
-	return l.store.KeepDead(ctx, ids, false, by)
-}
-
-// Delete permanently removes dead letters; see [store.Store.DeleteDead]. Finalizers with nothing left to wait
-// for proceed, and their workers are woken.
-func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, error) {
-	out, err := l.store.DeleteDead(ctx, ids, by)
-	l.wake(ctx, out.Woken)
-	return out, err
 }

@@ -23,7 +23,7 @@ func ExampleLetters_Retry() {
 	defer pool.Close()
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	orExit(err)
-	die(ctx, client, Charge{"amex"}, Charge{"vsia"}, Charge{"visa"})
+	failCharges(ctx, client, Charge{"amex"}, Charge{"vsia"}, Charge{"visa"})
 
 	letters := dlq.New(client.Store())
 	entries, _, err := letters.List(ctx, dlq.Filter{Kind: "charge", Text: "closed"}, dlq.Page{})

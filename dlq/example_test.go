@@ -19,7 +19,7 @@ type Charge struct{ Card string }
 
 func (Charge) Kind() string { return "charge" }
 
-// Three charges die, and come back when what they need is there again.
+// Three charges die during an outage of the bank, and are retried after it.
 func Example() {
 	defer testcheck.DatabaseOfExample()()
 	ctx := context.Background()
@@ -28,7 +28,7 @@ func Example() {
 	defer pool.Close()
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	orExit(err)
-	die(ctx, client, Charge{"amex"}, Charge{"visa"}, Charge{"visa"})
+	failCharges(ctx, client, Charge{"amex"}, Charge{"visa"}, Charge{"visa"})
 
 	letters := dlq.New(client.Store())
 	groups, _, err := letters.Groups(ctx, dlq.Filter{Kind: "charge"})
@@ -41,14 +41,14 @@ func Example() {
 	orExit(err)
 	bulk, err = letters.Run(ctx, bulk.ID, nil) // or leave it to the reapers
 	orExit(err)
-	fmt.Println(bulk.State, "with", bulk.Jobs, "jobs back")
+	fmt.Println(bulk.State, "with", bulk.Jobs, "jobs restored")
 	// Output:
 	// 3 of charge died: the bank is closed
-	// done with 3 jobs back
+	// done with 3 jobs restored
 }
 
-// die inserts charges, and has a worker fail them for good.
-func die(ctx context.Context, client *engine.Client, charges ...Charge) {
+// failCharges inserts charges and runs a worker that fails them permanently.
+func failCharges(ctx context.Context, client *engine.Client, charges ...Charge) {
 	handlers := engine.NewRegistry()
 	engine.MustWork(handlers, func(context.Context, *engine.Job[Charge]) (engine.None, error) {
 		return engine.None{}, engine.Fatal(errors.New("the bank is closed"))

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -24,14 +23,14 @@ func TestEachFilterNarrowsTheList(t *testing.T) {
 		"id": 5, "failed_at": at(1).Add(time.Microsecond), "queue": "mail", "kind": "album", "fingerprint": "f", "attempt": 3,
 		"args": `{"user": {"id": 7, "name": "x"}, "tags": ["a", "b"], "big": 1e400000}`,
 	})
-	// Orphans: of a finished parent, and of one that nobody knows any more.
+	// Orphans: of a finished parent, and of one that has no record.
 	f.exec(`INSERT INTO coppice.history (id, root_id, state, kind, queue, args, round) VALUES (10, 10, 'completed', 'k', 'q', '1', 1)`)
 	f.put(row{
 		"id": 11, "root_id": 10, "parent_id": 10, "failed_at": at(9), "fingerprint": "f", "attempt": 5,
 		"args": `{"user": {"id": 7, "name": "x"}, "tags": ["a", "b"], "n": 10}`,
 	})
 	f.put(row{"id": 21, "root_id": 20, "parent_id": 20, "failed_at": at(9), "fingerprint": "g", "args": `"text"`, "attempt": 1})
-	// Dead children of a parent that lives.
+	// Dead children of a live parent.
 	f.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, round, dead) VALUES (30, 30, 'waiting', 'k', 'q', '1', 1, 1)`)
 	f.put(row{"id": 31, "root_id": 30, "parent_id": 30, "failed_at": at(9)})
 
@@ -39,58 +38,58 @@ func TestEachFilterNarrowsTheList(t *testing.T) {
 		filter dlq.Filter
 		want   []tree.ID
 	}{
-		"nothing":               {dlq.Filter{}, []tree.ID{1, 2, 3, 4, 5, 11, 21, 31}},
-		"queue":                 {dlq.Filter{Queue: "mail"}, []tree.ID{4, 5}},
-		"queue, as it is":       {dlq.Filter{Queue: "Mail"}, nil},
-		"kind":                  {dlq.Filter{Kind: "album"}, []tree.ID{1, 5}},
-		"queue and kind":        {dlq.Filter{Queue: "mail", Kind: "album"}, []tree.ID{5}},
-		"reason":                {dlq.Filter{Reason: tree.ReasonLost}, []tree.ID{3}},
-		"tree":                  {dlq.Filter{RootID: 1}, []tree.ID{1, 2, 3, 4}},
-		"tree of a live root":   {dlq.Filter{RootID: 30}, []tree.ID{31}},
-		"no tree":               {dlq.Filter{RootID: 3}, nil},
-		"tree and queue":        {dlq.Filter{RootID: 1, Queue: "mail"}, []tree.ID{4}},
-		"dead parent":           {dlq.Filter{ParentID: 1}, []tree.ID{2, 4}},
-		"parent below":          {dlq.Filter{ParentID: 2}, []tree.ID{3}},
-		"finished parent":       {dlq.Filter{ParentID: 10}, []tree.ID{11}},
-		"forgotten parent":      {dlq.Filter{ParentID: 20}, []tree.ID{21}},
-		"live parent":           {dlq.Filter{ParentID: 30}, []tree.ID{31}},
-		"parent in a tree":      {dlq.Filter{RootID: 1, ParentID: 2}, []tree.ID{3}},
-		"parent of elsewhere":   {dlq.Filter{RootID: 30, ParentID: 2}, nil},
-		"roots":                 {dlq.Filter{RootsOnly: true}, []tree.ID{1, 5}},
-		"root of a tree":        {dlq.Filter{RootsOnly: true, RootID: 1}, []tree.ID{1}},
-		"one tag":               {dlq.Filter{Tags: []string{"a"}}, []tree.ID{2, 3}},
-		"all tags":              {dlq.Filter{Tags: []string{"a", "b"}}, []tree.ID{3}},
-		"a tag that none has":   {dlq.Filter{Tags: []string{"a", "%"}}, nil},
-		"from a time on":        {dlq.Filter{FailedAfter: at(3)}, []tree.ID{1, 11, 21, 31}},
-		"before a time":         {dlq.Filter{FailedBefore: at(2)}, []tree.ID{3, 4, 5}},
-		"between times":         {dlq.Filter{FailedAfter: at(1), FailedBefore: at(1).Add(time.Microsecond)}, []tree.ID{3, 4}},
-		"between no times":      {dlq.Filter{FailedAfter: at(2), FailedBefore: at(1)}, nil},
-		"of a queue, in time":   {dlq.Filter{Queue: "mail", FailedAfter: at(1), FailedBefore: at(1).Add(1000)}, []tree.ID{4}},
-		"of a tree, in time":    {dlq.Filter{RootID: 1, FailedAfter: at(2), FailedBefore: at(3)}, []tree.ID{2}},
-		"kept":                  {dlq.Filter{Kept: new(true)}, []tree.ID{4}},
-		"not kept, of a queue":  {dlq.Filter{Kept: new(false), Queue: "mail"}, []tree.ID{5}},
-		"a fingerprint":         {dlq.Filter{Fingerprint: "f"}, []tree.ID{5, 11}},
-		"a part of one":         {dlq.Filter{Fingerprint: "F"}, nil},
-		"one of a queue":        {dlq.Filter{Fingerprint: "f", Queue: "mail"}, []tree.ID{5}},
-		"one of everything":     {dlq.Filter{Fingerprint: "f", Queue: "q", Kind: "k", Reason: tree.ReasonFatal, MaxAttempts: 5}, []tree.ID{11}},
-		"one of a tree":         {dlq.Filter{Fingerprint: "f", RootID: 10}, []tree.ID{11}},
-		"one of a lost parent":  {dlq.Filter{Fingerprint: "g", ParentID: 20}, []tree.ID{21}},
-		"one, in time":          {dlq.Filter{Fingerprint: "f", FailedAfter: at(1), FailedBefore: at(9)}, []tree.ID{5}},
-		"one, from a time on":   {dlq.Filter{Fingerprint: "f", FailedAfter: at(9)}, []tree.ID{11}},
-		"ids":                   {dlq.Filter{IDs: []tree.ID{5, 1, 999, 5}}, []tree.ID{1, 5}},
-		"no ids":                {dlq.Filter{IDs: []tree.ID{}}, nil},
-		"ids of a tree":         {dlq.Filter{IDs: []tree.ID{5, 1, 2}, RootID: 1}, []tree.ID{1, 2}},
-		"ids of a parent":       {dlq.Filter{IDs: []tree.ID{21, 11}, ParentID: 20}, []tree.ID{21}},
-		"ids of a kind":         {dlq.Filter{IDs: []tree.ID{5, 11, 21}, Kind: "k", Fingerprint: "f"}, []tree.ID{11}},
-		"some attempts":         {dlq.Filter{MinAttempts: 3}, []tree.ID{5, 11}},
-		"few attempts":          {dlq.Filter{MinAttempts: 1, MaxAttempts: 3}, []tree.ID{5, 21}},
-		"no such attempts":      {dlq.Filter{MinAttempts: 4, MaxAttempts: 3}, nil},
-		"args":                  {dlq.Filter{Args: []byte(`{"user": {"id": 7.0}}`)}, []tree.ID{11}},
-		"args of a list":        {dlq.Filter{Args: []byte(`{"tags": ["b"]}`)}, []tree.ID{11}},
-		"args that none has":    {dlq.Filter{Args: []byte(`{"user": {"id": "7"}}`)}, nil},
-		"args as they are":      {dlq.Filter{Args: []byte(` "text" `)}, []tree.ID{21}},
-		"any object":            {dlq.Filter{Args: []byte(`{}`), MinAttempts: 2}, []tree.ID{11}},
-		"words that are no SQL": {dlq.Filter{Queue: "q' OR true --", Kind: `"; --`, Tags: []string{`{"}`, `\`}}, nil},
+		"nothing":                 {dlq.Filter{}, []tree.ID{1, 2, 3, 4, 5, 11, 21, 31}},
+		"queue":                   {dlq.Filter{Queue: "mail"}, []tree.ID{4, 5}},
+		"queue, wrong case":       {dlq.Filter{Queue: "Mail"}, nil},
+		"kind":                    {dlq.Filter{Kind: "album"}, []tree.ID{1, 5}},
+		"queue and kind":          {dlq.Filter{Queue: "mail", Kind: "album"}, []tree.ID{5}},
+		"reason":                  {dlq.Filter{Reason: tree.ReasonLost}, []tree.ID{3}},
+		"tree":                    {dlq.Filter{RootID: 1}, []tree.ID{1, 2, 3, 4}},
+		"tree of a live root":     {dlq.Filter{RootID: 30}, []tree.ID{31}},
+		"no tree":                 {dlq.Filter{RootID: 3}, nil},
+		"tree and queue":          {dlq.Filter{RootID: 1, Queue: "mail"}, []tree.ID{4}},
+		"dead parent":             {dlq.Filter{ParentID: 1}, []tree.ID{2, 4}},
+		"nested parent":           {dlq.Filter{ParentID: 2}, []tree.ID{3}},
+		"finished parent":         {dlq.Filter{ParentID: 10}, []tree.ID{11}},
+		"purged parent":           {dlq.Filter{ParentID: 20}, []tree.ID{21}},
+		"live parent":             {dlq.Filter{ParentID: 30}, []tree.ID{31}},
+		"parent in a tree":        {dlq.Filter{RootID: 1, ParentID: 2}, []tree.ID{3}},
+		"parent, wrong tree":      {dlq.Filter{RootID: 30, ParentID: 2}, nil},
+		"roots":                   {dlq.Filter{RootsOnly: true}, []tree.ID{1, 5}},
+		"root of a tree":          {dlq.Filter{RootsOnly: true, RootID: 1}, []tree.ID{1}},
+		"one tag":                 {dlq.Filter{Tags: []string{"a"}}, []tree.ID{2, 3}},
+		"all tags":                {dlq.Filter{Tags: []string{"a", "b"}}, []tree.ID{3}},
+		"unknown tag":             {dlq.Filter{Tags: []string{"a", "%"}}, nil},
+		"after a time":            {dlq.Filter{FailedAfter: at(3)}, []tree.ID{1, 11, 21, 31}},
+		"before a time":           {dlq.Filter{FailedBefore: at(2)}, []tree.ID{3, 4, 5}},
+		"between times":           {dlq.Filter{FailedAfter: at(1), FailedBefore: at(1).Add(time.Microsecond)}, []tree.ID{3, 4}},
+		"empty time range":        {dlq.Filter{FailedAfter: at(2), FailedBefore: at(1)}, nil},
+		"queue and time":          {dlq.Filter{Queue: "mail", FailedAfter: at(1), FailedBefore: at(1).Add(1000)}, []tree.ID{4}},
+		"tree and time":           {dlq.Filter{RootID: 1, FailedAfter: at(2), FailedBefore: at(3)}, []tree.ID{2}},
+		"kept":                    {dlq.Filter{Kept: new(true)}, []tree.ID{4}},
+		"not kept, and queue":     {dlq.Filter{Kept: new(false), Queue: "mail"}, []tree.ID{5}},
+		"a fingerprint":           {dlq.Filter{Fingerprint: "f"}, []tree.ID{5, 11}},
+		"fingerprint, wrong case": {dlq.Filter{Fingerprint: "F"}, nil},
+		"fingerprint and queue":   {dlq.Filter{Fingerprint: "f", Queue: "mail"}, []tree.ID{5}},
+		"many fields":             {dlq.Filter{Fingerprint: "f", Queue: "q", Kind: "k", Reason: tree.ReasonFatal, MaxAttempts: 5}, []tree.ID{11}},
+		"fingerprint and tree":    {dlq.Filter{Fingerprint: "f", RootID: 10}, []tree.ID{11}},
+		"fingerprint and parent":  {dlq.Filter{Fingerprint: "g", ParentID: 20}, []tree.ID{21}},
+		"fingerprint and time":    {dlq.Filter{Fingerprint: "f", FailedAfter: at(1), FailedBefore: at(9)}, []tree.ID{5}},
+		"fingerprint, after":      {dlq.Filter{Fingerprint: "f", FailedAfter: at(9)}, []tree.ID{11}},
+		"ids":                     {dlq.Filter{IDs: []tree.ID{5, 1, 999, 5}}, []tree.ID{1, 5}},
+		"no ids":                  {dlq.Filter{IDs: []tree.ID{}}, nil},
+		"ids of a tree":           {dlq.Filter{IDs: []tree.ID{5, 1, 2}, RootID: 1}, []tree.ID{1, 2}},
+		"ids of a parent":         {dlq.Filter{IDs: []tree.ID{21, 11}, ParentID: 20}, []tree.ID{21}},
+		"ids of a kind":           {dlq.Filter{IDs: []tree.ID{5, 11, 21}, Kind: "k", Fingerprint: "f"}, []tree.ID{11}},
+		"min attempts":            {dlq.Filter{MinAttempts: 3}, []tree.ID{5, 11}},
+		"attempt range":           {dlq.Filter{MinAttempts: 1, MaxAttempts: 3}, []tree.ID{5, 21}},
+		"empty attempt range":     {dlq.Filter{MinAttempts: 4, MaxAttempts: 3}, nil},
+		"args":                    {dlq.Filter{Args: []byte(`{"user": {"id": 7.0}}`)}, []tree.ID{11}},
+		"args of a list":          {dlq.Filter{Args: []byte(`{"tags": ["b"]}`)}, []tree.ID{11}},
+		"args, no match":          {dlq.Filter{Args: []byte(`{"user": {"id": "7"}}`)}, nil},
+		"scalar args":             {dlq.Filter{Args: []byte(` "text" `)}, []tree.ID{21}},
+		"any object":              {dlq.Filter{Args: []byte(`{}`), MinAttempts: 2}, []tree.ID{11}},
+		"SQL metacharacters":      {dlq.Filter{Queue: "q' OR true --", Kind: `"; --`, Tags: []string{`{"}`, `\`}}, nil},
 	} {
 		require.Equal(t, c.want, f.matching(c.filter), name)
 		groups, more, err := f.Groups(t.Context(), c.filter)
@@ -100,11 +99,11 @@ func TestEachFilterNarrowsTheList(t *testing.T) {
 		for _, g := range groups {
 			count += g.Count
 		}
-		require.EqualValues(t, len(c.want), count, "the groups have as many: %s", name)
+		require.EqualValues(t, len(c.want), count, "total of the groups: %s", name)
 	}
 }
 
-func TestTextIsFoundAsItIsInAnyCase(t *testing.T) {
+func TestTextMatchesLiterallyAndIgnoresCase(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	texts := []string{
@@ -124,23 +123,23 @@ func TestTextIsFoundAsItIsInAnyCase(t *testing.T) {
 		`"So"`: {9}, "$1": {9}, "??": {9}, "?": {9, 10, 11}, "{S}": {9}, "; drop table X;": {9}, "[A-Z]+(b|c)*.^$?{2}": {10},
 		"***:X": {11}, "(?i)": {11}, `\m`: {11}, `\Y &`: {11}, ".": {10}, "^": {10}, "$": {9, 10}, "|": {10}, "nul \x00": {12},
 		"BAD \xff BYTE": {12}, "日本語": {13}, "💥": {13}, "E\u0301": {13}, "é": nil, "ABAB": {14}, "aba": {14}, "DISK": {1, 2}, "  ": nil,
-		"\u212A": {1, 2}, // the sign of Kelvin is a K
+		"\u212A": {1, 2}, // the Kelvin sign folds to K
 	} {
 		require.Equal(t, want, f.matching(dlq.Filter{Text: text}), "%q", text)
 	}
 }
 
-func TestLongTextIsFoundToo(t *testing.T) {
+func TestTextOfMaximumLengthMatches(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	long := strings.Repeat("kſß", store.MaxFilterText/5)
+	long := strings.Repeat("kſß", dlq.MaxFilterText/5)
 	f.put(row{"id": 1, "error": strings.Repeat("k", 1000) + strings.ToUpper(long) + strings.Repeat("x", 7000)})
-	require.Equal(t, []tree.ID{1}, f.matching(dlq.Filter{Text: strings.Repeat("K", store.MaxFilterText)}))
+	require.Equal(t, []tree.ID{1}, f.matching(dlq.Filter{Text: strings.Repeat("K", dlq.MaxFilterText)}))
 	require.Equal(t, []tree.ID{1}, f.matching(dlq.Filter{Text: strings.Repeat("kS", 1) + "ß"}))
-	require.Empty(t, f.matching(dlq.Filter{Text: strings.Repeat("k", store.MaxFilterText-1) + "y"}))
+	require.Empty(t, f.matching(dlq.Filter{Text: strings.Repeat("k", dlq.MaxFilterText-1) + "y"}))
 }
 
-func TestAFilterThatCannotBeMeantIsRefused(t *testing.T) {
+func TestInvalidFilterIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for want, filter := range map[string]dlq.Filter{
@@ -158,7 +157,7 @@ func TestAFilterThatCannotBeMeantIsRefused(t *testing.T) {
 		"the args filter has a number of more than 1000 digits":  {Args: []byte(`[1, {"a": -1E-400000}]`)},
 		"the args filter has a number of more than 1000":         {Args: []byte(`1e99999999999999999999`)},
 		"invalid job id 0":                                       {IDs: []tree.ID{4, 0}},
-		"it names 10001 jobs":                                    {IDs: many(10_001)},
+		"it names 10001 jobs":                                    {IDs: firstIDs(10_001)},
 		`"b\x00" contains NUL or invalid UTF-8`:                  {Tags: []string{"a", "b\x00"}},
 		"the year 10000 is not within":                           {FailedAfter: time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)},
 		"the year -4800 is not within":                           {FailedBefore: time.Date(-4800, 1, 1, 0, 0, 0, 0, time.UTC)},
@@ -172,8 +171,8 @@ func TestAFilterThatCannotBeMeantIsRefused(t *testing.T) {
 	}
 }
 
-// many are as many ids.
-func many(n int) []tree.ID {
+// firstIDs returns the ids from 1 to n.
+func firstIDs(n int) []tree.ID {
 	ids := make([]tree.ID, n)
 	for i := range ids {
 		ids[i] = tree.ID(i + 1)
@@ -181,7 +180,7 @@ func many(n int) []tree.ID {
 	return ids
 }
 
-func TestAnEmptyFilterSaysSo(t *testing.T) {
+func TestIsZeroDetectsAnEmptyFilter(t *testing.T) {
 	t.Parallel()
 	for _, empty := range []dlq.Filter{{}, {Tags: []string{}}, {FailedAfter: time.Time{}.In(time.FixedZone("x", 60))}} {
 		require.True(t, empty.IsZero())
@@ -204,6 +203,6 @@ func TestAnEmptyFilterSaysSo(t *testing.T) {
 func TestTenThousandIDsAreListed(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.massacre(12_000)
-	require.Equal(t, many(10_000), f.matching(dlq.Filter{IDs: append(many(10_000), many(10_000)...)}))
+	f.putWideTree(12_000)
+	require.Equal(t, firstIDs(10_000), f.matching(dlq.Filter{IDs: append(firstIDs(10_000), firstIDs(10_000)...)}))
 }

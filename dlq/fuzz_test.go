@@ -18,8 +18,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// holds says whether a text has the other in it, letter by letter and in any case, without a regular expression.
-func holds(text, part string) bool {
+// containsFold reports whether text contains part, ignoring case. It uses no regular expression, unlike the filter.
+func containsFold(text, part string) bool {
 	fold := func(s string) []rune {
 		runes := []rune(s)
 		for i, r := range runes {
@@ -38,12 +38,12 @@ func holds(text, part string) bool {
 	return false
 }
 
-// FuzzFilter has a job die with an error, and looks for it by any text, words and args. What cannot be meant is refused without asking the
-// server; everything else finds exactly what it says.
+// FuzzFilter inserts a dead letter and searches for it by arbitrary text, names and args. An invalid filter must be
+// rejected without a query, and a valid one must match exactly.
 func FuzzFilter(f *testing.F) {
 	for _, text := range []string{
-		"", "%", "_", `\`, `\d`, "a\x00b", "\xff", "\xed\xa0\x80", "K\u212Ak", "***:x", "(?i)", "[a-z]*", "$1 ? {s}", "'", "木", "\n", strings.Repeat("\x00", 300), strings.Repeat("é", 256),
-		strings.Repeat("x", 513),
+		"", "%", "_", `\`, `\d`, "a\x00b", "\xff", "\xed\xa0\x80", "K\u212Ak", "***:x", "(?i)", "[a-z]*", "$1 ? {s}", "'", "木", "\n",
+		strings.Repeat("\x00", 300), strings.Repeat("é", 256), strings.Repeat("x", 513),
 	} {
 		f.Add("disk "+text+" full", text, text, []byte(`{"a": 1}`))
 		f.Add("disk", text+"?", "w", []byte(text))
@@ -88,14 +88,14 @@ func FuzzFilter(f *testing.F) {
 			require.NoError(t, err)
 			require.EqualValues(t, len(entries), n)
 		}
-		found(dlq.Filter{Text: text}, holds(died, tree.CleanText(text, 3*len(text))))
+		found(dlq.Filter{Text: text}, containsFold(died, tree.CleanText(text, 3*len(text))))
 		for _, filter := range []dlq.Filter{{Queue: word}, {Kind: word}, {Fingerprint: word}, {Tags: []string{word}}} {
 			found(filter, word == own || word == "" && len(filter.Tags) == 0)
 		}
 		if filter := (dlq.Filter{Args: args}); errors.Is(filter.Check(), dlq.ErrBadFilter) {
 			found(filter, false)
 		} else {
-			found(filter, true) // whatever they are, they contain themselves
+			found(filter, true) // any args contain themselves
 		}
 	})
 }

@@ -19,26 +19,26 @@ const MaxErrors = store.MaxPage
 // Letter is a complete dead letter.
 type Letter struct {
 	// JobRow holds the stored job. Args is preserved byte for byte.
-	store.JobRow
+	JobRow
 	// DeadFor is the time since the job died, by the database clock.
 	DeadFor time.Duration
 	// Errors lists up to MaxErrors failed attempts, newest first, including those from before earlier restores.
-	Errors []store.AttemptError
+	Errors []AttemptError
 }
 
 // Get returns one dead letter. If id is not in the dead-letter queue, the error wraps [ErrNotFound] and
 // includes the job's current state.
 func (l *Letters) Get(ctx context.Context, id tree.ID) (*Letter, error) {
-	job, failed, err := l.store.JobAndErrors(ctx, id, MaxErrors)
+	job, attempts, err := l.store.JobAndErrors(ctx, id, MaxErrors)
 	switch {
 	case errors.Is(err, store.ErrNotFound):
 		return nil, fmt.Errorf("job %d: %w, and neither live nor in the history", id, ErrNotFound)
 	case err != nil:
 		return nil, err
-	case job.Place != store.PlaceDead || job.FailedAt == nil:
+	case job.Place != PlaceDead || job.FailedAt == nil:
 		return nil, fmt.Errorf("job %d: %w: it is %s", id, ErrNotFound, job.State)
 	}
-	// The database took both ages from one now().
-	died := job.FailedAt.Sub(job.CreatedAt)
-	return &Letter{JobRow: *job, DeadFor: max(job.Age-died, 0), Errors: failed}, nil
+	// Both the job's age and its timestamps come from the database clock.
+	ageAtDeath := job.FailedAt.Sub(job.CreatedAt)
+	return &Letter{JobRow: *job, DeadFor: max(job.Age-ageAtDeath, 0), Errors: attempts}, nil
 }

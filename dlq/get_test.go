@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// odd encodes as JSON that a parser and writer would not give back as it is.
+// odd encodes as JSON that would not survive being parsed and written again.
 type odd struct{}
 
 const oddBytes = `{"b":1.10,"a":"ä\u00e4","b":[1e2,{}]}`
@@ -20,7 +20,7 @@ func (odd) Kind() string { return "odd" }
 
 func (odd) MarshalJSON() ([]byte, error) { return []byte(oddBytes), nil }
 
-// fail claims the one job that is due and settles it as told, wherever its fence stands.
+// fail claims the only due job and settles it with the given outcome.
 func (f *fixture) fail(end store.Ending) tree.ID {
 	f.t.Helper()
 	w, _, err := f.store.Register(f.t.Context(), store.WorkerInfo{
@@ -39,7 +39,7 @@ func (f *fixture) fail(end store.Ending) tree.ID {
 	return end.ID
 }
 
-func TestADeadLetterIsReadWholeWithItsAttempts(t *testing.T) {
+func TestGetReturnsTheJobAndItsFailedAttempts(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	plan, err := tree.NewPlan(tree.New(odd{}, tree.Tags("a")))
@@ -70,11 +70,11 @@ func TestADeadLetterIsReadWholeWithItsAttempts(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, entries, 1)
 	require.Equal(t, got.WorkerID, entries[0].WorkerID)
-	require.NotZero(t, got.WorkerID, "it says who ran it last")
+	require.NotZero(t, got.WorkerID, "the last worker is recorded")
 	require.InDelta(t, got.DeadFor, entries[0].DeadFor, float64(time.Minute))
 }
 
-func TestWhatIsNoDeadLetterIsNotFound(t *testing.T) {
+func TestGetReturnsErrNotFoundForOtherJobs(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args) VALUES (1, 1, 'ready', 'k', 'q', '1');

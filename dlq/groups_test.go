@@ -31,7 +31,7 @@ func TestGroupsCountByQueueKindReasonAndFingerprint(t *testing.T) {
 		{Queue: "q", Kind: "k", Reason: tree.ReasonFatal, Fingerprint: "b", Count: 1, Sample: 7, Error: "other"},
 		{Queue: "q", Kind: "k", Reason: tree.ReasonLost, Fingerprint: "a", Count: 1, Sample: 4},
 	}
-	look := func() {
+	check := func() {
 		t.Helper()
 		for _, filter := range []dlq.Filter{{}, {MaxAttempts: 1}} { // from the tallies, and by counting
 			got, more, err := f.Groups(t.Context(), filter)
@@ -48,9 +48,9 @@ func TestGroupsCountByQueueKindReasonAndFingerprint(t *testing.T) {
 			require.Equal(t, want, got)
 		}
 	}
-	look()
+	check()
 	f.fold(7)
-	look()
+	check()
 	f.exec(`DELETE FROM coppice.dead_jobs WHERE id = 6`)
 	f.exec(`UPDATE coppice.dead_jobs SET queue = 'mail' WHERE id = 5`)
 	f.put(row{"id": 8, "reason": "lost", "fingerprint": "a"})
@@ -76,7 +76,7 @@ func TestGroupsCountByQueueKindReasonAndFingerprint(t *testing.T) {
 	require.Equal(t, want, got)
 	var rows int
 	require.NoError(t, f.db.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.dead_tallies`).Scan(&rows))
-	require.Equal(t, 4, rows, "a group that is empty is forgotten")
+	require.Equal(t, 4, rows, "empty groups are removed")
 	f.exec(`TRUNCATE coppice.dead_jobs`)
 	got, _, err = f.Groups(t.Context(), dlq.Filter{})
 	require.NoError(t, err)
@@ -90,8 +90,8 @@ func (f *fixture) fold(want int) {
 	require.Equal(f.t, want, n)
 }
 
-// TestGroupsAreExactWhileOthersDieAndAreFolded compares the tallies with a count in the same snapshot.
-func TestGroupsAreExactWhileOthersDieAndAreFolded(t *testing.T) {
+// TestTalliesStayExactUnderConcurrentChanges compares the tallies with a count in the same snapshot.
+func TestTalliesStayExactUnderConcurrentChanges(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	ctx, stop := context.WithCancel(t.Context())
@@ -112,7 +112,7 @@ func TestGroupsAreExactWhileOthersDieAndAreFolded(t *testing.T) {
 			return nil
 		})
 	}
-	for range 2 { // one of them finds the other at it now and then
+	for range 2 { // so that folds sometimes overlap
 		folds.Go(func() error {
 			for ctx.Err() == nil {
 				if _, err := f.store.FoldTallies(t.Context()); err != nil {
@@ -130,7 +130,7 @@ func TestGroupsAreExactWhileOthersDieAndAreFolded(t *testing.T) {
 	require.NoError(t, folds.Wait())
 }
 
-func TestGroupsSayWhenThereAreMore(t *testing.T) {
+func TestGroupsReportTruncation(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)

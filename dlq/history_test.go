@@ -13,19 +13,20 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// errand is a job of the tests that have a worker.
+// errand is the job of the tests that run a worker.
 type errand struct{}
 
 func (errand) Kind() string { return "errand" }
 
-// work has a worker run errands until no job lives.
+// work runs a worker until no live job is left.
 func (f *fixture) work(client *engine.Client, handlers *engine.Registry) {
 	f.t.Helper()
 	ctx := f.t.Context()
-	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {}, "bare": {}}})
+	queues := map[string]engine.QueueConfig{tree.DefaultQueue: {}, "bare": {}}
+	worker, err := engine.NewWorker(client, handlers, engine.WorkerConfig{Queues: queues})
 	require.NoError(f.t, err)
 	require.NoError(f.t, worker.Start(ctx))
-	require.Eventually(f.t, func() bool { return f.number(liveSQL) == 0 }, time.Minute, 5*time.Millisecond)
+	require.Eventually(f.t, func() bool { return f.queryInt(liveSQL) == 0 }, time.Minute, 5*time.Millisecond)
 	require.NoError(f.t, worker.Stop(ctx))
 }
 
@@ -37,11 +38,11 @@ func (f *fixture) client() *engine.Client {
 	return client
 }
 
-// TestWhatComesBackAndCompletesIsInTheHistoryAsItAskedFor, in a queue that keeps a history and in one that keeps none.
-func TestWhatComesBackAndCompletesIsInTheHistoryAsItAskedFor(t *testing.T) {
+// One queue keeps a history, and the other keeps none.
+func TestRetriedJobKeepsItsHistoryRetention(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	_, err := f.store.SetHistoryRetention(t.Context(), "bare", new(time.Duration), me())
+	_, err := f.store.SetHistoryRetention(t.Context(), "bare", new(time.Duration), testActor())
 	require.NoError(t, err)
 	handlers, client := engine.NewRegistry(), f.client()
 	repaired := false // set while no worker runs
@@ -53,20 +54,20 @@ func TestWhatComesBackAndCompletesIsInTheHistoryAsItAskedFor(t *testing.T) {
 	})
 	var ids []tree.ID
 	for _, queue := range []string{tree.DefaultQueue, "bare"} {
-		for _, asked := range [][]tree.Option{nil, {tree.KeepFor(0)}, {tree.KeepFor(3 * time.Hour)}} {
-			got, err := client.Insert(t.Context(), tree.New(errand{}, append(asked, tree.Queue(queue))...))
+		for _, options := range [][]tree.Option{nil, {tree.KeepFor(0)}, {tree.KeepFor(3 * time.Hour)}} {
+			got, err := client.Insert(t.Context(), tree.New(errand{}, append(options, tree.Queue(queue))...))
 			require.NoError(t, err)
 			ids = append(ids, got.ID)
 		}
 	}
 	f.work(client, handlers)
-	require.Equal(t, len(ids), f.number(deadSQL))
+	require.Equal(t, len(ids), f.queryInt(deadSQL))
 	repaired = true
-	got, err := f.Retry(t.Context(), me(), dlq.Options{}, ids...)
+	got, err := f.Retry(t.Context(), testActor(), dlq.Options{}, ids...)
 	require.NoError(t, err)
 	require.Equal(t, len(ids), got.Jobs)
 	f.work(client, handlers)
-	require.Zero(t, f.number(deadSQL))
+	require.Zero(t, f.queryInt(deadSQL))
 	rows, err := f.db.Pool.Query(t.Context(), `SELECT id, coalesce(keep_ms, -1) FROM coppice.history`)
 	require.NoError(t, err)
 	kept := map[tree.ID]int64{}
@@ -81,8 +82,7 @@ func TestWhatComesBackAndCompletesIsInTheHistoryAsItAskedFor(t *testing.T) {
 	require.Equal(t, map[tree.ID]int64{ids[0]: -1, ids[2]: hours, ids[5]: hours}, kept)
 }
 
-// TestARetriedJobHasItsAgeBudgetAnew: it died because it was too old, and is given time again.
-func TestARetriedJobHasItsAgeBudgetAnew(t *testing.T) {
+func TestRetryResetsMaxAge(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	handlers, client := engine.NewRegistry(), f.client()
@@ -100,33 +100,32 @@ func TestARetriedJobHasItsAgeBudgetAnew(t *testing.T) {
 	letter, err := f.Get(t.Context(), got.ID)
 	require.NoError(t, err)
 	require.Equal(t, tree.ReasonAgeSpent, letter.Reason)
-	_, err = f.Retry(t.Context(), me(), dlq.Options{}, got.ID)
+	_, err = f.Retry(t.Context(), testActor(), dlq.Options{}, got.ID)
 	require.NoError(t, err)
 	f.work(client, handlers)
-	require.Zero(t, f.number(deadSQL))
+	require.Zero(t, f.queryInt(deadSQL))
 	require.Equal(t, 3, runs)
 }
 
-// TestARetriedJobThatTheWorldHasOvertakenIsSkipped: its guard is asked again, and what it says is on record.
-func TestARetriedJobThatTheWorldHasOvertakenIsSkipped(t *testing.T) {
+func TestGuardSkipsAnObsoleteRetriedJobAndRecordsWhy(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	handlers, client := engine.NewRegistry(), f.client()
-	runs, overtaken := 0, ""
+	runs, skipReason := 0, ""
 	engine.MustWork(handlers, func(context.Context, *engine.Job[errand]) (engine.None, error) {
 		runs++
 		return engine.None{}, engine.Fatal(errors.New("the mailbox is full"))
-	}, engine.Guard(func(context.Context, *engine.Job[errand]) (string, error) { return overtaken, nil }))
+	}, engine.Guard(func(context.Context, *engine.Job[errand]) (string, error) { return skipReason, nil }))
 	got, err := client.Insert(t.Context(), tree.New(errand{}))
 	require.NoError(t, err)
 	f.work(client, handlers)
-	overtaken = "the customer has left"
-	_, err = f.Retry(t.Context(), me(), dlq.Options{}, got.ID)
+	skipReason = "the customer has left"
+	_, err = f.Retry(t.Context(), testActor(), dlq.Options{}, got.ID)
 	require.NoError(t, err)
 	f.work(client, handlers)
 	require.Equal(t, 1, runs)
 	row, err := f.store.Job(t.Context(), got.ID)
 	require.NoError(t, err)
 	require.True(t, row.Skipped)
-	require.Equal(t, overtaken, row.Error)
+	require.Equal(t, skipReason, row.Error)
 }

@@ -9,12 +9,11 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// massacre puts one tree in two queues of which n died in one transaction: the root 1 and its children.
-func (f *fixture) massacre(n int) {
+// putWideTree inserts n dead letters with the same time of death, in two queues: the root 1 and its children.
+func (f *fixture) putWideTree(n int) {
 	f.t.Helper()
 	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, round, dead, args)
 		SELECT i, 1, CASE WHEN i > 1 THEN 1 END, 'dead', 'k', CASE WHEN i % 2 = 0 THEN 'even' ELSE 'odd' END, 'lost',
@@ -22,11 +21,11 @@ func (f *fixture) massacre(n int) {
 		FROM generate_series(1, $1::int) i`, n)
 }
 
-func TestTenThousandThatDiedTogetherAreVisitedOnceEach(t *testing.T) {
+func TestEntriesWithTheSameTimeAreListedOnceEach(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
-	f.massacre(10_000)
+	f.putWideTree(10_000)
 	var all, even []tree.ID
 	for id := tree.ID(1); id <= 10_000; id++ {
 		all = append(all, id)
@@ -43,14 +42,14 @@ func TestTenThousandThatDiedTogetherAreVisitedOnceEach(t *testing.T) {
 		"of a tree":  {dlq.Filter{RootID: 1}, all},
 		"of both":    {dlq.Filter{RootID: 1, Queue: "even"}, even},
 	} {
-		require.Equal(t, c.want, f.walk(c.filter, dlq.Page{Limit: 777, OldestFirst: true}), name)
-		newest := f.walk(c.filter, dlq.Page{Limit: 1000})
+		require.Equal(t, c.want, f.listAll(c.filter, dlq.Page{Limit: 777, OldestFirst: true}), name)
+		newest := f.listAll(c.filter, dlq.Page{Limit: 1000})
 		slices.Reverse(newest)
 		require.Equal(t, c.want, newest, name)
 	}
 }
 
-func TestPagesGoOnWhereAnEntryHasGone(t *testing.T) {
+func TestPaginationContinuesAfterADeletedEntry(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for id := 1; id <= 6; id++ {
@@ -87,18 +86,18 @@ func TestEntriesShowWhatDiedAndWhy(t *testing.T) {
 	require.Equal(t, dlq.Entry{
 		ID: 2, RootID: 1, ParentID: 1, Kind: "k2", Queue: "q2", Reason: tree.ReasonLost, Error: "gone", FailedAt: e.FailedAt,
 		DeadFor: e.DeadFor, Attempt: 3, MaxAttempts: 4, Lost: 2, WorkerID: 8, CreatedAt: at.In(e.CreatedAt.Location()), DroppedKey: "d",
-		Counters: store.Counters{Completed: 5, Cancelled: 6, Removed: 7}, Tags: []string{"a", "b"}, Kept: true,
+		Counters: dlq.Counters{Completed: 5, Cancelled: 6, Removed: 7}, Tags: []string{"a", "b"}, Kept: true,
 	}, e)
 	require.Equal(t, dlq.Entry{
 		ID: 1, RootID: 1, Kind: "k", Queue: "q", Reason: tree.ReasonFatal, FailedAt: got[0].FailedAt, DeadFor: got[0].DeadFor,
-		MaxAttempts: 10, CreatedAt: got[0].CreatedAt, Counters: store.Counters{Dead: 1},
-	}, got[0], "what was never set is zero")
+		MaxAttempts: 10, CreatedAt: got[0].CreatedAt, Counters: dlq.Counters{Dead: 1},
+	}, got[0], "unset fields are zero")
 }
 
-func TestThePageIsClamped(t *testing.T) {
+func TestPageSizeIsClamped(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.massacre(1200)
+	f.putWideTree(1200)
 	for limit, want := range map[int]int{-1: dlq.DefaultPage, 0: dlq.DefaultPage, 1: 1, 1000: 1000, 1 << 40: dlq.MaxPage} {
 		got, next, err := f.List(t.Context(), dlq.Filter{}, dlq.Page{Limit: limit})
 		require.NoError(t, err)
@@ -107,7 +106,7 @@ func TestThePageIsClamped(t *testing.T) {
 	}
 }
 
-func TestPagesStayWithinTheFiltersTimes(t *testing.T) {
+func TestPagesStayWithinTheTimeRange(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	at := func(minute int) time.Time { return time.Date(2026, 1, 1, 0, minute, 0, 0, time.UTC) }
@@ -116,14 +115,14 @@ func TestPagesStayWithinTheFiltersTimes(t *testing.T) {
 	}
 	for _, queue := range []string{"", "q"} {
 		filter := dlq.Filter{Queue: queue, FailedAfter: at(2), FailedBefore: at(6)}
-		require.Equal(t, []tree.ID{4, 5, 6, 7, 8, 9, 10, 11}, f.walk(filter, dlq.Page{Limit: 3, OldestFirst: true}))
-		require.Equal(t, []tree.ID{11, 10, 9, 8, 7, 6, 5, 4}, f.walk(filter, dlq.Page{Limit: 3}))
+		require.Equal(t, []tree.ID{4, 5, 6, 7, 8, 9, 10, 11}, f.listAll(filter, dlq.Page{Limit: 3, OldestFirst: true}))
+		require.Equal(t, []tree.ID{11, 10, 9, 8, 7, 6, 5, 4}, f.listAll(filter, dlq.Page{Limit: 3}))
 
-		// A cursor from outside of the times does not widen them.
+		// A cursor from outside the range does not widen it.
 		for _, oldest := range []bool{true, false} {
 			_, next, err := f.List(t.Context(), dlq.Filter{}, dlq.Page{Limit: 1, OldestFirst: oldest})
 			require.NoError(t, err)
-			require.Len(t, f.walk(filter, dlq.Page{Limit: 3, OldestFirst: oldest, Cursor: next}), 8)
+			require.Len(t, f.listAll(filter, dlq.Page{Limit: 3, OldestFirst: oldest, Cursor: next}), 8)
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
-// fixture is the dead letters of one test's own database, which must keep the invariants to its end.
+// fixture is the dead-letter queue of a test's own database. The invariants are checked when the test ends.
 type fixture struct {
 	*dlq.Letters
 	t     *testing.T
@@ -41,8 +41,8 @@ func (f *fixture) exec(text string, args ...any) {
 	require.NoError(f.t, err)
 }
 
-// row is a dead letter to be put into the table; what it does not name has the columns' defaults, or these: it is a
-// root of kind k in queue q with args {}, dead for reason fatal.
+// row holds the columns of a dead letter to insert. By default it is a root of kind k in queue q, with args {} and
+// reason fatal.
 type row map[string]any
 
 func (f *fixture) put(r row) {
@@ -61,13 +61,13 @@ func (f *fixture) put(r row) {
 // matching lists everything that matches, by ascending id.
 func (f *fixture) matching(filter dlq.Filter) []tree.ID {
 	f.t.Helper()
-	ids := f.walk(filter, dlq.Page{Limit: dlq.MaxPage})
+	ids := f.listAll(filter, dlq.Page{Limit: dlq.MaxPage})
 	slices.Sort(ids)
 	return ids
 }
 
-// walk lists everything that matches, page by page, in the list's order.
-func (f *fixture) walk(filter dlq.Filter, page dlq.Page) (ids []tree.ID) {
+// listAll lists everything that matches, page by page, in the list's order.
+func (f *fixture) listAll(filter dlq.Filter, page dlq.Page) (ids []tree.ID) {
 	f.t.Helper()
 	for range 1000 {
 		entries, next, err := f.List(f.t.Context(), filter, page)
@@ -82,6 +82,6 @@ func (f *fixture) walk(filter dlq.Filter, page dlq.Page) (ids []tree.ID) {
 		require.Len(f.t, entries, page.Limit, "only the last page may be short")
 		page.Cursor = next
 	}
-	require.Fail(f.t, "the pages have no end")
+	require.Fail(f.t, "pagination does not end")
 	return nil
 }

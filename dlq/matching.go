@@ -8,20 +8,16 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ErrAll is returned when an operation is given an empty filter. Set the filter's All field to act on every
-// dead letter.
-var ErrAll = store.ErrAll
-
-// matchingChunk is the number of matching entries processed per batch.
-const matchingChunk = 5_000
+// matchingBatch is the number of matching entries processed per batch.
+const matchingBatch = 5_000
 
 // maxRefusals limits the refusals listed by an operation on a filter. The rest are only counted.
 const maxRefusals = 1_000
 
-// each calls do with batches of the ids that matched f at the time of the call, oldest first. It excludes jobs that die
-// later, even after a restore, and entries that are removed or no longer match when their turn comes. still is the
-// filter that enforces this; do may update it to reflect its own changes.
-func (l *Letters) each(ctx context.Context, f Filter, do func(still *Filter, ids []tree.ID) error) error {
+// eachBatch calls do with batches of the ids that matched f at the time of the call, oldest first. It excludes jobs that
+// die later, even after a restore, and entries that are removed or no longer match when their batch is read. bounded is
+// the filter that enforces this; do may update it to reflect its own changes.
+func (l *Letters) eachBatch(ctx context.Context, f Filter, do func(bounded *Filter, ids []tree.ID) error) error {
 	if f.IsZero() {
 		return ErrAll
 	}
@@ -33,7 +29,7 @@ func (l *Letters) each(ctx context.Context, f Filter, do func(still *Filter, ids
 		f.FailedBefore = now
 	}
 	for after := (*store.DeadKey)(nil); ; {
-		ids, next, err := l.store.DeadIDs(ctx, f, after, matchingChunk)
+		ids, next, err := l.store.DeadIDs(ctx, f, after, matchingBatch)
 		if err != nil {
 			return err
 		}
@@ -50,63 +46,63 @@ func (l *Letters) each(ctx context.Context, f Filter, do func(still *Filter, ids
 }
 
 // RetryMatching retries the dead letters that match f when it is called, oldest first, in batches of 5,000.
-// Jobs that die later are excluded, and no entry is retried twice. If seen is not nil, it is called with the
-// running totals after each batch. The result's Refused field lists the first 1,000 refused entries.
+// Jobs that die later are excluded, and no entry is retried twice. If progress is not nil, it is called with
+// the running totals after each batch. The result's Refused field lists the first 1,000 refused entries.
 //
 // Each tree is restored atomically. Trees that the database rejects are skipped, and the error identifies the
 // first. After any other error, the trees restored so far stay restored. It is safe to repeat the call. An
 // empty filter is rejected with [ErrAll].
-func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter, seen func(Retried)) (*Retried, error) {
-	out := &Retried{}
-	var passed store.PassedBy
-	err := l.each(ctx, f, func(still *Filter, ids []tree.ID) error {
+func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter, progress func(Retried)) (*Retried, error) {
+	total := &Retried{}
+	var skipped store.PassedBy
+	err := l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) error {
 		// Entries already restored with an earlier entry's tree are no longer dead, and do not count as refused.
-		one, err := l.store.RestoreMatching(ctx, *still, ids, o, by, &passed)
-		l.wake(ctx, one.Woken)
-		still.Follow(one)
-		one.Refused = store.Lasting(one.Refused)
-		if one.Trees > 0 && err == nil {
-			out.Refused, err = l.store.StillRefused(ctx, *still, out.Refused)
+		batch, err := l.store.RestoreMatching(ctx, *bounded, ids, o, by, &skipped)
+		l.wake(ctx, batch.Woken)
+		bounded.Follow(batch)
+		batch.Refused = store.Lasting(batch.Refused)
+		if batch.Trees > 0 && err == nil {
+			total.Refused, err = l.store.StillRefused(ctx, *bounded, total.Refused)
 		}
-		one.Roots = nil // there could be millions
-		out.Add(one)
-		out.Refused = out.Refused[:min(len(out.Refused), maxRefusals)]
-		if seen != nil {
-			seen(*out)
+		batch.Roots = nil // there could be millions
+		total.Add(batch)
+		total.Refused = total.Refused[:min(len(total.Refused), maxRefusals)]
+		if progress != nil {
+			progress(*total)
 		}
 		return err
 	})
-	return out, errors.Join(err, passed.Err("restore dead letters"))
+	return total, errors.Join(err, skipped.Err("restore dead letters"))
 }
 
 // DeleteMatching deletes the dead letters that match f when it is called, oldest first. Batching, progress and
 // errors are as for [Letters.RetryMatching].
-func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, seen func(Deleted)) (*Deleted, error) {
-	out := &Deleted{}
-	var passed store.PassedBy
-	err := l.each(ctx, f, func(still *Filter, ids []tree.ID) error {
-		one, err := l.store.DeleteStillMatching(ctx, *still, ids, by, &passed)
-		l.wake(ctx, one.Woken)
-		one.Refused = store.Lasting(one.Refused)
-		out.Add(one)
-		out.Refused = out.Refused[:min(len(out.Refused), maxRefusals)]
-		if seen != nil {
-			seen(*out)
+func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, progress func(Deleted)) (*Deleted, error) {
+	total := &Deleted{}
+	var skipped store.PassedBy
+	err := l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) error {
+		batch, err := l.store.DeleteStillMatching(ctx, *bounded, ids, by, &skipped)
+		l.wake(ctx, batch.Woken)
+		batch.Refused = store.Lasting(batch.Refused)
+		total.Add(batch)
+		total.Refused = total.Refused[:min(len(total.Refused), maxRefusals)]
+		if progress != nil {
+			progress(*total)
 		}
 		return err
 	})
-	return out, errors.Join(err, passed.Err("delete dead letters"))
+	return total, errors.Join(err, skipped.Err("delete dead letters"))
 }
 
 // KeepMatching exempts the dead letters that match f from retention, or removes the exemption if keep is false.
 // It works in batches like [Letters.RetryMatching] and returns the number changed. Rows locked by other
 // transactions are skipped and counted in the error; see [store.Store.KeepDead].
-func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, seen func(changed int)) (changed int, err error) {
+func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, progress func(changed int)) (changed int, err error) {
 	var locked error
-	err = l.each(ctx, f, func(_ *Filter, ids []tree.ID) error {
+	err = l.eachBatch(ctx, f, func(_ *Filter, ids []tree.ID) error {
 		n, err := l.store.KeepDead(ctx, ids, keep, by)
-		if changed += n; seen != nil {
-			seen(changed)
+		if changed += n; progress != nil {
+			progress(changed)
 		}
 		if store.IsLockedOut(err) {
 			locked, err = errors.Join(locked, err), nil

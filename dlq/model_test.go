@@ -15,11 +15,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// letter is a job of the model: dead, live, or gone without a trace. Fields that a filter knows are those of a dead letter.
+// letter is a job of the model: dead, live or purged. It has the fields that a filter can select.
 type letter struct {
 	ID, RootID, ParentID tree.ID
 	Place                string
@@ -35,8 +34,8 @@ type letter struct {
 	Kept        bool
 }
 
-// pile is a few trees with dead letters, in memory. Whatever is asked of it goes through all of them.
-type pile struct {
+// model holds a few trees with dead letters in memory, and answers every query by brute force.
+type model struct {
 	*fixture
 	jobs map[tree.ID]*letter
 }
@@ -47,38 +46,41 @@ const (
 	isGone = ""
 )
 
-// moment is one of a few, so that many die at once.
-func moment(t *rapid.T, name string) time.Time {
+// drawTime draws one of a few times, so that ties are common.
+func drawTime(t *rapid.T, name string) time.Time {
 	return time.Date(2026, 1, 1, 0, 0, 0, 1000*rapid.IntRange(0, 3).Draw(t, name), time.UTC)
 }
 
-// words are texts of what a filter, LIKE, a regular expression or a locale may take for something else.
-func words(t *rapid.T, name string, most int) string {
-	parts := []string{"%", "_", `\`, ".", "*", "a", "A", "ä", "Ä", "k", "\u212A", "s", "ſ", "ß", "ẞ", "σ", "ς", "Σ", "i", "İ", "ı", "木", "e\u0301", " "}
-	return strings.Join(rapid.SliceOfN(rapid.SampledFrom(parts), 0, most).Draw(t, name), "")
+// drawText draws characters that are special to a filter, LIKE, a regular expression or a locale.
+func drawText(t *rapid.T, name string, maxLen int) string {
+	parts := []string{
+		"%", "_", `\`, ".", "*", "a", "A", "ä", "Ä", "k", "\u212A", "s", "ſ", "ß", "ẞ",
+		"σ", "ς", "Σ", "i", "İ", "ı", "木", "e\u0301", " ",
+	}
+	return strings.Join(rapid.SliceOfN(rapid.SampledFrom(parts), 0, maxLen).Draw(t, name), "")
 }
 
-// value draws JSON of few words, so that one often contains another.
-func value(t *rapid.T, depth int) any {
+// drawJSON draws from few keys and values, so that one document often contains another.
+func drawJSON(t *rapid.T, depth int) any {
 	switch kind := rapid.IntRange(0, 5).Draw(t, "json"); {
 	case kind <= 1 && depth > 0:
 		out := map[string]any{}
 		for _, key := range rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b"}), 0, 2).Draw(t, "keys") {
-			out[key] = value(t, depth-1)
+			out[key] = drawJSON(t, depth-1)
 		}
 		return out
 	case kind <= 3 && depth > 0:
 		out := make([]any, rapid.IntRange(0, 2).Draw(t, "elements"))
 		for i := range out {
-			out[i] = value(t, depth-1)
+			out[i] = drawJSON(t, depth-1)
 		}
 		return out
 	}
 	return rapid.SampledFrom([]any{nil, true, 1.0, 2.5, "1", "a"}).Draw(t, "scalar")
 }
 
-// contains is PostgreSQL's jsonb @> for decoded values. Only as a whole may an array contain something that is no array.
-func contains(all, part any, whole bool) bool {
+// contains is PostgreSQL's jsonb @> for decoded values. Only a top-level array can contain a scalar.
+func contains(all, part any, topLevel bool) bool {
 	switch all := all.(type) {
 	case map[string]any:
 		some, is := part.(map[string]any)
@@ -91,7 +93,7 @@ func contains(all, part any, whole bool) bool {
 		some, is := part.([]any)
 		if !is {
 			_, object := part.(map[string]any)
-			return whole && !object && slices.Contains(all, part)
+			return topLevel && !object && slices.Contains(all, part)
 		}
 		return !slices.ContainsFunc(some, func(one any) bool {
 			return !slices.ContainsFunc(all, func(has any) bool { return contains(has, one, false) })
@@ -100,7 +102,7 @@ func contains(all, part any, whole bool) bool {
 	return reflect.DeepEqual(all, part)
 }
 
-// matches asks for each field of a filter by itself.
+// matches evaluates each field of a filter separately.
 func (l *letter) matches(f dlq.Filter) bool {
 	var all, part any
 	_ = json.Unmarshal([]byte(l.Args), &all)
@@ -108,16 +110,16 @@ func (l *letter) matches(f dlq.Filter) bool {
 	return (f.IDs == nil || slices.Contains(f.IDs, l.ID)) &&
 		(f.Queue == "" || f.Queue == l.Queue) && (f.Kind == "" || f.Kind == l.Kind) && (f.Reason == "" || f.Reason == l.Reason) &&
 		(f.RootID == 0 || f.RootID == l.RootID) && (f.ParentID == 0 || f.ParentID == l.ParentID) && (!f.RootsOnly || l.ParentID == 0) &&
-		(f.Fingerprint == "" || f.Fingerprint == l.Fingerprint) && (f.Text == "" || holds(l.Error, f.Text)) &&
+		(f.Fingerprint == "" || f.Fingerprint == l.Fingerprint) && (f.Text == "" || containsFold(l.Error, f.Text)) &&
 		(f.Args == nil || contains(all, part, true)) &&
 		!slices.ContainsFunc(f.Tags, func(tag string) bool { return !slices.Contains(l.Tags, tag) }) &&
 		(f.FailedAfter.IsZero() || !l.FailedAt.Before(f.FailedAfter)) && (f.FailedBefore.IsZero() || l.FailedAt.Before(f.FailedBefore)) &&
 		l.Attempt >= f.MinAttempts && (f.MaxAttempts == 0 || l.Attempt <= f.MaxAttempts) && (f.Kept == nil || *f.Kept == l.Kept)
 }
 
-// matching are the dead letters that a filter means, oldest first.
-func (p *pile) matching(f dlq.Filter) (out []*letter) {
-	for _, l := range p.jobs {
+// matching returns the dead letters that match f, oldest first.
+func (m *model) matching(f dlq.Filter) (out []*letter) {
+	for _, l := range m.jobs {
 		if l.Place == isDead && l.matches(f) {
 			out = append(out, l)
 		}
@@ -133,42 +135,42 @@ func idsOf(letters []*letter) (ids []tree.ID) {
 	return ids
 }
 
-// gather draws the jobs, and puts them there with the counters that they need.
-func (p *pile) gather(t *rapid.T) {
-	p.jobs = map[tree.ID]*letter{}
+// populate draws the jobs and inserts them with consistent counters.
+func (m *model) populate(t *rapid.T) {
+	m.jobs = map[tree.ID]*letter{}
 	n := tree.ID(rapid.IntRange(0, 12).Draw(t, "jobs"))
-	kids := map[tree.ID]map[string]int{}
+	children := map[tree.ID]map[string]int{}
 	for id := tree.ID(1); id <= n; id++ {
 		l := &letter{
 			ID: id, RootID: id, ParentID: max(0, tree.ID(rapid.Int64Range(-3, int64(id-1)).Draw(t, "parent"))),
 			Place: rapid.SampledFrom([]string{isDead, isDead, isDead, isDead, isLive, isGone}).Draw(t, "place"),
 			Queue: rapid.SampledFrom([]string{"q", "Q", "mail"}).Draw(t, "queue"), Kind: rapid.SampledFrom([]string{"k", "k_"}).Draw(t, "kind"),
 			Reason:      rapid.SampledFrom([]tree.Reason{tree.ReasonFatal, tree.ReasonLost}).Draw(t, "reason"),
-			Fingerprint: rapid.SampledFrom([]string{"", "f", "g"}).Draw(t, "fingerprint"), Error: words(t, "error", 5),
+			Fingerprint: rapid.SampledFrom([]string{"", "f", "g"}).Draw(t, "fingerprint"), Error: drawText(t, "error", 5),
 			Tags:     rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "%"}), 0, 3).Draw(t, "tags"),
-			FailedAt: moment(t, "died"), Attempt: rapid.IntRange(0, 3).Draw(t, "attempt"), Kept: rapid.IntRange(0, 3).Draw(t, "kept") == 0,
+			FailedAt: drawTime(t, "died"), Attempt: rapid.IntRange(0, 3).Draw(t, "attempt"), Kept: rapid.IntRange(0, 3).Draw(t, "kept") == 0,
 		}
-		args, err := json.Marshal(value(t, 2))
+		args, err := json.Marshal(drawJSON(t, 2))
 		require.NoError(t, err)
 		l.Args = string(args)
-		if parent := p.jobs[l.ParentID]; parent != nil {
+		if parent := m.jobs[l.ParentID]; parent != nil {
 			l.RootID = parent.RootID
 			if parent.Place == isGone && l.Place == isLive {
-				l.Place = isDead // what lives has its parent
+				l.Place = isDead // a live job always has its parent
 			}
 		}
-		p.jobs[id] = l
-		if kids[l.ParentID] == nil {
-			kids[l.ParentID] = map[string]int{}
+		m.jobs[id] = l
+		if children[l.ParentID] == nil {
+			children[l.ParentID] = map[string]int{}
 		}
-		kids[l.ParentID][l.Place]++
+		children[l.ParentID][l.Place]++
 	}
 	batch := &pgx.Batch{}
 	batch.Queue(`DELETE FROM coppice.jobs`)
 	batch.Queue(`DELETE FROM coppice.dead_jobs`)
-	for _, l := range p.jobs {
-		dead, live, state := kids[l.ID][isDead], kids[l.ID][isLive], tree.Ready
-		round := min(len(kids[l.ID]), 1) // a job that has ever had children is a finalizer
+	for _, l := range m.jobs {
+		dead, live, state := children[l.ID][isDead], children[l.ID][isLive], tree.Ready
+		round := min(len(children[l.ID]), 1) // a job that has ever had children is a finalizer
 		if dead+live > 0 {
 			state = tree.Waiting
 		}
@@ -186,15 +188,15 @@ func (p *pile) gather(t *rapid.T) {
 				l.Reason, l.Fingerprint, l.Error, l.Tags, l.FailedAt, l.Attempt, l.Kept, round)
 		}
 	}
-	require.NoError(t, p.db.Pool.SendBatch(p.t.Context(), batch).Close())
+	require.NoError(t, m.db.Pool.SendBatch(m.t.Context(), batch).Close())
 	if rapid.Bool().Draw(t, "fold") {
-		_, err := p.store.FoldTallies(p.t.Context())
+		_, err := m.store.FoldTallies(m.t.Context())
 		require.NoError(t, err)
 	}
 }
 
-// aim draws a filter of one field or of some.
-func aim(t *rapid.T) (f dlq.Filter) {
+// drawFilter draws a filter with up to three fields.
+func drawFilter(t *rapid.T) (f dlq.Filter) {
 	id := func(name string) tree.ID { return tree.ID(rapid.IntRange(1, 13).Draw(t, name)) }
 	fields := []func(){
 		func() { f.Queue = rapid.SampledFrom([]string{"q", "Q", "mail"}).Draw(t, "of queue") },
@@ -206,14 +208,14 @@ func aim(t *rapid.T) (f dlq.Filter) {
 		func() { f.ParentID = id("of parent") },
 		func() { f.RootsOnly = true },
 		func() { f.Fingerprint = rapid.SampledFrom([]string{"f", "g"}).Draw(t, "of fingerprint") },
-		func() { f.Text = words(t, "text", 2) },
-		func() { f.Args, _ = json.Marshal(value(t, 2)) },
+		func() { f.Text = drawText(t, "text", 2) },
+		func() { f.Args, _ = json.Marshal(drawJSON(t, 2)) },
 		func() { f.Tags = rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "%"}), 0, 2).Draw(t, "of tags") },
-		func() { f.FailedAfter = moment(t, "after") },
-		func() { f.FailedBefore = moment(t, "before") },
-		func() { f.MinAttempts = rapid.IntRange(0, 3).Draw(t, "least") },
-		func() { f.MaxAttempts = rapid.IntRange(0, 3).Draw(t, "most") },
-		func() { f.Kept = new(rapid.Bool().Draw(t, "held")) },
+		func() { f.FailedAfter = drawTime(t, "after") },
+		func() { f.FailedBefore = drawTime(t, "before") },
+		func() { f.MinAttempts = rapid.IntRange(0, 3).Draw(t, "min attempts") },
+		func() { f.MaxAttempts = rapid.IntRange(0, 3).Draw(t, "max attempts") },
+		func() { f.Kept = new(rapid.Bool().Draw(t, "of kept")) },
 		func() {
 			f.IDs = []tree.ID{}
 			for range rapid.IntRange(0, 6).Draw(t, "ids") {
@@ -228,7 +230,7 @@ func aim(t *rapid.T) (f dlq.Filter) {
 }
 
 // requireList reads all pages, of a few entries each.
-func (p *pile) requireList(t *rapid.T, f dlq.Filter, want []tree.ID) {
+func (m *model) requireList(t *rapid.T, f dlq.Filter, want []tree.ID) {
 	page := dlq.Page{Limit: rapid.IntRange(1, 5).Draw(t, "limit"), OldestFirst: rapid.Bool().Draw(t, "oldest")}
 	if !page.OldestFirst {
 		want = slices.Clone(want)
@@ -236,7 +238,7 @@ func (p *pile) requireList(t *rapid.T, f dlq.Filter, want []tree.ID) {
 	}
 	var got []tree.ID
 	for {
-		entries, next, err := p.List(p.t.Context(), f, page)
+		entries, next, err := m.List(m.t.Context(), f, page)
 		require.NoError(t, err)
 		for _, e := range entries {
 			got = append(got, e.ID)
@@ -251,8 +253,8 @@ func (p *pile) requireList(t *rapid.T, f dlq.Filter, want []tree.ID) {
 	require.Equal(t, want, got)
 }
 
-func (p *pile) requireGroups(t *rapid.T, f dlq.Filter, want []*letter) {
-	n, err := p.Count(p.t.Context(), f)
+func (m *model) requireGroups(t *rapid.T, f dlq.Filter, want []*letter) {
+	n, err := m.Count(m.t.Context(), f)
 	require.NoError(t, err)
 	require.EqualValues(t, len(want), n)
 	type key struct {
@@ -265,7 +267,7 @@ func (p *pile) requireGroups(t *rapid.T, f dlq.Filter, want []*letter) {
 		k := key{l.Queue, l.Kind, l.Reason, l.Fingerprint}
 		of[k] = append(of[k], l)
 	}
-	groups, more, err := p.Groups(p.t.Context(), f)
+	groups, more, err := m.Groups(m.t.Context(), f)
 	require.NoError(t, err)
 	require.False(t, more)
 	require.Len(t, groups, len(of))
@@ -275,38 +277,38 @@ func (p *pile) requireGroups(t *rapid.T, f dlq.Filter, want []*letter) {
 		require.EqualValues(t, len(members), g.Count)
 		require.True(t, g.First.Equal(members[0].FailedAt) && g.Last.Equal(members[len(members)-1].FailedAt))
 		require.Contains(t, idsOf(members), g.Sample)
-		require.Equal(t, p.jobs[g.Sample].Error, g.Error)
+		require.Equal(t, m.jobs[g.Sample].Error, g.Error)
 	}
 }
 
-// orphaned gives the ancestor of a dead letter that is gone; zero: it can come back.
-func (p *pile) orphaned(l *letter) tree.ID {
+// missingAncestor returns the purged ancestor of a dead letter, or zero if the dead letter can be restored.
+func (m *model) missingAncestor(l *letter) tree.ID {
 	for l.Place == isDead && l.ParentID != 0 {
-		if l = p.jobs[l.ParentID]; l.Place == isGone {
+		if l = m.jobs[l.ParentID]; l.Place == isGone {
 			return l.ID
 		}
 	}
 	return 0
 }
 
-// retry is what a retry of some dead letters does.
-func (p *pile) retry(entries []*letter) (out dlq.Retried, back map[tree.ID]bool) {
+// retry predicts the result of retrying entries, and which jobs are restored.
+func (m *model) retry(entries []*letter) (out dlq.Retried, restored map[tree.ID]bool) {
 	trees := map[tree.ID]bool{}
 	for _, l := range entries {
-		if gone := p.orphaned(l); gone != 0 {
-			out.Refused = append(out.Refused, store.Refusal{ID: l.ID, Because: store.RefusedGone, Ancestor: gone})
+		if gone := m.missingAncestor(l); gone != 0 {
+			out.Refused = append(out.Refused, dlq.Refusal{ID: l.ID, Because: dlq.RefusedGone, Ancestor: gone})
 		} else {
 			trees[l.RootID] = true
 		}
 	}
-	back = map[tree.ID]bool{}
-	for _, l := range p.jobs {
-		if l.Place == isDead && trees[l.RootID] && p.orphaned(l) == 0 {
-			back[l.ID] = true
+	restored = map[tree.ID]bool{}
+	for _, l := range m.jobs {
+		if l.Place == isDead && trees[l.RootID] && m.missingAncestor(l) == 0 {
+			restored[l.ID] = true
 		}
 	}
-	out.Entries, out.Trees, out.Jobs = len(trees), len(trees), len(back)
-	return out, back
+	out.Entries, out.Trees, out.Jobs = len(trees), len(trees), len(restored)
+	return out, restored
 }
 
 func requireRetried(t *rapid.T, want dlq.Retried, got *dlq.Retried) {
@@ -314,76 +316,78 @@ func requireRetried(t *rapid.T, want dlq.Retried, got *dlq.Retried) {
 	require.ElementsMatch(t, want.Refused, got.Refused)
 }
 
-// act does something with all that matches, and expects of the others that they stay.
-func (p *pile) act(t *rapid.T, f dlq.Filter) {
-	ctx, want := p.t.Context(), p.matching(f)
+// act applies a random operation to all matches, and checks that the other dead letters remain.
+func (m *model) act(t *rapid.T, f dlq.Filter) {
+	ctx, want := m.t.Context(), m.matching(f)
 	f.All = true
-	retried, back := p.retry(want)
-	plan, matched, err := p.PlanMatching(ctx, dlq.Options{}, f)
+	retried, restored := m.retry(want)
+	plan, matched, err := m.PlanMatching(ctx, dlq.Options{}, f)
 	require.NoError(t, err)
 	require.EqualValues(t, len(want), matched)
 	requireRetried(t, retried, &plan.Restored)
 
 	left := map[tree.ID]bool{}
-	for _, l := range p.matching(dlq.Filter{}) {
+	for _, l := range m.matching(dlq.Filter{}) {
 		left[l.ID] = true
 	}
-	held := 0
+	unkept := 0
 	deleted := map[tree.ID]bool{}
 	for _, l := range want {
 		if !l.Kept {
-			held++
+			unkept++
 		}
-		deleted[l.ID] = !slices.ContainsFunc(slices.Collect(maps.Values(p.jobs)), func(kid *letter) bool { return kid.ParentID == l.ID && kid.Place == isLive })
+		deleted[l.ID] = !slices.ContainsFunc(slices.Collect(maps.Values(m.jobs)), func(child *letter) bool {
+			return child.ParentID == l.ID && child.Place == isLive
+		})
 	}
-	goes := func(id tree.ID, _ bool) bool { return deleted[id] }
+	removed := func(id tree.ID, _ bool) bool { return deleted[id] }
 	switch act := rapid.SampledFrom([]string{"retry", "delete", "bulk retry", "bulk delete", "keep"}).Draw(t, "act"); act {
 	case "retry":
-		got, err := p.RetryMatching(ctx, me(), dlq.Options{}, f, nil)
+		got, err := m.RetryMatching(ctx, testActor(), dlq.Options{}, f, nil)
 		require.NoError(t, err)
 		requireRetried(t, retried, got)
-		goes = func(id tree.ID, _ bool) bool { return back[id] }
+		removed = func(id tree.ID, _ bool) bool { return restored[id] }
 	case "delete":
-		_, err := p.DeleteMatching(ctx, me(), f, nil)
+		_, err := m.DeleteMatching(ctx, testActor(), f, nil)
 		require.NoError(t, err)
 	case "keep":
-		n, err := p.KeepMatching(ctx, me(), true, f, nil)
+		n, err := m.KeepMatching(ctx, testActor(), true, f, nil)
 		require.NoError(t, err)
-		require.Equal(t, held, n)
-		goes = func(tree.ID, bool) bool { return false }
+		require.Equal(t, unkept, n)
+		removed = func(tree.ID, bool) bool { return false }
 	default:
 		spec := dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: f}
 		if act == "bulk retry" {
-			spec.Kind, goes = dlq.BulkRetry, func(id tree.ID, _ bool) bool { return back[id] }
+			spec.Kind, removed = dlq.BulkRetry, func(id tree.ID, _ bool) bool { return restored[id] }
 		}
-		b, err := p.Start(ctx, me(), spec)
+		b, err := m.Start(ctx, testActor(), spec)
 		require.NoError(t, err)
 		require.EqualValues(t, len(want), b.Matched)
-		b, err = p.Run(ctx, b.ID, nil)
+		b, err = m.Run(ctx, b.ID, nil)
 		require.NoError(t, err)
-		require.Equal(t, store.BulkDone, b.State)
+		require.Equal(t, dlq.BulkDone, b.State)
 	}
-	maps.DeleteFunc(left, goes)
-	ids, err := p.db.Pool.Query(ctx, `SELECT id FROM coppice.dead_jobs ORDER BY id`)
+	maps.DeleteFunc(left, removed)
+	ids, err := m.db.Pool.Query(ctx, `SELECT id FROM coppice.dead_jobs ORDER BY id`)
 	require.NoError(t, err)
-	rest, err := pgx.CollectRows(ids, pgx.RowTo[tree.ID])
+	remaining, err := pgx.CollectRows(ids, pgx.RowTo[tree.ID])
 	require.NoError(t, err)
-	require.ElementsMatch(t, slices.AppendSeq([]tree.ID{}, maps.Keys(left)), rest)
+	require.ElementsMatch(t, slices.AppendSeq([]tree.ID{}, maps.Keys(left)), remaining)
 }
 
-// TestWhatMatchesIsWhatAnybodyWouldFindByHand : lists, counts, groups, plans and acts go by one meaning of a filter.
-func TestWhatMatchesIsWhatAnybodyWouldFindByHand(t *testing.T) {
+// Lists, counts, groups, plans and changes must all interpret a filter in the same way.
+func TestFiltersAgreeWithAnInMemoryModel(t *testing.T) {
 	t.Parallel()
-	p := &pile{fixture: newFixture(t)}
+	m := &model{fixture: newFixture(t)}
 	rapid.Check(t, func(t *rapid.T) {
-		p.gather(t)
+		m.populate(t)
 		var f dlq.Filter
 		for range 5 {
-			f = aim(t)
-			want := p.matching(f)
-			p.requireList(t, f, idsOf(want))
-			p.requireGroups(t, f, want)
+			f = drawFilter(t)
+			want := m.matching(f)
+			m.requireList(t, f, idsOf(want))
+			m.requireGroups(t, f, want)
 		}
-		p.act(t, f)
+		m.act(t, f)
 	})
 }

@@ -3,11 +3,26 @@ package dlq
 import (
 	"context"
 	"time"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
+// The range of a queue's retention.
+const (
+	MinDeadRetention = store.MinDeadRetention // one second
+	MaxDeadRetention = store.MaxDeadRetention // ten years
+)
+
+// FloorError is returned for a retention shorter than the queue's floor. Fields:
+//
+//   - Queue (string): the queue's name.
+//   - Keep, Floor (time.Duration): the requested retention, and the minimum.
+type FloorError = store.FloorError
+
 // SetRetention sets how long a queue keeps its dead letters, starting with the next reaper pass. It returns
-// false if nothing changed. keep must be between [store.MinDeadRetention] (one second) and
-// [store.MaxDeadRetention]. Errors: [*store.FloorError] if keep is less than the queue's floor.
+// false if nothing changed. keep must be between [MinDeadRetention] and [MaxDeadRetention].
+// Errors: [*FloorError] if keep is less than the queue's floor.
 func (l *Letters) SetRetention(ctx context.Context, by By, queue string, keep time.Duration) (bool, error) {
 	return l.store.SetDeadRetention(ctx, queue, &keep, by)
 }
@@ -25,4 +40,21 @@ func (l *Letters) SetFloor(ctx context.Context, by By, queue string, floor time.
 		return l.store.SetDeadFloor(ctx, queue, nil, by)
 	}
 	return l.store.SetDeadFloor(ctx, queue, &floor, by)
+}
+
+// Keep exempts dead letters from retention until [Letters.Unkeep] is called. It returns the number changed,
+// even with an error; see [store.Store.KeepDead].
+func (l *Letters) Keep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
+	return l.store.KeepDead(ctx, ids, true, by)
+}
+
+// Unkeep makes dead letters subject to retention again. It returns the number changed.
+func (l *Letters) Unkeep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
+	return l.store.KeepDead(ctx, ids, false, by)
+}
+
+// PlanUnkeep reports what would be purged if the dead letters that match f lost their exemption from retention.
+// It writes nothing.
+func (l *Letters) PlanUnkeep(ctx context.Context, f Filter) (DeletePlan, error) {
+	return l.store.PlanUnkeep(ctx, f)
 }

@@ -13,40 +13,40 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestAQueueKeepsItsDeadLettersForAsLongAsItIsTold(t *testing.T) {
+func TestRetentionAndFloorCanBeSetAndRemoved(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	keeps := func() (keep, floor *time.Duration) {
+	settings := func() (keep, floor *time.Duration) {
 		t.Helper()
 		r, err := f.store.Retention(t.Context(), "q")
 		require.NoError(t, err)
 		return r.Dead, r.DeadFloor
 	}
 	for _, set := range []func(context.Context, dlq.By, string, time.Duration) (bool, error){f.SetFloor, f.SetRetention} {
-		changed, err := set(t.Context(), me(), "q", time.Hour)
+		changed, err := set(t.Context(), testActor(), "q", time.Hour)
 		require.NoError(t, err)
 		require.True(t, changed)
 	}
-	keep, floor := keeps()
+	keep, floor := settings()
 	require.Equal(t, time.Hour, *keep)
 	require.Equal(t, time.Hour, *floor)
-	var short *store.FloorError
-	_, err := f.SetRetention(t.Context(), me(), "q", time.Minute)
+	var short *dlq.FloorError
+	_, err := f.SetRetention(t.Context(), testActor(), "q", time.Minute)
 	require.ErrorAs(t, err, &short)
 
-	_, err = f.KeepForEver(t.Context(), me(), "q")
+	_, err = f.KeepForEver(t.Context(), testActor(), "q")
 	require.NoError(t, err)
-	_, err = f.SetFloor(t.Context(), me(), "q", 0)
+	_, err = f.SetFloor(t.Context(), testActor(), "q", 0)
 	require.NoError(t, err)
-	keep, floor = keeps()
+	keep, floor = settings()
 	require.Nil(t, keep)
 	require.Nil(t, floor)
 }
 
-func TestWorkersAreWokenAfterTheCommitOfARetry(t *testing.T) {
+func TestWakeNotifiesWorkersAfterACommittedRetry(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.wood(1)
+	f.putTrees(1)
 	ctx, stop := context.WithCancel(t.Context())
 	ready, woken, ended := make(chan struct{}), make(chan string, 1), make(chan error, 1)
 	go func() {
@@ -58,7 +58,7 @@ func TestWorkersAreWokenAfterTheCommitOfARetry(t *testing.T) {
 	<-ready
 	var got *dlq.Retried
 	require.NoError(t, pgx.BeginFunc(t.Context(), f.db.Pool, func(tx pgx.Tx) (err error) {
-		got, err = f.InTx(tx).Retry(t.Context(), me(), dlq.Options{}, 10)
+		got, err = f.InTx(tx).Retry(t.Context(), testActor(), dlq.Options{}, 10)
 		return err
 	}))
 	require.NoError(t, f.Wake(t.Context(), got))

@@ -2,29 +2,71 @@ package dlq
 
 import (
 	"context"
-	"database/sql"
-	"errors"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// By identifies the actor and the reason for the audit log.
-type By = store.By
-
-// Options configures a retry. The zero value restores whole trees without delay.
+// Options configures a retry. The zero value restores whole trees without delay. Fields:
+//
+//   - Only (bool): restores only the entries and their dead ancestors and descendants. The tree's other dead letters
+//     remain and continue to block their parents.
+//   - Detach (bool): restores an orphan, with its descendants, as the root of a new tree. Otherwise it is refused.
+//   - Reopen (bool): brings an orphan's completed ancestors back from the history as waiting finalizers, so that they
+//     recompute their results. It needs their history and their children's. If Detach is also set, orphans whose
+//     ancestors cannot be reopened are detached.
+//   - Again (bool): lifts the restore limit; see [RefusedOften].
+//   - Delay (time.Duration): postpones jobs that could run immediately, by at most [tree.MaxDuration]. A delayed job keeps
+//     its position in its group and blocks the group's later jobs.
+//   - Spread (time.Duration): adds a further delay of up to this duration, distributed evenly in id order. It is at
+//     most [tree.MaxDuration].
+//   - Priority (*int): is assigned to every restored job. If nil, jobs keep their priority.
 type Options = store.RestoreOptions
 
-// Retried is the result of a retry.
+// Retried is the result of a retry. Fields:
+//
+//   - Entries (int): the entries that caused a tree's restore, which is the first in each tree.
+//   - Trees (int): the trees in which jobs were restored.
+//   - Jobs (int): the dead letters restored.
+//   - Waiting (int): those of Jobs that are finalizers and wait for children.
+//   - Again (int): live finalizers that had been made ready and now wait again.
+//   - Stopped (int): those of Again that were running. Their claims are void and their handlers are cancelled.
+//   - Reopened (int): finalizers reopened from the history.
+//   - Detached (int): orphans that became roots.
+//   - Keys (int): dedup keys that were dropped.
+//   - Left (int): dead letters that remain in these trees: orphans, descendants of terminating jobs, and those excluded
+//     by the option Only.
+//   - Refused ([]Refusal): the entries that were not restored, in request order.
+//   - Roots ([]tree.ID): the restored trees, in ascending order.
+//   - Woken ([]string): the queues in which a job became ready or got a new due time, in ascending order.
+//   - Workers ([]tree.WorkerID): the workers whose claims were voided.
 type Retried = store.Restored
 
-// Plan describes what a retry would do.
+// Plan describes what a retry would do now. Planning locks nothing, so the actual counts may differ. Fields:
+//
+//   - Restored (embedded [Retried]): the counts and refusals that the retry would return.
+//   - Sample ([]tree.ID): the lowest ids among the dead letters that would be restored.
+//   - HeldKeys ([]HeldKey): up to 100 dedup keys that would be dropped and that newer live jobs hold, so both would run.
+//   - KeysHeld (int): the total number of such keys.
+//   - KeysShared (int): dead letters that had the same dedup key as another one to be restored. They would all run.
+//   - HalfDone ([]HalfDone): up to 10 dead letters that died during a once-only step, which would be repeated unless an
+//     [Edit] marks it as done.
+//   - InFlight (int): the total number of such dead letters. With a filter, it covers all matches.
+//   - Groups (int): the groups whose live jobs would wait for jobs postponed by the options Delay or Spread.
 type Plan = store.RestorePlan
 
-// MaxEntries is the maximum number of dead letter ids per call.
-const MaxEntries = store.MaxRestoreEntries
+// HeldKey is a dedup key that a dead letter once held and a live job holds now. Fields:
+//
+//   - ID (tree.ID): the dead letter.
+//   - Key (string): the dedup key.
+//   - By (tree.ID): the live job.
+type HeldKey = store.HeldKey
+
+// HalfDone is a dead letter that was interrupted during one or more once-only steps. Fields:
+//
+//   - ID (tree.ID): the dead letter.
+//   - Step (string): the steps' names, joined by [tree.StepSeparator].
+type HalfDone = store.HalfDone
 
 // Retry restores dead letters with their trees and wakes their workers; see [store.Store.Restore]. Entries that
 // cannot be restored are listed in the result's Refused field, each with its reason.
@@ -38,57 +80,3 @@ func (l *Letters) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (
 func (l *Letters) Plan(ctx context.Context, o Options, ids ...tree.ID) (*Plan, error) {
 	return l.store.PlanRestore(ctx, ids, o)
 }
-
-// wake notifies workers. If the notification is lost, they find the jobs at their next poll.
-func (l *Letters) wake(ctx context.Context, queues []string) {
-	if len(queues) > 0 {
-		_ = l.store.Notify(context.WithoutCancel(ctx), queues)
-	}
-}
-
-// Tx operates on dead letters in the caller's transaction. Workers see the changes only after the commit. Pass
-// each retry's result to [Letters.Wake] after committing; otherwise workers find the jobs at their next poll.
-// If the transaction is nil, every method returns an error.
-type Tx struct {
-	store *store.Store
-	tx    store.Tx
-}
-
-var errNoTx = errors.New("coppice: the transaction is nil")
-
-// InTx returns a [Tx] for a pgx transaction.
-func (l *Letters) InTx(tx pgx.Tx) Tx {
-	if tx == nil {
-		return Tx{}
-	}
-	return Tx{l.store, store.PgxTx(tx)}
-}
-
-// InSQLTx returns a [Tx] for a database/sql transaction, with any PostgreSQL driver.
-func (l *Letters) InSQLTx(tx *sql.Tx) Tx {
-	if tx == nil {
-		return Tx{}
-	}
-	return Tx{l.store, store.SQLTx(tx)}
-}
-
-// Retry is like [Letters.Retry], but the whole call is atomic. After an error, the transaction is in the same
-// state as before the call.
-func (t Tx) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retried, error) {
-	if t.tx == nil {
-		return &Retried{}, errNoTx
-	}
-	return t.store.RestoreTx(ctx, t.tx, ids, o, by)
-}
-
-// Edit is like [Letters.Edit]. After an error, the transaction is in the same state as before the call.
-// Concurrent retries of the same tree wait for the transaction to end.
-func (t Tx) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
-	if t.tx == nil {
-		return errNoTx
-	}
-	return notFound(id, t.store.EditDeadTx(ctx, t.tx, id, edit, by))
-}
-
-// Wake notifies the workers affected by a retry. Call it after committing a retry in your own transaction.
-func (l *Letters) Wake(ctx context.Context, r *Retried) error { return l.store.AfterRestore(ctx, r) }

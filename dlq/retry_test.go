@@ -14,8 +14,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// wood puts n trees of a dead root with two dead children: ids 10i, 10i+1 and 10i+2, the children a second older.
-func (f *fixture) wood(n int) {
+// putTrees inserts n trees of a dead root with two dead children: ids 10i, 10i+1 and 10i+2, the children a second older.
+func (f *fixture) putTrees(n int) {
 	f.t.Helper()
 	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, round, dead, args, error, failed_at)
 		SELECT 10 * i + c, 10 * i, CASE WHEN c > 0 THEN 10 * i END, 'dead', 'k', 'q', 'fatal', (c = 0)::int, CASE WHEN c = 0 THEN 2 ELSE 0 END, '1',
@@ -28,13 +28,13 @@ const (
 	deadSQL = `SELECT count(*) FROM coppice.dead_jobs`
 )
 
-func TestWithoutATransactionNothingIsRetriedOrEdited(t *testing.T) {
+func TestNilTransactionIsRejected(t *testing.T) {
 	t.Parallel()
 	letters := dlq.New(new(store.Store))
 	for _, in := range []dlq.Tx{{}, letters.InTx(nil), letters.InSQLTx(nil)} {
-		_, err := in.Retry(t.Context(), me(), dlq.Options{}, 1)
+		_, err := in.Retry(t.Context(), testActor(), dlq.Options{}, 1)
 		require.ErrorContains(t, err, "the transaction is nil")
-		require.ErrorContains(t, in.Edit(t.Context(), me(), 1, dlq.Edit{}), "the transaction is nil")
+		require.ErrorContains(t, in.Edit(t.Context(), testActor(), 1, dlq.Edit{}), "the transaction is nil")
 	}
 }
 
@@ -46,112 +46,112 @@ func TestARetryCountsEntriesTreesAndJobs(t *testing.T) {
 		"one, several times": {11, 11, 11},
 	} {
 		f := newFixture(t)
-		f.wood(2)
-		got, err := f.Retry(t.Context(), me(), dlq.Options{}, ids...)
+		f.putTrees(2)
+		got, err := f.Retry(t.Context(), testActor(), dlq.Options{}, ids...)
 		require.NoError(t, err)
 		require.Equal(t, 1, got.Entries, name)
 		require.Equal(t, 1, got.Trees, name)
 		require.Equal(t, 3, got.Jobs, name)
 		require.Empty(t, got.Refused, name)
-		require.Equal(t, 3, f.number(deadSQL), name)
+		require.Equal(t, 3, f.queryInt(deadSQL), name)
 	}
 }
 
-func TestAPlanSaysWhatARetryDoesAndWritesNothing(t *testing.T) {
+func TestPlanPredictsTheRetryAndWritesNothing(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.wood(3)
+	f.putTrees(3)
 	f.exec(`UPDATE coppice.dead_jobs SET dropped_key = 'a' WHERE id = 11; UPDATE coppice.dead_jobs SET dropped_key = 'b' WHERE id = 21`)
 	f.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, dedup_key) VALUES (99, 99, 'ready', 'k', 'q', '1', 'b')`)
 	plan, matched, err := f.PlanMatching(t.Context(), dlq.Options{}, dlq.Filter{All: true})
 	require.NoError(t, err)
 	require.EqualValues(t, 9, matched)
-	require.Equal(t, 9, f.number(deadSQL))
-	require.Zero(t, f.number(`SELECT count(*) FROM coppice.audit`))
+	require.Equal(t, 9, f.queryInt(deadSQL))
+	require.Zero(t, f.queryInt(`SELECT count(*) FROM coppice.audit`))
 	require.Equal(t, []tree.ID{10, 11, 12, 20, 21, 22, 30, 31, 32}, plan.Sample)
-	require.Equal(t, []store.HeldKey{{ID: 21, Key: "b", By: 99}}, plan.HeldKeys)
+	require.Equal(t, []dlq.HeldKey{{ID: 21, Key: "b", By: 99}}, plan.HeldKeys)
 	require.Equal(t, 1, plan.KeysHeld)
-	got, err := f.RetryMatching(t.Context(), me(), dlq.Options{}, dlq.Filter{All: true}, nil)
+	got, err := f.RetryMatching(t.Context(), testActor(), dlq.Options{}, dlq.Filter{All: true}, nil)
 	require.NoError(t, err)
-	did := *got
-	did.Roots, did.Woken, did.Workers = plan.Roots, plan.Woken, plan.Workers
-	require.Equal(t, plan.Restored, did)
+	actual := *got
+	actual.Roots, actual.Woken, actual.Workers = plan.Roots, plan.Woken, plan.Workers
+	require.Equal(t, plan.Restored, actual)
 }
 
-func TestARetryInTheCallersTransactionIsUndoneWithIt(t *testing.T) {
+func TestRetryRollsBackWithTheCallersTransaction(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.wood(1)
+	f.putTrees(1)
 	changed := errors.New("the caller changed its mind")
 	err := pgx.BeginFunc(t.Context(), f.db.Pool, func(tx pgx.Tx) error {
-		got, err := f.InTx(tx).Retry(t.Context(), me(), dlq.Options{}, 10)
+		got, err := f.InTx(tx).Retry(t.Context(), testActor(), dlq.Options{}, 10)
 		require.NoError(t, err)
 		require.Equal(t, 3, got.Jobs)
 		return changed
 	})
 	require.ErrorIs(t, err, changed)
-	require.Equal(t, 3, f.number(deadSQL))
-	require.Zero(t, f.number(liveSQL))
+	require.Equal(t, 3, f.queryInt(deadSQL))
+	require.Zero(t, f.queryInt(liveSQL))
 	require.NoError(t, pgx.BeginFunc(t.Context(), f.db.Pool, func(tx pgx.Tx) error {
-		_, err := f.InTx(tx).Retry(t.Context(), me(), dlq.Options{}, 10)
+		_, err := f.InTx(tx).Retry(t.Context(), testActor(), dlq.Options{}, 10)
 		return err
 	}))
-	require.Equal(t, 3, f.number(liveSQL))
+	require.Equal(t, 3, f.queryInt(liveSQL))
 }
 
-func TestAnEditAndItsRetryAreOne(t *testing.T) {
+func TestEditAndRetryIsAtomic(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.wood(1)
+	f.putTrees(1)
 	f.put(row{"id": 21, "root_id": 20, "parent_id": 20})
 	edit := dlq.Edit{Args: json.RawMessage(`{"path": "b"}`)}
-	got, err := f.EditAndRetry(t.Context(), me(), 21, edit, dlq.Options{})
+	got, err := f.EditAndRetry(t.Context(), testActor(), 21, edit, dlq.Options{})
 	require.NoError(t, err)
-	require.Equal(t, store.RefusedGone, got.Refused[0].Because)
+	require.Equal(t, dlq.RefusedGone, got.Refused[0].Because)
 	letter, err := f.Get(t.Context(), 21)
 	require.NoError(t, err)
 	require.Equal(t, "{}", string(letter.Args), "the edit is undone")
-	_, err = f.EditAndRetry(t.Context(), me(), 4711, edit, dlq.Options{})
+	_, err = f.EditAndRetry(t.Context(), testActor(), 4711, edit, dlq.Options{})
 	require.ErrorIs(t, err, dlq.ErrNotFound)
-	_, err = f.EditAndRetry(t.Context(), me(), 11, dlq.Edit{Args: json.RawMessage(`{`)}, dlq.Options{})
+	_, err = f.EditAndRetry(t.Context(), testActor(), 11, dlq.Edit{Args: json.RawMessage(`{`)}, dlq.Options{})
 	require.ErrorContains(t, err, "args")
-	got, err = f.EditAndRetry(t.Context(), me(), 11, edit, dlq.Options{})
+	got, err = f.EditAndRetry(t.Context(), testActor(), 11, edit, dlq.Options{})
 	require.NoError(t, err)
 	require.Equal(t, 3, got.Jobs)
-	require.Equal(t, 1, f.number(`SELECT count(*) FROM coppice.jobs WHERE args::text = '{"path": "b"}'`))
-	require.ErrorIs(t, f.Edit(t.Context(), me(), 11, edit), dlq.ErrNotFound, "it lives")
+	require.Equal(t, 1, f.queryInt(`SELECT count(*) FROM coppice.jobs WHERE args::text = '{"path": "b"}'`))
+	require.ErrorIs(t, f.Edit(t.Context(), testActor(), 11, edit), dlq.ErrNotFound, "the job is live")
 }
 
-func TestKeepAndDeleteOfAllThatMatches(t *testing.T) {
+func TestKeepMatchingAndDeleteMatching(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.wood(5)
-	n, err := f.KeepMatching(t.Context(), me(), true, dlq.Filter{RootID: 20}, nil)
+	f.putTrees(5)
+	n, err := f.KeepMatching(t.Context(), testActor(), true, dlq.Filter{RootID: 20}, nil)
 	require.NoError(t, err)
 	require.Equal(t, 3, n)
 	require.Equal(t, []tree.ID{20, 21, 22}, f.matching(dlq.Filter{Kept: new(true)}))
-	got, err := f.DeleteMatching(t.Context(), me(), dlq.Filter{Kept: new(false)}, nil)
+	got, err := f.DeleteMatching(t.Context(), testActor(), dlq.Filter{Kept: new(false)}, nil)
 	require.NoError(t, err)
 	require.Equal(t, 12, got.Entries)
-	require.Equal(t, 3, f.number(deadSQL))
+	require.Equal(t, 3, f.queryInt(deadSQL))
 }
 
-// TestAnEditWithItsRetryWaitsForAnotherRetryOfItsTree instead of holding a child that the other one wants, also where the two are one after
-// the other in a transaction of the caller's.
-func TestAnEditWithItsRetryWaitsForAnotherRetryOfItsTree(t *testing.T) {
+// The edit must not lock a child that the other retry needs, even if the edit and its retry are separate calls in the
+// caller's transaction.
+func TestEditAndRetryWaitsForAConcurrentRetryOfTheTree(t *testing.T) {
 	t.Parallel()
 	edit := dlq.Edit{Priority: new(1)}
 	for name, act := range map[string]func(*fixture) error{
-		"at once": func(f *fixture) error {
-			_, err := f.EditAndRetry(t.Context(), me(), 33, edit, dlq.Options{})
+		"one call": func(f *fixture) error {
+			_, err := f.EditAndRetry(t.Context(), testActor(), 33, edit, dlq.Options{})
 			return err
 		},
-		"one after the other": func(f *fixture) error {
+		"two calls": func(f *fixture) error {
 			return pgx.BeginFunc(t.Context(), f.db.Pool, func(tx pgx.Tx) error {
-				if err := f.InTx(tx).Edit(t.Context(), me(), 33, edit); err != nil {
+				if err := f.InTx(tx).Edit(t.Context(), testActor(), 33, edit); err != nil {
 					return err
 				}
-				_, err := f.InTx(tx).Retry(t.Context(), me(), dlq.Options{}, 33)
+				_, err := f.InTx(tx).Retry(t.Context(), testActor(), dlq.Options{}, 33)
 				return err
 			})
 		},
@@ -171,17 +171,17 @@ func TestAnEditWithItsRetryWaitsForAnotherRetryOfItsTree(t *testing.T) {
 			blocked := func(n int) {
 				t.Helper()
 				require.Eventually(t, func() bool {
-					return f.number(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) == n
+					return f.queryInt(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) == n
 				}, time.Minute, 2*time.Millisecond)
 			}
 			go func() {
-				_, err := f.Retry(t.Context(), me(), dlq.Options{}, 31)
+				_, err := f.Retry(t.Context(), testActor(), dlq.Options{}, 31)
 				done <- err
 			}()
 			blocked(1)
 			go func() {
 				err := act(f)
-				if errors.Is(err, dlq.ErrNotFound) { // it came back with the other
+				if errors.Is(err, dlq.ErrNotFound) { // the other retry restored it
 					err = nil
 				}
 				done <- err
@@ -190,28 +190,28 @@ func TestAnEditWithItsRetryWaitsForAnotherRetryOfItsTree(t *testing.T) {
 			require.NoError(t, gate.Rollback(t.Context()))
 			require.NoError(t, <-done)
 			require.NoError(t, <-done)
-			require.Equal(t, 4, f.number(liveSQL))
+			require.Equal(t, 4, f.queryInt(liveSQL))
 		})
 	}
 }
 
-// TestAnEditInTheCallersTransactionIsThereWhenItCommits, with the retry behind it; a refused one leaves the transaction usable.
-func TestAnEditInTheCallersTransactionIsThereWhenItCommits(t *testing.T) {
+// A rejected edit leaves the transaction usable.
+func TestEditAndRetryCommitWithTheCallersTransaction(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.wood(1)
+	f.putTrees(1)
 	for _, end := range []error{errors.New("no"), nil} {
 		err := pgx.BeginFunc(t.Context(), f.db.Pool, func(tx pgx.Tx) error {
 			in := f.InTx(tx)
-			require.ErrorIs(t, in.Edit(t.Context(), me(), 4711, dlq.Edit{Priority: new(1)}), dlq.ErrNotFound)
-			require.ErrorIs(t, in.Edit(t.Context(), me(), 11, dlq.Edit{StepDone: "none"}), store.ErrNotInStep)
-			require.NoError(t, in.Edit(t.Context(), me(), 11, dlq.Edit{Priority: new(7)}))
-			got, err := in.Retry(t.Context(), me(), dlq.Options{}, 11)
+			require.ErrorIs(t, in.Edit(t.Context(), testActor(), 4711, dlq.Edit{Priority: new(1)}), dlq.ErrNotFound)
+			require.ErrorIs(t, in.Edit(t.Context(), testActor(), 11, dlq.Edit{StepDone: "none"}), dlq.ErrNotInStep)
+			require.NoError(t, in.Edit(t.Context(), testActor(), 11, dlq.Edit{Priority: new(7)}))
+			got, err := in.Retry(t.Context(), testActor(), dlq.Options{}, 11)
 			require.NoError(t, err)
 			require.Equal(t, 3, got.Jobs)
 			return end
 		})
 		require.Equal(t, end, err)
-		require.Equal(t, end == nil, f.number(`SELECT count(*) FROM coppice.jobs WHERE id = 11 AND priority = 7`) == 1)
+		require.Equal(t, end == nil, f.queryInt(`SELECT count(*) FROM coppice.jobs WHERE id = 11 AND priority = 7`) == 1)
 	}
 }

@@ -15,30 +15,30 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// intruder changes something behind the first statement that looks at a table of dead letters.
-type intruder struct {
+// changeTracer makes a change right after the first statement that has parameters, which is the first to read dead letters.
+type changeTracer struct {
 	change func()
 	once   sync.Once
 }
 
-type looked struct{}
+type hasArgsKey struct{}
 
-func (i *intruder) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
-	return context.WithValue(ctx, looked{}, len(q.Args) > 0)
+func (i *changeTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
+	return context.WithValue(ctx, hasArgsKey{}, len(q.Args) > 0)
 }
 
-func (i *intruder) TraceQueryEnd(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryEndData) {
-	if did, ok := ctx.Value(looked{}).(bool); ok && did {
+func (i *changeTracer) TraceQueryEnd(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryEndData) {
+	if hasArgs, ok := ctx.Value(hasArgsKey{}).(bool); ok && hasArgs {
 		i.once.Do(i.change)
 	}
 }
 
-// disturbed looks at the same dead letters, and has the change happen in the middle of its next answer.
-func (f *fixture) disturbed(change func()) (*dlq.Letters, *intruder) {
+// withConcurrentChange returns a Letters on the same database that calls change in the middle of its next read.
+func (f *fixture) withConcurrentChange(change func()) (*dlq.Letters, *changeTracer) {
 	f.t.Helper()
 	config, err := pgxpool.ParseConfig(f.db.URL)
 	require.NoError(f.t, err)
-	i := &intruder{change: change}
+	i := &changeTracer{change: change}
 	config.ConnConfig.Tracer = i
 	pool, err := pgxpool.NewWithConfig(f.t.Context(), config)
 	require.NoError(f.t, err)
@@ -48,13 +48,12 @@ func (f *fixture) disturbed(change func()) (*dlq.Letters, *intruder) {
 	return dlq.New(st), i
 }
 
-// TestAnAnswerAboutDeadLettersIsOfOneSnapshot changes in the middle of an answer what it is about: it tells what was there, or what is,
-// and never a mixture.
-func TestAnAnswerAboutDeadLettersIsOfOneSnapshot(t *testing.T) {
+// A read must show the state before or after a concurrent change, never a mixture.
+func TestReadsUseOneSnapshot(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	// An orphan (2) with two dead children, one of which failed before.
-	grove := func(t *testing.T) *fixture {
+	setUp := func(t *testing.T) *fixture {
 		t.Helper()
 		f := newFixture(t)
 		f.put(row{"id": 2, "root_id": 1, "parent_id": 1, "round": 1, "dead": 2})
@@ -65,8 +64,8 @@ func TestAnAnswerAboutDeadLettersIsOfOneSnapshot(t *testing.T) {
 		return f
 	}
 	children := dlq.Filter{ParentID: 2}
-	for name, ask := range map[string]func(*testing.T, *dlq.Letters){
-		"one whole": func(t *testing.T, l *dlq.Letters) {
+	for name, read := range map[string]func(*testing.T, *dlq.Letters){
+		"get": func(t *testing.T, l *dlq.Letters) {
 			t.Helper()
 			got, err := l.Get(t.Context(), 3)
 			require.NoError(t, err)
@@ -101,29 +100,29 @@ func TestAnAnswerAboutDeadLettersIsOfOneSnapshot(t *testing.T) {
 		},
 	} {
 		for change, do := range map[string]func(*fixture) error{
-			// All of it leaves the tree that the parent was of.
+			// This moves all three out of their tree.
 			"a retry": func(f *fixture) error {
-				_, err := f.Retry(context.Background(), me(), dlq.Options{Detach: true}, 3)
+				_, err := f.Retry(context.Background(), testActor(), dlq.Options{Detach: true}, 3)
 				return err
 			},
 			"a delete": func(f *fixture) error {
-				_, err := f.Delete(context.Background(), me(), 3, 4)
+				_, err := f.Delete(context.Background(), testActor(), 3, 4)
 				return err
 			},
 		} {
 			t.Run(name+", "+change, func(t *testing.T) {
 				t.Parallel()
-				f := grove(t)
-				came := false
-				letters, i := f.disturbed(func() {
-					came = true
+				f := setUp(t)
+				changed := false
+				letters, i := f.withConcurrentChange(func() {
+					changed = true
 					if err := do(f); err != nil {
 						t.Error(err)
 					}
 				})
-				ask(t, letters)
-				i.once.Do(i.change) // an answer of one statement has no middle
-				require.True(t, came)
+				read(t, letters)
+				i.once.Do(i.change) // a read with one statement cannot be interrupted
+				require.True(t, changed)
 				require.NotEqual(t, []tree.ID{2, 3, 4}, f.matching(dlq.Filter{}))
 			})
 		}

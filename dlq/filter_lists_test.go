@@ -35,7 +35,7 @@ type releasedFilter struct {
 	All          bool            `json:"all,omitempty"`
 }
 
-func (f *fixture) readAsReleased(id store.BulkID) (filter *releasedFilter, err error) {
+func (f *fixture) readAsReleased(id dlq.BulkID) (filter *releasedFilter, err error) {
 	f.t.Helper()
 	var stored []byte
 	require.NoError(f.t, f.db.Pool.QueryRow(f.t.Context(), `SELECT filter FROM coppice.bulks WHERE id = $1`, id).Scan(&stored))
@@ -43,20 +43,21 @@ func (f *fixture) readAsReleased(id store.BulkID) (filter *releasedFilter, err e
 	return filter, err
 }
 
-// threeOrphans replaces the dead letters with 11, 12 and 13, which differ in everything, and whose parents are gone.
-func (f *fixture) threeOrphans() {
+// resetToThreeOrphans replaces the dead letters with 11, 12 and 13, which differ in everything, and whose parents are gone.
+func (f *fixture) resetToThreeOrphans() {
 	f.exec(`DELETE FROM coppice.dead_jobs; DELETE FROM coppice.jobs`)
 	for i, reason := range []string{"fatal", "lost", "by_hand"} {
 		n := i + 1
 		f.put(row{
-			"id": 10 + n, "root_id": n, "parent_id": n, "queue": fmt.Sprint("q", n), "kind": fmt.Sprint("k", n), "reason": reason, "fingerprint": fmt.Sprint("f", n),
-			"error": []string{"red green", "green red", "green"}[i], "args": []string{`{"a":null,"b":1}`, `{"b":1,"a":null}`, `{"b":1}`}[i],
+			"id": 10 + n, "root_id": n, "parent_id": n, "queue": fmt.Sprint("q", n), "kind": fmt.Sprint("k", n),
+			"reason": reason, "fingerprint": fmt.Sprint("f", n), "error": []string{"red green", "green red", "green"}[i],
+			"args": []string{`{"a":null,"b":1}`, `{"b":1,"a":null}`, `{"b":1}`}[i],
 		})
 	}
 	f.exec(`SELECT setval('coppice.job_ids', 100)`)
 }
 
-func TestFilterListsSelectTheSameInEveryOperationAndStopTheReleasedCode(t *testing.T) {
+func TestFilterListsApplyToEveryOperationAndOldReleasesRejectThem(t *testing.T) {
 	t.Parallel()
 	f, ctx, by := newFixture(t), t.Context(), dlq.By{Actor: "ann"}
 	for _, filter := range []dlq.Filter{
@@ -71,7 +72,7 @@ func TestFilterListsSelectTheSameInEveryOperationAndStopTheReleasedCode(t *testi
 		{AllArgs: []json.RawMessage{[]byte(`{"a":null}`), []byte(`{"b":1}`)}},
 	} {
 		for _, spec := range []dlq.BulkSpec{{Kind: dlq.BulkDelete}, {Kind: dlq.BulkRetry, Options: dlq.Options{Detach: true}}} {
-			f.threeOrphans()
+			f.resetToThreeOrphans()
 			require.Equal(t, []tree.ID{11, 12}, f.matching(filter), "%+v", filter)
 			groups, _, err := f.Groups(ctx, filter)
 			require.NoError(t, err)
@@ -95,10 +96,10 @@ func TestFilterListsSelectTheSameInEveryOperationAndStopTheReleasedCode(t *testi
 	}
 }
 
-func TestAnEmptyListMatchesNothingAndAnEmptyValueIsRefused(t *testing.T) {
+func TestEmptyListMatchesNothingAndEmptyValueIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.threeOrphans()
+	f.resetToThreeOrphans()
 	for _, filter := range []dlq.Filter{{Queues: []string{}}, {Reasons: []tree.Reason{}}, {Fingerprints: []string{}}, {RootIDs: []tree.ID{}}, {ParentIDs: []tree.ID{}}} {
 		b, err := f.Start(t.Context(), dlq.By{Actor: "ann"}, dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: filter})
 		require.NoError(t, err)
@@ -115,7 +116,7 @@ func TestAnEmptyListMatchesNothingAndAnEmptyValueIsRefused(t *testing.T) {
 func TestStoredFiltersWorkAcrossReleases(t *testing.T) {
 	t.Parallel()
 	f, ctx, by := newFixture(t), t.Context(), dlq.By{Actor: "ann"}
-	f.threeOrphans()
+	f.resetToThreeOrphans()
 	b, err := f.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{Queues: []string{"q1"}, AllTexts: []string{"red"}}})
 	require.NoError(t, err)
 	released, err := f.readAsReleased(b.ID)

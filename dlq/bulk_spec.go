@@ -1,0 +1,50 @@
+package dlq
+
+import "github.com/coppicehq/coppice/store"
+
+// BulkSpec defines a bulk operation. Its Check method validates it without using the database. Fields:
+//
+//   - Kind ([BulkKind]): [BulkRetry] or [BulkDelete].
+//   - Filter ([Filter]): selects the dead letters. Exactly one of Filter and IDs must be set.
+//   - IDs ([]tree.ID): lists at most [MaxBulkIDs] dead letters.
+//   - Options ([Options]): apply to a retry.
+//   - Pace (float64): the rate limit, in dead letters per second, from one per day to [MaxBulkPace]. Zero means no limit.
+//     A tree is restored all at once, and the next one waits correspondingly longer.
+//   - Canary ([*Canary]): if not nil, a retry restores a few trees first. It excludes the options Delay and Spread.
+//   - Stop ([*BulkStop]): if not nil, a retry stops when too many restored jobs die again.
+type BulkSpec = store.BulkSpec
+
+// BulkKind is what a bulk operation does with dead letters, as a string.
+type BulkKind = store.BulkKind
+
+// Kinds of bulk operation.
+const (
+	BulkRetry  BulkKind = store.BulkRetry  // as [Letters.Retry]
+	BulkDelete BulkKind = store.BulkDelete // as [Letters.Delete]
+)
+
+// Canary makes a bulk retry restore its oldest trees first and continue only if enough of them succeed. Fields:
+//
+//   - Trees (int): how many, from 1 to [MaxCanaryTrees]. With the option Only, it counts dead letters.
+//   - Share (float64): the fraction that must succeed, above 0 and at most 1. Zero means all. A tree succeeds if every
+//     restored job completes, along with its new children and the finalizers that it unblocks.
+//   - Within (time.Duration): the time allowed after the last of them is restored, from [MinCanaryWithin] to
+//     [MaxCanaryWithin]. Zero means [DefaultCanaryWithin].
+type Canary = store.Canary
+
+// BulkStop stops a bulk retry when too many of the restored jobs, or of their new descendants, die. Fields:
+//
+//   - Share (float64): the fraction of the ended jobs that may have died, at least 0 and less than 1.
+//   - After (int): how many jobs must end before Share applies. Zero means [DefaultStopAfter].
+type BulkStop = store.BulkStop
+
+// Limits and defaults of a [BulkSpec].
+const (
+	MaxBulkIDs          = store.MaxBulkIDs
+	MaxBulkPace         = store.MaxBulkPace // dead letters per second
+	MaxCanaryTrees      = store.MaxCanaryTrees
+	MinCanaryWithin     = store.MinCanaryWithin
+	MaxCanaryWithin     = store.MaxCanaryWithin
+	DefaultCanaryWithin = store.DefaultCanaryWithin
+	DefaultStopAfter    = store.DefaultStopAfter
+)

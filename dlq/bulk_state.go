@@ -1,0 +1,61 @@
+package dlq
+
+import "github.com/coppicehq/coppice/store"
+
+// Bulk holds the parameters and progress of a bulk operation. Its Left method estimates the entries that remain, and
+// its Tried method counts the canary's restored trees. Fields:
+//
+//   - ID ([BulkID]): identifies the operation.
+//   - State ([BulkState]): its current state.
+//   - By ([By]): the actor that started it, and the reason.
+//   - Why (string): why it stopped, or which lock it is waiting for.
+//   - Kind, Options, Pace, Canary, Stop: as in [BulkSpec].
+//   - Filter ([*Filter]): nil if the entries were given by id.
+//   - StartedAt (time.Time): jobs that died at or after this time are excluded.
+//   - FinishedAt (time.Time): zero until it ends.
+//   - SteppedAt (time.Time): the last step that found unlocked entries, or zero.
+//   - Took (time.Duration): how long it has been running, or ran.
+//   - Matched (int64): the entries at the start.
+//   - Done (int64): entries processed, excluding those restored with an earlier entry or no longer matching.
+//   - Entries (int64): entries whose own retry restored a tree, or that were deleted.
+//   - Trees (int64): trees in which jobs were restored.
+//   - Jobs (int64): dead letters restored or deleted.
+//   - Resumed (int64): finalizers unblocked by a delete.
+//   - Refused (int64): entries that could not be restored or deleted.
+//   - Failed (int64): entries whose trees the database rejected.
+//   - Died (int64): restored jobs, and their monitored new children, that died. It may lag by seconds.
+//   - Sums ([BulkSums]): further totals of a retry.
+//   - RefusedBy (map[RefusedBecause]int64): the refusals by reason.
+//   - Refusals ([]Refusal): the first few refused entries.
+//   - Failures ([]BulkFailure): the first few failed entries.
+//   - CanaryTrees ([]tree.ID): the canary's trees so far, in the order of their restore.
+//   - CanaryPassed (bool): whether the canary succeeded.
+type Bulk = store.Bulk
+
+// BulkID identifies a bulk operation. It is an int64; ids start at 1 and ascend.
+type BulkID = store.BulkID
+
+// BulkState is the state of a bulk operation, as a string. Its Ended method reports whether the state is final.
+type BulkState = store.BulkState
+
+// States of a bulk operation. The last three are final.
+const (
+	BulkRunning   BulkState = store.BulkRunning
+	BulkCanary    BulkState = store.BulkCanary    // restoring the canary's trees or waiting for their outcome
+	BulkPaused    BulkState = store.BulkPaused    // by [Letters.Pause]
+	BulkStopped   BulkState = store.BulkStopped   // by its [Canary] or [BulkStop]
+	BulkCancelled BulkState = store.BulkCancelled // by [Letters.Cancel]
+	BulkDone      BulkState = store.BulkDone
+)
+
+// BulkSums holds further totals of a bulk retry. Fields, all of type int64:
+//
+//   - Waiting, Again, Stopped, Reopened, Detached, Keys: as in [Retried].
+//   - Along: entries restored early, together with another entry of their tree.
+type BulkSums = store.BulkSums
+
+// BulkFailure is an entry whose tree the database rejected. Fields:
+//
+//   - ID (tree.ID): the entry.
+//   - Error (string): the database's error.
+type BulkFailure = store.BulkFailure

@@ -1,0 +1,43 @@
+package dlq
+
+import "github.com/coppicehq/coppice/store"
+
+// Filter selects the dead letters that match every field that is set. The zero value matches all of them. Its IsZero
+// method reports whether no field is set, and its Check method validates it without using the database. Fields:
+//
+//   - IDs ([]tree.ID): at most [MaxFilterIDs] jobs, in any order. Nil matches any job; an empty list matches none.
+//   - Queue, Kind (string): the exact name.
+//   - Reason (tree.Reason): why the job died.
+//   - RootID, ParentID (tree.ID): the job's root or parent, which may be in any state.
+//   - Fingerprint (string): the complete [tree.Fingerprint] of the error.
+//   - RootsOnly (bool): excludes children. A job that never had children is a root too.
+//   - Text (string): a literal substring of the error, of at most [MaxFilterText] characters. Case is ignored.
+//   - Args (json.RawMessage): JSON that the args must contain, by the rules of PostgreSQL's jsonb, in at most
+//     [MaxFilterArgs] bytes. Args with a number that jsonb cannot represent never match.
+//   - Tags ([]string): tags that must all be present. The job may have others too.
+//   - Queues, Kinds, Fingerprints ([]string): the job must have one of the values. Nil matches any job; an empty list
+//     matches none. A list has at most [MaxFilterIDs] values, and none may be empty or zero.
+//   - Reasons ([]tree.Reason): likewise.
+//   - RootIDs, ParentIDs ([]tree.ID): likewise.
+//   - AllTexts ([]string): further values of Text, all of which must match.
+//   - AllArgs ([]json.RawMessage): further values of Args, all of which must match.
+//   - FailedAfter, FailedBefore (time.Time): bounds on when the job died, inclusive and exclusive respectively, in the
+//     years 1 to 9999. Zero means no bound.
+//   - MinAttempts, MaxAttempts (int): inclusive bounds on the attempts started. Zero means no bound.
+//   - Kept (*bool): whether the dead letter is exempt from retention. Nil matches both.
+//   - All (bool): confirms that every dead letter is intended; see [ErrAll]. It does not override the other fields.
+type Filter = store.DeadFilter
+
+// Limits of a [Filter].
+const (
+	MaxFilterIDs  = store.MaxFilterIDs  // values in each list
+	MaxFilterText = store.MaxFilterText // characters of Text
+	MaxFilterArgs = store.MaxFilterArgs // bytes of Args
+)
+
+// ErrBadFilter is wrapped by the error returned for an invalid [Filter]. The message gives the reason.
+var ErrBadFilter = store.ErrBadFilter
+
+// ErrAll is returned when an operation is given an empty filter. Set the filter's All field to act on every
+// dead letter.
+var ErrAll = store.ErrAll

@@ -1,0 +1,83 @@
+package dlq
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/store"
+)
+
+// Page sizes of [Letters.List].
+const (
+	DefaultPage = 50            // used when the limit is zero or less
+	MaxPage     = store.MaxPage // larger limits are reduced to this
+)
+
+// Entry is one dead letter in a list. Fields:
+//
+//   - ID, RootID, ParentID (tree.ID): the job, its tree and its parent. ParentID is zero for a root.
+//   - Kind, Queue (string): the job's kind and queue.
+//   - Reason (tree.Reason): why it died.
+//   - Fingerprint (string): the [tree.Fingerprint] of Error. It is empty for a row that was inserted manually.
+//   - Error (string): the last error, if any, in at most [tree.MaxErrorBytes].
+//   - FailedAt (time.Time): when it died.
+//   - DeadFor (time.Duration): the time since FailedAt, by the database clock.
+//   - Attempt, MaxAttempts (int): the attempts started, and the attempts allowed.
+//   - Lost (int): how often a worker died while running it.
+//   - WorkerID (tree.WorkerID): the last worker to run it, or zero if unknown.
+//   - CreatedAt (time.Time): when it was inserted.
+//   - DroppedKey (string): its former dedup key, if any.
+//   - Counters (embedded [Counters]): its children by state, as Pending, Completed, Dead, Cancelled and Removed.
+//   - Tags ([]string): the job's tags.
+//   - Kept (bool): whether it is exempt from retention.
+type Entry = store.DeadRow
+
+// Counters counts a job's direct children. Fields, all of type int:
+//
+//   - Pending: not yet settled.
+//   - Completed, Cancelled: ended in that state.
+//   - Dead: in the dead-letter queue.
+//   - Removed: deleted from the dead-letter queue.
+type Counters = store.Counters
+
+// Page selects a page of a list. The zero value selects the newest [DefaultPage] entries.
+type Page struct {
+	// Cursor is the value that List returned with the previous page, for the same filter and order. Leave it empty
+	// for the first page.
+	Cursor string
+	// OldestFirst reverses the default order, which is newest first.
+	OldestFirst bool
+	// Limit is the page size, capped at MaxPage. Zero or less means DefaultPage.
+	Limit int
+}
+
+// Check validates the cursor and its sort order without querying the database. Errors: [ErrBadCursor].
+func (p Page) Check() error {
+	_, err := parseCursor(p.Cursor, p.OldestFirst)
+	return err
+}
+
+// List returns one page of the dead letters that match f, ordered by time of death and then by id. next is the
+// Cursor for the following page, or "" on the last page.
+//
+// A dead letter that exists throughout the listing is returned exactly once, regardless of concurrent changes.
+// A filter on queue, fingerprint or time reads only the rows it returns. Other filters also scan rows that do
+// not match, and a filter on tree, parent or ids rereads that whole set for every page.
+//
+// Errors: [ErrBadFilter], [ErrBadCursor].
+func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, next string, err error) {
+	limit := p.Limit
+	if limit <= 0 {
+		limit = DefaultPage
+	}
+	after, err := parseCursor(p.Cursor, p.OldestFirst)
+	if err != nil {
+		return nil, "", err
+	}
+	entries, last, err := l.store.DeadLetters(ctx, f, store.DeadPage{
+		After: after, OldestFirst: p.OldestFirst, Limit: min(limit, MaxPage),
+	})
+	if err != nil {
+		return nil, "", err
+	}
+	return entries, formatCursor(last, order(p.OldestFirst)), nil
+}

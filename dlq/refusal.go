@@ -1,0 +1,48 @@
+package dlq
+
+import "github.com/coppicehq/coppice/store"
+
+// Refusal describes an entry that a retry or delete left unchanged. Its String method explains the reason and the
+// possible remedies in one sentence. Fields:
+//
+//   - ID (tree.ID): the entry.
+//   - Because ([RefusedBecause]): the reason.
+//   - Ancestor (tree.ID): the ancestor that caused the refusal or, for [RefusedInFlight] and [RefusedOften], the other
+//     dead letter. Zero means none.
+//   - State (tree.State): the entry's state if it is not a dead letter. It is empty if there is no record of the job.
+type Refusal = store.Refusal
+
+// RefusedBecause is the reason for a [Refusal], a string such as [RefusedOrphan]. Values never change their meaning.
+type RefusedBecause = store.RefusedBecause
+
+// Reasons for a refusal. Reopen, Detach and Again are fields of [Options].
+const (
+	// RefusedNotDead means that the job is not a dead letter: it is live, has ended, was deleted or never existed.
+	RefusedNotDead RefusedBecause = store.RefusedNotDead
+	// RefusedOrphan means that the parent has completed. Retry with Reopen or Detach.
+	RefusedOrphan RefusedBecause = store.RefusedOrphan
+	// RefusedCancelled means that the parent was cancelled. Retry with Detach.
+	RefusedCancelled RefusedBecause = store.RefusedCancelled
+	// RefusedGone means that the parent was deleted or its history was not kept. Retry with Detach.
+	RefusedGone RefusedBecause = store.RefusedGone
+	// RefusedResultsGone means that the parent cannot be reopened because some of its children's history is gone.
+	RefusedResultsGone RefusedBecause = store.RefusedResultsGone
+	// RefusedHalfDone means that the parent cannot be reopened because it completed with a once-only step in flight.
+	RefusedHalfDone RefusedBecause = store.RefusedHalfDone
+	// RefusedClosing means that an ancestor is terminating: it is being cancelled or stopped. Try again afterwards.
+	RefusedClosing RefusedBecause = store.RefusedClosing
+	// RefusedBusy means that the parent is running a once-only step. Try again afterwards.
+	RefusedBusy RefusedBecause = store.RefusedBusy
+	// RefusedInFlight means that the retry would include another dead letter that died during a once-only step. Pass
+	// both ids to restore them.
+	RefusedInFlight RefusedBecause = store.RefusedInFlight
+	// RefusedOften means that the entry reached the restore limit: it died again after each of [MaxRestores] restores,
+	// or was stopped along with a job that did. Retry with Again, after an edit of the job that died, or together with
+	// another dead letter of its tree.
+	RefusedOften RefusedBecause = store.RefusedOften
+	// RefusedLiveChildren means that the entry cannot be deleted because it has live children.
+	RefusedLiveChildren RefusedBecause = store.RefusedLiveChildren
+)
+
+// MaxRestores is the restore limit: a job that died again after this many restores is refused with [RefusedOften].
+const MaxRestores = store.MaxRestores

@@ -1,0 +1,59 @@
+package dlq
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Tx operates on dead letters in the caller's transaction. Workers see the changes only after the commit. Pass
+// each retry's result to [Letters.Wake] after committing; otherwise workers find the jobs at their next poll.
+// If the transaction is nil, every method returns an error.
+type Tx struct {
+	store *store.Store
+	tx    store.Tx
+}
+
+var errNoTx = errors.New("coppice: the transaction is nil")
+
+// InTx returns a [Tx] for a pgx transaction.
+func (l *Letters) InTx(tx pgx.Tx) Tx {
+	if tx == nil {
+		return Tx{}
+	}
+	return Tx{l.store, store.PgxTx(tx)}
+}
+
+// InSQLTx returns a [Tx] for a database/sql transaction, with any PostgreSQL driver.
+func (l *Letters) InSQLTx(tx *sql.Tx) Tx {
+	if tx == nil {
+		return Tx{}
+	}
+	return Tx{l.store, store.SQLTx(tx)}
+}
+
+// Retry is like [Letters.Retry], but the whole call is atomic. After an error, the transaction is in the same
+// state as before the call.
+func (t Tx) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retried, error) {
+	if t.tx == nil {
+		return &Retried{}, errNoTx
+	}
+	return t.store.RestoreTx(ctx, t.tx, ids, o, by)
+}
+
+// Edit is like [Letters.Edit]. After an error, the transaction is in the same state as before the call.
+// Concurrent retries of the same tree wait for the transaction to end.
+func (t Tx) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
+	if t.tx == nil {
+		return errNoTx
+	}
+	return notFound(id, t.store.EditDeadTx(ctx, t.tx, id, edit, by))
+}
+
+// Wake notifies the workers affected by a retry. Call it after committing a retry in your own transaction.
+func (l *Letters) Wake(ctx context.Context, r *Retried) error { return l.store.AfterRestore(ctx, r) }
