@@ -14,18 +14,18 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// startBulk puts n dead letters there and starts a bulk retry of them that nobody steps.
+// startBulk inserts n dead letters and creates a bulk retry of them, without executing it.
 func startBulk(t *testing.T, s *store.Store, db *testdb.DB, n int, pace float64) store.BulkID {
 	t.Helper()
 	_, err := db.Pool.Exec(t.Context(), `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
 		SELECT i, i, 'dead', 'job', 'q', 'fatal', '1' FROM generate_series(1, $1::integer) i`, n)
 	require.NoError(t, err)
-	b, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}, Pace: pace}, store.By{Actor: "ann"})
+	b, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}, Pace: pace}, testActor())
 	require.NoError(t, err)
 	return b.ID
 }
 
-func TestTheScheduleCarriesABulkToItsEnd(t *testing.T) {
+func TestScheduleFinishesABulkOperation(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	id := startBulk(t, s, db, 2500, 0)
@@ -37,10 +37,10 @@ func TestTheScheduleCarriesABulkToItsEnd(t *testing.T) {
 		return err == nil && b.State == store.BulkDone
 	}, 2*time.Minute, 20*time.Millisecond)
 	require.NoError(t, r.Stop(context.Background()))
-	require.Equal(t, map[string]int{"ready": 2500}, count(t, db))
+	require.Equal(t, map[string]int{"ready": 2500}, countByState(t, db))
 }
 
-func TestTheScheduleStepsAPacedBulkAgainAndAgainAndStopsAtOnce(t *testing.T) {
+func TestScheduleKeepsSteppingARateLimitedBulkOperationUntilStop(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	id := startBulk(t, s, db, 10_000, 50)
@@ -49,15 +49,15 @@ func TestTheScheduleStepsAPacedBulkAgainAndAgainAndStopsAtOnce(t *testing.T) {
 	require.NoError(t, r.Start())
 	require.Eventually(t, func() bool {
 		b, err := s.Bulk(t.Context(), id)
-		return err == nil && b.Done >= 15 // three steps: of one pass, for the next waits for it
+		return err == nil && b.Done >= 15 // three steps, all in one pass, since passes never overlap
 	}, 2*time.Minute, 20*time.Millisecond)
-	stopsAtOnce(t, r)
+	requirePromptStop(t, r)
 	b, err := s.Bulk(t.Context(), id)
 	require.NoError(t, err)
 	require.Equal(t, store.BulkRunning, b.State)
 }
 
-func TestAPassDoesAStepOfEachBulk(t *testing.T) {
+func TestPassAdvancesEachBulkOperationByOneStep(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	id := startBulk(t, s, db, 1500, 0)
@@ -72,14 +72,14 @@ func TestAPassDoesAStepOfEachBulk(t *testing.T) {
 	require.EqualValues(t, 1500, b.Jobs)
 }
 
-// TestABulkThatIsCancelledWhileItWaitsForItsPaceHoldsUpNoOther : the wait may be long, after a large tree too.
-func TestABulkThatIsCancelledWhileItWaitsForItsPaceHoldsUpNoOther(t *testing.T) {
+// The wait for the rate limit can be long, for example after a large tree.
+func TestCancelledRateLimitedBulkOperationDoesNotBlockOthers(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
 	slow := startBulk(t, s, db, 2, 0.001)
-	passes := make(chan store.Pass, 1)
-	r, err := reaper.New(s, reaper.Config{Rescue: "@every 1s", OnPass: func(p store.Pass) {
+	passes := make(chan reaper.Pass, 1)
+	r, err := reaper.New(s, reaper.Config{Rescue: "@every 1s", OnPass: func(p reaper.Pass) {
 		select {
 		case passes <- p:
 		default:
@@ -109,8 +109,8 @@ func TestABulkThatIsCancelledWhileItWaitsForItsPaceHoldsUpNoOther(t *testing.T) 
 	require.NoError(t, r.Stop(context.Background()))
 }
 
-// TestABulkThatWaitsForALockHoldsUpNoOther and is told from the others by whom it waits for.
-func TestABulkThatWaitsForALockHoldsUpNoOther(t *testing.T) {
+// The blocked operation also reports which transaction it waits for.
+func TestBulkOperationWaitingForALockDoesNotBlockOthers(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
@@ -135,7 +135,7 @@ func TestABulkThatWaitsForALockHoldsUpNoOther(t *testing.T) {
 	_, err = db.Pool.Exec(t.Context(), `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
 		SELECT i, i, 'dead', 'job', 'other', 'fatal', '1' FROM generate_series(1001, 9000) i`)
 	require.NoError(t, err)
-	other, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: "other"}}, store.By{Actor: "ann"})
+	other, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: "other"}}, testActor())
 	require.NoError(t, err)
 	until(other.ID, func(b *store.Bulk) bool { return b.State == store.BulkDone })
 	require.NoError(t, tx.Rollback(t.Context()))

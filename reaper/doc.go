@@ -1,7 +1,7 @@
 // Package reaper runs scheduled maintenance on a Coppice schema. It rescues the jobs of dead workers, enforces
 // deadlines, creates history partitions, purges expired dead letters and finished jobs, and executes bulk
-// operations on dead letters. See docs/operations.md for the retention rules. Every pass is recorded
-// ([store.Store.Passes], coppice reaper status).
+// operations on dead letters. See docs/operations.md for the retention rules. Every [Pass] is recorded in
+// the database, where "coppice reaper status" and [store.Store.Passes] read it.
 //
 // There is no leader election. One reaper is enough, and any number can safely run concurrently. A program that
 // runs a worker usually also runs a reaper:
@@ -12,6 +12,5 @@
 //
 // A reaper needs no handlers: it decides what happens to a job from the job's row alone.
 //
-// What does not live here: the SQL statements (package store) and a worker's own maintenance, such as renewing
-// its lease (package engine).
+// A worker's own maintenance, such as renewing its lease, is in package engine.
 package reaper

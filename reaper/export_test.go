@@ -2,14 +2,14 @@ package reaper
 
 import "time"
 
-// Unhurried has Stop wait for interrupted passes to write down their ends, however slow the machine is.
-func (r *Reaper) Unhurried() { r.grace, r.noteFor = time.Hour, time.Hour }
+// LiftStopTimeouts makes Stop wait until interrupted passes are recorded, however slow the machine is.
+func (r *Reaper) LiftStopTimeouts() { r.grace, r.recordTimeout = time.Hour, time.Hour }
 
-// OnlyStopHurries lifts the other time limits on the end of a pass.
-func (r *Reaper) OnlyStopHurries() { r.patience, r.noteFor = time.Hour, time.Hour }
+// LiftPassTimeouts leaves Stop as the only limit on recording and reporting a pass.
+func (r *Reaper) LiftPassTimeouts() { r.hook.timeout, r.recordTimeout = time.Hour, time.Hour }
 
-// Ended is closed when no pass of a stopped reaper runs any more.
+// Ended is closed when all passes of a stopped reaper have ended.
 func (r *Reaper) Ended() <-chan struct{} { return r.cron.Stop().Done() }
 
-// ClosingTreesPerPass is how many closing trees one pass examines.
-const ClosingTreesPerPass = closePages * closeLimit
+// TerminatingTreesPerPass is how many terminating trees one pass examines.
+const TerminatingTreesPerPass = cascadePages * cascadePageSize

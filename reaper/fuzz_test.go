@@ -10,12 +10,14 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// FuzzSchedule gives a reaper any text as its schedule. It is refused, by the name of its field, or it comes again and again, and not more than once a
-// second.
+// FuzzSchedule uses arbitrary text as a schedule. Either it is rejected with the name of its field, or it keeps firing,
+// at most once a second.
 func FuzzSchedule(f *testing.F) {
 	for _, spec := range []string{
-		"", " ", "@every 10s", "@every", "@every -5s", "@every 1ms", "@every 292y", "@every 9223372036854775807ns", "* * * * *", "* * * * * *", "0 0 30 2 *", "0 0 29 2 *", "60 * * * *",
-		"TZ=UTC", "TZ=", "CRON_TZ=Europe/Berlin 30 2 * * *", "CRON_TZ=Australia/Lord_Howe */7 2 * * 0", "TZ=../../etc/passwd * * * * *", "@reboot", "@hourly", "*/0 * * * *", "0-59/99999999999999999999 * * * *",
+		"", " ", "@every 10s", "@every", "@every -5s", "@every 1ms", "@every 292y", "@every 9223372036854775807ns",
+		"* * * * *", "* * * * * *", "0 0 30 2 *", "0 0 29 2 *", "60 * * * *", "TZ=UTC", "TZ=",
+		"CRON_TZ=Europe/Berlin 30 2 * * *", "CRON_TZ=Australia/Lord_Howe */7 2 * * 0", "TZ=../../etc/passwd * * * * *",
+		"@reboot", "@hourly", "*/0 * * * *", "0-59/99999999999999999999 * * * *",
 		"1-0 * * * *", "mon * * * *", "* * ? * MON-SUN", "\x00", "\xff * * * *", "* * * * *\n", "１ * * * *",
 	} {
 		f.Add(spec)
@@ -31,7 +33,7 @@ func FuzzSchedule(f *testing.F) {
 		when := r.cron.Entries()[3].Schedule
 		for last, n := time.Date(2026, 3, 28, 23, 0, 0, 1, time.UTC), 0; n < 10; n++ {
 			next := when.Next(last)
-			require.GreaterOrEqual(t, next.Sub(last), time.Second-time.Nanosecond, "behind %v", last)
+			require.GreaterOrEqual(t, next.Sub(last), time.Second-time.Nanosecond, "after %v", last)
 			last = next
 		}
 	})

@@ -13,8 +13,8 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// A server that is away for an hour fails some thousand passes.
-func TestPassesThatFailOneAfterAnotherAreLoggedOnceAndThatTheySucceedAgain(t *testing.T) {
+// An outage of an hour fails about a thousand passes.
+func TestRepeatedFailuresAndTheRecoveryAreLoggedOnce(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	db.PastMidnight(t)
@@ -23,10 +23,10 @@ func TestPassesThatFailOneAfterAnotherAreLoggedOnceAndThatTheySucceedAgain(t *te
 	var out strings.Builder
 	r, err := New(st, Config{Logger: slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelInfo}))})
 	require.NoError(t, err)
-	passes := r.passes()
+	passes := r.tasks()
 	all := func() {
 		for _, p := range passes {
-			r.run(p)
+			r.runScheduled(p)
 		}
 		r.runBulks()
 	}
@@ -38,7 +38,7 @@ func TestPassesThatFailOneAfterAnotherAreLoggedOnceAndThatTheySucceedAgain(t *te
 	require.NotContains(t, out.String(), "level=WARN")
 	out.Reset()
 
-	rename(db.Schema, "away")
+	rename(db.Schema, "renamed")
 	for range 20 {
 		all()
 	}
@@ -48,7 +48,7 @@ func TestPassesThatFailOneAfterAnotherAreLoggedOnceAndThatTheySucceedAgain(t *te
 	}
 
 	out.Reset()
-	rename("away", db.Schema)
+	rename("renamed", db.Schema)
 	for range 20 {
 		all()
 	}
@@ -56,8 +56,8 @@ func TestPassesThatFailOneAfterAnotherAreLoggedOnceAndThatTheySucceedAgain(t *te
 	require.Equal(t, len(passes)+1, strings.Count(out.String(), "again"), out.String())
 }
 
-// TestABulkThatStopsByItselfIsLogged : nobody may be there to see it.
-func TestABulkThatStopsByItselfIsLogged(t *testing.T) {
+// The operator may no longer be watching.
+func TestBulkOperationStoppedByItsCanaryIsLogged(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	st, err := store.New(db.Pool, db.Schema)
@@ -71,7 +71,8 @@ func TestABulkThatStopsByItselfIsLogged(t *testing.T) {
 	}
 	const dead = `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, bulk_id) VALUES `
 	exec(dead + `(1, 1, 'dead', 'k', 'q', 'fatal', '1', NULL), (2, 2, 'dead', 'k', 'q', 'fatal', '1', NULL)`)
-	b, err := st.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}, Canary: &store.Canary{Trees: 1}}, store.By{Actor: "ann"})
+	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}, Canary: &store.Canary{Trees: 1}}
+	b, err := st.StartBulk(t.Context(), spec, store.By{Actor: "ann"})
 	require.NoError(t, err)
 	require.NoError(t, r.stepBulks(t.Context()))
 	exec(`DELETE FROM coppice.jobs WHERE id = 1`)
@@ -84,16 +85,16 @@ func TestABulkThatStopsByItselfIsLogged(t *testing.T) {
 	require.Contains(t, out.String(), "canary failed")
 }
 
-func TestAPanicOfACallbackIsLoggedAndStopsNoFurtherPass(t *testing.T) {
+func TestPanicInOnPassIsLoggedAndPassesContinue(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	st, err := store.New(db.Pool, db.Schema)
 	require.NoError(t, err)
 	var out strings.Builder
-	told := 0
-	r, err := New(st, Config{Rescue: DefaultRescue, Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(store.Pass) {
-		told++
-		panic("of the caller's")
+	calls := 0
+	r, err := New(st, Config{Rescue: DefaultRescue, Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(Pass) {
+		calls++
+		panic("callback failed")
 	}})
 	require.NoError(t, err)
 	for range 2 {
@@ -101,26 +102,25 @@ func TestAPanicOfACallbackIsLoggedAndStopsNoFurtherPass(t *testing.T) {
 			e.WrappedJob.Run()
 		}
 	}
-	require.Equal(t, 2*len(r.passes()), told)
-	require.Equal(t, told, strings.Count(out.String(), "a reaper's pass panicked"), out.String())
-	require.Contains(t, out.String(), `error="of the caller's"`)
+	require.Equal(t, 2*len(r.tasks()), calls)
+	require.Equal(t, calls, strings.Count(out.String(), "reaper pass panicked"), out.String())
+	require.Contains(t, out.String(), `error="callback failed"`)
 	require.Contains(t, out.String(), "log_internal_test.go", "with its stack")
 }
 
-// TestACallbackThatHangsStopsNoFurtherPass has it do so for as long as the test lasts.
-func TestACallbackThatHangsStopsNoFurtherPass(t *testing.T) {
+func TestPassesContinueWhileOnPassHangs(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	st, err := store.New(db.Pool, db.Schema)
 	require.NoError(t, err)
 	var out strings.Builder
-	called, goOn := make(chan string, 10), make(chan struct{})
-	r, err := New(st, Config{Rescue: DefaultRescue, Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(p store.Pass) {
+	called, release := make(chan string, 10), make(chan struct{})
+	r, err := New(st, Config{Rescue: DefaultRescue, Logger: slog.New(slog.NewTextHandler(&out, nil)), OnPass: func(p Pass) {
 		called <- p.Name
-		<-goOn
+		<-release
 	}})
 	require.NoError(t, err)
-	r.patience = time.Millisecond
+	r.hook.timeout = time.Millisecond
 	for range 2 {
 		for _, e := range r.cron.Entries() { // as the schedule does
 			e.WrappedJob.Run()
@@ -128,16 +128,16 @@ func TestACallbackThatHangsStopsNoFurtherPass(t *testing.T) {
 	}
 	passes, err := st.Passes(t.Context(), "", 100)
 	require.NoError(t, err)
-	require.Len(t, passes, 2*len(r.passes()))
+	require.Len(t, passes, 2*len(r.tasks()))
 	require.Len(t, called, 1, "it is not called again while it hangs")
 	require.Equal(t, 1, strings.Count(out.String(), "OnPass"), out.String())
-	close(goOn)
-	r.patience = time.Minute
+	close(release)
+	r.hook.timeout = time.Minute
 	require.NoError(t, r.Pass(t.Context()))
-	require.Len(t, called, 1+len(r.passes()))
+	require.Len(t, called, 1+len(r.tasks()))
 }
 
-func TestTheScheduleGoesByItsTimeZone(t *testing.T) {
+func TestScheduleUsesTheConfiguredTimeZone(t *testing.T) {
 	t.Parallel()
 	next := func(c Config) time.Time {
 		r, err := New(&store.Store{}, c)

@@ -19,13 +19,13 @@ const (
 // after the last queue that the previous pass reached, so that no queue is starved when there are very many, or when
 // one uses up a whole pass on rows that must be kept. A dead parent is removed after its children and may be in a queue
 // already visited, so a drain repeats until nothing more is removed.
-func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out did, err error) {
+func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out result, err error) {
 	queues, err := r.store.PurgeableQueues(ctx)
 	if err != nil {
 		return out, err
 	}
 	first := 0
-	if last := r.purgedUpTo.Load(); last != nil {
+	if last := r.purgeCursor.Load(); last != nil {
 		first = max(0, slices.IndexFunc(queues, func(queue string) bool { return queue > *last }))
 	}
 	queues = slices.Concat(queues[first:], queues[:first])
@@ -33,7 +33,7 @@ func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out did, err e
 		before := out.rows
 		err = nil // every round reports the same unremovable rows
 		for _, queue := range queues {
-			r.purgedUpTo.Store(&queue)
+			r.purgeCursor.Store(&queue)
 			err = errors.Join(err, r.purgeQueue(ctx, queue, drain, &out))
 			if ctx.Err() != nil {
 				return out, errors.Join(err, ctx.Err())
@@ -44,13 +44,13 @@ func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out did, err e
 	return out, err
 }
 
-func (r *Reaper) purgeQueue(ctx context.Context, queue string, drain *DrainOptions, out *did) (last error) {
+func (r *Reaper) purgeQueue(ctx context.Context, queue string, drain *DrainOptions, out *result) (lastErr error) {
 	for more := true; more && ctx.Err() == nil; {
-		got, failed := r.store.PurgeDead(ctx, queue, store.PurgeLimit)
+		got, err := r.store.PurgeDead(ctx, queue, store.PurgeLimit)
 		if len(got.Woken) > 0 { // even after an error, earlier work has committed
-			failed = errors.Join(failed, r.store.Notify(ctx, got.Woken))
+			err = errors.Join(err, r.store.Notify(ctx, got.Woken))
 		}
-		last = failed // every chunk reports the same unremovable rows
+		lastErr = err // every chunk reports the same unremovable rows
 		if more = drain != nil && got.Entries > 0; got.Entries == 0 {
 			break
 		}
@@ -58,33 +58,35 @@ func (r *Reaper) purgeQueue(ctx context.Context, queue string, drain *DrainOptio
 		if !slices.Contains(out.queues, queue) {
 			out.queues = append(out.queues, queue)
 		}
-		drain.tell(out.rows)
+		if drain != nil && drain.Progress != nil {
+			drain.Progress(out.rows)
+		}
 	}
-	return last
+	return lastErr
 }
 
 // history removes expired history rows, audit rows, and errors of jobs that no longer exist.
-func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (did, error) {
+func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, error) {
 	var rows int64
-	var failed []error
+	var errs []error
 	if drain != nil {
-		r.lookAtAll()
-		failed = append(failed, r.store.WalkHistoryAnew(ctx))
+		r.resetErrorsCursor()
+		errs = append(errs, r.store.WalkHistoryAnew(ctx))
 	}
-	for _, part := range []func(context.Context) (removed int64, more bool, err error){r.finished, r.errors, r.audit} {
+	for _, part := range []func(context.Context) (removed int64, more bool, err error){r.purgeFinished, r.purgeErrors, r.purgeAudit} {
 		for more := true; more; {
-			removed, further, err := part(ctx)
+			removed, remaining, err := part(ctx)
 			rows += removed
 			if err != nil {
-				failed = append(failed, err)
+				errs = append(errs, err)
 			}
-			more = drain != nil && further && err == nil && ctx.Err() == nil
+			more = drain != nil && remaining && err == nil && ctx.Err() == nil
 		}
 	}
-	return did{rows: rows}, errors.Join(failed...)
+	return result{rows: rows}, errors.Join(errs...)
 }
 
-func (r *Reaper) finished(ctx context.Context) (int64, bool, error) {
+func (r *Reaper) purgeFinished(ctx context.Context) (int64, bool, error) {
 	got, err := r.store.PurgeHistory(ctx, store.HistoryPages)
 	if got.Dropped > 0 {
 		r.config.Logger.Info("coppice: dropped expired history partitions", "days", got.Dropped)
@@ -92,38 +94,38 @@ func (r *Reaper) finished(ctx context.Context) (int64, bool, error) {
 	return got.Rows + int64(got.Dropped), got.More || got.Rows > 0 || got.Dropped > 0, err
 }
 
-func (r *Reaper) errors(ctx context.Context) (removed int64, more bool, err error) {
-	r.looking.Lock()
-	defer r.looking.Unlock()
-	if !r.looked {
-		if r.errorsUpTo, err = r.store.RandomErrorPosition(ctx); err != nil {
+func (r *Reaper) purgeErrors(ctx context.Context) (removed int64, more bool, err error) {
+	r.errorsMu.Lock()
+	defer r.errorsMu.Unlock()
+	if !r.errorsCursorSet {
+		if r.errorsCursor, err = r.store.RandomErrorPosition(ctx); err != nil {
 			return 0, false, err
 		}
-		r.looked = true
+		r.errorsCursorSet = true
 	}
-	for few, full := 0, 0; few < errorChunks && full < fullErrorChunks; {
-		n, next, err := r.store.PurgeErrors(ctx, *r.config.KeepErrors, r.errorsUpTo)
-		removed, r.errorsUpTo = removed+int64(n), next
+	for sparse, full := 0, 0; sparse < errorChunks && full < fullErrorChunks; {
+		n, next, err := r.store.PurgeErrors(ctx, *r.config.KeepErrors, r.errorsCursor)
+		removed, r.errorsCursor = removed+int64(n), next
 		if err != nil || next == 0 {
 			return removed, false, err
 		}
 		if n > store.ErrorChunk/2 {
 			full++
 		} else {
-			few++
+			sparse++
 		}
 	}
 	return removed, true, nil
 }
 
-// lookAtAll makes the next purge of errors start from the beginning.
-func (r *Reaper) lookAtAll() {
-	r.looking.Lock()
-	defer r.looking.Unlock()
-	r.errorsUpTo, r.looked = 0, true
+// resetErrorsCursor makes the next purge of errors start from the beginning.
+func (r *Reaper) resetErrorsCursor() {
+	r.errorsMu.Lock()
+	defer r.errorsMu.Unlock()
+	r.errorsCursor, r.errorsCursorSet = 0, true
 }
 
-func (r *Reaper) audit(ctx context.Context) (removed int64, more bool, err error) {
+func (r *Reaper) purgeAudit(ctx context.Context) (removed int64, more bool, err error) {
 	bulks, err := r.store.PurgeBulks(ctx, *r.config.KeepAudit)
 	if removed = int64(bulks); err != nil {
 		return removed, false, err

@@ -17,7 +17,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func me() store.By { return store.By{Actor: "me"} }
+func testActor() store.By { return store.By{Actor: "me"} }
 
 func exec(t *testing.T, db *testdb.DB, sql string, args ...any) {
 	t.Helper()
@@ -25,7 +25,7 @@ func exec(t *testing.T, db *testdb.DB, sql string, args ...any) {
 	require.NoError(t, err)
 }
 
-func number(t *testing.T, db *testdb.DB, sql string, args ...any) (n int) {
+func queryInt(t *testing.T, db *testdb.DB, sql string, args ...any) (n int) {
 	t.Helper()
 	require.NoError(t, db.Pool.QueryRow(t.Context(), sql, args...).Scan(&n))
 	return n
@@ -38,8 +38,8 @@ func newReaper(t *testing.T, s *store.Store, c reaper.Config) *reaper.Reaper {
 	return r
 }
 
-// kill inserts jobs, and has all that can be claimed die.
-func kill(t *testing.T, s *store.Store, queue string, nodes ...*tree.Node) {
+// insertAndFail inserts jobs, and sends every claimable job of the queue to the dead-letter queue.
+func insertAndFail(t *testing.T, s *store.Store, queue string, nodes ...*tree.Node) {
 	t.Helper()
 	plan, err := tree.NewPlan(nodes...)
 	require.NoError(t, err)
@@ -67,11 +67,11 @@ func kill(t *testing.T, s *store.Store, queue string, nodes ...*tree.Node) {
 
 func retain(t *testing.T, s *store.Store, queue string, d time.Duration) {
 	t.Helper()
-	_, err := s.SetDeadRetention(t.Context(), queue, &d, me())
+	_, err := s.SetDeadRetention(t.Context(), queue, &d, testActor())
 	require.NoError(t, err)
 }
 
-func TestFiveReapersPurgeWhatIsDueOnceAndResumeEachFinalizerOnce(t *testing.T) {
+func TestConcurrentReapersPurgeEachEntryAndResumeEachFinalizerOnce(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	var nodes []*tree.Node
@@ -82,10 +82,10 @@ func TestFiveReapersPurgeWhatIsDueOnceAndResumeEachFinalizerOnce(t *testing.T) {
 		}
 		nodes = append(nodes, root)
 	}
-	kill(t, s, "q0", nodes...)
-	kill(t, s, "q1")
-	kill(t, s, "q2")
-	kill(t, s, "forever", tree.New(job{}, tree.Queue("forever")))
+	insertAndFail(t, s, "q0", nodes...)
+	insertAndFail(t, s, "q1")
+	insertAndFail(t, s, "q2")
+	insertAndFail(t, s, "forever", tree.New(job{}, tree.Queue("forever")))
 	exec(t, db, `UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours' WHERE parent_id % 10 < 7 OR queue = 'forever'`)
 	exec(t, db, `CREATE TABLE readied (id bigint NOT NULL);
 		CREATE FUNCTION note_readied() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -95,16 +95,16 @@ func TestFiveReapersPurgeWhatIsDueOnceAndResumeEachFinalizerOnce(t *testing.T) {
 	for i := range 3 {
 		retain(t, s, "q"+strconv.Itoa(i), time.Hour)
 	}
-	due := number(t, db, `SELECT count(*) FROM coppice.dead_jobs WHERE failed_at < now() - interval '1 hour' AND queue <> 'forever'`)
-	free := number(t, db, `SELECT count(DISTINCT parent_id) FROM coppice.dead_jobs WHERE failed_at < now() - interval '1 hour' AND queue <> 'forever'`)
+	due := queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs WHERE failed_at < now() - interval '1 hour' AND queue <> 'forever'`)
+	free := queryInt(t, db, `SELECT count(DISTINCT parent_id) FROM coppice.dead_jobs WHERE failed_at < now() - interval '1 hour' AND queue <> 'forever'`)
 	require.Greater(t, due, 2000)
 	require.Equal(t, due, free*6)
-	_, err := s.EnsureHistory(t.Context()) // which needs locks that the purges below keep for longer than it waits
+	_, err := s.EnsureHistory(t.Context()) // first, because the purges below would exceed its lock timeout
 	require.NoError(t, err)
 	var purged atomic.Int64
 	var wg sync.WaitGroup
 	for range 5 {
-		r := newReaper(t, s, reaper.Config{OnPass: func(p store.Pass) {
+		r := newReaper(t, s, reaper.Config{OnPass: func(p reaper.Pass) {
 			if p.Name == reaper.PassPurge {
 				purged.Add(p.Rows)
 			}
@@ -122,15 +122,15 @@ func TestFiveReapersPurgeWhatIsDueOnceAndResumeEachFinalizerOnce(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	require.Equal(t, int64(due), purged.Load(), "by what the reapers say")
-	require.Equal(t, due, number(t, db, `SELECT sum(json_array_length(detail -> 'jobs')) FROM coppice.audit WHERE action = 'purge'`), "by the audit")
-	require.Equal(t, due, number(t, db, `SELECT count(DISTINCT j) FROM coppice.audit, json_array_elements_text(detail -> 'jobs') j WHERE action = 'purge'`))
-	require.Equal(t, 3001-due, number(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
-	require.Equal(t, free, number(t, db, `SELECT count(*) FROM readied`))
-	require.Equal(t, free, number(t, db, `SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND removed = 6`))
+	require.Equal(t, int64(due), purged.Load(), "as reported by the reapers")
+	require.Equal(t, due, queryInt(t, db, `SELECT sum(json_array_length(detail -> 'jobs')) FROM coppice.audit WHERE action = 'purge'`), "in the audit log")
+	require.Equal(t, due, queryInt(t, db, `SELECT count(DISTINCT j) FROM coppice.audit, json_array_elements_text(detail -> 'jobs') j WHERE action = 'purge'`))
+	require.Equal(t, 3001-due, queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
+	require.Equal(t, free, queryInt(t, db, `SELECT count(*) FROM readied`))
+	require.Equal(t, free, queryInt(t, db, `SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND removed = 6`))
 }
 
-func TestAPassPurgesAThousandOfAQueueAndADrainTheRest(t *testing.T) {
+func TestPassPurgesAThousandPerQueueAndDrainPurgesAll(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
@@ -140,16 +140,16 @@ func TestAPassPurgesAThousandOfAQueueAndADrainTheRest(t *testing.T) {
 	retain(t, s, "b", time.Hour)
 	r := newReaper(t, s, reaper.Config{})
 	require.NoError(t, r.Pass(t.Context()))
-	require.Equal(t, 1500, number(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
-	require.Equal(t, 1001, number(t, db, `SELECT min(id) FROM coppice.dead_jobs`), "the oldest went first")
-	var told []int64
-	require.NoError(t, r.Drain(t.Context(), reaper.DrainOptions{Progress: func(n int64) { told = append(told, n) }}))
-	require.Zero(t, number(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
-	require.Equal(t, []int64{1000, 1500}, told)
+	require.Equal(t, 1500, queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
+	require.Equal(t, 1001, queryInt(t, db, `SELECT min(id) FROM coppice.dead_jobs`), "the oldest went first")
+	var reported []int64
+	require.NoError(t, r.Drain(t.Context(), reaper.DrainOptions{Progress: func(n int64) { reported = append(reported, n) }}))
+	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
+	require.Equal(t, []int64{1000, 1500}, reported)
 }
 
-// TestADrainLeavesNothingThatIsDue: not the parents of what goes, whatever queues they are of, and not what came to a day after it was last looked at.
-func TestADrainLeavesNothingThatIsDue(t *testing.T) {
+// That includes parents in other queues, and history rows added to a day that was already scanned.
+func TestDrainLeavesNoExpiredRows(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, failed_at)
@@ -163,14 +163,14 @@ func TestADrainLeavesNothingThatIsDue(t *testing.T) {
 	exec(t, db, `INSERT INTO coppice.history (id, root_id, state, queue, kind, args, finished_at)
 		VALUES (9, 9, 'completed', 'a', 'k', '1', now() - interval '90 days')`)
 	require.NoError(t, r.Drain(t.Context(), reaper.DrainOptions{}))
-	require.Zero(t, number(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
-	require.Zero(t, number(t, db, `SELECT count(*) FROM coppice.history`))
+	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
+	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.history`))
 	last, err := s.Passes(t.Context(), reaper.PassPurge, 1)
 	require.NoError(t, err)
 	require.Equal(t, []string{"a", "b"}, last[0].Queues)
 }
 
-func TestADrainGoesOnPastADeadLetterThatCannotBeRemoved(t *testing.T) {
+func TestDrainContinuesPastADeadLetterThatCannotBeRemoved(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
@@ -181,20 +181,23 @@ func TestADrainGoesOnPastADeadLetterThatCannotBeRemoved(t *testing.T) {
 	retain(t, s, "a", time.Hour)
 	err := newReaper(t, s, reaper.Config{}).Drain(t.Context(), reaper.DrainOptions{})
 	require.ErrorContains(t, err, "it stays")
-	require.Equal(t, 1, number(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
+	require.Equal(t, 1, queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
 }
 
 func TestAResumedFinalizersQueueIsWoken(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
-	kill(t, s, "default", tree.New(job{}, tree.Queue("parents")).Add(tree.New(job{})))
+	insertAndFail(t, s, "default", tree.New(job{}, tree.Queue("parents")).Add(tree.New(job{})))
 	exec(t, db, `UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours'`)
 	retain(t, s, "default", time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
 	ready, woken, ended := make(chan struct{}), make(chan string, 10), make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = s.Listen(ctx, store.Hints{Ready: func() { close(ready) }, Wake: func(q string) { woken <- q }, Changed: func(string) {}, Directives: func(tree.WorkerID) {}})
+		_ = s.Listen(ctx, store.Hints{
+			Ready: func() { close(ready) }, Wake: func(q string) { woken <- q },
+			Changed: func(string) {}, Directives: func(tree.WorkerID) {},
+		})
 	}()
 	<-ready
 	require.NoError(t, newReaper(t, s, reaper.Config{}).Pass(t.Context()))
@@ -203,7 +206,7 @@ func TestAResumedFinalizersQueueIsWoken(t *testing.T) {
 	<-ended
 }
 
-func TestAQueueThatCannotBePurgedStopsNoOther(t *testing.T) {
+func TestPurgeErrorInOneQueueDoesNotStopOthers(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
@@ -215,7 +218,7 @@ func TestAQueueThatCannotBePurgedStopsNoOther(t *testing.T) {
 	}
 	err := newReaper(t, s, reaper.Config{}).Pass(t.Context())
 	require.ErrorContains(t, err, `purge queue "q2"`)
-	require.Equal(t, 1, number(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
+	require.Equal(t, 1, queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
 	last, err := s.Passes(t.Context(), reaper.PassPurge, 1)
 	require.NoError(t, err)
 	require.Equal(t, []string{"q1", "q3"}, last[0].Queues)
@@ -224,8 +227,8 @@ func TestAQueueThatCannotBePurgedStopsNoOther(t *testing.T) {
 	require.NotNil(t, last[0].Took)
 }
 
-// TestAQueueThatTakesAPassAllItsTimeKeepsNoOtherFromItsTurn has the dead letter of one wait for a gate until the pass is over.
-func TestAQueueThatTakesAPassAllItsTimeKeepsNoOtherFromItsTurn(t *testing.T) {
+// The purge of the first queue blocks on a lock until the pass is cancelled.
+func TestQueueThatUsesUpAPassDoesNotStarveOthers(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
@@ -242,7 +245,7 @@ func TestAQueueThatTakesAPassAllItsTimeKeepsNoOtherFromItsTurn(t *testing.T) {
 	waits := func(n int) {
 		t.Helper()
 		require.Eventually(t, func() bool {
-			return number(t, db, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) == n
+			return queryInt(t, db, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) == n
 		}, 2*time.Minute, 5*time.Millisecond)
 	}
 	r := newReaper(t, s, reaper.Config{})
@@ -255,14 +258,14 @@ func TestAQueueThatTakesAPassAllItsTimeKeepsNoOtherFromItsTurn(t *testing.T) {
 	waits(0)
 	go func() { ended <- r.Pass(t.Context()) }()
 	waits(1)
-	require.Zero(t, number(t, db, `SELECT count(*) FROM coppice.dead_jobs WHERE queue = 'q2'`))
+	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs WHERE queue = 'q2'`))
 	require.NoError(t, gate.Rollback(t.Context()))
 	require.NoError(t, <-ended)
-	require.Zero(t, number(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
+	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
 }
 
-// stopsAtOnce expects that a reaper stops in less time than anything takes that it could wait for: a pass has a minute.
-func stopsAtOnce(t *testing.T, r *reaper.Reaper) {
+// requirePromptStop requires the reaper to stop sooner than a pass would time out, which takes a minute.
+func requirePromptStop(t *testing.T, r *reaper.Reaper) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Second)
 	defer cancel()
@@ -270,15 +273,15 @@ func stopsAtOnce(t *testing.T, r *reaper.Reaper) {
 	select {
 	case <-r.Ended():
 	case <-ctx.Done():
-		t.Fatal("a pass runs on after Stop")
+		t.Fatal("a pass is still running after Stop")
 	}
 }
 
-// TestStopEndsAPassThatWaits locks what the passes need until they have ended: nothing but Stop ends them.
-func TestStopEndsAPassThatWaits(t *testing.T) {
+// The tables stay locked until the passes have ended, so only Stop can end them.
+func TestStopInterruptsBlockedPasses(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
-	kill(t, s, "default", tree.New(job{}))
+	insertAndFail(t, s, "default", tree.New(job{}))
 	exec(t, db, `UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours'`)
 	retain(t, s, "default", time.Hour)
 	tx, err := db.Pool.Begin(t.Context())
@@ -286,18 +289,18 @@ func TestStopEndsAPassThatWaits(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `LOCK TABLE coppice.dead_jobs, coppice.history`)
 	require.NoError(t, err)
 	r := newReaper(t, s, reaper.Config{Purge: "@every 1s", History: "@every 1s"})
-	r.Unhurried()
+	r.LiftStopTimeouts()
 	require.NoError(t, r.Start())
 	require.Eventually(t, func() bool {
-		return number(t, db, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) >= 2
+		return queryInt(t, db, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) >= 2
 	}, 2*time.Minute, 10*time.Millisecond, "both wait")
-	stopsAtOnce(t, r)
+	requirePromptStop(t, r)
 	require.NoError(t, tx.Rollback(t.Context()))
-	require.Equal(t, map[string]int{"dead": 1}, count(t, db))
-	require.Zero(t, number(t, db, `SELECT count(*) FROM coppice.passes WHERE ended_at IS NULL`), "they say why they ended")
+	require.Equal(t, map[string]int{"dead": 1}, countByState(t, db))
+	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.passes WHERE ended_at IS NULL`), "their ends are recorded")
 }
 
-func TestStopWaitsNeitherForOnPassNorForAnEndThatCannotBeWritten(t *testing.T) {
+func TestStopDoesNotWaitForOnPassOrABlockedRecord(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS $$ BEGIN PERFORM pg_advisory_xact_lock(42); RETURN new; END $$;
@@ -308,14 +311,14 @@ func TestStopWaitsNeitherForOnPassNorForAnEndThatCannotBeWritten(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `SELECT pg_advisory_xact_lock(42)`)
 	require.NoError(t, err)
 	called := make(chan struct{}, 10)
-	r := newReaper(t, s, reaper.Config{Purge: "@every 1s", History: "@every 1s", OnPass: func(store.Pass) {
+	r := newReaper(t, s, reaper.Config{Purge: "@every 1s", History: "@every 1s", OnPass: func(reaper.Pass) {
 		called <- struct{}{}
 		<-t.Context().Done()
 	}})
-	r.OnlyStopHurries()
+	r.LiftPassTimeouts()
 	require.NoError(t, r.Start())
 	require.Eventually(t, func() bool {
-		return len(called) > 0 && number(t, db, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
+		return len(called) > 0 && queryInt(t, db, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
 	}, 2*time.Minute, 20*time.Millisecond, "both hang")
-	stopsAtOnce(t, r)
+	requirePromptStop(t, r)
 }

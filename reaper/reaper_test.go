@@ -30,14 +30,14 @@ func newStore(t *testing.T) (*store.Store, *testdb.DB) {
 	return s, db
 }
 
-// claimAll lets a worker take everything, begin it, and then die.
+// claimAll inserts jobs, and registers a worker that claims and starts all of them but never settles any.
 func claimAll(t *testing.T, s *store.Store, db *testdb.DB, nodes ...*tree.Node) tree.WorkerID {
 	t.Helper()
 	plan, err := tree.NewPlan(nodes...)
 	require.NoError(t, err)
 	_, err = s.Insert(t.Context(), plan)
 	require.NoError(t, err)
-	w, _, err := s.Register(t.Context(), store.WorkerInfo{Name: "mortal", Queues: []string{"default"}, Kinds: []string{"job"}, Lease: time.Hour})
+	w, _, err := s.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{"default"}, Kinds: []string{"job"}, Lease: time.Hour})
 	require.NoError(t, err)
 	got, err := s.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: "default", Limit: 100, WorkKinds: []string{"job"}})
 	require.NoError(t, err)
@@ -55,8 +55,8 @@ func claimAll(t *testing.T, s *store.Store, db *testdb.DB, nodes ...*tree.Node) 
 // beat renews a worker's lease for an hour.
 func beat(t *testing.T, s *store.Store, db *testdb.DB, w tree.WorkerID, stopping bool) (held bool) {
 	t.Helper()
-	born := number(t, db, `SELECT coalesce(max((extract(epoch FROM started_at) * 1000000)::bigint), 0) FROM coppice.workers WHERE id = $1`, int64(w))
-	held, err := s.Beat(t.Context(), w, int64(born), time.Hour, stopping)
+	startedAt := queryInt(t, db, `SELECT coalesce(max((extract(epoch FROM started_at) * 1000000)::bigint), 0) FROM coppice.workers WHERE id = $1`, int64(w))
+	held, err := s.Beat(t.Context(), w, int64(startedAt), time.Hour, stopping)
 	require.NoError(t, err)
 	return held
 }
@@ -67,7 +67,7 @@ func expire(t *testing.T, db *testdb.DB, w tree.WorkerID) {
 	require.NoError(t, err)
 }
 
-func TestJobsOfADeadWorkerComeBackOrDieByTheirOwnRows(t *testing.T) {
+func TestDeadWorkersJobsAreRetriedOrDeadLetteredByTheirOwnOptions(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	w := claimAll(t, s, db,
@@ -79,20 +79,20 @@ func TestJobsOfADeadWorkerComeBackOrDieByTheirOwnRows(t *testing.T) {
 	r, err := reaper.New(s, reaper.Config{})
 	require.NoError(t, err)
 	require.NoError(t, r.Pass(t.Context()))
-	require.Equal(t, map[string]int{"running": 3, "waiting": 1}, count(t, db), "the lease holds")
+	require.Equal(t, map[string]int{"running": 3, "waiting": 1}, countByState(t, db), "the lease holds")
 	expire(t, db, w)
 	require.NoError(t, r.Pass(t.Context()))
-	require.Equal(t, map[string]int{"ready": 2, "dead": 2}, count(t, db), "the retried job, and the parent whose children died")
+	require.Equal(t, map[string]int{"ready": 2, "dead": 2}, countByState(t, db), "the retried job, and the parent whose children died")
 	var lost, errs int
 	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT (SELECT sum(lost) FROM (SELECT lost FROM coppice.jobs UNION ALL SELECT lost FROM coppice.dead_jobs) a),
 		(SELECT count(*) FROM coppice.job_errors WHERE outcome = 'lost')`).Scan(&lost, &errs))
 	require.Equal(t, 3, lost)
 	require.Equal(t, 3, errs)
-	require.False(t, beat(t, s, db, w, false), "the worker is told that it lost its lease")
+	require.False(t, beat(t, s, db, w, false), "the worker learns that it lost its lease")
 }
 
-// TestALockedJobIsNoOutage has somebody keep the job of a dead worker locked: the server is there, others' jobs come back, and no lease counts anew.
-func TestALockedJobIsNoOutage(t *testing.T) {
+// While a transaction locks one dead worker's job, other workers' jobs are rescued and no lease is extended.
+func TestLockedJobIsNotTreatedAsAnOutage(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
@@ -111,60 +111,61 @@ func TestALockedJobIsNoOutage(t *testing.T) {
 		require.NoError(t, ctx.Err())
 		cancel()
 	}
-	require.Equal(t, map[string]int{"running": 1, "ready": 1}, count(t, db))
-	require.Equal(t, 1, number(t, db, `SELECT count(*) FROM coppice.workers WHERE id = $1 AND beat_at < now() - interval '30 minutes'`, int64(w)), "its lease was counted anew")
-	require.Zero(t, number(t, db, `SELECT count(*) FROM coppice.workers WHERE id = $1`, int64(other)))
+	require.Equal(t, map[string]int{"running": 1, "ready": 1}, countByState(t, db))
+	require.Equal(t, 1, queryInt(t, db, `SELECT count(*) FROM coppice.workers WHERE id = $1 AND beat_at < now() - interval '30 minutes'`, int64(w)),
+		"the lease must not be extended")
+	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.workers WHERE id = $1`, int64(other)))
 }
 
-// TestAReaperThatBeganInAnOutageGivesBackItsWholeTime : how long nobody could renew a lease before it came, it does not know.
-func TestAReaperThatBeganInAnOutageGivesBackItsWholeTime(t *testing.T) {
+// The reaper cannot know how long workers were unable to renew their leases before it started.
+func TestReaperStartedDuringAnOutageExtendsLeasesInFull(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	claimAll(t, s, db, tree.New(job{}))
 	exec(t, db, `UPDATE coppice.workers SET beat_at = pg_postmaster_start_time(),
 		expires_at = pg_postmaster_start_time() + (now() - pg_postmaster_start_time()) / 2`)
 	r := newReaper(t, s, reaper.Config{})
-	exec(t, db, `ALTER SCHEMA coppice RENAME TO away`)
+	exec(t, db, `ALTER SCHEMA coppice RENAME TO renamed`)
 	require.Error(t, r.Pass(t.Context()))
-	exec(t, db, `ALTER SCHEMA away RENAME TO coppice`)
+	exec(t, db, `ALTER SCHEMA renamed RENAME TO coppice`)
 	require.NoError(t, r.Pass(t.Context()))
-	require.Equal(t, map[string]int{"running": 1}, count(t, db))
+	require.Equal(t, map[string]int{"running": 1}, countByState(t, db))
 }
 
-// TestAPassThatWaitedForTheServerGivesBackThatTime delays the first statement of a pass without an error, as a network does that drops packets.
-func TestAPassThatWaitedForTheServerGivesBackThatTime(t *testing.T) {
+// The first statement of the pass is delayed without an error, as by a network that drops packets.
+func TestSlowFirstStatementExtendsLeasesByTheDelay(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	claimAll(t, s, db, tree.New(job{}))
 	exec(t, db, `CREATE FUNCTION late() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(0.7); RETURN new; END $$;
 		CREATE TRIGGER late BEFORE INSERT ON coppice.passes FOR EACH ROW WHEN (new.name = 'rescue') EXECUTE FUNCTION late()`)
 	require.NoError(t, newReaper(t, s, reaper.Config{}).Pass(t.Context()))
-	require.Equal(t, 1, number(t, db, `SELECT count(*) FROM coppice.workers WHERE expires_at > started_at + interval '1 hour 0.6 seconds'`))
+	require.Equal(t, 1, queryInt(t, db, `SELECT count(*) FROM coppice.workers WHERE expires_at > started_at + interval '1 hour 0.6 seconds'`))
 }
 
-func TestRoomInAQueueThatNobodyServesIsForJobsOfOthers(t *testing.T) {
+func TestCapacityFreedInAnUnservedQueueUnparksJobsOfOtherQueues(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
-	plan, err := tree.NewPlan(tree.New(job{}, tree.Group("g"), tree.Queue("nobody")))
+	plan, err := tree.NewPlan(tree.New(job{}, tree.Group("g"), tree.Queue("unserved")))
 	require.NoError(t, err)
 	first, err := s.Insert(t.Context(), plan)
 	require.NoError(t, err)
 	claimAll(t, s, db, tree.New(job{}), tree.New(job{}, tree.Group("g")))
-	stops, _, err := s.Register(t.Context(), store.WorkerInfo{Queues: []string{"nobody"}, Lease: time.Hour})
+	stopping, _, err := s.Register(t.Context(), store.WorkerInfo{Queues: []string{"unserved"}, Lease: time.Hour})
 	require.NoError(t, err)
-	require.True(t, beat(t, s, db, stops, true)) // its handlers may go on for as long, and it claims nothing any more
+	require.True(t, beat(t, s, db, stopping, true)) // its handlers may still run, but it claims no more jobs
 	_, err = s.Cancel(t.Context(), first[0].ID, store.ScopeJob, store.By{Actor: "ann"})
 	require.NoError(t, err)
 	r, err := reaper.New(s, reaper.Config{})
 	require.NoError(t, err)
 	require.NoError(t, r.Pass(t.Context()))
-	var marks, parked int
-	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT (SELECT count(*) FROM coppice.marks), (SELECT count(*) FROM coppice.jobs WHERE parked)`).Scan(&marks, &parked))
-	require.Zero(t, marks, "who comes after the one that was cancelled was let go by its mark, and not found a minute later")
+	var requests, parked int
+	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT (SELECT count(*) FROM coppice.marks), (SELECT count(*) FROM coppice.jobs WHERE parked)`).Scan(&requests, &parked))
+	require.Zero(t, requests, "the next job was unparked by the request, not by a later upkeep pass")
 	require.Zero(t, parked)
 }
 
-func TestUpkeepAddsUpTheTallies(t *testing.T) {
+func TestUpkeepFoldsTheTallies(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	w := claimAll(t, s, db, tree.New(job{}, tree.OnLost(tree.LostDeadLetter)), tree.New(job{}, tree.OnLost(tree.LostDeadLetter)))
@@ -179,7 +180,7 @@ func TestUpkeepAddsUpTheTallies(t *testing.T) {
 	require.Zero(t, changes)
 }
 
-func TestABeatThatLandsFirstSavesTheWorker(t *testing.T) {
+func TestHeartbeatBeforeTheRescueKeepsTheLease(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	w := claimAll(t, s, db, tree.New(job{}))
@@ -188,14 +189,14 @@ func TestABeatThatLandsFirstSavesTheWorker(t *testing.T) {
 	got, err := s.Rescue(t.Context(), 10)
 	require.NoError(t, err)
 	require.Zero(t, got.Retried)
-	require.Equal(t, map[string]int{"running": 1}, count(t, db))
+	require.Equal(t, map[string]int{"running": 1}, countByState(t, db))
 }
 
-func TestJobsOfAWorkerWithoutARowComeBack(t *testing.T) {
+func TestJobsOfAWorkerWithoutARowAreRescued(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	w := claimAll(t, s, db, tree.New(job{}), tree.New(job{}))
-	require.NoError(t, s.Unregister(t.Context(), w), "which leaves a worker that holds jobs")
+	require.NoError(t, s.Unregister(t.Context(), w), "the row of a worker that holds jobs remains")
 	_, err := db.Pool.Exec(t.Context(), `DELETE FROM coppice.workers`)
 	require.NoError(t, err)
 	got, err := s.Rescue(t.Context(), 10)
@@ -212,7 +213,7 @@ func TestTheScheduleRescues(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, r.Start())
 	require.ErrorIs(t, r.Start(), reaper.ErrStarted)
-	require.Eventually(t, func() bool { return count(t, db)["ready"] == 1 }, 2*time.Minute, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return countByState(t, db)["ready"] == 1 }, 2*time.Minute, 20*time.Millisecond)
 	require.NoError(t, r.Stop(context.Background()))
 }
 
@@ -231,19 +232,19 @@ func TestTheDefaultScheduleRescuesSoonerWhereLeasesAreShort(t *testing.T) {
 	require.NoError(t, r.Start())
 	defer func() { require.NoError(t, r.Stop(context.Background())) }()
 	require.Eventually(t, func() bool {
-		return number(t, db, `SELECT count(*) FROM coppice.passes a JOIN coppice.passes b USING (name)
+		return queryInt(t, db, `SELECT count(*) FROM coppice.passes a JOIN coppice.passes b USING (name)
 			WHERE name = 'rescue' AND a.id < b.id AND b.started_at < a.started_at + interval '2 seconds'`) > 0
 	}, time.Minute, 50*time.Millisecond, "no two passes within one lease")
 }
 
-func TestASpecThatCannotBeReadIsRefused(t *testing.T) {
+func TestInvalidScheduleIsRejected(t *testing.T) {
 	t.Parallel()
 	s, _ := newStore(t)
 	_, err := reaper.New(s, reaper.Config{Upkeep: "every minute"})
 	require.ErrorContains(t, err, "Upkeep")
 }
 
-func count(t *testing.T, db *testdb.DB) map[string]int {
+func countByState(t *testing.T, db *testdb.DB) map[string]int {
 	t.Helper()
 	rows, err := db.Pool.Query(t.Context(), `SELECT state, count(*) FROM (SELECT state FROM coppice.jobs UNION ALL SELECT state FROM coppice.dead_jobs) a GROUP BY 1`)
 	require.NoError(t, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestPassesPageThroughClosingTreesAndThenStartOver(t *testing.T) {
+func TestPassesPageThroughTerminatingTreesAndThenStartOver(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	w := claimAll(t, s, db, tree.New(job{}))
@@ -21,16 +21,16 @@ func TestPassesPageThroughClosingTreesAndThenStartOver(t *testing.T) {
 		return int64(rows[0].ID)
 	}
 	first := insertTree()
-	// These wait for their handlers to stop, so they fill pages that have nothing to sweep.
+	// These wait for their handlers to stop, so they fill pages that have nothing to cascade to.
 	exec(t, db, `INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, worker_id, closing)
 		SELECT i, i, 'running', 'job', 'default', '{}', $1, 'cancelled'
-		FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, $2::integer)) ids`, int64(w), reaper.ClosingTreesPerPass)
+		FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, $2::integer)) ids`, int64(w), reaper.TerminatingTreesPerPass)
 	last := insertTree()
 	r := newReaper(t, s, reaper.Config{})
 	pass := func() []int {
 		require.NoError(t, r.Pass(t.Context()))
 		const live = `SELECT count(*) FROM coppice.jobs WHERE root_id = $1`
-		return []int{number(t, db, live, first), number(t, db, live, last)}
+		return []int{queryInt(t, db, live, first), queryInt(t, db, live, last)}
 	}
 
 	const cancel = `UPDATE coppice.jobs SET closing = 'cancelled' WHERE id = $1`

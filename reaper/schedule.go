@@ -1,6 +1,7 @@
 package reaper
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -10,29 +11,29 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// schedule parses a cron spec. It returns an error if the spec is invalid, fires more than once a second, or never
+// parseSchedule parses a cron spec. It returns an error if the spec is invalid, fires more than once a second, or never
 // fires (February 30, for example).
-func schedule(spec string) (s cron.Schedule, err error) {
+func parseSchedule(spec string) (s cron.Schedule, err error) {
 	defer func() {
 		if recover() != nil { // the parser panics on a time zone with nothing after it
 			s, err = nil, fmt.Errorf("%q is not a valid schedule", tree.CleanText(spec, 100))
 		}
 	}()
 	if s, err = cron.ParseStandard(spec); err != nil {
-		return nil, fmt.Errorf("%s", tree.CleanText(err.Error(), 300))
+		return nil, errors.New(tree.CleanText(err.Error(), 300))
 	}
 	if every, found := strings.CutPrefix(spec, "@every "); found {
 		if d, err := time.ParseDuration(every); err == nil && d < time.Second {
-			return nil, fmt.Errorf("%q is more often than once a second", spec)
+			return nil, fmt.Errorf("%q fires more than once a second", spec)
 		}
 	}
 	if s.Next(time.Time{}).IsZero() {
-		return nil, fmt.Errorf("%q never comes", spec)
+		return nil, fmt.Errorf("%q never fires", spec)
 	}
 	if at, ok := s.(*cron.SpecSchedule); ok && at.Hour&everyHour != everyHour {
 		zone := at.Location
 		at.Location = time.UTC
-		return daytime{*at, zone}, nil
+		return wallClockSchedule{*at, zone}, nil
 	}
 	return s, nil
 }

@@ -18,40 +18,40 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// darkConn drops all that is written once any connection has tried to send a certain text.
-type darkConn struct {
+// blackholeConn drops all writes once any connection has tried to send the trigger text.
+type blackholeConn struct {
 	net.Conn
-	from string
-	dark *atomic.Bool
+	trigger  string
+	dropping *atomic.Bool
 }
 
-func (c darkConn) Write(p []byte) (int, error) {
-	if bytes.Contains(p, []byte(c.from)) {
-		c.dark.Store(true)
+func (c blackholeConn) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(c.trigger)) {
+		c.dropping.Store(true)
 	}
-	if c.dark.Load() {
+	if c.dropping.Load() {
 		return len(p), nil
 	}
 	return c.Conn.Write(p)
 }
 
-func TestStopReturnsWhileTheNetworkIsDark(t *testing.T) {
+func TestStopReturnsWhileTheNetworkDropsPackets(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for name, from := range map[string]string{"in a pass": ".workers", "after the commit of a bulk step": "pg_notify"} {
+	for name, trigger := range map[string]string{"in a pass": ".workers", "after the commit of a bulk step": "pg_notify"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, db := newStore(t)
-			kill(t, s, "default", tree.New(job{}))
-			_, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "default"}}, me())
+			insertAndFail(t, s, "default", tree.New(job{}))
+			_, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "default"}}, testActor())
 			require.NoError(t, err)
 
-			var dark atomic.Bool
+			var dropping atomic.Bool
 			config, err := pgxpool.ParseConfig(db.URL)
 			require.NoError(t, err)
 			config.ConnConfig.AfterNetConnect = func(_ context.Context, _ *pgconn.Config, conn net.Conn) (net.Conn, error) {
 				context.AfterFunc(t.Context(), func() { _ = conn.Close() })
-				return darkConn{conn, from, &dark}, nil
+				return blackholeConn{conn, trigger, &dropping}, nil
 			}
 			pool, err := pgxpool.NewWithConfig(t.Context(), config)
 			require.NoError(t, err)
@@ -60,10 +60,10 @@ func TestStopReturnsWhileTheNetworkIsDark(t *testing.T) {
 			require.NoError(t, err)
 
 			r := newReaper(t, remote, reaper.Config{Rescue: "@every 1s"})
-			r.OnlyStopHurries()
+			r.LiftPassTimeouts()
 			require.NoError(t, r.Start())
-			require.Eventually(t, dark.Load, 2*time.Minute, 10*time.Millisecond)
-			stopsAtOnce(t, r)
+			require.Eventually(t, dropping.Load, 2*time.Minute, 10*time.Millisecond)
+			requirePromptStop(t, r)
 		})
 	}
 }

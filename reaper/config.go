@@ -1,0 +1,95 @@
+package reaper
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Default values for [Config].
+const (
+	DefaultRescue = "@every 10s"
+	DefaultUpkeep = "* * * * *" // once a minute
+
+	DefaultKeepErrors = 30 * 24 * time.Hour
+	DefaultKeepAudit  = 400 * 24 * time.Hour
+	DefaultKeepIdle   = 30 * 24 * time.Hour
+)
+
+// Config configures a reaper. The zero value is ready to use.
+//
+// Schedules are five-field cron specs or descriptors such as "@every 10s". A schedule that never fires, or
+// fires more than once a second, is rejected.
+type Config struct {
+	// Rescue is the schedule for rescueMu the jobs of dead workers, enforcing deadlines, and resuming bulk
+	// operations that no other process is executing. A dead worker's jobs are rescued within one lease plus one
+	// interval.
+	//
+	// Empty means DefaultRescue, except that when the reaper sees a lease shorter than 30 s, it rescues jobs every
+	// third of that lease, at most once a second.
+	//
+	// Avoid long intervals. After five minutes without a pass, workers warn about unrescued jobs; after ten,
+	// "coppice doctor" reports that no reaper is running.
+	Rescue string
+	// Upkeep is the schedule for creating history partitions, unblocking jobs whose group or limit has free
+	// capacity, and removing idle queues. Empty means DefaultUpkeep.
+	Upkeep string
+	// Purge is the schedule for removing expired dead letters, at most 1,000 per queue per pass. Empty
+	// means the Upkeep schedule.
+	//
+	// Purge and History passes do a bounded amount of work, sized for one pass a minute. To purge only at night,
+	// call [Reaper.Drain] at that time. "@every 24h" counts from Start and never fires in a program that restarts
+	// daily; use a time of day, such as "30 3 * * *".
+	Purge string
+	// History is the schedule for removing expired finished jobs, errors and audit rows. Empty means the Upkeep
+	// schedule.
+	History string
+	// Location is the time zone of the schedules. Nil means UTC. Across a daylight saving change, a pass set for a
+	// time of day runs once: after the gap if that time is skipped, or at its first occurrence if it is repeated.
+	Location *time.Location
+
+	// KeepErrors is how long an attempt's error is kept, counted from the attempt. Errors are never removed while
+	// their job is live, dead or in the history. Nil means DefaultKeepErrors; zero means forever.
+	KeepErrors *time.Duration
+	// KeepAudit is how long audit rows and finished bulk operations are kept. Nil means DefaultKeepAudit; zero
+	// means forever.
+	KeepAudit *time.Duration
+	// KeepIdle is how long to keep the row of a queue that has no workers, live jobs, dead letters or settings.
+	// The queue's next worker recreates the row. Nil means DefaultKeepIdle; zero means forever.
+	KeepIdle *time.Duration
+
+	// OnPass, if not nil, is called with the result of every pass that could be recorded in the database. Calls
+	// never overlap. A pass waits up to ten seconds for the call; after that a warning is logged, and later passes
+	// are not reported until the call returns. Panics are recovered and logged.
+	OnPass func(Pass)
+	// Logger receives the reaper's log output. Nil disables logging.
+	Logger *slog.Logger
+}
+
+// withDefaults returns c with its unset fields filled in, and an error for each duration that is out of range.
+func (c Config) withDefaults() (Config, []error) {
+	var errs []error
+	retention := func(field string, set *time.Duration, d time.Duration) *time.Duration {
+		if set != nil {
+			d = *set // a copy, because the caller may change its variable
+		}
+		if d < 0 || d > tree.MaxDuration {
+			errs = append(errs, fmt.Errorf("%s: %v is outside 0 to %v", field, d, tree.MaxDuration))
+		}
+		return &d
+	}
+	c.Rescue = cmp.Or(c.Rescue, DefaultRescue)
+	c.Upkeep = cmp.Or(c.Upkeep, DefaultUpkeep)
+	c.Purge = cmp.Or(c.Purge, c.Upkeep)
+	c.History = cmp.Or(c.History, c.Upkeep)
+	c.Location = cmp.Or(c.Location, time.UTC)
+	c.KeepErrors = retention("KeepErrors", c.KeepErrors, DefaultKeepErrors)
+	c.KeepAudit = retention("KeepAudit", c.KeepAudit, DefaultKeepAudit)
+	c.KeepIdle = retention("KeepIdle", c.KeepIdle, DefaultKeepIdle)
+	c.Logger = faultlog.Guard(c.Logger)
+	return c, errs
+}
