@@ -55,7 +55,7 @@ linters:
   settings:
     depguard:
       # Imports point one way: tree <- store <- engine, dlq, reaper <- cmd. Test files
-      # may look from above; the tests of internal/house hold the same rules.
+      # may import the packages above their own.
       rules:
         tree:
           files: ["**/tree/*.go", "!$test"]
@@ -72,7 +72,7 @@ linters:
             - pkg: github.com/coppicehq/coppice
               desc: migrations is usable alone
         store:
-          files: ["**/store/*.go", "!$test"]
+          files: ["**/store/*.go", "**/internal/store/**", "!$test"]
           deny:
             - pkg: github.com/coppicehq/coppice/engine
               desc: store is below engine
@@ -81,7 +81,7 @@ linters:
             - pkg: github.com/coppicehq/coppice/reaper
               desc: store is below reaper
         engine:
-          files: ["**/engine/*.go", "!$test"]
+          files: ["**/engine/*.go", "**/engine/internal/**", "!$test"]
           deny:
             - pkg: github.com/coppicehq/coppice/dlq
               desc: engine, dlq and reaper do not know each other
@@ -142,6 +142,9 @@ linters:
     godot:
       scope: declarations
     gosec:
+      config:
+        global:
+          nosec: true # ignore #nosec comments: exceptions use nolint, which requires a reason
       excludes:
         - G104 # unchecked errors: errcheck does it better
         - G115 # integers on their way to SQL were held to documented limits before; the rule cannot see that
@@ -214,11 +217,10 @@ linters:
       - path: ^examples/
         linters: [depguard]
         text: nothing imports an example
-      # "coppice demo" runs the example that people read, and no copy of it; internal/house
-      # holds it to that one.
+      # "coppice demo" runs the example that people read, not a copy of it.
       - path: ^internal/cli/
         linters: [depguard]
-        text: nothing imports an example
+        text: examples/sourcestats'.*nothing imports an example
       # A command is where the terminal begins.
       - path: ^cmd/
         linters: [forbidigo]

@@ -88,7 +88,7 @@ test-pgbouncer: ## run the core behind PgBouncer in transaction mode; PGBOUNCER 
 	COPPICE_PGBOUNCER=$(PGBOUNCER) $(RACE_TEST) -run BehindPgBouncer -count 1 -timeout 5m ./engine ./internal/cli
 
 readme-check: ## run the commands that the README shows
-	COPPICE_README_CHECK=1 go test -run TestReadmeCommandsRun -count 1 -v -timeout 30m ./internal/house
+	COPPICE_README_CHECK=1 go test -run TestReadmeCommandsRun -count 1 -v -timeout 30m ./internal/repocheck
 
 build: ## build the coppice command into bin/
 	go build -o bin/ ./cmd/...

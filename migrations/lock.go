@@ -85,7 +85,7 @@ func tryLock(ctx context.Context, db *sql.DB, schema string) (release func(), er
 func lockKey(schema string) int64 {
 	h := fnv.New64a()
 	h.Write([]byte("coppice migrations of schema " + schema))
-	return int64(h.Sum64()) // #nosec G115 -- all 64 bits are wanted, the sign means nothing.
+	return int64(h.Sum64()) // all 64 bits are used; the sign is irrelevant
 }
 
 // ensureSchema creates schema if it is not there. It looks first: CREATE SCHEMA IF

@@ -1,4 +1,4 @@
-package house_test
+package repocheck_test
 
 import (
 	"go/ast"
@@ -51,13 +51,15 @@ type goFile struct {
 // dir returns the folder of the file, from the root.
 func (f goFile) dir() string { return path.Dir(f.name) }
 
-// top returns the first folder of the file's path.
-func (f goFile) top() string { return strings.SplitN(f.name, "/", 2)[0] }
+// under reports whether the file is in one of the folders, at any depth.
+func (f goFile) under(dirs ...string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(f.name, dir+"/") })
+}
 
 // isTest reports whether the file is compiled into tests only.
 func (f goFile) isTest() bool { return strings.HasSuffix(f.name, "_test.go") }
 
-// at returns the place of node, to click on.
+// at returns the position of node as file:line.
 func (f goFile) at(node ast.Node) string {
 	p := f.fset.Position(node.Pos())
 	return f.name + ":" + strconv.Itoa(p.Line)
@@ -83,12 +85,13 @@ func parseAll(t testing.TB) []goFile {
 	t.Helper()
 	var all []goFile
 	base := root(t)
+	skipped := []string{"bin", "testdata", "vendor", "node_modules"}
 	err := filepath.WalkDir(base, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
 		if entry.IsDir() {
-			if name != base && (strings.HasPrefix(entry.Name(), ".") || slices.Contains([]string{"bin", "testdata", "vendor", "node_modules"}, entry.Name())) {
+			if name != base && (strings.HasPrefix(entry.Name(), ".") || slices.Contains(skipped, entry.Name())) {
 				return filepath.SkipDir
 			}
 			return nil

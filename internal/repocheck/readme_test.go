@@ -1,4 +1,4 @@
-package house_test
+package repocheck_test
 
 import (
 	"context"
@@ -62,10 +62,10 @@ func TestReadmeCommandsRun(t *testing.T) {
 	}
 }
 
-// databaseFolder returns a folder for private databases, as a newcomer has none yet.
+// databaseFolder returns an empty folder for private databases, as on a new user's machine.
 func databaseFolder(t *testing.T) string {
 	t.Helper()
-	folder, err := os.MkdirTemp("", "readme") //nolint:usetesting // root's server runs as another account, which cannot enter t.TempDir
+	folder, err := os.MkdirTemp("", "readme") //nolint:usetesting // root's server runs as a user that cannot enter t.TempDir
 	require.NoError(t, err)
 	require.NoError(t, os.Chmod(folder, 0o755))
 	t.Cleanup(func() {

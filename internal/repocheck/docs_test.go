@@ -1,7 +1,8 @@
-package house_test
+package repocheck_test
 
 import (
 	"encoding/json"
+	"go/ast"
 	"maps"
 	"os"
 	"os/exec"
@@ -17,7 +18,7 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-func TestEveryDependencyHasItsReason(t *testing.T) {
+func TestEveryDependencyIsDocumented(t *testing.T) {
 	t.Parallel()
 	edit := exec.CommandContext(t.Context(), "go", "mod", "edit", "-json")
 	edit.Dir = root(t)
@@ -59,7 +60,7 @@ func TestMakeHelpListsEveryTarget(t *testing.T) {
 	require.NoError(t, err, "help is what make does by default")
 	for _, target := range targets {
 		assert.Regexp(t, `(?m)^`+target[1]+` +[a-z]`, string(out), "make help says what %s does", target[1])
-		assert.Regexp(t, `\b`+target[1]+`\b`, phony[1], "%s is no file", target[1])
+		assert.Regexp(t, `\b`+target[1]+`\b`, phony[1], "%s is phony", target[1])
 	}
 }
 
@@ -68,21 +69,35 @@ func TestChangelogHasAnUnreleasedSection(t *testing.T) {
 	assert.Regexp(t, `(?m)^## \[Unreleased\]$`, read(t, "CHANGELOG.md"))
 }
 
-// TestSemanticsListsEveryReason holds the tables of what users may compare with against the constants.
+// Programs compare with these values, so the manual must list all of them.
 func TestSemanticsListsEveryReason(t *testing.T) {
 	t.Parallel()
-	said := read(t, "docs/semantics.md")
-	for _, file := range []string{"tree/reason.go", "tree/state.go", "store/explain.go", "store/restore_refuse.go"} {
-		values := regexp.MustCompile(`(?m)^\t\w+ +[A-Z]\w+ += "(\w+)"`).FindAllStringSubmatch(read(t, file), -1)
-		require.NotEmpty(t, values, file)
-		for _, v := range values {
-			assert.Contains(t, said, "`"+v[1]+"`", file)
+	page := read(t, "docs/semantics.md")
+	found := map[string]bool{"Reason": false, "Outcome": false, "State": false, "Because": false, "RefusedBecause": false} // by type
+	for _, f := range goFiles(t) {
+		if f.isTest() || !f.under("tree", "store", "internal/store") {
+			continue
 		}
+		for node := range ast.Preorder(f.ast) {
+			spec, ok := node.(*ast.ValueSpec)
+			if !ok || len(spec.Values) != 1 {
+				continue
+			}
+			_, typ := splitTypeName(spec.Type)
+			value, isLiteral := spec.Values[0].(*ast.BasicLit)
+			if _, wanted := found[typ]; wanted && isLiteral {
+				found[typ] = true
+				assert.Contains(t, page, "`"+strings.Trim(value.Value, `"`)+"`", f.at(spec))
+			}
+		}
+	}
+	for typ, ok := range found {
+		assert.True(t, ok, "no constant of type %s", typ)
 	}
 }
 
-// TestPapersAreShortAndLinkToWhatIsThere is about all Markdown files, and the headings that links lead to.
-func TestPapersAreShortAndLinkToWhatIsThere(t *testing.T) {
+// A link must point to an existing file and, if it has an anchor, to an existing heading.
+func TestDocsAreShortAndHaveNoBrokenLinks(t *testing.T) {
 	t.Parallel()
 	list := exec.CommandContext(t.Context(), "find", ".", "-name", "*.md", "-not", "-path", "*/node_modules/*", "-not", "-path", "./.git/*")
 	list.Dir = root(t)
@@ -107,7 +122,8 @@ func TestPapersAreShortAndLinkToWhatIsThere(t *testing.T) {
 			}
 			if anchors[target] == nil {
 				for _, h := range heading.FindAllStringSubmatch(read(t, target), -1) {
-					anchors[target] = append(anchors[target], strings.ReplaceAll(notInAnchors.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-"))
+					words := notInAnchors.ReplaceAllString(strings.ToLower(h[1]), "")
+					anchors[target] = append(anchors[target], strings.ReplaceAll(words, " ", "-"))
 				}
 			}
 			assert.Contains(t, anchors[target], anchor, "%s links to %s", name, link[1])
@@ -122,15 +138,14 @@ func TestLicenseIsApache2(t *testing.T) {
 	assert.Contains(t, text, "END OF TERMS AND CONDITIONS", "the whole text")
 }
 
-// TestTheActionsOfTheAuditAreKnown holds what the statements of package store write into the audit against the list that commands go by, and that
-// against the table that people read.
-func TestTheActionsOfTheAuditAreKnown(t *testing.T) {
+// The actions that the code writes to the audit log, those that commands accept and those in the manual must agree.
+func TestAuditActionsAreListedAndDocumented(t *testing.T) {
 	t.Parallel()
 	literal := regexp.MustCompile(`\b(?:action(?::| :?=)|(?:by|ctx, id, by|name, by|queue, by),) "([a-z_]*[a-z])"` +
 		`|INSERT INTO \{s\}\.audit \([a-z_, ]+\)\s+(?:SELECT|VALUES \()\s*(?:[\w.$:]+, )*'([a-z_]+)'`)
-	written := map[string]bool{"bulk_done": true} // whose name is made of a state
+	written := map[string]bool{"bulk_done": true} // built from a state's name
 	for _, f := range goFiles(t) {
-		if f.dir() != "store" || f.isTest() {
+		if !f.under("store", "internal/store", "engine/internal") || f.isTest() {
 			continue
 		}
 		for _, match := range literal.FindAllStringSubmatch(f.text, -1) {
@@ -142,9 +157,9 @@ func TestTheActionsOfTheAuditAreKnown(t *testing.T) {
 
 	_, table, _ := strings.Cut(read(t, "docs/schema.md"), "\n## Audit log\n")
 	table, _, _ = strings.Cut(table, "\n## ")
-	var told []string
+	var documented []string
 	for _, match := range regexp.MustCompile("(?m)^\\| (`[^|]+) \\|").FindAllStringSubmatch(table, -1) {
-		told = append(told, strings.Split(strings.Trim(match[1], "`"), "`, `")...)
+		documented = append(documented, strings.Split(strings.Trim(match[1], "`"), "`, `")...)
 	}
-	assert.ElementsMatch(t, store.AuditActions(), told, "the table of docs/schema.md")
+	assert.ElementsMatch(t, store.AuditActions(), documented, "the table of docs/schema.md")
 }

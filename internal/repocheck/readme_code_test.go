@@ -1,4 +1,4 @@
-package house_test
+package repocheck_test
 
 import (
 	"go/ast"
@@ -14,14 +14,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestReadmeShowsTheProgramThatTheTestsRun holds README.md's program against the example that runs it.
-func TestReadmeShowsTheProgramThatTheTestsRun(t *testing.T) {
+func TestReadmeProgramMatchesItsExample(t *testing.T) {
 	t.Parallel()
 	const begin, end = "shows what follows, up to the next mark, as a program of its own.\n", "// That is all of it.\n"
 	_, program, found := strings.Cut(read(t, "engine/example_test.go"), begin)
-	require.True(t, found, "the mark where the program begins")
+	require.True(t, found, "the comment where the program begins")
 	program, _, found = strings.Cut(program, end)
-	require.True(t, found, "the mark where the program ends")
+	require.True(t, found, "the comment where the program ends")
 
 	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(read(t, "README.md"), -1)
 	require.NotEmpty(t, blocks)
@@ -56,13 +55,13 @@ func TestManualShowsOnlyCodeFromExamples(t *testing.T) {
 	}
 }
 
-// TestRecipesShowCodeThatRuns holds a test and a function that docs/recipes.md shows against those that run.
+// TestRecipesShowCodeThatRuns compares a test and a function in docs/recipes.md with their originals.
 func TestRecipesShowCodeThatRuns(t *testing.T) {
 	t.Parallel()
 	_, body, found := strings.Cut(read(t, "engine/recipe_test.go"), "as a test of its own.\n")
-	require.True(t, found, "the mark where the test begins")
+	require.True(t, found, "the comment where the test begins")
 	body, _, found = strings.Cut(body, "\t// That is all of it.\n")
-	require.True(t, found, "the mark where the test ends")
+	require.True(t, found, "the comment where the test ends")
 	assert.Contains(t, read(t, "docs/recipes.md"), "(t *testing.T) {\n"+body+"}\n```\n")
 	reindex := regexp.MustCompile(`(?ms)^func reindex.*?^}$`).FindString(read(t, "engine/example_changes_test.go"))
 	assert.Contains(t, read(t, "docs/recipes.md"), "```go\n"+reindex+"\n```\n")
@@ -72,7 +71,8 @@ func TestRecipesShowCodeThatRuns(t *testing.T) {
 func TestManualNamesTheLimits(t *testing.T) {
 	t.Parallel()
 	want := map[string]int{
-		"MaxArgsBytes": tree.MaxArgsBytes, "MaxResultBytes": tree.MaxResultBytes, "MaxMetaBytes": tree.MaxMetaBytes, "MaxCheckpointBytes": tree.MaxCheckpointBytes, "MaxStepsBytes": tree.MaxStepsBytes,
+		"MaxArgsBytes": tree.MaxArgsBytes, "MaxResultBytes": tree.MaxResultBytes, "MaxMetaBytes": tree.MaxMetaBytes,
+		"MaxCheckpointBytes": tree.MaxCheckpointBytes, "MaxStepsBytes": tree.MaxStepsBytes,
 		"MaxJSONDepth": tree.MaxJSONDepth, "MaxKindBytes": tree.MaxKindBytes, "MaxQueueBytes": tree.MaxQueueBytes,
 		"MaxKeyBytes": tree.MaxKeyBytes, "MaxTagBytes": tree.MaxTagBytes, "MaxTags": tree.MaxTags,
 		"MaxNodes": tree.MaxNodes, "MaxDepth": tree.MaxDepth, "MaxAttemptLimit": tree.MaxAttemptLimit,
