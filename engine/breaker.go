@@ -18,8 +18,6 @@ const (
 	// returnEvery spaces out the jobs that an open circuit has postponed. At most 1,000 become due per second, so that
 	// they do not overwhelm a dependency that has just recovered.
 	returnEvery = time.Millisecond
-	// maxOpenCircuits limits the number of circuits that a worker publishes with a heartbeat.
-	maxOpenCircuits = 100
 	// idleCooldowns is how many cooldowns a half-open circuit waits for a job before it is discarded, since its key may
 	// never be used again.
 	idleCooldowns = 10

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/coppicehq/coppice/engine/internal/batcher"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,7 +23,7 @@ type Children struct {
 	// The counts always include all children.
 	Round int
 
-	worker *Worker
+	runner *runner
 	claim  store.Fence // the parent's claim
 	root   tree.ID
 }
@@ -47,7 +48,13 @@ type Result[T any] struct {
 	Value T
 }
 
-// DeadChild is a child that is in the dead-letter queue.
+// DeadChild is a child that is in the dead-letter queue. Its fields are:
+//
+//	ID     tree.ID
+//	Kind   string
+//	Key    string // the child's key; "": none
+//	Reason tree.Reason
+//	Error  string // the last error
 type DeadChild = store.DeadChild
 
 const (
@@ -62,14 +69,16 @@ const (
 	maxResultsBytes = firstResults * tree.MaxResultBytes
 )
 
-// newResults returns a sharing that batches reads of first pages. Small trees have only one page, and 100 concurrent
-// finalizers would otherwise use 100 connections.
-func newResults(st *store.Store) *sharing[store.ResultsQuery, store.ResultsPage] {
-	return &sharing[store.ResultsQuery, store.ResultsPage]{
-		what: "read results", patience: gatherFor, prepared: st.PoolPrepares(), maxRows: 4 * resultsPage,
-		weigh: func(q store.ResultsQuery) (rows, bytes int) { return q.Limit, 0 },
-		do: func(ctx context.Context, questions []store.ResultsQuery) ([]store.ResultsPage, error) {
-			return st.ResultsFor(ctx, questions...)
+// resultsBatcher batches reads of first pages. Small trees have only one page, and 100 concurrent finalizers would
+// otherwise use 100 connections.
+type resultsBatcher = batcher.Batcher[store.ResultsQuery, store.ResultsPage]
+
+func newResultsBatcher(st *store.Store) *resultsBatcher {
+	return &resultsBatcher{
+		Name: "read results", MaxRows: 4 * resultsPage, MaxWait: batcher.DefaultMaxWait, Disabled: st.PoolPrepares(),
+		Size: func(q store.ResultsQuery) (rows, bytes int) { return q.Limit, 0 },
+		Exec: func(ctx context.Context, queries []store.ResultsQuery) ([]store.ResultsPage, error) {
+			return st.ResultsFor(ctx, queries...)
 		},
 	}
 }
@@ -89,16 +98,17 @@ func Results[T any](ctx context.Context, kids *Children) iter.Seq2[Result[T], er
 		for limit := min(firstResults, kids.Completed+1); ; {
 			var page []store.ResultRow
 			var cut bool
-			err := kids.ask(ctx, func(ctx context.Context, w *Worker) (held bool, err error) {
-				read := w.results.alone
+			// A lost claim is an error: the results are deleted when another run of the parent completes.
+			err := kids.runner.retryFenced(ctx, kids.claim, func(ctx context.Context) (held bool, err error) {
+				read := kids.runner.results.DoAlone
 				if after == 0 {
-					read = w.results.ask
+					read = kids.runner.results.Do
 				}
-				answer, err := read(ctx, store.ResultsQuery{
-					Worker: w.ID(), Parent: kids.claim, Round: kids.Round, After: after, Limit: limit, MaxBytes: maxResultsBytes,
+				got, err := read(ctx, store.ResultsQuery{
+					Worker: kids.runner.ID(), Parent: kids.claim, Round: kids.Round, After: after, Limit: limit, MaxBytes: maxResultsBytes,
 				})
-				page, cut = answer.Rows, answer.Cut
-				return answer.Held, err
+				page, cut = got.Rows, got.Cut
+				return got.Held, err
 			})
 			if err != nil {
 				yield(Result[T]{}, err)
@@ -131,8 +141,8 @@ func (k *Children) DeadJobs(ctx context.Context) iter.Seq2[DeadChild, error] {
 		var after tree.ID
 		for {
 			var page []DeadChild
-			err := k.ask(ctx, func(ctx context.Context, w *Worker) (held bool, err error) {
-				page, held, err = w.client.store.DeadChildrenFor(ctx, w.ID(), k.claim, k.root, k.Round, after, resultsPage)
+			err := k.runner.retryFenced(ctx, k.claim, func(ctx context.Context) (held bool, err error) {
+				page, held, err = k.runner.client.store.DeadChildrenFor(ctx, k.runner.ID(), k.claim, k.root, k.Round, after, resultsPage)
 				return held, err
 			})
 			if err != nil {
@@ -150,19 +160,4 @@ func (k *Children) DeadJobs(ctx context.Context) iter.Seq2[DeadChild, error] {
 			after = page[len(page)-1].ID
 		}
 	}
-}
-
-// ask reads a page for the parent's handler. If the claim is lost, it returns ErrClaimLost rather than partial data,
-// because the children's results are deleted when another run of the parent completes.
-func (k *Children) ask(ctx context.Context, read func(context.Context, *Worker) (held bool, err error)) error {
-	held := false
-	err := k.worker.retryUnanswered(ctx, func(ctx context.Context) (err error) {
-		held, err = read(ctx, k.worker)
-		return err
-	})
-	if err == nil && !held {
-		k.worker.held.lose(k.claim)
-		err = ErrClaimLost
-	}
-	return err
 }

@@ -1,10 +1,7 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/coppicehq/coppice/store"
@@ -54,7 +51,7 @@ func Circuit(config CircuitConfig) HandlerOption {
 // which it returns "" share one. Without [Circuit], the defaults apply. f is called before each attempt and must be
 // fast. A must be the handler's args type.
 func CircuitKey[A tree.Args](f func(job *Job[A]) string) HandlerOption {
-	return func(o *handlerOptions) { o.circuitKey, o.circuitKeyed = f, f != nil }
+	return func(o *handlerOptions) { o.circuitKey = f }
 }
 
 // withDefaults replaces zero fields with their defaults and returns all validation errors.
@@ -89,16 +86,9 @@ func (c CircuitConfig) withDefaults() (CircuitConfig, []error) {
 
 // circuitKeyOf returns the CircuitKey function of a handler of A, adapted to take a claim, or nil if there is none.
 func circuitKeyOf[A tree.Args](o *handlerOptions) (func(*JobInfo, *store.Claim) string, error) {
-	if o.circuitKey == nil {
-		return nil, nil //nolint:nilnil // there is none, and nothing is wrong
-	}
-	f, ok := o.circuitKey.(func(*Job[A]) string)
-	switch {
-	case !ok:
-		var zero A
-		return nil, fmt.Errorf("the circuit's key is a %T, for other args than %T", o.circuitKey, zero)
-	case !o.circuitKeyed:
-		return nil, fmt.Errorf("the circuit's key is nil")
+	f, err := optionFunc[func(*Job[A]) string]("the circuit's key", o.circuitKey)
+	if f == nil {
+		return nil, err
 	}
 	return func(info *JobInfo, claim *store.Claim) string {
 		job, err := decode[A](info, claim)
@@ -107,101 +97,4 @@ func circuitKeyOf[A tree.Args](o *handlerOptions) (func(*JobInfo, *store.Claim) 
 		}
 		return f(job)
 	}, nil
-}
-
-// verdict returns what a finished attempt shows about the circuit's dependency: nil for a success, errNoVerdict if it
-// is inconclusive, and another error for a failure.
-func (a *attempt) verdict(counts func(error) bool) (failed error) {
-	var undecodable *undecodableError
-	var badResult *badResultError
-	var badFanOut *badFanOutError
-	c := findControl(a.err)
-	switch {
-	case a.declined != goNot, a.skipped != "":
-		return errNoVerdict
-	case a.err == nil:
-		return nil
-	case a.cause != nil && !errors.Is(a.cause, ErrTimeout): // a shutdown, a lost claim or a stop request
-		return errNoVerdict
-	case a.panicked:
-	case c != nil && c.action == actCancel: // as with Fatal, the fault lies with the job
-		return errNoVerdict
-	case !Failed(a.err):
-		return nil // the handler got far enough to decide, and recurring jobs always end in a Snooze
-	case as(a.err, &undecodable), as(a.err, &badResult), as(a.err, &badFanOut):
-		return errNoVerdict
-	case counts == nil && c != nil && c.action == actFatal:
-		return errNoVerdict
-	}
-	if counts != nil && !doesCount(counts, a.err) {
-		return errNoVerdict
-	}
-	return errors.New(errorText(a.err)) // the receiver walks the chain, and a user's chain may be endless
-}
-
-// doesCount calls the user's Counts function and treats a panic as true. It runs after the attempt, where nothing else
-// would recover the panic.
-func doesCount(counts func(error) bool, err error) (yes bool) {
-	defer func() {
-		if recover() != nil {
-			yes = true
-		}
-	}()
-	return counts(err)
-}
-
-// errNoVerdict is reported for an attempt that counts neither as a success nor as a failure.
-var errNoVerdict = errors.New("coppice: no verdict")
-
-// enterCircuit checks whether the job's circuit, if any, lets it run. If not, it returns the error that postpones it.
-func (w *Worker) enterCircuit(h *handler, a *attempt, info *JobInfo) error {
-	if h.options.circuit == nil {
-		return nil
-	}
-	set := w.circuits[h]
-	key := ""
-	if h.circuitKey != nil {
-		key = h.circuitKey(info, a.claim)
-	}
-	leave, off := set.enter(key, a.claim.Queue)
-	if off != nil {
-		return off
-	}
-	a.leave = func() { leave(a.verdict(set.config.Counts)) }
-	return nil
-}
-
-// circuitsTurned schedules an early heartbeat to publish the circuits' states. Changes within a second share one.
-func (w *Worker) circuitsTurned() {
-	if w.telling.Swap(true) {
-		return
-	}
-	time.AfterFunc(time.Second, func() {
-		w.telling.Store(false)
-		w.renewSoon()
-	})
-}
-
-// openCircuits returns the circuits that are not closed. They are published with every heartbeat.
-func (w *Worker) openCircuits() []store.CircuitReport {
-	var out []store.CircuitReport
-	for _, set := range w.circuits {
-		out = append(out, set.open()...)
-	}
-	slices.SortFunc(out, func(a, b store.CircuitReport) int { return strings.Compare(a.Name, b.Name) })
-	return out[:min(len(out), maxOpenCircuits)]
-}
-
-// makeCircuits creates the circuits of the worker's handlers. An alias shares the circuits of its kind.
-func (w *Worker) makeCircuits() {
-	w.circuits = map[*handler]*circuits{}
-	add := func(of map[string]*handler, suffix string) {
-		for _, h := range of {
-			if h.options.circuit != nil && w.circuits[h] == nil {
-				w.circuits[h] = newCircuits(h.name+suffix, *h.options.circuit, w.config.Logger, w.circuitsTurned)
-			}
-		}
-	}
-	add(w.work, "")
-	add(w.finalize, " finalizer")
 }

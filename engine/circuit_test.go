@@ -133,7 +133,7 @@ func TestACircuitThatCannotBeIsRefused(t *testing.T) {
 	work := func(context.Context, *engine.Job[task]) (any, error) { return nil, nil }
 	err := engine.Work(reg, work, engine.Circuit(engine.CircuitConfig{Failures: -1, Within: time.Microsecond, Share: 2, Cooldown: -1, Probes: 100_000}),
 		engine.CircuitKey(func(*engine.Job[roll]) string { return "" }))
-	for _, part := range []string{"Failures: -1", "Within: 1µs", "Share: 2", "Cooldown: -1ns", "Probes: 100000", "for other args than engine_test.task"} {
+	for _, part := range []string{"Failures: -1", "Within: 1µs", "Share: 2", "Cooldown: -1ns", "Probes: 100000", "expected a func(*engine.Job["} {
 		require.ErrorContains(t, err, part)
 	}
 	require.ErrorContains(t, engine.Work(reg, work, engine.CircuitKey[task](nil)), "the circuit's key is nil")

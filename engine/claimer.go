@@ -110,7 +110,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	c.claiming <- struct{}{}
 	defer func() { <-c.claiming }()
 	// Stop does not interrupt a claim, because it might still commit without the worker knowing. A claim that times out
-	// may also have committed; giveBackUnknown finds its jobs.
+	// may also have committed; the reconciler finds its jobs.
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.config.patience(c.failures))
 	defer cancel()
 	// Stop waits only for the initial timeout, not for one extended by failures.
@@ -178,7 +178,7 @@ func (c *claimer) skipUnreadable(jobs ...*store.UnreadableError) {
 // claim began, relative to the worker's start.
 func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	w := c.worker
-	w.claimFailures.Recovered()
+	w.logs.claimFailures.Recovered()
 	w.held.health.succeeded(c.queue, len(got.Jobs))
 	c.failures = 0
 	if c.promote {
@@ -228,7 +228,7 @@ func (c *claimer) failed(err error, n int) {
 	w.client.unanswered(err)
 	w.doubtClaims()
 	w.held.health.failed(c.queue, err)
-	w.claimFailures.Failed(err, "queue", c.queue)
+	w.logs.claimFailures.Failed(err, "queue", c.queue)
 	c.dry, c.promote, c.streaming = true, true, false
 	rest := min(claimRetry<<min(c.failures, 10), maxClaimRetry)
 	if store.IsStatementCancelled(err) && c.size.Of(maxClaim) > 1 { // the server is up; make the next claim smaller
@@ -251,5 +251,5 @@ func (c *claimer) putAside(ctx context.Context, r store.ClaimRequest, why error)
 		c.asideTill = c.polled + asideFor
 	}
 	c.except = slices.Concat(c.except, ids)
-	c.worker.refusedClaims.Failed(why, "queue", c.queue, "jobs", len(ids), "first", int64(ids[0]))
+	c.worker.logs.refusedClaims.Failed(why, "queue", c.queue, "jobs", len(ids), "first", int64(ids[0]))
 }

@@ -11,29 +11,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// attempt holds the information needed to classify a finished attempt.
-type attempt struct {
-	claim    *store.Claim
-	handler  *handler
-	info     *JobInfo
-	result   []byte  // JSON; nil: none
-	skipped  string  // the guard's reason for skipping the job; "": not skipped
-	declined goAhead // goBack or goLater if the handler was not allowed to start
-	err      error   // what the handler returned
-	panicked bool
-	stack    string
-	inFlight string        // once-only steps in progress when the attempt ended; "": none
-	cause    error         // context.Cause of the handler's context when the handler returned
-	leave    func()        // reports to the job's circuit; nil: no circuit, or it postponed the job
-	held     time.Duration // since the claim, which is when AgeLeft was measured
-	backoff  tree.Backoff
-}
-
 // classify turns a failed attempt into the outcome to record. In order of precedence, it checks for a once-only step in
 // flight, a control error anywhere in the chain, an error that no retry can fix, and a worker shutdown, which does not
 // consume an attempt. Anything else is an ordinary failure, including the handler's own timeouts and cancellations.
 func classify(a *attempt) store.Ending {
-	e := store.Ending{Fence: a.claim.Fence, ParentID: a.claim.ParentID, Round: a.claim.Round}
+	e := outcomeOf(a.claim, store.EndRetry)
 	text := errorText(a.err)
 	e.Error = tree.CleanText(text, tree.MaxErrorBytes)
 	e.Stack = tree.CleanText(a.stack, tree.MaxStackBytes)
@@ -88,36 +70,8 @@ func classify(a *attempt) store.Ending {
 	case a.claim.HasAge && a.held+delay > a.claim.AgeLeft:
 		return deadLetter(e, tree.ReasonAgeSpent, e.Outcome)
 	}
-	e.End, e.Delay = store.EndRetry, delay
+	e.Delay = delay
 	return e
-}
-
-// finished reports whether a handler whose context has ended still reached a result or a decision of its own. Any other
-// error may just be a consequence of the cancellation, as is a decision that wraps the context's error.
-func (a *attempt) finished() bool {
-	if a.err == nil {
-		return true
-	}
-	interrupted := func(e error) bool { return e == context.Canceled || e == ErrClaimLost } //nolint:errorlint // walk visits the whole chain itself, bounded
-	if a.panicked || walk(a.err, interrupted) {
-		return false
-	}
-	if c := findControl(a.err); c != nil {
-		return c.action != actRetryAfter
-	}
-	var badResult *badResultError
-	return as(a.err, &badResult)
-}
-
-// outcome returns how an attempt failed: by a panic, a timeout or an error.
-func (a *attempt) outcome() tree.Outcome {
-	switch {
-	case a.panicked:
-		return tree.OutcomePanic
-	case errors.Is(a.cause, ErrTimeout):
-		return tree.OutcomeTimeout
-	}
-	return tree.OutcomeError
 }
 
 func deadLetter(e store.Ending, reason tree.Reason, outcome tree.Outcome) store.Ending {
@@ -127,44 +81,25 @@ func deadLetter(e store.Ending, reason tree.Reason, outcome tree.Outcome) store.
 
 func clamp(d, limit time.Duration) time.Duration { return max(0, min(d, limit)) }
 
-// as is errors.As on a chain that may refer to itself.
-func as[T error](err error, into *T) bool {
-	return walk(err, func(e error) bool {
-		t, ok := e.(T) //nolint:errorlint // walk visits the whole chain itself, bounded
-		if ok {
-			*into = t
-		}
-		return ok
-	})
+// classifyStopped returns the outcome of an attempt that was asked to stop and did not complete. A failure is recorded
+// only if it is something other than the context's cancellation.
+func classifyStopped(a *attempt, stop *StopError) store.Ending {
+	e := outcomeOf(a.claim, store.EndStopped)
+	interrupted := func(err error) bool { return err == context.Canceled || err == error(stop) } //nolint:errorlint // walk visits the chain
+	switch {
+	case a.panicked:
+		e.Outcome = tree.OutcomePanic
+	case Failed(a.err) && !walk(a.err, interrupted):
+		e.Outcome = tree.OutcomeError
+	default:
+		return e
+	}
+	e.Error = tree.CleanText(errorText(a.err), tree.MaxErrorBytes)
+	e.Stack = tree.CleanText(a.stack, tree.MaxStackBytes)
+	return e
 }
 
-// errorText returns err.Error(), tolerating a nil error and a panic.
-func errorText(err error) (text string) {
-	if err == nil {
-		return ""
-	}
-	defer func() {
-		if p := recover(); p != nil {
-			text = fmt.Sprintf("%T (its Error method panicked)", err)
-		}
-	}()
-	return err.Error()
-}
-
-// endedBy returns why ctx ended, or nil if it has not.
-func endedBy(ctx context.Context) error {
-	if ctx.Err() == nil {
-		return nil
-	}
-	return context.Cause(ctx)
-}
-
-// whyEnded returns the error for a call interrupted by its context. It matches both ctx.Err(), which callers check for,
-// and the more informative cause, such as a handler's timeout or the error of another function in an errgroup.
-func whyEnded(ctx context.Context) error {
-	err, cause := ctx.Err(), context.Cause(ctx)
-	if errors.Is(cause, err) {
-		return cause
-	}
-	return fmt.Errorf("%w: %w", err, cause)
+// outcomeOf returns an outcome for the claim with no result, error or delay.
+func outcomeOf(c *store.Claim, end store.End) store.Ending {
+	return store.Ending{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, Keys: c.Keys, End: end}
 }

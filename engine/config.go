@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -119,14 +120,14 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	if c.Timeout != tree.NoTimeout && (c.Timeout < 0 || c.Timeout > tree.MaxDuration) {
 		complain("Timeout: %v is outside 0 to %v; for none use tree.NoTimeout", c.Timeout, tree.MaxDuration)
 	}
-	backoff := tree.DefaultBackoff()
+	policy := tree.DefaultBackoff()
 	if c.Backoff != nil {
-		backoff = *c.Backoff // a copy, because the caller may change it for the next worker
+		policy = *c.Backoff // a copy, because the caller may change it for the next worker
 	}
-	if err := backoff.Check(); err != nil {
+	if err := policy.Check(); err != nil {
 		complain("Backoff: %w", err)
 	}
-	c.Backoff = &backoff
+	c.Backoff = &policy
 	setDefault(&c.MaxResultBytes, tree.MaxResultBytes)
 	if c.MaxResultBytes < 1 || c.MaxResultBytes > 64<<20 {
 		complain("MaxResultBytes: %d is outside 1 to %d", c.MaxResultBytes, 64<<20)
@@ -161,7 +162,8 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 // limited to between one second and longestFirst, and doubles with each try up to a factor of eight, because the server
 // may just be slow. Without a timeout, one dead connection would block outcomes although the others work.
 func (c *WorkerConfig) patience(try int) time.Duration {
-	return max(c.beatWithin(), time.Second) << min(try, maxPatience)
+	first := max(c.beatWithin(), time.Second)
+	return backoff.Delay(first, first<<maxPatience, try)
 }
 
 // beatWithin returns the timeout of a heartbeat.

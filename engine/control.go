@@ -131,12 +131,13 @@ func Failed(err error) bool {
 	return c == nil || c.action == actFatal || c.action == actRetryAfter
 }
 
-// DeadChildError is returned when a fan-out is refused because a child has the key of a sibling in the dead-letter
-// queue.
+// DeadChildError is returned when a fan-out is rejected because a child has the key of a sibling in the dead-letter
+// queue. Its fields are:
+//
+//	Key    string  // of the first such child
+//	ID     tree.ID // the dead letter that has the key
+//	Places []int   // the plan indexes of all such children, ascending
 type DeadChildError = store.DeadChildError
-
-// maxChain bounds the walk through an error's chain: a chain that refers to itself must not hang a worker.
-const maxChain = 1_000
 
 // findControl returns the first control error in err's chain, depth first: outer errors before inner ones, and joined
 // errors from left to right.
@@ -144,44 +145,4 @@ func findControl(err error) *control {
 	var found *control
 	as(err, &found)
 	return found
-}
-
-// walk visits at most maxChain errors of err's chain until visit returns true, and reports whether it did.
-func walk(err error, visit func(error) bool) bool {
-	left := maxChain
-	var step func(error) bool
-	step = func(e error) bool {
-		for e != nil && left > 0 {
-			left--
-			if visit(e) {
-				return true
-			}
-			many, one := unwrap(e)
-			for _, inner := range many {
-				if step(inner) {
-					return true
-				}
-			}
-			e = one
-		}
-		return false
-	}
-	return step(err)
-}
-
-// unwrap returns the error or errors that err wraps, or nothing if its Unwrap method panics. Chains come from user code
-// and are walked after the handler has ended, where nothing else would recover a panic.
-func unwrap(err error) (many []error, one error) {
-	defer func() {
-		if recover() != nil {
-			many, one = nil, nil
-		}
-	}()
-	switch w := err.(type) { //nolint:errorlint // this is the unwrapping itself
-	case interface{ Unwrap() error }:
-		return nil, w.Unwrap()
-	case interface{ Unwrap() []error }:
-		return w.Unwrap(), nil
-	}
-	return nil, nil
 }

@@ -95,6 +95,6 @@
 // # Managing jobs
 //
 // [Client.Cancel], [Client.DeadLetter], [Client.Hold], [Client.Release], [Client.RunNow] and [Client.SetPriority] act on a
-// job, its subtree or its tree ([store.Scope]), and record the actor ([store.By]) in the audit log. [Client.RescueJob]
+// job, its subtree or its tree ([Scope]), and record the actor ([By]) in the audit log. [Client.RescueJob]
 // takes a running job from its worker. To inspect jobs, pause queues or set limits, use [Client.Store].
 package engine

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -57,7 +58,7 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 	}
 	var result R
 	job := JobFrom(ctx)
-	if job == nil || job.worker == nil {
+	if job == nil || job.runner == nil {
 		return result, fmt.Errorf("coppice: the step %q has no job: its context is not that of a handler", name)
 	}
 	earlier, done, err := job.beginStep(ctx, name)
@@ -144,18 +145,18 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 	names := append(slices.Clip(j.steps.names), name)
 	var begun store.Begun
 	for try := 0; ; try++ {
-		if err := endedBy(ctx); err != nil {
+		if err := context.Cause(ctx); err != nil {
 			if try > 0 { // remove any marker from an earlier try, or the step would appear to have been interrupted
-				_ = j.tellEnd(name, j.steps.names, false, nil, "coppice: a once-only step did not start, but may be recorded as started")
+				_ = j.recordStepEnd(name, j.steps.names, false, nil, "coppice: a once-only step did not start, but may be recorded as started")
 			}
 			return nil, false, err
 		}
-		limited, cancel := context.WithTimeout(ctx, j.worker.config.patience(try))
-		begun, err = j.client.store.BeginStep(limited, j.worker.ID(), j.fence, name, strings.Join(names, tree.StepSeparator))
+		limited, cancel := context.WithTimeout(ctx, j.runner.config.patience(try))
+		begun, err = j.client.store.BeginStep(limited, j.runner.ID(), j.fence, name, strings.Join(names, tree.StepSeparator))
 		cancel()
 		if err == nil {
 			if try > 0 {
-				j.worker.stepFailures.Recovered()
+				j.runner.logs.stepFailures.Recovered()
 			}
 			break
 		}
@@ -163,18 +164,15 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 			return nil, false, err
 		}
 		j.client.unanswered(err)
-		j.worker.stepFailures.Failed(err, "job_id", int64(j.ID), "kind", j.Kind, "step", name)
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryIn(try)):
-		}
+		j.runner.logs.stepFailures.Failed(err, "job_id", int64(j.ID), "kind", j.Kind, "step", name)
+		_ = backoff.Sleep(ctx, retryDelay(try))
 	}
 	switch {
 	case !begun.Held:
-		j.worker.held.lose(j.fence)
+		j.runner.held.lose(j.fence)
 		return nil, false, ErrClaimLost
 	case begun.Asked != nil:
-		j.worker.held.follow([]store.Directive{*begun.Asked})
+		j.runner.held.apply([]store.Directive{*begun.Asked})
 		return nil, false, stopError(*begun.Asked)
 	case begun.Done:
 		return begun.Result, true, nil
@@ -191,18 +189,18 @@ func (j *JobInfo) endStep(name string, done bool, result []byte) error {
 	j.steps.writing.Lock()
 	defer j.steps.writing.Unlock()
 	names := slices.DeleteFunc(slices.Clone(j.steps.names), func(n string) bool { return n == name })
-	err := j.tellEnd(name, names, done, result, "coppice: a once-only step has ended, and that could not be recorded")
+	err := j.recordStepEnd(name, names, done, result, "coppice: a once-only step has ended, and that could not be recorded")
 	if err == nil {
 		j.steps.set(names)
 	}
 	return err
 }
 
-// tellEnd records the end of a step and leaves only the steps in inFlight marked. It retries for the length of a lease,
+// recordStepEnd records the end of a step and leaves only the steps in inFlight marked. It retries for the length of a lease,
 // regardless of the handler's context, because the step's outcome is lost unless it is written now. If it fails, it
 // logs message.
-func (j *JobInfo) tellEnd(name string, inFlight []string, done bool, result []byte, message string) error {
-	w := j.worker
+func (j *JobInfo) recordStepEnd(name string, inFlight []string, done bool, result []byte, message string) error {
+	w := j.runner
 	deadline := w.sinceStart() + w.config.Lease
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(context.Background(), w.config.patience(try))
@@ -220,11 +218,11 @@ func (j *JobInfo) tellEnd(name string, inFlight []string, done bool, result []by
 			return err
 		}
 		w.client.unanswered(err)
-		<-time.After(retryIn(try))
+		<-time.After(retryDelay(try))
 	}
 }
 
 func (j *JobInfo) logStep(message, name string, err error) {
-	j.worker.config.Logger.LogAttrs(context.Background(), slog.LevelWarn, message,
+	j.runner.config.Logger.LogAttrs(context.Background(), slog.LevelWarn, message,
 		append(j.LogAttrs(), slog.String("step", name), slog.String("error", err.Error()))...)
 }

@@ -45,15 +45,13 @@ func (h Health) Err() error {
 
 // Health returns the state of the worker, without a query. It is safe for concurrent use.
 func (w *Worker) Health() Health {
-	now := w.sinceStart()
-	h := Health{Listening: w.listening.Load(), Running: len(w.held.running()), Unwritten: w.held.unwritten(), ClaimErr: w.held.health.err()}
-	if till := time.Duration(w.leaseTill.Load()); till != 0 {
-		h.Working, h.LeaseLeft = !w.releasing.Load(), till-now
+	held := w.env.held
+	h := Health{
+		Listening: w.listener.listening.Load(), Stuck: w.fetchers.stuck(),
+		Running: len(held.running()), Unwritten: held.unwritten(), ClaimErr: held.health.err(),
 	}
-	for _, name := range w.queueNames() {
-		if since := time.Duration(w.lanes[name].busySince.Load()); since != 0 && now-since > w.config.stuckFor() {
-			h.Stuck = append(h.Stuck, name)
-		}
+	if expiry := time.Duration(w.lease.expiresAt.Load()); expiry != 0 {
+		h.Working, h.LeaseLeft = !w.env.releasing.Load(), expiry-w.env.sinceStart()
 	}
 	return h
 }

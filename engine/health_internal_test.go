@@ -13,11 +13,15 @@ import (
 func TestAQueueIsStuckWhoseClaimerNeitherSleepsNorGoesRound(t *testing.T) {
 	t.Parallel()
 	config := WorkerConfig{Lease: time.Second}
-	w := &Worker{config: config, held: newClaims(), born: time.Now().Add(-config.stuckFor() - time.Hour)}
-	w.lanes = map[string]*lane{"asleep": newLane(w, "asleep", 1), "busy": newLane(w, "busy", 1), "stuck": newLane(w, "stuck", 1)}
-	w.leaseTill.Store(int64(2 * time.Hour))
-	w.lanes["busy"].busySince.Store(int64(w.sinceStart()))
-	w.lanes["stuck"].busySince.Store(int64(time.Minute))
+	set := newTestFetcherSet(config)
+	set.created = set.created.Add(-config.stuckFor() - time.Hour)
+	for _, queue := range []string{"asleep", "busy", "stuck"} {
+		set.lanes[queue] = newLane(set, queue, 1)
+	}
+	w := &Worker{env: set.workerEnv, fetchers: set, lease: &leaseKeeper{}, listener: &listener{}}
+	w.lease.expiresAt.Store(int64(2 * time.Hour))
+	set.lanes["busy"].busySince.Store(int64(set.sinceStart()))
+	set.lanes["stuck"].busySince.Store(int64(time.Minute))
 	require.Equal(t, []string{"stuck"}, w.Health().Stuck)
 	require.ErrorContains(t, w.Health().Err(), `"stuck"`)
 }
@@ -37,10 +41,10 @@ func TestNoQueueIsStuckWhoseWorkerStops(t *testing.T) {
 	defer stop()
 	w, err := NewWorker(client, reg, WorkerConfig{Logger: slog.New(stopsAtALine{slog.DiscardHandler, stop})})
 	require.NoError(t, err)
-	for _, l := range w.lanes {
+	for _, l := range w.fetchers.lanes {
 		l.loop(claiming)
 	}
-	w.born = w.born.Add(-w.config.stuckFor() - time.Minute)
+	w.env.created = w.env.created.Add(-w.env.config.stuckFor() - time.Minute)
 	require.Empty(t, w.Health().Stuck)
 }
 

@@ -27,7 +27,7 @@ type JobInfo struct {
 	meta       []byte
 	client     *Client
 	checkpoint []byte
-	worker     *Worker // nil: not run by a worker
+	runner     *runner // nil: not run by a worker
 	attempt    *attempt
 	fence      store.Fence
 	skipped    string // the guard's reason for skipping the job; "": not skipped

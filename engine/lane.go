@@ -23,14 +23,11 @@ const (
 	maxClaim = 1_000
 	// maxBacklog is how many outcomes per lane may be queued for writing, not counting those set aside.
 	maxBacklog = 4_000
-	// maxBacklogBytes limits the size of a worker's unwritten outcomes, since handlers may produce results faster than
-	// the database can store them.
-	maxBacklogBytes = 64 << 20
 )
 
 // lane serves one queue. One goroutine claims jobs, and the slots run them.
 type lane struct {
-	worker *Worker
+	worker *fetcherSet
 	queue  string
 	slots  int
 	work   *slotPool     // the claimer adds to it and closes it
@@ -56,7 +53,7 @@ type lane struct {
 	dueAt      atomic.Int64 // the next due time, in ns since the worker's start; 0: none known
 }
 
-func newLane(w *Worker, queue string, slots int) *lane {
+func newLane(w *fetcherSet, queue string, slots int) *lane {
 	l := &lane{worker: w, queue: queue, slots: slots, signal: make(chan struct{}, 1), claiming: make(chan struct{}, 1)}
 	l.work = newSlotPool(slots, l.runOne, &w.slots)
 	l.keeps.Store(true)
@@ -119,12 +116,12 @@ func (l *lane) runOne(claim *store.Claim) {
 		l.release(claim)
 		return
 	}
-	worked = l.worker.run(claim)
+	worked = l.worker.run(l, claim)
 }
 
 // release returns an unstarted job to its queue.
 func (l *lane) release(claim *store.Claim) {
-	l.worker.settler.add(l.worker.ending(claim, store.EndReleased))
+	l.worker.settler.Add(outcomeOf(claim, store.EndReleased))
 }
 
 // releaseAhead releases the jobs for which no slot is free, since the slots of a paused queue may stay busy for a long
@@ -181,7 +178,7 @@ func (l *lane) loop(ctx context.Context) {
 			l.releaseAhead()
 			c.buffer = nil // otherwise dropped by an empty poll
 		}
-		full := paused || held > l.lowWater(ahead) || l.worker.settler.waiting() > len(l.worker.lanes)*maxBacklog || l.worker.settler.behind()
+		full := paused || held > l.lowWater(ahead) || l.worker.settler.Full(len(l.worker.lanes)*maxBacklog)
 		if full || resting || (c.dry && !l.woken.Load() && !c.isDue() && !c.cursor.over(l.worker.sinceStart())) {
 			if full {
 				c.passOn(ctx)

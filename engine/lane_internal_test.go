@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"log/slog"
 	"runtime"
 	"strconv"
 	"testing"
@@ -16,7 +15,7 @@ import (
 
 func TestNoMoreIsClaimedAheadThanFitsIntoMemory(t *testing.T) {
 	t.Parallel()
-	c := claimer{lane: newLane(&Worker{held: newClaims()}, "default", 100)}
+	c := claimer{lane: newLane(newTestFetcherSet(WorkerConfig{}), "default", 100)}
 	c.work.run = func(*store.Claim) {}
 	defer c.work.close()
 	observe(&c.meanRun, int64(10*time.Microsecond))
@@ -36,7 +35,7 @@ func TestNoMoreIsClaimedAheadThanFitsIntoMemory(t *testing.T) {
 // TestAJobThatRunsLongKeepsNoOtherInMemory is about those that were claimed with it.
 func TestAJobThatRunsLongKeepsNoOtherInMemory(t *testing.T) {
 	t.Parallel()
-	c := claimer{lane: newLane(&Worker{held: newClaims()}, "default", 1)}
+	c := claimer{lane: newLane(newTestFetcherSet(WorkerConfig{}), "default", 1)}
 	started := make(chan *store.Claim)
 	c.work.run = func(claim *store.Claim) { started <- claim }
 	defer c.work.close()
@@ -52,23 +51,11 @@ func TestAJobThatRunsLongKeepsNoOtherInMemory(t *testing.T) {
 	runtime.KeepAlive(running)
 }
 
-func TestNoMoreIsClaimedWhileTooMuchWaitsToBeWritten(t *testing.T) {
-	t.Parallel()
-	s := newSettler(nil, nil, nil, slog.New(slog.DiscardHandler))
-	for range 3 {
-		require.False(t, s.behind())
-		s.add(store.Ending{Result: make([]byte, maxBacklogBytes/2-bareOutcome)})
-	}
-	require.True(t, s.behind())
-	s.take()
-	require.False(t, s.behind())
-}
-
 // TestFullLanesAskLittle is about a worker with more work than slots: every insert wakes lanes that can only pass on room.
 func TestFullLanesAskLittle(t *testing.T) {
 	t.Parallel()
 	for n, often := range map[int]time.Duration{1: passEvery, 100: time.Second} {
-		w := &Worker{config: WorkerConfig{PollInterval: time.Minute}, held: newClaims(), lanes: map[string]*lane{}}
+		w := newTestFetcherSet(WorkerConfig{PollInterval: time.Minute})
 		for i := range n {
 			w.lanes[strconv.Itoa(i)] = newLane(w, strconv.Itoa(i), 1)
 		}
@@ -80,8 +67,8 @@ func TestFullLanesAskLittle(t *testing.T) {
 
 func TestJobsThatNeverStartDoNotCountAsShortOnes(t *testing.T) {
 	t.Parallel()
-	w := &Worker{held: newClaims(), handlers: t.Context(), work: map[string]*handler{"": {}}}
-	w.settler = newSettler(nil, nil, nil, slog.New(slog.DiscardHandler))
+	w := newTestFetcherSet(WorkerConfig{})
+	w.run = (&runner{workerEnv: w.workerEnv, ctx: t.Context(), handlers: handlerSet{work: map[string]*handler{"": {}}}}).run
 	l := newLane(w, "default", 1)
 	for _, paused := range []bool{true, false} { // released, then lost
 		l.paused.Store(paused)

@@ -2,15 +2,12 @@ package engine
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/coppicehq/coppice/store"
 )
 
 const (
-	// lingerPause is how long a worker does not linger after it has seen that something waits for its jobs.
-	lingerPause = 10 * time.Second
 	// streamRate is the number of jobs a second from which a lane's claims linger. Slower streams leave the server
 	// idle, so larger claims would only add latency.
 	streamRate = 5_000
@@ -26,51 +23,8 @@ const (
 	keptRate      = 0.8
 )
 
-// linger decides how long claims and settles may wait for larger batches (docs/internals/settle.md, Linger). The zero
-// value never waits.
-type linger struct {
-	interval time.Duration
-	resumeAt atomic.Pointer[time.Time] // nil: never paused
-}
-
-// pause is called when new work may depend on this worker's jobs: someone waited for one, or a handler inserted one.
-// Lingering would not enlarge the batches of such a loop, but only slow it down.
-func (l *linger) pause() { l.resumeAt.Store(new(time.Now().Add(lingerPause))) }
-
-// wait returns when the interval has passed since a batch began, ctx ends, or urgent returns true. It checks urgent at
-// first and after each signal.
-func (l *linger) wait(ctx context.Context, began time.Time, signal <-chan struct{}, urgent func() bool) {
-	end := began.Add(l.interval)
-	if !time.Now().Before(end) {
-		return
-	}
-	timer := time.NewTimer(time.Until(end))
-	defer timer.Stop()
-	for !l.paused() && !urgent() {
-		select {
-		case <-signal:
-		case <-timer.C:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-func (l *linger) paused() bool {
-	at := l.resumeAt.Load()
-	return at != nil && time.Now().Before(*at)
-}
-
 // independent reports whether a job is outside any tree, group or limit, so that no other job waits for it.
 func independent(c *store.Claim) bool { return !c.InTree() && c.Keys == store.Keys{} }
-
-// mayLinger reports whether an attempt's outcome may wait for a larger batch. It may not if it lets another job start,
-// or if losing the worker meanwhile would dead-letter the job.
-func (w *Worker) mayLinger(a *attempt) bool {
-	c := a.claim
-	return a.err == nil && independent(c) && !w.lanes[c.Queue].makesRoom() && !c.MustBegin && a.inFlight == ""
-}
 
 // arrivals measures how fast independent jobs reach a lane. Only the claimer uses it.
 type arrivals struct {
@@ -114,6 +68,15 @@ func (a *arrivals) measured(rate float64) {
 func (c *claimer) gather(ctx context.Context, began time.Time) {
 	if c.dry && c.streaming {
 		c.busySince.Store(0)
-		c.worker.linger.wait(ctx, began, c.signal, func() bool { return c.isDue() || c.paused.Load() })
+		end := time.After(time.Until(began.Add(c.worker.config.Linger)))
+		for !c.worker.settler.LingerPaused() && !c.isDue() && !c.paused.Load() {
+			select {
+			case <-c.signal:
+			case <-end:
+				return
+			case <-ctx.Done():
+				return
+			}
+		}
 	}
 }

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"context"
-	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,59 +9,6 @@ import (
 
 	"github.com/coppicehq/coppice/store"
 )
-
-func TestWhatEndsALinger(t *testing.T) {
-	t.Parallel()
-	const began, acted = 5 * time.Millisecond, time.Millisecond
-	lazily := func(n int, e store.Ending) func(*settler) {
-		return func(s *settler) {
-			for range n {
-				s.addLazily(e)
-			}
-		}
-	}
-	for name, c := range map[string]struct {
-		act  func(*settler)
-		want time.Duration
-	}{
-		"the interval":           {lazily(maxSettle-2, store.Ending{}), DefaultLinger - began},
-		"a full batch":           {lazily(maxSettle-1, store.Ending{}), acted},
-		"a large result":         {lazily(1, store.Ending{Result: make([]byte, maxSettleBytes)}), acted},
-		"an urgent outcome":      {func(s *settler) { s.add(store.Ending{}) }, acted},
-		"the end of the settler": {(*settler).close, acted},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			s, l := newSettler(nil, nil, nil, slog.New(slog.DiscardHandler)), linger{interval: DefaultLinger}
-			s.add(store.Ending{})
-			s.take() // its urgency goes with it
-			s.addLazily(store.Ending{})
-			time.AfterFunc(acted, func() { c.act(s) })
-			start := time.Now()
-			l.wait(t.Context(), start.Add(-began), s.kick, s.due)
-			require.Equal(t, c.want, time.Since(start), name)
-		})
-	}
-}
-
-func TestLingeringPausesAndResumes(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		waited := func(ctx context.Context, l *linger) time.Duration {
-			start := time.Now()
-			l.wait(ctx, start, nil, func() bool { return false })
-			return time.Since(start)
-		}
-		require.Zero(t, waited(t.Context(), &linger{interval: -1}))
-		l := &linger{interval: time.Second}
-		l.pause()
-		require.Zero(t, waited(t.Context(), l))
-		<-time.After(lingerPause)
-		require.Equal(t, time.Second, waited(t.Context(), l))
-		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-		defer cancel()
-		require.Equal(t, time.Millisecond, waited(ctx, l))
-	})
-}
 
 func TestOnlyAFastStreamOfIndependentJobsMakesClaimsLinger(t *testing.T) {
 	t.Parallel()
@@ -116,10 +61,10 @@ func TestALaneLingersOnlyWhenItHasCaughtUpWithAStream(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		waited := func(dry, streaming bool, meanwhile func(*lane)) time.Duration {
-			w := &Worker{born: time.Now(), config: WorkerConfig{PollInterval: time.Hour}, linger: linger{interval: time.Second}}
+			w := newTestFetcherSet(WorkerConfig{PollInterval: time.Hour, Linger: time.Second})
 			c := claimer{lane: newLane(w, "q", 1), dry: dry, streaming: streaming}
 			defer time.AfterFunc(time.Millisecond, func() { meanwhile(c.lane) }).Stop()
-			c.gather(t.Context(), w.born)
+			c.gather(t.Context(), w.created)
 			return w.sinceStart()
 		}
 		require.Zero(t, waited(false, true, nil)+waited(true, false, nil))
@@ -127,12 +72,4 @@ func TestALaneLingersOnlyWhenItHasCaughtUpWithAStream(t *testing.T) {
 		require.Equal(t, time.Millisecond, waited(true, true, func(l *lane) { l.dueIn(0) }))
 		require.Equal(t, time.Millisecond, waited(true, true, func(l *lane) { l.paused.Store(true); l.nudge() }))
 	})
-}
-
-func TestASuccessWithKeysOrAStepInFlightDoesNotLinger(t *testing.T) {
-	t.Parallel()
-	w := &Worker{}
-	require.True(t, w.mayLinger(&attempt{claim: &store.Claim{}}))
-	require.False(t, w.mayLinger(&attempt{claim: &store.Claim{}, inFlight: "charge"}))
-	require.False(t, w.mayLinger(&attempt{claim: &store.Claim{Keys: store.Keys{Group: "g"}}}))
 }

@@ -95,16 +95,6 @@ func TestOneWakeUpNamesEachQueueOnce(t *testing.T) {
 	require.Equal(t, 31, e.until(t, "end"))
 }
 
-func TestTheFirstWakeUpOfABurstGoesAtOnce(t *testing.T) {
-	t.Parallel()
-	k := newKit(t)
-	e := listen(t, k.Store())
-	k.Wake("a")
-	require.Equal(t, "a", receive(t, e.heard), "without a second, and without Close")
-	k.Wake("b")
-	require.Equal(t, "b", receive(t, e.heard))
-}
-
 func TestInsertsOfACallersTransactionSendNothing(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
@@ -128,7 +118,7 @@ func TestARefusedInsertSendsNothing(t *testing.T) {
 	require.Zero(t, e.until(t, "end"))
 }
 
-func TestCloseSendsWhatIsLeftAndLeavesNoGoroutine(t *testing.T) {
+func TestCloseSendsPendingWakeUps(t *testing.T) {
 	t.Parallel()
 	k := newKit(t)
 	e := listen(t, k.Store())
@@ -139,7 +129,6 @@ func TestCloseSendsWhatIsLeftAndLeavesNoGoroutine(t *testing.T) {
 	for range 100 {
 		receive(t, e.heard)
 	}
-	require.Eventually(t, func() bool { return !k.Telling() }, patience, 5*time.Millisecond)
 	require.NoError(t, k.Close(t.Context()), "a client may be closed again, and used")
 	k.Wake("more")
 	require.Equal(t, "more", receive(t, e.heard))

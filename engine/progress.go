@@ -40,19 +40,9 @@ func (j *JobInfo) SetProgress(ctx context.Context, fraction float64, checkpoint 
 		}
 	}
 	// Round to the stored precision: PostgreSQL rejects a number sent as text if it is too small for a real.
-	held := false
-	err := j.worker.retryUnanswered(ctx, func(ctx context.Context) (err error) {
-		held, err = j.client.store.SaveProgress(ctx, j.worker.ID(), j.fence, float64(float32(fraction)), raw)
-		return err
+	return j.runner.retryFenced(ctx, j.fence, func(ctx context.Context) (held bool, err error) {
+		return j.client.store.SaveProgress(ctx, j.runner.ID(), j.fence, float64(float32(fraction)), raw)
 	})
-	if err != nil {
-		return err
-	}
-	if !held {
-		j.worker.held.lose(j.fence)
-		return ErrClaimLost
-	}
-	return nil
 }
 
 // Checkpoint decodes the last checkpoint that an earlier attempt recorded with [JobInfo.SetProgress], and reports

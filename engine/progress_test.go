@@ -235,7 +235,8 @@ func TestAGuardOfOtherArgsIsRefused(t *testing.T) {
 	reg := engine.NewRegistry()
 	work := func(context.Context, *engine.Job[task]) (any, error) { return nil, errors.New("never") }
 	err := engine.Work(reg, work, engine.Guard(func(context.Context, *engine.Job[roll]) (string, error) { return "", nil }))
-	require.ErrorContains(t, err, "for other args than engine_test.task")
+	require.Error(t, err)
+	require.Regexp(t, `the guard is a .*: expected a .*engine_test\.task\]`, err.Error())
 	err = engine.Work(reg, work, engine.Guard[task](nil))
 	require.ErrorContains(t, err, "the guard is nil")
 }

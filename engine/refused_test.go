@@ -154,7 +154,7 @@ func TestAnOutcomeThatIsCutOffOnceIsSentAgainAtOnce(t *testing.T) {
 	k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	k.await(k.insert(tree.New(task{})).ID, tree.Completed)
 	require.Equal(t, 1, log.count("outcomes not written yet"))
-	require.Zero(t, log.count("refuses an outcome"), "it was put aside")
+	require.Zero(t, log.count("rejects an outcome"), "it was put aside")
 }
 
 func TestAWorkerWhoseRowIsGoneClaimsNothingUntilItHasRegisteredAnew(t *testing.T) {

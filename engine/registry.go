@@ -2,16 +2,13 @@ package engine
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"sync"
-	"time"
 
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -36,46 +33,6 @@ type None struct{}
 
 // UnmarshalJSON accepts and discards any result, so that Wait[None] works for any job.
 func (*None) UnmarshalJSON([]byte) error { return nil }
-
-// handler is a registered handler with its types erased.
-type handler struct {
-	name       string // the kind, used as the circuit's name
-	options    handlerOptions
-	run        runFunc
-	circuitKey func(*JobInfo, *store.Claim) string // nil: its jobs have one circuit
-}
-
-// runFunc decodes the args, calls the handler and encodes its result. It returns nil bytes if there is no result.
-type runFunc func(ctx context.Context, info *JobInfo, claim *store.Claim, kids *Children) ([]byte, error)
-
-type handlerOptions struct {
-	aliases []string
-	timeout time.Duration
-	backoff *tree.Backoff
-	guard   any // the function passed to Guard; nil: none
-	guarded bool
-
-	circuit      *CircuitConfig // nil: none
-	circuitKey   any            // the function passed to CircuitKey; nil: none
-	circuitKeyed bool
-}
-
-// HandlerOption sets a property of one registration.
-type HandlerOption func(*handlerOptions)
-
-// Alias also registers the handler under former names of its kind, so that jobs inserted before a rename still run.
-func Alias(kinds ...string) HandlerOption {
-	return func(o *handlerOptions) { o.aliases = append(o.aliases, kinds...) }
-}
-
-// HandlerTimeout sets the timeout for jobs of the kind that do not set their own. tree.NoTimeout disables it. Zero
-// means the worker's default.
-func HandlerTimeout(d time.Duration) HandlerOption { return func(o *handlerOptions) { o.timeout = d } }
-
-// HandlerBackoff sets the backoff for jobs of the kind that do not set their own.
-func HandlerBackoff(b tree.Backoff) HandlerOption {
-	return func(o *handlerOptions) { o.backoff = &b }
-}
 
 // Work registers the handler for jobs of A's kind that have no children. If no worker of their queue has such a
 // handler, they stay ready, and "coppice job explain" and the workers' logs report this.
@@ -132,7 +89,7 @@ func add[A tree.Args, R any](reg *Registry, into *map[string]*handler, options [
 		option(&h.options)
 	}
 	wrong = append(wrong, h.options.check()...)
-	guard, err := guardOf[A](&h.options)
+	guard, err := optionFunc[func(context.Context, *Job[A]) (string, error)]("the guard", h.options.guard)
 	if err != nil {
 		wrong = append(wrong, err)
 	}
@@ -164,31 +121,6 @@ func add[A tree.Args, R any](reg *Registry, into *map[string]*handler, options [
 	return nil
 }
 
-// check fills in defaults and lists everything that is wrong.
-func (o *handlerOptions) check() (wrong []error) {
-	for _, alias := range o.aliases {
-		if err := tree.CheckKind(alias); err != nil {
-			wrong = append(wrong, fmt.Errorf("alias: %w", err))
-		}
-	}
-	if o.timeout != tree.NoTimeout && (o.timeout < 0 || o.timeout > tree.MaxDuration) {
-		wrong = append(wrong, fmt.Errorf("timeout %v is outside 0 to %v; for none use tree.NoTimeout", o.timeout, tree.MaxDuration))
-	}
-	if o.backoff != nil {
-		if err := o.backoff.Check(); err != nil {
-			wrong = append(wrong, fmt.Errorf("backoff: %w", err))
-		}
-	}
-	if o.circuitKey != nil && o.circuit == nil {
-		o.circuit = &CircuitConfig{}
-	}
-	if o.circuit != nil {
-		config, bad := o.circuit.withDefaults()
-		o.circuit, wrong = &config, append(wrong, bad...)
-	}
-	return wrong
-}
-
 // kindOf returns the kind of A's zero value or, for a pointer type, of a newly allocated value.
 func kindOf[A tree.Args]() (string, error) {
 	var zero A
@@ -202,66 +134,9 @@ func kindOf[A tree.Args]() (string, error) {
 	return tree.KindOf(zero)
 }
 
-// untyped hides the types of a handler: args come as JSON, and the result leaves as JSON.
-func untyped[A tree.Args, R any](f func(context.Context, *Job[A], *Children) (R, error), guard func(context.Context, *Job[A]) (string, error)) runFunc {
-	return func(ctx context.Context, info *JobInfo, claim *store.Claim, kids *Children) ([]byte, error) {
-		job, err := decode[A](info, claim)
-		if err != nil {
-			return nil, err
-		}
-		if guard != nil {
-			if info.skipped, err = guard(ctx, job); err != nil || info.skipped != "" {
-				return nil, err
-			}
-		}
-		result, err := f(ctx, job, kids)
-		if err != nil {
-			return nil, err
-		}
-		return encode(result)
-	}
-}
-
 // snapshot copies the current handlers, so that later registrations do not affect a worker.
-func (r *Registry) snapshot() (work, finalize map[string]*handler) {
+func (r *Registry) snapshot() handlerSet {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return maps.Clone(r.work), maps.Clone(r.finalize)
-}
-
-// undecodableError means that a job's args cannot be decoded for its handler. A retry would not help.
-type undecodableError struct{ err error }
-
-func (e *undecodableError) Error() string { return "args do not decode: " + e.err.Error() }
-func (e *undecodableError) Unwrap() error { return e.err }
-
-// badResultError means that a result cannot be stored. A retry would produce the same result.
-type badResultError struct{ err error }
-
-func (e *badResultError) Error() string { return "result cannot be stored: " + e.err.Error() }
-func (e *badResultError) Unwrap() error { return e.err }
-
-func decode[A tree.Args](info *JobInfo, claim *store.Claim) (*Job[A], error) {
-	job := &Job[A]{JobInfo: info}
-	if err := json.Unmarshal(claim.Args, &job.Args); err != nil {
-		return nil, &undecodableError{err}
-	}
-	return job, nil
-}
-
-func encode(result any) ([]byte, error) {
-	if _, none := result.(None); none {
-		return nil, nil
-	}
-	raw, err := tree.Encode(result)
-	if err != nil {
-		return nil, &badResultError{err}
-	}
-	if string(raw) == "null" {
-		return nil, nil
-	}
-	if err := tree.CheckStrings(result, raw); err != nil {
-		return nil, &badResultError{err}
-	}
-	return raw, nil
+	return handlerSet{work: maps.Clone(r.work), finalize: maps.Clone(r.finalize)}
 }

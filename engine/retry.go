@@ -6,33 +6,50 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/store"
 )
 
-// retryUnanswered runs f, which must be safe to repeat, and retries it on another connection whenever it times out or
-// the connection breaks. Thus a dead connection does not use up the handler's time, and a server restart does not
-// consume an attempt. If the worker is stopping, it gives up after the length of a lease, since ctx may never end.
-func (w *Worker) retryUnanswered(ctx context.Context, f func(ctx context.Context) error) error {
-	if w == nil { // as in a test that calls the handler itself
+// retryFenced makes a database call for the handler that holds a claim. f must be safe to repeat, and is retried on
+// another connection whenever it times out or the connection breaks. Thus a dead connection does not use up the
+// handler's time, and a server restart does not consume an attempt. If the worker is stopping, it gives up after the
+// length of a lease, since ctx may never end.
+//
+// If f reports that the claim is no longer held, retryFenced cancels the handler and returns [ErrClaimLost].
+func (r *runner) retryFenced(ctx context.Context, claim store.Fence, f func(context.Context) (held bool, err error)) error {
+	if r == nil { // as in a test that calls the handler itself
 		return errors.New("coppice: the job is not run by a worker")
 	}
-	deadline := w.sinceStart() + w.config.Lease
+	deadline := r.sinceStart() + r.config.Lease
 	for try := 0; ; try++ {
-		limited, cancel := context.WithTimeout(ctx, w.config.patience(try))
-		err := f(limited)
-		over := limited.Err() != nil
+		limited, cancel := context.WithTimeout(ctx, r.config.patience(try))
+		held, err := f(limited)
+		timedOut := limited.Err() != nil
 		cancel()
+		if err == nil && !held {
+			r.held.lose(claim)
+			return ErrClaimLost
+		}
 		if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {
 			return fmt.Errorf("%w: %w", cause, err) // the driver reports only ctx.Err()
 		}
-		if err == nil || !over && !store.IsBroken(err) || ctx.Err() != nil || w.releasing.Load() && w.sinceStart() > deadline {
+		if err == nil || !timedOut && !store.IsBroken(err) || ctx.Err() != nil || r.releasing.Load() && r.sinceStart() > deadline {
 			return err
 		}
-		w.client.unanswered(err)
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", whyEnded(ctx), err)
-		case <-time.After(retryIn(try)):
+		r.client.unanswered(err)
+		if backoff.Sleep(ctx, retryDelay(try)) != nil {
+			return fmt.Errorf("%w: %w", ctxerr.Of(ctx), err)
 		}
 	}
 }
+
+const (
+	// asideFor is how long a job is left alone after the database rejected claiming or starting it.
+	asideFor = 30 * time.Second
+	// maxReconnectDelay caps the backoff of a connection that listens for notifications.
+	maxReconnectDelay = 30 * time.Second
+)
+
+// retryDelay returns the delay after a failed try of a database call, numbered from 0.
+func retryDelay(try int) time.Duration { return backoff.Delay(50*time.Millisecond, 5*time.Second, try) }

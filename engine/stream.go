@@ -7,6 +7,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/ctxerr"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -24,7 +25,12 @@ const (
 	firstStreamChunk = 100
 )
 
-// NotOpenError is returned when a job cannot be given children or sealed because it is not open.
+// NotOpenError is returned when a job cannot be given children or sealed because it is not open. Its fields are:
+//
+//	ID      tree.ID
+//	State   tree.State // "": there is no record of the job
+//	Sealed  bool       // it is live and sealed
+//	Closing string     // it is live but terminating, with this outcome: "cancelled" or a tree.Reason
 type NotOpenError = store.NotOpenError
 
 // Streamed counts what a stream, or [Inserter.AddChildren], did.
@@ -207,7 +213,7 @@ func (c *Client) stream(ctx context.Context, parent tree.ID, sealBy time.Duratio
 	}
 	for child, err := range children {
 		if err == nil && ctx.Err() != nil {
-			err = whyEnded(ctx)
+			err = ctxerr.Of(ctx)
 		}
 		if chunk.Children() == 0 {
 			since = time.Now()
@@ -294,7 +300,7 @@ func (c *Client) addPlan(ctx context.Context, parent tree.ID, plan *tree.Plan) (
 	added, err := c.store.AddChildren(ctx, parent, plan)
 	c.inserted(began, err)
 	if err == nil {
-		c.wakeAll(added.Woken)
+		c.Wake(added.Woken...)
 	}
 	return added, err
 }
@@ -303,55 +309,4 @@ func (c *Client) addPlan(ctx context.Context, parent tree.ID, plan *tree.Plan) (
 // A producer that may need longer than tree.Open allowed should call it periodically. Errors: [*NotOpenError].
 func (c *Client) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) error {
 	return c.store.KeepOpen(ctx, parent, d)
-}
-
-// AddChildren adds children, with everything below them, to a job that was inserted with tree.Open and is
-// not sealed ([store.Store.AddChildren]), in one transaction.
-//
-// In the caller's transaction ([Client.InTx]), no worker is woken: call [Client.Wake] for the children's queues after
-// the commit, or let workers find them by polling. The parent stays locked until the commit, which delays the outcomes
-// of its other children, so commit soon ([store.Store.AddChildrenTx]). Do not change the parent outside this
-// transaction meanwhile, because that would wait for the commit. The transaction remains usable after any of the first
-// four errors below.
-//
-// Errors: [*NotOpenError], [*DeadChildError], [*DuplicateError], [*tree.InvalidError], or a database error.
-func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*tree.Node) (Streamed, error) {
-	out := Streamed{ID: parent}
-	if err := i.usable(); err != nil {
-		return out, fmt.Errorf("coppice: add children to job %d: %w", parent, err)
-	}
-	plan, err := tree.NewFanOut(children...)
-	var added *store.Added
-	switch {
-	case err != nil:
-	case i.tx == nil:
-		added, err = i.client.addPlan(ctx, parent, plan)
-	default:
-		added, err = i.client.store.AddChildrenTx(ctx, i.tx, parent, plan)
-	}
-	if err == nil {
-		out.count(added)
-		out.IDs = added.IDs
-	}
-	return out, err
-}
-
-// Seal declares that an open job gets no more children ([store.Store.Seal]). The job runs when its children have
-// settled, or fails if too many of them have died. Seal may be repeated, even after the job has completed. In the
-// caller's transaction ([Client.InTx]), it takes effect at the commit, and the notes on wake-ups and locks in
-// AddChildren apply. Errors: [*NotOpenError], or a database error.
-func (i Inserter) Seal(ctx context.Context, parent tree.ID) error {
-	if err := i.usable(); err != nil {
-		return fmt.Errorf("coppice: seal job %d: %w", parent, err)
-	}
-	if i.tx != nil {
-		_, err := i.client.store.SealTx(ctx, i.tx, parent)
-		return err
-	}
-	ctx, end := beyondStop(ctx) // a failing job stops its children, and the caller may be one of them
-	defer end()
-	sealed, err := i.client.store.Seal(ctx, parent)
-	i.client.wakeAll(sealed.Woken)
-	i.client.ended(sealed.Ended)
-	return err
 }

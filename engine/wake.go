@@ -25,7 +25,7 @@ var ErrInTransaction = errors.New("coppice: inserted in the caller's transaction
 // signal wakes workers of the queues: those of this client directly, by calling wake on their lanes, and others by
 // NOTIFY.
 func (c *Client) signal(queues []string, wake func(*lane)) Signal {
-	err := c.notes.mark(queues)
+	err := c.notifier.Wake(queues)
 	woken := c.wakeLocal(queues, wake) // last, because Go runs the most recently woken goroutine first
 	if woken || err == nil {
 		return Signal{Sent: true}
@@ -50,8 +50,8 @@ func (c *Client) wakeLocal(queues []string, wake func(*lane)) bool {
 	all := len(queues) > 0
 	for _, queue := range queues {
 		served := false
-		for w := range c.wakers {
-			if l := w.lanes[queue]; l != nil {
+		for set := range c.local {
+			if l := set.lanes[queue]; l != nil {
 				wake(l)
 				served = true
 			}
@@ -59,4 +59,34 @@ func (c *Client) wakeLocal(queues []string, wake func(*lane)) bool {
 		all = all && served
 	}
 	return all
+}
+
+// Wake notifies workers that the queues may have jobs. Wake-ups are sent within milliseconds; if one is lost,
+// workers find the jobs within their poll interval.
+func (c *Client) Wake(queues ...string) {
+	if len(queues) > 0 {
+		c.signal(queues, (*lane).wake)
+	}
+}
+
+// notify wakes the queues in which jobs became ready and the waiters for jobs that ended: directly in this client, and
+// by NOTIFY in others.
+func (c *Client) notify(woken []string, ended []tree.ID) {
+	c.Wake(woken...)
+	if len(ended) > 0 {
+		c.waiters.ended(ended...)
+		c.notifier.Ended(ended)
+	}
+}
+
+func (c *Client) addLocal(set *fetcherSet) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.local[set] = struct{}{}
+}
+
+func (c *Client) removeLocal(set *fetcherSet) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.local, set)
 }

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,7 +16,7 @@ func claimOf(id tree.ID, seq int64) store.Claim {
 }
 
 // startOn runs a handler's context for a claim and returns it.
-func startOn(t *testing.T, c *claims, f store.Fence) context.Context {
+func startOn(t *testing.T, c *heldClaims, f store.Fence) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	t.Cleanup(func() { cancel(nil) })
@@ -27,7 +26,7 @@ func startOn(t *testing.T, c *claims, f store.Fence) context.Context {
 
 func TestAClaimThatACrashForgotGoesOnUnderItsNumber(t *testing.T) {
 	t.Parallel()
-	c := newClaims()
+	c := newHeldClaims()
 	first := c.take([]store.Claim{claimOf(1, 1), claimOf(2, 1)})
 	require.Len(t, first, 2)
 	ctx := startOn(t, c, first[0].Fence)
@@ -40,7 +39,7 @@ func TestAClaimThatACrashForgotGoesOnUnderItsNumber(t *testing.T) {
 
 func TestAClaimUnderAHigherNumberCancelsTheOldHandler(t *testing.T) {
 	t.Parallel()
-	c := newClaims()
+	c := newHeldClaims()
 	old := c.take([]store.Claim{claimOf(1, 1)})[0]
 	ctx := startOn(t, c, old.Fence)
 	now := c.take([]store.Claim{claimOf(1, 3)})
@@ -48,8 +47,8 @@ func TestAClaimUnderAHigherNumberCancelsTheOldHandler(t *testing.T) {
 	require.ErrorIs(t, context.Cause(ctx), ErrClaimLost)
 	require.False(t, c.holds(old.Fence))
 	require.Equal(t, []tree.ID{1}, c.running(), "the old handler runs on")
-	require.Empty(t, c.unheeding())
-	require.Equal(t, []context.Context{ctx}, c.unheeding())
+	require.Empty(t, c.ignoringCancellation())
+	require.Equal(t, []context.Context{ctx}, c.ignoringCancellation())
 	c.stop(old.Fence) // the old handler returns after the new claim
 	require.Empty(t, c.running())
 	newCtx := startOn(t, c, now[0].Fence)
@@ -62,7 +61,7 @@ func TestAClaimUnderAHigherNumberCancelsTheOldHandler(t *testing.T) {
 
 func TestAClaimThatWasLostBeforeItsHandlerRanNeverStarts(t *testing.T) {
 	t.Parallel()
-	c := newClaims()
+	c := newHeldClaims()
 	old := c.take([]store.Claim{claimOf(1, 1)})[0]
 	c.take([]store.Claim{claimOf(1, 2)})
 	require.Equal(t, goNot, c.start(t.Context(), old.Fence, func(error) {}))
@@ -73,7 +72,7 @@ func TestAClaimThatWasLostBeforeItsHandlerRanNeverStarts(t *testing.T) {
 
 func TestLosingAllClaimsCancelsEveryHandlerAndHoldsItsJobUntilItEnds(t *testing.T) {
 	t.Parallel()
-	c := newClaims()
+	c := newHeldClaims()
 	var running []context.Context
 	for id := range tree.ID(5) {
 		running = append(running, startOn(t, c, c.take([]store.Claim{claimOf(id, 1)})[0].Fence))
@@ -97,7 +96,7 @@ func TestLosingAllClaimsCancelsEveryHandlerAndHoldsItsJobUntilItEnds(t *testing.
 // hears of it.
 func TestAJobMayBeClaimedAgainBeforeItsLastOutcomeIsDropped(t *testing.T) {
 	t.Parallel()
-	c := newClaims()
+	c := newHeldClaims()
 	old := c.take([]store.Claim{claimOf(1, 1)})[0]
 	startOn(t, c, old.Fence)
 	c.stop(old.Fence)
@@ -108,7 +107,7 @@ func TestAJobMayBeClaimedAgainBeforeItsLastOutcomeIsDropped(t *testing.T) {
 
 func TestAClaimThatWasHandedOutTwiceStartsOnce(t *testing.T) {
 	t.Parallel()
-	c := newClaims()
+	c := newHeldClaims()
 	claim := []store.Claim{{Fence: store.Fence{ID: 1, Seq: 5}}}
 	require.Len(t, c.take(claim), 1)
 	c.loseAll(ErrClaimLost) // before it started; the server, which crashed, has forgotten the claim
@@ -122,30 +121,16 @@ func TestAClaimThatWasHandedOutTwiceStartsOnce(t *testing.T) {
 
 func TestAJobThatIsHeldWhileItsStartIsRecordedGoesBack(t *testing.T) {
 	t.Parallel()
-	c := newClaims()
+	c := newHeldClaims()
 	jobs := c.take([]store.Claim{claimOf(1, 1), claimOf(2, 1), claimOf(3, 1)})
 	for _, claim := range jobs {
 		startOn(t, c, claim.Fence)
 	}
-	c.follow([]store.Directive{{Fence: jobs[0].Fence, Held: true}})
+	c.apply([]store.Directive{{Fence: jobs[0].Fence, Held: true}})
 	c.take([]store.Claim{claimOf(2, 2)})
 	var begun []bool
 	for _, claim := range jobs {
 		begun = append(begun, c.begin(t.Context(), claim.Fence))
 	}
 	require.Equal(t, []bool{false, false, true}, begun)
-}
-
-func TestABatchOfOutcomesIsBoundedInBytes(t *testing.T) {
-	t.Parallel()
-	s := newSettler(nil, nil, nil, slog.New(slog.DiscardHandler))
-	big := make([]byte, 64<<20)
-	for range 3 {
-		s.add(store.Ending{Result: big}, store.Ending{}, store.Ending{Result: big[:1<<20]})
-	}
-	var sizes []int
-	for batch, _ := s.take(); len(batch) > 0; batch, _ = s.take() {
-		sizes = append(sizes, len(batch))
-	}
-	require.Equal(t, []int{1, 2, 1, 2, 1, 2}, sizes)
 }

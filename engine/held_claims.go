@@ -9,9 +9,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// claims are the jobs that this worker holds: from the commit of a claim until its outcome is written, or
+// heldClaims are the jobs that this worker holds: from the commit of a claim until its outcome is written, or
 // until the claim is known to be lost.
-type claims struct {
+type heldClaims struct {
 	health claimHealth
 
 	mu   sync.Mutex // protects following fields
@@ -31,12 +31,14 @@ type held struct {
 	back bool // release it
 }
 
-func newClaims() *claims { return &claims{jobs: map[tree.ID]held{}, left: map[store.Fence]held{}} }
+func newHeldClaims() *heldClaims {
+	return &heldClaims{jobs: map[tree.ID]held{}, left: map[store.Fence]held{}}
+}
 
 // take records claims and returns those that are new to this worker. Claims commit asynchronously, so a server crash
 // can lose one. If this worker then claims the job again under the same number, it keeps the existing claim. A higher
 // number means that the old claim was lost, so its handler is cancelled.
-func (c *claims) take(jobs []store.Claim) []store.Claim {
+func (c *heldClaims) take(jobs []store.Claim) []store.Claim {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	fresh := jobs[:0]
@@ -69,7 +71,7 @@ const (
 
 // start records that a slot has taken a claim and returns what the slot must do. The claim may already have been lost,
 // or may already have run: it is handed out twice if it was presumed lost and then made again under the same number.
-func (c *claims) start(ctx context.Context, f store.Fence, cancel context.CancelCauseFunc) goAhead {
+func (c *heldClaims) start(ctx context.Context, f store.Fence, cancel context.CancelCauseFunc) goAhead {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.jobs[f.ID]
@@ -91,7 +93,7 @@ func (c *claims) start(ctx context.Context, f store.Fence, cancel context.Cancel
 
 // begin records the context of the handler that is about to run. It returns false if the job was put on hold or the
 // claim was lost since start; the job must then be released.
-func (c *claims) begin(ctx context.Context, f store.Fence) bool {
+func (c *heldClaims) begin(ctx context.Context, f store.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.jobs[f.ID]
@@ -103,12 +105,12 @@ func (c *claims) begin(ctx context.Context, f store.Fence) bool {
 	return true
 }
 
-// follow applies directives atomically. It cancels running handlers that were asked to stop, and prevents stopped or
+// apply applies directives atomically. It cancels running handlers that were asked to stop, and prevents stopped or
 // held jobs from starting.
-func (c *claims) follow(told []store.Directive) {
+func (c *heldClaims) apply(directives []store.Directive) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, t := range told {
+	for _, t := range directives {
 		h, ok := c.jobs[t.ID]
 		if !ok || h.seq != t.Seq {
 			continue
@@ -126,7 +128,7 @@ func (c *claims) follow(told []store.Directive) {
 }
 
 // stop notes that the handler has ended; the claim is held until its outcome is written.
-func (c *claims) stop(f store.Fence) {
+func (c *heldClaims) stop(f store.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.jobs[f.ID]
@@ -139,7 +141,7 @@ func (c *claims) stop(f store.Fence) {
 }
 
 // forget drops a claim for which no outcome will be written.
-func (c *claims) forget(f store.Fence) {
+func (c *heldClaims) forget(f store.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if h, ok := c.jobs[f.ID]; ok && h.seq == f.Seq {
@@ -148,7 +150,7 @@ func (c *claims) forget(f store.Fence) {
 }
 
 // drop forgets claims whose outcomes are written.
-func (c *claims) drop(endings []store.Ending) {
+func (c *heldClaims) drop(endings []store.Ending) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range endings {
@@ -159,7 +161,7 @@ func (c *claims) drop(endings []store.Ending) {
 }
 
 // lose gives up one claim: the context of its handler ends, and nothing that it returns is recorded.
-func (c *claims) lose(f store.Fence) {
+func (c *heldClaims) lose(f store.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if h, ok := c.jobs[f.ID]; ok && h.seq == f.Seq && h.cancel != nil {
@@ -171,7 +173,7 @@ func (c *claims) lose(f store.Fence) {
 // will. A running job stays in the map until its handler returns, even if the handler ignores its context: if the lease
 // turns out to be valid, the job must not be released and run twice at once. A finished job stays until the database
 // has accepted or refused its outcome.
-func (c *claims) loseAll(why error) {
+func (c *heldClaims) loseAll(why error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, h := range c.jobs {
@@ -185,7 +187,7 @@ func (c *claims) loseAll(why error) {
 }
 
 // open lists the claims whose handlers run, or have yet to start.
-func (c *claims) open() []store.Fence {
+func (c *heldClaims) open() []store.Fence {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var out []store.Fence
@@ -199,7 +201,7 @@ func (c *claims) open() []store.Fence {
 
 // loseGone gives up claims that no longer exist in the database, because a restore made the finalizer wait again or the
 // job was taken from this worker. Jobs that have not started never will.
-func (c *claims) loseGone(gone []store.Fence) {
+func (c *heldClaims) loseGone(gone []store.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, f := range gone {
@@ -216,7 +218,7 @@ func (c *claims) loseGone(gone []store.Fence) {
 }
 
 // unwritten returns the number of finished jobs whose outcomes are not yet written.
-func (c *claims) unwritten() (n int) {
+func (c *heldClaims) unwritten() (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, h := range c.jobs {
@@ -228,16 +230,16 @@ func (c *claims) unwritten() (n int) {
 }
 
 // holds reports whether the worker knows of this claim.
-func (c *claims) holds(f store.Fence) bool {
+func (c *heldClaims) holds(f store.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.jobs[f.ID]
 	return ok && h.seq == f.Seq
 }
 
-// unheeding returns the contexts that had already ended at the previous call and whose handlers are still running. Each
+// ignoringCancellation returns the contexts that had already ended at the previous call and whose handlers are still running. Each
 // is returned only once.
-func (c *claims) unheeding() (out []context.Context) {
+func (c *heldClaims) ignoringCancellation() (out []context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	look := func(h held) held {
@@ -259,7 +261,7 @@ func (c *claims) unheeding() (out []context.Context) {
 }
 
 // running returns the job id of each running handler, in ascending order. An id can appear more than once.
-func (c *claims) running() []tree.ID {
+func (c *heldClaims) running() []tree.ID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var ids []tree.ID

@@ -11,16 +11,16 @@ func TestSlowComparisonsAreRareUnlessClaimsAreInDoubt(t *testing.T) {
 	t.Parallel()
 	const lease, began, took = 30 * time.Second, time.Hour, 4 * time.Second
 	for name, c := range map[string]struct{ doubted, covered, wait time.Duration }{
-		"no doubt":                         {0, began, lookShare * took},
-		"no doubt, and the search failed":  {0, 0, lookShare * took},
-		"an old doubt":                     {began - lease, began, lookShare * took},
+		"no doubt":                         {0, began, scanShare * took},
+		"no doubt, and the search failed":  {0, 0, scanShare * took},
+		"an old doubt":                     {began - lease, began, scanShare * took},
 		"an old doubt and a failed search": {began - lease, began - 2*lease, lease},
 		"a claim may have committed late":  {began - time.Second, began, lease},
 		"a new doubt":                      {began + took, began, lease},
 	} {
-		state := comparisons{began: began, ended: began + took, covered: c.covered}
-		state.doubted.Store(int64(c.doubted))
-		require.False(t, state.due(began+took+c.wait-1, lease), name)
-		require.True(t, state.due(began+took+c.wait, lease), name)
+		state := reconciler{workerEnv: newWorkerEnv(nil, WorkerConfig{Lease: lease}), began: began, ended: began + took, cleanAt: c.covered}
+		state.doubtedAt.Store(int64(c.doubted))
+		require.False(t, state.due(began+took+c.wait-1), name)
+		require.True(t, state.due(began+took+c.wait), name)
 	}
 }

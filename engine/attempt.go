@@ -1,0 +1,96 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// attempt is one run of a claimed job, with the information needed to classify it.
+type attempt struct {
+	claim    *store.Claim
+	handler  *handler
+	lane     *lane // of the job's queue
+	info     *JobInfo
+	result   []byte  // JSON; nil: none
+	skipped  string  // the guard's reason for skipping the job; "": not skipped
+	declined goAhead // goBack or goLater if the handler was not allowed to start
+	err      error   // what the handler returned
+	panicked bool
+	stack    string
+	inFlight string        // once-only steps in progress when the attempt ended; "": none
+	cause    error         // context.Cause of the handler's context when the handler returned
+	leave    func()        // reports to the job's circuit; nil: no circuit, or it postponed the job
+	held     time.Duration // since the claim, which is when AgeLeft was measured
+	backoff  tree.Backoff
+}
+
+// finished reports whether a handler whose context has ended still reached a result or a decision of its own. Any other
+// error may just be a consequence of the cancellation, as is a decision that wraps the context's error.
+func (a *attempt) finished() bool {
+	if a.err == nil {
+		return true
+	}
+	interrupted := func(e error) bool { return e == context.Canceled || e == ErrClaimLost } //nolint:errorlint // walk visits the whole chain itself, bounded
+	if a.panicked || walk(a.err, interrupted) {
+		return false
+	}
+	if c := findControl(a.err); c != nil {
+		return c.action != actRetryAfter
+	}
+	var badResult *badResultError
+	return as(a.err, &badResult)
+}
+
+// outcome returns how an attempt failed: by a panic, a timeout or an error.
+func (a *attempt) outcome() tree.Outcome {
+	switch {
+	case a.panicked:
+		return tree.OutcomePanic
+	case errors.Is(a.cause, ErrTimeout):
+		return tree.OutcomeTimeout
+	}
+	return tree.OutcomeError
+}
+
+// catch records in a how user code ended. Functions that call user code defer it.
+func (a *attempt) catch(ctx context.Context, returned *bool) {
+	// A handler can also end by runtime.Goexit (from t.FailNow, for example), in which case recover returns nil.
+	if p := recover(); p != nil || !*returned {
+		a.panicked, a.stack, a.err, a.result = true, string(debug.Stack()), panicError(p), nil
+	}
+	if step := a.info.steps.inFlight.Load(); step != nil {
+		a.inFlight = *step
+	}
+	a.cause, a.held = context.Cause(ctx), time.Since(a.claim.TakenAt)
+}
+
+func panicError(p any) error {
+	if p == nil {
+		return fmt.Errorf("the handler ended its goroutine (runtime.Goexit)")
+	}
+	if err, ok := p.(error); ok {
+		return fmt.Errorf("panic: %w", err)
+	}
+	return fmt.Errorf("panic: %v", p) // fmt recovers if p's methods panic too
+}
+
+// keepsHistory reports whether the job's row goes to the history.
+func (a *attempt) keepsHistory() bool {
+	if a.claim.KeepFor != nil {
+		return *a.claim.KeepFor > 0
+	}
+	return a.lane.keeps.Load()
+}
+
+// mayLinger reports whether the outcome may wait for a larger batch. It may not if it lets another job start, or if
+// losing the worker meanwhile would dead-letter the job.
+func (a *attempt) mayLinger() bool {
+	c := a.claim
+	return a.err == nil && !c.InTree() && c.Keys == store.Keys{} && !a.lane.makesRoom() && !c.MustBegin && a.inFlight == ""
+}

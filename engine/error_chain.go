@@ -1,0 +1,70 @@
+package engine
+
+import "fmt"
+
+// maxChain bounds the walk through an error's chain: a chain that refers to itself must not hang a worker.
+const maxChain = 1_000
+
+// walk visits at most maxChain errors of err's chain until visit returns true, and reports whether it did.
+func walk(err error, visit func(error) bool) bool {
+	left := maxChain
+	var step func(error) bool
+	step = func(e error) bool {
+		for e != nil && left > 0 {
+			left--
+			if visit(e) {
+				return true
+			}
+			many, one := unwrap(e)
+			for _, inner := range many {
+				if step(inner) {
+					return true
+				}
+			}
+			e = one
+		}
+		return false
+	}
+	return step(err)
+}
+
+// unwrap returns the error or errors that err wraps, or nothing if its Unwrap method panics. Chains come from user code
+// and are walked after the handler has ended, where nothing else would recover a panic.
+func unwrap(err error) (many []error, one error) {
+	defer func() {
+		if recover() != nil {
+			many, one = nil, nil
+		}
+	}()
+	switch w := err.(type) { //nolint:errorlint // this is the unwrapping itself
+	case interface{ Unwrap() error }:
+		return nil, w.Unwrap()
+	case interface{ Unwrap() []error }:
+		return w.Unwrap(), nil
+	}
+	return nil, nil
+}
+
+// as is errors.As on a chain that may refer to itself.
+func as[T error](err error, into *T) bool {
+	return walk(err, func(e error) bool {
+		t, ok := e.(T) //nolint:errorlint // walk visits the whole chain itself, bounded
+		if ok {
+			*into = t
+		}
+		return ok
+	})
+}
+
+// errorText returns err.Error(), tolerating a nil error and a panic.
+func errorText(err error) (text string) {
+	if err == nil {
+		return ""
+	}
+	defer func() {
+		if p := recover(); p != nil {
+			text = fmt.Sprintf("%T (its Error method panicked)", err)
+		}
+	}()
+	return err.Error()
+}

@@ -1,0 +1,166 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/coppicehq/coppice/engine/internal/settler"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// fanOutWriter writes the children that handlers return with [FanOut].
+type fanOutWriter struct {
+	*workerEnv
+	handlers handlerSet
+	settler  *settler.Settler
+
+	ctx       context.Context //nolint:containedctx // of every write; ends when a stopping worker has had no response for a lease
+	abandon   context.CancelFunc
+	abandoned atomic.Int64 // fan-outs that were given up
+}
+
+func newFanOutWriter(env *workerEnv, handlers handlerSet, outcomes *settler.Settler) *fanOutWriter {
+	w := &fanOutWriter{workerEnv: env, handlers: handlers, settler: outcomes}
+	w.ctx, w.abandon = context.WithCancel(context.Background())
+	return w
+}
+
+// settle writes the attempt's fan-out, if any, and reports whether that settled the attempt. It runs in the
+// handler's slot, so the number of slots limits concurrent fan-outs. A rejection becomes the attempt's error.
+func (w *fanOutWriter) settle(a *attempt) bool {
+	c := findControl(a.err)
+	if a.panicked || c == nil || c.action != actFanOut {
+		return false
+	}
+	plan, err := tree.NewFanOut(c.nodes...)
+	if c.open {
+		plan, err = tree.NewOpenFanOut(c.delay, c.nodes...)
+	}
+	if err != nil {
+		a.err = &badFanOutError{err}
+		return false
+	}
+	if err := w.write(a, plan); err != nil {
+		a.err = err
+		return false
+	}
+	return true
+}
+
+// badFanOutError means that the children cannot be inserted and that a retry would not help.
+type badFanOutError struct{ err error }
+
+func (e *badFanOutError) Error() string { return "fan-out refused: " + e.err.Error() }
+func (e *badFanOutError) Unwrap() error { return e.err }
+
+// A fan-out's timeout grows by these amounts, many times what is normally needed. With less, a fan-out of a million jobs
+// or of a gigabyte on a slow database would time out and be retried forever.
+const (
+	fanOutPerJob  = time.Millisecond      // per job
+	fanOutPerByte = 250 * time.Nanosecond // of args, metadata and tags
+)
+
+// write writes a fan-out. Like a settle, it retries until the database is available or, if the worker is
+// stopping, for the length of a lease. The fence makes this safe: repeating a committed fan-out reports a lost claim.
+// If tries keep failing for a lease although the database is available, it returns the error.
+func (w *fanOutWriter) write(a *attempt, plan *tree.Plan) error {
+	claim := a.claim
+	deadline := w.sinceStart() + w.config.Lease
+	failAt := deadline // a lease after the database was last unavailable
+	forSize := time.Duration(len(plan.Specs))*fanOutPerJob + time.Duration(bytesOf(plan))*fanOutPerByte
+	for try := 0; ; try++ {
+		ctx, cancel := context.WithTimeout(w.ctx, w.config.patience(try)+forSize)
+		got, err := w.client.store.FanOut(ctx, w.ID(), claim.Fence, plan)
+		if err != nil && (ctx.Err() != nil || unavailable(err)) {
+			failAt = w.sinceStart() + w.config.Lease
+		}
+		cancel()
+		var dead *DeadChildError
+		var duplicate *DuplicateError
+		switch {
+		case err == nil:
+			w.written(a, plan, got, try > 0)
+			return nil
+		case errors.As(err, &dead):
+			return dead
+		case errors.As(err, &duplicate) && (duplicate.Waits || duplicate.Behind):
+			return deadlockedKeyError(claim.ID, duplicate)
+		case errors.As(err, &duplicate):
+			return duplicate
+		case store.IsRefused(err), errors.Is(err, store.ErrNoNewChild):
+			return err // nothing was written, and a retry would fail too
+		case w.sinceStart() > deadline && store.IsStatementCancelled(err):
+			return err // not written because it exceeds statement_timeout, which the user needs to know
+		case (w.sinceStart() > deadline || w.ctx.Err() != nil || store.IsPoolClosed(err)) && w.releasing.Load():
+			// The fan-out may or may not have committed. If not, the job returns to its queue when the next heartbeat
+			// finds the unknown claim or the lease expires.
+			w.held.forget(claim.Fence)
+			w.doubtClaims()
+			w.abandoned.Add(1)
+			w.logs.job(slog.LevelWarn, "coppice: fan-out given up", claim, slog.String("error", err.Error()))
+			return nil
+		case w.sinceStart() > failAt:
+			return err // for example a missing privilege, or a server without enough memory
+		}
+		w.client.unanswered(err)
+		w.logs.fanOutFailures.Failed(err, "job_id", int64(claim.ID), "kind", claim.Kind)
+		<-time.After(retryDelay(try))
+	}
+}
+
+// written handles the result of a fan-out. If it was repeated, a lost claim may mean that an earlier try committed.
+func (w *fanOutWriter) written(a *attempt, plan *tree.Plan, got *store.FannedOut, repeated bool) {
+	claim := a.claim
+	if got.Stopped {
+		w.settler.Add(outcomeOf(claim, store.EndStopped))
+		return
+	}
+	w.held.forget(claim.Fence)
+	switch {
+	case !got.Lost:
+		w.logs.job(slog.LevelDebug, "coppice: job fanned out", claim, slog.Int("round", claim.Round), slog.Int("children", got.Made))
+		if w.handlers.finalize[claim.Kind] == nil {
+			// The monitor detects if no worker has the handler, but only after the children finish, which may take hours.
+			w.logs.warnOnce(a.info, "coppice: a job has fanned out and this worker has no Finalize handler for its kind; "+
+				"it cannot finish unless another worker has one")
+		}
+		if plan.SealBy > 0 && got.Made == 0 && plan.Roots > 0 {
+			// For example, each round gives the producing child the same key, or a live job holds its dedup key.
+			w.logs.job(slog.LevelWarn, "coppice: an open fan-out created no children because their keys are taken; "+
+				"the job will be dead-lettered unless something else seals it", claim)
+		}
+	case !repeated:
+		w.logs.job(slog.LevelWarn, "coppice: the claim was lost; its fan-out is discarded", claim)
+	}
+	if a.lane.makesRoom() {
+		got.Woken = append(got.Woken, claim.Queue)
+	}
+	w.client.Wake(got.Woken...)
+	if repeated {
+		w.logs.fanOutFailures.Recovered()
+	}
+}
+
+// deadlockedKeyError describes a child whose dedup key is held by a job that cannot end before the parent does.
+func deadlockedKeyError(parent tree.ID, duplicate *DuplicateError) error {
+	holder := "the job's own"
+	switch {
+	case duplicate.Behind:
+		holder = fmt.Sprintf("that of job %d behind it in its group", duplicate.ID)
+	case duplicate.ID != parent:
+		holder = fmt.Sprintf("that of job %d above it", duplicate.ID)
+	}
+	return &badFanOutError{fmt.Errorf(
+		"dedup key %q of %s is %s, which holds it for as long as it waits; name children with tree.Key, or use another key",
+		duplicate.Key, duplicate.Path, holder)}
+}
+
+// unavailable reports whether err means that the database cannot take a write at the moment, whatever it contains.
+func unavailable(err error) bool {
+	return store.IsBroken(err) || store.IsReadOnly(err) || store.IsLockedOut(err) || store.IsPoolClosed(err)
+}

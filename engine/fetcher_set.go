@@ -1,0 +1,168 @@
+package engine
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/coppicehq/coppice/engine/internal/settler"
+	"github.com/coppicehq/coppice/store"
+)
+
+// fetcherSet holds a worker's fetchers, one per queue, and what they share.
+type fetcherSet struct {
+	*workerEnv
+	lanes                    map[string]*lane // by queue
+	workKinds, finalizeKinds []string
+	settler                  *settler.Settler
+	run                      func(*lane, *store.Claim) (worked bool)
+	shedAfter                time.Duration // stuckAfter, except in tests
+
+	// turns is a semaphore that limits concurrent claims to the size of the pool. Otherwise 1,000 fetchers queued for
+	// connections would delay outcomes, handlers and Stop, which does not interrupt claims.
+	turns      chan struct{}
+	scouting   sync.Mutex    // held by the one head scan that may have a connection
+	refreshing chan struct{} // cap 1: holds a value while refreshSettings reads
+
+	cancel context.CancelFunc // ends the claiming goroutines
+	claims sync.WaitGroup     // claiming goroutines
+	slots  sync.WaitGroup     // slot goroutines
+}
+
+func newFetcherSet(env *workerEnv, handlers handlerSet, outcomes *settler.Settler, run func(*lane, *store.Claim) bool) *fetcherSet {
+	s := &fetcherSet{
+		workerEnv: env, lanes: map[string]*lane{}, workKinds: sortedKeys(handlers.work), finalizeKinds: sortedKeys(handlers.finalize),
+		settler: outcomes, run: run, shedAfter: stuckAfter,
+		turns: make(chan struct{}, env.client.store.Pool().Config().MaxConns), refreshing: make(chan struct{}, 1),
+	}
+	for name, q := range env.config.Queues {
+		s.lanes[name] = newLane(s, name, q.MaxRunning)
+	}
+	return s
+}
+
+// start begins to claim.
+func (s *fetcherSet) start() {
+	var ctx context.Context
+	ctx, s.cancel = context.WithCancel(context.Background())
+	s.client.addLocal(s) // before the first claims, so that no insert is missed
+	for _, l := range s.lanes {
+		s.claims.Go(func() { l.loop(ctx) })
+	}
+}
+
+// stop ends claiming, without interrupting the claims in flight.
+func (s *fetcherSet) stop() {
+	s.client.removeLocal(s)
+	s.cancel()
+}
+
+// wait returns, after stop, when all handlers have returned and all unstarted jobs are queued for release.
+func (s *fetcherSet) wait() {
+	s.claims.Wait()
+	s.slots.Wait()
+}
+
+// wake is a hint that a queue may have jobs.
+func (s *fetcherSet) wake(queue string) {
+	if l := s.lanes[queue]; l != nil {
+		l.wake()
+	}
+}
+
+func (s *fetcherSet) wakeAll() {
+	for _, l := range s.lanes {
+		l.wake()
+	}
+}
+
+// nudge resumes fetchers that stopped claiming because too many outcomes were unwritten.
+func (s *fetcherSet) nudge() {
+	for _, l := range s.lanes {
+		l.nudge()
+	}
+}
+
+// refreshSettings reads the queue settings. Calls are serialized so that an older result cannot overwrite a newer one.
+func (s *fetcherSet) refreshSettings(ctx context.Context) error {
+	select {
+	case s.refreshing <- struct{}{}:
+		defer func() { <-s.refreshing }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	settings, err := s.client.store.Settings(ctx, sortedKeys(s.lanes))
+	if err != nil {
+		return err
+	}
+	for name, q := range settings {
+		l := s.lanes[name]
+		l.keeps.Store(q.KeepHistory > 0)
+		if l.paused.Swap(q.Paused) != q.Paused {
+			l.wake() // to release jobs or resume claiming
+		}
+	}
+	return nil
+}
+
+// tryRefreshSettings only logs a failure, because every heartbeat tries again.
+func (s *fetcherSet) tryRefreshSettings(ctx context.Context) {
+	if err := s.refreshSettings(ctx); err != nil {
+		s.config.Logger.Debug("coppice: could not read the queues", "error", err)
+	}
+}
+
+// settled notifies fetchers of the jobs that a settle made ready or scheduled, and of the capacity that it freed.
+func (s *fetcherSet) settled(batch []store.Ending, result *store.Settled) {
+	freed := map[string]struct{}{}
+	for i := range batch {
+		e := &batch[i]
+		l := s.lanes[e.Queue]
+		if e.End == store.EndRetry || e.End == store.EndSnoozed || e.Delay > 0 {
+			l.dueIn(e.Delay)
+		}
+		if l.makesRoom() {
+			freed[e.Queue] = struct{}{}
+		}
+	}
+	s.client.Wake(sortedKeys(freed)...)
+	for queue, positions := range result.Ready {
+		if l := s.lanes[queue]; l != nil {
+			l.known.add(positions)
+		}
+	}
+}
+
+// stuck returns the queues whose next claim is long overdue, sorted by name.
+func (s *fetcherSet) stuck() (queues []string) {
+	for _, name := range sortedKeys(s.lanes) {
+		if since := time.Duration(s.lanes[name].busySince.Load()); since != 0 && s.sinceStart()-since > s.config.stuckFor() {
+			queues = append(queues, name)
+		}
+	}
+	return queues
+}
+
+// blockClaims waits for the claims in flight on the queues of these jobs, and prevents further ones until unblock is
+// called, which is required even after an error.
+func (s *fetcherSet) blockClaims(ctx context.Context, jobs []store.Holding) (unblock func(), err error) {
+	blocked := map[*lane]bool{}
+	unblock = func() {
+		for l := range blocked {
+			<-l.claiming
+		}
+	}
+	for _, job := range jobs {
+		l := s.lanes[job.Queue]
+		if l == nil || blocked[l] {
+			continue
+		}
+		select {
+		case l.claiming <- struct{}{}:
+			blocked[l] = true
+		case <-ctx.Done():
+			return unblock, context.Cause(ctx)
+		}
+	}
+	return unblock, nil
+}

@@ -1,0 +1,82 @@
+package engine
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// handler is a registered handler with its types erased.
+type handler struct {
+	name       string // the kind, used as the circuit's name
+	options    handlerOptions
+	run        runFunc
+	circuitKey func(*JobInfo, *store.Claim) string // nil: its jobs have one circuit
+}
+
+// runFunc decodes the args, calls the handler and encodes its result. It returns nil bytes if there is no result.
+type runFunc func(ctx context.Context, info *JobInfo, claim *store.Claim, kids *Children) ([]byte, error)
+
+// handlerSet holds the handlers of a worker, by kind and alias.
+type handlerSet struct{ work, finalize map[string]*handler }
+
+// untyped hides the types of a handler: args come as JSON, and the result leaves as JSON.
+func untyped[A tree.Args, R any](f func(context.Context, *Job[A], *Children) (R, error), guard func(context.Context, *Job[A]) (string, error)) runFunc {
+	return func(ctx context.Context, info *JobInfo, claim *store.Claim, kids *Children) ([]byte, error) {
+		job, err := decode[A](info, claim)
+		if err != nil {
+			return nil, err
+		}
+		if guard != nil {
+			if info.skipped, err = guard(ctx, job); err != nil || info.skipped != "" {
+				return nil, err
+			}
+		}
+		result, err := f(ctx, job, kids)
+		if err != nil {
+			return nil, err
+		}
+		return encode(result)
+	}
+}
+
+// undecodableError means that a job's args cannot be decoded for its handler. A retry would not help.
+type undecodableError struct{ err error }
+
+func (e *undecodableError) Error() string { return "args do not decode: " + e.err.Error() }
+
+func (e *undecodableError) Unwrap() error { return e.err }
+
+// badResultError means that a result cannot be stored. A retry would produce the same result.
+type badResultError struct{ err error }
+
+func (e *badResultError) Error() string { return "result cannot be stored: " + e.err.Error() }
+
+func (e *badResultError) Unwrap() error { return e.err }
+
+func decode[A tree.Args](info *JobInfo, claim *store.Claim) (*Job[A], error) {
+	job := &Job[A]{JobInfo: info}
+	if err := json.Unmarshal(claim.Args, &job.Args); err != nil {
+		return nil, &undecodableError{err}
+	}
+	return job, nil
+}
+
+func encode(result any) ([]byte, error) {
+	if _, none := result.(None); none {
+		return nil, nil
+	}
+	raw, err := tree.Encode(result)
+	if err != nil {
+		return nil, &badResultError{err}
+	}
+	if string(raw) == "null" {
+		return nil, nil
+	}
+	if err := tree.CheckStrings(result, raw); err != nil {
+		return nil, &badResultError{err}
+	}
+	return raw, nil
+}

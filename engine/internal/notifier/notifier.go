@@ -1,0 +1,152 @@
+// Package notifier sends a client's notifications in batches: wake-ups for queues that have new jobs, and the ids of
+// awaited jobs that have ended (docs/internals/claim.md, Wake-ups).
+//
+// NOTIFY takes a lock on the whole database at commit, so it is neither sent from the transactions that insert and
+// settle nor once for each of them. Notifications are hints: polling finds whatever a lost one would have announced.
+package notifier
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+const (
+	// interval separates batches: the first notification of a burst is sent at once, the others after this long.
+	interval = 10 * time.Millisecond
+	// timeout limits the sending of one batch.
+	timeout = 5 * time.Second
+)
+
+// Notifier coalesces notifications. It has a goroutine only while there is something to send, and is safe for
+// concurrent use.
+type Notifier struct {
+	store   *store.Store
+	sender  string
+	logger  *slog.Logger
+	onError func(error)
+
+	mu      sync.Mutex // protects following fields
+	queues  map[string]struct{}
+	ended   map[tree.ID]struct{}
+	pending chan struct{} // closed when queues and ended have been sent; nil: they are empty
+	latest  chan struct{} // pending, or that of the latest batch; nil: no goroutine is running
+	lastErr error         // from sending the latest wake-ups
+}
+
+// New returns a notifier. onError is called when wake-ups could not be sent.
+func New(st *store.Store, logger *slog.Logger, onError func(error)) *Notifier {
+	return &Notifier{
+		store: st, sender: rand.Text(), logger: logger, onError: onError,
+		queues: map[string]struct{}{}, ended: map[tree.ID]struct{}{},
+	}
+}
+
+// Sender identifies this notifier's wake-ups. The client's own workers ignore them, since each would cause an empty
+// claim.
+func (n *Notifier) Sender() string { return n.sender }
+
+// Wake schedules wake-ups for queues without blocking. It returns the error from sending the previous ones, if any.
+func (n *Notifier) Wake(queues []string) error {
+	if len(queues) == 0 {
+		return nil
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, q := range queues {
+		n.queues[q] = struct{}{}
+	}
+	n.scheduleLocked()
+	return n.lastErr
+}
+
+// Ended schedules notifications that the jobs have ended, without blocking.
+func (n *Notifier) Ended(ids []tree.ID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, id := range ids {
+		n.ended[id] = struct{}{}
+	}
+	n.scheduleLocked()
+}
+
+// Flush waits until everything scheduled before the call has been sent, or ctx ends.
+func (n *Notifier) Flush(ctx context.Context) error {
+	n.mu.Lock()
+	sent := n.latest
+	n.mu.Unlock()
+	if sent == nil {
+		return nil
+	}
+	select {
+	case <-sent: // takes precedence over an ended context
+		return nil
+	default:
+	}
+	select {
+	case <-sent:
+		return nil
+	case <-ctx.Done():
+		return ctxerr.Of(ctx)
+	}
+}
+
+func (n *Notifier) scheduleLocked() {
+	if n.pending != nil {
+		return
+	}
+	if n.latest == nil {
+		go n.run()
+	}
+	n.pending = make(chan struct{})
+	n.latest = n.pending
+}
+
+// run sends batches until nothing is pending.
+func (n *Notifier) run() {
+	for {
+		n.mu.Lock()
+		sent := n.pending
+		if sent == nil {
+			n.latest = nil
+			n.mu.Unlock()
+			return
+		}
+		queues, ended := slices.Sorted(maps.Keys(n.queues)), slices.Sorted(maps.Keys(n.ended))
+		clear(n.queues)
+		clear(n.ended)
+		n.pending = nil
+		n.mu.Unlock()
+		n.send(queues, ended)
+		close(sent)
+		<-time.After(interval)
+	}
+}
+
+func (n *Notifier) send(queues []string, ended []tree.ID) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	if len(queues) > 0 {
+		err := n.store.NotifyOthers(ctx, n.sender, queues)
+		if err != nil {
+			n.onError(err)
+			n.logger.Debug("coppice: wake-up not sent; polling will find the jobs", "error", err)
+		}
+		n.mu.Lock()
+		n.lastErr = err
+		n.mu.Unlock()
+	}
+	if len(ended) > 0 {
+		if err := n.store.NotifyEnded(ctx, ended); err != nil {
+			n.logger.Debug("coppice: could not send notifications of finished jobs; polling will find them", "error", err)
+		}
+	}
+}

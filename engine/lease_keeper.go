@@ -1,0 +1,162 @@
+package engine
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// minHeartbeatTimeout is the timeout of a heartbeat when the lease has almost expired.
+const minHeartbeatTimeout = 100 * time.Millisecond
+
+// leaseKeeper renews the worker's lease, and runs the tasks that accompany heartbeats (docs/internals/leases.md,
+// Heartbeats).
+type leaseKeeper struct {
+	registration
+	circuits      *circuitSet
+	reconciler    *reconciler
+	monitor       *monitor
+	abandonWrites func() // called if the lease expires while the worker is stopping
+
+	expiresAt atomic.Int64 // ns since the worker's start; 0: it has not started
+	renewed   trigger      // a heartbeat has succeeded; heartbeat sends, inspect receives
+}
+
+// acquire takes the first lease.
+func (k *leaseKeeper) acquire(ctx context.Context) error {
+	err := k.open(ctx)
+	if err == nil {
+		k.expiresAt.Store(int64(k.renewedAt + k.config.Lease))
+	}
+	return err
+}
+
+// left returns the time until the lease expires, by the worker's monotonic clock.
+func (k *leaseKeeper) left() time.Duration { return k.renewedAt + k.config.Lease - k.sinceStart() }
+
+// run renews the lease every RenewInterval until ctx ends. If that fails for a whole lease, it must assume that the
+// jobs are being rescued, and cancels the handlers.
+func (k *leaseKeeper) run(ctx context.Context) {
+	if k.sinceStart()-k.renewedAt > k.config.RenewInterval { // a heartbeat is already due
+		k.renewSoon()
+	}
+	ticker := time.NewTicker(k.config.RenewInterval)
+	defer ticker.Stop()
+	expiry := time.NewTimer(k.left())
+	defer expiry.Stop()
+	expired := false           // and the handlers are cancelled
+	var retry <-chan time.Time // fires when a failed heartbeat is to be retried
+	for failures := 0; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-expiry.C:
+			k.held.loseAll(errLapsed)
+			k.doubtClaims()
+			if !expired {
+				k.config.Logger.Warn("coppice: the lease could not be renewed in time; handlers are cancelled")
+			}
+			expired = true
+			// A reaper may extend the lease, and jobs may start, before the next heartbeat fails.
+			expiry.Reset(k.config.Lease / 3)
+			continue
+		case <-ticker.C:
+		case <-k.renew:
+		case <-retry:
+		}
+		err := k.renewLease(ctx, expired)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			k.logs.leaseFailures.Failed(err)
+			k.doubtClaims() // a standby without the latest settles may take over
+			wait := retryDelay(failures)
+			if !expired { // the lease can still be saved
+				wait = min(wait, k.config.Lease/20)
+			}
+			retry, failures = time.After(wait), failures+1
+			continue
+		}
+		expired, retry, failures = false, nil, 0
+		k.expiresAt.Store(int64(k.renewedAt + k.config.Lease))
+		expiry.Reset(k.left())
+	}
+}
+
+// renewLease makes one try to extend the lease, or to register again if the worker's row is gone.
+func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
+	requested := k.sinceStart() // conservative, because the database counts from a later moment
+	timeout := k.config.beatWithin()
+	if !expired { // the heartbeat must not outlast the lease that it renews
+		timeout = min(timeout, max(k.left(), minHeartbeatTimeout))
+	}
+	held, err := k.heartbeat(ctx, timeout)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil:
+		k.client.unanswered(err)
+		if k.releasing.Load() && k.left() < 0 {
+			k.abandonWrites() // a large fan-out could delay the shutdown for many leases
+		}
+		return err
+	case held:
+		k.renewedAt = requested
+		k.logs.leaseFailures.Recovered()
+		return nil
+	}
+	k.expiresAt.Store(int64(k.sinceStart()))
+	k.held.loseAll(ErrClaimLost)
+	k.config.Logger.Warn("coppice: the lease was lost; handlers are cancelled and the worker re-registers")
+	ctx, cancel := context.WithTimeout(ctx, min(k.config.Lease, k.config.patience(maxPatience)))
+	defer cancel()
+	if err := k.register(ctx); err != nil {
+		return err
+	}
+	k.fetchers.wakeAll() // without a lease nothing was claimed
+	return nil
+}
+
+// heartbeat updates the worker's row within the timeout, and then runs the tasks that accompany every heartbeat.
+func (k *leaseKeeper) heartbeat(ctx context.Context, timeout time.Duration) (held bool, err error) {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	held, err = k.client.store.Beat(limited, k.ID(), k.rowCreated, k.config.Lease, k.releasing.Load(), k.circuits.open()...)
+	cancel()
+	if err != nil || !held {
+		return held, err
+	}
+	ctx, cancel = context.WithTimeout(ctx, k.config.beatWithin())
+	defer cancel()
+	k.applyDirectives(ctx) // first, because the calls below may wait for a connection
+	k.monitor.checkCancelledHandlers()
+	k.fetchers.tryRefreshSettings(ctx)
+	k.monitor.checkReaper(ctx)
+	k.renewed.fire()
+	return true, nil
+}
+
+// inspect runs the scans of jobs that follow heartbeats, until ctx ends. Under an old snapshot they can take longer
+// than a lease, so they have a goroutine of their own.
+func (k *leaseKeeper) inspect(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-k.renewed:
+		}
+		if k.reconciler.due(k.sinceStart()) {
+			if err := k.reconciler.reconcile(ctx); err != nil && ctx.Err() == nil {
+				k.config.Logger.Debug("coppice: could not compare claims with the database", "error", err)
+			}
+		}
+		k.monitor.checkUnhandled(ctx)
+	}
+}
+
+// scanShare limits each scan of jobs that follows heartbeats to about 1/scanShare of the time. While an old transaction
+// holds its snapshot, each scan reads the index entries of all jobs that have run since.
+const scanShare = 50
+
+// nextScanAt returns when a scan that ran from began to ended may be repeated. Times are relative to the worker's start.
+func nextScanAt(began, ended time.Duration) time.Duration { return ended + scanShare*(ended-began) }

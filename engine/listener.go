@@ -1,0 +1,55 @@
+package engine
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// listener receives a worker's notifications. While it cannot, the worker continues by polling.
+type listener struct {
+	*workerEnv
+	fetchers  *fetcherSet
+	listening atomic.Bool
+}
+
+// run listens until ctx ends, and reconnects if the connection breaks.
+func (l *listener) run(ctx context.Context) {
+	// The timeout can be short, because the next heartbeat does the same work.
+	withTimeout := func(f func(context.Context)) {
+		ctx, cancel := context.WithTimeout(ctx, l.config.patience(0))
+		defer cancel()
+		f(ctx)
+	}
+	for failures := 0; ; failures++ {
+		err := l.client.store.Listen(ctx, store.Hints{
+			Sender: l.client.notifier.Sender(),
+			Ready: func() {
+				failures = 0
+				l.listening.Store(true)
+				l.logs.notListening.Recovered()
+				l.fetchers.wakeAll() // catch up on wake-ups missed while not listening
+				withTimeout(l.applyDirectives)
+			},
+			Wake:    l.fetchers.wake,
+			Changed: func(string) { withTimeout(l.fetchers.tryRefreshSettings) },
+			Directives: func(worker tree.WorkerID) {
+				if worker == l.ID() {
+					withTimeout(l.applyDirectives)
+				}
+			},
+		})
+		l.listening.Store(false)
+		if ctx.Err() != nil {
+			return
+		}
+		l.logs.notListening.Failed(err)
+		if backoff.Sleep(ctx, backoff.Delay(100*time.Millisecond, maxReconnectDelay, failures)) != nil {
+			return
+		}
+	}
+}

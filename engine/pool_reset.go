@@ -1,0 +1,65 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// resetEvery is the minimum interval between pool resets by one client.
+const resetEvery = time.Second
+
+// unanswered resets the pool if err is a database timeout. If one connection was silently dropped, the others were too,
+// and each would take another timeout to detect.
+func (c *Client) unanswered(err error) {
+	if !pgconn.Timeout(err) {
+		// The pool pings idle connections, and an unanswered ping gives the same error as a long wait for a free
+		// connection. The latter is possible only if the pool is exhausted.
+		if !errors.Is(err, context.DeadlineExceeded) || c.store.PoolExhausted() {
+			return
+		}
+	}
+	now, last := int64(time.Since(c.made)), c.resetAt.Load()
+	if (last == 0 || now-last >= int64(resetEvery)) && c.resetAt.CompareAndSwap(last, now) {
+		c.store.Pool().Reset()
+	}
+}
+
+// inserted records whether an insert got a response. One timeout proves little, because the caller's deadline may be
+// short or already past. The pool is therefore reset only after inserts have waited for silentFor with no response to
+// any of them.
+func (c *Client) inserted(began time.Time, err error) {
+	heard := err == nil || !pgconn.Timeout(err) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled)
+	if c.silence.after(began.Sub(c.made), time.Since(c.made), heard) >= silentFor {
+		c.unanswered(err)
+	}
+}
+
+// silentFor is how long inserts must go without a response before their connections are presumed dead.
+const silentFor = time.Second
+
+// silence tracks how long inserts have waited since the last response. Its times are relative to the client's creation.
+type silence struct {
+	mu     sync.Mutex    // protects following fields
+	heard  time.Duration // time of the last response
+	until  time.Duration // end of the time counted in waited, so that concurrent waits count once
+	waited time.Duration
+}
+
+// after records an insert and returns the total silence, or 0 if any insert got a response since this one began.
+func (s *silence) after(began, ended time.Duration, heard bool) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if heard {
+		s.heard, s.waited = max(s.heard, ended), 0
+	}
+	if heard || s.heard > began {
+		return 0
+	}
+	s.waited += max(ended-max(began, s.until), 0)
+	s.until = max(s.until, ended)
+	return s.waited
+}

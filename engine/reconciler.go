@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// reconciler compares the worker's claims with the database's (docs/internals/claim.md, Plain claims). Only one
+// goroutine at a time uses it. Times are relative to the worker's start.
+type reconciler struct {
+	*workerEnv
+	fetchers *fetcherSet
+
+	began, ended time.Duration // of the latest scan
+	cleanAt      time.Duration // when the latest scan began that left nothing to release
+}
+
+// due reports whether a heartbeat should reconcile. Slow scans are spaced out, but after doubtClaims by at most a
+// lease. That applies for a lease, because a claim that timed out may commit later.
+func (r *reconciler) due(now time.Duration) bool {
+	doubted, lease := time.Duration(r.doubtedAt.Load()), r.config.Lease
+	return now >= nextScanAt(r.began, r.ended) || doubted != 0 && doubted+lease > r.cleanAt && now >= r.ended+lease
+}
+
+// reconcile releases the jobs of claims whose response was lost: the database assigns them to this worker, but
+// the worker does not know them. Jobs that were settled during the scan look the same, so it looks them up again. So
+// do the jobs of a claim in flight, so it looks up the rest once more while their lanes are blocked from claiming.
+func (r *reconciler) reconcile(ctx context.Context) error {
+	id := r.ID()
+	r.began = r.sinceStart()
+	suspects, err := r.client.store.ClaimsOf(ctx, id, r.config.patience(0))
+	if r.ended = r.sinceStart(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.config.patience(0))
+	defer cancel()
+	if suspects, err = r.stillUnknown(ctx, id, suspects); err != nil {
+		return err
+	}
+	unblock, err := r.fetchers.blockClaims(ctx, suspects)
+	defer unblock()
+	if err == nil {
+		suspects, err = r.stillUnknown(ctx, id, suspects)
+	}
+	if err != nil {
+		return err
+	}
+	if len(suspects) == 0 {
+		r.cleanAt = r.began
+		return nil
+	}
+	r.doubtClaims() // some may be locked or rejected
+	unknown := releasesOf(suspects)
+	locks, err := r.client.store.OpenLocks(ctx, unknown) // lanes are blocked, so do not wait for locked rows
+	if err != nil {
+		return err
+	}
+	unknown = slices.DeleteFunc(unknown, func(e store.Ending) bool { return locks.Block(&e) })
+	r.held.health.released(unknown)
+	return r.release(ctx, unknown)
+}
+
+// stillUnknown returns those claims that the database still has and the worker does not know.
+func (r *reconciler) stillUnknown(ctx context.Context, id tree.WorkerID, claims []store.Holding) (_ []store.Holding, err error) {
+	known := func(c store.Holding) bool { return r.held.holds(c.Fence) }
+	if claims = slices.DeleteFunc(claims, known); len(claims) > 0 {
+		claims, err = r.client.store.StillHeld(ctx, id, claims)
+	}
+	return slices.DeleteFunc(claims, known), err
+}
+
+// releasesOf returns outcomes that release claims. Jobs that cannot return to their queue are marked as stopped, because
+// ending them updates the parent, which may be locked.
+func releasesOf(claims []store.Holding) []store.Ending {
+	outcomes := make([]store.Ending, len(claims))
+	for i, c := range claims {
+		outcomes[i] = store.Ending{Fence: c.Fence, ParentID: c.ParentID, Queue: c.Queue, Keys: c.Keys, End: store.EndReleased}
+		if c.Closing {
+			outcomes[i].End = store.EndStopped
+		}
+	}
+	return outcomes
+}
+
+// release releases jobs, splitting the batch in half if the server rejects or cancels it.
+func (r *reconciler) release(ctx context.Context, jobs []store.Ending) error {
+	if len(jobs) == 0 {
+		return nil
+	}
+	settled, err := r.client.store.Settle(ctx, r.ID(), jobs)
+	if len(jobs) > 1 && (store.IsRefused(err) || store.IsStatementCancelled(err)) {
+		half := len(jobs) / 2
+		return errors.Join(r.release(ctx, jobs[:half]), r.release(ctx, jobs[half:]))
+	}
+	if settled != nil { // even after an error, some jobs may have been released
+		r.client.Wake(settled.Woken...)
+	}
+	return err
+}

@@ -1,0 +1,79 @@
+package engine
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// cleanupTimeout limits the last statements of a worker that stops or fails to start.
+const cleanupTimeout = 5 * time.Second
+
+// registration is the worker's row in the database. Once the worker has started, [leaseKeeper.run] owns its fields.
+type registration struct {
+	*workerEnv
+	fetchers *fetcherSet
+	cascader *cascader
+
+	rowCreated int64         // creation time of the row, which distinguishes it from another with the same id
+	renewedAt  time.Duration // since the worker's start: when the current lease was requested
+}
+
+// open checks the schema and registers a starting worker. If it fails, it leaves no row, which would count as a worker
+// until its lease expired.
+func (r *registration) open(ctx context.Context) error {
+	if err := r.client.store.CheckSchema(ctx); err != nil {
+		return err
+	}
+	// The role may not be allowed to create tables, so this failure is only logged.
+	if _, err := r.client.store.EnsureHistory(ctx); err != nil {
+		r.config.Logger.Warn("coppice: could not create history partitions; finished jobs go to the default partition", "error", err)
+	}
+	err := r.register(ctx)
+	if err == nil && r.config.Sole {
+		err = r.takeOver(ctx)
+	}
+	if err != nil && r.ID() != 0 {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout) // ctx may have ended
+		defer cancel()
+		r.unregister(ctx, tree.WorkerID(r.id.Swap(0)))
+	}
+	return err
+}
+
+// register inserts a row with a new id and lease.
+func (r *registration) register(ctx context.Context) error {
+	host, _ := os.Hostname()
+	requested := r.sinceStart()
+	id, created, err := r.client.store.Register(ctx, store.WorkerInfo{
+		Name: r.config.Name, Host: tree.CleanText(host, tree.MaxKindBytes), PID: os.Getpid(), Queues: sortedKeys(r.config.Queues),
+		Kinds: r.fetchers.workKinds, Finalizes: r.fetchers.finalizeKinds, Lease: r.config.Lease,
+	})
+	if err != nil {
+		return err
+	}
+	r.id.Store(int64(id))
+	r.rowCreated, r.renewedAt = created, requested
+	return r.fetchers.refreshSettings(ctx)
+}
+
+// takeOver rescues the jobs of other workers with this worker's name.
+func (r *registration) takeOver(ctx context.Context) error {
+	rescued, err := r.client.store.TakeOver(ctx, r.ID())
+	r.client.notify(rescued.Woken, rescued.Ended)
+	r.cascader.add(rescued.Closing)
+	if rescued.Workers > 0 {
+		r.config.Logger.Info("coppice: rescued the jobs of this worker's previous process",
+			"name", r.config.Name, "retried", rescued.Retried, "dead", rescued.DeadLettered)
+	}
+	return err
+}
+
+func (r *registration) unregister(ctx context.Context, id tree.WorkerID) {
+	if err := r.client.store.Unregister(ctx, id); err != nil {
+		r.config.Logger.Debug("coppice: could not unregister the worker; its lease will expire", "error", err)
+	}
+}

@@ -1,0 +1,212 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"runtime/debug"
+
+	"github.com/coppicehq/coppice/engine/internal/settler"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// runner runs the attempts of claimed jobs and hands their outcomes to the settler.
+type runner struct {
+	*workerEnv
+	handlers handlerSet
+	handle   Next // runHandler, wrapped in all middleware
+	circuits *circuitSet
+	settler  *settler.Settler
+	starts   *startRecorder
+	fanOuts  *fanOutWriter
+	results  *resultsBatcher
+
+	ctx    context.Context //nolint:containedctx // the parent of all handlers' contexts; no call bounds a worker's life
+	cancel context.CancelCauseFunc
+}
+
+func newRunner(env *workerEnv, handlers handlerSet, handle Next, circuits *circuitSet, outcomes *settler.Settler) *runner {
+	r := &runner{
+		workerEnv: env, handlers: handlers, handle: handle, circuits: circuits, settler: outcomes,
+		fanOuts: newFanOutWriter(env, handlers, outcomes), results: newResultsBatcher(env.client.store),
+	}
+	r.ctx, r.cancel = context.WithCancelCause(context.Background())
+	r.starts = &startRecorder{workerEnv: env, ctx: r.ctx}
+	return r
+}
+
+// cancelHandlers ends the grace period of a shutdown.
+func (r *runner) cancelHandlers() { r.cancel(ErrShutdown) }
+
+// close is called when the last attempt has ended. It stops the start recorder, which would otherwise keep trying to
+// record abandoned starts for as long as the database is down.
+func (r *runner) close() {
+	r.cancelHandlers()
+	r.fanOuts.abandon()
+}
+
+// run runs one claimed job of the fetcher's queue. It returns false if the handler was not called.
+func (r *runner) run(l *lane, claim *store.Claim) (worked bool) {
+	h := r.handlers.work[claim.Kind]
+	if claim.Round > 0 {
+		h = r.handlers.finalize[claim.Kind]
+	}
+	// The settings of the job take precedence over those of the registration, and those over the worker's.
+	timeout := cmp.Or(claim.Timeout, h.options.timeout, r.config.Timeout)
+	policy := cmp.Or(claim.Backoff, h.options.backoff, r.config.Backoff).WithDefaults()
+	a := attempt{claim: claim, handler: h, lane: l, info: newJobInfo(claim, r.client), backoff: policy}
+	a.info.runner, a.info.attempt = r, &a
+	ctx, cancel := context.WithCancelCause(r.ctx)
+	defer cancel(nil)
+	ctx = context.WithValue(ctx, jobKey{}, a.info)
+	if do := r.held.start(ctx, claim.Fence, cancel); do != goRun {
+		r.decline(claim, do)
+		return false
+	}
+	defer func() { // also when the handler calls runtime.Goexit
+		cancel(nil)
+		r.held.stop(claim.Fence)
+		r.concludeSafely(&a)
+	}()
+	if !r.admit(ctx, &a) {
+		return false
+	}
+	if timeout > 0 { // start the timeout now, since recording the start may have been slow
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeoutCause(ctx, timeout, ErrTimeout)
+		defer stop()
+	}
+	if !r.held.begin(ctx, claim.Fence) {
+		a.declined = goBack
+		return false
+	}
+	r.try(ctx, &a)
+	return true
+}
+
+// decline queues the outcome of a claim whose handler must not start. It has no effect if the claim is lost.
+func (r *runner) decline(claim *store.Claim, do goAhead) {
+	if do == goNot {
+		return
+	}
+	outcome := outcomeOf(claim, store.EndReleased)
+	switch do {
+	case goStop:
+		outcome.End = store.EndStopped
+	case goLater:
+		outcome.Delay = asideFor
+	}
+	r.settler.Add(outcome)
+}
+
+// concludeSafely calls conclude, and fails the attempt if user code called from there ends the goroutine, for example
+// [CircuitConfig.Counts] or the encoder of a child's args. Otherwise the worker would hold the job forever.
+func (r *runner) concludeSafely(a *attempt) {
+	concluded := false
+	defer func() {
+		if !concluded {
+			a.leave, a.panicked, a.stack, a.err = nil, true, string(debug.Stack()), panicError(nil)
+			r.conclude(a)
+		}
+	}()
+	r.conclude(a)
+	concluded = true
+}
+
+// conclude hands the outcome of a finished attempt to the settler. It calls no user code after doing so.
+func (r *runner) conclude(a *attempt) {
+	if a.leave != nil {
+		a.leave()
+	}
+	if a.declined != goNot {
+		r.decline(a.claim, a.declined)
+		return
+	}
+	observe(&a.lane.resultSize, int64(len(a.result)))
+	if errors.Is(a.cause, ErrClaimLost) && (!errors.Is(a.cause, errLapsed) || !a.finished()) {
+		r.held.forget(a.claim.Fence)
+		r.doubtClaims()
+		r.logs.job(slog.LevelDebug, "coppice: claim lost while the handler ran", a.claim)
+		return
+	}
+	if a.inFlight == "" && r.fanOuts.settle(a) {
+		return
+	}
+	var stop *StopError
+	if a.err != nil && a.inFlight == "" && errors.As(a.cause, &stop) {
+		r.settler.Add(classifyStopped(a, stop))
+		r.logs.job(slog.LevelDebug, "coppice: job stopped", a.claim, slog.String("closing", stop.Closing), slog.String("why", stop.Why))
+		return
+	}
+	outcome := outcomeOf(a.claim, store.EndCompleted)
+	switch {
+	case a.err != nil:
+		outcome = classify(a)
+	case a.skipped != "":
+		outcome.Error = tree.CleanText(a.skipped, tree.MaxErrorBytes)
+	default:
+		outcome.Result = a.result
+	}
+	outcome.Location, outcome.Keep = a.claim.Location, a.keepsHistory()
+	if a.mayLinger() {
+		r.settler.AddLingering(outcome)
+	} else {
+		r.settler.Add(outcome)
+	}
+	// Log last, so that a blocked logger (an unread pipe, for example) delays only this slot and not the outcome.
+	switch {
+	case a.err != nil:
+		r.logs.failed(a.claim, &outcome)
+	case a.skipped != "":
+		r.logs.job(slog.LevelDebug, "coppice: job skipped", a.claim, slog.String("why", outcome.Error))
+	}
+}
+
+// admit checks the job's circuit and then, if required, records the job's start. The circuit comes first, because once
+// the start is recorded, losing the worker could kill a job that never ran. If admit returns false, a holds the reason.
+func (r *runner) admit(ctx context.Context, a *attempt) bool {
+	returned := false
+	defer a.catch(ctx, &returned)
+	a.err = r.circuits.enter(a)
+	if a.err == nil && a.claim.MustBegin {
+		do := r.starts.record(ctx, a.claim.Fence)
+		if a.err = context.Cause(ctx); a.err == nil && do != goRun {
+			a.declined = do
+		}
+	}
+	returned = true
+	return a.err == nil && a.declined == goNot
+}
+
+// try calls the handler and records in a how the attempt ended.
+func (r *runner) try(ctx context.Context, a *attempt) {
+	returned := false
+	defer a.catch(ctx, &returned)
+	a.err = r.handle(ctx, a.info)
+	a.skipped = a.info.skipped
+	if a.err == nil && a.result != nil {
+		if err := tree.CheckJSON(a.result, r.config.MaxResultBytes); err != nil {
+			a.err = &badResultError{err}
+		}
+	}
+	returned = true
+}
+
+// runHandler is the innermost [Next]: it calls the job's handler.
+func runHandler(ctx context.Context, info *JobInfo) (err error) {
+	a := info.attempt
+	a.result, err = a.handler.run(ctx, info, a.claim, info.runner.childrenOf(a.claim))
+	return err
+}
+
+func (r *runner) childrenOf(c *store.Claim) *Children {
+	if c.Round == 0 {
+		return nil
+	}
+	return &Children{
+		Completed: c.Completed, Dead: c.Dead, Cancelled: c.Cancelled, Removed: c.Removed,
+		runner: r, claim: c.Fence, root: c.RootID,
+	}
+}

@@ -1,0 +1,233 @@
+package engine
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+const (
+	waitMissed  = 2 * time.Millisecond  // delay before rechecking locked jobs; doubles while they stay locked
+	waitFirst   = 50 * time.Millisecond // initial poll interval
+	waitMost    = time.Second           // maximum poll interval
+	waitAll     = waitMost * 5 / 4      // maximum time between polls of all jobs, regardless of other checks
+	waitPage    = 1_000                 // jobs per query
+	waitTimeout = 5 * time.Second       // query timeout; doubles with each failure, up to a factor of eight
+)
+
+// waiters tracks a client's Wait calls. Its goroutine runs while there are any.
+type waiters struct {
+	client  *Client
+	changed trigger // fresh has jobs, or a waiter has left
+
+	mu      sync.Mutex           // protects following fields
+	waiting map[tree.ID]*awaited // by job
+	fresh   map[tree.ID]struct{} // jobs to check immediately
+	running bool
+
+	unanswered int  // consecutive failed queries; used only by loop
+	answered   bool // a query has succeeded; used only by loop
+}
+
+// awaited holds the waiters for one job.
+type awaited struct {
+	parent tree.ID               // as in store.Awaited
+	by     map[chan end]struct{} // each of cap 1, written once; never empty
+}
+
+// end is the result of waiting for a job.
+type end struct {
+	store.Ended
+	err error // why it cannot be waited for
+}
+
+func newWaiters(c *Client) *waiters {
+	return &waiters{client: c, changed: newTrigger(), waiting: map[tree.ID]*awaited{}, fresh: map[tree.ID]struct{}{}}
+}
+
+func (w *waiters) wait(ctx context.Context, id tree.ID) (store.Ended, error) {
+	if err := ctx.Err(); err != nil {
+		return store.Ended{}, ctxerr.Of(ctx)
+	}
+	ch := make(chan end, 1)
+	w.mu.Lock()
+	if w.waiting[id] == nil {
+		w.waiting[id] = &awaited{by: map[chan end]struct{}{}}
+	}
+	w.waiting[id].by[ch] = struct{}{}
+	w.fresh[id] = struct{}{}
+	if !w.running {
+		w.running = true
+		go w.loop() //nolint:gosec // it ends when nobody waits any more, which is not when this call does
+	}
+	w.mu.Unlock()
+	w.changed.fire()
+	select {
+	case e := <-ch:
+		return e.Ended, e.err
+	case <-ctx.Done():
+	}
+	w.mu.Lock()
+	if a := w.waiting[id]; a != nil { // nil if the job has ended meanwhile
+		if delete(a.by, ch); len(a.by) == 0 {
+			delete(w.waiting, id)
+		}
+	}
+	w.mu.Unlock()
+	w.changed.fire()
+	return store.Ended{}, ctxerr.Of(ctx)
+}
+
+// ended handles a notification that jobs have ended.
+func (w *waiters) ended(ids ...tree.ID) {
+	w.mu.Lock()
+	awaited := false
+	for _, id := range ids {
+		if _, ok := w.waiting[id]; ok {
+			w.fresh[id], awaited = struct{}{}, true
+		}
+	}
+	w.mu.Unlock()
+	if awaited {
+		w.changed.fire()
+	}
+}
+
+// loop checks for ended jobs as long as there are waiters. It checks new and notified jobs immediately, and all jobs
+// periodically.
+func (w *waiters) loop() {
+	ctx, cancel := context.WithCancel(context.Background())
+	var listener sync.WaitGroup
+	listener.Go(func() { w.listen(ctx) })
+	defer listener.Wait()
+	defer cancel()
+	interval, misses, latest := waitFirst, 0, time.Now().Add(waitAll)
+	for {
+		next := interval
+		if misses > 0 {
+			next = backoff.Delay(waitMissed, interval, misses-1)
+		}
+		timer := time.NewTimer(min(time.Duration(float64(next)*(0.75+rand.Float64()/2)), time.Until(latest)))
+		all := false
+		select {
+		case <-w.changed:
+		case <-timer.C:
+			all = next == interval
+		}
+		timer.Stop()
+		if all = all || !time.Now().Before(latest); all {
+			interval, latest = min(interval*3/2, waitMost), time.Now().Add(waitAll)
+		}
+		w.mu.Lock()
+		ids := slices.Collect(maps.Keys(w.fresh))
+		clear(w.fresh)
+		if all {
+			ids = slices.Collect(maps.Keys(w.waiting))
+		}
+		if len(w.waiting) == 0 {
+			w.running = false
+			w.mu.Unlock()
+			return
+		}
+		w.mu.Unlock()
+		if len(ids) > 0 && !all {
+			interval = waitFirst
+		}
+		missed := false
+		for page := range slices.Chunk(ids, waitPage) {
+			missed = w.look(ctx, page) || missed
+		}
+		if misses++; !missed {
+			misses = 0
+		}
+	}
+}
+
+// look checks which of the jobs have ended. It reports whether some could not be marked as awaited and must be checked
+// again soon.
+func (w *waiters) look(ctx context.Context, ids []tree.ID) (missed bool) {
+	ctx, cancel := context.WithTimeout(ctx, backoff.Delay(waitTimeout, 8*waitTimeout, w.unanswered))
+	defer cancel()
+	jobs := make([]store.Awaited, 0, len(ids))
+	w.mu.Lock()
+	for _, id := range ids {
+		if a := w.waiting[id]; a != nil {
+			jobs = append(jobs, store.Awaited{ID: id, Parent: a.parent})
+		}
+	}
+	w.mu.Unlock()
+	got, err := w.client.store.Await(ctx, jobs)
+	failover := w.answered && store.IsReadOnly(err) // the address may still point to the old primary
+	if err != nil && (store.IsForbidden(err) && !failover || store.IsPoolClosed(err)) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for _, job := range jobs {
+			w.tellLocked(end{Ended: store.Ended{ID: job.ID}, err: err})
+		}
+		return false
+	}
+	if err != nil {
+		w.unanswered++
+		w.client.unanswered(err)
+		w.client.logger.Debug("coppice: could not check for finished jobs; trying again", "error", err)
+		return false
+	}
+	w.unanswered, w.answered = 0, true
+	w.client.Wake(got.Woken...)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, job := range got.Live {
+		if a := w.waiting[job.ID]; a != nil {
+			a.parent = job.Parent
+		}
+	}
+	for _, e := range got.Ended {
+		w.tellLocked(end{Ended: e})
+	}
+	for _, id := range got.Missed {
+		if w.waiting[id] != nil {
+			w.fresh[id], missed = struct{}{}, true
+		}
+	}
+	return missed
+}
+
+func (w *waiters) tellLocked(e end) {
+	if a := w.waiting[e.ID]; a != nil {
+		for ch := range a.by {
+			ch <- e
+		}
+		delete(w.waiting, e.ID)
+	}
+}
+
+// listen receives notifications of ended jobs until ctx ends, and reconnects if the connection breaks.
+func (w *waiters) listen(ctx context.Context) {
+	for failures := 0; ; failures++ {
+		err := w.client.store.ListenEnded(ctx, func() {
+			failures = 0
+			w.mu.Lock()
+			for id := range w.waiting { // they may have ended while nothing was listening
+				w.fresh[id] = struct{}{}
+			}
+			w.mu.Unlock()
+			w.changed.fire()
+		}, func(id tree.ID) { w.ended(id) })
+		if ctx.Err() != nil {
+			return
+		}
+		wait := backoff.Delay(waitMost, maxReconnectDelay, failures)
+		w.client.logger.Debug("coppice: not listening for finished jobs; polling continues", "error", err, "again_in", wait)
+		if backoff.Sleep(ctx, wait) != nil {
+			return
+		}
+	}
+}

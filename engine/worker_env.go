@@ -1,0 +1,55 @@
+package engine
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// workerEnv is the state that all parts of a worker share. They embed it.
+type workerEnv struct {
+	client  *Client
+	config  WorkerConfig
+	logs    *workerLogs
+	held    *heldClaims
+	created time.Time // the origin of the worker's monotonic clock
+
+	id        atomic.Int64
+	releasing atomic.Bool  // the worker is stopping; unstarted jobs are released
+	doubtedAt atomic.Int64 // ns since the worker's start: the latest event that may have left an unknown claim; 0: none
+	renew     trigger      // requests an early heartbeat
+}
+
+func newWorkerEnv(client *Client, config WorkerConfig) *workerEnv {
+	return &workerEnv{
+		client: client, config: config, logs: newWorkerLogs(config.Logger), held: newHeldClaims(), created: time.Now(), renew: newTrigger(),
+	}
+}
+
+// ID returns the id of the worker's current registration, or 0.
+func (w *workerEnv) ID() tree.WorkerID { return tree.WorkerID(w.id.Load()) }
+
+func (w *workerEnv) sinceStart() time.Duration { return time.Since(w.created) }
+
+// renewSoon requests an early heartbeat, for example because a claim found that the lease had expired.
+func (w *workerEnv) renewSoon() { w.renew.fire() }
+
+// doubtClaims records that the database may assign jobs to this worker that the worker does not know.
+func (w *workerEnv) doubtClaims() { w.doubtedAt.Store(int64(w.sinceStart())) }
+
+// trigger wakes a goroutine that receives from it. Signals that arrive while it is busy are merged into one.
+type trigger chan struct{}
+
+func newTrigger() trigger { return make(trigger, 1) }
+
+func (t trigger) fire() {
+	select {
+	case t <- struct{}{}:
+	default: // a signal is pending
+	}
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
