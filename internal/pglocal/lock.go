@@ -11,28 +11,30 @@ import (
 // errLocked reports that another program holds a lock.
 var errLocked = errors.New("locked by another program")
 
-// pollInterval is how often something outside this program is looked at again: a
-// lock, a server that starts, a process that ends.
+// pollInterval is how often a lock, a starting server or an exiting process is checked.
 const pollInterval = 10 * time.Millisecond
 
-// sharing says whether a lock excludes all others or only exclusive ones.
-type sharing bool
+// lockMode is the mode of a file lock. The kernel releases a lock when its program ends, even by SIGKILL.
+type lockMode int
 
 const (
-	exclusive sharing = false
-	shared    sharing = true
+	exclusive lockMode = iota // creates the file if it is missing
+	shared                    // fails with os.ErrNotExist if the file is missing
 )
 
-// fileLock is an exclusive lock on a file. The kernel releases it when the program
-// ends, in whatever way.
-type fileLock struct{ file *os.File }
+func (m lockMode) openFlags() int {
+	if m == exclusive {
+		return os.O_RDWR | os.O_CREATE
+	}
+	return os.O_RDWR
+}
 
-// lockFile takes the lock on path, waiting for it until ctx is done.
-func lockFile(ctx context.Context, path string) (*fileLock, error) {
+// lockFile takes an exclusive lock on path, waiting for it until ctx is done.
+func lockFile(ctx context.Context, path string) (unlock func(), err error) {
 	for {
-		l, err := tryLockFile(path)
+		unlock, err := tryLock(path, exclusive)
 		if !errors.Is(err, errLocked) {
-			return l, err
+			return unlock, err
 		}
 		if err := pause(ctx, pollInterval); err != nil {
 			return nil, fmt.Errorf("pglocal: wait for the program that is starting or stopping the database: %w", err)
@@ -40,32 +42,10 @@ func lockFile(ctx context.Context, path string) (*fileLock, error) {
 	}
 }
 
-// tryLockFile takes the lock on path, making the file, or fails with errLocked.
-func tryLockFile(path string) (*fileLock, error) {
-	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("pglocal: open a lock: %w", err)
-	}
-	if err := lockHandle(file, exclusive); err != nil {
-		_ = file.Close()
-		return nil, err
-	}
-	return &fileLock{file}, nil
-}
-
-// unlock releases the lock. It says so to the kernel rather than only closing the
-// file: a process being forked just now may still hold a copy of it.
-func (l *fileLock) unlock() {
-	unlockHandle(l.file)
-	_ = l.file.Close()
-}
-
 // pause waits for d or until ctx is done.
 func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -12,9 +12,9 @@ import (
 func TestALockIsWaitedForAndTheWaitCanBeGivenUp(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "lock")
-	held, err := lockFile(t.Context(), path)
+	unlock, err := lockFile(t.Context(), path)
 	require.NoError(t, err)
-	_, err = tryLockFile(path)
+	_, err = tryLock(path, exclusive)
 	require.ErrorIs(t, err, errLocked)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 3*pollInterval)
@@ -23,18 +23,18 @@ func TestALockIsWaitedForAndTheWaitCanBeGivenUp(t *testing.T) {
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.ErrorContains(t, err, "starting or stopping the database")
 
-	got := make(chan *fileLock)
+	got := make(chan func())
 	go func() {
-		l, err := lockFile(t.Context(), path)
+		unlock, err := lockFile(t.Context(), path)
 		if err != nil {
 			t.Error(err)
 		}
-		got <- l
+		got <- unlock
 	}()
-	held.unlock()
+	unlock()
 	select {
-	case l := <-got:
-		l.unlock()
+	case unlock := <-got:
+		unlock()
 	case <-time.After(10 * time.Second):
 		t.Error("the lock was not handed on")
 	}

@@ -3,31 +3,24 @@
 package pglocal
 
 import (
-	"errors"
 	"fmt"
-	"os"
 
-	"golang.org/x/sys/unix"
+	"github.com/gofrs/flock"
 )
 
-func lockHandle(file *os.File, how sharing) error {
-	op := unix.LOCK_EX
-	if how == shared {
-		op = unix.LOCK_SH
+// tryLock locks path with flock(2), as every release does, or fails with errLocked.
+func tryLock(path string, mode lockMode) (unlock func(), err error) {
+	lock := flock.New(path, flock.SetFlag(mode.openFlags()))
+	try := lock.TryLock
+	if mode == shared {
+		try = lock.TryRLock
 	}
-	for {
-		err := unix.Flock(int(file.Fd()), op|unix.LOCK_NB)
-		switch {
-		case err == nil:
-			return nil
-		case errors.Is(err, unix.EINTR):
-			continue
-		case errors.Is(err, unix.EWOULDBLOCK):
-			return errLocked
-		default:
-			return fmt.Errorf("pglocal: lock %s: %w", file.Name(), err)
-		}
+	locked, err := try()
+	if err != nil {
+		return nil, fmt.Errorf("pglocal: lock %s: %w", path, err)
 	}
+	if !locked {
+		return nil, errLocked
+	}
+	return func() { _ = lock.Unlock() }, nil
 }
-
-func unlockHandle(file *os.File) { _ = unix.Flock(int(file.Fd()), unix.LOCK_UN) }

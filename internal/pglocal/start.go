@@ -14,7 +14,7 @@ type Server struct {
 	url    string
 
 	closing sync.Mutex
-	use     *use // nil once closed
+	release func() // removes this program from the server's users; nil once closed
 }
 
 // Info is what a running server is and where it keeps things.
@@ -56,12 +56,12 @@ func start(ctx context.Context, o Options, keep bool) (*Server, error) {
 	if err := f.prepare(); err != nil {
 		return nil, err
 	}
-	lock, err := lockFile(ctx, f.lock())
+	unlock, err := lockFile(ctx, f.lock())
 	if err != nil {
 		return nil, err
 	}
-	defer lock.unlock()
-	if _, err := f.sweep(); err != nil {
+	defer unlock()
+	if _, err := f.pruneUsers(); err != nil {
 		return nil, err
 	}
 	p, err := f.up(ctx, o, bin)
@@ -77,7 +77,7 @@ func start(ctx context.Context, o Options, keep bool) (*Server, error) {
 			return nil, err
 		}
 	}
-	s.use, err = f.enter()
+	s.release, err = f.addUser()
 	return s, err
 }
 
@@ -90,11 +90,11 @@ func (s *Server) Info() Info { return s.info }
 
 // Keep makes the server stay up until Stop, as StartDetached does.
 func (s *Server) Keep(ctx context.Context) error {
-	lock, err := lockFile(ctx, s.folder.lock())
+	unlock, err := lockFile(ctx, s.folder.lock())
 	if err != nil {
 		return err
 	}
-	defer lock.unlock()
+	defer unlock()
 	return s.keep()
 }
 

@@ -52,7 +52,7 @@ func GetStatus(ctx context.Context, o Options) (Status, error) {
 	st.Version = strconv.Itoa(major)
 	st.Size = size(f.data())
 	st.Kept = f.kept()
-	if st.Users, err = f.inUse(); err != nil {
+	if st.Users, _, err = f.listUsers(); err != nil {
 		return Status{}, err
 	}
 	p := f.running()

@@ -13,17 +13,17 @@ import (
 func (s *Server) Close(ctx context.Context) error {
 	s.closing.Lock()
 	defer s.closing.Unlock()
-	if s.use == nil {
+	if s.release == nil {
 		return nil
 	}
-	lock, err := lockFile(ctx, s.folder.lock())
-	s.use.leave()
-	s.use = nil
+	unlock, err := lockFile(ctx, s.folder.lock())
+	s.release()
+	s.release = nil
 	if err != nil {
 		return err
 	}
-	defer lock.unlock()
-	users, err := s.folder.sweep()
+	defer unlock()
+	users, err := s.folder.pruneUsers()
 	if err != nil || len(users) > 0 || s.folder.kept() {
 		return err
 	}
@@ -69,12 +69,12 @@ func exclusively(ctx context.Context, o Options, do func(folder, binaries) error
 	if err := f.prepare(); err != nil {
 		return err
 	}
-	lock, err := lockFile(ctx, f.lock())
+	unlock, err := lockFile(ctx, f.lock())
 	if err != nil {
 		return err
 	}
-	defer lock.unlock()
-	users, err := f.sweep()
+	defer unlock()
+	users, err := f.pruneUsers()
 	if err != nil {
 		return err
 	}
