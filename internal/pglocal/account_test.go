@@ -18,8 +18,8 @@ import (
 	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
-// strangerOf starts a process of the account that owns a folder.
-func strangerOf(t *testing.T, folder string) int {
+// startProcessAsOwner starts a process of the account that owns a folder.
+func startProcessAsOwner(t *testing.T, folder string) int {
 	t.Helper()
 	cmd := exec.Command("cat") // waits for its input to end
 	_, err := cmd.StdinPipe()
@@ -43,9 +43,8 @@ func runAsOwner(t *testing.T, cmd *exec.Cmd, folder string) {
 	}
 }
 
-// Root runs the tests of this package once more as an account without rights; others
-// have them run without rights as it is.
-func TestAllOfItWorksWithoutRoot(t *testing.T) {
+// As root, this runs the package's tests again as an unprivileged user. Other users run them that way already.
+func TestPackageWorksWithoutRoot(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	if os.Geteuid() != 0 {
@@ -62,11 +61,12 @@ func TestAllOfItWorksWithoutRoot(t *testing.T) {
 	home := filepath.Join(folder, "home")
 	require.NoError(t, os.Mkdir(home, 0o700))
 	require.NoError(t, os.Chown(home, uid, gid))
-	// Nobody can read what go test has built.
+	// The user "nobody" cannot read the binary that go test built.
 	self := filepath.Join(folder, filepath.Base(os.Args[0]))
 	copyProgram(t, os.Args[0], self)
 	cmd := exec.Command(self, "-test.run="+
-		"Durable|Listens|DoesNotRunAsRoot|Adopted|KilledServer|ProcessID|HalfMade|TwoPrograms|InTheCacheFolder|WithoutACacheFolder", "-test.v")
+		"Durable|Listens|DoesNotRunAsRoot|Adopted|KilledServer|ProcessID|InterruptedInit|TwoPrograms|InTheCacheFolder|WithoutACacheFolder",
+		"-test.v")
 	cmd.Dir = home
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "TMPDIR=" + home}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}
@@ -77,7 +77,7 @@ func TestAllOfItWorksWithoutRoot(t *testing.T) {
 
 func copyProgram(t *testing.T, from, to string) {
 	t.Helper()
-	syscall.ForkLock.RLock() // a process started meanwhile would have the program open to write
+	syscall.ForkLock.RLock() // a process forked meanwhile would inherit the file, open for writing
 	defer syscall.ForkLock.RUnlock()
 	in, err := os.Open(from)
 	require.NoError(t, err)
@@ -89,14 +89,14 @@ func copyProgram(t *testing.T, from, to string) {
 	require.NoError(t, out.Close())
 }
 
-func TestTheClusterIsInTheCacheFolderUnlessSaidOtherwise(t *testing.T) {
+func TestClusterIsInTheCacheFolderByDefault(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	t.Setenv("XDG_CACHE_HOME", "")
 	t.Setenv(pglocal.CacheDirEnv, "")
 	base := filepath.Dir(path(t, pglocal.Options{}))
 	if os.Geteuid() == 0 {
-		require.NotContains(t, base, home, "root's own folder lets no other account pass")
+		require.NotContains(t, base, home, "other accounts cannot enter root's home")
 	} else {
 		require.Contains(t, base, home)
 	}
@@ -120,7 +120,7 @@ func TestRootRefusesFoldersThatOthersCanChange(t *testing.T) {
 	require.NoError(t, os.Chmod(base, 0o777))
 	_, err := pglocal.Start(t.Context(), pglocal.Options{Folder: base, Unsafe: true})
 	if os.Geteuid() != 0 {
-		require.NoError(t, err) // theirs to lose
+		require.NoError(t, err) // only root's folders are checked
 		require.NoError(t, pglocal.Stop(t.Context(), pglocal.Options{Folder: base, Unsafe: true, Force: true}))
 		return
 	}
@@ -128,9 +128,9 @@ func TestRootRefusesFoldersThatOthersCanChange(t *testing.T) {
 	require.NoError(t, os.Chmod(base, 0o755))
 	require.NoError(t, os.Chown(base, 65534, 65534))
 	_, err = pglocal.Start(t.Context(), pglocal.Options{Folder: base})
-	require.ErrorContains(t, err, "root keeps a database only in a folder of its own")
+	require.ErrorContains(t, err, "root requires a database folder that it owns")
 	_, err = pglocal.Start(t.Context(), pglocal.Options{Folder: filepath.Join(base, "below")})
-	require.ErrorContains(t, err, "root keeps a database only in a folder of its own")
+	require.ErrorContains(t, err, "root requires a database folder that it owns")
 	// A folder that the server's account cannot enter.
 	require.NoError(t, os.Chown(base, 0, 0))
 	require.NoError(t, os.Chmod(base, 0o700))

@@ -14,8 +14,7 @@ import (
 	"syscall"
 )
 
-// account is the operating system's account that the server runs as. Nil means the
-// program's own.
+// account is the OS account that the server runs as. Nil means the current one.
 type account struct {
 	name     string
 	uid, gid uint32
@@ -23,12 +22,12 @@ type account struct {
 
 func runningAsRoot() bool { return os.Geteuid() == 0 }
 
-// accounts are who may run root's server, best first. They are there on most
-// systems and can log in nowhere.
+// accounts lists the accounts that may run root's server, in order of preference. Most systems have them, without a
+// login.
 func accounts() []string { return []string{"postgres", "_postgres", "pgsql", "nobody", "daemon"} }
 
-// serverAccount chooses who runs the server of the cluster f. A cluster that exists
-// keeps its owner, since PostgreSQL insists on owning its data.
+// serverAccount chooses the account that runs the server of cluster f. An existing cluster keeps its owner, because
+// PostgreSQL must own its data folder.
 func serverAccount(ctx context.Context, f folder, b binaries) (*account, error) {
 	if !runningAsRoot() {
 		return nil, nil
@@ -40,7 +39,8 @@ func serverAccount(ctx context.Context, f folder, b binaries) (*account, error) 
 		}
 		owner := ownerOf(info)
 		if owner == 0 {
-			return nil, fmt.Errorf("pglocal: %s belongs to root, and PostgreSQL does not run as root: give it to another account with chown -R", f.data())
+			return nil, fmt.Errorf("pglocal: %s belongs to root, and PostgreSQL does not run as root: "+
+				"give it to another account with chown -R", f.data())
 		}
 		u, err := user.LookupId(strconv.Itoa(owner))
 		if err != nil {
@@ -52,11 +52,11 @@ func serverAccount(ctx context.Context, f folder, b binaries) (*account, error) 
 		}
 		return acc, acc.probe(ctx, f, b)
 	}
-	var refused []error
+	var failures []error
 	for _, name := range accounts() {
 		u, err := user.Lookup(name)
 		if err != nil {
-			refused = append(refused, err)
+			failures = append(failures, err)
 			continue
 		}
 		acc, err := newAccount(u)
@@ -64,14 +64,14 @@ func serverAccount(ctx context.Context, f folder, b binaries) (*account, error) 
 			continue
 		}
 		if err := acc.probe(ctx, f, b); err != nil {
-			refused = append(refused, err)
+			failures = append(failures, err)
 			continue
 		}
 		return acc, nil
 	}
 	return nil, fmt.Errorf("pglocal: PostgreSQL does not run as root, and none of the accounts %s can run it here: "+
-		"make one with `useradd --system postgres`, or run this program as another user: %w",
-		strings.Join(accounts(), ", "), errors.Join(refused...))
+		"create one with `useradd --system postgres`, or run this program as another user: %w",
+		strings.Join(accounts(), ", "), errors.Join(failures...))
 }
 
 func newAccount(u *user.User) (*account, error) {
@@ -86,8 +86,7 @@ func newAccount(u *user.User) (*account, error) {
 	return &account{name: u.Username, uid: uint32(uid), gid: uint32(gid)}, nil
 }
 
-// probe runs a program of b inside f as the account, which tells more surely than
-// any look at modes whether it may.
+// probe checks that the account can run b's programs inside f. Trying is more reliable than reading file modes.
 func (a *account) probe(ctx context.Context, f folder, b binaries) error {
 	cmd := exec.CommandContext(ctx, b.path("postgres"), "--version")
 	cmd.Dir = string(f)
@@ -98,17 +97,16 @@ func (a *account) probe(ctx context.Context, f folder, b binaries) error {
 	return nil
 }
 
-// own gives a folder to the account.
-func (a *account) own(path string) error {
+// chown makes the account the owner of path.
+func (a *account) chown(path string) error {
 	if a == nil {
 		return nil
 	}
 	return os.Lchown(path, int(a.uid), int(a.gid))
 }
 
-// runAs makes cmd run as the account, in a session of its own, so that a Ctrl-C at
-// the terminal does not reach it, and with an environment that holds nothing of
-// ours: any process of that account can read it.
+// runAs makes cmd run as the account. It gets its own session, so that Ctrl-C does not reach it, and a minimal
+// environment, because any process of that account can read it.
 func runAs(cmd *exec.Cmd, a *account) {
 	cmd.Env = serverEnv()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

@@ -9,13 +9,13 @@ import (
 // account is nil here: the server runs as the program's own account.
 type account struct{}
 
-// runningAsRoot is never so: pg_ctl itself drops an administrator's rights.
+// runningAsRoot is always false, because pg_ctl drops an administrator's rights itself.
 func runningAsRoot() bool { return false }
 
 func serverAccount(context.Context, folder, binaries) (*account, error) { return nil, nil }
 
-// own has nothing to do: there is only the program's own account.
-func (a *account) own(string) error { return nil }
+// chown has nothing to do: there is only the program's own account.
+func (a *account) chown(string) error { return nil }
 
 // runAs detaches cmd from the console, so that a Ctrl-C there does not reach it.
 func runAs(cmd *exec.Cmd, _ *account) {

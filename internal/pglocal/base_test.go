@@ -16,7 +16,7 @@ import (
 
 func TestWithoutACacheFolderTheClusterIsInAPrivateTemporaryOne(t *testing.T) {
 	if os.Geteuid() == 0 {
-		t.Skip("root has a folder of its own; TestAllOfItWorksWithoutRoot runs this as another user")
+		t.Skip("root has a folder of its own; TestPackageWorksWithoutRoot runs this as another user")
 	}
 	temp, readOnly := t.TempDir(), t.TempDir()
 	require.NoError(t, os.Chmod(readOnly, 0o500))
@@ -29,7 +29,7 @@ func TestWithoutACacheFolderTheClusterIsInAPrivateTemporaryOne(t *testing.T) {
 		require.Equal(t, base, filepath.Dir(path(t, pglocal.Options{})), "HOME=%s", home)
 	}
 
-	// Programs are run from that folder, so it must be one that nobody else can write to.
+	// Programs are run from that folder, so other users must not be able to write to it.
 	require.NoError(t, os.Chmod(base, 0o777))
 	_, err := pglocal.Path(t.Context(), pglocal.Options{})
 	require.ErrorContains(t, err, pglocal.CacheDirEnv)
@@ -44,5 +44,5 @@ func TestTheServerStartsUnderAStrictUmask(t *testing.T) {
 	testspeed.Slow(t)
 	o := pglocal.Options{Folder: filepath.Join(testFolder(t), "a", "b"), Unsafe: true}
 	defer syscall.Umask(syscall.Umask(0o077))
-	require.Equal(t, "1", ask(t, start(t, o).URL(), "SELECT 1"))
+	require.Equal(t, "1", queryText(t, start(t, o).URL(), "SELECT 1"))
 }

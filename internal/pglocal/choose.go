@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// target is the cluster that a caller means.
+// target is the cluster that a set of options selects.
 type target struct {
-	folder folder
-	base   string
-	major  int
-	any    bool     // no version was asked for and none is there: major is a proposal
-	bin    binaries // zero where they did not matter for the choice
+	folder     folder
+	base       string
+	major      int
+	anyVersion bool     // no version was requested and no cluster exists, so major is only a default
+	bin        binaries // zero if the choice did not depend on them
 }
 
-// choose returns the cluster that o means. One that exists goes before newer
-// binaries, so that an upgrade of PostgreSQL does not seem to lose every job.
+// choose returns the cluster that o selects. An existing cluster is preferred to newer binaries, so that upgrading
+// PostgreSQL does not appear to lose every job.
 func choose(ctx context.Context, o Options) (target, error) {
 	major, err := o.version()
 	if err != nil {
@@ -25,8 +25,8 @@ func choose(ctx context.Context, o Options) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	// Before anything in it is run.
-	if err := safeBase(base); err != nil {
+	// Check the folder before running any program in it.
+	if err := checkBase(base); err != nil {
 		return target{}, err
 	}
 	t := target{base: base, major: major}
@@ -34,9 +34,9 @@ func choose(ctx context.Context, o Options) (target, error) {
 		t.major = o.existing(ctx, base)
 	}
 	if t.major == 0 {
-		t.any = true
+		t.anyVersion = true
 		t.major = newestMajor // the version that would be fetched
-		if found := find(ctx, o.where(base)); len(found) > 0 {
+		if found := find(ctx, o.searchPaths(base)); len(found) > 0 {
 			t.bin = found[0]
 			t.major = t.bin.major
 		}
@@ -45,39 +45,38 @@ func choose(ctx context.Context, o Options) (target, error) {
 	return t, nil
 }
 
-// existing returns the major version of the durable cluster in base, and 0 when there is
-// none. Of several it is the newest that can be started: one that was made to try another
-// version, whose programs are gone, would otherwise stand before the one in use for ever.
+// existing returns the major version of the durable cluster in base, or 0 if there is none. Of several, it returns the
+// newest whose binaries are installed. Otherwise a cluster left from trying a newer version would hide the one in use.
 func (o Options) existing(ctx context.Context, base string) int {
-	var made []int
+	var majors []int
 	for major := newestMajor; major >= oldestMajor; major-- {
 		if clusterFolder(base, major, false).major() == major {
-			made = append(made, major)
+			majors = append(majors, major)
 		}
 	}
-	if len(made) == 0 {
+	if len(majors) == 0 {
 		return 0
 	}
-	if len(made) > 1 {
-		installed := find(ctx, o.where(base))
-		for _, major := range made {
+	if len(majors) > 1 {
+		installed := find(ctx, o.searchPaths(base))
+		for _, major := range majors {
 			if !slices.ContainsFunc(installed, func(b binaries) bool { return b.major == major }) {
 				continue
 			}
-			if major != made[0] {
-				o.progress("using the database of PostgreSQL %d: that of %d needs programs that are not installed", major, made[0])
+			if major != majors[0] {
+				o.progress("using the database of PostgreSQL %d: PostgreSQL %d is not installed", major, majors[0])
 			}
 			return major
 		}
 	}
-	return made[0]
+	return majors[0]
 }
 
-func (o Options) where(base string) places {
-	if o.places != nil {
-		return *o.places
+func (o Options) searchPaths(base string) searchPaths {
+	if o.paths != nil {
+		return *o.paths
 	}
-	return usualPlaces(base)
+	return defaultSearchPaths(base)
 }
 
 // installed returns the target's binaries if they are on this machine.
@@ -85,7 +84,7 @@ func (t target) installed(ctx context.Context, o Options) (binaries, bool) {
 	if t.bin.folder != "" {
 		return t.bin, true
 	}
-	for _, b := range find(ctx, o.where(t.base)) {
+	for _, b := range find(ctx, o.searchPaths(t.base)) {
 		if b.major == t.major {
 			return b, true
 		}
@@ -111,8 +110,8 @@ func (t target) obtain(ctx context.Context, o Options) (binaries, error) {
 			return b, nil
 		}
 	}
-	missing := &NoBinariesError{Major: t.major, Looked: o.where(t.base).described(), Fetch: err}
-	if t.any {
+	missing := &NoBinariesError{Major: t.major, Searched: o.searchPaths(t.base).describe(), Fetch: err}
+	if t.anyVersion {
 		missing.Major = 0
 	}
 	if t.folder.major() != 0 && !o.Unsafe {

@@ -17,8 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// maxSocketPath is how long the path of a unix socket may be, in bytes, with some to
-// spare: macOS has 103 and Linux 107.
+// maxSocketPath is the maximum length of a unix socket path in bytes, with a margin: macOS allows 103 and Linux 107.
 const maxSocketPath = 100
 
 // connectTimeout bounds one attempt to connect to a server on this machine.
@@ -31,7 +30,7 @@ func (f folder) usesSocket() bool {
 	return runtime.GOOS != "windows" && len(socket) <= maxSocketPath && !strings.Contains(socket, ",")
 }
 
-// newAddress is where a new server of the cluster is to listen.
+// newAddress returns the address for a new server of the cluster.
 func (f folder) newAddress() (address, error) {
 	if f.usesSocket() {
 		return address{socket: f.run(), port: localPort}, nil
@@ -60,12 +59,11 @@ func (f folder) connURL(a address, database string) (string, error) {
 	return u.String(), nil
 }
 
-// errStranger reports that another server answers where the cluster's should.
-var errStranger = errors.New("another server answers at its address")
+// errOtherServer reports that another server answers where the cluster's should.
+var errOtherServer = errors.New("another server is listening at its address")
 
-// connect opens a connection to a database of the cluster and returns the server's
-// version. It makes sure that the server is the cluster's: a port may have gone to
-// another one.
+// connect opens a connection to a database of the cluster and returns the server's version. It verifies that the server
+// is the cluster's, because another one may have taken the port.
 func (f folder) connect(ctx context.Context, a address, database string) (*pgx.Conn, string, error) {
 	target, err := f.connURL(a, database)
 	if err != nil {
@@ -84,10 +82,10 @@ func (f folder) connect(ctx context.Context, a address, database string) (*pgx.C
 	var data, version string
 	err = conn.QueryRow(ctx, "SELECT current_setting('data_directory'), current_setting('server_version')").Scan(&data, &version)
 	if err == nil && !sameFile(data, f.data()) {
-		err = errStranger
+		err = errOtherServer
 	}
 	if err != nil {
-		_ = conn.Close(ctx) // the first error says more
+		_ = conn.Close(ctx) // the first error is more useful
 		return nil, "", err
 	}
 	version, _, _ = strings.Cut(version, " ") // "15.18 (Debian 15.18-0)"
@@ -133,17 +131,17 @@ func hasCode(err error, code string) bool {
 	return errors.As(err, &pgErr) && pgErr.Code == code
 }
 
-// notYet reports whether an error of ping may go away by waiting: the server does
-// not listen yet, or it is starting up or shutting down.
-func notYet(err error) bool {
+// isTransient reports whether an error from ping may pass: the server is not listening yet, or is starting up or
+// shutting down.
+func isTransient(err error) bool {
 	var pgErr *pgconn.PgError
 	if errors.As(err, &pgErr) {
 		return pgErr.Code == "57P03"
 	}
-	return !errors.Is(err, errStranger)
+	return !errors.Is(err, errOtherServer)
 }
 
-// freePort returns a port that nothing on the loopback address listens on just now.
+// freePort returns a loopback port that is currently unused.
 func freePort() (int, error) {
 	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {

@@ -18,16 +18,15 @@ func publishedVersions() map[int]string {
 	return map[int]string{14: "14.18.0", 15: "15.13.0", 16: "16.9.0", 17: "17.5.0", 18: "18.3.0"}
 }
 
-// fetching is how the folders start in which binaries are being unpacked.
-const fetching = ".fetching-"
+// downloadPrefix starts the names of the temporary folders that binaries are unpacked in.
+const downloadPrefix = ".fetching-"
 
-// removeBroken removes what downloads left that were killed: what is older than any
-// download takes.
-func removeBroken(folder string) {
-	entries, _ := os.ReadDir(folder) // tried again at the next download, as is the removal
+// removeStaleDownloads removes the temporary folders of killed downloads, recognized by their age.
+func removeStaleDownloads(folder string) {
+	entries, _ := os.ReadDir(folder) // errors are ignored: the next download tries again
 	for _, entry := range entries {
 		info, err := entry.Info()
-		if err == nil && strings.HasPrefix(entry.Name(), fetching) && time.Since(info.ModTime()) > 24*time.Hour {
+		if err == nil && strings.HasPrefix(entry.Name(), downloadPrefix) && time.Since(info.ModTime()) > 24*time.Hour {
 			_ = os.RemoveAll(filepath.Join(folder, entry.Name()))
 		}
 	}
@@ -42,8 +41,8 @@ func (r repository) fetch(ctx context.Context, major int, folder string) (bin st
 	if err := makeFolders(folder); err != nil {
 		return "", err
 	}
-	removeBroken(folder)
-	work, err := os.MkdirTemp(folder, fetching)
+	removeStaleDownloads(folder)
+	work, err := os.MkdirTemp(folder, downloadPrefix)
 	if err != nil {
 		return "", err
 	}

@@ -81,9 +81,9 @@ func requireEmpty(t *testing.T, folder string) {
 func TestBinariesThatAreNotInstalledAreFetched(t *testing.T) {
 	t.Parallel()
 	base := filepath.Join(t.TempDir(), "cache [1]") // not a pattern
-	fetched := usualPlaces(base).globs
+	fetched := defaultSearchPaths(base).globs
 	o := Options{
-		Folder: base, places: &places{globs: fetched[len(fetched)-1:]},
+		Folder: base, paths: &searchPaths{globs: fetched[len(fetched)-1:]},
 		fetch: fetchFrom(published(t, fakeBinaries(t))),
 	}
 	target, err := choose(t.Context(), o)
@@ -112,7 +112,7 @@ func TestADownloadRunsNeitherInitdbNorTheServer(t *testing.T) {
 	require.Equal(t, "library\n", string(library))
 }
 
-func TestADownloadThatFailsSaysWhyAndLeavesNothing(t *testing.T) {
+func TestFailedDownloadReportsTheCauseAndLeavesNoFiles(t *testing.T) {
 	t.Parallel()
 	archive := fakeBinaries(t)
 	jar, checksum := jarOf(t, archive)
@@ -143,7 +143,7 @@ func TestADownloadThatFailsSaysWhyAndLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestAChecksumMayBeWrittenAsSha256sumDoes(t *testing.T) {
+func TestChecksumMayBeInSha256sumFormat(t *testing.T) {
 	t.Parallel()
 	jar, checksum := jarOf(t, fakeBinaries(t))
 	for _, text := range []string{checksum + "  postgres.jar\n", strings.ToUpper(checksum) + "\r\n"} {

@@ -9,13 +9,13 @@ import (
 // NoBinariesError reports that no PostgreSQL server is installed and that none
 // could be fetched.
 type NoBinariesError struct {
-	Major   int      // the major version that was wanted; zero means any that is supported
-	Looked  []string // where the binaries were looked for
-	Cluster string   // the data folder that needs this version; empty when none does
-	Fetch   error    // why they could not be fetched
+	Major    int      // the requested major version; zero means any supported one
+	Searched []string // the locations that were searched
+	Cluster  string   // the data folder that needs this version; empty when none does
+	Fetch    error    // why they could not be fetched
 }
 
-// Error says what was looked for, where, and how to install it.
+// Error lists the locations searched and the commands that install PostgreSQL.
 func (e *NoBinariesError) Error() string {
 	var b strings.Builder
 	wanted := fmt.Sprintf("%d to %d", oldestMajor, newestMajor)
@@ -25,15 +25,15 @@ func (e *NoBinariesError) Error() string {
 		major = wanted
 	}
 	if e.Cluster != "" {
-		fmt.Fprintf(&b, "the database in %s was made by PostgreSQL %d, which is not installed any more\n", e.Cluster, e.Major)
+		fmt.Fprintf(&b, "the database in %s was created by PostgreSQL %d, which is no longer installed\n", e.Cluster, e.Major)
 	} else {
 		fmt.Fprintf(&b, "no PostgreSQL server found (version %s; initdb, postgres and pg_ctl in one folder)\n", wanted)
 	}
-	b.WriteString("looked in:\n")
-	for _, place := range e.Looked {
+	b.WriteString("searched:\n")
+	for _, place := range e.Searched {
 		fmt.Fprintf(&b, "  %s\n", place)
 	}
-	fmt.Fprintf(&b, "and could not fetch it: %v\n", e.Fetch)
+	fmt.Fprintf(&b, "download failed: %v\n", e.Fetch)
 	fmt.Fprintf(&b, "set %s to a mirror of Maven Central, or install it:\n", MirrorEnv)
 	if e.Major == 0 {
 		b.WriteString("  Debian, Ubuntu   sudo apt install postgresql\n")
@@ -46,9 +46,9 @@ func (e *NoBinariesError) Error() string {
 	}
 	fmt.Fprintf(&b, "  macOS            brew install postgresql@%s\n", major)
 	if e.Cluster != "" {
-		b.WriteString("or start over with `coppice db reset`, which deletes that database with all the jobs in it")
+		b.WriteString("or start over with `coppice db reset`, which deletes that database and all its jobs")
 	} else {
-		b.WriteString("or point the program at a server that you have")
+		b.WriteString("or connect to an existing server")
 	}
 	return b.String()
 }
@@ -70,22 +70,22 @@ func (e *InUseError) Error() string {
 	return "the database is in use by " + strings.Join(names, ", ")
 }
 
-// ServerError reports that the server was started and did not come up.
+// ServerError reports that the server failed to start.
 type ServerError struct {
-	Err error  // what went wrong, as seen from here
-	Log string // the end of what the server logged meanwhile
-	At  string // the path of the whole log
+	Err     error  // the failure as this program saw it
+	Log     string // the end of the log written since the start
+	LogPath string // the path of the whole log
 
-	said string // what was logged first: children of a killed server may go on writing behind what the new one says
+	head string // the start of that log, since a killed server's children may keep writing after the new server's error
 }
 
 // Error includes the end of the log.
 func (e *ServerError) Error() string {
 	if e.Log == "" {
-		return fmt.Sprintf("PostgreSQL did not start: %v (its log, %s, says nothing)", e.Err, e.At)
+		return fmt.Sprintf("PostgreSQL did not start: %v (nothing was logged to %s)", e.Err, e.LogPath)
 	}
-	return fmt.Sprintf("PostgreSQL did not start: %v\nend of its log, %s:\n%s", e.Err, e.At, e.Log)
+	return fmt.Sprintf("PostgreSQL did not start: %v\nlast lines of %s:\n%s", e.Err, e.LogPath, e.Log)
 }
 
-// Unwrap returns what went wrong.
+// Unwrap returns Err.
 func (e *ServerError) Unwrap() error { return e.Err }

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/backoff"
 )
 
 // binaries is a folder with the programs of one PostgreSQL version.
@@ -34,15 +36,15 @@ func executable(program string) string {
 	return program
 }
 
-// places is where binaries are looked for.
-type places struct {
+// searchPaths lists the locations that are searched for binaries.
+type searchPaths struct {
 	path     string   // a list of folders, as in $PATH
 	pgConfig string   // the pg_config program to ask; empty means none
 	globs    []string // patterns of folders
 }
 
-func usualPlaces(base string) places {
-	p := places{
+func defaultSearchPaths(base string) searchPaths {
+	p := searchPaths{
 		path: os.Getenv("PATH"),
 		globs: []string{
 			"/usr/lib/postgresql/*/bin",                                  // Debian
@@ -55,7 +57,7 @@ func usualPlaces(base string) places {
 			"/Library/PostgreSQL/*/bin",                                  // EDB installer, macOS
 			"/usr/local/pgsql/bin",                                       // built from source
 			filepath.Join(os.Getenv("ProgramFiles"), `PostgreSQL\*\bin`), // EDB installer, Windows
-			filepath.Join(literal(downloads(base)), "*", "bin"),          // fetched earlier
+			filepath.Join(escapeGlob(downloads(base)), "*", "bin"),       // fetched earlier
 		},
 	}
 	if runtime.GOOS != "windows" {
@@ -67,25 +69,24 @@ func usualPlaces(base string) places {
 	return p
 }
 
-// literal escapes a path for use in a pattern.
-func literal(path string) string {
+// escapeGlob escapes a path for use in a pattern.
+func escapeGlob(path string) string {
 	return strings.NewReplacer("[", "[[]", "*", "[*]", "?", "[?]").Replace(path)
 }
 
-// described lists the places for a person to read.
-func (p places) described() []string {
+// describe lists the locations for an error message.
+func (p searchPaths) describe() []string {
 	out := []string{"the folders of PATH"}
 	if p.pgConfig != "" {
 		out = append(out, p.pgConfig+" --bindir")
 	} else {
-		out = append(out, "pg_config --bindir (there is no pg_config)")
+		out = append(out, "pg_config --bindir (pg_config not found)")
 	}
 	return append(out, p.globs...)
 }
 
-// find returns the binaries of every supported version, newest first. Where a
-// version is there twice, the place that is named first in p comes first.
-func find(ctx context.Context, p places) []binaries {
+// find returns the binaries of every supported version, newest first. Copies of one version are in the order of p.
+func find(ctx context.Context, p searchPaths) []binaries {
 	var found []binaries
 	seen := map[string]bool{}
 	for _, folder := range p.folders(ctx) {
@@ -104,7 +105,7 @@ func find(ctx context.Context, p places) []binaries {
 	return found
 }
 
-func (p places) folders(ctx context.Context) []string {
+func (p searchPaths) folders(ctx context.Context) []string {
 	out := filepath.SplitList(p.path)
 	if p.pgConfig != "" {
 		if bindir, err := exec.CommandContext(ctx, p.pgConfig, "--bindir").Output(); err == nil {
@@ -118,8 +119,8 @@ func (p places) folders(ctx context.Context) []string {
 	return out
 }
 
-// serverFolder resolves links, since the programs find their libraries from the
-// folder that they are really in, and reports whether all that is needed is there.
+// serverFolder reports whether folder has all the server's programs. It resolves symlinks, because the programs locate
+// their libraries relative to their real path.
 func serverFolder(folder string) (string, bool) {
 	if !filepath.IsAbs(folder) {
 		return "", false
@@ -139,21 +140,19 @@ func serverFolder(folder string) (string, bool) {
 
 var versionPattern = regexp.MustCompile(`\(PostgreSQL\) ((\d+)\S*)`)
 
-// longestBusyPause ends the doubling pauses for a busy program, after about two seconds in all.
-const longestBusyPause = 1024 * time.Millisecond
+// busyRetries is how often a busy program is retried, with delays that add up to about two seconds.
+const busyRetries = 11
 
-// askVersion runs a program with --version. One that was just unpacked may be busy for a moment: a process that another
+// runVersion runs a program with --version. One that was just unpacked may be busy for a moment: a process that another
 // goroutine forked meanwhile has the file open for writing until it execs (go.dev/issue/22315).
-func askVersion(ctx context.Context, program string) ([]byte, error) {
-	for pause := time.Millisecond; ; pause *= 2 {
+func runVersion(ctx context.Context, program string) ([]byte, error) {
+	for n := 0; ; n++ {
 		out, err := exec.CommandContext(ctx, program, "--version").Output()
-		if !errors.Is(err, syscall.ETXTBSY) || pause > longestBusyPause {
+		if !errors.Is(err, syscall.ETXTBSY) || n == busyRetries {
 			return out, err
 		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(pause):
+		if err := backoff.Sleep(ctx, backoff.Delay(time.Millisecond, time.Second, n)); err != nil {
+			return nil, err
 		}
 	}
 }
@@ -161,13 +160,13 @@ func askVersion(ctx context.Context, program string) ([]byte, error) {
 // inspect asks the server program in folder for its version.
 func inspect(ctx context.Context, folder string) (binaries, error) {
 	b := binaries{folder: folder}
-	out, err := askVersion(ctx, b.path("postgres"))
+	out, err := runVersion(ctx, b.path("postgres"))
 	if err != nil {
 		return b, fmt.Errorf("pglocal: ask %s for its version: %w", b.path("postgres"), err)
 	}
 	m := versionPattern.FindSubmatch(out)
 	if m == nil {
-		return b, fmt.Errorf("pglocal: %s is not PostgreSQL: it says %q", b.path("postgres"), out)
+		return b, fmt.Errorf("pglocal: %s is not PostgreSQL: its version output is %q", b.path("postgres"), out)
 	}
 	b.version = string(m[1])
 	b.major, err = strconv.Atoi(string(m[2]))

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fakeServer makes a folder of programs that say they are a version of PostgreSQL.
+// fakeServer creates a folder of programs that claim to be a version of PostgreSQL.
 func fakeServer(t *testing.T, folder, version string) {
 	t.Helper()
 	require.NoError(t, os.MkdirAll(folder, 0o755))
@@ -44,7 +44,7 @@ func TestTheNewestSupportedVersionIsFoundFirst(t *testing.T) {
 	writeProgram(t, config, "#!/bin/sh\necho "+root+"/asked\n")
 
 	var versions []string
-	for _, b := range find(t.Context(), places{
+	for _, b := range find(t.Context(), searchPaths{
 		path:     filepath.Join(root, "link") + ":" + filepath.Join(root, "path") + ":relative:" + filepath.Join(root, "nowhere"),
 		pgConfig: config,
 		globs:    []string{filepath.Join(root, "lib/postgresql/*/b")},
@@ -54,23 +54,23 @@ func TestTheNewestSupportedVersionIsFoundFirst(t *testing.T) {
 	require.Equal(t, []string{"17beta2", "16.9", "15.13", "14.18"}, versions)
 }
 
-func TestTheUsualPlacesCoverEverySystem(t *testing.T) {
+func TestDefaultSearchPathsCoverEverySystem(t *testing.T) {
 	t.Parallel()
-	described := usualPlaces("/base").described()
+	locations := defaultSearchPaths("/base").describe()
 	for _, place := range []string{
 		"/usr/lib/postgresql/*/bin", "/usr/pgsql-*/bin", "/opt/homebrew/opt/postgresql*/bin",
 		"/usr/local/opt/postgresql*/bin", "/Applications/Postgres.app/Contents/Versions/*/bin", "/base/binaries/*/bin",
 	} {
-		require.Contains(t, described, place)
+		require.Contains(t, locations, place)
 	}
 }
 
-func TestWithoutBinariesTheErrorSaysWhereItLookedAndHowToInstall(t *testing.T) {
+func TestMissingBinariesErrorListsSearchPathsAndInstallCommands(t *testing.T) {
 	t.Parallel()
 	offline := errors.New("unable to connect to the network")
 	o := Options{
 		Folder: t.TempDir(),
-		places: &places{globs: []string{"/nowhere/postgresql*/bin"}},
+		paths:  &searchPaths{globs: []string{"/nowhere/postgresql*/bin"}},
 		fetch:  func(context.Context, int, string) (string, error) { return "", offline },
 	}
 	_, err := Start(t.Context(), o)
@@ -92,7 +92,7 @@ func TestWithoutBinariesTheErrorSaysWhereItLookedAndHowToInstall(t *testing.T) {
 	require.ErrorContains(t, err, "apt install postgresql-16")
 }
 
-func TestAClusterWhoseVersionIsGoneIsNeitherReplacedNorForgotten(t *testing.T) {
+func TestClusterOfAnUninstalledVersionIsKeptAndReported(t *testing.T) {
 	t.Parallel()
 	base := t.TempDir()
 	fakeServer(t, filepath.Join(base, "found"), "17.5")
@@ -101,21 +101,21 @@ func TestAClusterWhoseVersionIsGoneIsNeitherReplacedNorForgotten(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(data, "PG_VERSION"), []byte("14\n"), 0o600))
 	o := Options{
 		Folder: base,
-		places: &places{path: filepath.Join(base, "found")},
+		paths:  &searchPaths{path: filepath.Join(base, "found")},
 		fetch:  func(context.Context, int, string) (string, error) { return "", errors.New("offline") },
 	}
 	_, err := Start(t.Context(), o)
-	require.ErrorContains(t, err, data+" was made by PostgreSQL 14, which is not installed any more")
+	require.ErrorContains(t, err, data+" was created by PostgreSQL 14, which is no longer installed")
 	require.ErrorContains(t, err, "apt install postgresql-14")
 	require.ErrorContains(t, err, "coppice db reset")
 
-	require.NoError(t, Reset(t.Context(), o), "the way out needs no binaries")
+	require.NoError(t, Reset(t.Context(), o), "Reset needs no binaries")
 	folder, err := Path(t.Context(), o)
 	require.NoError(t, err)
 	require.Equal(t, filepath.Join(base, "pg17"), folder)
 }
 
-func TestAClusterThatCannotStartDoesNotStandBeforeOneThatCan(t *testing.T) {
+func TestClusterWithInstalledBinariesIsPreferred(t *testing.T) {
 	t.Parallel()
 	base := t.TempDir()
 	fakeServer(t, filepath.Join(base, "found"), "15.18")
@@ -124,16 +124,16 @@ func TestAClusterThatCannotStartDoesNotStandBeforeOneThatCan(t *testing.T) {
 		require.NoError(t, os.MkdirAll(data, 0o700))
 		require.NoError(t, os.WriteFile(filepath.Join(data, "PG_VERSION"), []byte(major+"\n"), 0o600))
 	}
-	var said []string
+	var output []string
 	o := Options{
 		Folder:   base,
-		places:   &places{path: filepath.Join(base, "found")},
-		Progress: func(step string) { said = append(said, step) },
+		paths:    &searchPaths{path: filepath.Join(base, "found")},
+		Progress: func(step string) { output = append(output, step) },
 	}
 	folder, err := Path(t.Context(), o)
 	require.NoError(t, err)
 	require.Equal(t, filepath.Join(base, "pg15"), folder)
-	require.Equal(t, []string{"using the database of PostgreSQL 15: that of 18 needs programs that are not installed"}, said)
+	require.Equal(t, []string{"using the database of PostgreSQL 15: PostgreSQL 18 is not installed"}, output)
 
 	fakeServer(t, filepath.Join(base, "found"), "18.1")
 	folder, err = Path(t.Context(), o)

@@ -31,7 +31,7 @@ func (f folder) config() string   { return f.at("postgresql.conf") }
 func (f folder) hba() string      { return f.at("pg_hba.conf") }
 func (f folder) log() string      { return f.at("server.log") }
 
-// major returns the version that made the cluster, and 0 when there is none.
+// major returns the version that created the cluster, or 0 if there is no cluster.
 func (f folder) major() int {
 	text, err := os.ReadFile(filepath.Join(f.data(), "PG_VERSION"))
 	if err != nil {
@@ -44,46 +44,45 @@ func (f folder) major() int {
 	return major
 }
 
-// kept reports whether the server is to outlive the programs that use it.
+// kept reports whether the server should outlive the programs that use it.
 func (f folder) kept() bool {
 	_, err := os.Stat(f.keep())
 	return err == nil
 }
 
-// prepare makes the base folder and the cluster folder, and refuses folders that
-// another account could tamper with.
+// prepare creates the base folder and the cluster folder, and rejects folders that another account could tamper with.
 func (f folder) prepare() error {
 	base := filepath.Dir(string(f))
 	if err := makeFolders(base); err != nil {
 		return fmt.Errorf("pglocal: create the folder for databases: %w", err)
 	}
-	// Once more, now that it exists.
-	if err := safeBase(base); err != nil {
+	// Check again, now that the folder exists.
+	if err := checkBase(base); err != nil {
 		return err
 	}
-	for _, made := range []struct {
+	for _, dir := range []struct {
 		path string
 		mode os.FileMode
 	}{
 		{string(f), folderMode()},
 		{f.users(), 0o700},
 	} {
-		if err := os.Mkdir(made.path, made.mode); err != nil && !os.IsExist(err) {
+		if err := os.Mkdir(dir.path, dir.mode); err != nil && !os.IsExist(err) {
 			return fmt.Errorf("pglocal: create the database's folder: %w", err)
 		}
-		if err := ownFolder(made.path); err != nil {
+		if err := checkOwner(dir.path); err != nil {
 			return err
 		}
-		// Mkdir's mode went through the umask, and an old folder has the mode it had.
-		if err := os.Chmod(made.path, made.mode); err != nil {
+		// The umask applies to Mkdir, and an existing folder keeps its mode.
+		if err := os.Chmod(dir.path, dir.mode); err != nil {
 			return fmt.Errorf("pglocal: restrict access to the database's folder: %w", err)
 		}
 	}
 	return nil
 }
 
-// folderMode is the mode of a cluster folder. Root's must let the account that runs
-// the server pass; what is private in it has a mode of its own.
+// folderMode is the mode of a cluster folder. Root's must be accessible to the server's account; the private files in
+// it have their own modes.
 func folderMode() os.FileMode {
 	if runningAsRoot() {
 		return 0o755

@@ -15,9 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownFolder refuses a folder that is a link, or that belongs to another account,
-// which could make us write wherever it likes.
-func ownFolder(path string) error {
+// checkOwner rejects a folder that is a symlink or belongs to another account, which could redirect our writes.
+func checkOwner(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return fmt.Errorf("pglocal: stat the database's folder: %w", err)
@@ -32,10 +31,10 @@ func ownFolder(path string) error {
 	return nil
 }
 
-// safeBase refuses a base folder in which another account could swap root's files, or
-// the programs fetched, for its own. So may none of the folders that it is in. Others
-// than root only have their own to lose. What does not exist yet is safe.
-func safeBase(base string) error {
+// checkBase rejects a base folder if another account could replace root's files or the downloaded programs in it or
+// through one of its ancestors. Missing folders are safe. Only root is checked, since other users risk only their own
+// files.
+func checkBase(base string) error {
 	if !runningAsRoot() {
 		return nil
 	}
@@ -53,10 +52,10 @@ func safeBase(base string) error {
 			return fmt.Errorf("pglocal: stat the folder for databases: %w", err)
 		}
 		if owner := ownerOf(info); owner != 0 {
-			return fmt.Errorf("pglocal: %s belongs to %s: root keeps a database only in a folder of its own", folder, accountName(owner))
+			return fmt.Errorf("pglocal: %s belongs to %s: root requires a database folder that it owns", folder, accountName(owner))
 		}
 		if info.Mode().Perm()&0o022 != 0 && info.Mode()&os.ModeSticky == 0 {
-			return fmt.Errorf("pglocal: %s is writable by other users: root keeps a database only in a folder that they cannot write to", folder)
+			return fmt.Errorf("pglocal: %s is writable by other users: root requires a database folder that only it can write to", folder)
 		}
 		if folder == filepath.Dir(folder) {
 			return nil
@@ -64,9 +63,9 @@ func safeBase(base string) error {
 	}
 }
 
-// readPlain reads a file but follows no link. For root the data folder belongs to
-// another account, which must not get to see root's files that way.
-func readPlain(path string) ([]byte, error) {
+// readNoFollow reads a file without following a symlink. Under root the data folder belongs to another account, which
+// could otherwise expose root's files.
+func readNoFollow(path string) ([]byte, error) {
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW, 0)
 	if err != nil {
 		return nil, err
@@ -94,10 +93,11 @@ func userBase() (string, error) {
 	}
 	base, err := filepath.Abs(filepath.Join(os.TempDir(), "coppice-"+strconv.Itoa(os.Geteuid())))
 	if err == nil {
-		err = os.Mkdir(base, 0o700) // now, so that nobody else can create it after the checks
+		err = os.Mkdir(base, 0o700) // now, so that another user cannot create it after the checks
 	}
 	if err != nil && !errors.Is(err, os.ErrExist) {
-		return "", fmt.Errorf("pglocal: no writable cache or temporary folder (%v): set %s", err, CacheDirEnv) //nolint:errorlint // callers add the same hint to a path error
+		//nolint:errorlint // callers add the same hint to a path error
+		return "", fmt.Errorf("pglocal: no writable cache or temporary folder (%v): set %s", err, CacheDirEnv)
 	}
 	if info, err := os.Lstat(base); err != nil || !info.IsDir() || ownerOf(info) != os.Geteuid() || info.Mode().Perm()&0o022 != 0 {
 		return "", fmt.Errorf("pglocal: %s is not a private folder of this user: set %s to a folder of your own", base, CacheDirEnv)

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 )
 
-// ownFolder has nothing to check: folders below the user's profile are private.
-func ownFolder(string) error { return nil }
+// checkOwner has nothing to check: folders below the user's profile are private.
+func checkOwner(string) error { return nil }
 
-// safeBase has nothing to check, as ownFolder.
-func safeBase(string) error { return nil }
+// checkBase has nothing to check, like checkOwner.
+func checkBase(string) error { return nil }
 
-func readPlain(path string) ([]byte, error) { return os.ReadFile(path) }
+func readNoFollow(path string) ([]byte, error) { return os.ReadFile(path) }
 
 // userBase returns the base folder, which is in the user's cache folder.
 func userBase() (string, error) {

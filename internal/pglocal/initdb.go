@@ -12,23 +12,22 @@ import (
 	"strings"
 )
 
-// halfMade is how the folders start in which clusters are being made.
-const halfMade = "making-"
+// initPrefix starts the names of the temporary folders that initdb runs in.
+const initPrefix = "making-"
 
-// ensureData makes the data folder unless there is one. The caller holds the
-// cluster's lock.
+// ensureData creates the data folder if it is missing. The caller holds the cluster's lock.
 func (f folder) ensureData(ctx context.Context, o Options, b binaries, acc *account) error {
 	switch major := f.major(); {
 	case major == b.major:
 		return nil
 	case major != 0:
-		return fmt.Errorf("pglocal: %s was made by PostgreSQL %d, but the selected program is %s", f.data(), major, b.version)
+		return fmt.Errorf("pglocal: %s was created by PostgreSQL %d, but the selected program is %s", f.data(), major, b.version)
 	}
 	if err := f.clearData(o.Unsafe); err != nil {
 		return err
 	}
-	f.removeHalfMade()
-	o.progress("making a database in %s", f)
+	f.removePartialInits()
+	o.progress("creating a database in %s", f)
 	password, err := f.ensurePassword()
 	if err != nil {
 		return err
@@ -36,8 +35,8 @@ func (f folder) ensureData(ctx context.Context, o Options, b binaries, acc *acco
 	return f.makeData(ctx, o.Unsafe, b, acc, password)
 }
 
-// clearData removes an empty data folder, and one of tests. Anything else was not
-// put there by this package, whose data folders come into being whole.
+// clearData removes a data folder that is empty or belongs to an unsafe cluster. Any other content is not ours, because
+// this package creates data folders atomically.
 func (f folder) clearData(unsafe bool) error {
 	err := os.Remove(f.data())
 	switch {
@@ -54,30 +53,28 @@ func (f folder) clearData(unsafe bool) error {
 	}
 }
 
-// removeHalfMade removes what initdb left when it was killed. What cannot be removed
-// does no harm, and is tried again next time.
-func (f folder) removeHalfMade() {
-	leftovers, _ := filepath.Glob(literal(f.at(halfMade)) + "*") // the only error is a bad pattern
+// removePartialInits removes the temporary folders of a killed initdb. Errors are harmless: the next call tries again.
+func (f folder) removePartialInits() {
+	leftovers, _ := filepath.Glob(escapeGlob(f.at(initPrefix)) + "*") // the only error is a bad pattern
 	for _, path := range leftovers {
 		_ = os.RemoveAll(path)
 	}
 }
 
-// makeData runs initdb in a folder of its own and moves the data into place once it
-// is whole, so that a data folder is never half made.
+// makeData runs initdb in a temporary folder and renames the result, so that a data folder is never incomplete.
 func (f folder) makeData(ctx context.Context, unsafe bool, b binaries, acc *account, password string) error {
-	work, err := os.MkdirTemp(string(f), halfMade)
+	work, err := os.MkdirTemp(string(f), initPrefix)
 	if err != nil {
-		return fmt.Errorf("pglocal: make a database: %w", err)
+		return fmt.Errorf("pglocal: create the database: %w", err)
 	}
-	defer func() { _ = os.RemoveAll(work) }() // tried again by removeHalfMade
+	defer func() { _ = os.RemoveAll(work) }() // tried again by removePartialInits
 	pwfile := filepath.Join(work, "password")
 	if err := os.WriteFile(pwfile, []byte(password+"\n"), 0o600); err != nil {
-		return fmt.Errorf("pglocal: make a database: %w", err)
+		return fmt.Errorf("pglocal: create the database: %w", err)
 	}
 	for _, path := range []string{pwfile, work} {
-		if err := acc.own(path); err != nil {
-			return fmt.Errorf("pglocal: make a database: %w", err)
+		if err := acc.chown(path); err != nil {
+			return fmt.Errorf("pglocal: create the database: %w", err)
 		}
 	}
 	data := filepath.Join(work, "data")
@@ -87,7 +84,7 @@ func (f folder) makeData(ctx context.Context, unsafe bool, b binaries, acc *acco
 			"--pgdata=" + data,
 			"--username=" + superuser,
 			"--pwfile=" + pwfile,
-			"--auth=scram-sha-256", // not used by us, but by whoever starts this folder by hand
+			"--auth=scram-sha-256", // applies only if the server is started manually
 			"--encoding=UTF8",
 		}, locale...)
 		if unsafe {
@@ -110,15 +107,14 @@ func (f folder) makeData(ctx context.Context, unsafe bool, b binaries, acc *acco
 		return failed
 	}
 	if err := os.Rename(data, f.data()); err != nil {
-		return fmt.Errorf("pglocal: make a database: %w", err)
+		return fmt.Errorf("pglocal: create the database: %w", err)
 	}
 	return nil
 }
 
-// locales are the arguments that choose a locale whose order is that of code points
-// and whose letters are those of Unicode, best first, then the one that is always
-// there. From version 17 PostgreSQL brings its own; before, it needs the system's,
-// which macOS does not have.
+// locales returns initdb's locale arguments in order of preference: first those with code point order and Unicode
+// letters, then plain C, which always exists. PostgreSQL 17 has a built-in such locale; older versions need the
+// system's, which macOS lacks.
 func locales(major int) [][]string {
 	var out [][]string
 	if major >= 17 {
@@ -141,15 +137,15 @@ func initdb(ctx context.Context, b binaries, acc *account, folder string, args [
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("pglocal: make a database: %w", context.Cause(ctx))
+		return fmt.Errorf("pglocal: create the database: %w", context.Cause(ctx))
 	case strings.Contains(out.String(), "invalid locale"), strings.Contains(out.String(), "encoding mismatch"):
-		return fmt.Errorf("pglocal: make a database: %w: %w\n%s", errLocale, err, lastLines(out.String(), 10))
+		return fmt.Errorf("pglocal: create the database: %w: %w\n%s", errLocale, err, lastLines(out.String(), 10))
 	default:
-		return fmt.Errorf("pglocal: make a database with %s: %w\n%s", b.path("initdb"), err, lastLines(out.String(), 20))
+		return fmt.Errorf("pglocal: create the database with %s: %w\n%s", b.path("initdb"), err, lastLines(out.String(), 20))
 	}
 }
 
-// ensurePassword returns the superuser's password, and makes one for a new cluster.
+// ensurePassword returns the superuser's password, generating one for a new cluster.
 func (f folder) ensurePassword() (string, error) {
 	password, err := f.readPassword()
 	if !errors.Is(err, os.ErrNotExist) {

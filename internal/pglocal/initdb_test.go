@@ -20,7 +20,7 @@ func fakeInitdb(t *testing.T, script string) Options {
 	bin := filepath.Join(folder, "bin")
 	fakeServer(t, bin, "17.5")
 	writeProgram(t, filepath.Join(bin, "initdb"), "#!/bin/sh\n"+script)
-	return Options{Folder: folder, places: &places{path: bin}}
+	return Options{Folder: folder, paths: &searchPaths{path: bin}}
 }
 
 func TestAFullDiskIsReportedAndLeavesNothingBehind(t *testing.T) {
@@ -30,12 +30,12 @@ func TestAFullDiskIsReportedAndLeavesNothingBehind(t *testing.T) {
 	_, err := Start(t.Context(), o)
 	require.ErrorContains(t, err, "No space left on device")
 	require.NotErrorIs(t, err, errLocale)
-	left, err := filepath.Glob(filepath.Join(o.Folder, "pg17", halfMade+"*"))
+	left, err := filepath.Glob(filepath.Join(o.Folder, "pg17", initPrefix+"*"))
 	require.NoError(t, err)
 	require.Empty(t, left)
 }
 
-func TestWhereALocaleIsMissingTheNextOneIsTried(t *testing.T) {
+func TestMissingLocaleFallsBackToTheNext(t *testing.T) {
 	t.Parallel()
 	o := fakeInitdb(t, `for arg; do
 			case $arg in
@@ -50,7 +50,7 @@ func TestWhereALocaleIsMissingTheNextOneIsTried(t *testing.T) {
 	_, err := Start(t.Context(), o)
 	var failed *ServerError // the data is there, and its server is a fake
 	require.ErrorAs(t, err, &failed)
-	require.ErrorIs(t, err, errEnded)
+	require.ErrorIs(t, err, errExited)
 	require.ErrorContains(t, err, "postgres (PostgreSQL) 17.5", "the end of the log")
 	require.Equal(t, 17, clusterFolder(o.Folder, 17, false).major())
 }

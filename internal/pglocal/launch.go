@@ -8,15 +8,17 @@ import (
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/backoff"
 )
 
-// A few ways to fail go away by themselves.
+// Log messages of startup failures that are worth retrying.
 const (
-	portTaken  = "Address already in use"           // another program was quicker
-	childAlive = "pre-existing shared memory block" // a child of a killed server is still at work
+	portTaken  = "Address already in use"           // another program took the port first
+	childAlive = "pre-existing shared memory block" // a child of a killed server is still running
 )
 
-// launch makes the data folder unless there is one and starts a server on it.
+// launch starts a server, creating the data folder first if necessary.
 func (f folder) launch(ctx context.Context, o Options, b binaries, acc *account) (*postmaster, error) {
 	if err := f.ensureData(ctx, o, b, acc); err != nil {
 		return nil, err
@@ -27,15 +29,15 @@ func (f folder) launch(ctx context.Context, o Options, b binaries, acc *account)
 	for {
 		p, err := f.launchOnce(ctx, o, b, acc)
 		var failed *ServerError
-		if !errors.As(err, &failed) || !errors.Is(err, errEnded) {
+		if !errors.As(err, &failed) || !errors.Is(err, errExited) {
 			return p, err
 		}
 		switch {
-		case strings.Contains(failed.said, childAlive), !f.usesSocket() && strings.Contains(failed.said, portTaken):
-			if pause(ctx, 10*pollInterval) != nil {
+		case strings.Contains(failed.head, childAlive), !f.usesSocket() && strings.Contains(failed.head, portTaken):
+			if backoff.Sleep(ctx, 10*pollInterval) != nil {
 				return nil, err
 			}
-		case f.running() != nil: // started by a program that was killed just then
+		case f.running() != nil: // started by a program that was then killed
 			return f.await(ctx, func() bool { return f.running() != nil })
 		default:
 			return nil, err
@@ -47,7 +49,7 @@ func (f folder) launch(ctx context.Context, o Options, b binaries, acc *account)
 func (f folder) makeRun(acc *account) error {
 	err := os.Mkdir(f.run(), 0o700)
 	if err == nil || os.IsExist(err) {
-		err = acc.own(f.run())
+		err = acc.chown(f.run())
 	}
 	if err != nil {
 		return fmt.Errorf("pglocal: create the socket folder: %w", err)
@@ -78,11 +80,11 @@ func (f folder) launchOnce(ctx context.Context, o Options, b binaries, acc *acco
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("pglocal: start %s: %w", cmd.Path, err)
 	}
-	ended := make(chan struct{})
-	go reap(cmd, ended)
+	exited := make(chan struct{})
+	go reap(cmd, exited)
 	p, err := f.await(ctx, func() bool {
 		select {
-		case <-ended:
+		case <-exited:
 			return false
 		default:
 			return true
@@ -91,26 +93,25 @@ func (f folder) launchOnce(ctx context.Context, o Options, b binaries, acc *acco
 	if err == nil {
 		return p, nil
 	}
-	if !errors.Is(err, errEnded) {
+	if !errors.Is(err, errExited) {
 		f.abandon(b)
 	}
-	return nil, &ServerError{Err: err, Log: f.logTail(offset), At: f.log(), said: f.logPart(offset, saidLength)}
+	return nil, &ServerError{Err: err, Log: f.logTail(offset), LogPath: f.log(), head: f.logPart(offset, headLength)}
 }
 
-// abandon stops a server that did not come up in time, or that nobody waits for any
-// more. What went wrong first says more than a failure of this.
+// abandon stops a server whose start timed out or was cancelled. Its own error is dropped in favor of that cause.
 func (f folder) abandon(b binaries) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	if p := f.running(); p != nil {
-		_ = halt(ctx, f, p, b)
+		_ = shutDown(ctx, f, p, b)
 	}
 }
 
-// reap waits for what was launched, so that it does not stay a zombie that looks
-// alive, and closes ended once that means that there is no server.
-func reap(cmd *exec.Cmd, ended chan<- struct{}) {
+// reap waits for the launched process, which would otherwise remain as a zombie that looks alive. It closes exited if
+// the exit means that no server is running.
+func reap(cmd *exec.Cmd, exited chan<- struct{}) {
 	if err := cmd.Wait(); err != nil || launchIsServer {
-		close(ended)
+		close(exited)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/backoff"
 )
 
 // errLocked reports that another program holds a lock.
@@ -36,18 +38,8 @@ func lockFile(ctx context.Context, path string) (unlock func(), err error) {
 		if !errors.Is(err, errLocked) {
 			return unlock, err
 		}
-		if err := pause(ctx, pollInterval); err != nil {
-			return nil, fmt.Errorf("pglocal: wait for the program that is starting or stopping the database: %w", err)
+		if backoff.Sleep(ctx, pollInterval) != nil {
+			return nil, fmt.Errorf("pglocal: wait for the program that is starting or stopping the database: %w", context.Cause(ctx))
 		}
-	}
-}
-
-// pause waits for d or until ctx is done.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
 	}
 }

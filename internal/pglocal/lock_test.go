@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestALockIsWaitedForAndTheWaitCanBeGivenUp(t *testing.T) {
+func TestLockWaitsUntilReleasedOrCancelled(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "lock")
 	unlock, err := lockFile(t.Context(), path)

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	logLimit   = 16 * mib // a log beyond this is put aside at the next start
+	logLimit   = 16 * mib // a larger log is rotated at the next start
 	tailLines  = 20       // of the log, in an error
 	tailLength = 8 << 10  // bytes of the log that the lines are taken from
-	saidLength = 16 * mib // bytes of the log that are looked through for why a server ended
+	headLength = 16 * mib // bytes of the log that are searched for the cause of an exit
 )
 
-// openLog opens the server's log for appending and returns how long it is. The
-// server inherits the open file, so its account needs no right to it.
+// openLog opens the server's log for appending and returns its size. The server inherits the open file, so its account
+// needs no permission on it.
 func (f folder) openLog() (*os.File, int64, error) {
 	if info, err := os.Stat(f.log()); err == nil && info.Size() > logLimit {
 		if err := os.Rename(f.log(), f.log()+".1"); err != nil {
@@ -42,7 +42,7 @@ func (f folder) logTail(offset int64) string {
 	return lastLines(f.logPart(offset, tailLength), tailLines)
 }
 
-// logPart returns what was logged after offset, at most so many bytes of it.
+// logPart returns up to limit bytes of the log, starting at offset.
 func (f folder) logPart(offset, limit int64) string {
 	file, err := os.Open(f.log())
 	if err != nil {

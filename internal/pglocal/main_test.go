@@ -28,7 +28,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	_ = os.Unsetenv(pglocal.MajorEnv) // these tests say themselves what they ask for
+	_ = os.Unsetenv(pglocal.MajorEnv) // these tests choose their own version
 	if os.Getenv(roleEnv) != "" {
 		os.Exit(holdServer())
 	}
@@ -44,28 +44,27 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// testFolders is the folder of all that tests make, in memory where there is room:
-// two dozen durable databases are made, and a disk takes seconds to sync each. They are
-// removed together in the end: ext4 is slow to make files while many were removed in
-// the last seconds. The name is short, to leave room for the names of sockets.
-func testFolders() string { return filepath.Join(roomyMemory(os.TempDir()), "pg"+itoa(os.Getpid())) }
+// testFolders returns the parent of all test folders. It is in memory if possible, because the tests create two dozen
+// durable clusters and a disk takes seconds to sync each. They are removed together at the end: ext4 creates files
+// slowly just after many were removed. The name is short, to keep socket paths within their limit.
+func testFolders() string { return filepath.Join(tmpfsOr(os.TempDir()), "pg"+itoa(os.Getpid())) }
 
-// holdServer starts the server, says so, and closes it when its input ends.
+// holdServer starts the server, prints "ready", and closes the server when its input ends.
 func holdServer() int {
 	ctx := context.Background()
-	say := func(words ...any) { fmt.Fprintln(os.Stdout, words...) }
+	report := func(words ...any) { fmt.Fprintln(os.Stdout, words...) }
 	s, err := pglocal.Start(ctx, pglocal.Options{
 		Folder:   os.Getenv(folderEnv),
 		Unsafe:   true,
-		Progress: func(step string) { say("progress", step) },
+		Progress: func(step string) { report("progress", step) },
 	})
 	if err == nil {
-		say("ready", s.Info().PID)
+		report("ready", s.Info().PID)
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		err = s.Close(ctx)
 	}
 	if err != nil {
-		say("failed", err)
+		report("failed", err)
 		return 1
 	}
 	return 0
@@ -96,22 +95,22 @@ func startProgram(t *testing.T, folder string) *program {
 	return p
 }
 
-// says waits for a line that starts with a word and returns the rest of it.
-func (p *program) says(t *testing.T, word string) string {
+// waitForLine waits for a line that starts with a word and returns the rest of it.
+func (p *program) waitForLine(t *testing.T, word string) string {
 	t.Helper()
-	var said []string
+	var output []string
 	for p.lines.Scan() {
-		said = append(said, p.lines.Text())
+		output = append(output, p.lines.Text())
 		if rest, ok := strings.CutPrefix(p.lines.Text(), word+" "); ok {
 			return rest
 		}
 	}
-	require.Failf(t, "the program ended", "without saying %q; it said %q", word, said)
+	require.Failf(t, "the program ended", "without printing %q; it printed %q", word, output)
 	return ""
 }
 
-// leave has the program close the server and end.
-func (p *program) leave(t *testing.T) {
+// exit has the program close the server and end.
+func (p *program) exit(t *testing.T) {
 	t.Helper()
 	require.NoError(t, p.stdin.Close())
 	for p.lines.Scan() {
@@ -167,8 +166,8 @@ func execute(t *testing.T, url, statement string) {
 	require.NoError(t, err)
 }
 
-// ask returns the single value that a query gives, as text.
-func ask(t *testing.T, url, query string) string {
+// queryText returns the single value that a query gives, as text.
+func queryText(t *testing.T, url, query string) string {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), url)
 	require.NoError(t, err)
@@ -182,7 +181,7 @@ func ask(t *testing.T, url, query string) string {
 
 func itoa(n int) string { return strconv.Itoa(n) }
 
-// eventually waits until a condition about the world outside holds.
+// eventually polls until the condition holds.
 func eventually(t *testing.T, holds func() bool, what string) {
 	t.Helper()
 	require.Eventually(t, holds, 2*time.Minute, time.Millisecond, what)

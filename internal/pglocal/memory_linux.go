@@ -8,8 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// totalMemory is the machine's memory, or what the container may have of it, in
-// bytes; zero when it is not known.
+// totalMemory returns the machine's memory or the container's limit in bytes, or zero if unknown.
 func totalMemory() uint64 {
 	var info unix.Sysinfo_t
 	if err := unix.Sysinfo(&info); err != nil {

@@ -2,5 +2,5 @@
 
 package pglocal_test
 
-// roomyMemory returns the folder given.
-func roomyMemory(otherwise string) string { return otherwise }
+// tmpfsOr returns the folder given.
+func tmpfsOr(fallback string) string { return fallback }

@@ -12,10 +12,10 @@ import (
 // CacheDirEnv names the environment variable that overrides the base folder.
 const CacheDirEnv = "COPPICE_CACHE_DIR"
 
-// MajorEnv names the environment variable with the major version of PostgreSQL to run where none is asked for.
+// MajorEnv names the environment variable with the default major version of PostgreSQL.
 const MajorEnv = "COPPICE_POSTGRES"
 
-// The oldest and newest major versions of PostgreSQL that are run.
+// The oldest and newest supported major versions of PostgreSQL.
 const (
 	oldestMajor = 14
 	newestMajor = 18
@@ -25,8 +25,8 @@ const (
 // on a slow disk.
 const defaultStartTimeout = 2 * time.Minute
 
-// Options says which cluster is meant and how it runs. The zero value is the
-// durable cluster in the user's cache folder.
+// Options selects a cluster and configures its server. The zero value is the durable cluster in the user's cache
+// folder.
 type Options struct {
 	// Folder is the base folder, which holds one folder for each cluster. Empty means
 	// $COPPICE_CACHE_DIR, or else the user's cache folder (for root, a folder in
@@ -34,8 +34,8 @@ type Options struct {
 	// private one in the temporary folder).
 	Folder string
 
-	// Major is the major version of PostgreSQL, 14 to 18. Zero means $COPPICE_POSTGRES, or else that of the
-	// newest cluster there is or, when there is none, of the newest binaries found.
+	// Major is the major version of PostgreSQL, 14 to 18. Zero means $COPPICE_POSTGRES, or else the version of the
+	// newest existing cluster, or else that of the newest binaries found.
 	Major int
 
 	// Unsafe gives up durability for speed: the data does not survive a crash of the
@@ -46,16 +46,14 @@ type Options struct {
 	// includes the replay of its log after a crash. Zero means two minutes.
 	StartTimeout time.Duration
 
-	// Force lets Stop and Reset go ahead while other programs use the server.
-	// Nothing else reads it.
+	// Force lets Stop and Reset proceed while other programs use the server.
 	Force bool
 
-	// Progress is told about steps that take long enough for a person to wonder, such
-	// as a download. Nil means nobody is told. It is called from the caller's goroutine.
+	// Progress, if not nil, is called before slow steps such as a download, on the caller's goroutine.
 	Progress func(step string)
 
-	places *places   // where binaries are looked for; nil means the usual places
-	fetch  fetchFunc // gets binaries that are not installed; nil means from the network
+	paths *searchPaths // nil means defaultSearchPaths
+	fetch fetchFunc    // gets binaries that are not installed; nil means from the network
 }
 
 // fetchFunc puts the binaries of a major version below folder and returns the
@@ -75,13 +73,14 @@ func (o Options) startTimeout() time.Duration {
 	return defaultStartTimeout
 }
 
-// version is the major version that is asked for; zero: none is.
+// version returns the requested major version, or zero if there is none.
 func (o Options) version() (int, error) {
 	major := o.Major
-	if asked := os.Getenv(MajorEnv); major == 0 && asked != "" {
+	if requested := os.Getenv(MajorEnv); major == 0 && requested != "" {
 		var err error
-		if major, err = strconv.Atoi(asked); err != nil {
-			return 0, fmt.Errorf("pglocal: %s is %q: use a major version of PostgreSQL, %d to %d", MajorEnv, asked, oldestMajor, newestMajor)
+		if major, err = strconv.Atoi(requested); err != nil {
+			return 0, fmt.Errorf("pglocal: %s is %q: use a major version of PostgreSQL, %d to %d",
+				MajorEnv, requested, oldestMajor, newestMajor)
 		}
 	}
 	if major != 0 && (major < oldestMajor || major > newestMajor) {
@@ -106,8 +105,7 @@ func (o Options) base() (string, error) {
 // repository returns where binaries are downloaded from.
 func (Options) repository() repository { return newRepository(os.Getenv(MirrorEnv)) }
 
-// rootBase is root's base folder. Root's own cache folder will not do: the account
-// that runs the server cannot enter /root.
+// rootBase returns root's base folder. It is not root's cache folder, because the server's account cannot enter /root.
 func rootBase() string {
 	if info, err := os.Stat("/var/cache"); err == nil && info.IsDir() {
 		return "/var/cache/coppice"

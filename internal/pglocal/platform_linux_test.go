@@ -31,8 +31,10 @@ func TestMuslIsRecognizedByTheLoaderOfTheShell(t *testing.T) {
 		files map[string]string
 		musl  bool
 	}{
-		"musl":             {map[string]string{"bin/sh": programWith(t, "/lib/ld-musl-x86_64.so.1")}, true},
-		"glibc, musl too":  {map[string]string{"bin/sh": programWith(t, "/lib64/ld-linux-x86-64.so.2"), "lib/ld-musl-x86_64.so.1": ""}, false},
+		"musl": {map[string]string{"bin/sh": programWith(t, "/lib/ld-musl-x86_64.so.1")}, true},
+		"glibc, musl too": {
+			map[string]string{"bin/sh": programWith(t, "/lib64/ld-linux-x86-64.so.2"), "lib/ld-musl-x86_64.so.1": ""}, false,
+		},
 		"Alpine, no shell": {map[string]string{"etc/alpine-release": "3.21"}, true},
 		"unknown":          {nil, false},
 	} {

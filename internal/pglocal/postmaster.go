@@ -8,13 +8,12 @@ import (
 	"strings"
 )
 
-// postmaster is what postmaster.pid says about the server that runs on a data
-// folder, or that ran on it and was killed.
+// postmaster is the content of postmaster.pid, which describes a running or killed server.
 type postmaster struct {
 	pid  int
 	addr address
 
-	version string // as in "15.18"; empty until the server was asked
+	version string // as in "15.18"; empty until the server is queried
 }
 
 func (f folder) pidFile() string { return filepath.Join(f.data(), "postmaster.pid") }
@@ -22,13 +21,13 @@ func (f folder) pidFile() string { return filepath.Join(f.data(), "postmaster.pi
 // postmaster reads postmaster.pid. It returns nil when there is none, or when the
 // server has not written all of it yet.
 func (f folder) postmaster() *postmaster {
-	text, err := readPlain(f.pidFile())
+	text, err := readNoFollow(f.pidFile())
 	if err != nil {
 		return nil
 	}
 	p := parsePostmaster(string(text))
 	if p != nil && p.addr.socket == "" && f.usesSocket() {
-		p.addr.socket = f.run() // a server that starts writes it down a little later
+		p.addr.socket = f.run() // a starting server writes this line later
 	}
 	return p
 }
@@ -54,17 +53,17 @@ func parsePostmaster(text string) *postmaster {
 // running returns the postmaster of the cluster if it runs, else nil.
 func (f folder) running() *postmaster {
 	p := f.postmaster()
-	if p == nil || !serves(p.pid, f.data()) {
+	if p == nil || !isServer(p.pid, f.data()) {
 		return nil
 	}
 	return p
 }
 
-// clearStale removes what a killed server left behind and a new one would trip over.
-// The caller holds the cluster's lock and knows that no server runs.
+// clearStale removes the files of a killed server that would block a new one. The caller holds the cluster's lock and
+// knows that no server is running.
 //
-// PostgreSQL removes most of it itself, but not when the process id was given to
-// another process of the same account since, for instance after a reboot.
+// PostgreSQL removes most of them itself, but not if another process of the same account has reused the process id, as
+// after a reboot.
 func (f folder) clearStale(acc *account) error {
 	for _, name := range []string{".s.PGSQL.%d", ".s.PGSQL.%d.lock"} {
 		path := filepath.Join(f.run(), fmt.Sprintf(name, localPort))
@@ -72,7 +71,7 @@ func (f folder) clearStale(acc *account) error {
 			return fmt.Errorf("pglocal: remove a killed server's stale file: %w", err)
 		}
 	}
-	text, err := readPlain(f.pidFile())
+	text, err := readNoFollow(f.pidFile())
 	if os.IsNotExist(err) {
 		return nil
 	}
@@ -80,16 +79,15 @@ func (f folder) clearStale(acc *account) error {
 		return fmt.Errorf("pglocal: read a killed server's stale file: %w", err)
 	}
 	_, rest, _ := strings.Cut(string(text), "\n")
-	// The file stays, for its shared memory id: with it the new server finds out
-	// whether a child of the old one is still at work. A server takes its parent's
-	// process id for a stale one.
+	// Keep the file for its shared memory id, with which the new server detects a surviving child of the old one. A
+	// server treats its parent's process id as stale.
 	if err := f.replacePidFile(acc, strconv.Itoa(os.Getpid())+"\n"+rest); err != nil {
 		return fmt.Errorf("pglocal: rewrite a killed server's stale file: %w", err)
 	}
 	return nil
 }
 
-// replacePidFile does not write through links: for root, the folder is another's.
+// replacePidFile does not write through symlinks, because under root the folder belongs to another account.
 func (f folder) replacePidFile(acc *account, text string) error {
 	temp := f.pidFile() + ".new"
 	if err := os.Remove(temp); err != nil && !os.IsNotExist(err) {
@@ -104,7 +102,7 @@ func (f folder) replacePidFile(acc *account, text string) error {
 		err = closeErr
 	}
 	if err == nil {
-		err = acc.own(temp)
+		err = acc.chown(temp)
 	}
 	if err == nil {
 		err = os.Rename(temp, f.pidFile())

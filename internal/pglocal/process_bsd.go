@@ -9,9 +9,8 @@ import (
 	"strings"
 )
 
-// serves reports whether the process is the PostgreSQL server of a data folder, as
-// far as its command line tells.
-func serves(pid int, data string) bool {
+// isServer reports whether the process's command line is that of the data folder's PostgreSQL server.
+func isServer(pid int, data string) bool {
 	//nolint:noctx // ps does not wait for anything
 	out, err := exec.Command("ps", "-ww", "-o", "stat=,command=", "-p", strconv.Itoa(pid)).Output()
 	if err != nil {

@@ -9,10 +9,9 @@ import (
 	"syscall"
 )
 
-// serves reports whether the process is the PostgreSQL server of a data folder: a
-// server's working folder is its data folder. A process that has ended and was not
-// waited for yet has none.
-func serves(pid int, data string) bool {
+// isServer reports whether the process is the data folder's PostgreSQL server, whose working directory is that folder.
+// A zombie has no working directory.
+func isServer(pid int, data string) bool {
 	proc := filepath.Join("/proc", strconv.Itoa(pid))
 	name, err := os.ReadFile(filepath.Join(proc, "comm"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -31,8 +30,8 @@ func serves(pid int, data string) bool {
 	if err != nil {
 		return false
 	}
-	own, err := os.Stat(data)
-	return err == nil && os.SameFile(cwd, own)
+	folder, err := os.Stat(data)
+	return err == nil && os.SameFile(cwd, folder)
 }
 
 func exists(pid int) bool {

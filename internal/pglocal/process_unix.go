@@ -9,37 +9,39 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/backoff"
 )
 
-// launchIsServer says that the launched process is the server.
+// launchIsServer is true because the launched process is the server.
 const launchIsServer = true
 
-// launchCommand is the server itself: it is ready sooner than through pg_ctl.
+// launchCommand runs the server directly, which is faster than pg_ctl.
 func launchCommand(b binaries, f folder) *exec.Cmd {
-	//nolint:noctx // the server outlives whoever starts it
+	//nolint:noctx // the server outlives this program
 	return exec.Command(b.path("postgres"), "-D", f.data(), "-c", "config_file="+f.config())
 }
 
-// patience is how long a server gets to stop in good order. After it the server is
-// told to stop at once, which loses nothing but the time to replay its log.
-const patience = time.Minute
+// fastShutdownTimeout bounds a fast shutdown. An immediate shutdown follows, which costs only a WAL replay at the next
+// start.
+const fastShutdownTimeout = time.Minute
 
-// halt stops a running server without waiting for its clients, and returns once it
+// shutDown stops a running server without waiting for its clients, and returns once it
 // is gone.
-func halt(ctx context.Context, f folder, p *postmaster, _ binaries) error {
+func shutDown(ctx context.Context, f folder, p *postmaster, _ binaries) error {
 	if err := kill(p.pid, syscall.SIGINT); err != nil {
 		return err
 	}
-	hurry := time.Now().Add(patience)
-	for serves(p.pid, f.data()) {
-		if err := pause(ctx, pollInterval); err != nil {
-			return fmt.Errorf("pglocal: wait for the server to stop: %w", err)
+	deadline := time.Now().Add(fastShutdownTimeout)
+	for isServer(p.pid, f.data()) {
+		if backoff.Sleep(ctx, pollInterval) != nil {
+			return fmt.Errorf("pglocal: wait for the server to stop: %w", context.Cause(ctx))
 		}
-		if time.Now().After(hurry) {
+		if time.Now().After(deadline) {
 			if err := kill(p.pid, syscall.SIGQUIT); err != nil {
 				return err
 			}
-			hurry = hurry.Add(patience)
+			deadline = deadline.Add(fastShutdownTimeout)
 		}
 	}
 	return nil

@@ -10,9 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// writeProgram writes a file that is going to be run. No process may be started meanwhile: it would inherit the
-// open file, and until it has become another program the kernel refuses to run a file that somebody can write
-// ("text file busy").
+// writeProgram writes an executable file. It blocks forks meanwhile: a child would inherit the open file until it
+// execs, and the kernel does not run a file that is open for writing ("text file busy").
 func writeProgram(t *testing.T, path, content string) {
 	t.Helper()
 	syscall.ForkLock.RLock()

@@ -38,7 +38,7 @@ func TestTheMirrorComesFromTheEnvironment(t *testing.T) {
 	}, body(checksum))
 	obtain := func(url string) error {
 		t.Setenv(MirrorEnv, url)
-		o := Options{Folder: t.TempDir(), Major: 18, places: &places{}}
+		o := Options{Folder: t.TempDir(), Major: 18, paths: &searchPaths{}}
 		require.Equal(t, url, o.repository().url) // or the test would reach the real one
 		target, err := choose(t.Context(), o)
 		require.NoError(t, err)

@@ -23,18 +23,16 @@ type address struct {
 
 const mib = 1 << 20
 
-// sharedBuffers is 256 MB, less on machines where that were more than an eighth of
-// the memory, and never under 16 MB. Memory of zero means it is not known.
+// sharedBuffers returns an eighth of the memory, between 16 and 256 MB. Zero memory means unknown.
 func sharedBuffers(memory uint64) uint64 {
-	const most, least = 256 * mib, 16 * mib
+	const maxSize, minSize = 256 * mib, 16 * mib
 	if memory == 0 {
-		return most / 2
+		return maxSize / 2
 	}
-	return max(least, min(most, memory/8/mib*mib))
+	return max(minSize, min(maxSize, memory/8/mib*mib))
 }
 
-// settings is the text of postgresql.conf. It is written at every start; what a
-// person sets with ALTER SYSTEM goes before it.
+// settings returns the text of postgresql.conf, which is written at every start. ALTER SYSTEM overrides it.
 func settings(f folder, a address, unsafe bool, memory uint64) string {
 	var b strings.Builder
 	escape := strings.NewReplacer(`\`, `\\`, `'`, `''`)
@@ -86,8 +84,8 @@ func socketList(folder string) string {
 	return `"` + strings.ReplaceAll(folder, `"`, `""`) + `"`
 }
 
-// authentication is the text of pg_hba.conf. Whoever gets to the unix socket may
-// come in: only the owner of its folder, and root, do.
+// authentication returns the text of pg_hba.conf. Socket connections are trusted, because only root and the folder's
+// owner can reach the socket.
 func authentication() string {
 	return "# Written at every start.\n" +
 		"local all all trust\n" +
@@ -108,7 +106,7 @@ func writeSettings(f folder, a address, unsafe bool) error {
 	return nil
 }
 
-// writeFile replaces a file at once, so that nobody reads half of it.
+// writeFile replaces a file atomically.
 func writeFile(path, text string, mode os.FileMode) error {
 	file, err := os.CreateTemp(filepath.Dir(path), ".new-*")
 	if err != nil {
@@ -125,7 +123,7 @@ func writeFile(path, text string, mode os.FileMode) error {
 		err = os.Rename(file.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(file.Name()) // the first error says more
+		_ = os.Remove(file.Name()) // the first error is more useful
 	}
 	return err
 }

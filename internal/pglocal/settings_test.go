@@ -43,10 +43,10 @@ func TestPostmasterFilesAreRead(t *testing.T) {
 	}
 }
 
-func TestTheVersionToRunIsThatOfTheEnvironmentUnlessOneIsAskedFor(t *testing.T) {
+func TestVersionOptionOverridesTheEnvironment(t *testing.T) {
 	t.Setenv(MajorEnv, "14")
-	for asked, want := range map[int]int{0: 14, 16: 16} {
-		got, err := Options{Major: asked}.version()
+	for requested, want := range map[int]int{0: 14, 16: 16} {
+		got, err := Options{Major: requested}.version()
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}

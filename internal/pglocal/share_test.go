@@ -16,7 +16,7 @@ func TestTwoProgramsShareOneServerAndTheLastOneStopsIt(t *testing.T) {
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	other := startProgram(t, o.Folder)
-	pid := other.says(t, "ready")
+	pid := other.waitForLine(t, "ready")
 	s := start(t, o)
 	require.Equal(t, pid, itoa(s.Info().PID))
 	st := status(t, o)
@@ -25,7 +25,7 @@ func TestTwoProgramsShareOneServerAndTheLastOneStopsIt(t *testing.T) {
 	require.Positive(t, st.Size)
 	require.Equal(t, s.URL(), st.URL)
 
-	other.leave(t)
+	other.exit(t)
 	require.Len(t, status(t, o).Users, 1)
 	execute(t, s.URL(), "SELECT 1")
 	require.NoError(t, s.Close(t.Context()))
@@ -38,9 +38,9 @@ func TestTheServerOutlivesTheProgramThatStartedIt(t *testing.T) {
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	first := startProgram(t, o.Folder)
-	first.says(t, "ready")
+	first.waitForLine(t, "ready")
 	s := start(t, o)
-	first.leave(t)
+	first.exit(t)
 	execute(t, s.URL(), "SELECT 1")
 	require.NoError(t, s.Close(t.Context()))
 	require.Equal(t, pglocal.Stopped, status(t, o).State)
@@ -56,19 +56,19 @@ func TestTenProgramsThatStartAtOnceShareOneServer(t *testing.T) {
 	}
 	pids := map[string]bool{}
 	for _, p := range programs {
-		pids[p.says(t, "ready")] = true
+		pids[p.waitForLine(t, "ready")] = true
 	}
 	require.Len(t, pids, 1, "they have one server")
 	require.Len(t, status(t, o).Users, 10)
 	var group sync.WaitGroup
 	for _, p := range programs {
-		group.Go(func() { p.leave(t) })
+		group.Go(func() { p.exit(t) })
 	}
 	group.Wait()
 	require.Equal(t, pglocal.Stopped, status(t, o).State)
 }
 
-func TestProgramsThatComeAndGoNeverFindTheServerGone(t *testing.T) {
+func TestConcurrentStartAndCloseAlwaysGetARunningServer(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
@@ -112,7 +112,7 @@ func TestAServerStartedExplicitlyOutlivesItsUsers(t *testing.T) {
 	require.False(t, st.Kept)
 	require.NoError(t, pglocal.Stop(t.Context(), o), "stopping again does nothing")
 	require.NoError(t, start(t, o).Close(t.Context()))
-	require.Equal(t, pglocal.Stopped, status(t, o).State, "the mark is gone")
+	require.Equal(t, pglocal.Stopped, status(t, o).State, "the keep file is gone")
 }
 
 func TestStopAndResetRefuseWhileProgramsUseTheServer(t *testing.T) {
@@ -134,5 +134,5 @@ func TestStopAndResetRefuseWhileProgramsUseTheServer(t *testing.T) {
 	require.NoError(t, pglocal.Reset(t.Context(), o))
 	require.Equal(t, pglocal.Absent, status(t, o).State)
 	require.NoError(t, s.Close(t.Context()))
-	require.Equal(t, "f", ask(t, start(t, o).URL(), "SELECT CASE WHEN to_regclass('old') IS NULL THEN 'f' ELSE 't' END"))
+	require.Equal(t, "f", queryText(t, start(t, o).URL(), "SELECT CASE WHEN to_regclass('old') IS NULL THEN 'f' ELSE 't' END"))
 }

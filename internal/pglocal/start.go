@@ -13,11 +13,11 @@ type Server struct {
 	info   Info
 	url    string
 
-	closing sync.Mutex
+	mu      sync.Mutex
 	release func() // removes this program from the server's users; nil once closed
 }
 
-// Info is what a running server is and where it keeps things.
+// Info describes a running server and its files.
 type Info struct {
 	Version string // of the server, as in "15.18"
 	PID     int    // of the server, which other programs may share
@@ -28,15 +28,14 @@ type Info struct {
 	Port    int    // on the loopback address, or the number in the socket's name
 }
 
-// Start returns the server that o means, and starts it unless it runs. The caller
-// closes it. Every Start counts as a use of its own, also within one program.
+// Start returns the server that o selects, starting it if necessary. The caller must close it. Every call counts as a
+// separate user, even within one program.
 //
-// The first call makes the cluster, which takes a second or two, and fetches
-// PostgreSQL if there is none. Start fails with a *[NoBinariesError], with a
-// *[ServerError], or when ctx ends.
+// The first call creates the cluster, which takes a second or two, and downloads PostgreSQL if it is not installed.
+// Start fails with a *[NoBinariesError], with a *[ServerError], or when ctx ends.
 //
-// When this program is the one that launched the server, a goroutine waits for the
-// server to end. It outlasts Close where other programs go on using the server.
+// If this program launched the server, a goroutine waits for the server to exit. It outlives Close while other programs
+// use the server.
 func Start(ctx context.Context, o Options) (*Server, error) { return start(ctx, o, false) }
 
 // StartDetached is Start for a server that stays up, whether it is used or not,
@@ -64,7 +63,7 @@ func start(ctx context.Context, o Options, keep bool) (*Server, error) {
 	if _, err := f.pruneUsers(); err != nil {
 		return nil, err
 	}
-	p, err := f.up(ctx, o, bin)
+	p, err := f.ensureRunning(ctx, o, bin)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +84,7 @@ func start(ctx context.Context, o Options, keep bool) (*Server, error) {
 // hold a password.
 func (s *Server) URL() string { return s.url }
 
-// Info returns what the server is and where it keeps things.
+// Info describes the server and its files.
 func (s *Server) Info() Info { return s.info }
 
 // Keep makes the server stay up until Stop, as StartDetached does.

@@ -17,7 +17,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
-func TestStartMakesADurableDatabaseAndTheSecondStartNone(t *testing.T) {
+func TestFirstStartCreatesADurableDatabaseAndTheSecondReusesIt(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	made := 0
@@ -38,7 +38,7 @@ func TestStartMakesADurableDatabaseAndTheSecondStartNone(t *testing.T) {
 		"SELECT 'a' COLLATE \"C\" > 'B'": "t",
 		"SELECT 'a' > 'B'":               "t", // the order is that of code points
 	} {
-		require.Equal(t, want, strings.ReplaceAll(ask(t, s.URL(), "SELECT ("+asScalar(query)+")::text"), "true", "t"), query)
+		require.Equal(t, want, strings.ReplaceAll(queryText(t, s.URL(), "SELECT ("+asScalar(query)+")::text"), "true", "t"), query)
 	}
 	execute(t, s.URL(), "CREATE TABLE kept AS SELECT 1")
 	require.NoError(t, s.Close(t.Context()))
@@ -56,17 +56,17 @@ func asScalar(query string) string {
 	return query
 }
 
-func TestAnyFolderWillDo(t *testing.T) {
+func TestFolderNamesMayHaveSpecialCharacters(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, name := range []string{"my cache", "a+b", "50%20 \"ü\" 木's"} {
 		s := start(t, pglocal.Options{Folder: filepath.Join(testFolder(t), name)})
-		require.Equal(t, "1", ask(t, s.URL(), "SELECT '1'"), name)
+		require.Equal(t, "1", queryText(t, s.URL(), "SELECT '1'"), name)
 		require.NoError(t, s.Close(t.Context()), name)
 	}
 }
 
-func TestUnsafeIsAClusterOfItsOwn(t *testing.T) {
+func TestUnsafeUsesASeparateCluster(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
@@ -75,16 +75,16 @@ func TestUnsafeIsAClusterOfItsOwn(t *testing.T) {
 	o.Unsafe = true
 	s := start(t, o)
 	require.NotEqual(t, durable, s.Info().Folder)
-	require.Equal(t, "off", ask(t, s.URL(), "SHOW fsync"))
-	require.Equal(t, "off", ask(t, s.URL(), "SHOW synchronous_commit"))
-	require.Equal(t, "300", ask(t, s.URL(), "SHOW max_connections"))
+	require.Equal(t, "off", queryText(t, s.URL(), "SHOW fsync"))
+	require.Equal(t, "off", queryText(t, s.URL(), "SHOW synchronous_commit"))
+	require.Equal(t, "300", queryText(t, s.URL(), "SHOW max_connections"))
 }
 
-func TestTheServerListensOnNothingButItsSocket(t *testing.T) {
+func TestServerListensOnlyOnItsSocket(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	s := start(t, pglocal.Options{Folder: testFolder(t), Unsafe: true})
-	require.Empty(t, ask(t, s.URL(), "SHOW listen_addresses"))
+	require.Empty(t, queryText(t, s.URL(), "SHOW listen_addresses"))
 	require.Empty(t, listeningPorts(t, s.Info().PID))
 	info, err := os.Stat(s.Info().Socket)
 	require.NoError(t, err)
@@ -100,7 +100,7 @@ func TestTheServerDoesNotRunAsRoot(t *testing.T) {
 	require.NotEqual(t, "0", strings.TrimSpace(string(out)))
 }
 
-func TestWithoutRoomForASocketTheServerListensOnLoopbackWithAPassword(t *testing.T) {
+func TestServerListensOnLoopbackWithAPasswordIfTheSocketPathIsTooLong(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	folder := filepath.Join(testFolder(t), strings.Repeat("long", 25))
@@ -108,8 +108,8 @@ func TestWithoutRoomForASocketTheServerListensOnLoopbackWithAPassword(t *testing
 	t.Cleanup(func() { require.NoError(t, pglocal.Stop(context.Background(), o)) })
 	s := start(t, o)
 	require.Equal(t, []int{s.Info().Port}, listeningPorts(t, s.Info().PID))
-	require.Equal(t, "127.0.0.1", ask(t, s.URL(), "SHOW listen_addresses"))
-	require.Equal(t, "127.0.0.1/32", ask(t, s.URL(), "SELECT inet_server_addr()::text"))
+	require.Equal(t, "127.0.0.1", queryText(t, s.URL(), "SHOW listen_addresses"))
+	require.Equal(t, "127.0.0.1/32", queryText(t, s.URL(), "SELECT inet_server_addr()::text"))
 
 	info, err := os.Stat(filepath.Join(s.Info().Folder, "password"))
 	require.NoError(t, err)
@@ -125,7 +125,7 @@ func TestWithoutRoomForASocketTheServerListensOnLoopbackWithAPassword(t *testing
 	require.Equal(t, s.URL(), status(t, o).URL)
 }
 
-func TestADroppedDatabaseIsMadeAgain(t *testing.T) {
+func TestDroppedDatabaseIsRecreated(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// State says whether a cluster's server runs.
+// State is the state of a cluster's server.
 type State string
 
 // The states of a cluster.
@@ -18,7 +18,7 @@ const (
 	Running  State = "running"
 )
 
-// Status is what is known of a cluster from outside.
+// Status describes a cluster.
 type Status struct {
 	State State  // whether the server runs
 	Info         // PID is zero unless a server runs; Version is then "15.18", else "15"
@@ -29,14 +29,13 @@ type Status struct {
 	Users []User // the programs that use the server, by ascending process id
 }
 
-// Path returns the folder of the cluster that o means, whether or not it exists.
+// Path returns the folder of the cluster that o selects, whether or not it exists.
 func Path(ctx context.Context, o Options) (string, error) {
 	t, err := choose(ctx, o)
 	return string(t.folder), err
 }
 
-// GetStatus looks at the cluster that o means. It starts nothing and waits for no
-// other program.
+// GetStatus inspects the cluster that o selects. It starts nothing and waits for no other program.
 func GetStatus(ctx context.Context, o Options) (Status, error) {
 	t, err := choose(ctx, o)
 	if err != nil {
@@ -61,11 +60,11 @@ func GetStatus(ctx context.Context, o Options) (Status, error) {
 	}
 	st.State = Starting
 	version := st.Version
-	conn, answered, err := f.connect(ctx, p.addr, superuser)
+	conn, serverVersion, err := f.connect(ctx, p.addr, superuser)
 	if err == nil {
-		_ = conn.Close(ctx) // the answer is what it was for
+		_ = conn.Close(ctx)
 		st.State = Running
-		version = answered
+		version = serverVersion
 		if st.URL, err = f.connURL(p.addr, superuser); err != nil {
 			return Status{}, err
 		}

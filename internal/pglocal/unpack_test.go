@@ -70,7 +70,8 @@ func TestUnpackingIsBoundedAndCanBeCancelled(t *testing.T) {
 	dir := t.TempDir()
 	err := untar(t.Context(), tarOf(t, tar.Header{Name: "a", Size: 5000}), filepath.Join(dir, "large"), 4096)
 	require.ErrorContains(t, err, "larger than the limit")
-	err = untar(t.Context(), tarOf(t, tar.Header{Name: "a"}, tar.Header{Name: "b"}, tar.Header{Name: "c"}), filepath.Join(dir, "many"), 1024)
+	many := tarOf(t, tar.Header{Name: "a"}, tar.Header{Name: "b"}, tar.Header{Name: "c"})
+	err = untar(t.Context(), many, filepath.Join(dir, "many"), 1024)
 	require.ErrorContains(t, err, "larger than the limit")
 
 	ctx, cancel := context.WithCancel(t.Context())

@@ -23,7 +23,7 @@ func TestTheServerOfAKilledProgramIsAdopted(t *testing.T) {
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
 	p := startProgram(t, o.Folder)
-	pid := p.says(t, "ready")
+	pid := p.waitForLine(t, "ready")
 	p.kill(t)
 	st := status(t, o)
 	require.Equal(t, pglocal.Running, st.State)
@@ -33,7 +33,7 @@ func TestTheServerOfAKilledProgramIsAdopted(t *testing.T) {
 	require.Equal(t, pid, itoa(s.Info().PID))
 	left, err := os.ReadDir(filepath.Join(s.Info().Folder, "users"))
 	require.NoError(t, err)
-	require.Len(t, left, 1, "the killed program's file is swept away")
+	require.Len(t, left, 1, "the killed program's file is removed")
 	require.NoError(t, s.Close(t.Context()))
 	require.Equal(t, pglocal.Stopped, status(t, o).State)
 }
@@ -54,7 +54,7 @@ func TestAKilledServerIsStartedAgainWithItsData(t *testing.T) {
 	execute(t, again.URL(), "SELECT FROM kept")
 }
 
-func TestAServerWhoseChildStillWorksIsStartedOnceTheChildIsGone(t *testing.T) {
+func TestRestartWaitsForTheOldServersChildToExit(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
@@ -62,7 +62,7 @@ func TestAServerWhoseChildStillWorksIsStartedOnceTheChildIsGone(t *testing.T) {
 	busy, err := pgx.Connect(t.Context(), s.URL())
 	require.NoError(t, err)
 	worked := make(chan error, 1)
-	go func() { // in a loop that never looks whether the parent is alive, and that fills the log
+	go func() { // a loop that fills the log and never checks that the postmaster is alive
 		_, err := busy.Exec(t.Context(), `DO $$ DECLARE n integer := 0; BEGIN
 			WHILE (pg_stat_file('release', true)) IS NULL LOOP
 				n := n + 1;
@@ -72,7 +72,7 @@ func TestAServerWhoseChildStillWorksIsStartedOnceTheChildIsGone(t *testing.T) {
 		worked <- err
 	}()
 	eventually(t, func() bool {
-		return ask(t, s.URL(), "SELECT count(*)::text FROM pg_stat_activity WHERE query ^@ 'DO' AND state = 'active'") == "1"
+		return queryText(t, s.URL(), "SELECT count(*)::text FROM pg_stat_activity WHERE query ^@ 'DO' AND state = 'active'") == "1"
 	}, "the child works")
 	kill(t, s.Info().PID)
 
@@ -90,7 +90,7 @@ func TestAServerWhoseChildStillWorksIsStartedOnceTheChildIsGone(t *testing.T) {
 	}, "the new server sees the child")
 	require.NoError(t, os.WriteFile(filepath.Join(s.Info().Data, "release"), nil, 0o644))
 	require.NoError(t, <-started)
-	<-worked //nolint:errcheck // with its answer or cut off
+	<-worked //nolint:errcheck // it may succeed or lose its connection
 	_ = busy.Close(t.Context())
 }
 
@@ -101,7 +101,7 @@ func kill(t *testing.T, pid int) {
 	eventually(t, func() bool { return syscall.Kill(pid, 0) == syscall.ESRCH }, "the process is gone")
 }
 
-func TestAProcessIDThatWasGivenToAnotherProcessIsNotInTheWay(t *testing.T) {
+func TestReusedProcessIDDoesNotBlockStart(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
@@ -114,31 +114,31 @@ func TestAProcessIDThatWasGivenToAnotherProcessIsNotInTheWay(t *testing.T) {
 
 	// A process of the account that runs the server: PostgreSQL itself would take it
 	// for the server and refuse to start.
-	stranger := strangerOf(t, info.Data)
+	other := startProcessAsOwner(t, info.Data)
 	_, rest, _ := strings.Cut(string(text), "\n")
-	require.NoError(t, os.WriteFile(pidFile, []byte(fmt.Sprintf("%d\n%s", stranger, rest)), 0o600))
+	require.NoError(t, os.WriteFile(pidFile, []byte(fmt.Sprintf("%d\n%s", other, rest)), 0o600))
 	lock := filepath.Join(info.Socket, ".s.PGSQL.5432.lock")
-	require.NoError(t, os.WriteFile(lock, []byte(fmt.Sprintf("%d\n%s\n", stranger, info.Data)), 0o600))
+	require.NoError(t, os.WriteFile(lock, []byte(fmt.Sprintf("%d\n%s\n", other, info.Data)), 0o600))
 
 	require.Equal(t, pglocal.Stopped, status(t, o).State)
 	execute(t, start(t, o).URL(), "SELECT 1")
-	require.NoError(t, syscall.Kill(stranger, 0), "the stranger still runs")
+	require.NoError(t, syscall.Kill(other, 0), "the other process still runs")
 }
 
-func TestAClusterThatWasHalfMadeIsMadeAgain(t *testing.T) {
+func TestInterruptedInitIsRepeated(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	var o pglocal.Options
-	for half := false; !half; { // it may be through before it is killed
+	for half := false; !half; { // initdb may finish before the kill
 		o = pglocal.Options{Folder: testFolder(t), Unsafe: true}
 		p := startProgram(t, o.Folder)
-		p.says(t, "progress")
+		p.waitForLine(t, "progress")
 		folder, err := pglocal.Path(t.Context(), o)
 		require.NoError(t, err)
 		eventually(t, func() bool {
 			made, err := filepath.Glob(filepath.Join(folder, "making-*", "data", "base"))
 			return err == nil && len(made) == 1 || status(t, o).State != pglocal.Absent
-		}, "initdb is at work")
+		}, "initdb is running")
 		p.kill(t)
 		half = status(t, o).State == pglocal.Absent
 	}
@@ -146,7 +146,7 @@ func TestAClusterThatWasHalfMadeIsMadeAgain(t *testing.T) {
 	execute(t, start(t, o).URL(), "SELECT 1")
 }
 
-func TestAnUnsafeClusterThatCannotStartIsMadeAnew(t *testing.T) {
+func TestCorruptUnsafeClusterIsRecreated(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t), Unsafe: true}
@@ -156,7 +156,7 @@ func TestAnUnsafeClusterThatCannotStartIsMadeAnew(t *testing.T) {
 	execute(t, start(t, o).URL(), "SELECT 1")
 }
 
-func TestGarbageInTheFolders(t *testing.T) {
+func TestUnknownFilesAreKeptUntilReset(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
@@ -183,7 +183,7 @@ func TestGarbageInTheFolders(t *testing.T) {
 	require.FileExists(t, filepath.Join(folder, "users/nobody"), "what is not ours stays")
 }
 
-func TestAServerThatDoesNotComeUpShowsTheEndOfItsLog(t *testing.T) {
+func TestStartFailureIncludesTheEndOfTheLog(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
@@ -205,7 +205,7 @@ func TestAServerThatDoesNotComeUpShowsTheEndOfItsLog(t *testing.T) {
 	start(t, o)
 }
 
-func TestALinkIsNotTakenForTheClustersFolder(t *testing.T) {
+func TestSymlinkIsRejectedAsClusterFolder(t *testing.T) {
 	t.Parallel()
 	o := pglocal.Options{Folder: testFolder(t)}
 	folder, err := pglocal.Path(t.Context(), o)
