@@ -12,49 +12,49 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// MaxJobs is the most that one run takes: enough for any machine, and it ends some time.
+// MaxJobs is the maximum number of jobs in a run.
 const MaxJobs = 10_000_000
 
-// MaxChildren is the most children of one tree.
+// MaxChildren is the maximum number of children per tree.
 const MaxChildren = 100_000
 
-// Options say what to measure.
+// Options configure [Run].
 type Options struct {
-	Jobs       int    // in all, trees' roots included; 1 to MaxJobs
-	Children   int    // of each tree, up to MaxChildren; 0: jobs stand alone
-	Stream     bool   // all jobs but one are children of that one, streamed in while a worker runs them
-	Groups     int    // jobs that stand alone are of so many groups, up to MaxChildren; 0: of none
-	MaxRunning int    // handlers at once; 0: engine.DefaultMaxRunning
-	Queue      string // "": a queue of its own, "bench"
+	Jobs       int    // total, including roots; 1 to MaxJobs
+	Children   int    // per tree, up to MaxChildren; 0: independent jobs
+	Stream     bool   // stream all jobs into one tree while a worker runs them
+	Groups     int    // number of groups for independent jobs, up to MaxChildren; 0: no groups
+	MaxRunning int    // concurrent handlers; 0: engine.DefaultMaxRunning
+	Queue      string // default "bench"
 	KeepNone   bool   // write no history
-	// Progress, if set, is told now and then how many jobs have been inserted and how many have run.
+	// Progress, if set, is called periodically with the numbers of jobs inserted and run.
 	Progress func(inserted, ran int)
 }
 
-// Check says what is wrong with the options; nil: nothing.
+// Check validates the options.
 func (o Options) Check() error {
 	switch {
 	case o.Jobs < 1 || o.Jobs > MaxJobs:
-		return fmt.Errorf("the number of jobs is %d, outside 1 to %d", o.Jobs, MaxJobs)
+		return fmt.Errorf("invalid number of jobs %d: expected 1 to %d", o.Jobs, MaxJobs)
 	case o.Stream && (o.Children != 0 || o.Jobs < 2):
-		return fmt.Errorf("a stream is of 2 jobs or more, all of them in one tree")
+		return errors.New("a stream needs at least 2 jobs, and takes no number of children")
 	case o.Children < 0 || o.Children > MaxChildren:
-		return fmt.Errorf("the number of children is %d, outside 0 to %d", o.Children, MaxChildren)
+		return fmt.Errorf("invalid number of children %d: expected 0 to %d", o.Children, MaxChildren)
 	case o.Groups < 0 || o.Groups > MaxChildren || o.Groups > 0 && (o.Children > 0 || o.Stream):
-		return fmt.Errorf("the number of groups is %d, outside 0 to %d, or of jobs in trees", o.Groups, MaxChildren)
+		return fmt.Errorf("invalid number of groups %d: expected 0 to %d, and 0 with trees", o.Groups, MaxChildren)
 	case o.MaxRunning < 0 || o.MaxRunning > 10_000:
-		return fmt.Errorf("the number of handlers at once is %d, outside 0 to 10000", o.MaxRunning)
+		return fmt.Errorf("invalid number of concurrent handlers %d: expected 0 to 10000", o.MaxRunning)
 	}
 	return nil
 }
 
-// Total is how many jobs a run has: trees are whole, so there may be a few more than Jobs.
+// Total returns the number of jobs in a run: Jobs, rounded up to whole trees.
 func (o Options) Total() int { return o.trees() * (1 + o.Children) }
 
-// trees counts a job that stands alone as a tree of one.
+// trees counts an independent job as a tree of one.
 func (o Options) trees() int { return (o.Jobs + o.Children) / (1 + o.Children) }
 
-// children is how many each tree has.
+// children returns the number of children per tree.
 func (o Options) children() int {
 	if o.Stream {
 		return o.Jobs - 1
@@ -62,8 +62,8 @@ func (o Options) children() int {
 	return o.Children
 }
 
-// Result is what was measured. Seconds and JobsPerSecond are of the drain alone, which starts with every job
-// inserted, and ends when every outcome is committed.
+// Result holds the measurements of [Run]. Seconds and JobsPerSecond cover only the drain, which starts when every job
+// is inserted and ends when every outcome is committed.
 type Result struct {
 	Workload         string  `json:"workload"` // flat, trees or stream
 	Jobs             int     `json:"jobs"`
@@ -77,23 +77,22 @@ type Result struct {
 	MaxRunning       int     `json:"max_running"`
 	History          bool    `json:"history"`
 	ResultsRead      int64   `json:"results_read"` // by finalizers, of their children
-	// PeakMemoryBytes is the most that this process, with client and worker, has had in memory; 0: not known.
+	// PeakMemoryBytes is the peak resident memory of this process, including client and worker; 0 if unknown.
 	PeakMemoryBytes uint64 `json:"peak_memory_bytes"`
 }
 
-// ErrStuck is in the chain of the error about a run of which nothing has ended for a minute.
-var ErrStuck = errors.New("no job has ended for a minute")
+// ErrStuck is wrapped by the error of a run that has made no progress for a minute.
+var ErrStuck = errors.New("no job has finished for a minute")
 
 const (
-	// insertBatch is about how many jobs go in with one insert.
+	// insertBatch is the approximate number of jobs per insert.
 	insertBatch = 5_000
-	// stuckAfter is how long nothing may end.
+	// stuckAfter is how long a run may go without progress.
 	stuckAfter = time.Minute
 )
 
-// Run inserts the jobs, then drains them with one worker, and measures both. The queue must be empty, and nobody
-// else may serve it. Errors: Options.Check's; [ErrStuck]; whatever keeps the numbers from being true, such as a job
-// that ran twice.
+// Run inserts the jobs, drains them with one worker, and times both. The queue must be empty and have no other worker.
+// It fails if the options are invalid, with [ErrStuck], or if verification fails, as when a job ran twice.
 func Run(ctx context.Context, client *engine.Client, o Options) (Result, error) {
 	if err := o.Check(); err != nil {
 		return Result{}, err
@@ -105,11 +104,13 @@ func Run(ctx context.Context, client *engine.Client, o Options) (Result, error) 
 		o.MaxRunning = engine.DefaultMaxRunning
 	}
 	r := newRun(o)
-	result := Result{Workload: "flat", Jobs: r.total, Children: o.Children, Groups: o.Groups, MaxRunning: o.MaxRunning, History: !o.KeepNone}
+	result := Result{
+		Workload: "flat", Jobs: r.total, Children: o.Children, Groups: o.Groups, MaxRunning: o.MaxRunning, History: !o.KeepNone,
+	}
 	if o.Children > 0 {
 		result.Workload, result.Trees = "trees", o.trees()
 	}
-	// The worker makes them too if they are missing: not on the clock.
+	// Create the history partitions now, so that the worker does not do it on the clock.
 	if _, err := client.Store().EnsureHistory(ctx); err != nil {
 		return Result{}, err
 	}
@@ -121,24 +122,24 @@ func Run(ctx context.Context, client *engine.Client, o Options) (Result, error) 
 	if err := r.insert(ctx, client); err != nil {
 		return Result{}, err
 	}
-	took := time.Since(started)
-	result.InsertSeconds, result.InsertsPerSecond = took.Seconds(), float64(r.total)/took.Seconds()
-	took, err := r.drain(ctx, client)
+	elapsed := time.Since(started)
+	result.InsertSeconds, result.InsertsPerSecond = elapsed.Seconds(), float64(r.total)/elapsed.Seconds()
+	elapsed, err := r.drain(ctx, client)
 	if err != nil {
 		return Result{}, err
 	}
-	result.Seconds, result.JobsPerSecond = took.Seconds(), float64(r.total)/took.Seconds()
+	result.Seconds, result.JobsPerSecond = elapsed.Seconds(), float64(r.total)/elapsed.Seconds()
 	result.ResultsRead, result.PeakMemoryBytes = r.read.Load(), peakMemory()
 	return result, r.verify(ctx, client.Store())
 }
 
-// run is one measurement under way.
+// run is a measurement in progress.
 type run struct {
 	options Options
 	total   int
-	seen    []atomic.Uint32 // a bit a job: it has run
+	seen    []atomic.Uint32 // one bit per job, set once it has run
 	ran     atomic.Int64    // bits set
-	twice   atomic.Int64    // runs of jobs that had run
+	repeats atomic.Int64    // repeated runs of jobs
 	read    atomic.Int64    // results that finalizers have read
 	wrong   atomic.Int64    // finalizers that have not read exactly their children's
 	all     chan struct{}   // closed when every job has run
@@ -149,12 +150,18 @@ func newRun(o Options) *run {
 	return &run{options: o, total: total, seen: make([]atomic.Uint32, total/32+1), all: make(chan struct{})}
 }
 
-// insert puts the jobs in, numbered from 0, each root before its children.
-func (r *run) insert(ctx context.Context, client *engine.Client) error {
+// jobOptions returns the options that all jobs share.
+func (r *run) jobOptions() []tree.Option {
 	options := []tree.Option{tree.Queue(r.options.Queue)}
 	if r.options.KeepNone {
 		options = append(options, tree.KeepFor(0))
 	}
+	return options
+}
+
+// insert inserts the jobs, numbered from 0, each root before its children.
+func (r *run) insert(ctx context.Context, client *engine.Client) error {
+	options := r.jobOptions()
 	var batch []*tree.Node
 	size, n := 0, 0
 	for n < r.total {
@@ -183,7 +190,7 @@ func (r *run) insert(ctx context.Context, client *engine.Client) error {
 	return nil
 }
 
-// grouped adds job n's group, if it is to have one.
+// grouped adds job n's group, if the run has groups.
 func (r *run) grouped(n int, options []tree.Option) []tree.Option {
 	if r.options.Groups == 0 {
 		return options
@@ -197,7 +204,7 @@ func (r *run) progress(inserted int) {
 	}
 }
 
-// worker makes the one worker of a run.
+// worker creates the run's only worker.
 func (r *run) worker(client *engine.Client) (*engine.Worker, error) {
 	reg, err := r.registry()
 	if err != nil {
@@ -224,9 +231,9 @@ func (r *run) drain(ctx context.Context, client *engine.Client) (time.Duration, 
 	if err := w.Stop(ctx); err != nil {
 		return 0, err
 	}
-	took := time.Since(started)
+	elapsed := time.Since(started)
 	r.progress(r.total)
-	return took, nil
+	return elapsed, nil
 }
 
 // await returns when every job has run.

@@ -6,33 +6,33 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAJobThatRanTwiceIsNoticedAndTheNumbersRefused(t *testing.T) {
+func TestJobThatRanTwiceFailsVerification(t *testing.T) {
 	t.Parallel()
 	r := newRun(Options{Jobs: 100})
 	for n := range 99 {
-		r.mark(n)
+		r.markRun(n)
 	}
-	r.mark(40)
+	r.markRun(40)
 	select {
 	case <-r.all:
 		require.Fail(t, "a job that ran twice does not stand in for one that has not run")
 	default:
 	}
-	r.mark(99)
+	r.markRun(99)
 	<-r.all
 	require.EqualError(t, r.verify(t.Context(), nil), "1 jobs ran more than once")
 }
 
-func TestResultsThatWereNotReadAreNoticed(t *testing.T) {
+func TestUnreadResultsFailVerification(t *testing.T) {
 	t.Parallel()
 	r := newRun(Options{Jobs: 22, Children: 10})
 	r.read.Add(19)
 	require.EqualError(t, r.verify(t.Context(), nil), "finalizers have read 19 results of 20 children")
-	r.mark(22)
+	r.markRun(22)
 	require.ErrorContains(t, r.verify(t.Context(), nil), "1 finalizers")
 }
 
-func TestTreesAreWhole(t *testing.T) {
+func TestTotalRoundsUpToWholeTrees(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, 7, Options{Jobs: 7}.Total())
 	require.Equal(t, 11, Options{Jobs: 1, Children: 10}.Total())

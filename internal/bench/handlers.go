@@ -11,7 +11,7 @@ type noop struct {
 	N int `json:"n"` // its number
 }
 
-// Kind names it.
+// Kind implements tree.Args.
 func (noop) Kind() string { return "coppice.bench.noop" }
 
 // parent is the root of a tree of noops. Their numbers follow its own.
@@ -19,14 +19,14 @@ type parent struct {
 	N int `json:"n"`
 }
 
-// Kind names it.
+// Kind implements tree.Args.
 func (parent) Kind() string { return "coppice.bench.parent" }
 
 func (r *run) registry() (*engine.Registry, error) {
 	reg := engine.NewRegistry()
 	inTrees := r.options.children() > 0
 	err := engine.Work(reg, func(_ context.Context, job *engine.Job[noop]) (*int, error) {
-		r.mark(job.Args.N)
+		r.markRun(job.Args.N)
 		if !inTrees {
 			return nil, nil
 		}
@@ -51,21 +51,21 @@ func (r *run) registry() (*engine.Registry, error) {
 			r.wrong.Add(1)
 		}
 		r.read.Add(int64(read))
-		r.mark(job.Args.N)
+		r.markRun(job.Args.N)
 		return read, nil
 	})
 	return reg, err
 }
 
-// mark notes that a job has run.
-func (r *run) mark(n int) {
+// markRun records that job n has run.
+func (r *run) markRun(n int) {
 	if n < 0 || n >= r.total {
-		r.wrong.Add(1) // no job of ours
+		r.wrong.Add(1) // not a job of this run
 		return
 	}
 	bit := uint32(1) << (n % 32)
 	if r.seen[n/32].Or(bit)&bit != 0 {
-		r.twice.Add(1)
+		r.repeats.Add(1)
 		return
 	}
 	if r.ran.Add(1) == int64(r.total) {

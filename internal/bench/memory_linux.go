@@ -5,9 +5,9 @@ import (
 	"runtime/debug"
 )
 
-// forgetPeak gives back the memory that nothing needs any more and has peakMemory begin anew from what is
-// left. It reports whether it could.
-func forgetPeak() bool {
+// resetPeakMemory returns unused memory to the OS and resets peakMemory to the current usage. It reports whether it
+// succeeded.
+func resetPeakMemory() bool {
 	debug.FreeOSMemory()
 	// 5 resets the high-water mark (proc_pid_clear_refs(5)).
 	return os.WriteFile("/proc/self/clear_refs", []byte("5"), 0) == nil

@@ -6,18 +6,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestAPeakOfMemoryCanBeForgotten does not run beside others of its package, whose memory would count.
-func TestAPeakOfMemoryCanBeForgotten(t *testing.T) { //nolint:paralleltest // see above
-	const much = 256 << 20
+// This test is not parallel, because the memory of other tests would count.
+func TestPeakMemoryCanBeReset(t *testing.T) { //nolint:paralleltest // see above
+	const blockSize = 256 << 20
 	var before uint64
 	func() {
-		block := make([]byte, much)
+		block := make([]byte, blockSize)
 		for i := 0; i < len(block); i += 4096 {
 			block[i] = 1
 		}
 		before = peakMemory()
-		require.Greater(t, before, uint64(much), "%d", block[much-4096])
+		require.Greater(t, before, uint64(blockSize), "%d", block[blockSize-4096])
 	}()
-	require.True(t, forgetPeak())
-	require.Less(t, peakMemory(), before-much/4) // the race detector keeps half of it or more
+	require.True(t, resetPeakMemory())
+	require.Less(t, peakMemory(), before-blockSize/4) // the race detector keeps half of it or more
 }

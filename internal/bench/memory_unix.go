@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// peakMemory is the most that this process has had in memory, in bytes.
+// peakMemory returns the peak resident memory of this process, in bytes.
 func peakMemory() uint64 {
 	var usage unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &usage); err != nil || usage.Maxrss < 0 {

@@ -16,27 +16,27 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// MaxLevels is how deep trees are at most.
+// MaxLevels is the maximum depth of a tree.
 const MaxLevels = tree.MaxDepth
 
-// RestoreOptions say what to restore.
+// RestoreOptions configure [Restore].
 type RestoreOptions struct {
-	Trees    int // 1 to MaxJobs in all
-	Children int // of each tree's root, up to MaxChildren; 0: jobs stand alone
-	Levels   int // each tree is a chain of so many jobs instead; 0: it is not
-	// Progress, if set, is told now and then how many jobs have died and how many have come back.
+	Trees    int // at least 1, with at most MaxJobs jobs in total
+	Children int // per root, up to MaxChildren; 0: independent jobs
+	Levels   int // if not 0, each tree is a chain of this many jobs instead
+	// Progress, if set, is called periodically with the numbers of dead and restored jobs.
 	Progress func(dead, restored int)
 }
 
-// Check says what is wrong with the options; nil: nothing.
+// Check validates the options.
 func (o RestoreOptions) Check() error {
 	switch {
 	case o.Trees < 1 || o.Trees > MaxJobs || o.Total() > MaxJobs:
-		return fmt.Errorf("%d trees of %d jobs are outside 1 to %d jobs in all", o.Trees, o.size(), MaxJobs)
+		return fmt.Errorf("invalid size of %d trees with %d jobs each: expected 1 to %d jobs in total", o.Trees, o.size(), MaxJobs)
 	case o.Children < 0 || o.Children > MaxChildren:
-		return fmt.Errorf("the number of children is %d, outside 0 to %d", o.Children, MaxChildren)
+		return fmt.Errorf("invalid number of children %d: expected 0 to %d", o.Children, MaxChildren)
 	case o.Levels < 0 || o.Levels > MaxLevels || o.Levels > 0 && o.Children > 0:
-		return fmt.Errorf("the number of levels is %d, outside 0 to %d, or of trees with children", o.Levels, MaxLevels)
+		return fmt.Errorf("invalid number of levels %d: expected 0 to %d, and 0 with children", o.Levels, MaxLevels)
 	}
 	return nil
 }
@@ -48,24 +48,23 @@ func (o RestoreOptions) size() int {
 	return 1 + o.Children
 }
 
-// Total is how many dead letters there will be.
+// Total returns the number of dead letters that the run creates.
 func (o RestoreOptions) Total() int { return o.Trees * o.size() }
 
-// RestoreResult is what was measured. While everything comes back, jobs of another queue are inserted one by one, and
-// how long each waits for its handler is held against what it was before.
+// RestoreResult holds the measurements of [Restore]. Foreground jobs are inserted into another queue one at a time, and
+// their latency during the restore is compared with that before it.
 type RestoreResult struct {
 	Trees            int     `json:"trees"`
 	Children         int     `json:"children"` // of each root
 	Levels           int     `json:"levels"`   // 0: no chains
-	Entries          int     `json:"entries"`  // dead letters that came back
+	Entries          int     `json:"entries"`  // dead letters restored
 	Seconds          float64 `json:"seconds"`
 	EntriesPerSecond float64 `json:"entries_per_second"`
 	PlanSeconds      float64 `json:"plan_seconds"` // of a plan of the oldest entries, at most dlq.PlanEntries
 	// From the insert of a foreground job to its handler, in milliseconds.
 	Before Latency `json:"foreground_before"`
 	During Latency `json:"foreground_during"`
-	// What this process had in memory when it began to bring them back, and at most until they were; 0: not
-	// known on this system. That it made the trees before does not count.
+	// Resident memory at the start of the restore and its peak during the restore, excluding setup; 0 if unknown.
 	MemoryBytes     uint64 `json:"memory_bytes"`
 	PeakMemoryBytes uint64 `json:"peak_memory_bytes"`
 }
@@ -77,16 +76,15 @@ type Latency struct {
 	P99  float64 `json:"p99_ms"`
 }
 
-// Queues of a restore's measurement.
+// Queues of the restore benchmark.
 const (
 	deadQueue       = "bench"
 	warmQueue       = "warm"
 	foregroundQueue = "foreground"
 )
 
-// Restore makes trees of which every job dies, then brings all of them back with one bulk operation, as
-// "coppice dlq retry" does, while a worker serves another queue. Errors: whatever keeps the numbers from
-// being true.
+// Restore creates trees in which every job is dead, and restores them with one bulk operation, as "coppice dlq retry"
+// does, while a worker serves another queue. It fails unless every job is restored.
 func Restore(ctx context.Context, client *engine.Client, o RestoreOptions) (out RestoreResult, err error) {
 	if err := o.Check(); err != nil {
 		return out, err
@@ -95,7 +93,7 @@ func Restore(ctx context.Context, client *engine.Client, o RestoreOptions) (out 
 		o.Progress = func(int, int) {}
 	}
 	out = RestoreResult{Trees: o.Trees, Children: o.Children, Levels: o.Levels}
-	// An operator's command has a connection of its own. It is also the one that warmUp warms.
+	// An operator's command has its own connection, which warmUp prepares.
 	config := client.Store().Pool().Config()
 	config.MinConns, config.MinIdleConns, config.MaxConns = 0, 0, 1
 	pool, err := pgxpool.NewWithConfig(ctx, config)
@@ -114,12 +112,12 @@ func Restore(ctx context.Context, client *engine.Client, o RestoreOptions) (out 
 	if err := makeDead(ctx, client, deadQueue, o); err != nil {
 		return out, err
 	}
-	fore := &foreground{client: client, started: map[int]time.Time{}}
-	if err := fore.begin(ctx); err != nil {
+	fg := &foreground{client: client, started: map[int]time.Time{}}
+	if err := fg.startWorker(ctx); err != nil {
 		return out, err
 	}
-	defer func() { err = errors.Join(err, fore.end(context.WithoutCancel(ctx))) }()
-	if out.Before, err = fore.during(ctx, func() error {
+	defer func() { err = errors.Join(err, fg.stopWorker(context.WithoutCancel(ctx))) }()
+	if out.Before, err = fg.during(ctx, func() error {
 		select {
 		case <-time.After(3 * time.Second):
 			return nil
@@ -130,61 +128,60 @@ func Restore(ctx context.Context, client *engine.Client, o RestoreOptions) (out 
 		return out, err
 	}
 	filter := dlq.Filter{Queue: deadQueue}
-	began := time.Now()
+	start := time.Now()
 	if _, _, err := letters.PlanMatching(ctx, dlq.Options{}, filter); err != nil {
 		return out, err
 	}
-	out.PlanSeconds = time.Since(began).Seconds()
-	var took time.Duration
-	anew := forgetPeak()
-	if anew {
+	out.PlanSeconds = time.Since(start).Seconds()
+	var elapsed time.Duration
+	hasPeak := resetPeakMemory()
+	if hasPeak {
 		out.MemoryBytes = peakMemory()
 	}
-	out.During, err = fore.during(ctx, func() (err error) {
-		took, err = bringBack(ctx, letters, deadQueue, o)
+	out.During, err = fg.during(ctx, func() (err error) {
+		elapsed, err = retryAll(ctx, letters, deadQueue, o)
 		return err
 	})
 	if err != nil {
 		return out, err
 	}
-	if anew {
+	if hasPeak {
 		out.PeakMemoryBytes = peakMemory()
 	}
-	out.Entries, out.Seconds, out.EntriesPerSecond = o.Total(), took.Seconds(), float64(o.Total())/took.Seconds()
+	out.Entries, out.Seconds, out.EntriesPerSecond = o.Total(), elapsed.Seconds(), float64(o.Total())/elapsed.Seconds()
 	return out, nil
 }
 
-// warmUp brings a small tree of the same shape back, so that what is measured is a process that has done so
-// before: the first time on a connection the server parses and plans each statement, which takes as long as
-// some hundred dead letters.
+// warmUp restores a small tree of the same shape. The first restore on a connection parses and plans each statement,
+// which takes as long as restoring a few hundred dead letters.
 func warmUp(ctx context.Context, client *engine.Client, letters *dlq.Letters, o RestoreOptions) error {
 	o.Trees, o.Children, o.Levels, o.Progress = 1, min(o.Children, 10), min(o.Levels, 10), func(int, int) {}
 	if err := makeDead(ctx, client, warmQueue, o); err != nil {
 		return err
 	}
-	_, err := bringBack(ctx, letters, warmQueue, o)
+	_, err := retryAll(ctx, letters, warmQueue, o)
 	return err
 }
 
-// bringBack retries all that is dead in a queue, and says how long it took.
-func bringBack(ctx context.Context, letters *dlq.Letters, queue string, o RestoreOptions) (time.Duration, error) {
-	began := time.Now()
+// retryAll retries all dead letters of a queue, and returns the time taken.
+func retryAll(ctx context.Context, letters *dlq.Letters, queue string, o RestoreOptions) (time.Duration, error) {
+	start := time.Now()
 	bulk, err := letters.Start(ctx, dlq.By{Actor: "bench"}, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{Queue: queue}})
 	if err != nil {
 		return 0, err
 	}
 	bulk, err = letters.Run(ctx, bulk.ID, func(b dlq.Bulk) { o.Progress(o.Total(), int(b.Jobs)) })
-	took := time.Since(began)
+	elapsed := time.Since(start)
 	if err == nil && bulk.Jobs != int64(o.Total()) {
-		err = fmt.Errorf("%d of %d dead letters came back", bulk.Jobs, o.Total())
+		err = fmt.Errorf("%d of %d dead letters were restored", bulk.Jobs, o.Total())
 	}
-	return took, err
+	return elapsed, err
 }
 
-// makeDead inserts the trees and has every job die, children before their parents.
+// makeDead inserts the trees and dead-letters every job, children before their parents.
 func makeDead(ctx context.Context, client *engine.Client, queue string, o RestoreOptions) error {
 	options := []tree.Option{tree.Queue(queue), tree.OnDead(tree.Proceed)}
-	grow := func(n int) *tree.Node {
+	newTree := func(n int) *tree.Node {
 		node := tree.New(noop{n}, options...)
 		for range o.Children {
 			node.Add(tree.New(noop{n}, options...))
@@ -197,7 +194,7 @@ func makeDead(ctx context.Context, client *engine.Client, queue string, o Restor
 	for n := 0; n < o.Trees; {
 		var batch []*tree.Node
 		for size := 0; n < o.Trees && size < insertBatch; size += o.size() {
-			batch = append(batch, grow(n))
+			batch = append(batch, newTree(n))
 			n++
 		}
 		if _, err := client.InsertMany(ctx, batch...); err != nil {
@@ -231,7 +228,7 @@ func makeDead(ctx context.Context, client *engine.Client, queue string, o Restor
 	return st.Unregister(ctx, w)
 }
 
-// foreground is the work that goes on beside.
+// foreground is the workload that runs beside the restore.
 type foreground struct {
 	client *engine.Client
 	worker *engine.Worker
@@ -241,17 +238,17 @@ type foreground struct {
 	started map[int]time.Time
 }
 
-// visit is a foreground job.
-type visit struct {
+// foregroundJob is a foreground job.
+type foregroundJob struct {
 	N int `json:"n"`
 }
 
-// Kind names it.
-func (visit) Kind() string { return "coppice.bench.visit" }
+// Kind implements tree.Args.
+func (foregroundJob) Kind() string { return "coppice.bench.visit" }
 
-func (f *foreground) begin(ctx context.Context) error {
+func (f *foreground) startWorker(ctx context.Context) error {
 	reg := engine.NewRegistry()
-	err := engine.Work(reg, func(_ context.Context, job *engine.Job[visit]) (engine.None, error) {
+	err := engine.Work(reg, func(_ context.Context, job *engine.Job[foregroundJob]) (engine.None, error) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.started[job.Args.N] = time.Now()
@@ -268,17 +265,17 @@ func (f *foreground) begin(ctx context.Context) error {
 	return err
 }
 
-func (f *foreground) end(ctx context.Context) error { return f.worker.Stop(ctx) }
+func (f *foreground) stopWorker(ctx context.Context) error { return f.worker.Stop(ctx) }
 
-// visitEvery is how often a foreground job comes.
-const visitEvery = 20 * time.Millisecond
+// foregroundInterval is the time between foreground inserts.
+const foregroundInterval = 20 * time.Millisecond
 
-// during inserts foreground jobs while do runs, and says how long they waited for their handlers.
+// during inserts foreground jobs while do runs, and returns their latency from insert to start.
 func (f *foreground) during(ctx context.Context, do func() error) (Latency, error) {
 	done := make(chan error, 1)
 	go func() { done <- do() }()
 	inserted := map[int]time.Time{}
-	tick := time.NewTicker(visitEvery)
+	tick := time.NewTicker(foregroundInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -290,7 +287,7 @@ func (f *foreground) during(ctx context.Context, do func() error) (Latency, erro
 		case <-tick.C:
 		}
 		inserted[f.n] = time.Now()
-		if _, err := f.client.Insert(ctx, tree.New(visit{f.n}, tree.Queue(foregroundQueue), tree.KeepFor(0))); err != nil {
+		if _, err := f.client.Insert(ctx, tree.New(foregroundJob{f.n}, tree.Queue(foregroundQueue), tree.KeepFor(0))); err != nil {
 			return Latency{}, errors.Join(err, <-done)
 		}
 		f.n++
@@ -300,11 +297,11 @@ func (f *foreground) during(ctx context.Context, do func() error) (Latency, erro
 func (f *foreground) latency(ctx context.Context, inserted map[int]time.Time) (Latency, error) {
 	waited := make([]float64, 0, len(inserted))
 	for n, at := range inserted {
-		began, err := f.begun(ctx, n)
+		start, err := f.awaitStart(ctx, n)
 		if err != nil {
 			return Latency{}, err
 		}
-		waited = append(waited, float64(began.Sub(at))/float64(time.Millisecond))
+		waited = append(waited, float64(start.Sub(at))/float64(time.Millisecond))
 	}
 	if len(waited) == 0 {
 		return Latency{}, nil
@@ -313,9 +310,9 @@ func (f *foreground) latency(ctx context.Context, inserted map[int]time.Time) (L
 	return Latency{Jobs: len(waited), P50: waited[len(waited)/2], P99: waited[len(waited)*99/100]}, nil
 }
 
-// begun waits for a foreground job's handler.
-func (f *foreground) begun(ctx context.Context, n int) (time.Time, error) {
-	limit := time.After(stuckAfter)
+// awaitStart waits for a foreground job's handler.
+func (f *foreground) awaitStart(ctx context.Context, n int) (time.Time, error) {
+	timeout := time.After(stuckAfter)
 	for {
 		f.mu.Lock()
 		at, ok := f.started[n]
@@ -324,7 +321,7 @@ func (f *foreground) begun(ctx context.Context, n int) (time.Time, error) {
 			return at, nil
 		}
 		select {
-		case <-limit:
+		case <-timeout:
 			return at, ErrStuck
 		case <-ctx.Done():
 			return at, ctx.Err()

@@ -12,20 +12,20 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-// Schema is where a bench keeps its tables, for as long as it takes.
+// Schema holds a benchmark's tables while it runs.
 const Schema = "coppice_bench"
 
-// mark is the comment on a schema of ours: no other is ever dropped.
-const mark = "made by coppice bench, which drops it when it ends"
+// schemaComment identifies a schema that a benchmark created. No other schema is ever dropped.
+const schemaComment = "made by coppice bench, which drops it when it ends"
 
-// dropTime bounds the drop, which is wanted after Ctrl-C too.
-const dropTime = 30 * time.Second
+// dropTimeout bounds the cleanup, which also runs after Ctrl-C.
+const dropTimeout = 30 * time.Second
 
-// Errors of [WithSchema] that a person can do something about.
+// Errors of [WithSchema] that the user can act on.
 var (
-	ErrBusy    = errors.New("another bench runs in this database: wait for it to end")
+	ErrBusy    = errors.New("another bench runs in this database: wait for it to finish")
 	ErrLeft    = errors.New("the schema " + Schema + " is left in the database: the next bench drops it")
-	ErrForeign = errors.New("the schema " + Schema + " was not made by a bench, which would drop it: rename it or use another database")
+	ErrForeign = errors.New("the schema " + Schema + " was not made by a bench and will not be dropped: rename it or use another database")
 )
 
 // beginSQL opens the transaction that holds the lock. A session lock would not survive a pooler in transaction mode. At
@@ -33,17 +33,17 @@ var (
 const beginSQL = `BEGIN ISOLATION LEVEL READ COMMITTED;
 SELECT set_config(name, '0', true) FROM pg_settings WHERE name IN ('idle_in_transaction_session_timeout', 'transaction_timeout')`
 
-// lockSQL takes the advisory lock that says a bench runs, until the transaction ends. No rows.
+// lockSQL takes the advisory lock that excludes other benchmarks until the transaction ends. No rows.
 const lockSQL = `SELECT pg_try_advisory_xact_lock(hashtextextended('` + Schema + `', 0))`
 
-// markedSQL reads the catalogue: no row if there is no such schema. No locks.
-const markedSQL = `SELECT coalesce(obj_description(oid, 'pg_namespace'), '') FROM pg_namespace WHERE nspname = $1`
+// schemaCommentSQL reads the catalog, and returns no row if the schema does not exist. No locks.
+const schemaCommentSQL = `SELECT coalesce(obj_description(oid, 'pg_namespace'), '') FROM pg_namespace WHERE nspname = $1`
 
-// WithSchema makes [Schema] with the tables of this program's version, calls do, and drops it again, whatever do
-// returns and also if ctx has ended. What a killed bench left behind is dropped first. Errors: [ErrBusy],
-// [ErrForeign], do's, the database's, and with any of these [ErrLeft] in the chain.
+// WithSchema creates and migrates [Schema], calls do, and drops the schema, even if do fails or ctx is cancelled. It
+// first drops the schema of a killed benchmark. It returns [ErrBusy], [ErrForeign], do's error or a database error,
+// joined with [ErrLeft] if the final drop fails.
 func WithSchema(ctx context.Context, pool *pgxpool.Pool, do func(context.Context) error) (err error) {
-	// A connection of its own: the lock is held as long as it is.
+	// A dedicated connection holds the lock.
 	conn, err := pgx.ConnectConfig(ctx, pool.Config().ConnConfig)
 	if err != nil {
 		return err
@@ -52,8 +52,8 @@ func WithSchema(ctx context.Context, pool *pgxpool.Pool, do func(context.Context
 	if _, err := conn.Exec(ctx, beginSQL); err != nil {
 		return fmt.Errorf("lock the schema %s: %w", Schema, err)
 	}
-	// The server notices the end of a connection in its own time: a bench that starts right after this one would
-	// find it running.
+	// Release the lock explicitly. The server may notice a closed connection late, and the next benchmark would get
+	// ErrBusy.
 	defer release(ctx, conn)
 	// The extended protocol would leave a portal open, and with it a snapshot.
 	locked, err := conn.PgConn().Exec(ctx, lockSQL).ReadAll()
@@ -64,12 +64,12 @@ func WithSchema(ctx context.Context, pool *pgxpool.Pool, do func(context.Context
 		return ErrBusy
 	}
 	var comment string
-	err = pool.QueryRow(ctx, markedSQL, Schema).Scan(&comment)
+	err = pool.QueryRow(ctx, schemaCommentSQL, Schema).Scan(&comment)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 	case err != nil:
-		return fmt.Errorf("look for the schema %s: %w", Schema, err)
-	case comment != mark:
+		return fmt.Errorf("look up the schema %s: %w", Schema, err)
+	case comment != schemaComment:
 		return ErrForeign
 	default:
 		if err := drop(ctx, pool); err != nil {
@@ -77,17 +77,17 @@ func WithSchema(ctx context.Context, pool *pgxpool.Pool, do func(context.Context
 		}
 	}
 	defer func() {
-		after, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTime)
+		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTimeout)
 		defer cancel()
-		if failed := drop(after, pool); failed != nil {
+		if failed := drop(cleanup, pool); failed != nil {
 			err = errors.Join(err, fmt.Errorf("%w: %w", ErrLeft, failed))
 		}
 	}()
-	// Statements that are sent together are one transaction: it never stands without its mark.
-	_, err = pool.Exec(ctx, fmt.Sprintf("CREATE SCHEMA %s; COMMENT ON SCHEMA %[1]s IS '%s'", Schema, mark),
+	// Statements sent together form one transaction, so the schema never exists without its comment.
+	_, err = pool.Exec(ctx, fmt.Sprintf("CREATE SCHEMA %s; COMMENT ON SCHEMA %[1]s IS '%s'", Schema, schemaComment),
 		pgx.QueryExecModeSimpleProtocol)
 	if err != nil {
-		return fmt.Errorf("make the schema %s: %w", Schema, err)
+		return fmt.Errorf("create the schema %s: %w", Schema, err)
 	}
 	m, err := migrations.ForPool(pool, Schema)
 	if err != nil {
@@ -99,11 +99,11 @@ func WithSchema(ctx context.Context, pool *pgxpool.Pool, do func(context.Context
 	return do(ctx)
 }
 
-// release gives the lock back. Where that fails, the end of the connection does it.
+// release releases the lock. If that fails, closing the connection does.
 func release(ctx context.Context, conn *pgx.Conn) {
-	after, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTime)
+	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTimeout)
 	defer cancel()
-	_, _ = conn.Exec(after, "ROLLBACK")
+	_, _ = conn.Exec(cleanup, "ROLLBACK")
 }
 
 func drop(ctx context.Context, pool *pgxpool.Pool) error {
@@ -112,5 +112,3 @@ func drop(ctx context.Context, pool *pgxpool.Pool) error {
 	}
 	return nil
 }
-
-func quote(schema string) string { return pgx.Identifier{schema}.Sanitize() }

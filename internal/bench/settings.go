@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// Settings are what a rate means nothing without.
+// Settings are the server and client settings that a rate depends on.
 type Settings struct {
 	PostgreSQL        string `json:"postgresql" db:"postgresql"`
 	SynchronousCommit string `json:"synchronous_commit" db:"synchronous_commit"`
@@ -18,7 +18,7 @@ type Settings struct {
 	WALLevel          string `json:"wal_level" db:"wal_level"`
 	SharedBuffers     string `json:"shared_buffers" db:"shared_buffers"`
 	MaxWALSize        string `json:"max_wal_size" db:"max_wal_size"`
-	PoolConnections   int32  `json:"pool_connections" db:"-"` // at most
+	PoolConnections   int32  `json:"pool_connections" db:"-"` // maximum
 	GOMAXPROCS        int    `json:"gomaxprocs" db:"-"`
 	CPUs              int    `json:"cpus" db:"-"` // of this machine, not the server's
 	Go                string `json:"go" db:"-"`
@@ -31,7 +31,7 @@ const settingsSQL = `SELECT current_setting('server_version') AS postgresql,
 	current_setting('full_page_writes') AS full_page_writes, current_setting('wal_level') AS wal_level,
 	current_setting('shared_buffers') AS shared_buffers, current_setting('max_wal_size') AS max_wal_size`
 
-// ReadSettings asks the server and this process.
+// ReadSettings reads the settings of the server and of this process.
 func ReadSettings(ctx context.Context, pool *pgxpool.Pool) (Settings, error) {
 	rows, err := pool.Query(ctx, settingsSQL)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// stream streams one tree in while a worker runs what is there, and measures both together.
+// stream inserts one tree as a stream while a worker runs its jobs, and times both together.
 func (r *run) stream(ctx context.Context, client *engine.Client, result Result) (Result, error) {
 	w, err := r.worker(client)
 	if err != nil {
@@ -19,10 +19,7 @@ func (r *run) stream(ctx context.Context, client *engine.Client, result Result) 
 	if err := w.Start(ctx); err != nil {
 		return Result{}, err
 	}
-	options := []tree.Option{tree.Queue(r.options.Queue)}
-	if r.options.KeepNone {
-		options = append(options, tree.KeepFor(0))
-	}
+	options := r.jobOptions()
 	n := 1
 	_, err = client.Stream(ctx, tree.New(parent{0}, options...), func(yield func(*tree.Node, error) bool) {
 		for ; n < r.total; n++ {
@@ -34,8 +31,8 @@ func (r *run) stream(ctx context.Context, client *engine.Client, result Result) 
 			}
 		}
 	})
-	took := time.Since(started)
-	result.InsertSeconds, result.InsertsPerSecond = took.Seconds(), float64(r.total)/took.Seconds()
+	elapsed := time.Since(started)
+	result.InsertSeconds, result.InsertsPerSecond = elapsed.Seconds(), float64(r.total)/elapsed.Seconds()
 	if err == nil {
 		err = r.await(ctx)
 	}
@@ -43,9 +40,9 @@ func (r *run) stream(ctx context.Context, client *engine.Client, result Result) 
 	if err := errors.Join(err, w.Stop(context.WithoutCancel(ctx))); err != nil {
 		return Result{}, err
 	}
-	took = time.Since(started)
+	elapsed = time.Since(started)
 	r.progress(r.total)
-	result.Seconds, result.JobsPerSecond = took.Seconds(), float64(r.total)/took.Seconds()
+	result.Seconds, result.JobsPerSecond = elapsed.Seconds(), float64(r.total)/elapsed.Seconds()
 	result.ResultsRead, result.PeakMemoryBytes = r.read.Load(), peakMemory()
 	return result, r.verify(ctx, client.Store())
 }
