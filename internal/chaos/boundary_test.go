@@ -14,39 +14,40 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// TestAKillAfterAnyStatementLeavesAllOrNothing includes the commit, whose answer is lost then.
-func TestAKillAfterAnyStatementLeavesAllOrNothing(t *testing.T) { //nolint:tparallel // the operations share a database
+// The kills include one after the commit, whose response is then lost.
+func TestKillAfterAnyStatementIsAtomic(t *testing.T) { //nolint:tparallel // the operations share a database
 	t.Parallel()
 	atEveryStatement(t, "a client is killed after each statement of an operation in turn", func(int) []string { return []string{""} })
 }
 
-func TestAConflictAtAnyStatementIsTriedAgain(t *testing.T) { //nolint:tparallel // the operations share a database
+func TestConflictAtAnyStatementIsRetried(t *testing.T) { //nolint:tparallel // the operations share a database
 	t.Parallel()
 	codes := []string{"40001", "40P01"}
 	atEveryStatement(t, "each statement of an operation in turn fails with 40001, and with 40P01", func(n int) []string {
-		return either(codes[n%2:][:1], codes)
+		return byMode(codes[n%2:][:1], codes)
 	})
 }
 
-// atEveryStatement runs each operation with faults at its first statement, then at its second, and so on, always on the same rows, and
-// compares all tables with those of a run without a fault. codes are the faults of the nth statement, as [wire] has them.
+// atEveryStatement runs each operation with a fault at its first statement, then at its second, and so on, always on
+// the same rows. It compares all tables with those of a run without a fault. codes returns the faults for the nth
+// statement, as in injector.code.
 func atEveryStatement(t *testing.T, name string, codes func(n int) []string) {
 	t.Helper()
 	db := testdb.New(t)
-	w := newWire(t, db)
+	w := newInjector(t, db)
 	faulty, err := store.New(w.pool, db.Schema)
 	require.NoError(t, err)
 	direct, err := store.New(open(t, db.URL, 1), db.Schema)
 	require.NoError(t, err)
 	row, jobs := &fault{t: t, name: name, pool: db.Pool}, 0
-	s := newScene(t, direct)
+	s := newFixture(t, direct)
 	for _, op := range operations() {
 		t.Run(op.name, func(t *testing.T) {
 			if op.long && !long() {
 				t.Skip("make chaos runs it")
 			}
 			s.t = t
-			call := s.set(op)
+			call := s.reset(op)
 			before := s.rows()
 			require.NoError(t, call(direct))
 			after := s.rows()
@@ -54,7 +55,7 @@ func atEveryStatement(t *testing.T, name string, codes func(n int) []string) {
 			testcheck.AssertInvariants(t, direct)
 			for n, reached := 1, false; ; n++ {
 				for _, code := range codes(n) {
-					call = s.set(op)
+					call = s.reset(op)
 					w.arm(n, code)
 					err := call(faulty)
 					got := s.rows()
@@ -70,7 +71,7 @@ func atEveryStatement(t *testing.T, name string, codes func(n int) []string) {
 					done := slices.Equal(got, after)
 					reached = reached || done
 					if err != nil && code != "" {
-						require.True(t, w.lone, "a transaction was not tried again after statement %d: %v", n, err)
+						require.True(t, w.standalone, "a transaction was not retried after statement %d: %v", n, err)
 						require.ErrorContains(t, err, code)
 					}
 					switch {
@@ -83,7 +84,7 @@ func atEveryStatement(t *testing.T, name string, codes func(n int) []string) {
 					case op.parts && !slices.Equal(got, before):
 						testcheck.AssertInvariants(t, direct)
 					default:
-						require.Equal(t, before, got, "a part is left after a fault at statement %d", n)
+						require.Equal(t, before, got, "a partial write remains after a fault at statement %d", n)
 					}
 					require.NoError(t, call(direct), "repeated after a fault at statement %d", n)
 					require.Equal(t, after, s.rows(), "repeated after a fault at statement %d", n)
@@ -91,41 +92,44 @@ func atEveryStatement(t *testing.T, name string, codes func(n int) []string) {
 			}
 		})
 	}
-	row.tell(jobs, 0)
+	row.report(jobs, 0)
 	db.AssertNoDeadlocks(t)
 }
 
-// scene is a schema in which the same rows can be made again and again.
-type scene struct {
+// fixture is a schema in which the same rows can be created repeatedly.
+type fixture struct {
 	*store.Store
 	t           *testing.T
 	empty, dump string // SQL
-	jobs        int    // inserted since set
+	jobs        int    // inserted since reset
 }
 
-func newScene(t *testing.T, st *store.Store) *scene {
+func newFixture(t *testing.T, st *store.Store) *fixture {
 	t.Helper()
-	s := &scene{Store: st, t: t}
+	s := &fixture{Store: st, t: t}
 	s.exec(`ALTER TABLE coppice.jobs ALTER claim_seq SET DEFAULT 0`) // instead of a random number
 	require.NoError(t, s.Pool().QueryRow(t.Context(), `
-		SELECT string_agg(format(CASE relkind WHEN 'S' THEN 'SELECT setval(%L, %s)' ELSE 'DELETE FROM %s' END, oid::regclass, n * 1000000000), ';'
-				ORDER BY relhastriggers DESC), -- triggers write to the other tables
-			string_agg(format('SELECT %L || json_strip_nulls(to_json(r)) FROM %s r', relname, oid::regclass), ' UNION ALL ') FILTER (WHERE relkind <> 'S')
+		SELECT string_agg(format(CASE relkind WHEN 'S' THEN 'SELECT setval(%L, %s)' ELSE 'DELETE FROM %s' END,
+				oid::regclass, n * 1000000000), ';' ORDER BY relhastriggers DESC), -- triggers write to the other tables
+			string_agg(format('SELECT %L || json_strip_nulls(to_json(r)) FROM %s r', relname, oid::regclass), ' UNION ALL ')
+				FILTER (WHERE relkind <> 'S')
 		FROM (SELECT *, row_number() OVER () AS n FROM pg_class
-			WHERE relnamespace = 'coppice'::regnamespace AND relkind IN ('r', 'p', 'S') AND NOT relispartition) AS c`).Scan(&s.empty, &s.dump))
+			WHERE relnamespace = 'coppice'::regnamespace AND relkind IN ('r', 'p', 'S')
+				AND NOT relispartition) AS c`).Scan(&s.empty, &s.dump))
 	return s
 }
 
-// set empties the schema and prepares an operation.
-func (s *scene) set(op operation) storeCall {
+// reset empties the schema and prepares an operation.
+func (s *fixture) reset(op operation) storeCall {
 	s.exec(s.empty)
 	s.jobs = 0
 	return op.prepare(s)
 }
 
-// rows lists the rows of all tables, without what may differ between two correct runs. Of a time it tells only that it is set, and of an id
-// its rank, since a rollback leaves gaps. A mark only tells claims to look, so two equal ones count as one.
-func (s *scene) rows() []string {
+// rows lists the rows of all tables, normalized so that two correct runs are equal. A time becomes "true", and an id
+// becomes its rank, because a rollback leaves gaps. Duplicate unpark requests (table marks) have no effect, so they
+// count as one.
+func (s *fixture) rows() []string {
 	rows, err := s.Pool().Query(s.t.Context(), `WITH tables(r) AS (`+s.dump+`)
 		SELECT regexp_replace(r, '"20[0-9-]+T[^"]+"', 'true', 'g') FROM tables WHERE r NOT LIKE 'marks%'
 		UNION ALL SELECT DISTINCT regexp_replace(r, '"id":[0-9]+,', '') FROM tables WHERE r LIKE 'marks%'`)
@@ -134,7 +138,7 @@ func (s *scene) rows() []string {
 	require.NoError(s.t, err)
 	text := strings.Join(all, "\n")
 	numbers := strings.FieldsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
-	ids := slices.DeleteFunc(numbers, func(n string) bool { return len(n) < 10 }) // each sequence begins at a billion of its own
+	ids := slices.DeleteFunc(numbers, func(n string) bool { return len(n) < 10 }) // each sequence starts at a different billion
 	slices.Sort(ids)
 	var ranks []string
 	for rank, id := range slices.Compact(ids) {
@@ -143,7 +147,7 @@ func (s *scene) rows() []string {
 	return slices.Sorted(strings.SplitSeq(strings.NewReplacer(ranks...).Replace(text), "\n"))
 }
 
-func (s *scene) exec(sql string) {
+func (s *fixture) exec(sql string) {
 	s.t.Helper()
 	_, err := s.Pool().Exec(s.t.Context(), sql)
 	require.NoError(s.t, err)

@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// record is what the database says of a completed job.
+// record is a completed job as the database has it.
 type record struct {
 	ID, Parent  tree.ID
 	ParentRound int // the round of the parent that waited for it
@@ -25,35 +25,38 @@ type record struct {
 	Failures    int // attempts that failed for another reason than a lost worker
 }
 
-// crash is a time in which the server crashed. A claim does not wait for the disk, so each crash may forget one claim of each live job.
+// crash is a period in which the server crashed. Claims commit asynchronously, so each crash may lose one claim of each
+// live job.
 type crash struct {
 	line   int     // the length of the journal before it
 	newest tree.ID // no job had a higher id after it
-	times  int     // how often it crashed at most
+	times  int     // maximum number of crashes
 }
 
-// crashing runs f, which returns once the server is up again, with how often it has crashed at most.
-func (j *journal) crashing(t testing.TB, pool *pgxpool.Pool, f func() (times int)) {
+// recordCrashes runs f, which crashes the server, waits until it is up, and returns the maximum number of crashes.
+func (j *journal) recordCrashes(t testing.TB, pool *pgxpool.Pool, f func() (times int)) {
 	t.Helper()
 	info, err := j.file.Stat()
 	require.NoError(t, err)
 	times := f()
-	j.crashes = append(j.crashes, crash{int(info.Size() / lineSize), tree.ID(number(t, pool, `SELECT last_value FROM coppice.job_ids`)), times})
+	newest := tree.ID(queryInt(t, pool, `SELECT last_value FROM coppice.job_ids`))
+	j.crashes = append(j.crashes, crash{int(info.Size() / lineSize), newest, times})
 }
 
-// check compares the journal with a drained database, and returns how many runs there were beyond the first of each round.
-func (j *journal) check(t testing.TB, pool *pgxpool.Pool) (again int) {
+// check compares the journal with a drained database, and returns the number of runs beyond the first of each round.
+func (j *journal) check(t testing.TB, pool *pgxpool.Pool) (reruns int) {
 	t.Helper()
-	again, problems := compare(j.read(t), records(t, pool), j.crashes)
+	reruns, problems := compare(j.read(t), records(t, pool), j.crashes)
 	require.Empty(t, problems[:min(len(problems), 20)], "the first of %d problems", len(problems))
-	return again
+	return reruns
 }
 
 func records(t testing.TB, pool *pgxpool.Pool) (all []record) {
 	t.Helper()
 	var err error
 	waitFor(time.Minute, func() bool { // the pool may have broken connections left
-		rows, _ := pool.Query(context.Background(), `SELECT id, coalesce(parent_id, 0), coalesce(parent_round, 1), (kind = 'sum')::integer, round, lost,
+		rows, _ := pool.Query(context.Background(), `SELECT id, coalesce(parent_id, 0), coalesce(parent_round, 1),
+			(kind = 'sum')::integer, round, lost,
 			(SELECT count(*) FROM coppice.job_errors e WHERE e.job_id = h.id AND e.outcome <> 'lost') FROM coppice.history h ORDER BY id`)
 		all, err = pgx.CollectRows(rows, pgx.RowToStructByPos[record])
 		return err == nil
@@ -62,29 +65,29 @@ func records(t testing.TB, pool *pgxpool.Pool) (all []record) {
 	return all
 }
 
-// compare lists what the journal and the database show that must not happen. It does not rely on lines that a fault may keep from being
-// written, and it allows a run to start after another has settled, as that of a frozen worker may.
-func compare(entries []entry, jobs []record, crashes []crash) (again int, problems []string) {
+// compare lists the violations in the journal and the database. It does not rely on lines that a fault may prevent, and
+// it allows a run to start after another has settled, as a frozen worker's may.
+func compare(entries []entry, jobs []record, crashes []crash) (reruns int, problems []string) {
 	lines := map[entry][]int{}
 	for n, e := range entries {
 		lines[e] = append(lines[e], n)
 	}
 	unknown := maps.Clone(lines)
-	complain := func(format string, a ...any) { problems = append(problems, fmt.Sprintf(format, a...)) }
+	addProblem := func(format string, a ...any) { problems = append(problems, fmt.Sprintf(format, a...)) }
 	for _, job := range jobs {
 		extra, reasons, lastStart := 0, job.Rescues+job.Failures, 0
 		for round := job.First; round <= job.Last; round++ {
 			of := func(e event) []int { return lines[entry{e, job.ID, round}] }
 			delete(unknown, entry{settled, job.ID, round})
 			if n := len(of(settled)); n > 1 {
-				complain("round %d of job %d was settled %d times", round, job.ID, n)
+				addProblem("round %d of job %d was settled %d times", round, job.ID, n)
 			}
 			if len(of(returned)) == 0 {
-				complain("round %d of job %d has ended, but no handler returned", round, job.ID)
+				addProblem("round %d of job %d has ended, but no handler returned", round, job.ID)
 				continue
 			}
 			if above := lines[entry{started, job.Parent, job.ParentRound}]; len(above) > 0 && above[0] < of(returned)[0] {
-				complain("job %d started before its child %d had returned", job.Parent, job.ID)
+				addProblem("job %d started before its child %d had returned", job.Parent, job.ID)
 			}
 			extra += len(of(started)) - 1
 			reasons += len(of(gaveUp))
@@ -96,19 +99,19 @@ func compare(entries []entry, jobs []record, crashes []crash) (again int, proble
 			}
 		}
 		if extra > reasons {
-			complain("job %d had %d extra runs, of which %d are explained", job.ID, extra, reasons)
+			addProblem("job %d had %d extra runs, of which %d are explained", job.ID, extra, reasons)
 		}
-		again += extra
+		reruns += extra
 	}
 	for e := range unknown {
 		if e.event == settled {
-			complain("round %d of job %d was settled, but the history does not have it", e.round, e.job)
+			addProblem("round %d of job %d was settled, but the history does not have it", e.round, e.job)
 		}
 	}
-	return again, problems
+	return reruns, problems
 }
 
-func TestTheCheckerTellsWhatMayHappenFromWhatMustNot(t *testing.T) {
+func TestCheckerDistinguishesAllowedFromForbiddenHistories(t *testing.T) {
 	t.Parallel()
 	run := func(job tree.ID, round int, events ...event) (entries []entry) {
 		for _, e := range events {
@@ -127,23 +130,30 @@ func TestTheCheckerTellsWhatMayHappenFromWhatMustNot(t *testing.T) {
 		crashes []crash
 		problem string
 	}{
-		"a settle whose answer was lost": {entries: child(started, returned)},
-		"a rescue":                       {entries: twice, rescues: 1},
-		"a frozen worker":                {entries: append(child(started, returned, settled), run(2, 0, started, returned)...), rescues: 1},
-		"a handler that gave up":         {entries: child(started, gaveUp, started, returned, settled)},
-		"a forgotten claim":              {entries: twice, crashes: []crash{{line: 1, newest: 2, times: 1}}},
+		"a settle whose response was lost": {entries: child(started, returned)},
+		"a rescue":                         {entries: twice, rescues: 1},
+		"a frozen worker": {
+			entries: append(child(started, returned, settled), run(2, 0, started, returned)...), rescues: 1,
+		},
+		"a handler that gave up":  {entries: child(started, gaveUp, started, returned, settled)},
+		"a claim lost in a crash": {entries: twice, crashes: []crash{{line: 1, newest: 2, times: 1}}},
 
-		"no reason":                   {entries: twice, problem: unexplained},
-		"a claim lost for no reason":  {entries: child(started, lostJob, started, returned), problem: unexplained},
-		"a crash before the insert":   {entries: twice, crashes: []crash{{newest: 1, times: 1}}, problem: unexplained},
-		"a crash after both runs":     {entries: twice, crashes: []crash{{line: 2, newest: 2, times: 1}}, problem: unexplained},
-		"more runs than rescues":      {entries: child(started, started, started, returned), rescues: 1, problem: "2 extra runs"},
-		"two settles":                 {entries: child(started, returned, settled, started, returned, settled), rescues: 1, problem: "settled 2 times"},
-		"a job that ended by itself":  {entries: child(started), problem: "no handler returned"},
-		"an early finalizer":          {entries: append(child(started), run(2, 0, returned)...), problem: "started before its child"},
-		"a settle that was forgotten": {entries: append(child(started, returned), run(3, 0, started, returned, settled)...), problem: "does not have it"},
+		"no reason":                  {entries: twice, problem: unexplained},
+		"a claim lost for no reason": {entries: child(started, lostJob, started, returned), problem: unexplained},
+		"a crash before the insert":  {entries: twice, crashes: []crash{{newest: 1, times: 1}}, problem: unexplained},
+		"a crash after both runs":    {entries: twice, crashes: []crash{{line: 2, newest: 2, times: 1}}, problem: unexplained},
+		"more runs than rescues":     {entries: child(started, started, started, returned), rescues: 1, problem: "2 extra runs"},
+		"two settles": {
+			entries: child(started, returned, settled, started, returned, settled), rescues: 1, problem: "settled 2 times",
+		},
+		"a job that ended by itself": {entries: child(started), problem: "no handler returned"},
+		"an early finalizer":         {entries: append(child(started), run(2, 0, returned)...), problem: "started before its child"},
+		"a settle that was lost": {
+			entries: append(child(started, returned), run(3, 0, started, returned, settled)...), problem: "does not have it",
+		},
 	} {
-		_, problems := compare(c.entries, []record{{ID: 1, First: 1, Last: 1}, {ID: 2, Parent: 1, ParentRound: 1, Rescues: c.rescues}}, c.crashes)
+		jobs := []record{{ID: 1, First: 1, Last: 1}, {ID: 2, Parent: 1, ParentRound: 1, Rescues: c.rescues}}
+		_, problems := compare(c.entries, jobs, c.crashes)
 		if c.problem == "" {
 			require.Empty(t, problems, name)
 			continue
@@ -153,19 +163,20 @@ func TestTheCheckerTellsWhatMayHappenFromWhatMustNot(t *testing.T) {
 	}
 }
 
-// TestTheCheckerFindsAJobThatRanAndSettledTwice has a real worker do so, by putting a completed job back by hand.
+// The test makes a real worker run a job twice, by moving it from the history back to the jobs table.
 func TestTheCheckerFindsAJobThatRanAndSettledTwice(t *testing.T) {
 	t.Parallel()
-	db, client, j := crowd(t, 1, engine.WorkerConfig{Lease: time.Hour, PollInterval: 20 * time.Millisecond})
-	const rounds = 3 + sprouted // of the job and its children
-	r, err := client.Insert(t.Context(), tree.New(sprout{}))
+	db, client, j := startWorkers(t, 1, engine.WorkerConfig{Lease: time.Hour, PollInterval: 20 * time.Millisecond})
+	const rounds = 3 + fanOutChildren // of the job and its children
+	r, err := client.Insert(t.Context(), tree.New(fanOutJob{}))
 	require.NoError(t, err)
 	require.True(t, waitFor(time.Minute, func() bool { return j.count(t, settled) == rounds }), "every settle is in the journal")
-	drained(t, db.Pool, client.Store(), 1, time.Minute)
+	requireDrained(t, db.Pool, client.Store(), 1, time.Minute)
 	require.Zero(t, j.check(t, db.Pool))
 
 	_, err = db.Pool.Exec(t.Context(), `WITH gone AS (DELETE FROM coppice.history WHERE id = $1 RETURNING *)
-		INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args) SELECT id, root_id, 'ready', queue, kind, args FROM gone`, int64(r.ID))
+		INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args)
+		SELECT id, root_id, 'ready', queue, kind, args FROM gone`, int64(r.ID))
 	require.NoError(t, err)
 	require.True(t, waitFor(time.Minute, func() bool { return j.count(t, settled) == 2*rounds }), "it runs again")
 	_, problems := compare(j.read(t), records(t, db.Pool), nil)

@@ -1,9 +1,7 @@
 package chaos_test
 
 import (
-	"context"
 	"errors"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -16,27 +14,26 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
-	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// witness does what a once-only step does to the world: a line in a file that no database knows of, and takes its time before and behind it.
-func witness(id tree.ID) (err error) {
+// recordStep is the side effect of a once-only step: it appends a line to a file, with a random delay before and after.
+func recordStep(id tree.ID) (err error) {
 	ledger, err := os.OpenFile(filepath.Clean(os.Getenv(ledgerEnv)), os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		return engine.NotDone(err)
 	}
 	defer func() { err = errors.Join(err, ledger.Close()) }()
 	<-time.After(time.Duration(rand.IntN(10)) * time.Millisecond)
-	_, err = ledger.WriteString(id.String() + "\n") // one write is whole, or not there
+	_, err = ledger.WriteString(id.String() + "\n") // a single write is atomic
 	<-time.After(time.Duration(rand.IntN(10)) * time.Millisecond)
 	return err
 }
 
-// TestAStepThatItsWorkersDeathInterruptedIsNeverRepeatedByItself kills workers in the middle of once-only steps. Then it does what a person does: looks into the
-// world, says of each job that died whether its step was done, and retries it.
-func TestAStepThatItsWorkersDeathInterruptedIsNeverRepeatedByItself(t *testing.T) {
+// The test kills workers during once-only steps. Then it acts as an operator: it checks whether each dead job's step
+// took effect, records that, and retries the job.
+func TestStepInterruptedByACrashIsNotRepeatedAutomatically(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
@@ -55,33 +52,31 @@ func TestAStepThatItsWorkersDeathInterruptedIsNeverRepeatedByItself(t *testing.T
 	}
 	jobs := 0
 	more := func() {
-		nodes := make([]*tree.Node, either(500, 5_000))
+		nodes := make([]*tree.Node, byMode(500, 5_000))
 		for i := range nodes {
-			nodes[i] = tree.New(charge{}, patient()...)
+			nodes[i] = tree.New(charge{}, withRetries()...)
 		}
 		_, err := client.InsertMany(t.Context(), nodes...)
 		require.NoError(t, err)
 		jobs += len(nodes)
 	}
-	reap, err := reaper.New(client.Store(), reaper.Config{Rescue: "@every 1s", Logger: slog.New(newLogbook(t))})
-	require.NoError(t, err)
-	require.NoError(t, reap.Start())
-	defer func() { require.NoError(t, reap.Stop(context.Background())) }()
+	defer startReaper(t, client)()
 
 	killed := &fault{t: t, name: "a worker is killed in the middle of steps that must not be repeated", pool: db.Pool}
-	workers := &herd{t: t, url: db.URL, env: []string{ledgerEnv + "=" + ledger}}
-	for range either(3, 20) {
+	workers := &workerGroup{t: t, url: db.URL, env: []string{ledgerEnv + "=" + ledger}}
+	for range byMode(3, 20) {
 		workers.fill(2)
-		workers.busy(db.Pool, `j.effect IS NOT NULL`, more)
+		workers.awaitBusy(db.Pool, `j.effect IS NOT NULL`, more)
 		workers.kill(killed)
 	}
 	workers.fill(2)
-	require.True(t, waitFor(time.Minute, func() bool { return number(t, db.Pool, `SELECT count(*) FROM coppice.jobs`) == 0 }), "jobs are left")
+	require.True(t, waitFor(time.Minute, func() bool { return liveJobs(t, db.Pool) == 0 }), "jobs are left")
 
-	dead, _, err := client.Store().DeadLetters(t.Context(), store.DeadFilter{Reason: tree.ReasonEffectInFlight}, store.DeadPage{Limit: store.MaxPage})
+	dead, _, err := client.Store().DeadLetters(t.Context(), store.DeadFilter{Reason: tree.ReasonEffectInFlight},
+		store.DeadPage{Limit: store.MaxPage})
 	require.NoError(t, err)
 	require.NotEmpty(t, dead, "workers died in the middle of steps")
-	require.Len(t, dead, number(t, db.Pool, `SELECT count(*) FROM coppice.dead_jobs`), "no job died of anything else")
+	require.Len(t, dead, queryInt(t, db.Pool, `SELECT count(*) FROM coppice.dead_jobs`), "no job died of anything else")
 	times, by := done(), store.By{Actor: "test"}
 	for _, d := range dead {
 		if times[strconv.FormatInt(int64(d.ID), 10)] > 0 {
@@ -91,9 +86,9 @@ func TestAStepThatItsWorkersDeathInterruptedIsNeverRepeatedByItself(t *testing.T
 		}
 		require.NoError(t, err)
 	}
-	drained(t, db.Pool, client.Store(), jobs, time.Minute)
+	requireDrained(t, db.Pool, client.Store(), jobs, time.Minute)
 	require.Len(t, done(), jobs, "every step was done, once")
 	t.Logf("%d jobs, of which %d died in the middle of their step, %d before it was done", jobs, len(dead), jobs-len(times))
-	killed.tell(jobs, 0)
+	killed.report(jobs, 0)
 	db.AssertNoDeadlocks(t)
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fault counts what a test breaks, and how long work then takes to resume. The recovery times in docs/failures.md come from
-// what tell prints.
+// fault counts the injections of one fault and the recovery time of each. The recovery times in docs/failures.md come
+// from the output of report.
 type fault struct {
 	t    testing.TB
-	name string        // the row's first cell
+	name string        // describes the fault in the report
 	pool *pgxpool.Pool // that reaches the database whenever it is up
 
 	watching sync.WaitGroup
@@ -26,31 +26,33 @@ type fault struct {
 	took     []time.Duration
 }
 
-// toGoOn bounds how long work may take to go on after any fault.
-const toGoOn = time.Minute
+// recoveryTimeout bounds the recovery from any fault.
+const recoveryTimeout = time.Minute
 
-// over is for the moment in which a fault has ended, while jobs come in: it waits until one has completed that began later.
-func (f *fault) over() {
+// awaitRecovery is called when a fault has ended, while jobs are being inserted. It waits until a job that started
+// later has completed.
+func (f *fault) awaitRecovery() {
 	f.t.Helper()
-	begun := time.Now()
+	start := time.Now()
 	var since time.Time
-	require.True(f.t, waitFor(toGoOn, func() bool {
+	require.True(f.t, waitFor(recoveryTimeout, func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		return f.pool.QueryRow(ctx, `SELECT now()`).Scan(&since) == nil
-	}), "the database answers")
-	f.done(begun, func() bool {
-		return number(f.t, f.pool, `SELECT count(*) FROM coppice.history WHERE started_at > $1`, since) > 0
+	}), "the database responds")
+	f.recordRecovery(start, func() bool {
+		return queryInt(f.t, f.pool, `SELECT count(*) FROM coppice.history WHERE started_at > $1`, since) > 0
 	})
 }
 
-// killed is for the moment in which a worker was killed or frozen: it watches, and returns at once, until others may run the jobs that it had, if it had
-// any.
-func (f *fault) killed(pid int) {
+// watchRescue is called when a worker has been killed or frozen. It measures, in the background, the time until the
+// worker's jobs are released to others.
+func (f *fault) watchRescue(pid int) {
 	f.t.Helper()
-	begun := time.Now()
+	start := time.Now()
 	held := func() int {
-		return number(f.t, f.pool, `SELECT count(*) FROM coppice.jobs j JOIN coppice.workers w ON w.id = j.worker_id WHERE w.pid = $1`, pid)
+		return queryInt(f.t, f.pool,
+			`SELECT count(*) FROM coppice.jobs j JOIN coppice.workers w ON w.id = j.worker_id WHERE w.pid = $1`, pid)
 	}
 	if held() == 0 {
 		f.mu.Lock()
@@ -58,42 +60,42 @@ func (f *fault) killed(pid int) {
 		f.times++
 		return
 	}
-	f.watching.Go(func() { f.done(begun, func() bool { return held() == 0 }) })
+	f.watching.Go(func() { f.recordRecovery(start, func() bool { return held() == 0 }) })
 }
 
-func (f *fault) done(begun time.Time, goesOn func() bool) {
+func (f *fault) recordRecovery(start time.Time, resumed func() bool) {
 	f.t.Helper()
-	if !waitFor(toGoOn, goesOn) {
-		f.t.Errorf("%s: no work went on for %v", f.name, toGoOn)
+	if !waitFor(recoveryTimeout, resumed) {
+		f.t.Errorf("%s: work did not resume within %v", f.name, recoveryTimeout)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.times++
-	f.took = append(f.took, time.Since(begun))
+	f.took = append(f.took, time.Since(start))
 }
 
-// injury is a row of the table, as printed.
-type injury struct {
+// faultReport is the line that report prints.
+type faultReport struct {
 	Fault  string  `json:"fault"`
 	Times  int     `json:"times"`
 	Jobs   int     `json:"jobs"`
-	Again  int     `json:"again"`  // runs beyond the first of a round
-	Median float64 `json:"median"` // seconds until work went on; 0 where it never stopped
-	Most   float64 `json:"most"`
+	Reruns int     `json:"reruns"` // runs beyond the first of a round
+	Median float64 `json:"median"` // recovery time in seconds; 0 if work never stopped
+	Max    float64 `json:"max"`
 	Server string  `json:"server"` // its version
 	Test   string  `json:"test"`
 }
 
-// tell prints the row.
-func (f *fault) tell(jobs, again int) {
+// report prints a summary of the fault as a line of JSON.
+func (f *fault) report(jobs, reruns int) {
 	f.t.Helper()
 	f.watching.Wait()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	row := injury{Fault: f.name, Times: f.times, Jobs: jobs, Again: again, Test: f.t.Name()}
+	row := faultReport{Fault: f.name, Times: f.times, Jobs: jobs, Reruns: reruns, Test: f.t.Name()}
 	if len(f.took) > 0 {
 		slices.Sort(f.took)
-		row.Median, row.Most = f.took[(len(f.took)-1)/2].Seconds(), f.took[len(f.took)-1].Seconds()
+		row.Median, row.Max = f.took[(len(f.took)-1)/2].Seconds(), f.took[len(f.took)-1].Seconds()
 	}
 	require.NoError(f.t, f.pool.QueryRow(context.Background(), `SHOW server_version`).Scan(&row.Server))
 	line, err := json.Marshal(row)

@@ -13,27 +13,27 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAHandlerGoesOnWhenItsConnectionHasGoneDark lets connections go dark between two calls of a handler, and before its fan-out is written: it is not to hang
-// until its job's time is over, nor to run again.
-func TestAHandlerGoesOnWhenItsConnectionHasGoneDark(t *testing.T) {
+// The test blackholes the connections between two calls of a handler, and before its fan-out is written. The handler
+// must neither hang until its timeout nor run again.
+func TestHandlerContinuesAfterItsConnectionIsBlackholed(t *testing.T) {
 	t.Parallel()
-	db, p, client, _ := lossy(t)
+	db, p, client, _ := newProxiedClient(t)
 	t.Cleanup(p.end)
 	reg := engine.NewRegistry()
 	engine.MustWork(reg, func(context.Context, *engine.Job[leaf]) (int, error) { return 1, nil })
 	var fannedOut atomic.Int64
 	engine.MustWork(reg, func(context.Context, *engine.Job[sum]) (int, error) {
 		fannedOut.Add(1)
-		p.goDark()
+		p.blackhole()
 		return 0, engine.FanOut(tree.New(leaf{}))
 	})
-	dark := sync.OnceFunc(p.goDark)
+	blackholeOnce := sync.OnceFunc(p.blackhole)
 	engine.MustFinalize(reg, func(ctx context.Context, job *engine.Job[sum], kids *engine.Children) (int, error) {
 		attempt := job.Attempt
 		if err := job.SetProgress(ctx, 0.1, nil); err != nil {
 			return 0, err
 		}
-		dark()
+		blackholeOnce()
 		for _, err := range engine.Results[int](ctx, kids) {
 			if err != nil {
 				return 0, err
@@ -45,7 +45,7 @@ func TestAHandlerGoesOnWhenItsConnectionHasGoneDark(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, w.Start(t.Context()))
 	defer func() { require.NoError(t, w.Stop(context.Background())) }()
-	// Not through the proxy: the job may darken it before the insert has its answer.
+	// Bypass the proxy, which the job may blackhole before the insert has its response.
 	direct, err := engine.NewClient(db.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, direct.Close(context.Background())) }()
@@ -58,5 +58,5 @@ func TestAHandlerGoesOnWhenItsConnectionHasGoneDark(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 1, attempt)
 	}
-	require.Equal(t, int64(1), fannedOut.Load(), "a fan-out is written again, and not asked for again")
+	require.Equal(t, int64(1), fannedOut.Load(), "the fan-out's write is retried, not its handler")
 }

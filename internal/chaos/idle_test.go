@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// fill makes all connections that the pool may have.
+// fill opens all of the pool's connections.
 func fill(t *testing.T, pool *pgxpool.Pool) {
 	t.Helper()
 	conns := make([]*pgxpool.Conn, pool.Config().MaxConns)
@@ -26,14 +26,14 @@ func fill(t *testing.T, pool *pgxpool.Pool) {
 	}
 }
 
-// TestInsertsWithoutADeadlineGoOnWhereIdleConnectionsHaveGoneDark has requests that end when somebody gives up, as those of a web server do.
-func TestInsertsWithoutADeadlineGoOnWhereIdleConnectionsHaveGoneDark(t *testing.T) {
+// The inserts have no deadline, like a web server's requests, which end only when the client gives up.
+func TestInsertsWithoutADeadlineSurviveBlackholedIdleConnections(t *testing.T) {
 	t.Parallel()
-	_, p, client, pool := lossy(t)
+	_, p, client, pool := newProxiedClient(t)
 	t.Cleanup(p.end)
 	fill(t, pool)
 	<-time.After(1100 * time.Millisecond)
-	p.goDark()
+	p.blackhole()
 	done := make(chan error)
 	for _, options := range [][]tree.Option{nil, {tree.Dedup("k")}} {
 		go func() {
@@ -46,37 +46,36 @@ func TestInsertsWithoutADeadlineGoOnWhereIdleConnectionsHaveGoneDark(t *testing.
 		case err := <-done:
 			require.NoError(t, err)
 		case <-time.After(20 * time.Second):
-			t.Fatal("it waits for a connection that has gone dark")
+			t.Fatal("the insert waits on a blackholed connection")
 		}
 	}
 }
 
-func TestAReaperGoesOnWhereIdleConnectionsHaveGoneDark(t *testing.T) {
+func TestReaperSurvivesBlackholedIdleConnections(t *testing.T) {
 	t.Parallel()
-	_, p, client, pool := lossy(t)
+	_, p, client, pool := newProxiedClient(t)
 	t.Cleanup(p.end)
 	reap, err := reaper.New(client.Store(), reaper.Config{})
 	require.NoError(t, err)
 	fill(t, pool)
 	<-time.After(1100 * time.Millisecond)
-	p.goDark()
+	p.blackhole()
 	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Second)
 	defer cancel()
 	require.NoError(t, reap.Pass(ctx))
 }
 
-// TestOneInsertPaysForConnectionsThatHaveGoneDark has a client without a worker, as a web server has, whose connections a router forgets while nobody
-// uses them.
-func TestOneInsertPaysForConnectionsThatHaveGoneDark(t *testing.T) {
+// The client has no worker, as in a web server, and a router drops its idle connections.
+func TestOnlyOneInsertFailsOnBlackholedConnections(t *testing.T) {
 	t.Parallel()
-	for name, idle := range map[string]time.Duration{"just used": 0, "idle for so long that the pool asks them first": 1100 * time.Millisecond} {
+	for name, idle := range map[string]time.Duration{"just used": 0, "idle long enough for a ping": 1100 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, p, client, pool := lossy(t)
+			_, p, client, pool := newProxiedClient(t)
 			t.Cleanup(p.end)
 			fill(t, pool)
 			<-time.After(idle)
-			p.goDark()
+			p.blackhole()
 			insert := func(limit time.Duration) error {
 				ctx, cancel := context.WithTimeout(t.Context(), limit)
 				defer cancel()

@@ -15,14 +15,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// event is what a line of the journal tells.
+// event is the kind of a journal line.
 type event string
 
 const (
 	started  event = "started"  // a handler is about to run
 	returned event = "returned" // it has returned a result or a fan-out, which is not written yet
-	gaveUp   event = "gave-up"  // it has returned an error: its own, or that its worker stops or could not renew its lease
-	lostJob  event = "lost"     // it has returned an error since its job was taken away
+	gaveUp   event = "gave-up"  // it has returned an error: its own, a shutdown or an expired lease
+	lostJob  event = "lost"     // it has returned an error because its claim was lost
 	settled  event = "settled"  // the server has confirmed the result or the fan-out. The line may be late, or missing after a fault
 )
 
@@ -36,7 +36,7 @@ type entry struct {
 // lineSize divides the size of a page, so that SIGKILL cannot tear a line.
 const lineSize = 32
 
-// journal is a file that all workers of a test append to, whatever becomes of them and of the database. The order of its lines is that of time.
+// journal is a file that all workers of a test append to in chronological order. It survives them and the database.
 type journal struct {
 	file    *os.File
 	crashes []crash // of the server; only the test's own process knows them
@@ -77,19 +77,19 @@ func (j *journal) read(t testing.TB) (entries []entry) {
 	return entries
 }
 
-// count is how many lines tell of such an event.
+// count returns the number of lines with the event.
 func (j *journal) count(t testing.TB, of event) int {
 	t.Helper()
 	return len(slices.DeleteFunc(j.read(t), func(e entry) bool { return e.event != of }))
 }
 
-// worker makes a worker of the load's handlers that writes to the journal, and logs to log.
+// worker creates a worker that runs the load's handlers, writes to the journal and logs to log.
 func (j *journal) worker(client *engine.Client, log slog.Handler, config engine.WorkerConfig) (*engine.Worker, error) {
-	config.Middleware, config.Logger = []engine.Middleware{j.noteRuns}, slog.New(settleLog{log, j})
-	return engine.NewWorker(client, sums(), config)
+	config.Middleware, config.Logger = []engine.Middleware{j.recordRuns}, slog.New(settleLog{log, j})
+	return engine.NewWorker(client, newRegistry(), config)
 }
 
-func (j *journal) noteRuns(next engine.Next) engine.Next {
+func (j *journal) recordRuns(next engine.Next) engine.Next {
 	return func(ctx context.Context, job *engine.JobInfo) error {
 		if err := j.add(entry{started, job.ID, job.Round}); err != nil {
 			return engine.Fatal(err)

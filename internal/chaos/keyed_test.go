@@ -1,9 +1,7 @@
 package chaos_test
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -12,20 +10,20 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
-	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestGroupsAndLimitsHoldAndLeakNothingThoughTheirWorkersAreKilled kills workers in the middle of claims that park, wake and count.
-func TestGroupsAndLimitsHoldAndLeakNothingThoughTheirWorkersAreKilled(t *testing.T) {
+// The test kills workers during keyed claims.
+func TestGroupsAndLimitsHoldWhenWorkersAreKilled(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	_, err := db.Pool.Exec(t.Context(), `
 		CREATE TABLE over (what text NOT NULL);
 		CREATE FUNCTION watch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			INSERT INTO over SELECT 'limit' WHERE (SELECT count(*) FROM coppice.jobs WHERE limit_key = 'l' AND state = 'running') > 5;
-			INSERT INTO over SELECT 'group' FROM coppice.jobs WHERE state = 'running' AND group_key IS NOT NULL GROUP BY group_key HAVING count(*) > 1;
+			INSERT INTO over SELECT 'group' FROM coppice.jobs WHERE state = 'running' AND group_key IS NOT NULL
+				GROUP BY group_key HAVING count(*) > 1;
 			RETURN NULL;
 		END $$;
 		CREATE TRIGGER watch AFTER UPDATE ON coppice.jobs FOR EACH STATEMENT EXECUTE FUNCTION watch()`)
@@ -46,31 +44,29 @@ func TestGroupsAndLimitsHoldAndLeakNothingThoughTheirWorkersAreKilled(t *testing
 			if n%6 == 0 {
 				options = append(options, tree.Limit("l"))
 			}
-			nodes[i] = tree.New(leaf{2_000}, patient(options...)...)
+			nodes[i] = tree.New(leaf{2_000}, withRetries(options...)...)
 		}
 		_, err := client.InsertMany(t.Context(), nodes...)
 		require.NoError(t, err)
 		jobs += len(nodes)
 	}
-	reap, err := reaper.New(client.Store(), reaper.Config{Rescue: "@every 1s", Logger: slog.New(newLogbook(t))})
-	require.NoError(t, err)
-	require.NoError(t, reap.Start())
-	defer func() { require.NoError(t, reap.Stop(context.Background())) }()
-	killed := &fault{t: t, name: "a worker is killed in the middle of claims of groups and limits, which hold throughout", pool: db.Pool}
+	defer startReaper(t, client)()
+	killed := &fault{t: t, name: "a worker is killed during claims of groups and limits", pool: db.Pool}
 	j := newJournal(t)
-	workers := &herd{t: t, url: db.URL, env: []string{j.env()}}
-	for range either(4, 25) {
+	workers := &workerGroup{t: t, url: db.URL, env: []string{j.env()}}
+	for range byMode(4, 25) {
 		workers.fill(2)
-		workers.busy(db.Pool, `true`, more)
+		workers.awaitBusy(db.Pool, `true`, more)
 		<-time.After(time.Duration(rand.IntN(300)) * time.Millisecond)
 		workers.kill(killed)
 	}
 	workers.fill(2)
-	drained(t, db.Pool, client.Store(), jobs, 2*time.Minute)
-	require.Zero(t, number(t, db.Pool, `SELECT count(*) FROM over`), "limits that did not hold")
-	require.Zero(t, number(t, db.Pool, `SELECT count(*) FROM (
-			SELECT finished_at < lag(finished_at) OVER (PARTITION BY group_key ORDER BY id) AS early FROM coppice.history WHERE group_key IS NOT NULL
-		) AS ends WHERE early`), "jobs of a group that ended before those in front of them")
-	killed.tell(jobs, j.check(t, db.Pool))
+	requireDrained(t, db.Pool, client.Store(), jobs, 2*time.Minute)
+	require.Zero(t, queryInt(t, db.Pool, `SELECT count(*) FROM over`), "limits that did not hold")
+	require.Zero(t, queryInt(t, db.Pool, `SELECT count(*) FROM (
+			SELECT finished_at < lag(finished_at) OVER (PARTITION BY group_key ORDER BY id) AS early
+		FROM coppice.history WHERE group_key IS NOT NULL
+		) AS ends WHERE early`), "jobs of a group that finished out of order")
+	killed.report(jobs, j.check(t, db.Pool))
 	db.AssertNoDeadlocks(t)
 }

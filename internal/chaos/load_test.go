@@ -19,26 +19,28 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// leaf works for a while and gives 1.
+// leaf sleeps, and returns 1.
 type leaf struct{ Micros int }
 
 func (leaf) Kind() string { return "leaf" }
 
-// bomb ends its process on the first attempt.
-type bomb struct{}
+// exitJob exits its process on the first attempt.
+type exitJob struct{}
 
-func (bomb) Kind() string { return "bomb" }
+func (exitJob) Kind() string { return "bomb" }
 
-// saver records a checkpoint on its first attempt and works on for as long as it is let, and gives what it finds on the next.
-type saver struct{}
+// checkpointJob records a checkpoint on its first attempt and blocks until cancelled. The next attempt returns the
+// checkpoint.
+type checkpointJob struct{}
 
-func (saver) Kind() string { return "saver" }
+func (checkpointJob) Kind() string { return "saver" }
 
-// sum adds up what its children gave.
+// sum adds up its children's results.
 type sum struct{}
 
 func (sum) Kind() string { return "sum" }
@@ -48,16 +50,16 @@ type charge struct{}
 
 func (charge) Kind() string { return "charge" }
 
-// sprout gives 1 like a leaf, in three rounds: its handler fans out to a leaf, and its finalizer to another.
-type sprout struct{ Micros int }
+// fanOutJob returns 1 after three rounds: its handler fans out to a leaf, and its finalizer to another.
+type fanOutJob struct{ Micros int }
 
-func (sprout) Kind() string { return "sprout" }
+func (fanOutJob) Kind() string { return "sprout" }
 
-// sprouted is how many children a sprout makes.
-const sprouted = 2
+// fanOutChildren is the number of children that a fanOutJob creates.
+const fanOutChildren = 2
 
-// sums makes the handlers of the load. A root fails for good when its sum is not what its tag says.
-func sums() *engine.Registry {
+// newRegistry returns the load's handlers. A finalizer fails fatally if its sum differs from its "leaves" metadata.
+func newRegistry() *engine.Registry {
 	reg := engine.NewRegistry()
 	engine.MustWork(reg, func(ctx context.Context, job *engine.Job[leaf]) (int, error) {
 		select {
@@ -67,13 +69,13 @@ func sums() *engine.Registry {
 		}
 		return 1, nil
 	})
-	engine.MustWork(reg, func(_ context.Context, job *engine.Job[bomb]) (int, error) {
+	engine.MustWork(reg, func(_ context.Context, job *engine.Job[exitJob]) (int, error) {
 		if job.Attempt == 1 {
 			os.Exit(3)
 		}
 		return 1, nil
 	})
-	engine.MustWork(reg, func(ctx context.Context, job *engine.Job[saver]) (string, error) {
+	engine.MustWork(reg, func(ctx context.Context, job *engine.Job[checkpointJob]) (string, error) {
 		var done string
 		found, err := job.Checkpoint(&done)
 		if err != nil || found {
@@ -88,7 +90,7 @@ func sums() *engine.Registry {
 		return "", context.Cause(ctx)
 	})
 	engine.MustWork(reg, func(ctx context.Context, job *engine.Job[charge]) (engine.None, error) {
-		return engine.None{}, job.Effect(ctx, engine.Once, "charge", func(context.Context) error { return witness(job.ID) })
+		return engine.None{}, job.Effect(ctx, engine.Once, "charge", func(context.Context) error { return recordStep(job.ID) })
 	})
 	engine.MustFinalize(reg, func(ctx context.Context, job *engine.Job[sum], kids *engine.Children) (int, error) {
 		total := 0
@@ -99,39 +101,40 @@ func sums() *engine.Registry {
 			total += r.Value
 		}
 		if want := job.Meta()["leaves"]; want != fmt.Sprint(total) {
-			return 0, engine.Fatal(fmt.Errorf("the children gave %d, not %s", total, want))
+			return 0, engine.Fatal(fmt.Errorf("the children returned %d, not %s", total, want))
 		}
 		return total, nil
 	})
-	grow := func(ctx context.Context, job *engine.Job[sprout]) (int, error) {
+	fanOut := func(ctx context.Context, job *engine.Job[fanOutJob]) (int, error) {
 		if ctx.Err() != nil {
 			return 0, context.Cause(ctx)
 		}
-		return 0, engine.FanOut(tree.New(leaf(job.Args), patient()...)) // without a key, which would hide a fan-out that is made twice
+		return 0, engine.FanOut(tree.New(leaf(job.Args), withRetries()...)) // without a key, which would hide a fan-out that is made twice
 	}
-	engine.MustWork(reg, grow)
-	engine.MustFinalize(reg, func(ctx context.Context, job *engine.Job[sprout], kids *engine.Children) (int, error) {
+	engine.MustWork(reg, fanOut)
+	engine.MustFinalize(reg, func(ctx context.Context, job *engine.Job[fanOutJob], kids *engine.Children) (int, error) {
 		switch {
 		case kids.Completed != job.Round:
 			return 0, engine.Fatal(fmt.Errorf("%d children in round %d", kids.Completed, job.Round))
-		case job.Round < sprouted:
-			return grow(ctx, job)
+		case job.Round < fanOutChildren:
+			return fanOut(ctx, job)
 		}
 		return 1, nil
 	})
 	return reg
 }
 
-// patient never gives a job up: what dies in these tests died of a fault of the engine.
-func patient(more ...tree.Option) []tree.Option {
-	return append(more, tree.MaxAttempts(1_000), tree.WithBackoff(tree.Backoff{Base: 20 * time.Millisecond, Factor: 1, Cap: 50 * time.Millisecond}))
+// withRetries adds practically unlimited retries, so that a dead job in these tests points to a bug in the engine.
+func withRetries(more ...tree.Option) []tree.Option {
+	quick := tree.Backoff{Base: 20 * time.Millisecond, Factor: 1, Cap: 50 * time.Millisecond}
+	return append(more, tree.MaxAttempts(1_000), tree.WithBackoff(quick))
 }
 
-// wood makes a tree: a chain of depth finalizers, each with width leaves beside the next of the chain. One of the lowest is a sprout.
-func wood(depth, width, micros int, key string) *tree.Node {
+// chainTree returns a chain of depth finalizers, each with width leaves. One leaf of the lowest is a fanOutJob.
+func chainTree(depth, width, micros int, key string) *tree.Node {
 	var below *tree.Node
 	for level := range depth {
-		options := patient(tree.Meta("leaves", fmt.Sprint((level+1)*width)))
+		options := withRetries(tree.Meta("leaves", fmt.Sprint((level+1)*width)))
 		if level == depth-1 && key != "" {
 			options = append(options, tree.Dedup(key))
 		}
@@ -142,32 +145,34 @@ func wood(depth, width, micros int, key string) *tree.Node {
 		for i := range width {
 			var args tree.Args = leaf{micros}
 			if level == 0 && i == 0 {
-				args = sprout{micros}
+				args = fanOutJob{micros}
 			}
-			n.Add(tree.New(args, patient()...))
+			n.Add(tree.New(args, withRetries()...))
 		}
 		below = n
 	}
 	return below
 }
 
-// logbook counts what is logged at Info and above, by message.
-type logbook struct {
+// logRecorder counts what is logged at Info and above, by message.
+type logRecorder struct {
 	t    testing.TB
 	mu   sync.Mutex
 	n    map[string]int
 	text strings.Builder
 }
 
-func newLogbook(t testing.TB) *logbook {
+func newLogRecorder(t testing.TB) *logRecorder {
 	t.Helper()
-	return &logbook{t: t, n: map[string]int{}}
+	return &logRecorder{t: t, n: map[string]int{}}
 }
 
-func (l *logbook) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelInfo }
-func (l *logbook) WithAttrs([]slog.Attr) slog.Handler               { return l }
-func (l *logbook) WithGroup(string) slog.Handler                    { return l }
-func (l *logbook) Handle(_ context.Context, r slog.Record) error {
+func (l *logRecorder) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelInfo
+}
+func (l *logRecorder) WithAttrs([]slog.Attr) slog.Handler { return l }
+func (l *logRecorder) WithGroup(string) slog.Handler      { return l }
+func (l *logRecorder) Handle(_ context.Context, r slog.Record) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.n[r.Message]++
@@ -179,79 +184,98 @@ func (l *logbook) Handle(_ context.Context, r slog.Record) error {
 }
 
 // has reports whether a line has the text, in its message or its attributes.
-func (l *logbook) has(text string) bool {
+func (l *logRecorder) has(text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Contains(l.text.String(), text)
 }
 
 // lines returns how often each message was logged.
-func (l *logbook) lines() map[string]int {
+func (l *logRecorder) lines() map[string]int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return maps.Clone(l.n)
 }
 
-// mostLines is how often so many things that fail again and again may have been logged since begun, however often they failed and
-// however slow the machine is.
-func mostLines(things int, begun time.Time) int {
-	return things * (1 + int(time.Since(begun)/faultlog.Every))
+// maxLogLines returns how many lines n repeatedly failing operations may have logged since start, regardless of the
+// machine's speed.
+func maxLogLines(n int, start time.Time) int {
+	return n * (1 + int(time.Since(start)/faultlog.Every))
 }
 
-// pulse asks the database for nothing over and over, and tells what the slowest answer took so far: what this machine adds to every
-// wait.
-func pulse(t testing.TB, pool *pgxpool.Pool) (slowest func() time.Duration) {
+// watchPingTime pings the database continually. slowest returns the longest round trip so far, which is the delay that
+// the machine adds to every wait.
+func watchPingTime(t testing.TB, pool *pgxpool.Pool) (slowest func() time.Duration) {
 	t.Helper()
-	var most atomic.Int64
+	var maxTime atomic.Int64
 	ctx, stop := context.WithCancel(context.Background())
 	var beating sync.WaitGroup
 	beating.Go(func() {
 		for ctx.Err() == nil {
-			begun := time.Now()
+			start := time.Now()
 			_ = pool.Ping(ctx)
 			<-time.After(5 * time.Millisecond)
-			most.Store(max(most.Load(), int64(time.Since(begun))))
+			maxTime.Store(max(maxTime.Load(), int64(time.Since(start))))
 		}
 	})
 	t.Cleanup(func() {
 		stop()
 		beating.Wait()
 	})
-	return func() time.Duration { return time.Duration(most.Load()) }
+	return func() time.Duration { return time.Duration(maxTime.Load()) }
 }
 
-// pool opens a pool that the test closes.
-func open(t testing.TB, url string, most int32) *pgxpool.Pool {
+// open opens a pool that is closed when the test ends.
+func open(t testing.TB, url string, maxConns int32) *pgxpool.Pool {
 	t.Helper()
 	config, err := pgxpool.ParseConfig(url)
 	require.NoError(t, err)
-	config.MaxConns = most
+	config.MaxConns = maxConns
 	pool, err := pgxpool.NewWithConfig(context.Background(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
 	return pool
 }
 
-// number asks for one number, again while the server does not answer.
-func number(t testing.TB, pool *pgxpool.Pool, sql string, args ...any) int {
+// queryInt returns the result of a query, retrying while the server is unavailable.
+func queryInt(t testing.TB, pool *pgxpool.Pool, sql string, args ...any) int {
 	t.Helper()
 	var n int
 	require.Eventually(t, func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
 		return pool.QueryRow(ctx, sql, args...).Scan(&n) == nil
-	}, 2*time.Minute, 20*time.Millisecond, "no answer to %s", sql)
+	}, 2*time.Minute, 20*time.Millisecond, "no response to %s", sql)
 	return n
 }
 
-// drained waits until no job is live, then expects the invariants to hold, nothing dead and every tree completed once. It is given the number
-// of jobs that were inserted, and returns it with those that fan-outs have made.
-func drained(t testing.TB, pool *pgxpool.Pool, s *store.Store, jobs int, within time.Duration) int {
+func liveJobs(t testing.TB, pool *pgxpool.Pool) int {
 	t.Helper()
-	left := func() int { return number(t, pool, `SELECT count(*) FROM coppice.jobs`) }
-	if !waitFor(max(within, 3*time.Minute), func() bool { return left() == 0 }) { // only what is broken takes that long
-		rows, _ := pool.Query(context.Background(), `SELECT state || ' worker ' || coalesce(worker_id::text, '-') || ' pending ' || pending || ' attempt ' || attempt
-			|| ' due ' || (run_at - now()) FROM coppice.jobs ORDER BY id DESC LIMIT 20`)
+	return queryInt(t, pool, `SELECT count(*) FROM coppice.jobs`)
+}
+
+// defaultQueue configures a worker for the default queue alone.
+func defaultQueue(maxRunning int) map[string]engine.QueueConfig {
+	return map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: maxRunning}}
+}
+
+// startReaper starts a reaper that rescues jobs every second.
+func startReaper(t *testing.T, client *engine.Client) (stop func()) {
+	t.Helper()
+	r, err := reaper.New(client.Store(), reaper.Config{Rescue: "@every 1s", Logger: slog.New(newLogRecorder(t))})
+	require.NoError(t, err)
+	require.NoError(t, r.Start())
+	return func() { require.NoError(t, r.Stop(context.Background())) }
+}
+
+// requireDrained waits until no job is live, and requires that the invariants hold, no job is dead and every job
+// completed once. It takes the number of jobs inserted, and returns it including those from fan-outs.
+func requireDrained(t testing.TB, pool *pgxpool.Pool, s *store.Store, jobs int, within time.Duration) int {
+	t.Helper()
+	left := func() int { return liveJobs(t, pool) }
+	if !waitFor(max(within, 3*time.Minute), func() bool { return left() == 0 }) { // only a bug takes that long
+		rows, _ := pool.Query(context.Background(), `SELECT state || ' worker ' || coalesce(worker_id::text, '-')
+			|| ' pending ' || pending || ' attempt ' || attempt || ' due ' || (run_at - now()) FROM coppice.jobs ORDER BY id DESC LIMIT 20`)
 		for rows.Next() {
 			var line string
 			_ = rows.Scan(&line)
@@ -259,10 +283,10 @@ func drained(t testing.TB, pool *pgxpool.Pool, s *store.Store, jobs int, within 
 		}
 		t.Fatalf("%d jobs are left", left())
 	}
-	require.Zero(t, number(t, pool, `SELECT count(*) FROM coppice.dead_jobs`), "dead letters")
-	jobs += sprouted * number(t, pool, `SELECT count(*) FROM coppice.history WHERE kind = 'sprout'`)
-	require.Equal(t, jobs, number(t, pool, `SELECT count(*) FROM coppice.history WHERE state = 'completed'`), "completed jobs")
-	require.Zero(t, number(t, pool, `SELECT count(*) FROM coppice.results`), "results that are left")
+	require.Zero(t, queryInt(t, pool, `SELECT count(*) FROM coppice.dead_jobs`), "dead letters")
+	jobs += fanOutChildren * queryInt(t, pool, `SELECT count(*) FROM coppice.history WHERE kind = 'sprout'`)
+	require.Equal(t, jobs, queryInt(t, pool, `SELECT count(*) FROM coppice.history WHERE state = 'completed'`), "completed jobs")
+	require.Zero(t, queryInt(t, pool, `SELECT count(*) FROM coppice.results`), "results that are left")
 	testcheck.AssertInvariants(t, s)
 	return jobs
 }
@@ -277,9 +301,9 @@ func waitFor(within time.Duration, holds func() bool) bool {
 	return holds()
 }
 
-// mortalLease is the lease of workers that are lost, where a test names no other. What a loss costs is measured with a second, which a busy machine
-// does not always renew in time.
-func mortalLease() time.Duration { return either(3*time.Second, time.Second) }
+// shortLease is the default lease of worker processes. Recovery times are measured with one second, but a busy machine
+// does not always renew that in time.
+func shortLease() time.Duration { return byMode(3*time.Second, time.Second) }
 
 // workerProcess is the main function of a worker in a process of its own.
 func workerProcess(ctx context.Context, url string) error {
@@ -302,12 +326,13 @@ func workerProcess(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	lease, err := time.ParseDuration(cmp.Or(os.Getenv(leaseEnv), mortalLease().String()))
+	lease, err := time.ParseDuration(cmp.Or(os.Getenv(leaseEnv), shortLease().String()))
 	if err != nil {
 		return err
 	}
 	w, err := j.worker(client, log, engine.WorkerConfig{
-		Lease: lease, PollInterval: 200 * time.Millisecond, Grace: 100 * time.Millisecond, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 8}},
+		Lease: lease, PollInterval: 200 * time.Millisecond, Grace: 100 * time.Millisecond,
+		Queues: defaultQueue(8),
 	})
 	if err != nil {
 		return err

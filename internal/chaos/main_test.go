@@ -12,13 +12,13 @@ import (
 	"github.com/coppicehq/coppice/internal/testdb"
 )
 
-// Variables of the environment.
+// Environment variables.
 const (
 	longEnv    = "COPPICE_CHAOS"         // set: the long form
-	outageEnv  = "COPPICE_OUTAGE"        // how long the server is away in a test that runs by itself
+	outageEnv  = "COPPICE_OUTAGE"        // the duration of the outage in a test that runs alone
 	workerEnv  = "COPPICE_CHAOS_WORKER"  // the URL of the database that this process is a worker of
-	leaseEnv   = "COPPICE_CHAOS_LEASE"   // that worker's lease; unset: mortalLease
-	journalEnv = "COPPICE_CHAOS_JOURNAL" // the file that it notes starts and settles in; unset: none
+	leaseEnv   = "COPPICE_CHAOS_LEASE"   // that worker's lease; unset: shortLease
+	journalEnv = "COPPICE_CHAOS_JOURNAL" // the worker's journal; unset: none
 	ledgerEnv  = "COPPICE_CHAOS_LEDGER"  // the file that once-only steps write to
 )
 
@@ -39,11 +39,11 @@ func TestMain(m *testing.M) {
 	os.Exit(0)
 }
 
-// long says whether the long form was asked for.
+// long reports whether the long form was requested.
 func long() bool { return os.Getenv(longEnv) != "" }
 
-// either picks by the form.
-func either[T any](short, longer T) T {
+// byMode returns the value for the current form, short or long.
+func byMode[T any](short, longer T) T {
 	if long() {
 		return longer
 	}

@@ -13,90 +13,94 @@ import (
 // storeCall calls the store, with the same arguments each time.
 type storeCall func(*store.Store) error
 
-// operation is a call of the store that is broken at each of its statements.
+// operation is a store call that gets a fault at each of its statements.
 type operation struct {
 	name    string
-	prepare func(*scene) storeCall // makes the rows that it needs
-	parts   bool                   // it writes in several transactions, between which the invariants must hold
-	adds    bool                   // every call adds a row, so one that has committed is not repeated
-	long    bool                   // only the long form has it
+	prepare func(*fixture) storeCall // makes the rows that it needs
+	parts   bool                     // it writes in several transactions, between which the invariants must hold
+	adds    bool                     // every call adds a row, so one that has committed is not repeated
+	long    bool                     // only the long form has it
 }
 
 func operations() []operation {
 	by := store.By{Actor: "test"}
-	restore := func(o store.RestoreOptions, dead func(*scene) []tree.ID) func(*scene) storeCall {
-		return func(s *scene) storeCall {
+	restore := func(o store.RestoreOptions, dead func(*fixture) []tree.ID) func(*fixture) storeCall {
+		return func(s *fixture) storeCall {
 			ids := dead(s)[:1]
 			return func(st *store.Store) error { return errorOf(st.Restore(s.t.Context(), ids, o, by)) }
 		}
 	}
 	return []operation{
-		{name: "settle", prepare: func(s *scene) storeCall {
-			w, claims := s.running(family(1), family(3, tree.Limit("l")), tree.New(leaf{}))
-			ends := endings(claims, store.EndCompleted, store.EndDead, store.EndRetry, store.EndCancelled, store.EndCompleted)
+		{name: "settle", prepare: func(s *fixture) storeCall {
+			w, claims := s.running(flatTree(1), flatTree(3, tree.Limit("l")), tree.New(leaf{}))
+			ends := outcomes(claims, store.EndCompleted, store.EndDead, store.EndRetry, store.EndCancelled, store.EndCompleted)
 			return func(st *store.Store) error { return errorOf(st.Settle(s.t.Context(), w, ends)) }
 		}},
-		{name: "settle outside trees", prepare: func(s *scene) storeCall {
+		{name: "settle outside trees", prepare: func(s *fixture) storeCall {
 			w, claims := s.running(leaves(2)...)
-			ends := endings(claims, store.EndCompleted, store.EndCompleted)
+			ends := outcomes(claims, store.EndCompleted, store.EndCompleted)
 			return func(st *store.Store) error { return errorOf(st.Settle(s.t.Context(), w, ends)) }
 		}},
-		{name: "settle in a cancelled tree", parts: true, long: true, prepare: func(s *scene) storeCall {
-			w, claims := s.running(family(2))
+		{name: "settle in a cancelled tree", parts: true, long: true, prepare: func(s *fixture) storeCall {
+			w, claims := s.running(flatTree(2))
 			require.NoError(s.t, errorOf(s.Cancel(s.t.Context(), claims[0].ID, store.ScopeTree, by)))
-			ends := endings(claims, store.EndCompleted, store.EndRetry)
+			ends := outcomes(claims, store.EndCompleted, store.EndRetry)
 			return func(st *store.Store) error { return errorOf(st.Settle(s.t.Context(), w, ends)) }
 		}},
-		{name: "fan-out", prepare: fanOutTo(family(1), tree.New(leaf{}, tree.Key("k")))},
-		{name: "fan-out with dedup keys", long: true, prepare: fanOutTo(family(1), tree.New(leaf{}, tree.Dedup("d")))},
+		{name: "fan-out", prepare: fanOutTo(flatTree(1), tree.New(leaf{}, tree.Key("k")))},
+		{name: "fan-out with dedup keys", long: true, prepare: fanOutTo(flatTree(1), tree.New(leaf{}, tree.Dedup("d")))},
 		{name: "fan-out by COPY", long: true, prepare: fanOutTo(leaves(450)...)},
-		{name: "restore", prepare: restore(store.RestoreOptions{}, (*scene).stalled)},
-		{name: "restore that reopens", long: true, prepare: restore(store.RestoreOptions{Reopen: true}, (*scene).orphaned)},
-		{name: "restore that detaches", long: true, prepare: restore(store.RestoreOptions{Detach: true}, (*scene).orphaned)},
-		{name: "purge", prepare: func(s *scene) storeCall {
+		{name: "restore", prepare: restore(store.RestoreOptions{}, (*fixture).stalled)},
+		{name: "restore that reopens", long: true, prepare: restore(store.RestoreOptions{Reopen: true}, (*fixture).orphaned)},
+		{name: "restore that detaches", long: true, prepare: restore(store.RestoreOptions{Detach: true}, (*fixture).orphaned)},
+		{name: "purge", prepare: func(s *fixture) storeCall {
 			s.stalled()
-			s.exec(`UPDATE coppice.queues SET dead_retention = '1 hour'; UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '1 day'`)
+			s.exec(`UPDATE coppice.queues SET dead_retention = '1 hour';
+				UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '1 day'`)
 			return func(st *store.Store) error { return errorOf(st.PurgeDead(s.t.Context(), tree.DefaultQueue, 10)) }
 		}},
-		{name: "purge of the history", parts: true, long: true, prepare: func(s *scene) storeCall {
+		{name: "purge of the history", parts: true, long: true, prepare: func(s *fixture) storeCall {
 			w, claims := s.running(leaves(2)...)
 			s.settle(w, claims, store.EndCompleted, store.EndCompleted)
-			s.exec(`CREATE TABLE coppice.history_20200101 PARTITION OF coppice.history FOR VALUES FROM ('2020-01-01 UTC') TO ('2020-01-02 UTC');
-				UPDATE coppice.history SET finished_at = '2020-01-01 12:00 UTC'::timestamptz + id % 2 * interval '1 day'`) // one is dropped, one deleted
+			s.exec(`CREATE TABLE coppice.history_20200101 PARTITION OF coppice.history
+					FOR VALUES FROM ('2020-01-01 UTC') TO ('2020-01-02 UTC');
+				UPDATE coppice.history SET finished_at = '2020-01-01 12:00 UTC'::timestamptz
+					+ id % 2 * interval '1 day'`) // one is dropped, one deleted
 			return func(st *store.Store) error { return errorOf(st.PurgeHistory(s.t.Context(), store.HistoryPages)) }
 		}},
-		{name: "delete", long: true, prepare: func(s *scene) storeCall {
+		{name: "delete", long: true, prepare: func(s *fixture) storeCall {
 			ids := s.stalled()
 			return func(st *store.Store) error { return errorOf(st.DeleteDead(s.t.Context(), ids, by)) }
 		}},
-		{name: "register", adds: true, prepare: func(s *scene) storeCall {
+		{name: "register", adds: true, prepare: func(s *fixture) storeCall {
 			return func(st *store.Store) error { return errorOf(s.register(st)) }
 		}},
-		{name: "claim", prepare: claimOf(family(2))},
-		{name: "claim with keys", long: true, prepare: claimOf(family(2, tree.Group("g")), family(1, tree.Limit("l")))},
-		{name: "begin", prepare: func(s *scene) storeCall {
+		{name: "claim", prepare: claimOf(flatTree(2))},
+		{name: "claim with keys", long: true, prepare: claimOf(flatTree(2, tree.Group("g")), flatTree(1, tree.Limit("l")))},
+		{name: "begin", prepare: func(s *fixture) storeCall {
 			w, claims := s.running(leaves(2, tree.MaxAttempts(1))...)
 			fences := []store.Fence{claims[0].Fence, claims[1].Fence}
 			return func(st *store.Store) error { return errorOf(st.Begin(s.t.Context(), w, fences)) }
 		}},
-		{name: "begin of a step", long: true, prepare: func(s *scene) storeCall {
+		{name: "begin of a step", long: true, prepare: func(s *fixture) storeCall {
 			w, claims := s.running(leaves(1)...)
 			return func(st *store.Store) error { return errorOf(st.BeginStep(s.t.Context(), w, claims[0].Fence, "a", "a")) }
 		}},
-		{name: "end of a step", long: true, prepare: func(s *scene) storeCall {
+		{name: "end of a step", long: true, prepare: func(s *fixture) storeCall {
 			w, claims := s.running(leaves(1)...)
 			require.NoError(s.t, errorOf(s.BeginStep(s.t.Context(), w, claims[0].Fence, "a", "a")))
 			return func(st *store.Store) error {
 				return errorOf(st.EndStep(s.t.Context(), w, claims[0].Fence, "a", "", true, []byte("1")))
 			}
 		}},
-		{name: "rescue", long: true, prepare: func(s *scene) storeCall {
-			s.running(family(1).Add(leaves(1, tree.MaxAttempts(1))...))
-			s.exec(`UPDATE coppice.jobs SET started_at = now() WHERE state = 'running'; UPDATE coppice.workers SET expires_at = '-infinity'`)
+		{name: "rescue", long: true, prepare: func(s *fixture) storeCall {
+			s.running(flatTree(1).Add(leaves(1, tree.MaxAttempts(1))...))
+			s.exec(`UPDATE coppice.jobs SET started_at = now() WHERE state = 'running';
+				UPDATE coppice.workers SET expires_at = '-infinity'`)
 			return func(st *store.Store) error { return errorOf(st.Rescue(s.t.Context(), 10)) }
 		}},
-		{name: "cancel", parts: true, long: true, prepare: func(s *scene) storeCall {
-			_, claims := s.running(family(1).Add(family(1, tree.Delay(time.Hour))))
+		{name: "cancel", parts: true, long: true, prepare: func(s *fixture) storeCall {
+			_, claims := s.running(flatTree(1).Add(flatTree(1, tree.Delay(time.Hour))))
 			return func(st *store.Store) error {
 				return errorOf(st.Cancel(s.t.Context(), claims[0].RootID, store.ScopeTree, by))
 			}
@@ -104,17 +108,17 @@ func operations() []operation {
 	}
 }
 
-func fanOutTo(children ...*tree.Node) func(*scene) storeCall {
-	return func(s *scene) storeCall {
-		w, claims := s.running(family(1))
+func fanOutTo(children ...*tree.Node) func(*fixture) storeCall {
+	return func(s *fixture) storeCall {
+		w, claims := s.running(flatTree(1))
 		plan, err := tree.NewFanOut(children...)
 		require.NoError(s.t, err)
 		return func(st *store.Store) error { return errorOf(st.FanOut(s.t.Context(), w, claims[0].Fence, plan)) }
 	}
 }
 
-func claimOf(nodes ...*tree.Node) func(*scene) storeCall {
-	return func(s *scene) storeCall {
+func claimOf(nodes ...*tree.Node) func(*fixture) storeCall {
+	return func(s *fixture) storeCall {
 		w := s.ready(nodes...)
 		return func(st *store.Store) error { return errorOf(st.Claim(s.t.Context(), claimAll(w))) }
 	}
@@ -130,17 +134,19 @@ func leaves(n int, options ...tree.Option) []*tree.Node {
 	return nodes
 }
 
-// family is a finalizer with n leaves, which have the options.
-func family(n int, options ...tree.Option) *tree.Node {
+// flatTree is a finalizer with n leaves, which have the options.
+func flatTree(n int, options ...tree.Option) *tree.Node {
 	return tree.New(sum{}).Add(leaves(n, options...)...)
 }
 
 func claimAll(w tree.WorkerID) store.ClaimRequest {
-	return store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 10, WorkKinds: []string{"leaf"}, FinalizeKinds: []string{"sum"}, Promote: true}
+	return store.ClaimRequest{
+		WorkerID: w, Queue: tree.DefaultQueue, Limit: 10, WorkKinds: []string{"leaf"}, FinalizeKinds: []string{"sum"}, Promote: true,
+	}
 }
 
-// endings ends each claim in its own way.
-func endings(claims []store.Claim, ends ...store.End) (all []store.Ending) {
+// outcomes returns one outcome per claim, of the given kinds.
+func outcomes(claims []store.Claim, ends ...store.End) (all []store.Ending) {
 	for i, end := range ends {
 		c := claims[i]
 		e := store.Ending{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, Keys: c.Keys, End: end, Keep: true}
@@ -154,13 +160,13 @@ func endings(claims []store.Claim, ends ...store.End) (all []store.Ending) {
 	return all
 }
 
-func (s *scene) register(st *store.Store) (tree.WorkerID, error) {
+func (s *fixture) register(st *store.Store) (tree.WorkerID, error) {
 	w, _, err := st.Register(s.t.Context(), store.WorkerInfo{Name: "test", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
 	return w, err
 }
 
 // ready inserts jobs and registers a worker.
-func (s *scene) ready(nodes ...*tree.Node) tree.WorkerID {
+func (s *fixture) ready(nodes ...*tree.Node) tree.WorkerID {
 	plan, err := tree.NewPlan(nodes...)
 	require.NoError(s.t, err)
 	s.jobs += len(plan.Specs)
@@ -170,23 +176,23 @@ func (s *scene) ready(nodes ...*tree.Node) tree.WorkerID {
 }
 
 // running inserts jobs and claims those that are ready.
-func (s *scene) running(nodes ...*tree.Node) (tree.WorkerID, []store.Claim) {
+func (s *fixture) running(nodes ...*tree.Node) (tree.WorkerID, []store.Claim) {
 	w := s.ready(nodes...)
 	return w, s.claim(w)
 }
 
-func (s *scene) claim(w tree.WorkerID) []store.Claim {
+func (s *fixture) claim(w tree.WorkerID) []store.Claim {
 	got, err := s.Claim(s.t.Context(), claimAll(w))
 	require.NoError(s.t, err)
 	return got.Jobs
 }
 
-func (s *scene) settle(w tree.WorkerID, claims []store.Claim, ends ...store.End) {
-	require.NoError(s.t, errorOf(s.Settle(s.t.Context(), w, endings(claims, ends...))))
+func (s *fixture) settle(w tree.WorkerID, claims []store.Claim, ends ...store.End) {
+	require.NoError(s.t, errorOf(s.Settle(s.t.Context(), w, outcomes(claims, ends...))))
 }
 
 // stalled makes a root that waits for a dead finalizer, of whose leaves one is dead too. It returns the dead letters.
-func (s *scene) stalled() []tree.ID {
+func (s *fixture) stalled() []tree.ID {
 	w, claims := s.running(tree.New(sum{}).Add(tree.New(sum{}, tree.OnDead(tree.Proceed)).Add(leaves(2)...)))
 	s.settle(w, claims, store.EndDead, store.EndCompleted)
 	s.settle(w, s.claim(w), store.EndDead)
@@ -194,7 +200,7 @@ func (s *scene) stalled() []tree.ID {
 }
 
 // orphaned makes a dead letter whose parent has completed without it.
-func (s *scene) orphaned() []tree.ID {
+func (s *fixture) orphaned() []tree.ID {
 	w, claims := s.running(tree.New(sum{}, tree.OnDead(tree.Proceed)).Add(leaves(2)...))
 	s.settle(w, claims, store.EndDead, store.EndCompleted)
 	s.settle(w, s.claim(w), store.EndCompleted)

@@ -66,20 +66,22 @@ func (s *server) tryStart(ctx context.Context) error {
 	return nil
 }
 
-// end stops the server with a signal: SIGINT ends its transactions in order, SIGQUIT and SIGKILL crash it.
+// end stops the server with a signal: SIGINT shuts it down cleanly, SIGQUIT and SIGKILL crash it.
 func (s *server) end(how syscall.Signal) {
 	s.t.Helper()
 	require.NoError(s.t, syscall.Kill(s.up.Info().PID, how))
-	require.True(s.t, waitFor(2*time.Minute, func() bool { return syscall.Kill(s.up.Info().PID, 0) == syscall.ESRCH }), "the server goes on")
+	require.True(s.t, waitFor(2*time.Minute, func() bool { return syscall.Kill(s.up.Info().PID, 0) == syscall.ESRCH }),
+		"the server is still running")
 }
 
-// mostWaiting bounds how many jobs a load lets wait, so that a slow machine is through with them soon.
-const mostWaiting = 2_000
+// maxBacklog bounds a load's waiting jobs, so that a slow machine drains them quickly.
+const maxBacklog = 2_000
 
-// load inserts keyed trees from several goroutines, each again until it is known to be there, until end is called.
+// load inserts trees with dedup keys from several goroutines until end is called. It retries each insert until the tree
+// is known to exist.
 type load struct {
-	jobs, repeats atomic.Int64
-	refusal       atomic.Value // the text of the newest error
+	jobs, retries atomic.Int64
+	lastError     atomic.Value // the text of the newest error
 	wg            sync.WaitGroup
 	stop          context.CancelFunc
 }
@@ -89,18 +91,18 @@ func insertUntilStopped(t *testing.T, client *engine.Client, pool *pgxpool.Pool,
 	l := &load{}
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
-	t.Cleanup(l.end)             // for a test that fails before it calls end
-	own := time.Now().UnixNano() // the keys of each load are its own
+	t.Cleanup(l.end)                // for a test that fails before it calls end
+	prefix := time.Now().UnixNano() // makes the keys unique to this load
 	for p := range 2 {
 		l.wg.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				var waiting int
-				if pool.QueryRow(ctx, `SELECT count(*) FROM coppice.jobs`).Scan(&waiting) == nil && waiting > mostWaiting {
+				if pool.QueryRow(ctx, `SELECT count(*) FROM coppice.jobs`).Scan(&waiting) == nil && waiting > maxBacklog {
 					<-time.After(20 * time.Millisecond)
 					continue
 				}
-				key, depth, width := fmt.Sprintf("%d/%d/%d", own, p, n), 1+rand.IntN(4), 1+rand.IntN(20)
-				node := wood(depth, width, micros, key)
+				key, depth, width := fmt.Sprintf("%d/%d/%d", prefix, p, n), 1+rand.IntN(4), 1+rand.IntN(20)
+				node := chainTree(depth, width, micros, key)
 				for t.Context().Err() == nil {
 					limited, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 					r, err := client.Insert(limited, node)
@@ -109,10 +111,10 @@ func insertUntilStopped(t *testing.T, client *engine.Client, pool *pgxpool.Pool,
 						l.jobs.Add(int64(len(r.IDs)))
 						break
 					}
-					l.refusal.Store(err.Error())
-					l.repeats.Add(1)
+					l.lastError.Store(err.Error())
+					l.retries.Add(1)
 					<-time.After(20 * time.Millisecond)
-					// A key guards a live tree alone, and this one may have been made, and have ended, by now.
+					// A dedup key protects only a live tree, and this one may have been inserted and finished by now.
 					if wasInserted(t, pool, key) {
 						l.jobs.Add(int64(depth * (width + 1)))
 						break
@@ -125,15 +127,17 @@ func insertUntilStopped(t *testing.T, client *engine.Client, pool *pgxpool.Pool,
 	return l
 }
 
-// wasInserted reports whether a live or finished job has the dedup key. It asks until it is answered or the test is over.
+// wasInserted reports whether a live or finished job has the dedup key. It retries until the server responds or the
+// test ends.
 func wasInserted(t *testing.T, pool *pgxpool.Pool, key string) (found bool) {
 	t.Helper()
 	require.True(t, waitFor(2*time.Minute, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		err := pool.QueryRow(ctx, `SELECT $1 IN (SELECT dedup_key FROM coppice.jobs UNION ALL SELECT dedup_key FROM coppice.history) IS TRUE`, key).Scan(&found)
+		err := pool.QueryRow(ctx, `SELECT $1 IN (SELECT dedup_key FROM coppice.jobs
+			UNION ALL SELECT dedup_key FROM coppice.history) IS TRUE`, key).Scan(&found)
 		return err == nil || t.Context().Err() != nil
-	}), "the database answers")
+	}), "the database responds")
 	return found
 }
 
@@ -142,19 +146,19 @@ func (l *load) end() {
 	l.wg.Wait()
 }
 
-// rig is a worker with a reaper and a load on one database.
-type rig struct {
+// deployment is a worker with a reaper and a load on one database.
+type deployment struct {
 	client  *engine.Client
 	worker  *engine.Worker
 	pool    *pgxpool.Pool
-	log     *logbook
+	log     *logRecorder
 	journal *journal
 	url     string
 }
 
-func newRig(t *testing.T, url string, config engine.WorkerConfig) *rig {
+func newDeployment(t *testing.T, url string, config engine.WorkerConfig) *deployment {
 	t.Helper()
-	r := &rig{pool: open(t, url, 10), log: newLogbook(t), journal: newJournal(t), url: url}
+	r := &deployment{pool: open(t, url, 10), log: newLogRecorder(t), journal: newJournal(t), url: url}
 	var err error
 	r.client, err = engine.NewClient(r.pool, engine.ClientConfig{Logger: slog.New(r.log)})
 	require.NoError(t, err)
@@ -170,21 +174,21 @@ func newRig(t *testing.T, url string, config engine.WorkerConfig) *rig {
 		require.NoError(t, r.worker.Stop(ctx))
 		require.NoError(t, reap.Stop(ctx))
 		require.NoError(t, r.client.Close(ctx))
-		// The pool closes broken connections behind its user's back, and counts them until then.
-		require.True(t, waitFor(time.Minute, func() bool { return r.pool.Stat().AcquiredConns() == 0 }), "connections that did not come back")
+		// The pool closes broken connections in the background, and counts them as acquired until then.
+		require.True(t, waitFor(time.Minute, func() bool { return r.pool.Stat().AcquiredConns() == 0 }), "connections were not released")
 	})
 	return r
 }
 
 // addProcess adds a second worker in a process of its own, which must live until the test ends. The first is in this one, where its
 // log and its pool can be checked.
-func (r *rig) addProcess(t *testing.T) {
+func (r *deployment) addProcess(t *testing.T) {
 	t.Helper()
 	p := spawn(t, r.url, r.journal.env(), leaseEnv+"=3s")
 	p.up(t, r.pool)
 	t.Cleanup(func() {
 		p.kill()
-		require.False(t, p.cmd.ProcessState.Exited(), "the worker has ended by itself")
+		require.False(t, p.cmd.ProcessState.Exited(), "the worker exited by itself")
 	})
 }
 
@@ -194,16 +198,16 @@ func TestNothingIsLostWhenTheServerStopsAndCrashes(t *testing.T) {
 	url := s.up.URL()
 	watch := open(t, url, 4)
 
-	r := newRig(t, url, engine.WorkerConfig{Lease: 3 * time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 20}}})
+	r := newDeployment(t, url, engine.WorkerConfig{Lease: 3 * time.Second, Queues: defaultQueue(20)})
 	r.addProcess(t)
-	begun := time.Now()
+	start := time.Now()
 	inserts := insertUntilStopped(t, r.client, watch, 5*time.Millisecond, 1_000)
 	crashed := &fault{t: t, name: "the server is stopped, stopped at once, or killed, and started again", pool: watch}
 	signals := []syscall.Signal{syscall.SIGINT, syscall.SIGQUIT, syscall.SIGKILL}
-	restarts := either(2, 20)
+	restarts := byMode(2, 20)
 	for n := range restarts {
 		<-time.After(time.Duration(500+rand.IntN(1000)) * time.Millisecond)
-		r.journal.crashing(t, watch, func() int {
+		r.journal.recordCrashes(t, watch, func() int {
 			how := signals[(n+1)%3]
 			s.end(how)
 			if n%5 == 4 {
@@ -215,16 +219,16 @@ func TestNothingIsLostWhenTheServerStopsAndCrashes(t *testing.T) {
 			}
 			return 1
 		})
-		crashed.over()
+		crashed.awaitRecovery()
 	}
 	inserts.end()
-	jobs := drained(t, watch, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
+	jobs := requireDrained(t, watch, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
 	by := r.log.lines()
-	t.Logf("%d inserts repeated, log %v", inserts.repeats.Load(), by)
-	crashed.tell(jobs, r.journal.check(t, watch))
+	t.Logf("%d inserts repeated, log %v", inserts.retries.Load(), by)
+	crashed.report(jobs, r.journal.check(t, watch))
 	for line, n := range by {
-		if strings.Contains(line, " again") { // "trying again", and "succeeds again"; the others tell of single things that happened
-			require.LessOrEqual(t, n, mostLines(4, begun), "%q in the log: a reaper has four passes, and nothing more has one line", line)
+		if strings.Contains(line, " again") { // "trying again" and "succeeds again"; other lines report single events
+			require.LessOrEqual(t, n, maxLogLines(4, start), "%q in the log: at most one line per interval for each reaper pass", line)
 		}
 	}
 	log, err := os.ReadFile(filepath.Clean(s.up.Info().Log))
@@ -232,12 +236,12 @@ func TestNothingIsLostWhenTheServerStopsAndCrashes(t *testing.T) {
 	require.NotContains(t, string(log), "deadlock detected")
 }
 
-func TestWhatEndsWhileTheServerIsAwayForLongerThanALeaseDoesNotRunAgain(t *testing.T) {
+func TestJobsFinishedDuringAnOutageLongerThanALeaseDoNotRunAgain(t *testing.T) {
 	t.Parallel()
 	const lease, jobs = 5 * time.Second, 20
 	s := newServer(t)
 	watch := open(t, s.up.URL(), 4)
-	r := newRig(t, s.up.URL(), engine.WorkerConfig{Lease: lease})
+	r := newDeployment(t, s.up.URL(), engine.WorkerConfig{Lease: lease})
 	nodes := make([]*tree.Node, jobs)
 	for i := range nodes {
 		nodes[i] = tree.New(leaf{Micros: 1_000_000})
@@ -248,40 +252,40 @@ func TestWhatEndsWhileTheServerIsAwayForLongerThanALeaseDoesNotRunAgain(t *testi
 	s.end(syscall.SIGINT)
 	<-time.After(lease + time.Second)
 	s.start()
-	got, err := r.client.Store().Rescue(t.Context(), 1_000) // before anybody had the time to be heard
+	got, err := r.client.Store().Rescue(t.Context(), 1_000) // before any worker could renew its lease
 	require.NoError(t, err)
-	// A slow machine may need longer than a lease to get here, or for the worker to be heard. A rescue is right then.
-	if number(t, watch, `SELECT ceil(extract(epoch FROM now() - pg_postmaster_start_time()))::integer`) <= int(lease.Seconds()) {
+	// A slow machine may need longer than a lease to get here or to renew it. A rescue is correct then.
+	if queryInt(t, watch, `SELECT ceil(extract(epoch FROM now() - pg_postmaster_start_time()))::integer`) <= int(lease.Seconds()) {
 		require.Zero(t, got)
 	}
-	drained(t, watch, r.client.Store(), jobs, 30*time.Second)
-	if again := r.journal.check(t, watch); long() { // it fails if a job ran again that had ended and was not rescued
-		require.Zero(t, again)
+	requireDrained(t, watch, r.client.Store(), jobs, 30*time.Second)
+	if reruns := r.journal.check(t, watch); long() { // it fails if a job ran again that had ended and was not rescued
+		require.Zero(t, reruns)
 	}
 }
 
-// TestALongOutageIsQuietAndGrowsNothing keeps the server away for longer than a line of log lasts; make soak does for half an hour.
-func TestALongOutageIsQuietAndGrowsNothing(t *testing.T) {
+// The outage is longer than the interval between repeated log lines. With make soak it lasts half an hour.
+func TestALongOutageLogsLittleAndLeaksNothing(t *testing.T) {
 	t.Parallel()
-	away, err := time.ParseDuration(os.Getenv(outageEnv))
+	outage, err := time.ParseDuration(os.Getenv(outageEnv))
 	alone := err == nil
 	switch {
 	case alone:
 	case long():
-		away = 35 * time.Second
+		outage = 35 * time.Second
 	default:
 		t.Skip("make chaos runs it: short outages are in TestNothingIsLostWhenTheServerStopsAndCrashes")
 	}
 	s := newServer(t)
 	watch := open(t, s.up.URL(), 4)
-	r := newRig(t, s.up.URL(), engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {}, "idle": {}}})
-	begun := time.Now()
+	r := newDeployment(t, s.up.URL(), engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {}, "idle": {}}})
+	start := time.Now()
 	before := insertUntilStopped(t, r.client, watch, 5*time.Millisecond, 1_000)
-	require.True(t, waitFor(2*time.Minute, func() bool { return number(t, watch, `SELECT count(*) FROM coppice.history`) > 100 }))
+	require.True(t, waitFor(2*time.Minute, func() bool { return queryInt(t, watch, `SELECT count(*) FROM coppice.history`) > 100 }))
 	before.end()
 
 	s.end(syscall.SIGINT)
-	<-time.After(min(away/4, time.Minute)) // until everything has failed once
+	<-time.After(min(outage/4, time.Minute)) // until everything has failed once
 	size := func() (goroutines int, heap uint64) {
 		runtime.GC()
 		var m runtime.MemStats
@@ -289,7 +293,7 @@ func TestALongOutageIsQuietAndGrowsNothing(t *testing.T) {
 		return runtime.NumGoroutine(), m.HeapAlloc
 	}
 	goroutines, heap := size()
-	<-time.After(away - min(away/4, time.Minute))
+	<-time.After(outage - min(outage/4, time.Minute))
 	after, heapAfter := size()
 	t.Logf("%d goroutines and %d KB of heap in the beginning, %d and %d in the end", goroutines, heap>>10, after, heapAfter>>10)
 	if alone { // others run beside it otherwise
@@ -298,14 +302,14 @@ func TestALongOutageIsQuietAndGrowsNothing(t *testing.T) {
 	}
 	s.start()
 	inserts := insertUntilStopped(t, r.client, watch, 5*time.Millisecond, 1_000)
-	quiet := &fault{t: t, name: "the server is away for longer than a lease", pool: watch}
-	quiet.over()
+	quiet := &fault{t: t, name: "the server is down for longer than a lease", pool: watch}
+	quiet.awaitRecovery()
 	inserts.end()
 	jobs := int(before.jobs.Load() + inserts.jobs.Load())
-	jobs = drained(t, watch, r.client.Store(), jobs, 30*time.Second)
-	quiet.tell(jobs, r.journal.check(t, watch))
+	jobs = requireDrained(t, watch, r.client.Store(), jobs, 30*time.Second)
+	quiet.report(jobs, r.journal.check(t, watch))
 	for line, n := range r.log.lines() {
-		require.LessOrEqual(t, n, mostLines(4, begun), "%q in the log: a reaper has four passes, and nothing more has one line", line)
+		require.LessOrEqual(t, n, maxLogLines(4, start), "%q in the log: at most one line per interval for each reaper pass", line)
 	}
 }
 
@@ -315,26 +319,27 @@ func TestNothingIsLostWhenConnectionsAreCutAtRandom(t *testing.T) {
 	admin, err := pgx.Connect(t.Context(), db.Admin)
 	require.NoError(t, err)
 	defer func() { _ = admin.Close(context.Background()) }()
-	r := newRig(t, db.URL, engine.WorkerConfig{Lease: 3 * time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 20}}})
+	r := newDeployment(t, db.URL, engine.WorkerConfig{Lease: 3 * time.Second, Queues: defaultQueue(20)})
 	r.addProcess(t)
 	inserts := insertUntilStopped(t, r.client, db.Pool, 5*time.Millisecond, 500)
-	cut := &fault{t: t, name: "a connection is ended by the server, whichever it is", pool: open(t, db.URL+"&application_name=watch", 2)}
-	for end := time.Now().Add(either(2*time.Second, 30*time.Second)); time.Now().Before(end); <-time.After(time.Duration(rand.IntN(50)) * time.Millisecond) {
+	cut := &fault{t: t, name: "the server terminates a random connection", pool: open(t, db.URL+"&application_name=watch", 2)}
+	end := time.Now().Add(byMode(2*time.Second, 30*time.Second))
+	for ; time.Now().Before(end); <-time.After(time.Duration(rand.IntN(50)) * time.Millisecond) {
 		tag, err := admin.Exec(t.Context(), `SELECT pg_terminate_backend(pid) FROM (SELECT pid FROM pg_stat_activity
 			WHERE datname = $1 AND pid <> pg_backend_pid() AND application_name = '' ORDER BY random() LIMIT 1) p`, db.Name)
 		require.NoError(t, err)
 		if tag.RowsAffected() > 0 {
-			cut.over()
+			cut.awaitRecovery()
 		}
 	}
 	inserts.end()
-	jobs := drained(t, db.Pool, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
-	t.Logf("%d inserts repeated, log %v", inserts.repeats.Load(), r.log.lines())
-	cut.tell(jobs, r.journal.check(t, db.Pool))
+	jobs := requireDrained(t, db.Pool, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
+	t.Logf("%d inserts repeated, log %v", inserts.retries.Load(), r.log.lines())
+	cut.report(jobs, r.journal.check(t, db.Pool))
 	db.AssertNoDeadlocks(t)
 }
 
-func TestAWorkerGoesOnOnceItCanConnectAgain(t *testing.T) {
+func TestWorkerResumesOnceItCanConnect(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	admin, err := pgx.Connect(t.Context(), db.Admin)
@@ -343,29 +348,30 @@ func TestAWorkerGoesOnOnceItCanConnectAgain(t *testing.T) {
 	limit := func(n int) {
 		_, err := admin.Exec(t.Context(), fmt.Sprintf(`ALTER DATABASE %s CONNECTION LIMIT %d`, pgx.Identifier{db.Name}.Sanitize(), n))
 		require.NoError(t, err)
-		_, err = admin.Exec(t.Context(), `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = $1 AND pid <> pg_backend_pid()`, db.Name)
+		_, err = admin.Exec(t.Context(), `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+			WHERE datname = $1 AND pid <> pg_backend_pid()`, db.Name)
 		require.NoError(t, err)
 	}
-	queues := map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 20}}
+	queues := defaultQueue(20)
 	for n := range 30 {
 		queues[fmt.Sprint("idle", n)] = engine.QueueConfig{}
 	}
-	r := newRig(t, db.URL, engine.WorkerConfig{Lease: 3 * time.Second, PollInterval: 50 * time.Millisecond, Queues: queues})
-	begun := time.Now()
+	r := newDeployment(t, db.URL, engine.WorkerConfig{Lease: 3 * time.Second, PollInterval: 50 * time.Millisecond, Queues: queues})
+	start := time.Now()
 	inserts := insertUntilStopped(t, r.client, db.Pool, 20*time.Millisecond, 500)
-	alone := &fault{t: t, name: "the server takes no connection for five seconds", pool: db.Pool}
-	for range either(1, 4) {
+	alone := &fault{t: t, name: "the server refuses connections for five seconds", pool: db.Pool}
+	for range byMode(1, 4) {
 		<-time.After(500 * time.Millisecond)
 		limit(0)
-		<-time.After(either(time.Second, 5*time.Second))
+		<-time.After(byMode(time.Second, 5*time.Second))
 		limit(-1)
-		alone.over()
+		alone.awaitRecovery()
 	}
 	inserts.end()
-	jobs := drained(t, db.Pool, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
+	jobs := requireDrained(t, db.Pool, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
 	by := r.log.lines()
 	t.Logf("log %v", by)
-	alone.tell(jobs, r.journal.check(t, db.Pool))
-	require.LessOrEqual(t, by["coppice: claim failed; trying again"], mostLines(1, begun), "thirty-one queues, one line in half a minute")
-	require.LessOrEqual(t, by["coppice: outcomes not written yet; trying again"], mostLines(1, begun))
+	alone.report(jobs, r.journal.check(t, db.Pool))
+	require.LessOrEqual(t, by["coppice: claim failed; trying again"], maxLogLines(1, start), "thirty-one queues, one line in half a minute")
+	require.LessOrEqual(t, by["coppice: outcomes not written yet; trying again"], maxLogLines(1, start))
 }

@@ -19,9 +19,9 @@ import (
 	"github.com/coppicehq/coppice/internal/testdb"
 )
 
-// proxy stands between a pool and the server, on the loopback address. It can swallow the answer to a commit: the
-// server has written the transaction, and the client sees its connection end. It can slow the network down, and it can let
-// connections go dark, as a router does that has forgotten them: nothing arrives any more, and nobody is told.
+// proxy is a loopback proxy between a pool and the server. It can drop the response to a commit, so that the
+// transaction is written but the client sees its connection close. It can also slow the network, and blackhole
+// connections as a router does that has lost their state: nothing is delivered, and neither side is notified.
 type proxy struct {
 	t      testing.TB
 	target string // the server's unix socket
@@ -29,43 +29,43 @@ type proxy struct {
 	wg     sync.WaitGroup
 	end    func() // ends all connections
 
-	mu    sync.Mutex // protects following fields
-	conns map[net.Conn]struct{}
-	marks map[string]int // text of a statement: how many transactions with it are still to lose their answer
-	dark  chan struct{}  // closed, and made anew, when the connections of that moment go dark
+	mu         sync.Mutex // protects following fields
+	conns      map[net.Conn]struct{}
+	toLose     map[string]int // by statement text, how many more transactions lose their response
+	blackholed chan struct{}  // closed and replaced to blackhole the current connections
 
-	away  atomic.Bool // connections are refused
-	cuts  atomic.Int64
-	delay atomic.Int64 // of every message, in nanoseconds
-	rate  atomic.Int64 // bytes a second in each direction of a connection; 0: as fast as it goes
+	refusing atomic.Bool // connections are refused
+	cuts     atomic.Int64
+	delay    atomic.Int64 // of every message, in nanoseconds
+	rate     atomic.Int64 // bytes a second in each direction of a connection; 0: as fast as it goes
 }
 
-// keepalive is after how long the server's kernel finds out that a connection is dark.
+// keepalive is how long the server's kernel takes to detect a blackholed connection.
 const keepalive = 2 * time.Second
 
-// goDark makes all connections of this moment deliver nothing any more. New ones work. The server hears of it after a while, the client
-// never does.
-func (p *proxy) goDark() {
+// blackhole silently stops delivery on all current connections. New ones work. The server notices after keepalive, the
+// client never.
+func (p *proxy) blackhole() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	close(p.dark)
-	p.dark = make(chan struct{})
+	close(p.blackholed)
+	p.blackholed = make(chan struct{})
 }
 
-// unplug ends all connections, and refuses new ones for a time.
-func (p *proxy) unplug(d time.Duration) {
-	p.away.Store(true)
+// disconnect ends all connections, and refuses new ones for a time.
+func (p *proxy) disconnect(d time.Duration) {
+	p.refusing.Store(true)
 	p.mu.Lock()
 	for c := range p.conns {
 		_ = c.Close()
 	}
 	p.mu.Unlock()
 	<-time.After(d)
-	p.away.Store(false)
+	p.refusing.Store(false)
 }
 
-// carry takes as long as a message of n bytes takes on its way, and reports whether it arrives.
-func (p *proxy) carry(n int, srv net.Conn, dark, over <-chan struct{}) bool {
+// delayOrDrop waits for the transfer time of n bytes, and reports whether the message is delivered.
+func (p *proxy) delayOrDrop(n int, srv net.Conn, blackholed, closed <-chan struct{}) bool {
 	wait := time.Duration(p.delay.Load())
 	if rate := p.rate.Load(); rate > 0 {
 		wait += time.Duration(n) * time.Second / time.Duration(rate)
@@ -73,16 +73,16 @@ func (p *proxy) carry(n int, srv net.Conn, dark, over <-chan struct{}) bool {
 	if wait > 0 {
 		select {
 		case <-time.After(wait):
-		case <-over:
+		case <-closed:
 		}
 	}
 	select {
-	case <-dark:
+	case <-blackholed:
 		select {
 		case <-time.After(keepalive):
 			_ = srv.Close()
-			<-over
-		case <-over:
+			<-closed
+		case <-closed:
 		}
 		return false
 	default:
@@ -96,16 +96,16 @@ func newProxy(t testing.TB, url string) (*proxy, *pgxpool.Config) {
 	require.NoError(t, err)
 	p := &proxy{
 		t: t, target: fmt.Sprintf("%s/.s.PGSQL.%d", config.ConnConfig.Host, config.ConnConfig.Port),
-		conns: map[net.Conn]struct{}{}, marks: map[string]int{}, dark: make(chan struct{}),
+		conns: map[net.Conn]struct{}{}, toLose: map[string]int{}, blackholed: make(chan struct{}),
 	}
-	over := make(chan struct{})
+	closed := make(chan struct{})
 	var lc net.ListenConfig
 	p.listen, err = lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	p.wg.Go(func() { p.accept(over) })
+	p.wg.Go(func() { p.accept(closed) })
 	p.end = sync.OnceFunc(func() {
-		p.away.Store(true)
-		close(over)
+		p.refusing.Store(true)
+		close(closed)
 		_ = p.listen.Close()
 		p.mu.Lock()
 		for c := range p.conns {
@@ -131,19 +131,19 @@ func viaPort(t testing.TB, db *testdb.DB, port uint16) string {
 	return u.String()
 }
 
-// lose makes the answers of the next n transactions with this text in a statement go astray. The text is seen when the
-// statement is prepared or run, so the pool must not keep prepared ones.
+// lose drops the responses of the next n transactions with a statement that contains text. The text is visible only
+// when a statement is prepared, so the pool must not cache prepared statements.
 func (p *proxy) lose(text string, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.marks[text] = n
+	p.toLose[text] = n
 }
 
-// left is how many answers are still to be lost.
+// left returns the number of responses still to be dropped.
 func (p *proxy) left() (n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, m := range p.marks {
+	for _, m := range p.toLose {
 		n += m
 	}
 	return n
@@ -152,22 +152,22 @@ func (p *proxy) left() (n int) {
 func (p *proxy) hit(message []byte) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for text, n := range p.marks {
+	for text, n := range p.toLose {
 		if n > 0 && bytes.Contains(message, []byte(text)) {
-			p.marks[text]--
+			p.toLose[text]--
 			return true
 		}
 	}
 	return false
 }
 
-func (p *proxy) accept(over <-chan struct{}) {
+func (p *proxy) accept(closed <-chan struct{}) {
 	for {
 		client, err := p.listen.Accept()
 		if err != nil {
 			return
 		}
-		if p.away.Load() {
+		if p.refusing.Load() {
 			_ = client.Close()
 			continue
 		}
@@ -178,34 +178,34 @@ func (p *proxy) accept(over <-chan struct{}) {
 			continue
 		}
 		p.mu.Lock()
-		if p.away.Load() { // end or unplug came during the dial, and has not seen these two
+		if p.refusing.Load() { // end or disconnect ran during the dial, and missed these two
 			p.mu.Unlock()
 			_ = client.Close()
 			_ = srv.Close()
 			continue
 		}
 		p.conns[client], p.conns[srv] = struct{}{}, struct{}{}
-		dark := p.dark
+		blackholed := p.blackholed
 		p.mu.Unlock()
-		arrives := func(n int) bool { return p.carry(n, srv, dark, over) }
-		var doomed atomic.Bool
+		arrives := func(n int) bool { return p.delayOrDrop(n, srv, blackholed, closed) }
+		var dropResponse atomic.Bool
 		end := func() {
 			_ = client.Close()
 			_ = srv.Close()
 		}
 		p.wg.Go(func() {
 			defer end()
-			p.up(client, srv, &doomed, arrives)
+			p.up(client, srv, &dropResponse, arrives)
 		})
 		p.wg.Go(func() {
 			defer end()
-			p.down(srv, client, &doomed, arrives)
+			p.down(srv, client, &dropResponse, arrives)
 		})
 	}
 }
 
 // up forwards what the client sends, message by message, and marks the connection whose transaction is to be cut.
-func (p *proxy) up(client, srv net.Conn, doomed *atomic.Bool, arrives func(int) bool) {
+func (p *proxy) up(client, srv net.Conn, dropResponse *atomic.Bool, arrives func(int) bool) {
 	head := make([]byte, 5)
 	if _, err := io.ReadFull(client, head[:4]); err != nil { // the start-up message has no type
 		return
@@ -223,7 +223,7 @@ func (p *proxy) up(client, srv net.Conn, doomed *atomic.Bool, arrives func(int) 
 			return
 		}
 		if (m[0] == 'P' || m[0] == 'Q') && p.hit(m) {
-			doomed.Store(true)
+			dropResponse.Store(true)
 		}
 		if !arrives(len(m)) {
 			return
@@ -234,18 +234,18 @@ func (p *proxy) up(client, srv net.Conn, doomed *atomic.Bool, arrives func(int) 
 	}
 }
 
-// down forwards what the server answers, and ends a doomed connection once the server says that its transaction is
-// over: with the answer to COMMIT, or, without BEGIN, when it is ready for the next one.
-func (p *proxy) down(srv, client net.Conn, doomed *atomic.Bool, arrives func(int) bool) {
+// down forwards the server's messages. If dropResponse is set, it closes the connection when the transaction ends: at
+// the response to COMMIT or, without BEGIN, when the server is ready for the next query.
+func (p *proxy) down(srv, client net.Conn, dropResponse *atomic.Bool, arrives func(int) bool) {
 	head := make([]byte, 5)
 	for {
 		m, err := message(srv, head)
 		if err != nil {
-			arrives(0) // which the end of a dark connection does not
+			arrives(0) // a blackholed connection does not deliver its close either
 			return
 		}
 		commit := m[0] == 'C' && bytes.Equal(m[5:], []byte("COMMIT\x00"))
-		if doomed.Load() && (commit || m[0] == 'Z' && m[5] == 'I') {
+		if dropResponse.Load() && (commit || m[0] == 'Z' && m[5] == 'I') {
 			p.cuts.Add(1)
 			return
 		}

@@ -28,18 +28,18 @@ func (f beforeQuery) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.Tra
 
 func (beforeQuery) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-func TestRescuesGoOnWhenConnectionsGoDarkDuringAPass(t *testing.T) {
+func TestRescuesResumeWhenConnectionsAreBlackholedDuringAPass(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	direct, err := store.New(db.Pool, db.Schema)
 	require.NoError(t, err)
 	t.Cleanup(func() { testcheck.AssertInvariants(t, direct) })
 	p, config := newProxy(t, db.URL)
-	dark := sync.OnceFunc(p.goDark)
+	blackholeOnce := sync.OnceFunc(p.blackhole)
 	config.MaxConns = 8
 	config.ConnConfig.Tracer = beforeQuery(func(sql string) {
 		if strings.Contains(sql, ".workers") {
-			dark()
+			blackholeOnce()
 		}
 	})
 	pool, err := pgxpool.NewWithConfig(context.Background(), config)
@@ -50,12 +50,13 @@ func TestRescuesGoOnWhenConnectionsGoDarkDuringAPass(t *testing.T) {
 	require.NoError(t, err)
 	ctx, succeeded := context.WithTimeout(t.Context(), 58*time.Second) // after a minute any pass ends
 	defer succeeded()
-	log := newLogbook(t)
-	reap, err := reaper.New(st, reaper.Config{Rescue: "@every 1s", Upkeep: "@every 24h", Logger: slog.New(log), OnPass: func(pass store.Pass) {
+	log := newLogRecorder(t)
+	onPass := func(pass store.Pass) {
 		if pass.Error == "" {
 			succeeded()
 		}
-	}})
+	}
+	reap, err := reaper.New(st, reaper.Config{Rescue: "@every 1s", Upkeep: "@every 24h", Logger: slog.New(log), OnPass: onPass})
 	require.NoError(t, err)
 	require.NoError(t, reap.Start())
 	defer func() { require.NoError(t, reap.Stop(context.Background())) }()

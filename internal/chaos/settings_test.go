@@ -14,25 +14,25 @@ import (
 	"github.com/coppicehq/coppice/internal/testpooler"
 )
 
-// underLoad runs two workers and a reaper on the URL that reach makes of a database, and inserts jobs for as long as during takes.
+// underLoad runs two workers and a reaper on the URL that reach returns, and inserts jobs while during runs.
 func underLoad(t *testing.T, name string, reach func(*testdb.DB) string, during func(*testdb.DB, *fault)) {
 	t.Helper()
 	if !long() {
 		t.Skip("make chaos runs it: the tests of package engine have these settings without the load")
 	}
 	db := testdb.New(t)
-	r := newRig(t, reach(db), engine.WorkerConfig{PollInterval: 200 * time.Millisecond})
+	r := newDeployment(t, reach(db), engine.WorkerConfig{PollInterval: 200 * time.Millisecond})
 	r.addProcess(t)
 	inserts := insertUntilStopped(t, r.client, db.Pool, 50*time.Millisecond, 500)
 	f := &fault{t: t, name: name, pool: db.Pool}
 	during(db, f)
 	inserts.end()
-	jobs := drained(t, db.Pool, r.client.Store(), int(inserts.jobs.Load()), time.Minute)
-	f.tell(jobs, r.journal.check(t, db.Pool))
+	jobs := requireDrained(t, db.Pool, r.client.Store(), int(inserts.jobs.Load()), time.Minute)
+	f.report(jobs, r.journal.check(t, db.Pool))
 	db.AssertNoDeadlocks(t)
 }
 
-// throughout is for a fault that is there all the time.
+// throughout is the during function for a permanent fault.
 func throughout(_ *testdb.DB, f *fault) {
 	<-time.After(2 * time.Second)
 	f.times = 1
@@ -42,7 +42,7 @@ func withSetting(name, value string) func(*testdb.DB) string {
 	return func(db *testdb.DB) string { return db.URL + "&" + name + "=" + strings.ReplaceAll(value, " ", "%20") }
 }
 
-func TestNothingIsLostAtIsolation(t *testing.T) {
+func TestNothingIsLostAtStricterIsolationLevels(t *testing.T) {
 	t.Parallel()
 	for _, level := range []string{"repeatable read", "serializable"} {
 		t.Run(level, func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestNothingIsLostToATimeout(t *testing.T) {
 						require.True(t, waitFor(time.Minute, func() bool { return timeouts() > before+2 }), "statements time out")
 						return err
 					}))
-					f.over()
+					f.awaitRecovery()
 				}
 			})
 		})

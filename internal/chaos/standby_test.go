@@ -14,16 +14,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/tree"
 )
 
-// standby makes a copy of the server that follows it, and without which nothing commits. It answers the folder of its socket.
+// standby starts a synchronous standby of the server, and returns its socket folder.
 func (s *server) standby() string {
 	s.t.Helper()
 	primary := s.up.Info()
 	postgres, err := os.Readlink(filepath.Join("/proc", strconv.Itoa(primary.PID), "exe"))
 	if err != nil {
-		s.t.Skip("it runs the programs of the server that runs, which it finds by /proc: ", err)
+		s.t.Skip("/proc is needed to find the server's programs: ", err)
 	}
 	bin := filepath.Dir(postgres)
 	if _, err := exec.LookPath(filepath.Join(bin, "pg_basebackup")); err != nil {
@@ -46,7 +45,8 @@ func (s *server) standby() string {
 	data := filepath.Join(folder, "data")
 	out, err := program("pg_basebackup", "-D", data, "-h", primary.Socket, "-U", "coppice", "-c", "fast", "-R").CombinedOutput()
 	require.NoError(s.t, err, "%s", out)
-	cmd := program("postgres", "-D", data, "-k", folder, "-c", "listen_addresses=", "-c", "max_connections=100", "-c", "hba_file="+filepath.Join(primary.Folder, "pg_hba.conf"))
+	cmd := program("postgres", "-D", data, "-k", folder, "-c", "listen_addresses=", "-c", "max_connections=100",
+		"-c", "hba_file="+filepath.Join(primary.Folder, "pg_hba.conf"))
 	var log strings.Builder
 	cmd.Stdout, cmd.Stderr = &log, &log
 	require.NoError(s.t, cmd.Start())
@@ -58,14 +58,14 @@ func (s *server) standby() string {
 		}
 	})
 	pool := open(s.t, s.up.URL(), 1)
-	// Behind the copy, which would wait for a standby of its own otherwise.
+	// Set this after the base backup, or the standby would wait for a standby of its own.
 	for _, text := range []string{`ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`} {
 		_, err := pool.Exec(s.t.Context(), text)
 		require.NoError(s.t, err)
 	}
 	require.True(s.t, waitFor(time.Minute, func() bool {
-		return number(s.t, pool, `SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'`) == 1
-	}), "the standby follows")
+		return queryInt(s.t, pool, `SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'`) == 1
+	}), "the standby is in sync")
 	return folder
 }
 
@@ -75,22 +75,22 @@ func TestNothingIsLostWhenAStandbyTakesOver(t *testing.T) {
 	second := s.standby()
 	url := "postgres://coppice@/coppice?host=" + s.up.Info().Socket + "," + second + "&port=5432,5432&target_session_attrs=read-write"
 	watch := open(t, url, 4)
-	r := newRig(t, url, engine.WorkerConfig{Lease: 3 * time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 20}}})
+	r := newDeployment(t, url, engine.WorkerConfig{Lease: 3 * time.Second, Queues: defaultQueue(20)})
 	r.addProcess(t)
 	inserts := insertUntilStopped(t, r.client, watch, 5*time.Millisecond, 1_000)
 	<-time.After(time.Second)
 	taken := &fault{t: t, name: "the primary is killed, and a synchronous standby takes over", pool: watch}
 	promoted := open(t, "postgres://coppice@/coppice?host="+second+"&port=5432", 1)
-	r.journal.crashing(t, watch, func() int {
+	r.journal.recordCrashes(t, watch, func() int {
 		s.end(syscall.SIGKILL)
 		_, err := promoted.Exec(t.Context(), `SELECT pg_promote()`)
 		require.NoError(t, err)
 		return 1
 	})
-	taken.over()
-	<-time.After(either(500*time.Millisecond, 10*time.Second))
+	taken.awaitRecovery()
+	<-time.After(byMode(500*time.Millisecond, 10*time.Second))
 	inserts.end()
-	jobs := drained(t, watch, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
-	t.Logf("%d inserts repeated", inserts.repeats.Load())
-	taken.tell(jobs, r.journal.check(t, watch))
+	jobs := requireDrained(t, watch, r.client.Store(), int(inserts.jobs.Load()), 30*time.Second)
+	t.Logf("%d inserts repeated", inserts.retries.Load())
+	taken.report(jobs, r.journal.check(t, watch))
 }

@@ -19,33 +19,34 @@ import (
 	"github.com/coppicehq/coppice/internal/testdb"
 )
 
-// wire injects a fault at the nth statement that a pool sends, within a pipeline too. It counts messages of the protocol and reads no SQL.
-// It is for one caller at a time.
-type wire struct {
+// injector injects a fault at the nth statement that a pool sends, even within a pipeline. It counts protocol messages
+// and parses no SQL. It is not safe for concurrent use.
+type injector struct {
 	pool *pgxpool.Pool
 	conn atomic.Pointer[pgconn.PgConn] // the pool's only one
 	dead atomic.Bool                   // the client was killed: it cannot connect until the next arm
 
-	left  int    // statements until the fault; 0: none is to come
-	code  string // the SQLSTATE that the statement fails with; "": the client is killed once the statement is sent
-	fired bool
-	lone  bool // that statement was sent by itself, outside a transaction
+	left       int    // statements until the fault; 0: none is to come
+	code       string // the SQLSTATE that the statement fails with; "": the client is killed once the statement is sent
+	fired      bool
+	standalone bool // that statement was sent by itself, outside a transaction
 }
 
 // failingType is a type whose literals fail with the SQLSTATE that they name. Those of an array do so while the statement is parsed, so
 // the server answers with the error alone, as if the statement that was replaced had failed.
-const failingType = `CREATE FUNCTION fail(code text) RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN RAISE 'injected' USING ERRCODE = code; END $$;
+const failingType = `CREATE FUNCTION fail(code text) RETURNS boolean LANGUAGE plpgsql
+	AS $$ BEGIN RAISE 'injected' USING ERRCODE = code; END $$;
 	CREATE DOMAIN failing AS text CHECK (fail(VALUE))`
 
 var errKilled = errors.New("the client was killed")
 
-func newWire(t *testing.T, db *testdb.DB) *wire {
+func newInjector(t *testing.T, db *testdb.DB) *injector {
 	t.Helper()
 	_, err := db.Pool.Exec(t.Context(), failingType)
 	require.NoError(t, err)
 	config, err := pgxpool.ParseConfig(db.URL)
 	require.NoError(t, err)
-	w := &wire{}
+	w := &injector{}
 	config.MaxConns = 1
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false } // a ping would count
 	config.AfterConnect = func(_ context.Context, conn *pgx.Conn) error {
@@ -62,7 +63,7 @@ func newWire(t *testing.T, db *testdb.DB) *wire {
 		if err != nil {
 			return nil, err
 		}
-		return &wired{Conn: conn, wire: w}, nil
+		return &injectorConn{Conn: conn, injector: w}, nil
 	}
 	w.pool, err = pgxpool.NewWithConfig(context.Background(), config)
 	require.NoError(t, err)
@@ -71,21 +72,21 @@ func newWire(t *testing.T, db *testdb.DB) *wire {
 }
 
 // arm sets the fault for the nth statement from now, counted from 1.
-func (w *wire) arm(n int, code string) {
+func (w *injector) arm(n int, code string) {
 	if w.dead.Swap(false) {
 		w.pool.Reset()
 	}
 	w.left, w.code, w.fired = n, code, false
 }
 
-// wired is a connection of a wire.
-type wired struct {
+// injectorConn is a connection of an injector.
+type injectorConn struct {
 	net.Conn
-	wire *wire
-	cut  atomic.Bool
+	injector *injector
+	cut      atomic.Bool
 }
 
-func (c *wired) Read(b []byte) (int, error) {
+func (c *injectorConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if c.cut.Load() {
 		return 0, errKilled
@@ -93,11 +94,11 @@ func (c *wired) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (c *wired) Write(b []byte) (int, error) {
+func (c *injectorConn) Write(b []byte) (int, error) {
 	if c.cut.Load() {
 		return 0, errKilled
 	}
-	w, all := c.wire, statements(b)
+	w, all := c.injector, statements(b)
 	for _, at := range all {
 		if w.left == 0 || w.code != "" && b[at] == 'c' {
 			continue
@@ -113,7 +114,7 @@ func (c *wired) Write(b []byte) (int, error) {
 			}
 			return end, c.kill(b[:end])
 		}
-		w.lone = len(all) == 1 && w.conn.Load().TxStatus() == 'I'
+		w.standalone = len(all) == 1 && w.conn.Load().TxStatus() == 'I'
 		text := `SELECT '{` + w.code + `}'::failing[]`
 		var instead pgproto3.FrontendMessage = &pgproto3.Parse{Query: text}
 		if b[at] == 'Q' {
@@ -129,9 +130,9 @@ func (c *wired) Write(b []byte) (int, error) {
 }
 
 // kill sends the last bytes of the connection and drops their answers. When it returns the server has run them and ended the session.
-func (c *wired) kill(last []byte) error {
+func (c *injectorConn) kill(last []byte) error {
 	c.cut.Store(true)
-	c.wire.dead.Store(true)
+	c.injector.dead.Store(true)
 	_, err := c.Conn.Write(last)
 	err = errors.Join(err, c.Conn.(interface{ CloseWrite() error }).CloseWrite())
 	_, _ = io.Copy(io.Discard, c.Conn)

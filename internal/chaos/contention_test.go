@@ -16,21 +16,20 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
-	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// crowd is a database with workers of one configuration, each on a pool of its own.
-func crowd(t *testing.T, workers int, config engine.WorkerConfig) (*testdb.DB, *engine.Client, *journal) {
+// startWorkers creates a database and starts workers of one configuration, each with its own pool.
+func startWorkers(t *testing.T, workers int, config engine.WorkerConfig) (*testdb.DB, *engine.Client, *journal) {
 	t.Helper()
 	db := testdb.New(t)
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	j := newJournal(t)
 	for range workers {
-		own, err := engine.NewClient(open(t, db.URL, 5), engine.ClientConfig{Logger: slog.New(newLogbook(t))})
+		own, err := engine.NewClient(open(t, db.URL, 5), engine.ClientConfig{Logger: slog.New(newLogRecorder(t))})
 		require.NoError(t, err)
-		w, err := j.worker(own, newLogbook(t), config)
+		w, err := j.worker(own, newLogRecorder(t), config)
 		require.NoError(t, err)
 		require.NoError(t, w.Start(t.Context()))
 		t.Cleanup(func() {
@@ -44,7 +43,7 @@ func crowd(t *testing.T, workers int, config engine.WorkerConfig) (*testdb.DB, *
 
 func TestFiftyQueuesOfOneWorkerAndTenWorkersOfOneQueueDrain(t *testing.T) {
 	t.Parallel()
-	trees := either(60, 1_000)
+	trees := byMode(60, 1_000)
 	for name, c := range map[string]struct{ queues, workers int }{"50 queues": {50, 1}, "10 workers": {1, 10}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -52,30 +51,27 @@ func TestFiftyQueuesOfOneWorkerAndTenWorkersOfOneQueueDrain(t *testing.T) {
 			for q := range c.queues {
 				config.Queues[fmt.Sprint("q", q)] = engine.QueueConfig{MaxRunning: 4}
 			}
-			db, client, j := crowd(t, c.workers, config)
+			db, client, j := startWorkers(t, c.workers, config)
 			for n := range trees {
 				queue := tree.Queue(fmt.Sprint("q", n%c.queues))
-				_, err := client.Insert(t.Context(), tree.New(sum{}, patient(queue, tree.Meta("leaves", "2"))...).Add(
-					tree.New(leaf{}, patient(queue)...), tree.New(leaf{}, patient(queue)...)))
+				_, err := client.Insert(t.Context(), tree.New(sum{}, withRetries(queue, tree.Meta("leaves", "2"))...).Add(
+					tree.New(leaf{}, withRetries(queue)...), tree.New(leaf{}, withRetries(queue)...)))
 				require.NoError(t, err)
 			}
-			begun := time.Now()
-			drained(t, db.Pool, client.Store(), 3*trees, time.Minute)
-			t.Logf("drained %v after the last insert", time.Since(begun))
+			start := time.Now()
+			requireDrained(t, db.Pool, client.Store(), 3*trees, time.Minute)
+			t.Logf("drained %v after the last insert", time.Since(start))
 			require.Zero(t, j.check(t, db.Pool), "every handler ran once")
 			db.AssertNoDeadlocks(t)
 		})
 	}
 }
 
-func TestShortLeasesOnAStarvedMachineLoseNothing(t *testing.T) {
+func TestShortLeasesLoseNoJobsUnderCPUStarvation(t *testing.T) {
 	t.Parallel()
-	db, client, j := crowd(t, 2, engine.WorkerConfig{Lease: time.Second, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 8}}})
-	reap, err := reaper.New(client.Store(), reaper.Config{Rescue: "@every 1s"})
-	require.NoError(t, err)
-	require.NoError(t, reap.Start())
-	defer func() { require.NoError(t, reap.Stop(context.Background())) }()
-	ctx, stop := context.WithTimeout(t.Context(), either(2*time.Second, 10*time.Second))
+	db, client, j := startWorkers(t, 2, engine.WorkerConfig{Lease: time.Second, Queues: defaultQueue(8)})
+	defer startReaper(t, client)()
+	ctx, stop := context.WithTimeout(t.Context(), byMode(2*time.Second, 10*time.Second))
 	defer stop()
 	var spinning sync.WaitGroup
 	for range 8 * runtime.GOMAXPROCS(0) {
@@ -87,28 +83,28 @@ func TestShortLeasesOnAStarvedMachineLoseNothing(t *testing.T) {
 	}
 	jobs := 0
 	for ctx.Err() == nil {
-		r, err := client.Insert(context.Background(), wood(5, 10, 5_000, ""))
+		r, err := client.Insert(context.Background(), chainTree(5, 10, 5_000, ""))
 		require.NoError(t, err)
 		jobs += len(r.IDs)
 	}
 	spinning.Wait()
-	jobs = drained(t, db.Pool, client.Store(), jobs, time.Minute)
-	(&fault{t: t, name: "the processors are taken by others for ten seconds, with a lease of a second", pool: db.Pool, times: 1}).tell(jobs, j.check(t, db.Pool))
+	jobs = requireDrained(t, db.Pool, client.Store(), jobs, time.Minute)
+	starved := &fault{t: t, name: "CPU starvation for ten seconds, with a one-second lease", pool: db.Pool, times: 1}
+	starved.report(jobs, j.check(t, db.Pool))
 	db.AssertNoDeadlocks(t)
 }
 
-// urgent is a job in front of all others, which tells how long it waited.
+// urgent is a job with the highest priority, whose wait is measured.
 type urgent struct{}
 
 func (urgent) Kind() string { return "urgent" }
 
-// TestAnOldSnapshotSlowsNoDrain keeps a transaction open while a producer inserts and a worker drains, so that the entries of
-// the jobs that are done stay in the index, and looks at how long jobs wait that come in front of the others: new ones, and
-// ones that come due.
-func TestAnOldSnapshotSlowsNoDrain(t *testing.T) {
+// The test keeps a transaction open while a producer inserts and a worker drains, so that the index keeps the entries
+// of finished jobs. It measures the wait of jobs that sort before all others, both new and delayed ones.
+func TestOldSnapshotDoesNotSlowTheDrain(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
-	client, err := engine.NewClient(db.Pool, engine.ClientConfig{Logger: slog.New(newLogbook(t))})
+	client, err := engine.NewClient(db.Pool, engine.ClientConfig{Logger: slog.New(newLogRecorder(t))})
 	require.NoError(t, err)
 	old, err := db.Pool.BeginTx(t.Context(), pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
 	require.NoError(t, err)
@@ -132,12 +128,12 @@ func TestAnOldSnapshotSlowsNoDrain(t *testing.T) {
 	require.NoError(t, w.Start(t.Context()))
 	defer func() { require.NoError(t, w.Stop(context.Background())) }()
 
-	length := either(3*time.Second, 40*time.Second)
+	length := byMode(3*time.Second, 40*time.Second)
 	ctx, stop := context.WithTimeout(t.Context(), length)
 	defer stop()
 	var producers sync.WaitGroup
 	var made []int // jobs by second
-	begun := time.Now()
+	start := time.Now()
 	producers.Go(func() {
 		batch := make([]*tree.Node, 1_000)
 		for i := range batch {
@@ -153,13 +149,13 @@ func TestAnOldSnapshotSlowsNoDrain(t *testing.T) {
 				return
 			}
 			inserted.Add(int64(len(batch)))
-			for second := int(time.Since(begun).Seconds()); len(made) <= second; {
+			for second := int(time.Since(start).Seconds()); len(made) <= second; {
 				made = append(made, 0)
 			}
 			made[len(made)-1] += len(batch)
 		}
 	})
-	slowest := pulse(t, db.Pool)
+	slowest := watchPingTime(t, db.Pool)
 	var waits []time.Duration
 	for n := 0; ctx.Err() == nil; n++ {
 		due := []tree.Option{tree.Priority(-1), tree.KeepFor(0)}
@@ -180,43 +176,47 @@ func TestAnOldSnapshotSlowsNoDrain(t *testing.T) {
 		<-time.After(100 * time.Millisecond)
 	}
 	producers.Wait()
-	require.True(t, waitFor(time.Minute, func() bool { return number(t, db.Pool, `SELECT count(*) FROM coppice.jobs`) == 0 }), "jobs are left")
+	require.True(t, waitFor(time.Minute, func() bool { return liveJobs(t, db.Pool) == 0 }), "jobs are left")
 	slices.Sort(waits)
-	t.Logf("jobs by second: %v; %d urgent jobs waited %v in the middle, %v at most", made, len(waits), waits[len(waits)/2], waits[len(waits)-1])
+	t.Logf("jobs by second: %v; %d urgent jobs waited %v (median), %v (maximum)",
+		made, len(waits), waits[len(waits)/2], waits[len(waits)-1])
 	if half := len(made) / 2; long() {
 		begin, end := 0, 0
 		for i := range half {
 			begin, end = begin+made[i], end+made[half+i]
 		}
-		require.Greater(t, end, begin/2, "the rate stays what it was")
+		require.Greater(t, end, begin/2, "the rate holds")
 	}
-	require.Less(t, waits[either(len(waits)/2, len(waits)-1)], 3*time.Second+5*slowest(), "a second behind the cursor, one of polling, and the machine's own")
+	require.Less(t, waits[byMode(len(waits)/2, len(waits)-1)], 3*time.Second+5*slowest(),
+		"a second behind the cursor, a second of polling, and the machine's own delay")
 }
 
-// TestNoJobWaitsForLongWhileSlotsAreFree has a worker that hears no wake-ups and has far more slots than work, and looks all
-// the time how long any job that is due has waited.
+// The worker gets no notifications and has far more slots than work. The test keeps sampling the longest wait of any
+// due job.
 func TestNoJobWaitsForLongWhileSlotsAreFree(t *testing.T) {
 	t.Parallel()
 	const poll = 500 * time.Millisecond
-	db, client, _ := crowd(t, 1, engine.WorkerConfig{
+	db, client, _ := startWorkers(t, 1, engine.WorkerConfig{
 		PollOnly: true, PollInterval: poll, Queues: map[string]engine.QueueConfig{"a": {MaxRunning: 50}, "b": {MaxRunning: 50}},
 	})
-	ctx, stop := context.WithTimeout(t.Context(), either(2*time.Second, 10*time.Second))
+	ctx, stop := context.WithTimeout(t.Context(), byMode(2*time.Second, 10*time.Second))
 	defer stop()
-	slowest := pulse(t, db.Pool)
+	slowest := watchPingTime(t, db.Pool)
 	jobs := 0
 	var waits []time.Duration
 	for n := 0; ctx.Err() == nil; n++ {
-		options := patient(tree.Queue([]string{"a", "b"}[n%2]), tree.Priority(n%5-2), tree.Delay(time.Duration(n%7)*200*time.Millisecond))
+		options := withRetries(tree.Queue([]string{"a", "b"}[n%2]), tree.Priority(n%5-2),
+			tree.Delay(time.Duration(n%7)*200*time.Millisecond))
 		r, err := client.Insert(context.Background(), tree.New(leaf{Micros: n % 50_000}, options...))
 		require.NoError(t, err)
 		jobs += len(r.IDs)
-		waited := number(t, db.Pool, `SELECT coalesce(max(extract(epoch FROM now() - run_at) * 1000), 0)::int FROM coppice.jobs
+		waited := queryInt(t, db.Pool, `SELECT coalesce(max(extract(epoch FROM now() - run_at) * 1000), 0)::int FROM coppice.jobs
 			WHERE state IN ('ready', 'scheduled') AND run_at <= now()`)
 		waits = append(waits, time.Duration(waited)*time.Millisecond)
 	}
-	drained(t, db.Pool, client.Store(), jobs, 30*time.Second)
+	requireDrained(t, db.Pool, client.Store(), jobs, 30*time.Second)
 	slices.Sort(waits)
 	t.Logf("%d jobs, of which none waited for more than %v", jobs, waits[len(waits)-1])
-	require.Less(t, waits[either(len(waits)/2, len(waits)-1)], poll+time.Second+5*slowest(), "a poll interval, and the machine's own")
+	require.Less(t, waits[byMode(len(waits)/2, len(waits)-1)], poll+time.Second+5*slowest(),
+		"a poll interval, and the machine's own delay")
 }

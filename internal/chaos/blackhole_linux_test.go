@@ -21,30 +21,31 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// forgotten is a connection that a router forgets in the middle of a transaction: behind the statement with a text in it. From then on the kernel drops every
-// packet that comes, so that the server's gets no answer to anything, and nothing is sent.
-type forgotten struct {
+// blackholeConn is a connection that a router drops in the middle of a transaction, after the statement that contains
+// text. From then on it sends nothing and the kernel discards all incoming packets, so the server gets no
+// acknowledgments.
+type blackholeConn struct {
 	*net.TCPConn
-	text   string
-	answer bool // the statement's answer is on its way then; else the server has answered everything, and waits for more
+	text        string
+	midResponse bool // drop while the response is in flight; otherwise while the server waits for more
 
-	mu   sync.Mutex // protects following field
-	dark bool
+	mu      sync.Mutex // protects following field
+	dropped bool
 }
 
-func (c *forgotten) Write(p []byte) (int, error) {
+func (c *blackholeConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.dark {
+	if c.dropped {
 		return len(p), nil
 	}
-	i := behind(p, c.text)
+	i := endOfStatement(p, c.text)
 	if i < 0 {
 		return c.TCPConn.Write(p)
 	}
-	c.dark = true
-	if c.answer {
-		if err := c.deaf(); err != nil {
+	c.dropped = true
+	if c.midResponse {
+		if err := c.dropIncoming(); err != nil {
 			return 0, err
 		}
 		return c.TCPConn.Write(p)
@@ -52,11 +53,11 @@ func (c *forgotten) Write(p []byte) (int, error) {
 	if _, err := c.TCPConn.Write(p[:i]); err != nil {
 		return 0, err
 	}
-	return len(p), c.deaf()
+	return len(p), c.dropIncoming()
 }
 
-// deaf has the kernel drop what comes in, once it need not send anything again.
-func (c *forgotten) deaf() error {
+// dropIncoming makes the kernel discard incoming packets, once all sent data is acknowledged.
+func (c *blackholeConn) dropIncoming() error {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return err
@@ -78,18 +79,18 @@ func (c *forgotten) deaf() error {
 	return err
 }
 
-// Close tells nobody, as long as the connection is forgotten.
-func (c *forgotten) Close() error {
+// Close does not notify the server once the connection is dropped.
+func (c *blackholeConn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.dark {
+	if c.dropped {
 		return c.SetDeadline(time.Now())
 	}
 	return c.TCPConn.Close()
 }
 
-// behind is where the Execute of the statement with a text in it ends in what pgx sends in one go; -1: it is not there.
-func behind(p []byte, text string) int {
+// endOfStatement returns the offset in p after the Execute message of the statement that contains text, or -1.
+func endOfStatement(p []byte, text string) int {
 	found := false
 	for at := 0; at+5 <= len(p); {
 		end := at + 1 + int(binary.BigEndian.Uint32(p[at+1:]))
@@ -105,20 +106,20 @@ func behind(p []byte, text string) int {
 	return -1
 }
 
-// TestTheServerLetsGoOfAForgottenTransaction has a router forget a connection in the middle of a transaction, and waits for the locks.
-func TestTheServerLetsGoOfAForgottenTransaction(t *testing.T) {
+// The test drops a connection in the middle of a transaction, and waits for its locks.
+func TestServerReleasesTheLocksOfABlackholedTransaction(t *testing.T) {
 	t.Parallel()
 	if !long() {
 		t.Skip("the server's kernel takes over a minute: make chaos")
 	}
-	// With no room for the name of a unix socket it listens on the loopback address.
+	// The path is too long for a unix socket, so the server listens on the loopback address.
 	s := newServerIn(t, filepath.Join(testdb.ServerFolder(t), strings.Repeat("long", 30)))
-	held := &fault{t: t, name: "the network forgets a connection in the middle of a transaction, for whose locks others wait", pool: open(t, s.up.URL(), 1)}
-	t.Cleanup(func() { held.tell(held.times, 0) })
+	held := &fault{t: t, name: "the network drops a transaction that holds locks", pool: open(t, s.up.URL(), 1)}
+	t.Cleanup(func() { held.report(held.times, 0) })
 	var both sync.WaitGroup // parallel subtests would queue behind all other tests, and then wait for their minute
 	defer both.Wait()
-	for name, answer := range map[string]bool{"that the server waits to go on with": false, "whose answer is on its way": true} {
-		forget := func(t *testing.T) { //nolint:thelper // it is the body of a subtest
+	for name, midResponse := range map[string]bool{"server waiting": false, "response in flight": true} {
+		test := func(t *testing.T) { //nolint:thelper // it is the body of a subtest
 			config, err := pgxpool.ParseConfig(s.up.URL())
 			require.NoError(t, err)
 			config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec
@@ -128,7 +129,7 @@ func TestTheServerLetsGoOfAForgottenTransaction(t *testing.T) {
 					return nil, err
 				}
 				t.Cleanup(func() { _ = conn.Close() })
-				return &forgotten{TCPConn: conn.(*net.TCPConn), text: "ON CONFLICT (dedup_key)", answer: answer}, nil
+				return &blackholeConn{TCPConn: conn.(*net.TCPConn), text: "ON CONFLICT (dedup_key)", midResponse: midResponse}, nil
 			}
 			pool, err := pgxpool.NewWithConfig(t.Context(), config)
 			require.NoError(t, err)
@@ -140,20 +141,20 @@ func TestTheServerLetsGoOfAForgottenTransaction(t *testing.T) {
 			soon, stop := context.WithTimeout(t.Context(), time.Second)
 			defer stop()
 			nodes := []*tree.Node{tree.New(leaf{}, tree.Dedup(name))}
-			if answer { // a single job has committed by then
+			if midResponse { // a single job has committed by then
 				nodes = append(nodes, tree.New(leaf{}))
 			}
 			_, err = lost.InsertMany(soon, nodes...)
 			require.Error(t, err)
-			begun := time.Now()
+			start := time.Now()
 			ctx, stop := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer stop()
 			r, err := client.Insert(ctx, tree.New(leaf{}, tree.Dedup(name)))
 			require.NoError(t, err)
 			require.False(t, r.Duplicate)
-			require.Less(t, time.Since(begun), 90*time.Second, "a minute, and what this machine adds")
-			held.done(begun, func() bool { return true })
+			require.Less(t, time.Since(start), 90*time.Second, "a minute, and the machine's own delay")
+			held.recordRecovery(start, func() bool { return true })
 		}
-		both.Go(func() { t.Run(name, forget) })
+		both.Go(func() { t.Run(name, test) })
 	}
 }
