@@ -3,27 +3,26 @@ TOOLS ?= $(CURDIR)/bin
 GOLANGCI_VERSION := v2.15.0
 GOLANGCI := $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION)
 
-# Packages tested at a time. Each starts databases of its own, so more than the
-# machine has cores only makes all of them slow.
+# Packages tested in parallel. Each creates its own databases, so exceeding the number of cores only slows all of them.
 PARALLEL ?= 2
 
-# Tests of a package at a time. Most of them wait, for the database or for a lease
-# to end, so a few more than the machine has cores keep it busy.
+# Parallel tests per package. Most wait for the database or for a lease to expire, so a few more than the number of
+# cores keep the machine busy.
 TESTS ?= 4
 
-# What tests draw that try something else each time: the same for whoever delivers, or an old fault would stop a change that has nothing to do with it.
-# SEED= has them draw anew; so do make soak and go test.
+# The seed of randomized tests. It is fixed so that an old bug cannot block an unrelated change. SEED= picks a random
+# one, as do make soak and go test.
 SEED ?= 1
 
 # go test under the race detector, without costs that find nothing here: the second that each process sleeps when it exits,
 # debugging symbols, checks of unsafe pointers (Coppice has none), and go vet (make vet runs it).
 RACE_TEST := GORACE="atexit_sleep_ms=0 $$GORACE" go test -race -vet=off -gcflags='all=-dwarf=false -d=checkptr=0'
 
-# The packages that take longest come first, or one of them runs alone in the end. Those that mostly wait
-# come next, so that they run beside store, which keeps the cores busy.
+# The slowest packages come first, so that none is left running alone at the end. Those that mostly wait come next, to
+# run beside store, which keeps the cores busy.
 PACKAGES := ./store ./engine ./internal/chaos ./internal/testdb ./reaper ./internal/cli ./...
 
-# What make test-versions runs on, and which of the test targets.
+# The PostgreSQL versions and the test target of make test-versions.
 VERSIONS ?= 14 15 16 17 18
 SUITE ?= test
 
@@ -47,11 +46,11 @@ cover: ## run the tests and print the coverage of each package
 	go test -timeout 20m -p $(PARALLEL) -coverpkg=./... -coverprofile=coverage.out ./...
 	go tool cover -func=coverage.out | tail -1
 
-# Most of its tests wait most of the time, so four go side by side on two cores.
-chaos: ## kill, freeze, cut off and starve workers and the server, for less than five minutes; RUN names one test
+# Chaos tests mostly wait, so four run in parallel on two cores.
+chaos: ## inject faults into workers, the network and the server: under five minutes; RUN selects one test
 	COPPICE_CHAOS=1 COPPICE_PGBOUNCER=$$(command -v $(PGBOUNCER)) go test -count 1 -v -timeout 15m -parallel 4 -run '$(RUN)' ./internal/chaos
 
-soak: ## walk the model for a million steps, run a tree of a million, list ten million dead letters, keep the server away for half an hour and race everything many times: hours
+soak: ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
 	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestEveryStepIsTheModels' ./store
 	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./store ./engine
 	COPPICE_DEAD_ROWS=10000000 go test -count 1 -v -timeout 90m -run 'TestTenMillionDeadLetters' ./store
@@ -59,32 +58,32 @@ soak: ## walk the model for a million steps, run a tree of a million, list ten m
 	COPPICE_INTERLEAVE=all go test -count 1 -timeout 90m -run 'TestARestoreStoppedBefore|TestARestoreRunsInto' ./store
 	COPPICE_INTERLEAVE=all go test -race -count 10 -timeout 90m -p 1 -run 'Race|Racing|Pair|Groups|Limits|Many|Crowd|Model' ./store ./engine
 
-fuzz: ## try any input on everything that takes some, SECONDS_EACH (20) a target: five minutes
+fuzz: ## run each fuzz target for SECONDS_EACH (20) seconds: five minutes
 	.ci/fuzz
 
-model: ## check the formal model of the protocol, and that it catches what is broken on purpose: four minutes; needs spin
+model: ## check the formal model of the protocol and its mutants: four minutes; needs spin
 	docs/model/check
 
-bench: ## measure Coppice and other job systems side by side, for almost an hour; BENCH="--peer coppice,river" measures some
+bench: ## compare Coppice with other job systems: almost an hour; BENCH="--peer coppice,river" selects peers
 	cd bench && go build -o out/ . && out/bench run --json out/results.json --svg out $(BENCH)
 
-bench-short: ## the same at small sizes, in a few minutes: it shows that all of it works
+bench-short: ## check the benchmarks at small sizes: a few minutes
 	cd bench && go build -o out/ . && out/bench run --short $(BENCH)
 
 bench-page: ## write the results of make bench into bench/RESULTS.md, docs/performance.md and the README; RESULTS names other files
 	cd bench && go run . page $(RESULTS)
 
-bench-go: ## run the benchmarks of single functions, with their memory
+bench-go: ## run the Go benchmarks of single functions, with allocations
 	go test -run '^$$' -bench . -benchmem -timeout 30m -p 1 ./...
 
-test-versions: ## run make test, or SUITE, on each version of PostgreSQL in VERSIONS, such as 18 or 14.5; micromamba fetches those that are not installed
+test-versions: ## run make test, or SUITE, on each PostgreSQL in VERSIONS, such as "14.5 18"; micromamba installs missing ones
 	@set -e; for version in $(VERSIONS); do \
 		bin=$$(.ci/postgres $$version); \
 		echo "=== PostgreSQL $$version: $$bin"; \
 		PATH="$$bin:$$PATH" COPPICE_POSTGRES=$${version%%.*} $(MAKE) --no-print-directory $(SUITE); \
 	done
 
-test-pgbouncer: ## run the core behind PgBouncer in transaction mode; PGBOUNCER names the program
+test-pgbouncer: ## run the core tests behind PgBouncer in transaction mode; PGBOUNCER names the program
 	COPPICE_PGBOUNCER=$(PGBOUNCER) $(RACE_TEST) -run BehindPgBouncer -count 1 -timeout 5m ./engine ./internal/cli
 
 readme-check: ## run the commands that the README shows

@@ -8,8 +8,8 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// DatabaseOfExample points $COPPICE_DATABASE_URL at a database of an example's own until the function that it
-// returns is called, which ends the example in the invariant check. It panics where a test would fail.
+// DatabaseOfExample points $COPPICE_DATABASE_URL at a new database for an example. release runs the invariant check,
+// drops the database and restores the variable. Failures panic.
 func DatabaseOfExample() (release func()) {
 	const env = "COPPICE_DATABASE_URL"
 	db, drop := testdb.ForExample()

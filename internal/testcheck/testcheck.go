@@ -1,6 +1,6 @@
 // Package testcheck ends database tests with the invariant check.
 //
-// What does not live here: the check itself, which is store's and runs in production too.
+// The check itself is in package store, since it also runs in production.
 package testcheck
 
 import (
@@ -11,14 +11,14 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// limit bounds one check, so that a database that hangs fails the test that made it hang.
-const limit = time.Minute
+// timeout bounds one check, so that a hung database fails the test that caused it.
+const timeout = time.Minute
 
-// AssertInvariants fails the test for every invariant that the store's schema breaks, with the rows that
-// break it. It may run while workers do, and in t.Cleanup, where t.Context has ended.
+// AssertInvariants fails the test for every violated invariant, listing the offending rows. It may run while workers
+// do, and in t.Cleanup, after t.Context is cancelled.
 func AssertInvariants(t testing.TB, s *store.Store) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	report, err := s.Check(ctx, store.CheckOptions{Rows: 20, History: true})
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 func ForExample() (db *DB, release func()) {
 	e := &exampleTB{}
 	db = open(e, tables{}, "example")
-	return db, e.end
+	return db, e.runCleanups
 }
 
 // exampleTB stands in for the testing.TB of an example.
@@ -21,13 +21,13 @@ type exampleTB struct {
 // Helper does nothing.
 func (*exampleTB) Helper() {}
 
-// Failed says no: nobody tells an example.
+// Failed returns false, since an example's result is unknown here.
 func (*exampleTB) Failed() bool { return false }
 
-// Logf keeps quiet, for what an example prints is compared.
+// Logf does nothing, because an example's output is compared.
 func (*exampleTB) Logf(string, ...any) {}
 
-// Cleanup keeps f for end.
+// Cleanup registers f for runCleanups.
 func (e *exampleTB) Cleanup(f func()) { e.cleanups = append(e.cleanups, f) }
 
 // Errorf panics: an example has no other way to fail.
@@ -36,8 +36,8 @@ func (*exampleTB) Errorf(format string, a ...any) { panic(fmt.Sprintf(format, a.
 // Fatalf panics like Errorf.
 func (*exampleTB) Fatalf(format string, a ...any) { panic(fmt.Sprintf(format, a...)) }
 
-// end runs what Cleanup was given, the last first, as testing does.
-func (e *exampleTB) end() {
+// runCleanups runs the registered functions in reverse order, as package testing does.
+func (e *exampleTB) runCleanups() {
 	for _, f := range slices.Backward(e.cleanups) {
 		f()
 	}

@@ -6,11 +6,11 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// CutOff is a statement that fails as one does that exceeds statement_timeout.
+// CutOff is a statement that fails as if it had exceeded statement_timeout.
 const CutOff = `DO $$ BEGIN RAISE query_canceled; END $$`
 
-// Intercept is a tracer that replaces each statement of a batch by the one that it returns; "" keeps the statement. It does for reads what a trigger
-// does for writes: it makes them slow, or fail, whatever the speed of the machine.
+// Intercept is a tracer that replaces each statement of a batch with the one it returns; "" keeps the statement. Like a
+// trigger for writes, it makes reads slow or fail regardless of the machine's speed.
 type Intercept func(ctx context.Context, sql string, args []any) string
 
 // TraceBatchStart replaces the statements.

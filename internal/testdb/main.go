@@ -10,15 +10,14 @@ import (
 	"go.uber.org/goleak"
 )
 
-// SeedEnv names the environment variable with a number that has tests which otherwise draw what they try each time try the same again.
+// SeedEnv names the environment variable with a fixed seed for randomized tests.
 const SeedEnv = "COPPICE_SEED"
 
-// Main runs the tests of a package, lets go of the server and exits. A run that
-// passes and leaves goroutines behind fails.
+// Main runs a package's tests, releases the server and exits. A run that passes but leaks goroutines fails.
 func Main(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	// On the command line, packages without rapid would refuse its flag.
+	// The seed is not a command-line flag, because packages without rapid would reject it.
 	if f, seed := flag.Lookup("rapid.seed"), os.Getenv(SeedEnv); f != nil && seed != "" {
 		if err := f.Value.Set(seed); err != nil {
 			fmt.Fprintf(os.Stderr, "testdb: %s is %q: %v\n", SeedEnv, seed, err)
@@ -27,13 +26,13 @@ func run(m *testing.M) int {
 	}
 	code := m.Run()
 	if err := shared.release(); err != nil {
-		fmt.Fprintln(os.Stderr, "testdb: let go of the server:", err)
+		fmt.Fprintln(os.Stderr, "testdb: release the server:", err)
 		code = max(code, 1)
 	}
 	if code != 0 {
-		return code // whoever failed may well have left something
+		return code // failed tests may well leak goroutines
 	}
-	// It waits for the server's process, which other test programs may still use.
+	// reap waits for the server's process, which other test binaries may still use.
 	if err := Leaked(goleak.IgnoreAnyFunction("github.com/coppicehq/coppice/internal/pglocal.reap")); err != nil {
 		fmt.Fprintln(os.Stderr, "testdb:", err)
 		return 1
@@ -41,8 +40,8 @@ func run(m *testing.M) int {
 	return 0
 }
 
-// Leaked tells of goroutines that are left after 20 seconds. Pools close connections whose statement was cancelled on goroutines of their own, which take
-// longer on a busy machine than goleak waits.
+// Leaked reports goroutines that remain after 20 seconds. Pools close cancelled connections in the background, which on
+// a busy machine takes longer than goleak waits.
 func Leaked(ignored ...goleak.Option) error {
 	err := goleak.Find(ignored...)
 	for end := time.Now().Add(20 * time.Second); err != nil && time.Now().Before(end); {

@@ -9,16 +9,15 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-// Schema is the schema that the tables of Coppice are in, in databases made by New.
+// Schema is the schema of Coppice's tables in databases created by New.
 const Schema = migrations.DefaultSchema
 
 // Migrator fills the template that databases are cloned from.
 type Migrator interface {
-	// Hash names what Migrate makes. Two migrators with the same hash share a template.
+	// Hash identifies what Migrate creates. Migrators with the same hash share a template.
 	Hash() (string, error)
-	// Migrate fills the empty database that url leads to, as its owner, who is no
-	// superuser. It is called once for each hash and server, and leaves no connection
-	// open.
+	// Migrate fills the empty database at url as its owner, which is not a superuser. It is called once per hash and
+	// server, and must leave no connection open.
 	Migrate(ctx context.Context, url string) error
 }
 
@@ -31,14 +30,14 @@ func (Empty) Hash() (string, error) { return "empty", nil }
 // Migrate does nothing.
 func (Empty) Migrate(context.Context, string) error { return nil }
 
-// tables makes the tables of Coppice.
+// tables is the migrator that creates Coppice's tables.
 type tables struct{}
 
-// Hash names the migrations of this build, and what Migrate changes of them.
+// Hash identifies this build's migrations and the change that Migrate makes to them.
 func (tables) Hash() (string, error) { return migrations.Hash() + " from 0", nil }
 
-// Migrate makes the schema as well. Fences begin at 0, and not anywhere, so that tests can tell them and
-// compare databases.
+// Migrate creates the schema and its tables. Fences start at 0 instead of a random number, so that tests can predict
+// them and compare databases.
 func (tables) Migrate(ctx context.Context, url string) error {
 	m, err := migrations.New(url, Schema)
 	if err != nil {

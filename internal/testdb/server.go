@@ -16,24 +16,24 @@ import (
 // a private one. Its user must be a superuser.
 const URLEnv = "COPPICE_TEST_DATABASE_URL"
 
-// server is what the tests of one program have in common.
+// server is the PostgreSQL server that the tests of one binary share.
 type server struct {
 	once  sync.Once
 	err   error
 	url   string
-	local *pglocal.Server // nil for a server that was there, and before start
+	local *pglocal.Server // nil for an external server, and before start
 
 	mu sync.Mutex
-	// kept says that a database was left for somebody to look at. mu guards it.
+	// kept is set once a failed test's database is kept for debugging. mu guards it.
 	kept bool
 }
 
 // shared is the one server of this test program.
 //
-//nolint:gochecknoglobals // tests get nothing but their own testing.TB to share it through
+//nolint:gochecknoglobals // tests have no other way to share it
 var shared server
 
-// start makes sure that there is a server. The first caller starts it.
+// start starts the server on the first call.
 func (s *server) start() error {
 	s.once.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
@@ -44,13 +44,12 @@ func (s *server) start() error {
 			}
 			s.url = s.local.URL()
 		}
-		s.err = dropForgotten(ctx, s.url)
+		s.err = dropStale(ctx, s.url)
 	})
 	return s.err
 }
 
-// release lets go of the server. It stays up while other test programs use it, and
-// where a database was kept.
+// release closes the server, which stays up if other test binaries use it or a database was kept.
 func (s *server) release() error {
 	if s.local == nil {
 		return nil
@@ -64,7 +63,8 @@ func (s *server) release() error {
 		if err := s.local.Keep(ctx); err != nil {
 			return err
 		}
-		fmt.Fprintf(os.Stderr, "testdb: the server stays up for the databases of failed tests; stop it with kill -INT %d\n", s.local.Info().PID)
+		fmt.Fprintf(os.Stderr, "testdb: the server stays up for the databases of failed tests; stop it with kill -INT %d\n",
+			s.local.Info().PID)
 	}
 	return s.local.Close(ctx)
 }
@@ -75,9 +75,8 @@ func (s *server) keep() {
 	s.kept = true
 }
 
-// dropForgotten drops the databases of tests that failed long ago, and templates
-// that nobody seems to use any more.
-func dropForgotten(ctx context.Context, url string) error {
+// dropStale drops unused test databases after a day, and templates after a week.
+func dropStale(ctx context.Context, url string) error {
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
 		return fmt.Errorf("connect to the server for tests: %w", err)
@@ -92,7 +91,7 @@ func dropForgotten(ctx context.Context, url string) error {
 		WHERE made < now() - CASE WHEN datistemplate THEN interval '7 days' ELSE interval '1 day' END
 		  AND NOT EXISTS (SELECT FROM pg_stat_activity a WHERE a.datid = d.oid)`)
 	if err != nil {
-		return fmt.Errorf("look for forgotten databases: %w", err)
+		return fmt.Errorf("list stale databases: %w", err)
 	}
 	type database struct {
 		Datname       string
@@ -100,11 +99,11 @@ func dropForgotten(ctx context.Context, url string) error {
 	}
 	old, err := pgx.CollectRows(rows, pgx.RowToStructByPos[database])
 	if err != nil {
-		return fmt.Errorf("look for forgotten databases: %w", err)
+		return fmt.Errorf("list stale databases: %w", err)
 	}
 	for _, db := range old {
 		name := pgx.Identifier{db.Datname}.Sanitize()
-		// Another test program may be doing the same: what fails is tried again tomorrow.
+		// Errors are ignored: another test binary may be doing the same, and a later run tries again.
 		if db.Datistemplate {
 			_, _ = conn.Exec(ctx, "ALTER DATABASE "+name+" IS_TEMPLATE false")
 		}

@@ -27,9 +27,8 @@ func (s *server) logPosition() logPosition {
 	return p
 }
 
-// ServerLog returns what the server has logged about the test's database since it
-// was made. The log of a server that was not started by this package cannot be
-// read: the test fails.
+// ServerLog returns what the server has logged about the test's database. It fails the test on an external server,
+// whose log cannot be read.
 func (db *DB) ServerLog(t testing.TB) string {
 	t.Helper()
 	if db.log.path == "" {
@@ -42,9 +41,8 @@ func (db *DB) ServerLog(t testing.TB) string {
 	return entriesOf(text, db.Name)
 }
 
-// AssertNoDeadlocks fails the test if the server has found a deadlock in the test's
-// database. On a server that was not started by this package it goes by the server's
-// statistics, which are a second late for connections that are still open.
+// AssertNoDeadlocks fails the test if the server has detected a deadlock in the test's database. On an external server
+// it uses the statistics, which lag by a second for open connections.
 func (db *DB) AssertNoDeadlocks(t testing.TB) {
 	t.Helper()
 	if db.log.path == "" {
@@ -80,12 +78,12 @@ func (p logPosition) read() (string, error) {
 // entriesOf returns the entries of a log that are about one database. An entry is a
 // line with a prefix and the lines after it that start with a tab.
 func entriesOf(log, database string) string {
-	mark := fmt.Sprintf(" db=%s,", database)
+	prefix := fmt.Sprintf(" db=%s,", database)
 	var out strings.Builder
 	ours := false
 	for line := range strings.Lines(log) {
 		if !strings.HasPrefix(line, "\t") {
-			ours = strings.Contains(line, mark)
+			ours = strings.Contains(line, prefix)
 		}
 		if ours {
 			out.WriteString(line)

@@ -22,17 +22,16 @@ const poolSize = 8
 // DB is the database of one test.
 type DB struct {
 	Pool   *pgxpool.Pool // at most 8 connections; closed when the test ends
-	URL    string        // as the owner of the database, who is no superuser
-	Admin  string        // the same database as a superuser, for tests of roles and rights
+	URL    string        // as the database's owner, which is not a superuser
+	Admin  string        // the same database as a superuser, for tests of roles and privileges
 	Name   string        // of the database
-	Schema string        // that the tables of Coppice are in
+	Schema string        // of Coppice's tables
 
 	log logPosition
 }
 
-// New returns a new database with the tables of Coppice. It is dropped when the
-// test has passed, and kept, with its URL in the test's output, when it has failed.
-// Connections that the test leaves open fail it.
+// New returns a new database with Coppice's tables. It is dropped if the test passes. If the test fails, it is kept and
+// its URL is logged. Connections left open fail the test.
 func New(t testing.TB) *DB {
 	t.Helper()
 	return NewWith(t, tables{})
@@ -44,14 +43,14 @@ func NewWith(t testing.TB, m Migrator) *DB {
 	return open(t, m, t.Name())
 }
 
-// tb is what open needs of a testing.TB, which only package testing can make.
+// tb is the part of testing.TB that open needs. Only package testing can implement all of it.
 type tb interface {
 	pgtestdb.TB
 	Errorf(format string, args ...any)
 }
 
-// open makes the database and its pool; user names the pool's connections to the server.
-func open(t tb, m Migrator, user string) *DB {
+// open creates the database and its pool, whose connections have the given application name.
+func open(t tb, m Migrator, application string) *DB {
 	t.Helper()
 	if err := shared.start(); err != nil {
 		t.Fatalf("start the server for tests: %v", err)
@@ -64,9 +63,9 @@ func open(t tb, m Migrator, user string) *DB {
 		admin.DriverName = fileCopyDriver()
 	}
 	db := &DB{Schema: Schema, log: shared.logPosition()}
-	made := pgtestdb.Custom(t, admin, adapter{m})
-	db.URL, db.Name = made.URL(), made.Database
-	admin.Database = made.Database
+	cloned := pgtestdb.Custom(t, admin, adapter{m})
+	db.URL, db.Name = cloned.URL(), cloned.Database
+	admin.Database = cloned.Database
 	db.Admin = admin.URL()
 	// Runs before pgtestdb's own, which drops the database.
 	t.Cleanup(func() {
@@ -80,7 +79,7 @@ func open(t tb, m Migrator, user string) *DB {
 		t.Fatalf("read the URL of the test's database: %v", err)
 	}
 	config.MaxConns = poolSize
-	config.ConnConfig.RuntimeParams["application_name"] = user
+	config.ConnConfig.RuntimeParams["application_name"] = application
 	if db.Pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
 		t.Fatalf("open a pool on the test's database: %v", err)
 	}
@@ -88,7 +87,8 @@ func open(t tb, m Migrator, user string) *DB {
 	return db
 }
 
-// PastMidnight waits if a day, by the server's clock and in UTC, is over in less than a minute: for tests that count days.
+// PastMidnight waits until after midnight UTC on the server if that is less than a minute away. It is for tests that
+// count days.
 func (db *DB) PastMidnight(t testing.TB) {
 	t.Helper()
 	_, err := db.Pool.Exec(t.Context(), `SELECT pg_sleep(left_of_day + 1)
@@ -98,9 +98,8 @@ func (db *DB) PastMidnight(t testing.TB) {
 	}
 }
 
-// closePool closes the pool, and fails a test that has not returned a connection
-// rather than wait for it for ever. pgx alone may take 15 seconds to close one whose
-// statement was cancelled.
+// closePool closes the pool, and fails a test that has not returned a connection instead of waiting forever. pgx may
+// take 15 seconds to close a connection whose statement was cancelled.
 func closePool(t tb, pool *pgxpool.Pool) {
 	t.Helper()
 	closed := make(chan struct{})
@@ -115,8 +114,8 @@ func closePool(t tb, pool *pgxpool.Pool) {
 	}
 }
 
-// adminConfig turns the URL of a server into what pgtestdb builds URLs from. The
-// host goes into the options, since a unix socket's folder cannot stand in its place.
+// adminConfig converts a server's URL to pgtestdb's configuration. The host goes into the options, because a socket
+// folder is not valid as a URL's host.
 func adminConfig(server string) (pgtestdb.Config, error) {
 	config, err := pgx.ParseConfig(server)
 	if err != nil {
@@ -133,14 +132,14 @@ func adminConfig(server string) (pgtestdb.Config, error) {
 		User:       url.User(config.User).String(),
 		Password:   url.User(config.Password).String(),
 		Database:   url.PathEscape(config.Database),
-		Options:    strings.ReplaceAll(options.Encode(), "+", "%20"), // pgx reads no plus as a space
+		Options:    strings.ReplaceAll(options.Encode(), "+", "%20"), // pgx does not decode a plus as a space
 	}, nil
 }
 
-// adapter makes a Migrator one of pgtestdb.
+// adapter adapts a Migrator to pgtestdb.
 type adapter struct{ Migrator }
 
-// Migrate leaves the connection alone that pgtestdb has open.
+// Migrate does not use pgtestdb's open connection.
 func (a adapter) Migrate(ctx context.Context, _ *sql.DB, config pgtestdb.Config) error {
 	return a.Migrator.Migrate(ctx, config.URL())
 }

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
-func TestEveryTestHasADatabaseOfItsOwnWithTheTables(t *testing.T) {
+func TestEveryTestHasItsOwnMigratedDatabase(t *testing.T) {
 	t.Parallel()
 	names := map[string]bool{}
 	for range 3 {
@@ -32,7 +32,7 @@ func TestEveryTestHasADatabaseOfItsOwnWithTheTables(t *testing.T) {
 	}
 }
 
-// BenchmarkNew says what a test pays for a database of its own.
+// BenchmarkNew measures the cost of a test's database.
 func BenchmarkNew(b *testing.B) {
 	testdb.New(b) // makes the server and the template, which later ones share
 	for b.Loop() {
@@ -53,7 +53,7 @@ func TestThePoolIsSmallAndItsURLWorks(t *testing.T) {
 	require.NotEqual(t, "coppice", role, "tests do not run as the superuser")
 }
 
-func TestTheServerLogShowsOnlyWhatConcernsTheTest(t *testing.T) {
+func TestServerLogShowsOnlyTheTestsDatabase(t *testing.T) {
 	t.Parallel()
 	other := testdb.NewWith(t, testdb.Empty{})
 	db := testdb.NewWith(t, testdb.Empty{})
@@ -106,11 +106,11 @@ func deadlock(t *testing.T, db *testdb.DB) {
 func TestAnotherServerCanBeUsed(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	o := pglocal.Options{Folder: privateFolder(t), Unsafe: true}
+	o := pglocal.Options{Folder: testdb.ServerFolder(t), Unsafe: true}
 	s, err := pglocal.Start(t.Context(), o)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close(context.Background())) })
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=OfItsOwn|PoolIsSmall")
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=ItsOwnMigrated|PoolIsSmall")
 	cmd.Env = append(os.Environ(), testdb.URLEnv+"="+s.URL(), pglocal.CacheDirEnv+"=/nowhere")
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, string(out))

@@ -2,7 +2,7 @@
 
 // Package testpooler puts a PgBouncer in front of the server for tests.
 //
-// What does not live here: that server, which is testdb's.
+// The server itself comes from package testdb.
 package testpooler
 
 import (
@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Start runs a PgBouncer in transaction mode, with more settings, until the test ends, and returns its port on the loopback address. It serves
-// all databases of the server in url. The test is skipped unless COPPICE_PGBOUNCER names the program.
+// Start runs a PgBouncer in transaction mode with the additional settings until the test ends, and returns its loopback
+// port. It serves all databases of the server at url. The test is skipped unless COPPICE_PGBOUNCER names the program.
 func Start(t *testing.T, url, settings string) uint16 {
 	t.Helper()
 	program := os.Getenv("COPPICE_PGBOUNCER")
@@ -51,8 +51,9 @@ ignore_startup_parameters = extra_float_digits
 server_idle_timeout = 1
 %s
 `, server.Host, server.Port, server.User, port, settings), 0o644))
-	command := exec.CommandContext(context.Background(), program, file) //nolint:gosec // whoever runs the tests names it
-	if os.Geteuid() == 0 {                                              // it does not run as root: it gets the account that owns the server's socket
+	command := exec.CommandContext(context.Background(), program, file) //nolint:gosec // the path comes from the test's environment
+	// PgBouncer does not run as root, so use the account that owns the server's socket.
+	if os.Geteuid() == 0 {
 		info, err := os.Stat(server.Host)
 		require.NoError(t, err)
 		owner := info.Sys().(*syscall.Stat_t)

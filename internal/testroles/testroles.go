@@ -26,12 +26,13 @@ const (
 		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA coppice TO {role};
 		GRANT USAGE ON ALL SEQUENCES IN SCHEMA coppice TO {role};
 		ALTER DEFAULT PRIVILEGES FOR ROLE {owner} IN SCHEMA coppice GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO {role}`
-	Reaper      = `GRANT {owner} TO {role}`
-	Insert      = `GRANT USAGE ON SCHEMA coppice TO {role}; GRANT USAGE ON SEQUENCE coppice.job_ids TO {role}; GRANT INSERT ON coppice.jobs TO {role}`
+	Reaper = `GRANT {owner} TO {role}`
+	Insert = `GRANT USAGE ON SCHEMA coppice TO {role}; GRANT USAGE ON SEQUENCE coppice.job_ids TO {role};
+		GRANT INSERT ON coppice.jobs TO {role}`
 	InsertDedup = Insert + `; GRANT SELECT ON coppice.jobs TO {role}`
 )
 
-// withoutDefaults migrates a database in which new functions are not executable by everybody.
+// withoutDefaults migrates a database in which new functions are not executable by PUBLIC.
 type withoutDefaults struct{}
 
 // Hash names the migrations of this build.
@@ -95,7 +96,8 @@ func administer(t testing.TB, db *testdb.DB, role, sql string) {
 	conn, err := pgx.Connect(ctx, db.Admin)
 	require.NoError(t, err)
 	_, err = conn.Exec(ctx, strings.NewReplacer(
-		"{role}", role, "{owner}", pgx.Identifier{db.Pool.Config().ConnConfig.User}.Sanitize(), "{database}", pgx.Identifier{db.Name}.Sanitize(),
+		"{role}", role, "{owner}", pgx.Identifier{db.Pool.Config().ConnConfig.User}.Sanitize(),
+		"{database}", pgx.Identifier{db.Name}.Sanitize(),
 	).Replace(sql))
 	require.NoError(t, errors.Join(err, conn.Close(ctx)))
 }
