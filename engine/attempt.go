@@ -17,16 +17,16 @@ type attempt struct {
 	handler  *handler
 	lane     *lane // of the job's queue
 	info     *JobInfo
-	result   []byte  // JSON; nil: none
-	skipped  string  // the guard's reason for skipping the job; "": not skipped
-	declined goAhead // goBack or goLater if the handler was not allowed to start
-	err      error   // what the handler returned
+	result   []byte      // JSON; nil: none
+	skipped  string      // the guard's reason for skipping the job; "": not skipped
+	declined disposition // claimRelease or claimDefer if the handler was not allowed to start
+	err      error       // what the handler returned
 	panicked bool
 	stack    string
 	inFlight string        // once-only steps in progress when the attempt ended; "": none
 	cause    error         // context.Cause of the handler's context when the handler returned
 	leave    func()        // reports to the job's circuit; nil: no circuit, or it postponed the job
-	held     time.Duration // since the claim, which is when AgeLeft was measured
+	elapsed  time.Duration // since the claim, which is when AgeLeft was measured
 	backoff  tree.Backoff
 }
 
@@ -36,7 +36,7 @@ func (a *attempt) finished() bool {
 	if a.err == nil {
 		return true
 	}
-	interrupted := func(e error) bool { return e == context.Canceled || e == ErrClaimLost } //nolint:errorlint // walk visits the whole chain itself, bounded
+	interrupted := func(e error) bool { return e == context.Canceled || e == ErrClaimLost } //nolint:errorlint // walk visits the chain
 	if a.panicked || walk(a.err, interrupted) {
 		return false
 	}
@@ -67,7 +67,7 @@ func (a *attempt) catch(ctx context.Context, returned *bool) {
 	if step := a.info.steps.inFlight.Load(); step != nil {
 		a.inFlight = *step
 	}
-	a.cause, a.held = context.Cause(ctx), time.Since(a.claim.TakenAt)
+	a.cause, a.elapsed = context.Cause(ctx), time.Since(a.claim.TakenAt)
 }
 
 func panicError(p any) error {

@@ -18,7 +18,7 @@ import (
 // less the time of the failure, both by the database's clock.
 func TestDelaysGrowFromTheBaseToTheCapInTheDatabase(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	b := tree.Backoff{Base: time.Minute, Factor: 3, Cap: 20 * time.Minute, Jitter: 0.5}
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, errBoom })
 	k.work(engine.WorkerConfig{})
@@ -57,7 +57,7 @@ func TestABackoffIsTakenFromTheNearestThatSetsOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			var atHandler []engine.HandlerOption
 			if c.registration != nil {
 				atHandler = append(atHandler, engine.HandlerBackoff(*c.registration))
@@ -85,7 +85,7 @@ func TestABackoffIsTakenFromTheNearestThatSetsOne(t *testing.T) {
 
 func TestAWorkersBackoffIsNotItsMakersAnyMore(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Attempt == 1 {
 			return nil, errBoom
@@ -100,7 +100,7 @@ func TestAWorkersBackoffIsNotItsMakersAnyMore(t *testing.T) {
 
 func TestADelayBelowAMillisecondIsADelay(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, errBoom },
 		engine.HandlerBackoff(tree.Backoff{Base: 1_500 * time.Microsecond, Cap: 1_500 * time.Microsecond}))
 	k.work(engine.WorkerConfig{})
@@ -115,7 +115,7 @@ func TestADelayBelowAMillisecondIsADelay(t *testing.T) {
 func TestARetryComesWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Attempt < 4 {
 			return nil, errBoom

@@ -19,7 +19,7 @@ type sum struct{ N int }
 func (sum) Kind() string { return "sum" }
 
 // sums registers handlers that add up the leaves of a tree and send each root's total.
-func sums(k *kit) <-chan int {
+func sums(k *fixture) <-chan int {
 	totals := make(chan int, 1_000)
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[leaf]) (int, error) { return job.Args.N, nil })
 	engine.MustFinalize(k.reg, func(ctx context.Context, job *engine.Job[sum], kids *engine.Children) (int, error) {
@@ -40,7 +40,7 @@ func sums(k *kit) <-chan int {
 
 func TestATreeRollsItsResultsUp(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	totals := sums(k)
 	k.work(engine.WorkerConfig{})
 	root, want := tree.New(sum{}), 0

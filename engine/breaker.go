@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// returnEvery spaces out the jobs that an open circuit has postponed. At most 1,000 become due per second, so that
+	// postponedSpacing spaces out the jobs that an open circuit has postponed. At most 1,000 become due per second, so that
 	// they do not overwhelm a dependency that has just recovered.
-	returnEvery = time.Millisecond
+	postponedSpacing = time.Millisecond
 	// idleCooldowns is how many cooldowns a half-open circuit waits for a job before it is discarded, since its key may
 	// never be used again.
 	idleCooldowns = 10
@@ -26,14 +26,14 @@ const (
 // circuits holds the circuits of one handler in one worker, by key. Only keys that have failed recently have a circuit,
 // so healthy jobs cost only a lookup in an empty map.
 type circuits struct {
-	name   string // the kind
-	config CircuitConfig
-	logger *slog.Logger
-	turned func() // called when a circuit changes state; must not block
+	name     string // the kind
+	config   CircuitConfig
+	logger   *slog.Logger
+	onChange func() // called when a circuit changes state; must not block
 
-	mu     sync.RWMutex // protects following fields
-	byKey  map[string]*circuit
-	forgot int // number of discarded circuits that had opened
+	mu        sync.RWMutex // protects following fields
+	byKey     map[string]*circuit
+	discarded int // number of discarded circuits that had opened
 }
 
 // circuit is a circuit breaker, with the time until which it is open and the due time of the next postponed job.
@@ -41,26 +41,26 @@ type circuit struct {
 	name    string
 	breaker *gobreaker.TwoStepCircuitBreaker[struct{}]
 
-	mu     sync.Mutex // protects following fields; the breaker's callback locks it, so unlock before breaker calls
-	turns  int        // number of state changes
-	until  time.Time  // end of the cooldown
-	next   time.Time  // earliest due time of the next postponed job
-	probed time.Time  // when the newest probe began
-	queues []string   // queues of the jobs that failed or were postponed
-	err    string     // text of the latest failure
+	mu      sync.Mutex // protects following fields; the breaker's callback locks it, so unlock before breaker calls
+	changes int        // number of state changes
+	until   time.Time  // end of the cooldown
+	next    time.Time  // earliest due time of the next postponed job
+	probed  time.Time  // when the newest probe began
+	queues  []string   // queues of the jobs that failed or were postponed
+	err     string     // text of the latest failure
 }
 
-func newCircuits(name string, config CircuitConfig, logger *slog.Logger, turned func()) *circuits {
-	return &circuits{name: name, config: config, logger: logger, turned: turned, byKey: map[string]*circuit{}}
+func newCircuits(name string, config CircuitConfig, logger *slog.Logger, onChange func()) *circuits {
+	return &circuits{name: name, config: config, logger: logger, onChange: onChange, byKey: map[string]*circuit{}}
 }
 
-func (s *circuits) find(key string) (c *circuit, forgot int) {
+func (s *circuits) find(key string) (c *circuit, discarded int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.byKey[key], s.forgot
+	return s.byKey[key], s.discarded
 }
 
-func (s *circuits) findOrMake(key string) *circuit {
+func (s *circuits) findOrCreate(key string) *circuit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.byKey[key]
@@ -72,23 +72,23 @@ func (s *circuits) findOrMake(key string) *circuit {
 		c.breaker = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 			MaxRequests: uint32(s.config.Probes), Timeout: s.config.Cooldown, Interval: s.config.Within, BucketPeriod: s.config.Within / 10,
 			IsExcluded:    func(err error) bool { return errors.Is(err, errNoVerdict) },
-			ReadyToTrip:   s.tooMany,
-			OnStateChange: func(_ string, from, to gobreaker.State) { s.turn(c, from, to) },
+			ReadyToTrip:   s.shouldTrip,
+			OnStateChange: func(_ string, from, to gobreaker.State) { s.recordChange(c, from, to) },
 		})
 		s.byKey[key] = c
 	}
 	return c
 }
 
-func (s *circuits) tooMany(n gobreaker.Counts) bool {
+func (s *circuits) shouldTrip(n gobreaker.Counts) bool {
 	ended := float64(n.TotalFailures + n.TotalSuccesses)
 	return int(n.TotalFailures) >= s.config.Failures && float64(n.TotalFailures) >= s.config.Share*ended
 }
 
-// turn records a state change. The breaker calls it while holding its own lock.
-func (s *circuits) turn(c *circuit, from, to gobreaker.State) {
+// recordChange records a state change. The breaker calls it while holding its own lock.
+func (s *circuits) recordChange(c *circuit, from, to gobreaker.State) {
 	c.mu.Lock()
-	c.turns++
+	c.changes++
 	err := c.err
 	switch to {
 	case gobreaker.StateOpen:
@@ -104,23 +104,23 @@ func (s *circuits) turn(c *circuit, from, to gobreaker.State) {
 	case to == gobreaker.StateClosed:
 		s.logger.Info("coppice: a circuit is closed again", "circuit", c.name)
 	}
-	s.turned()
+	s.onChange()
 }
 
 // enter decides whether a job may run. If so it returns a function that must be called once with the
 // attempt's result: nil, its error, or errNoVerdict. Otherwise it returns the error that postpones the job.
-func (s *circuits) enter(key, queue string) (leave func(error), off error) {
-	c, forgot := s.find(key)
+func (s *circuits) enter(key, queue string) (leave func(error), postponed error) {
+	c, discarded := s.find(key)
 	if c == nil || c.breaker.State() == gobreaker.StateClosed {
-		began := since{circuit: c, forgot: forgot}
+		began := circuitSnapshot{circuit: c, discarded: discarded}
 		if c != nil {
-			began.turns = c.turned()
+			began.changes = c.changeCount()
 		}
 		return func(verdict error) { s.report(key, began, queue, verdict) }, nil
 	}
 	done, err := c.breaker.Allow()
 	if err != nil {
-		return nil, s.putOff(c, queue, errors.Is(err, gobreaker.ErrOpenState))
+		return nil, s.postpone(c, queue, errors.Is(err, gobreaker.ErrOpenState))
 	}
 	c.mu.Lock()
 	c.probed = time.Now()
@@ -132,50 +132,50 @@ func (s *circuits) enter(key, queue string) (leave func(error), off error) {
 		if !expiry.Stop() && errors.Is(verdict, errNoVerdict) {
 			return // the timer has already released the permit
 		}
-		c.note(queue, verdict)
+		c.recordFailure(queue, verdict)
 		done(verdict)
 	}, nil
 }
 
-// since is the state of a closed circuit at the start of an attempt.
-type since struct {
-	circuit *circuit // nil: nothing had failed
-	turns   int      // circuit.turns at that time
-	forgot  int
+// circuitSnapshot is the state of a closed circuit at the start of an attempt.
+type circuitSnapshot struct {
+	circuit   *circuit // nil: nothing had failed
+	changes   int      // circuit.changes at that time
+	discarded int
 }
 
 // report counts an attempt that began while the circuit was closed or did not exist. The breaker learns of it only when
 // it ends: the breaker's window is based on start times, so attempts that outlast the window would otherwise never open
 // it. The result is ignored if the circuit has changed state since the attempt began.
-func (s *circuits) report(key string, began since, queue string, verdict error) {
-	c, forgot := s.find(key)
+func (s *circuits) report(key string, began circuitSnapshot, queue string, verdict error) {
+	c, discarded := s.find(key)
 	if errors.Is(verdict, errNoVerdict) || c == nil && verdict == nil {
 		return
 	}
 	if c == nil {
-		c = s.findOrMake(key)
+		c = s.findOrCreate(key)
 	}
-	stale := c.turned() != began.turns
+	stale := c.changeCount() != began.changes
 	if c != began.circuit { // created during the attempt, possibly replacing a discarded one
-		stale = c.turned() > 0 || forgot != began.forgot
+		stale = c.changeCount() > 0 || discarded != began.discarded
 	}
 	if stale {
 		return
 	}
 	if done, err := c.breaker.Allow(); err == nil {
-		c.note(queue, verdict)
+		c.recordFailure(queue, verdict)
 		done(verdict)
 	}
 }
 
-func (c *circuit) turned() int {
+func (c *circuit) changeCount() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.turns
+	return c.changes
 }
 
-// note records a failure's error and queue, to be reported if the circuit opens.
-func (c *circuit) note(queue string, verdict error) {
+// recordFailure records a failure's error and queue, to be reported if the circuit opens.
+func (c *circuit) recordFailure(queue string, verdict error) {
 	if verdict == nil || errors.Is(verdict, errNoVerdict) {
 		return
 	}
@@ -183,23 +183,23 @@ func (c *circuit) note(queue string, verdict error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.err = text
-	c.concerns(queue)
+	c.addQueueLocked(queue)
 }
 
-// concerns adds queue to the affected queues. The caller must hold mu.
-func (c *circuit) concerns(queue string) {
+// addQueueLocked adds queue to the affected queues.
+func (c *circuit) addQueueLocked(queue string) {
 	if !slices.Contains(c.queues, queue) {
 		c.queues = append(c.queues, queue)
 	}
 }
 
-// putOff returns the control error that postpones a job until the cooldown ends or, if probes are running, for a short
+// postpone returns the control error that postpones a job until the cooldown ends or, if probes are running, for a short
 // time. The job becomes due after those postponed before it.
-func (s *circuits) putOff(c *circuit, queue string, open bool) error {
+func (s *circuits) postpone(c *circuit, queue string, open bool) error {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.concerns(queue)
+	c.addQueueLocked(queue)
 	from := c.until
 	if !open {
 		from = now.Add(s.config.Cooldown / 10)
@@ -207,9 +207,12 @@ func (s *circuits) putOff(c *circuit, queue string, open bool) error {
 	if c.next.Before(from) { // add jitter: other workers' circuits opened at the same time
 		c.next = from.Add(rand.N(s.config.Cooldown / 10))
 	}
-	off := &control{action: actPutOff, circuit: c.name, soonest: from.Sub(now), delay: c.next.Sub(now), err: errors.New("circuit " + c.name + " is open: " + c.err)}
-	c.next = c.next.Add(returnEvery)
-	return off
+	postponed := &control{
+		action: actPostpone, circuit: c.name, minDelay: from.Sub(now), delay: c.next.Sub(now),
+		err: errors.New("circuit " + c.name + " is open: " + c.err),
+	}
+	c.next = c.next.Add(postponedSpacing)
+	return postponed
 }
 
 // idle returns how long a half-open circuit has had no job, counted from the end of the cooldown, the due time of the
@@ -230,22 +233,22 @@ func (s *circuits) open() []store.CircuitReport {
 		if state == gobreaker.StateClosed {
 			if c.breaker.Counts().TotalFailures == 0 {
 				delete(s.byKey, key)
-				s.forgot += min(c.turned(), 1)
+				s.discarded += min(c.changeCount(), 1)
 			}
 			continue
 		}
 		if c.idle() > max(idleCooldowns*s.config.Cooldown, s.config.Within) {
 			delete(s.byKey, key)
-			s.forgot++
+			s.discarded++
 			continue
 		}
 		c.mu.Lock()
-		now := store.CircuitReport{Name: c.name, State: store.CircuitHalfOpen, Queues: slices.Clone(c.queues), Error: c.err}
+		report := store.CircuitReport{Name: c.name, State: store.CircuitHalfOpen, Queues: slices.Clone(c.queues), Error: c.err}
 		if state == gobreaker.StateOpen {
-			now.State, now.For = store.CircuitOpen, max(time.Until(c.until), 0)
+			report.State, report.For = store.CircuitOpen, max(time.Until(c.until), 0)
 		}
 		c.mu.Unlock()
-		out = append(out, now)
+		out = append(out, report)
 	}
 	return out
 }

@@ -120,7 +120,7 @@ func TestAHalfOpenCircuitLetsSoManyJobsTry(t *testing.T) {
 		b.pass(DefaultCircuitCooldown + 1)
 		first, second := b.in(), b.in()
 		soon := b.off()
-		require.LessOrEqual(t, soon.soonest, DefaultCircuitCooldown/10, "the third waits for them, not for long")
+		require.LessOrEqual(t, soon.minDelay, DefaultCircuitCooldown/10, "the third waits for them, not for long")
 		require.Equal(t, store.CircuitHalfOpen, b.open()[0].State)
 		first(nil)
 		_ = b.off()
@@ -217,9 +217,9 @@ func TestWhatIsPutOffComesBackInLine(t *testing.T) {
 			for i := range 2_000 {
 				off := b.off()
 				require.Equal(t, "mail", off.circuit)
-				require.LessOrEqual(t, off.soonest, time.Second)
-				require.GreaterOrEqual(t, off.delay, off.soonest)
-				require.GreaterOrEqual(t, off.delay, last+min(returnEvery, time.Duration(i)), "at most a thousand a second")
+				require.LessOrEqual(t, off.minDelay, time.Second)
+				require.GreaterOrEqual(t, off.delay, off.minDelay)
+				require.GreaterOrEqual(t, off.delay, last+min(postponedSpacing, time.Duration(i)), "at most a thousand a second")
 				last = off.delay
 			}
 			require.Less(t, last, time.Duration(round+1)*2*time.Second+2200*time.Millisecond)
@@ -255,7 +255,7 @@ func TestWhatAnAttemptSaysOfItsCircuit(t *testing.T) {
 		{attempt{}, nil, well},
 		{attempt{cause: ErrShutdown}, nil, well},
 		{attempt{skipped: "overtaken"}, nil, nothing},
-		{attempt{declined: goBack}, nil, nothing},
+		{attempt{declined: claimRelease}, nil, nothing},
 		{attempt{err: errDown}, nil, against},
 		{attempt{err: RetryAfter(time.Second, errDown)}, nil, against},
 		{attempt{err: errDown, panicked: true}, nil, against},

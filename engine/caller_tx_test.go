@@ -67,7 +67,7 @@ type callerTx struct {
 func callerDrivers() []string { return []string{"pgx", "pgx through database/sql", "lib/pq"} }
 
 // beginAs opens a transaction with one of callerDrivers. It is rolled back when the test ends, unless committed.
-func (k *kit) beginAs(driver, url string) *callerTx {
+func (k *fixture) beginAs(driver, url string) *callerTx {
 	k.t.Helper()
 	t, ctx := k.t, context.Background()
 	meter, letters := &writeMeter{}, dlq.New(k.Store())
@@ -108,19 +108,19 @@ func (k *kit) beginAs(driver, url string) *callerTx {
 }
 
 // forEachDriver runs f in parallel subtests, each on a database of its own.
-func forEachDriver(t *testing.T, f func(t *testing.T, k *kit, driver string)) {
+func forEachDriver(t *testing.T, f func(t *testing.T, k *fixture, driver string)) {
 	t.Helper()
 	for _, driver := range callerDrivers() {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
-			f(t, newKit(t), driver)
+			f(t, newFixture(t), driver)
 		})
 	}
 }
 
 func TestCallsInTheCallersTransactionLeaveNoLocksOrSettings(t *testing.T) {
 	t.Parallel()
-	forEachDriver(t, func(t *testing.T, k *kit, driver string) {
+	forEachDriver(t, func(t *testing.T, k *fixture, driver string) {
 		t.Helper()
 		ctx, by := t.Context(), store.By{Actor: "test"}
 		k.insert(tree.New(task{}, tree.Dedup("held")))
@@ -183,7 +183,7 @@ func TestErrorsAreClassifiedAlikeForEveryDriver(t *testing.T) {
 	raise := func(options string) string {
 		return `DO $$ BEGIN RAISE EXCEPTION 'no' USING ERRCODE = ` + options + `; END $$`
 	}
-	forEachDriver(t, func(t *testing.T, k *kit, driver string) {
+	forEachDriver(t, func(t *testing.T, k *fixture, driver string) {
 		t.Helper()
 		ctx := t.Context()
 		tx := k.beginAs(driver, k.db.URL)

@@ -46,7 +46,7 @@ func (l *diary) end(key string, n int, completed bool) {
 func TestGroupsRunInOrderAcrossProcessesWithoutWaitingForAPoll(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const groups, each = 100, 10
 	l := newDiary()
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (_ any, err error) {
@@ -94,7 +94,7 @@ func TestGroupsRunInOrderAcrossProcessesWithoutWaitingForAPoll(t *testing.T) {
 func TestLimitsHoldAcrossProcessesAndNoPollShows(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	require.NoError(t, k.Store().SetLimit(t.Context(), "api", store.Limit{MaxRunning: 3}, me()))
 	require.NoError(t, k.Store().SetLimit(t.Context(), "mail", store.Limit{Rate: 50, Burst: 5}, me()))
 	_, err := k.Store().LimitQueue(t.Context(), "narrow", 4, me())
@@ -149,7 +149,7 @@ func TestLimitsHoldAcrossProcessesAndNoPollShows(t *testing.T) {
 // anybody could know, and in one that is paused.
 func TestRoomIsPassedOnByQueuesThatStartNothing(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	require.NoError(t, k.Store().SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, me()))
 	end, started := make(chan struct{}), make(chan string, 10)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {

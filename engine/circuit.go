@@ -61,13 +61,13 @@ func (c CircuitConfig) withDefaults() (CircuitConfig, []error) {
 	setDefault(&c.Share, DefaultCircuitShare)
 	setDefault(&c.Cooldown, DefaultCircuitCooldown)
 	setDefault(&c.Probes, 1)
-	var wrong []error
+	var errs []error
 	for _, n := range []struct {
 		name string
 		n    int
 	}{{"Failures", c.Failures}, {"Probes", c.Probes}} {
 		if n.n < 1 || n.n > 10_000 {
-			wrong = append(wrong, fmt.Errorf("circuit: %s: %d is outside 1 to 10000", n.name, n.n))
+			errs = append(errs, fmt.Errorf("circuit: %s: %d is outside 1 to 10000", n.name, n.n))
 		}
 	}
 	for _, d := range []struct {
@@ -75,13 +75,13 @@ func (c CircuitConfig) withDefaults() (CircuitConfig, []error) {
 		d    time.Duration
 	}{{"Within", c.Within}, {"Cooldown", c.Cooldown}} {
 		if d.d < 10*time.Millisecond || d.d > 24*time.Hour {
-			wrong = append(wrong, fmt.Errorf("circuit: %s: %v is outside 10ms to 24h", d.name, d.d))
+			errs = append(errs, fmt.Errorf("circuit: %s: %v is outside 10ms to 24h", d.name, d.d))
 		}
 	}
 	if !(c.Share <= 1) { // written so that NaN fails
-		wrong = append(wrong, fmt.Errorf("circuit: Share: %v is more than 1", c.Share))
+		errs = append(errs, fmt.Errorf("circuit: Share: %v is more than 1", c.Share))
 	}
-	return c, wrong
+	return c, errs
 }
 
 // circuitKeyOf returns the CircuitKey function of a handler of A, adapted to take a claim, or nil if there is none.

@@ -82,7 +82,7 @@ func (a *attempt) verdict(counts func(error) bool) (failed error) {
 	var badFanOut *badFanOutError
 	c := findControl(a.err)
 	switch {
-	case a.declined != goNot, a.skipped != "":
+	case a.declined != claimIgnore, a.skipped != "":
 		return errNoVerdict
 	case a.err == nil:
 		return nil
@@ -98,15 +98,15 @@ func (a *attempt) verdict(counts func(error) bool) (failed error) {
 	case counts == nil && c != nil && c.action == actFatal:
 		return errNoVerdict
 	}
-	if counts != nil && !doesCount(counts, a.err) {
+	if counts != nil && !countsAsFailure(counts, a.err) {
 		return errNoVerdict
 	}
 	return errors.New(errorText(a.err)) // the receiver walks the chain, and a user's chain may be endless
 }
 
-// doesCount calls the user's Counts function and treats a panic as true. It runs after the attempt, where nothing else
+// countsAsFailure calls the user's Counts function and treats a panic as true. It runs after the attempt, where nothing else
 // would recover the panic.
-func doesCount(counts func(error) bool, err error) (yes bool) {
+func countsAsFailure(counts func(error) bool, err error) (yes bool) {
 	defer func() {
 		if recover() != nil {
 			yes = true

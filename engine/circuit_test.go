@@ -18,7 +18,7 @@ import (
 func TestAnOpenCircuitPutsJobsOffAtNoCostAndSaysSo(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	var ran, wrapped atomic.Int32
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		ran.Add(1)
@@ -76,7 +76,7 @@ func TestAnOpenCircuitPutsJobsOffAtNoCostAndSaysSo(t *testing.T) {
 // TestJobsComeThroughWhenWhatTheyDependOnIsBack lets a server fail until the circuit has opened.
 func TestJobsComeThroughWhenWhatTheyDependOnIsBack(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const jobs = 300
 	var down atomic.Bool
 	down.Store(true)
@@ -107,7 +107,7 @@ func TestJobsComeThroughWhenWhatTheyDependOnIsBack(t *testing.T) {
 
 func TestACircuitOfOneKeyLeavesTheOthersAlone(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 1 {
 			return nil, errBoom

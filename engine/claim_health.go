@@ -16,10 +16,10 @@ const unhealthyAfter = 3
 // claimHealth records the queues in which a claim has failed since the last one that returned jobs.
 type claimHealth struct {
 	mu     sync.Mutex // protects following fields
-	queues map[string]claimTrouble
+	queues map[string]claimFailures
 }
 
-type claimTrouble struct {
+type claimFailures struct {
 	err        error // of the latest failed claim
 	failures   int   // in a row, not counting broken connections: an outage shows in the lease
 	releases   int   // how often jobs were released because the response to their claim was lost
@@ -36,7 +36,7 @@ func (h *claimHealth) failed(queue string, err error) {
 	}
 	t.unreadable = t.unreadable || errors.As(err, new(*store.UnreadableError)) || store.IsUnencodable(err)
 	if h.queues == nil {
-		h.queues = map[string]claimTrouble{}
+		h.queues = map[string]claimFailures{}
 	}
 	h.queues[queue] = t
 }

@@ -23,7 +23,7 @@ const (
 	maxUnreadable = 1_000
 	// stuckAfter is how long prefetched jobs may wait while no slot starts a job.
 	stuckAfter = time.Second
-	// passEvery is the minimum interval at which wake-ups make a full lane pass on capacity. If askEvery times the
+	// passEvery is the minimum interval at which wake-ups make a full lane pass on capacity. If pollIntervalPerQueue times the
 	// number of lanes is longer, that applies instead.
 	passEvery = 50 * time.Millisecond
 )
@@ -61,7 +61,7 @@ func (c *claimer) passOn(ctx context.Context) {
 		return
 	}
 	c.mayPassOn.Store(false)
-	limited, cancel := context.WithTimeout(ctx, c.worker.config.patience(0))
+	limited, cancel := context.WithTimeout(ctx, c.worker.config.callTimeout(0))
 	defer cancel()
 	woken, err := c.worker.client.store.PassOnCapacity(limited, c.queue)
 	if c.passed = c.worker.sinceStart(); err != nil {
@@ -111,10 +111,10 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	defer func() { <-c.claiming }()
 	// Stop does not interrupt a claim, because it might still commit without the worker knowing. A claim that times out
 	// may also have committed; the reconciler finds its jobs.
-	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.config.patience(c.failures))
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.config.callTimeout(c.failures))
 	defer cancel()
 	// Stop waits only for the initial timeout, not for one extended by failures.
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.config.patience(0), cancel) })()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.config.callTimeout(0), cancel) })()
 	got, err := c.send(limited, request)
 	c.polled, c.buffer = w.sinceStart(), nil
 	defer c.sendScout(ctx)
@@ -165,7 +165,7 @@ func (c *claimer) send(ctx context.Context, r store.ClaimRequest) (*store.Claime
 func (c *claimer) skipUnreadable(jobs ...*store.UnreadableError) {
 	c.preview, c.unreadable = true, true
 	if len(c.except) == 0 {
-		c.asideTill = c.worker.sinceStart() + asideFor
+		c.asideTill = c.worker.sinceStart() + rejectedRetry
 	}
 	for _, job := range jobs {
 		if job.ID != 0 && len(c.except) < maxUnreadable {
@@ -225,7 +225,7 @@ func (c *claimer) free() int {
 // is unknown.
 func (c *claimer) failed(err error, n int) {
 	w := c.worker
-	w.client.unanswered(err)
+	w.client.resetOnTimeout(err)
 	w.doubtClaims()
 	w.held.health.failed(c.queue, err)
 	w.logs.claimFailures.Failed(err, "queue", c.queue)
@@ -248,8 +248,8 @@ func (c *claimer) putAside(ctx context.Context, r store.ClaimRequest, why error)
 		return
 	}
 	if len(c.except) == 0 {
-		c.asideTill = c.polled + asideFor
+		c.asideTill = c.polled + rejectedRetry
 	}
 	c.except = slices.Concat(c.except, ids)
-	c.worker.logs.refusedClaims.Failed(why, "queue", c.queue, "jobs", len(ids), "first", int64(ids[0]))
+	c.worker.logs.rejectedClaims.Failed(why, "queue", c.queue, "jobs", len(ids), "first", int64(ids[0]))
 }

@@ -20,7 +20,7 @@ func TestNoSearchForUnknownClaimsBlocksAQueueOrAHeartbeat(t *testing.T) {
 	searches, resume := make(chan struct{}), make(chan struct{})
 	over, end := context.WithCancel(t.Context())
 	defer end()
-	k := newKit(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
+	k := newFixture(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
 		if strings.Contains(sql, "j.state = 'running' AND j.worker_id = $1") {
 			select {
 			case searches <- struct{}{}:
@@ -37,13 +37,13 @@ func TestNoSearchForUnknownClaimsBlocksAQueueOrAHeartbeat(t *testing.T) {
 	lost := k.insert(tree.New(roll{})).ID // the worker has no handler for it
 	w := k.work(engine.WorkerConfig{Lease: time.Hour})
 	k.claimLost(w, 1)
-	w.BeatSoon()
+	w.HeartbeatSoon()
 	receive(t, searches)
 	k.insert(tree.New(task{1}))
 	require.Equal(t, 1, receive(t, started))
 	const beatAt = `SELECT beat_at FROM coppice.workers`
 	last := one[time.Time](k, beatAt)
-	w.BeatSoon()
+	w.HeartbeatSoon()
 	k.eventually(func() bool { return one[time.Time](k, beatAt).After(last) }, "heartbeats wait for the search")
 	resume <- struct{}{}
 	require.Zero(t, k.await(lost, tree.Ready).Attempt, "without a second search")
@@ -55,12 +55,12 @@ func TestAFailureCutsShortThePauseAfterASlowSearchForUnknownClaims(t *testing.T)
 	for name, change := range map[string]string{"claim": "UPDATE ON coppice.jobs", "heartbeat": "UPDATE ON coppice.workers"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			k.starts()
 			lost := k.insert(tree.New(roll{})).ID // the worker has no handler for it
 			w, err := engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Lease: 3 * time.Second})
 			require.NoError(t, err)
-			w.RestComparisons()
+			w.DelayReconciliation()
 			require.NoError(t, w.Start(t.Context()))
 			defer func() { require.NoError(t, w.Stop(context.Background())) }()
 			k.eventually(func() bool { // a claim finds nothing while the short lease has lapsed

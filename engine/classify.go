@@ -35,13 +35,13 @@ func classify(a *attempt) store.Ending {
 	case c != nil && c.action == actSnooze:
 		e.End, e.Delay, e.Error = store.EndSnoozed, clamp(c.delay, tree.MaxDuration), ""
 		return e
-	case c != nil && c.action == actPutOff:
-		if a.claim.HasAge && a.held+c.soonest > a.claim.AgeLeft {
+	case c != nil && c.action == actPostpone:
+		if a.claim.HasAge && a.elapsed+c.minDelay > a.claim.AgeLeft {
 			return deadLetter(e, tree.ReasonAgeSpent, tree.OutcomePutOff)
 		}
 		e.End, e.Delay, e.Error, e.Circuit = store.EndSnoozed, c.delay, "", c.circuit
 		if a.claim.HasAge { // the circuit's backlog may extend past the job's maximum age
-			e.Delay = min(e.Delay, max(a.claim.AgeLeft-a.held, 0))
+			e.Delay = min(e.Delay, max(a.claim.AgeLeft-a.elapsed, 0))
 		}
 		return e
 	case c != nil && c.action == actCancel:
@@ -67,7 +67,7 @@ func classify(a *attempt) store.Ending {
 	switch {
 	case a.claim.Attempt >= a.claim.MaxAttempts:
 		return deadLetter(e, tree.ReasonAttemptsSpent, e.Outcome)
-	case a.claim.HasAge && a.held+delay > a.claim.AgeLeft:
+	case a.claim.HasAge && a.elapsed+delay > a.claim.AgeLeft:
 		return deadLetter(e, tree.ReasonAgeSpent, e.Outcome)
 	}
 	e.Delay = delay

@@ -91,7 +91,7 @@ func TestAnErrorIsClassifiedByWhatIsOutermostInItsChain(t *testing.T) {
 		{"the engine's shutdown, returned by hand", engine.ErrShutdown, tree.Scheduled, ""},
 		{"a lost claim, returned by hand", engine.ErrClaimLost, tree.Scheduled, ""},
 	}
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return nil, cases[job.Args.N].err },
 		engine.Circuit(engine.CircuitConfig{Failures: 10_000})) // never opens, but is told of each
 	k.work(engine.WorkerConfig{Backoff: &tree.Backoff{Base: time.Hour}})
@@ -115,7 +115,7 @@ func TestAnErrorIsClassifiedByWhatIsOutermostInItsChain(t *testing.T) {
 
 func TestTheDelayOfTheOutermostRetryAfterCounts(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	row := k.fails(engine.RetryAfter(10*time.Minute, engine.RetryAfter(20*time.Minute, errBoom)), tree.Scheduled,
 		tree.WithBackoff(tree.Backoff{Cap: time.Hour}))
 	require.Equal(t, 10*time.Minute, row.RunAt.Sub(k.failures(row.ID)[0].At))
@@ -123,7 +123,7 @@ func TestTheDelayOfTheOutermostRetryAfterCounts(t *testing.T) {
 
 func TestAHandlersOwnTimeoutIsAnOrdinaryFailure(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		own, cancel := context.WithTimeout(ctx, time.Millisecond)
 		defer cancel()

@@ -55,7 +55,7 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 	}
 	config.Logger = faultlog.Guard(config.Logger)
 	c := &Client{made: time.Now(), store: st, logger: config.Logger, local: map[*fetcherSet]struct{}{}}
-	c.notifier = notifier.New(st, config.Logger, c.unanswered)
+	c.notifier = notifier.New(st, config.Logger, c.resetOnTimeout)
 	c.waiters = newWaiters(c)
 	c.inserts = newInsertBatcher(st)
 	c.Inserter = Inserter{client: c}

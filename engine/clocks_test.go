@@ -36,7 +36,7 @@ func TestWorkersWhoseClocksAreOffWorkLikeOthers(t *testing.T) {
 			require.NoError(t, err)
 			_, err = tables.Up(t.Context())
 			require.NoError(t, err)
-			k := newKitOn(t, db, db.Pool)
+			k := newFixtureOn(t, db, db.Pool)
 			apart := one[float64](k, `SELECT extract(epoch FROM now() - $1)::float8`, time.Now())
 			require.InDelta(t, 300, max(apart, -apart), 60)
 
@@ -50,7 +50,7 @@ func TestWorkersWhoseClocksAreOffWorkLikeOthers(t *testing.T) {
 			w := k.work(engine.WorkerConfig{Lease: 10 * time.Second, Queues: map[string]engine.QueueConfig{"long": {}}})
 			end := one[time.Time](k, `SELECT expires_at FROM coppice.workers`)
 			k.eventually(func() bool {
-				w.BeatSoon()
+				w.HeartbeatSoon()
 				renewed := one[time.Time](k, `SELECT expires_at FROM coppice.workers`).After(end)
 				got, err := k.Store().Rescue(t.Context(), 10)
 				require.NoError(t, err)
@@ -65,7 +65,7 @@ func TestWorkersWhoseClocksAreOffWorkLikeOthers(t *testing.T) {
 }
 
 // requireDelays expects jobs that are put off to run when their time has come, by how long that is.
-func requireDelays(t *testing.T, k *kit) {
+func requireDelays(t *testing.T, k *fixture) {
 	t.Helper()
 	ran := make(chan time.Time, 1)
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[leaf]) (any, error) {

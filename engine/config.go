@@ -34,8 +34,8 @@ type WorkerConfig struct {
 	Queues map[string]QueueConfig
 	// Name identifies the process in lists. It is truncated to tree.MaxKindBytes. Empty means the host name.
 	Name string
-	// Sole declares that no two workers use this Name at the same time, as with the pods of a StatefulSet. The jobs of
-	// a killed process are then rescued when the next worker with that name starts, instead of when the lease expires.
+	// Sole declares that Name is unique: no two workers use it at the same time, as with the pods of a StatefulSet. The
+	// jobs of a killed process are then rescued when the next worker with that name starts, not when the lease expires.
 	//
 	// Jobs are taken from every other worker with that name, even one that is alive or does not set Sole. Workers in
 	// one process therefore need different names, and note that workers without a Name use the host name. With Sole, a
@@ -75,18 +75,18 @@ type WorkerConfig struct {
 
 // withDefaults replaces zero fields with their defaults and returns all validation errors together.
 func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
-	var wrong []error
-	complain := func(format string, a ...any) { wrong = append(wrong, fmt.Errorf(format, a...)) }
+	var errs []error
+	invalid := func(format string, a ...any) { errs = append(errs, fmt.Errorf(format, a...)) }
 	queues := make(map[string]QueueConfig, len(c.Queues))
 	for name, q := range c.Queues {
 		if err := tree.CheckQueue(name); err != nil {
-			complain("Queues: name %w", err)
+			invalid("Queues: name %w", err)
 		}
 		if q.MaxRunning == 0 {
 			q.MaxRunning = DefaultMaxRunning
 		}
 		if q.MaxRunning < 1 || q.MaxRunning > 10_000 {
-			complain("Queues[%q].MaxRunning: %d is outside 1 to 10000", name, q.MaxRunning)
+			invalid("Queues[%q].MaxRunning: %d is outside 1 to 10000", name, q.MaxRunning)
 		}
 		queues[name] = q
 	}
@@ -97,86 +97,86 @@ func (c WorkerConfig) withDefaults(client *Client) (WorkerConfig, error) {
 	if c.PollInterval == 0 {
 		c.PollInterval = DefaultPollInterval
 		if !c.PollOnly {
-			c.PollInterval = min(max(c.PollInterval, time.Duration(len(queues))*askEvery), time.Hour)
+			c.PollInterval = min(max(c.PollInterval, time.Duration(len(queues))*pollIntervalPerQueue), time.Hour)
 		}
 	}
 	if c.PollInterval < 10*time.Millisecond || c.PollInterval > time.Hour {
-		complain("PollInterval: %v is outside 10ms to 1h", c.PollInterval)
+		invalid("PollInterval: %v is outside 10ms to 1h", c.PollInterval)
 	}
 	setDefault(&c.Linger, DefaultLinger)
 	if c.Linger > time.Second {
-		complain("Linger: %v is over 1s", c.Linger)
+		invalid("Linger: %v is over 1s", c.Linger)
 	}
 	setDefault(&c.Lease, DefaultLease)
 	if c.Lease < time.Second || c.Lease > time.Hour {
-		complain("Lease: %v is outside 1s to 1h", c.Lease)
+		invalid("Lease: %v is outside 1s to 1h", c.Lease)
 	}
 	if c.RenewInterval != 0 && (c.RenewInterval < 100*time.Millisecond || c.RenewInterval > c.Lease/2) {
-		complain("RenewInterval: %v is outside 100ms to half of the Lease of %v", c.RenewInterval, c.Lease)
+		invalid("RenewInterval: %v is outside 100ms to half of the Lease of %v", c.RenewInterval, c.Lease)
 	}
 	setDefault(&c.RenewInterval, c.Lease/3)
 	setDefault(&c.Grace, DefaultGrace)
 	setDefault(&c.Timeout, tree.DefaultTimeout)
 	if c.Timeout != tree.NoTimeout && (c.Timeout < 0 || c.Timeout > tree.MaxDuration) {
-		complain("Timeout: %v is outside 0 to %v; for none use tree.NoTimeout", c.Timeout, tree.MaxDuration)
+		invalid("Timeout: %v is outside 0 to %v; for none use tree.NoTimeout", c.Timeout, tree.MaxDuration)
 	}
 	policy := tree.DefaultBackoff()
 	if c.Backoff != nil {
 		policy = *c.Backoff // a copy, because the caller may change it for the next worker
 	}
 	if err := policy.Check(); err != nil {
-		complain("Backoff: %w", err)
+		invalid("Backoff: %w", err)
 	}
 	c.Backoff = &policy
 	setDefault(&c.MaxResultBytes, tree.MaxResultBytes)
 	if c.MaxResultBytes < 1 || c.MaxResultBytes > 64<<20 {
-		complain("MaxResultBytes: %d is outside 1 to %d", c.MaxResultBytes, 64<<20)
+		invalid("MaxResultBytes: %d is outside 1 to %d", c.MaxResultBytes, 64<<20)
 	}
 	for i, m := range c.Middleware {
 		if m == nil {
-			complain("Middleware[%d]: is nil", i)
+			invalid("Middleware[%d]: is nil", i)
 		}
 	}
 	if c.Name == "" {
 		if c.Sole {
-			complain("Sole: needs a Name that is unique to the process")
+			invalid("Sole: needs a Name that is unique to the process")
 		}
 		c.Name, _ = os.Hostname()
 	}
 	name := tree.CleanText(c.Name, tree.MaxKindBytes)
 	if c.Sole && name != c.Name {
-		complain("Sole: the Name is over %d bytes or not valid text, so once stored it could match another worker's", tree.MaxKindBytes)
+		invalid("Sole: the Name is over %d bytes or not valid text, so once stored it could match another worker's", tree.MaxKindBytes)
 	}
 	c.Name = name
 	if c.Logger == nil {
 		c.Logger = client.logger
 	}
 	c.Logger = faultlog.Guard(c.Logger)
-	if len(wrong) > 0 {
-		return c, fmt.Errorf("coppice: worker configuration: %w", errors.Join(wrong...))
+	if len(errs) > 0 {
+		return c, fmt.Errorf("coppice: worker configuration: %w", errors.Join(errs...))
 	}
 	return c, nil
 }
 
-// patience returns the timeout of a database call on the given try, numbered from 0. It starts at a third of the lease,
-// limited to between one second and longestFirst, and doubles with each try up to a factor of eight, because the server
+// callTimeout returns the timeout of a database call on the given try, numbered from 0. It starts at a third of the lease,
+// limited to between one second and maxFirstTimeout, and doubles with each try up to a factor of eight, because the server
 // may just be slow. Without a timeout, one dead connection would block outcomes although the others work.
-func (c *WorkerConfig) patience(try int) time.Duration {
-	first := max(c.beatWithin(), time.Second)
-	return backoff.Delay(first, first<<maxPatience, try)
+func (c *WorkerConfig) callTimeout(try int) time.Duration {
+	first := max(c.heartbeatTimeout(), time.Second)
+	return backoff.Delay(first, first<<maxTimeoutDoublings, try)
 }
 
-// beatWithin returns the timeout of a heartbeat.
-func (c *WorkerConfig) beatWithin() time.Duration { return min(c.Lease/3, longestFirst) }
+// heartbeatTimeout returns the timeout of a heartbeat.
+func (c *WorkerConfig) heartbeatTimeout() time.Duration { return min(c.Lease/3, maxFirstTimeout) }
 
-// longestFirst caps the first timeout: a long lease is no reason to wait longer on a dead connection.
-const longestFirst = 10 * time.Second
+// maxFirstTimeout caps the first timeout: a long lease is no reason to wait longer on a dead connection.
+const maxFirstTimeout = 10 * time.Second
 
-// askEvery times the number of queues is the shortest default poll interval, which allows 100 polls per second.
-const askEvery = 10 * time.Millisecond
+// pollIntervalPerQueue times the number of queues is the shortest default poll interval, which allows 100 polls per second.
+const pollIntervalPerQueue = 10 * time.Millisecond
 
-// maxPatience is the number of tries after which patience stops growing.
-const maxPatience = 3
+// maxTimeoutDoublings is the number of tries after which callTimeout stops growing.
+const maxTimeoutDoublings = 3
 
 // setDefault sets a zero value to its default.
 func setDefault[T comparable](value *T, def T) {

@@ -16,8 +16,8 @@ func TestALongLeaseIsNoReasonToWaitLongForAConnectionThatWentDark(t *testing.T) 
 		time.Second: {time.Second, 8 * time.Second}, DefaultLease: {10 * time.Second, 80 * time.Second}, time.Hour: {10 * time.Second, 80 * time.Second},
 	} {
 		c := WorkerConfig{Lease: lease}
-		require.Equal(t, want, [2]time.Duration{c.patience(0), c.patience(100)}, "lease %v", lease)
-		require.LessOrEqual(t, c.beatWithin(), want[0])
+		require.Equal(t, want, [2]time.Duration{c.callTimeout(0), c.callTimeout(100)}, "lease %v", lease)
+		require.LessOrEqual(t, c.heartbeatTimeout(), want[0])
 	}
 }
 

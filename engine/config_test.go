@@ -14,7 +14,7 @@ import (
 
 func TestEveryProblemOfAWorkersConfigurationIsListedAtOnce(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	_, err := engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{
 		Queues: map[string]engine.QueueConfig{
@@ -44,7 +44,7 @@ func TestEveryProblemOfAWorkersConfigurationIsListedAtOnce(t *testing.T) {
 
 func TestTheBoundsOfAConfigurationAreAllowed(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	for _, config := range []engine.WorkerConfig{
 		{},
@@ -61,7 +61,7 @@ func TestTheBoundsOfAConfigurationAreAllowed(t *testing.T) {
 
 func TestAWorkerNeedsAClientARegistryAndAHandler(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	_, err := engine.NewWorker(nil, k.reg, engine.WorkerConfig{})
 	require.ErrorContains(t, err, "needs a client")
 	_, err = engine.NewWorker(k.Client, nil, engine.WorkerConfig{})
@@ -100,7 +100,7 @@ func TestEveryProblemOfARegistrationIsListedAtOnce(t *testing.T) {
 
 func TestAWorkerKeepsTheHandlersThatItWasMadeWith(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	w, err := engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{})
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ import (
 func TestAQueueGoesOnWhenClaimsFromItsFrontAreCutOff(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	k.exec(`CREATE SEQUENCE looks;
 		CREATE FUNCTION long_front() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -40,7 +40,7 @@ func TestAQueueGoesOnWhenClaimsFromItsFrontAreCutOff(t *testing.T) {
 func TestALimitedQueueKeepsItsOrderThoughItsClaimsAreSlow(t *testing.T) {
 	t.Parallel()
 	const jobs = 8
-	k := newKit(t)
+	k := newFixture(t)
 	_, err := k.Store().LimitQueue(t.Context(), tree.DefaultQueue, 1, store.By{Actor: "test"})
 	require.NoError(t, err)
 	k.exec(`CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN

@@ -16,7 +16,7 @@ import (
 )
 
 // dawdle has every row of the table of jobs take some milliseconds that is changed so while a condition holds.
-func (k *kit) dawdle(ms int, change, when string) {
+func (k *fixture) dawdle(ms int, change, when string) {
 	k.t.Helper()
 	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_sleep(TG_ARGV[0]::integer / 1000.0);
@@ -27,7 +27,7 @@ func (k *kit) dawdle(ms int, change, when string) {
 
 // stallLargeBatches makes a transaction hang once it has changed more than 40 jobs in the given way, and counts those transactions in a sequence, which no
 // rollback resets. Small batches that time out on a busy machine are not counted.
-func (k *kit) stallLargeBatches(change, when string) (n func() int) {
+func (k *fixture) stallLargeBatches(change, when string) (n func() int) {
 	k.t.Helper()
 	k.exec(`CREATE SEQUENCE stalled`)
 	k.exec(`CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -53,7 +53,7 @@ func TestFewBatchesAreCutOff(t *testing.T) {
 		} {
 			t.Run(setting+" of "+name, func(t *testing.T) {
 				t.Parallel()
-				k := newKit(t)
+				k := newFixture(t)
 				if setting == "transaction_timeout" && one[int](k, `SELECT current_setting('server_version_num')::integer`) < 170000 {
 					t.Skip("only PostgreSQL 17 and later have it")
 				}
@@ -83,7 +83,7 @@ func TestFewBatchesAreCutOff(t *testing.T) {
 func TestJobsComeDueWhereFewCanAtATime(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	nodes := make([]*tree.Node, 120)
 	for i := range nodes {
@@ -100,7 +100,7 @@ func TestJobsComeDueWhereFewCanAtATime(t *testing.T) {
 func TestAStreamsChunksAreMadeSmallerWhereTheServerCutsThemOff(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.dawdle(10, "INSERT", "true")
 	const n = 250
 	got, err := k.hasty().Stream(t.Context(), tree.New(roll{}), func(yield func(*tree.Node, error) bool) {
@@ -121,7 +121,7 @@ func TestAStreamsChunksAreMadeSmallerWhereTheServerCutsThemOff(t *testing.T) {
 func TestSharedInsertsGoInSmallerPartsWhereTheServerCutsThemOff(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.dawdle(10, "INSERT", "true")
 	hasty := k.hasty()
 	var all sync.WaitGroup
@@ -144,7 +144,7 @@ func TestSharedInsertsGoInSmallerPartsWhereTheServerCutsThemOff(t *testing.T) {
 func TestAJobThatTakesTooLongToClaimHoldsUpNoOther(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.dawdle(3_000, "UPDATE", "'slow' = ANY (new.tags)")
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	slow := k.insert(tree.New(task{}, tree.Tags("slow"))).ID

@@ -25,7 +25,7 @@ func TestADeadLetterIsTheWholeRow(t *testing.T) {
 	} {
 		t.Run(table, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			running, goOn := make(chan tree.ID), make(chan struct{})
 			k.onRoll(func(_ context.Context, job *engine.Job[roll], _ *engine.Children) (any, error) {
 				if job.ParentID == 0 {
@@ -84,7 +84,7 @@ func TestADeadLetterIsTheWholeRow(t *testing.T) {
 
 func TestADedupKeyIsFreeOnceItsJobIsDead(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return nil, engine.Fatal(nil) })
 	first := k.insert(tree.New(task{}, tree.Dedup("key")))
 	require.True(t, k.insert(tree.New(task{}, tree.Dedup("key"))).Duplicate)

@@ -67,7 +67,7 @@ func TestAWorkerThatCannotListenWorksOnByPollingAndSaysSoOnce(t *testing.T) {
 			for _, c := range conns {
 				c.Release()
 			}
-			k := newKitOn(t, db, pool)
+			k := newFixtureOn(t, db, pool)
 			limit := func(n string) { k.exec(`ALTER DATABASE "` + config.ConnConfig.Database + `" CONNECTION LIMIT ` + n) }
 			started := k.starts()
 			var log logText

@@ -13,7 +13,7 @@ import (
 // otherwise it ends as requested, whichever error the handler returns.
 var ErrStopRequested = errors.New("coppice: the job was asked to stop")
 
-// StopError is the cause of a handler's context when its job is asked to stop. It records who asked and why.
+// StopError is the cause of a handler's context when its job is asked to stop. It records the actor and reason.
 type StopError struct {
 	// Closing is what becomes of the job when it stops: "cancelled", or the [tree.Reason] of a dead letter.
 	Closing string

@@ -72,8 +72,8 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 		return result, nil
 	}
 	result, err = f(ctx)
-	var not *notDoneError
-	if err != nil && !as(err, &not) {
+	var notDone *notDoneError
+	if err != nil && !as(err, &notDone) {
 		return result, err
 	}
 	var raw []byte
@@ -85,8 +85,8 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 			return result, fmt.Errorf("coppice: the step %q was done, but its result cannot be kept: %w", name, err)
 		}
 	}
-	if failed := job.endStep(name, not == nil, raw); failed != nil {
-		return result, errors.Join(err, failed)
+	if endErr := job.endStep(name, notDone == nil, raw); endErr != nil {
+		return result, errors.Join(err, endErr)
 	}
 	return result, err
 }
@@ -151,7 +151,7 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 			}
 			return nil, false, err
 		}
-		limited, cancel := context.WithTimeout(ctx, j.runner.config.patience(try))
+		limited, cancel := context.WithTimeout(ctx, j.runner.config.callTimeout(try))
 		begun, err = j.client.store.BeginStep(limited, j.runner.ID(), j.fence, name, strings.Join(names, tree.StepSeparator))
 		cancel()
 		if err == nil {
@@ -163,7 +163,7 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 		if store.IsRefused(err) || store.IsPoolClosed(err) {
 			return nil, false, err
 		}
-		j.client.unanswered(err)
+		j.client.resetOnTimeout(err)
 		j.runner.logs.stepFailures.Failed(err, "job_id", int64(j.ID), "kind", j.Kind, "step", name)
 		_ = backoff.Sleep(ctx, retryDelay(try))
 	}
@@ -177,7 +177,8 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 	case begun.Done:
 		return begun.Result, true, nil
 	case begun.Full:
-		return nil, false, fmt.Errorf("coppice: the step %q is one too many: the results of the job's steps take %d bytes; make steps jobs of their own",
+		return nil, false, fmt.Errorf("coppice: the step %q is one too many: the results of the job's steps take %d bytes; "+
+			"make steps jobs of their own",
 			name, tree.MaxStepsBytes)
 	}
 	j.steps.set(names)
@@ -203,7 +204,7 @@ func (j *JobInfo) recordStepEnd(name string, inFlight []string, done bool, resul
 	w := j.runner
 	deadline := w.sinceStart() + w.config.Lease
 	for try := 0; ; try++ {
-		ctx, cancel := context.WithTimeout(context.Background(), w.config.patience(try))
+		ctx, cancel := context.WithTimeout(context.Background(), w.config.callTimeout(try))
 		held, err := w.client.store.EndStep(ctx, w.ID(), j.fence, name, strings.Join(inFlight, tree.StepSeparator), done, result)
 		cancel()
 		switch {
@@ -217,7 +218,7 @@ func (j *JobInfo) recordStepEnd(name string, inFlight []string, done bool, resul
 			j.logStep(message, name, err)
 			return err
 		}
-		w.client.unanswered(err)
+		w.client.resetOnTimeout(err)
 		<-time.After(retryDelay(try))
 	}
 }

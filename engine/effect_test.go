@@ -20,7 +20,7 @@ import (
 // otherwise bring the job back, or end it quietly.
 func TestAnAttemptThatEndsInTheMiddleOfAStepIsNotRepeated(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	type way struct {
 		name    string
 		outcome tree.Outcome
@@ -74,7 +74,7 @@ func TestAnAttemptThatEndsInTheMiddleOfAStepIsNotRepeated(t *testing.T) {
 
 func TestAStepThatEndedWellIsNotRepeatedByTheNextAttempt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	type receipt struct{ ID string }
 	var charged, looked, refused int // touched by one attempt at a time
 	results := make(chan receipt, 10)
@@ -114,7 +114,7 @@ func TestAStepThatEndedWellIsNotRepeatedByTheNextAttempt(t *testing.T) {
 // TestAPersonsRetryRepeatsTheStep is what the dead letter is for: somebody has looked.
 func TestAPersonsRetryRepeatsTheStep(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	var runs int
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		return "done", job.Effect(ctx, engine.Once, "s", func(context.Context) error {
@@ -135,7 +135,7 @@ func TestAPersonsRetryRepeatsTheStep(t *testing.T) {
 
 func TestAShutdownInTheMiddleOfAStepDoesNotGiveTheJobBack(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := make(chan struct{})
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		err := job.Effect(ctx, engine.Once, "s", func(ctx context.Context) error {
@@ -164,7 +164,7 @@ func TestAShutdownInTheMiddleOfAStepDoesNotGiveTheJobBack(t *testing.T) {
 func TestAClaimThatIsGivenUpInTheMiddleOfAStepIsNotGivenBack(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := make(chan struct{}, 2)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		return nil, job.Effect(ctx, engine.Once, "s", func(ctx context.Context) error {
@@ -192,7 +192,7 @@ func TestAClaimThatIsGivenUpInTheMiddleOfAStepIsNotGivenBack(t *testing.T) {
 
 func TestStepsSideBySideAreEachOnRecord(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	both, goOn := make(chan struct{}, 2), make(chan struct{})
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		step := func(err error) func(context.Context) error {
@@ -224,7 +224,7 @@ func TestAStepIsRefusedBeforeItBegins(t *testing.T) {
 	never := func(context.Context) (int, error) { return 0, errors.New("it began") }
 	_, err := engine.Effect(t.Context(), engine.Once, "s", never)
 	require.ErrorContains(t, err, "not that of a handler")
-	k := newKit(t)
+	k := newFixture(t)
 	errs := make(chan error, 4)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		_, nameless := engine.Effect(ctx, "", "", never)
@@ -249,7 +249,7 @@ func TestAStepIsRefusedBeforeItBegins(t *testing.T) {
 // TestAStepWhoseResultCannotBeKeptWasDoneAllTheSame keeps it from being done twice.
 func TestAStepWhoseResultCannotBeKeptWasDoneAllTheSame(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		return engine.Effect(ctx, engine.Once, "s", func(context.Context) (string, error) { return "a\x00b", nil })
 	})

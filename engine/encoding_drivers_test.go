@@ -33,7 +33,7 @@ func TestTextReachesHandlersWhoeverStoredIt(t *testing.T) {
 			}
 			db := testdb.NewEncoded(t, c.server)
 			db.Set(t, "client_encoding = "+c.client)
-			k, converting := newKitOn(t, db, db.Pool), newKitOn(t, db, db.NewPool(t, "&client_encoding=UTF8"))
+			k, converting := newFixtureOn(t, db, db.Pool), newFixtureOn(t, db, db.NewPool(t, "&client_encoding=UTF8"))
 			seen := make(chan []string, 4)
 			engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[letter]) (string, error) {
 				seen <- []string{job.Args.To, job.Tags[0], job.Meta()["to"]}
@@ -74,7 +74,7 @@ func TestTextReachesHandlersWhoeverStoredIt(t *testing.T) {
 func TestATransactionWithAnotherEncodingThanThePoolChangesNoText(t *testing.T) {
 	t.Parallel()
 	db := testdb.NewEncoded(t, "LATIN1")
-	k := newKitOn(t, db, db.Pool)
+	k := newFixtureOn(t, db, db.Pool)
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[letter]) (string, error) { return job.Args.To, nil })
 	const ambiguous = "CAFÉ»" // in LATIN1, its last two bytes are a character of UTF-8
 	var id tree.ID

@@ -44,7 +44,7 @@ func TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters(t *testing.T) {
 	_, err = tables.Up(t.Context())
 	require.NoError(t, err)
 
-	k := newKitOn(t, db, pool)
+	k := newFixtureOn(t, db, pool)
 	const text = "é – 漢字 🌳"
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		switch {

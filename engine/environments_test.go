@@ -72,8 +72,8 @@ func environments() []environment {
 	}
 }
 
-// newKitIn is newKit in an environment.
-func newKitIn(t testing.TB, e environment) *kit {
+// newKitIn is newFixture in an environment.
+func newKitIn(t testing.TB, e environment) *fixture {
 	t.Helper()
 	db := testdb.New(t)
 	if e.setUp != "" {
@@ -97,7 +97,7 @@ func newKitIn(t testing.TB, e environment) *kit {
 		require.NoError(t, pool.QueryRow(t.Context(), "SHOW "+setting).Scan(&got))
 		require.Equal(t, value, got)
 	}
-	return newKitOn(t, db, pool)
+	return newFixtureOn(t, db, pool)
 }
 
 // awkward is text that every layer between Go and the disk may spoil.
@@ -111,7 +111,7 @@ type mood struct {
 
 func (mood) Kind() string { return "mood" }
 
-func moods(k *kit) {
+func moods(k *fixture) {
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[mood]) (mood, error) {
 		switch err := errors.New(job.Args.Text); job.Args.Act {
 		case "fatal":
@@ -147,7 +147,7 @@ func TestTheCoreWorksUnder(t *testing.T) {
 }
 
 // requireTheCore does a little of everything.
-func requireTheCore(t *testing.T, k *kit, config engine.WorkerConfig) {
+func requireTheCore(t *testing.T, k *fixture, config engine.WorkerConfig) {
 	t.Helper()
 	totals := sums(k)
 	moods(k)
@@ -172,7 +172,7 @@ type invoice struct{}
 func (invoice) Kind() string { return "invoice" }
 
 // invoices registers its handlers, and counts the steps. The first run of the child dies after its step.
-func invoices(k *kit) (charges *atomic.Int64) {
+func invoices(k *fixture) (charges *atomic.Int64) {
 	charges = new(atomic.Int64)
 	var died atomic.Bool
 	engine.MustWork(k.reg, func(ctx context.Context, job *engine.Job[invoice]) (mood, error) {
@@ -204,7 +204,7 @@ func invoices(k *kit) (charges *atomic.Int64) {
 }
 
 // aFanOutIsRestored runs an invoice, and brings its child back from the dead-letter queue.
-func aFanOutIsRestored(t *testing.T, k *kit) {
+func aFanOutIsRestored(t *testing.T, k *fixture) {
 	t.Helper()
 	root := k.insert(tree.New(invoice{})).ID
 	var dead []store.DeadChild
@@ -219,7 +219,7 @@ func aFanOutIsRestored(t *testing.T, k *kit) {
 
 // insertsOfEveryKind inserts sums of 1 (in a transaction of pgx), 5 (alone), 13 (in one of database/sql), and of 0 to 449
 // (with COPY).
-func insertsOfEveryKind(t *testing.T, k *kit) {
+func insertsOfEveryKind(t *testing.T, k *fixture) {
 	t.Helper()
 	ctx := t.Context()
 	pool := k.Store().Pool()
@@ -262,7 +262,7 @@ func insertsOfEveryKind(t *testing.T, k *kit) {
 }
 
 // endsOfEveryKind lets jobs end in every way, and looks at what was written.
-func endsOfEveryKind(t *testing.T, k *kit) {
+func endsOfEveryKind(t *testing.T, k *fixture) {
 	t.Helper()
 	fast := tree.WithBackoff(tree.Backoff{Base: time.Millisecond})
 	act := func(act string, options ...tree.Option) *tree.Node {
@@ -302,7 +302,7 @@ func endsOfEveryKind(t *testing.T, k *kit) {
 }
 
 // readsOfEveryKind runs the queries that people look through.
-func readsOfEveryKind(t *testing.T, k *kit) {
+func readsOfEveryKind(t *testing.T, k *fixture) {
 	t.Helper()
 	ctx, s := t.Context(), k.Store()
 	trees, _, err := s.Trees(ctx, store.TreeFilter{Finished: true, Queue: tree.DefaultQueue, Kind: "sum"})

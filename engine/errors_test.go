@@ -33,7 +33,7 @@ func TestWhateverAnErrorSaysItIsStoredAndTheJobGoesOn(t *testing.T) {
 		{strings.Repeat("\U0001F333", 1<<20), ""},
 		{"\\x00 is an escape, and {curly, \"quoted\"}", "\\x00 is an escape, and {curly, \"quoted\"}"},
 	}
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		err := errors.New(cases[job.Args.N/2].text)
 		if job.Args.N%2 == 1 {
@@ -64,7 +64,7 @@ func TestWhateverAnErrorSaysItIsStoredAndTheJobGoesOn(t *testing.T) {
 func TestHugeErrorsOfManyChildrenAreBounded(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const children = 200
 	text := strings.Repeat("no ", 1<<20)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, engine.Fatal(errors.New(text)) })

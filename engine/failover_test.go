@@ -27,7 +27,7 @@ func TestAJobWhoseIdIsGivenAgainLeavesNothingToTheNext(t *testing.T) {
 	require.NoError(t, err)
 	_, err = tables.Up(t.Context())
 	require.NoError(t, err)
-	k := newKitOn(t, db, db.Pool)
+	k := newFixtureOn(t, db, db.Pool)
 	began, goOn := make(chan int, 2), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		began <- job.Args.N
@@ -128,7 +128,7 @@ func TestEverybodyWhoFindsAStandbyGoesToTheNewServer(t *testing.T) {
 	require.NoError(t, receive(t, errs))
 }
 
-func (k *kit) connection() *pgxpool.Conn {
+func (k *fixture) connection() *pgxpool.Conn {
 	k.t.Helper()
 	conn, err := k.Store().Pool().Acquire(k.t.Context())
 	require.NoError(k.t, err)

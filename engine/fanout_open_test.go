@@ -30,7 +30,7 @@ func (lister) Kind() string { return "lister" }
 func TestARunningJobMayGetChildrenFromAStreamThatSurvivesItsProducer(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const pages = 700
 	var ran, listed atomic.Int64
 	early := make(chan struct{}, pages)
@@ -83,7 +83,7 @@ func TestARunningJobMayGetChildrenFromAStreamThatSurvivesItsProducer(t *testing.
 
 func TestAnOpenFanOutThatNobodySealsIsGivenUpAndNonsenseIsRefused(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		return nil, engine.FanOutOpen(time.Duration(job.Args.N))
 	})
@@ -107,7 +107,7 @@ func TestAnOpenFanOutThatNobodySealsIsGivenUpAndNonsenseIsRefused(t *testing.T) 
 func TestChildrenThatAddOneMoreBeforeTheyEndAreAllWaitedFor(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const trees, chain = 200, 5
 	var rolled atomic.Int64
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
@@ -137,7 +137,7 @@ func TestChildrenThatAddOneMoreBeforeTheyEndAreAllWaitedFor(t *testing.T) {
 // TestAListerThatLostItsWorkerAfterTheSealMayFindMore is the recipe for a list that grows: what is new by then is refused, for the parent is sealed.
 func TestAListerThatLostItsWorkerAfterTheSealMayFindMore(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[site]) (any, error) {
 		return nil, engine.FanOutOpen(0, tree.New(lister{3}))
 	})
@@ -174,7 +174,7 @@ func (listing) Kind() string { return "listing" }
 // TestAJobMayGetItsChildrenFromSeveralStreams is the recipe for that: the first to come to its end must not shut the others out.
 func TestAJobMayGetItsChildrenFromSeveralStreams(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[site]) (any, error) {
 		return nil, engine.FanOutOpen(0, tree.New(listing{}).Add(tree.New(part{job.ID, 0, 10}), tree.New(part{job.ID, 10, 300})))
 	})
@@ -201,7 +201,7 @@ func TestAJobMayGetItsChildrenFromSeveralStreams(t *testing.T) {
 
 func TestAnOpenFanOutWithoutANewChildIsLogged(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[site]) (any, error) {
 		return nil, engine.FanOutOpen(0, tree.New(lister{}, tree.Key("list")))
 	})

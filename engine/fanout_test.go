@@ -39,7 +39,7 @@ func (g grower) children(round int) []*tree.Node {
 }
 
 // grow registers handlers that fan out once for each size and then answer what each round gave.
-func (k *kit) grow() {
+func (k *fixture) grow() {
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args.N, nil })
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[grower]) (any, error) {
 		return "dropped", engine.FanOut(job.Args.children(0)...)
@@ -64,7 +64,7 @@ func (k *kit) grow() {
 
 func TestAJobThatFansOutWaitsForItsChildrenAndRollsThemUpRoundByRound(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.grow()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	r := k.insert(tree.New(grower{Sizes: []int{2, 1, 0, 3}}))
@@ -81,7 +81,7 @@ func TestAJobThatFansOutWaitsForItsChildrenAndRollsThemUpRoundByRound(t *testing
 // TestAJobThatFansOutMakesRoomInItsQueue for one that found the queue full, without a poll.
 func TestAJobThatFansOutMakesRoomInItsQueue(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	_, err := k.Store().LimitQueue(t.Context(), tree.DefaultQueue, 1, me())
 	require.NoError(t, err)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -99,7 +99,7 @@ func TestAJobThatFansOutMakesRoomInItsQueue(t *testing.T) {
 func TestAChildMayFanOutInItsTurn(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.grow()
 	var ran atomic.Int64
 	k.onRoll(func(_ context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
@@ -115,7 +115,7 @@ func TestAChildMayFanOutInItsTurn(t *testing.T) {
 func TestFanOutsOfThousandsGoInByCopy(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.grow()
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
@@ -128,7 +128,7 @@ func TestFanOutsOfThousandsGoInByCopy(t *testing.T) {
 func TestAChildWithAKeyIsMadeOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.grow()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	r := k.insert(tree.New(grower{Sizes: []int{3, 3, 5}, Keyed: true}))
@@ -141,7 +141,7 @@ func TestAChildWithAKeyIsMadeOnce(t *testing.T) {
 func TestAFinalizerThatAsksForNoNewChildAgainAndAgainDies(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	var rounds atomic.Int64
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) {
@@ -157,7 +157,7 @@ func TestAFinalizerThatAsksForNoNewChildAgainAndAgainDies(t *testing.T) {
 
 func TestAKeyIsRememberedForChildrenWithoutResultsAndForCancelledOnes(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	starts := make(chan int, 10)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		starts <- job.Args.N
@@ -188,7 +188,7 @@ func TestAKeyIsRememberedForChildrenWithoutResultsAndForCancelledOnes(t *testing
 
 func TestAFanOutOntoADeadLettersKeyFailsTheAttempt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, engine.Fatal(errBoom) })
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) {
 		return nil, engine.FanOut(tree.New(task{}, tree.Key("same")), tree.New(task{}, tree.Key("other")))
@@ -203,7 +203,7 @@ func TestAFanOutOntoADeadLettersKeyFailsTheAttempt(t *testing.T) {
 
 func TestAFanOutThatCannotBeInsertedSendsTheJobToTheDeadLetters(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		return nil, engine.FanOut(tree.New(task{}), tree.New(task{}, tree.Queue("")))
 	})
@@ -217,14 +217,14 @@ func TestAFanOutThatCannotBeInsertedSendsTheJobToTheDeadLetters(t *testing.T) {
 
 func TestAFanOutWhoseOptionPanicsIsRefusedForGood(t *testing.T) {
 	t.Parallel()
-	row := newKit(t).fails(engine.FanOut(tree.New(task{}, func(s *tree.Spec) { s.Meta["a"] = "b" })), tree.Dead)
+	row := newFixture(t).fails(engine.FanOut(tree.New(task{}, func(s *tree.Spec) { s.Meta["a"] = "b" })), tree.Dead)
 	require.Equal(t, tree.ReasonBadFanOut, row.Reason)
 	require.Contains(t, row.Error, "options: one panicked: assignment to entry in nil map")
 }
 
 func TestAFanOutThatWantsItsOwnJobsDedupKeyIsRefusedForGood(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	row := k.fails(engine.FanOut(tree.New(task{1}), tree.New(task{2}, tree.Dedup("mine"))), tree.Dead, tree.Dedup("mine"))
 	require.Equal(t, tree.ReasonBadFanOut, row.Reason)
 	require.Equal(t, 1, row.Attempt, "to wait for the key would be to wait for itself")
@@ -233,7 +233,7 @@ func TestAFanOutThatWantsItsOwnJobsDedupKeyIsRefusedForGood(t *testing.T) {
 
 func TestAFanOutThatWantsTheDedupKeyOfAJobAboveItIsRefusedForGood(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		return nil, engine.FanOut(tree.New(leaf{}), tree.New(leaf{}, tree.Dedup("nightly")))
 	})
@@ -249,7 +249,7 @@ func TestAFanOutThatWantsTheDedupKeyOfAJobAboveItIsRefusedForGood(t *testing.T) 
 // holder from its start.
 func TestAFanOutThatWantsTheDedupKeyOfAJobBehindItInItsGroupIsRefusedForGood(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[leaf]) (any, error) {
 		return nil, engine.FanOut(tree.New(task{}, tree.Dedup("k")))
 	})
@@ -266,7 +266,7 @@ func TestAFanOutThatWantsTheDedupKeyOfAJobBehindItInItsGroupIsRefusedForGood(t *
 
 func TestAFanOutWhoseDedupKeyIsHeldIsTriedAgainWhole(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	holder := k.insert(tree.New(task{}, tree.Dedup("key"), tree.Queue("elsewhere")))
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[leaf]) (any, error) {
@@ -286,7 +286,7 @@ func TestAFanOutWhoseDedupKeyIsHeldIsTriedAgainWhole(t *testing.T) {
 
 func TestAFanOutOfALostClaimIsNotMade(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, carryOn := make(chan tree.ID), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		started <- job.ID
@@ -305,7 +305,7 @@ func TestAFanOutOfALostClaimIsNotMade(t *testing.T) {
 
 func TestAHandlerMayPassItsPriorityOn(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		return nil, engine.FanOut(tree.New(leaf{}, tree.Queue("nobody")), tree.New(leaf{}, tree.Queue("nobody"), tree.Priority(job.Priority)))
 	})
@@ -318,7 +318,7 @@ func TestAHandlerMayPassItsPriorityOn(t *testing.T) {
 }
 
 // slowly has the insert of a job of priority 7 take so many seconds.
-func (k *kit) slowly(seconds float64) {
+func (k *fixture) slowly(seconds float64) {
 	k.t.Helper()
 	k.exec(fmt.Sprintf(`CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(%g); RETURN NEW; END $$;
 		CREATE TRIGGER slow BEFORE INSERT ON coppice.jobs FOR EACH ROW WHEN (NEW.priority = 7) EXECUTE FUNCTION slow()`, seconds))
@@ -327,7 +327,7 @@ func (k *kit) slowly(seconds float64) {
 func TestALargeFanOutMayTakeLongerThanALease(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.slowly(2)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		children := make([]*tree.Node, 3_000)
@@ -345,7 +345,7 @@ func TestALargeFanOutMayTakeLongerThanALease(t *testing.T) {
 func TestAFanOutThatTheServerAlwaysCutsOffIsAFailedAttempt(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE FUNCTION cut() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			RAISE EXCEPTION 'canceling statement due to statement timeout' USING ERRCODE = 'query_canceled';
 		END $$;
@@ -362,7 +362,7 @@ func TestAFanOutThatTheServerAlwaysCutsOffIsAFailedAttempt(t *testing.T) {
 // TestAFanOutThatNobodyMayRollUpIsLoggedOnce is for who forgot to register a Finalize handler, or its alias.
 func TestAFanOutThatNobodyMayRollUpIsLoggedOnce(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 0 {
 			return nil, engine.FanOut(tree.New(task{1}))
@@ -384,7 +384,7 @@ func TestAFanOutThatNobodyMayRollUpIsLoggedOnce(t *testing.T) {
 // TestAJobThatIsInItsOwnWaySaysSo is for who inserts the next run of a job, or its children, from its handler.
 func TestAJobThatIsInItsOwnWaySaysSo(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	added := make(chan error, 2)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		next, err := job.Client().Insert(ctx, tree.New(task{job.Args.N + 1}, tree.Dedup("tick")))

@@ -74,7 +74,7 @@ func (w *fanOutWriter) write(a *attempt, plan *tree.Plan) error {
 	failAt := deadline // a lease after the database was last unavailable
 	forSize := time.Duration(len(plan.Specs))*fanOutPerJob + time.Duration(bytesOf(plan))*fanOutPerByte
 	for try := 0; ; try++ {
-		ctx, cancel := context.WithTimeout(w.ctx, w.config.patience(try)+forSize)
+		ctx, cancel := context.WithTimeout(w.ctx, w.config.callTimeout(try)+forSize)
 		got, err := w.client.store.FanOut(ctx, w.ID(), claim.Fence, plan)
 		if err != nil && (ctx.Err() != nil || unavailable(err)) {
 			failAt = w.sinceStart() + w.config.Lease
@@ -96,7 +96,7 @@ func (w *fanOutWriter) write(a *attempt, plan *tree.Plan) error {
 			return err // nothing was written, and a retry would fail too
 		case w.sinceStart() > deadline && store.IsStatementCancelled(err):
 			return err // not written because it exceeds statement_timeout, which the user needs to know
-		case (w.sinceStart() > deadline || w.ctx.Err() != nil || store.IsPoolClosed(err)) && w.releasing.Load():
+		case (w.sinceStart() > deadline || w.ctx.Err() != nil || store.IsPoolClosed(err)) && w.stopping.Load():
 			// The fan-out may or may not have committed. If not, the job returns to its queue when the next heartbeat
 			// finds the unknown claim or the lease expires.
 			w.held.forget(claim.Fence)
@@ -107,7 +107,7 @@ func (w *fanOutWriter) write(a *attempt, plan *tree.Plan) error {
 		case w.sinceStart() > failAt:
 			return err // for example a missing privilege, or a server without enough memory
 		}
-		w.client.unanswered(err)
+		w.client.resetOnTimeout(err)
 		w.logs.fanOutFailures.Failed(err, "job_id", int64(claim.ID), "kind", claim.Kind)
 		<-time.After(retryDelay(try))
 	}

@@ -15,7 +15,7 @@ type fetcherSet struct {
 	lanes                    map[string]*lane // by queue
 	workKinds, finalizeKinds []string
 	settler                  *settler.Settler
-	run                      func(*lane, *store.Claim) (worked bool)
+	run                      func(*lane, *store.Claim) (ran bool)
 	shedAfter                time.Duration // stuckAfter, except in tests
 
 	// turns is a semaphore that limits concurrent claims to the size of the pool. Otherwise 1,000 fetchers queued for
@@ -136,7 +136,7 @@ func (s *fetcherSet) settled(batch []store.Ending, result *store.Settled) {
 // stuck returns the queues whose next claim is long overdue, sorted by name.
 func (s *fetcherSet) stuck() (queues []string) {
 	for _, name := range sortedKeys(s.lanes) {
-		if since := time.Duration(s.lanes[name].busySince.Load()); since != 0 && s.sinceStart()-since > s.config.stuckFor() {
+		if since := time.Duration(s.lanes[name].busySince.Load()); since != 0 && s.sinceStart()-since > s.config.stuckThreshold() {
 			queues = append(queues, name)
 		}
 	}

@@ -45,28 +45,28 @@ func Guard[A tree.Args](f func(ctx context.Context, job *Job[A]) (skip string, e
 }
 
 // check fills in defaults and lists everything that is wrong.
-func (o *handlerOptions) check() (wrong []error) {
+func (o *handlerOptions) check() (errs []error) {
 	for _, alias := range o.aliases {
 		if err := tree.CheckKind(alias); err != nil {
-			wrong = append(wrong, fmt.Errorf("alias: %w", err))
+			errs = append(errs, fmt.Errorf("alias: %w", err))
 		}
 	}
 	if o.timeout != tree.NoTimeout && (o.timeout < 0 || o.timeout > tree.MaxDuration) {
-		wrong = append(wrong, fmt.Errorf("timeout %v is outside 0 to %v; for none use tree.NoTimeout", o.timeout, tree.MaxDuration))
+		errs = append(errs, fmt.Errorf("timeout %v is outside 0 to %v; for none use tree.NoTimeout", o.timeout, tree.MaxDuration))
 	}
 	if o.backoff != nil {
 		if err := o.backoff.Check(); err != nil {
-			wrong = append(wrong, fmt.Errorf("backoff: %w", err))
+			errs = append(errs, fmt.Errorf("backoff: %w", err))
 		}
 	}
 	if o.circuitKey != nil && o.circuit == nil {
 		o.circuit = &CircuitConfig{}
 	}
 	if o.circuit != nil {
-		config, bad := o.circuit.withDefaults()
-		o.circuit, wrong = &config, append(wrong, bad...)
+		config, circuitErrs := o.circuit.withDefaults()
+		o.circuit, errs = &config, append(errs, circuitErrs...)
 	}
-	return wrong
+	return errs
 }
 
 // optionFunc returns the function that was passed to a generic option, or nil if the option was not used. It is an

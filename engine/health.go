@@ -35,7 +35,7 @@ func (h Health) Err() error {
 	}
 	var errs []error
 	if h.LeaseLeft <= 0 {
-		errs = append(errs, errors.New("coppice: the worker's lease has expired: the database has not answered in time"))
+		errs = append(errs, errors.New("coppice: the worker's lease has expired: the database has not responded in time"))
 	}
 	if len(h.Stuck) > 0 {
 		errs = append(errs, fmt.Errorf("coppice: claiming has stalled in the queues %q", h.Stuck))
@@ -51,10 +51,12 @@ func (w *Worker) Health() Health {
 		Running: len(held.running()), Unwritten: held.unwritten(), ClaimErr: held.health.err(),
 	}
 	if expiry := time.Duration(w.lease.expiresAt.Load()); expiry != 0 {
-		h.Working, h.LeaseLeft = !w.env.releasing.Load(), expiry-w.env.sinceStart()
+		h.Working, h.LeaseLeft = !w.env.stopping.Load(), expiry-w.env.sinceStart()
 	}
 	return h
 }
 
-// stuckFor returns a duration longer than any claim can take, including its timeout and the waits before it.
-func (c *WorkerConfig) stuckFor() time.Duration { return c.patience(maxPatience) + c.Lease }
+// stuckThreshold returns a duration longer than any claim can take, including its timeout and the waits before it.
+func (c *WorkerConfig) stuckThreshold() time.Duration {
+	return c.callTimeout(maxTimeoutDoublings) + c.Lease
+}

@@ -15,8 +15,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// newInterceptedKit is newKit with a pool whose batches pass through f.
-func newInterceptedKit(t *testing.T, f testdb.Intercept) *kit {
+// newInterceptedKit is newFixture with a pool whose batches pass through f.
+func newInterceptedKit(t *testing.T, f testdb.Intercept) *fixture {
 	t.Helper()
 	db := testdb.New(t)
 	config, err := pgxpool.ParseConfig(db.URL)
@@ -25,7 +25,7 @@ func newInterceptedKit(t *testing.T, f testdb.Intercept) *kit {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	return newKitOn(t, db, pool)
+	return newFixtureOn(t, db, pool)
 }
 
 func TestAWorkerThatCannotReadAJobIsUnhealthyAndStopsClaimingIt(t *testing.T) {
@@ -77,8 +77,8 @@ func TestAWorkerWhoseClaimsKeepFailingIsUnhealthy(t *testing.T) {
 func TestAWorkerWhoseConnectionCannotEncodeAJobNamesTheRemedy(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
-	id := newKitOn(t, db, db.Pool).insert(tree.New(letter{"漢"})).ID
-	k := newKitOn(t, db, db.NewPool(t, "&client_encoding=LATIN1"))
+	id := newFixtureOn(t, db, db.Pool).insert(tree.New(letter{"漢"})).ID
+	k := newFixtureOn(t, db, db.NewPool(t, "&client_encoding=LATIN1"))
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[letter]) (int, error) { return 0, nil })
 	w := k.work(engine.WorkerConfig{})
 	k.eventually(func() bool { return w.Health().Err() != nil }, "the worker stays healthy")

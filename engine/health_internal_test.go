@@ -14,7 +14,7 @@ func TestAQueueIsStuckWhoseClaimerNeitherSleepsNorGoesRound(t *testing.T) {
 	t.Parallel()
 	config := WorkerConfig{Lease: time.Second}
 	set := newTestFetcherSet(config)
-	set.created = set.created.Add(-config.stuckFor() - time.Hour)
+	set.created = set.created.Add(-config.stuckThreshold() - time.Hour)
 	for _, queue := range []string{"asleep", "busy", "stuck"} {
 		set.lanes[queue] = newLane(set, queue, 1)
 	}
@@ -44,7 +44,7 @@ func TestNoQueueIsStuckWhoseWorkerStops(t *testing.T) {
 	for _, l := range w.fetchers.lanes {
 		l.loop(claiming)
 	}
-	w.env.created = w.env.created.Add(-w.env.config.stuckFor() - time.Minute)
+	w.env.created = w.env.created.Add(-w.env.config.stuckThreshold() - time.Minute)
 	require.Empty(t, w.Health().Stuck)
 }
 

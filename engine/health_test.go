@@ -15,7 +15,7 @@ import (
 func TestHealthTellsAnIdleWorkerFromOneWithoutADatabase(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	inside, goOn := make(chan struct{}), make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		close(inside)
@@ -27,24 +27,24 @@ func TestHealthTellsAnIdleWorkerFromOneWithoutADatabase(t *testing.T) {
 	require.False(t, w.Health().Working)
 	require.ErrorContains(t, w.Health().Err(), "not started")
 	require.NoError(t, w.Start(t.Context()))
-	require.Eventually(t, func() bool { return w.Health().Err() == nil }, patience, time.Millisecond, "without a job it is as well as with one")
-	require.Eventually(t, func() bool { return w.Health().Listening }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return w.Health().Err() == nil }, testTimeout, time.Millisecond, "without a job it is as well as with one")
+	require.Eventually(t, func() bool { return w.Health().Listening }, testTimeout, time.Millisecond)
 	r := k.insert(tree.New(task{}))
 	receive(t, inside)
 	require.Equal(t, 1, w.Health().Running)
 	close(goOn)
 	k.await(r.ID, tree.Completed)
-	require.Eventually(t, func() bool { return w.Health().Running+w.Health().Unwritten == 0 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return w.Health().Running+w.Health().Unwritten == 0 }, testTimeout, time.Millisecond)
 
 	tx, err := k.db.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	_, err = tx.Exec(t.Context(), "LOCK TABLE "+k.db.Schema+".workers") // beats get no answer
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return w.Health().Err() != nil }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return w.Health().Err() != nil }, testTimeout, time.Millisecond)
 	require.ErrorContains(t, w.Health().Err(), "lease has expired")
 	require.True(t, w.Health().Working)
 	require.NoError(t, tx.Rollback(t.Context()))
-	require.Eventually(t, func() bool { return w.Health().Err() == nil }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return w.Health().Err() == nil }, testTimeout, time.Millisecond)
 
 	require.NoError(t, w.Stop(t.Context()))
 	require.Error(t, w.Health().Err())

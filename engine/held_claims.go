@@ -15,24 +15,24 @@ type heldClaims struct {
 	health claimHealth
 
 	mu   sync.Mutex // protects following fields
-	jobs map[tree.ID]held
-	// left holds claims whose handlers are still running although this worker has claimed their jobs again.
-	left map[store.Fence]held
+	jobs map[tree.ID]heldClaim
+	// superseded holds claims whose handlers are still running although this worker has claimed their jobs again.
+	superseded map[store.Fence]heldClaim
 }
 
-type held struct {
-	seq    int64
-	cancel context.CancelCauseFunc // nil: no handler runs
-	ctx    context.Context         //nolint:containedctx // the handler's, to see whether it heeds its end
-	deaf   uint8                   // how many times it was seen running after ctx ended
-	ended  bool                    // the handler has ended; the outcome is not yet written
+type heldClaim struct {
+	seq     int64
+	cancel  context.CancelCauseFunc // nil: no handler runs
+	ctx     context.Context         //nolint:containedctx // the handler's, to detect one that ignores cancellation
+	overdue uint8                   // how many times it was seen running after ctx ended
+	ended   bool                    // the handler has ended; the outcome is not yet written
 	// What to do with the job if it has not started yet.
-	stop bool // settle it as stopped
-	back bool // release it
+	stop    bool // settle it as stopped
+	release bool // release it
 }
 
 func newHeldClaims() *heldClaims {
-	return &heldClaims{jobs: map[tree.ID]held{}, left: map[store.Fence]held{}}
+	return &heldClaims{jobs: map[tree.ID]heldClaim{}, superseded: map[store.Fence]heldClaim{}}
 }
 
 // take records claims and returns those that are new to this worker. Claims commit asynchronously, so a server crash
@@ -50,45 +50,45 @@ func (c *heldClaims) take(jobs []store.Claim) []store.Claim {
 		}
 		if ok && old.cancel != nil {
 			old.cancel(ErrClaimLost)
-			c.left[store.Fence{ID: j.ID, Seq: old.seq}] = old
+			c.superseded[store.Fence{ID: j.ID, Seq: old.seq}] = old
 		}
-		c.jobs[j.ID] = held{seq: j.Seq}
+		c.jobs[j.ID] = heldClaim{seq: j.Seq}
 		fresh = append(fresh, *j)
 	}
 	return fresh
 }
 
-// goAhead tells a slot what to do with a claim.
-type goAhead uint8
+// disposition tells a slot what to do with a claim.
+type disposition uint8
 
 const (
-	goNot   goAhead = iota // nothing: the claim is lost, or has run
-	goRun                  // run the handler
-	goStop                 // settle it as stopped
-	goBack                 // release it
-	goLater                // release it with a delay: its start could not be recorded
+	claimIgnore  disposition = iota // nothing: the claim is lost, or has run
+	claimRun                        // run the handler
+	claimStop                       // settle it as stopped
+	claimRelease                    // release it
+	claimDefer                      // release it with a delay: its start could not be recorded
 )
 
 // start records that a slot has taken a claim and returns what the slot must do. The claim may already have been lost,
 // or may already have run: it is handed out twice if it was presumed lost and then made again under the same number.
-func (c *heldClaims) start(ctx context.Context, f store.Fence, cancel context.CancelCauseFunc) goAhead {
+func (c *heldClaims) start(ctx context.Context, f store.Fence, cancel context.CancelCauseFunc) disposition {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.jobs[f.ID]
 	if !ok || h.seq != f.Seq || h.cancel != nil || h.ended {
-		return goNot
+		return claimIgnore
 	}
-	do := goRun
+	next := claimRun
 	switch {
 	case h.stop:
-		do, h.ended = goStop, true
-	case h.back:
-		do, h.ended = goBack, true
+		next, h.ended = claimStop, true
+	case h.release:
+		next, h.ended = claimRelease, true
 	default:
 		h.cancel, h.ctx = cancel, ctx
 	}
 	c.jobs[f.ID] = h
-	return do
+	return next
 }
 
 // begin records the context of the handler that is about to run. It returns false if the job was put on hold or the
@@ -97,7 +97,7 @@ func (c *heldClaims) begin(ctx context.Context, f store.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.jobs[f.ID]
-	if !ok || h.seq != f.Seq || h.back {
+	if !ok || h.seq != f.Seq || h.release {
 		return false
 	}
 	h.ctx = ctx
@@ -110,30 +110,30 @@ func (c *heldClaims) begin(ctx context.Context, f store.Fence) bool {
 func (c *heldClaims) apply(directives []store.Directive) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, t := range directives {
-		h, ok := c.jobs[t.ID]
-		if !ok || h.seq != t.Seq {
+	for _, d := range directives {
+		h, ok := c.jobs[d.ID]
+		if !ok || h.seq != d.Seq {
 			continue
 		}
 		switch {
-		case t.Closing == "":
-			h.back = t.Held
+		case d.Closing == "":
+			h.release = d.Held
 		case h.cancel != nil:
-			h.cancel(stopError(t))
+			h.cancel(stopError(d))
 		default:
 			h.stop = true
 		}
-		c.jobs[t.ID] = h
+		c.jobs[d.ID] = h
 	}
 }
 
-// stop notes that the handler has ended; the claim is held until its outcome is written.
-func (c *heldClaims) stop(f store.Fence) {
+// finish records that the handler has ended; the claim is held until its outcome is written.
+func (c *heldClaims) finish(f store.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.jobs[f.ID]
 	if !ok || h.seq != f.Seq {
-		delete(c.left, f)
+		delete(c.superseded, f)
 		return
 	}
 	h.cancel, h.ctx, h.ended = nil, nil, true
@@ -150,12 +150,12 @@ func (c *heldClaims) forget(f store.Fence) {
 }
 
 // drop forgets claims whose outcomes are written.
-func (c *heldClaims) drop(endings []store.Ending) {
+func (c *heldClaims) drop(outcomes []store.Ending) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i := range endings {
-		if h, ok := c.jobs[endings[i].ID]; ok && h.seq == endings[i].Seq {
-			delete(c.jobs, endings[i].ID)
+	for i := range outcomes {
+		if h, ok := c.jobs[outcomes[i].ID]; ok && h.seq == outcomes[i].Seq {
+			delete(c.jobs, outcomes[i].ID)
 		}
 	}
 }
@@ -172,14 +172,14 @@ func (c *heldClaims) lose(f store.Fence) {
 // loseAll gives up every claim, because other workers have taken the jobs or will. Jobs that have not started never
 // will. A running job stays in the map until its handler returns, even if the handler ignores its context: if the lease
 // turns out to be valid, the job must not be released and run twice at once. A finished job stays until the database
-// has accepted or refused its outcome.
-func (c *heldClaims) loseAll(why error) {
+// has accepted or rejected its outcome.
+func (c *heldClaims) loseAll(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, h := range c.jobs {
 		switch {
 		case h.cancel != nil:
-			h.cancel(why)
+			h.cancel(cause)
 		case !h.ended:
 			delete(c.jobs, id)
 		}
@@ -242,20 +242,20 @@ func (c *heldClaims) holds(f store.Fence) bool {
 func (c *heldClaims) ignoringCancellation() (out []context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	look := func(h held) held {
-		if h.cancel == nil || h.deaf > 1 || h.ctx.Err() == nil {
+	check := func(h heldClaim) heldClaim {
+		if h.cancel == nil || h.overdue > 1 || h.ctx.Err() == nil {
 			return h
 		}
-		if h.deaf++; h.deaf > 1 {
+		if h.overdue++; h.overdue > 1 {
 			out = append(out, h.ctx)
 		}
 		return h
 	}
 	for id, h := range c.jobs {
-		c.jobs[id] = look(h)
+		c.jobs[id] = check(h)
 	}
-	for f, h := range c.left {
-		c.left[f] = look(h)
+	for f, h := range c.superseded {
+		c.superseded[f] = check(h)
 	}
 	return out
 }
@@ -270,7 +270,7 @@ func (c *heldClaims) running() []tree.ID {
 			ids = append(ids, id)
 		}
 	}
-	for f := range c.left {
+	for f := range c.superseded {
 		ids = append(ids, f.ID)
 	}
 	slices.Sort(ids)

@@ -20,7 +20,7 @@ func startOn(t *testing.T, c *heldClaims, f store.Fence) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	t.Cleanup(func() { cancel(nil) })
-	require.Equal(t, goRun, c.start(ctx, f, cancel))
+	require.Equal(t, claimRun, c.start(ctx, f, cancel))
 	return ctx
 }
 
@@ -49,10 +49,10 @@ func TestAClaimUnderAHigherNumberCancelsTheOldHandler(t *testing.T) {
 	require.Equal(t, []tree.ID{1}, c.running(), "the old handler runs on")
 	require.Empty(t, c.ignoringCancellation())
 	require.Equal(t, []context.Context{ctx}, c.ignoringCancellation())
-	c.stop(old.Fence) // the old handler returns after the new claim
+	c.finish(old.Fence) // the old handler returns after the new claim
 	require.Empty(t, c.running())
 	newCtx := startOn(t, c, now[0].Fence)
-	c.stop(old.Fence)
+	c.finish(old.Fence)
 	c.drop([]store.Ending{{Fence: old.Fence}})
 	require.True(t, c.holds(now[0].Fence), "what is written for the old claim does not end the new one")
 	require.NoError(t, newCtx.Err())
@@ -64,9 +64,9 @@ func TestAClaimThatWasLostBeforeItsHandlerRanNeverStarts(t *testing.T) {
 	c := newHeldClaims()
 	old := c.take([]store.Claim{claimOf(1, 1)})[0]
 	c.take([]store.Claim{claimOf(1, 2)})
-	require.Equal(t, goNot, c.start(t.Context(), old.Fence, func(error) {}))
+	require.Equal(t, claimIgnore, c.start(t.Context(), old.Fence, func(error) {}))
 	c.loseAll(ErrClaimLost)
-	require.Equal(t, goNot, c.start(t.Context(), store.Fence{ID: 1, Seq: 2}, func(error) {}))
+	require.Equal(t, claimIgnore, c.start(t.Context(), store.Fence{ID: 1, Seq: 2}, func(error) {}))
 	require.Empty(t, c.jobs)
 }
 
@@ -77,7 +77,7 @@ func TestLosingAllClaimsCancelsEveryHandlerAndHoldsItsJobUntilItEnds(t *testing.
 	for id := range tree.ID(5) {
 		running = append(running, startOn(t, c, c.take([]store.Claim{claimOf(id, 1)})[0].Fence))
 	}
-	c.stop(store.Fence{ID: 3, Seq: 1})
+	c.finish(store.Fence{ID: 3, Seq: 1})
 	c.loseAll(ErrClaimLost)
 	for id, ctx := range running {
 		require.Equal(t, id != 3, errors.Is(context.Cause(ctx), ErrClaimLost), "handler %d", id)
@@ -85,7 +85,7 @@ func TestLosingAllClaimsCancelsEveryHandlerAndHoldsItsJobUntilItEnds(t *testing.
 	}
 	require.Equal(t, []tree.ID{0, 1, 2, 4}, c.running())
 	for id := range tree.ID(3) {
-		c.stop(store.Fence{ID: id, Seq: 1})
+		c.finish(store.Fence{ID: id, Seq: 1})
 		c.forget(store.Fence{ID: id, Seq: 1})
 	}
 	require.Equal(t, []tree.ID{4}, c.running())
@@ -99,7 +99,7 @@ func TestAJobMayBeClaimedAgainBeforeItsLastOutcomeIsDropped(t *testing.T) {
 	c := newHeldClaims()
 	old := c.take([]store.Claim{claimOf(1, 1)})[0]
 	startOn(t, c, old.Fence)
-	c.stop(old.Fence)
+	c.finish(old.Fence)
 	require.Len(t, c.take([]store.Claim{claimOf(1, 2)}), 1)
 	c.drop([]store.Ending{{Fence: old.Fence}})
 	require.True(t, c.holds(store.Fence{ID: 1, Seq: 2}))
@@ -113,10 +113,10 @@ func TestAClaimThatWasHandedOutTwiceStartsOnce(t *testing.T) {
 	c.loseAll(ErrClaimLost) // before it started; the server, which crashed, has forgotten the claim
 	require.Len(t, c.take(claim), 1, "made anew, under its old number")
 	cancel := func(error) {}
-	require.Equal(t, goRun, c.start(t.Context(), claim[0].Fence, cancel), "of two in the lane, the first")
-	require.Equal(t, goNot, c.start(t.Context(), claim[0].Fence, cancel), "the second, beside it")
-	c.stop(claim[0].Fence)
-	require.Equal(t, goNot, c.start(t.Context(), claim[0].Fence, cancel), "the second, after it")
+	require.Equal(t, claimRun, c.start(t.Context(), claim[0].Fence, cancel), "of two in the lane, the first")
+	require.Equal(t, claimIgnore, c.start(t.Context(), claim[0].Fence, cancel), "the second, beside it")
+	c.finish(claim[0].Fence)
+	require.Equal(t, claimIgnore, c.start(t.Context(), claim[0].Fence, cancel), "the second, after it")
 }
 
 func TestAJobThatIsHeldWhileItsStartIsRecordedGoesBack(t *testing.T) {

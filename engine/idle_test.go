@@ -21,7 +21,7 @@ import (
 )
 
 // newPollingKit returns a kit that calls polled with the arguments of every search for due jobs.
-func newPollingKit(t *testing.T, polled func(args []any)) *kit {
+func newPollingKit(t *testing.T, polled func(args []any)) *fixture {
 	t.Helper()
 	db := testdb.New(t)
 	config, err := pgxpool.ParseConfig(db.URL)
@@ -35,7 +35,7 @@ func newPollingKit(t *testing.T, polled func(args []any)) *kit {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	k := newKitOn(t, db, pool)
+	k := newFixtureOn(t, db, pool)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	return k
 }
@@ -90,7 +90,7 @@ func TestAThousandIdleQueuesNeedLittleMemory(t *testing.T) {
 func TestGoroutinesFollowTheRunningJobs(t *testing.T) {
 	testspeed.Slow(t)
 	const burst = 500
-	k := newKit(t)
+	k := newFixture(t)
 	started, finish := make(chan struct{}, burst), make(chan struct{})
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		started <- struct{}{}

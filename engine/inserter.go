@@ -35,8 +35,8 @@ type Receipt struct {
 	ID tree.ID
 	// Duplicate is true if a live job held the dedup key, so nothing was inserted.
 	Duplicate bool
-	// Closing is true if the key's holder is being cancelled or stopped and will not run again. To get the work done,
-	// insert the job again after the holder has ended ([Wait]).
+	// Closing is true if the key's holder is terminating: it is being cancelled or stopped and will not run again. To get
+	// the work done, insert the job again after the holder has ended ([Wait]).
 	Closing bool
 	// Stalled is true if the key's holder is waiting and a dead letter blocks its tree. Every insert with that key is a
 	// duplicate until the dead letter is retried or deleted.
@@ -73,12 +73,12 @@ type DuplicateError = store.DuplicateError
 
 // Insert inserts a job, or a whole tree, in one transaction. All limits are checked before anything is
 // written. If a live job holds the dedup key of a single job, nothing is inserted and the [Receipt] names
-// that job; a tree with such a node is refused (see [tree.OnDuplicate] for other policies).
+// that job; a tree with such a node is rejected (see [tree.OnDuplicate] for other policies).
 //
 // Errors: [*tree.InvalidError], [*DuplicateError], *migrations.MissingError, or a database error. If the connection
 // broke, the job may or may not exist; with a dedup key it is safe to insert it again.
 //
-// Once the insert has been sent, only ctx limits the wait for the answer. Give ctx a deadline if the network may
+// Once the insert has been sent, only ctx limits the wait for the response. Give ctx a deadline if the network may
 // drop connections silently.
 func (i Inserter) Insert(ctx context.Context, node *tree.Node) (Receipt, error) {
 	out, err := i.InsertMany(ctx, node)
@@ -137,10 +137,13 @@ func receipts(plan *tree.Plan, rows []store.Inserted) []Receipt {
 		for to < len(rows) && plan.Specs[to].Root == from {
 			to++
 		}
-		r := Receipt{ID: rows[from].ID, Duplicate: rows[from].Duplicate, Closing: rows[from].Closing, Stalled: rows[from].Stalled, Replaced: rows[from].Replaced}
+		root := rows[from]
+		r := Receipt{ID: root.ID, Duplicate: root.Duplicate, Closing: root.Closing, Stalled: root.Stalled, Replaced: root.Replaced}
 		for i := from + 1; i < to && !r.Duplicate; i++ {
 			if rows[i].Duplicate { // a duplicate below an inserted root was skipped
-				r.Skipped = append(r.Skipped, SkippedNode{plan.Path(i), plan.Specs[i].DedupKey, rows[i].ID, rows[i].Closing, rows[i].Stalled})
+				r.Skipped = append(r.Skipped, SkippedNode{
+					Path: plan.Path(i), Key: plan.Specs[i].DedupKey, ID: rows[i].ID, Closing: rows[i].Closing, Stalled: rows[i].Stalled,
+				})
 				ids[i] = 0
 			}
 		}

@@ -13,7 +13,7 @@ import (
 
 func TestAnInserterWithoutAClientOrTransactionRefuses(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	for name, i := range map[string]engine.Inserter{
 		"no client": {}, "no client at all": (&engine.Client{}).Inserter, "no transaction": k.InTx(nil), "no transaction of database/sql": k.InSQLTx(nil),
 	} {
@@ -25,7 +25,7 @@ func TestAnInserterWithoutAClientOrTransactionRefuses(t *testing.T) {
 
 func TestCloseDoesNotWaitForTheWakeUpsOfOthers(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var others sync.WaitGroup
 	begun := make(chan struct{}, 1)

@@ -19,7 +19,7 @@ import (
 
 func TestAnInsertOfNothingAnswersNothing(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	got, err := k.InsertMany(t.Context())
 	require.NoError(t, err)
 	require.NotNil(t, got)
@@ -35,7 +35,7 @@ func TestAnInsertOfNothingAnswersNothing(t *testing.T) {
 
 func TestReceiptsAnswerForEachNodeInOrder(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	held := k.insert(tree.New(leaf{}, tree.Dedup("held")))
 	got, err := k.InsertMany(t.Context(),
 		tree.New(leaf{}),
@@ -59,7 +59,7 @@ func TestReceiptsAnswerForEachNodeInOrder(t *testing.T) {
 
 func TestARefusedNodeInsertsNothing(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	_, err := k.InsertMany(t.Context(), tree.New(leaf{}), tree.New(leaf{}, tree.Queue("")))
 	var invalid *tree.InvalidError
 	require.ErrorAs(t, err, &invalid)
@@ -68,7 +68,7 @@ func TestARefusedNodeInsertsNothing(t *testing.T) {
 }
 
 // jobs counts the live jobs.
-func (k *kit) jobs() (n int) {
+func (k *fixture) jobs() (n int) {
 	k.t.Helper()
 	require.NoError(k.t, k.db.Pool.QueryRow(k.t.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&n))
 	return n
@@ -76,7 +76,7 @@ func (k *kit) jobs() (n int) {
 
 func TestJobsOfACallersTransactionExistWhenItCommits(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	db, err := sql.Open("pgx", k.db.URL)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, db.Close()) }()
@@ -100,7 +100,7 @@ func TestJobsOfACallersTransactionExistWhenItCommits(t *testing.T) {
 func TestATreeOfAHundredThousandIsInsertedAtOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const branches, each = 100, 999
 	root := tree.New(sum{})
 	for b := range branches {
@@ -121,7 +121,7 @@ func TestATreeOfAHundredThousandIsInsertedAtOnce(t *testing.T) {
 
 func TestAKeyIsFreeOnceItsJobHasEnded(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[leaf]) (int, error) {
 		return 0, map[int]error{1: engine.Fatal(errors.New("no")), 2: engine.Cancel(errors.New("never mind"))}[job.Args.N]
 	})
@@ -142,7 +142,7 @@ func TestAKeyIsFreeOnceItsJobHasEnded(t *testing.T) {
 func TestAJobWithAKeyIsRetriedWithoutMeetingItself(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const failures = 100
 	starts, inserted := make(chan int, failures+1), make(chan struct{}, failures+1)
 	engine.MustWork(k.reg, func(ctx context.Context, job *engine.Job[leaf]) (int, error) {

@@ -53,7 +53,7 @@ func (j *JobInfo) Meta() map[string]string {
 func (j *JobInfo) Client() *Client { return j.client }
 
 // FencingToken returns the number of this claim on the job. Every later claim on the same job has a higher one, also
-// after a restore or an attempt that was given back. Send it with the job's ID to an external system that refuses
+// after a restore or an attempt that was released. Send it with the job's ID to an external system that rejects
 // tokens below the highest it has seen for that ID: a worker that was frozen past its lease then cannot overwrite the
 // work of its successor. Tokens of different jobs are not comparable. If the database loses its last commits in a
 // crash, the tokens of those claims are given out again.

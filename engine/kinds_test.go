@@ -23,7 +23,7 @@ func finalizesAlbums(context.Context, *engine.Job[album], *engine.Children) (str
 }
 
 // another is a second worker process of its own registry.
-func (k *kit) another(config engine.WorkerConfig, register func(*engine.Registry)) {
+func (k *fixture) another(config engine.WorkerConfig, register func(*engine.Registry)) {
 	k.t.Helper()
 	mine := k.reg
 	k.reg = engine.NewRegistry()
@@ -35,7 +35,7 @@ func (k *kit) another(config engine.WorkerConfig, register func(*engine.Registry
 func TestAJobOfAnUnknownKindStaysForAWorkerThatKnowsIt(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{})
 	unknown := k.insert(tree.New(album{}, tree.Priority(-1))).ID
@@ -68,7 +68,7 @@ func TestAWorkerTakesOfAKindOnlyWhatItHasAHandlerFor(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			ids := []tree.ID{k.insert(tree.New(album{})).ID, k.insert(tree.New(album{}).Add()).ID}
 			k.another(engine.WorkerConfig{}, c.knows)
 			k.await(ids[c.first], tree.Completed)
@@ -81,7 +81,7 @@ func TestAWorkerTakesOfAKindOnlyWhatItHasAHandlerFor(t *testing.T) {
 
 func TestAnAliasTakesJobsOfItsOldName(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	kinds := make(chan string, 3)
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[album]) (engine.None, error) {
 		kinds <- job.Kind

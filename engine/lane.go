@@ -111,7 +111,7 @@ func (l *lane) runOne(claim *store.Claim) {
 			l.nudge()
 		}
 	}()
-	if l.worker.releasing.Load() || l.paused.Load() {
+	if l.worker.stopping.Load() || l.paused.Load() {
 		worked = false
 		l.release(claim)
 		return

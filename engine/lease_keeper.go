@@ -51,7 +51,7 @@ func (k *leaseKeeper) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-expiry.C:
-			k.held.loseAll(errLapsed)
+			k.held.loseAll(errLeaseExpired)
 			k.doubtClaims()
 			if !expired {
 				k.config.Logger.Warn("coppice: the lease could not be renewed in time; handlers are cancelled")
@@ -87,7 +87,7 @@ func (k *leaseKeeper) run(ctx context.Context) {
 // renewLease makes one try to extend the lease, or to register again if the worker's row is gone.
 func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 	requested := k.sinceStart() // conservative, because the database counts from a later moment
-	timeout := k.config.beatWithin()
+	timeout := k.config.heartbeatTimeout()
 	if !expired { // the heartbeat must not outlast the lease that it renews
 		timeout = min(timeout, max(k.left(), minHeartbeatTimeout))
 	}
@@ -96,8 +96,8 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		k.client.unanswered(err)
-		if k.releasing.Load() && k.left() < 0 {
+		k.client.resetOnTimeout(err)
+		if k.stopping.Load() && k.left() < 0 {
 			k.abandonWrites() // a large fan-out could delay the shutdown for many leases
 		}
 		return err
@@ -109,7 +109,7 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 	k.expiresAt.Store(int64(k.sinceStart()))
 	k.held.loseAll(ErrClaimLost)
 	k.config.Logger.Warn("coppice: the lease was lost; handlers are cancelled and the worker re-registers")
-	ctx, cancel := context.WithTimeout(ctx, min(k.config.Lease, k.config.patience(maxPatience)))
+	ctx, cancel := context.WithTimeout(ctx, min(k.config.Lease, k.config.callTimeout(maxTimeoutDoublings)))
 	defer cancel()
 	if err := k.register(ctx); err != nil {
 		return err
@@ -121,12 +121,12 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 // heartbeat updates the worker's row within the timeout, and then runs the tasks that accompany every heartbeat.
 func (k *leaseKeeper) heartbeat(ctx context.Context, timeout time.Duration) (held bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
-	held, err = k.client.store.Beat(limited, k.ID(), k.rowCreated, k.config.Lease, k.releasing.Load(), k.circuits.open()...)
+	held, err = k.client.store.Beat(limited, k.ID(), k.rowCreated, k.config.Lease, k.stopping.Load(), k.circuits.open()...)
 	cancel()
 	if err != nil || !held {
 		return held, err
 	}
-	ctx, cancel = context.WithTimeout(ctx, k.config.beatWithin())
+	ctx, cancel = context.WithTimeout(ctx, k.config.heartbeatTimeout())
 	defer cancel()
 	k.applyDirectives(ctx) // first, because the calls below may wait for a connection
 	k.monitor.checkCancelledHandlers()

@@ -18,7 +18,7 @@ import (
 
 func TestWhatAHandlerDecidesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	ways := []struct {
 		err  error
 		want tree.State // Completed: by a second run
@@ -47,9 +47,9 @@ func TestWhatAHandlerDecidesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *tes
 		ways[i].id = k.insert(tree.New(task{i}, tree.OnLost(tree.LostDeadLetter), tree.MaxAttempts(1))).ID
 		receive(t, started)
 	}
-	w.Lapse()
+	w.ExpireLease()
 	k.eventually(func() bool {
-		w.BeatSoon()
+		w.HeartbeatSoon()
 		return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE queue <> 'nobody' AND state IN ('ready', 'running')`) == 0
 	}, "the jobs do not end")
 	for i := range ways {
@@ -58,7 +58,7 @@ func TestWhatAHandlerDecidesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *tes
 }
 
 // failFirst fails the first n matching row changes, as a server does that is short of resources.
-func (k *kit) failFirst(n int, change, when string) {
+func (k *fixture) failFirst(n int, change, when string) {
 	k.t.Helper()
 	k.exec(fmt.Sprintf(`CREATE SEQUENCE tries;
 		CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -71,11 +71,11 @@ func (k *kit) failFirst(n int, change, when string) {
 // TestABeatThatFailsIsRetriedBeforeTheNextIsDue fails more beats than are due within a lease.
 func TestABeatThatFailsIsRetriedBeforeTheNextIsDue(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.failFirst(4, "UPDATE ON coppice.workers", "true")
 	var log logText
-	k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))}).BeatSoon()
+	k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))}).HeartbeatSoon()
 	k.eventually(func() bool { return log.count("the lease is renewed again") == 1 }, "no beat")
 	require.Zero(t, log.count("handlers are cancelled"))
 }
@@ -86,7 +86,7 @@ func TestRetriesOfFanOutsAndStepsDoNotFloodTheLog(t *testing.T) {
 	for line, when := range map[string]string{"fan-out not written yet": "new.state = 'waiting'", "start of a once-only step": "new.effect IS NOT NULL"} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 				if err := job.Effect(ctx, engine.Once, "charge", func(context.Context) error { return nil }); err != nil {
 					return nil, err
@@ -104,7 +104,7 @@ func TestRetriesOfFanOutsAndStepsDoNotFloodTheLog(t *testing.T) {
 
 func TestALeaseIsRenewedAsOftenAsConfiguredWithOneUpdateHoweverManyJobsRun(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const jobs = 20
 	started := make(chan struct{}, jobs)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
@@ -134,7 +134,7 @@ func TestALeaseIsRenewedAsOftenAsConfiguredWithOneUpdateHoweverManyJobsRun(t *te
 func TestALimitOfOneHasOneValidHolderThoughWorkersFreeze(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	require.NoError(t, k.Store().SetLimit(t.Context(), "one", store.Limit{MaxRunning: 1}, me()))
 	type holder struct {
 		*engine.JobInfo

@@ -15,7 +15,7 @@ import (
 )
 
 // idle makes a worker and does not start it.
-func (k *kit) idle() *engine.Worker {
+func (k *fixture) idle() *engine.Worker {
 	k.t.Helper()
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	w, err := engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{})
@@ -25,7 +25,7 @@ func (k *kit) idle() *engine.Worker {
 
 func TestAWorkerStartsOnce(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	w := k.idle()
 	require.Zero(t, w.ID())
 	require.NoError(t, w.Start(t.Context()))
@@ -39,7 +39,7 @@ func TestAWorkerStartsOnce(t *testing.T) {
 
 func TestStopBeforeStartMeansNever(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	w := k.idle()
 	require.NoError(t, w.Stop(t.Context()))
 	receive(t, w.Done())
@@ -55,7 +55,7 @@ func TestStopBeforeStartMeansNever(t *testing.T) {
 
 func TestStopMayBeCalledAgainAndByMany(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	w := k.idle()
 	require.NoError(t, w.Start(t.Context()))
 	errs := make(chan error, 8)
@@ -72,7 +72,7 @@ func TestStopMayBeCalledAgainAndByMany(t *testing.T) {
 
 func TestRunWorksUntilItsContextEnds(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	w := k.idle()
 	ctx, cancel := context.WithCancel(t.Context())
 	ran := make(chan error, 1)
@@ -85,7 +85,7 @@ func TestRunWorksUntilItsContextEnds(t *testing.T) {
 
 func TestRunReturnsWhenSomebodyElseStopsTheWorker(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	w := k.idle()
 	ran := make(chan error, 1)
 	go func() { ran <- w.Run(context.Background()) }()
@@ -98,7 +98,7 @@ func TestRunReturnsWhenSomebodyElseStopsTheWorker(t *testing.T) {
 // TestAStartThatFailsLeavesNoWorkerBehind has a trigger keep a sole worker from ending the lease of the one before.
 func TestAStartThatFailsLeavesNoWorkerBehind(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	_, _, err := k.Store().Register(t.Context(), store.WorkerInfo{Name: "web-0", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
 	require.NoError(t, err)
@@ -142,7 +142,7 @@ func TestStopEndsAStartThatTheDatabaseDoesNotAnswer(t *testing.T) {
 
 func TestRunWithAnEndedContextDoesNotStart(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	w := k.idle()
 	id := k.insert(tree.New(task{})).ID
 	ctx, cancel := context.WithCancel(t.Context())
@@ -158,7 +158,7 @@ func TestRunWithAnEndedContextDoesNotStart(t *testing.T) {
 
 func TestAWorkerIsListedForAsLongAsItLives(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil }, engine.Alias("older"))
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) { return nil, nil })
 	w := k.begin(engine.WorkerConfig{Name: "box\x00 7", Queues: map[string]engine.QueueConfig{"b": {}, "a": {}}, Lease: time.Minute})

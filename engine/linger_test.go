@@ -17,7 +17,7 @@ import (
 func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 	t.Parallel()
 	const fails, inserts = 1, 2
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		switch job.Args.N {
 		case fails:
@@ -36,7 +36,7 @@ func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 	start := func() {
 		w, err = engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {}, "limited": {}}})
 		require.NoError(t, err)
-		w.LingerFor(time.Hour)
+		w.SetLinger(time.Hour)
 		require.NoError(t, w.Start(t.Context()))
 		stop := w.Stop
 		t.Cleanup(func() { require.NoError(t, stop(context.Background())) })
@@ -77,7 +77,7 @@ func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 
 	start()
 	run(tree.New(task{inserts}), tree.Completed)
-	require.True(t, w.LingerWasPaused(), "a handler has inserted a job")
+	require.True(t, w.LingerPaused(), "a handler has inserted a job")
 	require.NoError(t, w.Stop(t.Context()))
 
 	id = k.insert(tree.New(task{})).ID
@@ -90,5 +90,5 @@ func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 	start()
 	require.NoError(t, receive(t, waited))
 	require.NoError(t, w.Stop(t.Context()))
-	require.True(t, w.LingerWasPaused(), "someone has waited for a job")
+	require.True(t, w.LingerPaused(), "someone has waited for a job")
 }

@@ -21,7 +21,7 @@ type listener struct {
 func (l *listener) run(ctx context.Context) {
 	// The timeout can be short, because the next heartbeat does the same work.
 	withTimeout := func(f func(context.Context)) {
-		ctx, cancel := context.WithTimeout(ctx, l.config.patience(0))
+		ctx, cancel := context.WithTimeout(ctx, l.config.callTimeout(0))
 		defer cancel()
 		f(ctx)
 	}

@@ -25,18 +25,18 @@ import (
 func TestAnOpenTransactionHoldsUpTheOutcomesThatItIsInTheWayOfAndNoOther(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for name, client := range map[string]func(*kit) *kit{
-		"however long": func(k *kit) *kit { return k }, "where statements are cut off sooner than locks are given up": (*kit).hasty,
+	for name, client := range map[string]func(*fixture) *fixture{
+		"however long": func(k *fixture) *fixture { return k }, "where statements are cut off sooner than locks are given up": (*fixture).hasty,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			openTransactionHoldsUpItsOwn(k, client(k))
 		})
 	}
 }
 
-func openTransactionHoldsUpItsOwn(k, worker *kit) {
+func openTransactionHoldsUpItsOwn(k, worker *fixture) {
 	t := k.t
 	began, goOn := make(chan int, 2), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -89,7 +89,7 @@ func (*gate) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryS
 func (*gate) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
 // lock locks jobs until the returned function is called.
-func (k *kit) lock(ids ...tree.ID) (commit func()) {
+func (k *fixture) lock(ids ...tree.ID) (commit func()) {
 	k.t.Helper()
 	tx, err := k.db.Pool.Begin(k.t.Context())
 	require.NoError(k.t, err)
@@ -114,7 +114,7 @@ func TestALockedJobKeepsNoOtherFromBeginning(t *testing.T) {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	k := newKitOn(t, db, pool)
+	k := newFixtureOn(t, db, pool)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	first := k.insert(tree.New(task{}, tree.MaxAttempts(1))).ID
 	k.work(engine.WorkerConfig{Queues: slots(1)})
@@ -131,7 +131,7 @@ func TestALockedJobKeepsNoOtherFromBeginning(t *testing.T) {
 func TestAnAttemptThatWasToStopAndWhoseParentIsLockedHoldsUpNoOther(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	began, goOn := make(chan struct{}, 1), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 0 {
@@ -163,7 +163,7 @@ func TestAnAttemptThatWasToStopAndWhoseParentIsLockedHoldsUpNoOther(t *testing.T
 func TestOutcomesThatWaitedForALockAreWrittenInTheUsualBatches(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const n = 10_000
 	k.exec(`CREATE TABLE written (n bigint NOT NULL);
 		CREATE FUNCTION note_written() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -195,7 +195,7 @@ func TestOutcomesThatWaitedForALockAreWrittenInTheUsualBatches(t *testing.T) {
 func TestALockedJobOfALostClaimKeepsNoOtherFromGoingBack(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
 	k.exec(`CREATE TRIGGER object BEFORE UPDATE ON coppice.jobs FOR EACH ROW WHEN ('bad' = ANY (new.tags) AND new.state = 'ready') EXECUTE FUNCTION object()`)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -203,7 +203,7 @@ func TestALockedJobOfALostClaimKeepsNoOtherFromGoingBack(t *testing.T) {
 	locked, bad, free := k.insert(tree.New(roll{})).ID, k.insert(tree.New(roll{}, tree.Tags("bad"))).ID, k.insert(tree.New(roll{})).ID
 	w := k.work(engine.WorkerConfig{Lease: 10 * time.Second})
 	isGivenBack := func(id tree.ID) {
-		k.eventually(func() bool { w.BeatSoon(); return k.state(id) == tree.Ready }, "job %d is not given back", id)
+		k.eventually(func() bool { w.HeartbeatSoon(); return k.state(id) == tree.Ready }, "job %d is not given back", id)
 	}
 	k.claimLost(w, 3)
 	commit := k.lock(locked)
@@ -220,7 +220,7 @@ func TestALockedJobOfALostClaimKeepsNoOtherFromGoingBack(t *testing.T) {
 func TestALostClaimThatWasCancelledWaitsForNoLock(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	var log logText
 	w := k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
@@ -230,7 +230,7 @@ func TestALostClaimThatWasCancelledWaitsForNoLock(t *testing.T) {
 	require.NoError(t, err)
 	commit := k.lock(parent.ID)
 	isGivenBack := func() {
-		k.eventually(func() bool { w.BeatSoon(); return k.state(free) == tree.Ready }, "it is not given back")
+		k.eventually(func() bool { w.HeartbeatSoon(); return k.state(free) == tree.Ready }, "it is not given back")
 	}
 	isGivenBack()
 	k.claimLost(w, 1)
@@ -238,11 +238,11 @@ func TestALostClaimThatWasCancelledWaitsForNoLock(t *testing.T) {
 	require.Zero(t, log.count("could not compare claims"))
 	require.Equal(t, tree.Running, k.state(parent.IDs[1]))
 	commit()
-	k.eventually(func() bool { w.BeatSoon(); return k.state(parent.IDs[1]) == tree.Cancelled }, "it does not end")
+	k.eventually(func() bool { w.HeartbeatSoon(); return k.state(parent.IDs[1]) == tree.Cancelled }, "it does not end")
 }
 
 // claimLost claims n jobs in the worker's name that it has no handler for, and does not tell it.
-func (k *kit) claimLost(w *engine.Worker, n int) {
+func (k *fixture) claimLost(w *engine.Worker, n int) {
 	k.t.Helper()
 	defer w.DoubtClaims()
 	got, err := k.Store().Claim(k.t.Context(), store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: n, WorkKinds: []string{"roll"}})
@@ -261,14 +261,14 @@ func TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers(t *testing.T) {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	k := newKitOn(t, db, pool)
+	k := newFixtureOn(t, db, pool)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	w := k.work(engine.WorkerConfig{PollOnly: true, PollInterval: time.Hour})
 	later := tree.New(task{}, tree.Delay(time.Hour)) // or the worker claims it itself
 	free, parent := k.insert(later).ID, k.insert(tree.New(roll{}).Add(later))
 	k.exec(`UPDATE coppice.jobs SET state = 'running', run_at = now(), worker_id = $1, claim_seq = 1, attempt = 1 WHERE state = 'scheduled'`, int64(w.ID()))
 	k.eventually(func() bool {
-		w.BeatSoon()
+		w.HeartbeatSoon()
 		select {
 		case <-back.reached:
 			return true
@@ -288,7 +288,7 @@ func TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers(t *testing.T) {
 func TestALockedJobOfAGroupHidesNoJobBehindManyThatHaveToWait(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	locked := k.insert(tree.New(task{1}, tree.Group("locked")))
 	k.insert(tree.New(task{2}, tree.Group("crowd"), tree.Delay(time.Hour)))

@@ -31,7 +31,7 @@ func TestALogThatPanicsOrBlocksChangesNoOutcome(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 				return nil, engine.Fatal(errors.New("no such account"))
 			})
@@ -44,7 +44,7 @@ func TestALogThatPanicsOrBlocksChangesNoOutcome(t *testing.T) {
 // TestALogThatBlocksCostsNoLease has the worker log, on the goroutine that renews its lease, that a handler does not heed its context.
 func TestALogThatBlocksCostsNoLease(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	over, goOn, blocks := make(chan struct{}), make(chan struct{}), make(chan struct{}, 1_000)
 	t.Cleanup(func() { close(over) }) // once the worker has stopped
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {

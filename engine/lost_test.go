@@ -37,7 +37,7 @@ func TestAnOutcomeUnderAPassedFenceIsNotRecorded(t *testing.T) {
 		} {
 			t.Run(take+"/"+name, func(t *testing.T) {
 				t.Parallel()
-				k := newKit(t)
+				k := newFixture(t)
 				started, goOn := make(chan struct{}), make(chan struct{})
 				k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 					close(started)
@@ -75,7 +75,7 @@ func TestAnOutcomeUnderAPassedFenceIsNotRecorded(t *testing.T) {
 
 func TestAWorkerWhoseLeaseIsGoneCancelsItsHandlersAndRegistersAnew(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, causes := make(chan struct{}, 2), make(chan error, 1)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		if started <- struct{}{}; job.Args.N == 0 {
@@ -97,7 +97,7 @@ func TestAWorkerWhoseLeaseIsGoneCancelsItsHandlersAndRegistersAnew(t *testing.T)
 		rescued, err := k.Store().Rescue(t.Context(), 10)
 		return err == nil && rescued.Retried == 1
 	}, "nothing was rescued")
-	w.BeatSoon()
+	w.HeartbeatSoon()
 	require.ErrorIs(t, receive(t, causes), engine.ErrClaimLost)
 	k.eventually(func() bool { return w.ID() != first }, "the worker does not register anew")
 	require.Equal(t, `"again"`, string(k.await(id, tree.Completed).Result))
@@ -112,12 +112,12 @@ func TestAWorkerWhoseLeaseIsGoneCancelsItsHandlersAndRegistersAnew(t *testing.T)
 // TestAWorkerWhoseIdIsAnothersRegistersAnew has somebody else register under its id, as after a restore of the schema.
 func TestAWorkerWhoseIdIsAnothersRegistersAnew(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	w := k.work(engine.WorkerConfig{})
 	first := w.ID()
 	k.exec(`UPDATE coppice.workers SET started_at = started_at + interval '1 microsecond'`)
-	w.BeatSoon()
+	w.HeartbeatSoon()
 	k.eventually(func() bool { return w.ID() != first }, "the two go on as one")
 }
 
@@ -126,7 +126,7 @@ func TestAWorkerWhoseIdIsAnothersRegistersAnew(t *testing.T) {
 func TestALeaseThatCannotBeRenewedEndsByTheWorkersOwnClock(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, causes, goOn := make(chan int, 10), make(chan error, 1), make(chan struct{})
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		if started <- job.Attempt; len(causes) > 0 {
@@ -168,7 +168,7 @@ func TestALeaseThatCannotBeRenewedEndsByTheWorkersOwnClock(t *testing.T) {
 func TestALapsedLeaseIsRenewedByAServerThatTakesItsTime(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, lapsed := make(chan struct{}, 10), make(chan error, 10)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		started <- struct{}{}
@@ -195,7 +195,7 @@ func TestALapsedLeaseIsRenewedByAServerThatTakesItsTime(t *testing.T) {
 // TestWhatCompletesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob does not have the job done twice.
 func TestWhatCompletesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, lapsed, goOn := make(chan int, 10), make(chan error, 1), make(chan struct{})
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		started <- job.Attempt
@@ -222,7 +222,7 @@ func TestWhatCompletesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *testing.T
 func TestAJobMayRunForLongerThanTheLease(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, goOn := make(chan struct{}), make(chan struct{})
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		close(started)
@@ -234,7 +234,7 @@ func TestAJobMayRunForLongerThanTheLease(t *testing.T) {
 	receive(t, started)
 	firstEnd := one[time.Time](k, `SELECT expires_at FROM coppice.workers`)
 	k.eventually(func() bool {
-		w.BeatSoon() // on a busy machine a beat may be late
+		w.HeartbeatSoon() // on a busy machine a beat may be late
 		rescued, err := k.Store().Rescue(t.Context(), 10)
 		require.NoError(t, err)
 		require.Zero(t, rescued.Workers)
@@ -260,7 +260,7 @@ func TestAWorkerThatWasLongInStartingRenewsItsLeaseAtOnce(t *testing.T) {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	k := newKitOn(t, db, pool)
+	k := newFixtureOn(t, db, pool)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	w, err = engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Lease: time.Hour})
 	require.NoError(t, err)
@@ -271,7 +271,7 @@ func TestAWorkerThatWasLongInStartingRenewsItsLeaseAtOnce(t *testing.T) {
 
 func TestAProcessOfItsOwnNameTakesBackAtOnceWhatTheOneBeforeLeft(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Attempt, nil })
 	for _, name := range []string{"web-0", "web-1"} { // killed a moment ago
 		id, _, err := k.Store().Register(t.Context(), store.WorkerInfo{Name: name, Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour})
@@ -299,7 +299,7 @@ func TestAJobThatIsNotToRunTwiceDiesWithItsWorkerOnlyIfItHadBegun(t *testing.T) 
 	for name, option := range map[string]tree.Option{"one attempt": tree.MaxAttempts(1), "policy": tree.OnLost(tree.LostDeadLetter)} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			begun, goOn := make(chan tree.ID, 3), make(chan struct{})
 			k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 				begun <- job.ID
@@ -338,7 +338,7 @@ func TestAJobThatIsNotToRunTwiceDiesWithItsWorkerOnlyIfItHadBegun(t *testing.T) 
 func TestManyJobsThatAreNotToRunTwiceBeginTogether(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	nodes := make([]*tree.Node, 2_000)
 	for i := range nodes {
@@ -354,7 +354,7 @@ func TestManyJobsThatAreNotToRunTwiceBeginTogether(t *testing.T) {
 
 func TestWorkersSayThatNobodyTakesBackWhatDeadOnesRan(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	var log logText
 	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -370,7 +370,7 @@ func TestWorkersSayThatNobodyTakesBackWhatDeadOnesRan(t *testing.T) {
 func TestWhatStartsBehindALapsedLeaseEndsTooIfThatIsNotRenewed(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	began, ended := make(chan int, 100), make(chan int, 100)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		began <- job.Args.N

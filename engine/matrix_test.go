@@ -17,7 +17,7 @@ import (
 )
 
 // An end is a way for a child to end, and what is then to be seen of it.
-type end struct {
+type waitResult struct {
 	name   string
 	child  *tree.Node
 	state  tree.State
@@ -51,9 +51,9 @@ func endAs(ctx context.Context, n int) (any, error) {
 	return n, nil
 }
 
-func ends() []end {
+func ends() []waitResult {
 	once := tree.MaxAttempts(1)
-	return []end{
+	return []waitResult{
 		{"completed", tree.New(task{endsWell}), tree.Completed, ""},
 		{"fatal", tree.New(task{endsFatally}), tree.Dead, tree.ReasonFatal},
 		{"attempts spent", tree.New(task{endsFailing}, tree.MaxAttempts(2)), tree.Dead, tree.ReasonAttemptsSpent},
@@ -103,7 +103,7 @@ func TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent(t *testing.T) {
 			}
 			t.Run(fmt.Sprintf("%s, %s", policyName, parentName), func(t *testing.T) {
 				t.Parallel()
-				k := newKit(t)
+				k := newFixture(t)
 				k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) { return endAs(ctx, job.Args.N) })
 				k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) { return nil, nil })
 				trees := map[string]engine.Receipt{}
@@ -156,7 +156,7 @@ func TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent(t *testing.T) {
 
 // endTheRest ends the children that no handler ends: it starts a worker for the others, has the siblings end first, cancels,
 // lets a worker die, and lets reapers look at what is past its time.
-func (k *kit) endTheRest(trees map[string]engine.Receipt) {
+func (k *fixture) endTheRest(trees map[string]engine.Receipt) {
 	k.t.Helper()
 	ctx := k.t.Context()
 	st := k.Store()

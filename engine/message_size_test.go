@@ -37,7 +37,7 @@ func paddedJobs(prefix, letter string, options ...tree.Option) []*tree.Node {
 	return nodes
 }
 
-func newMeteredKit(t *testing.T) (*kit, *writeMeter) {
+func newMeteredKit(t *testing.T) (*fixture, *writeMeter) {
 	t.Helper()
 	db, meter := testdb.New(t), &writeMeter{}
 	config := db.Pool.Config()
@@ -45,7 +45,7 @@ func newMeteredKit(t *testing.T) (*kit, *writeMeter) {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	return newKitOn(t, db, pool), meter
+	return newFixtureOn(t, db, pool), meter
 }
 
 func TestInsertsOfLargeJobsAreSentInBoundedMessages(t *testing.T) {
@@ -132,7 +132,7 @@ func TestLongKeysAreSentInBoundedMessages(t *testing.T) {
 
 func TestAFailedLaterStatementOfALargeInsertLeavesNothing(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`ALTER TABLE coppice.jobs ADD CHECK (queue <> 'forbidden')`)
 	nodes := append(paddedJobs("", "x"), tree.New(task{}, tree.Queue("forbidden")))
 	tx := k.beginAs("pgx", k.db.URL)
@@ -147,7 +147,7 @@ func TestAFailedLaterStatementOfALargeInsertLeavesNothing(t *testing.T) {
 func TestAFanOutThatKeepsFailingFailsItsAttempt(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE FUNCTION exhaust() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE out_of_memory; END $$;
 		CREATE TRIGGER exhaust BEFORE INSERT ON coppice.jobs FOR EACH ROW WHEN (new.parent_id IS NOT NULL) EXECUTE FUNCTION exhaust()`)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, engine.FanOut(tree.New(task{})) })

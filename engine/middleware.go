@@ -9,7 +9,7 @@ import (
 type Next func(ctx context.Context, job *JobInfo) error
 
 // Middleware wraps every attempt of a worker. It may change the context, measure or log the attempt, and
-// replace its error; [Failed] tells failures from errors that only control the job. The Middleware itself is
+// replace its error; [Failed] distinguishes failures from errors that only control the job. The Middleware itself is
 // called once, by [NewWorker], so state that it creates, such as a semaphore, is shared by all attempts. The
 // function that it returns must call next at most once. A panic in it fails the attempt, like one in the
 // handler.

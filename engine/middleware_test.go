@@ -17,7 +17,7 @@ import (
 )
 
 // under runs one task under the middleware and returns when it is in the state.
-func (k *kit) under(state tree.State, f func(context.Context, *engine.Job[task]) (any, error), middleware ...engine.Middleware) tree.ID {
+func (k *fixture) under(state tree.State, f func(context.Context, *engine.Job[task]) (any, error), middleware ...engine.Middleware) tree.ID {
 	k.t.Helper()
 	k.onTask(f)
 	k.work(engine.WorkerConfig{Middleware: middleware, Backoff: fast()})
@@ -28,7 +28,7 @@ func (k *kit) under(state tree.State, f func(context.Context, *engine.Job[task])
 
 func TestTheFirstMiddlewareIsTheOutermost(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	calls := make(chan string, 10)
 	layer := func(name string) engine.Middleware {
 		return func(next engine.Next) engine.Next {
@@ -56,7 +56,7 @@ type ctxKey struct{}
 
 func TestMiddlewareSeesTheJobAndMayChangeTheContext(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	infos := make(chan *engine.JobInfo, 1)
 	values := make(chan any, 1)
 	id := k.under(tree.Completed, func(ctx context.Context, job *engine.Job[task]) (any, error) {
@@ -105,7 +105,7 @@ func TestMiddlewareMayReplaceTheOutcome(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			newKit(t).under(c.state, func(context.Context, *engine.Job[task]) (any, error) { return "result", c.returns },
+			newFixture(t).under(c.state, func(context.Context, *engine.Job[task]) (any, error) { return "result", c.returns },
 				func(next engine.Next) engine.Next {
 					return func(ctx context.Context, job *engine.JobInfo) error { return c.replace(next(ctx, job)) }
 				})
@@ -115,7 +115,7 @@ func TestMiddlewareMayReplaceTheOutcome(t *testing.T) {
 
 func TestMiddlewareThatDoesNotCallTheHandlerSkipsIt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	id := k.under(tree.Completed, func(context.Context, *engine.Job[task]) (any, error) {
 		t.Error("the handler ran")
 		return nil, nil
@@ -140,7 +140,7 @@ func TestAPanicInMiddlewareFailsTheAttempt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			id := k.under(tree.Dead, func(context.Context, *engine.Job[task]) (any, error) { return "result", nil }, m)
 			failure := k.failures(id)[0]
 			require.Equal(t, tree.OutcomePanic, failure.Outcome)
@@ -153,7 +153,7 @@ func TestAPanicInMiddlewareFailsTheAttempt(t *testing.T) {
 // TestMiddlewareKeepsWhatItMadeForAllAttempts is for a counter or a semaphore outside of the function that is called for each.
 func TestMiddlewareKeepsWhatItMadeForAllAttempts(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	seen := make(chan int64, 3)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{Middleware: []engine.Middleware{func(next engine.Next) engine.Next {
@@ -174,7 +174,7 @@ func TestMiddlewareKeepsWhatItMadeForAllAttempts(t *testing.T) {
 func TestMiddlewareSeesFinalizersAndUndecodableArgsToo(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) { return nil, nil })
 	seen := make(chan string, 10)

@@ -117,7 +117,7 @@ func modelRounds(t *testing.T, each int) int {
 func TestRandomTreesEndAsTheModelSays(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	g := &garden{}
 	for _, queues := range [][2]string{{"oak", "ash"}, {"ash", "elm"}, {"elm", "oak"}} {
 		config, err := pgxpool.ParseConfig(k.db.URL)
@@ -128,7 +128,7 @@ func TestRandomTreesEndAsTheModelSays(t *testing.T) {
 		t.Cleanup(pool.Close)
 		client, err := engine.NewClient(pool, engine.ClientConfig{Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(t, err)
-		own := &kit{Client: client, t: t, db: k.db, reg: engine.NewRegistry()}
+		own := &fixture{Client: client, t: t, db: k.db, reg: engine.NewRegistry()}
 		g.tend(own.reg)
 		t.Cleanup(func() { require.NoError(t, client.Close(context.Background())) })
 		own.work(engine.WorkerConfig{
@@ -141,7 +141,7 @@ func TestRandomTreesEndAsTheModelSays(t *testing.T) {
 	}
 }
 
-func growAndCompare(t *rapid.T, k *kit, g *garden) {
+func growAndCompare(t *rapid.T, k *fixture, g *garden) {
 	var roots []*plant
 	var nodes []*tree.Node
 	for range rapid.IntRange(1, 4).Draw(t, "trees") {
@@ -164,7 +164,7 @@ func growAndCompare(t *rapid.T, k *kit, g *garden) {
 		var busy int
 		err := k.db.Pool.QueryRow(k.t.Context(), `SELECT count(*) FROM coppice.jobs WHERE id >= $1 AND state <> 'waiting'`, int64(first)).Scan(&busy)
 		return err == nil && busy == 0
-	}, patience, 10*time.Millisecond, "the trees do not come to rest")
+	}, testTimeout, 10*time.Millisecond, "the trees do not come to rest")
 	ended := readEnds(t, k, first)
 	require.Len(t, ended, len(places))
 	for id, p := range places {
@@ -193,7 +193,7 @@ type endedRow struct {
 	store.Counters
 }
 
-func readEnds(t *rapid.T, k *kit, first tree.ID) map[tree.ID]endedRow {
+func readEnds(t *rapid.T, k *fixture, first tree.ID) map[tree.ID]endedRow {
 	const columns = `id, state, pending, completed, dead, cancelled, removed`
 	rows, err := k.db.Pool.Query(k.t.Context(), `
 		SELECT `+columns+`, NULL::json AS result FROM coppice.jobs WHERE id >= $1

@@ -60,10 +60,10 @@ func (m *monitor) checkReaper(ctx context.Context) {
 // often be wrong, since other processes may have the handler or be about to start.
 func (m *monitor) checkUnhandled(ctx context.Context) {
 	began := m.sinceStart()
-	if began < m.nextScan || m.releasing.Load() { // the handlers of a stopping worker do not count
+	if began < m.nextScan || m.stopping.Load() { // the handlers of a stopping worker do not count
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, m.config.patience(0))
+	ctx, cancel := context.WithTimeout(ctx, m.config.callTimeout(0))
 	defer cancel()
 	found, err := m.client.store.Unhandled(ctx, sortedKeys(m.config.Queues))
 	m.nextScan = nextScanAt(began, m.sinceStart())

@@ -55,7 +55,7 @@ func (e *ear) until(t *testing.T, end string) (n int) {
 
 func TestAThousandInsertsSendFewWakeUps(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	e := listen(t, k.Store())
 	begun := time.Now()
 	var wg sync.WaitGroup
@@ -82,7 +82,7 @@ func TestAThousandInsertsSendFewWakeUps(t *testing.T) {
 
 func TestOneWakeUpNamesEachQueueOnce(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	e := listen(t, k.Store())
 	root := tree.New(sum{})
 	for n := range 3_000 {
@@ -97,7 +97,7 @@ func TestOneWakeUpNamesEachQueueOnce(t *testing.T) {
 
 func TestInsertsOfACallersTransactionSendNothing(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	e := listen(t, k.Store())
 	require.NoError(t, pgx.BeginFunc(t.Context(), k.db.Pool, func(tx pgx.Tx) error {
 		_, err := k.InTx(tx).Insert(t.Context(), tree.New(leaf{}))
@@ -110,7 +110,7 @@ func TestInsertsOfACallersTransactionSendNothing(t *testing.T) {
 
 func TestARefusedInsertSendsNothing(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	e := listen(t, k.Store())
 	_, err := k.Insert(t.Context(), tree.New(leaf{}, tree.Priority(1e6)))
 	require.Error(t, err)
@@ -120,7 +120,7 @@ func TestARefusedInsertSendsNothing(t *testing.T) {
 
 func TestCloseSendsPendingWakeUps(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	e := listen(t, k.Store())
 	for n := range 100 {
 		k.Wake(fmt.Sprint(n))
@@ -136,7 +136,7 @@ func TestCloseSendsPendingWakeUps(t *testing.T) {
 
 func TestCloseGivesUpWithItsContext(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	conns, err := k.db.Pool.Acquire(t.Context())
 	require.NoError(t, err)
 	held := []interface{ Release() }{conns}
@@ -157,7 +157,7 @@ func TestCloseGivesUpWithItsContext(t *testing.T) {
 // TestWakeUpsReachWorkersOfAnySchema uses the longest names, one of them too long for a channel as it is.
 func TestWakeUpsReachWorkersOfAnySchema(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	seen := map[string]bool{}
 	for _, schema := range []string{
 		strings.Repeat("x", 55), strings.Repeat("x", 56), strings.Repeat("x", 63), strings.Repeat("木", 21), `it's "q"`,

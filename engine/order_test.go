@@ -14,7 +14,7 @@ import (
 
 func TestASingleSlotGetsJobsByPriorityThenDueTimeThenId(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	base := time.Now().Add(-time.Hour)
 	priorities := []int{tree.MinPriority, -1, 0, 1, tree.MaxPriority}
 	// Job n is to run as the n-th: twelve of a priority, four of them for each of three due times. The groups
@@ -41,7 +41,7 @@ func TestASingleSlotGetsJobsByPriorityThenDueTimeThenId(t *testing.T) {
 
 func TestNothingStartsBeforeItIsDue(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	var ids []tree.ID
@@ -56,7 +56,7 @@ func TestNothingStartsBeforeItIsDue(t *testing.T) {
 
 func TestADueTimeOutlivesItsWorkers(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	first := k.work(engine.WorkerConfig{})
 	id := k.insert(tree.New(task{}, tree.Delay(time.Hour))).ID
@@ -69,7 +69,7 @@ func TestADueTimeOutlivesItsWorkers(t *testing.T) {
 
 func TestQueuesMayHaveAnyName(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	names := []string{
 		"with spaces", " leading", "größe \U0001F333", `quo"ted'; --`, "{curly,comma}", `back\slash`,
 		strings.Repeat("q", tree.MaxQueueBytes), strings.Repeat("ä", tree.MaxQueueBytes/2), "new\nline",

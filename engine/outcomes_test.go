@@ -19,7 +19,7 @@ var errBoom = errors.New("boom")
 
 func TestAJobThatSucceedsIsInTheHistoryWithItsResult(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args, nil })
 	k.work(engine.WorkerConfig{})
 	row := k.await(k.insert(tree.New(task{7})).ID, tree.Completed)
@@ -35,7 +35,7 @@ func TestAJobStartsExactlyAsOftenAsItMayAndThenIsOneDeadLetter(t *testing.T) {
 	for _, limit := range []int{1, 2, 5} {
 		t.Run(fmt.Sprint(limit), func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			starts := make(chan int, 100)
 			k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 				starts <- job.Attempt
@@ -67,7 +67,7 @@ func TestAJobStartsExactlyAsOftenAsItMayAndThenIsOneDeadLetter(t *testing.T) {
 
 func TestFatalGoesToTheDeadLetterQueueAtOnce(t *testing.T) {
 	t.Parallel()
-	row := newKit(t).fails(engine.Fatal(errBoom), tree.Dead)
+	row := newFixture(t).fails(engine.Fatal(errBoom), tree.Dead)
 	require.Equal(t, tree.ReasonFatal, row.Reason)
 	require.Equal(t, 1, row.Attempt)
 	require.Equal(t, "boom", row.Error)
@@ -75,7 +75,7 @@ func TestFatalGoesToTheDeadLetterQueueAtOnce(t *testing.T) {
 
 func TestFatalOfNothingIsFatal(t *testing.T) {
 	t.Parallel()
-	row := newKit(t).fails(engine.Fatal(nil), tree.Dead)
+	row := newFixture(t).fails(engine.Fatal(nil), tree.Dead)
 	require.Equal(t, tree.ReasonFatal, row.Reason)
 	require.Equal(t, "fatal", row.Error)
 }
@@ -90,7 +90,7 @@ func TestRetryAfterReplacesTheBackoffWithinItsBounds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			row := k.fails(engine.RetryAfter(c.asked, errBoom), tree.Scheduled,
 				tree.WithBackoff(tree.Backoff{Base: time.Minute, Cap: 2 * time.Hour}))
 			require.Equal(t, 1, row.Attempt, "the attempt counts")
@@ -104,7 +104,7 @@ func TestRetryAfterReplacesTheBackoffWithinItsBounds(t *testing.T) {
 
 func TestRetryAfterLessThanNothingIsAtOnce(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Attempt < 3 {
 			return nil, engine.RetryAfter(-time.Hour, nil)
@@ -127,7 +127,7 @@ func TestARetryPastTheAgeBudgetIsADeadLetterInstead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			row := k.fails(err, tree.Dead, tree.MaxAge(time.Minute), tree.WithBackoff(tree.Backoff{Base: 90 * time.Second}))
 			require.Equal(t, tree.ReasonAgeSpent, row.Reason)
 			require.Equal(t, 1, row.Attempt)
@@ -139,7 +139,7 @@ func TestARetryPastTheAgeBudgetIsADeadLetterInstead(t *testing.T) {
 
 func TestTheAgeBudgetCountsFromTheInsertNotFromTheAttempt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	id := k.insert(tree.New(task{}, tree.MaxAge(time.Minute))).ID
 	k.exec(`UPDATE coppice.jobs SET created_at = created_at - interval '59.5 seconds' WHERE id = $1`, id)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, errBoom })
@@ -149,21 +149,21 @@ func TestTheAgeBudgetCountsFromTheInsertNotFromTheAttempt(t *testing.T) {
 
 func TestARetryWithinTheAgeBudgetIsMade(t *testing.T) {
 	t.Parallel()
-	row := newKit(t).fails(engine.RetryAfter(30*time.Second, errBoom), tree.Scheduled, tree.MaxAge(time.Minute),
+	row := newFixture(t).fails(engine.RetryAfter(30*time.Second, errBoom), tree.Scheduled, tree.MaxAge(time.Minute),
 		tree.WithBackoff(tree.Backoff{Cap: time.Hour}))
 	require.Equal(t, 1, row.Attempt)
 }
 
 func TestTheLastAttemptIsSpentBeforeTheAgeIs(t *testing.T) {
 	t.Parallel()
-	row := newKit(t).fails(engine.RetryAfter(time.Hour, errBoom), tree.Dead, tree.MaxAttempts(1), tree.MaxAge(time.Second),
+	row := newFixture(t).fails(engine.RetryAfter(time.Hour, errBoom), tree.Dead, tree.MaxAttempts(1), tree.MaxAge(time.Second),
 		tree.WithBackoff(tree.Backoff{Cap: time.Hour}))
 	require.Equal(t, tree.ReasonAttemptsSpent, row.Reason)
 }
 
 func TestASnoozeCostsNothing(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const snoozes = 10
 	attempts := make(chan int, snoozes+1)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -196,7 +196,7 @@ func TestASnoozeCostsNothing(t *testing.T) {
 func TestARowDoesNotGrowWithItsSnoozes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	n := make(chan struct{}, 1_000)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		n <- struct{}{}
@@ -221,7 +221,7 @@ func TestARowDoesNotGrowWithItsSnoozes(t *testing.T) {
 
 func TestASnoozedParentWaitsForNothingElse(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	sums := make(chan int, 2)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args.N, nil })
 	k.onRoll(func(ctx context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
@@ -248,7 +248,7 @@ func TestASnoozedParentWaitsForNothingElse(t *testing.T) {
 
 func TestAJobMayCancelItself(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	row := k.fails(engine.Cancel(errBoom), tree.Cancelled)
 	require.Equal(t, store.PlaceHistory, row.Place)
 	require.Equal(t, "boom", row.Error)
@@ -258,7 +258,7 @@ func TestAJobMayCancelItself(t *testing.T) {
 
 func TestACancelledChildCountsAsCancelledAndLetsItsParentRun(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 1 {
 			return "not stored", engine.Cancel(nil)
@@ -288,7 +288,7 @@ func TestACancelledChildCountsAsCancelledAndLetsItsParentRun(t *testing.T) {
 
 func TestAParentMayCancelItself(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return 1, nil })
 	k.onRoll(func(_ context.Context, job *engine.Job[roll], kids *engine.Children) (any, error) {
 		if job.Args.N == 1 {
@@ -305,7 +305,7 @@ func TestAParentMayCancelItself(t *testing.T) {
 
 func TestAQueueThatKeepsNoHistoryKeepsNone(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 1 {
 			return nil, engine.Cancel(nil)

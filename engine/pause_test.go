@@ -22,7 +22,7 @@ func TestAPausedQueueStartsNothingAndGivesBackWhatHasNotStarted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			by := store.By{Actor: "me", Reason: "the database is tired"}
 			started, carryOn := make(chan tree.ID, 1_000), make(chan struct{})
 			k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
@@ -32,7 +32,7 @@ func TestAPausedQueueStartsNothingAndGivesBackWhatHasNotStarted(t *testing.T) {
 			})
 			config.Queues = map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 2}}
 			w := k.work(config)
-			w.FetchAhead(tree.DefaultQueue)
+			w.ForcePrefetch(tree.DefaultQueue)
 			many := func(n int) []*tree.Node {
 				nodes := make([]*tree.Node, n)
 				for i := range nodes {
@@ -72,7 +72,7 @@ func TestAPausedQueueStartsNothingAndGivesBackWhatHasNotStarted(t *testing.T) {
 
 func TestAQueueThatIsResumedIsLookedAtAlsoByWorkersThatNeverHeardOfThePause(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{PollInterval: time.Hour, Lease: time.Hour})
 	k.listens(1)

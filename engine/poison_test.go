@@ -42,7 +42,7 @@ func (u unnameable) Kind() string { return *u.name }
 func TestAPanicIsLoggedBeforeTheLastAttempt(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Attempt == 1 {
 			panic("a fault of the program's")
@@ -58,7 +58,7 @@ func TestAPanicIsLoggedBeforeTheLastAttempt(t *testing.T) {
 // TestTheFirstFailureIsLoggedAndNotEveryOther is for who writes a first handler: its job may have a quarter of an hour left before it is dead.
 func TestTheFirstFailureIsLoggedAndNotEveryOther(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Attempt < 3 {
 			return nil, errBoom
@@ -88,7 +88,7 @@ func TestAPanicFailsTheAttemptAndKeepsItsStack(t *testing.T) {
 		6: {func() { runtime.Goexit() }, "the handler ended its goroutine (runtime.Goexit)"},
 		7: {func() { panic(strings.Repeat("x", 10<<20)) }, ""},
 	}
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		blowUp(cases[job.Args.N].panics)
 		return nil, nil
@@ -131,7 +131,7 @@ func (leaver) MarshalJSON() ([]byte, error) { runtime.Goexit(); return nil, nil 
 // TestCodeThatEndsItsGoroutineBehindTheHandlerFailsTheAttempt is about what is called to find out how the handler ended.
 func TestCodeThatEndsItsGoroutineBehindTheHandlerFailsTheAttempt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 0 {
 			return nil, engine.FanOut(tree.New(leaver{}))
@@ -148,13 +148,13 @@ func TestCodeThatEndsItsGoroutineBehindTheHandlerFailsTheAttempt(t *testing.T) {
 
 func TestAnErrorWithoutATextIsRecordedByItsType(t *testing.T) {
 	t.Parallel()
-	row := newKit(t).fails(engine.Fatal(mute{}), tree.Dead)
+	row := newFixture(t).fails(engine.Fatal(mute{}), tree.Dead)
 	require.Contains(t, row.Error, "its Error method panicked")
 }
 
 func TestArgsThatDoNotDecodeAreDeadAtOnceWithTheirBytesIntact(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		t.Error("the handler ran")
 		return nil, nil
@@ -185,7 +185,7 @@ func TestArgsThatDoNotDecodeAreDeadAtOnceWithTheirBytesIntact(t *testing.T) {
 func TestAPanicWhileDecodingOrEncodingIsAPanicOfTheHandler(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[rude]) (engine.None, error) { return engine.None{}, nil })
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return rudeResult{}, nil })
 	k.work(engine.WorkerConfig{Backoff: fast()})
@@ -202,7 +202,7 @@ func TestAPanicWhileDecodingOrEncodingIsAPanicOfTheHandler(t *testing.T) {
 
 func TestAKindThatPanicsIsRefusedWithAnError(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	err := engine.Work(k.reg, func(context.Context, *engine.Job[unnameable]) (engine.None, error) { return engine.None{}, nil })
 	require.ErrorContains(t, err, "Kind must work on the zero value")
 	_, err = k.Insert(t.Context(), tree.New(unnameable{}))
@@ -226,7 +226,7 @@ func TestAResultThatCannotBeStoredIsDeadAtOnce(t *testing.T) {
 		{func() {}, "unsupported type: func()"},
 		{nested(tree.MaxJSONDepth + 1), "nested deeper"},
 	}
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return cases[job.Args.N].result, nil })
 	rolled := make(chan int, 1)
 	k.onRoll(func(_ context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
@@ -259,7 +259,7 @@ func TestAResultUpToTheLimitIsStored(t *testing.T) {
 	cases := []any{
 		strings.Repeat("x", tree.MaxResultBytes-2), nested(tree.MaxJSONDepth), "a real \uFFFD", "\U0001F333", json.RawMessage(`"\ud83c\udf33"`),
 	}
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return cases[job.Args.N], nil })
 	k.work(engine.WorkerConfig{})
 	for i, c := range cases {
@@ -272,7 +272,7 @@ func TestAResultUpToTheLimitIsStored(t *testing.T) {
 
 func TestTheLimitOfResultsIsTheWorkers(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		return strings.Repeat("x", job.Args.N), nil
 	})
@@ -283,7 +283,7 @@ func TestTheLimitOfResultsIsTheWorkers(t *testing.T) {
 
 func TestNumbersBeyondWhatAFloatHoldsAreUntouched(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const huge = 1<<53 + 1
 	results := make(chan int, 1)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {

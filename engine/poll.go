@@ -47,7 +47,7 @@ func (c *claimer) passIn(now time.Duration) time.Duration {
 	every := c.worker.config.PollInterval
 	if c.mayPassOn.Load() {
 		// Rate-limited, because every insert sends a wake-up, even while all slots are busy.
-		every = min(every, max(passEvery, time.Duration(len(c.worker.lanes))*askEvery))
+		every = min(every, max(passEvery, time.Duration(len(c.worker.lanes))*pollIntervalPerQueue))
 	}
 	return max(c.polled, c.passed) + every - now
 }

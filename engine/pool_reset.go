@@ -12,9 +12,9 @@ import (
 // resetEvery is the minimum interval between pool resets by one client.
 const resetEvery = time.Second
 
-// unanswered resets the pool if err is a database timeout. If one connection was silently dropped, the others were too,
+// resetOnTimeout resets the pool if err is a database timeout. If one connection was silently dropped, the others were too,
 // and each would take another timeout to detect.
-func (c *Client) unanswered(err error) {
+func (c *Client) resetOnTimeout(err error) {
 	if !pgconn.Timeout(err) {
 		// The pool pings idle connections, and an unanswered ping gives the same error as a long wait for a free
 		// connection. The latter is possible only if the pool is exhausted.
@@ -34,7 +34,7 @@ func (c *Client) unanswered(err error) {
 func (c *Client) inserted(began time.Time, err error) {
 	heard := err == nil || !pgconn.Timeout(err) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled)
 	if c.silence.after(began.Sub(c.made), time.Since(c.made), heard) >= silentFor {
-		c.unanswered(err)
+		c.resetOnTimeout(err)
 	}
 }
 

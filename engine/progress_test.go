@@ -20,7 +20,7 @@ import (
 
 func TestACheckpointReachesOthersAndTheNextAttempt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	type mark struct{ Done int }
 	saved, goOn := make(chan struct{}), make(chan struct{})
 	var seen []mark
@@ -67,7 +67,7 @@ func TestAFractionTooSmallToBeStoredIsZeroInEveryProtocol(t *testing.T) {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	k := newKitOn(t, db, pool)
+	k := newFixtureOn(t, db, pool)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		return nil, job.SetProgress(ctx, 1e-320, "begun")
 	})
@@ -79,7 +79,7 @@ func TestAFractionTooSmallToBeStoredIsZeroInEveryProtocol(t *testing.T) {
 
 func TestProgressIsCheckedBeforeItIsWritten(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	type wrong struct {
 		fraction   float64
 		checkpoint any
@@ -113,7 +113,7 @@ func TestProgressIsCheckedBeforeItIsWritten(t *testing.T) {
 
 func TestALostClaimRecordsNoProgressAndEndsItsHandler(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, lost, errs := make(chan struct{}), make(chan struct{}), make(chan error, 2)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		close(started)
@@ -139,7 +139,7 @@ func TestALostClaimRecordsNoProgressAndEndsItsHandler(t *testing.T) {
 
 func TestAGuardSkipsWorkThatTheWorldHasOvertaken(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	ran := make(chan int, 10)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		ran <- job.Args.N
@@ -186,7 +186,7 @@ func TestAGuardSkipsWorkThatTheWorldHasOvertaken(t *testing.T) {
 func TestAGuardThatRunsLongerThanTheJobsTimeoutIsOverWithIt(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const heeds, skips, goesOn = 1, 2, 3
 	causes, ran := make(chan error, 10), make(chan error, 10)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {

@@ -19,7 +19,7 @@ import (
 func TestLargeJobsAfterSmallOnesAreNotAllPrefetched(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
-	k := newKit(t)
+	k := newFixture(t)
 	proceed := make(chan struct{})
 	engine.MustWork(k.reg, func(ctx context.Context, job *engine.Job[padded]) (any, error) {
 		select {
@@ -28,7 +28,7 @@ func TestLargeJobsAfterSmallOnesAreNotAllPrefetched(t *testing.T) {
 		}
 		return len(job.Args.Text), nil
 	})
-	k.work(engine.WorkerConfig{Queues: slots(1)}).FetchAhead(tree.DefaultQueue)
+	k.work(engine.WorkerConfig{Queues: slots(1)}).ForcePrefetch(tree.DefaultQueue)
 	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, max_attempts)
 		SELECT n, n, 'ready', 'padded', 'default', (SELECT json_build_object('text', repeat('x', 1040000))), 3 FROM generate_series(1, 80) n`)
 	k.eventually(func() bool {
@@ -45,7 +45,7 @@ func TestAPageOfResultsIsBoundedInBytes(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
 	var pages atomic.Int64
-	k := newKit(t)
+	k := newFixture(t)
 	config := k.db.Pool.Config()
 	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, _ []any) string {
 		if strings.Contains(sql, "r.child_key, r.value") {
@@ -56,7 +56,7 @@ func TestAPageOfResultsIsBoundedInBytes(t *testing.T) {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	k = newKitOn(t, k.db, pool)
+	k = newFixtureOn(t, k.db, pool)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return strings.Repeat("x", 4<<20), nil })
 	k.onRoll(func(ctx context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
 		n := 0

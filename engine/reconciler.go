@@ -29,15 +29,15 @@ func (r *reconciler) due(now time.Duration) bool {
 
 // reconcile releases the jobs of claims whose response was lost: the database assigns them to this worker, but
 // the worker does not know them. Jobs that were settled during the scan look the same, so it looks them up again. So
-// do the jobs of a claim in flight, so it looks up the rest once more while their lanes are blocked from claiming.
+// do the jobs of a claim in flight, so it looks up the remainder once more while their fetchers are blocked from claiming.
 func (r *reconciler) reconcile(ctx context.Context) error {
 	id := r.ID()
 	r.began = r.sinceStart()
-	suspects, err := r.client.store.ClaimsOf(ctx, id, r.config.patience(0))
+	suspects, err := r.client.store.ClaimsOf(ctx, id, r.config.callTimeout(0))
 	if r.ended = r.sinceStart(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.config.patience(0))
+	ctx, cancel := context.WithTimeout(ctx, r.config.callTimeout(0))
 	defer cancel()
 	if suspects, err = r.stillUnknown(ctx, id, suspects); err != nil {
 		return err
@@ -56,7 +56,7 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 	}
 	r.doubtClaims() // some may be locked or rejected
 	unknown := releasesOf(suspects)
-	locks, err := r.client.store.OpenLocks(ctx, unknown) // lanes are blocked, so do not wait for locked rows
+	locks, err := r.client.store.OpenLocks(ctx, unknown) // fetchers are blocked, so do not wait for locked rows
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ import (
 // at once cannot be written.
 func TestAnOutcomeThatTheDatabaseRefusesHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	goOn := make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		<-goOn
@@ -66,7 +66,7 @@ func TestAnOutcomeThatTheDatabaseRefusesHoldsUpNoOther(t *testing.T) {
 func TestATimeoutOfStatementsMakesBatchesSmaller(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_sleep(0.02);
 		RETURN new;
@@ -88,13 +88,13 @@ func TestATimeoutOfStatementsMakesBatchesSmaller(t *testing.T) {
 }
 
 // hasty is the kit with a client whose statements the server cuts off after a second.
-func (k *kit) hasty() *kit {
+func (k *fixture) hasty() *fixture {
 	k.t.Helper()
 	return k.limited("statement_timeout", "1s")
 }
 
 // limited is the kit with a client for whose connections something is set.
-func (k *kit) limited(setting, value string) *kit {
+func (k *fixture) limited(setting, value string) *fixture {
 	k.t.Helper()
 	config := k.db.Pool.Config()
 	config.ConnConfig.RuntimeParams[setting] = value
@@ -112,7 +112,7 @@ func (k *kit) limited(setting, value string) *kit {
 func TestAnOutcomeThatIsCutOffByItselfHoldsUpNoOther(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_sleep(3);
 		RETURN new;
@@ -138,7 +138,7 @@ func TestAnOutcomeThatIsCutOffByItselfHoldsUpNoOther(t *testing.T) {
 // TestAnOutcomeThatIsCutOffOnceIsSentAgainAtOnce also after another fault: the first try breaks the connection, and the second takes too long.
 func TestAnOutcomeThatIsCutOffOnceIsSentAgainAtOnce(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE SEQUENCE tries`)
 	k.exec(`CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		CASE nextval('tries')
@@ -159,7 +159,7 @@ func TestAnOutcomeThatIsCutOffOnceIsSentAgainAtOnce(t *testing.T) {
 
 func TestAWorkerWhoseRowIsGoneClaimsNothingUntilItHasRegisteredAnew(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	w := k.work(engine.WorkerConfig{Lease: time.Hour}) // no beat comes by itself
 	first := w.ID()
@@ -176,7 +176,7 @@ func TestAWorkerWhoseRowIsGoneClaimsNothingUntilItHasRegisteredAnew(t *testing.T
 // whose answer never came, while the worker's other queues together hardly ever have no claim in flight.
 func TestAClaimWhoseAnswerWasLostIsGivenBackWhileOtherQueuesAreBusy(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_sleep(0.3);
 		RETURN new;
@@ -224,7 +224,7 @@ func TestJobsClaimedAheadGoBackWhenTheSlotsAreStuck(t *testing.T) {
 
 func claimedAheadGoBack(t *testing.T, group func(int) []tree.Option) {
 	t.Helper()
-	k := newKit(t)
+	k := newFixture(t)
 	stuck, goOn := make(chan struct{}), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 300 {
@@ -257,7 +257,7 @@ func claimedAheadGoBack(t *testing.T, group func(int) []tree.Option) {
 func TestJobsWhoseStartTheDatabaseRefusesHoldUpNoOther(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
 	k.exec(`CREATE TRIGGER object BEFORE UPDATE ON coppice.jobs FOR EACH ROW
 		WHEN ('bad' = ANY (new.tags) AND old.state = 'running' AND new.state = 'running') EXECUTE FUNCTION object()`)
@@ -281,7 +281,7 @@ func TestJobsWhoseStartTheDatabaseRefusesHoldUpNoOther(t *testing.T) {
 // TestAStartThatIsCutOffOnceIsRecordedAtOnce has the first try take too long.
 func TestAStartThatIsCutOffOnceIsRecordedAtOnce(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE SEQUENCE tries`)
 	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		IF nextval('tries') = 1 THEN RAISE 'it takes too long' USING ERRCODE = 'query_canceled'; END IF;
@@ -305,7 +305,7 @@ func TestAJobThatTheDatabaseDoesNotLetBeClaimedHoldsUpNoOther(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one' USING ERRCODE = 'insufficient_privilege'; END $$`)
 			k.exec(`CREATE TRIGGER object BEFORE UPDATE ON coppice.jobs FOR EACH ROW WHEN ('bad' = ANY (new.tags)) EXECUTE FUNCTION object()`)
 			k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })

@@ -80,22 +80,22 @@ func add[A tree.Args, R any](reg *Registry, into *map[string]*handler, options [
 		return fmt.Errorf("coppice: register a handler: %w", err)
 	}
 	h := &handler{name: kind}
-	var wrong []error
+	var errs []error
 	for _, option := range options {
 		if option == nil {
-			wrong = append(wrong, errors.New("an option is nil"))
+			errs = append(errs, errors.New("an option is nil"))
 			continue
 		}
 		option(&h.options)
 	}
-	wrong = append(wrong, h.options.check()...)
+	errs = append(errs, h.options.check()...)
 	guard, err := optionFunc[func(context.Context, *Job[A]) (string, error)]("the guard", h.options.guard)
 	if err != nil {
-		wrong = append(wrong, err)
+		errs = append(errs, err)
 	}
 	h.run = untyped(f, guard)
 	if h.circuitKey, err = circuitKeyOf[A](&h.options); err != nil {
-		wrong = append(wrong, err)
+		errs = append(errs, err)
 	}
 	which := "Work"
 	if into == &reg.finalize {
@@ -106,11 +106,11 @@ func add[A tree.Args, R any](reg *Registry, into *map[string]*handler, options [
 	names := append([]string{kind}, h.options.aliases...)
 	for i, name := range names {
 		if _, taken := (*into)[name]; taken || slices.Contains(names[:i], name) {
-			wrong = append(wrong, fmt.Errorf("%w: %q", ErrRegistered, name))
+			errs = append(errs, fmt.Errorf("%w: %q", ErrRegistered, name))
 		}
 	}
-	if len(wrong) > 0 {
-		return fmt.Errorf("coppice: register the %s handler of %q (%v): %w", which, kind, reflect.TypeFor[A](), errors.Join(wrong...))
+	if len(errs) > 0 {
+		return fmt.Errorf("coppice: register the %s handler of %q (%v): %w", which, kind, reflect.TypeFor[A](), errors.Join(errs...))
 	}
 	if *into == nil {
 		*into = map[string]*handler{}

@@ -28,7 +28,7 @@ func TestARestoreStopsARunningFinalizerAndItRunsAgainOnceAfterTheChild(t *testin
 			for what, late := range map[string]error{"returns a result": nil, "fails": errBoom, "gives up": engine.Fatal(errBoom)} {
 				t.Run(name+"/"+how+"/"+what, func(t *testing.T) {
 					t.Parallel()
-					k := newKit(t)
+					k := newFixture(t)
 					started, causes, goOn := make(chan struct{}), make(chan error, 1), make(chan struct{})
 					var repaired, childDone atomic.Bool
 					var rolls, tasks atomic.Int32
@@ -67,7 +67,7 @@ func TestARestoreStopsARunningFinalizerAndItRunsAgainOnceAfterTheChild(t *testin
 					require.NoError(t, err)
 					require.Equal(t, 1, got.Stopped)
 					if config.PollOnly {
-						w.BeatSoon()
+						w.HeartbeatSoon()
 					}
 					require.ErrorIs(t, receive(t, causes), engine.ErrClaimLost)
 					row := k.await(r.ID, tree.Completed)
@@ -86,7 +86,7 @@ func TestARestoreStopsARunningFinalizerAndItRunsAgainOnceAfterTheChild(t *testin
 
 func TestADeadLetterThatDoesNotDecodeDiesAgainWithItsBytesIntact(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, errors.New("it ran") })
 	r := k.insert(tree.New(task{}, tree.Queue("later")))
 	const unreadable = `{"n":  "no number", "n": 1.0}`
@@ -99,7 +99,7 @@ func TestADeadLetterThatDoesNotDecodeDiesAgainWithItsBytesIntact(t *testing.T) {
 		require.Eventually(t, func() bool {
 			again, err := k.Store().Job(t.Context(), r.ID)
 			return err == nil && again.State == tree.Dead && again.ClaimSeq > row.ClaimSeq
-		}, patience, 5*time.Millisecond)
+		}, testTimeout, 5*time.Millisecond)
 		again := k.await(r.ID, tree.Dead)
 		require.Equal(t, row.Reason, again.Reason)
 		require.Zero(t, strings.Compare(unreadable, string(again.Args)), "%s", again.Args)
@@ -111,7 +111,7 @@ func TestADeadLetterThatDoesNotDecodeDiesAgainWithItsBytesIntact(t *testing.T) {
 // nothing left to wait for since its dead child was deleted.
 func TestWhatGoesOnLaterRunsWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	var repaired atomic.Bool
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		if !repaired.Load() {
@@ -139,7 +139,7 @@ func TestWhatGoesOnLaterRunsWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
 // TestAFinalizerThatIsStoppedForItsChildMakesRoomInItsQueue for a job that found the queue full, without a poll.
 func TestAFinalizerThatIsStoppedForItsChildMakesRoomInItsQueue(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	_, err := k.Store().LimitQueue(t.Context(), tree.DefaultQueue, 1, me())
 	require.NoError(t, err)
 	started := make(chan struct{})
@@ -168,7 +168,7 @@ func TestAFinalizerThatIsStoppedForItsChildMakesRoomInItsQueue(t *testing.T) {
 // still waited.
 func TestReopenedFinalizersRollUpAgainAllTheWayUp(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	var repaired atomic.Bool
 	var tasks atomic.Int32
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -203,7 +203,7 @@ func TestReopenedFinalizersRollUpAgainAllTheWayUp(t *testing.T) {
 // TestAFinalizerMayRetryItsOwnDeadChildren: it loses its claim and waits for them, and comes to an end although they die every time.
 func TestAFinalizerMayRetryItsOwnDeadChildren(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	letters := dlq.New(k.Store())
 	var tasks atomic.Int32
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
@@ -232,7 +232,7 @@ func TestAFinalizerMayRetryItsOwnDeadChildren(t *testing.T) {
 
 func TestAFinalizerGoesOnAtOnceWhenItsChildIsSentToTheDeadLettersByHand(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onRoll(func(_ context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
 		return kids.Dead, nil
 	})

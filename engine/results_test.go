@@ -40,7 +40,7 @@ func (f eachInBatch) TraceBatchQuery(_ context.Context, _ *pgx.Conn, data pgx.Tr
 func (eachInBatch) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
 
 // watched is a kit whose client's and workers' batches are told of.
-func watched(t *testing.T, f eachInBatch) *kit {
+func watched(t *testing.T, f eachInBatch) *fixture {
 	t.Helper()
 	db := testdb.New(t)
 	config := db.Pool.Config()
@@ -48,7 +48,7 @@ func watched(t *testing.T, f eachInBatch) *kit {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	return newKitOn(t, db, pool)
+	return newFixtureOn(t, db, pool)
 }
 
 func TestLargeResultsAreReadInSmallerPages(t *testing.T) {
@@ -126,9 +126,9 @@ func TestFinalizersThatRunTogetherReadTheirResultsTogether(t *testing.T) {
 	defer func() { _ = tx.Rollback(context.Background()) }()
 	_, err = tx.Exec(t.Context(), `LOCK TABLE coppice.results`)
 	require.NoError(t, err)
-	w.GatherReadsFor(patience)
+	w.SetResultsMaxWait(testTimeout)
 	close(read)
-	k.eventually(func() bool { return w.GatheredReads() >= n/2 }, "most finalizers gather")
+	k.eventually(func() bool { return w.QueuedResultReads() >= n/2 }, "most finalizers gather")
 	require.NoError(t, tx.Commit(t.Context()))
 	for i, id := range ids {
 		require.Equal(t, strconv.Itoa(1001*i), string(k.await(id, tree.Completed).Result), "everybody gets his own")
@@ -149,7 +149,7 @@ func TestAFinalizerThatATestCallsItselfIsToldThatItHasNoWorker(t *testing.T) {
 
 func TestResultsAndCheckpointsOfValuesUseTheEncodersOfTheirPointers(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		return *big.NewInt(42), job.SetProgress(ctx, 0, *big.NewInt(7))
 	})
@@ -161,7 +161,7 @@ func TestResultsAndCheckpointsOfValuesUseTheEncodersOfTheirPointers(t *testing.T
 
 func TestAFinalizerThatWasTakenBackReadsNoPartOfItsResults(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	type reading struct {
 		results int
 		err     error

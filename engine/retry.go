@@ -23,7 +23,7 @@ func (r *runner) retryFenced(ctx context.Context, claim store.Fence, f func(cont
 	}
 	deadline := r.sinceStart() + r.config.Lease
 	for try := 0; ; try++ {
-		limited, cancel := context.WithTimeout(ctx, r.config.patience(try))
+		limited, cancel := context.WithTimeout(ctx, r.config.callTimeout(try))
 		held, err := f(limited)
 		timedOut := limited.Err() != nil
 		cancel()
@@ -34,10 +34,10 @@ func (r *runner) retryFenced(ctx context.Context, claim store.Fence, f func(cont
 		if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {
 			return fmt.Errorf("%w: %w", cause, err) // the driver reports only ctx.Err()
 		}
-		if err == nil || !timedOut && !store.IsBroken(err) || ctx.Err() != nil || r.releasing.Load() && r.sinceStart() > deadline {
+		if err == nil || !timedOut && !store.IsBroken(err) || ctx.Err() != nil || r.stopping.Load() && r.sinceStart() > deadline {
 			return err
 		}
-		r.client.unanswered(err)
+		r.client.resetOnTimeout(err)
 		if backoff.Sleep(ctx, retryDelay(try)) != nil {
 			return fmt.Errorf("%w: %w", ctxerr.Of(ctx), err)
 		}
@@ -45,8 +45,8 @@ func (r *runner) retryFenced(ctx context.Context, claim store.Fence, f func(cont
 }
 
 const (
-	// asideFor is how long a job is left alone after the database rejected claiming or starting it.
-	asideFor = 30 * time.Second
+	// rejectedRetry is how long a job is left alone after the database rejected claiming or starting it.
+	rejectedRetry = 30 * time.Second
 	// maxReconnectDelay caps the backoff of a connection that listens for notifications.
 	maxReconnectDelay = 30 * time.Second
 )

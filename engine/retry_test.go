@@ -29,7 +29,7 @@ func TestBrokenConnectionsCostHandlersNoAttempt(t *testing.T) {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	k := newKitOn(t, db, pool)
+	k := newFixtureOn(t, db, pool)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 0 {
 			return nil, engine.Fatal(errBoom)

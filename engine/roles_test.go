@@ -24,10 +24,10 @@ import (
 
 // newRoleKit returns a kit whose client has only the given grants, and the URL of its role. The kit's own statements
 // and the invariant check run as the owner.
-func newRoleKit(t *testing.T, grants string) (*kit, string) {
+func newRoleKit(t *testing.T, grants string) (*fixture, string) {
 	t.Helper()
 	db := testroles.New(t)
-	k, url := newKitOn(t, db, db.Pool), testroles.URL(t, db, grants)
+	k, url := newFixtureOn(t, db, db.Pool), testroles.URL(t, db, grants)
 	pool, err := pgxpool.New(t.Context(), url)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
@@ -213,7 +213,7 @@ func TestTheReaperRoleRunsEveryPass(t *testing.T) {
 func TestTheMigratingRoleNeedsOnlyCreate(t *testing.T) {
 	t.Parallel()
 	db := testroles.New(t)
-	newKitOn(t, db, db.Pool)
+	newFixtureOn(t, db, db.Pool)
 	for schema, grants := range map[string]string{
 		"created":  `GRANT CREATE ON DATABASE {database} TO {role}`,
 		"existing": `CREATE SCHEMA existing; GRANT USAGE, CREATE ON SCHEMA existing TO {role}`,

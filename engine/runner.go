@@ -48,7 +48,7 @@ func (r *runner) close() {
 }
 
 // run runs one claimed job of the fetcher's queue. It returns false if the handler was not called.
-func (r *runner) run(l *lane, claim *store.Claim) (worked bool) {
+func (r *runner) run(l *lane, claim *store.Claim) (ran bool) {
 	h := r.handlers.work[claim.Kind]
 	if claim.Round > 0 {
 		h = r.handlers.finalize[claim.Kind]
@@ -61,13 +61,13 @@ func (r *runner) run(l *lane, claim *store.Claim) (worked bool) {
 	ctx, cancel := context.WithCancelCause(r.ctx)
 	defer cancel(nil)
 	ctx = context.WithValue(ctx, jobKey{}, a.info)
-	if do := r.held.start(ctx, claim.Fence, cancel); do != goRun {
-		r.decline(claim, do)
+	if how := r.held.start(ctx, claim.Fence, cancel); how != claimRun {
+		r.decline(claim, how)
 		return false
 	}
 	defer func() { // also when the handler calls runtime.Goexit
 		cancel(nil)
-		r.held.stop(claim.Fence)
+		r.held.finish(claim.Fence)
 		r.concludeSafely(&a)
 	}()
 	if !r.admit(ctx, &a) {
@@ -79,7 +79,7 @@ func (r *runner) run(l *lane, claim *store.Claim) (worked bool) {
 		defer stop()
 	}
 	if !r.held.begin(ctx, claim.Fence) {
-		a.declined = goBack
+		a.declined = claimRelease
 		return false
 	}
 	r.try(ctx, &a)
@@ -87,16 +87,16 @@ func (r *runner) run(l *lane, claim *store.Claim) (worked bool) {
 }
 
 // decline queues the outcome of a claim whose handler must not start. It has no effect if the claim is lost.
-func (r *runner) decline(claim *store.Claim, do goAhead) {
-	if do == goNot {
+func (r *runner) decline(claim *store.Claim, how disposition) {
+	if how == claimIgnore {
 		return
 	}
 	outcome := outcomeOf(claim, store.EndReleased)
-	switch do {
-	case goStop:
+	switch how {
+	case claimStop:
 		outcome.End = store.EndStopped
-	case goLater:
-		outcome.Delay = asideFor
+	case claimDefer:
+		outcome.Delay = rejectedRetry
 	}
 	r.settler.Add(outcome)
 }
@@ -120,12 +120,12 @@ func (r *runner) conclude(a *attempt) {
 	if a.leave != nil {
 		a.leave()
 	}
-	if a.declined != goNot {
+	if a.declined != claimIgnore {
 		r.decline(a.claim, a.declined)
 		return
 	}
 	observe(&a.lane.resultSize, int64(len(a.result)))
-	if errors.Is(a.cause, ErrClaimLost) && (!errors.Is(a.cause, errLapsed) || !a.finished()) {
+	if errors.Is(a.cause, ErrClaimLost) && (!errors.Is(a.cause, errLeaseExpired) || !a.finished()) {
 		r.held.forget(a.claim.Fence)
 		r.doubtClaims()
 		r.logs.job(slog.LevelDebug, "coppice: claim lost while the handler ran", a.claim)
@@ -171,13 +171,13 @@ func (r *runner) admit(ctx context.Context, a *attempt) bool {
 	defer a.catch(ctx, &returned)
 	a.err = r.circuits.enter(a)
 	if a.err == nil && a.claim.MustBegin {
-		do := r.starts.record(ctx, a.claim.Fence)
-		if a.err = context.Cause(ctx); a.err == nil && do != goRun {
-			a.declined = do
+		how := r.starts.record(ctx, a.claim.Fence)
+		if a.err = context.Cause(ctx); a.err == nil && how != claimRun {
+			a.declined = how
 		}
 	}
 	returned = true
-	return a.err == nil && a.declined == goNot
+	return a.err == nil && a.declined == claimIgnore
 }
 
 // try calls the handler and records in a how the attempt ended.

@@ -97,7 +97,7 @@ func (c *claimer) sendScout(ctx context.Context) {
 	c.cursor.scout.out = out
 	request := store.ScoutRequest{
 		Queue: l.queue, WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Limit: maxScouted,
-		Patience: w.config.patience(0), IndexPatience: c.cursor.scout.indexPatience,
+		Patience: w.config.callTimeout(0), IndexPatience: c.cursor.scout.indexPatience,
 	}
 	w.claims.Go(func() {
 		w.scouting.Lock() // its holder ends with the same ctx
@@ -105,7 +105,7 @@ func (c *claimer) sendScout(ctx context.Context) {
 		began := w.sinceStart()
 		found, err := w.client.store.Scout(ctx, request)
 		if err == nil && len(found.Refused) > 0 {
-			w.logs.refusedClaims.Failed(found.Refusal, "queue", l.queue, "jobs", len(found.Refused), "first", int64(found.Refused[0]))
+			w.logs.rejectedClaims.Failed(found.Refusal, "queue", l.queue, "jobs", len(found.Refused), "first", int64(found.Refused[0]))
 		}
 		if err != nil && ctx.Err() == nil { // claims take over, and warn if they fail too
 			w.config.Logger.Debug("coppice: the search for jobs at the front of a queue failed", "queue", l.queue, "error", err)

@@ -20,7 +20,7 @@ import (
 )
 
 // longFront returns the kit on a pool of one connection, where instead replaces each statement that walks the queue from its front.
-func (k *kit) longFront(instead func(ctx context.Context, claim bool) string) *kit {
+func (k *fixture) longFront(instead func(ctx context.Context, claim bool) string) *fixture {
 	k.t.Helper()
 	return k.intercepted(1, func(ctx context.Context, sql string, _ []any) string {
 		claim := strings.Contains(sql, "picked AS") && !strings.Contains(sql, "only_id")
@@ -32,21 +32,21 @@ func (k *kit) longFront(instead func(ctx context.Context, claim bool) string) *k
 }
 
 // intercepted returns the kit on a pool of n connections whose statements pass through intercept.
-func (k *kit) intercepted(n int32, intercept testdb.Intercept) *kit {
+func (k *fixture) intercepted(n int32, intercept testdb.Intercept) *fixture {
 	k.t.Helper()
 	config := k.db.Pool.Config()
 	config.MaxConns, config.ConnConfig.Tracer = n, intercept
 	pool, err := pgxpool.NewWithConfig(k.t.Context(), config)
 	require.NoError(k.t, err)
 	k.t.Cleanup(pool.Close)
-	return newKitOn(k.t, k.db, pool)
+	return newFixtureOn(k.t, k.db, pool)
 }
 
 func TestAWorkerThatCannotLookFromTheFrontFindsEveryJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	var short, back atomic.Bool
-	k := newKit(t).longFront(func(_ context.Context, claim bool) string {
+	k := newFixture(t).longFront(func(_ context.Context, claim bool) string {
 		if !short.Load() {
 			return testdb.CutOff
 		}
@@ -68,7 +68,7 @@ func TestAWorkerThatCannotLookFromTheFrontFindsEveryJob(t *testing.T) {
 
 func TestAWorkerThatCannotLookForDueJobsFromTheFrontRunsThemAll(t *testing.T) {
 	t.Parallel()
-	k := newKit(t).intercepted(8, func(_ context.Context, sql string, args []any) string {
+	k := newFixture(t).intercepted(8, func(_ context.Context, sql string, args []any) string {
 		front := pgtype.Timestamptz{InfinityModifier: pgtype.NegativeInfinity, Valid: true}
 		if strings.Contains(sql, "(j.run_at, j.id) >") && args[2] == front || strings.HasPrefix(sql, "SELECT true, j.priority") {
 			return testdb.CutOff
@@ -95,7 +95,7 @@ func TestGroupsAndLimitsGoOnWithoutLookingFromTheFront(t *testing.T) {
 			var hang atomic.Bool
 			held, release := context.WithCancel(t.Context())
 			defer release()
-			k := newKit(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
+			k := newFixture(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
 				if strings.HasPrefix(sql, "SELECT false, j.priority") && hang.Load() {
 					<-held.Done()
 				}
@@ -139,7 +139,7 @@ func TestGroupsAndLimitsGoOnWithoutLookingFromTheFront(t *testing.T) {
 
 func TestADueJobThatTheServerRefusesToAScoutIsLogged(t *testing.T) {
 	t.Parallel()
-	k := newKit(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
+	k := newFixture(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
 		if strings.Contains(sql, "(j.run_at, j.id) >") { // no claim reaches the job
 			return testdb.CutOff
 		}
@@ -164,7 +164,7 @@ func TestALongLookFromTheFrontHoldsUpNeitherClaimsNorStop(t *testing.T) {
 	looks := make(chan context.Context, 1)
 	held, release := context.WithCancel(t.Context())
 	defer release()
-	k := newKit(t).longFront(func(ctx context.Context, claim bool) string {
+	k := newFixture(t).longFront(func(ctx context.Context, claim bool) string {
 		if claim || !long.Swap(false) {
 			return testdb.CutOff
 		}
@@ -183,7 +183,7 @@ func TestALongLookFromTheFrontHoldsUpNeitherClaimsNorStop(t *testing.T) {
 	release()
 	deadline, _ := look.Deadline()
 	early := time.Until(deadline) > 5*time.Second
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	require.NoError(t, w.Stop(ctx))
 	if early {

@@ -57,7 +57,7 @@ func setups() (all []setup) {
 }
 
 // open creates the database, and returns a kit and the parameters of its URL.
-func (s setup) open(t *testing.T) (k *kit, params string) {
+func (s setup) open(t *testing.T) (k *fixture, params string) {
 	t.Helper()
 	db := testdb.NewEncoded(t, s.encoding.server)
 	db.Set(t, "datestyle = '"+s.dateStyle+"'", "timezone = '"+s.zone+"'", "client_encoding = "+s.encoding.client,
@@ -73,11 +73,11 @@ func (s setup) open(t *testing.T) (k *kit, params string) {
 	if s.encoding.converts || s.mode == "simple_protocol" { // which pgx refuses with any other encoding
 		params += "&client_encoding=UTF8"
 	}
-	return newKitOn(t, db, db.NewPool(t, params)), params
+	return newFixtureOn(t, db, db.NewPool(t, params)), params
 }
 
 // inTx commits a transaction of the driver in which f has run.
-func (k *kit) inTx(driver, params string, f func(engine.Inserter, store.Tx)) {
+func (k *fixture) inTx(driver, params string, f func(engine.Inserter, store.Tx)) {
 	t := k.t
 	t.Helper()
 	config, err := pgx.ParseConfig(k.db.URL + params)

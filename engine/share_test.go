@@ -20,7 +20,7 @@ import (
 )
 
 // waiting waits until so many statements wait for a lock.
-func (k *kit) waiting(n int) {
+func (k *fixture) waiting(n int) {
 	k.t.Helper()
 	k.eventually(func() bool {
 		return one[int](k, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) == n
@@ -28,7 +28,7 @@ func (k *kit) waiting(n int) {
 }
 
 // gate keeps everybody from inserting until it is opened.
-func (k *kit) gate() (open func()) {
+func (k *fixture) gate() (open func()) {
 	k.t.Helper()
 	tx, err := k.db.Pool.Begin(k.t.Context())
 	require.NoError(k.t, err)
@@ -42,9 +42,9 @@ func (k *kit) gate() (open func()) {
 }
 
 // gathered starts inserts behind two that are on their way, so that they share a transaction.
-func (k *kit) gathered(n int, f func(i int)) (open func(), done *sync.WaitGroup) {
+func (k *fixture) gathered(n int, f func(i int)) (open func(), done *sync.WaitGroup) {
 	k.t.Helper()
-	k.GatherFor(patience)
+	k.SetInsertMaxWait(testTimeout)
 	open = k.gate()
 	done = &sync.WaitGroup{}
 	for range 2 {
@@ -62,14 +62,14 @@ func (k *kit) gathered(n int, f func(i int)) (open func(), done *sync.WaitGroup)
 }
 
 // gatheredAll waits until so many callers wait to share an insert.
-func (k *kit) gatheredAll(n int) {
+func (k *fixture) gatheredAll(n int) {
 	k.t.Helper()
-	k.eventually(func() bool { return k.Gathered() == n }, "%d callers gather", n)
+	k.eventually(func() bool { return k.QueuedInserts() == n }, "%d callers gather", n)
 }
 
 func TestInsertsThatComeTogetherShareATransaction(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const n = 60
 	receipts := make([]engine.Receipt, n)
 	open, done := k.gathered(n, func(i int) {
@@ -113,7 +113,7 @@ func TestAnInsertHasAConnectionThatIsPreparedForItsCaller(t *testing.T) {
 			return true, nil
 		}
 	}})
-	k.GatherFor(patience)
+	k.SetInsertMaxWait(testTimeout)
 	open := k.gate()
 	var done sync.WaitGroup
 	for i := range n {
@@ -131,7 +131,7 @@ func TestAnInsertHasAConnectionThatIsPreparedForItsCaller(t *testing.T) {
 
 func TestAnInsertThatIsRefusedTakesNoOtherWithIt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$;
 		CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW WHEN (NEW.priority = 7) EXECUTE FUNCTION refuse()`)
 	errs := make([]error, 9)
@@ -153,7 +153,7 @@ func TestAnInsertThatIsRefusedTakesNoOtherWithIt(t *testing.T) {
 
 func TestWhoWaitsNoMoreForASharedInsertIsNotInIt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	impatient, leave := context.WithCancelCause(t.Context())
 	open, done := k.gathered(5, func(i int) {
 		ctx := context.Background()
@@ -177,7 +177,7 @@ var errImpatient = errors.New("no more patience")
 
 func TestASharedInsertEndsWhenNobodyWaitsForIt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.exec(`CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NEW; END $$;
 		CREATE TRIGGER hold BEFORE INSERT ON coppice.jobs FOR EACH ROW WHEN (NEW.priority = 7) EXECUTE FUNCTION hold()`)
 	tx, err := k.db.Pool.Begin(t.Context())
@@ -203,8 +203,8 @@ func TestASharedInsertEndsWhenNobodyWaitsForIt(t *testing.T) {
 // TestInsertsThatAreStuckDoNotHoldUpOthers has two that wait for a lock for ever, as they would for a connection that has gone dark.
 func TestInsertsThatAreStuckDoNotHoldUpOthers(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	k.GatherFor(50 * time.Millisecond)
+	k := newFixture(t)
+	k.SetInsertMaxWait(50 * time.Millisecond)
 	k.exec(`CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NEW; END $$;
 		CREATE TRIGGER hold BEFORE INSERT ON coppice.jobs FOR EACH ROW WHEN (NEW.priority = 7) EXECUTE FUNCTION hold()`)
 	tx, err := k.db.Pool.Begin(t.Context())
@@ -221,7 +221,7 @@ func TestInsertsThatAreStuckDoNotHoldUpOthers(t *testing.T) {
 		})
 	}
 	k.waiting(2)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	for range 3 {
 		_, err = k.Insert(ctx, tree.New(task{}))
@@ -236,10 +236,10 @@ func TestInsertsThatAreStuckDoNotHoldUpOthers(t *testing.T) {
 func TestInsertsThatAreStuckDoNotTakeTheWholePool(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const n = 60
 	open, done := k.gathered(0, nil)
-	k.GatherFor(3 * time.Second)
+	k.SetInsertMaxWait(3 * time.Second)
 	for range n {
 		done.Go(func() {
 			if _, err := k.Insert(context.Background(), tree.New(task{})); err != nil {
@@ -258,8 +258,8 @@ func TestInsertsThatAreStuckDoNotTakeTheWholePool(t *testing.T) {
 // TestInsertsThatAreCutOffTogetherTryAgainSideBySide has somebody cut off all that wait for a lock on the table, as a statement_timeout does.
 func TestInsertsThatAreCutOffTogetherTryAgainSideBySide(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	k.GatherFor(patience)
+	k := newFixture(t)
+	k.SetInsertMaxWait(testTimeout)
 	open := k.gate()
 	cutOff := func() {
 		k.exec(`SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
@@ -295,7 +295,7 @@ func TestInsertsThatAreCutOffTogetherTryAgainSideBySide(t *testing.T) {
 func BenchmarkInsertFromManyGoroutines(b *testing.B) {
 	for _, n := range []int{1, 10, 100} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			k := newKit(b)
+			k := newFixture(b)
 			b.SetParallelism(n)
 			b.ReportAllocs()
 			began := time.Now()

@@ -23,7 +23,7 @@ func slots(n int) map[string]engine.QueueConfig {
 }
 
 // begin makes and starts a worker that the test stops itself.
-func (k *kit) begin(config engine.WorkerConfig) *engine.Worker {
+func (k *fixture) begin(config engine.WorkerConfig) *engine.Worker {
 	k.t.Helper()
 	w, err := engine.NewWorker(k.Client, k.reg, config)
 	require.NoError(k.t, err)
@@ -36,7 +36,7 @@ func (k *kit) begin(config engine.WorkerConfig) *engine.Worker {
 }
 
 // state reads the state that a job is in now.
-func (k *kit) state(id tree.ID) tree.State {
+func (k *fixture) state(id tree.ID) tree.State {
 	k.t.Helper()
 	row, err := k.Store().Job(k.t.Context(), id)
 	require.NoError(k.t, err)
@@ -44,7 +44,7 @@ func (k *kit) state(id tree.ID) tree.State {
 }
 
 // isQuiet asserts that nothing of any worker is left in the database or the pool.
-func (k *kit) isQuiet() {
+func (k *fixture) isQuiet() {
 	k.t.Helper()
 	require.Zero(k.t, one[int](k, `SELECT count(*) FROM coppice.workers`), "workers are registered")
 	require.Zero(k.t, one[int](k, `SELECT count(*) FROM coppice.jobs WHERE state = 'running'`), "jobs are running")
@@ -53,7 +53,7 @@ func (k *kit) isQuiet() {
 
 func TestStopLetsHandlersFinishWithinTheGracePeriod(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, goOn := make(chan struct{}, 2), make(chan struct{})
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		started <- struct{}{}
@@ -79,7 +79,7 @@ func TestStopInterruptsHandlersAfterTheGracePeriodAtNoCost(t *testing.T) {
 	for name, grace := range map[string]time.Duration{"some": 20 * time.Millisecond, "none": -1} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			started, causes := make(chan struct{}), make(chan error, 1)
 			k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 				close(started)
@@ -115,7 +115,7 @@ func TestWhatAnInterruptedHandlerSaysCounts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			started := make(chan struct{})
 			k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 				close(started)
@@ -133,7 +133,7 @@ func TestWhatAnInterruptedHandlerSaysCounts(t *testing.T) {
 
 func TestStopGivesBackWhatHasNotStarted(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const jobs = 500
 	blocked, goOn := make(chan struct{}), make(chan struct{})
 	isBlocked := false // one slot: one handler at a time
@@ -178,7 +178,7 @@ func TestStopGivesBackWhatHasNotStarted(t *testing.T) {
 
 func TestStopSaysWhichHandlersDoNotHeedTheirContext(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, goOn := make(chan struct{}, 2), make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		started <- struct{}{}
@@ -215,7 +215,7 @@ func TestStopSaysWhichHandlersDoNotHeedTheirContext(t *testing.T) {
 // TestStopWaitsForNoStartThatIsBeingRecorded has the server take for ever to record that a job on its last attempt begins.
 func TestStopWaitsForNoStartThatIsBeingRecorded(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.exec(`CREATE FUNCTION coppice.hang() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(3600); RETURN NEW; END'`)
 	k.exec(`CREATE TRIGGER hang BEFORE UPDATE OF started_at ON coppice.jobs FOR EACH ROW
@@ -225,7 +225,7 @@ func TestStopWaitsForNoStartThatIsBeingRecorded(t *testing.T) {
 	k.eventually(func() bool {
 		return one[bool](k, `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep')`)
 	}, "no start is recorded")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	require.NoError(t, w.Stop(ctx))
 	require.Equal(t, tree.Ready, k.state(id))
@@ -237,7 +237,7 @@ func TestStopWaitsForNoStartThatIsBeingRecorded(t *testing.T) {
 func TestStopWaitsForNoStartThatNobodyWaitsForAnyMore(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.exec(`CREATE FUNCTION coppice.hang() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(3600); RETURN NEW; END'`)
 	k.exec(`CREATE TRIGGER hang BEFORE UPDATE OF started_at ON coppice.jobs FOR EACH ROW
@@ -247,7 +247,7 @@ func TestStopWaitsForNoStartThatNobodyWaitsForAnyMore(t *testing.T) {
 	k.eventually(func() bool { return w.Health().Running == 1 }, "no start is recorded")
 	k.exec(`ALTER SCHEMA coppice RENAME TO away`)
 	k.eventually(func() bool { return w.Health().Running == 0 }, "it waits on without a lease")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	require.NoError(t, w.Stop(ctx))
 	require.NoError(t, ctx.Err(), "it waits for the database")
@@ -259,7 +259,7 @@ func TestStopWaitsForNoStartThatNobodyWaitsForAnyMore(t *testing.T) {
 func TestADeployLoopBurnsNoAttempts(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const jobs, cycles = 3_000, 30
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N%10 != 0 {
@@ -302,7 +302,7 @@ func TestADeployLoopBurnsNoAttempts(t *testing.T) {
 
 func TestAParentDoesNotRunForAnInterruptedChild(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := make(chan struct{}, 2)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		if started <- struct{}{}; len(started) == 2 {
@@ -326,7 +326,7 @@ func TestAParentDoesNotRunForAnInterruptedChild(t *testing.T) {
 func TestAWorkerThatStopsLeavesNoWakeUpUnsent(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	done := make(chan struct{})
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) {
 		done <- struct{}{}
@@ -369,7 +369,7 @@ func TestStopAndWaitSayAtOnceThatThePoolWasClosed(t *testing.T) {
 			db := testdb.New(t)
 			pool, err := pgxpool.NewWithConfig(t.Context(), db.Pool.Config())
 			require.NoError(t, err)
-			k := newKitOn(t, db, db.Pool)
+			k := newFixtureOn(t, db, db.Pool)
 			client, err := engine.NewClient(pool, engine.ClientConfig{})
 			require.NoError(t, err)
 			started, goOn := make(chan struct{}), make(chan struct{})
@@ -385,7 +385,7 @@ func TestStopAndWaitSayAtOnceThatThePoolWasClosed(t *testing.T) {
 			receive(t, started)
 			pool.Close()
 			close(goOn)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
 			require.ErrorIs(t, w.Stop(ctx), engine.ErrUnrecorded)
 			_, err = engine.Wait[any](ctx, client, id)
@@ -396,7 +396,7 @@ func TestStopAndWaitSayAtOnceThatThePoolWasClosed(t *testing.T) {
 
 func TestStopGivesUpOnADatabaseThatIsAwayForLongerThanTheLease(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, goOn := make(chan struct{}), make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		close(started)
@@ -421,7 +421,7 @@ func TestStopGivesUpOnADatabaseThatIsAwayForLongerThanTheLease(t *testing.T) {
 func TestStopGivesUpOnALargeFanOutWhereNobodyAnswers(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started, goOn := make(chan struct{}), make(chan struct{})
 	nodes := make([]*tree.Node, 60_000)
 	for i := range nodes {
@@ -441,7 +441,7 @@ func TestStopGivesUpOnALargeFanOutWhereNobodyAnswers(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.jobs, coppice.workers WHERE jobs.id = $1 FOR UPDATE`, int64(id))
 	require.NoError(t, err)
 	close(goOn)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	require.ErrorIs(t, w.Stop(ctx), engine.ErrUnrecorded)
 }
@@ -451,7 +451,7 @@ func TestStopGivesUpOnALargeFanOutWhereNobodyAnswers(t *testing.T) {
 func TestStopGivesUpOnAHandlerThatSavesItsProgressWhereNobodyAnswers(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := make(chan struct{})
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		close(started)
@@ -466,7 +466,7 @@ func TestStopGivesUpOnAHandlerThatSavesItsProgressWhereNobodyAnswers(t *testing.
 	defer func() { _ = tx.Rollback(context.Background()) }()
 	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(id))
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	require.ErrorIs(t, w.Stop(ctx), engine.ErrUnrecorded)
 }

@@ -31,7 +31,7 @@ func (m *muteTracer) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEnd
 
 func TestAReceiptSaysWhetherWorkersAreToldAndTheJobRunsInAnyCase(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{PollInterval: 100 * time.Millisecond, PollOnly: true})
 	require.Equal(t, engine.Signal{Sent: true}, k.insert(tree.New(task{})).Signal, "a worker of this process")

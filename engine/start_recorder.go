@@ -26,8 +26,8 @@ type startRecorder struct {
 // pendingStart is a job that waits, in its slot, until its start is recorded.
 type pendingStart struct {
 	fence  store.Fence
-	locked int          // how many times the job was found locked
-	result chan goAhead // cap 1, written once
+	locked int              // how many times the job was found locked
+	result chan disposition // cap 1, written once
 }
 
 const (
@@ -39,16 +39,16 @@ const (
 	lockedStartTries = 20
 )
 
-// record returns goRun once the start is on disk and goLater if the database rejects it. It returns goBack if
+// record returns claimRun once the start is on disk and claimDefer if the database rejects it. It returns claimRelease if
 // the job stays locked, the claim is lost, or ctx ends. ctx must be the handler's context.
-func (r *startRecorder) record(ctx context.Context, f store.Fence) goAhead {
-	start := pendingStart{fence: f, result: make(chan goAhead, 1)}
+func (r *startRecorder) record(ctx context.Context, f store.Fence) disposition {
+	start := pendingStart{fence: f, result: make(chan disposition, 1)}
 	r.add(start)
 	select {
 	case result := <-start.result:
 		return result
 	case <-ctx.Done():
-		return goBack
+		return claimRelease
 	}
 }
 
@@ -105,7 +105,7 @@ func (r *startRecorder) write() {
 		for i, start := range batch {
 			fences[i] = start.fence
 		}
-		ctx, cancel := context.WithTimeout(r.ctx, r.config.patience(try))
+		ctx, cancel := context.WithTimeout(r.ctx, r.config.callTimeout(try))
 		results, err := r.client.store.Begin(ctx, r.ID(), fences)
 		cancel()
 		if r.ctx.Err() != nil { // the callers have stopped waiting
@@ -120,14 +120,14 @@ func (r *startRecorder) write() {
 				continue
 			}
 			if cancelled = !cancelled && store.IsStatementCancelled(err); !cancelled {
-				r.logs.refusedClaims.Failed(err, "first", int64(batch[0].fence.ID))
+				r.logs.rejectedClaims.Failed(err, "first", int64(batch[0].fence.ID))
 				r.drop(1)
-				batch[0].result <- goLater
+				batch[0].result <- claimDefer
 			}
 			continue
 		}
 		if err != nil {
-			r.client.unanswered(err)
+			r.client.resetOnTimeout(err)
 			r.logs.claimFailures.Failed(err)
 			_ = backoff.Sleep(r.ctx, retryDelay(try))
 			try++
@@ -144,11 +144,11 @@ func (r *startRecorder) write() {
 			}
 			switch {
 			case recorded:
-				start.result <- goRun
+				start.result <- claimRun
 			case held && start.locked < lockedStartTries:
 				locked = append(locked, start)
 			default:
-				start.result <- goBack
+				start.result <- claimRelease
 			}
 		}
 		r.retryLater(locked)

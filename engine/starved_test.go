@@ -69,12 +69,12 @@ func TestHandlersThatKeepThePoolBusyDoNotCostTheWorkerItsLease(t *testing.T) {
 	require.NoError(t, err)
 	k.sleeping(2)
 	first := one[time.Time](k, `SELECT beat_at FROM coppice.workers`)
-	w.BeatSoon()
+	w.HeartbeatSoon()
 	k.eventually(func() bool { return one[time.Time](k, `SELECT beat_at FROM coppice.workers`).After(first) }, "the lease is not renewed")
 }
 
 // busy is a client with two connections, and a handler that keeps one for as long as its context lasts.
-func busy(t *testing.T) (*kit, *engine.Client) {
+func busy(t *testing.T) (*fixture, *engine.Client) {
 	t.Helper()
 	db := testdb.New(t)
 	config := db.Pool.Config()
@@ -82,7 +82,7 @@ func busy(t *testing.T) (*kit, *engine.Client) {
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
-	k := newKitOn(t, db, db.Pool)
+	k := newFixtureOn(t, db, db.Pool)
 	client, err := engine.NewClient(pool, engine.ClientConfig{})
 	require.NoError(t, err)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
@@ -93,7 +93,7 @@ func busy(t *testing.T) (*kit, *engine.Client) {
 }
 
 // sleeping waits until so many handlers keep a connection.
-func (k *kit) sleeping(n int) {
+func (k *fixture) sleeping(n int) {
 	k.t.Helper()
 	k.eventually(func() bool {
 		return one[int](k, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'`) == n
@@ -113,7 +113,7 @@ func TestHandlersThatKeepThePoolBusyCanBeCancelled(t *testing.T) {
 	k.sleeping(2)
 	_, err = k.Cancel(t.Context(), r.ID, store.ScopeTree, me())
 	require.NoError(t, err)
-	w.BeatSoon()
+	w.HeartbeatSoon()
 	k.await(r.ID, tree.Cancelled)
 }
 
@@ -133,7 +133,7 @@ func TestStopEndsHandlersThatKeepThePoolBusyWithTheGracePeriod(t *testing.T) {
 	select {
 	case err := <-stopped:
 		require.NoError(t, err)
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("it waits for a claim that waits for the handlers")
 		require.NoError(t, <-stopped)
 	}

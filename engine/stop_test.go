@@ -19,7 +19,7 @@ import (
 func me() store.By { return store.By{Actor: "me", Reason: "the input was wrong"} }
 
 // remote is a client that shares nothing with the kit's worker but the database: a cancellation from another process.
-func (k *kit) remote() *engine.Client {
+func (k *fixture) remote() *engine.Client {
 	k.t.Helper()
 	c, err := engine.NewClient(k.db.Pool, engine.ClientConfig{Schema: k.db.Schema})
 	require.NoError(k.t, err)
@@ -35,7 +35,7 @@ func TestACancelledJobsHandlerSeesItsContextEndWithAndWithoutListen(t *testing.T
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			started, causes := make(chan struct{}), make(chan error, 1)
 			k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 				close(started)
@@ -54,7 +54,7 @@ func TestACancelledJobsHandlerSeesItsContextEndWithAndWithoutListen(t *testing.T
 			require.NoError(t, err)
 			require.Equal(t, 1, out.Stopping)
 			if config.PollOnly {
-				w.BeatSoon()
+				w.HeartbeatSoon()
 			}
 			cause := receive(t, causes)
 			require.ErrorIs(t, cause, engine.ErrStopRequested)
@@ -74,7 +74,7 @@ func TestACancelledJobsHandlerSeesItsContextEndWithAndWithoutListen(t *testing.T
 func TestAHandlerMayCancelItsOwnTree(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const trees = 20
 	answers := make(chan error, trees)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
@@ -93,7 +93,7 @@ func TestAHandlerMayCancelItsOwnTree(t *testing.T) {
 
 func TestAHandlerThatCompletesAllTheSameKeepsItsResult(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := make(chan struct{}, 2)
 	var fail atomic.Bool
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
@@ -120,7 +120,7 @@ func TestAHandlerThatCompletesAllTheSameKeepsItsResult(t *testing.T) {
 
 func TestAFailureOnTheWayToAStopIsKept(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := make(chan struct{}, 1)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 1 {
@@ -144,7 +144,7 @@ func TestAFailureOnTheWayToAStopIsKept(t *testing.T) {
 
 func TestWhatWasClaimedAndNotStartedNeverRunsOnceItIsCancelledOrHeld(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const long = 300
 	var ran atomic.Int64
 	started := make(chan struct{})
@@ -190,7 +190,7 @@ func TestWhatWasClaimedAndNotStartedNeverRunsOnceItIsCancelledOrHeld(t *testing.
 func TestTheReaperClosesWhatIsPastItsDeadlineOrWasLeftHalfClosed(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := make(chan struct{})
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		close(started)
@@ -221,7 +221,7 @@ func TestTheReaperClosesWhatIsPastItsDeadlineOrWasLeftHalfClosed(t *testing.T) {
 func TestAControlErrorAfterAStopRequestIsRecordedIfItIsAFailure(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	cleanup := errors.New("the cleanup failed")
 	cases := []struct {
 		err      error
@@ -245,7 +245,7 @@ func TestAControlErrorAfterAStopRequestIsRecordedIfItIsAFailure(t *testing.T) {
 		receive(t, started)
 		_, err := k.remote().DeadLetter(t.Context(), id, store.ScopeJob, me())
 		require.NoError(t, err)
-		w.BeatSoon()
+		w.HeartbeatSoon()
 		require.Equal(t, tree.ReasonByHand, k.await(id, tree.Dead).Reason)
 		failures := k.failures(id)
 		require.Len(t, failures, c.failures, "case %d", n)

@@ -48,8 +48,8 @@ type Streamed struct {
 	IDs []tree.ID
 }
 
-// all is how many children were given.
-func (s *Streamed) all() int { return s.Made + s.Found + s.Dead + s.Skipped }
+// total is how many children were given.
+func (s *Streamed) total() int { return s.Made + s.Found + s.Dead + s.Skipped }
 
 func (s *Streamed) count(added *store.Added) {
 	s.Made += added.Made
@@ -66,12 +66,12 @@ type StreamError struct {
 }
 
 func (e *StreamError) Error() string {
-	var not *NotOpenError
-	if errors.As(e.Err, &not) { // there is nothing to continue
-		return fmt.Sprintf("coppice: the stream into job %d stopped after %d children: %v", e.ID, e.all(), e.Err)
+	var notOpen *NotOpenError
+	if errors.As(e.Err, &notOpen) { // there is nothing to continue
+		return fmt.Sprintf("coppice: the stream into job %d stopped after %d children: %v", e.ID, e.total(), e.Err)
 	}
 	return fmt.Sprintf("coppice: the stream into job %d stopped after %d children; continue it with ContinueStream, or cancel the job: %v",
-		e.ID, e.all(), e.Err)
+		e.ID, e.total(), e.Err)
 }
 
 // Unwrap returns what stopped the stream.
@@ -175,8 +175,8 @@ func (c *Client) timeToSeal(ctx context.Context, parent tree.ID) (time.Duration,
 // keepStreaming is like KeepOpen but accepts a sealed parent, because all of the stream's children may already exist.
 func (c *Client) keepStreaming(ctx context.Context, parent tree.ID, sealBy time.Duration) error {
 	err := c.KeepOpen(ctx, parent, sealBy)
-	var not *NotOpenError
-	if errors.As(err, &not) && not.Sealed {
+	var notOpen *NotOpenError
+	if errors.As(err, &notOpen) && notOpen.Sealed {
 		return nil
 	}
 	return err
@@ -202,7 +202,7 @@ func (c *Client) stream(ctx context.Context, parent tree.ID, sealBy time.Duratio
 	var chunk tree.FanOutBuilder
 	var since time.Time // when the chunk's first child came
 	limit, size := firstStreamChunk, &store.BatchSize{}
-	kept := time.Now()
+	extendedAt := time.Now()
 	add := func() error {
 		limit = min(4*limit, maxStreamChunk)
 		plan, err := chunk.Plan()
@@ -236,9 +236,9 @@ func (c *Client) stream(ctx context.Context, parent tree.ID, sealBy time.Duratio
 			time.Since(since) >= streamWait) {
 			err = add()
 		}
-		if err == nil && sealBy > 0 && time.Since(kept) > sealBy/10 {
+		if err == nil && sealBy > 0 && time.Since(extendedAt) > sealBy/10 {
 			// Extend even if no chunk was written, because the next child may take a long time.
-			kept, err = time.Now(), c.keepStreaming(ctx, parent, sealBy)
+			extendedAt, err = time.Now(), c.keepStreaming(ctx, parent, sealBy)
 		}
 		if err != nil {
 			return out, &StreamError{out, err}

@@ -24,7 +24,7 @@ func (parcel) Kind() string { return "task" }
 func TestAStreamsChunksAreBoundedInNumberAndBytesAndJobs(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	idle := tree.Queue("nobody")
 	large := strings.Repeat("x", 700_000)
 	got, err := k.Stream(t.Context(), tree.New(roll{}), func(yield func(*tree.Node, error) bool) {
@@ -65,7 +65,7 @@ func TestAStreamsChunksAreBoundedInNumberAndBytesAndJobs(t *testing.T) {
 func TestASlowStreamsChildrenDoNotWaitForOthersToFillTheirChunk(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	ran := make(chan struct{}, 1_000)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { ran <- struct{}{}; return nil, nil })
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) { return nil, nil })
@@ -90,7 +90,7 @@ func TestASlowStreamsChildrenDoNotWaitForOthersToFillTheirChunk(t *testing.T) {
 func TestAStreamMayTakeLongerThanItsParentHasToBeSealed(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	left := func() float64 {
 		return one[float64](k, `SELECT extract(epoch FROM seal_by - now())::float8 FROM coppice.jobs WHERE parent_id IS NULL`)
 	}
@@ -131,7 +131,7 @@ func TestAStreamMayTakeLongerThanItsParentHasToBeSealed(t *testing.T) {
 // TestAStreamThatIsContinuedOftenIsGivenUpWithinADayOfItsEnd has one go on for a week, and another whose parent may stay open for longer than a day.
 func TestAStreamThatIsContinuedOftenIsGivenUpWithinADayOfItsEnd(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const day = 24 * time.Hour
 	for open, age := range map[time.Duration]string{time.Hour: "7 days", 7 * day: "0"} {
 		id := k.insert(tree.New(roll{}, tree.Queue("nobody"), tree.Open(open))).ID
@@ -141,13 +141,13 @@ func TestAStreamThatIsContinuedOftenIsGivenUpWithinADayOfItsEnd(t *testing.T) {
 			require.ErrorIs(t, err, errBoom)
 		}
 		left := one[float64](k, `SELECT extract(epoch FROM seal_by - now())::float8 FROM coppice.jobs WHERE id = $1`, int64(id))
-		require.InDelta(t, max(open, day).Seconds(), left, patience.Seconds())
+		require.InDelta(t, max(open, day).Seconds(), left, testTimeout.Seconds())
 	}
 }
 
 func TestAStreamDoesNotReplaceTheJobThatHoldsItsParentsKey(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	held := k.insert(tree.New(task{1}, tree.Dedup("k")))
 	never := func(func(*tree.Node, error) bool) { t.Error("there is nothing to stream into") }
 	_, err := k.Stream(t.Context(), tree.New(roll{}, tree.Dedup("k"), tree.OnDuplicate(tree.Replace)), never)

@@ -35,7 +35,7 @@ func tasks(n int, err error) iter.Seq2[*tree.Node, error] {
 func TestAStreamsChildrenRunWhileItGoesOn(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	ran := make(chan int, 10_000)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		ran <- job.Args.N
@@ -73,7 +73,7 @@ func TestAStreamsChildrenRunWhileItGoesOn(t *testing.T) {
 func TestAStreamThatStopsIsContinuedWithoutDuplicates(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	var ran atomic.Int64
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { ran.Add(1); return nil, nil })
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) { return nil, nil })
@@ -112,7 +112,7 @@ func TestAStreamThatStopsIsContinuedWithoutDuplicates(t *testing.T) {
 func TestAStreamIsContinuedThoughSomeOfItsChildrenHaveDied(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N%100 == 7 {
 			return nil, engine.Fatal(errBoom)
@@ -135,7 +135,7 @@ func TestAStreamIsContinuedThoughSomeOfItsChildrenHaveDied(t *testing.T) {
 // TestAStreamThatStoppedSaysHowFarItCame for who goes on there, without child keys.
 func TestAStreamThatStoppedSaysHowFarItCame(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.insert(tree.New(task{}, tree.Dedup("7")))
 	out, err := k.Stream(t.Context(), tree.New(roll{}), func(yield func(*tree.Node, error) bool) {
 		for n := range 100 { // the first chunk
@@ -153,7 +153,7 @@ func TestAStreamThatStoppedSaysHowFarItCame(t *testing.T) {
 // makes no difference.
 func TestAStreamMayBringAChildTwice(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	got, err := k.Stream(t.Context(), tree.New(roll{}, tree.Queue("nobody")), func(yield func(*tree.Node, error) bool) {
 		for _, n := range []int{0, 0, 1, 0} {
 			for i := range 200 {
@@ -171,7 +171,7 @@ func TestAStreamMayBringAChildTwice(t *testing.T) {
 // TestAStreamMayBringADedupKeyTwice likewise: a job of the same chunk holds it like one of an earlier chunk.
 func TestAStreamMayBringADedupKeyTwice(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	idle := tree.Queue("nobody")
 	got, err := k.Stream(t.Context(), tree.New(roll{}, idle), func(yield func(*tree.Node, error) bool) {
 		for _, n := range []int{0, 0, 1, 0} {
@@ -199,7 +199,7 @@ func TestAStreamMayBringADedupKeyTwice(t *testing.T) {
 
 func TestAStreamWithoutAnIteratorIsRefusedBeforeAnythingIsWritten(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	_, err := k.Stream(t.Context(), tree.New(roll{}), nil)
 	require.ErrorContains(t, err, "the iterator is nil")
 	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.jobs`))
@@ -212,7 +212,7 @@ func TestAStreamWithoutAnIteratorIsRefusedBeforeAnythingIsWritten(t *testing.T) 
 
 func TestAStreamIsCancelledLikeAnyTree(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	n := 0
 	_, err := k.Stream(t.Context(), tree.New(roll{}), func(yield func(*tree.Node, error) bool) {
 		for yield(tree.New(task{n}, tree.Queue("nobody")), nil) {
@@ -230,7 +230,7 @@ func TestAStreamIsCancelledLikeAnyTree(t *testing.T) {
 
 func TestAStreamsMemoryDoesNotGrowWithItsLength(t *testing.T) {
 	testspeed.Slow(t)
-	k := newKit(t) // not in parallel: it measures
+	k := newFixture(t) // not in parallel: it measures
 	heap := func() uint64 {
 		runtime.GC()
 		var m runtime.MemStats
@@ -261,7 +261,7 @@ func TestAMillionChildrenAreStreamedRunAndRolledUp(t *testing.T) {
 		t.Skip("it runs a tree of a million jobs: set COPPICE_MILLION")
 	}
 	const n = 1_000_000
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args.N, nil })
 	k.onRoll(func(ctx context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
 		sum := 0

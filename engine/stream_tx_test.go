@@ -15,7 +15,7 @@ import (
 
 func TestChildrenAddedAndAJobSealedInACallersTransactionRunAfterItsCommit(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args.N, nil })
 	k.onRoll(func(_ context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
 		return kids.Completed, nil
@@ -58,7 +58,7 @@ func TestChildrenAddedAndAJobSealedInACallersTransactionRunAfterItsCommit(t *tes
 
 func TestWithoutATransactionNothingIsAddedOrSealed(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	id := k.insert(tree.New(roll{}, tree.Open(time.Hour))).ID
 	for name, i := range map[string]engine.Inserter{"no client": {}, "no transaction": k.InTx(nil), "no transaction of database/sql": k.InSQLTx(nil)} {
 		_, err := i.AddChildren(t.Context(), id, tree.New(task{}))
@@ -71,7 +71,7 @@ func TestWithoutATransactionNothingIsAddedOrSealed(t *testing.T) {
 
 func TestAProducerKeepsItsJobOpen(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	id := k.insert(tree.New(roll{}, tree.Open(time.Minute))).ID
 	require.NoError(t, k.KeepOpen(t.Context(), id, time.Hour))
 	require.True(t, one[bool](k, `SELECT seal_by > now() + interval '50 minutes' FROM coppice.jobs WHERE id = $1`, int64(id)))

@@ -32,19 +32,19 @@ func fast() *tree.Backoff {
 }
 
 // onTask registers f for tasks.
-func (k *kit) onTask(f func(ctx context.Context, job *engine.Job[task]) (any, error), options ...engine.HandlerOption) {
+func (k *fixture) onTask(f func(ctx context.Context, job *engine.Job[task]) (any, error), options ...engine.HandlerOption) {
 	k.t.Helper()
 	require.NoError(k.t, engine.Work(k.reg, f, options...))
 }
 
 // onRoll registers f for finalizers of kind roll.
-func (k *kit) onRoll(f func(ctx context.Context, job *engine.Job[roll], kids *engine.Children) (any, error), options ...engine.HandlerOption) {
+func (k *fixture) onRoll(f func(ctx context.Context, job *engine.Job[roll], kids *engine.Children) (any, error), options ...engine.HandlerOption) {
 	k.t.Helper()
 	require.NoError(k.t, engine.Finalize(k.reg, f, options...))
 }
 
 // fails registers a handler of tasks that returns err, and runs one such job until it is in the state.
-func (k *kit) fails(err error, state tree.State, options ...tree.Option) *store.JobRow {
+func (k *fixture) fails(err error, state tree.State, options ...tree.Option) *store.JobRow {
 	k.t.Helper()
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, err })
 	k.work(engine.WorkerConfig{Backoff: fast()})
@@ -52,7 +52,7 @@ func (k *kit) fails(err error, state tree.State, options ...tree.Option) *store.
 }
 
 // failures reads the failed attempts of a job, oldest first.
-func (k *kit) failures(id tree.ID) []store.AttemptError {
+func (k *fixture) failures(id tree.ID) []store.AttemptError {
 	k.t.Helper()
 	rows, err := k.Store().Errors(k.t.Context(), id, 0)
 	require.NoError(k.t, err)
@@ -63,21 +63,21 @@ func (k *kit) failures(id tree.ID) []store.AttemptError {
 }
 
 // exec runs one statement on the test's database.
-func (k *kit) exec(sql string, args ...any) {
+func (k *fixture) exec(sql string, args ...any) {
 	k.t.Helper()
 	_, err := k.db.Pool.Exec(k.t.Context(), sql, args...)
 	require.NoError(k.t, err)
 }
 
 // one reads a single value from the test's database.
-func one[T any](k *kit, sql string, args ...any) (v T) {
+func one[T any](k *fixture, sql string, args ...any) (v T) {
 	k.t.Helper()
 	require.NoError(k.t, k.db.Pool.QueryRow(k.t.Context(), sql, args...).Scan(&v))
 	return v
 }
 
 // eventually polls until the condition holds. Use it for what has no signal of its own.
-func (k *kit) eventually(holds func() bool, message string, a ...any) {
+func (k *fixture) eventually(holds func() bool, message string, a ...any) {
 	k.t.Helper()
-	require.Eventually(k.t, testdb.Paced(holds), patience, 5*time.Millisecond, append([]any{message}, a...)...)
+	require.Eventually(k.t, testdb.Paced(holds), testTimeout, 5*time.Millisecond, append([]any{message}, a...)...)
 }

@@ -15,7 +15,7 @@ import (
 
 func TestTheJobsTimeoutEndsItsContextWithACauseOfItsOwn(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	causes := make(chan error, 2)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		<-ctx.Done()
@@ -52,7 +52,7 @@ func TestATimeoutIsTakenFromTheNearestThatSetsOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			left := make(chan time.Duration, 1)
 			k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 				deadline, ok := ctx.Deadline()
@@ -72,7 +72,7 @@ func TestATimeoutIsTakenFromTheNearestThatSetsOne(t *testing.T) {
 
 func TestAHandlerThatSucceedsInSpiteOfItsTimeoutHasSucceeded(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		<-ctx.Done()
 		return "late", nil
@@ -84,7 +84,7 @@ func TestAHandlerThatSucceedsInSpiteOfItsTimeoutHasSucceeded(t *testing.T) {
 
 func TestAControlErrorCountsAlsoAfterTheTimeout(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		<-ctx.Done()
 		return nil, engine.Fatal(errors.New("gave up"))
@@ -97,7 +97,7 @@ func TestAControlErrorCountsAlsoAfterTheTimeout(t *testing.T) {
 
 func TestAFinalizersTimeoutIsItsOwn(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.onRoll(func(ctx context.Context, _ *engine.Job[roll], _ *engine.Children) (any, error) {
 		<-ctx.Done()

@@ -17,7 +17,7 @@ import (
 func TestAFinalizerRunsWithAsManyDeadChildrenAsItTolerates(t *testing.T) {
 	t.Parallel()
 	const children = 10
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N < 0 {
 			return nil, engine.Fatal(errBoom)

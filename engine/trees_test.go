@@ -18,7 +18,7 @@ import (
 // between and behind leaves, in one forest.
 func TestFanOutsOfEverySizeRollUpAtEveryDepthAndPlace(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	sums(k)
 	var nodes []*tree.Node
 	var names []string
@@ -57,7 +57,7 @@ func TestFanOutsOfEverySizeRollUpAtEveryDepthAndPlace(t *testing.T) {
 
 func TestADeadChildHoldsAWaitingParentUpAndSaysSinceWhen(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 1 {
 			return nil, engine.Fatal(errBoom)
@@ -85,7 +85,7 @@ func TestADeadChildHoldsAWaitingParentUpAndSaysSinceWhen(t *testing.T) {
 
 func TestAParentThatProceedsListsItsDeadChildren(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		switch job.Args.N {
 		case 1:
@@ -135,7 +135,7 @@ func TestAParentThatProceedsListsItsDeadChildren(t *testing.T) {
 
 func TestAChildThatFailsAndThenSucceedsHasCompleted(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Attempt < 3 {
 			return nil, errBoom
@@ -163,7 +163,7 @@ func TestAChildThatFailsAndThenSucceedsHasCompleted(t *testing.T) {
 
 func TestResultsComeInChildOrderAcrossPages(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const children = 2_500
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N%100 == 7 {
@@ -203,7 +203,7 @@ func TestResultsComeInChildOrderAcrossPages(t *testing.T) {
 
 func TestAResultOfAnotherTypeIsAnErrorOfThatChildAlone(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 1 {
 			return "text", nil
@@ -236,7 +236,7 @@ func TestAFinalizerReadsTheSameResultsAgainWhenItIsRetried(t *testing.T) {
 	for name, last := range map[string]error{"until it completes": nil, "until it is dead": engine.Fatal(errBoom)} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := newKit(t)
+			k := newFixture(t)
 			read := make(chan int, 3)
 			k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args.N, nil })
 			k.onRoll(func(ctx context.Context, job *engine.Job[roll], kids *engine.Children) (any, error) {
@@ -275,7 +275,7 @@ func TestAFinalizerReadsTheSameResultsAgainWhenItIsRetried(t *testing.T) {
 
 func TestChildrenAndFinalizerMayShareAKind(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	engine.MustWork(k.reg, worksAlbums)
 	engine.MustFinalize(k.reg, finalizesAlbums)
 	k.work(engine.WorkerConfig{})
@@ -287,7 +287,7 @@ func TestChildrenAndFinalizerMayShareAKind(t *testing.T) {
 
 func TestAJobThatAHandlerInsertsIsNoMemberOfItsTree(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	outside := make(chan engine.Receipt, 10)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N > 0 {
@@ -313,7 +313,7 @@ func TestAJobThatAHandlerInsertsIsNoMemberOfItsTree(t *testing.T) {
 
 func TestAParentWithADueTimeWaitsForItAfterItsChildren(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const delay = 300 * time.Millisecond
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return 1, nil })
 	k.onRoll(func(_ context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
@@ -333,7 +333,7 @@ func TestAParentWithADueTimeWaitsForItAfterItsChildren(t *testing.T) {
 
 func TestAChildWithADueTimeHoldsItsParentTillThen(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	sums(k)
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	r := k.insert(tree.New(sum{}).Add(tree.New(leaf{1}), tree.New(leaf{2}, tree.Delay(200*time.Millisecond))))
@@ -344,7 +344,7 @@ func TestAChildWithADueTimeHoldsItsParentTillThen(t *testing.T) {
 
 func TestDeadChildrenAreListedByTheirRound(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, engine.Fatal(errBoom) })
 	k.onRoll(func(ctx context.Context, job *engine.Job[roll], kids *engine.Children) (any, error) {
 		if job.Round < 3 {

@@ -34,7 +34,7 @@ func TestStopWaitsForNoClaimThatHasNotBegun(t *testing.T) {
 	w, err := engine.NewWorker(client, handlers, engine.WorkerConfig{Queues: all, PollOnly: true, PollInterval: time.Hour})
 	require.NoError(t, err)
 	require.NoError(t, w.Start(t.Context()))
-	require.Eventually(t, func() bool { return pool.Stat().AcquireCount() > queues }, patience, time.Millisecond, "each queue is asked at first")
+	require.Eventually(t, func() bool { return pool.Stat().AcquireCount() > queues }, testTimeout, time.Millisecond, "each queue is asked at first")
 	var taken []*pgxpool.Conn
 	for range config.MaxConns {
 		conn, err := pool.Acquire(t.Context())
@@ -46,7 +46,7 @@ func TestStopWaitsForNoClaimThatHasNotBegun(t *testing.T) {
 	before := pool.Stat().AcquireCount()
 	stopped := make(chan error, 1)
 	go func() { stopped <- w.Stop(context.Background()) }()
-	require.Eventually(t, func() bool { return !w.Health().Working }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return !w.Health().Working }, testTimeout, time.Millisecond)
 	<-time.After(100 * time.Millisecond) // it has told them, of which there is no sign either
 	for _, conn := range taken {
 		conn.Release()

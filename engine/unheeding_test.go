@@ -18,7 +18,7 @@ import (
 // never return: otherwise it would stand still without a word.
 func TestAHandlerThatRunsOnAfterItsTimeoutIsLoggedOnceWithItsJob(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	goOn, first := make(chan struct{}), make(chan struct{})
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 1 {
@@ -50,7 +50,7 @@ func TestAHandlerThatRunsOnAfterItsTimeoutIsLoggedOnceWithItsJob(t *testing.T) {
 
 func TestAJobIsRescuedFromAHandlerThatNeverReturns(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	goOn := make(chan struct{})
 	stuck := make(chan error, 1)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
@@ -89,7 +89,7 @@ func TestAJobIsRescuedFromAHandlerThatNeverReturns(t *testing.T) {
 // TestAHandlerThatLostItsJobStillRunsForWhoStopsTheWorker has the same worker run the job again meanwhile.
 func TestAHandlerThatLostItsJobStillRunsForWhoStopsTheWorker(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	stuck, goOn := make(chan struct{}), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Attempt == 1 {
@@ -117,7 +117,7 @@ func TestAHandlerThatLostItsJobStillRunsForWhoStopsTheWorker(t *testing.T) {
 
 func TestARescuedJobThatIsToBeCancelledIs(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	goOn, stuck := make(chan struct{}), make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		close(stuck)

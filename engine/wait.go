@@ -63,7 +63,7 @@ func (e *SkippedError) Error() string {
 //
 // Errors: [*DeadError] as soon as the job is in the dead-letter queue, even if it is retried later; [*CancelledError];
 // [*SkippedError]; [ErrNotKept]; an error decoding the result as R; the context's error; a database error if the pool
-// is closed or the query is refused (the role needs permission to write to the job's row).
+// is closed or the query is rejected (the role needs permission to write to the job's row).
 //
 // The job must exist: for an unknown id, or one whose insert has not committed, Wait returns ErrNotKept at
 // once. Where no history is kept (tree.KeepFor) a result cannot be read after the job's end, with one
@@ -72,7 +72,7 @@ func (e *SkippedError) Error() string {
 //
 // A handler that waits occupies its slot. If all slots of a queue wait for jobs of the same queue, none of those can
 // start: make them children instead ([FanOut]), or use another queue. Waiting for the handler's own job, an ancestor,
-// or another job in its group ([tree.Group]) is refused, since those wait for the handler.
+// or another job in its group ([tree.Group]) is rejected, since those wait for the handler.
 //
 // Wait learns that a job has ended by NOTIFY, and also polls at growing intervals of up to a second. All waits on a
 // client share one connection, one goroutine and one query.
@@ -109,10 +109,11 @@ func (c *Client) checkWaitDeadlock(ctx context.Context, id tree.ID) error {
 	if job == nil || id == 0 {
 		return nil
 	}
-	short, cancel := context.WithTimeout(ctx, waitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	if waits, err := c.store.WaitsFor(short, id, job.fence); err != nil || !waits {
+	if waits, err := c.store.WaitsFor(ctx, id, job.fence); err != nil || !waits {
 		return nil // the wait itself reports any database problem
 	}
-	return fmt.Errorf("coppice: job %d cannot wait for job %d, which does not end before it: return what the other needs as this job's result", job.ID, id)
+	return fmt.Errorf("coppice: job %d cannot wait for job %d, which does not end before it: "+
+		"return what the other needs as this job's result", job.ID, id)
 }

@@ -19,7 +19,7 @@ import (
 
 func TestWaitReturnsAResultFromAnotherProcessBeforeAndAfterTheEnd(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	goOn := make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		<-goOn
@@ -61,7 +61,7 @@ func TestWaitReturnsAResultFromAnotherProcessBeforeAndAfterTheEnd(t *testing.T) 
 
 func TestWaitTellsHowElseAJobEnded(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) { return endAs(ctx, job.Args.N) },
 		engine.Guard(func(_ context.Context, job *engine.Job[task]) (string, error) {
 			if job.Args.N == 100 {
@@ -105,7 +105,7 @@ func TestWaitTellsHowElseAJobEnded(t *testing.T) {
 // TestWaitSaysThatTheDatabaseWillNotHaveIt waits as roles that may only read, as a web server may have, and where there are no tables: waiting marks the job.
 func TestWaitSaysThatTheDatabaseWillNotHaveIt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	id := k.insert(tree.New(task{})).ID
 	config := k.db.Pool.Config()
 	config.ConnConfig.RuntimeParams["default_transaction_read_only"] = "on"
@@ -120,7 +120,7 @@ func TestWaitSaysThatTheDatabaseWillNotHaveIt(t *testing.T) {
 	}{{standby, k.db.Schema, "25006"}, {k.db.Pool, k.db.Schema, "42501"}, {k.db.Pool, "elsewhere", "42P01"}} {
 		client, err := engine.NewClient(of.pool, engine.ClientConfig{Schema: of.schema})
 		require.NoError(t, err)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		defer cancel()
 		for range 2 {
 			_, err = engine.Wait[int](ctx, client, id)
@@ -133,7 +133,7 @@ func TestWaitSaysThatTheDatabaseWillNotHaveIt(t *testing.T) {
 
 func TestAThousandWaitOnOneConnectionAndLeaveNothingBehind(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	const n = 1_000
 	nodes := make([]*tree.Node, n)
 	for i := range nodes {
@@ -176,7 +176,7 @@ func TestAThousandWaitOnOneConnectionAndLeaveNothingBehind(t *testing.T) {
 // TestWaitNeedsNoHints has others begin to wait by the same client, and give up, all the time: those are looked at first.
 func TestWaitNeedsNoHints(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	goOn := make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		<-goOn
@@ -210,7 +210,7 @@ func TestWaitNeedsNoHints(t *testing.T) {
 
 func TestOneLockedJobDoesNotHoldUpThoseWhoWaitForOthers(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args.N, nil })
 	k.work(engine.WorkerConfig{})
 	locked, ended := k.insert(tree.New(task{}, tree.Queue("nobody"))).ID, k.insert(tree.New(task{7})).ID
@@ -220,7 +220,7 @@ func TestOneLockedJobDoesNotHoldUpThoseWhoWaitForOthers(t *testing.T) {
 	defer tx.Rollback(context.WithoutCancel(t.Context()))
 	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(locked))
 	require.NoError(t, err)
-	soon, stop := context.WithTimeout(t.Context(), patience)
+	soon, stop := context.WithTimeout(t.Context(), testTimeout)
 	defer stop()
 	_, err = k.Store().Await(soon, []store.Awaited{{ID: locked}})
 	require.NoError(t, err, "it waits for the lock")
@@ -243,7 +243,7 @@ func TestOneLockedJobDoesNotHoldUpThoseWhoWaitForOthers(t *testing.T) {
 
 func TestWaitFindsAResultThatOnlyTheParentKeeps(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	goOn := make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		<-goOn
@@ -284,8 +284,8 @@ func TestWaitFindsAResultThatOnlyTheParentKeeps(t *testing.T) {
 
 func TestWaitDoesNotWaitForAJobThatIsNotThereYet(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	soon, stop := context.WithTimeout(t.Context(), patience)
+	k := newFixture(t)
+	soon, stop := context.WithTimeout(t.Context(), testTimeout)
 	defer stop()
 	tx, err := k.db.Pool.Begin(t.Context())
 	require.NoError(t, err)
@@ -306,7 +306,7 @@ func TestWaitDoesNotWaitForAJobThatIsNotThereYet(t *testing.T) {
 
 func TestWaitSaysThatItsContextEndedAndWhy(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	id := k.insert(tree.New(task{}, tree.Delay(time.Hour))).ID
 	other := errors.New("another of the group failed")
 	ctx, cancel := context.WithCancelCause(t.Context())
@@ -320,7 +320,7 @@ func TestWaitSaysThatItsContextEndedAndWhy(t *testing.T) {
 
 func TestAHandlerDoesNotWaitForWhatWaitsForIt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		var refused []string
 		for _, id := range []tree.ID{job.ID, job.ParentID, job.ParentID - 1, job.RootID, job.ID + 1} { // its grandparent; and who is behind it in its group
@@ -350,7 +350,7 @@ func TestAHandlerDoesNotWaitForWhatWaitsForIt(t *testing.T) {
 // TestAHandlerMayWaitForAJobOfAnotherDatabase whose jobs have the same ids: there, one with the id of its own is below the one that it waits for.
 func TestAHandlerMayWaitForAJobOfAnotherDatabase(t *testing.T) {
 	t.Parallel()
-	k, other := newKit(t), newKit(t)
+	k, other := newFixture(t), newFixture(t)
 	errs := make(chan error, 1)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		_, err := engine.Wait[int](ctx, other.Client, job.ParentID)

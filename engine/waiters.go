@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	waitMissed  = 2 * time.Millisecond  // delay before rechecking locked jobs; doubles while they stay locked
-	waitFirst   = 50 * time.Millisecond // initial poll interval
-	waitMost    = time.Second           // maximum poll interval
-	waitAll     = waitMost * 5 / 4      // maximum time between polls of all jobs, regardless of other checks
-	waitPage    = 1_000                 // jobs per query
-	waitTimeout = 5 * time.Second       // query timeout; doubles with each failure, up to a factor of eight
+	lockedRecheckDelay = 2 * time.Millisecond  // delay before rechecking locked jobs; doubles while they stay locked
+	minWaitPoll        = 50 * time.Millisecond // initial poll interval
+	maxWaitPoll        = time.Second           // maximum poll interval
+	fullPollInterval   = maxWaitPoll * 5 / 4   // maximum time between polls of all jobs, regardless of other checks
+	waitPage           = 1_000                 // jobs per query
+	waitTimeout        = 5 * time.Second       // query timeout; doubles with each failure, up to a factor of eight
 )
 
 // waiters tracks a client's Wait calls. Its goroutine runs while there are any.
@@ -30,43 +30,43 @@ type waiters struct {
 
 	mu      sync.Mutex           // protects following fields
 	waiting map[tree.ID]*awaited // by job
-	fresh   map[tree.ID]struct{} // jobs to check immediately
+	pending map[tree.ID]struct{} // jobs to check immediately
 	running bool
 
-	unanswered int  // consecutive failed queries; used only by loop
-	answered   bool // a query has succeeded; used only by loop
+	failures  int  // consecutive failed queries; used only by run
+	succeeded bool // a query has succeeded; used only by run
 }
 
 // awaited holds the waiters for one job.
 type awaited struct {
-	parent tree.ID               // as in store.Awaited
-	by     map[chan end]struct{} // each of cap 1, written once; never empty
+	parent   tree.ID                      // as in store.Awaited
+	channels map[chan waitResult]struct{} // each of cap 1, written once; never empty
 }
 
-// end is the result of waiting for a job.
-type end struct {
+// waitResult is the result of waiting for a job.
+type waitResult struct {
 	store.Ended
 	err error // why it cannot be waited for
 }
 
 func newWaiters(c *Client) *waiters {
-	return &waiters{client: c, changed: newTrigger(), waiting: map[tree.ID]*awaited{}, fresh: map[tree.ID]struct{}{}}
+	return &waiters{client: c, changed: newTrigger(), waiting: map[tree.ID]*awaited{}, pending: map[tree.ID]struct{}{}}
 }
 
 func (w *waiters) wait(ctx context.Context, id tree.ID) (store.Ended, error) {
 	if err := ctx.Err(); err != nil {
 		return store.Ended{}, ctxerr.Of(ctx)
 	}
-	ch := make(chan end, 1)
+	ch := make(chan waitResult, 1)
 	w.mu.Lock()
 	if w.waiting[id] == nil {
-		w.waiting[id] = &awaited{by: map[chan end]struct{}{}}
+		w.waiting[id] = &awaited{channels: map[chan waitResult]struct{}{}}
 	}
-	w.waiting[id].by[ch] = struct{}{}
-	w.fresh[id] = struct{}{}
+	w.waiting[id].channels[ch] = struct{}{}
+	w.pending[id] = struct{}{}
 	if !w.running {
 		w.running = true
-		go w.loop() //nolint:gosec // it ends when nobody waits any more, which is not when this call does
+		go w.run() //nolint:gosec // it ends when nobody waits any more, which is not when this call does
 	}
 	w.mu.Unlock()
 	w.changed.fire()
@@ -77,7 +77,7 @@ func (w *waiters) wait(ctx context.Context, id tree.ID) (store.Ended, error) {
 	}
 	w.mu.Lock()
 	if a := w.waiting[id]; a != nil { // nil if the job has ended meanwhile
-		if delete(a.by, ch); len(a.by) == 0 {
+		if delete(a.channels, ch); len(a.channels) == 0 {
 			delete(w.waiting, id)
 		}
 	}
@@ -92,7 +92,7 @@ func (w *waiters) ended(ids ...tree.ID) {
 	awaited := false
 	for _, id := range ids {
 		if _, ok := w.waiting[id]; ok {
-			w.fresh[id], awaited = struct{}{}, true
+			w.pending[id], awaited = struct{}{}, true
 		}
 	}
 	w.mu.Unlock()
@@ -101,21 +101,21 @@ func (w *waiters) ended(ids ...tree.ID) {
 	}
 }
 
-// loop checks for ended jobs as long as there are waiters. It checks new and notified jobs immediately, and all jobs
+// run checks for ended jobs as long as there are waiters. It checks new and notified jobs immediately, and all jobs
 // periodically.
-func (w *waiters) loop() {
+func (w *waiters) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var listener sync.WaitGroup
 	listener.Go(func() { w.listen(ctx) })
 	defer listener.Wait()
 	defer cancel()
-	interval, misses, latest := waitFirst, 0, time.Now().Add(waitAll)
+	interval, misses, fullPollAt := minWaitPoll, 0, time.Now().Add(fullPollInterval)
 	for {
 		next := interval
 		if misses > 0 {
-			next = backoff.Delay(waitMissed, interval, misses-1)
+			next = backoff.Delay(lockedRecheckDelay, interval, misses-1)
 		}
-		timer := time.NewTimer(min(time.Duration(float64(next)*(0.75+rand.Float64()/2)), time.Until(latest)))
+		timer := time.NewTimer(min(time.Duration(float64(next)*(0.75+rand.Float64()/2)), time.Until(fullPollAt)))
 		all := false
 		select {
 		case <-w.changed:
@@ -123,12 +123,12 @@ func (w *waiters) loop() {
 			all = next == interval
 		}
 		timer.Stop()
-		if all = all || !time.Now().Before(latest); all {
-			interval, latest = min(interval*3/2, waitMost), time.Now().Add(waitAll)
+		if all = all || !time.Now().Before(fullPollAt); all {
+			interval, fullPollAt = min(interval*3/2, maxWaitPoll), time.Now().Add(fullPollInterval)
 		}
 		w.mu.Lock()
-		ids := slices.Collect(maps.Keys(w.fresh))
-		clear(w.fresh)
+		ids := slices.Collect(maps.Keys(w.pending))
+		clear(w.pending)
 		if all {
 			ids = slices.Collect(maps.Keys(w.waiting))
 		}
@@ -139,11 +139,11 @@ func (w *waiters) loop() {
 		}
 		w.mu.Unlock()
 		if len(ids) > 0 && !all {
-			interval = waitFirst
+			interval = minWaitPoll
 		}
 		missed := false
 		for page := range slices.Chunk(ids, waitPage) {
-			missed = w.look(ctx, page) || missed
+			missed = w.check(ctx, page) || missed
 		}
 		if misses++; !missed {
 			misses = 0
@@ -151,10 +151,10 @@ func (w *waiters) loop() {
 	}
 }
 
-// look checks which of the jobs have ended. It reports whether some could not be marked as awaited and must be checked
+// check checks which of the jobs have ended. It reports whether some could not be marked as awaited and must be checked
 // again soon.
-func (w *waiters) look(ctx context.Context, ids []tree.ID) (missed bool) {
-	ctx, cancel := context.WithTimeout(ctx, backoff.Delay(waitTimeout, 8*waitTimeout, w.unanswered))
+func (w *waiters) check(ctx context.Context, ids []tree.ID) (missed bool) {
+	ctx, cancel := context.WithTimeout(ctx, backoff.Delay(waitTimeout, 8*waitTimeout, w.failures))
 	defer cancel()
 	jobs := make([]store.Awaited, 0, len(ids))
 	w.mu.Lock()
@@ -165,22 +165,22 @@ func (w *waiters) look(ctx context.Context, ids []tree.ID) (missed bool) {
 	}
 	w.mu.Unlock()
 	got, err := w.client.store.Await(ctx, jobs)
-	failover := w.answered && store.IsReadOnly(err) // the address may still point to the old primary
+	failover := w.succeeded && store.IsReadOnly(err) // the address may still point to the old primary
 	if err != nil && (store.IsForbidden(err) && !failover || store.IsPoolClosed(err)) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for _, job := range jobs {
-			w.tellLocked(end{Ended: store.Ended{ID: job.ID}, err: err})
+			w.deliverLocked(waitResult{Ended: store.Ended{ID: job.ID}, err: err})
 		}
 		return false
 	}
 	if err != nil {
-		w.unanswered++
-		w.client.unanswered(err)
+		w.failures++
+		w.client.resetOnTimeout(err)
 		w.client.logger.Debug("coppice: could not check for finished jobs; trying again", "error", err)
 		return false
 	}
-	w.unanswered, w.answered = 0, true
+	w.failures, w.succeeded = 0, true
 	w.client.Wake(got.Woken...)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -190,19 +190,19 @@ func (w *waiters) look(ctx context.Context, ids []tree.ID) (missed bool) {
 		}
 	}
 	for _, e := range got.Ended {
-		w.tellLocked(end{Ended: e})
+		w.deliverLocked(waitResult{Ended: e})
 	}
 	for _, id := range got.Missed {
 		if w.waiting[id] != nil {
-			w.fresh[id], missed = struct{}{}, true
+			w.pending[id], missed = struct{}{}, true
 		}
 	}
 	return missed
 }
 
-func (w *waiters) tellLocked(e end) {
+func (w *waiters) deliverLocked(e waitResult) {
 	if a := w.waiting[e.ID]; a != nil {
-		for ch := range a.by {
+		for ch := range a.channels {
 			ch <- e
 		}
 		delete(w.waiting, e.ID)
@@ -216,7 +216,7 @@ func (w *waiters) listen(ctx context.Context) {
 			failures = 0
 			w.mu.Lock()
 			for id := range w.waiting { // they may have ended while nothing was listening
-				w.fresh[id] = struct{}{}
+				w.pending[id] = struct{}{}
 			}
 			w.mu.Unlock()
 			w.changed.fire()
@@ -224,7 +224,7 @@ func (w *waiters) listen(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		wait := backoff.Delay(waitMost, maxReconnectDelay, failures)
+		wait := backoff.Delay(maxWaitPoll, maxReconnectDelay, failures)
 		w.client.logger.Debug("coppice: not listening for finished jobs; polling continues", "error", err, "again_in", wait)
 		if backoff.Sleep(ctx, wait) != nil {
 			return

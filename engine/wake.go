@@ -22,7 +22,7 @@ type Signal struct {
 // polling.
 var ErrInTransaction = errors.New("coppice: inserted in the caller's transaction; call Client.Wake after its commit")
 
-// signal wakes workers of the queues: those of this client directly, by calling wake on their lanes, and others by
+// signal wakes workers of the queues: those of this client directly, by calling wake on their fetchers, and others by
 // NOTIFY.
 func (c *Client) signal(queues []string, wake func(*lane)) Signal {
 	err := c.notifier.Wake(queues)
@@ -33,7 +33,7 @@ func (c *Client) signal(queues []string, wake func(*lane)) Signal {
 	return Signal{Cause: err}
 }
 
-// wakeFor picks how an insert wakes lanes: they need not look for due jobs unless it has scheduled some.
+// wakeFor picks how an insert wakes fetchers: they need not look for due jobs unless it has scheduled some.
 func wakeFor(plan *tree.Plan) func(*lane) {
 	for i := range plan.Specs {
 		if s := &plan.Specs[i]; s.Delay > 0 || !s.DueAt.IsZero() || s.OnDuplicate == tree.Replace {

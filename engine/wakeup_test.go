@@ -18,7 +18,7 @@ import (
 )
 
 // starts registers a handler of tasks that sends each one's number.
-func (k *kit) starts() <-chan int {
+func (k *fixture) starts() <-chan int {
 	started := make(chan int, 1_000)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		started <- job.Args.N
@@ -29,7 +29,7 @@ func (k *kit) starts() <-chan int {
 
 // listens waits until n workers listen on the test's database, and are asleep: what comes from then on is
 // found by a wake-up or by a poll.
-func (k *kit) listens(n int) {
+func (k *fixture) listens(n int) {
 	k.t.Helper()
 	k.eventually(func() bool {
 		return n == one[int](k, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%'`)
@@ -37,7 +37,7 @@ func (k *kit) listens(n int) {
 }
 
 // stranger is a client of another process, as far as the workers can tell.
-func (k *kit) stranger() *engine.Client {
+func (k *fixture) stranger() *engine.Client {
 	k.t.Helper()
 	c, err := engine.NewClient(k.db.Pool, engine.ClientConfig{})
 	require.NoError(k.t, err)
@@ -47,7 +47,7 @@ func (k *kit) stranger() *engine.Client {
 
 func TestAnInsertWakesTheWorkerOfItsProcess(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour, PollOnly: true})
 	for i := range 20 {
@@ -58,7 +58,7 @@ func TestAnInsertWakesTheWorkerOfItsProcess(t *testing.T) {
 
 func TestAnInsertWakesTheWorkersOfOtherProcesses(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	k.listens(1)
@@ -72,7 +72,7 @@ func TestAnInsertWakesTheWorkersOfOtherProcesses(t *testing.T) {
 
 func TestASettleWakesTheWorkersOfOtherQueues(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	done := make(chan struct{}, 1)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
@@ -93,7 +93,7 @@ func TestASettleWakesTheWorkersOfOtherQueues(t *testing.T) {
 
 func TestAWorkerThatDoesNotListenFindsJobsByPolling(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: 20 * time.Millisecond, PollOnly: true})
 	other := k.stranger()
@@ -107,7 +107,7 @@ func TestAWorkerThatDoesNotListenFindsJobsByPolling(t *testing.T) {
 
 func TestAReleasedJobRunsWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	id := k.insert(tree.New(task{}, tree.Delay(time.Hour))).ID
@@ -121,7 +121,7 @@ func TestAReleasedJobRunsWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
 
 func TestALostWakeUpCostsAPollInterval(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: 50 * time.Millisecond})
 	k.listens(1)
@@ -168,7 +168,7 @@ func TestOneJobHasEachIdleWorkerAskTwiceAtMost(t *testing.T) {
 
 func TestWakeUpsThatMeanNothingDoNoHarm(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	k.listens(1)
@@ -190,7 +190,7 @@ func TestWakeUpsThatMeanNothingDoNoHarm(t *testing.T) {
 
 func TestAWorkerListensAgainWhenItsConnectionBreaks(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	k.listens(1)
@@ -208,7 +208,7 @@ func TestAWorkerListensAgainWhenItsConnectionBreaks(t *testing.T) {
 
 func TestAJobExistsWhenTheCallersTransactionCommits(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: 20 * time.Millisecond})
 	tx, err := k.db.Pool.Begin(t.Context())
@@ -233,7 +233,7 @@ func TestAJobExistsWhenTheCallersTransactionCommits(t *testing.T) {
 
 func TestWakeAfterACommitSparesThePollInterval(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	k.listens(1)
@@ -247,7 +247,7 @@ func TestWakeAfterACommitSparesThePollInterval(t *testing.T) {
 
 func TestAScheduledJobOfTheWorkersOwnClientRunsWhenItIsDue(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour, PollOnly: true})
 	const soon = 50 * time.Millisecond

@@ -18,7 +18,7 @@ import (
 func TestAHandlerThatNobodyHasIsMissedOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	var log logText
 	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -51,7 +51,7 @@ func TestAHandlerThatNobodyHasIsMissedOnce(t *testing.T) {
 
 func TestTheLogCountsEveryJobThatDied(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		return nil, engine.Fatal(errors.New("no such account"))
 	})

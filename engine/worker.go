@@ -60,8 +60,8 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	env := newWorkerEnv(client, config)
 	w := &Worker{env: env, lifecycle: newLifecycle(), cascader: newCascader(client, config.Logger)}
 	w.settler = settler.New(settler.Config{
-		Store: client.store, Logger: config.Logger, WorkerID: env.ID, Timeout: config.patience, RetryDelay: retryDelay, Linger: config.Linger,
-		OnWritten: w.settled, OnError: client.unanswered, OnDequeue: func() { w.fetchers.nudge() },
+		Store: client.store, Logger: config.Logger, WorkerID: env.ID, Timeout: config.callTimeout, RetryDelay: retryDelay, Linger: config.Linger,
+		OnWritten: w.settled, OnError: client.resetOnTimeout, OnDequeue: func() { w.fetchers.nudge() },
 	})
 	circuits := newCircuitSet(handlers, config.Logger, env.renewSoon)
 	w.runner = newRunner(env, handlers, handle, circuits, w.settler)
@@ -141,7 +141,7 @@ func (w *Worker) Stop(ctx context.Context) error {
 	if !w.lifecycle.stop() {
 		return nil
 	}
-	if !w.env.releasing.Swap(true) {
+	if !w.env.stopping.Swap(true) {
 		go func() { w.lifecycle.finish(w.shutdown()) }() //nolint:gosec // it outlives the call on purpose
 	}
 	select {

@@ -18,7 +18,7 @@ type workerEnv struct {
 	created time.Time // the origin of the worker's monotonic clock
 
 	id        atomic.Int64
-	releasing atomic.Bool  // the worker is stopping; unstarted jobs are released
+	stopping  atomic.Bool  // the worker is stopping; unstarted jobs are released
 	doubtedAt atomic.Int64 // ns since the worker's start: the latest event that may have left an unknown claim; 0: none
 	renew     trigger      // requests an early heartbeat
 }

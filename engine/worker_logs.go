@@ -23,7 +23,7 @@ type workerLogs struct {
 	warned sync.Map // warnings already logged; keys are of type warning
 
 	claimFailures  *faultlog.Log
-	refusedClaims  *faultlog.Log // the database rejects claiming or starting some jobs
+	rejectedClaims *faultlog.Log // the database rejects claiming or starting some jobs
 	leaseFailures  *faultlog.Log
 	fanOutFailures *faultlog.Log
 	stepFailures   *faultlog.Log
@@ -44,7 +44,7 @@ func newWorkerLogs(logger *slog.Logger) *workerLogs {
 	return &workerLogs{
 		logger:        logger,
 		claimFailures: warn("coppice: claim failed; trying again", "coppice: claims succeed again"),
-		refusedClaims: faultlog.New(logger, slog.LevelError,
+		rejectedClaims: faultlog.New(logger, slog.LevelError,
 			"coppice: the database rejects claiming or starting some jobs; they are skipped and tried again later, while others run", ""),
 		leaseFailures:  warn("coppice: lease not renewed; trying again", "coppice: the lease is renewed again"),
 		fanOutFailures: warn("coppice: fan-out not written yet; trying again", "coppice: fan-outs are written again"),

@@ -22,8 +22,8 @@ var (
 	ErrClaimLost = errors.New("coppice: the claim on this job is lost")
 )
 
-// errLapsed means that the lease has expired by the worker's own clock. The job may or may not have been rescued.
-var errLapsed = fmt.Errorf("%w: the worker's lease could not be renewed", ErrClaimLost)
+// errLeaseExpired means that the lease has expired by the worker's own clock. The job may or may not have been rescued.
+var errLeaseExpired = fmt.Errorf("%w: the worker's lease could not be renewed", ErrClaimLost)
 
 type action uint8
 
@@ -33,7 +33,7 @@ const (
 	actSnooze
 	actCancel
 	actFanOut
-	actPutOff // postponed by the job's circuit, without running
+	actPostpone // postponed by the job's circuit, without running
 )
 
 // control is an error that tells the engine what to do.
@@ -44,8 +44,8 @@ type control struct {
 	nodes  []*tree.Node // actFanOut; delay is then how long the job stays open
 	open   bool         // actFanOut: the job stays open
 
-	circuit string        // actPutOff: the name of the open circuit
-	soonest time.Duration // actPutOff: the time until it may close
+	circuit  string        // actPostpone: the name of the open circuit
+	minDelay time.Duration // actPostpone: the time until it may close
 }
 
 func (c *control) Error() string {

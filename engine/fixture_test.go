@@ -20,23 +20,23 @@ import (
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
-// kit is a database of the test's own with a client on it. The invariant check and the search for deadlocks
+// fixture is a database for one test, with a client. The invariant check and the search for deadlocks
 // in the server's log run when the test ends, after every worker has stopped.
-type kit struct {
+type fixture struct {
 	*engine.Client
 	t   testing.TB
 	db  *testdb.DB
 	reg *engine.Registry
 }
 
-func newKit(t testing.TB) *kit {
+func newFixture(t testing.TB) *fixture {
 	t.Helper()
 	db := testdb.New(t)
-	return newKitOn(t, db, db.Pool)
+	return newFixtureOn(t, db, db.Pool)
 }
 
-// testLog is the log of a test until that ends. A worker that a failed test leaves behind still has things to say, for which testing would
-// end the whole program, and the tests of others with it.
+// testLog writes to a test's output until the test ends. A worker left behind by a failed test may still log, which
+// would otherwise panic and abort the other tests.
 type testLog struct {
 	mu sync.Mutex // protects following fields
 	to io.Writer  // nil: the test has ended
@@ -62,12 +62,12 @@ func (l *testLog) Write(p []byte) (int, error) {
 	return l.to.Write(p)
 }
 
-// newKitOn is newKit over a pool of the test's own.
-func newKitOn(t testing.TB, db *testdb.DB, pool *pgxpool.Pool) *kit {
+// newFixtureOn is newFixture with the given pool.
+func newFixtureOn(t testing.TB, db *testdb.DB, pool *pgxpool.Pool) *fixture {
 	t.Helper()
 	client, err := engine.NewClient(pool, engine.ClientConfig{Logger: slog.New(slog.NewTextHandler(logOf(t), nil))})
 	require.NoError(t, err)
-	k := &kit{Client: client, t: t, db: db, reg: engine.NewRegistry()}
+	k := &fixture{Client: client, t: t, db: db, reg: engine.NewRegistry()}
 	t.Cleanup(func() {
 		require.NoError(t, client.Close(context.Background()))
 		testcheck.AssertInvariants(t, client.Store())
@@ -76,8 +76,8 @@ func newKitOn(t testing.TB, db *testdb.DB, pool *pgxpool.Pool) *kit {
 	return k
 }
 
-// work starts a worker of what is registered and stops it when the test ends.
-func (k *kit) work(config engine.WorkerConfig) *engine.Worker {
+// work starts a worker with the registered handlers and stops it when the test ends.
+func (k *fixture) work(config engine.WorkerConfig) *engine.Worker {
 	k.t.Helper()
 	w := k.begin(config)
 	k.t.Cleanup(func() {
@@ -89,19 +89,19 @@ func (k *kit) work(config engine.WorkerConfig) *engine.Worker {
 }
 
 // insert inserts one job or tree.
-func (k *kit) insert(n *tree.Node) engine.Receipt {
+func (k *fixture) insert(n *tree.Node) engine.Receipt {
 	k.t.Helper()
 	r, err := k.Insert(k.t.Context(), n)
 	require.NoError(k.t, err)
 	return r
 }
 
-// patience bounds every wait of a test: it is how long a broken engine takes to fail, not how long a sound
-// one takes.
-const patience = time.Minute
+// testTimeout bounds every wait of a test: it is how long a broken engine takes to fail, not how long a
+// working one takes.
+const testTimeout = time.Minute
 
-// await polls the job's row until it is in the state. Use it for what has no signal of its own.
-func (k *kit) await(id tree.ID, state tree.State) *store.JobRow {
+// await polls the job's row until it is in the state. Use it when there is no signal to wait for.
+func (k *fixture) await(id tree.ID, state tree.State) *store.JobRow {
 	k.t.Helper()
 	var row *store.JobRow
 	k.eventually(func() bool {
@@ -118,8 +118,8 @@ func receive[T any](t testing.TB, from <-chan T) T {
 	select {
 	case v := <-from:
 		return v
-	case <-time.After(patience):
-		t.Fatal("nothing came")
+	case <-time.After(testTimeout):
+		t.Fatal("timed out waiting for a value")
 		panic("unreachable")
 	}
 }

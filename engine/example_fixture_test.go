@@ -2,5 +2,5 @@ package engine_test
 
 import "github.com/coppicehq/coppice/internal/testcheck"
 
-// databaseOfExample is [testcheck.DatabaseOfExample], in words that the examples show.
+// databaseOfExample is [testcheck.DatabaseOfExample], under the name that the examples show.
 func databaseOfExample() (release func()) { return testcheck.DatabaseOfExample() }
