@@ -13,7 +13,7 @@ import (
 func show() *cobra.Command {
 	return &cobra.Command{
 		Use:   "show FILE",
-		Short: `Print the tables of what "bench run --json FILE" has measured`,
+		Short: `Print the results of "bench run --json FILE" as tables`,
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, err := record.Read(args[0])

@@ -18,25 +18,25 @@ func run() *cobra.Command {
 	var jsonFile, svgFolder string
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Measure, and print tables",
-		Long: `Measure, and print tables. In each round the peers take turns at every case. Nothing else should run meanwhile: what the
-machine did right before each run is recorded too, and shows it.
+		Short: "Run the benchmarks and print tables",
+		Long: `Run the benchmarks and print tables. In each round the peers take turns at every case. Use an idle machine; a
+calibration before each run reveals other load.
 
-It exits with 1 if Coppice or the limit failed at something. Other peers that fail, or are missing, are named.`,
+The exit code is 1 if Coppice or the baseline (bare) fails. Other peers that fail or are missing are only reported.`,
 		Example: `  bench run --short
   bench run --workload flat,trees --peer coppice,river
   bench run --json out/results.json --svg out`,
 		Args: cobra.NoArgs,
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&o.Short, "short", false, "small sizes and one round: shows in a few minutes that everything works")
-	flags.BoolVar(&o.Long, "long", false, "ten million rows and ten minutes of steady work too: takes hours")
+	flags.BoolVar(&o.Short, "short", false, "use small sizes and one round, to check in a few minutes that everything works")
+	flags.BoolVar(&o.Long, "long", false, "add cases with ten million rows and ten-minute runs; takes hours")
 	flags.IntVar(&o.Rounds, "rounds", 0, "how many times each case is measured (default 3, with --short 1)")
 	flags.StringSliceVar(&o.Workloads, "workload", nil, `only these workloads or cases, as in "flat,trees/100"; see "bench list"`)
 	flags.StringSliceVar(&o.Peers, "peer", nil, `only these peers, as in "coppice,river" or "river-bench"`)
-	flags.StringVar(&o.Folder, "folder", suite.DefaultFolder, "have servers keep their data in a folder below this one meanwhile: on the disk that counts")
-	flags.StringVar(&jsonFile, "json", "", "write everything that was measured to this file")
-	flags.StringVar(&svgFolder, "svg", "", "draw plots into this folder")
+	flags.StringVar(&o.Folder, "folder", suite.DefaultFolder, "parent folder for the servers' temporary data, on the disk to measure")
+	flags.StringVar(&jsonFile, "json", "", "write all results to this file")
+	flags.StringVar(&svgFolder, "svg", "", "write plots to this folder")
 	cmd.MarkFlagsMutuallyExclusive("short", "long")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		o.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
@@ -44,13 +44,13 @@ It exits with 1 if Coppice or the limit failed at something. Other peers that fa
 		if out == nil || len(out.Runs) == 0 {
 			return err
 		}
-		// What was measured before an interruption is worth something too.
-		return errors.Join(err, keep(out, jsonFile, svgFolder), report.Text(out, cmd.OutOrStdout()), broken(out))
+		// Keep partial results after an interruption.
+		return errors.Join(err, save(out, jsonFile, svgFolder), report.Text(out, cmd.OutOrStdout()), requiredFailures(out))
 	}
 	return cmd
 }
 
-func keep(s *record.Results, jsonFile, svgFolder string) error {
+func save(s *record.Results, jsonFile, svgFolder string) error {
 	var err error
 	if jsonFile != "" {
 		err = writeFile(jsonFile, s.Write)
@@ -69,16 +69,16 @@ func writeFile(name string, write func(io.Writer) error) error {
 	return errors.Join(write(file), file.Close())
 }
 
-// broken says what failed that must not.
-func broken(s *record.Results) error {
+// requiredFailures returns the failures of Coppice and of the baseline.
+func requiredFailures(s *record.Results) error {
 	var all []error
 	for _, r := range s.Runs {
-		if r.Error != "" && (r.Peer == report.Ours || r.Peer == report.Limit) {
+		if r.Error != "" && (r.Peer == report.Coppice || r.Peer == report.Baseline) {
 			all = append(all, fmt.Errorf("%s failed at %s: %s", r.Peer, r.Case, r.Error))
 		}
 	}
 	for _, p := range s.Peers {
-		if p.Missing != "" && (p.Name == report.Ours || p.Name == report.Limit) {
+		if p.Missing != "" && (p.Name == report.Coppice || p.Name == report.Baseline) {
 			all = append(all, fmt.Errorf("%s is missing: %s", p.Name, p.Missing))
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// flat measures how fast jobs that do nothing are drained.
+// flat measures how fast no-op jobs are drained.
 func flat(ctx context.Context, r *run) (*wire.Figures, error) {
 	if f, ok := r.system.(Filler); ok {
 		if err := f.Fill(ctx); err != nil {
@@ -24,7 +24,7 @@ func flat(ctx context.Context, r *run) (*wire.Figures, error) {
 		return nil, err
 	}
 	if r.task.Processes > 0 {
-		return r.fleet(ctx, r.task.Jobs)
+		return r.drainInProcesses(ctx, r.task.Jobs)
 	}
 	figures, err := r.drain(ctx, r.task.Jobs, inserted)
 	if err != nil || r.task.Pairs == 0 {
@@ -36,15 +36,15 @@ func flat(ctx context.Context, r *run) (*wire.Figures, error) {
 	return figures, nil
 }
 
-// drain measures a worker from its start until so many jobs have ended.
+// drain times a worker from its start until the given number of jobs have finished.
 func (r *run) drain(ctx context.Context, jobs int, inserted float64) (*wire.Figures, error) {
 	if err := r.mark(ctx, wire.Begin); err != nil {
 		return nil, err
 	}
 	var took float64
 	began := time.Now()
-	err := r.working(ctx, r.handler(), func() (err error) {
-		if took, err = r.timeSettled(ctx, jobs, began); err != nil {
+	err := r.withWorker(ctx, r.handler(), func() (err error) {
+		if took, err = r.timeDrained(ctx, jobs, began); err != nil {
 			return err
 		}
 		return r.mark(ctx, wire.End)

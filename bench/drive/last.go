@@ -10,18 +10,18 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// last measures how long a parent waits for its handler once its last child has ended: from the return of that child's
-// handler and, where the system can tell, from the commit that ended the child.
+// last measures the time from the end of a parent's last child to the parent's start: from the return of the child's
+// handler and, if the system records it, from the commit that ended the child.
 func last(ctx context.Context, r *run) (*wire.Figures, error) {
 	inserter, ok := r.system.(TreeInserter)
 	if !ok {
-		return nil, errors.New("this system has no trees")
+		return nil, errors.New("this system does not support trees")
 	}
 	size := r.task.TreeSize()
-	children, parents := &latest{at: map[int]time.Time{}}, newClocks()
+	children, parents := &latestTimes{at: map[int]time.Time{}}, newStartTimes()
 	h := Handler{Run: func(n int) error {
 		r.ledger.mark(n)
-		children.note(n - n%size)
+		children.record(n - n%size)
 		return nil
 	}, Gather: func(n, results, sum int) error {
 		parents.start(n)
@@ -29,11 +29,11 @@ func last(ctx context.Context, r *run) (*wire.Figures, error) {
 	}}
 	insert := func(ctx context.Context, i int) error {
 		n := i * size
-		return inserter.InsertTrees(ctx, []Node{r.grow(&n, r.task.Levels)})
+		return inserter.InsertTrees(ctx, []Node{r.newTree(&n, r.task.Levels)})
 	}
 	var trees map[int]time.Time
 	var took float64
-	err := r.working(ctx, h, func() (err error) {
+	err := r.withWorker(ctx, h, func() (err error) {
 		for i := range warmUp {
 			if err := insert(ctx, i); err != nil {
 				return fmt.Errorf("insert: %w", err)
@@ -48,7 +48,7 @@ func last(ctx context.Context, r *run) (*wire.Figures, error) {
 		began := time.Now()
 		trees, _, err = pace(ctx, insert, warmUp, r.task.Rate/float64(size), r.until(began))
 		if err == nil {
-			err = r.settled(ctx, (warmUp+len(trees))*size)
+			err = r.awaitDrained(ctx, (warmUp+len(trees))*size)
 		}
 		if err != nil {
 			return err
@@ -59,19 +59,21 @@ func last(ctx context.Context, r *run) (*wire.Figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	if wrong := r.ledger.wrong.Load(); wrong > 0 {
-		return nil, fmt.Errorf("%d parents have not read exactly their children's results", wrong)
+	if err := r.ledger.checkResults(); err != nil {
+		return nil, err
 	}
 	ended := map[int]time.Time{}
 	for i := range trees {
 		ended[i*size] = children.at[i*size]
 	}
 	waits := parents.percentiles(ended)
-	out := &wire.Figures{Jobs: len(trees) * size, Seconds: took, Percentiles: waits, Values: map[string]float64{wire.P50: waits[50], wire.P99: waits[99]}}
-	if system, ok := r.system.(Recaller); ok {
-		commits, err := system.Ends(ctx)
+	out := &wire.Figures{Jobs: len(trees) * size, Seconds: took, Percentiles: waits, Values: map[string]float64{
+		wire.P50: waits[50], wire.P99: waits[99],
+	}}
+	if system, ok := r.system.(CommitTimer); ok {
+		commits, err := system.CommitTimes(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("ask when children ended: %w", err)
+			return nil, fmt.Errorf("read the commit times: %w", err)
 		}
 		for n := range ended {
 			at, ok := commits[n]
@@ -86,13 +88,13 @@ func last(ctx context.Context, r *run) (*wire.Figures, error) {
 	return out, nil
 }
 
-// latest has the newest of several times.
-type latest struct {
+// latestTimes records the latest time for each job number.
+type latestTimes struct {
 	mu sync.Mutex // protects the following field
 	at map[int]time.Time
 }
 
-func (l *latest) note(n int) {
+func (l *latestTimes) record(n int) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,16 +14,16 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// warmUp is how many jobs run before latencies are taken: connections are open then, and statements prepared.
+// warmUp is the number of jobs that run before latency is measured, to open connections and prepare statements.
 const warmUp = 50
 
 // latency measures how long a job waits for its handler, from the call that inserts it.
 func latency(ctx context.Context, r *run) (*wire.Figures, error) {
 	single, ok := r.system.(SingleInserter)
 	if !ok {
-		return nil, errors.New("this system inserts no single jobs")
+		return nil, errors.New("this system does not support single inserts")
 	}
-	c := newClocks()
+	c := newStartTimes()
 	h := r.handler()
 	h.Run = func(n int) error {
 		c.start(n)
@@ -32,7 +32,7 @@ func latency(ctx context.Context, r *run) (*wire.Figures, error) {
 	}
 	var inserts map[int]time.Time
 	var took, scheduled float64
-	err := r.working(ctx, h, func() (err error) {
+	err := r.withWorker(ctx, h, func() (err error) {
 		if err := r.warm(ctx, single); err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func latency(ctx context.Context, r *run) (*wire.Figures, error) {
 	}}, nil
 }
 
-// warm has a few jobs run.
+// warm runs the warm-up jobs.
 func (r *run) warm(ctx context.Context, single SingleInserter) error {
 	for n := range warmUp {
 		if err := single.InsertOne(ctx, n); err != nil {
@@ -70,23 +70,23 @@ func (r *run) warm(ctx context.Context, single SingleInserter) error {
 	return r.ledger.await(ctx, warmUp)
 }
 
-// clocks have the times of jobs.
-type clocks struct {
+// startTimes records when each job started.
+type startTimes struct {
 	mu     sync.Mutex // protects the following field
 	starts map[int]time.Time
 }
 
-func newClocks() *clocks { return &clocks{starts: map[int]time.Time{}} }
+func newStartTimes() *startTimes { return &startTimes{starts: map[int]time.Time{}} }
 
-func (c *clocks) start(n int) {
+func (c *startTimes) start(n int) {
 	now := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.starts[n] = now
 }
 
-// percentiles are of how long jobs waited, in milliseconds, from 0 to 100. Every job has started.
-func (c *clocks) percentiles(inserts map[int]time.Time) []float64 {
+// percentiles returns the 0th to 100th percentiles of the jobs' waits, in milliseconds. Every job must have started.
+func (c *startTimes) percentiles(inserts map[int]time.Time) []float64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	waits := make([]float64, 0, len(inserts))
@@ -109,18 +109,21 @@ func Percentiles(values []float64) []float64 {
 	return out
 }
 
-// inserters is how many inserts may be under way at once. A system that is slower than the rate makes them wait.
+// inserters is the maximum number of concurrent inserts. A system that is slower than the rate delays further ones.
 const inserters = 100
 
-// until says whether the time is over for which producers insert.
+// until returns a function that reports whether the task's insert period is over.
 func (r *run) until(began time.Time) func() bool {
 	end := began.Add(time.Duration(r.task.Seconds * float64(time.Second)))
 	return func() bool { return time.Now().After(end) }
 }
 
-// pace inserts jobs one at a time until it is over, numbered from first on, so many a second, at random distances: what
-// polls must not be in step with them. It says when each insert began, and after how many seconds the last was due.
-func pace(ctx context.Context, insert func(context.Context, int) error, first int, rate float64, over func() bool) (map[int]time.Time, float64, error) {
+// pace inserts jobs one at a time, numbered from first, until over returns true. It inserts rate jobs a second at
+// random intervals, so that they do not synchronize with a poll. It returns when each insert began, and after how many
+// seconds the last was due.
+func pace(
+	ctx context.Context, insert func(context.Context, int) error, first int, rate float64, over func() bool,
+) (map[int]time.Time, float64, error) {
 	var mu sync.Mutex
 	inserts := map[int]time.Time{}
 	due := make(chan int)

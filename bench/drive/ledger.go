@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// chunkBits is how many jobs one chunk of a ledger is for.
+// chunkBits is the number of jobs per chunk of a ledger.
 const chunkBits = 1 << 20
 
-// ledger knows which jobs have run. It grows with their number.
+// ledger records which jobs have run, in a bitmap that grows as needed.
 type ledger struct {
 	ran     atomic.Int64 // jobs
-	repeats atomic.Int64 // runs of jobs that had run
+	repeats atomic.Int64 // repeated runs of jobs
 	wrong   atomic.Int64 // parents that have not read exactly their children's results
 	target  atomic.Int64
 	reached chan struct{} // has a value when target was reached
@@ -25,7 +25,7 @@ type ledger struct {
 
 func newLedger() *ledger { return &ledger{reached: make(chan struct{}, 1)} }
 
-// mark notes that a job ran.
+// mark records that job n ran.
 func (l *ledger) mark(n int) {
 	bit := uint32(1) << (n % 32)
 	if l.chunk(n / chunkBits)[n%chunkBits/32].Or(bit)&bit != 0 {
@@ -33,7 +33,7 @@ func (l *ledger) mark(n int) {
 		return
 	}
 	if l.ran.Add(1) == l.target.Load() {
-		l.tell()
+		l.signal()
 	}
 }
 
@@ -52,14 +52,22 @@ func (l *ledger) chunk(i int) *[chunkBits / 32]atomic.Uint32 {
 	return l.chunks[i]
 }
 
-func (l *ledger) tell() {
+func (l *ledger) signal() {
 	select {
 	case l.reached <- struct{}{}:
 	default:
 	}
 }
 
-// await returns when so many jobs have run. It gives up when none has for a minute.
+// checkResults fails unless every parent read exactly its children's results.
+func (l *ledger) checkResults() error {
+	if wrong := l.wrong.Load(); wrong > 0 {
+		return fmt.Errorf("%d parents have not read exactly their children's results", wrong)
+	}
+	return nil
+}
+
+// await returns when the given number of jobs have run. It fails after a minute without progress.
 func (l *ledger) await(ctx context.Context, jobs int64) error {
 	l.target.Store(jobs)
 	if l.ran.Load() >= jobs {

@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-func TestAJobThatRanTwiceDoesNotStandInForOneThatHasNotRun(t *testing.T) {
+func TestRepeatedJobDoesNotCountForAMissingOne(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	for n := range 99 {
@@ -30,7 +30,7 @@ func TestAJobThatRanTwiceDoesNotStandInForOneThatHasNotRun(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-func TestPercentilesAreWaitsThatSomeJobHad(t *testing.T) {
+func TestPercentilesAreObservedValues(t *testing.T) {
 	t.Parallel()
 	waits := make([]float64, 200)
 	for i := range waits {
@@ -47,10 +47,11 @@ func TestTreesAreNumberedInPreorderAndCheckedAtEveryLevel(t *testing.T) {
 	t.Parallel()
 	r := &run{task: wire.Task{Levels: 2, Children: 3}, ledger: newLedger()}
 	n := 10
-	root := r.grow(&n, 2)
+	root := r.newTree(&n, 2)
 	require.Equal(t, 13, r.task.TreeSize())
 	require.Equal(t, 23, n)
-	require.Equal(t, []int{10, 11, 12, 15, 19}, []int{root.N, root.Children[0].N, root.Children[0].Children[0].N, root.Children[1].N, root.Children[2].N})
+	require.Equal(t, []int{10, 11, 12, 15, 19},
+		[]int{root.N, root.Children[0].N, root.Children[0].Children[0].N, root.Children[1].N, root.Children[2].N})
 
 	require.NoError(t, r.gather(11, 3, 3))
 	require.NoError(t, r.gather(10, 3, 12))

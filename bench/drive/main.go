@@ -1,8 +1,8 @@
-// Package drive runs the workloads against a [System]. The programs of the peers in Go are a System and a call to
-// [Main]; those for Node have the same in peers/node.
+// Package drive runs the workloads against a [System]. A Go peer's program is a System and a call to [Main]; peers/node
+// has the equivalent for Node.
 //
-// Rates are of the measured part alone, which ends at the start of the first check that finds no job left, not when the
-// last handler has returned. A run has no figures unless every job ran.
+// Rates cover only the measured part, which ends at the start of the first check that finds no job left, not when the
+// last handler returns. A run has no figures unless every job ran.
 package drive
 
 import (
@@ -52,7 +52,7 @@ func (p Program) describe() wire.Description {
 	return d
 }
 
-// run does the one task that comes in.
+// run reads one task and runs it.
 func (p Program) run(in io.Reader, out io.WriteCloser) error {
 	defer out.Close() //nolint:errcheck // the harness has read all there is
 	answers := bufio.NewReader(in)
@@ -68,7 +68,7 @@ func (p Program) run(in io.Reader, out io.WriteCloser) error {
 	defer cancel()
 	s := &session{out: json.NewEncoder(out), answers: make(chan struct{})}
 	go func() {
-		defer cancel() // nobody is there to measure for
+		defer cancel() // the harness has exited
 		for {
 			if _, err := answers.ReadBytes('\n'); err != nil {
 				return
@@ -95,14 +95,14 @@ func (p Program) do(ctx context.Context, task wire.Task, s *session) (*wire.Figu
 		defer r.close()
 		work, ok := workloads()[task.Workload]
 		if !ok {
-			return nil, fmt.Errorf("there is no workload %q", task.Workload)
+			return nil, fmt.Errorf("unknown workload %q", task.Workload)
 		}
 		return work(ctx, r)
 	}
-	return nil, fmt.Errorf("there is no variant %q", task.Variant)
+	return nil, fmt.Errorf("unknown variant %q", task.Variant)
 }
 
-// workloads are the functions that run one each.
+// workloads maps the name of each workload to its function.
 func workloads() map[string]func(context.Context, *run) (*wire.Figures, error) {
 	return map[string]func(context.Context, *run) (*wire.Figures, error){
 		wire.Flat: flat, wire.Trees: trees, wire.Steady: steady, wire.Burst: burst, wire.Latency: latency,
@@ -111,11 +111,11 @@ func workloads() map[string]func(context.Context, *run) (*wire.Figures, error) {
 	}
 }
 
-// own has the system measure by itself.
+// own runs a measurement that the system implements itself.
 func own(ctx context.Context, r *run) (*wire.Figures, error) {
 	m, ok := r.system.(Measurer)
 	if !ok {
-		return nil, errors.New("this system measures nothing by itself")
+		return nil, errors.New("this system has no measurements of its own")
 	}
 	return m.Measure(ctx)
 }
@@ -126,7 +126,7 @@ type session struct {
 	answers chan struct{}
 }
 
-// mark tells the harness where the measured part begins or ends, and lets it look at the servers.
+// mark notifies the harness that the measured part begins or ends, and waits while it samples the servers.
 func (s *session) mark(ctx context.Context, mark string) error {
 	if err := s.out.Encode(wire.Message{Mark: mark}); err != nil {
 		return err

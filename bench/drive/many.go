@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// InsertEach inserts a batch for a system that has no call for one: one by one, from so many goroutines.
+// InsertEach inserts a batch one job at a time from several goroutines, for systems without a batch insert.
 func InsertEach(ctx context.Context, s SingleInserter, goroutines, from, to int) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(goroutines)

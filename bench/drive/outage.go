@@ -10,33 +10,32 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// outage measures how long jobs of one queue wait for their handlers, before and while everything that died in another
-// queue is restored at full pace.
+// outage measures the latency of one queue before and while all dead jobs of another queue are restored at full speed.
 func outage(ctx context.Context, r *run) (*wire.Figures, error) {
-	front, ok := r.system.(Fronted)
+	front, ok := r.system.(FrontInserter)
 	if !ok {
-		return nil, errors.New("this system cannot do this")
+		return nil, errors.New("this system does not support a second queue")
 	}
 	jobs, disturb, err := r.disturbance(ctx)
 	if err != nil {
 		return nil, err
 	}
 	r.ledger = newLedger()
-	visits, seen := newLedger(), newClocks()
+	foreground, seen := newLedger(), newStartTimes()
 	h := r.handler()
 	h.FrontOnly = !r.task.Serve
 	h.Front = func(n int) {
 		seen.start(n)
-		visits.mark(n)
+		foreground.mark(n)
 	}
 	var before, during []float64
-	err = r.working(ctx, h, func() (err error) {
+	err = r.withWorker(ctx, h, func() (err error) {
 		next := 0
 		measure := func(over func() bool) ([]float64, error) {
 			inserts, _, err := pace(ctx, front.InsertFront, next, r.task.Rate, over)
 			next += len(inserts)
 			if err == nil {
-				err = visits.await(ctx, int64(next))
+				err = foreground.await(ctx, int64(next))
 			}
 			return seen.percentiles(inserts), err
 		}
@@ -72,7 +71,7 @@ func outage(ctx context.Context, r *run) (*wire.Figures, error) {
 // burnSQL keeps one backend computing for some seconds. No tables, no locks.
 const burnSQL = `DO $$ BEGIN WHILE clock_timestamp() < now() + interval '%f seconds' LOOP END LOOP; END $$`
 
-// disturbance prepares what runs beside the foreground: the restore of so many jobs or, as a control, a busy backend.
+// disturbance prepares the background load: the restore of the task's jobs or, as a control, a busy backend.
 func (r *run) disturbance(ctx context.Context) (jobs int, disturb func() error, err error) {
 	if r.task.Burn > 0 {
 		return 0, func() error {
@@ -82,9 +81,9 @@ func (r *run) disturbance(ctx context.Context) (jobs int, disturb func() error, 
 	}
 	restorer, ok := r.system.(Restorer)
 	if !ok {
-		return 0, nil, errors.New("this system restores nothing")
+		return 0, nil, errors.New("this system does not support restores")
 	}
-	jobs, err = r.doom(ctx)
+	jobs, err = r.makeDead(ctx)
 	return jobs, func() error {
 		if err := r.restoreAll(ctx, restorer, jobs); err != nil || !r.task.Serve {
 			return err

@@ -23,14 +23,14 @@ func (r *run) paired(ctx context.Context) (float64, error) {
 			return 0, err
 		}
 		// This opens connections and prepares statements.
-		if _, err := side.lap(ctx, task.PairJobs/5); err != nil {
+		if _, err := side.timeDrain(ctx, task.PairJobs/5); err != nil {
 			return 0, err
 		}
 	}
-	return alternate(task.Pairs, func(side int) (float64, error) { return sides[side].lap(ctx, task.PairJobs) })
+	return alternate(task.Pairs, func(side int) (float64, error) { return sides[side].timeDrain(ctx, task.PairJobs) })
 }
 
-// alternate times two sides in the order 01 10 01 and so on, so that a drift favours neither. It returns the median, over
+// alternate times two sides in the order 01 10 01 and so on, so that a drift favors neither. It returns the median, over
 // at least one pair, of side 0's speed as a share of side 1's.
 func alternate(pairs int, seconds func(side int) (float64, error)) (_ float64, err error) {
 	ratios := make([]float64, pairs)
@@ -47,16 +47,16 @@ func alternate(pairs int, seconds func(side int) (float64, error)) (_ float64, e
 	return (ratios[(pairs-1)/2] + ratios[pairs/2]) / 2, nil
 }
 
-// lap inserts jobs and times their drain. It is outside the measured part, so it adds nothing to the run's costs.
-func (r *run) lap(ctx context.Context, jobs int) (seconds float64, err error) {
+// timeDrain inserts jobs and times their drain. It is outside the measured part, so it adds nothing to the run's costs.
+func (r *run) timeDrain(ctx context.Context, jobs int) (seconds float64, err error) {
 	lap := *r
 	lap.task.Jobs, lap.ledger = jobs, newLedger()
 	if _, err := lap.insert(ctx, 0); err != nil {
 		return 0, err
 	}
 	began := time.Now()
-	err = lap.working(ctx, lap.handler(), func() (err error) {
-		seconds, err = lap.timeSettled(ctx, jobs, began)
+	err = lap.withWorker(ctx, lap.handler(), func() (err error) {
+		seconds, err = lap.timeDrained(ctx, jobs, began)
 		return err
 	})
 	return seconds, err

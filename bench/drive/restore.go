@@ -9,16 +9,16 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// errDoomed is what jobs die of.
-var errDoomed = errors.New("the benchmark has it die")
+// errForced is the error of jobs that must become dead letters.
+var errForced = errors.New("the benchmark has it die")
 
-// restore measures how fast dead jobs are made runnable. Then they run: it is no restore otherwise.
+// restore measures how fast dead jobs are made runnable. It then runs them, to verify the restore.
 func restore(ctx context.Context, r *run) (*wire.Figures, error) {
 	restorer, ok := r.system.(Restorer)
 	if !ok {
-		return nil, errors.New("this system restores nothing")
+		return nil, errors.New("this system does not support restores")
 	}
-	jobs, err := r.doom(ctx)
+	jobs, err := r.makeDead(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -34,11 +34,11 @@ func restore(ctx context.Context, r *run) (*wire.Figures, error) {
 		return nil, err
 	}
 	r.ledger = newLedger()
-	if err := r.working(ctx, r.handler(), func() error { return r.settled(ctx, jobs) }); err != nil {
-		return nil, fmt.Errorf("run what was restored: %w", err)
+	if err := r.withWorker(ctx, r.handler(), func() error { return r.awaitDrained(ctx, jobs) }); err != nil {
+		return nil, fmt.Errorf("run the restored jobs: %w", err)
 	}
-	if wrong := r.ledger.wrong.Load(); wrong > 0 {
-		return nil, fmt.Errorf("%d restored parents have not read exactly their children's results", wrong)
+	if err := r.ledger.checkResults(); err != nil {
+		return nil, fmt.Errorf("run the restored jobs: %w", err)
 	}
 	return &wire.Figures{Jobs: jobs, Seconds: took, Values: map[string]float64{wire.Rate: float64(jobs) / took}}, nil
 }
@@ -46,7 +46,7 @@ func restore(ctx context.Context, r *run) (*wire.Figures, error) {
 func (r *run) restoreAll(ctx context.Context, restorer Restorer, jobs int) error {
 	restored, err := restorer.Restore(ctx)
 	if err == nil && restored != jobs {
-		err = fmt.Errorf("%d of %d came back", restored, jobs)
+		err = fmt.Errorf("%d of %d jobs were restored", restored, jobs)
 	}
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
@@ -54,29 +54,29 @@ func (r *run) restoreAll(ctx context.Context, restorer Restorer, jobs int) error
 	return nil
 }
 
-// sow inserts the jobs of the task, or its trees, numbered from first on, and says how many jobs there are.
-func (r *run) sow(ctx context.Context, first int) (int, error) {
+// insertAll inserts the task's jobs or trees, numbered from first, and returns the number of jobs.
+func (r *run) insertAll(ctx context.Context, first int) (int, error) {
 	if inserter, ok := r.system.(TreeInserter); ok && r.task.Levels > 0 {
-		return r.plant(ctx, inserter, first)
+		return r.insertTrees(ctx, inserter, first)
 	}
 	_, err := r.insert(ctx, first)
 	return r.task.Jobs, err
 }
 
-// doom inserts the jobs of the task, or its trees, and has all of them die.
-func (r *run) doom(ctx context.Context) (jobs int, err error) {
-	if jobs, err = r.sow(ctx, 0); err != nil {
+// makeDead inserts the task's jobs or trees, and makes all of them dead letters.
+func (r *run) makeDead(ctx context.Context) (jobs int, err error) {
+	if jobs, err = r.insertAll(ctx, 0); err != nil {
 		return 0, err
 	}
 	h := Handler{Run: func(n int) error {
 		r.ledger.mark(n)
-		return errDoomed
+		return errForced
 	}, Gather: func(n, _, _ int) error {
 		r.ledger.mark(n)
-		return errDoomed
+		return errForced
 	}}
-	if err := r.working(ctx, h, func() error { return r.settled(ctx, jobs) }); err != nil {
-		return 0, fmt.Errorf("have the jobs die: %w", err)
+	if err := r.withWorker(ctx, h, func() error { return r.awaitDrained(ctx, jobs) }); err != nil {
+		return 0, fmt.Errorf("make the jobs fail: %w", err)
 	}
 	return jobs, nil
 }

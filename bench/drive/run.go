@@ -10,12 +10,13 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/coppicehq/coppice/bench/wire"
+	"github.com/coppicehq/coppice/internal/backoff"
 )
 
 const (
-	// insertBatch is how many jobs go in at once before the clock starts.
+	// insertBatch is the number of jobs per insert before the clock starts.
 	insertBatch = 5_000
-	// stuckAfter is how long no job may run while some are left.
+	// stuckAfter is how long a run may go without progress.
 	stuckAfter = time.Minute
 )
 
@@ -60,7 +61,7 @@ func (r *run) close() {
 	}
 }
 
-// handler notes what runs.
+// handler returns a handler that records every run in the ledger.
 func (r *run) handler() Handler {
 	return Handler{Run: func(n int) error {
 		r.ledger.mark(n)
@@ -68,7 +69,7 @@ func (r *run) handler() Handler {
 	}, Gather: r.gather}
 }
 
-// insert puts in all jobs of the task that stand alone, numbered from first on, and says how many a second.
+// insert inserts the task's independent jobs, numbered from first, and returns the insert rate.
 func (r *run) insert(ctx context.Context, first int) (perSecond float64, err error) {
 	began, end := time.Now(), first+r.task.Jobs
 	for n := first; n < end; n += insertBatch {
@@ -79,37 +80,37 @@ func (r *run) insert(ctx context.Context, first int) (perSecond float64, err err
 	return float64(r.task.Jobs) / time.Since(began).Seconds(), nil
 }
 
-// settled returns when so many jobs have run and the store has none left.
-func (r *run) settled(ctx context.Context, jobs int) error {
-	_, err := r.timeSettled(ctx, jobs, time.Now())
+// awaitDrained returns when the given number of jobs have run and the store has none left.
+func (r *run) awaitDrained(ctx context.Context, jobs int) error {
+	_, err := r.timeDrained(ctx, jobs, time.Now())
 	return err
 }
 
-// timeSettled is settled, and returns the seconds from began to the start of the check that found no job left.
-func (r *run) timeSettled(ctx context.Context, jobs int, began time.Time) (float64, error) {
+// timeDrained is awaitDrained, and returns the seconds from began to the start of the check that found no job left.
+func (r *run) timeDrained(ctx context.Context, jobs int, began time.Time) (float64, error) {
 	if err := r.ledger.await(ctx, int64(jobs)); err != nil {
 		return 0, err
 	}
-	limit := time.Now().Add(stuckAfter)
-	for pause := time.Millisecond; ; pause = min(2*pause, 16*time.Millisecond) {
+	deadline := time.Now().Add(stuckAfter)
+	for n := 0; ; n++ {
 		busy, took, err := r.check(ctx, began)
 		if err != nil || !busy {
 			return took, err
 		}
-		if time.Now().After(limit) {
+		if time.Now().After(deadline) {
 			return 0, errors.New("every job has run, but not all have ended after a minute")
 		}
-		if err := wait(ctx, pause); err != nil {
+		if err := wait(ctx, backoff.Delay(time.Millisecond, 16*time.Millisecond, n)); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// check asks whether jobs are left, and returns the seconds from began to the question. The answer is about that moment,
-// however long the store takes to find it.
+// check reports whether jobs are left, and the seconds from began to the start of the query. The result describes that
+// moment, however long the query takes.
 func (r *run) check(ctx context.Context, began time.Time) (busy bool, seconds float64, err error) {
 	if r.pool != nil {
-		// The wait for a connection stays on the clock: the last jobs may be ahead in that line.
+		// The wait for a connection stays on the clock, because the last jobs may be waiting for one too.
 		conn, err := r.pool.Acquire(ctx)
 		if err != nil {
 			return false, 0, fmt.Errorf("wait for a connection: %w", err)
@@ -118,38 +119,31 @@ func (r *run) check(ctx context.Context, began time.Time) (busy bool, seconds fl
 	}
 	seconds = time.Since(began).Seconds()
 	if busy, err = r.system.Busy(ctx); err != nil {
-		return false, 0, fmt.Errorf("ask whether jobs are left: %w", err)
+		return false, 0, fmt.Errorf("check for remaining jobs: %w", err)
 	}
 	return busy, seconds, nil
 }
 
-// wait is a sleep that ends with ctx.
+// wait sleeps for d or until ctx ends. It does not yield if d has already passed.
 func wait(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()
 	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return backoff.Sleep(ctx, d)
 }
 
-// stopTime is how long a worker has to stop after its run.
-const stopTime = 20 * time.Second
+// stopTimeout is how long a worker has to stop after its run.
+const stopTimeout = 20 * time.Second
 
-// working calls do while a worker runs. What the worker says when it stops matters only if something went wrong: the
-// jobs of a good run have ended.
-func (r *run) working(ctx context.Context, h Handler, do func() error) error {
+// withWorker calls do while a worker runs. The worker's stop error matters only if do failed, since a successful run's
+// jobs have all finished.
+func (r *run) withWorker(ctx context.Context, h Handler, do func() error) error {
 	stop, err := r.system.Work(ctx, h)
 	if err != nil {
 		return fmt.Errorf("start a worker: %w", err)
 	}
 	err = do()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	if stopped := stop(ctx); err != nil {
 		return errors.Join(err, stopped)

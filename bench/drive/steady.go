@@ -16,15 +16,15 @@ import (
 const (
 	// steadyBatch is how many jobs a producer of batches inserts at once.
 	steadyBatch = 1_000
-	// backlog is how many jobs may wait for workers before producers do.
+	// backlog is the number of waiting jobs at which producers pause.
 	backlog = 10_000
 )
 
-// steady measures producers and workers together: how many jobs a second go all the way.
+// steady measures the end-to-end rate with producers and workers running together.
 func steady(ctx context.Context, r *run) (*wire.Figures, error) {
 	single, ok := r.system.(SingleInserter)
 	if r.task.Producers > 0 && !ok {
-		return nil, errors.New("this system inserts no single jobs")
+		return nil, errors.New("this system does not support single inserts")
 	}
 	if err := r.mark(ctx, wire.Begin); err != nil {
 		return nil, err
@@ -33,12 +33,12 @@ func steady(ctx context.Context, r *run) (*wire.Figures, error) {
 	var inserted int
 	var perSecond []int
 	began := time.Now()
-	err := r.working(ctx, r.handler(), func() (err error) {
+	err := r.withWorker(ctx, r.handler(), func() (err error) {
 		watch := r.ledger.watch(ctx)
 		inserted, err = r.produce(ctx, single, began.Add(time.Duration(r.task.Seconds*float64(time.Second))))
 		perSecond = watch()
 		if err == nil {
-			took, err = r.timeSettled(ctx, inserted, began)
+			took, err = r.timeDrained(ctx, inserted, began)
 		}
 		if err != nil {
 			return err
@@ -53,7 +53,7 @@ func steady(ctx context.Context, r *run) (*wire.Figures, error) {
 	}}, nil
 }
 
-// produce inserts jobs until a time, and says how many.
+// produce inserts jobs until the given time, and returns their number.
 func (r *run) produce(ctx context.Context, single SingleInserter, until time.Time) (int, error) {
 	var next atomic.Int64
 	insert, step := r.system.Insert, steadyBatch
@@ -83,7 +83,7 @@ func (r *run) produce(ctx context.Context, single SingleInserter, until time.Tim
 	return int(next.Load()), err
 }
 
-// watch counts the jobs that run in each second, until it is asked for them.
+// watch counts the jobs that run in each second, until the returned function is called.
 func (l *ledger) watch(ctx context.Context) func() []int {
 	var perSecond []int
 	ctx, cancel := context.WithCancel(ctx)

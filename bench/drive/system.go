@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// Program is what the program of a peer is made of.
+// Program describes a peer's program.
 type Program struct {
 	Module   string // whose version is the peer's; "": the repository's
 	Variants []Variant
@@ -22,20 +22,20 @@ type Variant struct {
 	Open func(ctx context.Context, env Env) (System, error)
 }
 
-// Env is where a system works.
+// Env is the environment of a system.
 type Env struct {
 	Task wire.Task
 	Pool *pgxpool.Pool // to the task's database; nil for a peer on Redis
 }
 
-// System is a job system under measurement, used through its public API alone. Jobs have numbers, from 0, which their
-// handlers are told.
+// System is a job system under measurement, used only through its public API. Jobs are numbered from 0, and their
+// handlers receive the number.
 type System interface {
-	// Insert inserts the jobs from one number up to another, in one batch.
+	// Insert inserts the jobs numbered from up to but excluding to, in one batch.
 	Insert(ctx context.Context, from, to int) error
-	// Work starts a worker. It returns what stops it.
+	// Work starts a worker, and returns a function that stops it.
 	Work(ctx context.Context, h Handler) (stop func(context.Context) error, err error)
-	// Busy says whether the store has jobs that have not ended. It must read one snapshot, taken at its start.
+	// Busy reports whether the store has unfinished jobs. It must read one snapshot, taken at its start.
 	Busy(ctx context.Context) (bool, error)
 	// Close ends the clients.
 	Close()
@@ -43,19 +43,20 @@ type System interface {
 
 // Handler is what jobs do.
 type Handler struct {
-	// Run is called by a job without children. When it fails, the job is to be dead at once.
+	// Run is called by a job without children. If it fails, the job must become dead without a retry.
 	Run func(n int) error
-	// Gather is called by a job with children, with the results it has read. A job's result is how many jobs its tree has.
+	// Gather is called by a job with children, with the count and sum of the results that it read. A job's result is
+	// the size of its subtree.
 	Gather func(n int, results, sum int) error
 	// Front is called by a job of the front queue; nil: that queue is not served.
 	Front func(n int)
-	// FrontOnly: no other queue is.
+	// FrontOnly serves only the front queue.
 	FrontOnly bool
 }
 
 // SingleInserter inserts jobs one at a time, from many goroutines.
 type SingleInserter interface {
-	// InsertOne inserts the job of a number.
+	// InsertOne inserts job n.
 	InsertOne(ctx context.Context, n int) error
 }
 
@@ -73,31 +74,31 @@ type Node struct {
 
 // Restorer makes dead jobs runnable.
 type Restorer interface {
-	// Restore does so with all there are, and says how many there were.
+	// Restore restores all dead jobs, and returns their number.
 	Restore(ctx context.Context) (int, error)
 }
 
-// Fronted has a second queue, beside the one that all other jobs are in.
-type Fronted interface {
-	// InsertFront inserts a job into it, of a number that counts by itself.
+// FrontInserter has a second queue, the front queue, for foreground jobs.
+type FrontInserter interface {
+	// InsertFront inserts job n into the front queue, which has its own numbering.
 	InsertFront(ctx context.Context, n int) error
 }
 
-// Recaller remembers when jobs ended.
-type Recaller interface {
-	// Ends returns, by the number of each parent that has ended, when the transaction committed that ended the last of its
-	// children. The time is the database's, taken right before the log is written to the disk.
-	Ends(ctx context.Context) (map[int]time.Time, error)
+// CommitTimer knows the commit times of finished jobs.
+type CommitTimer interface {
+	// CommitTimes returns, for each finished parent's number, the commit time of its last child. That is the database's
+	// time just before the WAL flush.
+	CommitTimes(ctx context.Context) (map[int]time.Time, error)
 }
 
-// Measurer does a case that only it has.
+// Measurer implements cases that only one peer has.
 type Measurer interface {
-	// Measure does the case that the task names.
+	// Measure runs the case that the task names.
 	Measure(ctx context.Context) (*wire.Figures, error)
 }
 
-// Filler puts rows into the tables which the workload is not about: the task says how many.
+// Filler adds the task's background rows to the tables.
 type Filler interface {
-	// Fill does so, before the clock starts.
+	// Fill adds the rows, before the clock starts.
 	Fill(ctx context.Context) error
 }

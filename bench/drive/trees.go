@@ -9,14 +9,14 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// trees measures how fast trees are drained whose parents read the results of all of their children.
+// trees measures how fast trees are drained, with every parent reading all of its children's results.
 func trees(ctx context.Context, r *run) (*wire.Figures, error) {
 	inserter, ok := r.system.(TreeInserter)
 	if !ok {
-		return nil, errors.New("this system has no trees")
+		return nil, errors.New("this system does not support trees")
 	}
 	began := time.Now()
-	jobs, err := r.plant(ctx, inserter, 0)
+	jobs, err := r.insertTrees(ctx, inserter, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -24,19 +24,19 @@ func trees(ctx context.Context, r *run) (*wire.Figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	if wrong := r.ledger.wrong.Load(); wrong > 0 {
-		return nil, fmt.Errorf("%d parents have not read exactly their children's results", wrong)
+	if err := r.ledger.checkResults(); err != nil {
+		return nil, err
 	}
 	return figures, nil
 }
 
-// plant inserts the trees of the task, numbered from first on, and says how many jobs they have.
-func (r *run) plant(ctx context.Context, inserter TreeInserter, first int) (int, error) {
+// insertTrees inserts the task's trees, numbered from first, and returns the number of jobs.
+func (r *run) insertTrees(ctx context.Context, inserter TreeInserter, first int) (int, error) {
 	size, n, end := r.task.TreeSize(), first, first+r.task.Jobs
 	for n < end {
 		var batch []Node
 		for from := n; n < end && (n == from || n+size <= from+insertBatch); {
-			batch = append(batch, r.grow(&n, r.task.Levels))
+			batch = append(batch, r.newTree(&n, r.task.Levels))
 		}
 		if err := inserter.InsertTrees(ctx, batch); err != nil {
 			return 0, fmt.Errorf("insert trees: %w", err)
@@ -45,30 +45,30 @@ func (r *run) plant(ctx context.Context, inserter TreeInserter, first int) (int,
 	return n - first, nil
 }
 
-// grow makes a tree and numbers it from n on, in preorder.
-func (r *run) grow(n *int, levels int) Node {
+// newTree makes a tree and numbers it from n on, in preorder.
+func (r *run) newTree(n *int, levels int) Node {
 	node := Node{N: *n}
 	*n++
 	if levels > 0 {
 		node.Children = make([]Node, r.task.Children)
 		for i := range node.Children {
-			node.Children[i] = r.grow(n, levels-1)
+			node.Children[i] = r.newTree(n, levels-1)
 		}
 	}
 	return node
 }
 
-// gather is what a parent does: it notes whether it has read what its children returned, all of it.
+// gather is a parent's handler. It records whether the parent read all of its children's results.
 func (r *run) gather(n, results, sum int) error {
-	if results != r.task.Children || !r.whole(sum) {
+	if results != r.task.Children || !r.isSubtreeSize(sum) {
 		r.ledger.wrong.Add(1)
 	}
 	r.ledger.mark(n)
 	return nil
 }
 
-// whole says whether a parent of some level has so many jobs below it.
-func (r *run) whole(below int) bool {
+// isSubtreeSize reports whether a parent at some level has exactly that many descendants.
+func (r *run) isSubtreeSize(below int) bool {
 	for size, level := 1, 0; level < r.task.Levels; level++ {
 		if below == r.task.Children*size {
 			return true

@@ -1,6 +1,6 @@
-// Package plot draws line charts as SVG. They are read on pages that are light or dark: colours follow what the reader's
-// system prefers, text stays text, and lines have their names at their ends instead of a legend. The libraries for Go
-// draw for one background.
+// Package plot draws line charts as SVG for both light and dark pages, which Go's plotting libraries do not support.
+// Colors follow the reader's system preference, text stays text, and lines are labeled at their ends instead of in a
+// legend.
 package plot
 
 import (
@@ -17,10 +17,10 @@ type Chart struct {
 	Title   string
 	X, Y    Axis
 	Lines   []Line // the first one stands out
-	Percent bool   // x goes from 0 to 100, and its end is what matters: it gets more room
+	Percent bool   // x is a percentile, with more space for the tail
 }
 
-// Axis says what a direction means.
+// Axis describes an axis.
 type Axis struct {
 	Name  string
 	Log   bool     // values are above zero
@@ -36,7 +36,7 @@ type Line struct {
 // Point is a point of a line.
 type Point struct{ X, Y float64 }
 
-// The drawing's measures, in pixels.
+// The chart's dimensions, in pixels.
 const (
 	width, height = 760, 400
 	left, right   = 62, 140 // names are at the right
@@ -44,7 +44,7 @@ const (
 	nameHeight    = 15
 )
 
-// style has the colours: ours first, then one for each other line.
+// style defines the colors: Coppice's first, then one for each other line.
 const style = `<style>
 text{font:12px system-ui,sans-serif;fill:#57606a}
 .title{font-size:14px;font-weight:600;fill:#1f2328}
@@ -62,8 +62,8 @@ text{fill:#9198a1}.title{fill:#f0f6fc}.grid{stroke:#3d444d}
 .line{fill:none}}
 </style>`
 
-// colours is how many there are.
-const colours = 8
+// colors is the number of line colors.
+const colors = 8
 
 // SVG writes the chart. Without any point it writes nothing.
 func (c Chart) SVG(w io.Writer) error {
@@ -80,7 +80,8 @@ func (c Chart) SVG(w io.Writer) error {
 		x = tailScale()
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-label="%s">`, width, height, html.EscapeString(c.Title))
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-label="%s">`,
+		width, height, html.EscapeString(c.Title))
 	b.WriteString(style)
 	fmt.Fprintf(&b, `<text class="title" x="%d" y="20">%s</text>`, 8, html.EscapeString(c.Title))
 	fmt.Fprintf(&b, `<text x="%d" y="38">%s</text>`, 8, html.EscapeString(c.Y.Name))
@@ -106,7 +107,7 @@ func (l Line) draw(b *strings.Builder, i int, x, y scale) {
 	if len(l.Points) == 0 {
 		return
 	}
-	class := fmt.Sprintf("line c%d", i%colours)
+	class := fmt.Sprintf("line c%d", i%colors)
 	if i == 0 {
 		class += " first"
 	}
@@ -115,10 +116,10 @@ func (l Line) draw(b *strings.Builder, i int, x, y scale) {
 		fmt.Fprintf(b, "%.1f,%.1f ", x.at(p.X), y.at(p.Y))
 	}
 	b.WriteString(`"/>`)
-	const few = 12 // points that are seen one by one
+	const few = 12 // up to this many points get markers
 	if len(l.Points) <= few {
 		for _, p := range l.Points {
-			fmt.Fprintf(b, `<circle class="dot c%d" r="3" cx="%.1f" cy="%.1f"/>`, i%colours, x.at(p.X), y.at(p.Y))
+			fmt.Fprintf(b, `<circle class="dot c%d" r="3" cx="%.1f" cy="%.1f"/>`, i%colors, x.at(p.X), y.at(p.Y))
 		}
 	}
 }
@@ -145,6 +146,7 @@ func (c Chart) names(b *strings.Builder, y scale) {
 		lowest = labels[i].at - nameHeight
 	}
 	for _, l := range labels {
-		fmt.Fprintf(b, `<text class="c%d" x="%d" y="%.1f">%s</text>`, l.line%colours, width-right+8, l.at+4, html.EscapeString(c.Lines[l.line].Name))
+		fmt.Fprintf(b, `<text class="c%d" x="%d" y="%.1f">%s</text>`,
+			l.line%colors, width-right+8, l.at+4, html.EscapeString(c.Lines[l.line].Name))
 	}
 }

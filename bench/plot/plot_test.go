@@ -30,7 +30,7 @@ func TestAChartIsWellFormedAndNamesItsLines(t *testing.T) {
 	require.NotContains(t, b.String(), "NaN")
 }
 
-func TestAChartWithoutPointsIsNothing(t *testing.T) {
+func TestChartWithoutPointsWritesNothing(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder
 	require.NoError(t, Chart{Title: "empty", Lines: []Line{{Name: "ours"}}}.SVG(&b))

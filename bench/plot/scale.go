@@ -17,7 +17,7 @@ type tick struct {
 	name  string
 }
 
-// scaleOf fits all points between two places.
+// scaleOf returns a scale that fits all points between the pixels from and to.
 func scaleOf(a Axis, points []Point, value func(Point) float64, from, to float64) scale {
 	low, high := math.Inf(1), math.Inf(-1)
 	for _, p := range points {
@@ -75,8 +75,7 @@ func logarithmic(low, high, from, to float64) scale {
 	return s
 }
 
-// tailScale is for percentiles: from 90 to 99 percent there is as much room as from 0 to 90, since the slow ones
-// are what people wait for.
+// tailScale is for percentiles. It gives 90 to 99 percent as much space as 0 to 90, because the tail matters most.
 func tailScale() scale {
 	place := func(v float64) float64 { return -math.Log10(max(100-v, 1) / 100) }
 	end := place(99)
@@ -87,7 +86,7 @@ func tailScale() scale {
 	return s
 }
 
-// short writes a number as people do on axes.
+// short formats a number for an axis.
 func short(v float64) string {
 	round := func(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 	switch {

@@ -27,7 +27,8 @@ func Combine(order []Case, parts ...*Results) *Results {
 		}
 		for _, r := range part.Runs {
 			r.Part = i
-			out.Runs = append(slices.DeleteFunc(out.Runs, func(old Run) bool { return old.Part < i && old.Case == r.Case && old.Peer == r.Peer }), r)
+			replaced := func(old Run) bool { return old.Part < i && old.Case == r.Case && old.Peer == r.Peer }
+			out.Runs = append(slices.DeleteFunc(out.Runs, replaced), r)
 		}
 	}
 	order = slices.Concat(order, out.Cases)
@@ -36,7 +37,7 @@ func Combine(order []Case, parts ...*Results) *Results {
 	return out
 }
 
-// MachineOf says where a run was measured.
+// MachineOf returns the machine that a run was measured on.
 func (s *Results) MachineOf(r Run) Machine {
 	if s.Parts == nil {
 		return s.Machine

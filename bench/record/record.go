@@ -28,7 +28,7 @@ type Results struct {
 	Parts []*Results `json:"-"`
 }
 
-// Machine is where it was measured.
+// Machine describes the machine of a benchmark run.
 type Machine struct {
 	Processor string `json:"processor"`
 	Cores     int    `json:"cores"`
@@ -54,7 +54,7 @@ type Case struct {
 	Title    string `json:"title"`
 	Value    string `json:"value"`           // which of the figures' values is the result, as in wire.Rate
 	Joint    bool   `json:"joint,omitempty"` // the cases of its workload are one table
-	// Base is the case that this one is held against, of the same peer; "": peers are held against each other.
+	// Base is the case that this one is compared with, for the same peer; "": peers are compared with each other.
 	Base string `json:"base,omitempty"`
 }
 
@@ -70,13 +70,13 @@ type Run struct {
 	Part        int           `json:"-"`               // index into Results.Parts, if there are any
 }
 
-// Calibration is how fast the machine was right before a run, at work that is always the same.
+// Calibration is the machine's speed at fixed work, just before a run.
 type Calibration struct {
 	CPU   float64 `json:"cpu_ms"`   // for a fixed computation on one core
 	Fsync float64 `json:"fsync_ms"` // median of a write of 8 kB that reaches the disk
 }
 
-// Cost is what the measured part took. 0: not known.
+// Cost is the resources that the measured part used. Zero means unknown.
 type Cost struct {
 	ClientCPU    float64  `json:"client_cpu_s"` // of the peer's program
 	ServerCPU    float64  `json:"server_cpu_s"` // of PostgreSQL and Redis

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/coppicehq/coppice/bench/plot"
@@ -9,14 +8,14 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// Chart is a plot and the name of its file, without an ending.
+// Chart is a plot and its file name, without the extension.
 type Chart struct {
 	Name string
 	plot.Chart
 }
 
-// mostLines is how many a chart has: more are hard to tell apart.
-const mostLines = 8
+// maxLines is the maximum number of lines per chart: more are hard to tell apart.
+const maxLines = 8
 
 // charts are the plots of a workload. Some have none.
 func charts(s *record.Results, workload string) []Chart {
@@ -24,7 +23,7 @@ func charts(s *record.Results, workload string) []Chart {
 	keep := func(name string, c plot.Chart) {
 		c.Lines = slices.DeleteFunc(c.Lines, func(l plot.Line) bool { return len(l.Points) == 0 })
 		if len(c.Lines) > 0 {
-			c.Lines = c.Lines[:min(len(c.Lines), mostLines)]
+			c.Lines = c.Lines[:min(len(c.Lines), maxLines)]
 			out = append(out, Chart{name, c})
 		}
 	}
@@ -32,12 +31,14 @@ func charts(s *record.Results, workload string) []Chart {
 	case "trees":
 		keep("trees", overCases(s, []string{"trees/100", "trees/10000", "trees/100000"}, plot.Chart{
 			Title: "Trees drained, by the size of a tree",
-			X:     plot.Axis{Name: "jobs of a tree", Names: []string{"100", "10,000", "100,000"}}, Y: plot.Axis{Name: "jobs a second", Log: true},
+			X:     plot.Axis{Name: "jobs of a tree", Names: []string{"100", "10,000", "100,000"}},
+			Y:     plot.Axis{Name: "jobs a second", Log: true},
 		}))
 	case "growth":
 		keep("growth", overCases(s, []string{"growth/none", "growth/history", "growth/history10"}, plot.Chart{
 			Title: "Jobs drained, by what the tables hold",
-			X:     plot.Axis{Name: "finished jobs", Names: []string{"none", "1 million", "10 million"}}, Y: plot.Axis{Name: "jobs a second"},
+			X:     plot.Axis{Name: "finished jobs", Names: []string{"none", "1 million", "10 million"}},
+			Y:     plot.Axis{Name: "jobs a second"},
 		}))
 	case "latency":
 		for _, c := range s.Cases {
@@ -47,7 +48,8 @@ func charts(s *record.Results, workload string) []Chart {
 		}
 	case "endurance":
 		keep("snapshot", overTime(s, "endurance/snapshot", plot.Chart{
-			Title: "Jobs run while another connection holds an old snapshot", X: plot.Axis{Name: "seconds"}, Y: plot.Axis{Name: "jobs a second"},
+			Title: "Jobs run while another connection holds an old snapshot",
+			X:     plot.Axis{Name: "seconds"}, Y: plot.Axis{Name: "jobs a second"},
 		}, func(r record.Run) []int { return r.Figures.PerSecond }, 1))
 		keep("memory", overTime(s, "endurance/free", plot.Chart{
 			Title: "Memory of a worker's process at steady work", X: plot.Axis{Name: "seconds"}, Y: plot.Axis{Name: "MB"},
@@ -56,7 +58,7 @@ func charts(s *record.Results, workload string) []Chart {
 	return out
 }
 
-// major are the peers that have lines.
+// major returns the peers that get lines in charts.
 func major(s *record.Results) []record.Peer {
 	return slices.DeleteFunc(slices.Clone(s.Peers), func(p record.Peer) bool { return p.Minor })
 }
@@ -66,7 +68,7 @@ func overCases(s *record.Results, cases []string, c plot.Chart) plot.Chart {
 	for _, p := range major(s) {
 		line := plot.Line{Name: p.Name}
 		for i, name := range cases {
-			if got := of(s.Of(name, p.Name), numberOf(wire.Rate)); got.N > 0 {
+			if got := summarize(s.Of(name, p.Name), valueOf(wire.Rate)); got.N > 0 {
 				line.Points = append(line.Points, plot.Point{X: float64(i), Y: got.Median})
 			}
 		}
@@ -75,14 +77,14 @@ func overCases(s *record.Results, cases []string, c plot.Chart) plot.Chart {
 	return c
 }
 
-// distributions has a line for each peer: of each percentile the median of all rounds.
+// distributions draws a line per peer, with each percentile's median over all rounds.
 func distributions(s *record.Results, c record.Case) plot.Chart {
 	out := plot.Chart{Title: c.Title, X: plot.Axis{Name: "percentile"}, Y: plot.Axis{Name: "ms", Log: true}, Percent: true}
 	for _, p := range major(s) {
 		runs := s.Of(c.Name, p.Name)
 		line := plot.Line{Name: p.Name}
 		for percent := range 100 {
-			got := of(runs, func(r record.Run) float64 { return r.Figures.Percentiles[percent] })
+			got := summarize(runs, func(r record.Run) float64 { return r.Figures.Percentiles[percent] })
 			if got.N > 0 {
 				line.Points = append(line.Points, plot.Point{X: float64(percent), Y: got.Median})
 			}
@@ -92,10 +94,10 @@ func distributions(s *record.Results, c record.Case) plot.Chart {
 	return out
 }
 
-// mostPoints is how many a line over time has: the rest is noise.
-const mostPoints = 60
+// maxPoints is the maximum number of points in a time series: more would only show noise.
+const maxPoints = 60
 
-// overTime has a line for each peer: of its first run, what each second had, or the mean of a few.
+// overTime draws a line per peer from its first run, averaging adjacent seconds if there are too many.
 func overTime[T int | uint64](s *record.Results, name string, c plot.Chart, series func(record.Run) []T, times float64) plot.Chart {
 	for _, p := range major(s) {
 		runs := s.Of(name, p.Name)
@@ -104,7 +106,7 @@ func overTime[T int | uint64](s *record.Results, name string, c plot.Chart, seri
 		}
 		line := plot.Line{Name: p.Name}
 		all := series(runs[0])
-		width := max((len(all)+mostPoints-1)/mostPoints, 1)
+		width := max((len(all)+maxPoints-1)/maxPoints, 1)
 		for from := 0; from < len(all); from += width {
 			part := all[from:min(from+width, len(all))]
 			sum := 0.0
@@ -119,4 +121,4 @@ func overTime[T int | uint64](s *record.Results, name string, c plot.Chart, seri
 }
 
 // File is the name of the chart's file.
-func (c Chart) File() string { return fmt.Sprintf("%s.svg", c.Name) }
+func (c Chart) File() string { return c.Name + ".svg" }

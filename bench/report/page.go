@@ -13,14 +13,14 @@ import (
 	"github.com/coppicehq/coppice/bench/record"
 )
 
-// Marks around the part of a page that is written by the benchmarks.
+// Markers around the generated part of a page.
 const (
-	beginMark = "<!-- measured: begin -->"
-	endMark   = "<!-- measured: end -->"
+	beginMarker = "<!-- measured: begin -->"
+	endMarker   = "<!-- measured: end -->"
 )
 
-// ErrNoMarks says that a page has no place for figures.
-var ErrNoMarks = errors.New("the page has no lines " + beginMark + " and " + endMark)
+// ErrNoMarkers reports that a page has no place for generated text.
+var ErrNoMarkers = errors.New("the page has no lines " + beginMarker + " and " + endMarker)
 
 // Write updates the generated pages and plots of the repository at root. Results of long runs have a page of their own,
 // which is written whole.
@@ -30,7 +30,7 @@ func Write(s *record.Results, root string) error {
 		page := "# Results of long benchmark runs\n" + Page(s, "plots-long")
 		return errors.Join(
 			Charts(s, filepath.Join(bench, "plots-long")),
-			os.WriteFile(filepath.Join(bench, "RESULTS-long.md"), []byte(page), 0o644), //nolint:gosec // it is a page to be read
+			os.WriteFile(filepath.Join(bench, "RESULTS-long.md"), []byte(page), 0o644), //nolint:gosec // a public page
 		)
 	}
 	return errors.Join(
@@ -41,44 +41,44 @@ func Write(s *record.Results, root string) error {
 	)
 }
 
-// Fill writes text between the marks of a page, and leaves the rest as it is.
+// Fill replaces the text between the markers of a page.
 func Fill(page, text string) error {
 	old, err := os.ReadFile(page)
 	if err != nil {
 		return err
 	}
-	before, rest, found := strings.Cut(string(old), beginMark)
-	_, after, ended := strings.Cut(rest, endMark)
+	before, rest, found := strings.Cut(string(old), beginMarker)
+	_, after, ended := strings.Cut(rest, endMarker)
 	if !found || !ended {
-		return fmt.Errorf("%s: %w", page, ErrNoMarks)
+		return fmt.Errorf("%s: %w", page, ErrNoMarkers)
 	}
-	return os.WriteFile(page, []byte(before+beginMark+"\n"+text+endMark+after), 0o644) //nolint:gosec // it is a page to be read
+	return os.WriteFile(page, []byte(before+beginMarker+"\n"+text+endMarker+after), 0o644) //nolint:gosec // a public page
 }
 
 // Page is the generated part of RESULTS.md: every table, with links to the charts in folder.
 func Page(s *record.Results, folder string) string {
 	var b strings.Builder
-	say := func(format string, args ...any) { fmt.Fprintf(&b, format, args...) }
-	say("\n%s", originInWords(s))
+	printf := func(format string, args ...any) { fmt.Fprintf(&b, format, args...) }
+	printf("\n%s", describeOrigin(s))
 	for _, section := range Sections(s) {
-		say("## %s\n\n", section.Title)
+		printf("## %s\n\n", section.Title)
 		for _, c := range section.Charts {
-			say("![%s](%s)\n\n", c.Title, path.Join(folder, c.File()))
+			printf("![%s](%s)\n\n", c.Title, path.Join(folder, c.File()))
 		}
 		for _, t := range section.Tables {
 			if t.Title != section.Title {
-				say("**%s**\n\n", t.Title)
+				printf("**%s**\n\n", t.Title)
 			}
-			say("%s\n", t.Markdown())
+			printf("%s\n", t.Markdown())
 		}
 	}
-	say("## Peers\n\n%s\n## Settings of the servers\n\n%s\n", peersTable(s).Markdown(), settingsTable(s).Markdown())
+	printf("## Peers\n\n%s\n## Settings of the servers\n\n%s\n", peersTable(s).Markdown(), settingsTable(s).Markdown())
 	return b.String()
 }
 
 // Charts writes the plots of a benchmark run into a folder, and removes those that were there.
 func Charts(s *record.Results, folder string) error {
-	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // they are to be looked at
+	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // public plots
 		return err
 	}
 	old, err := filepath.Glob(filepath.Join(folder, "*.svg"))
@@ -104,27 +104,27 @@ func Charts(s *record.Results, folder string) error {
 	return nil
 }
 
-// originInWords says when and where the figures were measured.
-func originInWords(s *record.Results) string {
+// describeOrigin describes when and where the figures were measured.
+func describeOrigin(s *record.Results) string {
 	describe := func(s *record.Results, layout string) string {
 		return fmt.Sprintf("Measured on %s%s: %s. %s\n\n%s",
-			s.Began.UTC().Format(layout), commitInWords(s), sizeInWords(s), machineInWords(s.Machine), calibrationInWords(s))
+			s.Began.UTC().Format(layout), describeCommit(s), describeSize(s), describeMachine(s.Machine), describeCalibration(s))
 	}
 	if s.Parts == nil {
 		return describe(s, "2006-01-02")
 	}
-	words := "The figures are from separate benchmark runs. A machine's speed varies between runs, so no ratio spans two of them. " +
+	text := "The figures are from separate benchmark runs. A machine's speed varies between runs, so no ratio spans two of them. " +
 		"The versions and settings at the end are those last used.\n\n"
 	for i, part := range s.Parts {
-		if cases := casesInWords(s, i); cases != "" {
-			words += "**" + cases + ".** " + describe(part, "2006-01-02 from 15:04 UTC")
+		if cases := describeCases(s, i); cases != "" {
+			text += "**" + cases + ".** " + describe(part, "2006-01-02 from 15:04 UTC")
 		}
 	}
-	return words
+	return text
 }
 
-// casesInWords names the cases and peers whose runs are from one part of combined results.
-func casesInWords(s *record.Results, part int) string {
+// describeCases names the cases and peers whose runs are from one part of combined results.
+func describeCases(s *record.Results, part int) string {
 	var cases []string
 	for _, c := range s.Cases {
 		var peers []string
@@ -140,44 +140,45 @@ func casesInWords(s *record.Results, part int) string {
 	return strings.Join(cases, ", ")
 }
 
-func commitInWords(s *record.Results) string {
+func describeCommit(s *record.Results) string {
 	if s.Commit == "" {
 		return ""
 	}
 	return " at commit " + s.Commit
 }
 
-func sizeInWords(s *record.Results) string {
+func describeSize(s *record.Results) string {
 	word := "medians of " + fmt.Sprint(s.Rounds) + " rounds"
 	if s.Rounds == 1 {
 		word = "one round"
 	}
 	if s.Size == "short" {
-		word += " at small sizes, which say little"
+		word += " at small sizes, which are not representative"
 	}
 	return word
 }
 
-func machineInWords(m record.Machine) string {
-	words := fmt.Sprintf("Machine: %d cores", m.Cores)
+func describeMachine(m record.Machine) string {
+	text := fmt.Sprintf("Machine: %d cores", m.Cores)
 	if m.Processor != "" {
-		words += " of " + m.Processor
+		text += " of " + m.Processor
 	}
 	if m.Memory > 0 {
-		words += fmt.Sprintf(", %.0f GB of memory", float64(m.Memory)/(1<<30))
+		text += fmt.Sprintf(", %.0f GB of memory", float64(m.Memory)/(1<<30))
 	}
-	words += ", " + m.System + "; " + m.Go
+	text += ", " + m.System + "; " + m.Go
 	if m.Node != "" {
-		words += ", Node " + m.Node
+		text += ", Node " + m.Node
 	}
-	return words + ". Servers and workers shared it."
+	return text + ". Servers and workers shared it."
 }
 
-// calibrationInWords says how even the machine was.
-func calibrationInWords(s *record.Results) string {
-	processor := of(s.Runs, func(r record.Run) float64 { return r.Calibration.CPU })
-	disk := of(s.Runs, func(r record.Run) float64 { return r.Calibration.Fsync })
-	return fmt.Sprintf("Right before each run a fixed computation took %s ms, and a write to the disk %s ms.\n\n", withSpread(processor), withSpread(disk))
+// describeCalibration describes how steady the machine's speed was.
+func describeCalibration(s *record.Results) string {
+	processor := summarize(s.Runs, func(r record.Run) float64 { return r.Calibration.CPU })
+	disk := summarize(s.Runs, func(r record.Run) float64 { return r.Calibration.Fsync })
+	return fmt.Sprintf("Right before each run a fixed computation took %s ms, and a write to the disk %s ms.\n\n",
+		withSpread(processor), withSpread(disk))
 }
 
 func peersTable(s *record.Results) Table {

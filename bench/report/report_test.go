@@ -21,7 +21,7 @@ func sample() *record.Results {
 	s := &record.Results{
 		Rounds: 2, Machine: record.Machine{Cores: 2},
 		Peers: []record.Peer{
-			{Name: Ours, Version: "1", Settings: "defaults"},
+			{Name: Coppice, Version: "1", Settings: "defaults"},
 			{Name: "river-bench", Version: "2", Settings: "its own"},
 			{Name: "pgboss", Missing: "npm is not installed\nlook here"},
 		},
@@ -29,7 +29,7 @@ func sample() *record.Results {
 			{Name: "flat", Workload: "flat", Title: "Jobs that do nothing", Value: wire.Rate},
 			{Name: "growth/none", Workload: "growth", Title: "new tables", Value: wire.Rate, Joint: true},
 			{Name: "growth/history", Workload: "growth", Title: "old jobs", Value: wire.Rate, Joint: true, Base: "growth/none"},
-			{Name: "trees/100", Workload: "trees", Title: "never came to it", Value: wire.Rate},
+			{Name: "trees/100", Workload: "trees", Title: "never run", Value: wire.Rate},
 		},
 	}
 	add := func(round int, on, peer string, rate float64) {
@@ -38,28 +38,29 @@ func sample() *record.Results {
 			Figures: &wire.Figures{Jobs: 10_000, Seconds: 3, Values: map[string]float64{wire.Rate: rate}},
 		})
 	}
-	add(1, "flat", Ours, 30_000)
+	add(1, "flat", Coppice, 30_000)
 	add(1, "flat", "river-bench", 10_000)
-	add(2, "flat", Ours, 34_000)
+	add(2, "flat", Coppice, 34_000)
 	s.Runs = append(s.Runs, record.Run{Case: "flat", Peer: "river-bench", Round: 2, Error: "it fell over\nhere"})
-	add(1, "growth/none", Ours, 20_000)
-	add(1, "growth/history", Ours, 10_000)
-	s.Of("growth/history", Ours)[0].Figures.Values[wire.Paired] = 0.6
+	add(1, "growth/none", Coppice, 20_000)
+	add(1, "growth/history", Coppice, 10_000)
+	s.Of("growth/history", Coppice)[0].Figures.Values[wire.Paired] = 0.6
 	return s
 }
 
-func TestTablesNameWhoFailedAndWhatItCosts(t *testing.T) {
+func TestTablesShowFailuresAndCosts(t *testing.T) {
 	t.Parallel()
 	sections := Sections(sample())
-	require.Len(t, sections, 2, "what was not come to has no section")
+	require.Len(t, sections, 2, "a case that did not run has no section")
 	flat := sections[0].Tables[0]
-	require.Equal(t, []string{"peer", "jobs/s", "jobs", "coppice ÷ this", "CPU busy", "client µs/job", "server µs/job", "WAL bytes/job"}, flat.Header)
+	require.Equal(t,
+		[]string{"peer", "jobs/s", "jobs", "coppice ÷ this", "CPU busy", "client µs/job", "server µs/job", "WAL bytes/job"}, flat.Header)
 	require.Equal(t, [][]string{
-		{Ours, "32,000 (30,000–34,000)", "10,000", "", "50%", "100", "200", "500"},
+		{Coppice, "32,000 (30,000–34,000)", "10,000", "", "50%", "100", "200", "500"},
 		{"river-bench", "10,000", "10,000", "3.20", "50%", "100", "200", "500"},
 	}, flat.Rows)
 	require.Equal(t, []string{"river-bench failed at flat in round 2: it fell over here"}, flat.Notes)
-	require.Equal(t, []string{"old jobs", Ours, "10,000", "10,000", "0.50"}, sections[1].Tables[0].Rows[1][:5])
+	require.Equal(t, []string{"old jobs", Coppice, "10,000", "10,000", "0.50"}, sections[1].Tables[0].Rows[1][:5])
 }
 
 func TestMisleadingCostsPerJobAreHidden(t *testing.T) {
@@ -77,7 +78,7 @@ func TestMisleadingCostsPerJobAreHidden(t *testing.T) {
 func TestGrowthHasPairedAndUnpairedRatios(t *testing.T) {
 	t.Parallel()
 	s := sample()
-	s.Of("growth/none", Ours)[0].Figures.Values[wire.Paired] = 1.02
+	s.Of("growth/none", Coppice)[0].Figures.Values[wire.Paired] = 1.02
 	s.Runs = append(s.Runs, measured("growth/history", "river-bench", map[string]float64{wire.Rate: 1}))
 	table := Sections(s)[1].Tables[0]
 	require.Equal(t, []string{"÷ first", "÷ empty, paired"}, table.Header[4:6])
@@ -89,30 +90,30 @@ func TestGrowthHasPairedAndUnpairedRatios(t *testing.T) {
 func TestOutageControlHasNoCostPerJob(t *testing.T) {
 	t.Parallel()
 	s := &record.Results{
-		Peers: []record.Peer{{Name: Ours}},
+		Peers: []record.Peer{{Name: Coppice}},
 		Cases: []record.Case{{Name: "outage/control", Workload: "outage", Value: wire.P99}},
-		Runs:  []record.Run{measured("outage/control", Ours, map[string]float64{wire.P99: 8, wire.BeforeP99: 4, wire.Rise: 2})},
+		Runs:  []record.Run{measured("outage/control", Coppice, map[string]float64{wire.P99: 8, wire.BeforeP99: 4, wire.Rise: 2})},
 	}
 	s.Runs[0].Cost.ServerCPU = 1.5
-	require.Equal(t, [][]string{{Ours, "8.0", "4.0", "2.00"}}, Sections(s)[0].Tables[0].Rows)
+	require.Equal(t, [][]string{{Coppice, "8.0", "4.0", "2.00"}}, Sections(s)[0].Tables[0].Rows)
 }
 
-func TestAPageIsFilledBetweenItsMarksAgainAndAgain(t *testing.T) {
+func TestFillReplacesTheTextBetweenTheMarkers(t *testing.T) {
 	t.Parallel()
 	name := filepath.Join(t.TempDir(), "page.md")
-	require.NoError(t, os.WriteFile(name, []byte("before\n"+beginMark+"\nold\n"+endMark+"\nafter\n"), 0o600))
+	require.NoError(t, os.WriteFile(name, []byte("before\n"+beginMarker+"\nold\n"+endMarker+"\nafter\n"), 0o600))
 	for range 2 {
 		require.NoError(t, Fill(name, Page(sample(), "plots")))
 		text, err := os.ReadFile(name)
 		require.NoError(t, err)
-		require.True(t, strings.HasPrefix(string(text), "before\n"+beginMark+"\n"))
-		require.True(t, strings.HasSuffix(string(text), endMark+"\nafter\n"))
+		require.True(t, strings.HasPrefix(string(text), "before\n"+beginMarker+"\n"))
+		require.True(t, strings.HasSuffix(string(text), endMarker+"\nafter\n"))
 		require.NotContains(t, string(text), "old\n")
 		require.Contains(t, string(text), "Missing: pgboss. npm is not installed")
 		require.Equal(t, 1, strings.Count(string(text), "## Flat drain"))
 	}
 	require.NoError(t, os.WriteFile(name, []byte("no marks"), 0o600))
-	require.ErrorIs(t, Fill(name, "text"), ErrNoMarks)
+	require.ErrorIs(t, Fill(name, "text"), ErrNoMarkers)
 }
 
 // TestWriteUpdatesThePagesOfTheRepository works on copies of the real pages, so it fails if one loses its markers.

@@ -8,29 +8,30 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// Section is what there is to say of one workload.
+// Section holds the tables and charts of one workload.
 type Section struct {
 	Title  string
 	Tables []Table
 	Charts []Chart
 }
 
-// titles of the workloads.
+// title returns the heading of a workload.
 func title(workload string) string {
 	return map[string]string{
-		"flat": "Flat drain", "burst": "A burst after an idle period", "steady": "Producers and workers together", "trees": "Trees", "latency": "Latency",
-		"last": "From the last child to its parent", "restore": "Restore", "outage": "Latency during a restore", "growth": "Large tables",
+		"flat": "Flat drain", "burst": "A burst after an idle period", "steady": "Producers and workers together",
+		"trees": "Trees", "latency": "Latency", "last": "From the last child to its parent", "restore": "Restore",
+		"outage": "Latency during a restore", "growth": "Large tables",
 		"workers": "Many workers", "endurance": "Sustained load", "commands": "Commands",
 	}[workload]
 }
 
-// Sections are those of the workloads that were measured, in their order.
+// Sections returns a section for each workload that was measured, in order.
 func Sections(s *record.Results) []Section {
 	var out []Section
 	var last string
 	for _, c := range s.Cases {
 		if !slices.ContainsFunc(s.Runs, func(r record.Run) bool { return r.Case == c.Name }) {
-			continue // it was interrupted, or no peer that was asked for can do it
+			continue // the run was interrupted, or no selected peer supports the case
 		}
 		if c.Workload != last {
 			out = append(out, Section{Title: title(c.Workload), Charts: charts(s, c.Workload)})
@@ -49,7 +50,7 @@ func Sections(s *record.Results) []Section {
 // tableOf has a row for each peer.
 func tableOf(s *record.Results, c record.Case) Table {
 	t := Table{Title: c.Title, Texts: 1, Header: []string{"peer"}}
-	t.fill(s, c, append(append(results(c), against(s, c)), costs(s, c)...), nil)
+	t.fill(s, c, append(append(results(c), peerRatioColumn(s, c)), costs(s, c)...), nil)
 	t.dropEmpty()
 	return t
 }
@@ -59,7 +60,8 @@ func joint(s *record.Results, workload string) Table {
 	t := Table{Title: title(workload), Texts: 2, Header: []string{"", "peer"}}
 	for _, c := range s.Cases {
 		if c.Workload == workload {
-			t.fill(s, c, append(append(results(c), ofBase(s, c), factorColumn("÷ empty, paired", wire.Paired)), costs(s, c)...), []string{c.Title})
+			ratios := []column{baseRatioColumn(s, c), factorColumn("÷ empty, paired", wire.Paired)}
+			t.fill(s, c, slices.Concat(results(c), ratios, costs(s, c)), []string{c.Title})
 		}
 	}
 	t.dropEmpty()
@@ -92,33 +94,33 @@ func (t *Table) fill(s *record.Results, c record.Case, columns []column, first [
 	}
 }
 
-// column is a column of a table; what it shows of a peer's runs.
+// column is a table column. show formats its cell from a peer's runs.
 type column struct {
 	name string
 	show func(peer string, runs []record.Run) string
 }
 
 func spreadColumn(name, ofValue string) column {
-	return column{name, func(_ string, runs []record.Run) string { return withSpread(of(runs, numberOf(ofValue))) }}
+	return column{name, func(_ string, runs []record.Run) string { return withSpread(summarize(runs, valueOf(ofValue))) }}
 }
 
 func factorColumn(name, ofValue string) column {
-	return column{name, func(_ string, runs []record.Run) string { return factor(of(runs, numberOf(ofValue))) }}
+	return column{name, func(_ string, runs []record.Run) string { return factor(summarize(runs, valueOf(ofValue))) }}
 }
 
-// results are the columns with what a case is about.
+// results returns the columns of a case's main figures.
 func results(c record.Case) []column {
 	if c.Value == wire.Rate {
 		return []column{
 			spreadColumn("jobs/s", wire.Rate),
 			{"jobs", func(_ string, runs []record.Run) string {
-				return number(of(runs, func(r record.Run) float64 { return float64(r.Figures.Jobs) }).Median)
+				return number(summarize(runs, func(r record.Run) float64 { return float64(r.Figures.Jobs) }).Median)
 			}},
 			{"end ÷ start", func(_ string, runs []record.Run) string {
 				if c.Workload != "endurance" {
 					return ""
 				}
-				return factor(of(runs, numberOf(sustained)))
+				return factor(summarize(runs, valueOf(sustained)))
 			}},
 		}
 	}
@@ -130,7 +132,7 @@ func results(c record.Case) []column {
 		spreadColumn("before, p99 ms", wire.BeforeP99),
 		factorColumn("p99 ÷ before", wire.Rise),
 		{"rate kept", func(_ string, runs []record.Run) string {
-			if kept := of(runs, numberOf(wire.Kept)).Median; kept > 0 {
+			if kept := summarize(runs, valueOf(wire.Kept)).Median; kept > 0 {
 				return fmt.Sprintf("%.0f%%", 100*kept)
 			}
 			return ""
@@ -138,45 +140,45 @@ func results(c record.Case) []column {
 	}
 }
 
-// against is the column that holds ours against the others.
-func against(s *record.Results, c record.Case) column {
-	mine := s.Of(c.Name, Ours)
-	return column{Ours + " ÷ this", func(peer string, runs []record.Run) string {
-		if peer == Ours {
+// peerRatioColumn compares Coppice with each other peer.
+func peerRatioColumn(s *record.Results, c record.Case) column {
+	mine := s.Of(c.Name, Coppice)
+	return column{Coppice + " ÷ this", func(peer string, runs []record.Run) string {
+		if peer == Coppice {
 			return ""
 		}
-		return factor(ratio(mine, runs, numberOf(c.Value)))
+		return factor(ratio(mine, runs, valueOf(c.Value)))
 	}}
 }
 
-// ofBase is the column that holds a peer against itself at another case.
-func ofBase(s *record.Results, c record.Case) column {
+// baseRatioColumn compares a peer with itself at the base case.
+func baseRatioColumn(s *record.Results, c record.Case) column {
 	return column{"÷ first", func(peer string, runs []record.Run) string {
 		if c.Base == "" || c.Base == c.Name {
 			return ""
 		}
-		return factor(ratio(runs, s.Of(c.Base, peer), numberOf(c.Value)))
+		return factor(ratio(runs, s.Of(c.Base, peer), valueOf(c.Value)))
 	}}
 }
 
-// leastCPU is the least processor time, in µs, that is divided by jobs: 5 ticks of 10 ms, less a margin for rounding.
-const leastCPU = 49_999
+// minCPU is the minimum CPU time, in µs, that is reported per job: 5 ticks of 10 ms, less a margin for rounding.
+const minCPU = 49_999
 
-// costs are the columns that say what bounds a peer.
+// costs returns the columns of resource use, which show what limits a peer.
 func costs(s *record.Results, on record.Case) []column {
-	each := func(name string, least float64, cost func(record.Cost) float64) column {
+	each := func(name string, minTotal float64, cost func(record.Cost) float64) column {
 		return column{name, func(_ string, runs []record.Run) string {
-			total := of(runs, func(r record.Run) float64 { return cost(r.Cost) }).Median
+			total := summarize(runs, func(r record.Run) float64 { return cost(r.Cost) }).Median
 			// An outage's costs include the foreground's, but its jobs are only those restored.
-			if runs[0].Figures.Jobs == 0 || on.Workload == "outage" || total < least {
+			if runs[0].Figures.Jobs == 0 || on.Workload == "outage" || total < minTotal {
 				return ""
 			}
-			return number(of(runs, func(r record.Run) float64 { return cost(r.Cost) / float64(max(r.Figures.Jobs, 1)) }).Median)
+			return number(summarize(runs, func(r record.Run) float64 { return cost(r.Cost) / float64(max(r.Figures.Jobs, 1)) }).Median)
 		}}
 	}
 	return []column{
 		{"CPU busy", func(_ string, runs []record.Run) string {
-			busy := of(runs, func(r record.Run) float64 {
+			busy := summarize(runs, func(r record.Run) float64 {
 				if r.Figures.Seconds == 0 {
 					return 0
 				}
@@ -187,15 +189,15 @@ func costs(s *record.Results, on record.Case) []column {
 			}
 			return fmt.Sprintf("%.0f%%", 100*busy.Median)
 		}},
-		each("client µs/job", leastCPU, func(c record.Cost) float64 { return c.ClientCPU * 1e6 }),
-		each("server µs/job", leastCPU, func(c record.Cost) float64 { return c.ServerCPU * 1e6 }),
+		each("client µs/job", minCPU, func(c record.Cost) float64 { return c.ClientCPU * 1e6 }),
+		each("server µs/job", minCPU, func(c record.Cost) float64 { return c.ServerCPU * 1e6 }),
 		each("WAL bytes/job", 0, func(c record.Cost) float64 { return float64(c.WALBytes) }),
 		each("commits/job", 0, func(c record.Cost) float64 { return float64(c.Transactions) }),
 		{"memory MB", func(_ string, runs []record.Run) string {
-			return number(of(runs, func(r record.Run) float64 { return float64(r.Cost.PeakMemory) / 1e6 }).Median)
+			return number(summarize(runs, func(r record.Run) float64 { return float64(r.Cost.PeakMemory) / 1e6 }).Median)
 		}},
 		{"indexes MB", func(_ string, runs []record.Run) string {
-			return number(of(runs, func(r record.Run) float64 { return float64(r.Cost.IndexBytes) / 1e6 }).Median)
+			return number(summarize(runs, func(r record.Run) float64 { return float64(r.Cost.IndexBytes) / 1e6 }).Median)
 		}},
 	}
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/coppicehq/coppice/bench/record"
 )
 
-// Spread is what the runs of several rounds had.
+// Spread summarizes a value over several rounds.
 type Spread struct {
 	Median, Low, High float64
-	N                 int // values; 0: there are none, and the rest means nothing
+	N                 int // number of values; if 0, the other fields are meaningless
 }
 
-// spreadOf sums values up. Of an even number of them the median is the mean of the two in the middle.
+// spreadOf summarizes values. The median of an even number of values is the mean of the middle two.
 func spreadOf(values []float64) Spread {
 	if len(values) == 0 {
 		return Spread{}
@@ -27,8 +27,8 @@ func spreadOf(values []float64) Spread {
 	return Spread{median, sorted[0], sorted[len(sorted)-1], len(sorted)}
 }
 
-// of takes one number from each run that has it. NaN stands for a missing one, which must not count as zero.
-func of(runs []record.Run, number func(record.Run) float64) Spread {
+// summarize summarizes one number from each run. NaN stands for a missing number, which must not count as zero.
+func summarize(runs []record.Run, number func(record.Run) float64) Spread {
 	var values []float64
 	for _, r := range runs {
 		if v := number(r); !math.IsNaN(v) {
@@ -41,8 +41,8 @@ func of(runs []record.Run, number func(record.Run) float64) Spread {
 // sustained names a value that no peer reports: see sustainedRate.
 const sustained = "sustained"
 
-// numberOf takes a value of the figures, or a derived one; NaN if the run has none.
-func numberOf(value string) func(record.Run) float64 {
+// valueOf returns a function that reads a reported or derived value from a run; NaN if the run has none.
+func valueOf(value string) func(record.Run) float64 {
 	return func(r record.Run) float64 {
 		if value == sustained {
 			return sustainedRate(r.Figures.PerSecond)
@@ -69,10 +69,10 @@ func sustainedRate(perSecond []int) float64 {
 	return float64(last) / float64(max(first, 1))
 }
 
-// ratio holds ours against theirs: the median is that of the two medians, low and high are those of single rounds, in
-// which both were measured within minutes. Results from different files have no ratio.
+// ratio divides ours by theirs. Median is the ratio of the medians. Low and High are ratios of single rounds, in which
+// both were measured within minutes. Results from different files have no ratio.
 func ratio(ours, theirs []record.Run, number func(record.Run) float64) Spread {
-	a, b := of(ours, number), of(theirs, number)
+	a, b := summarize(ours, number), summarize(theirs, number)
 	if a.N == 0 || b.N == 0 || b.Median == 0 || ours[0].Part != theirs[0].Part {
 		return Spread{}
 	}

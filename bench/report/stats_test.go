@@ -27,28 +27,28 @@ func TestTheMedianOfAnEvenNumberIsBetweenTheTwoInTheMiddle(t *testing.T) {
 	require.Equal(t, Spread{}, spreadOf(nil))
 }
 
-func TestARatioIsOfMediansAndItsSpreadOfRounds(t *testing.T) {
+func TestRatioDividesMediansAndRangesOverRounds(t *testing.T) {
 	t.Parallel()
-	got := ratio(runs(100, 300, 200), runs(50, 100, 200), numberOf(wire.Rate))
+	got := ratio(runs(100, 300, 200), runs(50, 100, 200), valueOf(wire.Rate))
 	require.Equal(t, Spread{Median: 2, Low: 1, High: 3, N: 3}, got)
 }
 
 func TestARoundInWhichOneFailedHasNoRatio(t *testing.T) {
 	t.Parallel()
-	got := ratio(runs(100, 0, 200), runs(50, 100, 100), numberOf(wire.Rate))
+	got := ratio(runs(100, 0, 200), runs(50, 100, 100), valueOf(wire.Rate))
 	require.Equal(t, Spread{Median: 1.5, Low: 2, High: 2, N: 2}, got)
-	require.Equal(t, Spread{}, ratio(runs(0, 0), runs(1, 2), numberOf(wire.Rate)))
+	require.Equal(t, Spread{}, ratio(runs(0, 0), runs(1, 2), valueOf(wire.Rate)))
 }
 
 func TestAValueThatAPeerDoesNotSendIsNotZero(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, factor(of(runs(100), numberOf(wire.Rise))))
-	require.Empty(t, factor(of(runs(100), numberOf(sustained))))
+	require.Empty(t, factor(summarize(runs(100), valueOf(wire.Rise))))
+	require.Empty(t, factor(summarize(runs(100), valueOf(sustained))))
 }
 
-func TestTheSustainedRateLeavesTheFirstSecondOut(t *testing.T) {
+func TestSustainedRateSkipsTheFirstSecond(t *testing.T) {
 	t.Parallel()
 	one := runs(100)
 	one[0].Figures.PerSecond = []int{1, 100, 100, 90, 80, 70, 60, 60, 50, 50}
-	require.Equal(t, "0.50", factor(of(one, numberOf(sustained))))
+	require.Equal(t, "0.50", factor(summarize(one, valueOf(sustained))))
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// Ours is the peer that the others are compared with.
-const Ours = "coppice"
+// Coppice is the peer that the others are compared with.
+const Coppice = "coppice"
 
-// Limit is the minimal claim loop, which shows what PostgreSQL can do with nothing around it.
-const Limit = "bare"
+// Baseline is the minimal claim loop, which shows what PostgreSQL can do with nothing around it.
+const Baseline = "bare"
 
 // summaryRow selects one value of one case for [Summary].
 type summaryRow struct{ name, value, label string }
@@ -40,18 +40,20 @@ func summaryRows() []summaryRow {
 func Summary(s *record.Results) string {
 	t := Table{Header: []string{"Workload", "Case", "Coppice", "River", "Best other system"}, Texts: 2}
 	for _, row := range summaryRows() {
-		ours, _ := row.best(s, func(peer string) bool { return peer == Ours })
+		ours, _ := row.best(s, func(peer string) bool { return peer == Coppice })
 		if ours == "" {
 			continue
 		}
 		river, _ := row.best(s, func(peer string) bool { return system(peer) == "river" })
-		other, name := row.best(s, func(peer string) bool { return !slices.Contains([]string{Ours, Limit, "river"}, system(peer)) })
+		other, name := row.best(s, func(peer string) bool {
+			return !slices.Contains([]string{Coppice, Baseline, "river"}, system(peer))
+		})
 		if other != "" {
 			other += " (" + name + ")"
 		}
 		t.Rows = append(t.Rows, []string{row.label, "`" + row.name + "`", ours, river, other})
 	}
-	return fmt.Sprintf("\nMeasured on %s: %s. %s\n\n%s\n", date(s), sizeInWords(s), machineInWords(s.Machine), t.Markdown())
+	return fmt.Sprintf("\nMeasured on %s: %s. %s\n\n%s\n", date(s), describeSize(s), describeMachine(s.Machine), t.Markdown())
 }
 
 // system strips the configuration from a peer's name: "river-bench" is "river".
@@ -66,7 +68,7 @@ func (row summaryRow) best(s *record.Results, include func(peer string) bool) (f
 	lowerIsBetter := row.value == wire.P50 || row.value == wire.P99
 	var best float64
 	for _, p := range s.Peers {
-		got := of(s.Of(row.name, p.Name), numberOf(row.value))
+		got := summarize(s.Of(row.name, p.Name), valueOf(row.value))
 		if include(p.Name) && got.N > 0 && (peer == "" || (got.Median < best) == lowerIsBetter) {
 			best, peer = got.Median, p.Name
 		}
@@ -80,19 +82,20 @@ func (row summaryRow) best(s *record.Results, include func(peer string) bool) (f
 // Headline is the generated part of the README: three ratios and their date.
 func Headline(s *record.Results) string {
 	var parts []string
-	for _, h := range []struct{ name, peer, words string }{
+	for _, h := range []struct{ name, peer, text string }{
 		{"flat", "river-bench", "%.1f times River's rate for independent jobs"},
 		{"trees/100", "bullmq", "%.1f times BullMQ's for trees"},
 		{"restore/1", "river-bench", "%.1f times River's for retrying dead jobs"},
 	} {
-		if got := ratio(s.Of(h.name, Ours), s.Of(h.name, h.peer), numberOf(wire.Rate)); got.N > 0 {
-			parts = append(parts, fmt.Sprintf(h.words, got.Median))
+		if got := ratio(s.Of(h.name, Coppice), s.Of(h.name, h.peer), valueOf(wire.Rate)); got.N > 0 {
+			parts = append(parts, fmt.Sprintf(h.text, got.Median))
 		}
 	}
 	if len(parts) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("With no-op jobs on %d cores (%s): %s. [Performance](docs/performance.md) has the figures, and the cases where Coppice is behind.\n",
+	return fmt.Sprintf("With no-op jobs on %d cores (%s): %s. "+
+		"[Performance](docs/performance.md) has the figures, and the cases where Coppice is behind.\n",
 		s.Machine.Cores, date(s), strings.Join(parts, ", "))
 }
 

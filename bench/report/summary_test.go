@@ -16,7 +16,7 @@ func TestSummaryComparesWithTheBestConfigurationOfOtherSystems(t *testing.T) {
 		name      string
 		rate, p50 float64
 	}{
-		{Ours, 3_000, 4},
+		{Coppice, 3_000, 4},
 		{"coppice-no-history", 9_000, 1},
 		{"bare", 9_000, 1},
 		{"bare-claims", 9_000, 1},
@@ -31,7 +31,7 @@ func TestSummaryComparesWithTheBestConfigurationOfOtherSystems(t *testing.T) {
 			measured("latency/idle", p.name, map[string]float64{wire.P50: p.p50}))
 	}
 	s.Runs = append(s.Runs,
-		measured("workers/8", Ours, map[string]float64{wire.Rate: 2_500}),
+		measured("workers/8", Coppice, map[string]float64{wire.Rate: 2_500}),
 		measured("trees/100", "bullmq", map[string]float64{wire.Rate: 500}))
 
 	summary := Summary(s)

@@ -13,13 +13,13 @@ import (
 	"golang.org/x/text/message"
 )
 
-// Table is a table, whose cells are texts already.
+// Table is a table of formatted cells.
 type Table struct {
 	Title  string
 	Header []string
-	Texts  int // so many columns are words, the others numbers
+	Texts  int // number of leading text columns; the others are numbers
 	Rows   [][]string
-	Notes  []string // who is missing, and why
+	Notes  []string // missing and failed peers, with the reasons
 }
 
 // dropEmpty removes the columns of numbers in which no row has anything.
@@ -35,7 +35,7 @@ func (t *Table) dropEmpty() {
 	}
 }
 
-// writer has the table for go-pretty.
+// writer converts the table for go-pretty.
 func (t Table) writer() table.Writer {
 	w := table.NewWriter()
 	row := func(cells []string) table.Row {
@@ -87,7 +87,7 @@ func (t Table) Markdown() string {
 	return b.String()
 }
 
-// withSpread writes a median, and how far the rounds were apart.
+// withSpread formats a median and its range.
 func withSpread(s Spread) string {
 	switch {
 	case s.N == 0 || s.High == 0:
@@ -98,7 +98,7 @@ func withSpread(s Spread) string {
 	return fmt.Sprintf("%s (%s–%s)", number(s.Median), number(s.Low), number(s.High))
 }
 
-// factor writes a ratio.
+// factor formats a ratio.
 func factor(s Spread) string {
 	switch s.N {
 	case 0:
@@ -109,7 +109,7 @@ func factor(s Spread) string {
 	return fmt.Sprintf("%.2f (%.2f–%.2f)", s.Median, s.Low, s.High)
 }
 
-// number writes a number with as many digits as mean something; nothing for zero, which is not known.
+// number formats x with its significant digits, and zero, which means unknown, as "".
 func number(x float64) string {
 	switch {
 	case x == 0:
@@ -122,12 +122,12 @@ func number(x float64) string {
 	return message.NewPrinter(language.English).Sprintf("%.0f", x)
 }
 
-// brief is the beginning of an error, in one line.
+// brief shortens an error to one line.
 func brief(s string) string {
-	const most = 300
+	const maxLength = 300
 	line := strings.Join(strings.Fields(s), " ")
-	if len(line) > most {
-		line = strings.ToValidUTF8(line[:most], "") + "…"
+	if len(line) > maxLength {
+		line = strings.ToValidUTF8(line[:maxLength], "") + "…"
 	}
 	return line
 }

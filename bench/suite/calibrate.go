@@ -15,8 +15,8 @@ const (
 	synced = 15       // writes
 )
 
-// calibrate measures the machine at work that is always the same. Where that changes from run to run, somebody else
-// was at work, and the figures say little.
+// calibrate times a fixed computation and disk write. If they vary between runs, the machine had other load and the
+// figures are unreliable.
 func calibrate(folder string) (record.Calibration, error) {
 	began := time.Now()
 	block, sum := make([]byte, 1<<20), sha256.New()
@@ -28,8 +28,8 @@ func calibrate(folder string) (record.Calibration, error) {
 	if err != nil {
 		return out, fmt.Errorf("calibrate: %w", err)
 	}
-	defer os.Remove(file.Name()) //nolint:errcheck // the folder goes too
-	defer file.Close()           //nolint:errcheck // nobody reads it
+	defer os.Remove(file.Name()) //nolint:errcheck // the folder is removed too
+	defer file.Close()           //nolint:errcheck // the content is not needed
 	took := make([]float64, synced)
 	for i := range took {
 		began := time.Now()

@@ -8,27 +8,27 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// testCase is a case, and what its task is like.
+// testCase is a case and the template of its task.
 type testCase struct {
 	record.Case
 	task     wire.Task
-	only     []string // variants; nil: whoever can
-	snapshot bool     // another connection holds a snapshot all the while
-	once     bool     // it takes long, and is for the first round alone
+	only     []string // variants; nil: all that support it
+	snapshot bool     // another connection holds a snapshot throughout
+	once     bool     // it is slow, and runs only in the first round
 }
 
-// size is how much there is to do.
+// size is the scale of a benchmark run.
 type size int
 
 const (
-	short size = iota // everything works
-	full              // figures that mean something, within an hour
-	long              // and those that take longer
+	short size = iota // checks that everything works
+	full              // meaningful figures, within an hour
+	long              // adds the cases that take longer
 )
 
 func (s size) String() string { return [...]string{"short", "full", "long"}[s] }
 
-// pick chooses by the size. Long is like full unless it says otherwise.
+// pick returns the value for the size. Without ofLong, long is like full.
 func (s size) pick(ofShort, ofFull int, ofLong ...int) int {
 	switch {
 	case s == short:
@@ -39,7 +39,7 @@ func (s size) pick(ofShort, ofFull int, ofLong ...int) int {
 	return ofFull
 }
 
-// drainSeconds is how long a drain may take about: slow peers get fewer jobs.
+// drainSeconds is the target duration of a drain. Slow peers get fewer jobs.
 func (s size) drainSeconds() float64 {
 	if s == short {
 		return 1.5
@@ -47,10 +47,10 @@ func (s size) drainSeconds() float64 {
 	return 4
 }
 
-// connections to PostgreSQL that every peer may have, at most: as many as graphile-worker's page on performance has.
+// connections is every peer's maximum number of connections, as on graphile-worker's performance page.
 const connections = 25
 
-// taskFor fits a case to a peer: what is slow is given less to do. It returns false if the peer cannot do it.
+// taskFor scales a case to a peer's speed. It returns false if the peer cannot run the case.
 func (c testCase) taskFor(v wire.Variant, s size) (wire.Task, bool) {
 	pace, can := v.Can[c.task.Workload]
 	if c.task.Workload == wire.Burst {
@@ -67,25 +67,25 @@ func (c testCase) taskFor(v wire.Variant, s size) (wire.Task, bool) {
 	if _, trees := v.Can[wire.RestoreTrees]; task.Workload == wire.Restore && !trees {
 		task.Levels, task.Children = 0, 0
 	}
-	if !slices.Contains(ours(), v.Name) {
+	if !slices.Contains(coppiceAnd(), v.Name) {
 		task.Pairs, task.PairJobs = 0, 0 // they take time, and only Coppice's are reported
 	}
-	most := max(int(float64(pace)*s.drainSeconds()), 100)
-	if task.Levels == 1 && task.Jobs == 1 { // one tree is smaller, not rarer
-		if most < task.Children/10 {
+	maxJobs := max(int(float64(pace)*s.drainSeconds()), 100)
+	if task.Levels == 1 && task.Jobs == 1 { // shrink a single tree
+		if maxJobs < task.Children/10 {
 			return wire.Task{}, false // that is another case
 		}
-		task.Children = min(task.Children, most)
+		task.Children = min(task.Children, maxJobs)
 	}
-	for task.Levels > 2 && task.TreeSize() > most {
+	for task.Levels > 2 && task.TreeSize() > maxJobs {
 		task.Levels--
 	}
-	task.Jobs = min(task.Jobs, most)
+	task.Jobs = min(task.Jobs, maxJobs)
 	return task, true
 }
 
-// chosen says whether a name is among those asked for, whole or up to a dash or a slash; of none, all are.
-func chosen(names []string, name string) bool {
+// selected reports whether name is in names, whole or up to a dash or a slash. Empty names selects everything.
+func selected(names []string, name string) bool {
 	return len(names) == 0 || slices.ContainsFunc(names, func(asked string) bool {
 		rest, ok := strings.CutPrefix(name, asked)
 		return ok && (rest == "" || rest[0] == '-' || rest[0] == '/')

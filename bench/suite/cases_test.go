@@ -8,19 +8,19 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-func TestNamesMayBeCutAtADashOrASlash(t *testing.T) {
+func TestNamesMatchUpToADashOrASlash(t *testing.T) {
 	t.Parallel()
-	require.True(t, chosen(nil, "flat"))
-	require.True(t, chosen([]string{"trees"}, "trees/100"))
-	require.True(t, chosen([]string{"flat", "trees/100"}, "trees/100"))
-	require.False(t, chosen([]string{"trees/1"}, "trees/100"))
-	require.True(t, chosen([]string{"river"}, "river-bench"))
-	require.False(t, chosen([]string{"river-bench"}, "river-hand"))
+	require.True(t, selected(nil, "flat"))
+	require.True(t, selected([]string{"trees"}, "trees/100"))
+	require.True(t, selected([]string{"flat", "trees/100"}, "trees/100"))
+	require.False(t, selected([]string{"trees/1"}, "trees/100"))
+	require.True(t, selected([]string{"river"}, "river-bench"))
+	require.False(t, selected([]string{"river-bench"}, "river-hand"))
 	require.True(t, wanted([]string{"river-bench"}, "river"))
 	require.False(t, wanted([]string{"coppice"}, "river"))
 }
 
-func TestSlowPeersGetLessToDo(t *testing.T) {
+func TestSlowPeersGetFewerJobs(t *testing.T) {
 	t.Parallel()
 	can := func(pace int) wire.Variant {
 		return wire.Variant{Name: "slow", Can: map[string]int{wire.Flat: pace, wire.Trees: pace, wire.Restore: pace}}
@@ -41,7 +41,7 @@ func TestSlowPeersGetLessToDo(t *testing.T) {
 
 	dead := testCase{task: wire.Task{Workload: wire.Restore, Jobs: 100, Levels: 1, Children: 9}}
 	task, _ = dead.taskFor(can(1_000), full)
-	require.Zero(t, task.Levels, "who restores no trees restores as many jobs")
+	require.Zero(t, task.Levels, "a peer without tree restores gets independent jobs")
 
 	_, ok = testCase{task: wire.Task{Workload: wire.Last}}.taskFor(can(1), full)
 	require.False(t, ok)
@@ -75,7 +75,7 @@ func TestEveryCaseHasANameAndAShortRunHasAll(t *testing.T) {
 			}
 		}
 		if s == short {
-			for _, name := range briefly() {
+			for _, name := range shortCases() {
 				require.True(t, seen[name], name)
 			}
 		}

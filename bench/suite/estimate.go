@@ -6,9 +6,9 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// about is how long a step takes on a machine with two processors and nothing else to do: to say so beforehand.
-func (s step) about() time.Duration {
-	const around = 2.5 // seconds for the database, the calibration and the program's start
+// estimate returns the expected duration of a step on an idle two-core machine.
+func (s step) estimate() time.Duration {
+	const overhead = 2.5 // seconds for the database, the calibration and the program's start
 	jobs := max(s.task.Jobs, 1) + 2*s.task.Pairs*s.task.PairJobs
 	if s.task.Levels > 0 {
 		jobs = max(jobs, s.task.TreeSize())
@@ -19,13 +19,13 @@ func (s step) about() time.Duration {
 	case wire.Burst:
 		times, pace = 3, s.variant.Can[wire.Flat] // everything twice
 	case wire.Restore, wire.Outage:
-		times, pace = 4, max(pace, 10_000) // they die, come back, and run
+		times, pace = 4, max(pace, 10_000) // they die, are restored, and run
 	case wire.Steady, wire.Latency, wire.Last, wire.Own:
 		jobs = 0
 	}
 	const rowsPerSecond = 50_000 // made beforehand
 	rows := s.task.History + s.task.Dead + s.task.Parked
-	seconds := around + s.task.Seconds + s.task.Burn + times*float64(jobs)/float64(max(pace, 1)) + float64(rows)/rowsPerSecond
+	seconds := overhead + s.task.Seconds + s.task.Burn + times*float64(jobs)/float64(max(pace, 1)) + float64(rows)/rowsPerSecond
 	if s.task.Workload == wire.Outage {
 		seconds += s.task.Seconds // before it, too
 	}

@@ -11,10 +11,11 @@ import (
 	"github.com/coppicehq/coppice/bench/record"
 )
 
-// machine says what this one is, as far as Linux tells.
+// machine describes this machine, from /proc where available.
 func machine(ctx context.Context, ready []program) record.Machine {
 	m := record.Machine{
-		Processor: line("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(), System: runtime.GOOS + "/" + runtime.GOARCH, Go: runtime.Version(),
+		Processor: line("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(),
+		System: runtime.GOOS + "/" + runtime.GOARCH, Go: runtime.Version(),
 	}
 	kilobytes, _, _ := strings.Cut(line("/proc/meminfo", "MemTotal"), " ")
 	n, _ := strconv.ParseUint(kilobytes, 10, 64)
@@ -40,7 +41,7 @@ func line(file, name string) string {
 	return ""
 }
 
-// commit is the repository's, with a plus if files have changed since; "": not known.
+// commit returns the repository's commit, with a plus if files have changed; "" if unknown.
 func commit(ctx context.Context) string {
 	out, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=12", "HEAD").Output()
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/coppicehq/coppice/internal/pglocal"
 )
 
-// serverSettings are those of the private PostgreSQL that differ from the defaults of pglocal. Commits are
-// durable, as they are by default. One run fits between two checkpoints, so that none falls into somebody's figures.
+// serverSettings are the settings that differ from pglocal's defaults. Commits stay durable. A run fits between two
+// checkpoints, so that none affects a peer's figures.
 func serverSettings() [][2]string {
 	return [][2]string{
 		{"shared_buffers", "1GB"},
@@ -25,7 +25,7 @@ func serverSettings() [][2]string {
 	}
 }
 
-// shownSettings are told with the figures.
+// shownSettings are reported with the figures.
 func shownSettings() []string {
 	return []string{
 		"fsync", "synchronous_commit", "full_page_writes", "wal_level", "shared_buffers", "max_wal_size", "checkpoint_timeout",
@@ -40,11 +40,11 @@ type postgres struct {
 	admin   *pgx.Conn
 }
 
-// errBusy says that the servers are somebody else's.
-var errBusy = errors.New("another run of the benchmarks is under way")
+// errBusy reports that another benchmark run is using the servers.
+var errBusy = errors.New("another benchmark run is in progress")
 
-// startPostgres makes a server of its own below folder. What a benchmark run that was killed left there is deleted; one
-// that goes on is an error.
+// startPostgres creates a private server in folder. It deletes the data of a killed benchmark run, and fails with
+// errBusy if one is in progress.
 func startPostgres(ctx context.Context, folder string, progress func(string)) (_ *postgres, err error) {
 	p := &postgres{options: pglocal.Options{Folder: folder, Progress: progress}}
 	if err := pglocal.Reset(ctx, p.options); err != nil {
@@ -67,7 +67,7 @@ func startPostgres(ctx context.Context, folder string, progress func(string)) (_
 			return nil, fmt.Errorf("set %s: %w", s[0], err)
 		}
 	}
-	// Some of them count from the start of a server.
+	// Some settings need a restart.
 	if err := p.disconnect(ctx); err != nil {
 		return nil, err
 	}
@@ -100,8 +100,8 @@ func (p *postgres) stop(ctx context.Context) error {
 	return errors.Join(p.disconnect(ctx), pglocal.Reset(ctx, p.options))
 }
 
-// fresh gives a task its empty databases, in place of those of the last run.
-func (p *postgres) fresh(ctx context.Context, task *wire.Task) error {
+// resetDatabases replaces the last run's databases with empty ones for the task.
+func (p *postgres) resetDatabases(ctx context.Context, task *wire.Task) error {
 	u, err := url.Parse(p.server.URL())
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (p *postgres) fresh(ctx context.Context, task *wire.Task) error {
 	if task.Pairs > 0 {
 		task.Control = create("control")
 	}
-	statements = append(statements, "CHECKPOINT") // what the last run has left in memory
+	statements = append(statements, "CHECKPOINT") // flushes the last run's dirty pages
 	for _, sql := range statements {
 		if _, err := p.admin.Exec(ctx, sql); err != nil {
 			return fmt.Errorf("prepare a database: %w", err)
@@ -125,7 +125,7 @@ func (p *postgres) fresh(ctx context.Context, task *wire.Task) error {
 	return nil
 }
 
-// settings reads those that are told.
+// settings reads the reported settings.
 func (p *postgres) settings(ctx context.Context) (map[string]string, error) {
 	out := map[string]string{}
 	for _, name := range slices.Concat([]string{"server_version"}, shownSettings()) {
@@ -144,7 +144,7 @@ type wal struct {
 	transactions int64
 }
 
-// written reads how much log there is, and how many transactions have written.
+// written reads the WAL position and the number of writing transactions.
 func (p *postgres) written(ctx context.Context) (w wal, err error) {
 	err = p.admin.QueryRow(ctx, `SELECT (pg_current_wal_insert_lsn() - '0/0')::bigint,
 		pg_snapshot_xmax(pg_current_snapshot())::text::bigint`).Scan(&w.bytes, &w.transactions)
@@ -163,8 +163,8 @@ func sizes(ctx context.Context, database string) (all, indexes int64, err error)
 	return all, indexes, err
 }
 
-// hold opens a transaction with a snapshot in the run's database. It returns what ends it.
-func hold(ctx context.Context, database string) (release func(), err error) {
+// holdSnapshot holds a snapshot in the run's database until release is called.
+func holdSnapshot(ctx context.Context, database string) (release func(), err error) {
 	conn, err := pgx.Connect(ctx, database)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 // ticks is how many units of processor time in /proc make a second, on every Linux that Go runs on.
 const ticks = 100
 
-// stat is what /proc says of a process. Where there is no /proc, all of this is zero, which means not known.
+// stat is a process's entry in /proc. Without /proc it is zero, which means unknown.
 type stat struct {
 	parent  int
 	own     float64 // seconds of processor time
@@ -38,10 +38,10 @@ func readStat(proc fs.FS, pid string) stat {
 	return stat{parent: parent, own: seconds(11) + seconds(12), waited: seconds(13) + seconds(14), running: true}
 }
 
-// family is a process and its children, by id; empty if it does not run.
-func family(pid int) map[int]stat { return familyIn(os.DirFS("/proc"), pid) }
+// processTree returns a process and its children by id, or nil if the process is not running.
+func processTree(pid int) map[int]stat { return processTreeIn(os.DirFS("/proc"), pid) }
 
-func familyIn(proc fs.FS, pid int) map[int]stat {
+func processTreeIn(proc fs.FS, pid int) map[int]stat {
 	root := readStat(proc, strconv.Itoa(pid))
 	if !root.running {
 		return nil
@@ -56,14 +56,14 @@ func familyIn(proc fs.FS, pid int) map[int]stat {
 		}
 	}
 	if readStat(proc, strconv.Itoa(pid)).waited != root.waited { // a child ended meanwhile, and may be counted nowhere
-		return familyIn(proc, pid)
+		return processTreeIn(proc, pid)
 	}
 	return members
 }
 
 // processorTime is what a process and its children have used, in seconds.
 func processorTime(pid int) (total float64) {
-	for _, s := range family(pid) {
+	for _, s := range processTree(pid) {
 		total += s.own + s.waited
 	}
 	return total
@@ -71,13 +71,13 @@ func processorTime(pid int) (total float64) {
 
 // peakMemory is the largest peak among a process and its children, in bytes.
 func peakMemory(pid int) (peak uint64) {
-	for id := range family(pid) {
+	for id := range processTree(pid) {
 		peak = max(peak, memory(id, "VmHWM"))
 	}
 	return peak
 }
 
-// memory reads a line of /proc/PID/status, in bytes: VmRSS is what a process has now, VmHWM the most it has had.
+// memory reads a line of /proc/PID/status in bytes: VmRSS is the current resident memory, VmHWM its peak.
 func memory(pid int, line string) uint64 {
 	text, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "status"))
 	_, rest, found := strings.Cut(string(text), "\n"+line+":")
@@ -89,9 +89,9 @@ func memory(pid int, line string) uint64 {
 	return n << 10
 }
 
-// forgetPeak has VmHWM begin anew, for a process and its children.
-func forgetPeak(pid int) {
-	for id := range family(pid) {
+// resetPeakMemory resets VmHWM for a process and its children.
+func resetPeakMemory(pid int) {
+	for id := range processTree(pid) {
 		_ = os.WriteFile(filepath.Join("/proc", strconv.Itoa(id), "clear_refs"), []byte("5"), 0)
 	}
 }

@@ -19,7 +19,7 @@ func (p changingProc) ReadFile(name string) ([]byte, error) {
 	return p.MapFS.ReadFile(name)
 }
 
-func TestAChildThatEndsWhileItsFamilyIsReadIsCountedOnce(t *testing.T) {
+func TestChildThatExitsDuringTheScanIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	file := func(parent, own, waited int) *fstest.MapFile {
 		return &fstest.MapFile{Data: fmt.Appendf(nil, "0 (postgres) S %d 0 0 0 0 0 0 0 0 0 %d 0 %d 0", parent, own*ticks, waited*ticks)}
@@ -33,7 +33,7 @@ func TestAChildThatEndsWhileItsFamilyIsReadIsCountedOnce(t *testing.T) {
 			}
 		}}
 		var total float64
-		for _, s := range familyIn(proc, 10) {
+		for _, s := range processTreeIn(proc, 10) {
 			total += s.own + s.waited
 		}
 		require.InDelta(t, 7, total, 0.001, endsAt)

@@ -29,7 +29,7 @@ type program struct {
 	variants []wire.Variant
 }
 
-// programs lists the peers, in the order in which they take their turns. This repository comes first, then the limit.
+// programs lists the peers in the order of their turns: Coppice, the baseline, then the others.
 func programs() []program {
 	return []program{
 		{name: "coppice"},
@@ -50,8 +50,8 @@ type missing struct {
 	why  error
 }
 
-// prepare builds the programs that are wanted into a folder, or installs them, and asks each what it can do.
-func prepare(ctx context.Context, folder string, o Options) (ready []program, gone []missing) {
+// prepare builds the selected programs into folder or installs them, and reads their descriptions.
+func prepare(ctx context.Context, folder string, o Options) (ready []program, unavailable []missing) {
 	node := sync.OnceValues(func() (string, error) { return installNode(ctx) })
 	for _, p := range programs() {
 		if !wanted(o.Peers, p.name) {
@@ -59,19 +59,19 @@ func prepare(ctx context.Context, folder string, o Options) (ready []program, go
 		}
 		o.Progress("preparing " + p.name)
 		if err := p.prepare(ctx, folder, node); err != nil {
-			gone = append(gone, missing{p.name, err})
+			unavailable = append(unavailable, missing{p.name, err})
 			continue
 		}
-		p.variants = slices.DeleteFunc(p.variants, func(v wire.Variant) bool { return !chosen(o.Peers, v.Name) })
+		p.variants = slices.DeleteFunc(p.variants, func(v wire.Variant) bool { return !selected(o.Peers, v.Name) })
 		ready = append(ready, p)
 	}
-	return ready, gone
+	return ready, unavailable
 }
 
-// wanted says whether any variant of a program may have been asked for.
+// wanted reports whether names may select a variant of the program.
 func wanted(names []string, program string) bool {
 	return len(names) == 0 || slices.ContainsFunc(names, func(name string) bool {
-		return chosen([]string{program}, name) || chosen([]string{name}, program)
+		return selected([]string{program}, name) || selected([]string{name}, program)
 	})
 }
 
@@ -84,7 +84,7 @@ func (p *program) prepare(ctx context.Context, folder string, node func() (strin
 		p.command = []string{binary, filepath.Join(nodeFolder, p.name+".mjs")}
 	} else {
 		binary := filepath.Join(folder, p.name)
-		if err := output(exec.CommandContext(ctx, "go", "build", "-o", binary, "./peers/"+p.name)); err != nil {
+		if err := runCommand(exec.CommandContext(ctx, "go", "build", "-o", binary, "./peers/"+p.name)); err != nil {
 			return err
 		}
 		p.command = []string{binary}
@@ -103,11 +103,11 @@ func (p *program) describe(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, p.command[0], append(p.command[1:len(p.command):len(p.command)], "describe")...)
 	out, err := cmd.Output()
 	if err != nil {
-		return fmt.Errorf("ask what it can do: %w", withOutput(err, nil))
+		return fmt.Errorf("read the peer's description: %w", withOutput(err, nil))
 	}
 	var d wire.Description
 	if err := json.Unmarshal(out, &d); err != nil {
-		return fmt.Errorf("ask what it can do: %w", err)
+		return fmt.Errorf("read the peer's description: %w", err)
 	}
 	p.version, p.variants = d.Version, d.Variants
 	return nil
@@ -128,7 +128,7 @@ func installNode(ctx context.Context) (string, error) {
 	if err != nil || done.ModTime().Before(lock.ModTime()) {
 		cmd := exec.CommandContext(ctx, "npm", "ci", "--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts")
 		cmd.Dir = nodeFolder
-		if err := output(cmd); err != nil {
+		if err := runCommand(cmd); err != nil {
 			return "", err
 		}
 	}
@@ -139,8 +139,8 @@ func installNode(ctx context.Context) (string, error) {
 	return exec.LookPath("node")
 }
 
-// output runs a command, and has what it said in the error.
-func output(cmd *exec.Cmd) error {
+// runCommand runs a command, and includes its output in the error.
+func runCommand(cmd *exec.Cmd) error {
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%s: %w", strings.Join(cmd.Args, " "), withOutput(err, out))
@@ -148,7 +148,7 @@ func output(cmd *exec.Cmd) error {
 	return nil
 }
 
-// withOutput adds the beginning of what a program said to its error: help and stacks come last.
+// withOutput adds the start of a program's output to its error. Usage text and stack traces come last.
 func withOutput(err error, out []byte) error {
 	var exit *exec.ExitError
 	if len(out) == 0 && errors.As(err, &exit) {
@@ -158,14 +158,14 @@ func withOutput(err error, out []byte) error {
 	if text == "" {
 		return err
 	}
-	const most = 1_500
-	if len(text) > most {
-		text = text[:most] + "…"
+	const limit = 1_500
+	if len(text) > limit {
+		text = text[:limit] + "…"
 	}
 	return fmt.Errorf("%w\n%s", err, text)
 }
 
-// peers are those of a program as the record has them.
+// peers returns the program's variants as records.
 func (p *program) peers() []record.Peer {
 	var out []record.Peer
 	for _, v := range p.variants {

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// redisOptions are those that differ from Redis's defaults: its log is written, and reaches the disk once a second, as
-// its documentation and the peers' recommend. Up to a second of acknowledged work is lost in a crash.
+// redisOptions are the options that differ from Redis's defaults. Its log is synced once a second, as its documentation
+// and the peers' recommend, so a crash loses up to a second of acknowledged work.
 func redisOptions() []string {
 	return []string{"--appendonly", "yes", "--appendfsync", "everysec", "--save", "", "--maxmemory-policy", "noeviction"}
 }
@@ -45,7 +45,8 @@ func startRedis(ctx context.Context, folder string) (*redis, error) {
 	}
 	r := &redis{folder: dir}
 	// Not CommandContext: it ends with stop, whatever ended the run.
-	r.cmd = exec.Command(binary, append(redisOptions(), "--port", "0", "--unixsocket", r.socket(), "--dir", dir)...) //nolint:noctx // see above
+	args := append(redisOptions(), "--port", "0", "--unixsocket", r.socket(), "--dir", dir)
+	r.cmd = exec.Command(binary, args...) //nolint:noctx // see above
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := r.cmd.Start(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
@@ -66,8 +67,8 @@ func (r *redis) socket() string { return filepath.Join(r.folder, redisSocket) }
 
 const redisSocket = "redis.sock"
 
-// endLeftRedis ends the servers that a benchmark run which was killed has left below folder, and deletes their data.
-func endLeftRedis(ctx context.Context, folder string) error {
+// stopStaleRedis stops the servers that a killed benchmark run left in folder, and deletes their data.
+func stopStaleRedis(ctx context.Context, folder string) error {
 	left, err := filepath.Glob(filepath.Join(folder, "redis-*"))
 	for _, dir := range left {
 		if conn, failed := (&net.Dialer{}).DialContext(ctx, "unix", filepath.Join(dir, redisSocket)); failed == nil {
@@ -81,7 +82,7 @@ func endLeftRedis(ctx context.Context, folder string) error {
 
 // stop ends the server and deletes its data.
 func (r *redis) stop() error {
-	_ = r.cmd.Process.Kill() // what it has is deleted
+	_ = r.cmd.Process.Kill() // its data is deleted anyway
 	_ = r.cmd.Wait()
 	return os.RemoveAll(r.folder)
 }

@@ -22,11 +22,11 @@ type servers struct {
 	redis    *redis // while a run needs it
 }
 
-// startServers starts what all peers need, in a folder of its own below another. The folder has always the same name, so
-// that the next benchmark run finds what one that was killed has left.
-func startServers(ctx context.Context, below string, progress func(string)) (*servers, error) {
-	folder := filepath.Join(below, "coppice-bench-"+strconv.Itoa(os.Getuid()))
-	// The account that runs PostgreSQL must be able to pass.
+// startServers starts the shared servers in a subfolder of parent. The subfolder's name is fixed, so that the next
+// benchmark run can clean up after a killed one.
+func startServers(ctx context.Context, parent string, progress func(string)) (*servers, error) {
+	folder := filepath.Join(parent, "coppice-bench-"+strconv.Itoa(os.Getuid()))
+	// The account that runs PostgreSQL needs access.
 	if err := os.MkdirAll(folder, 0o755); err != nil { //nolint:gosec // see above
 		return nil, fmt.Errorf("make the folder for the servers: %w", err)
 	}
@@ -38,7 +38,7 @@ func startServers(ctx context.Context, below string, progress func(string)) (*se
 		return nil, err
 	}
 	s := &servers{folder: folder, postgres: p}
-	if err := endLeftRedis(ctx, folder); err != nil {
+	if err := stopStaleRedis(ctx, folder); err != nil {
 		return nil, errors.Join(err, s.stop(context.WithoutCancel(ctx)))
 	}
 	return s, nil
@@ -46,10 +46,10 @@ func startServers(ctx context.Context, below string, progress func(string)) (*se
 
 // stop ends the servers and deletes the folder.
 func (s *servers) stop(ctx context.Context) error {
-	return errors.Join(s.endRedis(), s.postgres.stop(ctx), os.RemoveAll(s.folder))
+	return errors.Join(s.stopRedis(), s.postgres.stop(ctx), os.RemoveAll(s.folder))
 }
 
-func (s *servers) endRedis() error {
+func (s *servers) stopRedis() error {
 	if s.redis == nil {
 		return nil
 	}
@@ -58,13 +58,13 @@ func (s *servers) endRedis() error {
 	return err
 }
 
-// empty gives a task its empty store.
-func (s *servers) empty(ctx context.Context, v wire.Variant, task *wire.Task) (err error) {
-	if err := s.endRedis(); err != nil {
+// resetStore gives a task its empty store.
+func (s *servers) resetStore(ctx context.Context, v wire.Variant, task *wire.Task) (err error) {
+	if err := s.stopRedis(); err != nil {
 		return err
 	}
 	if !v.Redis {
-		return s.postgres.fresh(ctx, task)
+		return s.postgres.resetDatabases(ctx, task)
 	}
 	if s.redis, err = startRedis(ctx, s.folder); err != nil {
 		return err

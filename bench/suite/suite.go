@@ -1,9 +1,9 @@
-// Package suite runs the benchmarks: it starts the servers, has every peer do every case in several rounds, and
-// records what came of it. Within a round the peers take turns at each case (A B C, A B C), so that a machine that
-// slows down slows all of them, and right before each run the machine is measured at work that is always the same.
+// Package suite runs the benchmarks: it starts the servers, runs every case on every peer in several rounds, and
+// records the results. Within a round the peers take turns at each case (A B C, A B C), so that a slowdown of the
+// machine affects all of them. A calibration precedes each run.
 //
-// Everything listens on unix sockets, or the loopback address. When a benchmark run ends, also by Ctrl-C, its programs and
-// servers have ended and their data is deleted.
+// Servers listen only on unix sockets or the loopback address. When a benchmark run ends, even by Ctrl-C, its programs
+// and servers are stopped and their data is deleted.
 package suite
 
 import (
@@ -18,18 +18,18 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// Options say what to measure.
+// Options select what to measure.
 type Options struct {
-	Short     bool         // small sizes: everything works
-	Long      bool         // also what takes hours
+	Short     bool         // small sizes, to check that everything works
+	Long      bool         // add the cases that take hours
 	Rounds    int          // 0: 1 if Short, else 3
 	Workloads []string     // names of cases, or their beginnings up to a slash; none: all
 	Peers     []string     // names of peers, or their beginnings up to a dash; none: all
-	Folder    string       // in which servers have a folder for their data; "": DefaultFolder
-	Progress  func(string) // is told what goes on; never nil
+	Folder    string       // parent of the servers' data folder; "": DefaultFolder
+	Progress  func(string) // receives progress lines; must not be nil
 }
 
-// Run does what the options say. With an error it returns what it has measured until then, or nil.
+// Run runs the selected benchmarks. With an error it returns the results so far, or nil.
 func Run(ctx context.Context, o Options) (out *record.Results, err error) {
 	if o.Rounds == 0 {
 		o.Rounds = 3
@@ -41,18 +41,18 @@ func Run(ctx context.Context, o Options) (out *record.Results, err error) {
 		o.Folder = DefaultFolder
 	}
 	size := o.size()
-	list := slices.DeleteFunc(cases(size), func(c testCase) bool { return !chosen(o.Workloads, c.Name) })
+	list := slices.DeleteFunc(cases(size), func(c testCase) bool { return !selected(o.Workloads, c.Name) })
 	if len(list) == 0 {
-		return nil, fmt.Errorf(`there is no workload %s of this size: see "bench list"`, strings.Join(o.Workloads, ", "))
+		return nil, fmt.Errorf(`no workload %s at this size: see "bench list"`, strings.Join(o.Workloads, ", "))
 	}
 	s, err := startServers(ctx, o.Folder, o.Progress)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.stop(context.WithoutCancel(ctx))) }()
-	ready, gone := prepare(ctx, s.folder, o)
+	ready, unavailable := prepare(ctx, s.folder, o)
 	if len(ready) == 0 {
-		return nil, errors.Join(errors.New("none of the peers can be measured"), reasons(gone))
+		return nil, errors.Join(errors.New("none of the peers can be measured"), reasons(unavailable))
 	}
 	out = &record.Results{Began: time.Now(), Size: size.String(), Rounds: o.Rounds, Commit: commit(ctx), Machine: machine(ctx, ready)}
 	if out.Settings, err = s.settings(ctx); err != nil {
@@ -64,15 +64,15 @@ func Run(ctx context.Context, o Options) (out *record.Results, err error) {
 	for _, p := range ready {
 		out.Peers = append(out.Peers, p.peers()...)
 	}
-	for _, m := range gone {
+	for _, m := range unavailable {
 		out.Peers = append(out.Peers, record.Peer{Name: m.peer, Missing: m.why.Error()})
 	}
 	steps := plan(list, ready, size, o.Rounds)
 	var total time.Duration
 	for _, step := range steps {
-		total += step.about()
+		total += step.estimate()
 	}
-	o.Progress(fmt.Sprintf("%d runs, about %v where nothing else runs", len(steps), max(total.Round(time.Minute), time.Minute)))
+	o.Progress(fmt.Sprintf("%d runs, about %v on an idle machine", len(steps), max(total.Round(time.Minute), time.Minute)))
 	for i, step := range steps {
 		run := s.run(ctx, step)
 		if ctx.Err() != nil {
@@ -129,13 +129,13 @@ func (s *servers) run(ctx context.Context, step step) record.Run {
 	out := record.Run{Case: step.Name, Peer: step.variant.Name, Round: step.round}
 	task := step.task
 	task.Folder = s.folder
-	err := s.empty(ctx, step.variant, &task)
+	err := s.resetStore(ctx, step.variant, &task)
 	if err == nil {
 		out.Calibration, err = calibrate(s.folder)
 	}
 	if err == nil {
-		m := &measured{servers: s, snapshot: step.snapshot}
-		out.Figures, err = do(ctx, step.program, task, m)
+		m := &meter{servers: s, snapshot: step.snapshot}
+		out.Figures, err = runTask(ctx, step.program, task, m)
 		out.Cost = m.cost
 	}
 	if err != nil {
@@ -144,7 +144,7 @@ func (s *servers) run(ctx context.Context, step step) record.Run {
 	return out
 }
 
-// outcome says in a few words what came of a run.
+// outcome summarizes a run for the progress line.
 func outcome(r record.Run, c testCase) string {
 	if r.Error != "" {
 		return "failed: " + r.Error
@@ -156,9 +156,9 @@ func outcome(r record.Run, c testCase) string {
 	return fmt.Sprintf("%10.1f %s", r.Figures.Values[c.Value], unit)
 }
 
-func reasons(gone []missing) error {
+func reasons(unavailable []missing) error {
 	var all []error
-	for _, m := range gone {
+	for _, m := range unavailable {
 		all = append(all, fmt.Errorf("%s: %w", m.peer, m.why))
 	}
 	return errors.Join(all...)

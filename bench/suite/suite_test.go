@@ -21,15 +21,16 @@ func inModule(t *testing.T) string {
 	t.Chdir("..")
 	folder, err := os.MkdirTemp(DefaultFolder, "coppice-bench-test-") //nolint:usetesting // a disk, which t.TempDir may not be on
 	require.NoError(t, err)
-	require.NoError(t, os.Chmod(folder, 0o755)) // the account that runs PostgreSQL must be able to pass
+	require.NoError(t, os.Chmod(folder, 0o755)) // the account that runs PostgreSQL needs access
 	t.Cleanup(func() { require.NoError(t, os.Remove(folder), "nothing is left in it") })
 	return folder
 }
 
-func TestABenchmarkRunMeasuresAndLeavesNothing(t *testing.T) {
+func TestRunMeasuresAndCleansUp(t *testing.T) {
 	folder := inModule(t)
 	got, err := Run(t.Context(), Options{
-		Short: true, Folder: folder, Workloads: []string{"flat", "trees/100"}, Peers: []string{"coppice", "bare"}, Progress: func(line string) { t.Log(line) },
+		Short: true, Folder: folder, Workloads: []string{"flat", "trees/100"}, Peers: []string{"coppice", "bare"},
+		Progress: func(line string) { t.Log(line) },
 	})
 	require.NoError(t, err)
 	require.Len(t, got.Runs, 4+3)
@@ -44,7 +45,7 @@ func TestABenchmarkRunMeasuresAndLeavesNothing(t *testing.T) {
 	require.Equal(t, "on", got.Settings["PostgreSQL synchronous_commit"])
 }
 
-func TestAnInterruptedBenchmarkRunKeepsWhatItHasAndLeavesNothing(t *testing.T) {
+func TestInterruptedRunKeepsPartialResultsAndCleansUp(t *testing.T) {
 	folder := inModule(t)
 	ctx, interrupt := context.WithCancelCause(t.Context())
 	stop := errors.New("Ctrl-C")

@@ -1,32 +1,32 @@
-// Package wire is what the harness and the programs of the peers say to each other.
+// Package wire defines the protocol between the harness and the peers' programs.
 //
-// Each peer is a program of its own, in Go or for Node, so that its memory is its own, and so that one which hangs or
-// crashes takes nobody with it. Called with the argument "describe", it writes a [Description] to its standard output.
-// Called with "run", it reads a [Task] from its standard input, does it once, and writes [Message] after [Message] to its
-// file descriptor 3, each as a line of JSON; the last has the [Figures], or an error.
+// Each peer is a separate Go or Node program, so that its memory can be measured and a hang or crash affects no other.
+// With the argument "describe", it writes a [Description] to standard output. With "run", it reads a [Task] from
+// standard input, runs it once, and writes each [Message] to file descriptor 3 as a line of JSON. The last message has
+// the [Figures] or an error.
 //
-// Where the measured part begins and ends, the program says so and waits for a line on its standard input: the
-// harness then reads what the servers have used so far. When its standard input ends, so does the program.
+// At the start and the end of the measured part, the program sends a mark and waits for a line on standard input, while
+// the harness samples the servers' resource use. The program exits when standard input is closed.
 package wire
 
 // Workloads, as programs know them.
 const (
 	Flat    = "flat"    // jobs that are there before the workers start
-	Trees   = "trees"   // the same of trees whose results are rolled up
+	Trees   = "trees"   // the same with trees, whose results are rolled up
 	Steady  = "steady"  // producers and workers together
-	Burst   = "burst"   // many jobs at once for workers that had none, on tables that PostgreSQL knows as empty
+	Burst   = "burst"   // a sudden load on idle workers, with tables that were analyzed while empty
 	Latency = "latency" // from the insert to the handler's start
 	Restore = "restore" // dead jobs made runnable
 	Outage  = "outage"  // the same while others are inserted and run
 	Last    = "last"    // from the end of the last child to the start of its parent
-	Serve   = "serve"   // a worker until it is told to end: those of a task with Processes have it
-	Own     = "own"     // what only one peer does, and measures by itself
+	Serve   = "serve"   // one of the worker processes of a task with Processes
+	Own     = "own"     // a measurement that one peer implements itself
 
-	// RestoreTrees is no workload: a peer that can do it restores trees, and others get as many jobs that stand alone.
+	// RestoreTrees is a capability, not a workload. Peers without it restore the same number of independent jobs.
 	RestoreTrees = "restore-trees"
 )
 
-// Description says what a program can do.
+// Description describes a program's variants.
 type Description struct {
 	Version  string    `json:"version"` // of the peer
 	Variants []Variant `json:"variants"`
@@ -37,38 +37,38 @@ type Variant struct {
 	Name     string `json:"name"`     // as in river-bench
 	Settings string `json:"settings"` // in words, for the reader of a table
 	Redis    bool   `json:"redis"`    // it keeps its jobs in Redis, not in PostgreSQL
-	// Connections to PostgreSQL, at most, where it does best with another number than the others; 0: it does not.
+	// Connections overrides the maximum number of connections to PostgreSQL; 0: the common default.
 	Connections int `json:"connections,omitempty"`
-	// Minor: it is there to be compared with the peer's main setting, and has no line in plots.
+	// Minor variants are only for comparison with the peer's main one, and have no line in plots.
 	Minor bool `json:"minor,omitempty"`
-	// Can has the workloads that the peer has an API for, and about how many jobs a second it does of each: what is slow is
-	// given less to do.
+	// Can maps each workload that the peer supports to its approximate rate in jobs a second. Slow peers get fewer
+	// jobs.
 	Can map[string]int `json:"can"`
 }
 
-// Task is one run of a workload. What a workload has no use for is zero.
+// Task is one run of a workload. Fields that the workload does not use are zero.
 type Task struct {
 	Case        string  `json:"case"` // its name
 	Variant     string  `json:"variant"`
 	Workload    string  `json:"workload"`
 	Database    string  `json:"database"`    // URL of an empty database
 	Redis       string  `json:"redis"`       // path of the unix socket of an empty server
-	Folder      string  `json:"folder"`      // for files of the run; every account may pass
+	Folder      string  `json:"folder"`      // for the run's files; accessible to every account
 	Connections int     `json:"connections"` // to PostgreSQL, at most
-	Jobs        int     `json:"jobs"`        // to insert before the clock starts; of trees: at least so many, in whole trees
+	Jobs        int     `json:"jobs"`        // to insert before the clock starts; rounded up to whole trees
 	Children    int     `json:"children"`    // of each job that has any
 	Levels      int     `json:"levels"`      // of jobs with children
 	Seconds     float64 `json:"seconds"`     // for which producers insert
 	Rate        float64 `json:"rate"`        // inserts a second; 0: as fast as workers keep up
 	Producers   int     `json:"producers"`   // that insert one job at a time; 0: one that inserts batches
-	Groups      int     `json:"groups"`      // jobs are of so many groups, of which one job runs at a time
-	GroupEvery  int     `json:"group_every"` // only one job in so many has a group; 0: all have
+	Groups      int     `json:"groups"`      // number of groups, each of which runs one job at a time
+	GroupEvery  int     `json:"group_every"` // only every nth job has a group; 0: all have one
 	Processes   int     `json:"processes"`   // workers, each in a process of its own; 0: one, in this process
 	History     int     `json:"history"`     // jobs that ended before
 	Dead        int     `json:"dead"`        // jobs that died before
 	Parked      int     `json:"parked"`      // jobs that are due in a year
-	Due         float64 `json:"due"`         // jobs are due so many seconds after their insert
-	Serve       bool    `json:"serve"`       // what an outage's restore brings back is run at once
+	Due         float64 `json:"due"`         // delay of each job, in seconds
+	Serve       bool    `json:"serve"`       // run an outage's restored jobs at once
 	Burn        float64 `json:"burn"`        // seconds for which a backend only computes, in place of an outage's restore
 	Pairs       int     `json:"pairs"`       // of short drains after a flat one: one in Database, one in Control
 	PairJobs    int     `json:"pair_jobs"`   // in each of those drains
@@ -90,7 +90,7 @@ const (
 	End   = "end"
 )
 
-// Message is a line of a program's. One field is set.
+// Message is one line of a program's output. One field is set.
 type Message struct {
 	Mark    string   `json:"mark,omitempty"` // Begin or End: the program waits for an answer
 	Figures *Figures `json:"figures,omitempty"`
@@ -120,5 +120,5 @@ const (
 	Rise       = "rise"    // of an outage's foreground: the p99 during the restore, as a multiple of that before
 	Paired     = "paired"  // rate in the filled database as a share of that in the control: the median of the pairs
 	Kept       = "kept"    // time that the inserts were scheduled to take, as a share of what they took
-	Repeats    = "repeats" // runs of jobs that had run
+	Repeats    = "repeats" // repeated runs of jobs
 )

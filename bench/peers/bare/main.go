@@ -1,6 +1,6 @@
-// Program bare is the limit: what PostgreSQL does of a queue's work with nothing around it. One loop on one connection
-// claims a thousand rows of a minimal table with SKIP LOCKED, calls the handlers and deletes the rows, in one
-// transaction. It has no retries, no leases, no history and no wake-ups: it is there to be held against, not to be used.
+// Program bare is the baseline: a queue's work in PostgreSQL with nothing around it. One loop on one connection claims
+// a thousand rows of a minimal table with SKIP LOCKED, calls the handlers and deletes the rows, in one transaction. It
+// has no retries, leases, history or notifications, and is only for comparison.
 //
 // The variant bare-claims shows what the row writes of an engine cost by themselves, on the same minimal table.
 package main

@@ -3,14 +3,14 @@ package main
 // claiming is the name of the variant whose claims commit.
 const claiming = "bare-claims"
 
-// protocol is what the variants differ in.
+// protocol holds the statements that differ between the variants.
 type protocol struct {
 	loops      int
 	moreTables string
 	claimSQL   string   // returns up to $1 rows that are ready
 	afterClaim []string // run before the handlers
 	endSQL     string   // the tasks $1 have completed
-	burySQL    string   // the tasks $1 have died: all of a batch, or none
+	deadSQL    string   // the tasks $1 have died: all of a batch, or none
 	restoreSQL string
 	busySQL    string
 }
@@ -21,7 +21,7 @@ func inPlace() protocol {
 		loops:      1,
 		claimSQL:   `SELECT id, parent, args FROM task WHERE pending = 0 ORDER BY id LIMIT $1 FOR UPDATE SKIP LOCKED`,
 		endSQL:     `DELETE FROM task WHERE id = ANY ($1)`,
-		burySQL:    `UPDATE task SET pending = -1 WHERE id = ANY ($1)`,
+		deadSQL:    `UPDATE task SET pending = -1 WHERE id = ANY ($1)`,
 		restoreSQL: `UPDATE task SET pending = 0 WHERE pending = -1`,
 		busySQL:    `SELECT EXISTS (SELECT FROM task WHERE pending >= 0)`,
 	}
@@ -40,7 +40,7 @@ func withClaims() protocol {
 			RETURNING id, parent, args`,
 		afterClaim: []string{`SET LOCAL synchronous_commit = off`, `COMMIT`, `BEGIN`},
 		endSQL:     `WITH gone AS (DELETE FROM task WHERE id = ANY ($1) RETURNING *) INSERT INTO history SELECT * FROM gone`,
-		burySQL:    `WITH gone AS (DELETE FROM task WHERE id = ANY ($1) RETURNING *) INSERT INTO dead SELECT * FROM gone`,
+		deadSQL:    `WITH gone AS (DELETE FROM task WHERE id = ANY ($1) RETURNING *) INSERT INTO dead SELECT * FROM gone`,
 		restoreSQL: `WITH back AS (DELETE FROM dead RETURNING *) INSERT INTO task SELECT id, parent, 0, args FROM back`,
 		busySQL:    `SELECT EXISTS (SELECT FROM task)`,
 	}

@@ -13,14 +13,14 @@ import (
 // pinSQL keeps the loop to index lookups. A plan made while the tables were nearly empty would scan them in every round.
 const pinSQL = `SET enable_seqscan = off; SET jit = off`
 
-// resultsSQL reads what the children of parents returned.
+// resultsSQL reads the results of the given parents' children.
 const resultsSQL = `SELECT parent, value FROM result WHERE parent = ANY ($1)`
 
-// When tasks end, their results stay for their parents, and the parents count them off.
+// When tasks finish, their results are stored for their parents, whose counters go down.
 const (
-	spentSQL = `DELETE FROM result WHERE parent = ANY ($1)`
-	keepSQL  = `INSERT INTO result SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::text[])`
-	// countSQL has no join, which would walk all of task_pkey if the table was analysed when nearly empty.
+	deleteResultsSQL = `DELETE FROM result WHERE parent = ANY ($1)`
+	insertResultsSQL = `INSERT INTO result SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::text[])`
+	// countSQL has no join, which would walk all of task_pkey if the table was analyzed when nearly empty.
 	countSQL = `UPDATE task SET pending = pending - ($2::int[])[array_position($1::bigint[], id)] WHERE id = ANY ($1)`
 )
 
@@ -65,7 +65,7 @@ func (s *system) do(ctx context.Context, conn *pgx.Conn, h drive.Handler, tasks 
 			}
 		}
 		if len(dead) > 0 {
-			end.Queue(s.burySQL, dead)
+			end.Queue(s.deadSQL, dead)
 			return nil
 		}
 		end.Queue(s.endSQL, ids)
@@ -105,10 +105,10 @@ func (s *system) do(ctx context.Context, conn *pgx.Conn, h drive.Handler, tasks 
 		}
 	}
 	if len(gathered) > 0 {
-		end.Queue(spentSQL, ids)
+		end.Queue(deleteResultsSQL, ids)
 	}
 	if len(parents) > 0 {
-		end.Queue(keepSQL, parents, children, values)
+		end.Queue(insertResultsSQL, parents, children, values)
 		distinct, counts := tally(parents)
 		end.Queue(countSQL, distinct, counts)
 	}

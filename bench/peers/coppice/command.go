@@ -17,14 +17,14 @@ const (
 	startCalls = 5
 )
 
-// Measure has the command line's cases.
+// Measure runs the command-line cases.
 func (s *system) Measure(ctx context.Context) (*wire.Figures, error) {
 	folder, err := os.MkdirTemp(s.env.Task.Folder, "command-")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(folder)                      //nolint:errcheck // the folder above goes too
-	if err := os.Chmod(folder, 0o755); err != nil { //nolint:gosec // the account that runs PostgreSQL must be able to pass
+	defer os.RemoveAll(folder)                      //nolint:errcheck // the parent folder is removed too
+	if err := os.Chmod(folder, 0o755); err != nil { //nolint:gosec // the account that runs PostgreSQL needs access
 		return nil, err
 	}
 	binary := filepath.Join(folder, "coppice")
@@ -41,7 +41,7 @@ func (s *system) Measure(ctx context.Context) (*wire.Figures, error) {
 		return nil, err
 	}
 	if s.env.Task.Case == "commands/help" {
-		return clocked(helpCalls, func() error { return command(binary, "--help") }, nil)
+		return timeCalls(helpCalls, func() error { return command(binary, "--help") }, nil)
 	}
 	// The first time makes the database.
 	stop := func() error { return command(binary, "db", "stop") }
@@ -51,11 +51,11 @@ func (s *system) Measure(ctx context.Context) (*wire.Figures, error) {
 	if err := stop(); err != nil {
 		return nil, err
 	}
-	return clocked(startCalls, func() error { return command(binary, "db", "start") }, stop)
+	return timeCalls(startCalls, func() error { return command(binary, "db", "start") }, stop)
 }
 
-// clocked measures how long each of several calls takes. What is called after each is not on the clock.
-func clocked(calls int, do, after func() error) (*wire.Figures, error) {
+// timeCalls times several calls of do. It calls after, if not nil, after each one, off the clock.
+func timeCalls(calls int, do, after func() error) (*wire.Figures, error) {
 	took := make([]float64, calls)
 	for i := range took {
 		began := time.Now()

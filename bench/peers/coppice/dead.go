@@ -26,13 +26,13 @@ func (s *system) Restore(ctx context.Context) (int, error) {
 	return int(bulk.Jobs), nil
 }
 
-// endsSQL reads the history whole: a job's row is written by the transaction that ends it.
-const endsSQL = `SELECT (parent.args->>'n')::int, max(pg_xact_commit_timestamp(child.xmin))
+// commitTimesSQL scans the history, whose rows are written by the transactions that finish the jobs.
+const commitTimesSQL = `SELECT (parent.args->>'n')::int, max(pg_xact_commit_timestamp(child.xmin))
 	FROM %[1]s.history AS child JOIN %[1]s.history AS parent ON parent.id = child.parent_id GROUP BY parent.id, 1`
 
-// Ends says when parents' last children ended.
-func (s *system) Ends(ctx context.Context) (map[int]time.Time, error) {
-	rows, err := s.env.Pool.Query(ctx, fmt.Sprintf(endsSQL, migrations.DefaultSchema))
+// CommitTimes returns the commit time of each parent's last child.
+func (s *system) CommitTimes(ctx context.Context) (map[int]time.Time, error) {
+	rows, err := s.env.Pool.Query(ctx, fmt.Sprintf(commitTimesSQL, migrations.DefaultSchema))
 	if err != nil {
 		return nil, err
 	}

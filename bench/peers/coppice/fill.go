@@ -16,7 +16,7 @@ const (
 	parkedFor = 365 * 24 * time.Hour
 )
 
-// What jobs that ended and died leave behind, each with an id of its own from the sequence. No locks.
+// These insert the rows of completed and dead jobs, with ids from the sequence. No locks.
 const (
 	historySQL = `INSERT INTO %[1]s.history (id, root_id, state, queue, kind, args, attempt, started_at)
 		SELECT id, id, 'completed', 'default', 'leaf', json_build_object('n', id), 1, now()
@@ -27,7 +27,7 @@ const (
 		FROM (SELECT nextval('%[1]s.job_ids') AS id FROM generate_series(1, $1)) AS ids`
 )
 
-// Fill makes the tables as large as the task says.
+// Fill adds the task's background rows.
 func (s *system) Fill(ctx context.Context) error {
 	task := s.env.Task
 	if task.History+task.Dead+task.Parked == 0 {
@@ -55,7 +55,7 @@ func (s *system) Fill(ctx context.Context) error {
 		}
 		s.parked = receipts[len(receipts)-1].ID
 	}
-	// It would come by itself, in the middle of the measurement.
+	// Otherwise autovacuum would run in the middle of the measurement.
 	_, err := s.env.Pool.Exec(ctx, "VACUUM ANALYZE")
 	return err
 }

@@ -19,15 +19,18 @@ import (
 func main() {
 	drive.Main(drive.Program{Variants: []drive.Variant{
 		{
-			Variant: wire.Variant{Name: "coppice", Settings: "defaults: 100 handlers at once, finished jobs kept for a week, a reaper beside each worker", Can: map[string]int{
-				wire.Flat: 50_000, wire.Trees: 40_000, wire.Steady: 20_000, wire.Latency: 5_000,
-				wire.Restore: 50_000, wire.RestoreTrees: 50_000, wire.Outage: 50_000, wire.Last: 5_000, wire.Own: 1,
-			}},
+			Variant: wire.Variant{
+				Name: "coppice", Settings: "defaults: 100 handlers at once, finished jobs kept for a week, a reaper beside each worker",
+				Can: map[string]int{
+					wire.Flat: 50_000, wire.Trees: 40_000, wire.Steady: 20_000, wire.Latency: 5_000,
+					wire.Restore: 50_000, wire.RestoreTrees: 50_000, wire.Outage: 50_000, wire.Last: 5_000, wire.Own: 1,
+				},
+			},
 			Open: open,
 		},
 		{
 			Variant: wire.Variant{
-				Name: "coppice-no-history", Settings: "defaults, and no row of finished jobs", Minor: true,
+				Name: "coppice-no-history", Settings: "defaults, without a history of finished jobs", Minor: true,
 				Can: map[string]int{wire.Flat: 60_000},
 			},
 			Open: open,
@@ -55,7 +58,7 @@ func open(ctx context.Context, env drive.Env) (drive.System, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A worker makes the partitions too, once a day: not on the clock.
+	// Create the history partitions now, so that a worker does not do it on the clock.
 	if _, err := client.Store().EnsureHistory(ctx); err != nil {
 		return nil, err
 	}
@@ -71,7 +74,7 @@ type leaf struct {
 	N int `json:"n"`
 }
 
-// Kind names it.
+// Kind returns the job's kind.
 func (leaf) Kind() string { return "leaf" }
 
 // branch is a job with children.
@@ -79,7 +82,7 @@ type branch struct {
 	N int `json:"n"`
 }
 
-// Kind names it.
+// Kind returns the job's kind.
 func (branch) Kind() string { return "branch" }
 
 func (s *system) job(n int) *tree.Node {
@@ -113,22 +116,22 @@ func (s *system) InsertOne(ctx context.Context, n int) error {
 func (s *system) InsertTrees(ctx context.Context, roots []drive.Node) error {
 	trees := make([]*tree.Node, len(roots))
 	for i, root := range roots {
-		trees[i] = s.grow(root)
+		trees[i] = s.newTree(root)
 	}
 	_, err := s.client.InsertMany(ctx, trees...)
 	return err
 }
 
-func (s *system) grow(n drive.Node) *tree.Node {
+func (s *system) newTree(n drive.Node) *tree.Node {
 	if len(n.Children) == 0 {
 		return tree.New(leaf{n.N}, s.options...)
 	}
 	node := tree.New(branch{n.N}, s.options...)
 	if s.env.Task.Workload == wire.Restore {
-		node = node.With(tree.OnDead(tree.Proceed)) // its children die, and it is to run all the same, and die too
+		node = node.With(tree.OnDead(tree.Proceed)) // so that it runs, and fails, after its children have died
 	}
 	for _, child := range n.Children {
-		node.Add(s.grow(child))
+		node.Add(s.newTree(child))
 	}
 	return node
 }

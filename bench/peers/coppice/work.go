@@ -13,16 +13,16 @@ import (
 // front is the queue beside the default one.
 const front = "front"
 
-// visit is a job of the front queue.
-type visit struct {
+// frontJob is a job of the front queue.
+type frontJob struct {
 	N int `json:"n"`
 }
 
-// Kind names it.
-func (visit) Kind() string { return "visit" }
+// Kind returns the job's kind.
+func (frontJob) Kind() string { return "visit" }
 
 func (s *system) InsertFront(ctx context.Context, n int) error {
-	_, err := s.client.Insert(ctx, tree.New(visit{n}, tree.Queue(front)))
+	_, err := s.client.Insert(ctx, tree.New(frontJob{n}, tree.Queue(front)))
 	return err
 }
 
@@ -56,7 +56,7 @@ func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Contex
 	queues := map[string]engine.QueueConfig{}
 	if h.Front != nil {
 		queues[front] = engine.QueueConfig{}
-		engine.MustWork(handlers, func(_ context.Context, job *engine.Job[visit]) (engine.None, error) {
+		engine.MustWork(handlers, func(_ context.Context, job *engine.Job[frontJob]) (engine.None, error) {
 			h.Front(job.Args.N)
 			return engine.None{}, nil
 		})

@@ -25,8 +25,9 @@ const (
 func main() {
 	drive.Main(drive.Program{Module: "github.com/dbos-inc/dbos-transact-golang", Variants: []drive.Variant{{
 		Variant: wire.Variant{
-			Name: "dbos", Settings: fmt.Sprintf("a queue without limits that is polled every %v; parents start their children when they run", poll),
-			Can: map[string]int{wire.Flat: 1_700, wire.Trees: 500, wire.Steady: 1_000, wire.Latency: 1_000},
+			Name:     "dbos",
+			Settings: fmt.Sprintf("a queue without limits that is polled every %v; parents start their children when they run", poll),
+			Can:      map[string]int{wire.Flat: 1_700, wire.Trees: 500, wire.Steady: 1_000, wire.Latency: 1_000},
 		},
 		Open: open,
 	}}})
@@ -39,7 +40,7 @@ type system struct {
 
 func open(ctx context.Context, env drive.Env) (drive.System, error) {
 	s := &system{env: env}
-	// A first context makes the tables.
+	// The first context creates the tables.
 	worker, err := s.context(ctx)
 	if err != nil {
 		return nil, err
@@ -55,7 +56,7 @@ func (s *system) context(ctx context.Context) (dbos.Context, error) {
 	return dbos.NewContext(ctx, dbos.Config{AppName: "bench", SystemDBPool: s.env.Pool, Logger: slog.New(slog.DiscardHandler)})
 }
 
-// parent is what a job with children is given.
+// parent is the input of a job with children.
 type parent struct{ Node drive.Node }
 
 func (s *system) Insert(ctx context.Context, from, to int) error {
@@ -119,7 +120,8 @@ func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Contex
 }
 
 func (s *system) Busy(ctx context.Context) (busy bool, err error) {
-	err = s.env.Pool.QueryRow(ctx, `SELECT EXISTS (SELECT FROM dbos.workflow_status WHERE status IN ('ENQUEUED', 'PENDING', 'DELAYED'))`).Scan(&busy)
+	err = s.env.Pool.QueryRow(ctx, `SELECT EXISTS (SELECT FROM dbos.workflow_status
+		WHERE status IN ('ENQUEUED', 'PENDING', 'DELAYED'))`).Scan(&busy)
 	return busy, err
 }
 

@@ -43,7 +43,7 @@ type system struct {
 }
 
 func open(ctx context.Context, env drive.Env) (drive.System, error) {
-	// Its tables come as a file for psql, in its module.
+	// Its schema is an SQL file in its module.
 	folder, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", module).Output()
 	if err != nil {
 		return nil, fmt.Errorf("find the tables of gue: %w", err)

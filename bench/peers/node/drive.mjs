@@ -1,9 +1,9 @@
-// What the package drive is for peers in Go: the same workloads, against a system of this shape, whose jobs have
-// numbers that their handlers are told.
+// The Node equivalent of package drive. It runs the same workloads against a system with these methods. Jobs are
+// numbered, and their handlers receive the number.
 //
 //   insert(from, to)     inserts a batch            insertOne(n)     inserts one
-//   insertTrees(roots)   roots of {n, children}     restore()        makes dead jobs runnable, answers how many
-//   work({run, gather})  starts a worker, answers a function that stops it
+//   insertTrees(roots)   roots of {n, children}     restore()        makes dead jobs runnable, returns how many
+//   work({run, gather})  starts a worker, returns a function that stops it
 //   busy()               whether jobs are left that have not ended
 //   close()
 //
@@ -14,7 +14,7 @@ import { workloads } from "./workloads.mjs";
 
 const version = (name) => JSON.parse(readFileSync(new URL(`node_modules/${name}/package.json`, import.meta.url))).version;
 
-// main is the program: variants have a description, as wire.Variant, and open(task), which answers a system.
+// main runs the program. Each variant has the fields of wire.Variant, and open(task), which returns a system.
 export async function main(packageName, variants) {
   if (process.argv[2] === "describe") {
     const described = variants.map(({ open, ...description }) => description);
@@ -24,29 +24,29 @@ export async function main(packageName, variants) {
   const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
   const task = JSON.parse((await lines.next()).value);
   const send = (message) => writeSync(3, JSON.stringify(message) + "\n");
-  // mark tells the harness where the measured part begins or ends, and lets it look at the servers.
+  // mark notifies the harness that the measured part begins or ends, and waits while it samples the servers.
   const mark = async (name) => {
     send({ mark: name });
     if ((await lines.next()).done) throw new Error("the harness is gone");
   };
-  process.stdin.on("end", () => process.exit(1)); // nobody is there to measure for
+  process.stdin.on("end", () => process.exit(1)); // the harness has exited
   try {
     const system = await variants.find((v) => v.name === task.variant).open(task);
     send({ figures: await workloads[task.workload]({ task, system, mark, ledger: new Ledger() }) });
   } catch (error) {
     send({ error: String(error.stack ?? error) });
   }
-  process.exit(0); // whatever still polls
+  process.exit(0); // even if the peer is still polling
 }
 
-// Ledger knows which jobs have run.
+// Ledger records which jobs have run.
 class Ledger {
   seen = new Uint8Array(1 << 16);
   ran = 0;
   repeats = 0;
   wrong = 0; // parents that have not read exactly their children's results
 
-  anew() {
+  fresh() {
     return new Ledger();
   }
 
@@ -64,7 +64,7 @@ class Ledger {
     this.ran++;
   }
 
-  // reached returns when so many jobs have run. It gives up when none has for a minute.
+  // reached returns when the given number of jobs have run. It fails after a minute without progress.
   async reached(jobs) {
     for (let last = this.ran, moved = Date.now(); this.ran < jobs; await pause(1)) {
       if (this.ran !== last) [last, moved] = [this.ran, Date.now()];

@@ -3,12 +3,12 @@ import { Logger, makeWorkerUtils, run, WorkerPreset } from "graphile-worker";
 import pg from "pg";
 import { main } from "./drive.mjs";
 
-// What its page on performance has: https://worker.graphile.org/docs/performance
+// The settings of its performance page: https://worker.graphile.org/docs/performance
 const documented = { concurrentJobs: 24, maxPoolSize: 25 };
 const batching = { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
 
 const open = (worker) => async (task) => {
-  const pool = new pg.Pool({ connectionString: task.database, max: 1 }); // to look whether jobs are left
+  const pool = new pg.Pool({ connectionString: task.database, max: 1 }); // for the check for remaining jobs
   const preset = { extends: [WorkerPreset], worker: { ...worker, connectionString: task.database, logger: new Logger(() => () => {}) } };
   const utils = await makeWorkerUtils({ preset });
   await utils.migrate();
@@ -27,7 +27,7 @@ const open = (worker) => async (task) => {
 await main("graphile-worker", [
   {
     name: "graphile-local",
-    settings: "those of its page on performance: 24 jobs at once, a local queue of 500, completions in batches",
+    settings: "as on its performance page: 24 jobs at once, a local queue of 500, completions in batches",
     can: { flat: 40_000, steady: 10_000 },
     open: open({ ...documented, ...batching }),
   },

@@ -3,8 +3,8 @@ import { PgBoss } from "pg-boss";
 import { main } from "./drive.mjs";
 
 const queue = "bench";
-// Fetching goes on without a pause while batches are full, and at its least interval otherwise, beside wake-ups: the end
-// of a job that others wait for sends none.
+// It fetches without a pause while batches are full. Otherwise it polls at its minimum interval as well as listening,
+// because finishing a job that others wait for sends no notification.
 const batches = { batchSize: 1_000, burstWhenBatchFull: true, pollingIntervalSeconds: 0.5, notifyPollingIntervalSeconds: 0.5 };
 
 const open = async (task) => {
@@ -38,7 +38,7 @@ const open = async (task) => {
     },
     work: async ({ run, gather }) => {
       if (task.levels === 0) {
-        // A failure is one of all jobs of the batch.
+        // A failure applies to the whole batch.
         await boss.work(queue, batches, async (jobs) => {
           const ends = await Promise.allSettled(jobs.map(async (job) => run(job.data.n)));
           if (ends.some((end) => end.status === "rejected")) throw new Error("all of a batch fail, or none");
@@ -67,7 +67,8 @@ const open = async (task) => {
         restored += (await boss.retry(queue, rows.map((row) => row.id))).affected;
       }
     },
-    busy: async () => (await sql("SELECT EXISTS (SELECT FROM pgboss.job WHERE name = $1 AND state < 'completed') AS busy", [queue]))[0].busy,
+    busy: async () =>
+      (await sql("SELECT EXISTS (SELECT FROM pgboss.job WHERE name = $1 AND state < 'completed') AS busy", [queue]))[0].busy,
   };
 };
 
@@ -75,7 +76,8 @@ await main("pg-boss", [
   {
     name: "pgboss",
     settings: "batches of 1,000 without a pause while they are full, LISTEN, a partition of its own; " +
-      "flows are resolved by a timer at its minimum of one second, so each level of parents waits for a tick, which bounds its rates of trees",
+      "flows are resolved by a timer at its minimum of one second, so each level of parents waits for a tick, " +
+      "which bounds its rates of trees",
     can: { flat: 25_000, trees: 1_700, steady: 5_000, latency: 1_500, restore: 30_000 },
     open,
   },

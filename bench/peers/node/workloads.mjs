@@ -16,14 +16,14 @@ function handler({ task, ledger }) {
   return {
     run: (n) => ledger.mark(n),
     gather: (n, results, sum) => {
-      if (results !== task.children || !whole(task, sum)) ledger.wrong++;
+      if (results !== task.children || !isSubtreeSize(task, sum)) ledger.wrong++;
       ledger.mark(n);
     },
   };
 }
 
-// settled returns when so many jobs have run and the store has none left. It answers the seconds from since to the start
-// of the check that found none: busy reads one snapshot, taken at its start.
+// settled returns when the given number of jobs have run and the store has none left. Its result is the seconds from
+// since to the start of the check that found none: busy reads one snapshot, taken at its start.
 async function settled({ system, ledger }, jobs, since = 0) {
   await ledger.reached(jobs);
   for (let wait = 1, began = Date.now(); ; wait = Math.min(2 * wait, 16)) {
@@ -34,7 +34,7 @@ async function settled({ system, ledger }, jobs, since = 0) {
   }
 }
 
-// insert puts in all jobs of the task, numbered from first on, and says how many a second.
+// insert inserts the task's jobs, numbered from first, and returns the insert rate.
 async function insert({ system, task }, first = 0) {
   const began = performance.now();
   for (let n = first; n < first + task.jobs; n += insertBatch) {
@@ -62,8 +62,8 @@ function treeSize({ levels, children }, from = 0) {
   return size;
 }
 
-// whole says whether a parent of some level has so many jobs below it.
-function whole(task, below) {
+// isSubtreeSize reports whether a parent at some level has exactly that many descendants.
+function isSubtreeSize(task, below) {
   for (let level = 1; level <= task.levels; level++) {
     if (below === task.children * treeSize(task, level)) return true;
   }
@@ -74,15 +74,15 @@ async function trees(r) {
   const { levels, children, jobs } = r.task;
   const size = treeSize(r.task);
   let n = 0;
-  const grow = (below) => {
+  const newTree = (below) => {
     const node = { n: n++, children: [] };
-    if (below > 0) for (let i = 0; i < children; i++) node.children.push(grow(below - 1));
+    if (below > 0) for (let i = 0; i < children; i++) node.children.push(newTree(below - 1));
     return node;
   };
   const began = performance.now();
   while (n < jobs) {
     const roots = [];
-    for (const first = n; n < jobs && (n === first || n + size <= first + insertBatch); ) roots.push(grow(levels));
+    for (const first = n; n < jobs && (n === first || n + size <= first + insertBatch); ) roots.push(newTree(levels));
     await r.system.insertTrees(roots);
   }
   const figures = await drain(r, n, n / seconds(began));
@@ -126,13 +126,13 @@ async function burst(r) {
   const stop = await system.work(handler(r));
   await settled(r, task.jobs);
   await stop();
-  r.ledger = r.ledger.anew();
+  r.ledger = r.ledger.fresh();
   const started = Promise.withResolvers();
-  const goOn = Promise.withResolvers();
+  const resume = Promise.withResolvers();
   await system.work({ ...handler(r), run: async (n) => {
     if (n === 0) {
       started.resolve();
-      await goOn.promise;
+      await resume.promise;
     }
     r.ledger.mark(n);
   } });
@@ -144,7 +144,7 @@ async function burst(r) {
     await client.query("VACUUM ANALYZE");
     await client.end();
   }
-  goOn.resolve();
+  resume.resolve();
   for (let n = 1; n < warmUp; n++) await system.insertOne(n);
   await r.ledger.reached(warmUp);
   await r.mark("begin");
@@ -189,17 +189,17 @@ async function restore(r) {
   const restored = await system.restore();
   const took = seconds(began);
   await r.mark("end");
-  if (restored !== task.jobs) throw new Error(`${restored} of ${task.jobs} came back`);
-  r.ledger = r.ledger.anew();
+  if (restored !== task.jobs) throw new Error(`${restored} of ${task.jobs} jobs were restored`);
+  r.ledger = r.ledger.fresh();
   await system.work(handler(r));
   await settled(r, task.jobs);
   return { jobs: task.jobs, seconds: took, values: { rate: task.jobs / took } };
 }
 
-// pace inserts jobs one at a time, so many a second, at random distances: what polls must not be in step with them.
+// pace inserts rate jobs a second, one at a time, at random intervals so that they do not synchronize with a poll.
 async function pace(system, first, rate, period) {
   const inserts = new Map();
-  const underWay = new Set();
+  const inFlight = new Set();
   const began = performance.now();
   let scheduled = 0; // seconds after which the last insert was due
   for (let n = first, due = 0; ; n++) {
@@ -208,12 +208,12 @@ async function pace(system, first, rate, period) {
     scheduled = due;
     const early = due - seconds(began);
     if (early > 0) await pause(1_000 * early);
-    if (underWay.size >= inserters) await Promise.race(underWay);
+    if (inFlight.size >= inserters) await Promise.race(inFlight);
     const at = performance.now();
-    const insert = system.insertOne(n).then(() => inserts.set(n, at)).finally(() => underWay.delete(insert));
-    underWay.add(insert);
+    const insert = system.insertOne(n).then(() => inserts.set(n, at)).finally(() => inFlight.delete(insert));
+    inFlight.add(insert);
   }
-  await Promise.all(underWay);
+  await Promise.all(inFlight);
   return { inserts, scheduled };
 }
 

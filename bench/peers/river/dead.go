@@ -11,21 +11,21 @@ import (
 // front is the queue beside the default one.
 const front = "front"
 
-// visit is a job of the front queue.
-type visit struct {
+// frontJob is a job of the front queue.
+type frontJob struct {
 	N int `json:"n"`
 }
 
-// Kind names it.
-func (visit) Kind() string { return "visit" }
+// Kind returns the job's kind.
+func (frontJob) Kind() string { return "visit" }
 
 func (s *system) InsertFront(ctx context.Context, n int) error {
-	_, err := s.client.Insert(ctx, visit{n}, &river.InsertOpts{Queue: front})
+	_, err := s.client.Insert(ctx, frontJob{n}, &river.InsertOpts{Queue: front})
 	return err
 }
 
 const (
-	page     = 10_000 // the most that a list has
+	page     = 10_000 // the maximum size of a list
 	retriers = 20     // retries at once
 )
 

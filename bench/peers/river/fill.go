@@ -9,7 +9,7 @@ import (
 const fillSQL = `INSERT INTO river_job (state, kind, queue, args, priority, max_attempts, attempt, attempted_at, finalized_at)
 	SELECT $1, 'noop', 'default', jsonb_build_object('n', i), 1, 25, 1, now(), now() FROM generate_series(1, $2::int) AS i`
 
-// Fill makes the table as large as the task says.
+// Fill adds the task's background rows.
 func (s *system) Fill(ctx context.Context) error {
 	task := s.env.Task
 	if task.History+task.Dead == 0 {

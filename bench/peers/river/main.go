@@ -1,4 +1,4 @@
-// Program river is River under measurement, at three settings, and at the trees that its users write by hand.
+// Program river is River under measurement, at three settings and with hand-written trees.
 package main
 
 import (
@@ -10,8 +10,8 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// handConnections is what trees by hand do best with: more of them wait for each other at the parent's row.
-const handConnections = 4
+// treeConnections is the best pool size for hand-written trees: more connections only contend for the parent's row.
+const treeConnections = 4
 
 func main() {
 	defaults := river.Config{Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: 100}}}
@@ -24,7 +24,7 @@ func main() {
 	drive.Main(drive.Program{Module: "github.com/riverqueue/river", Variants: []drive.Variant{
 		{
 			Variant: wire.Variant{
-				Name: "river-bench", Settings: "those of its own benchmark: MaxWorkers 2,000, FetchCooldown 2 ms, FetchPollInterval 20 ms",
+				Name: "river-bench", Settings: "as in its own benchmark: MaxWorkers 2,000, FetchCooldown 2 ms, FetchPollInterval 20 ms",
 				Can: map[string]int{
 					wire.Flat: 17_000, wire.Steady: 1_500, wire.Latency: 1_500, wire.Restore: 3_000, wire.Outage: 3_000,
 				},
@@ -33,8 +33,9 @@ func main() {
 		},
 		{
 			Variant: wire.Variant{
-				Name: "river-documented", Settings: "what its documentation says of throughput: FetchCooldown at its least, 1 ms; MaxWorkers 100",
-				Minor: true, Can: map[string]int{wire.Flat: 10_000, wire.Latency: 1_500},
+				Name:     "river-documented",
+				Settings: "as its documentation advises for throughput: the minimum FetchCooldown of 1 ms; MaxWorkers 100",
+				Minor:    true, Can: map[string]int{wire.Flat: 10_000, wire.Latency: 1_500},
 			},
 			Open: opener(documented),
 		},
@@ -47,18 +48,20 @@ func main() {
 		},
 		{
 			Variant: wire.Variant{
-				Name: "river-hand", Connections: handConnections, Settings: "trees by hand: children count their parent down in a table, without a transaction; " +
+				Name: "river-hand", Connections: treeConnections,
+				Settings: "hand-written trees: children decrement their parent's counter in a table, without a transaction; " +
 					"a crash in between leaves the tree stuck",
 				Can: map[string]int{wire.Trees: 1_200, wire.Last: 1_000},
 			},
-			Open: byHand(benchmark, false),
+			Open: manualTreeOpener(benchmark, false),
 		},
 		{
 			Variant: wire.Variant{
-				Name: "river-hand-tx", Connections: handConnections, Settings: "trees by hand: the same in one transaction with the child's completion",
-				Can: map[string]int{wire.Trees: 500, wire.Last: 500},
+				Name: "river-hand-tx", Connections: treeConnections,
+				Settings: "hand-written trees: the same in one transaction with the child's completion",
+				Can:      map[string]int{wire.Trees: 500, wire.Last: 500},
 			},
-			Open: byHand(benchmark, true),
+			Open: manualTreeOpener(benchmark, true),
 		},
 	}})
 }

@@ -16,7 +16,7 @@ import (
 type system struct {
 	env    drive.Env
 	config river.Config
-	client *river.Client[pgx.Tx] // that inserts; workers have their own
+	client *river.Client[pgx.Tx] // for inserts; workers have their own
 }
 
 func opener(config river.Config) func(context.Context, drive.Env) (drive.System, error) {
@@ -44,10 +44,10 @@ type noop struct {
 	N int `json:"n"`
 }
 
-// Kind names it.
+// Kind returns the job's kind.
 func (noop) Kind() string { return "noop" }
 
-// options of an insert: jobs that are to die do so at once.
+// options returns the insert options. Jobs that must become dead get one attempt.
 func (s *system) options() *river.InsertOpts {
 	if s.env.Task.Workload == wire.Restore || s.env.Task.Workload == wire.Outage {
 		return &river.InsertOpts{MaxAttempts: 1}
@@ -74,7 +74,7 @@ func (s *system) Work(ctx context.Context, h drive.Handler) (func(context.Contex
 	config.Workers = river.NewWorkers()
 	river.AddWorker(config.Workers, river.WorkFunc(func(_ context.Context, job *river.Job[noop]) error { return h.Run(job.Args.N) }))
 	if h.Front != nil {
-		river.AddWorker(config.Workers, river.WorkFunc(func(_ context.Context, job *river.Job[visit]) error {
+		river.AddWorker(config.Workers, river.WorkFunc(func(_ context.Context, job *river.Job[frontJob]) error {
 			h.Front(job.Args.N)
 			return nil
 		}))

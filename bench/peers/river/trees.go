@@ -12,25 +12,25 @@ import (
 	"github.com/coppicehq/coppice/bench/drive"
 )
 
-// handTables are what a user of River's adds for trees: how many children a parent waits for, and what they returned.
-const handTables = `
+// treeTables are what a River user adds for trees: each parent's count of pending children, and their results.
+const treeTables = `
 CREATE TABLE tree_parent (id bigint PRIMARY KEY, parent bigint, pending int NOT NULL);
 CREATE TABLE tree_result (parent bigint, child bigint, size int NOT NULL, PRIMARY KEY (parent, child));`
 
-// hand has trees, written by hand. A parent's job is inserted when its last child has ended.
-type hand struct {
+// manualTrees implements trees on top of River. A parent's job is inserted when its last child has finished.
+type manualTrees struct {
 	*system
-	inTx bool // what a child leaves behind is in one transaction with its completion
+	inTx bool // a child's result is written in the transaction that completes it
 }
 
-func byHand(config river.Config, inTx bool) func(context.Context, drive.Env) (drive.System, error) {
+func manualTreeOpener(config river.Config, inTx bool) func(context.Context, drive.Env) (drive.System, error) {
 	return func(ctx context.Context, env drive.Env) (drive.System, error) {
 		made, err := opener(config)(ctx, env)
 		if err != nil {
 			return nil, err
 		}
-		_, err = env.Pool.Exec(ctx, handTables)
-		return &hand{made.(*system), inTx}, err
+		_, err = env.Pool.Exec(ctx, treeTables)
+		return &manualTrees{made.(*system), inTx}, err
 	}
 }
 
@@ -40,19 +40,19 @@ type child struct {
 	Parent *int `json:"parent"`
 }
 
-// Kind names it.
+// Kind returns the job's kind.
 func (child) Kind() string { return "child" }
 
-// parent is a job that has some.
+// parent is a job that has children.
 type parent struct {
 	N      int  `json:"n"`
 	Parent *int `json:"parent"`
 }
 
-// Kind names it.
+// Kind returns the job's kind.
 func (parent) Kind() string { return "parent" }
 
-func (s *hand) InsertTrees(ctx context.Context, roots []drive.Node) error {
+func (s *manualTrees) InsertTrees(ctx context.Context, roots []drive.Node) error {
 	var parents [][]any
 	var leaves []river.InsertManyParams
 	var add func(n drive.Node, up *int)
@@ -78,7 +78,7 @@ func (s *hand) InsertTrees(ctx context.Context, roots []drive.Node) error {
 	})
 }
 
-func (s *hand) Work(ctx context.Context, h drive.Handler) (func(context.Context) error, error) {
+func (s *manualTrees) Work(ctx context.Context, h drive.Handler) (func(context.Context) error, error) {
 	config := s.config
 	config.Workers = river.NewWorkers()
 	river.AddWorker(config.Workers, river.WorkFunc(func(ctx context.Context, job *river.Job[child]) error {
@@ -117,12 +117,12 @@ type database interface {
 const childEndedSQL = `WITH kept AS (INSERT INTO tree_result VALUES ($1, $2, $3))
 	UPDATE tree_parent SET pending = pending - 1 WHERE id = $1 RETURNING pending, parent`
 
-// end is what a job does last: it leaves its result with its parent, whose job it inserts if it was the last child.
-func end[T river.JobArgs](ctx context.Context, s *hand, job *river.Job[T], n int, up *int, size int) error {
+// end stores a job's result for its parent, and inserts the parent's job if this was the last child.
+func end[T river.JobArgs](ctx context.Context, s *manualTrees, job *river.Job[T], n int, up *int, size int) error {
 	if up == nil {
 		return nil
 	}
-	leave := func(db database, insert func(parent) error) error {
+	recordResult := func(db database, insert func(parent) error) error {
 		next := parent{N: *up}
 		var pending int
 		if err := db.QueryRow(ctx, childEndedSQL, *up, n, size).Scan(&pending, &next.Parent); err != nil || pending > 0 {
@@ -131,13 +131,13 @@ func end[T river.JobArgs](ctx context.Context, s *hand, job *river.Job[T], n int
 		return insert(next)
 	}
 	if !s.inTx {
-		return leave(s.env.Pool, func(next parent) error {
+		return recordResult(s.env.Pool, func(next parent) error {
 			_, err := s.client.Insert(ctx, next, nil)
 			return err
 		})
 	}
 	return pgx.BeginFunc(ctx, s.env.Pool, func(tx pgx.Tx) error {
-		err := leave(tx, func(next parent) error {
+		err := recordResult(tx, func(next parent) error {
 			_, err := s.client.InsertTx(ctx, tx, next, nil)
 			return err
 		})
@@ -146,8 +146,8 @@ func end[T river.JobArgs](ctx context.Context, s *hand, job *river.Job[T], n int
 	})
 }
 
-// Ends says when parents' last children ended: they were the last to write the parents' rows.
-func (s *hand) Ends(ctx context.Context) (map[int]time.Time, error) {
+// CommitTimes returns the commit time of each parent's last child, which was the last to update the parent's row.
+func (s *manualTrees) CommitTimes(ctx context.Context) (map[int]time.Time, error) {
 	rows, err := s.env.Pool.Query(ctx, "SELECT id, pg_xact_commit_timestamp(xmin) FROM tree_parent WHERE pending = 0")
 	if err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// serve is a worker in a process of its own. It starts when the first mark is answered, and stops when the second is.
+// serve runs a worker in a child process, from the reply to its first mark until the reply to its second.
 func serve(ctx context.Context, r *run) (*wire.Figures, error) {
 	if err := r.mark(ctx, wire.Begin); err != nil {
 		return nil, err
@@ -27,20 +27,20 @@ func serve(ctx context.Context, r *run) (*wire.Figures, error) {
 	return &wire.Figures{Jobs: int(r.ledger.ran.Load() + r.ledger.repeats.Load())}, err
 }
 
-// fleet is drain with several workers, each in a process that is ready when the clock starts.
-func (r *run) fleet(ctx context.Context, jobs int) (_ *wire.Figures, err error) {
-	ships := make([]*ship, r.task.Processes)
-	for i := range ships {
-		if ships[i], err = launch(ctx, r.task); err != nil {
+// drainInProcesses is drain with several workers, each in a process that is ready when the clock starts.
+func (r *run) drainInProcesses(ctx context.Context, jobs int) (_ *wire.Figures, err error) {
+	workers := make([]*workerProcess, r.task.Processes)
+	for i := range workers {
+		if workers[i], err = startProcess(ctx, r.task); err != nil {
 			return nil, err
 		}
-		defer ships[i].sink()
+		defer workers[i].kill()
 	}
 	if err := r.mark(ctx, wire.Begin); err != nil {
 		return nil, err
 	}
 	began := time.Now()
-	for _, s := range ships {
+	for _, s := range workers {
 		if err := s.answer(); err != nil {
 			return nil, err
 		}
@@ -61,8 +61,8 @@ func (r *run) fleet(ctx context.Context, jobs int) (_ *wire.Figures, err error) 
 		return nil, err
 	}
 	ran := 0
-	for _, s := range ships {
-		n, err := s.recall()
+	for _, s := range workers {
+		n, err := s.stop()
 		if err != nil {
 			return nil, err
 		}
@@ -74,49 +74,49 @@ func (r *run) fleet(ctx context.Context, jobs int) (_ *wire.Figures, err error) 
 	return &wire.Figures{Jobs: jobs, Seconds: took, Values: map[string]float64{wire.Rate: float64(jobs) / took}}, nil
 }
 
-// ship is a process of a fleet, from the outside.
-type ship struct {
+// workerProcess is a child process that runs serve.
+type workerProcess struct {
 	cmd      *exec.Cmd
 	in       io.WriteCloser
 	out      *os.File
 	messages *bufio.Reader
 }
 
-// launch starts a process, and returns when it is ready to work.
-func launch(ctx context.Context, task wire.Task) (*ship, error) {
+// startProcess starts a process, and returns when it is ready to work.
+func startProcess(ctx context.Context, task wire.Task) (*workerProcess, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	ours, theirs, err := os.Pipe()
+	reader, writer, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, program, "run")
-	cmd.Stderr, cmd.ExtraFiles = os.Stderr, []*os.File{theirs}
+	cmd.Stderr, cmd.ExtraFiles = os.Stderr, []*os.File{writer}
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
 	}
 	err = cmd.Start()
-	_ = theirs.Close() // the process has its own
+	_ = writer.Close() // the process has its own
 	if err != nil {
 		return nil, err
 	}
-	s := &ship{cmd, in, ours, bufio.NewReader(ours)}
+	s := &workerProcess{cmd, in, reader, bufio.NewReader(reader)}
 	task.Workload = wire.Serve
 	if err = json.NewEncoder(in).Encode(task); err == nil {
 		_, err = s.next()
 	}
 	if err != nil {
-		s.sink()
+		s.kill()
 		return nil, fmt.Errorf("start a worker's process: %w", err)
 	}
 	return s, nil
 }
 
 // next reads the next message.
-func (s *ship) next() (m wire.Message, err error) {
+func (s *workerProcess) next() (m wire.Message, err error) {
 	line, err := s.messages.ReadBytes('\n')
 	if err == nil {
 		err = json.Unmarshal(line, &m)
@@ -127,13 +127,13 @@ func (s *ship) next() (m wire.Message, err error) {
 	return m, err
 }
 
-func (s *ship) answer() error {
+func (s *workerProcess) answer() error {
 	_, err := io.WriteString(s.in, "\n")
 	return err
 }
 
-// recall has the worker stop, and says how many jobs it ran.
-func (s *ship) recall() (int, error) {
+// stop stops the worker, and returns the number of jobs that it ran.
+func (s *workerProcess) stop() (int, error) {
 	if _, err := s.next(); err != nil { // the second mark
 		return 0, err
 	}
@@ -147,8 +147,8 @@ func (s *ship) recall() (int, error) {
 	return m.Figures.Jobs, nil
 }
 
-// sink ends the process, if it has not ended.
-func (s *ship) sink() {
+// kill ends the process if it is still running.
+func (s *workerProcess) kill() {
 	_ = s.in.Close()
 	_ = s.cmd.Process.Kill()
 	_ = s.cmd.Wait()

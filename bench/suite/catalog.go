@@ -11,27 +11,28 @@ import (
 	"github.com/coppicehq/coppice/bench/wire"
 )
 
-// ours is this repository's engine at its defaults, and more.
-func ours(more ...string) []string { return append([]string{"coppice"}, more...) }
+// coppiceAnd returns the default Coppice peer and the given others.
+func coppiceAnd(more ...string) []string { return append([]string{"coppice"}, more...) }
 
 // cases lists everything that is measured, at a size.
 func cases(s size) []testCase {
-	list := slices.Concat(drains(s), bursts(s), latencies(s), restores(s), growth(s), fleets(s), endurance(s), commands())
+	list := slices.Concat(drains(s), bursts(s), latencies(s), restores(s), growth(s), workerCases(s), endurance(s), commands())
 	if s == short {
-		list = slices.DeleteFunc(list, func(c testCase) bool { return !slices.Contains(briefly(), c.Name) })
+		list = slices.DeleteFunc(list, func(c testCase) bool { return !slices.Contains(shortCases(), c.Name) })
 	}
 	return list
 }
 
-// briefly are the cases of a short run: every workload of every peer once.
-func briefly() []string {
+// shortCases lists the cases of a short run, which cover every workload of every peer.
+func shortCases() []string {
 	return []string{
-		"flat", "burst/flat", "burst/trees", "burst/groups", "burst/due", "steady/single", "trees/100", "latency/300", "last/30", "restore/1", "restore/100", "outage/restored", "outage/control",
+		"flat", "burst/flat", "burst/trees", "burst/groups", "burst/due", "steady/single", "trees/100", "latency/300", "last/30",
+		"restore/1", "restore/100", "outage/restored", "outage/control",
 		"growth/none", "growth/history", "workers/1", "workers/2", "endurance/snapshot", "commands/help", "commands/start",
 	}
 }
 
-// Cases lists all that there are.
+// Cases lists all cases.
 func Cases() []record.Case {
 	var out []record.Case
 	for _, c := range cases(long) {
@@ -40,14 +41,16 @@ func Cases() []record.Case {
 	return out
 }
 
-// count puts a number into words, as in 10,000.
-func count(words string, n int) string { return message.NewPrinter(language.English).Sprintf(words, n) }
+// count formats n with thousands separators, as in 10,000.
+func count(format string, n int) string {
+	return message.NewPrinter(language.English).Sprintf(format, n)
+}
 
 func add(name, workload, title, value string, task wire.Task) testCase {
 	return testCase{Case: record.Case{Name: name, Workload: workload, Title: title, Value: value}, task: task}
 }
 
-// drains are about jobs a second.
+// drains are the throughput cases.
 func drains(s size) []testCase {
 	period := float64(s.pick(2, 5))
 	list := []testCase{
@@ -71,24 +74,24 @@ func drains(s size) []testCase {
 		wire.Task{Workload: wire.Trees, Jobs: 1, Levels: s.pick(3, 5), Children: 8}))
 }
 
-// bursts are drains that come all at once.
+// bursts are the cases with a sudden load.
 func bursts(s size) []testCase {
 	flat := add("burst/flat", "burst", "A burst of jobs into tables that were nearly empty when last vacuumed and analyzed", wire.Rate,
 		wire.Task{Workload: wire.Burst, Jobs: s.pick(5_000, 50_000)})
-	flat.only = ours("bare", "river-bench", "graphile-local")
+	flat.only = coppiceAnd("bare", "river-bench", "graphile-local")
 	trees := add("burst/trees", "burst", "The same in trees of 100", wire.Rate,
 		wire.Task{Workload: wire.Burst, Jobs: s.pick(5_000, 50_000), Levels: 1, Children: 99})
-	trees.only = ours("bare")
+	trees.only = coppiceAnd("bare")
 	groups := add("burst/groups", "burst", "The same in 1,000 groups, each running one job at a time", wire.Rate,
 		wire.Task{Workload: wire.Burst, Jobs: s.pick(5_000, 50_000), Groups: 1_000})
-	groups.only = ours()
+	groups.only = coppiceAnd()
 	due := add("burst/due", "burst", "The same with jobs that all become due at once", wire.Rate,
 		wire.Task{Workload: wire.Burst, Jobs: s.pick(5_000, 50_000), Due: float64(s.pick(1, 4))})
-	due.only = ours()
+	due.only = coppiceAnd()
 	return []testCase{flat, trees, groups, due}
 }
 
-// latencies are about the time from one thing to the next.
+// latencies are the latency cases.
 func latencies(s size) []testCase {
 	period := float64(s.pick(2, 5))
 	return []testCase{
@@ -96,8 +99,9 @@ func latencies(s size) []testCase {
 			wire.Task{Workload: wire.Latency, Seconds: 1.5 * period, Rate: 20}),
 		add("latency/300", "latency", "From an insert to the handler's start, 300 jobs a second", wire.P99,
 			wire.Task{Workload: wire.Latency, Seconds: period, Rate: 300}),
-		add("latency/3000", "latency", "From an insert to the handler's start, 3,000 jobs a second (only peers that sustain this rate of single inserts)", wire.P99,
-			wire.Task{Workload: wire.Latency, Seconds: period, Rate: 3_000}),
+		add("latency/3000", "latency",
+			"From an insert to the handler's start, 3,000 jobs a second (only peers that sustain this rate of single inserts)",
+			wire.P99, wire.Task{Workload: wire.Latency, Seconds: period, Rate: 3_000}),
 		add("last/idle", "last", "From the end of the last of 10 children to its parent's start, 5 trees a second", wire.P50,
 			wire.Task{Workload: wire.Last, Seconds: 2 * period, Rate: 55, Levels: 1, Children: 10}),
 		add("last/30", "last", "From the end of the last of 10 children to its parent's start, 30 trees a second", wire.P50,
@@ -105,29 +109,32 @@ func latencies(s size) []testCase {
 	}
 }
 
-// restores are about dead jobs.
+// restores are the dead-letter cases.
 func restores(s size) []testCase {
 	dead := s.pick(3_000, 50_000)
-	limit := ours("bare")
+	withBaseline := coppiceAnd("bare")
 	tree := add("restore/100", "restore", "Dead trees of 100 jobs are restored (bare restores independent jobs)", wire.Rate,
 		wire.Task{Workload: wire.Restore, Jobs: dead, Levels: 1, Children: 99})
-	tree.only = limit
+	tree.only = withBaseline
 	one := add("restore/all", "restore", "One large dead tree is restored (bare restores independent jobs)", wire.Rate,
 		wire.Task{Workload: wire.Restore, Jobs: dead, Levels: 1, Children: dead - 1})
-	one.only = limit
+	one.only = withBaseline
 	beside := wire.Task{Workload: wire.Outage, Jobs: dead, Seconds: float64(s.pick(1, 4)), Rate: 300}
 	running := beside
 	running.Serve = true
-	control := add("outage/control", "outage", "Control: the same 300 jobs a second, beside a backend that keeps one processor busy and touches no table", wire.P99, beside)
-	control.only, control.task.Jobs, control.task.Burn = ours(), 0, 1.5
+	control := add("outage/control", "outage",
+		"Control: the same 300 jobs a second, beside a backend that keeps one processor busy and touches no table", wire.P99, beside)
+	control.only, control.task.Jobs, control.task.Burn = coppiceAnd(), 0, 1.5
 	return []testCase{
 		add("restore/1", "restore", "Independent dead jobs are restored", wire.Rate, wire.Task{Workload: wire.Restore, Jobs: dead}),
 		tree,
 		one,
-		add("outage/restored", "outage", "From an insert to the handler's start, 300 jobs a second, while dead jobs of another queue are restored",
-			wire.P99, beside),
+		add("outage/restored", "outage",
+			"From an insert to the handler's start, 300 jobs a second, while dead jobs of another queue are restored", wire.P99, beside),
 		control,
-		add("outage/run", "outage", "From an insert to the handler's start, 300 jobs a second, while dead jobs of another queue are restored and run", wire.P99, running),
+		add("outage/run", "outage",
+			"From an insert to the handler's start, 300 jobs a second, while dead jobs of another queue are restored and run",
+			wire.P99, running),
 	}
 }
 
@@ -157,9 +164,9 @@ func growth(s size) []testCase {
 		task.Workload, task.Jobs = wire.Flat, s.pick(5_000, 100_000)
 		task.Pairs, task.PairJobs = s.pick(2, 6, 20), s.pick(1_000, 10_000, 20_000)
 		c := add(t[0], "growth", t[1], wire.Rate, task)
-		c.only = ours()
+		c.only = coppiceAnd()
 		if s != short && task.Dead+task.Parked == 0 {
-			c.only = ours("river-bench")
+			c.only = coppiceAnd("river-bench")
 		}
 		c.Base, c.Joint = titles[0][0], true
 		list = append(list, c)
@@ -167,8 +174,8 @@ func growth(s size) []testCase {
 	return list
 }
 
-// fleets are the flat drain by several processes, and in groups.
-func fleets(s size) []testCase {
+// workerCases are the flat drain by several processes, and in groups.
+func workerCases(s size) []testCase {
 	jobs := s.pick(5_000, 100_000)
 	var list []testCase
 	for _, n := range []int{1, 2, 4, 8} {
@@ -180,28 +187,28 @@ func fleets(s size) []testCase {
 	list = append(list, add("workers/groups-8", "workers", "8, with jobs of 10,000 groups (÷ the row above)", wire.Rate,
 		wire.Task{Workload: wire.Flat, Jobs: jobs, Processes: 8, Groups: 10_000}))
 	for i := range list {
-		list[i].only, list[i].Base, list[i].Joint = ours(), list[0].Name, true
+		list[i].only, list[i].Base, list[i].Joint = coppiceAnd(), list[0].Name, true
 	}
 	list[len(list)-1].Base = "workers/groups"
 	return list
 }
 
-// endurance is steady work for a while, with a snapshot held by somebody else and without.
+// endurance is sustained load, with and without an old snapshot.
 func endurance(s size) []testCase {
 	task := wire.Task{Workload: wire.Steady, Seconds: float64(s.pick(6, 60, 600))}
 	held := add("endurance/snapshot", "endurance", "with an old snapshot held", wire.Rate, task)
-	held.snapshot, held.only = true, ours("river-bench", "graphile-local", "pgboss")
+	held.snapshot, held.only = true, coppiceAnd("river-bench", "graphile-local", "pgboss")
 	if s == short {
-		held.only = ours()
+		held.only = coppiceAnd()
 	}
 	free := add("endurance/free", "endurance", "without an old snapshot", wire.Rate, task)
-	free.only = ours("river-bench")
+	free.only = coppiceAnd("river-bench")
 	due, groups := add("endurance/due", "endurance", "with an old snapshot held, and jobs that are due after 50 ms", wire.Rate, task),
 		add("endurance/groups", "endurance", "with an old snapshot held, and jobs of 100,000 groups", wire.Rate, task)
-	due.task.Due, due.snapshot, due.only = 0.05, true, ours()
-	groups.task.Groups, groups.snapshot, groups.only = 100_000, true, ours()
+	due.task.Due, due.snapshot, due.only = 0.05, true, coppiceAnd()
+	groups.task.Groups, groups.snapshot, groups.only = 100_000, true, coppiceAnd()
 	mixed := add("endurance/mixed", "endurance", "with an old snapshot held, and a group for one job in a hundred", wire.Rate, groups.task)
-	mixed.task.GroupEvery, mixed.snapshot, mixed.only = 100, true, ours()
+	mixed.task.GroupEvery, mixed.snapshot, mixed.only = 100, true, coppiceAnd()
 	list := []testCase{held, due, mixed, groups, free}
 	for i := range list {
 		list[i].once, list[i].Joint = true, true
@@ -209,11 +216,11 @@ func endurance(s size) []testCase {
 	return list
 }
 
-// commands are about the command line.
+// commands are the command-line cases.
 func commands() []testCase {
 	list := []testCase{
 		add("commands/help", "commands", "coppice --help", wire.P50, wire.Task{Workload: wire.Own}),
-		add("commands/start", "commands", "coppice db start, from the second time on", wire.P50, wire.Task{Workload: wire.Own}),
+		add("commands/start", "commands", "coppice db start, with an existing database", wire.P50, wire.Task{Workload: wire.Own}),
 	}
 	for i := range list {
 		list[i].Joint = true

@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// runLimit is how long one run may take, beside the time that its producers insert for, and that rows are made in.
-	runLimit = 5 * time.Minute
-	// rowsLimit is how many rows are made beforehand in a second, at least.
-	rowsLimit = 10_000
-	// killAfter is how long a program has to end when it is told to.
+	// runTimeout bounds a run, not counting its insert period and the filling of its tables.
+	runTimeout = 5 * time.Minute
+	// minFillRate is the slowest expected rate of filling tables, in rows a second.
+	minFillRate = 10_000
+	// killAfter is how long a program has to exit.
 	killAfter = 5 * time.Second
 )
 
-// measured is what surrounds the measured part of a run.
-type measured struct {
+// meter samples resource use around the measured part of a run.
+type meter struct {
 	servers  *servers
 	snapshot bool // another connection holds a snapshot meanwhile
 	cost     record.Cost
@@ -37,23 +37,23 @@ type measured struct {
 	stopRead func() []uint64
 }
 
-// usage is what has been used up to a moment.
+// usage is the cumulative resource use at one moment.
 type usage struct {
 	client, server float64
 	wal            wal
 }
 
-func (m *measured) usage(ctx context.Context) (u usage, err error) {
+func (m *meter) usage(ctx context.Context) (u usage, err error) {
 	u.wal, err = m.servers.postgres.written(ctx)
 	u.client, u.server = processorTime(m.pid), m.servers.processorTime()
 	return u, err
 }
 
-func (m *measured) begin(ctx context.Context, database string) (err error) {
-	forgetPeak(m.pid)
+func (m *meter) begin(ctx context.Context, database string) (err error) {
+	resetPeakMemory(m.pid)
 	m.stopRead = watchMemory(ctx, m.pid)
 	if m.snapshot {
-		if m.release, err = hold(ctx, database); err != nil {
+		if m.release, err = holdSnapshot(ctx, database); err != nil {
 			return err
 		}
 	}
@@ -61,7 +61,7 @@ func (m *measured) begin(ctx context.Context, database string) (err error) {
 	return err
 }
 
-func (m *measured) end(ctx context.Context, database string) error {
+func (m *meter) end(ctx context.Context, database string) error {
 	now, err := m.usage(ctx)
 	if err != nil {
 		return err
@@ -77,8 +77,8 @@ func (m *measured) end(ctx context.Context, database string) error {
 	return err
 }
 
-// close ends what goes on beside the measured part.
-func (m *measured) close() {
+// close releases the snapshot and stops the memory readings.
+func (m *meter) close() {
 	if m.release != nil {
 		m.release()
 		m.release = nil
@@ -89,7 +89,7 @@ func (m *measured) close() {
 	}
 }
 
-// watchMemory reads the memory of a process once a second, until it is asked for the readings.
+// watchMemory reads a process's memory once a second, until the returned function is called.
 func watchMemory(ctx context.Context, pid int) func() []uint64 {
 	ctx, cancel := context.WithCancel(ctx)
 	out := make(chan []uint64)
@@ -112,50 +112,50 @@ func watchMemory(ctx context.Context, pid int) func() []uint64 {
 	}
 }
 
-// do has a program do a task, in a process of its own that does not outlive the call.
-func do(ctx context.Context, p program, task wire.Task, m *measured) (*wire.Figures, error) {
-	more := 2*task.Seconds + float64(task.History+task.Dead+task.Parked)/rowsLimit
-	ctx, cancel := context.WithTimeout(ctx, runLimit+time.Duration(more*float64(time.Second)))
+// runTask runs a task in a new process of the program, which does not outlive the call.
+func runTask(ctx context.Context, p program, task wire.Task, m *meter) (*wire.Figures, error) {
+	more := 2*task.Seconds + float64(task.History+task.Dead+task.Parked)/minFillRate
+	ctx, cancel := context.WithTimeout(ctx, runTimeout+time.Duration(more*float64(time.Second)))
 	defer cancel()
-	messages, theirs, err := os.Pipe()
+	messages, childEnd, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer messages.Close() //nolint:errcheck // it was only read
 	cmd := exec.CommandContext(ctx, p.command[0], append(p.command[1:len(p.command):len(p.command)], "run")...)
-	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = &said, &said, []*os.File{theirs}
-	// A group of its own: Ctrl-C reaches the harness alone, which then ends the program and all that it has started.
+	var output bytes.Buffer
+	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = &output, &output, []*os.File{childEnd}
+	// With its own process group, Ctrl-C reaches only the harness, which then kills the program and its children.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = killAfter
 	answers, err := cmd.StdinPipe()
 	if err != nil {
-		return nil, errors.Join(err, theirs.Close())
+		return nil, errors.Join(err, childEnd.Close())
 	}
 	err = cmd.Start()
-	_ = theirs.Close() // the program has its own
+	_ = childEnd.Close() // the program has its own
 	if err != nil {
 		return nil, err
 	}
 	m.pid = cmd.Process.Pid
 	defer m.close()
-	figures, err := talk(ctx, task, m, messages, json.NewEncoder(answers))
+	figures, err := converse(ctx, task, m, messages, json.NewEncoder(answers))
 	_ = answers.Close() // which ends the program, if it has not ended
 	ended := cmd.Wait()
 	switch {
 	case ctx.Err() != nil:
-		return nil, fmt.Errorf("it did not end in time: %w", withOutput(context.Cause(ctx), said.Bytes()))
+		return nil, fmt.Errorf("timed out: %w", withOutput(context.Cause(ctx), output.Bytes()))
 	case err != nil:
-		return nil, withOutput(err, said.Bytes())
+		return nil, withOutput(err, output.Bytes())
 	case figures == nil:
-		return nil, fmt.Errorf("it ended without figures: %w", withOutput(ended, said.Bytes()))
+		return nil, fmt.Errorf("exited without results: %w", withOutput(ended, output.Bytes()))
 	}
 	return figures, nil
 }
 
-// talk hands over the task, and answers until there are figures.
-func talk(ctx context.Context, task wire.Task, m *measured, messages *os.File, answers *json.Encoder) (*wire.Figures, error) {
+// converse sends the task, and replies to the program's marks until it reports figures.
+func converse(ctx context.Context, task wire.Task, m *meter, messages *os.File, answers *json.Encoder) (*wire.Figures, error) {
 	if err := answers.Encode(task); err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func talk(ctx context.Context, task wire.Task, m *measured, messages *os.File, a
 		}
 		var got wire.Message
 		if err := json.Unmarshal(line, &got); err != nil {
-			return nil, fmt.Errorf("read what it measured: %w", err)
+			return nil, fmt.Errorf("read the results: %w", err)
 		}
 		switch {
 		case got.Error != "":
