@@ -1,6 +1,6 @@
-/* Who works on the tables. Each is a process, with a transaction at a time. Those that are done once end; the others go on for ever. */
+/* The actors. Each is a process with one transaction at a time. One-shot operations end; the others loop forever. */
 
-/* Store.Settle: some completed, some died, some are to run again. */
+/* Store.Settle: each job completes, dies or is retried. */
 inline settle() {
 #ifdef RETRIES
 	if
@@ -64,7 +64,8 @@ inline settle() {
 }
 
 #ifdef LOCATED
-/* Store.settleLocated: the parents are locked in order, and then the jobs with SKIP LOCKED. Any row may have moved, and is then skipped too. */
+/* A settle by row location: the parents are locked in order, and then the jobs with SKIP LOCKED. Any row may have
+ * moved, and is then skipped too. */
 inline settleLocated() {
 	lockSQL(0, took);
 	lockDeadSQL(took);
@@ -109,7 +110,7 @@ inline fanOut() {
 	}
 }
 
-/* What was not written may have been asked to stop: stopInstead. Else it is lost. */
+/* An outcome that was not written belongs either to a job that was asked to stop, which ends here, or to a lost claim. */
 inline stopInstead() {
 	if
 	:: took ->
@@ -127,13 +128,13 @@ inline stopInstead() {
 }
 
 #ifdef LEASES
-/* Worker 1 may die, or be late with a beat. */
+/* Worker 1 may die, or miss a heartbeat. */
 mtype lease = Good;
 bool died, locked_worker;
 #define HAS_LEASE(worker) ((worker) != 1 || lease == Good)
 #endif
 
-/* A slot of a worker. Whatever its handlers do, they end. */
+/* One slot of a worker. Its handlers always terminate. */
 proctype Worker(byte me) {
 	byte mine, took, completes, dies, retries;
 	FENCES;
@@ -171,7 +172,7 @@ end:	do
 	od
 }
 
-/* Store.Rescue, by a reaper. expiredSQL lists workers whose lease is over, and rowlessSQL such as have no row and are named by jobs. */
+/* Store.Rescue, by a reaper. It finds workers whose lease has expired, and workers that hold jobs but have no row. */
 #define NAMED(id) (job[id].worker_id == 1)
 #define SILENT (lease == Over || (lease == Gone && (NAMED(1) || NAMED(2) || NAMED(3) || NAMED(4) || NAMED(5) || NAMED(6))))
 
@@ -184,7 +185,7 @@ inline heldBy() {
 	ends = m
 }
 
-/* m = those that do not go back to their queue */
+/* m = the jobs that end instead of returning to their queue */
 inline ending() {
 	m = 0;
 	for (k : 1 .. JOBS) {
@@ -210,7 +211,7 @@ proctype Rescuer() {
 	do
 	:: true ->
 end:		SILENT;
-		atomic {			/* rescueFrom locks the worker's row, and looks again at its lease */
+		atomic {			/* locks the worker's row, and rechecks its lease */
 			if
 #ifdef MUTANT_RESCUE_BLINDLY
 			:: true -> locked_worker = true
@@ -230,7 +231,7 @@ end:		SILENT;
 					lostBy();
 					ending();
 					if
-					:: m & ~ends -> rollback()	/* errMoved: it looks again */
+					:: m & ~ends -> rollback()	/* the rows changed: retry */
 					:: else ->
 						printf("rescues %d, %d of them dead\n", took, dies);
 						assert(lease != Good);
@@ -254,7 +255,7 @@ end:		SILENT;
 }
 #endif
 
-/* The server crashes once, and forgets the claims that were not on disk. */
+/* The server crashes once, and loses the claims that were not yet on disk. */
 proctype Crash() {
 	byte mine;
 end:	atomic {
@@ -276,7 +277,7 @@ end:	atomic {
 	}
 }
 
-/* Store.Sweep, by a reaper, or by a worker whose settle reported a closing tree. */
+/* Store.Sweep, the cascade: run by a reaper, or by a worker whose settle reported a terminating tree. */
 proctype Sweeper() {
 	byte mine, rows, late;
 	do
@@ -289,7 +290,7 @@ end:		atomic {
 	od
 }
 
-/* Store.Cancel, once, of a job and all that is below it. A sweeper does what is left. */
+/* Store.Cancel, once, of a job and its descendants. The cascade finishes the rest. */
 proctype Canceller(byte seed) {
 	byte mine, rows, late;
 end:	atomic {
@@ -305,7 +306,7 @@ end:	atomic {
 	closeRows(SET(seed), Cancelled)
 }
 
-/* Dead letters that somebody names: one, or all. */
+/* The dead letters that an operator selects: one, or all. */
 inline some(ids) {
 	if
 	:: dead_jobs & SET(1) -> ids = SET(1)
@@ -352,7 +353,7 @@ end:	atomic { some(entries) };
 		fi;
 		if
 		:: !moved -> break
-		:: else					/* errMoved: again */
+		:: else					/* the rows changed: retry */
 		fi
 	od
 }
@@ -383,7 +384,7 @@ end:	atomic { some(ids) };
 	:: d_step { deadPlacesSQL() };
 		lock();						/* lockParentsSQL */
 		sees[_pid] = (first | parents) & dead_jobs;
-		lock();						/* lockDoomedSQL: what has dead children comes first */
+		lock();						/* the rows to delete, first those with dead children */
 		sees[_pid] = ids & ~first & dead_jobs;
 		lock();
 		atomic {
@@ -407,7 +408,8 @@ end:	atomic { some(ids) };
 	od
 }
 
-/* removeDecided, of a purge: a dead letter goes if it is locked, its parent is locked or has ended, and all its children go too (childrenFirst). */
+/* A purge removes a dead letter if it is locked, its parent is locked or has ended, and all of its children are removed
+ * too. */
 inline purgeable() {
 	ids = ids & mine & dead_jobs;
 	for (i : 1 .. JOBS) {
@@ -429,14 +431,14 @@ inline purgeable() {
 	}
 }
 
-/* Store.PurgeDead, once. The retention of any dead letter may be over. It locks what a delete locks, but never waits. */
+/* Store.PurgeDead, once. Any dead letter may have expired. A purge locks the same rows as a delete, but never waits. */
 proctype Purger() {
 	byte mine, ids, parents, first;
 end:	atomic { some(ids) };					/* purgeableSQL */
 	d_step { deadPlacesSQL() };
 	lockFree();						/* lockParentsSQL */
 	sees[_pid] = (first | parents) & dead_jobs;
-	lockFree();						/* lockDoomedSQL */
+	lockFree();						/* the rows to delete */
 	sees[_pid] = ids & ~first & dead_jobs;
 	lockFree();
 	atomic {
@@ -446,7 +448,7 @@ end:	atomic { some(ids) };					/* purgeableSQL */
 			printf("purges %d\n", ids);
 			removeSQL(ids);
 			parentsOf(dead_jobs);
-			assert(!(above & ids));			/* it has made no orphan */
+			assert(!(above & ids));			/* no orphan is left */
 			commit();
 			ids = 0;
 			parents = 0;
@@ -455,8 +457,8 @@ end:	atomic { some(ids) };					/* purgeableSQL */
 	}
 }
 
-/* All that can happen has happened. Nobody waits for a lock, nothing is ready, running or closing, and what waits, waits for somebody to retry or to
- * remove a dead letter. */
+/* Checks the final state, when no process can take a step. No lock is held, and no job is ready, running or
+ * terminating. A job that still waits needs an operator to retry or delete a dead letter. */
 proctype Judge() {
 	timeout ->
 	d_step {

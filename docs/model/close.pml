@@ -1,8 +1,8 @@
-/* Closing: store/close.go, close_rows.go, cancel.go, sweep.go. */
+/* Termination: cancellation and its cascade. A terminating job has jobs.closing set. */
 
 #define CLOSING(id) ((jobs & SET(id)) && job[id].closing)
 
-/* startSQL: the seeds are marked. */
+/* startSQL marks the seeds as terminating. */
 inline startSQL(seeds, as) {
 	for (k : 1 .. JOBS) {
 		if
@@ -12,7 +12,8 @@ inline startSQL(seeds, as) {
 	}
 }
 
-/* finishableSQL: m = those of the rows that do not run, and all of whose live children are in m too. With `closed`, they or their parents must be closing. */
+/* finishableSQL: m = the rows that are not running and whose live children are all in m. With `closed`, each row or its
+ * parent must be terminating. */
 #ifdef MUTANT_NO_SECOND_LOOK
 #define STOPPED(id) (job[id].state != Running || (late & SET(id)))
 #else
@@ -31,7 +32,7 @@ inline finishableSQL(closed) {
 	}
 }
 
-/* failUpSQL: finalizers that would fail and end one after another are marked, from the highest id down. */
+/* failUpSQL marks the finalizers that would fail in turn, from the highest id down. */
 inline failUpSQL() {
 	finishableSQL(false);
 	for (i : 1 .. JOBS) {
@@ -44,7 +45,7 @@ inline failUpSQL() {
 	}
 }
 
-/* handOnSQL: closings go down to the rows that cannot end where they stand, through any number of levels. */
+/* handOnSQL cascades termination, through any number of levels, to the rows that cannot end at once. */
 inline handOnSQL() {
 	for (k : 1 .. JOBS) {
 		if
@@ -55,20 +56,21 @@ inline handOnSQL() {
 			:: else
 			fi;
 #endif
-			assert(job[k].closing || (job[k].state != Running && !job[k].pending))	/* a closing finalizer's children end, or are marked */
+			assert(job[k].closing || (job[k].state != Running && !job[k].pending))	/* a terminating finalizer's children end, or are marked */
 		:: else
 		fi
 	}
 }
 
-/* endSQL: what closes, or whose parent does, ends if it does not run and all its live children end with it. Children move first. */
+/* endSQL ends each job that is terminating or has a terminating parent, if it is not running and all of its live
+ * children end with it. Children move first. */
 inline endSQL() {
 	finishableSQL(true);
 	for (i : 1 .. JOBS) {
 		k = JOBS + 1 - i;
 		if
 		:: m & SET(k) ->
-			assert(job[k].state != Running && !job[k].pending);	/* what runs is asked to stop, and not taken from its worker */
+			assert(job[k].state != Running && !job[k].pending);	/* a running job is asked to stop, never taken from its worker */
 			above = (job[k].closing -> job[k].closing : job[PARENT(k)].closing);
 			move(k, above)
 		:: else
@@ -76,9 +78,10 @@ inline endSQL() {
 	}
 }
 
-/* closeRows: one transaction of a cancellation, or of a sweep, which has no seeds. The rows and their parents are locked, but for one that died and
- * came back while the lock step waited. That one is `late`: the statements lock it themselves, and look again when they have it. As that is out of
- * order it may deadlock, and be repeated (`again`): here it gives up at once if it would have to wait. */
+/* closeRows is one transaction of a cancellation, or of a cascade, which has no seeds. The rows and their parents are
+ * locked, except a job that died and was restored while the lock step waited. That job is `late`: the statements lock
+ * it themselves and then recheck it. Since this is out of order, the real transaction may deadlock and be retried; the
+ * model rolls back at once if it would have to wait. */
 inline closeRows(seeds, as) {
 	do
 	:: rows ->
@@ -119,8 +122,9 @@ inline closeRows(seeds, as) {
 	od
 }
 
-/* What a sweep visits. sweepDown: children of closing finalizers that are not marked yet, and their descendants. sweepUp: closing jobs that can end, and
- * (upwardSQL) their ancestors that are closing or would fail, with the other descendants of these. */
+/* The rows that a cascade visits. Downward: the unmarked children of terminating finalizers, and their descendants.
+ * Upward: terminating jobs that can end, their ancestors that are terminating or would fail, and those ancestors' other
+ * descendants. */
 #define OPEN_CHILD(id) ((jobs & SET(id)) && !job[id].closing && CLOSING(PARENT(id)))
 #define OPEN_BELOW(id, ids) ((jobs & SET(id)) && !job[id].closing && ((ids) & SET(PARENT(id))))
 #define ENDABLE(id) (CLOSING(id) && job[id].state != Running && !job[id].pending)

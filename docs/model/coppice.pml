@@ -5,7 +5,7 @@
 #include "restore.pml"
 #include "actors.pml"
 
-/* The whole tree in one commit. */
+/* Inserts the whole tree in one commit. */
 inline insert() {
 	for (i : 1 .. JOBS) {
 		job[i].sealed = true;
@@ -20,7 +20,7 @@ inline insert() {
 	invariants()
 }
 
-/* What finalizers do about dead children. */
+/* Chooses each finalizer's policy for dead children. */
 inline policies() {
 	if
 	:: true

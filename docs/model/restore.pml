@@ -1,8 +1,8 @@
-/* Dead letters that come back, or go for good: store/restore*.go, dead_remove.go. */
+/* Restoring and deleting dead letters. */
 
 #define IN_TREES(id) (trees & SET(ROOT(id)))
 
-/* survey: which trees the entries are of, and the parents of all that is dead there, without locks. */
+/* The read set, taken without locks: the trees of the entries, and the parents of all dead letters in them. */
 inline survey() {
 	trees = 0;
 	look = 0;
@@ -15,7 +15,8 @@ inline survey() {
 	intact = !(look & ~(jobs | dead_jobs))
 }
 
-/* closingAboveSQL: locked live parents that take nothing back, for they, or live jobs above them, are being closed. */
+/* closingAboveSQL finds the locked live parents that accept no restore, because they or a live ancestor are
+ * terminating. */
 inline closingAboveSQL() {
 	closes = 0;
 	for (k : 1 .. JOBS) {
@@ -24,8 +25,8 @@ inline closingAboveSQL() {
 	closes = closes & mine
 }
 
-/* stillIntact, or chainSQL and decide: which trees come back. The way from an entry goes up through dead letters that are locked, to the root or to a
- * live job. An entry that is gone, an orphan, and one below what closes, are refused. */
+/* Decides which trees are restored. The path from an entry leads up through locked dead letters to the root or to a
+ * live job. An entry that is gone, orphaned or below a terminating job is refused. */
 inline decide() {
 	moved = intact && (look & ~mine) != 0;
 	trees = 0;
@@ -52,10 +53,11 @@ inline decide() {
 	locked = mine
 }
 
-/* takers: live jobs that get all their dead children back. */
+/* A taker is a live job whose dead children are all restored. */
 #define TAKER(id) ((jobs & locked & SET(id)) && IN_TREES(id) && !(closes & SET(id)) && job[id].dead)
 
-/* pickedSQL: what is dead from a dead root on, or below the takers. restoreSQL begins: it sees these. */
+/* pickedSQL selects the dead letters below a taker, and dead roots with their dead descendants. They are restoreSQL's
+ * snapshot. */
 inline pickedSQL() {
 	back = 0;
 	for (k : 1 .. JOBS) {
@@ -64,7 +66,8 @@ inline pickedSQL() {
 	sees[_pid] = back
 }
 
-/* restoreSQL moves them, unless one has gone, or hangs below a dead letter that had no dead children when the locks were taken. */
+/* restoreSQL moves them, unless one is gone, or is below a dead letter that had no dead children when the locks were
+ * taken. */
 inline restoreSQL() {
 	moved = (back & ~mine) != 0;
 	for (k : 1 .. JOBS) {
@@ -93,7 +96,8 @@ inline restoreSQL() {
 	fi
 }
 
-/* A finalizer that had been made ready begins its round anew. If it runs, its claim is void and the attempt given back. */
+/* A finalizer that was ready or running restarts its round. If it was running, its claim is void and the attempt is
+ * refunded. */
 inline suspendedAgain(id) {
 	if
 	:: job[id].state != Waiting ->
@@ -108,7 +112,7 @@ inline suspendedAgain(id) {
 	fi
 }
 
-/* removeSQL: dead letters go, and parents that have nothing left to wait for run. */
+/* removeSQL deletes dead letters. Parents with nothing left to wait for become ready. */
 inline removeSQL(ids) {
 	for (k : 1 .. JOBS) {
 		p = PARENT(k);

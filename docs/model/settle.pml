@@ -1,11 +1,11 @@
-/* Claims and settles: store/claim.go, settle.go, rescue.go, fanout.go. Every statement has its name there.
+/* Claims, settles and fan-outs.
  *
- * A statement that writes is one step together with the commit behind it. Nobody sees what is not committed, and every row that it goes by is
- * locked, or an assertion says so. */
+ * A statement that writes is one step together with its commit. That is sound because uncommitted writes are invisible,
+ * and every row that the statement depends on is locked, which assertions check. */
 
-/* A worker with two slots: claims.take of package engine. A crash of the server may forget a claim, which does not wait for the disk. The worker that makes the
- * same claim again, under the same number, goes on with what it has. It lets go of a claim with the answer of its settle; what falls between the two is
- * given back (giveBackUnknown), which is left out. */
+/* A worker with two slots. Claims commit asynchronously, so a server crash may lose one. A worker that claims the same
+ * job again under the same number continues its current attempt. It drops a claim when its settle returns. The engine
+ * releases claims that fall between the two, which the model omits. */
 #ifdef SLOTS
 byte holds[MAX_JOBS + 1];
 
@@ -73,7 +73,8 @@ inline claimSQL() {
 	}
 }
 
-/* What a process knows of the claims that it settles: store.Fence, how often the round had begun anew, and whether their attempts are spent. */
+/* What a process knows about the claims that it settles: their fences, how often each round has restarted, and whether
+ * their attempts are exhausted. */
 #define FENCES byte seq[MAX_JOBS + 1]; byte rerun[MAX_JOBS + 1]; byte done; bool spent
 
 inline remember() {
@@ -86,7 +87,8 @@ inline remember() {
 	done = 0
 }
 
-/* lockSQL: some jobs, and the parents of those that end, FOR UPDATE, ascending id. Then lockDeadSQL: parents that are dead letters. */
+/* lockSQL locks some jobs, and the parents of those that end, FOR UPDATE by ascending id. lockDeadSQL then locks the
+ * parents that are dead letters. */
 inline lockSQL(ids, ends) {
 	atomic {
 		d_step {
@@ -107,14 +109,14 @@ inline lockDeadSQL(ends) {
 	lock()
 }
 
-#ifdef MUTANT_EARLY_COUNT		/* pending is what a look before the locks saw */
+#ifdef MUTANT_EARLY_COUNT		/* pending was read before the locks were taken */
 byte saw[SESSIONS];
 #define PENDING(id) (saw[_pid] -> saw[_pid] : job[id].pending)
 #else
 #define PENDING(id) job[id].pending
 #endif
 
-/* parentsSQL: the parent of one that went counts it, and may run, or gives up. */
+/* parentsSQL updates the parent's counters for a job that ended. The parent may become ready, or fail. */
 inline parentsSQL(id, became) {
 	p = PARENT(id);
 	if
@@ -135,7 +137,7 @@ inline parentsSQL(id, became) {
 	fi
 }
 
-/* A row goes from jobs to where it belongs. */
+/* Moves a row from jobs to the history or to dead_jobs. */
 inline move(id, became) {
 	assert(mine & SET(id));
 	leave(id);
@@ -163,8 +165,8 @@ inline move(id, became) {
 #define FENCE(id) ((jobs & SET(id)) && job[id].worker_id == me && job[id].claim_seq == seq[id])
 #endif
 
-/* Whatever is written belongs to the claim that holds the job now (a stale one writes nothing), and its attempt began after the last child
- * that the job waits for had settled. */
+/* Every write belongs to the job's current claim, and its attempt began after the last child that the job waits for had
+ * settled. */
 inline takeOut(id) {
 	assert(job[id].state == Running && job[id].claim_seq == seq[id] && job[id].reruns == rerun[id]);
 	done = done | SET(id)
@@ -201,7 +203,7 @@ inline rescheduleSQL(ids) {
 	}
 }
 
-/* stopSQL ends what was asked to stop, as it was asked. */
+/* stopSQL ends the jobs that were asked to stop, in the requested state. */
 inline stopSQL(ids) {
 	for (k : 1 .. JOBS) {
 		if

@@ -2,7 +2,7 @@
 
 mtype = { Ready, Running, Waiting };		/* jobs.state; a scheduled job is ready here: time passes */
 mtype = { Wait, Proceed, Fail };		/* jobs.on_dead */
-mtype = { Good, Over, Gone };			/* a lease, or that its worker has no row */
+mtype = { Good, Over, Gone };			/* a lease: valid, expired, or its worker has no row */
 mtype = { Completed, Cancelled, Dead };		/* what a job becomes; the last two are values of jobs.closing */
 
 typedef Job {
@@ -15,12 +15,12 @@ typedef Job {
 	byte claim_seq;
 	byte worker_id;		/* 0: null */
 	byte attempt;
-	byte reruns;		/* no column: how often a restore had the round begin anew */
+	byte reruns;		/* not a column: how often a restore restarted the round */
 };
 
 #define MAX_JOBS 6
 #define MAX_ATTEMPTS 2
-#define SESSIONS 9		/* processes of the model, all of them */
+#define SESSIONS 9		/* the number of processes in the model */
 
 Job job[MAX_JOBS + 1];		/* the columns of a job's row, in whatever table it is */
 byte jobs, dead_jobs, history;	/* which jobs have a row there */
@@ -29,10 +29,11 @@ byte soft;			/* running jobs whose claim is not on disk yet */
 
 hidden byte i, k, n, m, p, above;	/* for loops, within one step */
 
-/* Row locks. `held` are all rows that are locked; `mine`, of each process, those that its transaction has locked.
+/* Row locks. `held` is the set of all locked rows, and each process's `mine` the set that its transaction has locked.
  *
- * A statement sees the rows that were there when it began: `sees`. It waits for one after the other, in ascending id, and reads each again when it
- * has it. One that left its table meanwhile is passed by, even if the job came back to that table: that is another row. */
+ * A statement sees the rows that existed when it began: `sees`. It waits for them one at a time by ascending id, and
+ * rereads each once it is locked. It skips a row that has left its table, even if the job has returned since, because
+ * that is a new row. */
 byte held;
 byte sees[SESSIONS];
 
@@ -73,7 +74,7 @@ inline lockFree() {
 	od
 }
 
-/* A row leaves its table: who waits for it waits in vain. */
+/* A row leaves its table, so statements that wait for it will skip it. */
 inline leave(id) {
 	for (n : 0 .. SESSIONS - 1) {
 		sees[n] = sees[n] & ~SET(id)
@@ -87,7 +88,7 @@ inline rollback() {
 
 inline commit() {
 	rollback();		/* of the locks */
-	soft = 0;		/* what is on disk has all before it there */
+	soft = 0;		/* a flush also writes all earlier commits */
 	tell();
 	invariants()
 }
@@ -100,7 +101,7 @@ inline parentsOf(ids) {
 	}
 }
 
-/* When a finalizer may run: `gate` of store/settle.go. */
+/* The gate: the condition under which a finalizer may run. */
 #define TOLERATED(id) (job[id].dead == 0 || job[id].on_dead == Proceed)
 #define GATE(id) (job[id].sealed && !job[id].closing && job[id].pending == 0 && TOLERATED(id))
 
@@ -132,7 +133,7 @@ inline invariants() {
 	assert(!(jobs & dead_jobs) && !(jobs & history) && !(dead_jobs & history))	/* 5 */
 }
 
-/* What a trail shows after a commit. */
+/* Prints the state after a commit, for a trail. */
 inline tell() {
 	for (i : 1 .. JOBS) {
 		if

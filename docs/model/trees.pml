@@ -1,5 +1,5 @@
-/* The trees. A job is known by its id, 1 to JOBS; ascending id means ancestors first. PARENT(0) and that of a root is 0. A set
- * of jobs is a mask: SET(id), or several of them. */
+/* The trees. Jobs have ids from 1 to JOBS, ancestors first. The parent of a root, and of 0, is 0. A set of jobs is a
+ * bit mask built from SET(id). */
 
 #if defined(PAIR)		/*  1 ── 2, 3  */
 #define JOBS 3
@@ -51,7 +51,7 @@
 #define SET(id) (1 << (id))
 #define ALL (SET(JOBS + 1) - SET(1))
 
-#ifndef SPROUTS			/* jobs that a fan-out makes, and who fans out */
+#ifndef SPROUTS			/* the jobs that a fan-out creates; SPROUTER is the job that fans out */
 #define SPROUTS 0
 #endif
 #define SPROUTER 2
