@@ -15,7 +15,7 @@ formatters:
 linters:
   default: none
   enable:
-    # Mistakes.
+    # Correctness.
     - copyloopvar
     - durationcheck
     - errcheck
@@ -24,7 +24,7 @@ linters:
     - ineffassign
     - makezero
     - nilerr
-    - noctx # whatever talks to a database or a network takes a context
+    - noctx # database and network calls take a context
     - rowserrcheck
     - sqlclosecheck
     - staticcheck
@@ -40,7 +40,7 @@ linters:
     - gochecknoglobals
     - gochecknoinits
     - forbidigo
-    # Reading.
+    # Readability.
     - godot
     - misspell
     - nolintlint
@@ -122,11 +122,11 @@ linters:
             - pkg: github.com/pkg/errors
               desc: errors and fmt
     errcheck:
-      check-type-assertions: false # a single-value assertion panics, which is its point
+      check-type-assertions: false # a single-value assertion is meant to panic
       exclude-functions:
         # A rollback after a commit reports that there is nothing to roll back.
         - (github.com/jackc/pgx/v5.Tx).Rollback
-        # Output to a person's terminal: there is nobody left to tell.
+        # A failed write to the terminal cannot be reported.
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
@@ -147,13 +147,13 @@ linters:
           nosec: true # ignore #nosec comments: exceptions use nolint, which requires a reason
       excludes:
         - G104 # unchecked errors: errcheck does it better
-        - G115 # integers on their way to SQL were held to documented limits before; the rule cannot see that
+        - G115 # integers passed to SQL are validated earlier, which the rule cannot see
         - G404 # math/rand: jitter and load need no cryptography
     govet:
       enable-all: true
       disable:
-        - fieldalignment # fields are in the order in which they read best
-        - shadow # err in an inner scope is idiom
+        - fieldalignment # fields are ordered for readability
+        - shadow # err in an inner scope is idiomatic
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -185,35 +185,33 @@ linters:
       checks: ["all", "-ST1000"] # ST1000 is revive's package-comments
     testifylint:
       disable:
-        - require-error # a test may go on after a wrong error, to show more
+        - require-error # a test may continue after a wrong error, to report more
     thelper:
       tb:
-        name: false # t, whatever runs the helper
+        name: false # the parameter is t even for a testing.TB
   exclusions:
-    warn-unused: false # an exception may be for code that comes and goes
+    warn-unused: false # an exception may match no code at present
     rules:
-      # A test's constants are tables, and its helpers may ignore what they close.
+      # Tests use fixed inputs, and their helpers may ignore contexts and parameters.
       - path: _test\.go
         linters: [gosec, noctx, unparam]
-      # Running PostgreSQL's programs on files and folders of its own is what it is for,
-      # some of which another account must be able to read.
+      # pglocal runs PostgreSQL's programs and creates files, some of which another account must read.
       - path: ^internal/pglocal/
         linters: [gosec]
         text: G204|G30[1246]
-      # Running the peers' programs, and reading and writing files that somebody names, is what they are for.
+      # The harness runs the peers' programs, and reads and writes files that the user names.
       - path: ^bench/
         linters: [gosec]
         text: G204|G304
-      # A statement that is put together from parts by a function cannot be a constant, and
-      # nothing changes it.
+      # A statement that a function assembles cannot be a constant, but is never modified.
       - path: ^store/
         linters: [gochecknoglobals]
         text: SQL is a global variable
-      # An example shows how to do it on the terminal of whoever tries it.
+      # Examples print to the terminal.
       - path: ^examples/
         linters: [forbidigo]
         text: fmt\.Print
-      # Its own tests and commands use it as a program would.
+      # An example's own tests and command import it.
       - path: ^examples/
         linters: [depguard]
         text: nothing imports an example
@@ -221,13 +219,13 @@ linters:
       - path: ^internal/cli/
         linters: [depguard]
         text: examples/sourcestats'.*nothing imports an example
-      # A command is where the terminal begins.
+      # Commands print to the terminal.
       - path: ^cmd/
         linters: [forbidigo]
         text: fmt\.Print
 
 issues:
-  # Show everything at once.
+  # Report all issues.
   max-issues-per-linter: 0
   max-same-issues: 0
   uniq-by-line: false
