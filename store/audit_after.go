@@ -87,7 +87,7 @@ func (s *Store) auditAfter(ctx context.Context, after int64, f AuditFilter) ([]A
 
 // auditFront considers only the given writers; nil: all.
 func (s *Store) auditFront(ctx context.Context, after int64, writers []string) (auditFront, error) {
-	rows, err := readRows[auditFront](ctx, s, auditFrontSQL, after, int32(MaxPage), s.quoted+".audit", writers)
+	rows, err := queryStructs[auditFront](ctx, s, auditFrontSQL, after, int32(MaxPage), s.quotedSchema()+".audit", writers)
 	if err != nil {
 		return auditFront{}, err
 	}

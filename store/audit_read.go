@@ -131,7 +131,7 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 	if err != nil {
 		return nil, err
 	}
-	return readRows[AuditRow](ctx, s, text, args...)
+	return queryStructs[AuditRow](ctx, s, text, args...)
 }
 
 // jobsInAudit returns the condition that audit row a concerns one of the jobs, and the trees that hold all such rows.
@@ -144,7 +144,7 @@ func (s *Store) jobsInAudit(ctx context.Context, jobs []tree.ID) (concerns sq.Or
 			return nil, nil, err
 		}
 		if known = known && root != 0; known {
-			more, err := s.ids(ctx, treesOfSQL, root)
+			more, err := s.queryIDs(ctx, treesOfSQL, root)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -180,16 +180,20 @@ const ancestorsSQL = `WITH RECURSIVE up AS (
 
 // aboveInAudit finds a job's tree and ancestors. If the job no longer exists, the tree comes from its newest audit row.
 func (s *Store) aboveInAudit(ctx context.Context, id tree.ID) (root int64, above []int64, err error) {
-	if err := s.pool.QueryRow(ctx, s.sql(rootSQL), int64(id)).Scan(&root); err != nil {
+	if err := s.batch(ctx, adHoc(), step{sql: s.sql(rootSQL), args: []any{int64(id)}, rows: scanValue(&root)}); err != nil {
 		return 0, nil, err
 	}
 	if root == 0 {
-		err := s.pool.QueryRow(ctx, s.sql(`SELECT coalesce((SELECT a.root_id FROM {s}.audit a
-			WHERE a.root_id IS NOT NULL AND (a.job_id = $1::bigint OR `+listedInAudit(id)+`) ORDER BY a.id DESC LIMIT 1), 0)`), int64(id)).Scan(&root)
+		err := s.batch(ctx, adHoc(), step{
+			sql: s.sql(`SELECT coalesce((SELECT a.root_id FROM {s}.audit a
+			WHERE a.root_id IS NOT NULL AND (a.job_id = $1::bigint OR ` + listedInAudit(id) + `) ORDER BY a.id DESC LIMIT 1), 0)`),
+			args: []any{int64(id)},
+			rows: scanValue(&root),
+		})
 		if err != nil {
 			return 0, nil, err
 		}
 	}
-	above, err = s.ids(ctx, ancestorsSQL, int64(id))
+	above, err = s.queryIDs(ctx, ancestorsSQL, int64(id))
 	return root, append(above, root), err
 }

@@ -38,7 +38,7 @@ func (s *Store) Begin(ctx context.Context, worker tree.WorkerID, claims []Fence)
 	for i, f := range claims {
 		ids[i], seqs[i] = int64(f.ID), f.Seq
 	}
-	err = s.pipe(ctx, step{sql: keptPlan}, step{sql: durable}, step{
+	err = s.batch(ctx, txOptions{plan: cachedPlan, commit: durableCommit}, step{
 		sql: s.sql(beginSQL), args: []any{ids, seqs, int64(worker)},
 		rows: func(rows pgx.Rows) error {
 			hold = make(map[Fence]bool, len(claims))

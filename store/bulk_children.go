@@ -25,5 +25,5 @@ func (s *Store) adopt(ctx context.Context, tx Tx, bulk int64, children []Inserte
 			ids = append(ids, int64(c.ID))
 		}
 	}
-	return s.run(ctx, tx, adoptSQL, bulk, ids)
+	return s.execTx(ctx, tx, adoptSQL, bulk, ids)
 }

@@ -78,8 +78,8 @@ const liveAboveSQL = `WITH RECURSIVE up AS (
 // watchAbove records the live finalizers that a canary step may unblock.
 func (s *Store) watchAbove(ctx context.Context, tx Tx, b *bulkRow, got *Restored) error {
 	above := slices.Clone(b.notes.Above)
-	err := tx.query(ctx, s.sql(liveAboveSQL), []any{int64(b.ID), rootsOf(got)}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err := queryTx(ctx, tx, s.sql(liveAboveSQL), []any{int64(b.ID), rootsOf(got)}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id int64
 			err := rows.Scan(&id)
 			above = append(above, id)
@@ -144,12 +144,12 @@ func (s *Store) judgeCanary(ctx context.Context, tx pgx.Tx, b *bulkRow) (time.Du
 	var ended, gone []int64
 	var oneLive tree.ID
 	left := b.Canary.Within - b.clock.Sub(*b.canaryAt)
-	err := aside(ctx, pgxTx{tx}, func(tx Tx) error {
-		if err := tx.query(ctx, notToTheEnd, nil, drain); err != nil {
+	err := readWithFixedPlan(ctx, PgxTx(tx), func(tx Tx) error {
+		if err := queryTx(ctx, tx, notToTheEnd, nil, discardRows); err != nil {
 			return err
 		}
-		return tx.query(ctx, s.sql(canarySQL), []any{int64(b.ID), trees, b.StartedAt, b.notes.Through, b.notes.Lost, b.Options.Only, b.notes.Above}, func(rows scanner) error {
-			return scanAll(rows, func() error { return rows.Scan(&ended, &gone, &oneLive) })
+		return queryTx(ctx, tx, s.sql(canarySQL), []any{int64(b.ID), trees, b.StartedAt, b.notes.Through, b.notes.Lost, b.Options.Only, b.notes.Above}, func(rows rowScanner) error {
+			return forEachRow(rows, func() error { return rows.Scan(&ended, &gone, &oneLive) })
 		})
 	})
 	if left <= 0 && IsStatementCancelled(err) { // it might time out on every check

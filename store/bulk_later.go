@@ -14,9 +14,11 @@ import (
 // Entries that another transaction has locked are deferred until all others have been processed (docs/internals-dlq.md,
 // Bulks).
 
-// stepPlan holds the settings for a bulk step. Its lock timeout is short, because the caller may have other operations
+// stepOptions returns the options for a bulk step. Its lock timeout is short, because the caller may have other operations
 // to advance.
-const stepPlan = keptPlan + `, set_config('lock_timeout', '100', true)`
+func stepOptions() txOptions {
+	return txOptions{plan: cachedPlan, set: `set_config('lock_timeout', '100', true)`}
+}
 
 // bulkLater is the number of deferred items at which an operation waits for them instead of advancing. Every step
 // writes the list.
@@ -53,7 +55,7 @@ func (s *Store) lockedOf(ctx context.Context, tx pgx.Tx, b *bulkRow, t *attempt)
 		}
 		rows, err = s.lockedEntries(ctx, tx, ids, s.locked)
 		whole := map[int64]bool{}
-		for _, id := range keysOf(rows) {
+		for _, id := range sortedKeys(rows) {
 			switch root := rootOf[id]; {
 			case rows[id] == id || b.notes.Turn != nil && b.notes.Turn.Entries != nil:
 				found = append(found, putOff{Root: root, Entry: tree.ID(id), Row: rows[id]})
@@ -65,7 +67,7 @@ func (s *Store) lockedOf(ctx context.Context, tx pgx.Tx, b *bulkRow, t *attempt)
 		found = slices.DeleteFunc(found, func(p putOff) bool { return p.Entry != 0 && whole[p.Root] })
 	} else {
 		rows, err = s.lockedTrees(ctx, tx, t.entries, t.entries.roots, t.options, s.locked)
-		for _, root := range keysOf(rows) {
+		for _, root := range sortedKeys(rows) {
 			found = append(found, putOff{Root: root, After: b.cursor, Row: rows[root]})
 		}
 	}
@@ -159,7 +161,7 @@ func samePlace(a, b *DeadKey) bool {
 
 // waitFor sets Why to describe the lock that the operation is waiting for.
 func (s *Store) waitFor(ctx context.Context, tx pgx.Tx, b *bulkRow, p putOff) error {
-	by, err := s.lockerOf(ctx, pgxTx{tx}, p.Row)
+	by, err := s.lockerOf(ctx, PgxTx(tx), p.Row)
 	b.Why = fmt.Sprintf("waiting for locked rows, including rows of tree %d: %v", p.Root, &LockedError{ID: tree.ID(p.Row), By: by})
 	if p.Row == 0 {
 		b.Why = fmt.Sprintf("waiting for rows that tree %d needs, locked by %v", p.Root, by)

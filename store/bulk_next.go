@@ -40,8 +40,8 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 	} else if turn != nil {
 		f.setTrees(turn.Roots...)
 	} else if b.Filter == nil {
-		err = pgxTx{tx}.query(ctx, s.sql(namedNextSQL), []any{int64(b.ID), b.Done, int32(limit), f.except}, func(rows scanner) error {
-			return scanAll(rows, func() error {
+		err = queryTx(ctx, PgxTx(tx), s.sql(namedNextSQL), []any{int64(b.ID), b.Done, int32(limit), f.except}, func(rows rowScanner) error {
+			return forEachRow(rows, func() error {
 				var id, root, seq *int64
 				var at *time.Time
 				var restores *int
@@ -64,10 +64,10 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 	if err != nil {
 		return nil, err
 	}
-	err = pgxTx{tx}.query(ctx, s.sql(text), args, func(rows scanner) error {
+	err = queryTx(ctx, PgxTx(tx), s.sql(text), args, func(rows rowScanner) error {
 		var k nextEntry
 		fields := append([]any{(*int64)(&k.ID), &k.FailedAt}, k.fields()...)
-		return scanAll(rows, func() error {
+		return forEachRow(rows, func() error {
 			err := rows.Scan(fields...)
 			list = append(list, k)
 			return err
@@ -99,7 +99,7 @@ func (s *Store) stillMeant(ctx context.Context, tx pgx.Tx, b *bulkRow, ids []tre
 	for i, id := range ids {
 		asked[i] = int64(id)
 	}
-	err = pgxTx{tx}.query(ctx, s.sql(stillMeantSQL), []any{asked, b.StartedAt, int64(b.ID)}, scanPlaces(func(id int64, at entryPlace) {
+	err = queryTx(ctx, PgxTx(tx), s.sql(stillMeantSQL), []any{asked, b.StartedAt, int64(b.ID)}, scanPlaces(func(id int64, at entryPlace) {
 		left, places = append(left, tree.ID(id)), append(places, at)
 	}))
 	return left, places, err

@@ -27,7 +27,7 @@ func (s *Store) PurgeBulks(ctx context.Context, keep time.Duration) (removed int
 	if keep <= 0 {
 		return 0, nil
 	}
-	err = s.atomically(ctx, func(tx pgx.Tx) error {
+	err = s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		tag, err := tx.Exec(ctx, s.sql(purgeBulksSQL), microsUp(keep), int32(purgeChunk))
 		removed = int(tag.RowsAffected())
 		return err

@@ -136,7 +136,7 @@ func (s *Store) readBulk(ctx context.Context, tx pgx.Tx, text string, id BulkID)
 
 // Bulk reads a bulk operation. Errors: [ErrNoBulk]. No locks.
 func (s *Store) Bulk(ctx context.Context, id BulkID) (*Bulk, error) {
-	found, err := readRowsBy(ctx, s, scanBulk, bulkSQL, int64(id))
+	found, err := queryAll(ctx, s, txOptions{}, scanBulk, bulkSQL, int64(id))
 	if err == nil && len(found) == 0 {
 		err = ErrNoBulk
 	}
@@ -149,7 +149,7 @@ func (s *Store) Bulk(ctx context.Context, id BulkID) (*Bulk, error) {
 // Bulks lists bulk operations with ids below before, newest first; zero starts at the newest. limit is 1 to MaxPage, or
 // zero for DefaultPage. It takes no locks.
 func (s *Store) Bulks(ctx context.Context, before BulkID, limit int) ([]Bulk, error) {
-	found, err := readRowsBy(ctx, s, scanBulk, bulksSQL, int64(before), int32(pageSize(limit)))
+	found, err := queryAll(ctx, s, txOptions{}, scanBulk, bulksSQL, int64(before), int32(pageSize(limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list bulk operations: %w", err)
 	}
@@ -162,11 +162,7 @@ func (s *Store) Bulks(ctx context.Context, before BulkID, limit int) ([]Bulk, er
 
 // OpenBulks lists up to limit (1 to MaxPage) bulk operations that need further steps, oldest first. It takes no locks.
 func (s *Store) OpenBulks(ctx context.Context, limit int) ([]BulkID, error) {
-	rows, err := s.pool.Query(ctx, s.sql(openBulksSQL), int32(min(max(limit, 1), MaxPage)))
-	if err != nil {
-		return nil, fmt.Errorf("list open bulk operations: %w", err)
-	}
-	ids, err := pgx.CollectRows(rows, pgx.RowTo[BulkID])
+	ids, err := queryAll(ctx, s, adHoc(), pgx.RowTo[BulkID], openBulksSQL, int32(min(max(limit, 1), MaxPage)))
 	if err != nil {
 		return nil, fmt.Errorf("list open bulk operations: %w", err)
 	}

@@ -42,7 +42,7 @@ const bulkGivenUp = 1_000
 // giveUp remembers the one tree of a failed attempt if it is large and later steps would repeat the same restore.
 func (b *bulkRow) giveUp(t *attempt, why error) {
 	root := t.trees[0]
-	if t.entries.size[root] <= restoreChunk || errors.Is(why, errGivenUp) || errors.Is(why, errMoved) || b.Options.Only && !errors.As(why, new(joinedError)) {
+	if t.entries.size[root] <= restoreChunk || errors.Is(why, errGivenUp) || errors.Is(why, errTreeChanged) || b.Options.Only && !errors.As(why, new(joinedError)) {
 		return
 	}
 	b.notes.GivenUp = append(b.notes.GivenUp, root)
@@ -72,7 +72,7 @@ func (s *Store) heedOften(ctx context.Context, tx pgx.Tx, b *bulkRow, list []nex
 		for _, id := range ids {
 			back[tree.ID(id)] = true
 		}
-		err := pgxTx{tx}.query(ctx, s.sql(entriesSQL), []any{ids}, scanPlaces(func(id int64, _ entryPlace) { delete(back, tree.ID(id)) }))
+		err := queryTx(ctx, PgxTx(tx), s.sql(entriesSQL), []any{ids}, scanPlaces(func(id int64, _ entryPlace) { delete(back, tree.ID(id)) }))
 		if err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (s *Store) heedOften(ctx context.Context, tx pgx.Tx, b *bulkRow, list []nex
 		return nil
 	}
 	slices.Sort(roots)
-	size, err := s.sizes(ctx, pgxTx{tx}, slices.Compact(roots), 2)
+	size, err := s.sizes(ctx, PgxTx(tx), slices.Compact(roots), 2)
 	b.notes.Often = append(b.notes.Often, slices.DeleteFunc(often, func(o oftenRefused) bool { return size[o.Root] < 2 })...)
 	b.notes.Often = b.notes.Often[max(0, len(b.notes.Often)-bulkOften):]
 	return err

@@ -93,8 +93,8 @@ func (s *Store) along(ctx context.Context, tx Tx, b *bulkRow, e *restoreEntries,
 	if err != nil {
 		return nil, err
 	}
-	return found, tx.query(ctx, s.sql(text), args, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	return found, queryTx(ctx, tx, s.sql(text), args, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var root, n int64
 			err := rows.Scan(&root, &n)
 			found[root] = n
@@ -109,10 +109,10 @@ func (s *Store) newTrees(ctx context.Context, tx Tx, b *bulkRow, got *Restored) 
 	if !b.Options.Only || len(got.Roots) == 0 {
 		return got.Trees, nil
 	}
-	err = tx.query(ctx, s.sql(`SELECT count(*) FROM unnest($1::bigint[]) AS u(root) WHERE NOT EXISTS (
+	err = queryTx(ctx, tx, s.sql(`SELECT count(*) FROM unnest($1::bigint[]) AS u(root) WHERE NOT EXISTS (
 			SELECT FROM {s}.audit a WHERE a.root_id = u.root AND a.action = 'restore' AND a.detail ->> 'bulk' = $2::bigint::text AND a.at <> now())`),
-		[]any{rootsOf(got), int64(b.ID)}, func(rows scanner) error {
-			return scanAll(rows, func() error { return rows.Scan(&n) })
+		[]any{rootsOf(got), int64(b.ID)}, func(rows rowScanner) error {
+			return forEachRow(rows, func() error { return rows.Scan(&n) })
 		})
 	return n, err
 }

@@ -47,7 +47,7 @@ func (s *Store) StartBulk(ctx context.Context, p BulkSpec, by By) (*Bulk, error)
 	}
 	var b *bulkRow
 	if err == nil {
-		err = s.atomicallyBy(ctx, freePlan, func(tx pgx.Tx) error {
+		err = s.transact(ctx, txOptions{plan: freePlan}, func(tx pgx.Tx) error {
 			id, err := s.startBulk(ctx, tx, p, by)
 			if err == nil {
 				b, err = s.readBulk(ctx, tx, bulkSQL, id) // before the commit, so a started operation is not an error
@@ -90,7 +90,7 @@ func (s *Store) startBulk(ctx context.Context, tx pgx.Tx, p BulkSpec, by By) (id
 		return 0, err
 	}
 	args := []any{
-		string(p.Kind), string(BulkRunning), by.Actor, orNull(by.Reason), orNull(string(filter)), named, string(options), orNullFloat(p.Pace),
+		string(p.Kind), string(BulkRunning), by.Actor, orNull(by.Reason), orNull(string(filter)), named, string(options), orNull(p.Pace),
 		nil, nil, nil, nil, nil, b.Matched, b.Refused, refusedBy, refusals, bulkFirst, orNull(string(stored)),
 	}
 	if c := p.Canary; c != nil {
@@ -109,7 +109,7 @@ func (s *Store) nameEntries(ctx context.Context, tx pgx.Tx, ids []tree.ID, b *bu
 	for i, id := range ids {
 		asked[i] = int64(id)
 	}
-	named, err := s.idsOf(ctx, pgxTx{tx}, namedSQL, asked)
+	named, err := s.queryIDsTx(ctx, PgxTx(tx), namedSQL, asked)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (s *Store) nameEntries(ctx context.Context, tx pgx.Tx, ids []tree.ID, b *bu
 			missing = append(missing, id)
 		}
 	}
-	refused, err := s.refuseMissing(ctx, pgxTx{tx}, missing)
+	refused, err := s.refuseMissing(ctx, PgxTx(tx), missing)
 	b.refuse(refused)
 	if named == nil {
 		named = []int64{}
@@ -141,7 +141,7 @@ func (s *Store) countMatching(ctx context.Context, tx pgx.Tx, f DeadFilter) (n i
 	f.before(now)
 	text, args, err := f.placed(f.deadFrom("count(*)")).ToSql()
 	if err == nil && f.narrow() {
-		_, err = tx.Exec(ctx, fixedPlan)
+		_, err = tx.Exec(ctx, txOptions{plan: fixedPlan}.settings())
 	}
 	if err != nil {
 		return 0, err

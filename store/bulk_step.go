@@ -59,7 +59,7 @@ type BulkStep struct {
 func (s *Store) StepBulk(ctx context.Context, id BulkID) (*BulkStep, error) {
 	var out *BulkStep
 	var after Restored
-	err := s.atomicallyBy(ctx, stepPlan, func(tx pgx.Tx) error {
+	err := s.transact(ctx, stepOptions(), func(tx pgx.Tx) error {
 		out, after = &BulkStep{}, Restored{}
 		return s.stepBulk(ctx, tx, id, out, &after)
 	})
@@ -117,7 +117,7 @@ func (s *Store) stepLocked(ctx context.Context, tx pgx.Tx, b *bulkRow, out *Bulk
 			return changed || out.Wait == 0 || known != len(b.notes.Through)+len(b.notes.Lost), err
 		}
 	}
-	want := s.most.bulk.Of(b.refill())
+	want := stateOf[deadLetterSizes](s).bulk.Of(b.refill())
 	if out.Wait = b.paceWait(want); out.Wait > 0 {
 		return changed, nil
 	}
@@ -127,7 +127,7 @@ func (s *Store) stepLocked(ctx context.Context, tx pgx.Tx, b *bulkRow, out *Bulk
 		return changed || b.Why != why, err
 	}
 	if b.notes.Turn != nil { // it was unlocked a moment ago, so any new lock is probably brief
-		if _, err := tx.Exec(ctx, `SELECT `+briefLocks); err != nil {
+		if _, err := tx.Exec(ctx, `SELECT `+briefWait.setConfig()); err != nil {
 			return changed, err
 		}
 	}

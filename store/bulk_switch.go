@@ -42,7 +42,7 @@ func (s *Store) switchBulk(ctx context.Context, id BulkID, by By, action, set, w
 		return false, err
 	}
 	changed, there := false, false
-	err := s.patiently(ctx, func(tx pgx.Tx) error {
+	err := s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) error {
 		return tx.QueryRow(ctx, s.sql(`WITH changed AS (
 				UPDATE {s}.bulks SET why = NULL, `+set+` WHERE id = $1::bigint AND `+where+` RETURNING id, done, filter ->> 'queue' AS queue
 			), noted AS (

@@ -65,11 +65,11 @@ func (s *Store) takeEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, list []n
 	switch {
 	case err == nil:
 		b.chunk = min(bulkChunk, 2*b.chunk)
-		s.most.bulk.Through(t.took)
+		stateOf[deadLetterSizes](s).bulk.Through(t.took)
 	case tx.Conn().IsClosed(): // a smaller chunk cannot be saved in the row
-		s.most.bulk.CutOff(t.took)
+		stateOf[deadLetterSizes](s).bulk.CutOff(t.took)
 		return 0, false, err
-	case !IsLockedOut(err) && !ofOneTree(err) && !errors.Is(err, errGivenUp):
+	case !IsLockedOut(err) && !isItemError(err) && !errors.Is(err, errGivenUp):
 		return 0, false, err
 	case len(t.trees) > 1:
 		b.chunk = max(1, t.took/2)
@@ -109,7 +109,7 @@ func (s *Store) takeEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, list []n
 // try restores or deletes entries, in a savepoint.
 func (s *Store) try(ctx context.Context, tx pgx.Tx, b *bulkRow, t *attempt, after *Restored) (err error) {
 	for try := 1; len(t.ids) > 0; try++ {
-		err = pgxTx{tx}.guard(ctx, func(tx Tx) error {
+		err = withSavepoint(ctx, PgxTx(tx), func(tx Tx) error {
 			if b.Kind == BulkDelete {
 				return s.deleteEntries(ctx, tx, b, t.ids, after)
 			}

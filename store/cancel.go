@@ -80,7 +80,7 @@ func (s *Store) closeScope(ctx context.Context, id tree.ID, scope Scope, start c
 	rows = union(seeds, rows)
 	marked, err := s.closeRows(ctx, rows, &start, &done)
 	if IsStatementCancelled(err) && ctx.Err() == nil { // too many rows: leave the rest to a sweep
-		s.most.closing.CutOff(len(rows))
+		stateOf[closingSizes](s).jobs.CutOff(len(rows))
 		marked, err = s.closeAll(ctx, seeds, &start, &done)
 	}
 	out.Swept = done.Swept
@@ -117,8 +117,8 @@ func (s *Store) closeScope(ctx context.Context, id tree.ID, scope Scope, start c
 // small lists the jobs of the scope if they are few enough to be closed in one transaction; otherwise nil,
 // and a sweep closes them in chunks.
 func (s *Store) small(ctx context.Context, id, root tree.ID, scope Scope) ([]int64, error) {
-	most := s.most.closing.Of(sweepChunk)
-	rows, err := s.ids(ctx, `SELECT id FROM (`+scopeSQL[scope]+`) AS reached LIMIT $3::integer`, int64(id), int64(root), int32(most+1))
+	most := stateOf[closingSizes](s).jobs.Of(sweepChunk)
+	rows, err := s.queryIDs(ctx, `SELECT id FROM (`+scopeSQL[scope]+`) AS reached LIMIT $3::integer`, int64(id), int64(root), int32(most+1))
 	if len(rows) > most {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (s *Store) cancelSeeds(ctx context.Context, id tree.ID, scope Scope, out *C
 			return nil, err
 		}
 		out.RootID = root
-		seeds, err := s.ids(ctx, topmostSQL, int64(root))
+		seeds, err := s.queryIDs(ctx, topmostSQL, int64(root))
 		if err == nil && len(seeds) == 0 {
 			err = &NotLiveError{ID: root, Tree: true}
 		}
@@ -189,7 +189,7 @@ func (s *Store) CloseOverdue(ctx context.Context, limit int) (Swept, error) {
 		}},
 	} {
 		for range overdueChunks { // no cursor is needed, since closing jobs no longer match
-			rows, err := s.ids(ctx, kind.sql, int32(limit+len(total.past)))
+			rows, err := s.queryIDs(ctx, kind.sql, int32(limit+len(total.past)))
 			rows = total.ahead(rows, nil)
 			rows = rows[:min(limit, len(rows))]
 			refused := len(total.refused)
@@ -226,7 +226,7 @@ func (s *Store) ClosingTrees(ctx context.Context, after tree.ID, limit int) (roo
 		Root    tree.ID
 		HasWork bool
 	}
-	page, err := readRowsBy(ctx, s, pgx.RowToStructByPos[examined], closingTreesSQL, int64(after), int32(limit))
+	page, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[examined], closingTreesSQL, int64(after), int32(limit))
 	if err != nil {
 		return nil, 0, fmt.Errorf("list closing trees: %w", err)
 	}
@@ -261,7 +261,7 @@ type liveRow struct {
 
 // liveRow reads by jobs_pkey, without a lock. Errors: *NotLiveError.
 func (s *Store) liveRow(ctx context.Context, id tree.ID) (liveRow, error) {
-	found, err := readRowsBy(ctx, s, func(r pgx.CollectableRow) (row liveRow, err error) {
+	found, err := queryAll(ctx, s, txOptions{}, func(r pgx.CollectableRow) (row liveRow, err error) {
 		err = r.Scan(&row.root, &row.pending, &row.closing)
 		return row, err
 	}, `SELECT root_id, pending, closing IS NOT NULL FROM {s}.jobs WHERE id = $1::bigint`, int64(id))

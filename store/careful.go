@@ -122,8 +122,7 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err error) {
 	r, token, waited := &c.ClaimRequest, int64(-1), c.Waited
 	steps := []step{
-		planOfClaim(c.Except),
-		{sql: soleSQL, args: []any{"coppice claim " + s.schema}, rows: addDuration(&c.Waited)},
+		{sql: soleSQL, args: []any{"coppice claim " + s.Schema()}, rows: addDuration(&c.Waited)},
 		s.unparkStep(c.Queue, c.upTo(unparkMost), c.looking),
 	}
 	steps = append(steps, c.before...) // after unparkSQL, which may wait for limit rows; later steps do not
@@ -134,21 +133,21 @@ func (s *Store) admit(ctx context.Context, c *carefulClaim) (jobs []Claim, err e
 	worker, want := int64(c.WorkerID), int64(c.Limit-len(c.Jobs))
 	if r.Flowing {
 		c.Examined += int(want)
-		steps = append(steps, s.flowSQL.step(r, picked, worker, want, c.ahead()))
+		steps = append(steps, flowSearchSQL.step(s, r, picked, worker, want, c.ahead()))
 	} else {
 		c.Examined += int(c.upTo(c.look))
 		steps = append(steps,
-			s.admitSQL.step(r, picked, worker, want, c.upTo(c.look), int64(c.free-len(c.Jobs)), c.ahead()),
-			s.leftSQL.step(r, func(rows pgx.Rows) error {
+			admitSearchSQL.step(s, r, picked, worker, want, c.upTo(c.look), int64(c.free-len(c.Jobs)), c.ahead()),
+			leftSearchSQL.step(s, r, func(rows pgx.Rows) error {
 				fields := []any{&token, &c.Left.Priority, (*dueTime)(&c.Left.RunAt), (*int64)(&c.Left.ID), &c.frontLimited, &c.marks, &c.Limited}
 				_, err := pgx.ForEachRow(rows, fields, func() error { return nil })
 				return err
 			}))
 		if r.PastBlocked {
-			steps = append(steps, s.unblockedSQL.step(r, c.scanUnblocked, c.upTo(lookMost)))
+			steps = append(steps, unblockedSearchSQL.step(s, r, c.scanUnblocked, c.upTo(lookMost)))
 		}
 	}
-	if err = s.pipe(ctx, slices.Concat(steps, s.unparkedSteps(r, c.Claimed), c.behind)...); err == nil {
+	if err = s.batch(ctx, claimOptions(c.Except), slices.Concat(steps, s.unparkedSteps(r, c.Claimed), c.behind)...); err == nil {
 		c.nextToken(token)
 	}
 	r.UnparkedFor += c.Waited - waited // the next transaction counts back from its own start

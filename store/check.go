@@ -68,17 +68,9 @@ func (r Report) String() string {
 	return b.String()
 }
 
-// snapshot begins a transaction that reads what had committed when it began, and nothing later.
-const snapshot = `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
-
 // checkSettings raises work_mem, because at the default of 4 MB the check's hash tables spill to disk at about 50,000
 // jobs. It disables JIT, which costs more than it saves on such simple statements. Both end with the transaction.
 const checkSettings = `SELECT now() FROM (SELECT set_config('work_mem', '64MB', true), set_config('jit', 'off', true)) s`
-
-// noTimeLimit lifts the role's timeouts, which are meant for routine work, for a transaction that reads whole tables.
-// It applies from the next statement to the end of the transaction. Servers before 17 have no transaction_timeout.
-const noTimeLimit = `SELECT set_config(name, '0', true) FROM (VALUES ('statement_timeout'), ('transaction_timeout')) AS limits(name)
-	WHERE current_setting(name, true) IS NOT NULL`
 
 // Check searches the whole schema for rows that violate an invariant in docs/internals.md. It reads one snapshot
 // (REPEATABLE READ, READ ONLY), so concurrent work is neither blocked nor seen half done. It changes nothing, and its
@@ -96,12 +88,12 @@ func (s *Store) Check(ctx context.Context, opts CheckOptions) (Report, error) {
 	var r Report
 	all := rules(opts.History)
 	steps := []step{{sql: checkSettings, rows: func(rows pgx.Rows) error {
-		return scanAll(rows, func() error { return rows.Scan(&r.At) })
-	}}, {sql: noTimeLimit}}
+		return forEachRow(rows, func() error { return rows.Scan(&r.At) })
+	}}, {sql: noTimeoutsSQL}}
 	for _, rule := range all {
 		steps = append(steps, step{sql: s.sql(fmt.Sprintf(offendersSQL, rule.sql)), args: []any{limit}, rows: func(rows pgx.Rows) error {
 			f := Finding{Invariant: rule.invariant, Rule: rule.sentence}
-			err := scanAll(rows, func() error {
+			err := forEachRow(rows, func() error {
 				var o Offender
 				err := rows.Scan(&o.Job, &o.RootID, &o.Detail, &f.Total)
 				f.Rows = append(f.Rows, o)
@@ -117,7 +109,7 @@ func (s *Store) Check(ctx context.Context, opts CheckOptions) (Report, error) {
 			return nil
 		}})
 	}
-	if err := s.pipeOnce(ctx, snapshot, steps); err != nil {
+	if err := s.batch(ctx, txOptions{plan: freePlan, snapshot: true, retry: noRetry}, steps...); err != nil {
 		if r.Checked < len(all) && !r.At.IsZero() {
 			err = fmt.Errorf("%s: %w", all[r.Checked].invariant, err)
 		}

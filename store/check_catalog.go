@@ -43,15 +43,13 @@ const tablesSQL = `SELECT c.oid, c.relname::text, $3::text || '.' || quote_ident
 
 // inspect runs a query whose columns are the fields of T. Like [Store.Check], it is exempt from the role's timeouts.
 func inspect[T any](ctx context.Context, s *Store, sql string, args ...any) (out []T, err error) {
-	err = s.pipe(ctx, step{sql: freePlan}, step{sql: noTimeLimit}, step{sql: sql, args: args, rows: func(rows pgx.Rows) (err error) {
-		out, err = pgx.CollectRows(rows, pgx.RowToStructByPos[T])
-		return err
-	}})
+	err = s.batch(ctx, txOptions{plan: freePlan}, step{sql: noTimeoutsSQL},
+		step{sql: sql, args: args, rows: scanRows(&out, pgx.RowToStructByPos[T])})
 	return out, err
 }
 
 func (e *examination) readTables(ctx context.Context) (err error) {
-	e.tables, err = inspect[tableState](ctx, e.store, tablesSQL, e.store.schema, e.want.tables, e.store.quoted)
+	e.tables, err = inspect[tableState](ctx, e.store, tablesSQL, e.store.Schema(), e.want.tables, e.store.quotedSchema())
 	return err
 }
 
@@ -81,7 +79,8 @@ func (e *examination) alter(action func(tableState) (clause string, needed bool)
 func (e *examination) checkTables(context.Context) error {
 	for _, name := range e.want.tables {
 		if !e.hasTable(name) {
-			e.problem("table", fmt.Sprintf("table %s.%s is missing", e.store.quoted, name), "rename it back, or restore it from a backup")
+			e.problem("table", fmt.Sprintf("table %s.%s is missing", e.store.quotedSchema(), name),
+				"rename it back, or restore it from a backup")
 			e.skipWrites("a table is missing")
 		}
 	}
@@ -117,14 +116,14 @@ func (e *examination) checkIndexes(ctx context.Context) error {
 		Name, SQL                     string
 		Valid, Partitioned, Partition bool
 	}
-	have, err := inspect[index](ctx, e.store, indexesSQL, e.tableOIDs(), e.store.quoted)
+	have, err := inspect[index](ctx, e.store, indexesSQL, e.tableOIDs(), e.store.quotedSchema())
 	if err != nil {
 		return err
 	}
 	const effect = ", so statements that rely on it fail or read the whole table"
 	for _, want := range e.want.indexes {
 		if e.hasTable(want.table) && !slices.ContainsFunc(have, func(x index) bool { return x.Name == want.name }) {
-			e.problem("index", fmt.Sprintf("index %s.%s is missing%s", e.store.quoted, want.name, effect), "create it", want.create)
+			e.problem("index", fmt.Sprintf("index %s.%s is missing%s", e.store.quotedSchema(), want.name, effect), "create it", want.create)
 		}
 	}
 	for _, x := range have {
@@ -155,7 +154,7 @@ func (e *examination) checkTriggers(ctx context.Context) error {
 	}
 	suppressed := false
 	for _, want := range e.want.triggers {
-		table := e.store.quoted + "." + want.table
+		table := e.store.quotedSchema() + "." + want.table
 		report := func(state, remedy, sql string) {
 			e.problem("trigger", fmt.Sprintf("trigger %s on %s %s, %s", want.name, table, state, miscounted), remedy, sql)
 		}
@@ -184,7 +183,7 @@ const publishedSQL = `SELECT DISTINCT t.tablename::text FROM pg_publication p JO
 
 func (e *examination) checkPublications(ctx context.Context) error {
 	type table struct{ Name string }
-	published, err := inspect[table](ctx, e.store, publishedSQL, e.store.schema)
+	published, err := inspect[table](ctx, e.store, publishedSQL, e.store.Schema())
 	if err != nil {
 		return err
 	}

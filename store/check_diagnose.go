@@ -33,7 +33,7 @@ type Problem struct {
 // lock, three times. Reading the highest ids waits for DDL as any query does. An error means that the diagnosis could
 // not be completed, never that it found a problem.
 func (s *Store) Diagnose(ctx context.Context) (Diagnosis, error) {
-	e := &examination{store: s, want: schemaObjects(s.quoted)}
+	e := &examination{store: s, want: schemaObjects(s.quotedSchema())}
 	for _, check := range []func(context.Context) error{
 		e.readSession, e.readTables, e.checkTables, e.checkIndexes, e.checkTriggers, e.checkPublications,
 		e.checkSequences, e.checkPrivileges, e.checkSession, e.checkWrites,

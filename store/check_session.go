@@ -33,7 +33,7 @@ const sessionSQL = `SELECT quote_ident(current_database()), quote_ident(current_
 	current_setting('server_encoding'), current_setting('client_encoding')`
 
 func (e *examination) readSession(ctx context.Context) error {
-	rows, err := inspect[session](ctx, e.store, sessionSQL, e.store.schema)
+	rows, err := inspect[session](ctx, e.store, sessionSQL, e.store.Schema())
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ const forbiddenFunctionsSQL = `SELECT $2::text || '.' || quote_ident(p.proname) 
 	WHERE n.nspname = $1::text AND p.proname = 'args_contain' AND NOT has_function_privilege(p.oid, 'EXECUTE')`
 
 func (e *examination) checkFunctions(ctx context.Context) error {
-	forbidden, err := inspect[struct{ SQL string }](ctx, e.store, forbiddenFunctionsSQL, e.store.schema, e.store.quoted)
+	forbidden, err := inspect[struct{ SQL string }](ctx, e.store, forbiddenFunctionsSQL, e.store.Schema(), e.store.quotedSchema())
 	for _, f := range forbidden {
 		e.warning("privilege", "role "+e.session.Role+" cannot filter dead letters by their args, because it lacks EXECUTE on "+f.SQL,
 			"grant it as the owner of the tables", "GRANT EXECUTE ON FUNCTION "+f.SQL+" TO "+e.session.Role)

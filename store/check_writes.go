@@ -17,9 +17,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// trialPlan has the planner settings of claims and settles, and caps the session's timeouts. The trial keeps its table
-// locks while it waits, so it gives up before the server would look for a deadlock and perhaps cancel someone else.
-const trialPlan = keptPlan + `,
+// trialTimeouts caps the session's timeouts. The trial keeps its table locks while it waits, so it gives up before the
+// server would look for a deadlock and perhaps cancel another transaction.
+const trialTimeouts = `
 	set_config('lock_timeout', ceil(1000 * extract(epoch FROM least(nullif(current_setting('lock_timeout')::interval, '0'), '500ms')))::text, true),
 	set_config('statement_timeout', ceil(1000 * extract(epoch FROM least(nullif(current_setting('statement_timeout')::interval, '0'), '10s')))::text, true),
 	set_config('idle_in_transaction_session_timeout', '10s', true)`
@@ -54,15 +54,15 @@ func (e *examination) checkWrites(ctx context.Context) error {
 	}
 	for try := 1; ; try++ {
 		doing := "begin a transaction"
-		err := e.store.atomicallyBy(ctx, trialPlan, func(tx pgx.Tx) error {
+		err := e.store.transact(ctx, txOptions{plan: cachedPlan, set: trialTimeouts}, func(tx pgx.Tx) error {
 			t := &trial{s: e.store, tx: tx, queue: trialName + "-" + strings.ToLower(rand.Text())}
 			if err := t.run(ctx, &doing); err != nil {
 				return err
 			}
-			return errUndo // this function never returns nil, so the transaction never commits
+			return errRollback // this function never returns nil, so the transaction never commits
 		})
 		switch {
-		case errors.Is(err, errUndo):
+		case errors.Is(err, errRollback):
 			return nil
 		case ctx.Err() != nil || IsBroken(err):
 			return err
@@ -125,7 +125,7 @@ func (t *trial) one(ctx context.Context, sql string, args ...any) error {
 
 // send runs the steps of a pipelined transaction inside the trial's.
 func (t *trial) send(ctx context.Context, steps ...step) error {
-	return sendBetween(ctx, t.tx.Conn(), `SAVEPOINT trial`, `RELEASE trial`, steps)
+	return batchInSavepoint(ctx, t.tx, "trial", steps...)
 }
 
 func (t *trial) insert(ctx context.Context) error {
@@ -172,16 +172,16 @@ func (t *trial) settle(ctx context.Context, c Claim, end End) error {
 	switch end {
 	case EndCompleted:
 		e.Result = []byte(`{}`)
-		write.sql, write.args = t.s.completeByID.of(batch), completeArgs(t.worker, batch)
+		write.sql, write.args = t.s.sql(completionsByIDSQL.of(batch)), completeArgs(t.worker, batch)
 	case EndDead:
 		e.Reason, e.Outcome, e.Error = tree.ReasonFatal, tree.OutcomeError, "a trial failure"
-		write.sql, write.args = t.s.deadLetterSQL, deadLetterArgs(t.worker, batch)
+		write.sql, write.args = t.s.sql(deadLetterSQL), deadLetterArgs(t.worker, batch)
 	default:
 		e.Outcome, e.Error = tree.OutcomeError, "a trial failure"
-		write.sql, write.args = t.s.rescheduleSQL, rescheduleArgs(t.worker, batch)
+		write.sql, write.args = t.s.sql(rescheduleSQL), rescheduleArgs(t.worker, batch)
 	}
 	rows, _ := lockOrder(batch)
-	if err := t.send(ctx, step{sql: t.s.lockSQL, args: []any{rows}}, write); err != nil {
+	if err := t.send(ctx, step{sql: t.s.sql(lockSQL), args: []any{rows}}, write); err != nil {
 		return err
 	}
 	return expect("settled", len(done.found), 1)
@@ -278,7 +278,7 @@ func explainFailure(err error) (cause, remedy string) {
 		return err.Error(), added
 	}
 	cause = pg.Error()
-	if byTrigger(pg) {
+	if raisedInFunction(pg) {
 		where, _, _ := strings.Cut(pg.Where, "\n")
 		cause += ", in " + where
 	}
@@ -293,9 +293,9 @@ func explainFailure(err error) (cause, remedy string) {
 		return cause, "give the server more disk space or memory"
 	case pg.ConstraintName != "":
 		return cause, "drop or change the constraint " + strconv.Quote(pg.ConstraintName) + " if it is not Coppice's own"
-	case byTrigger(pg):
+	case raisedInFunction(pg):
 		return cause, "correct that function, or drop the trigger that calls it if it is not Coppice's own"
-	case notAllowed(err):
+	case isPermissionDenied(err):
 		return cause, "grant the role a worker's privileges, and exempt it from row-level security"
 	case pg.Hint != "":
 		return cause, pg.Hint

@@ -60,7 +60,7 @@ ORDER BY rank, id`
 // for DefaultPage. A result shorter than limit is complete. Of the live children, it considers only the oldest 2,000
 // and those that are stalled or running.
 func (s *Store) NotableChildren(ctx context.Context, root, parent tree.ID, limit int) ([]NotableChild, error) {
-	out, err := readRows[NotableChild](ctx, s, notableSQL, int64(root), int64(parent), pageSize(limit), notableLive, notableRunning)
+	out, err := queryStructs[NotableChild](ctx, s, notableSQL, int64(root), int64(parent), pageSize(limit), notableLive, notableRunning)
 	if err != nil {
 		return nil, fmt.Errorf("read notable children of job %d: %w", parent, err)
 	}
@@ -81,7 +81,7 @@ const liveStatesSQL = `SELECT state, count(*) FROM (
 // LiveStates counts live children of one parent by state. It counts at most most of them; the parent's
 // [Counters] have the totals.
 func (s *Store) LiveStates(ctx context.Context, root, parent tree.ID, most int) (map[tree.State]int64, error) {
-	found, err := readRowsBy(ctx, s, pgx.RowToStructByPos[stateCount], liveStatesSQL, int64(root), int64(parent), most)
+	found, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[stateCount], liveStatesSQL, int64(root), int64(parent), most)
 	if err != nil {
 		return nil, fmt.Errorf("count live children of job %d: %w", parent, err)
 	}

@@ -39,9 +39,6 @@ const childRange = `WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND (pa
 // childrenInOrder selects all children, in an order that the primary key cannot provide; see childrenSQL.
 const childrenInOrder = `WHERE root_id = $1::bigint AND parent_id BETWEEN $2::bigint AND $2::bigint ORDER BY parent_id, id`
 
-// lastErrorLength bounds [ChildRow.LastError], in characters of the database's encoding.
-const lastErrorLength = 500
-
 // lastErrorSQL selects the last error of child p: the one it ended with, or else the one in e.
 var lastErrorSQL = `coalesce(left(` + discreetly("coalesce(p.error, e.error)", "p.queue") + `, ` + strconv.Itoa(lastErrorLength) + `), '') AS last_error`
 
@@ -73,7 +70,7 @@ ORDER BY id`
 // after of the next page; zero when there is none. A parent that does not exist has no children.
 func (s *Store) Children(ctx context.Context, root, parent, after tree.ID, limit int) ([]ChildRow, tree.ID, error) {
 	limit = pageSize(limit)
-	out, err := readRows[ChildRow](ctx, s, childrenSQL, int64(root), int64(parent), int64(after), limit+1)
+	out, err := queryStructs[ChildRow](ctx, s, childrenSQL, int64(root), int64(parent), int64(after), limit+1)
 	if err != nil {
 		return nil, 0, fmt.Errorf("read children of job %d: %w", parent, err)
 	}

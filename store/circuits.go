@@ -65,7 +65,7 @@ type CircuitRow struct {
 var circuitsSQL = `
 	SELECT u.queue, c.name, CASE WHEN bool_or(c.state = 'open') THEN 'open' ELSE 'half_open' END AS state,
 		coalesce(min(greatest((c.for_ms * 1000000 - extract(epoch FROM now() - w.beat_at) * 1000000000)::bigint, 0)) FILTER (WHERE c.state = 'open'), 0) AS in_ns,
-		count(*) AS workers, max(CASE WHEN {discreet} AND EXISTS (SELECT FROM {s}.queues h WHERE h.hidden AND h.name = ANY (c.queues)) THEN '` + Hidden + `' ELSE c.error END) AS error
+		count(*) AS workers, max(CASE WHEN {redact} AND EXISTS (SELECT FROM {s}.queues h WHERE h.hidden AND h.name = ANY (c.queues)) THEN '` + Hidden + `' ELSE c.error END) AS error
 	FROM {s}.workers w
 	CROSS JOIN LATERAL json_to_recordset(w.circuits) AS c(name text, state text, for_ms bigint, queues text[], error text)
 	CROSS JOIN LATERAL unnest(c.queues) AS u(queue)
@@ -75,16 +75,15 @@ var circuitsSQL = `
 // openCircuits reads the open and half-open circuits of every queue. It is a separate query because, in a larger one,
 // the planner overestimates the rows in the JSON and spends seconds compiling.
 func (s *Store) openCircuits(ctx context.Context) (map[string][]CircuitRow, error) {
-	rows, err := s.pool.Query(ctx, s.sql(circuitsSQL+` ORDER BY 1, 2`))
-	if err != nil {
-		return nil, err
-	}
 	out := map[string][]CircuitRow{}
-	var queue string
-	var c CircuitRow
-	_, err = pgx.ForEachRow(rows, []any{&queue, &c.Name, &c.State, &c.In, &c.Workers, &c.Error}, func() error {
-		out[queue] = append(out[queue], c)
-		return nil
-	})
+	err := s.batch(ctx, adHoc(), step{sql: s.sql(circuitsSQL + ` ORDER BY 1, 2`), rows: func(rows pgx.Rows) error {
+		var queue string
+		var c CircuitRow
+		_, err := pgx.ForEachRow(rows, []any{&queue, &c.Name, &c.State, &c.In, &c.Workers, &c.Error}, func() error {
+			out[queue] = append(out[queue], c)
+			return nil
+		})
+		return err
+	}})
 	return out, err
 }

@@ -203,7 +203,7 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	}
 	var err error
 	if !r.Keyed {
-		err = s.pipe(ctx, slices.Concat([]step{planOfClaim(r.Except)}, before, s.plainSteps(&r, got), behind)...)
+		err = s.batch(ctx, claimOptions(r.Except), slices.Concat(before, s.plainSteps(&r, got), behind)...)
 		before, behind = nil, nil
 	}
 	if err == nil && got.Keyed {
@@ -220,13 +220,13 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 // plainSteps returns the steps that claim jobs without keys, unless they find that the queue needs a careful claim.
 func (s *Store) plainSteps(r *ClaimRequest, got *Claimed) []step {
 	return []step{
-		s.carefulSQL.step(r, func(rows pgx.Rows) error {
+		carefulSearchSQL.step(s, r, func(rows pgx.Rows) error {
 			var is string
 			_, err := pgx.ForEachRow(rows, []any{&is}, func() error { return nil })
 			got.Keyed = is == "t"
 			return err
 		}),
-		s.claimSQL.step(r, func(rows pgx.Rows) error {
+		claimSearchSQL.step(s, r, func(rows pgx.Rows) error {
 			got.Jobs = got.Jobs[:0]
 			return scanClaims(rows, r, false, &got.Jobs)
 		}, int32(r.Limit), int64(r.WorkerID), r.ahead()),

@@ -25,7 +25,7 @@ type closing struct {
 // closeAll is closeRows in batches as large as the server allows. With start, all rows are seeds. A background sweep
 // skips rows that the server rejects, so that they do not block others.
 func (s *Store) closeAll(ctx context.Context, rows []int64, start *closing, total *tally) (marked []int64, err error) {
-	err = inParts(&s.most.closing, rows, func(part []int64) error {
+	err = inBatches(&stateOf[closingSizes](s).jobs, rows, func(part []int64) error {
 		var what *closing
 		if start != nil {
 			of := *start
@@ -93,9 +93,9 @@ func newClosingBatch(rows []int64, parentOf map[int64]int64, failing bool) *clos
 }
 
 func (s *Store) closeTogether(ctx context.Context, b *closingBatch, start *closing, total *tally) (marked []int64, err error) {
-	plan, pipe := closePlan, s.pipePatiently
+	o := txOptions{plan: cachedPlan, lockWait: longWait, retry: retryLockTimeouts}
 	if total.past != nil {
-		plan, pipe = settlePlan, s.pipe
+		o = txOptions{plan: cachedPlan, lockWait: briefWait}
 	}
 	rows, parents := b.rows, slices.Compact(slices.Clone(b.parents))
 	done := newSettleReader(len(rows))
@@ -115,14 +115,14 @@ func (s *Store) closeTogether(ctx context.Context, b *closingBatch, start *closi
 		})
 		return err
 	}
+	o.reset = func() {
+		marked, got = nil, Swept{}
+		clear(workers)
+		done.reset()
+	}
 	steps := []step{
-		{sql: plan, rows: func(r pgx.Rows) error {
-			marked, got = nil, Swept{}
-			clear(workers)
-			return done.begin(r)
-		}},
-		{sql: s.lockSQL, args: []any{union(rows, parents)}},
-		{sql: s.lockDeadSQL, args: []any{parents}},
+		{sql: s.sql(lockSQL), args: []any{union(rows, parents)}},
+		{sql: s.sql(lockDeadSQL), args: []any{parents}},
 	}
 	switch {
 	case start != nil:
@@ -134,10 +134,10 @@ func (s *Store) closeTogether(ctx context.Context, b *closingBatch, start *closi
 	}
 	steps = append(steps,
 		step{sql: s.sql(handOnSQL), args: []any{b.children, b.parents}, rows: told},
-		step{sql: s.endSQL, args: []any{rows}, rows: func(r pgx.Rows) error {
+		step{sql: s.sql(endSQL), args: []any{rows}, rows: func(r pgx.Rows) error {
 			return done.readEnded(r, &got)
 		}})
-	if err := pipe(ctx, steps...); err != nil {
+	if err := s.batch(ctx, o, steps...); err != nil {
 		return nil, err
 	}
 	got.Woken, got.Workers = done.settled(nil).Woken, slices.Collect(maps.Keys(workers))
@@ -152,7 +152,7 @@ CROSS JOIN LATERAL (SELECT parent_id, closing FROM {s}.jobs j WHERE j.id = u.id 
 
 // parentsOf maps each job that has a parent to that parent, and reports whether any of these jobs is failing fast.
 func (s *Store) parentsOf(ctx context.Context, ids []int64) (of map[int64]int64, failing bool, err error) {
-	err = s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(parentsOfSQL), args: []any{ids}, rows: func(rows pgx.Rows) error {
+	err = s.batch(ctx, txOptions{}, step{sql: s.sql(parentsOfSQL), args: []any{ids}, rows: func(rows pgx.Rows) error {
 		of, failing = make(map[int64]int64, len(ids)), false
 		var id, parent int64
 		var fails bool
@@ -185,3 +185,6 @@ func (r settleReader) readEnded(rows pgx.Rows, into *Swept) error {
 	})
 	return err
 }
+
+// closingSizes holds the batch size for ending jobs or asking them to stop.
+type closingSizes struct{ jobs BatchSize }

@@ -203,7 +203,7 @@ func (p *PassedBy) addTree(root int64, err error) error {
 // removeAll removes dead letters, in one transaction if possible. It stops after too many rejections; earlier removals
 // remain committed.
 func (s *Store) removeAll(ctx context.Context, ids []int64, why *removal, passed *PassedBy, out *Deleted) error {
-	return inParts(&s.most.remove, ids, func(ids []int64) error {
+	return inBatches(&stateOf[deadLetterSizes](s).remove, ids, func(ids []int64) error {
 		one, err := s.removeFree(ctx, ids, why, passed)
 		if err == nil {
 			out.Add(one)

@@ -125,8 +125,8 @@ func (s *Store) EditDead(ctx context.Context, id tree.ID, edit DeadEdit, by By) 
 	if err := errors.Join(edit.check(), by.Check()); err != nil {
 		return err
 	}
-	err := s.atomicallyBy(ctx, actPlan, func(tx pgx.Tx) error {
-		return s.edit(ctx, pgxTx{tx}, editSQL, id, edit, by)
+	err := s.transact(ctx, txOptions{plan: cachedPlan, lockWait: interactiveWait}, func(tx pgx.Tx) error {
+		return s.edit(ctx, PgxTx(tx), editSQL, id, edit, by)
 	})
 	if IsLockedOut(err) {
 		return fmt.Errorf("edit dead letter %d: %w", id, s.lockedOut(ctx, int64(id)))
@@ -144,8 +144,8 @@ func (s *Store) EditDeadTx(ctx context.Context, tx Tx, id tree.ID, edit DeadEdit
 		return err
 	}
 	for try := 1; ; try++ {
-		err := tx.guard(ctx, func(tx Tx) error {
-			return planned(ctx, tx, func() error {
+		err := withSavepoint(ctx, tx, func(tx Tx) error {
+			return withFixedPlan(ctx, tx, func() error {
 				if err := s.lockAround(ctx, tx, id); err != nil {
 					return fmt.Errorf("edit dead letter %d: %w", id, err)
 				}
@@ -205,10 +205,10 @@ func (s *Store) edit(ctx context.Context, tx Tx, change string, id tree.ID, edit
 		result = "null"
 	}
 	found, edited := 0, 0
-	err := tx.query(ctx, s.sql(change), []any{
+	err := queryTx(ctx, tx, s.sql(change), []any{
 		int64(id), args, edit.Tags != nil, tags, priority, attempts, by.Actor, orNull(by.Reason), orNull(edit.StepDone), result,
-	}, func(rows scanner) error {
-		return scanAll(rows, func() error { return rows.Scan(&found, &edited) })
+	}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error { return rows.Scan(&found, &edited) })
 	})
 	switch {
 	case err != nil:
@@ -263,9 +263,9 @@ func (s *Store) KeepDead(ctx context.Context, ids []tree.ID, keep bool, by By) (
 		},
 	}
 	var left, first int64
-	err = s.pipe(ctx, step{sql: passingPlan}, step{sql: s.sql(lockDeadOrderSQL), args: []any{asked}}, change)
+	err = s.batch(ctx, txOptions{lockWait: briefWait}, step{sql: s.sql(lockDeadOrderSQL), args: []any{asked}}, change)
 	if IsLockedOut(err) {
-		err = s.pipe(ctx, step{sql: passingPlan}, change, step{
+		err = s.batch(ctx, txOptions{lockWait: briefWait}, change, step{
 			sql:  s.sql(`SELECT count(*), coalesce(min(d.id), 0) FROM {s}.dead_jobs d WHERE d.id = ANY ($1::bigint[]) AND d.kept <> $2::boolean`), // by dead_jobs_pkey
 			args: []any{asked, keep},
 			rows: func(rows pgx.Rows) error {

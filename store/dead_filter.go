@@ -168,20 +168,20 @@ func (s *Store) readDead(ctx context.Context, f *DeadFilter, fixed bool, query f
 	if err := f.check(); err != nil {
 		return err
 	}
-	plan := func() string {
+	options := func() txOptions {
 		if fixed || f.narrow() {
-			return fixedPlan
+			return txOptions{plan: fixedPlan}
 		}
-		return freePlan
+		return txOptions{plan: freePlan}
 	}
 	if !f.unplaced() {
 		text, args, err := query()
 		if err != nil {
 			return err
 		}
-		return s.pipe(ctx, step{sql: plan()}, step{sql: s.sql(text), args: args, rows: read})
+		return s.batch(ctx, options(), step{sql: s.sql(text), args: args, rows: read})
 	}
-	return s.inSnapshot(ctx, func(tx pgx.Tx) error {
+	return s.read(ctx, func(tx pgx.Tx) error {
 		if err := s.locate(ctx, tx, f); err != nil {
 			return err
 		}
@@ -189,7 +189,7 @@ func (s *Store) readDead(ctx context.Context, f *DeadFilter, fixed bool, query f
 		if err != nil {
 			return err
 		}
-		if _, err := tx.Exec(ctx, plan()); err != nil {
+		if _, err := tx.Exec(ctx, options().settings()); err != nil {
 			return err
 		}
 		rows, err := tx.Query(ctx, s.sql(text), args...)

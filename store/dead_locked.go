@@ -20,18 +20,18 @@ type looksForLocks func(ctx context.Context, tx pgx.Tx, ids []int64) (Locks, err
 // restore without locks, so that it considers only the rows that the restore needs. It does not detect table locks or
 // locks in other tables.
 func (s *Store) lockedTrees(ctx context.Context, tx pgx.Tx, e restoreEntries, roots []int64, o RestoreOptions, look looksForLocks) (map[int64]int64, error) {
-	e, _, err := s.together(ctx, pgxTx{tx}, e, roots, o)
+	e, _, err := s.together(ctx, PgxTx(tx), e, roots, o)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := s.survey(ctx, pgxTx{tx}, e, roots, o)
+	plan, err := s.survey(ctx, PgxTx(tx), e, roots, o)
 	if err == nil {
-		err = s.readLocked(ctx, pgxTx{tx}, plan, e, roots, "")
+		err = s.readLocked(ctx, PgxTx(tx), plan, e, roots, "")
 	}
 	if err == nil {
-		err = s.decideAll(ctx, pgxTx{tx}, plan, e, roots, o)
+		err = s.decideAll(ctx, PgxTx(tx), plan, e, roots, o)
 	}
-	if errors.Is(err, errMoved) { // the caller tries again
+	if errors.Is(err, errTreeChanged) { // the caller tries again
 		return nil, nil
 	}
 	if err != nil {
@@ -39,7 +39,7 @@ func (s *Store) lockedTrees(ctx context.Context, tx pgx.Tx, e restoreEntries, ro
 	}
 	rows := union(slices.Clone(plan.lockLive), plan.lockDead)
 	if len(plan.chosen) > 0 {
-		moved, err := s.moves(ctx, pgxTx{tx}, plan)
+		moved, err := s.moves(ctx, PgxTx(tx), plan)
 		if err != nil {
 			return nil, err
 		}
@@ -104,8 +104,8 @@ func (s *Store) lockedEntries(ctx context.Context, tx pgx.Tx, ids []int64, look 
 // there are none, the caller should try again; tries counts these cases, up to lineTries.
 func (s *Store) passLocked(ctx context.Context, err error, what string, passed *PassedBy, tries *int, look func(tx pgx.Tx) (map[int64]int64, error)) (map[int64]int64, error) {
 	var found map[int64]int64
-	failed := s.promptly(ctx, func(tx pgx.Tx) (err error) {
-		if _, err := tx.Exec(ctx, settlePlan); err != nil {
+	failed := s.transact(ctx, txOptions{plan: freePlan, poolWait: shortPoolWait}, func(tx pgx.Tx) (err error) {
+		if _, err := tx.Exec(ctx, txOptions{plan: cachedPlan, lockWait: briefWait}.settings()); err != nil {
 			return err
 		}
 		found, err = look(tx)
@@ -119,7 +119,7 @@ func (s *Store) passLocked(ctx context.Context, err error, what string, passed *
 			return nil, err
 		}
 	}
-	for _, id := range keysOf(found) {
+	for _, id := range sortedKeys(found) {
 		locked := &LockedError{ID: tree.ID(found[id])}
 		if passed.n == 0 { // only the first is named in the error
 			locked = s.lockedOut(ctx, found[id])

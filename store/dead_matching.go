@@ -43,7 +43,7 @@ func (s *Store) StillRefused(ctx context.Context, f DeadFilter, refused []Refusa
 	if len(often) == 0 {
 		return refused, nil
 	}
-	match, err := s.matching(ctx, poolTx{s}, &f, often)
+	match, err := s.matching(ctx, s.autocommit(), &f, often)
 	if err != nil {
 		return refused, fmt.Errorf("check refused dead letters: %w", err)
 	}
@@ -69,8 +69,8 @@ func (s *Store) matching(ctx context.Context, tx Tx, f *DeadFilter, ids []int64)
 		return nil, err
 	}
 	match := make(map[int64]bool, len(ids))
-	err = tx.query(ctx, s.sql(text), args, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err = queryTx(ctx, tx, s.sql(text), args, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id int64
 			err := rows.Scan(&id)
 			match[id] = true

@@ -59,7 +59,7 @@ func (s *Store) PurgeDead(ctx context.Context, queue string, limit int) (*Delete
 			after, above = time.Unix(0, 0).UTC(), 0
 		}
 		var ids []int64
-		err = s.pipe(ctx, step{sql: fixedPlan}, step{
+		err = s.batch(ctx, txOptions{}, step{
 			sql: s.sql(purgeableSQL), args: []any{queue, after, above, int32(limit - out.Entries), n >= purgePages},
 			rows: func(rows pgx.Rows) error {
 				ids = nil
@@ -87,11 +87,7 @@ func (s *Store) PurgeDead(ctx context.Context, queue string, limit int) (*Delete
 
 // PurgeableQueues lists the queues that have a dead-letter retention, in ascending order. It scans all of queues.
 func (s *Store) PurgeableQueues(ctx context.Context) ([]string, error) {
-	rows, err := s.pool.Query(ctx, s.sql(`SELECT name FROM {s}.queues WHERE dead_retention IS NOT NULL ORDER BY name`))
-	if err != nil {
-		return nil, fmt.Errorf("list queues with a retention: %w", err)
-	}
-	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	names, err := queryAll(ctx, s, adHoc(), pgx.RowTo[string], `SELECT name FROM {s}.queues WHERE dead_retention IS NOT NULL ORDER BY name`)
 	if err != nil {
 		return nil, fmt.Errorf("list queues with a retention: %w", err)
 	}
@@ -101,7 +97,7 @@ func (s *Store) PurgeableQueues(ctx context.Context) ([]string, error) {
 // DueDead counts the dead letters in all queues that are past their retention and not kept. It scans all of queues,
 // uses dead_jobs_due and takes no locks.
 func (s *Store) DueDead(ctx context.Context) (int64, error) {
-	n, err := readRowsBy(ctx, s, pgx.RowTo[int64], `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
+	n, err := s.queryIDs(ctx, `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
 		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+deadRetention+`) AND NOT d.kept) d
 		WHERE q.dead_retention IS NOT NULL`)
 	if err != nil {
@@ -159,7 +155,11 @@ func (e *FloorError) Error() string {
 
 func (s *Store) belowFloor(ctx context.Context, queue string, keep time.Duration) error {
 	var floor time.Duration
-	err := s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(`+nanos("dead_floor")+`, 0) FROM {s}.queues WHERE name = $1::text`), queue).Scan(&floor)
+	err := s.batch(ctx, adHoc(), step{
+		sql:  s.sql(`SELECT coalesce(` + nanos("dead_floor") + `, 0) FROM {s}.queues WHERE name = $1::text`),
+		args: []any{queue},
+		rows: scanValue(&floor),
+	})
 	if err != nil {
 		return fmt.Errorf("read queue %q: %w", queue, err)
 	}
@@ -167,12 +167,4 @@ func (s *Store) belowFloor(ctx context.Context, queue string, keep time.Duration
 		return &FloorError{Queue: queue, Keep: keep, Floor: floor}
 	}
 	return nil
-}
-
-func orNullMicros(d *time.Duration) *int64 {
-	if d == nil {
-		return nil
-	}
-	us := microsUp(*d)
-	return &us
 }

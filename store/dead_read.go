@@ -195,7 +195,7 @@ func between(q sq.SelectBuilder, first, last *DeadKey) sq.SelectBuilder {
 // Now returns the database's current time. It serves as the cutoff for iterating over dead letters while other jobs are
 // dying.
 func (s *Store) Now(ctx context.Context) (now time.Time, err error) {
-	if err = s.pool.QueryRow(ctx, `SELECT now()`).Scan(&now); err != nil {
+	if err = s.batch(ctx, adHoc(), step{sql: `SELECT now()`, rows: scanValue(&now)}); err != nil {
 		err = fmt.Errorf("read the clock: %w", err)
 	}
 	return now, err

@@ -76,19 +76,19 @@ const (
 
 // removeDead removes dead letters in one transaction. A purge leaves locked rows for its next pass.
 func (s *Store) removeDead(ctx context.Context, ids []int64, why *removal) (out *Deleted, err error) {
-	plan := actPlan
+	o := txOptions{plan: cachedPlan, lockWait: interactiveWait}
 	if why.queue != "" {
-		plan = passingPlan
+		o = txOptions{lockWait: briefWait}
 	}
 	for try := 1; ; try++ {
-		err = s.atomicallyBy(ctx, plan, func(tx pgx.Tx) error {
-			out, err = s.removeLocked(ctx, pgxTx{tx}, ids, why)
+		err = s.transact(ctx, o, func(tx pgx.Tx) error {
+			out, err = s.removeLocked(ctx, PgxTx(tx), ids, why)
 			return err
 		})
-		if !errors.Is(err, errMoved) || try >= restoreTries {
+		if !errors.Is(err, errTreeChanged) || try >= restoreTries {
 			return out, err
 		}
-		if err := pause(ctx, min(try, 6)); err != nil {
+		if err := waitToRetry(ctx, try); err != nil {
 			return nil, err
 		}
 	}
@@ -102,8 +102,8 @@ func (s *Store) removeLocked(ctx context.Context, tx Tx, ids []int64, why *remov
 	}
 	slices.Sort(ids)
 	var parents, inner, leaves []int64
-	err := tx.query(ctx, s.sql(deadPlacesSQL), []any{ids}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err := queryTx(ctx, tx, s.sql(deadPlacesSQL), []any{ids}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id, parent int64
 			var has bool
 			if err := rows.Scan(&id, &parent, &has); err != nil {
@@ -131,8 +131,8 @@ func (s *Store) removeLocked(ctx context.Context, tx Tx, ids []int64, why *remov
 		lock, queue = skipLocked, &why.queue
 	}
 	live := map[int64]bool{}
-	err = tx.query(ctx, s.sql(lockParentsSQL+lock+`) AS l`), []any{parents}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err = queryTx(ctx, tx, s.sql(lockParentsSQL+lock+`) AS l`), []any{parents}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id int64
 			var waits bool
 			err := rows.Scan(&id, &waits)
@@ -148,7 +148,7 @@ func (s *Store) removeLocked(ctx context.Context, tx Tx, ids []int64, why *remov
 		return nil, err
 	}
 	locked := found
-	past, err := s.idsOf(ctx, tx, lockPastSQL+forShare+lock+`) AS l`, others(parents, live, locked))
+	past, err := s.queryIDsTx(ctx, tx, lockPastSQL+forShare+lock+`) AS l`, others(parents, live, locked))
 	if err != nil {
 		return nil, err
 	}
@@ -198,8 +198,8 @@ func (s *Store) lockDoomed(ctx context.Context, tx Tx, ids []int64, queue *strin
 	if len(ids) == 0 {
 		return out, nil
 	}
-	err := tx.query(ctx, s.sql(lockDoomedSQL+lock+`) AS d`), []any{ids, queue}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err := queryTx(ctx, tx, s.sql(lockDoomedSQL+lock+`) AS d`), []any{ids, queue}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var d doomed
 			var due *bool
 			if err := rows.Scan(&d.id, &d.root, &d.parent, &d.pending, &d.dead, &due); err != nil {
@@ -235,8 +235,8 @@ func (s *Store) parentsAway(ctx context.Context, tx Tx, parents, past []int64) (
 	if len(parents) == 0 {
 		return away, nil
 	}
-	err := tx.query(ctx, s.sql(parentsAwaySQL), []any{parents, past}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err := queryTx(ctx, tx, s.sql(parentsAwaySQL), []any{parents, past}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id int64
 			err := rows.Scan(&id)
 			away[id] = true
@@ -279,7 +279,7 @@ func (s *Store) removeDecided(ctx context.Context, tx Tx, r removable, why *remo
 			goes[id] = true
 			gone = append(gone, id)
 		case !purge:
-			return nil, errMoved
+			return nil, errTreeChanged
 		}
 	}
 	if purge {
@@ -310,8 +310,8 @@ func (s *Store) removeDecided(ctx context.Context, tx Tx, r removable, why *remo
 		}
 	}
 	args := []any{gone, told, above, back, why.action, why.by.Actor, orNull(why.by.Reason)}
-	err = tx.query(ctx, s.sql(removeSQL), args, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err = queryTx(ctx, tx, s.sql(removeSQL), args, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var parent *int64
 			var state, queue *string
 			if err := rows.Scan(&out.Entries, &parent, &state, &queue); err != nil || parent == nil || !r.live[*parent] {
@@ -327,4 +327,12 @@ func (s *Store) removeDecided(ctx context.Context, tx Tx, r removable, why *remo
 	slices.Sort(out.Woken)
 	out.Woken = slices.Compact(out.Woken)
 	return out, err
+}
+
+// deadLetterSizes holds the batch sizes of operations on dead letters.
+type deadLetterSizes struct {
+	restore BatchSize // trees
+	remove  BatchSize // dead letters
+	bulk    BatchSize // entries per bulk step, for transaction_timeout, which closes the connection despite savepoints
+	folds   BatchSize // changes of tallies
 }

@@ -64,7 +64,7 @@ func (s *Store) FoldTallies(ctx context.Context) (int, error) {
 	total := 0
 	for {
 		before := total
-		err := upTo(ctx, &s.most.folds, foldChunk, func(most int) (int, error) {
+		err := inBatchesUpTo(ctx, &stateOf[deadLetterSizes](s).folds, foldChunk, func(most int) (int, error) {
 			changes, err := s.foldOnce(ctx, most)
 			total += changes
 			return changes, err
@@ -79,10 +79,10 @@ func (s *Store) FoldTallies(ctx context.Context) (int, error) {
 }
 
 func (s *Store) foldOnce(ctx context.Context, most int) (changes int, err error) {
-	err = s.atomically(ctx, func(tx pgx.Tx) error {
+	err = s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		changes = 0
 		var mine bool
-		if err := tx.QueryRow(ctx, foldLockSQL, "coppice tallies "+s.schema).Scan(&mine); err != nil || !mine {
+		if err := tx.QueryRow(ctx, foldLockSQL, "coppice tallies "+s.Schema()).Scan(&mine); err != nil || !mine {
 			return err
 		}
 		rows, err := tx.Query(ctx, s.sql(foldSQL), int32(most))

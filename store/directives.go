@@ -44,7 +44,7 @@ func (s *Store) Directives(ctx context.Context, worker tree.WorkerID, claims []F
 	for i, f := range claims {
 		ids[i], seqs[i] = int64(f.ID), f.Seq
 	}
-	steps := []step{{sql: keptPlan}, {
+	err = s.batch(ctx, txOptions{plan: cachedPlan, retry: noRetry, poolWait: directivesWithin}, step{
 		sql: s.sql(directivesSQL), args: []any{int64(worker), ids, seqs},
 		rows: func(rows pgx.Rows) error {
 			told, gone = nil, nil
@@ -60,8 +60,7 @@ func (s *Store) Directives(ctx context.Context, worker tree.WorkerID, claims []F
 			})
 			return err
 		},
-	}}
-	err = s.withPromptConn(ctx, directivesWithin, func(conn *pgx.Conn) error { return pipeOn(ctx, conn, begin, steps) })
+	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("read stop requests and holds of worker %d: %w", worker, err)
 	}

@@ -19,9 +19,6 @@ type Begun struct {
 	Full   bool       // the job's step results have reached [tree.MaxStepsBytes]
 }
 
-// durable makes the commit wait for the disk even if synchronous_commit is off by default.
-const durable = `SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'`
-
 // beginStepSQL writes a running job's step marker, using jobs_pkey, unless the job is closing, the step is already done
 // or the step results are full.
 const beginStepSQL = `
@@ -52,7 +49,7 @@ WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigin
 // this one. The marker is on disk when BeginStep returns, regardless of the server's synchronous_commit. The call is
 // safe to repeat. Locks: the job's row.
 func (s *Store) BeginStep(ctx context.Context, worker tree.WorkerID, f Fence, name, inFlight string) (b Begun, err error) {
-	err = s.pipePatiently(ctx, step{sql: keptPlan}, step{sql: durable}, step{
+	err = s.batch(ctx, txOptions{plan: cachedPlan, commit: durableCommit, retry: retryLockTimeouts}, step{
 		sql:  s.sql(beginStepSQL),
 		args: []any{int64(f.ID), f.Seq, int64(worker), inFlight, name, int32(tree.MaxStepsBytes)},
 		rows: func(rows pgx.Rows) error {
@@ -90,11 +87,9 @@ func (s *Store) EndStep(ctx context.Context, worker tree.WorkerID, f Fence, name
 		result = []byte("null")
 	}
 	held := false
-	steps := []step{{sql: keptPlan}, {
-		sql: s.sql(endStepSQL), args: []any{int64(f.ID), f.Seq, int64(worker), orNull(inFlight), done, name, string(result)}, rows: whether(&held),
-	}}
-	err := s.againPatiently(ctx, func() error {
-		return s.withPromptConn(ctx, endStepWithin, func(conn *pgx.Conn) error { return pipeOn(ctx, conn, begin, steps) })
+	err := s.batch(ctx, txOptions{plan: cachedPlan, retry: retryLockTimeouts, poolWait: endStepWithin}, step{
+		sql: s.sql(endStepSQL), args: []any{int64(f.ID), f.Seq, int64(worker), orNull(inFlight), done, name, string(result)},
+		rows: scanFound(&held),
 	})
 	if err != nil {
 		return false, fmt.Errorf("end the step %q of job %d: %w", name, f.ID, err)

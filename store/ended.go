@@ -77,12 +77,9 @@ func (s *Store) Await(ctx context.Context, jobs []Awaited) (*Ends, error) {
 	for i, job := range sorted {
 		ids[i], parents[i] = int64(job.ID), int64(job.Parent)
 	}
-	err := s.pipePatiently(ctx, step{sql: keptPlan}, step{
+	err := s.batch(ctx, txOptions{plan: cachedPlan, retry: retryLockTimeouts}, step{
 		sql: s.sql(awaitSQL), args: []any{ids},
-		rows: func(rows pgx.Rows) (err error) {
-			out.Woken, err = pgx.CollectRows(rows, pgx.RowTo[string])
-			return err
-		},
+		rows: scanRows(&out.Woken, pgx.RowTo[string]),
 	}, step{
 		sql: s.sql(endedSQL), args: []any{ids, parents},
 		rows: func(rows pgx.Rows) error {

@@ -13,9 +13,6 @@ import (
 // ErrorChunk is how many rows one call of [Store.PurgeErrors] looks at.
 const ErrorChunk = purgeChunk
 
-// purgeChunk is how many rows one transaction of a purge looks at.
-const purgeChunk = 1_000
-
 // purgeErrorsSQL scans errors in job order (job_errors_job) and deletes, by ctid, old ones whose job is not in jobs,
 // dead_jobs or history (jobs_pkey, dead_jobs_pkey, history_id). It uses SKIP LOCKED. Only a detaching restore or a
 // dead-letter delete also locks errors, and only those of existing jobs.
@@ -42,12 +39,12 @@ func (s *Store) PurgeErrors(ctx context.Context, keep time.Duration, after tree.
 		return 0, 0, nil
 	}
 	next = after
-	err = upTo(ctx, &s.most.errors, ErrorChunk, func(n int) (seen int, err error) {
+	err = inBatchesUpTo(ctx, &stateOf[purgeSizes](s).errors, ErrorChunk, func(n int) (seen int, err error) {
 		gone, last := 0, next
-		err = s.pipe(ctx, step{sql: fixedPlan}, step{
+		err = s.batch(ctx, txOptions{}, step{
 			sql: s.sql(purgeErrorsSQL), args: []any{int64(next), microsUp(keep), int32(n)},
 			rows: func(rows pgx.Rows) error {
-				return scanAll(rows, func() error { return rows.Scan(&gone, &seen, &last) })
+				return forEachRow(rows, func() error { return rows.Scan(&gone, &seen, &last) })
 			},
 		})
 		if err != nil {
@@ -68,7 +65,10 @@ func (s *Store) PurgeErrors(ctx context.Context, keep time.Duration, after tree.
 // pass do not all examine the same rows. It is a job id up to the highest with errors, or 0 if there are none. It uses
 // job_errors_job.
 func (s *Store) RandomErrorPosition(ctx context.Context) (id tree.ID, err error) {
-	err = s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(floor(random() * max(job_id)), 0)::bigint FROM {s}.job_errors`)).Scan(&id)
+	err = s.batch(ctx, adHoc(), step{
+		sql:  s.sql(`SELECT coalesce(floor(random() * max(job_id)), 0)::bigint FROM {s}.job_errors`),
+		rows: scanValue(&id),
+	})
 	if err != nil {
 		return 0, fmt.Errorf("look for errors: %w", err)
 	}
@@ -92,8 +92,8 @@ func (s *Store) PurgeAudit(ctx context.Context, keep time.Duration) (removed int
 	if keep <= 0 {
 		return 0, nil
 	}
-	err = upTo(ctx, &s.most.audit, purgeChunk, func(n int) (gone int, err error) {
-		err = s.atomically(ctx, func(tx pgx.Tx) error {
+	err = inBatchesUpTo(ctx, &stateOf[purgeSizes](s).audit, purgeChunk, func(n int) (gone int, err error) {
+		err = s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 			tag, err := tx.Exec(ctx, s.sql(purgeAuditSQL), microsUp(keep), int32(n))
 			gone = int(tag.RowsAffected())
 			return err
@@ -107,4 +107,11 @@ func (s *Store) PurgeAudit(ctx context.Context, keep time.Duration) (removed int
 		return removed, fmt.Errorf("purge the audit: %w", err)
 	}
 	return removed, nil
+}
+
+// purgeSizes holds how much one transaction of each purge examines.
+type purgeSizes struct {
+	errors  BatchSize // rows
+	audit   BatchSize // rows
+	history BatchSize // pages
 }

@@ -42,7 +42,7 @@ func (s *Store) readErrors(id tree.ID, limit int, into *[]AttemptError) step {
 // Errors lists a job's failed attempts, newest first, including those from before a restore. limit is 1 to MaxPage, or
 // zero for DefaultPage. The list is empty for an unknown job or one without failures.
 func (s *Store) Errors(ctx context.Context, id tree.ID, limit int) (out []AttemptError, err error) {
-	if err := s.pipe(ctx, step{sql: fixedPlan}, s.readErrors(id, limit, &out), s.numberRestores(id, &out)); err != nil {
+	if err := s.batch(ctx, txOptions{}, s.readErrors(id, limit, &out), s.numberRestores(id, &out)); err != nil {
 		return nil, fmt.Errorf("read errors of job %d: %w", id, err)
 	}
 	return out, nil

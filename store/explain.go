@@ -137,7 +137,7 @@ func (x *explainer) add(o Obstacle) { x.e.Reasons = append(x.e.Reasons, o) }
 // read runs one query under fixedPlan, so that it uses its documented index regardless of statistics.
 func (x *explainer) read(sql string, args []any, rows func(pgx.Rows) error) {
 	if x.err == nil {
-		x.err = x.s.pipe(x.ctx, step{sql: fixedPlan}, step{sql: x.s.sql(sql), args: args, rows: rows})
+		x.err = x.s.batch(x.ctx, txOptions{}, step{sql: x.s.sql(sql), args: args, rows: rows})
 	}
 }
 

@@ -86,7 +86,7 @@ func (s *stall) add(more *stall) {
 
 // readStalls returns the stalls of a tree's jobs with ids of at least from.
 func (s *Store) readStalls(ctx context.Context, root, from tree.ID) (stalls, error) {
-	rows, err := readRowsBy(ctx, s, pgx.RowToStructByPos[stallRow], stallsSQL, int64(root), int64(from))
+	rows, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[stallRow], stallsSQL, int64(root), int64(from))
 	return stallsOf(rows), err
 }
 

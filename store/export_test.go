@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"sync"
 	"time"
 )
 
@@ -12,24 +13,30 @@ func (s *Store) Hear(ctx context.Context, every time.Duration, on Hints) error {
 
 // StatementName names a statement of the hot path by its text; "" is none of them.
 func StatementName(s *Store, sql string) string {
-	for name, q := range map[string]searchSQL{"claim": s.claimSQL, "careful": s.carefulSQL, "admit": s.admitSQL, "flow": s.flowSQL, "left": s.leftSQL, "unblocked": s.unblockedSQL} {
-		switch sql {
-		case q.whole:
+	templates := map[string]string{
+		"unpark": unparkSQL, "unparked": unparkedSQL, "mark": markSQL, "promote": promoteSQL, "next due": nextDueSQL,
+		"lock": lockSQL, "lock dead": lockDeadSQL, "dead letter": deadLetterSQL, "reschedule": rescheduleSQL,
+		"insert at once": insertOnceSQL, "results": resultsForSQL, "holding": holdingSQL,
+		"scout keyed": scoutKeyedSQL, "promote these": promoteTheseSQL, "scout due": scoutDueSQL, "scout": scoutSQL,
+		"scout pages": scoutPagesSQL, "rowless": rowlessSQL, "claims of": claimsOfSQL, "held by": heldBySQL,
+		"held among": heldAmongSQL, "still held": stillHeldSQL,
+		"dead children": deadChildrenSQL, "children there": childrenThereSQL, "holds": holdsSQL,
+	}
+	for name, q := range map[string]searchSQL{
+		"claim": claimSearchSQL, "careful": carefulSearchSQL, "admit": admitSearchSQL, "flow": flowSearchSQL,
+		"left": leftSearchSQL, "unblocked": unblockedSearchSQL,
+	} {
+		templates[name], templates[name+" within"] = q.whole, q.within
+	}
+	for name, q := range map[string]completeSQL{"complete": completionsByIDSQL, "complete located": completionsLocatedSQL} {
+		templates[name], templates[name+" keyed"], templates[name+" in trees"] = q.alone, q.keyed, q.trees
+	}
+	for name, text := range templates {
+		if s.sql(text) == sql {
 			return name
-		case q.within:
-			return name + " within"
 		}
 	}
-	return map[string]string{
-		s.unparkSQL: "unpark", s.unparkedSQL: "unparked", s.markSQL: "mark", s.promoteSQL: "promote", s.nextDueSQL: "next due", s.lockSQL: "lock",
-		s.lockDeadSQL: "lock dead", s.completeByID.alone: "complete", s.completeByID.keyed: "complete keyed", s.completeByID.trees: "complete in trees", s.deadLetterSQL: "dead letter",
-		s.rescheduleSQL: "reschedule", s.insertOnceSQL: "insert at once", s.sql(resultsForSQL): "results", s.sql(holdingSQL): "holding",
-		s.completeLocated.alone: "complete located", s.completeLocated.keyed: "complete located keyed", s.completeLocated.trees: "complete located in trees",
-		s.sql(scoutKeyedSQL): "scout keyed", s.sql(promoteTheseSQL): "promote these", s.sql(scoutDueSQL): "scout due", s.sql(scoutSQL): "scout", s.sql(scoutPagesSQL): "scout pages",
-		s.sql(rowlessSQL): "rowless", s.sql(claimsOfSQL): "claims of", s.sql(heldBySQL): "held by",
-		s.sql(heldAmongSQL): "held among", s.sql(stillHeldSQL): "still held",
-		s.sql(deadChildrenSQL): "dead children", s.sql(childrenThereSQL): "children there", s.sql(holdsSQL): "holds",
-	}[sql]
+	return ""
 }
 
 // RowlessRest is how many rescues skip a search for workers without a row that was cancelled.
@@ -41,7 +48,8 @@ const MinLocated = minLocated
 // Locating returns a copy of the store that settles batches of any size by location.
 func (s *Store) Locating() *Store {
 	other := *s
-	other.minLocated = 1
+	other.states = new(sync.Map)
+	stateOf[settleOverrides](&other).minLocated = 1
 	return &other
 }
 
@@ -54,7 +62,7 @@ func Resettled(first, again *Settled) *Settled {
 }
 
 // FixedPlan is what fixes the plans of a transaction.
-const FixedPlan = fixedPlan
+var FixedPlan = txOptions{}.settings() //nolint:gochecknoglobals // it never changes
 
 // ForgetApart leaves in an answer what its caller sees.
 func (r *Restored) ForgetApart() { r.apart, r.parts = nil, nil }

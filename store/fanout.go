@@ -60,7 +60,7 @@ var ErrNoNewChild = errors.New("no child of it is new, and that costs an attempt
 func (s *Store) FanOut(ctx context.Context, worker tree.WorkerID, f Fence, plan *tree.Plan) (*FannedOut, error) {
 	for try := 1; ; try++ {
 		var out *FannedOut
-		err := s.patiently(ctx, func(tx pgx.Tx) (err error) {
+		err := s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) (err error) {
 			out, err = s.fanOut(ctx, tx, worker, f, plan)
 			return err
 		})
@@ -68,9 +68,9 @@ func (s *Store) FanOut(ctx context.Context, worker tree.WorkerID, f Fence, plan 
 			return out, nil
 		}
 		if try >= keyTries || !errors.Is(err, errKeyFreed) {
-			return nil, fmt.Errorf("fan out from job %d: %w", f.ID, s.tellWaits(ctx, poolTx{s}, f.ID, err))
+			return nil, fmt.Errorf("fan out from job %d: %w", f.ID, s.tellWaits(ctx, s.autocommit(), f.ID, err))
 		}
-		if err := pause(ctx, min(try, 6)); err != nil {
+		if err := waitToRetry(ctx, try); err != nil {
 			return nil, err
 		}
 	}
@@ -94,12 +94,12 @@ func (s *Store) fanOut(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, f F
 	if stopped {
 		return &FannedOut{Stopped: true}, nil
 	}
-	there, err := s.childrenThere(ctx, pgxTx{tx}, on, plan, on.round > 1)
+	there, err := s.childrenThere(ctx, PgxTx(tx), on, plan, on.round > 1)
 	if err != nil {
 		return nil, err
 	}
 	rest, _ := plan.Without(slices.Sorted(maps.Keys(there)))
-	if rest, _, err = s.insertGraft(ctx, pgxTx{tx}, rest, &on); err != nil {
+	if rest, _, err = s.insertGraft(ctx, PgxTx(tx), rest, &on); err != nil {
 		return nil, err
 	}
 	goesRound := rest.Roots == 0 && on.round > 1 && plan.SealBy == 0
@@ -141,14 +141,14 @@ func (s *Store) fanOut(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, f F
 
 // tellWaits sets Waits and Behind if err is a *DuplicateError for the children of parent. Behind applies only to a
 // running parent, which returns to its position in its group; an open parent has no position there.
-func (s *Store) tellWaits(ctx context.Context, on querier, parent tree.ID, err error) error {
+func (s *Store) tellWaits(ctx context.Context, on Tx, parent tree.ID, err error) error {
 	var held *DuplicateError
 	if !errors.As(err, &held) {
 		return err
 	}
 	text := s.sql(`SELECT (` + aboveSQL + `), EXISTS (` + groupSQL + ` AND r.state = 'running' AND r.id < j.id)`)
-	return errors.Join(err, on.query(ctx, text, []any{int64(parent), int64(held.ID)}, func(rows scanner) error {
-		return scanAll(rows, func() error { return rows.Scan(&held.Waits, &held.Behind) })
+	return errors.Join(err, queryTx(ctx, on, text, []any{int64(parent), int64(held.ID)}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error { return rows.Scan(&held.Waits, &held.Behind) })
 	}))
 }
 
@@ -171,7 +171,7 @@ SELECT FROM {s}.jobs r JOIN {s}.jobs j ON j.group_key = r.group_key AND j.closin
 //
 // Every Wait in a handler calls it, so it uses jobs_pkey regardless of statistics. It takes no locks.
 func (s *Store) WaitsFor(ctx context.Context, id tree.ID, running Fence) (waits bool, err error) {
-	err = s.pipe(ctx, step{sql: fixedPlan}, step{
+	err = s.batch(ctx, txOptions{}, step{
 		sql:  s.sql(`SELECT EXISTS (SELECT FROM {s}.jobs WHERE id = $1::bigint AND claim_seq = $3::bigint) AND ((` + aboveSQL + `) OR EXISTS (` + groupSQL + `))`),
 		args: []any{int64(running.ID), int64(id), running.Seq},
 		rows: func(rows pgx.Rows) error {
@@ -188,14 +188,14 @@ func (s *Store) WaitsFor(ctx context.Context, id tree.ID, running Fence) (waits 
 // insertGraft inserts children by the method that suits their number, keys and transaction. It returns the plan without
 // skipped nodes, and a result for each spec of the original plan.
 func (s *Store) insertGraft(ctx context.Context, tx Tx, plan *tree.Plan, on *graft) (made *tree.Plan, rows []Inserted, err error) {
-	own, copies := tx.(pgxTx)
+	own, copies := unwrapPgx(tx)
 	switch {
 	case len(plan.Specs) == 0:
 	case hasDedup(plan):
 		plan, rows, err = s.insertSkipping(ctx, tx, plan, on)
 	case copies && len(plan.Specs) >= bulk:
 		var ids []int64
-		ids, err = s.copyIn(ctx, own.tx, plan, on)
+		ids, err = s.copyIn(ctx, own, plan, on)
 		rows = fresh(ids)
 	default:
 		rows, err = s.insertChunks(ctx, tx, plan, on)
@@ -234,11 +234,11 @@ func (s *Store) childrenThere(ctx context.Context, tx Tx, on graft, plan *tree.P
 	there = map[int]tree.ID{}
 	var died []int // plan indexes
 	for from := 0; from < len(keys) && err == nil; from += chunk {
-		err = tx.query(ctx, s.sql(childrenThereSQL), []any{on.parent, keys[from:min(from+chunk, len(keys))]}, func(rows scanner) error {
+		err = queryTx(ctx, tx, s.sql(childrenThereSQL), []any{on.parent, keys[from:min(from+chunk, len(keys))]}, func(rows rowScanner) error {
 			var n int
 			var id int64
 			var dead bool
-			return scanAll(rows, func() error {
+			return forEachRow(rows, func() error {
 				if err := rows.Scan(&n, &id, &dead); err != nil {
 					return err
 				}

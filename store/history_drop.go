@@ -27,7 +27,7 @@ const (
 // An incremental purge in progress must finish first. taken means that another process is checking the partition and
 // will handle it. This matters because all reapers start in the same second and a check reads the whole day.
 func (s *Store) mayDrop(ctx context.Context, p historyPart) (whole, almost, taken bool, err error) {
-	err = s.atomically(ctx, func(tx pgx.Tx) error {
+	err = s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		whole, almost, taken = false, false, false
 		var page int64
 		var mine bool
@@ -53,7 +53,7 @@ func (s *Store) mayDrop(ctx context.Context, p historyPart) (whole, almost, take
 		whole, almost = len(stay) == 0, len(stay) < enough
 		return err
 	})
-	if undefinedTable(err) || (IsStatementCancelled(err) && ctx.Err() == nil) {
+	if isUndefinedTable(err) || (IsStatementCancelled(err) && ctx.Err() == nil) {
 		return false, false, false, nil // already dropped, or too large
 	}
 	return whole && err == nil, almost && err == nil, taken, err
@@ -75,7 +75,7 @@ func (s *Store) stays(ctx context.Context, tx pgx.Tx, p historyPart, limit int) 
 // It uses one transaction, so a restore always finds the rows. Writes to the day are blocked during the scan, and the
 // history itself is locked while the rows are moved.
 func (s *Store) joinPart(ctx context.Context, p historyPart, out *HistoryPurged) (joined bool, err error) {
-	err = s.atomically(ctx, func(tx pgx.Tx) error {
+	err = s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		joined = false
 		mine, err := s.myTurn(ctx, tx, p)
 		if err != nil || !mine {
@@ -105,7 +105,7 @@ func (s *Store) joinPart(ctx context.Context, p historyPart, out *HistoryPurged)
 		joined = true
 		return nil
 	})
-	if IsLockedOut(err) || undefinedTable(err) || notAllowed(err) || (IsStatementCancelled(err) && ctx.Err() == nil) {
+	if IsLockedOut(err) || isUndefinedTable(err) || isPermissionDenied(err) || (IsStatementCancelled(err) && ctx.Err() == nil) {
 		return false, nil
 	}
 	if joined = joined && err == nil; joined {
@@ -117,7 +117,7 @@ func (s *Store) joinPart(ctx context.Context, p historyPart, out *HistoryPurged)
 // detachPart detaches a partition from the history, under the lock that excludes makeDay. The history itself is locked
 // only for the catalog change. It returns false if another transaction holds either lock.
 func (s *Store) detachPart(ctx context.Context, p historyPart) (detached bool, err error) {
-	err = s.atomically(ctx, func(tx pgx.Tx) error {
+	err = s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		detached = false
 		mine, err := s.myTurn(ctx, tx, p)
 		if err != nil || !mine {
@@ -134,7 +134,7 @@ func (s *Store) detachPart(ctx context.Context, p historyPart) (detached bool, e
 		detached = true
 		return nil
 	})
-	if IsLockedOut(err) || undefinedTable(err) {
+	if IsLockedOut(err) || isUndefinedTable(err) {
 		return false, nil // the next pass tries again
 	}
 	return detached && err == nil, err
@@ -145,14 +145,14 @@ func (s *Store) detachPart(ctx context.Context, p historyPart) (detached bool, e
 // other row of history_parts, because a retention change locks them all.
 func (s *Store) dropPart(ctx context.Context, p historyPart, out *HistoryPurged) error {
 	dropped := false
-	err := s.atomically(ctx, func(tx pgx.Tx) error {
+	err := s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		dropped = false
 		mine, err := s.myTurn(ctx, tx, p)
 		if err != nil || !mine {
 			return err
 		}
 		for _, text := range []string{
-			brieflyOnly, noTimeLimit, historyBackSQL, `DROP TABLE {part}`, // once detached, drop it at any size
+			brieflyOnly, noTimeoutsSQL, historyBackSQL, `DROP TABLE {part}`, // once detached, drop it at any size
 			`DELETE FROM {s}.history_parts WHERE name = {name}`,
 		} {
 			if _, err := tx.Exec(ctx, s.ofPart(text, p.name)); err != nil {
@@ -162,7 +162,7 @@ func (s *Store) dropPart(ctx context.Context, p historyPart, out *HistoryPurged)
 		dropped = true
 		return nil
 	})
-	if IsLockedOut(err) || undefinedTable(err) {
+	if IsLockedOut(err) || isUndefinedTable(err) {
 		return nil
 	}
 	if err == nil && dropped {
@@ -173,7 +173,7 @@ func (s *Store) dropPart(ctx context.Context, p historyPart, out *HistoryPurged)
 
 // myTurn takes the lock for creating and dropping partitions, and locks the partition's row, without waiting.
 func (s *Store) myTurn(ctx context.Context, tx pgx.Tx, p historyPart) (mine bool, err error) {
-	err = tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 0))`, s.quoted+".history").Scan(&mine)
+	err = tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 0))`, s.quotedSchema()+".history").Scan(&mine)
 	if err != nil || !mine {
 		return false, err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -128,7 +127,7 @@ func (s *Store) PurgeHistory(ctx context.Context, pages int) (*HistoryPurged, er
 		return out, fmt.Errorf("purge the history: %w", err)
 	}
 	var failed []error
-	if _, err := s.pool.Exec(ctx, s.sql(historyForgetSQL)); err != nil {
+	if err := s.batch(ctx, adHoc(), step{sql: s.sql(historyForgetSQL)}); err != nil {
 		failed = append(failed, fmt.Errorf("forget detached history partitions: %w", err))
 	}
 	for _, p := range parts {
@@ -147,23 +146,20 @@ func (s *Store) PurgeHistory(ctx context.Context, pages int) (*HistoryPurged, er
 }
 
 func (s *Store) historyParts(ctx context.Context) ([]historyPart, error) {
-	rows, err := s.pool.Query(ctx, s.sql(historyPartsSQL), s.quoted+".history")
-	if err != nil {
-		return nil, err
-	}
-	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (p historyPart, err error) {
+	scan := func(row pgx.CollectableRow) (p historyPart, err error) {
 		err = row.Scan(&p.name, &p.detached, &p.open, &p.old, &p.unknown)
 		return p, err
-	})
+	}
+	return queryAll(ctx, s, adHoc(), scan, historyPartsSQL, s.quotedSchema()+".history")
 }
 
 func (s *Store) purgePart(ctx context.Context, p historyPart, pages int, out *HistoryPurged) error {
 	if p.unknown {
 		// Naming the partition locks it against a drop: a row for one that another purge has dropped would look like
 		// damage.
-		_, err := s.pool.Exec(ctx, s.ofPart(`INSERT INTO {s}.history_parts (name)
-			SELECT {name} WHERE NOT EXISTS (SELECT FROM {part} WHERE false) ON CONFLICT DO NOTHING`, p.name))
-		if undefinedTable(err) {
+		err := s.batch(ctx, adHoc(), step{sql: s.ofPart(`INSERT INTO {s}.history_parts (name)
+			SELECT {name} WHERE NOT EXISTS (SELECT FROM {part} WHERE false) ON CONFLICT DO NOTHING`, p.name)})
+		if isUndefinedTable(err) {
 			return nil
 		}
 		if err != nil {
@@ -187,7 +183,7 @@ func (s *Store) purgePart(ctx context.Context, p historyPart, pages int, out *Hi
 		if whole {
 			detached, err := s.detachPart(ctx, p)
 			switch {
-			case notAllowed(err):
+			case isPermissionDenied(err):
 				refused = err // its rows can still be deleted
 			case err != nil || !detached:
 				return err
@@ -209,8 +205,8 @@ func (s *Store) purgePart(ctx context.Context, p historyPart, pages int, out *Hi
 // walkPart runs one transaction of a walk. It returns true if the walk is finished or another process is running it.
 func (s *Store) walkPart(ctx context.Context, p historyPart, out *HistoryPurged) (done bool, err error) {
 	var gone int64
-	walked, step := false, s.most.history.Of(historyStep)
-	err = s.atomically(ctx, func(tx pgx.Tx) error {
+	walked, step := false, stateOf[purgeSizes](s).history.Of(historyStep)
+	err = s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		done, walked, gone = true, false, 0
 		var page, size int64
 		err := tx.QueryRow(ctx, s.sql(historyTurnSQL), p.name, s.part(p.name)).Scan(&page, &size)
@@ -230,15 +226,15 @@ func (s *Store) walkPart(ctx context.Context, p historyPart, out *HistoryPurged)
 		_, err = tx.Exec(ctx, s.sql(historyTurnedSQL), p.name, page+int64(step), done, next, p.open)
 		return err
 	})
-	if undefinedTable(err) {
+	if isUndefinedTable(err) {
 		return true, nil // already dropped
 	}
 	if IsStatementCancelled(err) && step > 1 && ctx.Err() == nil {
-		s.most.history.CutOff(step)
+		stateOf[purgeSizes](s).history.CutOff(step)
 		return false, nil
 	}
 	if err == nil && walked {
-		s.most.history.Through(step)
+		stateOf[purgeSizes](s).history.Through(step)
 		out.Rows += gone
 		out.Pages += step
 	}
@@ -246,13 +242,15 @@ func (s *Store) walkPart(ctx context.Context, p historyPart, out *HistoryPurged)
 }
 
 // part is a partition's name as SQL.
-func (s *Store) part(name string) string { return s.quoted + "." + pgx.Identifier{name}.Sanitize() }
+func (s *Store) part(name string) string {
+	return s.quotedSchema() + "." + pgx.Identifier{name}.Sanitize()
+}
 
 // ofPart is like sql, but also fills in the partition's name as an identifier ({part}) and a literal ({name}), and the
-// default retention ({keep}). It replaces everything in one pass, since a schema could be named {part}.
+// default retention ({keep}).
 func (s *Store) ofPart(text, name string) string {
-	return strings.NewReplacer(append(s.placeholders(false), "{part}", s.part(name), "{name}", literal(name),
-		"{keep}", "interval '"+strconv.Itoa(int(tree.DefaultHistoryRetention.Seconds()))+" seconds'")...).Replace(text)
+	return s.sqlWith(text, "{part}", s.part(name), "{name}", quoteLiteral(name),
+		"{keep}", "interval '"+strconv.Itoa(int(tree.DefaultHistoryRetention.Seconds()))+" seconds'")
 }
 
 // pageAddress returns the lowest ctid of a page.

@@ -41,7 +41,7 @@ const walkAnewSQL = `UPDATE {s}.history_parts SET due_at = '-infinity', page = 0
 // WalkHistoryAnew makes the next [Store.PurgeHistory] examine every partition, not only those known to be due. Rows may
 // have arrived and trees ended since a partition was last read. Locks: all rows of history_parts.
 func (s *Store) WalkHistoryAnew(ctx context.Context) error {
-	err := s.atomically(ctx, func(tx pgx.Tx) error {
+	err := s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, s.sql(walkAnewSQL))
 		return err
 	})
@@ -63,12 +63,9 @@ func (s *Store) Retention(ctx context.Context, queue string) (Retention, error) 
 	if err := tree.CheckQueue(queue); err != nil {
 		return Retention{}, fmt.Errorf("coppice: queue %w", err)
 	}
-	rows, err := s.pool.Query(ctx, s.sql(`SELECT `+nanos("dead_retention")+` AS dead_retention, `+nanos("dead_floor")+` AS dead_floor,
-		`+nanos("history_retention")+` AS history_retention FROM {s}.queues WHERE name = $1::text`), queue)
-	if err != nil {
-		return Retention{}, fmt.Errorf("read queue %q: %w", queue, err)
-	}
-	r, err := pgx.CollectExactlyOneRow(rows, pgx.RowToStructByName[Retention])
+	r, err := queryOne(ctx, s, adHoc(), pgx.RowToStructByName[Retention],
+		`SELECT `+nanos("dead_retention")+` AS dead_retention, `+nanos("dead_floor")+` AS dead_floor,
+		`+nanos("history_retention")+` AS history_retention FROM {s}.queues WHERE name = $1::text`, queue)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return Retention{}, nil
 	}

@@ -50,7 +50,7 @@ const (
 )
 
 func (s *Store) sequences(ctx context.Context, tables []string) ([]sequence, error) {
-	return inspect[sequence](ctx, s, sequencesSQL, s.schema, tables, s.quoted)
+	return inspect[sequence](ctx, s, sequencesSQL, s.Schema(), tables, s.quotedSchema())
 }
 
 // positionSQL returns a statement that reads the last id that q gave and the highest id in use. A sequence is read
@@ -79,7 +79,7 @@ func (s *Store) eachPosition(ctx context.Context, all []sequence, f func(q seque
 		switch at, err := inspect[struct{ Last, Taken int64 }](ctx, s, s.positionSQL(q)); {
 		case err == nil:
 			f(q, at[0].Last, at[0].Taken)
-		case !notAllowed(err) && !undefinedTable(err):
+		case !isPermissionDenied(err) && !isUndefinedTable(err):
 			return err
 		}
 	}
@@ -91,7 +91,7 @@ func (s *Store) eachPosition(ctx context.Context, all []sequence, f func(q seque
 // skips sequences that the role cannot read.
 func (s *Store) LaggingSequences(ctx context.Context) ([]LaggingSequence, error) {
 	behind := []LaggingSequence{}
-	all, err := s.sequences(ctx, schemaObjects(s.quoted).tables)
+	all, err := s.sequences(ctx, schemaObjects(s.quotedSchema()).tables)
 	if err == nil {
 		err = s.eachPosition(ctx, all, func(q sequence, last, taken int64) {
 			if last < taken {
@@ -118,7 +118,7 @@ func (s *Store) RepairSequences(ctx context.Context, by By) ([]Repaired, error) 
 	}
 	var behind []sequence
 	var done []Repaired
-	all, err := s.sequences(ctx, schemaObjects(s.quoted).tables)
+	all, err := s.sequences(ctx, schemaObjects(s.quotedSchema()).tables)
 	if err == nil {
 		err = s.eachPosition(ctx, all, func(q sequence, last, taken int64) {
 			if last < taken && q.Owned {
@@ -127,7 +127,7 @@ func (s *Store) RepairSequences(ctx context.Context, by By) ([]Repaired, error) 
 		})
 	}
 	if err == nil && len(behind) > 0 {
-		err = s.atomicallyBy(ctx, freePlan+`, set_config('lock_timeout', '500ms', true)`, func(tx pgx.Tx) (err error) {
+		err = s.transact(ctx, txOptions{plan: freePlan, set: `set_config('lock_timeout', '500ms', true)`}, func(tx pgx.Tx) (err error) {
 			done, err = s.advance(ctx, tx, behind, by)
 			return err
 		})
@@ -140,13 +140,13 @@ func (s *Store) RepairSequences(ctx context.Context, by By) ([]Repaired, error) 
 
 func (s *Store) advance(ctx context.Context, tx pgx.Tx, behind []sequence, by By) ([]Repaired, error) {
 	var subscribed bool
-	if err := tx.QueryRow(ctx, `SELECT `+subscribedSQL, s.schema).Scan(&subscribed); err != nil {
+	if err := tx.QueryRow(ctx, `SELECT `+subscribedSQL, s.Schema()).Scan(&subscribed); err != nil {
 		return nil, err
 	}
 	if subscribed {
 		return nil, errors.New("a subscription still replicates into the tables; disable or drop it first")
 	}
-	if _, err := tx.Exec(ctx, noTimeLimit); err != nil {
+	if _, err := tx.Exec(ctx, noTimeoutsSQL); err != nil {
 		return nil, err
 	}
 	done := Repaired{Invariant: "sequence"}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -37,8 +36,8 @@ func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error)
 	}
 	if !hasDedup(plan) && !fitsOneChunk(plan) {
 		var out []Inserted
-		err := s.patiently(ctx, func(tx pgx.Tx) (err error) {
-			out, err = s.insertChunks(ctx, pgxTx{tx}, plan, nil)
+		err := s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) (err error) {
+			out, err = s.insertChunks(ctx, PgxTx(tx), plan, nil)
 			return err
 		})
 		if err != nil {
@@ -50,13 +49,13 @@ func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error)
 		// A single statement is its own transaction and takes one round trip. The isolation level does not matter for
 		// rows that no other session knows of yet.
 		var out []Inserted
-		err := s.againPatiently(ctx, func() (err error) {
-			if s.sendsText && len(plan.Specs) > 1 { // arrays may have NULL elements, which depend on array_nulls
-				out, err = s.insertAtOnce(ctx, poolTx{s}, plan)
+		err := s.retry(ctx, retryLockTimeouts, func() (err error) {
+			if s.poolSendsText() && len(plan.Specs) > 1 { // arrays may have NULL elements, which depend on array_nulls
+				out, err = s.insertAtOnce(ctx, s.autocommit(), plan)
 				return err
 			}
-			return s.withConn(ctx, func(q querier) (err error) {
-				out, err = s.insertAtOnce(ctx, q, plan)
+			return s.withConn(ctx, txOptions{retry: noRetry}, func(conn *pgx.Conn) (err error) {
+				out, err = s.insertAtOnce(ctx, onConn(conn), plan)
 				return err
 			})
 		})
@@ -68,7 +67,7 @@ func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error)
 		}
 	}
 	return s.insertKeyed(ctx, plan, func(f func(Tx) error) error {
-		return s.patiently(ctx, func(tx pgx.Tx) error { return f(pgxTx{tx}) })
+		return s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) error { return f(PgxTx(tx)) })
 	})
 }
 
@@ -90,7 +89,7 @@ func (s *Store) InsertTx(ctx context.Context, tx Tx, plan *tree.Plan) (out []Ins
 
 func (s *Store) insertTx(ctx context.Context, tx Tx, plan *tree.Plan) ([]Inserted, error) {
 	if hasDedup(plan) {
-		out, err := s.insertKeyed(ctx, plan, func(f func(Tx) error) error { return tx.guard(ctx, f) })
+		out, err := s.insertKeyed(ctx, plan, func(f func(Tx) error) error { return withSavepoint(ctx, tx, f) })
 		return out, snapshotTooOld(err)
 	}
 	var out []Inserted
@@ -99,7 +98,7 @@ func (s *Store) insertTx(ctx context.Context, tx Tx, plan *tree.Plan) ([]Inserte
 		out, err = s.insertAtOnce(ctx, tx, plan)
 	} else {
 		// If one of several statements fails, undo the others, since the caller may still commit.
-		err = tx.guard(ctx, func(tx Tx) (err error) {
+		err = withSavepoint(ctx, tx, func(tx Tx) (err error) {
 			out, err = s.insertChunks(ctx, tx, plan, nil)
 			return err
 		})
@@ -161,18 +160,14 @@ var insertKnownSQL = insertText(``, `n.id`, `n.parent`, `n.root`, ``, ``)
 
 const drawSQL = `SELECT array(SELECT nextval({seq}) FROM generate_series(1, $1::integer))`
 
-// querier is the part of a Tx that runs a statement.
-type querier interface {
-	query(ctx context.Context, text string, args []any, rows func(scanner) error) error
-}
-
-func (s *Store) insertAtOnce(ctx context.Context, q querier, plan *tree.Plan) ([]Inserted, error) {
+func (s *Store) insertAtOnce(ctx context.Context, q Tx, plan *tree.Plan) ([]Inserted, error) {
 	var ids []int64
 	var err error
 	if len(plan.Specs) < bulk && isPlain(plan) {
-		err = q.query(ctx, s.insertPlainSQL, plainArgs(plan), readIDs(&ids))
+		err = queryTx(ctx, q, s.sql(insertPlainSQL), plainArgs(plan), scanIDArray(&ids))
 	} else {
-		err = q.query(ctx, s.insertOnceSQL, append(specArgs(plan, places(plan), nil, nil), int32(len(plan.Specs))), readIDs(&ids))
+		err = queryTx(ctx, q, s.sql(insertOnceSQL),
+			append(specArgs(plan, places(plan), nil, nil), int32(len(plan.Specs))), scanIDArray(&ids))
 	}
 	if err != nil {
 		return nil, err
@@ -180,9 +175,9 @@ func (s *Store) insertAtOnce(ctx context.Context, q querier, plan *tree.Plan) ([
 	return fresh(ids), nil
 }
 
-func (s *Store) draw(ctx context.Context, q querier, n int) ([]int64, error) {
+func (s *Store) draw(ctx context.Context, q Tx, n int) ([]int64, error) {
 	var ids []int64
-	err := q.query(ctx, s.drawSQL, []any{int32(n)}, readIDs(&ids))
+	err := queryTx(ctx, q, s.sql(drawSQL), []any{int32(n)}, scanIDArray(&ids))
 	return ids, err
 }
 
@@ -192,7 +187,7 @@ func (s *Store) insertChunks(ctx context.Context, tx Tx, plan *tree.Plan, on *gr
 		return nil, err
 	}
 	for part := range chunks(plan, places(plan)) {
-		if err := tx.query(ctx, s.insertKnownSQL, specArgs(plan, part, ids, on), drain); err != nil {
+		if err := queryTx(ctx, tx, s.sql(insertKnownSQL), specArgs(plan, part, ids, on), discardRows); err != nil {
 			return nil, err
 		}
 	}
@@ -206,40 +201,3 @@ func fresh(ids []int64) []Inserted {
 	}
 	return out
 }
-
-// withConn lends a connection for single statements.
-func (s *Store) withConn(ctx context.Context, f func(querier) error) error {
-	conn, err := s.acquire(ctx)
-	if err != nil {
-		return err
-	}
-	defer conn.Release()
-	return f(connQuerier{conn.Conn()})
-}
-
-type connQuerier struct{ conn *pgx.Conn }
-
-func (c connQuerier) query(ctx context.Context, text string, args []any, read func(scanner) error) error {
-	return queryPgx(ctx, c.conn, text, args, read)
-}
-
-// readIDs reads one row of one bigint[]; database/sql hands arrays over as text.
-func readIDs(ids *[]int64) func(scanner) error {
-	return func(rows scanner) error {
-		for rows.Next() {
-			if err := rows.Scan(idArray{ids}); err != nil {
-				return err
-			}
-		}
-		return rows.Err()
-	}
-}
-
-func drain(rows scanner) error {
-	for rows.Next() {
-	}
-	return rows.Err()
-}
-
-// literal writes text as an SQL string.
-func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

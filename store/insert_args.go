@@ -2,8 +2,6 @@ package store
 
 import (
 	"encoding/json"
-	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -85,29 +83,30 @@ func specArgs(plan *tree.Plan, at []int, ids []int64, on *graft) []any {
 		column(specs, func(s *tree.Spec) string { return string(s.Args) }),
 		column(specs, func(s *tree.Spec) string { return s.Queue }),
 		column(specs, func(s *tree.Spec) int32 { return int32(s.Priority) }),
-		sparse(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Delay) }),
-		sparse(specs, dueAt),
+		sparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Delay) }),
+		sparseColumn(specs, dueAt),
 		column(specs, func(s *tree.Spec) int32 { return int32(s.MaxAttempts) }),
-		sparse(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Timeout) }),
-		sparse(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.MaxAge) }),
-		sparse(specs, backoffBase), sparse(specs, backoffCap), sparse(specs, backoffFactor), sparse(specs, backoffJitter),
-		sparse(specs, func(s *tree.Spec) *string { return orNull(s.DedupKey) }),
-		sparse(specs, func(s *tree.Spec) *string { return orNull(s.ChildKey) }),
-		sparse(specs, func(s *tree.Spec) *string { return arrayLiteral(s.Tags) }),
-		sparse(specs, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
-		sparse(specs, keepFor),
+		sparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Timeout) }),
+		sparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.MaxAge) }),
+		sparseColumn(specs, backoffBase), sparseColumn(specs, backoffCap),
+		sparseColumn(specs, backoffFactor), sparseColumn(specs, backoffJitter),
+		sparseColumn(specs, func(s *tree.Spec) *string { return orNull(s.DedupKey) }),
+		sparseColumn(specs, func(s *tree.Spec) *string { return orNull(s.ChildKey) }),
+		sparseColumn(specs, func(s *tree.Spec) *string { return arrayLiteral(s.Tags) }),
+		sparseColumn(specs, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
+		sparseColumn(specs, keepFor),
 		column(specs, func(s *tree.Spec) string { return string(s.OnDead) }),
 		column(specs, func(s *tree.Spec) string { return string(s.OnLost) }),
 		column(at, func(i int) int64 { return ids[i] }),
-		sparse(specs, func(s *tree.Spec) *int64 { return on.parentOf(s, ids) }),
+		sparseColumn(specs, func(s *tree.Spec) *int64 { return on.parentOf(s, ids) }),
 		column(specs, func(s *tree.Spec) int64 { return on.rootOf(s, ids) }),
-		sparse(specs, on.roundOf),
+		sparseColumn(specs, on.roundOf),
 		column(specs, func(s *tree.Spec) int32 { return int32(s.Tolerate) }),
 		column(specs, func(s *tree.Spec) float32 { return float32(s.TolerateRatio) }),
-		sparse(specs, func(s *tree.Spec) *string { return orNull(s.GroupKey) }),
-		sparse(specs, func(s *tree.Spec) *string { return orNull(s.LimitKey) }),
-		sparse(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Deadline) }),
-		sparse(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.SealBy) }),
+		sparseColumn(specs, func(s *tree.Spec) *string { return orNull(s.GroupKey) }),
+		sparseColumn(specs, func(s *tree.Spec) *string { return orNull(s.LimitKey) }),
+		sparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Deadline) }),
+		sparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.SealBy) }),
 		on != nil && on.held,
 	}
 }
@@ -146,15 +145,6 @@ func orNullMillis(d time.Duration) *int64 {
 		ms = millisUp(d)
 	}
 	return &ms
-}
-
-// millisUp rounds d up to milliseconds, so that a positive duration never becomes zero.
-func millisUp(d time.Duration) int64 {
-	ms := d / time.Millisecond
-	if d%time.Millisecond > 0 {
-		ms++
-	}
-	return int64(ms)
 }
 
 func keepFor(s *tree.Spec) *int64 {
@@ -207,49 +197,4 @@ func metaJSON(meta map[string]string) *string {
 	}
 	s := string(raw)
 	return &s
-}
-
-// idArray scans a bigint[] whichever way the driver hands it over: pgx as numbers, database/sql as text.
-type idArray struct{ into *[]int64 }
-
-// SetDimensions allocates the slice. With ScanIndex and ScanIndexType, it lets pgtype fill a slice from an array.
-func (a idArray) SetDimensions(dims []pgtype.ArrayDimension) error {
-	n := 0
-	for _, d := range dims {
-		n = int(d.Length)
-	}
-	*a.into = make([]int64, n)
-	return nil
-}
-
-// ScanIndex returns the scan target for element i.
-func (a idArray) ScanIndex(i int) any { return &(*a.into)[i] }
-
-// ScanIndexType returns a scan target of the element type.
-func (a idArray) ScanIndexType() any { return new(int64) }
-
-// Scan reads the array's text, for database/sql.
-func (a idArray) Scan(src any) error {
-	var text string
-	switch v := src.(type) {
-	case string:
-		text = v
-	case []byte:
-		text = string(v)
-	default:
-		return fmt.Errorf("an array came as %T", src)
-	}
-	text = strings.Trim(text, "{}")
-	*a.into = (*a.into)[:0]
-	if text == "" {
-		return nil
-	}
-	for _, word := range strings.Split(text, ",") {
-		id, err := strconv.ParseInt(word, 10, 64)
-		if err != nil {
-			return err
-		}
-		*a.into = append(*a.into, id)
-	}
-	return nil
 }

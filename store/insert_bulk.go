@@ -14,7 +14,7 @@ import (
 // time read from the database.
 func (s *Store) insertBulk(ctx context.Context, plan *tree.Plan) ([]Inserted, error) {
 	var ids []int64
-	err := s.patiently(ctx, func(tx pgx.Tx) (err error) {
+	err := s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) (err error) {
 		ids, err = s.copyIn(ctx, tx, plan, nil)
 		return err
 	})
@@ -34,7 +34,7 @@ func (s *Store) copyIn(ctx context.Context, tx pgx.Tx, plan *tree.Plan, on *graf
 	}
 	columns := bulkRows{plan: plan, ids: ids, began: began, now: now, on: on}.columns()
 	row := make([]any, len(columns))
-	_, err = tx.CopyFrom(ctx, pgx.Identifier{s.schema, "jobs"}, column(columns, func(c copyColumn) string { return c.name }),
+	_, err = tx.CopyFrom(ctx, pgx.Identifier{s.Schema(), "jobs"}, column(columns, func(c copyColumn) string { return c.name }),
 		pgx.CopyFromSlice(len(ids), func(i int) ([]any, error) {
 			for n, c := range columns {
 				row[n] = c.value(i)

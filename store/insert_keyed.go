@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -56,14 +58,16 @@ func hasDedup(plan *tree.Plan) bool {
 // If the key is held, a second statement finds the holder. It returns errKeyFreed if there is none by then.
 func (s *Store) insertAlone(ctx context.Context, plan *tree.Plan) (out []Inserted, err error) {
 	args, key := append(specArgs(plan, places(plan), nil, nil), int32(1)), plan.Specs[0].DedupKey
-	err = s.againPatiently(ctx, func() error {
+	err = s.retry(ctx, retryLockTimeouts, func() error {
 		var ids []int64
-		err := s.withConn(ctx, func(q querier) error { return q.query(ctx, s.insertAloneSQL, args, readIDs(&ids)) })
+		err := s.withConn(ctx, txOptions{retry: noRetry}, func(conn *pgx.Conn) error {
+			return queryTx(ctx, onConn(conn), s.sql(insertAloneSQL), args, scanIDArray(&ids))
+		})
 		if err != nil || len(ids) > 0 {
 			out = fresh(ids)
 			return err
 		}
-		holders, err := s.holders(ctx, poolTx{s}, []string{key})
+		holders, err := s.holders(ctx, s.autocommit(), []string{key})
 		if err != nil {
 			return err
 		}
@@ -118,7 +122,7 @@ func (s *Store) insertKeyed(ctx context.Context, plan *tree.Plan, in func(func(T
 		if try >= keyTries || !errors.Is(err, errKeyFreed) {
 			return nil, s.wrapInsert(err)
 		}
-		if err := pause(ctx, min(try, 6)); err != nil {
+		if err := waitToRetry(ctx, try); err != nil {
 			return nil, s.wrapInsert(err)
 		}
 	}
@@ -142,7 +146,7 @@ func (s *Store) insertSkipping(ctx context.Context, tx Tx, plan *tree.Plan, on *
 	origin := places(plan) // maps indexes in the remaining plan to the original plan
 	for again := false; ; {
 		var out []Inserted
-		err := tx.guard(ctx, func(tx Tx) (err error) {
+		err := withSavepoint(ctx, tx, func(tx Tx) (err error) {
 			out, err = s.insertKeyedOnce(ctx, tx, plan, on, again)
 			return err
 		})
@@ -185,7 +189,7 @@ func (s *Store) insertKeyedOnce(ctx context.Context, tx Tx, plan *tree.Plan, on 
 	}
 	made := make(map[int64]struct{}, len(ids))
 	for part := range chunks(plan, byKey(plan)) {
-		if err := tx.query(ctx, s.insertKeyedSQL, specArgs(plan, part, ids, on), readSet(made)); err != nil {
+		if err := queryTx(ctx, tx, s.sql(insertKeyedSQL), specArgs(plan, part, ids, on), readSet(made)); err != nil {
 			return nil, err
 		}
 	}
@@ -296,13 +300,13 @@ func (h holder) duplicate() Inserted {
 
 // holders finds the live jobs that hold the keys. A new statement sees what has committed since the insert
 // waited for it.
-func (s *Store) holders(ctx context.Context, on querier, keys []string) (map[string]holder, error) {
+func (s *Store) holders(ctx context.Context, on Tx, keys []string) (map[string]holder, error) {
 	found := make(map[string]holder, len(keys))
-	read := func(rows scanner) error {
+	read := func(rows rowScanner) error {
 		var key string
 		var id int64
 		var h holder
-		return scanAll(rows, func() error {
+		return forEachRow(rows, func() error {
 			err := rows.Scan(&key, &id, &h.closing, &h.stalled, &h.replaceable)
 			h.id = tree.ID(id)
 			found[key] = h
@@ -310,7 +314,7 @@ func (s *Store) holders(ctx context.Context, on querier, keys []string) (map[str
 		})
 	}
 	for part := range slices.Chunk(keys, chunk) {
-		if err := on.query(ctx, s.holdersSQL, []any{part}, read); err != nil {
+		if err := queryTx(ctx, on, s.sql(holdersSQL), []any{part}, read); err != nil {
 			return nil, err
 		}
 	}
@@ -326,8 +330,8 @@ func snapshotTooOld(err error) error {
 	return fmt.Errorf("a dedup key is held by a job that this transaction cannot see, because it began before that job was inserted; run the transaction again, use READ COMMITTED, or insert outside of it: %w", err)
 }
 
-func readSet(set map[int64]struct{}) func(scanner) error {
-	return func(rows scanner) error {
+func readSet(set map[int64]struct{}) func(rowScanner) error {
+	return func(rows rowScanner) error {
 		for rows.Next() {
 			var id int64
 			if err := rows.Scan(&id); err != nil {

@@ -37,7 +37,7 @@ func plainArgs(plan *tree.Plan) []any {
 		column(specs, func(s *tree.Spec) string { return s.Queue }),
 		column(specs, func(s *tree.Spec) int32 { return int32(s.Priority) }),
 		column(specs, func(s *tree.Spec) int32 { return int32(s.MaxAttempts) }),
-		sparse(specs, func(s *tree.Spec) *string { return arrayLiteral(s.Tags) }),
-		sparse(specs, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
+		sparseColumn(specs, func(s *tree.Spec) *string { return arrayLiteral(s.Tags) }),
+		sparseColumn(specs, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
 	}
 }

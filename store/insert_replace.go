@@ -42,11 +42,11 @@ func (s *Store) lockReplaced(ctx context.Context, tx Tx, plan *tree.Plan, again 
 	// One statement must take all the locks, for their order. Keys that do not fit in it are looked up beforehand.
 	found := map[int64]struct{}{}
 	for ; len(keys) > chunk; keys = keys[chunk:] {
-		if err := tx.query(ctx, s.sql(replaceableSQL), []any{keys[:chunk]}, readSet(found)); err != nil {
+		if err := queryTx(ctx, tx, s.sql(replaceableSQL), []any{keys[:chunk]}, readSet(found)); err != nil {
 			return nil, err
 		}
 	}
-	return locked, tx.query(ctx, s.sql(lockReplacedSQL), []any{keys, slices.Collect(maps.Keys(found))}, func(rows scanner) error {
+	return locked, queryTx(ctx, tx, s.sql(lockReplacedSQL), []any{keys, slices.Collect(maps.Keys(found))}, func(rows rowScanner) error {
 		var id int64
 		var may, changed bool
 		for rows.Next() {
@@ -104,7 +104,7 @@ func (s *Store) replace(ctx context.Context, tx Tx, plan *tree.Plan, at []int, i
 	slices.SortFunc(at, func(a, b int) int { return cmp.Compare(ids[a], ids[b]) })
 	done := map[int64]struct{}{}
 	for part := range chunks(plan, at) {
-		if err := tx.query(ctx, s.sql(replaceSQL), specArgs(plan, part, ids, nil), readSet(done)); err != nil {
+		if err := queryTx(ctx, tx, s.sql(replaceSQL), specArgs(plan, part, ids, nil), readSet(done)); err != nil {
 			return err
 		}
 	}

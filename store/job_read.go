@@ -139,7 +139,7 @@ FROM (
 
 // Job reads one job, whether live, dead or in the history. The error wraps [ErrNotFound] if it is in no table.
 func (s *Store) Job(ctx context.Context, id tree.ID) (*JobRow, error) {
-	found, err := readRowsBy(ctx, s, pgx.RowToAddrOfStructByName[JobRow], jobSQL, int64(id))
+	found, err := queryAll(ctx, s, txOptions{}, pgx.RowToAddrOfStructByName[JobRow], jobSQL, int64(id))
 	if err == nil && len(found) == 0 {
 		err = ErrNotFound
 	}
@@ -151,9 +151,8 @@ func (s *Store) Job(ctx context.Context, id tree.ID) (*JobRow, error) {
 
 // JobAndErrors runs [Store.Job] and [Store.Errors] in one snapshot, so that their results are consistent.
 func (s *Store) JobAndErrors(ctx context.Context, id tree.ID, limit int) (job *JobRow, failed []AttemptError, err error) {
-	err = s.pipeOnce(ctx, snapshot, []step{
-		{sql: fixedPlan},
-		{sql: s.sql(jobSQL), args: []any{int64(id)}, rows: func(rows pgx.Rows) (err error) {
+	err = s.batch(ctx, txOptions{snapshot: true, retry: noRetry},
+		step{sql: s.sql(jobSQL), args: []any{int64(id)}, rows: func(rows pgx.Rows) (err error) {
 			job, err = pgx.CollectExactlyOneRow(rows, pgx.RowToAddrOfStructByName[JobRow])
 			if errors.Is(err, pgx.ErrNoRows) {
 				err = ErrNotFound
@@ -162,7 +161,7 @@ func (s *Store) JobAndErrors(ctx context.Context, id tree.ID, limit int) (job *J
 		}},
 		s.readErrors(id, limit, &failed),
 		s.numberRestores(id, &failed),
-	})
+	)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read job %d: %w", id, err)
 	}

@@ -68,7 +68,7 @@ func (s *Store) LiveJobs(ctx context.Context, f LiveFilter) ([]LiveRow, tree.ID,
 		f.Tags = nil
 	}
 	limit := pageSize(f.Limit)
-	out, err := readRows[LiveRow](ctx, s, liveSQL, int64(f.After), f.Queue, f.Kind, string(f.State), int32(limit+1), f.Tags, f.Held,
+	out, err := queryStructs[LiveRow](ctx, s, liveSQL, int64(f.After), f.Queue, f.Kind, string(f.State), int32(limit+1), f.Tags, f.Held,
 		f.Queues, f.Kinds, plainStrings(f.States))
 	if err != nil {
 		return nil, 0, fmt.Errorf("list jobs: %w", err)

@@ -75,15 +75,19 @@ func (s *Store) SetLimit(ctx context.Context, key string, limit Limit, by By) er
 			tokens = CASE WHEN l.rate IS NULL THEN $4::double precision ELSE least($4::double precision, `+bucketNow+`) END,
 			refilled_at = clock_timestamp(), retry_at = NULL, retry_queue = NULL
 		WHERE (l.max_running, l.rate, l.burst) IS DISTINCT FROM ($2::integer, $3::double precision, $4::double precision)`,
-		orNullInt(limit.MaxRunning), orNullFloat(limit.Rate), limit.Burst)
+		orNull(int32(limit.MaxRunning)), orNull(limit.Rate), limit.Burst)
 	return err
 }
 
 // LimitOf returns a key's limit, or the zero value if it has none. It uses limits_pkey and takes no locks.
 func (s *Store) LimitOf(ctx context.Context, key string) (l Limit, err error) {
-	err = s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(max_running, 0), coalesce(rate, 0), burst FROM {s}.limits WHERE key = $1::text`), key).
-		Scan(&l.MaxRunning, &l.Rate, &l.Burst)
-	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
+	err = s.batch(ctx, adHoc(), step{
+		sql: s.sql(`SELECT coalesce(max_running, 0), coalesce(rate, 0), burst FROM {s}.limits WHERE key = $1::text`), args: []any{key},
+		rows: func(rows pgx.Rows) error {
+			return forEachRow(rows, func() error { return rows.Scan(&l.MaxRunning, &l.Rate, &l.Burst) })
+		},
+	})
+	if err != nil {
 		return l, fmt.Errorf("read the limit %q: %w", key, err)
 	}
 	return l, nil
@@ -102,7 +106,7 @@ func (s *Store) changeLimit(ctx context.Context, key string, most int, by By, ac
 	if err := by.Check(); err != nil {
 		return false, err
 	}
-	err = s.patiently(ctx, func(tx pgx.Tx) error {
+	err = s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) error {
 		before, err := s.limitNow(ctx, tx, key)
 		if err != nil {
 			return err
@@ -137,16 +141,13 @@ func (s *Store) changeLimit(ctx context.Context, key string, most int, by By, ac
 // unparkKey unparks up to most of a limit key's first jobs in each queue, using jobs_limit_parked.
 func (s *Store) unparkKey(ctx context.Context, key string, most int) (woken []string, err error) {
 	var ids []int64
-	sole := step{sql: soleSQL, args: []any{"coppice claim " + s.schema}} // a claim may be parking jobs by the old limit
-	err = s.pipePatiently(ctx, step{sql: fixedPlan}, sole, step{
+	sole := step{sql: soleSQL, args: []any{"coppice claim " + s.Schema()}} // a claim may be parking jobs by the old limit
+	err = s.batch(ctx, txOptions{retry: retryLockTimeouts}, sole, step{
 		sql: s.sql(`SELECT p.id FROM (SELECT $1::text AS limit_key) k CROSS JOIN LATERAL (` + parkedQueues + `) q CROSS JOIN LATERAL (
 				SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue AND ` + wantsRoom + `
 				ORDER BY j.priority, j.run_at, j.id LIMIT $2::integer) p`),
 		args: []any{key, int32(most)},
-		rows: func(rows pgx.Rows) (err error) {
-			ids, err = pgx.CollectRows(rows, pgx.RowTo[int64])
-			return err
-		},
+		rows: scanRows(&ids, pgx.RowTo[int64]),
 	})
 	if err != nil {
 		return nil, err
@@ -154,7 +155,7 @@ func (s *Store) unparkKey(ctx context.Context, key string, most int) (woken []st
 	slices.Sort(ids)
 	look := newLooking()
 	for chunk := range slices.Chunk(ids, steerChunk) {
-		err = s.pipePatiently(ctx, step{sql: fixedPlan}, sole, step{
+		err = s.batch(ctx, txOptions{retry: retryLockTimeouts}, sole, step{
 			sql: s.sql(`WITH next AS MATERIALIZED (SELECT unnest($1::bigint[]) AS id), ` + letLook), args: []any{chunk}, rows: look.read,
 		})
 		if err != nil {
@@ -183,7 +184,7 @@ func (s *Store) LimitQueue(ctx context.Context, name string, maxRunning int, by 
 	changed, err := s.switchQueue(ctx, name, by, "queue_limit", `
 		INSERT INTO {s}.queues AS q (name, max_running) VALUES ($1::text, $2::integer)
 		ON CONFLICT (name) DO UPDATE SET max_running = $2::integer WHERE q.max_running IS DISTINCT FROM $2::integer
-		RETURNING true`, name, orNullInt(maxRunning))
+		RETURNING true`, name, orNull(int32(maxRunning)))
 	if changed {
 		_ = s.Notify(ctx, []string{name}) // there may be more capacity
 	}
@@ -212,7 +213,7 @@ func (s *Store) LimitUse(ctx context.Context, key string) (running, parked int, 
 	if err := checkWord("key", key); err != nil {
 		return 0, 0, fmt.Errorf("count jobs of a limit: %w", err)
 	}
-	use, err := readRowsBy(ctx, s, pgx.RowTo[int], `SELECT unnest(ARRAY[`+limitUse+`]) FROM (SELECT $1::text AS key) l`, key)
+	use, err := queryAll(ctx, s, txOptions{}, pgx.RowTo[int], `SELECT unnest(ARRAY[`+limitUse+`]) FROM (SELECT $1::text AS key) l`, key)
 	if err != nil {
 		return 0, 0, fmt.Errorf("count jobs of limit %q: %w", key, err)
 	}
@@ -225,7 +226,7 @@ func (s *Store) Limits(ctx context.Context, after string, limit int) ([]LimitRow
 	if err := checkWord("key", after); err != nil {
 		return nil, fmt.Errorf("list limits: %w", err)
 	}
-	out, err := readRowsBy(ctx, s, pgx.RowToStructByPos[LimitRow], `
+	out, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[LimitRow], `
 		SELECT l.key, coalesce(l.max_running, 0), coalesce(l.rate, 0), l.burst,
 			CASE WHEN l.rate IS NULL THEN 0 ELSE `+bucketNow+` END,
 			greatest(coalesce(`+nanos("l.retry_at - clock_timestamp()")+`, 0), 0),
@@ -235,19 +236,4 @@ func (s *Store) Limits(ctx context.Context, after string, limit int) ([]LimitRow
 		return nil, fmt.Errorf("list limits: %w", err)
 	}
 	return out, nil
-}
-
-func orNullInt(n int) *int32 {
-	if n == 0 {
-		return nil
-	}
-	v := int32(n)
-	return &v
-}
-
-func orNullFloat(x float64) *float64 {
-	if x == 0 {
-		return nil
-	}
-	return &x
 }

@@ -13,34 +13,6 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// briefWait bounds a lock wait, since another open transaction would otherwise block the whole batch and all that
-// follow. It is shorter than statement_timeout and transaction_timeout, whose errors would not reveal that a lock was
-// the cause. Servers before 17 have no transaction_timeout.
-const briefWait = `least('2s', ` + halfOfLimits + `)`
-
-// halfOfLimits lists half of statement_timeout and half of transaction_timeout, each NULL if unset.
-const halfOfLimits = `nullif(current_setting('statement_timeout')::interval, '0') / 2, nullif(current_setting('transaction_timeout', true)::interval, '0') / 2`
-
-const (
-	briefLocks = `set_config('lock_timeout', ceil(1000 * extract(epoch FROM ` + briefWait + `))::text, true)`
-	// actLocks is for interactive operations, and respects the session's own lock_timeout.
-	actLocks = `set_config('lock_timeout', ceil(1000 * extract(epoch FROM
-		least(coalesce(nullif(current_setting('lock_timeout')::interval, '0'), '2s'), ` + halfOfLimits + `)))::text, true)`
-	// patientLocks waits as long as the session's timeouts allow.
-	patientLocks = `set_config('lock_timeout', ceil(1000 * extract(epoch FROM
-		coalesce(least(nullif(current_setting('lock_timeout')::interval, '0'), ` + halfOfLimits + `), '0')))::text, true)`
-)
-
-const (
-	settlePlan  = keptPlan + `, ` + briefLocks   // for settles and sweeps
-	passingPlan = fixedPlan + `, ` + briefLocks  // for background passes
-	actPlan     = keptPlan + `, ` + actLocks     // for operations on dead letters
-	closePlan   = keptPlan + `, ` + patientLocks // for cancellations
-)
-
-// errLocked means that work was skipped because of another transaction's locks.
-var errLocked = errors.New("an open transaction keeps them locked; coppice doctor names it")
-
 // lockedSQL lists the given jobs and dead letters that other transactions have locked, with the transaction ids, using
 // jobs_pkey and dead_jobs_pkey. As a side effect it locks, without waiting, free rows that were locked in the past.
 const lockedSQL = `
@@ -82,7 +54,7 @@ func (s *Store) OpenLocks(ctx context.Context, endings []Ending) (found Locks, e
 }
 
 func (s *Store) openLocksOf(ctx context.Context, ids []int64) (found Locks, err error) {
-	err = s.promptly(ctx, func(tx pgx.Tx) error {
+	err = s.transact(ctx, txOptions{plan: freePlan, poolWait: shortPoolWait}, func(tx pgx.Tx) error {
 		found, err = s.keptLocked(ctx, tx, ids)
 		return err
 	})
@@ -123,7 +95,7 @@ func (s *Store) inTheWay(ctx context.Context, err error, ids []int64, tries *int
 
 // StillLocked returns the locks that are still held by the same transactions.
 func (s *Store) StillLocked(ctx context.Context, locks Locks) (still Locks, err error) {
-	err = s.promptly(ctx, func(tx pgx.Tx) error {
+	err = s.transact(ctx, txOptions{plan: freePlan, poolWait: shortPoolWait}, func(tx pgx.Tx) error {
 		still, err = s.stillLocked(ctx, tx, locks)
 		return err
 	})
@@ -141,7 +113,7 @@ func (s *Store) stillLocked(ctx context.Context, tx pgx.Tx, locks Locks) (Locks,
 func (s *Store) locked(ctx context.Context, tx pgx.Tx, ids []int64) (Locks, error) {
 	found := Locks{}
 	err := pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, settlePlan); err != nil { // a whole table may be locked
+		if _, err := tx.Exec(ctx, txOptions{plan: cachedPlan, lockWait: briefWait}.settings()); err != nil { // a whole table may be locked
 			return err
 		}
 		rows, err := tx.Query(ctx, s.sql(lockedSQL), ids)
@@ -153,9 +125,9 @@ func (s *Store) locked(ctx context.Context, tx pgx.Tx, ids []int64) (Locks, erro
 		if _, err := pgx.ForEachRow(rows, []any{&id, &by}, func() error { found[id] = by; return nil }); err != nil {
 			return err
 		}
-		return errUndo
+		return errRollback
 	})
-	if !errors.Is(err, errUndo) {
+	if !errors.Is(err, errRollback) {
 		return nil, fmt.Errorf("look for locked jobs: %w", err)
 	}
 	return found, nil

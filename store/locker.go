@@ -67,8 +67,8 @@ const lockerSQL = `
 
 // lockerOf identifies the transaction that keeps a job locked, after a lock timeout.
 func (s *Store) lockerOf(ctx context.Context, tx Tx, id int64) (l Locker, err error) {
-	err = tx.query(ctx, s.sql(lockerSQL), []any{id, 0.0}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err = queryTx(ctx, tx, s.sql(lockerSQL), []any{id, 0.0}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var since *time.Time
 			err := rows.Scan(&l.PID, &l.Role, &since)
 			if since != nil {
@@ -92,8 +92,8 @@ func (s *Store) whoLocks(ctx context.Context, err error, ids []int64) error {
 // lockedOut returns the error for a locked job, identifying the lock's holder if possible.
 func (s *Store) lockedOut(ctx context.Context, id int64) *LockedError {
 	out := &LockedError{ID: tree.ID(id)}
-	_ = s.promptly(ctx, func(tx pgx.Tx) (err error) {
-		out.By, err = s.lockerOf(ctx, pgxTx{tx}, id)
+	_ = s.transact(ctx, txOptions{plan: freePlan, poolWait: shortPoolWait}, func(tx pgx.Tx) (err error) {
+		out.By, err = s.lockerOf(ctx, PgxTx(tx), id)
 		return err
 	})
 	return out

@@ -20,7 +20,7 @@ func (s *Store) markSteps(endings []*Ending) []step {
 				groups, limits = append(groups, orNull(e.Keys.Group)), append(limits, orNull(e.Keys.Limit))
 			}
 		}
-		steps = append(steps, step{sql: s.markSQL, args: []any{queue, groups, limits}})
+		steps = append(steps, step{sql: s.sql(markSQL), args: []any{queue, groups, limits}})
 	}
 	return steps
 }

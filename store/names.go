@@ -60,7 +60,7 @@ func (s *Store) LookUpNames(ctx context.Context, of NameType, names []string) (N
 			Name *string
 			Rows int
 		}
-		found, err := readRowsBy(ctx, s, pgx.RowToStructByPos[counted],
+		found, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[counted],
 			`SELECT name, count(*) FROM (SELECT `+source.names+` AS name FROM `+source.table+` LIMIT $1::integer) n GROUP BY name`, int32(nameRows))
 		if err != nil {
 			return NameLookup{}, fmt.Errorf("look up a %s: %w", of, err)
@@ -88,7 +88,8 @@ const fingerprintsSQL = `SELECT fingerprint FROM ` + deadTallies + ` t WHERE sta
 // DeadFingerprints lists up to limit (1 to MaxPage) fingerprints of dead letters that begin with prefix, in any letter
 // case, the shortest first. It reads the tallies, as [Store.DeadGroups] does, and takes no locks.
 func (s *Store) DeadFingerprints(ctx context.Context, prefix string, limit int) ([]string, error) {
-	found, err := readRowsBy(ctx, s, pgx.RowTo[string], fingerprintsSQL, tree.CleanText(prefix, 3*len(prefix)), int32(pageSize(limit)))
+	found, err := queryAll(ctx, s, txOptions{}, pgx.RowTo[string],
+		fingerprintsSQL, tree.CleanText(prefix, 3*len(prefix)), int32(pageSize(limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list fingerprints: %w", err)
 	}

@@ -27,9 +27,9 @@ func (s *Store) settingsChannel() string { return s.channel("coppice_queue") }
 
 func (s *Store) channel(prefix string) string {
 	const most = 63
-	name := prefix + ":" + s.schema
+	name := prefix + ":" + s.Schema()
 	if len(name) > most {
-		sum := sha256.Sum256([]byte(s.schema))
+		sum := sha256.Sum256([]byte(s.Schema()))
 		name = (prefix + "#" + hex.EncodeToString(sum[:]))[:min(most, len(prefix)+1+48)]
 	}
 	return name
@@ -132,7 +132,7 @@ func (s *Store) listen(ctx context.Context, every time.Duration, ready func(), o
 			return fmt.Errorf("listen: %w", err)
 		}
 	}
-	err = s.withPromptConn(soon, echoWithin, func(conn *pgx.Conn) error {
+	err = s.withConn(soon, txOptions{retry: noRetry, poolWait: echoWithin}, func(conn *pgx.Conn) error {
 		_, err := conn.Exec(soon, `SELECT pg_notify($1::text, '')`, echo)
 		return err
 	})
@@ -182,41 +182,6 @@ func stillWrites(ctx context.Context, conn *pgx.Conn, within time.Duration) erro
 		return errors.New("the server has become read-only, and may now be a standby")
 	}
 	return nil
-}
-
-// connect opens a connection outside the pool, running the pool's hooks: BeforeConnect may supply a short-lived
-// password, and PrepareConn may set the role that can write.
-func (s *Store) connect(ctx context.Context) (*pgx.Conn, error) {
-	config := s.pool.Config()
-	if config.BeforeConnect != nil {
-		if err := config.BeforeConnect(ctx, config.ConnConfig); err != nil {
-			return nil, fmt.Errorf("the pool's BeforeConnect: %w", err)
-		}
-	}
-	config.ConnConfig.OnNotification = nil // if set, pgx buffers nothing for WaitForNotification
-	conn, err := pgx.ConnectConfig(ctx, config.ConnConfig)
-	if err != nil {
-		return nil, err
-	}
-	if config.AfterConnect != nil {
-		if err = config.AfterConnect(ctx, conn); err != nil {
-			err = fmt.Errorf("the pool's AfterConnect: %w", err)
-		}
-	}
-	if prepare := prepareHook(config); err == nil && prepare != nil {
-		ok, failed := prepare(ctx, conn)
-		switch {
-		case failed != nil:
-			err = fmt.Errorf("the pool's PrepareConn: %w", failed)
-		case !ok:
-			err = errors.New("the pool's PrepareConn rejected a new connection")
-		}
-	}
-	if err != nil {
-		_ = conn.Close(ctx)
-		return nil, err
-	}
-	return conn, nil
 }
 
 // askEvery is how long a listener stays idle before it checks its connection.

@@ -129,7 +129,7 @@ func (l looking) read(rows pgx.Rows) error {
 
 // unparkStep consumes marks of a queue.
 func (s *Store) unparkStep(queue string, most int32, into looking) step {
-	return step{sql: s.unparkSQL, args: []any{queue, most}, rows: into.read}
+	return step{sql: s.sql(unparkSQL), args: []any{queue, most}, rows: into.read}
 }
 
 // PassOnCapacity offers the group and limit capacity freed by a queue's jobs to other queues, and returns the queues to
@@ -140,13 +140,14 @@ func (s *Store) PassOnCapacity(ctx context.Context, queue string) ([]string, err
 	look := newLooking()
 	for range carefulRounds {
 		var some bool
-		err := s.pipe(ctx, step{sql: claimPlan}, step{sql: s.sql(`SELECT ` + madeRoom), args: []any{queue}, rows: func(rows pgx.Rows) error {
+		err := s.batch(ctx, claimOptions(nil), step{sql: s.sql(`SELECT ` + madeRoom), args: []any{queue}, rows: func(rows pgx.Rows) error {
 			_, err := pgx.ForEachRow(rows, []any{&some}, func() error { return nil })
 			return err
 		}})
 		if err == nil && some {
-			err = upTo(ctx, &s.most.unpark, unparkMost, func(most int) (int, error) { // once per round
-				return unparkMost, s.pipe(ctx, step{sql: claimPlan}, step{sql: soleSQL, args: []any{"coppice claim " + s.schema}}, s.unparkStep(queue, int32(most), look))
+			err = inBatchesUpTo(ctx, &stateOf[claimSizes](s).unpark, unparkMost, func(most int) (int, error) { // once per round
+				return unparkMost, s.batch(ctx, claimOptions(nil),
+					step{sql: soleSQL, args: []any{"coppice claim " + s.Schema()}}, s.unparkStep(queue, int32(most), look))
 			})
 		}
 		if err != nil {
@@ -164,14 +165,11 @@ func (s *Store) PassOnCapacity(ctx context.Context, queue string) ([]string, err
 // it. It returns the queues whose workers should look for jobs, ascending. Locks: as a claim.
 func (s *Store) PassOnUnservedCapacity(ctx context.Context) (woken []string, err error) {
 	var queues []string
-	err = s.pipe(ctx, step{
+	err = s.batch(ctx, txOptions{plan: freePlan}, step{
 		sql: s.sql(`SELECT m.queue FROM (
 				SELECT queue FROM {s}.marks UNION SELECT retry_queue FROM {s}.limits WHERE retry_at <= now()) m
 			WHERE NOT EXISTS (SELECT FROM {s}.workers w WHERE w.expires_at > now() AND NOT w.stopping AND m.queue = ANY (w.queues)) ORDER BY m.queue`),
-		rows: func(rows pgx.Rows) (err error) {
-			queues, err = pgx.CollectRows(rows, pgx.RowTo[string])
-			return err
-		},
+		rows: scanRows(&queues, pgx.RowTo[string]),
 	})
 	for _, queue := range queues {
 		var more []string
@@ -193,27 +191,24 @@ func (s *Store) PassOnUnservedCapacity(ctx context.Context) (woken []string, err
 //
 // Locks: the limits; an advisory lock, without waiting; the jobs, SKIP LOCKED.
 func (s *Store) Unpark(ctx context.Context, limit int) (woken []string, err error) {
-	sole := step{sql: soleSQL, args: []any{"coppice claim " + s.schema}}
-	err = s.pipe(ctx, sole, step{sql: s.sql(`
+	sole := step{sql: soleSQL, args: []any{"coppice claim " + s.Schema()}}
+	err = s.batch(ctx, txOptions{plan: freePlan}, sole, step{sql: s.sql(`
 		UPDATE {s}.limits l SET refilled_at = clock_timestamp(), retry_at = l.retry_at - (l.refilled_at - clock_timestamp())
 		WHERE l.refilled_at > clock_timestamp()`)})
 	if err != nil {
 		return nil, err
 	}
 	var ids []int64
-	err = s.pipe(ctx, step{sql: byIndex}, step{
-		sql: s.sql(stuckSQL), args: []any{int32(limit), "coppice unpark " + s.schema},
-		rows: func(rows pgx.Rows) (err error) {
-			ids, err = pgx.CollectRows(rows, pgx.RowTo[int64])
-			return err
-		},
+	err = s.batch(ctx, txOptions{plan: joinPlan}, step{
+		sql: s.sql(stuckSQL), args: []any{int32(limit), "coppice unpark " + s.Schema()},
+		rows: scanRows(&ids, pgx.RowTo[int64]),
 	})
 	if err != nil || len(ids) == 0 {
 		return nil, err
 	}
-	err = inParts(&s.most.unpark, ids, func(part []int64) error {
+	err = inBatches(&stateOf[claimSizes](s).unpark, ids, func(part []int64) error {
 		var queues []string
-		err := s.pipe(ctx, step{sql: byIndex}, sole, step{
+		err := s.batch(ctx, txOptions{plan: joinPlan}, sole, step{
 			sql: s.sql(`WITH stuck AS MATERIALIZED (
 					SELECT j.id FROM {s}.jobs j WHERE j.id = ANY ($1::bigint[]) AND ` + roomForParked + ` AND ` + unmarked + ` ORDER BY j.id FOR UPDATE OF j SKIP LOCKED
 				), freed AS (
@@ -222,10 +217,7 @@ func (s *Store) Unpark(ctx context.Context, limit int) (woken []string, err erro
 				)
 				SELECT DISTINCT queue FROM freed ORDER BY queue`),
 			args: []any{part},
-			rows: func(rows pgx.Rows) (err error) {
-				queues, err = pgx.CollectRows(rows, pgx.RowTo[string])
-				return err
-			},
+			rows: scanRows(&queues, pgx.RowTo[string]),
 		})
 		if err == nil {
 			woken = union(woken, queues)

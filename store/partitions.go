@@ -61,20 +61,16 @@ const unidentifiedSQL = `SELECT c.relname::text FROM pg_inherits i JOIN pg_class
 // identifyPartitions sets the replica identity of partitions that were made by hand, or by a 0.1.0 process during an
 // upgrade. A partition that is in use is left for the next call.
 func (s *Store) identifyPartitions(ctx context.Context) error {
-	rows, err := s.pool.Query(ctx, s.sql(unidentifiedSQL))
-	if err != nil {
-		return err
-	}
-	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	names, err := queryAll(ctx, s, adHoc(), pgx.RowTo[string], unidentifiedSQL)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		err := s.atomically(ctx, func(tx pgx.Tx) error {
+		err := s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 			_, err := tx.Exec(ctx, s.ofPart(brieflyOnly+"; "+asOwner+"; "+fullIdentity, name))
 			return err
 		})
-		if err != nil && !IsLockedOut(err) && !undefinedTable(err) {
+		if err != nil && !IsLockedOut(err) && !isUndefinedTable(err) {
 			return err
 		}
 	}
@@ -86,17 +82,13 @@ func partitionName(day time.Time) string { return "history_" + day.Format("20060
 
 // missingDays lists the days, by the database's clock, whose partition is not there.
 func (s *Store) missingDays(ctx context.Context) ([]time.Time, error) {
-	rows, err := s.pool.Query(ctx, `
+	return queryAll(ctx, s, adHoc(), pgx.RowTo[time.Time], `
 		SELECT d.day FROM (
 			SELECT (now() AT TIME ZONE 'UTC')::date + n AS day FROM generate_series(0, $1::integer - 1) AS n) AS d
 		WHERE NOT EXISTS (
 			SELECT FROM pg_class c JOIN pg_namespace s ON s.oid = c.relnamespace
 			WHERE s.nspname = $2::text AND c.relname = 'history_' || to_char(d.day, 'YYYYMMDD'))
-		ORDER BY d.day`, int32(historyAhead), s.schema)
-	if err != nil {
-		return nil, err
-	}
-	return pgx.CollectRows(rows, pgx.RowTo[time.Time])
+		ORDER BY d.day`, int32(historyAhead), s.Schema())
 }
 
 // dayElsewhereSQL looks for a day's rows in the default partition: first near its end, where the newest rows usually
@@ -110,13 +102,13 @@ const dayElsewhereSQL = `SELECT EXISTS (SELECT FROM {s}.history_default WHERE {d
 func (s *Store) makeDay(ctx context.Context, day time.Time) (made, elsewhere bool, err error) {
 	from, to := day.Format(time.DateOnly)+" 00:00:00+00", day.AddDate(0, 0, 1).Format(time.DateOnly)+" 00:00:00+00"
 	name := partitionName(day)
-	err = s.atomically(ctx, func(tx pgx.Tx) error {
+	err = s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		made, elsewhere = false, false
 		// Create one partition at a time, across all days. Each transaction reads the default partition and then locks
 		// it, so two would deadlock. The others leave the work to the lock's holder.
 		var mine, there bool
 		err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 0))`,
-			s.quoted+".history").Scan(&mine)
+			s.quotedSchema()+".history").Scan(&mine)
 		if err != nil || !mine {
 			return err
 		}
@@ -124,7 +116,7 @@ func (s *Store) makeDay(ctx context.Context, day time.Time) (made, elsewhere boo
 		if err != nil || there {
 			return err
 		}
-		if _, err := tx.Exec(ctx, noTimeLimit); err != nil { // postponing would only leave more to read
+		if _, err := tx.Exec(ctx, noTimeoutsSQL); err != nil { // postponing would only leave more to read
 			return err
 		}
 		// Inline the day as a constant; computing it per row took ten times as long.
@@ -134,7 +126,7 @@ func (s *Store) makeDay(ctx context.Context, day time.Time) (made, elsewhere boo
 			return err
 		}
 		for _, text := range []string{
-			lockWait, asOwner,
+			tableLockTimeout, asOwner,
 			`CREATE TABLE {part} (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`,
 			fullIdentity,
 			`ALTER TABLE {s}.history ATTACH PARTITION {part}
@@ -150,8 +142,8 @@ func (s *Store) makeDay(ctx context.Context, day time.Time) (made, elsewhere boo
 	return made && err == nil, elsewhere, err
 }
 
-// lockWait bounds upkeep's wait for a table lock, since a queued request for a strong lock blocks all later ones.
-const lockWait = `SET LOCAL lock_timeout = '2s'`
+// tableLockTimeout bounds upkeep's wait for a table lock, since a queued request for a strong lock blocks all later ones.
+const tableLockTimeout = `SET LOCAL lock_timeout = '2s'`
 
 // asOwner switches to the role that owns the history for the rest of the transaction. A partition owned by one member
 // of that role could not be purged by the others, and would not get the owner's default privileges.

@@ -53,7 +53,7 @@ func (s *Store) BeginPass(ctx context.Context, name, host string, pid int) (int6
 	var id int64
 	// This is the first statement of a pass, and a reaper's connections are mostly idle. They may have been dropped
 	// silently, or may now lead to a standby.
-	err := s.atomically(ctx, func(tx pgx.Tx) error {
+	err := s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		return tx.QueryRow(ctx, s.sql(noteBeginSQL), name, host, int32(pid), int32(KeptPasses)).Scan(&id)
 	})
 	if err != nil {
@@ -73,11 +73,7 @@ func (s *Store) EndPass(ctx context.Context, id, rows int64, queues []string, fa
 	if queues == nil {
 		queues = []string{}
 	}
-	got, err := s.pool.Query(ctx, s.sql(noteEndSQL), id, rows, queues, why)
-	if err != nil {
-		return nil, fmt.Errorf("record a reaper pass: %w", err)
-	}
-	p, err := pgx.CollectExactlyOneRow(got, pgx.RowToAddrOfStructByName[Pass])
+	p, err := queryOne(ctx, s, adHoc(), pgx.RowToAddrOfStructByName[Pass], noteEndSQL, id, rows, queues, why)
 	if err != nil {
 		return nil, fmt.Errorf("record a reaper pass: %w", err)
 	}
@@ -94,11 +90,7 @@ func (s *Store) Passes(ctx context.Context, name string, limit int) ([]Pass, err
 	if name != "" {
 		query, args = `SELECT `+passColumns+` FROM {s}.passes WHERE name = $2::text ORDER BY id DESC LIMIT $1::integer`, append(args, name)
 	}
-	rows, err := s.pool.Query(ctx, s.sql(query), args...)
-	if err != nil {
-		return nil, fmt.Errorf("list passes: %w", err)
-	}
-	out, err := pgx.CollectRows(rows, pgx.RowToStructByName[Pass])
+	out, err := queryAll(ctx, s, adHoc(), pgx.RowToStructByName[Pass], query, args...)
 	if err != nil {
 		return nil, fmt.Errorf("list passes: %w", err)
 	}

@@ -58,7 +58,7 @@ SELECT now(), coalesce((
 func (s *Store) promoteSteps(r *ClaimRequest, got *Claimed) (before, behind []step) {
 	limit := r.upTo(max(r.Limit, promoteFloor))
 	args := []any{r.Queue, limit, bound(r.PromoteAfter.RunAt, pgtype.NegativeInfinity), int64(r.PromoteAfter.ID)}
-	promote := step{sql: but(s.promoteSQL, r.Except), args: args, rows: func(rows pgx.Rows) error {
+	promote := step{sql: but(s.sql(promoteSQL), r.Except), args: args, rows: func(rows pgx.Rows) error {
 		var at pgtype.Timestamptz // may be -infinity if set by hand
 		var id int64
 		got.PromotedTo = Position{}
@@ -71,7 +71,7 @@ func (s *Store) promoteSteps(r *ClaimRequest, got *Claimed) (before, behind []st
 		got.Due = int(tag.RowsAffected())
 		return err
 	}}
-	next := step{sql: s.nextDueSQL, args: []any{r.Queue, int64(r.WorkerID)}, rows: func(rows pgx.Rows) error {
+	next := step{sql: s.sql(nextDueSQL), args: []any{r.Queue, int64(r.WorkerID)}, rows: func(rows pgx.Rows) error {
 		var now time.Time
 		var ms, token int64
 		var leased bool

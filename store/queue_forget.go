@@ -29,7 +29,7 @@ func (s *Store) ForgetQueue(ctx context.Context, name string) error {
 	if err := tree.CheckQueue(name); err != nil {
 		return fmt.Errorf("coppice: queue %w", err)
 	}
-	if _, err := s.pool.Exec(ctx, s.sql(forgetQueueSQL), name); err != nil {
+	if err := s.batch(ctx, adHoc(), step{sql: s.sql(forgetQueueSQL), args: []any{name}}); err != nil {
 		return fmt.Errorf("forget queue %q: %w", name, err)
 	}
 	return nil

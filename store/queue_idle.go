@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 )
 
 const (
@@ -48,21 +49,22 @@ func (s *Store) ForgetIdleQueues(ctx context.Context, idle time.Duration) (forgo
 	if idle <= 0 {
 		return 0, nil
 	}
-	if err := s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(idleQueuesSQL)}); err != nil {
+	if err := s.batch(ctx, txOptions{}, step{sql: s.sql(idleQueuesSQL)}); err != nil {
 		return 0, fmt.Errorf("look for idle queues: %w", err)
 	}
-	rows, err := s.pool.Query(ctx, s.sql(longIdleSQL), microsUp(idle))
-	if err != nil {
-		return 0, fmt.Errorf("look for idle queues: %w", err)
-	}
-	names, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	names, err := queryAll(ctx, s, adHoc(), pgx.RowTo[string], longIdleSQL, microsUp(idle))
 	if err != nil {
 		return 0, fmt.Errorf("look for idle queues: %w", err)
 	}
 	if len(names) == 0 {
 		return 0, nil
 	}
-	tag, err := s.pool.Exec(ctx, s.sql(forgetIdleSQL), names, microsUp(idle))
+	var tag pgconn.CommandTag
+	err = s.batch(ctx, adHoc(), step{sql: s.sql(forgetIdleSQL), args: []any{names, microsUp(idle)}, rows: func(rows pgx.Rows) error {
+		rows.Close()
+		tag = rows.CommandTag()
+		return rows.Err()
+	}})
 	if err != nil {
 		return 0, fmt.Errorf("forget idle queues: %w", err)
 	}

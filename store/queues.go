@@ -37,25 +37,25 @@ func (s *Store) Settings(ctx context.Context, names []string) (map[string]QueueS
 	for _, n := range names {
 		out[n] = QueueSettings{KeepHistory: tree.DefaultHistoryRetention}
 	}
-	// By queues_pkey; locks nothing.
-	rows, err := s.pool.Query(ctx, s.sql(`
-		SELECT name, `+nanos("history_retention")+`, paused_at IS NOT NULL FROM {s}.queues
-		WHERE name = ANY ($1::text[])`), names)
-	if err != nil {
-		return nil, fmt.Errorf("read queues: %w", err)
+	read := func(rows pgx.Rows) error {
+		var name string
+		var keep *int64
+		var paused bool
+		_, err := pgx.ForEachRow(rows, []any{&name, &keep, &paused}, func() error {
+			q := out[name]
+			q.Paused = paused
+			if keep != nil {
+				q.KeepHistory = time.Duration(*keep)
+			}
+			out[name] = q
+			return nil
+		})
+		return err
 	}
-	var name string
-	var keep *int64
-	var paused bool
-	_, err = pgx.ForEachRow(rows, []any{&name, &keep, &paused}, func() error {
-		q := out[name]
-		q.Paused = paused
-		if keep != nil {
-			q.KeepHistory = time.Duration(*keep)
-		}
-		out[name] = q
-		return nil
-	})
+	// By queues_pkey; locks nothing.
+	err := s.batch(ctx, adHoc(), step{sql: s.sql(`
+		SELECT name, ` + nanos("history_retention") + `, paused_at IS NOT NULL FROM {s}.queues
+		WHERE name = ANY ($1::text[])`), args: []any{names}, rows: read})
 	if err != nil {
 		return nil, fmt.Errorf("read queues: %w", err)
 	}

@@ -87,7 +87,7 @@ func (s *Store) switchQueue(ctx context.Context, name string, by By, action, cha
 		}
 		return value, err
 	}
-	err := s.patiently(ctx, func(tx pgx.Tx) error {
+	err := s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) error {
 		before, err := read(tx)
 		if err != nil {
 			return err
@@ -106,7 +106,7 @@ func (s *Store) switchQueue(ctx context.Context, name string, by By, action, cha
 		}
 		if setting != "" && before == nil && after == nil { // the change only created a row with the defaults
 			changed = false
-			return errUndo
+			return errRollback
 		}
 		_, err = tx.Exec(ctx, s.sql(`
 			INSERT INTO {s}.audit (action, queue, actor, reason, detail) VALUES ($1::text, $2::text, $3::text, $4::text,
@@ -114,7 +114,7 @@ func (s *Store) switchQueue(ctx context.Context, name string, by By, action, cha
 			action, name, by.Actor, orNull(by.Reason), setting != "", before, after)
 		return err
 	})
-	if err != nil && !errors.Is(err, errUndo) {
+	if err != nil && !errors.Is(err, errRollback) {
 		return false, fmt.Errorf("%s %q: %w", action, name, err)
 	}
 	if !changed {

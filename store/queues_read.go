@@ -79,11 +79,7 @@ func (s *Store) Queues(ctx context.Context, f QueueFilter) ([]QueueRow, error) {
 	if err := cmp.Or(checkWord("queue", f.Name), checkWord("queue", f.After)); err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}
-	rows, err := s.pool.Query(ctx, s.sql(queuesSQL), f.Name, f.After, int32(pageSize(f.Limit)))
-	if err != nil {
-		return nil, fmt.Errorf("list queues: %w", err)
-	}
-	out, err := pgx.CollectRows(rows, pgx.RowToStructByName[QueueRow])
+	out, err := queryAll(ctx, s, adHoc(), pgx.RowToStructByName[QueueRow], queuesSQL, f.Name, f.After, int32(pageSize(f.Limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}

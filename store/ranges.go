@@ -126,12 +126,22 @@ type searchSQL struct {
 	keyed         bool // it searches for jobs with keys, and so takes ClaimRequest.UnparkedFor after the ranges
 }
 
+// The statements that search a queue.
+var (
+	claimSearchSQL     = searching(claimSQL)
+	carefulSearchSQL   = searching(carefulSQL)
+	admitSearchSQL     = searching(admitSQL)
+	flowSearchSQL      = searching(flowSQL)
+	leftSearchSQL      = searching(leftSQL)
+	unblockedSearchSQL = searching(unblockedSQL)
+)
+
 // searching builds both forms of a statement. The parameters of the ranges follow its own.
-func (s *Store) searching(text func(ranges int) string) searchSQL {
+func searching(text func(ranges int) string) searchSQL {
 	whole := text(0)
 	ranges := parameterCount(whole) + 1
 	within := text(ranges)
-	return searchSQL{whole: s.sql(whole), within: s.sql(within), keyed: parameterCount(within) == ranges+rangeParameters}
+	return searchSQL{whole: whole, within: within, keyed: parameterCount(within) == ranges+rangeParameters}
 }
 
 // parameterCount returns the number of the highest parameter in a statement that uses them all, each with a cast.
@@ -143,7 +153,7 @@ func parameterCount(text string) (n int) {
 }
 
 // step returns the form that a claim needs. Its own parameters are the queue, the two lists of kinds, and more.
-func (q searchSQL) step(r *ClaimRequest, rows func(pgx.Rows) error, more ...any) step {
+func (q searchSQL) step(s *Store, r *ClaimRequest, rows func(pgx.Rows) error, more ...any) step {
 	text, args := q.whole, append([]any{r.Queue, r.WorkKinds, r.FinalizeKinds}, more...)
 	if r.Within != nil {
 		text, args = q.within, append(args, rangeArgs(r.Within)...)
@@ -151,7 +161,7 @@ func (q searchSQL) step(r *ClaimRequest, rows func(pgx.Rows) error, more ...any)
 			args = append(args, millis(r.UnparkedFor))
 		}
 	}
-	return step{sql: but(text, r.Except), args: args, rows: rows}
+	return step{sql: but(s.sql(text), r.Except), args: args, rows: rows}
 }
 
 // unparkedSQL returns the nanoseconds since the first job was unparked that is still ready, or 0, among those of the
@@ -164,5 +174,5 @@ func (s *Store) unparkedSteps(r *ClaimRequest, got *Claimed) []step {
 		return nil
 	}
 	args := []any{r.Queue, r.WorkKinds, r.FinalizeKinds, millis(r.UnparkedFor)}
-	return []step{{sql: but(s.unparkedSQL, r.Except), args: args, rows: oneValue((*int64)(&got.UnparkedFor))}}
+	return []step{{sql: but(s.sql(unparkedSQL), r.Except), args: args, rows: scanValue((*int64)(&got.UnparkedFor))}}
 }

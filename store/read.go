@@ -1,11 +1,8 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"fmt"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/tree"
 )
@@ -63,24 +60,4 @@ func page[T any](rows []T, limit int, id func(T) tree.ID) ([]T, tree.ID) {
 	}
 	rows = rows[:limit]
 	return rows, id(rows[limit-1])
-}
-
-// readRows runs one query under fixedPlan, in one round trip. A list must scan its index in order and stop early; with
-// stale statistics it could otherwise sort a million rows to show ten.
-func readRows[T any](ctx context.Context, s *Store, text string, args ...any) (out []T, err error) {
-	return readRowsBy(ctx, s, pgx.RowToStructByName[T], text, args...)
-}
-
-func readRowsBy[T any](ctx context.Context, s *Store, scan pgx.RowToFunc[T], text string, args ...any) (out []T, err error) {
-	err = s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(text), args: args, rows: func(rows pgx.Rows) (err error) {
-		out, err = pgx.CollectRows(rows, scan)
-		return err
-	}})
-	return out, err
-}
-
-// inSnapshot runs f in a transaction that reads what had committed when it began, and nothing later.
-func (s *Store) inSnapshot(ctx context.Context, f func(pgx.Tx) error) error {
-	options := pgx.TxOptions{BeginQuery: snapshot + "; " + freePlan} // in one round trip
-	return pgx.BeginTxFunc(ctx, s.pool, options, func(tx pgx.Tx) error { return f(convertingTx{tx}) })
 }

@@ -1,9 +1,6 @@
 package store
 
-import (
-	"context"
-	"strings"
-)
+import "context"
 
 // Hidden replaces every value that a [Store.Redacted] store withholds. In JSON values it appears as a JSON string.
 const Hidden = "(hidden)"
@@ -13,16 +10,6 @@ const hiddenJSON = `"` + Hidden + `"`
 
 // hiddenQuote is Hidden where the error of another job is quoted.
 const hiddenQuote = "`" + Hidden + "`"
-
-// Redacted returns a store for displaying jobs. For hidden queues ([Store.SetHidden]), it returns [Hidden] in place of
-// args, results, checkpoints, step results, error texts and stacks. Kinds, keys, tags and metadata are shown. Writes
-// are unaffected, and filters still match the real data. This is not access control: anyone who can read the tables
-// sees everything.
-func (s *Store) Redacted() *Store {
-	discreet := *s
-	discreet.names = strings.NewReplacer(s.placeholders(true)...)
-	return &discreet
-}
 
 // SetHidden sets whether a queue's job data and error texts are hidden from a [Store.Redacted] store, which the coppice
 // command uses. It takes effect immediately, including for finished jobs. It returns false if nothing changed. Locks:
@@ -39,9 +26,9 @@ func (s *Store) SetHidden(ctx context.Context, queue string, hidden bool, by By)
 
 // hides returns the condition for redacting a job's data. Queries must return all such data through discreetly or
 // discreetJSON, so that only this condition decides. queue is an expression for the job's queue; an unknown queue
-// counts as hidden. {discreet} is a constant to the planner, so unredacted stores pay nothing.
+// counts as hidden. {redact} is a constant to the planner, so unredacted stores pay nothing.
 func hides(queue string) string {
-	return `{discreet} AND coalesce((SELECT hidden FROM {s}.queues WHERE name = ` + queue + `), ` + queue + ` IS NULL)`
+	return `{redact} AND coalesce((SELECT hidden FROM {s}.queues WHERE name = ` + queue + `), ` + queue + ` IS NULL)`
 }
 
 // failurePrefix matches the start of a failureError, up to the quoted error. Its first group is the queue, as JSON.
@@ -51,7 +38,7 @@ const failurePrefix = `job [0-9]+ died in queue ("([^"\\\\]|\\\\.)*"): `
 // job in a hidden queue, the quotation is redacted; that reads all of queues_pkey, once per statement.
 func discreetly(text, queue string) string {
 	return `CASE WHEN ` + text + ` <> '' AND ` + hides(queue) + ` THEN '` + Hidden + `'
-		WHEN {discreet} AND ` + text + ` LIKE 'job %' AND substring(` + text + ` FROM E'^` + failurePrefix + `')
+		WHEN {redact} AND ` + text + ` LIKE 'job %' AND substring(` + text + ` FROM E'^` + failurePrefix + `')
 			IN (SELECT to_json(name)::text FROM {s}.queues WHERE name > '' AND hidden)
 		THEN substring(` + text + ` FROM E'^(` + failurePrefix + `)') || '` + hiddenQuote + `' ELSE ` + text + ` END`
 }

@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -42,7 +44,7 @@ func (s *Store) Repair(ctx context.Context, by By) ([]Repaired, error) {
 	var done []Repaired
 	for try := 1; ; try++ {
 		s.endVacuum(ctx)
-		err := s.atomicallyBy(ctx, freePlan, func(tx pgx.Tx) (err error) {
+		err := s.transact(ctx, txOptions{plan: freePlan}, func(tx pgx.Tx) (err error) {
 			done = nil
 			if err := s.lockAll(ctx, tx); err != nil {
 				return err
@@ -56,7 +58,7 @@ func (s *Store) Repair(ctx context.Context, by By) ([]Repaired, error) {
 		if !IsLockedOut(err) || try >= repairTries {
 			return nil, fmt.Errorf("repair: %w", err)
 		}
-		if err := pause(ctx, 11); err != nil { // 1 to 3 s, about as long as the try blocked others
+		if err := backoff.Sleep(ctx, backoff.Jitter(2*time.Second)); err != nil { // about as long as the try blocked others
 			return nil, fmt.Errorf("repair: %w", err)
 		}
 	}
@@ -67,7 +69,7 @@ func (s *Store) Repair(ctx context.Context, by By) ([]Repaired, error) {
 // endVacuum makes an autovacuum of dead_jobs yield. Autovacuum yields after a lock wait of one second, which is longer
 // than lockAll can wait. It blocks no writers.
 func (s *Store) endVacuum(ctx context.Context) {
-	_ = s.atomically(ctx, func(tx pgx.Tx) error {
+	_ = s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `SET LOCAL lock_timeout = '3s'`); err != nil {
 			return err
 		}
@@ -83,7 +85,7 @@ func (s *Store) lockAll(ctx context.Context, tx pgx.Tx) error {
 	for _, text := range []string{
 		`SET LOCAL lock_timeout = '3s'`, `LOCK TABLE {s}.jobs IN EXCLUSIVE MODE`,
 		`SET LOCAL lock_timeout = '100ms'`, `LOCK TABLE {s}.dead_jobs IN EXCLUSIVE MODE`,
-		`SET LOCAL lock_timeout = '500ms'`, checkSettings, noTimeLimit,
+		`SET LOCAL lock_timeout = '500ms'`, checkSettings, noTimeoutsSQL,
 	} {
 		if _, err := tx.Exec(ctx, s.sql(text)); err != nil {
 			return err
@@ -139,7 +141,7 @@ func (s *Store) mendDefault(ctx context.Context, tx pgx.Tx) (made bool, err erro
 		return false, err
 	}
 	for _, text := range []string{
-		lockWait, asOwner, `CREATE TABLE IF NOT EXISTS {s}.history_default (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`,
+		tableLockTimeout, asOwner, `CREATE TABLE IF NOT EXISTS {s}.history_default (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`,
 		fullIdentity, `ALTER TABLE {s}.history ATTACH PARTITION {s}.history_default DEFAULT`,
 	} {
 		if _, err := tx.Exec(ctx, s.ofPart(text, "history_default")); err != nil {

@@ -110,7 +110,7 @@ func (s *Store) Rescue(ctx context.Context, limit int) (Rescued, error) {
 }
 
 func (s *Store) expiredWorkers(ctx context.Context, except []int64) ([]int64, error) {
-	return readRowsBy(ctx, s, pgx.RowTo[int64], expiredSQL, int32(rescueWorkers), except)
+	return s.queryIDs(ctx, expiredSQL, int32(rescueWorkers), except)
 }
 
 // ExtendLeases credits workers with the time during which the server was unreachable and no lease could be renewed. A
@@ -119,7 +119,7 @@ func (s *Store) expiredWorkers(ctx context.Context, except []int64) ([]int64, er
 // between heartbeats; calls within a lease of the first count as one. outage returns the outage's length so far. It is
 // called after the server has responded, since the outage may last until then.
 func (s *Store) ExtendLeases(ctx context.Context, outage func() time.Duration) error {
-	err := s.atomically(ctx, func(tx pgx.Tx) error {
+	err := s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, s.sql(anewSQL), millis(outage()))
 		return err
 	})
@@ -135,12 +135,11 @@ func (s *Store) ExtendLeases(ctx context.Context, outage func() time.Duration) e
 // reaper, without an error. Locks: the earlier workers' rows, then as Rescue.
 func (s *Store) TakeOver(ctx context.Context, id tree.WorkerID) (Rescued, error) {
 	var total Rescued
-	rows, err := s.pool.Query(ctx, s.sql(`UPDATE {s}.workers w SET expires_at = '-infinity' FROM {s}.workers mine
-		WHERE mine.id = $1::bigint AND w.name = mine.name AND w.id < mine.id RETURNING w.id`), int64(id))
+	before, err := queryAll(ctx, s, adHoc(), pgx.RowTo[int64], `UPDATE {s}.workers w SET expires_at = '-infinity' FROM {s}.workers mine
+		WHERE mine.id = $1::bigint AND w.name = mine.name AND w.id < mine.id RETURNING w.id`, int64(id))
 	if err != nil {
 		return total, fmt.Errorf("take over from earlier workers: %w", err)
 	}
-	before, err := pgx.CollectRows(rows, pgx.RowTo[int64])
 	locks := Locks{}
 	for _, old := range before {
 		err = s.rescueAll(ctx, tree.WorkerID(old), rescueChunk, locks, new(time.Duration), &total)
@@ -173,16 +172,16 @@ func (s *Store) rescueAll(ctx context.Context, worker tree.WorkerID, limit int, 
 	var locked, tries int
 	look, most := lookAtLost{locks: locks}, limit
 	for {
-		look.limit = s.most.rescue.Of(most)
+		look.limit = stateOf[rescueState](s).size.Of(most)
 		var one Rescued
-		err := s.atomically(ctx, func(tx pgx.Tx) (err error) {
+		err := s.transact(ctx, txOptions{}, func(tx pgx.Tx) (err error) {
 			one, err = s.rescueFrom(ctx, tx, worker, &look)
 			return err
 		})
 		switch {
 		case err == nil:
 			locked += look.locked
-		case errors.Is(err, errMoved):
+		case errors.Is(err, errTreeChanged):
 			continue
 		case IsLockedOut(err):
 			found, err := s.inTheWay(ctx, err, look.rows, &tries)
@@ -200,7 +199,7 @@ func (s *Store) rescueAll(ctx context.Context, worker tree.WorkerID, limit int, 
 			return err
 		case look.limit > 1:
 			if IsStatementCancelled(err) {
-				s.most.rescue.CutOff(look.limit)
+				stateOf[rescueState](s).size.CutOff(look.limit)
 			}
 			most = look.limit / 2
 			continue
@@ -209,7 +208,7 @@ func (s *Store) rescueAll(ctx context.Context, worker tree.WorkerID, limit int, 
 			continue
 		}
 		most = min(2*most, limit)
-		s.most.rescue.Through(one.Retried + one.DeadLettered + one.Stopped)
+		stateOf[rescueState](s).size.Through(one.Retried + one.DeadLettered + one.Stopped)
 		total.Workers += one.Workers
 		total.Retried += one.Retried
 		total.DeadLettered += one.DeadLettered
@@ -331,10 +330,14 @@ func lost(worker tree.WorkerID, begun bool) pgx.RowToFunc[*Ending] {
 
 // lostBy locks a lost worker's jobs and the parents of those expected to end, then decides the outcome of each job that
 // the worker still holds, from its row alone (jobs_pkey). It decides under the locks because a worker that was only
-// frozen may start a job until then. It returns errMoved if a job must now end but its parent is not locked.
+// frozen may start a job until then. It returns errTreeChanged if a job must now end but its parent is not locked.
 func (s *Store) lostBy(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, held []*Ending, begun bool) ([]*Ending, error) {
 	locked, parents := lockOrder(held)
-	for _, st := range []step{{sql: passingPlan}, {sql: s.lockSQL, args: []any{locked}}, {sql: s.lockDeadSQL, args: []any{parents}}} {
+	for _, st := range []step{
+		{sql: txOptions{lockWait: briefWait}.settings()},
+		{sql: s.sql(lockSQL), args: []any{locked}},
+		{sql: s.sql(lockDeadSQL), args: []any{parents}},
+	} {
 		if _, err := tx.Exec(ctx, st.sql, st.args...); err != nil {
 			return nil, err
 		}
@@ -347,7 +350,7 @@ func (s *Store) lostBy(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, hel
 	}
 	endings, err := pgx.CollectRows(rows, lost(worker, begun))
 	if _, now := lockOrder(endings); err == nil && len(union(parents, now)) > len(parents) {
-		err = errMoved
+		err = errTreeChanged
 	}
 	return endings, err
 }
@@ -375,14 +378,11 @@ func (s *Store) settleLost(ctx context.Context, tx pgx.Tx, worker tree.WorkerID,
 			sql: s.sql(`WITH more AS (UPDATE {s}.jobs SET lost = lost + 1 WHERE id = ANY ($1::bigint[]) AND worker_id = $2::bigint RETURNING id, lost, started_at)
 				SELECT id FROM more WHERE lost >= $3::integer AND started_at IS NOT NULL ORDER BY id`),
 			args: []any{ids, int64(worker), int32(SuspectAfter)},
-			rows: func(rows pgx.Rows) (err error) {
-				out.Suspects, err = pgx.CollectRows(rows, pgx.RowTo[tree.ID])
-				return err
-			},
+			rows: scanRows(&out.Suspects, pgx.RowTo[tree.ID]),
 		},
-		{sql: s.deadLetterSQL, args: deadLetterArgs(worker, dead), rows: done.read},
-		{sql: s.rescheduleSQL, args: rescheduleArgs(worker, back), rows: done.read},
-		{sql: s.stopSQL, args: stopArgs(worker, stopped), rows: done.read},
+		{sql: s.sql(deadLetterSQL), args: deadLetterArgs(worker, dead), rows: done.read},
+		{sql: s.sql(rescheduleSQL), args: rescheduleArgs(worker, back), rows: done.read},
+		{sql: s.sql(stopSQL), args: stopArgs(worker, stopped), rows: done.read},
 	}
 	steps = append(steps, s.markSteps(endings)...)
 	for _, st := range steps {

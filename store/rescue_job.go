@@ -67,9 +67,9 @@ func (s *Store) RescueJob(ctx context.Context, id tree.ID, by By) (Rescued, erro
 			root, int64(id), endings[0].Queue, by.Actor, orNull(by.Reason), worker)
 		return err
 	}
-	err := errMoved
-	for errors.Is(err, errMoved) { // the outcome changed before the job was locked
-		err = s.atomically(ctx, take)
+	err := errTreeChanged
+	for errors.Is(err, errTreeChanged) { // the outcome changed before the job was locked
+		err = s.transact(ctx, txOptions{}, take)
 	}
 	if err != nil {
 		return Rescued{}, fmt.Errorf("rescue job %d: %w", id, err)

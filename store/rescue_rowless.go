@@ -27,18 +27,15 @@ const rowlessRest = 30
 // still reads the dead entries of workers that have stopped under an old snapshot. There is rarely anything to find, so
 // if that takes too long it finds nothing until the entries are gone.
 func (s *Store) rowlessWorkers(ctx context.Context, except []int64) (ids []int64, err error) {
-	if s.searches.rowlessSkips.Add(-1) >= 0 {
+	if stateOf[rescueState](s).rowlessSkips.Add(-1) >= 0 {
 		return nil, nil
 	}
-	err = s.pipe(ctx, step{sql: fixedPlan}, cancelAfter(slowSearch), step{
+	err = s.batch(ctx, txOptions{}, cancelAfter(slowSearch), step{
 		sql: s.sql(rowlessSQL), args: []any{int32(rescueWorkers), except},
-		rows: func(rows pgx.Rows) (err error) {
-			ids, err = pgx.CollectRows(rows, pgx.RowTo[int64])
-			return err
-		},
+		rows: scanRows(&ids, pgx.RowTo[int64]),
 	})
 	if IsStatementCancelled(err) {
-		s.searches.rowlessSkips.Store(rowlessRest)
+		stateOf[rescueState](s).rowlessSkips.Store(rowlessRest)
 		return nil, nil
 	}
 	return ids, err

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -20,16 +21,16 @@ WHERE u.job > $3::bigint LIMIT $2::integer`
 
 // heldBy lists a worker's running jobs, with provisional outcomes. These determine which rows to lock.
 func (s *Store) heldBy(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, look *lookAtLost) (held []*Ending, err error) {
-	list := step{sql: s.sql(heldBySQL), args: []any{int64(worker), int32(look.limit), int64(look.after)}, rows: func(rows pgx.Rows) (err error) {
-		held, err = pgx.CollectRows(rows, lost(worker, false))
-		return err
-	}}
+	list := step{
+		sql: s.sql(heldBySQL), args: []any{int64(worker), int32(look.limit), int64(look.after)},
+		rows: scanRows(&held, lost(worker, false)),
+	}
 	steps := []step{cancelAfter(slowSearch), list, {sql: `ROLLBACK TO search`}} // which ends the shorter timeout
 	if look.among != nil {
 		list.sql, list.args = s.sql(heldAmongSQL), append(list.args, look.among)
 		steps = []step{list}
 	}
-	err = sendBetween(ctx, tx.Conn(), `SAVEPOINT search`, `RELEASE search`, steps)
+	err = batchInSavepoint(ctx, tx, "search", steps...)
 	return held, err
 }
 
@@ -42,14 +43,24 @@ func (s *Store) findSlowly(ctx context.Context, worker tree.WorkerID, look *look
 	if *budget <= 0 {
 		return errSearchUnfinished
 	}
-	search := s.searches.unfinished.Swap(nil)
+	search := stateOf[rescueState](s).unfinished.Swap(nil)
 	if search == nil || search.worker != worker || !search.beat.Equal(look.beat) {
 		search = &rangedSearch{worker: worker, beat: look.beat}
 	}
 	if err := s.searchRanges(ctx, search, 4*slowSearch, budget); err != nil {
-		s.searches.unfinished.Store(search)
+		stateOf[rescueState](s).unfinished.Store(search)
 		return err
 	}
 	look.among = append([]int64{}, holdingIDs(search.found)...)
 	return nil
+}
+
+// slowSearch is how long a search of jobs_running may take.
+const slowSearch = 2 * time.Second
+
+// rescueState is what a store remembers from one rescue to the next.
+type rescueState struct {
+	size         BatchSize // jobs of a dead worker
+	unfinished   atomic.Pointer[rangedSearch]
+	rowlessSkips atomic.Int64 // searches for workers without a row that are left to skip, if positive
 }

@@ -166,9 +166,9 @@ func (s *Store) RestoreMatching(ctx context.Context, f DeadFilter, ids []tree.ID
 func (s *Store) restore(ctx context.Context, ids []tree.ID, o RestoreOptions, by By, passed *PassedBy) (*Restored, error) {
 	out := &Restored{}
 	var entries restoreEntries
-	err := s.again(ctx, func() (err error) {
+	err := s.retry(ctx, retryConflicts, func() (err error) {
 		out = &Restored{}
-		entries, err = s.restorable(ctx, poolTx{s}, ids, nil, o, by, out)
+		entries, err = s.restorable(ctx, s.autocommit(), ids, nil, o, by, out)
 		return err
 	})
 	if err == nil {
@@ -188,8 +188,8 @@ func (s *Store) restore(ctx context.Context, ids []tree.ID, o RestoreOptions, by
 func (s *Store) RestoreTx(ctx context.Context, tx Tx, ids []tree.ID, o RestoreOptions, by By) (*Restored, error) {
 	for try := 1; ; try++ {
 		var out *Restored
-		err := tx.guard(ctx, func(tx Tx) error {
-			return planned(ctx, tx, func() (err error) {
+		err := withSavepoint(ctx, tx, func(tx Tx) error {
+			return withFixedPlan(ctx, tx, func() (err error) {
 				out, err = s.restoreNow(ctx, tx, ids, o, by)
 				return err
 			})
@@ -236,7 +236,7 @@ func (s *Store) restoreAll(ctx context.Context, e restoreEntries, o RestoreOptio
 			size += e.weight(rest[n])
 			n++
 		}
-		err := inParts(&s.most.restore, rest[:n], func(roots []int64) error {
+		err := inBatches(&stateOf[deadLetterSizes](s).restore, rest[:n], func(roots []int64) error {
 			one, err := s.restoreFree(ctx, e, roots, o, by, passed)
 			if err == nil {
 				out.Add(one)
@@ -274,11 +274,6 @@ func (s *Store) restoreFree(ctx context.Context, e restoreEntries, roots []int64
 	}
 }
 
-// ofOneTree reports whether err may concern only one of several trees, so the others should be tried without it.
-func ofOneTree(err error) bool {
-	return IsRefused(err) || IsStatementCancelled(err) || errors.Is(err, errMoved) || errors.Is(err, errCounters)
-}
-
 // fits reports whether a tree may join a transaction, given the number of dead letters in each.
 func fits(others, tree int) bool {
 	return others == 0 || others < restoreChunk && tree <= restoreChunk
@@ -287,31 +282,28 @@ func fits(others, tree int) bool {
 // restoreTries bounds the tries of a restore whose trees change between the survey and the locks.
 const restoreTries = 10
 
-// errMoved means that a job died or ended between the survey of its tree and the locks.
-var errMoved = errors.New("coppice: the tree changed during the restore; try again")
-
 // moved reports whether a restore should start over. Counters may mismatch because a job died between the survey and
 // the locks; if the mismatch persists, they are wrong.
 func moved(err error, try int) bool {
-	return errors.Is(err, errMoved) && try < restoreTries || errors.Is(err, errCounters) && try < 3
+	return errors.Is(err, errTreeChanged) && try < restoreTries || errors.Is(err, errCounterMismatch) && try < 3
 }
 
 // restoreOwn restores trees in its own transaction. If they changed concurrently, it looks the entries up again, since
 // they may now belong to another tree.
 func (s *Store) restoreOwn(ctx context.Context, e restoreEntries, roots []int64, o RestoreOptions, by By) (out *Restored, err error) {
 	for try := 1; ; try++ {
-		err = s.atomicallyBy(ctx, actPlan, func(tx pgx.Tx) (err error) {
+		err = s.transact(ctx, txOptions{plan: cachedPlan, lockWait: interactiveWait}, func(tx pgx.Tx) (err error) {
 			if try == 1 {
-				out, err = s.restoreTrees(ctx, pgxTx{tx}, e, roots, o, by)
+				out, err = s.restoreTrees(ctx, PgxTx(tx), e, roots, o, by)
 			} else {
-				out, err = s.restoreNow(ctx, pgxTx{tx}, e.idsWithin(roots), o, by)
+				out, err = s.restoreNow(ctx, PgxTx(tx), e.idsWithin(roots), o, by)
 			}
 			return err
 		})
 		if !moved(err, try) {
 			return out, err
 		}
-		if err := pause(ctx, min(try, 6)); err != nil {
+		if err := waitToRetry(ctx, try); err != nil {
 			return nil, err
 		}
 	}

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,9 +10,6 @@ import (
 
 	"github.com/coppicehq/coppice/tree"
 )
-
-// errCounters means that a tree's counters do not match its rows, so a restore would add to the damage.
-var errCounters = errors.New("coppice: the counters of the tree do not match its dead letters; run coppice doctor")
 
 // suspendedAgain returns live finalizer p to waiting. If it had been made ready, its round restarts. If it is running,
 // its claim is voided and the attempt is not counted.
@@ -182,12 +178,12 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 	if o.Spread > 0 {
 		move = restoreSpreadSQL
 	}
-	err := tx.query(ctx, s.sql(move), args, func(rows scanner) error {
+	err := queryTx(ctx, tx, s.sql(move), args, func(rows rowScanner) error {
 		var what, n, finalizers, keys, taken int
 		var id int64
 		var queue *string
 		fields := []any{&what, &id, &n, &finalizers, &keys, &taken, &queue}
-		return scanAll(rows, func() error {
+		return forEachRow(rows, func() error {
 			if err := rows.Scan(fields...); err != nil {
 				return err
 			}
@@ -200,13 +196,13 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 			case 2:
 				children = n
 				if finalizers != 0 { // in this row, the number of unlocked parents
-					return errMoved
+					return errTreeChanged
 				}
 			case 3:
 				out.Waiting = n
 			case 5:
 				if n != 0 {
-					return errMoved
+					return errTreeChanged
 				}
 			default:
 				woken[*queue] = struct{}{}
@@ -218,11 +214,11 @@ func (s *Store) bringBack(ctx context.Context, tx Tx, look *survey, e restoreEnt
 		return err
 	}
 	if children != got {
-		return errCounters
+		return errCounterMismatch
 	}
 	for _, root := range look.chosen {
 		if _, came := trees[root]; !came {
-			return errMoved
+			return errTreeChanged
 		}
 	}
 	for _, p := range takers {
@@ -336,7 +332,7 @@ func (s *Store) noteRestored(ctx context.Context, tx Tx, look *survey, trees map
 			roots, entries, which = append(roots, root), append(entries, look.first[root]), append(which, n)
 		}
 	}
-	return s.run(ctx, tx, `INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
+	return s.execTx(ctx, tx, `INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 		SELECT root, entry, 'restore', ($4::text[])[n], $6::text, $7::text, (SELECT $5::text[]::json[])[n]
 		FROM (SELECT unnest($1::bigint[]), unnest($2::bigint[]), unnest($3::integer[])) AS u(root, entry, n)`,
 		roots, entries, which, queues, details, by.Actor, orNull(by.Reason))
@@ -360,7 +356,7 @@ func (s *Store) markAgain(ctx context.Context, tx Tx, look *survey, out *Restore
 		}
 	}
 	for _, mark := range s.markSteps(left) {
-		if err := s.run(ctx, tx, mark.sql, mark.args...); err != nil {
+		if err := s.execTx(ctx, tx, mark.sql, mark.args...); err != nil {
 			return err
 		}
 	}
@@ -379,10 +375,10 @@ func (s *Store) countLeft(ctx context.Context, tx Tx, look *survey, roots []int6
 			out.parts[root] = 0
 		}
 	}
-	return tx.query(ctx, s.sql(`SELECT u.root, d.n FROM unnest($1::bigint[]) AS u(root)
+	return queryTx(ctx, tx, s.sql(`SELECT u.root, d.n FROM unnest($1::bigint[]) AS u(root)
 		CROSS JOIN LATERAL (SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.root_id = u.root) d WHERE d.n > 0`),
-		[]any{roots}, func(rows scanner) error {
-			return scanAll(rows, func() error {
+		[]any{roots}, func(rows rowScanner) error {
+			return forEachRow(rows, func() error {
 				var root int64
 				var n int
 				err := rows.Scan(&root, &n)
@@ -395,13 +391,4 @@ func (s *Store) countLeft(ctx context.Context, tx Tx, look *survey, roots []int6
 				return err
 			})
 		})
-}
-
-// run executes a statement without rows.
-func (s *Store) run(ctx context.Context, tx Tx, text string, args ...any) error {
-	return tx.query(ctx, s.sql(text), args, func(rows scanner) error {
-		for rows.Next() {
-		}
-		return rows.Err()
-	})
 }

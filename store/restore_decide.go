@@ -17,7 +17,7 @@ type onlyPaths struct {
 func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) error {
 	for _, id := range e.closing {
 		if _, dead := look.dead[id]; dead || look.past[id] != nil { // no longer closing: more entries may have to join
-			return errMoved
+			return errTreeChanged
 		}
 	}
 	look.first = make(map[int64]int64, len(roots))
@@ -46,12 +46,12 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 				look.vanished = append(look.vanished, id)
 				continue
 			case d.root != root: // it or an ancestor was detached meanwhile
-				return errMoved
+				return errTreeChanged
 			}
 			a := accepted{id: id, root: root}
 			switch end := endOfPath(id); {
 			case end.moved:
-				return errMoved
+				return errTreeChanged
 			case end.ended && o.Detach: // nothing above the first orphan is reopened then
 				a.top = orphanAbove(id)
 				a.root = a.top

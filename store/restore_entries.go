@@ -77,12 +77,12 @@ func (at *entryPlace) fields() []any {
 }
 
 // scanPlaces reads rows of an id and placeColumns.
-func scanPlaces(each func(id int64, at entryPlace)) func(scanner) error {
+func scanPlaces(each func(id int64, at entryPlace)) func(rowScanner) error {
 	var id int64
 	var at entryPlace
 	fields := append([]any{&id}, at.fields()...)
-	return func(rows scanner) error {
-		return scanAll(rows, func() error {
+	return func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			err := rows.Scan(fields...)
 			each(id, at)
 			return err
@@ -135,7 +135,7 @@ func (s *Store) restorable(ctx context.Context, tx Tx, ids []tree.ID, places []e
 	}
 	var err error
 	if places == nil {
-		err = tx.query(ctx, s.sql(entriesSQL), []any{asked}, scanPlaces(func(id int64, at entryPlace) { e.at[id] = at }))
+		err = queryTx(ctx, tx, s.sql(entriesSQL), []any{asked}, scanPlaces(func(id int64, at entryPlace) { e.at[id] = at }))
 	}
 	if err != nil {
 		return e, err
@@ -178,8 +178,8 @@ func (s *Store) sizes(ctx context.Context, tx Tx, roots []int64, limit int32) (m
 	if len(roots) == 0 {
 		return size, nil
 	}
-	return size, tx.query(ctx, s.sql(sizesSQL), []any{roots, limit}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	return size, queryTx(ctx, tx, s.sql(sizesSQL), []any{roots, limit}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var root int64
 			var n int
 			err := rows.Scan(&root, &n)
@@ -199,8 +199,8 @@ func (s *Store) weary(ctx context.Context, tx Tx, e *restoreEntries) (map[int64]
 		return nil, nil
 	}
 	weary := map[int64]int64{}
-	return weary, tx.query(ctx, s.sql(wearySQL), []any{roots}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	return weary, queryTx(ctx, tx, s.sql(wearySQL), []any{roots}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var root, id int64
 			err := rows.Scan(&root, &id)
 			weary[root] = id

@@ -77,11 +77,11 @@ UNION ALL SELECT 6, 0, count(DISTINCT ahead), 0, 0, 0, NULL FROM all_of WHERE op
 // restored, but writes nothing and takes no locks.
 func (s *Store) PlanRestore(ctx context.Context, ids []tree.ID, o RestoreOptions) (*RestorePlan, error) {
 	out := &RestorePlan{}
-	err := s.inSnapshot(ctx, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, keptPlan); err != nil {
+	err := s.read(ctx, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, txOptions{plan: cachedPlan}.settings()); err != nil {
 			return err
 		}
-		return s.planRestore(ctx, pgxTx{tx}, ids, nil, o, out)
+		return s.planRestore(ctx, PgxTx(tx), ids, nil, o, out)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("plan a restore: %w", err)
@@ -98,7 +98,7 @@ func (s *Store) PlanMatching(ctx context.Context, f DeadFilter, o RestoreOptions
 	}
 	if err = f.check(); err == nil {
 		plan = &RestorePlan{}
-		err = s.inSnapshot(ctx, func(tx pgx.Tx) (err error) {
+		err = s.read(ctx, func(tx pgx.Tx) (err error) {
 			matched, err = s.planMatching(ctx, tx, f, o, plan)
 			return err
 		})
@@ -115,7 +115,7 @@ func (s *Store) planMatching(ctx context.Context, tx pgx.Tx, f DeadFilter, o Res
 	}
 	text, args, err := f.count()
 	if err == nil && f.narrow() {
-		_, err = tx.Exec(ctx, fixedPlan)
+		_, err = tx.Exec(ctx, txOptions{plan: fixedPlan}.settings())
 	}
 	if err != nil {
 		return 0, err
@@ -126,19 +126,19 @@ func (s *Store) planMatching(ctx context.Context, tx pgx.Tx, f DeadFilter, o Res
 	if text, args, err = deadSQL(&f, DeadPage{OldestFirst: true}, MaxRestoreEntries, "d.id, "+placeColumns); err != nil {
 		return 0, err
 	}
-	if _, err := tx.Exec(ctx, keptPlan); err != nil {
+	if _, err := tx.Exec(ctx, txOptions{plan: cachedPlan}.settings()); err != nil {
 		return 0, err
 	}
 	var ids []tree.ID
 	var places []entryPlace
-	err = pgxTx{tx}.query(ctx, s.sql(text), args, scanPlaces(func(id int64, at entryPlace) {
+	err = queryTx(ctx, PgxTx(tx), s.sql(text), args, scanPlaces(func(id int64, at entryPlace) {
 		ids, places = append(ids, tree.ID(id)), append(places, at)
 	}))
 	if err != nil {
 		return 0, err
 	}
 	o.among = &f
-	if err := s.planRestore(ctx, pgxTx{tx}, ids, places, o, plan); err != nil || matched <= MaxRestoreEntries {
+	if err := s.planRestore(ctx, PgxTx(tx), ids, places, o, plan); err != nil || matched <= MaxRestoreEntries {
 		return matched, err
 	}
 	return matched, s.planSteps(ctx, tx, &f, plan)
@@ -161,8 +161,8 @@ func (s *Store) planSteps(ctx context.Context, tx pgx.Tx, f *DeadFilter, plan *R
 		return err
 	}
 	plan.HalfDone, plan.InFlight = nil, 0
-	return pgxTx{tx}.query(ctx, s.sql(text), args, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	return queryTx(ctx, PgxTx(tx), s.sql(text), args, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var h HalfDone
 			err := rows.Scan(&h.ID, &h.Step, &plan.InFlight)
 			plan.HalfDone = append(plan.HalfDone, h)
@@ -201,15 +201,15 @@ func (s *Store) planRestore(ctx context.Context, tx Tx, ids []tree.ID, places []
 			look.suspend(above, &out.Restored)
 		}
 	}
-	if err := s.planReopened(ctx, tx, keysOf(look.reopened), out); err != nil {
+	if err := s.planReopened(ctx, tx, sortedKeys(look.reopened), out); err != nil {
 		return err
 	}
 	args, takers := look.pick()
 	for _, p := range takers {
 		look.suspend(p, &out.Restored)
 	}
-	err = tx.query(ctx, s.sql(planSQL), append(args, awaits, o.Delay+o.Spread > 0), func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err = queryTx(ctx, tx, s.sql(planSQL), append(args, awaits, o.Delay+o.Spread > 0), func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var what, waiting, keys, held int
 			var id, n int64
 			var key *string // a dedup key or a step name
@@ -252,8 +252,8 @@ func (s *Store) planRestore(ctx context.Context, tx Tx, ids []tree.ID, places []
 		return err
 	}
 	if len(look.detached) > 0 {
-		err := tx.query(ctx, s.sql(countDetachedSQL), []any{keysOf(look.detached)}, func(rows scanner) error {
-			return scanAll(rows, func() error {
+		err := queryTx(ctx, tx, s.sql(countDetachedSQL), []any{sortedKeys(look.detached)}, func(rows rowScanner) error {
+			return forEachRow(rows, func() error {
 				var top int64
 				var n int
 				err := rows.Scan(&top, &n)
@@ -277,10 +277,10 @@ func (s *Store) planReopened(ctx context.Context, tx Tx, ids []int64, out *Resto
 	if len(ids) == 0 {
 		return nil
 	}
-	return tx.query(ctx, s.sql(`SELECT h.id, h.dedup_key, coalesce(j.id, 0) FROM unnest($1::bigint[]) AS u(id)
+	return queryTx(ctx, tx, s.sql(`SELECT h.id, h.dedup_key, coalesce(j.id, 0) FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT id, dedup_key FROM {s}.history h WHERE h.id = u.id AND h.dedup_key IS NOT NULL LIMIT 1) h
-		LEFT JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.dedup_key = h.dedup_key) j ON true`), []any{ids}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+		LEFT JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.dedup_key = h.dedup_key) j ON true`), []any{ids}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var k HeldKey
 			err := rows.Scan(&k.ID, &k.Key, &k.By)
 			out.Keys++

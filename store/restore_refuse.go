@@ -97,13 +97,13 @@ func (s *Store) refuseMissing(ctx context.Context, tx Tx, ids []int64) ([]Refusa
 		return nil, nil
 	}
 	var out []Refusal
-	err := tx.query(ctx, s.sql(`
+	err := queryTx(ctx, tx, s.sql(`
 		SELECT u.id, coalesce(j.state, h.state, '') FROM unnest($1::bigint[]) WITH ORDINALITY AS u(id, n)
 		LEFT JOIN LATERAL (SELECT state FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j ON true
 		LEFT JOIN LATERAL (SELECT state FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true
-		ORDER BY u.n`), []any{ids}, func(rows scanner) error {
+		ORDER BY u.n`), []any{ids}, func(rows rowScanner) error {
 		out = nil
-		return scanAll(rows, func() error {
+		return forEachRow(rows, func() error {
 			r := Refusal{Because: RefusedNotDead}
 			if err := rows.Scan(&r.ID, &r.State); err != nil {
 				return err

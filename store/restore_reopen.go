@@ -61,14 +61,14 @@ const (
 // pickedSQL and belowOrphansSQL, and takes no locks.
 func (s *Store) moves(ctx context.Context, tx Tx, look *survey) (moved []int64, err error) {
 	if len(look.detached) > 0 {
-		moved, err = s.idsOf(ctx, tx, `WITH RECURSIVE `+belowOrphansSQL+` SELECT id FROM below WHERE place = 'd'`, keysOf(look.detached))
+		moved, err = s.queryIDsTx(ctx, tx, `WITH RECURSIVE `+belowOrphansSQL+` SELECT id FROM below WHERE place = 'd'`, sortedKeys(look.detached))
 		if err != nil {
 			return nil, err
 		}
 	}
 	picked, _ := look.pick()
-	err = tx.query(ctx, s.sql(`WITH RECURSIVE `+pickedSQL+` SELECT id FROM below`), picked, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err = queryTx(ctx, tx, s.sql(`WITH RECURSIVE `+pickedSQL+` SELECT id FROM below`), picked, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id int64
 			err := rows.Scan(&id)
 			moved = append(moved, id)
@@ -84,13 +84,13 @@ func (s *Store) detach(ctx context.Context, tx Tx, look *survey, by By, out *Res
 	if len(look.detached) == 0 {
 		return nil
 	}
-	tops := keysOf(look.detached)
+	tops := sortedKeys(look.detached)
 	moved, err := s.moves(ctx, tx, look)
 	if err != nil {
 		return err
 	}
 	// Lock all rows now, since detachSQL would lock the orphans' descendants first, out of id order.
-	if _, err := s.idsOf(ctx, tx, lockInnerSQL+forUpdate+`) AS l`, moved); err != nil {
+	if _, err := s.queryIDsTx(ctx, tx, lockInnerSQL+forUpdate+`) AS l`, moved); err != nil {
 		return err
 	}
 	var parents []int64
@@ -99,18 +99,18 @@ func (s *Store) detach(ctx context.Context, tx Tx, look *survey, by By, out *Res
 	}
 	slices.Sort(parents)
 	parents = slices.Compact(parents)
-	away, err := s.parentsAway(ctx, tx, parents, keysOf(look.past))
+	away, err := s.parentsAway(ctx, tx, parents, sortedKeys(look.past))
 	if err != nil {
 		return err
 	}
 	if len(away) != len(parents) {
-		return errMoved // a parent was reopened meanwhile
+		return errTreeChanged // a parent was reopened meanwhile
 	}
-	err = tx.query(ctx, s.sql(detachSQL), []any{tops, by.Actor, orNull(by.Reason)}, func(rows scanner) error {
-		return scanAll(rows, func() error { return rows.Scan(&out.Detached) })
+	err = queryTx(ctx, tx, s.sql(detachSQL), []any{tops, by.Actor, orNull(by.Reason)}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error { return rows.Scan(&out.Detached) })
 	})
 	if err == nil && out.Detached != len(tops) {
-		err = errMoved
+		err = errTreeChanged
 	}
 	return err
 }
@@ -171,7 +171,7 @@ var (
 
 // reopen reopens completed ancestors.
 func (s *Store) reopen(ctx context.Context, tx Tx, look *survey, o RestoreOptions, by By, out *Restored) error {
-	ids := keysOf(look.reopened)
+	ids := sortedKeys(look.reopened)
 	if len(ids) == 0 {
 		return nil
 	}
@@ -181,8 +181,8 @@ func (s *Store) reopen(ctx context.Context, tx Tx, look *survey, o RestoreOption
 		held[i] = heldBy(look.past[id].parent)
 		look.live[id] = &liveParent{id: id, waits: true, held: held[i]}
 	}
-	err := tx.query(ctx, s.sql(reopenSQL), []any{ids, by.Actor, orNull(by.Reason), orNull(o.bulk), held, o.judged}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err := queryTx(ctx, tx, s.sql(reopenSQL), []any{ids, by.Actor, orNull(by.Reason), orNull(o.bulk), held, o.judged}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var got liveParent
 			var key bool
 			if err := rows.Scan(&got.id, &got.root, &got.dead, &key, &got.queue); err != nil {
@@ -200,7 +200,7 @@ func (s *Store) reopen(ctx context.Context, tx Tx, look *survey, o RestoreOption
 		return err
 	}
 	if out.Reopened != len(ids) {
-		return errMoved
+		return errTreeChanged
 	}
 	if err := s.reopenResults(ctx, tx, look, ids); err != nil {
 		return err
@@ -216,8 +216,8 @@ func (s *Store) reopenResults(ctx context.Context, tx Tx, look *survey, ids []in
 		roots[i] = look.live[id].root
 		found[look.past[id].parent]++
 	}
-	err := tx.query(ctx, s.sql(reopenResultsSQL), []any{ids, roots}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err := queryTx(ctx, tx, s.sql(reopenResultsSQL), []any{ids, roots}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id int64
 			var kept int
 			err := rows.Scan(&id, &kept)
@@ -226,7 +226,7 @@ func (s *Store) reopenResults(ctx context.Context, tx Tx, look *survey, ids []in
 		})
 	})
 	if err == nil && slices.ContainsFunc(ids, func(id int64) bool { return found[id] < look.past[id].completed }) {
-		return errMoved // the history was purged meanwhile
+		return errTreeChanged // the history was purged meanwhile
 	}
 	return err
 }
@@ -249,20 +249,11 @@ func (s *Store) reopenAbove(ctx context.Context, tx Tx, look *survey, ids []int6
 		return nil
 	}
 	updated := 0
-	err := tx.query(ctx, s.sql(reopenAboveSQL), []any{parents, children}, func(rows scanner) error {
-		return scanAll(rows, func() error { return rows.Scan(&updated) })
+	err := queryTx(ctx, tx, s.sql(reopenAboveSQL), []any{parents, children}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error { return rows.Scan(&updated) })
 	})
 	if err == nil && updated != len(distinct) {
-		return errMoved
+		return errTreeChanged
 	}
 	return err
-}
-
-func keysOf[V any](set map[int64]V) []int64 {
-	out := make([]int64, 0, len(set))
-	for id := range set {
-		out = append(out, id)
-	}
-	slices.Sort(out)
-	return out
 }

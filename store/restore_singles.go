@@ -59,8 +59,8 @@ func (s *Store) restoreSingles(ctx context.Context, tx Tx, e restoreEntries, roo
 		args = append(args, string(detail))
 	}
 	args = append(args, column(places, func(at entryPlace) pgtype.TID { return at.tid.tid() }))
-	err := tx.query(ctx, s.sql(restoreSinglesSQL), args, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err := queryTx(ctx, tx, s.sql(restoreSinglesSQL), args, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var queue string
 			var jobs int
 			err := rows.Scan(&queue, &jobs, &out.Keys)
@@ -72,7 +72,7 @@ func (s *Store) restoreSingles(ctx context.Context, tx Tx, e restoreEntries, roo
 		return nil, err
 	}
 	if out.Jobs != len(ids) {
-		return nil, errMoved
+		return nil, errTreeChanged
 	}
 	slices.Sort(out.Woken)
 	out.Trees, out.Entries = len(ids), len(ids)

@@ -60,8 +60,8 @@ func (s *Store) decideAll(ctx context.Context, tx Tx, look *survey, e restoreEnt
 }
 
 func (s *Store) halfDone(ctx context.Context, tx Tx, args []any) (ids []int64, err error) {
-	err = tx.query(ctx, s.sql(halfDoneSQL), args, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err = queryTx(ctx, tx, s.sql(halfDoneSQL), args, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id int64
 			err := rows.Scan(&id)
 			ids = append(ids, id)

@@ -172,8 +172,8 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 		slices.Sort(unknown)
 		unknown = slices.Compact(unknown)
 		climb = nil
-		err := tx.query(ctx, s.sql(placesSQL), []any{unknown, o.Reopen}, func(rows scanner) error {
-			return scanAll(rows, func() error {
+		err := queryTx(ctx, tx, s.sql(placesSQL), []any{unknown, o.Reopen}, func(rows rowScanner) error {
+			return forEachRow(rows, func() error {
 				var p ended
 				var live bool
 				if err := rows.Scan(&p.id, &live, &p.state, &p.parent, &p.root, &p.dead, &p.completed, &p.kept, &p.halfDone); err != nil {
@@ -191,7 +191,7 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 			})
 		})
 		if err == nil && len(climb) > 0 {
-			climb, err = s.idsOf(ctx, tx, reopenableSQL, climb)
+			climb, err = s.queryIDsTx(ctx, tx, reopenableSQL, climb)
 		}
 		if err != nil {
 			return nil, err
@@ -212,13 +212,13 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 	if o.Detach {
 		tops := look.tops() // these are detached with all their descendants
 		var err error
-		if under, err = s.idsOf(ctx, tx, liveBelowSQL, tops); err != nil {
+		if under, err = s.queryIDsTx(ctx, tx, liveBelowSQL, tops); err != nil {
 			return nil, err
 		}
 		below = union(slices.Sorted(slices.Values(entries)), tops)
 	}
 	if o.Only {
-		parents, err := s.idsOf(ctx, tx, deadParentsBelowSQL, below)
+		parents, err := s.queryIDsTx(ctx, tx, deadParentsBelowSQL, below)
 		if err != nil {
 			return nil, err
 		}
@@ -238,9 +238,9 @@ func (s *Store) surveyParents(ctx context.Context, tx Tx, look *survey, roots []
 		look.intact = true
 		return nil, nil
 	}
-	err = tx.query(ctx, s.sql(deadParentsSQL), []any{roots}, func(rows scanner) error {
+	err = queryTx(ctx, tx, s.sql(deadParentsSQL), []any{roots}, func(rows rowScanner) error {
 		look.lockLive, look.lockDead, unknown = nil, nil, nil
-		return scanAll(rows, func() error {
+		return forEachRow(rows, func() error {
 			var id int64
 			var place string
 			err := rows.Scan(&id, &place)
@@ -274,8 +274,8 @@ func (look *survey) tops() []int64 {
 }
 
 func (s *Store) readChain(ctx context.Context, tx Tx, from []int64, into map[int64]deadRow) error {
-	return tx.query(ctx, s.sql(chainSQL), []any{from}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	return queryTx(ctx, tx, s.sql(chainSQL), []any{from}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id int64
 			var d deadRow
 			if err := rows.Scan(&id, &d.parent, &d.root); err != nil {
@@ -285,22 +285,6 @@ func (s *Store) readChain(ctx context.Context, tx Tx, from []int64, into map[int
 			return nil
 		})
 	})
-}
-
-// idsOf runs a query that takes an array of ids and returns ids.
-func (s *Store) idsOf(ctx context.Context, tx Tx, query string, of []int64) (out []int64, err error) {
-	err = tx.query(ctx, s.sql(query), []any{of}, func(rows scanner) error {
-		out = nil
-		return scanAll(rows, func() error {
-			var id int64
-			if err := rows.Scan(&id); err != nil {
-				return err
-			}
-			out = append(out, id)
-			return nil
-		})
-	})
-	return out, err
 }
 
 // lockSurveyed takes the locks and rereads the surveyed rows under them.
@@ -335,9 +319,9 @@ func (s *Store) lockPast(ctx context.Context, tx Tx, look *survey, lock string) 
 		return nil
 	}
 	slices.Sort(past)
-	there, err := s.idsOf(ctx, tx, lockPastSQL+lock+`) AS l`, past)
+	there, err := s.queryIDsTx(ctx, tx, lockPastSQL+lock+`) AS l`, past)
 	if err == nil && len(there) != len(past) {
-		err = errMoved // one was reopened, or its history was purged
+		err = errTreeChanged // one was reopened, or its history was purged
 	}
 	return err
 }
@@ -348,7 +332,7 @@ func (s *Store) readLocked(ctx context.Context, tx Tx, look *survey, e restoreEn
 	}
 	look.inner = map[int64]bool{}
 	if len(look.lockDead) > 0 {
-		inner, err := s.idsOf(ctx, tx, lockInnerSQL+lock+`) AS l`, look.lockDead)
+		inner, err := s.queryIDsTx(ctx, tx, lockInnerSQL+lock+`) AS l`, look.lockDead)
 		if err != nil {
 			return err
 		}
@@ -365,7 +349,7 @@ func (s *Store) readLocked(ctx context.Context, tx Tx, look *survey, e restoreEn
 	if look.intact {
 		return s.stillIntact(ctx, tx, look, e, roots)
 	}
-	was := keysOf(look.dead)
+	was := sortedKeys(look.dead)
 	look.dead = make(map[int64]deadRow, len(was))
 	return s.readChain(ctx, tx, was, look.dead)
 }
@@ -376,8 +360,8 @@ func (s *Store) readLive(ctx context.Context, tx Tx, look *survey, lock string) 
 	if len(look.lockLive) == 0 {
 		return nil
 	}
-	return tx.query(ctx, s.sql(lockLiveSQL+lock+`) AS l`), []any{look.lockLive}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	return queryTx(ctx, tx, s.sql(lockLiveSQL+lock+`) AS l`), []any{look.lockLive}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var p liveParent
 			err := rows.Scan(&p.id, &p.root, &p.dead, &p.ran, &p.worker, &p.closing, &p.busy, &p.held, &p.queue, &p.keys.Group, &p.keys.Limit, &p.waits)
 			look.live[p.id] = &p
@@ -391,14 +375,14 @@ func (s *Store) readClosing(ctx context.Context, tx Tx, look *survey) error {
 	if len(look.live) == 0 {
 		return nil
 	}
-	ids := keysOf(look.live)
+	ids := sortedKeys(look.live)
 	of := make([]int64, len(ids))
 	for i, id := range ids {
 		of[i] = look.live[id].root
 	}
 	parentOf, closing := map[int64]int64{}, map[int64]bool{}
-	err := tx.query(ctx, s.sql(closingAboveSQL), []any{ids, of}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err := queryTx(ctx, tx, s.sql(closingAboveSQL), []any{ids, of}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id, parent int64
 			var closes bool
 			err := rows.Scan(&id, &parent, &closes)
@@ -421,11 +405,11 @@ func (s *Store) readClosing(ctx context.Context, tx Tx, look *survey) error {
 	return nil
 }
 
-// stillIntact verifies the survey of intact trees under the locks, and returns errMoved if a parent is missing. If a
+// stillIntact verifies the survey of intact trees under the locks, and returns errTreeChanged if a parent is missing. If a
 // live parent is closing or busy, it reads the entries' chains so that they can be decided individually.
 func (s *Store) stillIntact(ctx context.Context, tx Tx, look *survey, e restoreEntries, roots []int64) error {
 	if len(look.live)+len(look.inner) != len(look.lockLive)+len(look.lockDead) {
-		return errMoved // a parent has ended, died or been restored
+		return errTreeChanged // a parent has ended, died or been restored
 	}
 	for _, p := range look.live {
 		look.intact = look.intact && !p.closing && !p.busy

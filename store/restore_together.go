@@ -70,7 +70,7 @@ func (s *Store) together(ctx context.Context, tx Tx, e restoreEntries, roots []i
 	}
 	e.roots, e.of = e.among(roots, func(int64) bool { return true }) // copy: the caller may retry with the original
 	e.at = maps.Clone(e.at)
-	err = tx.query(ctx, s.sql(entriesSQL), []any{keysOf(added)}, scanPlaces(func(id int64, at entryPlace) {
+	err = queryTx(ctx, tx, s.sql(entriesSQL), []any{sortedKeys(added)}, scanPlaces(func(id int64, at entryPlace) {
 		e.at[id], e.of[at.root] = at, append(e.of[at.root], id)
 	}))
 	if err == nil && !o.Again {
@@ -92,8 +92,8 @@ type onPath struct {
 // the closing ancestors, which regain no children.
 func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o RestoreOptions) (left, closing []int64, err error) {
 	path := map[int64]onPath{}
-	err = tx.query(ctx, s.sql(movedAboveSQL), []any{entries, o.Reopen}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err = queryTx(ctx, tx, s.sql(movedAboveSQL), []any{entries, o.Reopen}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id int64
 			var p onPath
 			err := rows.Scan(&id, &p.parent, &p.deadChildren, &p.dead, &p.live, &p.closing)
@@ -108,7 +108,7 @@ func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o Restor
 		return nil, nil, err
 	}
 	back := map[int64]int32{}
-	for _, id := range keysOf(path) { // parents first
+	for _, id := range sortedKeys(path) { // parents first
 		p := path[id]
 		switch above, below := path[p.parent]; {
 		case p.closing, above.closing:
@@ -122,7 +122,7 @@ func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o Restor
 	for _, id := range entries {
 		back[id] = path[id].deadChildren // an entry is restored with all its descendants
 	}
-	parents := slices.DeleteFunc(keysOf(path), func(id int64) bool { return path[id].deadChildren <= back[id] })
+	parents := slices.DeleteFunc(sortedKeys(path), func(id int64) bool { return path[id].deadChildren <= back[id] })
 	if len(parents) == 0 {
 		return nil, closing, nil
 	}
@@ -130,8 +130,8 @@ func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o Restor
 	for i, id := range parents {
 		counts[i] = back[id]
 	}
-	err = tx.query(ctx, s.sql(leftBehindSQL), []any{parents, counts, keysOf(path)}, func(rows scanner) error {
-		return scanAll(rows, func() error {
+	err = queryTx(ctx, tx, s.sql(leftBehindSQL), []any{parents, counts, sortedKeys(path)}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
 			var id int64
 			err := rows.Scan(&id)
 			left = append(left, id)

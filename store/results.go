@@ -26,7 +26,7 @@ const resultsSQL = `SELECT child_id, kind, coalesce(child_key, '') AS child_key,
 // Results reads a page of a parent's results, ordered by child id and starting above after. round selects the children
 // of one round, or of all rounds if it is 0.
 func (s *Store) Results(ctx context.Context, parent tree.ID, round int, after tree.ID, limit int) ([]ResultRow, error) {
-	page, err := readRows[ResultRow](ctx, s, resultsSQL, int64(parent), int64(after), int32(round), int32(limit))
+	page, err := queryStructs[ResultRow](ctx, s, resultsSQL, int64(parent), int64(after), int32(round), int32(limit))
 	if err != nil {
 		return nil, fmt.Errorf("read results of job %d: %w", parent, err)
 	}
@@ -77,7 +77,7 @@ func (s *Store) ResultsFor(ctx context.Context, questions ...ResultsQuery) ([]Re
 		seqs[i], workers[i] = q.Parent.Seq, int64(q.Worker)
 	}
 	var out []ResultsPage
-	err := s.pipePatiently(ctx, step{sql: keptPlan}, step{
+	err := s.batch(ctx, txOptions{plan: cachedPlan, retry: retryLockTimeouts}, step{
 		sql: s.sql(resultsForSQL), args: []any{parents, after, rounds, limits},
 		rows: func(rows pgx.Rows) error {
 			out = make([]ResultsPage, n)
@@ -131,7 +131,7 @@ const deadChildrenSQL = `SELECT id, kind, coalesce(child_key, '') AS child_key, 
 
 // DeadChildren reads a page of a parent's dead children, ordered by id and starting above after.
 func (s *Store) DeadChildren(ctx context.Context, root, parent, after tree.ID, limit int) ([]DeadChild, error) {
-	page, err := readRows[DeadChild](ctx, s, deadChildrenSQL, int64(root), int64(parent), int64(after), int32(limit), int32(0))
+	page, err := queryStructs[DeadChild](ctx, s, deadChildrenSQL, int64(root), int64(parent), int64(after), int32(limit), int32(0))
 	if err != nil {
 		return nil, fmt.Errorf("read dead children of job %d: %w", parent, err)
 	}
@@ -151,16 +151,15 @@ func (s *Store) DeadChildrenFor(ctx context.Context, worker tree.WorkerID, f Fen
 // holdsSQL returns a row if a claim is valid. It uses jobs_pkey and takes no locks.
 const holdsSQL = `SELECT true FROM {s}.jobs WHERE id = $1::bigint AND claim_seq = $2::bigint AND worker_id + 0 = $3::bigint`
 
-// readHeld is [readRows] followed, in the same round trip, by a check of the claim. If the claim is still valid, none
+// readHeld is [queryStructs] followed, in the same round trip, by a check of the claim. If the claim is still valid, none
 // of its job's data was removed meanwhile.
 func readHeld[T any](ctx context.Context, s *Store, worker tree.WorkerID, f Fence, text string, args ...any) (out []T, held bool, err error) {
-	err = s.pipePatiently(ctx, step{sql: fixedPlan}, step{sql: s.sql(text), args: args, rows: func(rows pgx.Rows) (err error) {
-		out, err = pgx.CollectRows(rows, pgx.RowToStructByName[T])
-		return err
-	}}, step{sql: s.sql(holdsSQL), args: []any{int64(f.ID), f.Seq, int64(worker)}, rows: func(rows pgx.Rows) error {
-		held = rows.Next()
-		rows.Close()
-		return rows.Err()
-	}})
+	err = s.batch(ctx, txOptions{retry: retryLockTimeouts},
+		step{sql: s.sql(text), args: args, rows: scanRows(&out, pgx.RowToStructByName[T])},
+		step{sql: s.sql(holdsSQL), args: []any{int64(f.ID), f.Seq, int64(worker)}, rows: func(rows pgx.Rows) error {
+			held = rows.Next()
+			rows.Close()
+			return rows.Err()
+		}})
 	return out, held, err
 }

@@ -77,7 +77,7 @@ func (s *Store) Reach(ctx context.Context, id tree.ID, scope Scope) (Reach, erro
 	if err != nil {
 		return out, err
 	}
-	err = s.pipe(ctx, step{sql: fixedPlan}, step{
+	err = s.batch(ctx, txOptions{}, step{
 		sql:  s.sql(`SELECT state, held, count(*) FROM (` + scopeSQL[scope] + `) AS reached GROUP BY state, held`),
 		args: []any{int64(id), int64(out.RootID)},
 		rows: func(rows pgx.Rows) error {

@@ -94,7 +94,7 @@ func (s *Store) Scout(ctx context.Context, r ScoutRequest) (*Scouted, error) {
 }
 
 func (c *scout) searchIndexes(ctx context.Context, run runSteps) error {
-	if err := run(step{sql: `SELECT now()`, rows: oneValue(&c.At)}); err != nil {
+	if err := run(step{sql: `SELECT now()`, rows: scanValue(&c.At)}); err != nil {
 		return err
 	}
 	search := func(list step) error {
@@ -134,7 +134,7 @@ func (c *scout) readTable(ctx context.Context) error {
 
 // promote makes the due jobs ready and lists them as such.
 func (c *scout) promote(run runSteps) error {
-	return inParts(new(BatchSize), column(c.due, func(p Position) int64 { return int64(p.ID) }), func(ids []int64) error {
+	return inBatches(new(BatchSize), column(c.due, func(p Position) int64 { return int64(p.ID) }), func(ids []int64) error {
 		return run(c.listForWorker(promoteTheseSQL, ids))
 	}, func(id int64, err error) error {
 		c.Refused, c.Refusal = append(c.Refused, tree.ID(id)), cmp.Or(c.Refusal, err)
@@ -173,7 +173,7 @@ func (s *Store) inSlices(ctx context.Context, patience time.Duration, read func(
 		n = 0 // a failure to connect is not the fault of a slice
 		err := s.withOwnConn(ctx, patience, func(run runSteps) error {
 			var pages int
-			if err := run(step{sql: tablePagesSQL, args: []any{s.quoted + ".jobs"}, rows: oneValue(&pages)}); err != nil {
+			if err := run(step{sql: tablePagesSQL, args: []any{s.quotedSchema() + ".jobs"}, rows: scanValue(&pages)}); err != nil {
 				return err
 			}
 			for ; from < pages; from += n {
@@ -218,12 +218,9 @@ func (s *Store) withOwnConn(ctx context.Context, patience time.Duration, f func(
 		return err
 	}
 	return f(func(steps ...step) error {
-		steps = append([]step{{sql: fixedPlan}}, steps...)
-		ctx, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
 		if own == nil {
-			return s.pipe(ctx, steps...)
+			return s.batch(ctx, txOptions{timeout: patience}, steps...)
 		}
-		return pipeOn(ctx, own, begin, steps)
+		return s.batch(ctx, txOptions{timeout: patience, conn: own, retry: noRetry}, steps...)
 	})
 }

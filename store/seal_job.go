@@ -18,7 +18,7 @@ func (s *Store) SealJob(ctx context.Context, id tree.ID, by By) (Sealed, error) 
 		return out, err
 	}
 	var closing tree.ID
-	err := s.patiently(ctx, func(tx pgx.Tx) error {
+	err := s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) error {
 		var root int64
 		var queue string
 		// Uses jobs_pkey and takes the same lock as the seal, so a job found open is sealed by this transaction.
@@ -28,7 +28,7 @@ func (s *Store) SealJob(ctx context.Context, id tree.ID, by By) (Sealed, error) 
 		if err != nil && open {
 			return fmt.Errorf("seal job %d: %w", id, err)
 		}
-		if out, closing, err = s.seal(ctx, pgxTx{tx}, id); err != nil || !open {
+		if out, closing, err = s.seal(ctx, PgxTx(tx), id); err != nil || !open {
 			return err
 		}
 		_, err = tx.Exec(ctx, s.sql(`INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason)

@@ -28,44 +28,31 @@ type poolEncodings struct {
 const poolEncodingsSQL = `SELECT getdatabaseencoding(), pg_client_encoding(),
 	EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) AS setting WHERE setting LIKE 'client_encoding=%')`
 
-// sendsText reports whether pgx sends arrays as text, in which array_nulls decides what NULL means.
-func sendsText(c *pgx.ConnConfig) bool {
-	return c.DefaultQueryExecMode == pgx.QueryExecModeExec || c.DefaultQueryExecMode == pgx.QueryExecModeSimpleProtocol
-}
-
 // inCallersSession runs insert so that the settings of the caller's transaction do not change what the plan means.
 func (s *Store) inCallersSession(ctx context.Context, tx Tx, plan *tree.Plan, insert func(Tx, *tree.Plan) error) error {
 	plan, err := s.inPoolEncoding(ctx, tx, plan)
 	if err != nil {
 		return err
 	}
-	if len(plan.Specs) == 1 || s.sessions.arrayNulls.Load() { // the arrays of one job have no NULL elements
+	if len(plan.Specs) == 1 || stateOf[sessions](s).arrayNulls.Load() { // the arrays of one job have no NULL elements
 		return insert(tx, plan)
 	}
-	if conn := connOf(tx); conn != nil && !sendsText(conn.Config()) {
+	if t, ok := unwrapPgx(tx); ok && !sendsText(t.Conn().Config()) {
 		return insert(tx, plan)
 	}
 	switch value, err := settingOf(ctx, tx, "array_nulls"); {
 	case err != nil:
 		return err
 	case value == "on":
-		s.sessions.arrayNulls.Store(true)
+		stateOf[sessions](s).arrayNulls.Store(true)
 		return insert(tx, plan)
 	}
-	return tx.guard(ctx, func(tx Tx) error { return planned(ctx, tx, func() error { return insert(tx, plan) }) })
-}
-
-// connOf returns the connection of a pgx transaction, and otherwise nil.
-func connOf(tx Tx) *pgx.Conn {
-	if t, ok := tx.(pgxTx); ok {
-		return t.tx.Conn()
-	}
-	return nil
+	return withSavepoint(ctx, tx, func(tx Tx) error { return withFixedPlan(ctx, tx, func() error { return insert(tx, plan) }) })
 }
 
 func settingOf(ctx context.Context, tx Tx, name string) (value string, err error) {
-	err = tx.query(ctx, `SELECT current_setting($1::text)`, []any{name}, func(rows scanner) error {
-		return scanAll(rows, func() error { return rows.Scan(&value) })
+	err = queryTx(ctx, tx, `SELECT current_setting($1::text)`, []any{name}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error { return rows.Scan(&value) })
 	})
 	if err != nil {
 		return "", fmt.Errorf("read the transaction's %s: %w", name, err)
@@ -84,8 +71,8 @@ func (s *Store) inPoolEncoding(ctx context.Context, tx Tx, plan *tree.Plan) (*tr
 		return nil, err
 	}
 	client := pool.client
-	if conn := connOf(tx); conn != nil {
-		client = clientEncoding(conn)
+	if t, ok := unwrapPgx(tx); ok {
+		client = clientEncoding(t.Conn())
 	} else if pool.server != "UTF8" || pool.client != "UTF8" || pool.overridden {
 		if client, err = settingOf(ctx, tx, "client_encoding"); err != nil {
 			return nil, err
@@ -98,7 +85,7 @@ func (s *Store) inPoolEncoding(ctx context.Context, tx Tx, plan *tree.Plan) (*tr
 	adapted.Specs = slices.Clone(plan.Specs)
 	for i := range adapted.Specs {
 		spec := &adapted.Specs[i]
-		spec.Args = []byte(escaped(string(spec.Args)))
+		spec.Args = []byte(escapeNonASCII(string(spec.Args)))
 		if text := misread(spec, client, pool.client); text != "" {
 			return nil, fmt.Errorf("coppice: cannot store %q: the transaction's client_encoding is %s and the pool's is %s: %s",
 				tree.Clip(text, tree.MaxKindBytes), client, pool.client, encodingHint)
@@ -108,17 +95,17 @@ func (s *Store) inPoolEncoding(ctx context.Context, tx Tx, plan *tree.Plan) (*tr
 }
 
 func (s *Store) poolEncodings(ctx context.Context) (*poolEncodings, error) {
-	if known := s.sessions.encodings.Load(); known != nil {
+	if known := stateOf[sessions](s).encodings.Load(); known != nil {
 		return known, nil
 	}
 	var e poolEncodings
-	err := s.withPromptConn(ctx, echoWithin, func(conn *pgx.Conn) error { // callers may hold every connection
+	err := s.withConn(ctx, txOptions{retry: noRetry, poolWait: echoWithin}, func(conn *pgx.Conn) error { // callers may hold every connection
 		return conn.QueryRow(ctx, poolEncodingsSQL, pgx.QueryExecModeExec).Scan(&e.server, &e.client, &e.overridden)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the pool's encoding: %w", err)
 	}
-	s.sessions.encodings.Store(&e)
+	stateOf[sessions](s).encodings.Store(&e)
 	return &e, nil
 }
 

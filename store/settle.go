@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -51,9 +49,6 @@ func (e *Ending) inTree() bool { return e.ParentID != 0 || e.Round > 0 }
 func (e *Ending) goesBack() bool {
 	return e.End == EndRetry || e.End == EndSnoozed || e.End == EndReleased
 }
-
-// settleWithin is how long Settle waits for a connection of the pool.
-const settleWithin = time.Second
 
 // Settle records the outcomes of one worker's attempts (docs/internals/settle.md, Settle). It is meant for up to a few
 // thousand outcomes and tens of megabytes of results and errors, which it sends in one message. An outcome with a stale
@@ -116,49 +111,33 @@ func (s *Store) settleByID(ctx context.Context, worker tree.WorkerID, batch []*E
 		}
 	}
 	done := newSettleReader(len(batch))
-	steps := append(make([]step, 0, 9), step{sql: settlePlan, rows: done.begin})
+	steps := make([]step, 0, 8)
 	if len(dead)+len(stopped) > 0 || len(ended) > 0 && len(back) > 0 || slices.ContainsFunc(ended, (*Ending).inTree) {
 		rows, parents := lockOrder(batch)
-		steps = append(steps, step{sql: s.lockSQL, args: []any{rows}})
+		steps = append(steps, step{sql: s.sql(lockSQL), args: []any{rows}})
 		if len(parents) > 0 {
-			steps = append(steps, step{sql: s.lockDeadSQL, args: []any{parents}})
+			steps = append(steps, step{sql: s.sql(lockDeadSQL), args: []any{parents}})
 		}
 	}
 	if len(ended) > 0 {
-		steps = append(steps, step{sql: s.completeByID.of(ended), args: completeArgs(worker, ended), rows: done.read})
+		steps = append(steps, step{sql: s.sql(completionsByIDSQL.of(ended)), args: completeArgs(worker, ended), rows: done.read})
 	}
 	if len(dead) > 0 {
-		steps = append(steps, step{sql: s.deadLetterSQL, args: deadLetterArgs(worker, dead), rows: done.read})
+		steps = append(steps, step{sql: s.sql(deadLetterSQL), args: deadLetterArgs(worker, dead), rows: done.read})
 	}
 	if len(back) > 0 {
-		steps = append(steps, step{sql: s.rescheduleSQL, args: rescheduleArgs(worker, back), rows: done.read})
+		steps = append(steps, step{sql: s.sql(rescheduleSQL), args: rescheduleArgs(worker, back), rows: done.read})
 	}
 	if len(stopped) > 0 {
-		steps = append(steps, step{sql: s.stopSQL, args: stopArgs(worker, stopped), rows: done.read})
+		steps = append(steps, step{sql: s.sql(stopSQL), args: stopArgs(worker, stopped), rows: done.read})
 	}
 	steps = append(steps, s.markSteps(slices.Concat(dead, back, stopped))...)
-	if err := s.pipePromptly(ctx, steps); err != nil {
+	if err := s.batch(ctx, done.options(), steps...); err != nil {
 		return nil, err
 	}
 	settled := done.settled(batch)
 	settled.Woken = union(settled.Woken, markedQueues(batch))
 	return settled, nil
-}
-
-// pipePromptly is like pipe, but waits at most settleWithin for the pool before opening its own connection.
-func (s *Store) pipePromptly(ctx context.Context, steps []step) error {
-	return s.again(ctx, func() error {
-		return s.withPromptConn(ctx, settleWithin, func(conn *pgx.Conn) error { return pipeOn(ctx, conn, begin, steps) })
-	})
-}
-
-// promptly runs f in a transaction, getting its connection as pipePromptly does.
-func (s *Store) promptly(ctx context.Context, f func(pgx.Tx) error) error {
-	return s.again(ctx, func() error {
-		return s.withPromptConn(ctx, settleWithin, func(conn *pgx.Conn) error {
-			return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: begin + "; " + freePlan}, f)
-		})
-	})
 }
 
 // stopInstead ends the jobs that could not be rescheduled, dead-lettered or cancelled because of a stop request that
@@ -174,12 +153,11 @@ func (s *Store) stopInstead(ctx context.Context, worker tree.WorkerID, batch []*
 	}
 	done := newSettleReader(len(batch))
 	rows, parents := lockOrder(asked)
-	err := s.pipePromptly(ctx, []step{
-		{sql: settlePlan, rows: done.begin},
-		{sql: s.lockSQL, args: []any{rows}},
-		{sql: s.lockDeadSQL, args: []any{parents}},
-		{sql: s.stopSQL, args: stopArgs(worker, batch), rows: done.read},
-	})
+	err := s.batch(ctx, done.options(),
+		step{sql: s.sql(lockSQL), args: []any{rows}},
+		step{sql: s.sql(lockDeadSQL), args: []any{parents}},
+		step{sql: s.sql(stopSQL), args: stopArgs(worker, batch), rows: done.read},
+	)
 	if err != nil {
 		for _, e := range batch {
 			e.End = EndStopped
@@ -189,16 +167,6 @@ func (s *Store) stopInstead(ctx context.Context, worker tree.WorkerID, batch []*
 	settled.Lost = slices.DeleteFunc(settled.Lost, func(f Fence) bool { _, found := done.found[f]; return found })
 	settled.add(done.settled(nil))
 	return nil
-}
-
-// union merges two sorted slices that have no duplicates.
-func union[T cmp.Ordered](a, b []T) []T {
-	if len(b) == 0 {
-		return a
-	}
-	out := append(slices.Clip(a), b...)
-	slices.Sort(out)
-	return slices.Compact(out)
 }
 
 func sortByID(endings []*Ending) {

@@ -62,16 +62,18 @@ func newSettleReader(n int) settleReader {
 	return settleReader{found: make(map[Fence]struct{}, n), woken: map[string]struct{}{}, ready: map[string][]Position{}, closing: map[tree.ID]struct{}{}, ended: map[tree.ID]struct{}{}}
 }
 
-// begin reads the first step of a try and discards the results of earlier tries. Those were rolled back, and other
-// workers may have claimed the jobs since.
-func (r settleReader) begin(rows pgx.Rows) error {
+// reset discards what an earlier try of the transaction has read.
+func (r settleReader) reset() {
 	clear(r.found)
 	clear(r.woken)
 	clear(r.ready)
 	clear(r.closing)
 	clear(r.ended)
-	rows.Close()
-	return rows.Err()
+}
+
+// options returns the options of a settle whose results r reads.
+func (r settleReader) options() txOptions {
+	return txOptions{plan: cachedPlan, lockWait: briefWait, poolWait: shortPoolWait, reset: r.reset}
 }
 
 // read reads the one row of whatEnded, whatHappened or rescheduleSQL.

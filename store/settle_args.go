@@ -1,10 +1,6 @@
 package store
 
-import (
-	"time"
-
-	"github.com/coppicehq/coppice/tree"
-)
+import "github.com/coppicehq/coppice/tree"
 
 func fenceArgs(endings []*Ending) (ids, seqs []int64) {
 	ids, seqs = make([]int64, len(endings)), make([]int64, len(endings))
@@ -14,22 +10,13 @@ func fenceArgs(endings []*Ending) (ids, seqs []int64) {
 	return ids, seqs
 }
 
-// microsUp rounds d up to microseconds, the precision of a timestamp, so that a delay is never shortened.
-func microsUp(d time.Duration) int64 {
-	us := d.Microseconds()
-	if d%time.Microsecond > 0 {
-		us++
-	}
-	return us
-}
-
 func completeArgs(worker tree.WorkerID, endings []*Ending) []any {
 	ids, seqs := fenceArgs(endings)
 	return []any{
 		ids, seqs, int64(worker),
 		column(endings, func(e *Ending) bool { return e.End == EndCancelled }),
-		sparse(endings, func(e *Ending) *string { return orNull(string(e.Result)) }),
-		sparse(endings, func(e *Ending) *string { return orNull(e.Error) }),
+		sparseColumn(endings, func(e *Ending) *string { return orNull(string(e.Result)) }),
+		sparseColumn(endings, func(e *Ending) *string { return orNull(e.Error) }),
 		column(endings, func(e *Ending) bool { return e.Keep }),
 	}
 }
@@ -41,7 +28,7 @@ func deadLetterArgs(worker tree.WorkerID, endings []*Ending) []any {
 		column(endings, func(e *Ending) string { return string(e.Reason) }),
 		column(endings, func(e *Ending) string { return string(e.Outcome) }),
 		column(endings, func(e *Ending) string { return e.Error }),
-		sparse(endings, func(e *Ending) *string { return orNull(e.Stack) }),
+		sparseColumn(endings, func(e *Ending) *string { return orNull(e.Stack) }),
 		column(endings, func(e *Ending) string { return tree.Fingerprint(e.Error) }),
 	}
 }
@@ -56,7 +43,7 @@ func rescheduleArgs(worker tree.WorkerID, endings []*Ending) []any {
 	}
 	return []any{
 		ids, seqs, int64(worker),
-		sparse(endings, func(e *Ending) *int64 {
+		sparseColumn(endings, func(e *Ending) *int64 {
 			if e.End == EndReleased && e.Delay == 0 {
 				return nil
 			}
@@ -65,15 +52,15 @@ func rescheduleArgs(worker tree.WorkerID, endings []*Ending) []any {
 		}),
 		column(endings, func(e *Ending) int32 { return one(e.End != EndRetry) }),
 		column(endings, func(e *Ending) int32 { return one(e.End == EndSnoozed && e.Circuit == "") }),
-		sparse(endings, func(e *Ending) *string { return orNull(string(e.Outcome)) }),
-		sparse(endings, func(e *Ending) *string {
+		sparseColumn(endings, func(e *Ending) *string { return orNull(string(e.Outcome)) }),
+		sparseColumn(endings, func(e *Ending) *string {
 			if e.Outcome == "" {
 				return nil
 			}
 			return &e.Error
 		}),
-		sparse(endings, func(e *Ending) *string { return orNull(e.Stack) }),
-		sparse(endings, func(e *Ending) *string { return orNull(e.Circuit) }),
+		sparseColumn(endings, func(e *Ending) *string { return orNull(e.Stack) }),
+		sparseColumn(endings, func(e *Ending) *string { return orNull(e.Circuit) }),
 	}
 }
 
@@ -81,8 +68,8 @@ func stopArgs(worker tree.WorkerID, endings []*Ending) []any {
 	ids, seqs := fenceArgs(endings)
 	return []any{
 		ids, seqs, int64(worker),
-		sparse(endings, func(e *Ending) *string { return orNull(string(e.Outcome)) }),
+		sparseColumn(endings, func(e *Ending) *string { return orNull(string(e.Outcome)) }),
 		column(endings, func(e *Ending) string { return e.Error }),
-		sparse(endings, func(e *Ending) *string { return orNull(e.Stack) }),
+		sparseColumn(endings, func(e *Ending) *string { return orNull(e.Stack) }),
 	}
 }

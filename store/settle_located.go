@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -12,6 +13,9 @@ import (
 // minLocated is the number of completions from which a batch is settled by location. Fewer would save less time than it
 // takes to write the rest of the batch in a second transaction.
 const minLocated = 200
+
+// settleOverrides lets tests settle smaller batches by location.
+type settleOverrides struct{ minLocated int }
 
 // inBatch is the 1-based position of row j in the ascending ids $1, by binary search. If j is not among them, it is
 // that of another job, or 0.
@@ -46,20 +50,21 @@ func (e *Ending) located() bool {
 //
 // Locks: the parents by ascending id, then the jobs with SKIP LOCKED.
 func (s *Store) settleLocated(ctx context.Context, worker tree.WorkerID, batch []*Ending) (*Settled, error) {
-	if len(batch) < s.minLocated {
+	threshold := cmp.Or(stateOf[settleOverrides](s).minLocated, minLocated)
+	if len(batch) < threshold {
 		return nil, nil //nolint:nilnil // nothing was tried
 	}
 	located := slices.DeleteFunc(slices.Clone(batch), func(e *Ending) bool { return !e.located() })
-	if len(located) < s.minLocated {
+	if len(located) < threshold {
 		return nil, nil //nolint:nilnil // nothing was tried
 	}
 	done := newSettleReader(len(located))
-	steps := []step{{sql: settlePlan, rows: done.begin}}
+	var steps []step
 	if parents := parentsOf(located); len(parents) > 0 {
-		steps = append(steps, step{sql: s.lockSQL, args: []any{parents}}, step{sql: s.lockDeadSQL, args: []any{parents}})
+		steps = append(steps, step{sql: s.sql(lockSQL), args: []any{parents}}, step{sql: s.sql(lockDeadSQL), args: []any{parents}})
 	}
-	steps = append(steps, step{sql: s.completeLocated.of(located), args: locatedArgs(worker, located), rows: done.read})
-	if err := s.pipePromptly(ctx, steps); err != nil {
+	steps = append(steps, step{sql: s.sql(completionsLocatedSQL.of(located)), args: locatedArgs(worker, located), rows: done.read})
+	if err := s.batch(ctx, done.options(), steps...); err != nil {
 		return nil, err
 	}
 	settled := done.settled(batch)

@@ -145,13 +145,19 @@ type completeSQL struct {
 	trees string // if some are in trees; it also updates their parents
 }
 
+// The statements that complete jobs, found by id or by location.
+var (
+	completionsByIDSQL    = completing(completeByIDSQL)
+	completionsLocatedSQL = completing(completeLocatedSQL)
+)
+
 // completing returns the statements for a CTE named gone, which deletes the jobs.
-func (s *Store) completing(gone string) completeSQL {
+func completing(gone string) completeSQL {
 	with := `WITH ` + gone + `, ` + kept
 	return completeSQL{
-		alone: s.sql(with + whatEnded),
-		keyed: s.sql(with + `, ` + marked + whatEnded),
-		trees: s.sql(with + `, ` + handed + `, ` + marked + `, ` + parentsSQL + whatHappened),
+		alone: with + whatEnded,
+		keyed: with + `, ` + marked + whatEnded,
+		trees: with + `, ` + handed + `, ` + marked + `, ` + parentsSQL + whatHappened,
 	}
 }
 

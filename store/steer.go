@@ -115,7 +115,7 @@ func (s *Store) steer(ctx context.Context, id tree.ID, scope Scope, by By, a act
 		}
 		before = all
 		for chunk := range slices.Chunk(rows, steerChunk) {
-			err := inParts(&s.most.steer, chunk, func(part []int64) error {
+			err := inBatches(&stateOf[updateSizes](s).jobs, chunk, func(part []int64) error {
 				noted := out.Changed == 0
 				workers, err := s.steerRows(ctx, id, scope, by, a, part, priority, noted, &out)
 				for _, w := range workers {
@@ -145,7 +145,7 @@ func (s *Store) wanted(ctx context.Context, id, root tree.ID, scope Scope, a act
 	if priority != nil {
 		args = append(args, int16(*priority))
 	}
-	err = s.pipe(ctx, step{sql: fixedPlan}, step{
+	err = s.batch(ctx, txOptions{}, step{
 		sql: s.sql(`SELECT id, ` + a.want + ` FROM (` + scopeSQL[scope] + `) AS reached`), args: args,
 		rows: func(r pgx.Rows) error {
 			rows, all = nil, nil
@@ -176,7 +176,7 @@ func (s *Store) steerRows(ctx context.Context, id tree.ID, scope Scope, by By, a
 	var changed int
 	var woken []string
 	var workers []tree.WorkerID
-	err := s.pipe(ctx, step{sql: fixedPlan + `, ` + actLocks}, step{sql: s.lockSQL, args: []any{rows}}, step{
+	err := s.batch(ctx, txOptions{lockWait: interactiveWait}, step{sql: s.sql(lockSQL), args: []any{rows}}, step{
 		sql: s.sql(`WITH changed AS (
 				UPDATE {s}.jobs j SET ` + a.set + `
 				FROM unnest($1::bigint[]) AS u(id)
@@ -221,3 +221,6 @@ func (s *Store) steerRows(ctx context.Context, id tree.ID, scope Scope, by By, a
 	out.Woken = union(out.Woken, slices.Compact(woken))
 	return workers, nil
 }
+
+// updateSizes holds the batch size for updating jobs.
+type updateSizes struct{ jobs BatchSize }

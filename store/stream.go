@@ -58,9 +58,9 @@ func (e *NotOpenError) Error() string {
 // Locks: the parent, before the insert if keys must be compared and otherwise briefly after it; the new rows, which
 // have higher ids; unique keys in ascending order.
 func (s *Store) AddChildren(ctx context.Context, parent tree.ID, plan *tree.Plan) (*Added, error) {
-	return s.addingChildren(ctx, poolTx{s}, parent, func() (out *Added, err error) {
-		err = s.patiently(ctx, func(tx pgx.Tx) (err error) {
-			out, err = s.addChildren(ctx, pgxTx{tx}, parent, plan, false)
+	return s.addingChildren(ctx, s.autocommit(), parent, func() (out *Added, err error) {
+		err = s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) (err error) {
+			out, err = s.addChildren(ctx, PgxTx(tx), parent, plan, false)
 			return err
 		})
 		return out, err
@@ -73,7 +73,7 @@ func (s *Store) AddChildren(ctx context.Context, parent tree.ID, plan *tree.Plan
 func (s *Store) AddChildrenTx(ctx context.Context, tx Tx, parent tree.ID, plan *tree.Plan) (*Added, error) {
 	return s.addingChildren(ctx, tx, parent, func() (out *Added, err error) {
 		err = s.inCallersSession(ctx, tx, plan, func(tx Tx, plan *tree.Plan) error {
-			return tx.guard(ctx, func(tx Tx) (err error) {
+			return withSavepoint(ctx, tx, func(tx Tx) (err error) {
 				out, err = s.addChildren(ctx, tx, parent, plan, true)
 				return err
 			})
@@ -84,7 +84,7 @@ func (s *Store) AddChildrenTx(ctx context.Context, tx Tx, parent tree.ID, plan *
 
 // addingChildren calls add, and retries if keys or the parent changed concurrently. It uses on to read the details of a
 // rejection.
-func (s *Store) addingChildren(ctx context.Context, on querier, parent tree.ID, add func() (*Added, error)) (*Added, error) {
+func (s *Store) addingChildren(ctx context.Context, on Tx, parent tree.ID, add func() (*Added, error)) (*Added, error) {
 	for try := 1; ; try++ {
 		out, err := add()
 		if err == nil {
@@ -93,7 +93,7 @@ func (s *Store) addingChildren(ctx context.Context, on querier, parent tree.ID, 
 		if try >= keyTries || !errors.Is(err, errKeyFreed) && !errors.Is(err, errParentChanged) {
 			return nil, fmt.Errorf("add children to job %d: %w", parent, s.explainMissing(s.tellWaits(ctx, on, parent, err)))
 		}
-		if err := pause(ctx, min(try, 6)); err != nil {
+		if err := waitToRetry(ctx, try); err != nil {
 			return nil, err
 		}
 	}
@@ -123,7 +123,7 @@ func (s *Store) addChildren(ctx context.Context, tx Tx, parent tree.ID, plan *tr
 			there, err = s.childrenThere(ctx, tx, on, plan, true)
 			return err
 		}
-		within := aside
+		within := readWithFixedPlan
 		if !callers {
 			within = func(_ context.Context, tx Tx, f func(Tx) error) error { return f(tx) }
 		}
@@ -175,32 +175,11 @@ func rootIDs(plan *tree.Plan, all []tree.ID) (ids []tree.ID) {
 	return ids
 }
 
-// errAside rolls back the savepoint of a read-only query.
-var errAside = errors.New("it only looked")
-
-// aside runs the read-only f under the fixed plan, in a savepoint that it then rolls back, so that the settings do not
-// affect the caller's statements.
-func aside(ctx context.Context, tx Tx, f func(Tx) error) error {
-	err := tx.guard(ctx, func(tx Tx) error {
-		if err := tx.query(ctx, plannerSettings, nil, drain); err != nil {
-			return err
-		}
-		if err := f(tx); err != nil {
-			return err
-		}
-		return errAside
-	})
-	if err == errAside { //nolint:errorlint // one that could not be undone wraps it, and is a failure
-		return nil
-	}
-	return err
-}
-
 // openParent reads the parent's fields into on, and returns an error if the parent does not accept children.
 func (s *Store) openParent(ctx context.Context, tx Tx, text string, on *graft, more ...any) error {
 	p := NotOpenError{ID: tree.ID(on.parent)}
 	found := false
-	err := tx.query(ctx, s.sql(text), append([]any{on.parent}, more...), func(rows scanner) error {
+	err := queryTx(ctx, tx, s.sql(text), append([]any{on.parent}, more...), func(rows rowScanner) error {
 		for rows.Next() {
 			found = true
 			if err := rows.Scan(&on.root, &on.round, &on.held, &on.bulk, &p.State, &p.Sealed, &p.Closing); err != nil {
@@ -232,9 +211,9 @@ LIMIT 1`
 
 // notOpen returns a [*NotOpenError] that explains why a job cannot accept children or be sealed, or the error from
 // looking it up.
-func (s *Store) notOpen(ctx context.Context, on querier, id tree.ID) error {
+func (s *Store) notOpen(ctx context.Context, on Tx, id tree.ID) error {
 	e := &NotOpenError{ID: id}
-	err := on.query(ctx, s.sql(notOpenSQL), []any{int64(id)}, func(rows scanner) error {
+	err := queryTx(ctx, on, s.sql(notOpenSQL), []any{int64(id)}, func(rows rowScanner) error {
 		for rows.Next() {
 			if err := rows.Scan(&e.State, &e.Sealed, &e.Closing); err != nil {
 				return err
@@ -282,8 +261,8 @@ type Sealed struct {
 // does nothing, so the call is safe to repeat. Errors: [*NotOpenError]. Locks: the job's row, then those of a sweep.
 func (s *Store) Seal(ctx context.Context, parent tree.ID) (out Sealed, err error) {
 	var closing tree.ID
-	err = s.againPatiently(ctx, func() (err error) {
-		out, closing, err = s.seal(ctx, poolTx{s}, parent)
+	err = s.retry(ctx, retryLockTimeouts, func() (err error) {
+		out, closing, err = s.seal(ctx, s.autocommit(), parent)
 		return err
 	})
 	s.sweepSealed(ctx, &out, closing)
@@ -306,11 +285,11 @@ func (s *Store) sweepSealed(ctx context.Context, out *Sealed, closing tree.ID) {
 }
 
 // seal seals a job. If that makes the job fail, it also returns the root of its tree.
-func (s *Store) seal(ctx context.Context, on querier, parent tree.ID) (out Sealed, closing tree.ID, err error) {
-	err = on.query(ctx, s.sql(sealSQL), []any{int64(parent)}, func(rows scanner) error {
+func (s *Store) seal(ctx context.Context, on Tx, parent tree.ID) (out Sealed, closing tree.ID, err error) {
+	err = queryTx(ctx, on, s.sql(sealSQL), []any{int64(parent)}, func(rows rowScanner) error {
 		var queue string
 		var root int64
-		return scanAll(rows, func() error {
+		return forEachRow(rows, func() error {
 			if err := rows.Scan(&queue, &root); err != nil {
 				return err
 			}
@@ -339,12 +318,12 @@ func (s *Store) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) e
 	if d <= 0 || d > tree.MaxDuration {
 		return fmt.Errorf("coppice: the seal timeout %v must be more than 0 and at most %v", d, tree.MaxDuration)
 	}
-	err := s.againPatiently(ctx, func() error {
+	err := s.retry(ctx, retryLockTimeouts, func() error {
 		kept := false
-		err := poolTx{s}.query(ctx, s.sql(`
+		err := queryTx(ctx, s.autocommit(), s.sql(`
 			UPDATE {s}.jobs SET seal_by = greatest(seal_by, now() + $2::bigint * interval '1 millisecond')
 			WHERE id = $1::bigint AND state = 'waiting' AND sealed IS NOT TRUE AND closing IS NULL RETURNING id`),
-			[]any{int64(parent), millisUp(d)}, func(rows scanner) error {
+			[]any{int64(parent), millisUp(d)}, func(rows rowScanner) error {
 				for rows.Next() {
 					kept = true
 				}
@@ -353,7 +332,7 @@ func (s *Store) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) e
 		if err != nil || kept {
 			return err
 		}
-		return s.notOpen(ctx, poolTx{s}, parent)
+		return s.notOpen(ctx, s.autocommit(), parent)
 	})
 	if err != nil {
 		return fmt.Errorf("keep job %d open: %w", parent, s.explainMissing(err))

@@ -113,7 +113,7 @@ func (s *Store) SweepMany(ctx context.Context, roots []tree.ID) (Swept, []tree.I
 		var still []int64
 		err := s.endMany(ctx, of, &total)
 		if err == nil {
-			still, err = s.ids(ctx, stillClosingSQL, of)
+			still, err = s.queryIDs(ctx, stillClosingSQL, of)
 		}
 		if err != nil {
 			s.hintDirectives(ctx, total.Workers)
@@ -134,7 +134,7 @@ func (s *Store) SweepMany(ctx context.Context, roots []tree.ID) (Swept, []tree.I
 func (s *Store) endMany(ctx context.Context, roots []int64, total *tally) error {
 	for {
 		was := total.Cancelled + total.DeadLettered
-		endable, err := s.ids(ctx, endableOfSQL, roots, int32(sweepChunk))
+		endable, err := s.queryIDs(ctx, endableOfSQL, roots, int32(sweepChunk))
 		if endable = total.ahead(endable, nil); err != nil || len(endable) == 0 {
 			return err
 		}
@@ -168,7 +168,7 @@ func (s *Store) sweep(ctx context.Context, root tree.ID, total *tally) error {
 // with room to spare also takes deeper descendants. No children can be added meanwhile: a closing finalizer accepts
 // none, and a job that was asked to stop cannot fan out.
 func (s *Store) sweepDown(ctx context.Context, root tree.ID, total *tally) error {
-	parents, err := s.ids(ctx, closingParentsSQL, int64(root))
+	parents, err := s.queryIDs(ctx, closingParentsSQL, int64(root))
 	for before := int64(math.MaxInt64); err == nil && len(parents) > 0; {
 		batch := parents[:min(len(parents), sweepChunk)]
 		from := slices.Repeat([]int64{math.MaxInt64}, len(batch))
@@ -194,13 +194,13 @@ func (s *Store) sweepDown(ctx context.Context, root tree.ID, total *tally) error
 // sweepUp ends closing finalizers without live children: descending, so that children end before their parents.
 func (s *Store) sweepUp(ctx context.Context, root tree.ID, total *tally) error {
 	for before := int64(0); ; {
-		chunk, err := s.ids(ctx, closingRowsSQL, int64(root), before, int32(sweepChunk))
+		chunk, err := s.queryIDs(ctx, closingRowsSQL, int64(root), before, int32(sweepChunk))
 		if err != nil || len(chunk) == 0 {
 			return err
 		}
 		before = chunk[len(chunk)-1]
 		for {
-			endable, err := s.ids(ctx, endableSQL, chunk)
+			endable, err := s.queryIDs(ctx, endableSQL, chunk)
 			if err != nil {
 				return err
 			}
@@ -226,7 +226,7 @@ func (s *Store) endUpward(ctx context.Context, rows []int64, total *tally) error
 		if _, err := s.closeAll(ctx, batch, nil, total); err != nil || len(parents) == 0 {
 			return err
 		}
-		endable, err := s.ids(ctx, endableSQL, parents)
+		endable, err := s.queryIDs(ctx, endableSQL, parents)
 		if err != nil {
 			return err
 		}
@@ -238,7 +238,7 @@ func (s *Store) endUpward(ctx context.Context, rows []int64, total *tally) error
 // upward lists closing jobs, followed by up to room others that may end with them. It also returns the parents of all
 // these, in ascending order.
 func (s *Store) upward(ctx context.Context, rows []int64, room int) (batch, parents []int64, err error) {
-	err = s.pipe(ctx, step{sql: keptPlan}, step{
+	err = s.batch(ctx, txOptions{plan: cachedPlan}, step{
 		sql: s.sql(upwardSQL), args: []any{rows, int32(len(rows) + room)},
 		rows: func(rows pgx.Rows) error {
 			batch, parents = nil, nil
@@ -260,7 +260,7 @@ func (s *Store) upward(ctx context.Context, rows []int64, room int) (batch, pare
 // ids in from. If they are fewer than sweepChunk, deeper lists their descendants, level by level, up to that total.
 // reached is the index of the last child's parent.
 func (s *Store) openChildren(ctx context.Context, root tree.ID, parents, from []int64) (children, deeper []int64, reached int, err error) {
-	err = s.pipe(ctx, step{sql: fixedPlan}, step{
+	err = s.batch(ctx, txOptions{}, step{
 		sql: s.sql(openChildrenSQL), args: []any{int64(root), parents, from, int32(sweepChunk)},
 		rows: func(rows pgx.Rows) error {
 			children, deeper = nil, nil
@@ -335,12 +335,3 @@ const (
 		CROSS JOIN LATERAL (
 			SELECT FROM {s}.jobs j WHERE j.id = ANY (ARRAY[u.id]) AND j.pending = 0 AND j.state <> 'running' AND coalesce(j.closing, '') <> '') j`
 )
-
-// ids runs a query for ids under the fixed plan, which keeps it on the index that it is written for.
-func (s *Store) ids(ctx context.Context, sql string, args ...any) (ids []int64, err error) {
-	err = s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(sql), args: args, rows: func(rows pgx.Rows) (err error) {
-		ids, err = pgx.CollectRows(rows, pgx.RowTo[int64])
-		return err
-	}})
-	return ids, err
-}

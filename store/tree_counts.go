@@ -71,7 +71,7 @@ SELECT 'history', state, count(*) FROM (
 // counts rows, at most TreeCountCap per table, which bounds the cost for any tree. The error wraps [ErrNotFound] if
 // nothing is left of the tree.
 func (s *Store) TreeCounts(ctx context.Context, root tree.ID) (TreeCounts, error) {
-	rows, err := readRows[treeCount](ctx, s, treeCountsSQL, int64(root), TreeCountCap+1)
+	rows, err := queryStructs[treeCount](ctx, s, treeCountsSQL, int64(root), TreeCountCap+1)
 	if err == nil && len(rows) == 0 {
 		err = ErrNotFound
 	}

@@ -40,7 +40,7 @@ FROM (
 // TreeTally counts every row of a tree, without a limit. It is meant for tests and reports; for interactive use, prefer
 // the bounded [Store.TreeCounts]. All counts are zero for an unknown tree.
 func (s *Store) TreeTally(ctx context.Context, root tree.ID) (Tally, error) {
-	t, err := readRows[Tally](ctx, s, tallySQL, int64(root))
+	t, err := queryStructs[Tally](ctx, s, tallySQL, int64(root))
 	if err != nil {
 		return Tally{}, fmt.Errorf("tally tree %d: %w", root, err)
 	}

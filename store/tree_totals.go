@@ -55,7 +55,8 @@ func (s *Store) countTotals(ctx context.Context, trees []TreeRow) error {
 	for i := range trees {
 		roots[i] = int64(trees[i].RootID)
 	}
-	totals, err := readRowsBy(ctx, s, pgx.RowToStructByPos[TreeTotals], totalsSQL, roots, int64(min(TreeCountCap, pageCountCap/len(trees))+1))
+	totals, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[TreeTotals],
+		totalsSQL, roots, int64(min(TreeCountCap, pageCountCap/len(trees))+1))
 	for i := range totals {
 		trees[i].Totals = totals[i]
 	}

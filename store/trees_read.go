@@ -92,7 +92,7 @@ func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, er
 	if err != nil {
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
-	out, err := readRows[TreeRow](ctx, s, text, args...)
+	out, err := queryStructs[TreeRow](ctx, s, text, args...)
 	if err != nil {
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}

@@ -43,20 +43,20 @@ RETURNING ` + claimedColumns
 // row is damaged. One such job blocks its whole queue until it is listed in [ClaimRequest.Except]. Unclaimable bisects
 // with trial claims and rolls them all back.
 func (s *Store) Unclaimable(ctx context.Context, r ClaimRequest) ([]tree.ID, error) {
-	line, err := readRowsBy(ctx, s, pgx.RowTo[tree.ID], inLineSQL, r.Queue, r.WorkKinds, r.FinalizeKinds, int32(unclaimableLook))
+	line, err := queryAll(ctx, s, txOptions{}, pgx.RowTo[tree.ID], inLineSQL, r.Queue, r.WorkKinds, r.FinalizeKinds, int32(unclaimableLook))
 	if err != nil {
 		return nil, fmt.Errorf("look for jobs that cannot be claimed: %w", err)
 	}
 	line = slices.DeleteFunc(line, func(id tree.ID) bool { return slices.Contains(r.Except, id) })
 	var found []tree.ID
-	err = inParts(&s.most.trial, line, func(ids []tree.ID) error {
-		err := s.atomically(ctx, func(tx pgx.Tx) error {
+	err = inBatches(&stateOf[claimSizes](s).trial, line, func(ids []tree.ID) error {
+		err := s.transact(ctx, txOptions{}, func(tx pgx.Tx) error {
 			if _, err := tx.Exec(ctx, s.sql(tryClaimSQL), column(ids, func(id tree.ID) int64 { return int64(id) }), int64(r.WorkerID)); err != nil {
 				return err
 			}
-			return errUndo
+			return errRollback
 		})
-		if errors.Is(err, errUndo) {
+		if errors.Is(err, errRollback) {
 			return nil
 		}
 		return err
@@ -73,14 +73,12 @@ func (s *Store) Unclaimable(ctx context.Context, r ClaimRequest) ([]tree.ID, err
 }
 
 var (
-	// errUndo rolls back a trial transaction.
-	errUndo   = errors.New("undo")
 	errEnough = errors.New("enough")
 )
 
 var notHeld = regexp.MustCompile(`NOT (\w)\.held`)
 
-// but rewrites a claim statement to skip the jobs given to planOfClaim. If there are none, the text and therefore the
+// but rewrites a claim statement to skip the jobs given to claimOptions. If there are none, the text and therefore the
 // plan are unchanged.
 func but(text string, except []tree.ID) string {
 	if len(except) == 0 {
@@ -89,14 +87,22 @@ func but(text string, except []tree.ID) string {
 	return notHeld.ReplaceAllString(text, `NOT $1.held AND $1.id <> ALL (current_setting('coppice.except')::bigint[])`)
 }
 
-// planOfClaim returns the first step of a claim, which applies claimPlan and sets the jobs to skip.
-func planOfClaim(except []tree.ID) step {
+// claimOptions returns the options of a claim's transaction, which include the jobs to skip.
+func claimOptions(except []tree.ID) txOptions {
+	o := txOptions{plan: cachedPlan, commit: asyncCommit}
 	if len(except) == 0 {
-		return step{sql: claimPlan}
+		return o
 	}
 	ids := make([]string, len(except))
 	for i, id := range except {
 		ids[i] = strconv.FormatInt(int64(id), 10)
 	}
-	return step{sql: claimPlan + `, set_config('coppice.except', $1::text, true)`, args: []any{"{" + strings.Join(ids, ",") + "}"}}
+	o.set, o.setArgs = `set_config('coppice.except', $1::text, true)`, []any{"{" + strings.Join(ids, ",") + "}"}
+	return o
+}
+
+// claimSizes holds the batch sizes of the claim protocol.
+type claimSizes struct {
+	trial  BatchSize // jobs in a trial claim
+	unpark BatchSize // jobs unparked
 }

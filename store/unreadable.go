@@ -60,10 +60,10 @@ const previewSQL = `SELECT ` + claimedColumns + ` FROM {s}.jobs j WHERE j.id = A
 // Unreadable reads the next r.Limit jobs in line without claiming them, and returns an error for each one that a claim
 // could not read. List these in [ClaimRequest.Except].
 func (s *Store) Unreadable(ctx context.Context, r ClaimRequest) (found []*UnreadableError, err error) {
-	line, err := readRowsBy(ctx, s, pgx.RowTo[int64], inLineSQL, r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit+len(r.Except)))
+	line, err := s.queryIDs(ctx, inLineSQL, r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit+len(r.Except)))
 	line = slices.DeleteFunc(line, func(id int64) bool { return slices.Contains(r.Except, tree.ID(id)) })
 	if err == nil && len(line) > 0 {
-		err = s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(previewSQL), args: []any{line}, rows: func(rows pgx.Rows) error {
+		err = s.batch(ctx, txOptions{}, step{sql: s.sql(previewSQL), args: []any{line}, rows: func(rows pgx.Rows) error {
 			for found = nil; ; {
 				var unreadable *UnreadableError
 				if err := scanClaims(convertedRows{rows}, &r, false, new([]Claim)); !errors.As(err, &unreadable) {

@@ -34,11 +34,7 @@ var unservedSQL = `SELECT d.*, w.served FROM (
 // queue, or none of those that do has a handler for their kind, as after a deploy that left it out. Pauses
 // and limits are not looked at.
 func (s *Store) Unserved(ctx context.Context) ([]Unserved, error) {
-	rows, err := s.pool.Query(ctx, s.sql(unservedSQL))
-	if err != nil {
-		return nil, fmt.Errorf("list jobs that no worker can claim: %w", err)
-	}
-	out, err := pgx.CollectRows(rows, pgx.RowToStructByName[Unserved])
+	out, err := queryAll(ctx, s, adHoc(), pgx.RowToStructByName[Unserved], unservedSQL)
 	if err != nil {
 		return nil, fmt.Errorf("list jobs that no worker can claim: %w", err)
 	}
@@ -73,7 +69,7 @@ ORDER BY 1, 2, 3`
 // Unhandled lists the kinds at the front of these queues for which no live worker has a handler. It is cheap enough for
 // workers to call with their heartbeats; [Store.Unserved] examines all jobs.
 func (s *Store) Unhandled(ctx context.Context, queues []string) ([]Unhandled, error) {
-	out, err := readRows[Unhandled](ctx, s, unhandledSQL, queues, int32(unhandledLook))
+	out, err := queryStructs[Unhandled](ctx, s, unhandledSQL, queues, int32(unhandledLook))
 	if err != nil {
 		return nil, fmt.Errorf("list jobs without a handler: %w", err)
 	}

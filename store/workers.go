@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -31,7 +30,7 @@ const bornAt = `(extract(epoch FROM started_at) * 1000000)::bigint`
 // identifies one run of one process, and its creation time, for [Store.Beat]. If the schema is recreated or restored, a
 // live worker's id may be reused; the creation time tells the two apart.
 func (s *Store) Register(ctx context.Context, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
-	err = s.patiently(ctx, func(tx pgx.Tx) (err error) {
+	err = s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) (err error) {
 		id, born, err = s.register(ctx, tx, w)
 		return err
 	})
@@ -66,44 +65,20 @@ const beatSQL = `UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2
 func (s *Store) Beat(ctx context.Context, id tree.WorkerID, born int64, lease time.Duration, stopping bool, circuits ...CircuitReport) (bool, error) {
 	var tag pgconn.CommandTag
 	beat := func() error {
-		return s.withPromptConn(ctx, lease/9, func(conn *pgx.Conn) (err error) {
+		return s.withConn(ctx, txOptions{poolWait: max(lease/9, 1)}, func(conn *pgx.Conn) (err error) {
 			tag, err = conn.Exec(ctx, s.sql(beatSQL), int64(id), millis(lease), stopping, circuitsText(circuits), born)
 			return err
 		})
 	}
-	err := s.again(ctx, beat)
+	err := beat()
 	if IsUnencodable(err) {
 		circuits = asciiCircuits(circuits)
-		err = s.again(ctx, beat)
+		err = beat()
 	}
 	if err != nil {
 		return false, fmt.Errorf("renew lease: %w", err)
 	}
 	return tag.RowsAffected() == 1, nil
-}
-
-// withPromptConn runs f on a connection of the pool or, if none is free within the given time, on one of its
-// own. If the server allows no more connections, it waits for the pool after all.
-func (s *Store) withPromptConn(ctx context.Context, within time.Duration, f func(*pgx.Conn) error) error {
-	line, cancel := context.WithTimeout(ctx, within)
-	conn, err := s.pool.Acquire(line)
-	cancel()
-	if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
-		own, failed := s.connect(ctx)
-		if failed == nil {
-			defer func() { _ = own.Close(ctx) }()
-			return f(own)
-		}
-		if refusal := (*pgconn.PgError)(nil); !errors.As(failed, &refusal) {
-			return failed
-		}
-		conn, err = s.pool.Acquire(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	defer conn.Release()
-	return f(conn.Conn())
 }
 
 // unregisterSQL deletes one worker's row, using workers_pkey and jobs_running.
@@ -113,7 +88,7 @@ const unregisterSQL = `DELETE FROM {s}.workers WHERE id = $1::bigint
 // Unregister removes a worker that holds no jobs (jobs_running). Otherwise it leaves the row until the lease expires,
 // because a job must never refer to a missing worker.
 func (s *Store) Unregister(ctx context.Context, id tree.WorkerID) error {
-	err := s.pipe(ctx, step{sql: fixedPlan}, step{sql: s.sql(unregisterSQL), args: []any{int64(id)}})
+	err := s.batch(ctx, txOptions{}, step{sql: s.sql(unregisterSQL), args: []any{int64(id)}})
 	if err != nil {
 		return fmt.Errorf("unregister worker: %w", err)
 	}
@@ -124,8 +99,11 @@ func (s *Store) Unregister(ctx context.Context, id tree.WorkerID) error {
 // that time. A reaper removes such workers within seconds, unless it had to skip some of their jobs. It scans the small
 // tables workers and passes, without locks.
 func (s *Store) CountUnrescued(ctx context.Context) (n int, err error) {
-	err = s.pool.QueryRow(ctx, s.sql(`SELECT count(*) FROM {s}.workers WHERE `+leaseEnd+` < now() - interval '5 minutes'
-		AND NOT EXISTS (SELECT FROM {s}.passes WHERE name = 'rescue' AND started_at > now() - interval '5 minutes')`)).Scan(&n)
+	err = s.batch(ctx, adHoc(), step{
+		sql: s.sql(`SELECT count(*) FROM {s}.workers WHERE ` + leaseEnd + ` < now() - interval '5 minutes'
+		AND NOT EXISTS (SELECT FROM {s}.passes WHERE name = 'rescue' AND started_at > now() - interval '5 minutes')`),
+		rows: scanValue(&n),
+	})
 	if err != nil {
 		return 0, fmt.Errorf("count dead workers: %w", err)
 	}
@@ -135,8 +113,11 @@ func (s *Store) CountUnrescued(ctx context.Context) (n int, err error) {
 // ShortestLease returns the length of the shortest lease that any worker has; 0 if there is none. Reads the few rows of
 // workers; no locks.
 func (s *Store) ShortestLease(ctx context.Context) (lease time.Duration, err error) {
-	err = s.pool.QueryRow(ctx, s.sql(`SELECT coalesce(`+nanos("min(expires_at - beat_at)")+`, 0)
-		FROM {s}.workers WHERE isfinite(expires_at) AND expires_at > beat_at`)).Scan(&lease)
+	err = s.batch(ctx, adHoc(), step{
+		sql: s.sql(`SELECT coalesce(` + nanos("min(expires_at - beat_at)") + `, 0)
+		FROM {s}.workers WHERE isfinite(expires_at) AND expires_at > beat_at`),
+		rows: scanValue(&lease),
+	})
 	if err != nil {
 		return 0, fmt.Errorf("read the shortest lease: %w", err)
 	}

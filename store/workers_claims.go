@@ -51,12 +51,9 @@ func (s *Store) ClaimsOf(ctx context.Context, id tree.WorkerID, patience time.Du
 func (s *Store) claimsBetween(ctx context.Context, id tree.WorkerID, after, upTo int64, patience time.Duration) (claims []Holding, took time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	err = s.pipe(ctx, step{sql: fixedPlan}, cancelAfter(min(slowSearch, patience/2)), step{
+	err = s.batch(ctx, txOptions{}, cancelAfter(min(slowSearch, patience/2)), step{
 		sql: s.sql(claimsOfSQL), args: []any{int64(id), after, upTo},
-		rows: func(rows pgx.Rows) (err error) {
-			claims, err = pgx.CollectRows(rows, rowToHolding)
-			return err
-		},
+		rows: scanRows(&claims, rowToHolding),
 	}, addTime(&took))
 	return claims, took, err
 }
@@ -64,7 +61,7 @@ func (s *Store) claimsBetween(ctx context.Context, id tree.WorkerID, after, upTo
 // StillHeld returns the current state of those claims that the worker still holds, in the given order. Unlike
 // [Store.ClaimsOf], it reads only these jobs. It takes no locks.
 func (s *Store) StillHeld(ctx context.Context, id tree.WorkerID, claims []Holding) ([]Holding, error) {
-	claims, err := readRowsBy(ctx, s, rowToHolding, stillHeldSQL, int64(id),
+	claims, err := queryAll(ctx, s, txOptions{}, rowToHolding, stillHeldSQL, int64(id),
 		holdingIDs(claims), column(claims, func(h Holding) int64 { return h.Seq }))
 	if err != nil {
 		return nil, fmt.Errorf("look up claims: %w", err)

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"errors"
 	"math"
 	"time"
 
@@ -15,9 +14,6 @@ const (
 	firstSpan = 1 << 18
 	fastRange = 100 * time.Millisecond
 )
-
-// errSearchUnfinished is returned when a rangedSearch has used up its budget.
-var errSearchUnfinished = errors.New("an old snapshot slows the search for its jobs, which the next pass continues; see coppice doctor")
 
 // rangedSearch is the progress of such a search. It goes from the newest id down, because most dead entries are those of
 // recent jobs.
@@ -36,7 +32,8 @@ func (s *Store) searchRanges(ctx context.Context, r *rangedSearch, patience time
 	if r.span == 0 {
 		soon, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		if err := s.pipe(soon, step{sql: s.sql(`SELECT coalesce(pg_sequence_last_value({seq}), 1)`), rows: oneValue(&r.top)}); err != nil {
+		top := step{sql: s.sql(`SELECT coalesce(pg_sequence_last_value({seq}), 1)`), rows: scanValue(&r.top)}
+		if err := s.batch(soon, txOptions{plan: freePlan}, top); err != nil {
 			return err
 		}
 		r.upTo, r.span = math.MaxInt64, firstSpan

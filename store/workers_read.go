@@ -49,7 +49,7 @@ WHERE id > $1::bigint ORDER BY id LIMIT $2::integer`
 // Workers lists registered workers with ids above after, oldest first; zero starts at the beginning. Workers that
 // stopped cleanly are not listed. limit is 1 to MaxPage, or zero for DefaultPage.
 func (s *Store) Workers(ctx context.Context, after tree.WorkerID, limit int) ([]WorkerRow, error) {
-	out, err := readRows[WorkerRow](ctx, s, workersSQL, int64(after), int32(pageSize(limit)))
+	out, err := queryStructs[WorkerRow](ctx, s, workersSQL, int64(after), int32(pageSize(limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list workers: %w", err)
 	}

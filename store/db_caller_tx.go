@@ -10,26 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// scanner is what pgx.Rows and sql.Rows have in common.
-type scanner interface {
-	Next() bool
-	Scan(into ...any) error
-	Err() error
-}
-
-// scanAll calls one for every row.
-func scanAll(rows scanner, one func() error) error {
-	for rows.Next() {
-		if err := one(); err != nil {
-			return err
-		}
-	}
-	return rows.Err()
-}
-
 // Tx is the caller's pgx or database/sql transaction. Create one with [PgxTx] or [SQLTx].
 type Tx interface {
-	query(ctx context.Context, text string, args []any, rows func(scanner) error) error
+	query(ctx context.Context, text string, args []any, rows func(rowScanner) error) error
 	// guard runs f so that an error from it leaves the transaction unchanged.
 	guard(ctx context.Context, f func(Tx) error) error
 }
@@ -40,9 +23,43 @@ func PgxTx(tx pgx.Tx) Tx { return pgxTx{tx} }
 // SQLTx wraps a database/sql transaction. Any PostgreSQL driver works, because arrays are sent as text.
 func SQLTx(tx *sql.Tx) Tx { return sqlTx{tx} }
 
+// queryTx runs a statement in tx and passes its rows to read. The statement's placeholders must be expanded already.
+func queryTx(ctx context.Context, tx Tx, text string, args []any, read func(rowScanner) error) error {
+	return tx.query(ctx, text, args, read)
+}
+
+// withSavepoint runs f so that an error from it leaves tx unchanged.
+func withSavepoint(ctx context.Context, tx Tx, f func(Tx) error) error { return tx.guard(ctx, f) }
+
+// execTx expands a statement's placeholders, runs it in tx and ignores its rows.
+func (s *Store) execTx(ctx context.Context, tx Tx, text string, args ...any) error {
+	return tx.query(ctx, s.sql(text), args, discardRows)
+}
+
+// queryIDsTx expands the placeholders of a query that takes an array of ids and returns ids, and runs it in tx.
+func (s *Store) queryIDsTx(ctx context.Context, tx Tx, text string, of []int64) (out []int64, err error) {
+	err = tx.query(ctx, s.sql(text), []any{of}, func(rows rowScanner) error {
+		return forEachRow(rows, func() error {
+			var id int64
+			if err := rows.Scan(&id); err != nil {
+				return err
+			}
+			out = append(out, id)
+			return nil
+		})
+	})
+	return out, err
+}
+
+// unwrapPgx returns the transaction that was given to [PgxTx], and false for any other Tx.
+func unwrapPgx(tx Tx) (pgx.Tx, bool) {
+	t, ok := tx.(pgxTx)
+	return t.tx, ok
+}
+
 type pgxTx struct{ tx pgx.Tx }
 
-func (t pgxTx) query(ctx context.Context, text string, args []any, read func(scanner) error) error {
+func (t pgxTx) query(ctx context.Context, text string, args []any, read func(rowScanner) error) error {
 	return queryPgx(ctx, t.tx, text, args, read)
 }
 
@@ -50,7 +67,7 @@ func (t pgxTx) query(ctx context.Context, text string, args []any, read func(sca
 // pgx reports some failures only then.
 func queryPgx(ctx context.Context, on interface {
 	Query(ctx context.Context, text string, args ...any) (pgx.Rows, error)
-}, text string, args []any, read func(scanner) error,
+}, text string, args []any, read func(rowScanner) error,
 ) error {
 	rows, err := on.Query(ctx, text, args...)
 	if err != nil {
@@ -99,7 +116,7 @@ func inSavepoint(ctx context.Context, exec func(context.Context, string) error, 
 
 type sqlTx struct{ tx *sql.Tx }
 
-func (t sqlTx) query(ctx context.Context, text string, args []any, read func(scanner) error) (err error) {
+func (t sqlTx) query(ctx context.Context, text string, args []any, read func(rowScanner) error) (err error) {
 	plain := make([]any, len(args))
 	types := pgtype.NewMap()
 	for i, a := range args {
@@ -163,11 +180,24 @@ func asText(types *pgtype.Map, a any) (any, error) {
 	return string(buf), nil
 }
 
-// poolTx runs each statement in a transaction of its own, under the fixed plan, in one round trip.
+// autocommit returns a Tx that runs each statement once, in a transaction of its own under fixedPlan, in one round trip.
+func (s *Store) autocommit() Tx { return poolTx{s} }
+
 type poolTx struct{ s *Store }
 
-func (t poolTx) query(ctx context.Context, text string, args []any, read func(scanner) error) error {
-	return t.s.pipeOnce(ctx, begin, []step{{sql: fixedPlan}, {sql: text, args: args, rows: func(rows pgx.Rows) error { return read(rows) }}})
+func (t poolTx) query(ctx context.Context, text string, args []any, read func(rowScanner) error) error {
+	return t.s.batch(ctx, txOptions{retry: noRetry}, step{sql: text, args: args, rows: func(rows pgx.Rows) error { return read(rows) }})
 }
 
 func (t poolTx) guard(_ context.Context, f func(Tx) error) error { return f(t) }
+
+// onConn returns a Tx that sends each statement by itself on conn, without BEGIN or settings.
+func onConn(conn *pgx.Conn) Tx { return connTx{conn} }
+
+type connTx struct{ conn *pgx.Conn }
+
+func (t connTx) query(ctx context.Context, text string, args []any, read func(rowScanner) error) error {
+	return queryPgx(ctx, t.conn, text, args, read)
+}
+
+func (t connTx) guard(_ context.Context, f func(Tx) error) error { return f(t) }

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
@@ -38,8 +41,10 @@ func charset(name string) encoding.Encoding {
 	}[name]
 }
 
+// clientEncoding returns the connection's client_encoding.
 func clientEncoding(conn *pgx.Conn) string { return conn.PgConn().ParameterStatus("client_encoding") }
 
+// isASCII reports whether text has only ASCII characters.
 func isASCII[T ~string | ~[]byte](text T) bool {
 	for i := range len(text) {
 		if text[i] >= utf8.RuneSelf {
@@ -155,3 +160,24 @@ func (t convertingTx) Query(ctx context.Context, text string, args ...any) (pgx.
 	rows, err := t.Tx.Query(ctx, text, args...)
 	return inUTF8(t.Conn(), rows), err
 }
+
+// escapeNonASCII replaces non-ASCII characters with JSON \u escapes. In JSON these characters occur only in strings, where the
+// escapes are equivalent.
+func escapeNonASCII(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		switch {
+		case r < utf8.RuneSelf:
+			b.WriteRune(r)
+		case r < 0x10000:
+			fmt.Fprintf(&b, `\u%04x`, r)
+		default:
+			high, low := utf16.EncodeRune(r)
+			fmt.Fprintf(&b, `\u%04x\u%04x`, high, low)
+		}
+	}
+	return b.String()
+}
+
+// lastErrorLength bounds a last_error column, in characters of the database's encoding.
+const lastErrorLength = 500

@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-func TestPatienceLimitsEachTransactionAndNotTheSeries(t *testing.T) {
+func TestWithPatienceLimitsEachTransactionAndNotTheSeries(t *testing.T) {
 	t.Parallel()
 	pool, err := pgxpool.New(t.Context(), "")
 	require.NoError(t, err)

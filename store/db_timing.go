@@ -1,7 +1,6 @@
 package store
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -9,15 +8,6 @@ import (
 
 // While an old transaction holds its snapshot, the index entries of finished jobs remain, and a search that passes them
 // can take any time (docs/internals/sql.md, Old snapshots). These steps bound and measure such searches.
-
-// slowSearch is how long a search of jobs_running may take.
-const slowSearch = 2 * time.Second
-
-// searches is what a store remembers of slow searches from one rescue to the next.
-type searches struct {
-	unfinished   atomic.Pointer[rangedSearch]
-	rowlessSkips atomic.Int64 // searches for workers without a row that are left to skip, if positive
-}
 
 // cancelAfterSQL lowers statement_timeout to $1 milliseconds for the rest of the transaction.
 const cancelAfterSQL = `SELECT set_config('statement_timeout',

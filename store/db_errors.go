@@ -35,7 +35,8 @@ func serverError(err error) *pgconn.PgError {
 	}
 	return &pgconn.PgError{
 		Code: state.SQLState(), Severity: fields.Get('S'), Message: fields.Get('M'), Detail: fields.Get('D'), Hint: fields.Get('H'),
-		Where: fields.Get('W'), SchemaName: fields.Get('s'), TableName: fields.Get('t'), ColumnName: fields.Get('c'), ConstraintName: fields.Get('n'),
+		Where: fields.Get('W'), SchemaName: fields.Get('s'), TableName: fields.Get('t'), ColumnName: fields.Get('c'),
+		ConstraintName: fields.Get('n'),
 	}
 }
 
@@ -104,15 +105,15 @@ func IsRefused(err error) bool {
 	case "25", "26", "40", "53", "57", "58": // session state, a race or a server problem
 		return false
 	case "08", "0A", "28", "3D", "3F", "42", "55": // the role, tables or locks, unless raised by a trigger
-		return byTrigger(pg) && pg.Code != "55P03"
+		return raisedInFunction(pg) && pg.Code != "55P03"
 	}
 	return true
 }
 
-// byTrigger reports whether an error was raised inside a function, such as a trigger. The server may also list the
+// raisedInFunction reports whether an error was raised inside a function, such as a trigger. The server may also list the
 // statement's parameters (log_parameter_max_length_on_error) in the error context, alone or after the function, in the
 // language of lc_messages.
-func byTrigger(pg *pgconn.PgError) bool {
+func raisedInFunction(pg *pgconn.PgError) bool {
 	first, _, _ := strings.Cut(pg.Where, "\n")
 	return first != "" && !strings.Contains(first, "$1 = ")
 }
@@ -142,7 +143,7 @@ func IsStatementCancelled(err error) bool { return hasCode(err, "57014", "25P04"
 // IsServerAnswer reports whether err shows that the server is up and working: it refused, cancelled or
 // disallowed the statement, or a lock was taken. False for a connection that failed.
 func IsServerAnswer(err error) bool {
-	return IsRefused(err) || IsStatementCancelled(err) || IsRetryable(err) || IsLockedOut(err) || notAllowed(err) ||
+	return IsRefused(err) || IsStatementCancelled(err) || IsRetryable(err) || IsLockedOut(err) || isPermissionDenied(err) ||
 		errors.Is(err, errSearchUnfinished)
 }
 
@@ -171,12 +172,34 @@ func IsUnencodable(err error) bool { return hasCode(err, "22P05", "22021") }
 // IsLockedOut reports whether lock_timeout expired, NOWAIT found a lock held, or work was skipped because another
 // transaction keeps it locked. The blocked transaction had no effect.
 func IsLockedOut(err error) bool {
-	return errors.Is(err, errLocked) || lockTimedOut(err)
+	return errors.Is(err, errLocked) || isLockTimeout(err)
 }
 
-func lockTimedOut(err error) bool { return hasCode(err, "55P03") }
+// isLockTimeout reports whether lock_timeout expired or NOWAIT found a lock held.
+func isLockTimeout(err error) bool { return hasCode(err, "55P03") }
 
-// notAllowed reports whether the role lacks a privilege, such as membership in the role that owns the tables.
-func notAllowed(err error) bool { return hasCode(err, "42501") }
+// isPermissionDenied reports whether the role lacks a privilege, such as membership in the role that owns the tables.
+func isPermissionDenied(err error) bool { return hasCode(err, "42501") }
 
-func undefinedTable(err error) bool { return hasCode(err, "42P01") }
+// isUndefinedTable reports whether a table does not exist.
+func isUndefinedTable(err error) bool { return hasCode(err, "42P01") }
+
+// isItemError reports whether err may concern only one item of a batch, so the others should be tried without it.
+func isItemError(err error) bool {
+	return IsRefused(err) || IsStatementCancelled(err) || errors.Is(err, errTreeChanged) || errors.Is(err, errCounterMismatch)
+}
+
+// errLocked means that work was skipped because of another transaction's locks.
+var errLocked = errors.New("an open transaction keeps them locked; coppice doctor names it")
+
+// errTreeChanged means that a job died or ended between reading its tree and locking it.
+var errTreeChanged = errors.New("coppice: the tree changed during the restore; try again")
+
+// errCounterMismatch means that a tree's counters do not match its rows, so a restore would add to the damage.
+var errCounterMismatch = errors.New("coppice: the counters of the tree do not match its dead letters; run coppice doctor")
+
+// errSearchUnfinished means that the search for a lost worker's jobs has used up its time budget.
+var errSearchUnfinished = errors.New("an old snapshot slows the search for its jobs, which the next pass continues; see coppice doctor")
+
+// errRollback is returned from a transaction or savepoint in order to roll it back.
+var errRollback = errors.New("undo")
