@@ -78,14 +78,12 @@ const liveAboveSQL = `WITH RECURSIVE up AS (
 // watchAbove records the live finalizers that a canary step may unblock.
 func (s *Store) watchAbove(ctx context.Context, tx Tx, b *bulkRow, got *Restored) error {
 	above := slices.Clone(b.notes.Above)
-	err := queryTx(ctx, tx, s.sql(liveAboveSQL), []any{int64(b.ID), rootsOf(got)}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			err := rows.Scan(&id)
-			above = append(above, id)
-			return err
-		})
-	})
+	err := queryTx(ctx, tx, s.sql(liveAboveSQL), []any{int64(b.ID), rootsOf(got)}, eachRow(func(row rowScanner) error {
+		var id int64
+		err := row.Scan(&id)
+		above = append(above, id)
+		return err
+	}))
 	if err != nil {
 		return err
 	}
@@ -148,9 +146,7 @@ func (s *Store) judgeCanary(ctx context.Context, tx pgx.Tx, b *bulkRow) (time.Du
 		if err := queryTx(ctx, tx, notToTheEnd, nil, discardRows); err != nil {
 			return err
 		}
-		return queryTx(ctx, tx, s.sql(canarySQL), []any{int64(b.ID), trees, b.StartedAt, b.notes.Through, b.notes.Lost, b.Options.Only, b.notes.Above}, func(rows rowScanner) error {
-			return forEachRow(rows, func() error { return rows.Scan(&ended, &gone, &oneLive) })
-		})
+		return queryTx(ctx, tx, s.sql(canarySQL), []any{int64(b.ID), trees, b.StartedAt, b.notes.Through, b.notes.Lost, b.Options.Only, b.notes.Above}, scanTxRow(&ended, &gone, &oneLive))
 	})
 	if left <= 0 && IsStatementCancelled(err) { // it might time out on every check
 		b.State, b.Why = BulkStopped, fmt.Sprintf("canary timed out after %v; its result could not be read: %v", b.Canary.Within, err)

@@ -40,24 +40,22 @@ func (s *Store) nextEntries(ctx context.Context, tx pgx.Tx, b *bulkRow, limit in
 	} else if turn != nil {
 		f.setTrees(turn.Roots...)
 	} else if b.Filter == nil {
-		err = queryTx(ctx, PgxTx(tx), s.sql(namedNextSQL), []any{int64(b.ID), b.Done, int32(limit), f.except}, func(rows rowScanner) error {
-			return forEachRow(rows, func() error {
-				var id, root, seq *int64
-				var at *time.Time
-				var restores *int
-				var alone *bool
-				var tid Location
-				if err := rows.Scan(&id, &at, &root, &seq, &restores, &alone, &tid); err != nil {
-					return err
-				}
-				k := nextEntry{}
-				if id != nil {
-					k = nextEntry{DeadKey: DeadKey{FailedAt: *at, ID: tree.ID(*id)}, entryPlace: entryPlace{*root, *seq, *restores, *alone, tid}}
-				}
-				list = append(list, k)
-				return nil
-			})
-		})
+		err = queryTx(ctx, PgxTx(tx), s.sql(namedNextSQL), []any{int64(b.ID), b.Done, int32(limit), f.except}, eachRow(func(row rowScanner) error {
+			var id, root, seq *int64
+			var at *time.Time
+			var restores *int
+			var alone *bool
+			var tid Location
+			if err := row.Scan(&id, &at, &root, &seq, &restores, &alone, &tid); err != nil {
+				return err
+			}
+			k := nextEntry{}
+			if id != nil {
+				k = nextEntry{DeadKey: DeadKey{FailedAt: *at, ID: tree.ID(*id)}, entryPlace: entryPlace{*root, *seq, *restores, *alone, tid}}
+			}
+			list = append(list, k)
+			return nil
+		}))
 		return list, err
 	}
 	text, args, err := deadSQL(&f, DeadPage{After: b.cursor, OldestFirst: true}, limit, "d.id, d.failed_at, "+placeColumns)

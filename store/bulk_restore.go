@@ -93,14 +93,12 @@ func (s *Store) along(ctx context.Context, tx Tx, b *bulkRow, e *restoreEntries,
 	if err != nil {
 		return nil, err
 	}
-	return found, queryTx(ctx, tx, s.sql(text), args, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var root, n int64
-			err := rows.Scan(&root, &n)
-			found[root] = n
-			return err
-		})
-	})
+	return found, queryTx(ctx, tx, s.sql(text), args, eachRow(func(row rowScanner) error {
+		var root, n int64
+		err := row.Scan(&root, &n)
+		found[root] = n
+		return err
+	}))
 }
 
 // newTrees counts the restored trees that are new to the operation, using audit_tree. With Only, a tree may take many
@@ -111,9 +109,7 @@ func (s *Store) newTrees(ctx context.Context, tx Tx, b *bulkRow, got *Restored) 
 	}
 	err = queryTx(ctx, tx, s.sql(`SELECT count(*) FROM unnest($1::bigint[]) AS u(root) WHERE NOT EXISTS (
 			SELECT FROM {s}.audit a WHERE a.root_id = u.root AND a.action = 'restore' AND a.detail ->> 'bulk' = $2::bigint::text AND a.at <> now())`),
-		[]any{rootsOf(got), int64(b.ID)}, func(rows rowScanner) error {
-			return forEachRow(rows, func() error { return rows.Scan(&n) })
-		})
+		[]any{rootsOf(got), int64(b.ID)}, scanTxRow(&n))
 	return n, err
 }
 

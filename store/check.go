@@ -87,9 +87,7 @@ func (s *Store) Check(ctx context.Context, opts CheckOptions) (Report, error) {
 	limit = min(limit, MaxCheckRows)
 	var r Report
 	all := rules(opts.History)
-	steps := []step{{sql: checkSettings, rows: func(rows pgx.Rows) error {
-		return forEachRow(rows, func() error { return rows.Scan(&r.At) })
-	}}, {sql: noTimeoutsSQL}}
+	steps := []step{{sql: checkSettings, rows: scanRow(&r.At)}, {sql: noTimeoutsSQL}}
 	for _, rule := range all {
 		steps = append(steps, step{sql: s.sql(fmt.Sprintf(offendersSQL, rule.sql)), args: []any{limit}, rows: func(rows pgx.Rows) error {
 			f := Finding{Invariant: rule.invariant, Rule: rule.sentence}

@@ -38,16 +38,14 @@ func (s *Store) execTx(ctx context.Context, tx Tx, text string, args ...any) err
 
 // queryIDsTx expands the placeholders of a query that takes an array of ids and returns ids, and runs it in tx.
 func (s *Store) queryIDsTx(ctx context.Context, tx Tx, text string, of []int64) (out []int64, err error) {
-	err = tx.query(ctx, s.sql(text), []any{of}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			if err := rows.Scan(&id); err != nil {
-				return err
-			}
-			out = append(out, id)
-			return nil
-		})
-	})
+	err = tx.query(ctx, s.sql(text), []any{of}, eachRow(func(row rowScanner) error {
+		var id int64
+		if err := row.Scan(&id); err != nil {
+			return err
+		}
+		out = append(out, id)
+		return nil
+	}))
 	return out, err
 }
 

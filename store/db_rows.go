@@ -44,6 +44,11 @@ func scanRows[T any](into *[]T, scan pgx.RowToFunc[T]) func(pgx.Rows) error {
 	}
 }
 
+// scanRow returns a reader that scans the columns of a step's row. If there is no row, the targets are unchanged.
+func scanRow(into ...any) func(pgx.Rows) error {
+	return func(rows pgx.Rows) error { return scanTxRow(into...)(rows) }
+}
+
 // scanFound returns a reader that records whether a statement returned a row.
 func scanFound(found *bool) func(pgx.Rows) error {
 	return func(rows pgx.Rows) error {
@@ -78,6 +83,16 @@ func forEachRow(rows rowScanner, one func() error) error {
 	return rows.Err()
 }
 
+// eachRow returns a reader for queryTx that calls one for every row.
+func eachRow(one func(row rowScanner) error) func(rowScanner) error {
+	return func(rows rowScanner) error { return forEachRow(rows, func() error { return one(rows) }) }
+}
+
+// scanTxRow is scanRow for queryTx.
+func scanTxRow(into ...any) func(rowScanner) error {
+	return eachRow(func(row rowScanner) error { return row.Scan(into...) })
+}
+
 // discardRows reads all rows and ignores them.
 func discardRows(rows rowScanner) error {
 	for rows.Next() {
@@ -86,11 +101,7 @@ func discardRows(rows rowScanner) error {
 }
 
 // scanIDArray returns a reader for one row with one bigint[].
-func scanIDArray(ids *[]int64) func(rowScanner) error {
-	return func(rows rowScanner) error {
-		return forEachRow(rows, func() error { return rows.Scan(idArray{ids}) })
-	}
-}
+func scanIDArray(ids *[]int64) func(rowScanner) error { return scanTxRow(idArray{ids}) }
 
 // idArray scans a bigint[] from pgx, which provides numbers, or from database/sql, which provides text.
 type idArray struct{ into *[]int64 }

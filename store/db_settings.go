@@ -141,9 +141,7 @@ var currentSettingsSQL = regexp.MustCompile(`set_config\(('\w+'), '[^']*', true\
 // withFixedPlan runs f in the caller's transaction under the fixed plan, then restores the caller's settings.
 func withFixedPlan(ctx context.Context, tx Tx, f func() error) error {
 	var was string
-	err := tx.query(ctx, currentSettingsSQL, nil, func(rows rowScanner) error {
-		return forEachRow(rows, func() error { return rows.Scan(&was) })
-	})
+	err := tx.query(ctx, currentSettingsSQL, nil, scanTxRow(&was))
 	if err != nil {
 		return err
 	}

@@ -74,10 +74,7 @@ func (s *Store) PlanDelete(ctx context.Context, f DeadFilter) (plan DeletePlan, 
 		some := f.someDead(int(min(plan.Matched, DeletePlanEntries)), "d.id, d.parent_id, d.pending, d.dead, d.kept").PlaceholderFormat(sq.Question)
 		return sq.Select("count(*)", "count(*) FILTER (WHERE d.pending > 0)", freed, "count(*) FILTER (WHERE d.kept AND d.pending = 0)", orphansLeft).
 			PlaceholderFormat(sq.Dollar).PrefixExpr(sq.ConcatExpr("WITH d AS MATERIALIZED (", some, ")")).From("d").ToSql()
-	}, func(rows pgx.Rows) error {
-		_, err := pgx.ForEachRow(rows, []any{&looked, &plan.LiveChildren, &plan.Finalizers, &plan.Kept, &plan.Orphans}, func() error { return nil })
-		return err
-	})
+	}, scanRow(&looked, &plan.LiveChildren, &plan.Finalizers, &plan.Kept, &plan.Orphans))
 	if err != nil {
 		return plan, fmt.Errorf("plan a delete of dead letters: %w", err)
 	}

@@ -207,9 +207,7 @@ func (s *Store) edit(ctx context.Context, tx Tx, change string, id tree.ID, edit
 	found, edited := 0, 0
 	err := queryTx(ctx, tx, s.sql(change), []any{
 		int64(id), args, edit.Tags != nil, tags, priority, attempts, by.Actor, orNull(by.Reason), orNull(edit.StepDone), result,
-	}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error { return rows.Scan(&found, &edited) })
-	})
+	}, scanTxRow(&found, &edited))
 	switch {
 	case err != nil:
 	case found == 0:
@@ -268,10 +266,7 @@ func (s *Store) KeepDead(ctx context.Context, ids []tree.ID, keep bool, by By) (
 		err = s.batch(ctx, txOptions{lockWait: briefWait}, change, step{
 			sql:  s.sql(`SELECT count(*), coalesce(min(d.id), 0) FROM {s}.dead_jobs d WHERE d.id = ANY ($1::bigint[]) AND d.kept <> $2::boolean`), // by dead_jobs_pkey
 			args: []any{asked, keep},
-			rows: func(rows pgx.Rows) error {
-				_, err := pgx.ForEachRow(rows, []any{&left, &first}, func() error { return nil })
-				return err
-			},
+			rows: scanRow(&left, &first),
 		})
 	}
 	switch {

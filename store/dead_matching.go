@@ -69,13 +69,11 @@ func (s *Store) matching(ctx context.Context, tx Tx, f *DeadFilter, ids []int64)
 		return nil, err
 	}
 	match := make(map[int64]bool, len(ids))
-	err = queryTx(ctx, tx, s.sql(text), args, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			err := rows.Scan(&id)
-			match[id] = true
-			return err
-		})
-	})
+	err = queryTx(ctx, tx, s.sql(text), args, eachRow(func(row rowScanner) error {
+		var id int64
+		err := row.Scan(&id)
+		match[id] = true
+		return err
+	}))
 	return match, err
 }

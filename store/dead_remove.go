@@ -102,24 +102,22 @@ func (s *Store) removeLocked(ctx context.Context, tx Tx, ids []int64, why *remov
 	}
 	slices.Sort(ids)
 	var parents, inner, leaves []int64
-	err := queryTx(ctx, tx, s.sql(deadPlacesSQL), []any{ids}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id, parent int64
-			var has bool
-			if err := rows.Scan(&id, &parent, &has); err != nil {
-				return err
-			}
-			if parent != 0 {
-				parents = append(parents, parent)
-			}
-			if has {
-				inner = append(inner, id)
-			} else {
-				leaves = append(leaves, id)
-			}
-			return nil
-		})
-	})
+	err := queryTx(ctx, tx, s.sql(deadPlacesSQL), []any{ids}, eachRow(func(row rowScanner) error {
+		var id, parent int64
+		var has bool
+		if err := row.Scan(&id, &parent, &has); err != nil {
+			return err
+		}
+		if parent != 0 {
+			parents = append(parents, parent)
+		}
+		if has {
+			inner = append(inner, id)
+		} else {
+			leaves = append(leaves, id)
+		}
+		return nil
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -131,15 +129,13 @@ func (s *Store) removeLocked(ctx context.Context, tx Tx, ids []int64, why *remov
 		lock, queue = skipLocked, &why.queue
 	}
 	live := map[int64]bool{}
-	err = queryTx(ctx, tx, s.sql(lockParentsSQL+lock+`) AS l`), []any{parents}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			var waits bool
-			err := rows.Scan(&id, &waits)
-			live[id] = waits
-			return err
-		})
-	})
+	err = queryTx(ctx, tx, s.sql(lockParentsSQL+lock+`) AS l`), []any{parents}, eachRow(func(row rowScanner) error {
+		var id int64
+		var waits bool
+		err := row.Scan(&id, &waits)
+		live[id] = waits
+		return err
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -198,18 +194,16 @@ func (s *Store) lockDoomed(ctx context.Context, tx Tx, ids []int64, queue *strin
 	if len(ids) == 0 {
 		return out, nil
 	}
-	err := queryTx(ctx, tx, s.sql(lockDoomedSQL+lock+`) AS d`), []any{ids, queue}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var d doomed
-			var due *bool
-			if err := rows.Scan(&d.id, &d.root, &d.parent, &d.pending, &d.dead, &due); err != nil {
-				return err
-			}
-			d.due = due != nil && *due
-			out[d.id] = d
-			return nil
-		})
-	})
+	err := queryTx(ctx, tx, s.sql(lockDoomedSQL+lock+`) AS d`), []any{ids, queue}, eachRow(func(row rowScanner) error {
+		var d doomed
+		var due *bool
+		if err := row.Scan(&d.id, &d.root, &d.parent, &d.pending, &d.dead, &due); err != nil {
+			return err
+		}
+		d.due = due != nil && *due
+		out[d.id] = d
+		return nil
+	}))
 	return out, err
 }
 
@@ -235,14 +229,12 @@ func (s *Store) parentsAway(ctx context.Context, tx Tx, parents, past []int64) (
 	if len(parents) == 0 {
 		return away, nil
 	}
-	err := queryTx(ctx, tx, s.sql(parentsAwaySQL), []any{parents, past}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			err := rows.Scan(&id)
-			away[id] = true
-			return err
-		})
-	})
+	err := queryTx(ctx, tx, s.sql(parentsAwaySQL), []any{parents, past}, eachRow(func(row rowScanner) error {
+		var id int64
+		err := row.Scan(&id)
+		away[id] = true
+		return err
+	}))
 	return away, err
 }
 
@@ -310,20 +302,18 @@ func (s *Store) removeDecided(ctx context.Context, tx Tx, r removable, why *remo
 		}
 	}
 	args := []any{gone, told, above, back, why.action, why.by.Actor, orNull(why.by.Reason)}
-	err = queryTx(ctx, tx, s.sql(removeSQL), args, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var parent *int64
-			var state, queue *string
-			if err := rows.Scan(&out.Entries, &parent, &state, &queue); err != nil || parent == nil || !r.live[*parent] {
-				return err
-			}
-			if tree.State(*state) != tree.Waiting {
-				out.Woken = append(out.Woken, *queue)
-				out.Resumed++
-			}
-			return nil
-		})
-	})
+	err = queryTx(ctx, tx, s.sql(removeSQL), args, eachRow(func(row rowScanner) error {
+		var parent *int64
+		var state, queue *string
+		if err := row.Scan(&out.Entries, &parent, &state, &queue); err != nil || parent == nil || !r.live[*parent] {
+			return err
+		}
+		if tree.State(*state) != tree.Waiting {
+			out.Woken = append(out.Woken, *queue)
+			out.Resumed++
+		}
+		return nil
+	}))
 	slices.Sort(out.Woken)
 	out.Woken = slices.Compact(out.Woken)
 	return out, err

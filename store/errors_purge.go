@@ -43,9 +43,7 @@ func (s *Store) PurgeErrors(ctx context.Context, keep time.Duration, after tree.
 		gone, last := 0, next
 		err = s.batch(ctx, txOptions{}, step{
 			sql: s.sql(purgeErrorsSQL), args: []any{int64(next), microsUp(keep), int32(n)},
-			rows: func(rows pgx.Rows) error {
-				return forEachRow(rows, func() error { return rows.Scan(&gone, &seen, &last) })
-			},
+			rows: scanRow(&gone, &seen, &last),
 		})
 		if err != nil {
 			return 0, err

@@ -147,9 +147,7 @@ func (s *Store) tellWaits(ctx context.Context, on Tx, parent tree.ID, err error)
 		return err
 	}
 	text := s.sql(`SELECT (` + aboveSQL + `), EXISTS (` + groupSQL + ` AND r.state = 'running' AND r.id < j.id)`)
-	return errors.Join(err, queryTx(ctx, on, text, []any{int64(parent), int64(held.ID)}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error { return rows.Scan(&held.Waits, &held.Behind) })
-	}))
+	return errors.Join(err, queryTx(ctx, on, text, []any{int64(parent), int64(held.ID)}, scanTxRow(&held.Waits, &held.Behind)))
 }
 
 // aboveSQL reports whether job $2 is job $1 or one of its ancestors. It uses jobs_pkey and takes no locks.
@@ -174,10 +172,7 @@ func (s *Store) WaitsFor(ctx context.Context, id tree.ID, running Fence) (waits 
 	err = s.batch(ctx, txOptions{}, step{
 		sql:  s.sql(`SELECT EXISTS (SELECT FROM {s}.jobs WHERE id = $1::bigint AND claim_seq = $3::bigint) AND ((` + aboveSQL + `) OR EXISTS (` + groupSQL + `))`),
 		args: []any{int64(running.ID), int64(id), running.Seq},
-		rows: func(rows pgx.Rows) error {
-			_, err := pgx.ForEachRow(rows, []any{&waits}, func() error { return nil })
-			return err
-		},
+		rows: scanRow(&waits),
 	})
 	if err != nil {
 		return false, fmt.Errorf("read what job %d waits for: %w", id, err)

@@ -83,9 +83,7 @@ func (s *Store) SetLimit(ctx context.Context, key string, limit Limit, by By) er
 func (s *Store) LimitOf(ctx context.Context, key string) (l Limit, err error) {
 	err = s.batch(ctx, adHoc(), step{
 		sql: s.sql(`SELECT coalesce(max_running, 0), coalesce(rate, 0), burst FROM {s}.limits WHERE key = $1::text`), args: []any{key},
-		rows: func(rows pgx.Rows) error {
-			return forEachRow(rows, func() error { return rows.Scan(&l.MaxRunning, &l.Rate, &l.Burst) })
-		},
+		rows: scanRow(&l.MaxRunning, &l.Rate, &l.Burst),
 	})
 	if err != nil {
 		return l, fmt.Errorf("read the limit %q: %w", key, err)

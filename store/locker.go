@@ -67,16 +67,14 @@ const lockerSQL = `
 
 // lockerOf identifies the transaction that keeps a job locked, after a lock timeout.
 func (s *Store) lockerOf(ctx context.Context, tx Tx, id int64) (l Locker, err error) {
-	err = queryTx(ctx, tx, s.sql(lockerSQL), []any{id, 0.0}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var since *time.Time
-			err := rows.Scan(&l.PID, &l.Role, &since)
-			if since != nil {
-				l.Since = *since
-			}
-			return err
-		})
-	})
+	err = queryTx(ctx, tx, s.sql(lockerSQL), []any{id, 0.0}, eachRow(func(row rowScanner) error {
+		var since *time.Time
+		err := row.Scan(&l.PID, &l.Role, &since)
+		if since != nil {
+			l.Since = *since
+		}
+		return err
+	}))
 	return l, err
 }
 

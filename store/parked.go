@@ -140,10 +140,7 @@ func (s *Store) PassOnCapacity(ctx context.Context, queue string) ([]string, err
 	look := newLooking()
 	for range carefulRounds {
 		var some bool
-		err := s.batch(ctx, claimOptions(nil), step{sql: s.sql(`SELECT ` + madeRoom), args: []any{queue}, rows: func(rows pgx.Rows) error {
-			_, err := pgx.ForEachRow(rows, []any{&some}, func() error { return nil })
-			return err
-		}})
+		err := s.batch(ctx, claimOptions(nil), step{sql: s.sql(`SELECT ` + madeRoom), args: []any{queue}, rows: scanRow(&some)})
 		if err == nil && some {
 			err = inBatchesUpTo(ctx, &stateOf[claimSizes](s).unpark, unparkMost, func(most int) (int, error) { // once per round
 				return unparkMost, s.batch(ctx, claimOptions(nil),

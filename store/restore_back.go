@@ -377,18 +377,16 @@ func (s *Store) countLeft(ctx context.Context, tx Tx, look *survey, roots []int6
 	}
 	return queryTx(ctx, tx, s.sql(`SELECT u.root, d.n FROM unnest($1::bigint[]) AS u(root)
 		CROSS JOIN LATERAL (SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.root_id = u.root) d WHERE d.n > 0`),
-		[]any{roots}, func(rows rowScanner) error {
-			return forEachRow(rows, func() error {
-				var root int64
-				var n int
-				err := rows.Scan(&root, &n)
-				if out.Left += n; look.detached[root] {
-					out.apart = append(out.apart, root)
-				}
-				if look.only != nil {
-					out.parts[root] = n
-				}
-				return err
-			})
-		})
+		[]any{roots}, eachRow(func(row rowScanner) error {
+			var root int64
+			var n int
+			err := row.Scan(&root, &n)
+			if out.Left += n; look.detached[root] {
+				out.apart = append(out.apart, root)
+			}
+			if look.only != nil {
+				out.parts[root] = n
+			}
+			return err
+		}))
 }

@@ -81,13 +81,11 @@ func scanPlaces(each func(id int64, at entryPlace)) func(rowScanner) error {
 	var id int64
 	var at entryPlace
 	fields := append([]any{&id}, at.fields()...)
-	return func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			err := rows.Scan(fields...)
-			each(id, at)
-			return err
-		})
-	}
+	return eachRow(func(row rowScanner) error {
+		err := row.Scan(fields...)
+		each(id, at)
+		return err
+	})
 }
 
 // branched omits single-job trees, which need no further lookups. restoreSQL checks their versions, so it detects one
@@ -178,15 +176,13 @@ func (s *Store) sizes(ctx context.Context, tx Tx, roots []int64, limit int32) (m
 	if len(roots) == 0 {
 		return size, nil
 	}
-	return size, queryTx(ctx, tx, s.sql(sizesSQL), []any{roots, limit}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var root int64
-			var n int
-			err := rows.Scan(&root, &n)
-			size[root] = n
-			return err
-		})
-	})
+	return size, queryTx(ctx, tx, s.sql(sizesSQL), []any{roots, limit}, eachRow(func(row rowScanner) error {
+		var root int64
+		var n int
+		err := row.Scan(&root, &n)
+		size[root] = n
+		return err
+	}))
 }
 
 // weary finds a job that died too often in each tree that has stopped entries. Such a job would be restored with those
@@ -199,14 +195,12 @@ func (s *Store) weary(ctx context.Context, tx Tx, e *restoreEntries) (map[int64]
 		return nil, nil
 	}
 	weary := map[int64]int64{}
-	return weary, queryTx(ctx, tx, s.sql(wearySQL), []any{roots}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var root, id int64
-			err := rows.Scan(&root, &id)
-			weary[root] = id
-			return err
-		})
-	})
+	return weary, queryTx(ctx, tx, s.sql(wearySQL), []any{roots}, eachRow(func(row rowScanner) error {
+		var root, id int64
+		err := row.Scan(&root, &id)
+		weary[root] = id
+		return err
+	}))
 }
 
 // often reports whether an entry died too often, or was stopped along with a job that did.

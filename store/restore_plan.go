@@ -161,14 +161,12 @@ func (s *Store) planSteps(ctx context.Context, tx pgx.Tx, f *DeadFilter, plan *R
 		return err
 	}
 	plan.HalfDone, plan.InFlight = nil, 0
-	return queryTx(ctx, PgxTx(tx), s.sql(text), args, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var h HalfDone
-			err := rows.Scan(&h.ID, &h.Step, &plan.InFlight)
-			plan.HalfDone = append(plan.HalfDone, h)
-			return err
-		})
-	})
+	return queryTx(ctx, PgxTx(tx), s.sql(text), args, eachRow(func(row rowScanner) error {
+		var h HalfDone
+		err := row.Scan(&h.ID, &h.Step, &plan.InFlight)
+		plan.HalfDone = append(plan.HalfDone, h)
+		return err
+	}))
 }
 
 // planRestore plans a restore within a snapshot. places corresponds to ids, or is nil if not known.
@@ -208,33 +206,31 @@ func (s *Store) planRestore(ctx context.Context, tx Tx, ids []tree.ID, places []
 	for _, p := range takers {
 		look.suspend(p, &out.Restored)
 	}
-	err = queryTx(ctx, tx, s.sql(planSQL), append(args, awaits, o.Delay+o.Spread > 0), func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var what, waiting, keys, held int
-			var id, n int64
-			var key *string // a dedup key or a step name
-			if err := rows.Scan(&what, &id, &n, &waiting, &keys, &held, &key); err != nil {
-				return err
-			}
-			switch what {
-			case 1:
-				out.Trees, out.Jobs, out.Waiting = int(id), int(n), waiting
-				out.Keys += keys
-				out.KeysHeld += held
-			case 2:
-				out.Sample = append(out.Sample, tree.ID(id))
-			case 4:
-				out.HalfDone, out.InFlight = append(out.HalfDone, HalfDone{ID: tree.ID(id), Step: *key}), int(n)
-			case 5:
-				out.KeysShared = int(id)
-			case 6:
-				out.Groups = int(n)
-			default:
-				out.HeldKeys = append(out.HeldKeys, HeldKey{ID: tree.ID(id), Key: *key, By: tree.ID(n)})
-			}
-			return nil
-		})
-	})
+	err = queryTx(ctx, tx, s.sql(planSQL), append(args, awaits, o.Delay+o.Spread > 0), eachRow(func(row rowScanner) error {
+		var what, waiting, keys, held int
+		var id, n int64
+		var key *string // a dedup key or a step name
+		if err := row.Scan(&what, &id, &n, &waiting, &keys, &held, &key); err != nil {
+			return err
+		}
+		switch what {
+		case 1:
+			out.Trees, out.Jobs, out.Waiting = int(id), int(n), waiting
+			out.Keys += keys
+			out.KeysHeld += held
+		case 2:
+			out.Sample = append(out.Sample, tree.ID(id))
+		case 4:
+			out.HalfDone, out.InFlight = append(out.HalfDone, HalfDone{ID: tree.ID(id), Step: *key}), int(n)
+		case 5:
+			out.KeysShared = int(id)
+		case 6:
+			out.Groups = int(n)
+		default:
+			out.HeldKeys = append(out.HeldKeys, HeldKey{ID: tree.ID(id), Key: *key, By: tree.ID(n)})
+		}
+		return nil
+	}))
 	if err != nil {
 		return err
 	}
@@ -252,17 +248,15 @@ func (s *Store) planRestore(ctx context.Context, tx Tx, ids []tree.ID, places []
 		return err
 	}
 	if len(look.detached) > 0 {
-		err := queryTx(ctx, tx, s.sql(countDetachedSQL), []any{sortedKeys(look.detached)}, func(rows rowScanner) error {
-			return forEachRow(rows, func() error {
-				var top int64
-				var n int
-				err := rows.Scan(&top, &n)
-				if _, counted := slices.BinarySearch(out.Roots, tree.ID(look.dead[top].root)); !counted { // with its former tree
-					out.Left += n
-				}
-				return err
-			})
-		})
+		err := queryTx(ctx, tx, s.sql(countDetachedSQL), []any{sortedKeys(look.detached)}, eachRow(func(row rowScanner) error {
+			var top int64
+			var n int
+			err := row.Scan(&top, &n)
+			if _, counted := slices.BinarySearch(out.Roots, tree.ID(look.dead[top].root)); !counted { // with its former tree
+				out.Left += n
+			}
+			return err
+		}))
 		if err != nil {
 			return err
 		}
@@ -279,16 +273,14 @@ func (s *Store) planReopened(ctx context.Context, tx Tx, ids []int64, out *Resto
 	}
 	return queryTx(ctx, tx, s.sql(`SELECT h.id, h.dedup_key, coalesce(j.id, 0) FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT id, dedup_key FROM {s}.history h WHERE h.id = u.id AND h.dedup_key IS NOT NULL LIMIT 1) h
-		LEFT JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.dedup_key = h.dedup_key) j ON true`), []any{ids}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var k HeldKey
-			err := rows.Scan(&k.ID, &k.Key, &k.By)
-			out.Keys++
-			if k.By != 0 {
-				out.KeysHeld++
-				out.HeldKeys = append(out.HeldKeys, k)
-			}
-			return err
-		})
-	})
+		LEFT JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.dedup_key = h.dedup_key) j ON true`), []any{ids}, eachRow(func(row rowScanner) error {
+		var k HeldKey
+		err := row.Scan(&k.ID, &k.Key, &k.By)
+		out.Keys++
+		if k.By != 0 {
+			out.KeysHeld++
+			out.HeldKeys = append(out.HeldKeys, k)
+		}
+		return err
+	}))
 }

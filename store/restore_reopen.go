@@ -67,14 +67,12 @@ func (s *Store) moves(ctx context.Context, tx Tx, look *survey) (moved []int64, 
 		}
 	}
 	picked, _ := look.pick()
-	err = queryTx(ctx, tx, s.sql(`WITH RECURSIVE `+pickedSQL+` SELECT id FROM below`), picked, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			err := rows.Scan(&id)
-			moved = append(moved, id)
-			return err
-		})
-	})
+	err = queryTx(ctx, tx, s.sql(`WITH RECURSIVE `+pickedSQL+` SELECT id FROM below`), picked, eachRow(func(row rowScanner) error {
+		var id int64
+		err := row.Scan(&id)
+		moved = append(moved, id)
+		return err
+	}))
 	slices.Sort(moved)
 	return slices.Compact(moved), err
 }
@@ -106,9 +104,7 @@ func (s *Store) detach(ctx context.Context, tx Tx, look *survey, by By, out *Res
 	if len(away) != len(parents) {
 		return errTreeChanged // a parent was reopened meanwhile
 	}
-	err = queryTx(ctx, tx, s.sql(detachSQL), []any{tops, by.Actor, orNull(by.Reason)}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error { return rows.Scan(&out.Detached) })
-	})
+	err = queryTx(ctx, tx, s.sql(detachSQL), []any{tops, by.Actor, orNull(by.Reason)}, scanTxRow(&out.Detached))
 	if err == nil && out.Detached != len(tops) {
 		err = errTreeChanged
 	}
@@ -181,21 +177,19 @@ func (s *Store) reopen(ctx context.Context, tx Tx, look *survey, o RestoreOption
 		held[i] = heldBy(look.past[id].parent)
 		look.live[id] = &liveParent{id: id, waits: true, held: held[i]}
 	}
-	err := queryTx(ctx, tx, s.sql(reopenSQL), []any{ids, by.Actor, orNull(by.Reason), orNull(o.bulk), held, o.judged}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var got liveParent
-			var key bool
-			if err := rows.Scan(&got.id, &got.root, &got.dead, &key, &got.queue); err != nil {
-				return err
-			}
-			p := look.live[got.id]
-			p.root, p.dead, p.queue = got.root, got.dead, got.queue
-			if out.Reopened++; key {
-				out.Keys++
-			}
-			return nil
-		})
-	})
+	err := queryTx(ctx, tx, s.sql(reopenSQL), []any{ids, by.Actor, orNull(by.Reason), orNull(o.bulk), held, o.judged}, eachRow(func(row rowScanner) error {
+		var got liveParent
+		var key bool
+		if err := row.Scan(&got.id, &got.root, &got.dead, &key, &got.queue); err != nil {
+			return err
+		}
+		p := look.live[got.id]
+		p.root, p.dead, p.queue = got.root, got.dead, got.queue
+		if out.Reopened++; key {
+			out.Keys++
+		}
+		return nil
+	}))
 	if err != nil {
 		return err
 	}
@@ -216,15 +210,13 @@ func (s *Store) reopenResults(ctx context.Context, tx Tx, look *survey, ids []in
 		roots[i] = look.live[id].root
 		found[look.past[id].parent]++
 	}
-	err := queryTx(ctx, tx, s.sql(reopenResultsSQL), []any{ids, roots}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			var kept int
-			err := rows.Scan(&id, &kept)
-			found[id] += kept
-			return err
-		})
-	})
+	err := queryTx(ctx, tx, s.sql(reopenResultsSQL), []any{ids, roots}, eachRow(func(row rowScanner) error {
+		var id int64
+		var kept int
+		err := row.Scan(&id, &kept)
+		found[id] += kept
+		return err
+	}))
 	if err == nil && slices.ContainsFunc(ids, func(id int64) bool { return found[id] < look.past[id].completed }) {
 		return errTreeChanged // the history was purged meanwhile
 	}
@@ -249,9 +241,7 @@ func (s *Store) reopenAbove(ctx context.Context, tx Tx, look *survey, ids []int6
 		return nil
 	}
 	updated := 0
-	err := queryTx(ctx, tx, s.sql(reopenAboveSQL), []any{parents, children}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error { return rows.Scan(&updated) })
-	})
+	err := queryTx(ctx, tx, s.sql(reopenAboveSQL), []any{parents, children}, scanTxRow(&updated))
 	if err == nil && updated != len(distinct) {
 		return errTreeChanged
 	}

@@ -59,15 +59,13 @@ func (s *Store) restoreSingles(ctx context.Context, tx Tx, e restoreEntries, roo
 		args = append(args, string(detail))
 	}
 	args = append(args, column(places, func(at entryPlace) pgtype.TID { return at.tid.tid() }))
-	err := queryTx(ctx, tx, s.sql(restoreSinglesSQL), args, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var queue string
-			var jobs int
-			err := rows.Scan(&queue, &jobs, &out.Keys)
-			out.Woken, out.Jobs = append(out.Woken, queue), out.Jobs+jobs
-			return err
-		})
-	})
+	err := queryTx(ctx, tx, s.sql(restoreSinglesSQL), args, eachRow(func(row rowScanner) error {
+		var queue string
+		var jobs int
+		err := row.Scan(&queue, &jobs, &out.Keys)
+		out.Woken, out.Jobs = append(out.Woken, queue), out.Jobs+jobs
+		return err
+	}))
 	if err != nil {
 		return nil, err
 	}

@@ -60,14 +60,12 @@ func (s *Store) decideAll(ctx context.Context, tx Tx, look *survey, e restoreEnt
 }
 
 func (s *Store) halfDone(ctx context.Context, tx Tx, args []any) (ids []int64, err error) {
-	err = queryTx(ctx, tx, s.sql(halfDoneSQL), args, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			err := rows.Scan(&id)
-			ids = append(ids, id)
-			return err
-		})
-	})
+	err = queryTx(ctx, tx, s.sql(halfDoneSQL), args, eachRow(func(row rowScanner) error {
+		var id int64
+		err := row.Scan(&id)
+		ids = append(ids, id)
+		return err
+	}))
 	slices.Sort(ids)
 	return ids, err
 }

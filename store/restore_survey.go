@@ -172,24 +172,22 @@ func (s *Store) survey(ctx context.Context, tx Tx, e restoreEntries, roots []int
 		slices.Sort(unknown)
 		unknown = slices.Compact(unknown)
 		climb = nil
-		err := queryTx(ctx, tx, s.sql(placesSQL), []any{unknown, o.Reopen}, func(rows rowScanner) error {
-			return forEachRow(rows, func() error {
-				var p ended
-				var live bool
-				if err := rows.Scan(&p.id, &live, &p.state, &p.parent, &p.root, &p.dead, &p.completed, &p.kept, &p.halfDone); err != nil {
-					return err
-				}
-				lock[p.id], placed[p.id] = struct{}{}, struct{}{}
-				if live {
-					return nil
-				}
-				look.past[p.id] = &p
-				if o.Reopen && p.state == tree.Completed && isNew(p.parent) {
-					climb = append(climb, p.parent)
-				}
+		err := queryTx(ctx, tx, s.sql(placesSQL), []any{unknown, o.Reopen}, eachRow(func(row rowScanner) error {
+			var p ended
+			var live bool
+			if err := row.Scan(&p.id, &live, &p.state, &p.parent, &p.root, &p.dead, &p.completed, &p.kept, &p.halfDone); err != nil {
+				return err
+			}
+			lock[p.id], placed[p.id] = struct{}{}, struct{}{}
+			if live {
 				return nil
-			})
-		})
+			}
+			look.past[p.id] = &p
+			if o.Reopen && p.state == tree.Completed && isNew(p.parent) {
+				climb = append(climb, p.parent)
+			}
+			return nil
+		}))
 		if err == nil && len(climb) > 0 {
 			climb, err = s.queryIDsTx(ctx, tx, reopenableSQL, climb)
 		}
@@ -274,17 +272,15 @@ func (look *survey) tops() []int64 {
 }
 
 func (s *Store) readChain(ctx context.Context, tx Tx, from []int64, into map[int64]deadRow) error {
-	return queryTx(ctx, tx, s.sql(chainSQL), []any{from}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			var d deadRow
-			if err := rows.Scan(&id, &d.parent, &d.root); err != nil {
-				return err
-			}
-			into[id] = d
-			return nil
-		})
-	})
+	return queryTx(ctx, tx, s.sql(chainSQL), []any{from}, eachRow(func(row rowScanner) error {
+		var id int64
+		var d deadRow
+		if err := row.Scan(&id, &d.parent, &d.root); err != nil {
+			return err
+		}
+		into[id] = d
+		return nil
+	}))
 }
 
 // lockSurveyed takes the locks and rereads the surveyed rows under them.
@@ -360,14 +356,12 @@ func (s *Store) readLive(ctx context.Context, tx Tx, look *survey, lock string) 
 	if len(look.lockLive) == 0 {
 		return nil
 	}
-	return queryTx(ctx, tx, s.sql(lockLiveSQL+lock+`) AS l`), []any{look.lockLive}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var p liveParent
-			err := rows.Scan(&p.id, &p.root, &p.dead, &p.ran, &p.worker, &p.closing, &p.busy, &p.held, &p.queue, &p.keys.Group, &p.keys.Limit, &p.waits)
-			look.live[p.id] = &p
-			return err
-		})
-	})
+	return queryTx(ctx, tx, s.sql(lockLiveSQL+lock+`) AS l`), []any{look.lockLive}, eachRow(func(row rowScanner) error {
+		var p liveParent
+		err := row.Scan(&p.id, &p.root, &p.dead, &p.ran, &p.worker, &p.closing, &p.busy, &p.held, &p.queue, &p.keys.Group, &p.keys.Limit, &p.waits)
+		look.live[p.id] = &p
+		return err
+	}))
 }
 
 // readClosing notes which of the live jobs have an ancestor that is being closed.
@@ -381,15 +375,13 @@ func (s *Store) readClosing(ctx context.Context, tx Tx, look *survey) error {
 		of[i] = look.live[id].root
 	}
 	parentOf, closing := map[int64]int64{}, map[int64]bool{}
-	err := queryTx(ctx, tx, s.sql(closingAboveSQL), []any{ids, of}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id, parent int64
-			var closes bool
-			err := rows.Scan(&id, &parent, &closes)
-			parentOf[id], closing[id] = parent, closes
-			return err
-		})
-	})
+	err := queryTx(ctx, tx, s.sql(closingAboveSQL), []any{ids, of}, eachRow(func(row rowScanner) error {
+		var id, parent int64
+		var closes bool
+		err := row.Scan(&id, &parent, &closes)
+		parentOf[id], closing[id] = parent, closes
+		return err
+	}))
 	if err != nil || len(parentOf) == 0 {
 		return err
 	}

@@ -92,18 +92,16 @@ type onPath struct {
 // the closing ancestors, which regain no children.
 func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o RestoreOptions) (left, closing []int64, err error) {
 	path := map[int64]onPath{}
-	err = queryTx(ctx, tx, s.sql(movedAboveSQL), []any{entries, o.Reopen}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			var p onPath
-			err := rows.Scan(&id, &p.parent, &p.deadChildren, &p.dead, &p.live, &p.closing)
-			if p.closing {
-				closing = append(closing, id)
-			}
-			path[id] = p
-			return err
-		})
-	})
+	err = queryTx(ctx, tx, s.sql(movedAboveSQL), []any{entries, o.Reopen}, eachRow(func(row rowScanner) error {
+		var id int64
+		var p onPath
+		err := row.Scan(&id, &p.parent, &p.deadChildren, &p.dead, &p.live, &p.closing)
+		if p.closing {
+			closing = append(closing, id)
+		}
+		path[id] = p
+		return err
+	}))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -130,13 +128,11 @@ func (s *Store) leftBehind(ctx context.Context, tx Tx, entries []int64, o Restor
 	for i, id := range parents {
 		counts[i] = back[id]
 	}
-	err = queryTx(ctx, tx, s.sql(leftBehindSQL), []any{parents, counts, sortedKeys(path)}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error {
-			var id int64
-			err := rows.Scan(&id)
-			left = append(left, id)
-			return err
-		})
-	})
+	err = queryTx(ctx, tx, s.sql(leftBehindSQL), []any{parents, counts, sortedKeys(path)}, eachRow(func(row rowScanner) error {
+		var id int64
+		err := row.Scan(&id)
+		left = append(left, id)
+		return err
+	}))
 	return left, closing, err
 }

@@ -51,9 +51,7 @@ func (s *Store) inCallersSession(ctx context.Context, tx Tx, plan *tree.Plan, in
 }
 
 func settingOf(ctx context.Context, tx Tx, name string) (value string, err error) {
-	err = queryTx(ctx, tx, `SELECT current_setting($1::text)`, []any{name}, func(rows rowScanner) error {
-		return forEachRow(rows, func() error { return rows.Scan(&value) })
-	})
+	err = queryTx(ctx, tx, `SELECT current_setting($1::text)`, []any{name}, scanTxRow(&value))
 	if err != nil {
 		return "", fmt.Errorf("read the transaction's %s: %w", name, err)
 	}
