@@ -35,10 +35,7 @@ type claimer struct {
 	promote    bool // look for due jobs with the next claim
 	keyed      bool // the last claim found jobs with keys
 	flowing    bool // it also returned as many jobs as requested
-	streaming  bool // it was part of a fast stream of jobs
-	arrivals   arrivals
 	cursor     cursor
-	buffer     []store.Claim   // the last claim's slice, reused by the next
 	polled     time.Duration   // since the worker's start: the last claim
 	promoted   time.Duration   // since the worker's start: the last check for due jobs
 	passed     time.Duration   // since the worker's start: the last check for capacity to pass on
@@ -98,7 +95,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		n = min(n, maxPreview)
 	}
 	request := store.ClaimRequest{
-		WorkerID: w.ID(), Queue: c.queue, Limit: n, Most: most, Free: c.free(), Keyed: c.keyed, Flowing: c.flowing, Buffer: c.buffer, Except: c.except,
+		WorkerID: w.ID(), Queue: c.queue, Limit: n, Most: most, Free: c.free(), Keyed: c.keyed, Flowing: c.flowing, Except: c.except,
 		WorkKinds: w.workKinds, FinalizeKinds: w.finalizeKinds, Within: c.cursor.ranges(started, &c.known), Promote: c.promote,
 		UnparkedFor: c.cursor.unparkedFor(started), PastBlocked: c.cursor.blocked(started),
 		MaxBytes: maxPrefetchBytes + c.slots*tree.MaxArgsBytes, // the number to prefetch assumes jobs as small as the last ones
@@ -116,7 +113,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	// Stop waits only for the initial timeout, not for one extended by failures.
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(w.config.callTimeout(0), cancel) })()
 	got, err := c.send(limited, request)
-	c.polled, c.buffer = w.sinceStart(), nil
+	c.polled = w.sinceStart()
 	defer c.sendScout(ctx)
 	if err != nil {
 		c.known.add(c.cursor.told)
@@ -133,10 +130,6 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	}
 	c.cursor.due.took(&request, got)
 	c.claimed(got, n, started)
-	if len(got.Jobs) > 0 || !due { // an empty poll drops the buffer
-		clear(got.Jobs) // frees the args
-		c.buffer = got.Jobs
-	}
 }
 
 // send makes a claim. A claim that cannot be read still commits and keeps its jobs from other workers, so after one the
@@ -196,7 +189,6 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 	if len(got.Woken) > 0 {
 		w.client.Wake(got.Woken...)
 	}
-	c.streaming = c.arrivals.streaming(got, c.polled)
 	c.handOut(got.Jobs)
 	missed := c.cursor.missed(got)
 	moreKnown := len(c.cursor.told) == maxKnown && len(missed) < maxKnown
@@ -229,7 +221,7 @@ func (c *claimer) failed(err error, n int) {
 	w.doubtClaims()
 	w.held.health.failed(c.queue, err)
 	w.logs.claimFailures.Failed(err, "queue", c.queue)
-	c.dry, c.promote, c.streaming = true, true, false
+	c.dry, c.promote = true, true
 	rest := min(claimRetry<<min(c.failures, 10), maxClaimRetry)
 	if store.IsStatementCancelled(err) && c.size.Of(maxClaim) > 1 { // the server is up; make the next claim smaller
 		c.size.CutOff(n)

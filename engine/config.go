@@ -48,9 +48,8 @@ type WorkerConfig struct {
 	// PollOnly disables LISTEN and its connection, for use with PgBouncer in transaction mode.
 	PollOnly bool
 	// Linger is how long a busy worker may wait for a larger batch, at most 1 s. It records successful jobs that are
-	// outside trees, groups and limits at most this often, unless a batch is full. Claims do the same while more than
-	// 5,000 such jobs a second arrive in a queue. The first outcome after a quiet interval never waits. Zero means
-	// DefaultLinger; a negative value disables it, at the cost of more transactions.
+	// outside trees, groups and limits at most this often, unless a batch is full. The first outcome after a quiet
+	// interval never waits. Zero means DefaultLinger; a negative value disables it, at the cost of more transactions.
 	Linger time.Duration
 	// Lease is how long the worker may fail to reach the database before its jobs are rescued, from 1 s to an hour.
 	// Zero means DefaultLease.

@@ -176,7 +176,6 @@ func (l *lane) loop(ctx context.Context) {
 		paused := l.paused.Load()
 		if paused {
 			l.releaseAhead()
-			c.buffer = nil // otherwise dropped by an empty poll
 		}
 		full := paused || held > l.lowWater(ahead) || l.worker.settler.Full(len(l.worker.lanes)*maxBacklog)
 		if full || resting || (c.dry && !l.woken.Load() && !c.isDue() && !c.cursor.over(l.worker.sinceStart())) {
@@ -186,8 +185,6 @@ func (l *lane) loop(ctx context.Context) {
 			c.wait(ctx, full)
 			continue
 		}
-		began := time.Now()
 		c.claim(ctx, want)
-		c.gather(ctx, began)
 	}
 }
