@@ -15,7 +15,7 @@ import (
 type attempt struct {
 	claim    *store.Claim
 	handler  *handler
-	lane     *lane // of the job's queue
+	fetcher  *fetcher // of the job's queue
 	info     *JobInfo
 	result   []byte      // JSON; nil: none
 	skipped  string      // the guard's reason for skipping the job; "": not skipped
@@ -85,12 +85,12 @@ func (a *attempt) keepsHistory() bool {
 	if a.claim.KeepFor != nil {
 		return *a.claim.KeepFor > 0
 	}
-	return a.lane.keeps.Load()
+	return a.fetcher.keepsHistory.Load()
 }
 
 // mayLinger reports whether the outcome may wait for a larger batch. It may not if it lets another job start, or if
 // losing the worker meanwhile would dead-letter the job.
 func (a *attempt) mayLinger() bool {
 	c := a.claim
-	return a.err == nil && !c.InTree() && c.Keys == store.Keys{} && !a.lane.makesRoom() && !c.MustBegin && a.inFlight == ""
+	return a.err == nil && !c.InTree() && c.Keys == store.Keys{} && !a.fetcher.freesCapacity() && !c.MustBegin && a.inFlight == ""
 }

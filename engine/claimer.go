@@ -21,8 +21,8 @@ const (
 	maxPreview = 100
 	// maxUnreadable bounds the unreadable jobs that claims skip. With more, the lane does not claim.
 	maxUnreadable = 1_000
-	// stuckAfter is how long prefetched jobs may wait while no slot starts a job.
-	stuckAfter = time.Second
+	// defaultPrefetchTimeout is how long prefetched jobs may wait while no slot starts a job.
+	defaultPrefetchTimeout = time.Second
 	// passEvery is the minimum interval at which wake-ups make a full lane pass on capacity. If pollIntervalPerQueue times the
 	// number of lanes is longer, that applies instead.
 	passEvery = 50 * time.Millisecond
@@ -30,7 +30,7 @@ const (
 
 // claimer is the state of a lane's claiming goroutine.
 type claimer struct {
-	*lane
+	*fetcher
 	dry        bool // the last claim returned fewer jobs than requested
 	promote    bool // look for due jobs with the next claim
 	keyed      bool // the last claim found jobs with keys
@@ -53,29 +53,29 @@ type claimer struct {
 // passOn lets jobs of other queues use the group and limit capacity that this queue's jobs have freed. Claims normally
 // consume a queue's marks, but a lane that is full or paused may not claim for hours.
 func (c *claimer) passOn(ctx context.Context) {
-	now := c.worker.sinceStart()
+	now := c.set.sinceStart()
 	if c.passIn(now) > 0 || now < c.restTill {
 		return
 	}
-	c.mayPassOn.Store(false)
-	limited, cancel := context.WithTimeout(ctx, c.worker.config.callTimeout(0))
+	c.mayUnpark.Store(false)
+	limited, cancel := context.WithTimeout(ctx, c.set.config.callTimeout(0))
 	defer cancel()
-	woken, err := c.worker.client.store.PassOnCapacity(limited, c.queue)
-	if c.passed = c.worker.sinceStart(); err != nil {
+	woken, err := c.set.client.store.PassOnCapacity(limited, c.queue)
+	if c.passed = c.set.sinceStart(); err != nil {
 		return // the next check catches up
 	}
 	if len(woken) > 0 {
-		c.worker.client.Wake(woken...)
+		c.set.client.Wake(woken...)
 	}
 }
 
 // claim claims up to want jobs, within the size limit of one claim, and hands them to the slots.
 func (c *claimer) claim(ctx context.Context, want int) {
-	w := c.worker
+	w := c.set
 	c.busySince.Store(0)
 	select {
-	case w.turns <- struct{}{}:
-		defer func() { <-w.turns }()
+	case w.claimLimit <- struct{}{}:
+		defer func() { <-w.claimLimit }()
 	case <-ctx.Done():
 		return
 	}
@@ -135,7 +135,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 // send makes a claim. A claim that cannot be read still commits and keeps its jobs from other workers, so after one the
 // lane checks that it can read the next jobs, and skips those that it cannot.
 func (c *claimer) send(ctx context.Context, r store.ClaimRequest) (*store.Claimed, error) {
-	s := c.worker.client.store
+	s := c.set.client.store
 	if c.preview {
 		found, err := s.Unreadable(ctx, r)
 		if err != nil && !store.IsUnencodable(err) { // which rolls a claim back, and putAside handles it
@@ -158,7 +158,7 @@ func (c *claimer) send(ctx context.Context, r store.ClaimRequest) (*store.Claime
 func (c *claimer) skipUnreadable(jobs ...*store.UnreadableError) {
 	c.preview, c.unreadable = true, true
 	if len(c.except) == 0 {
-		c.asideTill = c.worker.sinceStart() + rejectedRetry
+		c.asideTill = c.set.sinceStart() + rejectedRetry
 	}
 	for _, job := range jobs {
 		if job.ID != 0 && len(c.except) < maxUnreadable {
@@ -170,7 +170,7 @@ func (c *claimer) skipUnreadable(jobs ...*store.UnreadableError) {
 // claimed updates the claimer's state after a claim for n jobs and hands the jobs to the slots. started is when the
 // claim began, relative to the worker's start.
 func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
-	w := c.worker
+	w := c.set
 	w.logs.claimFailures.Recovered()
 	w.held.health.succeeded(c.queue, len(got.Jobs))
 	c.failures = 0
@@ -185,7 +185,7 @@ func (c *claimer) claimed(got *store.Claimed, n int, started time.Duration) {
 		c.dueIn(got.NextDue)
 	}
 	c.keyed, c.flowing = got.Keyed, got.Flowing
-	c.careful.Store(got.Careful)
+	c.exact.Store(got.Careful)
 	if len(got.Woken) > 0 {
 		w.client.Wake(got.Woken...)
 	}
@@ -216,7 +216,7 @@ func (c *claimer) free() int {
 // failed backs off after a failed claim, so that an outage floods neither the database nor the log. The claim's outcome
 // is unknown.
 func (c *claimer) failed(err error, n int) {
-	w := c.worker
+	w := c.set
 	w.client.resetOnTimeout(err)
 	w.doubtClaims()
 	w.held.health.failed(c.queue, err)
@@ -235,7 +235,7 @@ func (c *claimer) failed(err error, n int) {
 // putAside finds the jobs that made the database refuse a claim and excludes them from the next claims, as the settler
 // does with refused outcomes. They would otherwise block their whole queue.
 func (c *claimer) putAside(ctx context.Context, r store.ClaimRequest, why error) {
-	ids, err := c.worker.client.store.Unclaimable(ctx, r)
+	ids, err := c.set.client.store.Unclaimable(ctx, r)
 	if err != nil || len(ids) == 0 {
 		return
 	}
@@ -243,5 +243,5 @@ func (c *claimer) putAside(ctx context.Context, r store.ClaimRequest, why error)
 		c.asideTill = c.polled + rejectedRetry
 	}
 	c.except = slices.Concat(c.except, ids)
-	c.worker.logs.rejectedClaims.Failed(why, "queue", c.queue, "jobs", len(ids), "first", int64(ids[0]))
+	c.set.logs.rejectedClaims.Failed(why, "queue", c.queue, "jobs", len(ids), "first", int64(ids[0]))
 }

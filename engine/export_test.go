@@ -8,7 +8,7 @@ import (
 
 // newTestFetcherSet returns a set without fetchers, a client or handlers.
 func newTestFetcherSet(config WorkerConfig) *fetcherSet {
-	return &fetcherSet{workerEnv: newWorkerEnv(nil, config), lanes: map[string]*lane{}, settler: settler.New(settler.Config{})}
+	return &fetcherSet{workerEnv: newWorkerEnv(nil, config), byQueue: map[string]*fetcher{}, settler: settler.New(settler.Config{})}
 }
 
 // HeartbeatSoon triggers a heartbeat and its tasks, so that no test needs a lease so short that a busy machine loses it.
@@ -29,8 +29,8 @@ func (w *Worker) AdvanceClock(d time.Duration) { w.env.created = w.env.created.A
 // ForcePrefetch makes the worker prefetch a queue's jobs, and keep them however long its slots are busy. It must not hold
 // any job yet.
 func (w *Worker) ForcePrefetch(queue string) {
-	w.fetchers.shedAfter = time.Hour
-	w.fetchers.lanes[queue].meanRun.Store(int64(time.Microsecond))
+	w.fetchers.prefetchTimeout = time.Hour
+	w.fetchers.byQueue[queue].meanRun.Store(int64(time.Microsecond))
 }
 
 // SetInsertMaxWait sets how long a queued insert waits for those in flight.

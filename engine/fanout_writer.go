@@ -137,7 +137,7 @@ func (w *fanOutWriter) written(a *attempt, plan *tree.Plan, got *store.FannedOut
 	case !repeated:
 		w.logs.job(slog.LevelWarn, "coppice: the claim was lost; its fan-out is discarded", claim)
 	}
-	if a.lane.makesRoom() {
+	if a.fetcher.freesCapacity() {
 		got.Woken = append(got.Woken, claim.Queue)
 	}
 	w.client.Wake(got.Woken...)

@@ -12,16 +12,16 @@ import (
 // fetcherSet holds a worker's fetchers, one per queue, and what they share.
 type fetcherSet struct {
 	*workerEnv
-	lanes                    map[string]*lane // by queue
+	byQueue                  map[string]*fetcher // by queue
 	workKinds, finalizeKinds []string
 	settler                  *settler.Settler
-	run                      func(*lane, *store.Claim) (ran bool)
-	shedAfter                time.Duration // stuckAfter, except in tests
+	run                      func(*fetcher, *store.Claim) (ran bool)
+	prefetchTimeout          time.Duration // defaultPrefetchTimeout, except in tests
 
-	// turns is a semaphore that limits concurrent claims to the size of the pool. Otherwise 1,000 fetchers queued for
+	// claimLimit is a semaphore that limits concurrent claims to the size of the pool. Otherwise 1,000 fetchers queued for
 	// connections would delay outcomes, handlers and Stop, which does not interrupt claims.
-	turns      chan struct{}
-	scouting   sync.Mutex    // held by the one head scan that may have a connection
+	claimLimit chan struct{}
+	scanning   sync.Mutex    // held by the one head scan that may have a connection
 	refreshing chan struct{} // cap 1: holds a value while refreshSettings reads
 
 	cancel context.CancelFunc // ends the claiming goroutines
@@ -29,14 +29,14 @@ type fetcherSet struct {
 	slots  sync.WaitGroup     // slot goroutines
 }
 
-func newFetcherSet(env *workerEnv, handlers handlerSet, outcomes *settler.Settler, run func(*lane, *store.Claim) bool) *fetcherSet {
+func newFetcherSet(env *workerEnv, handlers handlerSet, outcomes *settler.Settler, run func(*fetcher, *store.Claim) bool) *fetcherSet {
 	s := &fetcherSet{
-		workerEnv: env, lanes: map[string]*lane{}, workKinds: sortedKeys(handlers.work), finalizeKinds: sortedKeys(handlers.finalize),
-		settler: outcomes, run: run, shedAfter: stuckAfter,
-		turns: make(chan struct{}, env.client.store.Pool().Config().MaxConns), refreshing: make(chan struct{}, 1),
+		workerEnv: env, byQueue: map[string]*fetcher{}, workKinds: sortedKeys(handlers.work), finalizeKinds: sortedKeys(handlers.finalize),
+		settler: outcomes, run: run, prefetchTimeout: defaultPrefetchTimeout,
+		claimLimit: make(chan struct{}, env.client.store.Pool().Config().MaxConns), refreshing: make(chan struct{}, 1),
 	}
 	for name, q := range env.config.Queues {
-		s.lanes[name] = newLane(s, name, q.MaxRunning)
+		s.byQueue[name] = newFetcher(s, name, q.MaxRunning)
 	}
 	return s
 }
@@ -46,8 +46,8 @@ func (s *fetcherSet) start() {
 	var ctx context.Context
 	ctx, s.cancel = context.WithCancel(context.Background())
 	s.client.addLocal(s) // before the first claims, so that no insert is missed
-	for _, l := range s.lanes {
-		s.claims.Go(func() { l.loop(ctx) })
+	for _, f := range s.byQueue {
+		s.claims.Go(func() { f.loop(ctx) })
 	}
 }
 
@@ -65,21 +65,21 @@ func (s *fetcherSet) wait() {
 
 // wake is a hint that a queue may have jobs.
 func (s *fetcherSet) wake(queue string) {
-	if l := s.lanes[queue]; l != nil {
-		l.wake()
+	if f := s.byQueue[queue]; f != nil {
+		f.wake()
 	}
 }
 
 func (s *fetcherSet) wakeAll() {
-	for _, l := range s.lanes {
-		l.wake()
+	for _, f := range s.byQueue {
+		f.wake()
 	}
 }
 
 // nudge resumes fetchers that stopped claiming because too many outcomes were unwritten.
 func (s *fetcherSet) nudge() {
-	for _, l := range s.lanes {
-		l.nudge()
+	for _, f := range s.byQueue {
+		f.nudge()
 	}
 }
 
@@ -91,15 +91,15 @@ func (s *fetcherSet) refreshSettings(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	settings, err := s.client.store.Settings(ctx, sortedKeys(s.lanes))
+	settings, err := s.client.store.Settings(ctx, sortedKeys(s.byQueue))
 	if err != nil {
 		return err
 	}
 	for name, q := range settings {
-		l := s.lanes[name]
-		l.keeps.Store(q.KeepHistory > 0)
-		if l.paused.Swap(q.Paused) != q.Paused {
-			l.wake() // to release jobs or resume claiming
+		f := s.byQueue[name]
+		f.keepsHistory.Store(q.KeepHistory > 0)
+		if f.paused.Swap(q.Paused) != q.Paused {
+			f.wake() // to release jobs or resume claiming
 		}
 	}
 	return nil
@@ -117,26 +117,26 @@ func (s *fetcherSet) settled(batch []store.Ending, result *store.Settled) {
 	freed := map[string]struct{}{}
 	for i := range batch {
 		e := &batch[i]
-		l := s.lanes[e.Queue]
+		f := s.byQueue[e.Queue]
 		if e.End == store.EndRetry || e.End == store.EndSnoozed || e.Delay > 0 {
-			l.dueIn(e.Delay)
+			f.dueIn(e.Delay)
 		}
-		if l.makesRoom() {
+		if f.freesCapacity() {
 			freed[e.Queue] = struct{}{}
 		}
 	}
 	s.client.Wake(sortedKeys(freed)...)
 	for queue, positions := range result.Ready {
-		if l := s.lanes[queue]; l != nil {
-			l.known.add(positions)
+		if f := s.byQueue[queue]; f != nil {
+			f.known.add(positions)
 		}
 	}
 }
 
 // stuck returns the queues whose next claim is long overdue, sorted by name.
 func (s *fetcherSet) stuck() (queues []string) {
-	for _, name := range sortedKeys(s.lanes) {
-		if since := time.Duration(s.lanes[name].busySince.Load()); since != 0 && s.sinceStart()-since > s.config.stuckThreshold() {
+	for _, name := range sortedKeys(s.byQueue) {
+		if since := time.Duration(s.byQueue[name].busySince.Load()); since != 0 && s.sinceStart()-since > s.config.stuckThreshold() {
 			queues = append(queues, name)
 		}
 	}
@@ -146,20 +146,20 @@ func (s *fetcherSet) stuck() (queues []string) {
 // blockClaims waits for the claims in flight on the queues of these jobs, and prevents further ones until unblock is
 // called, which is required even after an error.
 func (s *fetcherSet) blockClaims(ctx context.Context, jobs []store.Holding) (unblock func(), err error) {
-	blocked := map[*lane]bool{}
+	blocked := map[*fetcher]bool{}
 	unblock = func() {
-		for l := range blocked {
-			<-l.claiming
+		for f := range blocked {
+			<-f.claiming
 		}
 	}
 	for _, job := range jobs {
-		l := s.lanes[job.Queue]
-		if l == nil || blocked[l] {
+		f := s.byQueue[job.Queue]
+		if f == nil || blocked[f] {
 			continue
 		}
 		select {
-		case l.claiming <- struct{}{}:
-			blocked[l] = true
+		case f.claiming <- struct{}{}:
+			blocked[f] = true
 		case <-ctx.Done():
 			return unblock, context.Cause(ctx)
 		}

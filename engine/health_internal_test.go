@@ -16,12 +16,12 @@ func TestAQueueIsStuckWhoseClaimerNeitherSleepsNorGoesRound(t *testing.T) {
 	set := newTestFetcherSet(config)
 	set.created = set.created.Add(-config.stuckThreshold() - time.Hour)
 	for _, queue := range []string{"asleep", "busy", "stuck"} {
-		set.lanes[queue] = newLane(set, queue, 1)
+		set.byQueue[queue] = newFetcher(set, queue, 1)
 	}
 	w := &Worker{env: set.workerEnv, fetchers: set, lease: &leaseKeeper{}, listener: &listener{}}
 	w.lease.expiresAt.Store(int64(2 * time.Hour))
-	set.lanes["busy"].busySince.Store(int64(set.sinceStart()))
-	set.lanes["stuck"].busySince.Store(int64(time.Minute))
+	set.byQueue["busy"].busySince.Store(int64(set.sinceStart()))
+	set.byQueue["stuck"].busySince.Store(int64(time.Minute))
 	require.Equal(t, []string{"stuck"}, w.Health().Stuck)
 	require.ErrorContains(t, w.Health().Err(), `"stuck"`)
 }
@@ -41,7 +41,7 @@ func TestNoQueueIsStuckWhoseWorkerStops(t *testing.T) {
 	defer stop()
 	w, err := NewWorker(client, reg, WorkerConfig{Logger: slog.New(stopsAtALine{slog.DiscardHandler, stop})})
 	require.NoError(t, err)
-	for _, l := range w.fetchers.lanes {
+	for _, l := range w.fetchers.byQueue {
 		l.loop(claiming)
 	}
 	w.env.created = w.env.created.Add(-w.env.config.stuckThreshold() - time.Minute)

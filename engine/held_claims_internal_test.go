@@ -113,7 +113,7 @@ func TestAClaimThatWasHandedOutTwiceStartsOnce(t *testing.T) {
 	c.loseAll(ErrClaimLost) // before it started; the server, which crashed, has forgotten the claim
 	require.Len(t, c.take(claim), 1, "made anew, under its old number")
 	cancel := func(error) {}
-	require.Equal(t, claimRun, c.start(t.Context(), claim[0].Fence, cancel), "of two in the lane, the first")
+	require.Equal(t, claimRun, c.start(t.Context(), claim[0].Fence, cancel), "of two queued, the first")
 	require.Equal(t, claimIgnore, c.start(t.Context(), claim[0].Fence, cancel), "the second, beside it")
 	c.finish(claim[0].Fence)
 	require.Equal(t, claimIgnore, c.start(t.Context(), claim[0].Fence, cancel), "the second, after it")

@@ -48,7 +48,7 @@ func (r *runner) close() {
 }
 
 // run runs one claimed job of the fetcher's queue. It returns false if the handler was not called.
-func (r *runner) run(l *lane, claim *store.Claim) (ran bool) {
+func (r *runner) run(f *fetcher, claim *store.Claim) (ran bool) {
 	h := r.handlers.work[claim.Kind]
 	if claim.Round > 0 {
 		h = r.handlers.finalize[claim.Kind]
@@ -56,7 +56,7 @@ func (r *runner) run(l *lane, claim *store.Claim) (ran bool) {
 	// The settings of the job take precedence over those of the registration, and those over the worker's.
 	timeout := cmp.Or(claim.Timeout, h.options.timeout, r.config.Timeout)
 	policy := cmp.Or(claim.Backoff, h.options.backoff, r.config.Backoff).WithDefaults()
-	a := attempt{claim: claim, handler: h, lane: l, info: newJobInfo(claim, r.client), backoff: policy}
+	a := attempt{claim: claim, handler: h, fetcher: f, info: newJobInfo(claim, r.client), backoff: policy}
 	a.info.runner, a.info.attempt = r, &a
 	ctx, cancel := context.WithCancelCause(r.ctx)
 	defer cancel(nil)
@@ -124,7 +124,7 @@ func (r *runner) conclude(a *attempt) {
 		r.decline(a.claim, a.declined)
 		return
 	}
-	observe(&a.lane.resultSize, int64(len(a.result)))
+	updateMean(&a.fetcher.resultSize, int64(len(a.result)))
 	if errors.Is(a.cause, ErrClaimLost) && (!errors.Is(a.cause, errLeaseExpired) || !a.finished()) {
 		r.held.forget(a.claim.Fence)
 		r.doubtClaims()

@@ -89,7 +89,7 @@ func (s *scouting) backOff(r report) {
 
 // sendScout starts a scout if one is due. It ends with ctx.
 func (c *claimer) sendScout(ctx context.Context) {
-	w, l := c.worker, c.lane
+	w, l := c.set, c.fetcher
 	if !c.cursor.scout.due(c.polled) {
 		return
 	}
@@ -100,8 +100,8 @@ func (c *claimer) sendScout(ctx context.Context) {
 		Patience: w.config.callTimeout(0), IndexPatience: c.cursor.scout.indexPatience,
 	}
 	w.claims.Go(func() {
-		w.scouting.Lock() // its holder ends with the same ctx
-		defer w.scouting.Unlock()
+		w.scanning.Lock() // its holder ends with the same ctx
+		defer w.scanning.Unlock()
 		began := w.sinceStart()
 		found, err := w.client.store.Scout(ctx, request)
 		if err == nil && len(found.Refused) > 0 {

@@ -138,26 +138,26 @@ func (p *slotPool) close() {
 // shed releases prefetched jobs if no slot has started a job for a while: the current jobs take longer than earlier
 // ones, and other workers may have free slots. Prefetching stays off until short jobs have run again.
 func (c *claimer) shed() {
-	now := c.worker.sinceStart()
-	if n := c.started.Load(); n != c.begun || c.work.prefetched() == 0 {
+	now := c.set.sinceStart()
+	if n := c.started.Load(); n != c.begun || c.pool.prefetched() == 0 {
 		c.begun, c.begunAt = n, now
 		return
 	}
-	if now-c.begunAt < c.worker.shedAfter {
+	if now-c.begunAt < c.set.prefetchTimeout {
 		return
 	}
-	c.meanRun.Store(max(c.meanRun.Load(), int64(stuckAfter)))
-	c.releaseAhead()
+	c.meanRun.Store(max(c.meanRun.Load(), int64(defaultPrefetchTimeout)))
+	c.releasePrefetched()
 }
 
 // handOut records the jobs of a claim and queues them for the slots.
 func (c *claimer) handOut(jobs []store.Claim) {
-	fresh := c.worker.held.take(jobs)
+	fresh := c.set.held.take(jobs)
 	if len(fresh) == 0 {
 		return
 	}
 	now, size := time.Now(), 0
-	if c.work.prefetched() == 0 {
+	if c.pool.prefetched() == 0 {
 		c.begun, c.begunAt = c.started.Load(), c.polled
 	}
 	copies := make([]*store.Claim, 0, len(fresh))
@@ -172,5 +172,5 @@ func (c *claimer) handOut(jobs []store.Claim) {
 	}
 	c.held.Add(int64(len(copies)))
 	c.argSize.Store(int64(size / max(len(copies), 1)))
-	c.work.add(copies)
+	c.pool.add(copies)
 }

@@ -24,7 +24,7 @@ var ErrInTransaction = errors.New("coppice: inserted in the caller's transaction
 
 // signal wakes workers of the queues: those of this client directly, by calling wake on their fetchers, and others by
 // NOTIFY.
-func (c *Client) signal(queues []string, wake func(*lane)) Signal {
+func (c *Client) signal(queues []string, wake func(*fetcher)) Signal {
 	err := c.notifier.Wake(queues)
 	woken := c.wakeLocal(queues, wake) // last, because Go runs the most recently woken goroutine first
 	if woken || err == nil {
@@ -34,25 +34,25 @@ func (c *Client) signal(queues []string, wake func(*lane)) Signal {
 }
 
 // wakeFor picks how an insert wakes fetchers: they need not look for due jobs unless it has scheduled some.
-func wakeFor(plan *tree.Plan) func(*lane) {
+func wakeFor(plan *tree.Plan) func(*fetcher) {
 	for i := range plan.Specs {
 		if s := &plan.Specs[i]; s.Delay > 0 || !s.DueAt.IsZero() || s.OnDuplicate == tree.Replace {
-			return (*lane).wake
+			return (*fetcher).wake
 		}
 	}
-	return (*lane).wakeForReady
+	return (*fetcher).wakeForReady
 }
 
 // wakeLocal wakes the workers of this client, and returns whether there was one for every queue.
-func (c *Client) wakeLocal(queues []string, wake func(*lane)) bool {
+func (c *Client) wakeLocal(queues []string, wake func(*fetcher)) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := len(queues) > 0
 	for _, queue := range queues {
 		served := false
 		for set := range c.local {
-			if l := set.lanes[queue]; l != nil {
-				wake(l)
+			if f := set.byQueue[queue]; f != nil {
+				wake(f)
 				served = true
 			}
 		}
@@ -65,7 +65,7 @@ func (c *Client) wakeLocal(queues []string, wake func(*lane)) bool {
 // workers find the jobs within their poll interval.
 func (c *Client) Wake(queues ...string) {
 	if len(queues) > 0 {
-		c.signal(queues, (*lane).wake)
+		c.signal(queues, (*fetcher).wake)
 	}
 }
 
