@@ -14,9 +14,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestDelaysGrowFromTheBaseToTheCapInTheDatabase measures what is stored, not what is computed: the due time
-// less the time of the failure, both by the database's clock.
-func TestDelaysGrowFromTheBaseToTheCapInTheDatabase(t *testing.T) {
+// TestStoredRetryDelayGrowsFromBaseToCap checks the stored delay: the due time minus the time of the failure, both by
+// the database's clock.
+func TestStoredRetryDelayGrowsFromBaseToCap(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	b := tree.Backoff{Base: time.Minute, Factor: 3, Cap: 20 * time.Minute, Jitter: 0.5}
@@ -40,7 +40,7 @@ func TestDelaysGrowFromTheBaseToTheCapInTheDatabase(t *testing.T) {
 	}
 }
 
-func TestABackoffIsTakenFromTheNearestThatSetsOne(t *testing.T) {
+func TestBackoffPrecedenceIsJobThenHandlerThenWorker(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	of := func(d time.Duration) *tree.Backoff { return &tree.Backoff{Base: d, Cap: d} }
@@ -83,7 +83,7 @@ func TestABackoffIsTakenFromTheNearestThatSetsOne(t *testing.T) {
 	}
 }
 
-func TestAWorkersBackoffIsNotItsMakersAnyMore(t *testing.T) {
+func TestWorkerCopiesItsConfiguredBackoff(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -98,7 +98,7 @@ func TestAWorkersBackoffIsNotItsMakersAnyMore(t *testing.T) {
 	k.await(k.insert(tree.New(task{})).ID, tree.Completed)
 }
 
-func TestADelayBelowAMillisecondIsADelay(t *testing.T) {
+func TestSubMillisecondDelayIsHonored(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, errBoom },
@@ -112,7 +112,7 @@ func TestADelayBelowAMillisecondIsADelay(t *testing.T) {
 	}
 }
 
-func TestARetryComesWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
+func TestRetryRunsWhenDueWithoutWaitingForAPoll(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)

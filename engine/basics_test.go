@@ -38,7 +38,7 @@ func sums(k *fixture) <-chan int {
 	return totals
 }
 
-func TestATreeRollsItsResultsUp(t *testing.T) {
+func TestTreeRollsUpItsResults(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	totals := sums(k)

@@ -17,270 +17,270 @@ import (
 
 var errDown = errors.New("connection refused")
 
-// board is the circuits of a handler, in a test's own time.
-type board struct {
+// circuitFixture is the circuits of a handler, on synctest's clock.
+type circuitFixture struct {
 	*circuits
-	t     *testing.T
-	turns int
+	t       *testing.T
+	changes int
 }
 
-func inItsTime(t *testing.T, config CircuitConfig, f func(b *board)) {
+func withCircuits(t *testing.T, config CircuitConfig, f func(b *circuitFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		config, wrong := config.withDefaults()
-		require.Empty(t, wrong)
-		b := &board{t: t}
-		b.circuits = newCircuits("mail", config, slog.New(slog.DiscardHandler), func() { b.turns++ })
+		config, errs := config.withDefaults()
+		require.Empty(t, errs)
+		b := &circuitFixture{t: t}
+		b.circuits = newCircuits("mail", config, slog.New(slog.DiscardHandler), func() { b.changes++ })
 		f(b)
 	})
 }
 
-// pass lets so much time go by, which is over at once.
-func (b *board) pass(d time.Duration) { <-time.After(d) }
+// advance moves the fake clock forward.
+func (b *circuitFixture) advance(d time.Duration) { <-time.After(d) }
 
-// in lets a job in and answers how to report.
-func (b *board) in() func(error) {
+// admit expects that a job may run, and returns the function that reports its result.
+func (b *circuitFixture) admit() func(error) {
 	b.t.Helper()
-	leave, off := b.enter("", "default")
-	require.NoError(b.t, off)
+	leave, delayed := b.enter("", "default")
+	require.NoError(b.t, delayed)
 	return leave
 }
 
-// off expects that a job is put off, and answers how.
-func (b *board) off() control {
+// postponed expects that a job is postponed, and returns the control error.
+func (b *circuitFixture) postponed() control {
 	b.t.Helper()
-	_, off := b.enter("", "default")
-	require.Error(b.t, off)
-	return *findControl(off)
+	_, delayed := b.enter("", "default")
+	require.Error(b.t, delayed)
+	return *findControl(delayed)
 }
 
 // trip opens the circuit.
-func (b *board) trip() {
+func (b *circuitFixture) trip() {
 	b.t.Helper()
 	for range b.config.Failures {
-		b.in()(errDown)
+		b.admit()(errDown)
 	}
-	_ = b.off()
+	_ = b.postponed()
 }
 
-func TestACircuitOpensAfterSoManyFailuresWithinItsTime(t *testing.T) {
+func TestCircuitOpensAfterEnoughFailuresInTheWindow(t *testing.T) {
 	t.Parallel()
-	inItsTime(t, CircuitConfig{Failures: 3, Within: 10 * time.Second}, func(b *board) {
+	withCircuits(t, CircuitConfig{Failures: 3, Within: 10 * time.Second}, func(b *circuitFixture) {
 		for range 10 { // two in ten seconds, at most
-			b.in()(errDown)
-			b.pass(5500 * time.Millisecond)
+			b.admit()(errDown)
+			b.advance(5500 * time.Millisecond)
 		}
 		require.Empty(t, b.open())
-		b.pass(10 * time.Second)
+		b.advance(10 * time.Second)
 		require.Empty(t, b.open())
-		require.Empty(t, b.byKey, "what goes well again is forgotten")
-		b.in()(errDown)
-		b.in()(errNoVerdict)
-		b.in()(errDown)
-		b.in()(errDown)
+		require.Empty(t, b.byKey, "a circuit without recent failures is discarded")
+		b.admit()(errDown)
+		b.admit()(errNoVerdict)
+		b.admit()(errDown)
+		b.admit()(errDown)
 		require.Equal(t, []store.CircuitReport{{
 			Name: "mail", State: store.CircuitOpen, For: DefaultCircuitCooldown, Queues: []string{"default"}, Error: "connection refused",
 		}}, b.open())
-		require.Equal(t, 1, b.turns)
+		require.Equal(t, 1, b.changes)
 	})
 }
 
-func TestFailuresAmongManyJobsThatGoWellOpenNoCircuit(t *testing.T) {
+func TestFewFailuresAmongManySuccessesDoNotOpenACircuit(t *testing.T) {
 	t.Parallel()
-	inItsTime(t, CircuitConfig{Failures: 3, Share: 0.2}, func(b *board) {
+	withCircuits(t, CircuitConfig{Failures: 3, Share: 0.2}, func(b *circuitFixture) {
 		for range 20 {
-			b.in()(errDown)
+			b.admit()(errDown)
 			for range 10 {
-				b.in()(nil)
+				b.admit()(nil)
 			}
 		}
 		require.Empty(t, b.open())
-		b.pass(DefaultCircuitWithin + 1)
+		b.advance(DefaultCircuitWithin + 1)
 		b.trip()
 	})
 }
 
-// TestAttemptsThatHangForLongerThanTheTimeOpenACircuitToo is about jobs whose timeout is longer than Within.
-func TestAttemptsThatHangForLongerThanTheTimeOpenACircuitToo(t *testing.T) {
+// TestAttemptsLongerThanTheWindowOpenACircuit covers jobs whose timeout is longer than Within.
+func TestAttemptsLongerThanTheWindowOpenACircuit(t *testing.T) {
 	t.Parallel()
-	inItsTime(t, CircuitConfig{Failures: 3, Within: time.Second}, func(b *board) {
-		hang := []func(error){b.in(), b.in(), b.in()}
-		b.pass(time.Minute)
+	withCircuits(t, CircuitConfig{Failures: 3, Within: time.Second}, func(b *circuitFixture) {
+		hang := []func(error){b.admit(), b.admit(), b.admit()}
+		b.advance(time.Minute)
 		for _, leave := range hang {
 			leave(errDown)
 		}
-		_ = b.off()
+		_ = b.postponed()
 	})
 }
 
-func TestAHalfOpenCircuitLetsSoManyJobsTry(t *testing.T) {
+func TestHalfOpenCircuitAdmitsOnlyItsProbes(t *testing.T) {
 	t.Parallel()
-	inItsTime(t, CircuitConfig{Probes: 2}, func(b *board) {
+	withCircuits(t, CircuitConfig{Probes: 2}, func(b *circuitFixture) {
 		b.trip()
-		b.pass(DefaultCircuitCooldown + 1)
-		first, second := b.in(), b.in()
-		soon := b.off()
-		require.LessOrEqual(t, soon.minDelay, DefaultCircuitCooldown/10, "the third waits for them, not for long")
+		b.advance(DefaultCircuitCooldown + 1)
+		first, second := b.admit(), b.admit()
+		soon := b.postponed()
+		require.LessOrEqual(t, soon.minDelay, DefaultCircuitCooldown/10, "the third job is postponed briefly")
 		require.Equal(t, store.CircuitHalfOpen, b.open()[0].State)
 		first(nil)
-		_ = b.off()
+		_ = b.postponed()
 		second(nil)
-		require.Empty(t, b.open(), "both went well")
+		require.Empty(t, b.open(), "both probes succeeded")
 
 		b.trip()
-		b.pass(DefaultCircuitCooldown + 1)
-		first, second = b.in(), b.in()
+		b.advance(DefaultCircuitCooldown + 1)
+		first, second = b.admit(), b.admit()
 		first(errDown)
 		require.Equal(t, store.CircuitOpen, b.open()[0].State, "one failure is enough")
-		b.pass(DefaultCircuitCooldown + 1)
-		b.in()(nil)
+		b.advance(DefaultCircuitCooldown + 1)
+		b.admit()(nil)
 		second(nil)
-		require.Equal(t, store.CircuitHalfOpen, b.open()[0].State, "it tried another time")
-		b.in()(nil)
+		require.Equal(t, store.CircuitHalfOpen, b.open()[0].State, "a probe from an earlier cooldown does not count")
+		b.admit()(nil)
 		require.Empty(t, b.open())
 	})
 }
 
-func TestAHalfOpenCircuitWithoutJobsIsForgotten(t *testing.T) {
+func TestIdleHalfOpenCircuitIsDiscarded(t *testing.T) {
 	t.Parallel()
-	inItsTime(t, CircuitConfig{Cooldown: time.Minute}, func(b *board) {
+	withCircuits(t, CircuitConfig{Cooldown: time.Minute}, func(b *circuitFixture) {
 		b.trip()
 		for range 3 {
-			b.pass(9 * time.Minute)
+			b.advance(9 * time.Minute)
 			require.Len(t, b.open(), 1)
-			b.in()(errNoVerdict)
+			b.admit()(errNoVerdict)
 		}
-		b.pass(11 * time.Minute)
+		b.advance(11 * time.Minute)
 		require.Empty(t, b.open())
 		require.Empty(t, b.byKey)
 	})
 }
 
-func TestATryThatSaysNothingIsGivenBack(t *testing.T) {
+func TestInconclusiveProbeReturnsItsPermit(t *testing.T) {
 	t.Parallel()
-	inItsTime(t, CircuitConfig{}, func(b *board) {
+	withCircuits(t, CircuitConfig{}, func(b *circuitFixture) {
 		b.trip()
-		b.pass(DefaultCircuitCooldown + 1)
+		b.advance(DefaultCircuitCooldown + 1)
 		for range 3 {
-			leave := b.in()
-			_ = b.off()
+			leave := b.admit()
+			_ = b.postponed()
 			leave(errNoVerdict)
 		}
-		hangs := b.in()
-		_ = b.off()
-		b.pass(DefaultCircuitCooldown + 1)
-		another := b.in()
-		_ = b.off()
+		hangs := b.admit()
+		_ = b.postponed()
+		b.advance(DefaultCircuitCooldown + 1)
+		another := b.admit()
+		_ = b.postponed()
 		another(errNoVerdict)
 		hangs(errNoVerdict)
-		another = b.in()
-		_ = b.off() // it was given back once
+		another = b.admit()
+		_ = b.postponed() // the permit was returned only once
 		hangs = another
-		b.pass(DefaultCircuitCooldown + 1)
-		b.in()
+		b.advance(DefaultCircuitCooldown + 1)
+		b.admit()
 		hangs(nil)
-		require.Empty(t, b.open(), "it has gone well, if late")
+		require.Empty(t, b.open(), "a late success still counts")
 	})
 }
 
-func TestWhatBeganBeforeACircuitTurnedSaysNothing(t *testing.T) {
+func TestAttemptsFromBeforeAStateChangeAreIgnored(t *testing.T) {
 	t.Parallel()
-	inItsTime(t, CircuitConfig{Failures: 1}, func(b *board) {
-		old := make([]func(error), 5) // none had failed then
+	withCircuits(t, CircuitConfig{Failures: 1}, func(b *circuitFixture) {
+		old := make([]func(error), 5) // started before any failure
 		for i := range old {
-			old[i] = b.in()
+			old[i] = b.admit()
 		}
 		b.trip()
 		old[0](nil)
 		old[1](errDown)
-		b.pass(DefaultCircuitCooldown + 1)
-		leave := b.in()
+		b.advance(DefaultCircuitCooldown + 1)
+		leave := b.admit()
 		old[2](errDown)
 		old[3](nil)
 		require.Equal(t, store.CircuitHalfOpen, b.open()[0].State)
 		leave(nil)
 		require.Empty(t, b.open())
-		require.Empty(t, b.byKey, "it is forgotten")
+		require.Empty(t, b.byKey, "the circuit is discarded")
 		old[4](errDown)
 		require.Empty(t, b.open())
 		b.trip()
 	})
 }
 
-// TestWhatIsPutOffComesBackInLine looks at two thousand jobs of a circuit that opens, and opens again.
-func TestWhatIsPutOffComesBackInLine(t *testing.T) {
+// TestPostponedJobsBecomeDueInOrderAtALimitedRate postpones 2,000 jobs each of the two times that a circuit opens.
+func TestPostponedJobsBecomeDueInOrderAtALimitedRate(t *testing.T) {
 	t.Parallel()
-	inItsTime(t, CircuitConfig{Cooldown: time.Second}, func(b *board) {
+	withCircuits(t, CircuitConfig{Cooldown: time.Second}, func(b *circuitFixture) {
 		b.trip()
 		for round := range 2 {
 			last := time.Duration(0)
 			for i := range 2_000 {
-				off := b.off()
-				require.Equal(t, "mail", off.circuit)
-				require.LessOrEqual(t, off.minDelay, time.Second)
-				require.GreaterOrEqual(t, off.delay, off.minDelay)
-				require.GreaterOrEqual(t, off.delay, last+min(postponedSpacing, time.Duration(i)), "at most a thousand a second")
-				last = off.delay
+				delayed := b.postponed()
+				require.Equal(t, "mail", delayed.circuit)
+				require.LessOrEqual(t, delayed.minDelay, time.Second)
+				require.GreaterOrEqual(t, delayed.delay, delayed.minDelay)
+				require.GreaterOrEqual(t, delayed.delay, last+min(postponedSpacing, time.Duration(i)), "at most a thousand a second")
+				last = delayed.delay
 			}
 			require.Less(t, last, time.Duration(round+1)*2*time.Second+2200*time.Millisecond)
-			b.pass(time.Second + 1)
-			b.in()(errDown)
+			b.advance(time.Second + 1)
+			b.admit()(errDown)
 		}
 	})
 }
 
-func TestKeysHaveCircuitsOfTheirOwn(t *testing.T) {
+func TestEachKeyHasItsOwnCircuit(t *testing.T) {
 	t.Parallel()
-	inItsTime(t, CircuitConfig{Failures: 1}, func(b *board) {
+	withCircuits(t, CircuitConfig{Failures: 1}, func(b *circuitFixture) {
 		leave, _ := b.enter("eu\x00", "a")
 		leave(errDown)
-		_, off := b.enter("eu\x00", "b")
-		require.Error(t, off)
-		b.in()(nil)
+		_, delayed := b.enter("eu\x00", "b")
+		require.Error(t, delayed)
+		b.admit()(nil)
 		require.Equal(t, "mail/eu␀", b.open()[0].Name)
 		require.Equal(t, []string{"a", "b"}, b.open()[0].Queues)
 	})
 }
 
-func TestWhatAnAttemptSaysOfItsCircuit(t *testing.T) {
+func TestAttemptVerdictForItsCircuit(t *testing.T) {
 	t.Parallel()
-	const well, nothing, against = "well", "nothing", "against"
-	picky := func(err error) bool { return !errors.Is(err, errDown) }
-	bomb := func(error) bool { panic("no") }
+	const success, inconclusive, failure = "well", "nothing", "against"
+	exceptDown := func(err error) bool { return !errors.Is(err, errDown) }
+	panics := func(error) bool { panic("no") }
 	for i, c := range []struct {
 		a      attempt
 		counts func(error) bool
 		want   string
 	}{
-		{attempt{}, nil, well},
-		{attempt{cause: ErrShutdown}, nil, well},
-		{attempt{skipped: "overtaken"}, nil, nothing},
-		{attempt{declined: claimRelease}, nil, nothing},
-		{attempt{err: errDown}, nil, against},
-		{attempt{err: RetryAfter(time.Second, errDown)}, nil, against},
-		{attempt{err: errDown, panicked: true}, nil, against},
-		{attempt{err: context.DeadlineExceeded, cause: ErrTimeout}, nil, against},
-		{attempt{err: context.Canceled, cause: ErrShutdown}, nil, nothing},
-		{attempt{err: context.Canceled, cause: ErrClaimLost}, nil, nothing},
-		{attempt{err: context.Canceled, cause: &StopError{}}, nil, nothing},
-		{attempt{err: fmt.Errorf("charge: %w", Fatal(errDown))}, nil, nothing},
-		{attempt{err: Snooze(time.Second)}, nil, well},
-		{attempt{err: Cancel(errDown)}, nil, nothing},
-		{attempt{err: Cancel(errDown)}, func(error) bool { return true }, nothing},
-		{attempt{err: FanOut(tree.New(nil))}, nil, well},
-		{attempt{err: &undecodableError{errDown}}, nil, nothing},
-		{attempt{err: &badResultError{errDown}}, nil, nothing},
-		{attempt{err: errDown}, picky, nothing},
-		{attempt{err: Fatal(errors.New("poison"))}, picky, against},
-		{attempt{err: &undecodableError{errors.New("poison")}}, picky, nothing},
-		{attempt{err: errDown}, bomb, against},
+		{attempt{}, nil, success},
+		{attempt{cause: ErrShutdown}, nil, success},
+		{attempt{skipped: "overtaken"}, nil, inconclusive},
+		{attempt{declined: claimRelease}, nil, inconclusive},
+		{attempt{err: errDown}, nil, failure},
+		{attempt{err: RetryAfter(time.Second, errDown)}, nil, failure},
+		{attempt{err: errDown, panicked: true}, nil, failure},
+		{attempt{err: context.DeadlineExceeded, cause: ErrTimeout}, nil, failure},
+		{attempt{err: context.Canceled, cause: ErrShutdown}, nil, inconclusive},
+		{attempt{err: context.Canceled, cause: ErrClaimLost}, nil, inconclusive},
+		{attempt{err: context.Canceled, cause: &StopError{}}, nil, inconclusive},
+		{attempt{err: fmt.Errorf("charge: %w", Fatal(errDown))}, nil, inconclusive},
+		{attempt{err: Snooze(time.Second)}, nil, success},
+		{attempt{err: Cancel(errDown)}, nil, inconclusive},
+		{attempt{err: Cancel(errDown)}, func(error) bool { return true }, inconclusive},
+		{attempt{err: FanOut(tree.New(nil))}, nil, success},
+		{attempt{err: &undecodableError{errDown}}, nil, inconclusive},
+		{attempt{err: &badResultError{errDown}}, nil, inconclusive},
+		{attempt{err: errDown}, exceptDown, inconclusive},
+		{attempt{err: Fatal(errors.New("poison"))}, exceptDown, failure},
+		{attempt{err: &undecodableError{errors.New("poison")}}, exceptDown, inconclusive},
+		{attempt{err: errDown}, panics, failure},
 	} {
-		got := against
+		got := failure
 		switch err := c.a.verdict(c.counts); {
 		case err == nil:
-			got = well
+			got = success
 		case errors.Is(err, errNoVerdict):
-			got = nothing
+			got = inconclusive
 		}
 		require.Equal(t, c.want, got, "case %d: %v", i, c.a.err)
 	}

@@ -122,7 +122,7 @@ func TestCallsInTheCallersTransactionLeaveNoLocksOrSettings(t *testing.T) {
 	t.Parallel()
 	forEachDriver(t, func(t *testing.T, k *fixture, driver string) {
 		t.Helper()
-		ctx, by := t.Context(), store.By{Actor: "test"}
+		ctx, by := t.Context(), engine.By{Actor: "test"}
 		k.insert(tree.New(task{}, tree.Dedup("held")))
 		open, sealed := k.insert(tree.New(roll{}, tree.Open(0))).ID, k.insert(tree.New(task{})).ID
 		tx := k.beginAs(driver, k.db.URL)
@@ -148,7 +148,7 @@ func TestCallsInTheCallersTransactionLeaveNoLocksOrSettings(t *testing.T) {
 			_, err = tx.AddChildren(ctx, open, tree.New(task{}, tree.Key(fmt.Sprint(n))))
 			require.NoError(t, err)
 			dead := k.insert(tree.New(task{})).ID
-			_, err = k.DeadLetter(ctx, dead, store.ScopeJob, by)
+			_, err = k.DeadLetter(ctx, dead, engine.ScopeJob, by)
 			require.NoError(t, err)
 			require.NoError(t, tx.letters.Edit(ctx, by, dead, dlq.Edit{Priority: new(1)}))
 			_, err = tx.letters.Retry(ctx, by, dlq.Options{}, dead)
@@ -168,9 +168,9 @@ func TestCallsInTheCallersTransactionLeaveNoLocksOrSettings(t *testing.T) {
 func TestErrorsAreClassifiedAlikeForEveryDriver(t *testing.T) {
 	t.Parallel()
 	classes := map[string]func(error) bool{
-		"retryable": store.IsRetryable, "refused": store.IsRefused, "forbidden": store.IsForbidden, "read-only": store.IsReadOnly,
+		"retryable": store.IsRetryable, "rejected": store.IsRefused, "forbidden": store.IsForbidden, "read-only": store.IsReadOnly,
 		"cancelled": store.IsStatementCancelled, "unencodable": store.IsUnencodable, "locked": store.IsLockedOut,
-		"broken": store.IsBroken, "answer": store.IsServerAnswer,
+		"broken": store.IsBroken, "response": store.IsServerAnswer,
 	}
 	classify := func(err error) (names []string) {
 		for name, is := range classes {
@@ -189,15 +189,15 @@ func TestErrorsAreClassifiedAlikeForEveryDriver(t *testing.T) {
 		tx := k.beginAs(driver, k.db.URL)
 		require.NoError(t, tx.exec(`SAVEPOINT start`))
 		for sql, want := range map[string][]string{
-			raise(`'40001'`):                         {"retryable", "answer"},
-			raise(`'23514'`):                         {"retryable", "refused", "answer"},
-			raise(`'23514', CONSTRAINT = 'a_check'`): {"refused", "answer"},
-			raise(`'42P01'`):                         {"forbidden", "refused", "answer"}, // as from a trigger
+			raise(`'40001'`):                         {"retryable", "response"},
+			raise(`'23514'`):                         {"retryable", "rejected", "response"},
+			raise(`'23514', CONSTRAINT = 'a_check'`): {"rejected", "response"},
+			raise(`'42P01'`):                         {"forbidden", "rejected", "response"}, // as from a trigger
 			`SELECT FROM nothing`:                    {"forbidden"},
 			raise(`'25006'`):                         {"forbidden", "read-only"},
-			raise(`'57014'`):                         {"cancelled", "answer"},
-			raise(`'22P05'`):                         {"unencodable", "refused", "answer"},
-			raise(`'55P03'`):                         {"locked", "answer"},
+			raise(`'57014'`):                         {"cancelled", "response"},
+			raise(`'22P05'`):                         {"unencodable", "rejected", "response"},
+			raise(`'55P03'`):                         {"locked", "response"},
 		} {
 			require.ElementsMatch(t, want, classify(tx.exec(sql)), sql)
 			require.NoError(t, tx.exec(`ROLLBACK TO start`))
@@ -208,7 +208,7 @@ func TestErrorsAreClassifiedAlikeForEveryDriver(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, tx.exec(`SET LOCAL lock_timeout = '1ms'`))
 		_, err = tx.Insert(ctx, tree.New(task{}, tree.Dedup("taken")))
-		require.ElementsMatch(t, []string{"locked", "answer"}, classify(err), "%v", err)
+		require.ElementsMatch(t, []string{"locked", "response"}, classify(err), "%v", err)
 		if driver == "lib/pq" {
 			require.ErrorAs(t, err, new(*pq.Error))
 		}

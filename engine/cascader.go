@@ -64,7 +64,8 @@ func (c *cascader) run(ctx context.Context) {
 			cancel()
 			c.client.notify(result.Woken, result.Ended)
 			if roots = left; err != nil && ctx.Err() == nil {
-				c.logger.Debug("coppice: could not terminate trees in a batch; terminating them one by one", "trees", len(roots), "error", err)
+				c.logger.Debug("coppice: could not terminate trees in a batch; terminating them one by one",
+					"trees", len(roots), "error", err)
 			}
 		}
 		for _, root := range roots {

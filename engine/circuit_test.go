@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestAnOpenCircuitPutsJobsOffAtNoCostAndSaysSo(t *testing.T) {
+func TestOpenCircuitPostponesJobsWithoutUsingAttemptsAndIsPublished(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -41,10 +41,12 @@ func TestAnOpenCircuitPutsJobsOffAtNoCostAndSaysSo(t *testing.T) {
 	require.NoError(t, err)
 	young := k.insert(tree.New(task{9}, tree.MaxAge(time.Minute))).ID
 	k.eventually(func() bool {
-		return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE state = 'scheduled' AND circuit = 'task' AND run_at > now() + interval '59 minutes'`) == 200
-	}, "jobs are not put off")
-	require.Equal(t, []int32{2, 2}, []int32{ran.Load(), wrapped.Load()}, "nothing runs for a job that is put off, middleware included")
-	require.Zero(t, one[int](k, `SELECT count(started_at) FROM coppice.jobs WHERE circuit = 'task'`), "a start on record would be their death with the worker")
+		return one[int](k, `SELECT count(*) FROM coppice.jobs
+			WHERE state = 'scheduled' AND circuit = 'task' AND run_at > now() + interval '59 minutes'`) == 200
+	}, "jobs are not postponed")
+	require.Equal(t, []int32{2, 2}, []int32{ran.Load(), wrapped.Load()}, "nothing runs for a postponed job, including middleware")
+	require.Zero(t, one[int](k, `SELECT count(started_at) FROM coppice.jobs WHERE circuit = 'task'`),
+		"with a recorded start they would die with the worker")
 	row := k.await(ids[7].ID, tree.Scheduled)
 	require.Equal(t, []any{0, 0, "task"}, []any{row.Attempt, row.Snoozes, row.Circuit})
 	require.Empty(t, k.failures(row.ID))
@@ -56,12 +58,12 @@ func TestAnOpenCircuitPutsJobsOffAtNoCostAndSaysSo(t *testing.T) {
 	require.Equal(t, tree.OutcomePutOff, k.failures(young)[0].Outcome)
 
 	var seen []store.CircuitRow
-	k.eventually(func() bool { // with a beat
+	k.eventually(func() bool { // with a heartbeat
 		queues, err := k.Store().Queues(t.Context(), store.QueueFilter{})
 		require.NoError(t, err)
 		seen = queues[0].Circuits
 		return len(seen) > 0
-	}, "nobody hears of the circuit")
+	}, "the circuit is not published")
 	require.InDelta(t, time.Hour, seen[0].In, float64(time.Minute))
 	seen[0].In = 0
 	require.Equal(t, []store.CircuitRow{{Name: "task", State: store.CircuitOpen, Workers: 1, Error: "boom"}}, seen)
@@ -73,8 +75,8 @@ func TestAnOpenCircuitPutsJobsOffAtNoCostAndSaysSo(t *testing.T) {
 	require.Equal(t, store.Obstacle{Because: store.BecauseCircuit, Key: "task", Count: 1, Why: "boom"}, e.Reasons[0])
 }
 
-// TestJobsComeThroughWhenWhatTheyDependOnIsBack lets a server fail until the circuit has opened.
-func TestJobsComeThroughWhenWhatTheyDependOnIsBack(t *testing.T) {
+// TestJobsCompleteWhenTheirDependencyRecovers lets a server fail until the circuit has opened.
+func TestJobsCompleteWhenTheirDependencyRecovers(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	const jobs = 300
@@ -96,16 +98,17 @@ func TestJobsComeThroughWhenWhatTheyDependOnIsBack(t *testing.T) {
 	}
 	_, err := k.InsertMany(t.Context(), nodes...)
 	require.NoError(t, err)
-	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE circuit = 'task'`) > jobs/2 }, "the circuit does not open")
+	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE circuit = 'task'`) > jobs/2 },
+		"the circuit does not open")
 	down.Store(false)
-	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.history`) == jobs }, "jobs do not come through")
+	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.history`) == jobs }, "the jobs do not complete")
 	require.Equal(t, jobs+failed.Load(), ran.Load())
-	require.Less(t, failed.Load(), int32(jobs/2), "most never tried in vain")
-	require.Equal(t, int(ran.Load()), one[int](k, `SELECT sum(attempt) FROM coppice.history`), "nothing but what ran is counted")
+	require.Less(t, failed.Load(), int32(jobs/2), "most jobs never failed")
+	require.Equal(t, int(ran.Load()), one[int](k, `SELECT sum(attempt) FROM coppice.history`), "only attempts that ran are counted")
 	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.dead_jobs`))
 }
 
-func TestACircuitOfOneKeyLeavesTheOthersAlone(t *testing.T) {
+func TestOpenCircuitOfOneKeyDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -124,16 +127,20 @@ func TestACircuitOfOneKeyLeavesTheOthersAlone(t *testing.T) {
 	k.await(k.insert(tree.New(task{2})).ID, tree.Completed)
 	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args) VALUES (0, 0, 'ready', 'default', 'task', '"poison"')`)
 	k.Wake(tree.DefaultQueue)
-	require.Equal(t, tree.ReasonUndecodable, k.await(0, tree.Dead).Reason, "args without a key are no circuit's")
+	require.Equal(t, tree.ReasonUndecodable, k.await(0, tree.Dead).Reason, "undecodable args have no circuit key")
 }
 
-func TestACircuitThatCannotBeIsRefused(t *testing.T) {
+func TestInvalidCircuitIsRejected(t *testing.T) {
 	t.Parallel()
 	reg := engine.NewRegistry()
 	work := func(context.Context, *engine.Job[task]) (any, error) { return nil, nil }
-	err := engine.Work(reg, work, engine.Circuit(engine.CircuitConfig{Failures: -1, Within: time.Microsecond, Share: 2, Cooldown: -1, Probes: 100_000}),
+	err := engine.Work(reg, work, engine.Circuit(engine.CircuitConfig{
+		Failures: -1, Within: time.Microsecond, Share: 2, Cooldown: -1, Probes: 100_000,
+	}),
 		engine.CircuitKey(func(*engine.Job[roll]) string { return "" }))
-	for _, part := range []string{"Failures: -1", "Within: 1µs", "Share: 2", "Cooldown: -1ns", "Probes: 100000", "expected a func(*engine.Job["} {
+	for _, part := range []string{
+		"Failures: -1", "Within: 1µs", "Share: 2", "Cooldown: -1ns", "Probes: 100000", "expected a func(*engine.Job[",
+	} {
 		require.ErrorContains(t, err, part)
 	}
 	require.ErrorContains(t, engine.Work(reg, work, engine.CircuitKey[task](nil)), "the circuit's key is nil")

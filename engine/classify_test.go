@@ -20,7 +20,7 @@ type wrapper struct{ inner error }
 func (w *wrapper) Error() string { return "wrapper" }
 func (w *wrapper) Unwrap() error { return w.inner }
 
-// joined wraps several, which may be nil or itself.
+// joined wraps several errors, which may be nil or itself.
 type joined struct{ inner []error }
 
 func (j *joined) Error() string   { return "joined" }
@@ -39,7 +39,7 @@ func deep(n int, err error) error {
 	return err
 }
 
-// wide joins err with itself so often that a walk without bounds would take 2^n steps.
+// wide joins err with itself n times, so that an unbounded walk would take 2^n steps.
 func wide(n int, err error) error {
 	for range n {
 		err = &joined{[]error{err, err}}
@@ -47,7 +47,7 @@ func wide(n int, err error) error {
 	return err
 }
 
-func TestAnErrorIsClassifiedByWhatIsOutermostInItsChain(t *testing.T) {
+func TestOutermostControlErrorDecidesTheOutcome(t *testing.T) {
 	t.Parallel()
 	cycle := &wrapper{}
 	cycle.inner = cycle
@@ -87,13 +87,13 @@ func TestAnErrorIsClassifiedByWhatIsOutermostInItsChain(t *testing.T) {
 		{"Unwrap panics beside fatal", errors.Join(chainBomb{errBoom}, engine.Fatal(nil)), tree.Dead, tree.ReasonFatal},
 		{"its own deadline", context.DeadlineExceeded, tree.Scheduled, ""},
 		{"its own cancellation", fmt.Errorf("post: %w", context.Canceled), tree.Scheduled, ""},
-		{"the engine's timeout, returned by hand", engine.ErrTimeout, tree.Scheduled, ""},
-		{"the engine's shutdown, returned by hand", engine.ErrShutdown, tree.Scheduled, ""},
-		{"a lost claim, returned by hand", engine.ErrClaimLost, tree.Scheduled, ""},
+		{"the engine's timeout, returned by the handler", engine.ErrTimeout, tree.Scheduled, ""},
+		{"the engine's shutdown, returned by the handler", engine.ErrShutdown, tree.Scheduled, ""},
+		{"a lost claim, returned by the handler", engine.ErrClaimLost, tree.Scheduled, ""},
 	}
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return nil, cases[job.Args.N].err },
-		engine.Circuit(engine.CircuitConfig{Failures: 10_000})) // never opens, but is told of each
+		engine.Circuit(engine.CircuitConfig{Failures: 10_000})) // never opens, but sees every error
 	k.work(engine.WorkerConfig{Backoff: &tree.Backoff{Base: time.Hour}})
 	nodes := make([]*tree.Node, len(cases))
 	for i := range cases {
@@ -113,7 +113,7 @@ func TestAnErrorIsClassifiedByWhatIsOutermostInItsChain(t *testing.T) {
 	}
 }
 
-func TestTheDelayOfTheOutermostRetryAfterCounts(t *testing.T) {
+func TestOutermostRetryAfterSetsTheDelay(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	row := k.fails(engine.RetryAfter(10*time.Minute, engine.RetryAfter(20*time.Minute, errBoom)), tree.Scheduled,
@@ -121,7 +121,7 @@ func TestTheDelayOfTheOutermostRetryAfterCounts(t *testing.T) {
 	require.Equal(t, 10*time.Minute, row.RunAt.Sub(k.failures(row.ID)[0].At))
 }
 
-func TestAHandlersOwnTimeoutIsAnOrdinaryFailure(t *testing.T) {
+func TestHandlersOwnTimeoutIsAnOrdinaryFailure(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
@@ -138,10 +138,11 @@ func TestAHandlersOwnTimeoutIsAnOrdinaryFailure(t *testing.T) {
 	require.Equal(t, "post: context deadline exceeded", failure.Error)
 }
 
-func TestAnErrorThatOnlyDecidesIsNoFailure(t *testing.T) {
+func TestSnoozeCancelAndFanOutAreNotFailures(t *testing.T) {
 	t.Parallel()
 	for _, err := range []error{
-		nil, engine.Snooze(0), engine.Cancel(errBoom), engine.FanOut(), engine.FanOutOpen(0), deep(3, engine.Snooze(0)), errors.Join(errBoom, engine.Cancel(nil)),
+		nil, engine.Snooze(0), engine.Cancel(errBoom), engine.FanOut(), engine.FanOutOpen(0), deep(3, engine.Snooze(0)),
+		errors.Join(errBoom, engine.Cancel(nil)),
 	} {
 		require.False(t, engine.Failed(err), "%v", err)
 	}

@@ -16,20 +16,22 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestWorkersWhoseClocksAreOffWorkLikeOthers has a database whose clock is apart from that of this machine: its now() is found before PostgreSQL's, also by
-// the defaults of the tables.
-func TestWorkersWhoseClocksAreOffWorkLikeOthers(t *testing.T) {
+// TestWorkersTolerateClockSkew shifts the database's clock with a now() that shadows PostgreSQL's, also in column
+// defaults.
+func TestWorkersTolerateClockSkew(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for _, off := range []string{"5 minutes", "-5 minutes"} {
-		t.Run(off, func(t *testing.T) {
+	for _, skew := range []string{"5 minutes", "-5 minutes"} {
+		t.Run(skew, func(t *testing.T) {
 			t.Parallel()
 			db := testdb.NewWith(t, testdb.Empty{})
 			_, err := db.Pool.Exec(t.Context(), fmt.Sprintf(`CREATE SCHEMA clocks;
 				CREATE FUNCTION clocks.now() RETURNS timestamptz LANGUAGE sql STABLE AS $$SELECT pg_catalog.now() + interval '%[1]s'$$;
-				CREATE FUNCTION clocks.clock_timestamp() RETURNS timestamptz LANGUAGE sql VOLATILE AS $$SELECT pg_catalog.clock_timestamp() + interval '%[1]s'$$;
-				CREATE FUNCTION clocks.statement_timestamp() RETURNS timestamptz LANGUAGE sql STABLE AS $$SELECT pg_catalog.statement_timestamp() + interval '%[1]s'$$;
-				ALTER DATABASE %[2]s SET search_path = clocks, pg_catalog`, off, pgx.Identifier{db.Name}.Sanitize()))
+				CREATE FUNCTION clocks.clock_timestamp() RETURNS timestamptz LANGUAGE sql VOLATILE
+					AS $$SELECT pg_catalog.clock_timestamp() + interval '%[1]s'$$;
+				CREATE FUNCTION clocks.statement_timestamp() RETURNS timestamptz LANGUAGE sql STABLE
+					AS $$SELECT pg_catalog.statement_timestamp() + interval '%[1]s'$$;
+				ALTER DATABASE %[2]s SET search_path = clocks, pg_catalog`, skew, pgx.Identifier{db.Name}.Sanitize()))
 			require.NoError(t, err)
 			db.Pool.Reset()
 			tables, err := migrations.ForPool(db.Pool, db.Schema)
@@ -37,8 +39,8 @@ func TestWorkersWhoseClocksAreOffWorkLikeOthers(t *testing.T) {
 			_, err = tables.Up(t.Context())
 			require.NoError(t, err)
 			k := newFixtureOn(t, db, db.Pool)
-			apart := one[float64](k, `SELECT extract(epoch FROM now() - $1)::float8`, time.Now())
-			require.InDelta(t, 300, max(apart, -apart), 60)
+			offset := one[float64](k, `SELECT extract(epoch FROM now() - $1)::float8`, time.Now())
+			require.InDelta(t, 300, max(offset, -offset), 60)
 
 			// A job whose worker renews its lease is left alone.
 			done := make(chan struct{})
@@ -64,7 +66,7 @@ func TestWorkersWhoseClocksAreOffWorkLikeOthers(t *testing.T) {
 	}
 }
 
-// requireDelays expects jobs that are put off to run when their time has come, by how long that is.
+// requireDelays checks that a delayed job waits for its delay.
 func requireDelays(t *testing.T, k *fixture) {
 	t.Helper()
 	ran := make(chan time.Time, 1)
@@ -73,7 +75,7 @@ func requireDelays(t *testing.T, k *fixture) {
 		return nil, nil
 	})
 	k.work(engine.WorkerConfig{})
-	asked := time.Now()
+	inserted := time.Now()
 	k.insert(tree.New(leaf{}, tree.Delay(700*time.Millisecond)))
-	require.GreaterOrEqual(t, receive(t, ran).Sub(asked), 600*time.Millisecond)
+	require.GreaterOrEqual(t, receive(t, ran).Sub(inserted), 600*time.Millisecond)
 }

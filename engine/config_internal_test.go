@@ -9,11 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestALongLeaseIsNoReasonToWaitLongForAConnectionThatWentDark : nor for a worker's stop to.
-func TestALongLeaseIsNoReasonToWaitLongForAConnectionThatWentDark(t *testing.T) {
+// TestLongLeaseDoesNotLengthenCallTimeouts also bounds how long a dead connection can delay Stop.
+func TestLongLeaseDoesNotLengthenCallTimeouts(t *testing.T) {
 	t.Parallel()
 	for lease, want := range map[time.Duration][2]time.Duration{
-		time.Second: {time.Second, 8 * time.Second}, DefaultLease: {10 * time.Second, 80 * time.Second}, time.Hour: {10 * time.Second, 80 * time.Second},
+		time.Second: {time.Second, 8 * time.Second}, DefaultLease: {10 * time.Second, 80 * time.Second},
+		time.Hour: {10 * time.Second, 80 * time.Second},
 	} {
 		c := WorkerConfig{Lease: lease}
 		require.Equal(t, want, [2]time.Duration{c.callTimeout(0), c.callTimeout(100)}, "lease %v", lease)
@@ -21,7 +22,7 @@ func TestALongLeaseIsNoReasonToWaitLongForAConnectionThatWentDark(t *testing.T) 
 	}
 }
 
-func TestAWorkerOfAThousandQueuesDoesNotAskEachOfThemEverySecond(t *testing.T) {
+func TestDefaultPollIntervalGrowsWithTheNumberOfQueues(t *testing.T) {
 	t.Parallel()
 	client := &Client{logger: slog.New(slog.DiscardHandler)}
 	polls := func(queues int, config WorkerConfig) time.Duration {
@@ -36,6 +37,6 @@ func TestAWorkerOfAThousandQueuesDoesNotAskEachOfThemEverySecond(t *testing.T) {
 	require.Equal(t, time.Second, polls(1, WorkerConfig{}))
 	require.Equal(t, time.Second, polls(100, WorkerConfig{}))
 	require.Equal(t, 10*time.Second, polls(1_000, WorkerConfig{}))
-	require.Equal(t, time.Second, polls(1_000, WorkerConfig{PollOnly: true}), "nobody tells it anything")
+	require.Equal(t, time.Second, polls(1_000, WorkerConfig{PollOnly: true}), "it gets no wake-ups")
 	require.Equal(t, time.Minute, polls(1_000, WorkerConfig{PollInterval: time.Minute}))
 }

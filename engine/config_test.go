@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestEveryProblemOfAWorkersConfigurationIsListedAtOnce(t *testing.T) {
+func TestAllWorkerConfigErrorsAreReportedTogether(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -42,7 +42,7 @@ func TestEveryProblemOfAWorkersConfigurationIsListedAtOnce(t *testing.T) {
 	require.NotContains(t, err.Error(), "good")
 }
 
-func TestTheBoundsOfAConfigurationAreAllowed(t *testing.T) {
+func TestConfigBoundsAreInclusive(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -51,7 +51,10 @@ func TestTheBoundsOfAConfigurationAreAllowed(t *testing.T) {
 		{RenewInterval: engine.DefaultLease / 2},
 		{Name: strings.Repeat("n", tree.MaxKindBytes), Sole: true},
 		{Name: strings.Repeat("n", tree.MaxKindBytes+1)},
-		{Queues: map[string]engine.QueueConfig{"q": {MaxRunning: 10_000}}, PollInterval: time.Hour, Lease: time.Hour, Timeout: tree.MaxDuration, MaxResultBytes: 64 << 20},
+		{
+			Queues: map[string]engine.QueueConfig{"q": {MaxRunning: 10_000}}, PollInterval: time.Hour, Lease: time.Hour,
+			Timeout: tree.MaxDuration, MaxResultBytes: 64 << 20,
+		},
 		{Queues: slots(1), PollInterval: 10 * time.Millisecond, Lease: time.Second, Timeout: tree.NoTimeout, MaxResultBytes: 1, Grace: -1},
 	} {
 		_, err := engine.NewWorker(k.Client, k.reg, config)
@@ -59,7 +62,7 @@ func TestTheBoundsOfAConfigurationAreAllowed(t *testing.T) {
 	}
 }
 
-func TestAWorkerNeedsAClientARegistryAndAHandler(t *testing.T) {
+func TestWorkerNeedsAClientARegistryAndAHandler(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	_, err := engine.NewWorker(nil, k.reg, engine.WorkerConfig{})
@@ -69,11 +72,11 @@ func TestAWorkerNeedsAClientARegistryAndAHandler(t *testing.T) {
 	_, err = engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{})
 	require.ErrorContains(t, err, "no handlers")
 	_, err = engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Lease: 1})
-	require.ErrorContains(t, err, "no handlers", "also beside other problems")
+	require.ErrorContains(t, err, "no handlers", "also along with other errors")
 	require.ErrorContains(t, err, "Lease: 1ns")
 }
 
-func TestEveryProblemOfARegistrationIsListedAtOnce(t *testing.T) {
+func TestAllRegistrationErrorsAreReportedTogether(t *testing.T) {
 	t.Parallel()
 	reg := engine.NewRegistry()
 	f := func(context.Context, *engine.Job[task]) (any, error) { return nil, nil }
@@ -82,11 +85,12 @@ func TestEveryProblemOfARegistrationIsListedAtOnce(t *testing.T) {
 		engine.HandlerBackoff(tree.Backoff{Jitter: 2}))
 	require.ErrorIs(t, err, engine.ErrRegistered)
 	for _, problem := range []string{
-		"the Work handler of", `"task"`, `"album"`, "alias: is empty", "not valid UTF-8", "timeout -3ns", "backoff: jitter 2", "an option is nil",
+		"the Work handler of", `"task"`, `"album"`, "alias: is empty", "not valid UTF-8", "timeout -3ns", "backoff: jitter 2",
+		"an option is nil",
 	} {
 		require.ErrorContains(t, err, problem)
 	}
-	require.NoError(t, engine.Work(reg, f), "nothing of a refused registration is kept")
+	require.NoError(t, engine.Work(reg, f), "nothing of a rejected registration is kept")
 	require.ErrorIs(t, engine.Work(reg, f), engine.ErrRegistered)
 	require.Panics(t, func() { engine.MustWork(reg, f) })
 	require.Error(t, engine.Work[task, any](reg, nil))
@@ -95,10 +99,10 @@ func TestEveryProblemOfARegistrationIsListedAtOnce(t *testing.T) {
 	require.ErrorContains(t, engine.Work(reg, func(context.Context, *engine.Job[tree.Args]) (any, error) { return nil, nil }),
 		"tree.Args is an interface")
 	require.NoError(t, engine.Finalize(reg, func(context.Context, *engine.Job[task], *engine.Children) (any, error) { return nil, nil }),
-		"a kind may do both")
+		"a kind may have both handlers")
 }
 
-func TestAWorkerKeepsTheHandlersThatItWasMadeWith(t *testing.T) {
+func TestWorkerIgnoresHandlersRegisteredAfterItsCreation(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -112,7 +116,7 @@ func TestAWorkerKeepsTheHandlersThatItWasMadeWith(t *testing.T) {
 	require.NoError(t, w.Stop(t.Context()))
 }
 
-func TestTheZeroRegistryTakesHandlers(t *testing.T) {
+func TestZeroRegistryAcceptsHandlers(t *testing.T) {
 	t.Parallel()
 	var reg engine.Registry
 	require.NoError(t, engine.Work(&reg, worksAlbums))

@@ -48,11 +48,11 @@ func TestALimitedQueueKeepsItsOrderThoughItsClaimsAreSlow(t *testing.T) {
 			RETURN NULL;
 		END $$;
 		CREATE TRIGGER slow BEFORE UPDATE ON coppice.jobs EXECUTE FUNCTION slow()`)
-	started, goOn := make(chan int, jobs), make(chan struct{})
-	defer close(goOn)
+	started, resume := make(chan int, jobs), make(chan struct{})
+	defer close(resume)
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[task]) (engine.None, error) {
 		started <- job.Args.N
-		<-goOn
+		<-resume
 		return engine.None{}, nil
 	})
 	for n := range jobs {
@@ -62,7 +62,7 @@ func TestALimitedQueueKeepsItsOrderThoughItsClaimsAreSlow(t *testing.T) {
 	require.Zero(t, receive(t, started))
 	for n := jobs - 1; n > 0; n-- {
 		k.exec(`UPDATE coppice.jobs SET run_at = now() - interval '1 day' WHERE (args ->> 'n')::int = $1`, n)
-		goOn <- struct{}{}
+		resume <- struct{}{}
 		require.Equal(t, n, receive(t, started))
 	}
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestADeadLetterIsTheWholeRow compares every column that the live row had while its last attempt ran with what
-// the dead-letter queue, or the history, has. A column that is added and forgotten in the move fails here.
-func TestADeadLetterIsTheWholeRow(t *testing.T) {
+// TestDeadLetterKeepsEveryColumn compares every column of the live row during its last attempt with the dead letter or
+// history row. It fails if a new column is left out of the move.
+func TestDeadLetterKeepsEveryColumn(t *testing.T) {
 	t.Parallel()
 	for table, c := range map[string]struct {
 		err     error
-		changed map[string]any // by column: what the move makes of it
+		changed map[string]any // by column: the value after the move
 	}{
 		"dead_jobs": {engine.Fatal(errBoom), map[string]any{"state": "dead", "dedup_key": nil, "circuit": nil, "unparked_at": nil}},
 		"history":   {engine.Cancel(errBoom), map[string]any{"state": "cancelled", "circuit": nil, "unparked_at": nil}},
@@ -26,13 +26,13 @@ func TestADeadLetterIsTheWholeRow(t *testing.T) {
 		t.Run(table, func(t *testing.T) {
 			t.Parallel()
 			k := newFixture(t)
-			running, goOn := make(chan tree.ID), make(chan struct{})
+			running, resume := make(chan tree.ID), make(chan struct{})
 			k.onRoll(func(_ context.Context, job *engine.Job[roll], _ *engine.Children) (any, error) {
 				if job.ParentID == 0 {
 					return nil, nil
 				}
 				running <- job.ID
-				<-goOn
+				<-resume
 				return nil, c.err
 			})
 			k.work(engine.WorkerConfig{})
@@ -42,11 +42,13 @@ func TestADeadLetterIsTheWholeRow(t *testing.T) {
 				tree.Key("k"), tree.Tags("a", "b,\"c\\"), tree.Meta("m", "n"), tree.KeepFor(3*time.Hour),
 				tree.OnDead(tree.Proceed), tree.OnLost(tree.LostDeadLetter)).Add()))
 			id := receive(t, running)
-			// What no option sets yet, the move must take along all the same.
+			// The move must also keep the columns that no option sets.
 			k.exec(`UPDATE coppice.jobs SET age_from = now(), deadline_at = now() + interval '1 day', seal_by = now(),
-				stalled_at = now(), unparked_at = now(), completed = 1, cancelled = 2, removed = 3, lost = 4, snoozes = 5, parent_round = 6, restores = 8, bulk_id = 9,
+				stalled_at = now(), unparked_at = now(), completed = 1, cancelled = 2, removed = 3, lost = 4,
+				snoozes = 5, parent_round = 6, restores = 8, bulk_id = 9,
 				tolerate_count = 7, tolerate_ratio = 0.5, progress = 0.25, group_key = 'g', limit_key = 'l', effect = 'e',
-				checkpoint = '[1 ,2]', round_checkpoint = '[1]', steps = '{"s" : 1}', circuit = 'c', held = true, hold_below = true, closing_by = 'b', closing_why = 'w' WHERE id = $1`, id)
+				checkpoint = '[1 ,2]', round_checkpoint = '[1]', steps = '{"s" : 1}', circuit = 'c', held = true,
+				hold_below = true, closing_by = 'b', closing_why = 'w' WHERE id = $1`, id)
 			read := func(from string) (row map[string]any) {
 				text := one[string](k, `SELECT row_to_json(j)::text FROM coppice.`+from+` j WHERE id = $1`, id)
 				require.NoError(t, json.Unmarshal([]byte(text), &row))
@@ -60,7 +62,7 @@ func TestADeadLetterIsTheWholeRow(t *testing.T) {
 					require.NotNil(t, v, "the test leaves %s empty", column)
 				}
 			}
-			close(goOn)
+			close(resume)
 			k.await(root.ID, tree.Completed)
 			gone := read(table)
 			for column, v := range c.changed {
@@ -74,7 +76,7 @@ func TestADeadLetterIsTheWholeRow(t *testing.T) {
 			require.Equal(t, "boom", gone["error"])
 			if table == "dead_jobs" {
 				require.Equal(t, "d", gone["dropped_key"])
-				require.Equal(t, "effect_in_flight", gone["reason"], "whatever its worker knew")
+				require.Equal(t, "effect_in_flight", gone["reason"], "regardless of the reason that the worker sent")
 				require.NotNil(t, gone["failed_at"])
 				require.Equal(t, false, gone["kept"])
 			}
@@ -82,7 +84,7 @@ func TestADeadLetterIsTheWholeRow(t *testing.T) {
 	}
 }
 
-func TestADedupKeyIsFreeOnceItsJobIsDead(t *testing.T) {
+func TestDedupKeyIsFreeOnceItsJobIsDead(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return nil, engine.Fatal(nil) })

@@ -96,5 +96,9 @@
 //
 // [Client.Cancel], [Client.DeadLetter], [Client.Hold], [Client.Release], [Client.RunNow] and [Client.SetPriority] act on a
 // job, its subtree or its tree ([Scope]), and record the actor ([By]) in the audit log. [Client.RescueJob]
-// takes a running job from its worker. To inspect jobs, pause queues or set limits, use [Client.Store].
+// takes a running job from its worker.
+//
+//	result, err := client.Cancel(ctx, receipt.ID, engine.ScopeTree, engine.By{Actor: "ann", Reason: "wrong album"})
+//
+// To inspect jobs, pause queues or set limits, use [Client.Store].
 package engine

@@ -147,7 +147,8 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 	for try := 0; ; try++ {
 		if err := context.Cause(ctx); err != nil {
 			if try > 0 { // remove any marker from an earlier try, or the step would appear to have been interrupted
-				_ = j.recordStepEnd(name, j.steps.names, false, nil, "coppice: a once-only step did not start, but may be recorded as started")
+				_ = j.recordStepEnd(name, j.steps.names, false, nil,
+					"coppice: a once-only step did not start, but may be recorded as started")
 			}
 			return nil, false, err
 		}

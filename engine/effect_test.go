@@ -16,15 +16,15 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAnAttemptThatEndsInTheMiddleOfAStepIsNotRepeated lets the step, or the handler after it, end in every way that would
-// otherwise bring the job back, or end it quietly.
-func TestAnAttemptThatEndsInTheMiddleOfAStepIsNotRepeated(t *testing.T) {
+// TestAttemptThatEndsDuringAStepIsNotRetried ends the step in every way that would otherwise retry the job or end it
+// silently.
+func TestAttemptThatEndsDuringAStepIsNotRetried(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	type way struct {
 		name    string
 		outcome tree.Outcome
-		step    func(ctx context.Context) error // of the step
+		step    func(ctx context.Context) error
 	}
 	fails := func(err error) func(context.Context) error { return func(context.Context) error { return err } }
 	ways := []way{
@@ -38,7 +38,8 @@ func TestAnAttemptThatEndsInTheMiddleOfAStepIsNotRepeated(t *testing.T) {
 		{"goexit", tree.OutcomePanic, func(context.Context) error { runtime.Goexit(); return nil }},
 		{"timeout", tree.OutcomeTimeout, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }},
 		{"asked to stop", tree.OutcomeError, func(ctx context.Context) error {
-			if _, err := k.Cancel(context.WithoutCancel(ctx), engine.JobFrom(ctx).ID, store.ScopeBranch, store.By{Actor: "ann"}); err != nil {
+			if _, err := k.Cancel(context.WithoutCancel(ctx), engine.JobFrom(ctx).ID, engine.ScopeBranch,
+				engine.By{Actor: "ann"}); err != nil {
 				return err
 			}
 			<-ctx.Done()
@@ -49,7 +50,8 @@ func TestAnAttemptThatEndsInTheMiddleOfAStepIsNotRepeated(t *testing.T) {
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		runs[job.Args.N].Add(1)
 		// The step begins even if the timeout is over before its marker is written.
-		return nil, job.Effect(context.WithoutCancel(ctx), "a class of tomorrow", "charge card", func(context.Context) error { return ways[job.Args.N].step(ctx) })
+		return nil, job.Effect(context.WithoutCancel(ctx), "unknown class", "charge card",
+			func(context.Context) error { return ways[job.Args.N].step(ctx) })
 	})
 	k.work(engine.WorkerConfig{Backoff: fast()})
 	ids := make([]tree.ID, len(ways))
@@ -72,11 +74,11 @@ func TestAnAttemptThatEndsInTheMiddleOfAStepIsNotRepeated(t *testing.T) {
 	}
 }
 
-func TestAStepThatEndedWellIsNotRepeatedByTheNextAttempt(t *testing.T) {
+func TestSuccessfulStepIsNotRepeatedByTheNextAttempt(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	type receipt struct{ ID string }
-	var charged, looked, refused int // touched by one attempt at a time
+	var charged, reads, shipments int // touched by one attempt at a time
 	results := make(chan receipt, 10)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		got, err := engine.Effect(ctx, engine.Once, "charge card", func(context.Context) (receipt, error) {
@@ -88,12 +90,12 @@ func TestAStepThatEndedWellIsNotRepeatedByTheNextAttempt(t *testing.T) {
 		}
 		results <- got
 		for _, class := range []engine.EffectClass{engine.ReadOnly, engine.Idempotent} {
-			if err := job.Effect(ctx, class, "look", func(context.Context) error { looked++; return nil }); err != nil {
+			if err := job.Effect(ctx, class, "read", func(context.Context) error { reads++; return nil }); err != nil {
 				return nil, err
 			}
 		}
 		return "paid", job.Effect(ctx, engine.Once, "ship", func(context.Context) error {
-			if refused++; refused < 3 {
+			if shipments++; shipments < 3 {
 				return engine.NotDone(errBoom) // an ordinary failure
 			}
 			return nil
@@ -103,7 +105,7 @@ func TestAStepThatEndedWellIsNotRepeatedByTheNextAttempt(t *testing.T) {
 	id := k.insert(tree.New(task{})).ID
 	row := k.await(id, tree.Completed)
 	require.Equal(t, 3, row.Attempt)
-	require.Equal(t, []int{1, 6, 3}, []int{charged, looked, refused})
+	require.Equal(t, []int{1, 6, 3}, []int{charged, reads, shipments})
 	for range 3 {
 		require.Equal(t, receipt{"ch_1"}, receive(t, results))
 	}
@@ -111,8 +113,8 @@ func TestAStepThatEndedWellIsNotRepeatedByTheNextAttempt(t *testing.T) {
 	require.Empty(t, row.Effect)
 }
 
-// TestAPersonsRetryRepeatsTheStep is what the dead letter is for: somebody has looked.
-func TestAPersonsRetryRepeatsTheStep(t *testing.T) {
+// TestManualRetryRepeatsTheStep covers an operator's retry, after checking that the step did not happen.
+func TestManualRetryRepeatsTheStep(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	var runs int
@@ -127,13 +129,13 @@ func TestAPersonsRetryRepeatsTheStep(t *testing.T) {
 	k.work(engine.WorkerConfig{PollInterval: 10 * time.Millisecond})
 	id := k.insert(tree.New(task{})).ID
 	k.await(id, tree.Dead)
-	_, err := k.Store().Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, store.By{Actor: "ann"})
+	_, err := k.Store().Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, engine.By{Actor: "ann"})
 	require.NoError(t, err)
 	k.await(id, tree.Completed)
 	require.Equal(t, 2, runs)
 }
 
-func TestAShutdownInTheMiddleOfAStepDoesNotGiveTheJobBack(t *testing.T) {
+func TestShutdownDuringAStepDoesNotReleaseTheJob(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := make(chan struct{})
@@ -156,12 +158,12 @@ func TestAShutdownInTheMiddleOfAStepDoesNotGiveTheJobBack(t *testing.T) {
 	row := k.await(id, tree.Dead)
 	require.Equal(t, tree.ReasonEffectInFlight, row.Reason)
 	require.Equal(t, "s", row.Effect)
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 }
 
-// TestAClaimThatIsGivenUpInTheMiddleOfAStepIsNotGivenBack makes the worker believe that its claims are lost while the database says that
-// they are its own: the next beat finds the job, whose handler has ended and left no outcome.
-func TestAClaimThatIsGivenUpInTheMiddleOfAStepIsNotGivenBack(t *testing.T) {
+// TestClaimAbandonedDuringAStepIsNotReleased makes the worker presume its claims lost while the database still assigns
+// them to it. The next heartbeat finds the job, whose handler has ended without an outcome.
+func TestClaimAbandonedDuringAStepIsNotReleased(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -178,11 +180,11 @@ func TestAClaimThatIsGivenUpInTheMiddleOfAStepIsNotGivenBack(t *testing.T) {
 	receive(t, started)
 	tx, err := k.db.Pool.Begin(t.Context())
 	require.NoError(t, err)
-	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.workers FOR UPDATE`) // no beat gets through for a whole lease
+	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.workers FOR UPDATE`) // blocks heartbeats for a whole lease
 	require.NoError(t, err)
 	k.eventually(func() bool {
 		return one[bool](k, `SELECT expires_at < now() - interval '500 milliseconds' FROM coppice.workers`)
-	}, "the lease holds")
+	}, "the lease does not expire")
 	require.NoError(t, tx.Rollback(t.Context()))
 	row := k.await(id, tree.Dead)
 	require.Equal(t, tree.ReasonEffectInFlight, row.Reason)
@@ -190,15 +192,15 @@ func TestAClaimThatIsGivenUpInTheMiddleOfAStepIsNotGivenBack(t *testing.T) {
 	require.Empty(t, started)
 }
 
-func TestStepsSideBySideAreEachOnRecord(t *testing.T) {
+func TestConcurrentStepsAreAllRecorded(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	both, goOn := make(chan struct{}, 2), make(chan struct{})
+	both, resume := make(chan struct{}, 2), make(chan struct{})
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		step := func(err error) func(context.Context) error {
 			return func(context.Context) error {
 				both <- struct{}{}
-				<-goOn
+				<-resume
 				return err
 			}
 		}
@@ -212,14 +214,14 @@ func TestStepsSideBySideAreEachOnRecord(t *testing.T) {
 	receive(t, both)
 	receive(t, both)
 	require.Contains(t, []string{"a, b", "b, a"}, k.await(id, tree.Running).Effect)
-	close(goOn)
+	close(resume)
 	row := k.await(id, tree.Dead)
 	require.Equal(t, "b", row.Effect)
 	require.JSONEq(t, `{"a": null}`, string(row.Steps))
 	require.Contains(t, row.Error, "was already started")
 }
 
-func TestAStepIsRefusedBeforeItBegins(t *testing.T) {
+func TestInvalidStepIsRejectedBeforeItRuns(t *testing.T) {
 	t.Parallel()
 	never := func(context.Context) (int, error) { return 0, errors.New("it began") }
 	_, err := engine.Effect(t.Context(), engine.Once, "s", never)
@@ -246,8 +248,8 @@ func TestAStepIsRefusedBeforeItBegins(t *testing.T) {
 	require.ErrorIs(t, receive(t, errs), engine.ErrClaimLost)
 }
 
-// TestAStepWhoseResultCannotBeKeptWasDoneAllTheSame keeps it from being done twice.
-func TestAStepWhoseResultCannotBeKeptWasDoneAllTheSame(t *testing.T) {
+// TestStepWithAnUnstorableResultIsNotRepeated ensures that the step does not run twice.
+func TestStepWithAnUnstorableResultIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {

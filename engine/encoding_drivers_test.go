@@ -14,9 +14,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestTextReachesHandlersWhoeverStoredIt has a worker with a plain URL. The server converts what lib/pq and a URL with
+// TestTextReachesHandlersFromAnyDriver has a worker with a plain URL. The server converts what lib/pq and a URL with
 // client_encoding=UTF8 send, and stores the UTF-8 of a plain URL as if it were the client's encoding.
-func TestTextReachesHandlersWhoeverStoredIt(t *testing.T) {
+func TestTextReachesHandlersFromAnyDriver(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ server, client, text string }{
 		{"LATIN1", "LATIN1", "Müller"},
@@ -71,7 +71,7 @@ func TestTextReachesHandlersWhoeverStoredIt(t *testing.T) {
 	}
 }
 
-func TestATransactionWithAnotherEncodingThanThePoolChangesNoText(t *testing.T) {
+func TestTransactionWithADifferentEncodingCorruptsNoText(t *testing.T) {
 	t.Parallel()
 	db := testdb.NewEncoded(t, "LATIN1")
 	k := newFixtureOn(t, db, db.Pool)

@@ -18,7 +18,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters has a database that knows some two hundred characters, and a handler that knows more.
+// TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters uses a LATIN1 database and a handler that returns other
+// characters.
 func TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
@@ -63,21 +64,24 @@ func TestOutcomesAreWrittenWhereTheEncodingLacksTheirCharacters(t *testing.T) {
 		panic(text)
 	})
 	require.NoError(t, engine.Work(k.reg, func(context.Context, *engine.Job[roll]) (any, error) { return nil, errors.New(text) },
-		engine.Circuit(engine.CircuitConfig{Failures: 1, Cooldown: time.Hour}), engine.CircuitKey(func(*engine.Job[roll]) string { return "漢" })))
+		engine.Circuit(engine.CircuitConfig{
+			Failures: 1, Cooldown: time.Hour,
+		}), engine.CircuitKey(func(*engine.Job[roll]) string { return "漢" })))
 	k.work(engine.WorkerConfig{Backoff: fast()})
 	done, err := engine.Wait[string](t.Context(), k.Client, k.insert(tree.New(task{0})).ID)
 	require.NoError(t, err)
-	require.Equal(t, text, done, "a result means what it meant")
+	require.Equal(t, text, done, "the result is unchanged")
 	failed := k.insert(tree.New(task{1}, tree.MaxAttempts(2))).ID
 	require.Equal(t, `panic: \u00e9 \u2013 \u6f22\u5b57 \ud83c\udf33`, k.await(failed, tree.Dead).Error)
 	require.Len(t, k.failures(failed), 2)
-	for text, found := range map[string]int64{`Panic: \U00E9`: 1, "task": 0, "µÿ": 0} { // some have another case that the database lacks
+	// The database's encoding lacks the upper case of some.
+	for text, found := range map[string]int64{`Panic: \U00E9`: 1, "task": 0, "µÿ": 0} {
 		n, err := k.Store().CountDead(t.Context(), store.DeadFilter{Text: text})
 		require.NoError(t, err, text)
 		require.Equal(t, found, n, text)
 	}
 
-	k.insert(tree.New(roll{})) // its first attempt opens the circuit, which puts off the second
+	k.insert(tree.New(roll{})) // its first attempt opens the circuit, which postpones the second
 	for _, sql := range []string{
 		`SELECT c.name FROM coppice.workers, json_to_recordset(circuits) AS c(name text, error text)`, `SELECT circuit FROM coppice.jobs`,
 	} {

@@ -22,11 +22,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// environment is a way in which other people's databases differ from ours.
+// environment is a nondefault configuration of the database or the pool.
 type environment struct {
 	name  string
 	setUp string // SQL, as the database's owner, before the first connection of the engine
-	shows string // a setting, and what it then is, so that no environment passes because it is not there
+	shows string // a setting and its expected value, to prove that setUp took effect
 	pool  func(*pgxpool.Config)
 }
 
@@ -48,32 +48,35 @@ func environments() []environment {
 			shows: "transaction_isolation = serializable",
 		},
 		{
-			name: "plans that never know their parameters", setUp: `ALTER DATABASE {database} SET plan_cache_mode = 'force_generic_plan'`,
+			name: "generic plans", setUp: `ALTER DATABASE {database} SET plan_cache_mode = 'force_generic_plan'`,
 			shows: "plan_cache_mode = force_generic_plan",
 		},
 		{
-			name: "a time zone and formats of its own", setUp: `ALTER DATABASE {database} SET timezone = 'Asia/Kathmandu';
+			name: "another time zone and other formats", setUp: `ALTER DATABASE {database} SET timezone = 'Asia/Kathmandu';
 			ALTER DATABASE {database} SET datestyle = 'SQL, DMY'; ALTER DATABASE {database} SET intervalstyle = 'sql_standard';
 			ALTER DATABASE {database} SET bytea_output = 'escape'; ALTER DATABASE {database} SET extra_float_digits = 0`,
 			shows: "timezone = Asia/Kathmandu",
 		},
-		{name: "a search path without coppice and public", setUp: `ALTER DATABASE {database} SET search_path = ''`, shows: `search_path = ""`},
+		{
+			name: "a search path without coppice and public", setUp: `ALTER DATABASE {database} SET search_path = ''`,
+			shows: `search_path = ""`,
+		},
 		{
 			name: "backslashes that escape", setUp: `ALTER DATABASE {database} SET standard_conforming_strings = off`,
 			shows: "standard_conforming_strings = off",
 		},
 		{name: "the extended protocol without preparing", pool: mode(pgx.QueryExecModeExec)},
 		{name: "the simple protocol", pool: mode(pgx.QueryExecModeSimpleProtocol)},
-		{name: "descriptions that are asked for each time", pool: mode(pgx.QueryExecModeDescribeExec)},
-		{name: "descriptions that are cached", pool: mode(pgx.QueryExecModeCacheDescribe)},
+		{name: "statements described each time", pool: mode(pgx.QueryExecModeDescribeExec)},
+		{name: "cached descriptions", pool: mode(pgx.QueryExecModeCacheDescribe)},
 		{name: "ids beyond 31 bits", setUp: sequences(1<<31 - 2)},
 		{name: "ids beyond 53 bits", setUp: sequences(1 << 53)},
 		{name: "one connection", pool: func(c *pgxpool.Config) { c.MaxConns = 1 }},
 	}
 }
 
-// newKitIn is newFixture in an environment.
-func newKitIn(t testing.TB, e environment) *fixture {
+// newFixtureIn is newFixture in an environment.
+func newFixtureIn(t testing.TB, e environment) *fixture {
 	t.Helper()
 	db := testdb.New(t)
 	if e.setUp != "" {
@@ -100,7 +103,7 @@ func newKitIn(t testing.TB, e environment) *fixture {
 	return newFixtureOn(t, db, pool)
 }
 
-// awkward is text that every layer between Go and the disk may spoil.
+// awkward is text that any layer between Go and the disk might corrupt.
 const awkward = `it's "quoted" \ back\\slash {braces} $1 -- ; é 漢字 🌳 <&>`
 
 // mood is a job that ends as its Act says.
@@ -135,19 +138,19 @@ func moods(k *fixture) {
 	})
 }
 
-func TestTheCoreWorksUnder(t *testing.T) {
+func TestCoreFeaturesWorkInEveryEnvironment(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, e := range environments() {
 		t.Run(e.name, func(t *testing.T) {
 			t.Parallel()
-			requireTheCore(t, newKitIn(t, e), engine.WorkerConfig{PollInterval: 50 * time.Millisecond})
+			requireCoreFeatures(t, newFixtureIn(t, e), engine.WorkerConfig{PollInterval: 50 * time.Millisecond})
 		})
 	}
 }
 
-// requireTheCore does a little of everything.
-func requireTheCore(t *testing.T, k *fixture, config engine.WorkerConfig) {
+// requireCoreFeatures exercises each of the main features once.
+func requireCoreFeatures(t *testing.T, k *fixture, config engine.WorkerConfig) {
 	t.Helper()
 	totals := sums(k)
 	moods(k)
@@ -162,7 +165,7 @@ func requireTheCore(t *testing.T, k *fixture, config engine.WorkerConfig) {
 	require.ElementsMatch(t, []int{1, 5, 13, bulk}, got)
 	endsOfEveryKind(t, k)
 	readsOfEveryKind(t, k)
-	aFanOutIsRestored(t, k)
+	requireFanOutRestore(t, k)
 	require.EqualValues(t, 1, charges.Load(), "how often the once-only step ran")
 }
 
@@ -189,7 +192,7 @@ func invoices(k *fixture) (charges *atomic.Int64) {
 		return receipt, errors.Join(err, job.SetProgress(ctx, 1, awkward))
 	})
 	engine.MustFinalize(k.reg, func(ctx context.Context, job *engine.Job[invoice], kids *engine.Children) (texts []string, _ error) {
-		if job.Round == 1 { // the first of these is there already
+		if job.Round == 1 { // the first of these already exists
 			return nil, engine.FanOut(tree.New(invoice{}, tree.Key(awkward)), tree.New(mood{Text: "second"}, tree.Dedup("second")))
 		}
 		for kid, err := range engine.Results[mood](ctx, kids) {
@@ -203,8 +206,8 @@ func invoices(k *fixture) (charges *atomic.Int64) {
 	return charges
 }
 
-// aFanOutIsRestored runs an invoice, and brings its child back from the dead-letter queue.
-func aFanOutIsRestored(t *testing.T, k *fixture) {
+// requireFanOutRestore runs an invoice, and restores its child from the dead-letter queue.
+func requireFanOutRestore(t *testing.T, k *fixture) {
 	t.Helper()
 	root := k.insert(tree.New(invoice{})).ID
 	var dead []store.DeadChild
@@ -212,7 +215,7 @@ func aFanOutIsRestored(t *testing.T, k *fixture) {
 		dead, _ = k.Store().DeadChildren(t.Context(), root, root, 0, 10)
 		return len(dead) == 1
 	}, "the child does not die")
-	_, err := k.Store().Restore(t.Context(), []tree.ID{dead[0].ID}, store.RestoreOptions{}, store.By{Actor: "ann", Reason: awkward})
+	_, err := k.Store().Restore(t.Context(), []tree.ID{dead[0].ID}, store.RestoreOptions{}, engine.By{Actor: "ann", Reason: awkward})
 	require.NoError(t, err)
 	require.JSONEq(t, jsonOf(t, []string{awkward, "second"}), string(k.await(root, tree.Completed).Result))
 }
@@ -231,7 +234,8 @@ func insertsOfEveryKind(t *testing.T, k *fixture) {
 	_, err = k.Insert(ctx, tree.New(sum{}).Add(tree.New(leaf{1}, tree.Dedup("held"))))
 	require.ErrorAs(t, err, new(*engine.DuplicateError))
 
-	five := tree.New(sum{}).Add(tree.New(leaf{2}, tree.Priority(tree.MinPriority), tree.Key("two")), tree.New(leaf{3}, tree.Priority(tree.MaxPriority)))
+	five := tree.New(sum{}).Add(tree.New(leaf{2}, tree.Priority(tree.MinPriority), tree.Key("two")),
+		tree.New(leaf{3}, tree.Priority(tree.MaxPriority)))
 	many, err := k.InsertMany(ctx, five, tree.New(leaf{7}), tree.New(leaf{8}, tree.Dedup("new")))
 	require.NoError(t, err)
 	require.Len(t, many, 3)
@@ -244,7 +248,8 @@ func insertsOfEveryKind(t *testing.T, k *fixture) {
 	defer func() { require.NoError(t, db.Close()) }()
 	tx, err := db.BeginTx(ctx, nil)
 	require.NoError(t, err)
-	_, err = k.InSQLTx(tx).InsertMany(ctx, tree.New(sum{}).Add(tree.New(leaf{6}, tree.Tags("a", awkward)), tree.New(leaf{7}, tree.Meta("k", awkward))),
+	_, err = k.InSQLTx(tx).InsertMany(ctx, tree.New(sum{}).Add(tree.New(leaf{6}, tree.Tags("a", awkward)),
+		tree.New(leaf{7}, tree.Meta("k", awkward))),
 		tree.New(mood{Text: awkward}, tree.Dedup("sql"), tree.At(time.Now().Add(-time.Hour))))
 	require.NoError(t, err)
 	held, err := k.InSQLTx(tx).Insert(ctx, tree.New(leaf{1}, tree.Dedup("held"), tree.At(time.Now().Add(time.Hour))))
@@ -261,7 +266,7 @@ func insertsOfEveryKind(t *testing.T, k *fixture) {
 	require.Less(t, r.ID, r.IDs[1])
 }
 
-// endsOfEveryKind lets jobs end in every way, and looks at what was written.
+// endsOfEveryKind ends jobs in every way, and checks what was written.
 func endsOfEveryKind(t *testing.T, k *fixture) {
 	t.Helper()
 	fast := tree.WithBackoff(tree.Backoff{Base: time.Millisecond})
@@ -301,7 +306,7 @@ func endsOfEveryKind(t *testing.T, k *fixture) {
 	require.NotEmpty(t, failures[0].Stack)
 }
 
-// readsOfEveryKind runs the queries that people look through.
+// readsOfEveryKind runs the operator's queries.
 func readsOfEveryKind(t *testing.T, k *fixture) {
 	t.Helper()
 	ctx, s := t.Context(), k.Store()
@@ -333,7 +338,7 @@ func readsOfEveryKind(t *testing.T, k *fixture) {
 	dead, _, err := s.DeadLetters(ctx, store.DeadFilter{IDs: fatal}, store.DeadPage{})
 	require.NoError(t, err)
 	require.Len(t, dead, 1)
-	deleted, err := s.DeleteStillMatching(ctx, store.DeadFilter{Kind: "mood"}, fatal, store.By{Actor: "ann"}, &store.PassedBy{})
+	deleted, err := s.DeleteStillMatching(ctx, store.DeadFilter{Kind: "mood"}, fatal, engine.By{Actor: "ann"}, &store.PassedBy{})
 	require.NoError(t, err)
 	require.Equal(t, 1, deleted.Entries)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestWhateverAnErrorSaysItIsStoredAndTheJobGoesOn(t *testing.T) {
+func TestAnyErrorTextIsStored(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	cases := []struct{ text, want string }{
@@ -58,7 +58,7 @@ func TestWhateverAnErrorSaysItIsStoredAndTheJobGoesOn(t *testing.T) {
 		require.Equal(t, row.Error, cancelled.Error)
 	}
 	long := one[string](k, `SELECT error FROM coppice.dead_jobs WHERE error LIKE 'head %'`)
-	require.True(t, strings.HasSuffix(long, " tail"), "an error's end says as much as its start")
+	require.True(t, strings.HasSuffix(long, " tail"), "the end of a long error is kept too")
 }
 
 func TestHugeErrorsOfManyChildrenAreBounded(t *testing.T) {

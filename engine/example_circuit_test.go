@@ -18,8 +18,8 @@ type Letter struct{ To string }
 
 func (Letter) Kind() string { return "letter" }
 
-// A mail server is down. After three failures the circuit opens and a hundred letters wait, instead of spending their attempts; when the
-// server is back all of them go out.
+// A mail server is down. After three failures the circuit opens, and 100 letters wait instead of using up their
+// attempts. When the server is back, all are sent.
 func ExampleCircuit() {
 	defer databaseOfExample()()
 	ctx, stop := context.WithCancel(context.Background())

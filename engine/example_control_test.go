@@ -21,8 +21,7 @@ type Bill struct{}
 
 func (Bill) Kind() string { return "bill" }
 
-// What a handler returns says what becomes of its job. The parent's policy, Proceed, lets it run although
-// a child died.
+// A handler's error decides what becomes of its job. The parent's policy, Proceed, lets it run although a child died.
 func Example_controlErrors() {
 	defer databaseOfExample()()
 	ctx, stop := context.WithCancel(context.Background())
@@ -35,15 +34,15 @@ func Example_controlErrors() {
 	snoozed := false
 	engine.MustWork(handlers, func(_ context.Context, job *engine.Job[Charge]) (string, error) {
 		switch job.Args.Card {
-		case "stolen": // no retry will mend it: to the dead-letter queue
+		case "stolen": // no retry can fix it: to the dead-letter queue
 			return "", fmt.Errorf("charge: %w", engine.Fatal(errors.New("the card is stolen")))
 		case "refunded": // not needed any more: to the history, as cancelled
 			return "", engine.Cancel(errors.New("refunded"))
-		case "busy": // the attempt failed; the next after a time of our own choice
+		case "busy": // the attempt failed; retry after a delay of our choice
 			if job.Attempt == 1 {
 				return "", engine.RetryAfter(time.Millisecond, errBusy)
 			}
-		case "night": // not now, and at no cost; snoozed is only touched by this job, one attempt at a time
+		case "night": // postponed without using an attempt; only this job touches snoozed
 			if !snoozed {
 				snoozed = true
 				return "", engine.Snooze(time.Millisecond)

@@ -17,8 +17,8 @@ type Purchase struct{ Cents int }
 
 func (Purchase) Kind() string { return "purchase" }
 
-// A card is charged once, however often the job is attempted: the next attempt gets the receipt of the first. Had an attempt ended while the
-// card was being charged, the job would be a dead letter now, for somebody to look.
+// A card is charged once, however often the job is attempted: the next attempt gets the receipt of the first. If an
+// attempt ended during the charge, the job would become a dead letter for an operator to check.
 func ExampleEffect() {
 	defer databaseOfExample()()
 	ctx, stop := context.WithCancel(context.Background())
@@ -36,7 +36,7 @@ func ExampleEffect() {
 			return "", err
 		}
 		if job.Attempt == 1 {
-			return "", errors.New("the warehouse does not answer")
+			return "", errors.New("the warehouse does not respond")
 		}
 		fmt.Printf("attempt %d: shipped, paid with %s\n", job.Attempt, receipt)
 		stop()

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Crawl finds out what there is to do while it runs.
+// Crawl discovers its work while it runs.
 type Crawl struct{ Site string }
 
 func (Crawl) Kind() string { return "crawl" }

@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/engine"
 )
 
-// Health answers the probes of an orchestrator. One that is not ready gets no traffic; one that is not alive is killed, which helps a
-// worker that is stuck, and not one whose database is away.
+// Health serves an orchestrator's probes. A process that is not ready gets no traffic. One that is not alive is killed,
+// which helps if the worker is stuck but not if its database is down.
 func ExampleWorker_Health() {
 	defer databaseOfExample()()
 	ctx := context.Background()
@@ -38,17 +38,17 @@ func ExampleWorker_Health() {
 			http.Error(w, fmt.Sprint("stuck: ", stuck), http.StatusServiceUnavailable)
 		}
 	})
-	ask := func(path string) {
-		answer := httptest.NewRecorder()
-		probes.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, path, http.NoBody))
-		fmt.Println(path, answer.Code)
+	get := func(path string) {
+		response := httptest.NewRecorder()
+		probes.ServeHTTP(response, httptest.NewRequest(http.MethodGet, path, http.NoBody))
+		fmt.Println(path, response.Code)
 	}
-	ask("/ready")
+	get("/ready")
 	orExit(worker.Start(ctx))
-	ask("/ready")
-	ask("/alive")
+	get("/ready")
+	get("/alive")
 	orExit(worker.Stop(ctx))
-	ask("/ready")
+	get("/ready")
 	// Output:
 	// /ready 503
 	// /ready 200

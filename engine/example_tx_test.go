@@ -18,8 +18,8 @@ type Welcome struct{ User string }
 
 func (Welcome) Kind() string { return "welcome" }
 
-// A job inserted in a transaction of the caller exists when that commits, together with what else it
-// did. For database/sql there is [engine.Client.InSQLTx].
+// A job inserted in the caller's transaction is committed together with the rest of it. For database/sql, use
+// [engine.Client.InSQLTx].
 func ExampleClient_InTx() {
 	defer databaseOfExample()()
 	ctx := context.Background()
@@ -33,7 +33,7 @@ func ExampleClient_InTx() {
 
 	signUp := func(name string) error {
 		return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
-			// The key makes it one live job, however often it is asked for.
+			// The key allows only one live job, however often it is inserted.
 			r, err := client.InTx(tx).Insert(ctx, tree.New(Welcome{name}, tree.Dedup("welcome:"+name)))
 			if err != nil {
 				return err
@@ -81,9 +81,9 @@ func ExampleClient_InTx_options() {
 			return err
 		}
 		_, err := client.InTx(tx).Insert(ctx, tree.New(Welcome{"ada"},
-			tree.Dedup("welcome:ada"), // one live job, however often it is asked for
+			tree.Dedup("welcome:ada"), // one live job, however often it is inserted
 			tree.Delay(time.Hour),     // or tree.At
-			tree.Limit("smtp")))       // so many at a time, or a second: coppice limit set smtp --max 10
+			tree.Limit("smtp")))       // a concurrency or rate limit: coppice limit set smtp --max 10
 		return err
 	})
 	orExit(err)

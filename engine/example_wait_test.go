@@ -17,7 +17,7 @@ type Price struct{ Of string }
 
 func (Price) Kind() string { return "price" }
 
-// A request waits for its job as long as its client is likely to, and then says that the job goes on.
+// A request waits for its job for a limited time, and then responds that the job is still running.
 func ExampleWait() {
 	defer databaseOfExample()()
 	ctx, stop := context.WithCancel(context.Background())
@@ -43,10 +43,10 @@ func ExampleWait() {
 	ended := make(chan error, 1)
 	go func() { ended <- worker.Run(ctx) }()
 
-	request := func(of string, patience time.Duration) {
+	request := func(of string, timeout time.Duration) {
 		receipt, err := client.Insert(ctx, tree.New(Price{of}))
 		orExit(err)
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		price, err := engine.Wait[int](ctx, client, receipt.ID)
 		var dead *engine.DeadError

@@ -18,21 +18,22 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAJobWhoseIdIsGivenAgainLeavesNothingToTheNext has a standby take over that had not heard of the newest job, whose handler runs: the next job gets its id.
-func TestAJobWhoseIdIsGivenAgainLeavesNothingToTheNext(t *testing.T) {
+// TestReusedJobIDDoesNotInheritAnOutcome simulates a failover to a standby that lacks the newest job, whose handler is
+// running. The next job gets its id.
+func TestReusedJobIDDoesNotInheritAnOutcome(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	db := testdb.NewWith(t, testdb.Empty{}) // for the tables as everybody has them
+	db := testdb.NewWith(t, testdb.Empty{}) // for the unmodified schema
 	tables, err := migrations.ForPool(db.Pool, db.Schema)
 	require.NoError(t, err)
 	_, err = tables.Up(t.Context())
 	require.NoError(t, err)
 	k := newFixtureOn(t, db, db.Pool)
-	began, goOn := make(chan int, 2), make(chan struct{})
+	began, resume := make(chan int, 2), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		began <- job.Args.N
 		if job.Args.N == 1 {
-			<-goOn
+			<-resume
 		}
 		return job.Args.N, nil
 	})
@@ -45,30 +46,31 @@ func TestAJobWhoseIdIsGivenAgainLeavesNothingToTheNext(t *testing.T) {
 	next := k.insert(tree.New(task{N: 2})).ID
 	require.Equal(t, lost, next)
 	require.Equal(t, 2, receive(t, began))
-	close(goOn)
+	close(resume)
 	require.Equal(t, "2", string(k.await(next, tree.Completed).Result))
 }
 
-// failover is a server that becomes a standby and keeps its connections, while others take a moment to be led to the one that takes its place.
+// failover simulates a server that becomes a standby and keeps its connections, while new ones reach the new primary
+// only after a delay.
 type failover struct {
-	demoted atomic.Bool
-	over    atomic.Bool // new connections are to the other
-	asked   func()      // called when one is used that is to the standby; nil: nothing to do
-	old     sync.Map    // connections to it, as *pgx.Conn
+	demoted   atomic.Bool
+	switched  atomic.Bool // new connections go to the new primary
+	onStandby func()      // called when a connection to the standby is used; may be nil
+	old       sync.Map    // connections to the standby, as *pgx.Conn
 }
 
 func (f *failover) environment() environment {
 	return environment{pool: func(c *pgxpool.Config) {
 		c.AfterConnect = func(_ context.Context, conn *pgx.Conn) error {
-			if !f.over.Load() {
+			if !f.switched.Load() {
 				f.old.Store(conn, true)
 			}
 			return nil
 		}
 		c.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) {
 			if _, old := f.old.Load(conn); old && f.demoted.Load() {
-				if f.asked != nil {
-					f.asked()
+				if f.onStandby != nil {
+					f.onStandby()
 				}
 				_, err := conn.Exec(ctx, `SET default_transaction_read_only = on`)
 				return err == nil, err
@@ -78,47 +80,47 @@ func (f *failover) environment() environment {
 	}}
 }
 
-func TestWorkGoesOnThoughTheOldServerStaysThereToReadFrom(t *testing.T) {
+func TestWorkContinuesWhenTheOldPrimaryBecomesAStandby(t *testing.T) {
 	t.Parallel()
 	var f failover
-	k := newKitIn(t, f.environment())
-	goOn := make(chan struct{})
+	k := newFixtureIn(t, f.environment())
+	resume := make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
-		<-goOn
+		<-resume
 		return nil, nil
 	})
 	k.work(engine.WorkerConfig{})
 	running := k.insert(tree.New(task{})).ID
 	k.await(running, tree.Running)
-	f.over.Store(true)
+	f.switched.Store(true)
 	f.demoted.Store(true)
 	next := k.insert(tree.New(task{})).ID
-	close(goOn)
+	close(resume)
 	require.Equal(t, 1, k.await(running, tree.Completed).Attempt)
 	k.await(next, tree.Completed)
 }
 
-// TestEverybodyWhoFindsAStandbyGoesToTheNewServer has two find out at the same time.
-func TestEverybodyWhoFindsAStandbyGoesToTheNewServer(t *testing.T) {
+// TestConcurrentCallersAllReachTheNewPrimary has two callers detect the standby at the same time.
+func TestConcurrentCallersAllReachTheNewPrimary(t *testing.T) {
 	t.Parallel()
 	var f failover
-	var asked atomic.Int64
+	var uses atomic.Int64
 	var both sync.WaitGroup
 	both.Add(2)
-	f.asked = func() {
-		if asked.Add(1) <= 2 {
+	f.onStandby = func() {
+		if uses.Add(1) <= 2 {
 			both.Done()
 			both.Wait()
 		}
 	}
-	k := newKitIn(t, f.environment())
+	k := newFixtureIn(t, f.environment())
 	for _, conn := range []*pgxpool.Conn{k.connection(), k.connection()} {
 		conn.Release()
 	}
-	f.over.Store(true)
+	f.switched.Store(true)
 	f.demoted.Store(true)
 	errs := make(chan error, 2)
-	for _, key := range []string{"a", "b"} { // inserts with keys are not shared
+	for _, key := range []string{"a", "b"} { // inserts with keys are not batched
 		go func() {
 			_, err := k.Insert(t.Context(), tree.New(task{}, tree.Dedup(key)))
 			errs <- err
@@ -135,19 +137,19 @@ func (k *fixture) connection() *pgxpool.Conn {
 	return conn
 }
 
-// TestWhoWaitsForAJobGoesOnThroughAFailover has the address lead to the old server for some time after that takes no writes any more.
-func TestWhoWaitsForAJobGoesOnThroughAFailover(t *testing.T) {
+// TestWaitSurvivesAFailover keeps the address pointing to the old server for a while after it has become read-only.
+func TestWaitSurvivesAFailover(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	var f failover
-	looks := make(chan struct{}, 100)
-	f.asked = func() {
+	checks := make(chan struct{}, 100)
+	f.onStandby = func() {
 		select {
-		case looks <- struct{}{}:
+		case checks <- struct{}{}:
 		default:
 		}
 	}
-	k := newKitIn(t, f.environment())
+	k := newFixtureIn(t, f.environment())
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return 7, nil })
 	id := k.insert(tree.New(task{})).ID
 	errs := make(chan error, 1)
@@ -160,11 +162,11 @@ func TestWhoWaitsForAJobGoesOnThroughAFailover(t *testing.T) {
 	}()
 	k.eventually(func() bool { return one[bool](k, `SELECT awaited FROM coppice.jobs WHERE id = $1`, int64(id)) }, "it does not wait")
 	f.demoted.Store(true)
-	for range 5 { // more than one look may need
-		receive(t, looks)
+	for range 5 { // more connections than one check may use
+		receive(t, checks)
 	}
 	k.eventually(func() bool { return k.Store().Pool().Stat().IdleConns() > 0 }, "the pool keeps no connection to the old server")
-	f.over.Store(true)
+	f.switched.Store(true)
 	k.work(engine.WorkerConfig{})
 	require.NoError(t, receive(t, errs))
 }

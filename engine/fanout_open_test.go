@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// site turns out to have more pages than anybody wants in memory; lister finds them.
+// site has more pages than fit in memory; lister finds them.
 type site struct{}
 
 func (site) Kind() string { return "site" }
@@ -27,7 +27,7 @@ type lister struct {
 
 func (lister) Kind() string { return "lister" }
 
-func TestARunningJobMayGetChildrenFromAStreamThatSurvivesItsProducer(t *testing.T) {
+func TestStreamIntoAnOpenFanOutSurvivesItsProducer(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -39,7 +39,7 @@ func TestARunningJobMayGetChildrenFromAStreamThatSurvivesItsProducer(t *testing.
 	})
 	engine.MustWork(k.reg, func(ctx context.Context, job *engine.Job[lister]) (any, error) {
 		children := tasks(job.Args.Pages, nil)
-		if listed.Add(1) == 1 { // stops half-way, while what it has added runs
+		if listed.Add(1) == 1 { // fails halfway, while the children added so far run
 			children = func(yield func(*tree.Node, error) bool) {
 				tasks(job.Args.Pages/2, nil)(yield)
 				receive(t, early)
@@ -49,7 +49,7 @@ func TestARunningJobMayGetChildrenFromAStreamThatSurvivesItsProducer(t *testing.
 		if _, err := job.Client().ContinueStream(ctx, job.ParentID, children); err != nil {
 			return nil, err
 		}
-		if listed.Load() == 2 { // and once more when everything is sealed, before that is recorded
+		if listed.Load() == 2 { // fails again after the seal, before the outcome is recorded
 			return nil, errBoom
 		}
 		return nil, nil
@@ -81,7 +81,7 @@ func TestARunningJobMayGetChildrenFromAStreamThatSurvivesItsProducer(t *testing.
 	require.True(t, row.Sealed)
 }
 
-func TestAnOpenFanOutThatNobodySealsIsGivenUpAndNonsenseIsRefused(t *testing.T) {
+func TestOpenFanOutDiesIfNeverSealedOrInvalid(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -99,12 +99,12 @@ func TestAnOpenFanOutThatNobodySealsIsGivenUpAndNonsenseIsRefused(t *testing.T) 
 		require.NoError(t, err)
 		row, err = k.Store().Job(t.Context(), open.ID)
 		return err == nil && row.State == tree.Dead
-	}, "it was not given up")
+	}, "the job is not dead-lettered")
 	require.Equal(t, tree.ReasonNeverSealed, row.Reason)
 }
 
-// TestChildrenThatAddOneMoreBeforeTheyEndAreAllWaitedFor has each child but the last add the next one just before its own end.
-func TestChildrenThatAddOneMoreBeforeTheyEndAreAllWaitedFor(t *testing.T) {
+// TestParentWaitsForSiblingsAddedByChildren has each child but the last add the next one just before it ends.
+func TestParentWaitsForSiblingsAddedByChildren(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -131,11 +131,13 @@ func TestChildrenThatAddOneMoreBeforeTheyEndAreAllWaitedFor(t *testing.T) {
 	require.NoError(t, err)
 	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.history`) == trees*(chain+1) }, "not all have ended")
 	require.EqualValues(t, trees, rolled.Load(), "each finalizer once")
-	require.Equal(t, trees, one[int](k, `SELECT count(*) FROM coppice.history WHERE kind = 'roll' AND result::text = '5'`), "and after all of its children")
+	require.Equal(t, trees, one[int](k, `SELECT count(*) FROM coppice.history WHERE kind = 'roll' AND result::text = '5'`),
+		"and after all of its children")
 }
 
-// TestAListerThatLostItsWorkerAfterTheSealMayFindMore is the recipe for a list that grows: what is new by then is refused, for the parent is sealed.
-func TestAListerThatLostItsWorkerAfterTheSealMayFindMore(t *testing.T) {
+// TestProducerRetriedAfterTheSealIgnoresNewChildren checks the recipe for a growing list: new children are rejected
+// because the parent is sealed.
+func TestProducerRetriedAfterTheSealIgnoresNewChildren(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[site]) (any, error) {
@@ -156,10 +158,11 @@ func TestAListerThatLostItsWorkerAfterTheSealMayFindMore(t *testing.T) {
 		return kids.Total(), nil
 	})
 	k.work(engine.WorkerConfig{Backoff: fast()})
-	require.Equal(t, "5", string(k.await(k.insert(tree.New(site{})).ID, tree.Completed).Result), "the lister, and the pages that it had found at first")
+	require.Equal(t, "5", string(k.await(k.insert(tree.New(site{})).ID, tree.Completed).Result),
+		"the lister, and the pages that it had found at first")
 }
 
-// part lists some of a site's pages, and listing is above all that do.
+// part lists some of a site's pages, and listing is the parent of all parts.
 type part struct {
 	Site     tree.ID
 	From, To int
@@ -171,8 +174,8 @@ type listing struct{}
 
 func (listing) Kind() string { return "listing" }
 
-// TestAJobMayGetItsChildrenFromSeveralStreams is the recipe for that: the first to come to its end must not shut the others out.
-func TestAJobMayGetItsChildrenFromSeveralStreams(t *testing.T) {
+// TestJobGetsChildrenFromSeveralStreams checks that recipe: the first stream to end must not shut the others out.
+func TestJobGetsChildrenFromSeveralStreams(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[site]) (any, error) {
@@ -196,10 +199,10 @@ func TestAJobMayGetItsChildrenFromSeveralStreams(t *testing.T) {
 		return kids.Completed, nil
 	})
 	k.work(engine.WorkerConfig{})
-	require.Equal(t, "301", string(k.await(k.insert(tree.New(site{})).ID, tree.Completed).Result), "the pages, and who listed them")
+	require.Equal(t, "301", string(k.await(k.insert(tree.New(site{})).ID, tree.Completed).Result), "the pages and the listing")
 }
 
-func TestAnOpenFanOutWithoutANewChildIsLogged(t *testing.T) {
+func TestOpenFanOutWithoutANewChildIsLogged(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[site]) (any, error) {
@@ -208,7 +211,7 @@ func TestAnOpenFanOutWithoutANewChildIsLogged(t *testing.T) {
 	engine.MustWork(k.reg, func(ctx context.Context, job *engine.Job[lister]) (any, error) {
 		return nil, job.Client().Seal(ctx, job.ParentID)
 	})
-	k.insert(tree.New(task{}, tree.Dedup("list"), tree.Queue("nobody")))
+	k.insert(tree.New(task{}, tree.Dedup("list"), tree.Queue("unserved")))
 	again := []*tree.Node{tree.New(lister{}, tree.Key("list")), tree.New(lister{}, tree.Dedup("list"), tree.OnDuplicate(tree.Skip))}
 	engine.MustFinalize(k.reg, func(_ context.Context, job *engine.Job[site], _ *engine.Children) (any, error) {
 		if job.Round <= len(again) {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -38,7 +37,7 @@ func (g grower) children(round int) []*tree.Node {
 	return nodes
 }
 
-// grow registers handlers that fan out once for each size and then answer what each round gave.
+// grow registers handlers that fan out once for each size and then return the results of each round.
 func (k *fixture) grow() {
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args.N, nil })
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[grower]) (any, error) {
@@ -62,7 +61,7 @@ func (k *fixture) grow() {
 	})
 }
 
-func TestAJobThatFansOutWaitsForItsChildrenAndRollsThemUpRoundByRound(t *testing.T) {
+func TestFanOutWaitsForChildrenAndRollsUpEachRound(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.grow()
@@ -78,15 +77,15 @@ func TestAJobThatFansOutWaitsForItsChildrenAndRollsThemUpRoundByRound(t *testing
 	require.Equal(t, 6, one[int](k, `SELECT count(*) FROM coppice.history WHERE root_id = $1 AND parent_id = $1`, int64(r.ID)))
 }
 
-// TestAJobThatFansOutMakesRoomInItsQueue for one that found the queue full, without a poll.
-func TestAJobThatFansOutMakesRoomInItsQueue(t *testing.T) {
+// TestFanOutFreesCapacityInItsQueue checks that a job blocked by the queue's limit starts without a poll.
+func TestFanOutFreesCapacityInItsQueue(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	_, err := k.Store().LimitQueue(t.Context(), tree.DefaultQueue, 1, me())
 	require.NoError(t, err)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 1 {
-			return nil, engine.FanOut(tree.New(task{}, tree.Queue("nobody's")))
+			return nil, engine.FanOut(tree.New(task{}, tree.Queue("unserved")))
 		}
 		return nil, nil
 	})
@@ -96,7 +95,7 @@ func TestAJobThatFansOutMakesRoomInItsQueue(t *testing.T) {
 	k.await(next.ID, tree.Completed)
 }
 
-func TestAChildMayFanOutInItsTurn(t *testing.T) {
+func TestChildCanFanOut(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -112,7 +111,7 @@ func TestAChildMayFanOutInItsTurn(t *testing.T) {
 	require.EqualValues(t, 1, ran.Load(), "the grandparent waits for its grandchildren")
 }
 
-func TestFanOutsOfThousandsGoInByCopy(t *testing.T) {
+func TestLargeFanOutsAreInsertedWithCopy(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -125,7 +124,7 @@ func TestFanOutsOfThousandsGoInByCopy(t *testing.T) {
 	require.Equal(t, 2_449, strings.Count(string(row.Result), ","), "every result of both rounds, in two lists")
 }
 
-func TestAChildWithAKeyIsMadeOnce(t *testing.T) {
+func TestChildWithAKeyIsCreatedOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -137,8 +136,8 @@ func TestAChildWithAKeyIsMadeOnce(t *testing.T) {
 	require.Equal(t, 5, row.Completed)
 }
 
-// TestAFinalizerThatAsksForNoNewChildAgainAndAgainDies is for one whose last round asks for nothing, or for what it has.
-func TestAFinalizerThatAsksForNoNewChildAgainAndAgainDies(t *testing.T) {
+// TestFinalizerThatKeepsAddingNoNewChildDies covers a last round that returns only children that already exist.
+func TestFinalizerThatKeepsAddingNoNewChildDies(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -152,10 +151,10 @@ func TestAFinalizerThatAsksForNoNewChildAgainAndAgainDies(t *testing.T) {
 	row := k.await(k.insert(tree.New(roll{}, tree.MaxAttempts(3)).Add()).ID, tree.Dead)
 	require.Equal(t, tree.ReasonAttemptsSpent, row.Reason)
 	require.Contains(t, row.Error, "no child of it is new")
-	require.EqualValues(t, 1+3, rounds.Load(), "the first made one")
+	require.EqualValues(t, 1+3, rounds.Load(), "only the first round created a child")
 }
 
-func TestAKeyIsRememberedForChildrenWithoutResultsAndForCancelledOnes(t *testing.T) {
+func TestKeyIsRememberedForChildrenWithoutResultsAndForCancelledOnes(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	starts := make(chan int, 10)
@@ -168,7 +167,8 @@ func TestAKeyIsRememberedForChildrenWithoutResultsAndForCancelledOnes(t *testing
 	})
 	k.onRoll(func(ctx context.Context, job *engine.Job[roll], kids *engine.Children) (any, error) {
 		if job.Round == 1 {
-			return nil, engine.FanOut(tree.New(task{7}, tree.Key("none")), tree.New(task{8}, tree.Key("cancelled")), tree.New(task{9}, tree.Key("new")))
+			return nil, engine.FanOut(tree.New(task{7}, tree.Key("none")), tree.New(task{8}, tree.Key("cancelled")),
+				tree.New(task{9}, tree.Key("new")))
 		}
 		for kid, err := range engine.Results[any](ctx, kids) {
 			t.Error("a child without a result has one", kid, err)
@@ -186,7 +186,7 @@ func TestAKeyIsRememberedForChildrenWithoutResultsAndForCancelledOnes(t *testing
 	require.ElementsMatch(t, []int{0, 1, 9}, ran)
 }
 
-func TestAFanOutOntoADeadLettersKeyFailsTheAttempt(t *testing.T) {
+func TestFanOutWithADeadLettersKeyFailsTheAttempt(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, engine.Fatal(errBoom) })
@@ -198,10 +198,10 @@ func TestAFanOutOntoADeadLettersKeyFailsTheAttempt(t *testing.T) {
 	row := k.await(r.ID, tree.Dead)
 	require.Equal(t, tree.ReasonAttemptsSpent, row.Reason)
 	require.Contains(t, row.Error, fmt.Sprintf(`child key "same" is that of dead letter %d`, r.IDs[1]))
-	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.jobs`), "nothing of the refused fan-outs is left")
+	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.jobs`), "nothing of the rejected fan-outs is left")
 }
 
-func TestAFanOutThatCannotBeInsertedSendsTheJobToTheDeadLetters(t *testing.T) {
+func TestInvalidFanOutDeadLettersTheJob(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
@@ -215,23 +215,23 @@ func TestAFanOutThatCannotBeInsertedSendsTheJobToTheDeadLetters(t *testing.T) {
 	require.Equal(t, tree.OutcomeBadFanOut, k.failures(row.ID)[0].Outcome)
 }
 
-func TestAFanOutWhoseOptionPanicsIsRefusedForGood(t *testing.T) {
+func TestFanOutWhoseOptionPanicsIsNotRetried(t *testing.T) {
 	t.Parallel()
 	row := newFixture(t).fails(engine.FanOut(tree.New(task{}, func(s *tree.Spec) { s.Meta["a"] = "b" })), tree.Dead)
 	require.Equal(t, tree.ReasonBadFanOut, row.Reason)
 	require.Contains(t, row.Error, "options: one panicked: assignment to entry in nil map")
 }
 
-func TestAFanOutThatWantsItsOwnJobsDedupKeyIsRefusedForGood(t *testing.T) {
+func TestFanOutWithItsOwnDedupKeyIsNotRetried(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	row := k.fails(engine.FanOut(tree.New(task{1}), tree.New(task{2}, tree.Dedup("mine"))), tree.Dead, tree.Dedup("mine"))
 	require.Equal(t, tree.ReasonBadFanOut, row.Reason)
-	require.Equal(t, 1, row.Attempt, "to wait for the key would be to wait for itself")
+	require.Equal(t, 1, row.Attempt, "the job would wait for itself")
 	require.Contains(t, row.Error, `dedup key "mine" of child[1] is the job's own`)
 }
 
-func TestAFanOutThatWantsTheDedupKeyOfAJobAboveItIsRefusedForGood(t *testing.T) {
+func TestFanOutWithAnAncestorsDedupKeyIsNotRetried(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
@@ -245,9 +245,9 @@ func TestAFanOutThatWantsTheDedupKeyOfAJobAboveItIsRefusedForGood(t *testing.T) 
 	require.Contains(t, row.Error, fmt.Sprintf(`dedup key "nightly" of child[1] is that of job %d above it`, r.ID))
 }
 
-// TestAFanOutThatWantsTheDedupKeyOfAJobBehindItInItsGroupIsRefusedForGood would otherwise keep its place in the line through all of its attempts, and the
-// holder from its start.
-func TestAFanOutThatWantsTheDedupKeyOfAJobBehindItInItsGroupIsRefusedForGood(t *testing.T) {
+// TestFanOutWithTheDedupKeyOfALaterJobInItsGroupIsNotRetried covers a job that would otherwise block its group, and so
+// the key's holder, through all of its attempts.
+func TestFanOutWithTheDedupKeyOfALaterJobInItsGroupIsNotRetried(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[leaf]) (any, error) {
@@ -264,7 +264,7 @@ func TestAFanOutThatWantsTheDedupKeyOfAJobBehindItInItsGroupIsRefusedForGood(t *
 	k.await(holder.ID, tree.Completed)
 }
 
-func TestAFanOutWhoseDedupKeyIsHeldIsTriedAgainWhole(t *testing.T) {
+func TestFanOutWithAHeldDedupKeyIsRetriedWhole(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	holder := k.insert(tree.New(task{}, tree.Dedup("key"), tree.Queue("elsewhere")))
@@ -277,62 +277,65 @@ func TestAFanOutWhoseDedupKeyIsHeldIsTriedAgainWhole(t *testing.T) {
 	})
 	k.work(engine.WorkerConfig{Backoff: fast()})
 	r := k.insert(tree.New(leaf{}, tree.MaxAttempts(10_000)))
-	k.eventually(func() bool { return len(k.failures(r.ID)) > 2 }, "the fan-out was not refused")
+	k.eventually(func() bool { return len(k.failures(r.ID)) > 2 }, "the fan-out was not rejected")
 	require.Contains(t, k.failures(r.ID)[0].Error, "held by live job")
 	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.jobs WHERE parent_id IS NOT NULL`))
 	k.exec(`DELETE FROM coppice.jobs WHERE id = $1`, int64(holder.ID))
 	require.Equal(t, "2", string(k.await(r.ID, tree.Completed).Result))
 }
 
-func TestAFanOutOfALostClaimIsNotMade(t *testing.T) {
+func TestFanOutOfALostClaimIsDiscarded(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	started, carryOn := make(chan tree.ID), make(chan struct{})
+	started, resume := make(chan tree.ID), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		started <- job.ID
-		<-carryOn
+		<-resume
 		return nil, engine.FanOut(tree.New(task{5}))
 	})
 	w := k.work(engine.WorkerConfig{})
 	k.insert(tree.New(task{}))
 	id := receive(t, started)
-	k.exec(`UPDATE coppice.jobs SET state = 'scheduled', run_at = now() + interval '1 day', worker_id = NULL, claim_seq = claim_seq + 1 WHERE id = $1`, int64(id))
-	close(carryOn)
+	k.exec(`UPDATE coppice.jobs SET state = 'scheduled', run_at = now() + interval '1 day', worker_id = NULL, claim_seq = claim_seq + 1
+		WHERE id = $1`, int64(id))
+	close(resume)
 	require.NoError(t, w.Stop(t.Context()))
 	require.Equal(t, 1, one[int](k, `SELECT count(*) FROM coppice.jobs`))
 	require.Equal(t, 0, one[int](k, `SELECT pending FROM coppice.jobs`))
 }
 
-func TestAHandlerMayPassItsPriorityOn(t *testing.T) {
+func TestHandlerCanPassItsPriorityToChildren(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
-		return nil, engine.FanOut(tree.New(leaf{}, tree.Queue("nobody")), tree.New(leaf{}, tree.Queue("nobody"), tree.Priority(job.Priority)))
+		return nil, engine.FanOut(tree.New(leaf{}, tree.Queue("unserved")),
+			tree.New(leaf{}, tree.Queue("unserved"), tree.Priority(job.Priority)))
 	})
 	r := k.insert(tree.New(task{}, tree.Priority(3)))
-	_, err := k.SetPriority(t.Context(), r.ID, store.ScopeTree, -7, me())
+	_, err := k.SetPriority(t.Context(), r.ID, engine.ScopeTree, -7, me())
 	require.NoError(t, err)
 	k.work(engine.WorkerConfig{})
 	k.await(r.ID, tree.Waiting)
-	require.Equal(t, "{0,-7}", one[string](k, `SELECT array_agg(priority ORDER BY id)::text FROM coppice.jobs WHERE parent_id = $1`, int64(r.ID)))
+	require.Equal(t, "{0,-7}",
+		one[string](k, `SELECT array_agg(priority ORDER BY id)::text FROM coppice.jobs WHERE parent_id = $1`, int64(r.ID)))
 }
 
-// slowly has the insert of a job of priority 7 take so many seconds.
-func (k *fixture) slowly(seconds float64) {
+// slowInsert delays the insert of a job of priority 7.
+func (k *fixture) slowInsert(seconds float64) {
 	k.t.Helper()
 	k.exec(fmt.Sprintf(`CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(%g); RETURN NEW; END $$;
 		CREATE TRIGGER slow BEFORE INSERT ON coppice.jobs FOR EACH ROW WHEN (NEW.priority = 7) EXECUTE FUNCTION slow()`, seconds))
 }
 
-func TestALargeFanOutMayTakeLongerThanALease(t *testing.T) {
+func TestLargeFanOutMayTakeLongerThanALease(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	k.slowly(2)
+	k.slowInsert(2)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		children := make([]*tree.Node, 3_000)
 		for i := range children {
-			children[i] = tree.New(task{}, tree.Queue("nobody"))
+			children[i] = tree.New(task{}, tree.Queue("unserved"))
 		}
 		children[0] = children[0].With(tree.Priority(7))
 		return nil, engine.FanOut(children...)
@@ -342,7 +345,7 @@ func TestALargeFanOutMayTakeLongerThanALease(t *testing.T) {
 	require.Equal(t, 3_000, row.Pending)
 }
 
-func TestAFanOutThatTheServerAlwaysCutsOffIsAFailedAttempt(t *testing.T) {
+func TestFanOutThatAlwaysTimesOutFailsTheAttempt(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -359,8 +362,8 @@ func TestAFanOutThatTheServerAlwaysCutsOffIsAFailedAttempt(t *testing.T) {
 	require.Contains(t, k.failures(id)[0].Error, "statement timeout")
 }
 
-// TestAFanOutThatNobodyMayRollUpIsLoggedOnce is for who forgot to register a Finalize handler, or its alias.
-func TestAFanOutThatNobodyMayRollUpIsLoggedOnce(t *testing.T) {
+// TestFanOutWithoutAFinalizeHandlerIsLoggedOnce covers a Finalize handler, or its alias, that was never registered.
+func TestFanOutWithoutAFinalizeHandlerIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -376,13 +379,13 @@ func TestAFanOutThatNobodyMayRollUpIsLoggedOnce(t *testing.T) {
 	}
 	k.eventually(func() bool {
 		return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE round = 1 AND state = 'ready'`) == 2
-	}, "they do not stand there")
+	}, "the finalizers are not ready")
 	k.eventually(func() bool { return log.count("no Finalize handler for its kind") > 0 }, "nothing was logged")
 	require.Equal(t, 1, log.count("no Finalize handler for its kind"))
 }
 
-// TestAJobThatIsInItsOwnWaySaysSo is for who inserts the next run of a job, or its children, from its handler.
-func TestAJobThatIsInItsOwnWaySaysSo(t *testing.T) {
+// TestInsertWithTheJobsOwnDedupKeyIsLogged covers a handler that inserts its job's next run, or its children.
+func TestInsertWithTheJobsOwnDedupKeyIsLogged(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	added := make(chan error, 2)

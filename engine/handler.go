@@ -23,7 +23,9 @@ type runFunc func(ctx context.Context, info *JobInfo, claim *store.Claim, kids *
 type handlerSet struct{ work, finalize map[string]*handler }
 
 // untyped hides the types of a handler: args come as JSON, and the result leaves as JSON.
-func untyped[A tree.Args, R any](f func(context.Context, *Job[A], *Children) (R, error), guard func(context.Context, *Job[A]) (string, error)) runFunc {
+func untyped[A tree.Args, R any](
+	f func(context.Context, *Job[A], *Children) (R, error), guard func(context.Context, *Job[A]) (string, error),
+) runFunc {
 	return func(ctx context.Context, info *JobInfo, claim *store.Claim, kids *Children) ([]byte, error) {
 		job, err := decode[A](info, claim)
 		if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// newInterceptedKit is newFixture with a pool whose batches pass through f.
-func newInterceptedKit(t *testing.T, f testdb.Intercept) *fixture {
+// newInterceptedFixture is newFixture with a pool whose batches pass through f.
+func newInterceptedFixture(t *testing.T, f testdb.Intercept) *fixture {
 	t.Helper()
 	db := testdb.New(t)
 	config, err := pgxpool.ParseConfig(db.URL)
@@ -28,10 +28,10 @@ func newInterceptedKit(t *testing.T, f testdb.Intercept) *fixture {
 	return newFixtureOn(t, db, pool)
 }
 
-func TestAWorkerThatCannotReadAJobIsUnhealthyAndStopsClaimingIt(t *testing.T) {
+func TestWorkerThatCannotReadAJobIsUnhealthyAndStopsClaimingIt(t *testing.T) {
 	t.Parallel()
 	var claims atomic.Int64
-	k := newInterceptedKit(t, func(_ context.Context, sql string, _ []any) string {
+	k := newInterceptedFixture(t, func(_ context.Context, sql string, _ []any) string {
 		if strings.Contains(sql, "WITH picked") {
 			claims.Add(1)
 		}
@@ -57,10 +57,10 @@ func TestAWorkerThatCannotReadAJobIsUnhealthyAndStopsClaimingIt(t *testing.T) {
 	require.NoError(t, w.Health().Err(), "one damaged row does not keep a worker that runs other jobs unhealthy")
 }
 
-func TestAWorkerWhoseClaimsKeepFailingIsUnhealthy(t *testing.T) {
+func TestWorkerWhoseClaimsKeepFailingIsUnhealthy(t *testing.T) {
 	t.Parallel()
 	var repaired atomic.Bool
-	k := newInterceptedKit(t, func(_ context.Context, sql string, _ []any) string {
+	k := newInterceptedFixture(t, func(_ context.Context, sql string, _ []any) string {
 		if strings.Contains(sql, "WITH picked") && !repaired.Load() {
 			return `DO $$ BEGIN RAISE out_of_memory; END $$`
 		}
@@ -74,7 +74,7 @@ func TestAWorkerWhoseClaimsKeepFailingIsUnhealthy(t *testing.T) {
 	k.eventually(func() bool { return w.Health().Err() == nil }, "the worker stays unhealthy")
 }
 
-func TestAWorkerWhoseConnectionCannotEncodeAJobNamesTheRemedy(t *testing.T) {
+func TestEncodingErrorOfAClaimNamesTheRemedy(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	id := newFixtureOn(t, db, db.Pool).insert(tree.New(letter{"漢"})).ID

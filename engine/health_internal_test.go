@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAQueueIsStuckWhoseClaimerNeitherSleepsNorGoesRound(t *testing.T) {
+func TestQueueIsStuckIfItsFetcherMakesNoProgress(t *testing.T) {
 	t.Parallel()
 	config := WorkerConfig{Lease: time.Second}
 	set := newTestFetcherSet(config)
@@ -26,9 +26,9 @@ func TestAQueueIsStuckWhoseClaimerNeitherSleepsNorGoesRound(t *testing.T) {
 	require.ErrorContains(t, w.Health().Err(), `"stuck"`)
 }
 
-// TestNoQueueIsStuckWhoseWorkerStops has the worker stop in the middle of a claim: its handlers may go on for longer than a claim takes, and a probe that
-// kills the process would cut them off.
-func TestNoQueueIsStuckWhoseWorkerStops(t *testing.T) {
+// TestNoQueueIsStuckWhileTheWorkerStops stops the worker during a claim. Its handlers may run for longer than a claim
+// takes, and a probe that killed the process would interrupt them.
+func TestNoQueueIsStuckWhileTheWorkerStops(t *testing.T) {
 	t.Parallel()
 	pool, err := pgxpool.New(t.Context(), "postgres://nobody@localhost/nothing")
 	require.NoError(t, err)
@@ -39,7 +39,7 @@ func TestNoQueueIsStuckWhoseWorkerStops(t *testing.T) {
 	require.NoError(t, Work(reg, func(context.Context, *Job[probed]) (None, error) { return None{}, nil }))
 	claiming, stop := context.WithCancel(t.Context())
 	defer stop()
-	w, err := NewWorker(client, reg, WorkerConfig{Logger: slog.New(stopsAtALine{slog.DiscardHandler, stop})})
+	w, err := NewWorker(client, reg, WorkerConfig{Logger: slog.New(stopOnLog{slog.DiscardHandler, stop})})
 	require.NoError(t, err)
 	for _, l := range w.fetchers.byQueue {
 		l.loop(claiming)
@@ -52,15 +52,15 @@ type probed struct{}
 
 func (probed) Kind() string { return "probed" }
 
-// stopsAtALine is a log that calls stop with the first line: that of a claim which failed.
-type stopsAtALine struct {
+// stopOnLog is a log handler that calls stop at the first line, which is that of a failed claim.
+type stopOnLog struct {
 	slog.Handler
 	stop func()
 }
 
-func (stopsAtALine) Enabled(context.Context, slog.Level) bool { return true }
+func (stopOnLog) Enabled(context.Context, slog.Level) bool { return true }
 
-func (s stopsAtALine) Handle(context.Context, slog.Record) error {
+func (s stopOnLog) Handle(context.Context, slog.Record) error {
 	s.stop()
 	return nil
 }

@@ -15,7 +15,7 @@ func claimOf(id tree.ID, seq int64) store.Claim {
 	return store.Claim{Fence: store.Fence{ID: id, Seq: seq}}
 }
 
-// startOn runs a handler's context for a claim and returns it.
+// startOn starts a claim and returns its handler's context.
 func startOn(t *testing.T, c *heldClaims, f store.Fence) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(t.Context())
@@ -24,7 +24,7 @@ func startOn(t *testing.T, c *heldClaims, f store.Fence) context.Context {
 	return ctx
 }
 
-func TestAClaimThatACrashForgotGoesOnUnderItsNumber(t *testing.T) {
+func TestClaimRepeatedAfterACrashKeepsItsHandler(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
 	first := c.take([]store.Claim{claimOf(1, 1), claimOf(2, 1)})
@@ -32,12 +32,12 @@ func TestAClaimThatACrashForgotGoesOnUnderItsNumber(t *testing.T) {
 	ctx := startOn(t, c, first[0].Fence)
 	again := c.take([]store.Claim{claimOf(1, 1), claimOf(2, 1), claimOf(3, 1)})
 	require.Equal(t, []store.Claim{claimOf(3, 1)}, again, "only what the worker does not hold yet runs")
-	require.NoError(t, ctx.Err(), "the handler goes on")
+	require.NoError(t, ctx.Err(), "the handler keeps running")
 	require.True(t, c.holds(first[0].Fence))
 	require.Len(t, c.jobs, 3)
 }
 
-func TestAClaimUnderAHigherNumberCancelsTheOldHandler(t *testing.T) {
+func TestClaimWithAHigherNumberCancelsTheOldHandler(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
 	old := c.take([]store.Claim{claimOf(1, 1)})[0]
@@ -46,7 +46,7 @@ func TestAClaimUnderAHigherNumberCancelsTheOldHandler(t *testing.T) {
 	require.Len(t, now, 1)
 	require.ErrorIs(t, context.Cause(ctx), ErrClaimLost)
 	require.False(t, c.holds(old.Fence))
-	require.Equal(t, []tree.ID{1}, c.running(), "the old handler runs on")
+	require.Equal(t, []tree.ID{1}, c.running(), "the old handler is still running")
 	require.Empty(t, c.ignoringCancellation())
 	require.Equal(t, []context.Context{ctx}, c.ignoringCancellation())
 	c.finish(old.Fence) // the old handler returns after the new claim
@@ -59,7 +59,7 @@ func TestAClaimUnderAHigherNumberCancelsTheOldHandler(t *testing.T) {
 	require.Equal(t, []tree.ID{1}, c.running())
 }
 
-func TestAClaimThatWasLostBeforeItsHandlerRanNeverStarts(t *testing.T) {
+func TestClaimThatWasLostBeforeItsHandlerRanNeverStarts(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
 	old := c.take([]store.Claim{claimOf(1, 1)})[0]
@@ -89,12 +89,12 @@ func TestLosingAllClaimsCancelsEveryHandlerAndHoldsItsJobUntilItEnds(t *testing.
 		c.forget(store.Fence{ID: id, Seq: 1})
 	}
 	require.Equal(t, []tree.ID{4}, c.running())
-	require.Len(t, c.jobs, 2, "the one that runs, and the one whose outcome is on its way")
+	require.Len(t, c.jobs, 2, "the running job, and the one with an unwritten outcome")
 }
 
-// TestAJobMayBeClaimedAgainBeforeItsLastOutcomeIsDropped has the settle's commit visible to a claim before the worker
-// hears of it.
-func TestAJobMayBeClaimedAgainBeforeItsLastOutcomeIsDropped(t *testing.T) {
+// TestJobMayBeClaimedAgainBeforeItsLastOutcomeIsDropped makes the settle's commit visible to a claim before the settler
+// reports it.
+func TestJobMayBeClaimedAgainBeforeItsLastOutcomeIsDropped(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
 	old := c.take([]store.Claim{claimOf(1, 1)})[0]
@@ -105,21 +105,21 @@ func TestAJobMayBeClaimedAgainBeforeItsLastOutcomeIsDropped(t *testing.T) {
 	require.True(t, c.holds(store.Fence{ID: 1, Seq: 2}))
 }
 
-func TestAClaimThatWasHandedOutTwiceStartsOnce(t *testing.T) {
+func TestClaimThatWasHandedOutTwiceStartsOnce(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
 	claim := []store.Claim{{Fence: store.Fence{ID: 1, Seq: 5}}}
 	require.Len(t, c.take(claim), 1)
-	c.loseAll(ErrClaimLost) // before it started; the server, which crashed, has forgotten the claim
-	require.Len(t, c.take(claim), 1, "made anew, under its old number")
+	c.loseAll(ErrClaimLost) // before it started; the server crashed and lost the claim
+	require.Len(t, c.take(claim), 1, "claimed again under the same number")
 	cancel := func(error) {}
-	require.Equal(t, claimRun, c.start(t.Context(), claim[0].Fence, cancel), "of two queued, the first")
-	require.Equal(t, claimIgnore, c.start(t.Context(), claim[0].Fence, cancel), "the second, beside it")
+	require.Equal(t, claimRun, c.start(t.Context(), claim[0].Fence, cancel), "the first of the two copies")
+	require.Equal(t, claimIgnore, c.start(t.Context(), claim[0].Fence, cancel), "the second, while the first runs")
 	c.finish(claim[0].Fence)
 	require.Equal(t, claimIgnore, c.start(t.Context(), claim[0].Fence, cancel), "the second, after it")
 }
 
-func TestAJobThatIsHeldWhileItsStartIsRecordedGoesBack(t *testing.T) {
+func TestJobHeldWhileItsStartIsRecordedIsReleased(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
 	jobs := c.take([]store.Claim{claimOf(1, 1), claimOf(2, 1), claimOf(3, 1)})

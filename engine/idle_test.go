@@ -20,8 +20,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// newPollingKit returns a kit that calls polled with the arguments of every search for due jobs.
-func newPollingKit(t *testing.T, polled func(args []any)) *fixture {
+// newPollingFixture returns a fixture that calls polled with the arguments of every check for due jobs.
+func newPollingFixture(t *testing.T, polled func(args []any)) *fixture {
 	t.Helper()
 	db := testdb.New(t)
 	config, err := pgxpool.ParseConfig(db.URL)
@@ -40,15 +40,17 @@ func newPollingKit(t *testing.T, polled func(args []any)) *fixture {
 	return k
 }
 
-func TestAJobDueInTheFarFutureCausesNoPolls(t *testing.T) {
+func TestJobDueInTheFarFutureCausesNoPolls(t *testing.T) {
 	t.Parallel()
 	var polls atomic.Int64
-	k := newPollingKit(t, func(args []any) {
+	k := newPollingFixture(t, func(args []any) {
 		if slices.Contains(args, any("later")) {
 			polls.Add(1)
 		}
 	})
-	k.work(engine.WorkerConfig{PollInterval: time.Hour, PollOnly: true, Queues: map[string]engine.QueueConfig{"later": {}, tree.DefaultQueue: {}}})
+	k.work(engine.WorkerConfig{
+		PollInterval: time.Hour, PollOnly: true, Queues: map[string]engine.QueueConfig{"later": {}, tree.DefaultQueue: {}},
+	})
 	k.eventually(func() bool { return polls.Load() > 0 }, "the queue is not polled")
 	k.await(k.insert(tree.New(task{})).ID, tree.Completed)
 
@@ -68,11 +70,11 @@ func usage() (goroutines, bytes int) {
 }
 
 // This test is not parallel, because it measures the process.
-func TestAThousandIdleQueuesNeedLittleMemory(t *testing.T) {
+func TestThousandIdleQueuesNeedLittleMemory(t *testing.T) {
 	testspeed.Slow(t)
 	const n = 1_000
 	var polls atomic.Int64
-	k := newPollingKit(t, func([]any) { polls.Add(1) })
+	k := newPollingFixture(t, func([]any) { polls.Add(1) })
 	queues := map[string]engine.QueueConfig{}
 	for i := range n {
 		queues[strconv.Itoa(i)] = engine.QueueConfig{}

@@ -19,7 +19,8 @@ type insertBatcher = batcher.Batcher[*tree.Plan, []store.Inserted]
 
 func newInsertBatcher(st *store.Store) *insertBatcher {
 	return &insertBatcher{
-		Name: "insert jobs", MaxRows: maxBatchedJobs, MaxBytes: maxBatchedBytes, MaxWait: batcher.DefaultMaxWait, Disabled: st.PoolPrepares(),
+		Name: "insert jobs", MaxRows: maxBatchedJobs, MaxBytes: maxBatchedBytes,
+		MaxWait: batcher.DefaultMaxWait, Disabled: st.PoolPrepares(),
 		Size: func(plan *tree.Plan) (rows, bytes int) { return len(plan.Specs), bytesOf(plan) },
 		Exec: func(ctx context.Context, plans []*tree.Plan) ([][]store.Inserted, error) {
 			rows, err := st.Insert(ctx, tree.Join(plans...))

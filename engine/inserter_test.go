@@ -11,11 +11,12 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestAnInserterWithoutAClientOrTransactionRefuses(t *testing.T) {
+func TestInserterWithoutAClientOrTransactionReturnsAnError(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	for name, i := range map[string]engine.Inserter{
-		"no client": {}, "no client at all": (&engine.Client{}).Inserter, "no transaction": k.InTx(nil), "no transaction of database/sql": k.InSQLTx(nil),
+		"no client": {}, "no client at all": (&engine.Client{}).Inserter, "no transaction": k.InTx(nil),
+		"no transaction of database/sql": k.InSQLTx(nil),
 	} {
 		_, err := i.Insert(t.Context(), tree.New(task{}))
 		require.ErrorContains(t, err, "coppice: insert: the ", name)
@@ -43,7 +44,7 @@ func TestCloseDoesNotWaitForTheWakeUpsOfOthers(t *testing.T) {
 	for range 10 {
 		k.Wake("mine")
 		require.NoError(t, k.Close(t.Context()))
-		for receive(t, e.heard) != "mine" {
+		for receive(t, e.received) != "mine" {
 			continue
 		}
 	}

@@ -22,7 +22,7 @@ func finalizesAlbums(context.Context, *engine.Job[album], *engine.Children) (str
 	return "finalized", nil
 }
 
-// another is a second worker process of its own registry.
+// another starts a second worker with its own registry.
 func (k *fixture) another(config engine.WorkerConfig, register func(*engine.Registry)) {
 	k.t.Helper()
 	mine := k.reg
@@ -32,7 +32,7 @@ func (k *fixture) another(config engine.WorkerConfig, register func(*engine.Regi
 	k.reg = mine
 }
 
-func TestAJobOfAnUnknownKindStaysForAWorkerThatKnowsIt(t *testing.T) {
+func TestJobOfAnUnknownKindStaysForAWorkerThatKnowsIt(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -49,7 +49,7 @@ func TestAJobOfAnUnknownKindStaysForAWorkerThatKnowsIt(t *testing.T) {
 	require.Equal(t, `"worked"`, string(k.await(unknown, tree.Completed).Result))
 }
 
-func TestAWorkerTakesOfAKindOnlyWhatItHasAHandlerFor(t *testing.T) {
+func TestWorkerClaimsOnlyThePhaseThatItHasAHandlerFor(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -79,7 +79,7 @@ func TestAWorkerTakesOfAKindOnlyWhatItHasAHandlerFor(t *testing.T) {
 	}
 }
 
-func TestAnAliasTakesJobsOfItsOldName(t *testing.T) {
+func TestAliasTakesJobsOfItsOldName(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	kinds := make(chan string, 3)

@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestWhatAHandlerDecidesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *testing.T) {
+func TestHandlerDecisionAfterLeaseExpiryIsRecordedUnlessTheJobWasRescued(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	ways := []struct {
@@ -28,7 +28,7 @@ func TestWhatAHandlerDecidesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *tes
 		{err: engine.Fatal(errBoom), want: tree.Dead},
 		{err: engine.Cancel(errBoom), want: tree.Cancelled},
 		{err: engine.Snooze(time.Hour), want: tree.Scheduled},
-		{err: engine.FanOut(tree.New(task{}, tree.Queue("nobody"))), want: tree.Waiting},
+		{err: engine.FanOut(tree.New(task{}, tree.Queue("unserved"))), want: tree.Waiting},
 		{err: engine.Fatal(context.Canceled), want: tree.Completed},
 		{err: engine.RetryAfter(time.Hour, errBoom), want: tree.Completed},
 		{err: errBoom, want: tree.Completed},
@@ -50,14 +50,14 @@ func TestWhatAHandlerDecidesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *tes
 	w.ExpireLease()
 	k.eventually(func() bool {
 		w.HeartbeatSoon()
-		return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE queue <> 'nobody' AND state IN ('ready', 'running')`) == 0
+		return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE queue <> 'unserved' AND state IN ('ready', 'running')`) == 0
 	}, "the jobs do not end")
 	for i := range ways {
 		require.Equal(t, ways[i].want, k.state(ways[i].id), "way %d", i)
 	}
 }
 
-// failFirst fails the first n matching row changes, as a server does that is short of resources.
+// failFirst fails the first n matching row changes, like a server that is short of resources.
 func (k *fixture) failFirst(n int, change, when string) {
 	k.t.Helper()
 	k.exec(fmt.Sprintf(`CREATE SEQUENCE tries;
@@ -68,22 +68,24 @@ func (k *fixture) failFirst(n int, change, when string) {
 		CREATE TRIGGER fail BEFORE %s FOR EACH ROW WHEN (%s) EXECUTE FUNCTION fail()`, n, change, when))
 }
 
-// TestABeatThatFailsIsRetriedBeforeTheNextIsDue fails more beats than are due within a lease.
-func TestABeatThatFailsIsRetriedBeforeTheNextIsDue(t *testing.T) {
+// TestFailedHeartbeatIsRetriedBeforeTheNextIsDue fails more heartbeats than are due within a lease.
+func TestFailedHeartbeatIsRetriedBeforeTheNextIsDue(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.failFirst(4, "UPDATE ON coppice.workers", "true")
 	var log logText
 	k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))}).HeartbeatSoon()
-	k.eventually(func() bool { return log.count("the lease is renewed again") == 1 }, "no beat")
+	k.eventually(func() bool { return log.count("the lease is renewed again") == 1 }, "no heartbeat")
 	require.Zero(t, log.count("handlers are cancelled"))
 }
 
 func TestRetriesOfFanOutsAndStepsDoNotFloodTheLog(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for line, when := range map[string]string{"fan-out not written yet": "new.state = 'waiting'", "start of a once-only step": "new.effect IS NOT NULL"} {
+	for line, when := range map[string]string{
+		"fan-out not written yet": "new.state = 'waiting'", "start of a once-only step": "new.effect IS NOT NULL",
+	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			k := newFixture(t)
@@ -91,7 +93,7 @@ func TestRetriesOfFanOutsAndStepsDoNotFloodTheLog(t *testing.T) {
 				if err := job.Effect(ctx, engine.Once, "charge", func(context.Context) error { return nil }); err != nil {
 					return nil, err
 				}
-				return nil, engine.FanOut(tree.New(task{}, tree.Queue("nobody")))
+				return nil, engine.FanOut(tree.New(task{}, tree.Queue("unserved")))
 			})
 			k.failFirst(3, "UPDATE ON coppice.jobs", when)
 			var log logText
@@ -102,7 +104,7 @@ func TestRetriesOfFanOutsAndStepsDoNotFloodTheLog(t *testing.T) {
 	}
 }
 
-func TestALeaseIsRenewedAsOftenAsConfiguredWithOneUpdateHoweverManyJobsRun(t *testing.T) {
+func TestLeaseIsRenewedWithOneUpdateHoweverManyJobsRun(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	const jobs = 20
@@ -125,13 +127,14 @@ func TestALeaseIsRenewedAsOftenAsConfiguredWithOneUpdateHoweverManyJobsRun(t *te
 	}
 	updates := func(table string) int { return one[int](k, `SELECT count(*) FROM updates WHERE tab = $1`, table) }
 	ofJobs, ofWorkers := updates("jobs"), updates("workers")
-	k.eventually(func() bool { return updates("workers") >= ofWorkers+5 }, "too few beats")
+	k.eventually(func() bool { return updates("workers") >= ofWorkers+5 }, "too few heartbeats")
 	require.Equal(t, ofJobs, updates("jobs"))
 	require.LessOrEqual(t, updates("workers"), int(time.Since(began)/every)+1)
 }
 
-// TestALimitOfOneHasOneValidHolderThoughWorkersFreeze takes the lease from a handler that notices nothing, 20 times, and lets it go on beside its successor.
-func TestALimitOfOneHasOneValidHolderThoughWorkersFreeze(t *testing.T) {
+// TestLimitOfOneHasOneValidHolderWhenWorkersFreeze expires the lease of a frozen handler 20 times, and lets it continue
+// beside its successor.
+func TestLimitOfOneHasOneValidHolderWhenWorkersFreeze(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -158,7 +161,7 @@ func TestALimitOfOneHasOneValidHolderThoughWorkersFreeze(t *testing.T) {
 	for range 20 {
 		highest[old.ID] = old.FencingToken()
 		k.exec(`UPDATE coppice.workers SET expires_at = '-infinity' WHERE id IN (SELECT worker_id FROM coppice.jobs)`)
-		k.eventually(func() bool { // a rescue skips the row while a beat has it locked
+		k.eventually(func() bool { // a rescue skips the row while a heartbeat has it locked
 			rescued, _ := k.Store().Rescue(t.Context(), 10)
 			return rescued.Retried == 1
 		}, "nothing was rescued")
@@ -166,7 +169,8 @@ func TestALimitOfOneHasOneValidHolderThoughWorkersFreeze(t *testing.T) {
 		require.Greater(t, next.FencingToken(), highest[next.ID])
 		require.ErrorIs(t, old.SetProgress(t.Context(), 1, nil), engine.ErrClaimLost)
 		old.thaw()
-		require.Equal(t, []int64{next.FencingToken()}, one[[]int64](k, `SELECT array_agg(claim_seq) FROM coppice.jobs WHERE state = 'running'`))
+		require.Equal(t, []int64{next.FencingToken()},
+			one[[]int64](k, `SELECT array_agg(claim_seq) FROM coppice.jobs WHERE state = 'running'`))
 		old = next
 	}
 	require.Empty(t, holders)

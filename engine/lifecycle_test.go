@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// idle makes a worker and does not start it.
+// idle creates a worker and does not start it.
 func (k *fixture) idle() *engine.Worker {
 	k.t.Helper()
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -23,7 +23,7 @@ func (k *fixture) idle() *engine.Worker {
 	return w
 }
 
-func TestAWorkerStartsOnce(t *testing.T) {
+func TestWorkerStartsOnce(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	w := k.idle()
@@ -34,10 +34,10 @@ func TestAWorkerStartsOnce(t *testing.T) {
 	require.NoError(t, w.Stop(t.Context()))
 	require.ErrorIs(t, w.Start(t.Context()), engine.ErrStarted)
 	require.ErrorIs(t, w.Run(t.Context()), engine.ErrStarted)
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 }
 
-func TestStopBeforeStartMeansNever(t *testing.T) {
+func TestStopBeforeStartPreventsTheStart(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	w := k.idle()
@@ -50,10 +50,10 @@ func TestStopBeforeStartMeansNever(t *testing.T) {
 	}
 	require.ErrorIs(t, w.Start(t.Context()), engine.ErrStarted)
 	require.NoError(t, w.Run(t.Context()), "it was stopped, which is no failure")
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 }
 
-func TestStopMayBeCalledAgainAndByMany(t *testing.T) {
+func TestStopMayBeCalledRepeatedlyAndByManyGoroutines(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	w := k.idle()
@@ -67,7 +67,7 @@ func TestStopMayBeCalledAgainAndByMany(t *testing.T) {
 	}
 	require.NoError(t, w.Stop(t.Context()))
 	receive(t, w.Done())
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 }
 
 func TestRunWorksUntilItsContextEnds(t *testing.T) {
@@ -80,10 +80,10 @@ func TestRunWorksUntilItsContextEnds(t *testing.T) {
 	k.await(k.insert(tree.New(task{})).ID, tree.Completed)
 	cancel()
 	require.NoError(t, receive(t, ran))
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 }
 
-func TestRunReturnsWhenSomebodyElseStopsTheWorker(t *testing.T) {
+func TestRunReturnsWhenStopIsCalled(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	w := k.idle()
@@ -92,31 +92,32 @@ func TestRunReturnsWhenSomebodyElseStopsTheWorker(t *testing.T) {
 	k.await(k.insert(tree.New(task{})).ID, tree.Completed)
 	require.NoError(t, w.Stop(t.Context()))
 	require.NoError(t, receive(t, ran))
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 }
 
-// TestAStartThatFailsLeavesNoWorkerBehind has a trigger keep a sole worker from ending the lease of the one before.
-func TestAStartThatFailsLeavesNoWorkerBehind(t *testing.T) {
+// TestFailedStartLeavesNoWorkerRow uses a trigger to keep a worker with a unique name from expiring its predecessor's
+// lease.
+func TestFailedStartLeavesNoWorkerRow(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	_, _, err := k.Store().Register(t.Context(), store.WorkerInfo{Name: "web-0", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
 	require.NoError(t, err)
-	k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not now'; END $$`)
-	k.exec(`CREATE TRIGGER object BEFORE UPDATE ON coppice.workers FOR EACH ROW EXECUTE FUNCTION object()`)
+	k.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not now'; END $$`)
+	k.exec(`CREATE TRIGGER reject BEFORE UPDATE ON coppice.workers FOR EACH ROW EXECUTE FUNCTION reject()`)
 	w, err := engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Name: "web-0", Sole: true})
 	require.NoError(t, err)
 	require.ErrorContains(t, w.Start(t.Context()), "not now")
 	require.Zero(t, w.ID())
-	require.Equal(t, 1, one[int](k, `SELECT count(*) FROM coppice.workers`), "the one before")
-	k.exec(`DROP TRIGGER object ON coppice.workers`)
+	require.Equal(t, 1, one[int](k, `SELECT count(*) FROM coppice.workers`), "the predecessor's row")
+	k.exec(`DROP TRIGGER reject ON coppice.workers`)
 	require.NoError(t, w.Start(t.Context()))
 	require.NoError(t, w.Stop(t.Context()))
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 }
 
-// TestStopEndsAStartThatTheDatabaseDoesNotAnswer has a server that takes connections and says nothing.
-func TestStopEndsAStartThatTheDatabaseDoesNotAnswer(t *testing.T) {
+// TestStopInterruptsAStartThatHangs uses a server that accepts connections and never responds.
+func TestStopInterruptsAStartThatHangs(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -132,7 +133,7 @@ func TestStopEndsAStartThatTheDatabaseDoesNotAnswer(t *testing.T) {
 	require.NoError(t, err)
 	ran, stopped := make(chan error, 1), make(chan error, 1)
 	go func() { ran <- w.Run(context.Background()) }()
-	conn, err := silent.Accept() // the start is on its way
+	conn, err := silent.Accept() // the start is in progress
 	require.NoError(t, err)
 	defer func() { _ = conn.Close() }()
 	go func() { stopped <- w.Stop(context.Background()) }()
@@ -149,14 +150,14 @@ func TestRunWithAnEndedContextDoesNotStart(t *testing.T) {
 	cancel()
 	require.NoError(t, w.Run(ctx), "it was stopped, which is no failure")
 	require.Zero(t, k.await(id, tree.Ready).ClaimSeq)
-	k.isQuiet()
-	// A start that failed may be made again.
+	k.requireNoWorkersOrClaims()
+	// A failed start may be repeated.
 	require.NoError(t, w.Start(t.Context()))
 	k.await(id, tree.Completed)
 	require.NoError(t, w.Stop(t.Context()))
 }
 
-func TestAWorkerIsListedForAsLongAsItLives(t *testing.T) {
+func TestWorkerIsListedForAsLongAsItLives(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil }, engine.Alias("older"))
@@ -168,5 +169,5 @@ func TestAWorkerIsListedForAsLongAsItLives(t *testing.T) {
 	require.Equal(t, []string{"roll"}, one[[]string](k, `SELECT finalizes FROM coppice.workers`))
 	require.Equal(t, 2, one[int](k, `SELECT count(*) FROM coppice.queues WHERE name IN ('a', 'b')`))
 	require.NoError(t, w.Stop(t.Context()))
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 }

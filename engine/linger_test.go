@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/engine"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,12 +28,13 @@ func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 		return nil, nil
 	})
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) { return nil, nil })
-	_, err := k.Store().LimitQueue(t.Context(), "limited", 1, store.By{Actor: "test"})
+	_, err := k.Store().LimitQueue(t.Context(), "limited", 1, engine.By{Actor: "test"})
 	require.NoError(t, err)
 
 	var w *engine.Worker
 	start := func() {
-		w, err = engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {}, "limited": {}}})
+		w, err = engine.NewWorker(k.Client, k.reg,
+			engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {}, "limited": {}}})
 		require.NoError(t, err)
 		w.SetLinger(time.Hour)
 		require.NoError(t, w.Start(t.Context()))
@@ -53,7 +53,7 @@ func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 	}
 
 	start()
-	run(tree.New(task{}), tree.Completed) // the first outcome after a quiet spell
+	run(tree.New(task{}), tree.Completed) // the first outcome after a quiet interval
 	for node, state := range map[*tree.Node]tree.State{
 		tree.New(task{fails}):                   tree.Dead,
 		tree.New(roll{}).Add(tree.New(task{})):  tree.Completed,
@@ -70,7 +70,7 @@ func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 	run(tree.New(task{}), tree.Completed)
 	id := lingering()
 	run(tree.New(task{fails}), tree.Dead)
-	require.Equal(t, tree.Completed, k.state(id), "an urgent outcome takes the others along")
+	require.Equal(t, tree.Completed, k.state(id), "an urgent outcome flushes the others")
 	id = lingering()
 	require.NoError(t, w.Stop(t.Context()))
 	require.Equal(t, tree.Completed, k.state(id), "Stop writes what lingers")
@@ -90,5 +90,5 @@ func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 	start()
 	require.NoError(t, receive(t, waited))
 	require.NoError(t, w.Stop(t.Context()))
-	require.True(t, w.LingerPaused(), "someone has waited for a job")
+	require.True(t, w.LingerPaused(), "a caller has waited for a job")
 }

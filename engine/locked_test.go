@@ -21,28 +21,29 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAnOpenTransactionHoldsUpTheOutcomesThatItIsInTheWayOfAndNoOther has one lock a job that runs, and a parent of another.
-func TestAnOpenTransactionHoldsUpTheOutcomesThatItIsInTheWayOfAndNoOther(t *testing.T) {
+// TestOpenTransactionDelaysOnlyTheOutcomesThatItBlocks locks a running job and the parent of another.
+func TestOpenTransactionDelaysOnlyTheOutcomesThatItBlocks(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, client := range map[string]func(*fixture) *fixture{
-		"however long": func(k *fixture) *fixture { return k }, "where statements are cut off sooner than locks are given up": (*fixture).hasty,
+		"no statement timeout":                     func(k *fixture) *fixture { return k },
+		"statement timeout below the lock timeout": (*fixture).withShortTimeout,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := newFixture(t)
-			openTransactionHoldsUpItsOwn(k, client(k))
+			requireOnlyLockedOutcomesWait(k, client(k))
 		})
 	}
 }
 
-func openTransactionHoldsUpItsOwn(k, worker *fixture) {
+func requireOnlyLockedOutcomesWait(k, worker *fixture) {
 	t := k.t
-	began, goOn := make(chan int, 2), make(chan struct{})
+	began, resume := make(chan int, 2), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N > 0 {
 			began <- job.Args.N
-			<-goOn
+			<-resume
 		}
 		return nil, nil
 	})
@@ -52,7 +53,7 @@ func openTransactionHoldsUpItsOwn(k, worker *fixture) {
 	receive(t, began)
 	receive(t, began)
 	commit := k.lock(alone, parent)
-	close(goOn)
+	close(resume)
 	for n := range 3 {
 		k.await(k.insert(tree.New(roll{}).Add(tree.New(task{-n}))).ID, tree.Completed)
 	}
@@ -63,7 +64,7 @@ func openTransactionHoldsUpItsOwn(k, worker *fixture) {
 	k.await(parent, tree.Completed)
 }
 
-// gate has the first batch with some text in its SQL wait before it is sent.
+// gate delays the first batch whose SQL contains the text.
 type gate struct {
 	text          string
 	reached, open chan struct{}
@@ -103,8 +104,8 @@ func (k *fixture) lock(ids ...tree.ID) (commit func()) {
 	}
 }
 
-// TestALockedJobKeepsNoOtherFromBeginning has somebody lock a job between its claim and the record of its start.
-func TestALockedJobKeepsNoOtherFromBeginning(t *testing.T) {
+// TestLockedJobKeepsNoOtherFromStarting locks a job between its claim and the recording of its start.
+func TestLockedJobKeepsNoOtherFromStarting(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
@@ -127,28 +128,28 @@ func TestALockedJobKeepsNoOtherFromBeginning(t *testing.T) {
 	k.await(first, tree.Completed)
 }
 
-// TestAnAttemptThatWasToStopAndWhoseParentIsLockedHoldsUpNoOther has a job be cancelled and fail before its worker hears of that.
-func TestAnAttemptThatWasToStopAndWhoseParentIsLockedHoldsUpNoOther(t *testing.T) {
+// TestStoppedAttemptWithALockedParentBlocksNoOther cancels a job, which then fails before its worker is notified.
+func TestStoppedAttemptWithALockedParentBlocksNoOther(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	began, goOn := make(chan struct{}, 1), make(chan struct{})
+	began, resume := make(chan struct{}, 1), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 0 {
 			return nil, nil
 		}
 		began <- struct{}{}
-		<-goOn
+		<-resume
 		return nil, errors.New("no such file")
 	})
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{PollOnly: true, PollInterval: 10 * time.Millisecond})
 	parent := k.insert(tree.New(roll{}).Add(tree.New(task{1})))
 	receive(t, began)
-	_, err := k.Store().Cancel(t.Context(), parent.IDs[1], store.ScopeJob, me())
+	_, err := k.Store().Cancel(t.Context(), parent.IDs[1], engine.ScopeJob, me())
 	require.NoError(t, err)
 	commit := k.lock(parent.ID)
-	close(goOn)
+	close(resume)
 	k.eventually(func() bool {
 		return one[int](k, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) > 0
 	}, "its outcome does not wait")
@@ -158,8 +159,8 @@ func TestAnAttemptThatWasToStopAndWhoseParentIsLockedHoldsUpNoOther(t *testing.T
 	k.await(parent.ID, tree.Completed)
 }
 
-// TestOutcomesThatWaitedForALockAreWrittenInTheUsualBatches has a parent be locked until all of its many children have ended: more than may wait to be
-// written. The worker does not poll.
+// TestOutcomesThatWaitedForALockAreWrittenInTheUsualBatches locks a parent until all of its children have ended, which
+// are more than the backlog allows. The worker does not poll.
 func TestOutcomesThatWaitedForALockAreWrittenInTheUsualBatches(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
@@ -170,7 +171,8 @@ func TestOutcomesThatWaitedForALockAreWrittenInTheUsualBatches(t *testing.T) {
 			INSERT INTO written SELECT count(*) FROM gone;
 			RETURN NULL;
 		END $$;
-		CREATE TRIGGER note_written AFTER DELETE ON coppice.jobs REFERENCING OLD TABLE AS gone FOR EACH STATEMENT EXECUTE FUNCTION note_written()`)
+		CREATE TRIGGER note_written AFTER DELETE ON coppice.jobs REFERENCING OLD TABLE AS gone
+		FOR EACH STATEMENT EXECUTE FUNCTION note_written()`)
 	var ran atomic.Int64
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { ran.Add(1); return nil, nil })
 	k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) { return nil, nil })
@@ -183,41 +185,42 @@ func TestOutcomesThatWaitedForALockAreWrittenInTheUsualBatches(t *testing.T) {
 	k.work(engine.WorkerConfig{Queues: slots(100), PollInterval: time.Hour})
 	k.listens(1)
 	k.eventually(func() bool { return ran.Load() == n }, "the children do not run")
-	k.await(k.insert(tree.New(task{})).ID, tree.Completed) // behind them all
+	k.await(k.insert(tree.New(task{})).ID, tree.Completed) // queued behind all the children
 	require.Equal(t, n, one[int](k, `SELECT pending FROM coppice.jobs WHERE id = $1`, int64(parent)))
 	commit()
 	k.await(parent, tree.Completed)
 	require.LessOrEqual(t, one[int](k, `SELECT max(n) FROM written`), 1_000)
 }
 
-// TestALockedJobOfALostClaimKeepsNoOtherFromGoingBack claims three jobs by hand in the worker's name, as a claim does whose answer never came. Somebody keeps
-// one locked, and a trigger objects to the return of another.
-func TestALockedJobOfALostClaimKeepsNoOtherFromGoingBack(t *testing.T) {
+// TestLockedJobOfALostClaimKeepsNoOtherFromBeingReleased claims three jobs in the worker's name, like a claim whose
+// response was lost. One stays locked, and a trigger rejects the release of another.
+func TestLockedJobOfALostClaimKeepsNoOtherFromBeingReleased(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
-	k.exec(`CREATE TRIGGER object BEFORE UPDATE ON coppice.jobs FOR EACH ROW WHEN ('bad' = ANY (new.tags) AND new.state = 'ready') EXECUTE FUNCTION object()`)
+	k.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
+	k.exec(`CREATE TRIGGER reject BEFORE UPDATE ON coppice.jobs FOR EACH ROW WHEN ('bad' = ANY (new.tags) AND new.state = 'ready')
+		EXECUTE FUNCTION reject()`)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	// The worker has no handler for them.
 	locked, bad, free := k.insert(tree.New(roll{})).ID, k.insert(tree.New(roll{}, tree.Tags("bad"))).ID, k.insert(tree.New(roll{})).ID
 	w := k.work(engine.WorkerConfig{Lease: 10 * time.Second})
-	isGivenBack := func(id tree.ID) {
-		k.eventually(func() bool { w.HeartbeatSoon(); return k.state(id) == tree.Ready }, "job %d is not given back", id)
+	awaitRelease := func(id tree.ID) {
+		k.eventually(func() bool { w.HeartbeatSoon(); return k.state(id) == tree.Ready }, "job %d is not released", id)
 	}
 	k.claimLost(w, 3)
 	commit := k.lock(locked)
-	isGivenBack(free)
+	awaitRelease(free)
 	require.Equal(t, tree.Running, k.state(locked))
 	commit()
-	isGivenBack(locked)
-	k.exec(`DROP TRIGGER object ON coppice.jobs`)
-	isGivenBack(bad)
+	awaitRelease(locked)
+	k.exec(`DROP TRIGGER reject ON coppice.jobs`)
+	awaitRelease(bad)
 }
 
-// TestALostClaimThatWasCancelledWaitsForNoLock claims two jobs by hand in the worker's name, as a claim does whose answer never came. One is cancelled then,
-// and its parent is locked: while the worker gives claims back, nothing is claimed.
-func TestALostClaimThatWasCancelledWaitsForNoLock(t *testing.T) {
+// TestReleaseOfALostCancelledClaimWaitsForNoLock claims two jobs in the worker's name, like a claim whose response was
+// lost. One is then cancelled, and its parent locked. Nothing is claimed during a release, so it must not wait.
+func TestReleaseOfALostCancelledClaimWaitsForNoLock(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -226,32 +229,33 @@ func TestALostClaimThatWasCancelledWaitsForNoLock(t *testing.T) {
 	w := k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	free, parent := k.insert(tree.New(roll{})).ID, k.insert(tree.New(roll{}).Add(tree.New(roll{}))) // the worker has no handler for them
 	k.claimLost(w, 2)
-	_, err := k.Store().Cancel(t.Context(), parent.IDs[1], store.ScopeJob, me())
+	_, err := k.Store().Cancel(t.Context(), parent.IDs[1], engine.ScopeJob, me())
 	require.NoError(t, err)
 	commit := k.lock(parent.ID)
-	isGivenBack := func() {
-		k.eventually(func() bool { w.HeartbeatSoon(); return k.state(free) == tree.Ready }, "it is not given back")
+	awaitRelease := func() {
+		k.eventually(func() bool { w.HeartbeatSoon(); return k.state(free) == tree.Ready }, "it is not released")
 	}
-	isGivenBack()
+	awaitRelease()
 	k.claimLost(w, 1)
-	isGivenBack() // by another beat: the first is over
+	awaitRelease() // by a second heartbeat, so the first has ended
 	require.Zero(t, log.count("could not compare claims"))
 	require.Equal(t, tree.Running, k.state(parent.IDs[1]))
 	commit()
 	k.eventually(func() bool { w.HeartbeatSoon(); return k.state(parent.IDs[1]) == tree.Cancelled }, "it does not end")
 }
 
-// claimLost claims n jobs in the worker's name that it has no handler for, and does not tell it.
+// claimLost claims n jobs in the name of the worker, which has no handler for them and does not learn of the claim.
 func (k *fixture) claimLost(w *engine.Worker, n int) {
 	k.t.Helper()
 	defer w.DoubtClaims()
-	got, err := k.Store().Claim(k.t.Context(), store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: n, WorkKinds: []string{"roll"}})
+	got, err := k.Store().Claim(k.t.Context(),
+		store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: n, WorkKinds: []string{"roll"}})
 	require.NoError(k.t, err)
 	require.Len(k.t, got.Jobs, n)
 }
 
-// TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers has a lost claim be cancelled while it is on its way back, and its parent be locked.
-func TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers(t *testing.T) {
+// TestPartlyFailedReleaseStillSendsWakeUps cancels a lost claim while it is being released, and locks its parent.
+func TestPartlyFailedReleaseStillSendsWakeUps(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
@@ -266,7 +270,8 @@ func TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers(t *testing.T) {
 	w := k.work(engine.WorkerConfig{PollOnly: true, PollInterval: time.Hour})
 	later := tree.New(task{}, tree.Delay(time.Hour)) // or the worker claims it itself
 	free, parent := k.insert(later).ID, k.insert(tree.New(roll{}).Add(later))
-	k.exec(`UPDATE coppice.jobs SET state = 'running', run_at = now(), worker_id = $1, claim_seq = 1, attempt = 1 WHERE state = 'scheduled'`, int64(w.ID()))
+	k.exec(`UPDATE coppice.jobs SET state = 'running', run_at = now(), worker_id = $1, claim_seq = 1, attempt = 1
+		WHERE state = 'scheduled'`, int64(w.ID()))
 	k.eventually(func() bool {
 		w.HeartbeatSoon()
 		select {
@@ -275,8 +280,8 @@ func TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers(t *testing.T) {
 		default:
 			return false
 		}
-	}, "nothing is given back")
-	_, err = k.Store().Cancel(t.Context(), parent.IDs[1], store.ScopeJob, me())
+	}, "nothing is released")
+	_, err = k.Store().Cancel(t.Context(), parent.IDs[1], engine.ScopeJob, me())
 	require.NoError(t, err)
 	commit := k.lock(parent.ID)
 	close(back.open)
@@ -284,16 +289,18 @@ func TestAJobThatIsGivenBackIsHeardOfWhateverBecomesOfOthers(t *testing.T) {
 	commit()
 }
 
-// A claim parks a bounded number of jobs. The locked one stays first, which must not pass for a lack of progress.
-func TestALockedJobOfAGroupHidesNoJobBehindManyThatHaveToWait(t *testing.T) {
+// A claim parks a bounded number of jobs. The locked job stays first, which must not be mistaken for a lack of
+// progress.
+func TestLockedJobOfAGroupHidesNoJobBehindManyBlockedOnes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()
 	locked := k.insert(tree.New(task{1}, tree.Group("locked")))
-	k.insert(tree.New(task{2}, tree.Group("crowd"), tree.Delay(time.Hour)))
+	k.insert(tree.New(task{2}, tree.Group("big"), tree.Delay(time.Hour)))
 	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, group_key)
-		SELECT id, id, 'ready', 'task', 'default', '{}', 'crowd' FROM (SELECT nextval('coppice.job_ids') AS id FROM generate_series(1, 3000)) n`)
+		SELECT id, id, 'ready', 'task', 'default', '{}', 'big'
+		FROM (SELECT nextval('coppice.job_ids') AS id FROM generate_series(1, 3000)) n`)
 	k.insert(tree.New(task{3}, tree.Group("last")))
 	commit := k.lock(locked.ID)
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})

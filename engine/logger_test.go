@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// logHook is a log's handler that does what a test wants it to.
+// logHook is a log handler that calls a test's function.
 type logHook func()
 
 func (h logHook) Enabled(context.Context, slog.Level) bool  { return true }
@@ -20,7 +20,7 @@ func (h logHook) Handle(context.Context, slog.Record) error { h(); return nil }
 func (h logHook) WithAttrs([]slog.Attr) slog.Handler        { return h }
 func (h logHook) WithGroup(string) slog.Handler             { return h }
 
-func TestALogThatPanicsOrBlocksChangesNoOutcome(t *testing.T) {
+func TestLogThatPanicsOrBlocksChangesNoOutcome(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	over := make(chan struct{})
@@ -41,26 +41,26 @@ func TestALogThatPanicsOrBlocksChangesNoOutcome(t *testing.T) {
 	}
 }
 
-// TestALogThatBlocksCostsNoLease has the worker log, on the goroutine that renews its lease, that a handler does not heed its context.
-func TestALogThatBlocksCostsNoLease(t *testing.T) {
+// TestBlockedLogDoesNotDelayHeartbeats has the goroutine that renews the lease log that a handler ignores cancellation.
+func TestBlockedLogDoesNotDelayHeartbeats(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	over, goOn, blocks := make(chan struct{}), make(chan struct{}), make(chan struct{}, 1_000)
+	over, resume, blocks := make(chan struct{}), make(chan struct{}), make(chan struct{}, 1_000)
 	t.Cleanup(func() { close(over) }) // once the worker has stopped
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
-		<-goOn
+		<-resume
 		return nil, nil
 	})
 	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(logHook(func() {
 		blocks <- struct{}{}
 		<-over
 	}))})
-	defer close(goOn)
+	defer close(resume)
 	k.insert(tree.New(task{}, tree.Timeout(time.Millisecond)))
 	receive(t, blocks)
 	beats := func() time.Time { return one[time.Time](k, `SELECT beat_at FROM coppice.workers`) }
 	for range 3 {
 		last := beats()
-		k.eventually(func() bool { return beats().After(last) }, "no beat")
+		k.eventually(func() bool { return beats().After(last) }, "no heartbeat")
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAnOutcomeUnderAPassedFenceIsNotRecorded takes the job away from under its handler, as a rescue or an operator
-// would, and lets the handler end in every way.
-func TestAnOutcomeUnderAPassedFenceIsNotRecorded(t *testing.T) {
+// TestOutcomeWithAStaleFenceIsNotRecorded takes the job from its handler, as a rescue or an operator would, and lets
+// the handler end in every way.
+func TestOutcomeWithAStaleFenceIsNotRecorded(t *testing.T) {
 	t.Parallel()
 	for take, sql := range map[string]string{
 		"claimed again": `UPDATE coppice.jobs SET claim_seq = claim_seq + 1 WHERE kind = 'task'`,
@@ -38,10 +38,10 @@ func TestAnOutcomeUnderAPassedFenceIsNotRecorded(t *testing.T) {
 			t.Run(take+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				k := newFixture(t)
-				started, goOn := make(chan struct{}), make(chan struct{})
+				started, resume := make(chan struct{}), make(chan struct{})
 				k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 					close(started)
-					<-goOn
+					<-resume
 					return end()
 				})
 				k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) {
@@ -58,10 +58,10 @@ func TestAnOutcomeUnderAPassedFenceIsNotRecorded(t *testing.T) {
 					return one[string](k, `SELECT row_to_json(j)::text FROM coppice.jobs j WHERE id = $1`, r.IDs[1])
 				}
 				before := read()
-				close(goOn)
+				close(resume)
 				// Stop writes every outcome. The worker keeps its row while the database says that it holds a job.
 				require.NoError(t, w.Stop(t.Context()))
-				if take != "claimed again" { // there the row still names this worker, which gives it back
+				if take != "claimed again" { // in that case the row still names this worker, which releases it
 					require.Equal(t, before, read())
 				}
 				require.Equal(t, 1, k.await(r.ID, tree.Waiting).Pending)
@@ -73,7 +73,7 @@ func TestAnOutcomeUnderAPassedFenceIsNotRecorded(t *testing.T) {
 	}
 }
 
-func TestAWorkerWhoseLeaseIsGoneCancelsItsHandlersAndRegistersAnew(t *testing.T) {
+func TestWorkerWhoseLeaseIsLostCancelsItsHandlersAndRegistersAgain(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started, causes := make(chan struct{}, 2), make(chan error, 1)
@@ -81,7 +81,7 @@ func TestAWorkerWhoseLeaseIsGoneCancelsItsHandlersAndRegistersAnew(t *testing.T)
 		if started <- struct{}{}; job.Args.N == 0 {
 			return nil, nil
 		}
-		if job.Attempt == 2 { // taken back, and run again
+		if job.Attempt == 2 { // rescued, and run again
 			return "again", nil
 		}
 		<-ctx.Done()
@@ -92,14 +92,14 @@ func TestAWorkerWhoseLeaseIsGoneCancelsItsHandlersAndRegistersAnew(t *testing.T)
 	id := k.insert(tree.New(task{1})).ID
 	receive(t, started)
 	first := w.ID()
-	k.eventually(func() bool { // a beat that lands in between saves the worker
+	k.eventually(func() bool { // a heartbeat that lands in between saves the worker
 		k.exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second'`) // as if it had been silent for long
 		rescued, err := k.Store().Rescue(t.Context(), 10)
 		return err == nil && rescued.Retried == 1
 	}, "nothing was rescued")
 	w.HeartbeatSoon()
 	require.ErrorIs(t, receive(t, causes), engine.ErrClaimLost)
-	k.eventually(func() bool { return w.ID() != first }, "the worker does not register anew")
+	k.eventually(func() bool { return w.ID() != first }, "the worker does not register again")
 	require.Equal(t, `"again"`, string(k.await(id, tree.Completed).Result))
 	k.await(k.insert(tree.New(task{0})).ID, tree.Completed)
 	require.Equal(t, int64(w.ID()), one[int64](k, `SELECT id FROM coppice.workers`))
@@ -109,8 +109,9 @@ func TestAWorkerWhoseLeaseIsGoneCancelsItsHandlersAndRegistersAnew(t *testing.T)
 	require.Equal(t, first, failures[0].WorkerID)
 }
 
-// TestAWorkerWhoseIdIsAnothersRegistersAnew has somebody else register under its id, as after a restore of the schema.
-func TestAWorkerWhoseIdIsAnothersRegistersAnew(t *testing.T) {
+// TestWorkerRegistersAgainIfAnotherHasItsID simulates another worker with the same id, as after a restore of the
+// schema.
+func TestWorkerRegistersAgainIfAnotherHasItsID(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -118,23 +119,23 @@ func TestAWorkerWhoseIdIsAnothersRegistersAnew(t *testing.T) {
 	first := w.ID()
 	k.exec(`UPDATE coppice.workers SET started_at = started_at + interval '1 microsecond'`)
 	w.HeartbeatSoon()
-	k.eventually(func() bool { return w.ID() != first }, "the two go on as one")
+	k.eventually(func() bool { return w.ID() != first }, "the two workers share an id")
 }
 
-// TestALeaseThatCannotBeRenewedEndsByTheWorkersOwnClock holds the worker's row locked, so that no beat gets through,
-// for longer than the lease; nobody takes the job meanwhile.
-func TestALeaseThatCannotBeRenewedEndsByTheWorkersOwnClock(t *testing.T) {
+// TestLeaseExpiresByTheWorkersOwnClock locks the worker's row for longer than the lease, so that no heartbeat succeeds.
+// The job is not rescued meanwhile.
+func TestLeaseExpiresByTheWorkersOwnClock(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	started, causes, goOn := make(chan int, 10), make(chan error, 1), make(chan struct{})
+	started, causes, resume := make(chan int, 10), make(chan error, 1), make(chan struct{})
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		if started <- job.Attempt; len(causes) > 0 {
 			return "again", nil
 		}
 		<-ctx.Done()
 		causes <- context.Cause(ctx)
-		<-goOn
+		<-resume
 		return nil, ctx.Err()
 	})
 	w := k.work(engine.WorkerConfig{Lease: time.Second, Queues: slots(2)})
@@ -145,27 +146,27 @@ func TestALeaseThatCannotBeRenewedEndsByTheWorkersOwnClock(t *testing.T) {
 	require.NoError(t, err)
 	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.workers FOR UPDATE`)
 	require.NoError(t, err)
-	k.eventually(func() bool { return len(causes) == 1 }, "the handler goes on without a lease")
+	k.eventually(func() bool { return len(causes) == 1 }, "the handler is not cancelled")
 	require.NoError(t, tx.Rollback(t.Context()))
-	// The lease is renewed again, and the row still this worker's. While the handler runs, whether it should or
-	// not, the job is not run beside it.
+	// The lease is renewed again, and the job is still this worker's. It does not run a second time while the cancelled
+	// handler is running.
 	beat := one[time.Time](k, `SELECT beat_at FROM coppice.workers`)
 	for range 2 {
-		k.eventually(func() bool { return one[time.Time](k, `SELECT beat_at FROM coppice.workers`).After(beat) }, "no beat")
+		k.eventually(func() bool { return one[time.Time](k, `SELECT beat_at FROM coppice.workers`).After(beat) }, "no heartbeat")
 		beat = one[time.Time](k, `SELECT beat_at FROM coppice.workers`)
 	}
 	require.Equal(t, tree.Running, k.state(id))
 	require.Empty(t, started)
-	close(goOn)
-	require.Equal(t, 1, receive(t, started), "it goes back at no cost")
+	close(resume)
+	require.Equal(t, 1, receive(t, started), "the job is released without using an attempt")
 	require.Equal(t, `"again"`, string(k.await(id, tree.Completed).Result))
 	require.ErrorIs(t, receive(t, causes), engine.ErrClaimLost)
 	require.Equal(t, before, w.ID())
 	require.Empty(t, k.failures(id))
 }
 
-// TestALapsedLeaseIsRenewedByAServerThatTakesItsTime has beats take a fifth of a second once the lease is over, as over a long way.
-func TestALapsedLeaseIsRenewedByAServerThatTakesItsTime(t *testing.T) {
+// TestExpiredLeaseIsRenewedByASlowServer makes heartbeats take 200 ms once the lease has expired, as over a slow link.
+func TestExpiredLeaseIsRenewedByASlowServer(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -184,7 +185,8 @@ func TestALapsedLeaseIsRenewedByAServerThatTakesItsTime(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.workers FOR UPDATE`)
 	require.NoError(t, err)
 	require.ErrorIs(t, receive(t, lapsed), engine.ErrClaimLost)
-	_, err = tx.Exec(t.Context(), `CREATE FUNCTION slowly() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN PERFORM pg_sleep(0.2); RETURN new; END$$;
+	_, err = tx.Exec(t.Context(), `CREATE FUNCTION slowly() RETURNS trigger LANGUAGE plpgsql AS $$
+		BEGIN PERFORM pg_sleep(0.2); RETURN new; END$$;
 		CREATE TRIGGER slowly BEFORE UPDATE ON coppice.workers FOR EACH ROW EXECUTE FUNCTION slowly()`)
 	require.NoError(t, err)
 	require.NoError(t, tx.Commit(t.Context()))
@@ -192,16 +194,16 @@ func TestALapsedLeaseIsRenewedByAServerThatTakesItsTime(t *testing.T) {
 	k.eventually(func() bool { return one[time.Time](k, `SELECT beat_at FROM coppice.workers`).After(beat) }, "the lease is never renewed")
 }
 
-// TestWhatCompletesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob does not have the job done twice.
-func TestWhatCompletesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *testing.T) {
+// TestResultAfterLeaseExpiryIsRecordedUnlessTheJobWasRescued ensures that the job does not run twice.
+func TestResultAfterLeaseExpiryIsRecordedUnlessTheJobWasRescued(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	started, lapsed, goOn := make(chan int, 10), make(chan error, 1), make(chan struct{})
+	started, lapsed, resume := make(chan int, 10), make(chan error, 1), make(chan struct{})
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		started <- job.Attempt
 		<-ctx.Done()
 		lapsed <- context.Cause(ctx)
-		<-goOn
+		<-resume
 		return "done", nil
 	})
 	k.work(engine.WorkerConfig{Lease: time.Second})
@@ -213,20 +215,20 @@ func TestWhatCompletesAfterALapsedLeaseIsRecordedIfNobodyTookTheJob(t *testing.T
 	require.NoError(t, err)
 	require.ErrorIs(t, receive(t, lapsed), engine.ErrClaimLost)
 	require.NoError(t, tx.Rollback(t.Context()))
-	close(goOn)
+	close(resume)
 	require.Equal(t, `"done"`, string(k.await(id, tree.Completed).Result))
 	require.Empty(t, started)
 }
 
-// TestAJobMayRunForLongerThanTheLease runs rescues all the while; the beats keep the job.
-func TestAJobMayRunForLongerThanTheLease(t *testing.T) {
+// TestJobMayRunForLongerThanTheLease runs rescues throughout; the heartbeats keep the job.
+func TestJobMayRunForLongerThanTheLease(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	started, goOn := make(chan struct{}), make(chan struct{})
+	started, resume := make(chan struct{}), make(chan struct{})
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		close(started)
-		<-goOn
+		<-resume
 		return "done", ctx.Err()
 	})
 	w := k.work(engine.WorkerConfig{Lease: 5 * time.Second})
@@ -234,18 +236,18 @@ func TestAJobMayRunForLongerThanTheLease(t *testing.T) {
 	receive(t, started)
 	firstEnd := one[time.Time](k, `SELECT expires_at FROM coppice.workers`)
 	k.eventually(func() bool {
-		w.HeartbeatSoon() // on a busy machine a beat may be late
+		w.HeartbeatSoon() // on a busy machine a heartbeat may be late
 		rescued, err := k.Store().Rescue(t.Context(), 10)
 		require.NoError(t, err)
 		require.Zero(t, rescued.Workers)
 		return one[bool](k, `SELECT now() > $1`, firstEnd)
 	}, "the first lease does not end")
-	close(goOn)
+	close(resume)
 	require.Equal(t, `"done"`, string(k.await(id, tree.Completed).Result))
 }
 
-// TestAWorkerThatWasLongInStartingRenewsItsLeaseAtOnce has a third of the first lease pass before the worker knows that it has one.
-func TestAWorkerThatWasLongInStartingRenewsItsLeaseAtOnce(t *testing.T) {
+// TestWorkerRenewsItsLeaseAtOnceAfterASlowStart lets a third of the first lease pass during Start.
+func TestWorkerRenewsItsLeaseAtOnceAfterASlowStart(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	var w *engine.Worker
@@ -269,22 +271,27 @@ func TestAWorkerThatWasLongInStartingRenewsItsLeaseAtOnce(t *testing.T) {
 	k.eventually(func() bool { return one[bool](k, `SELECT beat_at > started_at FROM coppice.workers`) }, "it waits for another third")
 }
 
-func TestAProcessOfItsOwnNameTakesBackAtOnceWhatTheOneBeforeLeft(t *testing.T) {
+func TestWorkerWithAUniqueNameRescuesItsPredecessorsJobsAtOnce(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Attempt, nil })
 	for _, name := range []string{"web-0", "web-1"} { // killed a moment ago
-		id, _, err := k.Store().Register(t.Context(), store.WorkerInfo{Name: name, Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour})
+		id, _, err := k.Store().Register(t.Context(),
+			store.WorkerInfo{Name: name, Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour})
 		require.NoError(t, err)
 		k.insert(tree.New(task{}))
-		_, err = k.Store().Claim(t.Context(), store.ClaimRequest{WorkerID: id, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}})
+		_, err = k.Store().Claim(t.Context(),
+			store.ClaimRequest{WorkerID: id, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}})
 		require.NoError(t, err)
 	}
 	k.work(engine.WorkerConfig{Name: "web-0", Sole: true})
 	row := k.await(1, tree.Completed)
 	require.Equal(t, []int{2, 1}, []int{row.Attempt, row.Lost})
-	require.Equal(t, tree.Running, k.await(2, tree.Running).State, "that of the other lives, for all we know")
-	require.Equal(t, []string{"web-0", "web-1"}, []string{one[string](k, `SELECT max(name) FROM coppice.workers WHERE name < 'web-1'`), one[string](k, `SELECT max(name) FROM coppice.workers`)})
+	require.Equal(t, tree.Running, k.await(2, tree.Running).State, "the other worker may be alive")
+	require.Equal(t, []string{"web-0", "web-1"}, []string{
+		one[string](k, `SELECT max(name) FROM coppice.workers WHERE name < 'web-1'`),
+		one[string](k, `SELECT max(name) FROM coppice.workers`),
+	})
 	_, err := engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Sole: true})
 	require.ErrorContains(t, err, "Sole: needs a Name")
 	k.exec(`UPDATE coppice.workers SET expires_at = '-infinity' WHERE name = 'web-1'`)
@@ -292,27 +299,29 @@ func TestAProcessOfItsOwnNameTakesBackAtOnceWhatTheOneBeforeLeft(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestAJobThatIsNotToRunTwiceDiesWithItsWorkerOnlyIfItHadBegun kills a worker that holds jobs ahead of its one slot.
-func TestAJobThatIsNotToRunTwiceDiesWithItsWorkerOnlyIfItHadBegun(t *testing.T) {
+// TestRunOnceJobDiesWithItsWorkerOnlyIfItHadStarted kills a worker that has prefetched jobs.
+func TestRunOnceJobDiesWithItsWorkerOnlyIfItHadStarted(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, option := range map[string]tree.Option{"one attempt": tree.MaxAttempts(1), "policy": tree.OnLost(tree.LostDeadLetter)} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := newFixture(t)
-			begun, goOn := make(chan tree.ID, 3), make(chan struct{})
+			begun, resume := make(chan tree.ID, 3), make(chan struct{})
 			k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
 				begun <- job.ID
 				select {
-				case <-goOn:
+				case <-resume:
 				case <-ctx.Done():
 				}
 				return nil, context.Cause(ctx)
 			})
-			dead, _, err := k.Store().Register(t.Context(), store.WorkerInfo{Name: "dead", Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour})
+			dead, _, err := k.Store().Register(t.Context(),
+				store.WorkerInfo{Name: "dead", Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: time.Hour})
 			require.NoError(t, err)
 			ids := []tree.ID{k.insert(tree.New(task{}, option)).ID, k.insert(tree.New(task{}, option)).ID}
-			got, err := k.Store().Claim(t.Context(), store.ClaimRequest{WorkerID: dead, Queue: tree.DefaultQueue, Limit: 2, WorkKinds: []string{"task"}})
+			got, err := k.Store().Claim(t.Context(),
+				store.ClaimRequest{WorkerID: dead, Queue: tree.DefaultQueue, Limit: 2, WorkKinds: []string{"task"}})
 			require.NoError(t, err)
 			require.True(t, got.Jobs[0].MustBegin && got.Jobs[1].MustBegin)
 			holds, err := k.Store().Begin(t.Context(), dead, []store.Fence{got.Jobs[1].Fence, {ID: ids[0], Seq: 99}})
@@ -324,18 +333,18 @@ func TestAJobThatIsNotToRunTwiceDiesWithItsWorkerOnlyIfItHadBegun(t *testing.T) 
 			require.Equal(t, []int{1, 1}, []int{rescued.Retried, rescued.DeadLettered})
 			require.Equal(t, tree.ReasonLost, k.await(ids[1], tree.Dead).Reason)
 			row := k.await(ids[0], tree.Ready)
-			require.Equal(t, []int{0, 1}, []int{row.Attempt, row.Lost}, "it cost nothing, and it can be seen")
+			require.Equal(t, []int{0, 1}, []int{row.Attempt, row.Lost}, "no attempt is used, and the loss is counted")
 
 			k.work(engine.WorkerConfig{})
 			require.Equal(t, ids[0], receive(t, begun))
-			require.NotNil(t, k.await(ids[0], tree.Running).StartedAt, "noted before the handler began")
-			close(goOn)
+			require.NotNil(t, k.await(ids[0], tree.Running).StartedAt, "recorded before the handler started")
+			close(resume)
 			k.await(ids[0], tree.Completed)
 		})
 	}
 }
 
-func TestManyJobsThatAreNotToRunTwiceBeginTogether(t *testing.T) {
+func TestManyRunOnceJobsStartConcurrently(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -349,10 +358,10 @@ func TestManyJobsThatAreNotToRunTwiceBeginTogether(t *testing.T) {
 	k.work(engine.WorkerConfig{})
 	k.eventually(func() bool {
 		return one[int](k, `SELECT count(*) FROM coppice.history WHERE attempt = 1`) == len(nodes)
-	}, "all end")
+	}, "not all jobs complete")
 }
 
-func TestWorkersSayThatNobodyTakesBackWhatDeadOnesRan(t *testing.T) {
+func TestWorkerWarnsIfDeadWorkersAreNotRescued(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
@@ -360,14 +369,15 @@ func TestWorkersSayThatNobodyTakesBackWhatDeadOnesRan(t *testing.T) {
 	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	k.exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
 		VALUES (1000, now() - interval '6 minutes', 1, 'dead', '', '{}', '{}', '{}')`)
-	k.eventually(func() bool { return log.count("no reaper is rescuing") == 1 }, "it does not say that no reaper runs")
+	k.eventually(func() bool { return log.count("no reaper is rescuing") == 1 }, "the missing reaper is not logged")
 	_, err := k.Store().Rescue(t.Context(), 1)
 	require.NoError(t, err)
-	k.eventually(func() bool { return log.count("are being rescued again") == 1 }, "it does not say that one does")
+	k.eventually(func() bool { return log.count("are being rescued again") == 1 }, "the recovery is not logged")
 }
 
-// TestWhatStartsBehindALapsedLeaseEndsTooIfThatIsNotRenewed has the lease be given back, as a reaper does after an outage, and no beat succeed from then on.
-func TestWhatStartsBehindALapsedLeaseEndsTooIfThatIsNotRenewed(t *testing.T) {
+// TestJobStartedAfterLeaseExpiryIsCancelledToo extends the lease, as a reaper does after an outage, and fails all
+// heartbeats from then on.
+func TestJobStartedAfterLeaseExpiryIsCancelledToo(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -381,10 +391,11 @@ func TestWhatStartsBehindALapsedLeaseEndsTooIfThatIsNotRenewed(t *testing.T) {
 	k.work(engine.WorkerConfig{Lease: 1500 * time.Millisecond})
 	k.insert(tree.New(task{1}))
 	receive(t, began)
-	k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'no beats'; END $$;
-		CREATE TRIGGER object BEFORE UPDATE ON coppice.workers FOR EACH ROW WHEN (new.expires_at < now() + interval '30 minutes') EXECUTE FUNCTION object();
+	k.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'no beats'; END $$;
+		CREATE TRIGGER reject BEFORE UPDATE ON coppice.workers FOR EACH ROW WHEN (new.expires_at < now() + interval '30 minutes')
+		EXECUTE FUNCTION reject();
 		UPDATE coppice.workers SET expires_at = now() + interval '1 hour'`)
-	defer k.exec(`DROP TRIGGER object ON coppice.workers`)
+	defer k.exec(`DROP TRIGGER reject ON coppice.workers`)
 	require.Equal(t, 1, receive(t, ended))
 	k.insert(tree.New(task{2}))
 	for receive(t, ended) != 2 { // the first may have begun again

@@ -16,15 +16,15 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// An end is a way for a child to end, and what is then to be seen of it.
-type waitResult struct {
+// childOutcome is a way for a child to end, and its expected final state.
+type childOutcome struct {
 	name   string
 	child  *tree.Node
 	state  tree.State
 	reason tree.Reason
 }
 
-// The handlers of these tests end as the number says.
+// These are the ways in which endAs ends a handler.
 const (
 	endsWell = iota
 	endsFatally
@@ -51,31 +51,34 @@ func endAs(ctx context.Context, n int) (any, error) {
 	return n, nil
 }
 
-func ends() []waitResult {
+func ends() []childOutcome {
 	once := tree.MaxAttempts(1)
-	return []waitResult{
+	return []childOutcome{
 		{"completed", tree.New(task{endsWell}), tree.Completed, ""},
 		{"fatal", tree.New(task{endsFatally}), tree.Dead, tree.ReasonFatal},
-		{"attempts spent", tree.New(task{endsFailing}, tree.MaxAttempts(2)), tree.Dead, tree.ReasonAttemptsSpent},
+		{"attempts exhausted", tree.New(task{endsFailing}, tree.MaxAttempts(2)), tree.Dead, tree.ReasonAttemptsSpent},
 		{"timeout", tree.New(task{endsLate}, once, tree.Timeout(time.Millisecond)), tree.Dead, tree.ReasonAttemptsSpent},
 		{"panic", tree.New(task{endsPanicking}, once), tree.Dead, tree.ReasonAttemptsSpent},
-		{"age spent", tree.New(task{endsFailing}, tree.MaxAge(time.Millisecond), tree.WithBackoff(tree.Backoff{Base: time.Hour})), tree.Dead, tree.ReasonAgeSpent},
+		{
+			"too old", tree.New(task{endsFailing}, tree.MaxAge(time.Millisecond), tree.WithBackoff(tree.Backoff{Base: time.Hour})),
+			tree.Dead, tree.ReasonAgeSpent,
+		},
 		{"cancelled by its handler", tree.New(task{endsCancelling}), tree.Cancelled, ""},
-		{"cancelled by a person", tree.New(task{}, tree.Queue("nobody")), tree.Cancelled, ""},
-		{"past its deadline", tree.New(task{}, tree.Queue("nobody"), tree.Deadline(time.Millisecond)), tree.Cancelled, ""},
+		{"cancelled by an operator", tree.New(task{}, tree.Queue("unserved")), tree.Cancelled, ""},
+		{"past its deadline", tree.New(task{}, tree.Queue("unserved"), tree.Deadline(time.Millisecond)), tree.Cancelled, ""},
 		{"lost", tree.New(task{}, tree.Queue("gone"), tree.OnLost(tree.LostDeadLetter)), tree.Dead, tree.ReasonLost},
-		{"sent there by hand", tree.New(task{}, tree.Queue("nobody")), tree.Dead, tree.ReasonByHand},
+		{"dead-lettered manually", tree.New(task{}, tree.Queue("unserved")), tree.Dead, tree.ReasonByHand},
 		{"never sealed", tree.New(roll{}, tree.Key("open")).Add(), tree.Dead, tree.ReasonNeverSealed},
 	}
 }
 
-// TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent is the table of docs/trees.md, Dead children.
-func TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent(t *testing.T) {
+// TestEveryChildOutcomeUnderEveryPolicyAndParentState is the table of docs/trees.md, Dead children.
+func TestEveryChildOutcomeUnderEveryPolicyAndParentState(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	policies := map[string]struct {
 		options []tree.Option
-		stops   tree.State // what a parent with one dead child of two becomes; "": it goes on
+		stops   tree.State // the state of a parent with one dead child of two; "": it is not stopped
 	}{
 		"wait":           {nil, tree.Waiting},
 		"proceed":        {[]tree.Option{tree.OnDead(tree.Proceed)}, ""},
@@ -86,14 +89,16 @@ func TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent(t *testing.T) {
 		"tolerate fails": {[]tree.Option{tree.OnDead(tree.Fail), tree.TolerateRatio(0.3)}, tree.Dead},
 	}
 	parents := map[string]struct {
-		options []tree.Option
-		sql     string
-		goesOn  tree.State // what a parent with nothing to wait for becomes
+		options   []tree.Option
+		sql       string
+		otherwise tree.State // what a parent with nothing to wait for becomes
 	}{
 		"waiting":   {nil, `SELECT $1::bigint`, tree.Completed},
 		"scheduled": {[]tree.Option{tree.Delay(time.Hour)}, `SELECT $1::bigint`, tree.Scheduled},
 		"held":      {nil, `UPDATE coppice.jobs SET held = true WHERE id = $1 RETURNING id`, tree.Ready},
-		"unsealed":  {nil, `UPDATE coppice.jobs SET sealed = false, seal_by = now() + interval '1 hour' WHERE id = $1 RETURNING id`, tree.Waiting},
+		"unsealed": {
+			nil, `UPDATE coppice.jobs SET sealed = false, seal_by = now() + interval '1 hour' WHERE id = $1 RETURNING id`, tree.Waiting,
+		},
 	}
 	for policyName, policy := range policies {
 		for parentName, parent := range parents {
@@ -108,7 +113,7 @@ func TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent(t *testing.T) {
 				k.onRoll(func(context.Context, *engine.Job[roll], *engine.Children) (any, error) { return nil, nil })
 				trees := map[string]engine.Receipt{}
 				for _, e := range ends() {
-					// The sibling has ended when the child does, so that what becomes of it does not depend on the policy.
+					// The sibling ends before the child, so that its fate does not depend on the policy.
 					root := tree.New(roll{}, append(append([]tree.Option{}, policy.options...), parent.options...)...)
 					r := k.insert(root.Add(tree.New(task{endsWell}, tree.Priority(-1)), e.child))
 					trees[e.name] = r
@@ -119,7 +124,7 @@ func TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent(t *testing.T) {
 					r := trees[e.name]
 					child := k.await(r.IDs[2], e.state)
 					require.Equal(t, e.reason, child.Reason, e.name)
-					want := parent.goesOn
+					want := parent.otherwise
 					if e.state == tree.Dead && stops != "" {
 						want = stops
 					}
@@ -141,8 +146,8 @@ func TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent(t *testing.T) {
 				if stops == "" {
 					return
 				}
-				// A parent that a dead child holds up goes on when that is deleted; one that has died with it stays dead.
-				r, want := trees["fatal"], parent.goesOn
+				// A parent blocked by a dead child continues when that is deleted; one that died with it stays dead.
+				r, want := trees["fatal"], parent.otherwise
 				_, err := k.Store().DeleteDead(t.Context(), r.IDs[2:3], me())
 				require.NoError(t, err)
 				if stops == tree.Dead {
@@ -154,8 +159,8 @@ func TestEveryEndOfAChildUnderEveryPolicyInEveryStateOfItsParent(t *testing.T) {
 	}
 }
 
-// endTheRest ends the children that no handler ends: it starts a worker for the others, has the siblings end first, cancels,
-// lets a worker die, and lets reapers look at what is past its time.
+// endTheRest ends the children that no handler ends. It starts a worker for the others, lets the siblings end first,
+// cancels jobs, lets a worker die, and runs a reaper for the overdue ones.
 func (k *fixture) endTheRest(trees map[string]engine.Receipt) {
 	k.t.Helper()
 	ctx := k.t.Context()
@@ -168,11 +173,12 @@ func (k *fixture) endTheRest(trees map[string]engine.Receipt) {
 		k.await(r.IDs[1], tree.Completed)
 	}
 	k.exec(`UPDATE coppice.jobs SET held = false WHERE parent_id IS NOT NULL AND priority = 0`)
-	_, err := k.Cancel(ctx, trees["cancelled by a person"].IDs[2], store.ScopeJob, me())
+	_, err := k.Cancel(ctx, trees["cancelled by an operator"].IDs[2], engine.ScopeJob, me())
 	require.NoError(k.t, err)
-	_, err = st.DeadLetter(ctx, trees["sent there by hand"].IDs[2], store.ScopeJob, me(), nil)
+	_, err = st.DeadLetter(ctx, trees["dead-lettered manually"].IDs[2], engine.ScopeJob, me(), nil)
 	require.NoError(k.t, err)
-	dying, _, err := st.Register(ctx, store.WorkerInfo{Name: "dying", Host: "h", PID: 1, Queues: []string{"gone"}, Kinds: []string{"task"}, Lease: time.Hour})
+	dying, _, err := st.Register(ctx,
+		store.WorkerInfo{Name: "dying", Host: "h", PID: 1, Queues: []string{"gone"}, Kinds: []string{"task"}, Lease: time.Hour})
 	require.NoError(k.t, err)
 	got, err := st.Claim(ctx, store.ClaimRequest{WorkerID: dying, Queue: "gone", Limit: 1, WorkKinds: []string{"task"}})
 	require.NoError(k.t, err)
@@ -182,7 +188,7 @@ func (k *fixture) endTheRest(trees map[string]engine.Receipt) {
 	k.exec(`UPDATE coppice.workers SET expires_at = '-infinity' WHERE id = $1`, int64(dying))
 	r, err := reaper.New(st, reaper.Config{})
 	require.NoError(k.t, err)
-	for range 2 { // what the first closes makes work for the second
+	for range 2 { // the first pass creates work for the second
 		require.NoError(k.t, r.Pass(ctx))
 	}
 }

@@ -37,7 +37,7 @@ func paddedJobs(prefix, letter string, options ...tree.Option) []*tree.Node {
 	return nodes
 }
 
-func newMeteredKit(t *testing.T) (*fixture, *writeMeter) {
+func newMeteredFixture(t *testing.T) (*fixture, *writeMeter) {
 	t.Helper()
 	db, meter := testdb.New(t), &writeMeter{}
 	config := db.Pool.Config()
@@ -56,7 +56,7 @@ func TestInsertsOfLargeJobsAreSentInBoundedMessages(t *testing.T) {
 			if testing.Short() && driver != "pgx" {
 				t.Skip("slow: writes 20 MB")
 			}
-			k, meter := newMeteredKit(t)
+			k, meter := newMeteredFixture(t)
 			ctx, open := t.Context(), k.insert(tree.New(roll{}, tree.Open(0))).ID
 			in, commit := k.Inserter, func() {}
 			if driver != "own transaction" {
@@ -88,9 +88,9 @@ func TestInsertsOfLargeJobsAreSentInBoundedMessages(t *testing.T) {
 	}
 }
 
-func TestAFanOutOfLargeJobsIsSentInBoundedMessages(t *testing.T) {
+func TestFanOutOfLargeJobsIsSentInBoundedMessages(t *testing.T) {
 	t.Parallel()
-	k, meter := newMeteredKit(t)
+	k, meter := newMeteredFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		return nil, engine.FanOut(paddedJobs(strings.Repeat("key", job.Args.N), "f")...)
 	})
@@ -104,7 +104,7 @@ func TestAFanOutOfLargeJobsIsSentInBoundedMessages(t *testing.T) {
 func TestLongKeysAreSentInBoundedMessages(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
-	k, meter := newMeteredKit(t)
+	k, meter := newMeteredFixture(t)
 	ctx, open := t.Context(), k.insert(tree.New(roll{}, tree.Open(0))).ID
 	var jobs, children []*tree.Node
 	for n := range 10_000 {
@@ -130,7 +130,7 @@ func TestLongKeysAreSentInBoundedMessages(t *testing.T) {
 	require.LessOrEqual(t, meter.largest.Load(), int64(largestMessage))
 }
 
-func TestAFailedLaterStatementOfALargeInsertLeavesNothing(t *testing.T) {
+func TestFailedLaterStatementOfALargeInsertLeavesNothing(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.exec(`ALTER TABLE coppice.jobs ADD CHECK (queue <> 'forbidden')`)
@@ -144,7 +144,7 @@ func TestAFailedLaterStatementOfALargeInsertLeavesNothing(t *testing.T) {
 	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.jobs`))
 }
 
-func TestAFanOutThatKeepsFailingFailsItsAttempt(t *testing.T) {
+func TestFanOutThatKeepsFailingFailsItsAttempt(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
 	k := newFixture(t)

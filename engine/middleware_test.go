@@ -16,8 +16,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// under runs one task under the middleware and returns when it is in the state.
-func (k *fixture) under(state tree.State, f func(context.Context, *engine.Job[task]) (any, error), middleware ...engine.Middleware) tree.ID {
+// runUnder runs one task under the middleware and returns when it is in the state.
+func (k *fixture) runUnder(
+	state tree.State, f func(context.Context, *engine.Job[task]) (any, error), middleware ...engine.Middleware,
+) tree.ID {
 	k.t.Helper()
 	k.onTask(f)
 	k.work(engine.WorkerConfig{Middleware: middleware, Backoff: fast()})
@@ -26,7 +28,7 @@ func (k *fixture) under(state tree.State, f func(context.Context, *engine.Job[ta
 	return id
 }
 
-func TestTheFirstMiddlewareIsTheOutermost(t *testing.T) {
+func TestFirstMiddlewareIsTheOutermost(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	calls := make(chan string, 10)
@@ -40,7 +42,7 @@ func TestTheFirstMiddlewareIsTheOutermost(t *testing.T) {
 			}
 		}
 	}
-	k.under(tree.Dead, func(context.Context, *engine.Job[task]) (any, error) {
+	k.runUnder(tree.Dead, func(context.Context, *engine.Job[task]) (any, error) {
 		calls <- "handler"
 		return nil, errBoom
 	}, layer("a"), layer("b"))
@@ -59,7 +61,7 @@ func TestMiddlewareSeesTheJobAndMayChangeTheContext(t *testing.T) {
 	k := newFixture(t)
 	infos := make(chan *engine.JobInfo, 1)
 	values := make(chan any, 1)
-	id := k.under(tree.Completed, func(ctx context.Context, job *engine.Job[task]) (any, error) {
+	id := k.runUnder(tree.Completed, func(ctx context.Context, job *engine.Job[task]) (any, error) {
 		values <- ctx.Value(ctxKey{})
 		if engine.JobFrom(ctx) != job.JobInfo {
 			return nil, engine.Fatal(errors.New("the context belongs to another job"))
@@ -98,14 +100,14 @@ func TestMiddlewareMayReplaceTheOutcome(t *testing.T) {
 		"a success fails":           {nil, func(error) error { return engine.Fatal(errBoom) }, tree.Dead},
 		"a failure is swallowed":    {errBoom, func(error) error { return nil }, tree.Completed},
 		"a failure is made fatal":   {errBoom, func(err error) error { return engine.Fatal(err) }, tree.Dead},
-		"a fatal error is put off":  {engine.Fatal(errBoom), func(error) error { return engine.Snooze(1 << 50) }, tree.Scheduled},
-		"a success is called off":   {nil, func(error) error { return engine.Cancel(nil) }, tree.Cancelled},
+		"a fatal error is snoozed":  {engine.Fatal(errBoom), func(error) error { return engine.Snooze(1 << 50) }, tree.Scheduled},
+		"a success is cancelled":    {nil, func(error) error { return engine.Cancel(nil) }, tree.Cancelled},
 		"an error is only wrapped":  {engine.Cancel(nil), func(err error) error { return fmt.Errorf("in album: %w", err) }, tree.Cancelled},
 		"an error is only observed": {engine.Fatal(nil), func(err error) error { return err }, tree.Dead},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			newFixture(t).under(c.state, func(context.Context, *engine.Job[task]) (any, error) { return "result", c.returns },
+			newFixture(t).runUnder(c.state, func(context.Context, *engine.Job[task]) (any, error) { return "result", c.returns },
 				func(next engine.Next) engine.Next {
 					return func(ctx context.Context, job *engine.JobInfo) error { return c.replace(next(ctx, job)) }
 				})
@@ -116,7 +118,7 @@ func TestMiddlewareMayReplaceTheOutcome(t *testing.T) {
 func TestMiddlewareThatDoesNotCallTheHandlerSkipsIt(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	id := k.under(tree.Completed, func(context.Context, *engine.Job[task]) (any, error) {
+	id := k.runUnder(tree.Completed, func(context.Context, *engine.Job[task]) (any, error) {
 		t.Error("the handler ran")
 		return nil, nil
 	}, func(engine.Next) engine.Next {
@@ -125,7 +127,7 @@ func TestMiddlewareThatDoesNotCallTheHandlerSkipsIt(t *testing.T) {
 	require.Empty(t, k.await(id, tree.Completed).Result)
 }
 
-func TestAPanicInMiddlewareFailsTheAttempt(t *testing.T) {
+func TestPanicInMiddlewareFailsTheAttempt(t *testing.T) {
 	t.Parallel()
 	for name, m := range map[string]engine.Middleware{
 		"before": func(engine.Next) engine.Next {
@@ -141,7 +143,7 @@ func TestAPanicInMiddlewareFailsTheAttempt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := newFixture(t)
-			id := k.under(tree.Dead, func(context.Context, *engine.Job[task]) (any, error) { return "result", nil }, m)
+			id := k.runUnder(tree.Dead, func(context.Context, *engine.Job[task]) (any, error) { return "result", nil }, m)
 			failure := k.failures(id)[0]
 			require.Equal(t, tree.OutcomePanic, failure.Outcome)
 			require.True(t, strings.HasPrefix(failure.Error, "panic: "))
@@ -150,8 +152,9 @@ func TestAPanicInMiddlewareFailsTheAttempt(t *testing.T) {
 	}
 }
 
-// TestMiddlewareKeepsWhatItMadeForAllAttempts is for a counter or a semaphore outside of the function that is called for each.
-func TestMiddlewareKeepsWhatItMadeForAllAttempts(t *testing.T) {
+// TestMiddlewareStateIsSharedByAllAttempts covers a counter or semaphore created outside the function that is called
+// for each attempt.
+func TestMiddlewareStateIsSharedByAllAttempts(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	seen := make(chan int64, 3)
@@ -167,7 +170,8 @@ func TestMiddlewareKeepsWhatItMadeForAllAttempts(t *testing.T) {
 		k.insert(tree.New(task{}))
 		require.Equal(t, i+1, receive(t, seen))
 	}
-	_, err := engine.NewWorker(k.Client, k.reg, engine.WorkerConfig{Middleware: []engine.Middleware{func(engine.Next) engine.Next { return nil }}})
+	_, err := engine.NewWorker(k.Client, k.reg,
+		engine.WorkerConfig{Middleware: []engine.Middleware{func(engine.Next) engine.Next { return nil }}})
 	require.ErrorContains(t, err, "Middleware[0]: returned nil")
 }
 

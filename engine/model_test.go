@@ -22,32 +22,32 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-type plantArgs struct{ N int }
+type modelArgs struct{ N int }
 
-func (plantArgs) Kind() string { return "plant" }
+func (modelArgs) Kind() string { return "model" }
 
-// garden finds the plant that a job stands for.
-type garden struct {
-	mu     sync.Mutex
-	plants []*plant
+// model finds the modelJob for a job's args.
+type model struct {
+	mu   sync.Mutex
+	jobs []*modelJob
 }
 
-func (g *garden) plant() *plant {
+func (g *model) newJob() *modelJob {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	p := &plant{number: len(g.plants)}
-	g.plants = append(g.plants, p)
+	p := &modelJob{number: len(g.jobs)}
+	g.jobs = append(g.jobs, p)
 	return p
 }
 
-func (g *garden) find(n int) *plant {
+func (g *model) find(n int) *modelJob {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.plants[n]
+	return g.jobs[n]
 }
 
-// play does what the plant's script says next. value is its result where it completes with one.
-func (p *plant) play(value int) (any, error) {
+// play performs the next step of the job's script. value is its result, if it completes with one.
+func (p *modelJob) play(value int) (any, error) {
 	call := int(p.calls.Add(1))
 	act := p.script[min(call, len(p.script))-1]
 	if call >= len(p.script) {
@@ -74,13 +74,13 @@ func (p *plant) play(value int) (any, error) {
 	return value, nil
 }
 
-// tend registers the garden's handlers.
-func (g *garden) tend(reg *engine.Registry) {
-	engine.MustWork(reg, func(_ context.Context, job *engine.Job[plantArgs]) (any, error) {
+// register registers the garden's handlers.
+func (g *model) register(reg *engine.Registry) {
+	engine.MustWork(reg, func(_ context.Context, job *engine.Job[modelArgs]) (any, error) {
 		p := g.find(job.Args.N)
 		return p.play(p.number)
 	})
-	engine.MustFinalize(reg, func(ctx context.Context, job *engine.Job[plantArgs], kids *engine.Children) (any, error) {
+	engine.MustFinalize(reg, func(ctx context.Context, job *engine.Job[modelArgs], kids *engine.Children) (any, error) {
 		p := g.find(job.Args.N)
 		for _, kid := range p.kids {
 			if kid.ends.Load() == 0 {
@@ -101,8 +101,8 @@ func (g *garden) tend(reg *engine.Registry) {
 	})
 }
 
-// modelRounds is how often a model test is to be repeated: COPPICE_MODEL_STEPS asks for about so many steps in all, of
-// which one round makes the given number.
+// modelRounds returns how often to repeat a model test. COPPICE_MODEL_STEPS is the approximate total number of steps,
+// and each is the number in one round.
 func modelRounds(t *testing.T, each int) int {
 	t.Helper()
 	steps, err := strconv.Atoi(os.Getenv("COPPICE_MODEL_STEPS"))
@@ -112,13 +112,13 @@ func modelRounds(t *testing.T, each int) int {
 	return max(1, steps/each)
 }
 
-// TestRandomTreesEndAsTheModelSays runs trees of every shape through three workers, each with a client and two of the three
-// queues of its own, and compares how every job ended with what follows from the tree.
-func TestRandomTreesEndAsTheModelSays(t *testing.T) {
+// TestRandomTreesEndAsTheModelPredicts runs random trees through three workers, each with its own client and two of the
+// three queues, and compares every job's outcome with the model's.
+func TestRandomTreesEndAsTheModelPredicts(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	g := &garden{}
+	g := &model{}
 	for _, queues := range [][2]string{{"oak", "ash"}, {"ash", "elm"}, {"elm", "oak"}} {
 		config, err := pgxpool.ParseConfig(k.db.URL)
 		require.NoError(t, err)
@@ -129,7 +129,7 @@ func TestRandomTreesEndAsTheModelSays(t *testing.T) {
 		client, err := engine.NewClient(pool, engine.ClientConfig{Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(t, err)
 		own := &fixture{Client: client, t: t, db: k.db, reg: engine.NewRegistry()}
-		g.tend(own.reg)
+		g.register(own.reg)
 		t.Cleanup(func() { require.NoError(t, client.Close(context.Background())) })
 		own.work(engine.WorkerConfig{
 			Queues:       map[string]engine.QueueConfig{queues[0]: {MaxRunning: 3}, queues[1]: {MaxRunning: 2}},
@@ -137,24 +137,24 @@ func TestRandomTreesEndAsTheModelSays(t *testing.T) {
 		})
 	}
 	for range modelRounds(t, 3_000) {
-		rapid.Check(t, func(rt *rapid.T) { growAndCompare(rt, k, g) })
+		rapid.Check(t, func(rt *rapid.T) { runAndCompare(rt, k, g) })
 	}
 }
 
-func growAndCompare(t *rapid.T, k *fixture, g *garden) {
-	var roots []*plant
+func runAndCompare(t *rapid.T, k *fixture, g *model) {
+	var roots []*modelJob
 	var nodes []*tree.Node
 	for range rapid.IntRange(1, 4).Draw(t, "trees") {
-		p := drawPlant(t, g, rapid.IntRange(0, 6).Draw(t, "depth"))
+		p := drawJob(t, g, rapid.IntRange(0, 6).Draw(t, "depth"))
 		roots = append(roots, p)
 		nodes = append(nodes, p.node(tree.Backoff{Base: time.Millisecond, Factor: 1, Cap: time.Millisecond}))
 	}
 	receipts, err := k.InsertMany(k.t.Context(), nodes...)
 	require.NoError(t, err)
-	places := map[tree.ID]*plant{}
-	expected := map[*plant]fate{}
+	places := map[tree.ID]*modelJob{}
+	expected := map[*modelJob]expectation{}
 	for i, root := range roots {
-		root.fates(expected)
+		root.expect(expected)
 		for n, p := range root.all() {
 			places[receipts[i].IDs[n]] = p
 		}
@@ -162,15 +162,16 @@ func growAndCompare(t *rapid.T, k *fixture, g *garden) {
 	first := receipts[0].ID
 	require.Eventually(t, func() bool {
 		var busy int
-		err := k.db.Pool.QueryRow(k.t.Context(), `SELECT count(*) FROM coppice.jobs WHERE id >= $1 AND state <> 'waiting'`, int64(first)).Scan(&busy)
+		err := k.db.Pool.QueryRow(k.t.Context(), `SELECT count(*) FROM coppice.jobs WHERE id >= $1 AND state <> 'waiting'`,
+			int64(first)).Scan(&busy)
 		return err == nil && busy == 0
-	}, testTimeout, 10*time.Millisecond, "the trees do not come to rest")
+	}, testTimeout, 10*time.Millisecond, "the trees do not finish")
 	ended := readEnds(t, k, first)
 	require.Len(t, ended, len(places))
 	for id, p := range places {
 		want, got := expected[p], ended[id]
-		require.Equal(t, want.State, got.State, "job %d, plant %d, script %v", id, p.number, p.script)
-		require.Equal(t, want.Counts, got.Counters, "job %d, plant %d", id, p.number)
+		require.Equal(t, want.State, got.State, "job %d, model job %d, script %v", id, p.number, p.script)
+		require.Equal(t, want.Counts, got.Counters, "job %d, model job %d", id, p.number)
 		require.EqualValues(t, want.Calls, p.calls.Load(), "handler calls of job %d, script %v", id, p.script)
 		require.LessOrEqual(t, p.ends.Load(), int32(1), "job %d ended twice", id)
 		require.Zero(t, p.early.Load(), "job %d ran before its children had settled", id)

@@ -9,24 +9,24 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// plant is one job of the model: what it will do is decided before it is inserted, so that how it ends follows from the
+// modelJob is one job of the model. Its behavior is decided before it is inserted, so that its outcome follows from the
 // tree alone.
-type plant struct {
-	number  int
-	queue   string
-	policy  tree.DeadPolicy
-	script  []string // what its attempts do, in turn; the last act ends it
-	budget  int      // attempts
-	leafish bool     // works; else finalizes its kids, of which there may be none
-	kids    []*plant
-	parent  *plant
+type modelJob struct {
+	number int
+	queue  string
+	policy tree.DeadPolicy
+	script []string // what its attempts do, in turn; the last act ends it
+	budget int      // attempts
+	isLeaf bool     // runs Work; otherwise it finalizes its kids, of which there may be none
+	kids   []*modelJob
+	parent *modelJob
 
 	calls atomic.Int32 // handler calls so far
 	ends  atomic.Int32 // calls that ended it
 	early atomic.Int32 // calls of a finalizer before its kids had ended
 }
 
-// ending acts, by the state that they lead to.
+// endsAs returns the state that a final act leads to.
 func endsAs(act string) tree.State {
 	switch act {
 	case "complete", "silent":
@@ -37,8 +37,8 @@ func endsAs(act string) tree.State {
 	return tree.Dead // fatal, and whatever spends the last attempt
 }
 
-// fate is how a plant ends.
-type fate struct {
+// expectation is how a job must end.
+type expectation struct {
 	State  tree.State
 	Counts store.Counters
 	Value  int // of its result, which is the sum over what completed below it
@@ -46,13 +46,13 @@ type fate struct {
 	Calls  int // of its handler
 }
 
-// fates works out how every plant of a tree ends.
-func (p *plant) fates(into map[*plant]fate) fate {
-	var f fate
+// expect computes the expectation of every job in a tree.
+func (p *modelJob) expect(into map[*modelJob]expectation) expectation {
+	var f expectation
 	stuck := false
 	f.Value = p.number
 	for _, kid := range p.kids {
-		k := kid.fates(into)
+		k := kid.expect(into)
 		switch k.State {
 		case tree.Waiting:
 			f.Counts.Pending++
@@ -81,18 +81,18 @@ func (p *plant) fates(into map[*plant]fate) fate {
 }
 
 // all lists a tree in the order in which it is inserted.
-func (p *plant) all() []*plant {
-	out := []*plant{p}
+func (p *modelJob) all() []*modelJob {
+	out := []*modelJob{p}
 	for _, kid := range p.kids {
 		out = append(out, kid.all()...)
 	}
 	return out
 }
 
-// node describes the plant to the engine.
-func (p *plant) node(backoff tree.Backoff) *tree.Node {
-	n := tree.New(plantArgs{p.number}, tree.Queue(p.queue), tree.OnDead(p.policy), tree.MaxAttempts(p.budget), tree.WithBackoff(backoff))
-	if p.leafish {
+// node describes the job to the engine.
+func (p *modelJob) node(backoff tree.Backoff) *tree.Node {
+	n := tree.New(modelArgs{p.number}, tree.Queue(p.queue), tree.OnDead(p.policy), tree.MaxAttempts(p.budget), tree.WithBackoff(backoff))
+	if p.isLeaf {
 		return n
 	}
 	kids := make([]*tree.Node, len(p.kids))
@@ -102,9 +102,9 @@ func (p *plant) node(backoff tree.Backoff) *tree.Node {
 	return n.Add(kids...)
 }
 
-// drawPlant draws a tree of at most depth levels below its root. Most jobs complete, so that most finalizers run.
-func drawPlant(t *rapid.T, g *garden, depth int) *plant {
-	p := g.plant()
+// drawJob draws a tree of at most depth levels below its root. Most jobs complete, so that most finalizers run.
+func drawJob(t *rapid.T, g *model, depth int) *modelJob {
+	p := g.newJob()
 	p.queue = rapid.SampledFrom([]string{"oak", "ash", "elm"}).Draw(t, "queue")
 	p.policy = rapid.SampledFrom([]tree.DeadPolicy{tree.Wait, tree.Proceed, tree.Proceed}).Draw(t, "policy")
 	spent := 0
@@ -123,10 +123,10 @@ func drawPlant(t *rapid.T, g *garden, depth int) *plant {
 	if end != "spent" && end != "spent by panic" {
 		p.budget += rapid.IntRange(0, 3).Draw(t, "budget")
 	}
-	p.leafish = depth == 0 || rapid.IntRange(0, 2).Draw(t, "leaf") == 0
-	if !p.leafish {
+	p.isLeaf = depth == 0 || rapid.IntRange(0, 2).Draw(t, "leaf") == 0
+	if !p.isLeaf {
 		for range rapid.SampledFrom([]int{0, 1, 1, 2, 2, 3, 5}).Draw(t, "kids") {
-			kid := drawPlant(t, g, depth-1)
+			kid := drawJob(t, g, depth-1)
 			kid.parent = p
 			p.kids = append(p.kids, kid)
 		}

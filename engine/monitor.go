@@ -82,7 +82,8 @@ func (m *monitor) checkUnhandled(ctx context.Context) {
 		logged, seen := before[missing]
 		m.unhandled[missing] = seen
 		if seen && !logged {
-			m.config.Logger.Warn("coppice: jobs are ready, and no worker of their queue has the handler that they need; they wait until one has",
+			m.config.Logger.Warn("coppice: jobs are ready, and no worker of their queue has the handler that they need; "+
+				"they wait until one has",
 				"handler", missing.handler, "kind", u.Kind, "queue", u.Queue, "job_id", int64(u.First))
 		}
 	}

@@ -18,21 +18,21 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ear counts the wake-ups of a schema, by queue.
-type ear struct {
-	heard chan string
+// wakeUps receives the queue names of a schema's wake-ups.
+type wakeUps struct {
+	received chan string
 }
 
 // listen listens until the test ends, on a connection that is not the client's.
-func listen(t *testing.T, s *store.Store) *ear {
+func listen(t *testing.T, s *store.Store) *wakeUps {
 	t.Helper()
-	e := &ear{heard: make(chan string, 100_000)}
+	e := &wakeUps{received: make(chan string, 100_000)}
 	ctx, cancel := context.WithCancel(context.Background())
 	ready, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
 		_ = s.Listen(ctx, store.Hints{
-			Ready: func() { close(ready) }, Wake: func(queue string) { e.heard <- queue },
+			Ready: func() { close(ready) }, Wake: func(queue string) { e.received <- queue },
 			Changed: func(string) {}, Directives: func(tree.WorkerID) {},
 		})
 	}()
@@ -44,16 +44,16 @@ func listen(t *testing.T, s *store.Store) *ear {
 	return e
 }
 
-// until counts what is heard up to the last of the queues named end.
-func (e *ear) until(t *testing.T, end string) (n int) {
+// until counts the wake-ups before that of the queue named end.
+func (e *wakeUps) until(t *testing.T, end string) (n int) {
 	t.Helper()
-	for receive(t, e.heard) != end {
+	for receive(t, e.received) != end {
 		n++
 	}
 	return n
 }
 
-func TestAThousandInsertsSendFewWakeUps(t *testing.T) {
+func TestThousandInsertsSendFewWakeUps(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	e := listen(t, k.Store())
@@ -108,7 +108,7 @@ func TestInsertsOfACallersTransactionSendNothing(t *testing.T) {
 	require.Zero(t, e.until(t, "end"))
 }
 
-func TestARefusedInsertSendsNothing(t *testing.T) {
+func TestRejectedInsertSendsNothing(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	e := listen(t, k.Store())
@@ -127,11 +127,11 @@ func TestCloseSendsPendingWakeUps(t *testing.T) {
 	}
 	require.NoError(t, k.Close(t.Context()))
 	for range 100 {
-		receive(t, e.heard)
+		receive(t, e.received)
 	}
 	require.NoError(t, k.Close(t.Context()), "a client may be closed again, and used")
 	k.Wake("more")
-	require.Equal(t, "more", receive(t, e.heard))
+	require.Equal(t, "more", receive(t, e.received))
 }
 
 func TestCloseGivesUpWithItsContext(t *testing.T) {
@@ -154,7 +154,7 @@ func TestCloseGivesUpWithItsContext(t *testing.T) {
 	}
 }
 
-// TestWakeUpsReachWorkersOfAnySchema uses the longest names, one of them too long for a channel as it is.
+// TestWakeUpsReachWorkersOfAnySchema uses the longest schema names, some of them too long for a channel name.
 func TestWakeUpsReachWorkersOfAnySchema(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
@@ -172,7 +172,7 @@ func TestWakeUpsReachWorkersOfAnySchema(t *testing.T) {
 		e := listen(t, client.Store())
 		longest := strings.Repeat("木", tree.MaxQueueBytes/3)
 		client.Wake(longest)
-		require.Equal(t, longest, receive(t, e.heard))
+		require.Equal(t, longest, receive(t, e.received))
 		require.NoError(t, client.Close(t.Context()))
 	}
 }

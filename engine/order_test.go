@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestASingleSlotGetsJobsByPriorityThenDueTimeThenId(t *testing.T) {
+func TestSingleSlotRunsJobsByPriorityThenDueTimeThenID(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	base := time.Now().Add(-time.Hour)
@@ -26,7 +26,7 @@ func TestASingleSlotGetsJobsByPriorityThenDueTimeThenId(t *testing.T) {
 			k.insert(tree.New(task{n}, tree.Priority(priorities[n/12])))
 		}
 	}
-	// A due time that has passed means at once, so the past has to be written by hand.
+	// A due time in the past is stored as the present, so it has to be written directly.
 	k.exec(`UPDATE coppice.jobs SET run_at = $1::timestamptz + ((args->>'n')::int / 4 % 3) * interval '1 minute'`, base)
 	got := make(chan int, n)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -54,7 +54,7 @@ func TestNothingStartsBeforeItIsDue(t *testing.T) {
 	}
 }
 
-func TestADueTimeOutlivesItsWorkers(t *testing.T) {
+func TestDueTimeOutlivesItsWorkers(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })

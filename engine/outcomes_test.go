@@ -17,7 +17,7 @@ import (
 
 var errBoom = errors.New("boom")
 
-func TestAJobThatSucceedsIsInTheHistoryWithItsResult(t *testing.T) {
+func TestJobThatSucceedsIsInTheHistoryWithItsResult(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args, nil })
@@ -29,7 +29,7 @@ func TestAJobThatSucceedsIsInTheHistoryWithItsResult(t *testing.T) {
 	require.Empty(t, k.failures(row.ID))
 }
 
-func TestAJobStartsExactlyAsOftenAsItMayAndThenIsOneDeadLetter(t *testing.T) {
+func TestJobRunsMaxAttemptsTimesAndBecomesOneDeadLetter(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, limit := range []int{1, 2, 5} {
@@ -73,7 +73,7 @@ func TestFatalGoesToTheDeadLetterQueueAtOnce(t *testing.T) {
 	require.Equal(t, "boom", row.Error)
 }
 
-func TestFatalOfNothingIsFatal(t *testing.T) {
+func TestFatalOfNilIsFatal(t *testing.T) {
 	t.Parallel()
 	row := newFixture(t).fails(engine.Fatal(nil), tree.Dead)
 	require.Equal(t, tree.ReasonFatal, row.Reason)
@@ -102,7 +102,7 @@ func TestRetryAfterReplacesTheBackoffWithinItsBounds(t *testing.T) {
 	}
 }
 
-func TestRetryAfterLessThanNothingIsAtOnce(t *testing.T) {
+func TestNegativeRetryAfterRetriesAtOnce(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -117,7 +117,7 @@ func TestRetryAfterLessThanNothingIsAtOnce(t *testing.T) {
 	require.Equal(t, "retry after -1h0m0s", k.failures(row.ID)[0].Error)
 }
 
-func TestARetryPastTheAgeBudgetIsADeadLetterInstead(t *testing.T) {
+func TestRetryPastTheAgeBudgetIsADeadLetterInstead(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, err := range map[string]error{
@@ -137,7 +137,7 @@ func TestARetryPastTheAgeBudgetIsADeadLetterInstead(t *testing.T) {
 	}
 }
 
-func TestTheAgeBudgetCountsFromTheInsertNotFromTheAttempt(t *testing.T) {
+func TestAgeBudgetCountsFromTheInsertNotFromTheAttempt(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	id := k.insert(tree.New(task{}, tree.MaxAge(time.Minute))).ID
@@ -147,21 +147,21 @@ func TestTheAgeBudgetCountsFromTheInsertNotFromTheAttempt(t *testing.T) {
 	require.Equal(t, tree.ReasonAgeSpent, k.await(id, tree.Dead).Reason)
 }
 
-func TestARetryWithinTheAgeBudgetIsMade(t *testing.T) {
+func TestRetryWithinTheAgeBudgetIsMade(t *testing.T) {
 	t.Parallel()
 	row := newFixture(t).fails(engine.RetryAfter(30*time.Second, errBoom), tree.Scheduled, tree.MaxAge(time.Minute),
 		tree.WithBackoff(tree.Backoff{Cap: time.Hour}))
 	require.Equal(t, 1, row.Attempt)
 }
 
-func TestTheLastAttemptIsSpentBeforeTheAgeIs(t *testing.T) {
+func TestAttemptLimitTakesPrecedenceOverTheAgeLimit(t *testing.T) {
 	t.Parallel()
 	row := newFixture(t).fails(engine.RetryAfter(time.Hour, errBoom), tree.Dead, tree.MaxAttempts(1), tree.MaxAge(time.Second),
 		tree.WithBackoff(tree.Backoff{Cap: time.Hour}))
 	require.Equal(t, tree.ReasonAttemptsSpent, row.Reason)
 }
 
-func TestASnoozeCostsNothing(t *testing.T) {
+func TestSnoozeUsesNoAttempt(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	const snoozes = 10
@@ -183,7 +183,7 @@ func TestASnoozeCostsNothing(t *testing.T) {
 	require.Equal(t, 1, receive(t, rolled))
 	require.Len(t, attempts, snoozes+1)
 	for range snoozes + 1 {
-		require.Equal(t, 1, receive(t, attempts), "the attempt is given back")
+		require.Equal(t, 1, receive(t, attempts), "the attempt is not counted")
 	}
 	parent := k.await(r.ID, tree.Completed)
 	require.Equal(t, 1, parent.Attempt)
@@ -193,7 +193,7 @@ func TestASnoozeCostsNothing(t *testing.T) {
 	require.Empty(t, k.failures(child.ID))
 }
 
-func TestARowDoesNotGrowWithItsSnoozes(t *testing.T) {
+func TestRowDoesNotGrowWithItsSnoozes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -219,7 +219,7 @@ func TestARowDoesNotGrowWithItsSnoozes(t *testing.T) {
 	require.Equal(t, first, size())
 }
 
-func TestASnoozedParentWaitsForNothingElse(t *testing.T) {
+func TestSnoozedFinalizerKeepsItsChildrensResults(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	sums := make(chan int, 2)
@@ -246,7 +246,7 @@ func TestASnoozedParentWaitsForNothingElse(t *testing.T) {
 	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.results`))
 }
 
-func TestAJobMayCancelItself(t *testing.T) {
+func TestJobMayCancelItself(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	row := k.fails(engine.Cancel(errBoom), tree.Cancelled)
@@ -256,7 +256,7 @@ func TestAJobMayCancelItself(t *testing.T) {
 	require.Empty(t, k.failures(row.ID), "a decision is no failure")
 }
 
-func TestACancelledChildCountsAsCancelledAndLetsItsParentRun(t *testing.T) {
+func TestCancelledChildCountsAsCancelledAndLetsItsParentRun(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -286,7 +286,7 @@ func TestACancelledChildCountsAsCancelledAndLetsItsParentRun(t *testing.T) {
 	k.await(r.ID, tree.Completed)
 }
 
-func TestAParentMayCancelItself(t *testing.T) {
+func TestParentMayCancelItself(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return 1, nil })
@@ -303,7 +303,7 @@ func TestAParentMayCancelItself(t *testing.T) {
 	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.results`))
 }
 
-func TestAQueueThatKeepsNoHistoryKeepsNone(t *testing.T) {
+func TestQueueThatKeepsNoHistoryKeepsNone(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {

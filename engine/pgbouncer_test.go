@@ -15,17 +15,18 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-// TestTheCoreWorksBehindPgBouncer runs with make test-pgbouncer, where COPPICE_PGBOUNCER names the program.
-func TestTheCoreWorksBehindPgBouncer(t *testing.T) {
+// TestCoreFeaturesWorkBehindPgBouncer runs with make test-pgbouncer, where COPPICE_PGBOUNCER names the program.
+func TestCoreFeaturesWorkBehindPgBouncer(t *testing.T) {
 	t.Parallel()
 	// A database of its own only to learn where the server is; PgBouncer serves them all.
 	server := testdb.New(t).URL
 	for _, e := range []struct{ name, settings, setUp, shows string }{
 		{name: "the defaults"},
-		{name: "connections that forget everything", settings: "server_reset_query = DISCARD ALL\nserver_reset_query_always = 1"},
+		{name: "connections that are reset", settings: "server_reset_query = DISCARD ALL\nserver_reset_query_always = 1"},
 		{name: "a limit on queries", settings: "query_timeout = 5"},
 		{
-			name: "a limit on statements", setUp: `ALTER DATABASE {database} SET statement_timeout = '5s'; ALTER DATABASE {database} SET lock_timeout = '2s'`,
+			name: "a limit on statements", setUp: `ALTER DATABASE {database} SET statement_timeout = '5s';
+				ALTER DATABASE {database} SET lock_timeout = '2s'`,
 			shows: "statement_timeout = 5s",
 		},
 	} {
@@ -33,31 +34,32 @@ func TestTheCoreWorksBehindPgBouncer(t *testing.T) {
 		for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
 			t.Run(e.name+", "+mode.String(), func(t *testing.T) {
 				t.Parallel()
-				k := newKitIn(t, environment{setUp: e.setUp, shows: e.shows, pool: through(port, mode)})
-				requireTheCore(t, k, engine.WorkerConfig{PollInterval: 50 * time.Millisecond, PollOnly: true})
+				k := newFixtureIn(t, environment{setUp: e.setUp, shows: e.shows, pool: viaPgBouncer(port, mode)})
+				requireCoreFeatures(t, k, engine.WorkerConfig{PollInterval: 50 * time.Millisecond, PollOnly: true})
 			})
 		}
 	}
 }
 
-// through leads a pool to a PgBouncer.
-func through(port uint16, mode pgx.QueryExecMode) func(*pgxpool.Config) {
+// viaPgBouncer points a pool to a PgBouncer.
+func viaPgBouncer(port uint16, mode pgx.QueryExecMode) func(*pgxpool.Config) {
 	return func(c *pgxpool.Config) {
 		c.ConnConfig.Host, c.ConnConfig.Port, c.ConnConfig.DefaultQueryExecMode = "127.0.0.1", port, mode
 		c.ConnConfig.Fallbacks, c.ConnConfig.TLSConfig = nil, nil
 	}
 }
 
-// TestAWorkerThatListensBehindPgBouncerPolls is about who forgot PollOnly: LISTEN succeeds there, and nothing is ever heard.
-func TestAWorkerThatListensBehindPgBouncerPolls(t *testing.T) {
+// TestWorkerThatListensBehindPgBouncerPolls covers a worker without PollOnly: LISTEN succeeds there, but nothing is
+// ever received.
+func TestWorkerThatListensBehindPgBouncerPolls(t *testing.T) {
 	t.Parallel()
 	server := testdb.New(t).URL
 	port := testpooler.Start(t, server, "")
-	k := newKitIn(t, environment{pool: through(port, pgx.QueryExecModeExec)})
-	requireTheCore(t, k, engine.WorkerConfig{PollInterval: 50 * time.Millisecond})
+	k := newFixtureIn(t, environment{pool: viaPgBouncer(port, pgx.QueryExecModeExec)})
+	requireCoreFeatures(t, k, engine.WorkerConfig{PollInterval: 50 * time.Millisecond})
 	var log logText
 	w := k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	k.eventually(func() bool { return log.count("set PollOnly") == 1 }, "it does not say that it hears nothing")
+	k.eventually(func() bool { return log.count("set PollOnly") == 1 }, "the failure to listen is not logged")
 	require.False(t, w.Health().Listening)
 	tables, err := migrations.ForPool(k.Store().Pool(), "another")
 	require.NoError(t, err)

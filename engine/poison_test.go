@@ -17,46 +17,47 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// rude panics wherever the engine calls its args.
-type rude struct{}
+// panickyArgs panics when it is decoded.
+type panickyArgs struct{}
 
-func (rude) Kind() string                 { return "rude" }
-func (*rude) UnmarshalJSON([]byte) error  { panic("unmarshal") }
-func (rude) MarshalJSON() ([]byte, error) { return []byte(`{}`), nil }
+func (panickyArgs) Kind() string                 { return "rude" }
+func (*panickyArgs) UnmarshalJSON([]byte) error  { panic("unmarshal") }
+func (panickyArgs) MarshalJSON() ([]byte, error) { return []byte(`{}`), nil }
 
-// rudeResult panics when it is encoded.
-type rudeResult struct{}
+// panickyResult panics when it is encoded.
+type panickyResult struct{}
 
-func (rudeResult) MarshalJSON() ([]byte, error) { panic("marshal") }
+func (panickyResult) MarshalJSON() ([]byte, error) { panic("marshal") }
 
-// mute panics when it is asked for its text.
-type mute struct{}
+// panickyError panics in its Error method.
+type panickyError struct{}
 
-func (mute) Error() string { panic("no text") }
+func (panickyError) Error() string { panic("no text") }
 
-// unnameable panics when it is asked for its kind.
-type unnameable struct{ name *string }
+// panickyKind panics in its Kind method.
+type panickyKind struct{ name *string }
 
-func (u unnameable) Kind() string { return *u.name }
+func (u panickyKind) Kind() string { return *u.name }
 
-func TestAPanicIsLoggedBeforeTheLastAttempt(t *testing.T) {
+func TestPanicIsLoggedBeforeTheLastAttempt(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Attempt == 1 {
-			panic("a fault of the program's")
+			panic("a bug in the handler")
 		}
 		return nil, nil
 	})
 	var log logText
 	k.work(engine.WorkerConfig{Backoff: fast(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	k.await(k.insert(tree.New(task{})).ID, tree.Completed)
-	require.Equal(t, 1, log.count("a fault of the program's"))
+	require.Equal(t, 1, log.count("a bug in the handler"))
 }
 
-// TestTheFirstFailureIsLoggedAndNotEveryOther is for who writes a first handler: its job may have a quarter of an hour left before it is dead.
-func TestTheFirstFailureIsLoggedAndNotEveryOther(t *testing.T) {
+// TestOnlyTheFirstOfSeveralFailuresIsLogged matters to the author of a first handler, whose job may take minutes to
+// become a dead letter.
+func TestOnlyTheFirstOfSeveralFailuresIsLogged(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -72,7 +73,7 @@ func TestTheFirstFailureIsLoggedAndNotEveryOther(t *testing.T) {
 	require.Equal(t, 1, log.count(errBoom.Error()))
 }
 
-func TestAPanicFailsTheAttemptAndKeepsItsStack(t *testing.T) {
+func TestPanicFailsTheAttemptAndKeepsItsStack(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	cases := map[int]struct {
@@ -83,7 +84,7 @@ func TestAPanicFailsTheAttemptAndKeepsItsStack(t *testing.T) {
 		1: {func() { panic(errBoom) }, "panic: boom"},
 		2: {func() { panic(engine.Fatal(errBoom)) }, "panic: boom"},
 		3: {func() { panic(nil) }, "panic: panic called with nil argument"}, //nolint:govet // it is what the test is about
-		4: {func() { panic(mute{}) }, ""},
+		4: {func() { panic(panickyError{}) }, ""},
 		5: {func() { _ = []int{}[len(os.Args)] }, ""}, // the runtime's own
 		6: {func() { runtime.Goexit() }, "the handler ended its goroutine (runtime.Goexit)"},
 		7: {func() { panic(strings.Repeat("x", 10<<20)) }, ""},
@@ -113,28 +114,28 @@ func TestAPanicFailsTheAttemptAndKeepsItsStack(t *testing.T) {
 			}
 		}
 	}
-	// Two slots have outlived sixteen ended goroutines.
+	// The two slots still work after all these panics.
 	k.await(k.insert(tree.New(task{100}, tree.MaxAttempts(1))).ID, tree.Dead)
 }
 
-// blowUp is to be seen in the stacks.
+// blowUp appears in the stack traces.
 //
 //go:noinline
 func blowUp(f func()) { f() }
 
-// leaver ends the goroutine that encodes it.
-type leaver struct{}
+// goexitArgs ends the goroutine that encodes it.
+type goexitArgs struct{}
 
-func (leaver) Kind() string                 { return "leaver" }
-func (leaver) MarshalJSON() ([]byte, error) { runtime.Goexit(); return nil, nil }
+func (goexitArgs) Kind() string                 { return "leaver" }
+func (goexitArgs) MarshalJSON() ([]byte, error) { runtime.Goexit(); return nil, nil }
 
-// TestCodeThatEndsItsGoroutineBehindTheHandlerFailsTheAttempt is about what is called to find out how the handler ended.
-func TestCodeThatEndsItsGoroutineBehindTheHandlerFailsTheAttempt(t *testing.T) {
+// TestGoexitAfterTheHandlerFailsTheAttempt covers user code that is called while the attempt is classified.
+func TestGoexitAfterTheHandlerFailsTheAttempt(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 0 {
-			return nil, engine.FanOut(tree.New(leaver{}))
+			return nil, engine.FanOut(tree.New(goexitArgs{}))
 		}
 		return nil, errBoom
 	}, engine.Circuit(engine.CircuitConfig{Counts: func(error) bool { runtime.Goexit(); return true }}))
@@ -146,13 +147,13 @@ func TestCodeThatEndsItsGoroutineBehindTheHandlerFailsTheAttempt(t *testing.T) {
 	}
 }
 
-func TestAnErrorWithoutATextIsRecordedByItsType(t *testing.T) {
+func TestErrorWithoutATextIsRecordedByItsType(t *testing.T) {
 	t.Parallel()
-	row := newFixture(t).fails(engine.Fatal(mute{}), tree.Dead)
+	row := newFixture(t).fails(engine.Fatal(panickyError{}), tree.Dead)
 	require.Contains(t, row.Error, "its Error method panicked")
 }
 
-func TestArgsThatDoNotDecodeAreDeadAtOnceWithTheirBytesIntact(t *testing.T) {
+func TestUndecodableArgsAreDeadLetteredAtOnceAndUnchanged(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
@@ -175,23 +176,23 @@ func TestArgsThatDoNotDecodeAreDeadAtOnceWithTheirBytesIntact(t *testing.T) {
 	for i, args := range cases {
 		row := k.await(ids[i], tree.Dead)
 		require.Equal(t, tree.ReasonUndecodable, row.Reason)
-		require.Equal(t, 1, row.Attempt, "no retry mends bytes")
+		require.Equal(t, 1, row.Attempt, "a retry would not help")
 		require.Equal(t, args, string(row.Args))
 		require.Equal(t, tree.OutcomeUndecodable, k.failures(row.ID)[0].Outcome)
 		require.Contains(t, row.Error, "args do not decode: json: ")
 	}
 }
 
-func TestAPanicWhileDecodingOrEncodingIsAPanicOfTheHandler(t *testing.T) {
+func TestPanicWhileDecodingOrEncodingIsAPanicOfTheHandler(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	engine.MustWork(k.reg, func(context.Context, *engine.Job[rude]) (engine.None, error) { return engine.None{}, nil })
-	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return rudeResult{}, nil })
+	engine.MustWork(k.reg, func(context.Context, *engine.Job[panickyArgs]) (engine.None, error) { return engine.None{}, nil })
+	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return panickyResult{}, nil })
 	k.work(engine.WorkerConfig{Backoff: fast()})
 	for node, text := range map[*tree.Node]string{
-		tree.New(rude{}, tree.MaxAttempts(2)): "panic: unmarshal",
-		tree.New(task{}, tree.MaxAttempts(2)): "panic: marshal",
+		tree.New(panickyArgs{}, tree.MaxAttempts(2)): "panic: unmarshal",
+		tree.New(task{}, tree.MaxAttempts(2)):        "panic: marshal",
 	} {
 		row := k.await(k.insert(node).ID, tree.Dead)
 		require.Equal(t, text, row.Error)
@@ -200,16 +201,16 @@ func TestAPanicWhileDecodingOrEncodingIsAPanicOfTheHandler(t *testing.T) {
 	}
 }
 
-func TestAKindThatPanicsIsRefusedWithAnError(t *testing.T) {
+func TestKindThatPanicsIsRejectedWithAnError(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	err := engine.Work(k.reg, func(context.Context, *engine.Job[unnameable]) (engine.None, error) { return engine.None{}, nil })
+	err := engine.Work(k.reg, func(context.Context, *engine.Job[panickyKind]) (engine.None, error) { return engine.None{}, nil })
 	require.ErrorContains(t, err, "Kind must work on the zero value")
-	_, err = k.Insert(t.Context(), tree.New(unnameable{}))
+	_, err = k.Insert(t.Context(), tree.New(panickyKind{}))
 	require.ErrorIs(t, err, tree.ErrInvalid)
 }
 
-func TestAResultThatCannotBeStoredIsDeadAtOnce(t *testing.T) {
+func TestResultThatCannotBeStoredIsDeadAtOnce(t *testing.T) {
 	t.Parallel()
 	cases := []struct {
 		result any
@@ -254,10 +255,11 @@ func nested(depth int) json.RawMessage {
 	return json.RawMessage(strings.Repeat("[", depth) + strings.Repeat("]", depth))
 }
 
-func TestAResultUpToTheLimitIsStored(t *testing.T) {
+func TestResultUpToTheLimitIsStored(t *testing.T) {
 	t.Parallel()
 	cases := []any{
-		strings.Repeat("x", tree.MaxResultBytes-2), nested(tree.MaxJSONDepth), "a real \uFFFD", "\U0001F333", json.RawMessage(`"\ud83c\udf33"`),
+		strings.Repeat("x", tree.MaxResultBytes-2), nested(tree.MaxJSONDepth), "a real \uFFFD", "\U0001F333",
+		json.RawMessage(`"\ud83c\udf33"`),
 	}
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return cases[job.Args.N], nil })
@@ -270,7 +272,7 @@ func TestAResultUpToTheLimitIsStored(t *testing.T) {
 	}
 }
 
-func TestTheLimitOfResultsIsTheWorkers(t *testing.T) {
+func TestResultSizeLimitIsConfigurable(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {

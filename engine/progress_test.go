@@ -18,14 +18,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestACheckpointReachesOthersAndTheNextAttempt(t *testing.T) {
+func TestCheckpointIsVisibleToReadersAndTheNextAttempt(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	type mark struct{ Done int }
-	saved, goOn := make(chan struct{}), make(chan struct{})
-	var seen []mark
+	type position struct{ Done int }
+	saved, resume := make(chan struct{}), make(chan struct{})
+	var seen []position
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
-		var m mark
+		var m position
 		found, err := job.Checkpoint(&m)
 		if err != nil || found != (job.Attempt > 1 || len(seen) > 0) {
 			t.Errorf("found %v: %v", found, err)
@@ -38,12 +38,12 @@ func TestACheckpointReachesOthersAndTheNextAttempt(t *testing.T) {
 		switch len(seen) {
 		case 1:
 			saved <- struct{}{}
-			<-goOn
+			<-resume
 			return nil, errBoom
 		case 2:
 			return nil, engine.Snooze(time.Millisecond)
 		}
-		return nil, errors.Join(job.SetProgress(ctx, 0.9, (*mark)(nil)), job.SetProgress(ctx, 1, nil))
+		return nil, errors.Join(job.SetProgress(ctx, 0.9, (*position)(nil)), job.SetProgress(ctx, 1, nil))
 	})
 	k.work(engine.WorkerConfig{Backoff: fast(), PollInterval: 10 * time.Millisecond})
 	id := k.insert(tree.New(task{})).ID
@@ -51,14 +51,14 @@ func TestACheckpointReachesOthersAndTheNextAttempt(t *testing.T) {
 	row := k.await(id, tree.Running)
 	require.InDelta(t, 1.0/3, *row.Progress, 1e-6)
 	require.JSONEq(t, `{"Done":10}`, string(row.Checkpoint))
-	close(goOn)
+	close(resume)
 	row = k.await(id, tree.Completed)
-	require.Equal(t, []mark{{0}, {10}, {20}}, seen)
+	require.Equal(t, []position{{0}, {10}, {20}}, seen)
 	require.InDelta(t, 1, *row.Progress, 1e-6)
 	require.JSONEq(t, `{"Done":30}`, string(row.Checkpoint), "without a new one the old one stays")
 }
 
-func TestAFractionTooSmallToBeStoredIsZeroInEveryProtocol(t *testing.T) {
+func TestFractionTooSmallToBeStoredIsZeroInEveryProtocol(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	config, err := pgxpool.ParseConfig(db.URL)
@@ -80,12 +80,12 @@ func TestAFractionTooSmallToBeStoredIsZeroInEveryProtocol(t *testing.T) {
 func TestProgressIsCheckedBeforeItIsWritten(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	type wrong struct {
+	type invalid struct {
 		fraction   float64
 		checkpoint any
 		message    string
 	}
-	all := []wrong{
+	all := []invalid{
 		{-0.1, nil, "outside 0 to 1"},
 		{1.1, nil, "outside 0 to 1"},
 		{math.NaN(), nil, "outside 0 to 1"},
@@ -111,7 +111,7 @@ func TestProgressIsCheckedBeforeItIsWritten(t *testing.T) {
 	require.ErrorContains(t, (&engine.JobInfo{}).SetProgress(t.Context(), 1, nil), "not run by a worker")
 }
 
-func TestALostClaimRecordsNoProgressAndEndsItsHandler(t *testing.T) {
+func TestLostClaimRecordsNoProgressAndEndsItsHandler(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started, lost, errs := make(chan struct{}), make(chan struct{}), make(chan error, 2)
@@ -120,14 +120,17 @@ func TestALostClaimRecordsNoProgressAndEndsItsHandler(t *testing.T) {
 		<-lost
 		errs <- job.SetProgress(ctx, 0.5, "mine")
 		<-ctx.Done()
-		errs <- job.SetProgress(ctx, 0.5, "mine") // now the context's cause must tell
+		errs <- job.SetProgress(ctx, 0.5, "mine") // the context's cause reports it too
 		return "mine", nil
 	})
-	k.work(engine.WorkerConfig{Lease: time.Hour, PollInterval: time.Hour, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 1}}})
+	k.work(engine.WorkerConfig{
+		Lease: time.Hour, PollInterval: time.Hour, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 1}},
+	})
 	id := k.insert(tree.New(task{})).ID
 	receive(t, started)
-	// Others take the job: it is theirs now, under a claim of theirs.
-	k.exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds) VALUES (999, now() + interval '1 hour', 1, 'they', 'there', '{}', '{}')`)
+	// Another worker claims the job.
+	k.exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds)
+		VALUES (999, now() + interval '1 hour', 1, 'they', 'there', '{}', '{}')`)
 	k.exec(`UPDATE coppice.jobs SET claim_seq = claim_seq + 1, worker_id = 999 WHERE id = $1`, int64(id))
 	close(lost)
 	require.ErrorIs(t, receive(t, errs), engine.ErrClaimLost)
@@ -137,7 +140,7 @@ func TestALostClaimRecordsNoProgressAndEndsItsHandler(t *testing.T) {
 	require.Nil(t, row.Checkpoint)
 }
 
-func TestAGuardSkipsWorkThatTheWorldHasOvertaken(t *testing.T) {
+func TestGuardSkipsWorkThatIsNoLongerNeeded(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	ran := make(chan int, 10)
@@ -183,17 +186,17 @@ func TestAGuardSkipsWorkThatTheWorldHasOvertaken(t *testing.T) {
 	require.ElementsMatch(t, []int{2, 3}, []int{receive(t, ran), receive(t, ran)})
 }
 
-func TestAGuardThatRunsLongerThanTheJobsTimeoutIsOverWithIt(t *testing.T) {
+func TestJobTimeoutIncludesTheGuard(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	const heeds, skips, goesOn = 1, 2, 3
+	const returnsError, skips, proceeds = 1, 2, 3
 	causes, ran := make(chan error, 10), make(chan error, 10)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
-		if job.Attempt > 1 { // its time may be over as well, on a busy machine
+		if job.Attempt > 1 { // on a busy machine it may time out too
 			return job.Args.N, nil
 		}
-		if job.Args.N == goesOn {
+		if job.Args.N == proceeds {
 			ran <- context.Cause(ctx)
 		}
 		return job.Args.N, ctx.Err()
@@ -204,7 +207,7 @@ func TestAGuardThatRunsLongerThanTheJobsTimeoutIsOverWithIt(t *testing.T) {
 		<-ctx.Done()
 		causes <- context.Cause(ctx)
 		switch job.Args.N {
-		case heeds:
+		case returnsError:
 			return "ignored beside an error", ctx.Err()
 		case skips:
 			return "overtaken", nil
@@ -213,15 +216,15 @@ func TestAGuardThatRunsLongerThanTheJobsTimeoutIsOverWithIt(t *testing.T) {
 	}))
 	k.work(engine.WorkerConfig{Backoff: fast(), PollInterval: 10 * time.Millisecond})
 	ids := map[int]tree.ID{}
-	for _, n := range []int{heeds, skips, goesOn} {
+	for _, n := range []int{returnsError, skips, proceeds} {
 		// The first attempt ends by its timeout; the second has as long, and needs none of it.
 		ids[n] = k.insert(tree.New(task{n}, tree.Timeout(500*time.Millisecond), tree.MaxAttempts(2))).ID
 		require.ErrorIs(t, receive(t, causes), engine.ErrTimeout)
 	}
-	require.True(t, k.await(ids[skips], tree.Completed).Skipped, "what it said without an error counts, like a handler's success")
+	require.True(t, k.await(ids[skips], tree.Completed).Skipped, "a skip without an error counts, like a handler's success")
 	require.Empty(t, k.failures(ids[skips]))
 	require.ErrorIs(t, receive(t, ran), engine.ErrTimeout, "the handler gets what is left of the timeout: nothing")
-	for _, n := range []int{heeds, goesOn} {
+	for _, n := range []int{returnsError, proceeds} {
 		row := k.await(ids[n], tree.Completed)
 		require.False(t, row.Skipped)
 		failures := k.failures(ids[n])
@@ -230,7 +233,7 @@ func TestAGuardThatRunsLongerThanTheJobsTimeoutIsOverWithIt(t *testing.T) {
 	}
 }
 
-func TestAGuardOfOtherArgsIsRefused(t *testing.T) {
+func TestGuardForOtherArgsIsRejected(t *testing.T) {
 	t.Parallel()
 	reg := engine.NewRegistry()
 	work := func(context.Context, *engine.Job[task]) (any, error) { return nil, errors.New("never") }

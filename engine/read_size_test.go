@@ -30,7 +30,8 @@ func TestLargeJobsAfterSmallOnesAreNotAllPrefetched(t *testing.T) {
 	})
 	k.work(engine.WorkerConfig{Queues: slots(1)}).ForcePrefetch(tree.DefaultQueue)
 	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, max_attempts)
-		SELECT n, n, 'ready', 'padded', 'default', (SELECT json_build_object('text', repeat('x', 1040000))), 3 FROM generate_series(1, 80) n`)
+		SELECT n, n, 'ready', 'padded', 'default', (SELECT json_build_object('text', repeat('x', 1040000))), 3
+		FROM generate_series(1, 80) n`)
 	k.eventually(func() bool {
 		running := one[int](k, `SELECT count(*) FROM coppice.jobs WHERE state = 'running'`)
 		return running > 1 && running <= 67
@@ -41,7 +42,7 @@ func TestLargeJobsAfterSmallOnesAreNotAllPrefetched(t *testing.T) {
 	}, "not every job ran once, with its args")
 }
 
-func TestAPageOfResultsIsBoundedInBytes(t *testing.T) {
+func TestPageOfResultsIsBoundedInBytes(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
 	var pages atomic.Int64

@@ -50,7 +50,9 @@ func Work[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job *Jo
 
 // Finalize registers the handler for jobs of A's kind that have children. It runs after all children have settled. The
 // kind's Work handler is not a fallback: without a Finalize handler, these jobs stay ready. Errors are as for [Work].
-func Finalize[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job *Job[A], kids *Children) (R, error), options ...HandlerOption) error {
+func Finalize[A tree.Args, R any](
+	reg *Registry, f func(ctx context.Context, job *Job[A], kids *Children) (R, error), options ...HandlerOption,
+) error {
 	if reg == nil || f == nil {
 		return errNilRegistration
 	}
@@ -65,7 +67,9 @@ func MustWork[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job
 }
 
 // MustFinalize is like [Finalize] but panics on an error.
-func MustFinalize[A tree.Args, R any](reg *Registry, f func(ctx context.Context, job *Job[A], kids *Children) (R, error), options ...HandlerOption) {
+func MustFinalize[A tree.Args, R any](
+	reg *Registry, f func(ctx context.Context, job *Job[A], kids *Children) (R, error), options ...HandlerOption,
+) {
 	if err := Finalize(reg, f, options...); err != nil {
 		panic(err)
 	}

@@ -16,20 +16,20 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestARestoreStopsARunningFinalizerAndItRunsAgainOnceAfterTheChild restores a dead child from under a finalizer that runs, whose
-// handler ends with its context, or goes on and returns something only when all is over.
-func TestARestoreStopsARunningFinalizerAndItRunsAgainOnceAfterTheChild(t *testing.T) {
+// TestRestoreStopsARunningFinalizerWhichRunsAgainAfterTheChild restores a dead child of a running finalizer, whose
+// handler either ends with its context or returns only at the end of the test.
+func TestRestoreStopsARunningFinalizerWhichRunsAgainAfterTheChild(t *testing.T) {
 	t.Parallel()
 	for name, config := range map[string]engine.WorkerConfig{
-		"told by LISTEN":     {PollInterval: time.Hour, Lease: time.Hour},
-		"seen with the beat": {PollInterval: 50 * time.Millisecond, Lease: time.Hour, PollOnly: true},
+		"notified by LISTEN":      {PollInterval: time.Hour, Lease: time.Hour},
+		"read with the heartbeat": {PollInterval: 50 * time.Millisecond, Lease: time.Hour, PollOnly: true},
 	} {
-		for how, stubborn := range map[string]bool{"and heeds it": false, "and is stubborn": true} {
+		for how, stubborn := range map[string]bool{"handler returns": false, "handler ignores cancellation": true} {
 			for what, late := range map[string]error{"returns a result": nil, "fails": errBoom, "gives up": engine.Fatal(errBoom)} {
 				t.Run(name+"/"+how+"/"+what, func(t *testing.T) {
 					t.Parallel()
 					k := newFixture(t)
-					started, causes, goOn := make(chan struct{}), make(chan error, 1), make(chan struct{})
+					started, causes, resume := make(chan struct{}), make(chan error, 1), make(chan struct{})
 					var repaired, childDone atomic.Bool
 					var rolls, tasks atomic.Int32
 					k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
@@ -43,18 +43,18 @@ func TestARestoreStopsARunningFinalizerAndItRunsAgainOnceAfterTheChild(t *testin
 					k.onRoll(func(ctx context.Context, job *engine.Job[roll], kids *engine.Children) (any, error) {
 						if rolls.Add(1) == 1 {
 							if kids.Dead != 1 {
-								t.Error("the dead child is not told of")
+								t.Error("the dead child is not counted")
 							}
 							close(started)
 							<-ctx.Done()
 							causes <- context.Cause(ctx)
 							if stubborn {
-								<-goOn
+								<-resume
 							}
 							return "old", late
 						}
 						if !childDone.Load() || kids.Completed != 1 || kids.Dead != 0 || job.Attempt != 1 {
-							t.Errorf("it ran before the child, or knows it not: %+v, attempt %d", kids, job.Attempt)
+							t.Errorf("it ran before the child, or does not count it: %+v, attempt %d", kids, job.Attempt)
 						}
 						return "new", nil
 					})
@@ -71,7 +71,7 @@ func TestARestoreStopsARunningFinalizerAndItRunsAgainOnceAfterTheChild(t *testin
 					}
 					require.ErrorIs(t, receive(t, causes), engine.ErrClaimLost)
 					row := k.await(r.ID, tree.Completed)
-					close(goOn)
+					close(resume)
 					require.NoError(t, w.Stop(t.Context()))
 					require.JSONEq(t, `"new"`, string(k.await(r.ID, tree.Completed).Result))
 					require.Equal(t, row.FinishedAt, k.await(r.ID, tree.Completed).FinishedAt)
@@ -84,7 +84,7 @@ func TestARestoreStopsARunningFinalizerAndItRunsAgainOnceAfterTheChild(t *testin
 	}
 }
 
-func TestADeadLetterThatDoesNotDecodeDiesAgainWithItsBytesIntact(t *testing.T) {
+func TestDeadLetterThatDoesNotDecodeDiesAgainWithItsBytesIntact(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, errors.New("it ran") })
@@ -107,9 +107,9 @@ func TestADeadLetterThatDoesNotDecodeDiesAgainWithItsBytesIntact(t *testing.T) {
 	}
 }
 
-// TestWhatGoesOnLaterRunsWhenItIsDueAndNotWithTheNextPoll: a dead letter that is retried with a delay, and a finalizer that is due later and has
-// nothing left to wait for since its dead child was deleted.
-func TestWhatGoesOnLaterRunsWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
+// TestDelayedRetryAndUnblockedFinalizerRunWhenDueWithoutAPoll covers a dead letter that is retried with a delay, and a
+// scheduled finalizer whose dead child was deleted.
+func TestDelayedRetryAndUnblockedFinalizerRunWhenDueWithoutAPoll(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	var repaired atomic.Bool
@@ -130,14 +130,15 @@ func TestWhatGoesOnLaterRunsWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
 	_, err := letters.Retry(t.Context(), me(), dlq.Options{Delay: 100 * time.Millisecond}, alone.ID)
 	require.NoError(t, err)
 	k.await(alone.ID, tree.Completed)
-	k.exec(`UPDATE coppice.jobs SET run_at = now() + interval '200 ms'`) // nobody looks at what waits
+	k.exec(`UPDATE coppice.jobs SET run_at = now() + interval '200 ms'`) // workers ignore the due time of a waiting job
 	_, err = letters.Delete(t.Context(), me(), later.IDs[1])
 	require.NoError(t, err)
 	k.await(later.ID, tree.Completed)
 }
 
-// TestAFinalizerThatIsStoppedForItsChildMakesRoomInItsQueue for a job that found the queue full, without a poll.
-func TestAFinalizerThatIsStoppedForItsChildMakesRoomInItsQueue(t *testing.T) {
+// TestFinalizerStoppedByARestoreFreesCapacityInItsQueue checks that a job blocked by the queue's limit starts without a
+// poll.
+func TestFinalizerStoppedByARestoreFreesCapacityInItsQueue(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	_, err := k.Store().LimitQueue(t.Context(), tree.DefaultQueue, 1, me())
@@ -158,15 +159,15 @@ func TestAFinalizerThatIsStoppedForItsChildMakesRoomInItsQueue(t *testing.T) {
 	r := k.insert(tree.New(roll{}, tree.OnDead(tree.Proceed)).Add(tree.New(task{1})))
 	receive(t, started)
 	next := k.insert(tree.New(task{2}))
-	<-time.After(100 * time.Millisecond) // the worker finds no room, of which there is no sign
+	<-time.After(100 * time.Millisecond) // the worker's empty claim gives no signal
 	_, err = dlq.New(k.remote().Store()).Retry(t.Context(), me(), dlq.Options{Delay: time.Hour}, r.IDs[1])
 	require.NoError(t, err)
 	k.await(next.ID, tree.Completed)
 }
 
-// TestReopenedFinalizersRollUpAgainAllTheWayUp: the new result of the one that had completed replaces the old one in the roll-up above, which
-// still waited.
-func TestReopenedFinalizersRollUpAgainAllTheWayUp(t *testing.T) {
+// TestReopenedFinalizersRollUpAgainToTheRoot checks that a completed finalizer's new result replaces its old one for
+// the parent, which was still waiting.
+func TestReopenedFinalizersRollUpAgainToTheRoot(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	var repaired atomic.Bool
@@ -188,7 +189,8 @@ func TestReopenedFinalizersRollUpAgainAllTheWayUp(t *testing.T) {
 		return sum, nil
 	})
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
-	r := k.insert(tree.New(roll{}).Add(tree.New(roll{}, tree.OnDead(tree.Proceed)).Add(tree.New(task{-1}), tree.New(task{10})), tree.New(task{-2})))
+	r := k.insert(tree.New(roll{}).Add(tree.New(roll{}, tree.OnDead(tree.Proceed)).Add(tree.New(task{-1}), tree.New(task{10})),
+		tree.New(task{-2})))
 	require.Equal(t, "10", string(k.await(r.IDs[1], tree.Completed).Result))
 	k.await(r.IDs[4], tree.Dead)
 	repaired.Store(true)
@@ -200,8 +202,9 @@ func TestReopenedFinalizersRollUpAgainAllTheWayUp(t *testing.T) {
 	require.Equal(t, int32(5), tasks.Load(), "what had completed did not run again")
 }
 
-// TestAFinalizerMayRetryItsOwnDeadChildren: it loses its claim and waits for them, and comes to an end although they die every time.
-func TestAFinalizerMayRetryItsOwnDeadChildren(t *testing.T) {
+// TestFinalizerMayRetryItsOwnDeadChildren checks that it loses its claim, waits for them, and eventually ends although
+// they die every time.
+func TestFinalizerMayRetryItsOwnDeadChildren(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	letters := dlq.New(k.Store())
@@ -219,7 +222,7 @@ func TestAFinalizerMayRetryItsOwnDeadChildren(t *testing.T) {
 			dead = append(dead, d.ID)
 		}
 		got, err := letters.Retry(ctx, me(), dlq.Options{}, dead...)
-		if err != nil || len(got.Refused) == 0 { // the claim is lost: nobody reads this
+		if err != nil || len(got.Refused) == 0 { // the claim is lost, so this result is discarded
 			return nil, err
 		}
 		return got.Refused[0].Because, nil
@@ -230,7 +233,7 @@ func TestAFinalizerMayRetryItsOwnDeadChildren(t *testing.T) {
 	require.Equal(t, int32(1+store.MaxRestores), tasks.Load())
 }
 
-func TestAFinalizerGoesOnAtOnceWhenItsChildIsSentToTheDeadLettersByHand(t *testing.T) {
+func TestFinalizerRunsAtOnceWhenItsChildIsDeadLetteredManually(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onRoll(func(_ context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
@@ -238,7 +241,7 @@ func TestAFinalizerGoesOnAtOnceWhenItsChildIsSentToTheDeadLettersByHand(t *testi
 	})
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	r := k.insert(tree.New(roll{}, tree.OnDead(tree.Proceed)).Add(tree.New(task{}, tree.Delay(time.Hour))))
-	_, err := k.DeadLetter(t.Context(), r.IDs[1], store.ScopeJob, me())
+	_, err := k.DeadLetter(t.Context(), r.IDs[1], engine.ScopeJob, me())
 	require.NoError(t, err)
 	require.Equal(t, "1", string(k.await(r.ID, tree.Completed).Result))
 	_, err = engine.Wait[int](t.Context(), k.Client, r.IDs[1])

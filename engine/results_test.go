@@ -16,7 +16,6 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -39,8 +38,8 @@ func (f eachInBatch) TraceBatchQuery(_ context.Context, _ *pgx.Conn, data pgx.Tr
 
 func (eachInBatch) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
 
-// watched is a kit whose client's and workers' batches are told of.
-func watched(t *testing.T, f eachInBatch) *fixture {
+// newTracedFixture returns a fixture whose client and workers call f for their batched statements.
+func newTracedFixture(t *testing.T, f eachInBatch) *fixture {
 	t.Helper()
 	db := testdb.New(t)
 	config := db.Pool.Config()
@@ -54,10 +53,10 @@ func watched(t *testing.T, f eachInBatch) *fixture {
 func TestLargeResultsAreReadInSmallerPages(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	var most atomic.Int64 // results of one query
-	k := watched(t, func(data pgx.TraceBatchQueryData) {
+	var largest atomic.Int64 // results of one query
+	k := newTracedFixture(t, func(data pgx.TraceBatchQueryData) {
 		if readsResults(data.SQL) {
-			most.Store(max(most.Load(), data.CommandTag.RowsAffected()))
+			largest.Store(max(largest.Load(), data.CommandTag.RowsAffected()))
 		}
 	})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -74,27 +73,27 @@ func TestLargeResultsAreReadInSmallerPages(t *testing.T) {
 		return n, nil
 	})
 	k.work(engine.WorkerConfig{})
-	for _, of := range []struct{ size, children, most int }{{70_000, 260, 128}, {1, 1_200, 1_000}} {
+	for _, of := range []struct{ size, children, largest int }{{70_000, 260, 128}, {1, 1_200, 1_000}} {
 		root := tree.New(roll{})
 		for range of.children {
 			root.Add(tree.New(task{of.size}))
 		}
-		most.Store(0)
+		largest.Store(0)
 		n, err := engine.Wait[int](t.Context(), k.remote(), k.insert(root).ID)
 		require.NoError(t, err)
 		require.Equal(t, of.children, n)
-		require.Equal(t, int64(of.most), most.Load())
+		require.Equal(t, int64(of.largest), largest.Load())
 	}
 }
 
-// readsResults recognises the statement by which finalizers read their children's results.
+// readsResults recognizes the statement by which finalizers read their children's results.
 func readsResults(sql string) bool { return strings.HasPrefix(sql, "SELECT q.n, r.child_id") }
 
-func TestFinalizersThatRunTogetherReadTheirResultsTogether(t *testing.T) {
+func TestConcurrentFinalizersBatchTheirReadsOfResults(t *testing.T) {
 	t.Parallel()
 	const n = 40
 	var reads atomic.Int64
-	k := watched(t, func(data pgx.TraceBatchQueryData) {
+	k := newTracedFixture(t, func(data pgx.TraceBatchQueryData) {
 		if readsResults(data.SQL) {
 			reads.Add(1)
 		}
@@ -128,15 +127,15 @@ func TestFinalizersThatRunTogetherReadTheirResultsTogether(t *testing.T) {
 	require.NoError(t, err)
 	w.SetResultsMaxWait(testTimeout)
 	close(read)
-	k.eventually(func() bool { return w.QueuedResultReads() >= n/2 }, "most finalizers gather")
+	k.eventually(func() bool { return w.QueuedResultReads() >= n/2 }, "the reads are not queued")
 	require.NoError(t, tx.Commit(t.Context()))
 	for i, id := range ids {
-		require.Equal(t, strconv.Itoa(1001*i), string(k.await(id, tree.Completed).Result), "everybody gets his own")
+		require.Equal(t, strconv.Itoa(1001*i), string(k.await(id, tree.Completed).Result), "each finalizer gets its own results")
 	}
 	require.Less(t, reads.Load(), int64(n/2))
 }
 
-func TestAFinalizerThatATestCallsItselfIsToldThatItHasNoWorker(t *testing.T) {
+func TestChildrenWithoutAWorkerReturnAnError(t *testing.T) {
 	t.Parallel()
 	kids := &engine.Children{Completed: 1}
 	for _, err := range engine.Results[int](t.Context(), kids) {
@@ -159,14 +158,14 @@ func TestResultsAndCheckpointsOfValuesUseTheEncodersOfTheirPointers(t *testing.T
 	require.Equal(t, "7", string(row.Checkpoint))
 }
 
-func TestAFinalizerThatWasTakenBackReadsNoPartOfItsResults(t *testing.T) {
+func TestRescuedFinalizerGetsAnErrorInsteadOfPartialResults(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	type reading struct {
 		results int
 		err     error
 	}
-	half, goOn, read := make(chan struct{}), make(chan struct{}), make(chan reading, 1)
+	half, resume, read := make(chan struct{}), make(chan struct{}), make(chan reading, 1)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args.N, nil })
 	k.onRoll(func(ctx context.Context, job *engine.Job[roll], kids *engine.Children) (any, error) {
 		var got reading
@@ -177,7 +176,7 @@ func TestAFinalizerThatWasTakenBackReadsNoPartOfItsResults(t *testing.T) {
 			}
 			if got.results++; got.results == 1 && job.Attempt == 1 {
 				close(half)
-				<-goOn
+				<-resume
 			}
 		}
 		if job.Attempt == 1 {
@@ -185,7 +184,7 @@ func TestAFinalizerThatWasTakenBackReadsNoPartOfItsResults(t *testing.T) {
 		}
 		return got.results, got.err
 	})
-	k.work(engine.WorkerConfig{PollOnly: true, PollInterval: time.Hour, Lease: time.Hour}) // it hears of nothing that others do
+	k.work(engine.WorkerConfig{PollOnly: true, PollInterval: time.Hour, Lease: time.Hour}) // it gets no notifications
 	root := tree.New(roll{})
 	for n := range 200 {
 		root.Add(tree.New(task{n}))
@@ -195,13 +194,13 @@ func TestAFinalizerThatWasTakenBackReadsNoPartOfItsResults(t *testing.T) {
 	other := *k
 	other.Client = k.remote()
 	other.work(engine.WorkerConfig{})
-	_, err := other.RescueJob(t.Context(), id, store.By{Actor: "ann"})
+	_, err := other.RescueJob(t.Context(), id, engine.By{Actor: "ann"})
 	require.NoError(t, err)
 	require.Equal(t, "200", string(k.await(id, tree.Completed).Result))
 	failed, err := k.Store().Errors(t.Context(), id, 1)
 	require.NoError(t, err)
 	require.Regexp(t, `^ann took it from worker \d+$`, failed[0].Error, "no reason was given")
-	close(goOn)
+	close(resume)
 	got := receive(t, read)
-	require.Error(t, got.err, "%d of 200 results, and no word of the others", got.results)
+	require.Error(t, got.err, "%d of 200 results, without an error", got.results)
 }

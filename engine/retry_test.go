@@ -14,12 +14,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestBrokenConnectionsCostHandlersNoAttempt has the first two connections of each call break, as where the server starts anew.
+// TestBrokenConnectionsCostHandlersNoAttempt breaks the first two connections of each call, as when the server
+// restarts.
 func TestBrokenConnectionsCostHandlersNoAttempt(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	config := db.Pool.Config()
-	var breaks atomic.Int64 // how many connections are to break yet; one less when one has not
+	var breaks atomic.Int64 // how many more connections will break; -1 after one has not
 	config.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) {
 		if engine.JobFrom(ctx) != nil && breaks.Add(-1) >= 0 { // a handler's
 			_ = conn.PgConn().Conn().Close()

@@ -22,9 +22,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// newRoleKit returns a kit whose client has only the given grants, and the URL of its role. The kit's own statements
-// and the invariant check run as the owner.
-func newRoleKit(t *testing.T, grants string) (*fixture, string) {
+// newRoleFixture returns a fixture whose client has only the given grants, and the URL of its role. The fixture's own
+// statements and the invariant check run as the owner.
+func newRoleFixture(t *testing.T, grants string) (*fixture, string) {
 	t.Helper()
 	db := testroles.New(t)
 	k, url := newFixtureOn(t, db, db.Pool), testroles.URL(t, db, grants)
@@ -45,7 +45,7 @@ func numberedTasks(n int, options func(i int) []tree.Option) []*tree.Node {
 	return nodes
 }
 
-func TestTheInsertingRolesInsertOnEveryPath(t *testing.T) {
+func TestInsertingRolesInsertOnEveryPath(t *testing.T) {
 	t.Parallel()
 	none := func(int) []tree.Option { return nil }
 	keyed := func(policy tree.DuplicatePolicy) func(int) []tree.Option {
@@ -59,10 +59,12 @@ func TestTheInsertingRolesInsertOnEveryPath(t *testing.T) {
 		small, large plans
 	}{
 		"insert only": {testroles.Insert, plans{
-			"one":     numberedTasks(1, none),
-			"options": {tree.New(task{}, tree.Group("g"), tree.Limit("l"), tree.Delay(time.Hour), tree.Deadline(2*time.Hour), tree.Queue("new"))},
-			"tree":    {tree.New(roll{}, tree.Open(0)).Add(tree.New(task{}, tree.Key("a")))},
-			"400":     numberedTasks(400, none),
+			"one": numberedTasks(1, none),
+			"options": {
+				tree.New(task{}, tree.Group("g"), tree.Limit("l"), tree.Delay(time.Hour), tree.Deadline(2*time.Hour), tree.Queue("new")),
+			},
+			"tree": {tree.New(roll{}, tree.Open(0)).Add(tree.New(task{}, tree.Key("a")))},
+			"400":  numberedTasks(400, none),
 		}, plans{"5,001": numberedTasks(5_001, none), "large args": paddedJobs("", "x")}},
 		"dedup keys": {testroles.InsertDedup, plans{
 			"one":            numberedTasks(1, keyed(tree.Ignore)),
@@ -81,7 +83,7 @@ func TestTheInsertingRolesInsertOnEveryPath(t *testing.T) {
 				if testing.Short() && size == "large" {
 					t.Skip("slow: inserts 15,000 jobs")
 				}
-				k, url := newRoleKit(t, c.grants)
+				k, url := newRoleFixture(t, c.grants)
 				for what, nodes := range plans {
 					_, err := k.InsertMany(t.Context(), nodes...)
 					require.NoError(t, err, what)
@@ -107,11 +109,11 @@ func TestTheInsertingRolesInsertOnEveryPath(t *testing.T) {
 	}
 }
 
-func TestTheWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
+func TestWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
-	k, url := newRoleKit(t, testroles.Worker)
-	ctx, by, letters := t.Context(), store.By{Actor: "test"}, dlq.New(k.Store())
+	k, url := newRoleFixture(t, testroles.Worker)
+	ctx, by, letters := t.Context(), engine.By{Actor: "test"}, dlq.New(k.Store())
 	owner, err := store.New(k.db.Pool, k.db.Schema)
 	require.NoError(t, err)
 	_, err = owner.EnsureHistory(ctx) // partitions that are newer than the grants
@@ -129,7 +131,8 @@ func TestTheWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
 		case job.Args.N == flaky && job.Attempt == 1:
 			return nil, engine.RetryAfter(time.Millisecond, errors.New("flaky"))
 		case job.Args.N == steps:
-			return nil, errors.Join(job.SetProgress(ctx, 0.5, "half"), job.Effect(ctx, engine.Once, "step", func(context.Context) error { return nil }))
+			return nil, errors.Join(job.SetProgress(ctx, 0.5, "half"),
+				job.Effect(ctx, engine.Once, "step", func(context.Context) error { return nil }))
 		}
 		return job.Args.N, nil
 	})
@@ -156,12 +159,14 @@ func TestTheWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
 	for _, node := range []*tree.Node{
 		tree.New(grower{Sizes: []int{2, 1_500}, Keyed: true}),
 		tree.New(task{flaky}), tree.New(task{steps}, tree.MaxAttempts(1)),
-		tree.New(roll{}).Add(numberedTasks(6, func(i int) []tree.Option { return []tree.Option{tree.Group(fmt.Sprint(i % 2)), tree.Limit("l")} })...),
+		tree.New(roll{}).Add(numberedTasks(6,
+			func(i int) []tree.Option { return []tree.Option{tree.Group(fmt.Sprint(i % 2)), tree.Limit("l")} })...),
 		tree.New(roll{}, tree.OnDead(tree.Proceed)).Add(tree.New(task{fails})),
 	} {
 		ok(engine.Wait[any](ctx, k.Client, k.insert(node).ID))
 	}
-	streamed, err := k.Stream(ctx, tree.New(roll{}), func(yield func(*tree.Node, error) bool) { yield(tree.New(task{}, tree.Key("a")), nil) })
+	streamed, err := k.Stream(ctx, tree.New(roll{}),
+		func(yield func(*tree.Node, error) bool) { yield(tree.New(task{}, tree.Key("a")), nil) })
 	require.NoError(t, err)
 	k.await(streamed.ID, tree.Completed)
 	failing := k.insert(tree.New(roll{}, tree.OnDead(tree.Fail)).Add(tree.New(task{fails}), tree.New(task{}, tree.Delay(time.Hour))))
@@ -172,16 +177,16 @@ func TestTheWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
 	ok(letters.RetryMatching(ctx, by, dlq.Options{Reopen: true}, dlq.Filter{Queue: tree.DefaultQueue}, nil))
 	for _, driver := range []string{"pgx", "lib/pq"} {
 		open := k.insert(tree.New(roll{}, tree.Open(0))).ID
-		ok(k.DeadLetter(ctx, failing.ID, store.ScopeTree, by))
+		ok(k.DeadLetter(ctx, failing.ID, engine.ScopeTree, by))
 		tx := k.beginAs(driver, url)
 		require.NoError(t, tx.letters.Edit(ctx, by, failing.ID, dlq.Edit{Priority: new(1)}))
 		ok(tx.letters.Retry(ctx, by, dlq.Options{Again: true}, failing.ID))
 		ok(tx.AddChildren(ctx, open, numberedTasks(1_200, func(i int) []tree.Option { return []tree.Option{tree.Key(fmt.Sprint(i))} })...))
 		require.NoError(t, tx.Seal(ctx, open))
 		tx.commit()
-		ok(k.Cancel(ctx, open, store.ScopeTree, by))
+		ok(k.Cancel(ctx, open, engine.ScopeTree, by))
 	}
-	ok(k.DeadLetter(ctx, failing.ID, store.ScopeTree, by))
+	ok(k.DeadLetter(ctx, failing.ID, engine.ScopeTree, by))
 	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{failing.ID}, Options: dlq.Options{Again: true}})
 	require.NoError(t, err)
 	ok(letters.Run(ctx, bulk.ID, nil))
@@ -189,17 +194,18 @@ func TestTheWorkerRoleRunsCancelsAndRetriesJobs(t *testing.T) {
 	testroles.AssertNothingDenied(t, k.db)
 }
 
-func TestTheReaperRoleRunsEveryPass(t *testing.T) {
+func TestReaperRoleRunsEveryPass(t *testing.T) {
 	t.Parallel()
-	k, _ := newRoleKit(t, testroles.Reaper)
-	ctx, by := t.Context(), store.By{Actor: "test"}
+	k, _ := newRoleFixture(t, testroles.Reaper)
+	ctx, by := t.Context(), engine.By{Actor: "test"}
 	lost, dead := k.insert(tree.New(task{})).ID, k.insert(tree.New(task{})).ID
-	_, err := k.DeadLetter(ctx, dead, store.ScopeJob, by)
+	_, err := k.DeadLetter(ctx, dead, engine.ScopeJob, by)
 	require.NoError(t, err)
 	_, err = dlq.New(k.Store()).SetRetention(ctx, by, tree.DefaultQueue, time.Hour)
 	require.NoError(t, err)
 	k.exec(`UPDATE coppice.dead_jobs SET failed_at = now() - interval '400 days';
-		INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds) VALUES (9, now() - interval '1 hour', 1, 'w', 'h', '{default}', '{}');
+		INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds)
+		VALUES (9, now() - interval '1 hour', 1, 'w', 'h', '{default}', '{}');
 		UPDATE coppice.jobs SET state = 'running', worker_id = 9, attempt = 1, started_at = now()`)
 	r, err := reaper.New(k.Store(), reaper.Config{})
 	require.NoError(t, err)
@@ -210,7 +216,7 @@ func TestTheReaperRoleRunsEveryPass(t *testing.T) {
 	testroles.AssertNothingDenied(t, k.db)
 }
 
-func TestTheMigratingRoleNeedsOnlyCreate(t *testing.T) {
+func TestMigratingRoleNeedsOnlyCreate(t *testing.T) {
 	t.Parallel()
 	db := testroles.New(t)
 	newFixtureOn(t, db, db.Pool)

@@ -56,7 +56,7 @@ func setups() (all []setup) {
 	return all
 }
 
-// open creates the database, and returns a kit and the parameters of its URL.
+// open creates the database, and returns a fixture and the parameters of its URL.
 func (s setup) open(t *testing.T) (k *fixture, params string) {
 	t.Helper()
 	db := testdb.NewEncoded(t, s.encoding.server)
@@ -65,12 +65,12 @@ func (s setup) open(t *testing.T) (k *fixture, params string) {
 	if s.dateStyle != "ISO, MDY" {
 		db.Set(t, "intervalstyle = sql_standard", "extra_float_digits = -15", "bytea_output = escape", "transform_null_equals = on",
 			"quote_all_identifiers = on", "search_path = ''", "default_transaction_deferrable = on", "array_nulls = off")
-		if s.mode != "simple_protocol" { // which pgx refuses with this setting
+		if s.mode != "simple_protocol" { // which pgx rejects with this setting
 			db.Set(t, "standard_conforming_strings = off")
 		}
 	}
 	params = "&default_query_exec_mode=" + s.mode
-	if s.encoding.converts || s.mode == "simple_protocol" { // which pgx refuses with any other encoding
+	if s.encoding.converts || s.mode == "simple_protocol" { // which pgx rejects with any other encoding
 		params += "&client_encoding=UTF8"
 	}
 	return newFixtureOn(t, db, db.NewPool(t, params)), params
@@ -116,7 +116,7 @@ func (letter) Kind() string { return "letter" }
 
 const addressee = `Müller \ "Größe"`
 
-func TestJobsLiveThroughEveryPairOfSettings(t *testing.T) {
+func TestJobsWorkUnderEveryPairOfSettings(t *testing.T) {
 	t.Parallel()
 	for n, s := range setups() {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
@@ -125,7 +125,7 @@ func TestJobsLiveThroughEveryPairOfSettings(t *testing.T) {
 				t.Skip("slow: a database for each combination")
 			}
 			k, params := s.open(t)
-			ctx, st, by := t.Context(), k.Store(), store.By{Actor: "ann"}
+			ctx, st, by := t.Context(), k.Store(), engine.By{Actor: "ann"}
 			var restored atomic.Bool
 			engine.MustWork(k.reg, func(ctx context.Context, job *engine.Job[letter]) (string, error) {
 				assert.Equal(t, addressee, job.Args.To)

@@ -22,12 +22,12 @@ func slots(n int) map[string]engine.QueueConfig {
 	return map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: n}}
 }
 
-// begin makes and starts a worker that the test stops itself.
+// begin creates and starts a worker that the test stops itself.
 func (k *fixture) begin(config engine.WorkerConfig) *engine.Worker {
 	k.t.Helper()
 	w, err := engine.NewWorker(k.Client, k.reg, config)
 	require.NoError(k.t, err)
-	k.eventually(func() bool { // a busy machine may take longer than the statements of a hasty kit, and a pool may still have a connection to a standby
+	k.eventually(func() bool { // a busy machine may exceed a short statement timeout, and a pool may still have a connection to a standby
 		err = w.Start(k.t.Context())
 		return !store.IsStatementCancelled(err) && !store.IsReadOnly(err)
 	}, "it does not start")
@@ -43,8 +43,8 @@ func (k *fixture) state(id tree.ID) tree.State {
 	return row.State
 }
 
-// isQuiet asserts that nothing of any worker is left in the database or the pool.
-func (k *fixture) isQuiet() {
+// requireNoWorkersOrClaims asserts that nothing of any worker is left in the database or the pool.
+func (k *fixture) requireNoWorkersOrClaims() {
 	k.t.Helper()
 	require.Zero(k.t, one[int](k, `SELECT count(*) FROM coppice.workers`), "workers are registered")
 	require.Zero(k.t, one[int](k, `SELECT count(*) FROM coppice.jobs WHERE state = 'running'`), "jobs are running")
@@ -54,10 +54,10 @@ func (k *fixture) isQuiet() {
 func TestStopLetsHandlersFinishWithinTheGracePeriod(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	started, goOn := make(chan struct{}, 2), make(chan struct{})
+	started, resume := make(chan struct{}, 2), make(chan struct{})
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
 		started <- struct{}{}
-		<-goOn
+		<-resume
 		return "done", ctx.Err()
 	})
 	w := k.begin(engine.WorkerConfig{Grace: time.Hour})
@@ -65,15 +65,15 @@ func TestStopLetsHandlersFinishWithinTheGracePeriod(t *testing.T) {
 	receive(t, started)
 	stopped := make(chan error, 1)
 	go func() { stopped <- w.Stop(context.Background()) }()
-	late := k.insert(tree.New(task{1})).ID // claimed before Stop took hold, or not at all
-	close(goOn)
+	late := k.insert(tree.New(task{1})).ID // claimed before Stop took effect, or not at all
+	close(resume)
 	require.NoError(t, receive(t, stopped))
 	require.Equal(t, `"done"`, string(k.await(id, tree.Completed).Result))
 	require.Contains(t, []tree.State{tree.Ready, tree.Completed}, k.state(late))
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 }
 
-func TestStopInterruptsHandlersAfterTheGracePeriodAtNoCost(t *testing.T) {
+func TestStopInterruptsHandlersAfterTheGracePeriodWithoutUsingAnAttempt(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, grace := range map[string]time.Duration{"some": 20 * time.Millisecond, "none": -1} {
@@ -95,12 +95,12 @@ func TestStopInterruptsHandlersAfterTheGracePeriodAtNoCost(t *testing.T) {
 			row := k.await(id, tree.Ready)
 			require.Zero(t, row.Attempt)
 			require.Empty(t, k.failures(id))
-			k.isQuiet()
+			k.requireNoWorkersOrClaims()
 		})
 	}
 }
 
-func TestWhatAnInterruptedHandlerSaysCounts(t *testing.T) {
+func TestInterruptedHandlersResultOrDecisionIsRecorded(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -131,21 +131,22 @@ func TestWhatAnInterruptedHandlerSaysCounts(t *testing.T) {
 	}
 }
 
-func TestStopGivesBackWhatHasNotStarted(t *testing.T) {
+func TestStopReleasesUnstartedJobs(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	const jobs = 500
-	blocked, goOn := make(chan struct{}), make(chan struct{})
+	blocked, resume := make(chan struct{}), make(chan struct{})
 	isBlocked := false // one slot: one handler at a time
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
-		// How much is fetched ahead goes by how long jobs took, so on a busy machine any job may be the last of its batch.
+		// Prefetching depends on how long jobs took, so on a busy machine any job may be the last of its batch.
 		if isBlocked || job.Args.N%10 != 0 {
 			return nil, nil
 		}
-		err := k.db.Pool.QueryRow(ctx, `SELECT EXISTS (SELECT FROM coppice.jobs WHERE state = 'running' AND id > $1)`, int64(job.ID)).Scan(&isBlocked)
+		err := k.db.Pool.QueryRow(ctx, `SELECT EXISTS (SELECT FROM coppice.jobs WHERE state = 'running' AND id > $1)`,
+			int64(job.ID)).Scan(&isBlocked)
 		if isBlocked {
 			close(blocked)
-			<-goOn
+			<-resume
 		}
 		return nil, err
 	})
@@ -160,7 +161,7 @@ func TestStopGivesBackWhatHasNotStarted(t *testing.T) {
 		"it is kept while all slots are busy")
 	k.eventually(func() bool {
 		select {
-		case goOn <- struct{}{}:
+		case resume <- struct{}{}:
 			return true
 		default:
 			return false
@@ -170,19 +171,19 @@ func TestStopGivesBackWhatHasNotStarted(t *testing.T) {
 	done := one[int](k, `SELECT count(*) FROM coppice.history`)
 	require.Less(t, done, jobs)
 	require.Equal(t, jobs-done, one[int](k, `SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND attempt = 0`))
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 	rest := k.begin(engine.WorkerConfig{})
 	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.history`) == jobs }, "all run in the end")
 	require.NoError(t, rest.Stop(t.Context()))
 }
 
-func TestStopSaysWhichHandlersDoNotHeedTheirContext(t *testing.T) {
+func TestStopReportsHandlersThatIgnoreCancellation(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	started, goOn := make(chan struct{}, 2), make(chan struct{})
+	started, resume := make(chan struct{}, 2), make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		started <- struct{}{}
-		<-goOn
+		<-resume
 		return "late", nil
 	})
 	w := k.begin(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond})
@@ -203,16 +204,16 @@ func TestStopSaysWhichHandlersDoNotHeedTheirContext(t *testing.T) {
 	before := one[time.Time](k, `SELECT now()`)
 	k.eventually(func() bool { return one[bool](k, `SELECT stopping AND beat_at > $1 FROM coppice.workers`, before) },
 		"the lease is not renewed while handlers run")
-	close(goOn)
+	close(resume)
 	receive(t, w.Done())
 	require.NoError(t, w.Stop(ended), "it has stopped")
 	for _, id := range ids {
 		require.Equal(t, `"late"`, string(k.await(id, tree.Completed).Result), "the outcome counts")
 	}
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 }
 
-// TestStopWaitsForNoStartThatIsBeingRecorded has the server take for ever to record that a job on its last attempt begins.
+// TestStopWaitsForNoStartThatIsBeingRecorded makes the server hang while it records the start of a job's last attempt.
 func TestStopWaitsForNoStartThatIsBeingRecorded(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
@@ -229,12 +230,13 @@ func TestStopWaitsForNoStartThatIsBeingRecorded(t *testing.T) {
 	defer cancel()
 	require.NoError(t, w.Stop(ctx))
 	require.Equal(t, tree.Ready, k.state(id))
-	k.isQuiet()
+	k.requireNoWorkersOrClaims()
 	k.exec(`DROP FUNCTION coppice.hang CASCADE`)
 }
 
-// TestStopWaitsForNoStartThatNobodyWaitsForAnyMore has the database be away for longer than the lease, so that the job has left its slot.
-func TestStopWaitsForNoStartThatNobodyWaitsForAnyMore(t *testing.T) {
+// TestStopDoesNotWaitForAnAbandonedStart keeps the database unavailable for longer than the lease, so that the job has
+// left its slot.
+func TestStopDoesNotWaitForAnAbandonedStart(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -246,7 +248,7 @@ func TestStopWaitsForNoStartThatNobodyWaitsForAnyMore(t *testing.T) {
 	k.insert(tree.New(task{}, tree.MaxAttempts(1)))
 	k.eventually(func() bool { return w.Health().Running == 1 }, "no start is recorded")
 	k.exec(`ALTER SCHEMA coppice RENAME TO away`)
-	k.eventually(func() bool { return w.Health().Running == 0 }, "it waits on without a lease")
+	k.eventually(func() bool { return w.Health().Running == 0 }, "the job still waits without a lease")
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	require.NoError(t, w.Stop(ctx))
@@ -255,8 +257,8 @@ func TestStopWaitsForNoStartThatNobodyWaitsForAnyMore(t *testing.T) {
 	k.exec(`DROP FUNCTION coppice.hang CASCADE`)
 }
 
-// TestADeployLoopBurnsNoAttempts starts and stops workers under load, at random moments of their work.
-func TestADeployLoopBurnsNoAttempts(t *testing.T) {
+// TestRepeatedDeploysUseNoAttempts starts and stops workers under load, at random moments of their work.
+func TestRepeatedDeploysUseNoAttempts(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -265,7 +267,7 @@ func TestADeployLoopBurnsNoAttempts(t *testing.T) {
 		if job.Args.N%10 != 0 {
 			return job.Args.N, nil
 		}
-		select { // heeds its context, as it should
+		select { // honors its context
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-time.After(time.Duration(job.Args.N%7) * time.Millisecond):
@@ -289,7 +291,7 @@ func TestADeployLoopBurnsNoAttempts(t *testing.T) {
 			}, "nothing is claimed")
 		}
 		require.NoError(t, w.Stop(t.Context()))
-		k.isQuiet()
+		k.requireNoWorkersOrClaims()
 		require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.jobs WHERE attempt > 0`), "cycle %d", i)
 	}
 	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.job_errors`))
@@ -300,7 +302,7 @@ func TestADeployLoopBurnsNoAttempts(t *testing.T) {
 	require.Equal(t, 1, one[int](k, `SELECT max(attempt) FROM coppice.history`))
 }
 
-func TestAParentDoesNotRunForAnInterruptedChild(t *testing.T) {
+func TestParentDoesNotRunForAnInterruptedChild(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := make(chan struct{}, 2)
@@ -322,8 +324,9 @@ func TestAParentDoesNotRunForAnInterruptedChild(t *testing.T) {
 	require.NoError(t, again.Stop(t.Context()))
 }
 
-// TestAWorkerThatStopsLeavesNoWakeUpUnsent has a program end, and its pool with it, as soon as its worker has stopped. Others never poll.
-func TestAWorkerThatStopsLeavesNoWakeUpUnsent(t *testing.T) {
+// TestStopSendsPendingWakeUps closes the pool as soon as the worker has stopped, like a program that exits. The other
+// worker never polls.
+func TestStopSendsPendingWakeUps(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -340,10 +343,10 @@ func TestAWorkerThatStopsLeavesNoWakeUpUnsent(t *testing.T) {
 		client, err := engine.NewClient(pool, engine.ClientConfig{})
 		require.NoError(t, err)
 		reg := engine.NewRegistry()
-		started, goOn := make(chan struct{}), make(chan struct{})
+		started, resume := make(chan struct{}), make(chan struct{})
 		engine.MustWork(reg, func(context.Context, *engine.Job[task]) (any, error) {
 			close(started)
-			<-goOn
+			<-resume
 			client.Wake("another queue") // the next wake-up is not sent at once
 			return nil, nil
 		})
@@ -352,15 +355,15 @@ func TestAWorkerThatStopsLeavesNoWakeUpUnsent(t *testing.T) {
 		require.NoError(t, w.Start(t.Context()))
 		k.insert(tree.New(roll{}).Add(tree.New(task{}, tree.Queue("q"))))
 		receive(t, started)
-		close(goOn)
+		close(resume)
 		require.NoError(t, w.Stop(t.Context()))
 		pool.Close()
 		receive(t, done)
 	}
 }
 
-// TestStopAndWaitSayAtOnceThatThePoolWasClosed has a program that closes its pool first, and stops its worker then.
-func TestStopAndWaitSayAtOnceThatThePoolWasClosed(t *testing.T) {
+// TestStopAndWaitReportAClosedPoolAtOnce closes the pool before it stops the worker.
+func TestStopAndWaitReportAClosedPoolAtOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, outcome := range map[string]error{"a result": nil, "a fan-out": engine.FanOut(tree.New(task{}))} {
@@ -372,10 +375,10 @@ func TestStopAndWaitSayAtOnceThatThePoolWasClosed(t *testing.T) {
 			k := newFixtureOn(t, db, db.Pool)
 			client, err := engine.NewClient(pool, engine.ClientConfig{})
 			require.NoError(t, err)
-			started, goOn := make(chan struct{}), make(chan struct{})
+			started, resume := make(chan struct{}), make(chan struct{})
 			k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 				close(started)
-				<-goOn
+				<-resume
 				return nil, outcome
 			})
 			w, err := engine.NewWorker(client, k.reg, engine.WorkerConfig{Lease: time.Hour})
@@ -384,7 +387,7 @@ func TestStopAndWaitSayAtOnceThatThePoolWasClosed(t *testing.T) {
 			id := k.insert(tree.New(task{})).ID
 			receive(t, started)
 			pool.Close()
-			close(goOn)
+			close(resume)
 			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
 			require.ErrorIs(t, w.Stop(ctx), engine.ErrUnrecorded)
@@ -394,42 +397,43 @@ func TestStopAndWaitSayAtOnceThatThePoolWasClosed(t *testing.T) {
 	}
 }
 
-func TestStopGivesUpOnADatabaseThatIsAwayForLongerThanTheLease(t *testing.T) {
+func TestStopGivesUpOnADatabaseThatIsDownForALease(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	started, goOn := make(chan struct{}), make(chan struct{})
+	started, resume := make(chan struct{}), make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		close(started)
-		<-goOn
+		<-resume
 		return nil, nil
 	})
 	w := k.begin(engine.WorkerConfig{Lease: time.Second})
 	id := k.insert(tree.New(task{})).ID
 	receive(t, started)
 	k.exec(`ALTER SCHEMA coppice RENAME TO away`)
-	close(goOn)
+	close(resume)
 	require.ErrorIs(t, w.Stop(t.Context()), engine.ErrUnrecorded)
 	receive(t, w.Done())
-	require.ErrorIs(t, w.Stop(t.Context()), engine.ErrUnrecorded, "it does not forget")
+	require.ErrorIs(t, w.Stop(t.Context()), engine.ErrUnrecorded, "a second Stop returns the same error")
 	k.exec(`ALTER SCHEMA away RENAME TO coppice`)
 	row := k.await(id, tree.Running)
 	require.Equal(t, row.WorkerID, one[tree.WorkerID](k, `SELECT id FROM coppice.workers WHERE expires_at < now()`),
-		"it is left to whoever takes back the jobs of ended leases")
+		"the job is left to a reaper")
 }
 
-// TestStopGivesUpOnALargeFanOutWhereNobodyAnswers has one that is given a minute for each try. Locks stand for the network.
-func TestStopGivesUpOnALargeFanOutWhereNobodyAnswers(t *testing.T) {
+// TestStopAbandonsALargeFanOutThatGetsNoResponse uses a fan-out with a timeout of a minute per try. Locks simulate a
+// dead network.
+func TestStopAbandonsALargeFanOutThatGetsNoResponse(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	started, goOn := make(chan struct{}), make(chan struct{})
+	started, resume := make(chan struct{}), make(chan struct{})
 	nodes := make([]*tree.Node, 60_000)
 	for i := range nodes {
 		nodes[i] = tree.New(task{i})
 	}
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
 		close(started)
-		<-goOn
+		<-resume
 		return nil, engine.FanOut(nodes...)
 	})
 	w := k.begin(engine.WorkerConfig{Lease: 5 * time.Second, Grace: -1})
@@ -440,15 +444,15 @@ func TestStopGivesUpOnALargeFanOutWhereNobodyAnswers(t *testing.T) {
 	defer func() { _ = tx.Rollback(context.Background()) }()
 	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.jobs, coppice.workers WHERE jobs.id = $1 FOR UPDATE`, int64(id))
 	require.NoError(t, err)
-	close(goOn)
+	close(resume)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	require.ErrorIs(t, w.Stop(ctx), engine.ErrUnrecorded)
 }
 
-// TestStopGivesUpOnAHandlerThatSavesItsProgressWhereNobodyAnswers has the handler do so beyond its context, as it must at the end. A lock stands for a network
-// that has gone dark for good.
-func TestStopGivesUpOnAHandlerThatSavesItsProgressWhereNobodyAnswers(t *testing.T) {
+// TestStopAbandonsAProgressUpdateThatGetsNoResponse has the handler save its progress after its context has ended. A
+// lock simulates a dead network.
+func TestStopAbandonsAProgressUpdateThatGetsNoResponse(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)

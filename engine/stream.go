@@ -194,7 +194,9 @@ func (c *Client) sealStream(ctx context.Context, out Streamed, err error) (Strea
 }
 
 // stream adds children and keeps extending the parent's seal deadline by sealBy, which is 0 if the parent is not open.
-func (c *Client) stream(ctx context.Context, parent tree.ID, sealBy time.Duration, children iter.Seq2[*tree.Node, error]) (Streamed, error) {
+func (c *Client) stream(
+	ctx context.Context, parent tree.ID, sealBy time.Duration, children iter.Seq2[*tree.Node, error],
+) (Streamed, error) {
 	out := Streamed{ID: parent}
 	if children == nil {
 		return out, &StreamError{out, errNoChildren}

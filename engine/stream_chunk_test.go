@@ -10,7 +10,6 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -19,13 +18,13 @@ type parcel struct{ Fill string }
 
 func (parcel) Kind() string { return "task" }
 
-// TestAStreamsChunksAreBoundedInNumberAndBytesAndJobs streams many small children, and then large ones and ones with many
-// below them, when the chunks have become long.
-func TestAStreamsChunksAreBoundedInNumberAndBytesAndJobs(t *testing.T) {
+// TestStreamChunksAreBoundedInChildrenBytesAndJobs streams many small children and then, when the chunks have grown,
+// large ones and ones with many descendants.
+func TestStreamChunksAreBoundedInChildrenBytesAndJobs(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	idle := tree.Queue("nobody")
+	idle := tree.Queue("unserved")
 	large := strings.Repeat("x", 700_000)
 	got, err := k.Stream(t.Context(), tree.New(roll{}), func(yield func(*tree.Node, error) bool) {
 		for i := range 9_000 {
@@ -50,19 +49,19 @@ func TestAStreamsChunksAreBoundedInNumberAndBytesAndJobs(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Equal(t, 9_025, got.Made)
-	// What one transaction made has one xmin.
-	most := func(what string) int {
+	// The rows of one transaction have the same xmin.
+	largest := func(what string) int {
 		return one[int](k, `SELECT max(n) FROM (SELECT `+what+` AS n FROM coppice.jobs WHERE parent_id IS NOT NULL GROUP BY xmin::text) c`)
 	}
-	require.Equal(t, 2_000, most(`count(*) FILTER (WHERE parent_id = root_id)`))
-	require.Less(t, most(`sum(length(args::text))`), 4<<20+len(large)+100)
-	require.Less(t, most(`count(*)`), 10_000+4_001)
-	_, err = k.Cancel(t.Context(), got.ID, store.ScopeTree, me())
+	require.Equal(t, 2_000, largest(`count(*) FILTER (WHERE parent_id = root_id)`))
+	require.Less(t, largest(`sum(length(args::text))`), 4<<20+len(large)+100)
+	require.Less(t, largest(`count(*)`), 10_000+4_001)
+	_, err = k.Cancel(t.Context(), got.ID, engine.ScopeTree, me())
 	require.NoError(t, err)
 }
 
-// TestASlowStreamsChildrenDoNotWaitForOthersToFillTheirChunk yields a child now and then until the first has run.
-func TestASlowStreamsChildrenDoNotWaitForOthersToFillTheirChunk(t *testing.T) {
+// TestSlowStreamDoesNotWaitForAFullChunk yields a child now and then until the first has run.
+func TestSlowStreamDoesNotWaitForAFullChunk(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -86,18 +85,20 @@ func TestASlowStreamsChildrenDoNotWaitForOthersToFillTheirChunk(t *testing.T) {
 	require.Equal(t, n, k.await(got.ID, tree.Completed).Completed)
 }
 
-// TestAStreamMayTakeLongerThanItsParentHasToBeSealed: whoever streams learns of the parent when it is over, and could not keep it open.
-func TestAStreamMayTakeLongerThanItsParentHasToBeSealed(t *testing.T) {
+// TestStreamExtendsItsParentsSealDeadline matters because the caller learns the parent's id only at the end, and so
+// cannot keep it open.
+func TestStreamExtendsItsParentsSealDeadline(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	left := func() float64 {
 		return one[float64](k, `SELECT extract(epoch FROM seal_by - now())::float8 FROM coppice.jobs WHERE parent_id IS NULL`)
 	}
-	_, err := k.Stream(t.Context(), tree.New(roll{}, tree.Queue("nobody"), tree.Open(time.Hour)), func(yield func(*tree.Node, error) bool) {
+	_, err := k.Stream(t.Context(), tree.New(roll{}, tree.Queue("unserved"),
+		tree.Open(time.Hour)), func(yield func(*tree.Node, error) bool) {
 		k.exec(`UPDATE coppice.jobs SET seal_by = now()`)
 		for range 2 * 100 {
-			if !yield(tree.New(task{}, tree.Queue("nobody")), nil) {
+			if !yield(tree.New(task{}, tree.Queue("unserved")), nil) {
 				return
 			}
 		}
@@ -108,16 +109,16 @@ func TestAStreamMayTakeLongerThanItsParentHasToBeSealed(t *testing.T) {
 	k.exec(`DELETE FROM coppice.jobs`)
 	slow := func(yield func(*tree.Node, error) bool) {
 		require.Positive(t, left())
-		if !yield(tree.New(task{}, tree.Queue("nobody")), nil) {
+		if !yield(tree.New(task{}, tree.Queue("unserved")), nil) {
 			return
 		}
 		<-time.After(600 * time.Millisecond) // more than a tenth of its time, and less than a chunk waits for
 		k.exec(`UPDATE coppice.jobs SET seal_by = now()`)
-		if yield(tree.New(task{}, tree.Queue("nobody")), nil) {
-			require.Positive(t, left(), "each child says that the stream lives, whenever its chunk goes")
+		if yield(tree.New(task{}, tree.Queue("unserved")), nil) {
+			require.Positive(t, left(), "each child extends the deadline, even if its chunk is not written yet")
 		}
 	}
-	parent := tree.New(roll{}, tree.Queue("nobody"), tree.Open(5*time.Second))
+	parent := tree.New(roll{}, tree.Queue("unserved"), tree.Open(5*time.Second))
 	_, err = k.Stream(t.Context(), parent, slow)
 	require.NoError(t, err)
 
@@ -128,13 +129,14 @@ func TestAStreamMayTakeLongerThanItsParentHasToBeSealed(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestAStreamThatIsContinuedOftenIsGivenUpWithinADayOfItsEnd has one go on for a week, and another whose parent may stay open for longer than a day.
-func TestAStreamThatIsContinuedOftenIsGivenUpWithinADayOfItsEnd(t *testing.T) {
+// TestContinuedStreamExtendsTheSealDeadlineByAtMostADay continues one stream after a week, and another whose parent may
+// stay open for longer than a day.
+func TestContinuedStreamExtendsTheSealDeadlineByAtMostADay(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	const day = 24 * time.Hour
 	for open, age := range map[time.Duration]string{time.Hour: "7 days", 7 * day: "0"} {
-		id := k.insert(tree.New(roll{}, tree.Queue("nobody"), tree.Open(open))).ID
+		id := k.insert(tree.New(roll{}, tree.Queue("unserved"), tree.Open(open))).ID
 		k.exec(`UPDATE coppice.jobs SET created_at = created_at - $2::interval WHERE id = $1`, int64(id), age)
 		for range 3 {
 			_, err := k.ContinueStream(t.Context(), id, tasks(0, errBoom))
@@ -145,7 +147,7 @@ func TestAStreamThatIsContinuedOftenIsGivenUpWithinADayOfItsEnd(t *testing.T) {
 	}
 }
 
-func TestAStreamDoesNotReplaceTheJobThatHoldsItsParentsKey(t *testing.T) {
+func TestStreamDoesNotReplaceTheJobThatHoldsItsParentsKey(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	held := k.insert(tree.New(task{1}, tree.Dedup("k")))

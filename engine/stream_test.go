@@ -14,7 +14,6 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,7 +31,7 @@ func tasks(n int, err error) iter.Seq2[*tree.Node, error] {
 	}
 }
 
-func TestAStreamsChildrenRunWhileItGoesOn(t *testing.T) {
+func TestStreamedChildrenRunBeforeTheStreamEnds(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -70,7 +69,7 @@ func TestAStreamsChildrenRunWhileItGoesOn(t *testing.T) {
 	require.JSONEq(t, fmt.Sprint(n*(n-1)/2), string(row.Result))
 }
 
-func TestAStreamThatStopsIsContinuedWithoutDuplicates(t *testing.T) {
+func TestStreamThatStopsIsContinuedWithoutDuplicates(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -108,8 +107,9 @@ func TestAStreamThatStopsIsContinuedWithoutDuplicates(t *testing.T) {
 	require.Equal(t, tree.Completed, closed.State)
 }
 
-// TestAStreamIsContinuedThoughSomeOfItsChildrenHaveDied has a producer that ends half-way, and children that die until it is back.
-func TestAStreamIsContinuedThoughSomeOfItsChildrenHaveDied(t *testing.T) {
+// TestStreamContinuesAlthoughSomeChildrenHaveDied has a producer that stops halfway, and children that die before it
+// resumes.
+func TestStreamContinuesAlthoughSomeChildrenHaveDied(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -125,15 +125,15 @@ func TestAStreamIsContinuedThoughSomeOfItsChildrenHaveDied(t *testing.T) {
 	k.work(engine.WorkerConfig{})
 	out, err := k.Stream(t.Context(), tree.New(roll{}, tree.OnDead(tree.Proceed)), tasks(300, errBoom))
 	require.ErrorIs(t, err, errBoom)
-	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.dead_jobs`) == out.Made/100 }, "nobody died")
+	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.dead_jobs`) == out.Made/100 }, "no child died")
 	again, err := k.ContinueStream(t.Context(), out.ID, tasks(400, nil))
 	require.NoError(t, err)
 	require.Equal(t, engine.Streamed{ID: out.ID, Made: 400 - out.Made, Found: out.Made - out.Made/100, Dead: out.Made / 100}, again)
 	require.JSONEq(t, `[396, 4]`, string(k.await(out.ID, tree.Completed).Result))
 }
 
-// TestAStreamThatStoppedSaysHowFarItCame for who goes on there, without child keys.
-func TestAStreamThatStoppedSaysHowFarItCame(t *testing.T) {
+// TestStoppedStreamReportsItsProgress lets a caller without child keys resume at the right place.
+func TestStoppedStreamReportsItsProgress(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.insert(tree.New(task{}, tree.Dedup("7")))
@@ -149,15 +149,15 @@ func TestAStreamThatStoppedSaysHowFarItCame(t *testing.T) {
 	require.Equal(t, engine.Streamed{ID: out.ID, Made: 99, Skipped: 1}, out)
 }
 
-// TestAStreamMayBringAChildTwice has pages that name each other: whether the same key comes again at once or a thousand children later
-// makes no difference.
-func TestAStreamMayBringAChildTwice(t *testing.T) {
+// TestStreamMayRepeatAChildKey simulates pages that link to each other: a key may repeat within a chunk or in a later
+// one.
+func TestStreamMayRepeatAChildKey(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	got, err := k.Stream(t.Context(), tree.New(roll{}, tree.Queue("nobody")), func(yield func(*tree.Node, error) bool) {
+	got, err := k.Stream(t.Context(), tree.New(roll{}, tree.Queue("unserved")), func(yield func(*tree.Node, error) bool) {
 		for _, n := range []int{0, 0, 1, 0} {
 			for i := range 200 {
-				if !yield(tree.New(task{}, tree.Key(fmt.Sprint(n*100+i/2)), tree.Queue("nobody")), nil) {
+				if !yield(tree.New(task{}, tree.Key(fmt.Sprint(n*100+i/2)), tree.Queue("unserved")), nil) {
 					return
 				}
 			}
@@ -168,11 +168,11 @@ func TestAStreamMayBringAChildTwice(t *testing.T) {
 	require.Equal(t, 200, one[int](k, `SELECT pending FROM coppice.jobs WHERE id = $1`, int64(got.ID)))
 }
 
-// TestAStreamMayBringADedupKeyTwice likewise: a job of the same chunk holds it like one of an earlier chunk.
-func TestAStreamMayBringADedupKeyTwice(t *testing.T) {
+// TestStreamMayRepeatADedupKey checks that a holder in the same chunk counts like one in an earlier chunk.
+func TestStreamMayRepeatADedupKey(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	idle := tree.Queue("nobody")
+	idle := tree.Queue("unserved")
 	got, err := k.Stream(t.Context(), tree.New(roll{}, idle), func(yield func(*tree.Node, error) bool) {
 		for _, n := range []int{0, 0, 1, 0} {
 			for i := range 200 {
@@ -197,7 +197,7 @@ func TestAStreamMayBringADedupKeyTwice(t *testing.T) {
 	require.Equal(t, 1, got.Made, "the one that holds the key")
 }
 
-func TestAStreamWithoutAnIteratorIsRefusedBeforeAnythingIsWritten(t *testing.T) {
+func TestStreamWithoutAnIteratorIsRejectedBeforeAnythingIsWritten(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	_, err := k.Stream(t.Context(), tree.New(roll{}), nil)
@@ -210,14 +210,14 @@ func TestAStreamWithoutAnIteratorIsRefusedBeforeAnythingIsWritten(t *testing.T) 
 	require.NotContains(t, err.Error(), "continue it")
 }
 
-func TestAStreamIsCancelledLikeAnyTree(t *testing.T) {
+func TestStreamIsCancelledLikeAnyTree(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	n := 0
 	_, err := k.Stream(t.Context(), tree.New(roll{}), func(yield func(*tree.Node, error) bool) {
-		for yield(tree.New(task{n}, tree.Queue("nobody")), nil) {
+		for yield(tree.New(task{n}, tree.Queue("unserved")), nil) {
 			if n++; n == 250 {
-				_, err := k.Cancel(t.Context(), tree.ID(one[int64](k, `SELECT min(id) FROM coppice.jobs`)), store.ScopeTree, me())
+				_, err := k.Cancel(t.Context(), tree.ID(one[int64](k, `SELECT min(id) FROM coppice.jobs`)), engine.ScopeTree, me())
 				require.NoError(t, err)
 			}
 		}
@@ -228,7 +228,7 @@ func TestAStreamIsCancelledLikeAnyTree(t *testing.T) {
 	require.Zero(t, one[int](k, `SELECT count(*) FROM coppice.jobs`))
 }
 
-func TestAStreamsMemoryDoesNotGrowWithItsLength(t *testing.T) {
+func TestStreamsMemoryDoesNotGrowWithItsLength(t *testing.T) {
 	testspeed.Slow(t)
 	k := newFixture(t) // not in parallel: it measures
 	heap := func() uint64 {
@@ -237,11 +237,11 @@ func TestAStreamsMemoryDoesNotGrowWithItsLength(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return m.HeapAlloc
 	}
-	before, most, n := heap(), uint64(0), 0
+	before, peak, n := heap(), uint64(0), 0
 	got, err := k.Stream(t.Context(), tree.New(roll{}), func(yield func(*tree.Node, error) bool) {
 		for n < 50_000 {
 			if n++; n%10_000 == 0 {
-				most = max(most, heap())
+				peak = max(peak, heap())
 			}
 			if !yield(tree.New(task{n}), nil) {
 				return
@@ -250,8 +250,8 @@ func TestAStreamsMemoryDoesNotGrowWithItsLength(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Equal(t, 50_000, got.Made)
-	require.Less(t, int64(most)-int64(before), int64(16<<20), "bytes in use beside what there was")
-	_, err = k.Cancel(t.Context(), got.ID, store.ScopeTree, me())
+	require.Less(t, int64(peak)-int64(before), int64(16<<20), "growth of the heap in bytes")
+	_, err = k.Cancel(t.Context(), got.ID, engine.ScopeTree, me())
 	require.NoError(t, err)
 }
 
@@ -283,7 +283,7 @@ func TestAMillionChildrenAreStreamedRunAndRolledUp(t *testing.T) {
 	require.Equal(t, n*(n-1)/2, sum)
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	t.Logf("a tree of %d children: streamed in %v, rolled up after %v; the program, worker and all, took %d MiB of memory at most",
+	t.Logf("a tree of %d children: streamed in %v, rolled up after %v; the program, worker included, took at most %d MiB",
 		n, streamed.Round(time.Second), time.Since(begun).Round(time.Second), m.Sys>>20)
 	require.Less(t, m.Sys, uint64(128<<20))
 }

@@ -36,13 +36,13 @@ func TestChildrenAddedAndAJobSealedInACallersTransactionRunAfterItsCommit(t *tes
 		require.NoError(t, err)
 		require.Equal(t, engine.Streamed{ID: id, Found: 1, IDs: got.IDs[1:]}, again)
 		require.NoError(t, i.Seal(t.Context(), id))
-		var not *engine.NotOpenError
+		var notOpen *engine.NotOpenError
 		_, err = i.AddChildren(t.Context(), id, tree.New(task{3}))
-		require.ErrorAs(t, err, &not)
+		require.ErrorAs(t, err, &notOpen)
 	}
 	require.NoError(t, pgx.BeginFunc(t.Context(), k.db.Pool, func(tx pgx.Tx) error {
 		fill(k.InTx(tx), mine)
-		require.Equal(t, 2, k.jobs(), "nobody sees them before the commit")
+		require.Equal(t, 2, k.jobs(), "they are invisible before the commit")
 		return nil
 	}))
 	fill(k.InSQLTx(std), other)
@@ -60,7 +60,9 @@ func TestWithoutATransactionNothingIsAddedOrSealed(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	id := k.insert(tree.New(roll{}, tree.Open(time.Hour))).ID
-	for name, i := range map[string]engine.Inserter{"no client": {}, "no transaction": k.InTx(nil), "no transaction of database/sql": k.InSQLTx(nil)} {
+	for name, i := range map[string]engine.Inserter{
+		"no client": {}, "no transaction": k.InTx(nil), "no transaction of database/sql": k.InSQLTx(nil),
+	} {
 		_, err := i.AddChildren(t.Context(), id, tree.New(task{}))
 		require.ErrorContains(t, err, ": the ", name)
 		require.ErrorContains(t, i.Seal(t.Context(), id), ": the ", name)
@@ -69,7 +71,7 @@ func TestWithoutATransactionNothingIsAddedOrSealed(t *testing.T) {
 	require.False(t, k.await(id, tree.Waiting).Sealed)
 }
 
-func TestAProducerKeepsItsJobOpen(t *testing.T) {
+func TestProducerKeepsItsJobOpen(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	id := k.insert(tree.New(roll{}, tree.Open(time.Minute))).ID
@@ -77,9 +79,9 @@ func TestAProducerKeepsItsJobOpen(t *testing.T) {
 	require.True(t, one[bool](k, `SELECT seal_by > now() + interval '50 minutes' FROM coppice.jobs WHERE id = $1`, int64(id)))
 	require.ErrorContains(t, k.KeepOpen(t.Context(), id, 0), "must be more than 0")
 	require.NoError(t, k.Seal(t.Context(), id))
-	var not *engine.NotOpenError
-	require.ErrorAs(t, k.KeepOpen(t.Context(), id, time.Hour), &not)
-	require.True(t, not.Sealed)
-	require.ErrorAs(t, k.KeepOpen(t.Context(), 1_000_000, time.Hour), &not)
-	require.Empty(t, not.State)
+	var notOpen *engine.NotOpenError
+	require.ErrorAs(t, k.KeepOpen(t.Context(), id, time.Hour), &notOpen)
+	require.True(t, notOpen.Sealed)
+	require.ErrorAs(t, k.KeepOpen(t.Context(), 1_000_000, time.Hour), &notOpen)
+	require.Empty(t, notOpen.State)
 }

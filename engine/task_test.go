@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// task is the job of tests that care about outcomes: its handler is the test's own, and N tells one from another.
+// task is the job of tests that care about outcomes. Each test registers its own handler, and N distinguishes the jobs.
 type task struct {
 	N int `json:"n"`
 }
@@ -38,7 +38,9 @@ func (k *fixture) onTask(f func(ctx context.Context, job *engine.Job[task]) (any
 }
 
 // onRoll registers f for finalizers of kind roll.
-func (k *fixture) onRoll(f func(ctx context.Context, job *engine.Job[roll], kids *engine.Children) (any, error), options ...engine.HandlerOption) {
+func (k *fixture) onRoll(
+	f func(ctx context.Context, job *engine.Job[roll], kids *engine.Children) (any, error), options ...engine.HandlerOption,
+) {
 	k.t.Helper()
 	require.NoError(k.t, engine.Finalize(k.reg, f, options...))
 }
@@ -76,7 +78,7 @@ func one[T any](k *fixture, sql string, args ...any) (v T) {
 	return v
 }
 
-// eventually polls until the condition holds. Use it for what has no signal of its own.
+// eventually polls until the condition holds. Use it when there is no signal to wait for.
 func (k *fixture) eventually(holds func() bool, message string, a ...any) {
 	k.t.Helper()
 	require.Eventually(k.t, testdb.Paced(holds), testTimeout, 5*time.Millisecond, append([]any{message}, a...)...)

@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestTheJobsTimeoutEndsItsContextWithACauseOfItsOwn(t *testing.T) {
+func TestJobTimeoutEndsTheContextWithErrTimeout(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	causes := make(chan error, 2)
@@ -33,7 +33,7 @@ func TestTheJobsTimeoutEndsItsContextWithACauseOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestATimeoutIsTakenFromTheNearestThatSetsOne(t *testing.T) {
+func TestTimeoutPrecedenceIsJobThenHandlerThenWorker(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const job, registration, worker, none = 1 * time.Hour, 2 * time.Hour, 3 * time.Hour, tree.NoTimeout
@@ -70,7 +70,7 @@ func TestATimeoutIsTakenFromTheNearestThatSetsOne(t *testing.T) {
 	}
 }
 
-func TestAHandlerThatSucceedsInSpiteOfItsTimeoutHasSucceeded(t *testing.T) {
+func TestSuccessAfterTheTimeoutIsRecorded(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
@@ -82,7 +82,7 @@ func TestAHandlerThatSucceedsInSpiteOfItsTimeoutHasSucceeded(t *testing.T) {
 	require.Equal(t, `"late"`, string(row.Result))
 }
 
-func TestAControlErrorCountsAlsoAfterTheTimeout(t *testing.T) {
+func TestControlErrorAfterTheTimeoutIsRecorded(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(ctx context.Context, _ *engine.Job[task]) (any, error) {
@@ -95,7 +95,7 @@ func TestAControlErrorCountsAlsoAfterTheTimeout(t *testing.T) {
 	require.Equal(t, tree.OutcomeError, k.failures(row.ID)[0].Outcome)
 }
 
-func TestAFinalizersTimeoutIsItsOwn(t *testing.T) {
+func TestFinalizerHasItsOwnTimeout(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })

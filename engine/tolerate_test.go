@@ -12,9 +12,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAFinalizerRunsWithAsManyDeadChildrenAsItTolerates runs parents of ten children, of which some die, under every
+// TestFinalizerRunsWithAsManyDeadChildrenAsItTolerates runs parents of ten children, of which some die, under every
 // tolerance around that number.
-func TestAFinalizerRunsWithAsManyDeadChildrenAsItTolerates(t *testing.T) {
+func TestFinalizerRunsWithAsManyDeadChildrenAsItTolerates(t *testing.T) {
 	t.Parallel()
 	const children = 10
 	k := newFixture(t)
@@ -44,7 +44,7 @@ func TestAFinalizerRunsWithAsManyDeadChildrenAsItTolerates(t *testing.T) {
 		runs bool
 	}
 	var samples []sample
-	plant := func(name string, dead int, runs bool, options ...tree.Option) {
+	add := func(name string, dead int, runs bool, options ...tree.Option) {
 		root := tree.New(roll{}, options...)
 		for n := range children {
 			if n < dead {
@@ -55,13 +55,13 @@ func TestAFinalizerRunsWithAsManyDeadChildrenAsItTolerates(t *testing.T) {
 		samples = append(samples, sample{fmt.Sprintf("%s, %d of %d dead", name, dead, children), k.insert(root).ID, dead, runs})
 	}
 	for _, dead := range []int{0, 1, 3, 7, 10} {
-		plant("no tolerance", dead, dead == 0)
-		plant("proceed", dead, true, tree.OnDead(tree.Proceed), tree.Tolerate(0))
+		add("no tolerance", dead, dead == 0)
+		add("proceed", dead, true, tree.OnDead(tree.Proceed), tree.Tolerate(0))
 		for n := max(0, dead-1); n <= dead+1; n++ {
-			plant(fmt.Sprintf("tolerate %d", n), dead, dead <= n, tree.Tolerate(n))
+			add(fmt.Sprintf("tolerate %d", n), dead, dead <= n, tree.Tolerate(n))
 			if share := float64(n) / children; share <= 1 {
-				plant(fmt.Sprintf("tolerate a share of %v", share), dead, dead <= n, tree.TolerateRatio(share))
-				plant(fmt.Sprintf("tolerate 1 or a share of %v", share), dead, dead <= max(n, 1), tree.Tolerate(1), tree.TolerateRatio(share))
+				add(fmt.Sprintf("tolerate a share of %v", share), dead, dead <= n, tree.TolerateRatio(share))
+				add(fmt.Sprintf("tolerate 1 or a share of %v", share), dead, dead <= max(n, 1), tree.Tolerate(1), tree.TolerateRatio(share))
 			}
 		}
 	}

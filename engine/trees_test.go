@@ -14,9 +14,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestFanOutsOfEverySizeRollUpAtEveryDepthAndPlace puts one fan-out of 0, 1 or 2 children at each depth, first,
-// between and behind leaves, in one forest.
-func TestFanOutsOfEverySizeRollUpAtEveryDepthAndPlace(t *testing.T) {
+// TestFanOutsOfEverySizeRollUpAtEveryDepthAndPosition builds one forest with a fan-out of 0, 1 or 2 children at each
+// depth, before, between and after leaves.
+func TestFanOutsOfEverySizeRollUpAtEveryDepthAndPosition(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	sums(k)
@@ -55,7 +55,7 @@ func TestFanOutsOfEverySizeRollUpAtEveryDepthAndPlace(t *testing.T) {
 	require.Equal(t, 1, one[int](k, `SELECT max(attempt) FROM coppice.history`), "no finalizer ran twice")
 }
 
-func TestADeadChildHoldsAWaitingParentUpAndSaysSinceWhen(t *testing.T) {
+func TestDeadChildStallsAWaitingParent(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -79,11 +79,11 @@ func TestADeadChildHoldsAWaitingParentUpAndSaysSinceWhen(t *testing.T) {
 	require.Equal(t, *dead.FailedAt, *inner.StalledAt)
 	outer := k.await(r.ID, tree.Waiting)
 	require.Equal(t, 1, outer.Pending)
-	require.Nil(t, outer.StalledAt, "it waits for a live child, which is what stalls")
+	require.Nil(t, outer.StalledAt, "its child is live, and is the one that is stalled")
 	require.Equal(t, 1, one[int](k, `SELECT count(*) FROM coppice.results`), "the sibling's result is kept")
 }
 
-func TestAParentThatProceedsListsItsDeadChildren(t *testing.T) {
+func TestParentThatProceedsListsItsDeadChildren(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -130,10 +130,10 @@ func TestAParentThatProceedsListsItsDeadChildren(t *testing.T) {
 	}, got.dead)
 	require.Equal(t, []int{5, 6}, got.got)
 	require.Nil(t, k.await(r.ID, tree.Completed).StalledAt)
-	require.NotZero(t, k.await(r.IDs[1], tree.Dead), "it is still there to be looked at")
+	require.NotZero(t, k.await(r.IDs[1], tree.Dead), "the dead letter remains")
 }
 
-func TestAChildThatFailsAndThenSucceedsHasCompleted(t *testing.T) {
+func TestChildThatFailsAndThenSucceedsHasCompleted(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -201,7 +201,7 @@ func TestResultsComeInChildOrderAcrossPages(t *testing.T) {
 	require.Equal(t, "[2500,1200,2500]", string(row.Result))
 }
 
-func TestAResultOfAnotherTypeIsAnErrorOfThatChildAlone(t *testing.T) {
+func TestUndecodableResultIsAnErrorOfThatChildOnly(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
@@ -230,7 +230,7 @@ func TestAResultOfAnotherTypeIsAnErrorOfThatChildAlone(t *testing.T) {
 	}, got)
 }
 
-func TestAFinalizerReadsTheSameResultsAgainWhenItIsRetried(t *testing.T) {
+func TestFinalizerReadsTheSameResultsAgainWhenItIsRetried(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, last := range map[string]error{"until it completes": nil, "until it is dead": engine.Fatal(errBoom)} {
@@ -268,7 +268,7 @@ func TestAFinalizerReadsTheSameResultsAgainWhenItIsRetried(t *testing.T) {
 			}
 			row := k.await(r.ID, tree.Dead)
 			require.Equal(t, 2, row.Completed)
-			require.Equal(t, 2, one[int](k, `SELECT count(*) FROM coppice.results`), "a restore will want them")
+			require.Equal(t, 2, one[int](k, `SELECT count(*) FROM coppice.results`), "they are kept for a restore")
 		})
 	}
 }
@@ -285,7 +285,7 @@ func TestChildrenAndFinalizerMayShareAKind(t *testing.T) {
 	require.Equal(t, `"worked"`, string(k.await(r.IDs[3], tree.Completed).Result))
 }
 
-func TestAJobThatAHandlerInsertsIsNoMemberOfItsTree(t *testing.T) {
+func TestJobInsertedByAHandlerIsNotInItsTree(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	outside := make(chan engine.Receipt, 10)
@@ -311,7 +311,7 @@ func TestAJobThatAHandlerInsertsIsNoMemberOfItsTree(t *testing.T) {
 	}
 }
 
-func TestAParentWithADueTimeWaitsForItAfterItsChildren(t *testing.T) {
+func TestParentWithADueTimeWaitsForItAfterItsChildren(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	const delay = 300 * time.Millisecond
@@ -319,7 +319,7 @@ func TestAParentWithADueTimeWaitsForItAfterItsChildren(t *testing.T) {
 	k.onRoll(func(_ context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
 		return kids.Completed, nil
 	})
-	k.work(engine.WorkerConfig{PollInterval: time.Hour}) // only what the settle tells wakes it
+	k.work(engine.WorkerConfig{PollInterval: time.Hour}) // only the settle's result wakes it
 	soon := k.insert(tree.New(roll{}, tree.Delay(delay)).Add(tree.New(task{})))
 	late := k.insert(tree.New(roll{}, tree.Delay(time.Hour)).Add(tree.New(task{})))
 	row := k.await(soon.ID, tree.Completed)
@@ -331,7 +331,7 @@ func TestAParentWithADueTimeWaitsForItAfterItsChildren(t *testing.T) {
 	require.Equal(t, time.Hour, row.RunAt.Sub(row.CreatedAt))
 }
 
-func TestAChildWithADueTimeHoldsItsParentTillThen(t *testing.T) {
+func TestScheduledChildDelaysItsParent(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	sums(k)

@@ -20,9 +20,9 @@ import (
 func TestWaitReturnsAResultFromAnotherProcessBeforeAndAfterTheEnd(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	goOn := make(chan struct{})
+	resume := make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
-		<-goOn
+		<-resume
 		return job.Args.N, nil
 	})
 	rounds := 0
@@ -45,7 +45,7 @@ func TestWaitReturnsAResultFromAnotherProcessBeforeAndAfterTheEnd(t *testing.T) 
 		child <- got{n, err}
 	}()
 	k.eventually(func() bool { return one[bool](k, `SELECT awaited FROM coppice.jobs WHERE id = $1`, int64(r.IDs[1])) }, "it does not wait")
-	close(goOn)
+	close(resume)
 	require.Equal(t, got{7, nil}, receive(t, child))
 	for range 2 {
 		text, err := engine.Wait[string](t.Context(), c, r.ID)
@@ -59,7 +59,7 @@ func TestWaitReturnsAResultFromAnotherProcessBeforeAndAfterTheEnd(t *testing.T) 
 	require.NoError(t, err, "whatever the result is")
 }
 
-func TestWaitTellsHowElseAJobEnded(t *testing.T) {
+func TestWaitReportsJobsThatDidNotComplete(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) { return endAs(ctx, job.Args.N) },
@@ -89,21 +89,22 @@ func TestWaitTellsHowElseAJobEnded(t *testing.T) {
 	_, err := engine.Wait[int](t.Context(), k.Client, 1_000_000)
 	require.ErrorIs(t, err, engine.ErrNotKept)
 
-	held := k.insert(tree.New(task{}, tree.Queue("nobody"))).ID
+	held := k.insert(tree.New(task{}, tree.Queue("unserved"))).ID
 	errs := make(chan error, 1)
 	go func() {
 		_, err := engine.Wait[int](t.Context(), k.remote(), held)
 		errs <- err
 	}()
 	k.eventually(func() bool { return one[bool](k, `SELECT awaited FROM coppice.jobs WHERE id = $1`, int64(held)) }, "it does not wait")
-	_, err = k.Cancel(t.Context(), held, store.ScopeJob, me())
+	_, err = k.Cancel(t.Context(), held, engine.ScopeJob, me())
 	require.NoError(t, err)
 	require.ErrorAs(t, receive(t, errs), &cancelled)
 	require.Equal(t, engine.CancelledError{ID: held, Actor: "me", Why: "the input was wrong"}, *cancelled)
 }
 
-// TestWaitSaysThatTheDatabaseWillNotHaveIt waits as roles that may only read, as a web server may have, and where there are no tables: waiting marks the job.
-func TestWaitSaysThatTheDatabaseWillNotHaveIt(t *testing.T) {
+// TestWaitReturnsPermanentDatabaseErrors waits with a read-only connection, with a role that cannot update, and without
+// tables. Waiting writes to the job's row.
+func TestWaitReturnsPermanentDatabaseErrors(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	id := k.insert(tree.New(task{})).ID
@@ -124,14 +125,14 @@ func TestWaitSaysThatTheDatabaseWillNotHaveIt(t *testing.T) {
 		defer cancel()
 		for range 2 {
 			_, err = engine.Wait[int](ctx, client, id)
-			var refused *pgconn.PgError
-			require.ErrorAs(t, err, &refused)
-			require.Equal(t, of.code, refused.Code)
+			var rejected *pgconn.PgError
+			require.ErrorAs(t, err, &rejected)
+			require.Equal(t, of.code, rejected.Code)
 		}
 	}
 }
 
-func TestAThousandWaitOnOneConnectionAndLeaveNothingBehind(t *testing.T) {
+func TestThousandWaitersShareOneConnectionAndLeakNothing(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	const n = 1_000
@@ -144,46 +145,47 @@ func TestAThousandWaitOnOneConnectionAndLeaveNothingBehind(t *testing.T) {
 	c := k.remote()
 	ctx, cancel := context.WithCancel(t.Context())
 	var waiting sync.WaitGroup
-	wrong := make(chan error, 2*n)
+	errs := make(chan error, 2*n)
 	for i := range r {
 		waiting.Go(func() {
 			got, err := engine.Wait[int](t.Context(), c, r[i].ID)
 			if err != nil || got != i {
-				wrong <- errors.Join(err, errors.New("another's result"))
+				errs <- errors.Join(err, errors.New("another's result"))
 			}
 		})
-		waiting.Go(func() { // and one who does not wait for it
+		waiting.Go(func() { // a second waiter, which gives up
 			if _, err := engine.Wait[int](ctx, c, r[i].ID); !errors.Is(err, context.Canceled) {
-				wrong <- errors.Join(err, errors.New("it was to be cancelled"))
+				errs <- errors.Join(err, errors.New("it was to be cancelled"))
 			}
 		})
 	}
 	const listeners = `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%coppice_ended%'`
 	k.eventually(func() bool {
 		return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE awaited`) == n && one[int](k, listeners) == 1
-	}, "they do not wait by one connection")
+	}, "they do not share one connection")
 	cancel()
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args.N, nil })
 	k.work(engine.WorkerConfig{})
 	waiting.Wait()
-	close(wrong)
-	for err := range wrong {
+	close(errs)
+	for err := range errs {
 		t.Error(err)
 	}
-	k.eventually(func() bool { return one[int](k, listeners) == 0 }, "somebody listens still")
+	k.eventually(func() bool { return one[int](k, listeners) == 0 }, "the listener is still running")
 }
 
-// TestWaitNeedsNoHints has others begin to wait by the same client, and give up, all the time: those are looked at first.
-func TestWaitNeedsNoHints(t *testing.T) {
+// TestWaitWorksWithoutNotifications has other waiters of the same client start and give up continuously; they are
+// checked first.
+func TestWaitWorksWithoutNotifications(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	goOn := make(chan struct{})
+	resume := make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
-		<-goOn
+		<-resume
 		return 1, nil
 	})
 	k.work(engine.WorkerConfig{})
-	id, never := k.insert(tree.New(task{})).ID, k.insert(tree.New(task{}, tree.Queue("nobody"))).ID
+	id, never := k.insert(tree.New(task{})).ID, k.insert(tree.New(task{}, tree.Queue("unserved"))).ID
 	done, c := make(chan error, 1), k.remote()
 	go func() {
 		_, err := engine.Wait[int](t.Context(), c, id)
@@ -201,19 +203,19 @@ func TestWaitNeedsNoHints(t *testing.T) {
 		}
 	})
 	k.eventually(func() bool { return one[bool](k, `SELECT awaited FROM coppice.jobs WHERE id = $1`, int64(id)) }, "it does not wait")
-	k.exec(`UPDATE coppice.jobs SET awaited = false WHERE id = $1`, int64(id)) // nobody will tell
+	k.exec(`UPDATE coppice.jobs SET awaited = false WHERE id = $1`, int64(id)) // suppresses the notification
 	begun := time.Now()
-	close(goOn)
+	close(resume)
 	require.NoError(t, receive(t, done))
 	t.Log("found after", time.Since(begun))
 }
 
-func TestOneLockedJobDoesNotHoldUpThoseWhoWaitForOthers(t *testing.T) {
+func TestLockedJobDelaysNoWaitForOthers(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) { return job.Args.N, nil })
 	k.work(engine.WorkerConfig{})
-	locked, ended := k.insert(tree.New(task{}, tree.Queue("nobody"))).ID, k.insert(tree.New(task{7})).ID
+	locked, ended := k.insert(tree.New(task{}, tree.Queue("unserved"))).ID, k.insert(tree.New(task{7})).ID
 	k.await(ended, tree.Completed)
 	tx, err := k.db.Pool.Begin(t.Context())
 	require.NoError(t, err)
@@ -236,7 +238,8 @@ func TestOneLockedJobDoesNotHoldUpThoseWhoWaitForOthers(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 7, n)
 	require.NoError(t, tx.Rollback(t.Context()))
-	k.eventually(func() bool { return one[bool](k, `SELECT awaited FROM coppice.jobs WHERE id = $1`, int64(locked)) }, "it is not asked for again")
+	k.eventually(func() bool { return one[bool](k, `SELECT awaited FROM coppice.jobs WHERE id = $1`, int64(locked)) },
+		"the job is not checked again")
 	cancel()
 	require.ErrorIs(t, receive(t, errs), context.Canceled)
 }
@@ -244,9 +247,9 @@ func TestOneLockedJobDoesNotHoldUpThoseWhoWaitForOthers(t *testing.T) {
 func TestWaitFindsAResultThatOnlyTheParentKeeps(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	goOn := make(chan struct{})
+	resume := make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
-		<-goOn
+		<-resume
 		if job.Args.N == 0 {
 			return nil, nil
 		}
@@ -255,7 +258,7 @@ func TestWaitFindsAResultThatOnlyTheParentKeeps(t *testing.T) {
 	k.work(engine.WorkerConfig{})
 	r := k.insert(tree.New(roll{}).Add(
 		tree.New(task{7}, tree.KeepFor(0)), tree.New(task{0}, tree.KeepFor(0)), tree.New(task{9}, tree.KeepFor(0), tree.Key("k")),
-		tree.New(task{1}, tree.Queue("nobody")))) // without whom the parent waits
+		tree.New(task{1}, tree.Queue("unserved")))) // keeps the parent waiting
 	type got struct {
 		n   int
 		err error
@@ -274,15 +277,16 @@ func TestWaitFindsAResultThatOnlyTheParentKeeps(t *testing.T) {
 	ends, err := k.Store().Await(t.Context(), []store.Awaited{{ID: r.IDs[0]}, {ID: r.IDs[1]}, {ID: r.IDs[2], Parent: r.IDs[0]}})
 	require.NoError(t, err)
 	require.Equal(t, []store.Awaited{{ID: r.IDs[0], Parent: store.NoParent}, {ID: r.IDs[1], Parent: r.IDs[0]}}, ends.Live)
-	close(goOn)
+	close(resume)
 	require.Equal(t, got{7, nil}, receive(t, waits[r.IDs[1]]))
 	require.Equal(t, got{9, nil}, receive(t, waits[r.IDs[3]]))
-	require.ErrorIs(t, receive(t, waits[r.IDs[2]]).err, engine.ErrNotKept, "it gave none, and whether it was cancelled nothing tells")
+	require.ErrorIs(t, receive(t, waits[r.IDs[2]]).err, engine.ErrNotKept,
+		"without a result, completion and cancellation cannot be distinguished")
 	_, err = engine.Wait[int](t.Context(), c, r.IDs[1])
-	require.ErrorIs(t, err, engine.ErrNotKept, "nobody knows its parent now")
+	require.ErrorIs(t, err, engine.ErrNotKept, "the job's parent is no longer known")
 }
 
-func TestWaitDoesNotWaitForAJobThatIsNotThereYet(t *testing.T) {
+func TestWaitDoesNotWaitForAnUncommittedJob(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	soon, stop := context.WithTimeout(t.Context(), testTimeout)
@@ -304,7 +308,7 @@ func TestWaitDoesNotWaitForAJobThatIsNotThereYet(t *testing.T) {
 	require.Equal(t, 5, n)
 }
 
-func TestWaitSaysThatItsContextEndedAndWhy(t *testing.T) {
+func TestWaitReturnsItsContextsErrorAndCause(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	id := k.insert(tree.New(task{}, tree.Delay(time.Hour))).ID
@@ -318,16 +322,17 @@ func TestWaitSaysThatItsContextEndedAndWhy(t *testing.T) {
 	}
 }
 
-func TestAHandlerDoesNotWaitForWhatWaitsForIt(t *testing.T) {
+func TestHandlerCannotWaitForAJobThatWaitsForIt(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
-		var refused []string
-		for _, id := range []tree.ID{job.ID, job.ParentID, job.ParentID - 1, job.RootID, job.ID + 1} { // its grandparent; and who is behind it in its group
+		var rejected []string
+		// Includes its grandparent, and the next job in its group.
+		for _, id := range []tree.ID{job.ID, job.ParentID, job.ParentID - 1, job.RootID, job.ID + 1} {
 			_, err := engine.Wait[int](ctx, job.Client(), id)
-			refused = append(refused, fmt.Sprint(err))
+			rejected = append(rejected, fmt.Sprint(err))
 		}
-		return refused, nil
+		return rejected, nil
 	})
 	k.onRoll(func(ctx context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
 		for kid, err := range engine.Results[any](ctx, kids) {
@@ -339,16 +344,17 @@ func TestAHandlerDoesNotWaitForWhatWaitsForIt(t *testing.T) {
 	waits := tree.New(task{}, tree.Group("g"), tree.Timeout(time.Minute), tree.MaxAttempts(1))
 	behind := tree.New(roll{}, tree.Group("g")).Add()
 	r := k.insert(tree.New(roll{}).Add(tree.New(roll{}).Add(tree.New(roll{}).Add(waits, behind))))
-	refused, err := engine.Wait[[]string](t.Context(), k.Client, r.ID)
+	rejected, err := engine.Wait[[]string](t.Context(), k.Client, r.ID)
 	require.NoError(t, err)
-	require.Len(t, refused, 5)
+	require.Len(t, rejected, 5)
 	for i, id := range []tree.ID{r.IDs[3], r.IDs[2], r.IDs[1], r.ID, r.IDs[4]} {
-		require.Contains(t, refused[i], fmt.Sprintf("job %d cannot wait for job %d, which does not end before it", r.IDs[3], id))
+		require.Contains(t, rejected[i], fmt.Sprintf("job %d cannot wait for job %d, which does not end before it", r.IDs[3], id))
 	}
 }
 
-// TestAHandlerMayWaitForAJobOfAnotherDatabase whose jobs have the same ids: there, one with the id of its own is below the one that it waits for.
-func TestAHandlerMayWaitForAJobOfAnotherDatabase(t *testing.T) {
+// TestHandlerMayWaitForAJobOfAnotherDatabase uses a database whose jobs have the same ids: there, the job with the
+// handler's id is a child of the awaited one.
+func TestHandlerMayWaitForAJobOfAnotherDatabase(t *testing.T) {
 	t.Parallel()
 	k, other := newFixture(t), newFixture(t)
 	errs := make(chan error, 1)
@@ -364,7 +370,7 @@ func TestAHandlerMayWaitForAJobOfAnotherDatabase(t *testing.T) {
 	other.eventually(func() bool {
 		return one[bool](other, `SELECT awaited FROM coppice.jobs WHERE id = $1`, int64(there.ID))
 	}, "it does not wait")
-	_, err := other.Cancel(t.Context(), there.ID, store.ScopeTree, me())
+	_, err := other.Cancel(t.Context(), there.ID, engine.ScopeTree, me())
 	require.NoError(t, err)
 	var cancelled *engine.CancelledError
 	require.ErrorAs(t, receive(t, errs), &cancelled)

@@ -27,8 +27,8 @@ func (k *fixture) starts() <-chan int {
 	return started
 }
 
-// listens waits until n workers listen on the test's database, and are asleep: what comes from then on is
-// found by a wake-up or by a poll.
+// listens waits until n workers listen on the test's database and are idle. Later jobs are found by a wake-up or by a
+// poll.
 func (k *fixture) listens(n int) {
 	k.t.Helper()
 	k.eventually(func() bool {
@@ -36,8 +36,8 @@ func (k *fixture) listens(n int) {
 	}, "%d workers do not listen", n)
 }
 
-// stranger is a client of another process, as far as the workers can tell.
-func (k *fixture) stranger() *engine.Client {
+// otherClient returns a client that is, to the workers, one of another process.
+func (k *fixture) otherClient() *engine.Client {
 	k.t.Helper()
 	c, err := engine.NewClient(k.db.Pool, engine.ClientConfig{})
 	require.NoError(k.t, err)
@@ -45,7 +45,7 @@ func (k *fixture) stranger() *engine.Client {
 	return c
 }
 
-func TestAnInsertWakesTheWorkerOfItsProcess(t *testing.T) {
+func TestInsertWakesTheWorkerOfItsProcess(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()
@@ -56,13 +56,13 @@ func TestAnInsertWakesTheWorkerOfItsProcess(t *testing.T) {
 	}
 }
 
-func TestAnInsertWakesTheWorkersOfOtherProcesses(t *testing.T) {
+func TestInsertWakesTheWorkersOfOtherProcesses(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	k.listens(1)
-	other := k.stranger()
+	other := k.otherClient()
 	for i := range 20 {
 		_, err := other.Insert(t.Context(), tree.New(task{i}))
 		require.NoError(t, err)
@@ -70,13 +70,13 @@ func TestAnInsertWakesTheWorkersOfOtherProcesses(t *testing.T) {
 	}
 }
 
-func TestASettleWakesTheWorkersOfOtherQueues(t *testing.T) {
+func TestSettleWakesTheWorkersOfOtherQueues(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	done := make(chan struct{}, 1)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
-	other := k.stranger()
+	other := k.otherClient()
 	reg := engine.NewRegistry()
 	engine.MustFinalize(reg, func(context.Context, *engine.Job[roll], *engine.Children) (engine.None, error) {
 		done <- struct{}{}
@@ -91,12 +91,12 @@ func TestASettleWakesTheWorkersOfOtherQueues(t *testing.T) {
 	receive(t, done)
 }
 
-func TestAWorkerThatDoesNotListenFindsJobsByPolling(t *testing.T) {
+func TestWorkerThatDoesNotListenFindsJobsByPolling(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: 20 * time.Millisecond, PollOnly: true})
-	other := k.stranger()
+	other := k.otherClient()
 	for i := range 5 {
 		_, err := other.Insert(t.Context(), tree.New(task{i}))
 		require.NoError(t, err)
@@ -105,21 +105,21 @@ func TestAWorkerThatDoesNotListenFindsJobsByPolling(t *testing.T) {
 	require.Zero(t, one[int](k, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%'`))
 }
 
-func TestAReleasedJobRunsWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
+func TestReleasedJobRunsWhenItIsDueAndNotWithTheNextPoll(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	id := k.insert(tree.New(task{}, tree.Delay(time.Hour))).ID
-	_, err := k.Hold(t.Context(), id, store.ScopeJob, me())
+	_, err := k.Hold(t.Context(), id, engine.ScopeJob, me())
 	require.NoError(t, err)
-	k.exec(`UPDATE coppice.jobs SET run_at = now() + interval '50 ms'`) // nobody looks at what is held
-	_, err = k.Release(t.Context(), id, store.ScopeJob, me())
+	k.exec(`UPDATE coppice.jobs SET run_at = now() + interval '50 ms'`) // workers ignore the due time of a held job
+	_, err = k.Release(t.Context(), id, engine.ScopeJob, me())
 	require.NoError(t, err)
 	k.await(id, tree.Completed)
 }
 
-func TestALostWakeUpCostsAPollInterval(t *testing.T) {
+func TestLostWakeUpCostsAPollInterval(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()
@@ -129,17 +129,17 @@ func TestALostWakeUpCostsAPollInterval(t *testing.T) {
 	require.NoError(t, err)
 	plan, err := tree.NewPlan(tree.New(task{1}))
 	require.NoError(t, err)
-	_, err = st.Insert(t.Context(), plan) // the store tells nobody
+	_, err = st.Insert(t.Context(), plan) // the store sends no wake-up
 	require.NoError(t, err)
 	require.Equal(t, 1, receive(t, started))
 }
 
-func TestOneJobHasEachIdleWorkerAskTwiceAtMost(t *testing.T) {
+func TestOneJobCausesAtMostTwoClaimsPerIdleWorker(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const workers = 20
 	var claims atomic.Int64
-	k := watched(t, func(data pgx.TraceBatchQueryData) {
+	k := newTracedFixture(t, func(data pgx.TraceBatchQueryData) {
 		if strings.Contains(data.SQL, "picked AS MATERIALIZED") {
 			claims.Add(1)
 		}
@@ -149,8 +149,8 @@ func TestOneJobHasEachIdleWorkerAskTwiceAtMost(t *testing.T) {
 		k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	}
 	k.listens(workers)
-	other := k.stranger()
-	fewest := int64(math.MaxInt64) // of some rounds: a late answer to one counts for the next
+	other := k.otherClient()
+	fewest := int64(math.MaxInt64) // over several rounds, since a late claim counts toward the next
 	for i := 0; i < 5 && fewest > 2*workers; i++ {
 		asked := claims.Load()
 		for quiet := int64(-1); quiet != asked; <-time.After(200 * time.Millisecond) {
@@ -159,14 +159,14 @@ func TestOneJobHasEachIdleWorkerAskTwiceAtMost(t *testing.T) {
 		_, err := other.Insert(t.Context(), tree.New(task{i}))
 		require.NoError(t, err)
 		require.Equal(t, i, receive(t, started))
-		k.eventually(func() bool { return claims.Load() >= asked+workers }, "each hears of it")
+		k.eventually(func() bool { return claims.Load() >= asked+workers }, "not every worker is woken")
 		<-time.After(200 * time.Millisecond)
 		fewest = min(fewest, claims.Load()-asked)
 	}
 	require.LessOrEqual(t, fewest, int64(2*workers))
 }
 
-func TestWakeUpsThatMeanNothingDoNoHarm(t *testing.T) {
+func TestMeaninglessWakeUpsAreHarmless(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()
@@ -188,25 +188,25 @@ func TestWakeUpsThatMeanNothingDoNoHarm(t *testing.T) {
 	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.history`) == 4 }, "four jobs ran")
 }
 
-func TestAWorkerListensAgainWhenItsConnectionBreaks(t *testing.T) {
+func TestWorkerListensAgainWhenItsConnectionBreaks(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	k.listens(1)
-	other := k.stranger()
+	other := k.otherClient()
 	for i := range 3 {
 		k.eventually(func() bool {
 			return one[int](k, `SELECT count(pg_terminate_backend(pid, 1000)) FROM pg_stat_activity
 				WHERE datname = current_database() AND query LIKE 'LISTEN%'`) == 1
-		}, "nobody listens")
-		_, err := other.Insert(t.Context(), tree.New(task{i})) // maybe while nobody listens
+		}, "no worker listens")
+		_, err := other.Insert(t.Context(), tree.New(task{i})) // possibly while no worker listens
 		require.NoError(t, err)
 		require.Equal(t, i, receive(t, started))
 	}
 }
 
-func TestAJobExistsWhenTheCallersTransactionCommits(t *testing.T) {
+func TestJobExistsWhenTheCallersTransactionCommits(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()
@@ -223,7 +223,7 @@ func TestAJobExistsWhenTheCallersTransactionCommits(t *testing.T) {
 	r, err := k.InTx(tx).Insert(t.Context(), tree.New(task{2}))
 	require.NoError(t, err)
 	_, err = k.Store().Job(t.Context(), r.ID)
-	require.ErrorIs(t, err, store.ErrNotFound, "nobody sees it yet")
+	require.ErrorIs(t, err, store.ErrNotFound, "the job is not visible yet")
 	require.NoError(t, tx.Commit(t.Context()))
 	require.Equal(t, 2, receive(t, started))
 	k.await(r.ID, tree.Completed)
@@ -231,7 +231,7 @@ func TestAJobExistsWhenTheCallersTransactionCommits(t *testing.T) {
 	require.Equal(t, 1, one[int](k, `SELECT count(*) FROM coppice.history`))
 }
 
-func TestWakeAfterACommitSparesThePollInterval(t *testing.T) {
+func TestWakeAfterACommitAvoidsThePollInterval(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()
@@ -245,7 +245,7 @@ func TestWakeAfterACommitSparesThePollInterval(t *testing.T) {
 	require.Equal(t, 1, receive(t, started))
 }
 
-func TestAScheduledJobOfTheWorkersOwnClientRunsWhenItIsDue(t *testing.T) {
+func TestScheduledJobOfTheWorkersOwnClientRunsWhenItIsDue(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := k.starts()

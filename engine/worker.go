@@ -60,7 +60,8 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	env := newWorkerEnv(client, config)
 	w := &Worker{env: env, lifecycle: newLifecycle(), cascader: newCascader(client, config.Logger)}
 	w.settler = settler.New(settler.Config{
-		Store: client.store, Logger: config.Logger, WorkerID: env.ID, Timeout: config.callTimeout, RetryDelay: retryDelay, Linger: config.Linger,
+		Store: client.store, Logger: config.Logger, WorkerID: env.ID,
+		Timeout: config.callTimeout, RetryDelay: retryDelay, Linger: config.Linger,
 		OnWritten: w.settled, OnError: client.resetOnTimeout, OnDequeue: func() { w.fetchers.nudge() },
 	})
 	circuits := newCircuitSet(handlers, config.Logger, env.renewSoon)

@@ -32,7 +32,8 @@ func (s *Settler) write(ctx context.Context, batch []store.Ending, repeated bool
 			s.size.Through(len(batch))
 			s.OnWritten(batch, result)
 			if len(result.Lost) > 0 && !repeated && try == 0 { // on a repeat, "lost" may mean "written the first time"
-				s.Logger.Warn("coppice: claims were lost; their outcomes are not recorded", "jobs", len(result.Lost), "first", int64(result.Lost[0].ID))
+				s.Logger.Warn("coppice: claims were lost; their outcomes are not recorded",
+					"jobs", len(result.Lost), "first", int64(result.Lost[0].ID))
 			}
 			return true
 		}

@@ -16,14 +16,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAnOutcomeThatTheDatabaseRefusesHoldsUpNoOther damages the tables by hand, so that one outcome of many that end
-// at once cannot be written.
-func TestAnOutcomeThatTheDatabaseRefusesHoldsUpNoOther(t *testing.T) {
+// TestRejectedOutcomeBlocksNoOther corrupts the tables, so that one of many concurrent outcomes cannot be written.
+func TestRejectedOutcomeBlocksNoOther(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	goOn := make(chan struct{})
+	resume := make(chan struct{})
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
-		<-goOn
+		<-resume
 		return 1, nil
 	})
 	k.onRoll(func(_ context.Context, _ *engine.Job[roll], kids *engine.Children) (any, error) {
@@ -39,8 +38,9 @@ func TestAnOutcomeThatTheDatabaseRefusesHoldsUpNoOther(t *testing.T) {
 		return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE state = 'running'`) == 50
 	}, "the children do not run")
 	damaged := r.IDs[20]
-	k.exec(`INSERT INTO coppice.results (parent_id, child_id, round, kind, value) VALUES ($1, $2, 1, 'task', '0')`, int64(r.ID), int64(damaged))
-	close(goOn)
+	k.exec(`INSERT INTO coppice.results (parent_id, child_id, round, kind, value) VALUES ($1, $2, 1, 'task', '0')`, int64(r.ID),
+		int64(damaged))
+	close(resume)
 	k.eventually(func() bool {
 		return one[int](k, `SELECT pending FROM coppice.jobs WHERE id = $1`, int64(r.ID)) == 1
 	}, "the others are not written")
@@ -51,7 +51,7 @@ func TestAnOutcomeThatTheDatabaseRefusesHoldsUpNoOther(t *testing.T) {
 	require.Equal(t, store.EarlyResult, report.Findings[0].Invariant)
 	require.Equal(t, damaged, report.Findings[0].Rows[0].Job, "the check names the job")
 
-	// The worker can stop, and once the damage is mended the job is run again.
+	// The worker can stop, and once the damage is repaired the job runs again.
 	require.ErrorIs(t, w.Stop(t.Context()), engine.ErrUnrecorded)
 	k.exec(`DELETE FROM coppice.results WHERE child_id = $1`, int64(damaged))
 	k.exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
@@ -61,18 +61,18 @@ func TestAnOutcomeThatTheDatabaseRefusesHoldsUpNoOther(t *testing.T) {
 	require.Equal(t, "50", string(k.await(r.ID, tree.Completed).Result))
 }
 
-// TestATimeoutOfStatementsMakesBatchesSmaller lets every row of a batch take so long that a large batch is cut off. The
-// timeout is for the worker alone, and long enough for any other statement on a busy machine.
-func TestATimeoutOfStatementsMakesBatchesSmaller(t *testing.T) {
+// TestStatementTimeoutShrinksBatches makes every row so slow that a large batch is cancelled. The timeout applies only
+// to the worker, and is long enough for any other statement on a busy machine.
+func TestStatementTimeoutShrinksBatches(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+	k.exec(`CREATE FUNCTION slow_rows() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_sleep(0.02);
 		RETURN new;
 	END $$`)
-	k.exec(`CREATE TRIGGER dawdle BEFORE UPDATE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION dawdle()`)
-	k.exec(`CREATE TRIGGER dawdle AFTER INSERT ON coppice.history FOR EACH ROW EXECUTE FUNCTION dawdle()`)
+	k.exec(`CREATE TRIGGER slow_rows BEFORE UPDATE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION slow_rows()`)
+	k.exec(`CREATE TRIGGER slow_rows AFTER INSERT ON coppice.history FOR EACH ROW EXECUTE FUNCTION slow_rows()`)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	nodes := make([]*tree.Node, 100)
 	for i := range nodes {
@@ -81,19 +81,19 @@ func TestATimeoutOfStatementsMakesBatchesSmaller(t *testing.T) {
 	_, err := k.InsertMany(t.Context(), nodes...)
 	require.NoError(t, err)
 
-	k.hasty().work(engine.WorkerConfig{Queues: slots(100)})
+	k.withShortTimeout().work(engine.WorkerConfig{Queues: slots(100)})
 	k.eventually(func() bool {
 		return one[int](k, `SELECT count(*) FROM coppice.history WHERE attempt = 1`) == len(nodes)
 	}, "the jobs are not done")
 }
 
-// hasty is the kit with a client whose statements the server cuts off after a second.
-func (k *fixture) hasty() *fixture {
+// withShortTimeout returns the fixture with a client whose statement timeout is one second.
+func (k *fixture) withShortTimeout() *fixture {
 	k.t.Helper()
 	return k.limited("statement_timeout", "1s")
 }
 
-// limited is the kit with a client for whose connections something is set.
+// limited returns the fixture with a client whose connections have the given setting.
 func (k *fixture) limited(setting, value string) *fixture {
 	k.t.Helper()
 	config := k.db.Pool.Config()
@@ -101,23 +101,24 @@ func (k *fixture) limited(setting, value string) *fixture {
 	pool, err := pgxpool.NewWithConfig(k.t.Context(), config)
 	require.NoError(k.t, err)
 	k.t.Cleanup(pool.Close)
-	hasty := *k
-	hasty.Client, err = engine.NewClient(pool, engine.ClientConfig{Logger: slog.New(slog.NewTextHandler(logOf(k.t), nil))})
+	other := *k
+	other.Client, err = engine.NewClient(pool, engine.ClientConfig{Logger: slog.New(slog.NewTextHandler(logOf(k.t), nil))})
 	require.NoError(k.t, err)
-	k.t.Cleanup(func() { require.NoError(k.t, hasty.Close(context.Background())) })
-	return &hasty
+	k.t.Cleanup(func() { require.NoError(k.t, other.Close(context.Background())) })
+	return &other
 }
 
-// TestAnOutcomeThatIsCutOffByItselfHoldsUpNoOther has one outcome take longer than the server lets any statement run, until the worker stops.
-func TestAnOutcomeThatIsCutOffByItselfHoldsUpNoOther(t *testing.T) {
+// TestOutcomeThatTimesOutAloneBlocksNoOther makes one outcome exceed the statement timeout until the worker stops.
+func TestOutcomeThatTimesOutAloneBlocksNoOther(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+	k.exec(`CREATE FUNCTION slow_rows() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_sleep(3);
 		RETURN new;
 	END $$`)
-	k.exec(`CREATE TRIGGER dawdle AFTER INSERT ON coppice.history FOR EACH ROW WHEN ('slow' = ANY (new.tags)) EXECUTE FUNCTION dawdle()`)
+	k.exec(`CREATE TRIGGER slow_rows AFTER INSERT ON coppice.history FOR EACH ROW
+		WHEN ('slow' = ANY (new.tags)) EXECUTE FUNCTION slow_rows()`)
 	ran := make(chan struct{}, 1)
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 0 {
@@ -126,17 +127,18 @@ func TestAnOutcomeThatIsCutOffByItselfHoldsUpNoOther(t *testing.T) {
 		return nil, nil
 	})
 	slow := k.insert(tree.New(task{}, tree.Tags("slow"))).ID
-	w := k.hasty().begin(engine.WorkerConfig{})
+	w := k.withShortTimeout().begin(engine.WorkerConfig{})
 	receive(t, ran)
 	k.await(k.insert(tree.New(task{1})).ID, tree.Completed)
 	require.Equal(t, tree.Running, k.state(slow))
-	k.exec(`DROP TRIGGER dawdle ON coppice.history`)
+	k.exec(`DROP TRIGGER slow_rows ON coppice.history`)
 	require.NoError(t, w.Stop(t.Context()), "it is not tried again")
 	require.Equal(t, tree.Completed, k.state(slow))
 }
 
-// TestAnOutcomeThatIsCutOffOnceIsSentAgainAtOnce also after another fault: the first try breaks the connection, and the second takes too long.
-func TestAnOutcomeThatIsCutOffOnceIsSentAgainAtOnce(t *testing.T) {
+// TestOutcomeCancelledOnceIsRetriedAtOnce combines two faults: the first try breaks the connection, and the second is
+// cancelled.
+func TestOutcomeCancelledOnceIsRetriedAtOnce(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.exec(`CREATE SEQUENCE tries`)
@@ -154,14 +156,14 @@ func TestAnOutcomeThatIsCutOffOnceIsSentAgainAtOnce(t *testing.T) {
 	k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	k.await(k.insert(tree.New(task{})).ID, tree.Completed)
 	require.Equal(t, 1, log.count("outcomes not written yet"))
-	require.Zero(t, log.count("rejects an outcome"), "it was put aside")
+	require.Zero(t, log.count("rejects an outcome"), "the outcome was deferred")
 }
 
-func TestAWorkerWhoseRowIsGoneClaimsNothingUntilItHasRegisteredAnew(t *testing.T) {
+func TestWorkerWhoseRowIsGoneClaimsNothingUntilItRegistersAgain(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
-	w := k.work(engine.WorkerConfig{Lease: time.Hour}) // no beat comes by itself
+	w := k.work(engine.WorkerConfig{Lease: time.Hour}) // no heartbeat is scheduled during the test
 	first := w.ID()
 	k.exec(`DELETE FROM coppice.workers`)
 	for n := range 20 {
@@ -172,19 +174,19 @@ func TestAWorkerWhoseRowIsGoneClaimsNothingUntilItHasRegisteredAnew(t *testing.T
 	}
 }
 
-// TestAClaimWhoseAnswerWasLostIsGivenBackWhileOtherQueuesAreBusy claims by hand in the worker's name, as a claim does
-// whose answer never came, while the worker's other queues together hardly ever have no claim in flight.
-func TestAClaimWhoseAnswerWasLostIsGivenBackWhileOtherQueuesAreBusy(t *testing.T) {
+// TestLostClaimIsReleasedWhileOtherQueuesAreBusy claims a job in the worker's name, like a claim whose response was
+// lost, while its other queues almost always have a claim in flight.
+func TestLostClaimIsReleasedWhileOtherQueuesAreBusy(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+	k.exec(`CREATE FUNCTION slow_rows() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_sleep(0.3);
 		RETURN new;
 	END $$`)
-	k.exec(`CREATE TRIGGER dawdle BEFORE UPDATE ON coppice.jobs FOR EACH ROW
-		WHEN (new.queue ^@ 'busy' AND new.state = 'running') EXECUTE FUNCTION dawdle()`)
+	k.exec(`CREATE TRIGGER slow_rows BEFORE UPDATE ON coppice.jobs FOR EACH ROW
+		WHEN (new.queue ^@ 'busy' AND new.state = 'running') EXECUTE FUNCTION slow_rows()`)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {
-		<-time.After(15 * time.Millisecond) // too long for the worker to claim ahead
+		<-time.After(15 * time.Millisecond) // too long for the worker to prefetch
 		return nil, nil
 	})
 	queues := map[string]engine.QueueConfig{tree.DefaultQueue: {}}
@@ -198,17 +200,18 @@ func TestAClaimWhoseAnswerWasLostIsGivenBackWhileOtherQueuesAreBusy(t *testing.T
 	require.NoError(t, err)
 	lost := k.insert(tree.New(roll{})).ID // which the worker has no handler for
 	w := k.work(engine.WorkerConfig{Lease: time.Second, Queues: queues})
-	k.eventually(func() bool { // a claim finds nothing while the short lease has lapsed
-		got, err := k.Store().Claim(t.Context(), store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}})
+	k.eventually(func() bool { // a claim finds nothing while the short lease is expired
+		got, err := k.Store().Claim(t.Context(),
+			store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}})
 		return err == nil && len(got.Jobs) == 1 && got.Jobs[0].Attempt == 1
 	}, "the job is not claimed")
-	require.Zero(t, k.await(lost, tree.Ready).Attempt, "at no cost")
+	require.Zero(t, k.await(lost, tree.Ready).Attempt, "no attempt is used")
 	require.Positive(t, one[int](k, `SELECT count(*) FROM coppice.jobs WHERE queue ^@ 'busy'`), "the others were busy all the time")
 }
 
-// TestJobsClaimedAheadGoBackWhenTheSlotsAreStuck has jobs so short that the worker claims ahead of its slot, and then one
-// that does not end.
-func TestJobsClaimedAheadGoBackWhenTheSlotsAreStuck(t *testing.T) {
+// TestPrefetchedJobsAreReleasedWhenTheSlotsAreStuck runs jobs so short that the worker prefetches, and then one that
+// does not end.
+func TestPrefetchedJobsAreReleasedWhenTheSlotsAreStuck(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for of, group := range map[string]func(int) []tree.Option{
@@ -217,19 +220,19 @@ func TestJobsClaimedAheadGoBackWhenTheSlotsAreStuck(t *testing.T) {
 	} {
 		t.Run(of, func(t *testing.T) {
 			t.Parallel()
-			claimedAheadGoBack(t, group)
+			requirePrefetchedReleased(t, group)
 		})
 	}
 }
 
-func claimedAheadGoBack(t *testing.T, group func(int) []tree.Option) {
+func requirePrefetchedReleased(t *testing.T, group func(int) []tree.Option) {
 	t.Helper()
 	k := newFixture(t)
-	stuck, goOn := make(chan struct{}), make(chan struct{})
+	stuck, resume := make(chan struct{}), make(chan struct{})
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		if job.Args.N == 300 {
 			close(stuck)
-			<-goOn
+			<-resume
 		}
 		return nil, nil
 	})
@@ -246,21 +249,21 @@ func claimedAheadGoBack(t *testing.T, group func(int) []tree.Option) {
 	}, "the worker keeps what it cannot run")
 	k.work(engine.WorkerConfig{Queues: slots(1)}) // another takes it over
 	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.jobs`) == 1 }, "the jobs are not done")
-	close(goOn)
+	close(resume)
 	k.eventually(func() bool {
 		return one[int](k, `SELECT count(*) FROM coppice.history WHERE attempt = 1`) == len(nodes)
 	}, "every job ran once")
 }
 
-// TestJobsWhoseStartTheDatabaseRefusesHoldUpNoOther is about jobs of which it is recorded that they begin. There are more that may not than slots. A trigger
-// lets all of them be claimed.
-func TestJobsWhoseStartTheDatabaseRefusesHoldUpNoOther(t *testing.T) {
+// TestJobsWhoseStartIsRejectedBlockNoOther uses a trigger that lets all jobs be claimed, but rejects recording the
+// start of more jobs than there are slots.
+func TestJobsWhoseStartIsRejectedBlockNoOther(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
-	k.exec(`CREATE TRIGGER object BEFORE UPDATE ON coppice.jobs FOR EACH ROW
-		WHEN ('bad' = ANY (new.tags) AND old.state = 'running' AND new.state = 'running') EXECUTE FUNCTION object()`)
+	k.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
+	k.exec(`CREATE TRIGGER reject BEFORE UPDATE ON coppice.jobs FOR EACH ROW
+		WHEN ('bad' = ANY (new.tags) AND old.state = 'running' AND new.state = 'running') EXECUTE FUNCTION reject()`)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	nodes := make([]*tree.Node, 20)
 	for i := range nodes {
@@ -269,35 +272,38 @@ func TestJobsWhoseStartTheDatabaseRefusesHoldUpNoOther(t *testing.T) {
 	_, err := k.InsertMany(t.Context(), nodes...)
 	require.NoError(t, err)
 	k.work(engine.WorkerConfig{Queues: slots(5)})
-	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE state = 'scheduled'`) == 10 }, "they keep their slots")
+	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.jobs WHERE state = 'scheduled'`) == 10 },
+		"they keep their slots")
 	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.history`) == 10 }, "the others do not run")
-	k.exec(`DROP TRIGGER object ON coppice.jobs`)
+	k.exec(`DROP TRIGGER reject ON coppice.jobs`)
 	k.exec(`UPDATE coppice.jobs SET run_at = now()`)
 	k.eventually(func() bool {
 		return one[int](k, `SELECT count(*) FROM coppice.history WHERE attempt = 1`) == len(nodes)
 	}, "they are not tried again")
 }
 
-// TestAStartThatIsCutOffOnceIsRecordedAtOnce has the first try take too long.
-func TestAStartThatIsCutOffOnceIsRecordedAtOnce(t *testing.T) {
+// TestStartCancelledOnceIsRetriedAtOnce lets the server cancel the first try.
+func TestStartCancelledOnceIsRetriedAtOnce(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.exec(`CREATE SEQUENCE tries`)
-	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+	k.exec(`CREATE FUNCTION slow_rows() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		IF nextval('tries') = 1 THEN RAISE 'it takes too long' USING ERRCODE = 'query_canceled'; END IF;
 		RETURN new;
 	END $$`)
-	k.exec(`CREATE TRIGGER dawdle BEFORE UPDATE ON coppice.jobs FOR EACH ROW WHEN (old.state = 'running' AND new.state = 'running') EXECUTE FUNCTION dawdle()`)
+	k.exec(`CREATE TRIGGER slow_rows BEFORE UPDATE ON coppice.jobs FOR EACH ROW
+		WHEN (old.state = 'running' AND new.state = 'running') EXECUTE FUNCTION slow_rows()`)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	var log logText
 	k.work(engine.WorkerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	k.await(k.insert(tree.New(task{}, tree.MaxAttempts(1))).ID, tree.Completed)
 	require.Equal(t, 2, one[int](k, `SELECT last_value FROM tries`))
-	require.Zero(t, log.count("the database rejects claiming or starting some jobs"), "it was put off")
+	require.Zero(t, log.count("the database rejects claiming or starting some jobs"), "the job was postponed")
 }
 
-// TestAJobThatTheDatabaseDoesNotLetBeClaimedHoldsUpNoOther has triggers object to the first job of a queue, alone, in a group and on its way to come due.
-func TestAJobThatTheDatabaseDoesNotLetBeClaimedHoldsUpNoOther(t *testing.T) {
+// TestJobWhoseClaimIsRejectedBlocksNoOther uses a trigger to reject the first job of a queue: alone, in a group, with a
+// limit, and when it becomes due.
+func TestJobWhoseClaimIsRejectedBlocksNoOther(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, options := range map[string][]tree.Option{
@@ -306,8 +312,10 @@ func TestAJobThatTheDatabaseDoesNotLetBeClaimedHoldsUpNoOther(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := newFixture(t)
-			k.exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one' USING ERRCODE = 'insufficient_privilege'; END $$`)
-			k.exec(`CREATE TRIGGER object BEFORE UPDATE ON coppice.jobs FOR EACH ROW WHEN ('bad' = ANY (new.tags)) EXECUTE FUNCTION object()`)
+			k.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$
+				BEGIN RAISE EXCEPTION 'not this one' USING ERRCODE = 'insufficient_privilege'; END $$`)
+			k.exec(`CREATE TRIGGER reject BEFORE UPDATE ON coppice.jobs FOR EACH ROW
+				WHEN ('bad' = ANY (new.tags)) EXECUTE FUNCTION reject()`)
 			k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 			bad := k.insert(tree.New(task{}, append(options, tree.Tags("bad"))...)).ID
 			k.eventually(func() bool { return one[bool](k, `SELECT run_at <= now() FROM coppice.jobs`) }, "it is not due")

@@ -11,22 +11,23 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// dawdle has every row of the table of jobs take some milliseconds that is changed so while a condition holds.
-func (k *fixture) dawdle(ms int, change, when string) {
+// slowRows delays the given change by ms milliseconds for every row of jobs that matches the condition.
+func (k *fixture) slowRows(ms int, change, when string) {
 	k.t.Helper()
-	k.exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+	k.exec(`CREATE FUNCTION slow_rows() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_sleep(TG_ARGV[0]::integer / 1000.0);
 		RETURN CASE TG_OP WHEN 'DELETE' THEN old ELSE new END;
 	END $$`)
-	k.exec(fmt.Sprintf(`CREATE TRIGGER dawdle BEFORE %s ON coppice.jobs FOR EACH ROW WHEN (%s) EXECUTE FUNCTION dawdle(%d)`, change, when, ms))
+	k.exec(fmt.Sprintf(`CREATE TRIGGER slow_rows BEFORE %s ON coppice.jobs FOR EACH ROW WHEN (%s) EXECUTE FUNCTION slow_rows(%d)`,
+		change, when, ms))
 }
 
-// stallLargeBatches makes a transaction hang once it has changed more than 40 jobs in the given way, and counts those transactions in a sequence, which no
-// rollback resets. Small batches that time out on a busy machine are not counted.
+// stallLargeBatches makes a transaction hang once it has changed more than 40 jobs in the given way. It counts those
+// transactions in a sequence, which no rollback resets. Small batches that time out on a busy machine are not
+// counted.
 func (k *fixture) stallLargeBatches(change, when string) (n func() int) {
 	k.t.Helper()
 	k.exec(`CREATE SEQUENCE stalled`)
@@ -42,12 +43,13 @@ func (k *fixture) stallLargeBatches(change, when string) (n func() int) {
 	return func() int { return one[int](k, `SELECT last_value * is_called::integer FROM stalled`) }
 }
 
-// TestFewBatchesAreCutOff lets only small claims, or small settles, go through: the worker finds their size, and remembers it.
-func TestFewBatchesAreCutOff(t *testing.T) {
+// TestBatchSizeAdaptsToServerTimeouts lets only small claims, or small settles, succeed: the worker finds their size
+// and remembers it.
+func TestBatchSizeAdaptsToServerTimeouts(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, setting := range []string{"statement_timeout", "transaction_timeout"} {
-		for name, slow := range map[string]struct{ change, when, through string }{
+		for name, slow := range map[string]struct{ change, when, column string }{
 			"claims":  {"UPDATE", "new.state = 'running'", "started_at"},
 			"settles": {"DELETE", "true", "finished_at"},
 		} {
@@ -64,23 +66,25 @@ func TestFewBatchesAreCutOff(t *testing.T) {
 				}
 				_, err := k.InsertMany(t.Context(), nodes...)
 				require.NoError(t, err)
-				cutOff := k.stallLargeBatches(slow.change, slow.when)
+				cancelled := k.stallLargeBatches(slow.change, slow.when)
 				w := k.limited(setting, "400ms").begin(engine.WorkerConfig{Queues: slots(100)})
 				k.eventually(func() bool {
 					return one[int](k, `SELECT count(*) FROM coppice.history WHERE attempt = 1`) == len(nodes)
 				}, "the jobs are not done")
 				require.NoError(t, w.Stop(t.Context()))
-				through := one[int](k, `SELECT count(DISTINCT `+slow.through+`) FROM coppice.history`) // the times are those of transactions
-				t.Logf("%d were cut off, and %d went through", cutOff(), through)
-				require.Positive(t, cutOff())
-				require.Less(t, 5*cutOff(), 2*through)
+				// The times are those of transactions.
+				committed := one[int](k, `SELECT count(DISTINCT `+slow.column+`) FROM coppice.history`)
+				t.Logf("%d were cancelled, and %d committed", cancelled(), committed)
+				require.Positive(t, cancelled())
+				require.Less(t, 5*cancelled(), 2*committed)
 			})
 		}
 	}
 }
 
-// TestJobsComeDueWhereFewCanAtATime has fewer jobs come due before the server cuts that off than a claim likes to have come due, however few it takes.
-func TestJobsComeDueWhereFewCanAtATime(t *testing.T) {
+// TestPromotionShrinksUnderAStatementTimeout lets the server cancel a promotion of the usual size, however few jobs the
+// claim asks for.
+func TestPromotionShrinksUnderAStatementTimeout(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -91,19 +95,19 @@ func TestJobsComeDueWhereFewCanAtATime(t *testing.T) {
 	}
 	_, err := k.InsertMany(t.Context(), nodes...)
 	require.NoError(t, err)
-	k.dawdle(15, "UPDATE", "old.state = 'scheduled'")
-	k.hasty().work(engine.WorkerConfig{Queues: slots(1)})
+	k.slowRows(15, "UPDATE", "old.state = 'scheduled'")
+	k.withShortTimeout().work(engine.WorkerConfig{Queues: slots(1)})
 	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.history`) == len(nodes) }, "the jobs are not done")
 }
 
-// TestAStreamsChunksAreMadeSmallerWhereTheServerCutsThemOff : repeated, the stream would come no further.
-func TestAStreamsChunksAreMadeSmallerWhereTheServerCutsThemOff(t *testing.T) {
+// TestStreamChunksShrinkUnderAStatementTimeout checks a stream that would make no progress by repeating a chunk.
+func TestStreamChunksShrinkUnderAStatementTimeout(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	k.dawdle(10, "INSERT", "true")
+	k.slowRows(10, "INSERT", "true")
 	const n = 250
-	got, err := k.hasty().Stream(t.Context(), tree.New(roll{}), func(yield func(*tree.Node, error) bool) {
+	got, err := k.withShortTimeout().Stream(t.Context(), tree.New(roll{}), func(yield func(*tree.Node, error) bool) {
 		for i := range n {
 			if !yield(tree.New(task{i}).Add(tree.New(task{i})), nil) {
 				return
@@ -113,23 +117,23 @@ func TestAStreamsChunksAreMadeSmallerWhereTheServerCutsThemOff(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, n, got.Made)
 	require.Equal(t, 2*n+1, one[int](k, `SELECT count(*) FROM coppice.jobs`))
-	_, err = k.Cancel(t.Context(), got.ID, store.ScopeTree, me())
+	_, err = k.Cancel(t.Context(), got.ID, engine.ScopeTree, me())
 	require.NoError(t, err)
 }
 
-// TestSharedInsertsGoInSmallerPartsWhereTheServerCutsThemOff has many callers insert at once, again and again.
-func TestSharedInsertsGoInSmallerPartsWhereTheServerCutsThemOff(t *testing.T) {
+// TestInsertBatchesShrinkUnderAStatementTimeout has many callers insert concurrently and repeatedly.
+func TestInsertBatchesShrinkUnderAStatementTimeout(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	k.dawdle(10, "INSERT", "true")
-	hasty := k.hasty()
+	k.slowRows(10, "INSERT", "true")
+	limited := k.withShortTimeout()
 	var all sync.WaitGroup
 	const callers, each = 150, 8
 	for i := range callers {
 		all.Go(func() {
 			for range each {
-				if _, err := hasty.Insert(context.Background(), tree.New(task{i}, tree.Queue("nobody"))); err != nil {
+				if _, err := limited.Insert(context.Background(), tree.New(task{i}, tree.Queue("unserved"))); err != nil {
 					t.Error(err)
 				}
 			}
@@ -137,19 +141,19 @@ func TestSharedInsertsGoInSmallerPartsWhereTheServerCutsThemOff(t *testing.T) {
 	}
 	all.Wait()
 	require.Equal(t, callers*each, one[int](k, `SELECT count(*) FROM coppice.jobs`))
-	require.Less(t, one[int](k, `SELECT count(DISTINCT xmin::text) FROM coppice.jobs`), callers*each/2, "each goes alone in the end")
+	require.Less(t, one[int](k, `SELECT count(DISTINCT xmin::text) FROM coppice.jobs`), callers*each/2, "inserts are no longer batched")
 }
 
-// TestAJobThatTakesTooLongToClaimHoldsUpNoOther has the first job of a queue take longer than the server lets any statement run.
-func TestAJobThatTakesTooLongToClaimHoldsUpNoOther(t *testing.T) {
+// TestJobThatIsTooSlowToClaimBlocksNoOther makes claiming the first job of a queue exceed the statement timeout.
+func TestJobThatIsTooSlowToClaimBlocksNoOther(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
-	k.dawdle(3_000, "UPDATE", "'slow' = ANY (new.tags)")
+	k.slowRows(3_000, "UPDATE", "'slow' = ANY (new.tags)")
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	slow := k.insert(tree.New(task{}, tree.Tags("slow"))).ID
-	others := k.insert(tree.New(roll{}, tree.Queue("nobody")).Add(tree.New(task{}), tree.New(task{}), tree.New(task{}))).IDs[1:]
-	k.hasty().work(engine.WorkerConfig{})
+	others := k.insert(tree.New(roll{}, tree.Queue("unserved")).Add(tree.New(task{}), tree.New(task{}), tree.New(task{}))).IDs[1:]
+	k.withShortTimeout().work(engine.WorkerConfig{})
 	for _, id := range others {
 		require.Equal(t, 1, k.await(id, tree.Completed).Attempt)
 	}

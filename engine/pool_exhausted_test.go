@@ -12,12 +12,12 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAFullPoolIsCalledThat has somebody keep the only connection and want another one, as handlers do that insert beside a transaction of their own and not in it.
-func TestAFullPoolIsCalledThat(t *testing.T) {
+// TestErrorNamesAnExhaustedPool holds the only connection and asks for another, like a handler that inserts outside its
+// own open transaction.
+func TestErrorNamesAnExhaustedPool(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	config := db.Pool.Config()
@@ -37,10 +37,10 @@ func TestAFullPoolIsCalledThat(t *testing.T) {
 	require.ErrorContains(t, err, "all 1 of the pool are taken")
 }
 
-// TestAnInsertWithoutTimeCostsNobodyAConnection has callers whose requests have used up their time before they come to it.
-func TestAnInsertWithoutTimeCostsNobodyAConnection(t *testing.T) {
+// TestInsertPastItsDeadlineClosesNoConnection has callers whose deadline has passed before the insert.
+func TestInsertPastItsDeadlineClosesNoConnection(t *testing.T) {
 	t.Parallel()
-	k := newKitIn(t, environment{pool: func(c *pgxpool.Config) { c.MaxConns = 1 }})
+	k := newFixtureIn(t, environment{pool: func(c *pgxpool.Config) { c.MaxConns = 1 }})
 	process := func() (pid int) {
 		require.NoError(t, k.Store().Pool().QueryRow(t.Context(), `SELECT pg_backend_pid()`).Scan(&pid))
 		return pid
@@ -55,9 +55,9 @@ func TestAnInsertWithoutTimeCostsNobodyAConnection(t *testing.T) {
 	require.Equal(t, before, process())
 }
 
-// TestHandlersThatKeepThePoolBusyDoNotCostTheWorkerItsLease has more handlers than connections, as a program has that knows of no rule for
-// its pool: whoever asks for a connection stands in a line for as long as they run.
-func TestHandlersThatKeepThePoolBusyDoNotCostTheWorkerItsLease(t *testing.T) {
+// TestLeaseIsRenewedWhileHandlersExhaustThePool has more handlers than connections, so that any request for a
+// connection waits for as long as they run.
+func TestLeaseIsRenewedWhileHandlersExhaustThePool(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k, client := busy(t)
@@ -73,7 +73,7 @@ func TestHandlersThatKeepThePoolBusyDoNotCostTheWorkerItsLease(t *testing.T) {
 	k.eventually(func() bool { return one[time.Time](k, `SELECT beat_at FROM coppice.workers`).After(first) }, "the lease is not renewed")
 }
 
-// busy is a client with two connections, and a handler that keeps one for as long as its context lasts.
+// busy returns a client with two connections, and registers a handler that holds one until its context ends.
 func busy(t *testing.T) (*fixture, *engine.Client) {
 	t.Helper()
 	db := testdb.New(t)
@@ -92,7 +92,7 @@ func busy(t *testing.T) (*fixture, *engine.Client) {
 	return k, client
 }
 
-// sleeping waits until so many handlers keep a connection.
+// sleeping waits until n handlers hold a connection.
 func (k *fixture) sleeping(n int) {
 	k.t.Helper()
 	k.eventually(func() bool {
@@ -100,8 +100,8 @@ func (k *fixture) sleeping(n int) {
 	}, "%d handlers have a connection", n)
 }
 
-// TestHandlersThatKeepThePoolBusyCanBeCancelled has all connections taken by those whose handlers are to stop.
-func TestHandlersThatKeepThePoolBusyCanBeCancelled(t *testing.T) {
+// TestHandlersThatExhaustThePoolCanBeCancelled has all connections held by the handlers that are asked to stop.
+func TestHandlersThatExhaustThePoolCanBeCancelled(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k, client := busy(t)
@@ -111,17 +111,18 @@ func TestHandlersThatKeepThePoolBusyCanBeCancelled(t *testing.T) {
 	defer func() { require.NoError(t, w.Stop(context.Background())) }()
 	r := k.insert(tree.New(roll{}).Add(tree.New(task{1}), tree.New(task{2})))
 	k.sleeping(2)
-	_, err = k.Cancel(t.Context(), r.ID, store.ScopeTree, me())
+	_, err = k.Cancel(t.Context(), r.ID, engine.ScopeTree, me())
 	require.NoError(t, err)
 	w.HeartbeatSoon()
 	k.await(r.ID, tree.Cancelled)
 }
 
-// TestStopEndsHandlersThatKeepThePoolBusyWithTheGracePeriod has a claim stand in line behind them.
-func TestStopEndsHandlersThatKeepThePoolBusyWithTheGracePeriod(t *testing.T) {
+// TestGracePeriodEndsHandlersThatExhaustThePool has a claim wait for a connection behind them.
+func TestGracePeriodEndsHandlersThatExhaustThePool(t *testing.T) {
 	t.Parallel()
 	k, client := busy(t)
-	w, err := engine.NewWorker(client, k.reg, engine.WorkerConfig{Lease: 10 * time.Minute, Grace: 10 * time.Millisecond, PollInterval: 10 * time.Millisecond})
+	w, err := engine.NewWorker(client, k.reg,
+		engine.WorkerConfig{Lease: 10 * time.Minute, Grace: 10 * time.Millisecond, PollInterval: 10 * time.Millisecond})
 	require.NoError(t, err)
 	require.NoError(t, w.Start(t.Context()))
 	_, err = k.InsertMany(t.Context(), tree.New(task{1}), tree.New(task{2}))
@@ -139,8 +140,8 @@ func TestStopEndsHandlersThatKeepThePoolBusyWithTheGracePeriod(t *testing.T) {
 	}
 }
 
-// TestAStepThatWasDoneIsRecordedAlsoWhereThePoolIsBusyForLongerThanTheLease has the handler end a once-only step while others keep all connections.
-func TestAStepThatWasDoneIsRecordedAlsoWhereThePoolIsBusyForLongerThanTheLease(t *testing.T) {
+// TestStepIsRecordedWhileThePoolIsExhausted ends a once-only step while all connections are held.
+func TestStepIsRecordedWhileThePoolIsExhausted(t *testing.T) {
 	t.Parallel()
 	k, client := busy(t)
 	pool := client.Store().Pool()
@@ -169,14 +170,14 @@ func TestAStepThatWasDoneIsRecordedAlsoWhereThePoolIsBusyForLongerThanTheLease(t
 	k.await(k.insert(tree.New(leaf{})).ID, tree.Completed)
 }
 
-// TestHandlersThatKeepThePoolBusyHoldUpNoOutcomeOfOthers has a job end while two others keep all connections for as long as they may.
-func TestHandlersThatKeepThePoolBusyHoldUpNoOutcomeOfOthers(t *testing.T) {
+// TestOutcomeIsWrittenWhileHandlersExhaustThePool ends a job while two others hold all connections.
+func TestOutcomeIsWrittenWhileHandlersExhaustThePool(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k, client := busy(t)
-	goOn := make(chan struct{})
+	resume := make(chan struct{})
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[leaf]) (any, error) {
-		<-goOn
+		<-resume
 		return nil, nil
 	})
 	r, err := k.InsertMany(t.Context(), tree.New(leaf{}), tree.New(task{1}), tree.New(task{2}))
@@ -186,18 +187,18 @@ func TestHandlersThatKeepThePoolBusyHoldUpNoOutcomeOfOthers(t *testing.T) {
 	require.NoError(t, w.Start(t.Context()))
 	defer func() { require.NoError(t, w.Stop(context.Background())) }()
 	k.sleeping(2)
-	close(goOn)
+	close(resume)
 	k.await(r[0].ID, tree.Completed)
 }
 
-// TestHandlersThatKeepThePoolBusyHoldUpNoAttemptThatWasToStop has a job be cancelled, and fail before its worker hears of that.
-func TestHandlersThatKeepThePoolBusyHoldUpNoAttemptThatWasToStop(t *testing.T) {
+// TestStoppedAttemptIsSettledWhileHandlersExhaustThePool cancels a job, which then fails before its worker is notified.
+func TestStoppedAttemptIsSettledWhileHandlersExhaustThePool(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k, client := busy(t)
-	goOn := make(chan struct{})
+	resume := make(chan struct{})
 	engine.MustWork(k.reg, func(context.Context, *engine.Job[leaf]) (any, error) {
-		<-goOn
+		<-resume
 		return nil, errors.New("no such file")
 	})
 	r, err := k.InsertMany(t.Context(), tree.New(leaf{}), tree.New(task{1}), tree.New(task{2}))
@@ -207,8 +208,8 @@ func TestHandlersThatKeepThePoolBusyHoldUpNoAttemptThatWasToStop(t *testing.T) {
 	require.NoError(t, w.Start(t.Context()))
 	defer func() { require.NoError(t, w.Stop(context.Background())) }()
 	k.sleeping(2)
-	_, err = k.Store().Cancel(t.Context(), r[0].ID, store.ScopeJob, me())
+	_, err = k.Store().Cancel(t.Context(), r[0].ID, engine.ScopeJob, me())
 	require.NoError(t, err)
-	close(goOn)
+	close(resume)
 	k.await(r[0].ID, tree.Cancelled)
 }

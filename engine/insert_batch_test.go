@@ -19,7 +19,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// waiting waits until so many statements wait for a lock.
+// waiting waits until n statements wait for a lock.
 func (k *fixture) waiting(n int) {
 	k.t.Helper()
 	k.eventually(func() bool {
@@ -27,7 +27,7 @@ func (k *fixture) waiting(n int) {
 	}, "%d statements that wait for a lock", n)
 }
 
-// gate keeps everybody from inserting until it is opened.
+// gate blocks all inserts until it is opened.
 func (k *fixture) gate() (open func()) {
 	k.t.Helper()
 	tx, err := k.db.Pool.Begin(k.t.Context())
@@ -41,8 +41,8 @@ func (k *fixture) gate() (open func()) {
 	}
 }
 
-// gathered starts inserts behind two that are on their way, so that they share a transaction.
-func (k *fixture) gathered(n int, f func(i int)) (open func(), done *sync.WaitGroup) {
+// batchedInserts starts n inserts behind two that are in flight, so that they share a transaction.
+func (k *fixture) batchedInserts(n int, f func(i int)) (open func(), done *sync.WaitGroup) {
 	k.t.Helper()
 	k.SetInsertMaxWait(testTimeout)
 	open = k.gate()
@@ -61,18 +61,18 @@ func (k *fixture) gathered(n int, f func(i int)) (open func(), done *sync.WaitGr
 	return open, done
 }
 
-// gatheredAll waits until so many callers wait to share an insert.
-func (k *fixture) gatheredAll(n int) {
+// awaitQueuedInserts waits until n inserts wait for a batch.
+func (k *fixture) awaitQueuedInserts(n int) {
 	k.t.Helper()
-	k.eventually(func() bool { return k.QueuedInserts() == n }, "%d callers gather", n)
+	k.eventually(func() bool { return k.QueuedInserts() == n }, "%d inserts are not queued", n)
 }
 
-func TestInsertsThatComeTogetherShareATransaction(t *testing.T) {
+func TestConcurrentInsertsShareATransaction(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	const n = 60
 	receipts := make([]engine.Receipt, n)
-	open, done := k.gathered(n, func(i int) {
+	open, done := k.batchedInserts(n, func(i int) {
 		node := tree.New(task{N: i})
 		if i%3 == 0 {
 			node.Add(tree.New(task{N: i}), tree.New(task{N: i}).Add(tree.New(task{N: i})))
@@ -82,7 +82,7 @@ func TestInsertsThatComeTogetherShareATransaction(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	k.gatheredAll(n)
+	k.awaitQueuedInserts(n)
 	open()
 	done.Wait()
 	for i, r := range receipts {
@@ -92,23 +92,23 @@ func TestInsertsThatComeTogetherShareATransaction(t *testing.T) {
 			require.NoError(t, err)
 			var args task
 			require.NoError(t, json.Unmarshal(row.Args, &args))
-			require.Equal(t, i, args.N, "everybody gets his own")
+			require.Equal(t, i, args.N, "each caller gets its own receipt")
 			require.Equal(t, r.ID, row.RootID)
 		}
 	}
 	require.Equal(t, 3, one[int](k, `SELECT count(DISTINCT xmin::text) FROM coppice.jobs`), "two that were alone, and one for all others")
 }
 
-// TestAnInsertHasAConnectionThatIsPreparedForItsCaller has a pool whose hook reads from the context for whom it is.
-func TestAnInsertHasAConnectionThatIsPreparedForItsCaller(t *testing.T) {
+// TestInsertHasAConnectionThatIsPreparedForItsCaller uses a pool whose hook reads the tenant from the context.
+func TestInsertHasAConnectionThatIsPreparedForItsCaller(t *testing.T) {
 	t.Parallel()
 	type tenant struct{}
 	const n = 5
 	seen := make(chan any, 100)
-	k := newKitIn(t, environment{pool: func(c *pgxpool.Config) {
+	k := newFixtureIn(t, environment{pool: func(c *pgxpool.Config) {
 		c.PrepareConn = func(ctx context.Context, _ *pgx.Conn) (bool, error) {
-			if who := ctx.Value(tenant{}); who != nil {
-				seen <- who
+			if id := ctx.Value(tenant{}); id != nil {
+				seen <- id
 			}
 			return true, nil
 		}
@@ -129,16 +129,16 @@ func TestAnInsertHasAConnectionThatIsPreparedForItsCaller(t *testing.T) {
 	require.Len(t, seen, n)
 }
 
-func TestAnInsertThatIsRefusedTakesNoOtherWithIt(t *testing.T) {
+func TestRejectedInsertFailsNoOtherInItsBatch(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	k.exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$;
-		CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW WHEN (NEW.priority = 7) EXECUTE FUNCTION refuse()`)
+	k.exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$;
+		CREATE TRIGGER reject BEFORE INSERT ON coppice.jobs FOR EACH ROW WHEN (NEW.priority = 7) EXECUTE FUNCTION reject()`)
 	errs := make([]error, 9)
-	open, done := k.gathered(len(errs), func(i int) {
+	open, done := k.batchedInserts(len(errs), func(i int) {
 		_, errs[i] = k.Insert(context.Background(), tree.New(task{}, tree.Priority(i)))
 	})
-	k.gatheredAll(len(errs))
+	k.awaitQueuedInserts(len(errs))
 	open()
 	done.Wait()
 	for i, err := range errs {
@@ -151,31 +151,31 @@ func TestAnInsertThatIsRefusedTakesNoOtherWithIt(t *testing.T) {
 	require.Equal(t, 2+len(errs)-1, one[int](k, `SELECT count(*) FROM coppice.jobs`))
 }
 
-func TestWhoWaitsNoMoreForASharedInsertIsNotInIt(t *testing.T) {
+func TestCancelledCallerIsRemovedFromTheBatch(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
-	impatient, leave := context.WithCancelCause(t.Context())
-	open, done := k.gathered(5, func(i int) {
+	leaving, leave := context.WithCancelCause(t.Context())
+	open, done := k.batchedInserts(5, func(i int) {
 		ctx := context.Background()
 		if i == 3 {
-			ctx = impatient
+			ctx = leaving
 		}
 		_, err := k.Insert(ctx, tree.New(task{N: i}))
-		if i == 3 && (err == nil || !errors.Is(err, errImpatient)) || i != 3 && err != nil {
+		if i == 3 && (err == nil || !errors.Is(err, errCallerLeft)) || i != 3 && err != nil {
 			t.Errorf("%d: %v", i, err)
 		}
 	})
-	k.gatheredAll(5)
-	leave(errImpatient)
-	k.gatheredAll(4)
+	k.awaitQueuedInserts(5)
+	leave(errCallerLeft)
+	k.awaitQueuedInserts(4)
 	open()
 	done.Wait()
 	require.Equal(t, 2+4, one[int](k, `SELECT count(*) FROM coppice.jobs`))
 }
 
-var errImpatient = errors.New("no more patience")
+var errCallerLeft = errors.New("the caller has left")
 
-func TestASharedInsertEndsWhenNobodyWaitsForIt(t *testing.T) {
+func TestBatchIsCancelledWhenAllItsCallersLeave(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.exec(`CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NEW; END $$;
@@ -186,12 +186,12 @@ func TestASharedInsertEndsWhenNobodyWaitsForIt(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `SELECT pg_advisory_xact_lock(1)`)
 	require.NoError(t, err)
 	ctx, leave := context.WithCancel(t.Context())
-	open, done := k.gathered(3, func(int) {
+	open, done := k.batchedInserts(3, func(int) {
 		if _, err := k.Insert(ctx, tree.New(task{}, tree.Priority(7))); !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
 	})
-	k.gatheredAll(3)
+	k.awaitQueuedInserts(3)
 	open()
 	k.waiting(1)
 	leave()
@@ -200,8 +200,8 @@ func TestASharedInsertEndsWhenNobodyWaitsForIt(t *testing.T) {
 	require.Equal(t, 2, one[int](k, `SELECT count(*) FROM coppice.jobs`))
 }
 
-// TestInsertsThatAreStuckDoNotHoldUpOthers has two that wait for a lock for ever, as they would for a connection that has gone dark.
-func TestInsertsThatAreStuckDoNotHoldUpOthers(t *testing.T) {
+// TestStuckInsertsBlockNoOthers blocks two inserts on a lock, as a dead connection would.
+func TestStuckInsertsBlockNoOthers(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.SetInsertMaxWait(50 * time.Millisecond)
@@ -232,13 +232,13 @@ func TestInsertsThatAreStuckDoNotHoldUpOthers(t *testing.T) {
 	require.Equal(t, 5, one[int](k, `SELECT count(*) FROM coppice.jobs`))
 }
 
-// TestInsertsThatAreStuckDoNotTakeTheWholePool has all of them wait for a lock on the table, as a migration keeps it.
-func TestInsertsThatAreStuckDoNotTakeTheWholePool(t *testing.T) {
+// TestStuckInsertsDoNotExhaustThePool blocks all of them with a table lock, as a migration would.
+func TestStuckInsertsDoNotExhaustThePool(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	const n = 60
-	open, done := k.gathered(0, nil)
+	open, done := k.batchedInserts(0, nil)
 	k.SetInsertMaxWait(3 * time.Second)
 	for range n {
 		done.Go(func() {
@@ -247,28 +247,29 @@ func TestInsertsThatAreStuckDoNotTakeTheWholePool(t *testing.T) {
 			}
 		})
 	}
-	k.gatheredAll(n)
-	k.gatheredAll(0)
+	k.awaitQueuedInserts(n)
+	k.awaitQueuedInserts(0)
 	open()
 	done.Wait()
 	require.Equal(t, n+2, one[int](k, `SELECT count(*) FROM coppice.jobs`))
-	require.Less(t, one[int](k, `SELECT count(DISTINCT xmin::text) FROM coppice.jobs`), 10, "they go together when they have waited for too long")
+	require.Less(t, one[int](k, `SELECT count(DISTINCT xmin::text) FROM coppice.jobs`), 10, "overdue inserts are still batched")
 }
 
-// TestInsertsThatAreCutOffTogetherTryAgainSideBySide has somebody cut off all that wait for a lock on the table, as a statement_timeout does.
-func TestInsertsThatAreCutOffTogetherTryAgainSideBySide(t *testing.T) {
+// TestInsertsOfACancelledBatchAreRetriedSeparately cancels all statements that wait for a table lock, as a
+// statement_timeout does.
+func TestInsertsOfACancelledBatchAreRetriedSeparately(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.SetInsertMaxWait(testTimeout)
 	open := k.gate()
-	cutOff := func() {
+	cancelAll := func() {
 		k.exec(`SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
 	}
 	var first, others sync.WaitGroup
 	for range 2 {
 		first.Go(func() {
 			if _, err := k.Insert(context.Background(), tree.New(task{})); !store.IsStatementCancelled(err) {
-				t.Errorf("not cut off: %v", err)
+				t.Errorf("not cancelled: %v", err)
 			}
 		})
 	}
@@ -281,11 +282,11 @@ func TestInsertsThatAreCutOffTogetherTryAgainSideBySide(t *testing.T) {
 			}
 		})
 	}
-	k.gatheredAll(n)
-	cutOff()
+	k.awaitQueuedInserts(n)
+	cancelAll()
 	first.Wait()
 	k.waiting(1)
-	cutOff()
+	cancelAll()
 	k.waiting(n)
 	open()
 	others.Wait()

@@ -20,7 +20,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// logText gathers what is logged.
+// logText collects log output.
 type logText struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -32,19 +32,19 @@ func (l *logText) Write(p []byte) (int, error) {
 	return l.buf.Write(p)
 }
 
-// count says how often the words were logged.
+// count returns how often the words were logged.
 func (l *logText) count(words string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Count(l.buf.String(), words)
 }
 
-// TestAWorkerThatCannotListenWorksOnByPollingAndSaysSoOnce has a server that takes no more connections: those of the pool are
-// there already, and LISTEN wants one of its own.
-func TestAWorkerThatCannotListenWorksOnByPollingAndSaysSoOnce(t *testing.T) {
+// TestWorkerThatCannotListenPollsAndLogsOnce uses a server that accepts no more connections: the pool's already exist,
+// and LISTEN needs its own.
+func TestWorkerThatCannotListenPollsAndLogsOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for name, lost := range map[string]bool{"refused from the start": false, "lost while it listened": true} {
+	for name, lost := range map[string]bool{"rejected from the start": false, "lost while it listened": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			db := testdb.New(t)
@@ -96,7 +96,7 @@ func TestAWorkerThatCannotListenWorksOnByPollingAndSaysSoOnce(t *testing.T) {
 			require.Zero(t, log.count("listening for wake-ups again"))
 			limit("-1")
 			k.listens(1)
-			k.eventually(func() bool { return log.count("listening for wake-ups again") == 1 }, "it does not say that it listens")
+			k.eventually(func() bool { return log.count("listening for wake-ups again") == 1 }, "the recovery is not logged")
 		})
 	}
 }

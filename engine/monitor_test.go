@@ -14,23 +14,23 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAHandlerThatNobodyHasIsMissedOnce is for who forgot to register one: its jobs are ready for ever.
-func TestAHandlerThatNobodyHasIsMissedOnce(t *testing.T) {
+// TestMissingHandlerIsLoggedOnce covers a handler that was never registered, whose jobs stay ready forever.
+func TestMissingHandlerIsLoggedOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })
 	var log logText
 	k.work(engine.WorkerConfig{Lease: time.Hour, RenewInterval: 100 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	begun, goOn := make(chan struct{}, 1), make(chan struct{})
+	begun, resume := make(chan struct{}, 1), make(chan struct{})
 	k.another(engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 1}}}, func(reg *engine.Registry) {
 		engine.MustWork(reg, func(context.Context, *engine.Job[album]) (engine.None, error) {
 			begun <- struct{}{}
-			<-goOn
+			<-resume
 			return engine.None{}, nil
 		})
 	})
-	defer close(goOn)
+	defer close(resume)
 	k.insert(tree.New(album{}))
 	receive(t, begun)
 	k.insert(tree.New(album{})) // waits for the other worker, which has the handler
@@ -39,17 +39,17 @@ func TestAHandlerThatNobodyHasIsMissedOnce(t *testing.T) {
 		return log.count("no worker of their queue has the handler that they need; they wait until one has\" handler="+handler) == 1
 	}
 	k.insert(tree.New(album{}).Add(tree.New(task{})))
-	k.eventually(func() bool { return missed("Finalize kind=album") }, "no word of the finalizer")
+	k.eventually(func() bool { return missed("Finalize kind=album") }, "the finalizer is not logged")
 	for range 2 {
 		k.insert(tree.New(leaf{}, tree.Group("leaves")))
 	}
-	k.eventually(func() bool { return missed("Work kind=leaf") }, "no word of what has a group")
+	k.eventually(func() bool { return missed("Work kind=leaf") }, "the job with a group is not logged")
 	k.insert(tree.New(sum{}))
-	k.eventually(func() bool { return missed("Work kind=sum") }, "no word of the last")
+	k.eventually(func() bool { return missed("Work kind=sum") }, "the last kind is not logged")
 	require.Equal(t, 3, log.count("no worker of their queue has the handler"))
 }
 
-func TestTheLogCountsEveryJobThatDied(t *testing.T) {
+func TestLogCountsEveryJobThatDied(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) {

@@ -15,26 +15,26 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// diary records what runs.
-type diary struct {
+// runLog records which jobs run, by key.
+type runLog struct {
 	mu      sync.Mutex // protects following fields
 	running map[string]int
-	most    map[string]int
+	peak    map[string]int
 	order   map[string][]int // completions
 }
 
-func newDiary() *diary {
-	return &diary{running: map[string]int{}, most: map[string]int{}, order: map[string][]int{}}
+func newRunLog() *runLog {
+	return &runLog{running: map[string]int{}, peak: map[string]int{}, order: map[string][]int{}}
 }
 
-func (l *diary) start(key string) {
+func (l *runLog) start(key string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.running[key]++
-	l.most[key] = max(l.most[key], l.running[key])
+	l.peak[key] = max(l.peak[key], l.running[key])
 }
 
-func (l *diary) end(key string, n int, completed bool) {
+func (l *runLog) end(key string, n int, completed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.running[key]--
@@ -48,7 +48,7 @@ func TestGroupsRunInOrderAcrossProcessesWithoutWaitingForAPoll(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	const groups, each = 100, 10
-	l := newDiary()
+	l := newRunLog()
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (_ any, err error) {
 		key := fmt.Sprint(job.Args.N % groups)
 		l.start(key)
@@ -57,7 +57,7 @@ func TestGroupsRunInOrderAcrossProcessesWithoutWaitingForAPoll(t *testing.T) {
 		case job.Attempt == 1 && job.Args.N%7 == 0:
 			return nil, errBoom // it keeps its place
 		case job.Attempt == 2 && job.Args.N%14 == 0:
-			return nil, engine.FanOut() // and when it comes back as a finalizer, too
+			return nil, engine.FanOut() // it also keeps its place as a finalizer
 		}
 		return nil, nil
 	})
@@ -69,11 +69,14 @@ func TestGroupsRunInOrderAcrossProcessesWithoutWaitingForAPoll(t *testing.T) {
 	}))
 	var nodes []*tree.Node
 	for n := range groups * each {
-		nodes = append(nodes, tree.New(task{n}, tree.Group(fmt.Sprint(n%groups)), tree.Queue([]string{"a", "b"}[n/groups%2]), tree.WithBackoff(*fast())))
+		nodes = append(nodes,
+			tree.New(task{n}, tree.Group(fmt.Sprint(n%groups)), tree.Queue([]string{"a", "b"}[n/groups%2]), tree.WithBackoff(*fast())))
 	}
 	_, err := k.InsertMany(t.Context(), nodes...)
 	require.NoError(t, err)
-	config := engine.WorkerConfig{PollInterval: time.Hour, Queues: map[string]engine.QueueConfig{"a": {MaxRunning: 5}, "b": {MaxRunning: 5}}}
+	config := engine.WorkerConfig{
+		PollInterval: time.Hour, Queues: map[string]engine.QueueConfig{"a": {MaxRunning: 5}, "b": {MaxRunning: 5}},
+	}
 	k.work(config)
 	other, err := engine.NewWorker(k.remote(), k.reg, config)
 	require.NoError(t, err)
@@ -82,7 +85,7 @@ func TestGroupsRunInOrderAcrossProcessesWithoutWaitingForAPoll(t *testing.T) {
 	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.jobs`) == 0 }, "not all jobs ran")
 	for g := range groups {
 		key := fmt.Sprint(g)
-		require.Equal(t, 1, l.most[key], "group %s", key)
+		require.Equal(t, 1, l.peak[key], "group %s", key)
 		var want []int
 		for i := range each {
 			want = append(want, i*groups+g)
@@ -91,7 +94,7 @@ func TestGroupsRunInOrderAcrossProcessesWithoutWaitingForAPoll(t *testing.T) {
 	}
 }
 
-func TestLimitsHoldAcrossProcessesAndNoPollShows(t *testing.T) {
+func TestLimitsHoldAcrossProcessesWithoutWaitingForAPoll(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -99,7 +102,7 @@ func TestLimitsHoldAcrossProcessesAndNoPollShows(t *testing.T) {
 	require.NoError(t, k.Store().SetLimit(t.Context(), "mail", store.Limit{Rate: 50, Burst: 5}, me()))
 	_, err := k.Store().LimitQueue(t.Context(), "narrow", 4, me())
 	require.NoError(t, err)
-	l := newDiary()
+	l := newRunLog()
 	var starts []time.Time
 	k.onTask(func(_ context.Context, job *engine.Job[task]) (any, error) {
 		key := job.Tags[0]
@@ -124,7 +127,9 @@ func TestLimitsHoldAcrossProcessesAndNoPollShows(t *testing.T) {
 	}
 	_, err = k.InsertMany(t.Context(), nodes...)
 	require.NoError(t, err)
-	config := engine.WorkerConfig{PollInterval: time.Hour, Queues: map[string]engine.QueueConfig{"narrow": {MaxRunning: 10}, "wide": {MaxRunning: 10}}}
+	config := engine.WorkerConfig{
+		PollInterval: time.Hour, Queues: map[string]engine.QueueConfig{"narrow": {MaxRunning: 10}, "wide": {MaxRunning: 10}},
+	}
 	begun := time.Now()
 	k.work(config)
 	other, err := engine.NewWorker(k.remote(), k.reg, config)
@@ -132,10 +137,10 @@ func TestLimitsHoldAcrossProcessesAndNoPollShows(t *testing.T) {
 	require.NoError(t, other.Start(t.Context()))
 	t.Cleanup(func() { require.NoError(t, other.Stop(context.Background())) })
 	k.eventually(func() bool { return one[int](k, `SELECT count(*) FROM coppice.jobs`) == 0 }, "not all jobs ran")
-	require.LessOrEqual(t, l.most["api"], 3)
-	require.LessOrEqual(t, l.most["narrow"], 4)
+	require.LessOrEqual(t, l.peak["api"], 3)
+	require.LessOrEqual(t, l.peak["narrow"], 4)
 	for i := range starts {
-		// In the time since the beginning no more can have started than the burst and what came by the rate.
+		// At most the burst plus the rate times the elapsed time can have started.
 		require.LessOrEqual(t, float64(i+1), 5+50*starts[i].Sub(begun).Seconds()+1, "start %d", i)
 	}
 	_, err = k.Store().LimitQueue(t.Context(), "narrow", 1, me())
@@ -145,9 +150,9 @@ func TestLimitsHoldAcrossProcessesAndNoPollShows(t *testing.T) {
 	require.Len(t, rows, 2)
 }
 
-// TestRoomIsPassedOnByQueuesThatStartNothing has jobs whose room is for jobs of another queue end in a queue whose slots are taken again before
-// anybody could know, and in one that is paused.
-func TestRoomIsPassedOnByQueuesThatStartNothing(t *testing.T) {
+// TestFullAndPausedQueuesPassOnCapacity ends jobs that free capacity for another queue: one in a queue whose slot is
+// refilled at once, and one in a paused queue.
+func TestFullAndPausedQueuesPassOnCapacity(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	require.NoError(t, k.Store().SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, me()))
@@ -160,7 +165,9 @@ func TestRoomIsPassedOnByQueuesThatStartNothing(t *testing.T) {
 		return nil, nil
 	})
 	narrow := engine.QueueConfig{MaxRunning: 1}
-	k.work(engine.WorkerConfig{PollInterval: time.Hour, Queues: map[string]engine.QueueConfig{"full": narrow, "paused": narrow, "free": narrow}})
+	k.work(engine.WorkerConfig{
+		PollInterval: time.Hour, Queues: map[string]engine.QueueConfig{"full": narrow, "paused": narrow, "free": narrow},
+	})
 	for queue, key := range map[string]tree.Option{"full": tree.Group("g"), "paused": tree.Limit("l")} {
 		k.insert(tree.New(task{}, tree.Queue(queue), key))
 		require.Equal(t, queue, <-started)

@@ -17,7 +17,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestAnInsertOfNothingAnswersNothing(t *testing.T) {
+func TestEmptyInsertReturnsNoReceipts(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	got, err := k.InsertMany(t.Context())
@@ -33,7 +33,7 @@ func TestAnInsertOfNothingAnswersNothing(t *testing.T) {
 	require.ErrorIs(t, err, tree.ErrInvalid)
 }
 
-func TestReceiptsAnswerForEachNodeInOrder(t *testing.T) {
+func TestReceiptsAreInNodeOrder(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	held := k.insert(tree.New(leaf{}, tree.Dedup("held")))
@@ -57,7 +57,7 @@ func TestReceiptsAnswerForEachNodeInOrder(t *testing.T) {
 	require.NotContains(t, got[1].IDs, tree.ID(0), "growing one receipt's ids does not reach into the next")
 }
 
-func TestARefusedNodeInsertsNothing(t *testing.T) {
+func TestInvalidNodeInsertsNothing(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	_, err := k.InsertMany(t.Context(), tree.New(leaf{}), tree.New(leaf{}, tree.Queue("")))
@@ -96,8 +96,8 @@ func TestJobsOfACallersTransactionExistWhenItCommits(t *testing.T) {
 	require.NotEqual(t, one.ID, two.ID)
 }
 
-// TestATreeOfAHundredThousandIsInsertedAtOnce spans queues.
-func TestATreeOfAHundredThousandIsInsertedAtOnce(t *testing.T) {
+// TestTreeOfAHundredThousandJobsIsInsertedAtomically spans several queues.
+func TestTreeOfAHundredThousandJobsIsInsertedAtomically(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -119,7 +119,7 @@ func TestATreeOfAHundredThousandIsInsertedAtOnce(t *testing.T) {
 	require.Equal(t, branches, row.Pending)
 }
 
-func TestAKeyIsFreeOnceItsJobHasEnded(t *testing.T) {
+func TestKeyIsFreeOnceItsJobHasEnded(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	engine.MustWork(k.reg, func(_ context.Context, job *engine.Job[leaf]) (int, error) {
@@ -138,8 +138,8 @@ func TestAKeyIsFreeOnceItsJobHasEnded(t *testing.T) {
 	}
 }
 
-// TestAJobWithAKeyIsRetriedWithoutMeetingItself fails a keyed job a hundred times.
-func TestAJobWithAKeyIsRetriedWithoutMeetingItself(t *testing.T) {
+// TestRetryDoesNotConflictWithItsOwnDedupKey fails a job with a dedup key 100 times.
+func TestRetryDoesNotConflictWithItsOwnDedupKey(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)

@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/internal/testdb"
 )
 
-// TestStopWaitsForNoClaimThatHasNotBegun has many queues that want to be asked while all connections are taken.
+// TestStopWaitsForNoClaimThatHasNotBegun wakes many queues while all connections are taken.
 func TestStopWaitsForNoClaimThatHasNotBegun(t *testing.T) {
 	t.Parallel()
 	const queues = 200
@@ -34,7 +34,8 @@ func TestStopWaitsForNoClaimThatHasNotBegun(t *testing.T) {
 	w, err := engine.NewWorker(client, handlers, engine.WorkerConfig{Queues: all, PollOnly: true, PollInterval: time.Hour})
 	require.NoError(t, err)
 	require.NoError(t, w.Start(t.Context()))
-	require.Eventually(t, func() bool { return pool.Stat().AcquireCount() > queues }, testTimeout, time.Millisecond, "each queue is asked at first")
+	require.Eventually(t, func() bool { return pool.Stat().AcquireCount() > queues }, testTimeout, time.Millisecond,
+		"each queue is polled at the start")
 	var taken []*pgxpool.Conn
 	for range config.MaxConns {
 		conn, err := pool.Acquire(t.Context())
@@ -42,12 +43,12 @@ func TestStopWaitsForNoClaimThatHasNotBegun(t *testing.T) {
 		taken = append(taken, conn)
 	}
 	client.Wake(names...)
-	<-time.After(100 * time.Millisecond) // all want to claim, of which there is no sign
+	<-time.After(100 * time.Millisecond) // the fetchers' waiting gives no signal
 	before := pool.Stat().AcquireCount()
 	stopped := make(chan error, 1)
 	go func() { stopped <- w.Stop(context.Background()) }()
 	require.Eventually(t, func() bool { return !w.Health().Working }, testTimeout, time.Millisecond)
-	<-time.After(100 * time.Millisecond) // it has told them, of which there is no sign either
+	<-time.After(100 * time.Millisecond) // nor does their cancellation
 	for _, conn := range taken {
 		conn.Release()
 	}

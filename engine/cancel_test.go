@@ -12,13 +12,12 @@ import (
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/reaper"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func me() store.By { return store.By{Actor: "me", Reason: "the input was wrong"} }
+func me() engine.By { return engine.By{Actor: "me", Reason: "the input was wrong"} }
 
-// remote is a client that shares nothing with the kit's worker but the database: a cancellation from another process.
+// remote returns a client that shares only the database with the fixture's worker, like another process.
 func (k *fixture) remote() *engine.Client {
 	k.t.Helper()
 	c, err := engine.NewClient(k.db.Pool, engine.ClientConfig{Schema: k.db.Schema})
@@ -26,12 +25,12 @@ func (k *fixture) remote() *engine.Client {
 	return c
 }
 
-func TestACancelledJobsHandlerSeesItsContextEndWithAndWithoutListen(t *testing.T) {
+func TestCancelEndsTheHandlersContextWithAndWithoutListen(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, config := range map[string]engine.WorkerConfig{
-		"told by LISTEN":     {PollInterval: time.Hour, Lease: time.Hour},
-		"seen with the beat": {PollInterval: time.Hour, Lease: time.Hour, PollOnly: true},
+		"notified by LISTEN":      {PollInterval: time.Hour, Lease: time.Hour},
+		"read with the heartbeat": {PollInterval: time.Hour, Lease: time.Hour, PollOnly: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -50,7 +49,7 @@ func TestACancelledJobsHandlerSeesItsContextEndWithAndWithoutListen(t *testing.T
 			w := k.work(config)
 			r := k.insert(tree.New(roll{}).Add(tree.New(task{})))
 			receive(t, started)
-			out, err := k.remote().Cancel(t.Context(), r.ID, store.ScopeTree, me())
+			out, err := k.remote().Cancel(t.Context(), r.ID, engine.ScopeTree, me())
 			require.NoError(t, err)
 			require.Equal(t, 1, out.Stopping)
 			if config.PollOnly {
@@ -70,28 +69,29 @@ func TestACancelledJobsHandlerSeesItsContextEndWithAndWithoutListen(t *testing.T
 	}
 }
 
-// TestAHandlerMayCancelItsOwnTree: what it asks for ends its own context, and not the asking.
-func TestAHandlerMayCancelItsOwnTree(t *testing.T) {
+// TestHandlerMayCancelItsOwnTree checks that the cancellation ends the handler's context, but does not interrupt the
+// call that requested it.
+func TestHandlerMayCancelItsOwnTree(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
 	const trees = 20
-	answers := make(chan error, trees)
+	results := make(chan error, trees)
 	k.onTask(func(ctx context.Context, job *engine.Job[task]) (any, error) {
-		_, err := job.Client().Cancel(ctx, job.RootID, store.ScopeTree, me())
-		answers <- err
+		_, err := job.Client().Cancel(ctx, job.RootID, engine.ScopeTree, me())
+		results <- err
 		<-ctx.Done()
 		return nil, ctx.Err()
 	})
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
 	for range trees {
 		r := k.insert(tree.New(roll{}).Add(tree.New(task{}), tree.New(task{}, tree.Delay(time.Hour))))
-		require.NoError(t, receive(t, answers))
+		require.NoError(t, receive(t, results))
 		k.await(r.ID, tree.Cancelled)
 	}
 }
 
-func TestAHandlerThatCompletesAllTheSameKeepsItsResult(t *testing.T) {
+func TestHandlerThatCompletesDespiteAStopRequestKeepsItsResult(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := make(chan struct{}, 2)
@@ -108,8 +108,9 @@ func TestAHandlerThatCompletesAllTheSameKeepsItsResult(t *testing.T) {
 		return "all the same", nil
 	})
 	k.work(engine.WorkerConfig{PollInterval: time.Hour})
-	none := tree.KeepFor(0) // nothing is kept of what ends well, and yet everybody finds what they need
-	r := k.insert(tree.New(roll{}, tree.OnDead(tree.Fail), none).Add(tree.New(task{1}, none), tree.New(task{2}, none), tree.New(task{3}, tree.Delay(time.Hour))))
+	none := tree.KeepFor(0) // no history is kept, but the results and dead letters are
+	r := k.insert(tree.New(roll{}, tree.OnDead(tree.Fail), none).Add(tree.New(task{1}, none), tree.New(task{2}, none),
+		tree.New(task{3}, tree.Delay(time.Hour))))
 	receive(t, started)
 	fail.Store(true)
 	k.await(r.ID, tree.Dead)
@@ -118,7 +119,7 @@ func TestAHandlerThatCompletesAllTheSameKeepsItsResult(t *testing.T) {
 	require.Equal(t, `"all the same"`, one[string](k, `SELECT value::text FROM coppice.results WHERE parent_id = $1`, int64(r.ID)))
 }
 
-func TestAFailureOnTheWayToAStopIsKept(t *testing.T) {
+func TestFailureAfterAStopRequestIsRecorded(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	started := make(chan struct{}, 1)
@@ -142,7 +143,7 @@ func TestAFailureOnTheWayToAStopIsKept(t *testing.T) {
 	require.Contains(t, failures[0].Error, "the cleanup failed")
 }
 
-func TestWhatWasClaimedAndNotStartedNeverRunsOnceItIsCancelledOrHeld(t *testing.T) {
+func TestPrefetchedJobNeverRunsOnceCancelledOrHeld(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	const long = 300
@@ -161,7 +162,7 @@ func TestWhatWasClaimedAndNotStartedNeverRunsOnceItIsCancelledOrHeld(t *testing.
 	w := k.work(engine.WorkerConfig{
 		PollInterval: time.Hour, Lease: time.Hour, Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 1}},
 	})
-	// Short jobs come first, so that the worker fetches ahead.
+	// Short jobs come first, so that the worker prefetches.
 	nodes := make([]*tree.Node, long+4)
 	for i := range nodes {
 		nodes[i] = tree.New(task{i})
@@ -169,12 +170,14 @@ func TestWhatWasClaimedAndNotStartedNeverRunsOnceItIsCancelledOrHeld(t *testing.
 	r, err := k.InsertMany(t.Context(), nodes...)
 	require.NoError(t, err)
 	receive(t, started)
-	// It gives back what it fetched ahead when no slot has begun a job for a second, which a slow machine may not be in time for.
-	t.Log("claimed ahead:", one[int](k, `SELECT count(*) FROM coppice.jobs WHERE worker_id = $1 AND id > $2`, int64(w.ID()), int64(r[long].ID)))
-	_, err = k.remote().Hold(t.Context(), r[long+1].ID, store.ScopeJob, me())
+	// The worker releases prefetched jobs after a second without progress, which may already have happened on a slow
+	// machine.
+	t.Log("prefetched:",
+		one[int](k, `SELECT count(*) FROM coppice.jobs WHERE worker_id = $1 AND id > $2`, int64(w.ID()), int64(r[long].ID)))
+	_, err = k.remote().Hold(t.Context(), r[long+1].ID, engine.ScopeJob, me())
 	require.NoError(t, err)
-	for _, n := range []int{long + 2, long + 3, long} { // the one that runs comes last: when it stops, the others have been heard of
-		_, err = k.remote().Cancel(t.Context(), r[n].ID, store.ScopeJob, me())
+	for _, n := range []int{long + 2, long + 3, long} { // the running job comes last: when it stops, the worker knows of the others
+		_, err = k.remote().Cancel(t.Context(), r[n].ID, engine.ScopeJob, me())
 		require.NoError(t, err)
 	}
 	for _, n := range []int{long, long + 2, long + 3} {
@@ -182,12 +185,12 @@ func TestWhatWasClaimedAndNotStartedNeverRunsOnceItIsCancelledOrHeld(t *testing.
 	}
 	k.eventually(func() bool {
 		return one[bool](k, `SELECT held AND state = 'ready' FROM coppice.jobs WHERE id = $1`, int64(r[long+1].ID))
-	}, "the held job did not come back")
-	require.Zero(t, one[int](k, `SELECT attempt FROM coppice.jobs WHERE id = $1`, int64(r[long+1].ID)), "at no cost")
+	}, "the held job was not released")
+	require.Zero(t, one[int](k, `SELECT attempt FROM coppice.jobs WHERE id = $1`, int64(r[long+1].ID)), "no attempt is used")
 	require.Zero(t, ran.Load())
 }
 
-func TestTheReaperClosesWhatIsPastItsDeadlineOrWasLeftHalfClosed(t *testing.T) {
+func TestReaperTerminatesOverdueAndPartlyCancelledTrees(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -198,7 +201,8 @@ func TestTheReaperClosesWhatIsPastItsDeadlineOrWasLeftHalfClosed(t *testing.T) {
 		return nil, context.Cause(ctx)
 	})
 	k.work(engine.WorkerConfig{Queues: map[string]engine.QueueConfig{tree.DefaultQueue: {MaxRunning: 1}}})
-	r := k.insert(tree.New(roll{}, tree.Deadline(time.Second)).Add(tree.New(task{1}), tree.New(task{2}), tree.New(roll{}).Add(tree.New(task{3}))))
+	r := k.insert(tree.New(roll{}, tree.Deadline(time.Second)).Add(tree.New(task{1}), tree.New(task{2}),
+		tree.New(roll{}).Add(tree.New(task{3}))))
 	receive(t, started)
 	rp, err := reaper.New(k.Store(), reaper.Config{})
 	require.NoError(t, err)
@@ -211,14 +215,14 @@ func TestTheReaperClosesWhatIsPastItsDeadlineOrWasLeftHalfClosed(t *testing.T) {
 		require.Equal(t, "its deadline passed", k.await(id, tree.Cancelled).Error)
 	}
 
-	// A process marks a tree, and dies before it sweeps.
-	half := k.insert(tree.New(roll{}).Add(tree.New(task{1}, tree.Delay(time.Hour)), tree.New(task{2}, tree.Queue("nobody"))))
+	// A process starts to cancel a tree, and dies before the cascade.
+	half := k.insert(tree.New(roll{}).Add(tree.New(task{1}, tree.Delay(time.Hour)), tree.New(task{2}, tree.Queue("unserved"))))
 	k.exec(`UPDATE coppice.jobs SET closing = 'cancelled', closing_by = 'them' WHERE id = $1`, int64(half.ID))
 	require.NoError(t, rp.Pass(t.Context()))
 	require.Equal(t, "them", k.await(half.ID, tree.Cancelled).Actor)
 }
 
-func TestAControlErrorAfterAStopRequestIsRecordedIfItIsAFailure(t *testing.T) {
+func TestControlErrorAfterAStopRequestIsRecordedIfItIsAFailure(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := newFixture(t)
@@ -243,7 +247,7 @@ func TestAControlErrorAfterAStopRequestIsRecordedIfItIsAFailure(t *testing.T) {
 	for n, c := range cases {
 		id := k.insert(tree.New(task{n})).ID
 		receive(t, started)
-		_, err := k.remote().DeadLetter(t.Context(), id, store.ScopeJob, me())
+		_, err := k.remote().DeadLetter(t.Context(), id, engine.ScopeJob, me())
 		require.NoError(t, err)
 		w.HeartbeatSoon()
 		require.Equal(t, tree.ReasonByHand, k.await(id, tree.Dead).Reason)

@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// muteTracer lets no wake-up through while it is on.
+// muteTracer fails all wake-ups while it is on.
 type muteTracer struct{ on atomic.Bool }
 
 func (m *muteTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
@@ -29,7 +29,7 @@ func (m *muteTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.Tra
 
 func (m *muteTracer) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-func TestAReceiptSaysWhetherWorkersAreToldAndTheJobRunsInAnyCase(t *testing.T) {
+func TestReceiptReportsWhetherWorkersWereNotified(t *testing.T) {
 	t.Parallel()
 	k := newFixture(t)
 	k.onTask(func(context.Context, *engine.Job[task]) (any, error) { return nil, nil })

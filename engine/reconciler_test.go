@@ -14,16 +14,16 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Under an old snapshot such a search takes seconds. A second one, while the queue is blocked, would never end here.
-func TestNoSearchForUnknownClaimsBlocksAQueueOrAHeartbeat(t *testing.T) {
+// Under an old snapshot such a scan takes seconds. A second one, while the queue is blocked, would never end here.
+func TestScanForUnknownClaimsBlocksNeitherQueueNorHeartbeat(t *testing.T) {
 	t.Parallel()
-	searches, resume := make(chan struct{}), make(chan struct{})
+	scans, resume := make(chan struct{}), make(chan struct{})
 	over, end := context.WithCancel(t.Context())
 	defer end()
 	k := newFixture(t).intercepted(8, func(_ context.Context, sql string, _ []any) string {
 		if strings.Contains(sql, "j.state = 'running' AND j.worker_id = $1") {
 			select {
-			case searches <- struct{}{}:
+			case scans <- struct{}{}:
 				select {
 				case <-resume:
 				case <-over.Done():
@@ -38,18 +38,18 @@ func TestNoSearchForUnknownClaimsBlocksAQueueOrAHeartbeat(t *testing.T) {
 	w := k.work(engine.WorkerConfig{Lease: time.Hour})
 	k.claimLost(w, 1)
 	w.HeartbeatSoon()
-	receive(t, searches)
+	receive(t, scans)
 	k.insert(tree.New(task{1}))
 	require.Equal(t, 1, receive(t, started))
 	const beatAt = `SELECT beat_at FROM coppice.workers`
 	last := one[time.Time](k, beatAt)
 	w.HeartbeatSoon()
-	k.eventually(func() bool { return one[time.Time](k, beatAt).After(last) }, "heartbeats wait for the search")
+	k.eventually(func() bool { return one[time.Time](k, beatAt).After(last) }, "heartbeats wait for the scan")
 	resume <- struct{}{}
-	require.Zero(t, k.await(lost, tree.Ready).Attempt, "without a second search")
+	require.Zero(t, k.await(lost, tree.Ready).Attempt, "without a second scan")
 }
 
-func TestAFailureCutsShortThePauseAfterASlowSearchForUnknownClaims(t *testing.T) {
+func TestFailureShortensThePauseAfterASlowScanForUnknownClaims(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, change := range map[string]string{"claim": "UPDATE ON coppice.jobs", "heartbeat": "UPDATE ON coppice.workers"} {
@@ -63,8 +63,9 @@ func TestAFailureCutsShortThePauseAfterASlowSearchForUnknownClaims(t *testing.T)
 			w.DelayReconciliation()
 			require.NoError(t, w.Start(t.Context()))
 			defer func() { require.NoError(t, w.Stop(context.Background())) }()
-			k.eventually(func() bool { // a claim finds nothing while the short lease has lapsed
-				got, err := k.Store().Claim(t.Context(), store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}})
+			k.eventually(func() bool { // a claim finds nothing while the short lease is expired
+				got, err := k.Store().Claim(t.Context(),
+					store.ClaimRequest{WorkerID: w.ID(), Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"roll"}})
 				return err == nil && len(got.Jobs) == 1
 			}, "the job is not claimed")
 			k.exec(`CREATE SEQUENCE tries;
