@@ -28,9 +28,9 @@ const (
 // Config connects a settler to its worker. All fields except Linger are required. The functions are called by
 // [Settler.Run].
 type Config struct {
-	Store      *store.Store
-	Logger     *slog.Logger
-	WorkerID   func() tree.WorkerID
+	Store      *store.Store                // where outcomes are written
+	Logger     *slog.Logger                // for write failures and lost claims
+	WorkerID   func() tree.WorkerID        // the current id, which changes if the worker registers again
 	Timeout    func(try int) time.Duration // of one try to write a batch, numbered from 0
 	RetryDelay func(try int) time.Duration // after a try that failed
 	Linger     time.Duration               // see [Settler.AddLingering]; zero or less disables it
