@@ -19,29 +19,29 @@ type constant struct{ N int }
 
 func (*constant) Kind() string { return "constant" }
 
-func TestNodesThatAreNotThereAreRefused(t *testing.T) {
+func TestNilNodesAndArgsAreRejected(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "node", refused(t, nil).Field)
-	require.Contains(t, refused(t, nil).Problem, "tree.New")
-	got := refused(t, tree.New(page{}).Add(tree.New(page{}), nil))
+	require.Equal(t, "node", rejected(t, nil).Field)
+	require.Contains(t, rejected(t, nil).Problem, "tree.New")
+	got := rejected(t, tree.New(page{}).Add(tree.New(page{}), nil))
 	require.Equal(t, "root/1", got.Path)
-	got = refused(t, tree.New(nil))
+	got = rejected(t, tree.New(nil))
 	require.Equal(t, "args", got.Field)
 	require.Equal(t, "are nil", got.Problem)
 }
 
-func TestAKindThatPanicsIsRefusedWithAdvice(t *testing.T) {
+func TestAKindThatPanicsIsRejectedWithAdvice(t *testing.T) {
 	t.Parallel()
-	got := refused(t, tree.New((*fragile)(nil)))
+	got := rejected(t, tree.New((*fragile)(nil)))
 	require.Equal(t, "kind", got.Field)
 	require.Contains(t, got.Problem, "*tree_test.fragile.Kind panicked")
 	require.Contains(t, got.Problem, "Kind must work on the zero value")
 	require.Empty(t, got.Kind)
 
-	got = refused(t, tree.New((*page)(nil))) // a value's method through a nil pointer
+	got = rejected(t, tree.New((*page)(nil))) // a value's method through a nil pointer
 	require.Contains(t, got.Problem, "panicked")
 
-	got = refused(t, tree.New(&fragile{""}))
+	got = rejected(t, tree.New(&fragile{""}))
 	require.Equal(t, "is empty", got.Problem)
 }
 
@@ -52,20 +52,20 @@ func TestANilPointerWithAKindIsNull(t *testing.T) {
 	require.Equal(t, "null", string(s.Args))
 }
 
-type erring struct{ err error }
+type failing struct{ err error }
 
-func (erring) Kind() string                   { return "erring" }
-func (e erring) MarshalJSON() ([]byte, error) { return nil, e.err }
+func (failing) Kind() string                   { return "failing" }
+func (e failing) MarshalJSON() ([]byte, error) { return nil, e.err }
 
 type panicking struct{ with any }
 
 func (panicking) Kind() string                   { return "panicking" }
 func (p panicking) MarshalJSON() ([]byte, error) { panic(p.with) }
 
-func TestArgsThatDoNotEncodeAreRefused(t *testing.T) {
+func TestArgsThatDoNotEncodeAreRejected(t *testing.T) {
 	t.Parallel()
 	for problem, args := range map[string]tree.Args{
-		"do not encode as JSON: json: error calling MarshalJSON": erring{errors.New("no\x00pe")},
+		"do not encode as JSON: json: error calling MarshalJSON": failing{errors.New("no\x00pe")},
 		"panicked: boom":                   panicking{"boom"},
 		"panicked: a cause":                panicking{errors.New("a cause")},
 		"unsupported type: chan int":       wrap{make(chan int)},
@@ -74,7 +74,7 @@ func TestArgsThatDoNotEncodeAreRefused(t *testing.T) {
 		"the encoder of tree_test.wrap":    wrap{panicking{"deep"}},
 		"unsupported value: encountered a": wrap{loop()},
 	} {
-		got := refused(t, tree.New(args))
+		got := rejected(t, tree.New(args))
 		require.Equal(t, "args", got.Field)
 		require.Contains(t, got.Problem, problem)
 		require.Equal(t, args.Kind(), got.Kind)
@@ -88,23 +88,23 @@ func loop() any {
 	return m
 }
 
-// counting counts how often it is asked for its kind and its JSON.
+// counting counts how often Kind and MarshalJSON are called.
 type counting struct{ kinds, encodings *int }
 
 func (c counting) Kind() string { *c.kinds++; return "counting" }
 
 func (c counting) MarshalJSON() ([]byte, error) { *c.encodings++; return []byte("1"), nil }
 
-func TestNothingIsEvaluatedAfterARefusal(t *testing.T) {
+func TestNothingIsEvaluatedAfterAnInvalidNode(t *testing.T) {
 	t.Parallel()
 	var kinds, encodings, options int
 	counted := func(more ...tree.Option) *tree.Node {
 		more = append(more, func(*tree.Spec) { options++ })
 		return tree.New(counting{&kinds, &encodings}, more...)
 	}
-	_ = refused(t, counted(), counted().Add(counted(), counted(tree.Priority(1e6)), counted()), counted())
+	_ = rejected(t, counted(), counted().Add(counted(), counted(tree.Priority(1e6)), counted()), counted())
 	require.Equal(t, []int{4, 4, 4}, []int{kinds, encodings, options})
-	_ = refused(t, tree.New(kinded(""), func(*tree.Spec) { options++ }))
+	_ = rejected(t, tree.New(kinded(""), func(*tree.Spec) { options++ }))
 	require.Equal(t, 4, options)
 }
 

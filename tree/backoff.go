@@ -39,8 +39,8 @@ func (b Backoff) WithDefaults() Backoff {
 }
 
 // Delay returns the wait after the n-th failure (n from 1; lower counts as 1), for a random number r in
-// [0, 1). It never overflows, is never negative and never above the cap, also for a backoff that Check
-// would refuse.
+// [0, 1). It never overflows, is never negative and never above the cap, even for a backoff that Check
+// would reject.
 func (b Backoff) Delay(n int, r float64) time.Duration {
 	b = b.WithDefaults()
 	limit := max(0, b.Cap)
@@ -55,7 +55,7 @@ func (b Backoff) Delay(n int, r float64) time.Duration {
 	return time.Duration(d)
 }
 
-// Check reports what is wrong with the backoff, or nil.
+// Check returns an error if the backoff is invalid.
 func (b Backoff) Check() error {
 	switch {
 	case b.Base < 0 || b.Base > MaxDuration:

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestTheFirstDelayIsTheBaseAndEachNextOneIsTheFactorLonger(t *testing.T) {
+func TestDelaysStartAtTheBaseAndGrowByTheFactor(t *testing.T) {
 	t.Parallel()
 	b := tree.Backoff{Base: 100 * time.Millisecond, Factor: 3, Cap: 2 * time.Second}
 	for n, want := range map[int]time.Duration{
@@ -32,7 +32,7 @@ func TestJitterOnlyAddsAndTheCapIncludesIt(t *testing.T) {
 	require.Equal(t, 3*time.Second, b.Delay(3, 0.9))
 }
 
-func TestABackoffsZeroFieldsGetTheDefaults(t *testing.T) {
+func TestZeroBackoffFieldsGetDefaults(t *testing.T) {
 	t.Parallel()
 	for given, want := range map[tree.Backoff]tree.Backoff{
 		{}:                            {Base: time.Second, Factor: 2, Cap: time.Hour},
@@ -43,13 +43,12 @@ func TestABackoffsZeroFieldsGetTheDefaults(t *testing.T) {
 	} {
 		require.Equal(t, want, given.WithDefaults())
 		require.NoError(t, want.Check())
-		require.Equal(t, &want, planned(t, tree.WithBackoff(given)).Backoff, "the row says what it means")
+		require.Equal(t, &want, planned(t, tree.WithBackoff(given)).Backoff, "the spec has explicit values")
 	}
 	require.Equal(t, tree.DefaultBackoff(), tree.DefaultBackoff().WithDefaults())
 }
 
-// TestADelayIsNeverNegativeAndNeverAboveTheCap holds for what Check accepts and, since a worker must not be
-// sent into the past by a row that somebody edited, for everything else too.
+// This must also hold for backoffs that Check rejects, because a row may have been edited manually.
 func TestADelayIsNeverNegativeAndNeverAboveTheCap(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -66,7 +65,7 @@ func TestADelayIsNeverNegativeAndNeverAboveTheCap(t *testing.T) {
 	})
 }
 
-func TestADelayOfACheckedBackoffLiesBetweenItsStepAndItsStepWithJitter(t *testing.T) {
+func TestDelayOfAValidBackoffStaysWithinItsJitter(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		b := tree.Backoff{
@@ -89,21 +88,21 @@ func TestADelayOfACheckedBackoffLiesBetweenItsStepAndItsStepWithJitter(t *testin
 	})
 }
 
-func TestABackoffThatMakesNoSenseIsRefused(t *testing.T) {
+func TestInvalidBackoffIsRejected(t *testing.T) {
 	t.Parallel()
 	for name, b := range map[string]tree.Backoff{
-		"negative base":      {Base: -1},
-		"endless base":       {Base: tree.MaxDuration + 1},
-		"negative cap":       {Cap: -1},
-		"endless cap":        {Cap: math.MaxInt64},
-		"cap below base":     {Base: time.Second, Cap: time.Millisecond},
-		"shrinking":          {Factor: 0.5},
-		"factor too large":   {Factor: 101},
-		"factor no number":   {Factor: math.NaN()},
-		"factor infinite":    {Factor: math.Inf(1)},
-		"negative jitter":    {Jitter: -0.1},
-		"jitter above one":   {Jitter: 1.1},
-		"jitter is no ratio": {Jitter: math.NaN()},
+		"negative base":    {Base: -1},
+		"excessive base":   {Base: tree.MaxDuration + 1},
+		"negative cap":     {Cap: -1},
+		"excessive cap":    {Cap: math.MaxInt64},
+		"cap below base":   {Base: time.Second, Cap: time.Millisecond},
+		"shrinking":        {Factor: 0.5},
+		"factor too large": {Factor: 101},
+		"factor is NaN":    {Factor: math.NaN()},
+		"factor infinite":  {Factor: math.Inf(1)},
+		"negative jitter":  {Jitter: -0.1},
+		"jitter above one": {Jitter: 1.1},
+		"jitter is NaN":    {Jitter: math.NaN()},
 	} {
 		require.Error(t, b.Check(), name)
 	}

@@ -1,9 +1,9 @@
-// Package tree is the vocabulary of Coppice: what a job is, how jobs join into trees, which states
-// and reasons there are, which options a job takes and within which limits.
+// Package tree defines Coppice's jobs: how they form trees, their states and dead-letter reasons, their options
+// and the limits on those.
 //
-// It holds no SQL and does no I/O. A [Node] describes a job that does not exist yet, with the
-// children it is to have; [Plan] checks a forest of nodes against every limit before anything is
-// written and flattens it, ancestors first, into the [Spec] rows that package store inserts.
+// It contains no SQL and does no I/O. A [Node] describes a job to be inserted, with its children. [NewPlan] checks
+// a forest of nodes against every limit before anything is written, and flattens it, ancestors first, into the
+// [Spec] rows that are inserted.
 //
 //	media := tree.Queue("media") // children do not inherit it
 //	album := tree.New(Album{ID: 7}, media).Add(
@@ -11,6 +11,5 @@
 //		tree.New(Resize{Path: "b.png"}, media, tree.MaxAttempts(3)),
 //	)
 //
-// What does not live here: running jobs (package engine), the tables (package store) and operations on dead letters
-// (package dlq).
+// Package engine inserts and runs jobs, package dlq manages dead letters, and package store inspects jobs and queues.
 package tree

@@ -8,12 +8,12 @@ import (
 // ErrInvalid matches every [InvalidError], with errors.Is.
 var ErrInvalid = errors.New("coppice: invalid job")
 
-// InvalidError says which node, and which of its fields, cannot be inserted. Nothing was written.
+// InvalidError identifies the node and field that made an insert invalid. Nothing was written.
 type InvalidError struct {
 	Path    string // as returned by Plan.Path
 	Kind    string // the node's kind; "" if the kind or the node itself is invalid
 	Field   string // args, queue, priority, ...
-	Problem string // what is wrong and what would be right
+	Problem string // what is wrong, and what is allowed
 }
 
 func (e *InvalidError) Error() string {

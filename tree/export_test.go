@@ -1,6 +1,6 @@
 package tree
 
-// NewPlanOf is NewPlan with a limit of its own to the number of nodes.
-func NewPlanOf(most int, nodes ...*Node) (*Plan, error) {
-	return (&Plan{Roots: len(nodes)}).fill(most, nodes)
+// NewPlanWithLimit is NewPlan with a custom limit on the number of nodes.
+func NewPlanWithLimit(maxNodes int, nodes ...*Node) (*Plan, error) {
+	return (&Plan{Roots: len(nodes)}).fill(maxNodes, nodes)
 }

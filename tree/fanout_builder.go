@@ -6,7 +6,7 @@ type FanOutBuilder struct {
 	plan   Plan
 	count  int // children across all plans, for numbering in errors
 	bytes  int
-	keys   map[string]struct{} // child keys in the builder; nil: none
+	keys   map[string]struct{} // child keys in the builder
 	dedups map[string]bool     // dedup keys in the builder; true: certain to be held after the insert
 }
 
@@ -44,13 +44,15 @@ func (b *FanOutBuilder) Add(child *Node) (Fit, error) {
 		b.plan.Specs = b.plan.Specs[:before]
 		return fit, nil
 	}
-	note(&b.keys, specs[0].ChildKey)
+	if b.keys == nil {
+		b.keys, b.dedups = map[string]struct{}{}, map[string]bool{}
+	}
+	if key := specs[0].ChildKey; key != "" {
+		b.keys[key] = struct{}{}
+	}
 	b.plan.Roots++
 	for i := range specs {
 		if key := specs[i].DedupKey; key != "" {
-			if b.dedups == nil {
-				b.dedups = map[string]bool{}
-			}
 			b.dedups[key] = i == 0 && specs[0].ChildKey == "" // otherwise it may exist, or be skipped with an ancestor
 		}
 		b.bytes += len(specs[i].Args)
@@ -60,12 +62,12 @@ func (b *FanOutBuilder) Add(child *Node) (Fit, error) {
 
 // fit compares the keys of a child (specs[0]) and its descendants with those in the builder.
 func (b *FanOutBuilder) fit(specs []Spec) Fit {
-	if _, again := b.keys[specs[0].ChildKey]; again {
+	if _, found := b.keys[specs[0].ChildKey]; found {
 		return FitFound
 	}
 	for i := range specs {
-		held, again := b.dedups[specs[i].DedupKey]
-		if !again {
+		held, found := b.dedups[specs[i].DedupKey]
+		if !found {
 			continue
 		}
 		if i == 0 && specs[i].OnDuplicate == Skip && held {
@@ -74,17 +76,6 @@ func (b *FanOutBuilder) fit(specs []Spec) Fit {
 		return FitLater
 	}
 	return FitAdded
-}
-
-// note adds a key to a set, unless the key is empty.
-func note(set *map[string]struct{}, key string) {
-	if key == "" {
-		return
-	}
-	if *set == nil {
-		*set = map[string]struct{}{}
-	}
-	(*set)[key] = struct{}{}
 }
 
 // Children is the number of children in the builder.

@@ -9,12 +9,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestGatheringChildrenIsPlanningThemTogether gathers children one by one, in chunks, and compares each chunk with a plan of
-// the same children at once.
-func TestGatheringChildrenIsPlanningThemTogether(t *testing.T) {
+// The test adds children one by one, in chunks, and compares each chunk with a plan made of all its children at once.
+func TestBuilderMakesTheSamePlanAsNewFanOut(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		var g tree.FanOutBuilder
+		var b tree.FanOutBuilder
 		for range rapid.IntRange(1, 3).Draw(t, "chunks") {
 			var nodes []*tree.Node
 			for range rapid.IntRange(0, 5).Draw(t, "children") {
@@ -23,7 +22,7 @@ func TestGatheringChildrenIsPlanningThemTogether(t *testing.T) {
 					n.Add(tree.New(page{}).Add(tree.New(page{})))
 				}
 				nodes = append(nodes, n)
-				fit, err := g.Add(n)
+				fit, err := b.Add(n)
 				require.NoError(t, err)
 				require.Equal(t, tree.FitAdded, fit)
 			}
@@ -33,8 +32,8 @@ func TestGatheringChildrenIsPlanningThemTogether(t *testing.T) {
 			for i := range want.Specs {
 				bytes += len(want.Specs[i].Args)
 			}
-			require.Equal(t, [3]int{want.Roots, len(want.Specs), bytes}, [3]int{g.Children(), g.Nodes(), g.ArgsBytes()})
-			got, err := g.Plan()
+			require.Equal(t, [3]int{want.Roots, len(want.Specs), bytes}, [3]int{b.Children(), b.Nodes(), b.ArgsBytes()})
+			got, err := b.Plan()
 			require.NoError(t, err)
 			require.Equal(t, [2]any{want.Roots, len(nodes) == 0 || got.FanOut}, [2]any{got.Roots, true})
 			require.Len(t, got.Specs, len(want.Specs))
@@ -43,64 +42,64 @@ func TestGatheringChildrenIsPlanningThemTogether(t *testing.T) {
 				require.Equal(t, [3]int{w.Parent, w.Root, w.Children}, [3]int{s.Parent, s.Root, s.Children})
 				require.Equal(t, w.Args, s.Args)
 			}
-			require.Zero(t, g.Children()+g.Nodes()+g.ArgsBytes())
+			require.Zero(t, b.Children()+b.Nodes()+b.ArgsBytes())
 		}
 	})
 }
 
-func TestAGatherTakesAKeyOnceAndNumbersItsChildrenFromItsFirst(t *testing.T) {
+func TestBuilderAcceptsAKeyOnceAndNumbersChildrenAcrossPlans(t *testing.T) {
 	t.Parallel()
-	var g tree.FanOutBuilder
+	var b tree.FanOutBuilder
 	for range 2 {
 		for _, want := range []tree.Fit{tree.FitAdded, tree.FitFound} {
-			fit, err := g.Add(tree.New(page{}, tree.Key("a")).Add(tree.New(page{})))
+			fit, err := b.Add(tree.New(page{}, tree.Key("a")).Add(tree.New(page{})))
 			require.NoError(t, err)
 			require.Equal(t, want, fit)
 		}
-		require.Equal(t, [2]int{1, 2}, [2]int{g.Children(), g.Nodes()})
-		plan, err := g.Plan()
+		require.Equal(t, [2]int{1, 2}, [2]int{b.Children(), b.Nodes()})
+		plan, err := b.Plan()
 		require.NoError(t, err, "each chunk has its own keys")
 		require.Len(t, plan.Specs, 2)
 	}
-	_, err := g.Add(tree.New(page{}).Add(tree.New(page{}, tree.Queue(""))))
+	_, err := b.Add(tree.New(page{}).Add(tree.New(page{}, tree.Queue(""))))
 	require.ErrorContains(t, err, "child[4]/0 (kind \"page\"): queue")
 
-	g = tree.FanOutBuilder{}
-	_, err = g.Add(nil)
+	b = tree.FanOutBuilder{}
+	_, err = b.Add(nil)
 	require.ErrorContains(t, err, "child[0]: node: is nil")
 }
 
-func TestAGatherPutsOffWhatWantsADedupKeyAgain(t *testing.T) {
+func TestBuilderDefersAChildWithARepeatedDedupKey(t *testing.T) {
 	t.Parallel()
-	var g tree.FanOutBuilder
+	var b tree.FanOutBuilder
 	add := func(want tree.Fit, child *tree.Node) {
 		t.Helper()
-		fit, err := g.Add(child)
+		fit, err := b.Add(child)
 		require.NoError(t, err)
 		require.Equal(t, want, fit)
 	}
 	skip := func(key string) *tree.Node { return tree.New(page{}, tree.Dedup(key), tree.OnDuplicate(tree.Skip)) }
 	add(tree.FitAdded, skip("a").Add(skip("b")))
 	add(tree.FitSkipped, skip("a"))
-	add(tree.FitLater, skip("b").Add(tree.New(page{}))) // the other b is left out if somebody holds a
+	add(tree.FitLater, skip("b").Add(tree.New(page{}))) // the other b is left out if another job holds a
 	add(tree.FitLater, tree.New(page{}, tree.Dedup("a")))
 	add(tree.FitLater, tree.New(page{}).Add(skip("a")))
-	require.Equal(t, [2]int{1, 2}, [2]int{g.Children(), g.Nodes()})
-	_, err := g.Plan()
+	require.Equal(t, [2]int{1, 2}, [2]int{b.Children(), b.Nodes()})
+	_, err := b.Plan()
 	require.NoError(t, err)
 	add(tree.FitAdded, tree.New(page{}).Add(skip("a")))
 	add(tree.FitAdded, tree.New(page{}, tree.Key("1"), tree.Dedup("c")))
-	add(tree.FitLater, skip("c")) // the child 1 may be there, and have ended
-	_, err = g.Add(nil)
-	require.ErrorContains(t, err, "child[4]: node", "what is put off is counted once")
+	add(tree.FitLater, skip("c")) // child 1 may already exist and have ended
+	_, err = b.Add(nil)
+	require.ErrorContains(t, err, "child[4]: node", "a deferred child is counted once")
 
-	g = tree.FanOutBuilder{}
+	b = tree.FanOutBuilder{}
 	add(tree.FitAdded, tree.New(page{}, tree.Dedup("a")).Add(skip("a")))
-	_, err = g.Plan()
+	_, err = b.Plan()
 	require.ErrorContains(t, err, "only one live job holds a key")
 }
 
-func TestANodeWithMoreOptionsIsACopy(t *testing.T) {
+func TestWithReturnsACopy(t *testing.T) {
 	t.Parallel()
 	node := tree.New(page{}, tree.Queue("a"), tree.Priority(1)).Add(tree.New(page{}))
 	more := node.With(tree.Queue("b"))

@@ -10,12 +10,12 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestAFanOutIsOfOneTreeWhoseChildrenMayHaveKeys(t *testing.T) {
+func TestFanOutChildrenBelongToOneTreeAndMayHaveKeys(t *testing.T) {
 	t.Parallel()
 	plan, err := tree.NewFanOut(tree.New(page{}, tree.Key("a")), tree.New(page{}))
 	require.NoError(t, err)
 	require.Equal(t, 2, plan.Roots)
-	require.True(t, plan.InTree(1), "a child goes in with its siblings or not at all")
+	require.True(t, plan.InTree(1), "a child is inserted with its siblings or not at all")
 	require.Equal(t, "child[1]", plan.Path(1))
 
 	for problem, children := range map[string][]*tree.Node{
@@ -33,13 +33,12 @@ func TestAFanOutIsOfOneTreeWhoseChildrenMayHaveKeys(t *testing.T) {
 	require.Empty(t, empty.Specs)
 }
 
-// TestLeavingChildrenOutIsPlanningTheOthers compares Without with a plan of what is kept.
-func TestLeavingChildrenOutIsPlanningTheOthers(t *testing.T) {
+func TestWithoutEqualsAPlanOfTheRemainingChildren(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var all, kept []*tree.Node
-		var out []int // places of what is left out
-		place := 0
+		var out []int // indexes of the omitted children
+		index := 0
 		for range rapid.IntRange(0, 6).Draw(t, "children") {
 			size := rapid.IntRange(0, 3).Draw(t, "grandchildren")
 			keep := rapid.Bool().Draw(t, "keep")
@@ -54,9 +53,9 @@ func TestLeavingChildrenOutIsPlanningTheOthers(t *testing.T) {
 				*into = append(*into, n)
 			}
 			if !keep {
-				out = append(out, place)
+				out = append(out, index)
 			}
-			place += 1 + 2*size
+			index += 1 + 2*size
 		}
 		plan, err := tree.NewFanOut(all...)
 		require.NoError(t, err)

@@ -3,6 +3,7 @@ package tree
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"strings"
 )
 
 // maxFoldedBytes is the maximum length of FoldError's result. Further text does not help to distinguish errors: such a
@@ -25,16 +26,9 @@ func Fingerprint(text string) string {
 //
 // The result is at most 2 KiB long. The running time grows only with the length of the text, whatever its content.
 func FoldError(text string) string {
-	f := folder{text: text, out: make([]byte, 0, min(len(text), maxFoldedBytes))}
+	f := errorFolder{text: text, out: make([]byte, 0, min(len(text), maxFoldedBytes))}
 	for f.at < len(f.text) && len(f.out) < maxFoldedBytes {
 		f.step()
 	}
-	return string(trimBlank([]byte(Clip(string(f.out), maxFoldedBytes))))
-}
-
-func trimBlank(b []byte) []byte {
-	if n := len(b); n > 0 && b[n-1] == ' ' {
-		return b[:n-1]
-	}
-	return b
+	return strings.TrimSuffix(Clip(string(f.out), maxFoldedBytes), " ")
 }

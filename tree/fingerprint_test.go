@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestErrorsAreFoldedToWhatTheyAreAbout(t *testing.T) {
+func TestFoldErrorReplacesVariableParts(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"":                          "",
@@ -54,15 +54,15 @@ func TestErrorsAreFoldedToWhatTheyAreAbout(t *testing.T) {
 	}
 }
 
-func TestAFingerprintIsTheSameForEver(t *testing.T) {
+func TestFingerprintsAreStable(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "e3b0c44298fc1c14", tree.Fingerprint(""))
 	require.Equal(t, "f3bfc9cdff87ef8b", tree.Fingerprint("job 17 died"))
 	require.Equal(t, tree.Fingerprint("job 1234 died"), tree.Fingerprint("job 17 died"))
 }
 
-// changing is what differs from one job's error to the next.
-func changing() map[string]*rapid.Generator[string] {
+// variableParts generates the parts of an error that differ from one job to the next.
+func variableParts() map[string]*rapid.Generator[string] {
 	return map[string]*rapid.Generator[string]{
 		"number":   rapid.StringMatching(`[-+]?[0-9]{1,12}(\.[0-9]{1,6})?`),
 		"float":    rapid.Map(rapid.Float64(), func(f float64) string { return fmt.Sprintf("%g", min(max(f, -1e300), 1e300)) }),
@@ -84,7 +84,7 @@ func TestOnlyWordsChangeAFingerprint(t *testing.T) {
 	// Plain words have no hexadecimal letters, so that none is an id by chance.
 	plain := rapid.StringMatching(`[G-Zg-z]{2,12}`)
 	joins := rapid.SampledFrom([]string{" ", ": ", " (", ") ", "\n", "; ", "=", " - "})
-	changes := changing()
+	changes := variableParts()
 	kinds := rapid.SampledFrom([]string{
 		"number", "float", "duration", "uuid", "pointer", "hex", "address", "quoted", "single", "mail", "path", "id",
 	})
@@ -120,10 +120,9 @@ func TestFoldingAnyTextIsBoundedAndKeepsUTF8(t *testing.T) {
 	})
 }
 
-// BenchmarkFoldError is of texts that a careless reader would read again and again: a megabyte each, so that
-// what is not in proportion shows.
+// BenchmarkFoldError uses texts that a naive scanner would rescan. Each is a megabyte, so that nonlinear time shows.
 func BenchmarkFoldError(b *testing.B) {
-	for name, unit := range hostile() {
+	for name, unit := range worstCases() {
 		text := strings.Repeat(unit, 1<<20/len(unit))
 		b.Run(name, func(b *testing.B) {
 			b.SetBytes(int64(len(text)))
@@ -134,28 +133,28 @@ func BenchmarkFoldError(b *testing.B) {
 	}
 }
 
-func hostile() map[string]string {
+func worstCases() map[string]string {
 	return map[string]string{
-		"words": "connection refused by peer ", "quotes": `"`, "open quotes": ` "a`, "apostrophes": " 'a", "escapes": `"\`, "digits": "1",
-		"durations": "1s", "exponents": "1e1x", "colons": "a:", "more colons": ":", "slashes": "/a ", "at": "a@", "dots": "a.", "hex": "a1", "lists": "1, ",
-		"invalid": "\xff\"",
+		"words": "connection refused by peer ", "quotes": `"`, "open quotes": ` "a`, "apostrophes": " 'a", "escapes": `"\`,
+		"digits": "1", "durations": "1s", "exponents": "1e1x", "colons": "a:", "more colons": ":", "slashes": "/a ",
+		"at": "a@", "dots": "a.", "hex": "a1", "lists": "1, ", "invalid": "\xff\"",
 	}
 }
 
-// TestFoldingTakesTimeInProportion compares a text with one that is 32 times as long: what looks ahead over and over would
-// take a thousand times as long. The bound between leaves room for a machine that is busy.
-func TestFoldingTakesTimeInProportion(t *testing.T) {
+// A text that is 32 times as long would take a thousand times as long with repeated lookahead. The bound lies in
+// between, to allow for a busy machine.
+func TestFoldingTakesLinearTime(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for name, unit := range hostile() {
+	for name, unit := range worstCases() {
 		best := func(size int) time.Duration {
-			text, least := strings.Repeat(unit, size/len(unit)), time.Hour
+			text, fastest := strings.Repeat(unit, size/len(unit)), time.Hour
 			for range 5 {
 				began := time.Now()
 				tree.FoldError(text)
-				least = min(least, time.Since(began))
+				fastest = min(fastest, time.Since(began))
 			}
-			return least
+			return fastest
 		}
 		short, long := best(32<<10), best(1<<20)
 		require.Less(t, long, 500*short+50*time.Millisecond, name)

@@ -6,9 +6,9 @@ import (
 	"unicode/utf8"
 )
 
-// folder scans a text once, from left to right. Any lookahead is bounded, consumed with the current token, or cached,
-// so no input causes repeated rescanning.
-type folder struct {
+// errorFolder scans a text once, from left to right. Any lookahead is bounded, consumed with the current token, or
+// cached, so no input causes repeated rescanning.
+type errorFolder struct {
 	text string
 	at   int  // how much of text was read
 	last rune // the rune before at; 0: none
@@ -18,26 +18,26 @@ type folder struct {
 	list bool
 	gap  int
 
-	unclosed [kindsOfQuotes]int // per kind of quote: there is no closing quote before this offset
+	unclosed [quoteKinds]int // per kind of quote: there is no closing quote before this offset
 }
 
-const kindsOfQuotes = 5
+const quoteKinds = 5
 
 // quotes returns the pairs of opening and closing quotes.
-func quotes() [kindsOfQuotes][2]rune {
+func quotes() [quoteKinds][2]rune {
 	return [...][2]rune{{'"', '"'}, {'\'', '\''}, {'`', '`'}, {'“', '”'}, {'«', '»'}}
 }
 
-// step moves on by one token.
-func (f *folder) step() {
+// step advances by one token.
+func (f *errorFolder) step() {
 	r, size := utf8.DecodeRuneInString(f.text[f.at:])
 	switch {
 	case unicode.IsSpace(r):
-		f.blank(size)
+		f.space(size)
 	case isWord(r) && !isWord(f.last):
 		f.token()
 	case isWord(r):
-		f.piece()
+		f.wordPart()
 	case isWord(f.last): // no token starts directly after a word
 		f.keep(size)
 	default:
@@ -46,7 +46,7 @@ func (f *folder) step() {
 			n = f.path(r)
 		}
 		if n == 0 {
-			n = colons(f.text[f.at:])
+			n = colonGroupsAt(f.text[f.at:])
 		}
 		if n == 0 && (r == '-' || r == '+') {
 			if number := numberAt(f.text[f.at+1:]); number > 0 {
@@ -62,13 +62,13 @@ func (f *folder) step() {
 }
 
 // skip reads n bytes.
-func (f *folder) skip(n int) {
+func (f *errorFolder) skip(n int) {
 	f.last, _ = utf8.DecodeLastRuneInString(f.text[:f.at+n])
 	f.at += n
 }
 
 // keep copies n bytes.
-func (f *folder) keep(n int) {
+func (f *errorFolder) keep(n int) {
 	part := f.text[f.at : f.at+n]
 	f.out = append(f.out, part...)
 	f.list = f.list && part == "," && f.gap == 0
@@ -76,8 +76,8 @@ func (f *folder) keep(n int) {
 	f.skip(n)
 }
 
-// blank consumes white space, writing one space per run.
-func (f *folder) blank(n int) {
+// space consumes white space, writing one space per run.
+func (f *errorFolder) space(n int) {
 	if len(f.out) > 0 && f.out[len(f.out)-1] != ' ' {
 		f.out = append(f.out, ' ')
 		f.gap++
@@ -86,7 +86,7 @@ func (f *folder) blank(n int) {
 }
 
 // fold replaces n bytes with #, or with nothing if they continue a list.
-func (f *folder) fold(n int) {
+func (f *errorFolder) fold(n int) {
 	if f.list {
 		f.out = f.out[:len(f.out)-f.gap]
 	} else {
@@ -97,10 +97,10 @@ func (f *folder) fold(n int) {
 }
 
 // token handles the start of a word. It folds the whole token if it is a number, id, address or path.
-func (f *folder) token() {
+func (f *errorFolder) token() {
 	rest := f.text[f.at:]
-	n := wordAt(rest)
-	for _, whole := range []int{f.drive(rest), mail(rest), uuidAt(rest), colons(rest)} {
+	n := prefixLen(rest, isWord)
+	for _, whole := range []int{f.drive(rest), emailAt(rest), uuidAt(rest), colonGroupsAt(rest)} {
 		if whole > 0 {
 			f.fold(whole)
 			return
@@ -114,26 +114,22 @@ func (f *folder) token() {
 		f.fold(n)
 		return
 	}
-	f.piece()
+	f.wordPart()
 }
 
-// piece consumes a run of digits or non-digits within a word.
-func (f *folder) piece() {
+// wordPart consumes a run of digits or non-digits within a word.
+func (f *errorFolder) wordPart() {
 	rest := f.text[f.at:]
 	if n := numberAt(rest); n > 0 {
 		f.fold(n)
 		return
 	}
-	n := strings.IndexFunc(rest, func(r rune) bool { return !isWord(r) || unicode.IsDigit(r) })
-	if n < 0 {
-		n = len(rest)
-	}
-	f.keep(n)
+	f.keep(prefixLen(rest, func(r rune) bool { return isWord(r) && !unicode.IsDigit(r) }))
 }
 
 // quoted returns the length of the quoted text that starts here, including the quotes, or 0 if there is none. The
 // closing quote must be on the same line.
-func (f *folder) quoted(r rune, size int) int {
+func (f *errorFolder) quoted(r rune, size int) int {
 	for kind, pair := range quotes() {
 		if r != pair[0] {
 			continue
@@ -166,7 +162,7 @@ func (f *folder) quoted(r rune, size int) int {
 }
 
 // path is the length of the absolute path that begins here; 0: none does.
-func (f *folder) path(r rune) int {
+func (f *errorFolder) path(r rune) int {
 	if r != '/' || strings.ContainsRune("/.:~", f.last) && f.last != 0 {
 		return 0
 	}
@@ -174,7 +170,7 @@ func (f *folder) path(r rune) int {
 }
 
 // drive is like path, for a path that begins with a drive letter.
-func (f *folder) drive(s string) int {
+func (f *errorFolder) drive(s string) int {
 	if len(s) > 3 && s[1] == ':' && s[2] == '\\' && unicode.IsLetter(rune(s[0])) {
 		return pathAt(s, 3)
 	}
@@ -183,10 +179,7 @@ func (f *folder) drive(s string) int {
 
 // pathAt is the length of a path whose first name is at begin; 0: there is no name.
 func pathAt(s string, begin int) int {
-	n := strings.IndexFunc(s[begin:], func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("\"'`”»<>|,;:()[]{}=", r) })
-	if n < 0 {
-		n = len(s) - begin
-	}
+	n := prefixLen(s[begin:], func(r rune) bool { return !unicode.IsSpace(r) && !strings.ContainsRune("\"'`”»<>|,;:()[]{}=", r) })
 	n = len(strings.TrimRight(s[begin:begin+n], ".!?"))
 	if n == 0 {
 		return 0
@@ -197,12 +190,9 @@ func pathAt(s string, begin int) int {
 // isWord reports whether r can be part of a word. It is false for a byte that is not UTF-8.
 func isWord(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || r == '_' }
 
-// wordAt is the length of the word that s begins with.
-func wordAt(s string) int {
-	if n := strings.IndexFunc(s, func(r rune) bool { return !isWord(r) }); n >= 0 {
-		return n
-	}
-	return len(s)
+// prefixLen returns the length in bytes of the leading runes of s that satisfy match.
+func prefixLen(s string, match func(rune) bool) int {
+	return len(s) - len(strings.TrimLeftFunc(s, match))
 }
 
 func isHex(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'f' }

@@ -63,12 +63,7 @@ func unitAt(s string) int {
 	return 0
 }
 
-func digits(s string) int {
-	if n := strings.IndexFunc(s, func(r rune) bool { return !unicode.IsDigit(r) }); n >= 0 {
-		return n
-	}
-	return len(s)
-}
+func digits(s string) int { return prefixLen(s, unicode.IsDigit) }
 
 // isID reports whether a word looks machine-generated: it starts with 0x, is a long hexadecimal string, or mixes
 // letters and digits.
@@ -76,24 +71,21 @@ func isID(word string) bool {
 	if strings.HasPrefix(word, "0x") || strings.HasPrefix(word, "0X") {
 		return true
 	}
-	hex, letters, numbers, turns := true, false, false, 0
-	was := -1
+	hex, letters, numbers, switches := true, false, false, 0
 	for i := range len(word) {
 		c := word[i]
 		hex = hex && isHex(c)
-		is := 0
 		if isDecimal(c) {
-			is, numbers = 1, true
+			numbers = true
 		} else {
 			letters = true
 		}
-		if was >= 0 && is != was {
-			turns++
+		if i > 0 && isDecimal(c) != isDecimal(word[i-1]) {
+			switches++
 		}
-		was = is
 	}
 	mixed := letters && numbers
-	return hex && (len(word) >= hexLetters || mixed && len(word) >= hexMixed) || mixed && (len(word) >= longMixed || turns >= 3)
+	return hex && (len(word) >= hexLetters || mixed && len(word) >= hexMixed) || mixed && (len(word) >= longMixed || switches >= 3)
 }
 
 // uuidAt is the length of the UUID that s begins with; 0: there is none.
@@ -113,56 +105,56 @@ func uuidAt(s string) int {
 	return size
 }
 
-// colons is the length of the IPv6 address, the MAC address or the time of day that s begins with: groups of
-// hexadecimal digits and at least two colons; 0: there is none.
-func colons(s string) int {
-	const longest = 50
-	n, seen, group, number := 0, 0, 0, false
-	for n < len(s) && n < longest {
+// colonGroupsAt is the length of the IPv6 address, the MAC address or the time of day that s begins with: groups
+// of hexadecimal digits and at least two colons; 0: there is none.
+func colonGroupsAt(s string) int {
+	const maxLen = 50
+	n, colons, group, number := 0, 0, 0, false
+	for n < len(s) && n < maxLen {
 		c := s[n]
 		switch {
 		case c == ':':
-			seen, group = seen+1, 0
+			colons, group = colons+1, 0
 		case isHex(c):
-			if group++; group > 4 && seen < 2 {
+			if group++; group > 4 && colons < 2 {
 				return 0
 			}
 			number = number || isDecimal(c)
-		case c == '.' && seen >= 2 && decimalAt(s, n+1): // a fraction, or an embedded IPv4 address
+		case c == '.' && colons >= 2 && decimalAt(s, n+1): // a fraction, or an embedded IPv4 address
 			group = 0
 		default:
 			if isWord(rune(c)) {
 				return 0
 			}
-			return colonsEnd(s[:n], seen, number)
+			return colonGroupsEnd(s[:n], colons, number)
 		}
 		n++
 	}
-	return colonsEnd(s[:n], seen, number)
+	return colonGroupsEnd(s[:n], colons, number)
 }
 
-func colonsEnd(s string, seen int, number bool) int {
+func colonGroupsEnd(s string, colons int, number bool) int {
 	if !strings.HasSuffix(s, "::") && strings.HasSuffix(s, ":") { // a trailing colon is punctuation
-		s, seen = s[:len(s)-1], seen-1
+		s, colons = s[:len(s)-1], colons-1
 	}
-	if seen < 2 || !number && seen < 5 {
+	if colons < 2 || !number && colons < 5 {
 		return 0
 	}
 	return len(s)
 }
 
-// mail is the length of the e-mail address that s begins with; 0: there is none.
-func mail(s string) int {
-	const longestName, longestHost = 64, 255
+// emailAt is the length of the e-mail address that s begins with; 0: there is none.
+func emailAt(s string) int {
+	const maxName, maxHost = 64, 255
 	at := 0
-	for at < len(s) && at < longestName && (isASCIIWord(s[at]) || strings.IndexByte(".+-%", s[at]) >= 0) {
+	for at < len(s) && at < maxName && (isASCIIWord(s[at]) || strings.IndexByte(".+-%", s[at]) >= 0) {
 		at++
 	}
 	if at == 0 || at == len(s) || s[at] != '@' {
 		return 0
 	}
 	end, dot := at+1, 0
-	for end < len(s) && end-at <= longestHost && (isASCIIWord(s[end]) || s[end] == '-' || s[end] == '.') {
+	for end < len(s) && end-at <= maxHost && (isASCIIWord(s[end]) || s[end] == '-' || s[end] == '.') {
 		if s[end] == '.' {
 			dot = end
 		}

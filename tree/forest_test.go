@@ -28,7 +28,7 @@ func forest(steps []byte, word string, number int64) []*tree.Node {
 		case len(path) == 0:
 			roots = append(roots, n)
 		case step == 'r' && len(roots) > 1:
-			n = roots[0] // a node that stands somewhere already
+			n = roots[0] // a node that is already in the forest
 			path[len(path)-1].Add(n)
 		default:
 			path[len(path)-1].Add(n)
@@ -68,7 +68,9 @@ func optionOf(step byte, word string, number int64, i int) tree.Option {
 	case 'o':
 		return tree.Timeout(time.Duration(number))
 	case 'z':
-		return tree.WithBackoff(tree.Backoff{Base: time.Duration(number), Factor: math.Float64frombits(uint64(number)), Jitter: float64(number)})
+		return tree.WithBackoff(tree.Backoff{
+			Base: time.Duration(number), Factor: math.Float64frombits(uint64(number)), Jitter: float64(number),
+		})
 	case 'l':
 		return tree.KeepFor(time.Duration(number))
 	}

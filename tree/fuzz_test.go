@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// FuzzCheckJSON holds the check against encoding/json: what it accepts has strings that can be decoded
-// without loss, and what it refuses has a reason that can be seen another way.
+// FuzzCheckJSON compares the check with encoding/json. Accepted input must decode without loss, and rejected input
+// must be too large, too deep or lossy.
 func FuzzCheckJSON(f *testing.F) {
 	for _, seed := range []string{
 		`{}`, `"\u0000"`, `"\\u0000"`, `"\\\u0000"`, `"\ud83d\ude00"`, `"\ud800"`, `"\udc00\ud800"`, `"\ud800\\udc00"`,
@@ -28,20 +28,20 @@ func FuzzCheckJSON(f *testing.F) {
 			return // it only has to return
 		}
 		text := string(raw)
-		lossy := !utf8.Valid(raw) || loses(text)
-		depth := deepest(text)
-		switch wrong := len(raw) > limit || lossy || depth > tree.MaxJSONDepth; {
-		case err == nil && wrong:
+		lossy := !utf8.Valid(raw) || isLossy(text)
+		depth := maxDepth(text)
+		switch invalid := len(raw) > limit || lossy || depth > tree.MaxJSONDepth; {
+		case err == nil && invalid:
 			t.Fatalf("accepted: lossy %v, depth %d, %d bytes: %q", lossy, depth, len(raw), raw)
-		case err != nil && !wrong:
-			t.Fatalf("refused %q: %v", raw, err)
+		case err != nil && !invalid:
+			t.Fatalf("rejected %q: %v", raw, err)
 		}
 	})
 }
 
-// loses reports whether a string in the JSON holds a NUL, or an escape that encoding/json decodes to U+FFFD
-// although it does not say so.
-func loses(text string) bool {
+// isLossy reports whether a string in the JSON holds a NUL, or an escape that encoding/json decodes to U+FFFD
+// although the text does not spell that character.
+func isLossy(text string) bool {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	var decoded strings.Builder
 	for {
@@ -53,8 +53,8 @@ func loses(text string) bool {
 			decoded.WriteString(s)
 		}
 	}
-	said := strings.Count(text, "\uFFFD") + strings.Count(unescaped(text), `\ufffd`)
-	return strings.Contains(decoded.String(), "\x00") || strings.Count(decoded.String(), "\uFFFD") > said
+	spelled := strings.Count(text, "\uFFFD") + strings.Count(unescaped(text), `\ufffd`)
+	return strings.Contains(decoded.String(), "\x00") || strings.Count(decoded.String(), "\uFFFD") > spelled
 }
 
 // unescaped drops escaped backslashes and folds the case of the rest.
@@ -62,19 +62,19 @@ func unescaped(text string) string {
 	return strings.ToLower(strings.ReplaceAll(text, `\\`, ""))
 }
 
-// deepest counts nesting with encoding/json's own tokens.
-func deepest(text string) int {
+// maxDepth counts nesting with encoding/json's own tokens.
+func maxDepth(text string) int {
 	decoder := json.NewDecoder(strings.NewReader(text))
-	depth, most := 0, 0
+	depth, deepest := 0, 0
 	for {
 		token, err := decoder.Token()
 		if err != nil {
-			return most
+			return deepest
 		}
 		switch token {
 		case json.Delim('['), json.Delim('{'):
 			depth++
-			most = max(most, depth)
+			deepest = max(deepest, depth)
 		case json.Delim(']'), json.Delim('}'):
 			depth--
 		}
@@ -103,8 +103,8 @@ func FuzzCleanText(f *testing.F) {
 	})
 }
 
-// FuzzPlan builds a forest from bytes, each a step: down, up, an option. A plan that is accepted keeps the
-// promises of Plan; one that is refused says so as an InvalidError, with a path.
+// FuzzPlan builds a forest from bytes, each a step: down, up, an option. The result must be a
+// well-formed Plan, or an InvalidError with a path.
 func FuzzPlan(f *testing.F) {
 	for _, seed := range []string{"", "ab", "addupd", "aaaaaaaa", "abababuuuuu", "akakuakd", "\x00\xff\x80", "amtqpaxymtq"} {
 		f.Add([]byte(seed), "word", int64(5))
@@ -119,7 +119,8 @@ func FuzzPlan(f *testing.F) {
 		plan, err := tree.NewPlan(nodes...)
 		if err != nil {
 			var invalid *tree.InvalidError
-			if plan != nil || !errors.As(err, &invalid) || !strings.HasPrefix(invalid.Path, "root") || invalid.Field == "" || invalid.Problem == "" {
+			if plan != nil || !errors.As(err, &invalid) || !strings.HasPrefix(invalid.Path, "root") || invalid.Field == "" ||
+				invalid.Problem == "" {
 				t.Fatalf("%v with the plan %v", err, plan)
 			}
 			return
@@ -143,10 +144,11 @@ func checkPlan(t *testing.T, plan *tree.Plan, roots int) {
 		default:
 			children[s.Parent]++
 			if s.Root != plan.Specs[s.Parent].Root {
-				t.Fatalf("spec %d is of another tree than its parent", i)
+				t.Fatalf("spec %d is not in its parent's tree", i)
 			}
 		}
-		if !json.Valid(s.Args) || bytes.Contains(s.Args, []byte{0}) || len(s.Args) > tree.MaxArgsBytes || s.Queue == "" || s.MaxAttempts < 1 {
+		if !json.Valid(s.Args) || bytes.Contains(s.Args, []byte{0}) || len(s.Args) > tree.MaxArgsBytes || s.Queue == "" ||
+			s.MaxAttempts < 1 {
 			t.Fatalf("spec %d: %+v", i, s)
 		}
 	}

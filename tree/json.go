@@ -73,10 +73,10 @@ func escapedRune(b []byte) (rune, bool) {
 
 // Encode is json.Marshal of a pointer to v, or of v if it is a pointer. With a plain value json.Marshal
 // ignores methods that only the pointer has, and silently writes {} for a big.Int.
-func Encode(v any) ([]byte, error) { return json.Marshal(pointed(v)) }
+func Encode(v any) ([]byte, error) { return json.Marshal(asPointer(v)) }
 
-// pointed returns a pointer to a copy of v, or v if it is one.
-func pointed(v any) any {
+// asPointer returns a pointer to a copy of v, or v if it is one.
+func asPointer(v any) any {
 	value := reflect.ValueOf(v)
 	if !value.IsValid() || value.Kind() == reflect.Pointer {
 		return v
@@ -93,7 +93,7 @@ func CheckStrings(v any, raw []byte) error {
 	if !bytes.Contains(raw, []byte(`\ufffd`)) && !bytes.Contains(raw, []byte("\uFFFD")) {
 		return nil
 	}
-	if !validStrings(reflect.ValueOf(pointed(v)), 0) {
+	if !validStrings(reflect.ValueOf(asPointer(v)), 0) {
 		return fmt.Errorf("hold a string that is not valid UTF-8; encode bytes as []byte")
 	}
 	return nil

@@ -22,7 +22,7 @@ func argsOf(t testing.TB, v any) (string, error) {
 	return string(plan.Specs[0].Args), nil
 }
 
-func TestEscapesThatPostgreSQLCannotReadAsTextAreRefused(t *testing.T) {
+func TestEscapesThatPostgreSQLCannotReadAsTextAreRejected(t *testing.T) {
 	t.Parallel()
 	for text, problem := range map[string]string{
 		`"\u0000"`:             "NUL character",
@@ -44,7 +44,7 @@ func TestEscapesThatPostgreSQLCannotReadAsTextAreRefused(t *testing.T) {
 	}
 }
 
-func TestWhatOnlyLooksLikeABadEscapeIsAccepted(t *testing.T) {
+func TestValidEscapesAreAccepted(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		`"\\u0000"`, `"\\\\u0000"`, `"\\ud800"`, `"\u0001"`, `"\u00e4"`, `"\ud83d\ude00"`, `"\uD83D\uDE00\ud83d\ude00"`,
@@ -57,22 +57,22 @@ func TestWhatOnlyLooksLikeABadEscapeIsAccepted(t *testing.T) {
 	}
 }
 
-func TestBrokenEscapesAreRefusedWithoutPanic(t *testing.T) {
+func TestBrokenEscapesAreRejectedWithoutPanic(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{`"\u`, `"\u12`, `"\ud800\u`, `"\ud800\ud`, `"\uZZZZ"`, `"\u+123"`} {
 		require.Error(t, tree.CheckJSON([]byte(text), 1e6), text)
 	}
-	require.NoError(t, tree.CheckJSON([]byte(`"\`), 1e6)) // not JSON, which is for others to find
+	require.NoError(t, tree.CheckJSON([]byte(`"\`), 1e6)) // not JSON, which CheckJSON does not verify
 }
 
 func TestRawJSONKeepsItsKeysAndDigitsAndLosesItsSpaces(t *testing.T) {
 	t.Parallel()
 	got, err := argsOf(t, json.RawMessage(` { "b" : 1.50 , "a":9223372036854775808, "b": 1e400, "c":-0 } `))
 	require.NoError(t, err)
-	verbatim(t, `{"V":{"b":1.50,"a":9223372036854775808,"b":1e400,"c":-0}}`, got)
+	requireSameBytes(t, `{"V":{"b":1.50,"a":9223372036854775808,"b":1e400,"c":-0}}`, got)
 	got, err = argsOf(t, json.RawMessage(`"<&>"`))
 	require.NoError(t, err)
-	verbatim(t, `{"V":"\u003c\u0026\u003e"}`, got) // what HTML would read is escaped
+	requireSameBytes(t, `{"V":"\u003c\u0026\u003e"}`, got) // what HTML would read is escaped
 	_, err = argsOf(t, json.RawMessage(`{"a":}`))
 	require.ErrorContains(t, err, "do not encode as JSON")
 	_, err = argsOf(t, json.RawMessage("\"a\xff\""))
@@ -84,9 +84,9 @@ func TestRawJSONKeepsItsKeysAndDigitsAndLosesItsSpaces(t *testing.T) {
 
 func TestJSONIsAcceptedDownToTheDepthLimit(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ open, shut string }{{"[", "]"}, {`{"a":`, "}"}} {
+	for _, c := range []struct{ open, end string }{{"[", "]"}, {`{"a":`, "}"}} {
 		nest := func(n int) []byte {
-			return []byte(strings.Repeat(c.open, n) + "1" + strings.Repeat(c.shut, n))
+			return []byte(strings.Repeat(c.open, n) + "1" + strings.Repeat(c.end, n))
 		}
 		require.NoError(t, tree.CheckJSON(nest(tree.MaxJSONDepth), 1e6))
 		require.ErrorContains(t, tree.CheckJSON(nest(tree.MaxJSONDepth+1), 1e6), "deeper than 500 levels")
@@ -133,37 +133,37 @@ type list struct {
 	Next *list `json:",omitempty"`
 }
 
-func TestStringsThatAreNotUTF8AreRefusedWhereverTheyAre(t *testing.T) {
+func TestStringsThatAreNotUTF8AreRejectedWhereverTheyAre(t *testing.T) {
 	t.Parallel()
-	const wrong = "a\xff"
-	text := wrong
-	long := &list{Text: wrong}
+	const invalid = "a\xff"
+	text := invalid
+	long := &list{Text: invalid}
 	for range 400 {
 		long = &list{Next: long}
 	}
 	for name, v := range map[string]any{
-		"string":           wrong,
-		"named string":     kinded(wrong),
+		"string":           invalid,
+		"named string":     kinded(invalid),
 		"half a surrogate": "\xed\xa0\x80",
-		"struct":           struct{ A, B string }{"fine", wrong},
-		"nested":           struct{ A any }{struct{ B []any }{[]any{1, wrong}}},
+		"struct":           struct{ A, B string }{"fine", invalid},
+		"nested":           struct{ A any }{struct{ B []any }{[]any{1, invalid}}},
 		"pointer":          &text,
 		"interface":        any(&text),
-		"slice":            []string{"", wrong},
-		"array":            [2]string{"", wrong},
-		"map value":        map[string]string{"a": wrong},
-		"map key":          map[string]int{wrong: 1},
-		"map of maps":      map[int]any{1: map[kinded]int{wrong: 1}},
-		"key with encoder": map[keyText]int{wrong: 1},
-		"embedded":         struct{ embedded }{embedded{wrong}},
-		"embedded pointer": struct{ *embedded }{&embedded{wrong}},
+		"slice":            []string{"", invalid},
+		"array":            [2]string{"", invalid},
+		"map value":        map[string]string{"a": invalid},
+		"map key":          map[string]int{invalid: 1},
+		"map of maps":      map[int]any{1: map[kinded]int{invalid: 1}},
+		"key with encoder": map[keyText]int{invalid: 1},
+		"embedded":         struct{ embedded }{embedded{invalid}},
+		"embedded pointer": struct{ *embedded }{&embedded{invalid}},
 		"quoted": struct {
 			S string `json:",string"`
-		}{wrong},
-		"beside a real one": []string{"\uFFFD", wrong},
+		}{invalid},
+		"beside a real one": []string{"\uFFFD", invalid},
 		"long list":         long,
 	} {
-		got := refused(t, tree.New(wrap{v}))
+		got := rejected(t, tree.New(wrap{v}))
 		require.Equal(t, "args", got.Field, name)
 		require.Contains(t, got.Problem, "not valid UTF-8", name)
 	}
@@ -171,38 +171,38 @@ func TestStringsThatAreNotUTF8AreRefusedWhereverTheyAre(t *testing.T) {
 
 func TestEncodersOfPointersAreUsedForValuesToo(t *testing.T) {
 	t.Parallel()
-	verbatim(t, `{"V":42}`, string(specOf(t, tree.New(amount{V: *big.NewInt(42)})).Args))
+	requireSameBytes(t, `{"V":42}`, string(specOf(t, tree.New(amount{V: *big.NewInt(42)})).Args))
 	raw, err := tree.Encode(*big.NewInt(42))
 	require.NoError(t, err)
-	verbatim(t, `42`, string(raw))
+	requireSameBytes(t, `42`, string(raw))
 }
 
 type amount struct{ V big.Int }
 
 func (amount) Kind() string { return "amount" }
 
-// TestAStringThatTheEncoderMendedWithoutAnEscapeIsFoundToo has JSON as GOEXPERIMENT=jsonv2 makes it.
-func TestAStringThatTheEncoderMendedWithoutAnEscapeIsFoundToo(t *testing.T) {
+// With GOEXPERIMENT=jsonv2, the encoder writes the replacement character without an escape.
+func TestUnescapedReplacementCharacterIsDetected(t *testing.T) {
 	t.Parallel()
 	require.Error(t, tree.CheckStrings("a\xff", []byte("\"a\uFFFD\"")))
 	require.NoError(t, tree.CheckStrings("a\uFFFD", []byte("\"a\uFFFD\"")))
 }
 
-func TestWhatIsNotWrittenOrIsRealIsAccepted(t *testing.T) {
+func TestUnencodedStringsAndRealReplacementCharactersAreAccepted(t *testing.T) {
 	t.Parallel()
-	const wrong = "a\xff"
+	const invalid = "a\xff"
 	for name, v := range map[string]any{
 		"real":        "\uFFFD",
 		"real in raw": json.RawMessage(`"\ufffd"`),
-		"bytes":       []byte(wrong),
+		"bytes":       []byte(invalid),
 		"left out": struct {
 			A, B any `json:"-"`
-		}{"\uFFFD", wrong},
+		}{"\uFFFD", invalid},
 		"unexported": struct {
 			A string
 			b string
-		}{`\ufffd`, wrong},
-		"pointer encoder": &struct{ A byPointer }{byPointer{wrong}},
+		}{`\ufffd`, invalid},
+		"pointer encoder": &struct{ A byPointer }{byPointer{invalid}},
 		"nil things": struct {
 			A any
 			B *string
@@ -210,8 +210,8 @@ func TestWhatIsNotWrittenOrIsRealIsAccepted(t *testing.T) {
 			D []string
 			E string
 		}{E: `\ufffd`},
-		"time":            time.Unix(0, 0).UTC(),
-		"text of its own": textual{"fine"},
+		"time":                time.Unix(0, 0).UTC(),
+		"custom text encoder": textual{"fine"},
 	} {
 		_, err := argsOf(t, v)
 		require.NoError(t, err, name)

@@ -22,7 +22,7 @@ const (
 	MaxPriority        = 32_767    // last to run
 )
 
-// MaxDuration is the longest delay, timeout, age or backoff that a job takes: ten years.
+// MaxDuration is the longest delay, timeout, age or backoff that a job can have: ten years.
 const MaxDuration = 10 * 365 * 24 * time.Hour
 
 // Defaults of a job's options.

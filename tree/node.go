@@ -2,8 +2,8 @@ package tree
 
 import "slices"
 
-// Args is what a job works on: any type that encodes as JSON and names its kind. Kind must work on the zero
-// value, return the same word for every value, and never change while jobs of the kind exist; to rename a
+// Args is a job's input: any type that encodes as JSON and names its kind. Kind must work on the zero
+// value, return the same string for every value, and never change while jobs of the kind exist; to rename a
 // kind, register the old name as an alias (engine.Alias). A struct that embeds other args inherits their
 // kind unless it has a Kind method of its own.
 //
@@ -42,8 +42,8 @@ func (n *Node) Add(children ...*Node) *Node {
 // With returns a copy of the node with the same children and additional options. Unlike Add, it does not change the
 // node.
 func (n *Node) With(options ...Option) *Node {
-	more := *n
-	more.options = append(slices.Clip(n.options), options...)
-	more.children = slices.Clip(n.children)
-	return &more
+	clone := *n
+	clone.options = append(slices.Clip(n.options), options...)
+	clone.children = slices.Clip(n.children)
+	return &clone
 }

@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -70,7 +71,7 @@ func Group(key string) Option {
 }
 
 // Limit makes the job count against the limits of a key, of 1 to [MaxKeyBytes] bytes: how many jobs of the
-// key may run at a time, and how many may start a second, in the whole schema. Limits are set with
+// key may run at a time, and how many may start per second, in the whole schema. Limits are set with
 // store.Store.SetLimit or "coppice limit set"; without any the key has no effect.
 func Limit(key string) Option {
 	return func(s *Spec) { s.LimitKey, s.hasLimit = key, true }
@@ -80,8 +81,8 @@ func Limit(key string) Option {
 // its [Delay] or [At]. Zero means never. On a root, it is the deadline of the whole tree.
 func Deadline(d time.Duration) Option { return func(s *Spec) { s.Deadline = d } }
 
-// Open lets children be added to the job after its insert (engine.Client.AddChildren) until it is sealed; it
-// does not run before. If it is not sealed within d, it and everything live below it go to the dead-letter
+// Open lets children be added to the job after its insert (engine.Client.AddChildren) until it is sealed. It
+// does not run until then. If it is not sealed within d, it and everything live below it go to the dead-letter
 // queue as [ReasonNeverSealed]. engine.Client.Stream and KeepOpen extend that time. Zero is [DefaultSealBy];
 // at most [MaxDuration].
 func Open(d time.Duration) Option {
@@ -111,9 +112,7 @@ func Meta(key, value string) Option {
 			return // as with Tags
 		}
 		m := make(map[string]string, len(s.Meta)+1)
-		for k, v := range s.Meta {
-			m[k] = v
-		}
+		maps.Copy(m, s.Meta)
 		m[key] = value
 		s.Meta = m
 	}

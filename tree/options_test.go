@@ -15,7 +15,7 @@ import (
 
 func TestANodeWithoutOptionsHasTheDefaults(t *testing.T) {
 	t.Parallel()
-	verbatim(t, `{"name":"a"}`, string(specOf(t, tree.New(page{"a"})).Args))
+	requireSameBytes(t, `{"name":"a"}`, string(specOf(t, tree.New(page{"a"})).Args))
 	s := planned(t)
 	require.Equal(t, "page", s.Kind)
 	require.Equal(t, "default", s.Queue)
@@ -42,7 +42,7 @@ func specOf(t testing.TB, n *tree.Node) tree.Spec {
 	return plan.Specs[0]
 }
 
-func TestOfTwoOptionsForOnePropertyTheLaterWins(t *testing.T) {
+func TestLaterOptionOverridesEarlier(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 	s := planned(t, tree.Queue("a"), tree.Queue("b"), tree.Priority(1), tree.Priority(2), tree.Delay(time.Hour), tree.At(at))
@@ -58,7 +58,7 @@ func TestOfTwoOptionsForOnePropertyTheLaterWins(t *testing.T) {
 	require.Equal(t, []string{"x", "y", "z"}, s.Tags)
 }
 
-func TestARefusedOptionMayBeOverruled(t *testing.T) {
+func TestInvalidOptionMayBeOverridden(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, 1, planned(t, tree.MaxAttempts(-1), tree.MaxAttempts(1)).MaxAttempts)
 }
@@ -84,43 +84,43 @@ func TestAnOptionCannotMoveItsNode(t *testing.T) {
 	require.Equal(t, []any{0, 0, 0, "page", "{}"}, []any{s.Parent, s.Root, s.Children, s.Kind, string(s.Args)})
 }
 
-func TestAnOptionOfOnesOwnIsCheckedToo(t *testing.T) {
+func TestCustomOptionsAreValidated(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "dedup key", refused(t, tree.New(page{}, func(s *tree.Spec) { s.DedupKey = "a\x00" })).Field)
-	require.Equal(t, "key", refused(t, tree.New(page{}, func(s *tree.Spec) { s.ChildKey = "a" })).Field)
-	got := refused(t, tree.New(page{}, func(s *tree.Spec) { s.Meta["a"] = "b" }))
+	require.Equal(t, "dedup key", rejected(t, tree.New(page{}, func(s *tree.Spec) { s.DedupKey = "a\x00" })).Field)
+	require.Equal(t, "key", rejected(t, tree.New(page{}, func(s *tree.Spec) { s.ChildKey = "a" })).Field)
+	got := rejected(t, tree.New(page{}, func(s *tree.Spec) { s.Meta["a"] = "b" }))
 	require.Equal(t, []string{"options", "one panicked: assignment to entry in nil map"}, []string{got.Field, got.Problem})
 	require.Equal(t, "page", got.Kind)
 }
 
 func TestNumbersAndDurationsAreAcceptedUpToTheirLimits(t *testing.T) {
 	t.Parallel()
-	const most = tree.MaxDuration
+	const longest = tree.MaxDuration
 	for name, option := range map[string]tree.Option{
 		"lowest priority":     tree.Priority(-32_768),
 		"highest priority":    tree.Priority(32_767),
 		"one attempt":         tree.MaxAttempts(1),
-		"most attempts":       tree.MaxAttempts(10_000),
+		"max attempts":        tree.MaxAttempts(10_000),
 		"no delay":            tree.Delay(0),
 		"a nanosecond":        tree.Delay(1),
-		"longest delay":       tree.Delay(most),
+		"longest delay":       tree.Delay(longest),
 		"zero time":           tree.At(time.Time{}),
 		"first year":          tree.At(time.Date(1, 1, 1, 0, 0, 0, 1, time.UTC)),
 		"last year":           tree.At(time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)),
 		"default timeout":     tree.Timeout(0),
 		"shortest timeout":    tree.Timeout(time.Millisecond),
-		"longest timeout":     tree.Timeout(most),
+		"longest timeout":     tree.Timeout(longest),
 		"no timeout":          tree.Timeout(tree.NoTimeout),
 		"no max age":          tree.MaxAge(0),
-		"longest max age":     tree.MaxAge(most),
+		"longest max age":     tree.MaxAge(longest),
 		"keep nothing":        tree.KeepFor(0),
-		"keep longest":        tree.KeepFor(most),
+		"keep longest":        tree.KeepFor(longest),
 		"default backoff":     tree.WithBackoff(tree.Backoff{}),
 		"shortest backoff":    tree.WithBackoff(tree.Backoff{Base: 1, Factor: 1, Cap: 1, Jitter: 1}),
-		"longest backoff":     tree.WithBackoff(tree.Backoff{Base: most, Factor: 100, Cap: most}),
+		"longest backoff":     tree.WithBackoff(tree.Backoff{Base: longest, Factor: 100, Cap: longest}),
 		"proceed":             tree.OnDead(tree.Proceed),
 		"tolerate none":       tree.Tolerate(0),
-		"tolerate most":       tree.Tolerate(tree.MaxNodes),
+		"tolerate max":        tree.Tolerate(tree.MaxNodes),
 		"tolerate no share":   tree.TolerateRatio(0),
 		"tolerate all":        tree.TolerateRatio(1),
 		"dead letter if lost": tree.OnLost(tree.LostDeadLetter),
@@ -131,9 +131,9 @@ func TestNumbersAndDurationsAreAcceptedUpToTheirLimits(t *testing.T) {
 	}
 }
 
-func TestNumbersAndDurationsBeyondTheirLimitsAreRefused(t *testing.T) {
+func TestNumbersAndDurationsBeyondTheirLimitsAreRejected(t *testing.T) {
 	t.Parallel()
-	const most = tree.MaxDuration
+	const longest = tree.MaxDuration
 	backoff := func(base time.Duration, factor float64, limit time.Duration, jitter float64) tree.Option {
 		return tree.WithBackoff(tree.Backoff{Base: base, Factor: factor, Cap: limit, Jitter: jitter})
 	}
@@ -148,22 +148,22 @@ func TestNumbersAndDurationsBeyondTheirLimitsAreRefused(t *testing.T) {
 		{tree.MaxAttempts(-1), "max attempts", "outside"},
 		{tree.MaxAttempts(10_001), "max attempts", "outside"},
 		{tree.Delay(-1), "delay", "-1ns is outside 0 to 87600h0m0s"},
-		{tree.Delay(most + 1), "delay", "outside"},
+		{tree.Delay(longest + 1), "delay", "outside"},
 		{tree.At(time.Date(0, 12, 31, 23, 59, 59, 0, time.UTC)), "due time", "year 0 is outside 1 to 9999"},
 		{tree.At(time.Date(10_000, 1, 1, 0, 0, 0, 0, time.UTC)), "due time", "year 10000"},
 		// The year 9999 where it was written, and 10000 in UTC.
 		{tree.At(time.Date(9999, 12, 31, 23, 0, 0, 0, time.FixedZone("west", -2*60*60))), "due time", "year 10000"},
 		{tree.Timeout(-2), "timeout", "use tree.NoTimeout"},
-		{tree.Timeout(most + 1), "timeout", "outside"},
+		{tree.Timeout(longest + 1), "timeout", "outside"},
 		{tree.Timeout(time.Millisecond - 1), "timeout", "below a millisecond"},
 		{tree.MaxAge(-1), "max age", "outside"},
-		{tree.MaxAge(most + 1), "max age", "outside"},
+		{tree.MaxAge(longest + 1), "max age", "outside"},
 		{tree.KeepFor(-1), "keep for", "outside"},
-		{tree.KeepFor(most + 1), "keep for", "outside"},
+		{tree.KeepFor(longest + 1), "keep for", "outside"},
 		{backoff(-1, 0, 0, 0), "backoff", "base -1ns"},
-		{backoff(most+1, 0, 0, 0), "backoff", "base"},
+		{backoff(longest+1, 0, 0, 0), "backoff", "base"},
 		{backoff(0, 0, -1, 0), "backoff", "cap -1ns"},
-		{backoff(0, 0, most+1, 0), "backoff", "cap"},
+		{backoff(0, 0, longest+1, 0), "backoff", "cap"},
 		{backoff(2, 0, 1, 0), "backoff", "cap 1ns is below the base 2ns"},
 		{backoff(0, 0.99, 0, 0), "backoff", "factor"},
 		{backoff(0, 100.1, 0, 0), "backoff", "factor"},
@@ -180,7 +180,7 @@ func TestNumbersAndDurationsBeyondTheirLimitsAreRefused(t *testing.T) {
 		{tree.Group(strings.Repeat("g", tree.MaxKeyBytes+1)), "group", "more than 512"},
 		{tree.Limit("l\x00"), "limit", "NUL"},
 		{tree.Deadline(-1), "deadline", "outside"},
-		{tree.Deadline(most + 1), "deadline", "outside"},
+		{tree.Deadline(longest + 1), "deadline", "outside"},
 		{tree.OnDead(""), "on dead", "there are"},
 		{tree.Tolerate(-1), "tolerate", "-1 is outside 0 to 1000000"},
 		{tree.Tolerate(tree.MaxNodes + 1), "tolerate", "outside"},
@@ -192,7 +192,7 @@ func TestNumbersAndDurationsBeyondTheirLimitsAreRefused(t *testing.T) {
 		{tree.OnLost("ignore"), "on lost", `there are "retry" and "dead_letter"`},
 		{nil, "options", "one is nil"},
 	} {
-		got := refused(t, tree.New(page{}, c.option))
+		got := rejected(t, tree.New(page{}, c.option))
 		require.Equal(t, c.field, got.Field)
 		require.Equal(t, "root", got.Path)
 		require.Equal(t, "page", got.Kind, c.field)
@@ -200,18 +200,18 @@ func TestNumbersAndDurationsBeyondTheirLimitsAreRefused(t *testing.T) {
 	}
 }
 
-func TestADeadlineOrMaxAgeThatIsOverBeforeTheJobIsDueIsRefused(t *testing.T) {
+func TestDeadlineOrMaxAgeBeforeTheDueTimeIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		field, so string
-		option    func(time.Duration) tree.Option
+		field, effect string
+		option        func(time.Duration) tree.Option
 	}{{"deadline", "before it runs", tree.Deadline}, {"max age", "not be retried once", tree.MaxAge}} {
-		got := refused(t, tree.New(page{}, tree.Delay(time.Hour), c.option(time.Hour)))
+		got := rejected(t, tree.New(page{}, tree.Delay(time.Hour), c.option(time.Hour)))
 		require.Equal(t, c.field, got.Field)
 		require.Contains(t, got.Problem, "1h0m0s is not after its delay of 1h0m0s")
-		got = refused(t, tree.New(page{}, c.option(time.Hour), tree.At(time.Now().Add(24*time.Hour))))
+		got = rejected(t, tree.New(page{}, c.option(time.Hour), tree.At(time.Now().Add(24*time.Hour))))
 		require.Equal(t, c.field, got.Field)
-		require.Contains(t, got.Problem, c.so)
+		require.Contains(t, got.Problem, c.effect)
 		_, err := tree.NewPlan(
 			tree.New(page{}, tree.Delay(time.Hour), c.option(time.Hour+1)),
 			tree.New(page{}, tree.At(time.Now().Add(time.Hour)), c.option(2*time.Hour)),
@@ -221,7 +221,7 @@ func TestADeadlineOrMaxAgeThatIsOverBeforeTheJobIsDueIsRefused(t *testing.T) {
 	}
 }
 
-func TestAMillionOptionsTakeNoLongerThanTheyMust(t *testing.T) {
+func TestAMillionOptionsDoNotTakeQuadraticTime(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	tags, meta := make([]tree.Option, 1_000_000), make([]tree.Option, 1_000_000)
@@ -229,12 +229,12 @@ func TestAMillionOptionsTakeNoLongerThanTheyMust(t *testing.T) {
 		tags[i], meta[i] = tree.Tags(strconv.Itoa(i)), tree.Meta(strconv.Itoa(i), "")
 	}
 	begun := time.Now()
-	require.Contains(t, refused(t, tree.New(page{}, tags...)).Problem, "more than 64")
-	require.Contains(t, refused(t, tree.New(page{}, meta...)).Problem, "more than 16384")
-	require.Less(t, time.Since(begun), time.Minute, "each would copy what the others said")
+	require.Contains(t, rejected(t, tree.New(page{}, tags...)).Problem, "more than 64")
+	require.Contains(t, rejected(t, tree.New(page{}, meta...)).Problem, "more than 16384")
+	require.Less(t, time.Since(begun), time.Minute, "each option must not copy the values of all earlier ones")
 }
 
-// TestNodesShareNoSlices has slices with room to spare, in which what is appended later takes the place of what was before.
+// The slices have spare capacity, so a later append would overwrite an earlier one if they were shared.
 func TestNodesShareNoSlices(t *testing.T) {
 	t.Parallel()
 	common := append(make([]tree.Option, 0, 4), tree.Queue("media"))

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Plan is a checked forest, flattened so that every parent comes before its children and a node's
-// descendants follow it without a gap (preorder). Ids given out in the order of Specs therefore rise
+// Plan is a validated forest, flattened so that every parent comes before its children and a node's
+// descendants follow it without a gap (preorder). Ids assigned in the order of Specs therefore increase
 // from ancestors to descendants, and a tree's early branches finish before its late ones start.
 type Plan struct {
 	Specs []Spec
@@ -75,9 +75,9 @@ func Join(plans ...*Plan) *Plan {
 	return out
 }
 
-// fill adds the nodes to the plan and validates it. most limits the number of jobs.
-func (p *Plan) fill(most int, nodes []*Node) (*Plan, error) {
-	if err := p.walk(most, 0, nodes); err != nil {
+// fill adds the nodes to the plan and validates it. maxNodes limits the number of jobs.
+func (p *Plan) fill(maxNodes int, nodes []*Node) (*Plan, error) {
+	if err := p.walk(maxNodes, 0, nodes); err != nil {
 		return nil, err
 	}
 	if err := p.check(); err != nil {
@@ -86,9 +86,9 @@ func (p *Plan) fill(most int, nodes []*Node) (*Plan, error) {
 	return p, nil
 }
 
-// walk adds the nodes and their descendants to the plan. most limits the number of jobs added, and first is the index
-// of nodes[0] among the roots.
-func (p *Plan) walk(most, first int, nodes []*Node) error {
+// walk adds the nodes and their descendants to the plan. maxNodes limits the number of jobs added, and first is the
+// index of nodes[0] among the roots.
+func (p *Plan) walk(maxNodes, first int, nodes []*Node) error {
 	type frame struct {
 		node            *Node
 		parent, ordinal int
@@ -116,13 +116,13 @@ func (p *Plan) walk(most, first int, nodes []*Node) error {
 		if f.node == nil {
 			return p.invalid(i, "node", "is nil; make nodes with tree.New")
 		}
-		if _, again := seen[f.node]; again {
+		if _, ok := seen[f.node]; ok {
 			return p.invalid(i, "node", "appears in the insert twice; every node needs a tree.New of its own")
 		}
 		seen[f.node] = struct{}{}
 		switch {
-		case i-before >= most:
-			return p.invalid(i, "node", fmt.Sprintf("is one more than the %d jobs that one insert takes", most))
+		case i-before >= maxNodes:
+			return p.invalid(i, "node", fmt.Sprintf("is one more than the %d jobs that one insert takes", maxNodes))
 		case f.depth >= MaxDepth:
 			return p.invalid(i, "node", fmt.Sprintf("is deeper than the %d levels that one insert takes", MaxDepth))
 		}
@@ -180,41 +180,41 @@ func (p *Plan) InTree(i int) bool {
 }
 
 // Without returns a plan that omits the specs at the given ascending indexes and their descendants, along with the
-// original indexes of the remaining specs. If places is empty, it returns p itself.
-func (p *Plan) Without(places []int) (rest *Plan, kept []int) {
+// original indexes of the remaining specs. If omit is empty, it returns p itself.
+func (p *Plan) Without(omit []int) (out *Plan, kept []int) {
 	kept = make([]int, 0, len(p.Specs))
-	if len(places) == 0 {
+	if len(omit) == 0 {
 		for i := range p.Specs {
 			kept = append(kept, i)
 		}
 		return p, kept
 	}
-	rest = &Plan{Roots: p.Roots, FanOut: p.FanOut, SealBy: p.SealBy}
-	now := make([]int, len(p.Specs)) // the index in rest; -1: left out
+	out = &Plan{Roots: p.Roots, FanOut: p.FanOut, SealBy: p.SealBy}
+	newIndex := make([]int, len(p.Specs)) // the index in out; -1: left out
 	for i := range p.Specs {
 		s := p.Specs[i]
-		named := len(places) > 0 && places[0] == i
+		named := len(omit) > 0 && omit[0] == i
 		if named {
-			places = places[1:]
+			omit = omit[1:]
 		}
-		if above := s.Parent >= 0 && now[s.Parent] < 0; named || above {
-			now[i] = -1
+		if parentOmitted := s.Parent >= 0 && newIndex[s.Parent] < 0; named || parentOmitted {
+			newIndex[i] = -1
 			switch {
 			case s.Parent < 0:
-				rest.Roots--
-			case !above:
-				rest.Specs[now[s.Parent]].Children--
+				out.Roots--
+			case !parentOmitted:
+				out.Specs[newIndex[s.Parent]].Children--
 			}
 			continue
 		}
-		now[i] = len(rest.Specs)
-		s.Root = now[s.Root]
+		newIndex[i] = len(out.Specs)
+		s.Root = newIndex[s.Root]
 		if s.Parent >= 0 {
-			s.Parent = now[s.Parent]
+			s.Parent = newIndex[s.Parent]
 		}
-		rest.Specs, kept = append(rest.Specs, s), append(kept, i)
+		out.Specs, kept = append(out.Specs, s), append(kept, i)
 	}
-	return rest, kept
+	return out, kept
 }
 
 // checkDedupKeys rejects a tree node that has the dedup key of an earlier node, which would hold the key when the tree
@@ -258,9 +258,7 @@ func (p *Plan) Path(i int) string {
 		root = fmt.Sprintf("root[%d]", p.Specs[i].ordinal)
 	}
 	steps = append(steps, root)
-	for a, b := 0, len(steps)-1; a < b; a, b = a+1, b-1 {
-		steps[a], steps[b] = steps[b], steps[a]
-	}
+	slices.Reverse(steps)
 	if n := len(steps); n > 12 { // abbreviate long paths to keep errors readable
 		steps = append(append(steps[:6:6], "..."), steps[n-5:]...)
 	}

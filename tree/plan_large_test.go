@@ -17,23 +17,23 @@ func TestAChainIsAcceptedDownToTheDepthLimit(t *testing.T) {
 	require.Equal(t, tree.MaxDepth-2, plan.Specs[tree.MaxDepth-1].Parent)
 
 	last.Add(leafNode())
-	got := refused(t, root)
+	got := rejected(t, root)
 	require.Equal(t, "node", got.Field)
 	require.Contains(t, got.Problem, "deeper than the 10000 levels")
 	require.Equal(t, "root/0/0/0/0/0/.../0/0/0/0/0", got.Path)
 }
 
-// TestAForestIsAcceptedUpToTheNodeLimit does so with a limit that takes no minute to reach.
+// The test uses a lower limit, because the real one takes too long to reach.
 func TestAForestIsAcceptedUpToTheNodeLimit(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, 1_000_000, tree.MaxNodes)
-	const most = 1_000
-	roots := []*tree.Node{leafNode().Add(leaves(most - 2)...), leafNode(), leafNode()}
-	plan, err := tree.NewPlanOf(most, roots[:2]...)
+	const maxNodes = 1_000
+	roots := []*tree.Node{leafNode().Add(leaves(maxNodes - 2)...), leafNode(), leafNode()}
+	plan, err := tree.NewPlanWithLimit(maxNodes, roots[:2]...)
 	require.NoError(t, err)
-	require.Len(t, plan.Specs, most)
+	require.Len(t, plan.Specs, maxNodes)
 
-	_, err = tree.NewPlanOf(most, roots...)
+	_, err = tree.NewPlanWithLimit(maxNodes, roots...)
 	var got *tree.InvalidError
 	require.ErrorAs(t, err, &got)
 	require.Equal(t, "root[2]", got.Path)

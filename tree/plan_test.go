@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// bad is a node that is always refused.
+// bad is a node that is always rejected.
 func bad() *tree.Node { return tree.New(page{}, tree.MaxAttempts(-1)) }
 
 func leafNode() *tree.Node { return tree.New(page{}) }
@@ -78,7 +78,7 @@ func TestAnEmptyAddMakesAFinalizerAtEveryDepth(t *testing.T) {
 	require.Zero(t, plan.Specs[2].Children)
 }
 
-func TestARefusalSaysWhereTheNodeStands(t *testing.T) {
+func TestErrorsGiveTheNodesPath(t *testing.T) {
 	t.Parallel()
 	deep, last := chain(50)
 	last.Add(leafNode(), bad())
@@ -94,11 +94,11 @@ func TestARefusalSaysWhereTheNodeStands(t *testing.T) {
 		"root[12]":                             append(leaves(12), bad()),
 		"root/" + fmt.Sprint(tree.MaxKeyBytes): {leafNode().Add(append(leaves(tree.MaxKeyBytes), bad())...)},
 	} {
-		got := refused(t, nodes...)
+		got := rejected(t, nodes...)
 		require.Equal(t, want, got.Path)
 		require.Equal(t, fmt.Sprintf(`coppice: invalid job at %s (kind "page"): max attempts: -1 is outside 1 to 10000`, want), got.Error())
 	}
-	require.Equal(t, "coppice: invalid job at root: kind: is empty", refused(t, tree.New(kinded(""))).Error())
+	require.Equal(t, "coppice: invalid job at root: kind: is empty", rejected(t, tree.New(kinded(""))).Error())
 }
 
 func leaves(n int) []*tree.Node {
@@ -109,7 +109,7 @@ func leaves(n int) []*tree.Node {
 	return out
 }
 
-func TestANodeStandsInOneForestOnce(t *testing.T) {
+func TestNodeMayAppearOnlyOnceInAPlan(t *testing.T) {
 	t.Parallel()
 	n := leafNode()
 	self := leafNode()
@@ -124,7 +124,7 @@ func TestANodeStandsInOneForestOnce(t *testing.T) {
 		"root/0/0/0": {a},
 		"root[1]/0":  {leafNode().Add(shared), leafNode().Add(shared)},
 	} {
-		got := refused(t, nodes...)
+		got := rejected(t, nodes...)
 		require.Equal(t, want, got.Path)
 		require.Equal(t, "node", got.Field)
 		require.Contains(t, got.Problem, "needs a tree.New of its own")
@@ -146,7 +146,7 @@ func TestANodeMayBePlannedAgain(t *testing.T) {
 	require.Equal(t, one.Specs[1].Meta, three.Specs[1].Meta, "plans share nothing that is written to")
 	require.Equal(t, one.Specs[0].Backoff, three.Specs[0].Backoff)
 	n.Add(bad())
-	_ = refused(t, n)
+	_ = rejected(t, n)
 	require.Len(t, one.Specs, 3)
 }
 
@@ -155,7 +155,7 @@ func TestKeysAreUniqueUnderAParent(t *testing.T) {
 	keyed := func(key string) *tree.Node { return tree.New(page{}, tree.Key(key)) }
 	_, err := tree.NewPlan(leafNode().Add(keyed("a"), keyed("b").Add(keyed("a"), keyed("b"))), leafNode().Add(keyed("a")))
 	require.NoError(t, err)
-	got := refused(t, leafNode().Add(leafNode(), keyed("a"), keyed("b"), keyed("a")))
+	got := rejected(t, leafNode().Add(leafNode(), keyed("a"), keyed("b"), keyed("a")))
 	require.Equal(t, "root/3", got.Path)
 	require.Equal(t, "key", got.Field)
 	require.Contains(t, got.Problem, `"a" is the key of child 1 too`)
@@ -163,13 +163,13 @@ func TestKeysAreUniqueUnderAParent(t *testing.T) {
 
 func TestARootHasNoKey(t *testing.T) {
 	t.Parallel()
-	got := refused(t, leafNode(), tree.New(page{}, tree.Key("a")))
+	got := rejected(t, leafNode(), tree.New(page{}, tree.Key("a")))
 	require.Equal(t, "root[1]", got.Path)
 	require.Equal(t, "key", got.Field)
 	require.Contains(t, got.Problem, "use tree.Dedup")
 }
 
-func TestATreeDoesNotTakeADedupKeyThatIsTakenInTheSamePlan(t *testing.T) {
+func TestTreeCannotReuseADedupKeyOfTheSamePlan(t *testing.T) {
 	t.Parallel()
 	dedup := func(key string) *tree.Node { return tree.New(page{}, tree.Dedup(key)) }
 	for want, nodes := range map[string][]*tree.Node{
@@ -178,7 +178,7 @@ func TestATreeDoesNotTakeADedupKeyThatIsTakenInTheSamePlan(t *testing.T) {
 		"root[1]/0": {dedup("a"), leafNode().Add(dedup("a"))},
 		"root[1]":   {dedup("a"), dedup("a").Add(leafNode())},
 	} {
-		got := refused(t, nodes...)
+		got := rejected(t, nodes...)
 		require.Equal(t, want, got.Path)
 		require.Equal(t, "dedup key", got.Field)
 		require.Contains(t, got.Problem, `"a" is the key of root`)

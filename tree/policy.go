@@ -25,13 +25,13 @@ type DuplicatePolicy string
 // The policies for held dedup keys.
 const (
 	// Ignore inserts nothing, and the insert returns the id of the live job. A tree with such a node is
-	// refused as a whole. It is the default.
+	// rejected as a whole. It is the default.
 	Ignore DuplicatePolicy = "ignore"
 	// Replace overwrites the live job with the node. The job keeps its id, and thus its position in a [Group], and its
 	// attempts and age are reset. It is left unchanged if it is running, is being stopped, or has or had children. For
 	// single jobs only.
 	Replace DuplicatePolicy = "replace"
-	// Skip leaves the node and everything below it out of its tree, so its parent has one child less. If the
+	// Skip leaves the node and everything below it out of its tree, so its parent has one child fewer. If the
 	// root is skipped, so is the whole tree.
 	Skip DuplicatePolicy = "skip"
 )
@@ -46,7 +46,7 @@ const (
 	// LostRetry returns the job to its queue if it has attempts left. It is the default.
 	LostRetry LostPolicy = "retry"
 	// LostDeadLetter sends the job to the dead-letter queue as lost: for work that must not be repeated
-	// unless a person decides so.
+	// unless an operator decides to.
 	LostDeadLetter LostPolicy = "dead_letter"
 )
 

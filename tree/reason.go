@@ -7,14 +7,14 @@ type Reason string
 // The reasons of dead letters.
 const (
 	ReasonFatal         Reason = "fatal"          // the handler returned engine.Fatal
-	ReasonAttemptsSpent Reason = "attempts_spent" // the last allowed attempt failed
+	ReasonAttemptsSpent Reason = "attempts_spent" // attempts exhausted: the last allowed attempt failed
 	ReasonAgeSpent      Reason = "age_spent"      // the next retry would be past the job's max age
 	ReasonUndecodable   Reason = "undecodable"    // the args do not decode into the handler's type; bytes intact
 	ReasonBadResult     Reason = "bad_result"     // the result cannot be stored: too large, NUL, or not JSON
 	ReasonBadFanOut     Reason = "bad_fan_out"    // the children that the handler requested are invalid
 	ReasonLost          Reason = "lost"           // its worker died during the last attempt, or under LostDeadLetter
 	ReasonFailFast      Reason = "fail_fast"      // it or an ancestor has the policy Fail and a child that died
-	ReasonByHand        Reason = "by_hand"        // an operator sent it there
+	ReasonByHand        Reason = "by_hand"        // manual: an operator sent it there
 	ReasonNeverSealed   Reason = "never_sealed"   // it or an ancestor was still open at its seal deadline
 	// ReasonEffectInFlight means that an attempt ended during a once-only step, which may or may not have taken effect.
 	ReasonEffectInFlight Reason = "effect_in_flight"
@@ -38,7 +38,7 @@ const (
 	OutcomePanic       Outcome = "panic"       // the handler panicked; its stack is kept
 	OutcomeUndecodable Outcome = "undecodable" // the args did not decode
 	OutcomeBadResult   Outcome = "bad_result"  // the result could not be stored
-	OutcomeBadFanOut   Outcome = "bad_fan_out" // the fan-out could not be made
-	OutcomePutOff      Outcome = "put_off"     // the job did not run: its circuit was open past its maximum age
+	OutcomeBadFanOut   Outcome = "bad_fan_out" // the fan-out could not be inserted
+	OutcomePutOff      Outcome = "put_off"     // deferred: the job did not run, and its circuit was open past its maximum age
 	OutcomeLost        Outcome = "lost"        // its worker died, or lost the claim
 )

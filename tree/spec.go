@@ -10,7 +10,7 @@ import (
 type Spec struct {
 	Parent        int               // index of the parent in the plan; -1 for a root
 	Root          int               // index of the root in the plan
-	Children      int               // how many children the plan holds
+	Children      int               // number of children in the plan
 	Finalizes     bool              // is a finalizer, even if it has no children
 	Kind          string            // 1 to MaxKindBytes bytes
 	Args          json.RawMessage   // at most MaxArgsBytes

@@ -20,8 +20,8 @@ func TestStatesAreLiveOrNot(t *testing.T) {
 	require.Len(t, tree.States(), 7)
 }
 
-// TestReasonsKeepTheirWords holds the catalogue: rows and programs out there have these words.
-func TestReasonsKeepTheirWords(t *testing.T) {
+// Stored rows and users' programs depend on these values.
+func TestReasonValuesAreStable(t *testing.T) {
 	t.Parallel()
 	require.Subset(t, tree.Reasons(), []tree.Reason{"fatal", "attempts_spent", "age_spent", "undecodable", "bad_result", "lost"})
 	seen := map[tree.Reason]bool{}

@@ -27,19 +27,19 @@ func CleanText(s string, limit int) string {
 	return s
 }
 
-// cutMiddle keeps the head and the tail of s within limit bytes, on rune borders.
+// cutMiddle keeps the head and the tail of s within limit bytes, on rune boundaries.
 func cutMiddle(s string, limit int) string {
-	const note = " [...] "
-	if limit <= len(note) {
+	const marker = " [...] "
+	if limit <= len(marker) {
 		return Clip(s, limit)
 	}
-	keep := limit - len(note)
+	keep := limit - len(marker)
 	head := Clip(s, keep*3/4)
 	tail := s[len(s)-(keep-len(head)):]
 	for len(tail) > 0 && !utf8.RuneStart(tail[0]) {
 		tail = tail[1:]
 	}
-	return head + note + tail
+	return head + marker + tail
 }
 
 // Clip returns the longest prefix of s that has at most limit bytes and does not end inside a rune.

@@ -10,16 +10,16 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// word is one place that takes a word of a person's.
-type word struct {
+// nameField is a field that takes a name chosen by the user.
+type nameField struct {
 	field string
 	limit int
-	node  func(text string) *tree.Node // has the word somewhere in it
+	node  func(text string) *tree.Node // returns a tree that has text in that field
 }
 
-func words() []word {
+func nameFields() []nameField {
 	child := func(option tree.Option) *tree.Node { return tree.New(page{}).Add(tree.New(page{}, option)) }
-	return []word{
+	return []nameField{
 		{"kind", tree.MaxKindBytes, func(text string) *tree.Node { return tree.New(kinded(text)) }},
 		{"queue", tree.MaxQueueBytes, func(text string) *tree.Node { return tree.New(page{}, tree.Queue(text)) }},
 		{"dedup key", tree.MaxKeyBytes, func(text string) *tree.Node { return tree.New(page{}, tree.Dedup(text)) }},
@@ -28,22 +28,22 @@ func words() []word {
 	}
 }
 
-func TestWordsAreAcceptedUpToTheirLimits(t *testing.T) {
+func TestNamesAreAcceptedUpToTheirLimits(t *testing.T) {
 	t.Parallel()
-	for _, w := range words() {
+	for _, f := range nameFields() {
 		for _, text := range []string{
-			"a", " a ", "NULL", `q"\{},'`, "木", "😀", "\uFFFD", "a\nb", strings.Repeat("x", w.limit),
-			strings.Repeat("木", w.limit/3),
+			"a", " a ", "NULL", `q"\{},'`, "木", "😀", "\uFFFD", "a\nb", strings.Repeat("x", f.limit),
+			strings.Repeat("木", f.limit/3),
 		} {
-			_, err := tree.NewPlan(w.node(text))
-			require.NoError(t, err, "%s %q", w.field, text)
+			_, err := tree.NewPlan(f.node(text))
+			require.NoError(t, err, "%s %q", f.field, text)
 		}
 	}
 }
 
-func TestWordsThatCannotBeStoredOrReadAreRefused(t *testing.T) {
+func TestNamesThatCannotBeStoredOrReadAreRejected(t *testing.T) {
 	t.Parallel()
-	for _, w := range words() {
+	for _, f := range nameFields() {
 		for text, problem := range map[string]string{
 			"":                               "is empty",
 			" ":                              "is blank",
@@ -51,26 +51,26 @@ func TestWordsThatCannotBeStoredOrReadAreRefused(t *testing.T) {
 			"a\x00b":                         "NUL",
 			"a\xff":                          "UTF-8",
 			"\xed\xa0\x80":                   "UTF-8", // half of a surrogate pair
-			strings.Repeat("x", w.limit+1):   fmt.Sprintf("%d bytes, more than %d", w.limit+1, w.limit),
-			strings.Repeat("木", w.limit/3+1): "more than",
+			strings.Repeat("x", f.limit+1):   fmt.Sprintf("%d bytes, more than %d", f.limit+1, f.limit),
+			strings.Repeat("木", f.limit/3+1): "more than",
 			strings.Repeat("\x80", 10_000):   "more than",
 		} {
-			got := refused(t, w.node(text))
-			require.Equal(t, w.field, got.Field)
-			require.Contains(t, got.Problem, problem, "%s %q", w.field, text)
-			require.Less(t, len(got.Error()), 500, "an error is for reading")
+			got := rejected(t, f.node(text))
+			require.Equal(t, f.field, got.Field)
+			require.Contains(t, got.Problem, problem, "%s %q", f.field, text)
+			require.Less(t, len(got.Error()), 500, "the error stays readable")
 		}
 	}
 }
 
-func TestAJobTakesSoManyTagsAndNoMore(t *testing.T) {
+func TestNumberOfTagsIsLimited(t *testing.T) {
 	t.Parallel()
 	tags := make([]string, tree.MaxTags)
 	for i := range tags {
 		tags[i] = fmt.Sprint(i)
 	}
 	require.Equal(t, tags, planned(t, tree.Tags(tags...)).Tags)
-	got := refused(t, tree.New(page{}, tree.Tags(tags...), tree.Tags("one more")))
+	got := rejected(t, tree.New(page{}, tree.Tags(tags...), tree.Tags("one more")))
 	require.Equal(t, "tags", got.Field)
 	require.Contains(t, got.Problem, "65 are more than 64")
 }
@@ -85,13 +85,13 @@ func TestMetadataIsMeasuredAsItIsStored(t *testing.T) {
 		strings.Repeat("<", (tree.MaxMetaBytes-frame)/6+1),
 		strings.Repeat("\x01", tree.MaxMetaBytes/2),
 	} {
-		got := refused(t, tree.New(page{}, tree.Meta("k", value)))
+		got := rejected(t, tree.New(page{}, tree.Meta("k", value)))
 		require.Equal(t, "meta", got.Field)
 		require.Contains(t, got.Problem, "more than 16384")
 	}
 }
 
-func TestMetadataThatCannotBeStoredIsRefused(t *testing.T) {
+func TestMetadataThatCannotBeStoredIsRejected(t *testing.T) {
 	t.Parallel()
 	for problem, option := range map[string]tree.Option{
 		"a key is empty":          tree.Meta("", "v"),
@@ -100,7 +100,7 @@ func TestMetadataThatCannotBeStoredIsRefused(t *testing.T) {
 		`"\xff" is not valid UTF`: tree.Meta("k", "\xff"),
 		`"k\xff" is not valid`:    tree.Meta("k\xff", "v"),
 	} {
-		got := refused(t, tree.New(page{}, option))
+		got := rejected(t, tree.New(page{}, option))
 		require.Equal(t, "meta", got.Field)
 		require.Contains(t, got.Problem, problem)
 	}

@@ -34,8 +34,8 @@ func planned(t testing.TB, options ...tree.Option) tree.Spec {
 	return plan.Specs[0]
 }
 
-// refused plans nodes that must be refused, and returns the refusal.
-func refused(t testing.TB, nodes ...*tree.Node) *tree.InvalidError {
+// rejected plans nodes that must be invalid, and returns the error.
+func rejected(t testing.TB, nodes ...*tree.Node) *tree.InvalidError {
 	t.Helper()
 	plan, err := tree.NewPlan(nodes...)
 	require.ErrorIs(t, err, tree.ErrInvalid)
@@ -46,8 +46,8 @@ func refused(t testing.TB, nodes ...*tree.Node) *tree.InvalidError {
 	return invalid
 }
 
-// verbatim compares JSON byte for byte, which is what is promised of args.
-func verbatim(t testing.TB, want, got string) {
+// requireSameBytes compares JSON byte for byte, since args are preserved exactly.
+func requireSameBytes(t testing.TB, want, got string) {
 	t.Helper()
 	require.Equal(t, want, got)
 }
