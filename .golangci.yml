@@ -68,6 +68,10 @@ linters:
               desc: tree does no I/O
         migrations:
           files: ["**/migrations/*.go", "!$test"]
+          list-mode: lax
+          allow: # these import no other package of this module
+            - github.com/coppicehq/coppice/internal/backoff
+            - github.com/coppicehq/coppice/internal/shell
           deny:
             - pkg: github.com/coppicehq/coppice
               desc: migrations is usable alone

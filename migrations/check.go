@@ -9,20 +9,20 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// Querier is what [Check] needs of a connection. *pgxpool.Pool, *pgx.Conn and
-// pgx.Tx have it.
+// Querier is the connection that [Check] needs. *pgxpool.Pool, *pgx.Conn and
+// pgx.Tx implement it.
 type Querier interface {
-	// QueryRow is the method of pgx of that name.
+	// QueryRow runs a query that returns one row, as in pgx.
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
 // Check reports whether this program can use the tables in schema: they are at
 // [Latest], or at a later version that declares itself compatible with it. It is
-// cheap, made to be run at every start, and writes nothing.
+// cheap enough to run at every start, and writes nothing.
 //
 // Errors: *[MissingError], *[OutdatedError], *[NewerError], *[TakenError] or *[LostError] if it cannot;
-// [ErrSchemaName] in the chain if schema is not a usable name; anything else is
-// the server's. Inside a transaction, any error leaves it aborted.
+// a wrapped [ErrSchemaName] if the name is invalid; any other error comes from
+// the server. Inside a transaction, any error leaves it aborted.
 func Check(ctx context.Context, db Querier, schema string) error {
 	return check(ctx, db, schema, Latest())
 }
@@ -47,34 +47,35 @@ func check(ctx context.Context, db Querier, schema string, want int64) error {
 
 // version returns the version that schema is at, or *[MissingError], *[TakenError] or *[LostError].
 func version(ctx context.Context, db Querier, schema string) (int64, error) {
-	// Reads the whole version table, a row for each migration; no locks. This mode
+	// Reads the whole version table, one row per migration; no locks. This mode
 	// leaves no prepared statement behind, which PgBouncer in transaction mode could not
-	// keep. The simple protocol would leave none either, but pgx refuses it where
+	// keep. The simple protocol would leave none either, but pgx rejects it where
 	// standard_conforming_strings is off.
 	sql := `SELECT coalesce(max(version_id), 0), to_regclass($1::text) IS NOT NULL FROM ` + versionTable(schema) + ` WHERE is_applied`
 	var have int64
-	var ours bool
+	var installed bool
 	sequence := pgx.Identifier{schema, "job_ids"}.Sanitize() // every version has it
-	err := db.QueryRow(ctx, sql, pgx.QueryExecModeExec, sequence).Scan(&have, &ours)
-	if undefined(err) {
-		// The error is that nothing is there, unless it can be seen that something is.
-		if db.QueryRow(ctx, `SELECT to_regclass($1::text) IS NOT NULL`, pgx.QueryExecModeExec, sequence).Scan(&ours) != nil || !ours {
+	err := db.QueryRow(ctx, sql, pgx.QueryExecModeExec, sequence).Scan(&have, &installed)
+	if isUndefined(err) {
+		// Without a version table, the schema counts as missing unless Coppice's sequence exists.
+		row := db.QueryRow(ctx, `SELECT to_regclass($1::text) IS NOT NULL`, pgx.QueryExecModeExec, sequence)
+		if row.Scan(&installed) != nil || !installed {
 			return 0, &MissingError{Schema: schema, Want: Latest()}
 		}
 	} else if err != nil {
 		return 0, fmt.Errorf("read the version of schema %q: %w", schema, err)
 	}
 	switch {
-	case have > 0 && !ours:
+	case have > 0 && !installed:
 		return 0, &TakenError{Schema: schema}
-	case have == 0 && ours:
+	case have == 0 && installed:
 		return 0, &LostError{Schema: schema}
 	}
 	return have, nil
 }
 
-// undefined reports whether err says that a table or its schema does not exist.
-func undefined(err error) bool {
+// isUndefined reports whether err means that a table or its schema does not exist.
+func isUndefined(err error) bool {
 	var pg *pgconn.PgError
 	const undefinedTable, invalidSchemaName = "42P01", "3F000"
 	return errors.As(err, &pg) && (pg.Code == undefinedTable || pg.Code == invalidSchemaName)

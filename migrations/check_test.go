@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-func TestCheckSaysWhatToDo(t *testing.T) {
+func TestCheckErrorsIncludeTheRemedy(t *testing.T) {
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
 	const schema = migrations.DefaultSchema
@@ -50,14 +50,15 @@ func TestCheckSaysWhatToDo(t *testing.T) {
 		assert.Equal(t, migrations.NewerError{Schema: schema, Have: 9999, Want: want}, *newer, name)
 		assert.ErrorContains(t, newer, "upgrade the program")
 	}
-	assert.NotEmpty(t, tables(t, pool, schema), "nothing is taken down")
+	assert.NotEmpty(t, tables(t, pool, schema), "nothing is reverted")
 }
 
-// TestTheVersionsOfAnotherProgramAreNotTakenForOurs is about programs that use goose for their own tables.
-func TestTheVersionsOfAnotherProgramAreNotTakenForOurs(t *testing.T) {
+// Many programs use goose for their own tables.
+func TestVersionTableOfAnotherApplicationIsRejected(t *testing.T) {
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
-	exec(t, pool, `CREATE SCHEMA app; CREATE TABLE app.goose_db_version (id serial, version_id bigint, is_applied boolean, tstamp timestamp);
+	exec(t, pool, `CREATE SCHEMA app;
+		CREATE TABLE app.goose_db_version (id serial, version_id bigint, is_applied boolean, tstamp timestamp);
 		INSERT INTO app.goose_db_version (version_id, is_applied) VALUES (0, true), (1, true)`)
 	m := migrator(t, pool, "app")
 	for _, newest := range []int{1, 12} {
@@ -71,8 +72,8 @@ func TestTheVersionsOfAnotherProgramAreNotTakenForOurs(t *testing.T) {
 	assert.Empty(t, tables(t, pool, "app"))
 }
 
-// TestTablesWhoseVersionsAreLostAreNotMadeAnew : to migrate up would fail for what is there, and leave versions that say that nothing is.
-func TestTablesWhoseVersionsAreLostAreNotMadeAnew(t *testing.T) {
+// Migrating up would fail on the existing tables, and leave a version table that claims that there are none.
+func TestTablesWithALostVersionTableAreNotRecreated(t *testing.T) {
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
 	m := migrator(t, pool, migrations.DefaultSchema)
@@ -93,7 +94,7 @@ func TestTablesWhoseVersionsAreLostAreNotMadeAnew(t *testing.T) {
 			exec(t, pool, statement[max(0, strings.LastIndex(statement, "CREATE TABLE")):])
 		}
 	}
-	require.NoError(t, m.Check(ctx), "as the error says")
+	require.NoError(t, m.Check(ctx), "the remedy in the error works")
 }
 
 // second returns the error of a pair.
@@ -165,7 +166,7 @@ func TestPrintMakesTheSameTablesAsUp(t *testing.T) {
 	}
 }
 
-func TestTheAdviceNamesTheSchema(t *testing.T) {
+func TestSuggestedCommandQuotesTheSchema(t *testing.T) {
 	t.Parallel()
 	for schema, command := range map[string]string{
 		migrations.DefaultSchema: "run `coppice migrate up`",

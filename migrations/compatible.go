@@ -22,10 +22,10 @@ func checkNewer(ctx context.Context, db Querier, schema string, have, want int64
 		return fmt.Errorf("read which programs can use schema %q: %w", schema, err)
 	}
 	newer := &NewerError{Schema: schema, Have: have, Want: want}
-	var version, oldest int64
+	var declared, oldest int64
 	// A declaration of an earlier version says nothing about this one. One of a later version, left by a migration
 	// that is still running, is at least as strict.
-	if _, err := fmt.Sscanf(comment, declaration, &version, &oldest); err != nil || version < have {
+	if _, err := fmt.Sscanf(comment, declaration, &declared, &oldest); err != nil || declared < have {
 		return newer
 	}
 	if newer.Oldest = oldest; oldest > want {

@@ -2,69 +2,71 @@ package migrations
 
 import (
 	"fmt"
-	"regexp"
-	"strings"
+
+	"github.com/coppicehq/coppice/internal/shell"
 )
 
-// MissingError says that a schema has no tables of Coppice at all: nothing was
-// ever applied to it, or it does not exist, or the name or the database is wrong.
+// MissingError reports that a schema has no Coppice tables: it was never migrated
+// or does not exist, or the schema name or the database is wrong.
 type MissingError struct {
-	// Schema is the schema that was looked at.
+	// Schema is the schema that was checked.
 	Schema string
 	// Want is the version this program needs.
 	Want int64
 }
 
-// Error says what to run.
+// Error includes the command to run.
 func (e *MissingError) Error() string {
 	return fmt.Sprintf("schema %q has no Coppice tables, this program needs version %d: run `%s`",
 		e.Schema, e.Want, upCommand(e.Schema))
 }
 
-// OutdatedError says that a schema is behind the program.
+// OutdatedError reports that a schema is older than the program needs.
 type OutdatedError struct {
-	// Schema is the schema that was looked at.
+	// Schema is the schema that was checked.
 	Schema string
-	// Have is the version the schema is at; zero after everything was taken down.
+	// Have is the version the schema is at; zero after all migrations were reverted.
 	Have int64
 	// Want is the version this program needs.
 	Want int64
 }
 
-// Error says what to run.
+// Error includes the command to run.
 func (e *OutdatedError) Error() string {
 	return fmt.Sprintf("schema %q is at version %d, this program needs %d: run `%s`",
 		e.Schema, e.Have, e.Want, upCommand(e.Schema))
 }
 
-// TakenError says that the goose versions in a schema are those of another program's
-// tables.
+// TakenError reports that the goose version table of a schema belongs to another
+// application.
 type TakenError struct {
-	// Schema is the schema that was looked at.
+	// Schema is the schema that was checked.
 	Schema string
 }
 
-// Error says what to do.
+// Error includes the remedy.
 func (e *TakenError) Error() string {
-	return fmt.Sprintf("schema %q has a goose_db_version table that belongs to another application: give Coppice a schema of its own", e.Schema)
+	return fmt.Sprintf("schema %q has a goose_db_version table that belongs to another application: "+
+		"use a separate schema for Coppice", e.Schema)
 }
 
-// LostError says that a schema has the tables, and that their versions are gone: somebody dropped or emptied goose_db_version, or left it out of a dump.
+// LostError reports that a schema has Coppice's tables but no record of their version:
+// goose_db_version was dropped, emptied or left out of a dump.
 type LostError struct {
-	// Schema is the schema that was looked at.
+	// Schema is the schema that was checked.
 	Schema string
 }
 
-// Error says what to do.
+// Error includes the remedy.
 func (e *LostError) Error() string {
 	return fmt.Sprintf("schema %q has Coppice's tables, but their versions are lost: restore goose_db_version from a backup, "+
 		"or recreate it with the goose_db_version statements that `coppice migrate print` writes", e.Schema)
 }
 
-// NewerError says that a newer Coppice has migrated a schema to a version that this
-// program cannot use, or cannot take back.
+// NewerError reports that a newer Coppice has migrated a schema to a version that this
+// program cannot use, or cannot revert.
 type NewerError struct {
-	// Schema is the schema that was looked at.
+	// Schema is the schema that was checked.
 	Schema string
 	// Have is the version the schema is at.
 	Have int64
@@ -74,7 +76,7 @@ type NewerError struct {
 	Oldest int64
 }
 
-// Error says what to do.
+// Error includes the remedy.
 func (e *NewerError) Error() string {
 	if e.Oldest > 0 {
 		return fmt.Sprintf("schema %q is at version %d, which needs a program built for version %d or later; "+
@@ -84,17 +86,10 @@ func (e *NewerError) Error() string {
 		e.Schema, e.Have, e.Want)
 }
 
-var plainWord = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
-
-// upCommand is the command line that brings a schema up, fit for a shell. A command that
-// named no schema would bring up another.
+// upCommand returns the shell command that migrates schema. Without the flag, it would migrate the default schema.
 func upCommand(schema string) string {
-	const up = "coppice migrate up"
-	switch {
-	case schema == DefaultSchema:
-		return up
-	case plainWord.MatchString(schema):
-		return up + " --schema " + schema
+	if schema == DefaultSchema {
+		return "coppice migrate up"
 	}
-	return up + " --schema '" + strings.ReplaceAll(schema, "'", `'\''`) + "'"
+	return "coppice migrate up --schema " + shell.Quote(schema)
 }

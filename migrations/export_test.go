@@ -2,8 +2,8 @@ package migrations
 
 import "testing/fstest"
 
-// LockKey is the key of the advisory lock, for tests to hold it.
-var LockKey = lockKey //nolint:gochecknoglobals // An alias for the tests outside, never assigned.
+// LockKey is the key of the advisory lock, so that tests can hold it.
+var LockKey = lockKey //nolint:gochecknoglobals // exported for external tests, and never assigned
 
 // With returns the migrator of a later program, which has one more migration.
 func (m *Migrator) With(name, text string) *Migrator {

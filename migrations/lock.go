@@ -9,24 +9,25 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/coppicehq/coppice/internal/backoff"
 )
 
-// How long a migration that finds another under way waits before it looks again:
-// the first time, and at most.
+// Bounds of the backoff while another migration holds the lock.
 const (
-	firstWait = 10 * time.Millisecond
-	longWait  = 500 * time.Millisecond
+	minLockBackoff = 10 * time.Millisecond
+	maxLockBackoff = 500 * time.Millisecond
 )
 
-// lock waits until no other migration of schema is under way in the database of
+// lock waits until no other migration of schema is running in the database of
 // db, and keeps the others waiting until release is called or the connection is
 // lost. ctx bounds the wait and the hold.
 //
-// It looks now and then, and holds nothing in between. If it queued for the lock
-// instead, enough programs starting at once would fill a PgBouncer's pool with
-// transactions that wait for the one whose work then finds no server connection.
+// It polls, and holds no transaction in between. If it queued for the lock instead,
+// enough programs starting at once would fill a PgBouncer's pool with waiting
+// transactions, and the lock's holder would get no server connection for its work.
 func lock(ctx context.Context, db *sql.DB, schema string) (release func(), err error) {
-	for wait := firstWait; ; wait = min(2*wait, longWait) {
+	for try := 0; ; try++ {
 		release, err := tryLock(ctx, db, schema)
 		if err != nil {
 			return nil, fmt.Errorf("take the migration lock: %w", err)
@@ -34,10 +35,8 @@ func lock(ctx context.Context, db *sql.DB, schema string) (release func(), err e
 		if release != nil {
 			return release, nil
 		}
-		select {
-		case <-ctx.Done():
-			return nil, fmt.Errorf("wait for another migration to end: %w", ctx.Err())
-		case <-time.After(wait):
+		if err := backoff.Sleep(ctx, backoff.Delay(minLockBackoff, maxLockBackoff, try)); err != nil {
+			return nil, fmt.Errorf("wait for another migration to finish: %w", err)
 		}
 	}
 }
@@ -45,10 +44,10 @@ func lock(ctx context.Context, db *sql.DB, schema string) (release func(), err e
 // tryLock takes the lock if it is free, and returns nil if it is not.
 //
 // The lock is held by a transaction on a connection of its own, which does nothing
-// else. A session's lock would be lost or leak where PgBouncer gives each
+// else. A session lock would be lost or leak where PgBouncer gives each
 // transaction another session. The transaction is read committed whatever the
-// server's default is: with no snapshot between its statements, it does not hold
-// up a CREATE INDEX CONCURRENTLY that it protects.
+// server's default is: with no snapshot between its statements, it does not
+// block a CREATE INDEX CONCURRENTLY that it protects.
 func tryLock(ctx context.Context, db *sql.DB, schema string) (release func(), err error) {
 	tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	if err != nil {
@@ -72,7 +71,7 @@ func tryLock(ctx context.Context, db *sql.DB, schema string) (release func(), er
 		return nil, nil
 	}
 	// The server keeps the snapshot of a statement with parameters until the next statement.
-	// This one has none, so it goes by the simple protocol and leaves no snapshot.
+	// This one has none, so it uses the simple protocol and leaves no snapshot.
 	if _, err := tx.ExecContext(ctx, `SELECT`); err != nil {
 		rollback()
 		return nil, err
@@ -80,22 +79,22 @@ func tryLock(ctx context.Context, db *sql.DB, schema string) (release func(), er
 	return rollback, nil
 }
 
-// lockKey returns the advisory lock of the migrations of schema. Advisory locks
-// are a database's own, so its name need not be part of it.
+// lockKey returns the advisory lock key for migrations of schema. Advisory locks
+// are per database, so the key need not include the database's name.
 func lockKey(schema string) int64 {
 	h := fnv.New64a()
 	h.Write([]byte("coppice migrations of schema " + schema))
 	return int64(h.Sum64()) // all 64 bits are used; the sign is irrelevant
 }
 
-// ensureSchema creates schema if it is not there. It looks first: CREATE SCHEMA IF
-// NOT EXISTS asks for the right to create one even where there is nothing to do.
+// ensureSchema creates schema if it does not exist. It checks first, because CREATE
+// SCHEMA IF NOT EXISTS requires the CREATE privilege even if there is nothing to do.
 func ensureSchema(ctx context.Context, db *sql.DB, schema string) error {
 	var exists bool
 	// Reads pg_namespace by its name index; no locks.
 	const find = `SELECT EXISTS (SELECT FROM pg_catalog.pg_namespace WHERE nspname = $1)`
 	if err := db.QueryRowContext(ctx, find, schema).Scan(&exists); err != nil {
-		return fmt.Errorf("look for schema %q: %w", schema, err)
+		return fmt.Errorf("look up schema %q: %w", schema, err)
 	}
 	if exists {
 		return nil

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
-// database creates an empty database that goes away with the test, and returns a
+// database creates an empty database that is dropped after the test, and returns a
 // pool on it, as its owner.
 func database(t *testing.T) *pgxpool.Pool {
 	t.Helper()
@@ -45,14 +45,14 @@ func migrator(t *testing.T, pool *pgxpool.Pool, schema string) *migrations.Migra
 	return m
 }
 
-// exec runs sql, which the test takes to succeed.
+// exec runs sql, which must succeed.
 func exec(t *testing.T, pool *pgxpool.Pool, sql string) {
 	t.Helper()
 	_, err := pool.Exec(t.Context(), sql)
 	require.NoError(t, err, sql)
 }
 
-// tables returns the names of the tables in schema but for the version table.
+// tables returns the names of the tables in schema except the version table.
 func tables(t *testing.T, pool *pgxpool.Pool, schema string) []string {
 	t.Helper()
 	rows, err := pool.Query(t.Context(), `SELECT c.relname::text FROM pg_class c
@@ -65,7 +65,7 @@ func tables(t *testing.T, pool *pgxpool.Pool, schema string) []string {
 }
 
 // catalog describes every relation, column, default, constraint, index and function
-// of schema, a line each, to compare one way of making it with another.
+// of schema, one per line, for comparing two ways of creating it.
 func catalog(t *testing.T, pool *pgxpool.Pool, schema string) []string {
 	t.Helper()
 	rows, err := pool.Query(t.Context(), `
@@ -76,7 +76,8 @@ func catalog(t *testing.T, pool *pgxpool.Pool, schema string) []string {
 			LEFT JOIN pg_attrdef d ON d.adrelid = c.oid AND d.adnum = a.attnum
 			WHERE c.relnamespace = (SELECT oid FROM ns)
 			UNION ALL
-			SELECT format('relation %s %s %s %s %s', relname, relkind, reloptions, relreplident, obj_description(oid, 'pg_class')) FROM pg_class
+			SELECT format('relation %s %s %s %s %s', relname, relkind, reloptions, relreplident, obj_description(oid, 'pg_class'))
+			FROM pg_class
 			WHERE relnamespace = (SELECT oid FROM ns)
 			UNION ALL
 			SELECT format('constraint %s %s', conname, pg_get_constraintdef(oid)) FROM pg_constraint
@@ -112,22 +113,22 @@ func TestUpCreatesTheTablesAndDownRemovesThem(t *testing.T) {
 	assert.Empty(t, again, "the second Up finds nothing to do")
 
 	for range applied {
-		taken, err := m.Down(ctx)
+		reverted, err := m.Down(ctx)
 		require.NoError(t, err)
-		assert.Len(t, taken, 1)
+		assert.Len(t, reverted, 1)
 	}
 	assert.Empty(t, tables(t, pool, m.Schema()))
-	taken, err := m.Down(ctx)
+	reverted, err := m.Down(ctx)
 	require.NoError(t, err)
-	assert.Empty(t, taken, "Down of nothing is no error")
+	assert.Empty(t, reverted, "there is nothing to revert")
 
 	_, err = m.Up(ctx)
 	require.NoError(t, err)
 	assert.Equal(t, first, catalog(t, pool, m.Schema()), "up, down, up ends where up did")
 
-	taken, err = m.DownTo(ctx, 0)
+	reverted, err = m.DownTo(ctx, 0)
 	require.NoError(t, err)
-	assert.Len(t, taken, len(applied))
+	assert.Len(t, reverted, len(applied))
 	assert.Empty(t, tables(t, pool, m.Schema()))
 }
 
@@ -153,9 +154,9 @@ func TestDownOfAMissingSchemaDoesNothing(t *testing.T) {
 	ctx, pool := t.Context(), database(t)
 	m := migrator(t, pool, migrations.DefaultSchema)
 
-	taken, err := m.DownTo(ctx, 0)
+	reverted, err := m.DownTo(ctx, 0)
 	require.NoError(t, err)
-	assert.Empty(t, taken)
+	assert.Empty(t, reverted)
 	var missing *migrations.MissingError
 	require.ErrorAs(t, m.Check(ctx), &missing, "and creates nothing")
 }
@@ -213,7 +214,7 @@ func TestTwoSchemasOfOneDatabaseAreIndependent(t *testing.T) {
 	require.NoError(t, two.Check(ctx))
 }
 
-func TestTheEnvironmentPlaysNoPart(t *testing.T) {
+func TestSchemaVariableInTheEnvironmentIsIgnored(t *testing.T) {
 	t.Setenv("COPPICE_SCHEMA", "elsewhere")
 	ctx, pool := t.Context(), database(t)
 	_, err := migrator(t, pool, "here").Up(ctx)
@@ -297,7 +298,7 @@ func TestUpConnectsWithThePoolsHooks(t *testing.T) {
 	ctx, pool := t.Context(), database(t)
 	config := pool.Config()
 	right := config.ConnConfig.Database
-	config.ConnConfig.Database = "the_hook_knows_better"
+	config.ConnConfig.Database = "replaced_by_the_hook"
 	config.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
 		c.Database = right
 		return nil
@@ -307,7 +308,7 @@ func TestUpConnectsWithThePoolsHooks(t *testing.T) {
 	assert.NotEmpty(t, tables(t, pool, migrations.DefaultSchema))
 }
 
-func TestUpGivesUpWaitingWithItsContext(t *testing.T) {
+func TestUpStopsWaitingWhenItsContextEnds(t *testing.T) {
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
 	m := migrator(t, pool, migrations.DefaultSchema)
@@ -324,7 +325,7 @@ func TestUpGivesUpWaitingWithItsContext(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestUpNeedsNoRightToCreateASchemaThatExists(t *testing.T) {
+func TestUpNeedsNoCreatePrivilegeIfTheSchemaExists(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	admin, err := pgxpool.ParseConfig(testdb.NewWith(t, testdb.Empty{}).Admin)
@@ -351,15 +352,15 @@ func TestUpNeedsNoRightToCreateASchemaThatExists(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestAMigrationThatWaitsForALockLetsTrafficPassAndTriesAgain has an open transaction in the way of each direction.
-func TestAMigrationThatWaitsForALockLetsTrafficPassAndTriesAgain(t *testing.T) {
+// An open transaction blocks the migration in each direction.
+func TestBlockedMigrationLetsTrafficPassAndRetries(t *testing.T) {
 	t.Parallel()
 	pool := database(t)
 	m := migrator(t, pool, migrations.DefaultSchema)
 	exec(t, pool, `CREATE SCHEMA coppice`)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	behind := func(open, traffic string, migrate func(context.Context) ([]migrations.Applied, error)) {
+	blocked := func(open, traffic string, migrate func(context.Context) ([]migrations.Applied, error)) {
 		tx, err := pool.Begin(ctx)
 		require.NoError(t, err)
 		defer func() { _ = tx.Rollback(t.Context()) }()
@@ -369,7 +370,8 @@ func TestAMigrationThatWaitsForALockLetsTrafficPassAndTriesAgain(t *testing.T) {
 		var done []migrations.Applied
 		migration.Go(func() (err error) { done, err = migrate(ctx); return err })
 		require.Eventually(t, func() bool {
-			tag, err := pool.Exec(ctx, `SELECT FROM pg_stat_activity WHERE $1 = ANY (pg_blocking_pids(pid)) AND datname = current_database()`, int32(tx.Conn().PgConn().PID()))
+			tag, err := pool.Exec(ctx, `SELECT FROM pg_stat_activity
+				WHERE $1 = ANY (pg_blocking_pids(pid)) AND datname = current_database()`, int32(tx.Conn().PgConn().PID()))
 			return err == nil && tag.RowsAffected() > 0
 		}, time.Minute, 10*time.Millisecond)
 		_, err = pool.Exec(ctx, traffic)
@@ -378,8 +380,11 @@ func TestAMigrationThatWaitsForALockLetsTrafficPassAndTriesAgain(t *testing.T) {
 		require.NoError(t, migration.Wait())
 		require.NotEmpty(t, done)
 	}
-	behind(`CREATE TABLE coppice.jobs ()`, `CREATE SEQUENCE coppice.job_ids; DROP SEQUENCE coppice.job_ids`, m.Up)
-	behind(`SELECT FROM coppice.job_errors`, `DELETE FROM coppice.history; DELETE FROM coppice.job_errors`, func(ctx context.Context) ([]migrations.Applied, error) { return m.DownTo(ctx, 1) })
-	behind(`DELETE FROM coppice.dead_changes`, `DELETE FROM coppice.history; DELETE FROM coppice.job_errors`, m.Up)
-	behind(`SELECT FROM coppice.jobs`, `DELETE FROM coppice.jobs`, func(ctx context.Context) ([]migrations.Applied, error) { return m.DownTo(ctx, 0) })
+	downTo := func(version int64) func(context.Context) ([]migrations.Applied, error) {
+		return func(ctx context.Context) ([]migrations.Applied, error) { return m.DownTo(ctx, version) }
+	}
+	blocked(`CREATE TABLE coppice.jobs ()`, `CREATE SEQUENCE coppice.job_ids; DROP SEQUENCE coppice.job_ids`, m.Up)
+	blocked(`SELECT FROM coppice.job_errors`, `DELETE FROM coppice.history; DELETE FROM coppice.job_errors`, downTo(1))
+	blocked(`DELETE FROM coppice.dead_changes`, `DELETE FROM coppice.history; DELETE FROM coppice.job_errors`, m.Up)
+	blocked(`SELECT FROM coppice.jobs`, `DELETE FROM coppice.jobs`, downTo(0))
 }

@@ -17,11 +17,11 @@ import (
 	"github.com/pressly/goose/v3"
 )
 
-// ErrUnknownVersion is in the chain of the error of [Migrator.UpTo] and
-// [Migrator.DownTo] about a version that this program has no migration for.
+// ErrUnknownVersion is wrapped by the error that [Migrator.UpTo] and
+// [Migrator.DownTo] return for a version that this program has no migration for.
 var ErrUnknownVersion = errors.New("unknown version")
 
-// Migrator moves the tables of one schema of one database between versions. It
+// Migrator applies and reverts the migrations of one schema in one database. It
 // holds no connection between calls, needs no closing, and is safe for concurrent
 // use. The zero value is not usable: see [New] and [ForPool].
 type Migrator struct {
@@ -31,7 +31,7 @@ type Migrator struct {
 	options []stdlib.OptionOpenDB
 }
 
-// Applied is one migration that a call has applied, or taken back.
+// Applied is one migration that a call has applied or reverted.
 type Applied struct {
 	// Version is the migration's number, from 1.
 	Version int64
@@ -42,11 +42,10 @@ type Applied struct {
 }
 
 // New returns the migrator of schema in the database that url names: a PostgreSQL
-// URL or key=value string, as pgx takes it. An empty url means the PG* environment
-// variables. Nothing is connected to yet.
+// URL or key=value string, in pgx's format. An empty url means the PG* environment
+// variables. It does not connect yet.
 //
-// Errors: url cannot be parsed; [ErrSchemaName] in the chain if schema is not a
-// usable name.
+// Errors: url cannot be parsed; a wrapped [ErrSchemaName] if the name is invalid.
 func New(url, schema string) (*Migrator, error) {
 	config, err := pgx.ParseConfig(url)
 	if err != nil {
@@ -56,10 +55,10 @@ func New(url, schema string) (*Migrator, error) {
 }
 
 // ForPool returns the migrator of schema in the database of pool. It connects with
-// the pool's settings and its BeforeConnect and AfterConnect hooks, so credentials
-// that change are current, but takes no connection from it.
+// the pool's settings and its BeforeConnect and AfterConnect hooks, so rotating
+// credentials work, but takes no connection from it.
 //
-// Errors: [ErrSchemaName] in the chain if schema is not a usable name.
+// Errors: a wrapped [ErrSchemaName] if the name is invalid.
 func ForPool(pool *pgxpool.Pool, schema string) (*Migrator, error) {
 	config := pool.Config()
 	var options []stdlib.OptionOpenDB
@@ -79,10 +78,10 @@ func forConfig(config *pgx.ConnConfig, schema string, options ...stdlib.OptionOp
 	}
 	// No prepared statements: PgBouncer in transaction mode could not keep them.
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
-	// goose records when it applied a migration without a time zone. PgBouncer knows
-	// this parameter and lets it through.
+	// goose records when it applied a migration without a time zone. PgBouncer
+	// supports this parameter.
 	config.RuntimeParams["timezone"] = "UTC"
-	// This mode reads times as text, which pgx parses only in this style. PgBouncer knows it too.
+	// This mode reads times as text, which pgx parses only in this style. PgBouncer supports it too.
 	config.RuntimeParams["datestyle"] = "ISO, MDY"
 	return &Migrator{files: embedded, schema: schema, config: config, options: options}, nil
 }
@@ -90,36 +89,36 @@ func forConfig(config *pgx.ConnConfig, schema string, options ...stdlib.OptionOp
 // Schema returns the name of the schema, unquoted.
 func (m *Migrator) Schema() string { return m.schema }
 
-// Up applies every migration that is still to be applied, in order, and returns
-// those; none is not an error. Each is applied in a transaction of its own, unless
+// Up applies all pending migrations in order and returns them. It is not an error
+// if there are none. Each is applied in a transaction of its own, unless
 // its file says otherwise, and stays applied if a later one fails: the ones
-// before it are returned along with the error. The schema is created if it is not
-// there. A newer schema that the program can use is left as it is.
+// before it are returned along with the error. The schema is created if it does not
+// exist. A newer schema that the program can use is left unchanged.
 //
 // Errors: *[NewerError], *[TakenError] or *[LostError], and nothing is changed, if the schema is
-// too new for the program, or the versions in it are another program's, or lost; otherwise the
-// server's.
+// too new for the program, or its version table belongs to another application or is lost. Any
+// other error comes from the server.
 func (m *Migrator) Up(ctx context.Context) ([]Applied, error) {
 	return m.up(ctx, math.MaxInt64)
 }
 
-// UpTo is [Migrator.Up] that stops after the given version, which must be one of
-// the program's: [ErrUnknownVersion] is in the chain of the error if it is not.
+// UpTo is like [Migrator.Up] but stops after the given version. If the program has
+// no such migration, the error wraps [ErrUnknownVersion].
 func (m *Migrator) UpTo(ctx context.Context, version int64) ([]Applied, error) {
-	if err := known(m.files, version); err != nil {
+	if err := checkKnown(m.files, version); err != nil {
 		return nil, err
 	}
 	return m.up(ctx, version)
 }
 
-// up applies what is still to be applied up to and including the version last.
+// up applies the pending migrations up to and including the version last.
 func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
-	// Most programs that start find everything done, and need no lock to see it.
-	if err := m.Check(ctx); err == nil || notOurs(err) {
+	// Usually there is nothing to do, and checking that needs no lock.
+	if err := m.Check(ctx); err == nil || isBadVersionTable(err) {
 		return nil, err
 	}
 	var results []*goose.MigrationResult
-	err := m.locked(ctx, func(db *sql.DB, provider *goose.Provider) (err error) {
+	err := m.withLock(ctx, func(db *sql.DB, provider *goose.Provider) (err error) {
 		if err := ensureSchema(ctx, db, m.schema); err != nil {
 			return err
 		}
@@ -130,19 +129,19 @@ func (m *Migrator) up(ctx context.Context, last int64) ([]Applied, error) {
 		if err := m.advanceVersionIDs(ctx, db); err != nil {
 			return err
 		}
-		results, err = retryLockedOut(ctx, func() ([]*goose.MigrationResult, error) { return provider.UpTo(ctx, last) })
+		results, err = retryOnLockFailure(ctx, func() ([]*goose.MigrationResult, error) { return provider.UpTo(ctx, last) })
 		return err
 	})
 	return applied(results), m.wrap("migrate up", err)
 }
 
-// Down takes back the migration that was applied last, with all the data in what
-// it created, and returns it; nothing to take back is not an error. The schema and
-// its version table stay.
+// Down reverts the last applied migration and returns it. Data in the objects that
+// it created is lost. It is not an error if there is nothing to revert. The schema
+// and its version table remain.
 //
-// Errors: *[NewerError], and nothing is changed, if the schema is ahead of the
-// program, which does not know then what to take back; *[TakenError] and *[LostError], as Up;
-// otherwise the server's.
+// Errors: *[NewerError], and nothing is changed, if the schema is newer than the
+// program, which then does not know how to revert it; *[TakenError] and *[LostError], as for Up.
+// Any other error comes from the server.
 func (m *Migrator) Down(ctx context.Context) ([]Applied, error) {
 	return m.down(ctx, func(provider *goose.Provider) ([]*goose.MigrationResult, error) {
 		result, err := provider.Down(ctx)
@@ -156,13 +155,12 @@ func (m *Migrator) Down(ctx context.Context) ([]Applied, error) {
 	})
 }
 
-// DownTo takes back every migration after the given version, newest first, with
-// all the data in what they created, and returns those. Zero takes back all. Any
-// other version must be one of the program's: [ErrUnknownVersion] is in the chain
-// of the error if it is not. Otherwise it is like [Migrator.Down].
+// DownTo is like [Migrator.Down] but reverts every migration after the given version,
+// newest first. Zero reverts all. For any other version that the program has no
+// migration for, the error wraps [ErrUnknownVersion].
 func (m *Migrator) DownTo(ctx context.Context, version int64) ([]Applied, error) {
 	if version != 0 {
-		if err := known(m.files, version); err != nil {
+		if err := checkKnown(m.files, version); err != nil {
 			return nil, err
 		}
 	}
@@ -171,40 +169,38 @@ func (m *Migrator) DownTo(ctx context.Context, version int64) ([]Applied, error)
 	})
 }
 
-// down runs back under the lock, if there is anything that could be taken back.
+// down calls revert under the lock, if the schema has a version table.
 func (m *Migrator) down(
-	ctx context.Context, back func(*goose.Provider) ([]*goose.MigrationResult, error),
+	ctx context.Context, revert func(*goose.Provider) ([]*goose.MigrationResult, error),
 ) ([]Applied, error) {
-	if err := m.Check(ctx); notOurs(err) {
+	if err := m.Check(ctx); isBadVersionTable(err) {
 		return nil, err
 	}
 	var results []*goose.MigrationResult
-	err := m.locked(ctx, func(db *sql.DB, provider *goose.Provider) error {
+	err := m.withLock(ctx, func(db *sql.DB, provider *goose.Provider) error {
 		// goose would create the version table, or fail where there is no schema.
-		exists, err := m.exists(ctx, db)
+		exists, err := m.hasVersionTable(ctx, db)
 		if err != nil || !exists {
 			return err
 		}
-		if err := m.refuseNewer(ctx, provider); err != nil {
+		if err := m.rejectNewer(ctx, provider); err != nil {
 			return err
 		}
-		results, err = retryLockedOut(ctx, func() ([]*goose.MigrationResult, error) { return back(provider) })
+		results, err = retryOnLockFailure(ctx, func() ([]*goose.MigrationResult, error) { return revert(provider) })
 		return err
 	})
 	return applied(results), m.wrap("migrate down", err)
 }
 
-// notOurs reports whether the versions in a schema are not those of its tables, so that nothing can go by them.
-func notOurs(err error) bool {
-	var taken *TakenError
-	var lost *LostError
-	return errors.As(err, &taken) || errors.As(err, &lost)
+// isBadVersionTable reports whether err means that the version table does not describe Coppice's tables.
+func isBadVersionTable(err error) bool {
+	return errors.As(err, new(*TakenError)) || errors.As(err, new(*LostError))
 }
 
-// locked calls do with connections to the database and a goose provider on them,
-// while no other migration of the schema is under way.
-func (m *Migrator) locked(ctx context.Context, do func(*sql.DB, *goose.Provider) error) error {
-	return m.connected(func(db *sql.DB, provider *goose.Provider) error {
+// withLock calls do with connections to the database and a goose provider on them,
+// while no other migration of the schema is running.
+func (m *Migrator) withLock(ctx context.Context, do func(*sql.DB, *goose.Provider) error) error {
+	return m.withProvider(func(db *sql.DB, provider *goose.Provider) error {
 		release, err := lock(ctx, db, m.schema)
 		if err != nil {
 			return err
@@ -214,9 +210,9 @@ func (m *Migrator) locked(ctx context.Context, do func(*sql.DB, *goose.Provider)
 	})
 }
 
-// connected calls do with connections to the database and a goose provider on
+// withProvider calls do with connections to the database and a goose provider on
 // them, and closes them.
-func (m *Migrator) connected(do func(*sql.DB, *goose.Provider) error) error {
+func (m *Migrator) withProvider(do func(*sql.DB, *goose.Provider) error) error {
 	db := stdlib.OpenDB(*m.config.Copy(), m.options...)
 	defer db.Close() //nolint:errcheck // The work is committed or not by now, and closing cannot change it.
 	store, err := newVersions(m.schema)
@@ -233,8 +229,8 @@ func (m *Migrator) connected(do func(*sql.DB, *goose.Provider) error) error {
 	return do(db, provider)
 }
 
-// exists reports whether the schema has a version table.
-func (m *Migrator) exists(ctx context.Context, db *sql.DB) (bool, error) {
+// hasVersionTable reports whether the schema has a version table.
+func (m *Migrator) hasVersionTable(ctx context.Context, db *sql.DB) (bool, error) {
 	store, err := newVersions(m.schema)
 	if err != nil {
 		return false, err
@@ -245,7 +241,7 @@ func (m *Migrator) exists(ctx context.Context, db *sql.DB) (bool, error) {
 // advanceVersionIDs moves the version table's sequence past its rows. Logical replication copies the rows but not the
 // sequence, and the next migration could not be recorded.
 func (m *Migrator) advanceVersionIDs(ctx context.Context, db *sql.DB) error {
-	exists, err := m.exists(ctx, db)
+	exists, err := m.hasVersionTable(ctx, db)
 	if err != nil || !exists {
 		return err
 	}
@@ -260,8 +256,8 @@ func (m *Migrator) advanceVersionIDs(ctx context.Context, db *sql.DB) error {
 	return nil
 }
 
-// refuseNewer returns *[NewerError] if the schema is ahead of the program, even compatibly.
-func (m *Migrator) refuseNewer(ctx context.Context, provider *goose.Provider) error {
+// rejectNewer returns *[NewerError] if the schema is newer than the program, even if it is compatible.
+func (m *Migrator) rejectNewer(ctx context.Context, provider *goose.Provider) error {
 	have, err := provider.GetDBVersion(ctx)
 	if err != nil {
 		return fmt.Errorf("read the version: %w", err)
@@ -274,14 +270,13 @@ func (m *Migrator) refuseNewer(ctx context.Context, provider *goose.Provider) er
 
 // wrap adds the operation and the schema to err, except to errors that name them.
 func (m *Migrator) wrap(operation string, err error) error {
-	var newer *NewerError
-	if err == nil || errors.As(err, &newer) {
+	if err == nil || errors.As(err, new(*NewerError)) {
 		return err
 	}
 	return fmt.Errorf("%s schema %q: %w", operation, m.schema, err)
 }
 
-// applied returns what was done, from goose's results.
+// applied converts goose's results.
 func applied(results []*goose.MigrationResult) []Applied {
 	done := make([]Applied, 0, len(results))
 	for _, r := range results {
@@ -290,8 +285,8 @@ func applied(results []*goose.MigrationResult) []Applied {
 	return done
 }
 
-// known returns [ErrUnknownVersion] if the program has no migration of that version.
-func known(files fs.FS, version int64) error {
+// checkKnown returns [ErrUnknownVersion] if the program has no migration of that version.
+func checkKnown(files fs.FS, version int64) error {
 	if !slices.ContainsFunc(sources(files), func(s source) bool { return s.version == version }) {
 		return fmt.Errorf("%w %d: the newest is %d", ErrUnknownVersion, version, latest(files))
 	}

@@ -18,16 +18,15 @@ const (
 	literalVariable    = "COPPICE_SCHEMA_IN_LITERAL"
 )
 
-// script is a migration file taken apart, with the schema filled in.
+// script is a parsed migration file, with the schema filled in.
 type script struct {
 	up, down string
-	// noTransaction says that the file must not run inside a transaction.
+	// noTransaction means that the file must not run inside a transaction.
 	noTransaction bool
 }
 
-// parse takes a migration file apart and fills in the schema, by the rules that
-// goose has for its annotations and for ENVSUB, but from its argument alone: the
-// environment of the process plays no part.
+// parse splits a migration file into its sections and fills in the schema. It
+// follows goose's rules for annotations and ENVSUB, but ignores the environment.
 func parse(text, schema string) (script, error) {
 	name := strings.ReplaceAll(schema, `"`, `""`)
 	env := interpolate.NewMapEnv(map[string]string{
@@ -60,7 +59,7 @@ func parse(text, schema string) (script, error) {
 			continue
 		}
 		if expand {
-			expanded, err := fill(line, env)
+			expanded, err := substitute(line, env)
 			if err != nil {
 				return script{}, err
 			}
@@ -73,7 +72,7 @@ func parse(text, schema string) (script, error) {
 }
 
 // annotation returns what follows "-- +goose" on line, in lower case, or the
-// empty string if line is no annotation.
+// empty string if line is not an annotation.
 func annotation(line string) string {
 	rest, ok := strings.CutPrefix(line, "-- +goose ")
 	if !ok {
@@ -82,18 +81,18 @@ func annotation(line string) string {
 	return strings.ToLower(strings.TrimSpace(rest))
 }
 
-// fill replaces the placeholders of one line, and "$$" by "$". It refuses any
-// other variable: goose would put nothing in its place without a word, and a $tag$
-// or a $1 that was meant for the server would be gone.
-func fill(line string, env interpolate.Env) (string, error) {
+// substitute replaces the placeholders of one line, and "$$" with "$". It rejects any
+// other variable, because goose would silently remove a $tag$ or a $1 that was meant
+// for the server.
+func substitute(line string, env interpolate.Env) (string, error) {
 	line = strings.ReplaceAll(line, placeholderLiteral, `'"${`+literalVariable+`:-coppice}"`)
 	names, err := interpolate.Identifiers(line)
 	if err != nil {
-		return "", fmt.Errorf("a dollar sign for the server is written twice: %w in %q", err, line)
+		return "", fmt.Errorf("a dollar sign meant for the server must be doubled: %w in %q", err, line)
 	}
 	for _, name := range names {
 		if name != schemaVariable && name != literalVariable {
-			return "", fmt.Errorf("a dollar sign for the server is written twice: unknown variable %s in %q", name, line)
+			return "", fmt.Errorf("a dollar sign meant for the server must be doubled: unknown variable %s in %q", name, line)
 		}
 	}
 	return interpolate.Interpolate(env, line)
@@ -103,7 +102,7 @@ func fill(line string, env interpolate.Env) (string, error) {
 //
 // Each section is one statement block, sent to the server as a whole. goose finds
 // the end of a statement by looking at its last line, and a schema name with "--"
-// or ";" in it would mislead it. A file outside a transaction has to go statement
+// or ";" in it would mislead it. A file outside a transaction must be sent statement
 // by statement, and keeps its own blocks.
 func (s script) gooseFile() string {
 	if s.noTransaction {
@@ -135,7 +134,7 @@ type rendered struct {
 	schema string
 }
 
-// Open opens a migration as goose should read it, or a folder as it is.
+// Open opens a migration as goose should read it, or a folder unchanged.
 func (r rendered) Open(name string) (fs.File, error) {
 	file, err := r.files.Open(name)
 	if err != nil || !strings.HasSuffix(name, ".sql") {
@@ -152,7 +151,7 @@ func (r rendered) Open(name string) (fs.File, error) {
 	return renderedFile{File: file, text: strings.NewReader(parsed.gooseFile())}, nil
 }
 
-// renderedFile is a file of [rendered]: the embedded one with another content.
+// renderedFile is a file of [rendered]: the embedded one with different content.
 type renderedFile struct {
 	fs.File
 	text io.Reader

@@ -30,18 +30,18 @@ CREATE FUNCTION "a""b'c$$".f() RETURNS int LANGUAGE sql AS $$ SELECT 1; $$;
 SELECT '$HOME';`, parsed.up)
 	assert.Equal(t, "SELECT 1;", parsed.down)
 	assert.False(t, parsed.noTransaction)
-	assert.Equal(t, 2, strings.Count(parsed.gooseFile(), "StatementBegin"), "one block a section")
+	assert.Equal(t, 2, strings.Count(parsed.gooseFile(), "StatementBegin"), "one block per section")
 }
 
-func TestParseRefusesALoneDollarSign(t *testing.T) {
+func TestParseRejectsASingleDollarSign(t *testing.T) {
 	t.Parallel()
 	for _, body := range []string{"AS $fn$ BEGIN", "SELECT $1", "SELECT ${HOME}"} {
 		_, err := parse("-- +goose Up\n-- +goose ENVSUB ON\n"+body+"\n", "s")
-		require.ErrorContains(t, err, "written twice", body)
+		require.ErrorContains(t, err, "must be doubled", body)
 	}
 }
 
-func TestAFileOutsideATransactionKeepsItsStatementsApart(t *testing.T) {
+func TestAFileOutsideATransactionKeepsItsStatementsSeparate(t *testing.T) {
 	t.Parallel()
 	const text = "-- +goose NO TRANSACTION\n-- +goose Up\nSELECT 1;\nSELECT 2;\n-- +goose Down\nSELECT 3;\n"
 	parsed, err := parse(text, "s")

@@ -8,45 +8,44 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/pressly/goose/v3"
+
+	"github.com/coppicehq/coppice/internal/backoff"
 )
 
 // lockTimeout begins the transaction of every migration: while one waits for a
 // table, all traffic on that table waits behind it. It is below the server's
-// default deadlock_timeout, so that as a rule the migration gives way first.
+// default deadlock_timeout, so that the migration normally yields first.
 const lockTimeout = "SET LOCAL lock_timeout = '500ms';\n"
 
-// How long traffic has the tables to itself before a migration tries again: the
-// first time, and at most.
+// Bounds of the backoff after a lock timeout, during which other traffic proceeds.
 const (
-	firstRetry = 250 * time.Millisecond
-	longRetry  = 5 * time.Second
+	minRetryBackoff = 250 * time.Millisecond
+	maxRetryBackoff = 5 * time.Second
 )
 
-// retryLockedOut calls migrate again for as long as it fails for a lock and ctx
-// lasts. It returns what all calls applied, also beside an error.
-func retryLockedOut(ctx context.Context, migrate func() ([]*goose.MigrationResult, error)) ([]*goose.MigrationResult, error) {
+// retryOnLockFailure calls migrate again after each lock timeout or deadlock, until
+// ctx ends. It returns what all calls applied, even with an error.
+func retryOnLockFailure(ctx context.Context, migrate func() ([]*goose.MigrationResult, error)) ([]*goose.MigrationResult, error) {
 	var done []*goose.MigrationResult
-	for wait := firstRetry; ; wait = min(2*wait, longRetry) {
+	for try := 0; ; try++ {
 		results, err := migrate()
 		var partial *goose.PartialError
 		if !errors.As(err, &partial) {
 			return append(done, results...), err
 		}
 		done = append(done, partial.Applied...)
-		if !lockedOut(partial) {
+		if !isLockFailure(partial) {
 			return done, err
 		}
-		select {
-		case <-ctx.Done():
-			return done, fmt.Errorf("wait for other transactions to release the tables: %w: %w", ctx.Err(), err)
-		case <-time.After(wait):
+		if ctxErr := backoff.Sleep(ctx, backoff.Delay(minRetryBackoff, maxRetryBackoff, try)); ctxErr != nil {
+			return done, fmt.Errorf("wait for other transactions to release the tables: %w: %w", ctxErr, err)
 		}
 	}
 }
 
-// lockedOut reports whether a migration failed for a lock. One in a transaction was
-// rolled back; one outside a transaction is written so that it can run again.
-func lockedOut(failure *goose.PartialError) bool {
+// isLockFailure reports whether a migration failed to get a lock. One in a transaction
+// was rolled back; one outside a transaction is written so that it can run again.
+func isLockFailure(failure *goose.PartialError) bool {
 	const lockNotAvailable, deadlockDetected = "55P03", "40P01"
 	var pg *pgconn.PgError
 	return errors.As(failure.Err, &pg) && (pg.Code == lockNotAvailable || pg.Code == deadlockDetected)

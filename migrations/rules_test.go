@@ -77,7 +77,7 @@ func TestTheRulesCatchAnUnsafeUpgrade(t *testing.T) {
 	}
 }
 
-// unsafeUpgrade says why a migration could harm programs that are running, or returns the empty string.
+// unsafeUpgrade explains why a migration could harm programs that are running, or returns the empty string.
 func unsafeUpgrade(version int64, s script) string {
 	up := regexp.MustCompile(`(?m)--.*$`).ReplaceAllString(s.up, "")
 	has := func(pattern, text string) bool { return regexp.MustCompile(`(?is)` + pattern).MatchString(text) }
@@ -86,12 +86,14 @@ func unsafeUpgrade(version int64, s script) string {
 	if _, err := fmt.Sscanf(comment, declaration, &declared, &oldest); err != nil || declared != version || oldest < 1 || oldest > version {
 		return "it must declare its version and the oldest program that can use it"
 	}
+	createIndex := regexp.MustCompile(`(?is)CREATE\s+(?:UNIQUE\s+)?INDEX\s+(CONCURRENTLY\s+)?(\w+)\s+ON\s[^(]*\.(\w+)`)
 	for statement := range strings.SplitSeq(up, ";") {
-		index := regexp.MustCompile(`(?is)CREATE\s+(?:UNIQUE\s+)?INDEX\s+(CONCURRENTLY\s+)?(\w+)\s+ON\s[^(]*\.(\w+)`).FindStringSubmatch(statement)
+		index := createIndex.FindStringSubmatch(statement)
 		switch {
 		case has(`\b(DROP|RENAME|TRUNCATE)\b|\bALTER\b.*\bTYPE\b`, statement) && !has(`DROP INDEX CONCURRENTLY IF EXISTS`, statement):
 			return "it may only add: " + statement
-		case has(`ALTER TABLE.*(SET NOT NULL|\b(CHECK|UNIQUE|PRIMARY KEY|GENERATED|\w*serial)\b)`, statement) && !has(`NOT VALID|USING INDEX`, statement):
+		case has(`ALTER TABLE.*(SET NOT NULL|\b(CHECK|UNIQUE|PRIMARY KEY|GENERATED|\w*serial)\b)`, statement) &&
+			!has(`NOT VALID|USING INDEX`, statement):
 			return "it scans or rewrites a table while writers wait: " + statement
 		case index == nil || has(`CREATE TABLE [^(]*\.`+index[3]+`\b`, up):
 		case index[1] == "" || !s.noTransaction:

@@ -14,31 +14,29 @@ import (
 const DefaultSchema = "coppice"
 
 // maxSchemaBytes is the longest name PostgreSQL keeps (NAMEDATALEN - 1). The
-// server cuts a longer one short in silence, and two names could meet.
+// server silently truncates a longer one, so two names could collide.
 const maxSchemaBytes = 63
 
-// ErrSchemaName is in the chain of every error about a schema name that cannot
-// be used.
+// ErrSchemaName is wrapped by every error about an invalid schema name.
 var ErrSchemaName = errors.New("invalid schema name")
 
-// ValidSchema reports whether name can be the schema of Coppice. Any PostgreSQL
-// identifier of 1 to 63 bytes can, also with capitals, spaces, quotes or letters
-// outside ASCII, and it is taken literally. Refused, with [ErrSchemaName] in the
-// chain: an empty or longer name, a name with a control character (NUL, line
-// breaks) or with invalid UTF-8, and the prefix pg_, which the server reserves.
+// ValidSchema returns an error that wraps [ErrSchemaName] unless name can be used as
+// Coppice's schema. A name has 1 to 63 bytes and is taken literally, including capitals,
+// spaces, quotes and non-ASCII letters. It must not contain control characters (NUL, line
+// breaks) or invalid UTF-8, or begin with pg_, which the server reserves.
 func ValidSchema(name string) error {
-	refuse := func(why string) error { return fmt.Errorf("%w %q: %s", ErrSchemaName, name, why) }
+	invalid := func(why string) error { return fmt.Errorf("%w %q: %s", ErrSchemaName, name, why) }
 	switch {
 	case name == "":
-		return refuse("it is empty")
+		return invalid("it is empty")
 	case len(name) > maxSchemaBytes:
-		return refuse(fmt.Sprintf("it has %d bytes, and PostgreSQL keeps %d", len(name), maxSchemaBytes))
+		return invalid(fmt.Sprintf("it has %d bytes, and PostgreSQL's limit is %d", len(name), maxSchemaBytes))
 	case !utf8.ValidString(name):
-		return refuse("it is not valid UTF-8")
+		return invalid("it is not valid UTF-8")
 	case strings.ContainsFunc(name, unicode.IsControl):
-		return refuse("it has a control character")
+		return invalid("it contains a control character")
 	case strings.HasPrefix(name, "pg_"):
-		return refuse("PostgreSQL reserves the prefix pg_")
+		return invalid("PostgreSQL reserves the prefix pg_")
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-func TestUnusableSchemaNamesAreRefusedEverywhere(t *testing.T) {
+func TestInvalidSchemaNamesAreRejectedEverywhere(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{
 		"":                      "empty",
@@ -35,7 +35,7 @@ func TestUnusableSchemaNamesAreRefusedEverywhere(t *testing.T) {
 	}
 }
 
-func TestABadURLIsRefused(t *testing.T) {
+func TestInvalidURLIsRejected(t *testing.T) {
 	t.Parallel()
 	_, err := migrations.New("postgres://host:port/", migrations.DefaultSchema)
 	require.ErrorContains(t, err, "parse the database URL")

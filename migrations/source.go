@@ -58,7 +58,7 @@ func latest(files fs.FS) int64 {
 }
 
 // Hash returns a hexadecimal digest of the names and contents of all migrations.
-// Two builds with the same hash make the same tables, so it can name a template
+// Two builds with the same hash create the same tables, so it can name a template
 // database that tests are cloned from.
 func Hash() string {
 	digest := sha256.New()

@@ -10,7 +10,7 @@ import (
 	"github.com/pressly/goose/v3"
 )
 
-// Status is where one of the program's migrations stands in a schema.
+// Status is the state of one of the program's migrations in a schema.
 type Status struct {
 	// Version is the migration's number, from 1.
 	Version int64
@@ -22,7 +22,7 @@ type Status struct {
 	AppliedAt time.Time
 }
 
-// Pending reports whether the migration is still to be applied.
+// Pending reports whether the migration has not been applied.
 func (s Status) Pending() bool { return s.AppliedAt.IsZero() }
 
 // Status returns every migration of the program, in ascending order of version,
@@ -34,9 +34,9 @@ func (m *Migrator) Status(ctx context.Context) ([]Status, error) {
 	for _, s := range sources(m.files) {
 		all = append(all, Status{Version: s.version, Name: s.name})
 	}
-	err := m.connected(func(db *sql.DB, provider *goose.Provider) error {
+	err := m.withProvider(func(db *sql.DB, provider *goose.Provider) error {
 		// goose would create the version table.
-		exists, err := m.exists(ctx, db)
+		exists, err := m.hasVersionTable(ctx, db)
 		if err != nil || !exists {
 			return err
 		}
@@ -57,7 +57,7 @@ func (m *Migrator) Status(ctx context.Context) ([]Status, error) {
 
 // Check is the function [Check] on a connection of its own.
 func (m *Migrator) Check(ctx context.Context) error {
-	return m.connected(func(db *sql.DB, _ *goose.Provider) error { return m.check(ctx, db) })
+	return m.withProvider(func(db *sql.DB, _ *goose.Provider) error { return m.check(ctx, db) })
 }
 
 func (m *Migrator) check(ctx context.Context, db *sql.DB) error {
@@ -66,9 +66,9 @@ func (m *Migrator) check(ctx context.Context, db *sql.DB) error {
 
 // Version returns the version that the schema is at, which may be past [Latest].
 //
-// Errors: *[MissingError], *[TakenError] or *[LostError]; otherwise the server's.
+// Errors: *[MissingError], *[TakenError] or *[LostError]; any other error comes from the server.
 func (m *Migrator) Version(ctx context.Context) (have int64, err error) {
-	err = m.connected(func(db *sql.DB, _ *goose.Provider) error {
+	err = m.withProvider(func(db *sql.DB, _ *goose.Provider) error {
 		return m.withConn(ctx, db, func(conn Querier) (err error) {
 			have, err = version(ctx, conn, m.schema)
 			return err

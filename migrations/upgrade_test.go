@@ -46,13 +46,13 @@ func TestAProgramAcceptsANewerSchemaThatIsCompatible(t *testing.T) {
 	status, err := m.Status(ctx)
 	require.NoError(t, err)
 	assert.Len(t, status, int(migrations.Latest()))
-	require.ErrorAs(t, second(m.Down(ctx)), new(*migrations.NewerError), "it does not know what to take back")
+	require.ErrorAs(t, second(m.Down(ctx)), new(*migrations.NewerError), "it does not know how to revert it")
 
 	exec(t, pool, `INSERT INTO coppice.goose_db_version (version_id, is_applied) VALUES (9999, true)`)
 	require.ErrorAs(t, m.Check(ctx), new(*migrations.NewerError), "the declaration is not about that version")
 }
 
-func TestAProgramRefusesANewerSchemaThatLeavesItBehind(t *testing.T) {
+func TestAProgramRejectsANewerSchemaThatIsIncompatible(t *testing.T) {
 	t.Parallel()
 	ctx, pool := t.Context(), testdb.New(t).Pool
 	m := migrator(t, pool, migrations.DefaultSchema)
@@ -76,7 +76,7 @@ func blockedBy(t *testing.T, pool *pgxpool.Pool, tx pgx.Tx) (pid int32) {
 	return pid
 }
 
-func TestAnIndexIsBuiltBesideWritersAndAgainAfterAFailure(t *testing.T) {
+func TestIndexIsBuiltConcurrentlyAndRebuiltAfterAFailure(t *testing.T) {
 	t.Parallel()
 	ctx, pool := t.Context(), testdb.New(t).Pool
 	m := next(migrator(t, pool, migrations.DefaultSchema), 1)
@@ -94,7 +94,8 @@ func TestAnIndexIsBuiltBesideWritersAndAgainAfterAFailure(t *testing.T) {
 	require.ErrorContains(t, migration.Wait(), "57014")
 	require.NoError(t, tx.Commit(ctx))
 	valid := func() (is bool) {
-		require.NoError(t, pool.QueryRow(ctx, `SELECT indisvalid FROM pg_index WHERE indexrelid = 'coppice.queues_created'::regclass`).Scan(&is))
+		require.NoError(t, pool.QueryRow(ctx, `SELECT indisvalid FROM pg_index
+			WHERE indexrelid = 'coppice.queues_created'::regclass`).Scan(&is))
 		return is
 	}
 	require.False(t, valid())
@@ -159,10 +160,11 @@ func TestNothingInTheSchemaDependsOnItsNameOrLacksAReplicaIdentity(t *testing.T)
 
 	exec(t, pool, `CREATE PUBLICATION p FOR TABLE spinney.job_errors`)
 	require.NoError(t, second(m.DownTo(ctx, 1)))
-	assert.ElementsMatch(t, []string{"tally_dead", "tally_dead_moved", "tally_dead_truncated"}, faults(), "published tables keep their identity")
+	assert.ElementsMatch(t, []string{"tally_dead", "tally_dead_moved", "tally_dead_truncated"}, faults(),
+		"published tables keep their identity")
 }
 
-func TestACopyWhoseSequencesAreBehindIsMigrated(t *testing.T) {
+func TestReplicaWithStaleSequencesIsMigrated(t *testing.T) {
 	t.Parallel()
 	ctx, pool := t.Context(), database(t)
 	m := migrator(t, pool, migrations.DefaultSchema)

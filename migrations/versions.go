@@ -19,7 +19,7 @@ func newVersions(schema string) (versions, error) {
 	return versions{store}, err
 }
 
-// TableExists reports whether the version table is there. goose asks for it
+// TableExists reports whether the version table exists. goose calls it
 // before anything else.
 func (v versions) TableExists(ctx context.Context, db database.DBTxConn) (exists bool, err error) {
 	// Reads the catalog by its (relname, relnamespace) index; no locks.
