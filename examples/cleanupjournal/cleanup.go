@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/engine"
 )
 
-// Cleanup is the journal's entry: what is to be done once the album is gone, decided before it goes. It is
-// data, so that the job needs to look nothing up that is not there any more.
+// Cleanup is the journal entry: the work to do after an album is removed, planned before the removal. It is
+// self-contained, so the job need not look up anything that no longer exists.
 type Cleanup struct {
 	Album   string   `json:"album"`
 	Effects []Effect `json:"effects"` // in this order; each may be repeated
@@ -22,20 +22,20 @@ type Cleanup struct {
 // Kind names the job.
 func (Cleanup) Kind() string { return "cleanupjournal.cleanup" }
 
-// Effect is one step: a file, or an empty folder, that is to be gone, by its path below the library's folder.
+// Effect is one step: the removal of a file or an empty folder, by its path relative to the library's folder.
 type Effect struct {
 	Remove string `json:"remove"`
 }
 
-// plan lists what there is of an album on disk, children before their folders.
+// plan lists an album's files and folders, children before their folders.
 func (l *Library) plan(album string) (Cleanup, error) {
 	c := Cleanup{Album: album}
 	err := filepath.WalkDir(filepath.Join(l.Folder, album), func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		below, err := filepath.Rel(l.Folder, path)
-		c.Effects = append(c.Effects, Effect{Remove: filepath.ToSlash(below)})
+		relative, err := filepath.Rel(l.Folder, path)
+		c.Effects = append(c.Effects, Effect{Remove: filepath.ToSlash(relative)})
 		return err
 	})
 	if errors.Is(err, fs.ErrNotExist) {
@@ -45,7 +45,7 @@ func (l *Library) plan(album string) (Cleanup, error) {
 	return c, err
 }
 
-// apply does what is left to do. What is gone already is done: a step that is repeated does no harm.
+// apply performs the steps. It is idempotent: a path that no longer exists counts as removed.
 func (l *Library) apply(c Cleanup) (removed int, err error) {
 	for _, e := range c.Effects {
 		if !filepath.IsLocal(e.Remove) {
@@ -61,14 +61,14 @@ func (l *Library) apply(c Cleanup) (removed int, err error) {
 	return removed, nil
 }
 
-// Register registers the cleanup's handler. Its guard skips a cleanup that the world has overtaken: an album
-// of that name is there again, and the files are its own now.
+// Register registers the cleanup's handler. Its guard skips an obsolete cleanup: if an album of the same
+// name exists again, the files belong to it.
 func (l *Library) Register(reg *engine.Registry) error {
 	return engine.Work(reg, func(_ context.Context, job *engine.Job[Cleanup]) (int, error) {
 		return l.apply(job.Args)
 	}, engine.Guard(func(ctx context.Context, job *engine.Job[Cleanup]) (string, error) {
-		there, err := l.Has(ctx, job.Args.Album)
-		if err != nil || !there {
+		exists, err := l.Has(ctx, job.Args.Album)
+		if err != nil || !exists {
 			return "", err
 		}
 		return "album " + job.Args.Album + " is there again", nil

@@ -17,176 +17,180 @@ import (
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
-// shelf is a library on a database of its own.
-type shelf struct {
+// fixture is a library with its own database.
+type fixture struct {
 	*Library
 	*engine.Client
 	t  *testing.T
 	db *testdb.DB
 }
 
-func newShelf(t *testing.T) *shelf {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	db := testdb.New(t)
 	client, err := engine.NewClient(db.Pool, engine.ClientConfig{Schema: db.Schema})
 	require.NoError(t, err)
-	s := &shelf{Library: &Library{Folder: t.TempDir(), Pool: db.Pool}, Client: client, t: t, db: db}
-	require.NoError(t, s.Prepare(t.Context()))
+	f := &fixture{Library: &Library{Folder: t.TempDir(), Pool: db.Pool}, Client: client, t: t, db: db}
+	require.NoError(t, f.Prepare(t.Context()))
 	t.Cleanup(func() { testcheck.AssertInvariants(t, client.Store()) })
-	return s
+	return f
 }
 
-func (s *shelf) add(album string) {
-	s.t.Helper()
-	require.NoError(s.t, s.Add(s.t.Context(), album, map[string][]byte{"a.png": []byte("a"), "b.png": []byte("b"), "small/c.png": []byte("c")}))
+func (f *fixture) add(album string) {
+	f.t.Helper()
+	require.NoError(f.t, f.Add(f.t.Context(), album,
+		map[string][]byte{"a.png": []byte("a"), "b.png": []byte("b"), "small/c.png": []byte("c")}))
 }
 
-func (s *shelf) has(path string) bool {
-	_, err := os.Lstat(filepath.Join(s.Folder, path))
+func (f *fixture) has(path string) bool {
+	_, err := os.Lstat(filepath.Join(f.Folder, path))
 	return err == nil
 }
 
-func (s *shelf) work() {
-	s.t.Helper()
+func (f *fixture) work() {
+	f.t.Helper()
 	reg := engine.NewRegistry()
-	require.NoError(s.t, s.Register(reg))
+	require.NoError(f.t, f.Register(reg))
 	fast := tree.Backoff{Base: 20 * time.Millisecond, Factor: 1.5, Cap: time.Second}
-	w, err := engine.NewWorker(s.Client, reg, engine.WorkerConfig{Backoff: &fast, PollInterval: 10 * time.Millisecond})
-	require.NoError(s.t, err)
-	require.NoError(s.t, w.Start(s.t.Context()))
-	s.t.Cleanup(func() { require.NoError(s.t, w.Stop(context.Background())) })
+	w, err := engine.NewWorker(f.Client, reg, engine.WorkerConfig{Backoff: &fast, PollInterval: 10 * time.Millisecond})
+	require.NoError(f.t, err)
+	require.NoError(f.t, w.Start(f.t.Context()))
+	f.t.Cleanup(func() { require.NoError(f.t, w.Stop(context.Background())) })
 }
 
-func TestARemovedAlbumsFilesGo(t *testing.T) {
+func TestRemovingAnAlbumDeletesItsFiles(t *testing.T) {
 	t.Parallel()
-	s := newShelf(t)
-	s.add("summer")
-	s.add("winter")
-	id, err := s.Remove(t.Context(), s.Client, "summer")
+	f := newFixture(t)
+	f.add("summer")
+	f.add("winter")
+	id, err := f.Remove(t.Context(), f.Client, "summer")
 	require.NoError(t, err)
-	there, err := s.Has(t.Context(), "summer")
+	exists, err := f.Has(t.Context(), "summer")
 	require.NoError(t, err)
-	require.False(t, there)
-	require.True(t, s.has("summer/a.png"), "until the job runs")
-	s.work()
-	removed, err := engine.Wait[int](t.Context(), s.Client, id)
+	require.False(t, exists)
+	require.True(t, f.has("summer/a.png"), "until the job runs")
+	f.work()
+	removed, err := engine.Wait[int](t.Context(), f.Client, id)
 	require.NoError(t, err)
 	require.Equal(t, 5, removed)
-	require.False(t, s.has("summer"))
-	require.True(t, s.has("winter/small/c.png"))
+	require.False(t, f.has("summer"))
+	require.True(t, f.has("winter/small/c.png"))
 }
 
-func TestAnAlbumWhoseJobCannotBeWrittenStays(t *testing.T) {
+func TestAlbumRemainsIfItsJobCannotBeInserted(t *testing.T) {
 	t.Parallel()
-	s := newShelf(t)
-	s.add("summer")
-	_, err := s.db.Pool.Exec(t.Context(), `ALTER TABLE coppice.jobs RENAME TO gone`)
+	f := newFixture(t)
+	f.add("summer")
+	_, err := f.db.Pool.Exec(t.Context(), `ALTER TABLE coppice.jobs RENAME TO gone`)
 	require.NoError(t, err)
-	_, err = s.Remove(t.Context(), s.Client, "summer")
+	_, err = f.Remove(t.Context(), f.Client, "summer")
 	require.ErrorContains(t, err, "remove summer")
-	_, err = s.db.Pool.Exec(t.Context(), `ALTER TABLE coppice.gone RENAME TO jobs`)
+	_, err = f.db.Pool.Exec(t.Context(), `ALTER TABLE coppice.gone RENAME TO jobs`)
 	require.NoError(t, err)
-	there, err := s.Has(t.Context(), "summer")
+	exists, err := f.Has(t.Context(), "summer")
 	require.NoError(t, err)
-	require.True(t, there)
-	require.True(t, s.has("summer/small/c.png"))
+	require.True(t, exists)
+	require.True(t, f.has("summer/small/c.png"))
 }
 
-func TestACleanupThatTheWorldHasOvertakenIsSkippedAndRecordedSo(t *testing.T) {
+func TestObsoleteCleanupIsSkippedAndRecorded(t *testing.T) {
 	t.Parallel()
-	s := newShelf(t)
-	s.add("summer")
-	id, err := s.Remove(t.Context(), s.Client, "summer")
+	f := newFixture(t)
+	f.add("summer")
+	id, err := f.Remove(t.Context(), f.Client, "summer")
 	require.NoError(t, err)
-	s.add("summer")
-	s.work()
-	_, err = engine.Wait[int](t.Context(), s.Client, id)
+	f.add("summer")
+	f.work()
+	_, err = engine.Wait[int](t.Context(), f.Client, id)
 	var skipped *engine.SkippedError
 	require.ErrorAs(t, err, &skipped)
 	require.Equal(t, "album summer is there again", skipped.Why)
-	require.True(t, s.has("summer/a.png"))
-	row, err := s.Store().Job(t.Context(), id)
+	require.True(t, f.has("summer/a.png"))
+	row, err := f.Store().Job(t.Context(), id)
 	require.NoError(t, err)
 	require.True(t, row.Skipped)
 }
 
-func TestAPlanThatStoppedAnywhereEndsTheSameWhenItIsRepeated(t *testing.T) {
+func TestInterruptedCleanupCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	for done := range 6 {
-		s := newShelf(t)
-		s.add("summer")
-		plan, err := s.plan("summer")
+		f := newFixture(t)
+		f.add("summer")
+		plan, err := f.plan("summer")
 		require.NoError(t, err)
 		require.Len(t, plan.Effects, 5)
-		_, err = s.apply(Cleanup{Effects: plan.Effects[:done%6]}) // and the process died
+		_, err = f.apply(Cleanup{Effects: plan.Effects[:done]}) // and the process died
 		require.NoError(t, err)
 		for _, want := range []int{5 - done, 0} {
-			removed, err := s.apply(plan)
+			removed, err := f.apply(plan)
 			require.NoError(t, err)
 			require.Equal(t, want, removed)
-			require.False(t, s.has("summer"))
-		}
-		if done == 5 {
-			break
+			require.False(t, f.has("summer"))
 		}
 	}
 }
 
-func TestAStepThatFailsIsRepeatedWithThoseBeforeItUntilAllAreDone(t *testing.T) {
+func TestFailedCleanupIsRetriedUntilItSucceeds(t *testing.T) {
 	t.Parallel()
-	s := newShelf(t)
-	s.add("summer")
-	id, err := s.Remove(t.Context(), s.Client, "summer")
+	f := newFixture(t)
+	f.add("summer")
+	id, err := f.Remove(t.Context(), f.Client, "summer")
 	require.NoError(t, err)
-	// A file turns up that the plan knows nothing of: its folder cannot be removed.
-	stray := filepath.Join(s.Folder, "summer", "small", "stray.png")
+	// A file that is not in the plan keeps its folder from being removed.
+	stray := filepath.Join(f.Folder, "summer", "small", "stray.png")
 	require.NoError(t, os.WriteFile(stray, nil, 0o600))
-	s.work()
+	f.work()
 	require.Eventually(t, func() bool {
-		errs, err := s.Store().Errors(t.Context(), id, 0)
+		errs, err := f.Store().Errors(t.Context(), id, 0)
 		return err == nil && len(errs) > 1
 	}, 2*time.Minute, time.Millisecond, "it fails, and is tried again")
 	require.NoError(t, os.Remove(stray))
-	_, err = engine.Wait[int](t.Context(), s.Client, id)
+	_, err = engine.Wait[int](t.Context(), f.Client, id)
 	require.NoError(t, err)
-	require.False(t, s.has("summer"))
+	require.False(t, f.has("summer"))
 }
 
-func TestAnEntryIsWithTheAlbumOrWithTheJobWheneverTheProcessDies(t *testing.T) {
+func TestEitherTheAlbumOrItsJobExistsAfterACrash(t *testing.T) {
 	t.Parallel()
-	s := newShelf(t)
-	s.add("summer")
+	f := newFixture(t)
+	f.add("summer")
 	exec := func(sql string) {
-		_, err := s.db.Pool.Exec(t.Context(), sql)
+		_, err := f.db.Pool.Exec(t.Context(), sql)
 		require.NoError(t, err)
 	}
 	expect := func(album bool, jobs int) {
-		there, err := s.Has(t.Context(), "summer")
+		exists, err := f.Has(t.Context(), "summer")
 		require.NoError(t, err)
-		require.Equal(t, album, there)
+		require.Equal(t, album, exists)
 		var n int
-		require.NoError(t, s.db.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&n))
+		require.NoError(t, f.db.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&n))
 		require.Equal(t, jobs, n)
 	}
 	exec(`CREATE FUNCTION die() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60); RETURN NULL; END $$`)
 	// The session of Remove ends after its insert, after its delete, and in its commit.
 	for _, at := range [][2]string{{"coppice.jobs", "IMMEDIATE"}, {"cleanupjournal_albums", "IMMEDIATE"}, {"coppice.jobs", "DEFERRED"}} {
-		exec(`CREATE CONSTRAINT TRIGGER die AFTER INSERT OR DELETE ON ` + at[0] + ` INITIALLY ` + at[1] + ` FOR EACH ROW EXECUTE FUNCTION die()`)
-		_, err := s.Remove(t.Context(), s.Client, "summer")
+		exec(`CREATE CONSTRAINT TRIGGER die AFTER INSERT OR DELETE ON ` + at[0] + `
+			INITIALLY ` + at[1] + ` FOR EACH ROW EXECUTE FUNCTION die()`)
+		_, err := f.Remove(t.Context(), f.Client, "summer")
 		require.ErrorContains(t, err, "remove summer")
 		exec(`DROP TRIGGER die ON ` + at[0])
 		expect(true, 0)
 	}
-	_, err := s.Remove(t.Context(), s.Client, "summer")
+	_, err := f.Remove(t.Context(), f.Client, "summer")
 	require.NoError(t, err)
 	expect(false, 1)
 }
 
-func TestAPathOutsideOfTheLibraryIsNeverTouched(t *testing.T) {
+func TestPathOutsideTheLibraryIsNeverTouched(t *testing.T) {
 	t.Parallel()
-	s := newShelf(t)
-	_, err := s.apply(Cleanup{Effects: []Effect{{Remove: "../../etc/passwd"}}})
+	f := newFixture(t)
+	outside := filepath.Join(t.TempDir(), "a.png")
+	require.NoError(t, os.WriteFile(outside, nil, 0o600))
+	path, err := filepath.Rel(f.Folder, outside)
+	require.NoError(t, err)
+	_, err = f.apply(Cleanup{Effects: []Effect{{Remove: filepath.ToSlash(path)}}})
+	require.FileExists(t, outside)
 	require.ErrorContains(t, err, "is outside of the library")
-	require.ErrorContains(t, s.Add(t.Context(), "../up", nil), "is no name for an album")
+	require.ErrorContains(t, f.Add(t.Context(), "../up", nil), "invalid album name")
 }

@@ -1,9 +1,7 @@
-// Package cleanupjournal is an example of the pattern "journal first": before a thing is removed, the job
-// that cleans up after it is written, in the same transaction, with everything that it will need. A library
-// keeps albums as rows of a table and as folders of files. Removing an album takes its row away and leaves
-// the files to a job; whatever dies in between, the files are either an album's or a job's. docs/recipes.md
-// has the reasons, step by step.
+// Package cleanupjournal is an example of the "journal first" pattern: the transaction that removes something also
+// inserts the job that cleans up after it, with all the data that the job needs. A library keeps albums as rows of a
+// table and as folders of files. Removing an album deletes its row and leaves the files to a job, so after a crash
+// at any point the files belong either to an album or to a job. docs/recipes.md explains each step.
 //
-// What lives here: the library, the plan of a cleanup, its handler and its guard. What does not: the
-// program, which is in cmd.
+// The program is in the cmd folder.
 package cleanupjournal

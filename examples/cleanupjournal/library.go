@@ -13,32 +13,32 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// patience is how often a cleanup is tried: files that should be gone are worth more than the usual ten times.
-const patience = 100
+// maxAttempts is higher than the default of ten, because a cleanup that gives up leaves files behind.
+const maxAttempts = 100
 
-// Library is a folder of albums, each a folder below it, and a table that says which there are.
+// Library is a folder with a subfolder for each album, and a table that lists the albums.
 type Library struct {
 	Folder string
 	Pool   *pgxpool.Pool
 }
 
-// Prepare makes the table. Its name is the example's own: the program drops it at the end, in whatever
-// database it was given.
+// Prepare creates the table. Its name is specific to this example, because the program drops it at the end,
+// in whichever database it was given.
 func (l *Library) Prepare(ctx context.Context) error {
 	_, err := l.Pool.Exec(ctx, `CREATE TABLE IF NOT EXISTS cleanupjournal_albums (name text PRIMARY KEY)`)
 	return err
 }
 
-// Has says whether there is such an album.
-func (l *Library) Has(ctx context.Context, album string) (there bool, err error) {
-	err = l.Pool.QueryRow(ctx, `SELECT EXISTS (SELECT FROM cleanupjournal_albums WHERE name = $1)`, album).Scan(&there)
-	return there, err
+// Has reports whether the album exists.
+func (l *Library) Has(ctx context.Context, album string) (exists bool, err error) {
+	err = l.Pool.QueryRow(ctx, `SELECT EXISTS (SELECT FROM cleanupjournal_albums WHERE name = $1)`, album).Scan(&exists)
+	return exists, err
 }
 
-// Add makes an album of some files, by name. The row comes last: an album that can be seen is whole.
+// Add creates an album from files, given by name. The row is inserted last, so a visible album is complete.
 func (l *Library) Add(ctx context.Context, album string, files map[string][]byte) error {
 	if !filepath.IsLocal(album) || filepath.Base(album) != album {
-		return fmt.Errorf("cleanupjournal: %q is no name for an album", album)
+		return fmt.Errorf("cleanupjournal: invalid album name %q", album)
 	}
 	for name, content := range files {
 		path := filepath.Join(l.Folder, album, name)
@@ -53,9 +53,9 @@ func (l *Library) Add(ctx context.Context, album string, files map[string][]byte
 	return err
 }
 
-// Remove removes an album: its row now, its files by a job. The job is written first, in the same
-// transaction: if it cannot be written, the album stays and the error says why; once the transaction has
-// committed, the files will go, whoever dies.
+// Remove removes an album: its row now, and its files later in a job. The job is inserted first, in the same
+// transaction. If that fails, the album remains. Once the transaction has committed, the files will be removed
+// even if this process crashes.
 func (l *Library) Remove(ctx context.Context, client *engine.Client, album string) (tree.ID, error) {
 	cleanup, err := l.plan(album)
 	if err != nil {
@@ -64,7 +64,7 @@ func (l *Library) Remove(ctx context.Context, client *engine.Client, album strin
 	var receipt engine.Receipt
 	err = pgx.BeginFunc(ctx, l.Pool, func(tx pgx.Tx) error {
 		var err error
-		if receipt, err = client.InTx(tx).Insert(ctx, tree.New(cleanup, tree.MaxAttempts(patience))); err != nil {
+		if receipt, err = client.InTx(tx).Insert(ctx, tree.New(cleanup, tree.MaxAttempts(maxAttempts))); err != nil {
 			return err
 		}
 		_, err = tx.Exec(ctx, `DELETE FROM cleanupjournal_albums WHERE name = $1`, album)
@@ -73,6 +73,6 @@ func (l *Library) Remove(ctx context.Context, client *engine.Client, album strin
 	if err != nil {
 		return 0, fmt.Errorf("cleanupjournal: remove %s: %w", album, err)
 	}
-	client.Wake(tree.DefaultQueue) // the insert could not: nobody saw the job before the commit
+	client.Wake(tree.DefaultQueue) // workers could not see the job before the commit
 	return receipt.ID, nil
 }

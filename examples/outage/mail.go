@@ -11,10 +11,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// queue is that of all jobs.
+// queue is the queue of all jobs.
 const queue = "mail"
 
-// Letter goes to one reader.
+// Letter is a message to one reader.
 type Letter struct {
 	To string `json:"to"`
 }
@@ -37,40 +37,40 @@ type Server struct{ down atomic.Bool }
 func (s *Server) Send(to string) error {
 	switch {
 	case !strings.Contains(to, "@"):
-		return engine.Fatal(fmt.Errorf("%q is no address", to)) // whenever it is tried
+		return engine.Fatal(fmt.Errorf("%q is no address", to)) // retrying cannot help
 	case s.down.Load():
 		return fmt.Errorf("letter to %q: dial tcp 10.0.0.25:25: connection refused", to)
 	}
 	return nil
 }
 
-// Register gives an engine the handlers.
+// Register registers the handlers.
 func (s *Server) Register(reg *engine.Registry) error {
 	return errors.Join(
 		engine.Work(reg, func(_ context.Context, job *engine.Job[Letter]) (engine.None, error) {
 			return engine.None{}, s.Send(job.Args.To)
 		}),
-		engine.Finalize(reg, func(_ context.Context, _ *engine.Job[Mailing], kids *engine.Children) (string, error) {
-			return fmt.Sprintf("%d letters sent", kids.Completed), nil
+		engine.Finalize(reg, func(_ context.Context, _ *engine.Job[Mailing], children *engine.Children) (string, error) {
+			return fmt.Sprintf("%d letters sent", children.Completed), nil
 		}),
 	)
 }
 
-// mailing has perMailing letters. The last of mailing 3 goes to somebody whose address was mistyped.
+// mailing has perMailing letters. The last letter of mailing 3 has a mistyped address.
 func mailing(number int) *tree.Node {
-	root := tree.New(Mailing{number}, tree.Queue(queue)).Add() // a finalizer also where the loop adds nothing
+	root := tree.New(Mailing{number}, tree.Queue(queue)).Add() // a finalizer even if the loop adds nothing
 	for i := range perMailing {
 		to := fmt.Sprintf("reader%d@example.com", i)
 		if number == 3 && i == perMailing-1 {
 			to = mistyped
 		}
-		// One attempt: what is down for longer than all attempts take looks the same, and nobody wants to wait for it here.
+		// One attempt keeps the example short. An outage that outlasts all attempts has the same result.
 		root.Add(tree.New(Letter{to}, tree.Queue(queue), tree.MaxAttempts(1)))
 	}
 	return root
 }
 
-// mistyped is an address that no server takes, and corrected what it should have been.
+// mistyped is an address that no server accepts, and corrected is what it should have been.
 const (
 	mistyped  = "ann.example.com"
 	corrected = "ann@example.com"

@@ -16,11 +16,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// What is sent: mailings, the first of them before the outage, of so many letters each.
+// The size of the example.
 const (
-	mailings   = 12
-	before     = 2
-	perMailing = 10
+	mailings     = 12
+	beforeOutage = 2  // mailings
+	perMailing   = 10 // letters
 )
 
 // shop is one run of the example.
@@ -30,10 +30,10 @@ type shop struct {
 	letters *dlq.Letters
 	by      dlq.By
 	out     io.Writer
-	roots   []tree.ID // of the mailings, the first of which has number 1
+	roots   []tree.ID // of the mailings, which are numbered from 1
 }
 
-// Run does all of it on a schema that is up to date, and tells out.
+// Run runs the example on a migrated schema, and prints each step to out.
 func Run(ctx context.Context, pool *pgxpool.Pool, schema string, out io.Writer) (err error) {
 	client, err := engine.NewClient(pool, engine.ClientConfig{Schema: schema})
 	if err != nil {
@@ -55,51 +55,51 @@ func Run(ctx context.Context, pool *pgxpool.Pool, schema string, out io.Writer) 
 		return err
 	}
 	defer func() {
-		stopping := context.WithoutCancel(ctx)
-		err = errors.Join(err, worker.Stop(stopping), client.Close(stopping))
+		stopCtx := context.WithoutCancel(ctx)
+		err = errors.Join(err, worker.Stop(stopCtx), client.Close(stopCtx))
 	}()
 	if err := s.outage(ctx); err != nil {
 		return err
 	}
-	refused, err := s.groups(ctx)
+	filter, err := s.groups(ctx)
 	if err != nil {
 		return err
 	}
 	for _, step := range []func(context.Context, dlq.Filter) error{s.plan, s.trial, s.bulk} {
-		if err := step(ctx, refused); err != nil {
+		if err := step(ctx, filter); err != nil {
 			return err
 		}
 	}
 	if err := s.correct(ctx); err != nil {
 		return err
 	}
-	return s.all(ctx)
+	return s.waitForAll(ctx)
 }
 
-// outage sends two mailings, and ten more when the server is down.
+// outage sends two mailings, and ten more while the server is down.
 func (s *shop) outage(ctx context.Context) error {
-	if err := s.mail(ctx, before); err != nil {
+	if err := s.mail(ctx, beforeOutage); err != nil {
 		return err
 	}
-	if err := s.all(ctx); err != nil {
+	if err := s.waitForAll(ctx); err != nil {
 		return err
 	}
 	s.server.down.Store(true)
-	if err := s.mail(ctx, mailings-before); err != nil {
+	if err := s.mail(ctx, mailings-beforeOutage); err != nil {
 		return err
 	}
-	look := time.NewTicker(50 * time.Millisecond)
-	defer look.Stop()
+	poll := time.NewTicker(50 * time.Millisecond)
+	defer poll.Stop()
 	for {
 		dead, err := s.letters.Count(ctx, dlq.Filter{Queue: queue})
 		if err != nil {
 			return err
 		}
-		if dead == (mailings-before)*perMailing {
+		if dead == (mailings-beforeOutage)*perMailing {
 			break
 		}
 		select {
-		case <-look.C:
+		case <-poll.C:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -108,7 +108,7 @@ func (s *shop) outage(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.say("the mail server is down: %d letters are dead, and %d mailings wait", (mailings-before)*perMailing, len(stalled))
+	s.printf("the mail server is down: %d letters are dead, and %d mailings are stalled", (mailings-beforeOutage)*perMailing, len(stalled))
 	return nil
 }
 
@@ -124,84 +124,84 @@ func (s *shop) mail(ctx context.Context, n int) error {
 	return nil
 }
 
-// groups says what died, and returns the filter for what the outage killed: a queue and a fingerprint.
+// groups prints the dead letters by cause, and returns a filter for those that the outage caused.
 func (s *shop) groups(ctx context.Context) (dlq.Filter, error) {
 	groups, _, err := s.letters.Groups(ctx, dlq.Filter{Queue: queue})
 	if err != nil || len(groups) == 0 {
 		return dlq.Filter{}, err
 	}
 	for _, g := range groups { // the largest first
-		s.say("%5d  %s  %-14s  %s  %s", g.Count, g.Kind, g.Reason, g.Fingerprint, tree.FoldError(g.Error))
+		s.printf("%5d  %s  %-14s  %s  %s", g.Count, g.Kind, g.Reason, g.Fingerprint, tree.FoldError(g.Error))
 	}
 	return dlq.Filter{Queue: queue, Fingerprint: groups[0].Fingerprint}, nil
 }
 
-// only leaves dead letters of a tree alone that did not match: here those that no retry helps.
+// only restores just the matching dead letters of a tree. The others here would fail again.
 func only() dlq.Options { return dlq.Options{Only: true} }
 
-// plan says what a retry would do.
-func (s *shop) plan(ctx context.Context, refused dlq.Filter) error {
-	plan, _, err := s.letters.PlanMatching(ctx, only(), refused)
+// plan prints what a retry would do.
+func (s *shop) plan(ctx context.Context, filter dlq.Filter) error {
+	plan, _, err := s.letters.PlanMatching(ctx, only(), filter)
 	if err != nil {
 		return err
 	}
-	s.say("the server is back: a retry would bring back %d letters of %d mailings, and leave %d", plan.Jobs, plan.Trees, plan.Left)
+	s.printf("the server is back: a retry would restore %d letters of %d mailings, and leave %d dead", plan.Jobs, plan.Trees, plan.Left)
 	s.server.down.Store(false)
 	return nil
 }
 
-// trial retries one tree, whole, and waits for it.
-func (s *shop) trial(ctx context.Context, refused dlq.Filter) error {
-	refused.RootID = s.roots[len(s.roots)-1]
-	entries, _, err := s.letters.List(ctx, refused, dlq.Page{Limit: 1})
+// trial retries one whole tree and waits for it.
+func (s *shop) trial(ctx context.Context, filter dlq.Filter) error {
+	filter.RootID = s.roots[len(s.roots)-1]
+	entries, _, err := s.letters.List(ctx, filter, dlq.Page{Limit: 1})
 	if err != nil {
 		return err
 	}
 	if len(entries) == 0 {
-		return fmt.Errorf("nothing of tree %d is dead", refused.RootID)
+		return fmt.Errorf("tree %d has no dead letters", filter.RootID)
 	}
 	retried, err := s.letters.Retry(ctx, s.by, dlq.Options{}, entries[0].ID)
 	if err != nil {
 		return err
 	}
-	result, err := engine.Wait[string](ctx, s.Client, refused.RootID)
+	result, err := engine.Wait[string](ctx, s.Client, filter.RootID)
 	if err != nil {
 		return err
 	}
-	s.say("one mailing as a trial: %d letters came back with one of them, and it completed: %s", retried.Jobs, result)
+	s.printf("trial of one mailing: retrying one letter restored %d, and the mailing completed: %s", retried.Jobs, result)
 	return nil
 }
 
-// bulk retries the rest. Should this program end meanwhile, a reaper goes on with it; Run carries it on, and tells.
-func (s *shop) bulk(ctx context.Context, refused dlq.Filter) error {
+// bulk retries the remaining letters and prints the progress. If this program exits meanwhile, a reaper continues.
+func (s *shop) bulk(ctx context.Context, filter dlq.Filter) error {
 	b, err := s.letters.Start(ctx, s.by, dlq.BulkSpec{
-		Kind: dlq.BulkRetry, Filter: refused, Options: only(),
-		Pace:   60,                                           // a second, so that what has just recovered is not run over
-		Canary: &dlq.Canary{Trees: 2, Within: time.Minute},   // two letters are to be sent first
-		Stop:   &dlq.BulkStop{Share: 0.1, After: perMailing}, // or when more than a tenth of it died again
+		Kind: dlq.BulkRetry, Filter: filter, Options: only(),
+		Pace:   60,                                           // per second, so as not to overload the recovered server
+		Canary: &dlq.Canary{Trees: 2, Within: time.Minute},   // two letters must succeed first
+		Stop:   &dlq.BulkStop{Share: 0.1, After: perMailing}, // stop if more than a tenth die again
 	})
 	if err != nil {
 		return err
 	}
-	s.say("a bulk retry of the other %d: %s", b.Matched, b.State)
+	s.printf("bulk retry of the other %d: %s", b.Matched, b.State)
 	state := b.State
 	ended, err := s.letters.Run(ctx, b.ID, func(b dlq.Bulk) {
 		if b.State != state && !b.State.Ended() {
 			state = b.State
-			s.say("  its canary came through: %s", state)
+			s.printf("  canary passed: %s", state)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	s.say("  %s: %d letters came back, %d refused, %d died again", ended.State, ended.Jobs, ended.Refused, ended.Died)
-	if ended.State != store.BulkDone {
+	s.printf("  %s: %d letters restored, %d refused, %d died again", ended.State, ended.Jobs, ended.Refused, ended.Died)
+	if ended.State != dlq.BulkDone {
 		return fmt.Errorf("bulk retry %d: %s: %s", ended.ID, ended.State, ended.Why)
 	}
 	return nil
 }
 
-// correct mends the letter that no retry helps.
+// correct edits and retries the letter with the mistyped address.
 func (s *shop) correct(ctx context.Context) error {
 	args, err := json.Marshal(Letter{To: corrected})
 	if err != nil {
@@ -216,7 +216,7 @@ func (s *shop) correct(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.say("left: %s of %s; it goes to %s", letter.Reason, letter.Error, corrected)
+		s.printf("still dead (%s): %s; resending to %s", letter.Reason, letter.Error, corrected)
 		by := dlq.By{Actor: s.by.Actor, Reason: "the address was mistyped"}
 		if _, err := s.letters.EditAndRetry(ctx, by, left[i].ID, dlq.Edit{Args: args}, only()); err != nil {
 			return err
@@ -225,16 +225,16 @@ func (s *shop) correct(ctx context.Context) error {
 	return nil
 }
 
-// all waits for all mailings.
-func (s *shop) all(ctx context.Context) error {
+// waitForAll waits for all mailings.
+func (s *shop) waitForAll(ctx context.Context) error {
 	for _, id := range s.roots {
 		if _, err := engine.Wait[string](ctx, s.Client, id); err != nil {
 			return err
 		}
 	}
 	dead, err := s.letters.Count(ctx, dlq.Filter{Queue: queue})
-	s.say("%d mailings completed, %d letters are dead", len(s.roots), dead)
+	s.printf("%d mailings completed, %d letters are dead", len(s.roots), dead)
 	return err
 }
 
-func (s *shop) say(format string, args ...any) { fmt.Fprintf(s.out, format+"\n", args...) }
+func (s *shop) printf(format string, args ...any) { fmt.Fprintf(s.out, format+"\n", args...) }

@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
-func TestWhatAnOperatorSeesAfterAnOutage(t *testing.T) {
+func TestRunPrintsEachStepOfTheRecovery(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
@@ -26,15 +26,15 @@ func TestWhatAnOperatorSeesAfterAnOutage(t *testing.T) {
 	s.down.Store(true)
 	refused := tree.Fingerprint(s.Send(corrected).Error())
 	require.Equal(t, `2 mailings completed, 0 letters are dead
-the mail server is down: 100 letters are dead, and 10 mailings wait
+the mail server is down: 100 letters are dead, and 10 mailings are stalled
    99  outage.letter  attempts_spent  `+refused+`  letter to #: dial tcp #:#: connection refused
     1  outage.letter  fatal           `+mistyped+`  # is no address
-the server is back: a retry would bring back 99 letters of 10 mailings, and leave 1
-one mailing as a trial: 10 letters came back with one of them, and it completed: 10 letters sent
-a bulk retry of the other 89: canary
-  its canary came through: running
-  done: 89 letters came back, 0 refused, 0 died again
-left: fatal of "ann.example.com" is no address; it goes to ann@example.com
+the server is back: a retry would restore 99 letters of 10 mailings, and leave 1 dead
+trial of one mailing: retrying one letter restored 10, and the mailing completed: 10 letters sent
+bulk retry of the other 89: canary
+  canary passed: running
+  done: 89 letters restored, 0 refused, 0 died again
+still dead (fatal): "ann.example.com" is no address; resending to ann@example.com
 12 mailings completed, 0 letters are dead
 `, out.String())
 	st, err := store.New(db.Pool, db.Schema)

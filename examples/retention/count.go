@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// counts are of rows, by queue.
+// counts returns the numbers of dead and finished jobs, by queue.
 func (s *shop) counts(ctx context.Context) (dead, finished map[string]int, err error) {
 	if dead, err = s.count(ctx, "dead_jobs"); err != nil {
 		return nil, nil, err
@@ -29,14 +29,15 @@ func (s *shop) count(ctx context.Context, table string) (map[string]int, error) 
 	return out, err
 }
 
-// past is when the last of what a queue has finished is past its window, by the database's clock.
-func (s *shop) past(ctx context.Context, queue string) (at time.Time, err error) {
-	err = s.pool.QueryRow(ctx, `SELECT max(finished_at) FROM `+pgx.Identifier{s.schema, "history"}.Sanitize()+` WHERE queue = $1`, queue).Scan(&at)
-	return at.Add(soon), err
+// expiry returns when the queue's last finished job exceeds its retention, by the database clock.
+func (s *shop) expiry(ctx context.Context, queue string) (at time.Time, err error) {
+	history := pgx.Identifier{s.schema, "history"}.Sanitize()
+	err = s.pool.QueryRow(ctx, `SELECT max(finished_at) FROM `+history+` WHERE queue = $1`, queue).Scan(&at)
+	return at.Add(keepFor), err
 }
 
-// say tells what happened, and what there is.
-func (s *shop) say(ctx context.Context, what string) error {
+// report prints what happened, and the current counts.
+func (s *shop) report(ctx context.Context, what string) error {
 	dead, finished, err := s.counts(ctx)
 	if err != nil {
 		return err

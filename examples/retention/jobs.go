@@ -17,7 +17,7 @@ const (
 	issues   = "issues"
 )
 
-// Letter goes to somebody.
+// Letter is a message to one recipient.
 type Letter struct {
 	To string `json:"to"`
 }
@@ -33,7 +33,7 @@ type Issue struct {
 // Kind names the job.
 func (Issue) Kind() string { return "retention.issue" }
 
-// handlers register what there is to do. A letter to nobody can never be delivered.
+// handlers returns the example's handlers. A letter to the address "nobody" can never be delivered.
 func handlers() *engine.Registry {
 	reg := engine.NewRegistry()
 	engine.MustWork(reg, func(_ context.Context, job *engine.Job[Letter]) (engine.None, error) {
@@ -42,15 +42,15 @@ func handlers() *engine.Registry {
 		}
 		return engine.None{}, nil
 	})
-	engine.MustFinalize(reg, func(_ context.Context, _ *engine.Job[Issue], kids *engine.Children) (string, error) {
-		return fmt.Sprintf("%d letters sent, %d given up", kids.Completed, kids.Removed), nil
+	engine.MustFinalize(reg, func(_ context.Context, _ *engine.Job[Issue], children *engine.Children) (string, error) {
+		return fmt.Sprintf("%d letters sent, %d given up", children.Completed, children.Removed), nil
 	})
 	return reg
 }
 
-// issue has n letters, of which the last goes to nobody.
+// issue has n letters, of which the last is undeliverable.
 func issue(number, n int) *tree.Node {
-	root := tree.New(Issue{number}, tree.Queue(issues)).Add() // a finalizer also where the loop adds nothing
+	root := tree.New(Issue{number}, tree.Queue(issues)).Add() // a finalizer even if the loop adds nothing
 	for i := range n {
 		to := fmt.Sprintf("reader%d@example.com", i)
 		if i == n-1 {

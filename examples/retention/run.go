@@ -12,12 +12,11 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/reaper"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// soon is a retention for those who watch; a service says 90 days.
-const soon = time.Second
+// keepFor is a retention short enough to watch. A real service might use 90 days.
+const keepFor = time.Second
 
 // shop is one run of the example.
 type shop struct {
@@ -25,19 +24,19 @@ type shop struct {
 	pool   *pgxpool.Pool
 	schema string
 	out    io.Writer
-	passes chan store.Pass // of the reaper
-	by     store.By
+	passes chan reaper.Pass
+	by     dlq.By
 }
 
-// Run does all of it on a schema that is up to date, and tells out.
+// Run runs the example on a migrated schema, and prints each step to out.
 func Run(ctx context.Context, pool *pgxpool.Pool, schema string, out io.Writer) (err error) {
 	client, err := engine.NewClient(pool, engine.ClientConfig{Schema: schema})
 	if err != nil {
 		return err
 	}
 	s := &shop{
-		Client: client, pool: pool, schema: schema, out: out, passes: make(chan store.Pass, 1),
-		by: store.By{Actor: "examples/retention", Reason: "to show what a reaper does"},
+		Client: client, pool: pool, schema: schema, out: out, passes: make(chan reaper.Pass, 1),
+		by: dlq.By{Actor: "examples/retention", Reason: "to show what a reaper does"},
 	}
 	worker, err := engine.NewWorker(client, handlers(), engine.WorkerConfig{
 		Queues: map[string]engine.QueueConfig{receipts: {}, letters: {}, issues: {}},
@@ -49,10 +48,10 @@ func Run(ctx context.Context, pool *pgxpool.Pool, schema string, out io.Writer) 
 		return err
 	}
 	defer func() { err = errors.Join(err, worker.Stop(context.WithoutCancel(ctx))) }()
-	reap, err := reaper.New(client.Store(), reaper.Config{Purge: "@every 1s", History: "@every 1s", OnPass: func(p store.Pass) {
+	reap, err := reaper.New(client.Store(), reaper.Config{Purge: "@every 1s", History: "@every 1s", OnPass: func(p reaper.Pass) {
 		select {
 		case s.passes <- p:
-		default: // nobody waits
+		default: // no step is waiting for a pass
 		}
 	}})
 	if err != nil {
@@ -93,7 +92,7 @@ func (s *shop) work(ctx context.Context) (tree.ID, error) {
 	if err != nil {
 		return 0, err
 	}
-	return receipt.ID, s.say(ctx, "all is sent; without a retention dead letters are kept for ever")
+	return receipt.ID, s.report(ctx, "all jobs have run; without a retention, dead letters are kept forever")
 }
 
 // purgeReceipts keeps one dead letter of the receipts as evidence, and purges the others.
@@ -106,7 +105,7 @@ func (s *shop) purgeReceipts(ctx context.Context) error {
 	if _, err := dead.Keep(ctx, s.by, entries[0].ID); err != nil {
 		return err
 	}
-	if _, err := dead.SetRetention(ctx, s.by, receipts, soon); err != nil {
+	if _, err := dead.SetRetention(ctx, s.by, receipts, keepFor); err != nil {
 		return err
 	}
 	for _, queue := range []string{receipts, letters} {
@@ -117,31 +116,31 @@ func (s *shop) purgeReceipts(ctx context.Context) error {
 	if err := s.until(ctx, func(dead, finished map[string]int) bool { return dead[receipts] == 1 && finished[receipts] == 0 }); err != nil {
 		return err
 	}
-	past, err := s.past(ctx, letters)
+	expiry, err := s.expiry(ctx, letters)
 	if err != nil {
 		return err
 	}
-	for looked := false; !looked; { // at the letters, all of which are past their window
+	for passed := false; !passed; { // wait for a history pass that begins after all letters have expired
 		select {
 		case p := <-s.passes:
-			looked = p.Name == reaper.PassHistory && p.StartedAt.After(past)
+			passed = p.Name == reaper.PassHistory && p.StartedAt.After(expiry)
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
-	return s.say(ctx, "receipts are purged after a second, but for the one that is kept; the letters' history stays, for their issue waits")
+	return s.report(ctx, "receipts are purged after a second, except the kept one; the letters' history stays while their issue waits")
 }
 
 // purgeLetters purges the dead letter that the issue waits for: the issue is finalized, and then its history goes too.
 func (s *shop) purgeLetters(ctx context.Context, root tree.ID) error {
-	if _, err := dlq.New(s.Store()).SetRetention(ctx, s.by, letters, soon); err != nil {
+	if _, err := dlq.New(s.Store()).SetRetention(ctx, s.by, letters, keepFor); err != nil {
 		return err
 	}
 	result, err := engine.Wait[string](ctx, s.Client, root)
 	if err != nil {
 		return err
 	}
-	if err := s.say(ctx, "the dead letter is purged, and the issue goes on: "+result); err != nil {
+	if err := s.report(ctx, "the dead letter is purged, and the issue completes: "+result); err != nil {
 		return err
 	}
 	if err := s.keepHistory(ctx, issues); err != nil {
@@ -150,20 +149,19 @@ func (s *shop) purgeLetters(ctx context.Context, root tree.ID) error {
 	if err := s.until(ctx, func(_, finished map[string]int) bool { return finished[letters]+finished[issues] == 0 }); err != nil {
 		return err
 	}
-	return s.say(ctx, "nothing of the issue is live or dead any more: its history is purged")
+	return s.report(ctx, "the issue has no live or dead jobs left, so its history is purged")
 }
 
 func (s *shop) keepHistory(ctx context.Context, queue string) error {
-	keep := soon
-	_, err := s.Store().SetHistoryRetention(ctx, queue, &keep, s.by)
+	_, err := s.Store().SetHistoryRetention(ctx, queue, new(keepFor), s.by)
 	return err
 }
 
-// until looks after each pass of the reaper.
-func (s *shop) until(ctx context.Context, there func(dead, finished map[string]int) bool) error {
+// until waits until done returns true, checking after each pass of the reaper.
+func (s *shop) until(ctx context.Context, done func(dead, finished map[string]int) bool) error {
 	for {
 		dead, finished, err := s.counts(ctx)
-		if err != nil || there(dead, finished) {
+		if err != nil || done(dead, finished) {
 			return err
 		}
 		select {

@@ -14,25 +14,25 @@ import (
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
-func TestWhatIsPurgedAndWhatIsKept(t *testing.T) {
+func TestRunPrintsWhatIsPurgedAndWhatIsKept(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	db := testdb.New(t)
 	var out strings.Builder
 	require.NoError(t, Run(t.Context(), db.Pool, db.Schema, &out))
-	require.Equal(t, `all is sent; without a retention dead letters are kept for ever
+	require.Equal(t, `all jobs have run; without a retention, dead letters are kept forever
   receipts   3 dead,  7 finished
   letters    1 dead,  9 finished
   issues     0 dead,  0 finished
-receipts are purged after a second, but for the one that is kept; the letters' history stays, for their issue waits
+receipts are purged after a second, except the kept one; the letters' history stays while their issue waits
   receipts   1 dead,  0 finished
   letters    1 dead,  9 finished
   issues     0 dead,  0 finished
-the dead letter is purged, and the issue goes on: 9 letters sent, 1 given up
+the dead letter is purged, and the issue completes: 9 letters sent, 1 given up
   receipts   1 dead,  0 finished
   letters    0 dead,  9 finished
   issues     0 dead,  1 finished
-nothing of the issue is live or dead any more: its history is purged
+the issue has no live or dead jobs left, so its history is purged
   receipts   1 dead,  0 finished
   letters    0 dead,  0 finished
   issues     0 dead,  0 finished

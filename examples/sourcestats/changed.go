@@ -11,9 +11,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Changed looks for why a completed tree and a walk disagree: it compares each file of the folder at path with the
-// result of its job, in the order of the tree, and says what is the matter with the first that is not as its job
-// saw it. The answer is empty if there is none. It reads every file again, and every job.
+// Changed explains why a completed tree and a walk disagree. It compares each file of the folder at path with the
+// result of its job, in tree order, and describes the first file that has changed. It returns "" if none has. It
+// rereads every file and every job.
 func Changed(ctx context.Context, st *store.Store, root tree.ID, path string) (string, error) {
 	path, err := absolute(path)
 	if err != nil {
@@ -34,15 +34,15 @@ func (c *comparer) folder(ctx context.Context, id tree.ID, path string) (string,
 	last := ""
 	var after tree.ID
 	for {
-		kids, next, err := c.store.Children(ctx, c.root, id, after, store.MaxPage)
+		children, next, err := c.store.Children(ctx, c.root, id, after, store.MaxPage)
 		if err != nil {
 			return "", err
 		}
-		for _, kid := range kids {
-			seen[kid.ChildKey], last = true, kid.ChildKey
-			said, err := c.child(ctx, kid, filepath.Join(path, kid.ChildKey))
-			if said != "" || err != nil {
-				return said, err
+		for _, child := range children {
+			seen[child.ChildKey], last = true, child.ChildKey
+			change, err := c.child(ctx, child, filepath.Join(path, child.ChildKey))
+			if change != "" || err != nil {
+				return change, err
 			}
 		}
 		if next == 0 {
@@ -52,11 +52,11 @@ func (c *comparer) folder(ctx context.Context, id tree.ID, path string) (string,
 	}
 }
 
-func (c *comparer) child(ctx context.Context, kid store.ChildRow, path string) (string, error) {
-	if kid.Kind == (FolderArgs{}).Kind() {
-		return c.folder(ctx, kid.ID, path)
+func (c *comparer) child(ctx context.Context, child store.ChildRow, path string) (string, error) {
+	if child.Kind == (FolderArgs{}).Kind() {
+		return c.folder(ctx, child.ID, path)
 	}
-	job, err := c.store.Job(ctx, kid.ID)
+	job, err := c.store.Job(ctx, child.ID)
 	if err != nil {
 		return "", err
 	}
@@ -77,8 +77,8 @@ func (c *comparer) child(ctx context.Context, kid store.ChildRow, path string) (
 	return "", nil
 }
 
-// added looks for entries of a folder that no job was made for. What comes behind the last child may have been left
-// out by a limit.
+// added finds entries of a folder that have no job. It ignores those after the last child, which a limit may have
+// excluded.
 func (c *comparer) added(path string, seen map[string]bool, last string) (string, error) {
 	full := filepath.Join(c.path, path)
 	entries, err := list(full)

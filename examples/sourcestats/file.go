@@ -8,7 +8,7 @@ import (
 	"os"
 )
 
-// FileStats is what there is to know about one file.
+// FileStats holds the measurements of one file.
 type FileStats struct {
 	Bytes        int64 `json:"bytes"`         // its size
 	Lines        int64 `json:"lines"`         // a last line without a line feed included
@@ -16,13 +16,13 @@ type FileStats struct {
 	Sum          Sum   `json:"sha256"`        // of the file's bytes
 }
 
-// pieceBytes is how much of a file is in memory at a time.
-const pieceBytes = 64 << 10
+// bufferBytes is how much of a file is in memory at a time.
+const bufferBytes = 64 << 10
 
 // Measure reads the file at path once, from beginning to end, in bounded memory. A file with a NUL in it is binary:
-// its line feeds are counted, comments it has none. Errors name the path.
+// its line feeds are counted, but it has no comments. Errors name the path.
 func Measure(path string) (FileStats, error) {
-	f, err := os.Open(path) //nolint:gosec // G304: reading files by their path is what it is for
+	f, err := os.Open(path) //nolint:gosec // G304: reading files by their path is its purpose
 	if err != nil {
 		return FileStats{}, err
 	}
@@ -37,12 +37,12 @@ func Measure(path string) (FileStats, error) {
 func measure(r io.Reader, s style) (FileStats, error) {
 	hash := sha256.New()
 	counter := lineCounter{style: s}
-	piece := make([]byte, pieceBytes)
+	buffer := make([]byte, bufferBytes)
 	var size int64
 	binary := false
 	for {
-		n, err := r.Read(piece)
-		text := piece[:n]
+		n, err := r.Read(buffer)
+		text := buffer[:n]
 		hash.Write(text) // never fails
 		binary = binary || bytes.IndexByte(text, 0) >= 0
 		if size == 0 {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// FolderStats is the roll-up of a folder with all that is below it.
+// FolderStats is the roll-up of a folder and everything below it.
 type FolderStats struct {
 	Files        int64        `json:"files"`             // regular files
 	Folders      int64        `json:"folders"`           // itself included

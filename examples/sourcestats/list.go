@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// list returns the files and folders in a folder, in the order of their names, without what does not count.
+// list returns the files and folders in a folder, sorted by name, without links and special files.
 func list(folder string) ([]fs.DirEntry, error) {
 	entries, err := os.ReadDir(folder) // sorted by name
 	if err != nil {
@@ -27,15 +27,15 @@ func list(folder string) ([]fs.DirEntry, error) {
 	return kept, nil
 }
 
-// absolute returns the absolute path of a root, and an error if it is no folder. Workers may run in another
-// folder than the program that inserts the jobs.
+// absolute returns the absolute path of a root, and an error if it is not a folder. Workers may run in a
+// different folder from the program that inserts the jobs.
 func absolute(root string) (string, error) {
-	info, err := os.Stat(root) // follows: a root that is a link is what the caller asked for
+	info, err := os.Stat(root) // follows a link, since the caller named this path
 	if err != nil {
 		return "", err
 	}
 	if !info.IsDir() {
-		return "", fmt.Errorf("%s is no folder", root)
+		return "", fmt.Errorf("%s is not a folder", root)
 	}
 	return filepath.Abs(root)
 }
@@ -43,7 +43,7 @@ func absolute(root string) (string, error) {
 // quota is how many files may still be taken; negative: any number.
 type quota int
 
-// newQuota reads a limit as callers give it, where zero means all.
+// newQuota converts a caller's limit, in which zero means all.
 func newQuota(files int) quota {
 	if files <= 0 {
 		return -1
@@ -54,7 +54,7 @@ func newQuota(files int) quota {
 // spent reports whether the walk ends here.
 func (q *quota) spent() bool { return *q == 0 }
 
-// take uses one up.
+// take consumes one file.
 func (q *quota) take() {
 	if *q > 0 {
 		*q--

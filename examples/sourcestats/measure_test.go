@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/examples/sourcestats"
 )
 
-// write makes a file of that name and content, and returns its path.
+// write creates a file, and returns its path.
 func write(t *testing.T, folder, name, content string) string {
 	t.Helper()
 	path := filepath.Join(folder, filepath.FromSlash(name))
@@ -35,7 +35,7 @@ func TestMeasureCountsLinesAndCommentLines(t *testing.T) {
 		"a carriage return alone ends none":               {"a.go", "// a\rb\r", 1, 1},
 		"a byte order mark is not code":                   {"a.go", "\xef\xbb\xbf// a\n", 1, 1},
 		"a comment may be indented":                       {"a.go", "\t // a\n", 1, 1},
-		"a comment behind code is none":                   {"a.go", "a := 1 // b\n", 1, 0},
+		"a comment after code does not count":             {"a.go", "a := 1 // b\n", 1, 0},
 		"a lone slash is code":                            {"a.go", "/\n/ /\n/", 3, 0},
 		"a block spans lines":                             {"a.go", "/* a\nb\n*/\nc\n", 4, 3},
 		"blank lines in a block do not count":             {"a.go", "/*\n\n \t\na\n*/\n", 5, 3},
@@ -43,7 +43,7 @@ func TestMeasureCountsLinesAndCommentLines(t *testing.T) {
 		"code after a block makes the line code":          {"a.go", "/* a */ b\n/* a\n*/ b\n", 3, 1},
 		"a slash does not close the block it opened":      {"a.go", "/*/\na\n*/\n", 3, 3},
 		"stars may pile up at the end of a block":         {"a.go", "/***\n***/\nb\n", 3, 2},
-		"a mark does not reach over a line's end":         {"a.go", "/*\n*\n/\n*/\nb\n", 5, 4},
+		"a delimiter does not span lines":                 {"a.go", "/*\n*\n/\n*/\nb\n", 5, 4},
 		"a glob in a string opens no block":               {"a.go", "a := \"b/*\"\nc\n", 2, 0},
 		"hash languages":                                  {"a.py", "#!/usr/bin/python\n# a\nb # c\n// d\n", 4, 2},
 		"names without an extension":                      {"Makefile", "# a\nall:\n", 2, 1},
@@ -66,7 +66,7 @@ func TestMeasureCountsLinesAndCommentLines(t *testing.T) {
 	}
 }
 
-func TestMeasureTakesLinesOfTenMegabytes(t *testing.T) {
+func TestMeasureHandlesLinesOfTenMegabytes(t *testing.T) {
 	t.Parallel()
 	long := bytes.Repeat([]byte("x"), 10<<20)
 	content := "// " + string(long) + "\n" + string(long) + "\n/*" + string(long) + "*/"

@@ -9,68 +9,71 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ErrAway is why a file cannot be read whose disk is away.
+// ErrAway is the error for a file whose disk is offline.
 var ErrAway = errors.New("the disk is away")
 
-// disk is where the files are, or not.
+// disk simulates a disk that can go offline.
 type disk struct {
-	folder string // that goes away, as in FolderArgs; "": none does
-	gone   atomic.Bool
+	folder  string // the affected folder, as in FolderArgs; "": none
+	offline atomic.Bool
 }
 
-// away takes the folder away; "" is none.
-func (d *disk) away(folder string) {
+// takeOffline makes the folder unreadable, unless it is "".
+func (d *disk) takeOffline(folder string) {
 	d.folder = folder
-	d.gone.Store(folder != "")
+	d.offline.Store(folder != "")
 }
 
-func (d *disk) back() { d.gone.Store(false) }
+func (d *disk) bringOnline() { d.offline.Store(false) }
 
-// lacks reports whether the file at path, as in FileArgs, cannot be read now.
-func (d *disk) lacks(path string) bool { return d.gone.Load() && strings.HasPrefix(path, d.folder+"/") }
+// unreadable reports whether the file at path, as in FileArgs, cannot be read now.
+func (d *disk) unreadable(path string) bool {
+	return d.offline.Load() && strings.HasPrefix(path, d.folder+"/")
+}
 
-// How many files are to be away: enough to see, and so few that nobody waits long.
+// The number of files in an outage: enough to be visible, and few enough to recover quickly.
 const (
-	leastAway   = 5
-	mostAway    = 2_000
-	mostOrphans = 20 // that the hasty folder leaves behind
+	minOffline = 5
+	maxOffline = 2_000
+	maxOrphans = 20 // left by the folder that does not wait
 )
 
-// outage chooses the folder that goes away, and answers "" if there is none that would do: of the folders
-// directly below the root, whose files are all in the later half, the one with the most files. Jobs run in
-// the order of the tree, so it is half-way through when its turn comes.
+// outage chooses the folder that goes offline, or returns "" if none is suitable. It is the largest top-level
+// folder whose files are all in the second half of the tree. Jobs run in tree order, so the outage begins
+// after half of the work is done.
 //
-// The smallest folder below it is made hasty: its finalizer does not wait for dead files ([tree.Proceed]),
-// so it adds up too little, and leaves orphans behind.
-func (p *planter) outage() string {
-	var top, hasty *planted
-	for _, f := range p.folders[1:] {
-		if strings.Contains(f.path, "/") || 2*f.before < p.counts.Files || f.files > mostAway || top != nil && f.files <= top.files {
+// The finalizer of the smallest folder below it does not wait for dead files ([tree.Proceed]), so its totals
+// are too low, and it leaves orphans.
+func (b *builder) outage() string {
+	var top, proceeding *folderNode
+	for _, f := range b.folders[1:] {
+		if strings.Contains(f.path, "/") || 2*f.before < b.counts.Files || f.files > maxOffline || top != nil && f.files <= top.files {
 			continue
 		}
-		if small := p.smallest(f); small != nil && f.files-small.files >= leastAway {
-			top, hasty = f, small
+		if small := b.smallest(f); small != nil && f.files-small.files >= minOffline {
+			top, proceeding = f, small
 		}
 	}
 	if top == nil {
 		return ""
 	}
-	root := p.folders[0].node
-	*hasty.node = *hasty.node.With(tree.OnDead(tree.Proceed)) // in its place below its parent
+	root := b.folders[0].node
+	*proceeding.node = *proceeding.node.With(tree.OnDead(tree.Proceed)) // in place, because its parent points to it
 	*root = *root.With(tree.Meta(metaOutage, top.path))
 	return top.path
 }
 
-// smallest returns the folder with the fewest files, 1 to mostOrphans, of those below a folder that have no
-// folders below them; nil: there is none.
-func (p *planter) smallest(top *planted) (small *planted) {
-	for _, f := range p.folders {
-		if f.leaf && f.files > 0 && f.files <= mostOrphans && strings.HasPrefix(f.path, top.path+"/") && (small == nil || f.files < small.files) {
+// smallest returns the folder with the fewest files, 1 to maxOrphans, among those below top that have no
+// subfolders, or nil if there is none.
+func (b *builder) smallest(top *folderNode) (small *folderNode) {
+	for _, f := range b.folders {
+		if f.leaf && f.files > 0 && f.files <= maxOrphans && strings.HasPrefix(f.path, top.path+"/") &&
+			(small == nil || f.files < small.files) {
 			small = f
 		}
 	}
 	return small
 }
 
-// DiedAway reports whether a dead job died of ErrAway.
+// DiedAway reports whether a job died with [ErrAway].
 func DiedAway(job *store.JobRow) bool { return strings.HasSuffix(job.Error, ErrAway.Error()) }

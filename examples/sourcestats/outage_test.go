@@ -9,11 +9,10 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/examples/sourcestats"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// halves makes a folder with two below it, each with six files and a folder of one.
+// halves creates two folders, each with six files and a subfolder with one file.
 func halves(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
@@ -26,7 +25,7 @@ func halves(t *testing.T) string {
 	return root
 }
 
-func TestAnOutageIsMendedAndTheTreeCountsAsThePlainWalkDoes(t *testing.T) {
+func TestTreeMatchesTheWalkAfterAnOutageIsRepaired(t *testing.T) {
 	t.Parallel()
 	client, root := newClient(t), halves(t)
 	want, err := sourcestats.Walk(root, 0)
@@ -34,9 +33,9 @@ func TestAnOutageIsMendedAndTheTreeCountsAsThePlainWalkDoes(t *testing.T) {
 	calls := 0
 	got, err := sourcestats.Run(t.Context(), client, sourcestats.RunConfig{
 		Root: root, Outage: true,
-		Mend: func(ctx context.Context, id tree.ID, away string) error {
+		Mend: func(ctx context.Context, id tree.ID, folder string) error {
 			calls++
-			require.Equal(t, "second", away)
+			require.Equal(t, "second", folder)
 			letters := dlq.New(client.Store())
 			dead, _, err := letters.List(ctx, dlq.Filter{RootID: id, Text: sourcestats.ErrAway.Error()}, dlq.Page{})
 			require.NoError(t, err)
@@ -48,7 +47,7 @@ func TestAnOutageIsMendedAndTheTreeCountsAsThePlainWalkDoes(t *testing.T) {
 				require.NoError(t, err)
 				require.True(t, sourcestats.DiedAway(job))
 			}
-			retried, err := letters.Retry(ctx, store.By{Actor: "test"}, dlq.Options{Reopen: true}, ids...)
+			retried, err := letters.Retry(ctx, dlq.By{Actor: "test"}, dlq.Options{Reopen: true}, ids...)
 			require.NoError(t, err)
 			require.Equal(t, 7, retried.Jobs)
 			require.Equal(t, 1, retried.Reopened)
@@ -63,19 +62,19 @@ func TestAnOutageIsMendedAndTheTreeCountsAsThePlainWalkDoes(t *testing.T) {
 func TestATreeThatIsTooSmallHasNoOutage(t *testing.T) {
 	t.Parallel()
 	client, root := newClient(t), halves(t)
-	for _, files := range []int{1, 7, 12} { // of the second folder five files at the most, and not its folder
+	for _, files := range []int{1, 7, 12} { // at most five files of the second folder, and not its subfolder
 		want, err := sourcestats.Walk(root, files)
 		require.NoError(t, err)
 		got, err := sourcestats.Run(t.Context(), client, sourcestats.RunConfig{
 			Root: root, Files: files, Outage: true,
-			Mend: func(context.Context, tree.ID, string) error { t.Error("nothing was to die"); return nil },
+			Mend: func(context.Context, tree.ID, string) error { t.Error("no job should die"); return nil },
 		})
 		require.NoError(t, err)
 		require.NoError(t, sourcestats.Verify(got.FolderStats, want))
 	}
 }
 
-func TestWhatIsNotMendedEndsTheRun(t *testing.T) {
+func TestJobsThatAreNotRestoredEndTheRun(t *testing.T) {
 	t.Parallel()
 	client, root := newClient(t), halves(t)
 	_, err := sourcestats.Run(t.Context(), client, sourcestats.RunConfig{

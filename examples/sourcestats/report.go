@@ -9,10 +9,10 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 )
 
-// Report is what is said about a folder in the end. Its JSON is the same with numbers.
+// Report is the final result for a folder. It can be written as text or as JSON.
 type Report struct {
 	Root  string `json:"root"`            // the folder that was counted
-	Limit int    `json:"limit,omitempty"` // only its first so many files; 0: all
+	Limit int    `json:"limit,omitempty"` // the maximum number of files counted; 0: all
 	FolderStats
 }
 
@@ -44,7 +44,7 @@ func (r Report) Text(w io.Writer) error {
 // pathWidth keeps the table of folders within a terminal of 80 columns.
 const pathWidth = 33
 
-// shorten leaves out the middle of a long path: its beginning says where it is, its end what.
+// shorten leaves out the middle of a long path: both ends are more informative.
 func shorten(path string) string {
 	runes := []rune(path)
 	if len(runes) <= pathWidth {
@@ -53,11 +53,11 @@ func shorten(path string) string {
 	return string(runes[:pathWidth/3]) + "…" + string(runes[len(runes)-(pathWidth-pathWidth/3-1):])
 }
 
-// newTable returns a table whose first column is words and whose others are numbers.
+// newTable returns a table whose first column is text and whose other columns are numbers.
 func newTable() table.Writer {
 	t := table.NewWriter()
 	t.SetStyle(table.StyleLight)
-	t.Style().Format.Header = text.FormatDefault // as written: shouting helps nobody
+	t.Style().Format.Header = text.FormatDefault // not in upper case
 	var columns []table.ColumnConfig
 	for n := 2; n <= 5; n++ {
 		columns = append(columns, table.ColumnConfig{Number: n, Align: text.AlignRight, AlignHeader: text.AlignRight})

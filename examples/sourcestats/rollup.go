@@ -19,7 +19,7 @@ func NewRollup(path string) *Rollup {
 	return &Rollup{own: FolderSize{Path: path}, total: FolderStats{Folders: 1}, hash: sha256.New()}
 }
 
-// AddFile adds a file of the folder. Children, files and folders alike, are to come in the order of their
+// AddFile adds a file of the folder. Children, files and folders alike, must be added in the order of their
 // names: the sum depends on it.
 func (r *Rollup) AddFile(name string, s FileStats) {
 	r.own.Files++
@@ -33,7 +33,7 @@ func (r *Rollup) AddFile(name string, s FileStats) {
 	r.child("file", name, s.Sum)
 }
 
-// AddFolder adds a folder of the folder, in the order of names as for AddFile.
+// AddFolder adds a subfolder, in the order of names as for AddFile.
 func (r *Rollup) AddFolder(name string, s FolderStats) {
 	r.total.Files += s.Files
 	r.total.Folders += s.Folders
@@ -48,7 +48,7 @@ func (r *Rollup) AddFolder(name string, s FolderStats) {
 // AddMissing counts n children that ended without a result.
 func (r *Rollup) AddMissing(n int) { r.total.Missing += int64(n) }
 
-// child quotes the name, since a name may hold whatever could stand between two children.
+// child adds a child to the checksum. It quotes the name, which may contain any separator.
 func (r *Rollup) child(what, name string, sum Sum) {
 	fmt.Fprintf(r.hash, "%s %q %s\n", what, name, sum) // a hash never fails to write
 }

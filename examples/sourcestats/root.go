@@ -12,9 +12,9 @@ import (
 )
 
 // DefaultRoot returns the folder of the Go toolchain's own source. It fails where there is no toolchain, or
-// one that was installed without its source; then a folder has to be named.
+// one that was installed without its source; the caller must then name a folder.
 func DefaultRoot(ctx context.Context) (string, error) {
-	// Left by the build of this program: of no meaning if it was built elsewhere, hence the look at the folder.
+	// GOROOT is recorded at build time and may not exist on this machine, so sourceIn checks it.
 	if source := sourceIn(runtime.GOROOT()); source != "" { //nolint:staticcheck // see above
 		return source, nil
 	}
@@ -29,10 +29,10 @@ func DefaultRoot(ctx context.Context) (string, error) {
 	if source := sourceIn(goroot); source != "" {
 		return source, nil
 	}
-	return "", errors.New("the Go toolchain in " + goroot + " came without its source")
+	return "", errors.New("the Go toolchain in " + goroot + " has no source code")
 }
 
-// sourceIn returns the folder of source code in a toolchain, or nothing if it has none.
+// sourceIn returns the folder of source code in a toolchain, or "" if it has none.
 func sourceIn(goroot string) string {
 	if goroot == "" {
 		return ""

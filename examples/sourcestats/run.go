@@ -13,58 +13,58 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// RunConfig says what to count and who wants to know.
+// RunConfig configures a run.
 type RunConfig struct {
 	Root  string // the folder to count
-	Files int    // the first so many files; 0: all
+	Files int    // the maximum number of files to count; 0: all
 	Queue string // of the jobs and the worker; "": tree.DefaultQueue
-	// Inserted is told the root's id once the tree is inserted; nil: nobody is told.
+	// Inserted, if not nil, is called with the root's id after the tree is inserted.
 	Inserted func(id tree.ID, counts Counts)
-	// Progress is told several times a second how many jobs have completed; nil: nobody is told.
+	// Progress, if not nil, is called several times a second with the number of completed jobs.
 	Progress func(completed int64)
-	// Outage has the disk of one top folder away, in the later half of the tree, until nothing else is left to do: the jobs
-	// of its files die, and the finalizers above them wait. A tree that is too small for that has none. It needs Mend.
+	// Outage takes one top-level folder in the second half of the tree offline until no other work is left. The jobs
+	// of its files die, and the finalizers above them wait. It has no effect on a tree that is too small. It needs Mend.
 	Outage bool
-	// Mend is called at most once, when jobs are dead and all that lives waits: to bring those back that
-	// died of ErrAway. The disk that was away, that of the folder away, is back by then. nil: a job that
-	// dies ends the run.
-	Mend func(ctx context.Context, root tree.ID, away string) error
+	// Mend is the repair callback: it should restore the jobs that died with ErrAway. It is called at most once, when
+	// jobs are dead and all live ones are waiting. The folder that was offline is readable again by then. If Mend is
+	// nil, a dead job ends the run.
+	Mend func(ctx context.Context, root tree.ID, folder string) error
 }
 
 const (
-	// lookEvery is how often Run looks at the tree.
-	lookEvery = 200 * time.Millisecond
-	// grace is what the jobs that run get when Run is interrupted: a file takes milliseconds.
+	// pollInterval is how often Run polls the tree.
+	pollInterval = 200 * time.Millisecond
+	// grace is how long running jobs may continue when Run is interrupted. A file takes milliseconds.
 	grace = 2 * time.Second
-	// lease is short, so that nobody waits long for the jobs of a run that was killed.
+	// lease is short, so that the jobs of a killed run are rescued soon.
 	lease = 10 * time.Second
 )
 
 // Run starts a worker, inserts the tree of a folder, waits until the root completes, and returns the root's
-// result. It fails if a job dies that Mend does not bring back, with a [*DeadError], since the root would
-// then wait for a person, or when ctx ends; what was inserted stays, and [Resume] goes on with it.
+// result. It fails if a job dies that Mend does not restore, with a [*DeadError], since the root would
+// then wait for an operator. It also fails when ctx ends. The tree remains, and [Resume] can continue it.
 func Run(ctx context.Context, client *engine.Client, config RunConfig) (Report, error) {
 	queue := cmp.Or(config.Queue, tree.DefaultQueue)
-	p, err := plant(config.Root, config.Files, tree.Queue(queue))
+	b, err := build(config.Root, config.Files, tree.Queue(queue))
 	if err != nil {
 		return Report{}, err
 	}
 	var d disk
 	if config.Outage {
-		d.away(p.outage())
+		d.takeOffline(b.outage())
 	}
 	return work(ctx, client, config, queue, &d, func() (tree.ID, error) {
-		receipt, err := client.Insert(ctx, p.folders[0].node)
+		receipt, err := client.Insert(ctx, b.folders[0].node)
 		if err == nil && config.Inserted != nil {
-			config.Inserted(receipt.ID, p.counts)
+			config.Inserted(receipt.ID, b.counts)
 		}
 		return receipt.ID, err
 	})
 }
 
-// Resume goes on with a tree whose Run was interrupted or killed, in the tree's queue, and returns the
-// root's result as Run does. Of config it heeds Progress and Mend alone: a disk that was away is back. Jobs
-// that a killed worker had come back when its lease is over and a reaper has seen it.
+// Resume continues a tree whose Run was interrupted or killed, in the tree's queue, and returns the
+// root's result as Run does. It uses only Progress and Mend of config, and any outage is over. The
+// jobs of a killed worker run again once its lease has expired and a reaper has rescued them.
 func Resume(ctx context.Context, client *engine.Client, root tree.ID, config RunConfig) (Report, error) {
 	job, err := client.Store().Job(ctx, root)
 	if err != nil {
@@ -77,7 +77,7 @@ func Resume(ctx context.Context, client *engine.Client, root tree.ID, config Run
 	return work(ctx, client, config, job.Queue, &d, func() (tree.ID, error) { return root, nil })
 }
 
-// work serves the queue until the tree that begin makes has completed.
+// work serves the queue until the tree that begin returns has completed.
 func work(
 	ctx context.Context, client *engine.Client, config RunConfig, queue string, d *disk, begin func() (tree.ID, error),
 ) (report Report, err error) {
@@ -110,11 +110,11 @@ func work(
 	return report, nil
 }
 
-// DeadError says that jobs of the tree died, and why the first of them did.
+// DeadError reports that jobs of the tree died, and why the first of them did.
 type DeadError struct {
-	Jobs   int64   // dead ones, so far
-	First  tree.ID // of them
-	Reason string  // what First died of; it names the file
+	Jobs   int64   // the number of dead jobs so far
+	First  tree.ID // the first of them
+	Reason string  // the error of First, which names the file
 	Root   tree.ID
 }
 
@@ -126,11 +126,11 @@ func (e *DeadError) Error() string {
 	return text + fmt.Sprintf(" (coppice tree show %d)", e.Root)
 }
 
-// await looks at the tree until its root has completed and nothing of it is dead.
+// await polls the tree until its root has completed and none of its jobs is dead.
 func (config *RunConfig) await(ctx context.Context, st *store.Store, root tree.ID, d *disk) (*store.JobRow, error) {
-	look := time.NewTicker(lookEvery)
-	defer look.Stop()
-	for mended := false; ; {
+	poll := time.NewTicker(pollInterval)
+	defer poll.Stop()
+	for repaired := false; ; {
 		counts, err := st.TreeCounts(ctx, root)
 		if err != nil {
 			return nil, err
@@ -140,11 +140,11 @@ func (config *RunConfig) await(ctx context.Context, st *store.Store, root tree.I
 		}
 		dead := counts.States[tree.Dead] > 0
 		switch {
-		case dead && (config.Mend == nil || mended):
-			return nil, died(ctx, st, root)
+		case dead && (config.Mend == nil || repaired):
+			return nil, deadError(ctx, st, root)
 		case dead && counts.States[tree.Ready]+counts.States[tree.Running]+counts.States[tree.Scheduled] == 0:
-			d.back()
-			mended = true
+			d.bringOnline()
+			repaired = true
 			if err := config.Mend(ctx, root, d.folder); err != nil {
 				return nil, err
 			}
@@ -163,13 +163,13 @@ func (config *RunConfig) await(ctx context.Context, st *store.Store, root tree.I
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-look.C:
+		case <-poll.C:
 		}
 	}
 }
 
-// died returns the error about a tree with dead jobs.
-func died(ctx context.Context, st *store.Store, root tree.ID) error {
+// deadError returns the error for a tree with dead jobs.
+func deadError(ctx context.Context, st *store.Store, root tree.ID) error {
 	tally, err := st.TreeTally(ctx, root)
 	if err != nil {
 		return err

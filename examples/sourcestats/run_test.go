@@ -30,7 +30,7 @@ func newClient(t *testing.T) *engine.Client {
 	return client
 }
 
-func TestATreeOfJobsCountsAsThePlainWalkDoes(t *testing.T) {
+func TestTreeOfJobsMatchesThePlainWalk(t *testing.T) {
 	t.Parallel()
 	client, root := newClient(t), sample(t)
 	for _, files := range []int{0, 3} {
@@ -51,7 +51,7 @@ func TestATreeOfJobsCountsAsThePlainWalkDoes(t *testing.T) {
 	}
 }
 
-func TestAFileThatIsGoneStopsTheRun(t *testing.T) {
+func TestMissingFileStopsTheRun(t *testing.T) {
 	t.Parallel()
 	client, root := newClient(t), sample(t)
 	node, _, err := sourcestats.Tree(root, 0)

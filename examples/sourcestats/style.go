@@ -7,14 +7,14 @@ import (
 
 // style is how comments are written in a language.
 //
-// No mark is the beginning of another.
+// No delimiter is a prefix of another.
 type style struct {
-	line        []string // marks of comments that end with their line
-	open, close string   // marks of comments that span lines; empty: there are none
+	line        []string // delimiters of comments that end with their line
+	open, close string   // delimiters of comments that span lines; empty: there are none
 }
 
-// styleOf tells the style by a file's name. The zero style, that of a language without comments, is also
-// the answer for names that are not known.
+// styleOf returns the style for a file's name. For an unknown name it returns the zero style, which has
+// no comments.
 func styleOf(name string) style {
 	slashes := style{line: []string{"//"}, open: "/*", close: "*/"}
 	hashes := style{line: []string{"#"}}
@@ -39,7 +39,7 @@ func styleOf(name string) style {
 	case "sql":
 		return style{line: []string{"--"}, open: "/*", close: "*/"}
 	case "lua":
-		return style{line: []string{"--"}} // its "--[[" is a line's comment here
+		return style{line: []string{"--"}} // its "--[[" is a line comment here
 	case "hs", "elm":
 		return style{line: []string{"--"}, open: "{-", close: "-}"}
 	case "html", "htm", "xml", "svg", "md":
@@ -48,30 +48,30 @@ func styleOf(name string) style {
 	return style{}
 }
 
-// mark is what the first bytes of a line turn out to be.
-type mark int
+// delimiter classifies the first bytes of a line.
+type delimiter int
 
 const (
-	noMark   mark = iota // code
-	partMark             // more bytes will tell
-	lineMark             // a comment up to the line's end
-	openMark             // a comment up to its closing mark
+	noDelimiter   delimiter = iota // code
+	partialMatch                   // undecided until more bytes arrive
+	lineDelimiter                  // a comment up to the line's end
+	openDelimiter                  // a comment up to its closing delimiter
 )
 
-// read looks at the first bytes of a line, or what follows a comment that ended in it.
-func (s style) read(head string) mark {
+// read classifies the first bytes of a line, or what follows a comment that ended in it.
+func (s style) read(head string) delimiter {
 	if s.open != "" && head == s.open {
-		return openMark
+		return openDelimiter
 	}
 	part := strings.HasPrefix(s.open, head)
 	for _, m := range s.line {
 		if head == m {
-			return lineMark
+			return lineDelimiter
 		}
 		part = part || strings.HasPrefix(m, head)
 	}
 	if part {
-		return partMark
+		return partialMatch
 	}
-	return noMark
+	return noDelimiter
 }

@@ -29,39 +29,39 @@ type FolderArgs struct {
 // Kind names the finalizers of folders.
 func (FolderArgs) Kind() string { return "sourcestats.folder" }
 
-// Counts says how large a tree is.
+// Counts is the size of a tree.
 type Counts struct {
 	Files   int // leaves
 	Folders int // finalizers, the root included
 }
 
-// Tree describes the folder at root as a tree of jobs, limited to so many files as in [Walk]. Children stand in
-// the order of their names and have their name as their key, which is how a finalizer knows them. The options are
-// those of every job.
+// Tree describes the folder at root as a tree of jobs, with files as the limit, as in [Walk]. Children are
+// sorted by name and have their name as their key, by which a finalizer identifies them. The options apply to
+// every job.
 func Tree(root string, files int, options ...tree.Option) (*tree.Node, Counts, error) {
-	p, err := plant(root, files, options...)
+	b, err := build(root, files, options...)
 	if err != nil {
 		return nil, Counts{}, err
 	}
-	return p.folders[0].node, p.counts, nil
+	return b.folders[0].node, b.counts, nil
 }
 
-// plant makes the nodes.
-func plant(root string, files int, options ...tree.Option) (*planter, error) {
+// build creates the nodes.
+func build(root string, files int, options ...tree.Option) (*builder, error) {
 	root, err := absolute(root)
 	if err != nil {
 		return nil, err
 	}
-	p := &planter{root: root, left: newQuota(files), options: options}
-	_, err = p.folder(".", tree.Meta(metaPath, root), tree.Meta(metaFiles, strconv.Itoa(max(files, 0))))
-	return p, err
+	b := &builder{root: root, left: newQuota(files), options: options}
+	_, err = b.folder(".", tree.Meta(metaPath, root), tree.Meta(metaFiles, strconv.Itoa(max(files, 0))))
+	return b, err
 }
 
-// What a root's metadata says of where the tree came from, for [Resume].
+// Metadata keys of a root, which record the tree's origin for [Resume].
 const (
 	metaPath   = "path"
 	metaFiles  = "files"
-	metaOutage = "outage" // the folder whose disk was away; none: there was no outage
+	metaOutage = "outage" // the folder that was offline; absent without an outage
 )
 
 // Origin returns the folder and the limit on files (0: none) of the tree with the given root. It fails for a job that
@@ -71,11 +71,11 @@ func Origin(root *store.JobRow) (path string, files int, err error) {
 	return path, files, err
 }
 
-// origin returns the folder and the limit that a tree was made with, and the folder whose disk was away. It
+// origin returns the folder and the limit that a tree was made with, and the folder that was offline. It
 // fails for a job that [Tree] did not make.
-func origin(root *store.JobRow) (path string, files int, away string, err error) {
+func origin(root *store.JobRow) (path string, files int, offline string, err error) {
 	var meta map[string]string
-	_ = json.Unmarshal(root.Meta, &meta) // other people's jobs may have anything there
+	_ = json.Unmarshal(root.Meta, &meta) // other jobs may have any metadata
 	files, err = strconv.Atoi(meta[metaFiles])
 	if root.Kind != (FolderArgs{}).Kind() || root.ParentID != 0 || meta[metaPath] == "" || err != nil {
 		return "", 0, "", fmt.Errorf("job %d is not the root of a tree that counts a folder", root.ID)
@@ -83,16 +83,16 @@ func origin(root *store.JobRow) (path string, files int, away string, err error)
 	return meta[metaPath], files, meta[metaOutage], nil
 }
 
-type planter struct {
+type builder struct {
 	root    string
 	left    quota
 	options []tree.Option
 	counts  Counts
-	folders []*planted // each before those below it
+	folders []*folderNode // each before those below it
 }
 
-// planted is a folder of the tree.
-type planted struct {
+// folderNode is a folder of the tree.
+type folderNode struct {
 	path   string // as in FolderArgs
 	node   *tree.Node
 	before int  // files of the tree that come before its own
@@ -100,37 +100,37 @@ type planted struct {
 	leaf   bool // no folders are below it
 }
 
-func (p *planter) folder(path string, own ...tree.Option) (*tree.Node, error) {
-	entries, err := list(filepath.Join(p.root, path))
+func (b *builder) folder(path string, own ...tree.Option) (*tree.Node, error) {
+	entries, err := list(filepath.Join(b.root, path))
 	if err != nil {
 		return nil, err
 	}
-	p.counts.Folders++
+	b.counts.Folders++
 	// An Add of nothing makes an empty folder a finalizer too.
-	node := tree.New(FolderArgs{Path: filepath.ToSlash(path)}, p.with(own...)...).Add()
-	here := &planted{path: filepath.ToSlash(path), node: node, before: p.counts.Files, leaf: true}
-	p.folders = append(p.folders, here)
+	node := tree.New(FolderArgs{Path: filepath.ToSlash(path)}, b.with(own...)...).Add()
+	here := &folderNode{path: filepath.ToSlash(path), node: node, before: b.counts.Files, leaf: true}
+	b.folders = append(b.folders, here)
 	for _, e := range entries {
-		if p.left.spent() {
+		if b.left.spent() {
 			break
 		}
 		below, key := filepath.Join(path, e.Name()), tree.Key(e.Name())
 		if e.IsDir() {
 			here.leaf = false
-			child, err := p.folder(below, key)
+			child, err := b.folder(below, key)
 			if err != nil {
 				return nil, err
 			}
 			node.Add(child)
 			continue
 		}
-		p.left.take()
-		p.counts.Files++
-		node.Add(tree.New(FileArgs{Root: p.root, Path: filepath.ToSlash(below)}, p.with(key)...))
+		b.left.take()
+		b.counts.Files++
+		node.Add(tree.New(FileArgs{Root: b.root, Path: filepath.ToSlash(below)}, b.with(key)...))
 	}
-	here.files = p.counts.Files - here.before
+	here.files = b.counts.Files - here.before
 	return node, nil
 }
 
-// with adds a job's own options to everybody's.
-func (p *planter) with(own ...tree.Option) []tree.Option { return slices.Concat(p.options, own) }
+// with adds a job's own options to the common ones.
+func (b *builder) with(own ...tree.Option) []tree.Option { return slices.Concat(b.options, own) }

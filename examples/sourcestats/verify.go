@@ -6,7 +6,7 @@ import (
 )
 
 // Verify returns nil if two roll-ups of the same files are equal, and otherwise an error that names the first
-// difference, the plainest first: a different number of files explains a different sum, not the other way round.
+// difference, the simplest first: a different number of files explains a different sum, not the other way round.
 func Verify(got, want FolderStats) error {
 	for _, n := range []struct {
 		name      string

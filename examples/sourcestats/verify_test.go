@@ -14,7 +14,7 @@ func TestVerifyNamesEachKindOfDifference(t *testing.T) {
 	want, err := sourcestats.Walk(root, 0)
 	require.NoError(t, err)
 	require.NoError(t, sourcestats.Verify(want, want))
-	for says, change := range map[string]func(*sourcestats.FolderStats){
+	for message, change := range map[string]func(*sourcestats.FolderStats){
 		"missing jobs differ: 1, want 0":          func(s *sourcestats.FolderStats) { s.Missing++ },
 		"files differ: 6, want 5":                 func(s *sourcestats.FolderStats) { s.Files++ },
 		"folders differ: 4, want 5":               func(s *sourcestats.FolderStats) { s.Folders-- },
@@ -28,19 +28,19 @@ func TestVerifyNamesEachKindOfDifference(t *testing.T) {
 		got, err := sourcestats.Walk(root, 0)
 		require.NoError(t, err)
 		change(&got)
-		require.ErrorContains(t, sourcestats.Verify(got, want), says)
+		require.ErrorContains(t, sourcestats.Verify(got, want), message)
 	}
 }
 
 func TestRollupNoticesTheOrderOfChildren(t *testing.T) {
 	t.Parallel()
 	a, b := sourcestats.FileStats{Bytes: 1, Lines: 1}, sourcestats.FileStats{Bytes: 2, Lines: 1}
-	inOrder, turned := sourcestats.NewRollup("."), sourcestats.NewRollup(".")
+	inOrder, reversed := sourcestats.NewRollup("."), sourcestats.NewRollup(".")
 	inOrder.AddFile("a", a)
 	inOrder.AddFile("b", b)
-	turned.AddFile("b", b)
-	turned.AddFile("a", a)
-	require.ErrorContains(t, sourcestats.Verify(turned.Stats(), inOrder.Stats()), "another order")
+	reversed.AddFile("b", b)
+	reversed.AddFile("a", a)
+	require.ErrorContains(t, sourcestats.Verify(reversed.Stats(), inOrder.Stats()), "another order")
 }
 
 func TestRollupCarriesMissingJobsUpAndBoundsTheLargest(t *testing.T) {

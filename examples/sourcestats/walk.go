@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Walk measures the folder at root by plain recursion, in this goroutine. With a positive files it ends with
-// so many files; folders that come after the last do not count.
+// Walk measures the folder at root by plain recursion, in this goroutine. If files is positive, it stops
+// after that many files, and later folders are not counted.
 //
-// It is the yardstick for the tree of jobs, so it adds up in its own way and not with a [Rollup]: totals are
+// It is the reference for the tree of jobs, so it adds up independently and not with a [Rollup]: totals are
 // taken from one list of all the folders, which is sorted once.
 func Walk(root string, files int) (FolderStats, error) {
 	root, err := absolute(root)

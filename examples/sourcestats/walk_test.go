@@ -57,7 +57,7 @@ func TestWalkFollowsNoLinksButItsRoot(t *testing.T) {
 	require.NoError(t, sourcestats.Verify(got, want))
 }
 
-func TestWalkEndsWithTheLimitedFile(t *testing.T) {
+func TestWalkStopsAtTheFileLimit(t *testing.T) {
 	t.Parallel()
 	root := sample(t)
 	for files, folders := range map[int]int64{1: 1, 2: 4, 3: 4, 4: 4, 5: 4, 6: 5} {
@@ -73,7 +73,7 @@ func TestWalkNamesWhatItCannotRead(t *testing.T) {
 	root := sample(t)
 	file := filepath.Join(root, "a.go")
 	_, err := sourcestats.Walk(file, 0)
-	require.EqualError(t, err, file+" is no folder")
+	require.EqualError(t, err, file+" is not a folder")
 
 	gone := filepath.Join(root, "gone")
 	_, err = sourcestats.Walk(gone, 0)

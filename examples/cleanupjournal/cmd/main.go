@@ -1,5 +1,5 @@
-// Command cmd makes albums of the folders of some source code, removes every other one, lets a worker clean
-// up, and says what is left. It works in a folder of its own that it removes at the end.
+// Command cmd creates albums from the folders of some source code, removes every other one, lets a worker
+// clean up, and prints what is left. It works in a temporary folder, which it removes at the end.
 //
 //	go run ./examples/cleanupjournal/cmd              # albums of generated files, on a private PostgreSQL
 //	go run ./examples/cleanupjournal/cmd ~/src/project
@@ -27,8 +27,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// most bounds the albums that are made.
-const most = 40
+// maxAlbums limits the albums created.
+const maxAlbums = 40
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -109,7 +109,7 @@ func run(ctx context.Context, from string) (err error) {
 			jobs = append(jobs, id)
 		}
 	}
-	// The first of the removed comes back before its cleanup runs: that one must be skipped.
+	// Recreate the first removed album before its cleanup runs, so that the cleanup is skipped.
 	if err := library.Add(ctx, albums[0], map[string][]byte{"cover.txt": []byte("again")}); err != nil {
 		return err
 	}
@@ -119,11 +119,11 @@ func run(ctx context.Context, from string) (err error) {
 	removed, skipped := 0, 0
 	for _, id := range jobs {
 		n, err := engine.Wait[int](ctx, client, id)
-		var overtaken *engine.SkippedError
+		var obsolete *engine.SkippedError
 		switch {
-		case errors.As(err, &overtaken):
+		case errors.As(err, &obsolete):
 			skipped++
-			fmt.Printf("job %d skipped: %s\n", id, overtaken.Why)
+			fmt.Printf("job %d skipped: %s\n", id, obsolete.Why)
 		case err != nil:
 			return errors.Join(err, worker.Stop(context.WithoutCancel(ctx)))
 		}
@@ -142,14 +142,14 @@ func run(ctx context.Context, from string) (err error) {
 	return err
 }
 
-// fill makes an album of each folder directly below from, of the files directly in it.
+// fill creates an album from the files directly in each subfolder of from.
 func fill(ctx context.Context, library *cleanupjournal.Library, from string) (albums []string, err error) {
 	folders, err := os.ReadDir(from)
 	if err != nil {
 		return nil, err
 	}
 	for _, folder := range folders {
-		if !folder.IsDir() || strings.HasPrefix(folder.Name(), ".") || len(albums) == most {
+		if !folder.IsDir() || strings.HasPrefix(folder.Name(), ".") || len(albums) == maxAlbums {
 			continue
 		}
 		entries, err := os.ReadDir(filepath.Join(from, folder.Name()))

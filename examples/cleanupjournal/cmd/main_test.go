@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { testdb.Main(m) }
 
-func TestTheProgramLeavesATableOfTheUsersAlone(t *testing.T) { //nolint:paralleltest // the environment is the process's
+func TestProgramDoesNotTouchTheUsersTables(t *testing.T) { //nolint:paralleltest // the environment is the process's
 	db := testdb.New(t)
 	_, err := db.Pool.Exec(t.Context(), `CREATE TABLE albums (name text PRIMARY KEY); INSERT INTO albums VALUES ('mine')`)
 	require.NoError(t, err)

@@ -1,7 +1,7 @@
-// Command cmd sends mailings, has the mail server go down and come back, and does what one does then, step
-// by step. It takes some five seconds.
+// Command cmd sends mailings, simulates an outage of the mail server, and recovers from it step by step.
+// It takes about five seconds.
 //
-//	go run ./examples/outage/cmd # on a private PostgreSQL, or on COPPICE_DATABASE_URL, in a schema of its own
+//	go run ./examples/outage/cmd # on a private PostgreSQL, or on COPPICE_DATABASE_URL, in a temporary schema
 package main
 
 import (
@@ -47,12 +47,12 @@ func run(ctx context.Context, out io.Writer) (err error) {
 		return err
 	}
 	defer pool.Close()
-	if _, err := pool.Exec(ctx, `DROP SCHEMA IF EXISTS `+schema+` CASCADE`); err != nil { // of a run that was killed
+	if _, err := pool.Exec(ctx, `DROP SCHEMA IF EXISTS `+schema+` CASCADE`); err != nil { // left by a run that was killed
 		return err
 	}
 	defer func() {
-		_, dropped := pool.Exec(context.WithoutCancel(ctx), `DROP SCHEMA IF EXISTS `+schema+` CASCADE`)
-		err = errors.Join(err, dropped)
+		_, dropErr := pool.Exec(context.WithoutCancel(ctx), `DROP SCHEMA IF EXISTS `+schema+` CASCADE`)
+		err = errors.Join(err, dropErr)
 	}()
 	m, err := migrations.ForPool(pool, schema)
 	if err != nil {

@@ -1,7 +1,7 @@
-// Command cmd sends letters, sets how long dead letters and finished jobs are kept, runs a reaper, and says
-// what it purged and what it kept. It takes some ten seconds.
+// Command cmd sends letters, sets how long dead letters and finished jobs are kept, runs a reaper, and prints
+// what it purged and what it kept. It takes about ten seconds.
 //
-//	go run ./examples/retention/cmd # on a private PostgreSQL, or on COPPICE_DATABASE_URL, in a schema of its own
+//	go run ./examples/retention/cmd # on a private PostgreSQL, or on COPPICE_DATABASE_URL, in a temporary schema
 package main
 
 import (
@@ -47,12 +47,12 @@ func run(ctx context.Context, out io.Writer) (err error) {
 		return err
 	}
 	defer pool.Close()
-	if _, err := pool.Exec(ctx, `DROP SCHEMA IF EXISTS `+schema+` CASCADE`); err != nil { // of a run that was killed
+	if _, err := pool.Exec(ctx, `DROP SCHEMA IF EXISTS `+schema+` CASCADE`); err != nil { // left by a run that was killed
 		return err
 	}
 	defer func() {
-		_, dropped := pool.Exec(context.WithoutCancel(ctx), `DROP SCHEMA IF EXISTS `+schema+` CASCADE`)
-		err = errors.Join(err, dropped)
+		_, dropErr := pool.Exec(context.WithoutCancel(ctx), `DROP SCHEMA IF EXISTS `+schema+` CASCADE`)
+		err = errors.Join(err, dropErr)
 	}()
 	m, err := migrations.ForPool(pool, schema)
 	if err != nil {

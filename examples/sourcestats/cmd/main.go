@@ -87,7 +87,7 @@ func run(ctx context.Context, root string, files int, asJSON bool) (err error) {
 	return nil
 }
 
-// count runs the tree of jobs in a schema that is made if it is not there.
+// count runs the tree of jobs in the schema, which it migrates first.
 func count(ctx context.Context, pool *pgxpool.Pool, root string, files int) (sourcestats.Report, error) {
 	schema := cmp.Or(os.Getenv("COPPICE_SCHEMA"), migrations.DefaultSchema)
 	m, err := migrations.ForPool(pool, schema)
