@@ -96,7 +96,8 @@ func TestOperationsWorkInARenamedSchema(t *testing.T) {
 	execAt(t, db.Admin, `ALTER SCHEMA coppice RENAME TO `+schema)
 	useEveryTable(t, db.Pool, name)
 
-	execAt(t, db.URL, `INSERT INTO `+schema+`.dead_jobs (id, root_id, state, queue, kind, args, reason) VALUES (1, 1, 'dead', 'a', 'k', '{}', 'fatal');
+	execAt(t, db.URL, `INSERT INTO `+schema+`.dead_jobs (id, root_id, state, queue, kind, args, reason)
+		VALUES (1, 1, 'dead', 'a', 'k', '{}', 'fatal');
 		UPDATE `+schema+`.dead_jobs SET queue = 'b'`)
 	st, err := store.New(db.Pool, name)
 	require.NoError(t, err)
@@ -174,7 +175,8 @@ func TestLogicalReplicationCopiesEveryChange(t *testing.T) {
 	rows := func(name string) (all string) {
 		require.NoError(t, pools[name].QueryRow(ctx, `SELECT string_agg(r, E'\n' ORDER BY r) FROM (
 			SELECT h::text FROM coppice.history h UNION ALL SELECT e::text FROM coppice.job_errors e UNION ALL
-			SELECT c::text FROM coppice.dead_changes c UNION ALL SELECT a::text FROM coppice.audit a UNION ALL SELECT '') AS t(r)`).Scan(&all))
+			SELECT c::text FROM coppice.dead_changes c
+			UNION ALL SELECT a::text FROM coppice.audit a UNION ALL SELECT '') AS t(r)`).Scan(&all))
 		return all
 	}
 	want := rows("origin")

@@ -13,7 +13,8 @@ import (
 func TestRunFinishesABulkOperationAndReportsProgress(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args) SELECT i, i, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(1, 2500) i`)
+	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
+		SELECT i, i, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(1, 2500) i`)
 	b, err := f.Start(t.Context(), testActor(), dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{Queue: "q"}})
 	require.NoError(t, err)
 	require.Equal(t, "q", b.Filter.Queue)
@@ -34,7 +35,8 @@ func TestRunFinishesABulkOperationAndReportsProgress(t *testing.T) {
 func TestAnotherRunContinuesAnInterruptedBulkOperation(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args) SELECT i, i, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(1, 1500) i`)
+	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
+		SELECT i, i, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(1, 1500) i`)
 	b, err := f.Start(t.Context(), testActor(), dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: dlq.Filter{All: true}})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -100,14 +100,18 @@ func TestEmptyListMatchesNothingAndEmptyValueIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.resetToThreeOrphans()
-	for _, filter := range []dlq.Filter{{Queues: []string{}}, {Reasons: []tree.Reason{}}, {Fingerprints: []string{}}, {RootIDs: []tree.ID{}}, {ParentIDs: []tree.ID{}}} {
+	for _, filter := range []dlq.Filter{
+		{Queues: []string{}}, {Reasons: []tree.Reason{}}, {Fingerprints: []string{}}, {RootIDs: []tree.ID{}}, {ParentIDs: []tree.ID{}},
+	} {
 		b, err := f.Start(t.Context(), dlq.By{Actor: "ann"}, dlq.BulkSpec{Kind: dlq.BulkDelete, Filter: filter})
 		require.NoError(t, err)
 		_, err = f.Run(t.Context(), b.ID, nil)
 		require.NoError(t, err)
 	}
 	require.Len(t, f.matching(dlq.Filter{}), 3)
-	for _, filter := range []dlq.Filter{{Queues: []string{""}}, {RootIDs: []tree.ID{0}}, {AllTexts: []string{""}}, {AllArgs: []json.RawMessage{nil}}} {
+	for _, filter := range []dlq.Filter{
+		{Queues: []string{""}}, {RootIDs: []tree.ID{0}}, {AllTexts: []string{""}}, {AllArgs: []json.RawMessage{nil}},
+	} {
 		require.ErrorIs(t, filter.Check(), dlq.ErrBadFilter)
 	}
 	require.True(t, dlq.Filter{AllTexts: []string{}, AllArgs: []json.RawMessage{}}.IsZero())

@@ -67,7 +67,8 @@ func FuzzFilter(f *testing.F) {
 		}
 		_, err := db.Pool.Exec(t.Context(), `DELETE FROM coppice.dead_jobs`)
 		require.NoError(t, err)
-		_, err = db.Pool.Exec(t.Context(), `INSERT INTO coppice.dead_jobs (id, root_id, kind, queue, state, reason, error, args, tags, fingerprint)
+		_, err = db.Pool.Exec(t.Context(),
+			`INSERT INTO coppice.dead_jobs (id, root_id, kind, queue, state, reason, error, args, tags, fingerprint)
 			VALUES (1, 1, $1, $1, 'dead', 'fatal', $2, $3::text::json, ARRAY[$1], $1)`, own, died, string(kept))
 		require.NoError(t, err)
 

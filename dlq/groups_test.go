@@ -100,7 +100,8 @@ func TestTalliesStayExactUnderConcurrentChanges(t *testing.T) {
 		changes.Go(func() error {
 			for i := range 60 {
 				from := worker*1_000_000 + i*10 + 1
-				_, err := f.db.Pool.Exec(t.Context(), `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, fingerprint)
+				_, err := f.db.Pool.Exec(t.Context(),
+					`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, fingerprint)
 					SELECT i, i, 'dead', 'k', 'q', 'fatal', '1', i % 3 FROM generate_series($1::int, $1::int + 9) i`, from)
 				if err == nil && i%2 == 0 {
 					_, err = f.db.Pool.Exec(t.Context(), `DELETE FROM coppice.dead_jobs WHERE id BETWEEN $1::int AND $1::int + 6`, from)

@@ -93,7 +93,8 @@ func TestRetryResetsMaxAge(t *testing.T) {
 		}
 		return engine.None{}, nil
 	})
-	got, err := client.Insert(t.Context(), tree.New(errand{}, tree.MaxAge(time.Hour), tree.WithBackoff(tree.Backoff{Base: time.Millisecond})))
+	got, err := client.Insert(t.Context(),
+		tree.New(errand{}, tree.MaxAge(time.Hour), tree.WithBackoff(tree.Backoff{Base: time.Millisecond})))
 	require.NoError(t, err)
 	f.exec(`UPDATE coppice.jobs SET created_at = created_at - interval '2 days'`)
 	f.work(client, handlers)

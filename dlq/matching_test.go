@@ -20,7 +20,8 @@ func testActor() dlq.By { return dlq.By{Actor: "me", Reason: "the outage is over
 func (f *fixture) putRoots(n int) {
 	f.t.Helper()
 	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, failed_at, args)
-		SELECT i, i, 'dead', 'k', 'q', 'fatal', now() - interval '1 minute' - i * interval '1 ms', '1' FROM generate_series(1, $1::int) i`, n)
+		SELECT i, i, 'dead', 'k', 'q', 'fatal', now() - interval '1 minute' - i * interval '1 ms', '1'
+		FROM generate_series(1, $1::int) i`, n)
 	f.exec(`SELECT setval('coppice.job_ids', 1000000)`)
 }
 
@@ -66,7 +67,8 @@ func TestRetryMatchingExcludesJobsThatDieLater(t *testing.T) {
 	f := newFixture(t)
 	const n = 5_003
 	f.putRoots(n)
-	w, _, err := f.store.Register(t.Context(), store.WorkerInfo{Name: "w", Host: "h", Queues: []string{"q"}, Kinds: []string{"k"}, Lease: time.Hour})
+	w, _, err := f.store.Register(t.Context(),
+		store.WorkerInfo{Name: "w", Host: "h", Queues: []string{"q"}, Kinds: []string{"k"}, Lease: time.Hour})
 	require.NoError(t, err)
 	calls := 0
 	got, err := f.RetryMatching(t.Context(), testActor(), dlq.Options{}, dlq.Filter{Queue: "q"}, func(sum dlq.Retried) {
@@ -80,11 +82,14 @@ func TestRetryMatchingExcludesJobsThatDieLater(t *testing.T) {
 		require.Len(t, claimed.Jobs, 10)
 		var ends []store.Ending
 		for _, c := range claimed.Jobs {
-			ends = append(ends, store.Ending{Fence: c.Fence, Queue: "q", End: store.EndDead, Reason: tree.ReasonFatal, Outcome: tree.OutcomeError})
+			ends = append(ends, store.Ending{
+				Fence: c.Fence, Queue: "q", End: store.EndDead, Reason: tree.ReasonFatal, Outcome: tree.OutcomeError,
+			})
 		}
 		_, err = f.store.Settle(t.Context(), w, ends)
 		require.NoError(t, err)
-		f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args) VALUES (900000, 900000, 'dead', 'k', 'q', 'fatal', '1')`)
+		f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
+			VALUES (900000, 900000, 'dead', 'k', 'q', 'fatal', '1')`)
 	})
 	require.NoError(t, err)
 	require.Equal(t, 2, calls)
@@ -173,7 +178,8 @@ func TestPlanMatchingAndDeleteMatchingHandleMoreThanPlanEntries(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, got.Entries)
 	sums := ""
-	got, err = f.DeleteMatching(t.Context(), testActor(), dlq.Filter{Queue: "q"}, func(sum dlq.Deleted) { sums += fmt.Sprint(sum.Entries, " ") })
+	got, err = f.DeleteMatching(t.Context(), testActor(), dlq.Filter{Queue: "q"},
+		func(sum dlq.Deleted) { sums += fmt.Sprint(sum.Entries, " ") })
 	require.NoError(t, err)
 	require.Equal(t, dlq.PlanEntries+1, got.Entries)
 	require.Equal(t, "5000 10000 10001 ", sums)
@@ -182,8 +188,10 @@ func TestPlanMatchingAndDeleteMatchingHandleMoreThanPlanEntries(t *testing.T) {
 func TestTreeRestoredInSeveralBatchesCountsOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at) VALUES (1, 1, 'waiting', 'k', 'q', '1', 1, 5002, now())`)
-	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args) SELECT i + 1, 1, 1, 'dead', 'k', 'q', 'fatal', '1'
+	f.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at)
+		VALUES (1, 1, 'waiting', 'k', 'q', '1', 1, 5002, now())`)
+	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args)
+		SELECT i + 1, 1, 1, 'dead', 'k', 'q', 'fatal', '1'
 		FROM generate_series(1, 5002) i`)
 	got, err := f.RetryMatching(t.Context(), testActor(), dlq.Options{Only: true}, dlq.Filter{Queue: "q"}, nil)
 	require.NoError(t, err)
@@ -195,7 +203,8 @@ func TestRetryMatchingByTreeFollowsDetachedOrphans(t *testing.T) {
 	f := newFixture(t)
 	// Two orphans of tree 1, of which nothing else is left, each with half of the others below it.
 	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, failed_at)
-		SELECT i, 1, CASE WHEN i <= 3 THEN 1 ELSE 2 + i % 2 END, 'dead', 'k', 'q', 'fatal', '1', (i <= 3)::int, CASE WHEN i <= 3 THEN 2501 ELSE 0 END,
+		SELECT i, 1, CASE WHEN i <= 3 THEN 1 ELSE 2 + i % 2 END, 'dead', 'k', 'q', 'fatal', '1', (i <= 3)::int,
+		CASE WHEN i <= 3 THEN 2501 ELSE 0 END,
 			now() - interval '1 minute' - i * interval '1 ms' FROM generate_series(2, 5005) i`)
 	f.exec(`SELECT setval('coppice.job_ids', 1000000)`)
 	got, err := f.RetryMatching(t.Context(), testActor(), dlq.Options{Only: true, Detach: true}, dlq.Filter{RootID: 1}, nil)
@@ -210,8 +219,10 @@ func TestEntryRestoredByALaterBatchIsNotReportedAsRefused(t *testing.T) {
 	f := newFixture(t)
 	f.putRoots(5_000)
 	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, restores, failed_at)
-		SELECT i, 9001, CASE WHEN i > 9001 THEN 9001 END, 'dead', 'k', 'q', 'fatal', '1', (i = 9001)::int, CASE WHEN i = 9001 THEN 1 ELSE 0 END,
-			CASE WHEN i = 9001 THEN $1::integer ELSE 0 END, now() - (9002 - i) * interval '1 hour' FROM generate_series(9001, 9002) i`, dlq.MaxRestores)
+		SELECT i, 9001, CASE WHEN i > 9001 THEN 9001 END, 'dead', 'k', 'q', 'fatal', '1', (i = 9001)::int,
+		CASE WHEN i = 9001 THEN 1 ELSE 0 END,
+			CASE WHEN i = 9001 THEN $1::integer ELSE 0 END, now() - (9002 - i) * interval '1 hour'
+			FROM generate_series(9001, 9002) i`, dlq.MaxRestores)
 	f.put(row{"id": 9_003, "restores": dlq.MaxRestores, "failed_at": time.Now().Add(-time.Hour)})
 	got, err := f.RetryMatching(t.Context(), testActor(), dlq.Options{}, dlq.Filter{Queue: "q"}, nil)
 	require.NoError(t, err)
@@ -224,7 +235,8 @@ func TestTreeRejectedByTheDatabaseIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.putRoots(5_000)
-	f.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at) VALUES (9000, 9000, 'waiting', 'k', 'q', '1', 1, 2, now())`)
+	f.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at)
+		VALUES (9000, 9000, 'waiting', 'k', 'q', '1', 1, 2, now())`)
 	for i, died := range []string{"1 hour", "0"} {
 		f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, failed_at)
 			VALUES ($1, 9000, 9000, 'dead', 'k', 'q', 'fatal', '1', now() - $2::text::interval)`, 9_001+i, died)

@@ -143,12 +143,14 @@ func (m *model) populate(t *rapid.T) {
 	for id := tree.ID(1); id <= n; id++ {
 		l := &letter{
 			ID: id, RootID: id, ParentID: max(0, tree.ID(rapid.Int64Range(-3, int64(id-1)).Draw(t, "parent"))),
-			Place: rapid.SampledFrom([]string{isDead, isDead, isDead, isDead, isLive, isGone}).Draw(t, "place"),
-			Queue: rapid.SampledFrom([]string{"q", "Q", "mail"}).Draw(t, "queue"), Kind: rapid.SampledFrom([]string{"k", "k_"}).Draw(t, "kind"),
+			Place:       rapid.SampledFrom([]string{isDead, isDead, isDead, isDead, isLive, isGone}).Draw(t, "place"),
+			Queue:       rapid.SampledFrom([]string{"q", "Q", "mail"}).Draw(t, "queue"),
+			Kind:        rapid.SampledFrom([]string{"k", "k_"}).Draw(t, "kind"),
 			Reason:      rapid.SampledFrom([]tree.Reason{tree.ReasonFatal, tree.ReasonLost}).Draw(t, "reason"),
 			Fingerprint: rapid.SampledFrom([]string{"", "f", "g"}).Draw(t, "fingerprint"), Error: drawText(t, "error", 5),
 			Tags:     rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "%"}), 0, 3).Draw(t, "tags"),
-			FailedAt: drawTime(t, "died"), Attempt: rapid.IntRange(0, 3).Draw(t, "attempt"), Kept: rapid.IntRange(0, 3).Draw(t, "kept") == 0,
+			FailedAt: drawTime(t, "died"), Attempt: rapid.IntRange(0, 3).Draw(t, "attempt"),
+			Kept: rapid.IntRange(0, 3).Draw(t, "kept") == 0,
 		}
 		args, err := json.Marshal(drawJSON(t, 2))
 		require.NoError(t, err)

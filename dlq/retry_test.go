@@ -18,7 +18,8 @@ import (
 func (f *fixture) putTrees(n int) {
 	f.t.Helper()
 	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, round, dead, args, error, failed_at)
-		SELECT 10 * i + c, 10 * i, CASE WHEN c > 0 THEN 10 * i END, 'dead', 'k', 'q', 'fatal', (c = 0)::int, CASE WHEN c = 0 THEN 2 ELSE 0 END, '1',
+		SELECT 10 * i + c, 10 * i, CASE WHEN c > 0 THEN 10 * i END, 'dead', 'k', 'q', 'fatal', (c = 0)::int,
+		CASE WHEN c = 0 THEN 2 ELSE 0 END, '1',
 			'disk ' || i || ' is full', now() - interval '1 hour' + (i - (c > 0)::int) * interval '1 second'
 		FROM generate_series(1, $1::int) i, generate_series(0, 2) c`, n)
 }
@@ -159,7 +160,8 @@ func TestEditAndRetryWaitsForAConcurrentRetryOfTheTree(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t)
-			f.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at) VALUES (30, 30, 'waiting', 'k', 'q', '1', 1, 3, now())`)
+			f.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, round, dead, stalled_at)
+				VALUES (30, 30, 'waiting', 'k', 'q', '1', 1, 3, now())`)
 			for id := 31; id <= 33; id++ {
 				f.put(row{"id": id, "root_id": 30, "parent_id": 30})
 			}
@@ -171,7 +173,8 @@ func TestEditAndRetryWaitsForAConcurrentRetryOfTheTree(t *testing.T) {
 			blocked := func(n int) {
 				t.Helper()
 				require.Eventually(t, func() bool {
-					return f.queryInt(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) == n
+					return f.queryInt(`SELECT count(*) FROM pg_stat_activity
+						WHERE datname = current_database() AND wait_event_type = 'Lock'`) == n
 				}, time.Minute, 2*time.Millisecond)
 			}
 			go func() {

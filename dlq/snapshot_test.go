@@ -59,7 +59,8 @@ func TestReadsUseOneSnapshot(t *testing.T) {
 		f.put(row{"id": 2, "root_id": 1, "parent_id": 1, "round": 1, "dead": 2})
 		f.put(row{"id": 3, "root_id": 1, "parent_id": 2, "error": "the disk is full"})
 		f.put(row{"id": 4, "root_id": 1, "parent_id": 2, "error": "the disk is full"})
-		f.exec(`INSERT INTO coppice.job_errors (job_id, root_id, attempt, round, outcome, error) VALUES (3, 1, 1, 0, 'error', 'the disk is full')`)
+		f.exec(`INSERT INTO coppice.job_errors (job_id, root_id, attempt, round, outcome, error)
+			VALUES (3, 1, 1, 0, 'error', 'the disk is full')`)
 		f.exec(`SELECT setval('coppice.job_ids', 1000)`)
 		return f
 	}

@@ -25,7 +25,7 @@ const (
 // Schedules are five-field cron specs or descriptors such as "@every 10s". A schedule that never fires, or
 // fires more than once a second, is rejected.
 type Config struct {
-	// Rescue is the schedule for rescueMu the jobs of dead workers, enforcing deadlines, and resuming bulk
+	// Rescue is the schedule for rescuing the jobs of dead workers, enforcing deadlines, and resuming bulk
 	// operations that no other process is executing. A dead worker's jobs are rescued within one lease plus one
 	// interval.
 	//

@@ -169,7 +169,8 @@ func (r *Reaper) record(ctx context.Context, t task, drain *DrainOptions, record
 	}
 	recorded()
 	if pass.Rows > 0 {
-		r.config.Logger.Info("coppice: reaper pass finished", "pass", pass.Name, "rows", pass.Rows, "queues", pass.Queues, "took", *pass.Took)
+		r.config.Logger.Info("coppice: reaper pass finished",
+			"pass", pass.Name, "rows", pass.Rows, "queues", pass.Queues, "took", *pass.Took)
 	}
 	r.hook.call(recordCtx, *pass)
 	return err

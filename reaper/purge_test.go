@@ -45,7 +45,9 @@ func insertAndFail(t *testing.T, s *store.Store, queue string, nodes ...*tree.No
 	require.NoError(t, err)
 	_, err = s.Insert(t.Context(), plan)
 	require.NoError(t, err)
-	w, _, err := s.Register(t.Context(), store.WorkerInfo{Name: "killer", Queues: []string{queue}, Kinds: []string{"job"}, Lease: time.Hour})
+	w, _, err := s.Register(t.Context(), store.WorkerInfo{
+		Name: "w", Queues: []string{queue}, Kinds: []string{"job"}, Lease: time.Hour,
+	})
 	require.NoError(t, err)
 	for {
 		got, err := s.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: queue, Limit: 1000, WorkKinds: []string{"job"}})
@@ -96,7 +98,8 @@ func TestConcurrentReapersPurgeEachEntryAndResumeEachFinalizerOnce(t *testing.T)
 		retain(t, s, "q"+strconv.Itoa(i), time.Hour)
 	}
 	due := queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs WHERE failed_at < now() - interval '1 hour' AND queue <> 'forever'`)
-	free := queryInt(t, db, `SELECT count(DISTINCT parent_id) FROM coppice.dead_jobs WHERE failed_at < now() - interval '1 hour' AND queue <> 'forever'`)
+	free := queryInt(t, db, `SELECT count(DISTINCT parent_id) FROM coppice.dead_jobs
+		WHERE failed_at < now() - interval '1 hour' AND queue <> 'forever'`)
 	require.Greater(t, due, 2000)
 	require.Equal(t, due, free*6)
 	_, err := s.EnsureHistory(t.Context()) // first, because the purges below would exceed its lock timeout
@@ -123,8 +126,10 @@ func TestConcurrentReapersPurgeEachEntryAndResumeEachFinalizerOnce(t *testing.T)
 	}
 	wg.Wait()
 	require.Equal(t, int64(due), purged.Load(), "as reported by the reapers")
-	require.Equal(t, due, queryInt(t, db, `SELECT sum(json_array_length(detail -> 'jobs')) FROM coppice.audit WHERE action = 'purge'`), "in the audit log")
-	require.Equal(t, due, queryInt(t, db, `SELECT count(DISTINCT j) FROM coppice.audit, json_array_elements_text(detail -> 'jobs') j WHERE action = 'purge'`))
+	require.Equal(t, due, queryInt(t, db, `SELECT sum(json_array_length(detail -> 'jobs')) FROM coppice.audit
+		WHERE action = 'purge'`), "in the audit log")
+	require.Equal(t, due, queryInt(t, db, `SELECT count(DISTINCT j) FROM coppice.audit, json_array_elements_text(detail -> 'jobs') j
+		WHERE action = 'purge'`))
 	require.Equal(t, 3001-due, queryInt(t, db, `SELECT count(*) FROM coppice.dead_jobs`))
 	require.Equal(t, free, queryInt(t, db, `SELECT count(*) FROM readied`))
 	require.Equal(t, free, queryInt(t, db, `SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND removed = 6`))
@@ -153,7 +158,8 @@ func TestDrainLeavesNoExpiredRows(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, failed_at)
-		SELECT i, 1, nullif(i - 1, 0), 'dead', 'k', CASE WHEN i % 2 = 1 THEN 'b' ELSE 'a' END, 'fatal', '1', (i < 6)::int, (i < 6)::int, now() - interval '1 day'
+		SELECT i, 1, nullif(i - 1, 0), 'dead', 'k',
+		CASE WHEN i % 2 = 1 THEN 'b' ELSE 'a' END, 'fatal', '1', (i < 6)::int, (i < 6)::int, now() - interval '1 day'
 		FROM generate_series(1, 6) i`)
 	retain(t, s, "a", time.Hour)
 	retain(t, s, "b", time.Hour)
@@ -176,7 +182,8 @@ func TestDrainContinuesPastADeadLetterThatCannotBeRemoved(t *testing.T) {
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
 		SELECT i, i, 'dead', 'k', 'a', 'fatal', '1', now() - interval '1 day' + i * interval '1 ms' FROM generate_series(1, 2500) i`)
-	exec(t, db, `CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'it stays' USING ERRCODE = 'check_violation'; END $$`)
+	exec(t, db, `CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+		RAISE EXCEPTION 'it stays' USING ERRCODE = 'check_violation'; END $$`)
 	exec(t, db, `CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW WHEN (old.id = 1) EXECUTE FUNCTION refuse()`)
 	retain(t, s, "a", time.Hour)
 	err := newReaper(t, s, reaper.Config{}).Drain(t.Context(), reaper.DrainOptions{})
@@ -245,7 +252,8 @@ func TestQueueThatUsesUpAPassDoesNotStarveOthers(t *testing.T) {
 	waits := func(n int) {
 		t.Helper()
 		require.Eventually(t, func() bool {
-			return queryInt(t, db, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) == n
+			return queryInt(t, db, `SELECT count(*) FROM pg_stat_activity
+				WHERE datname = current_database() AND wait_event = 'advisory'`) == n
 		}, 2*time.Minute, 5*time.Millisecond)
 	}
 	r := newReaper(t, s, reaper.Config{})
@@ -303,7 +311,8 @@ func TestStopInterruptsBlockedPasses(t *testing.T) {
 func TestStopDoesNotWaitForOnPassOrABlockedRecord(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
-	exec(t, db, `CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS $$ BEGIN PERFORM pg_advisory_xact_lock(42); RETURN new; END $$;
+	exec(t, db, `CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql SET lock_timeout = 0 AS $$ BEGIN
+			PERFORM pg_advisory_xact_lock(42); RETURN new; END $$;
 		CREATE TRIGGER hang BEFORE UPDATE ON coppice.passes FOR EACH ROW WHEN (new.name = 'purge') EXECUTE FUNCTION hang()`)
 	tx, err := db.Pool.Begin(t.Context())
 	require.NoError(t, err)
@@ -318,7 +327,8 @@ func TestStopDoesNotWaitForOnPassOrABlockedRecord(t *testing.T) {
 	r.LiftPassTimeouts()
 	require.NoError(t, r.Start())
 	require.Eventually(t, func() bool {
-		return len(called) > 0 && queryInt(t, db, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
+		return len(called) > 0 && queryInt(t, db, `SELECT count(*) FROM pg_stat_activity
+			WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
 	}, 2*time.Minute, 20*time.Millisecond, "both hang")
 	requirePromptStop(t, r)
 }

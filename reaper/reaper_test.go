@@ -55,7 +55,8 @@ func claimAll(t *testing.T, s *store.Store, db *testdb.DB, nodes ...*tree.Node) 
 // beat renews a worker's lease for an hour.
 func beat(t *testing.T, s *store.Store, db *testdb.DB, w tree.WorkerID, stopping bool) (held bool) {
 	t.Helper()
-	startedAt := queryInt(t, db, `SELECT coalesce(max((extract(epoch FROM started_at) * 1000000)::bigint), 0) FROM coppice.workers WHERE id = $1`, int64(w))
+	startedAt := queryInt(t, db, `SELECT coalesce(max((extract(epoch FROM started_at) * 1000000)::bigint), 0) FROM coppice.workers
+		WHERE id = $1`, int64(w))
 	held, err := s.Beat(t.Context(), w, int64(startedAt), time.Hour, stopping)
 	require.NoError(t, err)
 	return held
@@ -63,7 +64,8 @@ func beat(t *testing.T, s *store.Store, db *testdb.DB, w tree.WorkerID, stopping
 
 func expire(t *testing.T, db *testdb.DB, w tree.WorkerID) {
 	t.Helper()
-	_, err := db.Pool.Exec(t.Context(), `UPDATE coppice.workers SET beat_at = now(), expires_at = now() - interval '1 second' WHERE id = $1`, int64(w))
+	_, err := db.Pool.Exec(t.Context(), `UPDATE coppice.workers SET beat_at = now(), expires_at = now() - interval '1 second'
+		WHERE id = $1`, int64(w))
 	require.NoError(t, err)
 }
 
@@ -84,7 +86,8 @@ func TestDeadWorkersJobsAreRetriedOrDeadLetteredByTheirOwnOptions(t *testing.T) 
 	require.NoError(t, r.Pass(t.Context()))
 	require.Equal(t, map[string]int{"ready": 2, "dead": 2}, countByState(t, db), "the retried job, and the parent whose children died")
 	var lost, errs int
-	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT (SELECT sum(lost) FROM (SELECT lost FROM coppice.jobs UNION ALL SELECT lost FROM coppice.dead_jobs) a),
+	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT
+		(SELECT sum(lost) FROM (SELECT lost FROM coppice.jobs UNION ALL SELECT lost FROM coppice.dead_jobs) a),
 		(SELECT count(*) FROM coppice.job_errors WHERE outcome = 'lost')`).Scan(&lost, &errs))
 	require.Equal(t, 3, lost)
 	require.Equal(t, 3, errs)
@@ -98,7 +101,8 @@ func TestLockedJobIsNotTreatedAsAnOutage(t *testing.T) {
 	s, db := newStore(t)
 	w := claimAll(t, s, db, tree.New(job{}))
 	other := claimAll(t, s, db, tree.New(job{}))
-	exec(t, db, `UPDATE coppice.workers SET beat_at = now() - interval '1 hour', expires_at = now() - interval '1 hour' + interval '1 millisecond' * id`)
+	exec(t, db, `UPDATE coppice.workers SET beat_at = now() - interval '1 hour',
+		expires_at = now() - interval '1 hour' + interval '1 millisecond' * id`)
 	locks, err := db.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = locks.Rollback(context.Background()) }()
@@ -112,7 +116,8 @@ func TestLockedJobIsNotTreatedAsAnOutage(t *testing.T) {
 		cancel()
 	}
 	require.Equal(t, map[string]int{"running": 1, "ready": 1}, countByState(t, db))
-	require.Equal(t, 1, queryInt(t, db, `SELECT count(*) FROM coppice.workers WHERE id = $1 AND beat_at < now() - interval '30 minutes'`, int64(w)),
+	require.Equal(t, 1, queryInt(t, db, `SELECT count(*) FROM coppice.workers
+		WHERE id = $1 AND beat_at < now() - interval '30 minutes'`, int64(w)),
 		"the lease must not be extended")
 	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.workers WHERE id = $1`, int64(other)))
 }
@@ -140,7 +145,8 @@ func TestSlowFirstStatementExtendsLeasesByTheDelay(t *testing.T) {
 	exec(t, db, `CREATE FUNCTION late() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(0.7); RETURN new; END $$;
 		CREATE TRIGGER late BEFORE INSERT ON coppice.passes FOR EACH ROW WHEN (new.name = 'rescue') EXECUTE FUNCTION late()`)
 	require.NoError(t, newReaper(t, s, reaper.Config{}).Pass(t.Context()))
-	require.Equal(t, 1, queryInt(t, db, `SELECT count(*) FROM coppice.workers WHERE expires_at > started_at + interval '1 hour 0.6 seconds'`))
+	require.Equal(t, 1, queryInt(t, db, `SELECT count(*) FROM coppice.workers
+		WHERE expires_at > started_at + interval '1 hour 0.6 seconds'`))
 }
 
 func TestCapacityFreedInAnUnservedQueueUnparksJobsOfOtherQueues(t *testing.T) {
@@ -160,7 +166,8 @@ func TestCapacityFreedInAnUnservedQueueUnparksJobsOfOtherQueues(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, r.Pass(t.Context()))
 	var requests, parked int
-	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT (SELECT count(*) FROM coppice.marks), (SELECT count(*) FROM coppice.jobs WHERE parked)`).Scan(&requests, &parked))
+	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT (SELECT count(*) FROM coppice.marks),
+		(SELECT count(*) FROM coppice.jobs WHERE parked)`).Scan(&requests, &parked))
 	require.Zero(t, requests, "the next job was unparked by the request, not by a later upkeep pass")
 	require.Zero(t, parked)
 }
@@ -222,7 +229,8 @@ func TestTheDefaultScheduleRescuesSoonerWhereLeasesAreShort(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	exec(t, db, `INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds)
-		VALUES (1, now() + interval '2 seconds', 1, 'w', 'h', '{}', '{}'), (2, now() + interval '1 hour', 1, 'w', 'h', '{}', '{}'), (3, '-infinity', 1, 'w', 'h', '{}', '{}')`)
+		VALUES (1, now() + interval '2 seconds', 1, 'w', 'h', '{}', '{}'),
+			(2, now() + interval '1 hour', 1, 'w', 'h', '{}', '{}'), (3, '-infinity', 1, 'w', 'h', '{}', '{}')`)
 	tx, err := db.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(context.Background()) }()
@@ -246,7 +254,8 @@ func TestInvalidScheduleIsRejected(t *testing.T) {
 
 func countByState(t *testing.T, db *testdb.DB) map[string]int {
 	t.Helper()
-	rows, err := db.Pool.Query(t.Context(), `SELECT state, count(*) FROM (SELECT state FROM coppice.jobs UNION ALL SELECT state FROM coppice.dead_jobs) a GROUP BY 1`)
+	rows, err := db.Pool.Query(t.Context(), `SELECT state, count(*)
+		FROM (SELECT state FROM coppice.jobs UNION ALL SELECT state FROM coppice.dead_jobs) a GROUP BY 1`)
 	require.NoError(t, err)
 	defer rows.Close()
 	out := map[string]int{}

@@ -17,10 +17,13 @@ func TestErrorsOfPurgedJobsAreRemovedAfterKeepErrors(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	// Of every three jobs, one is live, one is in the history and one is purged.
-	exec(t, db, `INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args) SELECT i, i, 'ready', 'q', 'k', '{}' FROM generate_series(1, 9000, 3) i`)
-	exec(t, db, `INSERT INTO coppice.history (id, root_id, state, queue, kind, args) SELECT i, i, 'completed', 'q', 'k', '{}' FROM generate_series(2, 9000, 3) i`)
+	exec(t, db, `INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args)
+		SELECT i, i, 'ready', 'q', 'k', '{}' FROM generate_series(1, 9000, 3) i`)
+	exec(t, db, `INSERT INTO coppice.history (id, root_id, state, queue, kind, args)
+		SELECT i, i, 'completed', 'q', 'k', '{}' FROM generate_series(2, 9000, 3) i`)
 	exec(t, db, `INSERT INTO coppice.job_errors (job_id, root_id, at, attempt, round, outcome, error)
-		SELECT i, i, now() - CASE WHEN i % 2 = 0 THEN interval '31 days' ELSE interval '29 days' END, 1, 0, 'error', 'no' FROM generate_series(1, 9000) i`)
+		SELECT i, i, now() - CASE WHEN i % 2 = 0 THEN interval '31 days' ELSE interval '29 days' END, 1, 0, 'error', 'no'
+		FROM generate_series(1, 9000) i`)
 	r := newReaper(t, s, reaper.Config{KeepErrors: new(time.Duration(0))})
 	require.NoError(t, r.Drain(t.Context(), reaper.DrainOptions{}))
 	require.Equal(t, 9000, queryInt(t, db, `SELECT count(*) FROM coppice.job_errors`), "zero keeps them forever")
@@ -39,7 +42,8 @@ func TestPurgeOfErrorsKeepsUpWithABacklog(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	s, db := newStore(t)
-	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args) SELECT i, i, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(1, 6000) i`)
+	exec(t, db, `INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args)
+		SELECT i, i, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(1, 6000) i`)
 	exec(t, db, `INSERT INTO coppice.job_errors (job_id, root_id, at, attempt, round, outcome, error)
 		SELECT i, i, now() - interval '31 days', 1, 0, 'error', 'no' FROM generate_series(1, 36000) i`)
 	for n := 0; queryInt(t, db, `SELECT count(*) FROM coppice.job_errors`) > 6000; n++ {
@@ -61,13 +65,15 @@ func TestDrainExaminesErrorsBeforeTheCursorToo(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
 	r := newReaper(t, s, reaper.Config{})
-	exec(t, db, `INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args) SELECT i, i, 'ready', 'q', 'k', '{}' FROM generate_series(2, 30000) i`)
+	exec(t, db, `INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args)
+		SELECT i, i, 'ready', 'q', 'k', '{}' FROM generate_series(2, 30000) i`)
 	exec(t, db, `INSERT INTO coppice.job_errors (job_id, root_id, at, attempt, round, outcome, error)
 		SELECT i, i, now() - interval '31 days', 1, 0, 'error', 'no' FROM generate_series(2, 30000) i`)
 	for range 2 {
 		require.NoError(t, r.Pass(t.Context()))
 	}
-	exec(t, db, `INSERT INTO coppice.job_errors (job_id, root_id, at, attempt, round, outcome, error) VALUES (1, 1, now() - interval '31 days', 1, 0, 'error', 'no')`)
+	exec(t, db, `INSERT INTO coppice.job_errors (job_id, root_id, at, attempt, round, outcome, error)
+		VALUES (1, 1, now() - interval '31 days', 1, 0, 'error', 'no')`)
 	require.NoError(t, r.Drain(t.Context(), reaper.DrainOptions{}))
 	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.job_errors WHERE job_id = 1`))
 }
@@ -75,21 +81,26 @@ func TestDrainExaminesErrorsBeforeTheCursorToo(t *testing.T) {
 func TestAuditLogIsKeptForFourHundredDays(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
-	exec(t, db, `INSERT INTO coppice.audit (at, action, actor) SELECT now() - i * interval '1 day', 'x', 'y' FROM generate_series(2500, 1, -1) i`)
+	exec(t, db, `INSERT INTO coppice.audit (at, action, actor)
+		SELECT now() - i * interval '1 day', 'x', 'y' FROM generate_series(2500, 1, -1) i`)
 	require.NoError(t, newReaper(t, s, reaper.Config{KeepAudit: new(time.Duration(0))}).Pass(t.Context()))
 	require.Equal(t, 2500, queryInt(t, db, `SELECT count(*) FROM coppice.audit`))
 	require.NoError(t, newReaper(t, s, reaper.Config{}).Pass(t.Context()))
 	require.Equal(t, 399, queryInt(t, db, `SELECT count(*) FROM coppice.audit`))
-	exec(t, db, `UPDATE coppice.audit SET action = 'y'; INSERT INTO coppice.bulks (kind, state, actor, options, matched, chunk, filter, finished_at) VALUES ('retry', 'done', 'y', '{}', 0, 1, '{}', now())`)
+	exec(t, db, `UPDATE coppice.audit SET action = 'y';
+		INSERT INTO coppice.bulks (kind, state, actor, options, matched, chunk, filter, finished_at)
+		VALUES ('retry', 'done', 'y', '{}', 0, 1, '{}', now())`)
 	require.NoError(t, newReaper(t, s, reaper.Config{}).Pass(t.Context()))
-	require.Zero(t, queryInt(t, db, `SELECT (SELECT count(*) FROM coppice.audit WHERE xmax <> 0) + (SELECT count(*) FROM coppice.bulks WHERE xmax <> 0)`),
+	require.Zero(t, queryInt(t, db, `SELECT (SELECT count(*) FROM coppice.audit WHERE xmax <> 0)
+		+ (SELECT count(*) FROM coppice.bulks WHERE xmax <> 0)`),
 		"with nothing due, a pass writes nothing there")
 }
 
 func TestIdleQueuesAreRemoved(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)
-	exec(t, db, `INSERT INTO coppice.queues (name, max_running, dead_floor) VALUES ('gone', NULL, NULL), ('limited', 3, NULL), ('floored', NULL, '1 day'),
+	exec(t, db, `INSERT INTO coppice.queues (name, max_running, dead_floor)
+		VALUES ('gone', NULL, NULL), ('limited', 3, NULL), ('floored', NULL, '1 day'),
 		('served', NULL, NULL), ('dead', NULL, NULL), ('live', NULL, NULL), ('past', NULL, NULL)`)
 	_, _, err := s.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{"served"}, Kinds: []string{"job"}, Lease: time.Hour})
 	require.NoError(t, err)
@@ -119,7 +130,8 @@ func TestIdleQueuesAreRemoved(t *testing.T) {
 	_, err = s.PauseQueue(t.Context(), "live", testActor())
 	require.NoError(t, err)
 	require.NoError(t, r.Pass(t.Context()))
-	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.queues WHERE idle_since IS NOT NULL`), "a queue with a setting is not idle")
+	require.Zero(t, queryInt(t, db, `SELECT count(*) FROM coppice.queues
+		WHERE idle_since IS NOT NULL`), "a queue with a setting is not idle")
 }
 
 func TestPassesAreRecordedAndReported(t *testing.T) {

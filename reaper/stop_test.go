@@ -43,7 +43,8 @@ func TestStopReturnsWhileTheNetworkDropsPackets(t *testing.T) {
 			t.Parallel()
 			s, db := newStore(t)
 			insertAndFail(t, s, "default", tree.New(job{}))
-			_, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "default"}}, testActor())
+			_, err := s.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "default"}},
+				testActor())
 			require.NoError(t, err)
 
 			var dropping atomic.Bool

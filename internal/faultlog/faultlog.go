@@ -1,6 +1,5 @@
-// Package faultlog logs failures that go on for long, as everything fails while the database is away,
-// without flooding the log. It also measures such an outage, and keeps a program's own log handler from
-// taking jobs down with it.
+// Package faultlog logs persistent failures, such as those during a database outage, without flooding the log. It
+// also measures outages, and protects jobs from a log handler that panics or blocks.
 package faultlog
 
 import (
@@ -13,55 +12,53 @@ import (
 // Every is the period in which a [Log] writes a limited number of lines.
 const Every = 30 * time.Second
 
-// Log writes one kind of failure: the first at once, then at most so many lines in [Every], each with the
-// number of failures that were left out, and one line when it is over. It is safe for concurrent use.
+// Log rate-limits one kind of failure. It writes the first at once, then a limited number of lines per [Every], each
+// with the number of suppressed failures, and one line on recovery. It is safe for concurrent use.
 type Log struct {
 	logger   *slog.Logger
 	level    slog.Level
-	failure  string // the line for a failure
-	recovery string // the line for its end
+	failure  string // message of a failure
+	recovery string // message of the recovery
 	once     bool
 	events   bool
-	most     int // lines in Every
+	maxLines int // per Every
 
-	mu       sync.Mutex // protects following fields
-	logged   time.Time  // of the first line of the newest Every
-	lines    int        // since then
-	failing  bool       // a line was logged, and success has not followed
-	unlogged int        // failures since that line
-	newest   []any      // attributes of the last of them
+	mu          sync.Mutex // protects following fields
+	periodStart time.Time  // when the current Every began
+	lines       int        // written since then
+	failing     bool       // a line was logged, and success has not followed
+	suppressed  int        // failures since that line
+	lastAttrs   []any      // attributes of the last of them
 }
 
-// New returns a log of one line in [Every]. failure is the line's message, recovery that of the line at its
-// end.
+// New returns a log that writes one line per [Every]. failure and recovery are the messages.
 func New(logger *slog.Logger, level slog.Level, failure, recovery string) *Log {
-	return &Log{logger: logger, level: level, failure: failure, recovery: recovery, most: 1}
+	return &Log{logger: logger, level: level, failure: failure, recovery: recovery, maxLines: 1}
 }
 
-// Events returns a log of up to most lines in [Every], for failures that have nothing to do with each
-// other. There is no line for an end; so that all are counted, the newest that was left out has its line when
-// Every is over, and at the latest with [Log.Flush].
-func Events(logger *slog.Logger, level slog.Level, failure string, most int) *Log {
-	return &Log{logger: logger, level: level, failure: failure, events: true, most: most}
+// Events returns a log that writes up to maxLines lines per [Every], for unrelated failures. It has no recovery line.
+// So that all failures are counted, the last suppressed one is written when the period ends, or by [Log.Flush].
+func Events(logger *slog.Logger, level slog.Level, failure string, maxLines int) *Log {
+	return &Log{logger: logger, level: level, failure: failure, events: true, maxLines: maxLines}
 }
 
-// Once returns a log of a single line until the recovery, for a state that may be there to stay.
+// Once returns a log that writes a single line until the recovery, for a condition that may be permanent.
 func Once(logger *slog.Logger, level slog.Level, failure, recovery string) *Log {
-	return &Log{logger: logger, level: level, failure: failure, recovery: recovery, once: true, most: 1}
+	return &Log{logger: logger, level: level, failure: failure, recovery: recovery, once: true, maxLines: 1}
 }
 
-// Failed logs a failure, or counts it if enough lines were written. attrs go with the line.
+// Failed logs a failure, or counts it if enough lines were written. attrs are added to the line.
 func (l *Log) Failed(err error, attrs ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.logged) >= Every {
-		l.logged, l.lines = time.Now(), 0
+	if time.Since(l.periodStart) >= Every {
+		l.periodStart, l.lines = time.Now(), 0
 	}
 	attrs = append(attrs, "error", err)
-	if l.once && l.failing || l.lines >= l.most {
-		l.newest = attrs
-		if l.unlogged++; l.unlogged == 1 && l.events {
-			time.AfterFunc(Every-time.Since(l.logged), l.Flush)
+	if l.once && l.failing || l.lines >= l.maxLines {
+		l.lastAttrs = attrs
+		if l.suppressed++; l.suppressed == 1 && l.events {
+			time.AfterFunc(Every-time.Since(l.periodStart), l.Flush)
 		}
 		return
 	}
@@ -69,22 +66,22 @@ func (l *Log) Failed(err error, attrs ...any) {
 }
 
 func (l *Log) writeLocked(attrs []any) {
-	if l.unlogged > 0 {
-		attrs = append(attrs, "failures_since", l.unlogged)
+	if l.suppressed > 0 {
+		attrs = append(attrs, "failures_since", l.suppressed)
 	}
-	l.failing, l.unlogged, l.newest = true, 0, nil
+	l.failing, l.suppressed, l.lastAttrs = true, 0, nil
 	l.lines++
 	l.logger.Log(context.Background(), l.level, l.failure, attrs...)
 }
 
-// Flush writes the line that [Events] owe. Call it when there will be no more of them.
+// Flush writes the last suppressed failure of an [Events] log. Call it when no more will follow.
 func (l *Log) Flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.unlogged > 0 {
-		l.logged, l.lines = time.Now(), 0
-		l.unlogged--
-		l.writeLocked(l.newest)
+	if l.suppressed > 0 {
+		l.periodStart, l.lines = time.Now(), 0
+		l.suppressed--
+		l.writeLocked(l.lastAttrs)
 	}
 }
 

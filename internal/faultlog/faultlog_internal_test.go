@@ -12,56 +12,56 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTroubleThatRepeatsIsLoggedOnceAndThatItIsOver(t *testing.T) {
+func TestRepeatedFailureAndItsRecoveryAreLoggedOnce(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	logger := slog.New(slog.NewTextHandler(&out, nil))
-	tr := New(logger, slog.LevelWarn, "no answer", "it answers")
+	log := New(logger, slog.LevelWarn, "no answer", "it answers")
 	for range 1_000 {
-		tr.Failed(errors.New("refused"))
+		log.Failed(errors.New("refused"))
 	}
-	tr.Recovered()
-	tr.Recovered()
-	tr.Failed(errors.New("refused"))
-	tr.Recovered()
+	log.Recovered()
+	log.Recovered()
+	log.Failed(errors.New("refused"))
+	log.Recovered()
 	require.Equal(t, 1, strings.Count(out.String(), "no answer"))
 	require.Equal(t, 1, strings.Count(out.String(), "it answers"))
-	tr.logged = tr.logged.Add(-Every)
-	tr.Failed(errors.New("refused"))
+	log.periodStart = log.periodStart.Add(-Every)
+	log.Failed(errors.New("refused"))
 	require.Contains(t, out.String(), "failures_since=1000")
 
 	out.Reset()
-	tr = Once(logger, slog.LevelWarn, "no answer", "it answers")
+	log = Once(logger, slog.LevelWarn, "no answer", "it answers")
 	for range 3 {
-		tr.Failed(errors.New("refused"))
-		tr.logged = tr.logged.Add(-Every)
+		log.Failed(errors.New("refused"))
+		log.periodStart = log.periodStart.Add(-Every)
 	}
-	require.Equal(t, 1, strings.Count(out.String(), "no answer"), "until it is over, however long that takes")
-	tr.Recovered()
-	tr.Failed(errors.New("refused"))
+	require.Equal(t, 1, strings.Count(out.String(), "no answer"), "one line until the recovery, however long that takes")
+	log.Recovered()
+	log.Failed(errors.New("refused"))
 	require.Equal(t, 2, strings.Count(out.String(), "no answer"))
 }
 
-func TestWhatIsWorthALineEachIsLoggedSoOftenAndNoMore(t *testing.T) {
+func TestEventsAreLimitedPerPeriod(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	tr := Events(slog.New(slog.NewTextHandler(&out, nil)), slog.LevelWarn, "dead", 3)
+	log := Events(slog.New(slog.NewTextHandler(&out, nil)), slog.LevelWarn, "dead", 3)
 	for range 10 {
-		tr.Failed(errors.New("refused"))
+		log.Failed(errors.New("refused"))
 	}
 	require.Equal(t, 3, strings.Count(out.String(), "msg=dead"))
-	tr.logged = tr.logged.Add(-Every)
-	tr.Failed(errors.New("refused"))
+	log.periodStart = log.periodStart.Add(-Every)
+	log.Failed(errors.New("refused"))
 	require.Equal(t, 4, strings.Count(out.String(), "msg=dead"))
 	require.Contains(t, out.String(), "failures_since=7")
 }
 
-// TestABurstIsCountedWhenItIsOver has more fail at once than are logged, and nothing fail after that.
-func TestABurstIsCountedWhenItIsOver(t *testing.T) {
+// The burst has more failures than are logged, and no failure follows it.
+func TestSuppressedEventsAreCountedWhenThePeriodEnds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		said := func(l *Log) string { // a timer writes too, behind the same lock
+		output := func(l *Log) string { // a timer writes too, under the same lock
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			return out.String()
@@ -77,22 +77,22 @@ func TestABurstIsCountedWhenItIsOver(t *testing.T) {
 		logger := slog.New(slog.NewTextHandler(&out, nil))
 		dead := Events(logger, slog.LevelWarn, "dead", 3)
 		burst(dead)
-		require.Equal(t, 3, strings.Count(said(dead), "msg=dead"))
+		require.Equal(t, 3, strings.Count(output(dead), "msg=dead"))
 		<-time.After(2 * Every)
 		synctest.Wait()
-		require.Equal(t, 4, strings.Count(said(dead), "msg=dead"))
-		require.Contains(t, said(dead), `error="no 9" failures_since=6`)
+		require.Equal(t, 4, strings.Count(output(dead), "msg=dead"))
+		require.Contains(t, output(dead), `error="no 9" failures_since=6`)
 
 		burst(dead)
 		dead.Flush()
 		dead.Flush()
-		require.Equal(t, 4, strings.Count(said(dead), "msg=dead"), "a worker that stops does not wait")
+		require.Equal(t, 4, strings.Count(output(dead), "msg=dead"), "a worker that stops does not wait")
 
-		away := New(logger, slog.LevelWarn, "away", "back")
-		burst(away)
-		away.Recovered()
+		down := New(logger, slog.LevelWarn, "down", "back")
+		burst(down)
+		down.Recovered()
 		<-time.After(2 * Every)
 		synctest.Wait()
-		require.Equal(t, 1, strings.Count(said(away), "msg=away"), "what is over has its own line")
+		require.Equal(t, 1, strings.Count(output(down), "msg=down"), "the recovery line replaces the summary")
 	})
 }

@@ -10,16 +10,15 @@ import (
 )
 
 const (
-	// patience is how long a line may take before its writer goes on without it.
-	patience = 100 * time.Millisecond
-	// maxOpen is how many lines of a logger may be on their way.
-	maxOpen = 1_000
+	// writeTimeout is how long a caller waits for its line to be written.
+	writeTimeout = 100 * time.Millisecond
+	// maxPending limits the lines of one logger that are waiting to be written.
+	maxPending = 1_000
 )
 
-// Guard returns a logger that survives a handler that panics or blocks. After a panic the line is lost, and
-// neither the process nor the job that the line is about. While the handler blocks nobody waits for it:
-// lines are written once it goes on, in any order, and those beyond a thousand are lost. A nil logger logs
-// nothing.
+// Guard returns a logger that survives a handler that panics or blocks. A panic loses only the line, not the process
+// or the job. While the handler blocks, callers do not wait: their lines are written later, in any order, and those
+// beyond a thousand are dropped. A nil logger logs nothing.
 func Guard(logger *slog.Logger) *slog.Logger {
 	if logger == nil {
 		return slog.New(slog.DiscardHandler)
@@ -27,23 +26,23 @@ func Guard(logger *slog.Logger) *slog.Logger {
 	if _, ok := logger.Handler().(guarded); ok {
 		return logger
 	}
-	return slog.New(guarded{logger.Handler(), &lines{open: make(chan struct{}, maxOpen)}})
+	return slog.New(guarded{logger.Handler(), &writes{pending: make(chan struct{}, maxPending)}})
 }
 
 type guarded struct {
 	slog.Handler
-	lines *lines
+	writes *writes
 }
 
-// lines are those that a logger has on their way, with all loggers that were made of it.
-type lines struct {
-	open  chan struct{} // holds a value for each
-	stuck atomic.Bool   // one took too long, and none has been written since
+// writes tracks the pending lines of a logger and of all loggers derived from it.
+type writes struct {
+	pending chan struct{} // semaphore with one value per line
+	stuck   atomic.Bool   // a line timed out, and none has been written since
 }
 
 var (
-	errPanicked = errors.New("the log's handler panicked")
-	errStuck    = errors.New("the log's handler blocks")
+	errPanicked = errors.New("the log handler panicked")
+	errStuck    = errors.New("the log handler is blocked")
 )
 
 // Enabled returns false if the handler panics.
@@ -52,30 +51,28 @@ func (g guarded) Enabled(ctx context.Context, level slog.Level) (enabled bool) {
 	return g.Handler.Enabled(ctx, level)
 }
 
-// Handle turns a panic into an error, and returns nil for a line that is still on its way.
+// Handle turns a panic into an error, and returns nil for a line that is still pending.
 func (g guarded) Handle(ctx context.Context, r slog.Record) error {
 	select {
-	case g.lines.open <- struct{}{}:
+	case g.writes.pending <- struct{}{}:
 	default:
 		return errStuck
 	}
 	written := make(chan error, 1)
 	go func() {
-		defer func() { <-g.lines.open }()
+		defer func() { <-g.writes.pending }()
 		err := g.write(ctx, r)
-		g.lines.stuck.Store(false)
+		g.writes.stuck.Store(false)
 		written <- err
 	}()
-	if g.lines.stuck.Load() {
+	if g.writes.stuck.Load() {
 		return nil
 	}
-	late := time.NewTimer(patience)
-	defer late.Stop()
 	select {
 	case err := <-written:
 		return err
-	case <-late.C:
-		g.lines.stuck.Store(true)
+	case <-time.After(writeTimeout):
+		g.writes.stuck.Store(true)
 		return nil
 	}
 }
@@ -99,11 +96,11 @@ func (g guarded) WithGroup(name string) slog.Handler {
 	return g.with(func() slog.Handler { return g.Handler.WithGroup(name) })
 }
 
-func (g guarded) with(more func() slog.Handler) (out slog.Handler) {
+func (g guarded) with(derive func() slog.Handler) (out slog.Handler) {
 	defer func() {
 		if recover() != nil {
 			out = g
 		}
 	}()
-	return guarded{more(), g.lines}
+	return guarded{derive(), g.writes}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// broken is a log's handler of which every method panics.
+// broken is a log handler whose methods all panic.
 type broken struct{}
 
 func (broken) Enabled(context.Context, slog.Level) bool  { panic("enabled") }
@@ -24,35 +24,35 @@ func TestAGuardedLogDoesNotPanic(t *testing.T) {
 	logger.With("a", 1).WithGroup("g").Error("lost")
 	require.Error(t, logger.Handler().Handle(t.Context(), slog.Record{}))
 	require.Same(t, logger, Guard(logger))
-	Guard(nil).Error("to nobody")
+	Guard(nil).Error("discarded")
 }
 
-// blocking is a log's handler that writes nothing until it may.
+// blocking is a log handler that blocks until release is closed.
 type blocking struct {
 	slog.Handler
-	goOn    chan struct{}
+	release chan struct{}
 	written chan string
 }
 
 func (b blocking) Handle(_ context.Context, r slog.Record) error {
-	<-b.goOn
+	<-b.release
 	b.written <- r.Message
 	return nil
 }
 
-func TestNobodyWaitsForALogThatBlocks(t *testing.T) {
+func TestCallersDoNotWaitForABlockedHandler(t *testing.T) {
 	t.Parallel()
-	b := blocking{slog.NewTextHandler(io.Discard, nil), make(chan struct{}), make(chan string, 2*maxOpen)}
+	b := blocking{slog.NewTextHandler(io.Discard, nil), make(chan struct{}), make(chan string, 2*maxPending)}
 	logger := Guard(slog.New(b))
-	for range maxOpen {
+	for range maxPending {
 		logger.Info("kept")
 	}
 	require.ErrorIs(t, logger.Handler().Handle(t.Context(), slog.Record{Message: "lost"}), errStuck)
-	close(b.goOn)
-	for range maxOpen {
+	close(b.release)
+	for range maxPending {
 		require.Equal(t, "kept", <-b.written)
 	}
-	require.Eventually(t, func() bool { return len(logger.Handler().(guarded).lines.open) == 0 }, 2*time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return len(logger.Handler().(guarded).writes.pending) == 0 }, 2*time.Minute, time.Millisecond)
 	logger.Info("as before")
 	require.Equal(t, "as before", <-b.written)
 }

@@ -2,15 +2,15 @@ package faultlog
 
 import "time"
 
-// Outage measures for how long a server that is asked now and then has not answered. The zero value is of one that
-// was not asked yet. It is not safe for concurrent use.
+// Outage measures how long a server that is polled periodically has not responded. The zero value describes a server
+// that has not been polled yet. It is not safe for concurrent use.
 type Outage struct {
-	since   time.Time // the last answer, or the start of a long wait; with its monotonic reading; zero: there was neither
+	since   time.Time // the last response or the start of a long wait, by the monotonic clock; zero: neither yet
 	ongoing bool
-	slow    bool // the newest wait was long
+	slow    bool // the last wait was long
 }
 
-// Stopwatch returns a function that tells the time since this call, by the monotonic clock.
+// Stopwatch returns a function that reports the time since this call, by the monotonic clock.
 func Stopwatch() (elapsed func() time.Duration) {
 	began := time.Now()
 	return func() time.Duration { return time.Since(began) }
@@ -19,9 +19,10 @@ func Stopwatch() (elapsed func() time.Duration) {
 // longWait is the wait for a trivial statement that counts as an outage.
 const longWait = 500 * time.Millisecond
 
-// Waited notes how long a trivial statement has just taken. A network that drops packets causes no error, only a late answer, so a
-// long wait is an outage until the next [Outage.Record]. It may have begun right after the last answer. But if the wait before was long too,
-// only the wait itself counts: a server that is always slow is not always away.
+// Waited records how long a trivial statement has just taken. A network that drops packets causes a late response
+// rather than an error, so a long wait counts as an outage until the next [Outage.Record]. The outage may have begun
+// right after the last response. If the previous wait was also long, only this wait counts, because a server that is
+// always slow is not always down.
 func (o *Outage) Waited(d time.Duration) {
 	wasSlow := o.slow
 	if o.slow = d >= longWait; !o.slow || o.ongoing {
@@ -33,14 +34,15 @@ func (o *Outage) Waited(d time.Duration) {
 	}
 }
 
-// Record notes whether the server answered.
-func (o *Outage) Record(answered bool) {
-	if o.ongoing = !answered; answered {
+// Record records whether the server responded.
+func (o *Outage) Record(responded bool) {
+	if o.ongoing = !responded; responded {
 		o.since = time.Now()
 	}
 }
 
-// Duration is how long the outage may have lasted, centuries if the server never answered; 0 if there is none.
+// Duration returns how long the outage may have lasted, or 0 if there is none. If the server never responded, it
+// returns centuries.
 func (o *Outage) Duration() time.Duration {
 	if !o.ongoing {
 		return 0

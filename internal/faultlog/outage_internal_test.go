@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestALateAnswerIsAnOutageButASlowServerIsNotAlwaysAway(t *testing.T) {
+func TestLateResponseIsAnOutageButASlowServerIsNotAlwaysDown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var o Outage

@@ -65,7 +65,8 @@ func TestDurationsUseTheMonotonicClock(t *testing.T) {
 			continue
 		}
 		ast.Inspect(f.ast, func(node ast.Node) bool {
-			if s, ok := node.(*ast.SelectorExpr); ok && slices.Contains([]string{"Unix", "UnixMilli", "UnixMicro", "UnixNano"}, s.Sel.Name) {
+			if s, ok := node.(*ast.SelectorExpr); ok &&
+				slices.Contains([]string{"Unix", "UnixMilli", "UnixMicro", "UnixNano"}, s.Sel.Name) {
 				t.Errorf("%s reads the wall clock: use time.Since", f.at(s))
 			}
 			return true

@@ -23,7 +23,7 @@ func paths() []string {
 		all = append(all, service+"/Dockerfile", service+"/README.md", service+"/main.go")
 		for _, part := range []struct {
 			folder, extension string
-			most              uint64 // files
+			maxFiles          uint64
 		}{
 			{"api", ".go", 90},
 			{"api/client", ".go", 40},
@@ -34,7 +34,7 @@ func paths() []string {
 			{"web/components", ".ts", 100},
 		} {
 			names := fileNames()
-			for range 2 + random.Uint64()%part.most {
+			for range 2 + random.Uint64()%part.maxFiles {
 				i := int(random.Uint64() % uint64(len(names)))
 				all = append(all, path.Join(service, part.folder, names[i]+part.extension))
 				names = slices.Delete(names, i, i+1)

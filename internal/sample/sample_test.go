@@ -26,7 +26,7 @@ func read(t *testing.T, folder string) (files [][2]string) {
 	return files
 }
 
-func TestTheFilesAreTheSameEveryTimeAndALimitTakesTheFirst(t *testing.T) {
+func TestFilesAreDeterministicAndALimitKeepsTheFirst(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	more, err := sample.Create(t.Context(), "a", 200)
 	require.NoError(t, err)
