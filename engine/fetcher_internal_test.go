@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestNoMoreIsClaimedAheadThanFitsIntoMemory(t *testing.T) {
+func TestPrefetchingIsLimitedByMemory(t *testing.T) {
 	t.Parallel()
 	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 100)}
 	c.pool.run = func(*store.Claim) {}
@@ -25,15 +25,14 @@ func TestNoMoreIsClaimedAheadThanFitsIntoMemory(t *testing.T) {
 		for n := range claims {
 			claims[n].Args = make([]byte, size)
 		}
-		c.handOut(claims)
+		c.dispatch(claims)
 		require.Equal(t, min(maxPrefetch, maxPrefetchBytes/size), c.prefetchLimit())
 	}
 	updateMean(&c.resultSize, 1<<20)
-	require.Equal(t, 63, c.prefetchLimit(), "what jobs give counts like what they take")
+	require.Equal(t, 63, c.prefetchLimit(), "results count like args")
 }
 
-// TestAJobThatRunsLongKeepsNoOtherInMemory is about those that were claimed with it.
-func TestAJobThatRunsLongKeepsNoOtherInMemory(t *testing.T) {
+func TestLongJobDoesNotRetainTheRestOfItsBatch(t *testing.T) {
 	t.Parallel()
 	c := claimer{fetcher: newFetcher(newTestFetcherSet(WorkerConfig{}), "default", 1)}
 	started := make(chan *store.Claim)
@@ -42,7 +41,7 @@ func TestAJobThatRunsLongKeepsNoOtherInMemory(t *testing.T) {
 	short, long := claimOf(1, 1), claimOf(2, 1)
 	short.Args = make([]byte, 1<<20)
 	args := weak.Make(&short.Args[0])
-	c.handOut([]store.Claim{short, long})
+	c.dispatch([]store.Claim{short, long})
 	short.Args = nil
 	<-started
 	running := <-started
@@ -51,21 +50,21 @@ func TestAJobThatRunsLongKeepsNoOtherInMemory(t *testing.T) {
 	runtime.KeepAlive(running)
 }
 
-// TestFullLanesAskLittle is about a worker with more work than slots: every insert wakes lanes that can only pass on room.
-func TestFullLanesAskLittle(t *testing.T) {
+// In a worker with more work than slots, every insert wakes fetchers that cannot claim.
+func TestFullFetchersRateLimitTheirUnparkChecks(t *testing.T) {
 	t.Parallel()
-	for n, often := range map[int]time.Duration{1: passEvery, 100: time.Second} {
+	for n, interval := range map[int]time.Duration{1: minUnparkInterval, 100: time.Second} {
 		w := newTestFetcherSet(WorkerConfig{PollInterval: time.Minute})
 		for i := range n {
 			w.byQueue[strconv.Itoa(i)] = newFetcher(w, strconv.Itoa(i), 1)
 		}
 		c := claimer{fetcher: w.byQueue["0"]}
 		c.wake()
-		require.Equal(t, often, c.passIn(0))
+		require.Equal(t, interval, c.unparkIn(0))
 	}
 }
 
-func TestJobsThatNeverStartDoNotCountAsShortOnes(t *testing.T) {
+func TestUnstartedJobsDoNotCountAsShortJobs(t *testing.T) {
 	t.Parallel()
 	w := newTestFetcherSet(WorkerConfig{})
 	w.run = (&runner{workerEnv: w.workerEnv, ctx: t.Context(), handlers: handlerSet{work: map[string]*handler{"": {}}}}).run

@@ -73,7 +73,7 @@ func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 	require.Equal(t, tree.Completed, k.state(id), "an urgent outcome flushes the others")
 	id = lingering()
 	require.NoError(t, w.Stop(t.Context()))
-	require.Equal(t, tree.Completed, k.state(id), "Stop writes what lingers")
+	require.Equal(t, tree.Completed, k.state(id), "Stop writes lingering outcomes")
 
 	start()
 	run(tree.New(task{inserts}), tree.Completed)
@@ -86,7 +86,7 @@ func TestOnlySuccessesOfIndependentJobsLinger(t *testing.T) {
 		_, err := engine.Wait[engine.None](t.Context(), k.Client, id)
 		waited <- err
 	}()
-	k.eventually(func() bool { return one[bool](k, `SELECT awaited FROM coppice.jobs WHERE id = $1`, int64(id)) }, "it does not wait")
+	k.eventually(func() bool { return one[bool](k, `SELECT awaited FROM coppice.jobs WHERE id = $1`, int64(id)) }, "the job is not awaited")
 	start()
 	require.NoError(t, receive(t, waited))
 	require.NoError(t, w.Stop(t.Context()))

@@ -5,49 +5,96 @@ import (
 	"time"
 )
 
-// isDue reports whether a scheduled job is known to be due or the poll interval has elapsed. Thus even a lane that is
-// never dry checks for due jobs once per interval.
-func (c *claimer) isDue() bool {
-	now := c.set.sinceStart()
-	due := time.Duration(c.dueAt.Load())
-	return (due != 0 && due <= now) || now-c.promoted >= c.set.config.PollInterval
+const (
+	// maxBacklog is how many outcomes per fetcher may be queued for writing before claims pause.
+	maxBacklog = 4_000
+	// minUnparkInterval limits how often wake-ups make a full fetcher consume unpark requests. If pollIntervalPerQueue
+	// times the number of fetchers is longer, that applies instead.
+	minUnparkInterval = 50 * time.Millisecond
+)
+
+// loop claims until ctx ends, and then closes the slots.
+func (f *fetcher) loop(ctx context.Context) {
+	defer f.pool.close()
+	defer f.releasePrefetched() // all slots may stay busy for hours
+	defer f.busySince.Store(0)  // the loop may end during a claim, and handlers may run for hours after that
+	c := claimer{fetcher: f, promote: true}
+	for ctx.Err() == nil {
+		f.busySince.Store(int64(f.set.sinceStart()))
+		c.expirePrefetched()
+		// Read these once, so that concurrent changes by the slots cannot make want and full inconsistent.
+		held, prefetch := int(f.held.Load()), f.prefetchLimit()
+		want := f.slots + prefetch - held
+		paused := f.paused.Load()
+		if paused {
+			f.releasePrefetched()
+		}
+		full := paused || held > f.lowWater(prefetch) || f.set.settler.Full(len(f.set.byQueue)*maxBacklog)
+		switch now := f.set.sinceStart(); {
+		case full:
+			c.unpark(ctx)
+			c.wait(ctx, c.unparkIn(f.set.sinceStart()))
+		case now < c.backoffUntil || c.drained && !f.woken.Load() && c.pollIn(now) > 0:
+			c.wait(ctx, c.pollIn(now))
+		default:
+			c.claim(ctx, want)
+		}
+	}
 }
 
-// wait sleeps until something changes: a wake-up, a free slot, a due job, the poll interval.
-func (c *claimer) wait(ctx context.Context, full bool) {
-	now := c.set.sinceStart()
-	d := c.promoted + c.set.config.PollInterval - now
+// promoteIn returns the time until a scheduled job is known to be due or the poll interval has elapsed. Thus even a
+// fetcher that never drains its queue checks for due jobs once per interval.
+func (c *claimer) promoteIn(now time.Duration) time.Duration {
+	at := c.promotedAt + c.set.config.PollInterval
 	if due := time.Duration(c.dueAt.Load()); due != 0 {
-		d = min(d, due-now)
+		at = min(at, due)
 	}
-	if full {
-		d = c.passIn(now)
-	}
+	return at - now
+}
+
+// pollIn returns the time until a fetcher that has drained its queue claims without a wake-up.
+func (c *claimer) pollIn(now time.Duration) time.Duration {
+	return min(c.promoteIn(now), c.cursor.overIn(now))
+}
+
+// wait sleeps for d or until the next nudge. A backoff overrides d.
+func (c *claimer) wait(ctx context.Context, d time.Duration) {
 	if c.pool.prefetched() > 0 {
 		d = min(d, defaultPrefetchTimeout)
 	}
-	if !full {
-		d = min(d, c.cursor.overIn(now))
+	if backoff := c.backoffUntil - c.set.sinceStart(); backoff > 0 {
+		d = backoff
 	}
-	if c.restTill > now {
-		d = c.restTill - now
-	}
-	t := time.NewTimer(max(d, 0))
-	defer t.Stop()
 	c.busySince.Store(0)
 	select {
 	case <-ctx.Done():
 	case <-c.signal:
-	case <-t.C:
+	case <-time.After(d):
 	}
 }
 
-// passIn returns how long a full lane waits before it checks for capacity to pass on. A claim counts as a check.
-func (c *claimer) passIn(now time.Duration) time.Duration {
-	every := c.set.config.PollInterval
+// unparkIn returns how long a full fetcher waits before it checks for unpark requests. A claim counts as a check.
+func (c *claimer) unparkIn(now time.Duration) time.Duration {
+	interval := c.set.config.PollInterval
 	if c.mayUnpark.Load() {
 		// Rate-limited, because every insert sends a wake-up, even while all slots are busy.
-		every = min(every, max(passEvery, time.Duration(len(c.set.byQueue))*pollIntervalPerQueue))
+		interval = min(interval, max(minUnparkInterval, time.Duration(len(c.set.byQueue))*pollIntervalPerQueue))
 	}
-	return max(c.polled, c.passed) + every - now
+	return max(c.claimedAt, c.unparkedAt) + interval - now
+}
+
+// unpark lets jobs of other queues use the group and limit capacity that this queue's jobs have freed. Claims normally
+// consume a queue's unpark requests, but a fetcher that is full or paused may not claim for hours.
+func (c *claimer) unpark(ctx context.Context) {
+	if now := c.set.sinceStart(); c.unparkIn(now) > 0 || now < c.backoffUntil {
+		return
+	}
+	c.mayUnpark.Store(false)
+	ctx, cancel := context.WithTimeout(ctx, c.set.config.callTimeout(0))
+	defer cancel()
+	woken, err := c.set.client.store.PassOnCapacity(ctx, c.queue)
+	c.unparkedAt = c.set.sinceStart()
+	if err == nil && len(woken) > 0 { // after an error, the next check catches up
+		c.set.client.Wake(woken...)
+	}
 }

@@ -90,7 +90,7 @@ func (s *scouting) backOff(r report) {
 // sendScout starts a scout if one is due. It ends with ctx.
 func (c *claimer) sendScout(ctx context.Context) {
 	w, l := c.set, c.fetcher
-	if !c.cursor.scout.due(c.polled) {
+	if !c.cursor.scout.due(c.claimedAt) {
 		return
 	}
 	out := make(chan report, 1)

@@ -7,11 +7,11 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// slotIdleTime is the least time for which a goroutine without a job is kept for the next one. It ends within twice that.
+// slotIdleTime is how long a goroutine without a job is kept for the next one. It ends within twice that time.
 const slotIdleTime = time.Second
 
-// slotPool runs the claimed jobs of a lane in order, up to limit at a time. It starts goroutines as jobs need them and
-// reuses them while jobs keep coming, so an idle lane has neither goroutines nor a buffer (docs/internals/claim.md).
+// slotPool runs the claimed jobs of a fetcher in order, up to limit at a time. It starts goroutines as jobs need them and
+// reuses them while jobs keep coming, so an idle fetcher has neither goroutines nor a buffer.
 type slotPool struct {
 	limit int
 	run   func(*store.Claim)
@@ -133,44 +133,4 @@ func (p *slotPool) close() {
 		p.trimmer.Stop()
 	}
 	p.changed.Broadcast()
-}
-
-// shed releases prefetched jobs if no slot has started a job for a while: the current jobs take longer than earlier
-// ones, and other workers may have free slots. Prefetching stays off until short jobs have run again.
-func (c *claimer) shed() {
-	now := c.set.sinceStart()
-	if n := c.started.Load(); n != c.begun || c.pool.prefetched() == 0 {
-		c.begun, c.begunAt = n, now
-		return
-	}
-	if now-c.begunAt < c.set.prefetchTimeout {
-		return
-	}
-	c.meanRun.Store(max(c.meanRun.Load(), int64(defaultPrefetchTimeout)))
-	c.releasePrefetched()
-}
-
-// handOut records the jobs of a claim and queues them for the slots.
-func (c *claimer) handOut(jobs []store.Claim) {
-	fresh := c.set.held.take(jobs)
-	if len(fresh) == 0 {
-		return
-	}
-	now, size := time.Now(), 0
-	if c.pool.prefetched() == 0 {
-		c.begun, c.begunAt = c.started.Load(), c.polled
-	}
-	copies := make([]*store.Claim, 0, len(fresh))
-	for _, claim := range fresh { // copy each claim, or one long job would keep the whole batch in memory
-		if claim.Dropped {
-			c.release(&claim)
-			continue
-		}
-		claim.TakenAt = now
-		size += len(claim.Args)
-		copies = append(copies, &claim)
-	}
-	c.held.Add(int64(len(copies)))
-	c.argSize.Store(int64(size / max(len(copies), 1)))
-	c.pool.add(copies)
 }

@@ -56,7 +56,7 @@ func (p gatedPool) after(d time.Duration) [2]int {
 	return [2]int{p.goroutines, p.busy}
 }
 
-func TestSlotsAreReusedWhileJobsFlowAndEndAfterwards(t *testing.T) {
+func TestSlotGoroutinesAreReusedAndEndWhenIdle(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newGatedPool(t, 100)

@@ -1,0 +1,83 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+const (
+	// maxPreview bounds a claim whose jobs are read before they are claimed.
+	maxPreview = 100
+	// maxUnreadable bounds the unreadable jobs that claims skip. With more, the fetcher does not claim.
+	maxUnreadable = 1_000
+)
+
+// exclusions are the jobs that a fetcher's claims skip for a while, because they cannot be claimed or read. One such job
+// would otherwise block its whole queue.
+type exclusions struct {
+	ids        []tree.ID
+	until      time.Duration // since the worker's start
+	unreadable bool          // ids has jobs that cannot be read
+	preview    bool          // read jobs before claiming them, until a claim returns jobs
+}
+
+func (e *exclusions) add(now time.Duration, ids ...tree.ID) {
+	if len(e.ids) == 0 {
+		e.until = now + rejectedRetry
+	}
+	e.ids = append(e.ids, ids...)
+}
+
+func (e *exclusions) addUnreadable(now time.Duration, jobs ...*store.UnreadableError) {
+	e.preview, e.unreadable = true, true
+	for _, job := range jobs {
+		if job.ID != 0 && len(e.ids) < maxUnreadable {
+			e.add(now, job.ID)
+		}
+	}
+}
+
+// expire lets claims try the jobs again once their time is up.
+func (e *exclusions) expire(now time.Duration) {
+	if now >= e.until {
+		*e = exclusions{preview: e.preview || e.unreadable}
+	}
+}
+
+// send makes a claim. A claim that cannot be read still commits and keeps its jobs from other workers, so after one the
+// fetcher checks that it can read the next jobs, and skips those that it cannot.
+func (c *claimer) send(ctx context.Context, request store.ClaimRequest) (*store.Claimed, error) {
+	s := c.set.client.store
+	if c.excluded.preview {
+		found, err := s.Unreadable(ctx, request)
+		if err != nil && !store.IsUnencodable(err) { // that error rolls a claim back, and excludeRejected handles it
+			return nil, err
+		}
+		if len(found) > 0 {
+			c.excluded.addUnreadable(c.set.sinceStart(), found...)
+			return nil, fmt.Errorf("claim from queue %q: %w", c.queue, found[0])
+		}
+	}
+	got, err := s.Claim(ctx, request)
+	if unreadable := (*store.UnreadableError)(nil); errors.As(err, &unreadable) {
+		c.excluded.addUnreadable(c.set.sinceStart(), unreadable)
+	} else if err == nil && len(got.Jobs) > 0 {
+		c.excluded.preview = false
+	}
+	return got, err
+}
+
+// excludeRejected finds the jobs that made the database reject a claim, and excludes them from the next claims.
+func (c *claimer) excludeRejected(ctx context.Context, request *store.ClaimRequest, cause error) {
+	ids, err := c.set.client.store.Unclaimable(ctx, *request)
+	if err != nil || len(ids) == 0 {
+		return
+	}
+	c.excluded.add(c.claimedAt, ids...)
+	c.set.logs.rejectedClaims.Failed(cause, "queue", c.queue, "jobs", len(ids), "first", int64(ids[0]))
+}
