@@ -11,21 +11,20 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// noSubcommand refuses whatever follows a command that only holds others. Cobra by itself would print the help
-// and call it a success.
+// noSubcommand rejects arguments to a command group. By default, Cobra prints the help and succeeds.
 func noSubcommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	// In letters. Of three, two that differ are another word.
+	// The edit distance scales with the length: a three-letter word with two edits is a different word.
 	cmd.SuggestionsMinimumDistance = min(2, len(args[0])/2)
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		return usage(cmd, "unknown command %q, did you mean %q?", args[0], strings.Join(near, `" or "`))
+	if similar := cmd.SuggestionsFor(args[0]); len(similar) > 0 {
+		return usage(cmd, "unknown command %q, did you mean %q?", args[0], strings.Join(similar, `" or "`))
 	}
 	return usage(cmd, "unknown command %q", args[0])
 }
 
-// operands demands exactly the named positional arguments, and that a QUEUE or a KEY can be one.
+// operands requires exactly the named positional arguments, and validates those named QUEUE or KEY.
 func operands(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -47,20 +46,20 @@ func operands(names ...string) cobra.PositionalArgs {
 	}
 }
 
-// checkCobras makes the commands that cobra adds by itself refuse what they do not know: by themselves they print a
-// help and call it a success.
-func checkCobras(root *cobra.Command) {
+// checkBuiltinArgs makes Cobra's help and completion commands reject unknown arguments. By default, they print the help
+// and succeed.
+func checkBuiltinArgs(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	for _, c := range root.Commands() {
 		switch c.Name() {
 		case "help":
 			c.Args = func(_ *cobra.Command, args []string) error {
-				of, rest, err := root.Find(args)
+				target, rest, err := root.Find(args)
 				if err != nil {
 					return usage(root, "%v", err)
 				}
-				return noSubcommand(of, rest)
+				return noSubcommand(target, rest)
 			}
 		case "completion":
 			c.Args, c.RunE = noSubcommand, showHelp
@@ -68,10 +67,11 @@ func checkCobras(root *cobra.Command) {
 	}
 }
 
-// wrongFlag says what is wrong with a flag, without the jargon of the functions that read its value.
-func wrongFlag(cmd *cobra.Command, err error) error {
+// flagError converts a pflag error to a usage error that does not mention Go's parsing functions.
+func flagError(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
-	if errors.As(err, &unknown) && len(unknown.GetSpecifiedShortnames()) > 0 && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789") == "" {
+	if errors.As(err, &unknown) && len(unknown.GetSpecifiedShortnames()) > 0 &&
+		strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789") == "" {
 		return usage(cmd, `a negative number needs "--" before it, as in -- -%s`, unknown.GetSpecifiedShortnames())
 	}
 	var invalid *pflag.InvalidValueError

@@ -5,16 +5,17 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
-func (a *App) audit(g *globals) *cobra.Command {
-	var asJSON, follow bool
+func (a *App) auditCommand() *cobra.Command {
+	var follow bool
 	var filter store.AuditFilter
 	var after int64
 	var selectors auditFlags
@@ -46,8 +47,6 @@ still commit the next row. With --follow and --json, each page is printed on one
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			forward := cmd.Flags().Changed("after")
 			switch {
-			case filter.Limit < 1 || filter.Limit > store.MaxPage:
-				return usage(cmd, "invalid --limit %d: expected 1 to %d", filter.Limit, store.MaxPage)
 			case filter.Before < 0:
 				return usage(cmd, "invalid --before %d: expected 0 or more", filter.Before)
 			case after < 0:
@@ -62,26 +61,25 @@ still commit the next row. With --follow and --json, each page is printed on one
 				return err
 			}
 			filter.OneOf = &lists
-			db, st, err := a.open(cmd.Context(), g)
+			st, err := a.open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer db.close(cmd.Context())
 			if lists.RootIDs, err = rootsOf(cmd, st, lists.RootIDs); err != nil {
 				return err
 			}
 			named := names{store.QueueName: lists.Queues, store.ActorName: lists.Actors}
 			if forward {
-				named.warnOfUnknown(cmd, st, !follow) // an empty page is usual in a poll
-				return a.auditAfter(cmd.Context(), st, after, filter, follow, asJSON)
+				named.warnUnknown(cmd, st, !follow) // an empty page is usual in a poll
+				return a.auditAfter(cmd.Context(), st, after, filter, follow)
 			}
 			rows, next, err := st.Audit(cmd.Context(), filter)
 			if err != nil {
 				return err
 			}
-			named.warnOfUnknown(cmd, st, len(rows) > 0)
-			if asJSON {
-				return a.writeJSON(view.NewAudit(rows, next))
+			named.warnUnknown(cmd, st, len(rows) > 0)
+			if a.flags.json {
+				return a.WriteJSON(view.NewAudit(rows, next))
 			}
 			return a.writeAudit(rows, next)
 		},
@@ -95,8 +93,8 @@ still commit the next row. With --follow and --json, each page is printed on one
 	flags.Int64Var(&filter.Before, "before", 0, "list rows before this row ID (for paging)")
 	flags.Int64Var(&after, "after", 0, "list rows after this row ID, oldest first")
 	flags.BoolVar(&follow, "follow", false, "keep polling for new rows (requires --after)")
-	flags.IntVar(&filter.Limit, "limit", 50, "maximum number of rows")
-	jsonFlag(cmd, &asJSON)
+	addLimitFlag(cmd, &filter.Limit, 50)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
@@ -105,21 +103,21 @@ type auditFlags struct{ trees, jobs, actions, actors, queues []string }
 
 func (f auditFlags) parse(cmd *cobra.Command) (lists store.AuditLists, err error) {
 	ids := func(text string) ([]int64, error) { return parseIDs(cmd, text) }
-	if lists.RootIDs, err = input.JobIDs(given(f.trees, "0"), ids); err != nil {
+	if lists.RootIDs, err = input.JobIDs(without(f.trees, "0"), ids); err != nil {
 		return lists, usage(cmd, "--tree: %v", err)
 	}
-	if lists.JobIDs, err = input.JobIDs(given(f.jobs, "0"), ids); err != nil {
+	if lists.JobIDs, err = input.JobIDs(without(f.jobs, "0"), ids); err != nil {
 		return lists, usage(cmd, "--job: %v", err)
 	}
-	if lists.Actions, err = input.Actions(given(f.actions, "")); err != nil {
+	if lists.Actions, err = input.Actions(without(f.actions, "")); err != nil {
 		return lists, usage(cmd, "--action: %v", err)
 	}
-	lists.Actors, lists.Queues = given(f.actors, ""), given(f.queues, "")
+	lists.Actors, lists.Queues = without(f.actors, ""), without(f.queues, "")
 	return lists, nil
 }
 
 // auditAfter prints the next page of the audit, or with follow all pages until ctx ends.
-func (a *App) auditAfter(ctx context.Context, st *store.Store, after int64, filter store.AuditFilter, follow, asJSON bool) error {
+func (a *App) auditAfter(ctx context.Context, st *store.Store, after int64, filter store.AuditFilter, follow bool) error {
 	for {
 		rows, next, err := st.AuditAfter(ctx, after, filter)
 		switch {
@@ -130,10 +128,10 @@ func (a *App) auditAfter(ctx context.Context, st *store.Store, after int64, filt
 				err = ctx.Err()
 			case <-a.After(time.Second):
 			}
-		case follow && asJSON:
-			err = a.writeJSONLine(view.NewAudit(rows, next))
-		case asJSON:
-			err = a.writeJSON(view.NewAudit(rows, next))
+		case follow && a.flags.json:
+			err = a.WriteJSONLine(view.NewAudit(rows, next))
+		case a.flags.json:
+			err = a.WriteJSON(view.NewAudit(rows, next))
 		default:
 			if err = a.writeAudit(rows, 0); err == nil {
 				fmt.Fprintf(a.Err, "to continue: --after %d\n", next)
@@ -151,21 +149,22 @@ func (a *App) writeAudit(rows []store.AuditRow, next int64) error {
 		fmt.Fprintln(a.Err, "no audit rows found")
 		return nil
 	}
-	t := a.newTable("age>", "action", "tree>", "queue~", "actor~", "why~", "detail~")
+	t := term.NewTable("age>", "action", "tree>", "queue~", "actor~", "why~", "detail~")
 	for _, r := range rows {
-		of := ""
+		subject := ""
 		switch {
 		case r.RootID == 0:
 		case r.JobID == 0 || r.JobID == r.RootID:
-			of = r.RootID.String()
+			subject = r.RootID.String()
 		default:
-			of = fmt.Sprintf("%d, job %d", r.RootID, r.JobID)
+			subject = fmt.Sprintf("%d, job %d", r.RootID, r.JobID)
 		}
-		t.AppendRow(table.Row{
-			duration(r.Age), r.Action, of, oneLine(r.Queue, 30), oneLine(r.Actor, 40), oneLine(r.Reason, 60), oneLine(string(r.Detail), 120),
-		})
+		t.AddRow(
+			human.Duration(r.Age), r.Action, subject, human.OneLine(r.Queue, 30), human.OneLine(r.Actor, 40),
+			human.OneLine(r.Reason, 60), human.OneLine(string(r.Detail), 120),
+		)
 	}
-	if err := a.writeTable(t); err != nil {
+	if err := a.WriteTable(t); err != nil {
 		return err
 	}
 	if next != 0 {

@@ -10,27 +10,27 @@ import (
 	"github.com/coppicehq/coppice/internal/view"
 )
 
-func TestAuditListsAndFollowsTheRowsAfterOne(t *testing.T) {
+func TestAuditListsAndFollowsRowsAfterACursor(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.exec(`INSERT INTO coppice.audit (action, actor) VALUES ('repair', 'ann'), ('repair', 'bob'), ('repair', 'cy')`)
-	got := w.run("audit", "--after", "0", "--limit", "2")
+	f := newFixture(t)
+	f.exec(`INSERT INTO coppice.audit (action, actor) VALUES ('repair', 'ann'), ('repair', 'bob'), ('repair', 'cy')`)
+	got := f.run("audit", "--after", "0", "--limit", "2")
 	require.Regexp(t, `ann.*\n.*bob`, got.ok())
 	require.Contains(t, got.err, "--after 2")
-	require.Equal(t, view.Audit{Rows: []view.AuditRow{}, Next: 3}, readJSON[view.Audit](w.run("audit", "--after", "3", "--json")))
-	w.run("audit", "--follow").fails(exitUsage, "requires --after")
-	w.run("audit", "--after", "-1").fails(exitUsage, "expected 0 or more")
-	w.run("audit", "--after", "1", "--before", "3").fails(exitUsage, "--after and --before cannot be used together")
+	require.Equal(t, view.Audit{Rows: []view.AuditRow{}, Next: 3}, readJSON[view.Audit](f.run("audit", "--after", "3", "--json")))
+	f.run("audit", "--follow").fails(exitUsage, "requires --after")
+	f.run("audit", "--after", "-1").fails(exitUsage, "expected 0 or more")
+	f.run("audit", "--after", "1", "--before", "3").fails(exitUsage, "--after and --before cannot be used together")
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	meanwhile := func() { w.exec(`INSERT INTO coppice.audit (action, actor) VALUES ('repair', 'dee')`) }
-	w.after = func(time.Duration) <-chan time.Time {
-		meanwhile()
-		meanwhile = cancel
+	onPoll := func() { f.exec(`INSERT INTO coppice.audit (action, actor) VALUES ('repair', 'dee')`) }
+	f.after = func(time.Duration) <-chan time.Time {
+		onPoll()
+		onPoll = cancel
 		return time.After(0)
 	}
-	got = w.runUntil(ctx, "audit", "--after", "2", "--follow", "--json")
+	got = f.runUntil(ctx, "audit", "--after", "2", "--follow", "--json")
 	require.Equal(t, exitInterrupted, got.code)
 	var actors []string
 	for _, line := range lines(got.out) {
@@ -39,4 +39,9 @@ func TestAuditListsAndFollowsTheRowsAfterOne(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"cy", "dee"}, actors)
+}
+
+func TestAuditRejectsAnUnknownAction(t *testing.T) {
+	t.Parallel()
+	newConsole(t).run("audit", "--action", "restored").fails(exitUsage, `invalid action "restored": expected one of cancel, deadline,`)
 }

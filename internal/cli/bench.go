@@ -10,9 +10,12 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/bench"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/view/local"
 )
 
-func (a *App) bench(g *globals) *cobra.Command {
+func (a *App) benchCommand() *cobra.Command {
 	return group("bench",
 		"Measure job throughput",
 		`Measure the throughput of one worker on this machine and database, using no-op handlers.
@@ -26,21 +29,15 @@ Ctrl-C; the next run drops what a killed one left. It loads the server and its d
 time, and not on a shared server.`,
 		`  coppice bench flat --jobs 200000
   coppice bench trees --children 20 --json`,
-		a.benchFlat(g),
-		a.benchTrees(g),
-		a.benchStream(g),
-		a.benchRestore(g),
+		a.benchFlat(),
+		a.benchTrees(),
+		a.benchStream(),
+		a.benchRestore(),
 	)
 }
 
-// benchJSON is what both benches answer with --json.
-type benchJSON struct {
-	bench.Result
-	bench.Settings
-}
-
-func (a *App) benchFlat(g *globals) *cobra.Command {
-	return a.benchCommand(g, &cobra.Command{
+func (a *App) benchFlat() *cobra.Command {
+	return a.throughputCommand(&cobra.Command{
 		Use:   "flat",
 		Short: "Benchmark independent jobs",
 		Long: `Measure how fast independent jobs are claimed, run and settled.
@@ -53,8 +50,8 @@ Use this figure to compare with other job queues on the same machine and Postgre
 	}, 0, false)
 }
 
-func (a *App) benchTrees(g *globals) *cobra.Command {
-	return a.benchCommand(g, &cobra.Command{
+func (a *App) benchTrees() *cobra.Command {
+	return a.throughputCommand(&cobra.Command{
 		Use:   "trees",
 		Short: "Benchmark trees of one level",
 		Long: `Measure the throughput of trees in which a root reads the results of all its children.
@@ -67,8 +64,8 @@ includes the roots and is rounded up to whole trees. See also "coppice bench --h
 	}, 10, false)
 }
 
-func (a *App) benchStream(g *globals) *cobra.Command {
-	return a.benchCommand(g, &cobra.Command{
+func (a *App) benchStream() *cobra.Command {
+	return a.throughputCommand(&cobra.Command{
 		Use:   "stream",
 		Short: "Benchmark one large tree with streamed children",
 		Long: `Measure the time and memory used by one large tree whose children are streamed in chunks.
@@ -80,9 +77,8 @@ includes the root. See also "coppice bench --help".`,
 	}, 0, true)
 }
 
-// benchCommand gives cmd its flags and its run. Only trees have children, as many as that by default.
-func (a *App) benchCommand(g *globals, cmd *cobra.Command, children int, stream bool) *cobra.Command {
-	var asJSON bool
+// throughputCommand adds the flags and the run function to cmd. children is the default of --children; 0 omits the flag.
+func (a *App) throughputCommand(cmd *cobra.Command, children int, stream bool) *cobra.Command {
 	o := bench.Options{Stream: stream}
 	flags := cmd.Flags()
 	flags.IntVar(&o.Jobs, "jobs", 100_000, "total number of jobs")
@@ -94,53 +90,51 @@ func (a *App) benchCommand(g *globals, cmd *cobra.Command, children int, stream 
 	}
 	flags.IntVar(&o.MaxRunning, "max-running", engine.DefaultMaxRunning, "number of concurrent handlers")
 	flags.BoolVar(&o.KeepNone, "no-history", false, "do not record finished jobs, which saves one insert per job")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	cmd.Args = operands()
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch {
 		case o.Jobs < 1 || o.Jobs > bench.MaxJobs:
-			return usage(cmd, "invalid --jobs %d: expected 1 to %s; the default is 100000", o.Jobs, count(bench.MaxJobs))
+			return usage(cmd, "invalid --jobs %d: expected 1 to %s; the default is 100000", o.Jobs, human.Count(bench.MaxJobs))
 		case stream && o.Jobs < 2:
 			return usage(cmd, "--jobs must be at least 2: a root and one child")
 		case children > 0 && (o.Children < 1 || o.Children > bench.MaxChildren):
 			return usage(cmd, `invalid --children %d: expected 1 to %s; for jobs without children, use "coppice bench flat"`,
-				o.Children, count(bench.MaxChildren))
+				o.Children, human.Count(bench.MaxChildren))
 		case o.Groups < 0 || o.Groups > bench.MaxChildren:
-			return usage(cmd, "invalid --groups %d: expected 0 to %s", o.Groups, count(bench.MaxChildren))
+			return usage(cmd, "invalid --groups %d: expected 0 to %s", o.Groups, human.Count(bench.MaxChildren))
 		case o.MaxRunning < 1 || o.MaxRunning > 10_000:
 			return usage(cmd, "invalid --max-running %d: expected 1 to 10,000; the default is %d", o.MaxRunning, engine.DefaultMaxRunning)
 		}
-		out, err := a.measure(cmd.Context(), g, o)
+		out, err := a.measure(cmd.Context(), o)
 		if err != nil {
 			return err
 		}
-		if asJSON {
-			return a.writeJSON(out)
+		if a.flags.json {
+			return a.WriteJSON(out)
 		}
-		return a.writeFacts(benchFacts(out)...)
+		return a.WriteFields(benchFields(out)...)
 	}
 	return cmd
 }
 
-func (a *App) measure(ctx context.Context, g *globals, o bench.Options) (out benchJSON, err error) {
-	err = a.inBenchSchema(ctx, g, &out.Settings, func(ctx context.Context, client *engine.Client) (err error) {
-		watch := benchMeter{first: "insert", second: "work  "}
-		o.Progress = watch.follow(a, o.Total())
+func (a *App) measure(ctx context.Context, o bench.Options) (out local.Bench, err error) {
+	err = a.inBenchSchema(ctx, &out.Settings, func(ctx context.Context, client *engine.Client) (err error) {
+		progress := benchProgress{first: "insert", second: "work  "}
+		o.Progress = progress.start(a, o.Total())
 		out.Result, err = bench.Run(ctx, client, o)
-		watch.end(err == nil)
+		progress.finish(err == nil)
 		return err
 	})
 	return out, err
 }
 
-// inBenchSchema runs a bench in a schema of its own, and reads the settings that matter to it.
-func (a *App) inBenchSchema(ctx context.Context, g *globals, settings *bench.Settings, run func(context.Context, *engine.Client) error) error {
-	g.prepare = true
-	db, err := a.connect(ctx, g)
+// inBenchSchema reads the settings that affect a benchmark, and runs it in a temporary schema.
+func (a *App) inBenchSchema(ctx context.Context, settings *bench.Settings, run func(context.Context, *engine.Client) error) error {
+	db, err := a.connect(ctx, true)
 	if err != nil {
 		return err
 	}
-	defer db.close(ctx)
 	if *settings, err = bench.ReadSettings(ctx, db.pool); err != nil {
 		return err
 	}
@@ -167,40 +161,40 @@ func (a *App) inBenchSchema(ctx context.Context, g *globals, settings *bench.Set
 	return err
 }
 
-// benchMeter shows the two halves of a run.
-type benchMeter struct {
-	first, second string // what they are called
-	insert, drain *meter
+// benchProgress shows the two phases of a benchmark, one after the other.
+type benchProgress struct {
+	first, second string // labels of the phases
+	insert, drain *term.Progress
 }
 
-func (m *benchMeter) follow(a *App, total int) func(inserted, ran int) {
-	m.insert = a.newMeter(m.first, int64(total))
+func (p *benchProgress) start(a *App, total int) func(inserted, ran int) {
+	p.insert = a.NewProgress(p.first, int64(total))
 	return func(inserted, ran int) {
 		if inserted < total {
-			m.insert.set(int64(inserted))
+			p.insert.Set(int64(inserted))
 			return
 		}
-		if m.drain == nil {
-			m.insert.end(true)
-			m.drain = a.newMeter(m.second, int64(total))
+		if p.drain == nil {
+			p.insert.Finish(true)
+			p.drain = a.NewProgress(p.second, int64(total))
 		}
-		m.drain.set(int64(ran))
+		p.drain.Set(int64(ran))
 	}
 }
 
-func (m *benchMeter) end(well bool) {
-	if m.drain != nil {
-		m.drain.end(well)
+func (p *benchProgress) finish(succeeded bool) {
+	if p.drain != nil {
+		p.drain.Finish(succeeded)
 		return
 	}
-	m.insert.end(well)
+	p.insert.Finish(succeeded)
 }
 
-func benchFacts(b benchJSON) []fact {
-	jobs := plural(b.Jobs, "job", "jobs")
+func benchFields(b local.Bench) []term.Field {
+	jobs := human.Plural(b.Jobs, "job")
 	if b.Trees > 0 {
-		jobs += fmt.Sprintf(" in %s of %s, %s read", plural(b.Trees, "tree", "trees"),
-			plural(b.Children, "child", "children"), plural(b.ResultsRead, "result", "results"))
+		jobs += fmt.Sprintf(" in %s of %s, %s read", human.Plural(b.Trees, "tree"),
+			human.Inflect(b.Children, "child", "children"), human.Plural(b.ResultsRead, "result"))
 	}
 	history := "kept"
 	if !b.History {
@@ -210,32 +204,32 @@ func benchFacts(b benchJSON) []fact {
 	if b.Workload == "stream" {
 		before = ", while others ran"
 	}
-	return []fact{
+	return []term.Field{
 		{"jobs", jobs + "; each ran once"},
-		{"rate", count(int64(b.JobsPerSecond)) + " jobs per second"},
+		{"rate", human.Count(int64(b.JobsPerSecond)) + " jobs per second"},
 		{"time", fmt.Sprintf("%.2fs", b.Seconds)},
-		{"insert", fmt.Sprintf("%.2fs, %s jobs per second%s", b.InsertSeconds, count(int64(b.InsertsPerSecond)), before)},
-		{"worker", fmt.Sprintf("1, with up to %s; history %s", plural(b.MaxRunning, "handler", "handlers"), history)},
-		{"server", serverFact(b.Settings)},
-		{"client", hereFact(b.Settings)},
-		{"memory", peak(b.PeakMemoryBytes)},
+		{"insert", fmt.Sprintf("%.2fs, %s jobs per second%s", b.InsertSeconds, human.Count(int64(b.InsertsPerSecond)), before)},
+		{"worker", fmt.Sprintf("1, with up to %s; history %s", human.Plural(b.MaxRunning, "handler"), history)},
+		{"server", describeServer(b.Settings)},
+		{"client", describeClient(b.Settings)},
+		{"memory", peakMemory(b.PeakMemoryBytes)},
 	}
 }
 
-// peak says how much memory the process took at most.
-func peak(bytes uint64) string {
+// peakMemory formats the peak memory use, or returns "" if it is unknown.
+func peakMemory(bytes uint64) string {
 	if bytes == 0 {
 		return ""
 	}
-	return size(int64(bytes)) + " peak (this process)"
+	return human.Bytes(int64(bytes)) + " peak (this process)"
 }
 
-func serverFact(b bench.Settings) string {
+func describeServer(b bench.Settings) string {
 	return fmt.Sprintf("PostgreSQL %s\nsynchronous_commit %s, fsync %s, full_page_writes %s\nshared_buffers %s, max_wal_size %s",
 		b.PostgreSQL, b.SynchronousCommit, b.Fsync, b.FullPageWrites, b.SharedBuffers, b.MaxWALSize)
 }
 
-func hereFact(b bench.Settings) string {
+func describeClient(b bench.Settings) string {
 	return fmt.Sprintf("%s, %s, GOMAXPROCS %d, at most %s", b.Go, b.Platform, b.GOMAXPROCS,
-		plural(b.PoolConnections, "connection", "connections"))
+		human.Plural(b.PoolConnections, "connection"))
 }

@@ -13,17 +13,17 @@ import (
 
 func TestOneBenchAtATimeBehindPgBouncer(t *testing.T) {
 	t.Parallel()
-	w := behindPgBouncer(t)
-	pool, err := connectPool(t.Context(), w.env[databaseEnv], false)
+	f := behindPgBouncer(t)
+	pool, err := connectPool(t.Context(), f.env[databaseEnv], false)
 	require.NoError(t, err)
 	defer pool.Close()
 	require.NoError(t, bench.WithSchema(t.Context(), pool, func(ctx context.Context) error {
-		w.run("bench", "flat", "--jobs", "10").fails(exitFailed, "another bench runs in this database")
+		f.run("bench", "flat", "--jobs", "10").fails(exitFailed, "another bench runs in this database")
 		var snapshots int
-		require.NoError(t, w.Pool.QueryRow(ctx, `SELECT count(backend_xmin) FROM pg_stat_activity
+		require.NoError(t, f.Pool.QueryRow(ctx, `SELECT count(backend_xmin) FROM pg_stat_activity
 			WHERE datname = current_database() AND state = 'idle in transaction'`).Scan(&snapshots))
 		require.Zero(t, snapshots, "the lock holds no snapshot, which would slow down what is measured")
 		return nil
 	}))
-	w.run("bench", "flat", "--jobs", "10").ok()
+	f.run("bench", "flat", "--jobs", "10").ok()
 }

@@ -8,16 +8,12 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/internal/bench"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/view/local"
 )
 
-// restoreJSON is what the bench of restores answers with --json.
-type restoreJSON struct {
-	bench.RestoreResult
-	bench.Settings
-}
-
-func (a *App) benchRestore(g *globals) *cobra.Command {
-	var asJSON bool
+func (a *App) benchRestore() *cobra.Command {
 	o := bench.RestoreOptions{}
 	cmd := &cobra.Command{
 		Use:   "restore",
@@ -36,7 +32,7 @@ One small tree is restored first, so that statement planning is not measured. Se
 	flags.IntVar(&o.Trees, "trees", 1_000, "number of trees")
 	flags.IntVar(&o.Children, "children", 99, "number of children per tree; 0 for independent jobs")
 	flags.IntVar(&o.Levels, "levels", 0, "make each tree a chain of this many jobs instead")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if o.Levels > 0 && !flags.Changed("children") {
 			o.Children = 0
@@ -44,48 +40,49 @@ One small tree is restored first, so that statement planning is not measured. Se
 		if err := o.Check(); err != nil {
 			return usage(cmd, "%s", err)
 		}
-		var out restoreJSON
-		err := a.inBenchSchema(cmd.Context(), g, &out.Settings, func(ctx context.Context, client *engine.Client) (err error) {
-			watch := benchMeter{first: "fail   ", second: "restore"}
-			o.Progress = watch.follow(a, o.Total())
+		var out local.RestoreBench
+		err := a.inBenchSchema(cmd.Context(), &out.Settings, func(ctx context.Context, client *engine.Client) (err error) {
+			progress := benchProgress{first: "fail   ", second: "restore"}
+			o.Progress = progress.start(a, o.Total())
 			out.RestoreResult, err = bench.Restore(ctx, client, o)
-			watch.end(err == nil)
+			progress.finish(err == nil)
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		if asJSON {
-			return a.writeJSON(out)
+		if a.flags.json {
+			return a.WriteJSON(out)
 		}
-		return a.writeFacts(restoreFacts(out)...)
+		return a.WriteFields(restoreFields(out)...)
 	}
 	return cmd
 }
 
-func restoreFacts(b restoreJSON) []fact {
-	shape := plural(b.Children, "child", "children") + " each"
+func restoreFields(b local.RestoreBench) []term.Field {
+	shape := human.Inflect(b.Children, "child", "children") + " each"
 	if b.Levels > 0 {
-		shape = plural(b.Levels, "level", "levels") + " each"
+		shape = human.Plural(b.Levels, "level") + " each"
 	}
 	wait := func(l bench.Latency) string {
-		return fmt.Sprintf("p50 %.1f ms, p99 %.1f ms, over %s", l.P50, l.P99, plural(l.Jobs, "job", "jobs"))
+		return fmt.Sprintf("p50 %.1f ms, p99 %.1f ms, over %s", l.P50, l.P99, human.Plural(l.Jobs, "job"))
 	}
-	return []fact{
-		{"entries", fmt.Sprintf("%s in %s, %s", plural(b.Entries, "dead letter", "dead letters"), plural(b.Trees, "tree", "trees"), shape)},
-		{"rate", count(int64(b.EntriesPerSecond)) + " entries per second"},
+	return []term.Field{
+		{"entries", fmt.Sprintf("%s in %s, %s", human.Plural(b.Entries, "dead letter"), human.Plural(b.Trees, "tree"), shape)},
+		{"rate", human.Count(int64(b.EntriesPerSecond)) + " entries per second"},
 		{"time", fmt.Sprintf("%.2fs; planning %.2fs", b.Seconds, b.PlanSeconds)},
 		{"foreground", "before: " + wait(b.Before) + "\nduring: " + wait(b.During)},
-		{"server", serverFact(b.Settings)},
-		{"client", hereFact(b.Settings)},
+		{"server", describeServer(b.Settings)},
+		{"client", describeClient(b.Settings)},
 		{"memory", restoreMemory(b.RestoreResult)},
 	}
 }
 
-// restoreMemory says what bringing them back took, without what making them did.
+// restoreMemory formats the memory use of the restore, excluding the setup.
 func restoreMemory(b bench.RestoreResult) string {
 	if b.PeakMemoryBytes == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s peak during the restore, %s before (this process)", size(int64(b.PeakMemoryBytes)), size(int64(b.MemoryBytes)))
+	return fmt.Sprintf("%s peak during the restore, %s before (this process)",
+		human.Bytes(int64(b.PeakMemoryBytes)), human.Bytes(int64(b.MemoryBytes)))
 }

@@ -1,50 +1,38 @@
 package cli
 
 import (
-	"bufio"
+	"errors"
 	"fmt"
-	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
 
-// maxAnswerBytes is how much of an answer is read.
-const maxAnswerBytes = 4 << 10
-
-// yesFlag gives a command that asks its --yes.
-func yesFlag(cmd *cobra.Command, yes *bool) {
-	cmd.Flags().BoolVarP(yes, "yes", "y", false, "do not ask for confirmation")
-}
-
-// confirm says what is about to be changed and returns nil if that is wanted: by --yes, or by an
-// answer on a terminal. Nobody to ask is a wrong command line, not consent.
-func (a *App) confirm(cmd *cobra.Command, yes bool, what string) error {
-	fmt.Fprintln(a.Err, what)
-	if yes {
+// confirm prints a description of a change, and returns nil if the user agrees, with --yes or at a prompt. Without
+// --yes or a terminal, it returns a usage error.
+func (a *App) confirm(cmd *cobra.Command, change string) error {
+	fmt.Fprintln(a.Err, change)
+	if a.flags.yes {
 		return nil
 	}
 	if !a.InTerminal {
 		return usage(cmd, "stdin is not a terminal; pass --yes to confirm")
 	}
-	fmt.Fprint(a.Err, "Continue? [y/N] ")
-	answers := make(chan string, 1)
-	go func() { // which stays behind after Ctrl-C: nothing ends the reading of a terminal
-		answer, _ := bufio.NewReader(io.LimitReader(a.In, maxAnswerBytes)).ReadString('\n')
-		answers <- answer
-	}()
-	select {
-	case <-cmd.Context().Done():
-		fmt.Fprintln(a.Err, "\ninterrupted: no changes made")
-		return cmd.Context().Err()
-	case answer := <-answers:
-		if !strings.HasSuffix(answer, "\n") {
-			fmt.Fprintln(a.Err)
-		}
-		switch strings.ToLower(strings.TrimSpace(answer)) {
-		case "y", "yes":
-			return nil
-		}
-		return fmt.Errorf("aborted: no changes made")
+	confirmed, err := a.Confirm(cmd.Context())
+	switch {
+	case err != nil:
+		fmt.Fprintln(a.Err, "interrupted: no changes made")
+		return err
+	case !confirmed:
+		return errors.New("aborted: no changes made")
 	}
+	return nil
+}
+
+// confirmReversible is confirm for a change that can be undone, which needs no --yes in a script.
+func (a *App) confirmReversible(cmd *cobra.Command, change string) error {
+	if !a.InTerminal {
+		fmt.Fprintln(a.Err, change)
+		return nil
+	}
+	return a.confirm(cmd, change)
 }

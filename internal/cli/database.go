@@ -12,49 +12,56 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
 )
 
-// connectTimeout bounds the wait for a server that does not answer, where the URL does not say otherwise.
+// connectTimeout applies unless the URL sets connect_timeout.
 const connectTimeout = 10 * time.Second
 
-// database is the database that a command works on. The command closes it.
+// database is the connection of a command. [App.Run] closes it.
 type database struct {
 	pool   *pgxpool.Pool
 	schema string
-	server *pglocal.Server // the private server; nil if the database was named
-	reveal bool            // show what queues hide
+	server *pglocal.Server // the private server; nil if a database is configured
+	reveal bool            // do not redact hidden queues
 
 	ignored *ignoredVariables // set if the private server is used although the environment names another
 }
 
-// open returns the database with its schema ready for use. A schema in the private server is migrated, since nobody
-// else would; any other that is not of this program's version is refused, with the command that
-// changes it.
-func (a *App) open(ctx context.Context, g *globals) (*database, *store.Store, error) {
-	db, err := a.connect(ctx, g)
+// open connects and returns the store.
+func (a *App) open(ctx context.Context) (*store.Store, error) {
+	db, err := a.connect(ctx, false)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	s, err := db.usable(ctx)
-	if err != nil {
-		db.close(ctx)
-		return nil, nil, err
-	}
-	return db, s, nil
+	return db.store(ctx)
 }
 
-func (d *database) usable(ctx context.Context) (*store.Store, error) {
+// openWithID parses an ID argument, and then opens the store.
+func (a *App) openWithID(cmd *cobra.Command, arg string) (*store.Store, tree.ID, error) {
+	id, err := parseID(cmd, arg)
+	if err != nil {
+		return nil, 0, err
+	}
+	st, err := a.open(cmd.Context())
+	return st, id, err
+}
+
+// store returns the store if the schema is compatible with this program. It first migrates a schema on the private
+// server, which has no administrator to do that.
+func (d *database) store(ctx context.Context) (*store.Store, error) {
 	if d.server != nil {
 		if err := d.migrate(ctx); err != nil {
 			return nil, err
 		}
 	}
 	if err := migrations.Check(ctx, d.pool, d.schema); err != nil {
-		return nil, d.elsewhere(ctx, err)
+		return nil, d.suggestSchema(ctx, err)
 	}
 	s, err := store.New(d.pool, d.schema)
 	if err != nil || d.reveal {
@@ -63,22 +70,23 @@ func (d *database) usable(ctx context.Context) (*store.Store, error) {
 	return s.Redacted(), nil
 }
 
-// elsewhere adds to the news that a schema has no tables which one has: whoever follows the advice to
-// migrate a wrong name gets an empty schema, and no error any more.
-func (d *database) elsewhere(ctx context.Context, err error) error {
+// suggestSchema adds to a missing-schema error the name of a schema that has the tables. Otherwise a user who mistyped
+// the name would migrate it and get an empty schema.
+func (d *database) suggestSchema(ctx context.Context, err error) error {
 	var missing *migrations.MissingError
 	var schema string
-	if !errors.As(err, &missing) || d.pool.QueryRow(ctx, `SELECT min(n.nspname) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+	if !errors.As(err, &missing) || d.pool.QueryRow(ctx, `SELECT min(n.nspname)
+		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 		WHERE c.relname = 'dead_jobs' AND c.relkind = 'r'`).Scan(&schema) != nil {
 		return err
 	}
 	return &databaseError{err, fmt.Sprintf("the tables exist in schema %q: select it with --schema or %s", schema, schemaEnv)}
 }
 
-// onlyReads reports whether the server lets nobody write, or not this role.
-func (d *database) onlyReads(ctx context.Context) bool {
-	var only bool
-	return d.pool.QueryRow(ctx, `SELECT current_setting('transaction_read_only')::boolean`).Scan(&only) == nil && only
+// isReadOnly reports whether the server or the role is read-only.
+func (d *database) isReadOnly(ctx context.Context) bool {
+	var readOnly bool
+	return d.pool.QueryRow(ctx, `SELECT current_setting('transaction_read_only')::boolean`).Scan(&readOnly) == nil && readOnly
 }
 
 func (d *database) migrate(ctx context.Context) error {
@@ -90,38 +98,39 @@ func (d *database) migrate(ctx context.Context) error {
 	return err
 }
 
-// connect returns the database whatever its schema is like.
-func (a *App) connect(ctx context.Context, g *globals) (*database, error) {
-	db := &database{schema: a.schema(g), reveal: g.reveal}
+// connect connects to the database without checking its schema. runsJobs is set by the demo and the
+// benchmarks, which prepare statements as applications do.
+func (a *App) connect(ctx context.Context, runsJobs bool) (*database, error) {
+	db := &database{schema: a.schema(), reveal: a.flags.reveal}
+	a.db = db
 	if err := migrations.ValidSchema(db.schema); err != nil {
 		return nil, &databaseError{err, "check --schema or " + schemaEnv}
 	}
-	url := a.databaseURL(g)
+	url := a.databaseURL()
 	if url == "" {
 		if db.ignored = a.ignoredVariables(ctx); db.ignored != nil {
 			fmt.Fprintf(a.Err, "warning: %s; %s\n", db.ignored.what, db.ignored.remedy)
 			// The URL overrides the other variables, but the driver would still read this service, and fail if it is unknown.
 			_ = os.Unsetenv("PGSERVICE")
 		}
-		if !g.prepare || db.ignored != nil { // a demo, or a bench, belongs there
-			fmt.Fprintf(a.Err, "using the private PostgreSQL: neither --database-url nor %s is set\n", databaseEnv)
+		if !runsJobs || db.ignored != nil { // the demo and benchmarks are expected to use it
+			fmt.Fprintf(a.Err, "no database configured (--database-url or %s); using the private PostgreSQL\n", databaseEnv)
 		}
-		server, err := pglocal.Start(ctx, a.local())
+		server, err := pglocal.Start(ctx, a.privateServer())
 		if err != nil {
-			return nil, noServer(fmt.Errorf("start the private PostgreSQL (no --database-url or %s is given): %w", databaseEnv, err))
+			return nil, startError(fmt.Errorf("start the private PostgreSQL (neither --database-url nor %s is set): %w", databaseEnv, err))
 		}
 		db.server, url = server, server.URL()
 	}
 	var err error
-	if db.pool, err = connectPool(ctx, url, g.prepare); err != nil {
-		db.close(ctx)
+	if db.pool, err = connectPool(ctx, url, runsJobs); err != nil {
 		return nil, err
 	}
 	return db, nil
 }
 
-// noServer is why the private server does not run. Where its folder is the reason, another will do.
-func noServer(err error) error {
+// startError wraps an error from starting the private server, with a hint if its directory is the cause.
+func startError(err error) error {
 	var file *fs.PathError
 	if errors.As(err, &file) {
 		return &databaseError{err, "set " + cacheEnv + " to a writable directory"}
@@ -132,14 +141,15 @@ func noServer(err error) error {
 // connectPool uses prepared statements only if prepare is set and the connection is direct: few commands run a statement
 // twice, and a PgBouncer in transaction mode may not be able to keep them. A mode that the URL names always applies.
 func connectPool(ctx context.Context, url string, prepare bool) (*pgxpool.Pool, error) {
-	const like = "expected a URL such as postgres://user@host:5432/database"
-	// pgx takes another database's URL for words, and shows the password in it.
-	if scheme, _, is := strings.Cut(url, "://"); is && !strings.ContainsAny(scheme, "= ") && scheme != "postgres" && scheme != "postgresql" {
-		return nil, &databaseError{fmt.Errorf("%s://... is not a PostgreSQL URL", scheme), like}
+	const expected = "expected a URL such as postgres://user@host:5432/database"
+	// pgx would parse another scheme as key=value pairs, and quote the password in its error.
+	if scheme, _, found := strings.Cut(url, "://"); found && !strings.ContainsAny(scheme, "= ") &&
+		scheme != "postgres" && scheme != "postgresql" {
+		return nil, &databaseError{fmt.Errorf("%s://... is not a PostgreSQL URL", scheme), expected}
 	}
 	config, err := pgxpool.ParseConfig(url)
 	if err != nil {
-		return nil, &databaseError{err, like}
+		return nil, &databaseError{err, expected}
 	}
 	conn := config.ConnConfig
 	conn.RuntimeParams["application_name"] = cmp.Or(conn.RuntimeParams["application_name"], "coppice")
@@ -157,7 +167,7 @@ func connectPool(ctx context.Context, url string, prepare bool) (*pgxpool.Pool, 
 	return openPool(ctx, config)
 }
 
-// isDirect reports whether the pool's connections lead straight to PostgreSQL. A pooler announces a process id of its
+// isDirect reports whether the pool's connections lead straight to PostgreSQL. A pooler announces a process ID of its
 // own at login, since the client has no single backend.
 func isDirect(ctx context.Context, pool *pgxpool.Pool) (direct bool) {
 	err := pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
@@ -173,60 +183,64 @@ func openPool(ctx context.Context, config *pgxpool.Config) (*pgxpool.Pool, error
 	}
 	if err := pool.Ping(ctx); err != nil {
 		pool.Close()
-		return nil, &databaseError{unreachable{err}, "check --database-url or " + databaseEnv}
+		return nil, &databaseError{connectError{err}, "check --database-url or " + databaseEnv}
 	}
 	return pool, nil
 }
 
-// unreachable is an error of pgx in one line. It names every address that was tried, one a line, and
-// each twice where it was tried with TLS and without.
-type unreachable struct{ err error }
+// connectError formats a pgx connection error on one line. pgx prints a line for each address that it tried, and
+// repeats it if it tried both with and without TLS.
+type connectError struct{ err error }
 
-func (u unreachable) Error() string {
-	said := ""
-	for line := range strings.Lines(u.err.Error()) {
+func (e connectError) Error() string {
+	text := ""
+	for line := range strings.Lines(e.err.Error()) {
 		switch line = strings.TrimSpace(line); {
-		case said == "", strings.HasSuffix(said, ":"):
-			said = strings.TrimPrefix(said+" "+line, " ")
-		case !strings.Contains(said, line):
-			said += "; " + line
+		case text == "", strings.HasSuffix(text, ":"):
+			text = strings.TrimPrefix(text+" "+line, " ")
+		case !strings.Contains(text, line):
+			text += "; " + line
 		}
 	}
-	return said
+	return text
 }
 
-func (u unreachable) Unwrap() error { return u.err }
+func (e connectError) Unwrap() error { return e.err }
 
-// close lets go of the database. A private server that fails to stop is no failure of the command: the next
-// one adopts it.
+// close closes the connections and releases the private server. A failure to stop the server does not fail the command,
+// because the next command adopts the server.
 func (d *database) close(ctx context.Context) {
+	if d == nil {
+		return
+	}
 	if d.pool != nil {
 		d.pool.Close()
 	}
 	if d.server != nil {
-		_ = d.server.Close(context.WithoutCancel(ctx)) // after Ctrl-C there is still a server to stop
+		_ = d.server.Close(context.WithoutCancel(ctx)) // the server must stop after Ctrl-C too
 	}
 }
 
-// databaseURL leaves out the line break that many a secret has from its file: it would be part of the database's name.
-func (a *App) databaseURL(g *globals) string {
-	return strings.TrimSpace(cmp.Or(g.databaseURL, a.Env(databaseEnv)))
+// databaseURL returns the configured URL without surrounding white space. Secrets read from files often end in a
+// newline, which would become part of the database name.
+func (a *App) databaseURL() string {
+	return strings.TrimSpace(cmp.Or(a.flags.databaseURL, a.Env(databaseEnv)))
 }
 
-func (a *App) schema(g *globals) string {
-	return cmp.Or(g.schema, a.Env(schemaEnv), migrations.DefaultSchema)
+func (a *App) schema() string {
+	return cmp.Or(a.flags.schema, a.Env(schemaEnv), migrations.DefaultSchema)
 }
 
-// local says which private server is meant.
-func (a *App) local() pglocal.Options {
+// privateServer returns the options of the private server.
+func (a *App) privateServer() pglocal.Options {
 	return pglocal.Options{
 		Folder:   a.Env(cacheEnv),
 		Progress: func(step string) { fmt.Fprintln(a.Err, step+" ...") },
 	}
 }
 
-// where names the database for a question or a message.
-func (d *database) where() string {
+// describe names the database in a prompt or message.
+func (d *database) describe() string {
 	if d.server != nil {
 		return "the private PostgreSQL"
 	}

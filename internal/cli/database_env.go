@@ -18,19 +18,20 @@ type ignoredVariables struct {
 
 // ignoredVariables returns nil if none is set, or if DATABASE_URL names the private server.
 func (a *App) ignoredVariables(ctx context.Context) *ignoredVariables {
-	names := slices.DeleteFunc([]string{"DATABASE_URL", "PGHOST", "PGHOSTADDR", "PGPORT", "PGDATABASE", "PGUSER", "PGPASSWORD", "PGSERVICE"},
-		func(name string) bool { return strings.TrimSpace(a.Env(name)) == "" })
+	names := []string{"DATABASE_URL", "PGHOST", "PGHOSTADDR", "PGPORT", "PGDATABASE", "PGUSER", "PGPASSWORD", "PGSERVICE"}
+	names = slices.DeleteFunc(names, func(name string) bool { return strings.TrimSpace(a.Env(name)) == "" })
 	if len(names) == 0 {
 		return nil
 	}
 	url := "postgres://" // the driver fills in what a URL omits from the PG variables
 	switch names[0] {
 	case "DATABASE_URL":
-		if private, err := pglocal.GetStatus(ctx, a.local()); err == nil && private.URL == strings.TrimSpace(a.Env("DATABASE_URL")) {
+		private, err := pglocal.GetStatus(ctx, a.privateServer())
+		if err == nil && private.URL == strings.TrimSpace(a.Env("DATABASE_URL")) {
 			return nil
 		}
 		url = `"$DATABASE_URL"`
-	case "PGHOSTADDR": // except from this one
+	case "PGHOSTADDR": // the driver does not read this one
 		url = `"host=$PGHOSTADDR"`
 	}
 	verb := " is"

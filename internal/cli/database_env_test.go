@@ -19,7 +19,7 @@ func TestCommandsNameTheVariablesThatTheyIgnore(t *testing.T) {
 	for name, advice := range map[string]string{
 		"DATABASE_URL": `--database-url "$DATABASE_URL"`, "PGHOST": "--database-url postgres://", "PGSERVICE": "--database-url postgres://",
 	} {
-		s := newShell(t)
+		s := newConsole(t)
 		s.env = map[string]string{cacheEnv: file, name: "secret"}
 		for _, words := range [][]string{{"tree", "list"}, {"migrate", "up"}, {"bench", "flat"}} {
 			got := s.run(words...)
@@ -28,24 +28,31 @@ func TestCommandsNameTheVariablesThatTheyIgnore(t *testing.T) {
 			require.NotContains(t, got.err, "secret")
 		}
 	}
-	s := newShell(t).on(testdb.New(t))
+	s := newConsole(t).on(testdb.New(t))
 	s.env["DATABASE_URL"] = "secret"
 	require.NotContains(t, s.run("tree", "list").err, "ignored", "the database was named")
 }
 
-func TestDoctorDoesNotCallThePrivateServerHealthyInPlaceOfAnother(t *testing.T) {
+func TestDoctorFailsOnThePrivateServerIfAnotherDatabaseWasMeant(t *testing.T) {
 	testspeed.Slow(t)
-	folder := t.TempDir()
-	for _, path := range []string{folder + "/..", folder} { // root's server runs as another account
-		require.NoError(t, os.Chmod(path, 0o755))
-	}
-	s := newShell(t)
-	s.env = map[string]string{cacheEnv: folder, "DATABASE_URL": "postgres://ann:secret@127.0.0.1:1/app", "PGSERVICE": "secret"}
-	t.Setenv("PGSERVICE", "secret") // where the driver looks
+	s := newPrivateConsole(t)
+	s.env["DATABASE_URL"], s.env["PGSERVICE"] = "postgres://ann:secret@127.0.0.1:1/app", "secret"
+	t.Setenv("PGSERVICE", "secret") // the driver reads the real environment
 	got := s.run("doctor")
 	require.Equal(t, exitFailed, got.code, got.out+got.err)
 	require.Regexp(t, `^database: .* on the private PostgreSQL`, got.out)
 	require.Contains(t, got.out, "problem: DATABASE_URL, PGSERVICE are set but ignored")
 	require.NotContains(t, got.out, "healthy")
 	require.NotContains(t, got.out+got.err, "secret")
+}
+
+func TestDoctorAcceptsADatabaseURLThatNamesThePrivateServer(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	s := newPrivateConsole(t)
+	defer func() { s.run("db", "stop").ok() }()
+	s.env["DATABASE_URL"] = s.run("db", "start").ok()
+	got := s.run("doctor")
+	require.Regexp(t, `(?m)^healthy`, got.out)
+	require.NotContains(t, got.err, "ignored")
 }

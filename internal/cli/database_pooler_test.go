@@ -9,39 +9,40 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testpooler"
+	"github.com/coppicehq/coppice/internal/view/local"
 )
 
-// behindPgBouncer returns a world whose commands connect through a PgBouncer in transaction mode. It resets a server
+// behindPgBouncer returns a fixture whose commands connect through a PgBouncer in transaction mode. It resets a server
 // connection after every transaction, so anything that relies on a session fails every time.
-func behindPgBouncer(t *testing.T) *world {
+func behindPgBouncer(t *testing.T) *fixture {
 	t.Helper()
-	w := checked(t, newWorld(t))
-	port := testpooler.Start(t, w.URL, "server_reset_query = DISCARD ALL\nserver_reset_query_always = 1")
-	w.env[databaseEnv] = fmt.Sprintf("postgres://anyone@127.0.0.1:%d/%s?sslmode=disable", port, w.Name)
-	return w
+	f := newFixture(t)
+	port := testpooler.Start(t, f.URL, "server_reset_query = DISCARD ALL\nserver_reset_query_always = 1")
+	f.env[databaseEnv] = fmt.Sprintf("postgres://anyone@127.0.0.1:%d/%s?sslmode=disable", port, f.Name)
+	return f
 }
 
 func TestDemoWorksBehindPgBouncer(t *testing.T) {
 	t.Parallel()
-	w := behindPgBouncer(t)
-	require.True(t, readJSON[demoJSON](w.run("demo", "--path", forest(t, 40), "--json")).Verified)
+	f := behindPgBouncer(t)
+	require.True(t, readJSON[demoResult](f.run("demo", "--path", sourceFolder(t, 40), "--json")).Verified)
 }
 
 func TestBenchWorksBehindPgBouncer(t *testing.T) {
 	t.Parallel()
-	w := behindPgBouncer(t)
-	require.Equal(t, 200, readJSON[benchJSON](w.run("bench", "flat", "--jobs", "200", "--json")).Jobs)
-	require.Equal(t, 10, readJSON[benchJSON](w.run("bench", "trees", "--jobs", "100", "--children", "9", "--json")).Trees)
+	f := behindPgBouncer(t)
+	require.Equal(t, 200, readJSON[local.Bench](f.run("bench", "flat", "--jobs", "200", "--json")).Jobs)
+	require.Equal(t, 10, readJSON[local.Bench](f.run("bench", "trees", "--jobs", "100", "--children", "9", "--json")).Trees)
 }
 
 func TestBenchReleasesItsLockBehindPgBouncer(t *testing.T) {
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	port := testpooler.Start(t, w.URL, "server_round_robin = 1\nserver_idle_timeout = 600") // the next statement gets another session
-	w.env[databaseEnv] = fmt.Sprintf("postgres://anyone@127.0.0.1:%d/%s?sslmode=disable", port, w.Name)
+	f := newFixture(t)
+	port := testpooler.Start(t, f.URL, "server_round_robin = 1\nserver_idle_timeout = 600") // the next statement gets another session
+	f.env[databaseEnv] = fmt.Sprintf("postgres://anyone@127.0.0.1:%d/%s?sslmode=disable", port, f.Name)
 	for range 3 {
-		w.run("bench", "flat", "--jobs", "50").ok()
-		require.Equal(t, "0", w.text(`SELECT count(*)::text FROM pg_locks l JOIN pg_database d ON d.oid = l.database
+		f.run("bench", "flat", "--jobs", "50").ok()
+		require.Equal(t, "0", f.text(`SELECT count(*)::text FROM pg_locks l JOIN pg_database d ON d.oid = l.database
 			WHERE l.locktype = 'advisory' AND d.datname = current_database()`))
 	}
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -12,9 +13,9 @@ import (
 	"github.com/coppicehq/coppice/internal/testdb"
 )
 
-func TestADatabaseThatCannotBeReachedHasItsOwnExitCode(t *testing.T) {
+func TestUnreachableDatabaseHasItsOwnExitCode(t *testing.T) {
 	t.Parallel()
-	s := newShell(t)
+	s := newConsole(t)
 	s.env[databaseEnv] = "postgres://ann:secret@127.0.0.1:1/none?connect_timeout=1"
 	got := s.run("tree", "list")
 	got.fails(exitDatabase, "coppice: failed to connect")
@@ -22,7 +23,10 @@ func TestADatabaseThatCannotBeReachedHasItsOwnExitCode(t *testing.T) {
 	require.NotContains(t, got.err, "secret")
 	require.Len(t, lines(got.err), 1, "errors are one line")
 
-	for _, url := range []string{"postgres://ann:secret@127.0.0.1:no/none", "mysql://ann:secret@127.0.0.1/none", "mysql://ann:secret@127.0.0.1/none?tls=true"} {
+	for _, url := range []string{
+		"postgres://ann:secret@127.0.0.1:no/none",
+		"mysql://ann:secret@127.0.0.1/none", "mysql://ann:secret@127.0.0.1/none?tls=true",
+	} {
 		s.env[databaseEnv] = url
 		got = s.run("tree", "list")
 		got.fails(exitDatabase, "expected a URL such as postgres://")
@@ -30,7 +34,7 @@ func TestADatabaseThatCannotBeReachedHasItsOwnExitCode(t *testing.T) {
 	}
 }
 
-func TestCommandsPrepareNothingThatAPgBouncerWouldHaveToKeep(t *testing.T) {
+func TestOnlyDemoAndBenchUsePreparedStatements(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	mode := func(url string, prepare bool) pgx.QueryExecMode {
@@ -41,13 +45,14 @@ func TestCommandsPrepareNothingThatAPgBouncerWouldHaveToKeep(t *testing.T) {
 	}
 	require.Equal(t, pgx.QueryExecModeExec, mode(db.URL, false))
 	require.Equal(t, pgx.QueryExecModeCacheStatement, mode(db.URL, true), "the bench and the demo")
-	require.Equal(t, pgx.QueryExecModeSimpleProtocol, mode(db.URL+"&default_query_exec_mode=simple_protocol", false), "the URL has the last word")
+	require.Equal(t, pgx.QueryExecModeSimpleProtocol,
+		mode(db.URL+"&default_query_exec_mode=simple_protocol", false), "the URL takes precedence")
 }
 
 func TestTheFlagWinsOverTheEnvironment(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
-	s := newShell(t)
+	s := newConsole(t)
 	s.run("tree", "list", "--database-url", db.URL).ok()
 	s.on(db).run("tree", "list", "--database-url", "postgres://127.0.0.1:1/none").fails(exitDatabase, "failed to connect")
 	s.env[schemaEnv] = "elsewhere"
@@ -55,51 +60,54 @@ func TestTheFlagWinsOverTheEnvironment(t *testing.T) {
 	s.run("tree", "list", "--schema", db.Schema).ok()
 }
 
-func TestTheSpaceAroundAURLIsNoPartOfIt(t *testing.T) {
+func TestDatabaseURLIsTrimmed(t *testing.T) {
 	t.Parallel()
-	s := newShell(t).on(testdb.New(t))
+	s := newConsole(t).on(testdb.New(t))
 	s.env[databaseEnv] = " " + s.env[databaseEnv] + "\n"
 	s.run("tree", "list").ok()
 }
 
-func TestAnEmptyNameOfTheDatabaseIsRefused(t *testing.T) {
+func TestEmptyConnectionFlagsAreRejected(t *testing.T) {
 	t.Parallel()
-	s := newShell(t).on(testdb.New(t))
+	s := newConsole(t).on(testdb.New(t))
 	s.run("doctor", "--database-url", "").fails(exitUsage, "--database-url is empty (is a shell variable unset?)")
 	s.run("tree", "list", "--schema=").fails(exitUsage, "--schema is empty")
 }
 
-func TestARoleWithoutRightsIsToldWhichItNeeds(t *testing.T) {
+func TestServerErrorsGetAHint(t *testing.T) {
 	t.Parallel()
-	var said strings.Builder
-	a := &App{Err: &said, Env: func(string) string { return "" }}
+	var output strings.Builder
+	a := newConsole(t).app(io.Discard, &output)
 	refused := &pgconn.PgError{Severity: "ERROR", Code: "42501", Message: "permission denied for table jobs"}
 	require.Equal(t, exitFailed, a.report(fmt.Errorf("hold: %w", refused)))
-	require.Contains(t, said.String(), "permission denied for table jobs (SQLSTATE 42501); ask the owner of the tables: reading requires USAGE")
-	said.Reset()
+	require.Contains(t, output.String(),
+		"permission denied for table jobs (SQLSTATE 42501); ask the owner of the tables: reading requires USAGE")
+	output.Reset()
 	a.report(fmt.Errorf("create schema: %w; ask an administrator", refused))
-	require.NotContains(t, said.String(), "USAGE")
+	require.NotContains(t, output.String(), "USAGE")
 	a.report(&pgconn.PgError{Code: "42501", Message: "must be owner of table jobs"})
-	require.NotContains(t, said.String(), "USAGE")
+	require.NotContains(t, output.String(), "USAGE")
 	a.report(&pgconn.PgError{Code: "25006", Message: "cannot execute INSERT in a read-only transaction"})
-	require.Contains(t, said.String(), "the server is a standby, or the server or role is read-only")
+	require.Contains(t, output.String(), "the server is a standby, or the server or role is read-only")
 	a.report(&pgconn.PgError{Code: "53100", Message: "could not extend file"})
-	require.Contains(t, said.String(), "the disk of the database server is full")
+	require.Contains(t, output.String(), "the disk of the database server is full")
 	a.report(&pgconn.PgError{Code: "55P03", Message: "canceling statement due to lock timeout"})
-	require.Contains(t, said.String(), "canceling statement due to lock timeout (SQLSTATE 55P03); another transaction holds the lock; to identify it, run coppice doctor")
+	require.Contains(t, output.String(),
+		"canceling statement due to lock timeout (SQLSTATE 55P03); another transaction holds the lock; to identify it, run coppice doctor")
 }
 
-func TestASchemaThatIsNotThisProgramsIsRefusedWithTheNextStep(t *testing.T) {
+func TestIncompatibleSchemaIsRejectedWithAHint(t *testing.T) {
 	t.Parallel()
-	s := newShell(t).on(testdb.NewWith(t, testdb.Empty{}))
+	s := newConsole(t).on(testdb.NewWith(t, testdb.Empty{}))
 	for _, words := range [][]string{{"tree", "list"}, {"tree", "show", "1"}, {"job", "show", "1"}, {"queue", "list"}, {"doctor"}} {
 		s.run(words...).fails(exitDatabase, "run `coppice migrate up`")
 	}
-	other := newShell(t).on(testdb.New(t))
-	other.run("queue", "list", "--schema", "copice").fails(exitDatabase, "run `coppice migrate up --schema copice`; the tables exist in schema \"coppice\": select it with --schema or COPPICE_SCHEMA")
+	other := newConsole(t).on(testdb.New(t))
+	other.run("queue", "list", "--schema", "copice").fails(exitDatabase,
+		"run `coppice migrate up --schema copice`; the tables exist in schema \"coppice\": select it with --schema or COPPICE_SCHEMA")
 	s.run("tree", "list", "--schema", "pg_mine").fails(exitDatabase, "invalid schema name")
 
-	w := newWorld(t)
-	w.exec(`INSERT INTO {s}.goose_db_version (version_id, is_applied) VALUES (999, true)`)
-	w.run("tree", "list").fails(exitDatabase, "upgrade the program")
+	f := newFixture(t)
+	f.exec(`INSERT INTO {s}.goose_db_version (version_id, is_applied) VALUES (999, true)`)
+	f.run("tree", "list").fails(exitDatabase, "upgrade the program")
 }

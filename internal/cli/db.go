@@ -2,7 +2,7 @@ package cli
 
 import "github.com/spf13/cobra"
 
-func (a *App) db(g *globals) *cobra.Command {
+func (a *App) dbCommand() *cobra.Command {
 	return group("db",
 		"Manage the private PostgreSQL server",
 		`Manage the private PostgreSQL server, which coppice uses when no database is configured.
@@ -23,7 +23,7 @@ Environment:
   psql "$COPPICE_DATABASE_URL"
   coppice db stop`,
 		a.dbPath(),
-		a.dbStart(g),
+		a.dbStart(),
 		a.dbStop(),
 		a.dbStatus(),
 		a.dbReset(),

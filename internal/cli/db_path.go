@@ -19,7 +19,7 @@ The directory is created when a command first needs the server.`,
   tail "$(coppice db path)/server.log"`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			folder, err := pglocal.Path(cmd.Context(), a.local())
+			folder, err := pglocal.Path(cmd.Context(), a.privateServer())
 			if err != nil {
 				return err
 			}

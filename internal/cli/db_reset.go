@@ -5,11 +5,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/pglocal"
 )
 
 func (a *App) dbReset() *cobra.Command {
-	var force, yes bool
+	var force bool
 	cmd := &cobra.Command{
 		Use:   "reset",
 		Short: "Delete the private server's data",
@@ -20,28 +21,28 @@ The next command that needs the server starts with an empty database.`,
   coppice db reset --yes`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, options := cmd.Context(), a.local()
+			ctx, options := cmd.Context(), a.privateServer()
 			st, err := pglocal.GetStatus(ctx, options)
 			if err != nil {
 				return err
 			}
 			if st.State == pglocal.Absent {
-				fmt.Fprintln(a.Err, "there is no private database in", st.Folder)
+				fmt.Fprintln(a.Err, "nothing to do: no private database in", st.Folder)
 				return nil
 			}
-			what := fmt.Sprintf("This deletes the database in %s (%s) and all its jobs.", st.Data, size(st.Size))
-			if err := a.confirm(cmd, yes, what); err != nil {
+			what := fmt.Sprintf("This deletes the database in %s (%s) and all its jobs.", st.Data, human.Bytes(st.Size))
+			if err := a.confirm(cmd, what); err != nil {
 				return err
 			}
 			options.Force = force
 			if err := pglocal.Reset(ctx, options); err != nil {
-				return inUse(err)
+				return suggestForce(err)
 			}
-			fmt.Fprintln(a.Err, "deleted")
+			fmt.Fprintln(a.Err, "private database deleted")
 			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "delete the data even if the server is in use")
-	yesFlag(cmd, &yes)
+	a.addYesFlag(cmd)
 	return cmd
 }

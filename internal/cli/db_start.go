@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-func (a *App) dbStart(g *globals) *cobra.Command {
+func (a *App) dbStart() *cobra.Command {
 	return &cobra.Command{
 		Use:   "start",
 		Short: "Start the private server and keep it running",
@@ -23,20 +23,19 @@ if it is not installed: see "coppice db --help".`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			schema := a.schema(g)
+			schema := a.schema()
 			if err := migrations.ValidSchema(schema); err != nil {
 				return err
 			}
-			server, err := pglocal.StartDetached(ctx, a.local())
+			server, err := pglocal.StartDetached(ctx, a.privateServer())
 			if err != nil {
-				return noServer(err)
+				return startError(err)
 			}
-			db := &database{schema: schema, server: server}
-			defer db.close(ctx)
-			if db.pool, err = connectPool(ctx, server.URL(), false); err != nil {
+			a.db = &database{schema: schema, server: server}
+			if a.db.pool, err = connectPool(ctx, server.URL(), false); err != nil {
 				return err
 			}
-			if err := db.migrate(ctx); err != nil {
+			if err := a.db.migrate(ctx); err != nil {
 				return err
 			}
 			info := server.Info()

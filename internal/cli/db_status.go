@@ -6,29 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/pglocal"
+	"github.com/coppicehq/coppice/internal/view/local"
 )
 
-// dbStatusJSON is the output of "db status --json".
-type dbStatusJSON struct {
-	State   pglocal.State `json:"state"`
-	Version string        `json:"version,omitempty"`
-	PID     int           `json:"pid,omitempty"`
-	URL     string        `json:"url,omitempty"`
-	Folder  string        `json:"folder"`
-	Log     string        `json:"log"`
-	Bytes   int64         `json:"bytes"`
-	Kept    bool          `json:"kept"`
-	Users   []dbUserJSON  `json:"users"`
-}
-
-type dbUserJSON struct {
-	PID     int    `json:"pid"`
-	Program string `json:"program"`
-}
-
 func (a *App) dbStatus() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the status of the private server",
@@ -43,35 +27,24 @@ Fields:
   coppice db status --json`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := pglocal.GetStatus(cmd.Context(), a.local())
+			st, err := pglocal.GetStatus(cmd.Context(), a.privateServer())
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return a.writeJSON(dbStatusOf(st))
+			if a.flags.json {
+				return a.WriteJSON(local.NewServerStatus(st))
 			}
-			return a.writeFacts(dbFacts(st)...)
+			return a.WriteFields(dbFields(st)...)
 		},
 	}
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-func dbStatusOf(st pglocal.Status) dbStatusJSON {
-	out := dbStatusJSON{
-		State: st.State, Version: st.Version, PID: st.PID, URL: st.URL, Folder: st.Folder, Log: st.Log,
-		Bytes: st.Size, Kept: st.Kept, Users: []dbUserJSON{},
-	}
-	for _, u := range st.Users {
-		out.Users = append(out.Users, dbUserJSON{u.PID, u.Program})
-	}
-	return out
-}
-
-func dbFacts(st pglocal.Status) []fact {
-	facts := []fact{{"state", string(st.State)}, {"folder", st.Folder}}
+func dbFields(st pglocal.Status) []term.Field {
+	fields := []term.Field{{"state", string(st.State)}, {"folder", st.Folder}}
 	if st.State == pglocal.Absent {
-		return facts
+		return fields
 	}
 	pid := ""
 	if st.PID > 0 {
@@ -85,13 +58,13 @@ func dbFacts(st pglocal.Status) []fact {
 	if st.Kept {
 		kept = "yes"
 	}
-	return append(facts,
-		fact{"version", st.Version},
-		fact{"process", pid},
-		fact{"url", st.URL},
-		fact{"log", st.Log},
-		fact{"size", size(st.Size)},
-		fact{"kept", kept},
-		fact{"users", strings.Join(users, "\n")},
+	return append(fields,
+		term.Field{"version", st.Version},
+		term.Field{"process", pid},
+		term.Field{"url", st.URL},
+		term.Field{"log", st.Log},
+		term.Field{"size", human.Bytes(st.Size)},
+		term.Field{"kept", kept},
+		term.Field{"users", strings.Join(users, "\n")},
 	)
 }

@@ -22,10 +22,10 @@ connect to its URL are not tracked and lose their connections. Stopping a stoppe
   coppice db stop --force`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			options := a.local()
+			options := a.privateServer()
 			options.Force = force
 			if err := pglocal.Stop(cmd.Context(), options); err != nil {
-				return inUse(err)
+				return suggestForce(err)
 			}
 			fmt.Fprintln(a.Err, "the private PostgreSQL is stopped")
 			return nil
@@ -35,8 +35,8 @@ connect to its URL are not tracked and lose their connections. Stopping a stoppe
 	return cmd
 }
 
-// inUse adds the way out to an error about programs that use the server.
-func inUse(err error) error {
+// suggestForce adds a hint to an error about programs that are using the server.
+func suggestForce(err error) error {
 	var busy *pglocal.InUseError
 	if errors.As(err, &busy) {
 		return fmt.Errorf("%w; stop them first, or pass --force", err)

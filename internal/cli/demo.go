@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,9 +9,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func (a *App) demo(g *globals) *cobra.Command {
+func (a *App) demoCommand() *cobra.Command {
 	var (
-		asJSON   bool
 		path     string
 		files    int
 		resume   int64
@@ -55,8 +52,9 @@ retried dead letters, and reopened counts the completed finalizers that ran agai
 			case resume > 0 && (path != "" || files > 0 || noOutage):
 				return usage(cmd, "--resume cannot be combined with --path, --files or --no-outage")
 			}
-			d := demo{app: a, invocation: a.invocation(g), path: path, files: files, resume: tree.ID(resume), noOutage: noOutage, asJSON: asJSON}
-			return d.run(cmd.Context(), g)
+			a.pinEnvironment()
+			d := demo{app: a, path: path, files: files, resume: tree.ID(resume), noOutage: noOutage}
+			return d.run(cmd.Context())
 		},
 	}
 	flags := cmd.Flags()
@@ -64,34 +62,17 @@ retried dead letters, and reopened counts the completed finalizers that ran agai
 	flags.IntVar(&files, "files", 0, "maximum number of files to count (default: all)")
 	flags.Int64Var(&resume, "resume", 0, "finish the interrupted demo with this tree ID")
 	flags.BoolVar(&noOutage, "no-outage", false, "do not simulate an outage")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-// advise adds the next step to errors that have one.
-func (d *demo) advise(err error) error {
-	if err == nil {
-		return nil
-	}
-	var invalid *tree.InvalidError
-	if errors.As(err, &invalid) {
+// addDemoHint adds the next step to errors that have one.
+func addDemoHint(err error) error {
+	switch {
+	case hasType[*tree.InvalidError](err):
 		return fmt.Errorf("%w; use --files to count fewer files", err)
+	case hasType[*sourcestats.DeadError](err):
+		return fmt.Errorf("%w; the files must stay readable while the demo runs", err)
 	}
-	// The example's own hint assumes that coppice is installed.
-	id := d.root.String()
-	text := strings.Replace(err.Error(), "coppice tree show "+id, d.invocation.command("tree", "show", id), 1)
-	var dead *sourcestats.DeadError
-	if errors.As(err, &dead) {
-		text += "; the files must stay readable while the demo runs"
-	}
-	return &rewordedError{err, text}
+	return err
 }
-
-// rewordedError is an error with another message.
-type rewordedError struct {
-	err  error
-	text string
-}
-
-func (e *rewordedError) Error() string { return e.text }
-func (e *rewordedError) Unwrap() error { return e.err }

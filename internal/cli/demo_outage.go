@@ -8,27 +8,28 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/examples/sourcestats"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// demoBy is who acts in the demo, for the audit.
-func demoBy() store.By { return store.By{Actor: "coppice demo", Reason: "the disk is back"} }
+// demoActor is the actor that the demo records in the audit log.
+func demoActor() store.By { return store.By{Actor: "coppice demo", Reason: "the disk is back"} }
 
-// recoverOutage retries the jobs that died in the outage, as an operator would, and shows each step. An earlier run may
+// recoverOutage retries the jobs that failed in the outage, as an operator would, and shows each step. An earlier run may
 // have retried some of them.
 func (d *demo) recoverOutage(ctx context.Context, root tree.ID, folder string) error {
 	from := time.Now()
-	defer func() { d.said.OutageSeconds += time.Since(from).Seconds() }()
-	if !d.asJSON { // else nothing is written beside its bar
-		d.meter.end(false)
-		defer func() { d.meter = d.app.newMeter("jobs", d.meter.total) }()
+	defer func() { d.result.OutageSeconds += time.Since(from).Seconds() }()
+	if !d.app.flags.json { // with --json, nothing else is printed, so the bar can stay
+		d.progress.Finish(false)
+		defer func() { d.progress = d.app.NewProgress("jobs", d.progress.Total()) }()
 	}
 	letters := dlq.New(d.store)
 	filter := dlq.Filter{RootID: root, Text: sourcestats.ErrAway.Error()}
 	dead, err := letters.Count(ctx, filter)
-	if err != nil || dead == 0 { // jobs that died of something else end the run
+	if err != nil || dead == 0 { // other failures end the run
 		return err
 	}
 	if err := d.showOutage(ctx, letters, folder, dead); err != nil {
@@ -54,12 +55,13 @@ func (d *demo) showOutage(ctx context.Context, letters *dlq.Letters, folder stri
 	if err != nil {
 		return err
 	}
-	d.said.Dead, d.said.StalledTrees = dead, len(stalled)
-	if d.asJSON {
+	d.result.Dead, d.result.StalledTrees = dead, len(stalled)
+	if d.app.flags.json {
 		return nil
 	}
-	d.say("A simulated disk failure made %s/ unreadable, and %s. Failed jobs are kept in the dead-letter queue. "+
-		"The finalizers above them are stalled: they wait instead of reporting wrong totals.", folder, plural(dead, "job failed", "jobs failed"))
+	d.narrate("A simulated disk failure made %s/ unreadable, and %s. Failed jobs are kept in the dead-letter queue. "+
+		"The finalizers above them are stalled: they wait instead of reporting wrong totals.",
+		folder, human.Inflect(dead, "job failed", "jobs failed"))
 	if err := d.showTree(ctx); err != nil {
 		return err
 	}
@@ -67,8 +69,8 @@ func (d *demo) showOutage(ctx context.Context, letters *dlq.Letters, folder stri
 	if err != nil {
 		return err
 	}
-	d.say("Grouping the dead letters by error shows the cause.")
-	d.step("dlq", "groups", "--tree", d.root.String())
+	d.narrate("Grouping the dead letters by error shows the cause.")
+	d.showCommand("dlq", "groups", "--tree", d.root.String())
 	return d.app.writeGroups(groups, more)
 }
 
@@ -82,13 +84,13 @@ func (d *demo) finishBulk(ctx context.Context, letters *dlq.Letters) error {
 		return err
 	}
 	for _, b := range bulks {
-		if b.By.Actor == demoBy().Actor && b.Filter != nil && b.Filter.RootID == d.root && !b.State.Ended() {
-			d.say("Finishing bulk retry %d, which the interrupted run started.", b.ID)
+		if b.By.Actor == demoActor().Actor && b.Filter != nil && b.Filter.RootID == d.root && !b.State.Ended() {
+			d.narrate("Finishing bulk retry %d, which the interrupted run started.", b.ID)
 			ended, err := letters.Run(ctx, b.ID, nil)
 			if err != nil {
 				return err
 			}
-			d.said.Restored += ended.Jobs
+			d.result.Restored += ended.Jobs
 		}
 	}
 	return nil
@@ -130,7 +132,7 @@ func demoRetries(plan *dlq.Plan) (retries []*demoRetry) {
 func (d *demo) retry(ctx context.Context, letters *dlq.Letters, retries []*demoRetry) error {
 	err := pgx.BeginTxFunc(ctx, d.store.Pool(), pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) (err error) {
 		for _, r := range retries {
-			if r.result, err = letters.InTx(tx).Retry(ctx, demoBy(), dlq.Options{Reopen: r.reopen}, r.id); err != nil {
+			if r.result, err = letters.InTx(tx).Retry(ctx, demoActor(), dlq.Options{Reopen: r.reopen}, r.id); err != nil {
 				return err
 			}
 		}
@@ -140,8 +142,8 @@ func (d *demo) retry(ctx context.Context, letters *dlq.Letters, retries []*demoR
 		return err
 	}
 	for _, r := range retries {
-		d.said.Restored += int64(r.result.Jobs)
-		d.said.Reopened += r.result.Reopened
+		d.result.Restored += int64(r.result.Jobs)
+		d.result.Reopened += r.result.Reopened
 		_ = letters.Wake(ctx, r.result) // otherwise the worker finds the jobs at its next poll
 	}
 	return nil
@@ -149,23 +151,23 @@ func (d *demo) retry(ctx context.Context, letters *dlq.Letters, retries []*demoR
 
 // showRetries writes each retry as "dlq retry" does.
 func (d *demo) showRetries(retries []*demoRetry) error {
-	if d.asJSON {
+	if d.app.flags.json {
 		return nil
 	}
 	for _, r := range retries {
-		d.say("%s", r.why)
+		d.narrate("%s", r.why)
 		args := []string{"dlq", "retry", r.id.String()}
 		if r.reopen {
 			args = append(args, "--reopen")
 		}
-		d.step(args...)
-		var answer view.Retry
-		answer.Fill(r.result)
-		if err := d.app.writeRetry(answer); err != nil {
+		d.showCommand(args...)
+		var result view.Retry
+		result.SetResult(r.result)
+		if err := d.app.writeRetry(result); err != nil {
 			return err
 		}
 	}
-	d.say("The worker now runs the restored jobs and the finalizers above them.")
+	d.narrate("The worker now runs the restored jobs and the finalizers above them.")
 	return nil
 }
 

@@ -16,9 +16,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// grove makes a folder whose later half has an outage: ten folders of twenty files, each with one of three below it, and one
-// of one, which does not wait for it. Of its 271 jobs 24 die, those of pkg005.
-func grove(t testing.TB) string {
+// outageFolder creates a folder in which the demo simulates an outage. It has ten folders of twenty files, each with a
+// subfolder of three files and one of a single file. Of its 271 jobs, the 24 of pkg005 fail.
+func outageFolder(t testing.TB) string {
 	t.Helper()
 	root := t.TempDir()
 	for i := range 10 {
@@ -36,8 +36,8 @@ func grove(t testing.TB) string {
 
 func TestDemoShowsTheTreeThenThePlainRetryThenTheSpecialCase(t *testing.T) {
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	out := w.run("demo", "--path", grove(t)).ok()
+	f := newFixture(t)
+	out := f.run("demo", "--path", outageFolder(t)).ok()
 	rest := out
 	for _, words := range []string{
 		"├─ pkg000/  finalizer with 22 children\n│  ├─ f00.go  job\n",
@@ -57,7 +57,7 @@ func TestDemoShowsTheTreeThenThePlainRetryThenTheSpecialCase(t *testing.T) {
 	plain, _, _ := strings.Cut(out, "A special case")
 	require.NotContains(t, plain, "refused")
 	require.True(t, strings.HasSuffix(strings.TrimSpace(out), "verified"))
-	require.Contains(t, w.run("audit", "--tree", "1").ok(), "coppice demo")
+	require.Contains(t, f.run("audit", "--tree", "1").ok(), "coppice demo")
 	for line := range strings.Lines(out) {
 		if strings.Contains(line, "coppice ") {
 			require.Regexp(t, `^[$ ] coppice .* --database-url `, line, "every command names the database")
@@ -65,14 +65,14 @@ func TestDemoShowsTheTreeThenThePlainRetryThenTheSpecialCase(t *testing.T) {
 	}
 }
 
-func TestDemoWithAnOutageAnswersInOneJSONObject(t *testing.T) {
+func TestDemoWithAnOutagePrintsOneJSONObject(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	path := grove(t)
-	done := w.run("demo", "--path", path, "--json")
+	f := newFixture(t)
+	path := outageFolder(t)
+	done := f.run("demo", "--path", path, "--json")
 	require.NotContains(t, done.err, "dlq")
-	got := readJSON[demoJSON](done)
+	got := readJSON[demoResult](done)
 	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)
 	require.EqualValues(t, 24, got.Dead)
@@ -81,7 +81,7 @@ func TestDemoWithAnOutageAnswersInOneJSONObject(t *testing.T) {
 	require.Equal(t, 1, got.Reopened)
 	require.Positive(t, got.OutageSeconds)
 
-	got = readJSON[demoJSON](w.run("demo", "--path", path, "--no-outage", "--json"))
+	got = readJSON[demoResult](f.run("demo", "--path", path, "--no-outage", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)
 	require.Zero(t, got.Dead)
@@ -91,21 +91,21 @@ func TestDemoWithAnOutageAnswersInOneJSONObject(t *testing.T) {
 
 func TestDemoDrawsItsBarAgainAfterTheOutage(t *testing.T) {
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	w.terminal, w.columns = true, 100
-	got := w.run("demo", "--path", grove(t))
+	f := newFixture(t)
+	f.terminal, f.columns = true, 100
+	got := f.run("demo", "--path", outageFolder(t))
 	got.ok()
 	require.Contains(t, got.err, "jobs done [271 of 271 in ")
 }
 
-// stopDemo runs a demo until its stdout has the words, and stops it there.
-func stopDemo(t *testing.T, w *world, path, words string) {
+// interruptDemo runs a demo and interrupts it once its stdout contains the text.
+func interruptDemo(t *testing.T, f *fixture, path, words string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	out := &interrupter{words: words, interrupt: cancel}
 	var stderr strings.Builder
-	app := &App{In: strings.NewReader(""), Out: out, Err: &stderr, Env: func(name string) string { return w.env[name] }}
+	app := f.app(out, &stderr)
 	require.Equal(t, exitInterrupted, app.Run(ctx, []string{"demo", "--path", path}), "%s", stderr.String())
 	require.Contains(t, stderr.String(), "coppice demo --resume 1 ")
 }
@@ -117,18 +117,18 @@ func TestADemoThatIsInterruptedInItsOutageIsResumed(t *testing.T) {
 	for _, words := range []string{"disk failure", "dlq groups", last} {
 		t.Run(words, func(t *testing.T) {
 			t.Parallel()
-			w := checked(t, newWorld(t))
-			path := grove(t)
-			stopDemo(t, w, path, words)
+			f := newFixture(t)
+			path := outageFolder(t)
+			interruptDemo(t, f, path, words)
 			hint := "1 earlier demo is unfinished. To continue it:\n  coppice demo --resume 1 "
-			if other := w.run("demo", "--path", path, "--no-outage"); words != last {
+			if other := f.run("demo", "--path", path, "--no-outage"); words != last {
 				require.Contains(t, other.err, hint)
 			}
-			got := readJSON[demoJSON](w.run("demo", "--resume", "1", "--json"))
+			got := readJSON[demoResult](f.run("demo", "--resume", "1", "--json"))
 			require.True(t, got.Verified)
 			require.EqualValues(t, 271, got.Completed)
 			require.EqualValues(t, 31, got.Finalizers)
-			require.Contains(t, w.run("dlq", "list", "--tree", "1").err, "no dead letters found")
+			require.Contains(t, f.run("dlq", "list", "--tree", "1").err, "no dead letters found")
 		})
 	}
 }
@@ -136,10 +136,10 @@ func TestADemoThatIsInterruptedInItsOutageIsResumed(t *testing.T) {
 func TestAResumedDemoReopensTheRootThatCompletedWithoutAnOrphan(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	stopDemo(t, w, grove(t), "disk failure")
-	w.run("dlq", "retry", "--tree", "1", "--only", "--yes").ok()
-	got := readJSON[demoJSON](w.run("demo", "--resume", "1", "--json"))
+	f := newFixture(t)
+	interruptDemo(t, f, outageFolder(t), "disk failure")
+	f.run("dlq", "retry", "--tree", "1", "--only", "--yes").ok()
+	got := readJSON[demoResult](f.run("demo", "--resume", "1", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 1, got.Dead)
 	require.EqualValues(t, 1, got.Restored)
@@ -149,10 +149,10 @@ func TestAResumedDemoReopensTheRootThatCompletedWithoutAnOrphan(t *testing.T) {
 
 func TestAResumedDemoFinishesTheBulkRetryOfAnEarlierVersion(t *testing.T) {
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	stopDemo(t, w, grove(t), "disk failure")
-	w.run("dlq", "retry", "--tree", "1", "--only", "--rate", "500", "--canary", "1", "--leave", "--yes", "--actor", demoBy().Actor).ok()
-	got := readJSON[demoJSON](w.run("demo", "--resume", "1", "--json"))
+	f := newFixture(t)
+	interruptDemo(t, f, outageFolder(t), "disk failure")
+	f.run("dlq", "retry", "--tree", "1", "--only", "--rate", "500", "--canary", "1", "--leave", "--yes", "--actor", demoActor().Actor).ok()
+	got := readJSON[demoResult](f.run("demo", "--resume", "1", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)
 }
@@ -160,38 +160,38 @@ func TestAResumedDemoFinishesTheBulkRetryOfAnEarlierVersion(t *testing.T) {
 func TestADemoThatIsKilledInItsOutageIsResumed(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	w := checked(t, newWorld(t))
+	f := newFixture(t)
 	killed := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDemoProcess$")
-	killed.Env = append(os.Environ(), demoProcess+"="+grove(t), databaseEnv+"="+w.URL, schemaEnv+"="+w.Schema)
-	letGo := w.holdUp(`DELETE ON {s}.dead_jobs FOR EACH ROW`) // the way back
+	killed.Env = append(os.Environ(), demoProcess+"="+outageFolder(t), databaseEnv+"="+f.URL, schemaEnv+"="+f.Schema)
+	unblock := f.block(`DELETE ON {s}.dead_jobs FOR EACH ROW`) // blocks the retry
 	require.NoError(t, killed.Start())
 	require.Eventually(t, func() bool {
 		var n int
-		err := w.Pool.QueryRow(t.Context(), "SELECT count(*) FROM "+w.Schema+".dead_jobs").Scan(&n)
+		err := f.Pool.QueryRow(t.Context(), "SELECT count(*) FROM "+f.Schema+".dead_jobs").Scan(&n)
 		return err == nil && n > 0
 	}, 2*time.Minute, 20*time.Millisecond)
 	require.NoError(t, killed.Process.Kill())
 	require.Error(t, killed.Wait())
-	letGo()
+	unblock()
 	var root tree.ID
-	require.NoError(t, w.Pool.QueryRow(t.Context(), "SELECT min(root_id) FROM "+w.Schema+".dead_jobs").Scan(&root))
-	w.exec(`UPDATE {s}.workers SET expires_at = '-infinity'`)
-	got := readJSON[demoJSON](w.run("demo", "--resume", root.String(), "--json"))
+	require.NoError(t, f.Pool.QueryRow(t.Context(), "SELECT min(root_id) FROM "+f.Schema+".dead_jobs").Scan(&root))
+	f.exec(`UPDATE {s}.workers SET expires_at = '-infinity'`)
+	got := readJSON[demoResult](f.run("demo", "--resume", root.String(), "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 271, got.Completed)
 }
 
-func TestDemoNamesAFileThatIsGoneBesideTheOutage(t *testing.T) {
+func TestDemoReportsAMissingFileDuringAnOutage(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	path := grove(t)
-	w.exec(`CREATE FUNCTION {s}.vanish() RETURNS trigger LANGUAGE plpgsql AS
+	f := newFixture(t)
+	path := outageFolder(t)
+	f.exec(`CREATE FUNCTION {s}.vanish() RETURNS trigger LANGUAGE plpgsql AS
 		$$ BEGIN NEW.args := replace(NEW.args::text, 'pkg001/f07.go"', 'pkg001/f07.gone"')::json; RETURN NEW; END $$`)
-	w.exec(`CREATE TRIGGER vanish BEFORE INSERT ON {s}.jobs FOR EACH ROW EXECUTE FUNCTION {s}.vanish()`)
-	got := w.run("demo", "--path", path, "--json")
+	f.exec(`CREATE TRIGGER vanish BEFORE INSERT ON {s}.jobs FOR EACH ROW EXECUTE FUNCTION {s}.vanish()`)
+	got := f.run("demo", "--path", path, "--json")
 	got.fails(exitFailed, "died: open "+filepath.Join(path, "pkg001", "f07.gone")+": no such file")
-	said := parseJSON[demoJSON](t, got.out)
-	require.False(t, said.Verified)
-	require.EqualValues(t, 25, said.Restored, "the retry restores the whole tree, and the missing file fails again")
+	output := parseJSON[demoResult](t, got.out)
+	require.False(t, output.Verified)
+	require.EqualValues(t, 25, output.Restored, "the retry restores the whole tree, and the missing file fails again")
 }

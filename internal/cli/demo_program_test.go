@@ -41,7 +41,7 @@ func suggestions(t *testing.T, out string) (commands []string) {
 	return commands
 }
 
-func TestDemoAsAProgram(t *testing.T) {
+func TestDemoWorksAsABuiltProgram(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	module, err := filepath.Abs("../..")
@@ -55,19 +55,19 @@ func TestDemoAsAProgram(t *testing.T) {
 
 	t.Run("suggestions work when pasted", func(t *testing.T) {
 		t.Parallel()
-		w := checked(t, newWorld(t))
-		m, err := migrations.ForPool(w.Pool, "other")
+		f := newFixture(t)
+		m, err := migrations.ForPool(f.Pool, "other")
 		require.NoError(t, err)
 		_, err = m.Up(t.Context())
 		require.NoError(t, err)
-		u, err := url.Parse(w.URL)
+		u, err := url.Parse(f.URL)
 		require.NoError(t, err)
 		password, needed := u.User.Password()
 		if !needed {
 			password = "hunter2"
 		}
 		u.User = url.UserPassword(u.User.Username(), password)
-		env := []string{noPrivateServer, "URL=" + u.String(), "FILES=" + forest(t, 3), "PGPASSWORD=" + password}
+		env := []string{noPrivateServer, "URL=" + u.String(), "FILES=" + sourceFolder(t, 3), "PGPASSWORD=" + password}
 		const flags, variables = ` --database-url "$URL" --schema other`, `COPPICE_SCHEMA=other `
 		for _, c := range []struct {
 			dir, before, program, after string
@@ -88,18 +88,18 @@ func TestDemoAsAProgram(t *testing.T) {
 	})
 
 	// withoutGo returns the demo as it runs on a machine that has neither Go nor a home folder.
-	withoutGo := func(w *world, temp string, args ...string) *exec.Cmd {
-		cmd := exec.CommandContext(w.t.Context(), program, append([]string{"demo"}, args...)...)
-		cmd.Env = []string{"GOROOT=" + filepath.Join(dir, "missing"), "TMPDIR=" + temp, databaseEnv + "=" + w.URL}
+	withoutGo := func(f *fixture, temp string, args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(f.t.Context(), program, append([]string{"demo"}, args...)...)
+		cmd.Env = []string{"GOROOT=" + filepath.Join(dir, "missing"), "TMPDIR=" + temp, databaseEnv + "=" + f.URL}
 		return cmd
 	}
-	answer := func(t *testing.T, cmd *exec.Cmd) demoJSON {
+	decode := func(t *testing.T, cmd *exec.Cmd) demoResult {
 		t.Helper()
 		var stderr strings.Builder
 		cmd.Stderr = &stderr
 		out, err := cmd.Output()
 		require.NoError(t, err, stderr.String())
-		return parseJSON[demoJSON](t, string(out))
+		return parseJSON[demoResult](t, string(out))
 	}
 	requireEmpty := func(t *testing.T, folder string) {
 		t.Helper()
@@ -110,8 +110,8 @@ func TestDemoAsAProgram(t *testing.T) {
 
 	t.Run("without Go it counts generated files", func(t *testing.T) {
 		t.Parallel()
-		w, temp := checked(t, newWorld(t)), t.TempDir()
-		got := answer(t, withoutGo(w, temp, "--json"))
+		f, temp := newFixture(t), t.TempDir()
+		got := decode(t, withoutGo(f, temp, "--json"))
 		require.True(t, got.Verified)
 		require.Greater(t, got.Dead, int64(100))
 		require.Equal(t, got.Dead, got.Restored)
@@ -123,12 +123,12 @@ func TestDemoAsAProgram(t *testing.T) {
 	for _, signal := range []os.Signal{os.Interrupt, os.Kill} {
 		t.Run("generated files are removed after "+signal.String()+" and resume", func(t *testing.T) {
 			t.Parallel()
-			w, temp := checked(t, newWorld(t)), t.TempDir()
-			cmd := withoutGo(w, temp, "--files", "60")
+			f, temp := newFixture(t), t.TempDir()
+			cmd := withoutGo(f, temp, "--files", "60")
 			stderr, err := cmd.StderrPipe()
 			require.NoError(t, err)
-			w.exec(`CREATE FUNCTION {s}.hold_all() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.held := true; RETURN NEW; END'`)
-			w.exec(`CREATE TRIGGER hold_all BEFORE INSERT ON {s}.jobs FOR EACH ROW EXECUTE FUNCTION {s}.hold_all()`)
+			f.exec(`CREATE FUNCTION {s}.hold_all() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.held := true; RETURN NEW; END'`)
+			f.exec(`CREATE TRIGGER hold_all BEFORE INSERT ON {s}.jobs FOR EACH ROW EXECUTE FUNCTION {s}.hold_all()`)
 			require.NoError(t, cmd.Start())
 			lines := bufio.NewScanner(stderr)
 			for lines.Scan() && !strings.HasPrefix(lines.Text(), "tree ") {
@@ -139,10 +139,10 @@ func TestDemoAsAProgram(t *testing.T) {
 				require.Equal(t, exitInterrupted, cmd.ProcessState.ExitCode())
 				requireEmpty(t, temp)
 			}
-			w.exec(`DROP FUNCTION {s}.hold_all CASCADE`)
-			w.run("tree", "release", "1", "--yes").ok()
+			f.exec(`DROP FUNCTION {s}.hold_all CASCADE`)
+			f.run("tree", "release", "1", "--yes").ok()
 
-			got := answer(t, withoutGo(w, temp, "--resume", "1", "--json"))
+			got := decode(t, withoutGo(f, temp, "--resume", "1", "--json"))
 			require.True(t, got.Verified)
 			require.EqualValues(t, 60, got.Report.Files)
 			requireEmpty(t, temp)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/coppicehq/coppice/engine"
 	"github.com/coppicehq/coppice/examples/sourcestats"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -18,64 +21,62 @@ import (
 // demoQueue begins the name of every demo's queue.
 const demoQueue = "demo-"
 
-// farewell bounds what is still asked of the database after Ctrl-C.
-const farewell = 3 * time.Second
+// cleanupTimeout limits the database calls that follow Ctrl-C.
+const cleanupTimeout = 3 * time.Second
 
 // demo is one run of the demo.
 type demo struct {
-	app        *App
-	invocation invocation
+	app *App
 
 	path   string // the folder; empty: the default, or the resumed tree's
 	files  int    // zero: all
 	resume tree.ID
-	// noOutage lets nothing fail.
+	// noOutage disables the simulated outage.
 	noOutage bool
-	asJSON   bool
 
 	generated string // the folder of sample files to remove at the end; empty: none
 
-	store *store.Store
-	queue string
-	root  tree.ID
-	meter *meter
-	tally store.Tally
-	said  demoJSON
+	store    *store.Store
+	queue    string
+	root     tree.ID
+	progress *term.Progress
+	tally    store.Tally
+	result   demoResult
 }
 
-func (d *demo) run(ctx context.Context, g *globals) error {
+func (d *demo) run(ctx context.Context) error {
 	started := time.Now()
 	if err := d.choosePath(ctx); err != nil {
 		return err
 	}
-	g.prepare = true
-	db, st, err := d.app.open(ctx, g)
+	db, err := d.app.connect(ctx, true)
 	if err != nil {
 		return err
 	}
-	defer db.close(ctx)
-	d.store = st
-	d.said.StartSeconds = time.Since(started).Seconds()
+	if d.store, err = db.store(ctx); err != nil {
+		return err
+	}
+	d.result.StartSeconds = time.Since(started).Seconds()
 	defer d.removeGenerated()
 	if err := d.prepare(ctx); err != nil {
 		return err
 	}
 	report, err := d.work(ctx)
 	if ctx.Err() != nil {
-		d.interrupted(ctx)
+		d.reportInterrupt(ctx)
 		return ctx.Err()
 	}
-	if report.FolderStats, err = d.judge(ctx, report, err); err != nil {
+	if err = d.verify(ctx, report, err); err != nil {
 		if ctx.Err() != nil {
-			d.interrupted(ctx)
+			d.reportInterrupt(ctx)
 		}
-		if d.said.Tree == 0 {
+		if d.result.Tree == 0 {
 			return err // there is no tree to report on
 		}
-		d.said.Problem = err.Error()
+		d.result.Problem = d.app.invocation.rewrite(err.Error())
 	}
-	d.said.Seconds = time.Since(started).Seconds()
-	return errors.Join(d.answer(ctx, report), err)
+	d.result.Seconds = time.Since(started).Seconds()
+	return errors.Join(d.finish(ctx, report), err)
 }
 
 // prepare sets up the queue and the files. A new run gets a queue of its own, named after the time and the process.
@@ -92,7 +93,8 @@ func (d *demo) prepare(ctx context.Context) error {
 	return d.regenerate(ctx, job)
 }
 
-// demoReaper configures the demo's reaper. The schema may be that of a service, whose own reapers decide how long errors, the audit and idle queues are kept.
+// demoReaper configures the demo's reaper to purge no errors, audit rows or idle queues. The schema may belong to a
+// service whose own reapers set that retention.
 func demoReaper() reaper.Config {
 	forever := new(time.Duration)
 	return reaper.Config{Rescue: "@every 2s", KeepErrors: forever, KeepAudit: forever, KeepIdle: forever}
@@ -104,34 +106,34 @@ func (d *demo) work(ctx context.Context) (sourcestats.Report, error) {
 	if err != nil {
 		return sourcestats.Report{}, err
 	}
-	upkeep, err := reaper.New(d.store, demoReaper())
+	r, err := reaper.New(d.store, demoReaper())
 	if err != nil {
 		return sourcestats.Report{}, err
 	}
-	if err := upkeep.Start(); err != nil {
+	if err := r.Start(); err != nil {
 		return sourcestats.Report{}, err
 	}
-	report, err := d.count(ctx, client)
-	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell)
+	report, err := d.runTree(ctx, client)
+	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	return report, errors.Join(err, upkeep.Stop(closing), client.Close(closing))
+	return report, errors.Join(err, r.Stop(cleanup), client.Close(cleanup))
 }
 
-func (d *demo) count(ctx context.Context, client *engine.Client) (sourcestats.Report, error) {
+func (d *demo) runTree(ctx context.Context, client *engine.Client) (sourcestats.Report, error) {
 	var from time.Time
 	config := sourcestats.RunConfig{
 		Root: d.path, Files: d.files, Queue: d.queue,
 		Inserted: func(id tree.ID, counts sourcestats.Counts) {
 			d.root, from = id, time.Now()
 			jobs := counts.Files + counts.Folders
-			fmt.Fprintf(d.app.Err, "tree %d: %s for %s in %s\n", id, plural(jobs, "job", "jobs"),
-				plural(counts.Files, "file", "files"), plural(counts.Folders, "folder", "folders"))
+			fmt.Fprintf(d.app.Err, "tree %d: %s for %s in %s\n", id, human.Plural(jobs, "job"),
+				human.Plural(counts.Files, "file"), human.Plural(counts.Folders, "folder"))
 			if err := d.introduce(ctx, counts); err != nil && ctx.Err() == nil {
 				fmt.Fprintln(d.app.Err, "warning: could not draw the tree:", err)
 			}
-			d.meter = d.app.newMeter("jobs", int64(jobs))
+			d.progress = d.app.NewProgress("jobs", int64(jobs))
 		},
-		Progress: func(completed int64) { d.meter.set(completed) },
+		Progress: func(completed int64) { d.progress.Set(completed) },
 		Outage:   !d.noOutage,
 		Mend:     d.recoverOutage,
 	}
@@ -145,98 +147,74 @@ func (d *demo) count(ctx context.Context, client *engine.Client) (sourcestats.Re
 		if err != nil {
 			return sourcestats.Report{}, err
 		}
-		fmt.Fprintf(d.app.Err, "tree %d: %s of %s left%s\n", d.resume, count(tally.Live), plural(tally.Jobs(), "job", "jobs"), andDead(tally))
+		fmt.Fprintf(d.app.Err, "tree %d: %s of %s left%s\n", d.resume, human.Count(tally.Live),
+			human.Plural(tally.Jobs(), "job"), deadSuffix(tally))
 		if n := counts.States[tree.Running]; n > 0 {
-			fmt.Fprintf(d.app.Err, "waiting up to 10 seconds for the previous worker's lease on %s to expire\n", plural(n, "job", "jobs"))
+			fmt.Fprintf(d.app.Err, "waiting up to 10 seconds for the previous worker's lease on %s to expire\n", human.Plural(n, "job"))
 		}
 		from = time.Now()
-		d.meter = d.app.newMeter("jobs", max(tally.Jobs(), 1))
+		d.progress = d.app.NewProgress("jobs", max(tally.Jobs(), 1))
 		run = func() (sourcestats.Report, error) { return sourcestats.Resume(ctx, client, d.resume, config) }
 	}
 	report, err := run()
-	if d.meter != nil {
-		d.meter.end(err == nil)
-		d.said.JobsSeconds = time.Since(from).Seconds() - d.said.OutageSeconds
+	if d.progress != nil {
+		d.progress.Finish(err == nil)
+		d.result.JobsSeconds = time.Since(from).Seconds() - d.result.OutageSeconds
 	}
 	return report, err
 }
 
-// judge counts what the database has of the tree and compares the report with a plain walk. It returns the report's
-// numbers, or an error that says why they are not to be trusted.
-func (d *demo) judge(ctx context.Context, report sourcestats.Report, failed error) (sourcestats.FolderStats, error) {
+// verify counts the tree's jobs in the database, and compares the report with a direct count of the files. runErr is the
+// error of the run. The result says why the report cannot be trusted.
+func (d *demo) verify(ctx context.Context, report sourcestats.Report, runErr error) error {
 	if d.root == 0 {
-		return report.FolderStats, d.advise(failed)
+		return addDemoHint(runErr)
 	}
 	tally, err := d.store.TreeTally(ctx, d.root)
-	if err != nil {
-		if failed == nil {
-			failed = err // else it is the cause of this one too
-		}
-		return report.FolderStats, fmt.Errorf("%w; to continue, run: %s", failed, d.invocation.command(resumeArgs(d.root)...))
+	if err != nil { // runErr, if there is one, caused this error too
+		return fmt.Errorf("%w; to continue, run: coppice demo --resume %d", cmp.Or(runErr, err), d.root)
 	}
 	d.tally = tally
-	d.said.tallied(d.root, d.queue, tally)
-	if failed != nil {
-		return report.FolderStats, d.advise(failed)
+	d.result.setTally(d.root, d.queue, tally)
+	if runErr != nil {
+		return addDemoHint(runErr)
 	}
 	from := time.Now()
-	walked, err := d.walk(ctx, report)
-	d.said.WalkSeconds = time.Since(from).Seconds()
+	walked, err := term.Interruptible(ctx, func() (sourcestats.FolderStats, error) { return sourcestats.Walk(report.Root, report.Limit) })
+	d.result.WalkSeconds = time.Since(from).Seconds()
 	if err != nil {
-		return report.FolderStats, err
+		return fmt.Errorf("verify the totals: %w", err)
 	}
 	files, folders := report.Files, report.Folders
 	if tally.Completed != files+folders || tally.Jobs() != tally.Completed || tally.Finalizers != folders {
-		return report.FolderStats, fmt.Errorf("the database has %d jobs of tree %d, %d of them completed, %d of those finalizers; "+
-			"%d files in %d folders need %d; run: %s",
-			tally.Jobs(), d.root, tally.Completed, tally.Finalizers, files, folders, files+folders, d.invocation.command("doctor"))
+		return fmt.Errorf("the database has %d jobs of tree %d, %d of them completed, %d of those finalizers; "+
+			"%d files in %d folders need %d; run: coppice doctor",
+			tally.Jobs(), d.root, tally.Completed, tally.Finalizers, files, folders, files+folders)
 	}
-	if differs := sourcestats.Verify(report.FolderStats, walked); differs != nil {
-		return report.FolderStats, d.explain(ctx, report.Root, differs)
+	if mismatch := sourcestats.Verify(report.FolderStats, walked); mismatch != nil {
+		return d.explainMismatch(ctx, report.Root, mismatch)
 	}
-	d.said.Verified = true
-	return report.FolderStats, nil
+	d.result.Verified = true
+	return nil
 }
 
-// walk takes the plain walk. It reads files for seconds, and Ctrl-C does not wait for it.
-func (d *demo) walk(ctx context.Context, report sourcestats.Report) (sourcestats.FolderStats, error) {
-	type answer struct {
-		stats sourcestats.FolderStats
-		err   error
-	}
-	done := make(chan answer, 1)
-	go func() {
-		stats, err := sourcestats.Walk(report.Root, report.Limit)
-		done <- answer{stats, err}
-	}()
-	select {
-	case <-ctx.Done():
-		return sourcestats.FolderStats{}, ctx.Err()
-	case a := <-done:
-		if a.err != nil {
-			return a.stats, fmt.Errorf("verify the totals: %w", a.err)
-		}
-		return a.stats, nil
-	}
-}
-
-// explain says which file is to blame for a difference, if one is.
-func (d *demo) explain(ctx context.Context, path string, differs error) error {
+// explainMismatch names the file that made the totals differ, if there is one.
+func (d *demo) explainMismatch(ctx context.Context, path string, mismatch error) error {
 	changed, err := sourcestats.Changed(ctx, d.store, d.root, path)
 	switch {
 	case err != nil:
-		return errors.Join(differs, err)
+		return errors.Join(mismatch, err)
 	case changed != "":
 		return fmt.Errorf("%s; run the demo again, or use a folder that does not change", changed)
 	}
-	return fmt.Errorf("the totals differ from a direct count, although no file has changed: %w", differs)
+	return fmt.Errorf("the totals differ from a direct count, although no file has changed: %w", mismatch)
 }
 
-// interrupted says what a run that was stopped has left behind. ctx has ended.
-func (d *demo) interrupted(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell)
+// reportInterrupt prints what an interrupted run left behind. ctx is already cancelled.
+func (d *demo) reportInterrupt(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	if d.root == 0 { // the insert may have been committed all the same
+	if d.root == 0 { // the insert may have committed anyway
 		trees, _, err := d.store.Trees(ctx, store.TreeFilter{Queue: d.queue, Limit: 1})
 		if err == nil && len(trees) == 0 {
 			fmt.Fprintln(d.app.Err, "interrupted: nothing was inserted")
@@ -249,26 +227,28 @@ func (d *demo) interrupted(ctx context.Context) {
 	tally, err := d.store.TreeTally(ctx, d.root)
 	switch {
 	case err != nil || d.root == 0:
-		d.suggest(d.app.Err, "interrupted: any unfinished jobs remain in the database. To list them:", []string{"tree", "list", "--queue", d.queue})
+		d.suggest(d.app.Err, "interrupted: any unfinished jobs remain in the database. To list them:",
+			[]string{"tree", "list", "--queue", d.queue})
 		return
 	case tally.Live+tally.Dead == 0:
 		fmt.Fprintf(d.app.Err, "interrupted: tree %d has finished but was not verified\n", d.root)
 	default:
 		fmt.Fprintf(d.app.Err, "interrupted: tree %d has %s, %s completed%s\n",
-			d.root, plural(tally.Live, "unfinished job", "unfinished jobs"), count(tally.Completed), andDead(tally))
+			d.root, human.Plural(tally.Live, "unfinished job"), human.Count(tally.Completed), deadSuffix(tally))
 	}
 	d.suggest(d.app.Err, "To inspect the tree or to continue:", []string{"tree", "show", d.root.String()}, resumeArgs(d.root))
 }
 
-// andDead ends a sentence about a tree.
-func andDead(t store.Tally) string {
+// deadSuffix returns a clause with the number of dead letters, or "" if there are none.
+func deadSuffix(t store.Tally) string {
 	if t.Dead == 0 {
 		return ""
 	}
-	return ", " + count(t.Dead) + " in the dead-letter queue"
+	return ", " + human.Count(t.Dead) + " in the dead-letter queue"
 }
 
-// unfinished lists the trees of other demos that nobody works on, the newest first. Errors are kept: it is a hint.
+// unfinished lists the trees of earlier demos that have no worker, newest first. It ignores errors, because the result
+// is only a hint.
 func (d *demo) unfinished(ctx context.Context) []tree.ID {
 	trees, _, err := d.store.Trees(ctx, store.TreeFilter{Kind: sourcestats.FolderArgs{}.Kind(), Limit: 20})
 	if err != nil {
@@ -286,7 +266,8 @@ func (d *demo) unfinished(ctx context.Context) []tree.ID {
 	}
 	var out []tree.ID
 	for _, t := range trees {
-		if strings.HasPrefix(t.Queue, demoQueue) && t.RootID != d.root && t.Place == store.PlaceLive && !served[t.Queue] && d.resumable(ctx, &t) {
+		if strings.HasPrefix(t.Queue, demoQueue) && t.RootID != d.root &&
+			t.Place == store.PlaceLive && !served[t.Queue] && d.resumable(ctx, &t) {
 			out = append(out, t.RootID)
 		}
 	}

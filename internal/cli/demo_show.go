@@ -6,13 +6,15 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/list"
 
 	"github.com/coppicehq/coppice/examples/sourcestats"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -20,19 +22,19 @@ import (
 // proseWidth is the longest line of the demo's explanations.
 const proseWidth = 80
 
-// out is where the demo explains itself.
+// out returns the writer for the demo's narration.
 func (d *demo) out() io.Writer {
-	if d.asJSON {
+	if d.app.flags.json {
 		return io.Discard
 	}
 	return d.app.Out
 }
 
-// say writes a paragraph.
-func (d *demo) say(format string, args ...any) {
-	width := min(proseWidth, cmp.Or(d.app.width(), proseWidth))
+// narrate prints a paragraph, wrapped to the terminal.
+func (d *demo) narrate(format string, args ...any) {
+	width := min(proseWidth, cmp.Or(d.app.Width(), proseWidth))
 	text, column := "\n", 0
-	for word := range strings.FieldsSeq(harmless(fmt.Sprintf(format, args...))) {
+	for word := range strings.FieldsSeq(human.Sanitize(fmt.Sprintf(format, args...))) {
 		switch {
 		case column == 0:
 		case column+1+len(word) > width:
@@ -45,46 +47,35 @@ func (d *demo) say(format string, args ...any) {
 	fmt.Fprintln(d.out(), text)
 }
 
-// step shows the command that does what the demo does next. It is never wrapped, so that it can be copied.
-func (d *demo) step(args ...string) {
-	fmt.Fprintf(d.out(), "\n$ %s\n", d.app.paint(d.app.OutTerminal, blue, d.invocation.command(args...)))
-}
-
-// writeLines writes lines that are cut to the width of the terminal.
-func (d *demo) writeLines(lines []string) {
-	for _, line := range lines {
-		if width := d.app.width(); width > 0 {
-			line = snip(line, width)
-		}
-		fmt.Fprintln(d.out(), line)
-	}
+// showCommand prints the command that is equivalent to the demo's next step. It is never wrapped, so that it can be
+// copied.
+func (d *demo) showCommand(args ...string) {
+	fmt.Fprintf(d.out(), "\n$ %s\n", d.app.Paint(term.Blue, d.app.invocation.command(args...)))
 }
 
 // introduce explains the tree that was just inserted and draws its top.
 func (d *demo) introduce(ctx context.Context, counts sourcestats.Counts) error {
-	if d.asJSON {
+	if d.app.flags.json {
 		return nil
 	}
-	what, name := d.path, oneLine(strings.TrimSuffix(filepath.Base(d.path), "/"), 40)
+	what, name := d.path, human.OneLine(strings.TrimSuffix(filepath.Base(d.path), "/"), 40)
 	if d.generated != "" {
 		what, name = "a temporary folder of generated sample files", "."
 	}
-	d.say("This demo counts the lines in %s as one tree of jobs. Each file is a job. Each folder is a finalizer: "+
+	d.narrate("This demo counts the lines in %s as one tree of jobs. Each file is a job. Each folder is a finalizer: "+
 		"a job that waits for its children and then adds up their results.", what)
-	l := list.NewWriter()
-	l.SetStyle(twigs())
+	l := term.NewTree()
 	if err := d.outline(ctx, l, d.root, 2); err != nil {
 		return err
 	}
-	lines := []string{"", fmt.Sprintf("%s/  finalizer: totals of %s", name, plural(counts.Files, "file", "files"))}
+	lines := []string{"", fmt.Sprintf("%s/  finalizer: totals of %s", name, human.Plural(counts.Files, "file"))}
 	if l.Length() > 0 {
 		lines = append(lines, strings.Split(l.Render(), "\n")...)
 	}
 	if d.app.ErrTerminal {
 		lines = append(lines, "") // above the progress bar
 	}
-	d.writeLines(lines)
-	return nil
+	return d.app.WriteLines(lines)
 }
 
 // outline lists the first folders and the first file below a job, to the given depth. Unlike "tree show", it leaves
@@ -96,15 +87,16 @@ func (d *demo) outline(ctx context.Context, l list.Writer, parent tree.ID, depth
 	}
 	folders, files, hidden := depth, 1, 0
 	for _, child := range children {
-		name, isFolder := oneLine(child.ChildKey, 40), child.Kind == sourcestats.FolderArgs{}.Kind()
+		name, isFolder := human.OneLine(child.ChildKey, 40), child.Kind == sourcestats.FolderArgs{}.Kind()
 		switch {
 		case !isFolder && files > 0:
 			files--
 			l.AppendItem(name + "  job")
 		case isFolder && folders > 0:
 			folders--
-			l.AppendItem(fmt.Sprintf("%s/  finalizer with %s", name, plural(totalOf(child.Counters), "child", "children")))
-			if depth > 1 && totalOf(child.Counters) > 0 {
+			total := totalChildren(view.NewCounters(child.Counters))
+			l.AppendItem(fmt.Sprintf("%s/  finalizer with %s", name, human.Inflect(total, "child", "children")))
+			if depth > 1 && total > 0 {
 				l.Indent()
 				if err := d.outline(ctx, l, child.ID, depth-1); err != nil {
 					return err
@@ -119,40 +111,30 @@ func (d *demo) outline(ctx context.Context, l list.Writer, parent tree.ID, depth
 	case next != 0:
 		l.AppendItem("… many more")
 	case hidden > 0:
-		l.AppendItem("… " + count(hidden) + " more")
+		l.AppendItem("… " + human.Count(hidden) + " more")
 	}
 	return nil
 }
 
-// treeHint matches the command that "tree show" suggests after the children that it leaves out.
-var treeHint = regexp.MustCompile(` \(coppice tree show [^)]*\)|: coppice (tree show|dlq list) [-\w ]*`)
-
-// showTree draws the tree as "tree show" does, without the hints: they would assume that coppice is installed.
+// showTree draws the tree as "tree show" does, without its hints, which would distract from the demo's own commands.
 func (d *demo) showTree(ctx context.Context) error {
-	v := viewport{depth: 2, children: 2}
-	d.step("tree", "show", d.root.String(), "--depth", strconv.Itoa(v.depth), "--children", strconv.Itoa(v.children))
-	p, err := takePicture(ctx, d.store, d.root, v)
+	const depth, children = 2, 2
+	d.showCommand("tree", "show", d.root.String(), "--depth", strconv.Itoa(depth), "--children", strconv.Itoa(children))
+	detail, err := view.ReadTree(ctx, d.store, d.root, depth, children)
 	if err != nil {
 		return err
 	}
-	unlimited := *d.app
-	unlimited.Size = nil
-	lines := unlimited.lines(p)
-	for i, line := range lines {
-		lines[i] = treeHint.ReplaceAllString(line, "")
-	}
-	d.writeLines(lines)
-	return nil
+	return d.app.WriteLines(treeDrawer{App: d.app}.draw(detail))
 }
 
-// suggest writes commands to run next, one a line.
+// suggest writes commands to run next, one per line.
 func (d *demo) suggest(w io.Writer, heading string, commands ...[]string) {
 	fmt.Fprintln(w, heading)
 	for _, args := range commands {
-		fmt.Fprintln(w, "  "+d.invocation.command(args...))
+		fmt.Fprintln(w, "  "+d.app.invocation.command(args...))
 	}
-	if d.invocation.note != "" {
-		fmt.Fprintln(w, d.invocation.note)
+	if d.app.invocation.note != "" {
+		fmt.Fprintln(w, d.app.invocation.note)
 	}
 }
 

@@ -14,14 +14,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testspeed"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// forest makes a folder of so many files, twenty in a folder.
-func forest(t testing.TB, files int) string {
+// sourceFolder creates a folder with the given number of files, twenty per subfolder.
+func sourceFolder(t testing.TB, files int) string {
 	t.Helper()
 	root := t.TempDir()
 	for i := range files {
@@ -33,35 +31,26 @@ func forest(t testing.TB, files int) string {
 	return root
 }
 
-// checked ends the test in the invariant check.
-func checked(t testing.TB, w *world) *world {
-	t.Helper()
-	st, err := store.New(w.Pool, w.Schema)
-	require.NoError(t, err)
-	t.Cleanup(func() { testcheck.AssertInvariants(t, st); w.AssertNoDeadlocks(t) })
-	return w
-}
-
 func TestDemoCountsAFolderAndVerifiesIt(t *testing.T) {
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	path := forest(t, 200)
-	got := w.run("demo", "--path", path)
+	f := newFixture(t)
+	path := sourceFolder(t, 200)
+	got := f.run("demo", "--path", path)
 	out := got.ok()
 	require.Contains(t, got.err, "211 jobs for 200 files in 11 folders")
 	require.Contains(t, out, "Totals of "+path)
 	require.Contains(t, out, "pkg009")
 	require.Contains(t, out, "211 completed (including 11 finalizers), 0 dead")
 	require.True(t, strings.HasSuffix(strings.TrimSpace(out), "verified"))
-	require.Contains(t, w.run("queue", "list").err, "no queues found", "it leaves no queue behind")
-	require.Contains(t, w.run("tree", "list", "--finished").ok(), "completed")
+	require.Contains(t, f.run("queue", "list").err, "no queues found", "it leaves no queue behind")
+	require.Contains(t, f.run("tree", "list", "--finished").ok(), "completed")
 }
 
-func TestDemoAnswersInOneJSONObject(t *testing.T) {
+func TestDemoPrintsOneJSONObject(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	got := readJSON[demoJSON](w.run("demo", "--path", forest(t, 200), "--files", "50", "--json"))
+	f := newFixture(t)
+	got := readJSON[demoResult](f.run("demo", "--path", sourceFolder(t, 200), "--files", "50", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 54, got.Jobs)
 	require.EqualValues(t, 54, got.Completed)
@@ -73,7 +62,7 @@ func TestDemoAnswersInOneJSONObject(t *testing.T) {
 	require.NotZero(t, got.Tree)
 
 	var keys map[string]any
-	require.NoError(t, json.Unmarshal([]byte(w.run("demo", "--path", t.TempDir(), "--json").ok()), &keys))
+	require.NoError(t, json.Unmarshal([]byte(f.run("demo", "--path", t.TempDir(), "--json").ok()), &keys))
 	for _, k := range []string{"jobs", "completed", "dead", "finalizers", "seconds", "verified"} {
 		require.Contains(t, keys, k)
 	}
@@ -83,58 +72,58 @@ func TestDemoAnswersInOneJSONObject(t *testing.T) {
 
 func TestDemoDrawsABarOnATerminal(t *testing.T) {
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	w.terminal, w.columns = true, 100
-	got := w.run("demo", "--path", forest(t, 200), "--json")
-	readJSON[demoJSON](got)
+	f := newFixture(t)
+	f.terminal, f.columns = true, 100
+	got := f.run("demo", "--path", sourceFolder(t, 200), "--json")
+	readJSON[demoResult](got)
 	require.Contains(t, got.err, "jobs done [211 of 211 in ")
 }
 
-func TestDemoRefusesFoldersThatItCannotCount(t *testing.T) {
+func TestDemoRejectsInvalidFoldersAndFlags(t *testing.T) {
 	t.Parallel()
-	s := newShell(t) // without a database: the folder is looked at first
+	s := newConsole(t) // the folder is checked before the database is opened
 	gone := filepath.Join(t.TempDir(), "gone")
 	s.run("demo", "--path", gone).fails(exitFailed, "--path: open "+gone+": no such file")
-	file := filepath.Join(forest(t, 1), "pkg000", "f00.go")
+	file := filepath.Join(sourceFolder(t, 1), "pkg000", "f00.go")
 	s.run("demo", "--path", file).fails(exitFailed, file+" is not a folder")
-	for words, says := range map[string]string{
+	for words, want := range map[string]string{
 		"demo --files 0":              "invalid --files 0: expected at least 1",
 		"demo --files -3":             "invalid --files -3",
 		"demo --path=":                "--path is empty",
 		"demo --resume 0":             "expected a tree ID",
 		"demo --resume 1 --files 100": "cannot be combined with --path, --files or --no-outage",
 	} {
-		s.run(strings.Fields(words)...).fails(exitUsage, says)
+		s.run(strings.Fields(words)...).fails(exitUsage, want)
 	}
 }
 
 func TestDemoNamesTheFileThatNoJobCanRead(t *testing.T) {
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	path := forest(t, 40)
-	// A file that is there when the tree is made and not when its job runs.
-	w.exec(`CREATE FUNCTION {s}.vanish() RETURNS trigger LANGUAGE plpgsql AS
+	f := newFixture(t)
+	path := sourceFolder(t, 40)
+	// The file exists when the tree is inserted, but not when its job runs.
+	f.exec(`CREATE FUNCTION {s}.vanish() RETURNS trigger LANGUAGE plpgsql AS
 		$$ BEGIN NEW.args := replace(NEW.args::text, 'pkg001/f07.go', 'pkg001/f07.gone')::json; RETURN NEW; END $$`)
-	w.exec(`CREATE TRIGGER vanish BEFORE INSERT ON {s}.jobs FOR EACH ROW EXECUTE FUNCTION {s}.vanish()`)
-	got := w.run("demo", "--path", path, "--json")
+	f.exec(`CREATE TRIGGER vanish BEFORE INSERT ON {s}.jobs FOR EACH ROW EXECUTE FUNCTION {s}.vanish()`)
+	got := f.run("demo", "--path", path, "--json")
 	got.fails(exitFailed, "died: open "+filepath.Join(path, "pkg001", "f07.gone")+": no such file")
 	require.NotContains(t, got.err, "goroutine")
-	said := parseJSON[demoJSON](t, got.out)
-	require.False(t, said.Verified)
-	require.Contains(t, said.Problem, "f07.gone: no such file")
-	require.EqualValues(t, 43, said.Jobs)
-	require.EqualValues(t, 1, said.Dead)
-	require.Nil(t, said.Report)
+	output := parseJSON[demoResult](t, got.out)
+	require.False(t, output.Verified)
+	require.Contains(t, output.Problem, "f07.gone: no such file")
+	require.EqualValues(t, 43, output.Jobs)
+	require.EqualValues(t, 1, output.Dead)
+	require.Nil(t, output.Report)
 }
 
 func TestDemoNamesTheFileThatChangedAfterItsJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	path := forest(t, 60)
-	done := readJSON[demoJSON](w.run("demo", "--path", path, "--json"))
-	again := func() said { return w.run("demo", "--resume", done.Tree.String()) }
-	again().ok() // it is done, and is walked once more
+	f := newFixture(t)
+	path := sourceFolder(t, 60)
+	done := readJSON[demoResult](f.run("demo", "--path", path, "--json"))
+	again := func() result { return f.run("demo", "--resume", done.Tree.String()) }
+	again().ok() // a finished tree is verified again
 
 	file := filepath.Join(path, "pkg001", "f03.go")
 	text, err := os.ReadFile(file)
@@ -156,15 +145,15 @@ func TestDemoNamesTheFileThatChangedAfterItsJob(t *testing.T) {
 	again().fails(exitFailed, "verify the totals: ")
 }
 
-func TestDemoResumesNothingButItsOwn(t *testing.T) {
+func TestDemoResumesOnlyDemoTrees(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.album()
-	w.run("demo", "--resume", "1").fails(exitFailed, "job 1 is not the root of a tree that counts a folder")
-	w.run("demo", "--resume", "1000").fails(exitFailed, "tree 1000 not found")
+	f := newFixture(t)
+	f.addAlbumTree()
+	f.run("demo", "--resume", "1").fails(exitFailed, "job 1 is not the root of a tree that counts a folder")
+	f.run("demo", "--resume", "1000").fails(exitFailed, "tree 1000 not found")
 }
 
-// interrupter cancels the run as soon as stderr has the words.
+// interrupter is a writer that calls interrupt once the output contains its trigger text.
 type interrupter struct {
 	strings.Builder
 	words     string
@@ -179,40 +168,40 @@ func (i *interrupter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-func TestDemoInterruptedSaysWhatIsLeft(t *testing.T) {
+func TestInterruptedDemoReportsUnfinishedJobs(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	w := checked(t, newWorld(t))
+	f := newFixture(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var out strings.Builder
 	stderr := &interrupter{words: "jobs for", interrupt: cancel}
-	app := &App{In: strings.NewReader(""), Out: &out, Err: stderr, Env: func(name string) string { return w.env[name] }}
-	code := app.Run(ctx, []string{"demo", "--path", forest(t, 2_000), "--json"})
+	app := f.app(&out, stderr)
+	code := app.Run(ctx, []string{"demo", "--path", sourceFolder(t, 2_000), "--json"})
 	require.Equal(t, exitInterrupted, code)
 	require.Empty(t, out.String())
 	require.Contains(t, stderr.String(), "interrupted: ")
 	require.Contains(t, stderr.String(), "interrupted: tree 1 has ")
 	require.Contains(t, stderr.String(), "coppice tree show 1 ")
-	require.Contains(t, w.run("tree", "show", "1").ok(), "2,101 jobs")
+	require.Contains(t, f.run("tree", "show", "1").ok(), "2,101 jobs")
 
-	got := readJSON[demoJSON](w.run("demo", "--resume", "1", "--json"))
+	got := readJSON[demoResult](f.run("demo", "--resume", "1", "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 2_101, got.Completed)
 }
 
-func TestDemoInterruptedAtOnceLeavesNothing(t *testing.T) {
+func TestDemoInterruptedAtStartLeavesNothing(t *testing.T) {
 	t.Parallel()
-	w := checked(t, newWorld(t))
+	f := newFixture(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	got := w.runUntil(ctx, "demo", "--path", forest(t, 20))
+	got := f.runUntil(ctx, "demo", "--path", sourceFolder(t, 20))
 	require.Equal(t, exitInterrupted, got.code)
 	require.Empty(t, got.out)
-	require.Contains(t, w.run("tree", "list").err, "no trees found")
+	require.Contains(t, f.run("tree", "list").err, "no trees found")
 }
 
-// demoProcess, if set, makes TestDemoProcess a demo of that folder, to be killed.
+// demoProcess is a variable that makes TestDemoProcess run a demo of that folder, for another test to kill.
 const demoProcess = "COPPICE_TEST_DEMO_PATH"
 
 func TestDemoProcess(t *testing.T) {
@@ -224,64 +213,64 @@ func TestDemoProcess(t *testing.T) {
 	System().Run(t.Context(), []string{"demo", "--path", path})
 }
 
-// holdUp has the database keep whoever does something from going on. What it returns lets others do it, once the sessions of all
-// commands are gone: one that was killed may have sent what the server has yet to come to.
-func (w *world) holdUp(what string) (letGo func()) {
-	w.t.Helper()
-	w.exec(`CREATE FUNCTION {s}.hold_up() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(3600); RETURN NULL; END'`)
-	w.exec(`CREATE TRIGGER hold_up BEFORE ` + what + ` EXECUTE FUNCTION {s}.hold_up()`)
+// block adds a trigger that blocks the given operation. The returned function terminates the sessions of all commands
+// and then drops the trigger, because a killed command may have sent statements that the server has not run yet.
+func (f *fixture) block(what string) (unblock func()) {
+	f.t.Helper()
+	f.exec(`CREATE FUNCTION {s}.block() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(3600); RETURN NULL; END'`)
+	f.exec(`CREATE TRIGGER block BEFORE ` + what + ` EXECUTE FUNCTION {s}.block()`)
 	return func() {
-		w.t.Helper()
-		require.Eventually(w.t, func() bool {
+		f.t.Helper()
+		require.Eventually(f.t, func() bool {
 			var left int
-			err := w.Pool.QueryRow(w.t.Context(), `SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
+			err := f.Pool.QueryRow(f.t.Context(), `SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
 				WHERE datname = current_database() AND application_name = 'coppice'`).Scan(&left)
 			return err == nil && left == 0
 		}, 2*time.Minute, 10*time.Millisecond)
-		w.exec(`DROP FUNCTION {s}.hold_up CASCADE`)
+		f.exec(`DROP FUNCTION {s}.block CASCADE`)
 	}
 }
 
 func TestAKilledDemoDoesNotDisturbTheNextAndCanBeResumed(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	w := checked(t, newWorld(t))
+	f := newFixture(t)
 	killed := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDemoProcess$")
-	killed.Env = append(os.Environ(), demoProcess+"="+forest(t, 2_000), databaseEnv+"="+w.URL, schemaEnv+"="+w.Schema)
+	killed.Env = append(os.Environ(), demoProcess+"="+sourceFolder(t, 2_000), databaseEnv+"="+f.URL, schemaEnv+"="+f.Schema)
 	stderr, err := killed.StderrPipe()
 	require.NoError(t, err)
-	letGo := w.holdUp(`INSERT ON {s}.history FOR EACH ROW WHEN (NEW.parent_id IS NULL)`) // the end
+	unblock := f.block(`INSERT ON {s}.history FOR EACH ROW WHEN (NEW.parent_id IS NULL)`) // blocks the root's completion
 	require.NoError(t, killed.Start())
 	lines := bufio.NewScanner(stderr)
 	for lines.Scan() && !strings.HasPrefix(lines.Text(), "tree ") {
 	}
 	require.NoError(t, killed.Process.Kill())
 	require.Error(t, killed.Wait())
-	letGo()
+	unblock()
 	var first tree.ID
-	require.NoError(t, w.Pool.QueryRow(t.Context(), "SELECT id FROM "+w.Schema+".jobs WHERE parent_id IS NULL").Scan(&first))
-	w.exec(`UPDATE {s}.workers SET expires_at = '-infinity'`)
+	require.NoError(t, f.Pool.QueryRow(t.Context(), "SELECT id FROM "+f.Schema+".jobs WHERE parent_id IS NULL").Scan(&first))
+	f.exec(`UPDATE {s}.workers SET expires_at = '-infinity'`)
 
-	next := w.run("demo", "--path", forest(t, 200))
+	next := f.run("demo", "--path", sourceFolder(t, 200))
 	require.Contains(t, next.ok(), "211 completed (including 11 finalizers), 0 dead")
 	require.Contains(t, next.err, "1 earlier demo is unfinished. To continue it:\n  coppice demo --resume "+first.String())
-	require.Contains(t, w.run("tree", "list").ok(), "waiting")
+	require.Contains(t, f.run("tree", "list").ok(), "waiting")
 
-	got := readJSON[demoJSON](w.run("demo", "--resume", first.String(), "--json"))
+	got := readJSON[demoResult](f.run("demo", "--resume", first.String(), "--json"))
 	require.True(t, got.Verified)
 	require.EqualValues(t, 2_101, got.Completed)
 	require.EqualValues(t, 101, got.Finalizers)
-	require.Contains(t, w.run("queue", "list").err, "no queues found")
+	require.Contains(t, f.run("queue", "list").err, "no queues found")
 }
 
-func TestTwoDemosAtOnceDoNotMix(t *testing.T) {
+func TestConcurrentDemosAreIndependent(t *testing.T) {
 	t.Parallel()
-	w := checked(t, newWorld(t))
-	path := forest(t, 200)
-	other := make(chan said)
-	go func() { other <- w.run("demo", "--path", path, "--json") }()
-	for _, s := range []said{w.run("demo", "--path", path, "--json"), <-other} {
-		got := readJSON[demoJSON](s)
+	f := newFixture(t)
+	path := sourceFolder(t, 200)
+	other := make(chan result)
+	go func() { other <- f.run("demo", "--path", path, "--json") }()
+	for _, s := range []result{f.run("demo", "--path", path, "--json"), <-other} {
+		got := readJSON[demoResult](s)
 		require.True(t, got.Verified)
 		require.EqualValues(t, 211, got.Completed)
 	}

@@ -2,7 +2,7 @@ package cli
 
 import "github.com/spf13/cobra"
 
-func (a *App) dlq(g *globals) *cobra.Command {
+func (a *App) dlqCommand() *cobra.Command {
 	return group("dlq",
 		"Inspect, retry and delete dead letters",
 		`Inspect, retry and delete dead letters: jobs that failed permanently, kept with their errors.
@@ -14,14 +14,14 @@ with "retry --dry-run", try one job with "retry ID", then retry the rest with a 
   coppice dlq show 4711
   coppice dlq retry --queue mail --dry-run
   coppice dlq retry --queue mail --spread 10m --why "smtp is back"`,
-		a.dlqGroups(g),
-		a.dlqList(g),
-		a.dlqShow(g),
-		a.dlqRetry(g),
-		a.dlqEdit(g),
-		a.dlqKeep(g, true),
-		a.dlqKeep(g, false),
-		a.dlqDelete(g),
-		a.dlqBulk(g),
+		a.dlqGroups(),
+		a.dlqList(),
+		a.dlqShow(),
+		a.dlqRetry(),
+		a.dlqEdit(),
+		a.dlqKeep(true),
+		a.dlqKeep(false),
+		a.dlqDelete(),
+		a.dlqBulk(),
 	)
 }

@@ -1,17 +1,19 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
-func (a *App) dlqBulk(g *globals) *cobra.Command {
+func (a *App) dlqBulk() *cobra.Command {
 	return group("bulk",
 		"Manage bulk retries and deletes",
 		`Manage bulk retries and deletes of dead letters.
@@ -29,41 +31,45 @@ States:
 		`  coppice dlq bulk list
   coppice dlq bulk watch 3
   coppice dlq bulk pause 3 --why "the disk is full again"`,
-		a.bulkList(g),
-		a.bulkShow(g),
-		a.bulkWatch(g),
-		a.bulkSwitch(g, bulkVerb{
+		a.bulkList(),
+		a.bulkShow(),
+		a.bulkWatch(),
+		a.bulkActionCommand(bulkAction{
 			use: "pause", short: "Pause a bulk operation", done: "paused",
-			long: "Pause a bulk operation until it is resumed or cancelled.\n\nA batch in progress, of at most 4,000 dead letters, finishes first.",
-			act:  (*store.Store).PauseBulk,
+			long: "Pause a bulk operation until it is resumed or cancelled.\n\n" +
+				"A batch in progress, of at most 4,000 dead letters, finishes first.",
+			run: (*store.Store).PauseBulk,
 		}),
-		a.bulkSwitch(g, bulkVerb{
+		a.bulkActionCommand(bulkAction{
 			use: "resume", short: "Resume a paused bulk operation", done: "resumed",
-			long: "Resume a paused bulk operation where it left off.", act: (*store.Store).ResumeBulk,
+			long: "Resume a paused bulk operation where it left off.", run: (*store.Store).ResumeBulk,
 		}),
-		a.bulkSwitch(g, bulkVerb{
-			use: "cancel", short: "Cancel a bulk operation", done: "cancelled", ends: true,
-			long: "Cancel a bulk operation without undoing the work it has done.", act: (*store.Store).CancelBulk,
+		a.bulkActionCommand(bulkAction{
+			use: "cancel", short: "Cancel a bulk operation", done: "cancelled", irreversible: true,
+			long: "Cancel a bulk operation without undoing the work it has done.", run: (*store.Store).CancelBulk,
 		}),
 	)
 }
 
-// parseBulkID reads the id of a bulk operation.
-func parseBulkID(cmd *cobra.Command, text string) (store.BulkID, error) {
-	id, err := parseID(cmd, text)
-	return store.BulkID(id), err
+// openBulk parses the ID of a bulk operation, opens the store and reads the operation.
+func (a *App) openBulk(cmd *cobra.Command, arg string) (*store.Store, *store.Bulk, error) {
+	st, id, err := a.openWithID(cmd, arg)
+	if err != nil {
+		return nil, nil, err
+	}
+	b, err := st.Bulk(cmd.Context(), store.BulkID(id))
+	return st, b, bulkNotFound(store.BulkID(id), err)
 }
 
-// noBulk says it without the operation that failed.
-func noBulk(id store.BulkID, err error) error {
+// bulkNotFound replaces store.ErrNoBulk with a message that names the ID.
+func bulkNotFound(id store.BulkID, err error) error {
 	if errors.Is(err, store.ErrNoBulk) {
 		return fmt.Errorf("bulk operation %d not found", id)
 	}
 	return err
 }
 
-func (a *App) bulkList(g *globals) *cobra.Command {
-	var asJSON bool
+func (a *App) bulkList() *cobra.Command {
 	var limit int
 	var before int64
 	cmd := &cobra.Command{
@@ -80,49 +86,36 @@ Columns:
 		Example: "  coppice dlq bulk list\n  coppice dlq bulk list --json",
 		Args:    operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if limit < 1 || limit > store.MaxPage {
-				return usage(cmd, "invalid --limit %d: expected 1 to %d", limit, store.MaxPage)
-			}
-			db, st, err := a.open(cmd.Context(), g)
+			st, err := a.open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer db.close(cmd.Context())
 			rows, err := st.Bulks(cmd.Context(), store.BulkID(before), limit)
 			if err != nil {
 				return err
 			}
-			defer noteMore(a, rows, limit, func(last store.Bulk) string { return fmt.Sprintf("--before %d", last.ID) })
-			if asJSON {
-				out := make([]view.Bulk, len(rows))
-				for i := range rows {
-					out[i] = view.NewBulk(&rows[i])
-				}
-				return a.writeJSON(out)
-			}
-			if len(rows) == 0 {
-				fmt.Fprintln(a.Err, "no bulk operations found")
-				return nil
-			}
-			t := a.newTable("id>", "kind", "state", "matched>", "left>", "jobs>", "refused>", "died>", "duration>", "actor~")
-			for i := range rows {
-				b := &rows[i]
-				t.AppendRow(table.Row{
-					b.ID, b.Kind, a.paint(a.OutTerminal, bulkColor(b.State), string(b.State)), count(b.Matched), count(b.Left()), count(b.Jobs),
-					count(b.Refused + b.Failed), count(b.Died), duration(b.Took), oneLine(b.By.Actor, 60),
-				})
-			}
-			return a.writeTable(t)
+			defer hintNextPage(a, rows, limit, func(last store.Bulk) string { return fmt.Sprintf("--before %d", last.ID) })
+			return writeList(a, rows, "bulk operations", view.NewBulk, a.writeBulks)
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of rows")
+	addLimitFlag(cmd, &limit, 20)
 	cmd.Flags().Int64Var(&before, "before", 0, "list operations before this ID (for paging)")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-func (a *App) bulkShow(g *globals) *cobra.Command {
-	var asJSON bool
+func (a *App) writeBulks(rows []store.Bulk) error {
+	t := term.NewTable("id>", "kind", "state", "matched>", "left>", "jobs>", "refused>", "died>", "duration>", "actor~")
+	for _, b := range rows {
+		t.AddRow(
+			b.ID, b.Kind, a.Paint(bulkColor(b.State), string(b.State)), human.Count(b.Matched), human.Count(b.Left()), human.Count(b.Jobs),
+			human.Count(b.Refused+b.Failed), human.Count(b.Died), human.Duration(b.Took), human.OneLine(b.By.Actor, 60),
+		)
+	}
+	return a.WriteTable(t)
+}
+
+func (a *App) bulkShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "show ID",
 		Short:   "Show a bulk operation",
@@ -130,88 +123,66 @@ func (a *App) bulkShow(g *globals) *cobra.Command {
 		Example: "  coppice dlq bulk show 3\n  coppice dlq bulk show 3 --json",
 		Args:    operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := parseBulkID(cmd, args[0])
+			_, b, err := a.openBulk(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			db, st, err := a.open(cmd.Context(), g)
-			if err != nil {
-				return err
+			if a.flags.json {
+				return a.WriteJSON(view.NewBulk(*b))
 			}
-			defer db.close(cmd.Context())
-			b, err := st.Bulk(cmd.Context(), id)
-			if err != nil {
-				return noBulk(id, err)
-			}
-			if asJSON {
-				return a.writeJSON(view.NewBulk(b))
-			}
-			return a.writeFacts(a.bulkFacts(b)...)
+			return a.WriteFields(a.bulkFields(b)...)
 		},
 	}
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-// bulkVerb is a way to steer a bulk operation.
-type bulkVerb struct {
+// bulkAction is a command that changes the state of a bulk operation.
+type bulkAction struct {
 	use, short, long, done string
-	ends                   bool // there is no way back: it asks
-	act                    steersBulk
+	irreversible           bool // requires confirmation
+	run                    func(*store.Store, context.Context, store.BulkID, store.By) (bool, error)
 }
 
-func (a *App) bulkSwitch(g *globals, v bulkVerb) *cobra.Command {
-	var asJSON, yes bool
-	var by store.By
+func (a *App) bulkActionCommand(action bulkAction) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     v.use + " ID",
-		Short:   v.short,
-		Long:    v.long + "\n\nThe action is recorded in the audit log.",
-		Example: fmt.Sprintf("  coppice dlq bulk %s 3\n  coppice dlq bulk %s 3 --why \"on call\" --json", v.use, v.use),
+		Use:     action.use + " ID",
+		Short:   action.short,
+		Long:    action.long + "\n\nThe action is recorded in the audit log.",
+		Example: fmt.Sprintf("  coppice dlq bulk %s 3\n  coppice dlq bulk %s 3 --why \"on call\" --json", action.use, action.use),
 		Args:    operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := parseBulkID(cmd, args[0])
+			st, b, err := a.openBulk(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			db, st, err := a.open(cmd.Context(), g)
-			if err != nil {
-				return err
-			}
-			defer db.close(cmd.Context())
-			b, err := st.Bulk(cmd.Context(), id)
-			if err != nil {
-				return noBulk(id, err)
-			}
-			if v.ends && !b.State.Ended() {
-				what := fmt.Sprintf("This permanently cancels bulk %d (%s), with %s of %s left.", id, b.Kind, count(b.Left()), count(b.Matched))
-				if err := a.confirm(cmd, yes, what); err != nil {
+			id := b.ID
+			if action.irreversible && !b.State.Ended() {
+				what := fmt.Sprintf("This permanently cancels bulk %d (%s), with %s of %s left.",
+					id, b.Kind, human.Count(b.Left()), human.Count(b.Matched))
+				if err := a.confirm(cmd, what); err != nil {
 					return err
 				}
 			}
-			changed, err := v.act(st, cmd.Context(), id, by)
+			changed, err := action.run(st, cmd.Context(), id, a.flags.by)
 			if err != nil {
-				return noBulk(id, err)
+				return bulkNotFound(id, err)
 			}
 			b, err = st.Bulk(cmd.Context(), id)
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return a.writeJSON(view.BulkChange{Changed: changed, Bulk: view.NewBulk(b)})
-			}
+			result := view.BulkChange{Changed: changed, Bulk: view.NewBulk(*b)}
 			if !changed {
-				_, err = fmt.Fprintf(a.Out, "bulk %d unchanged: %s\n", id, b.State)
-				return err
+				return a.writeResult(result, "bulk %d unchanged: %s", id, b.State)
 			}
-			_, err = fmt.Fprintf(a.Out, "bulk %d %s, with %s of %s left\n", id, v.done, count(b.Left()), count(b.Matched))
-			return err
+			return a.writeResult(result, "bulk %d %s, with %s of %s left", id, action.done, human.Count(b.Left()), human.Count(b.Matched))
 		},
 	}
-	if v.ends {
-		yesFlag(cmd, &yes)
+	if action.irreversible {
+		a.addYesFlag(cmd)
 	}
-	byFlags(cmd, &by)
-	jsonFlag(cmd, &asJSON)
+	a.addAuditFlags(cmd)
+	a.addJSONFlag(cmd)
 	return cmd
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -13,126 +14,126 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// bulk puts n dead letters there and starts a bulk operation on all of them.
-func (w *world) bulk(n int, spec store.BulkSpec) (*store.Store, store.BulkID) {
-	w.t.Helper()
-	w.exec(fmt.Sprintf(`INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, args)
+// startBulk adds n dead letters and starts a bulk operation on all of them.
+func (f *fixture) startBulk(n int, spec store.BulkSpec) store.BulkID {
+	f.t.Helper()
+	f.exec(fmt.Sprintf(`INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, args)
 		SELECT i, i, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(1, %d) i`, n))
-	st, err := store.New(w.Pool, w.Schema)
-	require.NoError(w.t, err)
 	spec.Filter.Queue = "q"
-	b, err := st.StartBulk(w.t.Context(), spec, store.By{Actor: "ann", Reason: "storm"})
-	require.NoError(w.t, err)
-	return st, b.ID
+	b, err := f.store.StartBulk(f.t.Context(), spec, store.By{Actor: "ann", Reason: "storm"})
+	require.NoError(f.t, err)
+	return b.ID
 }
 
-func TestBulkOperationsFromTheCommandLine(t *testing.T) {
+func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	require.Contains(t, w.run("dlq", "bulk", "list").err, "no bulk operations found")
-	require.Equal(t, "[]\n", w.run("dlq", "bulk", "list", "--json").ok())
-	st, _ := w.bulk(1500, store.BulkSpec{
+	f := newFixture(t)
+	require.Contains(t, f.run("dlq", "bulk", "list").err, "no bulk operations found")
+	require.Equal(t, "[]\n", f.run("dlq", "bulk", "list", "--json").ok())
+	f.startBulk(1500, store.BulkSpec{
 		Kind: store.BulkRetry, Pace: 0.01, Canary: &store.Canary{Trees: 5, Share: 0.5}, Stop: &store.BulkStop{Share: 0.2},
 		Options: store.RestoreOptions{Only: true, Again: true, Priority: new(3)},
 	})
-	got := lines(w.run("dlq", "bulk", "list").ok())
+	got := lines(f.run("dlq", "bulk", "list").ok())
 	require.Regexp(t, `^ID +KIND +STATE +MATCHED +LEFT +JOBS +REFUSED +DIED +DURATION +ACTOR$`, got[0])
 	require.Regexp(t, `^ *1 +retry +canary +1,500 +1,500 +0 +0 +0 +\S+ +ann$`, got[1])
 
-	require.Equal(t, "bulk 1 paused, with 1,500 of 1,500 left\n", w.run("dlq", "bulk", "pause", "1", "--actor", "bob", "--why", "hot").ok())
-	require.Equal(t, "bulk 1 unchanged: paused\n", w.run("dlq", "bulk", "pause", "1").ok())
-	require.Equal(t, "bulk 1 resumed, with 1,500 of 1,500 left\n", w.run("dlq", "bulk", "resume", "1").ok())
-	_, err := st.StepBulk(t.Context(), 1)
+	require.Equal(t, "bulk 1 paused, with 1,500 of 1,500 left\n", f.run("dlq", "bulk", "pause", "1", "--actor", "bob", "--why", "hot").ok())
+	require.Equal(t, "bulk 1 unchanged: paused\n", f.run("dlq", "bulk", "pause", "1").ok())
+	require.Equal(t, "bulk 1 resumed, with 1,500 of 1,500 left\n", f.run("dlq", "bulk", "resume", "1").ok())
+	_, err := f.store.StepBulk(t.Context(), 1)
 	require.NoError(t, err)
-	shown := w.run("dlq", "bulk", "show", "1").ok()
+	shown := f.run("dlq", "bulk", "show", "1").ok()
 	for _, words := range []string{
-		"bulk     1 (retry)", "state    canary", `filter   {"queue":"q"}`, "options  only, again, priority 3", "actor    ann", "reason   storm",
+		"bulk     1 (retry)", "state    canary", `filter   {"queue":"q"}`,
+		"options  only, again, priority 3", "actor    ann", "reason   storm",
 		"rate     0.01 dead letters per second", "50% must succeed within 10m00s", "when more than 20% fail again, after 100 jobs finished",
 		"1,500 entries at the start, 1,499 left", "1 dead letter restored in 1 tree",
 	} {
 		require.Contains(t, shown, words)
 	}
-	require.Equal(t, "delay 1m00s, spread 30m00s", optionWords(store.RestoreOptions{Delay: time.Minute, Spread: 30 * time.Minute}))
-	b := readJSON[view.Bulk](w.run("dlq", "bulk", "show", "1", "--json"))
+	require.Equal(t, "delay 1m00s, spread 30m00s", describeOptions(store.RestoreOptions{Delay: time.Minute, Spread: 30 * time.Minute}))
+	b := readJSON[view.Bulk](f.run("dlq", "bulk", "show", "1", "--json"))
 	require.Equal(t, store.BulkCanary, b.State)
 	require.EqualValues(t, 1, b.Jobs)
 	require.Len(t, b.Canary.Restored, 1)
 	require.Equal(t, "q", b.Filter.Queue)
-	w.run("dlq", "bulk", "cancel", "1").fails(exitUsage, "stdin is not a terminal")
+	f.run("dlq", "bulk", "cancel", "1").fails(exitUsage, "stdin is not a terminal")
 	ended := readJSON[struct {
 		Changed bool      `json:"changed"`
 		Bulk    view.Bulk `json:"bulk"`
-	}](w.run("dlq", "bulk", "cancel", "1", "--yes", "--json"))
+	}](f.run("dlq", "bulk", "cancel", "1", "--yes", "--json"))
 	require.True(t, ended.Changed)
 	require.Equal(t, store.BulkCancelled, ended.Bulk.State)
-	got = lines(w.run("dlq", "bulk", "watch", "1").out)
+	got = lines(f.run("dlq", "bulk", "watch", "1").out)
 	require.Equal(t, []string{"bulk 1 cancelled: 1 dead letter restored in 1 tree"}, got)
 
-	w.run("dlq", "bulk", "show", "9").fails(exitFailed, "bulk operation 9 not found")
-	w.run("dlq", "bulk", "pause", "9").fails(exitFailed, "bulk operation 9 not found")
-	w.run("dlq", "bulk", "watch", "9").fails(exitFailed, "bulk operation 9 not found")
-	w.run("dlq", "bulk", "show", "x").fails(exitUsage, `invalid id "x"`)
-	w.run("dlq", "bulk", "list", "--limit", "0").fails(exitUsage, "--limit")
+	f.run("dlq", "bulk", "show", "9").fails(exitFailed, "bulk operation 9 not found")
+	f.run("dlq", "bulk", "pause", "9").fails(exitFailed, "bulk operation 9 not found")
+	f.run("dlq", "bulk", "watch", "9").fails(exitFailed, "bulk operation 9 not found")
+	f.run("dlq", "bulk", "show", "x").fails(exitUsage, `invalid ID "x"`)
+	f.run("dlq", "bulk", "list", "--limit", "0").fails(exitUsage, "--limit")
 }
 
-func TestBulkWatchCarriesItOnToItsEnd(t *testing.T) {
+func TestBulkWatchRunsTheOperationToCompletion(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.bulk(2500, store.BulkSpec{Kind: store.BulkDelete})
-	w.exec(`UPDATE {s}.dead_jobs SET id = id + 10000, root_id = root_id + 10000`)
-	w.put("jobs", row{"id": 9000, "state": "waiting", "round": 1, "dead": 1, "stalled_at": "now"})
-	w.exec(`UPDATE {s}.dead_jobs SET parent_id = 9000, root_id = 9000 WHERE id = 10002`)
+	f := newFixture(t)
+	f.startBulk(2500, store.BulkSpec{Kind: store.BulkDelete})
+	f.exec(`UPDATE {s}.dead_jobs SET id = id + 10000, root_id = root_id + 10000`)
+	f.insert("jobs", row{"id": 9000, "state": "waiting", "round": 1, "dead": 1, "stalled_at": "now"})
+	f.exec(`UPDATE {s}.dead_jobs SET parent_id = 9000, root_id = 9000 WHERE id = 10002`)
 	var done []int64
-	out := w.run("dlq", "bulk", "watch", "1", "--json").ok()
+	out := f.run("dlq", "bulk", "watch", "1", "--json").ok()
 	for _, line := range lines(out) {
 		done = append(done, parseJSON[view.Bulk](t, line).Done)
 	}
 	require.Equal(t, []int64{1000, 2500}, done, "each step may take twice as many as the one before")
-	require.Equal(t, []string{"bulk 1 done: 2,500 dead letters deleted, 1 finalizer resumed"}, lines(w.run("dlq", "bulk", "watch", "1").ok()))
+	require.Equal(t, []string{"bulk 1 done: 2,500 dead letters deleted, 1 finalizer resumed"},
+		lines(f.run("dlq", "bulk", "watch", "1").ok()))
 }
 
-func TestADeleteCanBeABulkOperation(t *testing.T) {
+func TestDeleteCanBeABulkOperation(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.deadWood()
-	require.Equal(t, "bulk 1 of 4 dead letters started\n", w.run("dlq", "delete", "--text", "IS FULL", "--leave", "--yes").out)
-	require.Equal(t, "bulk 1 done: 4 dead letters deleted\n", w.run("dlq", "bulk", "watch", "1").out)
-	got := readJSON[view.Delete](w.run("dlq", "delete", "--all", "--rate", "1000", "--yes", "--json"))
+	f := newFixture(t)
+	f.addDeadTrees()
+	require.Equal(t, "bulk 1 of 4 dead letters started\n", f.run("dlq", "delete", "--text", "IS FULL", "--leave", "--yes").out)
+	require.Equal(t, "bulk 1 done: 4 dead letters deleted\n", f.run("dlq", "bulk", "watch", "1").out)
+	got := readJSON[view.Delete](f.run("dlq", "delete", "--all", "--rate", "1000", "--yes", "--json"))
 	require.Equal(t, 3, got.Deleted)
 	require.Equal(t, store.BulkDelete, got.Bulk.Kind)
-	w.run("dlq", "delete", "--all", "--rate", "-1").fails(exitUsage, "a pace of -1")
+	f.run("dlq", "delete", "--all", "--rate", "-1").fails(exitUsage, "a pace of -1")
 }
 
-// TestABulkRetryOfWhichNothingCameBackFails has the database refuse all of it.
-func TestABulkRetryOfWhichNothingCameBackFails(t *testing.T) {
+// A trigger rejects every restore.
+func TestBulkRetryFailsIfNothingIsRestored(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.deadWood()
-	w.exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''not this one''; END';
+	f := newFixture(t)
+	f.addDeadTrees()
+	f.exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''not this one''; END';
 		CREATE TRIGGER refuse BEFORE INSERT ON {s}.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
-	got := w.run("dlq", "retry", "--queue", "mail", "--stop", "0.1", "--stop-after", "5", "--yes")
+	got := f.run("dlq", "retry", "--queue", "mail", "--stop", "0.1", "--stop-after", "5", "--yes")
 	require.Equal(t, exitFailed, got.code, got.out)
 	require.Contains(t, got.out, "bulk 1 done: 0 dead letters restored")
-	got = w.run("dlq", "retry", "--queue", "mail", "--yes", "--json")
+	got = f.run("dlq", "retry", "--queue", "mail", "--yes", "--json")
 	require.Equal(t, exitFailed, got.code, got.out)
-	require.Equal(t, 5, readJSON[view.Bulk](w.run("dlq", "bulk", "show", "1", "--json")).Stop.After)
-	w.run("dlq", "retry", "--all", "--stop-after", "5").fails(exitUsage, "--stop-after requires --stop")
+	require.Equal(t, 5, readJSON[view.Bulk](f.run("dlq", "bulk", "show", "1", "--json")).Stop.After)
+	f.run("dlq", "retry", "--all", "--stop-after", "5").fails(exitUsage, "--stop-after requires --stop")
 }
 
-// TestWhoFollowsABulkLearnsThatItWaitsForALock has others keep two of four trees.
-func TestWhoFollowsABulkLearnsThatItWaitsForALock(t *testing.T) {
+// Another transaction locks two of the four trees.
+func TestBulkWatchReportsALockWait(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	st, id := w.bulk(4, store.BulkSpec{Kind: store.BulkRetry})
-	lock, err := w.Pool.Begin(t.Context())
+	f := newFixture(t)
+	id := f.startBulk(4, store.BulkSpec{Kind: store.BulkRetry})
+	lock, err := f.Pool.Begin(t.Context())
 	require.NoError(t, err)
-	_, err = lock.Exec(t.Context(), `SELECT FROM `+w.Schema+`.dead_jobs WHERE id IN (2, 3) FOR UPDATE`)
+	_, err = lock.Exec(t.Context(), `SELECT FROM `+f.Schema+`.dead_jobs WHERE id IN (2, 3) FOR UPDATE`)
 	require.NoError(t, err)
-	done := make(chan said, 1)
-	go func() { done <- w.run("dlq", "bulk", "watch", "1", "--json") }()
+	done := make(chan result, 1)
+	go func() { done <- f.run("dlq", "bulk", "watch", "1", "--json") }()
 	var b *store.Bulk
 	require.Eventually(t, func() bool {
-		b, err = st.Bulk(t.Context(), id)
+		b, err = f.store.Bulk(t.Context(), id)
 		return err == nil && b.Why != ""
 	}, 2*time.Minute, 5*time.Millisecond)
 	require.NoError(t, lock.Rollback(t.Context()))
@@ -142,33 +143,33 @@ func TestWhoFollowsABulkLearnsThatItWaitsForALock(t *testing.T) {
 			waits++
 		}
 	}
-	require.Equal(t, 1, waits, "however often it looked, and whichever tree it looked at")
+	require.Equal(t, 1, waits, "one report for all polls and all locked trees")
 
-	var said strings.Builder
-	f := &follower{app: &App{Err: &said}}
-	f.meter = f.app.newMeter("running", 4)
-	f.see(*b)
-	f.see(*b)
-	require.Equal(t, "waiting", f.meter.what)
-	require.Equal(t, b.Why+"\n", said.String())
+	var stderr strings.Builder
+	watcher := &bulkWatcher{app: f.app(io.Discard, &stderr)}
+	watcher.progress = watcher.app.NewProgress("running", 4)
+	watcher.update(*b)
+	watcher.update(*b)
+	require.Equal(t, "waiting", watcher.label)
+	require.Equal(t, b.Why+"\n", stderr.String())
 	b.Why = ""
-	f.see(*b)
-	require.Equal(t, "running", f.meter.what)
+	watcher.update(*b)
+	require.Equal(t, "running", watcher.label)
 }
 
-func TestABulkWhoseDatabaseGoesAwaySaysHowToComeBack(t *testing.T) {
+func TestBulkWatchSaysHowToResumeAfterAConnectionError(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	st, id := w.bulk(1000, store.BulkSpec{Kind: store.BulkRetry, Pace: 10})
-	done := make(chan said)
-	go func() { done <- w.run("dlq", "bulk", "watch", "1") }()
+	f := newFixture(t)
+	id := f.startBulk(1000, store.BulkSpec{Kind: store.BulkRetry, Pace: 10})
+	done := make(chan result)
+	go func() { done <- f.run("dlq", "bulk", "watch", "1") }()
 	require.Eventually(t, func() bool {
-		b, err := st.Bulk(t.Context(), id)
+		b, err := f.store.Bulk(t.Context(), id)
 		return err == nil && b.Done >= 2
 	}, 2*time.Minute, 5*time.Millisecond)
-	var got said
-	for got.t == nil { // a connection that has idled for a second is looked at before it is used, and replaced
-		w.exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'coppice'`)
+	var got result
+	for got.t == nil { // the pool checks and replaces a connection that has been idle for a second
+		f.exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'coppice'`)
 		select {
 		case got = <-done:
 		case <-time.After(10 * time.Millisecond):
@@ -180,15 +181,15 @@ func TestABulkWhoseDatabaseGoesAwaySaysHowToComeBack(t *testing.T) {
 
 func TestBulkWatchDrawsABarAndCtrlCLeavesTheBulkAlone(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	st, id := w.bulk(1000, store.BulkSpec{Kind: store.BulkRetry, Pace: 10})
-	w.terminal, w.columns = true, 100
-	w.env["NO_COLOR"] = "1"
+	f := newFixture(t)
+	id := f.startBulk(1000, store.BulkSpec{Kind: store.BulkRetry, Pace: 10})
+	f.terminal, f.columns = true, 100
+	f.env["NO_COLOR"] = "1"
 	ctx, interrupt := context.WithCancel(t.Context())
-	done := make(chan said)
-	go func() { done <- w.runUntil(ctx, "dlq", "bulk", "watch", "1") }()
+	done := make(chan result)
+	go func() { done <- f.runUntil(ctx, "dlq", "bulk", "watch", "1") }()
 	require.Eventually(t, func() bool {
-		b, err := st.Bulk(t.Context(), id)
+		b, err := f.store.Bulk(t.Context(), id)
 		return err == nil && b.Done >= 2
 	}, 2*time.Minute, 5*time.Millisecond)
 	interrupt()
@@ -201,7 +202,7 @@ func TestBulkWatchDrawsABarAndCtrlCLeavesTheBulkAlone(t *testing.T) {
 	require.Contains(t, got.err, "coppice dlq bulk pause 1")
 	require.Contains(t, got.err, "coppice dlq bulk cancel 1")
 	require.NotContains(t, got.err, "context canceled")
-	b, err := st.Bulk(t.Context(), id)
+	b, err := f.store.Bulk(t.Context(), id)
 	require.NoError(t, err)
 	require.Equal(t, store.BulkRunning, b.State)
 }

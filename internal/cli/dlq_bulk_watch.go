@@ -8,12 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
-func (a *App) bulkWatch(g *globals) *cobra.Command {
-	var asJSON bool
+func (a *App) bulkWatch() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch ID",
 		Short: "Watch a bulk operation until it ends",
@@ -28,112 +29,101 @@ done, and 1 if it stopped, was cancelled, or had all its dead letters refused.`,
 		Example: "  coppice dlq bulk watch 3\n  coppice dlq bulk watch 3 --json",
 		Args:    operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := parseBulkID(cmd, args[0])
+			st, id, err := a.openWithID(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			db, st, err := a.open(cmd.Context(), g)
-			if err != nil {
-				return err
-			}
-			defer db.close(cmd.Context())
-			return a.followBulk(cmd.Context(), st, id, asJSON)
+			return a.watchBulk(cmd.Context(), st, store.BulkID(id))
 		},
 	}
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-// followBulk carries a bulk operation on and shows how far it is, until it ends: a bar on a terminal, a line
-// now and then elsewhere, or an object in a line of JSON whenever it moved. It writes what came of it, and
-// returns whether it is done, as [bulkCame] says. When ctx ends it says how to come
-// back, and the operation goes on without it.
-func (a *App) followBulk(ctx context.Context, st *store.Store, id store.BulkID, asJSON bool) error {
+// watchBulk runs a bulk operation until it ends, and prints its progress and result. Progress is a bar on a terminal, a
+// periodic line elsewhere, or a JSON line for each change. If ctx ends first, it prints how to resume watching, and
+// reapers continue the operation.
+func (a *App) watchBulk(ctx context.Context, st *store.Store, id store.BulkID) error {
 	b, err := st.Bulk(ctx, id)
 	if err != nil && ctx.Err() != nil {
-		a.detached(id)
+		a.writeDetached(id)
 		return ctx.Err()
 	}
 	if err != nil {
-		return noBulk(id, err)
+		return bulkNotFound(id, err)
 	}
-	f := &follower{app: a, asJSON: asJSON}
-	if !asJSON && !b.State.Ended() {
-		f.meter = a.newMeter(bulkWords(b), max(1, b.Matched))
+	w := &bulkWatcher{app: a}
+	if !a.flags.json && !b.State.Ended() {
+		w.progress = a.NewProgress(bulkLabel(b), max(1, b.Matched))
 	}
-	ended, err := dlq.New(st).Run(ctx, id, f.see)
-	if f.meter != nil {
-		f.meter.end(err == nil && ended.State == store.BulkDone)
+	ended, err := dlq.New(st).Run(ctx, id, w.update)
+	if w.progress != nil {
+		w.progress.Finish(err == nil && ended.State == store.BulkDone)
 	}
 	switch {
-	case err != nil && ctx.Err() != nil:
-		a.detached(id)
-		return ctx.Err()
-	case err != nil: // the database has gone away, say; the operation is in it
-		a.detached(id)
-		return noBulk(id, err)
-	case f.failed != nil:
-		return f.failed
+	case err != nil: // the operation is stored, so it survives Ctrl-C or a lost connection
+		a.writeDetached(id)
+		return bulkNotFound(id, err)
+	case w.err != nil:
+		return w.err
 	}
-	if !asJSON {
-		if ended, err = st.Bulk(ctx, id); err != nil { // with what died again just now
+	if !a.flags.json {
+		if ended, err = st.Bulk(ctx, id); err != nil { // includes the latest failures
 			return err
 		}
 		why := ""
 		if ended.Why != "" {
-			why = "; reason: " + oneLine(ended.Why, 1000)
+			why = "; reason: " + human.OneLine(ended.Why, 1000)
 		}
-		if _, err := fmt.Fprintf(a.Out, "bulk %d %s: %s%s\n", id, ended.State, bulkSum(ended), why); err != nil {
+		if _, err := fmt.Fprintf(a.Out, "bulk %d %s: %s%s\n", id, ended.State, bulkSummary(ended), why); err != nil {
 			return err
 		}
 	}
-	if !asJSON && ended.Refused+ended.Failed > 0 {
-		fmt.Fprintln(a.Err, a.retarget(fmt.Sprintf("to see what was refused and why, run: coppice dlq bulk show %d", id)))
+	if !a.flags.json && ended.Refused+ended.Failed > 0 {
+		a.hint("to see what was refused and why, run: coppice dlq bulk show %d", id)
 	}
-	return bulkCame(ended)
+	return bulkExitError(ended)
 }
 
-// detached says that a bulk operation goes on, and how to come back to it.
-func (a *App) detached(id store.BulkID) {
-	fmt.Fprint(a.Err, a.retarget(fmt.Sprintf(`bulk %[1]d continues in the background if a reaper is running
+// writeDetached prints the commands that control a bulk operation in the background.
+func (a *App) writeDetached(id store.BulkID) {
+	a.hint(`bulk %[1]d continues in the background if a reaper is running
   watch   coppice dlq bulk watch %[1]d
   pause   coppice dlq bulk pause %[1]d
-  cancel  coppice dlq bulk cancel %[1]d
-`, id)))
+  cancel  coppice dlq bulk cancel %[1]d`, id)
 }
 
-// follower shows what one sees of a bulk operation.
-type follower struct {
-	app    *App
-	asJSON bool
-	meter  *meter // nil: none
+// bulkWatcher prints the progress of a bulk operation.
+type bulkWatcher struct {
+	app      *App
+	progress *term.Progress // nil: none
 
-	last   [3]int64 // done, jobs and died, as they were shown
-	words  string   // as they were shown; empty: nothing was
-	failed error    // of writing
+	last  [3]int64 // done, jobs and died, as last printed
+	label string   // as last printed; empty before the first update
+	err   error    // write errors
 }
 
-func (f *follower) see(b store.Bulk) {
-	now, words := [3]int64{b.Done, b.Jobs, b.Died}, bulkWords(&b)
-	moved := now != f.last || words != f.words
-	if f.meter != nil {
-		if words != f.words && !b.State.Ended() {
-			f.meter.say(words)
+func (w *bulkWatcher) update(b store.Bulk) {
+	counts, label := [3]int64{b.Done, b.Jobs, b.Died}, bulkLabel(&b)
+	changed := counts != w.last || label != w.label
+	if w.progress != nil {
+		if label != w.label && !b.State.Ended() {
+			w.progress.SetLabel(label)
 			if b.Why != "" {
-				f.meter.note(oneLine(b.Why, 1000))
+				w.progress.Log(human.OneLine(b.Why, 1000))
 			}
 		}
-		f.meter.set(b.Matched - b.Left())
+		w.progress.Set(b.Matched - b.Left())
 	}
-	f.last, f.words = now, words
-	if f.asJSON && moved {
-		f.failed = errors.Join(f.failed, f.app.writeJSONLine(view.NewBulk(&b)))
+	w.last, w.label = counts, label
+	if w.app.flags.json && changed {
+		w.err = errors.Join(w.err, w.app.WriteJSONLine(view.NewBulk(b)))
 	}
 }
 
-// bulkWords says in front of a bar what an operation does, its state or that it waits: all of one length.
-func bulkWords(b *dlq.Bulk) string {
-	if b.Why != "" && !b.State.Ended() { // for locks: for which trees changes while it waits
+// bulkLabel returns the label of the progress bar: the state, or "waiting". All labels have the same length.
+func bulkLabel(b *dlq.Bulk) string {
+	if b.Why != "" && !b.State.Ended() { // waiting for locks; the locked trees vary, so the label omits them
 		return "waiting"
 	}
 	return fmt.Sprintf("%-7s", b.State)

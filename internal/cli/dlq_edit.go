@@ -8,14 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func (a *App) dlqEdit(g *globals) *cobra.Command {
-	var asJSON, retry, yes bool
-	var by store.By
+func (a *App) dlqEdit() *cobra.Command {
+	var retry bool
 	var o dlq.Options
 	var f editFlags
 	cmd := &cobra.Command{
@@ -50,12 +49,10 @@ repeats an interrupted step that must not run twice.`,
 	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
 	groupFlags(flags, editGroup, "args", "tag", "priority", "max-attempts", "step-done", "step-result")
 	groupFlags(flags, retryGroup, "retry", "only", "detach", "reopen", "delay")
-	yesFlag(cmd, &yes)
-	byFlags(cmd, &by)
-	jsonFlag(cmd, &asJSON)
-	cmd.RunE = func(cmd *cobra.Command, operands []string) error {
+	a.addChangeFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
-		id, err := parseID(cmd, operands[0])
+		id, err := parseID(cmd, args[0])
 		if err != nil {
 			return err
 		}
@@ -68,37 +65,29 @@ repeats an interrupted step that must not run twice.`,
 		if err != nil {
 			return err
 		}
-		db, st, err := a.open(ctx, g)
+		st, err := a.open(ctx)
 		if err != nil {
 			return err
 		}
-		defer db.close(ctx)
 		letters := dlq.New(st)
-		answer := view.Edit{ID: id, Refusals: []view.Refusal{}}
+		var retried *dlq.Retried
 		if retry {
-			if err := a.confirmRepeat(cmd, yes, letters, id, o, f.stepDone); err != nil {
+			if err := a.confirmRepeat(cmd, letters, id, o, f.stepDone); err != nil {
 				return err
 			}
-			var got *dlq.Retried
-			if got, err = letters.EditAndRetry(ctx, by, id, edit, o); err == nil {
-				_, answer.Refusals = view.Refusals(got.Refused)
-				if answer.Edited = len(got.Refused) == 0; answer.Edited {
-					answer.Retried = got.Jobs
-				}
-			}
+			retried, err = letters.EditAndRetry(ctx, a.flags.by, id, edit, o)
 		} else {
-			err = letters.Edit(ctx, by, id, edit)
-			answer.Edited = err == nil
+			err = letters.Edit(ctx, a.flags.by, id, edit)
 		}
 		if err != nil {
 			return err
 		}
-		return a.writeEdited(answer, retry, asJSON)
+		return a.writeEdited(view.NewEdit(id, retried), retry)
 	}
 	return cmd
 }
 
-// editFlags are the flags of "dlq edit" that say what to change.
+// editFlags are the flags of "dlq edit" that set fields.
 type editFlags struct {
 	args                 string
 	tags                 []string
@@ -106,27 +95,27 @@ type editFlags struct {
 	stepDone, stepResult string
 }
 
-// readEdit makes an edit of the flags that were given, and checks it.
+// readEdit builds and validates an edit from the flags that were set.
 func readEdit(cmd *cobra.Command, f *editFlags) (edit dlq.Edit, err error) {
-	given := cmd.Flags().Changed
-	if given("args") {
+	isSet := cmd.Flags().Changed
+	if isSet("args") {
 		if edit.Args, err = readJSONFlag(cmd, "args", f.args, tree.MaxArgsBytes); err != nil {
 			return edit, err
 		}
 	}
-	if given("tag") {
+	if isSet("tag") {
 		if len(f.tags) == 1 && f.tags[0] == "" {
 			f.tags = []string{}
 		}
 		edit.Tags = &f.tags
 	}
-	if given("priority") {
+	if isSet("priority") {
 		edit.Priority = &f.priority
 	}
-	if given("max-attempts") {
+	if isSet("max-attempts") {
 		edit.MaxAttempts = &f.attempts
 	}
-	if edit.StepDone = f.stepDone; given("step-result") {
+	if edit.StepDone = f.stepDone; isSet("step-result") {
 		if edit.StepResult, err = readJSONFlag(cmd, "step-result", f.stepResult, tree.MaxCheckpointBytes); err != nil {
 			return edit, err
 		}
@@ -140,32 +129,33 @@ func readEdit(cmd *cobra.Command, f *editFlags) (edit dlq.Edit, err error) {
 	return edit, nil
 }
 
-// writeEdited writes the result; one that was refused makes the command fail.
-func (a *App) writeEdited(answer view.Edit, retried, asJSON bool) (err error) {
-	if !answer.Edited {
-		err = errAnswered
+// writeEdited prints the result of an edit. A refusal fails the command.
+func (a *App) writeEdited(result view.Edit, retried bool) (err error) {
+	addRefusalHints(result.Refusals)
+	if !result.Edited {
+		err = errReported
 	}
-	if asJSON {
-		return errors.Join(a.writeJSON(answer), err)
+	if a.flags.json {
+		return errors.Join(a.WriteJSON(result), err)
 	}
 	switch {
-	case !answer.Edited:
-		fmt.Fprintln(a.Err, "nothing was edited: "+a.retarget(harmless(answer.Refusals[0].Sentence)))
+	case !result.Edited:
+		fmt.Fprintln(a.Err, "nothing was edited: "+a.invocation.rewrite(human.Sanitize(result.Refusals[0].Sentence)))
 	case retried:
-		fmt.Fprintf(a.Out, "dead letter %d edited; %s restored\n", answer.ID, jobs(answer.Retried))
+		fmt.Fprintf(a.Out, "dead letter %d edited; %s restored\n", result.ID, human.Plural(result.Retried, "job"))
 	default:
-		fmt.Fprintf(a.Out, "dead letter %d edited\n", answer.ID)
+		fmt.Fprintf(a.Out, "dead letter %d edited\n", result.ID)
 	}
 	return err
 }
 
-// confirmRepeat asks if a retry would repeat a once-only step that is not said to be done.
-func (a *App) confirmRepeat(cmd *cobra.Command, yes bool, letters *dlq.Letters, id tree.ID, o dlq.Options, stepDone string) error {
-	o.Again = true // as after an edit
+// confirmRepeat prompts if a retry would repeat a once-only step that is not marked as done.
+func (a *App) confirmRepeat(cmd *cobra.Command, letters *dlq.Letters, id tree.ID, o dlq.Options, stepDone string) error {
+	o.Again = true // an edit resets the restore count
 	plan, err := letters.Plan(cmd.Context(), o, id)
 	if err != nil || len(plan.HalfDone) == 0 || plan.HalfDone[0].Step == stepDone {
 		return err
 	}
-	const asked = "dead letter %d was interrupted in %q, which must not run twice; a retry repeats any step not marked with --step-done."
-	return a.confirm(cmd, yes, fmt.Sprintf(asked, id, oneLine(plan.HalfDone[0].Step, 200)))
+	const format = "dead letter %d was interrupted in %q, which must not run twice; a retry repeats any step not marked with --step-done."
+	return a.confirm(cmd, fmt.Sprintf(format, id, human.OneLine(plan.HalfDone[0].Step, 200)))
 }

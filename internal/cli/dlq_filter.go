@@ -9,12 +9,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// filterHelp is what the help of every command with these flags says of them.
+// filterHelp follows the filter flags in the help.
 const filterHelp = `A dead letter must match every filter flag. A repeated --queue, --kind, --reason, --fingerprint,
 --tree, --parent or --id matches any of its values; other repeated flags must all match. Names match
 exactly, without patterns. A time is 2026-01-31, "2026-01-31 15:04" (UTC), 2026-01-31T15:04+01:00,
@@ -23,62 +24,62 @@ with "-".`
 
 // filterFlags are the flags that select dead letters.
 type filterFlags struct {
-	typed     input.Filter
+	values    input.Filter
 	held      bool
 	selection input.Selection
 }
 
-// newFilterFlags gives a command the flags. It calls check before it opens the database, and filter after that.
+// newFilterFlags adds the filter flags to cmd. The command calls check, and then resolve.
 func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	f := &filterFlags{}
-	repeatable(cmd, &f.typed.Queues, "queue", "string", "in this queue")
-	repeatable(cmd, &f.typed.Kinds, "kind", "string", "of this kind")
-	repeatable(cmd, &f.typed.Reasons, "reason", "string", "failed for this reason, e.g. attempts_spent")
-	repeatable(cmd, &f.typed.Trees, "tree", "int", "in the tree that contains this job")
-	repeatable(cmd, &f.typed.Parents, "parent", "int", "children of this job")
-	repeatable(cmd, &f.typed.Fingerprints, "fingerprint", "string", `with this fingerprint or unique prefix (see "coppice dlq groups")`)
-	repeatable(cmd, &f.typed.IDs, "id", "ints", "with these job IDs")
-	repeatable(cmd, &f.typed.Texts, "text", "string", "with this case-insensitive substring in the error")
-	repeatable(cmd, &f.typed.Args, "args", "string", `with args that contain this JSON or @FILE, e.g. '{"user": {"id": 7}}'`)
-	repeatable(cmd, &f.typed.Tags, "tag", "stringArray", "with this tag")
-	repeatable(cmd, &f.typed.After, "after", "string", "failed at or after this time")
-	repeatable(cmd, &f.typed.Before, "before", "string", "failed before this time")
-	repeatable(cmd, &f.typed.MinAttempts, "min-attempts", "int", "with at least this many attempts")
-	repeatable(cmd, &f.typed.MaxAttempts, "max-attempts", "int", "with at most this many attempts")
-	cmd.Flags().BoolVar(&f.typed.RootsOnly, "roots", false, "without a parent")
+	repeatable(cmd, &f.values.Queues, "queue", "string", "in this queue")
+	repeatable(cmd, &f.values.Kinds, "kind", "string", "of this kind")
+	repeatable(cmd, &f.values.Reasons, "reason", "string", "failed for this reason, e.g. attempts_spent")
+	repeatable(cmd, &f.values.Trees, "tree", "int", "in the tree that contains this job")
+	repeatable(cmd, &f.values.Parents, "parent", "int", "children of this job")
+	repeatable(cmd, &f.values.Fingerprints, "fingerprint", "string", `with this fingerprint or unique prefix (see "coppice dlq groups")`)
+	repeatable(cmd, &f.values.IDs, "id", "ints", "with these job IDs")
+	repeatable(cmd, &f.values.Texts, "text", "string", "with this case-insensitive substring in the error")
+	repeatable(cmd, &f.values.Args, "args", "string", `with args that contain this JSON or @FILE, e.g. '{"user": {"id": 7}}'`)
+	repeatable(cmd, &f.values.Tags, "tag", "stringArray", "with this tag")
+	repeatable(cmd, &f.values.After, "after", "string", "failed at or after this time")
+	repeatable(cmd, &f.values.Before, "before", "string", "failed before this time")
+	repeatable(cmd, &f.values.MinAttempts, "min-attempts", "int", "with at least this many attempts")
+	repeatable(cmd, &f.values.MaxAttempts, "max-attempts", "int", "with at most this many attempts")
+	cmd.Flags().BoolVar(&f.values.RootsOnly, "roots", false, "without a parent")
 	cmd.Flags().BoolVar(&f.held, "held", false, "held against retention; --held=false selects the others")
 	groupFlags(cmd.Flags(), filterGroup, "queue", "kind", "reason", "tree", "parent", "fingerprint", "id", "text", "args", "tag",
 		"after", "before", "min-attempts", "max-attempts", "roots", "held")
 	return f
 }
 
-// check parses the flags, and refuses what cannot be meant.
+// check parses and validates the flags.
 func (f *filterFlags) check(cmd *cobra.Command) (err error) {
 	if cmd.Flags().Changed("held") {
-		f.typed.Kept = &f.held
+		f.values.Kept = &f.held
 	}
-	warnIfGrouped(cmd, f.typed.IDs...)
+	warnIfGrouped(cmd, f.values.IDs...)
 	if err := f.readSources(cmd); err != nil {
 		return err
 	}
-	f.selection, err = f.typed.Parse(time.Now())
+	f.selection, err = f.values.Parse(time.Now())
 	var field *input.FieldError
 	switch {
-	case errors.As(err, &field) && field.Field == "reason" && cmd.Flags().Lookup("why") != nil && !slices.Contains(f.typed.Reasons, ""):
+	case errors.As(err, &field) && field.Field == "reason" && cmd.Flags().Lookup("why") != nil && !slices.Contains(f.values.Reasons, ""):
 		return usage(cmd, "--%v; to give a reason for the audit log, use --why", err)
 	case field != nil:
 		return usage(cmd, "--%v", err)
 	case err != nil:
 		return usage(cmd, "%v", err)
-	case f.typed.RootsOnly && f.typed.Parents != nil:
+	case f.values.RootsOnly && f.values.Parents != nil:
 		warn(cmd, "nothing can match both --roots and --parent: a root has no parent")
 	}
 	return nil
 }
 
-// readSources replaces the values that name a file or standard input with what these contain.
+// readSources replaces values that name a file or standard input with their contents.
 func (f *filterFlags) readSources(cmd *cobra.Command) error {
-	for flag, lists := range map[string][]string{"id": f.typed.IDs, "tree": f.typed.Trees, "parent": f.typed.Parents} {
+	for flag, lists := range map[string][]string{"id": f.values.IDs, "tree": f.values.Trees, "parent": f.values.Parents} {
 		for i, list := range lists {
 			if list != "-" {
 				continue
@@ -94,12 +95,12 @@ func (f *filterFlags) readSources(cmd *cobra.Command) error {
 			lists[i] = strings.Join(words, " ")
 		}
 	}
-	for i, value := range f.typed.Args {
+	for i, value := range f.values.Args {
 		raw, err := readJSONFlag(cmd, "args", value, store.MaxFilterArgs)
 		if err != nil {
 			return err
 		}
-		f.typed.Args[i] = string(raw)
+		f.values.Args[i] = string(raw)
 	}
 	return nil
 }
@@ -107,41 +108,44 @@ func (f *filterFlags) readSources(cmd *cobra.Command) error {
 // isZero reports whether no flag narrows the selection, and --all was not given either.
 func (f *filterFlags) isZero() bool { return f.selection.At(time.Now()).IsZero() }
 
-// filter is what the flags mean now. Ages go by the database's clock, which dated the dead letters.
-func (f *filterFlags) filter(cmd *cobra.Command, st *store.Store) (filter dlq.Filter, err error) {
+// resolve opens the store and returns the filter. Ages are measured by the database clock, which set the failure times.
+func (f *filterFlags) resolve(a *App, cmd *cobra.Command) (st *store.Store, filter dlq.Filter, err error) {
+	if st, err = a.open(cmd.Context()); err != nil {
+		return nil, filter, err
+	}
 	var now time.Time
 	if f.selection.Relative() {
 		if now, err = st.Now(cmd.Context()); err != nil {
-			return filter, err
+			return nil, filter, err
 		}
 	}
 	filter = f.selection.At(now)
 	if filter.RootIDs, err = rootsOf(cmd, st, filter.RootIDs); err != nil {
-		return filter, err
+		return nil, filter, err
 	}
 	filter.Fingerprints = slices.Clone(filter.Fingerprints)
 	for i, prefix := range filter.Fingerprints {
 		matches, err := st.DeadFingerprints(cmd.Context(), prefix, 2)
 		if err != nil {
-			return filter, err
+			return nil, filter, err
 		}
 		if len(matches) == 0 {
-			warn(cmd, `no dead letter has the fingerprint %q; "coppice dlq groups" lists the fingerprints`, oneLine(prefix, 60))
+			a.hint(`warning: no dead letter has the fingerprint %q; see "coppice dlq groups"`, human.OneLine(prefix, 60))
 		}
 		if filter.Fingerprints[i], err = input.Fingerprint(prefix, matches); err != nil {
-			return filter, usage(cmd, "--fingerprint: %v", err)
+			return nil, filter, usage(cmd, "--fingerprint: %v", err)
 		}
 	}
-	return filter, nil
+	return st, filter, nil
 }
 
-// warnOfUnknown points out names in the filter that do not exist. matched says whether the filter matched anything.
-func (f *filterFlags) warnOfUnknown(cmd *cobra.Command, st *store.Store, matched bool) {
-	names{store.QueueName: f.typed.Queues, store.KindName: f.typed.Kinds, store.TagName: f.typed.Tags}.warnOfUnknown(cmd, st, matched)
+// warnUnknown warns about names in the filter that do not exist. matched says whether the filter matched anything.
+func (f *filterFlags) warnUnknown(cmd *cobra.Command, st *store.Store, matched bool) {
+	names{store.QueueName: f.values.Queues, store.KindName: f.values.Kinds, store.TagName: f.values.Tags}.warnUnknown(cmd, st, matched)
 }
 
-// rootsOf returns the roots of the trees that some jobs are in. A job that no longer exists stands for itself: if it was a root, dead letters
-// of its tree may be left.
+// rootsOf returns the roots of the trees that contain the given jobs. The ID of a job that no longer exists is kept: if
+// it was a root, dead letters of its tree may remain.
 func rootsOf(cmd *cobra.Command, st *store.Store, ids []tree.ID) (roots []tree.ID, err error) {
 	for _, id := range ids {
 		job, err := st.Job(cmd.Context(), id)

@@ -3,19 +3,19 @@ package cli
 import (
 	"fmt"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func (a *App) dlqGroups(g *globals) *cobra.Command {
+func (a *App) dlqGroups() *cobra.Command {
 	var (
-		asJSON bool
-		limit  int
-		flags  *filterFlags
+		limit int
+		flags *filterFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "groups",
@@ -32,27 +32,17 @@ Columns:
   LAST         time since the latest failure
   FIRST        time since the earliest failure (hidden on a narrow terminal)
   SAMPLE       ID of one job, for "coppice dlq show"
-  ERROR        the sample's error, with # for the parts that vary
-
-` + filterHelp,
+  ERROR        the sample's error, with # for the parts that vary`,
 		Example: `  coppice dlq groups
   coppice dlq groups --queue mail --after 24h
   coppice dlq groups --tree 4711 --json`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			if limit < 1 || limit > dlq.MaxGroups {
-				return usage(cmd, "invalid --limit %d: expected 1 to %d", limit, dlq.MaxGroups)
-			}
 			if err := flags.check(cmd); err != nil {
 				return err
 			}
-			db, st, err := a.open(ctx, g)
-			if err != nil {
-				return err
-			}
-			defer db.close(ctx)
-			filter, err := flags.filter(cmd, st)
+			st, filter, err := flags.resolve(a, cmd)
 			if err != nil {
 				return err
 			}
@@ -60,39 +50,40 @@ Columns:
 			if err != nil {
 				return err
 			}
-			flags.warnOfUnknown(cmd, st, len(groups) > 0)
+			flags.warnUnknown(cmd, st, len(groups) > 0)
 			if len(groups) > limit {
 				groups, more = groups[:limit], true
 			}
-			if asJSON {
-				return a.writeJSON(view.NewDeadGroups(groups, more))
+			if a.flags.json {
+				return a.WriteJSON(view.NewDeadGroups(groups, more))
 			}
 			return a.writeGroups(groups, more)
 		},
 	}
 	flags = newFilterFlags(cmd)
-	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of groups")
-	jsonFlag(cmd, &asJSON)
+	boundedInt(cmd, &limit, "limit", 50, 1, dlq.MaxGroups, "maximum number of groups")
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
 func (a *App) writeGroups(groups []dlq.Group, more bool) error {
 	if len(groups) == 0 {
-		fmt.Fprintln(a.Err, a.retarget(noLetters))
+		a.hint(noDeadLetters)
 		return nil
 	}
-	t := a.newTable("count>", "queue~", "kind~", "reason", "fingerprint?", "last>", "first>?", "sample>", "error")
+	t := term.NewTable("count>", "queue~", "kind~", "reason", "fingerprint?", "last>", "first>?", "sample>", "error")
 	for _, g := range groups {
-		t.AppendRow(table.Row{
-			count(g.Count), oneLine(g.Queue, 30), oneLine(g.Kind, 40), a.paint(a.OutTerminal, red, string(g.Reason)),
-			oneLine(g.Fingerprint, 40), duration(g.LastAge), duration(g.FirstAge), g.Sample, oneLine(tree.FoldError(g.Error), 80),
-		})
+		t.AddRow(
+			human.Count(g.Count), human.OneLine(g.Queue, 30), human.OneLine(g.Kind, 40), a.Paint(term.Red, string(g.Reason)),
+			human.OneLine(g.Fingerprint, 40), human.Duration(g.LastAge), human.Duration(g.FirstAge),
+			g.Sample, human.OneLine(tree.FoldError(g.Error), 80),
+		)
 	}
-	if err := a.writeTable(t); err != nil {
+	if err := a.WriteTable(t); err != nil {
 		return err
 	}
 	if more {
-		fmt.Fprintf(a.Err, "more groups exist: raise --limit (up to %s) or add a filter\n", count(dlq.MaxGroups))
+		fmt.Fprintf(a.Err, "more groups exist: raise --limit (up to %s) or add a filter\n", human.Count(dlq.MaxGroups))
 	}
 	return nil
 }

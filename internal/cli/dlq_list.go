@@ -4,18 +4,18 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 )
 
-func (a *App) dlqList(g *globals) *cobra.Command {
+func (a *App) dlqList() *cobra.Command {
 	var (
-		asJSON bool
-		page   dlq.Page
-		flags  *filterFlags
+		page  dlq.Page
+		flags *filterFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -26,9 +26,7 @@ Columns:
   DIED      time since the job became a dead letter
   REASON    why it did; "held" means held against retention
   ATTEMPTS  attempts started / allowed
-  TREE      ID of the root; empty if the job is a root
-
-` + filterHelp,
+  TREE      ID of the root; empty if the job is a root`,
 		Example: `  coppice dlq list --queue mail
   coppice dlq list --text "connection refused" --after 2h
   coppice dlq list --args '{"customer": 42}' --roots
@@ -36,21 +34,13 @@ Columns:
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			if page.Limit < 1 || page.Limit > dlq.MaxPage {
-				return usage(cmd, "invalid --limit %d: expected 1 to %d", page.Limit, dlq.MaxPage)
-			}
 			if err := page.Check(); err != nil {
 				return usage(cmd, "--cursor: %s", strings.TrimPrefix(err.Error(), "list dead letters: "))
 			}
 			if err := flags.check(cmd); err != nil {
 				return err
 			}
-			db, st, err := a.open(ctx, g)
-			if err != nil {
-				return err
-			}
-			defer db.close(ctx)
-			filter, err := flags.filter(cmd, st)
+			st, filter, err := flags.resolve(a, cmd)
 			if err != nil {
 				return err
 			}
@@ -58,30 +48,30 @@ Columns:
 			if err != nil {
 				return err
 			}
-			flags.warnOfUnknown(cmd, st, len(entries) > 0)
-			if asJSON {
-				return a.writeJSON(view.NewDeadLetters(entries, next))
+			flags.warnUnknown(cmd, st, len(entries) > 0)
+			if a.flags.json {
+				return a.WriteJSON(view.NewDeadLetters(entries, next))
 			}
 			return a.writeLetters(entries, next)
 		},
 	}
 	flags = newFilterFlags(cmd)
 	cmd.Flags().BoolVar(&page.OldestFirst, "oldest", false, "list the oldest first")
-	cmd.Flags().IntVar(&page.Limit, "limit", dlq.DefaultPage, "maximum number of rows")
+	addLimitFlag(cmd, &page.Limit, dlq.DefaultPage)
 	cmd.Flags().StringVar(&page.Cursor, "cursor", "", "continue from the cursor printed with the previous page")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-// noLetters is said to those who look for a job that failed, too: it may have attempts left.
-const noLetters = `no dead letters found; for failed jobs that will be retried, see "coppice job list"`
+// noDeadLetters also helps users who are looking for a failed job that has attempts left.
+const noDeadLetters = `no dead letters found; for failed jobs that will be retried, see "coppice job list"`
 
 func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 	if len(entries) == 0 {
-		fmt.Fprintln(a.Err, a.retarget(noLetters))
+		a.hint(noDeadLetters)
 		return nil
 	}
-	t := a.newTable("job>", "died>", "queue~", "kind~", "reason", "attempts>", "tree>", "error")
+	t := term.NewTable("job>", "died>", "queue~", "kind~", "reason", "attempts>", "tree>", "error")
 	for _, e := range entries {
 		reason := string(e.Reason)
 		if e.Kept {
@@ -91,12 +81,12 @@ func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 		if e.RootID != e.ID {
 			root = e.RootID.String()
 		}
-		t.AppendRow(table.Row{
-			e.ID, duration(e.DeadFor), oneLine(e.Queue, 30), oneLine(e.Kind, 40), a.paint(a.OutTerminal, red, reason),
-			count(e.Attempt) + "/" + count(e.MaxAttempts), root, oneLine(e.Error, 80),
-		})
+		t.AddRow(
+			e.ID, human.Duration(e.DeadFor), human.OneLine(e.Queue, 30), human.OneLine(e.Kind, 40), a.Paint(term.Red, reason),
+			human.Count(e.Attempt)+"/"+human.Count(e.MaxAttempts), root, human.OneLine(e.Error, 80),
+		)
 	}
-	if err := a.writeTable(t); err != nil {
+	if err := a.WriteTable(t); err != nil {
 		return err
 	}
 	if next != "" {

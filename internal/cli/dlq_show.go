@@ -7,14 +7,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
-func (a *App) dlqShow(g *globals) *cobra.Command {
+func (a *App) dlqShow() *cobra.Command {
 	var (
-		asJSON, stacks, justArgs bool
-		failures                 int
+		stacks, argsOnly bool
+		failures         int
 	)
 	cmd := &cobra.Command{
 		Use:   "show ID",
@@ -36,21 +37,13 @@ characters are escaped.`,
 		Args: operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			id, err := parseID(cmd, args[0])
-			if err != nil {
-				return err
-			}
-			if failures < 0 || failures > dlq.MaxErrors {
-				return usage(cmd, "invalid --failures %d: expected 0 to %d", failures, dlq.MaxErrors)
-			}
-			if justArgs && asJSON {
+			if argsOnly && a.flags.json {
 				return usage(cmd, "--args and --json cannot be used together")
 			}
-			db, st, err := a.open(ctx, g)
+			st, id, err := a.openWithID(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			defer db.close(ctx)
 			letter, err := dlq.New(st).Get(ctx, id)
 			if errors.Is(err, dlq.ErrNotFound) {
 				if _, unknown := st.Job(ctx, id); unknown != nil {
@@ -61,23 +54,23 @@ characters are escaped.`,
 			if err != nil {
 				return err
 			}
-			if justArgs {
-				if !g.reveal && string(letter.Args) == `"`+store.Hidden+`"` { // whoever keeps a copy has nothing
-					return usage(cmd, "queue %s is hidden; pass --reveal to show the args", oneLine(letter.Queue, 60))
+			if argsOnly {
+				if !a.flags.reveal && string(letter.Args) == `"`+store.Hidden+`"` { // a script would save the placeholder as the args
+					return usage(cmd, "queue %s is hidden; pass --reveal to show the args", human.OneLine(letter.Queue, 60))
 				}
 				_, err = fmt.Fprintf(a.dataOut(), "%s\n", letter.Args)
 				return err
 			}
 			failed := letter.Errors[:min(failures, len(letter.Errors))]
-			if asJSON {
-				return a.writeJSON(view.NewJob(&letter.JobRow, failed))
+			if a.flags.json {
+				return a.WriteJSON(view.NewJob(&letter.JobRow, 0, failed))
 			}
 			return a.writeJob(&letter.JobRow, 0, failed, stacks)
 		},
 	}
-	cmd.Flags().IntVar(&failures, "failures", 5, "maximum number of failed attempts to show")
+	boundedInt(cmd, &failures, "failures", 5, 0, dlq.MaxErrors, "maximum number of failed attempts to show")
 	cmd.Flags().BoolVar(&stacks, "stacks", false, "show the stack traces of panics")
-	cmd.Flags().BoolVar(&justArgs, "args", false, "print only the args, exactly as stored")
-	jsonFlag(cmd, &asJSON)
+	cmd.Flags().BoolVar(&argsOnly, "args", false, "print only the args, exactly as stored")
+	a.addJSONFlag(cmd)
 	return cmd
 }

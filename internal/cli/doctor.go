@@ -12,18 +12,18 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
 // doctorOptions are the flags of "doctor".
 type doctorOptions struct {
-	asJSON, repair, yes bool
-	check               store.CheckOptions
-	by                  store.By
+	repair bool
+	check  store.CheckOptions
 }
 
-func (a *App) doctor(g *globals) *cobra.Command {
+func (a *App) doctorCommand() *cobra.Command {
 	var o doctorOptions
 	cmd := &cobra.Command{
 		Use:   "doctor",
@@ -53,23 +53,18 @@ transactions, disabled autovacuum, or an encoding other than UTF-8.`,
   coppice doctor --history --rows 1000 --json`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if o.check.Rows < 1 || o.check.Rows > store.MaxCheckRows {
-				return usage(cmd, "invalid --rows %d: expected 1 to %d", o.check.Rows, store.MaxCheckRows)
-			}
-			db, err := a.connect(cmd.Context(), g)
+			db, err := a.connect(cmd.Context(), false)
 			if err != nil {
 				return err
 			}
-			defer db.close(cmd.Context())
 			return a.runDoctor(cmd, db, o)
 		},
 	}
-	cmd.Flags().IntVar(&o.check.Rows, "rows", store.DefaultCheckRows, "maximum number of jobs to list per violated invariant")
+	boundedInt(cmd, &o.check.Rows, "rows", store.DefaultCheckRows, 1, store.MaxCheckRows,
+		"maximum number of jobs to list per violated invariant")
 	cmd.Flags().BoolVar(&o.check.History, "history", false, "also check the history for duplicates (reads all of it)")
 	cmd.Flags().BoolVar(&o.repair, "repair", false, "show the damage and repair it where possible")
-	yesFlag(cmd, &o.yes)
-	byFlags(cmd, &o.by)
-	jsonFlag(cmd, &o.asJSON)
+	a.addChangeFlags(cmd)
 	return cmd
 }
 
@@ -79,10 +74,10 @@ func (a *App) runDoctor(cmd *cobra.Command, db *database, o doctorOptions) error
 	if err != nil {
 		return err
 	}
-	if !o.asJSON {
+	if !a.flags.json {
 		fmt.Fprintln(a.Out, "database:", describeDatabase(examined))
 	}
-	st, err := db.usable(ctx)
+	st, err := db.store(ctx)
 	if err != nil {
 		return err
 	}
@@ -90,7 +85,7 @@ func (a *App) runDoctor(cmd *cobra.Command, db *database, o doctorOptions) error
 	if err != nil {
 		return err
 	}
-	if blocked { // the check waits for it
+	if blocked { // print them first, because the check will wait for the lock
 		fmt.Fprintln(a.Err, strings.Join(locks, "\n"))
 	}
 	c, err := a.examine(ctx, st, o.check)
@@ -104,13 +99,14 @@ func (a *App) runDoctor(cmd *cobra.Command, db *database, o doctorOptions) error
 	if err := a.addObservations(ctx, db, st, c); err != nil {
 		return err
 	}
-	if o.asJSON {
-		err = a.writeJSON(diagnose(examined, c))
+	d := view.NewDiagnosis(examined, c.Diagnosis, c.report, c.repaired, c.notes)
+	if a.flags.json {
+		err = a.WriteJSON(d)
 	} else {
-		err = a.writeCheckup(c)
+		err = a.writeFindings(c, d)
 	}
-	if err == nil && !c.healthy() {
-		err = errAnswered
+	if err == nil && !d.Healthy {
+		err = errReported
 	}
 	return err
 }
@@ -121,8 +117,8 @@ func identify(ctx context.Context, db *database) (view.Database, error) {
 	e := view.Database{Host: config.Host, Port: config.Port, Schema: db.schema, Private: db.server != nil}
 	several := slices.ContainsFunc(config.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.Host != e.Host || f.Port != e.Port })
 	err := db.pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error {
-		if reached, is := conn.Conn().PgConn().Conn().RemoteAddr().(*net.TCPAddr); is && several {
-			e.Host, e.Port = reached.IP.String(), reached.AddrPort().Port()
+		if remote, ok := conn.Conn().PgConn().Conn().RemoteAddr().(*net.TCPAddr); ok && several {
+			e.Host, e.Port = remote.IP.String(), remote.AddrPort().Port()
 		}
 		return conn.QueryRow(ctx, `SELECT current_database()::text, current_user::text`).Scan(&e.Name, &e.User)
 	})
@@ -130,20 +126,20 @@ func identify(ctx context.Context, db *database) (view.Database, error) {
 }
 
 // examine checks the setup, the write paths and the invariants.
-func (a *App) examine(ctx context.Context, st *store.Store, opts store.CheckOptions) (c *checkup, err error) {
-	c = &checkup{}
+func (a *App) examine(ctx context.Context, st *store.Store, opts store.CheckOptions) (c *findings, err error) {
+	c = &findings{}
 	if c.Diagnosis, err = st.Diagnose(ctx); err != nil {
 		return nil, err
 	}
 	if c.report, err = st.Check(ctx, opts); err != nil {
-		fmt.Fprint(a.Err, a.problemLines(a.ErrTerminal, c.Problems)) // one of them is the likely cause
+		fmt.Fprint(a.Err, a.problemLines(a.PaintErr, c.Problems)) // one of them is the likely cause
 		return nil, err
 	}
 	return c, nil
 }
 
-// repair asks, fixes what it can, and returns what is left.
-func (a *App) repair(cmd *cobra.Command, st *store.Store, c *checkup, o doctorOptions) (*checkup, error) {
+// repair asks for confirmation, repairs what it can, and returns the remaining findings.
+func (a *App) repair(cmd *cobra.Command, st *store.Store, c *findings, o doctorOptions) (*findings, error) {
 	ctx := cmd.Context()
 	behind, err := st.LaggingSequences(ctx)
 	if err != nil || len(behind) == 0 && c.report.OK() {
@@ -151,20 +147,20 @@ func (a *App) repair(cmd *cobra.Command, st *store.Store, c *checkup, o doctorOp
 	}
 	var plan strings.Builder
 	for _, q := range behind {
-		fmt.Fprintf(&plan, "sequence %s is behind id %d\n", harmless(q.Sequence), q.Taken)
+		fmt.Fprintf(&plan, "sequence %s is behind ID %d\n", human.Sanitize(q.Sequence), q.Taken)
 	}
 	if !c.report.OK() {
-		plan.WriteString(shown(c.report).String())
+		plan.WriteString(sanitizeReport(c.report).String())
 	}
-	if err := a.confirm(cmd, o.yes, plan.String()+"This repairs the damage where possible and blocks all writes while it runs."); err != nil {
+	if err := a.confirm(cmd, plan.String()+"This repairs the damage where possible and blocks all writes while it runs."); err != nil {
 		return nil, err
 	}
-	repaired, err := st.RepairSequences(ctx, o.by) // first, because a repair needs an id for its audit row
+	repaired, err := st.RepairSequences(ctx, a.flags.by) // first, because a repair needs an ID for its audit row
 	if err != nil {
 		return nil, err
 	}
 	if !c.report.OK() {
-		more, err := st.Repair(ctx, o.by)
+		more, err := st.Repair(ctx, a.flags.by)
 		if err != nil {
 			return nil, err
 		}
@@ -178,10 +174,11 @@ func (a *App) repair(cmd *cobra.Command, st *store.Store, c *checkup, o doctorOp
 }
 
 // addObservations adds what the environment, reapers, workers and other transactions show.
-func (a *App) addObservations(ctx context.Context, db *database, st *store.Store, c *checkup) error {
+func (a *App) addObservations(ctx context.Context, db *database, st *store.Store, c *findings) error {
 	if db.ignored != nil {
 		c.Problems = slices.Insert(c.Problems, 0, store.Problem{
-			Check: "environment", Detail: db.ignored.what + ", so doctor examined the private PostgreSQL instead", Remedy: db.ignored.remedy,
+			Check: "environment", Detail: db.ignored.what + ", so doctor examined the private PostgreSQL instead",
+			Remedy: db.ignored.remedy,
 		})
 	}
 	failing, passes, err := checkPasses(ctx, st, c.report.At)
@@ -193,21 +190,22 @@ func (a *App) addObservations(ctx context.Context, db *database, st *store.Store
 	if err != nil {
 		return err
 	}
-	if db.onlyReads(ctx) {
-		c.notes = slices.Insert(c.notes, 0, "the database is read-only: "+onlyReads)
+	if db.isReadOnly(ctx) {
+		c.notes = slices.Insert(c.notes, 0, "the database is read-only: "+readOnlyCauses)
 	}
 	c.notes = slices.Concat(c.notes, snapshots, passes)
 	for _, w := range c.Warnings {
-		c.notes = append(c.notes, asNote(w))
+		c.notes = append(c.notes, view.ProblemNote(w))
 	}
-	work, err := notes(ctx, st, c.report.At)
+	work, err := workNotes(ctx, st, c.report.At)
 	c.notes = append(c.notes, work...)
 	return c.unlessExplained(err)
 }
 
 // unlessExplained drops the error of reading a table if a missing table or privilege is already among the problems.
-func (c *checkup) unlessExplained(err error) error {
-	if store.IsForbidden(err) && slices.ContainsFunc(c.Problems, func(p store.Problem) bool { return p.Check == "table" || p.Check == "privilege" }) {
+func (c *findings) unlessExplained(err error) error {
+	if store.IsForbidden(err) &&
+		slices.ContainsFunc(c.Problems, func(p store.Problem) bool { return p.Check == "table" || p.Check == "privilege" }) {
 		return nil
 	}
 	return err

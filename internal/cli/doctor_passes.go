@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/shell"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
@@ -16,8 +17,8 @@ import (
 // after a minute.
 const passAbandoned = 2 * time.Minute
 
-// checkPasses returns a problem for each kind of reaper pass that has failed at least twice since it last succeeded,
-// and notes on failures that are not that. now is the database's.
+// checkPasses returns a problem for each type of reaper pass that has failed at least twice since it last succeeded,
+// and notes for other failures. now is the database's time.
 func checkPasses(ctx context.Context, st *store.Store, now time.Time) (problems []store.Problem, notes []string, err error) {
 	for _, name := range []string{reaper.PassRescue, reaper.PassUpkeep, reaper.PassPurge, reaper.PassHistory} {
 		passes, err := st.Passes(ctx, name, store.KeptPasses)
@@ -30,7 +31,7 @@ func checkPasses(ctx context.Context, st *store.Store, now time.Time) (problems 
 		case 0:
 			if p, found := failingProcess(passes, now); found {
 				notes = append(notes, fmt.Sprintf("the %s passes of process %d on %s keep failing, though others succeed: %s; see %s",
-					name, p.PID, oneLine(p.Host, 60), passFailure(p), status))
+					name, p.PID, human.OneLine(p.Host, 60), passFailure(p), status))
 			}
 		case 1:
 			notes = append(notes, fmt.Sprintf("the last %s pass failed: %s; see %s", name, passFailure(passes[0]), status))
@@ -38,7 +39,7 @@ func checkPasses(ctx context.Context, st *store.Store, now time.Time) (problems 
 			problems = append(problems, store.Problem{
 				Check: "reaper",
 				Detail: fmt.Sprintf("the last %s %s passes failed, the latest %s ago: %s",
-					count(n), name, duration(max(now.Sub(passes[0].StartedAt), 0)), passFailure(passes[0])),
+					human.Count(n), name, human.Duration(max(now.Sub(passes[0].StartedAt), 0)), passFailure(passes[0])),
 				Remedy: "see " + status + `, fix the cause, and try again with "coppice reaper run"`,
 			})
 		}
@@ -51,7 +52,7 @@ func inconclusive(p store.Pass, now time.Time) bool {
 	if p.Took == nil {
 		return now.Sub(p.StartedAt) < passAbandoned
 	}
-	for line := range strings.Lines(p.Error) { // a pass joins its errors, one a line
+	for line := range strings.Lines(p.Error) { // a pass joins its errors, one per line
 		if !strings.Contains(line, context.Canceled.Error()) {
 			return false
 		}
@@ -64,7 +65,7 @@ func passFailure(p store.Pass) string {
 	if p.Took == nil {
 		return "it did not record a result; check the reaper's log"
 	}
-	return oneLine(p.Error, 500)
+	return human.OneLine(p.Error, 500)
 }
 
 // failedInARow counts the failures at the start of passes, which are listed newest first.
@@ -86,7 +87,7 @@ func failingProcess(passes []store.Pass, now time.Time) (store.Pass, bool) {
 		own[process{p.Host, p.PID}] = append(own[process{p.Host, p.PID}], p)
 	}
 	for _, p := range passes {
-		if now.Sub(p.StartedAt) < reaperMissed && failedInARow(own[process{p.Host, p.PID}]) >= 3 {
+		if now.Sub(p.StartedAt) < reaperTimeout && failedInARow(own[process{p.Host, p.PID}]) >= 3 {
 			return p, true
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/pglocal"
 	"github.com/coppicehq/coppice/migrations"
 	"github.com/coppicehq/coppice/store"
@@ -18,19 +20,19 @@ import (
 // Exit codes. The help of the root command explains them; scripts rely on them.
 const (
 	exitOK          = 0
-	exitFailed      = 1 // a negative answer, or any other failure
+	exitFailed      = 1 // a negative result, or any other failure
 	exitUsage       = 2
 	exitDatabase    = 3
-	exitInterrupted = 130 // as shells have it: 128 + SIGINT
+	exitInterrupted = 130 // the shell convention: 128 + SIGINT
 )
 
-// maxErrorBytes keeps an error readable that repeats what it was given.
+// maxErrorBytes truncates an error that quotes a long input.
 const maxErrorBytes = 2_000
 
-// errAnswered is a negative answer that the command has written down already.
-var errAnswered = errors.New("the answer is negative")
+// errReported fails a command that has already printed its negative result.
+var errReported = errors.New("negative result")
 
-// usageError says what is wrong with the command line.
+// usageError is an invalid command line.
 type usageError struct {
 	command string // as in "coppice tree show"
 	problem string
@@ -44,10 +46,10 @@ func usage(cmd *cobra.Command, format string, args ...any) error {
 	return &usageError{command: cmd.CommandPath(), problem: fmt.Sprintf(format, args...)}
 }
 
-// databaseError says why there is no database to work with, and what to do about it.
+// databaseError means that the database cannot be used.
 type databaseError struct {
 	err  error
-	next string // the next step; empty if the error names it
+	next string // the next step; empty if err includes it
 }
 
 func (e *databaseError) Error() string {
@@ -59,25 +61,25 @@ func (e *databaseError) Error() string {
 
 func (e *databaseError) Unwrap() error { return e.err }
 
-// report prints what a command returned, unless it said it all itself, and returns the exit code.
+// report prints a command's error, unless the command has already explained it, and returns the exit code.
 func (a *App) report(err error) int {
 	code := exitCode(err)
-	if code != exitOK && code != exitInterrupted && !errors.Is(err, errAnswered) {
-		if next := nextStep(err); next != "" && code == exitFailed {
-			err = &databaseError{err, next}
-		}
-		text := harmless(tree.CleanText(strings.TrimPrefix(err.Error(), "coppice: "), maxErrorBytes)) // the packages below say so too
-		if code != exitUsage {                                                                        // which suggests only --help
-			text = a.retarget(text)
-		}
-		fmt.Fprintln(a.Err, a.paint(a.ErrTerminal, red, "coppice:"), text)
+	if code == exitOK || code == exitInterrupted || errors.Is(err, errReported) {
+		return code
 	}
+	text := strings.TrimPrefix(err.Error(), "coppice: ") // library errors have the prefix too
+	if next := nextStep(err); next != "" && code == exitFailed {
+		text += "; " + next
+	}
+	text = human.Sanitize(tree.CleanText(text, maxErrorBytes))
+	fmt.Fprintln(a.Err, a.PaintErr(term.Red, "coppice:"), a.invocation.rewrite(text))
 	return code
 }
 
-const onlyReads = "the server is a standby, or the server or role is read-only (possibly because the disk is full)"
+const readOnlyCauses = "the server is a standby, or the server or role is read-only (possibly because the disk is full)"
 
-// nextStep says where to go on with a dead letter, and what to do about what the server refuses for its own reasons. Errors of migrations say it themselves.
+// nextStep returns a hint for an action on a dead letter, or for a statement that the server rejected. Migration errors
+// include their own hints.
 func nextStep(err error) string {
 	var ended *store.NotLiveError
 	if errors.As(err, &ended) && ended.State == tree.Dead {
@@ -92,9 +94,10 @@ func nextStep(err error) string {
 		if strings.Contains(pg.Message, "must be owner") {
 			return "ask the owner of the tables: a reaper needs membership in their role"
 		}
-		return "ask the owner of the tables: reading requires USAGE on the schema and SELECT; changes also require INSERT, UPDATE and DELETE"
+		return "ask the owner of the tables: reading requires USAGE on the schema and SELECT; " +
+			"changes also require INSERT, UPDATE and DELETE"
 	case "25006":
-		return onlyReads
+		return readOnlyCauses
 	case "55P03":
 		return "another transaction holds the lock; to identify it, run coppice doctor"
 	case "53100":
@@ -104,39 +107,58 @@ func nextStep(err error) string {
 }
 
 func exitCode(err error) int {
-	var (
-		wrongUsage *usageError
-		noDatabase *databaseError
-	)
 	switch {
 	case err == nil:
 		return exitOK
-	case errors.As(err, &wrongUsage):
+	case hasType[*usageError](err):
 		return exitUsage
 	case errors.Is(err, context.Canceled):
 		return exitInterrupted // nothing but a signal cancels a command
-	case errors.As(err, &noDatabase), unusable(err):
+	case hasType[*databaseError](err), isUnusable(err):
 		return exitDatabase
 	}
 	return exitFailed
 }
 
-// unusable reports whether err says that the database cannot be reached, or has not the tables that
-// this program needs.
-func unusable(err error) bool {
-	var (
-		missing  *migrations.MissingError
-		outdated *migrations.OutdatedError
-		newer    *migrations.NewerError
-		taken    *migrations.TakenError
-		lost     *migrations.LostError
-		binaries *pglocal.NoBinariesError
-		server   *pglocal.ServerError
-	)
-	if store.IsBroken(err) || errors.As(err, &missing) || errors.As(err, &outdated) || errors.As(err, &newer) || errors.As(err, &taken) ||
-		errors.As(err, &lost) || errors.As(err, &binaries) || errors.As(err, &server) || errors.Is(err, migrations.ErrSchemaName) {
+// isUnusable reports whether err means that the database is unreachable or has an incompatible schema.
+func isUnusable(err error) bool {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok && strings.HasPrefix(pg.Code, "28") { // invalid authorization
 		return true
 	}
-	var pg *pgconn.PgError
-	return errors.As(err, &pg) && strings.HasPrefix(pg.Code, "28") // not let in
+	return store.IsBroken(err) || isVersionMismatch(err) || errors.Is(err, migrations.ErrSchemaName) ||
+		hasType[*migrations.TakenError](err) || hasType[*migrations.LostError](err) ||
+		hasType[*pglocal.NoBinariesError](err) || hasType[*pglocal.ServerError](err)
+}
+
+// isVersionMismatch reports whether err describes the schema's version, as opposed to a failed query.
+func isVersionMismatch(err error) bool {
+	return hasType[*migrations.MissingError](err) || hasType[*migrations.OutdatedError](err) || hasType[*migrations.NewerError](err)
+}
+
+// hasType reports whether err or an error that it wraps has the type E.
+func hasType[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}
+
+// notFoundError explains why an ID may not exist.
+type notFoundError struct {
+	what string
+	id   tree.ID
+	err  error
+}
+
+func (e *notFoundError) Error() string {
+	return fmt.Sprintf("%s %d not found: the ID is wrong, or it finished and is no longer in the history; "+
+		"to check for a deletion, run coppice audit --job %d", e.what, e.id, e.id)
+}
+
+func (e *notFoundError) Unwrap() error { return e.err }
+
+// notFound wraps store.ErrNotFound in a [notFoundError], and returns other errors unchanged.
+func notFound(err error, what string, id tree.ID) error {
+	if errors.Is(err, store.ErrNotFound) {
+		return &notFoundError{what, id, err}
+	}
+	return err
 }

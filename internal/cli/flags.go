@@ -10,14 +10,16 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/store"
 )
 
-// parsedFlag puts a parser of package input in front of one of pflag's values, whose own parsers read 010 as eight and know no days.
+// parsedFlag wraps a pflag value with a parser from package input. pflag's own parsers read 010 as eight and have no
+// unit for days.
 type parsedFlag struct {
 	pflag.Value
 
 	parse func(text string) (canonical string, err error)
-	// merge gives the value of a flag that is repeated; nil: the last one.
+	// merge combines the values of a repeated flag; if it is nil, the last value wins.
 	merge func(earlier, later string) (string, error)
 	given bool
 }
@@ -35,8 +37,8 @@ func (f *parsedFlag) Set(text string) error {
 	return f.Value.Set(value)
 }
 
-// installParsers gives the flags of a command, and of all below it, their parsers and their rules for repetition. Commands declare flags
-// with pflag's functions, and need not know of it.
+// installParsers sets the parser and the repetition rule of every flag of cmd and its subcommands, so that commands can
+// declare flags with plain pflag functions.
 func installParsers(cmd *cobra.Command) {
 	install := func(flag *pflag.Flag) {
 		if _, done := flag.Value.(*parsedFlag); done {
@@ -64,7 +66,7 @@ func parserOf(flag *pflag.Flag) func(string) (string, error) {
 	switch flag.Value.Type() {
 	case "int":
 		return canonically(input.Int)
-	case "int64": // ids and positions in lists, where 0 stands for none
+	case "int64": // IDs and cursors, where 0 means none
 		return canonically(func(text string) (int64, error) { return input.Int(strings.TrimPrefix(strings.TrimSpace(text), "#")) })
 	case "duration":
 		return canonically(input.Duration)
@@ -78,7 +80,7 @@ func parserOf(flag *pflag.Flag) func(string) (string, error) {
 		return canonically(input.Float)
 	}
 	switch {
-	case !isSelector(flag.Name) && !isPosition(flag.Name):
+	case !isSelector(flag.Name) && !isCursor(flag.Name):
 		return nil
 	case flag.Value.Type() == "bool":
 		return canonically(strconv.ParseBool)
@@ -100,24 +102,25 @@ func canonically[T any](parse func(string) (T, error)) func(string) (string, err
 // isSelector reports whether a flag of this name chooses what a command lists or changes.
 func isSelector(name string) bool {
 	switch name {
-	case "queue", "kind", "state", "action", "fingerprint", "tree", "parent", "job", "pass", "resume", "held", "roots", "stalled", "finished", "all",
-		"step-done":
+	case "queue", "kind", "state", "action", "fingerprint", "tree", "parent", "job", "pass", "resume",
+		"held", "roots", "stalled", "finished", "all", "step-done":
 		return true
 	}
 	return false
 }
 
-// isPosition reports whether a flag of this name says where a list continues.
-func isPosition(name string) bool { return name == "after" || name == "before" }
+// isCursor reports whether a flag of this name sets where a list continues.
+func isCursor(name string) bool { return name == "after" || name == "before" }
 
-// mergeOf returns what becomes of a repeated flag that holds one value. Of positions the tighter counts, and a selector is refused.
+// mergeOf returns the rule for repeating a single-valued flag: the tighter cursor wins, and a repeated selector is an
+// error.
 func mergeOf(cmd *cobra.Command, flag *pflag.Flag) func(earlier, later string) (string, error) {
 	switch {
 	case isSelector(flag.Name):
 		return func(earlier, later string) (string, error) {
 			return "", fmt.Errorf("given more than once, as %q and as %q; it takes one value", earlier, later)
 		}
-	case !isPosition(flag.Name):
+	case !isCursor(flag.Name):
 		return nil
 	case flag.Value.Type() == "string":
 		return func(earlier, later string) (string, error) { return max(earlier, later), nil }
@@ -127,8 +130,8 @@ func mergeOf(cmd *cobra.Command, flag *pflag.Flag) func(earlier, later string) (
 		a, errA := input.Int(earlier)
 		b, errB := input.Int(later)
 		tighter := max(a, b)
-		if least := min(a, b); least < 0 || descending && least > 0 { // zero is no bound, and the command refuses less
-			tighter = least
+		if lower := min(a, b); lower < 0 || descending && lower > 0 { // zero means no bound; the command rejects negative values
+			tighter = lower
 		}
 		return strconv.FormatInt(tighter, 10), errors.Join(errA, errB)
 	}
@@ -156,12 +159,41 @@ func (r *repeated) Set(text string) error {
 	return nil
 }
 
-// given drops the values that mean "any" in commands that only list. It returns nil if none is left.
-func given(values []string, unset string) (rest []string) {
+// without removes unset, the value that means "any" in list commands. It returns nil if no value is left.
+func without(values []string, unset string) (rest []string) {
 	for _, v := range values {
 		if v != unset {
 			rest = append(rest, v)
 		}
 	}
 	return rest
+}
+
+// rangeAnnotation is the flag annotation that holds the minimum and maximum of a [boundedInt].
+const rangeAnnotation = "coppice_range"
+
+// boundedInt declares an integer flag whose range is checked before the command runs.
+func boundedInt(cmd *cobra.Command, p *int, name string, value, minimum, maximum int, help string) {
+	cmd.Flags().IntVar(p, name, value, help)
+	cmd.Flags().Lookup(name).Annotations = map[string][]string{rangeAnnotation: {strconv.Itoa(minimum), strconv.Itoa(maximum)}}
+}
+
+// addLimitFlag declares the --limit of a list.
+func addLimitFlag(cmd *cobra.Command, p *int, value int) {
+	boundedInt(cmd, p, "limit", value, 1, store.MaxPage, "maximum number of rows")
+}
+
+// checkRanges returns a usage error if a [boundedInt] is out of range.
+func checkRanges(cmd *cobra.Command) (err error) {
+	atoi := func(s string) int {
+		n, _ := strconv.Atoi(s) // all three were formatted from an int
+		return n
+	}
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		bounds, n := flag.Annotations[rangeAnnotation], atoi(flag.Value.String())
+		if bounds != nil && (n < atoi(bounds[0]) || n > atoi(bounds[1])) {
+			err = usage(cmd, "invalid --%s %d: expected %s to %s", flag.Name, n, bounds[0], bounds[1])
+		}
+	})
+	return err
 }

@@ -11,17 +11,18 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestEveryFlagUsesTheInputParsers(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range commands((&App{}).root()) {
+	for _, cmd := range commands((&App{}).rootCommand()) {
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			name := cmd.CommandPath() + " --" + flag.Name
 			switch flag.Value.(type) {
-			case *repeated, *days, *daysOrNone:
+			case *repeated, *retentionValue, *retentionOrNone:
 			case *parsedFlag:
 				if kind := flag.Value.Type(); kind != "bool" && kind != "string" {
 					text, want := "010", "10"
@@ -33,14 +34,15 @@ func TestEveryFlagUsesTheInputParsers(t *testing.T) {
 				}
 			default:
 				assert.Contains(t, []string{"bool", "string", "stringArray"}, flag.Value.Type(), "%s has pflag's own parser", name)
-				assert.False(t, groupOf(flag) == filterGroup || strings.HasPrefix(flag.Usage, "only "), "%s selects rows, and a repetition would replace it", name)
+				assert.False(t, groupOf(flag) == filterGroup || strings.HasPrefix(flag.Usage, "only "),
+					"%s selects rows, and a repetition would replace it", name)
 			}
 		})
 		assert.NotContains(t, cmd.LocalFlags().FlagUsages(), "(default 0", cmd.CommandPath())
 	}
 }
 
-func TestOfRepeatedPositionsTheTighterCounts(t *testing.T) {
+func TestTighterOfRepeatedCursorsWins(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"tree list --after 5 --after 9":        "5",
@@ -49,7 +51,7 @@ func TestOfRepeatedPositionsTheTighterCounts(t *testing.T) {
 		"queue list --after b --after a":       "b",
 		"dlq bulk list --before 5 --before #9": "5",
 	} {
-		cmd, flags, err := (&App{}).root().Find(strings.Fields(line))
+		cmd, flags, err := (&App{}).rootCommand().Find(strings.Fields(line))
 		require.NoError(t, err)
 		require.NoError(t, cmd.ParseFlags(flags))
 		assert.Equal(t, want, cmd.Flag(flags[0][2:]).Value.String(), line)
@@ -58,7 +60,7 @@ func TestOfRepeatedPositionsTheTighterCounts(t *testing.T) {
 
 func TestTheNameOfEveryAuditedCommandIsAnAction(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range commands((&App{}).root()) {
+	for _, cmd := range commands((&App{}).rootCommand()) {
 		if cmd.Flags().Lookup("why") != nil {
 			_, err := input.Actions([]string{cmd.Name(), strings.TrimPrefix(cmd.CommandPath(), "coppice ")})
 			assert.NoError(t, err, cmd.CommandPath())
@@ -66,27 +68,27 @@ func TestTheNameOfEveryAuditedCommandIsAnAction(t *testing.T) {
 	}
 }
 
-func TestWhatCommandsPrintIsParsedBack(t *testing.T) {
+func TestPrintedValuesCanBeParsedBack(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		d := time.Duration(rapid.Int64Range(1, int64(tree.MaxDuration)).Draw(t, "duration") >> rapid.IntRange(0, 58).Draw(t, "scale"))
-		got, err := input.Duration(duration(d))
+		got, err := input.Duration(human.Duration(d))
 		require.NoError(t, err)
-		require.Equal(t, duration(d), duration(got))
+		require.Equal(t, human.Duration(d), human.Duration(got))
 		if d > 0 {
-			age, err := input.Time(duration(d))
+			age, err := input.Time(human.Duration(d))
 			require.NoError(t, err)
 			require.Equal(t, input.Moment{Ago: got}, age)
 		}
 
 		at := time.Unix(rapid.Int64Range(0, 1<<37).Draw(t, "time"), 0)
-		m, err := input.Time(moment(&at))
+		m, err := input.Time(human.Time(&at))
 		require.NoError(t, err)
-		require.True(t, at.Equal(m.At), moment(&at))
+		require.True(t, at.Equal(m.At), human.Time(&at))
 
 		n := rapid.Int64().Draw(t, "count")
-		number, err := input.Int(count(n))
-		if strings.Count(count(n), ",") == 1 {
+		number, err := input.Int(human.Count(n))
+		if strings.Count(human.Count(n), ",") == 1 {
 			require.ErrorContains(t, err, "ambiguous")
 		} else {
 			require.Equal(t, n, number)
@@ -102,7 +104,7 @@ func TestWhatCommandsPrintIsParsedBack(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, fmt.Sprint(rate), fmt.Sprint(parsed))
 	})
-	var keep days
+	var keep retentionValue
 	require.NoError(t, keep.Set("forever"))
 	require.True(t, keep.forever)
 }

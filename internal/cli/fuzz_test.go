@@ -12,11 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// gaps are the command lines of all commands that end by themselves and leave the database usable, each with one gap: the value of a flag, or an operand.
-func gaps() (lines [][]string) {
+// commandTemplates returns command lines with one blank each: a flag value or an argument. It covers all commands that
+// terminate on their own and leave the database usable.
+func commandTemplates() (lines [][]string) {
 	long := regexp.MustCompile(`^coppice (bench|demo|db|migrate (up|down)|completion|help|.* watch)\b`)
 	operand := regexp.MustCompile(`\b[A-Z]+\b`)
-	for _, cmd := range commands((&App{}).root()) {
+	for _, cmd := range commands((&App{}).rootCommand()) {
 		if long.MatchString(cmd.CommandPath()) {
 			continue
 		}
@@ -39,21 +40,22 @@ func gaps() (lines [][]string) {
 	return lines
 }
 
-// FuzzCommandLine fills a gap in a command line with any text. The command does it, or says in a line that a terminal can show what is wrong; it hands
-// nothing to the server that this cannot read.
+// FuzzCommandLine fills the blank of a command line with arbitrary text. The command must succeed or print a short,
+// printable error, and must not send invalid data to the server.
 func FuzzCommandLine(f *testing.F) {
-	lines := gaps()
+	lines := commandTemplates()
 	texts := []string{
-		"1", "0", "-1", "9223372036854775808", "1e400", "NaN", "10s", "-1d", "106751d24h", "", " ", "x", "\x00", "a\x00b", "\xff", "\x1b[2J", "木", "'; DROP TABLE coppice.jobs; --", "{}", `{"a":1e999999}`, `"\u0000"`,
+		"1", "0", "-1", "9223372036854775808", "1e400", "NaN", "10s", "-1d", "106751d24h", "", " ", "x", "\x00", "a\x00b",
+		"\xff", "\x1b[2J", "木", "'; DROP TABLE coppice.jobs; --", "{}", `{"a":1e999999}`, `"\u0000"`,
 		"[", "true", "2026-01-31", "0000-00-00", "99999-01-01", "1,2", "1,,", "%", "=", "--", strings.Repeat("x", 600),
 	}
-	for i := 0; i < len(lines); i += 3 { // the others wait for make fuzz
+	for i := 0; i < len(lines); i += 3 { // make fuzz covers the others
 		f.Add(uint16(i), texts[i/3%len(texts)])
 	}
-	w := newWorld(f)
-	w.album()
-	url := w.env[databaseEnv]
-	secret := regexp.MustCompile(`SQLSTATE (22|42|XX)|panic|goroutine|%!`)
+	db := newFixture(f)
+	db.addAlbumTree()
+	url := db.env[databaseEnv]
+	internalError := regexp.MustCompile(`SQLSTATE (22|42|XX)|panic|goroutine|%!`)
 	f.Fuzz(func(t *testing.T, which uint16, text string) {
 		line := slices.Clone(lines[int(which)%len(lines)])
 		if i := slices.Index(line, ""); i >= 0 {
@@ -61,16 +63,17 @@ func FuzzCommandLine(f *testing.F) {
 		} else {
 			line[len(line)-1] += text
 		}
-		s := newShell(t)
+		s := newConsole(t)
 		s.env[databaseEnv] = url
 		got := s.run(line...)
 		require.Contains(t, []int{exitOK, exitFailed, exitUsage, exitDatabase}, got.code)
-		if !secret.MatchString(text) { // errors quote their input
-			require.NotRegexp(t, secret, got.err, "%q", line)
+		if !internalError.MatchString(text) { // errors quote their input
+			require.NotRegexp(t, internalError, got.err, "%q", line)
 		}
 		for _, shown := range []string{got.err, got.out} {
 			require.True(t, utf8.ValidString(shown), "%q: %q", line, shown)
-			require.False(t, strings.ContainsFunc(shown, func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }), "%q: %q", line, shown)
+			require.False(t, strings.ContainsFunc(shown, func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }),
+				"%q: %q", line, shown)
 		}
 		if got.code != exitOK {
 			require.Less(t, len(got.err), maxErrorBytes+100)

@@ -68,7 +68,11 @@ func writeUsage(cmd *cobra.Command) error {
 				flags.AddFlag(flag)
 			}
 		})
-		add(heading, flags.FlagUsages())
+		body := flags.FlagUsages()
+		if heading == filterGroup && body != "" {
+			body += "\n" + filterHelp
+		}
+		add(heading, body)
 	}
 	add("Global Flags", cmd.InheritedFlags().FlagUsages())
 	if commands.Len() > 0 {

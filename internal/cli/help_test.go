@@ -11,11 +11,11 @@ import (
 
 func TestHelpOpensWithOneSentenceAndFits100Columns(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range commands((&App{}).root()) {
+	for _, cmd := range commands((&App{}).rootCommand()) {
 		path := cmd.CommandPath()
-		help := newShell(t).run(append(strings.Fields(path)[1:], "--help")...).ok()
+		help := newConsole(t).run(append(strings.Fields(path)[1:], "--help")...).ok()
 		assert.Regexp(t, `^[A-Z][^.\n]*(\.\w[^.\n]*)*\.\n\n`, help, path)
-		help = strings.ReplaceAll(help, strconv.Quote(whoAmI()), `"user@host"`)
+		help = strings.ReplaceAll(help, strconv.Quote(defaultActor()), `"user@host"`)
 		for line := range strings.SplitSeq(help, "\n") {
 			assert.LessOrEqual(t, len(line), 100, "%s: %s", path, line)
 		}
@@ -24,12 +24,12 @@ func TestHelpOpensWithOneSentenceAndFits100Columns(t *testing.T) {
 
 func TestRootHelpFitsOneScreen(t *testing.T) {
 	t.Parallel()
-	require.LessOrEqual(t, strings.Count(newShell(t).run("--help").ok(), "\n"), 40)
+	require.LessOrEqual(t, strings.Count(newConsole(t).run("--help").ok(), "\n"), 40)
 }
 
 func TestHelpGroupsFlagsByPurpose(t *testing.T) {
 	t.Parallel()
-	help := newShell(t).run("dlq", "retry", "--help").ok()
+	help := newConsole(t).run("dlq", "retry", "--help").ok()
 	for heading, flag := range map[string]string{
 		filterGroup: "--queue", retryGroup: "--reopen", bulkGroup: "--no-wait", otherGroup: "-y, --yes", "Global Flags": "--schema",
 	} {
@@ -37,15 +37,23 @@ func TestHelpGroupsFlagsByPurpose(t *testing.T) {
 		section, _, _ = strings.Cut(section, "\n\n")
 		require.Contains(t, section, " "+flag+" ", heading)
 	}
+	require.Contains(t, help, "\n\n"+filterHelp+"\n\n"+retryGroup, "the rules for filters follow their flags")
 	require.NotContains(t, help, "--leave")
 }
 
 func TestNoWaitAndLeaveBothStartABulkOperation(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	f := newFixture(t)
 	for i, flag := range []string{"--no-wait", "--leave"} {
 		id := strconv.Itoa(i + 1)
-		w.put("dead_jobs", row{"id": i + 1})
-		require.Equal(t, "bulk "+id+" of 1 dead letter started\n", w.run("dlq", "delete", id, flag, "-y").ok())
+		f.insert("dead_jobs", row{"id": i + 1})
+		require.Equal(t, "bulk "+id+" of 1 dead letter started\n", f.run("dlq", "delete", id, flag, "-y").ok())
+	}
+}
+
+func TestEveryDescriptionFitsA24LineScreen(t *testing.T) {
+	t.Parallel()
+	for _, cmd := range commands((&App{}).rootCommand()) {
+		assert.Less(t, len(lines(cmd.Long)), 24, cmd.CommandPath())
 	}
 }

@@ -14,33 +14,38 @@ import (
 )
 
 // invocation records how this program was started, so that a suggested command runs the same program on the same
-// database when it is pasted into the same shell.
+// database when it is pasted into the same shell. Every suggestion goes through command or rewrite.
 type invocation struct {
-	program string // shell words, such as "go run ./cmd/coppice"
-	flags   string // shell words that select the database and schema, each after a space
-	note    string // what else a suggested command needs; usually empty
+	program string   // shell words, such as "go run ./cmd/coppice"
+	flags   []string // flags that select the database and schema, each with its value and a leading space
+	note    string   // what else a suggested command needs; usually empty
 }
 
-// invocation returns that of the running command.
-func (a *App) invocation(g *globals) invocation {
-	in := invocation{program: "coppice"}
-	// Another program that runs these commands, such as a test, takes other arguments.
-	if build, ok := debug.ReadBuildInfo(); ok && build.Path == build.Main.Path+"/"+commandFolder && len(os.Args) > 0 {
-		dir, _ := os.Getwd() // without one, the package is named by its import path
-		in.program = programWords(os.Args[0], dir, build.Main)
-	}
-	// Settings from the environment become flags too: they may have been set for this one command only.
-	if database := a.databaseURL(g); database != "" {
+// setInvocation sets the database and the schema that suggested commands repeat. It omits an empty one.
+func (a *App) setInvocation(databaseURL, schema string) {
+	in := invocation{program: a.invocation.program}
+	if databaseURL != "" {
 		var word string
-		word, in.note = a.databaseWord(database)
-		in.flags = " --database-url " + word
-	} else if a.Env(cacheEnv) != "" { // which has no flag
-		in.note = "Run these commands with the same " + cacheEnv + "."
+		word, in.note = a.databaseWord(strings.TrimSpace(databaseURL))
+		in.flags = append(in.flags, " --database-url "+word)
 	}
-	if schema := a.schema(g); schema != migrations.DefaultSchema || g.schema != "" {
-		in.flags += " --schema " + shell.Quote(schema)
+	if schema != "" {
+		in.flags = append(in.flags, " --schema "+shell.Quote(schema))
 	}
-	return in
+	a.invocation = in
+}
+
+// pinEnvironment makes suggested commands repeat the settings from the environment too, in case they were set for this
+// one command only.
+func (a *App) pinEnvironment() {
+	schema := a.schema()
+	if schema == migrations.DefaultSchema {
+		schema = a.flags.schema
+	}
+	a.setInvocation(a.databaseURL(), schema)
+	if a.databaseURL() == "" && a.Env(cacheEnv) != "" { // which has no flag
+		a.invocation.note = "Run these commands with the same " + cacheEnv + "."
+	}
 }
 
 // command returns a command line with the given arguments, which it quotes. They must not include "--".
@@ -49,7 +54,41 @@ func (in invocation) command(args ...string) string {
 	for _, arg := range args {
 		line += " " + shell.Quote(arg)
 	}
-	return line + in.flags
+	return line + strings.Join(in.flags, "")
+}
+
+// suggestion matches a command in a message. The third group is set if the command uses the configured database, and
+// ends where a flag may follow.
+var suggestion = regexp.MustCompile("(^|[\\s\"`(])coppice " + `((?:[a-z-]+ )*--help|(?:bench|db) [a-z]+|` +
+	`((?:audit|doctor|demo --resume|(?:dlq bulk|dlq|job|migrate|queue|reaper|tree) [a-z]+)\b(?: \d+)?))`)
+
+// rewrite adapts the commands in a message, which are written as "coppice ...", to this invocation. Without the flags,
+// a pasted command would act on the same ID in another database. A flag that the message already has is not repeated.
+func (in invocation) rewrite(message string) string {
+	flags := ""
+	for _, flag := range in.flags {
+		if !strings.Contains(message, flag) {
+			flags += flag
+		}
+	}
+	return suggestion.ReplaceAllStringFunc(message, func(match string) string {
+		parts := suggestion.FindStringSubmatch(match)
+		command := parts[1] + in.program + " " + parts[2]
+		if parts[3] != "" {
+			command += flags
+		}
+		return command
+	})
+}
+
+// programName returns the shell words that start this program again.
+func programName() string {
+	build, ok := debug.ReadBuildInfo()
+	if !ok || build.Path != build.Main.Path+"/"+commandFolder || len(os.Args) == 0 {
+		return "coppice" // another program that runs these commands, such as a test, takes other arguments
+	}
+	dir, _ := os.Getwd() // without one, the package is named by its import path
+	return programWords(os.Args[0], dir, build.Main)
 }
 
 // commandFolder is where the main package is in the module.

@@ -2,7 +2,7 @@ package cli
 
 import "github.com/spf13/cobra"
 
-func (a *App) job(g *globals) *cobra.Command {
+func (a *App) jobCommand() *cobra.Command {
 	return group("job",
 		"Inspect and control individual jobs",
 		`Inspect individual jobs, and cancel, hold, reschedule or reprioritize them.`,
@@ -10,6 +10,6 @@ func (a *App) job(g *globals) *cobra.Command {
   coppice job show 4711
   coppice job explain 4711
   coppice job run-now 4711`,
-		append([]*cobra.Command{a.jobList(g), a.jobShow(g), a.jobExplain(g)}, a.steer(g, false)...)...,
+		append([]*cobra.Command{a.jobList(), a.jobShow(), a.jobExplain()}, a.actionCommands(false)...)...,
 	)
 }

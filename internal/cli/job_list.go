@@ -3,18 +3,18 @@ package cli
 import (
 	"fmt"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func (a *App) jobList(g *globals) *cobra.Command {
+func (a *App) jobList() *cobra.Command {
 	var (
-		asJSON bool
 		filter store.LiveFilter
 		states []string
 		after  int64
@@ -36,29 +36,26 @@ Columns:
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			switch {
-			case filter.Limit < 1 || filter.Limit > store.MaxPage:
-				return usage(cmd, "invalid --limit %d: expected 1 to %d", filter.Limit, store.MaxPage)
-			case after < 0:
+			if after < 0 {
 				return usage(cmd, "invalid --after %d: expected a job ID", after)
 			}
 			var err error
-			if filter.States, err = input.LiveStates(given(states, "")); err != nil {
+			if filter.States, err = input.LiveStates(without(states, "")); err != nil {
 				return usage(cmd, "--state: %v", err)
 			}
-			filter.After, filter.Queues, filter.Kinds = tree.ID(after), given(filter.Queues, ""), given(filter.Kinds, "")
-			db, st, err := a.open(ctx, g)
+			filter.After, filter.Queues, filter.Kinds = tree.ID(after), without(filter.Queues, ""), without(filter.Kinds, "")
+			st, err := a.open(ctx)
 			if err != nil {
 				return err
 			}
-			defer db.close(ctx)
 			found, next, err := st.LiveJobs(ctx, filter)
 			if err != nil {
 				return err
 			}
-			names{store.QueueName: filter.Queues, store.KindName: filter.Kinds, store.TagName: filter.Tags}.warnOfUnknown(cmd, st, len(found) > 0)
-			if asJSON {
-				return a.writeJSON(view.NewJobs(found, next))
+			named := names{store.QueueName: filter.Queues, store.KindName: filter.Kinds, store.TagName: filter.Tags}
+			named.warnUnknown(cmd, st, len(found) > 0)
+			if a.flags.json {
+				return a.WriteJSON(view.NewJobs(found, next))
 			}
 			if len(found) == 0 {
 				fmt.Fprintln(a.Err, "no live jobs found")
@@ -73,29 +70,29 @@ Columns:
 	repeatable(cmd, &states, "state", "string", "only ready, scheduled, running or waiting jobs; repeat for any of several")
 	repeatable(cmd, &filter.Tags, "tag", "stringArray", "only jobs with this tag; repeat to require several")
 	flags.BoolVar(&filter.Held, "held", false, "only held jobs")
-	flags.IntVar(&filter.Limit, "limit", 50, "maximum number of rows")
+	addLimitFlag(cmd, &filter.Limit, 50)
 	flags.Int64Var(&after, "after", 0, "list jobs after this ID (for paging)")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
 func (a *App) writeJobs(found []store.LiveRow, next tree.ID) error {
-	t := a.newTable("job>", "state", "queue~", "kind~", "tree>", "attempts>", "age>", "runtime>", "error")
+	t := term.NewTable("job>", "state", "queue~", "kind~", "tree>", "attempts>", "age>", "runtime>", "error")
 	for _, j := range found {
 		runs := "-"
 		if j.State == tree.Running {
-			runs = duration(j.Runs)
+			runs = human.Duration(j.Runs)
 		}
-		state := a.state(j.State)
+		state := a.paintState(j.State)
 		if j.Held {
 			state += ", held"
 		}
-		t.AppendRow(table.Row{
-			j.ID, state, oneLine(j.Queue, 60), oneLine(j.Kind, 40), j.RootID,
-			fmt.Sprintf("%d/%d", j.Attempt, j.MaxAttempts), duration(j.Age), runs, oneLine(j.LastError, 100),
-		})
+		t.AddRow(
+			j.ID, state, human.OneLine(j.Queue, 60), human.OneLine(j.Kind, 40), j.RootID,
+			fmt.Sprintf("%d/%d", j.Attempt, j.MaxAttempts), human.Duration(j.Age), runs, human.OneLine(j.LastError, 100),
+		)
 	}
-	if err := a.writeTable(t); err != nil {
+	if err := a.WriteTable(t); err != nil {
 		return err
 	}
 	if next != 0 {

@@ -1,21 +1,22 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func (a *App) jobShow(g *globals) *cobra.Command {
+func (a *App) jobShow() *cobra.Command {
 	var (
-		asJSON, stacks bool
-		failures       int
+		stacks   bool
+		failures int
 	)
 	cmd := &cobra.Command{
 		Use:   "show ID",
@@ -36,18 +37,10 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 		Args: operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			id, err := parseID(cmd, args[0])
+			st, id, err := a.openWithID(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			if failures < 0 || failures > store.MaxPage {
-				return usage(cmd, "invalid --failures %d: expected 0 to %d", failures, store.MaxPage)
-			}
-			db, st, err := a.open(ctx, g)
-			if err != nil {
-				return err
-			}
-			defer db.close(ctx)
 			job, failed, err := st.JobAndErrors(ctx, id, failures)
 			if err != nil {
 				return notFound(err, "job", id)
@@ -59,43 +52,20 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 					return err
 				}
 			}
-			if asJSON {
-				out := view.NewJob(job, failed)
-				out.StalledBy = stalledBy[id]
-				return a.writeJSON(out)
+			if a.flags.json {
+				return a.WriteJSON(view.NewJob(job, stalledBy[id], failed))
 			}
 			return a.writeJob(job, stalledBy[id], failed, stacks)
 		},
 	}
-	cmd.Flags().IntVar(&failures, "failures", 5, "maximum number of failed attempts to show")
+	boundedInt(cmd, &failures, "failures", 5, 0, store.MaxPage, "maximum number of failed attempts to show")
 	cmd.Flags().BoolVar(&stacks, "stacks", false, "show the stack traces of panics")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-// notFoundError says what it may mean that an id leads nowhere.
-type notFoundError struct {
-	what string
-	id   tree.ID
-	err  error
-}
-
-func (e *notFoundError) Error() string {
-	return fmt.Sprintf("%s %d not found: the ID is wrong, or it finished and is no longer in the history; to check for a deletion, run coppice audit --job %d", e.what, e.id, e.id)
-}
-
-func (e *notFoundError) Unwrap() error { return e.err }
-
-// notFound makes an error about an id that leads nowhere say so.
-func notFound(err error, what string, id tree.ID) error {
-	if errors.Is(err, store.ErrNotFound) {
-		return &notFoundError{what, id, err}
-	}
-	return err
-}
-
 func (a *App) writeJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError, stacks bool) error {
-	if err := a.writeFacts(a.jobFacts(j, stalledBy)...); err != nil {
+	if err := a.WriteFields(a.jobFields(j, stalledBy)...); err != nil {
 		return err
 	}
 	for _, f := range failed {
@@ -107,7 +77,7 @@ func (a *App) writeJob(j *store.JobRow, stalledBy tree.ID, failed []store.Attemp
 		if f.Restore > 0 {
 			fmt.Fprintf(&b, " after restore %d", f.Restore)
 		}
-		fmt.Fprintf(&b, ", %s ago: %s", duration(f.Age), a.paint(a.OutTerminal, red, string(f.Outcome)))
+		fmt.Fprintf(&b, ", %s ago: %s", human.Duration(f.Age), a.Paint(term.Red, string(f.Outcome)))
 		if f.WorkerID != 0 {
 			fmt.Fprintf(&b, ", worker %d", f.WorkerID)
 		}
@@ -125,11 +95,11 @@ func (a *App) writeJob(j *store.JobRow, stalledBy tree.ID, failed []store.Attemp
 	return nil
 }
 
-// indent makes text of several lines stand below its heading, without what would act upon a terminal.
+// indent sanitizes multi-line text and indents all lines but the first.
 func indent(s string) string {
 	lines := strings.Split(strings.TrimSpace(s), "\n")
 	for i, line := range lines {
-		lines[i] = oneLine(strings.ReplaceAll(line, "\t", "    "), 2000)
+		lines[i] = human.OneLine(strings.ReplaceAll(line, "\t", "    "), 2000)
 	}
 	return strings.Join(lines, "\n  ")
 }

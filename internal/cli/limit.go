@@ -3,15 +3,16 @@ package cli
 import (
 	"fmt"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/shell"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
-func (a *App) limit(g *globals) *cobra.Command {
+func (a *App) limitCommand() *cobra.Command {
 	return group("limit",
 		"Manage concurrency and rate limits by key",
 		`Manage concurrency and rate limits for jobs that share a key (tree.Limit).
@@ -21,14 +22,13 @@ whole queue, use "coppice queue limit".`,
 		`  coppice limit list
   coppice limit set api.example.com --max 10 --rate 50
   coppice limit delete api.example.com`,
-		a.limitList(g),
-		a.limitSet(g),
-		a.limitDelete(g),
+		a.limitList(),
+		a.limitSet(),
+		a.limitDelete(),
 	)
 }
 
-func (a *App) limitList(g *globals) *cobra.Command {
-	var asJSON bool
+func (a *App) limitList() *cobra.Command {
 	var limit int
 	var after string
 	cmd := &cobra.Command{
@@ -44,54 +44,41 @@ Columns:
 		Example: "  coppice limit list\n  coppice limit list --json",
 		Args:    operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if limit < 1 || limit > store.MaxPage {
-				return usage(cmd, "invalid --limit %d: expected 1 to %d", limit, store.MaxPage)
-			}
-			db, st, err := a.open(cmd.Context(), g)
+			st, err := a.open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer db.close(cmd.Context())
 			rows, err := st.Limits(cmd.Context(), after, limit)
 			if err != nil {
 				return err
 			}
-			defer noteMore(a, rows, limit, func(last store.LimitRow) string { return "--after " + shell.Quote(last.Key) })
-			if asJSON {
-				out := make([]view.Limit, len(rows))
-				for i, l := range rows {
-					out[i] = view.NewLimit(l)
-				}
-				return a.writeJSON(out)
-			}
-			if len(rows) == 0 {
-				fmt.Fprintln(a.Err, "no limits found")
-				return nil
-			}
-			t := a.newTable("key~", "running>", "rate>", "tokens>", "parked>")
-			for _, l := range rows {
-				running, rate, tokens := count(l.Running), "-", "-"
-				if l.MaxRunning > 0 {
-					running += " / " + count(l.MaxRunning)
-				}
-				if l.Rate > 0 {
-					rate = fmt.Sprintf("%g/s, burst %g", l.Rate, l.Burst)
-					tokens = fmt.Sprintf("%.1f", l.Tokens)
-				}
-				t.AppendRow(table.Row{oneLine(l.Key, 60), running, rate, tokens, count(l.Parked)})
-			}
-			return a.writeTable(t)
+			defer hintNextPage(a, rows, limit, func(last store.LimitRow) string { return "--after " + shell.Quote(last.Key) })
+			return writeList(a, rows, "limits", view.NewLimit, a.writeLimits)
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", 100, "maximum number of rows")
+	addLimitFlag(cmd, &limit, 100)
 	cmd.Flags().StringVar(&after, "after", "", "list keys after this one (for paging)")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-func (a *App) limitSet(g *globals) *cobra.Command {
-	var asJSON, yes bool
-	var by store.By
+func (a *App) writeLimits(rows []store.LimitRow) error {
+	t := term.NewTable("key~", "running>", "rate>", "tokens>", "parked>")
+	for _, l := range rows {
+		running, rate, tokens := human.Count(l.Running), "-", "-"
+		if l.MaxRunning > 0 {
+			running += " / " + human.Count(l.MaxRunning)
+		}
+		if l.Rate > 0 {
+			rate = fmt.Sprintf("%g/s, burst %g", l.Rate, l.Burst)
+			tokens = fmt.Sprintf("%.1f", l.Tokens)
+		}
+		t.AddRow(human.OneLine(l.Key, 60), running, rate, tokens, human.Count(l.Parked))
+	}
+	return a.WriteTable(t)
+}
+
+func (a *App) limitSet() *cobra.Command {
 	var l store.Limit
 	cmd := &cobra.Command{
 		Use:   "set KEY",
@@ -111,47 +98,41 @@ over the limit wait without using an attempt and do not block other jobs.`,
 				return usage(cmd, "%v", err)
 			}
 			l = l.WithDefaults()
-			db, st, err := a.open(cmd.Context(), g)
+			st, err := a.open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer db.close(cmd.Context())
-			names{store.LimitName: args}.warnOfUnknown(cmd, st, false)
-			if err := a.confirmLimit(cmd, st, yes, args[0]); err != nil {
+			names{store.LimitName: args}.warnUnknown(cmd, st, false)
+			if err := a.confirmLimit(cmd, st, args[0]); err != nil {
 				return err
 			}
-			was, err := st.LimitOf(cmd.Context(), args[0])
+			previous, err := st.LimitOf(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			if err := st.SetLimit(cmd.Context(), args[0], l, by); err != nil {
+			if err := st.SetLimit(cmd.Context(), args[0], l, a.flags.by); err != nil {
 				return err
-			}
-			if asJSON {
-				return a.writeJSON(view.Limit{Key: args[0], MaxRunning: l.MaxRunning, Rate: l.Rate, Burst: l.Burst})
 			}
 			before := ""
-			if was != (store.Limit{}) {
-				before = " (was " + limitSaid(was) + ")"
+			if previous != (store.Limit{}) {
+				before = " (was " + describeLimit(previous) + ")"
 			}
-			_, err = fmt.Fprintf(a.Out, "key %s: %s%s\n", oneLine(args[0], 60), limitSaid(l), before)
-			return err
+			result := view.NewLimitSettings(args[0], l)
+			return a.writeResult(result, "key %s: %s%s", human.OneLine(args[0], 60), describeLimit(l), before)
 		},
 	}
 	cmd.Flags().IntVar(&l.MaxRunning, "max", 0, "maximum number of running jobs; 0 for no limit")
 	cmd.Flags().Float64Var(&l.Rate, "rate", 0, "maximum starts per second, or e.g. 30/min; 0 for no limit")
 	cmd.Flags().Float64Var(&l.Burst, "burst", 0, "maximum starts at once under --rate; 0 for one second's worth")
-	yesFlag(cmd, &yes)
-	byFlags(cmd, &by)
-	jsonFlag(cmd, &asJSON)
+	a.addChangeFlags(cmd)
 	return cmd
 }
 
-// limitSaid says all of a limit.
-func limitSaid(l store.Limit) string {
+// describeLimit describes both parts of a limit.
+func describeLimit(l store.Limit) string {
 	running, rate := "no concurrency limit", "no rate limit"
 	if l.MaxRunning > 0 {
-		running = count(l.MaxRunning) + " at a time"
+		running = human.Count(l.MaxRunning) + " at a time"
 	}
 	if l.Rate > 0 {
 		rate = fmt.Sprintf("%g/s, burst %g", l.Rate, l.Burst)
@@ -159,9 +140,7 @@ func limitSaid(l store.Limit) string {
 	return running + ", " + rate
 }
 
-func (a *App) limitDelete(g *globals) *cobra.Command {
-	var asJSON, yes bool
-	var by store.By
+func (a *App) limitDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete KEY",
 		Short:   "Remove the limit for a key",
@@ -169,95 +148,37 @@ func (a *App) limitDelete(g *globals) *cobra.Command {
 		Example: "  coppice limit delete api.example.com\n  coppice limit delete api.example.com --yes",
 		Args:    operands("KEY"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			db, st, err := a.open(cmd.Context(), g)
+			st, err := a.open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer db.close(cmd.Context())
-			names{store.LimitName: args}.warnOfUnknown(cmd, st, false)
-			if err := a.confirm(cmd, yes, fmt.Sprintf("This removes the limit for key %s in all queues.", oneLine(args[0], 60))); err != nil {
+			names{store.LimitName: args}.warnUnknown(cmd, st, false)
+			change := fmt.Sprintf("This removes the limit for key %s in all queues.", human.OneLine(args[0], 60))
+			if err := a.confirm(cmd, change); err != nil {
 				return err
 			}
-			changed, err := st.DeleteLimit(cmd.Context(), args[0], by)
+			changed, err := st.DeleteLimit(cmd.Context(), args[0], a.flags.by)
 			if err != nil {
 				return err
-			}
-			if asJSON {
-				return a.writeJSON(view.LimitRemoval{Key: args[0], Changed: changed})
 			}
 			done := "was not limited"
 			if changed {
 				done = "is no longer limited"
 			}
-			_, err = fmt.Fprintf(a.Out, "key %s %s\n", oneLine(args[0], 60), done)
-			return err
+			result := view.LimitRemoval{Key: args[0], Changed: changed}
+			return a.writeResult(result, "key %s %s", human.OneLine(args[0], 60), done)
 		},
 	}
-	yesFlag(cmd, &yes)
-	byFlags(cmd, &by)
-	jsonFlag(cmd, &asJSON)
+	a.addChangeFlags(cmd)
 	return cmd
 }
 
-func (a *App) queueLimit(g *globals) *cobra.Command {
-	var asJSON, none, yes bool
-	var by store.By
-	var most int
-	cmd := &cobra.Command{
-		Use:   "limit QUEUE",
-		Short: "Limit the number of running jobs in a queue",
-		Long: `Limit the number of running jobs in a queue across all workers, effective from the next claim.
-
-Running jobs continue. Workers do not prefetch from a limited queue.`,
-		Example: `  coppice queue limit mail --max 20
-  coppice queue limit mail --none`,
-		Args: operands("QUEUE"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if none == (most != 0) || most < 0 {
-				return usage(cmd, "pass either --max N (at least 1) or --none")
-			}
-			if most > store.MaxLimitRunning {
-				return usage(cmd, "--max must be at most %d", store.MaxLimitRunning)
-			}
-			db, st, err := a.open(cmd.Context(), g)
-			if err != nil {
-				return err
-			}
-			defer db.close(cmd.Context())
-			if _, _, err := a.confirmQueue(cmd, st, yes, args[0]); err != nil {
-				return err
-			}
-			changed, err := st.LimitQueue(cmd.Context(), args[0], most, by)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return a.writeJSON(view.QueueLimit{Queue: args[0], MaxRunning: most, Changed: changed})
-			}
-			said := "any number of jobs"
-			if most > 0 {
-				said = jobs(most) + " at a time"
-			}
-			if !changed {
-				said += " (unchanged)"
-			}
-			_, err = fmt.Fprintf(a.Out, "queue %s runs %s\n", oneLine(args[0], 60), said)
-			return err
-		},
-	}
-	cmd.Flags().IntVar(&most, "max", 0, "maximum number of running jobs")
-	cmd.Flags().BoolVar(&none, "none", false, "remove the limit")
-	yesFlag(cmd, &yes)
-	byFlags(cmd, &by)
-	jsonFlag(cmd, &asJSON)
-	return cmd
-}
-
-// confirmLimit says whom a new limit is about, and asks as confirmQueue does.
-func (a *App) confirmLimit(cmd *cobra.Command, st *store.Store, yes bool, key string) error {
+// confirmLimit prints how many jobs a limit affects, and prompts as confirmQueue does.
+func (a *App) confirmLimit(cmd *cobra.Command, st *store.Store, key string) error {
 	running, parked, err := st.LimitUse(cmd.Context(), key)
 	if err != nil {
 		return err
 	}
-	return a.confirm(cmd, yes || !a.InTerminal, fmt.Sprintf("limit key %s: %s running, %s waiting for capacity.", oneLine(key, 60), count(running), count(parked)))
+	return a.confirmReversible(cmd, fmt.Sprintf("limit key %s: %s running, %s waiting for capacity.",
+		human.OneLine(key, 60), human.Count(running), human.Count(parked)))
 }

@@ -6,10 +6,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/migrations"
 )
 
-func (a *App) migrate(g *globals) *cobra.Command {
+func (a *App) migrateCommand() *cobra.Command {
 	return group("migrate",
 		"Manage the database schema",
 		`Create or upgrade Coppice's tables, which are in one schema of your database.
@@ -20,30 +21,25 @@ refuses to start on an older schema, or on a newer one that is not marked as com
 		`  coppice migrate status
   coppice migrate up
   coppice migrate print | less`,
-		a.migrateUp(g),
-		a.migrateDown(g),
-		a.migrateStatus(g),
-		a.migratePrint(g),
+		a.migrateUp(),
+		a.migrateDown(),
+		a.migrateStatus(),
+		a.migratePrint(),
 	)
 }
 
-// migrator connects and calls do with the migrator of the schema, whatever version it is at.
-func (a *App) migrator(ctx context.Context, g *globals, do func(*database, *migrations.Migrator) error) error {
-	db, err := a.connect(ctx, g)
+// migrator connects and returns the migrator of the schema, whatever its version.
+func (a *App) migrator(ctx context.Context) (*migrations.Migrator, error) {
+	db, err := a.connect(ctx, false)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer db.close(ctx)
-	m, err := migrations.ForPool(db.pool, db.schema)
-	if err != nil {
-		return err
-	}
-	return do(db, m)
+	return migrations.ForPool(db.pool, db.schema)
 }
 
-// writeApplied says what a migration did. It is progress, not an answer, hence not on stdout.
+// writeApplied prints the migrations that ran. This is progress, so it goes to stderr.
 func (a *App) writeApplied(verb string, done []migrations.Applied) {
 	for _, m := range done {
-		fmt.Fprintf(a.Err, "%s %d, %s, in %s\n", verb, m.Version, m.Name, duration(m.Took))
+		fmt.Fprintf(a.Err, "%s %d, %s, in %s\n", verb, m.Version, m.Name, human.Duration(m.Took))
 	}
 }

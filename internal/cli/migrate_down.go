@@ -11,11 +11,8 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-func (a *App) migrateDown(g *globals) *cobra.Command {
-	var (
-		to  int64
-		yes bool
-	)
+func (a *App) migrateDown() *cobra.Command {
+	var to int64
 	cmd := &cobra.Command{
 		Use:   "down",
 		Short: "Roll back migrations",
@@ -34,53 +31,55 @@ To undo an upgrade, run this with the newer program, which knows the migrations 
 			if to < 0 {
 				return usage(cmd, "invalid --to %d: expected 0 or more", to)
 			}
-			return a.migrator(ctx, g, func(db *database, m *migrations.Migrator) error {
-				all, err := m.Status(ctx)
-				if err != nil {
+			m, err := a.migrator(ctx)
+			if err != nil {
+				return err
+			}
+			all, err := m.Status(ctx)
+			if err != nil {
+				return err
+			}
+			applied := slices.DeleteFunc(all, migrations.Status.Pending)
+			if len(applied) == 0 {
+				fmt.Fprintf(a.Err, "nothing to do: schema %q has no migrations\n", a.db.schema)
+				return nil
+			}
+			if !cmd.Flags().Changed("to") {
+				to = previousVersion(applied)
+			}
+			if applied[len(applied)-1].Version > to {
+				if err := a.confirm(cmd, describeRollback(a.db, applied, to)); err != nil {
 					return err
 				}
-				applied := slices.DeleteFunc(all, migrations.Status.Pending)
-				if len(applied) == 0 {
-					fmt.Fprintf(a.Err, "nothing to do: schema %q has no migrations\n", db.schema)
-					return nil
-				}
-				if !cmd.Flags().Changed("to") {
-					to = before(applied)
-				}
-				if applied[len(applied)-1].Version > to {
-					if err := a.confirm(cmd, yes, whatDown(db, applied, to)); err != nil {
-						return err
-					}
-				}
-				done, err := m.DownTo(ctx, to)
-				a.writeApplied("rolled back", done)
-				if errors.Is(err, migrations.ErrUnknownVersion) {
-					return usage(cmd, "--to: %v", err)
-				}
-				if err == nil && len(done) == 0 {
-					fmt.Fprintf(a.Err, "nothing to do: schema %q has no migration after %d\n", db.schema, to)
-				}
-				return err
-			})
+			}
+			done, err := m.DownTo(ctx, to)
+			a.writeApplied("rolled back", done)
+			if errors.Is(err, migrations.ErrUnknownVersion) {
+				return usage(cmd, "--to: %v", err)
+			}
+			if err == nil && len(done) == 0 {
+				fmt.Fprintf(a.Err, "nothing to do: schema %q has no migration after %d\n", a.db.schema, to)
+			}
+			return err
 		},
 	}
 	cmd.Flags().Int64Var(&to, "to", 0, "roll back to this version (default: the previous version)")
-	yesFlag(cmd, &yes)
+	a.addYesFlag(cmd)
 	return cmd
 }
 
-// before returns the version that is left when the last of the applied migrations is taken back.
-func before(applied []migrations.Status) int64 {
+// previousVersion returns the version before the last applied migration.
+func previousVersion(applied []migrations.Status) int64 {
 	if len(applied) < 2 {
 		return 0
 	}
 	return applied[len(applied)-2].Version
 }
 
-// whatDown says what going down to a version destroys.
-func whatDown(db *database, applied []migrations.Status, to int64) string {
+// describeRollback describes what rolling back to a version destroys.
+func describeRollback(db *database, applied []migrations.Status, to int64) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "This rolls back these migrations in schema %q of %s, and drops the data they store:\n", db.schema, db.where())
+	fmt.Fprintf(&b, "This rolls back these migrations in schema %q of %s, and drops the data they store:\n", db.schema, db.describe())
 	for _, m := range slices.Backward(applied) {
 		if m.Version > to {
 			fmt.Fprintf(&b, "  %d, %s\n", m.Version, m.Name)

@@ -8,7 +8,7 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-func (a *App) migratePrint(g *globals) *cobra.Command {
+func (a *App) migratePrint() *cobra.Command {
 	var from int64
 	cmd := &cobra.Command{
 		Use:   "print",
@@ -23,9 +23,9 @@ Review it, run it with psql, or add it to another migration tool. The SQL record
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if from == 0 {
-				return migrations.Print(a.dataOut(), a.schema(g))
+				return migrations.Print(a.dataOut(), a.schema())
 			}
-			err := migrations.PrintUpgrade(a.dataOut(), a.schema(g), from)
+			err := migrations.PrintUpgrade(a.dataOut(), a.schema(), from)
 			if errors.Is(err, migrations.ErrUnknownVersion) {
 				return usage(cmd, "--from: %v", err)
 			}

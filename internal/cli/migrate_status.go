@@ -1,19 +1,17 @@
 package cli
 
 import (
-	"errors"
-	"fmt"
-	"time"
+	"cmp"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/migrations"
 )
 
-func (a *App) migrateStatus(g *globals) *cobra.Command {
-	var asJSON bool
+func (a *App) migrateStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show which migrations are applied",
@@ -26,68 +24,50 @@ schema, which may be newer than the program, and 1 if it cannot.`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			return a.migrator(ctx, g, func(db *database, m *migrations.Migrator) error {
-				all, err := m.Status(ctx)
-				if err != nil {
-					return err
-				}
-				problem := m.Check(ctx)
-				if problem != nil && !wrongVersion(problem) {
-					return problem
-				}
-				version, err := m.Version(ctx)
-				if err != nil && !wrongVersion(err) {
-					return err
-				}
-				if problem == nil && version > migrations.Latest() && !asJSON {
-					defer fmt.Fprintf(a.Err, "schema %q is at version %d, which is newer than this program and compatible with it\n", db.schema, version)
-				}
-				return a.writeMigrations(db.schema, version, all, problem, asJSON)
-			})
+			m, err := a.migrator(ctx)
+			if err != nil {
+				return err
+			}
+			all, err := m.Status(ctx)
+			if err != nil {
+				return err
+			}
+			problem := m.Check(ctx)
+			if problem != nil && !isVersionMismatch(problem) {
+				return problem
+			}
+			version, err := m.Version(ctx)
+			if err != nil && !isVersionMismatch(err) {
+				return err
+			}
+			return a.writeMigrations(view.NewMigrationStatus(a.db.schema, version, all, problem), all)
 		},
 	}
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-func (a *App) writeMigrations(schema string, version int64, all []migrations.Status, problem error, asJSON bool) error {
-	answer := view.MigrationStatus{Schema: schema, Current: problem == nil, Version: version, Migrations: []view.Migration{}}
-	t := a.newTable("version>", "name~", "applied at")
+// writeMigrations prints the status, and fails the command if this program cannot use the schema.
+func (a *App) writeMigrations(status view.MigrationStatus, all []migrations.Status) error {
+	var failed error
+	if !status.Current {
+		failed = errReported
+	}
+	if a.flags.json {
+		return cmp.Or(a.WriteJSON(status), failed)
+	}
+	t := term.NewTable("version>", "name~", "applied at")
 	for _, m := range all {
-		line := view.Migration{Version: m.Version, Name: m.Name}
-		at := "pending"
-		if !m.Pending() {
-			line.Applied = m.AppliedAt.UTC().Format(time.RFC3339)
-			at = m.AppliedAt.UTC().Format(printedMoment)
-		}
-		answer.Migrations = append(answer.Migrations, line)
-		t.AppendRow(table.Row{m.Version, m.Name, at})
+		t.AddRow(m.Version, m.Name, cmp.Or(human.Time(&m.AppliedAt), "pending"))
 	}
-	var err error
-	switch {
-	case asJSON && problem != nil:
-		answer.Problem = problem.Error()
-		fallthrough
-	case asJSON:
-		err = a.writeJSON(answer)
-	default:
-		err = a.writeTable(t)
-	}
-	if err != nil || problem == nil {
+	if err := a.WriteTable(t); err != nil {
 		return err
 	}
-	if !asJSON {
-		fmt.Fprintln(a.Err, a.retarget(problem.Error()))
+	switch {
+	case !status.Current:
+		a.hint("%s", status.Problem)
+	case status.Version > migrations.Latest():
+		a.hint("schema %q is at version %d, which is newer than this program and compatible with it", status.Schema, status.Version)
 	}
-	return errAnswered
-}
-
-// wrongVersion reports whether err is a schema's answer and not a failure to ask.
-func wrongVersion(err error) bool {
-	var (
-		missing  *migrations.MissingError
-		outdated *migrations.OutdatedError
-		newer    *migrations.NewerError
-	)
-	return errors.As(err, &missing) || errors.As(err, &outdated) || errors.As(err, &newer)
+	return failed
 }

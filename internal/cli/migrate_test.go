@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/testdb"
@@ -13,7 +14,7 @@ import (
 
 func TestMigrateGoesUpAndDown(t *testing.T) {
 	t.Parallel()
-	s := newShell(t).on(testdb.NewWith(t, testdb.Empty{}))
+	s := newConsole(t).on(testdb.NewWith(t, testdb.Empty{}))
 	before := s.run("migrate", "status", "--json")
 	require.Equal(t, exitFailed, before.code)
 	status := parseJSON[view.MigrationStatus](t, before.out)
@@ -32,7 +33,8 @@ func TestMigrateGoesUpAndDown(t *testing.T) {
 
 	s.run("migrate", "up", "--to", "77").fails(exitUsage, "unknown version 77")
 	s.run("migrate", "down", "--to", "77").fails(exitUsage, "unknown version 77")
-	require.Regexp(t, `^nothing to do: schema "\w+" has no migration after \d+\n$`, s.run("migrate", "down", "--to", fmt.Sprint(migrations.Latest())).err)
+	require.Regexp(t, `^nothing to do: schema "\w+" has no migration after \d+\n$`,
+		s.run("migrate", "down", "--to", fmt.Sprint(migrations.Latest())).err)
 	down := s.run("migrate", "down", "--to", "0", "--yes")
 	down.ok()
 	require.Contains(t, down.err, "rolled back 1, ")
@@ -41,29 +43,29 @@ func TestMigrateGoesUpAndDown(t *testing.T) {
 
 func TestMigrateDownAsksFirst(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	got := w.run("migrate", "down")
+	f := newFixture(t)
+	got := f.run("migrate", "down")
 	got.fails(exitUsage, "pass --yes")
 	require.Contains(t, got.err, "and drops the data they store:\n")
-	w.terminal = true
+	f.terminal = true
 	for answer, code := range map[string]int{"": exitFailed, "\n": exitFailed, "n\n": exitFailed, "yesterday\n": exitFailed} {
-		w.answer = answer
-		w.run("migrate", "down").fails(code, "aborted: no changes made")
+		f.stdin = answer
+		f.run("migrate", "down").fails(code, "aborted: no changes made")
 	}
-	require.True(t, readJSON[view.MigrationStatus](w.run("migrate", "status", "--json")).Current)
-	w.answer = "y\n"
-	w.run("migrate", "down").ok()
+	require.True(t, readJSON[view.MigrationStatus](f.run("migrate", "status", "--json")).Current)
+	f.stdin = "y\n"
+	f.run("migrate", "down").ok()
 }
 
 func TestMigratePrintNeedsNoDatabase(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, newShell(t).run("migrate", "print", "--schema", "mine").ok(), `CREATE SCHEMA IF NOT EXISTS "mine"`)
+	require.Contains(t, newConsole(t).run("migrate", "print", "--schema", "mine").ok(), `CREATE SCHEMA IF NOT EXISTS "mine"`)
 }
 
 func TestMigratePrintWritesAnUpgrade(t *testing.T) {
 	t.Parallel()
 	db := testdb.NewWith(t, testdb.Empty{})
-	s := newShell(t).on(db)
+	s := newConsole(t).on(db)
 	s.run("migrate", "up", "--to", "1").ok()
 	_, err := db.Pool.Exec(t.Context(), s.run("migrate", "print", "--from", "1").ok())
 	require.NoError(t, err)
@@ -73,13 +75,26 @@ func TestMigratePrintWritesAnUpgrade(t *testing.T) {
 
 func TestCommandsWorkOnANewerCompatibleSchema(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.exec(`INSERT INTO {s}.goose_db_version (version_id, is_applied) VALUES (999, true)`)
-	w.exec(`COMMENT ON TABLE {s}.goose_db_version IS 'Coppice schema version 999; oldest program version 2'`)
-	status := w.run("migrate", "status")
+	f := newFixture(t)
+	f.exec(`INSERT INTO {s}.goose_db_version (version_id, is_applied) VALUES (999, true)`)
+	f.exec(`COMMENT ON TABLE {s}.goose_db_version IS 'Coppice schema version 999; oldest program version 2'`)
+	status := f.run("migrate", "status")
 	status.ok()
 	require.Contains(t, status.err, "version 999, which is newer than this program and compatible")
-	require.Contains(t, w.run("migrate", "up").err, "nothing to do")
-	w.run("dlq", "list").ok()
-	w.run("migrate", "down", "--yes").fails(exitDatabase, "upgrade the program")
+	require.Contains(t, f.run("migrate", "up").err, "nothing to do")
+	f.run("dlq", "list").ok()
+	f.run("migrate", "down", "--yes").fails(exitDatabase, "upgrade the program")
+}
+
+func TestPrintedSQLKeepsInvisibleCharactersOfTheSchemaName(t *testing.T) {
+	t.Parallel()
+	const schema = "a\u200cb" // Persian words have this character
+	require.Contains(t, newConsole(t).run("migrate", "print", "--schema", schema).ok(), `CREATE SCHEMA IF NOT EXISTS "`+schema+`"`)
+}
+
+func TestMigrateDownSaysWhetherJobsAreDeleted(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	assert.Contains(t, f.run("migrate", "down", "--to", "1").err, "Jobs and dead letters are kept.")
+	assert.Contains(t, f.run("migrate", "down", "--to", "0").err, "All jobs and dead letters are deleted.")
 }

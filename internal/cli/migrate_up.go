@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/migrations"
 )
 
-func (a *App) migrateUp(g *globals) *cobra.Command {
+func (a *App) migrateUp() *cobra.Command {
 	var to int64
 	cmd := &cobra.Command{
 		Use:   "up",
@@ -25,21 +25,23 @@ cause and run the command again. It succeeds if there is nothing to apply.`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			return a.migrator(ctx, g, func(db *database, m *migrations.Migrator) error {
-				up := m.Up
-				if cmd.Flags().Changed("to") {
-					up = func(c context.Context) ([]migrations.Applied, error) { return m.UpTo(c, to) }
-				}
-				done, err := up(ctx)
-				a.writeApplied("applied", done)
-				if errors.Is(err, migrations.ErrUnknownVersion) {
-					return usage(cmd, "--to: %v", err)
-				}
-				if err == nil && len(done) == 0 {
-					fmt.Fprintf(a.Err, "nothing to do: schema %q already has the requested migrations\n", db.schema)
-				}
+			m, err := a.migrator(ctx)
+			if err != nil {
 				return err
-			})
+			}
+			up := m.Up
+			if cmd.Flags().Changed("to") {
+				up = func(c context.Context) ([]migrations.Applied, error) { return m.UpTo(c, to) }
+			}
+			done, err := up(ctx)
+			a.writeApplied("applied", done)
+			if errors.Is(err, migrations.ErrUnknownVersion) {
+				return usage(cmd, "--to: %v", err)
+			}
+			if err == nil && len(done) == 0 {
+				fmt.Fprintf(a.Err, "nothing to do: schema %q already has the requested migrations\n", a.db.schema)
+			}
+			return err
 		},
 	}
 	cmd.Flags().Int64Var(&to, "to", 0, "migrate up to this version (default: the latest)")

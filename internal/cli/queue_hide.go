@@ -1,17 +1,14 @@
 package cli
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
-func (a *App) queueHide(g *globals, hide bool) *cobra.Command {
-	var asJSON bool
-	var by store.By
+func (a *App) queueHide(hide bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hide QUEUE",
 		Short: "Redact the args, results and errors of a queue's jobs",
@@ -34,29 +31,25 @@ The action is recorded in the audit log.`,
 		cmd.Example = "  coppice queue unhide payments"
 		done, already = "is no longer hidden", "was not hidden"
 	}
-	byFlags(cmd, &by)
-	jsonFlag(cmd, &asJSON)
+	a.addAuditFlags(cmd)
+	a.addJSONFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		db, st, err := a.open(cmd.Context(), g)
+		st, err := a.open(cmd.Context())
 		if err != nil {
 			return err
 		}
-		defer db.close(cmd.Context())
-		if _, err := a.lookUp(cmd, st, args[0]); err != nil {
+		if _, err := a.lookUpQueue(cmd, st, args[0]); err != nil {
 			return err
 		}
-		changed, err := st.SetHidden(cmd.Context(), args[0], hide, by)
+		changed, err := st.SetHidden(cmd.Context(), args[0], hide, a.flags.by)
 		if err != nil {
 			return err
-		}
-		if asJSON {
-			return a.writeJSON(view.QueueHide{Queue: args[0], Hidden: hide, Changed: changed})
 		}
 		if !changed {
 			done = already
 		}
-		_, err = fmt.Fprintf(a.Out, "job data of queue %s %s\n", oneLine(args[0], 60), done)
-		return err
+		result := view.QueueHide{Queue: args[0], Hidden: hide, Changed: changed}
+		return a.writeResult(result, "job data of queue %s %s", human.OneLine(args[0], 60), done)
 	}
 	return cmd
 }

@@ -4,34 +4,16 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/shell"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
-func (a *App) queue(g *globals) *cobra.Command {
-	return group("queue",
-		"Inspect and configure queues",
-		`Inspect queues, pause and resume them, and set their limits, redaction and retention.
-
-A queue exists as soon as a job or a worker names it. A tree can span several queues.`,
-		`  coppice queue list
-  coppice queue pause mail --why "the mail server is down"`,
-		a.queueList(g),
-		a.queuePause(g),
-		a.queueResume(g),
-		a.queueLimit(g),
-		a.queueRetention(g),
-		a.queueHide(g, true),
-		a.queueHide(g, false),
-	)
-}
-
-func (a *App) queueList(g *globals) *cobra.Command {
-	var asJSON bool
+func (a *App) queueList() *cobra.Command {
 	var filter store.QueueFilter
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -58,87 +40,73 @@ The command scans all live jobs, so poll it at most every few seconds.`,
   coppice queue list --json | jq -r '.[] | select(.oldest_ready_seconds > 60) | .name'`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if filter.Limit < 1 || filter.Limit > store.MaxPage {
-				return usage(cmd, "invalid --limit %d: expected 1 to %d", filter.Limit, store.MaxPage)
-			}
-			db, st, err := a.open(cmd.Context(), g)
+			st, err := a.open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer db.close(cmd.Context())
 			queues, err := st.Queues(cmd.Context(), filter)
 			if err != nil {
 				return err
 			}
-			defer noteMore(a, queues, filter.Limit, func(last store.QueueRow) string { return "--after " + shell.Quote(last.Name) })
-			if asJSON {
-				out := make([]view.Queue, len(queues))
-				for i, q := range queues {
-					out[i] = view.NewQueue(q)
-				}
-				return a.writeJSON(out)
-			}
-			return a.writeQueues(queues)
+			defer hintNextPage(a, queues, filter.Limit, func(last store.QueueRow) string { return "--after " + shell.Quote(last.Name) })
+			return writeList(a, queues, "queues", view.NewQueue, a.writeQueues)
 		},
 	}
-	cmd.Flags().IntVar(&filter.Limit, "limit", store.MaxPage, "maximum number of rows")
+	addLimitFlag(cmd, &filter.Limit, store.MaxPage)
 	cmd.Flags().StringVar(&filter.After, "after", "", "list queues after this name (for paging)")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
 func (a *App) writeQueues(queues []store.QueueRow) error {
-	if len(queues) == 0 {
-		fmt.Fprintln(a.Err, "no queues found")
-		return nil
-	}
-	t := a.newTable("queue~", "ready>", "oldest>", "scheduled>", "running>", "waiting>", "held>", "dead>", "history>?", "dlq retention>?", "paused")
+	t := term.NewTable("queue~", "ready>", "oldest>", "scheduled>", "running>",
+		"waiting>", "held>", "dead>", "history>?", "dlq retention>?", "paused")
 	for _, q := range queues {
-		oldest, scheduled, running, paused := "-", count(q.Scheduled), count(q.Running), ""
+		oldest, scheduled, running, paused := "-", human.Count(q.Scheduled), human.Count(q.Running), ""
 		if q.OldestReady > 0 {
-			oldest = duration(q.OldestReady)
+			oldest = human.Duration(q.OldestReady)
 		}
 		if q.Due > 0 {
-			scheduled += fmt.Sprintf(" +%s due", count(q.Due))
+			scheduled += fmt.Sprintf(" +%s due", human.Count(q.Due))
 		}
 		if q.MaxRunning > 0 {
-			running += " / " + count(q.MaxRunning)
+			running += " / " + human.Count(q.MaxRunning)
 		}
 		if q.PausedAt != nil {
-			paused = a.paint(a.OutTerminal, yellow, moment(q.PausedAt))
+			paused = a.Paint(term.Yellow, human.Time(q.PausedAt))
 			if q.PausedBy != "" {
-				paused += " by " + oneLine(q.PausedBy, 40)
+				paused += " by " + human.OneLine(q.PausedBy, 40)
 			}
 		}
-		dead := count(q.Dead)
+		dead := human.Count(q.Dead)
 		if q.Dead > 0 {
-			dead = a.paint(a.OutTerminal, red, dead)
+			dead = a.Paint(term.Red, dead)
 		}
-		name := oneLine(q.Name, 60)
+		name := human.OneLine(q.Name, 60)
 		if q.Hidden {
 			name += " " + store.Hidden
 		}
-		t.AppendRow(table.Row{
-			name, count(q.Ready), oldest, scheduled, running, count(q.Waiting),
-			count(q.Held), dead, retention(view.HistoryRetention(q.HistoryRetention)), deadRetention(q), paused,
-		})
+		t.AddRow(
+			name, human.Count(q.Ready), oldest, scheduled, running, human.Count(q.Waiting),
+			human.Count(q.Held), dead, retention(view.HistoryRetention(q.HistoryRetention)), deadRetention(q), paused,
+		)
 	}
-	if err := a.writeTable(t); err != nil {
+	if err := a.WriteTable(t); err != nil {
 		return err
 	}
 	for _, q := range queues {
 		for _, c := range q.Circuits {
-			state := a.paint(a.OutTerminal, red, "open") + ", trial jobs allowed "
+			state := a.Paint(term.Red, "open") + ", trial jobs allowed "
 			switch {
 			case c.State == store.CircuitHalfOpen:
-				state = a.paint(a.OutTerminal, yellow, "half open") + ", trial jobs allowed"
+				state = a.Paint(term.Yellow, "half open") + ", trial jobs allowed"
 			case c.In > 0:
-				state += "in " + duration(c.In)
+				state += "in " + human.Duration(c.In)
 			default:
 				state += "now"
 			}
 			fmt.Fprintf(a.Out, "circuit %s of queue %s is %s (%s): %s\n",
-				oneLine(c.Name, 60), oneLine(q.Name, 60), state, plural(c.Workers, "worker", "workers"), oneLine(c.Error, 200))
+				human.OneLine(c.Name, 60), human.OneLine(q.Name, 60), state, human.Plural(c.Workers, "worker"), human.OneLine(c.Error, 200))
 		}
 	}
 	return nil
@@ -155,5 +123,5 @@ func retention(d time.Duration) string {
 	if d == 0 {
 		return "none"
 	}
-	return duration(d)
+	return human.Duration(d)
 }

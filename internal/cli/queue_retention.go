@@ -10,23 +10,23 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// retentionFlags are what "queue retention" is told to set.
+// retentionFlags are the settings that "queue retention" changes.
 type retentionFlags struct {
-	dead, floor, history                 days
+	dead, floor, history                 retentionValue
 	floorText                            string
 	forever, historyNone, historyDefault bool
 	setsDead, setsFloor, setsHistory     bool
-	liftsFloor, noHistory                bool // the value of the flag is "none"
+	noFloor, noHistory                   bool // the value of the flag is "none"
 }
 
-func (a *App) queueRetention(g *globals) *cobra.Command {
-	var asJSON, yes bool
-	var by store.By
+func (a *App) queueRetention() *cobra.Command {
 	var f retentionFlags
 	cmd := &cobra.Command{
 		Use:   "retention QUEUE",
@@ -50,21 +50,20 @@ only for purged dead letters runs without them, and sees how many were removed.`
 			if err := f.check(cmd); err != nil {
 				return err
 			}
-			db, st, err := a.open(cmd.Context(), g)
+			st, err := a.open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer db.close(cmd.Context())
-			there, err := a.lookUp(cmd, st, args[0])
+			queue, err := a.lookUpQueue(cmd, st, args[0])
 			if err != nil {
 				return err
 			}
-			if there.Name != "" {
-				if err := a.confirmPurge(cmd, yes, st, args[0], &f); err != nil {
+			if queue.Name != "" {
+				if err := a.confirmPurge(cmd, st, args[0], &f); err != nil {
 					return err
 				}
 			}
-			changed, err := f.set(cmd.Context(), st, args[0], by)
+			changed, err := f.apply(cmd.Context(), st, args[0], a.flags.by)
 			if err != nil {
 				return err
 			}
@@ -72,69 +71,71 @@ only for purged dead letters runs without them, and sees how many were removed.`
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return a.writeJSON(view.NewRetention(args[0], r, changed))
+			if a.flags.json {
+				return a.WriteJSON(view.NewRetention(args[0], r, changed))
 			}
-			return a.writeFacts(retentionFacts(args[0], r)...)
+			return a.WriteFields(retentionFields(args[0], r)...)
 		},
 	}
 	flags := cmd.Flags()
 	flags.Var(&f.dead, "dead", `how long to keep dead letters, or "forever"`)
 	flags.BoolVar(&f.forever, "dead-forever", false, "keep dead letters until they are retried or deleted")
 	flags.StringVar(&f.floorText, "dead-floor", "", `minimum allowed value of --dead, or "none"`)
-	flags.Var(&daysOrNone{&f.history, &f.noHistory}, "history", `how long to keep finished jobs, or "none"`)
+	flags.Var(&retentionOrNone{&f.history, &f.noHistory}, "history", `how long to keep finished jobs, or "none"`)
 	flags.BoolVar(&f.historyNone, "history-none", false, "keep no finished jobs, and purge the existing ones")
-	flags.BoolVar(&f.historyDefault, "history-default", false, "keep finished jobs for "+duration(tree.DefaultHistoryRetention))
-	yesFlag(cmd, &yes)
-	byFlags(cmd, &by)
-	jsonFlag(cmd, &asJSON)
+	flags.BoolVar(&f.historyDefault, "history-default", false, "keep finished jobs for "+human.Duration(tree.DefaultHistoryRetention))
+	a.addChangeFlags(cmd)
 	return cmd
 }
 
-// confirmPurge asks if what is there would be gone with the next pass of a reaper: nothing undoes that. Finished jobs are not counted, for no index
-// has them by queue.
-func (a *App) confirmPurge(cmd *cobra.Command, yes bool, st *store.Store, queue string, f *retentionFlags) error {
+// confirmPurge prompts if the next reaper pass would delete existing rows, which cannot be undone. Finished jobs are
+// not counted, because they have no index by queue.
+func (a *App) confirmPurge(cmd *cobra.Command, st *store.Store, queue string, f *retentionFlags) error {
 	r, err := st.Retention(cmd.Context(), queue)
 	if err != nil {
 		return err
 	}
-	var goes []string
-	dead, err := f.deadPurged(cmd.Context(), st, queue, r)
+	var purged []string
+	dead, err := f.planPurge(cmd.Context(), st, queue, r)
 	if err != nil {
 		return err
 	}
 	if dead.Matched > 0 {
-		goes = append(goes, fmt.Sprintf("%s of queue %s", plural(dead.Matched, "dead letter", "dead letters"), oneLine(queue, 60)))
+		purged = append(purged, fmt.Sprintf("%s of queue %s", human.Plural(dead.Matched, "dead letter"), human.OneLine(queue, 60)))
 	}
 	if f.setsHistory {
-		was, keep := view.HistoryRetention(r.History), view.HistoryRetention(orNone(&f.history, f.historyDefault))
-		if keep < was {
-			goes = append(goes, fmt.Sprintf("finished jobs of queue %s, with their results, that ended more than %s ago", oneLine(queue, 60), duration(keep)))
+		previous, keep := view.HistoryRetention(r.History), view.HistoryRetention(orNone(&f.history, f.historyDefault))
+		if keep < previous {
+			purged = append(purged, fmt.Sprintf("finished jobs of queue %s, with their results, that ended more than %s ago",
+				human.OneLine(queue, 60), human.Duration(keep)))
 		}
 	}
-	if len(goes) == 0 {
+	if len(purged) == 0 {
 		return nil
 	}
-	return a.confirm(cmd, yes, strings.Join(goes, ", and ")+" would be permanently deleted, starting with the next reaper pass"+goOn(dead.Finalizers, dead.AtLeast)+".")
+	return a.confirm(cmd, strings.Join(purged, ", and ")+
+		" would be permanently deleted, starting with the next reaper pass"+describeUnblocked(dead.Finalizers, dead.AtLeast)+".")
 }
 
-// deadPurged looks at the dead letters that would be past their retention, r by now, and are not yet.
-func (f *retentionFlags) deadPurged(ctx context.Context, st *store.Store, queue string, r store.Retention) (plan store.DeletePlan, err error) {
+// planPurge returns the dead letters that the new settings would expire. r is the current retention.
+func (f *retentionFlags) planPurge(
+	ctx context.Context, st *store.Store, queue string, r store.Retention,
+) (plan store.DeletePlan, err error) {
 	if !f.setsDead && !f.setsFloor {
 		return plan, nil
 	}
-	was := purgesAfter(r)
+	previous := effectiveRetention(r)
 	if f.setsDead {
 		r.Dead = orNone(&f.dead, f.forever)
 	}
 	if f.setsFloor {
-		r.DeadFloor = orNone(&f.floor, f.liftsFloor)
+		r.DeadFloor = orNone(&f.floor, f.noFloor)
 	}
-	keep := purgesAfter(r)
+	keep := effectiveRetention(r)
 	switch {
 	case keep == nil,
-		f.setsDead && *keep > *r.Dead, // it is below the floor, and will be refused
-		!f.setsDead && *keep >= *was:  // a floor alone only matters where there is a retention
+		f.setsDead && *keep > *r.Dead,     // below the floor, so it will be rejected
+		!f.setsDead && *keep >= *previous: // a floor alone only matters where there is a retention
 		return plan, nil
 	}
 	now, err := st.Now(ctx)
@@ -144,108 +145,111 @@ func (f *retentionFlags) deadPurged(ctx context.Context, st *store.Store, queue 
 	return dlq.New(st).PlanDelete(ctx, dlq.Filter{Queue: queue, FailedBefore: now.Add(-*keep), Kept: new(false)})
 }
 
-// purgesAfter is how long dead letters are kept; nil: for ever.
-func purgesAfter(r store.Retention) *time.Duration {
+// effectiveRetention returns how long dead letters are kept, given the floor; nil means forever.
+func effectiveRetention(r store.Retention) *time.Duration {
 	if r.Dead != nil && r.DeadFloor != nil && *r.DeadFloor > *r.Dead {
 		return r.DeadFloor
 	}
 	return r.Dead
 }
 
-func orNone(d *days, none bool) *time.Duration {
+func orNone(d *retentionValue, none bool) *time.Duration {
 	if none {
 		return nil
 	}
 	return &d.Duration
 }
 
-// check reads what is to be set. Zero is refused: of dead letters it could mean all or none.
+// check parses and validates the flags. Zero is rejected, because for dead letters it could mean keeping all or none.
 func (f *retentionFlags) check(cmd *cobra.Command) error {
 	flags := cmd.Flags()
 	f.setsDead = flags.Changed("dead") || f.forever
 	f.setsFloor = flags.Changed("dead-floor")
 	f.setsHistory = flags.Changed("history") || f.historyNone || f.historyDefault
 	if f.setsFloor {
-		if err := (&daysOrNone{&f.floor, &f.liftsFloor}).Set(f.floorText); err != nil {
+		if err := (&retentionOrNone{&f.floor, &f.noFloor}).Set(f.floorText); err != nil {
 			return usage(cmd, "--dead-floor: %v", err)
 		}
 	}
-	historyWays := 0
+	historyFlags := 0
 	for _, set := range []bool{flags.Changed("history"), f.historyNone, f.historyDefault} {
 		if set {
-			historyWays++
+			historyFlags++
 		}
 	}
 	f.forever, f.historyNone = f.forever || f.dead.forever, f.historyNone || f.noHistory
-	for name, d := range map[string]*days{"dead": &f.dead, "dead-floor": &f.floor, "history": &f.history} {
+	for name, d := range map[string]*retentionValue{"dead": &f.dead, "dead-floor": &f.floor, "history": &f.history} {
 		if d.forever && name != "dead" {
-			warn(cmd, "--%s forever means the maximum, %s", name, duration(d.Duration))
+			warn(cmd, "--%s forever means the maximum, %s", name, human.Duration(d.Duration))
 		}
 		if d.Duration > tree.MaxDuration {
-			return usage(cmd, "--%s must be at most %s", name, duration(tree.MaxDuration))
+			return usage(cmd, "--%s must be at most %s", name, human.Duration(tree.MaxDuration))
 		}
 	}
 	switch {
 	case flags.Changed("dead") && f.forever && !f.dead.forever:
 		return usage(cmd, "--dead and --dead-forever cannot be used together")
-	case historyWays > 1:
+	case historyFlags > 1:
 		return usage(cmd, "--history, --history-none and --history-default cannot be used together")
 	case flags.Changed("dead") && f.dead.Duration < store.MinDeadRetention:
-		return usage(cmd, "--dead: %v is less than %v; to keep dead letters forever, use --dead-forever", f.dead.Duration, store.MinDeadRetention)
-	case f.setsFloor && !f.liftsFloor && f.floor.Duration < store.MinDeadRetention:
-		return usage(cmd, "--dead-floor: %v is less than %v; to remove the floor, use --dead-floor none", f.floor.Duration, store.MinDeadRetention)
+		return usage(cmd, "--dead: %v is less than %v; to keep dead letters forever, use --dead-forever",
+			f.dead.Duration, store.MinDeadRetention)
+	case f.setsFloor && !f.noFloor && f.floor.Duration < store.MinDeadRetention:
+		return usage(cmd, "--dead-floor: %v is less than %v; to remove the floor, use --dead-floor none",
+			f.floor.Duration, store.MinDeadRetention)
 	case flags.Changed("history") && !f.noHistory && f.history.Duration < store.MinHistoryRetention:
-		return usage(cmd, "--history: %v is less than %v; to keep no history, use --history-none", f.history.Duration, store.MinHistoryRetention)
+		return usage(cmd, "--history: %v is less than %v; to keep no history, use --history-none",
+			f.history.Duration, store.MinHistoryRetention)
 	case flags.Changed("dead") && f.setsFloor && f.dead.Duration < f.floor.Duration:
-		return usage(cmd, "--dead: %s is less than the floor, %s", duration(f.dead.Duration), duration(f.floor.Duration))
+		return usage(cmd, "--dead: %s is less than the floor, %s", human.Duration(f.dead.Duration), human.Duration(f.floor.Duration))
 	}
 	return nil
 }
 
-// set sets what was asked for, the floor first: it may be what allows the retention.
-func (f *retentionFlags) set(ctx context.Context, st *store.Store, queue string, by store.By) (changed bool, err error) {
+// apply stores the requested settings. The floor comes first, because it may be what permits the retention.
+func (f *retentionFlags) apply(ctx context.Context, st *store.Store, queue string, by store.By) (changed bool, err error) {
 	if f.historyNone {
 		f.history.Duration = 0
 	}
-	for _, one := range []struct {
+	for _, setting := range []struct {
 		wanted bool
 		set    func(context.Context, string, *time.Duration, store.By) (bool, error)
 		to     *time.Duration
 	}{
-		{f.setsFloor, st.SetDeadFloor, orNone(&f.floor, f.liftsFloor)},
+		{f.setsFloor, st.SetDeadFloor, orNone(&f.floor, f.noFloor)},
 		{f.setsDead, st.SetDeadRetention, orNone(&f.dead, f.forever)},
 		{f.setsHistory, st.SetHistoryRetention, orNone(&f.history, f.historyDefault)},
 	} {
-		if !one.wanted {
+		if !setting.wanted {
 			continue
 		}
-		did, err := one.set(ctx, queue, one.to, by)
+		updated, err := setting.set(ctx, queue, setting.to, by)
 		var floor *store.FloorError
 		if errors.As(err, &floor) {
 			return changed, fmt.Errorf("queue %q must keep dead letters for at least %s; %s is below that floor (see --dead-floor)",
-				queue, duration(floor.Floor), duration(floor.Keep))
+				queue, human.Duration(floor.Floor), human.Duration(floor.Keep))
 		}
 		if err != nil {
 			return changed, err
 		}
-		changed = changed || did
+		changed = changed || updated
 	}
 	return changed, nil
 }
 
-func retentionFacts(queue string, r store.Retention) []fact {
-	dead, floor, history := "forever", "none", duration(tree.DefaultHistoryRetention)+" (default)"
-	if keep := purgesAfter(r); keep != nil {
-		dead = duration(*keep)
+func retentionFields(queue string, r store.Retention) []term.Field {
+	dead, floor, history := "forever", "none", human.Duration(tree.DefaultHistoryRetention)+" (default)"
+	if keep := effectiveRetention(r); keep != nil {
+		dead = human.Duration(*keep)
 		if *keep > *r.Dead {
 			dead += " (raised to the floor)"
 		}
 	}
 	if r.DeadFloor != nil {
-		floor = duration(*r.DeadFloor)
+		floor = human.Duration(*r.DeadFloor)
 	}
 	if r.History != nil {
 		history = retention(*r.History)
 	}
-	return []fact{{"queue", oneLine(queue, 60)}, {"dead letters", dead}, {"floor", floor}, {"history", history}}
+	return []term.Field{{"queue", human.OneLine(queue, 60)}, {"dead letters", dead}, {"floor", floor}, {"history", history}}
 }

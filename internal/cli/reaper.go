@@ -1,20 +1,22 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/reaper"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func (a *App) reaper(g *globals) *cobra.Command {
+func (a *App) reaperCommand() *cobra.Command {
 	return group("reaper",
 		"Inspect and run background maintenance",
 		`Inspect reaper passes, or run one manually.
@@ -23,14 +25,14 @@ Reapers run inside your programs (package reaper), any number at once. They resc
 workers, enforce deadlines and apply retention.`,
 		`  coppice reaper status
   coppice reaper run --drain`,
-		a.reaperRun(g),
-		a.reaperStatus(g),
+		a.reaperRun(),
+		a.reaperStatus(),
 	)
 }
 
-func (a *App) reaperRun(g *globals) *cobra.Command {
-	var asJSON, drain bool
-	var keepErrors, keepAudit, keepIdle days // zero: for ever
+func (a *App) reaperRun() *cobra.Command {
+	var drain bool
+	var keepErrors, keepAudit, keepIdle retentionValue // zero: forever
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run all reaper passes once",
@@ -39,7 +41,7 @@ func (a *App) reaperRun(g *globals) *cobra.Command {
 Passes:
   rescue   rescues the jobs of dead workers; closes jobs past their deadline or never sealed
   upkeep   creates history partitions; with --keep-idle, removes unused queues
-  purge    deletes expired dead letters, at most ` + count(store.PurgeLimit) + ` per queue
+  purge    deletes expired dead letters, at most ` + human.Count(store.PurgeLimit) + ` per queue
   history  deletes expired finished jobs; with --keep-errors and --keep-audit, those records too
 
 The command also advances each active bulk operation by one batch (see "coppice dlq bulk list").
@@ -50,19 +52,20 @@ database, so this command deletes them only if you pass the matching --keep flag
   coppice reaper run --drain --json | jq 'map(.rows) | add'`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			for name, keep := range map[string]*days{"keep-errors": &keepErrors, "keep-audit": &keepAudit, "keep-idle": &keepIdle} {
+			retentions := map[string]*retentionValue{"keep-errors": &keepErrors, "keep-audit": &keepAudit, "keep-idle": &keepIdle}
+			for name, keep := range retentions {
 				if keep.forever {
 					keep.Duration = 0
 				} else if cmd.Flags().Changed(name) && (keep.Duration <= 0 || keep.Duration > tree.MaxDuration) {
-					return usage(cmd, "--%s must be more than 0 and at most %s; omit it to delete nothing", name, duration(tree.MaxDuration))
+					return usage(cmd, "--%s must be more than 0 and at most %s; omit it to delete nothing",
+						name, human.Duration(tree.MaxDuration))
 				}
 			}
-			db, st, err := a.open(cmd.Context(), g)
+			st, err := a.open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer db.close(cmd.Context())
-			passes := []store.Pass{}
+			var passes []store.Pass
 			r, err := reaper.New(st, reaper.Config{
 				KeepErrors: &keepErrors.Duration, KeepAudit: &keepAudit.Duration, KeepIdle: &keepIdle.Duration,
 				OnPass: func(p store.Pass) { passes = append(passes, p) },
@@ -75,21 +78,18 @@ database, so this command deletes them only if you pass the matching --keep flag
 			} else {
 				err = r.Pass(cmd.Context())
 			}
-			if failed := a.writePasses(passes, asJSON); failed != nil && err == nil {
-				err = failed
-			}
-			return err
+			return cmp.Or(err, a.writePasses(passes))
 		},
 	}
 	cmd.Flags().BoolVar(&drain, "drain", false, "repeat until no work is due (reads the whole history)")
 	cmd.Flags().Var(&keepErrors, "keep-errors", "delete errors of removed jobs older than this, e.g. 30d")
 	cmd.Flags().Var(&keepAudit, "keep-audit", "delete audit rows and ended bulk operations after this, e.g. 400d")
 	cmd.Flags().Var(&keepIdle, "keep-idle", "remove queues unused for this long, e.g. 30d")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-// drain shows how far it has come with the dead letters.
+// drain runs passes until no work is due, and shows the progress of the dead-letter purge.
 func (a *App) drain(ctx context.Context, st *store.Store, r *reaper.Reaper) error {
 	due, err := st.DueDead(ctx)
 	if err != nil {
@@ -98,14 +98,13 @@ func (a *App) drain(ctx context.Context, st *store.Store, r *reaper.Reaper) erro
 	if due == 0 {
 		return r.Drain(ctx, reaper.DrainOptions{})
 	}
-	m := a.newMeter("purge dead letters", due)
-	err = r.Drain(ctx, reaper.DrainOptions{Progress: m.set})
-	m.end(err == nil)
+	bar := a.NewProgress("purge dead letters", due)
+	err = r.Drain(ctx, reaper.DrainOptions{Progress: bar.Set})
+	bar.Finish(err == nil)
 	return err
 }
 
-func (a *App) reaperStatus(g *globals) *cobra.Command {
-	var asJSON bool
+func (a *App) reaperStatus() *cobra.Command {
 	var limit int
 	var name string
 	cmd := &cobra.Command{
@@ -113,7 +112,7 @@ func (a *App) reaperStatus(g *globals) *cobra.Command {
 		Short: "Show recent reaper passes",
 		Long: `Show the recent passes of all reapers, newest first.
 
-The latest ` + count(store.KeptPasses) + ` passes of each type are kept.
+The latest ` + human.Count(store.KeptPasses) + ` passes of each type are kept.
 
 Columns:
   PASS      type of pass; see "coppice reaper run --help"
@@ -124,57 +123,50 @@ Columns:
   coppice reaper status --json | jq '.[] | select(.error)'`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if limit < 1 || limit > store.MaxPage {
-				return usage(cmd, "invalid --limit %d: expected 1 to %d", limit, store.MaxPage)
-			}
-			db, st, err := a.open(cmd.Context(), g)
+			st, err := a.open(cmd.Context())
 			if err != nil {
 				return err
 			}
-			defer db.close(cmd.Context())
 			passes, err := st.Passes(cmd.Context(), name, limit)
 			if err != nil {
 				return err
 			}
 			switch {
-			case asJSON || len(passes) > 0:
+			case a.flags.json || len(passes) > 0:
 			case name != "":
-				fmt.Fprintf(a.Err, "no passes named %q found; see \"coppice reaper run --help\"\n", oneLine(name, 40))
+				a.hint(`no passes named %q found; see "coppice reaper run --help"`, human.OneLine(name, 40))
 				return nil
 			default:
-				fmt.Fprintln(a.Err, `no reaper has run; see "coppice reaper --help"`)
+				a.hint(`no reaper has run; see "coppice reaper --help"`)
 				return nil
 			}
-			return a.writePasses(passes, asJSON)
+			return a.writePasses(passes)
 		},
 	}
-	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of rows")
+	addLimitFlag(cmd, &limit, 20)
 	cmd.Flags().StringVar(&name, "pass", "", "only passes of this type")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-func (a *App) writePasses(passes []store.Pass, asJSON bool) error {
-	if asJSON {
-		out := make([]view.Pass, len(passes))
-		for i, p := range passes {
-			out[i] = view.NewPass(p)
-		}
-		return a.writeJSON(out)
+func (a *App) writePasses(passes []store.Pass) error {
+	if a.flags.json {
+		return a.WriteJSON(view.List(passes, view.NewPass))
 	}
-	if len(passes) == 0 { // it failed before the first
+	if len(passes) == 0 { // the run failed before its first pass
 		return nil
 	}
-	t := a.newTable("pass", "started", "duration>", "rows>", "host/pid~", "queues~", "error")
+	t := term.NewTable("pass", "started", "duration>", "rows>", "host/pid~", "queues~", "error")
 	for _, p := range passes {
 		took := "-"
 		if p.Took != nil {
-			took = duration(*p.Took)
+			took = human.Duration(*p.Took)
 		}
-		t.AppendRow(table.Row{
-			oneLine(p.Name, 20), moment(&p.StartedAt), took, count(p.Rows), oneLine(fmt.Sprintf("%s/%d", p.Host, p.PID), 40),
-			oneLine(strings.Join(p.Queues, " "), 60), a.paint(a.OutTerminal, red, oneLine(p.Error, 120)),
-		})
+		t.AddRow(
+			human.OneLine(p.Name, 20), human.Time(&p.StartedAt), took, human.Count(p.Rows),
+			human.OneLine(fmt.Sprintf("%s/%d", p.Host, p.PID), 40),
+			human.OneLine(strings.Join(p.Queues, " "), 60), a.Paint(term.Red, human.OneLine(p.Error, 120)),
+		)
 	}
-	return a.writeTable(t)
+	return a.WriteTable(t)
 }

@@ -19,7 +19,7 @@ const (
 
 func TestCommandReferenceIsCurrent(t *testing.T) {
 	t.Parallel()
-	want := commandReference((&App{}).root())
+	want := commandReference((&App{}).rootCommand())
 	if os.Getenv("UPDATE_DOCS") != "" {
 		require.NoError(t, os.WriteFile(referencePath, []byte(want), 0o644))
 	}
@@ -35,9 +35,7 @@ func commandReference(root *cobra.Command) string {
 		"Run `coppice COMMAND --help` for details and examples. To regenerate this page, run\n`%s`.\n\n%s\n", referenceCommand, root.Long)
 
 	shared := &cobra.Command{}
-	jsonFlag(shared, new(bool))
-	yesFlag(shared, new(bool))
-	byFlags(shared, new(steering{}.by))
+	(&App{}).addChangeFlags(shared)
 	filters := &cobra.Command{}
 	newFilterFlags(filters)
 	fmt.Fprintf(&b, "\n## Global flags\n%s", flagTable(visibleFlags(root.PersistentFlags())))

@@ -1,33 +1,23 @@
 package cli
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/migrations"
 )
 
-// The environment variables that stand in for global flags.
+// Environment variables.
 const (
 	databaseEnv = "COPPICE_DATABASE_URL"
 	schemaEnv   = "COPPICE_SCHEMA"
-	cacheEnv    = "COPPICE_CACHE_DIR" // where the private PostgreSQL lives
+	cacheEnv    = "COPPICE_CACHE_DIR" // directory of the private server
 )
 
-// globals are the flags of every command.
-type globals struct {
-	databaseURL string
-	schema      string
-	reveal      bool
-	prepare     bool // for commands that run jobs: prepare statements, as programs do
-}
-
-func (a *App) root() *cobra.Command {
-	g := &globals{}
+func (a *App) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:     "coppice",
-		Version: thisBuild().Version, // for --version, which people try first
+		Version: view.NewBuild().Version, // enables --version
 		Short:   "Operate the Coppice job engine",
 		Long: `Operate Coppice, a job engine for Go and PostgreSQL in which jobs form trees.
 
@@ -39,52 +29,42 @@ usage error, 3 database unreachable or schema incompatible, 130 interrupted or o
   coppice dlq groups   # see what failed`,
 		Args: noSubcommand,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			a.target = a.targetWords(g)
-			return namesDatabase(cmd)
+			a.setInvocation(a.flags.databaseURL, a.flags.schema)
+			return a.checkCommonFlags(cmd)
 		},
 		RunE:          showHelp,
 		SilenceErrors: true, // exit.go prints them
 		SilenceUsage:  true,
 	}
 	flags := root.PersistentFlags()
-	flags.StringVar(&g.databaseURL, "database-url", "",
+	flags.StringVar(&a.flags.databaseURL, "database-url", "",
 		"PostgreSQL URL or key=value string (env "+databaseEnv+")")
-	flags.StringVar(&g.schema, "schema", "",
+	flags.StringVar(&a.flags.schema, "schema", "",
 		"schema of Coppice's tables (env "+schemaEnv+`; default "`+migrations.DefaultSchema+`")`)
-	flags.BoolVar(&g.reveal, "reveal", false, `show data redacted by "coppice queue hide"`)
-	root.SetFlagErrorFunc(wrongFlag)
+	flags.BoolVar(&a.flags.reveal, "reveal", false, `show data redacted by "coppice queue hide"`)
+	root.SetFlagErrorFunc(flagError)
 	root.SetUsageFunc(writeUsage)
 	root.AddCommand(
-		a.demo(g),
-		a.bench(g),
-		a.tree(g),
-		a.job(g),
-		a.dlq(g),
-		a.queue(g),
-		a.limit(g),
-		a.audit(g),
-		a.worker(g),
-		a.reaper(g),
-		a.doctor(g),
-		a.migrate(g),
-		a.db(g),
-		a.version(),
+		a.demoCommand(),
+		a.benchCommand(),
+		a.treeCommand(),
+		a.jobCommand(),
+		a.dlqCommand(),
+		a.queueCommand(),
+		a.limitCommand(),
+		a.auditCommand(),
+		a.workerCommand(),
+		a.reaperCommand(),
+		a.doctorCommand(),
+		a.migrateCommand(),
+		a.dbCommand(),
+		a.versionCommand(),
 	)
 	installParsers(root)
 	return root
 }
 
-// namesDatabase refuses an empty name of the database: the answer would be about another one.
-func namesDatabase(cmd *cobra.Command) error {
-	for _, name := range []string{"database-url", "schema"} {
-		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && strings.TrimSpace(f.Value.String()) == "" {
-			return usage(cmd, "--%s is empty (is a shell variable unset?); omit it to use the default", name)
-		}
-	}
-	return nil
-}
-
-// group makes a command that only holds others.
+// group returns a command that only has subcommands.
 func group(use, short, long, example string, commands ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     use,

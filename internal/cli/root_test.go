@@ -7,9 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/view"
 )
 
-// commands returns every command of ours. Cobra's own help and completion are its business.
+// commands returns cmd and all its subcommands.
 func commands(cmd *cobra.Command) []*cobra.Command {
 	all := []*cobra.Command{cmd}
 	for _, c := range cmd.Commands() {
@@ -18,9 +20,9 @@ func commands(cmd *cobra.Command) []*cobra.Command {
 	return all
 }
 
-func TestEveryCommandTeaches(t *testing.T) {
+func TestEveryCommandHasHelpAndExamples(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range commands((&App{}).root()) {
+	for _, cmd := range commands((&App{}).rootCommand()) {
 		path := cmd.CommandPath()
 		require.NotEmpty(t, cmd.Short, path)
 		require.Greater(t, len(cmd.Long), len(cmd.Short), path)
@@ -31,32 +33,33 @@ func TestEveryCommandTeaches(t *testing.T) {
 			require.LessOrEqual(t, len(line), 101, "%s: a line is too wide for a terminal", path)
 		}
 
-		help := newShell(t).run(append(strings.Fields(path)[1:], "--help")...).ok()
+		help := newConsole(t).run(append(strings.Fields(path)[1:], "--help")...).ok()
 		require.Contains(t, help, cmd.Long)
 		require.Contains(t, help, "Examples:")
 	}
 }
 
-func TestTheCommandLineIsChecked(t *testing.T) {
+func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 	t.Parallel()
-	for _, cmd := range commands((&App{}).root()) {
+	for _, cmd := range commands((&App{}).rootCommand()) {
 		words := strings.Fields(cmd.CommandPath())[1:]
-		newShell(t).run(append(words, "--no-such-flag")...).fails(exitUsage, "unknown flag: --no-such-flag (see "+cmd.CommandPath()+" --help)")
-		says := "coppice: un"
+		newConsole(t).run(append(words, "--no-such-flag")...).fails(exitUsage,
+			"unknown flag: --no-such-flag (see "+cmd.CommandPath()+" --help)")
+		want := "coppice: un"
 		if strings.Contains(cmd.Use, "...") {
-			says = `invalid id "surplus"`
+			want = `invalid ID "surplus"`
 		} else if strings.Contains(cmd.Use, "PRIORITY") {
-			says = `invalid number "surplus"`
+			want = `invalid number "surplus"`
 		}
-		newShell(t).run(append(words, "1", "surplus")...).fails(exitUsage, says)
+		newConsole(t).run(append(words, "1", "surplus")...).fails(exitUsage, want)
 	}
-	for words, says := range map[string]string{
+	for words, want := range map[string]string{
 		"tre":                                    `unknown command "tre", did you mean "tree"?`,
 		"tree shwo":                              `unknown command "shwo", did you mean "show"?`,
 		"tree frobnicate":                        `unknown command "frobnicate" (see coppice tree --help)`,
 		"tree show":                              "missing argument ID",
-		"tree show x":                            `invalid id "x"`,
-		"tree show 0":                            "ids start at 1",
+		"tree show x":                            `invalid ID "x"`,
+		"tree show 0":                            "IDs start at 1",
 		"tree show 99999999999999999999":         "out of range",
 		"foo":                                    `unknown command "foo" (see coppice --help)`,
 		"help nope":                              `unknown command "nope" (see coppice --help)`,
@@ -72,8 +75,8 @@ func TestTheCommandLineIsChecked(t *testing.T) {
 		"dlq list --args {a}":                    "--args: invalid JSON",
 		"dlq list --after yesterday":             `--after: ambiguous time "yesterday"`,
 		"dlq list --min-attempts -1":             "must not be negative",
-		"dlq list --tree -1":                     `--tree: invalid id "-1"`,
-		"dlq list --id 0":                        "ids start at 1",
+		"dlq list --tree -1":                     `--tree: invalid ID "-1"`,
+		"dlq list --id 0":                        "IDs start at 1",
 		"dlq list --cursor nonsense":             "bad cursor",
 		"dlq groups --limit 1001":                "expected 1 to 1000",
 		"dlq show":                               "missing argument ID",
@@ -86,48 +89,55 @@ func TestTheCommandLineIsChecked(t *testing.T) {
 		"doctor --json=perhaps":                  `--json: invalid value "perhaps": expected true or false (see`,
 		"migrate down --to -1":                   "expected 0 or more",
 	} {
-		newShell(t).run(strings.Fields(words)...).fails(exitUsage, says)
+		newConsole(t).run(strings.Fields(words)...).fails(exitUsage, want)
 	}
 }
 
 func TestGroupsPrintTheirHelp(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, newShell(t).run().ok(), "Exit codes:")
-	require.Contains(t, newShell(t).run("tree").ok(), "watch")
+	require.Contains(t, newConsole(t).run().ok(), "Exit codes:")
+	require.Contains(t, newConsole(t).run("tree").ok(), "watch")
 }
 
-func TestShellCompletionIsThere(t *testing.T) {
+func TestShellCompletionIsGenerated(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, newShell(t).run("completion", "bash").ok(), "__start_coppice")
-	require.Contains(t, newShell(t).run("__complete", "tree", "").ok(), "watch\t")
+	require.Contains(t, newConsole(t).run("completion", "bash").ok(), "__start_coppice")
+	require.Contains(t, newConsole(t).run("__complete", "tree", "").ok(), "watch\t")
 }
 
-func TestTheCommandsThatAnswerInJSON(t *testing.T) {
+func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 	t.Parallel()
 	var with []string
-	for _, cmd := range commands((&App{}).root()) {
+	for _, cmd := range commands((&App{}).rootCommand()) {
 		if cmd.Flags().Lookup("json") != nil {
 			with = append(with, cmd.CommandPath())
 		}
 	}
 	slices.Sort(with)
 	require.Equal(t, []string{
-		"coppice audit", "coppice bench flat", "coppice bench restore", "coppice bench stream", "coppice bench trees", "coppice db status", "coppice demo", "coppice dlq bulk cancel", "coppice dlq bulk list", "coppice dlq bulk pause", "coppice dlq bulk resume", "coppice dlq bulk show", "coppice dlq bulk watch",
-		"coppice dlq delete", "coppice dlq edit", "coppice dlq groups", "coppice dlq keep", "coppice dlq list", "coppice dlq retry", "coppice dlq show", "coppice dlq unkeep", "coppice doctor", "coppice job cancel", "coppice job dead-letter", "coppice job explain", "coppice job hold", "coppice job list", "coppice job priority", "coppice job release", "coppice job rescue", "coppice job run-now", "coppice job seal", "coppice job show",
+		"coppice audit", "coppice bench flat", "coppice bench restore", "coppice bench stream", "coppice bench trees", "coppice db status",
+		"coppice demo", "coppice dlq bulk cancel", "coppice dlq bulk list", "coppice dlq bulk pause",
+		"coppice dlq bulk resume", "coppice dlq bulk show", "coppice dlq bulk watch",
+		"coppice dlq delete", "coppice dlq edit", "coppice dlq groups", "coppice dlq keep", "coppice dlq list", "coppice dlq retry",
+		"coppice dlq show", "coppice dlq unkeep", "coppice doctor", "coppice job cancel", "coppice job dead-letter",
+		"coppice job explain", "coppice job hold", "coppice job list", "coppice job priority", "coppice job release",
+		"coppice job rescue", "coppice job run-now", "coppice job seal", "coppice job show",
 		"coppice limit delete", "coppice limit list", "coppice limit set",
 		"coppice migrate status", "coppice queue hide", "coppice queue limit", "coppice queue list",
-		"coppice queue pause", "coppice queue resume", "coppice queue retention", "coppice queue unhide", "coppice reaper run", "coppice reaper status",
-		"coppice tree cancel", "coppice tree dead-letter", "coppice tree explain", "coppice tree hold", "coppice tree list", "coppice tree priority", "coppice tree release",
+		"coppice queue pause", "coppice queue resume", "coppice queue retention",
+		"coppice queue unhide", "coppice reaper run", "coppice reaper status",
+		"coppice tree cancel", "coppice tree dead-letter", "coppice tree explain", "coppice tree hold",
+		"coppice tree list", "coppice tree priority", "coppice tree release",
 		"coppice tree run-now", "coppice tree show", "coppice tree watch", "coppice version", "coppice worker list",
 	}, with)
 }
 
 func TestVersionNamesTheBuild(t *testing.T) {
 	t.Parallel()
-	b := readJSON[build](newShell(t).run("version", "--json"))
+	b := readJSON[view.Build](newConsole(t).run("version", "--json"))
 	require.NotEmpty(t, b.Version)
 	require.True(t, strings.HasPrefix(b.Go, "go"))
 	require.Positive(t, b.Schema)
-	require.Contains(t, newShell(t).run("version").ok(), b.Go)
-	require.Contains(t, newShell(t).run("--version").ok(), b.Version)
+	require.Contains(t, newConsole(t).run("version").ok(), b.Go)
+	require.Contains(t, newConsole(t).run("--version").ok(), b.Version)
 }

@@ -2,7 +2,7 @@ package cli
 
 import "github.com/spf13/cobra"
 
-func (a *App) tree(g *globals) *cobra.Command {
+func (a *App) treeCommand() *cobra.Command {
 	return group("tree",
 		"Inspect and control trees of jobs",
 		`Inspect trees of jobs, and cancel, hold, reschedule or reprioritize them.
@@ -13,6 +13,6 @@ A tree is identified by the ID of its root.`,
   coppice tree explain 4711
   coppice tree watch 4711
   coppice tree cancel 4711`,
-		append([]*cobra.Command{a.treeList(g), a.treeShow(g), a.treeWatch(g), a.treeExplain(g)}, a.steer(g, true)...)...,
+		append([]*cobra.Command{a.treeList(), a.treeShow(), a.treeWatch(), a.treeExplain()}, a.actionCommands(true)...)...,
 	)
 }

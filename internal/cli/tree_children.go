@@ -4,16 +4,16 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// listChildren writes every child of a job behind the child after, a page at a time: in a table, or in JSON
-// lines. Whoever has enough interrupts it.
-func (a *App) listChildren(ctx context.Context, st *store.Store, id, after tree.ID, asJSON bool) error {
+// listChildren prints every child of a job whose ID is greater than after, a page at a time, as a table or as JSON
+// lines.
+func (a *App) listChildren(ctx context.Context, st *store.Store, id, after tree.ID) error {
 	job, err := st.Job(ctx, id)
 	if err != nil {
 		return notFound(err, "job", id)
@@ -25,9 +25,9 @@ func (a *App) listChildren(ctx context.Context, st *store.Store, id, after tree.
 			return err
 		}
 		switch {
-		case asJSON:
+		case a.flags.json:
 			for _, r := range rows {
-				if err := a.writeJSONLine(view.NewChild(r)); err != nil {
+				if err := a.WriteJSONLine(view.NewChild(r)); err != nil {
 					return err
 				}
 			}
@@ -42,28 +42,28 @@ func (a *App) listChildren(ctx context.Context, st *store.Store, id, after tree.
 	return nil
 }
 
-// writeChildren writes one page. Columns have a width of their own on every page; only the first has headings.
+// writeChildren prints one page. Each page has its own column widths, and only the first has headings.
 func (a *App) writeChildren(rows []store.ChildRow, headings bool) error {
-	t := a.newTable("job>", "state", "kind~", "key~", "children>", "attempts>", "error")
+	t := term.NewTable("job>", "state", "kind~", "key~", "children>", "attempts>", "error")
 	if !headings {
-		t.ResetHeaders()
+		t.OmitHeadings()
 	}
 	for _, r := range rows {
-		kids := "-"
+		children := "-"
 		if r.Round > 0 {
-			kids = count(totalOf(r.Counters))
+			children = human.Count(totalChildren(view.NewCounters(r.Counters)))
 		}
-		said := string(r.Reason)
+		failure := string(r.Reason)
 		if r.LastError != "" {
-			if said != "" {
-				said += ": "
+			if failure != "" {
+				failure += ": "
 			}
-			said += oneLine(r.LastError, 100)
+			failure += human.OneLine(r.LastError, 100)
 		}
-		t.AppendRow(table.Row{
-			r.ID, a.state(r.State), oneLine(r.Kind, 40), oneLine(r.ChildKey, 60), kids,
-			fmt.Sprintf("%d/%d", r.Attempt, r.MaxAttempts), said,
-		})
+		t.AddRow(
+			r.ID, a.paintState(r.State), human.OneLine(r.Kind, 40), human.OneLine(r.ChildKey, 60), children,
+			fmt.Sprintf("%d/%d", r.Attempt, r.MaxAttempts), failure,
+		)
 	}
-	return a.writeTable(t)
+	return a.WriteTable(t)
 }

@@ -3,17 +3,17 @@ package cli
 import (
 	"fmt"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func (a *App) treeList(g *globals) *cobra.Command {
+func (a *App) treeList() *cobra.Command {
 	var (
-		asJSON bool
 		filter store.TreeFilter
 		lists  store.TreeLists
 		after  int64
@@ -42,29 +42,26 @@ jobs are counted only while they are in the history.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			switch {
-			case filter.Limit < 1 || filter.Limit > store.MaxPage:
-				return usage(cmd, "invalid --limit %d: expected 1 to %d", filter.Limit, store.MaxPage)
 			case after < 0:
 				return usage(cmd, "invalid --after %d: expected a tree ID", after)
 			case filter.StalledOnly && filter.Finished:
 				return usage(cmd, "--stalled and --finished cannot be used together: a finished tree is never stalled")
 			}
 			filter.After, filter.Totals = tree.ID(after), true
-			if lists.Queues, lists.Kinds = given(lists.Queues, ""), given(lists.Kinds, ""); lists.Queues != nil || lists.Kinds != nil {
+			if lists.Queues, lists.Kinds = without(lists.Queues, ""), without(lists.Kinds, ""); lists.Queues != nil || lists.Kinds != nil {
 				filter.OneOf = &lists
 			}
-			db, st, err := a.open(ctx, g)
+			st, err := a.open(ctx)
 			if err != nil {
 				return err
 			}
-			defer db.close(ctx)
 			trees, next, err := st.Trees(ctx, filter)
 			if err != nil {
 				return err
 			}
-			names{store.QueueName: lists.Queues, store.KindName: lists.Kinds}.warnOfUnknown(cmd, st, len(trees) > 0)
-			if asJSON {
-				return a.writeJSON(view.NewTrees(trees, next))
+			names{store.QueueName: lists.Queues, store.KindName: lists.Kinds}.warnUnknown(cmd, st, len(trees) > 0)
+			if a.flags.json {
+				return a.WriteJSON(view.NewTrees(trees, next))
 			}
 			if len(trees) == 0 {
 				a.writeNoTrees(filter)
@@ -78,13 +75,13 @@ jobs are counted only while they are in the history.`,
 	flags.BoolVar(&filter.Finished, "finished", false, "include finished trees")
 	repeatable(cmd, &lists.Queues, "queue", "string", "only trees whose root is in this queue; repeat for any of several")
 	repeatable(cmd, &lists.Kinds, "kind", "string", "only trees whose root is of this kind; repeat for any of several")
-	flags.IntVar(&filter.Limit, "limit", 50, "maximum number of rows")
+	addLimitFlag(cmd, &filter.Limit, 50)
 	flags.Int64Var(&after, "after", 0, "continue after this tree ID (for paging)")
-	jsonFlag(cmd, &asJSON)
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-// writeNoTrees says how to find what a list without --finished leaves out.
+// writeNoTrees reports an empty list, and suggests --finished if that could help.
 func (a *App) writeNoTrees(f store.TreeFilter) {
 	if f.Finished || f.StalledOnly {
 		fmt.Fprintln(a.Err, "no trees found")
@@ -94,7 +91,7 @@ func (a *App) writeNoTrees(f store.TreeFilter) {
 }
 
 func (a *App) writeTrees(trees []store.TreeRow, next tree.ID) error {
-	t := a.newTable("tree>", "kind~", "queue~", "state", "jobs>", "dead>", "age>", "note")
+	t := term.NewTable("tree>", "kind~", "queue~", "state", "jobs>", "dead>", "age>", "note")
 	for _, r := range trees {
 		state := r.State
 		if r.StalledAt != nil {
@@ -105,12 +102,12 @@ func (a *App) writeTrees(trees []store.TreeRow, next tree.ID) error {
 			more = "+"
 		}
 		settled := c.Completed + c.Cancelled + c.Dead
-		t.AppendRow(table.Row{
-			r.RootID, oneLine(r.Kind, 40), oneLine(r.Queue, 30), a.state(state),
-			count(settled) + "/" + count(settled+c.Live) + more, count(c.Dead) + more, duration(r.Age), treeNote(r),
-		})
+		t.AddRow(
+			r.RootID, human.OneLine(r.Kind, 40), human.OneLine(r.Queue, 30), a.paintState(state),
+			human.Count(settled)+"/"+human.Count(settled+c.Live)+more, human.Count(c.Dead)+more, human.Duration(r.Age), treeNote(r),
+		)
 	}
-	if err := a.writeTable(t); err != nil {
+	if err := a.WriteTable(t); err != nil {
 		return err
 	}
 	if next != 0 {
@@ -122,12 +119,12 @@ func (a *App) writeTrees(trees []store.TreeRow, next tree.ID) error {
 func treeNote(r store.TreeRow) string {
 	switch {
 	case r.StalledAt != nil && r.StalledBy != 0:
-		return fmt.Sprintf("for %s by dead letter %d: %s", duration(r.StalledFor), r.StalledBy, r.StalledReason)
+		return fmt.Sprintf("for %s by dead letter %d: %s", human.Duration(r.StalledFor), r.StalledBy, r.StalledReason)
 	case r.StalledAt != nil:
-		return "for " + duration(r.StalledFor)
+		return "for " + human.Duration(r.StalledFor)
 	case r.Reason != "":
 		return string(r.Reason)
-	case !r.State.Live(): // what was said of it then
+	case !r.State.Live(): // the remaining fields are stale
 		return ""
 	case r.Closing != "":
 		return "closing as " + r.Closing

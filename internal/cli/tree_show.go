@@ -3,23 +3,21 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// viewport says how much of a tree is shown.
-type viewport struct {
+// treeShowFlags limit how much of a tree is shown.
+type treeShowFlags struct {
 	depth    int // levels below the job
-	children int // of one parent
+	children int // per parent
 	all      bool
 	after    int64
 }
 
-func (a *App) treeShow(g *globals) *cobra.Command {
-	var (
-		asJSON bool
-		v      viewport
-	)
+func (a *App) treeShow() *cobra.Command {
+	var show treeShowFlags
 	cmd := &cobra.Command{
 		Use:   "show ID",
 		Short: "Show a tree and the states of its jobs",
@@ -35,49 +33,44 @@ the whole tree, and says "at least" if there are too many to count.`,
 		Args: operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			id, err := parseID(cmd, args[0])
+			if err := show.check(cmd); err != nil {
+				return err
+			}
+			st, id, err := a.openWithID(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			if err := v.check(cmd); err != nil {
-				return err
+			if show.all {
+				return a.listChildren(ctx, st, id, tree.ID(show.after))
 			}
-			db, st, err := a.open(ctx, g)
+			detail, err := view.ReadTree(ctx, st, id, show.depth, show.children)
 			if err != nil {
-				return err
+				return notFound(err, "job", id)
 			}
-			defer db.close(ctx)
-			if v.all {
-				return a.listChildren(ctx, st, id, tree.ID(v.after), asJSON)
+			if a.flags.json {
+				return a.WriteJSON(detail)
 			}
-			p, err := takePicture(ctx, st, id, v)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return a.writeJSON(p.json())
-			}
-			return a.draw(p)
+			return a.WriteLines(treeDrawer{a, true}.draw(detail))
 		},
 	}
 	flags := cmd.Flags()
-	flags.IntVar(&v.depth, "depth", 3, "number of levels to show below the job")
-	flags.IntVar(&v.children, "children", 10, "maximum number of children to show per parent")
-	flags.BoolVar(&v.all, "all", false, "list all direct children as a table, oldest first")
-	flags.Int64Var(&v.after, "after", 0, "with --all, list children after this ID")
-	jsonFlag(cmd, &asJSON)
+	flags.IntVar(&show.depth, "depth", 3, "number of levels to show below the job")
+	flags.IntVar(&show.children, "children", 10, "maximum number of children to show per parent")
+	flags.BoolVar(&show.all, "all", false, "list all direct children as a table, oldest first")
+	flags.Int64Var(&show.after, "after", 0, "with --all, list children after this ID")
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-func (v viewport) check(cmd *cobra.Command) error {
+func (show treeShowFlags) check(cmd *cobra.Command) error {
 	switch {
-	case v.depth < 0:
-		return usage(cmd, "invalid --depth %d: expected 0 or more", v.depth)
-	case v.children < 1 || v.children > store.MaxPage:
-		return usage(cmd, "invalid --children %d: expected 1 to %d; use --all to list every child", v.children, store.MaxPage)
-	case v.after != 0 && !v.all:
+	case show.depth < 0:
+		return usage(cmd, "invalid --depth %d: expected 0 or more", show.depth)
+	case show.children < 1 || show.children > store.MaxPage:
+		return usage(cmd, "invalid --children %d: expected 1 to %d; use --all to list every child", show.children, store.MaxPage)
+	case show.after != 0 && !show.all:
 		return usage(cmd, "--after requires --all")
-	case v.all && (cmd.Flags().Changed("depth") || cmd.Flags().Changed("children")):
+	case show.all && (cmd.Flags().Changed("depth") || cmd.Flags().Changed("children")):
 		return usage(cmd, "--depth and --children cannot be used with --all")
 	}
 	return nil

@@ -5,20 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func (a *App) treeWatch(g *globals) *cobra.Command {
+func (a *App) treeWatch() *cobra.Command {
 	var (
-		asJSON bool
-		every  time.Duration
-		v      viewport
+		every time.Duration
+		show  treeShowFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "watch ID",
@@ -37,107 +36,80 @@ leaves a record), and 1 otherwise.`,
 		Args: operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			id, err := parseID(cmd, args[0])
-			if err != nil {
-				return err
-			}
 			if every < 100*time.Millisecond {
 				return usage(cmd, "invalid --every %v: expected at least 100ms", every)
 			}
-			if err := v.check(cmd); err != nil {
+			if err := show.check(cmd); err != nil {
 				return err
 			}
-			db, st, err := a.open(ctx, g)
+			st, id, err := a.openWithID(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			defer db.close(ctx)
-			w := watch{app: a, store: st, id: id, viewport: v, asJSON: asJSON}
-			return w.run(ctx, a.After, every)
+			w := treeWatcher{app: a, store: st, id: id, flags: show}
+			return w.run(ctx, every)
 		},
 	}
 	flags := cmd.Flags()
 	flags.DurationVar(&every, "every", time.Second, "refresh interval")
-	flags.IntVar(&v.depth, "depth", 3, "number of levels to show")
-	flags.IntVar(&v.children, "children", 10, "maximum number of children to show per parent")
-	jsonFlag(cmd, &asJSON)
+	flags.IntVar(&show.depth, "depth", 3, "number of levels to show")
+	flags.IntVar(&show.children, "children", 10, "maximum number of children to show per parent")
+	a.addJSONFlag(cmd)
 	return cmd
 }
 
-// watch follows one tree.
-type watch struct {
-	app      *App
-	store    *store.Store
-	id       tree.ID
-	viewport viewport
-	asJSON   bool
+// treeWatcher prints one tree repeatedly.
+type treeWatcher struct {
+	app   *App
+	store *store.Store
+	id    tree.ID
+	flags treeShowFlags
 
-	seen  bool                 // it was there
-	last  map[tree.State]int64 // what was printed last
+	seen  bool                 // the tree was found at least once
+	last  map[tree.State]int64 // the counts that were last printed
 	drawn int                  // lines on the terminal that the next drawing replaces
 }
 
-func (w *watch) run(ctx context.Context, after func(time.Duration) <-chan time.Time, every time.Duration) error {
+func (w *treeWatcher) run(ctx context.Context, every time.Duration) error {
 	for {
-		p, err := takePicture(ctx, w.store, w.id, w.viewport)
+		detail, err := view.ReadTree(ctx, w.store, w.id, w.flags.depth, w.flags.children)
 		if errors.Is(err, store.ErrNotFound) && w.seen {
 			fmt.Fprintf(w.app.Err, "tree %d has finished; its history is not kept\n", w.id)
 			return nil
 		}
 		if err != nil {
+			return notFound(err, "job", w.id)
+		}
+		if err := w.write(detail); err != nil {
 			return err
 		}
-		if err := w.show(p); err != nil {
-			return err
+		if detail.Job.State == tree.Completed {
+			return nil
 		}
-		if p.top.Place != store.PlaceLive {
-			return ending(p.top.State)
+		if detail.Job.Place != store.PlaceLive {
+			return errReported // the last line shows the outcome
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-after(every):
+		case <-w.app.After(every):
 		}
 	}
 }
 
-// ending turns how a tree ended into the command's answer.
-func ending(s tree.State) error {
-	if s == tree.Completed {
+func (w *treeWatcher) write(detail *view.TreeDetail) (err error) {
+	if w.app.OutTerminal && !w.app.flags.json {
+		w.seen = true
+		w.drawn, err = w.app.Redraw(w.drawn, treeDrawer{w.app, true}.draw(detail))
+		return err
+	}
+	if w.seen && maps.Equal(w.last, detail.States) && detail.Job.Place == store.PlaceLive {
 		return nil
 	}
-	return errAnswered // the last line shows it
-}
-
-func (w *watch) show(p *picture) error {
-	if w.app.OutTerminal && !w.asJSON {
-		return w.redraw(p)
+	w.seen, w.last = true, detail.States
+	if w.app.flags.json {
+		return w.app.WriteJSONLine(detail)
 	}
-	if w.seen && maps.Equal(w.last, p.counts.States) && p.top.Place == store.PlaceLive {
-		return nil
-	}
-	w.seen, w.last = true, p.counts.States
-	if w.asJSON {
-		return w.app.writeJSONLine(p.json())
-	}
-	_, err := fmt.Fprintln(w.app.Out, w.app.summary(p))
-	return err
-}
-
-// redraw puts a drawing in the place of the one before, in one write so that it does not flicker. What is higher than the
-// terminal cannot be taken back, so a drawing is cut to it.
-func (w *watch) redraw(p *picture) error {
-	w.seen = true
-	lines := w.app.lines(p)
-	if height := w.app.height(); height > 1 && len(lines) > height-1 {
-		lines = append(lines[:height-2], "…")
-	}
-	var b strings.Builder
-	if w.drawn > 0 {
-		fmt.Fprintf(&b, "\x1b[%dA\x1b[J", w.drawn) // up, and clear what is below
-	}
-	b.WriteString(strings.Join(lines, "\n") + "\n")
-	w.drawn = len(lines)
-	_, err := fmt.Fprint(w.app.Out, b.String())
+	_, err = fmt.Fprintln(w.app.Out, summarizeTree(detail))
 	return err
 }

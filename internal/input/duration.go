@@ -21,7 +21,7 @@ var (
 )
 
 // Duration parses a length of time: what Go accepts, days and weeks (1.5d, 1w), units in words (30 days, 1h 30min), ISO 8601 (P30D)
-// and psql's intervals (1 day 02:00:00). A day is 24 hours. Months and years have no fixed length and are refused.
+// and psql's intervals (1 day 02:00:00). A day is 24 hours. Months and years have no fixed length and are rejected.
 func Duration(text string) (time.Duration, error) {
 	s := strings.TrimSpace(text)
 	if d, err := time.ParseDuration(s); err == nil {

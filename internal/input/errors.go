@@ -16,26 +16,26 @@ func quote(text string) string {
 	return strconv.Quote(text)
 }
 
-// problem is the error of a parser.
-type problem struct {
+// parseError is the error of a parser.
+type parseError struct {
 	ambiguous        bool
 	what, text, hint string
 }
 
-func (p *problem) Error() string {
-	verdict := "invalid"
+func (p *parseError) Error() string {
+	kind := "invalid"
 	if p.ambiguous {
-		verdict = "ambiguous"
+		kind = "ambiguous"
 	}
-	return fmt.Sprintf("%s %s %s: %s", verdict, p.what, quote(p.text), p.hint)
+	return fmt.Sprintf("%s %s %s: %s", kind, p.what, quote(p.text), p.hint)
 }
 
 func invalid(what, text, format string, args ...any) error {
-	return &problem{false, what, text, fmt.Sprintf(format, args...)}
+	return &parseError{false, what, text, fmt.Sprintf(format, args...)}
 }
 
 func ambiguous(what, text, format string, args ...any) error {
-	return &problem{true, what, text, fmt.Sprintf(format, args...)}
+	return &parseError{true, what, text, fmt.Sprintf(format, args...)}
 }
 
 // FieldError says which field of a [Filter] is wrong.

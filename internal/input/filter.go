@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Filter is a filter of dead letters as it was typed, with every value that was given for each field.
+// Filter is an unparsed dead-letter filter, with every value that was given for each field.
 type Filter struct {
 	// A dead letter must have one of the values of each of these.
 	Queues, Kinds, Reasons, Fingerprints, IDs, Trees, Parents []string
@@ -51,7 +51,7 @@ func (s Selection) Relative() bool {
 	return slices.ContainsFunc(slices.Concat(s.after, s.before), func(m Moment) bool { return m.At.IsZero() })
 }
 
-// Parse parses and checks the filter. now only serves to refuse bounds that contradict each other. The error for a single field is a
+// Parse parses and checks the filter. now only serves to reject bounds that contradict each other. The error for a single field is a
 // [*FieldError].
 func (f Filter) Parse(now time.Time) (Selection, error) {
 	var errs []error
@@ -61,7 +61,8 @@ func (f Filter) Parse(now time.Time) (Selection, error) {
 		}
 	}
 	s := Selection{filter: store.DeadFilter{
-		Queues: f.Queues, Kinds: f.Kinds, Fingerprints: f.Fingerprints, AllTexts: f.Texts, Tags: f.Tags, RootsOnly: f.RootsOnly, Kept: f.Kept, All: f.All,
+		Queues: f.Queues, Kinds: f.Kinds, Fingerprints: f.Fingerprints, AllTexts: f.Texts, Tags: f.Tags,
+		RootsOnly: f.RootsOnly, Kept: f.Kept, All: f.All,
 	}}
 	check("queue", noneEmpty(f.Queues))
 	check("kind", noneEmpty(f.Kinds))
@@ -86,12 +87,12 @@ func (f Filter) Parse(now time.Time) (Selection, error) {
 	check("before", err)
 	s.filter.MinAttempts, err = attempts(f.MinAttempts, 0, slices.Max)
 	check("min-attempts", err)
-	s.filter.MaxAttempts, err = attempts(f.MaxAttempts, 1, slices.Min) // to the filter, zero is no bound
+	s.filter.MaxAttempts, err = attempts(f.MaxAttempts, 1, slices.Min) // the filter treats zero as no bound
 	check("max-attempts", err)
 	switch got := s.At(now); {
 	case len(errs) > 0:
 	case s.after != nil && s.before != nil && !got.FailedAfter.Before(got.FailedBefore):
-		check("after", fmt.Errorf("nothing died after %s and before %s: the lower bound is the earlier time, which is the greater age",
+		check("after", fmt.Errorf("empty time range from %s to %s: the start must be the earlier time (the greater age)",
 			got.FailedAfter.UTC().Format(time.RFC3339), got.FailedBefore.UTC().Format(time.RFC3339)))
 	case got.MaxAttempts > 0 && got.MinAttempts > got.MaxAttempts:
 		check("min-attempts", fmt.Errorf("%d is more than the maximum, %d", got.MinAttempts, got.MaxAttempts))
@@ -101,7 +102,7 @@ func (f Filter) Parse(now time.Time) (Selection, error) {
 	return Selection{}, errs[0]
 }
 
-// JobIDs parses lists of ids, with [IDs] or [IDList], and joins them. No texts give nil.
+// JobIDs parses lists of IDs, with [IDs] or [IDList], and joins them. No texts give nil.
 func JobIDs(texts []string, parse func(string) ([]int64, error)) (ids []tree.ID, err error) {
 	lists, err := parseEach(texts, parse)
 	for _, id := range slices.Concat(lists...) {
@@ -110,23 +111,23 @@ func JobIDs(texts []string, parse func(string) ([]int64, error)) (ids []tree.ID,
 	return ids, err
 }
 
-// noneEmpty refuses an empty value, which must not come to mean any.
+// noneEmpty rejects an empty value, which would otherwise match everything.
 func noneEmpty(values []string) error {
 	if slices.Contains(values, "") {
-		return errors.New("the value is empty, as from a variable that is not set; to match any, leave it out")
+		return errors.New("empty value (is a shell variable unset?); omit it to match any")
 	}
 	return nil
 }
 
 // attempts returns the tightest of some bounds, or zero if there is none.
-func attempts(texts []string, least int64, tightest func([]int64) int64) (int, error) {
+func attempts(texts []string, minimum int64, tightest func([]int64) int64) (int, error) {
 	bounds, err := parseEach(texts, Int)
 	switch {
 	case len(bounds) == 0:
 		return 0, err
 	case slices.Min(bounds) < 0:
 		return 0, errors.New("the number of attempts must not be negative")
-	case slices.Min(bounds) < least:
+	case slices.Min(bounds) < minimum:
 		return 0, errors.New("must be 1 or more; select jobs that never started by their reason, such as by_hand or fail_fast")
 	}
 	return int(min(tightest(bounds), math.MaxInt32)), nil

@@ -19,7 +19,8 @@ import (
 // cannot be used.
 func FuzzValues(f *testing.F) {
 	for _, seed := range []string{
-		"010", "1,000", "#3, 4", "1e3", "10%", "5/10s", "1d12h", "P1DT2H", "1 day 02:00:00", "now-2h", "@1.5", "01/02/2026", "2026-01-31T5:04",
+		"010", "1,000", "#3, 4", "1e3", "10%", "5/10s", "1d12h", "P1DT2H",
+		"1 day 02:00:00", "now-2h", "@1.5", "01/02/2026", "2026-01-31T5:04",
 		"2026-01-31 15:04:05.1 UTC", "2026-01-31T15:04:05+01:00", "Sat Dec 26 07:00:00 UTC 2026", "\xff",
 	} {
 		f.Add(seed)
@@ -59,7 +60,7 @@ func FuzzValues(f *testing.F) {
 	})
 }
 
-// FuzzFilter checks that no value is dropped: a filter with one is refused, or narrower than none.
+// FuzzFilter checks that no value is dropped: a filter with one is rejected, or narrower than none.
 func FuzzFilter(f *testing.F) {
 	for i, seed := range []string{"mail", "", "Fatal", "abc", "1,2", "#1", " ", "\x00", "{}", "a", "now", "0001-01-01", "0"} {
 		f.Add(uint8(i), seed)
@@ -67,7 +68,8 @@ func FuzzFilter(f *testing.F) {
 	f.Fuzz(func(t *testing.T, which uint8, text string) {
 		var in input.Filter
 		fields := []*[]string{
-			&in.Queues, &in.Kinds, &in.Reasons, &in.Fingerprints, &in.IDs, &in.Trees, &in.Parents, &in.Texts, &in.Args, &in.Tags, &in.After, &in.Before, &in.MaxAttempts,
+			&in.Queues, &in.Kinds, &in.Reasons, &in.Fingerprints, &in.IDs, &in.Trees, &in.Parents,
+			&in.Texts, &in.Args, &in.Tags, &in.After, &in.Before, &in.MaxAttempts,
 		}
 		*fields[int(which)%len(fields)] = []string{text}
 		now := time.Unix(1e9, 0)

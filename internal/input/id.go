@@ -9,7 +9,7 @@ import (
 	"unicode"
 )
 
-// maxIDBytes is how much [ReadIDs] reads at most: enough for 10,000 ids of any length in UTF-16.
+// maxIDBytes is how much [ReadIDs] reads at most: enough for 10,000 IDs of any length in UTF-16.
 const maxIDBytes = 1 << 20
 
 var (
@@ -17,25 +17,25 @@ var (
 	emptyItem = regexp.MustCompile(`^\s*,|,\s*,`)
 )
 
-// ID parses the id of a job or a bulk operation: a whole number from 1, with or without "#".
+// ID parses the ID of a job or a bulk operation: a whole number from 1, with or without "#".
 func ID(text string) (int64, error) {
 	s := strings.TrimPrefix(strings.TrimSpace(text), "#")
 	if groupedID.MatchString(s) {
 		return 0, ambiguousIDs(s)
 	}
-	id, err := whole(s)
+	id, err := parseInteger(s)
 	switch {
 	case errors.Is(err, strconv.ErrSyntax):
-		return 0, invalid("id", text, "expected a number, such as 4711")
+		return 0, invalid("ID", text, "expected a number, such as 4711")
 	case id < 1:
-		return 0, invalid("id", text, "ids start at 1")
+		return 0, invalid("ID", text, "IDs start at 1")
 	case err != nil:
-		return 0, invalid("id", text, "out of range")
+		return 0, invalid("ID", text, "out of range")
 	}
 	return id, nil
 }
 
-// IDs parses one or more ids, separated by commas or white space. It refuses a list that reads as well as one number with thousands
+// IDs parses one or more IDs, separated by commas or white space. It rejects a list that reads as well as one number with thousands
 // separators, such as 1,234. Ids of the same length, such as 101,102, are a list.
 func IDs(text string) ([]int64, error) {
 	for word := range strings.FieldsSeq(text) {
@@ -46,7 +46,7 @@ func IDs(text string) ([]int64, error) {
 	return IDList(text)
 }
 
-// IDList is [IDs] for a place that is known to take a list. It refuses only what no list of ids looks like, such as 1,000.
+// IDList is [IDs] for a place that is known to take a list. It rejects only what no list of IDs looks like, such as 1,000.
 func IDList(text string) ([]int64, error) {
 	var ids []int64
 	for word := range strings.FieldsSeq(text) {
@@ -62,23 +62,23 @@ func IDList(text string) ([]int64, error) {
 		ids = append(ids, id)
 	}
 	if len(ids) == 0 {
-		return nil, invalid("id list", text, "it has no ids")
+		return nil, invalid("ID list", text, "no IDs found")
 	}
 	if emptyItem.MatchString(text) {
-		return nil, invalid("id list", text, "an id is missing before a comma")
+		return nil, invalid("ID list", text, "an ID is missing before a comma")
 	}
 	return ids, nil
 }
 
-// LooksGrouped reports whether a list of ids could also be one number with thousands separators.
+// LooksGrouped reports whether a list of IDs could also be one number with thousands separators.
 func LooksGrouped(text string) bool { return groupedID.MatchString(strings.TrimSpace(text)) }
 
 func ambiguousIDs(s string) error {
-	return ambiguous("id", s, "a comma may separate thousands or ids; write %s for one id, or put a space after each comma for several",
+	return ambiguous("ID", s, "a comma may separate thousands or IDs; write %s for one ID, or put a space after each comma for several",
 		strings.ReplaceAll(s, ",", ""))
 }
 
-// ReadIDs reads [IDs] from a text file of at most 1 MiB. A file without ids is an error.
+// ReadIDs reads [IDs] from a text file of at most 1 MiB. A file without IDs is an error.
 func ReadIDs(r io.Reader) ([]int64, error) {
 	text, err := readText(r, maxIDBytes)
 	if err != nil {

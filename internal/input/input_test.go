@@ -38,7 +38,8 @@ func TestNumbersAreDecimalAndNeverGuessed(t *testing.T) {
 		"!invalid": {"", "0x", "0b2", "1.5", "1e3", "1,2", "_1", "1,000,000.5"},
 	})
 	parses(t, input.Float, map[string][]string{
-		"1": {"1.000"}, "0.125": {".125", "0,125", "125e-3"}, "1000.5": {"1,000.5"}, "!ambiguous": {"1,500"}, "!invalid": {"NaN", "inf", "0x1p2", "1e400"},
+		"1": {"1.000"}, "0.125": {".125", "0,125", "125e-3"}, "1000.5": {"1,000.5"},
+		"!ambiguous": {"1,500"}, "!invalid": {"NaN", "inf", "0x1p2", "1e400"},
 	})
 	parses(t, input.Share, map[string][]string{"0.07": {"7%", "7 %", "0.07"}, "0.125": {"12,5%"}, "!invalid share": {"%", "half", "1%%"}})
 	parses(t, input.Rate, map[string][]string{
@@ -47,17 +48,18 @@ func TestNumbersAreDecimalAndNeverGuessed(t *testing.T) {
 	})
 }
 
-func TestIDsAreListsOrRefused(t *testing.T) {
+func TestIDListsAreParsedOrRejected(t *testing.T) {
 	t.Parallel()
 	parses(t, input.IDs, map[string][]string{
-		"[10]": {"10", "0010", "#10", "10\r\n"}, "[3 4]": {"3,4", "3, 4", "#3 #4", "3\r\n4\r\n", "3,4,"}, "[101 102]": {"101,102"}, "[1 234]": {"1, 234"},
+		"[10]": {"10", "0010", "#10", "10\r\n"}, "[3 4]": {"3,4", "3, 4", "#3 #4", "3\r\n4\r\n", "3,4,"},
+		"[101 102]": {"101,102"}, "[1 234]": {"1, 234"},
 		"!ambiguous": {"1,000", "#1,024", "1,234", "12,249", "100,000", "7\n1,000\n", "1,000, 2,000"}, "!start at 1": {"0", "-1", "1,0"},
-		"!no ids": {"", " ", ","}, "!missing": {"1,,2", ",1"}, "!invalid id": {"1f", "3-5", "1.0", "9223372036854775808"},
+		"!no IDs": {"", " ", ","}, "!missing": {"1,,2", ",1"}, "!invalid ID": {"1f", "3-5", "1.0", "9223372036854775808"},
 	})
 	parses(t, input.IDList, map[string][]string{"[98 100]": {"98,100"}, "!ambiguous": {"1,000", "1,024"}})
 }
 
-func TestDurations(t *testing.T) {
+func TestDurationsAreParsedInCommonForms(t *testing.T) {
 	t.Parallel()
 	parses(t, input.Duration, map[string][]string{
 		"1h30m0s":  {"90m", "90min", "1h 30m", "1.5h", "1,5h", "1 hour and 30 minutes", "1 hr, 30 mins", "PT1H30M", "1H30M", "01:30:00"},
@@ -73,7 +75,7 @@ func TestDurations(t *testing.T) {
 	}, map[string][]string{"0s true": {"forever", "Forever", "for ever"}, "24h0m0s false": {"1d"}, "!ambiguous": {"never", "none"}})
 }
 
-func TestTimes(t *testing.T) {
+func TestTimesAreParsedInCommonForms(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 12, 26, 9, 0, 0, 0, time.UTC)
 	parses(t, func(text string) (string, error) {
@@ -81,10 +83,14 @@ func TestTimes(t *testing.T) {
 		return m.From(now).UTC().Format(time.RFC3339Nano), err
 	}, map[string][]string{
 		"2026-12-26T07:00:00Z": {
-			"2026-12-26 07:00", "2026-12-26T07:00", "2026-12-26t07:00z", "2026-12-26 7:00 am", "2026-12-26T08:00+01:00", "2026-12-26T08:00:00+0100",
-			"2026-12-26 12:30:00+05:30", "2026-12-25 23:00-08", "2026/12/26 07:00:00", "2026-12-26 07:00:00 UTC", "2026-12-26 08:00 CET", "20261226T070000Z",
-			"2026-12-26 08:00:00 +0100 CET m=+0.001", "Sat Dec 26 07:00:00 UTC 2026", "Sat Dec 26 08:00:00 2026 +0100", "Sat, 26 Dec 2026 07:00:00 GMT",
-			"December 26, 2026 7:00 AM", "26.12.2026 07:00", "12/26/2026, 7:00:00\u202fAM", "@1798268400", "2h", "2h ago", "2 Hours Ago", "now-2h", "NOW - 2h",
+			"2026-12-26 07:00", "2026-12-26T07:00", "2026-12-26t07:00z", "2026-12-26 7:00 am",
+			"2026-12-26T08:00+01:00", "2026-12-26T08:00:00+0100",
+			"2026-12-26 12:30:00+05:30", "2026-12-25 23:00-08", "2026/12/26 07:00:00",
+			"2026-12-26 07:00:00 UTC", "2026-12-26 08:00 CET", "20261226T070000Z",
+			"2026-12-26 08:00:00 +0100 CET m=+0.001", "Sat Dec 26 07:00:00 UTC 2026",
+			"Sat Dec 26 08:00:00 2026 +0100", "Sat, 26 Dec 2026 07:00:00 GMT",
+			"December 26, 2026 7:00 AM", "26.12.2026 07:00", "12/26/2026, 7:00:00\u202fAM",
+			"@1798268400", "2h", "2h ago", "2 Hours Ago", "now-2h", "NOW - 2h",
 		},
 		"2026-12-26T07:00:00.123456Z": {"2026-12-26 07:00:00.123456+00", "2026-12-26 07:00:00,123456"},
 		"2026-12-26T00:00:00Z":        {"2026-12-26", "2026-12-26 12:00 AM"},
@@ -93,8 +99,14 @@ func TestTimes(t *testing.T) {
 		"!2026-01-02 or 2026-02-01":   {"01/02/2026", "1.2.2026 10:00"},
 		"!one time zone":              {"2026-12-26 08:00 IST", "2026-12-26 08:00 CST"},
 		"!ambiguous time":             {"01/02/26", "yesterday", "08:00", "20261226", "1 month ago", "-2h", "1y"},
-		"!no such date":               {"2026-02-30", "2026-13-01", "2026-12-26 24:00", "2026-12-26 07:60", "2026-12-26 07:00:60", "13/13/2026"},
-		"!invalid time":               {"", "0d", "0001-01-01", "2026-12", "2026-12-26 07", "2026-12-26 07:00+25", "2026-12-26 13:00 PM", "-2h ago"},
+		"!no such date": {
+			"2026-02-30", "2026-13-01", "2026-12-26 24:00",
+			"2026-12-26 07:60", "2026-12-26 07:00:60", "13/13/2026",
+		},
+		"!invalid time": {
+			"", "0d", "0001-01-01", "2026-12", "2026-12-26 07",
+			"2026-12-26 07:00+25", "2026-12-26 13:00 PM", "-2h ago",
+		},
 	})
 }
 
@@ -109,7 +121,8 @@ func TestTimesAndDurationsSurviveEveryFormatThatGoAndPostgreSQLPrint(t *testing.
 			require.True(t, at.Equal(got.At), text)
 		}
 		d := time.Duration(rapid.Int64Min(0).Draw(t, "duration"))
-		got, err := input.Duration(fmt.Sprintf("%d days %d:%02d:%02d.%09d", d/time.Hour/24, d/time.Hour%24, d/time.Minute%60, d/time.Second%60, d%time.Second))
+		got, err := input.Duration(fmt.Sprintf("%d days %d:%02d:%02d.%09d", d/time.Hour/24,
+			d/time.Hour%24, d/time.Minute%60, d/time.Second%60, d%time.Second))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -121,25 +134,33 @@ func TestTimesAndDurationsSurviveEveryFormatThatGoAndPostgreSQLPrint(t *testing.
 	})
 }
 
-func TestNames(t *testing.T) {
+func TestActionNamesAreResolvedAndTyposMatched(t *testing.T) {
 	t.Parallel()
 	parses(t, func(text string) ([]string, error) { return input.Actions([]string{text}) }, map[string][]string{
-		"[run_now]": {"run_now", "RUN-NOW", "job run-now"}, "[restore]": {"retry", "dlq retry"}, "[keep]": {"dlq hold"}, "[hold edit]": {"hold,edit"},
-		"[queue_pause]": {"queue pause"}, "[queue_pause bulk_pause]": {"pause"}, "[bulk_cancel]": {"dlq bulk cancel"}, "!expected one of": {"", "restored"},
+		"[run_now]": {"run_now", "RUN-NOW", "job run-now"}, "[restore]": {"retry", "dlq retry"},
+		"[keep]": {"dlq hold"}, "[hold edit]": {"hold,edit"},
+		"[queue_pause]": {"queue pause"}, "[queue_pause bulk_pause]": {"pause"},
+		"[bulk_cancel]": {"dlq bulk cancel"}, "!expected one of": {"", "restored"},
 	})
 	known := []string{"mail", "media", "media.resize"}
-	for name, want := range map[string]string{"mial": "mail", "MAIL": "mail", "mail ": "mail", "medai": "media", "*resize": "media.resize", "payments": "", "x": ""} {
+	for name, want := range map[string]string{
+		"mial": "mail", "MAIL": "mail", "mail ": "mail",
+		"medai": "media", "*resize": "media.resize", "payments": "", "x": "",
+	} {
 		assert.Equal(t, want, input.Nearest(name, known), name)
 	}
 }
 
-func TestJSONFiles(t *testing.T) {
+func TestJSONFilesAreDecodedOrTheErrorIsLocated(t *testing.T) {
 	t.Parallel()
 	parses(t, func(text string) (string, error) {
 		raw, err := input.ReadJSON(iotest.OneByteReader(strings.NewReader(text)), 20)
 		return string(raw), err
 	}, map[string][]string{
-		`"é"`: {`"é"`, "\ufeff\"é\"\r\n", "\xff\xfe\"\x00\xe9\x00\"\x00", "\xfe\xff\x00\"\x00\xe9\x00\"", "\"\x00\xe9\x00\"\x00", "\x00\"\x00\xe9\x00\""},
+		`"é"`: {
+			`"é"`, "\ufeff\"é\"\r\n", "\xff\xfe\"\x00\xe9\x00\"\x00",
+			"\xfe\xff\x00\"\x00\xe9\x00\"", "\"\x00\xe9\x00\"\x00", "\x00\"\x00\xe9\x00\"",
+		},
 
 		"!line 2, column 6: trailing comma":  {"\r\n[\"é\",]"},
 		"!line 1, column 4: unexpected end":  {"[1,"},

@@ -16,7 +16,7 @@ func JSON(text string) (json.RawMessage, error) {
 		return json.RawMessage(text), nil
 	}
 	if strings.TrimSpace(text) == "" {
-		return nil, errors.New("invalid JSON: it is empty")
+		return nil, errors.New("invalid JSON: empty input")
 	}
 	// With a NUL appended, an early end is an error at that byte, and so differs from an error at the last one.
 	var syntax *json.SyntaxError
@@ -60,8 +60,8 @@ func syntaxCause(text string, at int, message string) string {
 	return message
 }
 
-// ReadJSON reads one JSON value of at most limit bytes from a file in UTF-8 or UTF-16, and trims the white space around it. It reads at most
-// four times the limit, which leaves room for both.
+// ReadJSON reads one JSON value of at most limit bytes from a file in UTF-8 or UTF-16, and trims the white space around
+// it. It reads at most four times the limit, which allows for both.
 func ReadJSON(r io.Reader, limit int) (json.RawMessage, error) {
 	text, err := readText(r, 4*limit)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 
 // canonical returns a fixed name in lower case, with "_" between its words.
 func canonical(text string) string {
-	return strings.Join(strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r == '-' || r == '_' || unicode.IsSpace(r) }), "_")
+	return strings.Join(strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r == '-' || r == '_' || unicode.IsSpace(r) }),
+		"_")
 }
 
 // Name returns the one of the known names that text spells, in any letter case and with "-" or a space for "_". what is for errors, as in
@@ -42,7 +43,8 @@ func Actions(texts []string) (actions []string, err error) {
 	ofCommand := map[string][]string{
 		"retry": {"restore"}, "dlq_hold": {"keep"}, "dlq_release": {"unkeep"}, "hide": {"queue_hide"}, "unhide": {"queue_unhide"},
 		"pause": {"queue_pause", "bulk_pause"}, "resume": {"queue_resume", "bulk_resume"}, "set": {"limit_set"},
-		"limit": {"queue_limit", "limit_set", "limit_delete"}, "retention": {"dead_retention", "dead_floor", "history_retention"}, "doctor": {"repair"},
+		"limit": {"queue_limit", "limit_set", "limit_delete"}, "retention": {"dead_retention", "dead_floor", "history_retention"},
+		"doctor": {"repair"},
 	}
 	for _, text := range splitCommas(texts) {
 		name := canonical(text)

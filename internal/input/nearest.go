@@ -9,9 +9,9 @@ import (
 // names it returns the first.
 func Nearest(name string, known []string) string {
 	typed := []rune(strings.ToLower(strings.TrimSpace(name)))
-	stem := strings.TrimFunc(string(typed), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) // of a pattern
+	stem := strings.TrimFunc(string(typed), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) // without wildcards
 	limit := min(max(1, len(typed)/3), 5)
-	best, least := "", limit+2
+	best, bestDistance := "", limit+2
 	for _, candidate := range known {
 		lower := strings.ToLower(candidate)
 		other, d := []rune(lower), limit+2
@@ -23,8 +23,8 @@ func Nearest(name string, known []string) string {
 				continue
 			}
 		}
-		if d < least {
-			best, least = candidate, d
+		if d < bestDistance {
+			best, bestDistance = candidate, d
 		}
 	}
 	return best

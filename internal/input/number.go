@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	wholeForm = regexp.MustCompile(`^[+-]?\d+(_\d+)*$`)
+	integerForm = regexp.MustCompile(`^[+-]?\d+(_\d+)*$`)
 	// basedForm names its base, so it is as unambiguous as a decimal number.
 	basedForm   = regexp.MustCompile(`(?i)^[+-]?0(x[\da-f_]+|o[0-7_]+|b[01_]+)$`)
 	decimalForm = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
@@ -21,7 +21,8 @@ var (
 	ratePeriod   = regexp.MustCompile(`(?i)\s*/\s*|\s+(?:per|an?)\s+`)
 )
 
-// Int parses a whole number. It is decimal unless it begins with 0x, 0o or 0b: 010 is ten. Digits may be grouped by "_", or by two or more commas.
+// Int parses a whole number. It is decimal unless it begins with 0x, 0o or 0b: 010 is ten. Digits may be grouped by
+// "_", or by two or more commas.
 func Int(text string) (int64, error) {
 	s := strings.TrimSpace(text)
 	if oneSeparator.MatchString(s) {
@@ -30,7 +31,7 @@ func Int(text string) (int64, error) {
 	if groupedForm.MatchString(s) {
 		s = strings.ReplaceAll(s, ",", "")
 	}
-	n, err := whole(s)
+	n, err := parseInteger(s)
 	switch {
 	case errors.Is(err, strconv.ErrRange):
 		return 0, invalid("number", text, "out of range")
@@ -40,12 +41,12 @@ func Int(text string) (int64, error) {
 	return n, nil
 }
 
-// whole parses a whole number without commas. Its errors are those of strconv.
-func whole(s string) (int64, error) {
+// parseInteger parses an integer without commas. Its errors are those of strconv.
+func parseInteger(s string) (int64, error) {
 	switch {
 	case basedForm.MatchString(s):
 		return strconv.ParseInt(s, 0, 64)
-	case wholeForm.MatchString(s):
+	case integerForm.MatchString(s):
 		return strconv.ParseInt(strings.ReplaceAll(s, "_", ""), 10, 64)
 	}
 	return 0, strconv.ErrSyntax
@@ -77,7 +78,7 @@ func decimal(text string) (string, error) {
 		return s, nil
 	case oneSeparator.MatchString(s):
 		return "", ambiguousSeparator(s)
-	case groupedForm.MatchString(s), wholeForm.MatchString(s):
+	case groupedForm.MatchString(s), integerForm.MatchString(s):
 		return strings.NewReplacer(",", "", "_", "").Replace(s), nil
 	case decimalComma.MatchString(s):
 		return strings.Replace(s, ",", ".", 1), nil
@@ -124,7 +125,7 @@ func Rate(text string) (float64, error) {
 
 // restate turns the error for a part of a text into one for the whole. It keeps the explanation of an ambiguity.
 func restate(err error, what, text, expected string) error {
-	if p, ok := err.(*problem); ok && p.ambiguous { //nolint:errorlint // parsers do not wrap
+	if p, ok := err.(*parseError); ok && p.ambiguous { //nolint:errorlint // parsers do not wrap
 		return ambiguous(what, text, "%s", p.hint)
 	}
 	return invalid(what, text, "expected %s", expected)

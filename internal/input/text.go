@@ -20,7 +20,7 @@ func readText(r io.Reader, limit int) (string, error) {
 	if len(raw) > limit {
 		return "", fmt.Errorf("the input is larger than %d bytes", limit)
 	}
-	// JSON and lists of ids begin with an ASCII character, so a zero byte beside it means UTF-16.
+	// JSON and lists of IDs begin with an ASCII character, so a zero byte beside it means UTF-16.
 	starts := func(prefix string) bool { return bytes.HasPrefix(raw, []byte(prefix)) }
 	text := string(raw)
 	switch {

@@ -68,7 +68,7 @@ func Time(text string) (Moment, error) {
 	if !at.IsZero() {
 		return Moment{At: at}, nil
 	}
-	// An age of zero, like the zero time, is what a script computes from a value that it does not have.
+	// A zero age, like the zero time, usually comes from an unset value in a script.
 	d, err := Duration(s)
 	switch {
 	case d > 0:
@@ -97,7 +97,8 @@ func absolute(text, s string) (at time.Time, err error) {
 	case len(m[3]) != len("2026"):
 		return at, ambiguous("time", text, "the year must have four digits; write it like 2026-01-31")
 	case year <= 12 && month <= 12 && year != month:
-		return at, ambiguous("time", text, "the day or the month may come first; write %[1]s-%02[2]d-%02[3]d or %[1]s-%02[3]d-%02[2]d", m[3], year, month)
+		return at, ambiguous("time", text, "the day or the month may come first; write %[1]s-%02[2]d-%02[3]d or %[1]s-%02[3]d-%02[2]d",
+			m[3], year, month)
 	default:
 		year, month, date = date, min(year, month), max(year, month)
 	}
@@ -131,7 +132,7 @@ func numericDate(s string) string {
 	return s
 }
 
-// atoi reads a few digits; none are zero.
+// atoi parses a short run of digits. The empty string is zero.
 func atoi(digits string) int {
 	n, _ := strconv.Atoi(cmp.Or(digits, "0"))
 	return n

@@ -7,8 +7,9 @@ import (
 
 var (
 	// offsetForm may be followed by what Go and JavaScript print after an offset: the zone's name, and a monotonic clock reading.
-	offsetForm = regexp.MustCompile(`^(?:UTC|GMT)?([+-])(\d\d?)(?::?([0-5]\d))?(?::([0-5]\d))?(?: [A-Z]+| [+-]\d+| \(.*\))?(?: M=[+-][\d.]+)?$`)
-	zoneName   = regexp.MustCompile(`^[A-Z]{2,5}$`)
+	offsetForm = regexp.MustCompile(`^(?:UTC|GMT)?([+-])(\d\d?)(?::?([0-5]\d))?(?::([0-5]\d))?` +
+		`(?: [A-Z]+| [+-]\d+| \(.*\))?(?: M=[+-][\d.]+)?$`)
+	zoneName = regexp.MustCompile(`^[A-Z]{2,5}$`)
 )
 
 // zoneOffset returns how far a zone, in upper case, is ahead of UTC. text is for errors.

@@ -12,8 +12,6 @@ import (
 //
 // Control and invisible characters are written as "$(printf '\ooo')", so the word is safe to print and survives being copied. The exception
 // is a line feed, which command substitution would drop. No shell word can hold a NUL.
-//
-// Use Quote for the value of a flag, and Operands for positional arguments.
 func Quote(s string) string {
 	if s != "" && !strings.ContainsFunc(s, special) {
 		return s
@@ -35,19 +33,6 @@ func Quote(s string) string {
 			return word.String()
 		}
 	}
-}
-
-// Operands quotes positional arguments and joins them with spaces. If one begins with "-", they are preceded by "--", so that none is
-// read as a flag. They must therefore come last in the command, after every flag.
-func Operands(args ...string) string {
-	words, prefix := make([]string, len(args)), ""
-	for i, arg := range args {
-		words[i] = Quote(arg)
-		if strings.HasPrefix(arg, "-") {
-			prefix = "-- "
-		}
-	}
-	return prefix + strings.Join(words, " ")
 }
 
 // special reports whether r needs quoting in some position or in some common shell.

@@ -33,9 +33,3 @@ func TestAShellExpandsQuotedWordsToTheOriginals(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, append(words, ""), strings.Split(string(out), "\x00"))
 }
-
-func TestOperandsAreNotReadAsFlags(t *testing.T) {
-	t.Parallel()
-	assert.Equal(t, "mail 'a b'", shell.Operands("mail", "a b"))
-	assert.Equal(t, "-- --yes 5", shell.Operands("--yes", "5"))
-}

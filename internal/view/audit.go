@@ -8,10 +8,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Audit is a page of the audit log, as "audit" prints it.
+// Audit is a page of the audit log.
 type Audit struct {
 	Rows []AuditRow `json:"rows"`
-	Next int64      `json:"next"` // for --before, 0 if this was the last page; with --after, for the next --after
+	Next int64      `json:"next"` // cursor of the next page; newest first, 0 means that this was the last
 }
 
 // AuditRow is one recorded action: who did what, when and why.

@@ -3,22 +3,21 @@ package view
 import (
 	"time"
 
-	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Bulk is the settings and progress of a bulk operation, as the "dlq bulk" commands print them.
+// Bulk is the settings and progress of a bulk operation.
 type Bulk struct {
 	ID      store.BulkID         `json:"id"`
 	Kind    store.BulkKind       `json:"kind"`
 	State   store.BulkState      `json:"state"`
-	Why     string               `json:"why,omitempty"` // it stopped, or waits
+	Why     string               `json:"why,omitempty"` // why it stopped or is waiting
 	Actor   string               `json:"actor"`
 	Reason  string               `json:"reason,omitempty"`
-	Filter  *store.DeadFilter    `json:"filter"` // null: the entries were named
+	Filter  *store.DeadFilter    `json:"filter"` // null: selected by ID
 	Options store.RestoreOptions `json:"options"`
-	Pace    float64              `json:"pace"` // dead letters a second; 0: as fast as it goes
+	Pace    float64              `json:"pace"` // dead letters per second; 0: no limit
 	Canary  *Canary              `json:"canary"`
 	Stop    *BulkStop            `json:"stop"`
 
@@ -37,10 +36,10 @@ type Bulk struct {
 	Refused   int64                          `json:"refused"`
 	Failed    int64                          `json:"failed"`
 	Died      int64                          `json:"died"`
-	Sums      store.BulkSums                 `json:"sums"` // of a retry
+	Sums      store.BulkSums                 `json:"sums"` // retries only
 	RefusedBy map[store.RefusedBecause]int64 `json:"refused_by"`
-	Refusals  []store.Refusal                `json:"refusals"` // the first
-	Failures  []store.BulkFailure            `json:"failures"` // the first
+	Refusals  []store.Refusal                `json:"refusals"` // the first few
+	Failures  []store.BulkFailure            `json:"failures"` // the first few
 }
 
 // Canary is the trial that a bulk retry runs on a few trees before it restores the rest.
@@ -60,17 +59,19 @@ type BulkStop struct {
 
 // BulkChange is the result of pausing, resuming or cancelling a bulk operation.
 type BulkChange struct {
-	Changed bool `json:"changed"` // false: it was so already, or has ended
+	Changed bool `json:"changed"` // false: it was already in that state, or has ended
 	Bulk    Bulk `json:"bulk"`
 }
 
 // NewBulk returns the view of a bulk operation.
-func NewBulk(b *store.Bulk) Bulk {
+func NewBulk(b store.Bulk) Bulk {
 	out := Bulk{
-		ID: b.ID, Kind: b.Kind, State: b.State, Why: b.Why, Actor: b.By.Actor, Reason: b.By.Reason, Filter: b.Filter, Options: b.Options, Pace: b.Pace,
+		ID: b.ID, Kind: b.Kind, State: b.State, Why: b.Why, Actor: b.By.Actor, Reason: b.By.Reason,
+		Filter: b.Filter, Options: b.Options, Pace: b.Pace,
 		StartedAt: b.StartedAt, FinishedAt: orNil(b.FinishedAt), SteppedAt: orNil(b.SteppedAt), TookSeconds: b.Took.Seconds(),
 		Matched: b.Matched, Done: b.Done, Left: b.Left(), Entries: b.Entries, Trees: b.Trees, Jobs: b.Jobs, Resumed: b.Resumed,
-		Refused: b.Refused, Failed: b.Failed, Died: b.Died, Sums: b.Sums, RefusedBy: b.RefusedBy, Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures),
+		Refused: b.Refused, Failed: b.Failed, Died: b.Died, Sums: b.Sums, RefusedBy: b.RefusedBy,
+		Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures),
 	}
 	if c := b.Canary; c != nil {
 		out.Canary = &Canary{c.Trees, c.Share, c.Within.Seconds(), orEmpty(b.CanaryTrees), b.CanaryPassed}
@@ -79,14 +80,4 @@ func NewBulk(b *store.Bulk) Bulk {
 		out.Stop = &BulkStop{c.Share, c.After}
 	}
 	return out
-}
-
-// BulkRefusals counts the refusals of a bulk operation by cause and returns the first of them.
-func BulkRefusals(b *dlq.Bulk) (map[store.RefusedBecause]int, []Refusal) {
-	_, first := Refusals(b.Refusals)
-	counts := map[store.RefusedBecause]int{}
-	for because, n := range b.RefusedBy {
-		counts[because] = int(n)
-	}
-	return counts, first
 }

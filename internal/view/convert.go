@@ -34,3 +34,12 @@ func orNullSeconds(d *time.Duration) *float64 {
 	seconds := d.Seconds()
 	return &seconds
 }
+
+// List converts each element of a list. The result is never nil, so it is never encoded as null.
+func List[In, Out any](list []In, convert func(In) Out) []Out {
+	out := make([]Out, len(list))
+	for i, v := range list {
+		out[i] = convert(v)
+	}
+	return out
+}

@@ -1,20 +1,18 @@
 package view
 
 import (
-	"fmt"
-
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Retry is the result of "dlq retry", or its plan in a dry run.
+// Retry is the result of retrying dead letters, or its plan in a dry run.
 type Retry struct {
 	DryRun  bool   `json:"dry_run"`
-	Matched *int64 `json:"matched,omitempty"` // by the filter
-	More    bool   `json:"more"`              // of a dry run: it looked at the oldest 10,000 alone
+	Matched *int64 `json:"matched,omitempty"` // by the filter; nil: selected by ID
+	More    bool   `json:"more"`              // the plan covers only the oldest dlq.PlanEntries matches
 
-	Entries  int `json:"entries"` // whose own retry restored a tree
+	Entries  int `json:"entries"` // dead letters whose own retry restored a tree
 	Trees    int `json:"trees"`
 	Jobs     int `json:"jobs"`
 	Waiting  int `json:"waiting"`
@@ -23,61 +21,132 @@ type Retry struct {
 	Reopened int `json:"reopened"`
 	Detached int `json:"detached"`
 	Keys     int `json:"keys"`
-	Left     int `json:"left"` // zero of a bulk operation, which does not count them
+	Left     int `json:"left"` // zero for a bulk operation, which does not count them
 
-	KeysHeld   int             `json:"keys_held"`   // dropped keys that newer jobs hold
-	HeldKeys   []store.HeldKey `json:"held_keys"`   // the first of them
-	KeysShared int             `json:"keys_shared"` // that come back with a key that others of them had too
-	Sample     []tree.ID       `json:"sample"`      // of what comes back
+	KeysHeld   int             `json:"keys_held"`   // dropped dedup keys that newer jobs hold
+	HeldKeys   []store.HeldKey `json:"held_keys"`   // the first few
+	KeysShared int             `json:"keys_shared"` // restored jobs that had the same dedup key as another
+	Sample     []tree.ID       `json:"sample"`      // some of the restored jobs
 
-	Groups int `json:"groups"` // whose live jobs wait for what is put off
+	Groups int `json:"groups"` // groups whose live jobs wait for the delayed ones
 
-	InFlight int              `json:"in_flight"` // that died in the middle of a step that must not be repeated, and now is
-	HalfDone []store.HalfDone `json:"half_done"` // the first of them
+	InFlight int              `json:"in_flight"` // jobs that repeat an interrupted once-only step
+	HalfDone []store.HalfDone `json:"half_done"` // the first few
 
-	Refused  map[store.RefusedBecause]int `json:"refused"`  // how many, by why
-	Refusals []Refusal                    `json:"refusals"` // the first of them
+	RefusalSummary
 
-	Bulk *Bulk `json:"bulk,omitempty"` // how the bulk operation ended that did it
+	Bulk *Bulk `json:"bulk,omitempty"` // the bulk operation, if one was started
 }
 
-// Fill copies the counts and refusals of a retry, or of its plan, into r.
-func (r *Retry) Fill(p *dlq.Retried) {
-	r.Entries, r.Trees, r.Jobs, r.Waiting, r.Again, r.Stopped = p.Entries, p.Trees, p.Jobs, p.Waiting, p.Again, p.Stopped
-	r.Reopened, r.Detached, r.Keys, r.Left = p.Reopened, p.Detached, p.Keys, p.Left
-	r.Refused, r.Refusals = Refusals(p.Refused)
+// NewRetry returns the plan of a retry. matched is the number of dead letters that match its filter, or nil if they
+// were selected by ID. SetResult or SetBulk adds the result.
+func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
+	r := Retry{
+		DryRun: dryRun, Matched: matched, More: matched != nil && *matched > dlq.PlanEntries,
+		KeysHeld: plan.KeysHeld, HeldKeys: orEmpty(plan.HeldKeys), KeysShared: plan.KeysShared, Sample: orEmpty(plan.Sample),
+		Groups: plan.Groups, InFlight: plan.InFlight, HalfDone: orEmpty(plan.HalfDone),
+	}
+	r.SetResult(&plan.Restored)
+	return r
 }
 
-// Delete is the result of "dlq delete", or its plan in a dry run.
+// SetResult replaces the planned counts and refusals with the actual ones.
+func (r *Retry) SetResult(got *dlq.Retried) {
+	r.Entries, r.Trees, r.Jobs, r.Waiting, r.Again, r.Stopped = got.Entries, got.Trees, got.Jobs, got.Waiting, got.Again, got.Stopped
+	r.Reopened, r.Detached, r.Keys, r.Left = got.Reopened, got.Detached, got.Keys, got.Left
+	r.RefusalSummary = summarizeRefusals(got.Refused)
+}
+
+// SetBulk replaces the planned counts and refusals with those of the bulk operation.
+func (r *Retry) SetBulk(b dlq.Bulk) {
+	r.Entries, r.Trees, r.Jobs = int(b.Entries), int(b.Trees), int(b.Jobs)
+	r.Waiting, r.Again, r.Stopped = int(b.Sums.Waiting), int(b.Sums.Again), int(b.Sums.Stopped)
+	r.Reopened, r.Detached, r.Keys, r.Left = int(b.Sums.Reopened), int(b.Sums.Detached), int(b.Sums.Keys), 0
+	r.Matched, r.More = &b.Matched, false
+	r.RefusalSummary, r.Bulk = summarizeBulkRefusals(b), new(NewBulk(b))
+}
+
+// Delete is the result of deleting dead letters, or its plan in a dry run.
 type Delete struct {
-	DryRun   bool                         `json:"dry_run"`
-	Matched  int64                        `json:"matched"`       // before
-	Children int64                        `json:"live_children"` // of these, that have some, and are refused
-	Stalled  int64                        `json:"stalled"`       // finalizers that wait for them
-	Kept     int64                        `json:"kept"`          // of those that would go, that are held against retention
-	Orphans  int64                        `json:"orphans"`       // dead letters below them that would stay, without a parent
-	AtLeast  bool                         `json:"at_least"`      // of so many only some were looked at: there may be more of these four
-	Deleted  int                          `json:"deleted"`
-	Resumed  int                          `json:"resumed"`  // finalizers that go on
-	Refused  map[store.RefusedBecause]int `json:"refused"`  // how many, by why
-	Refusals []Refusal                    `json:"refusals"` // the first of them
+	DryRun   bool  `json:"dry_run"`
+	Matched  int64 `json:"matched"`       // before the delete
+	Children int64 `json:"live_children"` // matches that are refused because they have live children
+	Stalled  int64 `json:"stalled"`       // finalizers that wait for the matches
+	Kept     int64 `json:"kept"`          // matches that are held against retention, and deleted anyway
+	Orphans  int64 `json:"orphans"`       // dead letters below the matches that lose their parent
+	AtLeast  bool  `json:"at_least"`      // not all matches were examined, so the last four counts are lower bounds
+	Deleted  int   `json:"deleted"`
+	Resumed  int   `json:"resumed"` // finalizers that became ready
 
-	Bulk *Bulk `json:"bulk,omitempty"` // the bulk operation that deletes, if they were not named
+	RefusalSummary
+
+	Bulk *Bulk `json:"bulk,omitempty"` // the bulk operation, if one was started
 }
 
-// Keep is the result of "dlq keep" and "dlq unkeep".
+// NewDelete returns the plan of a delete, given the refusals that are known in advance. SetResult or SetBulk adds the
+// result.
+func NewDelete(plan store.DeletePlan, refused []store.Refusal, dryRun bool) Delete {
+	return Delete{
+		DryRun: dryRun, Matched: plan.Matched, Children: plan.LiveChildren, Stalled: plan.Finalizers, Kept: plan.Kept,
+		Orphans: plan.Orphans, AtLeast: plan.AtLeast, RefusalSummary: summarizeRefusals(refused),
+	}
+}
+
+// SetResult records the result of a delete by ID.
+func (d *Delete) SetResult(got *dlq.Deleted) {
+	d.Deleted, d.Resumed, d.RefusalSummary = got.Entries, got.Resumed, summarizeRefusals(got.Refused)
+}
+
+// SetBulk records the result of a bulk delete.
+func (d *Delete) SetBulk(b dlq.Bulk) {
+	d.Deleted, d.Resumed = int(b.Entries), int(b.Resumed)
+	d.RefusalSummary, d.Bulk = summarizeBulkRefusals(b), new(NewBulk(b))
+}
+
+// Keep is the result of holding dead letters against retention, or of releasing them.
 type Keep struct {
-	Changed  int                          `json:"changed"`
-	Refused  map[store.RefusedBecause]int `json:"refused"`  // how many of those that were named, by why
-	Refusals []Refusal                    `json:"refusals"` // the first of them
+	Changed int `json:"changed"`
+	RefusalSummary
 }
 
-// Edit is the result of "dlq edit".
+// NewKeep returns the result of a keep or unkeep.
+func NewKeep(changed int, refused []store.Refusal) Keep {
+	return Keep{changed, summarizeRefusals(refused)}
+}
+
+// Edit is the result of editing a dead letter.
 type Edit struct {
 	ID       tree.ID   `json:"id"`
 	Edited   bool      `json:"edited"`
-	Retried  int       `json:"retried"` // jobs that came back with it
+	Retried  int       `json:"retried"` // jobs restored
 	Refusals []Refusal `json:"refusals"`
+}
+
+// NewEdit returns the result of an edit that did not fail. retried is the result of its retry, or nil if it had none.
+func NewEdit(id tree.ID, retried *dlq.Retried) Edit {
+	out := Edit{ID: id, Edited: true, Refusals: []Refusal{}}
+	switch {
+	case retried == nil:
+	case len(retried.Refused) > 0:
+		out.Edited, out.Refusals = false, summarizeRefusals(retried.Refused).Refusals
+	default:
+		out.Retried = retried.Jobs
+	}
+	return out
+}
+
+// RefusalSummary describes the dead letters that an action was not applied to.
+type RefusalSummary struct {
+	Refused  map[store.RefusedBecause]int `json:"refused"`  // counts by reason
+	Refusals []Refusal                    `json:"refusals"` // the first few
+}
+
+// Total returns the number of refused dead letters.
+func (s RefusalSummary) Total() (total int) {
+	for _, n := range s.Refused {
+		total += n
+	}
+	return total
 }
 
 // Refusal says why an action was not applied to a dead letter.
@@ -86,23 +155,29 @@ type Refusal struct {
 	Because  store.RefusedBecause `json:"because"`
 	Ancestor tree.ID              `json:"ancestor,omitempty"`
 	Sentence string               `json:"sentence"`
+	State    tree.State           `json:"-"` // set if the job exists but is not a dead letter, for front ends that link to it
 }
 
-// shownRefusals is the maximum number of refusals that a result lists.
-const shownRefusals = 20
+// maxRefusals is the maximum number of refusals that a result lists.
+const maxRefusals = 20
 
-// Refusals counts refusals by cause and returns the first of them.
-func Refusals(all []store.Refusal) (map[store.RefusedBecause]int, []Refusal) {
-	counts, first := map[store.RefusedBecause]int{}, []Refusal{}
+func summarizeRefusals(all []store.Refusal) RefusalSummary {
+	out := RefusalSummary{Refused: map[store.RefusedBecause]int{}, Refusals: []Refusal{}}
 	for _, r := range all {
-		counts[r.Because]++
-		if len(first) < shownRefusals {
-			sentence := r.String()
-			if r.State != "" {
-				sentence += fmt.Sprintf(" (see coppice job show %d)", r.ID)
-			}
-			first = append(first, Refusal{r.ID, r.Because, r.Ancestor, sentence})
+		out.Refused[r.Because]++
+		if len(out.Refusals) < maxRefusals {
+			out.Refusals = append(out.Refusals, Refusal{r.ID, r.Because, r.Ancestor, r.String(), r.State})
 		}
 	}
-	return counts, first
+	return out
+}
+
+// summarizeBulkRefusals takes the counts from the operation, which stores only its first refusals.
+func summarizeBulkRefusals(b dlq.Bulk) RefusalSummary {
+	out := summarizeRefusals(b.Refusals)
+	clear(out.Refused)
+	for because, n := range b.RefusedBy {
+		out.Refused[because] = int(n)
+	}
+	return out
 }

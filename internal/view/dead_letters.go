@@ -7,10 +7,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// DeadLetters is a page of dead letters, as "dlq list" prints it.
+// DeadLetters is a page of dead letters.
 type DeadLetters struct {
 	Letters []DeadLetter `json:"letters"`
-	Next    string       `json:"next"` // for --cursor; "": this was the last page
+	Next    string       `json:"next"` // cursor of the next page; "" on the last page
 }
 
 // DeadLetter is one entry of [DeadLetters].
@@ -35,10 +35,10 @@ type DeadLetter struct {
 	Kept        bool          `json:"kept"`
 }
 
-// DeadGroups lists the largest groups of dead letters, as "dlq groups" prints them.
+// DeadGroups lists the largest groups of dead letters.
 type DeadGroups struct {
 	Groups []DeadGroup `json:"groups"`
-	More   bool        `json:"more"` // there are smaller ones
+	More   bool        `json:"more"` // smaller groups were omitted
 }
 
 // DeadGroup summarizes dead letters that failed in the same way.
@@ -62,7 +62,8 @@ func NewDeadLetters(entries []dlq.Entry, next string) DeadLetters {
 		out.Letters = append(out.Letters, DeadLetter{
 			ID: e.ID, Tree: e.RootID, Parent: e.ParentID, Kind: e.Kind, Queue: e.Queue, Reason: e.Reason, Fingerprint: e.Fingerprint,
 			Error: e.Error, FailedAt: e.FailedAt, CreatedAt: e.CreatedAt, Attempt: e.Attempt, MaxAttempts: e.MaxAttempts, Lost: e.Lost,
-			Worker: e.WorkerID, DroppedKey: e.DroppedKey, Children: NewCounters(e.Counters), Tags: append([]string{}, e.Tags...), Kept: e.Kept,
+			Worker: e.WorkerID, DroppedKey: e.DroppedKey, Children: NewCounters(e.Counters),
+			Tags: append([]string{}, e.Tags...), Kept: e.Kept,
 		})
 	}
 	return out

@@ -1,9 +1,9 @@
-// Package view defines the JSON shapes that "coppice --json" prints, and builds them from library values, so that
-// every front end can answer with the same shapes.
+// Package view defines the JSON shapes of Coppice's front ends, and builds them from library values. "coppice --json"
+// prints them, and any other front end should return the same ones.
 //
 // Field names and types are released behavior, which internal/compat checks: add fields, but do not rename or remove
-// them. Durations are in seconds.
+// them. Durations are in seconds, and an empty list is [] unless it is omitted.
 //
-// The package does no I/O and knows nothing of flags or terminals. Shapes that contain text written for the terminal,
-// such as [Explanation] and [Diagnosis], are filled in by the caller.
+// The package knows nothing of flags or terminals, and its sentences suggest no commands: a front end appends its own
+// hints. Only [ReadTree] queries the database. Package local has the shapes that describe the user's own machine.
 package view

@@ -8,7 +8,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Job is a job in full, as "job show" and "dlq show" print it.
+// Job is a job in full.
 type Job struct {
 	ID             tree.ID         `json:"id"`
 	Place          store.Place     `json:"place"`
@@ -23,14 +23,14 @@ type Job struct {
 	RunAt          time.Time       `json:"run_at"`
 	StartedAt      *time.Time      `json:"started_at"`
 	StalledAt      *time.Time      `json:"stalled_at"`
-	StalledBy      tree.ID         `json:"stalled_by,omitempty"` // a dead letter that holds it up, at any depth
+	StalledBy      tree.ID         `json:"stalled_by,omitempty"` // a dead letter that blocks it, at any depth
 	FailedAt       *time.Time      `json:"failed_at"`
 	FinishedAt     *time.Time      `json:"finished_at"`
 	Attempt        int             `json:"attempt"`
 	MaxAttempts    int             `json:"max_attempts"`
 	Lost           int             `json:"lost"`
 	Snoozes        int             `json:"snoozes"`
-	Restores       int             `json:"restores"` // times it died itself and came back from the dead-letter queue, since it was edited, or ran well
+	Restores       int             `json:"restores"` // restores after its own failure, since the last edit or success
 	Worker         tree.WorkerID   `json:"worker,omitempty"`
 	TimeoutSeconds float64         `json:"timeout_seconds"` // 0: the worker's default; -1: none
 	Round          int             `json:"round"`
@@ -42,9 +42,9 @@ type Job struct {
 	DeadlineAt     *time.Time      `json:"deadline_at,omitempty"`
 	Progress       *float32        `json:"progress,omitempty"`
 	Checkpoint     json.RawMessage `json:"checkpoint,omitempty"`
-	StepInFlight   string          `json:"step_in_flight,omitempty"` // that must not be repeated
-	Steps          json.RawMessage `json:"steps,omitempty"`          // that were done, with their results
-	Circuit        string          `json:"circuit,omitempty"`        // that put it off
+	StepInFlight   string          `json:"step_in_flight,omitempty"` // a started step that must not run twice
+	Steps          json.RawMessage `json:"steps,omitempty"`          // completed steps, with their results
+	Circuit        string          `json:"circuit,omitempty"`        // the circuit that deferred it
 	Skipped        bool            `json:"skipped,omitempty"`
 	Actor          string          `json:"actor,omitempty"`
 	Group          string          `json:"group,omitempty"`
@@ -62,7 +62,7 @@ type Job struct {
 	Error          string          `json:"error,omitempty"`
 	Fingerprint    string          `json:"fingerprint,omitempty"` // of a dead letter
 	Kept           bool            `json:"kept,omitempty"`        // a dead letter that is held against retention
-	Failures       []Failure       `json:"failures"`              // the newest first
+	Failures       []Failure       `json:"failures"`              // newest first
 }
 
 // Failure is one failed attempt of a job.
@@ -86,10 +86,10 @@ type Counters struct {
 	Removed   int `json:"removed"`
 }
 
-// Jobs is a page of live jobs, as "job list" prints it.
+// Jobs is a page of live jobs.
 type Jobs struct {
 	Jobs []LiveJob `json:"jobs"`
-	Next tree.ID   `json:"next"` // for --after; 0: this was the last page
+	Next tree.ID   `json:"next"` // cursor of the next page; 0 on the last page
 }
 
 // LiveJob is one job of [Jobs].
@@ -101,15 +101,17 @@ type LiveJob struct {
 	RunningSeconds float64       `json:"running_seconds"`
 }
 
-// NewJob returns the view of a job and its failed attempts.
-func NewJob(j *store.JobRow, failed []store.AttemptError) Job {
+// NewJob returns the view of a job and its failed attempts. stalledBy is its entry in store.StalledJobs, or 0.
+func NewJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError) Job {
 	out := Job{
 		ID: j.ID, Place: j.Place, Tree: j.RootID, Parent: j.ParentID, Kind: j.Kind, Queue: j.Queue, State: j.State,
 		Held: j.Held, Priority: j.Priority, CreatedAt: j.CreatedAt, RunAt: *encodable(&j.RunAt), StartedAt: j.StartedAt,
-		StalledAt: j.StalledAt, FailedAt: j.FailedAt, FinishedAt: j.FinishedAt, Attempt: j.Attempt,
+		StalledAt: j.StalledAt, StalledBy: stalledBy, FailedAt: j.FailedAt, FinishedAt: j.FinishedAt, Attempt: j.Attempt,
 		MaxAttempts: j.MaxAttempts, Lost: j.Lost, Snoozes: j.Snoozes, Restores: j.Restores, Worker: j.WorkerID,
-		TimeoutSeconds: j.Timeout.Seconds(), Round: j.Round, Sealed: j.Sealed, Closing: j.Closing, ClosingBy: j.ClosingBy, ClosingWhy: j.ClosingWhy,
-		SealBy: encodable(j.SealBy), DeadlineAt: encodable(j.DeadlineAt), Progress: j.Progress, Checkpoint: j.Checkpoint, StepInFlight: j.Effect, Steps: j.Steps, Circuit: j.Circuit, Skipped: j.Skipped,
+		TimeoutSeconds: j.Timeout.Seconds(), Round: j.Round, Sealed: j.Sealed,
+		Closing: j.Closing, ClosingBy: j.ClosingBy, ClosingWhy: j.ClosingWhy,
+		SealBy: encodable(j.SealBy), DeadlineAt: encodable(j.DeadlineAt), Progress: j.Progress, Checkpoint: j.Checkpoint,
+		StepInFlight: j.Effect, Steps: j.Steps, Circuit: j.Circuit, Skipped: j.Skipped,
 		Actor: j.Actor, Group: j.GroupKey, Limit: j.LimitKey, OnDead: j.OnDead,
 		Children: NewCounters(j.Counters), Key: j.ChildKey, DedupKey: j.DedupKey, DroppedKey: j.DroppedKey,
 		Tags: append([]string{}, j.Tags...), Args: j.Args, Meta: j.Meta, Result: j.Result, Reason: j.Reason,

@@ -7,7 +7,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Queue is the job counts and settings of a queue, as "queue list" prints them.
+// Queue is the job counts and settings of a queue.
 type Queue struct {
 	Name               string     `json:"name"`
 	Ready              int64      `json:"ready"`
@@ -22,44 +22,44 @@ type Queue struct {
 	PausedBy           string     `json:"paused_by,omitempty"`
 	MaxRunning         int        `json:"max_running"`               // 0: no limit
 	HistorySeconds     float64    `json:"history_retention_seconds"` // 0: nothing is kept
-	DeadSeconds        *float64   `json:"dead_retention_seconds"`    // null: for ever
+	DeadSeconds        *float64   `json:"dead_retention_seconds"`    // null: forever
 	Hidden             bool       `json:"hidden"`                    // args, results and errors are not shown
 
-	Circuits []Circuit `json:"circuits"` // that are not closed
+	Circuits []Circuit `json:"circuits"` // open and half-open circuits
 }
 
 // Circuit is a circuit breaker that is not closed.
 type Circuit struct {
 	Name      string             `json:"name"`
 	State     store.CircuitState `json:"state"`
-	InSeconds float64            `json:"in_seconds"` // until jobs may try
-	Workers   int                `json:"workers"`    // where it is not closed
+	InSeconds float64            `json:"in_seconds"` // until trial jobs are allowed
+	Workers   int                `json:"workers"`    // workers on which it is not closed
 	Error     string             `json:"error"`
 }
 
-// QueuePause is the result of "queue pause" and "queue resume".
+// QueuePause is the result of pausing or resuming a queue.
 type QueuePause struct {
 	Queue   string `json:"queue"`
 	Paused  bool   `json:"paused"`
-	Changed bool   `json:"changed"` // false: it was so already
-	Ready   int64  `json:"ready"`   // when it was asked
+	Changed bool   `json:"changed"` // false: it already had this setting
+	Ready   int64  `json:"ready"`   // before the change
 	Running int64  `json:"running"`
 }
 
-// QueueHide is the result of "queue hide" and "queue unhide".
+// QueueHide is the result of turning the redaction of a queue on or off.
 type QueueHide struct {
 	Queue   string `json:"queue"`
 	Hidden  bool   `json:"hidden"`
-	Changed bool   `json:"changed"` // false: it was so already
+	Changed bool   `json:"changed"` // false: it already had this setting
 }
 
-// Retention is the retention settings of a queue, as "queue retention" prints them.
+// Retention is the retention settings of a queue.
 type Retention struct {
 	Queue          string   `json:"queue"`
-	DeadSeconds    *float64 `json:"dead_retention_seconds"`    // null: for ever
+	DeadSeconds    *float64 `json:"dead_retention_seconds"`    // null: forever
 	FloorSeconds   *float64 `json:"dead_floor_seconds"`        // null: none
 	HistorySeconds float64  `json:"history_retention_seconds"` // 0: nothing is kept
-	HistoryDefault bool     `json:"history_default"`           // nobody has set it
+	HistoryDefault bool     `json:"history_default"`           // the queue has no setting of its own
 	Changed        bool     `json:"changed"`
 }
 
@@ -69,14 +69,11 @@ func NewQueue(q store.QueueRow) Queue {
 		Name: q.Name, Ready: q.Ready, Due: q.Due, Scheduled: q.Scheduled, Running: q.Running, Waiting: q.Waiting,
 		Held: q.Held, Dead: q.Dead, OldestReadySeconds: q.OldestReady.Seconds(), PausedAt: q.PausedAt,
 		PausedBy: q.PausedBy, MaxRunning: q.MaxRunning, HistorySeconds: HistoryRetention(q.HistoryRetention).Seconds(), Hidden: q.Hidden,
+		DeadSeconds: orNullSeconds(q.DeadRetention),
 	}
 	out.Circuits = make([]Circuit, len(q.Circuits))
 	for i, c := range q.Circuits {
 		out.Circuits[i] = Circuit{c.Name, c.State, c.In.Seconds(), c.Workers, c.Error}
-	}
-	if q.DeadRetention != nil {
-		seconds := q.DeadRetention.Seconds()
-		out.DeadSeconds = &seconds
 	}
 	return out
 }

@@ -6,11 +6,11 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// Pass is one run of a maintenance pass, as "reaper" prints it.
+// Pass is one run of a maintenance pass.
 type Pass struct {
 	Pass      string    `json:"pass"`
 	StartedAt time.Time `json:"started_at"`
-	Seconds   *float64  `json:"seconds"` // null: it runs, or its process died
+	Seconds   *float64  `json:"seconds"` // null: still running, or its process died
 	Rows      int64     `json:"rows"`
 	Queues    []string  `json:"queues"`
 	Host      string    `json:"host"`

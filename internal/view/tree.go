@@ -7,10 +7,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Trees is a page of trees, as "tree list" prints it.
+// Trees is a page of trees.
 type Trees struct {
 	Trees []Tree  `json:"trees"`
-	Next  tree.ID `json:"next"` // for --after; 0: this was the last page
+	Next  tree.ID `json:"next"` // cursor of the next page; 0 on the last page
 }
 
 // Tree summarizes a tree: the state of its root and the number of its jobs.
@@ -27,7 +27,7 @@ type Tree struct {
 	CreatedAt time.Time   `json:"created_at"`
 	EndedAt   *time.Time  `json:"ended_at"`
 	StalledAt *time.Time  `json:"stalled_at"`
-	StalledBy tree.ID     `json:"stalled_by,omitempty"` // the oldest dead child that holds it up
+	StalledBy tree.ID     `json:"stalled_by,omitempty"` // the oldest dead child that blocks it
 	// StalledReason is why that child is dead.
 	StalledReason tree.Reason `json:"stalled_reason,omitempty"`
 	Reason        tree.Reason `json:"reason,omitempty"`
@@ -44,24 +44,6 @@ type Totals struct {
 	More      bool  `json:"at_least"` // the counts are lower bounds
 }
 
-// TreeDetail is a job with its descendants, as "tree show" and "tree watch" print it.
-type TreeDetail struct {
-	Tree    tree.ID              `json:"tree"`
-	States  map[tree.State]int64 `json:"states"`          // jobs of the whole tree
-	AtLeast bool                 `json:"states_at_least"` // there are more than States counts
-	Job     Branch               `json:"job"`
-	Orphans []store.Orphans      `json:"orphans,omitempty"` // dead letters below jobs that are gone
-}
-
-// Branch is one job of a [TreeDetail], with the children that are listed below it.
-type Branch struct {
-	Child
-	Children []Branch             `json:"children"`
-	Hidden   map[tree.State]int64 `json:"hidden,omitempty"` // children that are not listed
-	Gone     int64                `json:"gone,omitempty"`   // ended children of which nothing is kept
-	Closed   bool                 `json:"closed,omitempty"` // children were not looked for: see --depth
-}
-
 // Child is the short form of a job, used in trees and lists.
 type Child struct {
 	ID          tree.ID     `json:"id"`
@@ -70,9 +52,9 @@ type Child struct {
 	Key         string      `json:"key,omitempty"`
 	State       tree.State  `json:"state"`
 	Stalled     bool        `json:"stalled,omitempty"`    // by a dead child of its own
-	StalledBy   tree.ID     `json:"stalled_by,omitempty"` // a dead letter that holds it up, at any depth
+	StalledBy   tree.ID     `json:"stalled_by,omitempty"` // a dead letter that blocks it, at any depth
 	Held        bool        `json:"held,omitempty"`
-	Closing     string      `json:"closing,omitempty"` // what becomes of a live job that is being closed
+	Closing     string      `json:"closing,omitempty"` // how a terminating job will end
 	Queue       string      `json:"queue"`
 	Round       int         `json:"round"`
 	Attempt     int         `json:"attempt"`
@@ -96,7 +78,7 @@ func NewTrees(trees []store.TreeRow, next tree.ID) Trees {
 	return out
 }
 
-// NewChild returns the short form of a job. The caller sets Stalled and StalledBy.
+// NewChild returns the short form of a job. Only [ReadTree] sets Stalled and StalledBy.
 func NewChild(c store.ChildRow) Child {
 	out := Child{
 		ID: c.ID, Place: c.Place, Kind: c.Kind, Key: c.ChildKey, State: c.State, Held: c.Held, Queue: c.Queue,

@@ -7,7 +7,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Worker is a registered worker, as "worker list" prints it.
+// Worker is a registered worker.
 type Worker struct {
 	ID            tree.WorkerID `json:"id"`
 	Name          string        `json:"name"`
@@ -18,8 +18,8 @@ type Worker struct {
 	StartedAt     time.Time     `json:"started_at"`
 	SilentSeconds float64       `json:"silent_seconds"` // since its last heartbeat
 	Queues        []string      `json:"queues"`
-	Kinds         []string      `json:"kinds"`     // whose Work handler it has
-	Finalizes     []string      `json:"finalizes"` // whose Finalize handler it has
+	Kinds         []string      `json:"kinds"`     // kinds with a Work handler
+	Finalizes     []string      `json:"finalizes"` // kinds with a Finalize handler
 }
 
 // NewWorker returns the view of a worker.

@@ -1,0 +1,87 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+func (a *App) dlqKeep(keep bool) *cobra.Command {
+	name, alias, short, done, prompts := "keep", "hold", "Hold dead letters against retention", "held against retention", ""
+	if !keep {
+		name, alias, short, done = "unkeep", "release", "Release dead letters held against retention", "released"
+		prompts = "\n\nThe command asks for confirmation if the next reaper pass would delete any of them."
+	}
+	cmd := &cobra.Command{
+		Use:     name + " [ID ...]",
+		Aliases: []string{alias},
+		Short:   short,
+		Long: short + `, selected by ID or by filter.
+
+A held dead letter is never purged, but can still be retried or deleted. The hold does not cover
+dead letters below it; use --tree to select a whole tree.` + prompts,
+		Example: fmt.Sprintf("  coppice dlq %s 4711 --why \"evidence\"\n  coppice dlq %s --tree 4700 --json", name, name),
+	}
+	selection := newTargetFlags(cmd)
+	if !keep {
+		a.addYesFlag(cmd)
+	}
+	a.addAuditFlags(cmd)
+	a.addJSONFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ctx := cmd.Context()
+		t, st, err := selection.open(a, cmd, args)
+		if err != nil {
+			return err
+		}
+		letters := dlq.New(st)
+		if !keep {
+			expired, err := letters.PlanUnkeep(ctx, t.asFilter())
+			if err != nil {
+				return err
+			}
+			if expired.Matched > 0 {
+				what := human.Inflect(expired.Matched, "dead letter is past its queue's retention",
+					"dead letters are past their queues' retention") +
+					", and would be permanently deleted, starting with the next reaper pass" +
+					describeUnblocked(expired.Finalizers, expired.AtLeast) + "."
+				if err := a.confirm(cmd, what); err != nil {
+					return err
+				}
+			}
+		}
+		refused, allRefused, err := refuseNotDead(ctx, letters, t.ids)
+		if err != nil {
+			return err
+		}
+		var changed int
+		switch {
+		case len(t.ids) == 0:
+			var n int64
+			if n, err = letters.Count(ctx, t.filter); err != nil {
+				return err
+			}
+			selection.filter.warnUnknown(cmd, st, n > 0)
+			err = a.withProgress(name, n, func(done func(int)) (err error) {
+				changed, err = letters.KeepMatching(ctx, a.flags.by, keep, t.filter, done)
+				return err
+			})
+			a.hintRerun(ctx, err)
+		case keep:
+			changed, err = letters.Keep(ctx, a.flags.by, t.ids...)
+		default:
+			changed, err = letters.Unkeep(ctx, a.flags.by, t.ids...)
+		}
+		if allRefused && err == nil {
+			err = errReported
+		}
+		result := view.NewKeep(changed, refused)
+		return errors.Join(a.writeWithRefusals(result, result.RefusalSummary, human.Plural(changed, "dead letter")+" "+done), err)
+	}
+	return cmd
+}

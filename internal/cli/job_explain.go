@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (a *App) jobExplain() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "explain ID",
+		Short: "Explain why a job is not running",
+		Long: `Explain why a job is not running, with the deciding reason first.
+
+Reasons include its scheduled time, a hold, an open circuit, a paused or full queue, a missing
+worker, an earlier job in its group, a limit, unfinished children, and a dead letter at any depth.
+For a running, finished or dead job, the command reports that state.`,
+		Example: `  coppice job explain 4711
+  coppice job explain 4711 --json | jq '.[0].reasons[0].because'`,
+		Args: operands("ID"),
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		st, id, err := a.openWithID(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		e, err := st.Explain(cmd.Context(), id)
+		if err != nil {
+			return notFound(err, "job", id)
+		}
+		explanation := view.NewExplanation(e)
+		addObstacleHints(explanation)
+		if a.flags.json {
+			return a.WriteJSON([]view.Explanation{explanation})
+		}
+		_, err = fmt.Fprint(a.Out, a.formatExplanation(explanation))
+		return err
+	}
+	a.addJSONFlag(cmd)
+	return cmd
+}
+
+// addObstacleHints appends the command that helps with a reason to its text, where there is one.
+func addObstacleHints(e view.Explanation) {
+	for i, o := range e.Reasons {
+		switch {
+		case o.Because == store.BecauseUnsealed:
+			e.Reasons[i].Text += `; see "coppice job seal"`
+		case o.Because == store.BecauseLocked && o.Key == "":
+			e.Reasons[i].Text += `; see "coppice doctor"`
+		case o.Because == store.BecauseDead:
+			e.Reasons[i].Text += `; restore it with "coppice dlq retry"`
+		}
+	}
+}
+
+// formatExplanation returns a line for the job, and one for each reason.
+func (a *App) formatExplanation(e view.Explanation) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "job %d, %s, %s\n", e.Job, human.OneLine(e.Kind, tree.MaxKindBytes), a.paintState(e.State))
+	for _, o := range e.Reasons {
+		fmt.Fprintf(&b, "  %s\n", a.invocation.rewrite(o.Text))
+	}
+	return b.String()
+}

@@ -1,0 +1,234 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// maxJSONBytes truncates args and results in text output. --json prints them in full.
+const maxJSONBytes = 4000
+
+// jobFields describes a job. Fields without a value are not printed.
+func (a *App) jobFields(j *store.JobRow, stalledBy tree.ID) []term.Field {
+	fields := []term.Field{
+		{"job", j.ID.String()},
+		{"kind", human.OneLine(j.Kind, tree.MaxKindBytes)},
+		{"state", a.jobState(j)},
+		{"stalled by", describeBlocker(stalledBy)},
+		{"reason", string(j.Reason)},
+		{"error", indent(j.Error)},
+		{"fingerprint", human.OneLine(j.Fingerprint, 40)},
+		{"held", describeKept(j)},
+		{"queue", human.OneLine(j.Queue, tree.MaxQueueBytes)},
+		{"tree", j.RootID.String()},
+		{"parent", optionalID(j.ParentID)},
+		{"key", human.OneLine(j.ChildKey, tree.MaxKeyBytes)},
+		{"attempts", describeAttempts(j)},
+		{"retried", describeRestores(j)},
+	}
+	if j.Round > 0 {
+		fields = append(fields,
+			term.Field{"children", describeChildren(view.NewCounters(j.Counters))},
+			term.Field{"round", fmt.Sprint(j.Round)},
+			term.Field{"on dead", string(j.OnDead)},
+		)
+		if !j.Sealed {
+			fields = append(fields, term.Field{"sealed", "no: children can be added until " + human.Time(j.SealBy)})
+		}
+	}
+	fields = append(fields,
+		term.Field{"closing", describeClosing(j)},
+		term.Field{"skipped", describeSkipped(j)},
+		term.Field{"progress", describeProgress(j)},
+		term.Field{"checkpoint", formatJSON(j.Checkpoint)},
+		term.Field{"steps done", formatJSON(j.Steps)},
+		term.Field{"current step", a.stepInFlight(j)},
+		term.Field{"deadline", human.Time(j.DeadlineAt)},
+		term.Field{"group", human.OneLine(j.GroupKey, tree.MaxKeyBytes)},
+		term.Field{"limit", human.OneLine(j.LimitKey, tree.MaxKeyBytes)},
+		term.Field{"priority", fmt.Sprint(j.Priority)},
+		term.Field{"created", human.Time(&j.CreatedAt)},
+		term.Field{"started", human.Time(j.StartedAt)},
+		term.Field{"died", human.Time(j.FailedAt)},
+		term.Field{"finished", human.Time(j.FinishedAt)},
+		term.Field{"actor", human.OneLine(j.Actor, 200)},
+		term.Field{"worker", optionalID(j.WorkerID)},
+		term.Field{"timeout", describeTimeout(j.Timeout)},
+		term.Field{"dedup key", human.OneLine(j.DedupKey, tree.MaxKeyBytes)},
+		term.Field{"dropped key", human.OneLine(j.DroppedKey, tree.MaxKeyBytes)},
+		term.Field{"tags", human.OneLine(strings.Join(j.Tags, ", "), 2000)},
+		term.Field{"meta", formatJSON(j.Meta)},
+		term.Field{"args", formatJSON(j.Args)},
+		term.Field{"result", formatJSON(j.Result)},
+	)
+	return fields
+}
+
+// jobState returns the state, with its duration or due time.
+func (a *App) jobState(j *store.JobRow) string {
+	text := a.paintState(j.State)
+	switch {
+	case j.Due:
+		text += ", due now"
+	case j.State == tree.Scheduled:
+		text += ", due in " + human.Duration(j.DueIn)
+	case j.State == tree.Running:
+		text += " for " + human.Duration(j.RunningFor)
+	case j.State == tree.Waiting && j.StalledAt != nil && j.Closing == "":
+		text += ", " + a.paintState(stalled) + " for " + human.Duration(j.StalledFor)
+	}
+	if j.Held && j.State.Live() {
+		text += ", held by an operator"
+	}
+	return text
+}
+
+// describeRestores says how often the job was restored from the dead-letter queue.
+func describeRestores(j *store.JobRow) string {
+	switch {
+	case j.Restores == 0:
+		return ""
+	case j.Place == store.PlaceDead:
+		return human.Plural(j.Restores, "time") + ", and failed again"
+	}
+	return human.Plural(j.Restores, "time") + " from the dead-letter queue"
+}
+
+// describeKept says whether a dead letter is exempt from retention.
+func describeKept(j *store.JobRow) string {
+	if !j.Kept {
+		return ""
+	}
+	return "against retention"
+}
+
+// describeClosing says how a terminating job will end, and who requested it.
+func describeClosing(j *store.JobRow) string {
+	if j.Closing == "" || !j.State.Live() {
+		return ""
+	}
+	text := "will end as " + j.Closing
+	if j.ClosingBy != "" {
+		text += ", by " + human.OneLine(j.ClosingBy, 200)
+	}
+	if j.ClosingWhy != "" {
+		text += ": " + human.OneLine(j.ClosingWhy, 2000)
+	}
+	return text
+}
+
+func describeSkipped(j *store.JobRow) string {
+	if !j.Skipped {
+		return ""
+	}
+	return "completed without running"
+}
+
+func describeProgress(j *store.JobRow) string {
+	if j.Progress == nil {
+		return ""
+	}
+	return fmt.Sprintf("%.0f%%", 100**j.Progress)
+}
+
+func describeAttempts(j *store.JobRow) string {
+	text := fmt.Sprintf("%d of %d", j.Attempt, j.MaxAttempts)
+	if j.Lost > 0 {
+		text += ", lost " + human.Plural(j.Lost, "time")
+	}
+	if j.Snoozes > 0 {
+		text += ", snoozed " + human.Plural(j.Snoozes, "time")
+	}
+	return text
+}
+
+// describeChildren summarizes the children of a finalizer.
+func describeChildren(c view.Counters) string {
+	settled := c.Completed + c.Cancelled + c.Dead + c.Removed
+	text := fmt.Sprintf("%s of %s settled", human.Count(settled), human.Count(settled+c.Pending))
+	for _, n := range []struct {
+		n    int
+		what string
+	}{{c.Dead, "dead"}, {c.Cancelled, "cancelled"}, {c.Removed, "removed"}} {
+		if n.n > 0 {
+			text += fmt.Sprintf(", %s %s", human.Count(n.n), n.what)
+		}
+	}
+	return text
+}
+
+// optionalID formats an ID, or returns "" for zero.
+func optionalID[ID tree.ID | tree.WorkerID](id ID) string {
+	if id == 0 {
+		return ""
+	}
+	return fmt.Sprint(id)
+}
+
+func describeBlocker(id tree.ID) string {
+	if id == 0 {
+		return ""
+	}
+	return "dead letter " + id.String()
+}
+
+func describeTimeout(d time.Duration) string {
+	switch d {
+	case 0:
+		return "" // the worker's default, which is not stored
+	case tree.NoTimeout:
+		return "none"
+	}
+	return human.Duration(d)
+}
+
+// formatJSON indents JSON that is longer than a line, and truncates it at maxJSONBytes.
+func formatJSON(raw json.RawMessage) string {
+	if len(raw) == 0 {
+		return ""
+	}
+	text := string(raw)
+	if len(raw) > 100 {
+		var b bytes.Buffer
+		if json.Indent(&b, raw, "", "  ") == nil {
+			text = b.String()
+		}
+	}
+	if len(text) > maxJSONBytes {
+		text = tree.Clip(text, maxJSONBytes) + fmt.Sprintf("\n... (%s in total; use --json to see it all)", human.Bytes(int64(len(raw))))
+	}
+	return strings.ReplaceAll(indent(text), "\n  ", "\n") // WriteFields indents
+}
+
+// stepInFlight names the once-only step that a job is in or was interrupted in. For a dead letter, it adds the commands
+// that mark the step as done.
+func (a *App) stepInFlight(j *store.JobRow) string {
+	if j.Effect == "" {
+		return ""
+	}
+	text := human.OneLine(j.Effect, tree.MaxKeyBytes)
+	if j.Place == store.PlaceDead {
+		text += "\nThis step may have completed. Check before retrying, because a retry repeats it. If it completed, run:"
+		for step := range strings.SplitSeq(j.Effect, ", ") {
+			if strings.Contains(step, "\n") { // indenting the lines would change the name
+				step = "NAME"
+			}
+			text += "\n" + a.stepDoneCommand(j.ID, step)
+		}
+	}
+	return text
+}
+
+// stepDoneCommand returns the command that marks a step of a dead letter as done.
+func (a *App) stepDoneCommand(id tree.ID, step string) string {
+	return a.invocation.command("dlq", "edit", id.String(), "--step-done", step)
+}

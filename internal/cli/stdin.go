@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// consumedStdin replaces standard input once an argument has read it.
+type consumedStdin struct{}
+
+func (consumedStdin) Read([]byte) (int, error) {
+	return 0, errors.New("only one argument can read standard input")
+}
+
+// readStdin passes standard input to read, and returns early if the command is interrupted.
+func readStdin[T any](cmd *cobra.Command, read func(io.Reader) (T, error)) (T, error) {
+	in := cmd.InOrStdin()
+	cmd.SetIn(consumedStdin{})
+	return term.Interruptible(cmd.Context(), func() (T, error) { return read(in) })
+}
+
+// parseIDs reads an argument that is a list of IDs, or "-" for those on standard input.
+func parseIDs(cmd *cobra.Command, text string) ([]int64, error) {
+	if text != "-" {
+		return input.IDs(text)
+	}
+	ids, err := readStdin(cmd, input.ReadIDs)
+	if err != nil {
+		return nil, fmt.Errorf("standard input: %w", err)
+	}
+	return ids, nil
+}
+
+// parseID reads an argument that is one ID.
+func parseID(cmd *cobra.Command, text string) (tree.ID, error) {
+	ids, err := parseIDs(cmd, text)
+	switch {
+	case err != nil:
+		return 0, usage(cmd, "%v", err)
+	case len(ids) > 1:
+		return 0, usage(cmd, "expected one ID, got %s", human.Count(len(ids)))
+	}
+	return tree.ID(ids[0]), nil
+}
+
+// warnIfGrouped warns about lists of IDs that could also be one number with thousands separators.
+func warnIfGrouped(cmd *cobra.Command, lists ...string) {
+	for _, list := range lists {
+		if input.LooksGrouped(list) {
+			warn(cmd, "%s is read as %d IDs; for one ID, write %s", list, strings.Count(list, ",")+1, strings.ReplaceAll(list, ",", ""))
+		}
+	}
+}
+
+// readJSONFlag reads the value of a flag: JSON, @FILE, or @- for standard input. limit is in bytes, and bounds how much of a file is read.
+func readJSONFlag(cmd *cobra.Command, flag, value string, limit int) (raw json.RawMessage, err error) {
+	read := func(r io.Reader) (json.RawMessage, error) { return input.ReadJSON(r, limit) }
+	switch name, isFile := strings.CutPrefix(value, "@"); {
+	case !isFile:
+		if raw, err = input.JSON(value); err != nil {
+			err = fmt.Errorf("%w; %s", err, jsonHint(flag, value))
+		}
+	case name == "-":
+		raw, err = readStdin(cmd, read)
+	default:
+		var file *os.File
+		if file, err = os.Open(name); err == nil { //nolint:gosec // the user names it
+			raw, err = read(file)
+			err = errors.Join(err, file.Close())
+		}
+	}
+	if err != nil {
+		return nil, usage(cmd, "--%s: %v", flag, err)
+	}
+	return raw, nil
+}
+
+// jsonHint says what was probably meant by a value that is not JSON.
+func jsonHint(flag, value string) string {
+	if _, err := os.Stat(value); err == nil || value == "-" || strings.HasSuffix(strings.ToLower(value), ".json") {
+		return fmt.Sprintf("to read a file, put @ before its name: --%s %s", flag, shell.Quote("@"+value))
+	}
+	return fmt.Sprintf(`quote it for the shell, as in --%s '{"user": 7}'`, flag)
+}

@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+)
+
+func (a *App) treeExplain() *cobra.Command {
+	var maxJobs int
+	cmd := &cobra.Command{
+		Use:   "explain ID",
+		Short: "Explain what a tree is waiting for",
+		Long: `Explain what a tree is waiting for, from its root down to the jobs that are running or blocked.
+
+ID can be any job in the tree. The first ten children of each parent are explained.
+
+A summary then groups the live jobs that are not running by reason. In a tree of more than 5,000
+live jobs, only the first and last 2,500 are examined, and counts are marked "at least".`,
+		Example: `  coppice tree explain 4711
+  coppice tree explain 4711 --jobs 100 --json
+  coppice tree explain 4711 --json | jq '.reasons[] | {because, count, jobs}'`,
+		Args: operands("ID"),
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		st, id, err := a.openWithID(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		e, err := st.ExplainTree(cmd.Context(), id, maxJobs)
+		if err != nil {
+			return notFound(err, "job", id)
+		}
+		return a.writeTreeExplanation(view.NewTreeExplanation(e))
+	}
+	boundedInt(cmd, &maxJobs, "jobs", 20, 1, store.MaxPage, "maximum number of jobs to explain")
+	a.addJSONFlag(cmd)
+	return cmd
+}
+
+func (a *App) writeTreeExplanation(e view.TreeExplanation) error {
+	for _, j := range e.Jobs {
+		addObstacleHints(j)
+	}
+	if a.flags.json {
+		return a.WriteJSON(e)
+	}
+	var b strings.Builder
+	for _, j := range e.Jobs {
+		b.WriteString(a.formatExplanation(j))
+	}
+	if len(e.Reasons) > 0 {
+		fmt.Fprintf(&b, "tree %d: %s\n", e.Tree, summaryHeading(e))
+		for _, group := range e.Reasons {
+			fmt.Fprintf(&b, "  %s\n", group.Text)
+		}
+	}
+	_, err := fmt.Fprint(a.Out, b.String())
+	return err
+}
+
+// summaryHeading says how many jobs the groups of reasons cover.
+func summaryHeading(e view.TreeExplanation) string {
+	examined := human.Plural(e.Examined, "live job")
+	if e.AtLeast {
+		examined += " examined (the first and the last)"
+	}
+	return fmt.Sprintf("%s; %s running; the rest by reason:", examined, human.Count(e.Running))
+}

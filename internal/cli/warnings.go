@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/store"
+)
+
+// warn writes a warning to stderr. It affects neither stdout nor the exit code.
+func warn(cmd *cobra.Command, format string, args ...any) {
+	fmt.Fprintln(cmd.ErrOrStderr(), "warning:", human.Sanitize(fmt.Sprintf(format, args...)))
+}
+
+// names holds the names on a command line, by type.
+type names map[store.NameType][]string
+
+// warnUnknown warns about names that do not exist, and suggests similar ones. If the command matched something, it
+// checks only lists of alternatives, where a typo would go unnoticed.
+func (n names) warnUnknown(cmd *cobra.Command, st *store.Store, matched bool) {
+	for _, nameType := range []store.NameType{store.QueueName, store.KindName, store.TagName, store.LimitName, store.ActorName} {
+		if matched && (len(n[nameType]) < 2 || nameType == store.TagName) {
+			continue
+		}
+		found, err := st.LookUpNames(cmd.Context(), nameType, n[nameType])
+		if err != nil { // a hint must not fail the command
+			continue
+		}
+		for _, name := range found.Unknown {
+			text := fmt.Sprintf("no %s named %q", nameType, name)
+			if found.Partial {
+				text = fmt.Sprintf("no %s named %q in a sample of the rows", nameType, name)
+			}
+			warn(cmd, "%s%s", text, nameHint(cmd, nameType, name, found.Known))
+		}
+	}
+}
+
+// nameHint suggests a correction for an unknown name. The result is empty or begins with a semicolon.
+func nameHint(cmd *cobra.Command, nameType store.NameType, name string, known []string) (hint string) {
+	parts := strings.Split(name, ",")
+	if flag := cmd.Flags().Lookup(string(nameType)); flag != nil && flag.Changed && len(parts) > 1 && !slices.Contains(parts, "") {
+		hint = "; a comma is part of a name, so repeat the flag for several:"
+		for _, part := range parts {
+			hint += " --" + flag.Name + " " + shell.Quote(strings.TrimSpace(part))
+		}
+		return hint
+	}
+	if strings.ContainsAny(name, "*?%") {
+		hint = "; patterns are not supported"
+	}
+	if similar := input.Nearest(name, known); similar != "" {
+		hint += fmt.Sprintf("; did you mean %q?", similar)
+	}
+	return hint
+}

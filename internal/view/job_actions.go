@@ -1,0 +1,57 @@
+package view
+
+import (
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// JobAction is the result of an action on live jobs, such as a cancellation or a hold, or its plan in a dry run.
+type JobAction struct {
+	Action   string      `json:"action"`
+	Job      tree.ID     `json:"job"`
+	Tree     tree.ID     `json:"tree"`
+	Scope    store.Scope `json:"scope"`
+	Reached  Reach       `json:"reached"` // before the action
+	DryRun   bool        `json:"dry_run"`
+	Changed  int         `json:"changed"`  // jobs that the action changed or ended
+	Stopping int         `json:"stopping"` // running jobs that were asked to stop
+	Already  bool        `json:"already"`  // the jobs were already terminating, and the earlier cause decides their outcome
+	GivesUp  bool        `json:"gives_up"` // the sealed job fails, because too many of its children are dead
+}
+
+// Reach counts the live jobs that an action selects, by state.
+type Reach struct {
+	Jobs      int `json:"jobs"`
+	Ready     int `json:"ready"`
+	Scheduled int `json:"scheduled"`
+	Running   int `json:"running"`
+	Waiting   int `json:"waiting"`
+	Held      int `json:"held"`
+}
+
+// NewJobAction returns the plan of an action. One of the Set methods adds its result.
+func NewJobAction(action string, id tree.ID, scope store.Scope, r store.Reach, dryRun bool) JobAction {
+	return JobAction{
+		Action: action, Job: id, Tree: r.RootID, Scope: scope, DryRun: dryRun,
+		Reached: Reach{r.Jobs, r.Ready, r.Scheduled, r.Running, r.Waiting, r.Held},
+	}
+}
+
+// SetUpdated records the result of a hold, release, run-now or priority change.
+func (a *JobAction) SetUpdated(r store.Steered) { a.Changed = r.Changed }
+
+// SetCancelled records the result of a cancellation, or of a move to the dead-letter queue.
+func (a *JobAction) SetCancelled(r store.Cancelled) {
+	a.Changed, a.Stopping, a.Already = r.Cancelled+r.DeadLettered, r.Stopping, r.Already
+}
+
+// SetRescued records the result of a rescue.
+func (a *JobAction) SetRescued(r store.Rescued) { a.Changed = r.Retried + r.DeadLettered + r.Stopped }
+
+// SetSealed records the result of a seal.
+func (a *JobAction) SetSealed(r store.Sealed) {
+	a.Stopping, a.GivesUp = r.Stopping, r.GivesUp
+	if r.Changed {
+		a.Changed = 1
+	}
+}

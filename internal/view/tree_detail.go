@@ -1,0 +1,142 @@
+package view
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TreeDetail is a job with its descendants.
+type TreeDetail struct {
+	Tree    tree.ID              `json:"tree"`
+	States  map[tree.State]int64 `json:"states"`          // jobs of the whole tree
+	AtLeast bool                 `json:"states_at_least"` // there are more than States counts
+	Job     Branch               `json:"job"`
+	Orphans []store.Orphans      `json:"orphans,omitempty"` // dead letters below jobs that are gone
+}
+
+// Branch is one job of a [TreeDetail], with the children that are listed below it.
+type Branch struct {
+	Child
+	Children []Branch             `json:"children"`
+	Hidden   map[tree.State]int64 `json:"hidden,omitempty"` // children that are not listed
+	Gone     int64                `json:"gone,omitempty"`   // finished children that are not in the history
+	Closed   bool                 `json:"closed,omitempty"` // its children were not read, because of the depth or size limit
+}
+
+// maxTreeJobs limits the jobs of a [TreeDetail], whatever its depth and width: each expanded parent costs two queries.
+const maxTreeJobs = 500
+
+// maxCounted limits how many live children of one parent are counted by state.
+const maxCounted = 50_000
+
+// Uncounted is the key in [Branch.Hidden] for the live children that were not counted by state.
+const Uncounted tree.State = "live"
+
+// ReadTree reads the tree below a job, to the given depth and with at most the given number of children per parent.
+// It reads breadth first, and the most notable jobs of a level first, so that the limit on its size cuts off what
+// matters least. The error matches store.ErrNotFound if the job does not exist.
+func ReadTree(ctx context.Context, st *store.Store, id tree.ID, depth, children int) (*TreeDetail, error) {
+	job, err := st.Job(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	counts, err := st.TreeCounts(ctx, job.RootID)
+	if err != nil {
+		return nil, err
+	}
+	t := &TreeDetail{Tree: job.RootID, States: counts.States, AtLeast: counts.More}
+	if job.ID == job.RootID && counts.States[tree.Dead] > 0 {
+		if t.Orphans, err = st.Orphans(ctx, job.RootID, children); err != nil {
+			return nil, err
+		}
+	}
+	stalledBy, err := st.StalledJobs(ctx, job.RootID)
+	if err != nil {
+		return nil, err
+	}
+	t.Job = newBranch(asChild(job), stalledBy)
+	capacity := maxTreeJobs
+	for level := []*Branch{&t.Job}; len(level) > 0; depth-- {
+		var next []*Branch
+		for _, b := range level {
+			if b.Counters == nil {
+				continue
+			}
+			if b.Closed = depth <= 0 || capacity <= 0; b.Closed {
+				continue
+			}
+			if err := b.expand(ctx, st, t.Tree, min(children, capacity), stalledBy); err != nil {
+				return nil, err
+			}
+			capacity -= len(b.Children)
+			for i := range b.Children {
+				next = append(next, &b.Children[i])
+			}
+		}
+		slices.SortStableFunc(next, func(a, b *Branch) int { return cmp.Compare(a.rank(), b.rank()) })
+		level = next
+	}
+	return t, nil
+}
+
+func asChild(j *store.JobRow) store.NotableChild {
+	return store.NotableChild{
+		ChildRow: store.ChildRow{
+			Place: j.Place, ID: j.ID, Kind: j.Kind, State: j.State, Queue: j.Queue, ChildKey: j.ChildKey, Held: j.Held, Closing: j.Closing,
+			Round: j.Round, Attempt: j.Attempt, MaxAttempts: j.MaxAttempts, Reason: j.Reason, Counters: j.Counters, LastError: j.Error,
+		},
+		Stalled: j.State == tree.Waiting && j.StalledAt != nil && j.Closing == "",
+	}
+}
+
+func newBranch(c store.NotableChild, stalledBy map[tree.ID]tree.ID) Branch {
+	b := Branch{Child: NewChild(c.ChildRow), Children: []Branch{}}
+	b.Stalled, b.StalledBy = c.Stalled, stalledBy[c.ID]
+	return b
+}
+
+// rank orders branches as store.NotableChildren does, most notable first.
+func (b *Branch) rank() int {
+	switch {
+	case b.State == tree.Dead:
+		return 0
+	case b.Stalled || b.StalledBy != 0:
+		return 1
+	case b.State.Live():
+		return 2
+	}
+	return 3
+}
+
+// expand reads the most notable children, and counts the others.
+func (b *Branch) expand(ctx context.Context, st *store.Store, root tree.ID, limit int, stalledBy map[tree.ID]tree.ID) error {
+	rows, err := st.NotableChildren(ctx, root, b.ID, limit)
+	if err != nil {
+		return err
+	}
+	if b.Hidden, err = st.LiveStates(ctx, root, b.ID, maxCounted); err != nil {
+		return err
+	}
+	if b.Counters.Pending > maxCounted {
+		b.Hidden[Uncounted] = int64(b.Counters.Pending) - maxCounted
+	}
+	b.Hidden[tree.Completed] = int64(b.Counters.Completed)
+	b.Hidden[tree.Cancelled] = int64(b.Counters.Cancelled)
+	b.Hidden[tree.Dead] = int64(b.Counters.Dead)
+	for _, r := range rows {
+		b.Children = append(b.Children, newBranch(r, stalledBy))
+		b.Hidden[r.State]--
+	}
+	// A count is negative if a child changed state between the queries.
+	maps.DeleteFunc(b.Hidden, func(_ tree.State, n int64) bool { return n <= 0 })
+	if len(rows) < limit { // all stored children were read, so the other finished ones have left the history
+		b.Gone = b.Hidden[tree.Completed] + b.Hidden[tree.Cancelled]
+		clear(b.Hidden)
+	}
+	return nil
+}
