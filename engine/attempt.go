@@ -40,11 +40,10 @@ func (a *attempt) finished() bool {
 	if a.panicked || walk(a.err, interrupted) {
 		return false
 	}
-	if c := findControl(a.err); c != nil {
+	if c := find[control](a.err); c != nil {
 		return c.action != actRetryAfter
 	}
-	var badResult *badResultError
-	return as(a.err, &badResult)
+	return find[badResultError](a.err) != nil
 }
 
 // outcome returns how an attempt failed: by a panic, a timeout or an error.

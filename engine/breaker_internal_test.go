@@ -51,7 +51,7 @@ func (b *circuitFixture) postponed() control {
 	b.t.Helper()
 	_, delayed := b.enter("", "default")
 	require.Error(b.t, delayed)
-	return *findControl(delayed)
+	return *find[control](delayed)
 }
 
 // trip opens the circuit.

@@ -77,10 +77,7 @@ func (s *circuitSet) open() []store.CircuitReport {
 // verdict returns what a finished attempt shows about the circuit's dependency: nil for a success, errNoVerdict if it
 // is inconclusive, and another error for a failure.
 func (a *attempt) verdict(counts func(error) bool) (failed error) {
-	var undecodable *undecodableError
-	var badResult *badResultError
-	var badFanOut *badFanOutError
-	c := findControl(a.err)
+	c := find[control](a.err)
 	switch {
 	case a.declined != claimIgnore, a.skipped != "":
 		return errNoVerdict
@@ -93,7 +90,7 @@ func (a *attempt) verdict(counts func(error) bool) (failed error) {
 		return errNoVerdict
 	case !Failed(a.err):
 		return nil // the handler got far enough to decide, and recurring jobs always end in a Snooze
-	case as(a.err, &undecodable), as(a.err, &badResult), as(a.err, &badFanOut):
+	case find[undecodableError](a.err) != nil, find[badResultError](a.err) != nil, find[badFanOutError](a.err) != nil:
 		return errNoVerdict
 	case counts == nil && c != nil && c.action == actFatal:
 		return errNoVerdict

@@ -25,11 +25,8 @@ func classify(a *attempt) store.Ending {
 	}
 	var c *control
 	if !a.panicked { // control errors in a panic value are ignored
-		c = findControl(a.err)
+		c = find[control](a.err)
 	}
-	var undecodable *undecodableError
-	var badResult *badResultError
-	var badFanOut *badFanOutError
 	switch {
 	case a.panicked:
 	case c != nil && c.action == actSnooze:
@@ -49,11 +46,11 @@ func classify(a *attempt) store.Ending {
 		return e
 	case c != nil && c.action == actFatal:
 		return deadLetter(e, tree.ReasonFatal, tree.OutcomeError)
-	case as(a.err, &undecodable):
+	case find[undecodableError](a.err) != nil:
 		return deadLetter(e, tree.ReasonUndecodable, tree.OutcomeUndecodable)
-	case as(a.err, &badResult):
+	case find[badResultError](a.err) != nil:
 		return deadLetter(e, tree.ReasonBadResult, tree.OutcomeBadResult)
-	case as(a.err, &badFanOut):
+	case find[badFanOutError](a.err) != nil:
 		return deadLetter(e, tree.ReasonBadFanOut, tree.OutcomeBadFanOut)
 	case errors.Is(a.cause, ErrShutdown):
 		e.End, e.Error = store.EndReleased, ""

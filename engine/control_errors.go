@@ -127,7 +127,7 @@ func Failed(err error) bool {
 	if err == nil {
 		return false
 	}
-	c := findControl(err)
+	c := find[control](err)
 	return c == nil || c.action == actFatal || c.action == actRetryAfter
 }
 
@@ -138,11 +138,3 @@ func Failed(err error) bool {
 //	ID     tree.ID // the dead letter that has the key
 //	Places []int   // the plan indexes of all such children, ascending
 type DeadChildError = store.DeadChildError
-
-// findControl returns the first control error in err's chain, depth first: outer errors before inner ones, and joined
-// errors from left to right.
-func findControl(err error) *control {
-	var found *control
-	as(err, &found)
-	return found
-}

@@ -72,8 +72,7 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 		return result, nil
 	}
 	result, err = f(ctx)
-	var notDone *notDoneError
-	if err != nil && !as(err, &notDone) {
+	if err != nil && find[notDoneError](err) == nil {
 		return result, err
 	}
 	var raw []byte
@@ -85,7 +84,7 @@ func Effect[R any](ctx context.Context, class EffectClass, name string, f func(c
 			return result, fmt.Errorf("coppice: the step %q was done, but its result cannot be kept: %w", name, err)
 		}
 	}
-	if endErr := job.endStep(name, notDone == nil, raw); endErr != nil {
+	if endErr := job.endStep(name, err == nil, raw); endErr != nil {
 		return result, errors.Join(err, endErr)
 	}
 	return result, err

@@ -45,15 +45,14 @@ func unwrap(err error) (many []error, one error) {
 	return nil, nil
 }
 
-// as is errors.As on a chain that may refer to itself.
-func as[T error](err error, into *T) bool {
-	return walk(err, func(e error) bool {
-		t, ok := e.(T) //nolint:errorlint // walk visits the whole chain itself, bounded
-		if ok {
-			*into = t
-		}
-		return ok
+// find returns the first error of type *T in err's chain, or nil. The search is depth first: outer errors before inner
+// ones, and joined errors from left to right. Unlike errors.As, it ends even if the chain refers to itself.
+func find[T any](err error) (found *T) {
+	walk(err, func(e error) bool {
+		found, _ = any(e).(*T)
+		return found != nil
 	})
+	return found
 }
 
 // errorText returns err.Error(), tolerating a nil error and a panic.

@@ -33,7 +33,7 @@ func newFanOutWriter(env *workerEnv, handlers handlerSet, outcomes *settler.Sett
 // settle writes the attempt's fan-out, if any, and reports whether that settled the attempt. It runs in the
 // handler's slot, so the number of slots limits concurrent fan-outs. A rejection becomes the attempt's error.
 func (w *fanOutWriter) settle(a *attempt) bool {
-	c := findControl(a.err)
+	c := find[control](a.err)
 	if a.panicked || c == nil || c.action != actFanOut {
 		return false
 	}

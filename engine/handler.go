@@ -32,7 +32,7 @@ func untyped[A tree.Args, R any](
 			return nil, err
 		}
 		if guard != nil {
-			if info.skipped, err = guard(ctx, job); err != nil || info.skipped != "" {
+			if info.attempt.skipped, err = guard(ctx, job); err != nil || info.attempt.skipped != "" {
 				return nil, err
 			}
 		}

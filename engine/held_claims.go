@@ -35,6 +35,12 @@ func newHeldClaims() *heldClaims {
 	return &heldClaims{jobs: map[tree.ID]heldClaim{}, superseded: map[store.Fence]heldClaim{}}
 }
 
+// findLocked returns a claim, unless the worker holds its job under another number or not at all.
+func (c *heldClaims) findLocked(f store.Fence) (heldClaim, bool) {
+	h, ok := c.jobs[f.ID]
+	return h, ok && h.seq == f.Seq
+}
+
 // take records claims and returns those that are new to this worker. Claims commit asynchronously, so a server crash
 // can lose one. If this worker then claims the job again under the same number, it keeps the existing claim. A higher
 // number means that the old claim was lost, so its handler is cancelled.
@@ -74,8 +80,8 @@ const (
 func (c *heldClaims) start(ctx context.Context, f store.Fence, cancel context.CancelCauseFunc) disposition {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h, ok := c.jobs[f.ID]
-	if !ok || h.seq != f.Seq || h.cancel != nil || h.ended {
+	h, ok := c.findLocked(f)
+	if !ok || h.cancel != nil || h.ended {
 		return claimIgnore
 	}
 	next := claimRun
@@ -96,8 +102,8 @@ func (c *heldClaims) start(ctx context.Context, f store.Fence, cancel context.Ca
 func (c *heldClaims) begin(ctx context.Context, f store.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h, ok := c.jobs[f.ID]
-	if !ok || h.seq != f.Seq || h.release {
+	h, ok := c.findLocked(f)
+	if !ok || h.release {
 		return false
 	}
 	h.ctx = ctx
@@ -111,8 +117,8 @@ func (c *heldClaims) apply(directives []store.Directive) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, d := range directives {
-		h, ok := c.jobs[d.ID]
-		if !ok || h.seq != d.Seq {
+		h, ok := c.findLocked(d.Fence)
+		if !ok {
 			continue
 		}
 		switch {
@@ -131,8 +137,8 @@ func (c *heldClaims) apply(directives []store.Directive) {
 func (c *heldClaims) finish(f store.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h, ok := c.jobs[f.ID]
-	if !ok || h.seq != f.Seq {
+	h, ok := c.findLocked(f)
+	if !ok {
 		delete(c.superseded, f)
 		return
 	}
@@ -144,7 +150,7 @@ func (c *heldClaims) finish(f store.Fence) {
 func (c *heldClaims) forget(f store.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if h, ok := c.jobs[f.ID]; ok && h.seq == f.Seq {
+	if _, ok := c.findLocked(f); ok {
 		delete(c.jobs, f.ID)
 	}
 }
@@ -154,18 +160,9 @@ func (c *heldClaims) drop(outcomes []store.Ending) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range outcomes {
-		if h, ok := c.jobs[outcomes[i].ID]; ok && h.seq == outcomes[i].Seq {
+		if _, ok := c.findLocked(outcomes[i].Fence); ok {
 			delete(c.jobs, outcomes[i].ID)
 		}
-	}
-}
-
-// lose gives up one claim: the context of its handler ends, and nothing that it returns is recorded.
-func (c *heldClaims) lose(f store.Fence) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if h, ok := c.jobs[f.ID]; ok && h.seq == f.Seq && h.cancel != nil {
-		h.cancel(ErrClaimLost)
 	}
 }
 
@@ -199,14 +196,14 @@ func (c *heldClaims) open() []store.Fence {
 	return out
 }
 
-// loseGone gives up claims that no longer exist in the database, because a restore made the finalizer wait again or the
-// job was taken from this worker. Jobs that have not started never will.
-func (c *heldClaims) loseGone(gone []store.Fence) {
+// lose gives up claims that no longer exist in the database, because a restore made the finalizer wait again or the job
+// was taken from this worker. Their handlers are cancelled, and jobs that have not started never will.
+func (c *heldClaims) lose(gone ...store.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, f := range gone {
-		h, ok := c.jobs[f.ID]
-		if !ok || h.seq != f.Seq || h.ended {
+		h, ok := c.findLocked(f)
+		if !ok || h.ended {
 			continue
 		}
 		if h.cancel != nil {
@@ -233,8 +230,8 @@ func (c *heldClaims) unwritten() (n int) {
 func (c *heldClaims) holds(f store.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h, ok := c.jobs[f.ID]
-	return ok && h.seq == f.Seq
+	_, ok := c.findLocked(f)
+	return ok
 }
 
 // ignoringCancellation returns the contexts that had already ended at the previous call and whose handlers are still running. Each

@@ -30,7 +30,6 @@ type JobInfo struct {
 	runner     *runner // nil: not run by a worker
 	attempt    *attempt
 	fence      store.Fence
-	skipped    string // the guard's reason for skipping the job; "": not skipped
 	steps      steps
 }
 

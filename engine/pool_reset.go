@@ -32,8 +32,8 @@ func (c *Client) resetOnTimeout(err error) {
 // short or already past. The pool is therefore reset only after inserts have waited for silentFor with no response to
 // any of them.
 func (c *Client) inserted(began time.Time, err error) {
-	heard := err == nil || !pgconn.Timeout(err) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled)
-	if c.silence.after(began.Sub(c.made), time.Since(c.made), heard) >= silentFor {
+	responded := err == nil || !pgconn.Timeout(err) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled)
+	if c.silence.after(began.Sub(c.made), time.Since(c.made), responded) >= silentFor {
 		c.resetOnTimeout(err)
 	}
 }
@@ -43,20 +43,20 @@ const silentFor = time.Second
 
 // silence tracks how long inserts have waited since the last response. Its times are relative to the client's creation.
 type silence struct {
-	mu     sync.Mutex    // protects following fields
-	heard  time.Duration // time of the last response
-	until  time.Duration // end of the time counted in waited, so that concurrent waits count once
-	waited time.Duration
+	mu          sync.Mutex    // protects following fields
+	respondedAt time.Duration // time of the last response
+	until       time.Duration // end of the time counted in waited, so that concurrent waits count once
+	waited      time.Duration
 }
 
 // after records an insert and returns the total silence, or 0 if any insert got a response since this one began.
-func (s *silence) after(began, ended time.Duration, heard bool) time.Duration {
+func (s *silence) after(began, ended time.Duration, responded bool) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if heard {
-		s.heard, s.waited = max(s.heard, ended), 0
+	if responded {
+		s.respondedAt, s.waited = max(s.respondedAt, ended), 0
 	}
-	if heard || s.heard > began {
+	if responded || s.respondedAt > began {
 		return 0
 	}
 	s.waited += max(ended-max(began, s.until), 0)

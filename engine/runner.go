@@ -30,22 +30,14 @@ type runner struct {
 func newRunner(env *workerEnv, handlers handlerSet, handle Next, circuits *circuitSet, outcomes *settler.Settler) *runner {
 	r := &runner{
 		workerEnv: env, handlers: handlers, handle: handle, circuits: circuits, settler: outcomes,
-		fanOuts: newFanOutWriter(env, handlers, outcomes), results: newResultsBatcher(env.client.store),
+		starts: newStartRecorder(env), fanOuts: newFanOutWriter(env, handlers, outcomes), results: newResultsBatcher(env.client.store),
 	}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
-	r.starts = &startRecorder{workerEnv: env, ctx: r.ctx}
 	return r
 }
 
 // cancelHandlers ends the grace period of a shutdown.
 func (r *runner) cancelHandlers() { r.cancel(ErrShutdown) }
-
-// close is called when the last attempt has ended. It stops the start recorder, which would otherwise keep trying to
-// record abandoned starts for as long as the database is down.
-func (r *runner) close() {
-	r.cancelHandlers()
-	r.fanOuts.abandon()
-}
 
 // run runs one claimed job of the fetcher's queue. It returns false if the handler was not called.
 func (r *runner) run(f *fetcher, claim *store.Claim) (ran bool) {
@@ -185,7 +177,6 @@ func (r *runner) try(ctx context.Context, a *attempt) {
 	returned := false
 	defer a.catch(ctx, &returned)
 	a.err = r.handle(ctx, a.info)
-	a.skipped = a.info.skipped
 	if a.err == nil && a.result != nil {
 		if err := tree.CheckJSON(a.result, r.config.MaxResultBytes); err != nil {
 			a.err = &badResultError{err}

@@ -2,33 +2,12 @@ package engine
 
 import (
 	"context"
-	"slices"
-	"sync"
 	"time"
 
+	"github.com/coppicehq/coppice/engine/internal/batcher"
 	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/store"
 )
-
-// startRecorder records the start of those jobs for which a rescue must know whether they had started
-// (docs/internals/leases.md, Rescue). Like outcomes, concurrent starts share a commit.
-type startRecorder struct {
-	*workerEnv
-	ctx     context.Context //nolint:containedctx // the parent of all handlers' contexts: once it ends, no caller is waiting
-	size    store.BatchSize // starts per transaction
-	writers sync.WaitGroup
-
-	mu      sync.Mutex // protects following fields
-	waiting []pendingStart
-	active  bool // write is running
-}
-
-// pendingStart is a job that waits, in its slot, until its start is recorded.
-type pendingStart struct {
-	fence  store.Fence
-	locked int              // how many times the job was found locked
-	result chan disposition // cap 1, written once
-}
 
 const (
 	// maxStartBatch bounds the starts of one transaction.
@@ -39,118 +18,74 @@ const (
 	lockedStartTries = 20
 )
 
-// record returns claimRun once the start is on disk and claimDefer if the database rejects it. It returns claimRelease if
-// the job stays locked, the claim is lost, or ctx ends. ctx must be the handler's context.
-func (r *startRecorder) record(ctx context.Context, f store.Fence) disposition {
-	start := pendingStart{fence: f, result: make(chan disposition, 1)}
-	r.add(start)
-	select {
-	case result := <-start.result:
-		return result
-	case <-ctx.Done():
-		return claimRelease
+// startRecorder records the start of those jobs for which a rescue must know whether they had started
+// (docs/internals/leases.md, Rescue). Concurrent starts share a commit.
+type startRecorder struct {
+	*workerEnv
+	batcher batcher.Batcher[startRequest, startResult]
+}
+
+type startRequest struct {
+	fence    store.Fence
+	failures int // earlier tries without a response, which lengthen the timeout
+}
+
+// startResult is held but not recorded if the job's row is locked.
+type startResult struct{ recorded, held bool }
+
+func newStartRecorder(env *workerEnv) *startRecorder {
+	r := &startRecorder{workerEnv: env}
+	r.batcher = batcher.Batcher[startRequest, startResult]{
+		Name: "record starts", MaxRows: maxStartBatch, MaxWait: batcher.DefaultMaxWait, Exec: r.write,
+		Size: func(startRequest) (rows, bytes int) { return 1, 0 },
 	}
+	return r
 }
 
-func (r *startRecorder) add(starts ...pendingStart) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.waiting = append(r.waiting, starts...)
-	if !r.active {
-		r.active = true
-		r.writers.Go(r.write)
-	}
-}
-
-// retryLater requeues the given starts after lockedStartDelay.
-func (r *startRecorder) retryLater(starts []pendingStart) {
-	if len(starts) == 0 {
-		return
-	}
-	r.writers.Go(func() {
-		if backoff.Sleep(r.ctx, lockedStartDelay) == nil {
-			r.add(starts...)
-		}
-	})
-}
-
-// take returns the next batch, at most n. Its jobs stay in waiting until drop is called.
-func (r *startRecorder) take(n int) []pendingStart {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.ctx.Err() != nil || len(r.waiting) == 0 {
-		r.waiting = nil // no caller is waiting
-	}
-	batch := slices.Clone(r.waiting[:min(len(r.waiting), n)])
-	r.active = len(batch) > 0
-	return batch
-}
-
-func (r *startRecorder) drop(n int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.waiting = r.waiting[n:] // more may have been appended since take
-}
-
-// write records starts until none are waiting. If the database rejects or cancels a batch, it halves the batch size, so
-// that one bad job does not keep the others from starting.
-func (r *startRecorder) write() {
-	cancelled := false // the first job was cancelled once on its own; it is retried in case the server was briefly slow
-	for try, limit := 0, maxStartBatch; ; {
-		batch := r.take(r.size.Of(limit))
-		if len(batch) == 0 {
-			return
-		}
-		fences := make([]store.Fence, len(batch))
-		for i, start := range batch {
-			fences[i] = start.fence
-		}
-		ctx, cancel := context.WithTimeout(r.ctx, r.config.callTimeout(try))
-		results, err := r.client.store.Begin(ctx, r.ID(), fences)
-		cancel()
-		if r.ctx.Err() != nil { // the callers have stopped waiting
-			continue
-		}
-		if store.IsRefused(err) || store.IsStatementCancelled(err) {
-			limit = max(len(batch)/2, 1)
-			if store.IsStatementCancelled(err) {
-				r.size.CutOff(len(batch))
-			}
-			if len(batch) > 1 {
-				continue
-			}
-			if cancelled = !cancelled && store.IsStatementCancelled(err); !cancelled {
-				r.logs.rejectedClaims.Failed(err, "first", int64(batch[0].fence.ID))
-				r.drop(1)
-				batch[0].result <- claimDefer
-			}
-			continue
-		}
-		if err != nil {
+// record returns claimRun once the start is on disk and claimDefer if the database rejects it. It returns claimRelease
+// if the job stays locked, the claim is lost, or the handler's context ends.
+func (r *startRecorder) record(handlerCtx context.Context, f store.Fence) disposition {
+	ctx, cancel := context.WithCancel(context.Background()) // the pool's hooks must not see the handler's values
+	defer cancel()
+	defer context.AfterFunc(handlerCtx, cancel)()
+	for failures, cancellations, locked := 0, 0, 0; ctx.Err() == nil; {
+		result, err := r.batcher.Do(ctx, startRequest{f, failures})
+		switch {
+		case ctx.Err() != nil:
+		case store.IsStatementCancelled(err) && cancellations == 0: // the server may have been briefly slow
+			cancellations++
+		case store.IsRefused(err), store.IsStatementCancelled(err):
+			r.logs.rejectedClaims.Failed(err, "first", int64(f.ID))
+			return claimDefer
+		case err != nil:
 			r.client.resetOnTimeout(err)
 			r.logs.claimFailures.Failed(err)
-			_ = backoff.Sleep(r.ctx, retryDelay(try))
-			try++
-			continue
-		}
-		try, limit, cancelled = 0, min(2*limit, maxStartBatch), false
-		r.size.Through(len(batch))
-		r.drop(len(batch))
-		var locked []pendingStart
-		for _, start := range batch {
-			recorded, held := results[start.fence]
-			if held && !recorded {
-				start.locked++
+			_ = backoff.Sleep(ctx, retryDelay(failures))
+			failures++
+		case result.recorded:
+			return claimRun
+		default:
+			if locked++; !result.held || locked == lockedStartTries {
+				return claimRelease
 			}
-			switch {
-			case recorded:
-				start.result <- claimRun
-			case held && start.locked < lockedStartTries:
-				locked = append(locked, start)
-			default:
-				start.result <- claimRelease
-			}
+			_ = backoff.Sleep(ctx, lockedStartDelay)
 		}
-		r.retryLater(locked)
 	}
+	return claimRelease
+}
+
+// write records a batch of starts in one transaction.
+func (r *startRecorder) write(ctx context.Context, requests []startRequest) ([]startResult, error) {
+	fences, failures := make([]store.Fence, len(requests)), 0
+	for i, request := range requests {
+		fences[i], failures = request.fence, max(failures, request.failures)
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.config.callTimeout(failures))
+	defer cancel()
+	recorded, err := r.client.store.Begin(ctx, r.ID(), fences)
+	results := make([]startResult, len(fences))
+	for i, f := range fences {
+		results[i].recorded, results[i].held = recorded[f]
+	}
+	return results, err
 }

@@ -26,7 +26,7 @@ const (
 // waiters tracks a client's Wait calls. Its goroutine runs while there are any.
 type waiters struct {
 	client  *Client
-	changed trigger // fresh has jobs, or a waiter has left
+	changed trigger // pending has jobs, or a waiter has left
 
 	mu      sync.Mutex           // protects following fields
 	waiting map[tree.ID]*awaited // by job
@@ -66,7 +66,7 @@ func (w *waiters) wait(ctx context.Context, id tree.ID) (store.Ended, error) {
 	w.pending[id] = struct{}{}
 	if !w.running {
 		w.running = true
-		go w.run() //nolint:gosec // it ends when nobody waits any more, which is not when this call does
+		go w.run() //nolint:gosec // it ends with the last waiter, not with this call
 	}
 	w.mu.Unlock()
 	w.changed.fire()
@@ -151,7 +151,7 @@ func (w *waiters) run() {
 	}
 }
 
-// check checks which of the jobs have ended. It reports whether some could not be marked as awaited and must be checked
+// check finds out which of the jobs have ended. It reports whether some could not be marked as awaited and must be checked
 // again soon.
 func (w *waiters) check(ctx context.Context, ids []tree.ID) (missed bool) {
 	ctx, cancel := context.WithTimeout(ctx, backoff.Delay(waitTimeout, 8*waitTimeout, w.failures))

@@ -170,7 +170,6 @@ func (w *Worker) shutdown() error {
 	grace := time.AfterFunc(max(env.config.Grace, 0), w.runner.cancelHandlers)
 	w.fetchers.wait()
 	grace.Stop()
-	w.runner.close()
 	env.logs.flush()
 
 	w.settler.Close()
@@ -181,7 +180,6 @@ func (w *Worker) shutdown() error {
 	life.stopBackground()
 	err := env.logs.unrecorded(life.unwritten, int(w.runner.fanOuts.abandoned.Load()), life.writeErr)
 	life.tasks.Wait()
-	w.runner.starts.writers.Wait()
 
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
