@@ -212,16 +212,8 @@ func benchFields(b local.Bench) []term.Field {
 		{"worker", fmt.Sprintf("1, with up to %s; history %s", human.Plural(b.MaxRunning, "handler"), history)},
 		{"server", describeServer(b.Settings)},
 		{"client", describeClient(b.Settings)},
-		{"memory", peakMemory(b.PeakMemoryBytes)},
+		{"memory", textIf(b.PeakMemoryBytes > 0, human.Bytes(int64(b.PeakMemoryBytes))+" peak (this process)")},
 	}
-}
-
-// peakMemory formats the peak memory use, or returns "" if it is unknown.
-func peakMemory(bytes uint64) string {
-	if bytes == 0 {
-		return ""
-	}
-	return human.Bytes(int64(bytes)) + " peak (this process)"
 }
 
 func describeServer(b bench.Settings) string {

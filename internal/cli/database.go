@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -73,9 +72,8 @@ func (d *database) store(ctx context.Context) (*store.Store, error) {
 // suggestSchema adds to a missing-schema error the name of a schema that has the tables. Otherwise a user who mistyped
 // the name would migrate it and get an empty schema.
 func (d *database) suggestSchema(ctx context.Context, err error) error {
-	var missing *migrations.MissingError
 	var schema string
-	if !errors.As(err, &missing) || d.pool.QueryRow(ctx, `SELECT min(n.nspname)
+	if !hasType[*migrations.MissingError](err) || d.pool.QueryRow(ctx, `SELECT min(n.nspname)
 		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 		WHERE c.relname = 'dead_jobs' AND c.relkind = 'r'`).Scan(&schema) != nil {
 		return err
@@ -131,8 +129,7 @@ func (a *App) connect(ctx context.Context, runsJobs bool) (*database, error) {
 
 // startError wraps an error from starting the private server, with a hint if its directory is the cause.
 func startError(err error) error {
-	var file *fs.PathError
-	if errors.As(err, &file) {
+	if hasType[*fs.PathError](err) {
 		return &databaseError{err, "set " + cacheEnv + " to a writable directory"}
 	}
 	return &databaseError{err: err}

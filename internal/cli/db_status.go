@@ -46,10 +46,6 @@ func dbFields(st pglocal.Status) []term.Field {
 	if st.State == pglocal.Absent {
 		return fields
 	}
-	pid := ""
-	if st.PID > 0 {
-		pid = fmt.Sprint(st.PID)
-	}
 	users := make([]string, len(st.Users))
 	for i, u := range st.Users {
 		users[i] = fmt.Sprintf("%s (%d)", u.Program, u.PID)
@@ -60,7 +56,7 @@ func dbFields(st pglocal.Status) []term.Field {
 	}
 	return append(fields,
 		term.Field{"version", st.Version},
-		term.Field{"process", pid},
+		term.Field{"process", textIf(st.PID > 0, fmt.Sprint(st.PID))},
 		term.Field{"url", st.URL},
 		term.Field{"log", st.Log},
 		term.Field{"size", human.Bytes(st.Size)},

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -37,8 +36,7 @@ connect to its URL are not tracked and lose their connections. Stopping a stoppe
 
 // suggestForce adds a hint to an error about programs that are using the server.
 func suggestForce(err error) error {
-	var busy *pglocal.InUseError
-	if errors.As(err, &busy) {
+	if hasType[*pglocal.InUseError](err) {
 		return fmt.Errorf("%w; stop them first, or pass --force", err)
 	}
 	return err

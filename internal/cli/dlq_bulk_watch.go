@@ -71,10 +71,7 @@ func (a *App) watchBulk(ctx context.Context, st *store.Store, id store.BulkID) e
 		if ended, err = st.Bulk(ctx, id); err != nil { // includes the latest failures
 			return err
 		}
-		why := ""
-		if ended.Why != "" {
-			why = "; reason: " + human.OneLine(ended.Why, 1000)
-		}
+		why := textIf(ended.Why != "", "; reason: "+human.OneLine(ended.Why, 1000))
 		if _, err := fmt.Fprintf(a.Out, "bulk %d %s: %s%s\n", id, ended.State, bulkSummary(ended), why); err != nil {
 			return err
 		}

@@ -103,7 +103,7 @@ func (a *App) writeDeleted(r view.Delete) error {
 // describeDelete describes what a delete removes, and its consequences.
 func describeDelete(r view.Delete, verb string) string {
 	text := human.Plural(r.Matched-r.Children, "dead letter") + verb
-	atLeast := lowerBound(r.AtLeast)
+	atLeast := textIf(r.AtLeast, "at least ")
 	if r.Kept > 0 {
 		text += fmt.Sprintf("; %s%s held against retention", atLeast, human.Inflect(r.Kept, "of them is", "of them are"))
 	}
@@ -126,5 +126,5 @@ func describeUnblocked(finalizers int64, atLeast bool) string {
 		return ""
 	}
 	return fmt.Sprintf("; %s%s would run without them once otherwise unblocked",
-		lowerBound(atLeast), human.Plural(finalizers, "waiting finalizer"))
+		textIf(atLeast, "at least "), human.Plural(finalizers, "waiting finalizer"))
 }

@@ -77,13 +77,9 @@ func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 		if e.Kept {
 			reason += ", held"
 		}
-		root := ""
-		if e.RootID != e.ID {
-			root = e.RootID.String()
-		}
 		t.AddRow(
 			e.ID, human.Duration(e.DeadFor), human.OneLine(e.Queue, 30), human.OneLine(e.Kind, 40), a.Paint(term.Red, reason),
-			human.Count(e.Attempt)+"/"+human.Count(e.MaxAttempts), root, human.OneLine(e.Error, 80),
+			human.Count(e.Attempt)+"/"+human.Count(e.MaxAttempts), textIf(e.RootID != e.ID, e.RootID.String()), human.OneLine(e.Error, 80),
 		)
 	}
 	if err := a.WriteTable(t); err != nil {

@@ -146,14 +146,15 @@ func allRefused(r view.Retry) bool {
 
 // describePlan describes a retry for the confirmation prompt.
 func describePlan(t target, r view.Retry) string {
-	text := fmt.Sprintf("retry %s: %s", t.describe(), describeRestored(r, "would be restored"))
-	if r.Matched != nil {
-		text = fmt.Sprintf("retry %s: ", human.Plural(*r.Matched, "matching dead letter"))
-		if r.More {
-			text += fmt.Sprintf("for the oldest %s, ", human.Count(dlq.PlanEntries))
-		}
-		text += describeRestored(r, "would be restored")
+	selection := human.Plural(len(t.ids), "dead letter")
+	switch {
+	case r.Matched != nil:
+		selection = human.Plural(*r.Matched, "matching dead letter")
+	case len(t.ids) == 1:
+		selection = "dead letter " + t.ids[0].String()
 	}
+	partial := textIf(r.More, "for the oldest "+human.Count(dlq.PlanEntries)+", ")
+	text := fmt.Sprintf("retry %s: %s%s", selection, partial, describeRestored(r, "would be restored"))
 	if r.KeysHeld > 0 {
 		text += fmt.Sprintf("; %s held by newer jobs, which will also run", human.Inflect(r.KeysHeld, "dedup key is", "dedup keys are"))
 	}

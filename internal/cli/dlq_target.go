@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,17 +17,6 @@ import (
 type target struct {
 	ids    []tree.ID
 	filter dlq.Filter
-}
-
-// describe names the target in a sentence.
-func (t target) describe() string {
-	if len(t.ids) == 0 {
-		return "the matching dead letters"
-	}
-	if len(t.ids) == 1 {
-		return fmt.Sprintf("dead letter %d", t.ids[0])
-	}
-	return human.Plural(len(t.ids), "dead letter")
 }
 
 // asFilter returns a filter that matches the target.

@@ -23,14 +23,14 @@ func (a *App) jobFields(j *store.JobRow, stalledBy tree.ID) []term.Field {
 		{"job", j.ID.String()},
 		{"kind", human.OneLine(j.Kind, tree.MaxKindBytes)},
 		{"state", a.jobState(j)},
-		{"stalled by", describeBlocker(stalledBy)},
+		{"stalled by", textIf(stalledBy != 0, "dead letter "+stalledBy.String())},
 		{"reason", string(j.Reason)},
 		{"error", indent(j.Error)},
 		{"fingerprint", human.OneLine(j.Fingerprint, 40)},
-		{"held", describeKept(j)},
+		{"held", textIf(j.Kept, "against retention")},
 		{"queue", human.OneLine(j.Queue, tree.MaxQueueBytes)},
 		{"tree", j.RootID.String()},
-		{"parent", optionalID(j.ParentID)},
+		{"parent", textIf(j.ParentID != 0, j.ParentID.String())},
 		{"key", human.OneLine(j.ChildKey, tree.MaxKeyBytes)},
 		{"attempts", describeAttempts(j)},
 		{"retried", describeRestores(j)},
@@ -45,9 +45,9 @@ func (a *App) jobFields(j *store.JobRow, stalledBy tree.ID) []term.Field {
 			fields = append(fields, term.Field{"sealed", "no: children can be added until " + human.Time(j.SealBy)})
 		}
 	}
-	fields = append(fields,
+	return append(fields,
 		term.Field{"closing", describeClosing(j)},
-		term.Field{"skipped", describeSkipped(j)},
+		term.Field{"skipped", textIf(j.Skipped, "completed without running")},
 		term.Field{"progress", describeProgress(j)},
 		term.Field{"checkpoint", formatJSON(j.Checkpoint)},
 		term.Field{"steps done", formatJSON(j.Steps)},
@@ -61,7 +61,7 @@ func (a *App) jobFields(j *store.JobRow, stalledBy tree.ID) []term.Field {
 		term.Field{"died", human.Time(j.FailedAt)},
 		term.Field{"finished", human.Time(j.FinishedAt)},
 		term.Field{"actor", human.OneLine(j.Actor, 200)},
-		term.Field{"worker", optionalID(j.WorkerID)},
+		term.Field{"worker", textIf(j.WorkerID != 0, fmt.Sprint(j.WorkerID))},
 		term.Field{"timeout", describeTimeout(j.Timeout)},
 		term.Field{"dedup key", human.OneLine(j.DedupKey, tree.MaxKeyBytes)},
 		term.Field{"dropped key", human.OneLine(j.DroppedKey, tree.MaxKeyBytes)},
@@ -70,7 +70,6 @@ func (a *App) jobFields(j *store.JobRow, stalledBy tree.ID) []term.Field {
 		term.Field{"args", formatJSON(j.Args)},
 		term.Field{"result", formatJSON(j.Result)},
 	)
-	return fields
 }
 
 // jobState returns the state, with its duration or due time.
@@ -103,14 +102,6 @@ func describeRestores(j *store.JobRow) string {
 	return human.Plural(j.Restores, "time") + " from the dead-letter queue"
 }
 
-// describeKept says whether a dead letter is exempt from retention.
-func describeKept(j *store.JobRow) string {
-	if !j.Kept {
-		return ""
-	}
-	return "against retention"
-}
-
 // describeClosing says how a terminating job will end, and who requested it.
 func describeClosing(j *store.JobRow) string {
 	if j.Closing == "" || !j.State.Live() {
@@ -124,13 +115,6 @@ func describeClosing(j *store.JobRow) string {
 		text += ": " + human.OneLine(j.ClosingWhy, 2000)
 	}
 	return text
-}
-
-func describeSkipped(j *store.JobRow) string {
-	if !j.Skipped {
-		return ""
-	}
-	return "completed without running"
 }
 
 func describeProgress(j *store.JobRow) string {
@@ -164,21 +148,6 @@ func describeChildren(c view.Counters) string {
 		}
 	}
 	return text
-}
-
-// optionalID formats an ID, or returns "" for zero.
-func optionalID[ID tree.ID | tree.WorkerID](id ID) string {
-	if id == 0 {
-		return ""
-	}
-	return fmt.Sprint(id)
-}
-
-func describeBlocker(id tree.ID) string {
-	if id == 0 {
-		return ""
-	}
-	return "dead letter " + id.String()
 }
 
 func describeTimeout(d time.Duration) string {

@@ -113,10 +113,7 @@ over the limit wait without using an attempt and do not block other jobs.`,
 			if err := st.SetLimit(cmd.Context(), args[0], l, a.flags.by); err != nil {
 				return err
 			}
-			before := ""
-			if previous != (store.Limit{}) {
-				before = " (was " + describeLimit(previous) + ")"
-			}
+			before := textIf(previous != store.Limit{}, " (was "+describeLimit(previous)+")")
 			result := view.NewLimitSettings(args[0], l)
 			return a.writeResult(result, "key %s: %s%s", human.OneLine(args[0], 60), describeLimit(l), before)
 		},

@@ -85,10 +85,10 @@ func (a *App) withProgress(label string, total int64, run func(progress func(don
 	return err
 }
 
-// lowerBound returns the prefix of a count that may be too low.
-func lowerBound(atLeast bool) string {
-	if atLeast {
-		return "at least "
+// textIf returns text if the condition holds, and otherwise "".
+func textIf(condition bool, text string) string {
+	if condition {
+		return text
 	}
 	return ""
 }

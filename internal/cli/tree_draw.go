@@ -81,7 +81,8 @@ func sum(states map[tree.State]int64) (total int64) {
 
 // summarizeTree counts the jobs of the whole tree.
 func summarizeTree(t *view.TreeDetail) string {
-	return fmt.Sprintf("tree %d: %s%s: %s", t.Tree, lowerBound(t.AtLeast), human.Plural(sum(t.States), "job"), countStates(t.States))
+	return fmt.Sprintf("tree %d: %s%s: %s", t.Tree, textIf(t.AtLeast, "at least "),
+		human.Plural(sum(t.States), "job"), countStates(t.States))
 }
 
 // describe returns the line of one job.

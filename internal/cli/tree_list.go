@@ -64,7 +64,8 @@ jobs are counted only while they are in the history.`,
 				return a.WriteJSON(view.NewTrees(trees, next))
 			}
 			if len(trees) == 0 {
-				a.writeNoTrees(filter)
+				hint := textIf(!filter.Finished && !filter.StalledOnly, "; use --finished to include finished trees")
+				fmt.Fprintln(a.Err, "no trees found"+hint)
 				return nil
 			}
 			return a.writeTrees(trees, next)
@@ -81,15 +82,6 @@ jobs are counted only while they are in the history.`,
 	return cmd
 }
 
-// writeNoTrees reports an empty list, and suggests --finished if that could help.
-func (a *App) writeNoTrees(f store.TreeFilter) {
-	if f.Finished || f.StalledOnly {
-		fmt.Fprintln(a.Err, "no trees found")
-		return
-	}
-	fmt.Fprintln(a.Err, "no trees found; use --finished to include finished trees")
-}
-
 func (a *App) writeTrees(trees []store.TreeRow, next tree.ID) error {
 	t := term.NewTable("tree>", "kind~", "queue~", "state", "jobs>", "dead>", "age>", "note")
 	for _, r := range trees {
@@ -97,10 +89,7 @@ func (a *App) writeTrees(trees []store.TreeRow, next tree.ID) error {
 		if r.StalledAt != nil {
 			state = stalled
 		}
-		c, more := r.Totals, ""
-		if c.More {
-			more = "+"
-		}
+		c, more := r.Totals, textIf(r.Totals.More, "+")
 		settled := c.Completed + c.Cancelled + c.Dead
 		t.AddRow(
 			r.RootID, human.OneLine(r.Kind, 40), human.OneLine(r.Queue, 30), a.paintState(state),
