@@ -46,7 +46,7 @@ func (s BulkState) Ended() bool { return s == BulkStopped || s == BulkCancelled 
 // Bounds of a bulk operation.
 const (
 	MaxBulkIDs      = MaxRestoreEntries // entries that an operation may name
-	MaxBulkPace     = MaxLimitRate      // entries per second; the minimum is one per day
+	MaxBulkPace     = maxRate      // entries per second; the minimum is one per day
 	MaxCanaryTrees  = 1_000
 	MinCanaryWithin = time.Second
 	MaxCanaryWithin = tree.MaxDuration

@@ -26,7 +26,8 @@ type Keys struct {
 	Limit string
 }
 
-func (k Keys) any() bool { return k.Group != "" || k.Limit != "" }
+// hasKeys reports whether a job has a group or a limit.
+func hasKeys(k Keys) bool { return k.Group != "" || k.Limit != "" }
 
 const (
 	// unparkMost bounds the marks that one careful claim consumes: it stops once it has this many limit keys.
@@ -110,7 +111,7 @@ func (s *Store) claimCarefully(ctx context.Context, r ClaimRequest, got *Claimed
 	if c.Limited || c.frontLimited {
 		got.Careful, got.Asked = true, min(r.Limit, c.free)
 	}
-	keyed := slices.ContainsFunc(got.Jobs, func(j Claim) bool { return j.Keys.any() })
+	keyed := slices.ContainsFunc(got.Jobs, func(j Claim) bool { return hasKeys(j.Keys) })
 	got.Keyed = c.Limited || c.marks || c.Left.ID != 0 || c.Blocked.ID != 0 || keyed
 	got.Flowing = keyed && !got.Careful && !slices.ContainsFunc(got.Jobs, func(j Claim) bool { return j.Keys.Group == "" || j.Keys.Limit != "" })
 	delete(c.woken, r.Queue)

@@ -51,7 +51,7 @@ func (s *Store) lockedTrees(ctx context.Context, tx pgx.Tx, e restoreEntries, ro
 	}
 	// By jobs_pkey and dead_jobs_pkey. No locks.
 	in, err := tx.Query(ctx, s.sql(`SELECT id, root_id FROM {s}.jobs WHERE id = ANY ($1::bigint[])
-		UNION ALL SELECT id, root_id FROM {s}.dead_jobs WHERE id = ANY ($1::bigint[])`), locks.rows())
+		UNION ALL SELECT id, root_id FROM {s}.dead_jobs WHERE id = ANY ($1::bigint[])`), lockedIDs(locks))
 	if err != nil {
 		return nil, err
 	}

@@ -133,7 +133,7 @@ func (s *Store) fanOut(ctx context.Context, tx pgx.Tx, worker tree.WorkerID, f F
 	switch {
 	case state != tree.Waiting:
 		out.Woken = []string{queue}
-	case keys.any():
+	case hasKeys(keys):
 		out.Woken = append(out.Woken, queue)
 	}
 	return out, nil

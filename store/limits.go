@@ -27,7 +27,7 @@ type Limit struct {
 // Bounds of a Limit.
 const (
 	MaxLimitRunning = 1_000_000
-	MaxLimitRate    = 1_000_000 // per second; the minimum is one per day
+	MaxLimitRate    = maxRate // per second; the minimum is one per day
 )
 
 // Check reports what is wrong with the limit, or nil.
@@ -235,3 +235,6 @@ func (s *Store) Limits(ctx context.Context, after string, limit int) ([]LimitRow
 	}
 	return out, nil
 }
+
+// maxRate is the highest rate of a limit or a bulk operation, per second.
+const maxRate = 1_000_000

@@ -27,7 +27,7 @@ func (l *Location) Scan(src any) error {
 	return l.ScanTID(tid)
 }
 
-// tid returns the location as a parameter, which is NULL if it is unknown.
-func (l Location) tid() pgtype.TID {
+// tidOf returns the location as a parameter, which is NULL if it is unknown.
+func tidOf(l Location) pgtype.TID {
 	return pgtype.TID{BlockNumber: l.page, OffsetNumber: l.item, Valid: l.item != 0}
 }

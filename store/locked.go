@@ -36,8 +36,8 @@ func (l Locks) Block(e *Ending) bool {
 	return job || parent && !e.goesBack()
 }
 
-// rows returns the locked ids, in ascending order.
-func (l Locks) rows() []int64 {
+// lockedIDs returns the locked ids, in ascending order.
+func lockedIDs(l Locks) []int64 {
 	ids := make([]int64, 0, len(l))
 	for id := range l {
 		ids = append(ids, int64(id))
@@ -103,7 +103,7 @@ func (s *Store) StillLocked(ctx context.Context, locks Locks) (still Locks, err 
 }
 
 func (s *Store) stillLocked(ctx context.Context, tx pgx.Tx, locks Locks) (Locks, error) {
-	found, err := s.locked(ctx, tx, locks.rows())
+	found, err := s.locked(ctx, tx, lockedIDs(locks))
 	maps.DeleteFunc(found, func(id tree.ID, by uint32) bool { return locks[id] != by })
 	return found, err
 }

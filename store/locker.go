@@ -84,7 +84,7 @@ func (s *Store) whoLocks(ctx context.Context, err error, ids []int64) error {
 	if failed != nil || len(found) == 0 {
 		return err
 	}
-	return s.lockedOut(ctx, found.rows()[0])
+	return s.lockedOut(ctx, lockedIDs(found)[0])
 }
 
 // lockedOut returns the error for a locked job, identifying the lock's holder if possible.

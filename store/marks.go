@@ -16,7 +16,7 @@ func (s *Store) markSteps(endings []*Ending) []step {
 	for _, queue := range markedQueues(endings) {
 		var groups, limits []*string
 		for _, e := range endings {
-			if e.Keys.any() && e.Queue == queue {
+			if hasKeys(e.Keys) && e.Queue == queue {
 				groups, limits = append(groups, orNull(e.Keys.Group)), append(limits, orNull(e.Keys.Limit))
 			}
 		}
@@ -29,7 +29,7 @@ func (s *Store) markSteps(endings []*Ending) []step {
 func markedQueues(endings []*Ending) []string {
 	var queues []string
 	for _, e := range endings {
-		if e.Keys.any() {
+		if hasKeys(e.Keys) {
 			queues = append(queues, e.Queue)
 		}
 	}

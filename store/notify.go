@@ -165,7 +165,7 @@ func (s *Store) listen(ctx context.Context, every time.Duration, ready func(), o
 }
 
 // echoWithin is how long a listener's test notification waits for a pool connection.
-const echoWithin = time.Second
+const echoWithin = shortPoolWait
 
 var errDeaf = errors.New("listen: no notifications arrive, which is typical behind a pooler in transaction mode")
 

@@ -58,7 +58,7 @@ func (s *Store) restoreSingles(ctx context.Context, tx Tx, e restoreEntries, roo
 		}
 		args = append(args, string(detail))
 	}
-	args = append(args, column(places, func(at entryPlace) pgtype.TID { return at.tid.tid() }))
+	args = append(args, column(places, func(at entryPlace) pgtype.TID { return tidOf(at.tid) }))
 	err := queryTx(ctx, tx, s.sql(restoreSinglesSQL), args, eachRow(func(row rowScanner) error {
 		var queue string
 		var jobs int

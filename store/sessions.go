@@ -97,7 +97,7 @@ func (s *Store) poolEncodings(ctx context.Context) (*poolEncodings, error) {
 		return known, nil
 	}
 	var e poolEncodings
-	err := s.withConn(ctx, txOptions{retry: noRetry, poolWait: echoWithin}, func(conn *pgx.Conn) error { // callers may hold every connection
+	err := s.withConn(ctx, txOptions{retry: noRetry, poolWait: shortPoolWait}, func(conn *pgx.Conn) error { // callers may hold every connection
 		return conn.QueryRow(ctx, poolEncodingsSQL, pgx.QueryExecModeExec).Scan(&e.server, &e.client, &e.overridden)
 	})
 	if err != nil {

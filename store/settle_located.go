@@ -89,7 +89,7 @@ func locatedArgs(worker tree.WorkerID, endings []*Ending) []any {
 	ids, seqs := fenceArgs(endings)
 	return []any{
 		ids, seqs, int64(worker),
-		column(endings, func(e *Ending) pgtype.TID { return e.Location.tid() }),
+		column(endings, func(e *Ending) pgtype.TID { return tidOf(e.Location) }),
 		column(endings, func(e *Ending) bool { return e.Keep }),
 		results, starts, sizes,
 	}

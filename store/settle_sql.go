@@ -166,7 +166,7 @@ func (c completeSQL) of(batch []*Ending) string {
 	switch {
 	case slices.ContainsFunc(batch, (*Ending).inTree):
 		return c.trees
-	case slices.ContainsFunc(batch, func(e *Ending) bool { return e.Keys.any() }):
+	case slices.ContainsFunc(batch, func(e *Ending) bool { return hasKeys(e.Keys) }):
 		return c.keyed
 	}
 	return c.alone
