@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -14,7 +16,7 @@ var ErrNoBulk = store.ErrNoBulk
 // Start creates a bulk operation. It is stored in the database and executed by reapers or by [Letters.Run] in
 // any process, so it outlives the caller. Errors: [ErrAll], [ErrBadFilter].
 func (l *Letters) Start(ctx context.Context, by By, spec BulkSpec) (*Bulk, error) {
-	return l.store.StartBulk(ctx, spec, by)
+	return deadletter.StartBulk(ctx, pgdb.Of(l.store), spec, by)
 }
 
 // Bulk returns a bulk operation. Errors: [ErrNoBulk].
@@ -29,18 +31,18 @@ func (l *Letters) Bulks(ctx context.Context, before BulkID, limit int) ([]Bulk, 
 // Pause suspends a bulk operation until it is resumed or cancelled. It returns false if the operation was
 // already paused or has ended. Errors: [ErrNoBulk].
 func (l *Letters) Pause(ctx context.Context, by By, id BulkID) (bool, error) {
-	return l.store.PauseBulk(ctx, id, by)
+	return deadletter.PauseBulk(ctx, pgdb.Of(l.store), id, by)
 }
 
 // Resume continues a paused bulk operation. It returns false if it was not paused. Errors: [ErrNoBulk].
 func (l *Letters) Resume(ctx context.Context, by By, id BulkID) (bool, error) {
-	return l.store.ResumeBulk(ctx, id, by)
+	return deadletter.ResumeBulk(ctx, pgdb.Of(l.store), id, by)
 }
 
 // Cancel ends a bulk operation without undoing its completed steps. It returns false if the operation had
 // already ended. Errors: [ErrNoBulk].
 func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
-	return l.store.CancelBulk(ctx, id, by)
+	return deadletter.CancelBulk(ctx, pgdb.Of(l.store), id, by)
 }
 
 // pollInterval is how often Run polls an operation that is waiting for its rate limit, in case it was ended elsewhere.
@@ -57,7 +59,7 @@ func (l *Letters) Run(ctx context.Context, id BulkID, progress func(Bulk)) (*Bul
 		if err := backoff.Sleep(ctx, wait); err != nil {
 			return nil, err
 		}
-		step, err := l.store.StepBulk(ctx, id)
+		step, err := deadletter.StepBulk(ctx, pgdb.Of(l.store), id)
 		if err != nil {
 			return nil, err
 		}

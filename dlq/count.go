@@ -3,13 +3,15 @@ package dlq
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
 
 // Count returns the number of dead letters that match f. A filter on only queue, kind, reason and fingerprint
 // uses precomputed counts; any other filter reads the matching rows.
 func (l *Letters) Count(ctx context.Context, f Filter) (int64, error) {
-	return l.store.CountDead(ctx, f)
+	return deadletter.CountDead(ctx, pgdb.Of(l.store), f)
 }
 
 // MaxGroups is the maximum number of groups that [Letters.Groups] returns.
@@ -34,5 +36,5 @@ type Group = store.DeadGroup
 //
 // Errors: [ErrBadFilter].
 func (l *Letters) Groups(ctx context.Context, f Filter) (groups []Group, more bool, err error) {
-	return l.store.DeadGroups(ctx, f)
+	return deadletter.DeadGroups(ctx, pgdb.Of(l.store), f)
 }

@@ -3,6 +3,8 @@ package dlq
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -18,7 +20,7 @@ type Deleted = store.Deleted
 // Delete permanently removes dead letters; see [store.Store.DeleteDead]. Finalizers with nothing left to wait
 // for proceed, and their workers are woken.
 func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, error) {
-	out, err := l.store.DeleteDead(ctx, ids, by)
+	out, err := deadletter.DeleteDead(ctx, pgdb.Of(l.store), ids, by)
 	l.wake(ctx, out.Woken)
 	return out, err
 }
@@ -38,5 +40,5 @@ const DeletePlanEntries = store.DeletePlanEntries
 
 // PlanDelete reports the effects of deleting the dead letters that match f. It writes nothing.
 func (l *Letters) PlanDelete(ctx context.Context, f Filter) (DeletePlan, error) {
-	return l.store.PlanDelete(ctx, f)
+	return deadletter.PlanDelete(ctx, pgdb.Of(l.store), f)
 }

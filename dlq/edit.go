@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -28,13 +30,13 @@ var ErrNotInStep = store.ErrNotInStep
 // before anything is written. Live jobs cannot be edited: if id is not a dead letter, the error wraps
 // [ErrNotFound].
 func (l *Letters) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
-	return notFound(id, l.store.EditDead(ctx, id, edit, by))
+	return notFound(id, deadletter.EditDead(ctx, pgdb.Of(l.store), id, edit, by))
 }
 
 // EditAndRetry edits and retries a dead letter in one transaction. If either part is refused, nothing is
 // written. A refused retry is reported in the result's Refused field.
 func (l *Letters) EditAndRetry(ctx context.Context, by By, id tree.ID, edit Edit, o Options) (*Retried, error) {
-	out, err := l.store.EditAndRestore(ctx, id, edit, o, by)
+	out, err := deadletter.EditAndRestore(ctx, pgdb.Of(l.store), id, edit, o, by)
 	l.wake(ctx, out.Woken)
 	return out, notFound(id, err)
 }

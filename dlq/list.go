@@ -3,6 +3,8 @@ package dlq
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -73,7 +75,7 @@ func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, 
 	if err != nil {
 		return nil, "", err
 	}
-	entries, last, err := l.store.DeadLetters(ctx, f, store.DeadPage{
+	entries, last, err := deadletter.DeadLetters(ctx, pgdb.Of(l.store), f, store.DeadPage{
 		After: after, OldestFirst: p.OldestFirst, Limit: min(limit, MaxPage),
 	})
 	if err != nil {

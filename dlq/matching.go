@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -29,7 +31,7 @@ func (l *Letters) eachBatch(ctx context.Context, f Filter, do func(bounded *Filt
 		f.FailedBefore = now
 	}
 	for after := (*store.DeadKey)(nil); ; {
-		ids, next, err := l.store.DeadIDs(ctx, f, after, matchingBatch)
+		ids, next, err := deadletter.DeadIDs(ctx, pgdb.Of(l.store), f, after, matchingBatch)
 		if err != nil {
 			return err
 		}
@@ -57,12 +59,12 @@ func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter,
 	var skipped store.PassedBy
 	err := l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) error {
 		// Entries already restored with an earlier entry's tree are no longer dead, and do not count as refused.
-		batch, err := l.store.RestoreMatching(ctx, *bounded, ids, o, by, &skipped)
+		batch, err := deadletter.RestoreMatching(ctx, pgdb.Of(l.store), *bounded, ids, o, by, &skipped)
 		l.wake(ctx, batch.Woken)
 		bounded.Follow(batch)
 		batch.Refused = store.Lasting(batch.Refused)
 		if batch.Trees > 0 && err == nil {
-			total.Refused, err = l.store.StillRefused(ctx, *bounded, total.Refused)
+			total.Refused, err = deadletter.StillRefused(ctx, pgdb.Of(l.store), *bounded, total.Refused)
 		}
 		batch.Roots = nil // there could be millions
 		total.Add(batch)
@@ -81,7 +83,7 @@ func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, progress 
 	total := &Deleted{}
 	var skipped store.PassedBy
 	err := l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) error {
-		batch, err := l.store.DeleteStillMatching(ctx, *bounded, ids, by, &skipped)
+		batch, err := deadletter.DeleteStillMatching(ctx, pgdb.Of(l.store), *bounded, ids, by, &skipped)
 		l.wake(ctx, batch.Woken)
 		batch.Refused = store.Lasting(batch.Refused)
 		total.Add(batch)
@@ -100,7 +102,7 @@ func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, progress 
 func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, progress func(changed int)) (changed int, err error) {
 	var locked error
 	err = l.eachBatch(ctx, f, func(_ *Filter, ids []tree.ID) error {
-		n, err := l.store.KeepDead(ctx, ids, keep, by)
+		n, err := deadletter.KeepDead(ctx, pgdb.Of(l.store), ids, keep, by)
 		if changed += n; progress != nil {
 			progress(changed)
 		}
@@ -118,5 +120,5 @@ const PlanEntries = MaxEntries
 // PlanMatching reports what retrying the oldest [PlanEntries] matches of f would do, and the total number of
 // matches, from one snapshot. It writes nothing. An empty filter is rejected with [ErrAll].
 func (l *Letters) PlanMatching(ctx context.Context, o Options, f Filter) (plan *Plan, matched int64, err error) {
-	return l.store.PlanMatching(ctx, f, o)
+	return deadletter.PlanMatching(ctx, pgdb.Of(l.store), f, o)
 }

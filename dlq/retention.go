@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -24,37 +26,37 @@ type FloorError = store.FloorError
 // false if nothing changed. keep must be between [MinDeadRetention] and [MaxDeadRetention].
 // Errors: [*FloorError] if keep is less than the queue's floor.
 func (l *Letters) SetRetention(ctx context.Context, by By, queue string, keep time.Duration) (bool, error) {
-	return l.store.SetDeadRetention(ctx, queue, &keep, by)
+	return deadletter.SetDeadRetention(ctx, pgdb.Of(l.store), queue, &keep, by)
 }
 
 // KeepForEver restores the default: the queue keeps its dead letters until they are retried or deleted. It
 // returns false if nothing changed.
 func (l *Letters) KeepForEver(ctx context.Context, by By, queue string) (bool, error) {
-	return l.store.SetDeadRetention(ctx, queue, nil, by)
+	return deadletter.SetDeadRetention(ctx, pgdb.Of(l.store), queue, nil, by)
 }
 
 // SetFloor sets the queue's minimum retention, which also overrides a shorter existing retention. Zero removes
 // the floor. It returns false if nothing changed.
 func (l *Letters) SetFloor(ctx context.Context, by By, queue string, floor time.Duration) (bool, error) {
 	if floor == 0 {
-		return l.store.SetDeadFloor(ctx, queue, nil, by)
+		return deadletter.SetDeadFloor(ctx, pgdb.Of(l.store), queue, nil, by)
 	}
-	return l.store.SetDeadFloor(ctx, queue, &floor, by)
+	return deadletter.SetDeadFloor(ctx, pgdb.Of(l.store), queue, &floor, by)
 }
 
 // Keep exempts dead letters from retention until [Letters.Unkeep] is called. It returns the number changed,
 // even with an error; see [store.Store.KeepDead].
 func (l *Letters) Keep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
-	return l.store.KeepDead(ctx, ids, true, by)
+	return deadletter.KeepDead(ctx, pgdb.Of(l.store), ids, true, by)
 }
 
 // Unkeep makes dead letters subject to retention again. It returns the number changed.
 func (l *Letters) Unkeep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
-	return l.store.KeepDead(ctx, ids, false, by)
+	return deadletter.KeepDead(ctx, pgdb.Of(l.store), ids, false, by)
 }
 
 // PlanUnkeep reports what would be purged if the dead letters that match f lost their exemption from retention.
 // It writes nothing.
 func (l *Letters) PlanUnkeep(ctx context.Context, f Filter) (DeletePlan, error) {
-	return l.store.PlanUnkeep(ctx, f)
+	return deadletter.PlanUnkeep(ctx, pgdb.Of(l.store), f)
 }

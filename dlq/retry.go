@@ -3,6 +3,8 @@ package dlq
 import (
 	"context"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -71,12 +73,12 @@ type HalfDone = store.HalfDone
 // Retry restores dead letters with their trees and wakes their workers; see [store.Store.Restore]. Entries that
 // cannot be restored are listed in the result's Refused field, each with its reason.
 func (l *Letters) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retried, error) {
-	out, err := l.store.Restore(ctx, ids, o, by)
+	out, err := deadletter.Restore(ctx, pgdb.Of(l.store), ids, o, by)
 	l.wake(ctx, out.Woken)
 	return out, err
 }
 
 // Plan reports what [Letters.Retry] would do now. It writes nothing.
 func (l *Letters) Plan(ctx context.Context, o Options, ids ...tree.ID) (*Plan, error) {
-	return l.store.PlanRestore(ctx, ids, o)
+	return deadletter.PlanRestore(ctx, pgdb.Of(l.store), ids, o)
 }

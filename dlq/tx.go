@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -43,7 +45,7 @@ func (t Tx) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retri
 	if t.tx == nil {
 		return &Retried{}, errNoTx
 	}
-	return t.store.RestoreTx(ctx, t.tx, ids, o, by)
+	return deadletter.RestoreTx(ctx, pgdb.Of(t.store), t.tx, ids, o, by)
 }
 
 // Edit is like [Letters.Edit]. After an error, the transaction is in the same state as before the call.
@@ -52,8 +54,10 @@ func (t Tx) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
 	if t.tx == nil {
 		return errNoTx
 	}
-	return notFound(id, t.store.EditDeadTx(ctx, t.tx, id, edit, by))
+	return notFound(id, deadletter.EditDeadTx(ctx, pgdb.Of(t.store), t.tx, id, edit, by))
 }
 
 // Wake notifies the workers affected by a retry. Call it after committing a retry in your own transaction.
-func (l *Letters) Wake(ctx context.Context, r *Retried) error { return l.store.AfterRestore(ctx, r) }
+func (l *Letters) Wake(ctx context.Context, r *Retried) error {
+	return deadletter.AfterRestore(ctx, pgdb.Of(l.store), r)
+}

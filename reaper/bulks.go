@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -30,7 +32,7 @@ func (r *Reaper) executeBulks(ctx context.Context) error {
 	defer stopWaiting() // otherwise a cancelled operation would sleep until its next step and delay new ones
 	for {
 		listCtx, cancel := context.WithTimeout(ctx, passTimeout)
-		ids, err := r.store.OpenBulks(listCtx, maxBulks)
+		ids, err := deadletter.OpenBulks(listCtx, pgdb.Of(r.store), maxBulks)
 		cancel()
 		if err != nil || len(ids) == 0 {
 			return err
@@ -93,7 +95,7 @@ func (r *Reaper) runBulks() {
 
 // stepBulks advances each open bulk operation by one step.
 func (r *Reaper) stepBulks(ctx context.Context) error {
-	ids, err := r.store.OpenBulks(ctx, maxBulks)
+	ids, err := deadletter.OpenBulks(ctx, pgdb.Of(r.store), maxBulks)
 	for _, id := range ids {
 		_, stepErr := r.stepBulk(ctx, id)
 		err = errors.Join(err, stepErr)
@@ -101,10 +103,10 @@ func (r *Reaper) stepBulks(ctx context.Context) error {
 	return err
 }
 
-func (r *Reaper) stepBulk(ctx context.Context, id store.BulkID) (*store.BulkStep, error) {
+func (r *Reaper) stepBulk(ctx context.Context, id store.BulkID) (*deadletter.BulkStep, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	step, err := r.store.StepBulk(ctx, id)
+	step, err := deadletter.StepBulk(ctx, pgdb.Of(r.store), id)
 	if err == nil && step.Over {
 		level := slog.LevelInfo
 		if step.State == store.BulkStopped {

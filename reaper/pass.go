@@ -9,6 +9,8 @@ import (
 
 	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -125,10 +127,10 @@ func (r *Reaper) runScheduled(t task) {
 
 // recordWithTxTimeout is like record but applies rescueTxTimeout to each transaction.
 func (r *Reaper) recordWithTxTimeout(ctx context.Context, t task) error {
-	ctx, stop := r.store.WithPatience(ctx, backoff.Delay(rescueTxTimeout, 8*rescueTxTimeout, r.rescueTimeouts))
+	ctx, stop := pgdb.Of(r.store).WithPatience(ctx, backoff.Delay(rescueTxTimeout, 8*rescueTxTimeout, r.rescueTimeouts))
 	defer stop()
 	err := r.record(ctx, t, nil, stop)
-	if errors.Is(context.Cause(ctx), store.ErrUnanswered) {
+	if errors.Is(context.Cause(ctx), pgdb.ErrUnanswered) {
 		r.rescueTimeouts++
 		r.recordOutage()
 	} else {
@@ -142,12 +144,12 @@ func (r *Reaper) recordWithTxTimeout(ctx context.Context, t task) error {
 func (r *Reaper) record(ctx context.Context, t task, drain *DrainOptions, recorded func()) error {
 	host, _ := os.Hostname()
 	elapsed := faultlog.Stopwatch()
-	id, recordErr := r.store.BeginPass(ctx, t.name, host, os.Getpid())
+	id, recordErr := retention.BeginPass(ctx, pgdb.Of(r.store), t.name, host, os.Getpid())
 	if t.name == PassRescue {
 		r.observeLatency(elapsed())
 	}
 	res, err := t.do(ctx, drain)
-	if cause := context.Cause(ctx); err != nil && errors.Is(cause, store.ErrUnanswered) {
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, pgdb.ErrUnanswered) {
 		err = errors.Join(cause, err) // err only says "context canceled"
 	}
 	if recordErr != nil {
@@ -163,7 +165,7 @@ func (r *Reaper) record(ctx context.Context, t task, drain *DrainOptions, record
 		}
 		cancel()
 	})()
-	pass, recordErr := r.store.EndPass(recordCtx, id, res.rows, res.queues, err)
+	pass, recordErr := retention.EndPass(recordCtx, pgdb.Of(r.store), id, res.rows, res.queues, err)
 	if recordErr != nil {
 		return errors.Join(err, recordErr)
 	}

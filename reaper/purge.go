@@ -5,6 +5,9 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -20,7 +23,7 @@ const (
 // one uses up a whole pass on rows that must be kept. A dead parent is removed after its children and may be in a queue
 // already visited, so a drain repeats until nothing more is removed.
 func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out result, err error) {
-	queues, err := r.store.PurgeableQueues(ctx)
+	queues, err := deadletter.PurgeableQueues(ctx, pgdb.Of(r.store))
 	if err != nil {
 		return out, err
 	}
@@ -46,7 +49,7 @@ func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out result, er
 
 func (r *Reaper) purgeQueue(ctx context.Context, queue string, drain *DrainOptions, out *result) (lastErr error) {
 	for more := true; more && ctx.Err() == nil; {
-		got, err := r.store.PurgeDead(ctx, queue, store.PurgeLimit)
+		got, err := deadletter.PurgeDead(ctx, pgdb.Of(r.store), queue, store.PurgeLimit)
 		if len(got.Woken) > 0 { // even after an error, earlier work has committed
 			err = errors.Join(err, r.store.Notify(ctx, got.Woken))
 		}
@@ -71,7 +74,7 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, erro
 	var errs []error
 	if drain != nil {
 		r.resetErrorsCursor()
-		errs = append(errs, r.store.WalkHistoryAnew(ctx))
+		errs = append(errs, retention.WalkHistoryAnew(ctx, pgdb.Of(r.store)))
 	}
 	for _, part := range []func(context.Context) (removed int64, more bool, err error){r.purgeFinished, r.purgeErrors, r.purgeAudit} {
 		for more := true; more; {
@@ -87,7 +90,7 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, erro
 }
 
 func (r *Reaper) purgeFinished(ctx context.Context) (int64, bool, error) {
-	got, err := r.store.PurgeHistory(ctx, store.HistoryPages)
+	got, err := retention.PurgeHistory(ctx, pgdb.Of(r.store), retention.HistoryPages)
 	if got.Dropped > 0 {
 		r.config.Logger.Info("coppice: dropped expired history partitions", "days", got.Dropped)
 	}
@@ -98,18 +101,18 @@ func (r *Reaper) purgeErrors(ctx context.Context) (removed int64, more bool, err
 	r.errorsMu.Lock()
 	defer r.errorsMu.Unlock()
 	if !r.errorsCursorSet {
-		if r.errorsCursor, err = r.store.RandomErrorPosition(ctx); err != nil {
+		if r.errorsCursor, err = retention.RandomErrorPosition(ctx, pgdb.Of(r.store)); err != nil {
 			return 0, false, err
 		}
 		r.errorsCursorSet = true
 	}
 	for sparse, full := 0, 0; sparse < errorChunks && full < fullErrorChunks; {
-		n, next, err := r.store.PurgeErrors(ctx, *r.config.KeepErrors, r.errorsCursor)
+		n, next, err := retention.PurgeErrors(ctx, pgdb.Of(r.store), *r.config.KeepErrors, r.errorsCursor)
 		removed, r.errorsCursor = removed+int64(n), next
 		if err != nil || next == 0 {
 			return removed, false, err
 		}
-		if n > store.ErrorChunk/2 {
+		if n > retention.ErrorChunk/2 {
 			full++
 		} else {
 			sparse++
@@ -126,12 +129,12 @@ func (r *Reaper) resetErrorsCursor() {
 }
 
 func (r *Reaper) purgeAudit(ctx context.Context) (removed int64, more bool, err error) {
-	bulks, err := r.store.PurgeBulks(ctx, *r.config.KeepAudit)
+	bulks, err := deadletter.PurgeBulks(ctx, pgdb.Of(r.store), *r.config.KeepAudit)
 	if removed = int64(bulks); err != nil {
 		return removed, false, err
 	}
 	for range auditChunks {
-		n, err := r.store.PurgeAudit(ctx, *r.config.KeepAudit)
+		n, err := retention.PurgeAudit(ctx, pgdb.Of(r.store), *r.config.KeepAudit)
 		removed += int64(n)
 		if err != nil || n == 0 {
 			return removed, false, err

@@ -6,6 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -30,7 +36,7 @@ func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (result, error) {
 			"jobs", n, "sample", rescued.Suspects[:min(n, 10)])
 	}
 	done, terminateErr := r.terminateTrees(ctx)
-	unparked, unparkErr := r.store.PassOnUnservedCapacity(ctx)
+	unparked, unparkErr := claim.PassOnUnservedCapacity(ctx, pgdb.Of(r.store))
 	woken := slices.Concat(done.Woken, rescued.Woken, unparked)
 	if ended := append(done.Ended, rescued.Ended...); len(ended) > 0 {
 		err = errors.Join(err, r.store.NotifyEnded(ctx, ended))
@@ -64,11 +70,11 @@ func (r *Reaper) rescueJobs(ctx context.Context) (rescued store.Rescued, err err
 	r.rescueMu.Lock()
 	defer r.rescueMu.Unlock()
 	if r.outage.Duration() > 0 {
-		if err := r.store.ExtendLeases(ctx, r.outage.Duration); err != nil {
+		if err := lease.ExtendLeases(ctx, pgdb.Of(r.store), r.outage.Duration); err != nil {
 			return rescued, err
 		}
 	}
-	rescued, err = r.store.Rescue(ctx, rescueLimit)
+	rescued, err = lease.Rescue(ctx, pgdb.Of(r.store), rescueLimit)
 	r.outage.Record(err == nil || store.IsServerAnswer(err))
 	return rescued, err
 }
@@ -77,14 +83,14 @@ func (r *Reaper) rescueJobs(ctx context.Context) (rescued store.Rescued, err err
 func (r *Reaper) terminateTrees(ctx context.Context) (done store.Swept, err error) {
 	r.cascadeMu.Lock()
 	defer r.cascadeMu.Unlock()
-	done, err = r.store.CloseOverdue(ctx, cascadePageSize)
+	done, err = control.CloseOverdue(ctx, pgdb.Of(r.store), cascadePageSize)
 	for range cascadePages {
-		roots, next, listErr := r.store.ClosingTrees(ctx, r.cascadeCursor, cascadePageSize)
-		cascaded, unfinished, cascadeErr := r.store.SweepMany(ctx, roots)
+		roots, next, listErr := control.ClosingTrees(ctx, pgdb.Of(r.store), r.cascadeCursor, cascadePageSize)
+		cascaded, unfinished, cascadeErr := control.SweepMany(ctx, pgdb.Of(r.store), roots)
 		done.Add(cascaded)
 		err = errors.Join(err, listErr, cascadeErr)
 		for _, root := range unfinished {
-			cascaded, cascadeErr := r.store.Sweep(ctx, root)
+			cascaded, cascadeErr := control.Sweep(ctx, pgdb.Of(r.store), root)
 			done.Add(cascaded)
 			if err = errors.Join(err, cascadeErr); ctx.Err() != nil {
 				return done, err
@@ -106,13 +112,13 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 	if created > 0 {
 		r.config.Logger.Debug("coppice: created history partitions", "partitions", created)
 	}
-	woken, unparkErr := r.store.Unpark(ctx, rescueLimit)
+	woken, unparkErr := claim.Unpark(ctx, pgdb.Of(r.store), rescueLimit)
 	if len(woken) > 0 {
 		r.config.Logger.Warn("coppice: jobs were parked although their group or limit had free capacity; they can be claimed again",
 			"queues", woken)
 		unparkErr = errors.Join(unparkErr, r.store.Notify(ctx, woken))
 	}
-	removed, removeErr := r.store.ForgetIdleQueues(ctx, *r.config.KeepIdle)
-	_, foldErr := r.store.FoldTallies(ctx)
+	removed, removeErr := queues.ForgetIdleQueues(ctx, pgdb.Of(r.store), *r.config.KeepIdle)
+	_, foldErr := deadletter.FoldTallies(ctx, pgdb.Of(r.store))
 	return result{int64(created + removed), woken}, errors.Join(err, unparkErr, removeErr, foldErr)
 }

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 // auditPoll is how often [Store.AuditAfter] checks whether the writers that it waits for have ended.
@@ -53,7 +56,7 @@ func (s *Store) AuditAfter(ctx context.Context, after int64, f AuditFilter) (row
 }
 
 func (s *Store) auditAfter(ctx context.Context, after int64, f AuditFilter) ([]AuditRow, int64, error) {
-	limit := pageSize(f.Limit)
+	limit := jobsql.PageSize(f.Limit)
 	front, err := s.auditFront(ctx, after, nil)
 	end := front.Newest // fixed, so that later writers need not be waited for
 	if f.Before != 0 {
@@ -67,7 +70,7 @@ func (s *Store) auditAfter(ctx context.Context, after int64, f AuditFilter) ([]A
 		if final == after {
 			select {
 			case <-ctx.Done():
-				return nil, 0, fmt.Errorf("wait for %v: %w", Locker{}, ctx.Err())
+				return nil, 0, fmt.Errorf("wait for %v: %w", jobsql.Locker{}, ctx.Err())
 			case <-time.After(auditPoll):
 				continue
 			}
@@ -87,7 +90,7 @@ func (s *Store) auditAfter(ctx context.Context, after int64, f AuditFilter) ([]A
 
 // auditFront considers only the given writers; nil: all.
 func (s *Store) auditFront(ctx context.Context, after int64, writers []string) (auditFront, error) {
-	rows, err := queryStructs[auditFront](ctx, s, auditFrontSQL, after, int32(MaxPage), s.quotedSchema()+".audit", writers)
+	rows, err := pgdb.QueryStructs[auditFront](ctx, s.db, auditFrontSQL, after, int32(jobsql.MaxPage), s.db.QuotedSchema()+".audit", writers)
 	if err != nil {
 		return auditFront{}, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 )
@@ -15,7 +16,7 @@ const writeAudit = `INSERT INTO coppice.audit (action, actor) VALUES ('repair', 
 // requireAuditAfter polls once, and returns the next cursor.
 func requireAuditAfter(t *testing.T, s *store.Store, after int64, f store.AuditFilter, want ...int64) int64 {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	rows, next, err := s.AuditAfter(ctx, after, f)
 	require.NoError(t, err)
@@ -28,31 +29,31 @@ func requireAuditAfter(t *testing.T, s *store.Store, after int64, f store.AuditF
 }
 
 // onceItWaits is a store whose poll of the audit has to wait, and calls do meanwhile.
-func (k *kit) onceItWaits(do func()) *store.Store {
-	return k.onCue(cue{"pg_locks", func() {}}, cue{"pg_locks", func() {}}, cue{"pg_locks", do})
+func onceItWaits(k *storetest.Fixture, do func()) *store.Store {
+	return k.OnCue(storetest.Cue{Text: "pg_locks", Do: func() {}}, storetest.Cue{Text: "pg_locks", Do: func() {}}, storetest.Cue{Text: "pg_locks", Do: do})
 }
 
 func TestAPollOfTheAuditWaitsForALowerIDThatCommitsLater(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
+	k := storetest.New(t)
 	all := store.AuditFilter{}
 	require.Zero(t, requireAuditAfter(t, k.Store, 0, all))
-	k.exec(writeAudit, "ann")
-	second := k.lock(writeAudit, "bob")
-	k.exec(writeAudit, "ann")
-	fourth := k.lock(writeAudit, "bob")
-	k.exec(writeAudit, "ann")
+	k.Exec(writeAudit, "ann")
+	second := k.Lock(writeAudit, "bob")
+	k.Exec(writeAudit, "ann")
+	fourth := k.Lock(writeAudit, "bob")
+	k.Exec(writeAudit, "ann")
 	next := requireAuditAfter(t, k.Store, 0, all, 1)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	_, same, err := k.onceItWaits(cancel).AuditAfter(ctx, next, all)
+	_, same, err := onceItWaits(k, cancel).AuditAfter(ctx, next, all)
 	require.ErrorIs(t, err, context.Canceled)
 	require.Equal(t, next, same)
 
-	require.EqualValues(t, 3, requireAuditAfter(t, k.onceItWaits(second), next, all, 2, 3))
-	require.EqualValues(t, 5, requireAuditAfter(t, k.onceItWaits(fourth), 2, store.AuditFilter{Actor: "bob"}, 4))
+	require.EqualValues(t, 3, requireAuditAfter(t, onceItWaits(k, second), next, all, 2, 3))
+	require.EqualValues(t, 5, requireAuditAfter(t, onceItWaits(k, fourth), 2, store.AuditFilter{Actor: "bob"}, 4))
 	require.EqualValues(t, 5, requireAuditAfter(t, k.Store, 5, all))
 	require.EqualValues(t, 3, requireAuditAfter(t, k.Store, 0, store.AuditFilter{Actor: "ann", Limit: 2}, 1, 3))
 	require.EqualValues(t, 2, requireAuditAfter(t, k.Store, 0, store.AuditFilter{Before: 3}, 1, 2))
@@ -60,20 +61,20 @@ func TestAPollOfTheAuditWaitsForALowerIDThatCommitsLater(t *testing.T) {
 
 func TestAPollOfTheAuditPassesARollbackDespiteLaterAndUnrelatedTransactions(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	newKit(t).lock(writeAudit, "in another database")
-	k.lock(`WITH purge AS (DELETE FROM coppice.audit) SELECT pg_current_xact_id()`)
-	tx, err := k.db.Pool.Begin(t.Context())
+	k := storetest.New(t)
+	storetest.New(t).Lock(writeAudit, "in another database")
+	k.Lock(`WITH purge AS (DELETE FROM coppice.audit) SELECT pg_current_xact_id()`)
+	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(context.Background()) }()
 	_, err = tx.Exec(t.Context(), writeAudit, "bob")
 	require.NoError(t, err)
-	k.exec(writeAudit, "ann")
+	k.Exec(writeAudit, "ann")
 	var third func()
-	next := requireAuditAfter(t, k.onceItWaits(func() {
+	next := requireAuditAfter(t, onceItWaits(k, func() {
 		require.NoError(t, tx.Rollback(t.Context()))
-		third = k.lock(writeAudit, "bob")
-		k.exec(writeAudit, "ann")
+		third = k.Lock(writeAudit, "bob")
+		k.Exec(writeAudit, "ann")
 	}), 0, store.AuditFilter{}, 2)
 	third()
 	requireAuditAfter(t, k.Store, next, store.AuditFilter{}, 3, 4)
@@ -81,27 +82,27 @@ func TestAPollOfTheAuditPassesARollbackDespiteLaterAndUnrelatedTransactions(t *t
 
 func TestAPollOfTheAuditWaitsForAWriterWithoutATransactionID(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	k.exec(`CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+	k := storetest.New(t)
+	k.Exec(`CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			IF pg_current_xact_id_if_assigned() IS NULL THEN PERFORM pg_advisory_xact_lock(42); END IF;
 			RETURN new;
 		END $$;
 		CREATE TRIGGER hang BEFORE INSERT ON coppice.audit FOR EACH ROW WHEN (new.actor = 'bob') EXECUTE FUNCTION hang()`)
-	release := k.lock(`SELECT pg_advisory_xact_lock(42)`)
+	release := k.Lock(`SELECT pg_advisory_xact_lock(42)`)
 	done := make(chan error, 1)
 	for ended := true; ended; { // a draw that logs the sequence, such as the first after a checkpoint, assigns a transaction id
 		go func() {
-			_, err := k.db.Pool.Exec(t.Context(), writeAudit, "bob")
+			_, err := k.DB.Pool.Exec(t.Context(), writeAudit, "bob")
 			done <- err
 		}()
 		var err error
-		ended, err = k.until(done, func() bool {
-			return k.number(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
+		ended, err = k.Until(done, func() bool {
+			return k.Number(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
 		})
 		require.NoError(t, err)
 	}
-	last := int64(k.number(writeAudit+` RETURNING id`, "ann"))
-	requireAuditAfter(t, k.onceItWaits(func() {
+	last := int64(k.Number(writeAudit+` RETURNING id`, "ann"))
+	requireAuditAfter(t, onceItWaits(k, func() {
 		release()
 		require.NoError(t, <-done)
 	}), last-2, store.AuditFilter{}, last-1, last)

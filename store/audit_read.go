@@ -9,6 +9,9 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -38,7 +41,7 @@ type AuditLists struct {
 
 // lists returns the filter's single values as lists, and OneOf. Both must hold.
 func (f AuditFilter) lists() []AuditLists {
-	all := []AuditLists{{listOf(f.RootID), listOf(f.JobID), listOf(f.Action), listOf(f.Actor), listOf(f.Queue)}}
+	all := []AuditLists{{pgdb.ListOf(f.RootID), pgdb.ListOf(f.JobID), pgdb.ListOf(f.Action), pgdb.ListOf(f.Actor), pgdb.ListOf(f.Queue)}}
 	if f.OneOf != nil {
 		all = append(all, *f.OneOf)
 	}
@@ -73,7 +76,7 @@ SELECT root FROM trees`
 // they name. It uses audit_tree for a tree or for a job known to the job tables or the audit, and otherwise scans
 // audit_pkey backward. It takes no locks.
 func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, error) {
-	limit := pageSize(f.Limit)
+	limit := jobsql.PageSize(f.Limit)
 	out, err := s.auditRows(ctx, f, 0, "a.id DESC", limit+1)
 	if err != nil {
 		return nil, 0, fmt.Errorf("read the audit: %w", err)
@@ -86,9 +89,9 @@ func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, er
 
 // auditRows reads the matching rows with ids above after, by audit_tree or audit_pkey. No locks.
 func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order string, limit int) ([]AuditRow, error) {
-	q := sq.Select(`a.id, a.at, ` + nanos("now() - a.at") + ` AS age, coalesce(a.root_id, 0) AS root_id, coalesce(a.job_id, 0) AS job_id,
+	q := sq.Select(`a.id, a.at, ` + pgdb.Nanos("now() - a.at") + ` AS age, coalesce(a.root_id, 0) AS root_id, coalesce(a.job_id, 0) AS job_id,
 		a.action, coalesce(a.queue, '') AS queue, a.actor, coalesce(a.reason, '') AS reason,
-		CASE WHEN a.action IN ('edit', 'reopen') THEN ` + discreetJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`).
+		CASE WHEN a.action IN ('edit', 'reopen') THEN ` + jobsql.DiscreetJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`).
 		PlaceholderFormat(sq.Dollar)
 	from := sq.Select("*").From("{s}.audit")
 	for _, l := range f.lists() {
@@ -96,8 +99,8 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 		if len(l.RootIDs) == 1 {
 			q = q.Where(sq.Eq{"a.root_id": int64(l.RootIDs[0])}) // audit_tree then has the rows in order
 		} else if l.RootIDs != nil {
-			trees = slices.Compact(slices.Sorted(slices.Values(bigints(l.RootIDs))))
-			q = q.Where("a.root_id = ANY (?::bigint[])", bigints(l.RootIDs))
+			trees = slices.Compact(slices.Sorted(slices.Values(pgdb.Bigints(l.RootIDs))))
+			q = q.Where("a.root_id = ANY (?::bigint[])", pgdb.Bigints(l.RootIDs))
 		}
 		if l.JobIDs != nil {
 			concerns, theirs, err := s.jobsInAudit(ctx, l.JobIDs)
@@ -116,7 +119,7 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 			}
 			words = slices.Clone(words)
 			for i, word := range words {
-				words[i] = tree.CleanText(word, MaxReasonBytes)
+				words[i] = tree.CleanText(word, jobsql.MaxReasonBytes)
 			}
 			q = q.Where(sq.Eq{column: words})
 		}
@@ -131,7 +134,7 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 	if err != nil {
 		return nil, err
 	}
-	return queryStructs[AuditRow](ctx, s, text, args...)
+	return pgdb.QueryStructs[AuditRow](ctx, s.db, text, args...)
 }
 
 // jobsInAudit returns the condition that audit row a concerns one of the jobs, and the trees that hold all such rows.
@@ -144,7 +147,7 @@ func (s *Store) jobsInAudit(ctx context.Context, jobs []tree.ID) (concerns sq.Or
 			return nil, nil, err
 		}
 		if known = known && root != 0; known {
-			more, err := s.queryIDs(ctx, treesOfSQL, root)
+			more, err := s.db.QueryIDs(ctx, treesOfSQL, root)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -180,20 +183,20 @@ const ancestorsSQL = `WITH RECURSIVE up AS (
 
 // aboveInAudit finds a job's tree and ancestors. If the job no longer exists, the tree comes from its newest audit row.
 func (s *Store) aboveInAudit(ctx context.Context, id tree.ID) (root int64, above []int64, err error) {
-	if err := s.batch(ctx, adHoc(), step{sql: s.sql(rootSQL), args: []any{int64(id)}, rows: scanValue(&root)}); err != nil {
+	if err := s.db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: s.db.SQL(deadletter.RootSQL), Args: []any{int64(id)}, Rows: pgdb.ScanValue(&root)}); err != nil {
 		return 0, nil, err
 	}
 	if root == 0 {
-		err := s.batch(ctx, adHoc(), step{
-			sql: s.sql(`SELECT coalesce((SELECT a.root_id FROM {s}.audit a
+		err := s.db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{
+			SQL: s.db.SQL(`SELECT coalesce((SELECT a.root_id FROM {s}.audit a
 			WHERE a.root_id IS NOT NULL AND (a.job_id = $1::bigint OR ` + listedInAudit(id) + `) ORDER BY a.id DESC LIMIT 1), 0)`),
-			args: []any{int64(id)},
-			rows: scanValue(&root),
+			Args: []any{int64(id)},
+			Rows: pgdb.ScanValue(&root),
 		})
 		if err != nil {
 			return 0, nil, err
 		}
 	}
-	above, err = s.queryIDs(ctx, ancestorsSQL, int64(id))
+	above, err = s.db.QueryIDs(ctx, ancestorsSQL, int64(id))
 	return root, append(above, root), err
 }

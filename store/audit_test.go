@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -13,8 +14,8 @@ import (
 // TestTheAuditOfAQueueHasWhatWasDoneToItsJobs : of a tree that spans queues each of them has a row with its own share.
 func TestTheAuditOfAQueueHasWhatWasDoneToItsJobs(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	w := k.worker()
+	k := storetest.New(t)
+	w := k.Worker()
 	of := func(queue string) (out []string) {
 		rows, _, err := k.Audit(t.Context(), store.AuditFilter{Queue: queue})
 		require.NoError(t, err)
@@ -23,53 +24,53 @@ func TestTheAuditOfAQueueHasWhatWasDoneToItsJobs(t *testing.T) {
 		}
 		return out
 	}
-	ids := k.insert(tree.New(task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).
-		Add(tree.New(task{}, tree.Dedup("a")), tree.New(task{})))
-	k.kill(w, tree.DefaultQueue, 2)
-	k.kill(w, "parents", 1)
-	k.restore(store.RestoreOptions{}, ids[0])
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).
+		Add(tree.New(storetest.Task{}, tree.Dedup("a")), tree.New(storetest.Task{})))
+	k.Kill(w, tree.DefaultQueue, 2)
+	k.Kill(w, "parents", 1)
+	k.MustRestore(store.RestoreOptions{}, ids[0])
 	require.Equal(t, []string{`restore {"jobs":1,"finalizers":1}`}, of("parents"))
 	require.Equal(t, []string{`restore {"jobs":2,"keys":1}`, `drop_keys {"keys" : [{"job" : 2, "key" : "a"}]}`}, of(tree.DefaultQueue))
 
 	for _, act := range []func() error{
-		func() error { _, err := k.Hold(t.Context(), ids[1], store.ScopeJob, me()); return err },
-		func() error { _, err := k.Release(t.Context(), ids[1], store.ScopeJob, me()); return err },
-		func() error { _, err := k.Cancel(t.Context(), ids[1], store.ScopeJob, me()); return err },
+		func() error { _, err := k.Hold(t.Context(), ids[1], store.ScopeJob, storetest.Me()); return err },
+		func() error { _, err := k.Release(t.Context(), ids[1], store.ScopeJob, storetest.Me()); return err },
+		func() error { _, err := k.Cancel(t.Context(), ids[1], store.ScopeJob, storetest.Me()); return err },
 	} {
 		require.NoError(t, act())
 	}
-	k.kill(w, tree.DefaultQueue, 1)
-	k.kill(w, "parents", 1)
-	_, err := k.KeepDead(t.Context(), ids, true, me())
+	k.Kill(w, tree.DefaultQueue, 1)
+	k.Kill(w, "parents", 1)
+	_, err := k.KeepDead(t.Context(), ids, true, storetest.Me())
 	require.NoError(t, err)
-	k.delete(ids...)
+	k.Delete(ids...)
 	require.Equal(t, []string{`delete {"jobs" : [1]}`, `keep {"jobs" : [1]}`}, of("parents")[:2])
 	rows := of(tree.DefaultQueue)
 	require.Len(t, rows, 7)
 	require.Equal(t, `delete {"jobs" : [3]}`, rows[0])
 
-	b := k.bulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: "mail"}})
-	_, err = k.PauseBulk(t.Context(), b.ID, me())
+	b := k.MustBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: "mail"}})
+	_, err = k.PauseBulk(t.Context(), b.ID, storetest.Me())
 	require.NoError(t, err)
-	_, err = k.ResumeBulk(t.Context(), b.ID, me())
+	_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Me())
 	require.NoError(t, err)
-	k.carry(b.ID)
+	k.Carry(b.ID)
 	require.Len(t, of("mail"), 4, "its start, pause, resume and end")
 }
 
 func TestTheAuditOfAQueueHasAHoldOfATreeByAnEndedJob(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	w := k.worker()
-	ids := k.insert(tree.New(task{}, tree.Queue("parents")).Add(tree.New(task{}, tree.Queue("dead")), tree.New(task{}, tree.Queue("done"))))
-	k.kill(w, "dead", 1)
-	k.finish(w, "done", 1)
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Queue("dead")), tree.New(storetest.Task{}, tree.Queue("done"))))
+	k.Kill(w, "dead", 1)
+	k.Finish(w, "done", 1)
 	for n, queue := range []string{"parents", "dead", "done"} {
 		act := k.Hold
 		if n%2 == 1 {
 			act = k.Release
 		}
-		_, err := act(t.Context(), ids[n], store.ScopeTree, me())
+		_, err := act(t.Context(), ids[n], store.ScopeTree, storetest.Me())
 		require.NoError(t, err)
 		rows, _, err := k.Audit(t.Context(), store.AuditFilter{Queue: queue})
 		require.NoError(t, err)
@@ -80,9 +81,9 @@ func TestTheAuditOfAQueueHasAHoldOfATreeByAnEndedJob(t *testing.T) {
 // TestTheAuditOfAJobHasWhatReachedItFromAbove : whoever finds it in the dead letters wants to know who sent it there, also when it is gone.
 func TestTheAuditOfAJobHasWhatReachedItFromAbove(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := storetest.New(t)
 	// 1 root, 2 branch with 3, 4 its sibling.
-	ids := k.insert(wood(tree.New(task{}).Add(wood()), wood()))
+	ids := k.MustInsert(storetest.Wood(tree.New(storetest.Task{}).Add(storetest.Wood()), storetest.Wood()))
 	actions := func(id tree.ID) (out []string) {
 		rows, _, err := k.Audit(t.Context(), store.AuditFilter{JobID: id})
 		require.NoError(t, err)
@@ -91,23 +92,23 @@ func TestTheAuditOfAJobHasWhatReachedItFromAbove(t *testing.T) {
 		}
 		return out
 	}
-	_, err := k.Hold(t.Context(), ids[0], store.ScopeJob, me())
+	_, err := k.Hold(t.Context(), ids[0], store.ScopeJob, storetest.Me())
 	require.NoError(t, err)
-	_, err = k.Hold(t.Context(), ids[1], store.ScopeBranch, me())
+	_, err = k.Hold(t.Context(), ids[1], store.ScopeBranch, storetest.Me())
 	require.NoError(t, err)
-	_, err = k.Release(t.Context(), ids[3], store.ScopeTree, me())
+	_, err = k.Release(t.Context(), ids[3], store.ScopeTree, storetest.Me())
 	require.NoError(t, err)
 	_, err = k.DeadLetter(t.Context(), ids[0], store.ScopeTree, store.By{Actor: "ann", Reason: "maintenance"}, nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"dead_letter", "release", "hold"}, actions(ids[2]))
 	require.Equal(t, []string{"dead_letter", "release"}, actions(ids[3]))
 	for _, id := range ids {
-		require.Equal(t, "ann", k.job(id).Actor)
+		require.Equal(t, "ann", k.MustJob(id).Actor)
 	}
-	k.restore(store.RestoreOptions{}, ids[0])
-	_, err = k.DeadLetter(t.Context(), ids[1], store.ScopeBranch, me(), nil)
+	k.MustRestore(store.RestoreOptions{}, ids[0])
+	_, err = k.DeadLetter(t.Context(), ids[1], store.ScopeBranch, storetest.Me(), nil)
 	require.NoError(t, err)
-	k.delete(ids[1], ids[2])
+	k.Delete(ids[1], ids[2])
 	require.Equal(t, []string{"delete", "restore", "dead_letter", "release"}, actions(ids[2]), "what was above it nobody knows any more, but the root")
 	require.Equal(t, []string{"restore", "dead_letter", "release"}, actions(ids[3]))
 }
@@ -115,17 +116,17 @@ func TestTheAuditOfAJobHasWhatReachedItFromAbove(t *testing.T) {
 // TestTheAuditHasWhatAQueueWasSetTo : who wonders why something went that early finds who said so, and since when.
 func TestTheAuditHasWhatAQueueWasSetTo(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	k.retention("mail", time.Hour)
-	k.retention("mail", 90*time.Minute)
-	_, err := k.SetDeadRetention(t.Context(), "mail", nil, me())
+	k := storetest.New(t)
+	k.MustRetention("mail", time.Hour)
+	k.MustRetention("mail", 90*time.Minute)
+	_, err := k.SetDeadRetention(t.Context(), "mail", nil, storetest.Me())
 	require.NoError(t, err)
-	_, err = k.SetDeadFloor(t.Context(), "mail", new(24*time.Hour), me())
+	_, err = k.SetDeadFloor(t.Context(), "mail", new(24*time.Hour), storetest.Me())
 	require.NoError(t, err)
-	k.keepHistory("mail", new(time.Duration(0)))
-	_, err = k.LimitQueue(t.Context(), "mail", 3, me())
+	k.KeepHistory("mail", new(time.Duration(0)))
+	_, err = k.LimitQueue(t.Context(), "mail", 3, storetest.Me())
 	require.NoError(t, err)
-	_, err = k.PauseQueue(t.Context(), "mail", me())
+	_, err = k.PauseQueue(t.Context(), "mail", storetest.Me())
 	require.NoError(t, err)
 	rows, _, err := k.Audit(t.Context(), store.AuditFilter{Queue: "mail"})
 	require.NoError(t, err)
@@ -146,11 +147,11 @@ func TestTheAuditHasWhatAQueueWasSetTo(t *testing.T) {
 
 func TestTheAuditHasWhatALimitWas(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := storetest.New(t)
 	for _, most := range []int{3, 5} {
-		require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: most}, me()))
+		require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: most}, storetest.Me()))
 	}
-	_, err := k.DeleteLimit(t.Context(), "api", me())
+	_, err := k.DeleteLimit(t.Context(), "api", storetest.Me())
 	require.NoError(t, err)
 	rows, _, err := k.Audit(t.Context(), store.AuditFilter{})
 	require.NoError(t, err)
@@ -164,14 +165,14 @@ func TestTheAuditHasWhatALimitWas(t *testing.T) {
 // TestTheAuditOfAJobHasWhatWasDoneToItInAnotherTree is for orphans, which a restore can make trees of their own.
 func TestTheAuditOfAJobHasWhatWasDoneToItInAnotherTree(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	w := k.worker()
-	ids := k.insert(tree.New(task{}, tree.Queue("over"), tree.OnDead(tree.Proceed)).Add(tree.New(task{}), tree.New(task{})))
-	k.kill(w, tree.DefaultQueue, 2)
-	k.finish(w, "over", 1)
-	_, err := k.KeepDead(t.Context(), ids[1:], true, me())
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("over"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+	k.Kill(w, tree.DefaultQueue, 2)
+	k.Finish(w, "over", 1)
+	_, err := k.KeepDead(t.Context(), ids[1:], true, storetest.Me())
 	require.NoError(t, err)
-	k.restore(store.RestoreOptions{Detach: true}, ids[1])
+	k.MustRestore(store.RestoreOptions{Detach: true}, ids[1])
 	actions := func(f store.AuditFilter) (out []string) {
 		rows, _, err := k.Audit(t.Context(), f)
 		require.NoError(t, err)
@@ -185,6 +186,6 @@ func TestTheAuditOfAJobHasWhatWasDoneToItInAnotherTree(t *testing.T) {
 	require.Subset(t, of, []string{"detach", "restore"})
 	require.Equal(t, []string{"keep"}, actions(store.AuditFilter{JobID: ids[1], RootID: ids[0], Action: "keep"}))
 	require.Equal(t, []string{"keep"}, actions(store.AuditFilter{JobID: ids[2]}))
-	k.exec(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(ids[2])) // nobody knows of which tree it was
+	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(ids[2])) // nobody knows of which tree it was
 	require.Equal(t, []string{"keep"}, actions(store.AuditFilter{JobID: ids[2]}))
 }

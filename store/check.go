@@ -2,75 +2,27 @@ package store
 
 import (
 	"context"
-	"fmt"
-	"strings"
-	"time"
 
-	"github.com/jackc/pgx/v5"
-
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/store/integrity"
 )
 
 // DefaultCheckRows is how many offending rows [Store.Check] lists per invariant by default.
-const DefaultCheckRows = 100
+const DefaultCheckRows = integrity.DefaultCheckRows
 
 // MaxCheckRows is the most offending rows that [Store.Check] names per invariant.
-const MaxCheckRows = 10_000
+const MaxCheckRows = integrity.MaxCheckRows
 
 // CheckOptions configure [Store.Check]. The zero value is fit for a live system.
-type CheckOptions struct {
-	// Rows is how many offending rows to list per invariant, 1 to MaxCheckRows; the total is counted in any
-	// case. Zero: DefaultCheckRows.
-	Rows int
-	// History also looks for jobs that are in the history twice, which reads an index of every partition in
-	// full. False: the history is only searched for the ids of live and dead jobs.
-	History bool
-}
+type CheckOptions = integrity.CheckOptions
 
 // Report holds the findings of a check, all from one snapshot.
-type Report struct {
-	At       time.Time // the database's clock when the check began
-	Checked  int       // how many invariants were checked
-	Findings []Finding // the broken ones, in the order of the catalogue; empty: all hold
-}
+type Report = integrity.Report
 
 // Finding is one broken invariant.
-type Finding struct {
-	Invariant Invariant
-	Rule      string // the violated rule, as a sentence
-	Total     int64  // how many rows break it
-	Rows      []Offender
-}
+type Finding = integrity.Finding
 
 // Offender is one row that breaks an invariant.
-type Offender struct {
-	Job    tree.ID
-	RootID tree.ID // zero if the row does not identify its tree
-	Detail string  // in words, with numbers: "pending is 3, live children are 2"
-}
-
-// OK reports whether every invariant holds.
-func (r Report) OK() bool { return len(r.Findings) == 0 }
-
-// String formats the report as a summary line, followed by a line for each finding and each listed row.
-func (r Report) String() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%d of %d invariants are broken\n", len(r.Findings), r.Checked)
-	for _, f := range r.Findings {
-		fmt.Fprintf(&b, "%s: %s Violating rows: %d.\n", f.Invariant, f.Rule, f.Total)
-		for _, o := range f.Rows {
-			fmt.Fprintf(&b, "  job %d of tree %d: %s\n", o.Job, o.RootID, o.Detail)
-		}
-		if more := f.Total - int64(len(f.Rows)); more > 0 {
-			fmt.Fprintf(&b, "  and %d more\n", more)
-		}
-	}
-	return b.String()
-}
-
-// checkSettings raises work_mem, because at the default of 4 MB the check's hash tables spill to disk at about 50,000
-// jobs. It disables JIT, which costs more than it saves on such simple statements. Both end with the transaction.
-const checkSettings = `SELECT now() FROM (SELECT set_config('work_mem', '64MB', true), set_config('jit', 'off', true)) s`
+type Offender = integrity.Offender
 
 // Check searches the whole schema for rows that violate an invariant in docs/internals.md. It reads one snapshot
 // (REPEATABLE READ, READ ONLY), so concurrent work is neither blocked nor seen half done. It changes nothing, and its
@@ -80,43 +32,93 @@ const checkSettings = `SELECT now() FROM (SELECT set_config('work_mem', '64MB', 
 // an index probe of every history partition for each live or dead job. Only ctx limits its duration. An error means
 // that the check could not be completed, never that it found a violation.
 func (s *Store) Check(ctx context.Context, opts CheckOptions) (Report, error) {
-	limit := opts.Rows
-	if limit <= 0 {
-		limit = DefaultCheckRows
-	}
-	limit = min(limit, MaxCheckRows)
-	var r Report
-	all := rules(opts.History)
-	steps := []step{{sql: checkSettings, rows: scanRow(&r.At)}, {sql: noTimeoutsSQL}}
-	for _, rule := range all {
-		steps = append(steps, step{sql: s.sql(fmt.Sprintf(offendersSQL, rule.sql)), args: []any{limit}, rows: func(rows pgx.Rows) error {
-			f := Finding{Invariant: rule.invariant, Rule: rule.sentence}
-			err := forEachRow(rows, func() error {
-				var o Offender
-				err := rows.Scan(&o.Job, &o.RootID, &o.Detail, &f.Total)
-				f.Rows = append(f.Rows, o)
-				return err
-			})
-			if err != nil {
-				return err
-			}
-			r.Checked++
-			if f.Total > 0 {
-				r.Findings = append(r.Findings, f)
-			}
-			return nil
-		}})
-	}
-	if err := s.batch(ctx, txOptions{plan: freePlan, snapshot: true, retry: noRetry}, steps...); err != nil {
-		if r.Checked < len(all) && !r.At.IsZero() {
-			err = fmt.Errorf("%s: %w", all[r.Checked].invariant, err)
-		}
-		return Report{}, fmt.Errorf("check invariants: %w", err)
-	}
-	return r, nil
+	return integrity.Check(ctx, s.db, opts)
 }
 
-// offendersSQL counts the rows of a rule's query and returns the first ones. Without MATERIALIZED, the planner would
-// optimize for the first rows, for example by scanning all jobs for each, although all rows must be counted.
-const offendersSQL = `WITH found AS MATERIALIZED (%s)
-	SELECT job, root, detail, count(*) OVER () AS total FROM found ORDER BY job, detail LIMIT $1`
+// Diagnosis is the result of [Store.Diagnose].
+type Diagnosis = integrity.Diagnosis
+
+// Problem is a fault in how the database is set up.
+type Problem = integrity.Problem
+
+// Diagnose checks the settings, privileges and schema objects that Coppice depends on, as the pool's role sees them. It
+// then inserts, runs, dead-letters, restores and purges a small tree with the statements that workers and reapers use,
+// in a queue of its own and in a transaction that it always rolls back. The only trace is a few skipped ids.
+//
+// It locks no row but its own, and takes the table locks of an ordinary write. It waits at most half a second for a
+// lock, three times. Reading the highest ids waits for DDL as any query does. An error means that the diagnosis could
+// not be completed, never that it found a problem.
+func (s *Store) Diagnose(ctx context.Context) (Diagnosis, error) {
+	return integrity.Diagnose(ctx, s.db)
+}
+
+// Invariant is the stable name of a rule that no committed state may break.
+type Invariant = integrity.Invariant
+
+// The invariants that [Store.Check] verifies. Existing names never change their meaning.
+const (
+	PendingCount   = integrity.PendingCount   // pending is the number of live children
+	DeadCount      = integrity.DeadCount      // dead is the number of dead children
+	ClosedGate     = integrity.ClosedGate     // no finalizer runs before its children are settled
+	StuckFinalizer = integrity.StuckFinalizer // no finalizer waits for nothing
+	MissingParent  = integrity.MissingParent  // no live job without its parent
+	StrayResult    = integrity.StrayResult    // no result without its parent
+	EarlyResult    = integrity.EarlyResult    // no result of a job that has not completed
+	TwoPlaces      = integrity.TwoPlaces      // no job in two tables
+	HistoryTwice   = integrity.HistoryTwice   // no job in the history twice
+	RunningWorker  = integrity.RunningWorker  // running jobs, and only they, name a worker
+	MissingWorker  = integrity.MissingWorker  // a running job's worker has a row in workers
+	DeadDedupKey   = integrity.DeadDedupKey   // no dead letter holds a dedup key
+	Lineage        = integrity.Lineage        // root and parent links agree
+	NegativeCount  = integrity.NegativeCount  // no counter is negative
+	WaitingLeaf    = integrity.WaitingLeaf    // only finalizers wait
+	ClosingState   = integrity.ClosingState   // only waiting and running jobs close
+	StrandedJob    = integrity.StrandedJob    // no job is parked without a reason
+	StrayEffect    = integrity.StrayEffect    // only a running job is in the middle of a step
+	TallyCount     = integrity.TallyCount     // the tallies count the dead letters of each group
+	HistoryDefault = integrity.HistoryDefault // the history has a default partition
+	HistoryDay     = integrity.HistoryDay     // only a purge drops a day of the history
+)
+
+// Repaired is the result of repairing one invariant.
+type Repaired = integrity.Repaired
+
+// Repair corrects rows that violate an invariant, where the correct values follow from other rows, in one transaction.
+// It returns what it changed, which is empty if nothing was broken.
+//
+// Child counters are recomputed, and a missing child counts as removed. Finalizers then wait or become ready
+// accordingly; one that is running too early loses its claim without consuming an attempt. A live job whose parent is
+// gone becomes a root. Results without a parent are deleted. Running jobs of workers without a row are rescued. A
+// dropped day of the history is forgotten, and its rows are lost. Repair does not resolve a job that is in two tables
+// or undo one that ran twice; [Store.Check] reports these.
+//
+// Repair locks jobs and dead_jobs against all writers and reads each about a dozen times. If a row lock keeps it from
+// getting these locks for about a minute, it changes nothing and returns an error ([IsLockedOut]). Other transactions
+// can write between its tries.
+//
+// Afterward it rescues jobs and ends closing ones, like a reaper. Failures in that phase are not reported; reapers
+// finish the work.
+func (s *Store) Repair(ctx context.Context, by By) ([]Repaired, error) {
+	return integrity.Repair(ctx, s.db, by)
+}
+
+// LaggingSequence is an id sequence whose value is below an id in use, so it will produce duplicate ids.
+type LaggingSequence = integrity.LaggingSequence
+
+// LaggingSequences lists the sequences that are below the ids in use, including those of identity columns. This happens
+// when rows are copied without their sequences, as in logical replication; new rows would then get duplicate ids. It
+// skips sequences that the role cannot read.
+func (s *Store) LaggingSequences(ctx context.Context) ([]LaggingSequence, error) {
+	return integrity.LaggingSequences(ctx, s.db)
+}
+
+// RepairSequences advances the lagging sequences that the role owns to the highest id in use, and records that in the
+// audit. It never moves a sequence back. It returns one entry for the invariant "sequence", which counts them, or
+// nothing if none was advanced. It returns an error while a subscription still replicates into the tables, because its
+// audit row would collide with the next one to arrive.
+//
+// Locks: each lagging sequence, against new ids. If a transaction that has used one stays open for half a second, it
+// changes nothing and returns an error ([IsLockedOut]).
+func (s *Store) RepairSequences(ctx context.Context, by By) ([]Repaired, error) {
+	return integrity.RepairSequences(ctx, s.db, by)
+}

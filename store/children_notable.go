@@ -6,6 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -40,9 +42,9 @@ FROM (
 		NULL::timestamptz AS errors_from, 0 AS rank
 	FROM {s}.dead_jobs ` + childrenInOrder + ` LIMIT $3)
 	UNION ALL
-	(SELECT 'live', ` + childColumns + `, '', ` + stalled + `, NULL,
+	(SELECT 'live', ` + childColumns + `, '', ` + jobsql.Stalled + `, NULL,
 		CASE WHEN attempt + lost > 0 THEN coalesce(age_from, created_at) END,
-		CASE WHEN ` + stalled + ` THEN 1 WHEN state = 'running' THEN 2 WHEN state = 'waiting' THEN 3
+		CASE WHEN ` + jobsql.Stalled + ` THEN 1 WHEN state = 'running' THEN 2 WHEN state = 'waiting' THEN 3
 			WHEN attempt + lost > 0 THEN 4 WHEN state = 'ready' THEN 5 ELSE 6 END AS rank
 	FROM live l(child) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = l.child OFFSET 0) j ORDER BY rank, id LIMIT $3)
 	UNION ALL
@@ -60,7 +62,7 @@ ORDER BY rank, id`
 // for DefaultPage. A result shorter than limit is complete. Of the live children, it considers only the oldest 2,000
 // and those that are stalled or running.
 func (s *Store) NotableChildren(ctx context.Context, root, parent tree.ID, limit int) ([]NotableChild, error) {
-	out, err := queryStructs[NotableChild](ctx, s, notableSQL, int64(root), int64(parent), pageSize(limit), notableLive, notableRunning)
+	out, err := pgdb.QueryStructs[NotableChild](ctx, s.db, notableSQL, int64(root), int64(parent), jobsql.PageSize(limit), notableLive, notableRunning)
 	if err != nil {
 		return nil, fmt.Errorf("read notable children of job %d: %w", parent, err)
 	}
@@ -81,7 +83,7 @@ const liveStatesSQL = `SELECT state, count(*) FROM (
 // LiveStates counts live children of one parent by state. It counts at most most of them; the parent's
 // [Counters] have the totals.
 func (s *Store) LiveStates(ctx context.Context, root, parent tree.ID, most int) (map[tree.State]int64, error) {
-	found, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[stateCount], liveStatesSQL, int64(root), int64(parent), most)
+	found, err := pgdb.QueryAll(ctx, s.db, pgdb.TxOptions{}, pgx.RowToStructByPos[stateCount], liveStatesSQL, int64(root), int64(parent), most)
 	if err != nil {
 		return nil, fmt.Errorf("count live children of job %d: %w", parent, err)
 	}

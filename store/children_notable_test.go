@@ -5,34 +5,35 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestNotableChildrenComeInTheOrderOfWhatAPersonLooksFor(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
-	child := func(id int, more row) row {
-		all := row{"id": id, "root_id": 1, "parent_id": 1}
+	f := storetest.NewTables(t)
+	child := func(id int, more storetest.Row) storetest.Row {
+		all := storetest.Row{"id": id, "root_id": 1, "parent_id": 1}
 		for k, v := range more {
 			all[k] = v
 		}
 		return all
 	}
-	f.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds)
+	f.Exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds)
 		VALUES (7, now() + interval '1 minute', 1, 'w', 'h', '{q}', '{k}')`)
-	f.put("jobs", row{"id": 1, "state": "waiting", "round": 1, "pending": 7, "completed": 1, "dead": 1})
-	f.put("history", child(2, nil))
-	f.put("jobs", child(3, row{"state": "scheduled"}))
-	f.put("jobs", child(4, nil))
-	f.put("jobs", child(5, row{"attempt": 1}))
-	f.put("jobs", child(6, row{"state": "waiting", "round": 1, "pending": 1}))
-	f.put("jobs", row{"id": 20, "root_id": 1, "parent_id": 6})
-	f.put("jobs", child(7, row{"state": "running", "worker_id": worker, "attempt": 1}))
-	f.put("jobs", child(8, row{"state": "waiting", "round": 1, "dead": 1, "stalled_at": "now"}))
-	f.put("dead_jobs", row{"id": 21, "root_id": 1, "parent_id": 8})
-	f.put("dead_jobs", child(9, row{"error": "no such file"}))
-	f.put("jobs", child(10, nil))
-	f.exec(`INSERT INTO {s}.job_errors (job_id, root_id, attempt, round, outcome, error) VALUES (5, 1, 1, 0, 'error', 'first try')`)
+	f.Put("jobs", storetest.Row{"id": 1, "state": "waiting", "round": 1, "pending": 7, "completed": 1, "dead": 1})
+	f.Put("history", child(2, nil))
+	f.Put("jobs", child(3, storetest.Row{"state": "scheduled"}))
+	f.Put("jobs", child(4, nil))
+	f.Put("jobs", child(5, storetest.Row{"attempt": 1}))
+	f.Put("jobs", child(6, storetest.Row{"state": "waiting", "round": 1, "pending": 1}))
+	f.Put("jobs", storetest.Row{"id": 20, "root_id": 1, "parent_id": 6})
+	f.Put("jobs", child(7, storetest.Row{"state": "running", "worker_id": storetest.Worker, "attempt": 1}))
+	f.Put("jobs", child(8, storetest.Row{"state": "waiting", "round": 1, "dead": 1, "stalled_at": "now"}))
+	f.Put("dead_jobs", storetest.Row{"id": 21, "root_id": 1, "parent_id": 8})
+	f.Put("dead_jobs", child(9, storetest.Row{"error": "no such file"}))
+	f.Put("jobs", child(10, nil))
+	f.Exec(`INSERT INTO {s}.job_errors (job_id, root_id, attempt, round, outcome, error) VALUES (5, 1, 1, 0, 'error', 'first try')`)
 
 	ids := func(limit int) (ids []tree.ID) {
 		kids, err := f.NotableChildren(t.Context(), 1, 1, limit)

@@ -5,24 +5,26 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // ChildRow is one child in a list.
 type ChildRow struct {
-	Place       Place       `db:"place"`
-	ID          tree.ID     `db:"id"`
-	Kind        string      `db:"kind"`
-	State       tree.State  `db:"state"`
-	Queue       string      `db:"queue"`
-	ChildKey    string      `db:"child_key"` // "": none
-	Held        bool        `db:"held"`      // on hold; for an ended or dead job, as of its end
-	Closing     string      `db:"closing"`   // as in [JobRow]
-	Round       int         `db:"round"`     // above zero: it has, or had, children of its own
-	Attempt     int         `db:"attempt"`
-	MaxAttempts int         `db:"max_attempts"`
-	Reason      tree.Reason `db:"reason"` // of a dead letter
-	Counters
+	Place       jobsql.Place `db:"place"`
+	ID          tree.ID      `db:"id"`
+	Kind        string       `db:"kind"`
+	State       tree.State   `db:"state"`
+	Queue       string       `db:"queue"`
+	ChildKey    string       `db:"child_key"` // "": none
+	Held        bool         `db:"held"`      // on hold; for an ended or dead job, as of its end
+	Closing     string       `db:"closing"`   // as in [JobRow]
+	Round       int          `db:"round"`     // above zero: it has, or had, children of its own
+	Attempt     int          `db:"attempt"`
+	MaxAttempts int          `db:"max_attempts"`
+	Reason      tree.Reason  `db:"reason"` // of a dead letter
+	jobsql.Counters
 	// LastError is the first 500 characters of the reason why the job died or was cancelled or, for a live job, of its
 	// latest error since it was inserted or restored. It is empty if there is none.
 	LastError string `db:"last_error"`
@@ -40,7 +42,7 @@ const childRange = `WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND (pa
 const childrenInOrder = `WHERE root_id = $1::bigint AND parent_id BETWEEN $2::bigint AND $2::bigint ORDER BY parent_id, id`
 
 // lastErrorSQL selects the last error of child p: the one it ended with, or else the one in e.
-var lastErrorSQL = `coalesce(left(` + discreetly("coalesce(p.error, e.error)", "p.queue") + `, ` + strconv.Itoa(lastErrorLength) + `), '') AS last_error`
+var lastErrorSQL = `coalesce(left(` + jobsql.Discreetly("coalesce(p.error, e.error)", "p.queue") + `, ` + strconv.Itoa(pgdb.LastErrorLength) + `), '') AS last_error`
 
 // childrenSQL merges three ranges that are already in id order, each limited to the page size: jobs_tree,
 // dead_jobs_tree, and each partition's history_tree. They are ordered by parent too, because with root_id = $1 AND
@@ -69,11 +71,11 @@ ORDER BY id`
 // id above after (zero: from the start). limit is 1 to MaxPage; zero: DefaultPage. It also returns the
 // after of the next page; zero when there is none. A parent that does not exist has no children.
 func (s *Store) Children(ctx context.Context, root, parent, after tree.ID, limit int) ([]ChildRow, tree.ID, error) {
-	limit = pageSize(limit)
-	out, err := queryStructs[ChildRow](ctx, s, childrenSQL, int64(root), int64(parent), int64(after), limit+1)
+	limit = jobsql.PageSize(limit)
+	out, err := pgdb.QueryStructs[ChildRow](ctx, s.db, childrenSQL, int64(root), int64(parent), int64(after), limit+1)
 	if err != nil {
 		return nil, 0, fmt.Errorf("read children of job %d: %w", parent, err)
 	}
-	out, next := page(out, limit, func(c ChildRow) tree.ID { return c.ID })
+	out, next := jobsql.Page(out, limit, func(c ChildRow) tree.ID { return c.ID })
 	return out, next, nil
 }

@@ -6,13 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestChildrenAreListedFromAllTablesInOrder(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
+	f := storetest.NewForest(t)
 	got, next, err := f.Children(t.Context(), 1, 1, 0, 0)
 	require.NoError(t, err)
 	require.Zero(t, next)
@@ -35,8 +36,8 @@ func TestChildrenAreListedFromAllTablesInOrder(t *testing.T) {
 
 func TestChildrenArePagedWithoutGapOrRepeat(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
-	f.exec(`INSERT INTO {s}.jobs (id, root_id, parent_id, state, kind, queue, args)
+	f := storetest.NewTables(t)
+	f.Exec(`INSERT INTO {s}.jobs (id, root_id, parent_id, state, kind, queue, args)
 			SELECT i, 1, 1, 'ready', 'k', 'q', '1' FROM generate_series(2, 40) i WHERE i % 3 = 0;
 		INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args)
 			SELECT i, 1, 1, 'dead', 'k', 'q', 'fatal', '1' FROM generate_series(2, 40) i WHERE i % 3 = 1;
@@ -63,11 +64,11 @@ func TestChildrenArePagedWithoutGapOrRepeat(t *testing.T) {
 
 func TestChildrenShowTheLastErrorOfTheirPresentLife(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
-	f.exec(`INSERT INTO {s}.job_errors (job_id, root_id, at, attempt, round, outcome, error) VALUES
+	f := storetest.NewForest(t)
+	f.Exec(`INSERT INTO {s}.job_errors (job_id, root_id, at, attempt, round, outcome, error) VALUES
 		(3, 1, now(), 1, 0, 'error', 'older'), (3, 1, now() + interval '1 second', 1, 0, 'error', repeat('é', 600)),
 		(12, 10, now(), 1, 0, 'error', 'of the life before the restore')`)
-	f.exec(`UPDATE {s}.jobs SET age_from = now() + interval '1 minute' WHERE id = 12`)
+	f.Exec(`UPDATE {s}.jobs SET age_from = now() + interval '1 minute' WHERE id = 12`)
 	got, _, err := f.Children(t.Context(), 1, 1, 2, 1)
 	require.NoError(t, err)
 	require.Equal(t, strings.Repeat("é", 500), got[0].LastError)

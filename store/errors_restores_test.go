@@ -7,85 +7,88 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // story acts on one job in the default queue, which may have a sibling in the queue "sibling".
 type story struct {
-	*kit
+	*storetest.Fixture
 	w            tree.WorkerID
 	job, sibling tree.ID
 }
 
 func (s *story) act(what string) {
-	ctx := s.t.Context()
-	claim := func() *store.Claim { return &s.claim(s.w, tree.DefaultQueue, 1)[0] }
+	ctx := s.T.Context()
+	claim := func() *store.Claim { return &s.MustClaim(s.w, tree.DefaultQueue, 1)[0] }
 	var err error
 	switch what {
 	case "fail":
-		s.settle(s.w, failed(claim()))
+		s.MustSettle(s.w, storetest.Failed(claim()))
 	case "die":
-		s.settle(s.w, dead(claim()))
+		s.MustSettle(s.w, storetest.Dead(claim()))
 	case "snooze":
-		s.settle(s.w, ending(claim(), store.EndSnoozed))
+		s.MustSettle(s.w, storetest.Ending(claim(), store.EndSnoozed))
 	case "complete":
-		s.settle(s.w, completed(claim()))
+		s.MustSettle(s.w, storetest.Completed(claim()))
 	case "lose":
-		_, err = s.RescueJob(ctx, claim().ID, me())
+		_, err = s.RescueJob(ctx, claim().ID, storetest.Me())
 	case "lose-unstarted": // a rescue gives the attempt back
-		s.settle(s.w, failed(claim()))
-		s.exec(`UPDATE coppice.jobs SET attempt = attempt - 1 WHERE id = $1`, int64(s.job))
-		s.exec(`UPDATE coppice.job_errors SET attempt = attempt - 1, outcome = 'lost' WHERE at = (SELECT max(at) FROM coppice.job_errors)`)
+		s.MustSettle(s.w, storetest.Failed(claim()))
+		s.Exec(`UPDATE coppice.jobs SET attempt = attempt - 1 WHERE id = $1`, int64(s.job))
+		s.Exec(`UPDATE coppice.job_errors SET attempt = attempt - 1, outcome = 'lost' WHERE at = (SELECT max(at) FROM coppice.job_errors)`)
 	case "fan-out":
-		_, err = s.FanOut(ctx, s.w, claim().Fence, fanOutOf(s.t, tree.New(task{}, tree.Queue("child"))))
-		s.finish(s.w, "child", 1)
+		_, err = s.FanOut(ctx, s.w, claim().Fence, storetest.FanOutOf(s.T, tree.New(storetest.Task{}, tree.Queue("child"))))
+		s.Finish(s.w, "child", 1)
 	case "by-hand":
-		_, err = s.DeadLetter(ctx, s.job, store.ScopeBranch, me(), nil)
+		_, err = s.DeadLetter(ctx, s.job, store.ScopeBranch, storetest.Me(), nil)
 	case "edit":
-		err = s.EditDead(ctx, s.job, store.DeadEdit{Args: []byte(`{"n": 1}`)}, me())
+		err = s.EditDead(ctx, s.job, store.DeadEdit{Args: []byte(`{"n": 1}`)}, storetest.Me())
 	case "replace":
-		s.insert(tree.New(task{}, tree.Dedup("key"), tree.OnDuplicate(tree.Replace)))
+		s.MustInsert(tree.New(storetest.Task{}, tree.Dedup("key"), tree.OnDuplicate(tree.Replace)))
 	case "retry":
-		s.restore(store.RestoreOptions{Only: true}, s.job)
+		s.MustRestore(store.RestoreOptions{Only: true}, s.job)
 	case "sibling-dies":
-		s.kill(s.w, "sibling", 1)
-		_, err = s.Sweep(ctx, s.kit.job(s.job).RootID)
+		s.Kill(s.w, "sibling", 1)
+		_, err = s.Sweep(ctx, s.Fixture.MustJob(s.job).RootID)
 	case "retry-sibling":
-		s.restore(store.RestoreOptions{Only: true}, s.sibling)
+		s.MustRestore(store.RestoreOptions{Only: true}, s.sibling)
 	case "retry-tree":
-		s.restore(store.RestoreOptions{}, s.sibling)
+		s.MustRestore(store.RestoreOptions{}, s.sibling)
 	case "reopen":
-		s.restore(store.RestoreOptions{Reopen: true}, s.sibling)
-		s.finish(s.w, "sibling", 1)
+		s.MustRestore(store.RestoreOptions{Reopen: true}, s.sibling)
+		s.Finish(s.w, "sibling", 1)
 	case "purge-audit":
-		s.exec(`DELETE FROM coppice.audit`)
+		s.Exec(`DELETE FROM coppice.audit`)
 	case "purge-history":
-		s.exec(`DELETE FROM coppice.history`)
+		s.Exec(`DELETE FROM coppice.history`)
 	default:
-		s.t.Fatalf("unknown act %q", what)
+		s.T.Fatalf("unknown act %q", what)
 	}
-	require.NoError(s.t, err, what)
+	require.NoError(s.T, err, what)
 }
 
 func TestEachErrorSaysAfterWhichRestoreItHappened(t *testing.T) {
 	t.Parallel()
-	type shape func(k *kit) (job, sibling tree.ID)
+	type shape func(k *storetest.Fixture) (job, sibling tree.ID)
 	alone := func(options ...tree.Option) shape {
-		return func(k *kit) (tree.ID, tree.ID) { return k.insert(tree.New(task{}, options...))[0], 0 }
+		return func(k *storetest.Fixture) (tree.ID, tree.ID) {
+			return k.MustInsert(tree.New(storetest.Task{}, options...))[0], 0
+		}
 	}
 	child := func(policy tree.DeadPolicy) shape {
-		return func(k *kit) (tree.ID, tree.ID) {
-			ids := k.insert(tree.New(task{}, tree.OnDead(policy)).Add(tree.New(task{}), tree.New(task{}, tree.Queue("sibling"))))
+		return func(k *storetest.Fixture) (tree.ID, tree.ID) {
+			ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(policy)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("sibling"))))
 			return ids[1], ids[2]
 		}
 	}
-	parent := func(k *kit) (tree.ID, tree.ID) {
-		ids := k.insert(tree.New(task{}, tree.OnDead(tree.Proceed)).Add(tree.New(task{}, tree.Queue("sibling"))))
+	parent := func(k *storetest.Fixture) (tree.ID, tree.ID) {
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Queue("sibling"))))
 		return ids[0], ids[1]
 	}
-	k := newKit(t)
-	w := k.worker()
+	k := storetest.New(t)
+	w := k.Worker()
 	for _, c := range []struct {
 		shape shape
 		acts  string
@@ -106,7 +109,7 @@ func TestEachErrorSaysAfterWhichRestoreItHappened(t *testing.T) {
 		{child(tree.Fail), "fail sibling-dies retry-tree fail sibling-dies retry-tree fail", []int{0, 1, 2}},
 		{parent, "sibling-dies fail complete reopen die retry die", []int{0, 1, 2}},
 	} {
-		s := story{kit: k, w: w}
+		s := story{Fixture: k, w: w}
 		s.job, s.sibling = c.shape(k)
 		for what := range strings.FieldsSeq(c.acts) {
 			s.act(what)
@@ -121,7 +124,7 @@ func TestEachErrorSaysAfterWhichRestoreItHappened(t *testing.T) {
 			require.Equal(t, c.want[len(c.want)-limit:], got, c.acts)
 		}
 		if job, err := k.Job(t.Context(), s.job); err == nil { // empty the queues for the next story
-			_, _ = k.Cancel(t.Context(), job.RootID, store.ScopeTree, me())
+			_, _ = k.Cancel(t.Context(), job.RootID, store.ScopeTree, storetest.Me())
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -92,16 +94,16 @@ func (s *Store) Explain(ctx context.Context, id tree.ID) (*Explanation, error) {
 
 // explain is Explain with the stalls of the job's tree, or nil to read them if they are needed.
 func (s *Store) explain(ctx context.Context, id tree.ID, known stalls) (*Explanation, error) {
-	job, err := s.Job(ctx, id)
+	job, err := jobsql.Job(ctx, s.db, id)
 	if err != nil {
 		return nil, err
 	}
 	e := &Explanation{ID: job.ID, RootID: job.RootID, Kind: job.Kind, Queue: job.Queue, State: job.State}
 	x := explainer{s: s, ctx: ctx, job: job, e: e, stalls: known}
 	switch {
-	case job.Place == PlaceDead:
+	case job.Place == jobsql.PlaceDead:
 		x.add(Obstacle{Because: BecauseDead, Since: job.FailedAt, Why: string(job.Reason) + ": " + job.Error})
-	case job.Place == PlaceHistory:
+	case job.Place == jobsql.PlaceHistory:
 		why := string(job.State)
 		if job.Skipped {
 			why = "skipped"
@@ -125,7 +127,7 @@ func (s *Store) explain(ctx context.Context, id tree.ID, known stalls) (*Explana
 type explainer struct {
 	s   *Store
 	ctx context.Context //nolint:containedctx // of the one call that it lives for
-	job *JobRow
+	job *jobsql.JobRow
 	e   *Explanation
 	err error
 
@@ -134,10 +136,10 @@ type explainer struct {
 
 func (x *explainer) add(o Obstacle) { x.e.Reasons = append(x.e.Reasons, o) }
 
-// read runs one query under fixedPlan, so that it uses its documented index regardless of statistics.
+// read runs one query under pgdb.FixedPlan, so that it uses its documented index regardless of statistics.
 func (x *explainer) read(sql string, args []any, rows func(pgx.Rows) error) {
 	if x.err == nil {
-		x.err = x.s.batch(x.ctx, txOptions{}, step{sql: x.s.sql(sql), args: args, rows: rows})
+		x.err = x.s.db.Batch(x.ctx, pgdb.TxOptions{}, pgdb.Step{SQL: x.s.db.SQL(sql), Args: args, Rows: rows})
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -53,7 +55,7 @@ type member struct {
 func (x *explainer) members(where string, args ...any) (out []member) {
 	x.read(`
 		SELECT id, coalesce(parent_id, 0), state, queue, kind, coalesce(group_key, ''), coalesce(limit_key, ''), held, closing IS NOT NULL, round > 0,
-			dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0, `+nanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, '')
+			dead > 0 AND (stalled_at IS NOT NULL OR pending = 0 AND sealed), pending > 0, `+pgdb.NanosBetween("now()", "run_at")+`, coalesce(worker_id, 0), coalesce(circuit, '')
 		FROM {s}.jobs `+where, args, func(rows pgx.Rows) (err error) {
 		out, err = pgx.CollectRows(rows, pgx.RowToStructByPos[member])
 		return err
@@ -108,7 +110,7 @@ func (x *explainer) stallers(root int64) Crowd {
 	var parents []int64
 	x.one([]any{&out.Count, &out.AtLeast, &parents}, `
 		SELECT coalesce(sum(dead), 0)::integer, count(*) = $2::integer, coalesce((array_agg(id))[1:$3::integer], '{}') FROM (
-			SELECT id, dead FROM {s}.jobs WHERE root_id = $1::bigint AND `+stalled+`
+			SELECT id, dead FROM {s}.jobs WHERE root_id = $1::bigint AND `+jobsql.Stalled+`
 			ORDER BY root_id, stalled_at LIMIT $2::integer) AS stalled`, root, int32(crowdKeys), int32(crowdJobs))
 	if out.Count == 0 {
 		return out

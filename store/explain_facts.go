@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -106,7 +107,7 @@ func (x *explainer) queueFacts(f *facts, names []string) {
 // heads reads by jobs_group. No locks.
 func (x *explainer) heads(f *facts, groups []string) {
 	x.read(`
-		SELECT j.group_key, h.id FROM unnest($1::text[]) AS j(group_key) CROSS JOIN LATERAL (SELECT f.id `+firstInLine+`) h`, []any{groups}, func(rows pgx.Rows) error {
+		SELECT j.group_key, h.id FROM unnest($1::text[]) AS j(group_key) CROSS JOIN LATERAL (SELECT f.id `+jobsql.FirstInLine+`) h`, []any{groups}, func(rows pgx.Rows) error {
 		f.heads = map[string]int64{}
 		var group string
 		var id int64

@@ -9,6 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -21,7 +23,7 @@ const stallsSQL = `WITH RECURSIVE path AS (
 		SELECT d.id FROM {s}.dead_jobs d WHERE d.root_id = $1::bigint AND d.parent_id BETWEEN s.id AND s.id ORDER BY d.parent_id, d.id LIMIT 1), 0) AS first_dead
 	FROM (
 		SELECT id, coalesce(parent_id, 0) AS parent_id, dead, stalled_at FROM {s}.jobs
-		WHERE root_id = $1::bigint AND ` + stalled + ` AND dead > 0 AND id + 0 >= $2::bigint ORDER BY root_id, stalled_at) s
+		WHERE root_id = $1::bigint AND ` + jobsql.Stalled + ` AND dead > 0 AND id + 0 >= $2::bigint ORDER BY root_id, stalled_at) s
 	UNION
 	SELECT p.id, coalesce(p.parent_id, 0), 0, NULL, 0 FROM path c
 	CROSS JOIN LATERAL (SELECT id, parent_id, closing FROM {s}.jobs WHERE id = c.parent_id OFFSET 0) p
@@ -86,7 +88,7 @@ func (s *stall) add(more *stall) {
 
 // readStalls returns the stalls of a tree's jobs with ids of at least from.
 func (s *Store) readStalls(ctx context.Context, root, from tree.ID) (stalls, error) {
-	rows, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[stallRow], stallsSQL, int64(root), int64(from))
+	rows, err := pgdb.QueryAll(ctx, s.db, pgdb.TxOptions{}, pgx.RowToStructByPos[stallRow], stallsSQL, int64(root), int64(from))
 	return stallsOf(rows), err
 }
 
@@ -139,7 +141,7 @@ func (x *explainer) addStall(o Obstacle, parents ...tree.ID) {
 }
 
 // whyDeadSQL is the reason and the error of dead letter d.
-var whyDeadSQL = `d.reason || coalesce(': ' || nullif(` + discreetly("d.error", "d.queue") + `, ''), '') AS error`
+var whyDeadSQL = `d.reason || coalesce(': ' || nullif(` + jobsql.Discreetly("d.error", "d.queue") + `, ''), '') AS error`
 
 // causeSQL returns dead letter $1 (dead_jobs_pkey) or, if it failed fast, the nearest descendant that made it fail
 // (dead_jobs_tree). The search is breadth-first and ends with the first match. It takes no locks.

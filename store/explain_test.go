@@ -9,98 +9,78 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// because lists the reasons that are given for a job.
-func (k *kit) because(id tree.ID) (out []store.Because) {
-	k.t.Helper()
-	e, err := k.Explain(k.t.Context(), id)
-	require.NoError(k.t, err)
-	require.NotEmpty(k.t, e.Reasons, "job %d is %s, and nothing says why", id, e.State)
-	for _, o := range e.Reasons {
-		out = append(out, o.Because)
-	}
-	return out
-}
-
-func (k *kit) obstacle(id tree.ID, because store.Because) store.Obstacle {
-	k.t.Helper()
-	e, err := k.Explain(k.t.Context(), id)
-	require.NoError(k.t, err)
-	i := slices.IndexFunc(e.Reasons, func(o store.Obstacle) bool { return o.Because == because })
-	require.GreaterOrEqual(k.t, i, 0, "%v", e.Reasons)
-	return e.Reasons[i]
-}
-
 func TestExplainSaysWhyAJobDoesNotRun(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := storetest.New(t)
 	q := tree.DefaultQueue
-	ids := k.insert(
-		tree.New(task{}, tree.Priority(-9)), tree.New(task{}, tree.Delay(time.Hour)), tree.New(task{}, tree.Queue("else")), // 0 1 2
-		grouped("g"), grouped("g"), limited("l"), limited("l"), // 3 to 6
-		wood(wood(tree.New(task{}, tree.Priority(-8)), wood()), wood()), // 7 to 11
-		open(), // 12
-		tree.New(task{}, tree.Delay(time.Hour)).Add(wood()), // 13 and 14
+	ids := k.MustInsert(
+		tree.New(storetest.Task{}, tree.Priority(-9)), tree.New(storetest.Task{}, tree.Delay(time.Hour)), tree.New(storetest.Task{}, tree.Queue("else")), // 0 1 2
+		storetest.Grouped("g"), storetest.Grouped("g"), storetest.Limited("l"), storetest.Limited("l"), // 3 to 6
+		storetest.Wood(storetest.Wood(tree.New(storetest.Task{}, tree.Priority(-8)), storetest.Wood()), storetest.Wood()), // 7 to 11
+		storetest.Open(), // 12
+		tree.New(storetest.Task{}, tree.Delay(time.Hour)).Add(storetest.Wood()), // 13 and 14
 	)
-	require.Equal(t, []store.Because{store.BecauseNoWorker}, k.because(ids[2]))
-	w := k.worker()
-	require.Equal(t, []store.Because{store.BecauseTurn}, k.because(ids[0]))
-	require.Zero(t, k.obstacle(ids[0], store.BecauseTurn).Count)
-	require.Positive(t, k.obstacle(ids[3], store.BecauseTurn).Count)
-	due := k.obstacle(ids[1], store.BecauseDue)
+	require.Equal(t, []store.Because{store.BecauseNoWorker}, k.Because(ids[2]))
+	w := k.Worker()
+	require.Equal(t, []store.Because{store.BecauseTurn}, k.Because(ids[0]))
+	require.Zero(t, k.Obstacle(ids[0], store.BecauseTurn).Count)
+	require.Positive(t, k.Obstacle(ids[3], store.BecauseTurn).Count)
+	due := k.Obstacle(ids[1], store.BecauseDue)
 	require.InDelta(t, time.Hour, due.In, float64(time.Minute))
 
-	require.Equal(t, []store.Because{store.BecauseChildren, store.BecauseDue}, k.because(ids[13]), "a finalizer that is to run later")
-	require.InDelta(t, time.Hour, k.obstacle(ids[13], store.BecauseDue).In, float64(time.Minute))
+	require.Equal(t, []store.Because{store.BecauseChildren, store.BecauseDue}, k.Because(ids[13]), "a finalizer that is to run later")
+	require.InDelta(t, time.Hour, k.Obstacle(ids[13], store.BecauseDue).In, float64(time.Minute))
 
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, me()))
-	claims := k.claim(w, q, 2)
-	require.Equal(t, []tree.ID{ids[0], ids[9]}, idsOf(claims))
-	running := k.obstacle(ids[0], store.BecauseRunning)
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	claims := k.MustClaim(w, q, 2)
+	require.Equal(t, []tree.ID{ids[0], ids[9]}, storetest.IDsOf(claims))
+	running := k.Obstacle(ids[0], store.BecauseRunning)
 	require.Equal(t, w, running.Worker)
-	back := failed(&claims[0])
+	back := storetest.Failed(&claims[0])
 	back.Delay = time.Hour
-	k.settle(w, back, dead(&claims[1]))
-	backing := k.obstacle(ids[0], store.BecauseDue)
+	k.MustSettle(w, back, storetest.Dead(&claims[1]))
+	backing := k.Obstacle(ids[0], store.BecauseDue)
 	require.Equal(t, 1, backing.Count)
 	require.Equal(t, "try again", backing.Why)
-	stalled := k.obstacle(ids[8], store.BecauseStalled)
+	stalled := k.Obstacle(ids[8], store.BecauseStalled)
 	require.Equal(t, []store.ObstacleJob{{ID: ids[9], Kind: "task", State: tree.Dead}}, stalled.Jobs)
 	require.NotNil(t, stalled.Since)
-	require.Equal(t, []store.Because{store.BecauseStalled, store.BecauseChildren}, k.because(ids[8]))
-	children := k.obstacle(ids[7], store.BecauseChildren)
+	require.Equal(t, []store.Because{store.BecauseStalled, store.BecauseChildren}, k.Because(ids[8]))
+	children := k.Obstacle(ids[7], store.BecauseChildren)
 	require.Equal(t, [2]int{2, 2}, [2]int{children.Count, children.Most})
 	require.Equal(t, []tree.ID{ids[8], ids[11]}, []tree.ID{children.Jobs[0].ID, children.Jobs[1].ID})
-	require.Equal(t, store.BecauseDead, k.because(ids[9])[0])
-	require.InDelta(t, time.Hour, k.obstacle(ids[12], store.BecauseUnsealed).In, float64(time.Minute))
-	k.exec(`UPDATE coppice.jobs SET created_at = now() - interval '3 days', started_at = now() WHERE id = $1`, int64(ids[12]))
-	require.Equal(t, k.job(ids[12]).StartedAt, k.obstacle(ids[12], store.BecauseUnsealed).Since, "as if it had waited for three days, and fanned out now")
+	require.Equal(t, store.BecauseDead, k.Because(ids[9])[0])
+	require.InDelta(t, time.Hour, k.Obstacle(ids[12], store.BecauseUnsealed).In, float64(time.Minute))
+	k.Exec(`UPDATE coppice.jobs SET created_at = now() - interval '3 days', started_at = now() WHERE id = $1`, int64(ids[12]))
+	require.Equal(t, k.MustJob(ids[12]).StartedAt, k.Obstacle(ids[12], store.BecauseUnsealed).Since, "as if it had waited for three days, and fanned out now")
 
-	k.claim(w, q, 100)
-	require.Equal(t, []store.ObstacleJob{{ID: ids[3], Kind: "task", State: tree.Running}}, k.obstacle(ids[4], store.BecauseGroup).Jobs)
-	full := k.obstacle(ids[6], store.BecauseLimit)
+	k.MustClaim(w, q, 100)
+	require.Equal(t, []store.ObstacleJob{{ID: ids[3], Kind: "task", State: tree.Running}}, k.Obstacle(ids[4], store.BecauseGroup).Jobs)
+	full := k.Obstacle(ids[6], store.BecauseLimit)
 	require.Equal(t, [2]int{1, 1}, [2]int{full.Count, full.Most})
 
 	_, err := k.Hold(t.Context(), ids[7], store.ScopeTree, store.By{Actor: "ann", Reason: "look first"})
 	require.NoError(t, err)
-	held := k.obstacle(ids[8], store.BecauseHeld)
+	held := k.Obstacle(ids[8], store.BecauseHeld)
 	require.Equal(t, "ann", held.Actor)
 	require.Equal(t, "look first", held.Why)
 	require.NotNil(t, held.Since)
 	_, err = k.PauseQueue(t.Context(), q, store.By{Actor: "bob", Reason: "storm"})
 	require.NoError(t, err)
-	paused := k.obstacle(ids[4], store.BecausePaused)
+	paused := k.Obstacle(ids[4], store.BecausePaused)
 	require.Equal(t, [2]string{"bob", "storm"}, [2]string{paused.Actor, paused.Why})
-	k.cancel(ids[7], store.ScopeTree)
-	require.Equal(t, store.BecauseClosing, k.because(ids[7])[0])
-	require.Equal(t, store.BecauseClosing, k.because(ids[10])[0], "one that runs")
-	require.NotContains(t, k.because(ids[8]), store.BecauseStalled, "it waits for nobody's decision")
-	k.expire(w)
-	require.Contains(t, k.because(ids[3]), store.BecauseLost)
+	k.MustCancel(ids[7], store.ScopeTree)
+	require.Equal(t, store.BecauseClosing, k.Because(ids[7])[0])
+	require.Equal(t, store.BecauseClosing, k.Because(ids[10])[0], "one that runs")
+	require.NotContains(t, k.Because(ids[8]), store.BecauseStalled, "it waits for nobody's decision")
+	k.Expire(w)
+	require.Contains(t, k.Because(ids[3]), store.BecauseLost)
 	_, err = k.Explain(t.Context(), 1_000_000)
 	require.ErrorIs(t, err, store.ErrNotFound)
 
@@ -115,38 +95,38 @@ func TestExplainSaysWhyAJobDoesNotRun(t *testing.T) {
 
 func TestExplainNamesTheLimitOfTheQueueAndTheHandlerThatIsMissing(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	w := k.worker()
-	_, err := k.LimitQueue(t.Context(), tree.DefaultQueue, 1, me())
+	k := storetest.New(t)
+	w := k.Worker()
+	_, err := k.LimitQueue(t.Context(), tree.DefaultQueue, 1, storetest.Me())
 	require.NoError(t, err)
-	require.NoError(t, k.SetLimit(t.Context(), "slow", store.Limit{Rate: 0.001, Burst: 1}, me()))
-	ids := k.insert(wood(), wood(), tree.New(rare{}), limited("slow"), limited("slow"))
-	k.claim(w, tree.DefaultQueue, 10)
-	full := k.obstacle(ids[1], store.BecauseQueueFull)
+	require.NoError(t, k.SetLimit(t.Context(), "slow", store.Limit{Rate: 0.001, Burst: 1}, storetest.Me()))
+	ids := k.MustInsert(storetest.Wood(), storetest.Wood(), tree.New(storetest.Rare{}), storetest.Limited("slow"), storetest.Limited("slow"))
+	k.MustClaim(w, tree.DefaultQueue, 10)
+	full := k.Obstacle(ids[1], store.BecauseQueueFull)
 	require.Equal(t, [2]int{1, 1}, [2]int{full.Count, full.Most})
-	require.Equal(t, "rare", k.obstacle(ids[2], store.BecauseNoHandler).Key)
-	require.Equal(t, "Work", k.obstacle(ids[2], store.BecauseNoHandler).Why)
-	_, err = k.LimitQueue(t.Context(), tree.DefaultQueue, 0, me())
+	require.Equal(t, "rare", k.Obstacle(ids[2], store.BecauseNoHandler).Key)
+	require.Equal(t, "Work", k.Obstacle(ids[2], store.BecauseNoHandler).Why)
+	_, err = k.LimitQueue(t.Context(), tree.DefaultQueue, 0, storetest.Me())
 	require.NoError(t, err)
-	k.claim(w, tree.DefaultQueue, 10)
-	require.Greater(t, k.obstacle(ids[4], store.BecauseLimit).In, 10*time.Minute)
+	k.MustClaim(w, tree.DefaultQueue, 10)
+	require.Greater(t, k.Obstacle(ids[4], store.BecauseLimit).In, 10*time.Minute)
 }
 
 // TestExplainTellsAMissingWorkHandlerFromAMissingFinalizeHandler is what a program meets that fans out and rolls nothing up, or
 // that inserts a job without the children that its only handler is for.
 func TestExplainTellsAMissingWorkHandlerFromAMissingFinalizeHandler(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
+	k := storetest.New(t)
 	_, _, err := k.Register(t.Context(), store.WorkerInfo{Name: "half", Queues: []string{"half"}, Kinds: []string{"task"}, Finalizes: []string{"rare"}, Lease: time.Hour})
 	require.NoError(t, err)
 	half := tree.Queue("half")
-	ids := k.insert(tree.New(task{}, half), tree.New(rare{}, half).Add(), tree.New(task{}, half).Add(), tree.New(rare{}, half))
+	ids := k.MustInsert(tree.New(storetest.Task{}, half), tree.New(storetest.Rare{}, half).Add(), tree.New(storetest.Task{}, half).Add(), tree.New(storetest.Rare{}, half))
 	for i, want := range []string{"", "", "Finalize", "Work"} {
 		if want == "" {
-			require.Equal(t, []store.Because{store.BecauseTurn}, k.because(ids[i]))
+			require.Equal(t, []store.Because{store.BecauseTurn}, k.Because(ids[i]))
 			continue
 		}
-		require.Equal(t, want, k.obstacle(ids[i], store.BecauseNoHandler).Why)
+		require.Equal(t, want, k.Obstacle(ids[i], store.BecauseNoHandler).Why)
 		all, err := k.ExplainTree(t.Context(), ids[i], 1)
 		require.NoError(t, err)
 		require.Equal(t, store.BecauseNoHandler, all.Crowds[0].Because)
@@ -157,57 +137,53 @@ func TestExplainTellsAMissingWorkHandlerFromAMissingFinalizeHandler(t *testing.T
 func TestExplainNamesTheTransactionThatKeepsAJobLocked(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
-	k.worker()
-	ids := k.insert(tree.New(task{}), tree.New(task{}), tree.New(task{}))
-	commit := k.lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
-	k.exec(`CREATE FUNCTION change(bigint) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+	k := storetest.New(t)
+	k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}))
+	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
+	k.Exec(`CREATE FUNCTION change(bigint) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
 		UPDATE coppice.jobs SET meta = '{}' WHERE id = $1;
 	EXCEPTION WHEN division_by_zero THEN -- which makes it a savepoint
 	END $$`)
-	ends := k.lock(`SELECT change($1)`, int64(ids[1]))
+	ends := k.Lock(`SELECT change($1)`, int64(ids[1]))
 	isLocked := func(id tree.ID, by string) {
-		require.Eventually(t, func() bool { return slices.Equal(k.because(id), []store.Because{store.BecauseLocked}) }, patience, time.Millisecond)
-		locked := k.obstacle(id, store.BecauseLocked)
+		require.Eventually(t, func() bool { return slices.Equal(k.Because(id), []store.Because{store.BecauseLocked}) }, storetest.Timeout, time.Millisecond)
+		locked := k.Obstacle(id, store.BecauseLocked)
 		require.Equal(t, by != "", locked.Actor != "" && locked.Since != nil)
 		require.Equal(t, by, locked.Key)
 	}
 	holder := func(sql string) string {
-		return k.text(`SELECT pid::text FROM pg_stat_activity WHERE state = 'idle in transaction' AND datname = current_database() AND query ^@ $1::text`, sql)
+		return k.Text(`SELECT pid::text FROM pg_stat_activity WHERE state = 'idle in transaction' AND datname = current_database() AND query ^@ $1::text`, sql)
 	}
 	isLocked(ids[0], holder("SELECT FROM coppice.jobs"))
 	isLocked(ids[1], "") // the savepoint may be of either
-	require.Equal(t, []store.Because{store.BecauseTurn}, k.because(ids[2]))
+	require.Equal(t, []store.Because{store.BecauseTurn}, k.Because(ids[2]))
 	commit()
-	require.Equal(t, []store.Because{store.BecauseTurn}, k.because(ids[0]))
+	require.Equal(t, []store.Because{store.BecauseTurn}, k.Because(ids[0]))
 	isLocked(ids[1], holder("SELECT change"))
 	ends()
-	require.Equal(t, []store.Because{store.BecauseTurn}, k.because(ids[1]))
+	require.Equal(t, []store.Because{store.BecauseTurn}, k.Because(ids[1]))
 }
-
-type rare struct{}
-
-func (rare) Kind() string { return "rare" }
 
 // TestAMillionChildrenAreExplainedAndShownAtOnce needs COPPICE_MILLION=1: it takes a minute to make the tree.
 func TestAMillionChildrenAreExplainedAndShownAtOnce(t *testing.T) {
 	if os.Getenv("COPPICE_MILLION") == "" {
 		t.Skip("it makes a tree of a million jobs: set COPPICE_MILLION")
 	}
-	k := newKit(t)
-	w := k.worker()
-	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, pending, args) VALUES (1, 1, 'waiting', 'task', 'default', 1, 1000000, '{}')`)
-	k.exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, args)
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, pending, args) VALUES (1, 1, 'waiting', 'task', 'default', 1, 1000000, '{}')`)
+	k.Exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, args)
 		SELECT i, 1, 1, 'ready', 'task', 'default', '{}' FROM generate_series(2, 1000001) i`)
 	// And one whose jobs have groups and limits, each of a thousand, of a queue that is limited.
-	k.exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, pending, args) VALUES (3000000, 3000000, 'waiting', 'task', 'default', 1, 100000, '{}')`)
-	k.exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, group_key, limit_key, parked, args)
+	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, pending, args) VALUES (3000000, 3000000, 'waiting', 'task', 'default', 1, 100000, '{}')`)
+	k.Exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, group_key, limit_key, parked, args)
 		SELECT i, 3000000, 3000000, 'ready', 'task', 'keyed', i % 2000, i % 1500, true, '{}' FROM generate_series(3000001, 3100000) i`)
-	k.exec(`INSERT INTO coppice.limits (key, max_running, rate) SELECT i, 5, 1 FROM generate_series(0, 1499) i`)
-	k.exec(`INSERT INTO coppice.marks (queue, group_keys, limit_keys) SELECT 'keyed', ARRAY[i % 2000], ARRAY[i % 1500] FROM generate_series(0, 5999) i`)
-	k.exec(`INSERT INTO coppice.queues (name, max_running) VALUES ('keyed', 1000000)`)
-	k.exec(`SELECT setval('coppice.job_ids', 4000000)`)
-	k.claim(w, tree.DefaultQueue, 1_000)
+	k.Exec(`INSERT INTO coppice.limits (key, max_running, rate) SELECT i, 5, 1 FROM generate_series(0, 1499) i`)
+	k.Exec(`INSERT INTO coppice.marks (queue, group_keys, limit_keys) SELECT 'keyed', ARRAY[i % 2000], ARRAY[i % 1500] FROM generate_series(0, 5999) i`)
+	k.Exec(`INSERT INTO coppice.queues (name, max_running) VALUES ('keyed', 1000000)`)
+	k.Exec(`SELECT setval('coppice.job_ids', 4000000)`)
+	k.MustClaim(w, tree.DefaultQueue, 1_000)
 	for name, f := range map[string]func() error{
 		"explain the root":      func() error { _, err := k.Explain(t.Context(), 1); return err },
 		"explain the last":      func() error { _, err := k.Explain(t.Context(), 1_000_001); return err },

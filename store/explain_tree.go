@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,7 +33,7 @@ type TreeExplanation struct {
 // ancestors once; every other query reads a bounded number of rows through an index. It takes no locks. The error
 // wraps [ErrNotFound] if there is no record of the tree.
 func (s *Store) ExplainTree(ctx context.Context, id tree.ID, most int) (*TreeExplanation, error) {
-	job, err := s.Job(ctx, id)
+	job, err := jobsql.Job(ctx, s.db, id)
 	if err != nil {
 		return nil, err
 	}
@@ -49,19 +50,19 @@ func (s *Store) ExplainTree(ctx context.Context, id tree.ID, most int) (*TreeExp
 		return nil, fmt.Errorf("explain tree %d: %w", job.RootID, x.err)
 	}
 	if len(out.Jobs) == 0 && len(out.Crowds) == 0 && out.Looked == 0 {
-		return nil, fmt.Errorf("explain tree %d: %w", job.RootID, ErrNotFound)
+		return nil, fmt.Errorf("explain tree %d: %w", job.RootID, jobsql.ErrNotFound)
 	}
 	return out, nil
 }
 
 // explainDown walks from the root of a job's tree to what it waits for.
-func (s *Store) explainDown(ctx context.Context, job *JobRow, most int, known stalls) (out []*Explanation, err error) {
+func (s *Store) explainDown(ctx context.Context, job *jobsql.JobRow, most int, known stalls) (out []*Explanation, err error) {
 	var id tree.ID
 	todo, seen := []tree.ID{job.RootID}, map[tree.ID]bool{job.RootID: true}
 	for len(todo) > 0 && len(out) < most {
 		id, todo = todo[0], todo[1:]
 		e, err := s.explain(ctx, id, known)
-		if errors.Is(err, ErrNotFound) && (len(out) > 0 || id != job.ID) {
+		if errors.Is(err, jobsql.ErrNotFound) && (len(out) > 0 || id != job.ID) {
 			if id == job.RootID { // deleted or not in the history, so the rest of the tree is dead or has ended
 				todo = append(todo, job.ID)
 			}

@@ -7,16 +7,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // crowds explains a tree and lists its crowds, each as "reason key: count first jobs".
-func (k *kit) crowds(root tree.ID) (*store.TreeExplanation, []string) {
-	k.t.Helper()
-	e, err := k.ExplainTree(k.t.Context(), root, 20)
-	require.NoError(k.t, err)
+func crowds(k *storetest.Fixture, root tree.ID) (*store.TreeExplanation, []string) {
+	k.T.Helper()
+	e, err := k.ExplainTree(k.T.Context(), root, 20)
+	require.NoError(k.T, err)
 	var said []string
 	for _, c := range e.Crowds {
 		first := ""
@@ -30,33 +31,33 @@ func (k *kit) crowds(root tree.ID) (*store.TreeExplanation, []string) {
 
 func TestATreesJobsAreSortedByWhatKeepsThem(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	w := k.worker()
-	mail := many(6, tree.Queue("mail"))
-	due := append(many(1, tree.Delay(time.Hour)), many(3, tree.Delay(24*time.Hour))...)
+	k := storetest.New(t)
+	w := k.Worker()
+	mail := storetest.Many(6, tree.Queue("mail"))
+	due := append(storetest.Many(1, tree.Delay(time.Hour)), storetest.Many(3, tree.Delay(24*time.Hour))...)
 	var all []*tree.Node
 	for _, nodes := range [][]*tree.Node{
-		mail, many(3, tree.Queue("lonely")), due, many(4, tree.Group("g")), many(3, tree.Limit("l")), // 1 7 10 14 18
-		{tree.New(rare{}), tree.New(rare{})}, {open()}, {wood(tree.New(task{}, tree.Priority(-9)))}, // 21 23 24 25
-		many(2), // 26
+		mail, storetest.Many(3, tree.Queue("lonely")), due, storetest.Many(4, tree.Group("g")), storetest.Many(3, tree.Limit("l")), // 1 7 10 14 18
+		{tree.New(storetest.Rare{}), tree.New(storetest.Rare{})}, {storetest.Open()}, {storetest.Wood(tree.New(storetest.Task{}, tree.Priority(-9)))}, // 21 23 24 25
+		storetest.Many(2), // 26
 	} {
 		all = append(all, nodes...)
 	}
-	ids := k.insert(tree.New(task{}).Add(all...), grouped("g"))
-	_, err := k.PauseQueue(t.Context(), "mail", me())
+	ids := k.MustInsert(tree.New(storetest.Task{}).Add(all...), storetest.Grouped("g"))
+	_, err := k.PauseQueue(t.Context(), "mail", storetest.Me())
 	require.NoError(t, err)
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
 	_, _, err = k.Register(t.Context(), store.WorkerInfo{Name: "m", Host: "h", PID: 1, Queues: []string{"mail"}, Kinds: []string{"task"}, Finalizes: []string{"task"}, Lease: time.Hour})
 	require.NoError(t, err)
-	claims := k.claim(w, tree.DefaultQueue, 1)
+	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.Equal(t, ids[25], claims[0].ID)
-	k.settle(w, dead(&claims[0]))
-	_, err = k.Hold(t.Context(), ids[27], store.ScopeJob, me())
+	k.MustSettle(w, storetest.Dead(&claims[0]))
+	_, err = k.Hold(t.Context(), ids[27], store.ScopeJob, storetest.Me())
 	require.NoError(t, err)
-	claims = k.claim(w, tree.DefaultQueue, 100)
+	claims = k.MustClaim(w, tree.DefaultQueue, 100)
 	require.Len(t, claims, 3, "one of the group, one of the limit, one more")
 
-	e, said := k.crowds(ids[0])
+	e, said := crowds(k, ids[0])
 	require.Equal(t, []string{
 		fmt.Sprintf("paused mail: 6 %v", ids[1:4]),
 		fmt.Sprintf("due : 4 %v", ids[10:13]),
@@ -75,11 +76,11 @@ func TestATreesJobsAreSortedByWhatKeepsThem(t *testing.T) {
 	require.InDelta(t, time.Hour, e.Crowds[1].In, float64(30*time.Minute))
 	require.Equal(t, ids[0], e.Jobs[0].ID)
 
-	k.expire(w)
-	_, said = k.crowds(ids[27])
+	k.Expire(w)
+	_, said = crowds(k, ids[27])
 	require.Contains(t, said, fmt.Sprintf("lost : 3 [%d %d %d]", ids[14], ids[18], ids[26]))
-	k.cancel(ids[0], store.ScopeTree)
-	e, said = k.crowds(ids[0])
+	k.MustCancel(ids[0], store.ScopeTree)
+	e, said = crowds(k, ids[0])
 	require.Equal(t, []string{
 		fmt.Sprintf("lost : 3 [%d %d %d]", ids[14], ids[18], ids[26]), fmt.Sprintf("closing : 1 %v", ids[:1]),
 	}, said)
@@ -89,20 +90,20 @@ func TestATreesJobsAreSortedByWhatKeepsThem(t *testing.T) {
 
 func TestWhatKeepsAQueueKeepsWhatHasComeDueInIt(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	k.worker()
+	k := storetest.New(t)
+	k.Worker()
 	var due []*tree.Node
 	for _, queue := range []string{tree.DefaultQueue, "mail", "lonely"} {
-		due = append(due, tree.New(task{}, tree.Queue(queue), tree.Delay(time.Hour)))
+		due = append(due, tree.New(storetest.Task{}, tree.Queue(queue), tree.Delay(time.Hour)))
 	}
-	ids := k.insert(tree.New(task{}).Add(due...))
-	k.exec(`UPDATE coppice.jobs SET run_at = now() WHERE state = 'scheduled'`)
-	_, err := k.PauseQueue(t.Context(), "mail", me())
+	ids := k.MustInsert(tree.New(storetest.Task{}).Add(due...))
+	k.Exec(`UPDATE coppice.jobs SET run_at = now() WHERE state = 'scheduled'`)
+	_, err := k.PauseQueue(t.Context(), "mail", storetest.Me())
 	require.NoError(t, err)
-	require.Equal(t, []store.Because{store.BecauseComeDue}, k.because(ids[1]))
-	require.Equal(t, []store.Because{store.BecausePaused, store.BecauseNoWorker, store.BecauseComeDue}, k.because(ids[2]))
-	require.Equal(t, []store.Because{store.BecauseNoWorker, store.BecauseComeDue}, k.because(ids[3]))
-	_, said := k.crowds(ids[0])
+	require.Equal(t, []store.Because{store.BecauseComeDue}, k.Because(ids[1]))
+	require.Equal(t, []store.Because{store.BecausePaused, store.BecauseNoWorker, store.BecauseComeDue}, k.Because(ids[2]))
+	require.Equal(t, []store.Because{store.BecauseNoWorker, store.BecauseComeDue}, k.Because(ids[3]))
+	_, said := crowds(k, ids[0])
 	require.ElementsMatch(t, []string{
 		fmt.Sprintf("children : 1 %v", ids[:1]), fmt.Sprintf("come_due : 1 %v", ids[1:2]),
 		fmt.Sprintf("paused mail: 1 %v", ids[2:3]), fmt.Sprintf("no_worker lonely: 1 %v", ids[3:4]),
@@ -111,16 +112,16 @@ func TestWhatKeepsAQueueKeepsWhatHasComeDueInIt(t *testing.T) {
 
 func TestWhatWouldBeTooManyCrowdsIsTakenTogether(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	k.worker()
-	root := tree.New(task{})
+	k := storetest.New(t)
+	k.Worker()
+	root := tree.New(storetest.Task{})
 	for i := range 15 {
 		for range 2 {
-			root.Add(tree.New(task{}, tree.Queue(fmt.Sprintf("q%02d", i))))
+			root.Add(tree.New(storetest.Task{}, tree.Queue(fmt.Sprintf("q%02d", i))))
 		}
 	}
-	ids := k.insert(root)
-	e, said := k.crowds(ids[0])
+	ids := k.MustInsert(root)
+	e, said := crowds(k, ids[0])
 	require.Len(t, said, 12)
 	require.Equal(t, fmt.Sprintf("no_worker : 10 %v", ids[21:24]), said[0])
 	require.Equal(t, 5, e.Crowds[0].Keys)
@@ -129,27 +130,27 @@ func TestWhatWouldBeTooManyCrowdsIsTakenTogether(t *testing.T) {
 
 func TestTheOnlyCrowdBeyondTheLargestKeepsItsName(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	k.worker()
-	root := tree.New(task{})
+	k := storetest.New(t)
+	k.Worker()
+	root := tree.New(storetest.Task{})
 	for i := range 11 {
-		root.Add(tree.New(task{}, tree.Queue(fmt.Sprintf("q%02d", i))))
+		root.Add(tree.New(storetest.Task{}, tree.Queue(fmt.Sprintf("q%02d", i))))
 	}
-	ids := k.insert(root)
-	_, said := k.crowds(ids[0])
+	ids := k.MustInsert(root)
+	_, said := crowds(k, ids[0])
 	require.Contains(t, said, fmt.Sprintf("no_worker q10: 1 %v", ids[11:]))
 }
 
 func TestALargeTreeIsLookedAtFromBothEnds(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := newKit(t)
-	k.worker()
-	root := tree.New(task{})
+	k := storetest.New(t)
+	k.Worker()
+	root := tree.New(storetest.Task{})
 	for i := range 5_020 {
-		root.Add(tree.New(task{}, tree.Group(fmt.Sprint(i%1_000)), tree.Delay(time.Duration(min(1, i/5_000))*time.Hour)))
+		root.Add(tree.New(storetest.Task{}, tree.Group(fmt.Sprint(i%1_000)), tree.Delay(time.Duration(min(1, i/5_000))*time.Hour)))
 	}
-	e, _ := k.crowds(k.insert(root)[0])
+	e, _ := crowds(k, k.MustInsert(root)[0])
 	require.True(t, e.More)
 	counts := map[store.Because]int{}
 	for _, c := range e.Crowds {
@@ -161,26 +162,18 @@ func TestALargeTreeIsLookedAtFromBothEnds(t *testing.T) {
 	require.Equal(t, 1, counts[store.BecauseChildren])
 	require.Equal(t, e.Looked, counts[store.BecauseDue]+counts[store.BecauseTurn]+counts[store.BecauseGroup]+1)
 	require.Less(t, e.Looked, 5_001)
-	e, _ = k.crowds(k.insert(tree.New(task{}).Add(many(4_999)...))[0])
+	e, _ = crowds(k, k.MustInsert(tree.New(storetest.Task{}).Add(storetest.Many(4_999)...))[0])
 	require.False(t, e.More)
 	require.Equal(t, 5_000, e.Looked)
-}
-
-// many makes n nodes.
-func many(n int, options ...tree.Option) (out []*tree.Node) {
-	for range n {
-		out = append(out, tree.New(task{}, options...))
-	}
-	return out
 }
 
 // TestATreeWhoseRootWasDeletedIsExplainedByWhatIsLeft: the dead letter that was asked about.
 func TestATreeWhoseRootWasDeletedIsExplainedByWhatIsLeft(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	ids := k.deadTree(k.worker(), 1)
-	k.delete(ids[0])
-	e, said := k.crowds(ids[1])
+	k := storetest.New(t)
+	ids := k.DeadTree(k.Worker(), 1)
+	k.Delete(ids[0])
+	e, said := crowds(k, ids[1])
 	require.Equal(t, ids[0], e.RootID)
 	require.Len(t, e.Jobs, 1)
 	require.Equal(t, ids[1], e.Jobs[0].ID)

@@ -7,15 +7,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 func TestJobIsReadFromWhereverItIs(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
+	f := storetest.NewForest(t)
 	for id, want := range map[tree.ID]store.JobRow{
-		3: {Place: store.PlaceLive, State: tree.Running, RootID: 1, ParentID: 1, WorkerID: worker},
+		3: {Place: store.PlaceLive, State: tree.Running, RootID: 1, ParentID: 1, WorkerID: storetest.Worker},
 		4: {Place: store.PlaceHistory, State: tree.Completed, RootID: 1, ParentID: 1, ChildKey: "four"},
 		5: {Place: store.PlaceDead, State: tree.Dead, RootID: 1, ParentID: 1, Reason: tree.ReasonFatal, Error: "no such file"},
 	} {
@@ -31,7 +32,7 @@ func TestJobIsReadFromWhereverItIs(t *testing.T) {
 
 func TestJobThatIsNowhereIsNotFound(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := storetest.NewTables(t)
 	_, err := f.Job(t.Context(), 12)
 	require.ErrorIs(t, err, store.ErrNotFound)
 	require.EqualError(t, err, "read job 12: not live, not in the dead-letter queue and not in the history")
@@ -39,9 +40,9 @@ func TestJobThatIsNowhereIsNotFound(t *testing.T) {
 
 func TestJobReadsEveryColumn(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := storetest.NewTables(t)
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6000, time.UTC)
-	full := row{
+	full := storetest.Row{
 		"id": 9, "root_id": 2, "parent_id": 4, "claim_seq": 11, "run_at": at, "created_at": at, "started_at": at,
 		"age_from": at, "stalled_at": at, "deadline_at": at, "seal_by": at, "timeout_ms": 1500, "max_age_ms": 2000,
 		"backoff_base_ms": 3000, "backoff_cap_ms": 4000, "keep_ms": 0, "pending": 1, "completed": 2, "dead": 3,
@@ -64,14 +65,14 @@ func TestJobReadsEveryColumn(t *testing.T) {
 		Args: json.RawMessage(full["args"].(string)), Meta: json.RawMessage(`{"m": "1"}`),
 		Checkpoint: json.RawMessage(`[ 1]`), Steps: json.RawMessage(`{"s" : 1}`),
 	}
-	put := func(table string, more row) *store.JobRow {
-		f.exec(`DELETE FROM {s}.jobs; DELETE FROM {s}.dead_jobs; DELETE FROM {s}.history`)
+	put := func(table string, more storetest.Row) *store.JobRow {
+		f.Exec(`DELETE FROM {s}.jobs; DELETE FROM {s}.dead_jobs; DELETE FROM {s}.history`)
 		for k, v := range full {
 			if _, set := more[k]; !set {
 				more[k] = v
 			}
 		}
-		f.put(table, more)
+		f.Put(table, more)
 		got, err := f.Job(t.Context(), 9)
 		require.NoError(t, err)
 		require.Positive(t, got.Age)
@@ -80,8 +81,8 @@ func TestJobReadsEveryColumn(t *testing.T) {
 	}
 
 	live := want
-	live.Place, live.State, live.WorkerID, live.DedupKey = store.PlaceLive, tree.Running, worker, "d"
-	got := put("jobs", row{"state": "running", "worker_id": worker, "dedup_key": "d"})
+	live.Place, live.State, live.WorkerID, live.DedupKey = store.PlaceLive, tree.Running, storetest.Worker, "d"
+	got := put("jobs", storetest.Row{"state": "running", "worker_id": storetest.Worker, "dedup_key": "d"})
 	require.Positive(t, got.RunningFor)
 	live.Age, live.RunningFor = got.Age, got.RunningFor
 	require.Equal(t, live, *got)
@@ -89,7 +90,7 @@ func TestJobReadsEveryColumn(t *testing.T) {
 	dead := want
 	dead.Place, dead.State, dead.FailedAt, dead.Kept, dead.Reason = store.PlaceDead, tree.Dead, &at, true, tree.ReasonLost
 	dead.Fingerprint, dead.DroppedKey, dead.Error, dead.WorkerID = "fp", "d", "gone", 8
-	got = put("dead_jobs", row{
+	got = put("dead_jobs", storetest.Row{
 		"failed_at": at, "kept": true, "reason": "lost", "fingerprint": "fp", "dropped_key": "d",
 		"error": "gone", "worker_id": 8,
 	})
@@ -99,7 +100,7 @@ func TestJobReadsEveryColumn(t *testing.T) {
 	done := want
 	done.Place, done.State, done.FinishedAt, done.Actor = store.PlaceHistory, tree.Cancelled, &at, "ann"
 	done.Error, done.Result = "no need", json.RawMessage(`"r"`)
-	got = put("history", row{"state": "cancelled", "finished_at": at, "actor": "ann", "error": "no need", "result": `"r"`})
+	got = put("history", storetest.Row{"state": "cancelled", "finished_at": at, "actor": "ann", "error": "no need", "result": `"r"`})
 	done.Age = got.Age
 	require.Equal(t, done, *got)
 }
@@ -116,7 +117,7 @@ func utc(j *store.JobRow) {
 
 func TestJobWithoutOptionsReadsAsZeros(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
+	f := storetest.NewForest(t)
 	got, err := f.Job(t.Context(), 80)
 	require.NoError(t, err)
 	require.Equal(t, store.JobRow{
@@ -128,7 +129,7 @@ func TestJobWithoutOptionsReadsAsZeros(t *testing.T) {
 
 func TestJobSaysWhetherItIsDueHeldOrStalled(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
+	f := storetest.NewForest(t)
 	job := func(id tree.ID) *store.JobRow {
 		got, err := f.Job(t.Context(), id)
 		require.NoError(t, err)
@@ -141,14 +142,14 @@ func TestJobSaysWhetherItIsDueHeldOrStalled(t *testing.T) {
 	require.True(t, job(81).Held)
 	require.InDelta(t, time.Hour, job(1).StalledFor, float64(time.Minute))
 	require.Zero(t, job(10).StalledFor)
-	f.exec(`UPDATE {s}.jobs SET timeout_ms = -1 WHERE id = 80`)
+	f.Exec(`UPDATE {s}.jobs SET timeout_ms = -1 WHERE id = 80`)
 	require.Equal(t, tree.NoTimeout, job(80).Timeout)
 }
 
 func TestErrorsAreTheNewestAttemptsFirst(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
-	f.exec(`INSERT INTO {s}.job_errors (job_id, root_id, worker_id, at, attempt, round, outcome, error, stack) VALUES
+	f := storetest.NewTables(t)
+	f.Exec(`INSERT INTO {s}.job_errors (job_id, root_id, worker_id, at, attempt, round, outcome, error, stack) VALUES
 		(5, 1, 7, now() - interval '3 hours', 1, 0, 'error', 'first', NULL),
 		(5, 1, NULL, now() - interval '1 hour', 3, 0, 'panic', 'third', 'main.go:1'),
 		(5, 1, 7, now() - interval '2 hours', 2, 0, 'timeout', 'second', NULL), (6, 1, 7, now(), 1, 0, 'error', 'other', NULL)`)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -36,8 +38,8 @@ type LiveRow struct {
 
 // liveSQL scans jobs_pkey until the page is full, which reads all of it if few jobs match. The last error is looked up
 // only for the returned rows (job_errors_job). It takes no locks.
-var liveSQL = `SELECT 'live' AS place, ` + childColumns + `, '' AS reason, root_id, coalesce(worker_id, 0) AS worker_id, created_at, ` + nanos("now() - created_at") + ` AS age,
-	CASE WHEN state = 'running' THEN coalesce(` + nanos("now() - started_at") + `, 0) ELSE 0 END AS runs, ` + lastErrorSQL + `
+var liveSQL = `SELECT 'live' AS place, ` + childColumns + `, '' AS reason, root_id, coalesce(worker_id, 0) AS worker_id, created_at, ` + pgdb.Nanos("now() - created_at") + ` AS age,
+	CASE WHEN state = 'running' THEN coalesce(` + pgdb.Nanos("now() - started_at") + `, 0) ELSE 0 END AS runs, ` + lastErrorSQL + `
 FROM (
 	SELECT *, NULL AS error, CASE WHEN attempt + lost > 0 THEN coalesce(age_from, created_at) END AS errors_from FROM {s}.jobs
 	WHERE id > $1::bigint AND ($2::text = '' OR queue = $2::text) AND ($3::text = '' OR kind = $3::text) AND ($4::text = '' OR state = $4::text)
@@ -56,10 +58,10 @@ ORDER BY id`
 func (s *Store) LiveJobs(ctx context.Context, f LiveFilter) ([]LiveRow, tree.ID, error) {
 	for what, words := range map[string][]string{
 		"queue": append([]string{f.Queue}, f.Queues...), "kind": append([]string{f.Kind}, f.Kinds...),
-		"state": append(plainStrings(f.States), string(f.State)), "tag": f.Tags,
+		"state": append(pgdb.PlainStrings(f.States), string(f.State)), "tag": f.Tags,
 	} {
 		for _, word := range words {
-			if err := checkWord(what, word); err != nil {
+			if err := jobsql.CheckWord(what, word); err != nil {
 				return nil, 0, fmt.Errorf("list jobs: %w", err)
 			}
 		}
@@ -67,12 +69,12 @@ func (s *Store) LiveJobs(ctx context.Context, f LiveFilter) ([]LiveRow, tree.ID,
 	if len(f.Tags) == 0 {
 		f.Tags = nil
 	}
-	limit := pageSize(f.Limit)
-	out, err := queryStructs[LiveRow](ctx, s, liveSQL, int64(f.After), f.Queue, f.Kind, string(f.State), int32(limit+1), f.Tags, f.Held,
-		f.Queues, f.Kinds, plainStrings(f.States))
+	limit := jobsql.PageSize(f.Limit)
+	out, err := pgdb.QueryStructs[LiveRow](ctx, s.db, liveSQL, int64(f.After), f.Queue, f.Kind, string(f.State), int32(limit+1), f.Tags, f.Held,
+		f.Queues, f.Kinds, pgdb.PlainStrings(f.States))
 	if err != nil {
 		return nil, 0, fmt.Errorf("list jobs: %w", err)
 	}
-	out, next := page(out, limit, func(r LiveRow) tree.ID { return r.ID })
+	out, next := jobsql.Page(out, limit, func(r LiveRow) tree.ID { return r.ID })
 	return out, next, nil
 }

@@ -2,239 +2,53 @@ package store
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"maps"
-	"math"
-	"slices"
-	"time"
 
-	"github.com/jackc/pgx/v5"
-
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/store/claim"
 )
 
 // Limit restricts the jobs with one key (tree.Limit), across all processes and queues.
-type Limit struct {
-	// MaxRunning is the maximum number of concurrent jobs. Zero means no limit.
-	MaxRunning int
-	// Rate is the maximum average number of starts per second. Zero means no limit.
-	Rate float64
-	// Burst is how many jobs may start at once after an idle period, at least 1. Zero means max(1, Rate).
-	Burst float64
-}
+type Limit = claim.Limit
 
 // Bounds of a Limit.
 const (
-	MaxLimitRunning = 1_000_000
-	MaxLimitRate    = maxRate // per second; the minimum is one per day
+	MaxLimitRunning = claim.MaxLimitRunning
+	MaxLimitRate    = claim.MaxLimitRate // per second; the minimum is one per day
 )
-
-// Check reports what is wrong with the limit, or nil.
-func (l Limit) Check() error {
-	const leastRate = 1.0 / 86_400
-	switch {
-	case l.MaxRunning < 0 || l.MaxRunning > MaxLimitRunning:
-		return fmt.Errorf("coppice: max running %d is outside 0 to %d", l.MaxRunning, MaxLimitRunning)
-	case l.Rate != 0 && !(l.Rate >= leastRate && l.Rate <= MaxLimitRate): // written so that NaN fails
-		return fmt.Errorf("coppice: rate %v is outside one a day to %d a second", l.Rate, MaxLimitRate)
-	case l.Burst != 0 && !(l.Burst >= 1 && l.Burst <= MaxLimitRate):
-		return fmt.Errorf("coppice: burst %v is outside 1 to %d", l.Burst, MaxLimitRate)
-	case l.MaxRunning == 0 && l.Rate == 0:
-		return fmt.Errorf("coppice: a limit needs a number of running jobs or a rate; to lift one, delete it")
-	}
-	return nil
-}
-
-// WithDefaults returns the limit with a zero Burst replaced by its default.
-func (l Limit) WithDefaults() Limit {
-	if l.Burst == 0 {
-		l.Burst = math.Max(1, l.Rate)
-	}
-	return l
-}
 
 // SetLimit sets the limit for a key, effective from the next claim; running jobs are unaffected. A rate's token bucket
 // starts full. Setting the same limit again changes nothing. Locks: the limit's row; then, in chunks by ascending id,
 // the key's parked jobs, which become claimable again.
 func (s *Store) SetLimit(ctx context.Context, key string, limit Limit, by By) error {
-	if err := limit.Check(); err != nil {
-		return err
-	}
-	limit = limit.WithDefaults()
-	most := MaxLimitRunning // the most jobs that could start
-	if limit.MaxRunning > 0 {
-		most = limit.MaxRunning
-	}
-	if limit.Rate > 0 {
-		most = min(most, int(limit.Burst))
-	}
-	_, err := s.changeLimit(ctx, key, most, by, "limit_set", `
-		INSERT INTO {s}.limits AS l (key, max_running, rate, burst, tokens) VALUES ($1::text, $2::integer, $3::double precision, $4::double precision, $4::double precision)
-		ON CONFLICT (key) DO UPDATE SET max_running = $2::integer, rate = $3::double precision, burst = $4::double precision,
-			tokens = CASE WHEN l.rate IS NULL THEN $4::double precision ELSE least($4::double precision, `+bucketNow+`) END,
-			refilled_at = clock_timestamp(), retry_at = NULL, retry_queue = NULL
-		WHERE (l.max_running, l.rate, l.burst) IS DISTINCT FROM ($2::integer, $3::double precision, $4::double precision)`,
-		orNull(int32(limit.MaxRunning)), orNull(limit.Rate), limit.Burst)
-	return err
+	return claim.SetLimit(ctx, s.db, key, limit, by)
 }
 
 // LimitOf returns a key's limit, or the zero value if it has none. It uses limits_pkey and takes no locks.
 func (s *Store) LimitOf(ctx context.Context, key string) (l Limit, err error) {
-	err = s.batch(ctx, adHoc(), step{
-		sql: s.sql(`SELECT coalesce(max_running, 0), coalesce(rate, 0), burst FROM {s}.limits WHERE key = $1::text`), args: []any{key},
-		rows: scanRow(&l.MaxRunning, &l.Rate, &l.Burst),
-	})
-	if err != nil {
-		return l, fmt.Errorf("read the limit %q: %w", key, err)
-	}
-	return l, nil
+	return claim.LimitOf(ctx, s.db, key)
 }
 
 // DeleteLimit lifts the limit of a key. It returns false if there was none. Locks: as SetLimit.
 func (s *Store) DeleteLimit(ctx context.Context, key string, by By) (bool, error) {
-	return s.changeLimit(ctx, key, math.MaxInt32, by, "limit_delete", `DELETE FROM {s}.limits WHERE key = $1::text`)
-}
-
-// changeLimit changes a limit's row, writes the audit, and unparks as many of the key's jobs as could start.
-func (s *Store) changeLimit(ctx context.Context, key string, most int, by By, action, change string, args ...any) (changed bool, err error) {
-	if err := tree.CheckKey(key); err != nil {
-		return false, fmt.Errorf("coppice: limit key %w", err)
-	}
-	if err := by.Check(); err != nil {
-		return false, err
-	}
-	err = s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) error {
-		before, err := s.limitNow(ctx, tx, key)
-		if err != nil {
-			return err
-		}
-		tag, err := tx.Exec(ctx, s.sql(change), append([]any{key}, args...)...)
-		if changed = err == nil && tag.RowsAffected() > 0; !changed {
-			return err
-		}
-		after, err := s.limitNow(ctx, tx, key)
-		if err != nil {
-			return err
-		}
-		_, err = tx.Exec(ctx, s.sql(`
-			INSERT INTO {s}.audit (action, actor, reason, detail)
-			VALUES ($1::text, $2::text, $3::text, json_build_object('key', $4::text, 'before', $5::text::json, 'after', $6::text::json))`),
-			action, by.Actor, orNull(by.Reason), key, before, after)
-		return err
-	})
-	var woken []string
-	if err == nil && changed {
-		woken, err = s.unparkKey(ctx, key, most)
-	}
-	if err != nil {
-		return changed, fmt.Errorf("%s %q: %w", action, key, err)
-	}
-	if len(woken) > 0 {
-		_ = s.Notify(ctx, woken) // if this fails, the next poll finds the jobs
-	}
-	return changed, nil
-}
-
-// unparkKey unparks up to most of a limit key's first jobs in each queue, using jobs_limit_parked.
-func (s *Store) unparkKey(ctx context.Context, key string, most int) (woken []string, err error) {
-	var ids []int64
-	sole := step{sql: soleSQL, args: []any{"coppice claim " + s.Schema()}} // a claim may be parking jobs by the old limit
-	err = s.batch(ctx, txOptions{retry: retryLockTimeouts}, sole, step{
-		sql: s.sql(`SELECT p.id FROM (SELECT $1::text AS limit_key) k CROSS JOIN LATERAL (` + parkedQueues + `) q CROSS JOIN LATERAL (
-				SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue AND ` + wantsRoom + `
-				ORDER BY j.priority, j.run_at, j.id LIMIT $2::integer) p`),
-		args: []any{key, int32(most)},
-		rows: scanRows(&ids, pgx.RowTo[int64]),
-	})
-	if err != nil {
-		return nil, err
-	}
-	slices.Sort(ids)
-	look := newLooking()
-	for chunk := range slices.Chunk(ids, steerChunk) {
-		err = s.batch(ctx, txOptions{retry: retryLockTimeouts}, sole, step{
-			sql: s.sql(`WITH next AS MATERIALIZED (SELECT unnest($1::bigint[]) AS id), ` + letLook), args: []any{chunk}, rows: look.read,
-		})
-		if err != nil {
-			break
-		}
-	}
-	return slices.Sorted(maps.Keys(look.woken)), err
-}
-
-// limitNow is the limit of a key as JSON, for the audit; nil: there is none. Locks: the key's row.
-func (s *Store) limitNow(ctx context.Context, tx pgx.Tx, key string) (limit *string, err error) {
-	err = tx.QueryRow(ctx, s.sql(`SELECT json_build_object('max_running', max_running, 'rate', rate, 'burst', burst)::text
-		FROM {s}.limits WHERE key = $1::text FOR UPDATE`), key).Scan(&limit)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return nil, nil
-	}
-	return limit, err
+	return claim.DeleteLimit(ctx, s.db, key, by)
 }
 
 // LimitQueue limits a queue's concurrency across all processes, effective from the next claim; 0 removes the limit.
 // Running jobs are unaffected. Locks: the queue's row.
 func (s *Store) LimitQueue(ctx context.Context, name string, maxRunning int, by By) (bool, error) {
-	if maxRunning < 0 || maxRunning > MaxLimitRunning {
-		return false, fmt.Errorf("coppice: max running %d is outside 0 to %d", maxRunning, MaxLimitRunning)
-	}
-	changed, err := s.switchQueue(ctx, name, by, "queue_limit", `
-		INSERT INTO {s}.queues AS q (name, max_running) VALUES ($1::text, $2::integer)
-		ON CONFLICT (name) DO UPDATE SET max_running = $2::integer WHERE q.max_running IS DISTINCT FROM $2::integer
-		RETURNING true`, name, orNull(int32(maxRunning)))
-	if changed {
-		_ = s.Notify(ctx, []string{name}) // there may be more capacity
-	}
-	return changed, err
+	return claim.LimitQueue(ctx, s.db, name, maxRunning, by)
 }
 
 // LimitRow is a key's limit and its current usage.
-type LimitRow struct {
-	Key        string
-	MaxRunning int           // 0: no limit
-	Rate       float64       // per second; 0: no limit
-	Burst      float64       // of the rate
-	Tokens     float64       // rate tokens available now
-	NextToken  time.Duration // time until the next token, if a job is waiting for it; otherwise 0
-	Running    int           // running jobs with the key
-	Parked     int           // jobs waiting for capacity, counted up to 1,000
-}
-
-// limitUse counts Running and Parked of the key l.key.
-const limitUse = `(SELECT count(*) FROM {s}.jobs j WHERE j.limit_key = l.key AND j.state = 'running'),
-	(SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = l.key AND ` + wantsRoom + ` LIMIT 1000) p)`
+type LimitRow = claim.LimitRow
 
 // LimitUse counts the jobs of a key as [LimitRow] does, whether it has a limit or not. By jobs_limit_running and
 // jobs_limit_parked; no locks.
 func (s *Store) LimitUse(ctx context.Context, key string) (running, parked int, err error) {
-	if err := checkWord("key", key); err != nil {
-		return 0, 0, fmt.Errorf("count jobs of a limit: %w", err)
-	}
-	use, err := queryAll(ctx, s, txOptions{}, pgx.RowTo[int], `SELECT unnest(ARRAY[`+limitUse+`]) FROM (SELECT $1::text AS key) l`, key)
-	if err != nil {
-		return 0, 0, fmt.Errorf("count jobs of limit %q: %w", key, err)
-	}
-	return use[0], use[1], nil
+	return claim.LimitUse(ctx, s.db, key)
 }
 
 // Limits lists up to limit rows for keys greater than after, in key order; "" starts at the first. It uses limits_pkey,
 // jobs_limit_running and jobs_limit_parked, and takes no locks. Errors: [ErrBadFilter].
 func (s *Store) Limits(ctx context.Context, after string, limit int) ([]LimitRow, error) {
-	if err := checkWord("key", after); err != nil {
-		return nil, fmt.Errorf("list limits: %w", err)
-	}
-	out, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[LimitRow], `
-		SELECT l.key, coalesce(l.max_running, 0), coalesce(l.rate, 0), l.burst,
-			CASE WHEN l.rate IS NULL THEN 0 ELSE `+bucketNow+` END,
-			greatest(coalesce(`+nanos("l.retry_at - clock_timestamp()")+`, 0), 0),
-			`+limitUse+`
-		FROM {s}.limits l WHERE l.key > $1::text ORDER BY l.key LIMIT $2::integer`, after, int32(min(max(limit, 1), MaxPage)))
-	if err != nil {
-		return nil, fmt.Errorf("list limits: %w", err)
-	}
-	return out, nil
+	return claim.Limits(ctx, s.db, after, limit)
 }
-
-// maxRate is the highest rate of a limit or a bulk operation, per second.
-const maxRate = 1_000_000

@@ -7,6 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -37,7 +40,7 @@ type nameSource struct{ table, names string }
 
 // sources lists where names of this sort occur, small tables first.
 func (t NameType) sources() []nameSource {
-	tallies := deadTallies + " t"
+	tallies := deadletter.DeadTallies + " t"
 	return map[NameType][]nameSource{
 		QueueName: {{"{s}.queues", "name"}, {"{s}.workers", "unnest(queues)"}, {tallies, "queue"}, {"{s}.jobs", "queue"}, {"{s}.audit", "queue"}},
 		KindName:  {{"{s}.workers", "unnest(kinds || finalizes)"}, {tallies, "kind"}, {"{s}.jobs", "kind"}, {"{s}.history", "kind"}},
@@ -60,7 +63,7 @@ func (s *Store) LookUpNames(ctx context.Context, of NameType, names []string) (N
 			Name *string
 			Rows int
 		}
-		found, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[counted],
+		found, err := pgdb.QueryAll(ctx, s.db, pgdb.TxOptions{}, pgx.RowToStructByPos[counted],
 			`SELECT name, count(*) FROM (SELECT `+source.names+` AS name FROM `+source.table+` LIMIT $1::integer) n GROUP BY name`, int32(nameRows))
 		if err != nil {
 			return NameLookup{}, fmt.Errorf("look up a %s: %w", of, err)
@@ -82,14 +85,14 @@ func (s *Store) LookUpNames(ctx context.Context, of NameType, names []string) (N
 }
 
 // fingerprintsSQL scans the tallies. It takes no locks.
-const fingerprintsSQL = `SELECT fingerprint FROM ` + deadTallies + ` t WHERE starts_with(lower(fingerprint), lower($1::text COLLATE "C"))
+const fingerprintsSQL = `SELECT fingerprint FROM ` + deadletter.DeadTallies + ` t WHERE starts_with(lower(fingerprint), lower($1::text COLLATE "C"))
 	GROUP BY fingerprint HAVING sum(n) > 0 ORDER BY length(fingerprint), fingerprint LIMIT $2::integer`
 
 // DeadFingerprints lists up to limit (1 to MaxPage) fingerprints of dead letters that begin with prefix, in any letter
 // case, the shortest first. It reads the tallies, as [Store.DeadGroups] does, and takes no locks.
 func (s *Store) DeadFingerprints(ctx context.Context, prefix string, limit int) ([]string, error) {
-	found, err := queryAll(ctx, s, txOptions{}, pgx.RowTo[string],
-		fingerprintsSQL, tree.CleanText(prefix, 3*len(prefix)), int32(pageSize(limit)))
+	found, err := pgdb.QueryAll(ctx, s.db, pgdb.TxOptions{}, pgx.RowTo[string],
+		fingerprintsSQL, tree.CleanText(prefix, 3*len(prefix)), int32(jobsql.PageSize(limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list fingerprints: %w", err)
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,7 +30,7 @@ ORDER BY parent_id LIMIT $3::integer`
 // Orphans counts a tree's dead letters whose parent no longer exists, for up to limit parents. It examines only the
 // tree's first 10,000 dead letters.
 func (s *Store) Orphans(ctx context.Context, root tree.ID, limit int) ([]Orphans, error) {
-	out, err := queryStructs[Orphans](ctx, s, orphansSQL, int64(root), int32(10_000), int32(pageSize(limit)))
+	out, err := pgdb.QueryStructs[Orphans](ctx, s.db, orphansSQL, int64(root), int32(10_000), int32(jobsql.PageSize(limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list orphans of tree %d: %w", root, err)
 	}

@@ -2,62 +2,31 @@ package store
 
 import (
 	"context"
-	"fmt"
-	"slices"
-	"time"
 
-	"github.com/jackc/pgx/v5"
-
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/internal/store/queues"
 )
 
-// makeQueues makes the rows of queues that have none, in ascending order of name, by queues_pkey.
-func (s *Store) makeQueues(ctx context.Context, tx pgx.Tx, names []string) error {
-	names = slices.Sorted(slices.Values(names))
-	_, err := tx.Exec(ctx, s.sql(`
-		INSERT INTO {s}.queues (name) SELECT q FROM unnest($1::text[]) AS q ORDER BY q COLLATE "C"
-		ON CONFLICT (name) DO NOTHING`), names)
-	return err
+// ForgetQueue removes the row of a queue that is no longer used. A queue with live jobs, dead letters or settings keeps
+// its row, which is not an error. The next worker that registers for the queue creates the row again.
+func (s *Store) ForgetQueue(ctx context.Context, name string) error {
+	return queues.ForgetQueue(ctx, s.db, name)
 }
 
-// QueueSettings are the settings of a queue that its workers need.
-type QueueSettings struct {
-	KeepHistory time.Duration // how long finished jobs are kept; zero: not at all
-	Paused      bool          // nothing is claimed from it
+// PauseQueue stops all workers from claiming a queue's jobs until it is resumed. Running jobs continue. Workers return
+// claimed but unstarted jobs, without consuming attempts, when they learn of the pause: immediately through LISTEN, or
+// otherwise at the next heartbeat. It returns false if the queue was already paused. Locks: the queue's row.
+func (s *Store) PauseQueue(ctx context.Context, name string, by By) (bool, error) {
+	return queues.PauseQueue(ctx, s.db, name, by)
 }
 
-// Settings reads the settings of queues. A queue without a row has the defaults.
-func (s *Store) Settings(ctx context.Context, names []string) (map[string]QueueSettings, error) {
-	for _, n := range names {
-		if err := tree.CheckQueue(n); err != nil {
-			return nil, fmt.Errorf("coppice: queue %w", err)
-		}
-	}
-	out := make(map[string]QueueSettings, len(names))
-	for _, n := range names {
-		out[n] = QueueSettings{KeepHistory: tree.DefaultHistoryRetention}
-	}
-	read := func(rows pgx.Rows) error {
-		var name string
-		var keep *int64
-		var paused bool
-		_, err := pgx.ForEachRow(rows, []any{&name, &keep, &paused}, func() error {
-			q := out[name]
-			q.Paused = paused
-			if keep != nil {
-				q.KeepHistory = time.Duration(*keep)
-			}
-			out[name] = q
-			return nil
-		})
-		return err
-	}
-	// By queues_pkey; locks nothing.
-	err := s.batch(ctx, adHoc(), step{sql: s.sql(`
-		SELECT name, ` + nanos("history_retention") + `, paused_at IS NOT NULL FROM {s}.queues
-		WHERE name = ANY ($1::text[])`), args: []any{names}, rows: read})
-	if err != nil {
-		return nil, fmt.Errorf("read queues: %w", err)
-	}
-	return out, nil
+// ResumeQueue ends a pause. It returns false if the queue was not paused. Locks: the queue's row.
+func (s *Store) ResumeQueue(ctx context.Context, name string, by By) (bool, error) {
+	return queues.ResumeQueue(ctx, s.db, name, by)
+}
+
+// SetHidden sets whether a queue's job data and error texts are hidden from a [Store.Redacted] store, which the coppice
+// command uses. It takes effect immediately, including for finished jobs. It returns false if nothing changed. Locks:
+// the queue's row.
+func (s *Store) SetHidden(ctx context.Context, queue string, hidden bool, by By) (bool, error) {
+	return queues.SetHidden(ctx, s.db, queue, hidden, by)
 }

@@ -7,6 +7,11 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 // QueueRow is the state of one queue. Every live job is in exactly one of Ready, Scheduled, Due, Running,
@@ -33,7 +38,7 @@ type QueueRow struct {
 	Hidden           bool           `db:"hidden"`            // see [Store.SetHidden]
 
 	// Circuits lists the open and half-open circuits that affect the queue, ordered by name.
-	Circuits []CircuitRow `db:"-"`
+	Circuits []lease.CircuitRow `db:"-"`
 }
 
 // queuesSQL scans jobs once, in parallel if the server allows it, and all dead-letter tallies (one row per group). It
@@ -49,14 +54,14 @@ var queuesSQL = `WITH live AS (
 		min(run_at) FILTER (WHERE (state = 'ready' OR state = 'scheduled' AND run_at <= now()) AND NOT held) AS oldest
 	FROM {s}.jobs WHERE $1::text = '' OR queue = $1::text GROUP BY queue
 ), dead AS (
-	SELECT queue, sum(n)::bigint AS dead FROM ` + deadTallies + ` t GROUP BY queue HAVING sum(n) > 0
+	SELECT queue, sum(n)::bigint AS dead FROM ` + deadletter.DeadTallies + ` t GROUP BY queue HAVING sum(n) > 0
 )
 SELECT name, coalesce(ready, 0) AS ready, coalesce(scheduled, 0) AS scheduled, coalesce(due, 0) AS due,
 	coalesce(running, 0) AS running, coalesce(waiting, 0) AS waiting, coalesce(held, 0) AS held,
-	coalesce(dead, 0) AS dead, coalesce(` + nanosBetween("oldest", "now()") + `, 0) AS oldest_ready,
+	coalesce(dead, 0) AS dead, coalesce(` + pgdb.NanosBetween("oldest", "now()") + `, 0) AS oldest_ready,
 	paused_at, coalesce(paused_by, '') AS paused_by, coalesce(max_running, 0) AS max_running,
-	` + nanos("history_retention") + ` AS history_retention, ` + nanos("dead_retention") + ` AS dead_retention,
-	` + nanos("dead_floor") + ` AS dead_floor, coalesce(hidden, false) AS hidden
+	` + pgdb.Nanos("history_retention") + ` AS history_retention, ` + pgdb.Nanos("dead_retention") + ` AS dead_retention,
+	` + pgdb.Nanos("dead_floor") + ` AS dead_floor, coalesce(hidden, false) AS hidden
 FROM (SELECT name FROM {s}.queues UNION SELECT queue FROM live UNION SELECT queue FROM dead) n
 LEFT JOIN {s}.queues q USING (name)
 LEFT JOIN live ON live.queue = n.name
@@ -76,14 +81,14 @@ type QueueFilter struct {
 // The counts are exact, and cost one pass over the live jobs and one over the groups of dead letters, however many
 // queues and dead letters there are: ask every few seconds, not for every job.
 func (s *Store) Queues(ctx context.Context, f QueueFilter) ([]QueueRow, error) {
-	if err := cmp.Or(checkWord("queue", f.Name), checkWord("queue", f.After)); err != nil {
+	if err := cmp.Or(jobsql.CheckWord("queue", f.Name), jobsql.CheckWord("queue", f.After)); err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}
-	out, err := queryAll(ctx, s, adHoc(), pgx.RowToStructByName[QueueRow], queuesSQL, f.Name, f.After, int32(pageSize(f.Limit)))
+	out, err := pgdb.QueryAll(ctx, s.db, pgdb.AdHoc(), pgx.RowToStructByName[QueueRow], queuesSQL, f.Name, f.After, int32(jobsql.PageSize(f.Limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}
-	open, err := s.openCircuits(ctx)
+	open, err := lease.OpenCircuits(ctx, s.db)
 	if err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}

@@ -6,13 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/store"
 )
 
 func TestQueuesCountEveryJobOnce(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
-	f.exec(`UPDATE {s}.queues SET history_retention = '0', dead_retention = '30 days', max_running = 5 WHERE name = 'q';
+	f := storetest.NewForest(t)
+	f.Exec(`UPDATE {s}.queues SET history_retention = '0', dead_retention = '30 days', max_running = 5 WHERE name = 'q';
 		UPDATE {s}.jobs SET run_at = now() - interval '10 minutes' WHERE id = 2;
 		INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, args) VALUES (90, 90, 'dead', 'k', 'z', 'lost', '1')`)
 	got, err := f.Queues(t.Context(), store.QueueFilter{})
@@ -36,8 +37,8 @@ func TestQueuesCountEveryJobOnce(t *testing.T) {
 
 func TestWorkersShowTheirLeases(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
-	f.exec(`INSERT INTO {s}.workers (id, beat_at, expires_at, pid, stopping, name, host, queues, kinds) VALUES
+	f := storetest.NewForest(t)
+	f.Exec(`INSERT INTO {s}.workers (id, beat_at, expires_at, pid, stopping, name, host, queues, kinds) VALUES
 		(8, now() - interval '2 hours', now() - interval '1 hour', 2, true, 'gone', 'h', '{}', '{}'),
 		(9, now(), now() + interval '1 hour', 3, true, 'leaving', 'h', '{}', '{}')`)
 	got, err := f.Workers(t.Context(), 0, 0)
@@ -56,7 +57,7 @@ func TestWorkersShowTheirLeases(t *testing.T) {
 
 func TestListsOfQueuesAndWorkersComeInPages(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
+	f := storetest.NewForest(t)
 	var names []string
 	for filter := (store.QueueFilter{Limit: 1}); ; filter.After = names[len(names)-1] {
 		got, err := f.Queues(t.Context(), filter)
@@ -75,7 +76,7 @@ func TestListsOfQueuesAndWorkersComeInPages(t *testing.T) {
 	_, err = f.Queues(t.Context(), store.QueueFilter{Name: "a\x00"})
 	require.ErrorIs(t, err, store.ErrBadFilter)
 
-	f.exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds) SELECT n, now(), 1, 'w', 'h', '{}', '{}' FROM generate_series(1000, 3000) n`)
+	f.Exec(`INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds) SELECT n, now(), 1, 'w', 'h', '{}', '{}' FROM generate_series(1000, 3000) n`)
 	all, err := f.Workers(t.Context(), 0, 1_000_000)
 	require.NoError(t, err)
 	require.Len(t, all, store.MaxPage)

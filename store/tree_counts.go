@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -20,9 +22,9 @@ type TreeCounts struct {
 
 // treeCount is one row of treeCountsSQL.
 type treeCount struct {
-	Place Place      `db:"place"` // the table whose members were counted; "": the root or its counters
-	State tree.State `db:"state"`
-	Jobs  int64      `db:"jobs"`
+	Place jobsql.Place `db:"place"` // the table whose members were counted; "": the root or its counters
+	State tree.State   `db:"state"`
+	Jobs  int64        `db:"jobs"`
 }
 
 // treeRootSQL returns two CTEs for the tree with the given id: root, read by primary key, and flat, which has the root's
@@ -71,15 +73,15 @@ SELECT 'history', state, count(*) FROM (
 // counts rows, at most TreeCountCap per table, which bounds the cost for any tree. The error wraps [ErrNotFound] if
 // nothing is left of the tree.
 func (s *Store) TreeCounts(ctx context.Context, root tree.ID) (TreeCounts, error) {
-	rows, err := queryStructs[treeCount](ctx, s, treeCountsSQL, int64(root), TreeCountCap+1)
+	rows, err := pgdb.QueryStructs[treeCount](ctx, s.db, treeCountsSQL, int64(root), TreeCountCap+1)
 	if err == nil && len(rows) == 0 {
-		err = ErrNotFound
+		err = jobsql.ErrNotFound
 	}
 	if err != nil {
 		return TreeCounts{}, fmt.Errorf("count tree %d: %w", root, err)
 	}
 	counts := TreeCounts{States: map[tree.State]int64{}}
-	read := map[Place]int64{}
+	read := map[jobsql.Place]int64{}
 	for _, r := range rows {
 		counts.States[r.State] += r.Jobs
 		if read[r.Place] += r.Jobs; r.Place != "" && read[r.Place] > TreeCountCap {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -40,7 +41,7 @@ FROM (
 // TreeTally counts every row of a tree, without a limit. It is meant for tests and reports; for interactive use, prefer
 // the bounded [Store.TreeCounts]. All counts are zero for an unknown tree.
 func (s *Store) TreeTally(ctx context.Context, root tree.ID) (Tally, error) {
-	t, err := queryStructs[Tally](ctx, s, tallySQL, int64(root))
+	t, err := pgdb.QueryStructs[Tally](ctx, s.db, tallySQL, int64(root))
 	if err != nil {
 		return Tally{}, fmt.Errorf("tally tree %d: %w", root, err)
 	}

@@ -5,20 +5,21 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/store"
 )
 
 func TestTallyCountsEveryRowOfATreeAndNoOther(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
-	f.put("jobs", row{"id": 1, "state": "waiting", "round": 1})
-	f.put("jobs", row{"id": 2, "root_id": 1, "parent_id": 1})
-	f.put("history", row{"id": 3, "root_id": 1, "parent_id": 1, "round": 1})
-	f.put("history", row{"id": 4, "root_id": 1, "parent_id": 3})
-	f.put("history", row{"id": 5, "root_id": 1, "parent_id": 3, "state": "cancelled"})
-	f.put("dead_jobs", row{"id": 6, "root_id": 1, "parent_id": 3})
-	f.put("dead_jobs", row{"id": 7, "root_id": 1, "parent_id": 3})
-	f.put("history", row{"id": 8, "round": 1})
+	f := storetest.NewTables(t)
+	f.Put("jobs", storetest.Row{"id": 1, "state": "waiting", "round": 1})
+	f.Put("jobs", storetest.Row{"id": 2, "root_id": 1, "parent_id": 1})
+	f.Put("history", storetest.Row{"id": 3, "root_id": 1, "parent_id": 1, "round": 1})
+	f.Put("history", storetest.Row{"id": 4, "root_id": 1, "parent_id": 3})
+	f.Put("history", storetest.Row{"id": 5, "root_id": 1, "parent_id": 3, "state": "cancelled"})
+	f.Put("dead_jobs", storetest.Row{"id": 6, "root_id": 1, "parent_id": 3})
+	f.Put("dead_jobs", storetest.Row{"id": 7, "root_id": 1, "parent_id": 3})
+	f.Put("history", storetest.Row{"id": 8, "round": 1})
 	got, err := f.TreeTally(t.Context(), 1)
 	require.NoError(t, err)
 	require.Equal(t, store.Tally{Live: 2, Completed: 2, Cancelled: 1, Dead: 2, Finalizers: 1, FirstDead: 6}, got)
@@ -33,13 +34,13 @@ func TestTallyCountsEveryRowOfATreeAndNoOther(t *testing.T) {
 
 func TestForgetQueueKeepsWhatIsInUse(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := storetest.NewTables(t)
 	for _, q := range []string{"empty", "live", "dead", "paused"} {
-		f.exec(`INSERT INTO {s}.queues (name) VALUES ('` + q + `')`)
+		f.Exec(`INSERT INTO {s}.queues (name) VALUES ('` + q + `')`)
 	}
-	f.put("jobs", row{"id": 1, "queue": "live"})
-	f.put("dead_jobs", row{"id": 2, "queue": "dead"})
-	f.exec(`UPDATE {s}.queues SET paused_at = now() WHERE name = 'paused'`)
+	f.Put("jobs", storetest.Row{"id": 1, "queue": "live"})
+	f.Put("dead_jobs", storetest.Row{"id": 2, "queue": "dead"})
+	f.Exec(`UPDATE {s}.queues SET paused_at = now() WHERE name = 'paused'`)
 	for _, q := range []string{"empty", "live", "dead", "paused", "unknown"} {
 		require.NoError(t, f.ForgetQueue(t.Context(), q))
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 // TreeTotals holds the number of a tree's jobs at every depth, including its root. In a tree of several levels, ended
@@ -55,7 +57,7 @@ func (s *Store) countTotals(ctx context.Context, trees []TreeRow) error {
 	for i := range trees {
 		roots[i] = int64(trees[i].RootID)
 	}
-	totals, err := queryAll(ctx, s, txOptions{}, pgx.RowToStructByPos[TreeTotals],
+	totals, err := pgdb.QueryAll(ctx, s.db, pgdb.TxOptions{}, pgx.RowToStructByPos[TreeTotals],
 		totalsSQL, roots, int64(min(TreeCountCap, pageCountCap/len(trees))+1))
 	for i := range totals {
 		trees[i].Totals = totals[i]

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -12,16 +13,16 @@ import (
 
 func TestListedTreesAreCountedAtEveryDepth(t *testing.T) {
 	t.Parallel()
-	k := newKit(t)
-	w := k.worker()
+	k := storetest.New(t)
+	w := k.Worker()
 	for _, depth := range []int{1, 3} {
-		ids := k.insert(nested(depth, nil,
-			tree.New(task{}), tree.New(task{}, tree.Queue("good")), tree.New(task{}, tree.Queue("bad")), tree.New(task{}, tree.Queue("bad")), tree.New(task{})))
-		k.cancel(ids[depth], store.ScopeJob)
+		ids := k.MustInsert(nested(depth, nil,
+			tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("good")), tree.New(storetest.Task{}, tree.Queue("bad")), tree.New(storetest.Task{}, tree.Queue("bad")), tree.New(storetest.Task{})))
+		k.MustCancel(ids[depth], store.ScopeJob)
 	}
-	k.finish(w, "good", 2)
-	k.kill(w, "bad", 4)
-	k.cancel(k.insert(nested(2, nil, tree.New(task{})))[0], store.ScopeTree)
+	k.Finish(w, "good", 2)
+	k.Kill(w, "bad", 4)
+	k.MustCancel(k.MustInsert(nested(2, nil, tree.New(storetest.Task{})))[0], store.ScopeTree)
 
 	trees, _, err := k.Trees(t.Context(), store.TreeFilter{Finished: true, Totals: true})
 	require.NoError(t, err)
@@ -36,27 +37,27 @@ func TestAPageOfTreesCountsABoundedNumberOfJobs(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
 	const share, wide = 1_000, 3_000
-	k := newKit(t)
+	k := storetest.New(t)
 	leaves := func() (out []*tree.Node) {
 		for range wide {
-			out = append(out, tree.New(task{}))
+			out = append(out, tree.New(storetest.Task{}))
 		}
 		return out
 	}
 	var trees []*tree.Node
 	for range store.MaxPage - 2 {
-		trees = append(trees, nested(1, nil, tree.New(task{})))
+		trees = append(trees, nested(1, nil, tree.New(storetest.Task{})))
 	}
-	k.insert(trees...)
-	k.insert(nested(2, nil, leaves()...))
-	k.insert(nested(1, nil, leaves()...))
+	k.MustInsert(trees...)
+	k.MustInsert(nested(2, nil, leaves()...))
+	k.MustInsert(nested(1, nil, leaves()...))
 
-	s, r := k.recorded()
+	s, r := k.Recorded()
 	page, _, err := s.Trees(t.Context(), store.TreeFilter{Totals: true, Limit: store.MaxPage})
 	require.NoError(t, err)
 	require.Equal(t, store.TreeTotals{Live: wide + 1}, page[0].Totals, "one level is counted by the root")
 	require.Equal(t, store.TreeTotals{Live: share + 2, More: true}, page[1].Totals)
-	for sql, pages := range k.pagesOf(r.sent) {
+	for sql, pages := range k.PagesOf(r.Sent) {
 		require.Less(t, pages, 30*store.MaxPage, "pages of %s", sql)
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -35,20 +37,20 @@ type TreeLists struct {
 
 // TreeRow is one tree in a list, seen from its root.
 type TreeRow struct {
-	Place     Place         `db:"place"`
-	RootID    tree.ID       `db:"id"`
-	Kind      string        `db:"kind"`
-	Queue     string        `db:"queue"`
-	State     tree.State    `db:"state"`
-	Held      bool          `db:"held"`
-	Round     int           `db:"round"`
-	Sealed    bool          `db:"sealed"`  // no more children will come
-	Closing   string        `db:"closing"` // its outcome once its last child settles; "": not closing
-	CreatedAt time.Time     `db:"created_at"`
-	Age       time.Duration `db:"age"`      // since CreatedAt
-	EndedAt   *time.Time    `db:"ended_at"` // when the root died or finished; nil: it is live
-	Reason    tree.Reason   `db:"reason"`   // why the root is dead
-	Counters                // of the root's own children
+	Place           jobsql.Place  `db:"place"`
+	RootID          tree.ID       `db:"id"`
+	Kind            string        `db:"kind"`
+	Queue           string        `db:"queue"`
+	State           tree.State    `db:"state"`
+	Held            bool          `db:"held"`
+	Round           int           `db:"round"`
+	Sealed          bool          `db:"sealed"`  // no more children will come
+	Closing         string        `db:"closing"` // its outcome once its last child settles; "": not closing
+	CreatedAt       time.Time     `db:"created_at"`
+	Age             time.Duration `db:"age"`      // since CreatedAt
+	EndedAt         *time.Time    `db:"ended_at"` // when the root died or finished; nil: it is live
+	Reason          tree.Reason   `db:"reason"`   // why the root is dead
+	jobsql.Counters               // of the root's own children
 
 	StalledAt  *time.Time    `db:"stalled_at"` // when a dead child began to block the root or a descendant
 	StalledFor time.Duration `db:"stalled_for"`
@@ -63,10 +65,6 @@ type TreeRow struct {
 const treeColumns = `r.id, r.kind, r.queue, r.state, r.held, r.round, r.sealed, coalesce(r.closing, '') AS closing,
 	r.created_at, r.pending, r.completed, r.dead, r.cancelled, r.removed`
 
-// stalled is true if a live job is stalled now. stalled_at alone is not enough, since it can outlast its cause. A
-// closing job does not count, because it needs no operator's decision.
-const stalled = `state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL`
-
 // Trees lists trees, newest first, and returns the After of the next page, or zero if there is none. Jobs that never
 // had children are not trees. Dead children whose root has left the dead-letter queue appear only in dead-letter lists.
 // Errors: [ErrBadFilter].
@@ -78,11 +76,11 @@ const stalled = `state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NUL
 // Totals take a second query. One-level trees with a live or dead root cost nothing to count. For the others it reads
 // up to [TreeCountCap] rows per tree and table, and fewer on a page of over ten trees: a million per table in all.
 func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, error) {
-	limit := pageSize(f.Limit)
-	err := errors.Join(checkWord("queue", f.Queue), checkWord("kind", f.Kind))
+	limit := jobsql.PageSize(f.Limit)
+	err := errors.Join(jobsql.CheckWord("queue", f.Queue), jobsql.CheckWord("kind", f.Kind))
 	if f.OneOf != nil {
 		for _, name := range slices.Concat(f.OneOf.Queues, f.OneOf.Kinds) {
-			err = errors.Join(err, checkWord("name", name))
+			err = errors.Join(err, jobsql.CheckWord("name", name))
 		}
 	}
 	if err != nil {
@@ -92,11 +90,11 @@ func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, er
 	if err != nil {
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
-	out, err := queryStructs[TreeRow](ctx, s, text, args...)
+	out, err := pgdb.QueryStructs[TreeRow](ctx, s.db, text, args...)
 	if err != nil {
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
-	out, next := page(out, limit, func(r TreeRow) tree.ID { return r.RootID })
+	out, next := jobsql.Page(out, limit, func(r TreeRow) tree.ID { return r.RootID })
 	if f.Totals {
 		if err := s.countTotals(ctx, out); err != nil {
 			return nil, 0, fmt.Errorf("count the jobs of trees: %w", err)
@@ -110,10 +108,10 @@ func treesSQL(f TreeFilter, limit int) (string, []any, error) {
 	if f.StalledOnly {
 		parts = append(parts, stalledTrees(f))
 	} else {
-		parts = append(parts, treesIn(PlaceLive, "{s}.jobs r", "NULL::timestamptz", "''"),
-			treesIn(PlaceDead, "{s}.dead_jobs r", "r.failed_at", "r.reason"))
+		parts = append(parts, treesIn(jobsql.PlaceLive, "{s}.jobs r", "NULL::timestamptz", "''"),
+			treesIn(jobsql.PlaceDead, "{s}.dead_jobs r", "r.failed_at", "r.reason"))
 		if f.Finished {
-			parts = append(parts, treesIn(PlaceHistory, "{s}.history r", "r.finished_at", "''"))
+			parts = append(parts, treesIn(jobsql.PlaceHistory, "{s}.history r", "r.finished_at", "''"))
 		}
 	}
 	var union []string
@@ -127,12 +125,12 @@ func treesSQL(f TreeFilter, limit int) (string, []any, error) {
 		args = append(args, a...)
 	}
 	// Only the rows of the page look up whether they are stalled, and by what.
-	text, err := sq.Dollar.ReplacePlaceholders(`SELECT p.*, ` + nanos("now() - p.created_at") + ` AS age,
-		m.stalled_at, coalesce(` + nanos("now() - m.stalled_at") + `, 0) AS stalled_for,
+	text, err := sq.Dollar.ReplacePlaceholders(`SELECT p.*, ` + pgdb.Nanos("now() - p.created_at") + ` AS age,
+		m.stalled_at, coalesce(` + pgdb.Nanos("now() - m.stalled_at") + `, 0) AS stalled_for,
 		coalesce(m.by, 0) AS stalled_by, coalesce(m.why, '') AS stalled_reason
 	FROM (SELECT * FROM (` + strings.Join(union, " UNION ALL ") + `) u ORDER BY id DESC LIMIT ?) p
 	LEFT JOIN LATERAL (SELECT f.stalled_at, d.id AS by, d.reason AS why
-		FROM (SELECT id, root_id, stalled_at FROM {s}.jobs WHERE root_id = p.id AND ` + stalled + ` ORDER BY root_id, stalled_at LIMIT 1) f
+		FROM (SELECT id, root_id, stalled_at FROM {s}.jobs WHERE root_id = p.id AND ` + jobsql.Stalled + ` ORDER BY root_id, stalled_at LIMIT 1) f
 		LEFT JOIN LATERAL (SELECT id, reason FROM {s}.dead_jobs WHERE root_id = f.root_id AND parent_id = f.id
 			ORDER BY root_id, parent_id, id LIMIT 1) d ON true) m ON true
 	ORDER BY p.id DESC`)
@@ -140,7 +138,7 @@ func treesSQL(f TreeFilter, limit int) (string, []any, error) {
 }
 
 // treesIn selects the roots of trees in one table.
-func treesIn(place Place, table, endedAt, reason string) sq.SelectBuilder {
+func treesIn(place jobsql.Place, table, endedAt, reason string) sq.SelectBuilder {
 	return sq.Select("'"+string(place)+"' AS place").Columns(treeColumns).
 		Columns(endedAt+" AS ended_at", reason+" AS reason").From(table).
 		Where("r.parent_id IS NULL AND r.round > 0")
@@ -149,7 +147,7 @@ func treesIn(place Place, table, endedAt, reason string) sq.SelectBuilder {
 // stalledTrees selects the roots of trees that have a stalled finalizer. Such a tree has a live root: what
 // is stalled keeps every ancestor waiting.
 func stalledTrees(f TreeFilter) sq.SelectBuilder {
-	roots := sq.Select("DISTINCT root_id").From("{s}.jobs").Where(stalled).OrderBy("root_id DESC")
+	roots := sq.Select("DISTINCT root_id").From("{s}.jobs").Where(jobsql.Stalled).OrderBy("root_id DESC")
 	if f.After != 0 {
 		roots = roots.Where(sq.Lt{"root_id": int64(f.After)})
 	}

@@ -6,12 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func roots(t *testing.T, f *fixture, filter store.TreeFilter) (ids []tree.ID, next tree.ID) {
+func roots(t *testing.T, f *storetest.Tables, filter store.TreeFilter) (ids []tree.ID, next tree.ID) {
 	t.Helper()
 	rows, next, err := f.Trees(t.Context(), filter)
 	require.NoError(t, err)
@@ -23,7 +24,7 @@ func roots(t *testing.T, f *fixture, filter store.TreeFilter) (ids []tree.ID, ne
 
 func TestTreesAreListedNewestFirst(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
+	f := storetest.NewForest(t)
 	got, next := roots(t, f, store.TreeFilter{})
 	require.Equal(t, []tree.ID{65, 60, 50, 45, 40, 24, 22, 20, 10, 1}, got)
 	require.Zero(t, next)
@@ -33,7 +34,7 @@ func TestTreesAreListedNewestFirst(t *testing.T) {
 
 func TestTreesArePagedWithoutGapOrRepeat(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
+	f := storetest.NewForest(t)
 	filter := store.TreeFilter{Finished: true, Limit: 4}
 	got, next := roots(t, f, filter)
 	require.Equal(t, []tree.ID{70, 65, 60, 50}, got)
@@ -48,8 +49,8 @@ func TestTreesArePagedWithoutGapOrRepeat(t *testing.T) {
 
 func TestTreesAreFilteredByQueueAndKindOfTheirRoot(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
-	f.exec(`UPDATE {s}.jobs SET queue = 'media' WHERE id IN (10, 20); UPDATE {s}.jobs SET kind = 'album' WHERE id IN (20, 22)`)
+	f := storetest.NewForest(t)
+	f.Exec(`UPDATE {s}.jobs SET queue = 'media' WHERE id IN (10, 20); UPDATE {s}.jobs SET kind = 'album' WHERE id IN (20, 22)`)
 	got, _ := roots(t, f, store.TreeFilter{Queue: "media"})
 	require.Equal(t, []tree.ID{20, 10}, got)
 	got, _ = roots(t, f, store.TreeFilter{Kind: "album"})
@@ -62,8 +63,8 @@ func TestTreesAreFilteredByQueueAndKindOfTheirRoot(t *testing.T) {
 
 func TestStalledTreesAreThoseWithAStalledFinalizerAnywhere(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
-	f.exec(`UPDATE {s}.jobs SET stalled_at = now() - interval '2 hours' WHERE id = 11;
+	f := storetest.NewForest(t)
+	f.Exec(`UPDATE {s}.jobs SET stalled_at = now() - interval '2 hours' WHERE id = 11;
 		UPDATE {s}.jobs SET stalled_at = now() WHERE id = 20`) // ready again
 	got, _ := roots(t, f, store.TreeFilter{StalledOnly: true})
 	require.Equal(t, []tree.ID{10, 1}, got)
@@ -87,7 +88,7 @@ func TestStalledTreesAreThoseWithAStalledFinalizerAnywhere(t *testing.T) {
 
 func TestTreesShowTheirRoots(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
+	f := storetest.NewForest(t)
 	rows, _, err := f.Trees(t.Context(), store.TreeFilter{Finished: true})
 	require.NoError(t, err)
 	byRoot := map[tree.ID]store.TreeRow{}
@@ -117,8 +118,8 @@ func TestTreesShowTheirRoots(t *testing.T) {
 
 func TestTreeCountsOfOneLevelIncludeWhatTheHistoryForgot(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
-	f.exec(`DELETE FROM {s}.history WHERE id = 4`)
+	f := storetest.NewForest(t)
+	f.Exec(`DELETE FROM {s}.history WHERE id = 4`)
 	got, err := f.TreeCounts(t.Context(), 1)
 	require.NoError(t, err)
 	require.Equal(t, store.TreeCounts{States: map[tree.State]int64{
@@ -128,10 +129,10 @@ func TestTreeCountsOfOneLevelIncludeWhatTheHistoryForgot(t *testing.T) {
 
 func TestTreeCountsOfSeveralLevelsAreCounted(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
-	f.put("dead_jobs", row{"id": 13, "root_id": 10, "parent_id": 11})
-	f.put("history", row{"id": 14, "root_id": 10, "parent_id": 10, "state": "cancelled"})
-	f.put("history", row{"id": 15, "root_id": 10, "parent_id": 11})
+	f := storetest.NewForest(t)
+	f.Put("dead_jobs", storetest.Row{"id": 13, "root_id": 10, "parent_id": 11})
+	f.Put("history", storetest.Row{"id": 14, "root_id": 10, "parent_id": 10, "state": "cancelled"})
+	f.Put("history", storetest.Row{"id": 15, "root_id": 10, "parent_id": 11})
 	got, err := f.TreeCounts(t.Context(), 10)
 	require.NoError(t, err)
 	require.Equal(t, store.TreeCounts{States: map[tree.State]int64{
@@ -141,7 +142,7 @@ func TestTreeCountsOfSeveralLevelsAreCounted(t *testing.T) {
 
 func TestTreeCountsOfAFinishedTreeAreThoseOfTheTables(t *testing.T) {
 	t.Parallel()
-	f := newForest(t)
+	f := storetest.NewForest(t)
 	got, err := f.TreeCounts(t.Context(), 70)
 	require.NoError(t, err)
 	require.Equal(t, store.TreeCounts{States: map[tree.State]int64{tree.Completed: 1, tree.Dead: 1}}, got)
@@ -152,15 +153,15 @@ func TestTreeCountsOfAFinishedTreeAreThoseOfTheTables(t *testing.T) {
 func TestTreeCountsSayWhenTheyGaveUp(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	f := newFixture(t)
-	f.put("jobs", row{"id": 1, "state": "waiting", "round": 1, "pending": store.TreeCountCap + 1})
-	f.exec(`INSERT INTO {s}.jobs (id, root_id, parent_id, state, kind, queue, args)
+	f := storetest.NewTables(t)
+	f.Put("jobs", storetest.Row{"id": 1, "state": "waiting", "round": 1, "pending": store.TreeCountCap + 1})
+	f.Exec(`INSERT INTO {s}.jobs (id, root_id, parent_id, state, kind, queue, args)
 		SELECT i, 1, 1, 'ready', 'k', 'q', '1' FROM generate_series(2, 100001) i`)
 	got, err := f.TreeCounts(t.Context(), 1)
 	require.NoError(t, err)
 	require.False(t, got.More)
 	require.EqualValues(t, store.TreeCountCap, got.States[tree.Ready])
-	f.put("jobs", row{"id": 100002, "root_id": 1, "parent_id": 1})
+	f.Put("jobs", storetest.Row{"id": 100002, "root_id": 1, "parent_id": 1})
 	got, err = f.TreeCounts(t.Context(), 1)
 	require.NoError(t, err)
 	require.True(t, got.More)

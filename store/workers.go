@@ -2,124 +2,37 @@ package store
 
 import (
 	"context"
-	"fmt"
-	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
-
+	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// WorkerInfo describes a worker process.
-type WorkerInfo struct {
-	Name      string // the operator's name for it, not unique
-	Host      string
-	PID       int
-	Queues    []string
-	Kinds     []string      // kinds with a Work handler
-	Finalizes []string      // kinds with a Finalize handler
-	Lease     time.Duration // how long it may go without a heartbeat
-}
+// CircuitState is the state of a circuit that is not closed.
+type CircuitState = lease.CircuitState
 
-// bornAt is a worker row's creation time in microseconds since 1970. As text, it would depend on the session's
-// DateStyle.
-const bornAt = `(extract(epoch FROM started_at) * 1000000)::bigint`
+// The states of a circuit that is not closed.
+const (
+	CircuitOpen     = lease.CircuitOpen     // its jobs are postponed
+	CircuitHalfOpen = lease.CircuitHalfOpen // some jobs may run as probes; the others are postponed
+)
 
-// Register creates a worker's row and lease, and any missing rows for its queues. It returns the worker's id, which
-// identifies one run of one process, and its creation time, for [Store.Beat]. If the schema is recreated or restored, a
-// live worker's id may be reused; the creation time tells the two apart.
-func (s *Store) Register(ctx context.Context, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
-	err = s.transact(ctx, txOptions{retry: retryLockTimeouts}, func(tx pgx.Tx) (err error) {
-		id, born, err = s.register(ctx, tx, w)
-		return err
-	})
-	if err != nil {
-		return 0, 0, fmt.Errorf("register worker: %w", err)
-	}
-	return id, born, nil
-}
+// CircuitRow is an open or half-open circuit, as reported by its workers' latest heartbeats.
+type CircuitRow = lease.CircuitRow
 
-func (s *Store) register(ctx context.Context, tx pgx.Tx, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
-	if err := s.makeQueues(ctx, tx, w.Queues); err != nil {
-		return 0, 0, err
-	}
-	err = tx.QueryRow(ctx, s.sql(`
-		INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
-		VALUES (nextval({workers}), now() + $1::bigint * interval '1 millisecond', $2::integer, $3::text, $4::text,
-			$5::text[], coalesce($6::text[], '{}'), coalesce($7::text[], '{}'))
-		RETURNING id, `+bornAt),
-		millis(w.Lease), int32(w.PID), w.Name, w.Host, w.Queues, w.Kinds, w.Finalizes).Scan(&id, &born)
-	return id, born, err
-}
+// Rescued is the result of a rescue.
+type Rescued = lease.Rescued
 
-// beatSQL renews one worker's lease, using workers_pkey.
-const beatSQL = `UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond', stopping = $3::boolean,
-		circuits = $4::text::json, outages = 0, outage_at = NULL
-	WHERE id = $1::bigint AND ` + bornAt + ` = $5::bigint`
+// SuspectAfter is how many workers must die while holding a job before it is suspected as the cause.
+const SuspectAfter = lease.SuspectAfter
 
-// Beat renews the lease of the worker with the id and born from [Store.Register], and records its open and half-open
-// circuits. It returns false if the row is gone or belongs to another worker, which means that its claims are lost. It
-// is one UPDATE, using workers_pkey, and locks only that row. If the pool has no free connection for a ninth of the
-// lease, Beat opens its own, so that handlers that occupy the pool cannot cost the worker its lease.
-func (s *Store) Beat(ctx context.Context, id tree.WorkerID, born int64, lease time.Duration, stopping bool, circuits ...CircuitReport) (bool, error) {
-	var tag pgconn.CommandTag
-	beat := func() error {
-		return s.withConn(ctx, txOptions{poolWait: max(lease/9, 1)}, func(conn *pgx.Conn) (err error) {
-			tag, err = conn.Exec(ctx, s.sql(beatSQL), int64(id), millis(lease), stopping, circuitsText(circuits), born)
-			return err
-		})
-	}
-	err := beat()
-	if IsUnencodable(err) {
-		circuits = asciiCircuits(circuits)
-		err = beat()
-	}
-	if err != nil {
-		return false, fmt.Errorf("renew lease: %w", err)
-	}
-	return tag.RowsAffected() == 1, nil
-}
+// NotRunningError is returned when a job to be rescued is live but not running.
+type NotRunningError = lease.NotRunningError
 
-// unregisterSQL deletes one worker's row, using workers_pkey and jobs_running.
-const unregisterSQL = `DELETE FROM {s}.workers WHERE id = $1::bigint
-	AND NOT EXISTS (SELECT FROM {s}.jobs WHERE state = 'running' AND worker_id = $1::bigint)`
-
-// Unregister removes a worker that holds no jobs (jobs_running). Otherwise it leaves the row until the lease expires,
-// because a job must never refer to a missing worker.
-func (s *Store) Unregister(ctx context.Context, id tree.WorkerID) error {
-	err := s.batch(ctx, txOptions{}, step{sql: s.sql(unregisterSQL), args: []any{int64(id)}})
-	if err != nil {
-		return fmt.Errorf("unregister worker: %w", err)
-	}
-	return nil
-}
-
-// CountUnrescued counts workers whose lease expired over five minutes ago, or returns 0 if a rescue pass has begun in
-// that time. A reaper removes such workers within seconds, unless it had to skip some of their jobs. It scans the small
-// tables workers and passes, without locks.
-func (s *Store) CountUnrescued(ctx context.Context) (n int, err error) {
-	err = s.batch(ctx, adHoc(), step{
-		sql: s.sql(`SELECT count(*) FROM {s}.workers WHERE ` + leaseEnd + ` < now() - interval '5 minutes'
-		AND NOT EXISTS (SELECT FROM {s}.passes WHERE name = 'rescue' AND started_at > now() - interval '5 minutes')`),
-		rows: scanValue(&n),
-	})
-	if err != nil {
-		return 0, fmt.Errorf("count dead workers: %w", err)
-	}
-	return n, nil
-}
-
-// ShortestLease returns the length of the shortest lease that any worker has; 0 if there is none. Reads the few rows of
-// workers; no locks.
-func (s *Store) ShortestLease(ctx context.Context) (lease time.Duration, err error) {
-	err = s.batch(ctx, adHoc(), step{
-		sql: s.sql(`SELECT coalesce(` + nanos("min(expires_at - beat_at)") + `, 0)
-		FROM {s}.workers WHERE isfinite(expires_at) AND expires_at > beat_at`),
-		rows: scanValue(&lease),
-	})
-	if err != nil {
-		return 0, fmt.Errorf("read the shortest lease: %w", err)
-	}
-	return lease, nil
+// RescueJob takes a running job from its worker, as [Store.Rescue] would if the worker had died. Use it for a handler
+// that never returns. The attempt counts as lost, any later outcome is discarded, and the handler's context is
+// cancelled within a heartbeat. A job that was asked to stop ends as requested.
+//
+// Locks: as Rescue, without the worker's row. Errors: [*NotRunningError], [*NotLiveError].
+func (s *Store) RescueJob(ctx context.Context, id tree.ID, by By) (Rescued, error) {
+	return lease.RescueJob(ctx, s.db, id, by)
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -39,8 +41,8 @@ type WorkerRow struct {
 // expires_at, which [Store.TakeOver] sets to -infinity, to the last heartbeat. It takes no locks.
 var workersSQL = `SELECT id, name, host, pid, queues, kinds, finalizes,
 	CASE WHEN expires_at <= now() THEN 'over' WHEN stopping THEN 'stopping' ELSE 'held' END AS lease,
-	started_at, beat_at, ` + nanos("now() - beat_at") + ` AS silent_for,
-	` + signedNanosBetween("now()", "greatest(expires_at, beat_at)") + ` AS expires_in, coalesce(running, 0) AS running
+	started_at, beat_at, ` + pgdb.Nanos("now() - beat_at") + ` AS silent_for,
+	` + pgdb.SignedNanosBetween("now()", "greatest(expires_at, beat_at)") + ` AS expires_in, coalesce(running, 0) AS running
 FROM {s}.workers w
 LEFT JOIN (SELECT worker_id, count(*) AS running FROM {s}.jobs WHERE state = 'running' GROUP BY worker_id) j
 	ON j.worker_id = w.id
@@ -49,7 +51,7 @@ WHERE id > $1::bigint ORDER BY id LIMIT $2::integer`
 // Workers lists registered workers with ids above after, oldest first; zero starts at the beginning. Workers that
 // stopped cleanly are not listed. limit is 1 to MaxPage, or zero for DefaultPage.
 func (s *Store) Workers(ctx context.Context, after tree.WorkerID, limit int) ([]WorkerRow, error) {
-	out, err := queryStructs[WorkerRow](ctx, s, workersSQL, int64(after), int32(pageSize(limit)))
+	out, err := pgdb.QueryStructs[WorkerRow](ctx, s.db, workersSQL, int64(after), int32(jobsql.PageSize(limit)))
 	if err != nil {
 		return nil, fmt.Errorf("list workers: %w", err)
 	}

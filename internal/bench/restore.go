@@ -12,6 +12,10 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -203,29 +207,29 @@ func makeDead(ctx context.Context, client *engine.Client, queue string, o Restor
 	}
 	st := client.Store()
 	kinds := []string{noop{}.Kind()}
-	w, _, err := st.Register(ctx, store.WorkerInfo{Name: "bench", Queues: []string{queue}, Kinds: kinds, Lease: time.Hour})
+	w, _, err := lease.Register(ctx, pgdb.Of(st), lease.WorkerInfo{Name: "bench", Queues: []string{queue}, Kinds: kinds, Lease: time.Hour})
 	if err != nil {
 		return err
 	}
 	for died := 0; died < o.Total(); {
-		got, err := st.Claim(ctx, store.ClaimRequest{WorkerID: w, Queue: queue, Limit: 1000, WorkKinds: kinds, FinalizeKinds: kinds})
+		got, err := claim.Jobs(ctx, pgdb.Of(st), claim.ClaimRequest{WorkerID: w, Queue: queue, Limit: 1000, WorkKinds: kinds, FinalizeKinds: kinds})
 		if err != nil {
 			return err
 		}
-		ends := make([]store.Ending, len(got.Jobs))
+		ends := make([]settle.Ending, len(got.Jobs))
 		for i, c := range got.Jobs {
-			ends[i] = store.Ending{
-				Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: store.EndDead,
+			ends[i] = settle.Ending{
+				Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: settle.EndDead,
 				Reason: tree.ReasonFatal, Outcome: tree.OutcomeError, Error: "the bench has it die",
 			}
 		}
-		if _, err := st.Settle(ctx, w, ends); err != nil {
+		if _, err := settle.Settle(ctx, pgdb.Of(st), w, ends); err != nil {
 			return err
 		}
 		died += len(ends)
 		o.Progress(died, 0)
 	}
-	return st.Unregister(ctx, w)
+	return lease.Unregister(ctx, pgdb.Of(st), w)
 }
 
 // foreground is the workload that runs beside the restore.

@@ -1,0 +1,445 @@
+package attempt_test
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue ends attempts as workers do that know nothing of the marker, in every way
+// that brings a job back to its queue, or ends it otherwise than by completing.
+func TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	settled := func(end string) func(*storetest.Fixture, tree.WorkerID, *store.Claim) {
+		return func(k *storetest.Fixture, w tree.WorkerID, c *store.Claim) {
+			k.MustSettle(w, storetest.AllEnds(c)[end])
+		}
+	}
+	asked := func(end string) func(*storetest.Fixture, tree.WorkerID, *store.Claim) {
+		return func(k *storetest.Fixture, w tree.WorkerID, c *store.Claim) {
+			_, err := k.Cancel(k.T.Context(), c.ID, store.ScopeBranch, storetest.Me())
+			require.NoError(k.T, err)
+			e := storetest.Ending(c, store.EndStopped)
+			if end != "" {
+				e = storetest.AllEnds(c)[end]
+			}
+			k.MustSettle(w, e)
+		}
+	}
+	ways := map[string]func(*storetest.Fixture, tree.WorkerID, *store.Claim){
+		"failed": settled("failed"), "failed, later": settled("failed, later"), "snoozed": settled("snoozed"), "released": settled("released"),
+		"dead": settled("dead"), "asked to stop": asked(""), "asked to stop, and released": asked("released"), "asked to stop, and dead": asked("dead"),
+		"its worker died": func(k *storetest.Fixture, w tree.WorkerID, _ *store.Claim) {
+			k.Expire(w)
+			rescued := k.MustRescue(10)
+			require.Equal(k.T, 1, rescued.DeadLettered)
+			require.Zero(k.T, rescued.Retried)
+		},
+		"its worker died after it was asked to stop": func(k *storetest.Fixture, w tree.WorkerID, c *store.Claim) {
+			_, err := k.Cancel(k.T.Context(), c.ID, store.ScopeBranch, storetest.Me())
+			require.NoError(k.T, err)
+			k.Expire(w)
+			require.Equal(k.T, 1, k.MustRescue(10).Stopped)
+		},
+	}
+	for name, form := range storetest.Forms() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			for way, end := range ways {
+				w := k.Worker()
+				c := form(k, w)
+				k.MustBegin(w, c, `send "it" \`)
+				end(k, w, c)
+				row := k.MustJob(c.ID)
+				require.Equal(t, store.PlaceDead, row.Place, way)
+				require.Equal(t, tree.ReasonEffectInFlight, row.Reason, way)
+				require.Equal(t, `send "it" \`, row.Effect, way)
+				require.Equal(t, tree.Fingerprint(row.Error), row.Fingerprint, "%s: %s", way, row.Error)
+				errs, err := k.Errors(t.Context(), c.ID, 0)
+				require.NoError(t, err)
+				require.Len(t, errs, 1, way)
+				require.NotEmpty(t, errs[0].Error, way)
+				if row.ParentID != 0 {
+					require.Equal(t, 1, k.MustJob(row.ParentID).Dead, way)
+				}
+				k.Exec(`DELETE FROM coppice.jobs; DELETE FROM coppice.results`) // those who wait for it, or for orders
+			}
+		})
+	}
+}
+
+func TestAStepThatWasDoneIsRememberedWithItsResultUntilTheRoundEnds(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(tree.New(storetest.Task{}))
+	c := &k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	for name, result := range map[string]string{"charge": `{"id": "ch_1", "sum": 1.10}`, `say "hi", ünd`: "", "third": `"3"`} {
+		k.MustBegin(w, c, name)
+		for range 2 { // its answer may be lost
+			held, err := k.EndStep(t.Context(), w, c.Fence, name, "", true, []byte(result))
+			require.NoError(t, err)
+			require.True(t, held)
+		}
+	}
+	k.MustBegin(w, c, "not done")
+	_, err := k.EndStep(t.Context(), w, c.Fence, "not done", "", false, nil)
+	require.NoError(t, err)
+	require.Empty(t, k.MustJob(c.ID).Effect)
+	k.MustSettle(w, storetest.Failed(c))
+
+	late, err := k.BeginStep(t.Context(), w, c.Fence, "charge", "charge")
+	require.NoError(t, err)
+	require.Equal(t, store.Begun{}, late, "the claim is over")
+	held, err := k.EndStep(t.Context(), w, c.Fence, "charge", "", true, nil)
+	require.NoError(t, err)
+	require.False(t, held)
+
+	c = &k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	for name, want := range map[string]string{"charge": `{"id": "ch_1", "sum": 1.10}`, `say "hi", ünd`: "null", "third": `"3"`} {
+		again, err := k.BeginStep(t.Context(), w, c.Fence, name, name)
+		require.NoError(t, err)
+		require.Equal(t, store.Begun{Held: true, Done: true, Result: []byte(want)}, again)
+	}
+	require.Empty(t, k.MustJob(c.ID).Effect)
+	k.MustBegin(w, c, "not done")
+	_, err = k.EndStep(t.Context(), w, c.Fence, "not done", "", true, nil)
+	require.NoError(t, err)
+
+	plan, err := tree.NewFanOut()
+	require.NoError(t, err)
+	_, err = k.FanOut(t.Context(), w, c.Fence, plan)
+	require.NoError(t, err)
+	require.Nil(t, k.MustJob(c.ID).Steps, "the next round has steps of its own")
+}
+
+func TestNoStepBeginsInAJobThatWasAskedToStopNorBeyondTheLimit(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}))
+	claims := k.MustClaim(w, tree.DefaultQueue, 2)
+	_, err := k.Cancel(t.Context(), claims[0].ID, store.ScopeBranch, store.By{Actor: "ann", Reason: "no"})
+	require.NoError(t, err)
+	begun, err := k.BeginStep(t.Context(), w, claims[0].Fence, "s", "s")
+	require.NoError(t, err)
+	require.Equal(t, &store.Directive{Fence: claims[0].Fence, Closing: "cancelled", Actor: "ann", Why: "no"}, begun.Asked)
+	k.MustSettle(w, storetest.Ending(&claims[0], store.EndStopped))
+	require.Equal(t, tree.Cancelled, k.MustJob(claims[0].ID).State)
+
+	large, err := json.Marshal(strings.Repeat("x", tree.MaxStepsBytes))
+	require.NoError(t, err)
+	_, err = k.EndStep(t.Context(), w, claims[1].Fence, "large", "", true, large)
+	require.NoError(t, err)
+	begun, err = k.BeginStep(t.Context(), w, claims[1].Fence, "s", "s")
+	require.NoError(t, err)
+	require.Equal(t, store.Begun{Held: true, Full: true}, begun)
+	require.Empty(t, k.MustJob(claims[1].ID).Effect)
+}
+
+// TestTheMarkerOfAStepIsOnDiskWhateverTheServersDefaultIs looks at the setting from within the transaction, by a trigger.
+func TestTheMarkerOfAStepIsOnDiskWhateverTheServersDefaultIs(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.Exec(`CREATE TABLE seen (setting text);
+		CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			INSERT INTO seen VALUES (current_setting('synchronous_commit'));
+			RETURN NULL;
+		END $$;
+		CREATE TRIGGER see AFTER UPDATE OF effect ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION see()`)
+	for setting, want := range map[string]string{"off": "on", "local": "local"} {
+		k.Exec(`DELETE FROM seen`)
+		k.Exec(`ALTER ROLE CURRENT_USER IN DATABASE ` + k.Text(`SELECT quote_ident(current_database())`) + ` SET synchronous_commit = ` + setting)
+		s := k.OnPool(1)
+		w := k.Worker()
+		k.MustInsert(tree.New(storetest.Task{}))
+		c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
+		_, err := s.BeginStep(t.Context(), w, c.Fence, "s", "s")
+		require.NoError(t, err)
+		require.Equal(t, want, k.Text(`SELECT string_agg(setting, ',') FROM seen`))
+		k.MustSettle(w, storetest.Failed(&c))
+	}
+}
+
+func TestAPlanNamesTheStepsThatARetryRepeatsAndAnEditSaysThatOneWasDone(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	id := k.MustInsert(tree.New(storetest.Task{}))[0]
+	c := &k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	k.MustBegin(w, c, "a")
+	_, err := k.BeginStep(t.Context(), w, c.Fence, "b", "a, b")
+	require.NoError(t, err)
+	k.MustSettle(w, storetest.Failed(c))
+
+	plan, err := k.PlanRestore(t.Context(), []tree.ID{id}, store.RestoreOptions{})
+	require.NoError(t, err)
+	require.Equal(t, []store.HalfDone{{ID: id, Step: "a, b"}}, plan.HalfDone)
+	require.Equal(t, 1, plan.InFlight)
+
+	edit := func(e store.DeadEdit) error { return k.EditDead(context.Background(), id, e, storetest.Me()) }
+	require.ErrorIs(t, edit(store.DeadEdit{StepDone: "c"}), store.ErrNotInStep)
+	require.ErrorContains(t, edit(store.DeadEdit{StepDone: "a, b"}), "one step at a time")
+	require.ErrorContains(t, edit(store.DeadEdit{StepResult: []byte("1")}), "needs the name of its step")
+	require.ErrorContains(t, edit(store.DeadEdit{StepDone: "a", StepResult: []byte(`"\u0000"`)}), "the result of the step")
+	require.NoError(t, edit(store.DeadEdit{StepDone: "a", StepResult: []byte(`"ch_1"`)}))
+	require.Equal(t, "b", k.MustJob(id).Effect)
+	_, err = k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "a"}, store.RestoreOptions{}, storetest.Me())
+	require.ErrorIs(t, err, store.ErrNotInStep)
+	plan, err = k.PlanRestore(t.Context(), []tree.ID{id}, store.RestoreOptions{})
+	require.NoError(t, err)
+	require.Equal(t, []store.HalfDone{{ID: id, Step: "b"}}, plan.HalfDone)
+	back, err := k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "b"}, store.RestoreOptions{}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, 1, back.Jobs)
+	require.Equal(t, `a: "ch_1", b: null`, k.Text(`SELECT string_agg((detail->>'step_done') || ': ' || (detail->'step_result')::text, ', ' ORDER BY id)
+		FROM coppice.audit WHERE action = 'edit'`))
+
+	c = &k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	begun, err := k.BeginStep(t.Context(), w, c.Fence, "a", "a")
+	require.NoError(t, err)
+	require.Equal(t, store.Begun{Held: true, Done: true, Result: []byte(`"ch_1"`)}, begun)
+	k.MustSettle(w, storetest.Completed(c))
+}
+
+// TestARetryDoesNotRepeatTheStepOfAnother brings siblings, children and finalizers back only if somebody asked for them.
+func TestARetryDoesNotRepeatTheStepOfAnother(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	plain := k.MustInsert(tree.New(storetest.Task{}))[0]
+	ids := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+	claims := k.MustClaim(w, tree.DefaultQueue, 4)
+	require.Len(t, claims, 4)
+	for i := range claims {
+		if claims[i].ID == ids[2] {
+			k.MustBegin(w, &claims[i], "pay")
+		}
+		k.MustSettle(w, storetest.Dead(&claims[i]))
+	}
+	restore := func(o store.RestoreOptions, of ...tree.ID) *store.Restored {
+		plan, err := k.PlanRestore(t.Context(), of, o)
+		require.NoError(t, err)
+		got, err := k.Restore(t.Context(), of, o, storetest.Me())
+		require.NoError(t, err)
+		require.Equal(t, plan.Refused, got.Refused)
+		require.Equal(t, plan.Jobs, got.Jobs)
+		return got
+	}
+	got := restore(store.RestoreOptions{}, ids[1], plain, ids[3])
+	require.Equal(t, []store.Refusal{
+		{ID: ids[1], Because: store.RefusedInFlight, Ancestor: ids[2]}, {ID: ids[3], Because: store.RefusedInFlight, Ancestor: ids[2]},
+	}, got.Refused)
+	require.Contains(t, got.Refused[0].String(), "retry both by id")
+	require.Equal(t, 1, got.Jobs, "others are not held up")
+	got = restore(store.RestoreOptions{Only: true}, ids[1])
+	require.Empty(t, got.Refused, "it comes back alone")
+	require.Equal(t, 1, got.Jobs)
+	got = restore(store.RestoreOptions{}, ids[2])
+	require.Empty(t, got.Refused)
+	require.Equal(t, 2, got.Jobs)
+}
+
+// TestTheStepOfAnotherKeepsOnlyWhatWouldRepeatIt: with Only, and of two orphans that become roots, each entry brings back its own.
+func TestTheStepOfAnotherKeepsOnlyWhatWouldRepeatIt(t *testing.T) {
+	t.Parallel()
+	for name, o := range map[string]store.RestoreOptions{"only": {Only: true}, "detached": {Detach: true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			w := k.Worker()
+			proceed := tree.OnDead(tree.Proceed)
+			ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root"), proceed).Add(
+				tree.New(storetest.Task{}, tree.Queue("parents"), proceed).Add(tree.New(storetest.Task{}, tree.Queue("paid")), tree.New(storetest.Task{})), tree.New(storetest.Task{})))
+			parent, paid, below, beside := ids[1], ids[2], ids[3], ids[4]
+			claim := k.MustClaim(w, "paid", 1)[0]
+			k.MustBegin(w, &claim, "pay")
+			k.MustSettle(w, storetest.Dead(&claim))
+			k.Kill(w, tree.DefaultQueue, 2)
+			k.Kill(w, "parents", 1)
+			if o.Detach {
+				k.Finish(w, "root", 1)
+			}
+			want := []store.Refusal{{ID: parent, Because: store.RefusedInFlight, Ancestor: paid}}
+			asked := []tree.ID{parent, beside}
+			if o.Detach {
+				want, asked = append(want, store.Refusal{ID: below, Because: store.RefusedInFlight, Ancestor: paid}), append(asked, below)
+			}
+			plan, err := k.PlanRestore(t.Context(), asked, o)
+			require.NoError(t, err)
+			got, err := k.Restore(t.Context(), asked, o, storetest.Me())
+			require.NoError(t, err)
+			require.Equal(t, want, got.Refused)
+			require.Equal(t, want, plan.Refused)
+			require.Equal(t, [2]int{1, 1}, [2]int{plan.Jobs, got.Jobs})
+			k.RequireState(tree.Ready, beside)
+		})
+	}
+}
+
+// TestARestoreWaitsForAFinalizerInTheMiddleOfAStep would otherwise make it run again, step included.
+func TestARestoreWaitsForAFinalizerInTheMiddleOfAStep(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{})))
+	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
+	c := &k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	require.Equal(t, ids[0], c.ID)
+	k.MustBegin(w, c, "pay")
+	for _, o := range []store.RestoreOptions{{}, {Only: true}} {
+		plan, err := k.PlanRestore(t.Context(), ids[1:], o)
+		require.NoError(t, err)
+		got, err := k.Restore(t.Context(), ids[1:], o, storetest.Me())
+		require.NoError(t, err)
+		for _, refused := range [][]store.Refusal{plan.Refused, got.Refused} {
+			require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedBusy, Ancestor: ids[0]}}, refused)
+			require.Contains(t, refused[0].String(), "try again")
+		}
+		require.Zero(t, got.Jobs)
+	}
+	_, err := k.EndStep(t.Context(), w, c.Fence, "pay", "", true, nil)
+	require.NoError(t, err)
+	got, err := k.Restore(t.Context(), ids[1:], store.RestoreOptions{}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, 1, got.Stopped)
+}
+
+func TestAnEditThatSaysWhatCameOfAStepRetriesBehindIt(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	id := k.MustInsert(tree.New(storetest.Task{}))[0]
+	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	_, err := k.BeginStep(t.Context(), w, c.Fence, "charge", "charge")
+	require.NoError(t, err)
+	k.MustSettle(w, storetest.Failed(&c))
+	require.Equal(t, tree.ReasonEffectInFlight, k.MustJob(id).Reason)
+	_, err = k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "mail"}, store.RestoreOptions{}, storetest.Me())
+	require.ErrorIs(t, err, store.ErrNotInStep)
+	require.Equal(t, tree.Dead, k.MustJob(id).State, "nothing was written")
+	out, err := k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "charge", StepResult: []byte(`"ch_1"`)}, store.RestoreOptions{}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, 1, out.Jobs)
+	again := k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	step, err := k.BeginStep(t.Context(), w, again.Fence, "charge", "charge")
+	require.NoError(t, err)
+	require.True(t, step.Done)
+	require.JSONEq(t, `"ch_1"`, string(step.Result))
+	k.MustSettle(w, storetest.Completed(&again))
+}
+
+// TestAReopenDoesNotRepeatTheStepOfAnother : what hangs below a reopened finalizer comes back with it.
+func TestAReopenDoesNotRepeatTheStepOfAnother(t *testing.T) {
+	t.Parallel()
+	for _, step := range []string{"", "pay"} {
+		k := storetest.New(t)
+		w := k.Worker()
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+		claims := k.MustClaim(w, tree.DefaultQueue, 2)
+		k.MustBegin(w, &claims[1], "pay")
+		if step != "" {
+			k.MustBegin(w, &claims[0], step)
+		}
+		k.MustSettle(w, storetest.Dead(&claims[0]), storetest.Dead(&claims[1]))
+		k.Finish(w, tree.DefaultQueue, 1)
+		o := store.RestoreOptions{Reopen: true}
+		refused := []store.Refusal{{ID: ids[1], Because: store.RefusedInFlight, Ancestor: ids[2]}}
+		plan, err := k.PlanRestore(t.Context(), ids[1:2], o)
+		require.NoError(t, err)
+		require.Equal(t, refused, plan.Refused)
+		var got *store.Restored
+		if step == "" {
+			got, err = k.Restore(t.Context(), ids[1:2], o, storetest.Me())
+		} else {
+			got, err = k.EditAndRestore(t.Context(), ids[1], store.DeadEdit{StepDone: step}, o, storetest.Me())
+		}
+		require.NoError(t, err)
+		require.Equal(t, refused, got.Refused)
+		require.Equal(t, []tree.State{tree.Completed, tree.Dead, tree.Dead}, k.States(ids...))
+		require.Equal(t, 2, k.MustRestore(o, ids[1:]...).Jobs, "both are named")
+	}
+}
+
+// TestAReopenThatWouldRepeatTheStepOfAnotherKeepsNothingElse : what hangs below live parents comes back without it.
+func TestAReopenThatWouldRepeatTheStepOfAnotherKeepsNothingElse(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	proceed := tree.OnDead(tree.Proceed)
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(
+		tree.New(storetest.Task{}, tree.Queue("outer"), proceed).Add(
+			tree.New(storetest.Task{}, tree.Queue("inner"), proceed).Add(tree.New(storetest.Task{})), tree.New(storetest.Task{}, tree.Queue("paid"))),
+		tree.New(storetest.Task{})))
+	deep, paid, beside := ids[3], ids[4], ids[5]
+	claim := k.MustClaim(w, "paid", 1)[0]
+	k.MustBegin(w, &claim, "pay")
+	k.MustSettle(w, storetest.Dead(&claim))
+	k.Kill(w, tree.DefaultQueue, 2)
+	k.Finish(w, "inner", 1)
+	k.Finish(w, "outer", 1)
+	o := store.RestoreOptions{Reopen: true}
+	want := []store.Refusal{{ID: deep, Because: store.RefusedInFlight, Ancestor: paid}}
+	plan, err := k.PlanRestore(t.Context(), []tree.ID{deep, beside}, o)
+	require.NoError(t, err)
+	require.Equal(t, want, plan.Refused)
+	got, err := k.Restore(t.Context(), []tree.ID{deep, beside}, o, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, want, got.Refused)
+	require.Equal(t, [3]int{1, 1, 0}, [3]int{plan.Jobs, got.Jobs, got.Reopened})
+	k.RequireState(tree.Ready, beside)
+	require.Equal(t, 3, k.MustRestore(o, deep, paid).Jobs+got.Jobs)
+}
+
+// TestAFinalizerThatCompletedInTheMiddleOfAStepIsNotReopened : its handler passed the error by, and nobody knows whether the step was done.
+func TestAFinalizerThatCompletedInTheMiddleOfAStepIsNotReopened(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{})))
+	k.Kill(w, tree.DefaultQueue, 1)
+	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	k.MustBegin(w, &c, "pay")
+	k.MustSettle(w, storetest.Completed(&c))
+	o := store.RestoreOptions{Reopen: true}
+	refused := []store.Refusal{{ID: ids[1], Because: store.RefusedHalfDone, Ancestor: ids[0]}}
+	plan, err := k.PlanRestore(t.Context(), ids[1:], o)
+	require.NoError(t, err)
+	require.Equal(t, refused, plan.Refused)
+	got, err := k.Restore(t.Context(), ids[1:], o, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, refused, got.Refused)
+	require.Contains(t, got.Refused[0].String(), "it can only be detached")
+	require.Equal(t, []tree.State{tree.Completed, tree.Dead}, k.States(ids...))
+	o.Detach = true
+	require.Equal(t, 1, k.MustRestore(o, ids[1]).Detached)
+}
+
+func TestTheEndOfAStepThatIsSentAgainIsKeptOnce(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(storetest.Singles(1)...)
+	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	for _, result := range []string{"1", "null"} {
+		name := "returns " + result
+		_, err := k.BeginStep(t.Context(), w, c.Fence, name, name)
+		require.NoError(t, err)
+		for range 2 {
+			held, err := k.EndStep(t.Context(), w, c.Fence, name, "", true, []byte(result))
+			require.NoError(t, err)
+			require.True(t, held)
+		}
+	}
+	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.jobs, json_each(steps)`))
+}

@@ -1,0 +1,18 @@
+package attempt
+
+import (
+	"testing"
+
+	"github.com/coppicehq/coppice/internal/golden"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+func TestGoldenSQLIsCurrent(t *testing.T) {
+	t.Parallel()
+	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
+		"results":       resultsForSQL,
+		"holding":       holdingSQL,
+		"dead_children": deadChildrenSQL,
+		"holds":         holdsSQL,
+	})
+}

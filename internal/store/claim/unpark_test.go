@@ -1,0 +1,192 @@
+package claim_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func marks(k *storetest.Fixture) int { return k.Number(`SELECT count(*) FROM coppice.marks`) }
+
+func TestAGroupThatKeepsNobodyWaitingLeavesNoMark(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(storetest.Grouped("a"), storetest.Grouped("b"))
+	claims := k.MustClaim(w, tree.DefaultQueue, 10)
+	require.Len(t, claims, 2)
+	later := k.MustInsert(storetest.Grouped("a"), storetest.Grouped("a"))
+	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10), "one of them runs, and is told that others wait")
+	k.MustSettle(w, storetest.Completed(&claims[1]))
+	require.Zero(t, marks(k))
+	k.MustSettle(w, storetest.Completed(&claims[0]))
+	require.Equal(t, 1, marks(k))
+	claims = k.MustClaim(w, tree.DefaultQueue, 10)
+	require.Equal(t, later[:1], storetest.IDsOf(claims))
+	k.MustSettle(w, storetest.Completed(&claims[0]))
+	require.Equal(t, 1, marks(k), "the next was parked when this one began")
+	claims = k.MustClaim(w, tree.DefaultQueue, 10)
+	require.Equal(t, later[1:], storetest.IDsOf(claims))
+	k.MustSettle(w, storetest.Completed(&claims[0]))
+	require.Zero(t, marks(k))
+}
+
+// TestNobodyIsParkedBehindAJobThatIsBeingSettled has a claim look at a group while the outcome of the one that runs is
+// written: that has seen already that nobody was parked.
+func TestNobodyIsParkedBehindAJobThatIsBeingSettled(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(storetest.Grouped("a"))
+	first := k.MustClaim(w, tree.DefaultQueue, 10)
+	second := k.MustInsert(storetest.Grouped("a"))
+	commit := k.Lock(`DELETE FROM coppice.jobs WHERE id = $1`, int64(first[0].ID))
+	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
+	require.Zero(t, parked(k, second[0]))
+	commit()
+	require.Equal(t, second, storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
+}
+
+// TestClaimsRestWhileTheHeadOfAGroupIsLocked though the job behind it has a limit, whose room others might use.
+func TestClaimsRestWhileTheHeadOfAGroupIsLocked(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(storetest.Grouped("a"))
+	first := k.MustClaim(w, tree.DefaultQueue, 10)
+	second := k.MustInsert(storetest.Grouped("a", tree.Limit("l")))
+	commit := k.Lock(`DELETE FROM coppice.jobs WHERE id = $1`, int64(first[0].ID))
+	got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 10, WorkKinds: []string{"task"}})
+	require.NoError(t, err)
+	require.Empty(t, got.Jobs)
+	require.False(t, got.More)
+	commit()
+	require.Equal(t, second, storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
+}
+
+func TestWhoComesInBetweenLetsTheParkedGoOn(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	// A finalizer has a lower id than its child, which is in its group too, as are those that come later.
+	ids := k.MustInsert(storetest.Grouped("a").Add(storetest.Grouped("a")), storetest.Grouped("a"), storetest.Grouped("a"))
+	var order []tree.ID
+	for range ids {
+		claims := k.MustClaim(w, tree.DefaultQueue, 10)
+		require.Len(t, claims, 1)
+		order = append(order, claims[0].ID)
+		k.MustSettle(w, storetest.Completed(&claims[0]))
+	}
+	require.Equal(t, []tree.ID{ids[1], ids[0], ids[2], ids[3]}, order)
+}
+
+func TestAParkedJobThatNobodyWouldWakeIsFoundAndMended(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(storetest.Grouped("a"))
+	first := k.MustClaim(w, tree.DefaultQueue, 10)
+	k.MustInsert(storetest.Grouped("a"))
+	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
+	k.Exec(`UPDATE coppice.jobs SET followed = false`)
+	found, err := k.Check(t.Context(), store.CheckOptions{})
+	require.NoError(t, err)
+	require.Len(t, found.Findings, 1)
+	require.Equal(t, store.StrandedJob, found.Findings[0].Invariant)
+	_, err = k.Repair(t.Context(), storetest.Me())
+	require.NoError(t, err)
+	k.MustSettle(w, storetest.Completed(&first[0]))
+	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 1)
+}
+
+// TestRoomGoesPastAKindThatNobodyHandlesAnyMore is a deploy that takes a handler away while jobs of its kind are parked.
+func TestRoomGoesPastAKindThatNobodyHandlesAnyMore(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	both := func(kinds ...string) tree.WorkerID {
+		id, _, err := k.Register(t.Context(), store.WorkerInfo{Name: "w", Host: "h", PID: 1, Queues: []string{"a", "b"}, Kinds: kinds, Lease: time.Hour})
+		require.NoError(t, err)
+		return id
+	}
+	before := both("task", "rare")
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	gone := func(queue string) *tree.Node { return tree.New(storetest.Rare{}, tree.Queue(queue), tree.Limit("l")) }
+	ids := k.MustInsert(storetest.Limited("l", tree.Queue("a")), gone("a"), gone("b"), gone("b"), storetest.Limited("l", tree.Queue("b")))
+	ask := storetest.AnyRequest(before, "a", 10)
+	ask.WorkKinds = []string{"task", "rare"}
+	got, err := k.Claim(t.Context(), ask)
+	require.NoError(t, err)
+	require.Equal(t, ids[:1], storetest.IDsOf(got.Jobs))
+	ask.Queue = "b"
+	more, err := k.Claim(t.Context(), ask)
+	require.NoError(t, err)
+	require.Empty(t, more.Jobs)
+	require.Equal(t, 4, k.Number(`SELECT count(*) FROM coppice.jobs WHERE parked`))
+	k.MustSettle(before, storetest.Completed(&got.Jobs[0]))
+	k.Expire(before)
+	after := both("task")
+	require.Empty(t, k.MustClaim(after, "a", 10))
+	require.Equal(t, ids[4:], storetest.IDsOf(k.MustClaim(after, "b", 10)))
+}
+
+// TestALimitsRoomIsNotLookedForAmongThoseBehindTheirGroup has a limit that a group shares of which nearly all jobs are.
+func TestALimitsRoomIsNotLookedForAmongThoseBehindTheirGroup(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.NewCrowd(t)
+	w := k.Worker()
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	behind := make([]*tree.Node, 3_000)
+	for i := range behind {
+		behind[i] = storetest.Limited("l", tree.Group("g"))
+	}
+	k.MustInsert(append([]*tree.Node{storetest.Limited("l", tree.Group("g"), tree.Delay(time.Hour))}, behind...)...)
+	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 1_000))
+	ids := k.MustInsert(storetest.Limited("l"), storetest.Limited("l"))
+	first := k.MustClaim(w, tree.DefaultQueue, 1_000)
+	require.Equal(t, ids[:1], storetest.IDsOf(first))
+	require.Equal(t, 3_001, k.Number(`SELECT count(*) FROM coppice.jobs WHERE parked`))
+	k.MustSettle(w, storetest.Completed(&first[0]))
+	s, r := k.Recorded()
+	got, err := s.Claim(t.Context(), storetest.AnyRequest(w, tree.DefaultQueue, 10))
+	require.NoError(t, err)
+	require.Equal(t, ids[1:], storetest.IDsOf(got.Jobs))
+	k.MustSettle(w, storetest.Completed(&got.Jobs[0])) // another mark, for the statements to find
+	k.MustInsert(storetest.Limited("l"))
+	plan := k.MustExplain(r.Sent, "force_generic_plan", true)["unpark"]
+	require.Less(t, plan.Buffers(), 500, "pages: looking at each of those behind takes five a job")
+	rows, err := k.Limits(t.Context(), "", 1)
+	require.NoError(t, err)
+	require.Zero(t, rows[0].Parked, "those behind their group do not wait for room")
+}
+
+// TestATransactionThatKeepsAParkedJobLockedStopsNoClaim is a request that replaces a job, and goes on for a while before it commits.
+func TestATransactionThatKeepsAParkedJobLockedStopsNoClaim(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	ids := k.MustInsert(storetest.Limited("l"), storetest.Limited("l"))
+	first := k.MustClaim(w, tree.DefaultQueue, 10)
+	require.Len(t, first, 1)
+	commit := k.Lock(`UPDATE coppice.jobs SET priority = priority WHERE id = ANY ($1)`, ids[1:])
+	k.MustSettle(w, storetest.Completed(&first[0]))
+	more := k.MustInsert(storetest.Wood(), storetest.Grouped("g"), storetest.Limited("other"))
+	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
+	defer cancel()
+	got, err := k.Claim(ctx, storetest.AnyRequest(w, tree.DefaultQueue, 10))
+	require.NoError(t, err, "it waits for nobody")
+	require.Equal(t, more, storetest.IDsOf(got.Jobs))
+	require.False(t, got.More, "there is nothing to be had by asking again at once")
+	require.Equal(t, 100*time.Millisecond, got.NextDue)
+	require.NoError(t, k.SetLimit(ctx, "l", store.Limit{MaxRunning: 2}, storetest.Me()))
+	commit()
+	require.Equal(t, ids[1:], storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
+}

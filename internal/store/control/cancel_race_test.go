@@ -1,0 +1,86 @@
+package control_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestACancellationStopsWhatCameBackAndRunsSinceItLooked lets a job die, come back and be claimed while a cancellation of its tree waits for the
+// root's lock. The row that the cancellation saw is gone by then, so its lock step passes the job by.
+func TestACancellationStopsWhatCameBackAndRunsSinceItLooked(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ctx := t.Context()
+	ids := k.MustInsert(storetest.Wood(storetest.Wood(storetest.Wood())))
+	leaf, worker := ids[2], k.Worker()
+	k.Interruptible()
+	k.InterruptAt(1)
+	claims, cancels := k.Session("first"), k.Session("second")
+
+	root := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
+	cancelled := make(chan error, 1)
+	var got store.Cancelled
+	go func() {
+		var err error
+		got, err = cancels.Cancel(ctx, ids[0], store.ScopeTree, storetest.Me())
+		cancelled <- err
+	}()
+	ended, err := k.Until(cancelled, func() bool { return k.Waits("second", "") })
+	require.False(t, ended, "%v", err)
+
+	first := k.MustClaim(worker, tree.DefaultQueue, 1)
+	k.MustSettle(worker, storetest.Dead(&first[0]))
+	_, err = k.Restore(ctx, []tree.ID{leaf}, store.RestoreOptions{}, storetest.Me())
+	require.NoError(t, err)
+	claiming := k.Lock(`SELECT pg_advisory_xact_lock(42)`)
+	claimed := make(chan error, 1)
+	var second *store.Claimed
+	go func() {
+		var err error
+		second, err = claims.Claim(ctx, storetest.Request(worker, tree.DefaultQueue, 1))
+		claimed <- err
+	}()
+	ended, err = k.Until(claimed, func() bool { return k.Waits("first", "advisory") })
+	require.False(t, ended, "%v", err)
+
+	root()
+	ended, err = k.Until(cancelled, func() bool { return k.Waits("second", "transactionid") })
+	require.False(t, ended, "%v", err)
+	claiming()
+	require.NoError(t, <-claimed)
+	require.NoError(t, <-cancelled)
+	require.Len(t, second.Jobs, 1)
+	require.Equal(t, 1, got.Stopping, "it runs, so it is asked to stop")
+	k.MustSettle(worker, storetest.Completed(&second.Jobs[0]))
+	k.RequireState(tree.Completed, leaf)
+	_, err = k.Sweep(ctx, ids[0])
+	require.NoError(t, err)
+	k.RequireState(tree.Cancelled, ids[0], ids[1])
+}
+
+// TestAJobThatHadChildrenOnlyWhileItsCancellationLockedItIsCancelled has a job fan out behind the first look of a cancellation of it alone, and its child
+// complete before the next.
+func TestAJobThatHadChildrenOnlyWhileItsCancellationLockedItIsCancelled(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	id := k.MustInsert(tree.New(storetest.Task{}))[0]
+	claim := k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	s := k.OnCue(
+		storetest.Cue{Text: "SET closing = $2", Do: func() {
+			_, err := k.FanOut(t.Context(), w, claim.Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
+			require.NoError(t, err)
+		}},
+		storetest.Cue{Text: "SELECT root_id, pending", Do: func() { k.MustSettle(w, storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0])) }},
+	)
+	got, err := s.Cancel(t.Context(), id, store.ScopeJob, storetest.Me())
+	require.NoError(t, err)
+	require.False(t, got.Already)
+	require.Equal(t, 1, got.Cancelled)
+	k.RequireState(tree.Cancelled, id)
+}

@@ -1,0 +1,195 @@
+package control_test
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// acts steers, closes, opens, seals, waits for and stops jobs of small trees, and returns the statements that it took.
+func acts(k *storetest.Fixture, w tree.WorkerID) []storetest.Statement {
+	t := k.T
+	t.Helper()
+	s, r := k.Recorded()
+	ctx := t.Context()
+	first := tree.Priority(-9)
+	ids := k.MustInsert(
+		storetest.Wood(storetest.Wood(tree.New(storetest.Task{}, first), storetest.Wood()), tree.New(storetest.Task{}, tree.Delay(time.Hour))), // 0 to 4
+		storetest.Open(), tree.New(storetest.Task{}, first, tree.Deadline(time.Millisecond)), tree.New(storetest.Task{}, first, tree.Dedup("k"), tree.Delay(time.Hour)), // 5 6 7
+	)
+	claims := k.MustClaim(w, tree.DefaultQueue, 2)
+	require.Len(t, claims, 2)
+	must := func(_ any, err error) {
+		t.Helper()
+		require.NoError(t, err)
+	}
+	must(s.SaveProgress(ctx, w, claims[0].Fence, 0.5, []byte(`{"n": 1}`)))
+	var awaited []store.Awaited
+	for _, id := range ids {
+		awaited = append(awaited, store.Awaited{ID: id, Parent: ids[0]})
+	}
+	_, err := s.Await(ctx, awaited)
+	require.NoError(t, err)
+	require.NoError(t, s.KeepOpen(ctx, ids[5], time.Hour))
+	must(s.Seal(ctx, ids[5]))
+	must(s.Reach(ctx, ids[1], store.ScopeBranch))
+	must(s.Hold(ctx, ids[0], store.ScopeTree, storetest.Me()))
+	must(s.Release(ctx, ids[0], store.ScopeTree, storetest.Me()))
+	must(s.RunNow(ctx, ids[4], store.ScopeJob, storetest.Me()))
+	_, _, err = s.Directives(ctx, w, []store.Fence{claims[0].Fence, claims[1].Fence})
+	require.NoError(t, err)
+	must(s.CloseOverdue(ctx, 10))
+	must(s.Cancel(ctx, ids[1], store.ScopeBranch, storetest.Me()))
+	must(s.Cancel(ctx, ids[0], store.ScopeTree, storetest.Me()))
+	_, _, err = s.ClosingTrees(ctx, 0, 10)
+	require.NoError(t, err)
+	got, err := s.Settle(ctx, w, []store.Ending{storetest.Ending(&claims[0], store.EndStopped), storetest.Failed(&claims[1])})
+	require.NoError(t, err)
+	require.Empty(t, got.Lost)
+	must(s.Sweep(ctx, ids[0]))
+	must(s.Sweep(ctx, ids[5]))
+	must(s.Insert(ctx, storetest.PlanOf(t, storetest.Replacing("new"))))
+	return r.Sent
+}
+
+// TestActsTouchPagesByWhatTheyReachAndNotByTheTables steers, closes, opens, seals, waits for and stops jobs of small trees in tables
+// of more than a thousand pages, and runs every statement of it again as a generic plan.
+func TestActsTouchPagesByWhatTheyReachAndNotByTheTables(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const crowd = 5_000
+	for _, analysed := range []string{"never", "when empty", "when full"} {
+		t.Run(analysed, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.NewSparseCrowd(t)
+			w := k.Worker()
+			if analysed == "when empty" {
+				k.Exec(`ANALYZE`)
+			}
+			k.Crowd(crowd)
+			// Many others that close, run, are overdue one day, or are open.
+			k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, worker_id, deadline_at, closing, args)
+				SELECT i, i, 'running', 'task', 'crowd', 0, $1, now() + interval '1 day', CASE WHEN i % 2 = 0 THEN 'cancelled' END, '{}'
+				FROM generate_series(2000000, 2000000 + $2::bigint) i`, int64(k.Worker()), crowd)
+			if analysed == "when full" {
+				k.Exec(`ANALYZE`)
+			}
+			sent := acts(k, w)
+			for sql, pages := range k.PagesOf(sent) {
+				require.Less(t, pages, 600, "pages of %s", sql)
+			}
+			require.Greater(t, k.Number(`SELECT pg_relation_size('coppice.jobs') / 8192`), 1_000)
+			k.Exec(`DELETE FROM coppice.jobs WHERE id BETWEEN 2000000 AND 2000000 + $1::bigint`, crowd)
+		})
+	}
+}
+
+// TestNoPlanOfAnActWalksAWholeIndex looks at the plans that a connection makes and keeps while a queue is drained, or while nothing of
+// it closes. What is a page then is a million rows a minute later.
+func TestNoPlanOfAnActWalksAWholeIndex(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, analysed := range []string{"never", "when empty", "when nothing closes"} {
+		t.Run(analysed, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.NewCrowd(t)
+			w := k.Worker()
+			if analysed == "when nothing closes" {
+				k.Crowd(5_000)
+			}
+			if analysed != "never" {
+				k.Exec(`ANALYZE`)
+			}
+			fixed := false
+			for _, st := range acts(k, w) {
+				switch word, _, _ := strings.Cut(strings.ToUpper(strings.TrimSpace(st.SQL)), " "); {
+				case word == "BEGIN" || word == "COMMIT" || st.Settings() != "":
+					fixed = strings.Contains(st.SQL, storetest.FixedPlan())
+				case fixed && word != "ROLLBACK" && !strings.Contains(st.SQL, "set_config"):
+					k.PlanOf(st, "force_generic_plan").Walk(func(n *storetest.Node) {
+						// queues has a row a queue.
+						if n.Table != "" && n.Table != "queues" && n.Type != "ModifyTable" && n.Type != "Tid Scan" && n.Cond == "" {
+							t.Errorf("a %s of all of %s %s in\n%s", n.Type, n.Table, n.Index, st.SQL)
+						}
+					})
+				}
+			}
+		})
+	}
+}
+
+// TestAJobThatTheServerWillNotCloseHoldsUpNoOther has it be the first that was due, alone in its transaction and together with the others.
+func TestAJobThatTheServerWillNotCloseHoldsUpNoOther(t *testing.T) {
+	t.Parallel()
+	for _, limit := range []int{1, 10} {
+		for _, code := range []string{"raise_exception", "query_canceled"} { // the latter as by a timeout
+			t.Run(strconv.Itoa(limit)+" "+code, func(t *testing.T) {
+				t.Parallel()
+				closePastARefusal(t, limit, code)
+			})
+		}
+	}
+}
+
+func closePastARefusal(t *testing.T, limit int, code string) {
+	t.Helper()
+	k := storetest.New(t)
+	due := tree.Deadline(time.Hour)
+	ids := k.MustInsert(tree.New(storetest.Task{}, due), tree.New(storetest.Task{}, due, tree.Queue("refused")), tree.New(storetest.Task{}, due))
+	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+		IF old.queue = 'refused' THEN RAISE EXCEPTION 'not this one' USING ERRCODE = '` + code + `'; END IF; RETURN old; END $$;
+		CREATE TRIGGER refuse BEFORE DELETE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
+	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' * CASE queue WHEN 'refused' THEN 2 ELSE 1 END`)
+	got, err := k.CloseOverdue(t.Context(), limit)
+	require.ErrorContains(t, err, "not this one")
+	require.ErrorContains(t, err, "job "+ids[1].String())
+	require.Equal(t, 2, got.Cancelled)
+	k.RequireState(tree.Cancelled, ids[0], ids[2])
+	k.RequireState(tree.Ready, ids[1])
+	k.Exec(`DROP TRIGGER refuse ON coppice.jobs`)
+	got, err = k.CloseOverdue(t.Context(), limit)
+	require.NoError(t, err)
+	require.Equal(t, 1, got.Cancelled)
+}
+
+// TestManyOverdueJobsAreClosedByALookAtEach has jobs with deadlines of their own wait for a worker that does not come, in a table that was
+// never analysed, and closes them as a reaper does.
+func TestManyOverdueJobsAreClosedByALookAtEach(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.NewCrowd(t)
+	const jobs, limit = 1_000, 100
+	var nodes []*tree.Node
+	for range jobs {
+		nodes = append(nodes, tree.New(storetest.Task{}, tree.Deadline(time.Millisecond)), tree.New(storetest.Task{}, tree.Open(time.Hour)))
+	}
+	k.MustInsert(nodes...)
+	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' WHERE deadline_at IS NOT NULL`)
+	k.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE NOT sealed`)
+	s, r := k.Recorded()
+	got, err := s.CloseOverdue(t.Context(), limit)
+	require.NoError(t, err)
+	require.Equal(t, jobs, got.Cancelled, "one call closes more than one transaction does")
+	require.Equal(t, jobs, got.DeadLettered)
+	looked := 0
+	for _, st := range r.Sent {
+		if !strings.HasPrefix(strings.TrimSpace(st.SQL), "WITH RECURSIVE below") {
+			continue
+		}
+		looked++
+		k.PlanOf(st, "force_custom_plan").Walk(func(n *storetest.Node) {
+			if n.Index == "jobs_deadline" || n.Index == "jobs_unsealed" {
+				t.Errorf("for each job, all that is overdue is gone through by %s", n.Index)
+			}
+		})
+	}
+	require.Equal(t, 2*jobs/limit, looked)
+}

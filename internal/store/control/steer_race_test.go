@@ -1,0 +1,43 @@
+package control_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Each time, the opposite operation commits after the jobs have been listed and before they are changed.
+func TestAHoldAndAReleaseInLockstepLeaveATreeAllHeldOrAllReleased(t *testing.T) {
+	t.Parallel()
+	type operation func(*store.Store, context.Context, tree.ID, store.Scope, store.By) (store.Steered, error)
+	k := storetest.New(t)
+	for _, c := range []struct {
+		ours, theirs operation
+		held         int
+	}{{(*store.Store).Hold, (*store.Store).Release, 5}, {(*store.Store).Release, (*store.Store).Hold, 0}} {
+		ids := k.MustInsert(storetest.Wood(storetest.Wood(storetest.Wood(), storetest.Wood()), storetest.Wood()))
+		require.NoError(t, storetest.ErrorOf(k.Hold(t.Context(), ids[1], store.ScopeBranch, storetest.Me())))
+		config := k.DB.Pool.Config()
+		config.ConnConfig.Tracer = testdb.Intercept(func(ctx context.Context, sql string, _ []any) string {
+			if strings.HasPrefix(sql, "WITH changed") {
+				require.NoError(t, storetest.ErrorOf(c.theirs(k.Store, ctx, ids[0], store.ScopeTree, storetest.Me())))
+			}
+			return ""
+		})
+		pool, err := pgxpool.NewWithConfig(t.Context(), config)
+		require.NoError(t, err)
+		t.Cleanup(pool.Close)
+		s, err := store.New(pool, k.DB.Schema)
+		require.NoError(t, err)
+		require.NoError(t, storetest.ErrorOf(c.ours(s, t.Context(), ids[0], store.ScopeTree, storetest.Me())))
+		require.Equal(t, c.held, k.Number(`SELECT count(*) FROM coppice.jobs WHERE root_id = $1 AND held`, int64(ids[0])))
+	}
+}

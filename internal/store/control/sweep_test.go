@@ -1,0 +1,80 @@
+package control_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestTheWorkOfASweepIsLinearInTheDepthOfItsTree(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for name, sweep := range map[string]func(context.Context, *store.Store, tree.ID) error{
+		"Sweep": func(ctx context.Context, s *store.Store, root tree.ID) error {
+			return storetest.ErrorOf(s.Sweep(ctx, root))
+		},
+		"SweepMany": func(ctx context.Context, s *store.Store, root tree.ID) error {
+			_, _, err := s.SweepMany(ctx, []tree.ID{root})
+			return err
+		},
+	} {
+		work := func(depth int) storetest.ServerWork {
+			root := k.MustInsert(storetest.ChainShape().Build(depth))[0]
+			leaf := k.MustClaim(w, tree.DefaultQueue, 1)
+			require.NoError(t, storetest.ErrorOf(k.Cancel(t.Context(), root, store.ScopeTree, storetest.Me())))
+			k.MustSettle(w, storetest.Ending(&leaf[0], store.EndStopped))
+			work := k.WorkOf(func(ctx context.Context, s *store.Store) error { return sweep(ctx, s, root) })
+			k.RequireState(tree.Cancelled, root)
+			return work
+		}
+		less, more := work(25), work(100)
+		require.Less(t, more.Rows, 6*less.Rows, name)
+		require.Less(t, more.Statements, 2*less.Statements, name)
+	}
+}
+
+func TestAFailureClimbsAsFarAsItWouldOneLevelAtATime(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	tolerant := tree.New(storetest.Task{}, tree.OnDead(tree.Fail), tree.Tolerate(1), tree.Queue("later"))
+	ids := k.MustInsert(storetest.Failing(tolerant.Add(storetest.Failing(storetest.Failing(tree.New(storetest.Task{}, tree.Queue("slow")), storetest.Failing(storetest.Failing(tree.New(storetest.Task{}))))))))
+	running := k.MustClaim(w, "slow", 1)
+	k.DieOf(w, tree.DefaultQueue, "no such file")
+
+	swept, err := k.Sweep(t.Context(), ids[0])
+	require.NoError(t, err)
+	require.Equal(t, store.Swept{DeadLettered: 2, Stopping: 1, Workers: []tree.WorkerID{w}}, swept)
+	require.Equal(t, "fail_fast", k.MustJob(ids[3]).Closing, "it waits for its running child")
+	require.Empty(t, k.MustJob(ids[2]).Closing, "none of its children has died")
+
+	k.MustSettle(w, storetest.Completed(&running[0]))
+	swept, err = k.Sweep(t.Context(), ids[0])
+	require.NoError(t, err)
+	require.Equal(t, store.Swept{DeadLettered: 2, Woken: []string{"later"}}, swept)
+	k.RequireState(tree.Ready, ids[1])
+	k.RequireState(tree.Waiting, ids[0])
+}
+
+func TestLevelsThatEndTogetherKeepTheirCountsAndDieAfterTheirChildren(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	keyed := func(key string, children ...*tree.Node) *tree.Node {
+		return tree.New(storetest.Task{}, tree.Key(key)).Add(children...)
+	}
+	ids := k.MustInsert(storetest.Wood(keyed("a", keyed("b", keyed("c")), keyed("d", keyed("e")))))
+	k.Exec(`UPDATE coppice.jobs SET closing = 'cancelled' WHERE id = $1`, int64(ids[2])) // not swept yet
+	got, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	require.NoError(t, err)
+	require.Equal(t, store.Swept{Cancelled: 2, DeadLettered: 4}, got.Swept)
+	require.Equal(t, 1, k.MustJob(ids[1]).Cancelled)
+	require.Equal(t, 1, k.MustJob(ids[2]).Cancelled)
+	require.Equal(t, "b", k.Text(`SELECT string_agg(child_key, ',') FROM coppice.results`), "only a dead parent remembers keys")
+	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.dead_jobs c JOIN coppice.dead_jobs p ON p.id = c.parent_id WHERE p.failed_at <= c.failed_at`))
+}

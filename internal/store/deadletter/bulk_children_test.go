@@ -1,0 +1,104 @@
+package deadletter_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// fanOutNext has the next job of a queue fan out into n children in another.
+func fanOutNext(k *storetest.Fixture, w tree.WorkerID, queue string, n int, into string) {
+	k.T.Helper()
+	claims := k.MustClaim(w, queue, 1)
+	require.Len(k.T, claims, 1)
+	children := make([]*tree.Node, n)
+	for i := range children {
+		children[i] = tree.New(storetest.Task{}, tree.Queue(into))
+	}
+	plan, err := tree.NewFanOut(children...)
+	require.NoError(k.T, err)
+	_, err = k.FanOut(k.T.Context(), w, claims[0].Fence, plan)
+	require.NoError(k.T, err)
+}
+
+func TestTheConditionToStopCountsTheChildrenOfRestoredJobs(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 2)
+	spec := storetest.Every()
+	spec.Pace, spec.Stop = 0.0001, &store.BulkStop{Share: 0.5, After: 2}
+	b := k.MustBulk(spec)
+	look := func() *store.BulkStep {
+		pass(k, b.ID, time.Second)
+		return k.Step(b.ID)
+	}
+	require.EqualValues(t, 1, look().Jobs)
+	fanOutNext(k, w, tree.DefaultQueue, 5, "children")
+	k.Finish(w, "children", 2)
+	k.Kill(w, "children", 2)
+	require.Equal(t, store.BulkRunning, look().State, "two of four are not above a half")
+	fanOutNext(k, w, "children", 3, "grandchildren")
+	k.Kill(w, "grandchildren", 1)
+	got := look()
+	require.Equal(t, store.BulkStopped, got.State)
+	require.Contains(t, got.Why, "3 of 5 finished jobs")
+
+	fanOutNext(k, w, "grandchildren", 1, "late")
+	require.Zero(t, k.Number(`SELECT count(bulk_id) FROM coppice.jobs WHERE queue = 'late'`), "nothing is judged any more")
+}
+
+func TestACanaryFailsWhenAChildDiesThatWasAddedToARestoredJob(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(storetest.ParentOf(0, "top", tree.Open(time.Hour), tree.OnDead(tree.Proceed)))
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	require.NoError(t, err)
+	k.Corpses(w, 1)
+	spec := storetest.Every()
+	spec.Canary = &store.Canary{Trees: 1}
+	b := k.MustBulk(spec)
+	k.Carry(b.ID)
+	_, err = k.AddChildren(t.Context(), ids[0], storetest.FanOutOf(t, tree.New(storetest.Task{})))
+	require.NoError(t, err)
+	_, err = k.Seal(t.Context(), ids[0])
+	require.NoError(t, err)
+	k.Kill(w, tree.DefaultQueue, 1)
+	k.Finish(w, "top", 1)
+	require.Equal(t, store.BulkStopped, k.Step(b.ID).State)
+}
+
+func TestACanaryWaitsForTheLiveFinalizersThatItLetsRun(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for end, want := range map[store.End]store.BulkState{store.EndCompleted: store.BulkDone, store.EndDead: store.BulkStopped, store.EndCancelled: store.BulkStopped} {
+		ids := k.MustInsert(storetest.ParentOf(0, "top").Add(storetest.ParentOf(1, "mid")))
+		k.Kill(w, tree.DefaultQueue, 1)
+		b := k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: append(ids[2:], k.Corpses(w, 1)...), Canary: &store.Canary{Trees: 1}})
+		k.Carry(b.ID)
+		for _, queue := range []string{tree.DefaultQueue, "mid"} {
+			k.Finish(w, queue, 1)
+			require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "a finalizer is ready")
+		}
+		retry := storetest.Failed(&k.MustClaim(w, "top", 1)[0])
+		retry.Delay = time.Hour
+		k.MustSettle(w, retry)
+		require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "the root will be tried again")
+		k.Exec(`UPDATE coppice.jobs SET run_at = now()`)
+		root := &k.MustClaim(w, "top", 1)[0]
+		last := storetest.Ending(root, end)
+		if end == store.EndDead {
+			last = storetest.Dead(root)
+		}
+		k.MustSettle(w, last)
+		require.Equal(t, want, k.Carry(b.ID).State)
+		finishAll(k, w, tree.DefaultQueue)
+	}
+}

@@ -1,0 +1,177 @@
+package deadletter
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// bulkCheckEvery is how often a bulk operation counts the restored jobs that died again.
+const bulkCheckEvery = time.Second
+
+// countAgainSQL counts the restored jobs that died again (bulks_pkey, dead_jobs_bulk) and up to 100,000 that are live
+// (jobs_bulk). Deaths older than a minute are added to died_before once. Newer ones are recounted each time, because a
+// transaction that began in the last minute may not have committed yet. It consumes the counts of new children
+// (bulk_children_pkey) in the same snapshot. The operation's row is already locked.
+const countAgainSQL = `WITH seen AS (
+		SELECT b.id, c.cut,
+			(SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= b.died_from AND d.failed_at < c.cut) AS old,
+			(SELECT count(*) FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= c.cut) AS young
+		FROM {s}.bulks b CROSS JOIN LATERAL (SELECT greatest(b.died_from, now() - interval '1 minute') AS cut) c WHERE b.id = $1::bigint
+	), counted AS (
+		UPDATE {s}.bulks b SET died_before = b.died_before + s.old, died_from = s.cut, died = greatest(b.died, b.died_before + s.old + s.young),
+			checked_at = clock_timestamp()
+		FROM seen s WHERE b.id = s.id RETURNING b.died
+	), children AS (
+		DELETE FROM {s}.bulk_children WHERE bulk_id = $1::bigint RETURNING jobs
+	)
+	SELECT died, (SELECT coalesce(sum(jobs), 0)::bigint FROM children),
+		(SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE $2::boolean AND j.judged AND j.bulk_id = $1::bigint LIMIT 100000) j) FROM counted`
+
+// countAgain counts the jobs that died again, every bulkCheckEvery, and stops the operation if their share is too high.
+// It reports whether the row changed. The share is relative to ended jobs: restored jobs plus their new children, minus
+// live ones. At most 100,000 live jobs are subtracted, so the share is never overestimated.
+func countAgain(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (bool, error) {
+	if b.Kind == BulkDelete || b.Jobs == 0 || b.checkedAt != nil && b.clock.Sub(*b.checkedAt) < bulkCheckEvery {
+		return false, nil
+	}
+	var children, live int64
+	if err := tx.QueryRow(ctx, db.SQL(countAgainSQL), int64(b.ID), b.Stop != nil).Scan(&b.Died, &children, &live); err != nil {
+		return false, err
+	}
+	b.notes.Children += children
+	if b.Stop == nil {
+		return children > 0, nil
+	}
+	ended := b.Jobs + b.Sums.Reopened + b.notes.Children - live
+	if ended < int64(b.Stop.After) || float64(b.Died) <= b.Stop.Share*float64(ended) {
+		return children > 0, nil
+	}
+	b.State = BulkStopped
+	b.Why = fmt.Sprintf("%d of %d finished jobs died again after the retry; the limit is %g%%", b.Died, ended, b.Stop.Share*100)
+	if b.notes.Children > 0 {
+		b.Why += "; new children of restored jobs are counted too"
+	}
+	return true, nil
+}
+
+// canaryAbove bounds the live finalizers that a canary watches, since every step writes the list. The lowest ids, and
+// thus the topmost finalizers, are kept.
+const canaryAbove = 10_000
+
+// liveAboveSQL lists the live ancestors of the jobs that a bulk operation restored in the given trees, excluding
+// ancestors that it restored itself. It uses jobs_bulk and jobs_pkey, and takes no locks.
+const liveAboveSQL = `WITH RECURSIVE up AS (
+		SELECT NULL::bigint AS id, j.parent_id FROM unnest($2::bigint[]) AS u(root)
+		CROSS JOIN LATERAL (SELECT parent_id FROM {s}.jobs j WHERE j.judged AND j.bulk_id = $1::bigint AND j.root_id = u.root OFFSET 0) j
+		UNION
+		SELECT p.id, p.parent_id FROM up CROSS JOIN LATERAL (SELECT id, parent_id, bulk_id FROM {s}.jobs p WHERE p.id = up.parent_id OFFSET 0) p
+		WHERE p.bulk_id IS DISTINCT FROM $1::bigint
+	) SELECT id FROM up WHERE id IS NOT NULL`
+
+// watchAbove records the live finalizers that a canary step may unblock.
+func watchAbove(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, got *Restored) error {
+	above := slices.Clone(b.notes.Above)
+	err := pgdb.QueryTx(ctx, tx, db.SQL(liveAboveSQL), []any{int64(b.ID), rootsOf(got)}, pgdb.EachRow(func(row pgdb.RowScanner) error {
+		var id int64
+		err := row.Scan(&id)
+		above = append(above, id)
+		return err
+	}))
+	if err != nil {
+		return err
+	}
+	slices.Sort(above)
+	above = slices.Compact(above)
+	b.notes.Above = above[:min(len(above), canaryAbove)]
+	return nil
+}
+
+// canarySQL returns the canary trees that have passed, those that have failed, and one that is still live. A tree that
+// failed earlier ($5) stays failed. Otherwise it passes when:
+//   - none of its restored jobs is live or dead;
+//   - nothing but this operation has restored, deleted or cancelled any of its jobs since the start; and
+//   - no restored job has cancelled itself, as far as the history shows. The history is read once per tree, and not for
+//     trees that passed earlier ($4).
+//
+// A purge counts only if it could have removed a job that died since the start. With Only ($6), a waiting finalizer
+// that has not run since its restore does not count as live: it may be waiting for children that are still dead, and
+// its restored descendants are counted separately. Ancestors that were already live ($7) count as live once they can
+// run or have started, and fail the tree if they die or are cancelled.
+//
+// It uses jobs_bulk, dead_jobs_bulk, jobs_pkey, dead_jobs_pkey, audit_tree, queues_pkey, and for ended trees history_id
+// and history_tree.
+const canarySQL = `WITH again AS MATERIALIZED (SELECT DISTINCT root_id FROM {s}.dead_jobs d WHERE d.bulk_id = $1::bigint),
+	above AS MATERIALIZED (SELECT p.* FROM unnest($7::bigint[]) AS u(id) CROSS JOIN LATERAL (
+		SELECT root_id, NOT held AND (state IN ('ready', 'running') OR started_at >= $3::timestamptz) AS runs, false AS failed FROM {s}.jobs WHERE id = u.id
+		UNION ALL SELECT root_id, false, true FROM {s}.dead_jobs WHERE id = u.id
+		UNION ALL SELECT root_id, false, state = 'cancelled' FROM {s}.history WHERE id = u.id LIMIT 1) p)
+	SELECT coalesce(array_agg(u.root ORDER BY u.root) FILTER (WHERE NOT lives AND NOT lost), '{}'),
+		coalesce(array_agg(u.root ORDER BY u.root) FILTER (WHERE lost), '{}'), coalesce(min(u.root) FILTER (WHERE lives AND NOT lost), 0)
+	FROM unnest($2::bigint[]) AS u(root)
+	CROSS JOIN LATERAL (SELECT EXISTS (SELECT FROM {s}.jobs j WHERE j.judged AND j.bulk_id = $1::bigint AND j.root_id = u.root
+		AND NOT ($6::boolean AND j.state = 'waiting' AND j.started_at IS NULL)) OR u.root IN (SELECT root_id FROM above WHERE runs) AS lives) j
+	CROSS JOIN LATERAL (SELECT u.root = ANY (coalesce($5::bigint[], '{}')) OR u.root IN (SELECT root_id FROM again)
+		OR u.root IN (SELECT root_id FROM above WHERE failed) OR EXISTS (
+			SELECT FROM {s}.audit a WHERE a.root_id = u.root AND a.at >= $3::timestamptz AND (a.action IN ('delete', 'cancel', 'deadline')
+				OR a.action = 'purge' AND (SELECT ` + deadRetention + ` FROM {s}.queues q WHERE q.name = a.queue) < a.at - $3::timestamptz
+				OR a.action = 'restore' AND (a.detail ->> 'bulk') IS DISTINCT FROM $1::bigint::text))
+		OR NOT lives AND u.root <> ALL (coalesce($4::bigint[], '{}')) AND (
+			EXISTS (SELECT FROM {s}.history h WHERE h.id = ANY (ARRAY[u.root]) AND h.bulk_id = $1::bigint AND h.state = 'cancelled')
+			OR EXISTS (SELECT FROM {s}.history h WHERE h.root_id = ANY (ARRAY[u.root]) AND h.parent_id IS NOT NULL AND h.bulk_id = $1::bigint
+				AND h.state = 'cancelled')) AS lost) l`
+
+// notToTheEnd makes a statement time out before transaction_timeout can abort the whole transaction, so that the step
+// can still record the timeout.
+const notToTheEnd = `SELECT set_config('statement_timeout', coalesce(ceil(1000 * extract(epoch FROM least(
+	nullif(current_setting('statement_timeout')::interval, '0'), nullif(current_setting('transaction_timeout', true)::interval, '0') / 2)))::text, '0'), true)`
+
+// judgeCanary lets the operation continue if enough canary trees have completed, and stops it if that has become
+// impossible or time has run out. It returns the time until the next check, or zero once it has decided.
+func judgeCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (time.Duration, error) {
+	trees := make([]int64, len(b.CanaryTrees))
+	for i, id := range b.CanaryTrees {
+		trees[i] = int64(id)
+	}
+	var ended, gone []int64
+	var oneLive tree.ID
+	left := b.Canary.Within - b.clock.Sub(*b.canaryAt)
+	err := pgdb.ReadWithFixedPlan(ctx, pgdb.PgxTx(tx), func(tx pgdb.Tx) error {
+		if err := pgdb.QueryTx(ctx, tx, notToTheEnd, nil, pgdb.DiscardRows); err != nil {
+			return err
+		}
+		return pgdb.QueryTx(ctx, tx, db.SQL(canarySQL), []any{int64(b.ID), trees, b.StartedAt, b.notes.Through, b.notes.Lost, b.Options.Only, b.notes.Above}, pgdb.ScanTxRow(&ended, &gone, &oneLive))
+	})
+	if left <= 0 && pgdb.IsStatementCancelled(err) { // it might time out on every check
+		b.State, b.Why = BulkStopped, fmt.Sprintf("canary timed out after %v; its result could not be read: %v", b.Canary.Within, err)
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	through, lost := len(ended), len(gone)
+	b.notes.Through, b.notes.Lost = ended, gone
+	need := int(math.Ceil(b.Canary.Share*float64(len(trees)) - 1e-9))
+	switch {
+	case through >= need:
+		b.State, b.CanaryPassed = BulkRunning, true
+		b.notes.Through, b.notes.Lost, b.notes.Above = nil, nil, nil
+		return 0, nil
+	case lost > len(trees)-need:
+		b.Why = fmt.Sprintf("canary failed: %[2]d of %[1]d trees succeeded (%[3]d required); %[4]d failed, including %[5]d", len(trees), through, need, lost, gone[0])
+	case left <= 0:
+		b.Why = fmt.Sprintf("canary timed out after %[1]v: %[3]d of %[2]d trees succeeded (%[4]d required); %[5]d unfinished, including %[6]d",
+			b.Canary.Within, len(trees), through, need, len(trees)-through-lost, oneLive)
+	default:
+		return min(left, bulkCanaryWait), nil
+	}
+	b.State = BulkStopped
+	return 0, nil
+}

@@ -1,0 +1,535 @@
+package deadletter_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// canary is a bulk retry of everything that goes on if half of three trees come through within an hour.
+func canary() store.BulkSpec {
+	spec := storetest.Every()
+	spec.Canary = &store.Canary{Trees: 3, Share: 0.5, Within: time.Hour}
+	return spec
+}
+
+func TestACanaryRestoresItsTreesAndGoesOnWhenTheyCameThrough(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for range 3 {
+		k.DeadTree(w, 2)
+	}
+	k.Corpses(w, 5)
+	b := k.MustBulk(canary())
+	require.Equal(t, store.BulkCanary, b.State)
+	got := k.Carry(b.ID)
+	require.Equal(t, store.BulkCanary, got.State)
+	require.Len(t, got.CanaryTrees, 3)
+	require.EqualValues(t, 9, got.Jobs)
+	require.NotZero(t, got.Wait)
+	require.Equal(t, 0, k.Step(b.ID).Taken, "it waits for its canary")
+
+	k.Finish(w, tree.DefaultQueue, 6)
+	require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "their finalizers are still to run")
+	k.Finish(w, "parents", 2)
+	got = k.Carry(b.ID)
+	require.Equal(t, store.BulkDone, got.State)
+	require.True(t, got.CanaryPassed)
+	require.EqualValues(t, 14, got.Jobs)
+}
+
+func TestACanaryOfWhichTooMuchDiesAgainStopsTheBulk(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.Corpses(w, 5)
+	b := k.MustBulk(canary())
+	k.Carry(b.ID)
+	k.Kill(w, tree.DefaultQueue, 1)
+	require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "two may come through still")
+	k.Kill(w, tree.DefaultQueue, 1)
+	got := k.Step(b.ID)
+	require.Equal(t, store.BulkStopped, got.State)
+	require.Equal(t, "canary failed: 0 of 3 trees succeeded (2 required); 2 failed, including "+ids[0].String(), got.Why)
+	require.Zero(t, got.Wait)
+	require.EqualValues(t, 3, got.Jobs)
+	require.Equal(t, got.Why, k.Text(`SELECT reason FROM coppice.audit WHERE action = 'bulk_stop'`))
+	require.Equal(t, store.BulkStopped, k.Step(b.ID).State)
+	changed, err := k.ResumeBulk(t.Context(), b.ID, storetest.Me())
+	require.NoError(t, err)
+	require.False(t, changed, "what has stopped does not rest")
+}
+
+func TestACanaryThatIsOutOfTimeStopsTheBulk(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.Corpses(w, 5)
+	b := k.MustBulk(canary())
+	k.Carry(b.ID)
+	k.Finish(w, tree.DefaultQueue, 1)
+	pass(k, b.ID, 30*time.Minute)
+	require.Equal(t, store.BulkCanary, k.Step(b.ID).State)
+	pass(k, b.ID, 31*time.Minute)
+	got := k.Step(b.ID)
+	require.Equal(t, store.BulkStopped, got.State)
+	require.Equal(t, "canary timed out after 1h0m0s: 1 of 3 trees succeeded (2 required); 2 unfinished, including "+ids[1].String(), got.Why)
+}
+
+func TestACanaryTreeThatSomebodyElseMendedOrEndedHasNotComeThrough(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.Corpses(w, 4)
+	b := k.MustBulk(canary())
+	k.Carry(b.ID)
+	_, err := k.Cancel(t.Context(), ids[0], store.ScopeJob, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, store.BulkCanary, k.Step(b.ID).State)
+	k.Kill(w, tree.DefaultQueue, 1)
+	_, err = k.DeleteDead(t.Context(), []tree.ID{ids[1]}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, store.BulkStopped, k.Step(b.ID).State)
+}
+
+func TestACanaryTreeThatWasCancelledAtItsDeadlineHasNotComeThrough(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	root := tree.New(storetest.Task{}, tree.Queue("parents"), tree.Deadline(time.Hour)).Add(tree.New(storetest.Task{}))
+	ids := k.MustInsert(root)
+	w := k.Worker()
+	k.Kill(w, tree.DefaultQueue, 1)
+	k.Corpses(w, 1)
+	spec := canary()
+	spec.Canary.Trees = 1
+	b := k.MustBulk(spec)
+	k.Carry(b.ID)
+	k.RequireState(tree.Ready, ids[1])
+	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() WHERE deadline_at IS NOT NULL`)
+	_, err := k.CloseOverdue(t.Context(), 10)
+	require.NoError(t, err)
+	_, err = k.Sweep(t.Context(), ids[0])
+	require.NoError(t, err)
+	k.RequireState(tree.Cancelled, ids...)
+	require.Equal(t, store.BulkStopped, k.Step(b.ID).State)
+}
+
+// TestACanaryTreeInWhichAJobCancelledItselfHasNotComeThrough: such jobs are gone for good, and so would the others be.
+func TestACanaryTreeInWhichAJobCancelledItselfHasNotComeThrough(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.DeadTree(w, 2)
+	ids := k.Corpses(w, 4)
+	b := k.MustBulk(canary())
+	k.Carry(b.ID)
+	claims := k.MustClaim(w, tree.DefaultQueue, 4)
+	require.Len(t, claims, 4)
+	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Ending(&claims[1], store.EndCancelled), storetest.Ending(&claims[2], store.EndCancelled), storetest.Completed(&claims[3]))
+	require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "a finalizer is still to run")
+	k.Finish(w, "parents", 1)
+	require.Equal(t, store.BulkStopped, k.Step(b.ID).State)
+	k.RequireState(tree.Dead, ids[2:]...)
+}
+
+func TestABulkOfWhichTooMuchDiesAgainStops(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 40) // more than it takes here on the slowest machine
+	spec := storetest.Every()
+	spec.Pace, spec.Stop = 50, &store.BulkStop{Share: 0.25, After: 6}
+	b := k.MustBulk(spec)
+	k.Step(b.ID)
+	pass(k, b.ID, 10*time.Second)
+	for range 2 {
+		require.Equal(t, 5, k.Step(b.ID).Taken)
+	}
+	k.Finish(w, tree.DefaultQueue, 3)
+	k.Kill(w, tree.DefaultQueue, 2)
+	pass(k, b.ID, time.Second)
+	require.Equal(t, 5, k.Step(b.ID).Taken, "five have ended, which is too few to judge by")
+	k.Finish(w, tree.DefaultQueue, 3)
+	pass(k, b.ID, time.Second)
+	got := k.Step(b.ID)
+	require.Equal(t, store.BulkRunning, got.State, "two of eight are not above a quarter")
+	require.EqualValues(t, 2, got.Died)
+	k.Kill(w, tree.DefaultQueue, 1)
+	require.Equal(t, store.BulkStopped, carryOn(k, b.ID).State, "three of nine are")
+}
+
+// carryOn steps a bulk operation to its end, letting time pass.
+func carryOn(k *storetest.Fixture, id store.BulkID) *store.BulkStep {
+	k.T.Helper()
+	for range 1000 {
+		pass(k, id, time.Second)
+		if got := k.Step(id); got.State.Ended() {
+			return got
+		}
+	}
+	require.Fail(k.T, "it does not end")
+	return nil
+}
+
+func TestTheConditionToStopGoesByWhatHasEnded(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 1500)
+	spec := storetest.Every()
+	spec.Stop = &store.BulkStop{Share: 0.5, After: 10}
+	b := k.MustBulk(spec)
+	require.Equal(t, 1000, k.Step(b.ID).Taken)
+	k.Kill(w, tree.DefaultQueue, 9)
+	k.Finish(w, tree.DefaultQueue, 1)
+	pass(k, b.ID, time.Second)
+	got := k.Step(b.ID)
+	require.Equal(t, store.BulkStopped, got.State)
+	require.Equal(t, "9 of 10 finished jobs died again after the retry; the limit is 50%", got.Why)
+	require.EqualValues(t, 9, got.Died)
+	require.EqualValues(t, 1000, got.Jobs)
+}
+
+func TestThePaceIsKeptByTheDatabasesClock(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 1000)
+	spec := storetest.Every()
+	spec.Pace = 40
+	b := k.MustBulk(spec)
+	taken := 0
+	for range 20 { // 20 times 250 ms are five seconds
+		pass(k, b.ID, 250*time.Millisecond)
+		got := k.Carry(b.ID)
+		if got.State.Ended() { // the machine is so slow that all of them had their turn
+			return
+		}
+		require.LessOrEqual(t, got.Wait, 110*time.Millisecond)
+		require.Zero(t, k.Number(`SELECT count(*) FROM coppice.bulks WHERE tokens < -0.001 OR tokens > 40`))
+		require.Zero(t, int(got.Done)%4, "a step takes a tenth of a second's")
+		taken = int(got.Done)
+	}
+	require.GreaterOrEqual(t, taken, 196, "of 200 that fit into the time that passed")
+	spent := k.Number(`SELECT (extract(epoch FROM clock_timestamp() - started_at) * 40)::integer FROM coppice.bulks`)
+	require.LessOrEqual(t, taken, 200+1+spent, "and in what the test took itself")
+
+	pass(k, b.ID, time.Hour)
+	before := taken
+	got := k.Carry(b.ID)
+	spent = k.Number(`SELECT (extract(epoch FROM clock_timestamp() - started_at) * 40)::integer FROM coppice.bulks`)
+	require.LessOrEqual(t, int(got.Done)-before, 40+spent, "what it missed is not made up for")
+}
+
+func TestThePaceCountsWhatComesBackWithAnEntry(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for range 3 {
+		k.DeadTree(w, 39) // and its finalizer
+	}
+	spec := storetest.Every()
+	spec.Pace = 10
+	b := k.MustBulk(spec)
+	for jobs := 40; jobs <= 120; jobs += 40 {
+		got := k.Carry(b.ID)
+		require.EqualValues(t, jobs, got.Jobs)
+		if jobs < 120 {
+			require.Greater(t, got.Wait, 2*time.Second, "40 dead letters are four seconds' worth")
+			pass(k, b.ID, 4*time.Second)
+		}
+	}
+}
+
+func TestABulkIsPausedResumedAndCancelledInTheMiddle(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 4000)
+	b := k.MustBulk(storetest.Every())
+	act := func(want bool, do func() (bool, error)) {
+		t.Helper()
+		got, err := do()
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
+	ann := store.By{Actor: "ann", Reason: "too hot"}
+	pause := func() (bool, error) { return k.PauseBulk(t.Context(), b.ID, ann) }
+	resume := func() (bool, error) { return k.ResumeBulk(t.Context(), b.ID, ann) }
+	cancel := func() (bool, error) { return k.CancelBulk(t.Context(), b.ID, ann) }
+	k.Step(b.ID)
+	act(false, resume)
+	act(true, pause)
+	act(false, pause)
+	got := k.Step(b.ID)
+	require.Equal(t, store.BulkPaused, got.State)
+	require.NotZero(t, got.Wait)
+	require.EqualValues(t, 1000, got.Done)
+	open, err := k.OpenBulks(t.Context(), 10)
+	require.NoError(t, err)
+	require.Empty(t, open)
+	act(true, resume)
+	open, err = k.OpenBulks(t.Context(), 10)
+	require.NoError(t, err)
+	require.Equal(t, []store.BulkID{b.ID}, open)
+	require.EqualValues(t, 3000, k.Step(b.ID).Done)
+	act(true, cancel)
+	act(false, cancel)
+	act(false, pause)
+	got = k.Step(b.ID)
+	require.Equal(t, store.BulkCancelled, got.State)
+	require.EqualValues(t, 3000, got.Jobs)
+	require.Equal(t, 1000, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
+	require.Equal(t, "bulk_pause too hot 1000, bulk_resume too hot 1000, bulk_cancel too hot 3000",
+		k.Text(`SELECT string_agg(action || ' ' || reason || ' ' || (detail ->> 'done'), ', ' ORDER BY id) FROM coppice.audit WHERE reason = 'too hot'`))
+}
+
+func TestAPauseOfACanaryIsResumedAsACanary(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 5)
+	b := k.MustBulk(canary())
+	k.Carry(b.ID)
+	_, err := k.PauseBulk(t.Context(), b.ID, storetest.Me())
+	require.NoError(t, err)
+	k.Finish(w, tree.DefaultQueue, 3)
+	require.Equal(t, store.BulkPaused, k.Step(b.ID).State)
+	_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, store.BulkDone, k.Carry(b.ID).State)
+	list, err := k.Bulks(t.Context(), 0, 0)
+	require.NoError(t, err)
+	require.Len(t, list, 1)
+	require.True(t, list[0].CanaryPassed)
+	list, err = k.Bulks(t.Context(), b.ID, 0)
+	require.NoError(t, err)
+	require.Empty(t, list)
+}
+
+// TestAPurgeOfWhatDiedBeforeFailsNoCanary : the oldest trees come first, and what stays dead there is as old.
+func TestAPurgeOfWhatDiedBeforeFailsNoCanary(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Tags("a")), tree.New(storetest.Task{})))
+	k.Kill(w, tree.DefaultQueue, 2)
+	k.Age("2 hours")
+	k.Corpses(w, 1, tree.Tags("a"))
+	spec := storetest.Every()
+	spec.Filter, spec.Options.Only = store.DeadFilter{Tags: []string{"a"}}, true
+	spec.Canary = &store.Canary{Trees: 1}
+	b := k.MustBulk(spec)
+	require.Equal(t, store.BulkCanary, k.Carry(b.ID).State)
+	k.MustRetention(tree.DefaultQueue, time.Hour)
+	require.Equal(t, 1, k.Purge(tree.DefaultQueue))
+	k.Finish(w, tree.DefaultQueue, 1)
+	k.Finish(w, "parents", 1)
+	require.Equal(t, store.BulkDone, k.Carry(b.ID).State)
+}
+
+func TestACanaryTreeThatDiedAgainAndWasPurgedHasNotComeThrough(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 2)
+	spec := storetest.Every()
+	spec.Canary = &store.Canary{Trees: 1}
+	b := k.MustBulk(spec)
+	k.Carry(b.ID)
+	k.Kill(w, tree.DefaultQueue, 1)
+	k.Exec(`UPDATE coppice.bulks SET started_at = started_at - interval '1 hour'`)
+	k.Age("10 minutes")
+	k.MustRetention(tree.DefaultQueue, time.Minute)
+	require.Equal(t, 2, k.Purge(tree.DefaultQueue))
+	require.Equal(t, store.BulkStopped, k.Step(b.ID).State)
+}
+
+// TestACanaryWithOnlyDoesNotWaitForWhatStaysDead : finalizers above its entries wait for that, or for what the operation has yet to bring back.
+func TestACanaryWithOnlyDoesNotWaitForWhatStaysDead(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	above := func(below ...*tree.Node) *tree.Node {
+		return tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Fail)).Add(below...)
+	}
+	ids := k.MustInsert(above(above(tree.New(storetest.Task{}), tree.New(storetest.Task{}))))
+	k.Kill(w, tree.DefaultQueue, 1)
+	_, err := k.Sweep(t.Context(), ids[0])
+	require.NoError(t, err)
+	k.RequireState(tree.Dead, ids...)
+	spec := storetest.Every()
+	spec.Filter, spec.Options.Only = store.DeadFilter{Queue: tree.DefaultQueue}, true
+	spec.Canary = &store.Canary{Trees: 1}
+	b := k.MustBulk(spec)
+	require.EqualValues(t, 3, k.Carry(b.ID).Jobs)
+	require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "its job is still to run")
+	k.Finish(w, tree.DefaultQueue, 1)
+	got := k.Carry(b.ID)
+	require.Equal(t, store.BulkDone, got.State)
+	require.EqualValues(t, 4, got.Jobs)
+}
+
+// TestACanaryWithOnlyIsOfSoManyDeadLetters : all of them may be of one tree.
+func TestACanaryWithOnlyIsOfSoManyDeadLetters(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	root := tree.New(storetest.Task{}, tree.Queue("parents"))
+	for range 6 {
+		root.Add(tree.New(storetest.Task{}))
+	}
+	k.MustInsert(root)
+	k.Kill(w, tree.DefaultQueue, 6)
+	spec := canary()
+	spec.Options.Only = true
+	b := k.MustBulk(spec)
+	got := k.Carry(b.ID)
+	require.Equal(t, store.BulkCanary, got.State)
+	require.EqualValues(t, 3, got.Jobs)
+	require.Equal(t, 3, got.Tried())
+	require.Len(t, got.CanaryTrees, 1)
+	k.Finish(w, tree.DefaultQueue, 3)
+	got = k.Carry(b.ID)
+	require.Equal(t, store.BulkDone, got.State)
+	require.EqualValues(t, 6, got.Jobs)
+}
+
+// TestACanaryGoesPastWhatIsRefused as fast as others do, and brings no more trees back than it is to.
+func TestACanaryGoesPastWhatIsRefused(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 50)
+	k.Exec(`UPDATE coppice.dead_jobs SET restores = $1::integer`, store.MaxRestores)
+	root := tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed))
+	for range 20 {
+		root.Add(tree.New(storetest.Task{}))
+	}
+	k.MustInsert(root)
+	k.Kill(w, tree.DefaultQueue, 20)
+	k.Finish(w, "parents", 1)
+	k.Corpses(w, 5)
+	b := k.MustBulk(canary())
+	got := k.Step(b.ID)
+	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOften: 50, store.RefusedOrphan: 20}, got.RefusedBy)
+	require.Len(t, got.CanaryTrees, 2, "the tree of the orphans might have come back")
+	got = k.Step(b.ID)
+	require.Len(t, got.CanaryTrees, 3)
+	require.EqualValues(t, 3, got.Jobs)
+	k.Finish(w, tree.DefaultQueue, 3)
+	require.EqualValues(t, 5, k.Carry(b.ID).Jobs)
+}
+
+// TestACanaryWithOnlyWaitsForWhatCanRun : for finalizers that wait for nothing else, and for jobs that fanned out.
+func TestACanaryWithOnlyWaitsForWhatCanRun(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.DeadTree(w, 1)
+	k.Corpses(w, 2)
+	spec := storetest.Every()
+	spec.Filter, spec.Options.Only = store.DeadFilter{Queue: tree.DefaultQueue}, true
+	spec.Canary = &store.Canary{Trees: 2}
+	b := k.MustBulk(spec)
+	k.Carry(b.ID)
+	k.Finish(w, tree.DefaultQueue, 1)
+	claims := k.MustClaim(w, tree.DefaultQueue, 1)
+	require.Len(t, claims, 1)
+	_, err := k.FanOut(t.Context(), w, claims[0].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
+	require.NoError(t, err)
+	require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "a finalizer is ready, and a job waits for its child")
+	k.Finish(w, "parents", 1)
+	require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "a job waits for its child")
+	k.Finish(w, tree.DefaultQueue, 1)
+	k.Finish(w, tree.DefaultQueue, 1)
+	require.Equal(t, store.BulkDone, k.Carry(b.ID).State)
+}
+
+// TestACanaryReadsTheHistoryOfATreeOnce, and not at each look, for it may be long.
+func TestACanaryReadsTheHistoryOfATreeOnce(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.DeadTree(w, 2)
+	k.Corpses(w, 5)
+	spec := canary()
+	spec.Canary.Share = 1
+	b := k.MustBulk(spec)
+	k.Carry(b.ID)
+	k.Finish(w, tree.DefaultQueue, 3)
+	k.Finish(w, "parents", 1)
+	k.Exec(`INSERT INTO coppice.history (id, root_id, parent_id, state, kind, queue, args)
+		SELECT 100000 + i, r.id, r.id, 'completed', 'task', 'crowd', '{}' FROM generate_series(1, 20000) i,
+			(SELECT min(root_id) AS id FROM coppice.history WHERE parent_id IS NOT NULL) r`)
+	s, r := k.Recorded()
+	pages := func() int {
+		r.Sent = nil
+		got, err := s.StepBulk(t.Context(), b.ID)
+		require.NoError(t, err)
+		require.Equal(t, store.BulkCanary, got.State)
+		for sql, n := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return strings.Contains(strings.ToLower(st.SQL), "savepoint") })) {
+			if strings.Contains(sql, "AS lost") {
+				return n
+			}
+		}
+		require.Fail(t, "it did not look")
+		return 0
+	}
+	require.Greater(t, pages(), 200)
+	require.Less(t, pages(), 100)
+}
+
+// TestACanaryThatCannotBeLookedAtIsOutOfTimeToo : its trees may be too large for a statement_timeout.
+func TestACanaryThatCannotBeLookedAtIsOutOfTimeToo(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 5)
+	b := k.MustBulk(canary())
+	k.Carry(b.ID)
+	k.Finish(w, tree.DefaultQueue, 1)
+	k.Exec(`ALTER TABLE coppice.history RENAME TO past;
+		CREATE FUNCTION slow() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
+			RAISE 'canceling statement due to statement timeout' USING ERRCODE = 'query_canceled'; END $$;
+		CREATE VIEW coppice.history AS SELECT * FROM coppice.past WHERE slow() OFFSET 0`)
+	_, err := k.StepBulk(t.Context(), b.ID)
+	require.True(t, store.IsStatementCancelled(err))
+	pass(k, b.ID, canary().Canary.Within)
+	got := k.Step(b.ID)
+	require.Equal(t, store.BulkStopped, got.State)
+	require.Contains(t, got.Why, "canceling statement due to statement timeout")
+	k.Exec(`DROP VIEW coppice.history; ALTER TABLE coppice.past RENAME TO history`)
+}
+
+// TestACanaryThatTakesLongerThanATransactionMayIsOutOfTimeToo : the connection ends with the transaction, and nobody could write that down.
+func TestACanaryThatTakesLongerThanATransactionMayIsOutOfTimeToo(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	if k.Number(`SELECT current_setting('server_version_num')::integer`) < 170000 {
+		t.Skip("only PostgreSQL 17 and later have a transaction_timeout")
+	}
+	w := k.Worker()
+	k.Corpses(w, 5)
+	b := k.MustBulk(canary())
+	k.Carry(b.ID)
+	k.Finish(w, tree.DefaultQueue, 1)
+	k.Exec(`ALTER TABLE coppice.history RENAME TO past;
+		CREATE VIEW coppice.history AS SELECT * FROM coppice.past WHERE pg_sleep(60) IS NOT NULL OFFSET 0`)
+	s := k.Limited("transaction_timeout", "1s")
+	_, err := s.StepBulk(t.Context(), b.ID)
+	require.True(t, store.IsStatementCancelled(err), err)
+	pass(k, b.ID, canary().Canary.Within)
+	got, err := s.StepBulk(t.Context(), b.ID)
+	require.NoError(t, err)
+	require.Equal(t, store.BulkStopped, got.State)
+	k.Exec(`DROP VIEW coppice.history; ALTER TABLE coppice.past RENAME TO history`)
+}

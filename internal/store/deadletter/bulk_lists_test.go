@@ -1,0 +1,35 @@
+package deadletter_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestABulkRetryOfSeveralTreesFollowsWhatItDetaches(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	var roots []tree.ID
+	for range 3 {
+		roots = append(roots, k.MustInsert(tree.New(storetest.Task{}, tree.Queue("roots"), tree.OnDead(tree.Proceed)).Add(
+			tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}))))[0])
+	}
+	k.Kill(w, tree.DefaultQueue, 6)
+	k.Kill(w, "parents", 3)
+	k.Finish(w, "roots", 3)
+	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // otherwise siblings are restored together
+	b := k.MustBulk(store.BulkSpec{
+		Kind: store.BulkRetry, Filter: store.DeadFilter{RootIDs: roots[:2]}, Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10, // one entry per step
+	})
+	got := k.Step(b.ID)
+	for ; !got.State.Ended(); got = k.Step(b.ID) {
+		k.Exec(`UPDATE coppice.bulks SET paced_at = paced_at - interval '1 second'`)
+	}
+	require.EqualValues(t, 6, got.Jobs)
+	require.Equal(t, "3", k.Text(`SELECT count(*)::text FROM coppice.dead_jobs WHERE root_id = $1`, int64(roots[2])))
+}

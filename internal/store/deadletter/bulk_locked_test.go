@@ -1,0 +1,329 @@
+package deadletter_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestABulkGoesOnPastWhatOthersHaveLocked, and comes back to it. While nothing else is left it does not wait, so that whoever steps it can step others.
+func TestABulkGoesOnPastWhatOthersHaveLocked(t *testing.T) {
+	t.Parallel()
+	for name, spec := range map[string]func(ids []tree.ID) store.BulkSpec{
+		"filter": func([]tree.ID) store.BulkSpec { return storetest.Every() },
+		"named":  func(ids []tree.ID) store.BulkSpec { return store.BulkSpec{Kind: store.BulkRetry, IDs: ids} },
+		"delete": func([]tree.ID) store.BulkSpec {
+			return store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			w := k.Worker()
+			first := k.Corpses(w, 1)
+			ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+			k.Kill(w, tree.DefaultQueue, 2)
+			last := k.Corpses(w, 1)
+			b := k.MustBulk(spec(append(append(first, ids[1:]...), last...)))
+			commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
+			got := k.Step(b.ID)
+			for ; !got.Locked; got = k.Step(b.ID) {
+				require.False(t, got.State.Ended())
+			}
+			require.Positive(t, got.Wait)
+			require.EqualValues(t, 2, got.Jobs, "all but what is locked")
+			require.Contains(t, got.Why, "waiting for locked rows, including rows of tree "+ids[0].String()+": job "+ids[0].String()+" is locked by the transaction that ")
+			k.RequireState(tree.Dead, ids[1:]...)
+			commit()
+			got = k.Carry(b.ID)
+			require.Equal(t, store.BulkDone, got.State)
+			require.Equal(t, [3]int64{4, 0, 0}, [3]int64{got.Jobs, got.Refused, got.Failed})
+			require.Empty(t, got.Why)
+			require.Zero(t, got.Left())
+		})
+	}
+}
+
+// TestABulkRestsOnlyWhenAllThatIsLeftIsLocked : what was locked for a moment does not wait for what is locked for hours.
+func TestABulkRestsOnlyWhenAllThatIsLeftIsLocked(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.Corpses(k.Worker(), 2)
+	spec := storetest.Every()
+	spec.Pace = 5 // one a step
+	b := k.MustBulk(spec)
+	hours := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
+	moment := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[1]))
+	untilLocked := func() *store.BulkStep {
+		for {
+			pass(k, b.ID, time.Second)
+			if got := k.Step(b.ID); got.Locked {
+				return got
+			}
+		}
+	}
+	for range 2 {
+		pass(k, b.ID, time.Second)
+		require.False(t, k.Step(b.ID).Locked)
+	}
+	moment()
+	require.EqualValues(t, 1, untilLocked().Jobs)
+	before, err := k.Bulk(t.Context(), b.ID)
+	require.NoError(t, err)
+	require.Contains(t, before.Why, "rows of tree "+ids[0].String())
+	untilLocked()
+	after, err := k.Bulk(t.Context(), b.ID)
+	require.NoError(t, err)
+	require.Equal(t, before.SteppedAt, after.SteppedAt, "it did nothing")
+	hours()
+	require.EqualValues(t, 2, carryOn(k, b.ID).Jobs)
+}
+
+// TestABulkDeleteTakesTheOthersOfATreeOfWhichOneIsLocked : a tree is no unit of it.
+func TestABulkDeleteTakesTheOthersOfATreeOfWhichOneIsLocked(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, named := range []bool{false, true} {
+		k := storetest.New(t)
+		ids := k.DeadTree(k.Worker(), 4)[1:]
+		spec := store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}
+		if named {
+			spec = store.BulkSpec{Kind: store.BulkDelete, IDs: ids}
+		}
+		b := k.MustBulk(spec)
+		commit := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
+		got := k.Step(b.ID)
+		for ; !got.Locked; got = k.Step(b.ID) {
+			require.False(t, got.State.Ended())
+		}
+		require.EqualValues(t, 3, got.Jobs)
+		commit()
+		got = k.Carry(b.ID)
+		require.Equal(t, store.BulkDone, got.State)
+		require.Equal(t, [3]int64{4, 4, 0}, [3]int64{got.Done, got.Jobs, got.Refused})
+	}
+}
+
+// TestWhatWasRefusedBeforeItsTreeWasPutOffHasNoOtherTurn, of named entries, the last of which in a step is of another tree that is put off.
+func TestWhatWasRefusedBeforeItsTreeWasPutOffHasNoOtherTurn(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	other := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(
+		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Queue("orphan"))), tree.New(storetest.Task{}, tree.Queue("last"))))
+	k.Kill(w, tree.DefaultQueue, 2)
+	for _, queue := range []string{"orphan", "slow", "last"} {
+		k.Kill(w, queue, 1)
+	}
+	k.Finish(w, "middle", 1)
+	b := k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{other[1], other[2], ids[2], other[3], ids[3]}, Pace: 20}) // two a step
+	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(other[0]))
+	for k.Step(b.ID).Refused == 0 {
+		pass(k, b.ID, time.Second)
+	}
+	again := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
+	pass(k, b.ID, time.Second)
+	require.Zero(t, k.Step(b.ID).Jobs)
+	commit()
+	again()
+	got := carryOn(k, b.ID)
+	require.Equal(t, [2]int64{4, 1}, [2]int64{got.Jobs, got.Refused})
+}
+
+// TestWhatWasRefusedInATreeThatWasPutOffHasNoTurnWithTheNext : an orphan of the first became a tree of its own.
+func TestWhatWasRefusedInATreeThatWasPutOffHasNoTurnWithTheNext(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, restores, failed_at)
+		SELECT i, 1, CASE i WHEN 2 THEN 1 ELSE 2 END, 'dead', 'task', 'default', 'fatal', '1', (i = 2)::int, CASE i WHEN 2 THEN 2 ELSE 0 END,
+			CASE i WHEN 4 THEN $1::integer ELSE 0 END, now() - interval '1 minute' - (i = 3)::int * interval '1 minute' FROM generate_series(2, 4) i`, store.MaxRestores)
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
+		VALUES (10, 10, 'dead', 'task', 'default', 'fatal', '1', now() - interval '90 seconds')`)
+	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
+	spec := storetest.Every()
+	spec.Pace, spec.Options = 5, store.RestoreOptions{Only: true, Detach: true}
+	b := k.MustBulk(spec)
+	commit := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id IN (2, 10) FOR UPDATE`)
+	for range 2 {
+		pass(k, b.ID, time.Second)
+		require.Zero(t, k.Step(b.ID).Taken)
+	}
+	commit()
+	got := carryOn(k, b.ID)
+	require.Equal(t, [2]int64{3, 1}, [2]int64{got.Jobs, got.Refused})
+}
+
+// TestAStepGoesPastAllThatOthersHaveLocked, however many trees that is, and takes them together when they are free.
+func TestAStepGoesPastAllThatOthersHaveLocked(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, kind := range []store.BulkKind{store.BulkRetry, store.BulkDelete} {
+		k := storetest.New(t)
+		ids := k.Corpses(k.Worker(), 60)
+		b := k.MustBulk(store.BulkSpec{Kind: kind, Filter: store.DeadFilter{All: true}})
+		const locked = `SELECT FROM coppice.dead_jobs WHERE id = ANY ($1) AND id % 2 = $2 FOR UPDATE`
+		odd, even := k.Lock(locked, ids[:40], 1), k.Lock(locked, ids[:40], 0)
+		require.Equal(t, 20, k.Step(b.ID).Taken)
+		got := k.Step(b.ID)
+		require.True(t, got.Locked)
+		require.Zero(t, got.Taken)
+		require.Positive(t, got.Wait)
+		even()
+		require.Equal(t, 20, k.Step(b.ID).Taken)
+		require.True(t, k.Step(b.ID).Locked)
+		odd()
+		got = k.Step(b.ID)
+		require.Equal(t, store.BulkDone, got.State)
+		require.Equal(t, [3]int64{60, 60, 0}, [3]int64{got.Done, got.Jobs, got.Left()})
+	}
+}
+
+// TestABulkRemembersABoundedNumberOfLockedTrees and goes no further while they are locked.
+func TestABulkRemembersABoundedNumberOfLockedTrees(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	const locked, free = 16_000, 10
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
+		SELECT i, i, 'dead', 'task', 'default', 'fatal', '1', now() - interval '1 day' + i * interval '1 ms' FROM generate_series(1, $1::integer) i`, locked+free)
+	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
+	b := k.MustBulk(storetest.Every())
+	commit := k.Lock(`UPDATE coppice.dead_jobs SET priority = 1 WHERE id <= $1`, locked)
+	got := k.Step(b.ID)
+	for ; !got.Locked; got = k.Step(b.ID) {
+	}
+	require.Zero(t, got.Jobs, "it did not come to those that are free")
+	require.Less(t, k.Number(`SELECT json_array_length(sums -> 'later') FROM coppice.bulks`), locked)
+	commit()
+	got = k.Carry(b.ID)
+	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, [3]int64{locked + free, locked + free, 0}, [3]int64{got.Done, got.Jobs, got.Left()})
+}
+
+// TestABulkWaitsForATableThatIsLocked and puts nothing off for that.
+func TestABulkWaitsForATableThatIsLocked(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.Corpses(k.Worker(), 3)
+	b := k.MustBulk(storetest.Every())
+	tx, err := k.DB.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(context.Background()) }()
+	_, err = tx.Exec(t.Context(), `LOCK TABLE coppice.dead_jobs IN SHARE MODE`)
+	require.NoError(t, err)
+	got := k.Step(b.ID)
+	require.True(t, got.Locked)
+	require.Contains(t, got.Why, "a table that is locked")
+	require.NoError(t, tx.Rollback(t.Context()))
+	got = k.Step(b.ID)
+	require.Equal(t, store.BulkDone, got.State)
+	require.EqualValues(t, 3, got.Jobs)
+}
+
+// TestABulkRestsWhereWhatIsLockedIsNoJob : of such a lock it does not know whether it is still there.
+func TestABulkRestsWhereWhatIsLockedIsNoJob(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, kind := range []store.BulkKind{store.BulkRetry, store.BulkDelete} {
+		t.Run(string(kind), func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			ids := k.Corpses(k.Worker(), 3)
+			k.Exec(`CREATE TABLE gate (id bigint); INSERT INTO gate SELECT id FROM coppice.dead_jobs;
+				CREATE FUNCTION pass_gate() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM FROM gate WHERE id = old.id FOR UPDATE; RETURN old; END $$;
+				CREATE TRIGGER pass_gate BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION pass_gate()`)
+			b := k.MustBulk(store.BulkSpec{Kind: kind, Filter: store.DeadFilter{All: true}})
+			commit := k.Lock(`SELECT FROM gate WHERE id = $1 FOR UPDATE`, int64(ids[1]))
+			got := k.Step(b.ID)
+			for ; !got.Locked; got = k.Step(b.ID) {
+			}
+			require.EqualValues(t, 2, got.Jobs)
+			require.Contains(t, got.Why, "waiting for rows that tree "+ids[1].String()+" needs")
+			require.True(t, k.Step(b.ID).Locked)
+			commit()
+			got = k.Carry(b.ID)
+			require.Equal(t, store.BulkDone, got.State)
+			require.Equal(t, [3]int64{3, 3, 0}, [3]int64{got.Done, got.Jobs, got.Failed})
+		})
+	}
+}
+
+// TestABulkAmongLocksThatComeAndGoTakesEverythingOnce lets locks on some of the dead letters, and on live parents, come and go between its steps.
+func TestABulkAmongLocksThatComeAndGoTakesEverythingOnce(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for name, spec := range map[string]store.BulkSpec{
+		"retry":  {Kind: store.BulkRetry},
+		"only":   {Kind: store.BulkRetry, Options: store.RestoreOptions{Only: true}},
+		"paced":  {Kind: store.BulkRetry, Pace: 300},
+		"delete": {Kind: store.BulkDelete},
+	} {
+		for _, named := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " named ", named), func(t *testing.T) {
+				t.Parallel()
+				k := storetest.New(t)
+				w := k.Worker()
+				for range 10 {
+					k.DeadTree(w, 3)
+					k.MustInsert(tree.New(storetest.Task{}, tree.Queue("live")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+					k.Kill(w, tree.DefaultQueue, 2)
+				}
+				k.Corpses(w, 40)
+				countRestores(k)
+				spec := spec
+				spec.Filter = store.DeadFilter{All: true}
+				if named {
+					ids, err := k.IDs(`SELECT id FROM coppice.dead_jobs`)
+					require.NoError(t, err)
+					spec.Filter, spec.IDs = store.DeadFilter{}, ids
+				}
+				b := k.MustBulk(spec)
+				seed := rand.Uint64()
+				t.Log("seed", seed)
+				r := rand.New(rand.NewPCG(seed, 0))
+				var locks []pgx.Tx
+				letGo := func() {
+					i := r.IntN(len(locks))
+					require.NoError(t, locks[i].Rollback(t.Context()))
+					locks = slices.Delete(locks, i, i+1)
+				}
+				got := &store.BulkStep{}
+				for n := 0; !got.State.Ended(); n++ {
+					if n < 12 && len(locks) < 3 {
+						tx, err := k.DB.Pool.Begin(t.Context())
+						require.NoError(t, err)
+						_, err = tx.Exec(t.Context(), `SELECT FROM coppice.`+[]string{"jobs", "dead_jobs"}[r.IntN(2)]+` WHERE id % 7 = $1 FOR UPDATE SKIP LOCKED`, r.IntN(7))
+						require.NoError(t, err)
+						locks = append(locks, tx)
+					}
+					if len(locks) > 0 && n > 0 && (n >= 12 || r.IntN(2) == 0) {
+						letGo()
+					}
+					pass(k, b.ID, time.Second)
+					got = k.Step(b.ID)
+				}
+				for len(locks) > 0 {
+					letGo()
+				}
+				require.Equal(t, store.BulkDone, got.State)
+				require.Equal(t, [3]int64{100, 0, 0}, [3]int64{got.Jobs, got.Refused, got.Failed})
+				requireRestoredOnce(k, 100)
+			})
+		}
+	}
+}

@@ -1,0 +1,422 @@
+package deadletter_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// countRestores notes how often each dead letter leaves the dead-letter queue.
+func countRestores(k *storetest.Fixture) {
+	k.T.Helper()
+	k.Exec(`CREATE TABLE restored (id bigint NOT NULL);
+		CREATE FUNCTION note_restored() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO restored VALUES (old.id); RETURN NULL; END $$;
+		CREATE TRIGGER note_restored AFTER DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION note_restored()`)
+}
+
+// requireRestoredOnce expects that n dead letters left the queue, each once.
+func requireRestoredOnce(k *storetest.Fixture, n int) {
+	k.T.Helper()
+	require.Equal(k.T, n, k.Number(`SELECT count(*) FROM restored`))
+	require.Equal(k.T, n, k.Number(`SELECT count(DISTINCT id) FROM restored`))
+}
+
+func TestTenProcessesStepOneBulkAndNothingIsDoneTwice(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for range 20 {
+		k.DeadTree(w, 3)
+	}
+	k.Corpses(w, 400)
+	countRestores(k)
+	spec := storetest.Every()
+	spec.Pace = 300 // steps of 30
+	b := k.MustBulk(spec)
+	var wg sync.WaitGroup
+	for range 10 {
+		s := k.OnPool(1)
+		wg.Go(func() {
+			for {
+				got, err := s.StepBulk(t.Context(), b.ID)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				if got.State.Ended() {
+					return
+				}
+				if got.Wait > 0 && !got.Busy {
+					_, _ = k.Pool().Exec(t.Context(), `UPDATE coppice.bulks SET paced_at = paced_at - interval '50 milliseconds'`)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	got, err := k.Bulk(t.Context(), b.ID)
+	require.NoError(t, err)
+	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, []int64{480, 420, 480}, []int64{got.Matched, got.Entries, got.Jobs})
+	requireRestoredOnce(k, 480)
+}
+
+func TestAProcessThatDiesInAStepLeavesNoTraceAndAnotherGoesOn(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 2500)
+	countRestores(k)
+	b := k.MustBulk(storetest.Every())
+	require.Equal(t, 1000, k.Step(b.ID).Taken)
+	// The second step restores its entries and then waits for the table that its last statement writes to.
+	k.Exec(`CREATE TABLE gate (open boolean); INSERT INTO gate VALUES (true);
+		CREATE FUNCTION wait_at_gate() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			PERFORM set_config('lock_timeout', '0', true); PERFORM FROM gate FOR UPDATE; RETURN new; END $$;
+		CREATE TRIGGER wait_at_gate BEFORE UPDATE ON coppice.bulks FOR EACH ROW WHEN (new.done > old.done) EXECUTE FUNCTION wait_at_gate()`)
+	open := k.Lock(`UPDATE gate SET open = false`)
+	mortal := k.OnPool(1)
+	died := make(chan error, 1)
+	go func() {
+		_, err := mortal.StepBulk(context.Background(), b.ID)
+		died <- err
+	}()
+	k.Blocked(1)
+	other := k.Step(b.ID)
+	require.True(t, other.Busy, "nobody steps it beside another")
+	require.NotZero(t, other.Wait)
+	require.EqualValues(t, 1000, other.Done)
+	k.Exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
+	require.Error(t, <-died)
+	open()
+	// The server tells the client before it lets go of the locks.
+	require.Eventually(t, func() bool { return !k.Step(b.ID).Busy }, storetest.Timeout, 2*time.Millisecond)
+	got := k.Carry(b.ID)
+	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, []int64{2500, 2500, 2500}, []int64{got.Done, got.Entries, got.Jobs})
+	requireRestoredOnce(k, 2500)
+	require.Equal(t, 2500, k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'restore'`))
+}
+
+func TestAStepThatIsInterruptedIsTakenBack(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.Corpses(w, 10)
+	b := k.MustBulk(storetest.Every())
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := k.StepBulk(ctx, b.ID)
+	require.ErrorIs(t, err, context.Canceled)
+	require.EqualValues(t, 10, k.Carry(b.ID).Jobs)
+}
+
+func TestABulkRunsBesideRetriesDeletesEditsPurgesAndWorkers(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	var ids []tree.ID
+	for range 30 {
+		ids = append(ids, k.DeadTree(w, 3)...)
+	}
+	single := k.Corpses(w, 300)
+	ids = append(ids, single...)
+	k.Age("2 hours")
+	keep := k.Corpses(w, 5)
+	_, err := k.KeepDead(t.Context(), keep, true, storetest.Me())
+	require.NoError(t, err)
+	spec := storetest.Every()
+	spec.Pace, spec.Filter = 5000, store.DeadFilter{Kept: new(false)}
+	b := k.MustBulk(spec)
+	require.EqualValues(t, len(ids), b.Matched)
+	var wg sync.WaitGroup
+	each := func(do func(i int) error) {
+		wg.Go(func() {
+			for i := range len(ids) / 5 {
+				if err := do(i * 5); err != nil && !errors.Is(err, store.ErrNotDead) {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	each(func(i int) error {
+		_, err := k.Restore(t.Context(), ids[i:i+1], store.RestoreOptions{}, storetest.Me())
+		return err
+	})
+	each(func(i int) error {
+		_, err := k.DeleteDead(t.Context(), ids[i+1:i+2], storetest.Me())
+		return err
+	})
+	each(func(i int) error {
+		return k.EditDead(t.Context(), ids[i+2], store.DeadEdit{Priority: new(5)}, storetest.Me())
+	})
+	retentionOf(k, tree.DefaultQueue)
+	each(func(int) error {
+		_, err := k.PurgeDead(t.Context(), tree.DefaultQueue, 3)
+		return err
+	})
+	for range 2 {
+		wg.Go(func() {
+			for {
+				got, err := k.StepBulk(t.Context(), b.ID)
+				if err != nil || got.State.Ended() {
+					if err != nil {
+						t.Error(err)
+					}
+					return
+				}
+				_, _ = k.Pool().Exec(t.Context(), `UPDATE coppice.bulks SET paced_at = paced_at - interval '1 second'`)
+			}
+		})
+	}
+	wg.Go(func() {
+		for range 100 {
+			got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 5, WorkKinds: []string{"task"}, Promote: true})
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			var ends []store.Ending
+			for i := range got.Jobs {
+				e := storetest.Dead(&got.Jobs[i])
+				if i%2 == 0 {
+					e = storetest.Completed(&got.Jobs[i])
+				}
+				ends = append(ends, e)
+			}
+			if _, err := k.Settle(t.Context(), w, ends); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	wg.Wait()
+	got, err := k.Bulk(t.Context(), b.ID)
+	require.NoError(t, err)
+	require.Equal(t, store.BulkDone, got.State)
+	require.Zero(t, got.Failed)
+	require.EqualValues(t, got.Jobs, k.Number(`SELECT coalesce(sum((detail ->> 'jobs')::bigint), 0) FROM coppice.audit WHERE action = 'restore' AND detail ->> 'bulk' = '1'`),
+		"the sum is what the audit says")
+	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.dead_jobs d, coppice.bulks b WHERE NOT d.kept AND d.failed_at < b.started_at AND d.parent_id IS NULL
+		AND NOT EXISTS (SELECT FROM coppice.audit a WHERE a.root_id = d.root_id)`), "nothing that matched was passed by")
+	k.RequireState(tree.Dead, keep...)
+}
+
+// retentionOf lets a queue keep its dead letters for an hour.
+func retentionOf(k *storetest.Fixture, queue string) {
+	k.T.Helper()
+	k.Exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ($1, interval '1 hour') ON CONFLICT (name) DO UPDATE SET dead_retention = excluded.dead_retention`, queue)
+}
+
+// TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsItsSums, in its canary and behind it.
+func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsItsSums(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, cancelled := range []bool{false, true} {
+		k := storetest.New(t)
+		w := k.Worker()
+		for range 10 {
+			k.DeadTree(w, 2)
+		}
+		k.Corpses(w, 170)
+		countRestores(k)
+		spec := storetest.Every()
+		spec.Pace, spec.Canary, spec.Stop = 20, &store.Canary{Trees: 5, Share: 0.8}, &store.BulkStop{Share: 0.9}
+		b := k.MustBulk(spec)
+		var ended atomic.Bool
+		var wg sync.WaitGroup
+		party := func(do func() error) {
+			wg.Go(func() {
+				for !ended.Load() {
+					if err := do(); err != nil {
+						t.Error(err)
+						ended.Store(true)
+					}
+				}
+			})
+		}
+		for range 2 {
+			party(func() error {
+				got, err := k.StepBulk(t.Context(), b.ID)
+				if err == nil && got.State.Ended() {
+					ended.Store(true)
+				}
+				return err
+			})
+		}
+		party(func() error { // as if time flew, until it is cancelled
+			_, err := k.Pool().Exec(t.Context(), `UPDATE coppice.bulks SET paced_at = paced_at - interval '1 second' WHERE NOT $1 OR done < 100`, cancelled)
+			return err
+		})
+		for range 2 {
+			party(func() error {
+				_, err := k.PauseBulk(t.Context(), b.ID, storetest.Me())
+				if err == nil {
+					_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Me())
+				}
+				return err
+			})
+		}
+		party(func() error {
+			for _, queue := range []string{tree.DefaultQueue, "parents"} {
+				got, err := k.Claim(t.Context(), storetest.Request(w, queue, 20))
+				if err != nil {
+					return err
+				}
+				var ends []store.Ending
+				for i := range got.Jobs {
+					ends = append(ends, storetest.Completed(&got.Jobs[i]))
+				}
+				if _, err := k.Settle(t.Context(), w, ends); err != nil {
+					return err
+				}
+			}
+			if !cancelled || k.Number(`SELECT done FROM coppice.bulks`) < 100 {
+				return nil
+			}
+			_, err := k.CancelBulk(t.Context(), b.ID, storetest.Me())
+			return err
+		})
+		wg.Wait()
+		got, err := k.Bulk(t.Context(), b.ID)
+		require.NoError(t, err)
+		require.True(t, got.CanaryPassed)
+		want := map[bool]store.BulkState{false: store.BulkDone, true: store.BulkCancelled}[cancelled]
+		require.Equal(t, want, got.State)
+		if !cancelled {
+			require.EqualValues(t, 200, got.Jobs)
+		}
+		requireRestoredOnce(k, int(got.Jobs))
+		require.Zero(t, got.Refused+got.Failed+got.Died)
+		require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.audit WHERE action IN ('bulk_done', 'bulk_stop', 'bulk_cancel')`))
+		paused := k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'bulk_pause'`)
+		require.InDelta(t, paused, k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'bulk_resume'`), 1)
+	}
+}
+
+// TestABulkLeavesWhatCameBackAndDiedAgainWhileItWaited : it died after the start.
+func TestABulkLeavesWhatCameBackAndDiedAgainWhileItWaited(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.Corpses(k.Worker(), 3)
+	b := k.MustBulk(storetest.Every())
+	config := k.DB.Pool.Config()
+	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // as the command line has it, and who is behind an older PgBouncer
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	require.NoError(t, err)
+	t.Cleanup(pool.Close)
+	s, err := store.New(pool, k.DB.Schema)
+	require.NoError(t, err)
+	dies := k.Lock(`UPDATE coppice.dead_jobs SET failed_at = clock_timestamp(), claim_seq = claim_seq + 1 WHERE id = $1`, int64(ids[1]))
+	ended := make(chan *store.BulkStep, 1)
+	go func() { ended <- carryOn((&storetest.Fixture{Store: s, T: t, DB: k.DB}), b.ID) }()
+	k.Blocked(1)
+	dies()
+	require.Equal(t, store.BulkDone, (<-ended).State)
+	k.RequireState(tree.Ready, ids[0], ids[2])
+	k.RequireState(tree.Dead, ids[1])
+}
+
+// TestADeleteOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock : what came back and died again, and what is held now.
+func TestADeleteOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.T) {
+	t.Parallel()
+	for name, spec := range map[string]store.BulkSpec{
+		"filter": {Filter: store.DeadFilter{Kept: new(false)}},
+		"named":  {},
+		"chunk":  {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			ids := k.DeadTree(k.Worker(), 3)
+			change := `UPDATE coppice.dead_jobs SET failed_at = clock_timestamp(), claim_seq = claim_seq + 1 WHERE id = $1`
+			if spec.Kind = store.BulkDelete; name == "filter" {
+				change = `UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`
+			} else {
+				spec.IDs = ids
+			}
+			var act func() int
+			if name == "chunk" { // of dlq.Letters.DeleteMatching
+				now, err := k.Now(t.Context())
+				require.NoError(t, err)
+				act = func() int {
+					got, err := k.DeleteStillMatching(t.Context(), store.DeadFilter{RootID: ids[0], FailedBefore: now}, ids, storetest.Me(), &store.PassedBy{})
+					require.NoError(t, err)
+					require.Empty(t, got.Refused)
+					return got.Entries
+				}
+			} else {
+				b := k.MustBulk(spec)
+				act = func() int {
+					got := carryOn(k, b.ID)
+					require.Equal(t, store.BulkDone, got.State)
+					require.Zero(t, got.Refused)
+					return int(got.Jobs)
+				}
+			}
+			commit := k.Lock(change, int64(ids[2]))
+			ended := make(chan int, 1)
+			go func() { ended <- act() }()
+			k.Blocked(1)
+			commit()
+			require.Equal(t, 3, <-ended)
+			k.RequireState(tree.Dead, ids[2])
+			require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
+		})
+	}
+}
+
+// TestARetryOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock : somebody who edits a dead letter may not want it back. Of a tree the row is locked
+// before anything is decided, and of a job alone when it is moved.
+func TestARetryOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.T) {
+	t.Parallel()
+	f := store.DeadFilter{Tags: []string{"a"}}
+	for name, act := range map[string]func(k *storetest.Fixture, ids []tree.ID) int{
+		"bulk": func(k *storetest.Fixture, _ []tree.ID) int {
+			return int(carryOn(k, k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f}).ID).Jobs)
+		},
+		"page": func(k *storetest.Fixture, ids []tree.ID) int { // of dlq.Letters.RetryMatching
+			got, err := k.RestoreMatching(k.T.Context(), f, ids, store.RestoreOptions{}, storetest.Me(), &store.PassedBy{})
+			require.NoError(k.T, err)
+			return got.Jobs
+		},
+	} {
+		for i, want := range []int{3, 2} {
+			t.Run(name+[]string{" job", " tree"}[i], func(t *testing.T) {
+				t.Parallel()
+				k := storetest.New(t)
+				w := k.Worker()
+				ids := k.Corpses(w, 2, tree.Tags("a"))
+				root := k.MustInsert(tree.New(storetest.Task{}, tree.Tags("a")).Add(tree.New(storetest.Task{})))[0]
+				_, err := k.DeadLetter(t.Context(), root, store.ScopeTree, storetest.Me(), nil)
+				require.NoError(t, err)
+				ids = append(ids, root)
+				tx, err := k.DB.Pool.Begin(t.Context())
+				require.NoError(t, err)
+				defer func() { _ = tx.Rollback(context.Background()) }()
+				require.NoError(t, k.EditDeadTx(t.Context(), store.PgxTx(tx), ids[1+i], store.DeadEdit{Tags: &[]string{"do not run"}}, storetest.Me()))
+				ended := make(chan int, 1)
+				go func() { ended <- act(k, ids) }()
+				k.Blocked(1)
+				require.NoError(t, tx.Commit(t.Context()))
+				require.Equal(t, want, <-ended)
+				k.RequireState(tree.Dead, ids[1+i])
+			})
+		}
+	}
+}

@@ -1,0 +1,286 @@
+package deadletter_test
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestADeleteLetsAFinalizerThatHasNothingLeftToWaitForGoOn(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+	k.Kill(w, tree.DefaultQueue, 2)
+	require.Equal(t, store.Deleted{Entries: 1}, *k.Delete(ids[1]))
+	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State, "one lives and one is dead")
+	require.Zero(t, k.Delete(ids[1]).Entries, "it is gone")
+	k.Finish(w, tree.DefaultQueue, 1)
+	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State, "one is dead")
+	require.Equal(t, store.Deleted{Entries: 1, Resumed: 1, Woken: []string{"parents"}}, *k.Delete(ids[2]))
+	row := k.MustJob(ids[0])
+	require.Equal(t, tree.Ready, row.State)
+	require.Equal(t, 2, row.Removed)
+	require.Nil(t, row.StalledAt)
+	kept, err := k.Results(t.Context(), ids[0], 0, 0, 10)
+	require.NoError(t, err)
+	require.Len(t, kept, 1)
+	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.results`), "the key of a deleted child is remembered")
+	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.job_errors`), "its errors are gone")
+	k.Finish(w, "parents", 1)
+}
+
+func TestADeleteOfAWholeTreeAtOnce(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.DeadTree(w, 3)
+	got := k.Delete(ids[3], ids[0], ids[1], ids[0], 999_999, ids[2])
+	require.Equal(t, 4, got.Entries)
+	require.Equal(t, []store.Refusal{{ID: 999_999, Because: store.RefusedNotDead}}, got.Refused)
+}
+
+func TestADeletedParentLeavesOrphans(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.DeadTree(w, 2)
+	k.Delete(ids[0])
+	got, err := k.Restore(t.Context(), []tree.ID{ids[1]}, store.RestoreOptions{Reopen: true}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, store.RefusedGone, got.Refused[0].Because)
+	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Detach: true}, ids[1]).Jobs)
+	k.Finish(w, tree.DefaultQueue, 1)
+}
+
+func TestAHeldFinalizerStaysHeldWhenItsDeadChildIsDeleted(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{})))
+	k.Kill(w, tree.DefaultQueue, 1)
+	_, err := k.Hold(t.Context(), ids[0], store.ScopeJob, storetest.Me())
+	require.NoError(t, err)
+	k.Delete(ids[1])
+	row := k.MustJob(ids[0])
+	require.Equal(t, tree.Ready, row.State)
+	require.True(t, row.Held)
+	require.Empty(t, k.MustClaim(w, "parents", 1))
+}
+
+func TestAPurgeTakesAThousandOfAQueueAtATimeOldestFirstAndWakesParents(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	root := tree.New(storetest.Task{}, tree.Queue("parents"))
+	for range 1001 {
+		root.Add(tree.New(storetest.Task{}))
+	}
+	ids := k.MustInsert(root)
+	k.Kill(w, tree.DefaultQueue, 1000)
+	k.Kill(w, tree.DefaultQueue, 1)
+	k.Age("2 hours")
+	require.Zero(t, k.Purge(tree.DefaultQueue), "without a retention they are kept for ever")
+	k.MustRetention(tree.DefaultQueue, 3*time.Hour)
+	require.Zero(t, k.Purge(tree.DefaultQueue), "they are not old enough")
+	k.MustRetention(tree.DefaultQueue, time.Hour)
+	require.Equal(t, 1000, k.Purge(tree.DefaultQueue))
+	require.Equal(t, tree.Dead, k.MustJob(ids[1001]).State, "the youngest is left")
+	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State)
+	require.Equal(t, 1, k.Purge(tree.DefaultQueue))
+	require.Equal(t, tree.Ready, k.MustJob(ids[0]).State)
+	require.Zero(t, k.Purge(tree.DefaultQueue))
+	k.Finish(w, "parents", 1)
+}
+
+func TestKeptAndLockedDeadLettersDoNotStarveAPurge(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at, kept)
+		SELECT i, i, 'dead', 'k', 'default', 'fatal', '1', now() - interval '1 day' + i * interval '1 ms', i <= 10000
+		FROM generate_series(1, 12001) i`)
+	k.MustRetention(tree.DefaultQueue, time.Hour)
+	commit := k.Lock(`UPDATE coppice.dead_jobs SET priority = 1 WHERE id BETWEEN 10001 AND 11500`)
+	require.Equal(t, 501, k.Purge(tree.DefaultQueue), "those that nobody holds")
+	commit()
+	require.Equal(t, 1000, k.Purge(tree.DefaultQueue))
+	require.Equal(t, 500, k.Purge(tree.DefaultQueue))
+	require.Equal(t, 10_000, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
+	ids := []tree.ID{1, 2, 2, 12_345}
+	n, err := k.KeepDead(t.Context(), ids, false, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, 2, n)
+	require.Equal(t, 2, k.Purge(tree.DefaultQueue))
+}
+
+// TestAPlanOfADeleteLooksAroundSoManyDeadLettersAndCountsTheRest : of millions nobody waits for all parents.
+func TestAPlanOfADeleteLooksAroundSoManyDeadLettersAndCountsTheRest(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	root := k.MustInsert(storetest.Wood(storetest.Wood()))[0]
+	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
+	plan := func(f store.DeadFilter) store.DeletePlan {
+		plan, err := k.PlanDelete(t.Context(), f)
+		require.NoError(t, err)
+		return plan
+	}
+	every := store.DeadFilter{All: true}
+	require.Equal(t, store.DeletePlan{Matched: 1, Finalizers: 1}, plan(every))
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, failed_at)
+		SELECT i, $1, $1, 'dead', 'k', 'default', 'fatal', '1', now() FROM generate_series(1000, 1000 + $2::integer) i`, int64(root), store.DeletePlanEntries)
+	require.Equal(t, store.DeletePlan{Matched: store.DeletePlanEntries + 2, Finalizers: 1, AtLeast: true}, plan(every))
+	require.True(t, plan(store.DeadFilter{Queue: tree.DefaultQueue, RootID: root}).AtLeast)
+	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id >= 1000`)
+}
+
+// TestARetentionThatWouldPurgeEverythingIsRefusedByHandToo is about people with psql.
+func TestARetentionThatWouldPurgeEverythingIsRefusedByHandToo(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.Exec(`INSERT INTO coppice.queues (name) VALUES ('q')`)
+	for _, set := range []string{"dead_retention = '0'", "dead_retention = '-1 day'", "dead_floor = '-1 day'", "history_retention = '-1 day'"} {
+		_, err := k.DB.Pool.Exec(t.Context(), `UPDATE coppice.queues SET `+set)
+		require.ErrorContains(t, err, "queues_retention", set)
+	}
+}
+
+func TestNothingIsPurgedBeforeItsQueuesFloor(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(tree.New(storetest.Task{}))
+	k.Kill(w, tree.DefaultQueue, 1)
+	k.Age("2 hours")
+	k.MustRetention(tree.DefaultQueue, time.Minute)
+	_, err := k.SetDeadFloor(t.Context(), tree.DefaultQueue, new(3*time.Hour), storetest.Me())
+	require.NoError(t, err)
+	require.Zero(t, k.Purge(tree.DefaultQueue))
+	_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, new(2*time.Hour), storetest.Me())
+	var floor *store.FloorError
+	require.ErrorAs(t, err, &floor)
+	require.Equal(t, store.FloorError{Queue: tree.DefaultQueue, Keep: 2 * time.Hour, Floor: 3 * time.Hour}, *floor)
+	for _, d := range []time.Duration{0, -1, time.Millisecond, 1 << 62} {
+		_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, &d, storetest.Me())
+		require.ErrorContains(t, err, "set none", d)
+	}
+	_, err = k.SetDeadFloor(t.Context(), tree.DefaultQueue, nil, storetest.Me())
+	require.NoError(t, err)
+	_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, nil, storetest.Me())
+	require.NoError(t, err)
+	require.Zero(t, k.Purge(tree.DefaultQueue), "none keeps for ever")
+	k.MustRetention(tree.DefaultQueue, time.Hour)
+	require.Equal(t, 1, k.Purge(tree.DefaultQueue))
+}
+
+func TestAnEditIsKeptInTheAuditAndInvalidOnesAreRefused(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Tags("old")))
+	bad := []store.DeadEdit{
+		{},
+		{Args: json.RawMessage(`{`)},
+		{Args: json.RawMessage(`"\u0000"`)},
+		{Args: make(json.RawMessage, tree.MaxArgsBytes+1)},
+		{Tags: &[]string{""}},
+		{Priority: new(tree.MaxPriority + 1)},
+		{MaxAttempts: new(0)},
+		{MaxAttempts: new(tree.MaxAttemptLimit + 1)},
+	}
+	good := store.DeadEdit{Args: json.RawMessage(`{"b": 1.0,  "a": 2}`), Tags: &[]string{"x", "y"}, Priority: new(4), MaxAttempts: new(2)}
+	require.ErrorIs(t, k.EditDead(t.Context(), ids[0], good, storetest.Me()), store.ErrNotDead, "it lives")
+	k.Kill(w, tree.DefaultQueue, 1)
+	for _, edit := range bad {
+		require.Error(t, k.EditDead(t.Context(), ids[0], edit, storetest.Me()))
+	}
+	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.audit`))
+	require.NoError(t, k.EditDead(t.Context(), ids[0], good, storetest.Me()))
+	require.JSONEq(t, `{"before": {"args": {}, "tags": ["old"], "priority": 0, "max_attempts": 10},
+		"after": {"args": {"b": 1.0, "a": 2}, "tags": ["x", "y"], "priority": 4, "max_attempts": 2}}`,
+		k.Text(`SELECT detail FROM coppice.audit WHERE action = 'edit'`))
+	k.MustRestore(store.RestoreOptions{}, ids[0])
+	row := k.MustJob(ids[0])
+	require.Equal(t, `{"b": 1.0,  "a": 2}`, string(row.Args))
+	require.Equal(t, []string{"x", "y"}, row.Tags)
+	require.Equal(t, 4, row.Priority)
+	require.Equal(t, 2, row.MaxAttempts)
+}
+
+func TestAnyLiveJobCanBeSentToTheDeadLetterQueueByHand(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Delay(time.Hour)), tree.New(storetest.Task{})))
+	claims := k.MustClaim(w, tree.DefaultQueue, 1)
+	got, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	require.NoError(t, err)
+	require.Equal(t, 2, got.DeadLettered)
+	require.Equal(t, 1, got.Stopping)
+	settled := k.MustSettle(w, storetest.Failed(&claims[0]))
+	require.NotEmpty(t, settled.Closing)
+	_, err = k.Sweep(t.Context(), ids[0])
+	require.NoError(t, err)
+	for _, id := range ids {
+		row := k.MustJob(id)
+		require.Equal(t, tree.Dead, row.State)
+		require.Equal(t, tree.ReasonByHand, row.Reason)
+	}
+	k.MustRestore(store.RestoreOptions{}, ids[2])
+	k.Finish(w, tree.DefaultQueue, 3)
+	k.Finish(w, "parents", 1)
+}
+
+func TestWhatWasSentThereByHandIsOfOneKindWithAReasonAndWithout(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.MustInsert(storetest.Wood(), storetest.Wood())
+	for i, by := range []store.By{{Actor: "ann"}, {Actor: "bob", Reason: "maintenance"}} {
+		_, err := k.DeadLetter(t.Context(), ids[i], store.ScopeJob, by, nil)
+		require.NoError(t, err)
+	}
+	const said = "it was sent to the dead-letter queue by hand"
+	require.Equal(t, said, k.MustJob(ids[0]).Error)
+	require.Equal(t, "maintenance", k.MustJob(ids[1]).Error)
+	alike, _, err := k.DeadLetters(t.Context(), store.DeadFilter{Fingerprint: tree.Fingerprint(said)}, store.DeadPage{})
+	require.NoError(t, err)
+	require.Len(t, alike, 2)
+}
+
+func TestTheAuditOfAJobHasWhatWasDoneToItByName(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.DeadTree(w, 3)[1:]
+	by := store.By{Actor: "ann"}
+	_, err := k.KeepDead(t.Context(), ids[1:], true, by)
+	require.NoError(t, err)
+	_, err = k.DeleteDead(t.Context(), ids[:2], by)
+	require.NoError(t, err)
+	actions := func(id tree.ID) (out []string) {
+		rows, _, err := k.Audit(t.Context(), store.AuditFilter{JobID: id})
+		require.NoError(t, err)
+		for _, r := range rows {
+			out = append(out, r.Action)
+		}
+		return out
+	}
+	require.Equal(t, []string{"delete"}, actions(ids[0]))
+	require.Equal(t, []string{"delete", "keep"}, actions(ids[1]))
+	require.Equal(t, []string{"keep"}, actions(ids[2]))
+
+	ids = k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.Dedup("night")), tree.New(storetest.Task{}, tree.Dedup("day"))))
+	k.Kill(w, tree.DefaultQueue, 2)
+	k.MustRestore(store.RestoreOptions{}, ids[1])
+	require.Equal(t, []string{"restore"}, actions(ids[0]))
+	require.Equal(t, []string{"restore", "drop_keys"}, actions(ids[2]), "it came back with its sibling")
+}

@@ -1,0 +1,78 @@
+package deadletter_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestHoweverAJobDiesItHasTheFingerprintOfItsError goes every way to the dead-letter queue.
+func TestHoweverAJobDiesItHasTheFingerprintOfItsError(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+
+	// A settle; below a finalizer that gives up with it, one that waits, and one that runs and fails when it is asked to stop.
+	k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Wood(), storetest.Wood(), tree.New(storetest.Task{}, tree.Delay(time.Hour))))
+	claims := k.MustClaim(w, tree.DefaultQueue, 2)
+	require.Len(t, claims, 2)
+	settled := k.MustSettle(w, storetest.Dead(&claims[0]))
+	_, err := k.Sweep(t.Context(), settled.Closing[0])
+	require.NoError(t, err)
+	k.MustSettle(w, storetest.Dead(&claims[1]))
+	_, err = k.Sweep(t.Context(), settled.Closing[0])
+	require.NoError(t, err)
+
+	// An error without a text.
+	k.MustInsert(storetest.Wood())
+	nameless := storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0])
+	nameless.Error = ""
+	k.MustSettle(w, nameless)
+
+	// A finalizer that gives up when it is sealed.
+	few := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail), tree.TolerateRatio(0.5), tree.Open(0)).Add(storetest.Wood()))
+	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
+	_, err = k.Seal(t.Context(), few[0])
+	require.NoError(t, err)
+	_, err = k.Sweep(t.Context(), few[0])
+	require.NoError(t, err)
+
+	// A parent that is not sealed in time.
+	ids := k.MustInsert(storetest.Open())
+	k.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE id = $1`, ids[0])
+	_, err = k.CloseOverdue(t.Context(), 10)
+	require.NoError(t, err)
+
+	// A worker's death.
+	for range 2 {
+		mortal := k.Worker()
+		k.MustInsert(tree.New(storetest.Task{}, tree.OnLost(tree.LostDeadLetter)))
+		require.Len(t, k.MustClaim(mortal, tree.DefaultQueue, 1), 1)
+		k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second' WHERE id = $1`, mortal)
+		_, err = k.Rescue(t.Context(), 10)
+		require.NoError(t, err)
+	}
+
+	rows, err := k.DB.Pool.Query(t.Context(), `SELECT reason, error, fingerprint FROM coppice.dead_jobs`)
+	require.NoError(t, err)
+	var reason tree.Reason
+	var text, kept string
+	reasons := map[tree.Reason]int{}
+	_, err = pgx.ForEachRow(rows, []any{&reason, &text, &kept}, func() error {
+		reasons[reason]++
+		require.Equal(t, tree.Fingerprint(text), kept, text)
+		return nil
+	})
+	require.NoError(t, err)
+	require.Equal(t, map[tree.Reason]int{tree.ReasonFatal: 3, tree.ReasonFailFast: 4, tree.ReasonNeverSealed: 1, tree.ReasonLost: 2}, reasons)
+
+	groups, _, err := k.DeadGroups(t.Context(), store.DeadFilter{Reason: tree.ReasonLost})
+	require.NoError(t, err)
+	require.Len(t, groups, 1, "two workers' deaths are of one kind")
+}

@@ -1,0 +1,130 @@
+package deadletter_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestGroupsAndWhatDiedAlikeWalkTheGroups holds also where nearly all is of one group, and another of few is among the
+// oldest.
+func TestGroupsAndWhatDiedAlikeWalkTheGroups(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newMorgue(t)
+	middle := &store.DeadKey{FailedAt: deadBase().Add(2500 * 1e9), ID: 26005}
+	few := store.DeadFilter{Fingerprint: "few"}
+	check := func(statistics string) {
+		for name, ask := range map[string]func() int{
+			"all groups": func() int {
+				got, more, err := f.DeadGroups(t.Context(), store.DeadFilter{})
+				require.NoError(t, err)
+				require.False(t, more)
+				return len(got)
+			},
+			"the groups of a kind": func() int {
+				got, _, err := f.DeadGroups(t.Context(), store.DeadFilter{Kind: "k", Reason: tree.ReasonFatal})
+				require.NoError(t, err)
+				return len(got)
+			},
+			"few, newest first":      func() int { return f.List(few, store.DeadPage{}) },
+			"few, oldest first":      func() int { return f.List(few, store.DeadPage{OldestFirst: true}) },
+			"few, behind the middle": func() int { return f.List(few, store.DeadPage{After: middle}) },
+			"few of one group": func() int {
+				return f.List(store.DeadFilter{Fingerprint: "few", Queue: "rare", Kind: "k", Reason: tree.ReasonFatal}, store.DeadPage{})
+			},
+			"many, behind the middle": func() int {
+				return f.List(store.DeadFilter{Fingerprint: "f1"}, store.DeadPage{After: middle})
+			},
+			"many, in time": func() int {
+				return f.List(store.DeadFilter{Fingerprint: "f1", FailedAfter: deadBase(), FailedBefore: middle.FailedAt}, store.DeadPage{OldestFirst: true})
+			},
+		} {
+			want := map[string]int{"all groups": 6, "the groups of a kind": 6, "few, newest first": 50, "few, oldest first": 50, "few, behind the middle": 50, "few of one group": 50}
+			rows, ok := want[name]
+			if !ok {
+				rows = 100
+			}
+			f.Watch = "dead_tallies"
+			require.Equal(t, rows, ask(), name)
+			f.Watch = ""
+			custom, generic := f.RanLast()
+			for mode, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
+				require.Equal(t, []string{"dead_jobs_group"}, p.DeadScans(), "%s, %s, %s", name, statistics, mode)
+				require.LessOrEqual(t, p.RowsRead(), rows+120, "%s, %s, %s", name, statistics, mode)
+				require.LessOrEqual(t, p.Hit+p.Read, 2*rows+200, "%s, %s, %s: pages", name, statistics, mode)
+			}
+		}
+	}
+	check("never analysed")
+	_, err := f.FoldTallies(t.Context())
+	require.NoError(t, err)
+	check("folded")
+	f.Exec(analyseAll)
+	check("analysed")
+	testcheck.AssertInvariants(t, f.Store)
+}
+
+// TestWhatIsCountedOfAShortTimeIsReadAlone: of a table of any size only the rows of that time are looked at.
+func TestWhatIsCountedOfAShortTimeIsReadAlone(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newMorgue(t)
+	f.Exec(analyseAll)
+	from := deadBase().Add(3000 * 1e9)
+	for name, filter := range map[string]store.DeadFilter{
+		"in any queue": {FailedAfter: from, FailedBefore: from.Add(30 * 1e9)},
+		"in a queue":   {Queue: "bulk", FailedAfter: from, FailedBefore: from.Add(30 * 1e9)},
+		"since":        {FailedAfter: deadBase().Add(4969 * 1e9), Text: "error"},
+		"till":         {FailedBefore: deadBase().Add(30 * 1e9)},
+	} {
+		for what, ask := range map[string]func() (int64, error){
+			"groups": func() (n int64, err error) {
+				got, _, err := f.DeadGroups(t.Context(), filter)
+				for _, g := range got {
+					n += g.Count
+				}
+				return n, err
+			},
+			"count": func() (int64, error) { return f.CountDead(t.Context(), filter) },
+		} {
+			f.Watch = "dead_jobs d"
+			n, err := ask()
+			f.Watch = ""
+			require.NoError(t, err)
+			require.InDelta(t, 300, n, 10, "%s, %s", name, what)
+			custom, _ := f.RanLast() // a generic plan, which knows no times, costs more: the server does not take it
+			require.LessOrEqual(t, custom.RowsRead(), int(n)+20, "%s, %s", name, what)
+			require.NotContains(t, custom.DeadScans(), "seq scan of dead_jobs", "%s, %s", name, what)
+		}
+	}
+}
+
+func TestACountOfGroupsIsReadOffTheTallies(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newMorgue(t)
+	for range 2 {
+		for name, filter := range map[string]store.DeadFilter{
+			"": {}, "all": {All: true}, "rare": {Queue: "rare"}, "all that is rare": {Queue: "rare", All: true}, "few": {Fingerprint: "few"}, "f1": {Fingerprint: "f1", Kind: "k"},
+		} {
+			got, err := f.CountDead(t.Context(), filter)
+			require.NoError(t, err)
+			custom, _ := f.RanLast()
+			require.Empty(t, custom.DeadScans(), name)
+			narrow := filter
+			narrow.FailedAfter = deadBase().Add(-1e9)
+			one, err := f.CountDead(t.Context(), narrow)
+			require.NoError(t, err)
+			require.Equal(t, one, got, name)
+		}
+		_, err := f.FoldTallies(t.Context())
+		require.NoError(t, err)
+	}
+}

@@ -1,0 +1,96 @@
+package deadletter_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// keep has somebody keep rows locked until the returned function is called, and says whose transaction it is.
+func keep(k *storetest.Fixture, sql string, args ...any) (pid int, letGo func()) {
+	k.T.Helper()
+	tx, err := k.DB.Pool.Begin(k.T.Context())
+	require.NoError(k.T, err)
+	k.T.Cleanup(func() { _ = tx.Rollback(context.Background()) })
+	require.NoError(k.T, tx.QueryRow(k.T.Context(), `SELECT pg_backend_pid()`).Scan(&pid))
+	tag, err := tx.Exec(k.T.Context(), sql, args...)
+	require.NoError(k.T, err)
+	require.Positive(k.T, tag.RowsAffected())
+	return pid, func() { require.NoError(k.T, tx.Commit(k.T.Context())) }
+}
+
+// requireLocked expects an error that names a job and the transaction that keeps it locked.
+func requireLocked(t *testing.T, err error, id tree.ID, pid int) {
+	t.Helper()
+	var locked *store.LockedError
+	require.ErrorAs(t, err, &locked)
+	require.True(t, store.IsLockedOut(err))
+	require.Equal(t, id, locked.ID)
+	require.Equal(t, pid, locked.By.PID)
+	require.NotEmpty(t, locked.By.Role)
+	require.False(t, locked.By.Since.IsZero())
+}
+
+// TestActsOnDeadLettersNameWhoKeepsThemLockedAndGoOnWithTheOthers holds for a job of the tree that nobody named, too.
+func TestActsOnDeadLettersNameWhoKeepsThemLockedAndGoOnWithTheOthers(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	below := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+	k.Kill(w, tree.DefaultQueue, 2)
+	dead := k.DeadTree(w, 3)
+	lone := k.Corpses(w, 4)
+	s := k.Hasty()
+	pid, letGo := keep(k, `WITH live AS (SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE) SELECT FROM live, (SELECT FROM coppice.dead_jobs WHERE id IN ($2, $3) FOR UPDATE) d`,
+		int64(below[0]), int64(dead[3]), int64(lone[3]))
+
+	gone, err := s.DeleteDead(t.Context(), []tree.ID{lone[0], below[2], lone[3]}, storetest.Me())
+	require.ErrorContains(t, err, "delete dead letters: dead letter "+below[2].String()+": job "+below[0].String()+" is locked by the transaction that ")
+	require.ErrorContains(t, err, "; and 1 more")
+	requireLocked(t, err, below[0], pid)
+	require.Equal(t, 1, gone.Entries)
+
+	back, err := s.Restore(t.Context(), []tree.ID{lone[1], dead[1], lone[2], below[1]}, store.RestoreOptions{}, storetest.Me())
+	requireLocked(t, err, below[0], pid)
+	require.Equal(t, []int{2, 2}, []int{back.Trees, back.Jobs})
+	k.RequireState(tree.Ready, lone[1], lone[2])
+	back, err = s.Restore(t.Context(), dead[1:2], store.RestoreOptions{}, storetest.Me())
+	requireLocked(t, err, dead[3], pid)
+	require.Zero(t, back.Jobs)
+	back, err = s.Restore(t.Context(), dead[1:2], store.RestoreOptions{Only: true}, storetest.Me())
+	require.NoError(t, err, "its sibling is not in the way")
+	require.Equal(t, 2, back.Jobs)
+
+	edit := store.DeadEdit{Priority: new(5)}
+	requireLocked(t, s.EditDead(t.Context(), lone[3], edit, storetest.Me()), lone[3], pid)
+	_, err = s.EditAndRestore(t.Context(), lone[3], edit, store.RestoreOptions{}, storetest.Me())
+	requireLocked(t, err, lone[3], pid)
+	letGo()
+	_, err = s.EditAndRestore(t.Context(), lone[3], edit, store.RestoreOptions{}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, 5, k.MustJob(lone[3]).Priority)
+	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, below[1]).Jobs)
+	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, dead[3]).Jobs)
+}
+
+// TestAnActThatATableIsLockedAgainstEnds : no dead letter is in its way.
+func TestAnActThatATableIsLockedAgainstEnds(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.Corpses(k.Worker(), 2)
+	tx, err := k.DB.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(context.Background()) }()
+	_, err = tx.Exec(t.Context(), `LOCK TABLE coppice.dead_jobs IN SHARE MODE`)
+	require.NoError(t, err)
+	s := k.Hasty()
+	_, err = s.Restore(t.Context(), ids, store.RestoreOptions{}, storetest.Me())
+	require.True(t, store.IsLockedOut(err), err)
+	_, err = s.DeleteDead(t.Context(), ids, storetest.Me())
+	require.True(t, store.IsLockedOut(err), err)
+}

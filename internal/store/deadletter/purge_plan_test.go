@@ -1,0 +1,50 @@
+package deadletter_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestAPurgeReadsNothingOfWhatIsHeldInFront : it comes by every minute, and what is held stays.
+func TestAPurgeReadsNothingOfWhatIsHeldInFront(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, analysed := range []string{"never", "when empty", "when full"} {
+		t.Run(analysed, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.NewSparseCrowd(t)
+			if analysed == "when empty" {
+				k.Exec(`ANALYZE`)
+			}
+			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at, kept)
+				SELECT i, i, 'dead', 'k', 'default', 'fatal', '1', now() - interval '1 day' + i * interval '1 ms', i <= 10000
+				FROM generate_series(1, 13000) i`)
+			k.Exec(`UPDATE coppice.dead_jobs SET root_id = 10001, parent_id = nullif(10001, id), round = (id = 10001)::int, dead = 2 * (id = 10001)::int WHERE id BETWEEN 10001 AND 10003`)
+			if analysed == "when full" {
+				k.Exec(`ANALYZE`)
+			}
+			k.MustRetention(tree.DefaultQueue, time.Hour)
+			s, r := k.Recorded()
+			for _, left := range []int{2_990, 0} {
+				r.Sent = nil
+				got, err := s.PurgeDead(t.Context(), tree.DefaultQueue, 10)
+				require.NoError(t, err)
+				require.Equal(t, min(left, 10), got.Entries)
+				for sql, pages := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return strings.Contains(strings.ToLower(st.SQL), "savepoint") })) {
+					require.Less(t, pages, 200, "pages of %s", sql)
+				}
+				k.Exec(`DELETE FROM coppice.dead_jobs WHERE NOT kept`)
+				k.Exec(`VACUUM coppice.dead_jobs`)
+			}
+			require.Greater(t, k.Number(`SELECT pg_relation_size('coppice.dead_jobs') / 8192`), 1_000)
+		})
+	}
+}

@@ -1,0 +1,320 @@
+package deadletter_test
+
+import (
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestADeadLetterHasTheLastErrorAndAllAttempts(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	id := k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(2)))[0]
+	c := k.MustClaim(w, tree.DefaultQueue, 1)
+	first := storetest.Failed(&c[0])
+	first.Error = "the first"
+	k.MustSettle(w, first)
+	c = k.MustClaim(w, tree.DefaultQueue, 1)
+	last := storetest.Dead(&c[0])
+	last.Reason, last.Error = tree.ReasonAttemptsSpent, "the last"
+	k.MustSettle(w, last)
+	row := k.MustJob(id)
+	require.Equal(t, 2, row.Attempt)
+	require.Equal(t, "the last", row.Error)
+	require.Equal(t, "the first, the last", k.Text(`SELECT string_agg(error, ', ' ORDER BY attempt) FROM coppice.job_errors WHERE job_id = $1`, int64(id)))
+	k.MustRestore(store.RestoreOptions{}, id)
+	row = k.MustJob(id)
+	require.Zero(t, row.Attempt)
+	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(id)), "the evidence stays")
+}
+
+func TestTheOldestReadyJobIsAsOldAsItsRetry(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.Corpses(w, 3)
+	k.Exec(`UPDATE coppice.dead_jobs SET created_at = created_at - interval '3 days', run_at = run_at - interval '3 days', failed_at = failed_at - interval '2 days'`)
+	k.MustRestore(store.RestoreOptions{}, ids...)
+	queues, err := k.Queues(t.Context(), store.QueueFilter{})
+	require.NoError(t, err)
+	require.Len(t, queues, 1)
+	require.EqualValues(t, 3, queues[0].Ready)
+	require.Less(t, queues[0].OldestReady, time.Hour)
+}
+
+func TestAKeyIsFreeAgainWhenTheDeadLetterThatHadItIsDeleted(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Dedup("k")), tree.New(storetest.Task{})))
+	k.Kill(w, tree.DefaultQueue, 2)
+	other := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))[0]
+	k.Delete(ids[1])
+	k.RequireState(tree.Ready, other)
+	require.Equal(t, "k", k.MustJob(other).DedupKey)
+	k.Finish(w, tree.DefaultQueue, 1)
+	again := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))[0]
+	require.NotEqual(t, other, again)
+	k.MustRestore(store.RestoreOptions{}, ids[2])
+	k.Finish(w, tree.DefaultQueue, 2)
+	k.Finish(w, "parents", 1)
+}
+
+// TestNothingOfAnEarlierEndIsLeftInARollUp: a child's error is not handed to its parent once the child has completed, though it
+// returns nothing; nor is a result of its first life once it has died.
+func TestNothingOfAnEarlierEndIsLeftInARollUp(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Queue("b"))))
+	k.Kill(w, tree.DefaultQueue, 1)
+	k.Finish(w, "b", 1)
+	k.Kill(w, "parents", 1) // it rolled up with the error, and died
+	k.MustRestore(store.RestoreOptions{}, ids[1])
+	c := k.MustClaim(w, tree.DefaultQueue, 1)
+	require.Len(t, c, 1)
+	k.MustSettle(w, storetest.Ending(&c[0], store.EndCompleted)) // without a result
+	parent := k.MustClaim(w, "parents", 1)
+	require.Len(t, parent, 1)
+	require.Equal(t, [4]int{0, 2, 0, 0}, storetest.Counters(k.MustJob(ids[0])), "pending, completed, dead, cancelled")
+	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.results WHERE child_id = $1 AND value IS NOT NULL`, int64(ids[1])))
+	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
+	k.MustSettle(w, storetest.Completed(&parent[0]))
+}
+
+// TestADeadFinalizerKeepsWhatItNeedsHoweverOldItsChildrenAre: the retention of what completed waits for the tree's dead letters.
+func TestADeadFinalizerKeepsWhatItNeedsHoweverOldItsChildrenAre(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+	k.Finish(w, tree.DefaultQueue, 2)
+	k.Kill(w, "parents", 1)
+	day := 24 * time.Hour
+	_, err := k.SetHistoryRetention(t.Context(), tree.DefaultQueue, &day, storetest.Me())
+	require.NoError(t, err)
+	k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '400 days'`)
+	for range 3 {
+		_, err := k.PurgeHistory(t.Context(), store.HistoryPages)
+		require.NoError(t, err)
+	}
+	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.history`))
+	k.MustRestore(store.RestoreOptions{}, ids[0])
+	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.results WHERE parent_id = $1 AND value IS NOT NULL`, int64(ids[0])))
+	k.Finish(w, "parents", 1)
+}
+
+// TestARetentionThatRunsOutWhileTheEntryLivesTakesNothing: what came back is no dead letter, and dies anew with a time of its own.
+func TestARetentionThatRunsOutWhileTheEntryLivesTakesNothing(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustRetention(tree.DefaultQueue, time.Hour)
+	id := k.Corpses(w, 1)[0]
+	k.Age("59 minutes")
+	k.MustRestore(store.RestoreOptions{}, id)
+	require.Zero(t, k.Purge(tree.DefaultQueue))
+	k.Kill(w, tree.DefaultQueue, 1)
+	require.Zero(t, k.Purge(tree.DefaultQueue), "its time begins anew")
+	k.Age("61 minutes")
+	require.Equal(t, 1, k.Purge(tree.DefaultQueue))
+}
+
+// TestAnOldWorkerCannotSettleWhatWasRestored: neither before nor while the job runs again, be it on the same worker.
+func TestAnOldWorkerCannotSettleWhatWasRestored(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	id := k.MustInsert(tree.New(storetest.Task{}, tree.OnLost(tree.LostDeadLetter)))[0]
+	old := k.MustClaim(w, tree.DefaultQueue, 1)
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
+	_, err := k.Rescue(t.Context(), 10)
+	require.NoError(t, err)
+	require.Equal(t, tree.ReasonLost, k.MustJob(id).Reason)
+	late := func() {
+		t.Helper()
+		for _, end := range []func(*store.Claim) store.Ending{storetest.Completed, storetest.Dead, storetest.Failed} {
+			got, err := k.Settle(t.Context(), w, []store.Ending{end(&old[0])})
+			require.NoError(t, err)
+			require.Len(t, got.Lost, 1)
+		}
+	}
+	late()
+	k.MustRestore(store.RestoreOptions{}, id)
+	late()
+	k.Exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds) VALUES ($1, now() + interval '1 hour', 1, 'w', 'h', '{default}', '{task}')
+		ON CONFLICT (id) DO UPDATE SET expires_at = excluded.expires_at`, int64(w))
+	again := k.MustClaim(w, tree.DefaultQueue, 1)
+	require.Len(t, again, 1)
+	late()
+	k.MustSettle(w, storetest.Completed(&again[0]))
+}
+
+// TestATreeSentAwayHalfDoneKeepsTheResultsThatItHas, and waits for the rest when it is back.
+func TestATreeSentAwayHalfDoneKeepsTheResultsThatItHas(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Queue("a")), tree.New(storetest.Task{}, tree.Queue("b"))))
+	k.Finish(w, "a", 1)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	require.NoError(t, err)
+	require.Equal(t, []tree.State{tree.Dead, tree.Completed, tree.Dead}, k.States(ids...))
+	k.MustRestore(store.RestoreOptions{}, ids[0])
+	require.Empty(t, k.MustClaim(w, "parents", 1))
+	k.Finish(w, "b", 1)
+	kids, err := k.Results(t.Context(), ids[0], 0, 0, 10)
+	require.NoError(t, err)
+	require.Len(t, kids, 2)
+	k.Finish(w, "parents", 1)
+}
+
+// TestTheMiddleOfATreeKeepsItsResultsThroughTheDeathOfAll, and those above get the middle's once it has run.
+func TestTheMiddleOfATreeKeepsItsResultsThroughTheDeathOfAll(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("middle")).Add(storetest.Wood(), storetest.Wood())))
+	k.Finish(w, tree.DefaultQueue, 2)
+	k.RequireState(tree.Ready, ids[1])
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	require.NoError(t, err)
+	k.RequireState(tree.Dead, ids[:2]...)
+	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, ids[0]).Jobs)
+	kids, err := k.Results(t.Context(), ids[1], 0, 0, 10)
+	require.NoError(t, err)
+	require.Len(t, kids, 2)
+	k.Finish(w, "middle", 1)
+	kids, err = k.Results(t.Context(), ids[0], 0, 0, 10)
+	require.NoError(t, err)
+	require.Len(t, kids, 1)
+	k.Finish(w, "top", 1)
+}
+
+// TestATreeOfFourLevelsIsWorkedOffFromItsLeavesUp after a retry of the deepest, with parents and children in one group.
+func TestATreeOfFourLevelsIsWorkedOffFromItsLeavesUp(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	levels := []string{"top", "high", "low", "leaf"}
+	n := func(level int) *tree.Node {
+		return tree.New(storetest.Task{}, tree.Queue(levels[level]), tree.Group("g"))
+	}
+	ids := k.MustInsert(n(0).Add(n(1).Add(n(2).Add(n(3), n(3), n(3)))))
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	require.NoError(t, err)
+	got := k.MustRestore(store.RestoreOptions{}, ids[3])
+	require.Equal(t, [2]int{6, 3}, [2]int{got.Jobs, got.Waiting})
+	for _, level := range []int{3, 3, 3, 2, 1, 0} {
+		for other := range level {
+			require.Empty(t, k.MustClaim(w, levels[other], 1), "%s, before %s", levels[other], levels[level])
+		}
+		k.Finish(w, levels[level], 1)
+	}
+	k.RequireState(tree.Completed, ids...)
+}
+
+// TestManyRetriesAtOnceBringEachJobBackOnce: of one dead letter, of members of one tree, and of trees under one live parent.
+func TestManyRetriesAtOnceBringEachJobBackOnce(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	countRestores(k)
+	one := k.Corpses(w, 1)
+	dead := k.DeadTree(w, 4)
+	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(storetest.Wood(storetest.Wood(), storetest.Wood()), storetest.Wood(storetest.Wood()), storetest.Wood()))
+	_, err := k.DeadLetter(t.Context(), live[1], store.ScopeBranch, storetest.Me(), nil)
+	require.NoError(t, err)
+	_, err = k.DeadLetter(t.Context(), live[4], store.ScopeBranch, storetest.Me(), nil)
+	require.NoError(t, err)
+	entries := slices.Concat(one, dead, live[1:6])
+	s := k.OnPool(10)
+	var back atomic.Int64
+	g, ctx := errgroup.WithContext(t.Context())
+	for i := range 10 * len(entries) {
+		g.Go(func() error {
+			got, err := s.Restore(ctx, []tree.ID{entries[i%len(entries)]}, store.RestoreOptions{Only: i%3 == 0}, storetest.Me())
+			back.Add(int64(got.Jobs))
+			return err
+		})
+	}
+	require.NoError(t, g.Wait())
+	require.EqualValues(t, len(entries), back.Load())
+	requireRestoredOnce(k, len(entries))
+	require.Equal(t, [4]int{3, 0, 0, 0}, storetest.Counters(k.MustJob(live[0])))
+}
+
+// TestAChildThatWasDeletedIsNotMadeAgainByItsKey: those who add children again find it as one that has ended.
+func TestAChildThatWasDeletedIsNotMadeAgainByItsKey(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour), tree.Queue("parents")))[0]
+	children := []*tree.Node{tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Key("b"))}
+	require.Equal(t, 2, k.Add(id, children...).Made)
+	k.Kill(w, tree.DefaultQueue, 2)
+	gone, err := k.IDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
+	require.NoError(t, err)
+	k.Delete(gone[0])
+	k.MustRetention(tree.DefaultQueue, time.Hour)
+	k.Age("2 hours")
+	require.Equal(t, 1, k.Purge(tree.DefaultQueue))
+	require.Equal(t, 0, k.Add(id, children...).Made)
+	_, err = k.Seal(t.Context(), id)
+	require.NoError(t, err)
+	k.Finish(w, "parents", 1)
+}
+
+// TestWhatIsEditedOrKeptBeforeItsTurnIsLeftAlone, if it does not match any more.
+func TestWhatIsEditedOrKeptBeforeItsTurnIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.Corpses(w, 3, tree.Tags("a"))
+	b := k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}, Kept: new(false)}})
+	require.NoError(t, k.EditDead(t.Context(), ids[0], store.DeadEdit{Tags: &[]string{"b"}}, storetest.Me()))
+	_, err := k.KeepDead(t.Context(), ids[1:2], true, storetest.Me())
+	require.NoError(t, err)
+	got := k.Carry(b.ID)
+	require.Equal(t, []int64{3, 1, 1}, []int64{got.Matched, got.Done, got.Jobs})
+	require.Equal(t, []tree.State{tree.Dead, tree.Dead, tree.Ready}, k.States(ids...))
+}
+
+// TestAPlanCountsTheGroupsThatWaitForWhatIsPutOff has dead letters come back to the front of their lines.
+func TestAPlanCountsTheGroupsThatWaitForWhatIsPutOff(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	in := func(group, queue string) *tree.Node {
+		return tree.New(storetest.Task{}, tree.Group(group), tree.Queue(queue))
+	}
+	live := k.MustInsert(in("before", "live"))[0]
+	ids := k.MustInsert(in("a", "dead"), in("a", "dead"), in("b", "dead"), in("nobody", "dead"), in("before", "dead"))
+	k.Exec(`UPDATE coppice.jobs SET state = 'waiting' WHERE id = $1`, int64(live)) // out of the line, so that the one behind it dies too
+	for range ids {
+		k.Kill(w, "dead", 1)
+	}
+	k.Exec(`UPDATE coppice.jobs SET state = 'ready' WHERE id = $1`, int64(live))
+	k.MustInsert(in("a", "live"), in("b", "live"))
+	for _, c := range []struct {
+		o    store.RestoreOptions
+		want int
+	}{{store.RestoreOptions{}, 0}, {store.RestoreOptions{Delay: time.Hour}, 2}, {store.RestoreOptions{Spread: time.Hour}, 2}} {
+		plan, err := k.PlanRestore(t.Context(), ids, c.o)
+		require.NoError(t, err)
+		require.Equal(t, c.want, plan.Groups)
+	}
+	k.MustRestore(store.RestoreOptions{Delay: time.Hour}, ids...)
+	claims := k.MustClaim(w, "live", 10)
+	require.Len(t, claims, 1, "a and b wait")
+	require.Equal(t, live, claims[0].ID)
+}

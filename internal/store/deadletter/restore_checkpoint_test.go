@@ -1,0 +1,49 @@
+package deadletter_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestAFinalizerThatGetsAChildBackStartsFromTheCheckpointOfItsFanOut : from its own checkpoint it would resume past that child.
+func TestAFinalizerThatGetsAChildBackStartsFromTheCheckpointOfItsFanOut(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	run := func(checkpoint string) store.Claim {
+		c := k.MustClaim(w, "top", 1)[0]
+		_, err := k.SaveProgress(t.Context(), w, c.Fence, 0.5, []byte(checkpoint))
+		require.NoError(t, err)
+		return c
+	}
+	leaf := func() *tree.Node { return tree.New(storetest.Task{}, tree.Queue("leaves")) }
+	want, got := map[string]string{}, map[string]string{}
+	for state, end := range map[string]func(*store.Claim) store.Ending{"running": nil, "ready": storetest.Failed, "dead": storetest.Dead, "completed": storetest.Completed} {
+		for how, child := range map[string]*tree.Node{"restored": leaf(), "reopened": storetest.ParentOf(0, "mid", tree.OnDead(tree.Proceed)).Add(leaf())} {
+			k.MustInsert(storetest.ParentOf(0, "top", tree.OnDead(tree.Proceed)))
+			plan, err := tree.NewFanOut(child)
+			require.NoError(t, err)
+			_, err = k.FanOut(t.Context(), w, run(`"listed"`).Fence, plan)
+			require.NoError(t, err)
+			lost := k.MustClaim(w, "leaves", 1)[0]
+			k.MustSettle(w, storetest.Dead(&lost))
+			finishAll(k, w, "mid")
+			if c := run(`"summed"`); end != nil {
+				k.MustSettle(w, end(&c))
+			}
+			k.MustRestore(store.RestoreOptions{Reopen: true}, lost.ID)
+			finishAll(k, w, "leaves", "mid")
+			c := k.MustClaim(w, "top", 1)[0]
+			require.Equal(t, 1, c.Round)
+			name := state + ", child " + how
+			want[name], got[name] = `"listed"`, string(c.Checkpoint)
+			k.MustSettle(w, storetest.Completed(&c))
+		}
+	}
+	require.Equal(t, want, got)
+}

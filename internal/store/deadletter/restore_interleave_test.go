@@ -1,0 +1,594 @@
+package deadletter_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// deadwood is trees in which every kind of dead letter hangs below every kind of parent. A job is known by its queue:
+//
+//	root (wait), waits
+//	├─ runs (proceed), running            runs.dead †   runs.done ✓
+//	├─ waits (wait), waiting              waits.dead †  waits.live, running
+//	├─ ready (proceed), ready             ready.dead †
+//	├─ open, not sealed                   open.dead †   open.live, running
+//	├─ fails (fail), waiting              fails.live, fails.more, both running
+//	├─ dead (wait) †                      dead.dead †   dead.live, running
+//	├─ alone (wait) †                     alone.live, running
+//	├─ past (proceed) ✓                   past.dead †   past.more †   past.done ✓
+//	├─ leaf, running
+//	old (proceed) ✓                       old.dead (proceed) †  old.dead.dead †
+//	stump (wait) †                        stump.dead †  stump.mid (wait) †  stump.mid.dead †
+type deadwood struct {
+	*storetest.Fixture
+	id     map[string]tree.ID
+	claims map[string]*store.Claim
+	worker tree.WorkerID
+}
+
+// deadwoodTables are copied, so that a test begins where another did.
+func deadwoodTables() []string {
+	return []string{"jobs", "dead_jobs", "history", "results", "job_errors", "workers", "queues", "audit"}
+}
+
+func newDeadwood(k *storetest.Fixture) *deadwood {
+	k.T.Helper()
+	d := &deadwood{Fixture: k, id: map[string]tree.ID{}, claims: map[string]*store.Claim{}, worker: k.Worker()}
+	n := func(name string, options ...tree.Option) *tree.Node {
+		return tree.New(storetest.Task{}, append(options, tree.Queue(name))...)
+	}
+	proceeds, fails := tree.OnDead(tree.Proceed), tree.OnDead(tree.Fail)
+	ids := k.MustInsert(
+		n("root").Add(
+			n("runs", proceeds).Add(n("runs.dead", tree.Key("a")), n("runs.done", tree.Key("b"))),
+			n("waits").Add(n("waits.dead"), n("waits.live")),
+			n("ready", proceeds).Add(n("ready.dead")),
+			n("open", tree.Open(time.Hour)).Add(n("open.dead"), n("open.live")),
+			n("fails", fails).Add(n("fails.live"), n("fails.more")),
+			n("dead").Add(n("dead.dead", tree.Dedup("d")), n("dead.live")),
+			n("alone").Add(n("alone.live")),
+			n("past", proceeds).Add(n("past.dead"), n("past.more"), n("past.done")),
+			n("leaf"),
+		),
+		n("old", proceeds).Add(n("old.dead", proceeds).Add(n("old.dead.dead"))),
+		n("stump").Add(n("stump.dead"), n("stump.mid").Add(n("stump.mid.dead"))),
+	)
+	for _, id := range ids {
+		d.id[k.MustJob(id).Queue] = id
+	}
+	end := func(f func(*store.Claim) store.Ending, names ...string) {
+		for _, name := range names {
+			c := k.MustClaim(d.worker, name, 1)
+			require.Len(k.T, c, 1, name)
+			k.MustSettle(d.worker, f(&c[0]))
+		}
+	}
+	end(storetest.Completed, "runs.done", "past.done")
+	end(storetest.Dead, "runs.dead", "waits.dead", "ready.dead", "open.dead", "dead.dead", "past.dead", "past.more", "old.dead.dead", "old.dead", "stump.dead", "stump.mid.dead")
+	end(storetest.Completed, "past", "old")
+	for _, name := range []string{"runs", "waits.live", "open.live", "fails.live", "fails.more", "dead.live", "alone.live", "leaf"} {
+		c := k.MustClaim(d.worker, name, 1)
+		require.Len(k.T, c, 1, name)
+		d.claims[name] = &c[0]
+	}
+	d.bury("dead", "alone", "stump.mid", "stump")
+	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = now() - interval '1 day'`)
+	k.Exec(`INSERT INTO coppice.queues (name, dead_retention) SELECT queue, interval '1 hour' FROM coppice.dead_jobs
+		ON CONFLICT (name) DO UPDATE SET dead_retention = excluded.dead_retention`)
+	k.Exec(`CREATE SCHEMA kept`)
+	for _, table := range deadwoodTables() {
+		k.Exec(`CREATE TABLE kept.` + table + ` AS SELECT * FROM coppice.` + table)
+	}
+	d.regrow()
+	return d
+}
+
+// bury has waiting finalizers die, whatever their children do.
+func (d *deadwood) bury(names ...string) {
+	for _, name := range names {
+		d.Exec(`WITH gone AS (DELETE FROM coppice.jobs WHERE id = $1 RETURNING *), moved AS (
+				INSERT INTO coppice.dead_jobs (id, root_id, parent_id, claim_seq, pending, completed, dead, round, queue, kind, on_dead, state, reason, args)
+				SELECT id, root_id, parent_id, claim_seq, pending, completed, dead, round, queue, kind, on_dead, 'dead', 'fatal', args FROM gone)
+			UPDATE coppice.jobs p SET pending = p.pending - 1, dead = p.dead + 1, stalled_at = now() FROM gone g WHERE p.id = g.parent_id`, int64(d.id[name]))
+	}
+}
+
+// regrow puts everything back as it was.
+func (d *deadwood) regrow() {
+	var b strings.Builder
+	for _, table := range deadwoodTables() {
+		fmt.Fprintf(&b, "DELETE FROM coppice.%[1]s; INSERT INTO coppice.%[1]s OVERRIDING SYSTEM VALUE SELECT * FROM kept.%[1]s;", table)
+	}
+	d.Exec(b.String())
+}
+
+// A felling is one thing that can happen to the deadwood, done by somebody's store.
+type felling func(ctx context.Context, d *deadwood, s *store.Store) error
+
+func restores() map[string]felling {
+	restore := func(o store.RestoreOptions, names ...string) felling {
+		return func(ctx context.Context, d *deadwood, s *store.Store) error {
+			var ids []tree.ID
+			for _, name := range names {
+				ids = append(ids, d.id[name])
+			}
+			_, err := s.Restore(ctx, ids, o, storetest.Me())
+			return err
+		}
+	}
+	only := store.RestoreOptions{Only: true}
+	return map[string]felling{
+		"restore":              restore(store.RestoreOptions{}, "waits.dead"),
+		"restore only runs":    restore(only, "runs.dead"),
+		"restore only waits":   restore(only, "waits.dead"),
+		"restore only ready":   restore(only, "ready.dead"),
+		"restore only open":    restore(only, "open.dead"),
+		"restore only dead":    restore(only, "dead.dead"),
+		"restore only alone":   restore(only, "alone"),
+		"restore only two":     restore(only, "alone", "waits.dead"),
+		"restore stump":        restore(store.RestoreOptions{}, "stump.mid.dead"),
+		"restore only stump":   restore(only, "stump.mid.dead"),
+		"reopen past":          restore(store.RestoreOptions{Reopen: true}, "past.dead"),
+		"reopen only past":     restore(store.RestoreOptions{Reopen: true, Only: true}, "past.dead"),
+		"reopen only past too": restore(store.RestoreOptions{Reopen: true, Only: true}, "past.more"),
+		"detach past":          restore(store.RestoreOptions{Detach: true}, "past.dead"),
+		"detach only past":     restore(store.RestoreOptions{Detach: true, Only: true}, "past.dead", "past.more"),
+		"reopen old":           restore(store.RestoreOptions{Reopen: true}, "old.dead.dead"),
+		"detach old":           restore(store.RestoreOptions{Detach: true}, "old.dead.dead"),
+		"edit and restore": func(ctx context.Context, d *deadwood, s *store.Store) error {
+			_, err := s.EditAndRestore(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 2}`)}, store.RestoreOptions{}, storetest.Me())
+			if errors.Is(err, store.ErrNotDead) {
+				err = nil
+			}
+			return err
+		},
+	}
+}
+
+// removals are those acts on dead letters that are sent statement by statement, as restores are.
+func removals() map[string]felling {
+	remove := func(names ...string) felling {
+		return func(ctx context.Context, d *deadwood, s *store.Store) error {
+			var ids []tree.ID
+			for _, name := range names {
+				ids = append(ids, d.id[name])
+			}
+			_, err := s.DeleteDead(ctx, ids, storetest.Me())
+			return err
+		}
+	}
+	purge := func(names ...string) felling {
+		return func(ctx context.Context, _ *deadwood, s *store.Store) error {
+			for _, name := range names {
+				if _, err := s.PurgeDead(ctx, name, 10); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+	}
+	return map[string]felling{
+		"delete runs.dead":  remove("runs.dead"),
+		"delete waits.dead": remove("waits.dead"),
+		"delete ready.dead": remove("ready.dead"),
+		"delete dead":       remove("dead.dead", "dead"),
+		"delete past.dead":  remove("past.dead"),
+		"delete past.more":  remove("past.more"),
+		"delete old.dead":   remove("old.dead"),
+		"delete old":        remove("old.dead", "old.dead.dead"),
+		"delete stump":      remove("stump"),
+		"delete stump.mid":  remove("stump.mid", "stump.mid.dead"),
+		"purge waits.dead":  purge("waits.dead"),
+		"purge past.dead":   purge("past.dead"),
+		"purge old.dead":    purge("old.dead"),
+		"purge stump.mid":   purge("stump.mid"),
+		"purge stump":       purge("stump"),
+	}
+}
+
+// happenings are all that may come in the way of them.
+func happenings() map[string]felling {
+	settle := func(name string, f func(*store.Claim) store.Ending) felling {
+		return func(ctx context.Context, d *deadwood, s *store.Store) error {
+			got, err := s.Settle(ctx, d.worker, []store.Ending{f(d.claims[name])})
+			if err != nil {
+				return err
+			}
+			for _, root := range got.Closing {
+				if _, err := s.Sweep(ctx, root); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+	}
+	act := func(f func(ctx context.Context, d *deadwood, s *store.Store) (any, error)) felling {
+		return func(ctx context.Context, d *deadwood, s *store.Store) error {
+			_, err := f(ctx, d, s)
+			return err
+		}
+	}
+	return map[string]felling{
+		"complete runs":       settle("runs", storetest.Completed),
+		"kill runs":           settle("runs", storetest.Dead),
+		"retry runs":          settle("runs", storetest.Failed),
+		"complete waits.live": settle("waits.live", storetest.Completed),
+		"kill waits.live":     settle("waits.live", storetest.Dead),
+		"complete dead.live":  settle("dead.live", storetest.Completed),
+		"kill dead.live":      settle("dead.live", storetest.Dead),
+		"complete alone.live": settle("alone.live", storetest.Completed),
+		"kill alone.live":     settle("alone.live", storetest.Dead),
+		"complete open.live":  settle("open.live", storetest.Completed),
+		"kill leaf":           settle("leaf", storetest.Dead),
+		"fail fast":           settle("fails.live", storetest.Dead),
+		"claim ready": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+			return s.Claim(ctx, storetest.Request(d.worker, "ready", 1))
+		}),
+		"fan out runs": func(ctx context.Context, d *deadwood, s *store.Store) error {
+			plan, err := tree.NewFanOut(storetest.Wood(), storetest.Wood(storetest.Wood()))
+			if err == nil {
+				_, err = s.FanOut(ctx, d.worker, d.claims["runs"].Fence, plan)
+			}
+			return err
+		},
+		"add child": func(ctx context.Context, d *deadwood, s *store.Store) error {
+			plan, err := tree.NewFanOut(storetest.Wood())
+			if err == nil {
+				_, err = s.AddChildren(ctx, d.id["open"], plan)
+			}
+			return err
+		},
+		"seal": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) { return s.Seal(ctx, d.id["open"]) }),
+		"cancel tree": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+			return s.Cancel(ctx, d.id["root"], store.ScopeTree, storetest.Me())
+		}),
+		"cancel waits": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+			return s.Cancel(ctx, d.id["waits"], store.ScopeBranch, storetest.Me())
+		}),
+		"cancel ready": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+			return s.Cancel(ctx, d.id["ready"], store.ScopeBranch, storetest.Me())
+		}),
+		"cancel alone.live": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+			return s.Cancel(ctx, d.id["alone.live"], store.ScopeJob, storetest.Me())
+		}),
+		"dead-letter tree": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+			return s.DeadLetter(ctx, d.id["root"], store.ScopeTree, storetest.Me(), nil)
+		}),
+		"dead-letter waits": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+			return s.DeadLetter(ctx, d.id["waits"], store.ScopeBranch, storetest.Me(), nil)
+		}),
+		"dead-letter ready": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+			return s.DeadLetter(ctx, d.id["ready"], store.ScopeBranch, storetest.Me(), nil)
+		}),
+		"hold": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+			return s.Hold(ctx, d.id["waits"], store.ScopeBranch, storetest.Me())
+		}),
+		"rescue": func(ctx context.Context, _ *deadwood, s *store.Store) error {
+			_, err := s.Pool().Exec(ctx, `UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
+			if err == nil {
+				_, err = s.Rescue(ctx, 10)
+			}
+			return err
+		},
+		"edit": func(ctx context.Context, d *deadwood, s *store.Store) error {
+			err := s.EditDead(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 1}`)}, storetest.Me())
+			if errors.Is(err, store.ErrNotDead) {
+				err = nil
+			}
+			return err
+		},
+		"keep": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+			return s.KeepDead(ctx, []tree.ID{d.id["stump.mid.dead"], d.id["waits.dead"], d.id["past.dead"], d.id["stump"], d.id["dead"]}, true, storetest.Me())
+		}),
+	}
+}
+
+// outcome closes what is closing and says what became of everything.
+func (d *deadwood) outcome() string {
+	d.T.Helper()
+	ctx := d.T.Context()
+	roots, _, err := d.ClosingTrees(ctx, 0, 10)
+	require.NoError(d.T, err)
+	for _, root := range roots {
+		_, err := d.Sweep(ctx, root)
+		require.NoError(d.T, err)
+	}
+	report, err := d.Check(ctx, store.CheckOptions{History: true})
+	require.NoError(d.T, err)
+	require.True(d.T, report.OK(), report.String())
+	const counters = `format('%s %s of %s in %s: %s/%s/%s/%s/%s round %s %s, %s results', queue, state,
+		(SELECT queue FROM places p WHERE p.id = j.parent_id), (SELECT queue FROM places p WHERE p.id = j.root_id),
+		pending, completed, dead, cancelled, removed, round, sealed, (SELECT count(*) FROM coppice.results r WHERE r.parent_id = j.id))`
+	rows, err := d.DB.Pool.Query(ctx, `WITH places AS (
+			SELECT id, queue FROM coppice.jobs UNION ALL SELECT id, queue FROM coppice.dead_jobs UNION ALL SELECT id, queue FROM coppice.history)
+		SELECT `+counters+` || format(' held %s %s, attempt %s lost %s, stalled %s, due %s, %s', held, hold_below, attempt, lost, stalled_at IS NOT NULL, run_at > now(), args) FROM coppice.jobs j
+		UNION ALL SELECT `+counters+` || format(' %s kept %s %s', reason, kept, args) FROM coppice.dead_jobs j
+		UNION ALL SELECT `+counters+` FROM coppice.history j ORDER BY 1`)
+	require.NoError(d.T, err)
+	lines, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	require.NoError(d.T, err)
+	return strings.Join(lines, "\n")
+}
+
+// halt is a tracer that stops a session before its n-th statement, until it may go on.
+type halt struct {
+	mu      sync.Mutex // protects following fields
+	left    int        // statements until it stops; 0: it does not
+	reached chan struct{}
+	goOn    chan struct{}
+}
+
+// at arms it. What it gives is closed when the session stands still.
+func (h *halt) at(n int) (reached, goOn chan struct{}) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.left, h.reached, h.goOn = n, make(chan struct{}), make(chan struct{})
+	return h.reached, h.goOn
+}
+
+func (h *halt) count() {
+	h.mu.Lock()
+	h.left--
+	stop, reached, goOn := h.left == 0, h.reached, h.goOn
+	h.mu.Unlock()
+	if stop {
+		close(reached)
+		<-goOn
+	}
+}
+
+func (h *halt) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+	h.count()
+	return ctx
+}
+
+func (h *halt) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+
+// haltable is a store with connections of its own that can be stopped before a statement.
+func haltable(k *storetest.Fixture, name string) (*store.Store, *halt) {
+	k.T.Helper()
+	config, err := pgxpool.ParseConfig(k.DB.URL)
+	require.NoError(k.T, err)
+	h := &halt{}
+	config.ConnConfig.RuntimeParams["application_name"] = name
+	config.ConnConfig.Tracer = h
+	pool, err := pgxpool.NewWithConfig(k.T.Context(), config)
+	require.NoError(k.T, err)
+	k.T.Cleanup(pool.Close)
+	s, err := store.New(pool, k.DB.Schema)
+	require.NoError(k.T, err)
+	return s, h
+}
+
+// serially remembers what fellings come to, one after the other.
+type serially struct{ known sync.Map }
+
+func (s *serially) of(d *deadwood, all map[string]felling, names ...string) string {
+	d.T.Helper()
+	names = append(names, again(names...)...)
+	key := strings.Join(names, ", then ")
+	outcome, ok := s.known.Load(key)
+	if !ok {
+		d.regrow()
+		for _, name := range names {
+			err := all[name](d.T.Context(), d, d.Store)
+			require.True(d.T, storetest.Refused(err), "%s: %v", key, err)
+		}
+		outcome = d.outcome()
+		s.known.Store(key, outcome)
+	}
+	return outcome.(string)
+}
+
+// again are those that pass by what is locked, and so may have to come twice.
+func again(names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return !strings.HasPrefix(name, "purge") && name != "claim ready" && name != "rescue"
+	})
+}
+
+// expect runs again what may have passed by something, and expects that all is as it is one after the other.
+func (s *serially) expect(d *deadwood, all map[string]felling, first, second string, at any) {
+	d.T.Helper()
+	for _, name := range again(first, second) {
+		require.NoError(d.T, all[name](d.T.Context(), d, d.Store))
+	}
+	got := strings.Split(d.outcome(), "\n")
+	var unlike []string
+	for _, order := range [][]string{{first, second}, {second, first}} {
+		want := strings.Split(s.of(d, all, order...), "\n")
+		differ := fmt.Sprintf("\nunlike %s:", strings.Join(order, ", then "))
+		same := true
+		for _, line := range want {
+			if !slices.Contains(got, line) {
+				differ += "\n- " + line
+				same = false
+			}
+		}
+		for _, line := range got {
+			if !slices.Contains(want, line) {
+				differ += "\n+ " + line
+				same = false
+			}
+		}
+		if same {
+			return
+		}
+		unlike = append(unlike, differ)
+	}
+	d.T.Errorf("%s, stopped at %v, and %s:%s", first, at, second, strings.Join(unlike, ""))
+}
+
+// rivals are what every run sets against a restore of the whole tree: the last sibling's settle, the parent's claim, a cancellation, a fail-fast, a
+// fan-out, a purge, a delete, an edit, and restores of the same tree and of its neighbour.
+func rivals() []string {
+	return []string{
+		"complete waits.live", "kill waits.live", "claim ready", "cancel tree", "fail fast", "fan out runs",
+		"purge waits.dead", "delete waits.dead", "edit", "restore", "restore only waits", "restore stump",
+	}
+}
+
+// mainPair says whether a pair is always tried, at every point at which its first can be stopped. Others are sampled; make soak tries all.
+func mainPair(first, second string) bool {
+	return first == "restore" && slices.Contains(rivals(), second) || second == "restore" && slices.Contains(rivals(), first)
+}
+
+// merged is several maps as one.
+func merged(several ...map[string]felling) map[string]felling {
+	all := map[string]felling{}
+	for _, m := range several {
+		maps.Copy(all, m)
+	}
+	return all
+}
+
+// TestARestoreStoppedBeforeAnyStatementEndsAsIfItHadBeenAlone stops restores, deletes and purges before each of their statements, lets
+// something else run into them there, and expects that all ends as if one had come after the other.
+func TestARestoreStoppedBeforeAnyStatementEndsAsIfItHadBeenAlone(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	stopped := merged(restores(), removals())
+	all := merged(stopped, happenings())
+	require.Subset(t, slices.Collect(maps.Keys(all)), rivals())
+	var serial serially
+	seed := storetest.SeedOf(t)
+	for n := range storetest.Databases {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			d := newDeadwood(k)
+			a, h := haltable(k, "first")
+			b := k.Session("second")
+			for _, pair := range storetest.PairsOn(n, stopped, all) {
+				first, second := pair[0], pair[1]
+				always := mainPair(first, second)
+				if !always && !storetest.Sampled(79, seed, first, second) {
+					continue
+				}
+				for at, ended := 1, false; !ended; at++ {
+					if !always && !storetest.Sampled(5, seed, first, second, at) && at < 30 {
+						continue
+					}
+					d.regrow()
+					ended = d.runInto(h, at, func() error { return all[first](t.Context(), d, a) },
+						func() error { return all[second](t.Context(), d, b) })
+					if !ended {
+						serial.expect(d, all, first, second, at)
+					}
+				}
+			}
+		})
+	}
+}
+
+// runInto stops x before a statement, starts y, and lets x go on when y has ended or waits. It answers true if x ended first.
+func (d *deadwood) runInto(h *halt, at int, x, y func() error) bool {
+	d.T.Helper()
+	reached, goOn := h.at(at)
+	xDone, yDone := make(chan error, 1), make(chan error, 1)
+	go func() { xDone <- storetest.Calmly(x) }()
+	select {
+	case err := <-xDone:
+		require.True(d.T, storetest.Refused(err), "%v", err)
+		return true
+	case <-reached:
+	}
+	go func() { yDone <- storetest.Calmly(y) }()
+	ended, err := d.Until(yDone, func() bool { return d.Waits("second", "") })
+	if ended {
+		yDone <- err
+	}
+	close(goOn)
+	for _, done := range []chan error{xDone, yDone} {
+		err := <-done
+		require.True(d.T, storetest.Refused(err), "%v", err)
+	}
+	return false
+}
+
+// TestARestoreRunsIntoWhatIsInTheMiddle stops everything else in the middle of a transaction and lets a restore, a delete or a purge
+// run into it.
+func TestARestoreRunsIntoWhatIsInTheMiddle(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	into := merged(restores(), removals())
+	all := merged(into, happenings())
+	var serial serially
+	seed := storetest.SeedOf(t)
+	for n := range storetest.Databases {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			d := newDeadwood(k)
+			k.Interruptible()
+			k.Exec(`CREATE TRIGGER interrupt AFTER INSERT OR UPDATE OR DELETE ON coppice.dead_jobs FOR EACH STATEMENT EXECUTE FUNCTION interrupt()`)
+			a, b := k.Session("first"), k.Session("second")
+			gate, err := pgx.Connect(t.Context(), k.DB.URL)
+			require.NoError(t, err)
+			defer func() { _ = gate.Close(context.Background()) }()
+			for _, pair := range storetest.PairsOn(n, happenings(), into) {
+				first, second := pair[0], pair[1]
+				if !mainPair(first, second) && !storetest.Sampled(37, seed, first, second) {
+					continue
+				}
+				for at := 1; at <= 4; at++ {
+					d.regrow()
+					if !interrupted(d.Fixture, gate, at, func() error { return all[first](t.Context(), d, a) },
+						func() error { return all[second](t.Context(), d, b) }) {
+						break
+					}
+					serial.expect(d, all, first, second, at)
+				}
+			}
+		})
+	}
+}
+
+// interrupted stops x after its change at, starts y, and lets x go on when y has ended or waits. It answers false if x came to its
+// end first.
+func interrupted(k *storetest.Fixture, gate *pgx.Conn, at int, x, y func() error) bool {
+	k.T.Helper()
+	ctx := k.T.Context()
+	k.InterruptAt(at)
+	_, err := gate.Exec(ctx, `SELECT pg_advisory_lock(42)`)
+	require.NoError(k.T, err)
+	xDone, yDone := make(chan error, 1), make(chan error, 1)
+	go func() { xDone <- storetest.Calmly(x) }()
+	ended, err := k.Until(xDone, func() bool { return k.Waits("first", "advisory") })
+	if !ended {
+		go func() { yDone <- storetest.Calmly(y) }()
+		var yEnded bool
+		var yErr error
+		if yEnded, yErr = k.Until(yDone, func() bool { return k.Waits("second", "") }); yEnded {
+			yDone <- yErr
+		}
+	}
+	_, unlocked := gate.Exec(ctx, `SELECT pg_advisory_unlock(42)`)
+	require.NoError(k.T, unlocked)
+	if ended {
+		require.True(k.T, storetest.Refused(err), "%v", err)
+		return false
+	}
+	for _, done := range []chan error{xDone, yDone} {
+		err := <-done
+		require.True(k.T, storetest.Refused(err), "%v", err)
+	}
+	return true
+}

@@ -1,0 +1,234 @@
+package deadletter_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestOrphansBelowOneAnotherAreDetachedEachAsARoot: old ✓ [mid † [low ✓ [leaf †]]], of which mid and leaf are orphans.
+func TestOrphansBelowOneAnotherAreDetachedEachAsARoot(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, only := range []bool{false, true} {
+		for _, order := range [][2]int{{1, 3}, {3, 1}} {
+			k := storetest.New(t)
+			w := k.Worker()
+			n := func(queue string) *tree.Node {
+				return tree.New(storetest.Task{}, tree.Queue(queue), tree.OnDead(tree.Proceed))
+			}
+			ids := k.MustInsert(n("old").Add(n("mid").Add(n("low").Add(n("leaf"), n("done")))))
+			k.Kill(w, "leaf", 1)
+			k.Finish(w, "done", 1)
+			k.Finish(w, "low", 1)
+			k.Kill(w, "mid", 1)
+			k.Finish(w, "old", 1)
+			entries := []tree.ID{ids[order[0]], ids[order[1]]}
+			o := store.RestoreOptions{Detach: true, Only: only}
+			plan, err := k.PlanRestore(t.Context(), entries, o)
+			require.NoError(t, err)
+			got := k.MustRestore(o, entries...)
+			require.Equal(t, [4]int{2, 2, 2, 2}, [4]int{got.Detached, got.Trees, got.Entries, got.Jobs})
+			require.Equal(t, [4]int{2, 2, 2, 2}, [4]int{plan.Detached, plan.Trees, plan.Entries, plan.Jobs}, "the plan")
+			for i, root := range map[int]int{1: 1, 2: 1, 3: 3, 4: 1} {
+				require.Equal(t, ids[root], k.MustJob(ids[i]).RootID, "job %d", i)
+			}
+			k.Finish(w, "leaf", 1)
+			k.Finish(w, "mid", 1)
+		}
+	}
+}
+
+// TestAPlanCountsTheKeysOfReopenedAncestors: they are dropped too, and a newer job may hold them.
+func TestAPlanCountsTheKeysOfReopenedAncestors(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed), tree.Dedup("night")).Add(tree.New(storetest.Task{}, tree.Dedup("leaf"))))
+	k.Kill(w, tree.DefaultQueue, 1)
+	k.Finish(w, "parents", 1)
+	newer := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("night")))[0]
+	o := store.RestoreOptions{Reopen: true}
+	plan, err := k.PlanRestore(t.Context(), ids[1:], o)
+	require.NoError(t, err)
+	got := k.MustRestore(o, ids[1])
+	require.Equal(t, 2, got.Keys)
+	require.Equal(t, 2, plan.Keys)
+	require.Equal(t, []store.HeldKey{{ID: ids[0], Key: "night", By: newer}}, plan.HeldKeys)
+	require.Equal(t, 1, plan.KeysHeld)
+	k.Finish(w, tree.DefaultQueue, 2)
+	k.Finish(w, "parents", 1)
+}
+
+// TestATreeWithWrongCountersHoldsUpNoOther: it is refused alone.
+func TestATreeWithWrongCountersHoldsUpNoOther(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	var roots []tree.ID
+	for range 3 {
+		roots = append(roots, k.DeadTree(w, 2)[0])
+	}
+	k.Exec(`UPDATE coppice.dead_jobs SET dead = 3 WHERE id = $1`, int64(roots[1]))
+	got, err := k.Restore(t.Context(), roots, store.RestoreOptions{}, storetest.Me())
+	require.ErrorContains(t, err, roots[1].String())
+	require.ErrorContains(t, err, "coppice doctor")
+	require.Equal(t, 2, got.Trees)
+	require.Equal(t, []tree.State{tree.Waiting, tree.Dead, tree.Waiting}, k.States(roots...))
+	k.Exec(`UPDATE coppice.dead_jobs SET dead = 2 WHERE id = $1`, int64(roots[1]))
+}
+
+// TestARestoreInATransactionOfOneSnapshot works on what the snapshot shows, and fails whole when something of the tree has moved since.
+func TestARestoreInATransactionOfOneSnapshot(t *testing.T) {
+	t.Parallel()
+	for _, level := range []pgx.TxIsoLevel{pgx.RepeatableRead, pgx.Serializable} {
+		k := storetest.New(t)
+		w := k.Worker()
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.Wood(), storetest.Wood()))
+		k.Kill(w, tree.DefaultQueue, 1)
+		restore := func(meanwhile func()) (*store.Restored, error) {
+			var got *store.Restored
+			err := pgx.BeginTxFunc(t.Context(), k.DB.Pool, pgx.TxOptions{IsoLevel: level}, func(tx pgx.Tx) error {
+				_, err := tx.Exec(t.Context(), `SELECT FROM coppice.dead_jobs`)
+				require.NoError(t, err)
+				meanwhile()
+				if got, err = k.RestoreTx(t.Context(), store.PgxTx(tx), ids[1:2], store.RestoreOptions{}, storetest.Me()); err != nil {
+					_, usable := tx.Exec(t.Context(), `SELECT 1`)
+					require.NoError(t, usable)
+				}
+				return err
+			})
+			return got, err
+		}
+		_, err := restore(func() { k.Kill(w, tree.DefaultQueue, 1) })
+		require.True(t, store.IsRetryable(err), "%v", err)
+		require.Equal(t, []tree.State{tree.Waiting, tree.Dead, tree.Dead}, k.States(ids...))
+		got, err := restore(func() {})
+		require.NoError(t, err)
+		require.Equal(t, 2, got.Jobs)
+		k.Finish(w, tree.DefaultQueue, 2)
+		k.Finish(w, "parents", 1)
+	}
+}
+
+// TestACanaryWaitsForReopenedAncestorsToo: they came back with its trees, and so they are to complete.
+func TestACanaryWaitsForReopenedAncestorsToo(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	var entries []tree.ID
+	for range 2 {
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(storetest.Wood()))
+		k.Kill(w, tree.DefaultQueue, 1)
+		k.Finish(w, "parents", 1)
+		entries = append(entries, ids[1])
+	}
+	spec := storetest.Every()
+	spec.Options.Reopen = true
+	spec.Canary = &store.Canary{Trees: 1}
+	b := k.MustBulk(spec)
+	k.Carry(b.ID)
+	k.Finish(w, tree.DefaultQueue, 1)
+	require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "its roll-up is still to be made")
+	k.Kill(w, "parents", 1)
+	require.Equal(t, store.BulkStopped, k.Step(b.ID).State)
+	k.RequireState(tree.Dead, entries[1])
+}
+
+// TestWhatIsReopenedBelowAHeldBranchIsHeld, as everything that comes back there.
+func TestWhatIsReopenedBelowAHeldBranchIsHeld(t *testing.T) {
+	t.Parallel()
+	for _, only := range []bool{false, true} {
+		k := storetest.New(t)
+		w := k.Worker()
+		n := func(queue string) *tree.Node {
+			return tree.New(storetest.Task{}, tree.Queue(queue), tree.OnDead(tree.Proceed))
+		}
+		ids := k.MustInsert(n("top").Add(n("mid").Add(n("low").Add(n("leaf"))), n("other")))
+		k.Kill(w, "leaf", 1)
+		k.Finish(w, "low", 1)
+		k.Finish(w, "mid", 1)
+		_, err := k.Hold(t.Context(), ids[0], store.ScopeTree, storetest.Me())
+		require.NoError(t, err)
+		require.Equal(t, 2, k.MustRestore(store.RestoreOptions{Reopen: true, Only: only}, ids[3]).Reopened)
+		for _, id := range ids {
+			require.True(t, k.MustJob(id).Held, "job %d", id)
+		}
+		require.Empty(t, k.MustClaim(w, "leaf", 1))
+		_, err = k.Release(t.Context(), ids[0], store.ScopeTree, storetest.Me())
+		require.NoError(t, err)
+		for _, queue := range []string{"leaf", "low", "mid", "other", "top"} {
+			k.Finish(w, queue, 1)
+		}
+	}
+}
+
+// TestAFinalizerThatWaitsAgainLetsItsGroupGoOn: it stood in the line, though it did not run, and others were parked behind it.
+func TestAFinalizerThatWaitsAgainLetsItsGroupGoOn(t *testing.T) {
+	t.Parallel()
+	for state, options := range map[tree.State][]tree.Option{tree.Ready: nil, tree.Scheduled: {tree.Delay(time.Hour)}} {
+		k := storetest.New(t)
+		w := k.Worker()
+		ids := k.MustInsert(tree.New(storetest.Task{}, append(options, tree.Queue("parents"), tree.OnDead(tree.Proceed), tree.Group("g"))...).Add(storetest.Wood()))
+		k.Kill(w, tree.DefaultQueue, 1)
+		k.RequireState(state, ids[0])
+		k.MustInsert(tree.New(storetest.Task{}, tree.Queue("next"), tree.Group("g")))
+		require.Empty(t, k.MustClaim(w, "next", 1), "it is behind the finalizer, and parked")
+		got := k.MustRestore(store.RestoreOptions{}, ids[1])
+		require.Contains(t, got.Woken, "parents", "somebody is to look who is next")
+		require.Empty(t, k.MustClaim(w, "parents", 1))
+		k.Finish(w, "next", 1)
+		k.Finish(w, tree.DefaultQueue, 1)
+		k.Exec(`UPDATE coppice.jobs SET run_at = now()`)
+		k.Finish(w, "parents", 1)
+	}
+}
+
+// TestAParentThatIsOftenGivenUpIsOpenForAsLongAsAtFirst, and no longer with each restore; nor does the time count in which the job was not open yet.
+func TestAParentThatIsOftenGivenUpIsOpenForAsLongAsAtFirst(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	old := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("old")))[0]
+	k.Exec(`UPDATE coppice.jobs SET created_at = now() - interval '30 days'`)
+	plan, err := tree.NewFanOut(storetest.Wood())
+	require.NoError(t, err)
+	plan.SealBy = time.Hour
+	_, err = k.FanOut(t.Context(), w, k.MustClaim(w, "old", 1)[0].Fence, plan)
+	require.NoError(t, err)
+	for _, id := range []tree.ID{old, k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour)))[0]} {
+		for range 3 {
+			k.Exec(`UPDATE coppice.jobs SET seal_by = seal_by - interval '61 minutes', created_at = created_at - interval '61 minutes',
+				age_from = age_from - interval '61 minutes', started_at = started_at - interval '61 minutes' WHERE id = $1`, int64(id))
+			_, err := k.CloseOverdue(t.Context(), 10)
+			require.NoError(t, err)
+			_, err = k.Sweep(t.Context(), id)
+			require.NoError(t, err)
+			require.Equal(t, tree.ReasonNeverSealed, k.MustJob(id).Reason)
+			k.MustRestore(store.RestoreOptions{}, id)
+			require.InDelta(t, 3600, k.Number(`SELECT extract(epoch FROM seal_by - now())::integer FROM coppice.jobs WHERE id = $1`, int64(id)), 60)
+		}
+	}
+}
+
+// Counters may disagree for a moment if a job dies between the survey and the locks.
+func TestABulkTriesATreeAgainWhoseCountersDidNotFitOnce(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.DeadTree(k.Worker(), 2)
+	k.Exec(`UPDATE coppice.dead_jobs SET dead = 3 WHERE id = $1`, int64(ids[0]))
+	s := k.OnCue(storetest.Cue{Text: "d.bulk_id IS DISTINCT FROM $3::bigint", Do: func() { // the entries are read again
+		k.Exec(`UPDATE coppice.dead_jobs SET dead = 2 WHERE id = $1`, int64(ids[0]))
+	}})
+	got, err := s.StepBulk(t.Context(), k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids}).ID)
+	require.NoError(t, err)
+	require.Zero(t, got.Failed)
+	require.EqualValues(t, 3, got.Jobs)
+}

@@ -1,0 +1,316 @@
+package deadletter_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// weary has each of some dead letters come back, and die again, so often that the next time somebody has to insist.
+func weary(k *storetest.Fixture, ids ...tree.ID) {
+	k.T.Helper()
+	for range store.MaxRestores {
+		k.MustRestore(store.RestoreOptions{}, ids...)
+		k.Kill(k.Worker(), tree.DefaultQueue, len(ids))
+	}
+}
+
+func TestWhatDiedAgainAndAgainComesBackOnlyIfSomebodyInsists(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.Corpses(k.Worker(), 2)
+	weary(k, ids...)
+	refused := []store.Refusal{{ID: ids[0], Because: store.RefusedOften}}
+	plan, err := k.PlanRestore(t.Context(), ids[:1], store.RestoreOptions{})
+	require.NoError(t, err)
+	require.Equal(t, refused, plan.Refused)
+	require.Zero(t, plan.Jobs)
+	got, err := k.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, &store.Restored{Refused: refused}, got)
+	require.Contains(t, got.Refused[0].String(), "was retried 5 times or more, and died again each time")
+	k.RequireState(tree.Dead, ids...)
+
+	k.MustRestore(store.RestoreOptions{Again: true}, ids[0])
+	k.RequireState(tree.Ready, ids[0])
+	require.Equal(t, store.MaxRestores+1, k.MustJob(ids[0]).Restores)
+
+	priority := 3
+	require.NoError(t, k.EditDead(t.Context(), ids[1], store.DeadEdit{Priority: &priority}, storetest.Me()))
+	k.MustRestore(store.RestoreOptions{}, ids[1])
+	require.Equal(t, 1, k.MustJob(ids[1]).Restores, "somebody looked at it")
+}
+
+// TestWhatSomebodySentThereHasNotDied : as before each maintenance, and however often it died before.
+func TestWhatSomebodySentThereHasNotDied(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	id := k.MustInsert(storetest.Wood())[0]
+	parked := func() {
+		t.Helper()
+		_, err := k.DeadLetter(t.Context(), id, store.ScopeJob, storetest.Me(), nil)
+		require.NoError(t, err)
+		k.MustRestore(store.RestoreOptions{}, id)
+		k.RequireState(tree.Ready, id)
+	}
+	for range store.MaxRestores + 1 {
+		parked()
+	}
+	require.Zero(t, k.MustJob(id).Restores)
+	k.Kill(k.Worker(), tree.DefaultQueue, 1)
+	weary(k, id)
+	k.MustRestore(store.RestoreOptions{Again: true}, id)
+	parked()
+	require.Equal(t, store.MaxRestores+1, k.MustJob(id).Restores)
+}
+
+// TestWhatWasStoppedWithOthersHasNotDied : a tree that is parked before maintenances is stopped by its own policy, and comes back however often.
+func TestWhatWasStoppedWithOthersHasNotDied(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Wood(), storetest.Wood()))
+	for range store.MaxRestores + 1 {
+		_, err := k.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Me(), nil)
+		require.NoError(t, err)
+		k.RequireState(tree.Dead, ids...)
+		require.Equal(t, tree.ReasonFailFast, k.MustJob(ids[2]).Reason)
+		require.Equal(t, 3, k.MustRestore(store.RestoreOptions{}, ids[2]).Jobs)
+	}
+	require.Zero(t, k.MustJob(ids[2]).Restores)
+}
+
+// TestWhatWasStoppedStaysWithWhatDiedAgainAndAgain until somebody edits that, or deletes it.
+func TestWhatWasStoppedStaysWithWhatDiedAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for name, mend := range map[string]func(culprit tree.ID){
+		"edited": func(culprit tree.ID) {
+			require.NoError(t, k.EditDead(t.Context(), culprit, store.DeadEdit{Args: []byte(`{"n": 8}`)}, storetest.Me()))
+		},
+		"deleted": func(culprit tree.ID) { k.Delete(culprit) },
+	} {
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Fail)).Add(storetest.Wood(), tree.New(storetest.Task{}, tree.Queue("slow"))))
+		root, culprit, stopped := ids[0], ids[1], ids[2]
+		for n := range store.MaxRestores + 1 {
+			if n > 0 {
+				k.MustRestore(store.RestoreOptions{}, root)
+			}
+			k.Kill(w, tree.DefaultQueue, 1)
+			_, err := k.Sweep(t.Context(), root)
+			require.NoError(t, err)
+		}
+		for _, only := range []bool{false, true} {
+			got, err := k.Restore(t.Context(), ids, store.RestoreOptions{Only: only}, storetest.Me())
+			require.NoError(t, err)
+			require.Zero(t, got.Jobs)
+			require.Equal(t, []store.Refusal{
+				{ID: root, Because: store.RefusedOften, Ancestor: culprit},
+				{ID: culprit, Because: store.RefusedOften},
+				{ID: stopped, Because: store.RefusedOften, Ancestor: culprit},
+			}, got.Refused)
+			require.Contains(t, got.Refused[0].String(), "in which job "+culprit.String()+" was retried 5 times or more")
+		}
+		mend(culprit)
+		require.GreaterOrEqual(t, k.MustRestore(store.RestoreOptions{}, root).Jobs, 2, name)
+		k.RequireState(tree.Ready, stopped)
+		_, err := k.Cancel(t.Context(), root, store.ScopeTree, storetest.Me())
+		require.NoError(t, err)
+	}
+}
+
+// TestWhatWentWellInBetweenHasNotDiedAgainAndAgain : a job that lives by snoozes or rounds goes through any number of outages.
+func TestWhatWentWellInBetweenHasNotDiedAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.Corpses(w, 2)
+	weary(k, ids...)
+	k.MustRestore(store.RestoreOptions{Again: true}, ids...)
+	claims := k.MustClaim(w, tree.DefaultQueue, 2)
+	k.MustSettle(w, storetest.Ending(&claims[0], store.EndSnoozed))
+	_, err := k.FanOut(t.Context(), w, claims[1].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{}, tree.Queue("slow"))))
+	require.NoError(t, err)
+	k.Finish(w, "slow", 1)
+	k.Kill(w, tree.DefaultQueue, 2)
+	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, ids...).Jobs)
+
+	k.Kill(w, tree.DefaultQueue, 2)
+	k.MustRestore(store.RestoreOptions{}, ids...)
+	claims = k.MustClaim(w, tree.DefaultQueue, 2)
+	putOff := storetest.Ending(&claims[0], store.EndSnoozed)
+	putOff.Circuit = "smtp"
+	k.MustSettle(w, putOff)
+	require.Equal(t, 2, k.MustJob(claims[0].ID).Restores, "nothing of it ran")
+}
+
+func TestWhatDiedAgainAndAgainIsFoundByIndex(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Wood()))
+	_, err := k.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Me(), nil)
+	require.NoError(t, err)
+	s, r := k.Recorded()
+	_, err = s.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Me())
+	require.NoError(t, err)
+	found := false
+	for _, st := range r.Sent {
+		if strings.Contains(st.SQL, "d.restores >=") {
+			k.PlanOf(st, "force_generic_plan").Walk(func(n *storetest.Node) { found = found || n.Index == "dead_jobs_often" })
+		}
+	}
+	require.True(t, found)
+}
+
+func TestAnEditWithItsRetryInsists(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.Corpses(k.Worker(), 1)
+	weary(k, ids...)
+	got, err := k.EditAndRestore(t.Context(), ids[0], store.DeadEdit{Args: []byte(`{"n": 8}`)}, store.RestoreOptions{}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, 1, got.Jobs)
+	require.Zero(t, k.MustJob(ids[0]).Restores)
+}
+
+// TestWhatDiedAgainAndAgainComesBackWithItsTree: a fresh dead letter of the tree brings it along, unless only that one is meant.
+func TestWhatDiedAgainAndAgainComesBackWithItsTree(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+	k.Kill(w, tree.DefaultQueue, 1)
+	weary(k, ids[1])
+	k.Kill(w, "slow", 1)
+	got, err := k.Restore(t.Context(), ids[1:], store.RestoreOptions{Only: true}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedOften}}, got.Refused)
+	require.Equal(t, 1, got.Jobs)
+	k.Kill(w, "slow", 1)
+	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, ids[1:]...).Jobs)
+}
+
+// TestWhatDiedAgainAndAgainDoesNotComeBackWithWhatIsRefused : an orphan stays for ever, and would bring its tree along each time.
+func TestWhatDiedAgainAndAgainDoesNotComeBackWithWhatIsRefused(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(
+		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Queue("slow"))), tree.New(storetest.Task{})))
+	orphan, often := ids[2], ids[3]
+	k.Kill(w, tree.DefaultQueue, 1)
+	weary(k, often)
+	k.Kill(w, "slow", 1)
+	k.Finish(w, "middle", 1)
+	want := []store.Refusal{{ID: orphan, Because: store.RefusedOrphan, Ancestor: ids[1]}, {ID: often, Because: store.RefusedOften}}
+	plan, err := k.PlanRestore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{})
+	require.NoError(t, err)
+	require.Equal(t, want, plan.Refused)
+	got, err := k.Restore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, want, got.Refused)
+	require.Zero(t, got.Jobs)
+	got, err = k.Restore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{Detach: true}, storetest.Me())
+	require.NoError(t, err)
+	require.Equal(t, want[1:], got.Refused)
+	require.Equal(t, [2]int{1, 1}, [2]int{got.Jobs, got.Detached})
+}
+
+func TestABulkRetryPassesByWhatDiedAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	// The first tree takes a step of its own, so the last entry is looked at in two.
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, failed_at)
+		SELECT i, 1, CASE WHEN i > 1 THEN 1 END, 'dead', 'task', 'q', 'fatal', '1', (i = 1)::int, CASE WHEN i = 1 THEN 5001 ELSE 0 END, now() - interval '1 day'
+		FROM generate_series(1, 5002) i`)
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, restores, failed_at)
+		SELECT 9000 + i, 9000 + i, 'dead', 'task', 'q', 'fatal', '1', CASE WHEN i = 2 THEN 0 ELSE $1::integer END, now() - interval '1 hour' + i * interval '1 minute'
+		FROM generate_series(1, 3) i`, store.MaxRestores)
+	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{RootsOnly: true}}
+	got := k.Step(k.MustBulk(spec).ID)
+	require.Equal(t, 2, got.Taken)
+	require.EqualValues(t, 1, got.Refused)
+	got = k.Carry(got.ID)
+	require.Equal(t, store.BulkDone, got.State)
+	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOften: 2}, got.RefusedBy)
+	require.EqualValues(t, 5_003, got.Jobs)
+
+	spec.Options.Again = true
+	require.EqualValues(t, 2, k.Carry(k.MustBulk(spec).ID).Jobs)
+}
+
+// TestWhatDiedAgainAndAgainIsNotRefusedBeforeWhatBringsItBack has both match, and the weary one be the older.
+func TestWhatDiedAgainAndAgainIsNotRefusedBeforeWhatBringsItBack(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+	k.Kill(w, tree.DefaultQueue, 1)
+	weary(k, ids[1])
+	k.Kill(w, "slow", 1)
+	spec := storetest.Every()
+	spec.Pace = 5 // one a step
+	got := carryOn(k, k.MustBulk(spec).ID)
+	require.EqualValues(t, 2, got.Jobs)
+	require.Zero(t, got.Refused)
+}
+
+// TestABulkRefusesWhatNothingBringsBack : the other dead letter of the tree, which has its turn later, is an orphan.
+func TestABulkRefusesWhatNothingBringsBack(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(
+		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Queue("slow"))), tree.New(storetest.Task{})))
+	k.Kill(w, tree.DefaultQueue, 1)
+	weary(k, ids[3])
+	k.Kill(w, "slow", 1)
+	k.Finish(w, "middle", 1)
+	spec := storetest.Every()
+	spec.Pace = 5 // one a step
+	got := carryOn(k, k.MustBulk(spec).ID)
+	require.Zero(t, got.Jobs)
+	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOften: 1, store.RefusedOrphan: 1}, got.RefusedBy)
+}
+
+// TestABulkCountsAsFailedOnlyWhatIsOfTheTreeThatTheDatabaseRefuses has a weary entry in the same step, whose tree comes back later.
+func TestABulkCountsAsFailedOnlyWhatIsOfTheTreeThatTheDatabaseRefuses(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+	k.Kill(w, tree.DefaultQueue, 1)
+	weary(k, ids[1])
+	bad := k.Corpses(w, 1)[0]
+	k.Kill(w, "slow", 1)
+	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
+	k.Exec(`CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW WHEN (old.id = ` + bad.String() + `) EXECUTE FUNCTION refuse()`)
+	spec := storetest.Every()
+	spec.Pace = 20 // two a step
+	got := carryOn(k, k.MustBulk(spec).ID)
+	require.Equal(t, []int64{2, 0, 1}, []int64{got.Jobs, got.Refused, got.Failed})
+	require.Len(t, got.Failures, 1)
+	require.Equal(t, bad, got.Failures[0].ID)
+}
+
+// TestWhatDiedAgainAndAgainStaysWhenWhatWasToBringItBackMatchesNoMore : somebody held that one while the retry waited.
+func TestWhatDiedAgainAndAgainStaysWhenWhatWasToBringItBackMatchesNoMore(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+	k.Kill(w, tree.DefaultQueue, 1)
+	weary(k, ids[1])
+	k.Kill(w, "slow", 1)
+	s := k.OnCue(storetest.Cue{Text: "l.hold_below", Do: func() { k.Exec(`UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`, int64(ids[2])) }})
+	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{Kept: new(false)}, ids[1:], store.RestoreOptions{}, storetest.Me(), &store.PassedBy{})
+	require.NoError(t, err)
+	require.Zero(t, got.Jobs)
+	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedOften}}, got.Refused)
+	k.RequireState(tree.Dead, ids[1:]...)
+}

@@ -1,0 +1,152 @@
+package deadletter_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestARestoreTouchesPagesByWhatComesBackAndNotByTheTables restores small trees in all ways beside thousands of dead letters
+// and live jobs, whatever the statistics say, and runs every statement of it again as a generic plan.
+func TestARestoreTouchesPagesByWhatComesBackAndNotByTheTables(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, analysed := range []string{"never", "when empty", "when full"} {
+		t.Run(analysed, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.NewSparseCrowd(t)
+			w := k.Worker()
+			if analysed == "when empty" {
+				k.Exec(`ANALYZE`)
+			}
+			k.Crowd(5_000)
+			if analysed == "when full" {
+				k.Exec(`ANALYZE`)
+			}
+			whole := k.DeadTree(w, 5)
+			half := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("half")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+			k.Kill(w, tree.DefaultQueue, 1)
+			orphan := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("over"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{})))
+			k.Kill(w, tree.DefaultQueue, 1)
+			k.Finish(w, "over", 1)
+			alone := k.Corpses(w, 1)
+			s, r := k.Recorded()
+			for name, how := range map[string]struct {
+				o   store.RestoreOptions
+				ids []tree.ID
+			}{
+				"whole":    {store.RestoreOptions{}, []tree.ID{whole[1], half[1], alone[0]}},
+				"spread":   {store.RestoreOptions{Spread: time.Minute}, []tree.ID{whole[1]}},
+				"only":     {store.RestoreOptions{Only: true}, []tree.ID{whole[2], half[1]}},
+				"refused":  {store.RestoreOptions{}, []tree.ID{orphan[1], 1 << 60}},
+				"detached": {store.RestoreOptions{Detach: true}, []tree.ID{orphan[1]}},
+				"reopened": {store.RestoreOptions{Reopen: true}, []tree.ID{orphan[1]}},
+			} {
+				tx, err := s.Pool().Begin(t.Context())
+				require.NoError(t, err)
+				r.Sent = nil
+				got, err := s.RestoreTx(t.Context(), store.PgxTx(tx), how.ids, how.o, storetest.Me())
+				require.NoError(t, err)
+				require.Equal(t, name == "refused", len(got.Refused) > 0, name)
+				require.NoError(t, tx.Rollback(t.Context()))
+				sent := []storetest.Statement{{SQL: "BEGIN"}, {SQL: storetest.FixedPlan()}}
+				for _, st := range r.Sent {
+					word, _, _ := strings.Cut(strings.TrimSpace(st.SQL), " ")
+					if strings.Contains("SELECT WITH INSERT UPDATE DELETE", word) && !strings.Contains(st.SQL, "_setting(") && !strings.Contains(st.SQL, "set_config") {
+						sent = append(sent, st)
+					}
+				}
+				require.Greater(t, len(sent), 5, name)
+				for sql, pages := range k.PagesOf(sent) {
+					require.Less(t, pages, 400, "%s: pages of %s", name, sql)
+				}
+			}
+			require.Greater(t, k.Number(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 400)
+			require.Greater(t, k.Number(`SELECT pg_relation_size('coppice.dead_jobs_pkey') / 8192`), 60)
+		})
+	}
+}
+
+// TestARestoreReadsWhatItMovesByItsPlace: the rows that it deletes and inserts are found once, by index, and then by where they are.
+func TestARestoreReadsWhatItMovesByItsPlace(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.DeadTree(w, 5)
+	s, r := k.Recorded()
+	for _, spread := range []time.Duration{0, time.Minute} {
+		tx, err := s.Pool().Begin(t.Context())
+		require.NoError(t, err)
+		r.Sent = nil
+		_, err = s.RestoreTx(t.Context(), store.PgxTx(tx), ids[1:2], store.RestoreOptions{Spread: spread}, storetest.Me())
+		require.NoError(t, err)
+		require.NoError(t, tx.Rollback(t.Context()))
+		moves := 0
+		for _, st := range r.Sent {
+			if !strings.Contains(st.SQL, "DELETE FROM") {
+				continue
+			}
+			moves++
+			for _, mode := range []string{"force_custom_plan", "force_generic_plan"} {
+				scans := map[string]int{}
+				k.PlanOf(st, mode).Walk(func(n *storetest.Node) {
+					if n.Table == "dead_jobs" {
+						scans[n.Type]++
+					}
+				})
+				require.Equal(t, 2, scans["Tid Scan"], "%s: %v", mode, scans)
+				require.Zero(t, scans["Seq Scan"]+scans["Bitmap Heap Scan"], "%s: %v", mode, scans)
+			}
+		}
+		require.Equal(t, 1, moves)
+	}
+}
+
+// TestNoPlanOfARestoreReadsAWholeIndex looks at the plans that a connection makes of a restore's statements, and keeps.
+func TestNoPlanOfARestoreReadsAWholeIndex(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, analysed := range []string{"never", "when empty", "when full"} {
+		t.Run(analysed, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.NewCrowd(t)
+			w := k.Worker()
+			if analysed == "when empty" {
+				k.Exec(`ANALYZE`)
+			}
+			k.Crowd(5_000)
+			if analysed == "when full" {
+				k.Exec(`ANALYZE`)
+			}
+			ids, singles := k.DeadTree(w, 5), k.Corpses(w, 3)
+			half := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("half")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+			k.Kill(w, tree.DefaultQueue, 1)
+			s, r := k.Recorded()
+			for _, entries := range [][]tree.ID{{ids[1], half[1]}, singles} {
+				_, err := s.Restore(t.Context(), entries, store.RestoreOptions{}, storetest.Me())
+				require.NoError(t, err)
+			}
+			looked := 0
+			for _, st := range r.Sent {
+				if !strings.Contains(st.SQL, "coppice") {
+					continue
+				}
+				k.PlanOf(st, "force_generic_plan").Walk(func(n *storetest.Node) {
+					if n.Table != "jobs" && n.Table != "dead_jobs" || n.Type == "ModifyTable" || n.Type == "Tid Scan" {
+						return
+					}
+					looked++
+					require.NotEmpty(t, n.Cond, "a %s of all of %s %s in\n%s", n.Type, n.Table, n.Index, st.SQL)
+				})
+			}
+			require.Greater(t, looked, 10)
+		})
+	}
+}

@@ -1,0 +1,93 @@
+package deadletter_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestRestoresTouchPagesByTheirTreesAndNotByTheTables plans and makes restores of all kinds, deletes, purges and edits of small trees in
+// tables of more than a thousand pages, and runs every statement again as a generic plan. What it runs again is still there: the
+// commits are refused.
+func TestRestoresTouchPagesByTheirTreesAndNotByTheTables(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const crowd = 5_000
+	for _, analysed := range []string{"never", "when empty", "when full"} {
+		t.Run(analysed, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.NewSparseCrowd(t)
+			w := k.Worker()
+			if analysed == "when empty" {
+				k.Exec(`ANALYZE`)
+			}
+			k.Crowd(crowd)
+			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, round, reason, failed_at, args)
+				SELECT i, i, 'dead', 'task', 'crowd', i % 2, 'fatal', now() - interval '1 day', '{"some": "arguments"}' FROM generate_series(2000000, 2000000 + $1::bigint) i`, crowd)
+			k.Exec(`INSERT INTO coppice.history (id, root_id, parent_id, state, kind, queue, round, args)
+				SELECT i, i - i % 100, nullif(i - i % 100, i), 'completed', 'task', 'crowd', 0, '{"some": "arguments"}' FROM generate_series(3000000, 3000000 + $1::bigint) i`, crowd)
+			k.Exec(`INSERT INTO coppice.job_errors (job_id, root_id, attempt, round, outcome, error)
+				SELECT i, i, 1, 0, 'error', 'no such file' FROM generate_series(2000000, 2000000 + $1::bigint) i`, crowd)
+			if analysed == "when full" {
+				k.Exec(`ANALYZE`)
+			}
+			first := tree.Priority(-1)
+			proceeds := tree.OnDead(tree.Proceed)
+			whole := k.DeadTree(w, 5)
+			live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("live"), proceeds).Add(tree.New(storetest.Task{}, tree.Dedup("k")), storetest.Wood(), storetest.Wood()))
+			k.Kill(w, tree.DefaultQueue, 3)
+			require.Len(t, k.MustClaim(w, "live", 1), 1)
+			orphans := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid"), proceeds).Add(tree.New(storetest.Task{}, first), tree.New(storetest.Task{}, first), storetest.Wood())))
+			k.Kill(w, tree.DefaultQueue, 2)
+			k.Finish(w, tree.DefaultQueue, 1)
+			k.Finish(w, "mid", 1)
+			old := k.DeadTree(w, 3)
+			k.Exec(`UPDATE coppice.dead_jobs SET queue = 'old', failed_at = now() - interval '1 day' WHERE root_id = $1`, int64(old[0]))
+			k.MustRetention("old", time.Hour)
+
+			k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not now'; END $$;
+				CREATE CONSTRAINT TRIGGER refuse AFTER INSERT ON coppice.audit DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION refuse()`)
+			s, r := k.Recorded()
+			ctx := t.Context()
+			for _, c := range []struct {
+				o   store.RestoreOptions
+				ids []tree.ID
+			}{
+				{ids: whole[2:3]},
+				{o: store.RestoreOptions{Only: true}, ids: whole[1:3]},
+				{ids: live[1:2]},
+				{o: store.RestoreOptions{Only: true, Delay: time.Hour}, ids: live[2:3]},
+				{o: store.RestoreOptions{Reopen: true}, ids: orphans[2:3]},
+				{o: store.RestoreOptions{Detach: true}, ids: orphans[3:4]},
+			} {
+				_, err := s.PlanRestore(ctx, c.ids, c.o)
+				require.NoError(t, err)
+				_, err = s.Restore(ctx, c.ids, c.o, storetest.Me())
+				require.ErrorContains(t, err, "not now")
+			}
+			_, err := s.DeleteDead(ctx, []tree.ID{old[1], orphans[2], live[3], whole[0]}, storetest.Me())
+			require.ErrorContains(t, err, "not now")
+			_, err = s.PurgeDead(ctx, "old", 10)
+			require.ErrorContains(t, err, "not now")
+			require.ErrorContains(t, s.EditDead(ctx, whole[1], store.DeadEdit{Priority: new(3)}, storetest.Me()), "not now")
+			_, err = s.KeepDead(ctx, whole, true, storetest.Me())
+			require.ErrorContains(t, err, "not now")
+			r.Sent = slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return strings.EqualFold(st.SQL, "rollback") })
+			pages := k.PagesOf(r.Sent)
+			require.Greater(t, len(pages), 20)
+			for sql, n := range pages {
+				require.Less(t, n, 600, "pages of %s", sql)
+			}
+			require.Greater(t, k.Number(`SELECT pg_relation_size('coppice.dead_jobs') / 8192`), 1_000)
+			k.Exec(`DROP TRIGGER refuse ON coppice.audit; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd' AND parent_id IS NULL; DELETE FROM coppice.history WHERE queue = 'crowd'`)
+		})
+	}
+}

@@ -1,0 +1,231 @@
+package deadletter_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked restores random dead letters of trees that span two queues and two groups, in all
+// ways at once, while workers claim and settle batches from both in opposite order, others insert, hold, delete, purge, cancel,
+// dead-letter by hand, rescue and pause.
+func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	const parties = 8
+	s := k.OnPool(parties)
+	w := [2]tree.WorkerID{k.Worker(), k.Worker()}
+	queues := [2]string{"a", "b"}
+	wood := func(r *rand.Rand, inner bool) *tree.Node {
+		policies := []tree.DeadPolicy{tree.Wait, tree.Proceed, tree.Proceed, tree.Fail}
+		n := tree.New(storetest.Task{}, tree.Queue(queues[r.IntN(2)]), tree.OnDead(policies[r.IntN(4)]), tree.Priority(map[bool]int{true: -1}[inner]))
+		if r.IntN(8) == 0 {
+			return n.With(tree.Group(fmt.Sprint(r.IntN(2))))
+		}
+		return n
+	}
+	grow := func(r *rand.Rand) *tree.Node {
+		root := wood(r, true)
+		for range 2 + r.IntN(2) {
+			mid := wood(r, true)
+			for range 1 + r.IntN(3) {
+				mid.Add(wood(r, false))
+			}
+			root.Add(mid)
+		}
+		return root
+	}
+	var mu sync.Mutex
+	var all []tree.ID
+	known := func(r *rand.Rand, n int) []tree.ID {
+		mu.Lock()
+		defer mu.Unlock()
+		var ids []tree.ID
+		for range min(n, len(all)) {
+			ids = append(ids, all[r.IntN(len(all))])
+		}
+		return ids
+	}
+	gone := map[tree.ID]bool{} // deleted or purged, by the audit
+	restored := 0
+	ctx, cancel := context.WithTimeout(t.Context(), 5*storetest.Timeout)
+	defer cancel()
+	g, ctx := errgroup.WithContext(ctx)
+	n := storetest.Rounds(300)
+	party := func(seed uint64, rounds int, f func(*rand.Rand) error) {
+		g.Go(func() error {
+			r := rand.New(rand.NewPCG(seed, 1))
+			for range rounds {
+				if err := f(r); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	insert := func(r *rand.Rand) error {
+		plan, err := tree.NewPlan(grow(r), grow(r))
+		if err != nil {
+			return err
+		}
+		rows, err := s.Insert(ctx, plan)
+		mu.Lock()
+		defer mu.Unlock()
+		for _, row := range rows {
+			all = append(all, row.ID)
+		}
+		return err
+	}
+	work := func(worker tree.WorkerID, r *rand.Rand, queue string, fails bool) error {
+		claims, err := s.Claim(ctx, storetest.Request(worker, queue, 20))
+		if store.IsLockedOut(err) { // as a worker does, it asks again later
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		var ends []store.Ending
+		for i := range claims.Jobs {
+			c := &claims.Jobs[i]
+			if e := storetest.Completed(c); fails && r.IntN(2) == 0 {
+				ends = append(ends, storetest.Dead(c))
+			} else {
+				ends = append(ends, e)
+			}
+		}
+		if len(ends) == 0 {
+			return nil
+		}
+		got, err := storetest.Calm{Store: s}.Settle(ctx, worker, ends)
+		if err != nil {
+			return err
+		}
+		for _, root := range got.Closing {
+			if _, err := s.Sweep(ctx, root); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	require.NoError(t, insert(rand.New(rand.NewPCG(0, 0))))
+	k.Exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ('a', interval '1 second'), ('b', interval '1 second')`)
+	party(1, n/3, insert)
+	for i := range w {
+		party(uint64(2+i), n, func(r *rand.Rand) error {
+			if err := work(w[i], r, queues[i], true); err != nil {
+				return err
+			}
+			return work(w[i], r, queues[1-i], true)
+		})
+	}
+	for i := range 2 {
+		party(uint64(4+i), n, func(r *rand.Rand) error {
+			o := store.RestoreOptions{Only: r.IntN(2) == 0, Detach: r.IntN(8) == 0, Reopen: r.IntN(3) == 0}
+			got, err := s.Restore(ctx, known(r, 1+r.IntN(6)), o, storetest.Me())
+			if err != nil {
+				return fmt.Errorf("%+v: %w", o, err)
+			}
+			mu.Lock()
+			restored += got.Jobs
+			mu.Unlock()
+			return nil
+		})
+	}
+	party(6, n/2, func(r *rand.Rand) error {
+		if _, err := s.DeleteDead(ctx, known(r, 3), storetest.Me()); err != nil {
+			return err
+		}
+		_, err := s.PurgeDead(ctx, queues[r.IntN(2)], 3)
+		return err
+	})
+	party(7, n/2, func(r *rand.Rand) error {
+		for _, id := range known(r, 1) {
+			act := s.Hold
+			if r.IntN(2) == 0 {
+				act = s.Release
+			}
+			if _, err := act(ctx, id, store.ScopeTree, storetest.Me()); !storetest.Refused(err) {
+				return err
+			}
+		}
+		return nil
+	})
+	party(8, n/3, func(r *rand.Rand) error {
+		return storetest.Calmly(func() error { return meddle(ctx, k, s, r, known(r, 1)[0]) })
+	})
+	require.NoError(t, g.Wait())
+	ctx = t.Context()
+	t.Log(len(all), "jobs,", restored, "restored")
+	require.Positive(t, restored)
+
+	// Work off what is left: everything has completed then, is dead, or was deleted.
+	k.Exec(`UPDATE coppice.jobs SET held = false, hold_below = false, parked = false; UPDATE coppice.queues SET paused_at = NULL`)
+	r := rand.New(rand.NewPCG(9, 9))
+	for turn := 0; k.Number(`SELECT count(*) FROM coppice.jobs WHERE state IN ('ready', 'scheduled') OR closing IS NOT NULL`) > 0; turn++ {
+		require.Less(t, turn, len(all), "something can neither run nor end")
+		closing, _, err := s.ClosingTrees(ctx, 0, 100)
+		require.NoError(t, err)
+		for _, root := range closing {
+			_, err := s.Sweep(ctx, root)
+			require.NoError(t, err)
+		}
+		for i := range w {
+			require.NoError(t, work(w[i], r, queues[i], false))
+		}
+	}
+	ids, err := k.IDs(`SELECT (j.value::text)::bigint FROM coppice.audit, json_array_elements(detail->'jobs') j WHERE action IN ('delete', 'purge')`)
+	require.NoError(t, err)
+	for _, id := range ids {
+		gone[id] = true
+	}
+	places := map[tree.ID]int{}
+	ids, err = k.IDs(`SELECT id FROM coppice.jobs UNION ALL SELECT id FROM coppice.dead_jobs UNION ALL SELECT id FROM coppice.history`)
+	require.NoError(t, err)
+	for _, id := range ids {
+		places[id]++
+	}
+	for _, id := range all {
+		if gone[id] {
+			require.Zero(t, places[id], "job %d was deleted", id)
+		} else {
+			require.Equal(t, 1, places[id], "job %d", id)
+		}
+	}
+	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs WHERE state <> 'waiting' OR pending = 0 AND stalled_at IS NULL`), "what lives waits for the dead")
+}
+
+// meddle cancels a branch, dead-letters it, rescues some running job, or pauses a queue for a moment. That others were first is no error.
+func meddle(ctx context.Context, k *storetest.Fixture, s *store.Store, r *rand.Rand, id tree.ID) (err error) {
+	switch r.IntN(4) {
+	case 0:
+		_, err = s.Cancel(ctx, id, store.ScopeBranch, storetest.Me())
+	case 1:
+		_, err = s.DeadLetter(ctx, id, store.ScopeBranch, storetest.Me(), nil)
+	case 2:
+		var running []tree.ID
+		if running, err = k.IDs(`SELECT id FROM coppice.jobs WHERE state = 'running' LIMIT 1`); len(running) > 0 {
+			_, err = s.RescueJob(ctx, running[0], storetest.Me())
+		}
+	default:
+		if _, err = s.PauseQueue(ctx, "a", storetest.Me()); err == nil {
+			_, err = s.ResumeQueue(ctx, "a", storetest.Me())
+		}
+	}
+	var settled *store.NotRunningError
+	if storetest.Refused(err) || errors.As(err, &settled) || errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	return err
+}

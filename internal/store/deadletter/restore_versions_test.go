@@ -1,0 +1,166 @@
+package deadletter_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// behindOf restores while somebody else's transaction holds the row that is to come back, and lets that commit once the restore waits.
+func behindOf(k *storetest.Fixture, commit func(), ids ...tree.ID) *store.Restored {
+	k.T.Helper()
+	type answer struct {
+		got *store.Restored
+		err error
+	}
+	done := make(chan answer, 1)
+	go func() {
+		got, err := k.Restore(k.T.Context(), ids, store.RestoreOptions{}, storetest.Me())
+		done <- answer{got, err}
+	}()
+	k.Blocked(1)
+	commit()
+	a := <-done
+	require.NoError(k.T, a.err)
+	return a.got
+}
+
+func TestWhatIsEditedWhileARestoreWaitsComesBackEdited(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for name, grow := range map[string]func(*storetest.Fixture, tree.WorkerID) (edited, entry tree.ID){
+		"a lone job": func(k *storetest.Fixture, w tree.WorkerID) (tree.ID, tree.ID) {
+			id := k.Corpses(w, 1)[0]
+			return id, id
+		},
+		"a leaf of a dead tree": func(k *storetest.Fixture, w tree.WorkerID) (tree.ID, tree.ID) {
+			ids := k.DeadTree(w, 5)
+			return ids[3], ids[1]
+		},
+		"the root of a dead tree": func(k *storetest.Fixture, w tree.WorkerID) (tree.ID, tree.ID) {
+			ids := k.DeadTree(w, 5)
+			return ids[0], ids[1]
+		},
+		"a leaf below a live parent": func(k *storetest.Fixture, w tree.WorkerID) (tree.ID, tree.ID) {
+			ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("half")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+			k.Kill(w, tree.DefaultQueue, 2)
+			return ids[2], ids[1]
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			edited, entry := grow(k, k.Worker())
+			commit := k.Lock(`UPDATE coppice.dead_jobs SET args = '{"edited": true}', tags = ARRAY['mended'] WHERE id = $1`, int64(edited))
+			got := behindOf(k, commit, entry)
+			require.Empty(t, got.Refused)
+			require.Equal(t, 1, got.Trees)
+			row := k.MustJob(edited)
+			require.NotEqual(t, tree.Dead, row.State)
+			require.JSONEq(t, `{"edited": true}`, string(row.Args))
+			require.Equal(t, []string{"mended"}, row.Tags)
+		})
+	}
+}
+
+func TestWhatIsDeletedOrRestoredWhileARestoreWaitsIsRefused(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for range 3 {
+		id := k.Corpses(w, 1)[0]
+		got := behindOf(k, k.Lock(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(id)), id)
+		require.Zero(t, got.Jobs+got.Trees+got.Entries)
+		require.Equal(t, []store.Refusal{{ID: id, Because: store.RefusedNotDead}}, got.Refused)
+	}
+	ids := k.Corpses(w, 2)
+	tx, err := k.DB.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	_, err = k.RestoreTx(t.Context(), store.PgxTx(tx), ids[:1], store.RestoreOptions{}, storetest.Me())
+	require.NoError(t, err)
+	got := behindOf(k, func() { require.NoError(t, tx.Commit(t.Context())) }, ids...)
+	require.Equal(t, []store.Refusal{{ID: ids[0], Because: store.RefusedNotDead, State: tree.Ready}}, got.Refused)
+	require.Equal(t, []int{1, 1}, []int{got.Jobs, got.Trees})
+	require.Equal(t, []tree.State{tree.Ready, tree.Ready}, k.States(ids...))
+}
+
+func TestAnEditOrAPurgeThatIsUndoneChangesNothingForARestoreThatWaited(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for _, sql := range []string{`UPDATE coppice.dead_jobs SET args = '2' WHERE id = $1`, `DELETE FROM coppice.dead_jobs WHERE id = $1`} {
+		id := k.Corpses(w, 1)[0]
+		before := k.MustJob(id).Args
+		tx, err := k.DB.Pool.Begin(t.Context())
+		require.NoError(t, err)
+		_, err = tx.Exec(t.Context(), sql, int64(id))
+		require.NoError(t, err)
+		got := behindOf(k, func() { require.NoError(t, tx.Rollback(t.Context())) }, id)
+		require.Empty(t, got.Refused)
+		require.Equal(t, 1, got.Jobs)
+		require.JSONEq(t, string(before), string(k.MustJob(id).Args))
+		k.Finish(w, tree.DefaultQueue, 1)
+	}
+}
+
+// TestWhatDiedAtOneTimeIsTakenInTheOrderOfItsIDs: equal times are in the order of the ids, in lists, bulks and purges.
+func TestWhatDiedAtOneTimeIsTakenInTheOrderOfItsIDs(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.Corpses(w, 30)
+	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = timestamptz '2026-01-01'`)
+	spec := storetest.Every()
+	spec.Pace = 40
+	b := k.MustBulk(spec)
+	for taken := 0; taken < len(ids); {
+		pass(k, b.ID, 100*time.Millisecond)
+		got := k.Carry(b.ID)
+		require.GreaterOrEqual(t, int(got.Done), taken)
+		taken = int(got.Done)
+		k.RequireState(tree.Ready, ids[:taken]...)
+		k.RequireState(tree.Dead, ids[taken:]...)
+	}
+	k.Kill(w, tree.DefaultQueue, len(ids))
+	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = timestamptz '2026-01-01'`)
+	k.MustRetention(tree.DefaultQueue, time.Hour)
+	got, err := k.PurgeDead(t.Context(), tree.DefaultQueue, 10)
+	require.NoError(t, err)
+	require.Equal(t, 10, got.Entries)
+	k.RequireState(tree.Dead, ids[10:]...)
+	left, err := k.IDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
+	require.NoError(t, err)
+	require.Equal(t, ids[10:], left)
+}
+
+// A restore does not look below a single job. One that has become a tree since it was listed must not bring back a child that died in a once-only step.
+func TestASingleJobThatBecameATreeMeanwhileIsLookedAtAgain(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	for _, only := range []bool{false, true} {
+		id := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)))[0]
+		k.Kill(w, tree.DefaultQueue, 1)
+		s := k.OnCue(storetest.Cue{Text: "lock_timeout", Do: func() { // the transaction begins
+			_, err := k.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Me())
+			require.NoError(t, err)
+			_, err = k.FanOut(t.Context(), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{}, tree.Queue("child"))))
+			require.NoError(t, err)
+			child := k.MustClaim(w, "child", 1)[0]
+			k.Exec(`UPDATE coppice.jobs SET effect = 'charge' WHERE id = $1`, int64(child.ID))
+			k.MustSettle(w, storetest.Dead(&child))
+			k.Kill(w, tree.DefaultQueue, 1)
+		}})
+		got, err := s.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{Only: only}, storetest.Me())
+		require.NoError(t, err)
+		require.Zero(t, got.Jobs, "only: %v", only)
+		require.Len(t, got.Refused, 1)
+		require.Equal(t, store.RefusedInFlight, got.Refused[0].Because)
+	}
+}

@@ -1,0 +1,201 @@
+package enqueue
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// places returns the indexes of a plan's specs, in order.
+func places(plan *tree.Plan) []int {
+	all := make([]int, len(plan.Specs))
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}
+
+// graft identifies the existing job under which a fan-out's roots are inserted. With nil, they start new trees.
+type graft struct {
+	parent int64
+	root   int64 // the root of the parent's tree
+	round  int32 // the parent's round that the children belong to
+	held   bool  // the new jobs inherit the parent's hold
+	bulk   int64 // the parent's bulk operation; 0: none
+}
+
+// specRows turns the arrays of specArgs into rows n, one per spec. In a select list, unnest streams its elements; in
+// FROM, it would first materialize each array.
+const specRows = `(SELECT unnest($1::integer[]) AS children, unnest($2::boolean[]) AS finalizes, unnest($3::text[]) AS kind,
+		unnest($4::text[]) AS args, unnest($5::text[]) AS queue, unnest($6::integer[]) AS priority, unnest($7::bigint[]) AS delay_ms,
+		unnest($8::timestamptz[]) AS due_at, unnest($9::integer[]) AS max_attempts, unnest($10::bigint[]) AS timeout_ms,
+		unnest($11::bigint[]) AS max_age_ms, unnest($12::bigint[]) AS backoff_base_ms, unnest($13::bigint[]) AS backoff_cap_ms,
+		unnest($14::real[]) AS backoff_factor, unnest($15::real[]) AS backoff_jitter, unnest($16::text[]) AS dedup_key,
+		unnest($17::text[]) AS child_key, unnest($18::text[]) AS tags, unnest($19::text[]) AS meta, unnest($20::bigint[]) AS keep_ms,
+		unnest($21::text[]) AS on_dead, unnest($22::text[]) AS on_lost, unnest($23::bigint[]) AS id, unnest($24::bigint[]) AS parent,
+		unnest($25::bigint[]) AS root, unnest($26::integer[]) AS parent_round, unnest($27::integer[]) AS tolerate_count,
+		unnest($28::real[]) AS tolerate_ratio, unnest($29::text[]) AS group_key, unnest($30::text[]) AS limit_key,
+		unnest($31::bigint[]) AS deadline_ms, unnest($32::bigint[]) AS seal_ms) AS n`
+
+// parentOf returns the id of a spec's parent, or nil for a root. ids has one element per spec of the plan.
+func (g *graft) parentOf(s *tree.Spec, ids []int64) *int64 {
+	switch {
+	case s.Parent >= 0:
+		return &ids[s.Parent]
+	case g != nil:
+		return &g.parent
+	}
+	return nil
+}
+
+// rootOf is the id of a spec's tree.
+func (g *graft) rootOf(s *tree.Spec, ids []int64) int64 {
+	if g != nil {
+		return g.root
+	}
+	return ids[s.Root]
+}
+
+// roundOf returns the parent's round that a spec belongs to, or nil for the first round.
+func (g *graft) roundOf(s *tree.Spec) *int32 {
+	if g == nil || s.Parent >= 0 {
+		return nil
+	}
+	return &g.round
+}
+
+// specArgs returns the parameters of specRows for the specs at the given indexes, followed by whether they are held.
+// ids has one element per spec of the plan; if it is nil, 1-based indexes are used instead. A fan-out passes both ids
+// and a graft.
+func specArgs(plan *tree.Plan, at []int, ids []int64, on *graft) []any {
+	if ids == nil {
+		ids = pgdb.Column(places(plan), func(i int) int64 { return int64(i + 1) })
+	}
+	specs := pgdb.Column(at, func(i int) *tree.Spec { return &plan.Specs[i] })
+	return []any{
+		pgdb.Column(specs, func(s *tree.Spec) int32 { return int32(s.Children) }),
+		pgdb.Column(specs, func(s *tree.Spec) bool { return s.Finalizes }),
+		pgdb.Column(specs, func(s *tree.Spec) string { return s.Kind }),
+		pgdb.Column(specs, func(s *tree.Spec) string { return string(s.Args) }),
+		pgdb.Column(specs, func(s *tree.Spec) string { return s.Queue }),
+		pgdb.Column(specs, func(s *tree.Spec) int32 { return int32(s.Priority) }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Delay) }),
+		pgdb.SparseColumn(specs, dueAt),
+		pgdb.Column(specs, func(s *tree.Spec) int32 { return int32(s.MaxAttempts) }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Timeout) }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.MaxAge) }),
+		pgdb.SparseColumn(specs, backoffBase), pgdb.SparseColumn(specs, backoffCap),
+		pgdb.SparseColumn(specs, backoffFactor), pgdb.SparseColumn(specs, backoffJitter),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.DedupKey) }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.ChildKey) }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return arrayLiteral(s.Tags) }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return metaJSON(s.Meta) }),
+		pgdb.SparseColumn(specs, keepFor),
+		pgdb.Column(specs, func(s *tree.Spec) string { return string(s.OnDead) }),
+		pgdb.Column(specs, func(s *tree.Spec) string { return string(s.OnLost) }),
+		pgdb.Column(at, func(i int) int64 { return ids[i] }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return on.parentOf(s, ids) }),
+		pgdb.Column(specs, func(s *tree.Spec) int64 { return on.rootOf(s, ids) }),
+		pgdb.SparseColumn(specs, on.roundOf),
+		pgdb.Column(specs, func(s *tree.Spec) int32 { return int32(s.Tolerate) }),
+		pgdb.Column(specs, func(s *tree.Spec) float32 { return float32(s.TolerateRatio) }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.GroupKey) }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.LimitKey) }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Deadline) }),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.SealBy) }),
+		on != nil && on.held,
+	}
+}
+
+func backoffBase(s *tree.Spec) *int64 {
+	return ofBackoff(s, func(b *tree.Backoff) int64 { return pgdb.MillisUp(b.Base) })
+}
+
+func backoffCap(s *tree.Spec) *int64 {
+	return ofBackoff(s, func(b *tree.Backoff) int64 { return pgdb.MillisUp(b.Cap) })
+}
+
+func backoffFactor(s *tree.Spec) *float32 {
+	return ofBackoff(s, func(b *tree.Backoff) float32 { return float32(b.Factor) })
+}
+
+func backoffJitter(s *tree.Spec) *float32 {
+	return ofBackoff(s, func(b *tree.Backoff) float32 { return float32(b.Jitter) })
+}
+
+func ofBackoff[T any](s *tree.Spec, f func(*tree.Backoff) T) *T {
+	if s.Backoff == nil {
+		return nil
+	}
+	v := f(s.Backoff)
+	return &v
+}
+
+// orNullMillis converts d to milliseconds, mapping zero to NULL (unset) and any negative duration to -1 (none).
+func orNullMillis(d time.Duration) *int64 {
+	if d == 0 {
+		return nil
+	}
+	ms := int64(-1)
+	if d > 0 {
+		ms = pgdb.MillisUp(d)
+	}
+	return &ms
+}
+
+func keepFor(s *tree.Spec) *int64 {
+	if s.KeepFor == nil {
+		return nil
+	}
+	ms := pgdb.MillisUp(*s.KeepFor)
+	return &ms
+}
+
+func dueAt(s *tree.Spec) pgtype.Timestamptz {
+	if s.DueAt.IsZero() {
+		return pgtype.Timestamptz{}
+	}
+	return pgtype.Timestamptz{Time: s.DueAt, Valid: true} // truncated to microseconds when sent
+}
+
+// arrayLiteral writes words as a PostgreSQL array, for a parameter that is itself an element of one.
+func arrayLiteral(words []string) *string {
+	if len(words) == 0 {
+		return nil
+	}
+	var b strings.Builder
+	b.WriteByte('{')
+	for i, w := range words {
+		if i > 0 {
+			b.WriteByte(',')
+		}
+		b.WriteByte('"')
+		for j := range len(w) {
+			if w[j] == '"' || w[j] == '\\' {
+				b.WriteByte('\\')
+			}
+			b.WriteByte(w[j])
+		}
+		b.WriteByte('"')
+	}
+	b.WriteByte('}')
+	s := b.String()
+	return &s
+}
+
+func metaJSON(meta map[string]string) *string {
+	if len(meta) == 0 {
+		return nil
+	}
+	raw, err := json.Marshal(meta)
+	if err != nil { // a map of strings always encodes
+		return nil
+	}
+	s := string(raw)
+	return &s
+}

@@ -1,0 +1,255 @@
+package enqueue_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestAHeldKeyIsAnsweredWithTheLiveJob(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	first := in.MustInsert(storetest.Keyed("a"))[0]
+	require.False(t, first.Duplicate)
+	require.Equal(t, []store.Inserted{{ID: first.ID, Duplicate: true}}, in.MustInsert(storetest.Keyed("a")))
+	in.InEach(func(name string, tx store.Tx, _ func(string) error) error {
+		out, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t, storetest.Keyed("a"), storetest.Keyed(name)))
+		require.NoError(t, err, name)
+		require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, out[0], name)
+		require.False(t, out[1].Duplicate)
+		return nil
+	})
+	out := in.MustInsert(storetest.Keyed("a").Add())
+	require.True(t, out[0].Duplicate, "a finalizer of nothing stands alone too")
+	in.Complete(first.ID)
+	require.False(t, in.MustInsert(storetest.Keyed("a"))[0].Duplicate)
+}
+
+// TestAKeyWhoseHolderIsBeingStoppedIsAnsweredSo is for who cancels a job to begin it anew.
+func TestAKeyWhoseHolderIsBeingStoppedIsAnsweredSo(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	again := func(p tree.DuplicatePolicy) store.Inserted {
+		rows, err := k.Insert(t.Context(), storetest.PlanOf(t, tree.New(storetest.Task{}, tree.Dedup("a"), tree.OnDuplicate(p))))
+		require.NoError(t, err)
+		return rows[0]
+	}
+	first := again(tree.Ignore)
+	claims := k.MustClaim(w, tree.DefaultQueue, 1)
+	k.MustCancel(first.ID, store.ScopeJob)
+	for _, p := range []tree.DuplicatePolicy{tree.Ignore, tree.Replace} {
+		require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true, Closing: true}, again(p))
+	}
+	skip := storetest.Wood(storetest.Wood()).With(tree.Dedup("a"), tree.OnDuplicate(tree.Skip))
+	for at, node := range []*tree.Node{skip, storetest.Wood(skip)} {
+		rows, err := k.Insert(t.Context(), storetest.PlanOf(t, node))
+		require.NoError(t, err)
+		require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true, Closing: true, Skipped: true}, rows[at])
+	}
+	k.MustSettle(w, storetest.Ending(&claims[0], store.EndStopped))
+	require.False(t, again(tree.Ignore).Duplicate)
+}
+
+// TestAKeyWhoseHolderIsHeldUpByADeadLetterIsAnsweredSo is for the nights behind the one in which a nightly job's leaf died.
+func TestAKeyWhoseHolderIsHeldUpByADeadLetterIsAnsweredSo(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	again := func(nodes ...*tree.Node) []store.Inserted {
+		rows, err := k.Insert(t.Context(), storetest.PlanOf(t, nodes...))
+		require.NoError(t, err)
+		return rows
+	}
+	nightly := tree.New(storetest.Task{}, tree.Dedup("nightly"))
+	first := again(nightly)[0]
+	claims := k.MustClaim(w, tree.DefaultQueue, 1)
+	_, err := k.FanOut(t.Context(), w, claims[0].Fence, storetest.FanOutOf(t, storetest.Wood(storetest.Wood()), tree.New(storetest.Task{}, tree.Dedup("leaf"), tree.Queue("slow"))))
+	require.NoError(t, err)
+	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, again(nightly)[0], "its children are on their way")
+	claims = k.MustClaim(w, tree.DefaultQueue, 1)
+	k.MustSettle(w, storetest.Dead(&claims[0]))
+	held := store.Inserted{ID: first.ID, Duplicate: true, Stalled: true}
+	require.Equal(t, held, again(nightly)[0])
+	held.Skipped = true
+	require.Equal(t, held, again(storetest.Wood(nightly.With(tree.OnDuplicate(tree.Skip))))[1])
+	require.False(t, again(tree.New(storetest.Task{}, tree.Dedup("leaf")))[0].Stalled, "it only has to run")
+}
+
+func TestOfTwoJobsWithOneKeyInOneInsertTheFirstIsMade(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	out := in.MustInsert(storetest.Keyed("b"), storetest.Keyed("a"), tree.New(storetest.Sprig{}), storetest.Keyed("b"), tree.New(storetest.Sprig{}).Add(storetest.Keyed("c")), storetest.Keyed("c"))
+	require.Equal(t, store.Inserted{ID: out[0].ID, Duplicate: true}, out[3])
+	require.Equal(t, store.Inserted{ID: out[5].ID, Duplicate: true}, out[6])
+	require.Equal(t, 5, in.Count())
+}
+
+func TestKeysAreComparedByteForByte(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	out := in.MustInsert(storetest.Keyed("a"), storetest.Keyed("A"), storetest.Keyed("a "), storetest.Keyed("é"), storetest.Keyed("e\u0301"), storetest.Keyed(strings.Repeat("x", tree.MaxKeyBytes)))
+	for _, one := range out {
+		require.False(t, one.Duplicate)
+	}
+}
+
+func TestATreeWithAHeldKeyIsRefusedWhole(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	holder := in.MustInsert(storetest.Keyed("a"), storetest.Keyed("b"))
+	for _, n := range []int{2, 6_000} {
+		root := tree.New(storetest.Sprig{})
+		for i := range n {
+			root.Add(storetest.Keyed(fmt.Sprint("fresh ", i)))
+		}
+		p := storetest.PlanOf(t, storetest.Keyed("single"), root.Add(storetest.Keyed("b"), storetest.Keyed("a")))
+		_, err := in.Insert(t.Context(), p)
+		require.Equal(t, &store.DuplicateError{Path: fmt.Sprintf("root[1]/%d", n), Key: "b", ID: holder[1].ID}, err)
+		require.ErrorContains(t, err, fmt.Sprintf(`dedup key "b" of root[1]/%d is held by live job %d; wait for that job`, n, holder[1].ID))
+		require.Equal(t, 2, in.Count(), "nothing of the insert is there, its single job included")
+	}
+	_, err := in.Insert(t.Context(), storetest.PlanOf(t, storetest.Keyed("a").Add(tree.New(storetest.Sprig{}))))
+	require.Equal(t, &store.DuplicateError{Path: "root", Key: "a", ID: holder[0].ID}, err)
+}
+
+// meddling is a transaction in which something happens before each statement that contains a text.
+type meddling struct {
+	pgx.Tx
+	before map[string]func() // by text
+}
+
+// Texts of statements that an insert meets others in.
+const (
+	looks   = "SELECT dedup_key"        // who holds the keys
+	inserts = "ON CONFLICT (dedup_key)" // what is not held
+	locks   = "FOR UPDATE) l ON true"   // what is to be replaced
+)
+
+func (m meddling) Begin(ctx context.Context) (pgx.Tx, error) {
+	tx, err := m.Tx.Begin(ctx)
+	return meddling{tx, m.before}, err
+}
+
+func (m meddling) Query(ctx context.Context, text string, args ...any) (pgx.Rows, error) {
+	for part, do := range m.before {
+		if strings.Contains(text, part) {
+			do()
+		}
+	}
+	return m.Tx.Query(ctx, text, args...)
+}
+
+// TestAKeyThatIsFreedWhileItsHolderIsLookedUpIsTaken ends the holder between the insert that met it and the lookup.
+func TestAKeyThatIsFreedWhileItsHolderIsLookedUpIsTaken(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	for name, node := range map[string]*tree.Node{"a job": storetest.Keyed("a"), "a tree": tree.New(storetest.Sprig{}).Add(storetest.Keyed("a"), storetest.Keyed("b"))} {
+		in.Exec(`DELETE FROM coppice.jobs`)
+		holder := in.MustInsert(storetest.Keyed("a"))[0].ID
+		err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+			meddled := 0
+			ends := map[string]func(){looks: func() { meddled++; in.Complete(holder) }}
+			out, err := in.InsertTx(t.Context(), store.PgxTx(meddling{tx, ends}), storetest.PlanOf(t, node))
+			require.NoError(t, err, name)
+			require.False(t, out[0].Duplicate)
+			require.Equal(t, 2, meddled, "behind the insert that met the holder, and before the one that did not")
+			return nil
+		})
+		require.NoError(t, err)
+	}
+}
+
+func TestHoldersThatComeAndGoForEverAreGivenUpOn(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	holder := in.MustInsert(storetest.Keyed("a"))[0].ID
+	err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+		comeAndGo := map[string]func(){
+			looks:   func() { in.Complete(holder) },
+			inserts: func() { holder = in.MustInsert(storetest.Keyed("a"))[0].ID },
+		}
+		_, err := in.InsertTx(t.Context(), store.PgxTx(meddling{tx, comeAndGo}), storetest.PlanOf(t, storetest.Keyed("a")))
+		return err
+	})
+	require.ErrorContains(t, err, "taken and released during the insert; insert again")
+}
+
+// TestAnInsertOfKeysThatAreBeingWorkedOffTakesTwoTries ends one holder each time that the insert has met them, as busy workers do
+// with some of thousands.
+func TestAnInsertOfKeysThatAreBeingWorkedOffTakesTwoTries(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	skip := func(key string) *tree.Node {
+		return tree.New(storetest.Sprig{}, tree.Dedup(key), tree.OnDuplicate(tree.Skip))
+	}
+	for name, nodes := range map[string][]*tree.Node{
+		"jobs":   {storetest.Keyed("a"), storetest.Keyed("b"), storetest.Keyed("c")},
+		"a tree": {tree.New(storetest.Sprig{}).Add(skip("a"), skip("b"), skip("c"))},
+	} {
+		in.Exec(`DELETE FROM coppice.jobs`)
+		held := in.MustInsert(storetest.Keyed("a"), storetest.Keyed("b"), storetest.Keyed("c"))
+		s := in.OnCue(
+			storetest.Cue{Text: looks, Do: func() { in.Complete(held[0].ID) }},
+			storetest.Cue{Text: looks, Do: func() {}}, // before the second try inserts
+			storetest.Cue{Text: looks, Do: func() { in.Complete(held[1].ID) }},
+		)
+		out, err := s.Insert(t.Context(), storetest.PlanOf(t, nodes...))
+		require.NoError(t, err, name)
+		out = out[len(out)-3:]
+		require.False(t, out[0].Duplicate, "the key was free when the insert came again")
+		for i, holder := range held[1:] {
+			require.Equal(t, store.Inserted{ID: holder.ID, Duplicate: true, Skipped: name == "a tree"}, out[1+i], name)
+		}
+	}
+}
+
+func TestASingleJobWithAKeyIsInsertedByOneStatement(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	s, r := in.Recorded()
+	first, err := s.Insert(t.Context(), storetest.PlanOf(t, storetest.Keyed("a")))
+	require.NoError(t, err)
+	require.Len(t, r.Sent, 1)
+	again, err := s.Insert(t.Context(), storetest.PlanOf(t, storetest.Keyed("a")))
+	require.NoError(t, err)
+	require.Equal(t, []store.Inserted{{ID: first[0].ID, Duplicate: true}}, again)
+	of := slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return !strings.Contains(st.SQL, `"coppice".`) })
+	require.Len(t, of, 3, "and one more says who holds the key")
+}
+
+// TestASnapshotThatCannotSeeTheHolderSaysSo begins the caller's transaction before the holder is inserted.
+func TestASnapshotThatCannotSeeTheHolderSaysSo(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	for _, level := range []pgx.TxIsoLevel{pgx.RepeatableRead, pgx.Serializable} {
+		key := string(level)
+		err := in.InTx(pgx.TxOptions{IsoLevel: level}, func(tx pgx.Tx) error {
+			var n int
+			if err := tx.QueryRow(t.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&n); err != nil {
+				return err
+			}
+			in.MustInsert(storetest.Keyed(key))
+			_, err := in.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, storetest.Keyed(key)))
+			require.ErrorContains(t, err, "held by a job that this transaction cannot see")
+			require.ErrorContains(t, err, "READ COMMITTED")
+			require.True(t, store.IsRetryable(err), "whoever retries such failures does so here")
+			var pg *pgconn.PgError
+			require.ErrorAs(t, err, &pg)
+			_, err = in.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, storetest.Keyed(key+" of its own"), storetest.Keyed(key+" of its own")))
+			return err
+		})
+		require.NoError(t, err, "the transaction stays usable")
+	}
+	require.Equal(t, 4, in.Count())
+}

@@ -1,0 +1,2 @@
+// Package enqueue inserts jobs, trees and the children of running or open jobs.
+package enqueue

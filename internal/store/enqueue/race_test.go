@@ -1,0 +1,166 @@
+package enqueue_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// atOnce runs n functions that start together, and returns what each answered.
+func atOnce[T any](n int, f func(i int) (T, error)) ([]T, error) {
+	start := make(chan struct{})
+	out := make([]T, n)
+	var group errgroup.Group
+	for i := range n {
+		group.Go(func() (err error) {
+			<-start
+			out[i], err = f(i)
+			return err
+		})
+	}
+	close(start)
+	return out, group.Wait()
+}
+
+func TestFiftyInsertsOfOneKeyMakeOneJobAndAllGetItsID(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	const callers = 50
+	s := in.Over(func(c *pgxpool.Config) { c.MaxConns = callers })
+	for round := range 5 {
+		p := storetest.PlanOf(t, storetest.Keyed(fmt.Sprint(round)))
+		out, err := atOnce(callers, func(int) ([]store.Inserted, error) { return s.Insert(t.Context(), p) })
+		require.NoError(t, err)
+		made := 0
+		for _, one := range out {
+			require.Equal(t, out[0][0].ID, one[0].ID)
+			if !one[0].Duplicate {
+				made++
+			}
+		}
+		require.Equal(t, 1, made)
+		require.Equal(t, round+1, in.Count())
+	}
+}
+
+// TestInsertsThatRaceTheHoldersEndAllSucceed ends the holder while others insert its key: each is answered with a job
+// that was live meanwhile, and at most one is at the end.
+func TestInsertsThatRaceTheHoldersEndAllSucceed(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	const callers = 6
+	times := storetest.Rounds(80)
+	s := in.Over(func(c *pgxpool.Config) { c.MaxConns = callers + 1 })
+	single, whole := storetest.PlanOf(t, storetest.Keyed("a")), storetest.PlanOf(t, tree.New(storetest.Sprig{}).Add(storetest.Keyed("a"), tree.New(storetest.Sprig{})))
+	taken := 0
+	for range times {
+		in.Exec(`DELETE FROM coppice.jobs`)
+		holder := in.MustInsert(storetest.Keyed("a"))[0].ID
+		out, err := atOnce(callers+1, func(i int) (store.Inserted, error) {
+			switch i {
+			case callers:
+				_, err := s.Pool().Exec(context.Background(), `DELETE FROM coppice.jobs WHERE id = $1`, int64(holder))
+				return store.Inserted{ID: holder, Duplicate: true}, err
+			case 0:
+				out, err := s.Insert(context.Background(), whole)
+				var held *store.DuplicateError
+				if errors.As(err, &held) {
+					return store.Inserted{ID: held.ID, Duplicate: true}, nil
+				}
+				if err != nil {
+					return store.Inserted{}, err
+				}
+				return store.Inserted{ID: out[1].ID}, nil
+			}
+			out, err := s.Insert(context.Background(), single)
+			if err != nil {
+				return store.Inserted{}, err
+			}
+			return out[0], nil
+		})
+		require.NoError(t, err)
+		made := slices.DeleteFunc(slices.Clone(out), func(one store.Inserted) bool { return one.Duplicate })
+		require.LessOrEqual(t, len(made), 1, "one job takes the key over")
+		for _, one := range out {
+			if one.ID != holder {
+				require.Equal(t, made[0].ID, one.ID)
+			}
+		}
+		taken += len(made)
+	}
+	t.Logf("the key was taken over in %d of %d rounds", taken, times)
+
+	in.Exec(`DELETE FROM coppice.jobs`) // however that went, one has to meet an end that is not committed yet
+	holder := in.MustInsert(storetest.Keyed("a"))[0].ID
+	commit := in.Lock(`DELETE FROM coppice.jobs WHERE id = $1`, int64(holder))
+	late := make(chan []store.Inserted, 1)
+	go func() {
+		out, err := s.Insert(context.Background(), single)
+		assert.NoError(t, err)
+		late <- out
+	}()
+	in.Blocked(1)
+	commit()
+	require.False(t, (<-late)[0].Duplicate)
+}
+
+// TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock also cuts them into several statements.
+func TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	for _, c := range []struct{ keys, rounds int }{{50, 40}, {5_200, 2}} {
+		var up []*tree.Node
+		for i := range c.keys {
+			up = append(up, storetest.Keyed(fmt.Sprint(i)))
+		}
+		down := slices.Clone(up)
+		slices.Reverse(down)
+		plans := []*tree.Plan{storetest.PlanOf(t, up...), storetest.PlanOf(t, down...)}
+		for range c.rounds {
+			in.Exec(`DELETE FROM coppice.jobs`)
+			_, err := atOnce(4, func(i int) (struct{}, error) {
+				return struct{}{}, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+					_, err := in.InsertTx(context.Background(), store.PgxTx(tx), plans[i%2])
+					return err
+				})
+			})
+			require.NoError(t, err)
+			require.Equal(t, c.keys, in.Count())
+		}
+	}
+}
+
+// TestInsertsWorkWhateverTheDatabasesDefaultIsolation races every kind of insert where transactions are of one
+// snapshot unless they say otherwise.
+func TestInsertsWorkWhateverTheDatabasesDefaultIsolation(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, level := range []string{"repeatable read", "serializable"} {
+		in := storetest.NewInserter(t)
+		s := in.Over(func(c *pgxpool.Config) { c.ConnConfig.RuntimeParams["default_transaction_isolation"] = level })
+		plans := []*tree.Plan{
+			storetest.PlanOf(t, tree.New(storetest.Sprig{})), storetest.PlanOf(t, tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{}))), storetest.PlanOf(t, sampler(450, false)...),
+			storetest.PlanOf(t, storetest.Keyed("a"), storetest.Keyed("b")), storetest.PlanOf(t, storetest.Keyed("c")),
+		}
+		for range 10 {
+			_, err := atOnce(10, func(i int) ([]store.Inserted, error) { return s.Insert(context.Background(), plans[i%len(plans)]) })
+			require.NoError(t, err, level)
+		}
+		require.Equal(t, 10*2*(1+2+450)+3, in.Count())
+	}
+}

@@ -1,0 +1,117 @@
+package enqueue
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// replaceable matches live jobs that may be replaced: they are not running or closing, and have never been parents.
+const replaceable = `state IN ('ready', 'scheduled') AND round = 0 AND closing IS NULL`
+
+// replaceableSQL finds the replaceable holders of the keys $1, using jobs_dedup. It takes no locks.
+const replaceableSQL = `SELECT id FROM {s}.jobs WHERE dedup_key = ANY ($1::text[]) AND ` + replaceable
+
+// lockReplacedSQL locks the replaceable holders of the keys $1, and the jobs $2, by ascending id (jobs_pkey). It returns
+// whether each was still replaceable once locked. It runs before the insert takes any key, because a fan-out also locks
+// its job first and then takes keys. Other holders are not locked, so that no settle waits for a caller's transaction.
+// OFFSET 0 forces the sort to follow the lookup; otherwise the planner could scan all jobs in id order.
+const lockReplacedSQL = `
+SELECT u.id, l.id IS NOT NULL FROM (SELECT id FROM (
+	` + replaceableSQL + ` UNION ALL SELECT unnest($2::bigint[]) OFFSET 0) h ORDER BY id) u
+LEFT JOIN LATERAL (SELECT id FROM {s}.jobs j WHERE j.id = u.id AND ` + replaceable + ` FOR UPDATE) l ON true`
+
+// lockReplaced locks the jobs that the plan may replace and returns their ids. A job that starts running during the
+// lock wait is locked anyway. lockReplaced then returns errKeyFreed to force a rollback, so that the job's settle does
+// not wait for the caller's commit. With again it accepts that wait, because among thousands of jobs being processed
+// some start during every try.
+func lockReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, again bool) (map[int64]struct{}, error) {
+	var keys []string
+	for i := range plan.Specs {
+		if plan.Specs[i].OnDuplicate == tree.Replace && plan.Specs[i].DedupKey != "" {
+			keys = append(keys, plan.Specs[i].DedupKey)
+		}
+	}
+	locked := map[int64]struct{}{}
+	if len(keys) == 0 {
+		return locked, nil
+	}
+	// One statement must take all the locks, for their order. Keys that do not fit in it are looked up beforehand.
+	found := map[int64]struct{}{}
+	for ; len(keys) > chunk; keys = keys[chunk:] {
+		if err := pgdb.QueryTx(ctx, tx, db.SQL(replaceableSQL), []any{keys[:chunk]}, readSet(found)); err != nil {
+			return nil, err
+		}
+	}
+	return locked, pgdb.QueryTx(ctx, tx, db.SQL(lockReplacedSQL), []any{keys, slices.Collect(maps.Keys(found))}, func(rows pgdb.RowScanner) error {
+		var id int64
+		var may, changed bool
+		for rows.Next() {
+			if err := rows.Scan(&id, &may); err != nil {
+				return err
+			}
+			if may {
+				locked[id] = struct{}{}
+			}
+			changed = changed || !may
+		}
+		if err := rows.Err(); err != nil || !changed || again {
+			return err
+		}
+		return errKeyFreed
+	})
+}
+
+// replaceSQL overwrites the already locked holders of dedup keys with new specs, using jobs_pkey, and resets their
+// attempts and progress. It writes marks for their former groups and limits in their new queue, which is the one that
+// gets woken. The parameters are those of insertText, with the holders' ids.
+const replaceSQL = `WITH held AS MATERIALIZED (
+	SELECT j.id, u.queue, j.group_key, j.limit_key
+	FROM unnest($23::bigint[], $5::text[]) AS u(id, queue) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id LIMIT 1) j
+), replaced AS (
+	UPDATE {s}.jobs j SET
+		state = CASE WHEN coalesce(n.delay_ms, 0) > 0 OR n.due_at > now() THEN 'scheduled' ELSE 'ready' END,
+		run_at = greatest(n.due_at, statement_timestamp() + n.delay_ms * interval '1 millisecond', now()),
+		kind = n.kind, args = n.args::json, queue = n.queue, priority = n.priority, max_attempts = n.max_attempts,
+		timeout_ms = n.timeout_ms, max_age_ms = n.max_age_ms, backoff_base_ms = n.backoff_base_ms, backoff_cap_ms = n.backoff_cap_ms,
+		backoff_factor = n.backoff_factor, backoff_jitter = n.backoff_jitter, tags = n.tags::text[], meta = n.meta::json,
+		keep_ms = n.keep_ms, on_dead = n.on_dead, on_lost = n.on_lost, tolerate_count = n.tolerate_count,
+		tolerate_ratio = n.tolerate_ratio, group_key = n.group_key, limit_key = n.limit_key,
+		deadline_at = statement_timestamp() + n.deadline_ms * interval '1 millisecond',
+		claim_seq = j.claim_seq + 1, attempt = 0, lost = 0, snoozes = 0, restores = 0, age_from = statement_timestamp(), parked = false,
+		progress = NULL, checkpoint = NULL, steps = NULL, circuit = NULL
+	FROM ` + specRows + `
+	WHERE j.id = ANY (ARRAY[n.id]) AND $33::boolean IS NOT NULL
+	RETURNING j.id
+), marked AS (
+	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
+	SELECT queue, ` + jobsql.MarkedKeys + ` FROM held WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
+)
+SELECT id FROM replaced`
+
+// replaceJobs overwrites key holders, whose ids are in ids, with the specs at the given indexes. The holders must be
+// replaceable, and either locked or created by this insert.
+func replaceJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, at []int, ids []int64, out []Inserted) error {
+	// If two specs share a key, the later wins, as if they had been inserted in sequence.
+	last := make(map[int64]int, len(at))
+	for _, i := range at {
+		last[ids[i]] = i
+	}
+	at = slices.DeleteFunc(at, func(i int) bool { return last[ids[i]] != i })
+	slices.SortFunc(at, func(a, b int) int { return cmp.Compare(ids[a], ids[b]) })
+	done := map[int64]struct{}{}
+	for part := range chunks(plan, at) {
+		if err := pgdb.QueryTx(ctx, tx, db.SQL(replaceSQL), specArgs(plan, part, ids, nil), readSet(done)); err != nil {
+			return err
+		}
+	}
+	for _, i := range at {
+		_, out[i].Replaced = done[ids[i]]
+	}
+	return nil
+}

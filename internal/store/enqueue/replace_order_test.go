@@ -1,0 +1,200 @@
+package enqueue_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestAReplacementLocksTheJobBeforeItTakesOtherKeys runs into somebody who, like a fan-out, locks the job first and then takes
+// a key that the replacement's batch wants too. The other way round the two would wait for each other.
+func TestAReplacementLocksTheJobBeforeItTakesOtherKeys(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	id := insertOne(k, storetest.Replacing("one")).ID
+	a := func() *tree.Node { return tree.New(storetest.Task{}, tree.Dedup("a")) }
+	tx, err := k.DB.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(context.Background()) }()
+	_, err = tx.Exec(t.Context(), `SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(id))
+	require.NoError(t, err)
+	plan, err := tree.NewPlan(a(), storetest.Replacing("two"))
+	require.NoError(t, err)
+	got := make(chan []store.Inserted, 1)
+	go func() {
+		rows, err := k.Insert(t.Context(), plan)
+		if err != nil {
+			t.Error(err)
+		}
+		got <- rows
+	}()
+	k.Blocked(1)
+	first, err := tree.NewPlan(a())
+	require.NoError(t, err)
+	made, err := k.InsertTx(t.Context(), store.PgxTx(tx), first)
+	require.NoError(t, err)
+	require.False(t, made[0].Duplicate)
+	require.NoError(t, tx.Commit(t.Context()))
+	require.Equal(t, []store.Inserted{{ID: made[0].ID, Duplicate: true}, {ID: id, Duplicate: true, Replaced: true}}, <-got)
+}
+
+// TestAReplacementInALongTransactionHoldsUpNoOutcome leaves a job that runs unlocked: its worker's settles would wait for the
+// caller's commit.
+func TestAReplacementInALongTransactionHoldsUpNoOutcome(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	id := insertOne(k, storetest.Replacing("one")).ID
+	claims := k.MustClaim(w, tree.DefaultQueue, 1)
+	tx, err := k.DB.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(context.Background()) }()
+	plan, err := tree.NewPlan(storetest.Replacing("two"))
+	require.NoError(t, err)
+	rows, err := k.InsertTx(t.Context(), store.PgxTx(tx), plan)
+	require.NoError(t, err)
+	require.Equal(t, []store.Inserted{{ID: id, Duplicate: true}}, rows)
+	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
+	defer cancel()
+	settled, err := k.Settle(ctx, w, []store.Ending{storetest.Completed(&claims[0])})
+	require.NoError(t, err)
+	require.Empty(t, settled.Lost)
+	require.NoError(t, tx.Commit(t.Context()))
+}
+
+// TestAReplacementThatWaitedForAClaimKeepsNoLockOnTheJob has the claim come first: the job runs when the replacement gets its lock.
+func TestAReplacementThatWaitedForAClaimKeepsNoLockOnTheJob(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	id := insertOne(k, storetest.Replacing("one", tree.MaxAttempts(1))).ID
+	commit := k.Lock(`UPDATE coppice.jobs SET state = 'running', worker_id = $2, claim_seq = 1, attempt = 1 WHERE id = $1`, int64(id), int64(w))
+	tx, err := k.DB.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = tx.Rollback(context.Background()) }()
+	inserted := make(chan []store.Inserted, 1)
+	go func() {
+		plan, err := tree.NewPlan(storetest.Replacing("two"))
+		assert.NoError(t, err)
+		rows, err := k.InsertTx(t.Context(), store.PgxTx(tx), plan)
+		assert.NoError(t, err)
+		inserted <- rows
+	}()
+	k.Blocked(1)
+	commit()
+	require.Equal(t, []store.Inserted{{ID: id, Duplicate: true}}, <-inserted)
+	require.Equal(t, 1, k.Number(`SELECT count(*) FROM (SELECT FROM coppice.jobs FOR UPDATE SKIP LOCKED) AS free`), "its outcome would wait for the caller's commit")
+}
+
+// TestReplacementsAmongJobsThatAreBeingWorkedOffTakeTwoTries has one job end, and another fail, while the insert looks who holds its keys.
+func TestReplacementsAmongJobsThatAreBeingWorkedOffTakeTwoTries(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	one := func(key string) *tree.Node {
+		return tree.New(storetest.Task{}, tree.Dedup(key), tree.OnDuplicate(tree.Replace))
+	}
+	ids := k.MustInsert(one("a"), one("b"), one("c"))
+	a, b := k.MustClaim(w, tree.DefaultQueue, 1)[0], k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	require.Equal(t, []tree.ID{a.ID, b.ID}, ids[:2])
+	s := k.OnCue(
+		storetest.Cue{Text: looks, Do: func() { k.MustSettle(w, storetest.Completed(&a)) }},
+		storetest.Cue{Text: looks, Do: func() {}}, // before the second try inserts
+		storetest.Cue{Text: looks, Do: func() { k.MustSettle(w, storetest.Failed(&b)) }},
+	)
+	rows, err := s.Insert(t.Context(), storetest.PlanOf(t, one("a"), one("b"), one("c")))
+	require.NoError(t, err)
+	require.Equal(t, []store.Inserted{
+		{ID: rows[0].ID}, {ID: ids[1], Duplicate: true}, {ID: ids[2], Duplicate: true, Replaced: true},
+	}, rows, "the second ran when the insert came")
+	require.NotEqual(t, ids[0], rows[0].ID)
+}
+
+// TestReplacementsGoOnThoughAJobBeginsToRunInEachTry has one more be claimed whenever the insert locks what it may replace.
+func TestReplacementsGoOnThoughAJobBeginsToRunInEachTry(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	w := in.Worker()
+	var nodes []*tree.Node
+	for i := range 20 {
+		nodes = append(nodes, tree.New(storetest.Sprig{}, tree.Dedup(fmt.Sprint(i)), tree.OnDuplicate(tree.Replace)))
+	}
+	held := in.MustInsert(nodes...)
+	claims := make(chan func()) // the commits of those who claim
+	go func() {
+		for commit := range claims {
+			in.Blocked(1)
+			commit()
+		}
+	}()
+	begun := 0
+	claim := func() {
+		claims <- in.Lock(`UPDATE coppice.jobs SET state = 'running', worker_id = $2, claim_seq = 1, attempt = 1 WHERE id = $1`,
+			int64(held[begun].ID), int64(w))
+		begun++
+	}
+	err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+		rows, err := in.InsertTx(t.Context(), store.PgxTx(meddling{tx, map[string]func(){locks: claim}}), storetest.PlanOf(t, nodes...))
+		for i, row := range rows {
+			require.Equal(t, store.Inserted{ID: held[i].ID, Duplicate: true, Replaced: i >= begun}, row)
+		}
+		return err
+	})
+	close(claims)
+	require.NoError(t, err)
+	require.Equal(t, 2, begun, "tries")
+}
+
+func TestReplacingAndSkippingWorkInTransactionsOfTheCaller(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	held := in.MustInsert(tree.New(storetest.Sprig{Name: "first"}, tree.Dedup("replace")), tree.New(storetest.Sprig{}, tree.Dedup("skip")))
+	in.InEach(func(name string, tx store.Tx, _ func(string) error) error {
+		rows, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t,
+			tree.New(storetest.Sprig{Name: name}, tree.Dedup("replace"), tree.OnDuplicate(tree.Replace), tree.Tags("a b", `c"d`), tree.Meta("k", "v"), tree.MaxAge(time.Hour)),
+			tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{}, tree.Dedup("skip"), tree.OnDuplicate(tree.Skip)).Add(tree.New(storetest.Sprig{}))),
+		))
+		if err != nil {
+			return err
+		}
+		require.Equal(t, store.Inserted{ID: held[0].ID, Duplicate: true, Replaced: true}, rows[0], name)
+		require.NotZero(t, rows[1].ID)
+		require.Equal(t, []store.Inserted{{ID: held[1].ID, Duplicate: true, Skipped: true}, {Skipped: true}}, rows[2:], name)
+		return nil
+	})
+	row := in.MustJob(held[0].ID)
+	require.JSONEq(t, `{"name":"sql.Tx of postgres"}`, string(row.Args))
+	require.Equal(t, []string{"a b", `c"d`}, row.Tags)
+	require.Equal(t, int64(3), row.ClaimSeq)
+	require.Equal(t, 2+3, in.Count())
+	require.Equal(t, 3, in.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND round = 1`), "roots that have nobody left to wait for")
+}
+
+// TestARefusalNeedsNoSecondConnection adds children to what is gone, through a pool of one.
+func TestARefusalNeedsNoSecondConnection(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	s := k.OnPool(1)
+	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
+	defer cancel()
+	for _, node := range []*tree.Node{storetest.Wood(), tree.New(storetest.Task{}, tree.Key("k"))} {
+		_, err := s.AddChildren(ctx, 4_711, k.MustChildren(node))
+		require.Equal(t, &store.NotOpenError{ID: 4_711}, asNotOpen(t, err))
+	}
+}
+
+func asNotOpen(t *testing.T, err error) *store.NotOpenError {
+	t.Helper()
+	var not *store.NotOpenError
+	require.ErrorAs(t, err, &not)
+	return not
+}

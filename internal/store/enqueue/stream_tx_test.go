@@ -1,0 +1,193 @@
+package enqueue_test
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestChildrenAndTheSealOfACallersTransactionAreThereWhenItCommits(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	w := in.Worker()
+	want := map[tree.ID]int{}
+	for _, size := range []int{3, 450} { // by arrays, and by COPY where the driver can
+		in.InEach(func(name string, tx store.Tx, exec func(string) error) error {
+			id := in.Fixture.MustInsert(storetest.Open())[0]
+			keyed := in.MustChildren(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup(fmt.Sprint(name, size))))
+			for range 2 { // the second time they are there
+				_, err := in.AddChildrenTx(t.Context(), tx, id, keyed)
+				require.NoError(t, err, name)
+			}
+			got, err := in.AddChildrenTx(t.Context(), tx, id, in.MustChildren(storetest.Many(size)...))
+			require.NoError(t, err, name)
+			require.Len(t, got.IDs, size)
+			require.Equal(t, &store.Added{Made: size, Woken: []string{tree.DefaultQueue}, IDs: got.IDs}, got)
+			woken, err := in.SealTx(t.Context(), tx, id)
+			require.NoError(t, err, name)
+			require.Empty(t, woken, "it has children")
+			require.Zero(t, in.Number(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1`, id), "nobody sees them before the commit")
+			require.False(t, in.MustJob(id).Sealed)
+			want[id] = size + 2
+			// What the lookups of keys set for themselves is not left to the caller.
+			return exec(`DO $$ BEGIN IF current_setting('enable_seqscan') <> 'on' THEN RAISE 'a plan is forced'; END IF; END $$`)
+		})
+	}
+	require.Len(t, want, 6)
+	for id, n := range want {
+		require.Equal(t, n, in.Number(`SELECT pending FROM coppice.jobs WHERE id = $1 AND sealed`, id))
+	}
+	require.Len(t, in.MustClaim(w, tree.DefaultQueue, 5), 5)
+}
+
+func TestARollbackLeavesNoChildAndNoSeal(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	id := in.Fixture.MustInsert(storetest.Open())[0]
+	add := func(tx store.Tx) {
+		t.Helper()
+		for _, plan := range []*tree.Plan{in.MustChildren(storetest.Many(3)...), in.MustChildren(storetest.Many(450)...), in.MustChildren(tree.New(storetest.Task{}, tree.Key("a"), tree.Dedup("d")))} {
+			_, err := in.AddChildrenTx(t.Context(), tx, id, plan)
+			require.NoError(t, err)
+		}
+		_, err := in.SealTx(t.Context(), tx, id)
+		require.NoError(t, err)
+	}
+	require.ErrorIs(t, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+		add(store.PgxTx(tx))
+		return storetest.ErrChanged
+	}), storetest.ErrChanged)
+	for _, driver := range []string{"pgx", "postgres"} {
+		require.ErrorIs(t, storetest.InSQL(t.Context(), in.Open(driver), func(tx *sql.Tx) error {
+			add(store.SQLTx(tx))
+			return storetest.ErrChanged
+		}), storetest.ErrChanged)
+	}
+	require.Equal(t, 1, in.Count())
+	row := in.MustJob(id)
+	require.False(t, row.Sealed)
+	require.Zero(t, row.Pending)
+}
+
+func TestARefusedChildOrSealLeavesTheCallersTransactionUsable(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	in.Exec(`CREATE TABLE orders (name text)`)
+	w := in.Worker()
+	ids := in.Fixture.MustInsert(storetest.Open(), storetest.Open(), storetest.Open(), tree.New(storetest.Task{}, tree.Priority(-1), tree.Dedup("held")), tree.New(storetest.Task{}, tree.Priority(-2)))
+	_, err := in.Seal(t.Context(), ids[0])
+	require.NoError(t, err)
+	in.Add(ids[1], tree.New(storetest.Task{}, tree.Priority(-3), tree.Key("dead")))
+	claims := in.MustClaim(w, tree.DefaultQueue, 2)
+	in.MustSettle(w, storetest.Dead(&claims[0]), storetest.Completed(&claims[1]))
+	require.Equal(t, ids[4], claims[1].ID)
+	in.InEach(func(name string, tx store.Tx, exec func(string) error) error {
+		refused := func(parent tree.ID, want any, nodes ...*tree.Node) {
+			t.Helper()
+			_, err := in.AddChildrenTx(t.Context(), tx, parent, in.MustChildren(nodes...))
+			require.ErrorAs(t, err, want, name)
+		}
+		var not *store.NotOpenError
+		for _, nodes := range [][]*tree.Node{storetest.Many(1), storetest.Many(450), {tree.New(storetest.Task{}, tree.Key("k"))}} {
+			refused(ids[0], &not, nodes...)
+			require.Equal(t, store.NotOpenError{ID: ids[0], State: tree.Ready, Sealed: true}, *not)
+			refused(ids[4], &not, nodes...)
+			require.Equal(t, store.NotOpenError{ID: ids[4], State: tree.Completed}, *not)
+			refused(1_000_000, &not, nodes...)
+			require.Equal(t, store.NotOpenError{ID: 1_000_000}, *not)
+		}
+		var gone *store.DeadChildError
+		refused(ids[1], &gone, tree.New(storetest.Task{}, tree.Key("dead")), tree.New(storetest.Task{}))
+		var held *store.DuplicateError
+		refused(ids[2], &held, tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Dedup("held")))
+		_, err := in.SealTx(t.Context(), tx, 1_000_000)
+		require.ErrorAs(t, err, &not, name)
+		for _, id := range []tree.ID{ids[0], ids[4]} {
+			_, err = in.SealTx(t.Context(), tx, id)
+			require.NoError(t, err, "it is sealed already, or was")
+		}
+		_, err = in.AddChildrenTx(t.Context(), tx, ids[2], in.MustChildren(storetest.Wood()))
+		require.NoError(t, err, name)
+		return exec(`INSERT INTO orders VALUES ('after')`)
+	})
+	require.Equal(t, 3, in.Number(`SELECT count(*) FROM orders`))
+	require.Equal(t, 3, in.MustJob(ids[2]).Pending)
+	require.Zero(t, in.MustJob(ids[1]).Pending)
+}
+
+func TestAChildThatSettlesWaitsForTheTransactionThatAddsOthers(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	in.WatchReadiness()
+	w := in.Worker()
+	id := in.Fixture.MustInsert(storetest.Open())[0]
+	in.Add(id, storetest.Wood())
+	claims := in.MustClaim(w, tree.DefaultQueue, 1)
+	settled := make(chan error, 1)
+	require.NoError(t, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+		_, err := in.AddChildrenTx(t.Context(), store.PgxTx(tx), id, in.MustChildren(storetest.Wood()))
+		require.NoError(t, err)
+		go func() {
+			_, err := in.Settle(context.WithoutCancel(t.Context()), w, []store.Ending{storetest.Completed(&claims[0])})
+			settled <- err
+		}()
+		in.Blocked(1)
+		woken, err := in.SealTx(t.Context(), store.PgxTx(tx), id)
+		require.Empty(t, woken)
+		return err
+	}))
+	require.NoError(t, <-settled)
+	in.RequireState(tree.Waiting, id)
+	claims = in.MustClaim(w, tree.DefaultQueue, 2)
+	require.Len(t, claims, 1)
+	in.MustSettle(w, storetest.Completed(&claims[0]))
+	in.RequireState(tree.Ready, id)
+	in.RequireReadiedOnce(1)
+}
+
+func TestAJobThatIsInsertedOpenFilledAndSealedInOneTransactionRuns(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	w := in.Worker()
+	var ids [2]tree.ID
+	require.NoError(t, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+		on := store.PgxTx(tx)
+		rows, err := in.InsertTx(t.Context(), on, storetest.PlanOf(t, storetest.Open(), tree.New(storetest.Task{}, tree.Open(time.Hour))))
+		require.NoError(t, err)
+		ids = [2]tree.ID{rows[0].ID, rows[1].ID}
+		_, err = in.AddChildrenTx(t.Context(), on, ids[0], in.MustChildren(storetest.Wood(), tree.New(storetest.Task{}, tree.Key("k"))))
+		require.NoError(t, err)
+		_, err = in.SealTx(t.Context(), on, ids[0])
+		require.NoError(t, err)
+		woken, err := in.SealTx(t.Context(), on, ids[1])
+		require.Equal(t, []string{tree.DefaultQueue}, woken, "it has nothing to wait for")
+		return err
+	}))
+	in.RequireState(tree.Ready, ids[1])
+	claims := in.MustClaim(w, tree.DefaultQueue, 10)
+	require.Len(t, claims, 3)
+}
+
+// TestARefusedChildLeavesNoLockBehind adds one to a job that takes none, which is looked at in a savepoint within a savepoint.
+func TestARefusedChildLeavesNoLockBehind(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	parent := in.Fixture.MustInsert(tree.New(storetest.Task{}))[0]
+	in.InEach(func(name string, tx store.Tx, _ func(string) error) error {
+		_, err := in.AddChildrenTx(t.Context(), tx, parent, in.MustChildren(tree.New(storetest.Task{}, tree.Key("a"))))
+		var not *store.NotOpenError
+		require.ErrorAs(t, err, &not, name)
+		_, err = in.DB.Pool.Exec(t.Context(), `SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE NOWAIT`, int64(parent))
+		require.NoError(t, err, name)
+		return nil
+	})
+}

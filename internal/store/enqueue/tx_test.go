@@ -1,0 +1,227 @@
+package enqueue_test
+
+import (
+	"context"
+	"database/sql"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestARollbackLeavesNothing(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	for _, n := range []int{1, 5_001} {
+		p := storetest.PlanOf(t, sampler(n, n == 1)...)
+		err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+			out, err := in.InsertTx(t.Context(), store.PgxTx(tx), p)
+			require.NoError(t, err)
+			require.Len(t, out, n)
+			require.Zero(t, in.Count(), "nobody sees it before the commit")
+			return storetest.ErrChanged
+		})
+		require.ErrorIs(t, err, storetest.ErrChanged)
+		for _, driver := range []string{"pgx", "postgres"} {
+			err := storetest.InSQL(t.Context(), in.Open(driver), func(tx *sql.Tx) error {
+				_, err := in.InsertTx(t.Context(), store.SQLTx(tx), p)
+				require.NoError(t, err)
+				return storetest.ErrChanged
+			})
+			require.ErrorIs(t, err, storetest.ErrChanged)
+		}
+		require.Zero(t, in.Count())
+	}
+}
+
+func TestARefusedTreeLeavesTheCallersTransactionUsable(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	in.Exec(`CREATE TABLE orders (name text)`)
+	holder := in.MustInsert(tree.New(storetest.Sprig{}, tree.Dedup("held")))[0].ID
+	in.InEach(func(name string, tx store.Tx, exec func(string) error) error {
+		if err := exec(`INSERT INTO orders VALUES ('before')`); err != nil {
+			return err
+		}
+		p := storetest.PlanOf(t, tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}, tree.Dedup("held"))))
+		out, err := in.InsertTx(t.Context(), tx, p)
+		require.Equal(t, &store.DuplicateError{Path: "root[1]/1", Key: "held", ID: holder}, err, name)
+		require.Nil(t, out)
+		out, err = in.InsertTx(t.Context(), tx, storetest.PlanOf(t, tree.New(storetest.Sprig{Name: "after"}, tree.Dedup(name))))
+		require.NoError(t, err, name)
+		require.Len(t, out, 1)
+		return exec(`INSERT INTO orders VALUES ('after')`)
+	})
+	var orders int
+	require.NoError(t, in.DB.Pool.QueryRow(t.Context(), `SELECT count(*) FROM orders`).Scan(&orders))
+	require.Equal(t, 6, orders)
+	require.Equal(t, 1+3, in.Count(), "the holder, and one job of each transaction")
+}
+
+// TestAnInsertThatFailsHalfWayLeavesNothingToCommit breaks the second statement of plans that take several.
+func TestAnInsertThatFailsHalfWayLeavesNothingToCommit(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	in.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			IF NEW.queue = 'refused' THEN RAISE EXCEPTION 'no room' USING ERRCODE = 'disk_full'; END IF; RETURN NEW; END $$;
+		CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
+	root := tree.New(storetest.Sprig{})
+	for range 6_000 {
+		root.Add(tree.New(storetest.Sprig{}))
+	}
+	plans := map[string]*tree.Plan{
+		"chunks": storetest.PlanOf(t, root.Add(tree.New(storetest.Sprig{}, tree.Queue("refused")))),
+		"keyed":  storetest.PlanOf(t, tree.New(storetest.Sprig{}, tree.Dedup("a")), tree.New(storetest.Sprig{}, tree.Queue("refused"), tree.Dedup("b"))),
+	}
+	for kind, p := range plans {
+		in.InEach(func(name string, tx store.Tx, _ func(string) error) error {
+			_, err := in.InsertTx(t.Context(), tx, p)
+			require.ErrorContains(t, err, "no room", "%s by %s", kind, name)
+			var state interface{ SQLState() string }
+			require.ErrorAs(t, err, &state, "the driver's error is in the chain")
+			require.Equal(t, "53100", state.SQLState())
+			return nil // and commits
+		})
+	}
+	for kind, p := range plans {
+		_, err := in.Insert(t.Context(), p)
+		require.ErrorContains(t, err, "insert jobs: ", kind)
+		var pg *pgconn.PgError
+		require.ErrorAs(t, err, &pg)
+		require.Equal(t, "53100", pg.Code)
+	}
+	_, err := in.Insert(t.Context(), storetest.PlanOf(t, tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}, tree.Queue("refused"))))
+	require.ErrorContains(t, err, "no room")
+	require.Zero(t, in.Count())
+	require.Zero(t, in.DB.Pool.Stat().AcquiredConns())
+}
+
+// stopping is a transaction whose statements fail from the n-th on, as they do when the context ends between
+// two of them: nothing is sent, and the transaction goes on.
+type stopping struct {
+	pgx.Tx
+	left   *int
+	cancel context.CancelFunc
+}
+
+func (s stopping) Begin(ctx context.Context) (pgx.Tx, error) {
+	tx, err := s.Tx.Begin(ctx)
+	return stopping{tx, s.left, s.cancel}, err
+}
+
+func (s stopping) Query(ctx context.Context, text string, args ...any) (pgx.Rows, error) {
+	if *s.left--; *s.left < 0 {
+		s.cancel()
+	}
+	return s.Tx.Query(ctx, text, args...)
+}
+
+func TestAContextThatEndsBetweenStatementsLeavesNothingToCommit(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	in.MustInsert(tree.New(storetest.Sprig{}, tree.Dedup("held")))
+	root := tree.New(storetest.Sprig{})
+	for range 12_000 {
+		root.Add(tree.New(storetest.Sprig{}))
+	}
+	for kind, p := range map[string]*tree.Plan{
+		"chunks": storetest.PlanOf(t, root),
+		"keyed":  storetest.PlanOf(t, tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}, tree.Dedup("held")))),
+	} {
+		for n := range 3 {
+			err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				left := n
+				_, err := in.InsertTx(ctx, store.PgxTx(stopping{tx, &left, cancel}), p)
+				require.ErrorIs(t, err, context.Canceled, "%s, statement %d", kind, n)
+				_, err = tx.Exec(t.Context(), `SELECT 1`)
+				return err // the transaction is usable, and commits
+			})
+			require.NoError(t, err)
+			require.Equal(t, 1, in.Count(), "%s, statement %d", kind, n)
+		}
+	}
+}
+
+func TestACancelledInsertLeavesNoConnectionAndNoRow(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	for _, p := range []*tree.Plan{
+		storetest.PlanOf(t, tree.New(storetest.Sprig{}, tree.Dedup("one"))),
+		storetest.PlanOf(t, sampler(300, false)...), storetest.PlanOf(t, sampler(500, false)...), storetest.PlanOf(t, sampler(500, true)...),
+	} {
+		release := in.LockJobs()
+		ctx, cancel := context.WithCancel(t.Context())
+		failed := make(chan error, 1)
+		go func() {
+			_, err := in.Insert(ctx, p)
+			failed <- err
+		}()
+		in.Blocked(1)
+		cancel()
+		require.ErrorIs(t, <-failed, context.Canceled)
+		release()
+		require.Zero(t, in.Count())
+		// The pool takes a broken connection apart in the background.
+		require.Eventually(t, func() bool { return in.DB.Pool.Stat().AcquiredConns() == 0 }, storetest.Timeout, time.Millisecond)
+		_, err := in.Insert(ctx, p)
+		require.ErrorIs(t, err, context.Canceled)
+	}
+}
+
+// TestSpansCountFromTheInsertAndNotFromTheCallersBegin has a transaction that is old when it inserts.
+func TestSpansCountFromTheInsertAndNotFromTheCallersBegin(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	id := in.Fixture.MustInsert(storetest.Open())[0]
+	spans := []tree.Option{tree.Delay(time.Minute), tree.Deadline(2 * time.Minute), tree.MaxAge(2 * time.Minute)}
+	nodes := make([]*tree.Node, 450)
+	for i := range nodes {
+		nodes[i] = tree.New(storetest.Task{}, spans...)
+	}
+	replacing := storetest.PlanOf(t, tree.New(storetest.Task{}, append(spans, tree.Dedup("k"), tree.OnDuplicate(tree.Replace))...))
+	_, err := in.Insert(t.Context(), replacing)
+	require.NoError(t, err)
+	in.InEach(func(name string, tx store.Tx, exec func(string) error) error {
+		require.NoError(t, exec(`SELECT pg_sleep(0.1)`))
+		_, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t, tree.New(storetest.Task{}, append(spans, tree.Open(time.Minute))...)))
+		require.NoError(t, err, name)
+		_, err = in.InsertTx(t.Context(), tx, replacing)
+		require.NoError(t, err, name)
+		_, err = in.AddChildrenTx(t.Context(), tx, id, in.MustChildren(nodes...))
+		require.NoError(t, err, name)
+		return exec(`DO $$ BEGIN IF (SELECT count(*) <> 452
+				OR min(least(run_at, deadline_at - interval '1 minute', seal_by, coalesce(age_from, created_at) + interval '1 minute')) < now() + interval '60.1 seconds'
+			FROM coppice.jobs WHERE xmin::text::bigint >= pg_current_xact_id()::text::bigint AND deadline_at IS NOT NULL)
+			THEN RAISE 'a span began with the transaction'; END IF; END $$`)
+	})
+}
+
+// TestSpansCountFromTheRetryAndNotFromTheCallersBegin has a transaction that is old when it brings dead letters back.
+func TestSpansCountFromTheRetryAndNotFromTheCallersBegin(t *testing.T) {
+	t.Parallel()
+	in := storetest.NewInserter(t)
+	w := in.Worker()
+	in.InEach(func(name string, tx store.Tx, exec func(string) error) error {
+		ids := in.Fixture.MustInsert(tree.New(storetest.Task{}, tree.MaxAge(time.Minute)), tree.New(storetest.Task{}, tree.Open(time.Minute)))
+		in.Kill(w, tree.DefaultQueue, 1)
+		_, err := in.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Me(), nil)
+		require.NoError(t, err)
+		require.NoError(t, exec(`SELECT pg_sleep(0.1)`))
+		_, err = in.RestoreTx(t.Context(), tx, ids, store.RestoreOptions{Delay: time.Minute}, storetest.Me())
+		require.NoError(t, err, name)
+		return exec(`DO $$ BEGIN IF (SELECT count(*) <> 2 OR min(least(CASE WHEN state = 'scheduled' THEN run_at END, age_from + interval '1 minute', seal_by))
+				< now() + interval '60.1 seconds' FROM coppice.jobs WHERE id IN (` + ids[0].String() + `, ` + ids[1].String() + `))
+			THEN RAISE 'a span began with the transaction'; END IF; END $$`)
+	})
+}

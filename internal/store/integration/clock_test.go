@@ -1,0 +1,71 @@
+package integration_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// clockBack has the database's clock go back by an hour, as seen from what is stored: all times are an hour later.
+func clockBack(k *storetest.Fixture) {
+	k.T.Helper()
+	k.Exec(`DO $$ DECLARE c record; BEGIN
+		FOR c IN SELECT table_name, column_name FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
+			WHERE table_schema = 'coppice' AND data_type LIKE 'timestamp%' AND table_type = 'BASE TABLE' AND table_name NOT LIKE 'history%' LOOP
+			EXECUTE format('UPDATE coppice.%I SET %2$I = %2$I + interval ''1 hour'' WHERE isfinite(%2$I)', c.table_name, c.column_name);
+		END LOOP;
+	END $$`)
+}
+
+func TestARateGoesOnThoughTheClockHasGoneBack(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{Rate: 1000, Burst: 1}, storetest.Me()))
+	const n = 10
+	for range n {
+		k.MustInsert(storetest.Limited("api"))
+	}
+	started := len(k.MustClaim(w, tree.DefaultQueue, n)) // the others are parked, and wait for a token
+	require.Less(t, started, n)
+	clockBack(k)
+	_, err := k.Beat(t.Context(), w, k.Born(w), time.Hour, false)
+	require.NoError(t, err)
+	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, n), "the token is an hour away")
+	_, err = k.Unpark(t.Context(), 100)
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		started += len(k.MustClaim(w, tree.DefaultQueue, n))
+		return started == n
+	}, storetest.Timeout, time.Millisecond)
+}
+
+func TestADeadWorkersLeaseEndsThoughTheClockHasGoneBack(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w, _, err := k.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: 10 * time.Millisecond})
+	require.NoError(t, err)
+	k.MustInsert(storetest.Singles(1)...)
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() + interval '1 hour'`)
+	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 1), 1)
+	k.Exec(`UPDATE coppice.workers SET expires_at = beat_at + interval '100 milliseconds'`)
+	clockBack(k)
+	require.Eventually(t, func() bool { return k.MustRescue(10).Retried == 1 }, storetest.Timeout, 10*time.Millisecond)
+}
+
+func TestABulkOperationKeepsItsPaceThoughTheClockHasGoneBack(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.Corpses(k.Worker(), 50)
+	spec := storetest.Every()
+	spec.Pace = 100
+	b := k.MustBulk(spec)
+	require.Equal(t, store.BulkRunning, k.Step(b.ID).State)
+	clockBack(k)
+	require.Eventually(t, func() bool { return k.Step(b.ID).State == store.BulkDone }, storetest.Timeout, time.Millisecond)
+}

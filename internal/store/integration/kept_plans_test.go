@@ -1,0 +1,215 @@
+package integration_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestWhatWorkersSendOftenIsNotPlannedAnewEachTime runs what belongs to a single job again and again on one connection. By itself the server tries
+// a plan for the parameters five times, and goes on with that for ever where the arrays look shorter to it than it would
+// guess: for a single job, that takes longer than the rest.
+func TestWhatWorkersSendOftenIsNotPlannedAnewEachTime(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	s, _ := k.Recorded()
+	ctx := t.Context()
+	claim := func() *store.Claim {
+		t.Helper()
+		r := storetest.Request(w, tree.DefaultQueue, 1)
+		r.Promote = true
+		got, err := s.Claim(ctx, r)
+		require.NoError(t, err)
+		require.Len(t, got.Jobs, 1)
+		return &got.Jobs[0]
+	}
+	settle := func(e store.Ending) {
+		t.Helper()
+		got, err := s.Settle(ctx, w, []store.Ending{e})
+		require.NoError(t, err)
+		require.Empty(t, got.Lost)
+	}
+	insert := func(n *tree.Node) {
+		t.Helper()
+		plan, err := tree.NewPlan(n)
+		require.NoError(t, err)
+		_, err = s.Insert(ctx, plan)
+		require.NoError(t, err)
+	}
+	const times = 12
+	for range times {
+		insert(tree.New(storetest.Task{}))
+		c := claim()
+		_, err := s.SaveProgress(ctx, w, c.Fence, 0.5, []byte(`1`))
+		require.NoError(t, err)
+		_, err = s.BeginStep(ctx, w, c.Fence, "step", "step")
+		require.NoError(t, err)
+		_, err = s.EndStep(ctx, w, c.Fence, "step", "", true, nil)
+		require.NoError(t, err)
+		_, err = s.Begin(ctx, w, []store.Fence{c.Fence})
+		require.NoError(t, err)
+		_, _, err = s.Directives(ctx, w, []store.Fence{c.Fence})
+		require.NoError(t, err)
+		_, err = s.Beat(ctx, w, k.Born(w), time.Minute, false)
+		require.NoError(t, err)
+		_, err = s.Await(ctx, []store.Awaited{{ID: c.ID}})
+		require.NoError(t, err)
+		settle(storetest.Failed(c))
+		settle(storetest.Completed(claim()))
+
+		insert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Singles(2)...))
+		settle(storetest.Completed(claim()))
+		settle(storetest.Dead(claim()))
+		c = claim()
+		page, err := s.ResultsFor(ctx, store.ResultsQuery{Worker: w, Parent: c.Fence, Limit: 10})
+		require.NoError(t, err)
+		require.True(t, page[0].Held)
+		_, held, err := s.DeadChildrenFor(ctx, w, c.Fence, c.ID, 0, 0, 10)
+		require.NoError(t, err)
+		require.True(t, held)
+		plan, err := tree.NewFanOut(storetest.Singles(1)...)
+		require.NoError(t, err)
+		_, err = s.FanOut(ctx, w, c.Fence, plan)
+		require.NoError(t, err)
+		settle(storetest.Completed(claim()))
+		settle(storetest.Completed(claim()))
+
+		insert(tree.New(storetest.Task{}, tree.Group("g"), tree.Limit("l")))
+		settle(storetest.Completed(claim()))
+	}
+	rows, err := s.Pool().Query(ctx, `SELECT statement FROM pg_prepared_statements WHERE custom_plans > 5 AND statement LIKE '%.jobs %'`)
+	require.NoError(t, err)
+	anew, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	require.NoError(t, err)
+	require.Empty(t, anew)
+}
+
+// TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes has a connection plan while there is next to nothing, when to read a table whole is the
+// shortest way. It keeps these plans until the next ANALYZE, and a burst of jobs comes before that.
+func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.NewSparseCrowd(t)
+	w := k.Worker()
+	k.Exec(`VACUUM ANALYZE`)
+	s, r := k.Recorded()
+	ctx := t.Context()
+	parent := k.MustInsert(storetest.Open())[0]
+	k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("held"), tree.Queue("held")), tree.New(storetest.Task{}))
+	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	corpse := k.Corpses(w, 1)[0]
+	looks := map[string]func() error{
+		"insert": func() error {
+			_, err := s.Insert(ctx, storetest.PlanOf(t, tree.New(storetest.Task{}, tree.Dedup("held"), tree.Queue("held"))))
+			return err
+		},
+		"list": func() error {
+			_, _, err := s.DeadLetters(ctx, store.DeadFilter{RootID: corpse}, store.DeadPage{})
+			return err
+		},
+		"plan a retry": func() error {
+			_, _, err := s.PlanMatching(ctx, store.DeadFilter{RootID: corpse}, store.RestoreOptions{})
+			return err
+		},
+		"keep open":      func() error { return s.KeepOpen(ctx, parent, time.Hour) },
+		"progress":       func() error { _, err := s.SaveProgress(ctx, w, c.Fence, 0.5, nil); return err },
+		"begin a step":   func() error { _, err := s.BeginStep(ctx, w, c.Fence, "step", "step"); return err },
+		"end a step":     func() error { _, err := s.EndStep(ctx, w, c.Fence, "step", "", true, nil); return err },
+		"claims":         func() error { _, err := s.ClaimsOf(ctx, w, storetest.Timeout); return err },
+		"still held":     func() error { _, err := s.StillHeld(ctx, w, []store.Holding{{Fence: c.Fence}}); return err },
+		"unregister":     func() error { return s.Unregister(ctx, w) },
+		"rescue":         func() error { _, err := s.Rescue(ctx, 100); return err },
+		"unpark":         func() error { _, err := s.Unpark(ctx, 100); return err },
+		"idle queues":    func() error { _, err := s.ForgetIdleQueues(ctx, time.Hour); return err },
+		"job":            func() error { _, err := s.Job(ctx, c.ID); return err },
+		"job and errors": func() error { _, _, err := s.JobAndErrors(ctx, c.ID, 10); return err },
+		"errors":         func() error { _, err := s.Errors(ctx, c.ID, 10); return err },
+		"live states":    func() error { _, err := s.LiveStates(ctx, parent, parent, 10); return err },
+		"notable":        func() error { _, err := s.NotableChildren(ctx, parent, parent, 10); return err },
+		"tally":          func() error { _, err := s.TreeTally(ctx, parent); return err },
+		"limits":         func() error { _, err := s.Limits(ctx, "", 10); return err },
+		"use of a limit": func() error { _, _, err := s.LimitUse(ctx, "l"); return err },
+		"edit":           func() error { return s.EditDead(ctx, corpse, store.DeadEdit{Priority: new(3)}, storetest.Me()) },
+		"keep":           func() error { _, err := s.KeepDead(ctx, []tree.ID{corpse}, true, storetest.Me()); return err },
+		"plan a delete":  func() error { _, err := s.PlanDelete(ctx, store.DeadFilter{IDs: []tree.ID{corpse}}); return err },
+		"delete":         func() error { _, err := s.DeleteDead(ctx, []tree.ID{1 << 60}, storetest.Me()); return err },
+		"plan a restore": func() error { _, err := s.PlanRestore(ctx, []tree.ID{corpse}, store.RestoreOptions{}); return err },
+		"due":            func() error { _, err := s.DueDead(ctx); return err },
+		"still refused": func() error {
+			_, err := s.StillRefused(ctx, store.DeadFilter{Queue: "x"}, []store.Refusal{{ID: corpse, Because: store.RefusedOften}})
+			return err
+		},
+	}
+	grows := map[string]func() error{
+		"replace": func() error { _, err := s.Insert(ctx, storetest.PlanOf(t, storetest.Replacing("one"))); return err },
+		"add children": func() error {
+			_, err := s.AddChildren(ctx, parent, k.MustChildren(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"))))
+			return err
+		},
+		"fan out": func() error {
+			k.MustInsert(tree.New(storetest.Task{}, tree.Queue("fans")))
+			_, err := s.FanOut(ctx, w, k.MustClaim(w, "fans", 1)[0].Fence, k.MustChildren(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"), tree.Dedup(fmt.Sprint(len(r.Sent))))))
+			return err
+		},
+		"cancel": func() error {
+			_, err := s.Cancel(ctx, k.MustInsert(tree.New(storetest.Task{}, tree.Queue("held")))[0], store.ScopeJob, storetest.Me())
+			return err
+		},
+		"restore": func() error {
+			_, err := s.Restore(ctx, k.Corpses(w, 1), store.RestoreOptions{}, storetest.Me())
+			k.MustSettle(w, storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
+			return err
+		},
+		"seal": func() error { _, err := s.SealJob(ctx, k.MustInsert(storetest.Open())[0], storetest.Me()); return err },
+	}
+	for _, calls := range []map[string]func() error{looks, grows} { // what makes jobs comes last: with some pages of them an index is shorter
+		for name, call := range calls {
+			for range 7 { // the server plans for the parameters five times
+				require.NoError(t, call(), name)
+			}
+		}
+	}
+	k.Crowd(5_000)
+	args := map[string][]any{}
+	for _, st := range r.Sent {
+		args[st.SQL] = st.Args
+	}
+	rows, err := s.Pool().Query(ctx, `SELECT quote_ident(name), statement FROM pg_prepared_statements WHERE generic_plans > 0 AND statement ~ '(jobs|history|results|job_errors)\M'`)
+	require.NoError(t, err)
+	kept, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ Name, SQL string }])
+	require.NoError(t, err)
+	require.Greater(t, len(kept), len(looks)+len(grows))
+	for _, one := range kept {
+		if p := keptPlanOf(t, s, one.Name+storetest.Literals(t, args[one.SQL])); p.Buffers() >= 300 {
+			t.Errorf("%d pages of %.200s", p.Buffers(), one.SQL)
+			p.Walk(func(n *storetest.Node) {
+				if n.Table != "" && n.Buffers() >= 100 {
+					t.Logf("%d in %s of %s %s %s", n.Buffers(), n.Type, n.Table, n.Index, n.Cond)
+				}
+			})
+		}
+	}
+	require.Greater(t, k.Number(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 1_000)
+}
+
+// keptPlanOf runs a statement by the plan that the store's connection has of it, and takes it back.
+func keptPlanOf(t *testing.T, s *store.Store, execute string) *storetest.Node {
+	t.Helper()
+	tx, err := s.Pool().Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, tx.Rollback(context.WithoutCancel(t.Context()))) }()
+	_, err = tx.Exec(t.Context(), `SET LOCAL plan_cache_mode = force_generic_plan`) // or it would make a new one to explain
+	require.NoError(t, err)
+	return storetest.PlanAs(t, tx, execute, "ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON")
+}

@@ -1,0 +1,162 @@
+package integration_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+var errCut = errors.New("the connection was cut")
+
+// cutConn breaks once it has read so many more bytes. The server has everything that was sent by then.
+type cutConn struct {
+	net.Conn
+	left *atomic.Int64 // negative: it never breaks
+}
+
+func (c cutConn) Read(b []byte) (int, error) {
+	left := c.left.Load()
+	if left < 0 {
+		return c.Conn.Read(b)
+	}
+	if left == 0 {
+		_ = c.Close()
+		return 0, errCut
+	}
+	n, err := c.Conn.Read(b[:min(int64(len(b)), left)])
+	c.left.Add(-int64(n))
+	return n, err
+}
+
+// cut returns the store on one connection that can be made to break after so many bytes of an answer.
+func cut(k *storetest.Fixture) (*store.Store, *atomic.Int64) {
+	k.T.Helper()
+	left := &atomic.Int64{}
+	left.Store(-1)
+	config, err := pgxpool.ParseConfig(k.DB.URL)
+	require.NoError(k.T, err)
+	config.MaxConns = 1
+	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // so that no answer is spent on preparing
+	dial := config.ConnConfig.DialFunc
+	config.ConnConfig.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return cutConn{conn, left}, nil
+	}
+	pool, err := pgxpool.NewWithConfig(k.T.Context(), config)
+	require.NoError(k.T, err)
+	k.T.Cleanup(pool.Close)
+	s, err := store.New(pool, k.DB.Schema)
+	require.NoError(k.T, err)
+	return s, left
+}
+
+// whileCut calls do over a connection that breaks after 0, 20, 40, ... bytes of its answer, until it has the whole of
+// it, and says how often it broke. Each call is followed by one of then.
+func whileCut(t *testing.T, s *store.Store, left *atomic.Int64, do func() error, then func(broke bool)) (times int) {
+	t.Helper()
+	for after := int64(0); ; after += 20 {
+		require.NoError(t, s.Pool().Ping(t.Context())) // a connection is there, and breaks during the call alone
+		left.Store(after)
+		err := do()
+		left.Store(-1)
+		if err == nil {
+			then(false)
+			return times
+		}
+		require.NotErrorAs(t, err, new(*pgconn.PgError))
+		times++
+		then(true)
+	}
+}
+
+func TestASettleWhoseAnswerIsLostAnywhereMayBeSentAgain(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for name, way := range map[string]func(*store.Store) *store.Store{
+		"by id":       func(s *store.Store) *store.Store { return s },
+		"by location": storetest.Locating,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			loseAnswersToSettles(t, way)
+		})
+	}
+}
+
+func loseAnswersToSettles(t *testing.T, way func(*store.Store) *store.Store) {
+	t.Helper()
+	k := storetest.New(t)
+	s, left := cut(k)
+	s = way(s)
+	w := k.Worker()
+	k.WatchReadiness()
+	var claims []store.Claim
+	var batch []store.Ending
+	trees := 0
+	prepare := func() {
+		k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed), tree.Queue("parents")).Add(
+			tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{})), tree.New(storetest.Task{}))
+		trees++
+		claims = k.MustClaim(w, tree.DefaultQueue, 10)
+		require.Len(t, claims, 4)
+		batch = []store.Ending{storetest.Completed(&claims[0]), storetest.Dead(&claims[1]), storetest.Ending(&claims[2], store.EndCancelled), storetest.Completed(&claims[3])}
+	}
+	prepare()
+	broke := whileCut(t, s, left, func() error {
+		_, err := s.Settle(t.Context(), w, batch)
+		return err
+	}, func(broke bool) {
+		if broke {
+			_, err := k.Settle(t.Context(), w, batch) // what was written the first time is lost now, and not counted twice
+			require.NoError(t, err)
+		}
+		// The transaction that broke off may still be on its way to its end, and lock the parent until then.
+		var parents []store.Claim
+		require.Eventually(t, func() bool {
+			parents = k.MustClaim(w, "parents", 10)
+			return len(parents) == 1
+		}, storetest.Timeout, time.Millisecond)
+		require.Equal(t, [3]int{1, 1, 1}, [3]int{parents[0].Completed, parents[0].Dead, parents[0].Cancelled})
+		k.MustSettle(w, storetest.Completed(&parents[0]))
+		prepare()
+	})
+	require.Greater(t, broke, 10, "the answer is longer than that")
+	k.RequireReadiedOnce(trees - 1)
+}
+
+func TestAKeyedInsertWhoseAnswerIsLostAnywhereIsAnsweredWithTheSameJob(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for _, nodes := range [][]*tree.Node{{storetest.Keyed("a")}, {storetest.Keyed("a"), storetest.Keyed("b")}} { // by one statement, and by several
+		in := storetest.NewInserter(t)
+		s, left := cut(in.Fixture)
+		plan := storetest.PlanOf(t, nodes...)
+		broke := whileCut(t, s, left, func() error {
+			_, err := s.Insert(t.Context(), plan)
+			return err
+		}, func(bool) {
+			first := in.MustInsert(nodes...)[0] // waits for the one that broke off, should it still commit
+			require.Equal(t, first.ID, in.MustInsert(nodes...)[0].ID)
+			require.Equal(t, len(nodes), in.Count())
+			require.Equal(t, int(first.ID), in.Number(`SELECT min(id) FROM coppice.jobs`))
+			in.Exec(`DELETE FROM coppice.jobs`)
+		})
+		require.Greater(t, broke, 3, "the answers are longer than that")
+	}
+}

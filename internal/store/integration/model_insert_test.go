@@ -1,0 +1,379 @@
+package integration_test
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// The inserts of the model test, and who of them finds a dedup key held.
+
+// drawn are trees and, node by node in the order of insertion, the model's side of them.
+type drawn struct {
+	nodes    []*tree.Node // the topmost
+	specs    []*modelSpec
+	jobs     []*modelJob
+	parents  []int // places; -1: none of these
+	children bool  // the topmost have a parent, which is there already
+}
+
+// someTrees draws at least least, and at most three trees, or children with what is below them.
+func (m *machine) someTrees(t *rapid.T, least, depth int, children bool) *drawn {
+	d := &drawn{children: children}
+	for range rapid.IntRange(least, 3).Draw(t, "trees") {
+		d.nodes = append(d.nodes, m.draw(t, rapid.IntRange(0, depth).Draw(t, "depth"), d, -1))
+	}
+	return d
+}
+
+// anyKey draws a key for every so many jobs.
+func (m *machine) anyKey(t *rapid.T, what string, keys ...string) string {
+	if m.keys == 0 || rapid.IntRange(0, m.keys).Draw(t, "has "+what) > 0 {
+		return ""
+	}
+	return rapid.SampledFrom(keys).Draw(t, what)
+}
+
+// draw draws a tree.
+func (m *machine) draw(t *rapid.T, depth int, d *drawn, parent int) *tree.Node {
+	spec := &modelSpec{
+		policy:   rapid.SampledFrom([]tree.DeadPolicy{tree.Wait, tree.Proceed, tree.Fail, tree.Fail}).Draw(t, "policy"),
+		tolerate: max(0, rapid.IntRange(-3, 2).Draw(t, "tolerate")),
+		share:    rapid.SampledFrom([]float64{0, 0, 0.25, 0.5}).Draw(t, "share"),
+		max:      rapid.IntRange(1, 4).Draw(t, "attempts"),
+		onLost:   rapid.SampledFrom([]tree.LostPolicy{tree.LostRetry, tree.LostRetry, tree.LostDeadLetter}).Draw(t, "lost"),
+		later:    rapid.IntRange(0, 5).Draw(t, "later") == 0,
+		onHeld:   rapid.SampledFrom([]tree.DuplicatePolicy{tree.Ignore, tree.Skip, tree.Replace}).Draw(t, "duplicate"),
+	}
+	job := &modelJob{
+		State: tree.Ready, Priority: rapid.IntRange(-1, 1).Draw(t, "priority"), Sealed: true, Queue: queueOf(t),
+		Group: m.anyKey(t, "group", "g", "h"), Limit: m.anyKey(t, "limit", "l", "m"), Key: m.anyKey(t, "key", "a", "b", "c", "d", "e"),
+		Deadline: rapid.IntRange(0, 3).Draw(t, "deadline") == 0,
+	}
+	if m.again != "" && parent < 0 {
+		job.Key = m.again
+	}
+	again := func(j *modelJob) bool { return j.Key == job.Key }
+	if slices.ContainsFunc(d.jobs, again) && rapid.IntRange(0, 3).Draw(t, "twice") > 0 {
+		job.Key = "" // most of these would be refused at once
+	}
+	kids := -1 // it works
+	if depth > 0 && rapid.Bool().Draw(t, "finalizes") {
+		kids = rapid.IntRange(0, 3).Draw(t, "kids")
+		job.Round, job.Pending, job.Sealed = 1, kids, rapid.IntRange(0, 3).Draw(t, "open") > 0
+	}
+	if (parent >= 0 || d.children || kids >= 0) && spec.onHeld == tree.Replace {
+		spec.onHeld = tree.Ignore
+	}
+	n := tree.New(storetest.Task{}, options(spec, job)...)
+	job.begin(spec)
+	place := len(d.jobs)
+	d.specs, d.jobs, d.parents = append(d.specs, spec), append(d.jobs, job), append(d.parents, parent)
+	if kids >= 0 {
+		n.Add()
+	}
+	for range kids {
+		n.Add(m.draw(t, depth-1, d, place))
+	}
+	return n
+}
+
+// options say of a node what the model knows.
+func options(spec *modelSpec, job *modelJob) []tree.Option {
+	all := []tree.Option{
+		tree.Queue(job.Queue), tree.OnDead(spec.policy), tree.MaxAttempts(spec.max), tree.OnLost(spec.onLost), tree.Priority(job.Priority),
+		tree.Tolerate(spec.tolerate), tree.TolerateRatio(spec.share),
+	}
+	if spec.later {
+		all = append(all, tree.Delay(time.Hour))
+	}
+	if job.Deadline {
+		all = append(all, tree.Deadline(24*time.Hour))
+	}
+	if !job.Sealed {
+		all = append(all, tree.Open(time.Hour))
+	}
+	if job.Group != "" {
+		all = append(all, tree.Group(job.Group))
+	}
+	if job.Limit != "" {
+		all = append(all, tree.Limit(job.Limit))
+	}
+	if job.Key != "" {
+		all = append(all, tree.Dedup(job.Key), tree.OnDuplicate(spec.onHeld))
+	}
+	return all
+}
+
+// begin sets the state that a job is inserted in.
+func (j *modelJob) begin(spec *modelSpec) {
+	switch {
+	case j.Pending > 0 || !j.Sealed:
+		j.State = tree.Waiting
+	case spec.later:
+		j.State = tree.Scheduled
+	default:
+		j.State = tree.Ready
+	}
+}
+
+// inTree says whether a node is inserted with its tree or not at all. A finalizer without children is alone.
+func (d *drawn) inTree(i int) bool {
+	return d.children || d.parents[i] >= 0 || d.jobs[i].Pending > 0
+}
+
+// refused expects that trees of which a node has the key of an earlier one are refused before anything is written, and no others.
+func (d *drawn) refused(t *rapid.T, err error) bool {
+	taken := map[string]bool{}
+	for i, j := range d.jobs {
+		if taken[j.Key] && d.inTree(i) {
+			require.ErrorContains(t, err, "only one live job holds a key")
+			return true
+		}
+		taken[j.Key] = j.Key != ""
+	}
+	require.NoError(t, err)
+	return false
+}
+
+// fate is what becomes of nodes whose keys live jobs hold.
+type fate struct {
+	held map[int]tree.ID // who holds the keys of nodes in trees
+	out  map[int]bool    // nodes of trees that are left out, with what is below them
+	node int             // the node for whose key all are refused; -1: none
+}
+
+func (m *model) fate(d *drawn) *fate {
+	f := &fate{held: map[int]tree.ID{}, out: map[int]bool{}, node: -1}
+	for i, j := range d.jobs {
+		holder := m.holder(j.Key)
+		if holder != nil && d.inTree(i) {
+			f.held[i] = holder.ID
+		}
+		switch {
+		case d.parents[i] >= 0 && f.out[d.parents[i]]:
+			f.out[i] = true
+		case f.held[i] == 0:
+		case d.specs[i].onHeld == tree.Skip:
+			f.out[i] = true
+		case f.node < 0:
+			f.node = i
+		}
+	}
+	return f
+}
+
+// holder is the live job that holds a dedup key.
+func (m *model) holder(key string) *modelJob {
+	for _, j := range m.jobs {
+		if key != "" && j.Key == key && j.State.Live() {
+			return j
+		}
+	}
+	return nil
+}
+
+// refused expects that all is refused if a key of a tree is held, and says so. below is the job that fans out, if one does.
+func (m *model) refused(t *rapid.T, f *fate, d *drawn, plan *tree.Plan, below tree.ID, err error) bool {
+	if f.node < 0 {
+		return false
+	}
+	var held *store.DuplicateError
+	require.ErrorAs(t, err, &held)
+	require.Equal(t, store.DuplicateError{Path: plan.Path(f.node), Key: d.jobs[f.node].Key, ID: f.held[f.node], Waits: m.above(below, f.held[f.node]), Behind: m.behind(f.held[f.node], below)}, *held)
+	return true
+}
+
+// behind says whether a job cannot start before another of its group has ended, which runs.
+func (m *model) behind(id, runs tree.ID) bool {
+	j, r := m.jobs[id], m.jobs[runs]
+	return r != nil && r.State == tree.Running && r.Group != "" && j.Group == r.Group && j.ID > r.ID && j.Closing == ""
+}
+
+// above says whether a job is another, or an ancestor of it.
+func (m *model) above(id, is tree.ID) bool {
+	for j := m.jobs[id]; j != nil; j = m.jobs[j.Parent] {
+		if j.ID == is {
+			return true
+		}
+	}
+	return false
+}
+
+// less is what was drawn without some nodes and, with them, all that is below them.
+func (d *drawn) less(out map[int]bool) *drawn {
+	rest, now := &drawn{children: d.children}, make([]int, len(d.jobs))
+	for i, j := range d.jobs {
+		parent := d.parents[i]
+		if out[i] {
+			if parent >= 0 && !out[parent] {
+				d.jobs[parent].Pending--
+			}
+			continue
+		}
+		if parent >= 0 {
+			parent = now[parent]
+		}
+		now[i] = len(rest.jobs)
+		rest.specs, rest.jobs, rest.parents = append(rest.specs, d.specs[i]), append(rest.jobs, j), append(rest.parents, parent)
+	}
+	for i, j := range rest.jobs {
+		j.begin(rest.specs[i])
+	}
+	return rest
+}
+
+// enter notes what was inserted: under a job, or as trees of their own.
+func (m *machine) enter(ids []tree.ID, d *drawn, under *modelJob) {
+	for i, id := range ids {
+		j, spec := d.jobs[i], d.specs[i]
+		j.ID, spec.root = id, id
+		if under != nil {
+			j.Parent, spec.root = under.ID, m.specs[under.ID].root
+			j.Held, j.HoldBelow = under.HoldBelow, under.HoldBelow
+		}
+		if p := d.parents[i]; p >= 0 {
+			j.Parent, spec.root = d.jobs[p].ID, d.specs[p].root
+		}
+		m.jobs[id], m.specs[id] = j, spec
+	}
+}
+
+// graft notes what was inserted under a job, and answers how many children there are of it.
+func (m *machine) graft(t *rapid.T, d *drawn, under *modelJob) (children int) {
+	ids, err := m.IDs(`SELECT id FROM coppice.jobs WHERE id > $1 ORDER BY id`, m.last())
+	require.NoError(t, err)
+	require.Len(t, ids, len(d.jobs))
+	m.enter(ids, d, under)
+	for _, p := range d.parents {
+		if p < 0 {
+			children++
+		}
+	}
+	return children
+}
+
+func (m *machine) insertTrees(t *rapid.T) {
+	if len(m.jobs) > 150 {
+		t.Skip("enough")
+	}
+	m.insertDrawn(t, m.someTrees(t, 1, 4, false))
+}
+
+// insertAgain inserts what has the key of a live job, one that stands alone more often than not.
+func (m *machine) insertAgain(t *rapid.T) {
+	held := m.some(func(j *modelJob) bool { return j.Key != "" && j.State.Live() })
+	if len(held) == 0 || len(m.jobs) > 150 {
+		t.Skip("no key is held")
+	}
+	if alone := slices.DeleteFunc(slices.Clone(held), func(j *modelJob) bool { return !j.replaceable() }); len(alone) > 0 {
+		held = alone
+	}
+	m.again = rapid.SampledFrom(held).Draw(t, "holder").Key
+	d := m.someTrees(t, 1, max(0, rapid.IntRange(-2, 1).Draw(t, "tree")), false)
+	m.again = ""
+	m.insertDrawn(t, d)
+}
+
+// insertDrawn inserts trees in a transaction of their own, or in one of the caller's.
+func (m *machine) insertDrawn(t *rapid.T, d *drawn) {
+	plan, err := tree.NewPlan(d.nodes...)
+	if d.refused(t, err) {
+		return
+	}
+	f := m.fate(d)
+	var rows []store.Inserted
+	if m.keys > 0 && rapid.Bool().Draw(t, "in a transaction") {
+		// What is refused leaves the transaction as it was.
+		require.NoError(t, pgx.BeginFunc(m.T.Context(), m.DB.Pool, func(tx pgx.Tx) error {
+			rows, err = m.InsertTx(m.T.Context(), store.PgxTx(tx), plan)
+			return nil
+		}))
+	} else {
+		rows, err = m.Insert(m.T.Context(), plan)
+	}
+	if m.refused(t, f, d, plan, 0, err) {
+		return
+	}
+	require.NoError(t, err)
+	require.Len(t, rows, len(d.jobs))
+	m.inserted(t, d, f, rows)
+}
+
+// inserted notes what became of each node, and expects that its row says so.
+func (m *machine) inserted(t *rapid.T, d *drawn, f *fate, rows []store.Inserted) {
+	held := map[string]tree.ID{} // keys that were held, or taken by an earlier node
+	newest := map[string]int{}   // of those that replace the holder of a key, the last
+	var twice []int              // nodes outside trees whose key was held
+	var ids []tree.ID            // of what is new
+	want := make([]store.Inserted, len(rows))
+	out := map[int]bool{}
+	for i, j := range d.jobs {
+		if holder := m.holder(j.Key); holder != nil {
+			held[j.Key] = holder.ID
+		}
+		_, dup := held[j.Key]
+		switch {
+		case f.out[i]:
+			out[i] = true
+			if want[i].Skipped = true; d.specs[i].onHeld == tree.Skip { // others are left out for one above them
+				want[i].ID, want[i].Duplicate = f.held[i], f.held[i] != 0
+				want[i].Closing = f.held[i] != 0 && m.jobs[f.held[i]].Closing != ""
+			}
+		case dup:
+			out[i], twice = true, append(twice, i)
+			holder := m.jobs[held[j.Key]]
+			want[i] = store.Inserted{ID: held[j.Key], Duplicate: true, Closing: holder != nil && holder.Closing != ""}
+			if d.specs[i].onHeld == tree.Replace {
+				newest[j.Key] = i
+			}
+		default:
+			want[i].ID = rows[i].ID
+			ids = append(ids, rows[i].ID)
+			if j.Key != "" {
+				held[j.Key] = rows[i].ID
+			}
+		}
+	}
+	last := tree.ID(m.last())
+	for _, id := range ids {
+		require.Greater(t, id, last, "ids rise")
+		last = id
+	}
+	m.enter(ids, d.less(out), nil)
+	for _, i := range twice {
+		if n, is := newest[d.jobs[i].Key]; is && n == i {
+			want[i].Replaced = m.replace(want[i].ID, d.jobs[i], d.specs[i])
+		}
+	}
+	for i := range want { // since when a parent is held up is not the model's
+		want[i].Stalled = rows[i].Stalled
+	}
+	require.Equal(t, want, rows)
+}
+
+// replaceable says whether the job has not begun, or waits to be tried again.
+func (j *modelJob) replaceable() bool {
+	return (j.State == tree.Ready || j.State == tree.Scheduled) && j.Round == 0 && j.Closing == ""
+}
+
+// replace lets a job begin anew as another insert says.
+func (m *model) replace(id tree.ID, by *modelJob, spec *modelSpec) bool {
+	j := m.jobs[id]
+	if !j.replaceable() {
+		return false
+	}
+	spec.root = m.specs[id].root
+	m.specs[id] = spec
+	j.State, j.Priority, j.Queue, j.Group, j.Limit = by.State, by.Priority, by.Queue, by.Group, by.Limit
+	j.Seq, j.Attempt, j.Lost, j.Snoozes = j.Seq+1, 0, 0, 0
+	j.Deadline, j.Progress, j.Checkpoint = by.Deadline, 0, ""
+	return true
+}

@@ -1,0 +1,238 @@
+package integration_test
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// modelJob is a job as the model has it: the columns that the protocols decide about.
+type modelJob struct {
+	ID         tree.ID
+	Parent     tree.ID
+	State      tree.State
+	Held       bool
+	HoldBelow  bool
+	Closing    string
+	Priority   int
+	Sealed     bool
+	Queue      string
+	Group      string
+	Limit      string
+	Key        string // its dedup key; of one that has ended or is dead, the one that it had
+	Seq        int64
+	Worker     tree.WorkerID // of a live job
+	Attempt    int
+	Snoozes    int
+	Lost       int
+	Round      int
+	Pending    int
+	Completed  int
+	Dead       int
+	Cancelled  int
+	Results    int  // kept for it
+	Deadline   bool // it has one
+	Progress   float32
+	Checkpoint string
+}
+
+// modelSpec is what does not change, unless another insert replaces the job.
+type modelSpec struct {
+	policy   tree.DeadPolicy
+	tolerate int
+	share    float64
+	max      int
+	onLost   tree.LostPolicy
+	later    bool // its own due time has not come: as a leaf it is scheduled, as a finalizer it will be
+	root     tree.ID
+	onHeld   tree.DuplicatePolicy
+	begun    int64 // the claim under which its start was noted last
+	ahead    bool  // the newest claim was made ahead of free slots
+}
+
+// model is a store in memory, without SQL and without concurrency.
+type model struct {
+	jobs   map[tree.ID]*modelJob
+	specs  map[tree.ID]*modelSpec
+	old    []store.Claim // every claim that was ever made
+	paused map[string]bool
+	limits map[string]modelLimit // by key
+	most   map[string]int        // of each queue that is limited, how many of its jobs may run
+}
+
+func newModel() *model {
+	return &model{jobs: map[tree.ID]*modelJob{}, specs: map[tree.ID]*modelSpec{}, paused: map[string]bool{}, limits: map[string]modelLimit{}, most: map[string]int{}}
+}
+
+// some lists jobs in id order, and asks each of want in that order.
+func (m *model) some(want ...func(*modelJob) bool) []*modelJob {
+	var out []*modelJob
+	for _, id := range slices.Sorted(maps.Keys(m.jobs)) {
+		if !slices.ContainsFunc(want, func(f func(*modelJob) bool) bool { return !f(m.jobs[id]) }) {
+			out = append(out, m.jobs[id])
+		}
+	}
+	return out
+}
+
+func (m *model) inState(s tree.State) []*modelJob {
+	return m.some(func(j *modelJob) bool { return j.State == s })
+}
+
+// settle ends one attempt and answers false when the claim is lost.
+func (m *model) settle(w tree.WorkerID, e *store.Ending) bool {
+	j := m.jobs[e.ID]
+	if j == nil || j.State != tree.Running || j.Worker != w || j.Seq != e.Seq {
+		return false
+	}
+	if j.Closing != "" && e.End != store.EndCompleted {
+		m.end(j, j.Closing)
+		return true
+	}
+	if e.End == store.EndStopped {
+		return false // nobody asked it to stop
+	}
+	j.Worker = 0
+	switch e.End {
+	case store.EndRetry, store.EndSnoozed, store.EndReleased:
+		if e.End != store.EndRetry {
+			j.Attempt--
+		}
+		if e.End == store.EndSnoozed {
+			j.Snoozes++
+		}
+		j.State = tree.Ready
+		if e.Delay > 0 {
+			j.State = tree.Scheduled
+		}
+		return true
+	case store.EndCompleted:
+		j.State = tree.Completed
+	case store.EndCancelled:
+		j.State = tree.Cancelled
+	case store.EndDead:
+		j.State = tree.Dead
+	}
+	if p := m.jobs[j.Parent]; p != nil && e.Result != nil && j.State == tree.Completed {
+		p.Results++
+	}
+	m.left(j)
+	return true
+}
+
+// end ends a job as a closing says.
+func (m *model) end(j *modelJob, closing string) {
+	j.Worker, j.State = 0, tree.Dead
+	if closing == string(tree.Cancelled) {
+		j.State = tree.Cancelled
+	}
+	m.left(j)
+}
+
+// left lets a job's parent move on.
+func (m *model) left(j *modelJob) {
+	if j.State != tree.Dead {
+		j.Results = 0
+	}
+	p := m.jobs[j.Parent]
+	if p == nil {
+		return
+	}
+	p.Pending--
+	switch j.State {
+	case tree.Completed:
+		p.Completed++
+	case tree.Cancelled:
+		p.Cancelled++
+	case tree.Dead:
+		p.Dead++
+		if spec := m.specs[p.ID]; p.Sealed || spec.share == 0 {
+			m.giveUp(p)
+		}
+	}
+	m.open(p)
+}
+
+// tolerates says whether the dead among a finalizer's children count as settled.
+func (s *modelSpec) tolerates(p *modelJob) bool {
+	return s.policy == tree.Proceed || p.Dead <= s.tolerate || float64(p.Dead) <= s.share*float64(p.Pending+p.Completed+p.Dead+p.Cancelled)
+}
+
+// giveUp closes a finalizer that fails with its children, if too many have died.
+func (m *model) giveUp(p *modelJob) {
+	if spec := m.specs[p.ID]; spec.policy == tree.Fail && p.State == tree.Waiting && p.Closing == "" && !spec.tolerates(p) {
+		p.Closing = string(tree.ReasonFailFast)
+	}
+}
+
+// sweep ends what can end below and at the closing finalizers of a tree, and marks what cannot.
+func (m *model) sweep(root tree.ID) {
+	for again := true; again; {
+		again = false
+		for _, j := range m.some(func(j *modelJob) bool { return j.State.Live() && m.specs[j.ID].root == root }) {
+			closing := j.Closing
+			if p := m.jobs[j.Parent]; closing == "" && p != nil && p.State.Live() {
+				closing = p.Closing
+			}
+			switch {
+			case closing == "" || !j.State.Live():
+			case j.State != tree.Running && j.Pending == 0:
+				m.end(j, closing)
+				again = true
+			case j.Closing == "":
+				j.Closing, again = closing, true
+			}
+		}
+	}
+}
+
+// reach lists the live jobs of a scope, in id order.
+func (m *model) reach(id tree.ID, scope store.Scope) []*modelJob {
+	in := map[tree.ID]bool{id: true}
+	return m.some(func(*modelJob) bool { return true }, func(j *modelJob) bool {
+		if scope == store.ScopeBranch && in[j.Parent] {
+			in[j.ID] = true
+		}
+		return j.State.Live() && (in[j.ID] || scope == store.ScopeTree && m.specs[j.ID].root == m.specs[id].root)
+	})
+}
+
+// open makes a finalizer ready that has nothing left to wait for.
+func (m *model) open(p *modelJob) {
+	spec := m.specs[p.ID]
+	if p.State != tree.Waiting || !p.Sealed || p.Pending > 0 || p.Closing != "" || !spec.tolerates(p) {
+		return
+	}
+	p.State = tree.Ready
+	if spec.later {
+		p.State = tree.Scheduled
+	}
+}
+
+// isLast says of a running job that it will not run again if its worker is lost, once it has begun.
+func (m *model) isLast(j *modelJob) bool {
+	return j.Attempt >= m.specs[j.ID].max || m.specs[j.ID].onLost == tree.LostDeadLetter
+}
+
+// mustBegin says of a running job whether its start is noted.
+func (m *model) mustBegin(j *modelJob) bool { return m.isLast(j) || m.specs[j.ID].ahead && j.Lost > 0 }
+
+// lose takes back what a worker holds, as a rescue does.
+func (m *model) lose(w tree.WorkerID) {
+	for _, j := range m.inState(tree.Running) {
+		if j.Worker != w {
+			continue
+		}
+		e := store.Ending{Fence: store.Fence{ID: j.ID, Seq: j.Seq}, End: store.EndRetry}
+		switch spec := m.specs[j.ID]; {
+		case m.mustBegin(j) && spec.begun != j.Seq, !m.mustBegin(j) && spec.ahead:
+			e.End = store.EndReleased
+		case m.isLast(j):
+			e.End = store.EndDead
+		}
+		j.Lost++
+		m.settle(w, &e)
+	}
+}

@@ -1,0 +1,286 @@
+package integration_test
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// indexes are what each statement of the hot path may read its tables by.
+func indexes() map[string][]string {
+	return map[string][]string{
+		"claim":                     {"jobs_ready", "queues_pkey", "workers_pkey"},
+		"claim within":              {"jobs_pkey", "jobs_ready", "queues_pkey", "workers_pkey"},
+		"careful":                   {"jobs_keyed", "limits_retry", "marks_pkey", "queues_pkey"},
+		"careful within":            {"jobs_keyed", "jobs_pkey", "jobs_unparked", "limits_retry", "marks_pkey", "queues_pkey"},
+		"promote":                   {"jobs_pkey", "jobs_scheduled"},
+		"next due":                  {"jobs_scheduled", "limits_retry", "workers_pkey"},
+		"lock":                      {"jobs_pkey"},
+		"complete located":          nil,
+		"complete located in trees": {"dead_jobs_pkey", "jobs_pkey", "results_pkey"},
+		"lock dead":                 {"dead_jobs_pkey"},
+		"complete":                  {"jobs_pkey"},
+		"complete in trees":         {"dead_jobs_pkey", "jobs_pkey", "results_pkey"},
+		"dead letter":               {"dead_jobs_pkey", "jobs_pkey"},
+		"reschedule":                {"jobs_pkey"},
+		"insert at once":            nil,
+		"results":                   {"results_pkey"},
+		"holds":                     {"jobs_pkey"},
+		"holding":                   {"jobs_pkey"},
+		"dead children":             {"dead_jobs_tree"},
+	}
+}
+
+// hotPath runs every statement of the hot path once, on a queue of its own, and returns the transactions that it consisted of.
+func hotPath(k *storetest.Fixture, w tree.WorkerID, queue string) [][]storetest.Statement {
+	k.T.Helper()
+	s, r := k.Recorded()
+	var out [][]storetest.Statement
+	take := func() {
+		out = append(out, r.Sent)
+		r.Sent = nil
+	}
+	nodes := storetest.Singles(4, tree.Queue(queue))
+	for range 4 {
+		nodes = append(nodes, tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Singles(2, tree.Queue(queue))...))
+	}
+	trees, err := tree.NewPlan(nodes...)
+	require.NoError(k.T, err)
+	_, err = s.Insert(k.T.Context(), trees)
+	require.NoError(k.T, err)
+	take()
+	request := storetest.Request(w, queue, 100)
+	request.Promote = true
+	got, err := s.Claim(k.T.Context(), request)
+	require.NoError(k.T, err)
+	require.Len(k.T, got.Jobs, 12)
+	take()
+	request.Promote, request.Within, request.UnparkedFor = false, []store.Range{{}}, time.Second
+	_, err = s.Claim(k.T.Context(), request)
+	require.NoError(k.T, err)
+	take()
+	var members, alone []store.Ending
+	for i := range got.Jobs {
+		c := &got.Jobs[i]
+		if c.ParentID == 0 {
+			alone = append(alone, storetest.Completed(c))
+			continue
+		}
+		later := storetest.Failed(c)
+		later.Delay = time.Hour
+		members = append(members, []store.Ending{storetest.Completed(c), storetest.Dead(c), later}[i%3])
+	}
+	last := []store.Ending{storetest.Completed(&got.Jobs[11])}
+	for i, batch := range [][]store.Ending{members[:7], alone[1:], last, alone[:1]} {
+		if i == 2 {
+			s = storetest.Locating(s)
+		}
+		settled, err := s.Settle(k.T.Context(), w, batch)
+		require.NoError(k.T, err)
+		require.Empty(k.T, settled.Lost)
+		take()
+	}
+	_, err = s.ResultsFor(k.T.Context(), store.ResultsQuery{Worker: w, Parent: store.Fence{ID: 101000}, After: 5, Limit: 100})
+	require.NoError(k.T, err)
+	_, _, err = s.DeadChildrenFor(k.T.Context(), w, store.Fence{ID: 101000}, 101000, 0, 5, 100)
+	require.NoError(k.T, err)
+	take()
+	return out
+}
+
+// requireHotPath runs the hot path and holds the plans of each of its statements against what is meant.
+func requireHotPath(k *storetest.Fixture, t *testing.T, w tree.WorkerID, statistics string) {
+	t.Helper()
+	seen := map[string]bool{}
+	for _, sent := range hotPath(k, w, statistics) {
+		for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
+			for name, p := range k.MustExplain(sent, mode, false) {
+				seen[name] = true
+				storetest.RequirePlan(t, p, indexes()[name], name+", "+statistics+", "+mode)
+			}
+		}
+	}
+	require.Equal(t, slices.Sorted(maps.Keys(indexes())), slices.Sorted(maps.Keys(seen)))
+}
+
+func TestTheHotPathsPlansDoNotDependOnStatistics(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const rows = 3_000
+	analyze := `ANALYZE coppice.jobs, coppice.dead_jobs, coppice.results, coppice.history, coppice.job_errors, coppice.queues, coppice.workers`
+	t.Run("never analysed", func(t *testing.T) {
+		t.Parallel()
+		k := storetest.NewSparseCrowd(t)
+		w := k.Worker()
+		requireHotPath(k, t, w, "empty and never analysed")
+		k.Crowd(rows)
+		requireHotPath(k, t, w, "full and never analysed")
+	})
+	t.Run("analysed when empty", func(t *testing.T) {
+		t.Parallel()
+		k := storetest.NewSparseCrowd(t)
+		w := k.Worker()
+		k.Exec(analyze)
+		requireHotPath(k, t, w, "empty and analysed so") // as a queue is that has been drained, until the next burst
+		k.Crowd(rows)
+		requireHotPath(k, t, w, "full and analysed when empty")
+	})
+	t.Run("analysed when full", func(t *testing.T) {
+		t.Parallel()
+		k := storetest.NewSparseCrowd(t)
+		w := k.Worker()
+		k.Crowd(rows)
+		k.Exec(analyze)
+		requireHotPath(k, t, w, "full and analysed when full")
+		k.Exec(`DELETE FROM coppice.results; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd'; DELETE FROM coppice.jobs WHERE queue = 'crowd'`)
+		requireHotPath(k, t, w, "empty and analysed when full")
+	})
+	t.Run("vacuumed and analysed when one was left", func(t *testing.T) {
+		t.Parallel()
+		k := storetest.NewSparseCrowd(t)
+		w := k.Worker()
+		k.Crowd(rows)
+		k.Exec(`DELETE FROM coppice.results; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd'; DELETE FROM coppice.jobs WHERE queue = 'crowd'`)
+		k.MustInsert(tree.New(storetest.Task{}, tree.Delay(tree.MaxDuration)))
+		k.Exec(`VACUUM ANALYZE`)
+		requireHotPath(k, t, w, "one left and analysed so") // as after a night with next to no jobs, before a burst in the morning
+	})
+	t.Run("analysed when all were running", func(t *testing.T) {
+		t.Parallel()
+		k := storetest.NewSparseCrowd(t)
+		w := k.Worker()
+		k.Crowd(rows)
+		k.Exec(`UPDATE coppice.jobs SET state = 'running', worker_id = $1 WHERE state <> 'waiting'`, int64(w))
+		k.Exec(analyze)
+		requireHotPath(k, t, w, "all running and analysed so")
+	})
+}
+
+// TestAClaimOfKnownJobsReadsNoOthers : they are in front of a queue of any length.
+func TestAClaimOfKnownJobsReadsNoOthers(t *testing.T) {
+	t.Parallel()
+	const known = 100
+	k := storetest.NewSparseCrowd(t)
+	w := k.Worker()
+	k.Crowd(3_000)
+	s, r := k.Recorded()
+	asked := storetest.Request(w, "crowd", 1_000)
+	asked.Within = storetest.Only(k.Places(`state = 'ready'`)[:known]...)
+	got, err := s.Claim(t.Context(), asked)
+	require.NoError(t, err)
+	require.Len(t, got.Jobs, known)
+	k.Exec(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL WHERE state = 'running'`)
+	p := k.MustExplain(r.Sent, "force_generic_plan", true)["claim within"]
+	t.Logf("%d pages", p.Buffers())
+	require.Less(t, p.Buffers(), 40*known)
+}
+
+// TestASettleTouchesPagesByItsSizeAndNotByTheTables is the guard against plans that look right and are quadratic.
+func TestASettleTouchesPagesByItsSizeAndNotByTheTables(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const running, batch = 10_000, 1_000
+	k := storetest.NewSparseCrowd(t)
+	w := k.Worker()
+	s, r := k.Recorded()
+	k.Exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, round, pending, args)
+		SELECT i, i - i % 101, nullif(i - i % 101, i), 'waiting', 'task', 'crowd', 1, 100, '{}' FROM generate_series(101, 101 * 100 + 100) i`)
+	k.Exec(`UPDATE coppice.jobs SET state = 'running', worker_id = $1, claim_seq = 1, attempt = 1, round = 0, pending = 0
+		WHERE parent_id IS NOT NULL`, int64(w))
+	require.Equal(t, running, k.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'running'`))
+	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, worker_id, claim_seq, attempt, args)
+		SELECT i, i, 'running', 'task', 'crowd', $1, 1, 1, '{}' FROM generate_series(100000, 101999) i`, int64(w))
+	rows, err := k.DB.Pool.Query(t.Context(), `SELECT id, coalesce(parent_id, 0) FROM coppice.jobs WHERE state = 'running' AND id % 7 = 3`)
+	require.NoError(t, err)
+	var claims []store.Claim
+	for rows.Next() {
+		c := store.Claim{Fence: store.Fence{Seq: 1}}
+		require.NoError(t, rows.Scan(&c.ID, &c.ParentID))
+		claims = append(claims, c)
+	}
+	require.NoError(t, rows.Err())
+	shapes := map[string]struct {
+		members bool
+		end     func(*store.Claim) store.Ending
+	}{
+		"complete": {false, storetest.Completed}, "complete in trees": {true, storetest.Completed}, "dead letter": {true, storetest.Dead}, "reschedule": {true, storetest.Failed},
+	}
+	// Pages that a job may cost: the index and the row, the row's new place, and every index that has to
+	// know of it. The tables have more than a thousand pages, so that one scan a job would be far above.
+	const each = 60
+	for name, shape := range shapes {
+		var endings []store.Ending
+		for i := range claims {
+			if (claims[i].ParentID != 0) == shape.members && len(endings) < batch {
+				endings = append(endings, shape.end(&claims[i]))
+			}
+		}
+		if shape.members {
+			require.Len(t, endings, batch)
+		}
+		for step, p := range settling(k, s, r, w, endings) {
+			t.Logf("%s of %d: %s touches %.1f pages a job", name, len(endings), step, float64(p.Buffers())/float64(len(endings)))
+			require.LessOrEqual(t, p.Buffers(), each*len(endings), "%s: %s", name, step)
+		}
+	}
+}
+
+// settling explains the steps of a settle of running jobs, whose fences are all 1, and leaves them as they are.
+func settling(k *storetest.Fixture, s *store.Store, r *storetest.Recorder, w tree.WorkerID, endings []store.Ending) map[string]*storetest.Node {
+	k.T.Helper()
+	// The statements are recorded from a settle under a fence to come, which changes nothing, and run with the
+	// right one.
+	for i := range endings {
+		endings[i].Seq++
+	}
+	r.Sent = nil
+	_, err := s.Settle(k.T.Context(), w, endings)
+	require.NoError(k.T, err)
+	for _, st := range r.Sent {
+		if len(st.Args) > 2 {
+			st.Args[1] = slices.Repeat([]int64{1}, len(endings))
+		}
+	}
+	return k.MustExplain(r.Sent, "force_generic_plan", true)
+}
+
+// TestASettleCostsTheSameHoweverManySiblingsAJobHas compares the pages that it touches below a parent of twenty
+// thousand, below one of a hundred, and without one.
+func TestASettleCostsTheSameHoweverManySiblingsAJobHas(t *testing.T) {
+	t.Parallel()
+	const batch = 100
+	k := storetest.NewCrowd(t)
+	w := k.Worker()
+	s, r := k.Recorded()
+	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, pending, args)
+		VALUES (1, 1, 'waiting', 'task', 'crowd', 1, 20000, '{}'), (200000, 200000, 'waiting', 'task', 'crowd', 1, 100, '{}')`)
+	k.Exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, worker_id, claim_seq, attempt, args)
+		SELECT i, coalesce(p, i), p, CASE WHEN runs THEN 'running' ELSE 'ready' END, 'task', 'crowd', CASE WHEN runs THEN $1::bigint END, 1, 1, '{}'
+		FROM (
+			SELECT i, 1 AS p, i % 200 = 7 AS runs FROM generate_series(2, 20001) i
+			UNION ALL SELECT i, 200000, true FROM generate_series(200001, 200100) i
+			UNION ALL SELECT i, NULL, true FROM generate_series(300001, 300100) i
+		) all_of_them`, int64(w))
+	pages := func(parent, first, step tree.ID) (n int) {
+		endings := make([]store.Ending, batch)
+		for i := range endings {
+			endings[i] = storetest.Completed(&store.Claim{Fence: store.Fence{ID: first + tree.ID(i)*step, Seq: 1}, ParentID: parent})
+		}
+		for _, p := range settling(k, s, r, w, endings) {
+			n += p.Buffers()
+		}
+		return n
+	}
+	most, few, none := pages(1, 7, 200), pages(200000, 200001, 1), pages(0, 300001, 1)
+	t.Logf("a batch of %d touches %d pages below a parent of 20,000, %d below one of 100, and %d without one", batch, most, few, none)
+	require.LessOrEqual(t, 5*most, 6*few)
+	require.LessOrEqual(t, few, 2*none, "the locks, the results and the parent")
+}

@@ -1,0 +1,50 @@
+package integrity_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+)
+
+// TestACheckIsPlannedForAllThatItCountsHoweverFewRowsItIsToName : a plan that is quick for the first rows alone took a minute for the thirty
+// thousand that it went through.
+func TestACheckIsPlannedForAllThatItCountsHoweverFewRowsItIsToName(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.NewSparseCrowd(t)
+	k.Crowd(1_000)
+	k.Exec(`ANALYZE`)
+	shapes := map[int]map[string][]string{}
+	for _, limit := range []int{1, store.MaxCheckRows} {
+		s, r := k.Recorded()
+		_, err := s.Check(t.Context(), store.CheckOptions{Rows: limit, History: true})
+		require.NoError(t, err)
+		shapes[limit] = map[string][]string{}
+		for sql, plan := range explainEach(k, r.Sent) {
+			plan.Walk(func(n *storetest.Node) { shapes[limit][sql] = append(shapes[limit][sql], n.Type+" "+n.Index) })
+		}
+	}
+	require.Greater(t, len(shapes[1]), 15)
+	require.Equal(t, shapes[store.MaxCheckRows], shapes[1])
+}
+
+// explainEach explains the statements with parameters, each as it is planned with them.
+func explainEach(k *storetest.Fixture, sent []storetest.Statement) map[string]*storetest.Node {
+	k.T.Helper()
+	plans := map[string]*storetest.Node{}
+	tx, err := k.DB.Pool.Begin(k.T.Context())
+	require.NoError(k.T, err)
+	defer func() { require.NoError(k.T, tx.Rollback(k.T.Context())) }()
+	_, err = tx.Exec(k.T.Context(), "SET LOCAL plan_cache_mode = force_custom_plan")
+	require.NoError(k.T, err)
+	for _, st := range sent {
+		if len(st.Args) > 0 {
+			plans[st.SQL] = storetest.Explained(k.T, tx, st, "FORMAT JSON")
+		}
+	}
+	return plans
+}

@@ -1,0 +1,63 @@
+package jobsql
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// JobColumns are the columns that jobs, dead_jobs and history share, less the four that change when a job
+// moves from one to another: worker_id, state, dedup_key, and the time of the move.
+const JobColumns = `id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
+	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
+	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
+	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
+	checkpoint, round_checkpoint, steps, args`
+
+func jobColumnNames() []string {
+	return strings.FieldsFunc(JobColumns, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// JobColumnsFrom lists some columns of a row, and then the rest of JobColumns.
+func JobColumnsFrom(row string, first ...string) string {
+	rest := slices.DeleteFunc(jobColumnNames(), func(name string) bool { return slices.Contains(first, name) })
+	return row + "." + strings.Join(slices.Concat(first, rest), ", "+row+".")
+}
+
+// ColumnsOr is the list of JobColumns of row p with other expressions for some of them, for an INSERT into jobs.
+func ColumnsOr(instead map[string]string) string {
+	columns := jobColumnNames()
+	for i, name := range columns {
+		if expression, ok := instead[name]; ok {
+			columns[i] = expression
+			delete(instead, name)
+		} else {
+			columns[i] = "p." + name
+		}
+	}
+	if len(instead) > 0 {
+		panic("store: no such columns")
+	}
+	return strings.Join(columns, ", ")
+}
+
+// RestartedColumns is ColumnsOr for a job that returns to the live table: it also resets what belonged to the job's
+// earlier attempts.
+func RestartedColumns(instead map[string]string) string {
+	all := map[string]string{
+		"claim_seq":   `p.claim_seq + 1`,
+		"started_at":  `NULL`,
+		"age_from":    `statement_timestamp()`,
+		"deadline_at": `NULL`,
+		"attempt":     `0`,
+		"lost":        `0`,
+		"snoozes":     `0`,
+		"closing":     `NULL`,
+		"closing_by":  `NULL`,
+		"closing_why": `NULL`,
+	}
+	maps.Copy(all, instead)
+	return ColumnsOr(all)
+}

@@ -1,0 +1,38 @@
+package jobsql
+
+// Hidden replaces every value that a [pgdb.DB.Redacted] store withholds. In JSON values it appears as a JSON string.
+const Hidden = "(hidden)"
+
+// HiddenJSON is Hidden where JSON is expected.
+const HiddenJSON = `"` + Hidden + `"`
+
+// HiddenQuote is Hidden where the error of another job is quoted.
+const HiddenQuote = "`" + Hidden + "`"
+
+// hides returns the condition for redacting a job's data. Queries must return all such data through discreetly or
+// DiscreetJSON, so that only this condition decides. queue is an expression for the job's queue; an unknown queue
+// counts as hidden. {redact} is a constant to the planner, so unredacted stores pay nothing.
+func hides(queue string) string {
+	return `{redact} AND coalesce((SELECT hidden FROM {s}.queues WHERE name = ` + queue + `), ` + queue + ` IS NULL)`
+}
+
+// failurePrefix matches the start of a settle.failureError, up to the quoted error. Its first group is the queue, as JSON.
+const failurePrefix = `job [0-9]+ died in queue ("([^"\\\\]|\\\\.)*"): `
+
+// Discreetly redacts a text expression, such as an error. NULL and "" are unchanged. If the text quotes the error of a
+// job in a hidden queue, the quotation is redacted; that reads all of queues_pkey, once per statement.
+func Discreetly(text, queue string) string {
+	return `CASE WHEN ` + text + ` <> '' AND ` + hides(queue) + ` THEN '` + Hidden + `'
+		WHEN {redact} AND ` + text + ` LIKE 'job %' AND substring(` + text + ` FROM E'^` + failurePrefix + `')
+			IN (SELECT to_json(name)::text FROM {s}.queues WHERE name > '' AND hidden)
+		THEN substring(` + text + ` FROM E'^(` + failurePrefix + `)') || '` + HiddenQuote + `' ELSE ` + text + ` END`
+}
+
+// DiscreetJSON redacts a json expression. NULL is unchanged.
+func DiscreetJSON(value, queue string) string {
+	return `CASE WHEN ` + value + ` IS NOT NULL AND ` + hides(queue) + ` THEN '` + HiddenJSON + `'::json ELSE ` + value + ` END`
+}
+
+// queueOfJob selects the queue of job $1 in any state, using jobs_pkey, dead_jobs_pkey and history_id.
+const queueOfJob = `coalesce((SELECT queue FROM {s}.jobs WHERE id = $1), (SELECT queue FROM {s}.dead_jobs WHERE id = $1),
+	(SELECT queue FROM {s}.history WHERE id = $1 LIMIT 1))`

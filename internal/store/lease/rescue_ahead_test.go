@@ -1,0 +1,89 @@
+package lease_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestAJobThatWasClaimedAheadCostsNothingWhenItsWorkerIsLostFirst loses one worker after the other.
+func TestAJobThatWasClaimedAheadCostsNothingWhenItsWorkerIsLostFirst(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	for name, option := range map[string]tree.Option{"plain": tree.Priority(1), "group": tree.Group("g")} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := storetest.New(t)
+			id := k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(3), option))[0]
+			lose := func(free int, begins bool) (must bool, attempt int) {
+				w := k.Worker()
+				r := storetest.Request(w, tree.DefaultQueue, 10)
+				r.Free = free
+				got, err := k.Claim(t.Context(), r)
+				require.NoError(t, err)
+				require.Len(t, got.Jobs, 1)
+				if begins {
+					_, err := k.Begin(t.Context(), w, []store.Fence{got.Jobs[0].Fence})
+					require.NoError(t, err)
+				}
+				k.Exec(`UPDATE coppice.workers SET expires_at = '-infinity'`)
+				k.MustRescue(10)
+				if row := k.MustJob(id); row.State != tree.Dead {
+					require.Equal(t, tree.Ready, row.State)
+					return got.Jobs[0].MustBegin, row.Attempt
+				}
+				return got.Jobs[0].MustBegin, -1
+			}
+			steps := []struct {
+				free    int
+				begins  bool
+				must    bool
+				attempt int // afterwards; -1: it is dead
+			}{
+				{free: 1, must: false, attempt: 0}, // it may have begun, or not
+				{free: 1, must: true, attempt: 0},  // it is known that it had not
+				{free: 10, must: false, attempt: 1},
+				{free: -1, begins: true, must: true, attempt: 2},
+				{free: 10, must: true, attempt: 2}, // its last
+				{free: 10, begins: true, must: true, attempt: -1},
+			}
+			for i, step := range steps {
+				must, attempt := lose(step.free, step.begins)
+				require.Equal(t, step.must, must, "step %d", i)
+				require.Equal(t, step.attempt, attempt, "step %d", i)
+			}
+			require.Equal(t, len(steps), k.MustJob(id).Lost)
+			id = k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(1), option))[0]
+			_, attempt := lose(1, true)
+			require.Equal(t, -1, attempt, "there is no other attempt, and it had begun")
+		})
+	}
+}
+
+// TestWhatWasOnlyClaimedBesideADeadlyJobIsNotSuspected has three workers claim two jobs each, and die on the same.
+func TestWhatWasOnlyClaimedBesideADeadlyJobIsNotSuspected(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	deadly := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}))[:1]
+	var got store.Rescued
+	for range store.SuspectAfter {
+		w := k.Worker()
+		r := storetest.Request(w, tree.DefaultQueue, 10)
+		r.Free = 1
+		claimed, err := k.Claim(t.Context(), r)
+		require.NoError(t, err)
+		require.Len(t, claimed.Jobs, 2)
+		begins := slices.IndexFunc(claimed.Jobs, func(c store.Claim) bool { return c.ID == deadly[0] })
+		_, err = k.Begin(t.Context(), w, []store.Fence{claimed.Jobs[begins].Fence})
+		require.NoError(t, err)
+		k.Expire(w)
+		got = k.MustRescue(10)
+	}
+	require.Equal(t, deadly, got.Suspects)
+}

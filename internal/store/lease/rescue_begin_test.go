@@ -1,0 +1,38 @@
+package lease_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestAJobThatBeginsBehindTheLookOfARescueIsLost has a worker that was frozen for longer than its lease go on, and begin a job that may begin only
+// once, behind the look of a rescue that has yet to get its locks. The rescue needs the job's parent then, which it did not before.
+func TestAJobThatBeginsBehindTheLookOfARescueIsLost(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.OnLost(tree.LostDeadLetter))))
+	w := k.Worker()
+	got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 2, WorkKinds: []string{"task"}})
+	require.NoError(t, err)
+	require.Len(t, got.Jobs, 2)
+	require.True(t, got.Jobs[1].MustBegin)
+	k.Expire(w)
+	fence := got.Jobs[1].Fence
+	s := k.OnCue(storetest.Cue{Text: "j.id = u.id FOR UPDATE) AS l", Do: func() { // it has looked, and is about to lock
+		holds, err := k.Begin(t.Context(), w, []store.Fence{fence})
+		require.NoError(t, err)
+		require.True(t, holds[fence], "its handler starts")
+	}})
+	rescued, err := s.Rescue(t.Context(), 10)
+	require.NoError(t, err)
+	require.Equal(t, 1, rescued.DeadLettered)
+	require.Equal(t, 1, rescued.Retried)
+	row := k.MustJob(ids[2])
+	require.Equal(t, tree.Dead, row.State)
+	require.Equal(t, tree.ReasonLost, row.Reason)
+}

@@ -1,0 +1,187 @@
+package lease_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestAJobThatCannotBeRescuedHoldsUpNoOther damages the tables by hand, so that one job of a dead worker cannot be
+// moved to the dead-letter queue.
+func TestAJobThatCannotBeRescuedHoldsUpNoOther(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	first, second := k.Worker(), k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(1)), tree.New(storetest.Task{}, tree.MaxAttempts(1)), tree.New(storetest.Task{}, tree.MaxAttempts(1)))
+	require.Len(t, k.MustClaim(first, tree.DefaultQueue, 3), 3)
+	other := k.MustInsert(tree.New(storetest.Task{}))
+	require.Len(t, k.MustClaim(second, tree.DefaultQueue, 1), 1)
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, queue, kind, args, reason) VALUES ($1, $1, 'dead', 'default', 'task', '{}', 'fatal')`, int64(ids[1]))
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first is the longest silent
+
+	got, err := k.Rescue(t.Context(), 100)
+	require.True(t, store.IsRefused(err), err)
+	require.ErrorContains(t, err, "dead_jobs_pkey")
+	require.Equal(t, 2, got.DeadLettered)
+	require.Equal(t, 1, got.Retried)
+	require.Equal(t, 1, got.Workers, "the first still has a job")
+	require.Equal(t, tree.Ready, k.MustJob(other[0]).State)
+
+	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(ids[1]))
+	got, err = k.Rescue(t.Context(), 100)
+	require.NoError(t, err)
+	require.Equal(t, 1, got.DeadLettered)
+	require.Equal(t, 1, got.Workers)
+}
+
+// TestALockedJobOfAnEarlierWorkerIsLeftByWhoTakesOver has somebody keep one of two jobs locked.
+func TestALockedJobOfAnEarlierWorkerIsLeftByWhoTakesOver(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}))
+	k.MustClaim(k.Worker(), tree.DefaultQueue, 2)
+	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
+	got, err := k.TakeOver(t.Context(), k.Worker())
+	require.NoError(t, err)
+	require.Equal(t, 1, got.Retried)
+	require.Equal(t, tree.Ready, k.MustJob(ids[1]).State)
+	workers, err := k.Workers(t.Context(), 0, 0)
+	require.NoError(t, err)
+	require.Equal(t, store.LeaseOver, workers[0].Lease)
+	require.LessOrEqual(t, workers[0].ExpiresIn, time.Duration(0))
+	commit()
+	require.Equal(t, 1, k.MustRescue(100).Retried)
+	require.Equal(t, tree.Ready, k.MustJob(ids[0]).State)
+}
+
+// TestWhoTakesOverLeavesWhatCannotBeMoved has a dead letter of its own id be in the way of one of three jobs that the first of two earlier workers held.
+func TestWhoTakesOverLeavesWhatCannotBeMoved(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(1)), tree.New(storetest.Task{}), tree.New(storetest.Task{}))
+	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 3), 3)
+	other := k.MustInsert(tree.New(storetest.Task{}))
+	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 1), 1)
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, queue, kind, args, reason) VALUES ($1, $1, 'dead', 'default', 'task', '{}', 'fatal')`, int64(ids[0]))
+	got, err := k.TakeOver(t.Context(), k.Worker())
+	require.NoError(t, err)
+	require.Equal(t, []int{3, 1}, []int{got.Retried, got.Workers}, "those of both, and the first still has a job")
+	require.Equal(t, tree.Ready, k.MustJob(other[0]).State)
+
+	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(ids[0]))
+	require.Equal(t, 1, k.MustRescue(100).DeadLettered)
+}
+
+// TestALockedJobOfADeadWorkerHoldsUpNoOther has a stranger keep the first of many jobs, and a parent, locked.
+func TestALockedJobOfADeadWorkerHoldsUpNoOther(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	first, second := k.Worker(), k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.MaxAttempts(1)), tree.New(storetest.Task{}, tree.MaxAttempts(1))), tree.New(storetest.Task{}))
+	require.Len(t, k.MustClaim(first, tree.DefaultQueue, 4), 4)
+	require.Len(t, k.MustClaim(second, tree.DefaultQueue, 2), 1)
+	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = ANY ($1) FOR UPDATE`, ids[1:3])
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first is the longest silent
+	got, err := k.Rescue(t.Context(), 2)
+	require.True(t, store.IsLockedOut(err), err)
+	require.True(t, store.IsServerAnswer(err), err)
+	require.Equal(t, 2, got.Retried)
+	require.Equal(t, 1, got.Workers)
+	commit()
+	got = k.MustRescue(100)
+	require.Equal(t, 1, got.Retried)
+	require.Equal(t, 2, got.DeadLettered)
+	require.Equal(t, 1, got.Workers)
+}
+
+// TestOneOpenTransactionHoldsUpNoRescueForEachWorker has a stranger keep locked what many dead workers had: the parent of some jobs that were on their last attempt,
+// and others themselves. Who died last had one of each, and a third.
+func TestOneOpenTransactionHoldsUpNoRescueForEachWorker(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	const each = 30 // with 2 s for every worker the time would be up
+	parent, alone := tree.New(storetest.Task{}), []*tree.Node{}
+	for range each + 1 {
+		parent.Add(tree.New(storetest.Task{}, tree.MaxAttempts(1)))
+		alone = append(alone, tree.New(storetest.Task{}))
+	}
+	ids := append(k.MustInsert(parent), k.MustInsert(alone...)...)
+	for range 2 * each {
+		require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 1), 1)
+	}
+	free := k.MustInsert(tree.New(storetest.Task{}))[0]
+	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 3), 3)
+	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = ANY ($1) AND (parent_id IS NULL) FOR UPDATE`, ids)
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first is the longest silent
+	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+	defer cancel()
+	got, err := k.Rescue(ctx, 1)
+	require.True(t, store.IsLockedOut(err), err)
+	require.Equal(t, 1, got.Retried)
+	require.Equal(t, tree.Ready, k.MustJob(free).State)
+	commit()
+	got = k.MustRescue(100)
+	require.Equal(t, each+1, got.Retried)
+	require.Equal(t, each+1, got.DeadLettered)
+	require.Equal(t, 2*each+1, got.Workers)
+}
+
+func TestAWorkerWithoutALeaseClaimsNothing(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.MustInsert(tree.New(storetest.Task{}))
+	w := k.Worker()
+	ask := func() *store.Claimed {
+		got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}, Promote: true})
+		require.NoError(t, err)
+		return got
+	}
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
+	got := ask()
+	require.Empty(t, got.Jobs, "it is over")
+	require.True(t, got.NoLease)
+	_, err := k.Beat(t.Context(), w, k.Born(w), time.Hour, false)
+	require.NoError(t, err)
+	got = ask()
+	require.Len(t, got.Jobs, 1)
+	require.False(t, got.NoLease)
+	k.MustSettle(w, storetest.Completed(&got.Jobs[0]))
+	require.NoError(t, k.Unregister(t.Context(), w))
+	k.MustInsert(tree.New(storetest.Task{}))
+	got = ask()
+	require.Empty(t, got.Jobs, "its row is gone")
+	require.True(t, got.NoLease)
+}
+
+// TestTheJobsOfManyWorkersThatDieAtOnceComeBackAtOnce is for fleets that are evicted together, and for processes that die as soon as they have started. The job
+// of the one that has been silent for the longest is locked.
+func TestTheJobsOfManyWorkersThatDieAtOnceComeBackAtOnce(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	last := k.Worker()
+	job, locked := k.MustInsert(tree.New(storetest.Task{}))[0], k.MustInsert(tree.New(storetest.Task{}))[0]
+	require.Len(t, k.MustClaim(last, tree.DefaultQueue, 1), 1)
+	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 1), 1)
+	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(locked))
+	k.Exec(`INSERT INTO coppice.workers (id, started_at, expires_at, beat_at, pid, name, host, queues, kinds, finalizes)
+		SELECT -n, started_at, now() - interval '1 hour', now() - interval '1 hour 1 second', pid, name, host, queues, kinds, finalizes
+		FROM coppice.workers, generate_series(1, 250) AS n WHERE id = $1`, int64(last))
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * CASE WHEN id = $1 THEN 1 ELSE 100 END WHERE id > 0`, int64(last))
+	got, err := k.Rescue(t.Context(), 100)
+	require.True(t, store.IsLockedOut(err), err)
+	require.Equal(t, 251, got.Workers)
+	require.Equal(t, tree.Ready, k.MustJob(job).State)
+	commit()
+	require.Equal(t, 1, k.MustRescue(100).Workers)
+}

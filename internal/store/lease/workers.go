@@ -1,0 +1,127 @@
+package lease
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/queues"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// WorkerInfo describes a worker process.
+type WorkerInfo struct {
+	Name      string // the operator's name for it, not unique
+	Host      string
+	PID       int
+	Queues    []string
+	Kinds     []string      // kinds with a Work handler
+	Finalizes []string      // kinds with a Finalize handler
+	Lease     time.Duration // how long it may go without a heartbeat
+}
+
+// bornAt is a worker row's creation time in microseconds since 1970. As text, it would depend on the session's
+// DateStyle.
+const bornAt = `(extract(epoch FROM started_at) * 1000000)::bigint`
+
+// Register creates a worker's row and lease, and any missing rows for its queues. It returns the worker's id, which
+// identifies one run of one process, and its creation time, for [Beat]. If the schema is recreated or restored, a
+// live worker's id may be reused; the creation time tells the two apart.
+func Register(ctx context.Context, db *pgdb.DB, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
+	err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
+		id, born, err = InsertWorker(ctx, db, tx, w)
+		return err
+	})
+	if err != nil {
+		return 0, 0, fmt.Errorf("register worker: %w", err)
+	}
+	return id, born, nil
+}
+
+func InsertWorker(ctx context.Context, db *pgdb.DB, tx pgx.Tx, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
+	if err := queues.MakeQueues(ctx, db, tx, w.Queues); err != nil {
+		return 0, 0, err
+	}
+	err = tx.QueryRow(ctx, db.SQL(`
+		INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
+		VALUES (nextval({workers}), now() + $1::bigint * interval '1 millisecond', $2::integer, $3::text, $4::text,
+			$5::text[], coalesce($6::text[], '{}'), coalesce($7::text[], '{}'))
+		RETURNING id, `+bornAt),
+		pgdb.Millis(w.Lease), int32(w.PID), w.Name, w.Host, w.Queues, w.Kinds, w.Finalizes).Scan(&id, &born)
+	return id, born, err
+}
+
+// BeatSQL renews one worker's lease, using workers_pkey.
+const BeatSQL = `UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond', stopping = $3::boolean,
+		circuits = $4::text::json, outages = 0, outage_at = NULL
+	WHERE id = $1::bigint AND ` + bornAt + ` = $5::bigint`
+
+// Beat renews the lease of the worker with the id and born from [Register], and records its open and half-open
+// circuits. It returns false if the row is gone or belongs to another worker, which means that its claims are lost. It
+// is one UPDATE, using workers_pkey, and locks only that row. If the pool has no free connection for a ninth of the
+// lease, Beat opens its own, so that handlers that occupy the pool cannot cost the worker its lease.
+func Beat(ctx context.Context, db *pgdb.DB, id tree.WorkerID, born int64, lease time.Duration, stopping bool, circuits ...CircuitReport) (bool, error) {
+	var tag pgconn.CommandTag
+	beat := func() error {
+		return db.WithConn(ctx, pgdb.TxOptions{PoolWait: max(lease/9, 1)}, func(conn *pgx.Conn) (err error) {
+			tag, err = conn.Exec(ctx, db.SQL(BeatSQL), int64(id), pgdb.Millis(lease), stopping, CircuitsText(circuits), born)
+			return err
+		})
+	}
+	err := beat()
+	if pgdb.IsUnencodable(err) {
+		circuits = asciiCircuits(circuits)
+		err = beat()
+	}
+	if err != nil {
+		return false, fmt.Errorf("renew lease: %w", err)
+	}
+	return tag.RowsAffected() == 1, nil
+}
+
+// UnregisterSQL deletes one worker's row, using workers_pkey and jobs_running.
+const UnregisterSQL = `DELETE FROM {s}.workers WHERE id = $1::bigint
+	AND NOT EXISTS (SELECT FROM {s}.jobs WHERE state = 'running' AND worker_id = $1::bigint)`
+
+// Unregister removes a worker that holds no jobs (jobs_running). Otherwise it leaves the row until the lease expires,
+// because a job must never refer to a missing worker.
+func Unregister(ctx context.Context, db *pgdb.DB, id tree.WorkerID) error {
+	err := db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: db.SQL(UnregisterSQL), Args: []any{int64(id)}})
+	if err != nil {
+		return fmt.Errorf("unregister worker: %w", err)
+	}
+	return nil
+}
+
+// CountUnrescued counts workers whose lease expired over five minutes ago, or returns 0 if a rescue pass has begun in
+// that time. A reaper removes such workers within seconds, unless it had to skip some of their jobs. It scans the small
+// tables workers and passes, without locks.
+func CountUnrescued(ctx context.Context, db *pgdb.DB) (n int, err error) {
+	err = db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{
+		SQL: db.SQL(`SELECT count(*) FROM {s}.workers WHERE ` + leaseEnd + ` < now() - interval '5 minutes'
+		AND NOT EXISTS (SELECT FROM {s}.passes WHERE name = 'rescue' AND started_at > now() - interval '5 minutes')`),
+		Rows: pgdb.ScanValue(&n),
+	})
+	if err != nil {
+		return 0, fmt.Errorf("count dead workers: %w", err)
+	}
+	return n, nil
+}
+
+// ShortestLease returns the length of the shortest lease that any worker has; 0 if there is none. Reads the few rows of
+// workers; no locks.
+func ShortestLease(ctx context.Context, db *pgdb.DB) (lease time.Duration, err error) {
+	err = db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{
+		SQL: db.SQL(`SELECT coalesce(` + pgdb.Nanos("min(expires_at - beat_at)") + `, 0)
+		FROM {s}.workers WHERE isfinite(expires_at) AND expires_at > beat_at`),
+		Rows: pgdb.ScanValue(&lease),
+	})
+	if err != nil {
+		return 0, fmt.Errorf("read the shortest lease: %w", err)
+	}
+	return lease, nil
+}

@@ -1,0 +1,31 @@
+package notify_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestAwaitingAReadyJobHasItsQueueLookAgain : a claim passes over what is locked, and nobody else would wake its worker.
+func TestAwaitingAReadyJobHasItsQueueLookAgain(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(storetest.Wood(), tree.New(storetest.Task{}, tree.Queue("other")), tree.New(storetest.Task{}, tree.Queue("late"), tree.Delay(tree.MaxDuration)))
+	runs := k.MustClaim(w, "other", 1)
+	awaited := make([]store.Awaited, len(ids))
+	for i, id := range ids {
+		awaited[i].ID = id
+	}
+	got, err := k.Await(t.Context(), awaited)
+	require.NoError(t, err)
+	require.Equal(t, []string{tree.DefaultQueue}, got.Woken, "of a ready job, not of one that runs or is due later")
+	got, err = k.Await(t.Context(), awaited)
+	require.NoError(t, err)
+	require.Empty(t, got.Woken, "marked once")
+	require.Equal(t, ids[1:2], k.MustSettle(w, storetest.Completed(&runs[0])).Ended)
+}

@@ -1,0 +1,158 @@
+package notify_test
+
+import (
+	"context"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/notify"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestAListenerHearsAfterASilenceAndNoticesThatNobodyIsThere(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	ready, heard, ended := make(chan struct{}), make(chan string), make(chan error, 1)
+	go func() {
+		ended <- notify.ListenPinging(t.Context(), pgdb.Of(k), 3*time.Second, store.Hints{
+			Ready: func() { close(ready) }, Wake: func(queue string) { heard <- queue }, Changed: func(string) {}, Directives: func(tree.WorkerID) {},
+		})
+	}()
+	<-ready
+	asks := `SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'SELECT current_setting' AND datname = current_database()`
+	require.Eventually(t, func() bool { return k.Number(asks) == 1 }, storetest.Timeout, 5*time.Millisecond, "it asks")
+	require.NoError(t, k.Notify(t.Context(), []string{"a queue"}))
+	select {
+	case queue := <-heard:
+		require.Equal(t, "a queue", queue)
+	case err := <-ended:
+		t.Fatal(err)
+	}
+
+	admin := k.OnPool(1).Pool() // the listener's connection is not the pool's
+	_, err := admin.Exec(context.Background(), `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query ^@ 'SELECT current_setting' AND datname = current_database()`)
+	require.NoError(t, err)
+	require.ErrorContains(t, <-ended, "listen: ")
+}
+
+// TestAListenerLeavesAServerThatTakesNoWrites has one that has become a standby and keeps its connections: nobody sends wake-ups there.
+func TestAListenerLeavesAServerThatTakesNoWrites(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	config := k.DB.Pool.Config()
+	config.ConnConfig.RuntimeParams["default_transaction_read_only"] = "on"
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	require.NoError(t, err)
+	defer pool.Close()
+	s, err := store.New(pool, k.DB.Schema)
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
+	defer cancel()
+	ready := false
+	err = notify.ListenPinging(ctx, pgdb.Of(s), 10*time.Second, store.Hints{Ready: func() { ready = true }})
+	require.True(t, ready, "%v", err)
+	require.ErrorContains(t, err, "has become read-only")
+}
+
+// TestAListenerConnectsAsThePoolDoes has a pool whose password comes with each connection, as with the identities of cloud providers.
+func TestAListenerConnectsAsThePoolDoes(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	config := k.DB.Pool.Config()
+	user, made := config.ConnConfig.User, make(chan struct{}, 10)
+	config.ConnConfig.User = "nobody at all"
+	config.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error { c.User = user; return nil }
+	config.AfterConnect = func(context.Context, *pgx.Conn) error { made <- struct{}{}; return nil }
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	require.NoError(t, err)
+	defer pool.Close()
+	s, err := store.New(pool, k.DB.Schema)
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
+	defer cancel()
+	ready := false
+	err = s.ListenEnded(ctx, func() { ready = true; cancel() }, func(tree.ID) {})
+	require.True(t, ready, "%v", err)
+	require.NotEmpty(t, made)
+}
+
+// TestAListenerHearsBesideWhatThePoolsOwnerListensFor has a program that listens on its own account, on each connection of its pool.
+func TestAListenerHearsBesideWhatThePoolsOwnerListensFor(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	config := k.DB.Pool.Config()
+	config.ConnConfig.OnNotification = func(*pgconn.PgConn, *pgconn.Notification) {}
+	config.AfterConnect = func(ctx context.Context, c *pgx.Conn) error {
+		_, err := c.Exec(ctx, `LISTEN theirs`)
+		return err
+	}
+	pool, err := pgxpool.NewWithConfig(t.Context(), config)
+	require.NoError(t, err)
+	defer pool.Close()
+	s, err := store.New(pool, k.DB.Schema)
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
+	defer cancel()
+	heard := ""
+	err = s.Listen(ctx, store.Hints{
+		Ready: func() {
+			k.Exec(`SELECT pg_notify('theirs', 'x')`)
+			assert.NoError(t, k.Notify(ctx, []string{"ours"}))
+		},
+		Wake: func(queue string) { heard = queue; cancel() }, Changed: func(string) {}, Directives: func(tree.WorkerID) {},
+	})
+	require.Equal(t, "ours", heard, "%v", err)
+}
+
+// TestAListenerGivesUpWhereNobodyAnswers connects to somebody who accepts and says nothing, as a proxy does before a server that is gone.
+func TestAListenerGivesUpWhereNobodyAnswers(t *testing.T) {
+	t.Parallel()
+	silent, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer func() { _ = silent.Close() }()
+	pool, err := pgxpool.New(t.Context(), "postgres://"+silent.Addr().String()+"/x?sslmode=disable")
+	require.NoError(t, err)
+	defer pool.Close()
+	s, err := store.New(pool, "")
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
+	defer cancel()
+	require.Error(t, notify.ListenPinging(ctx, pgdb.Of(s), 10*time.Millisecond, store.Hints{}))
+	require.NoError(t, ctx.Err(), "it waits for ever")
+}
+
+func TestAListenerIgnoresItsOwnWakeUpsAndNoOthers(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
+	defer cancel()
+	var heard []string
+	err := k.Listen(ctx, store.Hints{
+		Sender: "me",
+		Ready: func() {
+			require.NoError(t, k.NotifyOthers(ctx, "me", []string{"own", "own\ttoo"}))
+			require.NoError(t, k.NotifyOthers(ctx, "you", []string{"a", "b\tme"}))
+			require.NoError(t, k.Notify(ctx, []string{"c\tme", "last"}))
+		},
+		Wake: func(queue string) {
+			if heard = append(heard, queue); queue == "last" {
+				cancel()
+			}
+		},
+	})
+	require.ErrorIs(t, err, context.Canceled)
+	require.Equal(t, []string{"a", "b\tme", "c\tme", "last"}, heard)
+}

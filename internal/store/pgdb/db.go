@@ -1,0 +1,96 @@
+package pgdb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/coppicehq/coppice/migrations"
+)
+
+// DefaultSchema is the schema that Coppice's tables live in by default.
+const DefaultSchema = "coppice"
+
+// DB runs Coppice's statements on one schema of one database. It is safe for concurrent use and does not need to be
+// closed; the caller owns the pool.
+type DB struct {
+	pool       *pgxpool.Pool
+	schema     string // as given
+	quoted     string // as SQL
+	textParams bool   // the pool sends parameters as text
+	statements *statementCache
+
+	// Copies of the store share the following fields.
+
+	resets *resetLimiter
+	states *sync.Map // see StateOf
+}
+
+// New returns a store that uses pool. An empty schema means [DefaultSchema]; an invalid schema name is an error.
+func New(pool *pgxpool.Pool, schema string) (*DB, error) {
+	if pool == nil {
+		return nil, fmt.Errorf("coppice: a store needs a pool")
+	}
+	if schema == "" {
+		schema = DefaultSchema
+	}
+	if err := migrations.ValidSchema(schema); err != nil {
+		return nil, err
+	}
+	quoted := pgx.Identifier{schema}.Sanitize()
+	return &DB{
+		pool: pool, schema: schema, quoted: quoted, textParams: SendsText(pool.Config().ConnConfig),
+		statements: newStatementCache(quoted, false), resets: new(resetLimiter), states: new(sync.Map),
+	}, nil
+}
+
+// Redacted returns a store for displaying jobs. For hidden queues ([queues.SetHidden]), it returns [jobsql.Hidden] in place of
+// args, results, checkpoints, step results, error texts and stacks. Kinds, keys, tags and metadata are shown. Writes
+// are unaffected, and filters still match the real data. This is not access control: anyone who can read the tables
+// sees everything.
+func (db *DB) Redacted() *DB {
+	redacted := *db
+	redacted.statements = newStatementCache(db.quoted, true)
+	return &redacted
+}
+
+// Schema returns the schema's name as it was given.
+func (db *DB) Schema() string { return db.schema }
+
+// QuotedSchema returns the schema's name as an SQL identifier.
+func (db *DB) QuotedSchema() string { return db.quoted }
+
+// Pool returns the pool that the store runs on.
+func (db *DB) Pool() *pgxpool.Pool { return db.pool }
+
+// StateOf returns the store's one value of type T, which starts as the zero value. A protocol keeps what it learns between
+// calls, such as batch sizes, in a type of its own, which must be safe for concurrent use.
+func StateOf[T any](db *DB) *T {
+	key := (*T)(nil)
+	state, ok := db.states.Load(key)
+	if !ok {
+		state, _ = db.states.LoadOrStore(key, new(T))
+	}
+	return state.(*T)
+}
+
+// CheckSchema reports whether the schema's tables are those that this program was built for. Errors:
+// *migrations.MissingError, *migrations.OutdatedError, *migrations.NewerError, each saying what to run.
+func (db *DB) CheckSchema(ctx context.Context) error {
+	return migrations.Check(ctx, db.Pool(), db.schema)
+}
+
+// ExplainMissing adds what to run to an error caused by missing tables. Workers check the schema at startup, but a
+// program that only inserts finds out here. An error from a user's trigger is returned unchanged.
+func (db *DB) ExplainMissing(err error) error {
+	var pg *pgconn.PgError
+	if errors.As(err, &pg) && (pg.Code == "3F000" || pg.Code == "42P01") && !RaisedInFunction(pg) {
+		return fmt.Errorf("%w: %w", &migrations.MissingError{Schema: db.schema, Want: migrations.Latest()}, err)
+	}
+	return err
+}

@@ -1,0 +1,45 @@
+package pgdb
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestPoolResetsBackOffWhileTheServerStaysReadOnly tries to write every tenth of a second, for an hour.
+func TestPoolResetsBackOffWhileTheServerStaysReadOnly(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		resets := 0
+		reset := func() { resets++ }
+		a := new(resetLimiter)
+		for range 36_000 {
+			a.do(reset, true)
+			<-time.After(100 * time.Millisecond)
+		}
+		require.InDelta(t, time.Hour/maxResetInterval, resets, 10)
+		a.helped()
+		<-time.After(maxResetInterval)
+		resets = 0
+		for range 20 {
+			a.do(reset, true)
+			<-time.After(100 * time.Millisecond)
+		}
+		require.Equal(t, 2, resets, "the backoff restarts after a reset that helped")
+	})
+}
+
+func TestPoolResetsAfterTimeoutsAreLimitedToOnePerSecond(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		resets := 0
+		limiter := new(resetLimiter)
+		for range 200 {
+			limiter.do(func() { resets++ }, false)
+			<-time.After(300 * time.Millisecond)
+		}
+		require.Equal(t, 50, resets)
+	})
+}

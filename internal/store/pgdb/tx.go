@@ -1,0 +1,166 @@
+package pgdb
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// TxOptions configures a transaction. The zero value is READ COMMITTED under FixedPlan, on a connection of the pool,
+// with the session's lock timeout and durability, and is retried after conflicts.
+type TxOptions struct {
+	Plan     planMode
+	LockWait lockWait
+	Commit   commitMode
+	Snapshot bool   // REPEATABLE READ, READ ONLY: it reads what had committed when it began, and nothing later
+	Set      string // further calls of set_config, separated by commas
+	Retry    retryPolicy
+
+	// PoolWait is how long to wait for the pool before opening a connection outside it. Zero waits until the context ends.
+	PoolWait time.Duration
+	// Conn is the connection to use instead of the pool's, if it is not nil.
+	Conn *pgx.Conn
+
+	// Only batch uses the following fields.
+
+	SetArgs []any         // the parameters of set
+	Timeout time.Duration // for all tries together; zero is none
+	Reset   func()        // discards the results of an earlier try; it is called before each one
+}
+
+// ShortPoolWait is the poolWait of transactions that must make progress while handlers occupy the pool.
+const ShortPoolWait = time.Second
+
+// AdHoc returns the options of an occasional statement: the planner is unrestricted, and errors are left to the caller.
+func AdHoc() TxOptions { return TxOptions{Plan: FreePlan, Retry: NoRetry} }
+
+// begin returns the statement that starts the transaction, whatever the database's default isolation is.
+func (o TxOptions) begin() string {
+	if o.Snapshot {
+		return `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
+	}
+	return `BEGIN ISOLATION LEVEL READ COMMITTED`
+}
+
+// Step is one statement of a batch.
+type Step struct {
+	SQL  string
+	Args []any
+	// Rows reads the statement's rows, or is nil to ignore them. It runs again if the transaction is retried, so it
+	// must first discard any earlier results.
+	Rows func(pgx.Rows) error
+}
+
+// Batch runs the steps in one transaction and one round trip. It returns after reading all rows and the result of the
+// commit. After an error, the outcome is unknown if the connection broke; otherwise the transaction was rolled back.
+func (db *DB) Batch(ctx context.Context, o TxOptions, steps ...Step) error {
+	if o.Timeout != 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, o.Timeout)
+		defer cancel()
+	}
+	return db.WithConn(ctx, o, func(conn *pgx.Conn) error {
+		if o.Reset != nil {
+			o.Reset()
+		}
+		var b pgx.Batch
+		b.Queue(o.begin())
+		b.Queue(o.Settings(), o.SetArgs...)
+		if o.Commit == DurableCommit {
+			b.Queue(durableSQL)
+		}
+		err := send(ctx, conn, &b, steps, "COMMIT")
+		if err != nil {
+			rollback(conn)
+		}
+		return err
+	})
+}
+
+// Transact runs f in a transaction, which it commits if f returns nil. Beginning it and applying its settings take one
+// round trip.
+func (db *DB) Transact(ctx context.Context, o TxOptions, f func(pgx.Tx) error) error {
+	begin := o.begin() + "; " + o.Settings()
+	if o.Commit == DurableCommit {
+		begin += "; " + durableSQL
+	}
+	return db.WithConn(ctx, o, func(conn *pgx.Conn) error {
+		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{BeginQuery: begin}, f)
+	})
+}
+
+// Read runs f once in a read-only snapshot, under FreePlan. The content of its queries' rows is converted to UTF-8.
+func (db *DB) Read(ctx context.Context, f func(pgx.Tx) error) error {
+	o := TxOptions{Plan: FreePlan, Snapshot: true, Retry: NoRetry}
+	return db.Transact(ctx, o, func(tx pgx.Tx) error { return f(convertingTx{tx}) })
+}
+
+// BatchInSavepoint runs the steps in a savepoint of tx, in one round trip. After an error, tx is aborted.
+func BatchInSavepoint(ctx context.Context, tx pgx.Tx, name string, steps ...Step) error {
+	var b pgx.Batch
+	b.Queue("SAVEPOINT " + name)
+	return send(ctx, tx.Conn(), &b, steps, "RELEASE "+name)
+}
+
+// send runs the statements already in b, the steps and end, in one round trip.
+func send(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, end string) error {
+	opening := b.Len()
+	for _, st := range steps {
+		b.Queue(st.SQL, st.Args...)
+	}
+	b.Queue(end)
+	results := conn.SendBatch(ctx, b)
+	if err := readSteps(conn, results, opening, steps); err != nil {
+		_ = results.Close() // it repeats the error that we have
+		return err
+	}
+	return results.Close()
+}
+
+func readSteps(conn *pgx.Conn, results pgx.BatchResults, opening int, steps []Step) error {
+	if _, err := results.Exec(); err != nil {
+		return fmt.Errorf("begin: %w", err)
+	}
+	for range opening - 1 {
+		if _, err := results.Exec(); err != nil {
+			return err
+		}
+	}
+	for _, st := range steps {
+		if st.Rows == nil {
+			if _, err := results.Exec(); err != nil {
+				return err
+			}
+			continue
+		}
+		rows, err := results.Query()
+		if err != nil {
+			return err
+		}
+		err = st.Rows(inUTF8(conn, rows))
+		rows.Close()
+		if err == nil {
+			err = rows.Err()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	_, err := results.Exec()
+	return err
+}
+
+// rollback ends a failed transaction so that the pool can keep the connection. It takes no context: the
+// caller's may be what ended the transaction.
+func rollback(conn *pgx.Conn) {
+	if conn.IsClosed() || conn.PgConn().TxStatus() == 'I' {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	if _, err := conn.Exec(ctx, "ROLLBACK"); err != nil {
+		_ = conn.Close(ctx)
+	}
+}

@@ -1,0 +1,2 @@
+// Package queues keeps the rows of the queues table: their creation, settings, pauses and removal.
+package queues

@@ -1,0 +1,41 @@
+package queues_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+)
+
+// TestAQueueThatIsPausedWhileItIsForgottenStaysPaused has the pause come with the first statement, which has not seen it.
+func TestAQueueThatIsPausedWhileItIsForgottenStaysPaused(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.Exec(`INSERT INTO coppice.queues (name, idle_since) VALUES ('idle', now() - interval '40 days'), ('paused', now() - interval '40 days')`)
+	k.Exec(`CREATE FUNCTION pause() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			UPDATE coppice.queues SET paused_at = now() WHERE name = 'paused'; RETURN NULL; END $$;
+		CREATE TRIGGER pause AFTER UPDATE ON coppice.queues FOR EACH STATEMENT WHEN (pg_trigger_depth() = 0) EXECUTE FUNCTION pause()`)
+	n, err := k.ForgetIdleQueues(t.Context(), 30*24*time.Hour)
+	require.NoError(t, err)
+	require.Equal(t, 1, n)
+	require.Equal(t, "paused", k.Text(`SELECT name FROM coppice.queues`))
+}
+
+func TestToSetNothingForAQueueThatNobodyKnowsChangesNothing(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	for name, set := range map[string]func() (bool, error){
+		"limit":   func() (bool, error) { return k.LimitQueue(t.Context(), "q", 0, storetest.Me()) },
+		"dead":    func() (bool, error) { return k.SetDeadRetention(t.Context(), "q", nil, storetest.Me()) },
+		"floor":   func() (bool, error) { return k.SetDeadFloor(t.Context(), "q", nil, storetest.Me()) },
+		"history": func() (bool, error) { return k.SetHistoryRetention(t.Context(), "q", nil, storetest.Me()) },
+	} {
+		changed, err := set()
+		require.NoError(t, err, name)
+		require.False(t, changed, name)
+	}
+	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.queues`))
+	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.audit`))
+}

@@ -1,0 +1,64 @@
+package queues
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// MakeQueues makes the rows of queues that have none, in ascending order of name, by queues_pkey.
+func MakeQueues(ctx context.Context, db *pgdb.DB, tx pgx.Tx, names []string) error {
+	names = slices.Sorted(slices.Values(names))
+	_, err := tx.Exec(ctx, db.SQL(`
+		INSERT INTO {s}.queues (name) SELECT q FROM unnest($1::text[]) AS q ORDER BY q COLLATE "C"
+		ON CONFLICT (name) DO NOTHING`), names)
+	return err
+}
+
+// QueueSettings are the settings of a queue that its workers need.
+type QueueSettings struct {
+	KeepHistory time.Duration // how long finished jobs are kept; zero: not at all
+	Paused      bool          // nothing is claimed from it
+}
+
+// Settings reads the settings of queues. A queue without a row has the defaults.
+func Settings(ctx context.Context, db *pgdb.DB, names []string) (map[string]QueueSettings, error) {
+	for _, n := range names {
+		if err := tree.CheckQueue(n); err != nil {
+			return nil, fmt.Errorf("coppice: queue %w", err)
+		}
+	}
+	out := make(map[string]QueueSettings, len(names))
+	for _, n := range names {
+		out[n] = QueueSettings{KeepHistory: tree.DefaultHistoryRetention}
+	}
+	read := func(rows pgx.Rows) error {
+		var name string
+		var keep *int64
+		var paused bool
+		_, err := pgx.ForEachRow(rows, []any{&name, &keep, &paused}, func() error {
+			q := out[name]
+			q.Paused = paused
+			if keep != nil {
+				q.KeepHistory = time.Duration(*keep)
+			}
+			out[name] = q
+			return nil
+		})
+		return err
+	}
+	// By queues_pkey; locks nothing.
+	err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(`
+		SELECT name, ` + pgdb.Nanos("history_retention") + `, paused_at IS NOT NULL FROM {s}.queues
+		WHERE name = ANY ($1::text[])`), Args: []any{names}, Rows: read})
+	if err != nil {
+		return nil, fmt.Errorf("read queues: %w", err)
+	}
+	return out, nil
+}

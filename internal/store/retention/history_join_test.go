@@ -1,0 +1,97 @@
+package retention_test
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// rolledUp is a tree of three of which one child died. What ended of it is in the history of a day's partition.
+func rolledUp(k *storetest.Fixture, w tree.WorkerID, partition string) []tree.ID {
+	k.T.Helper()
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+	k.Finish(w, tree.DefaultQueue, 1)
+	k.Kill(w, tree.DefaultQueue, 1)
+	k.Finish(w, "parents", 1)
+	k.Exec(fmt.Sprintf(`UPDATE coppice.history SET finished_at = (SELECT max(finished_at) FROM coppice.%s) WHERE root_id = %d`, partition, ids[0]))
+	return ids
+}
+
+// TestOldDaysOfWhichLittleIsLeftAreJoined : a dead letter that is kept for ever keeps its tree's history, and there are some on most days.
+func TestOldDaysOfWhichLittleIsLeftAreJoined(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	k.DB.PastMidnight(t)
+	w := k.Worker()
+	k.KeepHistory("long", new(400*24*time.Hour))
+	var trees [][]tree.ID
+	for day := range 5 {
+		trees = append(trees, rolledUp(k, w, k.Past(40+day, 100_000+day*1000, 1000, "a")))
+	}
+	young, full := k.Past(20, 200_000, 10, "long"), k.Past(50, 300_000, 5001, "long")
+	require.Equal(t, 5, k.MustPurgeHistory().Dropped)
+	require.Equal(t, 5*2+10+5001, k.History())
+	require.Equal(t, 5*2, k.Number(`SELECT count(*) FROM coppice.history_default`))
+	require.Equal(t, 2, k.Number(`SELECT count(*) FROM pg_class WHERE relname = ANY ($1)`, []string{young, full}), "it is young, or has much")
+	for _, ids := range trees {
+		got, err := k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Me())
+		require.NoError(t, err)
+		require.Equal(t, 1, got.Reopened, got.Refused)
+	}
+}
+
+func TestDaysThatAreJoinedTakeNothingFromARacingReopen(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.DB.PastMidnight(t)
+	w := k.Worker()
+	joined := 0
+	for n := range storetest.Rounds(15) {
+		ids := rolledUp(k, w, k.Past(40+n, 100_000+n*10, 10, "a"))
+		var wg sync.WaitGroup
+		var purged [2]*store.HistoryPurged
+		var restored *store.Restored
+		var failed [3]error
+		start := make(chan struct{})
+		for i := range purged {
+			wg.Go(func() { <-start; purged[i], failed[i] = k.PurgeHistory(t.Context(), store.HistoryPages) })
+		}
+		wg.Go(func() {
+			<-start
+			restored, failed[2] = k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Me())
+		})
+		close(start)
+		wg.Wait()
+		require.NoError(t, errors.Join(failed[:]...))
+		require.Equal(t, 1, restored.Reopened, restored.Refused)
+		joined += purged[0].Dropped + purged[1].Dropped
+		k.Finish(w, tree.DefaultQueue, 1)
+		k.Finish(w, "parents", 1)
+	}
+	t.Log(joined, "days joined")
+}
+
+// TestADayIsLookedAtTheLessTheOlderItIs : where what is left of it waits for trees to end, which may be never.
+func TestADayIsLookedAtTheLessTheOlderItIs(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	k.DB.PastMidnight(t)
+	w := k.Worker()
+	for _, day := range []int{8, 20} {
+		part := k.Past(day, day*1000, 10, "a")
+		rolledUp(k, w, part)
+		require.Equal(t, int64(10), k.MustPurgeHistory().Rows)
+		hours := k.Number(`SELECT extract(epoch FROM due_at - now())::integer / 3600 FROM coppice.history_parts WHERE name = $1`, part)
+		require.InDelta(t, day-1, hours, 1)
+	}
+}

@@ -1,0 +1,88 @@
+package retention_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestHistoryPartitionsAreMadeOnceByManyAtOnce(t *testing.T) {
+	t.Parallel()
+	db := testdb.New(t)
+	db.PastMidnight(t)
+	s, err := store.New(db.Pool, db.Schema)
+	require.NoError(t, err)
+	var wg sync.WaitGroup
+	errs := make(chan error, 6)
+	for range 6 {
+		wg.Go(func() {
+			_, err := s.EnsureHistory(t.Context())
+			errs <- err
+		})
+	}
+	wg.Wait()
+	close(errs)
+	for err := range errs {
+		require.NoError(t, err)
+	}
+	_, err = s.EnsureHistory(t.Context()) // all six may have left a day to another
+	require.NoError(t, err)
+	var n int
+	require.NoError(t, db.Pool.QueryRow(t.Context(), `SELECT count(*) FROM pg_inherits WHERE inhparent = 'coppice.history'::regclass`).Scan(&n))
+	require.Equal(t, 9, n, "eight days and the default")
+	made, err := s.EnsureHistory(t.Context())
+	require.NoError(t, err)
+	require.Zero(t, made)
+}
+
+// TestADayWhoseRowsAreInTheDefaultPartitionStaysThere : and while jobs that end need that partition, it is locked and read for one day alone.
+func TestADayWhoseRowsAreInTheDefaultPartitionStaysThere(t *testing.T) {
+	t.Parallel()
+	db := testdb.New(t)
+	db.PastMidnight(t)
+	s, err := store.New(db.Pool, db.Schema)
+	require.NoError(t, err)
+	_, err = db.Pool.Exec(t.Context(), `INSERT INTO coppice.history (id, root_id, state, queue, kind, args) VALUES (1, 1, 'completed', 'q', 'k', '{}')`)
+	require.NoError(t, err)
+	made, err := s.EnsureHistory(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, 1, made, "tomorrow")
+	made, err = s.EnsureHistory(t.Context())
+	require.NoError(t, err)
+	require.Zero(t, made)
+	_, err = db.Pool.Exec(t.Context(), `UPDATE coppice.history SET finished_at = finished_at - interval '1 day'`)
+	require.NoError(t, err)
+	made, err = s.EnsureHistory(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, 7, made, "the default partition takes no more")
+}
+
+func TestAJobThatEndsWhileItsDayGetsAPartitionEnds(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	k.MustInsert(tree.New(storetest.Task{}))
+	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
+	attach, err := k.DB.Pool.Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = attach.Rollback(context.Background()) }()
+	_, err = attach.Exec(t.Context(), `CREATE TABLE coppice.today (LIKE coppice.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS);
+		ALTER TABLE coppice.history ATTACH PARTITION coppice.today FOR VALUES FROM ('2000-01-01') TO ('2100-01-01')`)
+	require.NoError(t, err)
+	done := make(chan error, 1)
+	go func() {
+		_, err := k.Settle(t.Context(), w, []store.Ending{storetest.Completed(&c)})
+		done <- err
+	}()
+	k.Blocked(1) // on its way to the default partition
+	require.NoError(t, attach.Commit(t.Context()))
+	require.NoError(t, <-done)
+	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.today`))
+}

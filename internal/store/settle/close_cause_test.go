@@ -1,0 +1,115 @@
+package settle_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func sweepTree(k *storetest.Fixture, root tree.ID) {
+	k.T.Helper()
+	require.NoError(k.T, storetest.ErrorOf(k.Sweep(k.T.Context(), root)))
+}
+
+// diedOf is the error of the jobs that failed because of a leaf in the default queue.
+func diedOf(leaf tree.ID, text string) string {
+	return fmt.Sprintf("job %d died in queue \"default\": `%s`", leaf, text)
+}
+
+func TestEveryJobThatAFailureStopsNamesTheLeafAndItsError(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(storetest.Failing(storetest.Failing(storetest.Failing(tree.New(storetest.Task{})), tree.New(storetest.Task{}, tree.Queue("slow"))), storetest.Wood(storetest.Wood())))
+	running := k.MustClaim(w, "slow", 1)
+	leaf := k.DieOf(w, tree.DefaultQueue, "no such file")
+	sweepTree(k, ids[0])
+	k.MustSettle(w, storetest.Ending(&running[0], store.EndStopped))
+	sweepTree(k, ids[0])
+	for _, id := range ids {
+		if id != leaf {
+			require.Equal(t, diedOf(leaf, "no such file"), k.MustJob(id).Error, "job %d", id)
+		}
+	}
+}
+
+func TestJobsThatFailFastHaveOneFingerprintWhateverTheyQuote(t *testing.T) {
+	t.Parallel()
+	const queue = `a\"b`
+	k := storetest.New(t)
+	w := k.Worker()
+	for _, text := range []string{"", `open "a": it's gone`, "two\nlines", "run `ls` first", `in C:\`, "it was sealed", strings.Repeat(`\`, 501)} {
+		root := k.MustInsert(storetest.Failing(tree.New(storetest.Task{}, tree.Queue(queue))))[0]
+		k.DieOf(w, queue, text)
+		sweepTree(k, root)
+		require.Equal(t, "job # died in queue #: #", tree.FoldError(k.MustJob(root).Error), text)
+		require.Equal(t, tree.Fingerprint(k.MustJob(root).Error), k.Text(`SELECT fingerprint FROM coppice.dead_jobs WHERE id = $1`, int64(root)), text)
+	}
+}
+
+func TestBranchesThatFailTogetherNameTheirOwnLeaves(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	branch := func() *tree.Node { return storetest.ChainShape().Build(6, tree.OnDead(tree.Fail)) }
+	ids := k.MustInsert(storetest.Wood(branch(), branch()))
+	k.DieOf(w, tree.DefaultQueue, "first")
+	k.DieOf(w, tree.DefaultQueue, "second")
+	sweepTree(k, ids[0])
+	require.Equal(t, diedOf(ids[6], "first"), k.MustJob(ids[1]).Error)
+	require.Equal(t, diedOf(ids[12], "second"), k.MustJob(ids[7]).Error)
+	k.RequireState(tree.Waiting, ids[0])
+}
+
+func TestTheErrorOfAFailedChainIsShortAtAnyDepth(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	ids := k.MustInsert(storetest.ChainShape().Build(50, tree.OnDead(tree.Fail)))
+	leaf := k.DieOf(k.Worker(), tree.DefaultQueue, strings.Repeat("語", 2_000))
+	sweepTree(k, ids[0])
+	require.Equal(t, diedOf(leaf, strings.Repeat("語", 500)+"..."), k.MustJob(ids[0]).Error)
+}
+
+func TestAFailureDoesNotCarryTheErrorOutOfAHiddenQueue(t *testing.T) {
+	t.Parallel()
+	const queue = `pay": "roll\`
+	k := storetest.New(t)
+	w := k.Worker()
+	fail := func() (root, leaf tree.ID) {
+		root = k.MustInsert(storetest.Failing(storetest.Failing(tree.New(storetest.Task{}, tree.Queue(queue)))))[0]
+		leaf = k.DieOf(w, queue, "card 4111 declined")
+		sweepTree(k, root)
+		return root, leaf
+	}
+	shown := func(id tree.ID) string {
+		job, err := k.Redacted().Job(t.Context(), id)
+		require.NoError(t, err)
+		return job.ClosingWhy + " / " + job.Error
+	}
+	const want = "job %[1]d died / job %[1]d died in queue %[3]q: `%[2]s`"
+
+	root, leaf := fail()
+	require.Equal(t, fmt.Sprintf(want, leaf, "card 4111 declined", queue), shown(root))
+	require.NoError(t, storetest.ErrorOf(k.SetHidden(t.Context(), queue, true, storetest.Me())))
+	require.Equal(t, fmt.Sprintf(want, leaf, store.Hidden, queue), shown(root), "hidden after the failure")
+
+	root, leaf = fail()
+	require.Equal(t, fmt.Sprintf(want, leaf, store.Hidden, queue), shown(root), "hidden before the failure")
+	require.NotContains(t, k.MustJob(root).Error, "declined")
+}
+
+func TestAFailureWhoseLeafWasDeletedStillNamesIt(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	root := k.MustInsert(storetest.Failing(storetest.Failing(tree.New(storetest.Task{}))))[0]
+	leaf := k.DieOf(k.Worker(), tree.DefaultQueue, "no such file")
+	require.NoError(t, storetest.ErrorOf(k.DeleteDead(t.Context(), []tree.ID{leaf}, storetest.Me())))
+	sweepTree(k, root)
+	require.Equal(t, fmt.Sprintf("job %d died", leaf), k.MustJob(root).Error)
+}

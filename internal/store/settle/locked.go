@@ -1,0 +1,135 @@
+package settle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// lockedSQL lists the given jobs and dead letters that other transactions have locked, with the transaction ids, using
+// jobs_pkey and dead_jobs_pkey. As a side effect it locks, without waiting, free rows that were locked in the past.
+const lockedSQL = `
+WITH live AS MATERIALIZED (SELECT id FROM {s}.jobs WHERE id = ANY ($1::bigint[]) AND xmax <> 0 FOR UPDATE SKIP LOCKED),
+	dead AS MATERIALIZED (SELECT id FROM {s}.dead_jobs WHERE id = ANY ($1::bigint[]) AND xmax <> 0 FOR UPDATE SKIP LOCKED)
+SELECT id, xmax FROM {s}.jobs WHERE id = ANY ($1::bigint[]) AND xmax <> 0 AND id NOT IN (SELECT id FROM live)
+UNION ALL SELECT id, xmax FROM {s}.dead_jobs WHERE id = ANY ($1::bigint[]) AND xmax <> 0 AND id NOT IN (SELECT id FROM dead)`
+
+// looksApart is how long one transaction must hold a row lock to count as left open. Coppice's own take milliseconds,
+// but a parent whose children are settled by many workers is locked by one after another.
+const looksApart = 100 * time.Millisecond
+
+// Locks maps jobs and dead letters to the id of the open transaction that keeps them locked.
+type Locks map[tree.ID]uint32
+
+// Block reports whether settling e would have to wait: either its job is locked, or its parent is locked and the job
+// does not return to its queue.
+func (l Locks) Block(e *Ending) bool {
+	_, job := l[e.ID]
+	_, parent := l[e.ParentID]
+	return job || parent && !e.goesBack()
+}
+
+// LockedIDs returns the locked ids, in ascending order.
+func LockedIDs(l Locks) []int64 {
+	ids := make([]int64, 0, len(l))
+	for id := range l {
+		ids = append(ids, int64(id))
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// OpenLocks returns the endings' jobs, and the parents of those that end, that one transaction keeps locked for 100 ms
+// or more. The call takes that long if any row is locked.
+func OpenLocks(ctx context.Context, db *pgdb.DB, endings []Ending) (found Locks, err error) {
+	rows, _ := LockOrder(pgdb.Pointers(endings))
+	return openLocksOf(ctx, db, rows)
+}
+
+func openLocksOf(ctx context.Context, db *pgdb.DB, ids []int64) (found Locks, err error) {
+	err = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan, PoolWait: pgdb.ShortPoolWait}, func(tx pgx.Tx) error {
+		found, err = FindHeldLocks(ctx, db, tx, ids)
+		return err
+	})
+	return found, err
+}
+
+func FindHeldLocks(ctx context.Context, db *pgdb.DB, tx pgx.Tx, ids []int64) (Locks, error) {
+	found, err := FindLocks(ctx, db, tx, ids)
+	if err != nil || len(found) == 0 {
+		return found, err
+	}
+	select {
+	case <-time.After(looksApart):
+		return stillLocked(ctx, db, tx, found)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// LineTries bounds the tries after a lock timeout when no lasting lock is found, either because the holder has finished
+// or because many transactions are queued for the lock.
+const LineTries = 3
+
+// InTheWay returns which of ids are kept locked, after a transaction failed with the lock timeout err. If there are
+// none, the caller should try again; tries counts these cases, up to LineTries.
+func InTheWay(ctx context.Context, db *pgdb.DB, err error, ids []int64, tries *int) (Locks, error) {
+	found, failed := openLocksOf(ctx, db, ids)
+	if failed != nil {
+		return nil, errors.Join(err, failed)
+	}
+	if len(found) == 0 {
+		if *tries++; *tries == LineTries {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// StillLocked returns the locks that are still held by the same transactions.
+func StillLocked(ctx context.Context, db *pgdb.DB, locks Locks) (still Locks, err error) {
+	err = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan, PoolWait: pgdb.ShortPoolWait}, func(tx pgx.Tx) error {
+		still, err = stillLocked(ctx, db, tx, locks)
+		return err
+	})
+	return still, err
+}
+
+func stillLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, locks Locks) (Locks, error) {
+	found, err := FindLocks(ctx, db, tx, LockedIDs(locks))
+	maps.DeleteFunc(found, func(id tree.ID, by uint32) bool { return locks[id] != by })
+	return found, err
+}
+
+// FindLocks returns the rows that other transactions have locked now. It rolls back to a savepoint to release its own
+// locks on the rest.
+func FindLocks(ctx context.Context, db *pgdb.DB, tx pgx.Tx, ids []int64) (Locks, error) {
+	found := Locks{}
+	err := pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.BriefWait}.Settings()); err != nil { // a whole table may be locked
+			return err
+		}
+		rows, err := tx.Query(ctx, db.SQL(lockedSQL), ids)
+		if err != nil {
+			return err
+		}
+		var id tree.ID
+		var by uint32
+		if _, err := pgx.ForEachRow(rows, []any{&id, &by}, func() error { found[id] = by; return nil }); err != nil {
+			return err
+		}
+		return pgdb.ErrRollback
+	})
+	if !errors.Is(err, pgdb.ErrRollback) {
+		return nil, fmt.Errorf("look for locked jobs: %w", err)
+	}
+	return found, nil
+}

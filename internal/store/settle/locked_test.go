@@ -1,0 +1,113 @@
+package settle_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TestALockThatPassesFromOneTransactionToTheNextIsNoOpenTransaction is for parents of which many workers settle children: they are locked most of the time.
+func TestALockThatPassesFromOneTransactionToTheNextIsNoOpenTransaction(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	parent := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{})))[0]
+	child := storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0])
+	const lock = `UPDATE coppice.jobs SET tags = tags WHERE id = $1`
+	commit := k.Lock(lock, int64(parent))
+	locks, err := k.OpenLocks(t.Context(), []store.Ending{child})
+	require.NoError(t, err)
+	require.Len(t, locks, 1)
+	require.True(t, locks.Block(&child))
+	still, err := k.StillLocked(t.Context(), locks)
+	require.NoError(t, err)
+	require.Equal(t, locks, still)
+
+	next := make(chan func())
+	go func() { next <- k.Lock(lock, int64(parent)) }()
+	k.Blocked(1)
+	commit()
+	commit = <-next
+	still, err = k.StillLocked(t.Context(), locks)
+	require.NoError(t, err)
+	require.Empty(t, still)
+	commit()
+	k.MustSettle(w, child)
+}
+
+// TestWhatGoesBackWaitsForNoParent has somebody keep the parent of two jobs locked. One of them goes back to its queue, beside a job that completes, and the
+// other was to stop, which its worker had not heard of: that one needs the parent.
+func TestWhatGoesBackWaitsForNoParent(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})), tree.New(storetest.Task{}))
+	claims := k.MustClaim(w, tree.DefaultQueue, 3)
+	_, err := k.Cancel(t.Context(), ids[2], store.ScopeJob, storetest.Me())
+	require.NoError(t, err)
+	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
+	batch := []store.Ending{storetest.Ending(&claims[0], store.EndReleased), storetest.Failed(&claims[1]), storetest.Completed(&claims[2])}
+	locks, err := k.OpenLocks(t.Context(), batch)
+	require.NoError(t, err)
+	require.Empty(t, locks)
+
+	got, err := k.Store.Settle(t.Context(), w, batch) // the kit's goes on until it has the lock
+	require.True(t, store.IsLockedOut(err), err)
+	require.Equal(t, []store.Fence{claims[1].Fence}, got.Lost)
+	k.RequireState(tree.Ready, ids[1])
+	k.RequireState(tree.Completed, ids[3])
+	locks, err = k.OpenLocks(t.Context(), batch)
+	require.NoError(t, err)
+	require.False(t, locks.Block(&batch[0]))
+	require.True(t, locks.Block(&batch[1]))
+	commit()
+	k.MustSettle(w, batch[1])
+	k.RequireState(tree.Cancelled, ids[2])
+}
+
+func TestAJobThatIsTakenFromItsWorkerAndGoesBackWaitsForNoParent(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w := k.Worker()
+	ids := k.MustInsert(storetest.Wood(tree.New(storetest.Task{}, tree.MaxAttempts(2))))
+	for _, becomes := range []tree.State{tree.Ready, tree.Dead} {
+		k.MustClaim(w, tree.DefaultQueue, 1)
+		var commit func()
+		if becomes == tree.Ready {
+			commit = k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
+		}
+		_, err := k.RescueJob(t.Context(), ids[1], storetest.Me())
+		require.NoError(t, err)
+		k.RequireState(becomes, ids[1])
+		if commit != nil {
+			commit()
+		}
+	}
+}
+
+// TestALockThatIsGoneByTheTimeThatSomebodyLooksWhoHasItIsNoFailure has it kept for just as long as a background pass waits.
+func TestALockThatIsGoneByTheTimeThatSomebodyLooksWhoHasItIsNoFailure(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	id := k.MustInsert(tree.New(storetest.Task{}, tree.Deadline(time.Hour)))[0]
+	k.MustClaim(k.Worker(), tree.DefaultQueue, 1)
+	k.Exec(`UPDATE coppice.workers SET expires_at = '-infinity'`)
+	held := func() *store.Store {
+		return k.OnCue(storetest.Cue{Text: "WITH live AS", Do: k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(id))})
+	}
+	rescued, err := held().Rescue(t.Context(), 10)
+	require.NoError(t, err)
+	require.Equal(t, 1, rescued.Retried)
+	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 minute'`)
+	swept, err := held().CloseOverdue(t.Context(), 10)
+	require.NoError(t, err)
+	require.Equal(t, 1, swept.Cancelled)
+}

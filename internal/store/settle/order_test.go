@@ -1,0 +1,103 @@
+package settle_test
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// shuffled is n endings of a mix of ways, in any order; those that come back are ready at once.
+func shuffled(rng *rand.Rand, claims []store.Claim) []store.Ending {
+	out := make([]store.Ending, len(claims))
+	for i := range claims {
+		c := &claims[i]
+		switch n := rng.IntN(10); {
+		case n < 5:
+			out[i] = storetest.Completed(c)
+		case n < 7:
+			out[i] = storetest.Dead(c)
+		case n < 8:
+			out[i] = storetest.Ending(c, store.EndCancelled)
+		case n < 9:
+			out[i] = storetest.Failed(c)
+		default:
+			out[i] = storetest.Ending(c, store.EndReleased)
+		}
+	}
+	rng.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
+	return out
+}
+
+// TestBatchesThatShareParentsNeverDeadlock deals the children of a few trees, and jobs that stand alone, to several
+// connections at random, so that every batch shares parents with every other, in another order. Half of them settle by
+// location.
+func TestBatchesThatShareParentsNeverDeadlock(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	const hands, parents, children = 6, 8, 12
+	times := storetest.Rounds(40)
+	k := storetest.New(t)
+	stores, w := []*store.Store{k.OnPool(hands / 2), storetest.Locating(k.OnPool(hands / 2))}, k.Worker()
+	k.WatchReadiness()
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range times {
+		var nodes []*tree.Node
+		for range parents {
+			n := tree.New(storetest.Task{}, tree.OnDead(tree.Proceed))
+			for range children {
+				n.Add(tree.New(storetest.Task{}))
+			}
+			nodes = append(nodes, n, tree.New(storetest.Task{}))
+		}
+		// A root over all, so that the parents' own settles climb too.
+		k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(nodes...))
+		k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}))
+		for claims := k.MustClaim(w, tree.DefaultQueue, 1_000); len(claims) > 0; claims = k.MustClaim(w, tree.DefaultQueue, 1_000) {
+			all := shuffled(rng, claims)
+			hand := make([][]store.Ending, hands)
+			for i, e := range all {
+				hand[i%hands] = append(hand[i%hands], e)
+			}
+			storetest.Together(t, hands, func(i int) error {
+				got, err := storetest.Calm{Store: stores[i%2]}.Settle(t.Context(), w, hand[i])
+				if err == nil && len(got.Lost) > 0 {
+					t.Errorf("lost %v", got.Lost)
+				}
+				return err
+			})
+		}
+	}
+	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs`))
+	k.RequireReadiedOnce(times * (parents + 1))
+	k.DB.AssertNoDeadlocks(t)
+}
+
+// TestSettlesOfOneBatchInTwoHandsEndEachJobOnce settles the same endings from two connections at once, as a worker does
+// whose first settle was taken for lost and was not.
+func TestSettlesOfOneBatchInTwoHandsEndEachJobOnce(t *testing.T) {
+	t.Parallel()
+	times := storetest.Rounds(30)
+	k := storetest.New(t)
+	s, w := k.OnPool(2), k.Worker()
+	k.WatchReadiness()
+	rng := rand.New(rand.NewPCG(3, 4))
+	for range times {
+		k.MustInsert(append(storetest.Pairs(5, tree.OnDead(tree.Proceed)), tree.New(storetest.Task{}), tree.New(storetest.Task{}))...)
+		for claims := k.MustClaim(w, tree.DefaultQueue, 100); len(claims) > 0; claims = k.MustClaim(w, tree.DefaultQueue, 100) {
+			all := shuffled(rng, claims)
+			got := make([]*store.Settled, 2)
+			storetest.Together(t, 2, func(i int) (err error) {
+				got[i], err = storetest.Calm{Store: s}.Settle(t.Context(), w, all)
+				return err
+			})
+			require.Equal(t, len(all), len(got[0].Lost)+len(got[1].Lost), "each ending is written by one and lost by the other")
+		}
+	}
+	k.RequireReadiedOnce(5 * times)
+}

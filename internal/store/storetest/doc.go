@@ -1,0 +1,2 @@
+// Package storetest holds the fixtures that the tests of store and of the packages beside this one share.
+package storetest

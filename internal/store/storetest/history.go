@@ -1,0 +1,41 @@
+package storetest
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/store"
+)
+
+// Past makes the partition of a day so many days ago, and n lone jobs of a queue in it, with ids from first on.
+func (k *Fixture) Past(days, first, n int, queue string) (partition string) {
+	k.T.Helper()
+	day := k.Text(`SELECT to_char((now() AT TIME ZONE 'UTC')::date - $1::integer, 'YYYY-MM-DD')`, days)
+	partition = "history_" + day[:4] + day[5:7] + day[8:]
+	if k.Number(`SELECT count(*) FROM pg_class WHERE relname = $1 AND relispartition`, partition) == 0 {
+		k.Exec(fmt.Sprintf(`CREATE TABLE coppice.%s PARTITION OF coppice.history FOR VALUES FROM ('%s 00:00Z'::timestamptz) TO ('%s 00:00Z'::timestamptz + interval '1 day')`,
+			partition, day, day))
+		k.Unvacuum() // a drop waits for nobody for more than 200 ms, and an autovacuum gives way after a second
+	}
+	k.Exec(`INSERT INTO coppice.history (id, root_id, state, queue, kind, args, created_at, finished_at)
+		SELECT i, i, 'completed', $1, 'k', '{}', f, f FROM generate_series($2::integer, $3::integer) i
+		CROSS JOIN LATERAL (SELECT ($4 || ' 00:00Z')::timestamptz + (i - $2::integer) * interval '1 millisecond' AS f) t`, queue, first, first+n-1, day)
+	return partition
+}
+
+func (k *Fixture) MustPurgeHistory() *store.HistoryPurged {
+	k.T.Helper()
+	got, err := k.PurgeHistory(k.T.Context(), store.HistoryPages)
+	require.NoError(k.T, err)
+	return got
+}
+
+func (k *Fixture) KeepHistory(queue string, d *time.Duration) {
+	k.T.Helper()
+	_, err := k.SetHistoryRetention(k.T.Context(), queue, d, Me())
+	require.NoError(k.T, err)
+}
+
+func (k *Fixture) History() int { return k.Number(`SELECT count(*) FROM coppice.history`) }
