@@ -84,6 +84,106 @@ linters:
               desc: store is below dlq
             - pkg: github.com/coppicehq/coppice/reaper
               desc: store is below reaper
+        # Each package under internal/store may import only those that its rule lists, all of which come before it.
+        # Package integrity checks all the protocols, and may import any of them.
+        store-pgdb:
+          files: ["**/internal/store/pgdb/*.go", "!$test"]
+          deny: &layers
+            - pkg: github.com/coppicehq/coppice/internal/store
+              desc: imports point one way; see docs/internals.md
+            - pkg: github.com/coppicehq/coppice/store
+              desc: the public API is above the protocols
+        store-jobsql:
+          files: ["**/internal/store/jobsql/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+          deny: *layers
+        store-notify:
+          files: ["**/internal/store/notify/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+          deny: *layers
+        store-queues:
+          files: ["**/internal/store/queues/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/notify
+          deny: *layers
+        store-claim:
+          files: ["**/internal/store/claim/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/notify
+            - github.com/coppicehq/coppice/internal/store/queues
+          deny: *layers
+        store-settle:
+          files: ["**/internal/store/settle/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+          deny: *layers
+        store-control:
+          files: ["**/internal/store/control/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/notify
+            - github.com/coppicehq/coppice/internal/store/settle
+          deny: *layers
+        store-attempt:
+          files: ["**/internal/store/attempt/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/control
+          deny: *layers
+        store-enqueue:
+          files: ["**/internal/store/enqueue/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/settle
+            - github.com/coppicehq/coppice/internal/store/control
+          deny: *layers
+        store-lease:
+          files: ["**/internal/store/lease/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/notify
+            - github.com/coppicehq/coppice/internal/store/queues
+            - github.com/coppicehq/coppice/internal/store/settle
+            - github.com/coppicehq/coppice/internal/store/control
+          deny: *layers
+        store-retention:
+          files: ["**/internal/store/retention/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/queues
+          deny: *layers
+        store-deadletter:
+          files: ["**/internal/store/deadletter/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/notify
+            - github.com/coppicehq/coppice/internal/store/queues
+            - github.com/coppicehq/coppice/internal/store/settle
+          deny: *layers
         engine:
           files: ["**/engine/*.go", "**/engine/internal/**", "!$test"]
           deny:
@@ -208,7 +308,7 @@ linters:
         linters: [gosec]
         text: G204|G304
       # A statement that a function assembles cannot be a constant, but is never modified.
-      - path: ^store/
+      - path: ^(internal/)?store/
         linters: [gochecknoglobals]
         text: SQL is a global variable
       # Examples print to the terminal.

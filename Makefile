@@ -19,8 +19,8 @@ SEED ?= 1
 RACE_TEST := GORACE="atexit_sleep_ms=0 $$GORACE" go test -race -vet=off -gcflags='all=-dwarf=false -d=checkptr=0'
 
 # The slowest packages come first, so that none is left running alone at the end. Those that mostly wait come next, to
-# run beside store, which keeps the cores busy.
-PACKAGES := ./store ./engine ./internal/chaos ./internal/testdb ./reaper ./internal/cli ./...
+# run beside the first two, which keep the cores busy.
+PACKAGES := ./internal/store/integration ./internal/store/deadletter ./engine ./internal/chaos ./internal/testdb ./reaper ./internal/cli ./...
 
 # The PostgreSQL versions and the test target of make test-versions.
 VERSIONS ?= 14 15 16 17 18
@@ -51,12 +51,12 @@ chaos: ## inject faults into workers, the network and the server: under five min
 	COPPICE_CHAOS=1 COPPICE_PGBOUNCER=$$(command -v $(PGBOUNCER)) go test -count 1 -v -timeout 15m -parallel 4 -run '$(RUN)' ./internal/chaos
 
 soak: ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
-	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestEveryStepIsTheModels' ./store
-	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./store ./engine
-	COPPICE_DEAD_ROWS=10000000 go test -count 1 -v -timeout 90m -run 'TestTenMillionDeadLetters' ./store
+	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestEveryStepIsTheModels' ./internal/store/integration
+	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./internal/store/... ./engine
+	COPPICE_DEAD_ROWS=10000000 go test -count 1 -v -timeout 90m -run 'TestTenMillionDeadLetters' ./internal/store/deadletter
 	COPPICE_OUTAGE=30m go test -count 1 -v -timeout 60m -run 'TestALongOutage' ./internal/chaos
-	COPPICE_INTERLEAVE=all go test -count 1 -timeout 90m -run 'TestARestoreStoppedBefore|TestARestoreRunsInto' ./store
-	COPPICE_INTERLEAVE=all go test -race -count 10 -timeout 90m -p 1 -run 'Race|Racing|Pair|Groups|Limits|Many|Crowd|Model' ./store ./engine
+	COPPICE_INTERLEAVE=all go test -count 1 -timeout 90m -run 'TestARestoreStoppedBefore|TestARestoreRunsInto' ./internal/store/deadletter
+	COPPICE_INTERLEAVE=all go test -race -count 10 -timeout 90m -p 1 -run 'Race|Racing|Pair|Groups|Limits|Many|Crowd|Model' ./internal/store/... ./engine
 
 fuzz: ## run each fuzz target for SECONDS_EACH (20) seconds: five minutes
 	.ci/fuzz

@@ -1,0 +1,1 @@
+SELECT array(SELECT nextval('"coppice".job_ids'::regclass) FROM generate_series(1, $1::integer))

@@ -1,0 +1,110 @@
+WITH b AS (
+	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[])
+		AS b(id, seq, new_outcome, new_error, new_stack)
+), gone AS (
+	DELETE FROM "coppice".jobs j USING b
+	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint AND (coalesce(j.closing, '') <> '' OR j.effect IS NOT NULL)
+	RETURNING j.*, CASE WHEN j.closing = 'cancelled' AND j.effect IS NULL THEN 'cancelled' ELSE 'dead' END AS became,
+		CASE WHEN j.effect IS NULL THEN j.closing ELSE 'effect_in_flight' END AS closed, j.closing_by AS closed_by,
+		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE 'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"' END AS closed_why,
+		CASE WHEN j.effect IS NULL THEN b.new_outcome ELSE coalesce(b.new_outcome, 'lost') END AS new_outcome,
+		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE 'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"' END AS new_error, b.new_stack, now() AS failed_at
+), noted AS (
+	INSERT INTO "coppice".job_errors (job_id, root_id, worker_id, attempt, round, outcome, error, stack)
+	SELECT id, root_id, worker_id, attempt, round, new_outcome, new_error, new_stack
+	FROM gone WHERE new_outcome IS NOT NULL AND became = 'dead'
+), kept AS (
+	INSERT INTO "coppice".history (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
+	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
+	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
+	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
+	checkpoint, round_checkpoint, steps, args, worker_id, state, dedup_key, error, actor)
+	SELECT id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
+	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
+	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
+	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
+	checkpoint, round_checkpoint, steps, args, worker_id, became, dedup_key, closed_why, closed_by
+	FROM gone g
+	WHERE became = 'cancelled' AND CASE WHEN keep_ms IS NULL
+		THEN NOT EXISTS (SELECT FROM "coppice".queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
+), dead_lettered AS (
+	INSERT INTO "coppice".dead_jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
+	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
+	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
+	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
+	checkpoint, round_checkpoint, steps, args, worker_id, state, dedup_key, dropped_key, reason, error, fingerprint, failed_at)
+	SELECT id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
+	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
+	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
+	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+	hold_below, queue, kind, on_dead, on_lost, closing, closed_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
+	checkpoint, round_checkpoint, steps, args, worker_id, became, NULL, dedup_key, closed, closed_error, CASE WHEN closed_why IS NULL AND closed <> 'by_hand' THEN 'c24c99292fa2e651'
+		WHEN closed = 'fail_fast' AND right(closed_error, 1) = chr(96) THEN 'b30cbf4f308e9b7b'
+		WHEN closed = 'fail_fast' AND closed_error LIKE '%sealed' THEN 'c8bea053a265e770' WHEN closed = 'fail_fast' THEN 'f3bfc9cdff87ef8b'
+		WHEN closed = 'never_sealed' THEN '21b1c86d9219eab9' WHEN closed = 'by_hand' THEN 'a57bd676711172f3' WHEN closed = 'effect_in_flight' THEN '21f6feab2727f469'
+		ELSE 'c24c99292fa2e651' END, failed_at
+	FROM gone CROSS JOIN LATERAL (SELECT coalesce(CASE WHEN closed = 'fail_fast' AND closed_why ~ '^job [0-9]+ died$' THEN (
+		SELECT CASE WHEN o.reason = 'fail_fast' THEN o.error ELSE gone.closed_why || ' in queue ' || to_json(o.queue)::text || ': ' || CASE
+			WHEN o.queue <> gone.queue AND (SELECT q.hidden FROM "coppice".queues q WHERE q.name = o.queue) THEN '`(hidden)`'
+			ELSE chr(96) || translate(CASE
+			WHEN substr(o.error, 501, 1) <> '' THEN regexp_replace(left(o.error, 500), E'[\\xC0-\\xFF][\\x80-\\xBF]*$', '') || '...'
+			WHEN right(o.error, 1) = chr(92) THEN o.error || ' '
+			ELSE o.error END, chr(96) || chr(10), chr(39) || ' ') || chr(96) END END
+		FROM "coppice".dead_jobs o WHERE o.id = split_part(gone.closed_why, ' ', 2)::bigint) END, closed_why, CASE WHEN closed = 'by_hand' THEN 'it was sent to the dead-letter queue by hand' ELSE 'it was asked to stop' END) AS closed_error OFFSET 0) e WHERE became = 'dead'
+), handed AS (
+	INSERT INTO "coppice".results (parent_id, child_id, round, kind, child_key)
+	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key
+	FROM gone WHERE became = 'cancelled' AND parent_id IS NOT NULL AND child_key IS NOT NULL
+		AND parent_id NOT IN (SELECT id FROM gone WHERE became = 'cancelled')
+), used AS (
+	DELETE FROM "coppice".results r USING gone g WHERE g.became = 'cancelled' AND g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
+), marked AS (
+	INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
+	SELECT queue, array_agg(group_key), array_agg(limit_key) FROM gone WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
+), 
+moved AS (
+	SELECT parent_id, count(*)::integer AS n,
+		(count(*) FILTER (WHERE became = 'completed'))::integer AS completed,
+		(count(*) FILTER (WHERE became = 'cancelled'))::integer AS cancelled,
+		(count(*) FILTER (WHERE became = 'dead'))::integer AS dead,
+		min(id) FILTER (WHERE became = 'dead') AS first_dead,
+		min(closing_why) FILTER (WHERE became = 'dead' AND closing = 'fail_fast') AS cause
+	FROM gone WHERE parent_id IS NOT NULL AND parent_id NOT IN (SELECT id FROM gone) GROUP BY parent_id
+), live_parents AS (
+	UPDATE "coppice".jobs p
+	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
+		dead = p.dead + m.dead,
+		stalled_at = CASE WHEN m.dead > 0 AND p.on_dead <> 'fail' AND NOT ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) THEN coalesce(p.stalled_at, now())
+			ELSE p.stalled_at END,
+		closing = CASE WHEN (p.on_dead = 'fail' AND m.dead > 0 AND p.state = 'waiting' AND p.closing IS NULL AND (p.sealed OR p.tolerate_ratio = 0)
+			AND NOT ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) THEN 'fail_fast' ELSE p.closing END,
+		closing_why = CASE WHEN (p.on_dead = 'fail' AND m.dead > 0 AND p.state = 'waiting' AND p.closing IS NULL AND (p.sealed OR p.tolerate_ratio = 0)
+			AND NOT ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
+		state = CASE
+			WHEN p.state <> 'waiting' OR NOT (p.sealed AND ((p.pending - m.n) = 0 AND p.closing IS NULL AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))) THEN p.state
+			WHEN p.run_at > now() THEN 'scheduled'
+			ELSE 'ready' END
+	FROM moved m
+	WHERE p.id = ANY (ARRAY[m.parent_id])
+	RETURNING CASE WHEN p.state IN ('ready', 'scheduled') THEN p.queue END AS queue,
+		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) THEN p.root_id END AS closing,
+		p.priority, p.run_at, CASE WHEN p.state = 'ready' THEN p.id END AS ready
+), dead_parents AS (
+	UPDATE "coppice".dead_jobs p
+	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
+		dead = p.dead + m.dead
+	FROM moved m
+	WHERE p.id = ANY (ARRAY[m.parent_id])
+)
+SELECT * FROM (SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER (WHERE awaited) FROM gone) AS ended, (
+	SELECT array_agg(DISTINCT queue) FILTER (WHERE queue IS NOT NULL), array_agg(DISTINCT closing) FILTER (WHERE closing IS NOT NULL),
+		array_agg(queue) FILTER (WHERE ready IS NOT NULL), array_agg(priority) FILTER (WHERE ready IS NOT NULL),
+		array_agg(run_at) FILTER (WHERE ready IS NOT NULL), array_agg(ready) FILTER (WHERE ready IS NOT NULL)
+	FROM live_parents) AS moved
