@@ -311,6 +311,10 @@ linters:
       - path: ^(internal/)?store/
         linters: [gochecknoglobals]
         text: SQL is a global variable
+      # The tests of a protocol call it through its released forwarders, and so test those too.
+      - path: ^(internal/store/.*_test\.go|internal/store/storetest/|store/.*_test\.go)
+        linters: [staticcheck]
+        text: SA1019
       # Examples print to the terminal.
       - path: ^examples/
         linters: [forbidigo]

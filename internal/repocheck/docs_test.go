@@ -141,7 +141,7 @@ func TestLicenseIsApache2(t *testing.T) {
 // The actions that the code writes to the audit log, those that commands accept and those in the manual must agree.
 func TestAuditActionsAreListedAndDocumented(t *testing.T) {
 	t.Parallel()
-	literal := regexp.MustCompile(`\b(?:action(?::| :?=)|(?:by|ctx, id, by|name, by|queue, by),) "([a-z_]*[a-z])"` +
+	literal := regexp.MustCompile(`\b(?:[aA]ction(?::| :?=)|by,) "([a-z_]*[a-z])"` +
 		`|INSERT INTO \{s\}\.audit \([a-z_, ]+\)\s+(?:SELECT|VALUES \()\s*(?:[\w.$:]+, )*'([a-z_]+)'`)
 	written := map[string]bool{"bulk_done": true} // built from a state's name
 	for _, f := range goFiles(t) {

@@ -68,9 +68,9 @@ func ScanValue[T any](into *T) func(pgx.Rows) error {
 
 // RowScanner is what pgx.Rows and sql.Rows have in common.
 type RowScanner interface {
-	Next() bool
-	Scan(into ...any) error
-	Err() error
+	Next() bool             // advances to the next row
+	Scan(into ...any) error // reads the current row
+	Err() error             // returns the error that ended the rows
 }
 
 // ForEachRow calls one for every row.

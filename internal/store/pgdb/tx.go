@@ -11,12 +11,12 @@ import (
 // TxOptions configures a transaction. The zero value is READ COMMITTED under FixedPlan, on a connection of the pool,
 // with the session's lock timeout and durability, and is retried after conflicts.
 type TxOptions struct {
-	Plan     planMode
-	LockWait lockWait
-	Commit   commitMode
-	Snapshot bool   // REPEATABLE READ, READ ONLY: it reads what had committed when it began, and nothing later
-	Set      string // further calls of set_config, separated by commas
-	Retry    retryPolicy
+	Plan     planMode    // the planner settings
+	LockWait lockWait    // how long a statement waits for a lock
+	Commit   commitMode  // whether the commit waits for the disk
+	Snapshot bool        // REPEATABLE READ, READ ONLY: it reads what had committed when it began, and nothing later
+	Set      string      // further calls of set_config, separated by commas
+	Retry    retryPolicy // the errors after which it runs again
 
 	// PoolWait is how long to wait for the pool before opening a connection outside it. Zero waits until the context ends.
 	PoolWait time.Duration
