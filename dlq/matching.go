@@ -64,7 +64,7 @@ func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter,
 		bounded.Follow(batch)
 		batch.Refused = store.Lasting(batch.Refused)
 		if batch.Trees > 0 && err == nil {
-			total.Refused, err = deadletter.StillRefused(ctx, pgdb.Of(l.store), *bounded, total.Refused)
+			total.Refused, err = deadletter.RecheckRefusals(ctx, pgdb.Of(l.store), *bounded, total.Refused)
 		}
 		batch.Roots = nil // there could be millions
 		total.Add(batch)

@@ -99,7 +99,7 @@ const DeletePlanEntries = deadletter.DeletePlanEntries
 // PassedBy records the dead letters or trees that an operation skipped because the database rejected them, for example
 // in a trigger, or another transaction kept them locked. More than 100 rejections end the operation. The zero value is
 // empty.
-type PassedBy = deadletter.PassedBy
+type PassedBy = deadletter.Skipped
 
 // ErrNotDead is wrapped by the error returned for an id that is not in the dead-letter queue.
 var ErrNotDead = deadletter.ErrNotDead
@@ -135,7 +135,7 @@ const PurgeLimit = deadletter.PurgeLimit
 // DueDead counts the dead letters in all queues that are past their retention and not kept. It scans all of queues,
 // uses dead_jobs_due and takes no locks.
 func (s *Store) DueDead(ctx context.Context) (int64, error) {
-	return deadletter.DueDead(ctx, s.db)
+	return deadletter.CountExpired(ctx, s.db)
 }
 
 // Bounds of the retention of dead letters.
@@ -184,7 +184,7 @@ type Restored = deadletter.Restored
 type RestorePlan = deadletter.RestorePlan
 
 // HalfDone is a dead letter that died during one or more once-only steps.
-type HalfDone = deadletter.HalfDone
+type HalfDone = deadletter.InterruptedStep
 
 // HeldKey is a dedup key that a dead letter once held, and the live job that holds it now.
 type HeldKey = deadletter.HeldKey
@@ -227,5 +227,5 @@ type Refusal = deadletter.Refusal
 // Lasting removes the refusals of jobs that are no longer dead. In an operation on all matches of a filter, these were
 // restored or deleted along with another entry.
 func Lasting(refused []Refusal) []Refusal {
-	return deadletter.Lasting(refused)
+	return deadletter.PermanentRefusals(refused)
 }

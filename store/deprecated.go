@@ -619,7 +619,7 @@ func (s *Store) PlanUnkeep(ctx context.Context, f DeadFilter) (DeletePlan, error
 //
 // Deprecated: Use package dlq.
 func (s *Store) StillRefused(ctx context.Context, f DeadFilter, refused []Refusal) ([]Refusal, error) {
-	return deadletter.StillRefused(ctx, s.db, f, refused)
+	return deadletter.RecheckRefusals(ctx, s.db, f, refused)
 }
 
 // PurgeDead removes up to limit (1 to PurgeLimit) of a queue's dead letters that are past its retention and not kept,

@@ -23,7 +23,7 @@ func restoreByIDs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, t *s
 	met := b.countMet(&e)
 	room, each := b.room()
 	t.took = e.cut(t.list, room, each)
-	t.trees, t.refused, t.entries = e.roots, turned(t.list[:t.took], Lasting(look.Refused)), e
+	t.trees, t.refused, t.entries = e.roots, turned(t.list[:t.took], PermanentRefusals(look.Refused)), e
 	if slices.ContainsFunc(e.roots, func(root int64) bool { return slices.Contains(b.notes.GivenUp, root) }) {
 		return errGivenUp
 	}
@@ -70,7 +70,7 @@ func restoreByIDs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, t *s
 		}
 	}
 	after.Woken, after.Workers = got.Woken, got.Workers
-	t.refused = append(t.refused, Lasting(got.Refused)...)
+	t.refused = append(t.refused, PermanentRefusals(got.Refused)...)
 	return nil
 }
 

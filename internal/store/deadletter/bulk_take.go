@@ -141,14 +141,14 @@ func deleteEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, b *bulkRow, ids
 		still = *b.Filter
 	}
 	still.before(b.StartedAt)
-	got, err := RemoveLocked(ctx, db, tx, asked, &Removal{By: b.By, Action: "delete", still: &still})
+	got, err := RemoveTx(ctx, db, tx, asked, &Removal{By: b.By, Action: "delete", still: &still})
 	if err != nil {
 		return err
 	}
 	b.Entries += int64(got.Entries)
 	b.Jobs += int64(got.Entries)
 	b.Resumed += int64(got.Resumed)
-	b.refuse(Lasting(got.Refused))
+	b.refuse(PermanentRefusals(got.Refused))
 	after.Woken = got.Woken
 	return nil
 }

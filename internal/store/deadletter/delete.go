@@ -91,14 +91,14 @@ func PlanDelete(ctx context.Context, db *pgdb.DB, f DeadFilter) (plan DeletePlan
 // left to wait for then proceeds without them. Dead children of a deleted job become orphans.
 //
 // Jobs that are not dead letters or have live children are refused and do not affect the others. An entry is skipped if
-// the database rejects it ([PassedBy]), or if another transaction keeps it or its parent locked for two seconds or the
+// the database rejects it ([Skipped]), or if another transaction keeps it or its parent locked for two seconds or the
 // session's own lock_timeout ([*jobsql.LockedError]). The others are still deleted, and the error names the first skipped
 // entry. After any other error, the result reports what was deleted so far.
 //
 // Locks: live parents by ascending id, then dead parents, then parents in the history, so that they cannot be reopened,
 // then the other dead letters.
 func DeleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, by jobsql.By) (*Deleted, error) {
-	var passed PassedBy
+	var passed Skipped
 	out, err := deleteDead(ctx, db, ids, &Removal{By: by, Action: "delete"}, &passed)
 	return out, errors.Join(err, passed.Err("delete dead letters"))
 }
@@ -106,14 +106,14 @@ func DeleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, by jobsql.By) (
 // DeleteStillMatching is DeleteDead for dead letters that recently matched f. It silently skips any that no longer
 // match once locked, for example because they were restored and died again, or are now kept. Entries that the database
 // rejects are recorded in passed rather than in the error; use the same passed in all calls for the filter.
-func DeleteStillMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, ids []tree.ID, by jobsql.By, passed *PassedBy) (*Deleted, error) {
+func DeleteStillMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, ids []tree.ID, by jobsql.By, passed *Skipped) (*Deleted, error) {
 	if err := f.check(); err != nil {
 		return &Deleted{}, fmt.Errorf("delete dead letters: %w", err)
 	}
 	return deleteDead(ctx, db, ids, &Removal{By: by, Action: "delete", still: &f}, passed)
 }
 
-func deleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, why *Removal, passed *PassedBy) (*Deleted, error) {
+func deleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, why *Removal, passed *Skipped) (*Deleted, error) {
 	out := &Deleted{}
 	if err := why.By.Check(); err != nil {
 		return out, err
@@ -141,10 +141,10 @@ func deleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, why *Removal, p
 // everything.
 const maxPassedBy = 100
 
-// PassedBy records the dead letters or trees that an operation skipped because the database rejected them, for example
+// Skipped records the dead letters or trees that an operation skipped because the database rejected them, for example
 // in a trigger, or another transaction kept them locked. More than 100 rejections end the operation. The zero value is
 // empty.
-type PassedBy struct {
+type Skipped struct {
 	first   error
 	n       int
 	refused int            // how many of n the database rejected
@@ -152,7 +152,7 @@ type PassedBy struct {
 }
 
 // Err returns an error, prefixed with doing, that describes what was skipped, or nil if nothing was.
-func (p *PassedBy) Err(doing string) error {
+func (p *Skipped) Err(doing string) error {
 	switch p.n {
 	case 0:
 		return nil
@@ -163,7 +163,7 @@ func (p *PassedBy) Err(doing string) error {
 }
 
 // add records a database rejection, or returns err if there have been too many.
-func (p *PassedBy) add(err error) error {
+func (p *Skipped) add(err error) error {
 	if p.refused == maxPassedBy {
 		return err
 	}
@@ -172,14 +172,14 @@ func (p *PassedBy) add(err error) error {
 	return nil
 }
 
-func (p *PassedBy) pass(err error) {
+func (p *Skipped) pass(err error) {
 	if p.n++; p.n == 1 {
 		p.first = err
 	}
 }
 
 // leave makes later calls ignore a skipped tree or dead letter.
-func (p *PassedBy) leave(id int64) {
+func (p *Skipped) leave(id int64) {
 	if p.left == nil {
 		p.left = map[int64]bool{}
 	}
@@ -187,12 +187,12 @@ func (p *PassedBy) leave(id int64) {
 }
 
 // rest returns the ids that have not been passed to leave.
-func (p *PassedBy) rest(ids []int64) []int64 {
+func (p *Skipped) rest(ids []int64) []int64 {
 	return slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return p.left[id] })
 }
 
 // addTree skips a tree that the database rejected, or returns an error if there have been too many.
-func (p *PassedBy) addTree(root int64, err error) error {
+func (p *Skipped) addTree(root int64, err error) error {
 	if err := p.add(fmt.Errorf("tree %d: %w", root, err)); err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (p *PassedBy) addTree(root int64, err error) error {
 
 // removeAll removes dead letters, in one transaction if possible. It stops after too many rejections; earlier removals
 // remain committed.
-func removeAll(ctx context.Context, db *pgdb.DB, ids []int64, why *Removal, passed *PassedBy, out *Deleted) error {
+func removeAll(ctx context.Context, db *pgdb.DB, ids []int64, why *Removal, passed *Skipped, out *Deleted) error {
 	return pgdb.InBatches(&pgdb.StateOf[deadLetterSizes](db).remove, ids, func(ids []int64) error {
 		one, err := removeFree(ctx, db, ids, why, passed)
 		if err == nil {
@@ -213,7 +213,7 @@ func removeAll(ctx context.Context, db *pgdb.DB, ids []int64, why *Removal, pass
 }
 
 // removeFree removes dead letters in one transaction, skipping those that other transactions keep locked.
-func removeFree(ctx context.Context, db *pgdb.DB, ids []int64, why *Removal, passed *PassedBy) (*Deleted, error) {
+func removeFree(ctx context.Context, db *pgdb.DB, ids []int64, why *Removal, passed *Skipped) (*Deleted, error) {
 	for tries := 0; ; {
 		ids = passed.rest(ids) // an earlier try may have skipped some
 		if len(ids) == 0 {

@@ -105,7 +105,7 @@ func lockedEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx, ids []int64, loo
 
 // passLocked handles the lock timeout err by finding the blocked items, recording them in passed and returning them. If
 // there are none, the caller should try again; tries counts these cases, up to settle.LineTries.
-func passLocked(ctx context.Context, db *pgdb.DB, err error, what string, passed *PassedBy, tries *int, look func(tx pgx.Tx) (map[int64]int64, error)) (map[int64]int64, error) {
+func passLocked(ctx context.Context, db *pgdb.DB, err error, what string, passed *Skipped, tries *int, look func(tx pgx.Tx) (map[int64]int64, error)) (map[int64]int64, error) {
 	var found map[int64]int64
 	failed := db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan, PoolWait: pgdb.ShortPoolWait}, func(tx pgx.Tx) (err error) {
 		if _, err := tx.Exec(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.BriefWait}.Settings()); err != nil {

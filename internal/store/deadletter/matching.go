@@ -32,9 +32,9 @@ func stillAmong(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e restoreEntries, 
 	return e, refused, nil
 }
 
-// StillRefused filters the refusals of an operation on all matches of f. It drops those with RefusedOften whose entries
+// RecheckRefusals filters the refusals of an operation on all matches of f. It drops those with RefusedOften whose entries
 // have since been restored along with another dead letter of their tree. It uses dead_jobs_pkey and takes no locks.
-func StillRefused(ctx context.Context, db *pgdb.DB, f DeadFilter, refused []Refusal) ([]Refusal, error) {
+func RecheckRefusals(ctx context.Context, db *pgdb.DB, f DeadFilter, refused []Refusal) ([]Refusal, error) {
 	var often []int64
 	for _, r := range refused {
 		if r.Because == RefusedOften {

@@ -53,7 +53,7 @@ func PurgeDead(ctx context.Context, db *pgdb.DB, queue string, limit int) (*Dele
 	out := &Deleted{}
 	limit = min(max(limit, 1), PurgeLimit)
 	why := &Removal{By: jobsql.By{Actor: "coppice", Reason: "its retention is over"}, Action: "purge", Queue: queue}
-	var passed PassedBy
+	var passed Skipped
 	var after time.Time
 	var above int64
 	var err error
@@ -97,9 +97,9 @@ func PurgeableQueues(ctx context.Context, db *pgdb.DB) ([]string, error) {
 	return names, nil
 }
 
-// DueDead counts the dead letters in all queues that are past their retention and not kept. It scans all of queues,
+// CountExpired counts the dead letters in all queues that are past their retention and not kept. It scans all of queues,
 // uses dead_jobs_due and takes no locks.
-func DueDead(ctx context.Context, db *pgdb.DB) (int64, error) {
+func CountExpired(ctx context.Context, db *pgdb.DB) (int64, error) {
 	n, err := db.QueryIDs(ctx, `SELECT coalesce(sum(n), 0)::bigint FROM {s}.queues q CROSS JOIN LATERAL (
 		SELECT count(*) AS n FROM {s}.dead_jobs d WHERE d.queue = q.name AND d.failed_at < now() - (`+deadRetention+`) AND NOT d.kept) d
 		WHERE q.dead_retention IS NOT NULL`)

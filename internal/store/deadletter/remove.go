@@ -84,7 +84,7 @@ func removeDead(ctx context.Context, db *pgdb.DB, ids []int64, why *Removal) (ou
 	}
 	for try := 1; ; try++ {
 		err = db.Transact(ctx, o, func(tx pgx.Tx) error {
-			out, err = RemoveLocked(ctx, db, pgdb.PgxTx(tx), ids, why)
+			out, err = RemoveTx(ctx, db, pgdb.PgxTx(tx), ids, why)
 			return err
 		})
 		if !errors.Is(err, pgdb.ErrTreeChanged) || try >= restoreTries {
@@ -96,7 +96,7 @@ func removeDead(ctx context.Context, db *pgdb.DB, ids []int64, why *Removal) (ou
 	}
 }
 
-func RemoveLocked(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64, why *Removal) (*Deleted, error) {
+func RemoveTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64, why *Removal) (*Deleted, error) {
 	ids = slices.Clone(ids)
 	order := make(map[int64]int, len(ids))
 	for i, id := range ids {

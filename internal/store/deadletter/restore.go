@@ -143,7 +143,7 @@ func (r *Restored) Add(more *Restored) {
 //
 // Entries that cannot be restored are refused with a reason and do not affect the others. Repeated entries, and entries
 // restored along with another, count once. Each tree is restored atomically; small trees share a transaction. A tree
-// that the database rejects is skipped ([PassedBy]): the others are restored, and the error names the first skipped
+// that the database rejects is skipped ([Skipped]): the others are restored, and the error names the first skipped
 // tree. The same applies to a tree in which another transaction holds a lock for two seconds, or for the session's own
 // lock_timeout ([*jobsql.LockedError]). After any other error, the result reports the trees restored so far. The call is safe
 // to repeat.
@@ -151,7 +151,7 @@ func (r *Restored) Add(more *Restored) {
 // Locks, each set by ascending id: live jobs that may regain children, dead parents, ended ancestors in the history,
 // and finally the dead letters to restore.
 func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By) (*Restored, error) {
-	var passed PassedBy
+	var passed Skipped
 	out, err := restore(ctx, db, ids, o, by, &passed)
 	return out, errors.Join(err, passed.Err("restore dead letters"))
 }
@@ -159,7 +159,7 @@ func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, 
 // RestoreMatching is Restore for a subset of the dead letters that match f. Every match counts as requested, so one
 // that died during a once-only step may be restored along with another. Trees that the database rejects are recorded in
 // passed rather than in the error; use the same passed in all calls for the filter.
-func RestoreMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, ids []tree.ID, o RestoreOptions, by jobsql.By, passed *PassedBy) (*Restored, error) {
+func RestoreMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, ids []tree.ID, o RestoreOptions, by jobsql.By, passed *Skipped) (*Restored, error) {
 	if err := f.check(); err != nil {
 		return &Restored{}, fmt.Errorf("restore dead letters: %w", err)
 	}
@@ -167,7 +167,7 @@ func RestoreMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, ids []tree.
 	return restore(ctx, db, ids, o, by, passed)
 }
 
-func restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By, passed *PassedBy) (*Restored, error) {
+func restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By, passed *Skipped) (*Restored, error) {
 	out := &Restored{}
 	var entries restoreEntries
 	err := db.Retry(ctx, pgdb.RetryConflicts, func() (err error) {
@@ -233,7 +233,7 @@ func AfterRestore(ctx context.Context, db *pgdb.DB, r *Restored) error {
 }
 
 // restoreAll restores trees, batching small ones into transactions of about restoreChunk dead letters.
-func restoreAll(ctx context.Context, db *pgdb.DB, e restoreEntries, o RestoreOptions, by jobsql.By, passed *PassedBy, out *Restored) error {
+func restoreAll(ctx context.Context, db *pgdb.DB, e restoreEntries, o RestoreOptions, by jobsql.By, passed *Skipped, out *Restored) error {
 	for rest := passed.rest(e.roots); len(rest) > 0; {
 		n, size := 0, 0
 		for n < len(rest) && fits(size, e.weight(rest[n])) {
@@ -256,7 +256,7 @@ func restoreAll(ctx context.Context, db *pgdb.DB, e restoreEntries, o RestoreOpt
 }
 
 // restoreFree restores trees in one transaction, skipping those that other transactions keep locked.
-func restoreFree(ctx context.Context, db *pgdb.DB, e restoreEntries, roots []int64, o RestoreOptions, by jobsql.By, passed *PassedBy) (*Restored, error) {
+func restoreFree(ctx context.Context, db *pgdb.DB, e restoreEntries, roots []int64, o RestoreOptions, by jobsql.By, passed *Skipped) (*Restored, error) {
 	for tries := 0; ; {
 		roots = passed.rest(roots) // an earlier try may have skipped some
 		if len(roots) == 0 {

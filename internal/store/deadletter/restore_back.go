@@ -14,9 +14,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// SuspendedAgain returns live finalizer p to waiting. If it had been made ready, its round restarts. If it is running,
+// SuspendFinalizer returns live finalizer p to waiting. If it had been made ready, its round restarts. If it is running,
 // its claim is voided and the attempt is not counted.
-const SuspendedAgain = `state = 'waiting', worker_id = NULL, parked = false, checkpoint = p.round_checkpoint,
+const SuspendFinalizer = `state = 'waiting', worker_id = NULL, parked = false, checkpoint = p.round_checkpoint,
 	claim_seq = p.claim_seq + (p.state <> 'waiting')::integer, attempt = p.attempt - (p.state = 'running')::integer`
 
 // pickedSQL lists the dead letters to restore, using dead_jobs_pkey and dead_jobs_tree. tid identifies the row version
@@ -97,7 +97,7 @@ var restoreSQL = `WITH RECURSIVE ` + pickedSQL + `, ordered AS MATERIALIZED (
 ), taken_back AS (
 	UPDATE {s}.jobs p
 	SET pending = p.pending - m.n, dead = p.dead + m.dead, stalled_at = CASE WHEN ` + jobsql.Tolerated + ` THEN NULL ELSE p.stalled_at END,
-		` + SuspendedAgain + `
+		` + SuspendFinalizer + `
 	FROM (SELECT id, -back AS n, -back AS dead FROM unnest($9::bigint[], $10::integer[]) AS u(id, back)) m
 	WHERE p.id = ANY (ARRAY[m.id])
 ), parents AS (

@@ -34,17 +34,17 @@ type RestorePlan struct {
 	// KeysShared counts the dead letters to be restored that had the same dedup key as another of them, such as those
 	// of an hourly job that kept dying. They would all run concurrently.
 	KeysShared int `json:"keys_shared"`
-	// HalfDone lists up to 10 dead letters to be restored that died during a once-only step. The step would be repeated
+	// InterruptedStep lists up to 10 dead letters to be restored that died during a once-only step. The step would be repeated
 	// unless an edit marks it as done. InFlight is their total number; with a filter, it covers all matches.
-	HalfDone []HalfDone `json:"half_done"`
-	InFlight int        `json:"in_flight"`
+	HalfDone []InterruptedStep `json:"half_done"`
+	InFlight int               `json:"in_flight"`
 	// Groups counts the groups whose live jobs would wait for jobs postponed by Delay or Spread. A restored job keeps
 	// its position in its group, which is ordered by id.
 	Groups int `json:"groups"`
 }
 
-// HalfDone is a dead letter that died during one or more once-only steps.
-type HalfDone struct {
+// InterruptedStep is a dead letter that died during one or more once-only steps.
+type InterruptedStep struct {
 	ID   tree.ID `json:"id"`
 	Step string  `json:"step"` // the steps' names, joined by tree.StepSeparator
 }
@@ -164,7 +164,7 @@ func planSteps(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter, plan 
 	}
 	plan.HalfDone, plan.InFlight = nil, 0
 	return pgdb.QueryTx(ctx, pgdb.PgxTx(tx), db.SQL(text), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var h HalfDone
+		var h InterruptedStep
 		err := row.Scan(&h.ID, &h.Step, &plan.InFlight)
 		plan.HalfDone = append(plan.HalfDone, h)
 		return err
@@ -223,7 +223,7 @@ func planRestore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, pl
 		case 2:
 			out.Sample = append(out.Sample, tree.ID(id))
 		case 4:
-			out.HalfDone, out.InFlight = append(out.HalfDone, HalfDone{ID: tree.ID(id), Step: *key}), int(n)
+			out.HalfDone, out.InFlight = append(out.HalfDone, InterruptedStep{ID: tree.ID(id), Step: *key}), int(n)
 		case 5:
 			out.KeysShared = int(id)
 		case 6:

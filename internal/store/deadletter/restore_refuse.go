@@ -116,8 +116,8 @@ func refuseMissing(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) ([
 	return out, err
 }
 
-// Lasting removes the refusals of jobs that are no longer dead. In an operation on all matches of a filter, these were
+// PermanentRefusals removes the refusals of jobs that are no longer dead. In an operation on all matches of a filter, these were
 // restored or deleted along with another entry.
-func Lasting(refused []Refusal) []Refusal {
+func PermanentRefusals(refused []Refusal) []Refusal {
 	return slices.DeleteFunc(refused, func(r Refusal) bool { return r.Because == RefusedNotDead })
 }

@@ -157,7 +157,7 @@ var (
 	reopenAboveSQL = `WITH m AS (
 			SELECT id, count(*)::integer AS n FROM unnest($1::bigint[]) AS u(id) GROUP BY id
 		), live AS (
-			UPDATE {s}.jobs p SET pending = p.pending + m.n, completed = p.completed - m.n, ` + SuspendedAgain + `
+			UPDATE {s}.jobs p SET pending = p.pending + m.n, completed = p.completed - m.n, ` + SuspendFinalizer + `
 			FROM m WHERE p.id = ANY (ARRAY[m.id]) RETURNING 1
 		), dead AS (
 			UPDATE {s}.dead_jobs p SET pending = p.pending + m.n, completed = p.completed - m.n FROM m WHERE p.id = ANY (ARRAY[m.id]) RETURNING 1

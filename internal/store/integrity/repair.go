@@ -202,7 +202,7 @@ func mends() []mending {
 		{ClosingState, `UPDATE {s}.jobs SET closing = NULL, closing_by = NULL, closing_why = NULL
 		WHERE closing NOT IN ('cancelled', 'fail_fast', 'never_sealed', 'by_hand', 'effect_in_flight')`},
 		{ClosedGate, `UPDATE {s}.jobs p SET round = greatest(p.round, 1), stalled_at = CASE WHEN p.dead > 0 THEN coalesce(p.stalled_at, now()) END, ` +
-			deadletter.SuspendedAgain + ` WHERE state IN ('ready', 'running', 'scheduled') AND NOT ` + gateOpen},
+			deadletter.SuspendFinalizer + ` WHERE state IN ('ready', 'running', 'scheduled') AND NOT ` + gateOpen},
 		{NegativeCount, mendNegative("jobs")},
 		{NegativeCount, mendNegative("dead_jobs")},
 		{StuckFinalizer, `UPDATE {s}.jobs SET state = CASE WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END

@@ -220,7 +220,7 @@ func (t *trial) purgeDead(ctx context.Context) error {
 	if err := t.one(ctx, `UPDATE {s}.queues SET dead_retention = interval '1 minute' WHERE name = $1::text`, t.queue); err != nil {
 		return err
 	}
-	purged, err := deadletter.RemoveLocked(ctx, t.db, pgdb.PgxTx(t.tx), []int64{int64(t.claims[0].ID)}, &deadletter.Removal{By: jobsql.By{Actor: trialName}, Action: "purge", Queue: t.queue})
+	purged, err := deadletter.RemoveTx(ctx, t.db, pgdb.PgxTx(t.tx), []int64{int64(t.claims[0].ID)}, &deadletter.Removal{By: jobsql.By{Actor: trialName}, Action: "purge", Queue: t.queue})
 	if err != nil {
 		return err
 	}
