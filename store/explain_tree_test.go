@@ -33,13 +33,13 @@ func TestATreesJobsAreSortedByWhatKeepsThem(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	mail := storetest.Many(6, tree.Queue("mail"))
-	due := append(storetest.Many(1, tree.Delay(time.Hour)), storetest.Many(3, tree.Delay(24*time.Hour))...)
+	mail := storetest.Singles(6, tree.Queue("mail"))
+	due := append(storetest.Singles(1, tree.Delay(time.Hour)), storetest.Singles(3, tree.Delay(24*time.Hour))...)
 	var all []*tree.Node
 	for _, nodes := range [][]*tree.Node{
-		mail, storetest.Many(3, tree.Queue("lonely")), due, storetest.Many(4, tree.Group("g")), storetest.Many(3, tree.Limit("l")), // 1 7 10 14 18
+		mail, storetest.Singles(3, tree.Queue("lonely")), due, storetest.Singles(4, tree.Group("g")), storetest.Singles(3, tree.Limit("l")), // 1 7 10 14 18
 		{tree.New(storetest.Rare{}), tree.New(storetest.Rare{})}, {storetest.Open()}, {storetest.Wood(tree.New(storetest.Task{}, tree.Priority(-9)))}, // 21 23 24 25
-		storetest.Many(2), // 26
+		storetest.Singles(2), // 26
 	} {
 		all = append(all, nodes...)
 	}
@@ -162,7 +162,7 @@ func TestALargeTreeIsLookedAtFromBothEnds(t *testing.T) {
 	require.Equal(t, 1, counts[store.BecauseChildren])
 	require.Equal(t, e.Looked, counts[store.BecauseDue]+counts[store.BecauseTurn]+counts[store.BecauseGroup]+1)
 	require.Less(t, e.Looked, 5_001)
-	e, _ = crowds(k, k.MustInsert(tree.New(storetest.Task{}).Add(storetest.Many(4_999)...))[0])
+	e, _ = crowds(k, k.MustInsert(tree.New(storetest.Task{}).Add(storetest.Singles(4_999)...))[0])
 	require.False(t, e.More)
 	require.Equal(t, 5_000, e.Looked)
 }

@@ -208,7 +208,7 @@ func TestAShareOfTheDeadIsTakenWhenNoMoreChildrenCome(t *testing.T) {
 		claims := k.MustClaim(w, tree.DefaultQueue, 1)
 		k.MustSettle(w, storetest.Dead(&claims[0]))
 		require.Empty(t, k.MustJob(id).Closing, "more may come")
-		k.Add(id, storetest.Many(tt.more)...)
+		k.Add(id, storetest.Singles(tt.more)...)
 		claims = k.MustClaim(w, tree.DefaultQueue, tt.more)
 		for i := range claims[tt.die:] {
 			k.MustSettle(w, storetest.Completed(&claims[tt.die+i]))
@@ -236,7 +236,7 @@ func TestASealThatHasAJobGiveUpStopsWhatIsLeft(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour), tree.OnDead(tree.Fail), tree.TolerateRatio(0.25)))[0]
-	k.Add(id, storetest.Many(3)...)
+	k.Add(id, storetest.Singles(3)...)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Dead(&claims[0]))
 	sealed, err := k.Seal(t.Context(), id)

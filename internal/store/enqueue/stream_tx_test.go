@@ -28,7 +28,7 @@ func TestChildrenAndTheSealOfACallersTransactionAreThereWhenItCommits(t *testing
 				_, err := in.AddChildrenTx(t.Context(), tx, id, keyed)
 				require.NoError(t, err, name)
 			}
-			got, err := in.AddChildrenTx(t.Context(), tx, id, in.MustChildren(storetest.Many(size)...))
+			got, err := in.AddChildrenTx(t.Context(), tx, id, in.MustChildren(storetest.Singles(size)...))
 			require.NoError(t, err, name)
 			require.Len(t, got.IDs, size)
 			require.Equal(t, &store.Added{Made: size, Woken: []string{tree.DefaultQueue}, IDs: got.IDs}, got)
@@ -55,7 +55,7 @@ func TestARollbackLeavesNoChildAndNoSeal(t *testing.T) {
 	id := in.Fixture.MustInsert(storetest.Open())[0]
 	add := func(tx store.Tx) {
 		t.Helper()
-		for _, plan := range []*tree.Plan{in.MustChildren(storetest.Many(3)...), in.MustChildren(storetest.Many(450)...), in.MustChildren(tree.New(storetest.Task{}, tree.Key("a"), tree.Dedup("d")))} {
+		for _, plan := range []*tree.Plan{in.MustChildren(storetest.Singles(3)...), in.MustChildren(storetest.Singles(450)...), in.MustChildren(tree.New(storetest.Task{}, tree.Key("a"), tree.Dedup("d")))} {
 			_, err := in.AddChildrenTx(t.Context(), tx, id, plan)
 			require.NoError(t, err)
 		}
@@ -97,7 +97,7 @@ func TestARefusedChildOrSealLeavesTheCallersTransactionUsable(t *testing.T) {
 			require.ErrorAs(t, err, want, name)
 		}
 		var not *store.NotOpenError
-		for _, nodes := range [][]*tree.Node{storetest.Many(1), storetest.Many(450), {tree.New(storetest.Task{}, tree.Key("k"))}} {
+		for _, nodes := range [][]*tree.Node{storetest.Singles(1), storetest.Singles(450), {tree.New(storetest.Task{}, tree.Key("k"))}} {
 			refused(ids[0], &not, nodes...)
 			require.Equal(t, store.NotOpenError{ID: ids[0], State: tree.Ready, Sealed: true}, *not)
 			refused(ids[4], &not, nodes...)

@@ -137,14 +137,6 @@ type Rare struct{}
 
 func (Rare) Kind() string { return "rare" }
 
-// Many makes n nodes.
-func Many(n int, options ...tree.Option) (out []*tree.Node) {
-	for range n {
-		out = append(out, tree.New(Task{}, options...))
-	}
-	return out
-}
-
 func FanOutOf(t testing.TB, nodes ...*tree.Node) *tree.Plan {
 	t.Helper()
 	plan, err := tree.NewFanOut(nodes...)
