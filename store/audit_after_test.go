@@ -30,7 +30,7 @@ func requireAuditAfter(t *testing.T, s *store.Store, after int64, f store.AuditF
 
 // onceItWaits is a store whose poll of the audit has to wait, and calls do meanwhile.
 func onceItWaits(k *storetest.Fixture, do func()) *store.Store {
-	return k.OnCue(storetest.Cue{Text: "pg_locks", Do: func() {}}, storetest.Cue{Text: "pg_locks", Do: func() {}}, storetest.Cue{Text: "pg_locks", Do: do})
+	return k.WithHooks(storetest.Hook{Before: "pg_locks", Do: func() {}}, storetest.Hook{Before: "pg_locks", Do: func() {}}, storetest.Hook{Before: "pg_locks", Do: do})
 }
 
 func TestAPollOfTheAuditWaitsForALowerIDThatCommitsLater(t *testing.T) {
@@ -96,12 +96,12 @@ func TestAPollOfTheAuditWaitsForAWriterWithoutATransactionID(t *testing.T) {
 			done <- err
 		}()
 		var err error
-		ended, err = k.Until(done, func() bool {
-			return k.Number(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
+		ended, err = k.WaitDoneOr(done, func() bool {
+			return k.QueryInt(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) > 0
 		})
 		require.NoError(t, err)
 	}
-	last := int64(k.Number(writeAudit+` RETURNING id`, "ann"))
+	last := int64(k.QueryInt(writeAudit+` RETURNING id`, "ann"))
 	requireAuditAfter(t, onceItWaits(k, func() {
 		release()
 		require.NoError(t, <-done)

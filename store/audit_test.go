@@ -33,28 +33,28 @@ func TestTheAuditOfAQueueHasWhatWasDoneToItsJobs(t *testing.T) {
 	require.Equal(t, []string{`restore {"jobs":2,"keys":1}`, `drop_keys {"keys" : [{"job" : 2, "key" : "a"}]}`}, of(tree.DefaultQueue))
 
 	for _, act := range []func() error{
-		func() error { _, err := k.Hold(t.Context(), ids[1], store.ScopeJob, storetest.Me()); return err },
-		func() error { _, err := k.Release(t.Context(), ids[1], store.ScopeJob, storetest.Me()); return err },
-		func() error { _, err := k.Cancel(t.Context(), ids[1], store.ScopeJob, storetest.Me()); return err },
+		func() error { _, err := k.Hold(t.Context(), ids[1], store.ScopeJob, storetest.Actor()); return err },
+		func() error { _, err := k.Release(t.Context(), ids[1], store.ScopeJob, storetest.Actor()); return err },
+		func() error { _, err := k.Cancel(t.Context(), ids[1], store.ScopeJob, storetest.Actor()); return err },
 	} {
 		require.NoError(t, act())
 	}
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.Kill(w, "parents", 1)
-	_, err := k.KeepDead(t.Context(), ids, true, storetest.Me())
+	_, err := k.KeepDead(t.Context(), ids, true, storetest.Actor())
 	require.NoError(t, err)
-	k.Delete(ids...)
+	k.MustDeleteDead(ids...)
 	require.Equal(t, []string{`delete {"jobs" : [1]}`, `keep {"jobs" : [1]}`}, of("parents")[:2])
 	rows := of(tree.DefaultQueue)
 	require.Len(t, rows, 7)
 	require.Equal(t, `delete {"jobs" : [3]}`, rows[0])
 
-	b := k.MustBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: "mail"}})
-	_, err = k.PauseBulk(t.Context(), b.ID, storetest.Me())
+	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: "mail"}})
+	_, err = k.PauseBulk(t.Context(), b.ID, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Me())
+	_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Actor())
 	require.NoError(t, err)
-	k.Carry(b.ID)
+	k.RunBulk(b.ID)
 	require.Len(t, of("mail"), 4, "its start, pause, resume and end")
 }
 
@@ -64,13 +64,13 @@ func TestTheAuditOfAQueueHasAHoldOfATreeByAnEndedJob(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Queue("dead")), tree.New(storetest.Task{}, tree.Queue("done"))))
 	k.Kill(w, "dead", 1)
-	k.Finish(w, "done", 1)
+	k.CompleteNext(w, "done", 1)
 	for n, queue := range []string{"parents", "dead", "done"} {
 		act := k.Hold
 		if n%2 == 1 {
 			act = k.Release
 		}
-		_, err := act(t.Context(), ids[n], store.ScopeTree, storetest.Me())
+		_, err := act(t.Context(), ids[n], store.ScopeTree, storetest.Actor())
 		require.NoError(t, err)
 		rows, _, err := k.Audit(t.Context(), store.AuditFilter{Queue: queue})
 		require.NoError(t, err)
@@ -83,7 +83,7 @@ func TestTheAuditOfAJobHasWhatReachedItFromAbove(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	// 1 root, 2 branch with 3, 4 its sibling.
-	ids := k.MustInsert(storetest.Wood(tree.New(storetest.Task{}).Add(storetest.Wood()), storetest.Wood()))
+	ids := k.MustInsert(storetest.Tree(tree.New(storetest.Task{}).Add(storetest.Tree()), storetest.Tree()))
 	actions := func(id tree.ID) (out []string) {
 		rows, _, err := k.Audit(t.Context(), store.AuditFilter{JobID: id})
 		require.NoError(t, err)
@@ -92,11 +92,11 @@ func TestTheAuditOfAJobHasWhatReachedItFromAbove(t *testing.T) {
 		}
 		return out
 	}
-	_, err := k.Hold(t.Context(), ids[0], store.ScopeJob, storetest.Me())
+	_, err := k.Hold(t.Context(), ids[0], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.Hold(t.Context(), ids[1], store.ScopeBranch, storetest.Me())
+	_, err = k.Hold(t.Context(), ids[1], store.ScopeBranch, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.Release(t.Context(), ids[3], store.ScopeTree, storetest.Me())
+	_, err = k.Release(t.Context(), ids[3], store.ScopeTree, storetest.Actor())
 	require.NoError(t, err)
 	_, err = k.DeadLetter(t.Context(), ids[0], store.ScopeTree, store.By{Actor: "ann", Reason: "maintenance"}, nil)
 	require.NoError(t, err)
@@ -106,9 +106,9 @@ func TestTheAuditOfAJobHasWhatReachedItFromAbove(t *testing.T) {
 		require.Equal(t, "ann", k.MustJob(id).Actor)
 	}
 	k.MustRestore(store.RestoreOptions{}, ids[0])
-	_, err = k.DeadLetter(t.Context(), ids[1], store.ScopeBranch, storetest.Me(), nil)
+	_, err = k.DeadLetter(t.Context(), ids[1], store.ScopeBranch, storetest.Actor(), nil)
 	require.NoError(t, err)
-	k.Delete(ids[1], ids[2])
+	k.MustDeleteDead(ids[1], ids[2])
 	require.Equal(t, []string{"delete", "restore", "dead_letter", "release"}, actions(ids[2]), "what was above it nobody knows any more, but the root")
 	require.Equal(t, []string{"restore", "dead_letter", "release"}, actions(ids[3]))
 }
@@ -117,16 +117,16 @@ func TestTheAuditOfAJobHasWhatReachedItFromAbove(t *testing.T) {
 func TestTheAuditHasWhatAQueueWasSetTo(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	k.MustRetention("mail", time.Hour)
-	k.MustRetention("mail", 90*time.Minute)
-	_, err := k.SetDeadRetention(t.Context(), "mail", nil, storetest.Me())
+	k.MustSetDeadRetention("mail", time.Hour)
+	k.MustSetDeadRetention("mail", 90*time.Minute)
+	_, err := k.SetDeadRetention(t.Context(), "mail", nil, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.SetDeadFloor(t.Context(), "mail", new(24*time.Hour), storetest.Me())
+	_, err = k.SetDeadFloor(t.Context(), "mail", new(24*time.Hour), storetest.Actor())
 	require.NoError(t, err)
-	k.KeepHistory("mail", new(time.Duration(0)))
-	_, err = k.LimitQueue(t.Context(), "mail", 3, storetest.Me())
+	k.MustSetHistoryRetention("mail", new(time.Duration(0)))
+	_, err = k.LimitQueue(t.Context(), "mail", 3, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.PauseQueue(t.Context(), "mail", storetest.Me())
+	_, err = k.PauseQueue(t.Context(), "mail", storetest.Actor())
 	require.NoError(t, err)
 	rows, _, err := k.Audit(t.Context(), store.AuditFilter{Queue: "mail"})
 	require.NoError(t, err)
@@ -149,9 +149,9 @@ func TestTheAuditHasWhatALimitWas(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	for _, most := range []int{3, 5} {
-		require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: most}, storetest.Me()))
+		require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: most}, storetest.Actor()))
 	}
-	_, err := k.DeleteLimit(t.Context(), "api", storetest.Me())
+	_, err := k.DeleteLimit(t.Context(), "api", storetest.Actor())
 	require.NoError(t, err)
 	rows, _, err := k.Audit(t.Context(), store.AuditFilter{})
 	require.NoError(t, err)
@@ -169,8 +169,8 @@ func TestTheAuditOfAJobHasWhatWasDoneToItInAnotherTree(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("over"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
-	k.Finish(w, "over", 1)
-	_, err := k.KeepDead(t.Context(), ids[1:], true, storetest.Me())
+	k.CompleteNext(w, "over", 1)
+	_, err := k.KeepDead(t.Context(), ids[1:], true, storetest.Actor())
 	require.NoError(t, err)
 	k.MustRestore(store.RestoreOptions{Detach: true}, ids[1])
 	actions := func(f store.AuditFilter) (out []string) {

@@ -28,7 +28,7 @@ func TestNotableChildrenComeInTheOrderOfWhatAPersonLooksFor(t *testing.T) {
 	f.Put("jobs", child(5, storetest.Row{"attempt": 1}))
 	f.Put("jobs", child(6, storetest.Row{"state": "waiting", "round": 1, "pending": 1}))
 	f.Put("jobs", storetest.Row{"id": 20, "root_id": 1, "parent_id": 6})
-	f.Put("jobs", child(7, storetest.Row{"state": "running", "worker_id": storetest.Worker, "attempt": 1}))
+	f.Put("jobs", child(7, storetest.Row{"state": "running", "worker_id": storetest.ForestWorker, "attempt": 1}))
 	f.Put("jobs", child(8, storetest.Row{"state": "waiting", "round": 1, "dead": 1, "stalled_at": "now"}))
 	f.Put("dead_jobs", storetest.Row{"id": 21, "root_id": 1, "parent_id": 8})
 	f.Put("dead_jobs", child(9, storetest.Row{"error": "no such file"}))

@@ -29,22 +29,22 @@ func (s *story) act(what string) {
 	case "die":
 		s.MustSettle(s.w, storetest.Dead(claim()))
 	case "snooze":
-		s.MustSettle(s.w, storetest.Ending(claim(), store.EndSnoozed))
+		s.MustSettle(s.w, storetest.Outcome(claim(), store.EndSnoozed))
 	case "complete":
 		s.MustSettle(s.w, storetest.Completed(claim()))
 	case "lose":
-		_, err = s.RescueJob(ctx, claim().ID, storetest.Me())
+		_, err = s.RescueJob(ctx, claim().ID, storetest.Actor())
 	case "lose-unstarted": // a rescue gives the attempt back
 		s.MustSettle(s.w, storetest.Failed(claim()))
 		s.Exec(`UPDATE coppice.jobs SET attempt = attempt - 1 WHERE id = $1`, int64(s.job))
 		s.Exec(`UPDATE coppice.job_errors SET attempt = attempt - 1, outcome = 'lost' WHERE at = (SELECT max(at) FROM coppice.job_errors)`)
 	case "fan-out":
 		_, err = s.FanOut(ctx, s.w, claim().Fence, storetest.FanOutOf(s.T, tree.New(storetest.Task{}, tree.Queue("child"))))
-		s.Finish(s.w, "child", 1)
+		s.CompleteNext(s.w, "child", 1)
 	case "by-hand":
-		_, err = s.DeadLetter(ctx, s.job, store.ScopeBranch, storetest.Me(), nil)
+		_, err = s.DeadLetter(ctx, s.job, store.ScopeBranch, storetest.Actor(), nil)
 	case "edit":
-		err = s.EditDead(ctx, s.job, store.DeadEdit{Args: []byte(`{"n": 1}`)}, storetest.Me())
+		err = s.EditDead(ctx, s.job, store.DeadEdit{Args: []byte(`{"n": 1}`)}, storetest.Actor())
 	case "replace":
 		s.MustInsert(tree.New(storetest.Task{}, tree.Dedup("key"), tree.OnDuplicate(tree.Replace)))
 	case "retry":
@@ -58,7 +58,7 @@ func (s *story) act(what string) {
 		s.MustRestore(store.RestoreOptions{}, s.sibling)
 	case "reopen":
 		s.MustRestore(store.RestoreOptions{Reopen: true}, s.sibling)
-		s.Finish(s.w, "sibling", 1)
+		s.CompleteNext(s.w, "sibling", 1)
 	case "purge-audit":
 		s.Exec(`DELETE FROM coppice.audit`)
 	case "purge-history":
@@ -124,7 +124,7 @@ func TestEachErrorSaysAfterWhichRestoreItHappened(t *testing.T) {
 			require.Equal(t, c.want[len(c.want)-limit:], got, c.acts)
 		}
 		if job, err := k.Job(t.Context(), s.job); err == nil { // empty the queues for the next story
-			_, _ = k.Cancel(t.Context(), job.RootID, store.ScopeTree, storetest.Me())
+			_, _ = k.Cancel(t.Context(), job.RootID, store.ScopeTree, storetest.Actor())
 		}
 	}
 }

@@ -19,7 +19,7 @@ func TestExplainReadsABoundedNumberOfPagesWhateverTheStatistics(t *testing.T) {
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {
 			t.Parallel()
-			k := storetest.NewCrowd(t)
+			k := storetest.NewWithoutAutovacuum(t)
 			k.Worker()
 			if analysed == "when empty" {
 				k.Exec(`ANALYZE`)
@@ -36,7 +36,7 @@ func TestExplainReadsABoundedNumberOfPagesWhateverTheStatistics(t *testing.T) {
 			if analysed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
-			s, r := k.Recorded()
+			s, r := k.WithRecorder()
 			explain := func(ids ...tree.ID) {
 				for _, id := range ids {
 					_, err := s.Explain(t.Context(), id)
@@ -54,7 +54,7 @@ func TestExplainReadsABoundedNumberOfPagesWhateverTheStatistics(t *testing.T) {
 			for name, pages := range k.PagesOf(r.Sent) {
 				require.Less(t, pages, 600, "pages of %s", name) // all of jobs has more than a thousand
 			}
-			require.Greater(t, k.Number(`SELECT pg_relation_size('coppice.jobs') / 8192`), 600)
+			require.Greater(t, k.QueryInt(`SELECT pg_relation_size('coppice.jobs') / 8192`), 600)
 		})
 	}
 }

@@ -41,21 +41,21 @@ func TestAStallIsExplainedAtItsAncestorsAndNowhereElse(t *testing.T) {
 		}
 	}
 	require.Equal(t, []store.Obstacle{by(own, root, false), by(leaf, b, true)}, e.Reasons[:2])
-	require.Equal(t, []store.Because{store.BecauseStalled, store.BecauseChildren}, k.Because(a))
+	require.Equal(t, []store.Because{store.BecauseStalled, store.BecauseChildren}, k.Reasons(a))
 	require.Equal(t, by(leaf, b, true), k.Obstacle(a, store.BecauseStalled))
-	require.Equal(t, []store.Because{store.BecauseChildren}, k.Because(tolerant))
+	require.Equal(t, []store.Because{store.BecauseChildren}, k.Reasons(tolerant))
 	stalled, err := k.StalledJobs(t.Context(), root)
 	require.NoError(t, err)
 	require.Equal(t, map[tree.ID]tree.ID{root: own, a: leaf, b: leaf}, stalled)
 
-	_, err = k.SetHidden(t.Context(), "doomed", true, storetest.Me())
+	_, err = k.SetHidden(t.Context(), "doomed", true, storetest.Actor())
 	require.NoError(t, err)
 	e, err = k.Redacted().Explain(t.Context(), a)
 	require.NoError(t, err)
 	require.Equal(t, "fatal: "+store.Hidden, e.Reasons[0].Why)
 
 	k.MustRestore(store.RestoreOptions{}, leaf)
-	require.Equal(t, []store.Because{store.BecauseChildren}, k.Because(root))
+	require.Equal(t, []store.Because{store.BecauseChildren}, k.Reasons(root))
 }
 
 func TestAStallByAParentThatFailedFastNamesTheLeaf(t *testing.T) {
@@ -72,7 +72,7 @@ func TestAStallByAParentThatFailedFastNamesTheLeaf(t *testing.T) {
 		require.Equal(t, []any{failed, leaf, "fatal: no such file"}, []any{o.Jobs[0].ID, o.Cause, o.Why})
 	}
 
-	k.Delete(leaf)
+	k.MustDeleteDead(leaf)
 	require.Equal(t, failed, k.Obstacle(ids[0], store.BecauseStalled).Cause)
 }
 
@@ -108,7 +108,7 @@ func testStallsAreLinear(t *testing.T, analyzed string) {
 		k.Exec(`ANALYZE coppice.jobs, coppice.dead_jobs, coppice.history`)
 	}
 
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	e, err := s.ExplainTree(t.Context(), root, 5)
 	require.NoError(t, err)
 	for _, job := range e.Jobs {

@@ -22,22 +22,22 @@ func TestExplainSaysWhyAJobDoesNotRun(t *testing.T) {
 	ids := k.MustInsert(
 		tree.New(storetest.Task{}, tree.Priority(-9)), tree.New(storetest.Task{}, tree.Delay(time.Hour)), tree.New(storetest.Task{}, tree.Queue("else")), // 0 1 2
 		storetest.Grouped("g"), storetest.Grouped("g"), storetest.Limited("l"), storetest.Limited("l"), // 3 to 6
-		storetest.Wood(storetest.Wood(tree.New(storetest.Task{}, tree.Priority(-8)), storetest.Wood()), storetest.Wood()), // 7 to 11
-		storetest.Open(), // 12
-		tree.New(storetest.Task{}, tree.Delay(time.Hour)).Add(storetest.Wood()), // 13 and 14
+		storetest.Tree(storetest.Tree(tree.New(storetest.Task{}, tree.Priority(-8)), storetest.Tree()), storetest.Tree()), // 7 to 11
+		storetest.OpenParent(), // 12
+		tree.New(storetest.Task{}, tree.Delay(time.Hour)).Add(storetest.Tree()), // 13 and 14
 	)
-	require.Equal(t, []store.Because{store.BecauseNoWorker}, k.Because(ids[2]))
+	require.Equal(t, []store.Because{store.BecauseNoWorker}, k.Reasons(ids[2]))
 	w := k.Worker()
-	require.Equal(t, []store.Because{store.BecauseTurn}, k.Because(ids[0]))
+	require.Equal(t, []store.Because{store.BecauseTurn}, k.Reasons(ids[0]))
 	require.Zero(t, k.Obstacle(ids[0], store.BecauseTurn).Count)
 	require.Positive(t, k.Obstacle(ids[3], store.BecauseTurn).Count)
 	due := k.Obstacle(ids[1], store.BecauseDue)
 	require.InDelta(t, time.Hour, due.In, float64(time.Minute))
 
-	require.Equal(t, []store.Because{store.BecauseChildren, store.BecauseDue}, k.Because(ids[13]), "a finalizer that is to run later")
+	require.Equal(t, []store.Because{store.BecauseChildren, store.BecauseDue}, k.Reasons(ids[13]), "a finalizer that is to run later")
 	require.InDelta(t, time.Hour, k.Obstacle(ids[13], store.BecauseDue).In, float64(time.Minute))
 
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	claims := k.MustClaim(w, q, 2)
 	require.Equal(t, []tree.ID{ids[0], ids[9]}, storetest.IDsOf(claims))
 	running := k.Obstacle(ids[0], store.BecauseRunning)
@@ -51,11 +51,11 @@ func TestExplainSaysWhyAJobDoesNotRun(t *testing.T) {
 	stalled := k.Obstacle(ids[8], store.BecauseStalled)
 	require.Equal(t, []store.ObstacleJob{{ID: ids[9], Kind: "task", State: tree.Dead}}, stalled.Jobs)
 	require.NotNil(t, stalled.Since)
-	require.Equal(t, []store.Because{store.BecauseStalled, store.BecauseChildren}, k.Because(ids[8]))
+	require.Equal(t, []store.Because{store.BecauseStalled, store.BecauseChildren}, k.Reasons(ids[8]))
 	children := k.Obstacle(ids[7], store.BecauseChildren)
 	require.Equal(t, [2]int{2, 2}, [2]int{children.Count, children.Most})
 	require.Equal(t, []tree.ID{ids[8], ids[11]}, []tree.ID{children.Jobs[0].ID, children.Jobs[1].ID})
-	require.Equal(t, store.BecauseDead, k.Because(ids[9])[0])
+	require.Equal(t, store.BecauseDead, k.Reasons(ids[9])[0])
 	require.InDelta(t, time.Hour, k.Obstacle(ids[12], store.BecauseUnsealed).In, float64(time.Minute))
 	k.Exec(`UPDATE coppice.jobs SET created_at = now() - interval '3 days', started_at = now() WHERE id = $1`, int64(ids[12]))
 	require.Equal(t, k.MustJob(ids[12]).StartedAt, k.Obstacle(ids[12], store.BecauseUnsealed).Since, "as if it had waited for three days, and fanned out now")
@@ -76,11 +76,11 @@ func TestExplainSaysWhyAJobDoesNotRun(t *testing.T) {
 	paused := k.Obstacle(ids[4], store.BecausePaused)
 	require.Equal(t, [2]string{"bob", "storm"}, [2]string{paused.Actor, paused.Why})
 	k.MustCancel(ids[7], store.ScopeTree)
-	require.Equal(t, store.BecauseClosing, k.Because(ids[7])[0])
-	require.Equal(t, store.BecauseClosing, k.Because(ids[10])[0], "one that runs")
-	require.NotContains(t, k.Because(ids[8]), store.BecauseStalled, "it waits for nobody's decision")
-	k.Expire(w)
-	require.Contains(t, k.Because(ids[3]), store.BecauseLost)
+	require.Equal(t, store.BecauseClosing, k.Reasons(ids[7])[0])
+	require.Equal(t, store.BecauseClosing, k.Reasons(ids[10])[0], "one that runs")
+	require.NotContains(t, k.Reasons(ids[8]), store.BecauseStalled, "it waits for nobody's decision")
+	k.ExpireLease(w)
+	require.Contains(t, k.Reasons(ids[3]), store.BecauseLost)
 	_, err = k.Explain(t.Context(), 1_000_000)
 	require.ErrorIs(t, err, store.ErrNotFound)
 
@@ -97,16 +97,16 @@ func TestExplainNamesTheLimitOfTheQueueAndTheHandlerThatIsMissing(t *testing.T) 
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	_, err := k.LimitQueue(t.Context(), tree.DefaultQueue, 1, storetest.Me())
+	_, err := k.LimitQueue(t.Context(), tree.DefaultQueue, 1, storetest.Actor())
 	require.NoError(t, err)
-	require.NoError(t, k.SetLimit(t.Context(), "slow", store.Limit{Rate: 0.001, Burst: 1}, storetest.Me()))
-	ids := k.MustInsert(storetest.Wood(), storetest.Wood(), tree.New(storetest.Rare{}), storetest.Limited("slow"), storetest.Limited("slow"))
+	require.NoError(t, k.SetLimit(t.Context(), "slow", store.Limit{Rate: 0.001, Burst: 1}, storetest.Actor()))
+	ids := k.MustInsert(storetest.Tree(), storetest.Tree(), tree.New(storetest.Rare{}), storetest.Limited("slow"), storetest.Limited("slow"))
 	k.MustClaim(w, tree.DefaultQueue, 10)
 	full := k.Obstacle(ids[1], store.BecauseQueueFull)
 	require.Equal(t, [2]int{1, 1}, [2]int{full.Count, full.Most})
 	require.Equal(t, "rare", k.Obstacle(ids[2], store.BecauseNoHandler).Key)
 	require.Equal(t, "Work", k.Obstacle(ids[2], store.BecauseNoHandler).Why)
-	_, err = k.LimitQueue(t.Context(), tree.DefaultQueue, 0, storetest.Me())
+	_, err = k.LimitQueue(t.Context(), tree.DefaultQueue, 0, storetest.Actor())
 	require.NoError(t, err)
 	k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Greater(t, k.Obstacle(ids[4], store.BecauseLimit).In, 10*time.Minute)
@@ -123,7 +123,7 @@ func TestExplainTellsAMissingWorkHandlerFromAMissingFinalizeHandler(t *testing.T
 	ids := k.MustInsert(tree.New(storetest.Task{}, half), tree.New(storetest.Rare{}, half).Add(), tree.New(storetest.Task{}, half).Add(), tree.New(storetest.Rare{}, half))
 	for i, want := range []string{"", "", "Finalize", "Work"} {
 		if want == "" {
-			require.Equal(t, []store.Because{store.BecauseTurn}, k.Because(ids[i]))
+			require.Equal(t, []store.Because{store.BecauseTurn}, k.Reasons(ids[i]))
 			continue
 		}
 		require.Equal(t, want, k.Obstacle(ids[i], store.BecauseNoHandler).Why)
@@ -147,22 +147,22 @@ func TestExplainNamesTheTransactionThatKeepsAJobLocked(t *testing.T) {
 	END $$`)
 	ends := k.Lock(`SELECT change($1)`, int64(ids[1]))
 	isLocked := func(id tree.ID, by string) {
-		require.Eventually(t, func() bool { return slices.Equal(k.Because(id), []store.Because{store.BecauseLocked}) }, storetest.Timeout, time.Millisecond)
+		require.Eventually(t, func() bool { return slices.Equal(k.Reasons(id), []store.Because{store.BecauseLocked}) }, storetest.Timeout, time.Millisecond)
 		locked := k.Obstacle(id, store.BecauseLocked)
 		require.Equal(t, by != "", locked.Actor != "" && locked.Since != nil)
 		require.Equal(t, by, locked.Key)
 	}
 	holder := func(sql string) string {
-		return k.Text(`SELECT pid::text FROM pg_stat_activity WHERE state = 'idle in transaction' AND datname = current_database() AND query ^@ $1::text`, sql)
+		return k.QueryText(`SELECT pid::text FROM pg_stat_activity WHERE state = 'idle in transaction' AND datname = current_database() AND query ^@ $1::text`, sql)
 	}
 	isLocked(ids[0], holder("SELECT FROM coppice.jobs"))
 	isLocked(ids[1], "") // the savepoint may be of either
-	require.Equal(t, []store.Because{store.BecauseTurn}, k.Because(ids[2]))
+	require.Equal(t, []store.Because{store.BecauseTurn}, k.Reasons(ids[2]))
 	commit()
-	require.Equal(t, []store.Because{store.BecauseTurn}, k.Because(ids[0]))
+	require.Equal(t, []store.Because{store.BecauseTurn}, k.Reasons(ids[0]))
 	isLocked(ids[1], holder("SELECT change"))
 	ends()
-	require.Equal(t, []store.Because{store.BecauseTurn}, k.Because(ids[1]))
+	require.Equal(t, []store.Because{store.BecauseTurn}, k.Reasons(ids[1]))
 }
 
 // TestAMillionChildrenAreExplainedAndShownAtOnce needs COPPICE_MILLION=1: it takes a minute to make the tree.

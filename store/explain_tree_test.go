@@ -33,26 +33,26 @@ func TestATreesJobsAreSortedByWhatKeepsThem(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	mail := storetest.Singles(6, tree.Queue("mail"))
-	due := append(storetest.Singles(1, tree.Delay(time.Hour)), storetest.Singles(3, tree.Delay(24*time.Hour))...)
+	mail := storetest.Tasks(6, tree.Queue("mail"))
+	due := append(storetest.Tasks(1, tree.Delay(time.Hour)), storetest.Tasks(3, tree.Delay(24*time.Hour))...)
 	var all []*tree.Node
 	for _, nodes := range [][]*tree.Node{
-		mail, storetest.Singles(3, tree.Queue("lonely")), due, storetest.Singles(4, tree.Group("g")), storetest.Singles(3, tree.Limit("l")), // 1 7 10 14 18
-		{tree.New(storetest.Rare{}), tree.New(storetest.Rare{})}, {storetest.Open()}, {storetest.Wood(tree.New(storetest.Task{}, tree.Priority(-9)))}, // 21 23 24 25
-		storetest.Singles(2), // 26
+		mail, storetest.Tasks(3, tree.Queue("lonely")), due, storetest.Tasks(4, tree.Group("g")), storetest.Tasks(3, tree.Limit("l")), // 1 7 10 14 18
+		{tree.New(storetest.Rare{}), tree.New(storetest.Rare{})}, {storetest.OpenParent()}, {storetest.Tree(tree.New(storetest.Task{}, tree.Priority(-9)))}, // 21 23 24 25
+		storetest.Tasks(2), // 26
 	} {
 		all = append(all, nodes...)
 	}
 	ids := k.MustInsert(tree.New(storetest.Task{}).Add(all...), storetest.Grouped("g"))
-	_, err := k.PauseQueue(t.Context(), "mail", storetest.Me())
+	_, err := k.PauseQueue(t.Context(), "mail", storetest.Actor())
 	require.NoError(t, err)
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	_, _, err = k.Register(t.Context(), store.WorkerInfo{Name: "m", Host: "h", PID: 1, Queues: []string{"mail"}, Kinds: []string{"task"}, Finalizes: []string{"task"}, Lease: time.Hour})
 	require.NoError(t, err)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.Equal(t, ids[25], claims[0].ID)
 	k.MustSettle(w, storetest.Dead(&claims[0]))
-	_, err = k.Hold(t.Context(), ids[27], store.ScopeJob, storetest.Me())
+	_, err = k.Hold(t.Context(), ids[27], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
 	claims = k.MustClaim(w, tree.DefaultQueue, 100)
 	require.Len(t, claims, 3, "one of the group, one of the limit, one more")
@@ -76,7 +76,7 @@ func TestATreesJobsAreSortedByWhatKeepsThem(t *testing.T) {
 	require.InDelta(t, time.Hour, e.Crowds[1].In, float64(30*time.Minute))
 	require.Equal(t, ids[0], e.Jobs[0].ID)
 
-	k.Expire(w)
+	k.ExpireLease(w)
 	_, said = crowds(k, ids[27])
 	require.Contains(t, said, fmt.Sprintf("lost : 3 [%d %d %d]", ids[14], ids[18], ids[26]))
 	k.MustCancel(ids[0], store.ScopeTree)
@@ -98,11 +98,11 @@ func TestWhatKeepsAQueueKeepsWhatHasComeDueInIt(t *testing.T) {
 	}
 	ids := k.MustInsert(tree.New(storetest.Task{}).Add(due...))
 	k.Exec(`UPDATE coppice.jobs SET run_at = now() WHERE state = 'scheduled'`)
-	_, err := k.PauseQueue(t.Context(), "mail", storetest.Me())
+	_, err := k.PauseQueue(t.Context(), "mail", storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Because{store.BecauseComeDue}, k.Because(ids[1]))
-	require.Equal(t, []store.Because{store.BecausePaused, store.BecauseNoWorker, store.BecauseComeDue}, k.Because(ids[2]))
-	require.Equal(t, []store.Because{store.BecauseNoWorker, store.BecauseComeDue}, k.Because(ids[3]))
+	require.Equal(t, []store.Because{store.BecauseComeDue}, k.Reasons(ids[1]))
+	require.Equal(t, []store.Because{store.BecausePaused, store.BecauseNoWorker, store.BecauseComeDue}, k.Reasons(ids[2]))
+	require.Equal(t, []store.Because{store.BecauseNoWorker, store.BecauseComeDue}, k.Reasons(ids[3]))
 	_, said := crowds(k, ids[0])
 	require.ElementsMatch(t, []string{
 		fmt.Sprintf("children : 1 %v", ids[:1]), fmt.Sprintf("come_due : 1 %v", ids[1:2]),
@@ -162,7 +162,7 @@ func TestALargeTreeIsLookedAtFromBothEnds(t *testing.T) {
 	require.Equal(t, 1, counts[store.BecauseChildren])
 	require.Equal(t, e.Looked, counts[store.BecauseDue]+counts[store.BecauseTurn]+counts[store.BecauseGroup]+1)
 	require.Less(t, e.Looked, 5_001)
-	e, _ = crowds(k, k.MustInsert(tree.New(storetest.Task{}).Add(storetest.Singles(4_999)...))[0])
+	e, _ = crowds(k, k.MustInsert(tree.New(storetest.Task{}).Add(storetest.Tasks(4_999)...))[0])
 	require.False(t, e.More)
 	require.Equal(t, 5_000, e.Looked)
 }
@@ -171,8 +171,8 @@ func TestALargeTreeIsLookedAtFromBothEnds(t *testing.T) {
 func TestATreeWhoseRootWasDeletedIsExplainedByWhatIsLeft(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.DeadTree(k.Worker(), 1)
-	k.Delete(ids[0])
+	ids := k.InsertDeadTree(k.Worker(), 1)
+	k.MustDeleteDead(ids[0])
 	e, said := crowds(k, ids[1])
 	require.Equal(t, ids[0], e.RootID)
 	require.Len(t, e.Jobs, 1)

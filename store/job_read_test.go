@@ -16,7 +16,7 @@ func TestJobIsReadFromWhereverItIs(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	for id, want := range map[tree.ID]store.JobRow{
-		3: {Place: store.PlaceLive, State: tree.Running, RootID: 1, ParentID: 1, WorkerID: storetest.Worker},
+		3: {Place: store.PlaceLive, State: tree.Running, RootID: 1, ParentID: 1, WorkerID: storetest.ForestWorker},
 		4: {Place: store.PlaceHistory, State: tree.Completed, RootID: 1, ParentID: 1, ChildKey: "four"},
 		5: {Place: store.PlaceDead, State: tree.Dead, RootID: 1, ParentID: 1, Reason: tree.ReasonFatal, Error: "no such file"},
 	} {
@@ -81,8 +81,8 @@ func TestJobReadsEveryColumn(t *testing.T) {
 	}
 
 	live := want
-	live.Place, live.State, live.WorkerID, live.DedupKey = store.PlaceLive, tree.Running, storetest.Worker, "d"
-	got := put("jobs", storetest.Row{"state": "running", "worker_id": storetest.Worker, "dedup_key": "d"})
+	live.Place, live.State, live.WorkerID, live.DedupKey = store.PlaceLive, tree.Running, storetest.ForestWorker, "d"
+	got := put("jobs", storetest.Row{"state": "running", "worker_id": storetest.ForestWorker, "dedup_key": "d"})
 	require.Positive(t, got.RunningFor)
 	live.Age, live.RunningFor = got.Age, got.RunningFor
 	require.Equal(t, live, *got)

@@ -20,7 +20,7 @@ func TestListedTreesAreCountedAtEveryDepth(t *testing.T) {
 			tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("good")), tree.New(storetest.Task{}, tree.Queue("bad")), tree.New(storetest.Task{}, tree.Queue("bad")), tree.New(storetest.Task{})))
 		k.MustCancel(ids[depth], store.ScopeJob)
 	}
-	k.Finish(w, "good", 2)
+	k.CompleteNext(w, "good", 2)
 	k.Kill(w, "bad", 4)
 	k.MustCancel(k.MustInsert(nested(2, nil, tree.New(storetest.Task{})))[0], store.ScopeTree)
 
@@ -52,7 +52,7 @@ func TestAPageOfTreesCountsABoundedNumberOfJobs(t *testing.T) {
 	k.MustInsert(nested(2, nil, leaves()...))
 	k.MustInsert(nested(1, nil, leaves()...))
 
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	page, _, err := s.Trees(t.Context(), store.TreeFilter{Totals: true, Limit: store.MaxPage})
 	require.NoError(t, err)
 	require.Equal(t, store.TreeTotals{Live: wide + 1}, page[0].Totals, "one level is counted by the root")

@@ -21,16 +21,16 @@ func TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue(t *testing.T) 
 	t.Parallel()
 	settled := func(end string) func(*storetest.Fixture, tree.WorkerID, *store.Claim) {
 		return func(k *storetest.Fixture, w tree.WorkerID, c *store.Claim) {
-			k.MustSettle(w, storetest.AllEnds(c)[end])
+			k.MustSettle(w, storetest.AllOutcomes(c)[end])
 		}
 	}
 	asked := func(end string) func(*storetest.Fixture, tree.WorkerID, *store.Claim) {
 		return func(k *storetest.Fixture, w tree.WorkerID, c *store.Claim) {
-			_, err := k.Cancel(k.T.Context(), c.ID, store.ScopeBranch, storetest.Me())
+			_, err := k.Cancel(k.T.Context(), c.ID, store.ScopeBranch, storetest.Actor())
 			require.NoError(k.T, err)
-			e := storetest.Ending(c, store.EndStopped)
+			e := storetest.Outcome(c, store.EndStopped)
 			if end != "" {
-				e = storetest.AllEnds(c)[end]
+				e = storetest.AllOutcomes(c)[end]
 			}
 			k.MustSettle(w, e)
 		}
@@ -39,26 +39,26 @@ func TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue(t *testing.T) 
 		"failed": settled("failed"), "failed, later": settled("failed, later"), "snoozed": settled("snoozed"), "released": settled("released"),
 		"dead": settled("dead"), "asked to stop": asked(""), "asked to stop, and released": asked("released"), "asked to stop, and dead": asked("dead"),
 		"its worker died": func(k *storetest.Fixture, w tree.WorkerID, _ *store.Claim) {
-			k.Expire(w)
+			k.ExpireLease(w)
 			rescued := k.MustRescue(10)
 			require.Equal(k.T, 1, rescued.DeadLettered)
 			require.Zero(k.T, rescued.Retried)
 		},
 		"its worker died after it was asked to stop": func(k *storetest.Fixture, w tree.WorkerID, c *store.Claim) {
-			_, err := k.Cancel(k.T.Context(), c.ID, store.ScopeBranch, storetest.Me())
+			_, err := k.Cancel(k.T.Context(), c.ID, store.ScopeBranch, storetest.Actor())
 			require.NoError(k.T, err)
-			k.Expire(w)
+			k.ExpireLease(w)
 			require.Equal(k.T, 1, k.MustRescue(10).Stopped)
 		},
 	}
-	for name, form := range storetest.Forms() {
+	for name, form := range storetest.JobShapes() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			for way, end := range ways {
 				w := k.Worker()
 				c := form(k, w)
-				k.MustBegin(w, c, `send "it" \`)
+				k.MustBeginStep(w, c, `send "it" \`)
 				end(k, w, c)
 				row := k.MustJob(c.ID)
 				require.Equal(t, store.PlaceDead, row.Place, way)
@@ -85,14 +85,14 @@ func TestAStepThatWasDoneIsRememberedWithItsResultUntilTheRoundEnds(t *testing.T
 	k.MustInsert(tree.New(storetest.Task{}))
 	c := &k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	for name, result := range map[string]string{"charge": `{"id": "ch_1", "sum": 1.10}`, `say "hi", ünd`: "", "third": `"3"`} {
-		k.MustBegin(w, c, name)
+		k.MustBeginStep(w, c, name)
 		for range 2 { // its answer may be lost
 			held, err := k.EndStep(t.Context(), w, c.Fence, name, "", true, []byte(result))
 			require.NoError(t, err)
 			require.True(t, held)
 		}
 	}
-	k.MustBegin(w, c, "not done")
+	k.MustBeginStep(w, c, "not done")
 	_, err := k.EndStep(t.Context(), w, c.Fence, "not done", "", false, nil)
 	require.NoError(t, err)
 	require.Empty(t, k.MustJob(c.ID).Effect)
@@ -112,7 +112,7 @@ func TestAStepThatWasDoneIsRememberedWithItsResultUntilTheRoundEnds(t *testing.T
 		require.Equal(t, store.Begun{Held: true, Done: true, Result: []byte(want)}, again)
 	}
 	require.Empty(t, k.MustJob(c.ID).Effect)
-	k.MustBegin(w, c, "not done")
+	k.MustBeginStep(w, c, "not done")
 	_, err = k.EndStep(t.Context(), w, c.Fence, "not done", "", true, nil)
 	require.NoError(t, err)
 
@@ -134,7 +134,7 @@ func TestNoStepBeginsInAJobThatWasAskedToStopNorBeyondTheLimit(t *testing.T) {
 	begun, err := k.BeginStep(t.Context(), w, claims[0].Fence, "s", "s")
 	require.NoError(t, err)
 	require.Equal(t, &store.Directive{Fence: claims[0].Fence, Closing: "cancelled", Actor: "ann", Why: "no"}, begun.Asked)
-	k.MustSettle(w, storetest.Ending(&claims[0], store.EndStopped))
+	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndStopped))
 	require.Equal(t, tree.Cancelled, k.MustJob(claims[0].ID).State)
 
 	large, err := json.Marshal(strings.Repeat("x", tree.MaxStepsBytes))
@@ -159,14 +159,14 @@ func TestTheMarkerOfAStepIsOnDiskWhateverTheServersDefaultIs(t *testing.T) {
 		CREATE TRIGGER see AFTER UPDATE OF effect ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION see()`)
 	for setting, want := range map[string]string{"off": "on", "local": "local"} {
 		k.Exec(`DELETE FROM seen`)
-		k.Exec(`ALTER ROLE CURRENT_USER IN DATABASE ` + k.Text(`SELECT quote_ident(current_database())`) + ` SET synchronous_commit = ` + setting)
-		s := k.OnPool(1)
+		k.Exec(`ALTER ROLE CURRENT_USER IN DATABASE ` + k.QueryText(`SELECT quote_ident(current_database())`) + ` SET synchronous_commit = ` + setting)
+		s := k.WithPoolSize(1)
 		w := k.Worker()
 		k.MustInsert(tree.New(storetest.Task{}))
 		c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
 		_, err := s.BeginStep(t.Context(), w, c.Fence, "s", "s")
 		require.NoError(t, err)
-		require.Equal(t, want, k.Text(`SELECT string_agg(setting, ',') FROM seen`))
+		require.Equal(t, want, k.QueryText(`SELECT string_agg(setting, ',') FROM seen`))
 		k.MustSettle(w, storetest.Failed(&c))
 	}
 }
@@ -177,7 +177,7 @@ func TestAPlanNamesTheStepsThatARetryRepeatsAndAnEditSaysThatOneWasDone(t *testi
 	w := k.Worker()
 	id := k.MustInsert(tree.New(storetest.Task{}))[0]
 	c := &k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	k.MustBegin(w, c, "a")
+	k.MustBeginStep(w, c, "a")
 	_, err := k.BeginStep(t.Context(), w, c.Fence, "b", "a, b")
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Failed(c))
@@ -187,22 +187,22 @@ func TestAPlanNamesTheStepsThatARetryRepeatsAndAnEditSaysThatOneWasDone(t *testi
 	require.Equal(t, []store.HalfDone{{ID: id, Step: "a, b"}}, plan.HalfDone)
 	require.Equal(t, 1, plan.InFlight)
 
-	edit := func(e store.DeadEdit) error { return k.EditDead(context.Background(), id, e, storetest.Me()) }
+	edit := func(e store.DeadEdit) error { return k.EditDead(context.Background(), id, e, storetest.Actor()) }
 	require.ErrorIs(t, edit(store.DeadEdit{StepDone: "c"}), store.ErrNotInStep)
 	require.ErrorContains(t, edit(store.DeadEdit{StepDone: "a, b"}), "one step at a time")
 	require.ErrorContains(t, edit(store.DeadEdit{StepResult: []byte("1")}), "needs the name of its step")
 	require.ErrorContains(t, edit(store.DeadEdit{StepDone: "a", StepResult: []byte(`"\u0000"`)}), "the result of the step")
 	require.NoError(t, edit(store.DeadEdit{StepDone: "a", StepResult: []byte(`"ch_1"`)}))
 	require.Equal(t, "b", k.MustJob(id).Effect)
-	_, err = k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "a"}, store.RestoreOptions{}, storetest.Me())
+	_, err = k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "a"}, store.RestoreOptions{}, storetest.Actor())
 	require.ErrorIs(t, err, store.ErrNotInStep)
 	plan, err = k.PlanRestore(t.Context(), []tree.ID{id}, store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []store.HalfDone{{ID: id, Step: "b"}}, plan.HalfDone)
-	back, err := k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "b"}, store.RestoreOptions{}, storetest.Me())
+	back, err := k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "b"}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, back.Jobs)
-	require.Equal(t, `a: "ch_1", b: null`, k.Text(`SELECT string_agg((detail->>'step_done') || ': ' || (detail->'step_result')::text, ', ' ORDER BY id)
+	require.Equal(t, `a: "ch_1", b: null`, k.QueryText(`SELECT string_agg((detail->>'step_done') || ': ' || (detail->'step_result')::text, ', ' ORDER BY id)
 		FROM coppice.audit WHERE action = 'edit'`))
 
 	c = &k.MustClaim(w, tree.DefaultQueue, 1)[0]
@@ -223,14 +223,14 @@ func TestARetryDoesNotRepeatTheStepOfAnother(t *testing.T) {
 	require.Len(t, claims, 4)
 	for i := range claims {
 		if claims[i].ID == ids[2] {
-			k.MustBegin(w, &claims[i], "pay")
+			k.MustBeginStep(w, &claims[i], "pay")
 		}
 		k.MustSettle(w, storetest.Dead(&claims[i]))
 	}
 	restore := func(o store.RestoreOptions, of ...tree.ID) *store.Restored {
 		plan, err := k.PlanRestore(t.Context(), of, o)
 		require.NoError(t, err)
-		got, err := k.Restore(t.Context(), of, o, storetest.Me())
+		got, err := k.Restore(t.Context(), of, o, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, plan.Refused, got.Refused)
 		require.Equal(t, plan.Jobs, got.Jobs)
@@ -263,12 +263,12 @@ func TestTheStepOfAnotherKeepsOnlyWhatWouldRepeatIt(t *testing.T) {
 				tree.New(storetest.Task{}, tree.Queue("parents"), proceed).Add(tree.New(storetest.Task{}, tree.Queue("paid")), tree.New(storetest.Task{})), tree.New(storetest.Task{})))
 			parent, paid, below, beside := ids[1], ids[2], ids[3], ids[4]
 			claim := k.MustClaim(w, "paid", 1)[0]
-			k.MustBegin(w, &claim, "pay")
+			k.MustBeginStep(w, &claim, "pay")
 			k.MustSettle(w, storetest.Dead(&claim))
 			k.Kill(w, tree.DefaultQueue, 2)
 			k.Kill(w, "parents", 1)
 			if o.Detach {
-				k.Finish(w, "root", 1)
+				k.CompleteNext(w, "root", 1)
 			}
 			want := []store.Refusal{{ID: parent, Because: store.RefusedInFlight, Ancestor: paid}}
 			asked := []tree.ID{parent, beside}
@@ -277,7 +277,7 @@ func TestTheStepOfAnotherKeepsOnlyWhatWouldRepeatIt(t *testing.T) {
 			}
 			plan, err := k.PlanRestore(t.Context(), asked, o)
 			require.NoError(t, err)
-			got, err := k.Restore(t.Context(), asked, o, storetest.Me())
+			got, err := k.Restore(t.Context(), asked, o, storetest.Actor())
 			require.NoError(t, err)
 			require.Equal(t, want, got.Refused)
 			require.Equal(t, want, plan.Refused)
@@ -296,11 +296,11 @@ func TestARestoreWaitsForAFinalizerInTheMiddleOfAStep(t *testing.T) {
 	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
 	c := &k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	require.Equal(t, ids[0], c.ID)
-	k.MustBegin(w, c, "pay")
+	k.MustBeginStep(w, c, "pay")
 	for _, o := range []store.RestoreOptions{{}, {Only: true}} {
 		plan, err := k.PlanRestore(t.Context(), ids[1:], o)
 		require.NoError(t, err)
-		got, err := k.Restore(t.Context(), ids[1:], o, storetest.Me())
+		got, err := k.Restore(t.Context(), ids[1:], o, storetest.Actor())
 		require.NoError(t, err)
 		for _, refused := range [][]store.Refusal{plan.Refused, got.Refused} {
 			require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedBusy, Ancestor: ids[0]}}, refused)
@@ -310,7 +310,7 @@ func TestARestoreWaitsForAFinalizerInTheMiddleOfAStep(t *testing.T) {
 	}
 	_, err := k.EndStep(t.Context(), w, c.Fence, "pay", "", true, nil)
 	require.NoError(t, err)
-	got, err := k.Restore(t.Context(), ids[1:], store.RestoreOptions{}, storetest.Me())
+	got, err := k.Restore(t.Context(), ids[1:], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Stopped)
 }
@@ -325,10 +325,10 @@ func TestAnEditThatSaysWhatCameOfAStepRetriesBehindIt(t *testing.T) {
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Failed(&c))
 	require.Equal(t, tree.ReasonEffectInFlight, k.MustJob(id).Reason)
-	_, err = k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "mail"}, store.RestoreOptions{}, storetest.Me())
+	_, err = k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "mail"}, store.RestoreOptions{}, storetest.Actor())
 	require.ErrorIs(t, err, store.ErrNotInStep)
 	require.Equal(t, tree.Dead, k.MustJob(id).State, "nothing was written")
-	out, err := k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "charge", StepResult: []byte(`"ch_1"`)}, store.RestoreOptions{}, storetest.Me())
+	out, err := k.EditAndRestore(t.Context(), id, store.DeadEdit{StepDone: "charge", StepResult: []byte(`"ch_1"`)}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, out.Jobs)
 	again := k.MustClaim(w, tree.DefaultQueue, 1)[0]
@@ -347,12 +347,12 @@ func TestAReopenDoesNotRepeatTheStepOfAnother(t *testing.T) {
 		w := k.Worker()
 		ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 		claims := k.MustClaim(w, tree.DefaultQueue, 2)
-		k.MustBegin(w, &claims[1], "pay")
+		k.MustBeginStep(w, &claims[1], "pay")
 		if step != "" {
-			k.MustBegin(w, &claims[0], step)
+			k.MustBeginStep(w, &claims[0], step)
 		}
 		k.MustSettle(w, storetest.Dead(&claims[0]), storetest.Dead(&claims[1]))
-		k.Finish(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
 		o := store.RestoreOptions{Reopen: true}
 		refused := []store.Refusal{{ID: ids[1], Because: store.RefusedInFlight, Ancestor: ids[2]}}
 		plan, err := k.PlanRestore(t.Context(), ids[1:2], o)
@@ -360,9 +360,9 @@ func TestAReopenDoesNotRepeatTheStepOfAnother(t *testing.T) {
 		require.Equal(t, refused, plan.Refused)
 		var got *store.Restored
 		if step == "" {
-			got, err = k.Restore(t.Context(), ids[1:2], o, storetest.Me())
+			got, err = k.Restore(t.Context(), ids[1:2], o, storetest.Actor())
 		} else {
-			got, err = k.EditAndRestore(t.Context(), ids[1], store.DeadEdit{StepDone: step}, o, storetest.Me())
+			got, err = k.EditAndRestore(t.Context(), ids[1], store.DeadEdit{StepDone: step}, o, storetest.Actor())
 		}
 		require.NoError(t, err)
 		require.Equal(t, refused, got.Refused)
@@ -383,17 +383,17 @@ func TestAReopenThatWouldRepeatTheStepOfAnotherKeepsNothingElse(t *testing.T) {
 		tree.New(storetest.Task{})))
 	deep, paid, beside := ids[3], ids[4], ids[5]
 	claim := k.MustClaim(w, "paid", 1)[0]
-	k.MustBegin(w, &claim, "pay")
+	k.MustBeginStep(w, &claim, "pay")
 	k.MustSettle(w, storetest.Dead(&claim))
 	k.Kill(w, tree.DefaultQueue, 2)
-	k.Finish(w, "inner", 1)
-	k.Finish(w, "outer", 1)
+	k.CompleteNext(w, "inner", 1)
+	k.CompleteNext(w, "outer", 1)
 	o := store.RestoreOptions{Reopen: true}
 	want := []store.Refusal{{ID: deep, Because: store.RefusedInFlight, Ancestor: paid}}
 	plan, err := k.PlanRestore(t.Context(), []tree.ID{deep, beside}, o)
 	require.NoError(t, err)
 	require.Equal(t, want, plan.Refused)
-	got, err := k.Restore(t.Context(), []tree.ID{deep, beside}, o, storetest.Me())
+	got, err := k.Restore(t.Context(), []tree.ID{deep, beside}, o, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, want, got.Refused)
 	require.Equal(t, [3]int{1, 1, 0}, [3]int{plan.Jobs, got.Jobs, got.Reopened})
@@ -409,14 +409,14 @@ func TestAFinalizerThatCompletedInTheMiddleOfAStepIsNotReopened(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 1)
 	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	k.MustBegin(w, &c, "pay")
+	k.MustBeginStep(w, &c, "pay")
 	k.MustSettle(w, storetest.Completed(&c))
 	o := store.RestoreOptions{Reopen: true}
 	refused := []store.Refusal{{ID: ids[1], Because: store.RefusedHalfDone, Ancestor: ids[0]}}
 	plan, err := k.PlanRestore(t.Context(), ids[1:], o)
 	require.NoError(t, err)
 	require.Equal(t, refused, plan.Refused)
-	got, err := k.Restore(t.Context(), ids[1:], o, storetest.Me())
+	got, err := k.Restore(t.Context(), ids[1:], o, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, refused, got.Refused)
 	require.Contains(t, got.Refused[0].String(), "it can only be detached")
@@ -429,7 +429,7 @@ func TestTheEndOfAStepThatIsSentAgainIsKeptOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustInsert(storetest.Singles(1)...)
+	k.MustInsert(storetest.Tasks(1)...)
 	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	for _, result := range []string{"1", "null"} {
 		name := "returns " + result
@@ -441,5 +441,5 @@ func TestTheEndOfAStepThatIsSentAgainIsKeptOnce(t *testing.T) {
 			require.True(t, held)
 		}
 	}
-	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.jobs, json_each(steps)`))
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.jobs, json_each(steps)`))
 }

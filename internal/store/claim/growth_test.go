@@ -18,7 +18,7 @@ func TestARowDoesNotGrowWithTheDepthOfItsTree(t *testing.T) {
 	}
 	ids := k.MustInsert(node)
 	sizes := func(table string) int { // of all but the root and the leaf
-		return k.Number(`SELECT count(DISTINCT pg_column_size(j.*)) FROM coppice.`+table+` j WHERE id NOT IN ($1, $2)`, int64(ids[0]), int64(ids[100]))
+		return k.QueryInt(`SELECT count(DISTINCT pg_column_size(j.*)) FROM coppice.`+table+` j WHERE id NOT IN ($1, $2)`, int64(ids[0]), int64(ids[100]))
 	}
 	require.Equal(t, 1, sizes("jobs"))
 	w := k.Worker()
@@ -39,5 +39,5 @@ func TestManyJobsThatComeDueAtOnceDoSoInBatchesAndDelayNoOtherQueue(t *testing.T
 		FROM generate_series(1, 5003) n`)
 	require.Len(t, k.MustClaim(w, "flooded", 10), 10)
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 3, "with their queue's first claim, though all the others are ahead of them")
-	require.GreaterOrEqual(t, k.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'scheduled'`), 4_900)
+	require.GreaterOrEqual(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'scheduled'`), 4_900)
 }

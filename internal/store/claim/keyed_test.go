@@ -20,7 +20,7 @@ func TestJobsOfAGroupRunOneAtATimeInOrderAndTheRetriedKeepsItsPlace(t *testing.T
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Grouped("a"), storetest.Grouped("b", tree.Priority(5)), storetest.Grouped("a", tree.Priority(-5)), storetest.Wood(), storetest.Grouped("b", tree.Delay(time.Hour)), storetest.Grouped("b"))
+	ids := k.MustInsert(storetest.Grouped("a"), storetest.Grouped("b", tree.Priority(5)), storetest.Grouped("a", tree.Priority(-5)), storetest.Tree(), storetest.Grouped("b", tree.Delay(time.Hour)), storetest.Grouped("b"))
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Equal(t, []tree.ID{ids[0], ids[3], ids[1]}, storetest.IDsOf(claims), "the first of each group, and what has none")
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
@@ -31,7 +31,7 @@ func TestJobsOfAGroupRunOneAtATimeInOrderAndTheRetriedKeepsItsPlace(t *testing.T
 	back.Delay = time.Hour
 	k.MustSettle(w, back)
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10), "what backs off keeps its place")
-	_, err := k.RunNow(t.Context(), ids[0], store.ScopeJob, storetest.Me())
+	_, err := k.RunNow(t.Context(), ids[0], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
 	again = k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Equal(t, []string{tree.DefaultQueue}, k.MustSettle(w, storetest.Dead(&again[0])).Woken, "somebody is to look who is next")
@@ -54,7 +54,7 @@ func TestATreesParentAndChildrenInOneGroupDoNotBlockEachOther(t *testing.T) {
 		require.Len(t, claims, 1)
 		order = append(order, claims[0].ID)
 		if claims[0].ID == ids[4] { // a leaf that fans out into its own group
-			got, err := k.FanOut(t.Context(), w, claims[0].Fence, k.MustChildren(storetest.Grouped("g")))
+			got, err := k.FanOut(t.Context(), w, claims[0].Fence, k.MustFanOut(storetest.Grouped("g")))
 			require.NoError(t, err)
 			require.Equal(t, []string{tree.DefaultQueue, tree.DefaultQueue}, got.Woken)
 			claims = k.MustClaim(w, tree.DefaultQueue, 10)
@@ -74,17 +74,17 @@ func TestAHeldHeadHoldsItsGroupUpAndAReleasedOneMovesOn(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(storetest.Grouped("g"), storetest.Grouped("g"), storetest.Limited("l"), storetest.Limited("l"))
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
-	_, err := k.Hold(t.Context(), ids[0], store.ScopeJob, storetest.Me())
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
+	_, err := k.Hold(t.Context(), ids[0], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Equal(t, []tree.ID{ids[2]}, storetest.IDsOf(claims))
-	_, err = k.Hold(t.Context(), ids[3], store.ScopeJob, storetest.Me()) // parked, and held now
+	_, err = k.Hold(t.Context(), ids[3], store.ScopeJob, storetest.Actor()) // parked, and held now
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
 	for _, id := range []tree.ID{ids[0], ids[3]} {
-		_, err = k.Release(t.Context(), id, store.ScopeJob, storetest.Me())
+		_, err = k.Release(t.Context(), id, store.ScopeJob, storetest.Actor())
 		require.NoError(t, err)
 	}
 	claims = k.MustClaim(w, tree.DefaultQueue, 10)
@@ -97,7 +97,7 @@ func TestRoomThatAJobMayNotUseForItsGroupGoesToTheNextOfItsLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	ids := k.MustInsert(storetest.Grouped("g", tree.Queue("else")).Add(tree.New(storetest.Task{}, tree.Queue("else"))), storetest.Limited("l", tree.Priority(-9)),
 		storetest.Limited("l", tree.Priority(-5), tree.Group("g")), storetest.Limited("l"))
 	child := k.MustClaim(w, "else", 1)
@@ -117,7 +117,7 @@ func TestRoomThatAJobMayNotUseForAHoldGoesToTheNextOfItsLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	ids := k.MustInsert(storetest.Limited("l"), storetest.Limited("l"), storetest.Limited("l"))
 	first := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Equal(t, ids[:1], storetest.IDsOf(first))
@@ -125,14 +125,14 @@ func TestRoomThatAJobMayNotUseForAHoldGoesToTheNextOfItsLimit(t *testing.T) {
 	_, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1}) // has no handlers: it takes nothing
 	require.NoError(t, err)
 	require.Equal(t, []int{0, 1}, []int{parked(k, ids[1]), parked(k, ids[2])}, "there is room for one, and the first is to have it")
-	_, err = k.Hold(t.Context(), ids[1], store.ScopeJob, storetest.Me())
+	_, err = k.Hold(t.Context(), ids[1], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, ids[2:], storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
 }
 
 // parked answers 1 for a job that is parked, else 0.
 func parked(k *storetest.Fixture, id tree.ID) int {
-	return k.Number(`SELECT parked::integer FROM coppice.jobs WHERE id = $1`, int64(id))
+	return k.QueryInt(`SELECT parked::integer FROM coppice.jobs WHERE id = $1`, int64(id))
 }
 
 func TestALowerIdThatCommitsLateIsNext(t *testing.T) {
@@ -164,7 +164,7 @@ func TestAClaimDoesNotSpinOnJobsThatOthersHaveLocked(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(storetest.Grouped("a"), storetest.Grouped("b"))
 	commit := k.Lock(`UPDATE coppice.jobs SET priority = priority WHERE id = ANY ($1)`, ids)
-	got, err := k.Claim(t.Context(), storetest.AnyRequest(w, tree.DefaultQueue, 10))
+	got, err := k.Claim(t.Context(), storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 	require.NoError(t, err)
 	require.Empty(t, got.Jobs)
 	require.True(t, got.Careful)
@@ -177,9 +177,9 @@ func TestJobsWithALimitAreForFreeSlotsAndThoseOfGroupsMayBeClaimedAhead(t *testi
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Grouped("a"), storetest.Limited("l"), storetest.Grouped("b"), storetest.Limited("l"), storetest.Wood(), storetest.Grouped("c"), storetest.Grouped("d"), storetest.Grouped("a"))
+	ids := k.MustInsert(storetest.Grouped("a"), storetest.Limited("l"), storetest.Grouped("b"), storetest.Limited("l"), storetest.Tree(), storetest.Grouped("c"), storetest.Grouped("d"), storetest.Grouped("a"))
 	claim := func(limit, free int) *store.Claimed {
-		r := storetest.AnyRequest(w, tree.DefaultQueue, limit)
+		r := storetest.RandomClaimRequest(w, tree.DefaultQueue, limit)
 		r.Free, r.Keyed = free, true
 		got, err := k.Claim(t.Context(), r)
 		require.NoError(t, err)
@@ -205,10 +205,10 @@ func TestALimitedQueueRunsSoManyAcrossAllWorkersAndTheDeadMakeRoom(t *testing.T)
 	t.Parallel()
 	k := storetest.New(t)
 	a, b := k.Worker(), k.Worker()
-	changed, err := k.LimitQueue(t.Context(), tree.DefaultQueue, 3, storetest.Me())
+	changed, err := k.LimitQueue(t.Context(), tree.DefaultQueue, 3, storetest.Actor())
 	require.NoError(t, err)
 	require.True(t, changed)
-	k.MustInsert(storetest.Singles(20)...)
+	k.MustInsert(storetest.Tasks(20)...)
 	k.MustInsert(storetest.Grouped("g"), storetest.Limited("l"))
 	require.Len(t, k.MustClaim(a, tree.DefaultQueue, 2), 2)
 	claims := k.MustClaim(b, tree.DefaultQueue, 10)
@@ -216,17 +216,17 @@ func TestALimitedQueueRunsSoManyAcrossAllWorkersAndTheDeadMakeRoom(t *testing.T)
 	require.Empty(t, k.MustClaim(a, tree.DefaultQueue, 10))
 	k.MustSettle(b, storetest.Completed(&claims[0]))
 	require.Len(t, k.MustClaim(b, tree.DefaultQueue, 10), 1)
-	k.Expire(a)
+	k.ExpireLease(a)
 	require.Equal(t, 2, k.MustRescue(10).Retried)
 	require.Len(t, k.MustClaim(b, tree.DefaultQueue, 10), 2)
-	_, err = k.LimitQueue(t.Context(), tree.DefaultQueue, 5, storetest.Me())
+	_, err = k.LimitQueue(t.Context(), tree.DefaultQueue, 5, storetest.Actor())
 	require.NoError(t, err)
 	require.Len(t, k.MustClaim(b, tree.DefaultQueue, 10), 2)
-	changed, err = k.LimitQueue(t.Context(), tree.DefaultQueue, 0, storetest.Me())
+	changed, err = k.LimitQueue(t.Context(), tree.DefaultQueue, 0, storetest.Actor())
 	require.NoError(t, err)
 	require.True(t, changed)
 	require.Len(t, k.MustClaim(b, tree.DefaultQueue, 100), 16)
-	_, err = k.LimitQueue(t.Context(), tree.DefaultQueue, -1, storetest.Me())
+	_, err = k.LimitQueue(t.Context(), tree.DefaultQueue, -1, storetest.Actor())
 	require.ErrorContains(t, err, "outside 0 to 1000000")
 }
 
@@ -235,7 +235,7 @@ func TestALimitOfAKeyHoldsAcrossQueuesChangesAtOnceAndLetsOthersPass(t *testing.
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: 2}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: 2}, storetest.Actor()))
 	var nodes []*tree.Node
 	for i := range 1_500 {
 		nodes = append(nodes, storetest.Limited("api", tree.Queue([]string{"a", "b"}[i%2])))
@@ -244,41 +244,41 @@ func TestALimitOfAKeyHoldsAcrossQueuesChangesAtOnceAndLetsOthersPass(t *testing.
 	claims := k.MustClaim(w, "a", 10)
 	require.Len(t, claims, 4, "two of the limited key, what has no limit, and what has none set")
 	require.Empty(t, k.MustClaim(w, "b", 10))
-	require.Positive(t, k.Number(`SELECT count(*) FROM coppice.jobs WHERE parked`))
+	require.Positive(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`))
 	settled := k.MustSettle(w, storetest.Completed(&claims[0]))
 	require.Equal(t, []string{"a"}, settled.Woken)
 	require.Len(t, k.MustClaim(w, "a", 10), 1)
-	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: 7}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: 7}, storetest.Actor()))
 	require.Len(t, k.MustClaim(w, "b", 10), 5)
 	rows, err := k.Limits(t.Context(), "", 10)
 	require.NoError(t, err)
 	require.Len(t, rows, 1)
 	require.Equal(t, 7, rows[0].Running)
 	require.Equal(t, 7, rows[0].MaxRunning)
-	changed, err := k.DeleteLimit(t.Context(), "api", storetest.Me())
+	changed, err := k.DeleteLimit(t.Context(), "api", storetest.Actor())
 	require.NoError(t, err)
 	require.True(t, changed)
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs WHERE parked`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`))
 	require.Len(t, k.MustClaim(w, "a", 1_000)[:500], 500)
-	changed, err = k.DeleteLimit(t.Context(), "api", storetest.Me())
+	changed, err = k.DeleteLimit(t.Context(), "api", storetest.Actor())
 	require.NoError(t, err)
 	require.False(t, changed)
-	require.ErrorContains(t, k.SetLimit(t.Context(), "api", store.Limit{}, storetest.Me()), "to lift one, delete it")
-	require.ErrorContains(t, k.SetLimit(t.Context(), "api", store.Limit{Rate: -1}, storetest.Me()), "outside one a day")
-	require.ErrorContains(t, k.SetLimit(t.Context(), "", store.Limit{Rate: 1}, storetest.Me()), "is empty")
+	require.ErrorContains(t, k.SetLimit(t.Context(), "api", store.Limit{}, storetest.Actor()), "to lift one, delete it")
+	require.ErrorContains(t, k.SetLimit(t.Context(), "api", store.Limit{Rate: -1}, storetest.Actor()), "outside one a day")
+	require.ErrorContains(t, k.SetLimit(t.Context(), "", store.Limit{Rate: 1}, storetest.Actor()), "is empty")
 }
 
 func TestARateStartsItsBurstAndThenOneATokenAndTellsWhenTheNextComes(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{Rate: 0.01, Burst: 3}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{Rate: 0.01, Burst: 3}, storetest.Actor()))
 	nodes := make([]*tree.Node, 10)
 	for i := range nodes {
 		nodes[i] = storetest.Limited("api")
 	}
 	k.MustInsert(nodes...)
-	got, err := k.Claim(t.Context(), storetest.AnyRequest(w, tree.DefaultQueue, 10))
+	got, err := k.Claim(t.Context(), storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 	require.NoError(t, err)
 	require.Len(t, got.Jobs, 3)
 	require.True(t, got.Careful)
@@ -307,7 +307,7 @@ func TestAParkedJobThatAClaimIsAboutToLookAtIsNotStuck(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, stuck)
 	k.Exec(`DELETE FROM coppice.marks`)
-	searched := k.Alone("coppice unpark coppice")
+	searched := k.AdvisoryLock("coppice unpark coppice")
 	stuck, err = k.Unpark(t.Context(), 10)
 	require.NoError(t, err)
 	require.Empty(t, stuck, "another reaper searches")
@@ -322,7 +322,7 @@ func TestAClockThatIsPutBackDoesNotStopARate(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{Rate: 20, Burst: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{Rate: 20, Burst: 1}, storetest.Actor()))
 	k.MustInsert(storetest.Limited("api"), storetest.Limited("api"), storetest.Limited("api"))
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 1)
 	k.Exec(`UPDATE coppice.limits SET refilled_at = refilled_at + interval '1 hour', retry_at = retry_at + interval '1 hour'`)
@@ -341,7 +341,7 @@ func TestALimitThatIsSetAgainAndAgainDisturbsNobody(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	set := func(limit store.Limit) { require.NoError(t, k.SetLimit(t.Context(), "api", limit, storetest.Me())) }
+	set := func(limit store.Limit) { require.NoError(t, k.SetLimit(t.Context(), "api", limit, storetest.Actor())) }
 	set(store.Limit{MaxRunning: 1})
 	nodes := make([]*tree.Node, 100)
 	for i := range nodes {
@@ -350,13 +350,13 @@ func TestALimitThatIsSetAgainAndAgainDisturbsNobody(t *testing.T) {
 	k.MustInsert(nodes...)
 	require.Len(t, k.MustClaim(w, "a", 100), 1)
 	require.Empty(t, k.MustClaim(w, "b", 100))
-	parked := func() int { return k.Number(`SELECT count(*) FROM coppice.jobs WHERE parked`) }
+	parked := func() int { return k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`) }
 	require.Equal(t, 99, parked())
 	for range 3 { // as every process of a service does that starts
 		set(store.Limit{MaxRunning: 1})
 	}
 	require.Equal(t, 99, parked())
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'limit_set'`))
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'limit_set'`))
 	set(store.Limit{MaxRunning: 4})
 	require.Equal(t, 91, parked(), "those who may have room look for it, in each queue")
 	require.Len(t, k.MustClaim(w, "b", 100), 3)
@@ -375,7 +375,7 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			k := storetest.NewCrowd(t)
+			k := storetest.NewWithoutAutovacuum(t)
 			w := k.Worker()
 			k.Exec(when[0])
 			k.Exec(`INSERT INTO coppice.limits (key, max_running, rate, burst, tokens) SELECT 'l' || i, 5, 1, 5, 5 FROM generate_series(0, 1000) i`)
@@ -384,8 +384,8 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 			k.Exec(`SELECT setval('coppice.job_ids', 9000000)`)
 			k.Exec(`INSERT INTO coppice.marks (queue, group_keys, limit_keys) SELECT 'crowd', ARRAY['g' || i, NULL], ARRAY['l' || i, 'l0'] FROM generate_series(1, 50) i`)
 			k.Exec(when[1])
-			s, r := k.Recorded()
-			asked := storetest.Request(w, "crowd", 20)
+			s, r := k.WithRecorder()
+			asked := storetest.ClaimRequest(w, "crowd", 20)
 			asked.Keyed, asked.Flowing, asked.PastBlocked = false, true, true
 			got, err := s.Claim(t.Context(), asked)
 			require.NoError(t, err)
@@ -394,7 +394,7 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 				_, err = s.Settle(t.Context(), w, []store.Ending{storetest.Completed(&got.Jobs[i])})
 				require.NoError(t, err)
 			}
-			asked.Within, asked.UnparkedFor = append(storetest.Only(got.Jobs[0].Position), store.Range{After: got.Jobs[0].Position}), time.Second
+			asked.Within, asked.UnparkedFor = append(storetest.PointRanges(got.Jobs[0].Position), store.Range{After: got.Jobs[0].Position}), time.Second
 			_, err = s.Claim(t.Context(), asked)
 			require.NoError(t, err)
 			seen := map[string]bool{}
@@ -407,7 +407,7 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 							if strings.Contains(n.Type, "Join") {
 								t.Errorf("%s: a %s", of, n.Type)
 							}
-						case n.Type == "ModifyTable" || n.Type == "LockRows" || n.Table == "" || n.Table == "workers" || n.Place != "":
+						case n.Type == "ModifyTable" || n.Type == "LockRows" || n.Table == "" || n.Table == "workers" || n.TIDCond != "":
 						case n.Index == "" || n.Cond == "":
 							t.Errorf("%s: a %s of %s by %s without a condition", of, n.Type, n.Table, n.Index)
 						}
@@ -437,11 +437,11 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 			RETURN NULL;
 		END $$;
 		CREATE TRIGGER watch AFTER UPDATE ON coppice.jobs FOR EACH STATEMENT EXECUTE FUNCTION watch()`)
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 4}, storetest.Me()))
-	_, err := k.LimitQueue(t.Context(), "q", 6, storetest.Me())
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 4}, storetest.Actor()))
+	_, err := k.LimitQueue(t.Context(), "q", 6, storetest.Actor())
 	require.NoError(t, err)
 	const tokens, beyond = 20, 10 // the bucket gets its next token tomorrow
-	require.NoError(t, k.SetLimit(t.Context(), "bucket", store.Limit{Rate: 1. / 86_400, Burst: tokens}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "bucket", store.Limit{Rate: 1. / 86_400, Burst: tokens}, storetest.Actor()))
 	var nodes []*tree.Node
 	for i := range tokens + beyond {
 		nodes = append(nodes, tree.New(storetest.Task{}, tree.Queue([]string{"q", "r"}[i%2]), tree.Limit("bucket")))
@@ -460,14 +460,14 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 			idle := 0
 			for idle < 200 {
 				queue := []string{"q", "r"}[random.IntN(2)]
-				got, err := k.Claim(t.Context(), storetest.AnyRequest(w, queue, 1+random.IntN(4)))
+				got, err := k.Claim(t.Context(), storetest.RandomClaimRequest(w, queue, 1+random.IntN(4)))
 				if err != nil {
 					t.Error(err)
 					return
 				}
 				if len(got.Jobs) == 0 {
 					idle++
-					if k.Number(`SELECT count(*) FROM coppice.jobs`) <= beyond {
+					if k.QueryInt(`SELECT count(*) FROM coppice.jobs`) <= beyond {
 						return
 					}
 					continue
@@ -475,7 +475,7 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 				idle = 0
 				for i := range got.Jobs {
 					c := &got.Jobs[i]
-					e := storetest.Ending(c, []store.End{store.EndCompleted, store.EndCompleted, store.EndReleased, store.EndRetry}[random.IntN(4)])
+					e := storetest.Outcome(c, []store.End{store.EndCompleted, store.EndCompleted, store.EndReleased, store.EndRetry}[random.IntN(4)])
 					if e.End == store.EndRetry {
 						e = storetest.Failed(c)
 					}
@@ -500,18 +500,18 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 		})
 	}
 	workers.Wait()
-	require.Zero(t, k.Number(`SELECT count(*) FROM over`), "limits that did not hold")
-	require.Equal(t, tokens, k.Number(`SELECT count(*) FROM coppice.history WHERE limit_key = 'bucket'`), "starts from the bucket")
-	require.Equal(t, beyond, k.Number(`SELECT count(*) FROM coppice.jobs WHERE state <> 'running' AND attempt < max_attempts`), "jobs that nobody looked at any more")
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM over`), "limits that did not hold")
+	require.Equal(t, tokens, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE limit_key = 'bucket'`), "starts from the bucket")
+	require.Equal(t, beyond, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state <> 'running' AND attempt < max_attempts`), "jobs that nobody looked at any more")
 }
 
 func TestAClaimOfGroupsGivesNoSlotPastAJobWithALimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: 1, Rate: 1. / 86_400, Burst: 4}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: 1, Rate: 1. / 86_400, Burst: 4}, storetest.Actor()))
 	ids := k.MustInsert(storetest.Limited("api"), tree.New(storetest.Task{}, tree.Group("g")))
-	r := storetest.AnyRequest(w, tree.DefaultQueue, 11)
+	r := storetest.RandomClaimRequest(w, tree.DefaultQueue, 11)
 	r.Keyed, r.Flowing, r.Free = true, true, 1
 	got, err := k.Claim(t.Context(), r)
 	require.NoError(t, err)

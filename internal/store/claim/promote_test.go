@@ -18,8 +18,8 @@ import (
 func TestPromotionResumesWhereItStopped(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	k.ComeDue(250, "1 hour")
-	r := storetest.Request(k.Worker(), tree.DefaultQueue, 100)
+	k.SeedDue(250, "1 hour")
+	r := storetest.ClaimRequest(k.Worker(), tree.DefaultQueue, 100)
 	r.Promote = true
 	promote := func() int {
 		got, err := k.Claim(t.Context(), r)
@@ -28,7 +28,7 @@ func TestPromotionResumesWhereItStopped(t *testing.T) {
 		return got.Due
 	}
 	require.Equal(t, 100, promote())
-	k.ComeDue(1, "2 hours")
+	k.SeedDue(1, "2 hours")
 	require.Equal(t, 100, promote(), "among jobs with one due time")
 	require.NotZero(t, r.PromoteAfter.ID)
 	require.Equal(t, 50, promote(), "not the job before the position")
@@ -40,13 +40,13 @@ func TestPromotionResumesWhereItStopped(t *testing.T) {
 
 func TestPromotionAfterAPositionSkipsTheDeadEntriesOfAnOldSnapshot(t *testing.T) {
 	t.Parallel()
-	k := storetest.NewSparseCrowd(t)
+	k := storetest.NewSparse(t)
 	w := k.Worker()
-	k.ComeDue(5_000, "1 hour")
+	k.SeedDue(5_000, "1 hour")
 	k.HoldSnapshot()
 	k.Exec(`DELETE FROM coppice.jobs`)
-	s, scribe := k.Recorded()
-	r := storetest.Request(w, tree.DefaultQueue, 1)
+	s, scribe := k.WithRecorder()
+	r := storetest.ClaimRequest(w, tree.DefaultQueue, 1)
 	r.Promote = true
 	pages := func() int {
 		scribe.Sent = nil
@@ -65,7 +65,7 @@ func TestAScoutMakesDueJobsReadyPastThoseThatTheServerRejects(t *testing.T) {
 	for _, cutOff := range []bool{false, true} {
 		t.Run(fmt.Sprint("cut off=", cutOff), func(t *testing.T) {
 			t.Parallel()
-			k := storetest.NewSparseCrowd(t)
+			k := storetest.NewSparse(t)
 			config := k.DB.Pool.Config()
 			config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, _ []any) string {
 				if cutOff && storetest.StatementName(sql) == "scout due" {
@@ -73,9 +73,9 @@ func TestAScoutMakesDueJobsReadyPastThoseThatTheServerRejects(t *testing.T) {
 				}
 				return ""
 			})
-			s, _ := k.StoreOn(config)
-			k.ComeDue(50, "1 hour")
-			k.ComeDue(1, "-1 hour")
+			s, _ := k.WithConfig(config)
+			k.SeedDue(50, "1 hour")
+			k.SeedDue(1, "-1 hour")
 			k.Exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 					IF NEW.id = 3 THEN RAISE 'refused'; ELSIF NEW.id = 9 THEN RAISE query_canceled; END IF;
 					RETURN NEW;

@@ -17,10 +17,10 @@ func TestTenWorkersClaimEachJobOnce(t *testing.T) {
 	t.Parallel()
 	const workers, jobs = 10, 5_000
 	k := storetest.New(t)
-	s := k.OnPool(workers)
+	s := k.WithPoolSize(workers)
 	var nodes []*tree.Node
 	for _, priority := range []int{3, -2, tree.MinPriority, 0, tree.MaxPriority} {
-		nodes = append(nodes, storetest.Singles(jobs/5, tree.Priority(priority))...)
+		nodes = append(nodes, storetest.Tasks(jobs/5, tree.Priority(priority))...)
 	}
 	ids := k.MustInsert(nodes...)
 	ws := make([]tree.WorkerID, workers)
@@ -29,11 +29,11 @@ func TestTenWorkersClaimEachJobOnce(t *testing.T) {
 	}
 	var mu sync.Mutex
 	taken := map[tree.ID]int{}
-	storetest.Together(t, workers, func(i int) error {
+	storetest.Concurrently(t, workers, func(i int) error {
 		limit := 1 + 17*i
 		var last *store.Position
 		for {
-			r := storetest.Request(ws[i], tree.DefaultQueue, limit)
+			r := storetest.ClaimRequest(ws[i], tree.DefaultQueue, limit)
 			if last != nil {
 				r.Within = []store.Range{{After: *last, Until: store.Position{Priority: tree.MaxPriority}}}
 			}
@@ -65,7 +65,7 @@ func TestTenWorkersClaimEachJobOnce(t *testing.T) {
 	for _, id := range ids {
 		require.Equal(t, 1, taken[id], "job %d", id)
 	}
-	require.Equal(t, jobs, k.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'running' AND claim_seq = 1 AND attempt = 1`))
+	require.Equal(t, jobs, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'running' AND claim_seq = 1 AND attempt = 1`))
 }
 
 func before(a, b store.Position) bool {
@@ -86,17 +86,17 @@ func TestAJobIsNeverHeldTwiceWhileItGoesRound(t *testing.T) {
 	const workers, jobs = 8, 30
 	turns := storetest.Rounds(100)
 	k := storetest.New(t)
-	s := k.OnPool(workers)
-	k.MustInsert(storetest.Singles(jobs)...)
+	s := k.WithPoolSize(workers)
+	k.MustInsert(storetest.Tasks(jobs)...)
 	ws := make([]tree.WorkerID, workers)
 	for i := range ws {
 		ws[i] = k.Worker()
 	}
 	var mu sync.Mutex
 	holder, seq := map[tree.ID]tree.WorkerID{}, map[tree.ID]int64{}
-	storetest.Together(t, workers, func(i int) error {
+	storetest.Concurrently(t, workers, func(i int) error {
 		for turn := range turns {
-			got, err := s.Claim(t.Context(), storetest.Request(ws[i], tree.DefaultQueue, 1+(turn+i)%7))
+			got, err := s.Claim(t.Context(), storetest.ClaimRequest(ws[i], tree.DefaultQueue, 1+(turn+i)%7))
 			if err != nil {
 				return err
 			}
@@ -111,7 +111,7 @@ func TestAJobIsNeverHeldTwiceWhileItGoesRound(t *testing.T) {
 					t.Errorf("the fence of job %d went from %d to %d", c.ID, seq[c.ID], c.Seq)
 				}
 				holder[c.ID], seq[c.ID] = ws[i], c.Seq
-				back[n] = storetest.Ending(c, store.EndReleased)
+				back[n] = storetest.Outcome(c, store.EndReleased)
 				if turn%2 == 0 {
 					back[n] = storetest.Failed(c)
 				}
@@ -120,7 +120,7 @@ func TestAJobIsNeverHeldTwiceWhileItGoesRound(t *testing.T) {
 				holder[e.ID] = 0 // from here on the settle may have committed
 			}
 			mu.Unlock()
-			settled, err := storetest.Calm{Store: s}.Settle(t.Context(), ws[i], back)
+			settled, err := storetest.RetryingStore{Store: s}.Settle(t.Context(), ws[i], back)
 			if err != nil {
 				return err
 			}
@@ -130,24 +130,24 @@ func TestAJobIsNeverHeldTwiceWhileItGoesRound(t *testing.T) {
 		}
 		return nil
 	})
-	require.Equal(t, jobs, k.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
+	require.Equal(t, jobs, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
 }
 
 func TestDueJobsArePromotedAndClaimedOnce(t *testing.T) {
 	t.Parallel()
 	const workers, jobs = 6, 1_200
 	k := storetest.New(t)
-	s := k.OnPool(workers)
-	k.MustInsert(storetest.Singles(jobs)...)
+	s := k.WithPoolSize(workers)
+	k.MustInsert(storetest.Tasks(jobs)...)
 	k.Exec(`UPDATE coppice.jobs SET state = 'scheduled'`)
 	ws := make([]tree.WorkerID, workers)
 	for i := range ws {
 		ws[i] = k.Worker()
 	}
 	taken := make([][]tree.ID, workers)
-	storetest.Together(t, workers, func(i int) error {
+	storetest.Concurrently(t, workers, func(i int) error {
 		for range 10 * jobs {
-			r := storetest.Request(ws[i], tree.DefaultQueue, 40)
+			r := storetest.ClaimRequest(ws[i], tree.DefaultQueue, 40)
 			r.Promote = true
 			got, err := s.Claim(t.Context(), r)
 			if err != nil {
@@ -169,7 +169,7 @@ func TestDueJobsArePromotedAndClaimedOnce(t *testing.T) {
 	slices.Sort(all)
 	require.Len(t, slices.Compact(slices.Clone(all)), len(all), "a job was claimed twice")
 	// Workers that saw the last rows locked by others may have given up before those were ready.
-	last := storetest.Request(ws[0], tree.DefaultQueue, jobs)
+	last := storetest.ClaimRequest(ws[0], tree.DefaultQueue, jobs)
 	last.Promote = true
 	got, err := s.Claim(t.Context(), last)
 	require.NoError(t, err)

@@ -14,7 +14,7 @@ import (
 // claimWithin claims up to n jobs from ranges of a queue.
 func claimWithin(k *storetest.Fixture, w tree.WorkerID, queue string, n int, ranges ...store.Range) *store.Claimed {
 	k.T.Helper()
-	r := storetest.Request(w, queue, n)
+	r := storetest.ClaimRequest(w, queue, n)
 	r.Within, r.UnparkedFor = ranges, time.Hour
 	got, err := k.Claim(k.T.Context(), r)
 	require.NoError(k.T, err)
@@ -24,18 +24,18 @@ func claimWithin(k *storetest.Fixture, w tree.WorkerID, queue string, n int, ran
 func TestACarefulClaimBehindFinishedJobsReadsNoneOfThem(t *testing.T) {
 	t.Parallel()
 	const finished, mostPages = 4_000, 400
-	k := storetest.NewSparseCrowd(t)
+	k := storetest.NewSparse(t)
 	w := k.Worker()
 	k.HoldSnapshot()
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, group_key, unparked_at)
 		SELECT i, i, 'ready', 'task', 'crowd', '{}', CASE WHEN i % 2 = 0 THEN 'g' || i END, CASE WHEN i % 2 = 0 THEN now() - interval '1 hour' END
 		FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, $1::integer)) ids`, finished)
-	places := k.Places(`true`)
+	places := k.Positions(`true`)
 	k.Exec(`DELETE FROM coppice.jobs WHERE id <> 2`)
 	k.MustInsert(storetest.Grouped("new", tree.Queue("crowd")))
 
-	s, r := k.Recorded()
-	asked := storetest.Request(w, "crowd", 10)
+	s, r := k.WithRecorder()
+	asked := storetest.ClaimRequest(w, "crowd", 10)
 	asked.Flowing, asked.UnparkedFor = true, time.Minute
 	for _, asked.Within = range [][]store.Range{{{Only: places[1]}, {After: places[finished-1]}}, nil} {
 		got, err := s.Claim(t.Context(), asked)
@@ -64,7 +64,7 @@ func TestAClaimTakesJobsBeforeItsRangesThatAnotherQueueHasUnparked(t *testing.T)
 	ids := k.MustInsert(storetest.Grouped("g", tree.Queue("a")), storetest.Grouped("h", tree.Queue("a")), storetest.Grouped("g", tree.Queue("b")), storetest.Grouped("h", tree.Queue("b")))
 	first := k.MustClaim(w, "a", 2)
 	require.Empty(t, k.MustClaim(w, "b", 1))
-	rest := store.Range{After: k.Places(`parked`)[1]}
+	rest := store.Range{After: k.Positions(`parked`)[1]}
 	k.MustSettle(w, storetest.Completed(&first[0]), storetest.Completed(&first[1]))
 	require.Empty(t, k.MustClaim(w, "a", 1))
 	k.Exec(`UPDATE coppice.jobs SET unparked_at = unparked_at - interval '2 hours' + id * interval '1 second'`)
@@ -83,10 +83,10 @@ func TestANewJobDoesNotTakeTheCapacityOfAnUnparkedOneBeforeTheRanges(t *testing.
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	ids := k.MustInsert(storetest.Limited("l"), storetest.Limited("l"))
 	first := k.MustClaim(w, tree.DefaultQueue, 2)
-	rest := store.Range{After: k.Places(`parked`)[0]}
+	rest := store.Range{After: k.Positions(`parked`)[0]}
 	k.MustInsert(storetest.Limited("l"))
 	k.MustSettle(w, storetest.Completed(&first[0]))
 	require.Equal(t, ids[1:], storetest.IDsOf(claimWithin(k, w, tree.DefaultQueue, 2, rest).Jobs))
@@ -97,9 +97,9 @@ func TestAJobThatAClaimCouldFindInSeveralWaysIsExaminedOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 2}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 2}, storetest.Actor()))
 	k.MustInsert(storetest.Limited("l"))
-	was := k.Places(`true`)[0]
+	was := k.Positions(`true`)[0]
 	k.Exec(`UPDATE coppice.jobs SET run_at = now(), unparked_at = now()`)
 	k.MustInsert(storetest.Limited("l"))
 	require.Len(t, claimWithin(k, w, tree.DefaultQueue, 10, store.Range{Only: was}, store.Range{After: was}).Jobs, 2)
@@ -108,7 +108,7 @@ func TestAJobThatAClaimCouldFindInSeveralWaysIsExaminedOnce(t *testing.T) {
 func TestAnUnparkedJobThatHasLostItsKeysIsPickedOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.MustInsert(append(storetest.Singles(2), storetest.Grouped("g"))...)
+	ids := k.MustInsert(append(storetest.Tasks(2), storetest.Grouped("g"))...)
 	k.Exec(`UPDATE coppice.jobs SET unparked_at = now()`)
 	require.Equal(t, ids[:2], storetest.IDsOf(claimWithin(k, k.Worker(), tree.DefaultQueue, 2, store.Range{}).Jobs))
 }
@@ -117,12 +117,12 @@ func TestACarefulClaimReportsAJobThatItHasOvertaken(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Grouped("a"), storetest.Limited("l"), storetest.Grouped("b"))
-	r := storetest.Request(k.Worker(), tree.DefaultQueue, 10)
+	r := storetest.ClaimRequest(k.Worker(), tree.DefaultQueue, 10)
 	r.Free = 1
 	got, err := k.Claim(t.Context(), r)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{ids[0], ids[2]}, storetest.IDsOf(got.Jobs), "a job with a limit is not prefetched")
-	require.Equal(t, k.Places(`state = 'ready'`)[0], got.Left)
+	require.Equal(t, k.Positions(`state = 'ready'`)[0], got.Left)
 }
 
 func TestACarefulClaimReportsHowLongItWaitedForOthers(t *testing.T) {
@@ -130,14 +130,14 @@ func TestACarefulClaimReportsHowLongItWaitedForOthers(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	k.MustInsert(storetest.Grouped("a"))
-	done := k.Alone("coppice claim coppice")
+	done := k.AdvisoryLock("coppice claim coppice")
 	claimed := make(chan *store.Claimed, 1)
 	go func() {
-		got, _ := k.Claim(t.Context(), storetest.Request(w, tree.DefaultQueue, 1))
+		got, _ := k.Claim(t.Context(), storetest.ClaimRequest(w, tree.DefaultQueue, 1))
 		claimed <- got
 	}()
-	k.Blocked(1)
-	waited := k.Number(`SELECT (extract(epoch FROM clock_timestamp() - query_start) * 1e6)::bigint FROM pg_stat_activity
+	k.WaitBlocked(1)
+	waited := k.QueryInt(`SELECT (extract(epoch FROM clock_timestamp() - query_start) * 1e6)::bigint FROM pg_stat_activity
 		WHERE datname = current_database() AND wait_event_type = 'Lock'`)
 	done()
 	got := <-claimed
@@ -148,16 +148,16 @@ func TestACarefulClaimReportsHowLongItWaitedForOthers(t *testing.T) {
 func TestALaterRoundLooksBackForUnparkedJobsAsFarAsTheFirst(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	r := storetest.Request(k.Worker(), tree.DefaultQueue, 2)
+	r := storetest.ClaimRequest(k.Worker(), tree.DefaultQueue, 2)
 	r.Keyed, r.Flowing, r.Within, r.UnparkedFor = true, true, []store.Range{{}}, time.Second
-	s, recorded := k.Recorded()
-	done := k.Alone("coppice claim coppice")
+	s, recorded := k.WithRecorder()
+	done := k.AdvisoryLock("coppice claim coppice")
 	claimed := make(chan error, 1)
 	go func() {
 		_, err := s.Claim(t.Context(), r)
 		claimed <- err
 	}()
-	k.Blocked(1)
+	k.WaitBlocked(1)
 	k.Exec(`SELECT pg_sleep(0.01)`) // the window is in whole milliseconds
 	done()
 	require.NoError(t, <-claimed)
@@ -187,13 +187,13 @@ func TestACarefulClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
 			last := k.MustInsert(storetest.Grouped("last"))
 			defer k.Lock(`SELECT FROM coppice.jobs WHERE id IN ($1, $2) FOR UPDATE`, int64(running[0]), int64(blocked[0]))()
 
-			r := storetest.Request(w, tree.DefaultQueue, 1)
+			r := storetest.ClaimRequest(w, tree.DefaultQueue, 1)
 			r.Within, r.PastBlocked, r.Most = within, true, 40
 			got, err := k.Claim(t.Context(), r)
 			require.NoError(t, err)
 			require.Empty(t, got.Jobs)
 			require.True(t, got.More)
-			unparked := k.Places(`state = 'ready' AND NOT parked`) // the two blocked jobs, and then those not examined yet
+			unparked := k.Positions(`state = 'ready' AND NOT parked`) // the two blocked jobs, and then those not examined yet
 			require.Equal(t, unparked[0], got.Blocked)
 			require.Equal(t, unparked[2], got.Left)
 
@@ -221,7 +221,7 @@ func TestACarefulClaimExaminesMoreJobsWhileAllAreBlocked(t *testing.T) {
 	insertGroup(k, "crowd", 900)
 	last := k.MustInsert(storetest.Grouped("last"))
 	defer k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(running[0]))()
-	r := storetest.Request(w, tree.DefaultQueue, 1)
+	r := storetest.ClaimRequest(w, tree.DefaultQueue, 1)
 	r.PastBlocked = true
 	got, err := k.Claim(t.Context(), r)
 	require.NoError(t, err)

@@ -21,7 +21,7 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const mostPages = 20
-	k := storetest.NewSparseCrowd(t)
+	k := storetest.NewSparse(t)
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, priority, args, group_key)
 		SELECT i, i, 'ready', 'task', 'crowd', -(i % 3), '{}', CASE WHEN i % 4 = 0 THEN 'g' || i END
 		FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, 1000)) ids`)
@@ -44,7 +44,7 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 		}
 		return map[string]string{"scout keyed": testdb.CutOff}[name]
 	})
-	hasty, pool := k.StoreOn(config)
+	hasty, pool := k.WithConfig(config)
 	for _, limit := range []int{200, 1_000} {
 		r := store.ScoutRequest{Queue: "crowd", WorkKinds: []string{"task"}, Limit: limit, Patience: time.Minute}
 		got, err := hasty.Scout(t.Context(), r)
@@ -119,7 +119,7 @@ func TestAScoutHalvesItsSlicesAfterAClientSideTimeout(t *testing.T) {
 		sizes = append(sizes, to-from)
 		return to-from > mostPages
 	}}
-	s, _ := k.StoreOn(config)
+	s, _ := k.WithConfig(config)
 	got, err := s.Scout(t.Context(), r)
 	require.NoError(t, err)
 	require.True(t, got.CutOff)
@@ -136,10 +136,10 @@ func TestAScoutHalvesItsSlicesAfterAClientSideTimeout(t *testing.T) {
 func TestAScoutInAHurryGivesUpOnTheIndexButNotOnTheTable(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	k.ComeDue(2, "1 hour")
+	k.SeedDue(2, "1 hour")
 	k.Exec(`UPDATE coppice.jobs SET kind = 'other' WHERE id = 1`)
 	k.MustInsert(tree.New(storetest.Task{}, tree.Priority(-1)))
-	s := k.Intercepted(func(name string, _ []any) string { return map[string]string{"scout due": `SELECT pg_sleep(600)`}[name] })
+	s := k.WithInterceptor(func(name string, _ []any) string { return map[string]string{"scout due": `SELECT pg_sleep(600)`}[name] })
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	got, err := s.Scout(ctx, store.ScoutRequest{
@@ -164,7 +164,7 @@ func TestAScoutUsesThePoolOnlyIfTheServerRefusesAConnection(t *testing.T) {
 		c.Database = database
 		return unreachable
 	}
-	s, pool := k.StoreOn(config)
+	s, pool := k.WithConfig(config)
 	require.NoError(t, pool.Ping(t.Context()))
 	r := store.ScoutRequest{Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 10, Patience: time.Hour}
 

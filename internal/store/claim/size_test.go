@@ -14,7 +14,7 @@ import (
 func TestAClaimKeepsOneJobThatIsLargerThanMaxBytes(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	k.MustInsert(storetest.Wood(), storetest.Wood())
+	k.MustInsert(storetest.Tree(), storetest.Tree())
 	got, err := k.Claim(t.Context(), store.ClaimRequest{
 		WorkerID: k.Worker(), Queue: tree.DefaultQueue, Limit: 2, WorkKinds: []string{"task"}, MaxBytes: 1,
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func marks(k *storetest.Fixture) int { return k.Number(`SELECT count(*) FROM coppice.marks`) }
+func marks(k *storetest.Fixture) int { return k.QueryInt(`SELECT count(*) FROM coppice.marks`) }
 
 func TestAGroupThatKeepsNobodyWaitingLeavesNoMark(t *testing.T) {
 	t.Parallel()
@@ -100,7 +100,7 @@ func TestAParkedJobThatNobodyWouldWakeIsFoundAndMended(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, found.Findings, 1)
 	require.Equal(t, store.StrandedJob, found.Findings[0].Invariant)
-	_, err = k.Repair(t.Context(), storetest.Me())
+	_, err = k.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
 	k.MustSettle(w, storetest.Completed(&first[0]))
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 1)
@@ -116,10 +116,10 @@ func TestRoomGoesPastAKindThatNobodyHandlesAnyMore(t *testing.T) {
 		return id
 	}
 	before := both("task", "rare")
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	gone := func(queue string) *tree.Node { return tree.New(storetest.Rare{}, tree.Queue(queue), tree.Limit("l")) }
 	ids := k.MustInsert(storetest.Limited("l", tree.Queue("a")), gone("a"), gone("b"), gone("b"), storetest.Limited("l", tree.Queue("b")))
-	ask := storetest.AnyRequest(before, "a", 10)
+	ask := storetest.RandomClaimRequest(before, "a", 10)
 	ask.WorkKinds = []string{"task", "rare"}
 	got, err := k.Claim(t.Context(), ask)
 	require.NoError(t, err)
@@ -128,9 +128,9 @@ func TestRoomGoesPastAKindThatNobodyHandlesAnyMore(t *testing.T) {
 	more, err := k.Claim(t.Context(), ask)
 	require.NoError(t, err)
 	require.Empty(t, more.Jobs)
-	require.Equal(t, 4, k.Number(`SELECT count(*) FROM coppice.jobs WHERE parked`))
+	require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`))
 	k.MustSettle(before, storetest.Completed(&got.Jobs[0]))
-	k.Expire(before)
+	k.ExpireLease(before)
 	after := both("task")
 	require.Empty(t, k.MustClaim(after, "a", 10))
 	require.Equal(t, ids[4:], storetest.IDsOf(k.MustClaim(after, "b", 10)))
@@ -140,9 +140,9 @@ func TestRoomGoesPastAKindThatNobodyHandlesAnyMore(t *testing.T) {
 func TestALimitsRoomIsNotLookedForAmongThoseBehindTheirGroup(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := storetest.NewCrowd(t)
+	k := storetest.NewWithoutAutovacuum(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	behind := make([]*tree.Node, 3_000)
 	for i := range behind {
 		behind[i] = storetest.Limited("l", tree.Group("g"))
@@ -152,10 +152,10 @@ func TestALimitsRoomIsNotLookedForAmongThoseBehindTheirGroup(t *testing.T) {
 	ids := k.MustInsert(storetest.Limited("l"), storetest.Limited("l"))
 	first := k.MustClaim(w, tree.DefaultQueue, 1_000)
 	require.Equal(t, ids[:1], storetest.IDsOf(first))
-	require.Equal(t, 3_001, k.Number(`SELECT count(*) FROM coppice.jobs WHERE parked`))
+	require.Equal(t, 3_001, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`))
 	k.MustSettle(w, storetest.Completed(&first[0]))
-	s, r := k.Recorded()
-	got, err := s.Claim(t.Context(), storetest.AnyRequest(w, tree.DefaultQueue, 10))
+	s, r := k.WithRecorder()
+	got, err := s.Claim(t.Context(), storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 	require.NoError(t, err)
 	require.Equal(t, ids[1:], storetest.IDsOf(got.Jobs))
 	k.MustSettle(w, storetest.Completed(&got.Jobs[0])) // another mark, for the statements to find
@@ -172,21 +172,21 @@ func TestATransactionThatKeepsAParkedJobLockedStopsNoClaim(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	ids := k.MustInsert(storetest.Limited("l"), storetest.Limited("l"))
 	first := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, first, 1)
 	commit := k.Lock(`UPDATE coppice.jobs SET priority = priority WHERE id = ANY ($1)`, ids[1:])
 	k.MustSettle(w, storetest.Completed(&first[0]))
-	more := k.MustInsert(storetest.Wood(), storetest.Grouped("g"), storetest.Limited("other"))
+	more := k.MustInsert(storetest.Tree(), storetest.Grouped("g"), storetest.Limited("other"))
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	got, err := k.Claim(ctx, storetest.AnyRequest(w, tree.DefaultQueue, 10))
+	got, err := k.Claim(ctx, storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 	require.NoError(t, err, "it waits for nobody")
 	require.Equal(t, more, storetest.IDsOf(got.Jobs))
 	require.False(t, got.More, "there is nothing to be had by asking again at once")
 	require.Equal(t, 100*time.Millisecond, got.NextDue)
-	require.NoError(t, k.SetLimit(ctx, "l", store.Limit{MaxRunning: 2}, storetest.Me()))
+	require.NoError(t, k.SetLimit(ctx, "l", store.Limit{MaxRunning: 2}, storetest.Actor()))
 	commit()
 	require.Equal(t, ids[1:], storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
 }

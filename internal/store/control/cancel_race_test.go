@@ -16,7 +16,7 @@ func TestACancellationStopsWhatCameBackAndRunsSinceItLooked(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ctx := t.Context()
-	ids := k.MustInsert(storetest.Wood(storetest.Wood(storetest.Wood())))
+	ids := k.MustInsert(storetest.Tree(storetest.Tree(storetest.Tree())))
 	leaf, worker := ids[2], k.Worker()
 	k.Interruptible()
 	k.InterruptAt(1)
@@ -27,29 +27,29 @@ func TestACancellationStopsWhatCameBackAndRunsSinceItLooked(t *testing.T) {
 	var got store.Cancelled
 	go func() {
 		var err error
-		got, err = cancels.Cancel(ctx, ids[0], store.ScopeTree, storetest.Me())
+		got, err = cancels.Cancel(ctx, ids[0], store.ScopeTree, storetest.Actor())
 		cancelled <- err
 	}()
-	ended, err := k.Until(cancelled, func() bool { return k.Waits("second", "") })
+	ended, err := k.WaitDoneOr(cancelled, func() bool { return k.IsBlocked("second", "") })
 	require.False(t, ended, "%v", err)
 
 	first := k.MustClaim(worker, tree.DefaultQueue, 1)
 	k.MustSettle(worker, storetest.Dead(&first[0]))
-	_, err = k.Restore(ctx, []tree.ID{leaf}, store.RestoreOptions{}, storetest.Me())
+	_, err = k.Restore(ctx, []tree.ID{leaf}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	claiming := k.Lock(`SELECT pg_advisory_xact_lock(42)`)
 	claimed := make(chan error, 1)
 	var second *store.Claimed
 	go func() {
 		var err error
-		second, err = claims.Claim(ctx, storetest.Request(worker, tree.DefaultQueue, 1))
+		second, err = claims.Claim(ctx, storetest.ClaimRequest(worker, tree.DefaultQueue, 1))
 		claimed <- err
 	}()
-	ended, err = k.Until(claimed, func() bool { return k.Waits("first", "advisory") })
+	ended, err = k.WaitDoneOr(claimed, func() bool { return k.IsBlocked("first", "advisory") })
 	require.False(t, ended, "%v", err)
 
 	root()
-	ended, err = k.Until(cancelled, func() bool { return k.Waits("second", "transactionid") })
+	ended, err = k.WaitDoneOr(cancelled, func() bool { return k.IsBlocked("second", "transactionid") })
 	require.False(t, ended, "%v", err)
 	claiming()
 	require.NoError(t, <-claimed)
@@ -71,14 +71,14 @@ func TestAJobThatHadChildrenOnlyWhileItsCancellationLockedItIsCancelled(t *testi
 	w := k.Worker()
 	id := k.MustInsert(tree.New(storetest.Task{}))[0]
 	claim := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	s := k.OnCue(
-		storetest.Cue{Text: "SET closing = $2", Do: func() {
+	s := k.WithHooks(
+		storetest.Hook{Before: "SET closing = $2", Do: func() {
 			_, err := k.FanOut(t.Context(), w, claim.Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
 			require.NoError(t, err)
 		}},
-		storetest.Cue{Text: "SELECT root_id, pending", Do: func() { k.MustSettle(w, storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0])) }},
+		storetest.Hook{Before: "SELECT root_id, pending", Do: func() { k.MustSettle(w, storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0])) }},
 	)
-	got, err := s.Cancel(t.Context(), id, store.ScopeJob, storetest.Me())
+	got, err := s.Cancel(t.Context(), id, store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
 	require.False(t, got.Already)
 	require.Equal(t, 1, got.Cancelled)

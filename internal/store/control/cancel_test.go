@@ -17,7 +17,7 @@ import (
 func TestCancelEndsWhatDoesNotRunAtOnceInEveryState(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.MustInsert(storetest.Wood(), tree.New(storetest.Task{}, tree.Delay(time.Hour)), tree.New(storetest.Task{}).Add())
+	ids := k.MustInsert(storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(time.Hour)), tree.New(storetest.Task{}).Add())
 	for _, id := range ids {
 		out := k.MustCancel(id, store.ScopeJob)
 		require.Equal(t, 1, out.Cancelled)
@@ -26,13 +26,13 @@ func TestCancelEndsWhatDoesNotRunAtOnceInEveryState(t *testing.T) {
 		require.Equal(t, tree.Cancelled, row.State)
 		require.Equal(t, "me", row.Actor)
 		require.Equal(t, "the input was wrong", row.Error)
-		require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.audit WHERE job_id = $1 AND action = 'cancel' AND actor = 'me'`, id))
-		_, err := k.Cancel(t.Context(), id, store.ScopeJob, storetest.Me())
+		require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE job_id = $1 AND action = 'cancel' AND actor = 'me'`, id))
+		_, err := k.Cancel(t.Context(), id, store.ScopeJob, storetest.Actor())
 		var gone *store.NotLiveError
 		require.ErrorAs(t, err, &gone)
 		require.Equal(t, tree.Cancelled, gone.State)
 	}
-	_, err := k.Cancel(t.Context(), 1_000_000, store.ScopeJob, storetest.Me())
+	_, err := k.Cancel(t.Context(), 1_000_000, store.ScopeJob, storetest.Actor())
 	require.ErrorContains(t, err, "there is no job 1000000")
 }
 
@@ -41,8 +41,8 @@ func TestCancelOfABranchCountsForItsParentAndOfATreeTakesAll(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	// 0 root, 1 branch, 2 3 its leaves, 4 a leaf of the root.
-	ids := k.MustInsert(storetest.Wood(storetest.Wood(storetest.Wood(), storetest.Wood()), storetest.Wood()))
-	_, err := k.Cancel(t.Context(), ids[1], store.ScopeJob, storetest.Me())
+	ids := k.MustInsert(storetest.Tree(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree()))
+	_, err := k.Cancel(t.Context(), ids[1], store.ScopeJob, storetest.Actor())
 	var has *store.HasChildrenError
 	require.ErrorAs(t, err, &has)
 	require.Equal(t, 2, has.Children)
@@ -62,7 +62,7 @@ func TestCancelOfABranchCountsForItsParentAndOfATreeTakesAll(t *testing.T) {
 	require.Equal(t, ids[0], out.RootID)
 	require.Equal(t, 1, out.Cancelled)
 	k.RequireState(tree.Cancelled, ids[0])
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.results`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.results`))
 }
 
 func TestWhatRunsIsAskedToStopAndTheFirstOutcomeWins(t *testing.T) {
@@ -73,18 +73,18 @@ func TestWhatRunsIsAskedToStopAndTheFirstOutcomeWins(t *testing.T) {
 		state tree.State
 	}{
 		"it completes":     {storetest.Completed, tree.Completed},
-		"it stops":         {func(c *store.Claim) store.Ending { return storetest.Ending(c, store.EndStopped) }, tree.Cancelled},
-		"it is released":   {func(c *store.Claim) store.Ending { return storetest.Ending(c, store.EndReleased) }, tree.Cancelled},
-		"it is snoozed":    {func(c *store.Claim) store.Ending { return storetest.Ending(c, store.EndSnoozed) }, tree.Cancelled},
+		"it stops":         {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndStopped) }, tree.Cancelled},
+		"it is released":   {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndReleased) }, tree.Cancelled},
+		"it is snoozed":    {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndSnoozed) }, tree.Cancelled},
 		"it fails":         {storetest.Failed, tree.Cancelled},
 		"it fails at last": {storetest.Dead, tree.Cancelled},
-		"it cancels":       {func(c *store.Claim) store.Ending { return storetest.Ending(c, store.EndCancelled) }, tree.Cancelled},
+		"it cancels":       {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndCancelled) }, tree.Cancelled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w := k.Worker()
-			ids := k.MustInsert(storetest.Wood(storetest.Wood(storetest.Wood(), storetest.Wood()), storetest.Wood()))
+			ids := k.MustInsert(storetest.Tree(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree()))
 			claims := k.MustClaim(w, tree.DefaultQueue, 1)
 			require.Equal(t, ids[2], claims[0].ID)
 			out := k.MustCancel(ids[0], store.ScopeTree)
@@ -105,8 +105,8 @@ func TestWhatRunsIsAskedToStopAndTheFirstOutcomeWins(t *testing.T) {
 			require.Equal(t, 2, swept.Cancelled)
 			k.RequireState(tree.Cancelled, ids[0], ids[1])
 			require.Equal(t, "me", k.MustJob(ids[0]).Actor)
-			require.Zero(t, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
-			require.Zero(t, k.Number(`SELECT count(*) FROM coppice.results`), "results went with those who wanted them")
+			require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
+			require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.results`), "results went with those who wanted them")
 		})
 	}
 }
@@ -116,13 +116,13 @@ func TestWhatIsSentToTheDeadLettersWhileItRunsDiesUnlessItCompletes(t *testing.T
 	k := storetest.New(t)
 	w := k.Worker()
 	for _, end := range []store.End{store.EndCompleted, store.EndCancelled, store.EndReleased, store.EndSnoozed, store.EndStopped} {
-		ids := k.MustInsert(tree.New(storetest.Task{}), storetest.Wood(storetest.Wood()))
+		ids := k.MustInsert(tree.New(storetest.Task{}), storetest.Tree(storetest.Tree()))
 		claims := k.MustClaim(w, tree.DefaultQueue, 2)
 		var endings []store.Ending
 		for i := range claims {
-			_, err := k.DeadLetter(t.Context(), claims[i].RootID, store.ScopeTree, storetest.Me(), nil)
+			_, err := k.DeadLetter(t.Context(), claims[i].RootID, store.ScopeTree, storetest.Actor(), nil)
 			require.NoError(t, err)
-			endings = append(endings, storetest.Ending(&claims[i], end))
+			endings = append(endings, storetest.Outcome(&claims[i], end))
 		}
 		k.MustSettle(w, endings...)
 		for _, id := range []tree.ID{ids[0], ids[2]} {
@@ -142,7 +142,7 @@ func TestADeadWorkersJobThatWasAskedToStopEndsSo(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Wood(storetest.Wood(), storetest.Wood()))
+	ids := k.MustInsert(storetest.Tree(storetest.Tree(), storetest.Tree()))
 	k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustCancel(ids[0], store.ScopeTree)
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
@@ -160,16 +160,16 @@ func TestAJobThatWasAskedToStopCannotFanOut(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Wood())
+	ids := k.MustInsert(storetest.Tree())
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustCancel(ids[0], store.ScopeTree)
-	plan, err := tree.NewFanOut(storetest.Wood(), storetest.Wood())
+	plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree())
 	require.NoError(t, err)
 	got, err := k.FanOut(t.Context(), w, claims[0].Fence, plan)
 	require.NoError(t, err)
 	require.True(t, got.Stopped)
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs WHERE parent_id IS NOT NULL`))
-	k.MustSettle(w, storetest.Ending(&claims[0], store.EndStopped))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id IS NOT NULL`))
+	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndStopped))
 	k.RequireState(tree.Cancelled, ids[0])
 }
 
@@ -178,9 +178,9 @@ func TestWithFailTheFirstDeadChildTakesItsTreeToTheDeadLetterQueue(t *testing.T)
 	k := storetest.New(t)
 	w := k.Worker()
 	// 0 root (waits), 1 fails with its children: 2 dies, 3 runs and completes, 4 is ready, 5 a branch with 6, 7 scheduled.
-	ids := k.MustInsert(storetest.Wood(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(
-		storetest.Wood(), storetest.Wood(), storetest.Wood(), storetest.Wood(storetest.Wood()), tree.New(storetest.Task{}, tree.Delay(time.Hour), tree.Dedup("k")),
-	), storetest.Wood()))
+	ids := k.MustInsert(storetest.Tree(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(
+		storetest.Tree(), storetest.Tree(), storetest.Tree(), storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Delay(time.Hour), tree.Dedup("k")),
+	), storetest.Tree()))
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	settled := k.MustSettle(w, storetest.Dead(&claims[0]))
 	require.Equal(t, []tree.ID{ids[0]}, settled.Closing)
@@ -204,7 +204,7 @@ func TestWithFailTheFirstDeadChildTakesItsTreeToTheDeadLetterQueue(t *testing.T)
 		require.Contains(t, row.Error, fmt.Sprintf("job %d died", ids[2]))
 	}
 	require.Equal(t, "k", k.MustJob(ids[7]).DroppedKey)
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.results WHERE parent_id = $1`, ids[1]), "the result of the child that completed is kept")
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.results WHERE parent_id = $1`, ids[1]), "the result of the child that completed is kept")
 	root := k.MustJob(ids[0])
 	require.Equal(t, tree.Waiting, root.State)
 	require.NotNil(t, root.StalledAt, "the root waits for its dead child")
@@ -214,16 +214,16 @@ func TestFailGoesUpForAsLongAsThePolicySaysSo(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	deep := storetest.Wood()
+	deep := storetest.Tree()
 	for range 30 {
 		deep = tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(deep)
 	}
-	ids := k.MustInsert(storetest.Wood(deep))
+	ids := k.MustInsert(storetest.Tree(deep))
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Dead(&claims[0]))
 	_, err := k.Sweep(t.Context(), ids[0])
 	require.NoError(t, err)
-	require.Equal(t, 31, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
+	require.Equal(t, 31, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 	k.RequireState(tree.Waiting, ids[0])
 }
 
@@ -231,7 +231,7 @@ func TestADeadlineCancelsWhatIsLeft(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Deadline(time.Hour)).Add(storetest.Wood(), storetest.Wood()), tree.New(storetest.Task{}, tree.Deadline(time.Hour)))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Deadline(time.Hour)).Add(storetest.Tree(), storetest.Tree()), tree.New(storetest.Task{}, tree.Deadline(time.Hour)))
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
 	swept, err := k.CloseOverdue(t.Context(), 10)
@@ -249,7 +249,7 @@ func TestADeadlineCancelsWhatIsLeft(t *testing.T) {
 	k.RequireState(tree.Cancelled, ids[0], ids[2], ids[3])
 	k.RequireState(tree.Completed, ids[1])
 	require.Equal(t, "its deadline passed", k.MustJob(ids[0]).Error)
-	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'deadline' AND actor = 'coppice'`))
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'deadline' AND actor = 'coppice'`))
 }
 
 func TestCancelOfALargeTreeTakesManySmallTransactions(t *testing.T) {
@@ -257,11 +257,11 @@ func TestCancelOfALargeTreeTakesManySmallTransactions(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	root := storetest.Wood()
+	root := storetest.Tree()
 	for range 40 {
-		branch := storetest.Wood()
+		branch := storetest.Tree()
 		for range 300 {
-			branch.Add(storetest.Wood())
+			branch.Add(storetest.Tree())
 		}
 		root.Add(branch)
 	}
@@ -272,12 +272,12 @@ func TestCancelOfALargeTreeTakesManySmallTransactions(t *testing.T) {
 	require.Equal(t, 12_041-50-2, out.Cancelled, "all but what runs, its branch and the root")
 	ends := make([]store.Ending, len(claims))
 	for i := range claims {
-		ends[i] = storetest.Ending(&claims[i], store.EndStopped)
+		ends[i] = storetest.Outcome(&claims[i], store.EndStopped)
 	}
 	k.MustSettle(w, ends...)
 	_, err := k.Sweep(t.Context(), ids[0])
 	require.NoError(t, err)
-	require.Equal(t, 12_041, k.Number(`SELECT count(*) FROM coppice.history WHERE state = 'cancelled'`))
+	require.Equal(t, 12_041, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE state = 'cancelled'`))
 }
 
 // TestManySmallTreesThatCloseEndTogether has the last child of many trees die, as after an outage: finalizers two levels up give up, in a few
@@ -301,7 +301,7 @@ func TestManySmallTreesThatCloseEndTogether(t *testing.T) {
 	roots, _, err := k.ClosingTrees(t.Context(), 0, 2*trees)
 	require.NoError(t, err)
 	require.Len(t, roots, trees+1)
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	swept, left, err := s.SweepMany(t.Context(), roots)
 	require.NoError(t, err)
 	require.Equal(t, 2*trees, swept.DeadLettered)
@@ -309,11 +309,11 @@ func TestManySmallTreesThatCloseEndTogether(t *testing.T) {
 	require.Less(t, len(r.Sent), 100)
 	_, err = k.Sweep(t.Context(), last)
 	require.NoError(t, err)
-	k.MustSettle(w, storetest.Ending(&running[0], store.EndStopped))
+	k.MustSettle(w, storetest.Outcome(&running[0], store.EndStopped))
 	_, left, err = s.SweepMany(t.Context(), left)
 	require.NoError(t, err)
 	require.Empty(t, left)
-	require.Equal(t, 3*trees+3, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
+	require.Equal(t, 3*trees+3, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 }
 
 // TestWhatOthersHaveLockedHoldsUpNoOtherThatIsToClose has a transaction stay open on an overdue job and on the parent of others.
@@ -359,7 +359,7 @@ func TestWhatOthersHaveLockedHoldsUpNoOtherThatIsToClose(t *testing.T) {
 func TestAJobThatGetsChildrenWhileItsCancellationWaitsKeepsThem(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	parent := k.MustInsert(storetest.Open())[0]
+	parent := k.MustInsert(storetest.OpenParent())[0]
 	plan, err := tree.NewFanOut(tree.New(storetest.Task{}), tree.New(storetest.Task{}))
 	require.NoError(t, err)
 	tx, err := k.DB.Pool.Begin(t.Context())
@@ -369,16 +369,16 @@ func TestAJobThatGetsChildrenWhileItsCancellationWaitsKeepsThem(t *testing.T) {
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
-		_, err := k.Cancel(t.Context(), parent, store.ScopeJob, storetest.Me())
+		_, err := k.Cancel(t.Context(), parent, store.ScopeJob, storetest.Actor())
 		done <- err
 	}()
-	k.Blocked(1)
+	k.WaitBlocked(1)
 	require.NoError(t, tx.Commit(t.Context()))
 	var has *store.HasChildrenError
 	require.ErrorAs(t, <-done, &has)
 	require.Equal(t, 2, has.Children)
-	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1 AND closing IS NULL`, int64(parent)))
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.jobs WHERE id = $1 AND closing IS NULL`, int64(parent)))
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1 AND closing IS NULL`, int64(parent)))
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE id = $1 AND closing IS NULL`, int64(parent)))
 }
 
 func TestTreesThatWaitForAHandlerToStopHideNoOtherClosingTree(t *testing.T) {

@@ -18,12 +18,12 @@ import (
 func acts(k *storetest.Fixture, w tree.WorkerID) []storetest.Statement {
 	t := k.T
 	t.Helper()
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	ctx := t.Context()
 	first := tree.Priority(-9)
 	ids := k.MustInsert(
-		storetest.Wood(storetest.Wood(tree.New(storetest.Task{}, first), storetest.Wood()), tree.New(storetest.Task{}, tree.Delay(time.Hour))), // 0 to 4
-		storetest.Open(), tree.New(storetest.Task{}, first, tree.Deadline(time.Millisecond)), tree.New(storetest.Task{}, first, tree.Dedup("k"), tree.Delay(time.Hour)), // 5 6 7
+		storetest.Tree(storetest.Tree(tree.New(storetest.Task{}, first), storetest.Tree()), tree.New(storetest.Task{}, tree.Delay(time.Hour))), // 0 to 4
+		storetest.OpenParent(), tree.New(storetest.Task{}, first, tree.Deadline(time.Millisecond)), tree.New(storetest.Task{}, first, tree.Dedup("k"), tree.Delay(time.Hour)), // 5 6 7
 	)
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	require.Len(t, claims, 2)
@@ -41,17 +41,17 @@ func acts(k *storetest.Fixture, w tree.WorkerID) []storetest.Statement {
 	require.NoError(t, s.KeepOpen(ctx, ids[5], time.Hour))
 	must(s.Seal(ctx, ids[5]))
 	must(s.Reach(ctx, ids[1], store.ScopeBranch))
-	must(s.Hold(ctx, ids[0], store.ScopeTree, storetest.Me()))
-	must(s.Release(ctx, ids[0], store.ScopeTree, storetest.Me()))
-	must(s.RunNow(ctx, ids[4], store.ScopeJob, storetest.Me()))
+	must(s.Hold(ctx, ids[0], store.ScopeTree, storetest.Actor()))
+	must(s.Release(ctx, ids[0], store.ScopeTree, storetest.Actor()))
+	must(s.RunNow(ctx, ids[4], store.ScopeJob, storetest.Actor()))
 	_, _, err = s.Directives(ctx, w, []store.Fence{claims[0].Fence, claims[1].Fence})
 	require.NoError(t, err)
 	must(s.CloseOverdue(ctx, 10))
-	must(s.Cancel(ctx, ids[1], store.ScopeBranch, storetest.Me()))
-	must(s.Cancel(ctx, ids[0], store.ScopeTree, storetest.Me()))
+	must(s.Cancel(ctx, ids[1], store.ScopeBranch, storetest.Actor()))
+	must(s.Cancel(ctx, ids[0], store.ScopeTree, storetest.Actor()))
 	_, _, err = s.ClosingTrees(ctx, 0, 10)
 	require.NoError(t, err)
-	got, err := s.Settle(ctx, w, []store.Ending{storetest.Ending(&claims[0], store.EndStopped), storetest.Failed(&claims[1])})
+	got, err := s.Settle(ctx, w, []store.Ending{storetest.Outcome(&claims[0], store.EndStopped), storetest.Failed(&claims[1])})
 	require.NoError(t, err)
 	require.Empty(t, got.Lost)
 	must(s.Sweep(ctx, ids[0]))
@@ -69,12 +69,12 @@ func TestActsTouchPagesByWhatTheyReachAndNotByTheTables(t *testing.T) {
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {
 			t.Parallel()
-			k := storetest.NewSparseCrowd(t)
+			k := storetest.NewSparse(t)
 			w := k.Worker()
 			if analysed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
-			k.Crowd(crowd)
+			k.SeedJobs(crowd)
 			// Many others that close, run, are overdue one day, or are open.
 			k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, worker_id, deadline_at, closing, args)
 				SELECT i, i, 'running', 'task', 'crowd', 0, $1, now() + interval '1 day', CASE WHEN i % 2 = 0 THEN 'cancelled' END, '{}'
@@ -86,7 +86,7 @@ func TestActsTouchPagesByWhatTheyReachAndNotByTheTables(t *testing.T) {
 			for sql, pages := range k.PagesOf(sent) {
 				require.Less(t, pages, 600, "pages of %s", sql)
 			}
-			require.Greater(t, k.Number(`SELECT pg_relation_size('coppice.jobs') / 8192`), 1_000)
+			require.Greater(t, k.QueryInt(`SELECT pg_relation_size('coppice.jobs') / 8192`), 1_000)
 			k.Exec(`DELETE FROM coppice.jobs WHERE id BETWEEN 2000000 AND 2000000 + $1::bigint`, crowd)
 		})
 	}
@@ -100,10 +100,10 @@ func TestNoPlanOfAnActWalksAWholeIndex(t *testing.T) {
 	for _, analysed := range []string{"never", "when empty", "when nothing closes"} {
 		t.Run(analysed, func(t *testing.T) {
 			t.Parallel()
-			k := storetest.NewCrowd(t)
+			k := storetest.NewWithoutAutovacuum(t)
 			w := k.Worker()
 			if analysed == "when nothing closes" {
-				k.Crowd(5_000)
+				k.SeedJobs(5_000)
 			}
 			if analysed != "never" {
 				k.Exec(`ANALYZE`)
@@ -114,7 +114,7 @@ func TestNoPlanOfAnActWalksAWholeIndex(t *testing.T) {
 				case word == "BEGIN" || word == "COMMIT" || st.Settings() != "":
 					fixed = strings.Contains(st.SQL, storetest.FixedPlan())
 				case fixed && word != "ROLLBACK" && !strings.Contains(st.SQL, "set_config"):
-					k.PlanOf(st, "force_generic_plan").Walk(func(n *storetest.Node) {
+					k.ExplainFixed(st, "force_generic_plan").Walk(func(n *storetest.Node) {
 						// queues has a row a queue.
 						if n.Table != "" && n.Table != "queues" && n.Type != "ModifyTable" && n.Type != "Tid Scan" && n.Cond == "" {
 							t.Errorf("a %s of all of %s %s in\n%s", n.Type, n.Table, n.Index, st.SQL)
@@ -165,7 +165,7 @@ func closePastARefusal(t *testing.T, limit int, code string) {
 func TestManyOverdueJobsAreClosedByALookAtEach(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := storetest.NewCrowd(t)
+	k := storetest.NewWithoutAutovacuum(t)
 	const jobs, limit = 1_000, 100
 	var nodes []*tree.Node
 	for range jobs {
@@ -174,7 +174,7 @@ func TestManyOverdueJobsAreClosedByALookAtEach(t *testing.T) {
 	k.MustInsert(nodes...)
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' WHERE deadline_at IS NOT NULL`)
 	k.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE NOT sealed`)
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	got, err := s.CloseOverdue(t.Context(), limit)
 	require.NoError(t, err)
 	require.Equal(t, jobs, got.Cancelled, "one call closes more than one transaction does")
@@ -185,7 +185,7 @@ func TestManyOverdueJobsAreClosedByALookAtEach(t *testing.T) {
 			continue
 		}
 		looked++
-		k.PlanOf(st, "force_custom_plan").Walk(func(n *storetest.Node) {
+		k.ExplainFixed(st, "force_custom_plan").Walk(func(n *storetest.Node) {
 			if n.Index == "jobs_deadline" || n.Index == "jobs_unsealed" {
 				t.Errorf("for each job, all that is overdue is gone through by %s", n.Index)
 			}

@@ -23,12 +23,12 @@ func TestAHoldAndAReleaseInLockstepLeaveATreeAllHeldOrAllReleased(t *testing.T) 
 		ours, theirs operation
 		held         int
 	}{{(*store.Store).Hold, (*store.Store).Release, 5}, {(*store.Store).Release, (*store.Store).Hold, 0}} {
-		ids := k.MustInsert(storetest.Wood(storetest.Wood(storetest.Wood(), storetest.Wood()), storetest.Wood()))
-		require.NoError(t, storetest.ErrorOf(k.Hold(t.Context(), ids[1], store.ScopeBranch, storetest.Me())))
+		ids := k.MustInsert(storetest.Tree(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree()))
+		require.NoError(t, storetest.ErrorOf(k.Hold(t.Context(), ids[1], store.ScopeBranch, storetest.Actor())))
 		config := k.DB.Pool.Config()
 		config.ConnConfig.Tracer = testdb.Intercept(func(ctx context.Context, sql string, _ []any) string {
 			if strings.HasPrefix(sql, "WITH changed") {
-				require.NoError(t, storetest.ErrorOf(c.theirs(k.Store, ctx, ids[0], store.ScopeTree, storetest.Me())))
+				require.NoError(t, storetest.ErrorOf(c.theirs(k.Store, ctx, ids[0], store.ScopeTree, storetest.Actor())))
 			}
 			return ""
 		})
@@ -37,7 +37,7 @@ func TestAHoldAndAReleaseInLockstepLeaveATreeAllHeldOrAllReleased(t *testing.T) 
 		t.Cleanup(pool.Close)
 		s, err := store.New(pool, k.DB.Schema)
 		require.NoError(t, err)
-		require.NoError(t, storetest.ErrorOf(c.ours(s, t.Context(), ids[0], store.ScopeTree, storetest.Me())))
-		require.Equal(t, c.held, k.Number(`SELECT count(*) FROM coppice.jobs WHERE root_id = $1 AND held`, int64(ids[0])))
+		require.NoError(t, storetest.ErrorOf(c.ours(s, t.Context(), ids[0], store.ScopeTree, storetest.Actor())))
+		require.Equal(t, c.held, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE root_id = $1 AND held`, int64(ids[0])))
 	}
 }

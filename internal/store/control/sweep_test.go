@@ -27,8 +27,8 @@ func TestTheWorkOfASweepIsLinearInTheDepthOfItsTree(t *testing.T) {
 		work := func(depth int) storetest.ServerWork {
 			root := k.MustInsert(storetest.ChainShape().Build(depth))[0]
 			leaf := k.MustClaim(w, tree.DefaultQueue, 1)
-			require.NoError(t, storetest.ErrorOf(k.Cancel(t.Context(), root, store.ScopeTree, storetest.Me())))
-			k.MustSettle(w, storetest.Ending(&leaf[0], store.EndStopped))
+			require.NoError(t, storetest.ErrorOf(k.Cancel(t.Context(), root, store.ScopeTree, storetest.Actor())))
+			k.MustSettle(w, storetest.Outcome(&leaf[0], store.EndStopped))
 			work := k.WorkOf(func(ctx context.Context, s *store.Store) error { return sweep(ctx, s, root) })
 			k.RequireState(tree.Cancelled, root)
 			return work
@@ -44,9 +44,9 @@ func TestAFailureClimbsAsFarAsItWouldOneLevelAtATime(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	tolerant := tree.New(storetest.Task{}, tree.OnDead(tree.Fail), tree.Tolerate(1), tree.Queue("later"))
-	ids := k.MustInsert(storetest.Failing(tolerant.Add(storetest.Failing(storetest.Failing(tree.New(storetest.Task{}, tree.Queue("slow")), storetest.Failing(storetest.Failing(tree.New(storetest.Task{}))))))))
+	ids := k.MustInsert(storetest.FailFastParent(tolerant.Add(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}, tree.Queue("slow")), storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}))))))))
 	running := k.MustClaim(w, "slow", 1)
-	k.DieOf(w, tree.DefaultQueue, "no such file")
+	k.KillWithError(w, tree.DefaultQueue, "no such file")
 
 	swept, err := k.Sweep(t.Context(), ids[0])
 	require.NoError(t, err)
@@ -68,13 +68,13 @@ func TestLevelsThatEndTogetherKeepTheirCountsAndDieAfterTheirChildren(t *testing
 	keyed := func(key string, children ...*tree.Node) *tree.Node {
 		return tree.New(storetest.Task{}, tree.Key(key)).Add(children...)
 	}
-	ids := k.MustInsert(storetest.Wood(keyed("a", keyed("b", keyed("c")), keyed("d", keyed("e")))))
+	ids := k.MustInsert(storetest.Tree(keyed("a", keyed("b", keyed("c")), keyed("d", keyed("e")))))
 	k.Exec(`UPDATE coppice.jobs SET closing = 'cancelled' WHERE id = $1`, int64(ids[2])) // not swept yet
-	got, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	got, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	require.Equal(t, store.Swept{Cancelled: 2, DeadLettered: 4}, got.Swept)
 	require.Equal(t, 1, k.MustJob(ids[1]).Cancelled)
 	require.Equal(t, 1, k.MustJob(ids[2]).Cancelled)
-	require.Equal(t, "b", k.Text(`SELECT string_agg(child_key, ',') FROM coppice.results`), "only a dead parent remembers keys")
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.dead_jobs c JOIN coppice.dead_jobs p ON p.id = c.parent_id WHERE p.failed_at <= c.failed_at`))
+	require.Equal(t, "b", k.QueryText(`SELECT string_agg(child_key, ',') FROM coppice.results`), "only a dead parent remembers keys")
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs c JOIN coppice.dead_jobs p ON p.id = c.parent_id WHERE p.failed_at <= c.failed_at`))
 }

@@ -30,17 +30,17 @@ func TestTheConditionToStopCountsTheChildrenOfRestoredJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.Corpses(w, 2)
-	spec := storetest.Every()
+	k.InsertDead(w, 2)
+	spec := storetest.RetryAll()
 	spec.Pace, spec.Stop = 0.0001, &store.BulkStop{Share: 0.5, After: 2}
-	b := k.MustBulk(spec)
+	b := k.MustStartBulk(spec)
 	look := func() *store.BulkStep {
 		pass(k, b.ID, time.Second)
-		return k.Step(b.ID)
+		return k.MustStepBulk(b.ID)
 	}
 	require.EqualValues(t, 1, look().Jobs)
 	fanOutNext(k, w, tree.DefaultQueue, 5, "children")
-	k.Finish(w, "children", 2)
+	k.CompleteNext(w, "children", 2)
 	k.Kill(w, "children", 2)
 	require.Equal(t, store.BulkRunning, look().State, "two of four are not above a half")
 	fanOutNext(k, w, "children", 3, "grandchildren")
@@ -50,7 +50,7 @@ func TestTheConditionToStopCountsTheChildrenOfRestoredJobs(t *testing.T) {
 	require.Contains(t, got.Why, "3 of 5 finished jobs")
 
 	fanOutNext(k, w, "grandchildren", 1, "late")
-	require.Zero(t, k.Number(`SELECT count(bulk_id) FROM coppice.jobs WHERE queue = 'late'`), "nothing is judged any more")
+	require.Zero(t, k.QueryInt(`SELECT count(bulk_id) FROM coppice.jobs WHERE queue = 'late'`), "nothing is judged any more")
 }
 
 func TestACanaryFailsWhenAChildDiesThatWasAddedToARestoredJob(t *testing.T) {
@@ -58,20 +58,20 @@ func TestACanaryFailsWhenAChildDiesThatWasAddedToARestoredJob(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(storetest.ParentOf(0, "top", tree.Open(time.Hour), tree.OnDead(tree.Proceed)))
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
-	k.Corpses(w, 1)
-	spec := storetest.Every()
+	k.InsertDead(w, 1)
+	spec := storetest.RetryAll()
 	spec.Canary = &store.Canary{Trees: 1}
-	b := k.MustBulk(spec)
-	k.Carry(b.ID)
+	b := k.MustStartBulk(spec)
+	k.RunBulk(b.ID)
 	_, err = k.AddChildren(t.Context(), ids[0], storetest.FanOutOf(t, tree.New(storetest.Task{})))
 	require.NoError(t, err)
 	_, err = k.Seal(t.Context(), ids[0])
 	require.NoError(t, err)
 	k.Kill(w, tree.DefaultQueue, 1)
-	k.Finish(w, "top", 1)
-	require.Equal(t, store.BulkStopped, k.Step(b.ID).State)
+	k.CompleteNext(w, "top", 1)
+	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
 }
 
 func TestACanaryWaitsForTheLiveFinalizersThatItLetsRun(t *testing.T) {
@@ -81,24 +81,24 @@ func TestACanaryWaitsForTheLiveFinalizersThatItLetsRun(t *testing.T) {
 	for end, want := range map[store.End]store.BulkState{store.EndCompleted: store.BulkDone, store.EndDead: store.BulkStopped, store.EndCancelled: store.BulkStopped} {
 		ids := k.MustInsert(storetest.ParentOf(0, "top").Add(storetest.ParentOf(1, "mid")))
 		k.Kill(w, tree.DefaultQueue, 1)
-		b := k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: append(ids[2:], k.Corpses(w, 1)...), Canary: &store.Canary{Trees: 1}})
-		k.Carry(b.ID)
+		b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: append(ids[2:], k.InsertDead(w, 1)...), Canary: &store.Canary{Trees: 1}})
+		k.RunBulk(b.ID)
 		for _, queue := range []string{tree.DefaultQueue, "mid"} {
-			k.Finish(w, queue, 1)
-			require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "a finalizer is ready")
+			k.CompleteNext(w, queue, 1)
+			require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is ready")
 		}
 		retry := storetest.Failed(&k.MustClaim(w, "top", 1)[0])
 		retry.Delay = time.Hour
 		k.MustSettle(w, retry)
-		require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "the root will be tried again")
+		require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "the root will be tried again")
 		k.Exec(`UPDATE coppice.jobs SET run_at = now()`)
 		root := &k.MustClaim(w, "top", 1)[0]
-		last := storetest.Ending(root, end)
+		last := storetest.Outcome(root, end)
 		if end == store.EndDead {
 			last = storetest.Dead(root)
 		}
 		k.MustSettle(w, last)
-		require.Equal(t, want, k.Carry(b.ID).State)
+		require.Equal(t, want, k.RunBulk(b.ID).State)
 		finishAll(k, w, tree.DefaultQueue)
 	}
 }

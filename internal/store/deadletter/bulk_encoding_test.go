@@ -21,9 +21,9 @@ func TestTheFirstReleaseCannotContinueABulkWhoseTextItWouldMisread(t *testing.T)
 		require.NoError(t, err)
 		k := &storetest.Fixture{Store: s, T: t, DB: db}
 		for _, text := range []string{"ñ", "n"} {
-			b := k.MustBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Text: text}})
+			b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Text: text}})
 			require.Equal(t, text, b.Filter.Text)
-			err := json.Unmarshal([]byte(k.Text(`SELECT filter::text FROM coppice.bulks WHERE id = $1`, int64(b.ID))), new(store.DeadFilter))
+			err := json.Unmarshal([]byte(k.QueryText(`SELECT filter::text FROM coppice.bulks WHERE id = $1`, int64(b.ID))), new(store.DeadFilter))
 			require.Equal(t, encoding == "LATIN1" && text == "ñ", err != nil, "%s in %s: %v", text, encoding, err)
 		}
 		testcheck.AssertInvariants(t, s)

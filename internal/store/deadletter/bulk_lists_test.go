@@ -21,15 +21,15 @@ func TestABulkRetryOfSeveralTreesFollowsWhatItDetaches(t *testing.T) {
 	}
 	k.Kill(w, tree.DefaultQueue, 6)
 	k.Kill(w, "parents", 3)
-	k.Finish(w, "roots", 3)
+	k.CompleteNext(w, "roots", 3)
 	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // otherwise siblings are restored together
-	b := k.MustBulk(store.BulkSpec{
+	b := k.MustStartBulk(store.BulkSpec{
 		Kind: store.BulkRetry, Filter: store.DeadFilter{RootIDs: roots[:2]}, Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10, // one entry per step
 	})
-	got := k.Step(b.ID)
-	for ; !got.State.Ended(); got = k.Step(b.ID) {
+	got := k.MustStepBulk(b.ID)
+	for ; !got.State.Ended(); got = k.MustStepBulk(b.ID) {
 		k.Exec(`UPDATE coppice.bulks SET paced_at = paced_at - interval '1 second'`)
 	}
 	require.EqualValues(t, 6, got.Jobs)
-	require.Equal(t, "3", k.Text(`SELECT count(*)::text FROM coppice.dead_jobs WHERE root_id = $1`, int64(roots[2])))
+	require.Equal(t, "3", k.QueryText(`SELECT count(*)::text FROM coppice.dead_jobs WHERE root_id = $1`, int64(roots[2])))
 }

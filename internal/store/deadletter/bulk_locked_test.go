@@ -21,7 +21,7 @@ import (
 func TestABulkGoesOnPastWhatOthersHaveLocked(t *testing.T) {
 	t.Parallel()
 	for name, spec := range map[string]func(ids []tree.ID) store.BulkSpec{
-		"filter": func([]tree.ID) store.BulkSpec { return storetest.Every() },
+		"filter": func([]tree.ID) store.BulkSpec { return storetest.RetryAll() },
 		"named":  func(ids []tree.ID) store.BulkSpec { return store.BulkSpec{Kind: store.BulkRetry, IDs: ids} },
 		"delete": func([]tree.ID) store.BulkSpec {
 			return store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}
@@ -31,14 +31,14 @@ func TestABulkGoesOnPastWhatOthersHaveLocked(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w := k.Worker()
-			first := k.Corpses(w, 1)
+			first := k.InsertDead(w, 1)
 			ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 			k.Kill(w, tree.DefaultQueue, 2)
-			last := k.Corpses(w, 1)
-			b := k.MustBulk(spec(append(append(first, ids[1:]...), last...)))
+			last := k.InsertDead(w, 1)
+			b := k.MustStartBulk(spec(append(append(first, ids[1:]...), last...)))
 			commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
-			got := k.Step(b.ID)
-			for ; !got.Locked; got = k.Step(b.ID) {
+			got := k.MustStepBulk(b.ID)
+			for ; !got.Locked; got = k.MustStepBulk(b.ID) {
 				require.False(t, got.State.Ended())
 			}
 			require.Positive(t, got.Wait)
@@ -46,7 +46,7 @@ func TestABulkGoesOnPastWhatOthersHaveLocked(t *testing.T) {
 			require.Contains(t, got.Why, "waiting for locked rows, including rows of tree "+ids[0].String()+": job "+ids[0].String()+" is locked by the transaction that ")
 			k.RequireState(tree.Dead, ids[1:]...)
 			commit()
-			got = k.Carry(b.ID)
+			got = k.RunBulk(b.ID)
 			require.Equal(t, store.BulkDone, got.State)
 			require.Equal(t, [3]int64{4, 0, 0}, [3]int64{got.Jobs, got.Refused, got.Failed})
 			require.Empty(t, got.Why)
@@ -60,23 +60,23 @@ func TestABulkRestsOnlyWhenAllThatIsLeftIsLocked(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.Corpses(k.Worker(), 2)
-	spec := storetest.Every()
+	ids := k.InsertDead(k.Worker(), 2)
+	spec := storetest.RetryAll()
 	spec.Pace = 5 // one a step
-	b := k.MustBulk(spec)
+	b := k.MustStartBulk(spec)
 	hours := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
 	moment := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[1]))
 	untilLocked := func() *store.BulkStep {
 		for {
 			pass(k, b.ID, time.Second)
-			if got := k.Step(b.ID); got.Locked {
+			if got := k.MustStepBulk(b.ID); got.Locked {
 				return got
 			}
 		}
 	}
 	for range 2 {
 		pass(k, b.ID, time.Second)
-		require.False(t, k.Step(b.ID).Locked)
+		require.False(t, k.MustStepBulk(b.ID).Locked)
 	}
 	moment()
 	require.EqualValues(t, 1, untilLocked().Jobs)
@@ -97,20 +97,20 @@ func TestABulkDeleteTakesTheOthersOfATreeOfWhichOneIsLocked(t *testing.T) {
 	t.Parallel()
 	for _, named := range []bool{false, true} {
 		k := storetest.New(t)
-		ids := k.DeadTree(k.Worker(), 4)[1:]
+		ids := k.InsertDeadTree(k.Worker(), 4)[1:]
 		spec := store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}
 		if named {
 			spec = store.BulkSpec{Kind: store.BulkDelete, IDs: ids}
 		}
-		b := k.MustBulk(spec)
+		b := k.MustStartBulk(spec)
 		commit := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
-		got := k.Step(b.ID)
-		for ; !got.Locked; got = k.Step(b.ID) {
+		got := k.MustStepBulk(b.ID)
+		for ; !got.Locked; got = k.MustStepBulk(b.ID) {
 			require.False(t, got.State.Ended())
 		}
 		require.EqualValues(t, 3, got.Jobs)
 		commit()
-		got = k.Carry(b.ID)
+		got = k.RunBulk(b.ID)
 		require.Equal(t, store.BulkDone, got.State)
 		require.Equal(t, [3]int64{4, 4, 0}, [3]int64{got.Done, got.Jobs, got.Refused})
 	}
@@ -129,15 +129,15 @@ func TestWhatWasRefusedBeforeItsTreeWasPutOffHasNoOtherTurn(t *testing.T) {
 	for _, queue := range []string{"orphan", "slow", "last"} {
 		k.Kill(w, queue, 1)
 	}
-	k.Finish(w, "middle", 1)
-	b := k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{other[1], other[2], ids[2], other[3], ids[3]}, Pace: 20}) // two a step
+	k.CompleteNext(w, "middle", 1)
+	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{other[1], other[2], ids[2], other[3], ids[3]}, Pace: 20}) // two a step
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(other[0]))
-	for k.Step(b.ID).Refused == 0 {
+	for k.MustStepBulk(b.ID).Refused == 0 {
 		pass(k, b.ID, time.Second)
 	}
 	again := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
 	pass(k, b.ID, time.Second)
-	require.Zero(t, k.Step(b.ID).Jobs)
+	require.Zero(t, k.MustStepBulk(b.ID).Jobs)
 	commit()
 	again()
 	got := carryOn(k, b.ID)
@@ -155,13 +155,13 @@ func TestWhatWasRefusedInATreeThatWasPutOffHasNoTurnWithTheNext(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
 		VALUES (10, 10, 'dead', 'task', 'default', 'fatal', '1', now() - interval '90 seconds')`)
 	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
-	spec := storetest.Every()
+	spec := storetest.RetryAll()
 	spec.Pace, spec.Options = 5, store.RestoreOptions{Only: true, Detach: true}
-	b := k.MustBulk(spec)
+	b := k.MustStartBulk(spec)
 	commit := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id IN (2, 10) FOR UPDATE`)
 	for range 2 {
 		pass(k, b.ID, time.Second)
-		require.Zero(t, k.Step(b.ID).Taken)
+		require.Zero(t, k.MustStepBulk(b.ID).Taken)
 	}
 	commit()
 	got := carryOn(k, b.ID)
@@ -174,20 +174,20 @@ func TestAStepGoesPastAllThatOthersHaveLocked(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []store.BulkKind{store.BulkRetry, store.BulkDelete} {
 		k := storetest.New(t)
-		ids := k.Corpses(k.Worker(), 60)
-		b := k.MustBulk(store.BulkSpec{Kind: kind, Filter: store.DeadFilter{All: true}})
+		ids := k.InsertDead(k.Worker(), 60)
+		b := k.MustStartBulk(store.BulkSpec{Kind: kind, Filter: store.DeadFilter{All: true}})
 		const locked = `SELECT FROM coppice.dead_jobs WHERE id = ANY ($1) AND id % 2 = $2 FOR UPDATE`
 		odd, even := k.Lock(locked, ids[:40], 1), k.Lock(locked, ids[:40], 0)
-		require.Equal(t, 20, k.Step(b.ID).Taken)
-		got := k.Step(b.ID)
+		require.Equal(t, 20, k.MustStepBulk(b.ID).Taken)
+		got := k.MustStepBulk(b.ID)
 		require.True(t, got.Locked)
 		require.Zero(t, got.Taken)
 		require.Positive(t, got.Wait)
 		even()
-		require.Equal(t, 20, k.Step(b.ID).Taken)
-		require.True(t, k.Step(b.ID).Locked)
+		require.Equal(t, 20, k.MustStepBulk(b.ID).Taken)
+		require.True(t, k.MustStepBulk(b.ID).Locked)
 		odd()
-		got = k.Step(b.ID)
+		got = k.MustStepBulk(b.ID)
 		require.Equal(t, store.BulkDone, got.State)
 		require.Equal(t, [3]int64{60, 60, 0}, [3]int64{got.Done, got.Jobs, got.Left()})
 	}
@@ -202,15 +202,15 @@ func TestABulkRemembersABoundedNumberOfLockedTrees(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
 		SELECT i, i, 'dead', 'task', 'default', 'fatal', '1', now() - interval '1 day' + i * interval '1 ms' FROM generate_series(1, $1::integer) i`, locked+free)
 	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
-	b := k.MustBulk(storetest.Every())
+	b := k.MustStartBulk(storetest.RetryAll())
 	commit := k.Lock(`UPDATE coppice.dead_jobs SET priority = 1 WHERE id <= $1`, locked)
-	got := k.Step(b.ID)
-	for ; !got.Locked; got = k.Step(b.ID) {
+	got := k.MustStepBulk(b.ID)
+	for ; !got.Locked; got = k.MustStepBulk(b.ID) {
 	}
 	require.Zero(t, got.Jobs, "it did not come to those that are free")
-	require.Less(t, k.Number(`SELECT json_array_length(sums -> 'later') FROM coppice.bulks`), locked)
+	require.Less(t, k.QueryInt(`SELECT json_array_length(sums -> 'later') FROM coppice.bulks`), locked)
 	commit()
-	got = k.Carry(b.ID)
+	got = k.RunBulk(b.ID)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Equal(t, [3]int64{locked + free, locked + free, 0}, [3]int64{got.Done, got.Jobs, got.Left()})
 }
@@ -219,18 +219,18 @@ func TestABulkRemembersABoundedNumberOfLockedTrees(t *testing.T) {
 func TestABulkWaitsForATableThatIsLocked(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	k.Corpses(k.Worker(), 3)
-	b := k.MustBulk(storetest.Every())
+	k.InsertDead(k.Worker(), 3)
+	b := k.MustStartBulk(storetest.RetryAll())
 	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(context.Background()) }()
 	_, err = tx.Exec(t.Context(), `LOCK TABLE coppice.dead_jobs IN SHARE MODE`)
 	require.NoError(t, err)
-	got := k.Step(b.ID)
+	got := k.MustStepBulk(b.ID)
 	require.True(t, got.Locked)
 	require.Contains(t, got.Why, "a table that is locked")
 	require.NoError(t, tx.Rollback(t.Context()))
-	got = k.Step(b.ID)
+	got = k.MustStepBulk(b.ID)
 	require.Equal(t, store.BulkDone, got.State)
 	require.EqualValues(t, 3, got.Jobs)
 }
@@ -243,20 +243,20 @@ func TestABulkRestsWhereWhatIsLockedIsNoJob(t *testing.T) {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
-			ids := k.Corpses(k.Worker(), 3)
+			ids := k.InsertDead(k.Worker(), 3)
 			k.Exec(`CREATE TABLE gate (id bigint); INSERT INTO gate SELECT id FROM coppice.dead_jobs;
 				CREATE FUNCTION pass_gate() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM FROM gate WHERE id = old.id FOR UPDATE; RETURN old; END $$;
 				CREATE TRIGGER pass_gate BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION pass_gate()`)
-			b := k.MustBulk(store.BulkSpec{Kind: kind, Filter: store.DeadFilter{All: true}})
+			b := k.MustStartBulk(store.BulkSpec{Kind: kind, Filter: store.DeadFilter{All: true}})
 			commit := k.Lock(`SELECT FROM gate WHERE id = $1 FOR UPDATE`, int64(ids[1]))
-			got := k.Step(b.ID)
-			for ; !got.Locked; got = k.Step(b.ID) {
+			got := k.MustStepBulk(b.ID)
+			for ; !got.Locked; got = k.MustStepBulk(b.ID) {
 			}
 			require.EqualValues(t, 2, got.Jobs)
 			require.Contains(t, got.Why, "waiting for rows that tree "+ids[1].String()+" needs")
-			require.True(t, k.Step(b.ID).Locked)
+			require.True(t, k.MustStepBulk(b.ID).Locked)
 			commit()
-			got = k.Carry(b.ID)
+			got = k.RunBulk(b.ID)
 			require.Equal(t, store.BulkDone, got.State)
 			require.Equal(t, [3]int64{3, 3, 0}, [3]int64{got.Done, got.Jobs, got.Failed})
 		})
@@ -279,20 +279,20 @@ func TestABulkAmongLocksThatComeAndGoTakesEverythingOnce(t *testing.T) {
 				k := storetest.New(t)
 				w := k.Worker()
 				for range 10 {
-					k.DeadTree(w, 3)
+					k.InsertDeadTree(w, 3)
 					k.MustInsert(tree.New(storetest.Task{}, tree.Queue("live")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 					k.Kill(w, tree.DefaultQueue, 2)
 				}
-				k.Corpses(w, 40)
+				k.InsertDead(w, 40)
 				countRestores(k)
 				spec := spec
 				spec.Filter = store.DeadFilter{All: true}
 				if named {
-					ids, err := k.IDs(`SELECT id FROM coppice.dead_jobs`)
+					ids, err := k.QueryIDs(`SELECT id FROM coppice.dead_jobs`)
 					require.NoError(t, err)
 					spec.Filter, spec.IDs = store.DeadFilter{}, ids
 				}
-				b := k.MustBulk(spec)
+				b := k.MustStartBulk(spec)
 				seed := rand.Uint64()
 				t.Log("seed", seed)
 				r := rand.New(rand.NewPCG(seed, 0))
@@ -315,7 +315,7 @@ func TestABulkAmongLocksThatComeAndGoTakesEverythingOnce(t *testing.T) {
 						letGo()
 					}
 					pass(k, b.ID, time.Second)
-					got = k.Step(b.ID)
+					got = k.MustStepBulk(b.ID)
 				}
 				for len(locks) > 0 {
 					letGo()

@@ -18,12 +18,12 @@ func TestBulkOperationsAreForgottenLongAfterTheirEnd(t *testing.T) {
 	k.MustInsert(tree.New(storetest.Task{}))
 	k.Kill(w, tree.DefaultQueue, 1)
 	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "none"}}
-	ended, err := k.StartBulk(t.Context(), spec, storetest.Me())
+	ended, err := k.StartBulk(t.Context(), spec, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.CancelBulk(t.Context(), ended.ID, storetest.Me())
+	_, err = k.CancelBulk(t.Context(), ended.ID, storetest.Actor())
 	require.NoError(t, err)
 	spec.Filter.Queue = tree.DefaultQueue
-	open, err := k.StartBulk(t.Context(), spec, storetest.Me())
+	open, err := k.StartBulk(t.Context(), spec, storetest.Actor())
 	require.NoError(t, err)
 	for keep, want := range map[time.Duration]int{0: 0, time.Hour: 0} {
 		n, err := k.PurgeBulks(t.Context(), keep)

@@ -29,8 +29,8 @@ func countRestores(k *storetest.Fixture) {
 // requireRestoredOnce expects that n dead letters left the queue, each once.
 func requireRestoredOnce(k *storetest.Fixture, n int) {
 	k.T.Helper()
-	require.Equal(k.T, n, k.Number(`SELECT count(*) FROM restored`))
-	require.Equal(k.T, n, k.Number(`SELECT count(DISTINCT id) FROM restored`))
+	require.Equal(k.T, n, k.QueryInt(`SELECT count(*) FROM restored`))
+	require.Equal(k.T, n, k.QueryInt(`SELECT count(DISTINCT id) FROM restored`))
 }
 
 func TestTenProcessesStepOneBulkAndNothingIsDoneTwice(t *testing.T) {
@@ -39,16 +39,16 @@ func TestTenProcessesStepOneBulkAndNothingIsDoneTwice(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for range 20 {
-		k.DeadTree(w, 3)
+		k.InsertDeadTree(w, 3)
 	}
-	k.Corpses(w, 400)
+	k.InsertDead(w, 400)
 	countRestores(k)
-	spec := storetest.Every()
+	spec := storetest.RetryAll()
 	spec.Pace = 300 // steps of 30
-	b := k.MustBulk(spec)
+	b := k.MustStartBulk(spec)
 	var wg sync.WaitGroup
 	for range 10 {
-		s := k.OnPool(1)
+		s := k.WithPoolSize(1)
 		wg.Go(func() {
 			for {
 				got, err := s.StepBulk(t.Context(), b.ID)
@@ -78,24 +78,24 @@ func TestAProcessThatDiesInAStepLeavesNoTraceAndAnotherGoesOn(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.Corpses(w, 2500)
+	k.InsertDead(w, 2500)
 	countRestores(k)
-	b := k.MustBulk(storetest.Every())
-	require.Equal(t, 1000, k.Step(b.ID).Taken)
+	b := k.MustStartBulk(storetest.RetryAll())
+	require.Equal(t, 1000, k.MustStepBulk(b.ID).Taken)
 	// The second step restores its entries and then waits for the table that its last statement writes to.
 	k.Exec(`CREATE TABLE gate (open boolean); INSERT INTO gate VALUES (true);
 		CREATE FUNCTION wait_at_gate() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			PERFORM set_config('lock_timeout', '0', true); PERFORM FROM gate FOR UPDATE; RETURN new; END $$;
 		CREATE TRIGGER wait_at_gate BEFORE UPDATE ON coppice.bulks FOR EACH ROW WHEN (new.done > old.done) EXECUTE FUNCTION wait_at_gate()`)
 	open := k.Lock(`UPDATE gate SET open = false`)
-	mortal := k.OnPool(1)
+	mortal := k.WithPoolSize(1)
 	died := make(chan error, 1)
 	go func() {
 		_, err := mortal.StepBulk(context.Background(), b.ID)
 		died <- err
 	}()
-	k.Blocked(1)
-	other := k.Step(b.ID)
+	k.WaitBlocked(1)
+	other := k.MustStepBulk(b.ID)
 	require.True(t, other.Busy, "nobody steps it beside another")
 	require.NotZero(t, other.Wait)
 	require.EqualValues(t, 1000, other.Done)
@@ -103,25 +103,25 @@ func TestAProcessThatDiesInAStepLeavesNoTraceAndAnotherGoesOn(t *testing.T) {
 	require.Error(t, <-died)
 	open()
 	// The server tells the client before it lets go of the locks.
-	require.Eventually(t, func() bool { return !k.Step(b.ID).Busy }, storetest.Timeout, 2*time.Millisecond)
-	got := k.Carry(b.ID)
+	require.Eventually(t, func() bool { return !k.MustStepBulk(b.ID).Busy }, storetest.Timeout, 2*time.Millisecond)
+	got := k.RunBulk(b.ID)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Equal(t, []int64{2500, 2500, 2500}, []int64{got.Done, got.Entries, got.Jobs})
 	requireRestoredOnce(k, 2500)
-	require.Equal(t, 2500, k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'restore'`))
+	require.Equal(t, 2500, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore'`))
 }
 
 func TestAStepThatIsInterruptedIsTakenBack(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.Corpses(w, 10)
-	b := k.MustBulk(storetest.Every())
+	k.InsertDead(w, 10)
+	b := k.MustStartBulk(storetest.RetryAll())
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := k.StepBulk(ctx, b.ID)
 	require.ErrorIs(t, err, context.Canceled)
-	require.EqualValues(t, 10, k.Carry(b.ID).Jobs)
+	require.EqualValues(t, 10, k.RunBulk(b.ID).Jobs)
 }
 
 func TestABulkRunsBesideRetriesDeletesEditsPurgesAndWorkers(t *testing.T) {
@@ -131,17 +131,17 @@ func TestABulkRunsBesideRetriesDeletesEditsPurgesAndWorkers(t *testing.T) {
 	w := k.Worker()
 	var ids []tree.ID
 	for range 30 {
-		ids = append(ids, k.DeadTree(w, 3)...)
+		ids = append(ids, k.InsertDeadTree(w, 3)...)
 	}
-	single := k.Corpses(w, 300)
+	single := k.InsertDead(w, 300)
 	ids = append(ids, single...)
-	k.Age("2 hours")
-	keep := k.Corpses(w, 5)
-	_, err := k.KeepDead(t.Context(), keep, true, storetest.Me())
+	k.AgeDead("2 hours")
+	keep := k.InsertDead(w, 5)
+	_, err := k.KeepDead(t.Context(), keep, true, storetest.Actor())
 	require.NoError(t, err)
-	spec := storetest.Every()
+	spec := storetest.RetryAll()
 	spec.Pace, spec.Filter = 5000, store.DeadFilter{Kept: new(false)}
-	b := k.MustBulk(spec)
+	b := k.MustStartBulk(spec)
 	require.EqualValues(t, len(ids), b.Matched)
 	var wg sync.WaitGroup
 	each := func(do func(i int) error) {
@@ -155,15 +155,15 @@ func TestABulkRunsBesideRetriesDeletesEditsPurgesAndWorkers(t *testing.T) {
 		})
 	}
 	each(func(i int) error {
-		_, err := k.Restore(t.Context(), ids[i:i+1], store.RestoreOptions{}, storetest.Me())
+		_, err := k.Restore(t.Context(), ids[i:i+1], store.RestoreOptions{}, storetest.Actor())
 		return err
 	})
 	each(func(i int) error {
-		_, err := k.DeleteDead(t.Context(), ids[i+1:i+2], storetest.Me())
+		_, err := k.DeleteDead(t.Context(), ids[i+1:i+2], storetest.Actor())
 		return err
 	})
 	each(func(i int) error {
-		return k.EditDead(t.Context(), ids[i+2], store.DeadEdit{Priority: new(5)}, storetest.Me())
+		return k.EditDead(t.Context(), ids[i+2], store.DeadEdit{Priority: new(5)}, storetest.Actor())
 	})
 	retentionOf(k, tree.DefaultQueue)
 	each(func(int) error {
@@ -210,9 +210,9 @@ func TestABulkRunsBesideRetriesDeletesEditsPurgesAndWorkers(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Zero(t, got.Failed)
-	require.EqualValues(t, got.Jobs, k.Number(`SELECT coalesce(sum((detail ->> 'jobs')::bigint), 0) FROM coppice.audit WHERE action = 'restore' AND detail ->> 'bulk' = '1'`),
+	require.EqualValues(t, got.Jobs, k.QueryInt(`SELECT coalesce(sum((detail ->> 'jobs')::bigint), 0) FROM coppice.audit WHERE action = 'restore' AND detail ->> 'bulk' = '1'`),
 		"the sum is what the audit says")
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.dead_jobs d, coppice.bulks b WHERE NOT d.kept AND d.failed_at < b.started_at AND d.parent_id IS NULL
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs d, coppice.bulks b WHERE NOT d.kept AND d.failed_at < b.started_at AND d.parent_id IS NULL
 		AND NOT EXISTS (SELECT FROM coppice.audit a WHERE a.root_id = d.root_id)`), "nothing that matched was passed by")
 	k.RequireState(tree.Dead, keep...)
 }
@@ -231,13 +231,13 @@ func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsIts
 		k := storetest.New(t)
 		w := k.Worker()
 		for range 10 {
-			k.DeadTree(w, 2)
+			k.InsertDeadTree(w, 2)
 		}
-		k.Corpses(w, 170)
+		k.InsertDead(w, 170)
 		countRestores(k)
-		spec := storetest.Every()
+		spec := storetest.RetryAll()
 		spec.Pace, spec.Canary, spec.Stop = 20, &store.Canary{Trees: 5, Share: 0.8}, &store.BulkStop{Share: 0.9}
-		b := k.MustBulk(spec)
+		b := k.MustStartBulk(spec)
 		var ended atomic.Bool
 		var wg sync.WaitGroup
 		party := func(do func() error) {
@@ -265,16 +265,16 @@ func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsIts
 		})
 		for range 2 {
 			party(func() error {
-				_, err := k.PauseBulk(t.Context(), b.ID, storetest.Me())
+				_, err := k.PauseBulk(t.Context(), b.ID, storetest.Actor())
 				if err == nil {
-					_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Me())
+					_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Actor())
 				}
 				return err
 			})
 		}
 		party(func() error {
 			for _, queue := range []string{tree.DefaultQueue, "parents"} {
-				got, err := k.Claim(t.Context(), storetest.Request(w, queue, 20))
+				got, err := k.Claim(t.Context(), storetest.ClaimRequest(w, queue, 20))
 				if err != nil {
 					return err
 				}
@@ -286,10 +286,10 @@ func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsIts
 					return err
 				}
 			}
-			if !cancelled || k.Number(`SELECT done FROM coppice.bulks`) < 100 {
+			if !cancelled || k.QueryInt(`SELECT done FROM coppice.bulks`) < 100 {
 				return nil
 			}
-			_, err := k.CancelBulk(t.Context(), b.ID, storetest.Me())
+			_, err := k.CancelBulk(t.Context(), b.ID, storetest.Actor())
 			return err
 		})
 		wg.Wait()
@@ -303,9 +303,9 @@ func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsIts
 		}
 		requireRestoredOnce(k, int(got.Jobs))
 		require.Zero(t, got.Refused+got.Failed+got.Died)
-		require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.audit WHERE action IN ('bulk_done', 'bulk_stop', 'bulk_cancel')`))
-		paused := k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'bulk_pause'`)
-		require.InDelta(t, paused, k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'bulk_resume'`), 1)
+		require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action IN ('bulk_done', 'bulk_stop', 'bulk_cancel')`))
+		paused := k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'bulk_pause'`)
+		require.InDelta(t, paused, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'bulk_resume'`), 1)
 	}
 }
 
@@ -313,8 +313,8 @@ func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsIts
 func TestABulkLeavesWhatCameBackAndDiedAgainWhileItWaited(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.Corpses(k.Worker(), 3)
-	b := k.MustBulk(storetest.Every())
+	ids := k.InsertDead(k.Worker(), 3)
+	b := k.MustStartBulk(storetest.RetryAll())
 	config := k.DB.Pool.Config()
 	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // as the command line has it, and who is behind an older PgBouncer
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
@@ -325,7 +325,7 @@ func TestABulkLeavesWhatCameBackAndDiedAgainWhileItWaited(t *testing.T) {
 	dies := k.Lock(`UPDATE coppice.dead_jobs SET failed_at = clock_timestamp(), claim_seq = claim_seq + 1 WHERE id = $1`, int64(ids[1]))
 	ended := make(chan *store.BulkStep, 1)
 	go func() { ended <- carryOn((&storetest.Fixture{Store: s, T: t, DB: k.DB}), b.ID) }()
-	k.Blocked(1)
+	k.WaitBlocked(1)
 	dies()
 	require.Equal(t, store.BulkDone, (<-ended).State)
 	k.RequireState(tree.Ready, ids[0], ids[2])
@@ -343,7 +343,7 @@ func TestADeleteOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
-			ids := k.DeadTree(k.Worker(), 3)
+			ids := k.InsertDeadTree(k.Worker(), 3)
 			change := `UPDATE coppice.dead_jobs SET failed_at = clock_timestamp(), claim_seq = claim_seq + 1 WHERE id = $1`
 			if spec.Kind = store.BulkDelete; name == "filter" {
 				change = `UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`
@@ -355,13 +355,13 @@ func TestADeleteOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.
 				now, err := k.Now(t.Context())
 				require.NoError(t, err)
 				act = func() int {
-					got, err := k.DeleteStillMatching(t.Context(), store.DeadFilter{RootID: ids[0], FailedBefore: now}, ids, storetest.Me(), &store.PassedBy{})
+					got, err := k.DeleteStillMatching(t.Context(), store.DeadFilter{RootID: ids[0], FailedBefore: now}, ids, storetest.Actor(), &store.PassedBy{})
 					require.NoError(t, err)
 					require.Empty(t, got.Refused)
 					return got.Entries
 				}
 			} else {
-				b := k.MustBulk(spec)
+				b := k.MustStartBulk(spec)
 				act = func() int {
 					got := carryOn(k, b.ID)
 					require.Equal(t, store.BulkDone, got.State)
@@ -372,11 +372,11 @@ func TestADeleteOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.
 			commit := k.Lock(change, int64(ids[2]))
 			ended := make(chan int, 1)
 			go func() { ended <- act() }()
-			k.Blocked(1)
+			k.WaitBlocked(1)
 			commit()
 			require.Equal(t, 3, <-ended)
 			k.RequireState(tree.Dead, ids[2])
-			require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
+			require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 		})
 	}
 }
@@ -388,10 +388,10 @@ func TestARetryOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.T
 	f := store.DeadFilter{Tags: []string{"a"}}
 	for name, act := range map[string]func(k *storetest.Fixture, ids []tree.ID) int{
 		"bulk": func(k *storetest.Fixture, _ []tree.ID) int {
-			return int(carryOn(k, k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f}).ID).Jobs)
+			return int(carryOn(k, k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f}).ID).Jobs)
 		},
 		"page": func(k *storetest.Fixture, ids []tree.ID) int { // of dlq.Letters.RetryMatching
-			got, err := k.RestoreMatching(k.T.Context(), f, ids, store.RestoreOptions{}, storetest.Me(), &store.PassedBy{})
+			got, err := k.RestoreMatching(k.T.Context(), f, ids, store.RestoreOptions{}, storetest.Actor(), &store.PassedBy{})
 			require.NoError(k.T, err)
 			return got.Jobs
 		},
@@ -401,18 +401,18 @@ func TestARetryOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.T
 				t.Parallel()
 				k := storetest.New(t)
 				w := k.Worker()
-				ids := k.Corpses(w, 2, tree.Tags("a"))
+				ids := k.InsertDead(w, 2, tree.Tags("a"))
 				root := k.MustInsert(tree.New(storetest.Task{}, tree.Tags("a")).Add(tree.New(storetest.Task{})))[0]
-				_, err := k.DeadLetter(t.Context(), root, store.ScopeTree, storetest.Me(), nil)
+				_, err := k.DeadLetter(t.Context(), root, store.ScopeTree, storetest.Actor(), nil)
 				require.NoError(t, err)
 				ids = append(ids, root)
 				tx, err := k.DB.Pool.Begin(t.Context())
 				require.NoError(t, err)
 				defer func() { _ = tx.Rollback(context.Background()) }()
-				require.NoError(t, k.EditDeadTx(t.Context(), store.PgxTx(tx), ids[1+i], store.DeadEdit{Tags: &[]string{"do not run"}}, storetest.Me()))
+				require.NoError(t, k.EditDeadTx(t.Context(), store.PgxTx(tx), ids[1+i], store.DeadEdit{Tags: &[]string{"do not run"}}, storetest.Actor()))
 				ended := make(chan int, 1)
 				go func() { ended <- act(k, ids) }()
-				k.Blocked(1)
+				k.WaitBlocked(1)
 				require.NoError(t, tx.Commit(t.Context()))
 				require.Equal(t, want, <-ended)
 				k.RequireState(tree.Dead, ids[1+i])

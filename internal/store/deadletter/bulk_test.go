@@ -17,39 +17,39 @@ func TestABulkRetryTakesWhatMatchedAtItsStartOldestFirstAndIsOneRow(t *testing.T
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	old := k.Corpses(w, 3, tree.Tags("old"))
-	k.Age("1 minute")
-	ids := k.Corpses(w, 2500)
-	b := k.MustBulk(storetest.Every())
+	old := k.InsertDead(w, 3, tree.Tags("old"))
+	k.AgeDead("1 minute")
+	ids := k.InsertDead(w, 2500)
+	b := k.MustStartBulk(storetest.RetryAll())
 	require.Equal(t, store.BulkRunning, b.State)
 	require.EqualValues(t, 2503, b.Matched)
 	require.Equal(t, store.By{Actor: "ann", Reason: "the disk is back"}, b.By)
-	require.Equal(t, 2503, k.Number(`SELECT count(*) FROM coppice.dead_jobs`), "nothing is done by the start")
-	late := k.Corpses(w, 1)
+	require.Equal(t, 2503, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`), "nothing is done by the start")
+	late := k.InsertDead(w, 1)
 
-	got := k.Step(b.ID)
+	got := k.MustStepBulk(b.ID)
 	require.Equal(t, 1000, got.Taken)
 	require.Zero(t, got.Wait)
 	k.RequireState(tree.Ready, old...)
-	got = k.Carry(b.ID)
+	got = k.RunBulk(b.ID)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Equal(t, []int64{2503, 2503, 2503, 2503, 2503}, []int64{got.Matched, got.Done, got.Entries, got.Trees, got.Jobs})
 	require.False(t, got.FinishedAt.IsZero())
 	k.RequireState(tree.Ready, ids...)
 	k.RequireState(tree.Dead, late...)
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.bulks`))
-	require.Equal(t, "bulk_start ann, bulk_done coppice", k.Text(`SELECT string_agg(action || ' ' || actor, ', ' ORDER BY id) FROM coppice.audit WHERE action LIKE 'bulk%'`))
-	require.Equal(t, 2503, k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'restore' AND actor = 'ann' AND detail ->> 'bulk' = $1::text`, "1"))
-	require.Equal(t, store.BulkDone, k.Step(b.ID).State, "a step behind the end does nothing")
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.bulks`))
+	require.Equal(t, "bulk_start ann, bulk_done coppice", k.QueryText(`SELECT string_agg(action || ' ' || actor, ', ' ORDER BY id) FROM coppice.audit WHERE action LIKE 'bulk%'`))
+	require.Equal(t, 2503, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore' AND actor = 'ann' AND detail ->> 'bulk' = $1::text`, "1"))
+	require.Equal(t, store.BulkDone, k.MustStepBulk(b.ID).State, "a step behind the end does nothing")
 }
 
 func TestABulkOfExactlyOneFullStepEndsWithIt(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.Corpses(k.Worker(), 1000)
-	for _, spec := range []store.BulkSpec{{Kind: store.BulkRetry, IDs: ids}, storetest.Every()} {
-		got := k.Step(k.MustBulk(spec).ID)
+	ids := k.InsertDead(k.Worker(), 1000)
+	for _, spec := range []store.BulkSpec{{Kind: store.BulkRetry, IDs: ids}, storetest.RetryAll()} {
+		got := k.MustStepBulk(k.MustStartBulk(spec).ID)
 		require.Equal(t, store.BulkDone, got.State)
 		require.EqualValues(t, 1000, got.Done)
 		k.Exec(`UPDATE coppice.jobs SET priority = -1`)
@@ -65,13 +65,13 @@ func TestABulkRetryOfATreeFindsWhatItDetachedItself(t *testing.T) {
 		tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}))))
 	k.Kill(w, tree.DefaultQueue, 3)
 	k.Kill(w, "parents", 1)
-	k.Finish(w, "roots", 1)
+	k.CompleteNext(w, "roots", 1)
 	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // or its children would come back together
-	b := k.MustBulk(store.BulkSpec{
+	b := k.MustStartBulk(store.BulkSpec{
 		Kind: store.BulkRetry, Filter: store.DeadFilter{ParentID: ids[1]}, Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10, // one a step
 	})
-	got := k.Step(b.ID)
-	for ; !got.State.Ended(); got = k.Step(b.ID) {
+	got := k.MustStepBulk(b.ID)
+	for ; !got.State.Ended(); got = k.MustStepBulk(b.ID) {
 		k.Exec(`UPDATE coppice.bulks SET paced_at = paced_at - interval '1 second'`)
 	}
 	require.EqualValues(t, 3, got.Matched)
@@ -81,24 +81,24 @@ func TestABulkRetryOfATreeFindsWhatItDetachedItself(t *testing.T) {
 func TestTheAuditHasTheFilterOfABulkAsItWasMeant(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	b := k.MustBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Text: "a\x00b", Args: []byte(`{"user": null}`)}})
+	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Text: "a\x00b", Args: []byte(`{"user": null}`)}})
 	const meant = `{"text": "a\u2400b", "args": {"user": null}}`
-	require.JSONEq(t, meant, k.Text(`SELECT filter FROM coppice.bulks WHERE id = $1`, int64(b.ID)))
-	require.JSONEq(t, meant, k.Text(`SELECT detail -> 'filter' FROM coppice.audit WHERE action = 'bulk_start'`))
-	require.Equal(t, store.BulkDone, k.Carry(b.ID).State)
+	require.JSONEq(t, meant, k.QueryText(`SELECT filter FROM coppice.bulks WHERE id = $1`, int64(b.ID)))
+	require.JSONEq(t, meant, k.QueryText(`SELECT detail -> 'filter' FROM coppice.audit WHERE action = 'bulk_start'`))
+	require.Equal(t, store.BulkDone, k.RunBulk(b.ID).State)
 }
 
 func TestWhatDiesAgainIsNotTakenAgainAndIsCounted(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.Corpses(w, 4)
-	k.Age("1 minute")
-	spec := storetest.Every()
+	ids := k.InsertDead(w, 4)
+	k.AgeDead("1 minute")
+	spec := storetest.RetryAll()
 	spec.Pace = 10 // one entry a step
-	b := k.MustBulk(spec)
+	b := k.MustStartBulk(spec)
 	for i := range ids {
-		got := k.Step(b.ID)
+		got := k.MustStepBulk(b.ID)
 		require.Equal(t, 1, got.Taken)
 		k.RequireState(tree.Ready, ids[i])
 		k.Kill(w, tree.DefaultQueue, 1)
@@ -106,7 +106,7 @@ func TestWhatDiesAgainIsNotTakenAgainAndIsCounted(t *testing.T) {
 		k.Exec(`UPDATE coppice.dead_jobs SET failed_at = $2::timestamptz - interval '1 second' WHERE id = $1`, int64(ids[i]), b.StartedAt)
 		pass(k, b.ID, time.Second)
 	}
-	got := k.Carry(b.ID)
+	got := k.RunBulk(b.ID)
 	require.Equal(t, store.BulkDone, got.State)
 	require.EqualValues(t, 4, got.Done)
 	require.EqualValues(t, 4, got.Jobs)
@@ -127,11 +127,11 @@ func TestEntriesOfOneTreeCountOnceAndComeBackWithTheFirst(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	trees := [][]tree.ID{k.DeadTree(w, 2), k.DeadTree(w, 2)}
-	for _, spec := range []store.BulkSpec{storetest.Every(), {Kind: store.BulkRetry, IDs: append(trees[0], trees[1]...)}} {
-		b := k.MustBulk(spec)
+	trees := [][]tree.ID{k.InsertDeadTree(w, 2), k.InsertDeadTree(w, 2)}
+	for _, spec := range []store.BulkSpec{storetest.RetryAll(), {Kind: store.BulkRetry, IDs: append(trees[0], trees[1]...)}} {
+		b := k.MustStartBulk(spec)
 		require.EqualValues(t, 6, b.Matched)
-		got := k.Carry(b.ID)
+		got := k.RunBulk(b.ID)
 		require.Equal(t, store.BulkDone, got.State)
 		require.EqualValues(t, 2, got.Entries)
 		require.EqualValues(t, 2, got.Trees)
@@ -149,32 +149,32 @@ func TestWhatIsLeftOfABulkGoesByWhatMatched(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for range 3 {
-		ids := k.DeadTree(w, 8)
+		ids := k.InsertDeadTree(w, 8)
 		k.Exec(`UPDATE coppice.dead_jobs SET tags = '{a}' WHERE id = ANY ($1::bigint[])`, ids[1:3])
 	}
-	b := k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}}, Pace: 10}) // one a step
+	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}}, Pace: 10}) // one a step
 	require.EqualValues(t, 6, b.Left())
 	for left := 4; left >= 0; left -= 2 {
-		got := k.Step(b.ID)
+		got := k.MustStepBulk(b.ID)
 		require.Equal(t, 1, got.Taken)
 		require.EqualValues(t, left, got.Left())
 		pass(k, b.ID, time.Second)
 	}
-	require.EqualValues(t, 27, k.Carry(b.ID).Jobs)
+	require.EqualValues(t, 27, k.RunBulk(b.ID).Jobs)
 }
 
 func TestTreesInSeveralStepsCountTheEntriesThatRestoredThem(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.DeadTree(w, 2)
-	k.DeadTree(w, 2)
-	spec := storetest.Every()
+	k.InsertDeadTree(w, 2)
+	k.InsertDeadTree(w, 2)
+	spec := storetest.RetryAll()
 	spec.Pace = 10
-	b := k.MustBulk(spec)
+	b := k.MustStartBulk(spec)
 	steps := 0
 	for {
-		got := k.Step(b.ID)
+		got := k.MustStepBulk(b.ID)
 		pass(k, b.ID, time.Second)
 		if got.State.Ended() {
 			require.Equal(t, []int64{2, 2, 2, 6, 0}, []int64{got.Done, got.Entries, got.Trees, got.Jobs, got.Refused})
@@ -204,21 +204,21 @@ func TestABulkRefusesWhatCannotBeMeant(t *testing.T) {
 		`bad filter: invalid reason "broken":`: {Kind: store.BulkRetry, Filter: store.DeadFilter{Reason: "broken"}},
 		"10001 entries":                        {Kind: store.BulkDelete, IDs: make([]tree.ID, 10_001)},
 	} {
-		_, err := k.StartBulk(t.Context(), spec, storetest.Me())
+		_, err := k.StartBulk(t.Context(), spec, storetest.Actor())
 		require.ErrorContains(t, err, want)
 	}
-	_, err := k.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkDelete}, storetest.Me())
+	_, err := k.StartBulk(t.Context(), store.BulkSpec{Kind: store.BulkDelete}, storetest.Actor())
 	require.ErrorIs(t, err, store.ErrAll)
-	_, err = k.StartBulk(t.Context(), storetest.Every(), store.By{})
+	_, err = k.StartBulk(t.Context(), storetest.RetryAll(), store.By{})
 	require.ErrorContains(t, err, "actor")
 	_, err = k.StepBulk(t.Context(), 7)
 	require.ErrorIs(t, err, store.ErrNoBulk)
 	_, err = k.Bulk(t.Context(), 7)
 	require.ErrorIs(t, err, store.ErrNoBulk)
-	_, err = k.PauseBulk(t.Context(), 7, storetest.Me())
+	_, err = k.PauseBulk(t.Context(), 7, storetest.Actor())
 	require.ErrorIs(t, err, store.ErrNoBulk)
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.bulks`))
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.audit`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.bulks`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.audit`))
 }
 
 func TestRefusedEntriesAreCountedWithTheirReasons(t *testing.T) {
@@ -227,9 +227,9 @@ func TestRefusedEntriesAreCountedWithTheirReasons(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
-	k.Finish(w, "parents", 1)
-	sound := k.Corpses(w, 1)
-	got := k.Carry(k.MustBulk(storetest.Every()).ID)
+	k.CompleteNext(w, "parents", 1)
+	sound := k.InsertDead(w, 1)
+	got := k.RunBulk(k.MustStartBulk(storetest.RetryAll()).ID)
 	require.Equal(t, []int64{3, 3, 1, 1, 2}, []int64{got.Matched, got.Done, got.Entries, got.Jobs, got.Refused})
 	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOrphan: 2}, got.RefusedBy)
 	require.Equal(t, []store.Refusal{
@@ -238,10 +238,10 @@ func TestRefusedEntriesAreCountedWithTheirReasons(t *testing.T) {
 	k.RequireState(tree.Ready, sound...)
 
 	spec := store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{sound[0], ids[1], 999_999, ids[1]}, Options: store.RestoreOptions{Detach: true}}
-	b := k.MustBulk(spec)
+	b := k.MustStartBulk(spec)
 	require.EqualValues(t, 1, b.Matched)
 	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedNotDead: 2}, b.RefusedBy)
-	got = k.Carry(b.ID)
+	got = k.RunBulk(b.ID)
 	require.EqualValues(t, 1, got.Entries)
 	require.EqualValues(t, 2, got.Refused)
 	k.RequireState(tree.Ready, ids[1])
@@ -253,25 +253,25 @@ func TestABulkDeleteRemovesWhatMatchesAndLetsFinalizersGoOn(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
-	k.Corpses(w, 3)
-	got := k.Carry(k.MustBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}).ID)
+	k.InsertDead(w, 3)
+	got := k.RunBulk(k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}).ID)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Equal(t, []int64{5, 5, 5, 5, 1}, []int64{got.Matched, got.Done, got.Entries, got.Jobs, got.Resumed})
 	k.RequireState(tree.Ready, ids[0])
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 }
 
 func TestAnEntryThatTheDatabaseRefusesHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.Corpses(w, 40)
+	ids := k.InsertDead(w, 40)
 	bad := ids[13]
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		IF old.id = ` + bad.String() + ` THEN RAISE EXCEPTION 'not this one'; END IF; RETURN old; END $$;
 		CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
 	for _, spec := range []store.BulkSpec{{Kind: store.BulkRetry, IDs: ids[:20]}, {Kind: store.BulkDelete, IDs: append(ids[20:], bad)}} {
-		got := k.Carry(k.MustBulk(spec).ID)
+		got := k.RunBulk(k.MustStartBulk(spec).ID)
 		require.Equal(t, store.BulkDone, got.State)
 		require.EqualValues(t, len(spec.IDs), got.Done)
 		require.EqualValues(t, len(spec.IDs)-1, got.Jobs)
@@ -286,13 +286,13 @@ func TestATreeThatIsTakenEntryByEntryCountsOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.DeadTree(w, 4)
-	k.DeadTree(w, 4)
+	k.InsertDeadTree(w, 4)
+	k.InsertDeadTree(w, 4)
 	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // or the children of each would come back together
-	spec := storetest.Every()
+	spec := storetest.RetryAll()
 	spec.Pace, spec.Options = 10, store.RestoreOptions{Only: true}
 	spec.Filter = store.DeadFilter{Queue: tree.DefaultQueue}
-	got := carryOn(k, k.MustBulk(spec).ID)
+	got := carryOn(k, k.MustStartBulk(spec).ID)
 	require.Equal(t, []int64{8, 8, 2, 10}, []int64{got.Done, got.Entries, got.Trees, got.Jobs})
 }
 
@@ -316,15 +316,15 @@ func TestABulkRetryRepeatsTheStepsOfAllThatItMeans(t *testing.T) {
 			ids := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.Tags("a")), tree.New(storetest.Task{})))
 			claims := k.MustClaim(w, tree.DefaultQueue, 2)
 			for i := range claims {
-				k.MustBegin(w, &claims[i], "pay")
+				k.MustBeginStep(w, &claims[i], "pay")
 				k.MustSettle(w, storetest.Dead(&claims[i]))
 			}
 			spec := in.spec(ids)
 			spec.Kind, spec.Pace = store.BulkRetry, 5
-			b := k.MustBulk(spec)
+			b := k.MustStartBulk(spec)
 			for !b.State.Ended() {
 				pass(k, b.ID, time.Second)
-				b = &k.Step(b.ID).Bulk
+				b = &k.MustStepBulk(b.ID).Bulk
 			}
 			require.EqualValues(t, in.back, b.Jobs)
 			require.EqualValues(t, 1-in.back/2, b.Refused)
@@ -335,11 +335,11 @@ func TestABulkRetryRepeatsTheStepsOfAllThatItMeans(t *testing.T) {
 func TestABulkTellsWhatItRefusedFromWhatTheDatabaseDid(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.Corpses(k.Worker(), 3)
+	ids := k.InsertDead(k.Worker(), 3)
 	weary(k, ids[:2]...)
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'no' USING ERRCODE = 'check_violation'; END $$;
 		CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
-	got := k.Carry(k.MustBulk(storetest.Every()).ID)
+	got := k.RunBulk(k.MustStartBulk(storetest.RetryAll()).ID)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Equal(t, [2]int64{1, 2}, [2]int64{got.Failed, got.Refused})
 	require.Equal(t, ids[2], got.Failures[0].ID)
@@ -354,13 +354,13 @@ func TestALargeTreeThatStaysDeadTakesNoStepForEachEntry(t *testing.T) {
 		k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, failed_at)
 			SELECT i, CASE WHEN i % 2 = 0 THEN 1 ELSE i END, CASE WHEN i % 2 = 0 THEN 1 END, 'dead', 'task', 'q', 'fatal', '1',
 				now() - interval '1 minute' + i * interval '1 microsecond' FROM generate_series(2, 10400) i`)
-		spec := storetest.Every()
+		spec := storetest.RetryAll()
 		spec.Options.Detach = detach
-		b := k.MustBulk(spec)
+		b := k.MustStartBulk(spec)
 		steps := 0
 		for ; !b.State.Ended(); steps++ {
 			require.Less(t, steps, 20)
-			b = &k.Step(b.ID).Bulk
+			b = &k.MustStepBulk(b.ID).Bulk
 		}
 		require.EqualValues(t, 10_399, b.Jobs+b.Refused)
 	}
@@ -372,12 +372,12 @@ func TestABulkNotesNoTreesThatAreSmall(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for range 3 {
-		k.DeadTree(w, 3)
+		k.InsertDeadTree(w, 3)
 	}
 	k.Exec(`UPDATE coppice.dead_jobs SET tags = '{a}' WHERE id IN (SELECT max(id) FROM coppice.dead_jobs GROUP BY root_id)`)
 	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}}, Options: store.RestoreOptions{Only: true}, Pace: 10}
-	b := k.MustBulk(spec)
-	require.EqualValues(t, 1, k.Step(b.ID).Trees)
-	require.Equal(t, 0, k.Number(`SELECT count(*) FROM coppice.bulks WHERE sums -> 'met' IS NOT NULL`))
+	b := k.MustStartBulk(spec)
+	require.EqualValues(t, 1, k.MustStepBulk(b.ID).Trees)
+	require.Equal(t, 0, k.QueryInt(`SELECT count(*) FROM coppice.bulks WHERE sums -> 'met' IS NOT NULL`))
 	require.EqualValues(t, 3, carryOn(k, b.ID).Trees)
 }

@@ -19,12 +19,12 @@ func TestADeleteLetsAFinalizerThatHasNothingLeftToWaitForGoOn(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
-	require.Equal(t, store.Deleted{Entries: 1}, *k.Delete(ids[1]))
+	require.Equal(t, store.Deleted{Entries: 1}, *k.MustDeleteDead(ids[1]))
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State, "one lives and one is dead")
-	require.Zero(t, k.Delete(ids[1]).Entries, "it is gone")
-	k.Finish(w, tree.DefaultQueue, 1)
+	require.Zero(t, k.MustDeleteDead(ids[1]).Entries, "it is gone")
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State, "one is dead")
-	require.Equal(t, store.Deleted{Entries: 1, Resumed: 1, Woken: []string{"parents"}}, *k.Delete(ids[2]))
+	require.Equal(t, store.Deleted{Entries: 1, Resumed: 1, Woken: []string{"parents"}}, *k.MustDeleteDead(ids[2]))
 	row := k.MustJob(ids[0])
 	require.Equal(t, tree.Ready, row.State)
 	require.Equal(t, 2, row.Removed)
@@ -32,17 +32,17 @@ func TestADeleteLetsAFinalizerThatHasNothingLeftToWaitForGoOn(t *testing.T) {
 	kept, err := k.Results(t.Context(), ids[0], 0, 0, 10)
 	require.NoError(t, err)
 	require.Len(t, kept, 1)
-	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.results`), "the key of a deleted child is remembered")
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.job_errors`), "its errors are gone")
-	k.Finish(w, "parents", 1)
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.results`), "the key of a deleted child is remembered")
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.job_errors`), "its errors are gone")
+	k.CompleteNext(w, "parents", 1)
 }
 
 func TestADeleteOfAWholeTreeAtOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.DeadTree(w, 3)
-	got := k.Delete(ids[3], ids[0], ids[1], ids[0], 999_999, ids[2])
+	ids := k.InsertDeadTree(w, 3)
+	got := k.MustDeleteDead(ids[3], ids[0], ids[1], ids[0], 999_999, ids[2])
 	require.Equal(t, 4, got.Entries)
 	require.Equal(t, []store.Refusal{{ID: 999_999, Because: store.RefusedNotDead}}, got.Refused)
 }
@@ -51,13 +51,13 @@ func TestADeletedParentLeavesOrphans(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.DeadTree(w, 2)
-	k.Delete(ids[0])
-	got, err := k.Restore(t.Context(), []tree.ID{ids[1]}, store.RestoreOptions{Reopen: true}, storetest.Me())
+	ids := k.InsertDeadTree(w, 2)
+	k.MustDeleteDead(ids[0])
+	got, err := k.Restore(t.Context(), []tree.ID{ids[1]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, store.RefusedGone, got.Refused[0].Because)
 	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Detach: true}, ids[1]).Jobs)
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
 func TestAHeldFinalizerStaysHeldWhenItsDeadChildIsDeleted(t *testing.T) {
@@ -66,9 +66,9 @@ func TestAHeldFinalizerStaysHeldWhenItsDeadChildIsDeleted(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 1)
-	_, err := k.Hold(t.Context(), ids[0], store.ScopeJob, storetest.Me())
+	_, err := k.Hold(t.Context(), ids[0], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
-	k.Delete(ids[1])
+	k.MustDeleteDead(ids[1])
 	row := k.MustJob(ids[0])
 	require.Equal(t, tree.Ready, row.State)
 	require.True(t, row.Held)
@@ -86,18 +86,18 @@ func TestAPurgeTakesAThousandOfAQueueAtATimeOldestFirstAndWakesParents(t *testin
 	ids := k.MustInsert(root)
 	k.Kill(w, tree.DefaultQueue, 1000)
 	k.Kill(w, tree.DefaultQueue, 1)
-	k.Age("2 hours")
-	require.Zero(t, k.Purge(tree.DefaultQueue), "without a retention they are kept for ever")
-	k.MustRetention(tree.DefaultQueue, 3*time.Hour)
-	require.Zero(t, k.Purge(tree.DefaultQueue), "they are not old enough")
-	k.MustRetention(tree.DefaultQueue, time.Hour)
-	require.Equal(t, 1000, k.Purge(tree.DefaultQueue))
+	k.AgeDead("2 hours")
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "without a retention they are kept for ever")
+	k.MustSetDeadRetention(tree.DefaultQueue, 3*time.Hour)
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "they are not old enough")
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+	require.Equal(t, 1000, k.MustPurgeDead(tree.DefaultQueue))
 	require.Equal(t, tree.Dead, k.MustJob(ids[1001]).State, "the youngest is left")
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State)
-	require.Equal(t, 1, k.Purge(tree.DefaultQueue))
+	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
 	require.Equal(t, tree.Ready, k.MustJob(ids[0]).State)
-	require.Zero(t, k.Purge(tree.DefaultQueue))
-	k.Finish(w, "parents", 1)
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
+	k.CompleteNext(w, "parents", 1)
 }
 
 func TestKeptAndLockedDeadLettersDoNotStarveAPurge(t *testing.T) {
@@ -107,18 +107,18 @@ func TestKeptAndLockedDeadLettersDoNotStarveAPurge(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at, kept)
 		SELECT i, i, 'dead', 'k', 'default', 'fatal', '1', now() - interval '1 day' + i * interval '1 ms', i <= 10000
 		FROM generate_series(1, 12001) i`)
-	k.MustRetention(tree.DefaultQueue, time.Hour)
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	commit := k.Lock(`UPDATE coppice.dead_jobs SET priority = 1 WHERE id BETWEEN 10001 AND 11500`)
-	require.Equal(t, 501, k.Purge(tree.DefaultQueue), "those that nobody holds")
+	require.Equal(t, 501, k.MustPurgeDead(tree.DefaultQueue), "those that nobody holds")
 	commit()
-	require.Equal(t, 1000, k.Purge(tree.DefaultQueue))
-	require.Equal(t, 500, k.Purge(tree.DefaultQueue))
-	require.Equal(t, 10_000, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
+	require.Equal(t, 1000, k.MustPurgeDead(tree.DefaultQueue))
+	require.Equal(t, 500, k.MustPurgeDead(tree.DefaultQueue))
+	require.Equal(t, 10_000, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 	ids := []tree.ID{1, 2, 2, 12_345}
-	n, err := k.KeepDead(t.Context(), ids, false, storetest.Me())
+	n, err := k.KeepDead(t.Context(), ids, false, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 2, n)
-	require.Equal(t, 2, k.Purge(tree.DefaultQueue))
+	require.Equal(t, 2, k.MustPurgeDead(tree.DefaultQueue))
 }
 
 // TestAPlanOfADeleteLooksAroundSoManyDeadLettersAndCountsTheRest : of millions nobody waits for all parents.
@@ -127,7 +127,7 @@ func TestAPlanOfADeleteLooksAroundSoManyDeadLettersAndCountsTheRest(t *testing.T
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	root := k.MustInsert(storetest.Wood(storetest.Wood()))[0]
+	root := k.MustInsert(storetest.Tree(storetest.Tree()))[0]
 	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
 	plan := func(f store.DeadFilter) store.DeletePlan {
 		plan, err := k.PlanDelete(t.Context(), f)
@@ -160,26 +160,26 @@ func TestNothingIsPurgedBeforeItsQueuesFloor(t *testing.T) {
 	w := k.Worker()
 	k.MustInsert(tree.New(storetest.Task{}))
 	k.Kill(w, tree.DefaultQueue, 1)
-	k.Age("2 hours")
-	k.MustRetention(tree.DefaultQueue, time.Minute)
-	_, err := k.SetDeadFloor(t.Context(), tree.DefaultQueue, new(3*time.Hour), storetest.Me())
+	k.AgeDead("2 hours")
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Minute)
+	_, err := k.SetDeadFloor(t.Context(), tree.DefaultQueue, new(3*time.Hour), storetest.Actor())
 	require.NoError(t, err)
-	require.Zero(t, k.Purge(tree.DefaultQueue))
-	_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, new(2*time.Hour), storetest.Me())
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
+	_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, new(2*time.Hour), storetest.Actor())
 	var floor *store.FloorError
 	require.ErrorAs(t, err, &floor)
 	require.Equal(t, store.FloorError{Queue: tree.DefaultQueue, Keep: 2 * time.Hour, Floor: 3 * time.Hour}, *floor)
 	for _, d := range []time.Duration{0, -1, time.Millisecond, 1 << 62} {
-		_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, &d, storetest.Me())
+		_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, &d, storetest.Actor())
 		require.ErrorContains(t, err, "set none", d)
 	}
-	_, err = k.SetDeadFloor(t.Context(), tree.DefaultQueue, nil, storetest.Me())
+	_, err = k.SetDeadFloor(t.Context(), tree.DefaultQueue, nil, storetest.Actor())
 	require.NoError(t, err)
-	_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, nil, storetest.Me())
+	_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, nil, storetest.Actor())
 	require.NoError(t, err)
-	require.Zero(t, k.Purge(tree.DefaultQueue), "none keeps for ever")
-	k.MustRetention(tree.DefaultQueue, time.Hour)
-	require.Equal(t, 1, k.Purge(tree.DefaultQueue))
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "none keeps for ever")
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
 }
 
 func TestAnEditIsKeptInTheAuditAndInvalidOnesAreRefused(t *testing.T) {
@@ -198,16 +198,16 @@ func TestAnEditIsKeptInTheAuditAndInvalidOnesAreRefused(t *testing.T) {
 		{MaxAttempts: new(tree.MaxAttemptLimit + 1)},
 	}
 	good := store.DeadEdit{Args: json.RawMessage(`{"b": 1.0,  "a": 2}`), Tags: &[]string{"x", "y"}, Priority: new(4), MaxAttempts: new(2)}
-	require.ErrorIs(t, k.EditDead(t.Context(), ids[0], good, storetest.Me()), store.ErrNotDead, "it lives")
+	require.ErrorIs(t, k.EditDead(t.Context(), ids[0], good, storetest.Actor()), store.ErrNotDead, "it lives")
 	k.Kill(w, tree.DefaultQueue, 1)
 	for _, edit := range bad {
-		require.Error(t, k.EditDead(t.Context(), ids[0], edit, storetest.Me()))
+		require.Error(t, k.EditDead(t.Context(), ids[0], edit, storetest.Actor()))
 	}
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.audit`))
-	require.NoError(t, k.EditDead(t.Context(), ids[0], good, storetest.Me()))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.audit`))
+	require.NoError(t, k.EditDead(t.Context(), ids[0], good, storetest.Actor()))
 	require.JSONEq(t, `{"before": {"args": {}, "tags": ["old"], "priority": 0, "max_attempts": 10},
 		"after": {"args": {"b": 1.0, "a": 2}, "tags": ["x", "y"], "priority": 4, "max_attempts": 2}}`,
-		k.Text(`SELECT detail FROM coppice.audit WHERE action = 'edit'`))
+		k.QueryText(`SELECT detail FROM coppice.audit WHERE action = 'edit'`))
 	k.MustRestore(store.RestoreOptions{}, ids[0])
 	row := k.MustJob(ids[0])
 	require.Equal(t, `{"b": 1.0,  "a": 2}`, string(row.Args))
@@ -222,7 +222,7 @@ func TestAnyLiveJobCanBeSentToTheDeadLetterQueueByHand(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Delay(time.Hour)), tree.New(storetest.Task{})))
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
-	got, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	got, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	require.Equal(t, 2, got.DeadLettered)
 	require.Equal(t, 1, got.Stopping)
@@ -236,14 +236,14 @@ func TestAnyLiveJobCanBeSentToTheDeadLetterQueueByHand(t *testing.T) {
 		require.Equal(t, tree.ReasonByHand, row.Reason)
 	}
 	k.MustRestore(store.RestoreOptions{}, ids[2])
-	k.Finish(w, tree.DefaultQueue, 3)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 3)
+	k.CompleteNext(w, "parents", 1)
 }
 
 func TestWhatWasSentThereByHandIsOfOneKindWithAReasonAndWithout(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.MustInsert(storetest.Wood(), storetest.Wood())
+	ids := k.MustInsert(storetest.Tree(), storetest.Tree())
 	for i, by := range []store.By{{Actor: "ann"}, {Actor: "bob", Reason: "maintenance"}} {
 		_, err := k.DeadLetter(t.Context(), ids[i], store.ScopeJob, by, nil)
 		require.NoError(t, err)
@@ -260,7 +260,7 @@ func TestTheAuditOfAJobHasWhatWasDoneToItByName(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.DeadTree(w, 3)[1:]
+	ids := k.InsertDeadTree(w, 3)[1:]
 	by := store.By{Actor: "ann"}
 	_, err := k.KeepDead(t.Context(), ids[1:], true, by)
 	require.NoError(t, err)

@@ -19,7 +19,7 @@ func TestHoweverAJobDiesItHasTheFingerprintOfItsError(t *testing.T) {
 	w := k.Worker()
 
 	// A settle; below a finalizer that gives up with it, one that waits, and one that runs and fails when it is asked to stop.
-	k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Wood(), storetest.Wood(), tree.New(storetest.Task{}, tree.Delay(time.Hour))))
+	k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Tree(), storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(time.Hour))))
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	require.Len(t, claims, 2)
 	settled := k.MustSettle(w, storetest.Dead(&claims[0]))
@@ -30,13 +30,13 @@ func TestHoweverAJobDiesItHasTheFingerprintOfItsError(t *testing.T) {
 	require.NoError(t, err)
 
 	// An error without a text.
-	k.MustInsert(storetest.Wood())
+	k.MustInsert(storetest.Tree())
 	nameless := storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0])
 	nameless.Error = ""
 	k.MustSettle(w, nameless)
 
 	// A finalizer that gives up when it is sealed.
-	few := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail), tree.TolerateRatio(0.5), tree.Open(0)).Add(storetest.Wood()))
+	few := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail), tree.TolerateRatio(0.5), tree.Open(0)).Add(storetest.Tree()))
 	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
 	_, err = k.Seal(t.Context(), few[0])
 	require.NoError(t, err)
@@ -44,7 +44,7 @@ func TestHoweverAJobDiesItHasTheFingerprintOfItsError(t *testing.T) {
 	require.NoError(t, err)
 
 	// A parent that is not sealed in time.
-	ids := k.MustInsert(storetest.Open())
+	ids := k.MustInsert(storetest.OpenParent())
 	k.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE id = $1`, ids[0])
 	_, err = k.CloseOverdue(t.Context(), 10)
 	require.NoError(t, err)

@@ -33,17 +33,17 @@ func TestGroupsAndWhatDiedAlikeWalkTheGroups(t *testing.T) {
 				require.NoError(t, err)
 				return len(got)
 			},
-			"few, newest first":      func() int { return f.List(few, store.DeadPage{}) },
-			"few, oldest first":      func() int { return f.List(few, store.DeadPage{OldestFirst: true}) },
-			"few, behind the middle": func() int { return f.List(few, store.DeadPage{After: middle}) },
+			"few, newest first":      func() int { return f.CountListed(few, store.DeadPage{}) },
+			"few, oldest first":      func() int { return f.CountListed(few, store.DeadPage{OldestFirst: true}) },
+			"few, behind the middle": func() int { return f.CountListed(few, store.DeadPage{After: middle}) },
 			"few of one group": func() int {
-				return f.List(store.DeadFilter{Fingerprint: "few", Queue: "rare", Kind: "k", Reason: tree.ReasonFatal}, store.DeadPage{})
+				return f.CountListed(store.DeadFilter{Fingerprint: "few", Queue: "rare", Kind: "k", Reason: tree.ReasonFatal}, store.DeadPage{})
 			},
 			"many, behind the middle": func() int {
-				return f.List(store.DeadFilter{Fingerprint: "f1"}, store.DeadPage{After: middle})
+				return f.CountListed(store.DeadFilter{Fingerprint: "f1"}, store.DeadPage{After: middle})
 			},
 			"many, in time": func() int {
-				return f.List(store.DeadFilter{Fingerprint: "f1", FailedAfter: deadBase(), FailedBefore: middle.FailedAt}, store.DeadPage{OldestFirst: true})
+				return f.CountListed(store.DeadFilter{Fingerprint: "f1", FailedAfter: deadBase(), FailedBefore: middle.FailedAt}, store.DeadPage{OldestFirst: true})
 			},
 		} {
 			want := map[string]int{"all groups": 6, "the groups of a kind": 6, "few, newest first": 50, "few, oldest first": 50, "few, behind the middle": 50, "few of one group": 50}
@@ -54,7 +54,7 @@ func TestGroupsAndWhatDiedAlikeWalkTheGroups(t *testing.T) {
 			f.Watch = "dead_tallies"
 			require.Equal(t, rows, ask(), name)
 			f.Watch = ""
-			custom, generic := f.RanLast()
+			custom, generic := f.AnalyzeLast()
 			for mode, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
 				require.Equal(t, []string{"dead_jobs_group"}, p.DeadScans(), "%s, %s, %s", name, statistics, mode)
 				require.LessOrEqual(t, p.RowsRead(), rows+120, "%s, %s, %s", name, statistics, mode)
@@ -99,7 +99,7 @@ func TestWhatIsCountedOfAShortTimeIsReadAlone(t *testing.T) {
 			f.Watch = ""
 			require.NoError(t, err)
 			require.InDelta(t, 300, n, 10, "%s, %s", name, what)
-			custom, _ := f.RanLast() // a generic plan, which knows no times, costs more: the server does not take it
+			custom, _ := f.AnalyzeLast() // a generic plan, which knows no times, costs more: the server does not take it
 			require.LessOrEqual(t, custom.RowsRead(), int(n)+20, "%s, %s", name, what)
 			require.NotContains(t, custom.DeadScans(), "seq scan of dead_jobs", "%s, %s", name, what)
 		}
@@ -116,7 +116,7 @@ func TestACountOfGroupsIsReadOffTheTallies(t *testing.T) {
 		} {
 			got, err := f.CountDead(t.Context(), filter)
 			require.NoError(t, err)
-			custom, _ := f.RanLast()
+			custom, _ := f.AnalyzeLast()
 			require.Empty(t, custom.DeadScans(), name)
 			narrow := filter
 			narrow.FailedAfter = deadBase().Add(-1e9)

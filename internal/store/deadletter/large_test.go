@@ -25,7 +25,7 @@ func TestTenMillionDeadLettersAreListedAndGroupedAtOnce(t *testing.T) {
 	}
 	f := storetest.NewTables(t)
 	began := time.Now()
-	f.Bury(n)
+	f.SeedDead(n)
 	t.Logf("%d dead letters made in %v", n, time.Since(began).Round(time.Second))
 
 	middle := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(n/20) * time.Millisecond)

@@ -18,33 +18,33 @@ func TestActsOnTheSameDeadLettersTakeThemInOneOrder(t *testing.T) {
 	t.Parallel()
 	acts := map[string]func(*storetest.Fixture, []tree.ID) error{
 		"keep": func(k *storetest.Fixture, ids []tree.ID) error {
-			return storetest.Calmly(func() error {
-				_, err := k.KeepDead(k.T.Context(), ids, true, storetest.Me())
+			return storetest.RetryOnLockTimeout(func() error {
+				_, err := k.KeepDead(k.T.Context(), ids, true, storetest.Actor())
 				return err
 			})
 		},
 		"delete": func(k *storetest.Fixture, ids []tree.ID) error {
-			_, err := k.DeleteDead(k.T.Context(), ids, storetest.Me())
+			_, err := k.DeleteDead(k.T.Context(), ids, storetest.Actor())
 			return err
 		},
 	}
 	// Each gives the entries, the dead letter to stop at, and those on both sides of it.
 	woods := map[string]func(*storetest.Fixture, tree.WorkerID) (o store.RestoreOptions, entries []tree.ID, middle tree.ID, both []tree.ID){
 		"a finalizer whose children completed": func(k *storetest.Fixture, w tree.WorkerID) (store.RestoreOptions, []tree.ID, tree.ID, []tree.ID) {
-			leaves := k.Corpses(w, 2)
-			top := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.Wood()))[0]
-			k.Finish(w, tree.DefaultQueue, 1)
+			leaves := k.InsertDead(w, 2)
+			top := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.Tree()))[0]
+			k.CompleteNext(w, tree.DefaultQueue, 1)
 			k.Kill(w, "parents", 1)
 			return store.RestoreOptions{}, append(leaves, top), leaves[1], []tree.ID{leaves[0], top}
 		},
 		"a finalizer beside an entry that is detached alone": func(k *storetest.Fixture, w tree.WorkerID) (store.RestoreOptions, []tree.ID, tree.ID, []tree.ID) {
 			proceeds := tree.OnDead(tree.Proceed)
 			ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(
-				storetest.Wood(), storetest.Wood(), tree.New(storetest.Task{}, tree.Queue("parents"), proceeds).Add(storetest.Wood()), storetest.Wood())))
+				storetest.Tree(), storetest.Tree(), tree.New(storetest.Task{}, tree.Queue("parents"), proceeds).Add(storetest.Tree()), storetest.Tree())))
 			k.Kill(w, tree.DefaultQueue, 4)
 			k.Kill(w, "parents", 1)
 			k.Kill(w, "top", 1)
-			k.Finish(w, "past", 1)
+			k.CompleteNext(w, "past", 1)
 			return store.RestoreOptions{Only: true, Detach: true}, ids[6:], ids[3], []tree.ID{ids[2], ids[4]}
 		},
 	}
@@ -57,15 +57,15 @@ func TestActsOnTheSameDeadLettersTakeThemInOneOrder(t *testing.T) {
 				letGo := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(middle))
 				done := make(chan error, 2)
 				go func() {
-					got, err := k.Restore(t.Context(), entries, o, storetest.Me())
+					got, err := k.Restore(t.Context(), entries, o, storetest.Actor())
 					if err == nil && got.Trees == 0 {
 						err = errors.New("nothing came back")
 					}
 					done <- err
 				}()
-				k.Blocked(1)
+				k.WaitBlocked(1)
 				go func() { done <- do(k, both) }()
-				k.Blocked(2)
+				k.WaitBlocked(2)
 				letGo()
 				require.NoError(t, <-done)
 				require.NoError(t, <-done)
@@ -86,16 +86,16 @@ func TestAReopenTakesTurnsWithWhoDeletesADeadFinalizer(t *testing.T) {
 	second := k.Session("second")
 	for at, ended := 1, false; !ended; at++ {
 		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), tree.OnDead(tree.Proceed)).Add(
-			tree.New(storetest.Task{}, tree.Priority(-1)), tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.Wood())))
+			tree.New(storetest.Task{}, tree.Priority(-1)), tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.Tree())))
 		k.Kill(w, tree.DefaultQueue, 1)
-		k.Finish(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
 		k.Kill(w, "parents", 1)
-		k.Finish(w, "past", 1)
+		k.CompleteNext(w, "past", 1)
 		ended = d.runInto(h, at, func() error {
-			_, err := first.Restore(t.Context(), ids[1:2], store.RestoreOptions{Reopen: true}, storetest.Me())
+			_, err := first.Restore(t.Context(), ids[1:2], store.RestoreOptions{Reopen: true}, storetest.Actor())
 			return err
 		}, func() error {
-			_, err := second.DeleteDead(t.Context(), ids[2:3], storetest.Me())
+			_, err := second.DeleteDead(t.Context(), ids[2:3], storetest.Actor())
 			return err
 		})
 		k.RequireState(tree.Waiting, ids[0])
@@ -116,7 +116,7 @@ func TestARestoreFindsItsEntryInAnotherTree(t *testing.T) {
 	o := store.RestoreOptions{Only: true, Detach: true}
 	restore := func(s *store.Store, id tree.ID) func() error {
 		return func() error {
-			got, err := s.Restore(t.Context(), []tree.ID{id}, o, storetest.Me())
+			got, err := s.Restore(t.Context(), []tree.ID{id}, o, storetest.Actor())
 			if err == nil && got.Entries != 1 {
 				err = errors.New("it did not come back")
 			}
@@ -124,10 +124,10 @@ func TestARestoreFindsItsEntryInAnotherTree(t *testing.T) {
 		}
 	}
 	for at, ended := 1, false; !ended; at++ {
-		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(storetest.Wood(), storetest.Wood())))
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(storetest.Tree(), storetest.Tree())))
 		k.Kill(w, tree.DefaultQueue, 2)
 		k.Kill(w, "top", 1)
-		k.Finish(w, "past", 1)
+		k.CompleteNext(w, "past", 1)
 		ended = d.runInto(h, at, restore(first, ids[2]), restore(second, ids[3]))
 		if !ended {
 			require.Equal(t, []tree.State{tree.Completed, tree.Waiting, tree.Ready, tree.Ready}, k.States(ids...), "stopped before statement %d", at)
@@ -145,11 +145,11 @@ func TestARestoreOfManyFindsTheOneWhoseTreeWasSplit(t *testing.T) {
 	detach := store.RestoreOptions{Detach: true}
 	for name, restore := range map[string]func(*storetest.Fixture, *store.Store, []tree.ID) error{
 		"at once": func(k *storetest.Fixture, s *store.Store, ids []tree.ID) error {
-			_, err := s.Restore(k.T.Context(), ids, detach, storetest.Me())
+			_, err := s.Restore(k.T.Context(), ids, detach, storetest.Actor())
 			return err
 		},
 		"a bulk": func(k *storetest.Fixture, s *store.Store, ids []tree.ID) error {
-			b := k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids, Options: store.RestoreOptions{Detach: true, Only: true}})
+			b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids, Options: store.RestoreOptions{Detach: true, Only: true}})
 			got, err := s.StepBulk(k.T.Context(), b.ID)
 			if err == nil && got.Failed > 0 {
 				err = errors.New(got.Failures[0].Error)
@@ -166,13 +166,13 @@ func TestARestoreOfManyFindsTheOneWhoseTreeWasSplit(t *testing.T) {
 			second := k.Session("second")
 			proceeds := tree.OnDead(tree.Proceed)
 			for at, ended := 1, false; !ended; at++ {
-				ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(storetest.Wood(),
-					tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(storetest.Wood(), storetest.Wood()))))
+				ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(storetest.Tree(),
+					tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(storetest.Tree(), storetest.Tree()))))
 				k.Kill(w, tree.DefaultQueue, 3)
 				k.Kill(w, "top", 1)
-				k.Finish(w, "past", 1)
+				k.CompleteNext(w, "past", 1)
 				ended = d.runInto(h, at, func() error { return restore(k, first, []tree.ID{ids[1], ids[4]}) }, func() error {
-					_, err := second.Restore(t.Context(), ids[5:], store.RestoreOptions{Only: true, Detach: true}, storetest.Me())
+					_, err := second.Restore(t.Context(), ids[5:], store.RestoreOptions{Only: true, Detach: true}, storetest.Actor())
 					return err
 				})
 				if !ended {
@@ -189,22 +189,22 @@ func TestADetachedOrphanIsLockedInItsPlaceAmongTheOthers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.Corpses(w, 2)
-	orphan := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), tree.OnDead(tree.Proceed)).Add(storetest.Wood()))[1]
+	ids := k.InsertDead(w, 2)
+	orphan := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), tree.OnDead(tree.Proceed)).Add(storetest.Tree()))[1]
 	k.Kill(w, tree.DefaultQueue, 1)
-	k.Finish(w, "past", 1)
+	k.CompleteNext(w, "past", 1)
 	letGo := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[1]))
 	done := make(chan error, 2)
 	go func() {
 		_, err := k.DB.Pool.Exec(t.Context(), `SELECT FROM coppice.dead_jobs WHERE id = ANY ($1) ORDER BY id FOR UPDATE`, append(ids, orphan))
 		done <- err
 	}()
-	k.Blocked(1)
+	k.WaitBlocked(1)
 	go func() {
-		_, err := k.Restore(t.Context(), []tree.ID{ids[0], orphan}, store.RestoreOptions{Detach: true}, storetest.Me())
+		_, err := k.Restore(t.Context(), []tree.ID{ids[0], orphan}, store.RestoreOptions{Detach: true}, storetest.Actor())
 		done <- err
 	}()
-	k.Blocked(2)
+	k.WaitBlocked(2)
 	letGo()
 	require.NoError(t, <-done)
 	require.NoError(t, <-done)

@@ -21,7 +21,7 @@ func deadBase() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }
 func newMorgue(t *testing.T) *storetest.Tables {
 	t.Helper()
 	f := storetest.NewTables(t)
-	f.Exec(storetest.Unvacuumed + `INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, fingerprint, error, args, round, dead, failed_at)
+	f.Exec(storetest.DisableAutovacuumSQL + `INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, fingerprint, error, args, round, dead, failed_at)
 		SELECT i, CASE WHEN i % 1000 < 100 THEN i - i % 1000 ELSE i END,
 			CASE WHEN i % 1000 BETWEEN 1 AND 99 THEN i - i % 1000 END, 'dead', 'k',
 			CASE WHEN i < 1400 AND i % 1000 >= 350 THEN 'rare' ELSE 'bulk' END,
@@ -101,7 +101,7 @@ func TestPagesOfDeadLettersWalkAnIndex(t *testing.T) {
 			f.Watch = ""
 			require.NoError(t, err)
 			require.Len(t, got, l.rows, l.name)
-			custom, generic := f.RanLast()
+			custom, generic := f.AnalyzeLast()
 			for mode, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
 				require.Equal(t, map[string]bool{l.index: true}, p.Scans(), "%s, %s, %s", l.name, statistics, mode)
 				require.Equal(t, l.index == "dead_jobs_tree", p.Sorts(), "%s, %s, %s: only a tree is sorted", l.name, statistics, mode)

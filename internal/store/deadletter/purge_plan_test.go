@@ -20,7 +20,7 @@ func TestAPurgeReadsNothingOfWhatIsHeldInFront(t *testing.T) {
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {
 			t.Parallel()
-			k := storetest.NewSparseCrowd(t)
+			k := storetest.NewSparse(t)
 			if analysed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
@@ -31,8 +31,8 @@ func TestAPurgeReadsNothingOfWhatIsHeldInFront(t *testing.T) {
 			if analysed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
-			k.MustRetention(tree.DefaultQueue, time.Hour)
-			s, r := k.Recorded()
+			k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+			s, r := k.WithRecorder()
 			for _, left := range []int{2_990, 0} {
 				r.Sent = nil
 				got, err := s.PurgeDead(t.Context(), tree.DefaultQueue, 10)
@@ -44,7 +44,7 @@ func TestAPurgeReadsNothingOfWhatIsHeldInFront(t *testing.T) {
 				k.Exec(`DELETE FROM coppice.dead_jobs WHERE NOT kept`)
 				k.Exec(`VACUUM coppice.dead_jobs`)
 			}
-			require.Greater(t, k.Number(`SELECT pg_relation_size('coppice.dead_jobs') / 8192`), 1_000)
+			require.Greater(t, k.QueryInt(`SELECT pg_relation_size('coppice.dead_jobs') / 8192`), 1_000)
 		})
 	}
 }

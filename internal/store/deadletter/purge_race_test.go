@@ -25,7 +25,7 @@ func racePurge(k *storetest.Fixture, id tree.ID) (*store.Deleted, *store.Restore
 	wg.Go(func() { <-start; purged, failed[0] = k.PurgeDead(k.T.Context(), tree.DefaultQueue, store.PurgeLimit) })
 	wg.Go(func() {
 		<-start
-		restored, failed[1] = k.Restore(k.T.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Me())
+		restored, failed[1] = k.Restore(k.T.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
 	})
 	close(start)
 	wg.Wait()
@@ -37,12 +37,12 @@ func TestOfARacingPurgeAndRestoreOfADeadLetterExactlyOneWins(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustRetention(tree.DefaultQueue, time.Hour)
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	wins := map[string]int{}
 	for range storetest.Rounds(150) {
 		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{})))
 		k.Kill(w, tree.DefaultQueue, 1)
-		k.Age("2 hours")
+		k.AgeDead("2 hours")
 		purged, restored := racePurge(k, ids[1])
 		require.Equal(t, 1, purged.Entries+restored.Jobs)
 		if purged.Entries == 1 {
@@ -53,9 +53,9 @@ func TestOfARacingPurgeAndRestoreOfADeadLetterExactlyOneWins(t *testing.T) {
 		} else {
 			wins["restore"]++
 			require.Empty(t, restored.Refused)
-			k.Finish(w, tree.DefaultQueue, 1)
+			k.CompleteNext(w, tree.DefaultQueue, 1)
 		}
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, "parents", 1)
 	}
 	t.Log(wins)
 }
@@ -64,10 +64,10 @@ func TestOfARacingPurgeAndRestoreBelowADeadParentExactlyOneWins(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustRetention(tree.DefaultQueue, time.Hour)
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	wins := map[string]int{}
 	for range storetest.Rounds(150) {
-		ids := k.DeadTree(w, 1)
+		ids := k.InsertDeadTree(w, 1)
 		k.Exec(`UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours' WHERE id = $1`, int64(ids[1]))
 		purged, restored := racePurge(k, ids[1])
 		if purged.Entries == 1 {
@@ -79,9 +79,9 @@ func TestOfARacingPurgeAndRestoreBelowADeadParentExactlyOneWins(t *testing.T) {
 		} else {
 			wins["restore"]++
 			require.Equal(t, 2, restored.Jobs)
-			k.Finish(w, tree.DefaultQueue, 1)
+			k.CompleteNext(w, tree.DefaultQueue, 1)
 		}
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, "parents", 1)
 	}
 	t.Log(wins)
 }
@@ -92,9 +92,9 @@ func TestAPurgeOfTheHistoryTakesNothingFromARacingReopen(t *testing.T) {
 	w := k.Worker()
 	for range storetest.Rounds(60) {
 		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
-		k.Finish(w, tree.DefaultQueue, 2)
+		k.CompleteNext(w, tree.DefaultQueue, 2)
 		k.Kill(w, tree.DefaultQueue, 1)
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, "parents", 1)
 		k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '1 year' WHERE finished_at > now() - interval '1 day'`)
 		k.Exec(`UPDATE coppice.history_parts SET due_at = '-infinity', page = 0, next_due = NULL`)
 		var wg sync.WaitGroup
@@ -106,7 +106,7 @@ func TestAPurgeOfTheHistoryTakesNothingFromARacingReopen(t *testing.T) {
 		}
 		wg.Go(func() {
 			<-start
-			restored, failed[2] = k.Restore(t.Context(), []tree.ID{ids[3]}, store.RestoreOptions{Reopen: true}, storetest.Me())
+			restored, failed[2] = k.Restore(t.Context(), []tree.ID{ids[3]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
 		})
 		close(start)
 		wg.Wait()
@@ -115,12 +115,12 @@ func TestAPurgeOfTheHistoryTakesNothingFromARacingReopen(t *testing.T) {
 		kept, err := k.Results(t.Context(), ids[0], 0, 0, 10)
 		require.NoError(t, err)
 		require.Len(t, kept, 2)
-		k.Finish(w, tree.DefaultQueue, 1)
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, "parents", 1)
 		k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '1 year'`)
 		k.Exec(`UPDATE coppice.history_parts SET due_at = '-infinity', page = 0, next_due = NULL`)
 		k.MustPurgeHistory()
-		require.Zero(t, k.History(), "the tree is over")
+		require.Zero(t, k.HistoryCount(), "the tree is over")
 	}
 }
 
@@ -130,8 +130,8 @@ func TestAPurgeTakesADeadParentAfterItsLastChild(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustRetention(tree.DefaultQueue, time.Hour)
-	k.MustRetention("slow", 3*time.Hour)
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+	k.MustSetDeadRetention("slow", 3*time.Hour)
 	grow := func(queue string) []tree.ID {
 		proceed := tree.OnDead(tree.Proceed)
 		ids := k.MustInsert(tree.New(storetest.Task{}, proceed).Add(tree.New(storetest.Task{}, proceed).Add(tree.New(storetest.Task{}, tree.Queue(queue)), tree.New(storetest.Task{}))))
@@ -141,27 +141,27 @@ func TestAPurgeTakesADeadParentAfterItsLastChild(t *testing.T) {
 		return ids
 	}
 	plain, held, longer := grow(tree.DefaultQueue), grow(tree.DefaultQueue), grow("slow")
-	_, err := k.KeepDead(t.Context(), held[2:3], true, storetest.Me())
+	_, err := k.KeepDead(t.Context(), held[2:3], true, storetest.Actor())
 	require.NoError(t, err)
-	k.Age("2 hours")
+	k.AgeDead("2 hours")
 	younger := grow(tree.DefaultQueue)
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours' WHERE id = ANY ($1)`, []int64{int64(younger[0]), int64(younger[1]), int64(younger[3])})
 
-	require.Equal(t, 4+1+1+1, k.Purge(tree.DefaultQueue))
-	require.Zero(t, k.Purge(tree.DefaultQueue))
+	require.Equal(t, 4+1+1+1, k.MustPurgeDead(tree.DefaultQueue))
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
 	for _, ids := range [][]tree.ID{held, longer, younger} {
 		k.RequireState(tree.Dead, ids[:3]...)
 	}
 	_, err = k.Job(t.Context(), plain[0])
 	require.ErrorIs(t, err, store.ErrNotFound)
 
-	_, err = k.KeepDead(t.Context(), held[2:3], false, storetest.Me())
+	_, err = k.KeepDead(t.Context(), held[2:3], false, storetest.Actor())
 	require.NoError(t, err)
-	k.Age("2 hours")
-	require.Equal(t, 1, k.Purge("slow"))
-	require.Equal(t, 3+2+3, k.Purge(tree.DefaultQueue))
+	k.AgeDead("2 hours")
+	require.Equal(t, 1, k.MustPurgeDead("slow"))
+	require.Equal(t, 3+2+3, k.MustPurgeDead(tree.DefaultQueue))
 	for _, table := range []string{"dead_jobs", "job_errors", "results"} {
-		require.Zero(t, k.Number(`SELECT count(*) FROM coppice.`+table), table)
+		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.`+table), table)
 	}
 }
 
@@ -169,28 +169,28 @@ func TestAPurgeTakesADeadParentAfterItsLastChild(t *testing.T) {
 func TestAWideTreeThatDiedAtOnceIsPurgedFromBelow(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	k.MustRetention(tree.DefaultQueue, time.Hour)
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, failed_at)
 		SELECT i, 1, CASE WHEN i > 1 THEN 1 END, 'dead', 'k', 'default', 'fail_fast', '1', (i = 1)::int, CASE WHEN i = 1 THEN 1500 ELSE 0 END, now() - interval '1 day'
 		FROM generate_series(1, 1501) i`)
-	require.Equal(t, store.PurgeLimit, k.Purge(tree.DefaultQueue))
+	require.Equal(t, store.PurgeLimit, k.MustPurgeDead(tree.DefaultQueue))
 	k.RequireState(tree.Dead, 1)
-	require.Equal(t, 501, k.Purge(tree.DefaultQueue))
+	require.Equal(t, 501, k.MustPurgeDead(tree.DefaultQueue))
 }
 
 // TestADeadLetterThatTheDatabaseWillNotLetGoKeepsNoOther: all others go, with a delete as with a purge.
 func TestADeadLetterThatTheDatabaseWillNotLetGoKeepsNoOther(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.Corpses(k.Worker(), 100)
+	ids := k.InsertDead(k.Worker(), 100)
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'not this one'; END $$`)
 	k.Exec(`CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW WHEN (old.id = ` + ids[40].String() + ` OR old.id = ` + ids[90].String() + `)
 		EXECUTE FUNCTION refuse()`)
-	got, err := k.DeleteDead(t.Context(), ids[:60], storetest.Me())
+	got, err := k.DeleteDead(t.Context(), ids[:60], storetest.Actor())
 	require.ErrorContains(t, err, "dead letter "+ids[40].String()+": ERROR: not this one")
 	require.Equal(t, 59, got.Entries)
-	k.MustRetention(tree.DefaultQueue, time.Hour)
-	k.Age("2 hours")
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+	k.AgeDead("2 hours")
 	got, err = k.PurgeDead(t.Context(), tree.DefaultQueue, store.PurgeLimit)
 	require.ErrorContains(t, err, "not this one (SQLSTATE P0001); and 1 more")
 	require.Equal(t, 39, got.Entries)
@@ -204,20 +204,20 @@ func TestTreesThatHaveToStayKeepAPurgeFromNothing(t *testing.T) {
 	k := storetest.New(t)
 	die := func(n *tree.Node) tree.ID {
 		id := k.MustInsert(n)[0]
-		_, err := k.DeadLetter(t.Context(), id, store.ScopeTree, storetest.Me(), nil)
+		_, err := k.DeadLetter(t.Context(), id, store.ScopeTree, storetest.Actor(), nil)
 		require.NoError(t, err)
 		return id
 	}
 	for range 60 {
-		die(storetest.Wood(storetest.Wood(tree.New(storetest.Task{}, tree.Queue("for ever")))))
+		die(storetest.Tree(storetest.Tree(tree.New(storetest.Task{}, tree.Queue("for ever")))))
 	}
 	last := die(tree.New(storetest.Task{}))
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours'`)
 	hour := time.Hour
-	_, err := k.SetDeadRetention(t.Context(), tree.DefaultQueue, &hour, storetest.Me())
+	_, err := k.SetDeadRetention(t.Context(), tree.DefaultQueue, &hour, storetest.Actor())
 	require.NoError(t, err)
 	got, err := k.PurgeDead(t.Context(), tree.DefaultQueue, 1)
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Entries)
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.dead_jobs WHERE id = $1`, int64(last)))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE id = $1`, int64(last)))
 }

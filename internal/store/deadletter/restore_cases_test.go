@@ -30,18 +30,18 @@ func TestADeadLetterHasTheLastErrorAndAllAttempts(t *testing.T) {
 	row := k.MustJob(id)
 	require.Equal(t, 2, row.Attempt)
 	require.Equal(t, "the last", row.Error)
-	require.Equal(t, "the first, the last", k.Text(`SELECT string_agg(error, ', ' ORDER BY attempt) FROM coppice.job_errors WHERE job_id = $1`, int64(id)))
+	require.Equal(t, "the first, the last", k.QueryText(`SELECT string_agg(error, ', ' ORDER BY attempt) FROM coppice.job_errors WHERE job_id = $1`, int64(id)))
 	k.MustRestore(store.RestoreOptions{}, id)
 	row = k.MustJob(id)
 	require.Zero(t, row.Attempt)
-	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(id)), "the evidence stays")
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(id)), "the evidence stays")
 }
 
 func TestTheOldestReadyJobIsAsOldAsItsRetry(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.Corpses(w, 3)
+	ids := k.InsertDead(w, 3)
 	k.Exec(`UPDATE coppice.dead_jobs SET created_at = created_at - interval '3 days', run_at = run_at - interval '3 days', failed_at = failed_at - interval '2 days'`)
 	k.MustRestore(store.RestoreOptions{}, ids...)
 	queues, err := k.Queues(t.Context(), store.QueueFilter{})
@@ -58,15 +58,15 @@ func TestAKeyIsFreeAgainWhenTheDeadLetterThatHadItIsDeleted(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Dedup("k")), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
 	other := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))[0]
-	k.Delete(ids[1])
+	k.MustDeleteDead(ids[1])
 	k.RequireState(tree.Ready, other)
 	require.Equal(t, "k", k.MustJob(other).DedupKey)
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 	again := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))[0]
 	require.NotEqual(t, other, again)
 	k.MustRestore(store.RestoreOptions{}, ids[2])
-	k.Finish(w, tree.DefaultQueue, 2)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 2)
+	k.CompleteNext(w, "parents", 1)
 }
 
 // TestNothingOfAnEarlierEndIsLeftInARollUp: a child's error is not handed to its parent once the child has completed, though it
@@ -77,17 +77,17 @@ func TestNothingOfAnEarlierEndIsLeftInARollUp(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Queue("b"))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	k.Finish(w, "b", 1)
+	k.CompleteNext(w, "b", 1)
 	k.Kill(w, "parents", 1) // it rolled up with the error, and died
 	k.MustRestore(store.RestoreOptions{}, ids[1])
 	c := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.Len(t, c, 1)
-	k.MustSettle(w, storetest.Ending(&c[0], store.EndCompleted)) // without a result
+	k.MustSettle(w, storetest.Outcome(&c[0], store.EndCompleted)) // without a result
 	parent := k.MustClaim(w, "parents", 1)
 	require.Len(t, parent, 1)
 	require.Equal(t, [4]int{0, 2, 0, 0}, storetest.Counters(k.MustJob(ids[0])), "pending, completed, dead, cancelled")
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.results WHERE child_id = $1 AND value IS NOT NULL`, int64(ids[1])))
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.dead_jobs`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.results WHERE child_id = $1 AND value IS NOT NULL`, int64(ids[1])))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 	k.MustSettle(w, storetest.Completed(&parent[0]))
 }
 
@@ -97,20 +97,20 @@ func TestADeadFinalizerKeepsWhatItNeedsHoweverOldItsChildrenAre(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
-	k.Finish(w, tree.DefaultQueue, 2)
+	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.Kill(w, "parents", 1)
 	day := 24 * time.Hour
-	_, err := k.SetHistoryRetention(t.Context(), tree.DefaultQueue, &day, storetest.Me())
+	_, err := k.SetHistoryRetention(t.Context(), tree.DefaultQueue, &day, storetest.Actor())
 	require.NoError(t, err)
 	k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '400 days'`)
 	for range 3 {
 		_, err := k.PurgeHistory(t.Context(), store.HistoryPages)
 		require.NoError(t, err)
 	}
-	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.history`))
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.history`))
 	k.MustRestore(store.RestoreOptions{}, ids[0])
-	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.results WHERE parent_id = $1 AND value IS NOT NULL`, int64(ids[0])))
-	k.Finish(w, "parents", 1)
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.results WHERE parent_id = $1 AND value IS NOT NULL`, int64(ids[0])))
+	k.CompleteNext(w, "parents", 1)
 }
 
 // TestARetentionThatRunsOutWhileTheEntryLivesTakesNothing: what came back is no dead letter, and dies anew with a time of its own.
@@ -118,15 +118,15 @@ func TestARetentionThatRunsOutWhileTheEntryLivesTakesNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustRetention(tree.DefaultQueue, time.Hour)
-	id := k.Corpses(w, 1)[0]
-	k.Age("59 minutes")
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+	id := k.InsertDead(w, 1)[0]
+	k.AgeDead("59 minutes")
 	k.MustRestore(store.RestoreOptions{}, id)
-	require.Zero(t, k.Purge(tree.DefaultQueue))
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
 	k.Kill(w, tree.DefaultQueue, 1)
-	require.Zero(t, k.Purge(tree.DefaultQueue), "its time begins anew")
-	k.Age("61 minutes")
-	require.Equal(t, 1, k.Purge(tree.DefaultQueue))
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "its time begins anew")
+	k.AgeDead("61 minutes")
+	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
 }
 
 // TestAnOldWorkerCannotSettleWhatWasRestored: neither before nor while the job runs again, be it on the same worker.
@@ -165,17 +165,17 @@ func TestATreeSentAwayHalfDoneKeepsTheResultsThatItHas(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Queue("a")), tree.New(storetest.Task{}, tree.Queue("b"))))
-	k.Finish(w, "a", 1)
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	k.CompleteNext(w, "a", 1)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	require.Equal(t, []tree.State{tree.Dead, tree.Completed, tree.Dead}, k.States(ids...))
 	k.MustRestore(store.RestoreOptions{}, ids[0])
 	require.Empty(t, k.MustClaim(w, "parents", 1))
-	k.Finish(w, "b", 1)
+	k.CompleteNext(w, "b", 1)
 	kids, err := k.Results(t.Context(), ids[0], 0, 0, 10)
 	require.NoError(t, err)
 	require.Len(t, kids, 2)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, "parents", 1)
 }
 
 // TestTheMiddleOfATreeKeepsItsResultsThroughTheDeathOfAll, and those above get the middle's once it has run.
@@ -183,21 +183,21 @@ func TestTheMiddleOfATreeKeepsItsResultsThroughTheDeathOfAll(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("middle")).Add(storetest.Wood(), storetest.Wood())))
-	k.Finish(w, tree.DefaultQueue, 2)
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("middle")).Add(storetest.Tree(), storetest.Tree())))
+	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.RequireState(tree.Ready, ids[1])
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	k.RequireState(tree.Dead, ids[:2]...)
 	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, ids[0]).Jobs)
 	kids, err := k.Results(t.Context(), ids[1], 0, 0, 10)
 	require.NoError(t, err)
 	require.Len(t, kids, 2)
-	k.Finish(w, "middle", 1)
+	k.CompleteNext(w, "middle", 1)
 	kids, err = k.Results(t.Context(), ids[0], 0, 0, 10)
 	require.NoError(t, err)
 	require.Len(t, kids, 1)
-	k.Finish(w, "top", 1)
+	k.CompleteNext(w, "top", 1)
 }
 
 // TestATreeOfFourLevelsIsWorkedOffFromItsLeavesUp after a retry of the deepest, with parents and children in one group.
@@ -210,7 +210,7 @@ func TestATreeOfFourLevelsIsWorkedOffFromItsLeavesUp(t *testing.T) {
 		return tree.New(storetest.Task{}, tree.Queue(levels[level]), tree.Group("g"))
 	}
 	ids := k.MustInsert(n(0).Add(n(1).Add(n(2).Add(n(3), n(3), n(3)))))
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	got := k.MustRestore(store.RestoreOptions{}, ids[3])
 	require.Equal(t, [2]int{6, 3}, [2]int{got.Jobs, got.Waiting})
@@ -218,7 +218,7 @@ func TestATreeOfFourLevelsIsWorkedOffFromItsLeavesUp(t *testing.T) {
 		for other := range level {
 			require.Empty(t, k.MustClaim(w, levels[other], 1), "%s, before %s", levels[other], levels[level])
 		}
-		k.Finish(w, levels[level], 1)
+		k.CompleteNext(w, levels[level], 1)
 	}
 	k.RequireState(tree.Completed, ids...)
 }
@@ -229,20 +229,20 @@ func TestManyRetriesAtOnceBringEachJobBackOnce(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	countRestores(k)
-	one := k.Corpses(w, 1)
-	dead := k.DeadTree(w, 4)
-	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(storetest.Wood(storetest.Wood(), storetest.Wood()), storetest.Wood(storetest.Wood()), storetest.Wood()))
-	_, err := k.DeadLetter(t.Context(), live[1], store.ScopeBranch, storetest.Me(), nil)
+	one := k.InsertDead(w, 1)
+	dead := k.InsertDeadTree(w, 4)
+	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree(storetest.Tree()), storetest.Tree()))
+	_, err := k.DeadLetter(t.Context(), live[1], store.ScopeBranch, storetest.Actor(), nil)
 	require.NoError(t, err)
-	_, err = k.DeadLetter(t.Context(), live[4], store.ScopeBranch, storetest.Me(), nil)
+	_, err = k.DeadLetter(t.Context(), live[4], store.ScopeBranch, storetest.Actor(), nil)
 	require.NoError(t, err)
 	entries := slices.Concat(one, dead, live[1:6])
-	s := k.OnPool(10)
+	s := k.WithPoolSize(10)
 	var back atomic.Int64
 	g, ctx := errgroup.WithContext(t.Context())
 	for i := range 10 * len(entries) {
 		g.Go(func() error {
-			got, err := s.Restore(ctx, []tree.ID{entries[i%len(entries)]}, store.RestoreOptions{Only: i%3 == 0}, storetest.Me())
+			got, err := s.Restore(ctx, []tree.ID{entries[i%len(entries)]}, store.RestoreOptions{Only: i%3 == 0}, storetest.Actor())
 			back.Add(int64(got.Jobs))
 			return err
 		})
@@ -260,18 +260,18 @@ func TestAChildThatWasDeletedIsNotMadeAgainByItsKey(t *testing.T) {
 	w := k.Worker()
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour), tree.Queue("parents")))[0]
 	children := []*tree.Node{tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Key("b"))}
-	require.Equal(t, 2, k.Add(id, children...).Made)
+	require.Equal(t, 2, k.MustAddChildren(id, children...).Made)
 	k.Kill(w, tree.DefaultQueue, 2)
-	gone, err := k.IDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
+	gone, err := k.QueryIDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
 	require.NoError(t, err)
-	k.Delete(gone[0])
-	k.MustRetention(tree.DefaultQueue, time.Hour)
-	k.Age("2 hours")
-	require.Equal(t, 1, k.Purge(tree.DefaultQueue))
-	require.Equal(t, 0, k.Add(id, children...).Made)
+	k.MustDeleteDead(gone[0])
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+	k.AgeDead("2 hours")
+	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
+	require.Equal(t, 0, k.MustAddChildren(id, children...).Made)
 	_, err = k.Seal(t.Context(), id)
 	require.NoError(t, err)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, "parents", 1)
 }
 
 // TestWhatIsEditedOrKeptBeforeItsTurnIsLeftAlone, if it does not match any more.
@@ -279,12 +279,12 @@ func TestWhatIsEditedOrKeptBeforeItsTurnIsLeftAlone(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.Corpses(w, 3, tree.Tags("a"))
-	b := k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}, Kept: new(false)}})
-	require.NoError(t, k.EditDead(t.Context(), ids[0], store.DeadEdit{Tags: &[]string{"b"}}, storetest.Me()))
-	_, err := k.KeepDead(t.Context(), ids[1:2], true, storetest.Me())
+	ids := k.InsertDead(w, 3, tree.Tags("a"))
+	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}, Kept: new(false)}})
+	require.NoError(t, k.EditDead(t.Context(), ids[0], store.DeadEdit{Tags: &[]string{"b"}}, storetest.Actor()))
+	_, err := k.KeepDead(t.Context(), ids[1:2], true, storetest.Actor())
 	require.NoError(t, err)
-	got := k.Carry(b.ID)
+	got := k.RunBulk(b.ID)
 	require.Equal(t, []int64{3, 1, 1}, []int64{got.Matched, got.Done, got.Jobs})
 	require.Equal(t, []tree.State{tree.Dead, tree.Dead, tree.Ready}, k.States(ids...))
 }

@@ -129,7 +129,7 @@ func restores() map[string]felling {
 			for _, name := range names {
 				ids = append(ids, d.id[name])
 			}
-			_, err := s.Restore(ctx, ids, o, storetest.Me())
+			_, err := s.Restore(ctx, ids, o, storetest.Actor())
 			return err
 		}
 	}
@@ -153,7 +153,7 @@ func restores() map[string]felling {
 		"reopen old":           restore(store.RestoreOptions{Reopen: true}, "old.dead.dead"),
 		"detach old":           restore(store.RestoreOptions{Detach: true}, "old.dead.dead"),
 		"edit and restore": func(ctx context.Context, d *deadwood, s *store.Store) error {
-			_, err := s.EditAndRestore(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 2}`)}, store.RestoreOptions{}, storetest.Me())
+			_, err := s.EditAndRestore(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 2}`)}, store.RestoreOptions{}, storetest.Actor())
 			if errors.Is(err, store.ErrNotDead) {
 				err = nil
 			}
@@ -170,7 +170,7 @@ func removals() map[string]felling {
 			for _, name := range names {
 				ids = append(ids, d.id[name])
 			}
-			_, err := s.DeleteDead(ctx, ids, storetest.Me())
+			_, err := s.DeleteDead(ctx, ids, storetest.Actor())
 			return err
 		}
 	}
@@ -239,17 +239,17 @@ func happenings() map[string]felling {
 		"kill leaf":           settle("leaf", storetest.Dead),
 		"fail fast":           settle("fails.live", storetest.Dead),
 		"claim ready": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
-			return s.Claim(ctx, storetest.Request(d.worker, "ready", 1))
+			return s.Claim(ctx, storetest.ClaimRequest(d.worker, "ready", 1))
 		}),
 		"fan out runs": func(ctx context.Context, d *deadwood, s *store.Store) error {
-			plan, err := tree.NewFanOut(storetest.Wood(), storetest.Wood(storetest.Wood()))
+			plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree(storetest.Tree()))
 			if err == nil {
 				_, err = s.FanOut(ctx, d.worker, d.claims["runs"].Fence, plan)
 			}
 			return err
 		},
 		"add child": func(ctx context.Context, d *deadwood, s *store.Store) error {
-			plan, err := tree.NewFanOut(storetest.Wood())
+			plan, err := tree.NewFanOut(storetest.Tree())
 			if err == nil {
 				_, err = s.AddChildren(ctx, d.id["open"], plan)
 			}
@@ -257,28 +257,28 @@ func happenings() map[string]felling {
 		},
 		"seal": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) { return s.Seal(ctx, d.id["open"]) }),
 		"cancel tree": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
-			return s.Cancel(ctx, d.id["root"], store.ScopeTree, storetest.Me())
+			return s.Cancel(ctx, d.id["root"], store.ScopeTree, storetest.Actor())
 		}),
 		"cancel waits": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
-			return s.Cancel(ctx, d.id["waits"], store.ScopeBranch, storetest.Me())
+			return s.Cancel(ctx, d.id["waits"], store.ScopeBranch, storetest.Actor())
 		}),
 		"cancel ready": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
-			return s.Cancel(ctx, d.id["ready"], store.ScopeBranch, storetest.Me())
+			return s.Cancel(ctx, d.id["ready"], store.ScopeBranch, storetest.Actor())
 		}),
 		"cancel alone.live": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
-			return s.Cancel(ctx, d.id["alone.live"], store.ScopeJob, storetest.Me())
+			return s.Cancel(ctx, d.id["alone.live"], store.ScopeJob, storetest.Actor())
 		}),
 		"dead-letter tree": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
-			return s.DeadLetter(ctx, d.id["root"], store.ScopeTree, storetest.Me(), nil)
+			return s.DeadLetter(ctx, d.id["root"], store.ScopeTree, storetest.Actor(), nil)
 		}),
 		"dead-letter waits": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
-			return s.DeadLetter(ctx, d.id["waits"], store.ScopeBranch, storetest.Me(), nil)
+			return s.DeadLetter(ctx, d.id["waits"], store.ScopeBranch, storetest.Actor(), nil)
 		}),
 		"dead-letter ready": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
-			return s.DeadLetter(ctx, d.id["ready"], store.ScopeBranch, storetest.Me(), nil)
+			return s.DeadLetter(ctx, d.id["ready"], store.ScopeBranch, storetest.Actor(), nil)
 		}),
 		"hold": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
-			return s.Hold(ctx, d.id["waits"], store.ScopeBranch, storetest.Me())
+			return s.Hold(ctx, d.id["waits"], store.ScopeBranch, storetest.Actor())
 		}),
 		"rescue": func(ctx context.Context, _ *deadwood, s *store.Store) error {
 			_, err := s.Pool().Exec(ctx, `UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
@@ -288,14 +288,14 @@ func happenings() map[string]felling {
 			return err
 		},
 		"edit": func(ctx context.Context, d *deadwood, s *store.Store) error {
-			err := s.EditDead(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 1}`)}, storetest.Me())
+			err := s.EditDead(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 1}`)}, storetest.Actor())
 			if errors.Is(err, store.ErrNotDead) {
 				err = nil
 			}
 			return err
 		},
 		"keep": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
-			return s.KeepDead(ctx, []tree.ID{d.id["stump.mid.dead"], d.id["waits.dead"], d.id["past.dead"], d.id["stump"], d.id["dead"]}, true, storetest.Me())
+			return s.KeepDead(ctx, []tree.ID{d.id["stump.mid.dead"], d.id["waits.dead"], d.id["past.dead"], d.id["stump"], d.id["dead"]}, true, storetest.Actor())
 		}),
 	}
 }
@@ -389,7 +389,7 @@ func (s *serially) of(d *deadwood, all map[string]felling, names ...string) stri
 		d.regrow()
 		for _, name := range names {
 			err := all[name](d.T.Context(), d, d.Store)
-			require.True(d.T, storetest.Refused(err), "%s: %v", key, err)
+			require.True(d.T, storetest.IsNilOrLostRace(err), "%s: %v", key, err)
 		}
 		outcome = d.outcome()
 		s.known.Store(key, outcome)
@@ -503,22 +503,22 @@ func (d *deadwood) runInto(h *halt, at int, x, y func() error) bool {
 	d.T.Helper()
 	reached, goOn := h.at(at)
 	xDone, yDone := make(chan error, 1), make(chan error, 1)
-	go func() { xDone <- storetest.Calmly(x) }()
+	go func() { xDone <- storetest.RetryOnLockTimeout(x) }()
 	select {
 	case err := <-xDone:
-		require.True(d.T, storetest.Refused(err), "%v", err)
+		require.True(d.T, storetest.IsNilOrLostRace(err), "%v", err)
 		return true
 	case <-reached:
 	}
-	go func() { yDone <- storetest.Calmly(y) }()
-	ended, err := d.Until(yDone, func() bool { return d.Waits("second", "") })
+	go func() { yDone <- storetest.RetryOnLockTimeout(y) }()
+	ended, err := d.WaitDoneOr(yDone, func() bool { return d.IsBlocked("second", "") })
 	if ended {
 		yDone <- err
 	}
 	close(goOn)
 	for _, done := range []chan error{xDone, yDone} {
 		err := <-done
-		require.True(d.T, storetest.Refused(err), "%v", err)
+		require.True(d.T, storetest.IsNilOrLostRace(err), "%v", err)
 	}
 	return false
 }
@@ -570,25 +570,25 @@ func interrupted(k *storetest.Fixture, gate *pgx.Conn, at int, x, y func() error
 	_, err := gate.Exec(ctx, `SELECT pg_advisory_lock(42)`)
 	require.NoError(k.T, err)
 	xDone, yDone := make(chan error, 1), make(chan error, 1)
-	go func() { xDone <- storetest.Calmly(x) }()
-	ended, err := k.Until(xDone, func() bool { return k.Waits("first", "advisory") })
+	go func() { xDone <- storetest.RetryOnLockTimeout(x) }()
+	ended, err := k.WaitDoneOr(xDone, func() bool { return k.IsBlocked("first", "advisory") })
 	if !ended {
-		go func() { yDone <- storetest.Calmly(y) }()
+		go func() { yDone <- storetest.RetryOnLockTimeout(y) }()
 		var yEnded bool
 		var yErr error
-		if yEnded, yErr = k.Until(yDone, func() bool { return k.Waits("second", "") }); yEnded {
+		if yEnded, yErr = k.WaitDoneOr(yDone, func() bool { return k.IsBlocked("second", "") }); yEnded {
 			yDone <- yErr
 		}
 	}
 	_, unlocked := gate.Exec(ctx, `SELECT pg_advisory_unlock(42)`)
 	require.NoError(k.T, unlocked)
 	if ended {
-		require.True(k.T, storetest.Refused(err), "%v", err)
+		require.True(k.T, storetest.IsNilOrLostRace(err), "%v", err)
 		return false
 	}
 	for _, done := range []chan error{xDone, yDone} {
 		err := <-done
-		require.True(k.T, storetest.Refused(err), "%v", err)
+		require.True(k.T, storetest.IsNilOrLostRace(err), "%v", err)
 	}
 	return true
 }

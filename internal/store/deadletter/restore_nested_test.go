@@ -26,10 +26,10 @@ func TestOrphansBelowOneAnotherAreDetachedEachAsARoot(t *testing.T) {
 			}
 			ids := k.MustInsert(n("old").Add(n("mid").Add(n("low").Add(n("leaf"), n("done")))))
 			k.Kill(w, "leaf", 1)
-			k.Finish(w, "done", 1)
-			k.Finish(w, "low", 1)
+			k.CompleteNext(w, "done", 1)
+			k.CompleteNext(w, "low", 1)
 			k.Kill(w, "mid", 1)
-			k.Finish(w, "old", 1)
+			k.CompleteNext(w, "old", 1)
 			entries := []tree.ID{ids[order[0]], ids[order[1]]}
 			o := store.RestoreOptions{Detach: true, Only: only}
 			plan, err := k.PlanRestore(t.Context(), entries, o)
@@ -40,8 +40,8 @@ func TestOrphansBelowOneAnotherAreDetachedEachAsARoot(t *testing.T) {
 			for i, root := range map[int]int{1: 1, 2: 1, 3: 3, 4: 1} {
 				require.Equal(t, ids[root], k.MustJob(ids[i]).RootID, "job %d", i)
 			}
-			k.Finish(w, "leaf", 1)
-			k.Finish(w, "mid", 1)
+			k.CompleteNext(w, "leaf", 1)
+			k.CompleteNext(w, "mid", 1)
 		}
 	}
 }
@@ -53,7 +53,7 @@ func TestAPlanCountsTheKeysOfReopenedAncestors(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed), tree.Dedup("night")).Add(tree.New(storetest.Task{}, tree.Dedup("leaf"))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, "parents", 1)
 	newer := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("night")))[0]
 	o := store.RestoreOptions{Reopen: true}
 	plan, err := k.PlanRestore(t.Context(), ids[1:], o)
@@ -63,8 +63,8 @@ func TestAPlanCountsTheKeysOfReopenedAncestors(t *testing.T) {
 	require.Equal(t, 2, plan.Keys)
 	require.Equal(t, []store.HeldKey{{ID: ids[0], Key: "night", By: newer}}, plan.HeldKeys)
 	require.Equal(t, 1, plan.KeysHeld)
-	k.Finish(w, tree.DefaultQueue, 2)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 2)
+	k.CompleteNext(w, "parents", 1)
 }
 
 // TestATreeWithWrongCountersHoldsUpNoOther: it is refused alone.
@@ -74,10 +74,10 @@ func TestATreeWithWrongCountersHoldsUpNoOther(t *testing.T) {
 	w := k.Worker()
 	var roots []tree.ID
 	for range 3 {
-		roots = append(roots, k.DeadTree(w, 2)[0])
+		roots = append(roots, k.InsertDeadTree(w, 2)[0])
 	}
 	k.Exec(`UPDATE coppice.dead_jobs SET dead = 3 WHERE id = $1`, int64(roots[1]))
-	got, err := k.Restore(t.Context(), roots, store.RestoreOptions{}, storetest.Me())
+	got, err := k.Restore(t.Context(), roots, store.RestoreOptions{}, storetest.Actor())
 	require.ErrorContains(t, err, roots[1].String())
 	require.ErrorContains(t, err, "coppice doctor")
 	require.Equal(t, 2, got.Trees)
@@ -91,7 +91,7 @@ func TestARestoreInATransactionOfOneSnapshot(t *testing.T) {
 	for _, level := range []pgx.TxIsoLevel{pgx.RepeatableRead, pgx.Serializable} {
 		k := storetest.New(t)
 		w := k.Worker()
-		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.Wood(), storetest.Wood()))
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.Tree(), storetest.Tree()))
 		k.Kill(w, tree.DefaultQueue, 1)
 		restore := func(meanwhile func()) (*store.Restored, error) {
 			var got *store.Restored
@@ -99,7 +99,7 @@ func TestARestoreInATransactionOfOneSnapshot(t *testing.T) {
 				_, err := tx.Exec(t.Context(), `SELECT FROM coppice.dead_jobs`)
 				require.NoError(t, err)
 				meanwhile()
-				if got, err = k.RestoreTx(t.Context(), store.PgxTx(tx), ids[1:2], store.RestoreOptions{}, storetest.Me()); err != nil {
+				if got, err = k.RestoreTx(t.Context(), store.PgxTx(tx), ids[1:2], store.RestoreOptions{}, storetest.Actor()); err != nil {
 					_, usable := tx.Exec(t.Context(), `SELECT 1`)
 					require.NoError(t, usable)
 				}
@@ -113,8 +113,8 @@ func TestARestoreInATransactionOfOneSnapshot(t *testing.T) {
 		got, err := restore(func() {})
 		require.NoError(t, err)
 		require.Equal(t, 2, got.Jobs)
-		k.Finish(w, tree.DefaultQueue, 2)
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, tree.DefaultQueue, 2)
+		k.CompleteNext(w, "parents", 1)
 	}
 }
 
@@ -125,20 +125,20 @@ func TestACanaryWaitsForReopenedAncestorsToo(t *testing.T) {
 	w := k.Worker()
 	var entries []tree.ID
 	for range 2 {
-		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(storetest.Wood()))
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(storetest.Tree()))
 		k.Kill(w, tree.DefaultQueue, 1)
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, "parents", 1)
 		entries = append(entries, ids[1])
 	}
-	spec := storetest.Every()
+	spec := storetest.RetryAll()
 	spec.Options.Reopen = true
 	spec.Canary = &store.Canary{Trees: 1}
-	b := k.MustBulk(spec)
-	k.Carry(b.ID)
-	k.Finish(w, tree.DefaultQueue, 1)
-	require.Equal(t, store.BulkCanary, k.Step(b.ID).State, "its roll-up is still to be made")
+	b := k.MustStartBulk(spec)
+	k.RunBulk(b.ID)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
+	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "its roll-up is still to be made")
 	k.Kill(w, "parents", 1)
-	require.Equal(t, store.BulkStopped, k.Step(b.ID).State)
+	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
 	k.RequireState(tree.Dead, entries[1])
 }
 
@@ -153,19 +153,19 @@ func TestWhatIsReopenedBelowAHeldBranchIsHeld(t *testing.T) {
 		}
 		ids := k.MustInsert(n("top").Add(n("mid").Add(n("low").Add(n("leaf"))), n("other")))
 		k.Kill(w, "leaf", 1)
-		k.Finish(w, "low", 1)
-		k.Finish(w, "mid", 1)
-		_, err := k.Hold(t.Context(), ids[0], store.ScopeTree, storetest.Me())
+		k.CompleteNext(w, "low", 1)
+		k.CompleteNext(w, "mid", 1)
+		_, err := k.Hold(t.Context(), ids[0], store.ScopeTree, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 2, k.MustRestore(store.RestoreOptions{Reopen: true, Only: only}, ids[3]).Reopened)
 		for _, id := range ids {
 			require.True(t, k.MustJob(id).Held, "job %d", id)
 		}
 		require.Empty(t, k.MustClaim(w, "leaf", 1))
-		_, err = k.Release(t.Context(), ids[0], store.ScopeTree, storetest.Me())
+		_, err = k.Release(t.Context(), ids[0], store.ScopeTree, storetest.Actor())
 		require.NoError(t, err)
 		for _, queue := range []string{"leaf", "low", "mid", "other", "top"} {
-			k.Finish(w, queue, 1)
+			k.CompleteNext(w, queue, 1)
 		}
 	}
 }
@@ -176,7 +176,7 @@ func TestAFinalizerThatWaitsAgainLetsItsGroupGoOn(t *testing.T) {
 	for state, options := range map[tree.State][]tree.Option{tree.Ready: nil, tree.Scheduled: {tree.Delay(time.Hour)}} {
 		k := storetest.New(t)
 		w := k.Worker()
-		ids := k.MustInsert(tree.New(storetest.Task{}, append(options, tree.Queue("parents"), tree.OnDead(tree.Proceed), tree.Group("g"))...).Add(storetest.Wood()))
+		ids := k.MustInsert(tree.New(storetest.Task{}, append(options, tree.Queue("parents"), tree.OnDead(tree.Proceed), tree.Group("g"))...).Add(storetest.Tree()))
 		k.Kill(w, tree.DefaultQueue, 1)
 		k.RequireState(state, ids[0])
 		k.MustInsert(tree.New(storetest.Task{}, tree.Queue("next"), tree.Group("g")))
@@ -184,10 +184,10 @@ func TestAFinalizerThatWaitsAgainLetsItsGroupGoOn(t *testing.T) {
 		got := k.MustRestore(store.RestoreOptions{}, ids[1])
 		require.Contains(t, got.Woken, "parents", "somebody is to look who is next")
 		require.Empty(t, k.MustClaim(w, "parents", 1))
-		k.Finish(w, "next", 1)
-		k.Finish(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, "next", 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
 		k.Exec(`UPDATE coppice.jobs SET run_at = now()`)
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, "parents", 1)
 	}
 }
 
@@ -198,7 +198,7 @@ func TestAParentThatIsOftenGivenUpIsOpenForAsLongAsAtFirst(t *testing.T) {
 	w := k.Worker()
 	old := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("old")))[0]
 	k.Exec(`UPDATE coppice.jobs SET created_at = now() - interval '30 days'`)
-	plan, err := tree.NewFanOut(storetest.Wood())
+	plan, err := tree.NewFanOut(storetest.Tree())
 	require.NoError(t, err)
 	plan.SealBy = time.Hour
 	_, err = k.FanOut(t.Context(), w, k.MustClaim(w, "old", 1)[0].Fence, plan)
@@ -213,7 +213,7 @@ func TestAParentThatIsOftenGivenUpIsOpenForAsLongAsAtFirst(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, tree.ReasonNeverSealed, k.MustJob(id).Reason)
 			k.MustRestore(store.RestoreOptions{}, id)
-			require.InDelta(t, 3600, k.Number(`SELECT extract(epoch FROM seal_by - now())::integer FROM coppice.jobs WHERE id = $1`, int64(id)), 60)
+			require.InDelta(t, 3600, k.QueryInt(`SELECT extract(epoch FROM seal_by - now())::integer FROM coppice.jobs WHERE id = $1`, int64(id)), 60)
 		}
 	}
 }
@@ -222,12 +222,12 @@ func TestAParentThatIsOftenGivenUpIsOpenForAsLongAsAtFirst(t *testing.T) {
 func TestABulkTriesATreeAgainWhoseCountersDidNotFitOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.DeadTree(k.Worker(), 2)
+	ids := k.InsertDeadTree(k.Worker(), 2)
 	k.Exec(`UPDATE coppice.dead_jobs SET dead = 3 WHERE id = $1`, int64(ids[0]))
-	s := k.OnCue(storetest.Cue{Text: "d.bulk_id IS DISTINCT FROM $3::bigint", Do: func() { // the entries are read again
+	s := k.WithHooks(storetest.Hook{Before: "d.bulk_id IS DISTINCT FROM $3::bigint", Do: func() { // the entries are read again
 		k.Exec(`UPDATE coppice.dead_jobs SET dead = 2 WHERE id = $1`, int64(ids[0]))
 	}})
-	got, err := s.StepBulk(t.Context(), k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids}).ID)
+	got, err := s.StepBulk(t.Context(), k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids}).ID)
 	require.NoError(t, err)
 	require.Zero(t, got.Failed)
 	require.EqualValues(t, 3, got.Jobs)

@@ -23,14 +23,14 @@ func weary(k *storetest.Fixture, ids ...tree.ID) {
 func TestWhatDiedAgainAndAgainComesBackOnlyIfSomebodyInsists(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.Corpses(k.Worker(), 2)
+	ids := k.InsertDead(k.Worker(), 2)
 	weary(k, ids...)
 	refused := []store.Refusal{{ID: ids[0], Because: store.RefusedOften}}
 	plan, err := k.PlanRestore(t.Context(), ids[:1], store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, refused, plan.Refused)
 	require.Zero(t, plan.Jobs)
-	got, err := k.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Me())
+	got, err := k.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, &store.Restored{Refused: refused}, got)
 	require.Contains(t, got.Refused[0].String(), "was retried 5 times or more, and died again each time")
@@ -41,7 +41,7 @@ func TestWhatDiedAgainAndAgainComesBackOnlyIfSomebodyInsists(t *testing.T) {
 	require.Equal(t, store.MaxRestores+1, k.MustJob(ids[0]).Restores)
 
 	priority := 3
-	require.NoError(t, k.EditDead(t.Context(), ids[1], store.DeadEdit{Priority: &priority}, storetest.Me()))
+	require.NoError(t, k.EditDead(t.Context(), ids[1], store.DeadEdit{Priority: &priority}, storetest.Actor()))
 	k.MustRestore(store.RestoreOptions{}, ids[1])
 	require.Equal(t, 1, k.MustJob(ids[1]).Restores, "somebody looked at it")
 }
@@ -50,10 +50,10 @@ func TestWhatDiedAgainAndAgainComesBackOnlyIfSomebodyInsists(t *testing.T) {
 func TestWhatSomebodySentThereHasNotDied(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	id := k.MustInsert(storetest.Wood())[0]
+	id := k.MustInsert(storetest.Tree())[0]
 	parked := func() {
 		t.Helper()
-		_, err := k.DeadLetter(t.Context(), id, store.ScopeJob, storetest.Me(), nil)
+		_, err := k.DeadLetter(t.Context(), id, store.ScopeJob, storetest.Actor(), nil)
 		require.NoError(t, err)
 		k.MustRestore(store.RestoreOptions{}, id)
 		k.RequireState(tree.Ready, id)
@@ -73,9 +73,9 @@ func TestWhatSomebodySentThereHasNotDied(t *testing.T) {
 func TestWhatWasStoppedWithOthersHasNotDied(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Wood(), storetest.Wood()))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Tree(), storetest.Tree()))
 	for range store.MaxRestores + 1 {
-		_, err := k.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Me(), nil)
+		_, err := k.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Actor(), nil)
 		require.NoError(t, err)
 		k.RequireState(tree.Dead, ids...)
 		require.Equal(t, tree.ReasonFailFast, k.MustJob(ids[2]).Reason)
@@ -91,11 +91,11 @@ func TestWhatWasStoppedStaysWithWhatDiedAgainAndAgain(t *testing.T) {
 	w := k.Worker()
 	for name, mend := range map[string]func(culprit tree.ID){
 		"edited": func(culprit tree.ID) {
-			require.NoError(t, k.EditDead(t.Context(), culprit, store.DeadEdit{Args: []byte(`{"n": 8}`)}, storetest.Me()))
+			require.NoError(t, k.EditDead(t.Context(), culprit, store.DeadEdit{Args: []byte(`{"n": 8}`)}, storetest.Actor()))
 		},
-		"deleted": func(culprit tree.ID) { k.Delete(culprit) },
+		"deleted": func(culprit tree.ID) { k.MustDeleteDead(culprit) },
 	} {
-		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Fail)).Add(storetest.Wood(), tree.New(storetest.Task{}, tree.Queue("slow"))))
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Fail)).Add(storetest.Tree(), tree.New(storetest.Task{}, tree.Queue("slow"))))
 		root, culprit, stopped := ids[0], ids[1], ids[2]
 		for n := range store.MaxRestores + 1 {
 			if n > 0 {
@@ -106,7 +106,7 @@ func TestWhatWasStoppedStaysWithWhatDiedAgainAndAgain(t *testing.T) {
 			require.NoError(t, err)
 		}
 		for _, only := range []bool{false, true} {
-			got, err := k.Restore(t.Context(), ids, store.RestoreOptions{Only: only}, storetest.Me())
+			got, err := k.Restore(t.Context(), ids, store.RestoreOptions{Only: only}, storetest.Actor())
 			require.NoError(t, err)
 			require.Zero(t, got.Jobs)
 			require.Equal(t, []store.Refusal{
@@ -119,7 +119,7 @@ func TestWhatWasStoppedStaysWithWhatDiedAgainAndAgain(t *testing.T) {
 		mend(culprit)
 		require.GreaterOrEqual(t, k.MustRestore(store.RestoreOptions{}, root).Jobs, 2, name)
 		k.RequireState(tree.Ready, stopped)
-		_, err := k.Cancel(t.Context(), root, store.ScopeTree, storetest.Me())
+		_, err := k.Cancel(t.Context(), root, store.ScopeTree, storetest.Actor())
 		require.NoError(t, err)
 	}
 }
@@ -129,21 +129,21 @@ func TestWhatWentWellInBetweenHasNotDiedAgainAndAgain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.Corpses(w, 2)
+	ids := k.InsertDead(w, 2)
 	weary(k, ids...)
 	k.MustRestore(store.RestoreOptions{Again: true}, ids...)
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
-	k.MustSettle(w, storetest.Ending(&claims[0], store.EndSnoozed))
+	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndSnoozed))
 	_, err := k.FanOut(t.Context(), w, claims[1].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{}, tree.Queue("slow"))))
 	require.NoError(t, err)
-	k.Finish(w, "slow", 1)
+	k.CompleteNext(w, "slow", 1)
 	k.Kill(w, tree.DefaultQueue, 2)
 	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, ids...).Jobs)
 
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.MustRestore(store.RestoreOptions{}, ids...)
 	claims = k.MustClaim(w, tree.DefaultQueue, 2)
-	putOff := storetest.Ending(&claims[0], store.EndSnoozed)
+	putOff := storetest.Outcome(&claims[0], store.EndSnoozed)
 	putOff.Circuit = "smtp"
 	k.MustSettle(w, putOff)
 	require.Equal(t, 2, k.MustJob(claims[0].ID).Restores, "nothing of it ran")
@@ -152,16 +152,16 @@ func TestWhatWentWellInBetweenHasNotDiedAgainAndAgain(t *testing.T) {
 func TestWhatDiedAgainAndAgainIsFoundByIndex(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Wood()))
-	_, err := k.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Me(), nil)
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Tree()))
+	_, err := k.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Actor(), nil)
 	require.NoError(t, err)
-	s, r := k.Recorded()
-	_, err = s.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Me())
+	s, r := k.WithRecorder()
+	_, err = s.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	found := false
 	for _, st := range r.Sent {
 		if strings.Contains(st.SQL, "d.restores >=") {
-			k.PlanOf(st, "force_generic_plan").Walk(func(n *storetest.Node) { found = found || n.Index == "dead_jobs_often" })
+			k.ExplainFixed(st, "force_generic_plan").Walk(func(n *storetest.Node) { found = found || n.Index == "dead_jobs_often" })
 		}
 	}
 	require.True(t, found)
@@ -170,9 +170,9 @@ func TestWhatDiedAgainAndAgainIsFoundByIndex(t *testing.T) {
 func TestAnEditWithItsRetryInsists(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.Corpses(k.Worker(), 1)
+	ids := k.InsertDead(k.Worker(), 1)
 	weary(k, ids...)
-	got, err := k.EditAndRestore(t.Context(), ids[0], store.DeadEdit{Args: []byte(`{"n": 8}`)}, store.RestoreOptions{}, storetest.Me())
+	got, err := k.EditAndRestore(t.Context(), ids[0], store.DeadEdit{Args: []byte(`{"n": 8}`)}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Jobs)
 	require.Zero(t, k.MustJob(ids[0]).Restores)
@@ -187,7 +187,7 @@ func TestWhatDiedAgainAndAgainComesBackWithItsTree(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	weary(k, ids[1])
 	k.Kill(w, "slow", 1)
-	got, err := k.Restore(t.Context(), ids[1:], store.RestoreOptions{Only: true}, storetest.Me())
+	got, err := k.Restore(t.Context(), ids[1:], store.RestoreOptions{Only: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedOften}}, got.Refused)
 	require.Equal(t, 1, got.Jobs)
@@ -206,16 +206,16 @@ func TestWhatDiedAgainAndAgainDoesNotComeBackWithWhatIsRefused(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	weary(k, often)
 	k.Kill(w, "slow", 1)
-	k.Finish(w, "middle", 1)
+	k.CompleteNext(w, "middle", 1)
 	want := []store.Refusal{{ID: orphan, Because: store.RefusedOrphan, Ancestor: ids[1]}, {ID: often, Because: store.RefusedOften}}
 	plan, err := k.PlanRestore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, want, plan.Refused)
-	got, err := k.Restore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{}, storetest.Me())
+	got, err := k.Restore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, want, got.Refused)
 	require.Zero(t, got.Jobs)
-	got, err = k.Restore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{Detach: true}, storetest.Me())
+	got, err = k.Restore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, want[1:], got.Refused)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Jobs, got.Detached})
@@ -232,16 +232,16 @@ func TestABulkRetryPassesByWhatDiedAgainAndAgain(t *testing.T) {
 		SELECT 9000 + i, 9000 + i, 'dead', 'task', 'q', 'fatal', '1', CASE WHEN i = 2 THEN 0 ELSE $1::integer END, now() - interval '1 hour' + i * interval '1 minute'
 		FROM generate_series(1, 3) i`, store.MaxRestores)
 	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{RootsOnly: true}}
-	got := k.Step(k.MustBulk(spec).ID)
+	got := k.MustStepBulk(k.MustStartBulk(spec).ID)
 	require.Equal(t, 2, got.Taken)
 	require.EqualValues(t, 1, got.Refused)
-	got = k.Carry(got.ID)
+	got = k.RunBulk(got.ID)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOften: 2}, got.RefusedBy)
 	require.EqualValues(t, 5_003, got.Jobs)
 
 	spec.Options.Again = true
-	require.EqualValues(t, 2, k.Carry(k.MustBulk(spec).ID).Jobs)
+	require.EqualValues(t, 2, k.RunBulk(k.MustStartBulk(spec).ID).Jobs)
 }
 
 // TestWhatDiedAgainAndAgainIsNotRefusedBeforeWhatBringsItBack has both match, and the weary one be the older.
@@ -253,9 +253,9 @@ func TestWhatDiedAgainAndAgainIsNotRefusedBeforeWhatBringsItBack(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	weary(k, ids[1])
 	k.Kill(w, "slow", 1)
-	spec := storetest.Every()
+	spec := storetest.RetryAll()
 	spec.Pace = 5 // one a step
-	got := carryOn(k, k.MustBulk(spec).ID)
+	got := carryOn(k, k.MustStartBulk(spec).ID)
 	require.EqualValues(t, 2, got.Jobs)
 	require.Zero(t, got.Refused)
 }
@@ -270,10 +270,10 @@ func TestABulkRefusesWhatNothingBringsBack(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 1)
 	weary(k, ids[3])
 	k.Kill(w, "slow", 1)
-	k.Finish(w, "middle", 1)
-	spec := storetest.Every()
+	k.CompleteNext(w, "middle", 1)
+	spec := storetest.RetryAll()
 	spec.Pace = 5 // one a step
-	got := carryOn(k, k.MustBulk(spec).ID)
+	got := carryOn(k, k.MustStartBulk(spec).ID)
 	require.Zero(t, got.Jobs)
 	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOften: 1, store.RefusedOrphan: 1}, got.RefusedBy)
 }
@@ -286,13 +286,13 @@ func TestABulkCountsAsFailedOnlyWhatIsOfTheTreeThatTheDatabaseRefuses(t *testing
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
 	weary(k, ids[1])
-	bad := k.Corpses(w, 1)[0]
+	bad := k.InsertDead(w, 1)[0]
 	k.Kill(w, "slow", 1)
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
 	k.Exec(`CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW WHEN (old.id = ` + bad.String() + `) EXECUTE FUNCTION refuse()`)
-	spec := storetest.Every()
+	spec := storetest.RetryAll()
 	spec.Pace = 20 // two a step
-	got := carryOn(k, k.MustBulk(spec).ID)
+	got := carryOn(k, k.MustStartBulk(spec).ID)
 	require.Equal(t, []int64{2, 0, 1}, []int64{got.Jobs, got.Refused, got.Failed})
 	require.Len(t, got.Failures, 1)
 	require.Equal(t, bad, got.Failures[0].ID)
@@ -307,8 +307,8 @@ func TestWhatDiedAgainAndAgainStaysWhenWhatWasToBringItBackMatchesNoMore(t *test
 	k.Kill(w, tree.DefaultQueue, 1)
 	weary(k, ids[1])
 	k.Kill(w, "slow", 1)
-	s := k.OnCue(storetest.Cue{Text: "l.hold_below", Do: func() { k.Exec(`UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`, int64(ids[2])) }})
-	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{Kept: new(false)}, ids[1:], store.RestoreOptions{}, storetest.Me(), &store.PassedBy{})
+	s := k.WithHooks(storetest.Hook{Before: "l.hold_below", Do: func() { k.Exec(`UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`, int64(ids[2])) }})
+	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{Kept: new(false)}, ids[1:], store.RestoreOptions{}, storetest.Actor(), &store.PassedBy{})
 	require.NoError(t, err)
 	require.Zero(t, got.Jobs)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedOften}}, got.Refused)

@@ -21,23 +21,23 @@ func TestARestoreTouchesPagesByWhatComesBackAndNotByTheTables(t *testing.T) {
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {
 			t.Parallel()
-			k := storetest.NewSparseCrowd(t)
+			k := storetest.NewSparse(t)
 			w := k.Worker()
 			if analysed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
-			k.Crowd(5_000)
+			k.SeedJobs(5_000)
 			if analysed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
-			whole := k.DeadTree(w, 5)
+			whole := k.InsertDeadTree(w, 5)
 			half := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("half")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 			k.Kill(w, tree.DefaultQueue, 1)
 			orphan := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("over"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{})))
 			k.Kill(w, tree.DefaultQueue, 1)
-			k.Finish(w, "over", 1)
-			alone := k.Corpses(w, 1)
-			s, r := k.Recorded()
+			k.CompleteNext(w, "over", 1)
+			alone := k.InsertDead(w, 1)
+			s, r := k.WithRecorder()
 			for name, how := range map[string]struct {
 				o   store.RestoreOptions
 				ids []tree.ID
@@ -52,7 +52,7 @@ func TestARestoreTouchesPagesByWhatComesBackAndNotByTheTables(t *testing.T) {
 				tx, err := s.Pool().Begin(t.Context())
 				require.NoError(t, err)
 				r.Sent = nil
-				got, err := s.RestoreTx(t.Context(), store.PgxTx(tx), how.ids, how.o, storetest.Me())
+				got, err := s.RestoreTx(t.Context(), store.PgxTx(tx), how.ids, how.o, storetest.Actor())
 				require.NoError(t, err)
 				require.Equal(t, name == "refused", len(got.Refused) > 0, name)
 				require.NoError(t, tx.Rollback(t.Context()))
@@ -68,8 +68,8 @@ func TestARestoreTouchesPagesByWhatComesBackAndNotByTheTables(t *testing.T) {
 					require.Less(t, pages, 400, "%s: pages of %s", name, sql)
 				}
 			}
-			require.Greater(t, k.Number(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 400)
-			require.Greater(t, k.Number(`SELECT pg_relation_size('coppice.dead_jobs_pkey') / 8192`), 60)
+			require.Greater(t, k.QueryInt(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 400)
+			require.Greater(t, k.QueryInt(`SELECT pg_relation_size('coppice.dead_jobs_pkey') / 8192`), 60)
 		})
 	}
 }
@@ -79,13 +79,13 @@ func TestARestoreReadsWhatItMovesByItsPlace(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.DeadTree(w, 5)
-	s, r := k.Recorded()
+	ids := k.InsertDeadTree(w, 5)
+	s, r := k.WithRecorder()
 	for _, spread := range []time.Duration{0, time.Minute} {
 		tx, err := s.Pool().Begin(t.Context())
 		require.NoError(t, err)
 		r.Sent = nil
-		_, err = s.RestoreTx(t.Context(), store.PgxTx(tx), ids[1:2], store.RestoreOptions{Spread: spread}, storetest.Me())
+		_, err = s.RestoreTx(t.Context(), store.PgxTx(tx), ids[1:2], store.RestoreOptions{Spread: spread}, storetest.Actor())
 		require.NoError(t, err)
 		require.NoError(t, tx.Rollback(t.Context()))
 		moves := 0
@@ -96,7 +96,7 @@ func TestARestoreReadsWhatItMovesByItsPlace(t *testing.T) {
 			moves++
 			for _, mode := range []string{"force_custom_plan", "force_generic_plan"} {
 				scans := map[string]int{}
-				k.PlanOf(st, mode).Walk(func(n *storetest.Node) {
+				k.ExplainFixed(st, mode).Walk(func(n *storetest.Node) {
 					if n.Table == "dead_jobs" {
 						scans[n.Type]++
 					}
@@ -116,21 +116,21 @@ func TestNoPlanOfARestoreReadsAWholeIndex(t *testing.T) {
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {
 			t.Parallel()
-			k := storetest.NewCrowd(t)
+			k := storetest.NewWithoutAutovacuum(t)
 			w := k.Worker()
 			if analysed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
-			k.Crowd(5_000)
+			k.SeedJobs(5_000)
 			if analysed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
-			ids, singles := k.DeadTree(w, 5), k.Corpses(w, 3)
+			ids, singles := k.InsertDeadTree(w, 5), k.InsertDead(w, 3)
 			half := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("half")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 			k.Kill(w, tree.DefaultQueue, 1)
-			s, r := k.Recorded()
+			s, r := k.WithRecorder()
 			for _, entries := range [][]tree.ID{{ids[1], half[1]}, singles} {
-				_, err := s.Restore(t.Context(), entries, store.RestoreOptions{}, storetest.Me())
+				_, err := s.Restore(t.Context(), entries, store.RestoreOptions{}, storetest.Actor())
 				require.NoError(t, err)
 			}
 			looked := 0
@@ -138,7 +138,7 @@ func TestNoPlanOfARestoreReadsAWholeIndex(t *testing.T) {
 				if !strings.Contains(st.SQL, "coppice") {
 					continue
 				}
-				k.PlanOf(st, "force_generic_plan").Walk(func(n *storetest.Node) {
+				k.ExplainFixed(st, "force_generic_plan").Walk(func(n *storetest.Node) {
 					if n.Table != "jobs" && n.Table != "dead_jobs" || n.Type == "ModifyTable" || n.Type == "Tid Scan" {
 						return
 					}

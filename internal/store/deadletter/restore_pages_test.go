@@ -24,12 +24,12 @@ func TestRestoresTouchPagesByTheirTreesAndNotByTheTables(t *testing.T) {
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {
 			t.Parallel()
-			k := storetest.NewSparseCrowd(t)
+			k := storetest.NewSparse(t)
 			w := k.Worker()
 			if analysed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
-			k.Crowd(crowd)
+			k.SeedJobs(crowd)
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, round, reason, failed_at, args)
 				SELECT i, i, 'dead', 'task', 'crowd', i % 2, 'fatal', now() - interval '1 day', '{"some": "arguments"}' FROM generate_series(2000000, 2000000 + $1::bigint) i`, crowd)
 			k.Exec(`INSERT INTO coppice.history (id, root_id, parent_id, state, kind, queue, round, args)
@@ -41,21 +41,21 @@ func TestRestoresTouchPagesByTheirTreesAndNotByTheTables(t *testing.T) {
 			}
 			first := tree.Priority(-1)
 			proceeds := tree.OnDead(tree.Proceed)
-			whole := k.DeadTree(w, 5)
-			live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("live"), proceeds).Add(tree.New(storetest.Task{}, tree.Dedup("k")), storetest.Wood(), storetest.Wood()))
+			whole := k.InsertDeadTree(w, 5)
+			live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("live"), proceeds).Add(tree.New(storetest.Task{}, tree.Dedup("k")), storetest.Tree(), storetest.Tree()))
 			k.Kill(w, tree.DefaultQueue, 3)
 			require.Len(t, k.MustClaim(w, "live", 1), 1)
-			orphans := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid"), proceeds).Add(tree.New(storetest.Task{}, first), tree.New(storetest.Task{}, first), storetest.Wood())))
+			orphans := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid"), proceeds).Add(tree.New(storetest.Task{}, first), tree.New(storetest.Task{}, first), storetest.Tree())))
 			k.Kill(w, tree.DefaultQueue, 2)
-			k.Finish(w, tree.DefaultQueue, 1)
-			k.Finish(w, "mid", 1)
-			old := k.DeadTree(w, 3)
+			k.CompleteNext(w, tree.DefaultQueue, 1)
+			k.CompleteNext(w, "mid", 1)
+			old := k.InsertDeadTree(w, 3)
 			k.Exec(`UPDATE coppice.dead_jobs SET queue = 'old', failed_at = now() - interval '1 day' WHERE root_id = $1`, int64(old[0]))
-			k.MustRetention("old", time.Hour)
+			k.MustSetDeadRetention("old", time.Hour)
 
 			k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not now'; END $$;
 				CREATE CONSTRAINT TRIGGER refuse AFTER INSERT ON coppice.audit DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION refuse()`)
-			s, r := k.Recorded()
+			s, r := k.WithRecorder()
 			ctx := t.Context()
 			for _, c := range []struct {
 				o   store.RestoreOptions
@@ -70,15 +70,15 @@ func TestRestoresTouchPagesByTheirTreesAndNotByTheTables(t *testing.T) {
 			} {
 				_, err := s.PlanRestore(ctx, c.ids, c.o)
 				require.NoError(t, err)
-				_, err = s.Restore(ctx, c.ids, c.o, storetest.Me())
+				_, err = s.Restore(ctx, c.ids, c.o, storetest.Actor())
 				require.ErrorContains(t, err, "not now")
 			}
-			_, err := s.DeleteDead(ctx, []tree.ID{old[1], orphans[2], live[3], whole[0]}, storetest.Me())
+			_, err := s.DeleteDead(ctx, []tree.ID{old[1], orphans[2], live[3], whole[0]}, storetest.Actor())
 			require.ErrorContains(t, err, "not now")
 			_, err = s.PurgeDead(ctx, "old", 10)
 			require.ErrorContains(t, err, "not now")
-			require.ErrorContains(t, s.EditDead(ctx, whole[1], store.DeadEdit{Priority: new(3)}, storetest.Me()), "not now")
-			_, err = s.KeepDead(ctx, whole, true, storetest.Me())
+			require.ErrorContains(t, s.EditDead(ctx, whole[1], store.DeadEdit{Priority: new(3)}, storetest.Actor()), "not now")
+			_, err = s.KeepDead(ctx, whole, true, storetest.Actor())
 			require.ErrorContains(t, err, "not now")
 			r.Sent = slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return strings.EqualFold(st.SQL, "rollback") })
 			pages := k.PagesOf(r.Sent)
@@ -86,7 +86,7 @@ func TestRestoresTouchPagesByTheirTreesAndNotByTheTables(t *testing.T) {
 			for sql, n := range pages {
 				require.Less(t, n, 600, "pages of %s", sql)
 			}
-			require.Greater(t, k.Number(`SELECT pg_relation_size('coppice.dead_jobs') / 8192`), 1_000)
+			require.Greater(t, k.QueryInt(`SELECT pg_relation_size('coppice.dead_jobs') / 8192`), 1_000)
 			k.Exec(`DROP TRIGGER refuse ON coppice.audit; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd' AND parent_id IS NULL; DELETE FROM coppice.history WHERE queue = 'crowd'`)
 		})
 	}

@@ -25,7 +25,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	const parties = 8
-	s := k.OnPool(parties)
+	s := k.WithPoolSize(parties)
 	w := [2]tree.WorkerID{k.Worker(), k.Worker()}
 	queues := [2]string{"a", "b"}
 	wood := func(r *rand.Rand, inner bool) *tree.Node {
@@ -89,7 +89,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 		return err
 	}
 	work := func(worker tree.WorkerID, r *rand.Rand, queue string, fails bool) error {
-		claims, err := s.Claim(ctx, storetest.Request(worker, queue, 20))
+		claims, err := s.Claim(ctx, storetest.ClaimRequest(worker, queue, 20))
 		if store.IsLockedOut(err) { // as a worker does, it asks again later
 			return nil
 		}
@@ -108,7 +108,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 		if len(ends) == 0 {
 			return nil
 		}
-		got, err := storetest.Calm{Store: s}.Settle(ctx, worker, ends)
+		got, err := storetest.RetryingStore{Store: s}.Settle(ctx, worker, ends)
 		if err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 	for i := range 2 {
 		party(uint64(4+i), n, func(r *rand.Rand) error {
 			o := store.RestoreOptions{Only: r.IntN(2) == 0, Detach: r.IntN(8) == 0, Reopen: r.IntN(3) == 0}
-			got, err := s.Restore(ctx, known(r, 1+r.IntN(6)), o, storetest.Me())
+			got, err := s.Restore(ctx, known(r, 1+r.IntN(6)), o, storetest.Actor())
 			if err != nil {
 				return fmt.Errorf("%+v: %w", o, err)
 			}
@@ -144,7 +144,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 		})
 	}
 	party(6, n/2, func(r *rand.Rand) error {
-		if _, err := s.DeleteDead(ctx, known(r, 3), storetest.Me()); err != nil {
+		if _, err := s.DeleteDead(ctx, known(r, 3), storetest.Actor()); err != nil {
 			return err
 		}
 		_, err := s.PurgeDead(ctx, queues[r.IntN(2)], 3)
@@ -156,14 +156,14 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 			if r.IntN(2) == 0 {
 				act = s.Release
 			}
-			if _, err := act(ctx, id, store.ScopeTree, storetest.Me()); !storetest.Refused(err) {
+			if _, err := act(ctx, id, store.ScopeTree, storetest.Actor()); !storetest.IsNilOrLostRace(err) {
 				return err
 			}
 		}
 		return nil
 	})
 	party(8, n/3, func(r *rand.Rand) error {
-		return storetest.Calmly(func() error { return meddle(ctx, k, s, r, known(r, 1)[0]) })
+		return storetest.RetryOnLockTimeout(func() error { return meddle(ctx, k, s, r, known(r, 1)[0]) })
 	})
 	require.NoError(t, g.Wait())
 	ctx = t.Context()
@@ -173,7 +173,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 	// Work off what is left: everything has completed then, is dead, or was deleted.
 	k.Exec(`UPDATE coppice.jobs SET held = false, hold_below = false, parked = false; UPDATE coppice.queues SET paused_at = NULL`)
 	r := rand.New(rand.NewPCG(9, 9))
-	for turn := 0; k.Number(`SELECT count(*) FROM coppice.jobs WHERE state IN ('ready', 'scheduled') OR closing IS NOT NULL`) > 0; turn++ {
+	for turn := 0; k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state IN ('ready', 'scheduled') OR closing IS NOT NULL`) > 0; turn++ {
 		require.Less(t, turn, len(all), "something can neither run nor end")
 		closing, _, err := s.ClosingTrees(ctx, 0, 100)
 		require.NoError(t, err)
@@ -185,13 +185,13 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 			require.NoError(t, work(w[i], r, queues[i], false))
 		}
 	}
-	ids, err := k.IDs(`SELECT (j.value::text)::bigint FROM coppice.audit, json_array_elements(detail->'jobs') j WHERE action IN ('delete', 'purge')`)
+	ids, err := k.QueryIDs(`SELECT (j.value::text)::bigint FROM coppice.audit, json_array_elements(detail->'jobs') j WHERE action IN ('delete', 'purge')`)
 	require.NoError(t, err)
 	for _, id := range ids {
 		gone[id] = true
 	}
 	places := map[tree.ID]int{}
-	ids, err = k.IDs(`SELECT id FROM coppice.jobs UNION ALL SELECT id FROM coppice.dead_jobs UNION ALL SELECT id FROM coppice.history`)
+	ids, err = k.QueryIDs(`SELECT id FROM coppice.jobs UNION ALL SELECT id FROM coppice.dead_jobs UNION ALL SELECT id FROM coppice.history`)
 	require.NoError(t, err)
 	for _, id := range ids {
 		places[id]++
@@ -203,28 +203,28 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 			require.Equal(t, 1, places[id], "job %d", id)
 		}
 	}
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs WHERE state <> 'waiting' OR pending = 0 AND stalled_at IS NULL`), "what lives waits for the dead")
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state <> 'waiting' OR pending = 0 AND stalled_at IS NULL`), "what lives waits for the dead")
 }
 
 // meddle cancels a branch, dead-letters it, rescues some running job, or pauses a queue for a moment. That others were first is no error.
 func meddle(ctx context.Context, k *storetest.Fixture, s *store.Store, r *rand.Rand, id tree.ID) (err error) {
 	switch r.IntN(4) {
 	case 0:
-		_, err = s.Cancel(ctx, id, store.ScopeBranch, storetest.Me())
+		_, err = s.Cancel(ctx, id, store.ScopeBranch, storetest.Actor())
 	case 1:
-		_, err = s.DeadLetter(ctx, id, store.ScopeBranch, storetest.Me(), nil)
+		_, err = s.DeadLetter(ctx, id, store.ScopeBranch, storetest.Actor(), nil)
 	case 2:
 		var running []tree.ID
-		if running, err = k.IDs(`SELECT id FROM coppice.jobs WHERE state = 'running' LIMIT 1`); len(running) > 0 {
-			_, err = s.RescueJob(ctx, running[0], storetest.Me())
+		if running, err = k.QueryIDs(`SELECT id FROM coppice.jobs WHERE state = 'running' LIMIT 1`); len(running) > 0 {
+			_, err = s.RescueJob(ctx, running[0], storetest.Actor())
 		}
 	default:
-		if _, err = s.PauseQueue(ctx, "a", storetest.Me()); err == nil {
-			_, err = s.ResumeQueue(ctx, "a", storetest.Me())
+		if _, err = s.PauseQueue(ctx, "a", storetest.Actor()); err == nil {
+			_, err = s.ResumeQueue(ctx, "a", storetest.Actor())
 		}
 	}
 	var settled *store.NotRunningError
-	if storetest.Refused(err) || errors.As(err, &settled) || errors.Is(err, store.ErrNotFound) {
+	if storetest.IsNilOrLostRace(err) || errors.As(err, &settled) || errors.Is(err, store.ErrNotFound) {
 		return nil
 	}
 	return err

@@ -67,7 +67,7 @@ func TestARestoredJobIsWhatItWasFiveTimesOver(t *testing.T) {
 		id := k.MustInsert(cases[name])[0]
 		k.Exec(`UPDATE coppice.jobs SET args = '{"b": 1.0,  "a": 2, "a": 3}' WHERE id = $1`, int64(id))
 		if name == "finalizer" {
-			k.Finish(w, "leaves", 1)
+			k.CompleteNext(w, "leaves", 1)
 		}
 		first := whole(k, id)
 		for n := range 5 {
@@ -79,7 +79,7 @@ func TestARestoredJobIsWhatItWasFiveTimesOver(t *testing.T) {
 			running := whole(k, id)
 			k.MustSettle(w, storetest.Dead(&claims[0]))
 			inQueue := whole(k, id)
-			require.Equal(t, `{"b": 1.0,  "a": 2, "a": 3}`, k.Text(`SELECT args::text FROM coppice.dead_jobs WHERE id = $1`, int64(id)))
+			require.Equal(t, `{"b": 1.0,  "a": 2, "a": 3}`, k.QueryText(`SELECT args::text FROM coppice.dead_jobs WHERE id = $1`, int64(id)))
 			requireKept(k, running, inQueue)
 			require.Equal(t, running["dedup_key"], inQueue["dropped_key"])
 			got := k.MustRestore(store.RestoreOptions{}, id)
@@ -107,7 +107,7 @@ func TestARestoredJobIsWhatItWasFiveTimesOver(t *testing.T) {
 				}
 			}
 		}
-		k.Finish(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
 	}
 }
 
@@ -116,7 +116,7 @@ func TestEveryColumnOfADeadLetterIsKeptOrClearedOnPurpose(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Wait)).Add(tree.New(storetest.Task{})))[0]
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.Kill(w, "parents", 1)
 	k.Exec(`UPDATE coppice.dead_jobs SET stalled_at = now(), deadline_at = now(), seal_by = now(), timeout_ms = 1, max_age_ms = 2, backoff_base_ms = 3,
 		backoff_cap_ms = 4, keep_ms = 5, cancelled = 6, removed = 7, attempt = 8, max_attempts = 9, lost = 10, snoozes = 11, round = 3,
@@ -148,11 +148,11 @@ func TestARestoreDropsTheDedupKeyThatANewerJobHolds(t *testing.T) {
 	require.Equal(t, []store.HeldKey{{ID: old, Key: "k", By: newer}}, plan.HeldKeys)
 	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{}, old).Keys)
 	require.Equal(t, []tree.State{tree.Ready, tree.Ready}, k.States(old, newer), "both run")
-	require.JSONEq(t, fmt.Sprintf(`{"keys": [{"job": %d, "key": "k"}]}`, old), k.Text(`SELECT detail FROM coppice.audit WHERE action = 'drop_keys'`))
-	require.Equal(t, "k", k.Text(`SELECT dedup_key FROM coppice.jobs WHERE id = $1`, int64(newer)), "the newer job keeps it")
-	k.Finish(w, tree.DefaultQueue, 2)
+	require.JSONEq(t, fmt.Sprintf(`{"keys": [{"job": %d, "key": "k"}]}`, old), k.QueryText(`SELECT detail FROM coppice.audit WHERE action = 'drop_keys'`))
+	require.Equal(t, "k", k.QueryText(`SELECT dedup_key FROM coppice.jobs WHERE id = $1`, int64(newer)), "the newer job keeps it")
+	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
 func TestTwoDeadLettersThatOnceHadTheSameKeyComeBackTogether(t *testing.T) {
@@ -164,15 +164,15 @@ func TestTwoDeadLettersThatOnceHadTheSameKeyComeBackTogether(t *testing.T) {
 		ids = append(ids, k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))...)
 		k.Kill(w, tree.DefaultQueue, 1)
 	}
-	ids = append(ids, k.Corpses(w, 1, tree.Dedup("another"))...)
+	ids = append(ids, k.InsertDead(w, 1, tree.Dedup("another"))...)
 	plan, err := k.PlanRestore(t.Context(), ids, store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []int{3, 2}, []int{plan.Keys, plan.KeysShared}, "whoever is asked knows that both run")
 	ids = ids[:2]
 	got := k.MustRestore(store.RestoreOptions{}, ids...)
 	require.Equal(t, [3]int{2, 2, 2}, [3]int{got.Entries, got.Jobs, got.Keys})
-	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'drop_keys'`))
-	k.Finish(w, tree.DefaultQueue, 2)
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'drop_keys'`))
+	k.CompleteNext(w, tree.DefaultQueue, 2)
 }
 
 func TestTheAuditNamesEveryDroppedKeyHoweverMany(t *testing.T) {
@@ -189,18 +189,18 @@ func TestTheAuditNamesEveryDroppedKeyHoweverMany(t *testing.T) {
 		k.Kill(w, tree.DefaultQueue, min(left, 1_000))
 	}
 	require.Equal(t, n, k.MustRestore(store.RestoreOptions{}, ids[7]).Keys)
-	require.Equal(t, 3, k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'drop_keys'`))
-	require.Equal(t, n, k.Number(`SELECT count(DISTINCT e->>'key') FROM coppice.audit, json_array_elements(detail->'keys') e WHERE action = 'drop_keys'`))
+	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'drop_keys'`))
+	require.Equal(t, n, k.QueryInt(`SELECT count(DISTINCT e->>'key') FROM coppice.audit, json_array_elements(detail->'keys') e WHERE action = 'drop_keys'`))
 }
 
 func TestARestoredFinalizerWithNothingToWaitForIsReadyWithItsStoredResults(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid")).Add(storetest.Wood(), storetest.Wood()), tree.New(storetest.Task{}, tree.Queue("side"))))
-	k.Finish(w, tree.DefaultQueue, 2)
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid")).Add(storetest.Tree(), storetest.Tree()), tree.New(storetest.Task{}, tree.Queue("side"))))
+	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.Kill(w, "mid", 1)
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	require.Equal(t, []tree.State{tree.Dead, tree.Dead, tree.Completed, tree.Completed, tree.Dead}, k.States(ids...))
 	got := k.MustRestore(store.RestoreOptions{}, ids[4])
@@ -209,23 +209,23 @@ func TestARestoredFinalizerWithNothingToWaitForIsReadyWithItsStoredResults(t *te
 	kids, err := k.Results(t.Context(), ids[1], 0, 0, 10)
 	require.NoError(t, err)
 	require.Len(t, kids, 2, "it uses its stored results")
-	require.Equal(t, 2, k.Number(`SELECT count(*) FROM coppice.history`), "what succeeded is not touched")
-	k.Finish(w, "mid", 1)
-	k.Finish(w, "side", 1)
-	k.Finish(w, "top", 1)
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.history`), "what succeeded is not touched")
+	k.CompleteNext(w, "mid", 1)
+	k.CompleteNext(w, "side", 1)
+	k.CompleteNext(w, "top", 1)
 }
 
 func TestAParentAndItsMiddleDeletedTogetherLeaveNoResults(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid")).Add(storetest.Wood())))
-	k.Finish(w, tree.DefaultQueue, 1)
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid")).Add(storetest.Tree())))
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.Kill(w, "mid", 1)
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
-	require.Equal(t, 2, k.Delete(ids[0], ids[1]).Entries)
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.results`))
+	require.Equal(t, 2, k.MustDeleteDead(ids[0], ids[1]).Entries)
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.results`))
 }
 
 func TestALiveFinalizerThatGetsChildrenBackWaitsAgainWhateverItDid(t *testing.T) {
@@ -250,7 +250,7 @@ func TestALiveFinalizerThatGetsChildrenBackWaitsAgainWhateverItDid(t *testing.T)
 		case tree.Scheduled:
 			options = append(options, tree.Delay(time.Hour))
 		}
-		ids := k.MustInsert(tree.New(storetest.Task{}, options...).Add(storetest.Wood(), storetest.Wood()))
+		ids := k.MustInsert(tree.New(storetest.Task{}, options...).Add(storetest.Tree(), storetest.Tree()))
 		claims := k.MustClaim(w, tree.DefaultQueue, 2)
 		k.MustSettle(w, storetest.Dead(&claims[0]), storetest.Completed(&claims[1]))
 		if c.was == tree.Running {
@@ -267,13 +267,13 @@ func TestALiveFinalizerThatGetsChildrenBackWaitsAgainWhateverItDid(t *testing.T)
 		require.Nil(t, row.StalledAt)
 		require.Empty(t, k.MustClaim(w, "parents", 1))
 		k.Exec(`TRUNCATE readied`)
-		k.Finish(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
 		k.RequireReadiedOnce(1)
 		if c.was == tree.Scheduled {
 			require.Equal(t, tree.Scheduled, k.MustJob(ids[0]).State, "its due time is still to come")
 			k.Exec(`UPDATE coppice.jobs SET run_at = now()`)
 		}
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, "parents", 1)
 	}
 }
 
@@ -283,39 +283,39 @@ func TestOrphansAreRefusedEachWithItsReason(t *testing.T) {
 	w := k.Worker()
 	proceeds := tree.OnDead(tree.Proceed)
 	orphan := func(options ...tree.Option) []tree.ID {
-		ids := k.MustInsert(tree.New(storetest.Task{}, append(options, tree.Queue("parents"), proceeds)...).Add(tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Wood()))
+		ids := k.MustInsert(tree.New(storetest.Task{}, append(options, tree.Queue("parents"), proceeds)...).Add(tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Tree()))
 		k.Kill(w, tree.DefaultQueue, 1)
 		return ids
 	}
 	completes := orphan()
-	k.Finish(w, tree.DefaultQueue, 1)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, "parents", 1)
 
 	cancelled := orphan()
 	k.MustCancel(cancelled[0], store.ScopeBranch)
 
 	gone := orphan()
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 	claims := k.MustClaim(w, "parents", 1)
 	e := storetest.Completed(&claims[0])
 	e.Keep = false
 	k.MustSettle(w, e)
 
 	deleted := orphan()
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.Kill(w, "parents", 1)
-	k.Delete(deleted[0])
+	k.MustDeleteDead(deleted[0])
 
 	forgotten := orphan()
-	k.Finish(w, tree.DefaultQueue, 1)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, "parents", 1)
 	k.Exec(`DELETE FROM coppice.history WHERE id = $1`, int64(forgotten[2]))
 
 	closing := orphan()
 	claims = k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustCancel(closing[0], store.ScopeBranch)
 
-	alive := k.MustInsert(storetest.Wood())[0]
+	alive := k.MustInsert(storetest.Tree())[0]
 	entries := []tree.ID{alive, completes[1], cancelled[1], gone[1], deleted[1], forgotten[1], closing[1], completes[2], 999_999}
 	want := []store.Refusal{
 		{ID: alive, Because: store.RefusedNotDead, State: tree.Ready},
@@ -329,31 +329,31 @@ func TestOrphansAreRefusedEachWithItsReason(t *testing.T) {
 		{ID: 999_999, Because: store.RefusedNotDead},
 	}
 	for _, o := range []store.RestoreOptions{{}, {Only: true}} {
-		before := k.Number(`SELECT count(*) FROM coppice.audit`)
-		got, err := k.Restore(t.Context(), entries, o, storetest.Me())
+		before := k.QueryInt(`SELECT count(*) FROM coppice.audit`)
+		got, err := k.Restore(t.Context(), entries, o, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, want, got.Refused)
 		require.Zero(t, got.Jobs)
-		require.Equal(t, before, k.Number(`SELECT count(*) FROM coppice.audit`), "nothing was touched")
+		require.Equal(t, before, k.QueryInt(`SELECT count(*) FROM coppice.audit`), "nothing was touched")
 		plan, err := k.PlanRestore(t.Context(), entries, o)
 		require.NoError(t, err)
 		require.Equal(t, want, plan.Refused)
 	}
-	got, err := k.Restore(t.Context(), []tree.ID{forgotten[1]}, store.RestoreOptions{Reopen: true}, storetest.Me())
+	got, err := k.Restore(t.Context(), []tree.ID{forgotten[1]}, store.RestoreOptions{Reopen: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: forgotten[1], Because: store.RefusedResultsGone, Ancestor: forgotten[0]}}, got.Refused)
 	for _, r := range append(want, got.Refused...) {
 		require.Contains(t, r.String(), r.ID.String())
 	}
-	k.MustSettle(w, storetest.Ending(&claims[0], store.EndStopped))
+	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndStopped))
 	_, err = k.Sweep(t.Context(), closing[0])
 	require.NoError(t, err)
 
-	again, err := k.Restore(t.Context(), entries, store.RestoreOptions{Detach: true}, storetest.Me())
+	again, err := k.Restore(t.Context(), entries, store.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, [3]int{6, 6, 6}, [3]int{again.Detached, again.Jobs, again.Entries})
 	require.Len(t, again.Refused, 3)
-	k.Finish(w, tree.DefaultQueue, 7)
+	k.CompleteNext(w, tree.DefaultQueue, 7)
 }
 
 func TestReopenClimbsOverCompletedAndDeadAncestors(t *testing.T) {
@@ -367,9 +367,9 @@ func TestReopenClimbsOverCompletedAndDeadAncestors(t *testing.T) {
 	// top †, mid ✓, low ✓, leaf †: a dead ancestor above completed ones.
 	ids := k.MustInsert(n("top").Add(n("mid").Add(n("low", proceeds).Add(n("leaf"), n("good")), n("good"))))
 	k.Kill(w, "leaf", 1)
-	k.Finish(w, "good", 2)
-	k.Finish(w, "low", 1)
-	k.Finish(w, "mid", 1)
+	k.CompleteNext(w, "good", 2)
+	k.CompleteNext(w, "low", 1)
+	k.CompleteNext(w, "mid", 1)
 	k.Kill(w, "top", 1)
 	require.Equal(t, []tree.State{tree.Dead, tree.Completed, tree.Completed, tree.Dead, tree.Completed, tree.Completed}, k.States(ids...))
 	plan, err := k.PlanRestore(t.Context(), []tree.ID{ids[3]}, store.RestoreOptions{Reopen: true})
@@ -379,9 +379,9 @@ func TestReopenClimbsOverCompletedAndDeadAncestors(t *testing.T) {
 	require.Equal(t, [4]int{2, 2, 1, 1}, [4]int{got.Reopened, got.Jobs, got.Entries, got.Waiting})
 	require.Equal(t, []tree.State{tree.Waiting, tree.Waiting, tree.Waiting, tree.Ready, tree.Completed, tree.Completed}, k.States(ids...))
 	require.JSONEq(t, `[{"id": `+ids[1].String()+`}, {"id": `+ids[2].String()+`}]`,
-		k.Text(`SELECT json_agg(detail -> 'result' ORDER BY job_id)::text FROM coppice.audit WHERE action = 'reopen'`), "their former results")
+		k.QueryText(`SELECT json_agg(detail -> 'result' ORDER BY job_id)::text FROM coppice.audit WHERE action = 'reopen'`), "their former results")
 	for _, queue := range []string{"leaf", "low", "mid", "top"} {
-		k.Finish(w, queue, 1)
+		k.CompleteNext(w, queue, 1)
 	}
 }
 
@@ -389,21 +389,21 @@ func TestReopenDoesNotCountWhatWasDeletedOrDetachedSince(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(storetest.Wood(), storetest.Wood(), storetest.Wood(), storetest.Wood()))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(storetest.Tree(), storetest.Tree(), storetest.Tree(), storetest.Tree()))
 	k.Kill(w, tree.DefaultQueue, 4)
-	k.Finish(w, "parents", 1)
-	require.Equal(t, 1, k.Delete(ids[1]).Entries)
+	k.CompleteNext(w, "parents", 1)
+	require.Equal(t, 1, k.MustDeleteDead(ids[1]).Entries)
 	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Detach: true}, ids[2]).Detached)
 	got := k.MustRestore(store.RestoreOptions{Reopen: true, Only: true}, ids[3])
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Reopened, got.Jobs})
 	row := k.MustJob(ids[0])
 	require.Equal(t, [4]int{1, 0, 1, 0}, storetest.Counters(row))
 	require.Equal(t, 2, row.Removed)
-	k.Finish(w, tree.DefaultQueue, 2)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 2)
+	k.CompleteNext(w, "parents", 1)
 	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{Reopen: true}, ids[4]).Reopened, "and once more")
-	k.Finish(w, tree.DefaultQueue, 1)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, "parents", 1)
 }
 
 func TestEntriesOfOneTreeCountOnceInAnyOrder(t *testing.T) {
@@ -411,16 +411,16 @@ func TestEntriesOfOneTreeCountOnceInAnyOrder(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for _, order := range [][]int{{0, 1, 2}, {2, 1, 0}, {1, 1, 1}, {2, 0, 2, 1, 0}} {
-		ids := k.DeadTree(w, 2)
+		ids := k.InsertDeadTree(w, 2)
 		var asked []tree.ID
 		for _, i := range order {
 			asked = append(asked, ids[i])
 		}
 		got := k.MustRestore(store.RestoreOptions{}, asked...)
 		require.Equal(t, [3]int{1, 1, 3}, [3]int{got.Entries, got.Trees, got.Jobs})
-		require.Equal(t, int(asked[0]), k.Number(`SELECT job_id FROM coppice.audit WHERE action = 'restore' AND root_id = $1`, int64(ids[0])))
-		k.Finish(w, tree.DefaultQueue, 2)
-		k.Finish(w, "parents", 1)
+		require.Equal(t, int(asked[0]), k.QueryInt(`SELECT job_id FROM coppice.audit WHERE action = 'restore' AND root_id = $1`, int64(ids[0])))
+		k.CompleteNext(w, tree.DefaultQueue, 2)
+		k.CompleteNext(w, "parents", 1)
 	}
 }
 
@@ -431,10 +431,10 @@ func TestAWideAndADeepTreeComeBackWhole(t *testing.T) {
 	k := storetest.New(t)
 	wide := tree.New(storetest.Task{}, tree.Queue("wide"))
 	for range width {
-		wide.Add(storetest.Wood())
+		wide.Add(storetest.Tree())
 	}
 	ids := k.MustInsert(wide)
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	got := k.MustRestore(store.RestoreOptions{}, ids[width])
 	require.Equal(t, [2]int{width + 1, 1}, [2]int{got.Jobs, got.Waiting})
@@ -446,7 +446,7 @@ func TestAWideAndADeepTreeComeBackWhole(t *testing.T) {
 		deep = tree.New(storetest.Task{}, tree.Queue("deep")).Add(deep)
 	}
 	ids = k.MustInsert(deep)
-	_, err = k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	_, err = k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	got = k.MustRestore(store.RestoreOptions{Only: true}, ids[depth])
 	require.Equal(t, [2]int{depth + 1, depth}, [2]int{got.Jobs, got.Waiting})
@@ -458,11 +458,11 @@ func TestATreeOfManyQueuesComesBackInAllOfThem(t *testing.T) {
 	w := k.Worker()
 	q := tree.Queue
 	ids := k.MustInsert(tree.New(storetest.Task{}, q("p")).Add(tree.New(storetest.Task{}, q("b")), tree.New(storetest.Task{}, q("a")), tree.New(storetest.Task{}, q("c"), tree.Group("g"))))
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"a", "b", "c"}, k.MustRestore(store.RestoreOptions{}, ids[0]).Woken)
 	for _, queue := range []string{"a", "b", "c", "p"} {
-		k.Finish(w, queue, 1)
+		k.CompleteNext(w, queue, 1)
 	}
 }
 
@@ -470,7 +470,7 @@ func TestAParentThatWasNeverSealedComesBackOpen(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour)).Add(storetest.Wood()))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour)).Add(storetest.Tree()))
 	k.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE id = $1`, int64(ids[0]))
 	_, err := k.CloseOverdue(t.Context(), 10)
 	require.NoError(t, err)
@@ -482,12 +482,12 @@ func TestAParentThatWasNeverSealedComesBackOpen(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, got.DeadLettered, "it has its time again")
 	k.RequireState(tree.Waiting, ids[0])
-	require.Equal(t, 1, k.Add(ids[0], storetest.Wood()).Made)
-	k.Finish(w, tree.DefaultQueue, 2)
+	require.Equal(t, 1, k.MustAddChildren(ids[0], storetest.Tree()).Made)
+	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.RequireState(tree.Waiting, ids[0])
 	_, err = k.Seal(t.Context(), ids[0])
 	require.NoError(t, err)
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
 func TestOneRetryBringsBackATreeThatFailedFast(t *testing.T) {
@@ -497,7 +497,7 @@ func TestOneRetryBringsBackATreeThatFailedFast(t *testing.T) {
 	fails := tree.OnDead(tree.Fail)
 	for entry := range 5 {
 		ids := k.MustInsert(tree.New(storetest.Task{}, fails, tree.Queue("parents")).Add(
-			tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Wood(), tree.New(storetest.Task{}, fails, tree.Queue("parents")).Add(storetest.Wood())))
+			tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Tree(), tree.New(storetest.Task{}, fails, tree.Queue("parents")).Add(storetest.Tree())))
 		claims := k.MustClaim(w, tree.DefaultQueue, 1)
 		require.NotEmpty(t, k.MustSettle(w, storetest.Dead(&claims[0])).Closing)
 		_, err := k.Sweep(t.Context(), ids[0])
@@ -506,9 +506,9 @@ func TestOneRetryBringsBackATreeThatFailedFast(t *testing.T) {
 			require.Equal(t, tree.Dead, k.MustJob(id).State)
 		}
 		require.Equal(t, 5, k.MustRestore(store.RestoreOptions{}, ids[entry]).Jobs)
-		k.Finish(w, tree.DefaultQueue, 3)
-		k.Finish(w, "parents", 1)
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, tree.DefaultQueue, 3)
+		k.CompleteNext(w, "parents", 1)
+		k.CompleteNext(w, "parents", 1)
 	}
 }
 
@@ -517,12 +517,12 @@ func TestWhatComesBackBelowAHeldBranchIsHeld(t *testing.T) {
 	for _, only := range []bool{false, true} {
 		k := storetest.New(t)
 		w := k.Worker()
-		ids := k.MustInsert(storetest.Wood(
-			tree.New(storetest.Task{}, tree.Queue("held")).Add(tree.New(storetest.Task{}, tree.Queue("mid"), tree.OnDead(tree.Proceed)).Add(storetest.Wood())),
-			tree.New(storetest.Task{}, tree.Queue("free")).Add(storetest.Wood())))
+		ids := k.MustInsert(storetest.Tree(
+			tree.New(storetest.Task{}, tree.Queue("held")).Add(tree.New(storetest.Task{}, tree.Queue("mid"), tree.OnDead(tree.Proceed)).Add(storetest.Tree())),
+			tree.New(storetest.Task{}, tree.Queue("free")).Add(storetest.Tree())))
 		k.Kill(w, tree.DefaultQueue, 2)
 		k.Kill(w, "mid", 1)
-		_, err := k.Hold(t.Context(), ids[1], store.ScopeBranch, storetest.Me())
+		_, err := k.Hold(t.Context(), ids[1], store.ScopeBranch, storetest.Actor())
 		require.NoError(t, err)
 		got := k.MustRestore(store.RestoreOptions{Only: only}, ids[3], ids[5])
 		require.Equal(t, 3, got.Jobs)
@@ -530,19 +530,19 @@ func TestWhatComesBackBelowAHeldBranchIsHeld(t *testing.T) {
 		require.True(t, k.MustJob(ids[2]).Held)
 		require.True(t, k.MustJob(ids[3]).Held)
 		require.False(t, k.MustJob(ids[5]).Held)
-		k.Finish(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
 		require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 1))
-		_, err = k.Release(t.Context(), ids[1], store.ScopeBranch, storetest.Me())
+		_, err = k.Release(t.Context(), ids[1], store.ScopeBranch, storetest.Actor())
 		require.NoError(t, err)
-		k.Finish(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
 	}
 }
 
 func TestOnlyBelowTwoEntriesOfOnePathCountsOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.MustInsert(storetest.Wood(storetest.Wood(storetest.Wood(storetest.Wood(), storetest.Wood()), storetest.Wood()), storetest.Wood()))
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	ids := k.MustInsert(storetest.Tree(storetest.Tree(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree()), storetest.Tree()))
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	// 0 [1 [2 [3 4] 5] 6]
 	got := k.MustRestore(store.RestoreOptions{Only: true}, ids[3], ids[2], ids[6])
@@ -556,17 +556,17 @@ func TestBadRestoresAreRefusedBeforeAnythingIsWritten(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.DeadTree(w, 1)
+	ids := k.InsertDeadTree(w, 1)
 	many := make([]tree.ID, store.MaxRestoreEntries+1)
 	for what, c := range map[string]struct {
 		ids []tree.ID
 		o   store.RestoreOptions
 		by  store.By
 	}{
-		"entries":   {ids: many, by: storetest.Me()},
-		"delay":     {ids: ids, o: store.RestoreOptions{Delay: -1}, by: storetest.Me()},
-		"spread":    {ids: ids, o: store.RestoreOptions{Spread: tree.MaxDuration + 1}, by: storetest.Me()},
-		"priority":  {ids: ids, o: store.RestoreOptions{Priority: new(tree.MaxPriority + 1)}, by: storetest.Me()},
+		"entries":   {ids: many, by: storetest.Actor()},
+		"delay":     {ids: ids, o: store.RestoreOptions{Delay: -1}, by: storetest.Actor()},
+		"spread":    {ids: ids, o: store.RestoreOptions{Spread: tree.MaxDuration + 1}, by: storetest.Actor()},
+		"priority":  {ids: ids, o: store.RestoreOptions{Priority: new(tree.MaxPriority + 1)}, by: storetest.Actor()},
 		"no actor":  {ids: ids},
 		"NUL actor": {ids: ids, by: store.By{Actor: "a\x00b"}},
 		"reason":    {ids: ids, by: store.By{Actor: "a", Reason: "\xff"}},
@@ -585,66 +585,66 @@ func TestARestoreInTheCallersTransactionIsAllOrNothing(t *testing.T) {
 	in := storetest.NewInserter(t)
 	k := in.Fixture
 	w := k.Worker()
-	first := k.DeadTree(w, 2)
+	first := k.InsertDeadTree(w, 2)
 	// On a Unix socket the TCP settings always read as 0, so only their source shows a change.
 	settings := `SELECT string_agg(concat_ws(' ', name, setting, CASE WHEN name LIKE 'tcp%' THEN source END), chr(10) ORDER BY name)
 		FROM pg_settings WHERE context = 'user' AND name NOT LIKE '%.%'`
 	do := func(tx store.Tx, say func(string) string) {
 		was := say(settings)
-		got, err := in.RestoreTx(t.Context(), tx, []tree.ID{first[1]}, store.RestoreOptions{}, storetest.Me())
+		got, err := in.RestoreTx(t.Context(), tx, []tree.ID{first[1]}, store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 3, got.Jobs)
 		require.Equal(t, was, say(settings), "the caller's settings are as before")
 		require.Equal(t, tree.Dead, k.MustJob(first[0]).State, "nobody sees it before the commit")
-		got, err = in.RestoreTx(t.Context(), tx, []tree.ID{first[1], 999_999}, store.RestoreOptions{}, storetest.Me())
+		got, err = in.RestoreTx(t.Context(), tx, []tree.ID{first[1], 999_999}, store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Len(t, got.Refused, 2)
 		require.Zero(t, got.Jobs)
-		_, err = in.RestoreTx(t.Context(), tx, []tree.ID{first[1]}, store.RestoreOptions{Delay: -1}, storetest.Me())
+		_, err = in.RestoreTx(t.Context(), tx, []tree.ID{first[1]}, store.RestoreOptions{Delay: -1}, storetest.Actor())
 		require.Error(t, err)
 		require.Equal(t, "on", say(`SELECT 'on'::text`), "the transaction is usable")
 	}
 	undo := func(string) {
 		require.Equal(t, []tree.State{tree.Dead, tree.Dead, tree.Dead}, k.States(first...), "all are dead again")
-		require.Zero(t, k.Number(`SELECT count(*) FROM coppice.audit`))
+		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.audit`))
 	}
 	require.ErrorIs(t, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
 		do(store.PgxTx(tx), func(text string) (s string) {
 			require.NoError(t, tx.QueryRow(t.Context(), text).Scan(&s))
 			return s
 		})
-		return storetest.ErrChanged
-	}), storetest.ErrChanged)
+		return storetest.ErrRollback
+	}), storetest.ErrRollback)
 	undo("pgx.Tx")
 	for _, driver := range []string{"pgx", "postgres"} {
-		require.ErrorIs(t, storetest.InSQL(t.Context(), in.Open(driver), func(tx *sql.Tx) error {
+		require.ErrorIs(t, storetest.InSQLTx(t.Context(), in.OpenSQL(driver), func(tx *sql.Tx) error {
 			do(store.SQLTx(tx), func(text string) (s string) {
 				require.NoError(t, tx.QueryRowContext(t.Context(), text).Scan(&s))
 				return s
 			})
-			return storetest.ErrChanged
-		}), storetest.ErrChanged)
+			return storetest.ErrRollback
+		}), storetest.ErrRollback)
 		undo(driver)
 	}
-	in.InEach(func(name string, tx store.Tx, _ func(string) error) error {
-		ids := k.DeadTree(w, 1)
-		got, err := in.RestoreTx(t.Context(), tx, ids, store.RestoreOptions{Only: true, Delay: time.Hour, Priority: new(3)}, storetest.Me())
+	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
+		ids := k.InsertDeadTree(w, 1)
+		got, err := in.RestoreTx(t.Context(), tx, ids, store.RestoreOptions{Only: true, Delay: time.Hour, Priority: new(3)}, storetest.Actor())
 		require.NoError(t, err, name)
 		require.Equal(t, 2, got.Jobs)
 		return in.AfterRestore(t.Context(), got)
 	})
-	require.Equal(t, 3, k.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'scheduled' AND priority = 3`))
+	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'scheduled' AND priority = 3`))
 }
 
 func TestARestoreThatTheServerRefusesLeavesTheCallersTransactionUsable(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.DeadTree(w, 1)
+	ids := k.InsertDeadTree(w, 1)
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$;
 		CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
 	require.NoError(t, pgx.BeginFunc(t.Context(), k.DB.Pool, func(tx pgx.Tx) error {
-		_, err := k.RestoreTx(t.Context(), store.PgxTx(tx), ids, store.RestoreOptions{}, storetest.Me())
+		_, err := k.RestoreTx(t.Context(), store.PgxTx(tx), ids, store.RestoreOptions{}, storetest.Actor())
 		require.ErrorContains(t, err, "not this one")
 		_, err = tx.Exec(t.Context(), `CREATE TABLE usable ()`)
 		return err
@@ -660,18 +660,18 @@ func TestATreeThatTheServerRefusesHoldsUpNoOther(t *testing.T) {
 	w := k.Worker()
 	var ids []tree.ID
 	for range 4 {
-		ids = append(ids, k.DeadTree(w, 1)[0])
+		ids = append(ids, k.InsertDeadTree(w, 1)[0])
 	}
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		IF new.id = TG_ARGV[0]::bigint THEN RAISE EXCEPTION 'not this one'; END IF; RETURN new; END $$`)
 	k.Exec(fmt.Sprintf(`CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse(%d)`, ids[2]))
-	got, err := k.Restore(t.Context(), ids, store.RestoreOptions{}, storetest.Me())
+	got, err := k.Restore(t.Context(), ids, store.RestoreOptions{}, storetest.Actor())
 	require.ErrorContains(t, err, "not this one")
 	require.ErrorContains(t, err, ids[2].String())
 	require.Equal(t, [2]int{3, 6}, [2]int{got.Entries, got.Jobs})
 	require.Equal(t, []tree.State{tree.Waiting, tree.Waiting, tree.Dead, tree.Waiting}, k.States(ids...))
 	k.Exec(`DROP TRIGGER refuse ON coppice.jobs`)
-	got, err = k.Restore(t.Context(), ids, store.RestoreOptions{}, storetest.Me())
+	got, err = k.Restore(t.Context(), ids, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Entries, "a rerun finishes")
 	require.Len(t, got.Refused, 3)
@@ -681,9 +681,9 @@ func TestAFinalizerThatIsTakenBackLeavesItsGroupAndLimitToOthers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	for _, option := range []tree.Option{tree.Group("g"), tree.Limit("l")} {
-		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed), option).Add(storetest.Wood()))
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed), option).Add(storetest.Tree()))
 		k.Kill(w, tree.DefaultQueue, 1)
 		require.Len(t, k.MustClaim(w, "parents", 1), 1)
 		k.MustInsert(tree.New(storetest.Task{}, tree.Queue("next"), option))
@@ -692,9 +692,9 @@ func TestAFinalizerThatIsTakenBackLeavesItsGroupAndLimitToOthers(t *testing.T) {
 		require.Equal(t, 1, got.Stopped)
 		require.Contains(t, got.Woken, "parents", "somebody is to look who is next")
 		require.Empty(t, k.MustClaim(w, "parents", 1))
-		k.Finish(w, "next", 1)
-		k.Finish(w, tree.DefaultQueue, 1)
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, "next", 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, "parents", 1)
 	}
 }
 
@@ -703,44 +703,44 @@ func TestARestoredJobIsDueAtOnceHoweverFarOffItWas(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Delay(1000*time.Hour)))
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeJob, storetest.Me(), nil)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeJob, storetest.Actor(), nil)
 	require.NoError(t, err)
 	k.MustRestore(store.RestoreOptions{}, ids[0])
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
 func TestAChildOfAnEarlierRoundComesBackToItsParent(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(storetest.Wood()))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(storetest.Tree()))
 	k.Kill(w, tree.DefaultQueue, 1)
 	claims := k.MustClaim(w, "parents", 1)
-	plan, err := tree.NewFanOut(storetest.Wood(), storetest.Wood())
+	plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree())
 	require.NoError(t, err)
 	_, err = k.FanOut(t.Context(), w, claims[0].Fence, plan)
 	require.NoError(t, err)
-	k.Finish(w, tree.DefaultQueue, 2)
+	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.RequireState(tree.Ready, ids[0])
 	got := k.MustRestore(store.RestoreOptions{}, ids[1])
 	require.Equal(t, 1, got.Again)
 	row := k.MustJob(ids[0])
 	require.Equal(t, 2, row.Round, "the round stays")
 	require.Equal(t, [4]int{1, 2, 0, 0}, storetest.Counters(row))
-	k.Finish(w, tree.DefaultQueue, 1)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, "parents", 1)
 }
 
 func TestUnknownIDsChangeNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.DeadTree(w, 1)
-	got, err := k.Restore(t.Context(), []tree.ID{999_999, 999_999, ids[1], ids[1]}, store.RestoreOptions{}, storetest.Me())
+	ids := k.InsertDeadTree(w, 1)
+	got, err := k.Restore(t.Context(), []tree.ID{999_999, 999_999, ids[1], ids[1]}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: 999_999, Because: store.RefusedNotDead}}, got.Refused)
 	require.Equal(t, 1, got.Entries)
-	got, err = k.Restore(t.Context(), []tree.ID{ids[1]}, store.RestoreOptions{}, storetest.Me())
+	got, err = k.Restore(t.Context(), []tree.ID{ids[1]}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedNotDead, State: tree.Ready}}, got.Refused)
 	require.Contains(t, got.Refused[0].String(), "ready")
@@ -750,14 +750,14 @@ func TestWhatIsDeadBelowABranchThatClosesStaysWhenItsTreeComesBack(t *testing.T)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Wood(storetest.Wood(tree.New(storetest.Task{}, tree.Priority(-2)), tree.New(storetest.Task{}, tree.Priority(-1))), storetest.Wood(tree.New(storetest.Task{}, tree.Priority(-2)), storetest.Wood())))
+	ids := k.MustInsert(storetest.Tree(storetest.Tree(tree.New(storetest.Task{}, tree.Priority(-2)), tree.New(storetest.Task{}, tree.Priority(-1))), storetest.Tree(tree.New(storetest.Task{}, tree.Priority(-2)), storetest.Tree())))
 	k.Kill(w, tree.DefaultQueue, 2)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustCancel(ids[1], store.ScopeBranch)
 	got := k.MustRestore(store.RestoreOptions{}, ids[5])
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Jobs, got.Left})
 	require.Equal(t, []tree.State{tree.Dead, tree.Ready}, k.States(ids[2], ids[5]))
-	k.MustSettle(w, storetest.Ending(&claims[0], store.EndStopped))
+	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndStopped))
 	_, err := k.Sweep(t.Context(), ids[0])
 	require.NoError(t, err)
 	k.RequireState(tree.Cancelled, ids[1])

@@ -20,20 +20,20 @@ func TestSingleJobsComeBackTheSameWithAndWithoutATree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	singles := k.Corpses(w, 3)
+	singles := k.InsertDead(w, 3)
 	k.Exec(`UPDATE coppice.dead_jobs SET stalled_at = now(), deadline_at = now(), timeout_ms = 1, max_age_ms = 2, keep_ms = 5, bulk_id = 7, attempt = 8,
 		lost = 10, snoozes = 11, restores = 2, progress = 0.75, priority = 15, held = true, hold_below = true, on_lost = 'dead_letter',
 		closing = 'cancelled', closing_by = 'x', closing_why = 'y', group_key = 'g', limit_key = 'l', effect = 'e', tags = '{t}', meta = '{"m": "1"}',
 		checkpoint = '{"c": 1}', steps = '{"s": 1}', kept = true, dropped_key = 'k' WHERE id = $1`, int64(singles[0]))
 	k.Exec(`UPDATE coppice.dead_jobs SET reason = 'by_hand', queue = 'other' WHERE id = $1`, int64(singles[1]))
-	root := k.DeadTree(w, 1)[0]
-	s, r := k.Recorded()
+	root := k.InsertDeadTree(w, 1)[0]
+	s, r := k.WithRecorder()
 	try := func(o store.RestoreOptions, ids []tree.ID) (got *store.Restored, rows string) {
 		tx, err := s.Pool().Begin(t.Context())
 		require.NoError(t, err)
 		defer func() { require.NoError(t, tx.Rollback(t.Context())) }()
 		r.Sent = nil
-		got, err = s.RestoreTx(t.Context(), store.PgxTx(tx), ids, o, storetest.Me())
+		got, err = s.RestoreTx(t.Context(), store.PgxTx(tx), ids, o, storetest.Actor())
 		require.NoError(t, err)
 		general := slices.ContainsFunc(r.Sent, func(st storetest.Statement) bool { return strings.Contains(st.SQL, "taken_back") })
 		require.Equal(t, slices.Contains(ids, root), general)
@@ -55,36 +55,36 @@ func TestSingleJobsComeBackTheSameWithAndWithoutATree(t *testing.T) {
 func TestSingleJobsAreRestoredThroughEveryDriverAndProtocol(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	ids := in.Corpses(in.Worker(), 10)
+	ids := in.InsertDead(in.Worker(), 10)
 	next := func() (two []tree.ID) {
 		two, ids = ids[:2], ids[2:]
 		return two
 	}
-	in.InEach(func(_ string, tx store.Tx, _ func(string) error) error {
-		_, err := in.RestoreTx(t.Context(), tx, next(), store.RestoreOptions{}, storetest.Me())
+	in.InEachTx(func(_ string, tx store.Tx, _ func(string) error) error {
+		_, err := in.RestoreTx(t.Context(), tx, next(), store.RestoreOptions{}, storetest.Actor())
 		return err
 	})
 	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
-		s := in.Over(func(c *pgxpool.Config) { c.ConnConfig.DefaultQueryExecMode = mode })
-		_, err := s.Restore(t.Context(), next(), store.RestoreOptions{}, storetest.Me())
+		s := in.Configured(func(c *pgxpool.Config) { c.ConnConfig.DefaultQueryExecMode = mode })
+		_, err := s.Restore(t.Context(), next(), store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err, mode)
 	}
-	require.Equal(t, 10, in.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
+	require.Equal(t, 10, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
 }
 
 func TestARestoreLeavesTheRowThatHasTakenItsEntrysPlace(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.Corpses(k.Worker(), 2)
+	ids := k.InsertDead(k.Worker(), 2)
 	const sameVersions = `UPDATE coppice.dead_jobs SET claim_seq = 1`
 	k.Exec(sameVersions)
-	s := k.OnCue(storetest.Cue{Text: "::tid[]", Do: func() { // rewrite the table with the two rows swapped
+	s := k.WithHooks(storetest.Hook{Before: "::tid[]", Do: func() { // rewrite the table with the two rows swapped
 		k.Exec(`CREATE TEMP TABLE old ON COMMIT DROP AS SELECT * FROM coppice.dead_jobs ORDER BY ctid DESC;
 			TRUNCATE coppice.dead_jobs; INSERT INTO coppice.dead_jobs SELECT * FROM old; ` + sameVersions)
 	}})
-	_, err := s.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Me())
+	_, err := s.Restore(t.Context(), ids[:1], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, int(ids[0]), k.Number(`SELECT sum(id)::bigint FROM coppice.jobs`))
+	require.Equal(t, int(ids[0]), k.QueryInt(`SELECT sum(id)::bigint FROM coppice.jobs`))
 }
 
 func TestOnlyBulksThatJudgeIndexWhatTheyRestore(t *testing.T) {
@@ -99,13 +99,13 @@ func TestOnlyBulksThatJudgeIndexWhatTheyRestore(t *testing.T) {
 		{store.BulkSpec{Stop: &store.BulkStop{Share: 0.5}}, 3},
 		{store.BulkSpec{Canary: &store.Canary{Trees: 1}}, 3},
 	} {
-		for _, ids := range [][]tree.ID{k.Corpses(w, 1), k.DeadTree(w, 1)} {
+		for _, ids := range [][]tree.ID{k.InsertDead(w, 1), k.InsertDeadTree(w, 1)} {
 			c.spec.Kind, c.spec.IDs = store.BulkRetry, ids
-			k.Step(k.MustBulk(c.spec).ID)
+			k.MustStepBulk(k.MustStartBulk(c.spec).ID)
 		}
-		require.Equal(t, 3, k.Number(`SELECT count(bulk_id) FROM coppice.jobs`))
-		require.Equal(t, c.judged, k.Number(`SELECT count(*) FROM coppice.jobs WHERE judged`))
-		k.Finish(w, tree.DefaultQueue, 2)
-		k.Finish(w, "parents", 1)
+		require.Equal(t, 3, k.QueryInt(`SELECT count(bulk_id) FROM coppice.jobs`))
+		require.Equal(t, c.judged, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE judged`))
+		k.CompleteNext(w, tree.DefaultQueue, 2)
+		k.CompleteNext(w, "parents", 1)
 	}
 }

@@ -26,21 +26,21 @@ func TestRestoreOfAJobThatStandsAlone(t *testing.T) {
 	require.Zero(t, row.Attempt)
 	require.Equal(t, 3, row.Priority)
 	require.EqualValues(t, 2, row.ClaimSeq)
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
 func TestRestoreBringsBackDeadSiblingsAndTheFinalizersAbove(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.DeadTree(w, 3)
+	ids := k.InsertDeadTree(w, 3)
 	got := k.MustRestore(store.RestoreOptions{}, ids[2])
 	require.Equal(t, store.Restored{
 		Entries: 1, Trees: 1, Jobs: 4, Waiting: 1, Roots: []tree.ID{ids[0]}, Woken: []string{tree.DefaultQueue},
 	}, *got)
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Ready}, k.States(ids...))
-	k.Finish(w, tree.DefaultQueue, 3)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 3)
+	k.CompleteNext(w, "parents", 1)
 	require.Equal(t, tree.Completed, k.MustJob(ids[0]).State)
 }
 
@@ -48,18 +48,18 @@ func TestOnlyNarrowsARestoreToTheEntryItsAncestorsAndWhatIsBelow(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.DeadTree(w, 3)
+	ids := k.InsertDeadTree(w, 3)
 	got := k.MustRestore(store.RestoreOptions{Only: true}, ids[2])
 	require.Equal(t, 2, got.Jobs)
 	require.Equal(t, 2, got.Left)
 	require.Equal(t, []tree.State{tree.Waiting, tree.Dead, tree.Ready, tree.Dead}, k.States(ids...))
 	require.Equal(t, [4]int{1, 0, 2, 0}, storetest.Counters(k.MustJob(ids[0])))
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 	require.Equal(t, tree.Ready, k.MustJob(ids[0]).State, "its policy lets it run")
 	k.MustRestore(store.RestoreOptions{Only: true}, ids[1], ids[3])
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State)
-	k.Finish(w, tree.DefaultQueue, 2)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 2)
+	k.CompleteNext(w, "parents", 1)
 }
 
 func TestARunningFinalizerWaitsAgainAndItsClaimIsVoid(t *testing.T) {
@@ -77,13 +77,13 @@ func TestARunningFinalizerWaitsAgainAndItsClaimIsVoid(t *testing.T) {
 	row := k.MustJob(ids[0])
 	require.Equal(t, tree.Waiting, row.State)
 	require.Zero(t, row.Attempt, "the attempt is given back")
-	for _, e := range []store.Ending{storetest.Completed(&claims[0]), storetest.Dead(&claims[0]), storetest.Failed(&claims[0]), storetest.Ending(&claims[0], store.EndReleased)} {
+	for _, e := range []store.Ending{storetest.Completed(&claims[0]), storetest.Dead(&claims[0]), storetest.Failed(&claims[0]), storetest.Outcome(&claims[0], store.EndReleased)} {
 		settled, err := k.Settle(t.Context(), w, []store.Ending{e})
 		require.NoError(t, err)
 		require.Len(t, settled.Lost, 1, "its claim is void")
 	}
-	k.Finish(w, tree.DefaultQueue, 1)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, "parents", 1)
 }
 
 func TestAnOrphanIsRefusedAndReopenBringsItsAncestorsBack(t *testing.T) {
@@ -93,10 +93,10 @@ func TestAnOrphanIsRefusedAndReopenBringsItsAncestorsBack(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(
 		tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Priority(-1)), tree.New(storetest.Task{}))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	k.Finish(w, tree.DefaultQueue, 1)
-	k.Finish(w, "parents", 1)
-	k.Finish(w, "top", 1)
-	got, err := k.Restore(t.Context(), []tree.ID{ids[2]}, store.RestoreOptions{}, storetest.Me())
+	k.CompleteNext(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, "parents", 1)
+	k.CompleteNext(w, "top", 1)
+	got, err := k.Restore(t.Context(), []tree.ID{ids[2]}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[2], Because: store.RefusedOrphan, Ancestor: ids[1]}}, got.Refused)
 	require.Zero(t, got.Jobs)
@@ -104,14 +104,14 @@ func TestAnOrphanIsRefusedAndReopenBringsItsAncestorsBack(t *testing.T) {
 	again := k.MustRestore(store.RestoreOptions{Reopen: true}, ids[2])
 	require.Equal(t, 2, again.Reopened)
 	require.Equal(t, []tree.State{tree.Waiting, tree.Waiting, tree.Ready, tree.Completed}, k.States(ids...))
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 	claims := k.MustClaim(w, "parents", 1)
 	require.Len(t, claims, 1)
 	kids, err := k.Results(t.Context(), ids[1], 0, 0, 10)
 	require.NoError(t, err)
 	require.Len(t, kids, 2)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	k.Finish(w, "top", 1)
+	k.CompleteNext(w, "top", 1)
 }
 
 func TestDetachRestoresAnOrphanAsARoot(t *testing.T) {
@@ -121,9 +121,9 @@ func TestDetachRestoresAnOrphanAsARoot(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top"), tree.OnDead(tree.Proceed)).Add(
 		tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Priority(-1)), tree.New(storetest.Task{}))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.Kill(w, "parents", 1)
-	k.Finish(w, "top", 1)
+	k.CompleteNext(w, "top", 1)
 	got := k.MustRestore(store.RestoreOptions{Detach: true}, ids[2])
 	require.Equal(t, 1, got.Detached)
 	require.Equal(t, 2, got.Jobs)
@@ -132,25 +132,25 @@ func TestDetachRestoresAnOrphanAsARoot(t *testing.T) {
 	require.Zero(t, row.ParentID)
 	require.Equal(t, ids[1], k.MustJob(ids[3]).RootID, "history too")
 	for root, detail := range map[tree.ID]string{ids[0]: `{"to" : ` + ids[1].String() + `}`, ids[1]: `{"from" : ` + ids[0].String() + `}`} {
-		require.Equal(t, detail, k.Text(`SELECT detail::text FROM coppice.audit WHERE root_id = $1 AND action = 'detach'`, int64(root)))
+		require.Equal(t, detail, k.QueryText(`SELECT detail::text FROM coppice.audit WHERE root_id = $1 AND action = 'detach'`, int64(root)))
 	}
-	k.Finish(w, tree.DefaultQueue, 1)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, "parents", 1)
 }
 
 func TestDelayAndSpreadPutOffWhatCouldRun(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.DeadTree(w, 4)
+	ids := k.InsertDeadTree(w, 4)
 	k.MustRestore(store.RestoreOptions{Delay: time.Hour, Spread: 5 * time.Hour, Priority: new(7)}, ids[0])
 	require.Equal(t, []tree.State{tree.Waiting, tree.Scheduled, tree.Scheduled, tree.Scheduled, tree.Scheduled}, k.States(ids...))
 	require.Equal(t, 7, k.MustJob(ids[0]).Priority)
 	require.InDelta(t, 2*time.Hour, k.MustJob(ids[1]).DueIn, float64(time.Minute))
 	require.InDelta(t, 5*time.Hour, k.MustJob(ids[4]).DueIn, float64(time.Minute))
 	k.Exec(`UPDATE coppice.jobs SET run_at = now()`)
-	k.Finish(w, tree.DefaultQueue, 4)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, tree.DefaultQueue, 4)
+	k.CompleteNext(w, "parents", 1)
 }
 
 func TestARestoreNeitherRerunsNorRewritesWhatSucceeded(t *testing.T) {
@@ -162,17 +162,17 @@ func TestARestoreNeitherRerunsNorRewritesWhatSucceeded(t *testing.T) {
 		finishAll(k, w, "good")
 		k.Kill(w, tree.DefaultQueue, 1)
 		if o.Reopen {
-			k.Finish(w, "top", 1)
+			k.CompleteNext(w, "top", 1)
 		} else {
 			k.Kill(w, "top", 1)
 		}
 		const rows = `SELECT string_agg(format('%s %s %s', xmin, ctid, h), ', ' ORDER BY id) FROM coppice.history h WHERE queue = 'good'`
-		before := k.Text(rows)
+		before := k.QueryText(rows)
 		k.MustRestore(o, ids[1])
 		require.Empty(t, k.MustClaim(w, "good", 1))
 		finishAll(k, w, tree.DefaultQueue, "top")
 		k.RequireState(tree.Completed, ids...)
-		require.Equal(t, before, k.Text(rows), "every column, and the version of each row")
+		require.Equal(t, before, k.QueryText(rows), "every column, and the version of each row")
 	}
 }
 
@@ -181,14 +181,14 @@ func TestAFinalizerThatKillsItsWorkersIsADeadLetterAndItsRetryHasTheSameResults(
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.ParentOf(3, "top", tree.MaxAttempts(3)))
 	w := k.Worker()
-	k.Finish(w, tree.DefaultQueue, 3)
+	k.CompleteNext(w, tree.DefaultQueue, 3)
 	before, err := k.Results(t.Context(), ids[0], 0, 0, 10)
 	require.NoError(t, err)
 	require.Len(t, before, 3)
 	for range 3 {
 		mortal := k.Worker()
 		require.Len(t, k.MustClaim(mortal, "top", 1), 1)
-		k.Expire(mortal)
+		k.ExpireLease(mortal)
 		k.MustRescue(10)
 	}
 	row := k.MustJob(ids[0])
@@ -198,5 +198,5 @@ func TestAFinalizerThatKillsItsWorkersIsADeadLetterAndItsRetryHasTheSameResults(
 	after, err := k.Results(t.Context(), ids[0], 0, 0, 10)
 	require.NoError(t, err)
 	require.Equal(t, before, after)
-	k.Finish(w, "top", 1)
+	k.CompleteNext(w, "top", 1)
 }

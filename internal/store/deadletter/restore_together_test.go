@@ -43,7 +43,7 @@ func TestABulkWithOnlyOrphansNothingThatItMeans(t *testing.T) {
 		{"it tolerates two", storetest.ParentOf(5, "top", tree.Tolerate(2)), func() {}, false, []int64{1, 2, 5}},
 		{"it tolerates a share", storetest.ParentOf(5, "top", tree.TolerateRatio(0.6)), func() {}, false, []int64{1, 5}},
 		{"it is dead", storetest.ParentOf(5, "top", proceeds), func() { k.Kill(w, "top", 1) }, false, []int64{6}},
-		{"it is reopened", storetest.ParentOf(5, "top", proceeds), func() { k.Finish(w, "top", 1) }, true, []int64{5}},
+		{"it is reopened", storetest.ParentOf(5, "top", proceeds), func() { k.CompleteNext(w, "top", 1) }, true, []int64{5}},
 		{
 			"it is further up", storetest.ParentOf(0, "top", proceeds).Add(storetest.ParentOf(2, "mid"), storetest.ParentOf(3, "mid", proceeds)),
 			func() { k.Kill(w, "mid", 1) }, false,
@@ -53,13 +53,13 @@ func TestABulkWithOnlyOrphansNothingThatItMeans(t *testing.T) {
 		ids := k.MustInsert(c.root)
 		k.Kill(w, tree.DefaultQueue, 5)
 		c.then()
-		b := k.MustBulk(store.BulkSpec{
+		b := k.MustStartBulk(store.BulkSpec{
 			Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: store.RestoreOptions{Only: true, Reopen: c.reopen},
 			Pace: 10, Canary: &store.Canary{Trees: 1},
 		})
 		for _, jobs := range c.steps {
 			pass(k, b.ID, time.Second)
-			require.Equal(t, jobs, k.Step(b.ID).Jobs, c.name)
+			require.Equal(t, jobs, k.MustStepBulk(b.ID).Jobs, c.name)
 			finishAll(k, w, tree.DefaultQueue, "mid", "top")
 		}
 		got := carryOn(k, b.ID)
@@ -73,9 +73,9 @@ func TestABulkWithOnlyOrphansNothingThatItMeans(t *testing.T) {
 func TestAPageWithOnlyTakesAlongWhatMatchesAndMayComeBack(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.DeadTree(k.Worker(), 4)
+	ids := k.InsertDeadTree(k.Worker(), 4)
 	k.Exec(`UPDATE coppice.dead_jobs SET restores = $2 WHERE id = $1`, int64(ids[3]), store.MaxRestores)
-	got, err := k.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Me(), &store.PassedBy{})
+	got, err := k.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Actor(), &store.PassedBy{})
 	require.NoError(t, err)
 	require.Empty(t, got.Refused, "what died too often is refused when its own page comes")
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Dead, tree.Dead}, k.States(ids...))
@@ -89,7 +89,7 @@ func TestAReopenedFinalizerIsNotStalledByWhatItToleratedBefore(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 2)
 	finishAll(k, w, "mid", "top")
 	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{Only: true, Reopen: true}, ids[3]).Reopened)
-	require.Zero(t, k.Number(`SELECT count(stalled_at) FROM coppice.jobs`))
+	require.Zero(t, k.QueryInt(`SELECT count(stalled_at) FROM coppice.jobs`))
 }
 
 func TestABulkTriesALargeRestoreThatFailsOnce(t *testing.T) {
@@ -103,9 +103,9 @@ func TestABulkTriesALargeRestoreThatFailsOnce(t *testing.T) {
 		CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('tries'); RAISE EXCEPTION 'no'; END $$;
 		CREATE TRIGGER object BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION object()`)
 	for i, only := range []bool{true, false} {
-		b := k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: store.RestoreOptions{Only: only}})
+		b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: store.RestoreOptions{Only: only}})
 		require.EqualValues(t, n, carryOn(k, b.ID).Failed)
-		require.Equal(t, i+1, k.Number(`SELECT last_value FROM tries`))
+		require.Equal(t, i+1, k.QueryInt(`SELECT last_value FROM tries`))
 	}
 }
 
@@ -116,11 +116,11 @@ func TestNothingJoinsAPageBelowAClosingParent(t *testing.T) {
 	ids := k.MustInsert(storetest.ParentOf(4, "top", tree.OnDead(tree.Proceed)))
 	k.Kill(w, tree.DefaultQueue, 3)
 	k.MustClaim(w, tree.DefaultQueue, 1) // keeps the parent from ending
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	looked := false
-	s := k.OnCue(storetest.Cue{Text: "true AS top", Do: func() { looked = true }})
-	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Me(), &store.PassedBy{})
+	s := k.WithHooks(storetest.Hook{Before: "true AS top", Do: func() { looked = true }})
+	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Actor(), &store.PassedBy{})
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedClosing, Ancestor: ids[0]}}, got.Refused)
 	require.False(t, looked)
@@ -136,9 +136,9 @@ func TestAnEntryThatJoinsABulkStepIsMatchedAgain(t *testing.T) {
 	only := store.RestoreOptions{Only: true}
 	ids := k.MustInsert(storetest.ParentOf(3, "top", tree.OnDead(tree.Proceed)))
 	k.Kill(w, tree.DefaultQueue, 3)
-	b := k.MustBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: only, Pace: 10})
+	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: only, Pace: 10})
 	pass(k, b.ID, time.Second)
-	s := k.OnCue(storetest.Cue{Text: "true AS top", Do: func() {}}, storetest.Cue{Text: "SELECT d.id, d.root_id, d.claim_seq", Do: func() {
+	s := k.WithHooks(storetest.Hook{Before: "true AS top", Do: func() {}}, storetest.Hook{Before: "SELECT d.id, d.root_id, d.claim_seq", Do: func() {
 		k.MustRestore(only, ids[3])
 		k.Kill(w, tree.DefaultQueue, 1)
 	}})
@@ -154,15 +154,15 @@ func TestEntriesJoinAPageWhoseClosingParentEndsMeanwhile(t *testing.T) {
 	ids := k.MustInsert(storetest.ParentOf(4, "top", tree.OnDead(tree.Proceed)))
 	k.Kill(w, tree.DefaultQueue, 3)
 	last := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Me(), nil)
+	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
-	s := k.OnCue(storetest.Cue{Text: "place = 'closing'", Do: func() {}}, storetest.Cue{Text: "", Do: func() {
+	s := k.WithHooks(storetest.Hook{Before: "place = 'closing'", Do: func() {}}, storetest.Hook{Before: "", Do: func() {
 		k.MustSettle(w, storetest.Completed(&last))
 		_, err := k.Sweep(t.Context(), ids[0])
 		require.NoError(t, err)
 		k.RequireState(tree.Dead, ids[0])
 	}})
-	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Me(), &store.PassedBy{})
+	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Actor(), &store.PassedBy{})
 	require.NoError(t, err)
 	require.Empty(t, got.Refused)
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Ready}, k.States(ids[:4]...))

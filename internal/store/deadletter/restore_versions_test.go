@@ -21,10 +21,10 @@ func behindOf(k *storetest.Fixture, commit func(), ids ...tree.ID) *store.Restor
 	}
 	done := make(chan answer, 1)
 	go func() {
-		got, err := k.Restore(k.T.Context(), ids, store.RestoreOptions{}, storetest.Me())
+		got, err := k.Restore(k.T.Context(), ids, store.RestoreOptions{}, storetest.Actor())
 		done <- answer{got, err}
 	}()
-	k.Blocked(1)
+	k.WaitBlocked(1)
 	commit()
 	a := <-done
 	require.NoError(k.T, a.err)
@@ -36,15 +36,15 @@ func TestWhatIsEditedWhileARestoreWaitsComesBackEdited(t *testing.T) {
 	t.Parallel()
 	for name, grow := range map[string]func(*storetest.Fixture, tree.WorkerID) (edited, entry tree.ID){
 		"a lone job": func(k *storetest.Fixture, w tree.WorkerID) (tree.ID, tree.ID) {
-			id := k.Corpses(w, 1)[0]
+			id := k.InsertDead(w, 1)[0]
 			return id, id
 		},
 		"a leaf of a dead tree": func(k *storetest.Fixture, w tree.WorkerID) (tree.ID, tree.ID) {
-			ids := k.DeadTree(w, 5)
+			ids := k.InsertDeadTree(w, 5)
 			return ids[3], ids[1]
 		},
 		"the root of a dead tree": func(k *storetest.Fixture, w tree.WorkerID) (tree.ID, tree.ID) {
-			ids := k.DeadTree(w, 5)
+			ids := k.InsertDeadTree(w, 5)
 			return ids[0], ids[1]
 		},
 		"a leaf below a live parent": func(k *storetest.Fixture, w tree.WorkerID) (tree.ID, tree.ID) {
@@ -74,15 +74,15 @@ func TestWhatIsDeletedOrRestoredWhileARestoreWaitsIsRefused(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for range 3 {
-		id := k.Corpses(w, 1)[0]
+		id := k.InsertDead(w, 1)[0]
 		got := behindOf(k, k.Lock(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(id)), id)
 		require.Zero(t, got.Jobs+got.Trees+got.Entries)
 		require.Equal(t, []store.Refusal{{ID: id, Because: store.RefusedNotDead}}, got.Refused)
 	}
-	ids := k.Corpses(w, 2)
+	ids := k.InsertDead(w, 2)
 	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
-	_, err = k.RestoreTx(t.Context(), store.PgxTx(tx), ids[:1], store.RestoreOptions{}, storetest.Me())
+	_, err = k.RestoreTx(t.Context(), store.PgxTx(tx), ids[:1], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	got := behindOf(k, func() { require.NoError(t, tx.Commit(t.Context())) }, ids...)
 	require.Equal(t, []store.Refusal{{ID: ids[0], Because: store.RefusedNotDead, State: tree.Ready}}, got.Refused)
@@ -95,7 +95,7 @@ func TestAnEditOrAPurgeThatIsUndoneChangesNothingForARestoreThatWaited(t *testin
 	k := storetest.New(t)
 	w := k.Worker()
 	for _, sql := range []string{`UPDATE coppice.dead_jobs SET args = '2' WHERE id = $1`, `DELETE FROM coppice.dead_jobs WHERE id = $1`} {
-		id := k.Corpses(w, 1)[0]
+		id := k.InsertDead(w, 1)[0]
 		before := k.MustJob(id).Args
 		tx, err := k.DB.Pool.Begin(t.Context())
 		require.NoError(t, err)
@@ -105,7 +105,7 @@ func TestAnEditOrAPurgeThatIsUndoneChangesNothingForARestoreThatWaited(t *testin
 		require.Empty(t, got.Refused)
 		require.Equal(t, 1, got.Jobs)
 		require.JSONEq(t, string(before), string(k.MustJob(id).Args))
-		k.Finish(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
 	}
 }
 
@@ -114,14 +114,14 @@ func TestWhatDiedAtOneTimeIsTakenInTheOrderOfItsIDs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.Corpses(w, 30)
+	ids := k.InsertDead(w, 30)
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = timestamptz '2026-01-01'`)
-	spec := storetest.Every()
+	spec := storetest.RetryAll()
 	spec.Pace = 40
-	b := k.MustBulk(spec)
+	b := k.MustStartBulk(spec)
 	for taken := 0; taken < len(ids); {
 		pass(k, b.ID, 100*time.Millisecond)
-		got := k.Carry(b.ID)
+		got := k.RunBulk(b.ID)
 		require.GreaterOrEqual(t, int(got.Done), taken)
 		taken = int(got.Done)
 		k.RequireState(tree.Ready, ids[:taken]...)
@@ -129,12 +129,12 @@ func TestWhatDiedAtOneTimeIsTakenInTheOrderOfItsIDs(t *testing.T) {
 	}
 	k.Kill(w, tree.DefaultQueue, len(ids))
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = timestamptz '2026-01-01'`)
-	k.MustRetention(tree.DefaultQueue, time.Hour)
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	got, err := k.PurgeDead(t.Context(), tree.DefaultQueue, 10)
 	require.NoError(t, err)
 	require.Equal(t, 10, got.Entries)
 	k.RequireState(tree.Dead, ids[10:]...)
-	left, err := k.IDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
+	left, err := k.QueryIDs(`SELECT id FROM coppice.dead_jobs ORDER BY id`)
 	require.NoError(t, err)
 	require.Equal(t, ids[10:], left)
 }
@@ -147,8 +147,8 @@ func TestASingleJobThatBecameATreeMeanwhileIsLookedAtAgain(t *testing.T) {
 	for _, only := range []bool{false, true} {
 		id := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)))[0]
 		k.Kill(w, tree.DefaultQueue, 1)
-		s := k.OnCue(storetest.Cue{Text: "lock_timeout", Do: func() { // the transaction begins
-			_, err := k.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Me())
+		s := k.WithHooks(storetest.Hook{Before: "lock_timeout", Do: func() { // the transaction begins
+			_, err := k.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
 			require.NoError(t, err)
 			_, err = k.FanOut(t.Context(), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{}, tree.Queue("child"))))
 			require.NoError(t, err)
@@ -157,7 +157,7 @@ func TestASingleJobThatBecameATreeMeanwhileIsLookedAtAgain(t *testing.T) {
 			k.MustSettle(w, storetest.Dead(&child))
 			k.Kill(w, tree.DefaultQueue, 1)
 		}})
-		got, err := s.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{Only: only}, storetest.Me())
+		got, err := s.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{Only: only}, storetest.Actor())
 		require.NoError(t, err)
 		require.Zero(t, got.Jobs, "only: %v", only)
 		require.Len(t, got.Refused, 1)

@@ -17,7 +17,7 @@ func stored(t *testing.T, check func(*testing.T, *store.JobRow), options ...tree
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	many := sampler(500, false)
-	for _, nodes := range [][]*tree.Node{{tree.New(storetest.Sprig{}, options...)}, append(many, tree.New(storetest.Sprig{}, options...))} {
+	for _, nodes := range [][]*tree.Node{{tree.New(storetest.Item{}, options...)}, append(many, tree.New(storetest.Item{}, options...))} {
 		out := in.MustInsert(nodes...)
 		row, err := in.Job(t.Context(), out[len(out)-1].ID)
 		require.NoError(t, err)
@@ -116,8 +116,8 @@ func TestADueTimeInTheFutureIsKeptWhateverItsZone(t *testing.T) {
 func TestEmptyFanOutsAreReadyAtEveryDepth(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	empty := func() *tree.Node { return tree.New(storetest.Sprig{}).Add() }
-	out := in.MustInsert(empty(), tree.New(storetest.Sprig{}).Add(empty(), tree.New(storetest.Sprig{}).Add(empty(), tree.New(storetest.Sprig{}), empty())))
+	empty := func() *tree.Node { return tree.New(storetest.Item{}).Add() }
+	out := in.MustInsert(empty(), tree.New(storetest.Item{}).Add(empty(), tree.New(storetest.Item{}).Add(empty(), tree.New(storetest.Item{}), empty())))
 	var states []tree.State
 	var rounds []int
 	for _, one := range out {
@@ -132,7 +132,7 @@ func TestEmptyFanOutsAreReadyAtEveryDepth(t *testing.T) {
 func TestAFinalizerWithADelayWaitsForItsChildren(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	out := in.MustInsert(tree.New(storetest.Sprig{}, tree.Delay(time.Hour)).Add(tree.New(storetest.Sprig{})), tree.New(storetest.Sprig{}, tree.Delay(time.Hour)).Add())
+	out := in.MustInsert(tree.New(storetest.Item{}, tree.Delay(time.Hour)).Add(tree.New(storetest.Item{})), tree.New(storetest.Item{}, tree.Delay(time.Hour)).Add())
 	for i, want := range []tree.State{tree.Waiting, tree.Ready, tree.Scheduled} {
 		row, err := in.Job(t.Context(), out[i].ID)
 		require.NoError(t, err)
@@ -160,7 +160,7 @@ func TestIdsMayBeAsLargeAsTheyGet(t *testing.T) {
 	for _, first := range []int64{1<<31 - 2, 1 << 53, 1<<63 - 1 - 600} {
 		in.Exec(`SELECT setval('coppice.job_ids', $1)`, first-1)
 		in.Exec(`DELETE FROM coppice.jobs`)
-		out := in.MustInsert(tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{}))))
+		out := in.MustInsert(tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}), tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}))))
 		require.Equal(t, tree.ID(first), out[0].ID)
 		require.Equal(t, tree.ID(first+3), out[3].ID)
 		row, err := in.Job(t.Context(), out[3].ID)

@@ -19,20 +19,20 @@ import (
 func TestAHeldKeyIsAnsweredWithTheLiveJob(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	first := in.MustInsert(storetest.Keyed("a"))[0]
+	first := in.MustInsert(storetest.Deduped("a"))[0]
 	require.False(t, first.Duplicate)
-	require.Equal(t, []store.Inserted{{ID: first.ID, Duplicate: true}}, in.MustInsert(storetest.Keyed("a")))
-	in.InEach(func(name string, tx store.Tx, _ func(string) error) error {
-		out, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t, storetest.Keyed("a"), storetest.Keyed(name)))
+	require.Equal(t, []store.Inserted{{ID: first.ID, Duplicate: true}}, in.MustInsert(storetest.Deduped("a")))
+	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
+		out, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t, storetest.Deduped("a"), storetest.Deduped(name)))
 		require.NoError(t, err, name)
 		require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, out[0], name)
 		require.False(t, out[1].Duplicate)
 		return nil
 	})
-	out := in.MustInsert(storetest.Keyed("a").Add())
+	out := in.MustInsert(storetest.Deduped("a").Add())
 	require.True(t, out[0].Duplicate, "a finalizer of nothing stands alone too")
 	in.Complete(first.ID)
-	require.False(t, in.MustInsert(storetest.Keyed("a"))[0].Duplicate)
+	require.False(t, in.MustInsert(storetest.Deduped("a"))[0].Duplicate)
 }
 
 // TestAKeyWhoseHolderIsBeingStoppedIsAnsweredSo is for who cancels a job to begin it anew.
@@ -51,13 +51,13 @@ func TestAKeyWhoseHolderIsBeingStoppedIsAnsweredSo(t *testing.T) {
 	for _, p := range []tree.DuplicatePolicy{tree.Ignore, tree.Replace} {
 		require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true, Closing: true}, again(p))
 	}
-	skip := storetest.Wood(storetest.Wood()).With(tree.Dedup("a"), tree.OnDuplicate(tree.Skip))
-	for at, node := range []*tree.Node{skip, storetest.Wood(skip)} {
+	skip := storetest.Tree(storetest.Tree()).With(tree.Dedup("a"), tree.OnDuplicate(tree.Skip))
+	for at, node := range []*tree.Node{skip, storetest.Tree(skip)} {
 		rows, err := k.Insert(t.Context(), storetest.PlanOf(t, node))
 		require.NoError(t, err)
 		require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true, Closing: true, Skipped: true}, rows[at])
 	}
-	k.MustSettle(w, storetest.Ending(&claims[0], store.EndStopped))
+	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndStopped))
 	require.False(t, again(tree.Ignore).Duplicate)
 }
 
@@ -74,7 +74,7 @@ func TestAKeyWhoseHolderIsHeldUpByADeadLetterIsAnsweredSo(t *testing.T) {
 	nightly := tree.New(storetest.Task{}, tree.Dedup("nightly"))
 	first := again(nightly)[0]
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
-	_, err := k.FanOut(t.Context(), w, claims[0].Fence, storetest.FanOutOf(t, storetest.Wood(storetest.Wood()), tree.New(storetest.Task{}, tree.Dedup("leaf"), tree.Queue("slow"))))
+	_, err := k.FanOut(t.Context(), w, claims[0].Fence, storetest.FanOutOf(t, storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Dedup("leaf"), tree.Queue("slow"))))
 	require.NoError(t, err)
 	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, again(nightly)[0], "its children are on their way")
 	claims = k.MustClaim(w, tree.DefaultQueue, 1)
@@ -82,23 +82,23 @@ func TestAKeyWhoseHolderIsHeldUpByADeadLetterIsAnsweredSo(t *testing.T) {
 	held := store.Inserted{ID: first.ID, Duplicate: true, Stalled: true}
 	require.Equal(t, held, again(nightly)[0])
 	held.Skipped = true
-	require.Equal(t, held, again(storetest.Wood(nightly.With(tree.OnDuplicate(tree.Skip))))[1])
+	require.Equal(t, held, again(storetest.Tree(nightly.With(tree.OnDuplicate(tree.Skip))))[1])
 	require.False(t, again(tree.New(storetest.Task{}, tree.Dedup("leaf")))[0].Stalled, "it only has to run")
 }
 
 func TestOfTwoJobsWithOneKeyInOneInsertTheFirstIsMade(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	out := in.MustInsert(storetest.Keyed("b"), storetest.Keyed("a"), tree.New(storetest.Sprig{}), storetest.Keyed("b"), tree.New(storetest.Sprig{}).Add(storetest.Keyed("c")), storetest.Keyed("c"))
+	out := in.MustInsert(storetest.Deduped("b"), storetest.Deduped("a"), tree.New(storetest.Item{}), storetest.Deduped("b"), tree.New(storetest.Item{}).Add(storetest.Deduped("c")), storetest.Deduped("c"))
 	require.Equal(t, store.Inserted{ID: out[0].ID, Duplicate: true}, out[3])
 	require.Equal(t, store.Inserted{ID: out[5].ID, Duplicate: true}, out[6])
-	require.Equal(t, 5, in.Count())
+	require.Equal(t, 5, in.JobCount())
 }
 
 func TestKeysAreComparedByteForByte(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	out := in.MustInsert(storetest.Keyed("a"), storetest.Keyed("A"), storetest.Keyed("a "), storetest.Keyed("é"), storetest.Keyed("e\u0301"), storetest.Keyed(strings.Repeat("x", tree.MaxKeyBytes)))
+	out := in.MustInsert(storetest.Deduped("a"), storetest.Deduped("A"), storetest.Deduped("a "), storetest.Deduped("é"), storetest.Deduped("e\u0301"), storetest.Deduped(strings.Repeat("x", tree.MaxKeyBytes)))
 	for _, one := range out {
 		require.False(t, one.Duplicate)
 	}
@@ -107,19 +107,19 @@ func TestKeysAreComparedByteForByte(t *testing.T) {
 func TestATreeWithAHeldKeyIsRefusedWhole(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	holder := in.MustInsert(storetest.Keyed("a"), storetest.Keyed("b"))
+	holder := in.MustInsert(storetest.Deduped("a"), storetest.Deduped("b"))
 	for _, n := range []int{2, 6_000} {
-		root := tree.New(storetest.Sprig{})
+		root := tree.New(storetest.Item{})
 		for i := range n {
-			root.Add(storetest.Keyed(fmt.Sprint("fresh ", i)))
+			root.Add(storetest.Deduped(fmt.Sprint("fresh ", i)))
 		}
-		p := storetest.PlanOf(t, storetest.Keyed("single"), root.Add(storetest.Keyed("b"), storetest.Keyed("a")))
+		p := storetest.PlanOf(t, storetest.Deduped("single"), root.Add(storetest.Deduped("b"), storetest.Deduped("a")))
 		_, err := in.Insert(t.Context(), p)
 		require.Equal(t, &store.DuplicateError{Path: fmt.Sprintf("root[1]/%d", n), Key: "b", ID: holder[1].ID}, err)
 		require.ErrorContains(t, err, fmt.Sprintf(`dedup key "b" of root[1]/%d is held by live job %d; wait for that job`, n, holder[1].ID))
-		require.Equal(t, 2, in.Count(), "nothing of the insert is there, its single job included")
+		require.Equal(t, 2, in.JobCount(), "nothing of the insert is there, its single job included")
 	}
-	_, err := in.Insert(t.Context(), storetest.PlanOf(t, storetest.Keyed("a").Add(tree.New(storetest.Sprig{}))))
+	_, err := in.Insert(t.Context(), storetest.PlanOf(t, storetest.Deduped("a").Add(tree.New(storetest.Item{}))))
 	require.Equal(t, &store.DuplicateError{Path: "root", Key: "a", ID: holder[0].ID}, err)
 }
 
@@ -154,9 +154,9 @@ func (m meddling) Query(ctx context.Context, text string, args ...any) (pgx.Rows
 func TestAKeyThatIsFreedWhileItsHolderIsLookedUpIsTaken(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	for name, node := range map[string]*tree.Node{"a job": storetest.Keyed("a"), "a tree": tree.New(storetest.Sprig{}).Add(storetest.Keyed("a"), storetest.Keyed("b"))} {
+	for name, node := range map[string]*tree.Node{"a job": storetest.Deduped("a"), "a tree": tree.New(storetest.Item{}).Add(storetest.Deduped("a"), storetest.Deduped("b"))} {
 		in.Exec(`DELETE FROM coppice.jobs`)
-		holder := in.MustInsert(storetest.Keyed("a"))[0].ID
+		holder := in.MustInsert(storetest.Deduped("a"))[0].ID
 		err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
 			meddled := 0
 			ends := map[string]func(){looks: func() { meddled++; in.Complete(holder) }}
@@ -173,13 +173,13 @@ func TestAKeyThatIsFreedWhileItsHolderIsLookedUpIsTaken(t *testing.T) {
 func TestHoldersThatComeAndGoForEverAreGivenUpOn(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	holder := in.MustInsert(storetest.Keyed("a"))[0].ID
+	holder := in.MustInsert(storetest.Deduped("a"))[0].ID
 	err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
 		comeAndGo := map[string]func(){
 			looks:   func() { in.Complete(holder) },
-			inserts: func() { holder = in.MustInsert(storetest.Keyed("a"))[0].ID },
+			inserts: func() { holder = in.MustInsert(storetest.Deduped("a"))[0].ID },
 		}
-		_, err := in.InsertTx(t.Context(), store.PgxTx(meddling{tx, comeAndGo}), storetest.PlanOf(t, storetest.Keyed("a")))
+		_, err := in.InsertTx(t.Context(), store.PgxTx(meddling{tx, comeAndGo}), storetest.PlanOf(t, storetest.Deduped("a")))
 		return err
 	})
 	require.ErrorContains(t, err, "taken and released during the insert; insert again")
@@ -191,18 +191,18 @@ func TestAnInsertOfKeysThatAreBeingWorkedOffTakesTwoTries(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	skip := func(key string) *tree.Node {
-		return tree.New(storetest.Sprig{}, tree.Dedup(key), tree.OnDuplicate(tree.Skip))
+		return tree.New(storetest.Item{}, tree.Dedup(key), tree.OnDuplicate(tree.Skip))
 	}
 	for name, nodes := range map[string][]*tree.Node{
-		"jobs":   {storetest.Keyed("a"), storetest.Keyed("b"), storetest.Keyed("c")},
-		"a tree": {tree.New(storetest.Sprig{}).Add(skip("a"), skip("b"), skip("c"))},
+		"jobs":   {storetest.Deduped("a"), storetest.Deduped("b"), storetest.Deduped("c")},
+		"a tree": {tree.New(storetest.Item{}).Add(skip("a"), skip("b"), skip("c"))},
 	} {
 		in.Exec(`DELETE FROM coppice.jobs`)
-		held := in.MustInsert(storetest.Keyed("a"), storetest.Keyed("b"), storetest.Keyed("c"))
-		s := in.OnCue(
-			storetest.Cue{Text: looks, Do: func() { in.Complete(held[0].ID) }},
-			storetest.Cue{Text: looks, Do: func() {}}, // before the second try inserts
-			storetest.Cue{Text: looks, Do: func() { in.Complete(held[1].ID) }},
+		held := in.MustInsert(storetest.Deduped("a"), storetest.Deduped("b"), storetest.Deduped("c"))
+		s := in.WithHooks(
+			storetest.Hook{Before: looks, Do: func() { in.Complete(held[0].ID) }},
+			storetest.Hook{Before: looks, Do: func() {}}, // before the second try inserts
+			storetest.Hook{Before: looks, Do: func() { in.Complete(held[1].ID) }},
 		)
 		out, err := s.Insert(t.Context(), storetest.PlanOf(t, nodes...))
 		require.NoError(t, err, name)
@@ -217,11 +217,11 @@ func TestAnInsertOfKeysThatAreBeingWorkedOffTakesTwoTries(t *testing.T) {
 func TestASingleJobWithAKeyIsInsertedByOneStatement(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	s, r := in.Recorded()
-	first, err := s.Insert(t.Context(), storetest.PlanOf(t, storetest.Keyed("a")))
+	s, r := in.WithRecorder()
+	first, err := s.Insert(t.Context(), storetest.PlanOf(t, storetest.Deduped("a")))
 	require.NoError(t, err)
 	require.Len(t, r.Sent, 1)
-	again, err := s.Insert(t.Context(), storetest.PlanOf(t, storetest.Keyed("a")))
+	again, err := s.Insert(t.Context(), storetest.PlanOf(t, storetest.Deduped("a")))
 	require.NoError(t, err)
 	require.Equal(t, []store.Inserted{{ID: first[0].ID, Duplicate: true}}, again)
 	of := slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return !strings.Contains(st.SQL, `"coppice".`) })
@@ -239,17 +239,17 @@ func TestASnapshotThatCannotSeeTheHolderSaysSo(t *testing.T) {
 			if err := tx.QueryRow(t.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&n); err != nil {
 				return err
 			}
-			in.MustInsert(storetest.Keyed(key))
-			_, err := in.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, storetest.Keyed(key)))
+			in.MustInsert(storetest.Deduped(key))
+			_, err := in.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, storetest.Deduped(key)))
 			require.ErrorContains(t, err, "held by a job that this transaction cannot see")
 			require.ErrorContains(t, err, "READ COMMITTED")
 			require.True(t, store.IsRetryable(err), "whoever retries such failures does so here")
 			var pg *pgconn.PgError
 			require.ErrorAs(t, err, &pg)
-			_, err = in.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, storetest.Keyed(key+" of its own"), storetest.Keyed(key+" of its own")))
+			_, err = in.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, storetest.Deduped(key+" of its own"), storetest.Deduped(key+" of its own")))
 			return err
 		})
 		require.NoError(t, err, "the transaction stays usable")
 	}
-	require.Equal(t, 4, in.Count())
+	require.Equal(t, 4, in.JobCount())
 }

@@ -40,8 +40,8 @@ func TestAFanOutThatIsSentTwiceIsMadeOnce(t *testing.T) {
 	require.Equal(t, 2, row.Pending)
 	require.Equal(t, 1, row.Round)
 	require.Zero(t, row.Attempt)
-	require.Equal(t, 4, k.Number(`SELECT count(*) FROM coppice.jobs WHERE root_id = $1`, int64(c.ID)))
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.jobs WHERE parent_round = 1 AND state = 'waiting'`), "the inner node's own children are of its own first round")
+	require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE root_id = $1`, int64(c.ID)))
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_round = 1 AND state = 'waiting'`), "the inner node's own children are of its own first round")
 }
 
 func TestAFanOutThatDoesNotCommitLeavesNoChildren(t *testing.T) {
@@ -64,11 +64,11 @@ func TestAFanOutThatDoesNotCommitLeavesNoChildren(t *testing.T) {
 			_, err := k.FanOut(ctx, w, c.Fence, plan)
 			failed <- err
 		}()
-		k.Blocked(1)
+		k.WaitBlocked(1)
 		cancel()
 		require.ErrorIs(t, <-failed, context.Canceled)
 		release()
-		require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs WHERE queue = 'children'`))
+		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE queue = 'children'`))
 		require.Equal(t, tree.Running, k.MustJob(c.ID).State, "the claim stands")
 		got, err := k.FanOut(t.Context(), w, c.Fence, storetest.FanOutOf(t, nodes...))
 		require.NoError(t, err)
@@ -84,7 +84,7 @@ func TestChildrenThatEndTheMomentTheyAreThereWakeTheirParentOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.WatchReadiness()
-	s := k.OnPool(6)
+	s := k.WithPoolSize(6)
 	w := k.Worker()
 	n := storetest.Rounds(300)
 	ctx, stop := context.WithCancel(t.Context())
@@ -99,9 +99,9 @@ func TestChildrenThatEndTheMomentTheyAreThereWakeTheirParentOnce(t *testing.T) {
 				}
 				var batch []store.Ending
 				for i := range got.Jobs {
-					batch = append(batch, storetest.Ending(&got.Jobs[i], store.EndCompleted))
+					batch = append(batch, storetest.Outcome(&got.Jobs[i], store.EndCompleted))
 				}
-				if settled, err := (storetest.Calm{Store: s}).Settle(t.Context(), w, batch); err != nil || len(settled.Lost) > 0 {
+				if settled, err := (storetest.RetryingStore{Store: s}).Settle(t.Context(), w, batch); err != nil || len(settled.Lost) > 0 {
 					t.Error(err, settled)
 					return
 				}
@@ -121,7 +121,7 @@ func TestChildrenThatEndTheMomentTheyAreThereWakeTheirParentOnce(t *testing.T) {
 	}
 	makers.Wait()
 	require.Eventually(t, func() bool {
-		return k.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND round = 1`) == n/2*2
+		return k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND round = 1`) == n/2*2
 	}, storetest.Timeout, 1e6)
 	stop()
 	eaters.Wait()
@@ -137,7 +137,7 @@ func TestARescueAndAFanOutOfOneClaimDoNotBothHappen(t *testing.T) {
 			w := k.Worker()
 			k.MustInsert(tree.New(storetest.Task{}))
 			c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-			k.Expire(w)
+			k.ExpireLease(w)
 			plan := storetest.FanOutOf(t, tree.New(storetest.Task{}))
 			if first == "rescue" {
 				require.Equal(t, 1, k.MustRescue(10).Retried)

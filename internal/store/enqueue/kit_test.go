@@ -17,7 +17,7 @@ func sampler(n int, keys bool) []*tree.Node {
 	var nodes []*tree.Node
 	one := func(options ...tree.Option) *tree.Node {
 		n--
-		return tree.New(storetest.Sprig{Name: fmt.Sprint(n)}, options...)
+		return tree.New(storetest.Item{Name: fmt.Sprint(n)}, options...)
 	}
 	held := 0
 	keyed := func(options ...tree.Option) []tree.Option {

@@ -72,14 +72,14 @@ func TestAnInsertWithoutTablesSaysWhatToRun(t *testing.T) {
 	in := storetest.NewInserter(t)
 	_, err := in.DB.Pool.Exec(t.Context(), `CREATE SCHEMA bare`)
 	require.NoError(t, err)
-	large := tree.New(storetest.Sprig{}).Add()
+	large := tree.New(storetest.Item{}).Add()
 	for range 500 {
-		large.Add(tree.New(storetest.Sprig{}))
+		large.Add(tree.New(storetest.Item{}))
 	}
 	for _, schema := range []string{"nowhere", "bare"} {
 		s, err := store.New(in.DB.Pool, schema)
 		require.NoError(t, err)
-		for _, node := range []*tree.Node{tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}, tree.Dedup("key")), large} {
+		for _, node := range []*tree.Node{tree.New(storetest.Item{}), tree.New(storetest.Item{}, tree.Dedup("key")), large} {
 			plan, err := tree.NewPlan(node)
 			require.NoError(t, err)
 			_, err = s.Insert(t.Context(), plan)

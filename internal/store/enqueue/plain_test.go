@@ -44,7 +44,7 @@ func TestNoOptionIsLostToTheShortInsert(t *testing.T) {
 			require.NoError(t, err, field.Name)
 			return in.Rows()[0]
 		}
-		require.Equal(t, stored(storetest.PlanOf(t, tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{})))), stored(storetest.PlanOf(t, tree.New(storetest.Sprig{}))), field.Name)
+		require.Equal(t, stored(storetest.PlanOf(t, tree.New(storetest.Item{}), tree.New(storetest.Item{}).Add(tree.New(storetest.Item{})))), stored(storetest.PlanOf(t, tree.New(storetest.Item{}))), field.Name)
 	}
 }
 

@@ -54,7 +54,7 @@ func drawForest(t *rapid.T) []*tree.Node {
 				Base: time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "base")), Factor: rapid.Float64Range(1, 100).Draw(t, "factor"),
 				Jitter: rapid.Float64Range(0, 1).Draw(t, "jitter"),
 			}))
-		n := tree.New(storetest.Sprig{Name: w.text("args")}, options...)
+		n := tree.New(storetest.Item{Name: w.text("args")}, options...)
 		if len(all) > 0 && rapid.IntRange(0, 4).Draw(t, "deeper") > 0 {
 			rapid.SampledFrom(all).Draw(t, "parent").Add(n)
 		} else {

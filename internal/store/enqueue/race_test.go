@@ -39,9 +39,9 @@ func TestFiftyInsertsOfOneKeyMakeOneJobAndAllGetItsID(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	const callers = 50
-	s := in.Over(func(c *pgxpool.Config) { c.MaxConns = callers })
+	s := in.Configured(func(c *pgxpool.Config) { c.MaxConns = callers })
 	for round := range 5 {
-		p := storetest.PlanOf(t, storetest.Keyed(fmt.Sprint(round)))
+		p := storetest.PlanOf(t, storetest.Deduped(fmt.Sprint(round)))
 		out, err := atOnce(callers, func(int) ([]store.Inserted, error) { return s.Insert(t.Context(), p) })
 		require.NoError(t, err)
 		made := 0
@@ -52,7 +52,7 @@ func TestFiftyInsertsOfOneKeyMakeOneJobAndAllGetItsID(t *testing.T) {
 			}
 		}
 		require.Equal(t, 1, made)
-		require.Equal(t, round+1, in.Count())
+		require.Equal(t, round+1, in.JobCount())
 	}
 }
 
@@ -64,12 +64,12 @@ func TestInsertsThatRaceTheHoldersEndAllSucceed(t *testing.T) {
 	in := storetest.NewInserter(t)
 	const callers = 6
 	times := storetest.Rounds(80)
-	s := in.Over(func(c *pgxpool.Config) { c.MaxConns = callers + 1 })
-	single, whole := storetest.PlanOf(t, storetest.Keyed("a")), storetest.PlanOf(t, tree.New(storetest.Sprig{}).Add(storetest.Keyed("a"), tree.New(storetest.Sprig{})))
+	s := in.Configured(func(c *pgxpool.Config) { c.MaxConns = callers + 1 })
+	single, whole := storetest.PlanOf(t, storetest.Deduped("a")), storetest.PlanOf(t, tree.New(storetest.Item{}).Add(storetest.Deduped("a"), tree.New(storetest.Item{})))
 	taken := 0
 	for range times {
 		in.Exec(`DELETE FROM coppice.jobs`)
-		holder := in.MustInsert(storetest.Keyed("a"))[0].ID
+		holder := in.MustInsert(storetest.Deduped("a"))[0].ID
 		out, err := atOnce(callers+1, func(i int) (store.Inserted, error) {
 			switch i {
 			case callers:
@@ -105,7 +105,7 @@ func TestInsertsThatRaceTheHoldersEndAllSucceed(t *testing.T) {
 	t.Logf("the key was taken over in %d of %d rounds", taken, times)
 
 	in.Exec(`DELETE FROM coppice.jobs`) // however that went, one has to meet an end that is not committed yet
-	holder := in.MustInsert(storetest.Keyed("a"))[0].ID
+	holder := in.MustInsert(storetest.Deduped("a"))[0].ID
 	commit := in.Lock(`DELETE FROM coppice.jobs WHERE id = $1`, int64(holder))
 	late := make(chan []store.Inserted, 1)
 	go func() {
@@ -113,7 +113,7 @@ func TestInsertsThatRaceTheHoldersEndAllSucceed(t *testing.T) {
 		assert.NoError(t, err)
 		late <- out
 	}()
-	in.Blocked(1)
+	in.WaitBlocked(1)
 	commit()
 	require.False(t, (<-late)[0].Duplicate)
 }
@@ -126,7 +126,7 @@ func TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock(t *testing.T) {
 	for _, c := range []struct{ keys, rounds int }{{50, 40}, {5_200, 2}} {
 		var up []*tree.Node
 		for i := range c.keys {
-			up = append(up, storetest.Keyed(fmt.Sprint(i)))
+			up = append(up, storetest.Deduped(fmt.Sprint(i)))
 		}
 		down := slices.Clone(up)
 		slices.Reverse(down)
@@ -140,7 +140,7 @@ func TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock(t *testing.T) {
 				})
 			})
 			require.NoError(t, err)
-			require.Equal(t, c.keys, in.Count())
+			require.Equal(t, c.keys, in.JobCount())
 		}
 	}
 }
@@ -152,15 +152,15 @@ func TestInsertsWorkWhateverTheDatabasesDefaultIsolation(t *testing.T) {
 	t.Parallel()
 	for _, level := range []string{"repeatable read", "serializable"} {
 		in := storetest.NewInserter(t)
-		s := in.Over(func(c *pgxpool.Config) { c.ConnConfig.RuntimeParams["default_transaction_isolation"] = level })
+		s := in.Configured(func(c *pgxpool.Config) { c.ConnConfig.RuntimeParams["default_transaction_isolation"] = level })
 		plans := []*tree.Plan{
-			storetest.PlanOf(t, tree.New(storetest.Sprig{})), storetest.PlanOf(t, tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{}))), storetest.PlanOf(t, sampler(450, false)...),
-			storetest.PlanOf(t, storetest.Keyed("a"), storetest.Keyed("b")), storetest.PlanOf(t, storetest.Keyed("c")),
+			storetest.PlanOf(t, tree.New(storetest.Item{})), storetest.PlanOf(t, tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}))), storetest.PlanOf(t, sampler(450, false)...),
+			storetest.PlanOf(t, storetest.Deduped("a"), storetest.Deduped("b")), storetest.PlanOf(t, storetest.Deduped("c")),
 		}
 		for range 10 {
 			_, err := atOnce(10, func(i int) ([]store.Inserted, error) { return s.Insert(context.Background(), plans[i%len(plans)]) })
 			require.NoError(t, err, level)
 		}
-		require.Equal(t, 10*2*(1+2+450)+3, in.Count())
+		require.Equal(t, 10*2*(1+2+450)+3, in.JobCount())
 	}
 }

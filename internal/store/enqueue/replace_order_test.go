@@ -37,7 +37,7 @@ func TestAReplacementLocksTheJobBeforeItTakesOtherKeys(t *testing.T) {
 		}
 		got <- rows
 	}()
-	k.Blocked(1)
+	k.WaitBlocked(1)
 	first, err := tree.NewPlan(a())
 	require.NoError(t, err)
 	made, err := k.InsertTx(t.Context(), store.PgxTx(tx), first)
@@ -89,10 +89,10 @@ func TestAReplacementThatWaitedForAClaimKeepsNoLockOnTheJob(t *testing.T) {
 		assert.NoError(t, err)
 		inserted <- rows
 	}()
-	k.Blocked(1)
+	k.WaitBlocked(1)
 	commit()
 	require.Equal(t, []store.Inserted{{ID: id, Duplicate: true}}, <-inserted)
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM (SELECT FROM coppice.jobs FOR UPDATE SKIP LOCKED) AS free`), "its outcome would wait for the caller's commit")
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM (SELECT FROM coppice.jobs FOR UPDATE SKIP LOCKED) AS free`), "its outcome would wait for the caller's commit")
 }
 
 // TestReplacementsAmongJobsThatAreBeingWorkedOffTakeTwoTries has one job end, and another fail, while the insert looks who holds its keys.
@@ -106,10 +106,10 @@ func TestReplacementsAmongJobsThatAreBeingWorkedOffTakeTwoTries(t *testing.T) {
 	ids := k.MustInsert(one("a"), one("b"), one("c"))
 	a, b := k.MustClaim(w, tree.DefaultQueue, 1)[0], k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	require.Equal(t, []tree.ID{a.ID, b.ID}, ids[:2])
-	s := k.OnCue(
-		storetest.Cue{Text: looks, Do: func() { k.MustSettle(w, storetest.Completed(&a)) }},
-		storetest.Cue{Text: looks, Do: func() {}}, // before the second try inserts
-		storetest.Cue{Text: looks, Do: func() { k.MustSettle(w, storetest.Failed(&b)) }},
+	s := k.WithHooks(
+		storetest.Hook{Before: looks, Do: func() { k.MustSettle(w, storetest.Completed(&a)) }},
+		storetest.Hook{Before: looks, Do: func() {}}, // before the second try inserts
+		storetest.Hook{Before: looks, Do: func() { k.MustSettle(w, storetest.Failed(&b)) }},
 	)
 	rows, err := s.Insert(t.Context(), storetest.PlanOf(t, one("a"), one("b"), one("c")))
 	require.NoError(t, err)
@@ -126,13 +126,13 @@ func TestReplacementsGoOnThoughAJobBeginsToRunInEachTry(t *testing.T) {
 	w := in.Worker()
 	var nodes []*tree.Node
 	for i := range 20 {
-		nodes = append(nodes, tree.New(storetest.Sprig{}, tree.Dedup(fmt.Sprint(i)), tree.OnDuplicate(tree.Replace)))
+		nodes = append(nodes, tree.New(storetest.Item{}, tree.Dedup(fmt.Sprint(i)), tree.OnDuplicate(tree.Replace)))
 	}
 	held := in.MustInsert(nodes...)
 	claims := make(chan func()) // the commits of those who claim
 	go func() {
 		for commit := range claims {
-			in.Blocked(1)
+			in.WaitBlocked(1)
 			commit()
 		}
 	}()
@@ -157,11 +157,11 @@ func TestReplacementsGoOnThoughAJobBeginsToRunInEachTry(t *testing.T) {
 func TestReplacingAndSkippingWorkInTransactionsOfTheCaller(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	held := in.MustInsert(tree.New(storetest.Sprig{Name: "first"}, tree.Dedup("replace")), tree.New(storetest.Sprig{}, tree.Dedup("skip")))
-	in.InEach(func(name string, tx store.Tx, _ func(string) error) error {
+	held := in.MustInsert(tree.New(storetest.Item{Name: "first"}, tree.Dedup("replace")), tree.New(storetest.Item{}, tree.Dedup("skip")))
+	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 		rows, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t,
-			tree.New(storetest.Sprig{Name: name}, tree.Dedup("replace"), tree.OnDuplicate(tree.Replace), tree.Tags("a b", `c"d`), tree.Meta("k", "v"), tree.MaxAge(time.Hour)),
-			tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{}, tree.Dedup("skip"), tree.OnDuplicate(tree.Skip)).Add(tree.New(storetest.Sprig{}))),
+			tree.New(storetest.Item{Name: name}, tree.Dedup("replace"), tree.OnDuplicate(tree.Replace), tree.Tags("a b", `c"d`), tree.Meta("k", "v"), tree.MaxAge(time.Hour)),
+			tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}, tree.Dedup("skip"), tree.OnDuplicate(tree.Skip)).Add(tree.New(storetest.Item{}))),
 		))
 		if err != nil {
 			return err
@@ -175,19 +175,19 @@ func TestReplacingAndSkippingWorkInTransactionsOfTheCaller(t *testing.T) {
 	require.JSONEq(t, `{"name":"sql.Tx of postgres"}`, string(row.Args))
 	require.Equal(t, []string{"a b", `c"d`}, row.Tags)
 	require.Equal(t, int64(3), row.ClaimSeq)
-	require.Equal(t, 2+3, in.Count())
-	require.Equal(t, 3, in.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND round = 1`), "roots that have nobody left to wait for")
+	require.Equal(t, 2+3, in.JobCount())
+	require.Equal(t, 3, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND round = 1`), "roots that have nobody left to wait for")
 }
 
 // TestARefusalNeedsNoSecondConnection adds children to what is gone, through a pool of one.
 func TestARefusalNeedsNoSecondConnection(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	s := k.OnPool(1)
+	s := k.WithPoolSize(1)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	for _, node := range []*tree.Node{storetest.Wood(), tree.New(storetest.Task{}, tree.Key("k"))} {
-		_, err := s.AddChildren(ctx, 4_711, k.MustChildren(node))
+	for _, node := range []*tree.Node{storetest.Tree(), tree.New(storetest.Task{}, tree.Key("k"))} {
+		_, err := s.AddChildren(ctx, 4_711, k.MustFanOut(node))
 		require.Equal(t, &store.NotOpenError{ID: 4_711}, asNotOpen(t, err))
 	}
 }

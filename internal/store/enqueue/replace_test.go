@@ -49,12 +49,12 @@ func TestReplaceTakesTheLiveJobsPlaceUnderItsId(t *testing.T) {
 	require.Zero(t, k.MustJob(first.ID).Attempt)
 	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, insertOne(k, tree.New(storetest.Note{Text: "five"}, tree.Dedup("k"))), "ignore is the default")
 	claims = k.MustClaim(w, tree.DefaultQueue, 1)
-	plan, err := tree.NewFanOut(storetest.Wood())
+	plan, err := tree.NewFanOut(storetest.Tree())
 	require.NoError(t, err)
 	_, err = k.FanOut(t.Context(), w, claims[0].Fence, plan)
 	require.NoError(t, err)
 	require.False(t, insertOne(k, storetest.Replacing("six")).Replaced, "a parent is left as it is")
-	_, err = tree.NewPlan(storetest.Wood(storetest.Replacing("seven")))
+	_, err = tree.NewPlan(storetest.Tree(storetest.Replacing("seven")))
 	require.ErrorContains(t, err, "is for jobs that stand alone")
 	_, err = tree.NewPlan(storetest.Replacing("eight").Add())
 	require.ErrorContains(t, err, "is for jobs that stand alone")
@@ -63,7 +63,7 @@ func TestReplaceTakesTheLiveJobsPlaceUnderItsId(t *testing.T) {
 func TestAParentOfTheSameInsertIsNotReplacedByAJobBehindIt(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	plan, err := tree.NewPlan(tree.New(storetest.Note{Text: "parent"}, tree.Dedup("k")).Add(storetest.Wood()), storetest.Replacing("a"), tree.New(storetest.Note{Text: "leaf"}, tree.Dedup("l")),
+	plan, err := tree.NewPlan(tree.New(storetest.Note{Text: "parent"}, tree.Dedup("k")).Add(storetest.Tree()), storetest.Replacing("a"), tree.New(storetest.Note{Text: "leaf"}, tree.Dedup("l")),
 		tree.New(storetest.Note{}, tree.Dedup("l")).Add(), tree.New(storetest.Note{Text: "new"}, tree.Dedup("l"), tree.OnDuplicate(tree.Replace)))
 	require.NoError(t, err)
 	rows, err := k.Insert(t.Context(), plan)
@@ -80,7 +80,7 @@ func TestOfManyReplacementsAtOnceOneJobIsLeftAndTheLastCounts(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	s := k.OnPool(10)
+	s := k.WithPoolSize(10)
 	var all sync.WaitGroup
 	ids := make([]tree.ID, 50)
 	for i := range ids {
@@ -99,7 +99,7 @@ func TestOfManyReplacementsAtOnceOneJobIsLeftAndTheLastCounts(t *testing.T) {
 		})
 	}
 	all.Wait()
-	require.Equal(t, 51, k.Number(`SELECT count(*) FROM coppice.jobs`))
+	require.Equal(t, 51, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 	for _, id := range ids {
 		require.Equal(t, ids[0], id)
 	}
@@ -114,7 +114,7 @@ func TestOfManyReplacementsAtOnceOneJobIsLeftAndTheLastCounts(t *testing.T) {
 func TestOfFiftyWhoInsertOneKeyAtOnceAllGetTheOneJob(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	s := k.OnPool(25)
+	s := k.WithPoolSize(25)
 	var all sync.WaitGroup
 	ids := make([]tree.ID, 50)
 	for i := range ids {
@@ -132,7 +132,7 @@ func TestOfFiftyWhoInsertOneKeyAtOnceAllGetTheOneJob(t *testing.T) {
 	for _, id := range ids {
 		require.Equal(t, ids[0], id)
 	}
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.jobs`))
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 }
 
 func TestAReplacementThatMeetsAClaimOrAnEndIsOneOrTheOther(t *testing.T) {
@@ -149,7 +149,7 @@ func TestAReplacementThatMeetsAClaimOrAnEndIsOneOrTheOther(t *testing.T) {
 		}
 		got := make(chan store.Inserted, 1)
 		go func() { got <- insertOne(k, storetest.Replacing("two")) }()
-		k.Blocked(1)
+		k.WaitBlocked(1)
 		commit()
 		in := <-got
 		if ends {
@@ -170,9 +170,9 @@ func TestASkippedNodeLeavesItsTreeWithAllThatIsBelowIt(t *testing.T) {
 	}
 	held := k.MustInsert(skip("a"), skip("b"), tree.New(storetest.Task{}, tree.Dedup("c"), tree.Queue("else")), skip("x"))
 	plan, err := tree.NewPlan(
-		storetest.Wood(skip("a").Add(storetest.Wood()), storetest.Wood(skip("b")), skip("d")), // a root of three: one is skipped, one has nobody left, one is made
-		skip("x").Add(storetest.Wood(storetest.Wood())),
-		storetest.Wood(),
+		storetest.Tree(skip("a").Add(storetest.Tree()), storetest.Tree(skip("b")), skip("d")), // a root of three: one is skipped, one has nobody left, one is made
+		skip("x").Add(storetest.Tree(storetest.Tree())),
+		storetest.Tree(),
 	)
 	require.NoError(t, err)
 	rows, err := k.Insert(t.Context(), plan)
@@ -191,18 +191,18 @@ func TestASkippedNodeLeavesItsTreeWithAllThatIsBelowIt(t *testing.T) {
 	require.Equal(t, tree.Ready, k.MustJob(rows[3].ID).State, "a finalizer of nothing")
 
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
-	_, err = tree.NewFanOut(skip("c"), skip("e").Add(skip("c")), storetest.Wood())
+	_, err = tree.NewFanOut(skip("c"), skip("e").Add(skip("c")), storetest.Tree())
 	require.Error(t, err, "one key twice in one tree")
-	children, err := tree.NewFanOut(skip("c").Add(storetest.Wood()), skip("e").Add(skip("d")), storetest.Wood())
+	children, err := tree.NewFanOut(skip("c").Add(storetest.Tree()), skip("e").Add(skip("d")), storetest.Tree())
 	require.NoError(t, err)
 	got, err := k.FanOut(t.Context(), w, claims[0].Fence, children)
 	require.NoError(t, err)
 	require.Equal(t, 2, got.Made)
-	id := k.MustInsert(storetest.Open())[0]
-	added := k.Add(id, skip("c"), skip("f"))
+	id := k.MustInsert(storetest.OpenParent())[0]
+	added := k.MustAddChildren(id, skip("c"), skip("f"))
 	require.Equal(t, 1, added.Made)
 	require.Equal(t, 1, added.Skipped)
-	_, err = k.AddChildren(t.Context(), id, k.MustChildren(skip("g"), tree.New(storetest.Task{}, tree.Dedup("c"))))
+	_, err = k.AddChildren(t.Context(), id, k.MustFanOut(skip("g"), tree.New(storetest.Task{}, tree.Dedup("c"))))
 	var refused *store.DuplicateError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, held[2], refused.ID)
@@ -213,16 +213,16 @@ func TestAHeldKeyBelowASkippedNodeRefusesNothing(t *testing.T) {
 	k := storetest.New(t)
 	held := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("above")), tree.New(storetest.Task{}, tree.Dedup("below")), tree.New(storetest.Task{}, tree.Dedup("beside")))
 	skipped := func() *tree.Node {
-		return tree.New(storetest.Task{}, tree.Dedup("above"), tree.OnDuplicate(tree.Skip)).Add(storetest.Wood(tree.New(storetest.Task{}, tree.Dedup("below"))))
+		return tree.New(storetest.Task{}, tree.Dedup("above"), tree.OnDuplicate(tree.Skip)).Add(storetest.Tree(tree.New(storetest.Task{}, tree.Dedup("below"))))
 	}
-	plan, err := tree.NewPlan(storetest.Wood(skipped(), storetest.Wood()))
+	plan, err := tree.NewPlan(storetest.Tree(skipped(), storetest.Tree()))
 	require.NoError(t, err)
 	rows, err := k.Insert(t.Context(), plan)
 	require.NoError(t, err)
 	require.Equal(t, []store.Inserted{{ID: held[0], Duplicate: true, Skipped: true}, {Skipped: true}, {Skipped: true}}, rows[1:4])
 	require.Equal(t, 1, k.MustJob(rows[0].ID).Pending)
-	require.Equal(t, 1, k.Add(k.MustInsert(storetest.Open())[0], skipped(), storetest.Wood()).Made)
-	plan, err = tree.NewPlan(storetest.Wood(skipped(), tree.New(storetest.Task{}, tree.Dedup("beside"))))
+	require.Equal(t, 1, k.MustAddChildren(k.MustInsert(storetest.OpenParent())[0], skipped(), storetest.Tree()).Made)
+	plan, err = tree.NewPlan(storetest.Tree(skipped(), tree.New(storetest.Task{}, tree.Dedup("beside"))))
 	require.NoError(t, err)
 	_, err = k.Insert(t.Context(), plan)
 	var refused *store.DuplicateError

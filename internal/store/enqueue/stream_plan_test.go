@@ -20,11 +20,11 @@ func TestKeysOfChildrenAreLookedUpOneByOneWhateverTheStatistics(t *testing.T) {
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {
 			t.Parallel()
-			k := storetest.NewSparseCrowd(t)
+			k := storetest.NewSparse(t)
 			if analysed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
-			id := k.MustInsert(storetest.Open())[0]
+			id := k.MustInsert(storetest.OpenParent())[0]
 			k.Exec(`INSERT INTO coppice.results (parent_id, child_id, round, kind, child_key)
 				SELECT $1, 1000000 + i, 1, 'task', 'ended ' || i FROM generate_series(1, $2::bigint) i`, int64(id), there)
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, child_key, args)
@@ -40,8 +40,8 @@ func TestKeysOfChildrenAreLookedUpOneByOneWhateverTheStatistics(t *testing.T) {
 			for i := range chunk {
 				nodes = append(nodes, tree.New(storetest.Task{}, tree.Key(fmt.Sprint([]string{"new ", "live ", "ended "}[i%3], 1+i))))
 			}
-			s, r := k.Recorded()
-			got, err := s.AddChildren(t.Context(), id, k.MustChildren(nodes...))
+			s, r := k.WithRecorder()
+			got, err := s.AddChildren(t.Context(), id, k.MustFanOut(nodes...))
 			require.NoError(t, err)
 			require.Equal(t, [2]int{(chunk + 2) / 3, chunk - (chunk+2)/3}, [2]int{got.Made, got.Found})
 			for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {

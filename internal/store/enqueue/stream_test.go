@@ -20,10 +20,10 @@ func TestChildrenRunWhileOthersComeAndTheSealLetsTheirParentRun(t *testing.T) {
 	k := storetest.New(t)
 	k.WatchReadiness()
 	w := k.Worker()
-	id := k.MustInsert(storetest.Open())[0]
+	id := k.MustInsert(storetest.OpenParent())[0]
 	k.RequireState(tree.Waiting, id)
 	for range 3 {
-		got := k.Add(id, storetest.Wood(), storetest.Wood(storetest.Wood()))
+		got := k.MustAddChildren(id, storetest.Tree(), storetest.Tree(storetest.Tree()))
 		require.Equal(t, &store.Added{Made: 2, Woken: []string{tree.DefaultQueue}, IDs: got.IDs}, got)
 		for {
 			claims := k.MustClaim(w, tree.DefaultQueue, 10)
@@ -47,7 +47,7 @@ func TestChildrenRunWhileOthersComeAndTheSealLetsTheirParentRun(t *testing.T) {
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, claims, 1)
 	require.Equal(t, 6, claims[0].Completed)
-	require.Equal(t, 6, k.Number(`SELECT count(*) FROM coppice.results WHERE parent_id = $1`, id))
+	require.Equal(t, 6, k.QueryInt(`SELECT count(*) FROM coppice.results WHERE parent_id = $1`, id))
 	k.RequireReadiedOnce(4)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
 	sealed, err = k.Seal(t.Context(), id)
@@ -59,14 +59,14 @@ func TestASealWithoutChildrenAndOneBeforeTheLastChild(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Open(), tree.New(storetest.Task{}, tree.Open(0), tree.Delay(time.Hour)), storetest.Open())
+	ids := k.MustInsert(storetest.OpenParent(), tree.New(storetest.Task{}, tree.Open(0), tree.Delay(time.Hour)), storetest.OpenParent())
 	_, err := k.Seal(t.Context(), ids[0])
 	require.NoError(t, err)
 	_, err = k.Seal(t.Context(), ids[1])
 	require.NoError(t, err)
 	k.RequireState(tree.Ready, ids[0])
 	k.RequireState(tree.Scheduled, ids[1])
-	k.Add(ids[2], tree.New(storetest.Task{}, tree.Priority(-1)))
+	k.MustAddChildren(ids[2], tree.New(storetest.Task{}, tree.Priority(-1)))
 	sealed, err := k.Seal(t.Context(), ids[2])
 	require.NoError(t, err)
 	require.Equal(t, store.Sealed{Changed: true}, sealed)
@@ -83,24 +83,24 @@ func TestOnlyAnOpenJobTakesChildren(t *testing.T) {
 		t.Helper()
 		want.ID = id
 		var got *store.NotOpenError
-		for _, nodes := range [][]*tree.Node{{storetest.Wood()}, {tree.New(storetest.Task{}, tree.Key("k"))}} {
-			_, err := k.AddChildren(t.Context(), id, k.MustChildren(nodes...))
+		for _, nodes := range [][]*tree.Node{{storetest.Tree()}, {tree.New(storetest.Task{}, tree.Key("k"))}} {
+			_, err := k.AddChildren(t.Context(), id, k.MustFanOut(nodes...))
 			require.ErrorAs(t, err, &got)
 			require.Equal(t, want, *got)
 		}
 	}
 	first := tree.Priority(-1)
-	ids := k.MustInsert(storetest.Open(), storetest.Open(), storetest.Open(), tree.New(storetest.Task{}, first), tree.New(storetest.Task{}, first), storetest.Wood(storetest.Wood()), tree.New(storetest.Task{}, tree.Delay(time.Hour)))
+	ids := k.MustInsert(storetest.OpenParent(), storetest.OpenParent(), storetest.OpenParent(), tree.New(storetest.Task{}, first), tree.New(storetest.Task{}, first), storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Delay(time.Hour)))
 	_, err := k.Seal(t.Context(), ids[0])
 	require.NoError(t, err)
 	refuses(ids[0], store.NotOpenError{State: tree.Ready, Sealed: true})
 	require.ErrorContains(t, func() error {
-		_, err := k.AddChildren(t.Context(), ids[0], k.MustChildren(storetest.Wood()))
+		_, err := k.AddChildren(t.Context(), ids[0], k.MustFanOut(storetest.Tree()))
 		return err
 	}(), "it is sealed")
 	k.MustCancel(ids[1], store.ScopeJob)
 	refuses(ids[1], store.NotOpenError{State: tree.Cancelled})
-	k.Add(ids[2], tree.New(storetest.Task{}, tree.Priority(-2)))
+	k.MustAddChildren(ids[2], tree.New(storetest.Task{}, tree.Priority(-2)))
 	running := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustCancel(ids[2], store.ScopeTree)
 	refuses(ids[2], store.NotOpenError{State: tree.Waiting, Closing: "cancelled"})
@@ -108,7 +108,7 @@ func TestOnlyAnOpenJobTakesChildren(t *testing.T) {
 	var not *store.NotOpenError
 	require.ErrorAs(t, err, &not)
 	require.ErrorAs(t, k.KeepOpen(t.Context(), ids[2], time.Hour), &not)
-	k.MustSettle(w, storetest.Ending(&running[0], store.EndStopped))
+	k.MustSettle(w, storetest.Outcome(&running[0], store.EndStopped))
 	_, err = k.Sweep(t.Context(), ids[2])
 	require.NoError(t, err)
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
@@ -128,21 +128,21 @@ func TestAStreamOfChildrenWithKeysMayBeginAnew(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	id := k.MustInsert(storetest.Open())[0]
+	id := k.MustInsert(storetest.OpenParent())[0]
 	nodes := func(from, to int) (out []*tree.Node) {
 		for i := from; i < to; i++ {
 			out = append(out, tree.New(storetest.Task{}, tree.Key(fmt.Sprint(i))))
 		}
 		return out
 	}
-	require.Equal(t, 500, k.Add(id, nodes(0, 500)...).Made)
+	require.Equal(t, 500, k.MustAddChildren(id, nodes(0, 500)...).Made)
 	claims := k.MustClaim(w, tree.DefaultQueue, 5)
-	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Ending(&claims[1], store.EndCancelled), storetest.Ending(&claims[2], store.EndCompleted))
-	got := k.Add(id, nodes(0, 600)...)
+	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], store.EndCancelled), storetest.Outcome(&claims[2], store.EndCompleted))
+	got := k.MustAddChildren(id, nodes(0, 600)...)
 	require.Equal(t, 100, got.Made, "ready, running, completed and cancelled ones are there already")
 	require.Equal(t, 500, got.Found)
 	k.MustSettle(w, storetest.Dead(&claims[3]))
-	_, err := k.AddChildren(t.Context(), id, k.MustChildren(nodes(0, 700)...))
+	_, err := k.AddChildren(t.Context(), id, k.MustFanOut(nodes(0, 700)...))
 	var gone *store.DeadChildError
 	require.ErrorAs(t, err, &gone)
 	require.Equal(t, claims[3].ID, gone.ID)
@@ -154,26 +154,26 @@ func TestWhatASealedJobHasMayBeAddedAgain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	id := k.MustInsert(storetest.Open())[0]
+	id := k.MustInsert(storetest.OpenParent())[0]
 	keyed := func(names ...string) (out []*tree.Node) {
 		for _, name := range names {
 			out = append(out, tree.New(storetest.Task{}, tree.Key(name)))
 		}
 		return out
 	}
-	ids := k.Add(id, keyed("a", "b")...).IDs
+	ids := k.MustAddChildren(id, keyed("a", "b")...).IDs
 	_, err := k.Seal(t.Context(), id)
 	require.NoError(t, err)
-	require.Equal(t, &store.Added{Found: 2, IDs: []tree.ID{ids[1], ids[0]}}, k.Add(id, keyed("b", "a")...))
-	for _, more := range [][]*tree.Node{keyed("a", "c"), append(keyed("a"), storetest.Wood()), {storetest.Wood()}, nil} {
+	require.Equal(t, &store.Added{Found: 2, IDs: []tree.ID{ids[1], ids[0]}}, k.MustAddChildren(id, keyed("b", "a")...))
+	for _, more := range [][]*tree.Node{keyed("a", "c"), append(keyed("a"), storetest.Tree()), {storetest.Tree()}, nil} {
 		var not *store.NotOpenError
-		_, err := k.AddChildren(t.Context(), id, k.MustChildren(more...))
+		_, err := k.AddChildren(t.Context(), id, k.MustFanOut(more...))
 		require.ErrorAs(t, err, &not)
 		require.True(t, not.Sealed)
 	}
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	require.Equal(t, &store.Added{Found: 2, IDs: ids}, k.Add(id, keyed("a", "b")...), "one of them has ended")
+	require.Equal(t, &store.Added{Found: 2, IDs: ids}, k.MustAddChildren(id, keyed("a", "b")...), "one of them has ended")
 	require.Equal(t, 1, k.MustJob(id).Pending)
 }
 
@@ -182,15 +182,15 @@ func TestMoreChildrenMayMakeTheDeadOnesTolerable(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour), tree.TolerateRatio(0.25)))[0]
-	k.Add(id, storetest.Wood(), storetest.Wood())
+	k.MustAddChildren(id, storetest.Tree(), storetest.Tree())
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	k.MustSettle(w, storetest.Dead(&claims[0]))
 	require.NotNil(t, k.MustJob(id).StalledAt, "one of two")
-	k.Add(id, storetest.Wood())
+	k.MustAddChildren(id, storetest.Tree())
 	require.NotNil(t, k.MustJob(id).StalledAt, "one of three")
-	k.Add(id, storetest.Wood())
+	k.MustAddChildren(id, storetest.Tree())
 	require.Nil(t, k.MustJob(id).StalledAt, "one of four: it holds nothing up any more")
-	require.Equal(t, []store.Because{store.BecauseChildren, store.BecauseUnsealed}, k.Because(id))
+	require.Equal(t, []store.Because{store.BecauseChildren, store.BecauseUnsealed}, k.Reasons(id))
 }
 
 // TestAShareOfTheDeadIsTakenWhenNoMoreChildrenCome has half of the children there are die before others come: with Fail, too, that is for the seal to
@@ -204,11 +204,11 @@ func TestAShareOfTheDeadIsTakenWhenNoMoreChildrenCome(t *testing.T) {
 		want      tree.State
 	}{{3, 0, tree.Ready}, {2, 0, tree.Dead}, {3, 1, tree.Dead}} {
 		id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour), tree.OnDead(tree.Fail), tree.TolerateRatio(0.25)))[0]
-		k.Add(id, storetest.Wood())
+		k.MustAddChildren(id, storetest.Tree())
 		claims := k.MustClaim(w, tree.DefaultQueue, 1)
 		k.MustSettle(w, storetest.Dead(&claims[0]))
 		require.Empty(t, k.MustJob(id).Closing, "more may come")
-		k.Add(id, storetest.Singles(tt.more)...)
+		k.MustAddChildren(id, storetest.Tasks(tt.more)...)
 		claims = k.MustClaim(w, tree.DefaultQueue, tt.more)
 		for i := range claims[tt.die:] {
 			k.MustSettle(w, storetest.Completed(&claims[tt.die+i]))
@@ -236,7 +236,7 @@ func TestASealThatHasAJobGiveUpStopsWhatIsLeft(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour), tree.OnDead(tree.Fail), tree.TolerateRatio(0.25)))[0]
-	k.Add(id, storetest.Singles(3)...)
+	k.MustAddChildren(id, storetest.Tasks(3)...)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Dead(&claims[0]))
 	sealed, err := k.Seal(t.Context(), id)
@@ -251,12 +251,12 @@ func TestASealThatHasAJobGiveUpStopsWhatIsLeft(t *testing.T) {
 func TestAChildWithTheDedupKeyOfWhoeverWaitsForItSaysSo(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	s := k.OnPool(1)
+	s := k.WithPoolSize(1)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("above")).Add(tree.New(storetest.Task{}, tree.Open(time.Hour), tree.Dedup("parent"))), tree.New(storetest.Task{}, tree.Dedup("other")))
 	for i, key := range []string{"above", "parent", "other"} {
-		plan := k.MustChildren(tree.New(storetest.Task{}, tree.Dedup(key)))
+		plan := k.MustFanOut(tree.New(storetest.Task{}, tree.Dedup(key)))
 		want := &store.DuplicateError{Path: "child[0]", Key: key, ID: ids[i], Waits: key != "other"}
 		var held *store.DuplicateError
 		_, err := s.AddChildren(ctx, ids[1], plan)
@@ -276,8 +276,8 @@ func TestWhatIsNotSealedInTimeIsGivenUpWithAllThatIsLeft(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Wood(storetest.Open(), storetest.Wood()), storetest.Open())
-	k.Add(ids[1], tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Wood(storetest.Wood()))
+	ids := k.MustInsert(storetest.Tree(storetest.OpenParent(), storetest.Tree()), storetest.OpenParent())
+	k.MustAddChildren(ids[1], tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Tree(storetest.Tree()))
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.NoError(t, k.KeepOpen(t.Context(), ids[1], time.Hour))
 	k.Exec(`UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE id = $1`, ids[1])
@@ -288,7 +288,7 @@ func TestWhatIsNotSealedInTimeIsGivenUpWithAllThatIsLeft(t *testing.T) {
 	k.MustSettle(w, storetest.Completed(&claims[0]))
 	_, err = k.Sweep(t.Context(), ids[0])
 	require.NoError(t, err)
-	require.Equal(t, 3, k.Number(`SELECT count(*) FROM coppice.dead_jobs WHERE reason = 'never_sealed'`))
+	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs WHERE reason = 'never_sealed'`))
 	row := k.MustJob(ids[1])
 	require.Contains(t, row.Error, "not sealed in time")
 	require.Equal(t, 1, row.Completed, "a child that completed counts")
@@ -300,7 +300,7 @@ func TestWhatIsNotSealedInTimeIsGivenUpWithAllThatIsLeft(t *testing.T) {
 func TestATreeThatIsHeldIsNotGivenUp(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(6*time.Hour)).Add(storetest.Wood()))[0]
+	id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(6*time.Hour)).Add(storetest.Tree()))[0]
 	reap := func(state tree.State) {
 		t.Helper()
 		_, err := k.CloseOverdue(t.Context(), 10)
@@ -309,13 +309,13 @@ func TestATreeThatIsHeldIsNotGivenUp(t *testing.T) {
 		require.NoError(t, err)
 		k.RequireState(state, id)
 	}
-	_, err := k.Hold(t.Context(), id, store.ScopeTree, storetest.Me())
+	_, err := k.Hold(t.Context(), id, store.ScopeTree, storetest.Actor())
 	require.NoError(t, err)
 	k.Exec(`UPDATE coppice.jobs SET created_at = created_at - interval '2 days', seal_by = seal_by - interval '2 days'`)
 	reap(tree.Waiting)
 	left := k.Obstacle(id, store.BecauseUnsealed).In
 	require.Greater(t, left, 5*time.Hour, "as if it were released now")
-	_, err = k.Release(t.Context(), id, store.ScopeTree, storetest.Me())
+	_, err = k.Release(t.Context(), id, store.ScopeTree, storetest.Actor())
 	require.NoError(t, err)
 	require.InDelta(t, left, k.Obstacle(id, store.BecauseUnsealed).In, float64(time.Hour))
 	reap(tree.Waiting)
@@ -326,28 +326,28 @@ func TestATreeThatIsHeldIsNotGivenUp(t *testing.T) {
 func TestChildrenOfAHeldBranchAreHeldHoweverTheHoldAndTheyMeet(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	id := k.MustInsert(storetest.Open())[0]
+	id := k.MustInsert(storetest.OpenParent())[0]
 	hold := func() {
-		_, err := k.Hold(t.Context(), id, store.ScopeBranch, storetest.Me())
+		_, err := k.Hold(t.Context(), id, store.ScopeBranch, storetest.Actor())
 		require.NoError(t, err)
 	}
 	release := k.Lock(`UPDATE coppice.jobs SET priority = priority WHERE id = $1`, id)
 	added := make(chan error, 1)
 	go func() { // it inserts, and waits for its parent
-		_, err := k.AddChildren(t.Context(), id, k.MustChildren(storetest.Wood(), storetest.Wood(storetest.Wood())))
+		_, err := k.AddChildren(t.Context(), id, k.MustFanOut(storetest.Tree(), storetest.Tree(storetest.Tree())))
 		added <- err
 	}()
-	k.Blocked(1)
+	k.WaitBlocked(1)
 	held := make(chan struct{})
 	go func() {
 		defer close(held)
 		hold()
 	}()
-	k.Blocked(2)
+	k.WaitBlocked(2)
 	release()
 	require.NoError(t, <-added)
 	<-held
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs WHERE NOT held`))
-	k.Add(id, storetest.Wood())
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs WHERE NOT held`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE NOT held`))
+	k.MustAddChildren(id, storetest.Tree())
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE NOT held`))
 }

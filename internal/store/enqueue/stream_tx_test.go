@@ -21,21 +21,21 @@ func TestChildrenAndTheSealOfACallersTransactionAreThereWhenItCommits(t *testing
 	w := in.Worker()
 	want := map[tree.ID]int{}
 	for _, size := range []int{3, 450} { // by arrays, and by COPY where the driver can
-		in.InEach(func(name string, tx store.Tx, exec func(string) error) error {
-			id := in.Fixture.MustInsert(storetest.Open())[0]
-			keyed := in.MustChildren(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup(fmt.Sprint(name, size))))
+		in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
+			id := in.Fixture.MustInsert(storetest.OpenParent())[0]
+			keyed := in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup(fmt.Sprint(name, size))))
 			for range 2 { // the second time they are there
 				_, err := in.AddChildrenTx(t.Context(), tx, id, keyed)
 				require.NoError(t, err, name)
 			}
-			got, err := in.AddChildrenTx(t.Context(), tx, id, in.MustChildren(storetest.Singles(size)...))
+			got, err := in.AddChildrenTx(t.Context(), tx, id, in.MustFanOut(storetest.Tasks(size)...))
 			require.NoError(t, err, name)
 			require.Len(t, got.IDs, size)
 			require.Equal(t, &store.Added{Made: size, Woken: []string{tree.DefaultQueue}, IDs: got.IDs}, got)
 			woken, err := in.SealTx(t.Context(), tx, id)
 			require.NoError(t, err, name)
 			require.Empty(t, woken, "it has children")
-			require.Zero(t, in.Number(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1`, id), "nobody sees them before the commit")
+			require.Zero(t, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1`, id), "nobody sees them before the commit")
 			require.False(t, in.MustJob(id).Sealed)
 			want[id] = size + 2
 			// What the lookups of keys set for themselves is not left to the caller.
@@ -44,7 +44,7 @@ func TestChildrenAndTheSealOfACallersTransactionAreThereWhenItCommits(t *testing
 	}
 	require.Len(t, want, 6)
 	for id, n := range want {
-		require.Equal(t, n, in.Number(`SELECT pending FROM coppice.jobs WHERE id = $1 AND sealed`, id))
+		require.Equal(t, n, in.QueryInt(`SELECT pending FROM coppice.jobs WHERE id = $1 AND sealed`, id))
 	}
 	require.Len(t, in.MustClaim(w, tree.DefaultQueue, 5), 5)
 }
@@ -52,10 +52,10 @@ func TestChildrenAndTheSealOfACallersTransactionAreThereWhenItCommits(t *testing
 func TestARollbackLeavesNoChildAndNoSeal(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	id := in.Fixture.MustInsert(storetest.Open())[0]
+	id := in.Fixture.MustInsert(storetest.OpenParent())[0]
 	add := func(tx store.Tx) {
 		t.Helper()
-		for _, plan := range []*tree.Plan{in.MustChildren(storetest.Singles(3)...), in.MustChildren(storetest.Singles(450)...), in.MustChildren(tree.New(storetest.Task{}, tree.Key("a"), tree.Dedup("d")))} {
+		for _, plan := range []*tree.Plan{in.MustFanOut(storetest.Tasks(3)...), in.MustFanOut(storetest.Tasks(450)...), in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Dedup("d")))} {
 			_, err := in.AddChildrenTx(t.Context(), tx, id, plan)
 			require.NoError(t, err)
 		}
@@ -64,15 +64,15 @@ func TestARollbackLeavesNoChildAndNoSeal(t *testing.T) {
 	}
 	require.ErrorIs(t, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
 		add(store.PgxTx(tx))
-		return storetest.ErrChanged
-	}), storetest.ErrChanged)
+		return storetest.ErrRollback
+	}), storetest.ErrRollback)
 	for _, driver := range []string{"pgx", "postgres"} {
-		require.ErrorIs(t, storetest.InSQL(t.Context(), in.Open(driver), func(tx *sql.Tx) error {
+		require.ErrorIs(t, storetest.InSQLTx(t.Context(), in.OpenSQL(driver), func(tx *sql.Tx) error {
 			add(store.SQLTx(tx))
-			return storetest.ErrChanged
-		}), storetest.ErrChanged)
+			return storetest.ErrRollback
+		}), storetest.ErrRollback)
 	}
-	require.Equal(t, 1, in.Count())
+	require.Equal(t, 1, in.JobCount())
 	row := in.MustJob(id)
 	require.False(t, row.Sealed)
 	require.Zero(t, row.Pending)
@@ -83,21 +83,21 @@ func TestARefusedChildOrSealLeavesTheCallersTransactionUsable(t *testing.T) {
 	in := storetest.NewInserter(t)
 	in.Exec(`CREATE TABLE orders (name text)`)
 	w := in.Worker()
-	ids := in.Fixture.MustInsert(storetest.Open(), storetest.Open(), storetest.Open(), tree.New(storetest.Task{}, tree.Priority(-1), tree.Dedup("held")), tree.New(storetest.Task{}, tree.Priority(-2)))
+	ids := in.Fixture.MustInsert(storetest.OpenParent(), storetest.OpenParent(), storetest.OpenParent(), tree.New(storetest.Task{}, tree.Priority(-1), tree.Dedup("held")), tree.New(storetest.Task{}, tree.Priority(-2)))
 	_, err := in.Seal(t.Context(), ids[0])
 	require.NoError(t, err)
-	in.Add(ids[1], tree.New(storetest.Task{}, tree.Priority(-3), tree.Key("dead")))
+	in.MustAddChildren(ids[1], tree.New(storetest.Task{}, tree.Priority(-3), tree.Key("dead")))
 	claims := in.MustClaim(w, tree.DefaultQueue, 2)
 	in.MustSettle(w, storetest.Dead(&claims[0]), storetest.Completed(&claims[1]))
 	require.Equal(t, ids[4], claims[1].ID)
-	in.InEach(func(name string, tx store.Tx, exec func(string) error) error {
+	in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
 		refused := func(parent tree.ID, want any, nodes ...*tree.Node) {
 			t.Helper()
-			_, err := in.AddChildrenTx(t.Context(), tx, parent, in.MustChildren(nodes...))
+			_, err := in.AddChildrenTx(t.Context(), tx, parent, in.MustFanOut(nodes...))
 			require.ErrorAs(t, err, want, name)
 		}
 		var not *store.NotOpenError
-		for _, nodes := range [][]*tree.Node{storetest.Singles(1), storetest.Singles(450), {tree.New(storetest.Task{}, tree.Key("k"))}} {
+		for _, nodes := range [][]*tree.Node{storetest.Tasks(1), storetest.Tasks(450), {tree.New(storetest.Task{}, tree.Key("k"))}} {
 			refused(ids[0], &not, nodes...)
 			require.Equal(t, store.NotOpenError{ID: ids[0], State: tree.Ready, Sealed: true}, *not)
 			refused(ids[4], &not, nodes...)
@@ -115,11 +115,11 @@ func TestARefusedChildOrSealLeavesTheCallersTransactionUsable(t *testing.T) {
 			_, err = in.SealTx(t.Context(), tx, id)
 			require.NoError(t, err, "it is sealed already, or was")
 		}
-		_, err = in.AddChildrenTx(t.Context(), tx, ids[2], in.MustChildren(storetest.Wood()))
+		_, err = in.AddChildrenTx(t.Context(), tx, ids[2], in.MustFanOut(storetest.Tree()))
 		require.NoError(t, err, name)
 		return exec(`INSERT INTO orders VALUES ('after')`)
 	})
-	require.Equal(t, 3, in.Number(`SELECT count(*) FROM orders`))
+	require.Equal(t, 3, in.QueryInt(`SELECT count(*) FROM orders`))
 	require.Equal(t, 3, in.MustJob(ids[2]).Pending)
 	require.Zero(t, in.MustJob(ids[1]).Pending)
 }
@@ -129,18 +129,18 @@ func TestAChildThatSettlesWaitsForTheTransactionThatAddsOthers(t *testing.T) {
 	in := storetest.NewInserter(t)
 	in.WatchReadiness()
 	w := in.Worker()
-	id := in.Fixture.MustInsert(storetest.Open())[0]
-	in.Add(id, storetest.Wood())
+	id := in.Fixture.MustInsert(storetest.OpenParent())[0]
+	in.MustAddChildren(id, storetest.Tree())
 	claims := in.MustClaim(w, tree.DefaultQueue, 1)
 	settled := make(chan error, 1)
 	require.NoError(t, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
-		_, err := in.AddChildrenTx(t.Context(), store.PgxTx(tx), id, in.MustChildren(storetest.Wood()))
+		_, err := in.AddChildrenTx(t.Context(), store.PgxTx(tx), id, in.MustFanOut(storetest.Tree()))
 		require.NoError(t, err)
 		go func() {
 			_, err := in.Settle(context.WithoutCancel(t.Context()), w, []store.Ending{storetest.Completed(&claims[0])})
 			settled <- err
 		}()
-		in.Blocked(1)
+		in.WaitBlocked(1)
 		woken, err := in.SealTx(t.Context(), store.PgxTx(tx), id)
 		require.Empty(t, woken)
 		return err
@@ -161,10 +161,10 @@ func TestAJobThatIsInsertedOpenFilledAndSealedInOneTransactionRuns(t *testing.T)
 	var ids [2]tree.ID
 	require.NoError(t, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
 		on := store.PgxTx(tx)
-		rows, err := in.InsertTx(t.Context(), on, storetest.PlanOf(t, storetest.Open(), tree.New(storetest.Task{}, tree.Open(time.Hour))))
+		rows, err := in.InsertTx(t.Context(), on, storetest.PlanOf(t, storetest.OpenParent(), tree.New(storetest.Task{}, tree.Open(time.Hour))))
 		require.NoError(t, err)
 		ids = [2]tree.ID{rows[0].ID, rows[1].ID}
-		_, err = in.AddChildrenTx(t.Context(), on, ids[0], in.MustChildren(storetest.Wood(), tree.New(storetest.Task{}, tree.Key("k"))))
+		_, err = in.AddChildrenTx(t.Context(), on, ids[0], in.MustFanOut(storetest.Tree(), tree.New(storetest.Task{}, tree.Key("k"))))
 		require.NoError(t, err)
 		_, err = in.SealTx(t.Context(), on, ids[0])
 		require.NoError(t, err)
@@ -182,8 +182,8 @@ func TestARefusedChildLeavesNoLockBehind(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	parent := in.Fixture.MustInsert(tree.New(storetest.Task{}))[0]
-	in.InEach(func(name string, tx store.Tx, _ func(string) error) error {
-		_, err := in.AddChildrenTx(t.Context(), tx, parent, in.MustChildren(tree.New(storetest.Task{}, tree.Key("a"))))
+	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
+		_, err := in.AddChildrenTx(t.Context(), tx, parent, in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"))))
 		var not *store.NotOpenError
 		require.ErrorAs(t, err, &not, name)
 		_, err = in.DB.Pool.Exec(t.Context(), `SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE NOWAIT`, int64(parent))

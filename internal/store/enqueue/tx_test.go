@@ -26,19 +26,19 @@ func TestARollbackLeavesNothing(t *testing.T) {
 			out, err := in.InsertTx(t.Context(), store.PgxTx(tx), p)
 			require.NoError(t, err)
 			require.Len(t, out, n)
-			require.Zero(t, in.Count(), "nobody sees it before the commit")
-			return storetest.ErrChanged
+			require.Zero(t, in.JobCount(), "nobody sees it before the commit")
+			return storetest.ErrRollback
 		})
-		require.ErrorIs(t, err, storetest.ErrChanged)
+		require.ErrorIs(t, err, storetest.ErrRollback)
 		for _, driver := range []string{"pgx", "postgres"} {
-			err := storetest.InSQL(t.Context(), in.Open(driver), func(tx *sql.Tx) error {
+			err := storetest.InSQLTx(t.Context(), in.OpenSQL(driver), func(tx *sql.Tx) error {
 				_, err := in.InsertTx(t.Context(), store.SQLTx(tx), p)
 				require.NoError(t, err)
-				return storetest.ErrChanged
+				return storetest.ErrRollback
 			})
-			require.ErrorIs(t, err, storetest.ErrChanged)
+			require.ErrorIs(t, err, storetest.ErrRollback)
 		}
-		require.Zero(t, in.Count())
+		require.Zero(t, in.JobCount())
 	}
 }
 
@@ -46,16 +46,16 @@ func TestARefusedTreeLeavesTheCallersTransactionUsable(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	in.Exec(`CREATE TABLE orders (name text)`)
-	holder := in.MustInsert(tree.New(storetest.Sprig{}, tree.Dedup("held")))[0].ID
-	in.InEach(func(name string, tx store.Tx, exec func(string) error) error {
+	holder := in.MustInsert(tree.New(storetest.Item{}, tree.Dedup("held")))[0].ID
+	in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
 		if err := exec(`INSERT INTO orders VALUES ('before')`); err != nil {
 			return err
 		}
-		p := storetest.PlanOf(t, tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}, tree.Dedup("held"))))
+		p := storetest.PlanOf(t, tree.New(storetest.Item{}), tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}), tree.New(storetest.Item{}, tree.Dedup("held"))))
 		out, err := in.InsertTx(t.Context(), tx, p)
 		require.Equal(t, &store.DuplicateError{Path: "root[1]/1", Key: "held", ID: holder}, err, name)
 		require.Nil(t, out)
-		out, err = in.InsertTx(t.Context(), tx, storetest.PlanOf(t, tree.New(storetest.Sprig{Name: "after"}, tree.Dedup(name))))
+		out, err = in.InsertTx(t.Context(), tx, storetest.PlanOf(t, tree.New(storetest.Item{Name: "after"}, tree.Dedup(name))))
 		require.NoError(t, err, name)
 		require.Len(t, out, 1)
 		return exec(`INSERT INTO orders VALUES ('after')`)
@@ -63,7 +63,7 @@ func TestARefusedTreeLeavesTheCallersTransactionUsable(t *testing.T) {
 	var orders int
 	require.NoError(t, in.DB.Pool.QueryRow(t.Context(), `SELECT count(*) FROM orders`).Scan(&orders))
 	require.Equal(t, 6, orders)
-	require.Equal(t, 1+3, in.Count(), "the holder, and one job of each transaction")
+	require.Equal(t, 1+3, in.JobCount(), "the holder, and one job of each transaction")
 }
 
 // TestAnInsertThatFailsHalfWayLeavesNothingToCommit breaks the second statement of plans that take several.
@@ -74,16 +74,16 @@ func TestAnInsertThatFailsHalfWayLeavesNothingToCommit(t *testing.T) {
 	in.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			IF NEW.queue = 'refused' THEN RAISE EXCEPTION 'no room' USING ERRCODE = 'disk_full'; END IF; RETURN NEW; END $$;
 		CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
-	root := tree.New(storetest.Sprig{})
+	root := tree.New(storetest.Item{})
 	for range 6_000 {
-		root.Add(tree.New(storetest.Sprig{}))
+		root.Add(tree.New(storetest.Item{}))
 	}
 	plans := map[string]*tree.Plan{
-		"chunks": storetest.PlanOf(t, root.Add(tree.New(storetest.Sprig{}, tree.Queue("refused")))),
-		"keyed":  storetest.PlanOf(t, tree.New(storetest.Sprig{}, tree.Dedup("a")), tree.New(storetest.Sprig{}, tree.Queue("refused"), tree.Dedup("b"))),
+		"chunks": storetest.PlanOf(t, root.Add(tree.New(storetest.Item{}, tree.Queue("refused")))),
+		"keyed":  storetest.PlanOf(t, tree.New(storetest.Item{}, tree.Dedup("a")), tree.New(storetest.Item{}, tree.Queue("refused"), tree.Dedup("b"))),
 	}
 	for kind, p := range plans {
-		in.InEach(func(name string, tx store.Tx, _ func(string) error) error {
+		in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 			_, err := in.InsertTx(t.Context(), tx, p)
 			require.ErrorContains(t, err, "no room", "%s by %s", kind, name)
 			var state interface{ SQLState() string }
@@ -99,9 +99,9 @@ func TestAnInsertThatFailsHalfWayLeavesNothingToCommit(t *testing.T) {
 		require.ErrorAs(t, err, &pg)
 		require.Equal(t, "53100", pg.Code)
 	}
-	_, err := in.Insert(t.Context(), storetest.PlanOf(t, tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}, tree.Queue("refused"))))
+	_, err := in.Insert(t.Context(), storetest.PlanOf(t, tree.New(storetest.Item{}), tree.New(storetest.Item{}, tree.Queue("refused"))))
 	require.ErrorContains(t, err, "no room")
-	require.Zero(t, in.Count())
+	require.Zero(t, in.JobCount())
 	require.Zero(t, in.DB.Pool.Stat().AcquiredConns())
 }
 
@@ -128,14 +128,14 @@ func (s stopping) Query(ctx context.Context, text string, args ...any) (pgx.Rows
 func TestAContextThatEndsBetweenStatementsLeavesNothingToCommit(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	in.MustInsert(tree.New(storetest.Sprig{}, tree.Dedup("held")))
-	root := tree.New(storetest.Sprig{})
+	in.MustInsert(tree.New(storetest.Item{}, tree.Dedup("held")))
+	root := tree.New(storetest.Item{})
 	for range 12_000 {
-		root.Add(tree.New(storetest.Sprig{}))
+		root.Add(tree.New(storetest.Item{}))
 	}
 	for kind, p := range map[string]*tree.Plan{
 		"chunks": storetest.PlanOf(t, root),
-		"keyed":  storetest.PlanOf(t, tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{}), tree.New(storetest.Sprig{}, tree.Dedup("held")))),
+		"keyed":  storetest.PlanOf(t, tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}), tree.New(storetest.Item{}, tree.Dedup("held")))),
 	} {
 		for n := range 3 {
 			err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
@@ -148,7 +148,7 @@ func TestAContextThatEndsBetweenStatementsLeavesNothingToCommit(t *testing.T) {
 				return err // the transaction is usable, and commits
 			})
 			require.NoError(t, err)
-			require.Equal(t, 1, in.Count(), "%s, statement %d", kind, n)
+			require.Equal(t, 1, in.JobCount(), "%s, statement %d", kind, n)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func TestACancelledInsertLeavesNoConnectionAndNoRow(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	for _, p := range []*tree.Plan{
-		storetest.PlanOf(t, tree.New(storetest.Sprig{}, tree.Dedup("one"))),
+		storetest.PlanOf(t, tree.New(storetest.Item{}, tree.Dedup("one"))),
 		storetest.PlanOf(t, sampler(300, false)...), storetest.PlanOf(t, sampler(500, false)...), storetest.PlanOf(t, sampler(500, true)...),
 	} {
 		release := in.LockJobs()
@@ -167,11 +167,11 @@ func TestACancelledInsertLeavesNoConnectionAndNoRow(t *testing.T) {
 			_, err := in.Insert(ctx, p)
 			failed <- err
 		}()
-		in.Blocked(1)
+		in.WaitBlocked(1)
 		cancel()
 		require.ErrorIs(t, <-failed, context.Canceled)
 		release()
-		require.Zero(t, in.Count())
+		require.Zero(t, in.JobCount())
 		// The pool takes a broken connection apart in the background.
 		require.Eventually(t, func() bool { return in.DB.Pool.Stat().AcquiredConns() == 0 }, storetest.Timeout, time.Millisecond)
 		_, err := in.Insert(ctx, p)
@@ -183,7 +183,7 @@ func TestACancelledInsertLeavesNoConnectionAndNoRow(t *testing.T) {
 func TestSpansCountFromTheInsertAndNotFromTheCallersBegin(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	id := in.Fixture.MustInsert(storetest.Open())[0]
+	id := in.Fixture.MustInsert(storetest.OpenParent())[0]
 	spans := []tree.Option{tree.Delay(time.Minute), tree.Deadline(2 * time.Minute), tree.MaxAge(2 * time.Minute)}
 	nodes := make([]*tree.Node, 450)
 	for i := range nodes {
@@ -192,13 +192,13 @@ func TestSpansCountFromTheInsertAndNotFromTheCallersBegin(t *testing.T) {
 	replacing := storetest.PlanOf(t, tree.New(storetest.Task{}, append(spans, tree.Dedup("k"), tree.OnDuplicate(tree.Replace))...))
 	_, err := in.Insert(t.Context(), replacing)
 	require.NoError(t, err)
-	in.InEach(func(name string, tx store.Tx, exec func(string) error) error {
+	in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
 		require.NoError(t, exec(`SELECT pg_sleep(0.1)`))
 		_, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t, tree.New(storetest.Task{}, append(spans, tree.Open(time.Minute))...)))
 		require.NoError(t, err, name)
 		_, err = in.InsertTx(t.Context(), tx, replacing)
 		require.NoError(t, err, name)
-		_, err = in.AddChildrenTx(t.Context(), tx, id, in.MustChildren(nodes...))
+		_, err = in.AddChildrenTx(t.Context(), tx, id, in.MustFanOut(nodes...))
 		require.NoError(t, err, name)
 		return exec(`DO $$ BEGIN IF (SELECT count(*) <> 452
 				OR min(least(run_at, deadline_at - interval '1 minute', seal_by, coalesce(age_from, created_at) + interval '1 minute')) < now() + interval '60.1 seconds'
@@ -212,13 +212,13 @@ func TestSpansCountFromTheRetryAndNotFromTheCallersBegin(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	w := in.Worker()
-	in.InEach(func(name string, tx store.Tx, exec func(string) error) error {
+	in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
 		ids := in.Fixture.MustInsert(tree.New(storetest.Task{}, tree.MaxAge(time.Minute)), tree.New(storetest.Task{}, tree.Open(time.Minute)))
 		in.Kill(w, tree.DefaultQueue, 1)
-		_, err := in.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Me(), nil)
+		_, err := in.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Actor(), nil)
 		require.NoError(t, err)
 		require.NoError(t, exec(`SELECT pg_sleep(0.1)`))
-		_, err = in.RestoreTx(t.Context(), tx, ids, store.RestoreOptions{Delay: time.Minute}, storetest.Me())
+		_, err = in.RestoreTx(t.Context(), tx, ids, store.RestoreOptions{Delay: time.Minute}, storetest.Actor())
 		require.NoError(t, err, name)
 		return exec(`DO $$ BEGIN IF (SELECT count(*) <> 2 OR min(least(CASE WHEN state = 'scheduled' THEN run_at END, age_from + interval '1 minute', seal_by))
 				< now() + interval '60.1 seconds' FROM coppice.jobs WHERE id IN (` + ids[0].String() + `, ` + ids[1].String() + `))

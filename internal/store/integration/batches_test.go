@@ -22,7 +22,7 @@ func slowly(k *storetest.Fixture, table, change, when string) *store.Store {
 		RETURN CASE TG_OP WHEN 'DELETE' THEN old ELSE new END;
 	END $$`)
 	k.Exec(`CREATE TRIGGER dawdle BEFORE ` + change + ` ON coppice.` + table + ` FOR EACH ROW WHEN (` + when + `) EXECUTE FUNCTION dawdle()`)
-	return k.Limited("statement_timeout", "1s")
+	return k.WithSetting("statement_timeout", "1s")
 }
 
 // TestWhatTakesTooLongTogetherIsDoneInParts is about all that is done to many rows at once, and tried again by somebody, or for ever.
@@ -38,8 +38,8 @@ func TestWhatTakesTooLongTogetherIsDoneInParts(t *testing.T) {
 	}
 	for name, act := range map[string]func(k *storetest.Fixture){
 		"a cancellation": func(k *storetest.Fixture) {
-			ids := k.MustInsert(storetest.Wood().Add(many()...))
-			out, err := slowly(k, "jobs", "UPDATE OR DELETE", "true").Cancel(k.T.Context(), ids[0], store.ScopeTree, storetest.Me())
+			ids := k.MustInsert(storetest.Tree().Add(many()...))
+			out, err := slowly(k, "jobs", "UPDATE OR DELETE", "true").Cancel(k.T.Context(), ids[0], store.ScopeTree, storetest.Actor())
 			require.NoError(k.T, err)
 			require.Equal(k.T, n+1, out.Cancelled)
 		},
@@ -51,17 +51,17 @@ func TestWhatTakesTooLongTogetherIsDoneInParts(t *testing.T) {
 			require.Equal(k.T, n, out.Cancelled)
 		},
 		"a hold": func(k *storetest.Fixture) {
-			ids := k.MustInsert(storetest.Wood().Add(many()...))
-			out, err := slowly(k, "jobs", "UPDATE", "true").Hold(k.T.Context(), ids[0], store.ScopeTree, storetest.Me())
+			ids := k.MustInsert(storetest.Tree().Add(many()...))
+			out, err := slowly(k, "jobs", "UPDATE", "true").Hold(k.T.Context(), ids[0], store.ScopeTree, storetest.Actor())
 			require.NoError(k.T, err)
 			require.Equal(k.T, n+1, out.Changed)
-			require.Equal(k.T, 1, k.Number(`SELECT count(*) FROM coppice.audit`))
+			require.Equal(k.T, 1, k.QueryInt(`SELECT count(*) FROM coppice.audit`))
 		},
 		"a rescue": func(k *storetest.Fixture) {
 			k.MustInsert(many()...)
 			w := k.Worker()
 			require.Len(k.T, k.MustClaim(w, tree.DefaultQueue, n), n)
-			k.Expire(w)
+			k.ExpireLease(w)
 			got, err := slowly(k, "jobs", "UPDATE", "old.lost < new.lost").Rescue(k.T.Context(), 1_000)
 			require.NoError(k.T, err)
 			require.Equal(k.T, [2]int{n, 1}, [2]int{got.Retried, got.Workers})
@@ -80,21 +80,21 @@ func TestWhatTakesTooLongTogetherIsDoneInParts(t *testing.T) {
 		},
 		"the history": func(k *storetest.Fixture) {
 			k.DB.PastMidnight(k.T)
-			k.Past(9, 1, 3000, "a")
-			k.Past(9, 3001, 1, "long")
-			k.KeepHistory("long", new(60*24*time.Hour))
+			k.SeedHistory(9, 1, 3000, "a")
+			k.SeedHistory(9, 3001, 1, "long")
+			k.MustSetHistoryRetention("long", new(60*24*time.Hour))
 			got, err := slowly(k, "history", "DELETE", "old.id % 10 = 0").PurgeHistory(k.T.Context(), store.HistoryPages)
 			require.NoError(k.T, err)
 			require.Equal(k.T, 3000, int(got.Rows))
 		},
 		"what comes back of a day that was to go": func(k *storetest.Fixture) {
-			part := k.Past(9, 1, n, "a")
+			part := k.SeedHistory(9, 1, n, "a")
 			k.Exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part)
 			k.Exec(`INSERT INTO coppice.history_parts (name, dropping) VALUES ($1, true)`, part)
-			k.KeepHistory("a", new(60*24*time.Hour))
+			k.MustSetHistoryRetention("a", new(60*24*time.Hour))
 			got, err := slowly(k, "history", "INSERT", "true").PurgeHistory(k.T.Context(), store.HistoryPages)
 			require.NoError(k.T, err)
-			require.Equal(k.T, [2]int{1, n}, [2]int{got.Dropped, k.History()})
+			require.Equal(k.T, [2]int{1, n}, [2]int{got.Dropped, k.HistoryCount()})
 		},
 		"the tallies of dead letters": func(k *storetest.Fixture) {
 			k.Exec(`INSERT INTO coppice.dead_changes (n, queue, kind, reason, fingerprint)
@@ -116,7 +116,7 @@ func TestWhatTakesTooLongTogetherIsDoneInParts(t *testing.T) {
 func TestAJobThatCannotBeClosedHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Deadline(time.Hour)).Add(storetest.Wood(), storetest.Wood(), storetest.Wood(), storetest.Wood(), storetest.Wood()), storetest.Wood(storetest.Wood()))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Deadline(time.Hour)).Add(storetest.Tree(), storetest.Tree(), storetest.Tree(), storetest.Tree(), storetest.Tree()), storetest.Tree(storetest.Tree()))
 	k.Exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
 	k.Exec(fmt.Sprintf(`CREATE TRIGGER object BEFORE DELETE ON coppice.jobs FOR EACH ROW WHEN (old.id = %d) EXECUTE FUNCTION object()`, ids[3]))
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' WHERE deadline_at IS NOT NULL`)
@@ -143,8 +143,8 @@ func TestADayIsMadeHoweverLongThatTakes(t *testing.T) {
 	require.NoError(t, err)
 	k.Exec(`INSERT INTO coppice.history_default (id, root_id, state, queue, kind, args, created_at, finished_at)
 		SELECT i, i, 'completed', 'q', 'k', '{}', now(), now() - interval '30 days' FROM generate_series(1, 200000) i`)
-	k.Exec(`DROP TABLE coppice.` + k.Text(`SELECT 'history_' || to_char((now() AT TIME ZONE 'UTC')::date + 3, 'YYYYMMDD')`))
-	s := k.Limited("statement_timeout", "10ms")
+	k.Exec(`DROP TABLE coppice.` + k.QueryText(`SELECT 'history_' || to_char((now() AT TIME ZONE 'UTC')::date + 3, 'YYYYMMDD')`))
+	s := k.WithSetting("statement_timeout", "10ms")
 	require.Eventually(t, func() bool { // on a busy machine any statement may take as long
 		made, _ := s.EnsureHistory(t.Context())
 		return made == 1

@@ -35,9 +35,9 @@ func newFeed(b *testing.B, groups int) *feed {
 }
 
 func (f *feed) addBatch() {
-	nodes := storetest.Singles(batchJobs / (1 + f.children))
+	nodes := storetest.Tasks(batchJobs / (1 + f.children))
 	for _, root := range nodes {
-		root.Add(storetest.Singles(f.children)...)
+		root.Add(storetest.Tasks(f.children)...)
 	}
 	for i := 0; f.groups > 0 && i < len(nodes); i++ {
 		nodes[i] = tree.New(storetest.Task{}, tree.Group(strconv.Itoa(f.next%f.groups)))
@@ -49,7 +49,7 @@ func (f *feed) addBatch() {
 func compareFeeds(b *testing.B, base, other *feed) {
 	b.Helper()
 	for _, f := range []*feed{base, other} {
-		f.Unvacuum() // it would come by for one of them alone
+		f.DisableAutovacuum() // it would come by for one of them alone
 		for range backlogBatches {
 			f.addBatch()
 		}
@@ -136,7 +136,7 @@ func BenchmarkTenThousandGroups(b *testing.B) {
 			f.addBatch()
 			f.MustClaim(f.request.WorkerID, tree.DefaultQueue, batchJobs)
 		}
-		require.Equal(b, groups, f.Number(`SELECT count(*) FROM coppice.jobs WHERE parked`))
+		require.Equal(b, groups, f.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`))
 		f.groups = 0
 		compareFeeds(b, newFeed(b, 0), f)
 	})

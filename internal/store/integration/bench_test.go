@@ -25,13 +25,13 @@ type workload struct {
 func workloads() []workload {
 	var trees, grouped []*tree.Node
 	for range 10 {
-		trees = append(trees, tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Singles(99)...))
+		trees = append(trees, tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Tasks(99)...))
 	}
 	for n := range 1_000 {
 		grouped = append(grouped, tree.New(storetest.Task{}, tree.Group(strconv.Itoa(n))))
 	}
 	return []workload{
-		{"flat=1", storetest.Singles(1)}, {"flat=50", storetest.Singles(50)}, {"flat=1000", storetest.Singles(1_000)}, {"trees=10x100", trees}, {"groups=1000", grouped},
+		{"flat=1", storetest.Tasks(1)}, {"flat=50", storetest.Tasks(50)}, {"flat=1000", storetest.Tasks(1_000)}, {"trees=10x100", trees}, {"groups=1000", grouped},
 	}
 }
 
@@ -57,7 +57,7 @@ type drainer struct {
 }
 
 func newDrainer(k *storetest.Fixture) *drainer {
-	return &drainer{Fixture: k, request: storetest.Request(k.Worker(), tree.DefaultQueue, 1_000)}
+	return &drainer{Fixture: k, request: storetest.ClaimRequest(k.Worker(), tree.DefaultQueue, 1_000)}
 }
 
 // drain ends n jobs.
@@ -112,9 +112,9 @@ func BenchmarkBulkRestore(b *testing.B) {
 	for _, size := range []int{1, 5, jobs} {
 		b.Run(fmt.Sprintf("trees=%dx%d", jobs/size, size), func(b *testing.B) {
 			k := storetest.New(b)
-			d, nodes := newDrainer(k), storetest.Singles(jobs/size)
+			d, nodes := newDrainer(k), storetest.Tasks(jobs/size)
 			for i := 0; size > 1 && i < len(nodes); i++ {
-				nodes[i] = tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Singles(size - 1)...)
+				nodes[i] = tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Tasks(size - 1)...)
 			}
 			spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}}
 			b.ReportAllocs()

@@ -26,7 +26,7 @@ func TestARateGoesOnThoughTheClockHasGoneBack(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{Rate: 1000, Burst: 1}, storetest.Me()))
+	require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{Rate: 1000, Burst: 1}, storetest.Actor()))
 	const n = 10
 	for range n {
 		k.MustInsert(storetest.Limited("api"))
@@ -34,7 +34,7 @@ func TestARateGoesOnThoughTheClockHasGoneBack(t *testing.T) {
 	started := len(k.MustClaim(w, tree.DefaultQueue, n)) // the others are parked, and wait for a token
 	require.Less(t, started, n)
 	clockBack(k)
-	_, err := k.Beat(t.Context(), w, k.Born(w), time.Hour, false)
+	_, err := k.Beat(t.Context(), w, k.StartedAt(w), time.Hour, false)
 	require.NoError(t, err)
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, n), "the token is an hour away")
 	_, err = k.Unpark(t.Context(), 100)
@@ -50,7 +50,7 @@ func TestADeadWorkersLeaseEndsThoughTheClockHasGoneBack(t *testing.T) {
 	k := storetest.New(t)
 	w, _, err := k.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: 10 * time.Millisecond})
 	require.NoError(t, err)
-	k.MustInsert(storetest.Singles(1)...)
+	k.MustInsert(storetest.Tasks(1)...)
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() + interval '1 hour'`)
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 1), 1)
 	k.Exec(`UPDATE coppice.workers SET expires_at = beat_at + interval '100 milliseconds'`)
@@ -61,11 +61,11 @@ func TestADeadWorkersLeaseEndsThoughTheClockHasGoneBack(t *testing.T) {
 func TestABulkOperationKeepsItsPaceThoughTheClockHasGoneBack(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	k.Corpses(k.Worker(), 50)
-	spec := storetest.Every()
+	k.InsertDead(k.Worker(), 50)
+	spec := storetest.RetryAll()
 	spec.Pace = 100
-	b := k.MustBulk(spec)
-	require.Equal(t, store.BulkRunning, k.Step(b.ID).State)
+	b := k.MustStartBulk(spec)
+	require.Equal(t, store.BulkRunning, k.MustStepBulk(b.ID).State)
 	clockBack(k)
-	require.Eventually(t, func() bool { return k.Step(b.ID).State == store.BulkDone }, storetest.Timeout, time.Millisecond)
+	require.Eventually(t, func() bool { return k.MustStepBulk(b.ID).State == store.BulkDone }, storetest.Timeout, time.Millisecond)
 }

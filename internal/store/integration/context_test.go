@@ -35,25 +35,25 @@ func TestAContextThatEndsAnywhereLeavesNoTransactionOpen(t *testing.T) {
 			}
 			_, _ = k.Settle(ctx, w, ends)
 		},
-		func(ctx context.Context, id tree.ID) { _, _ = k.Cancel(ctx, id, store.ScopeTree, storetest.Me()) },
-		func(ctx context.Context, id tree.ID) { _, _ = k.Hold(ctx, id, store.ScopeBranch, storetest.Me()) },
-		func(ctx context.Context, id tree.ID) { _, _ = k.Release(ctx, id, store.ScopeBranch, storetest.Me()) },
+		func(ctx context.Context, id tree.ID) { _, _ = k.Cancel(ctx, id, store.ScopeTree, storetest.Actor()) },
+		func(ctx context.Context, id tree.ID) { _, _ = k.Hold(ctx, id, store.ScopeBranch, storetest.Actor()) },
+		func(ctx context.Context, id tree.ID) { _, _ = k.Release(ctx, id, store.ScopeBranch, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) {
-			_, _ = k.Restore(ctx, []tree.ID{id}, store.RestoreOptions{}, storetest.Me())
+			_, _ = k.Restore(ctx, []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
 		},
-		func(ctx context.Context, id tree.ID) { _, _ = k.DeleteDead(ctx, []tree.ID{id}, storetest.Me()) },
+		func(ctx context.Context, id tree.ID) { _, _ = k.DeleteDead(ctx, []tree.ID{id}, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) {
-			_ = k.EditDead(ctx, id, store.DeadEdit{Args: []byte("1")}, storetest.Me())
+			_ = k.EditDead(ctx, id, store.DeadEdit{Args: []byte("1")}, storetest.Actor())
 		},
-		func(ctx context.Context, _ tree.ID) { _, _ = k.PauseQueue(ctx, "q", storetest.Me()) },
+		func(ctx context.Context, _ tree.ID) { _, _ = k.PauseQueue(ctx, "q", storetest.Actor()) },
 		func(ctx context.Context, _ tree.ID) { _, _ = k.Rescue(ctx, 10) },
-		func(ctx context.Context, _ tree.ID) { _, _ = k.Repair(ctx, storetest.Me()) },
+		func(ctx context.Context, _ tree.ID) { _, _ = k.Repair(ctx, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) { _, _ = k.ExplainTree(ctx, id, 10) },
 	}
 	for n := range storetest.Rounds(600) {
 		if n%20 == 0 {
 			var err error
-			ids, err = k.IDs(`SELECT id FROM (SELECT id FROM coppice.jobs UNION ALL SELECT id FROM coppice.dead_jobs) a ORDER BY random() LIMIT 20`)
+			ids, err = k.QueryIDs(`SELECT id FROM (SELECT id FROM coppice.jobs UNION ALL SELECT id FROM coppice.dead_jobs) a ORDER BY random() LIMIT 20`)
 			require.NoError(t, err)
 			ids = append(ids, 1)
 		}
@@ -63,7 +63,7 @@ func TestAContextThatEndsAnywhereLeavesNoTransactionOpen(t *testing.T) {
 	}
 	require.Eventually(t, func() bool { return k.DB.Pool.Stat().AcquiredConns() == 0 }, storetest.Timeout, 5*time.Millisecond, "connections that did not come back")
 	require.Eventually(t, func() bool {
-		return k.Number(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND xact_start IS NOT NULL AND pid <> pg_backend_pid()`) == 0
+		return k.QueryInt(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND xact_start IS NOT NULL AND pid <> pg_backend_pid()`) == 0
 	}, storetest.Timeout, 5*time.Millisecond, "transactions that did not end")
 	// Claims whose answer was lost are the worker's to give back.
 	k.Exec(`UPDATE coppice.workers SET expires_at = now()`)

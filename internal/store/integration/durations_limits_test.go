@@ -52,7 +52,7 @@ func TestAFloorOfCenturiesIsReported(t *testing.T) {
 	k := storetest.New(t)
 	k.Worker()
 	k.Exec(`UPDATE coppice.queues SET dead_floor = '500 years'`)
-	_, err := k.SetDeadRetention(t.Context(), tree.DefaultQueue, new(24*time.Hour), storetest.Me())
+	_, err := k.SetDeadRetention(t.Context(), tree.DefaultQueue, new(24*time.Hour), storetest.Actor())
 	require.ErrorAs(t, err, new(*store.FloorError))
 }
 

@@ -94,7 +94,7 @@ func TestNoAgeIsNegative(t *testing.T) {
 	ids := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	k.MustSettle(w, storetest.Dead(&claims[0]))
-	_, err := k.Hold(ctx, ids[0], store.ScopeJob, storetest.Me())
+	_, err := k.Hold(ctx, ids[0], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
 	k.Exec(`UPDATE coppice.jobs SET created_at = created_at + '1h', started_at = started_at + '1h', stalled_at = stalled_at + '1h';
 		UPDATE coppice.dead_jobs SET created_at = created_at + '1h', failed_at = failed_at + '1h';

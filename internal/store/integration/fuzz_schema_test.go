@@ -50,7 +50,7 @@ func FuzzSchema(f *testing.F) {
 		for _, c := range k.MustClaim(w, tree.DefaultQueue, 2) {
 			k.MustSettle(w, storetest.Dead(&c))
 		}
-		back, err := s.Restore(ctx, ids[1:], store.RestoreOptions{}, storetest.Me())
+		back, err := s.Restore(ctx, ids[1:], store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 2, back.Jobs)
 		require.NoError(t, s.Notify(ctx, []string{"q"}))
@@ -58,7 +58,7 @@ func FuzzSchema(f *testing.F) {
 		require.NoError(t, err)
 		_, err = s.PurgeHistory(ctx, 10)
 		require.NoError(t, err)
-		_, err = s.Repair(ctx, storetest.Me())
+		_, err = s.Repair(ctx, storetest.Actor())
 		require.NoError(t, err)
 		testcheck.AssertInvariants(t, s)
 		_, err = m.DownTo(ctx, 0)

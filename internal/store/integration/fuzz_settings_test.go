@@ -38,7 +38,7 @@ func FuzzSettings(f *testing.F) {
 		byFine := actor != "" && (len(actor) <= store.MaxActorBytes && tree.CleanText(actor, len(actor)) == actor) &&
 			(len(reason) <= store.MaxReasonBytes && tree.CleanText(reason, len(reason)) == reason)
 		nameFine := byFine && fine(name, tree.MaxQueueBytes)
-		before := in.Audits(t)
+		before := in.AuditCount(t)
 		// set expects what was asked to be refused or done, as the documentation has it.
 		set := func(done bool, changed bool, err error) {
 			t.Helper()
@@ -47,13 +47,13 @@ func FuzzSettings(f *testing.F) {
 			if !done {
 				require.Error(t, err)
 				require.Less(t, len(err.Error()), 1_000)
-				require.Equal(t, before, in.Audits(t), "nothing is written")
+				require.Equal(t, before, in.AuditCount(t), "nothing is written")
 				return
 			}
 			rows, _, err := in.Audit(t.Context(), store.AuditFilter{Limit: 1})
 			require.NoError(t, err)
 			require.Equal(t, []string{actor, reason}, []string{rows[0].Actor, rows[0].Reason})
-			before = in.Audits(t)
+			before = in.AuditCount(t)
 		}
 		_, err := in.DB.Pool.Exec(t.Context(), `DELETE FROM coppice.queues; DELETE FROM coppice.limits`)
 		require.NoError(t, err)
@@ -102,7 +102,7 @@ func FuzzLookups(f *testing.F) {
 	f.Add("x", int64(math.MinInt64))
 	f.Add("x", int64(math.MaxInt64))
 	in := storetest.NewInserter(f)
-	in.MustInsert(tree.New(storetest.Sprig{}).Add(tree.New(storetest.Sprig{})))
+	in.MustInsert(tree.New(storetest.Item{}).Add(tree.New(storetest.Item{})))
 	f.Fuzz(func(t *testing.T, text string, n int64) {
 		ctx, id := t.Context(), tree.ID(n)
 		for name, look := range map[string]func() error{
@@ -129,14 +129,20 @@ func FuzzLookups(f *testing.F) {
 			"bulks":          func() error { _, err := in.Bulks(ctx, store.BulkID(n), int(n)); return err },
 			"a bulk":         func() error { _, err := in.Bulk(ctx, store.BulkID(n)); return err },
 			"restore": func() error {
-				_, err := in.Restore(ctx, []tree.ID{id}, store.RestoreOptions{Delay: time.Duration(n), Spread: time.Duration(n)}, storetest.Me())
+				_, err := in.Restore(ctx, []tree.ID{id}, store.RestoreOptions{Delay: time.Duration(n), Spread: time.Duration(n)}, storetest.Actor())
 				return err
 			},
-			"delete":   func() error { _, err := in.DeleteDead(ctx, []tree.ID{id}, storetest.Me()); return err },
-			"priority": func() error { _, err := in.SetPriority(ctx, id, store.Scope(text), int(n), storetest.Me()); return err },
-			"cancel":   func() error { _, err := in.Cancel(ctx, max(id, 1_000), store.Scope(text), storetest.Me()); return err },
+			"delete": func() error { _, err := in.DeleteDead(ctx, []tree.ID{id}, storetest.Actor()); return err },
+			"priority": func() error {
+				_, err := in.SetPriority(ctx, id, store.Scope(text), int(n), storetest.Actor())
+				return err
+			},
+			"cancel": func() error {
+				_, err := in.Cancel(ctx, max(id, 1_000), store.Scope(text), storetest.Actor())
+				return err
+			},
 			"edit": func() error {
-				return in.EditDead(ctx, id, store.DeadEdit{StepDone: text, StepResult: []byte(text)}, storetest.Me())
+				return in.EditDead(ctx, id, store.DeadEdit{StepDone: text, StepResult: []byte(text)}, storetest.Actor())
 			},
 		} {
 			var pg *pgconn.PgError

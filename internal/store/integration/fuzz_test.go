@@ -75,7 +75,7 @@ func FuzzWords(f *testing.F) {
 				bad = field
 			}
 		}
-		plan, err := tree.NewPlan(tree.New(storetest.Sprig{}).Add(tree.New(kinded(words[0]), tree.Queue(words[1]), tree.Dedup(words[2]), tree.Key(words[3]),
+		plan, err := tree.NewPlan(tree.New(storetest.Item{}).Add(tree.New(kinded(words[0]), tree.Queue(words[1]), tree.Dedup(words[2]), tree.Key(words[3]),
 			tree.Group(words[4]), tree.Limit(words[5]), tree.Tags(words[6]))))
 		if bad != "" {
 			requireRefusal(t, err, bad)
@@ -108,11 +108,11 @@ func FuzzWords(f *testing.F) {
 		require.Len(t, found, 1)
 		require.Equal(t, id, found[0].ID)
 		require.NoError(t, in.Notify(t.Context(), words[1:2]))
-		_, err = in.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Me())
+		_, err = in.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		words[2] = "" // somebody else may have the key by now
 		same()
-		_, err = in.Cancel(t.Context(), out[0].ID, store.ScopeTree, storetest.Me())
+		_, err = in.Cancel(t.Context(), out[0].ID, store.ScopeTree, storetest.Actor())
 		require.NoError(t, err)
 	})
 }
@@ -158,7 +158,7 @@ func FuzzJSON(f *testing.F) {
 		require.NoError(t, err)
 		require.True(t, step.Done)
 		require.Equal(t, string(text), string(step.Result))
-		e := storetest.Ending(&c, store.EndCompleted)
+		e := storetest.Outcome(&c, store.EndCompleted)
 		e.Result = text
 		settled, err := in.Settle(t.Context(), w, []store.Ending{e})
 		require.NoError(t, err)

@@ -41,9 +41,9 @@ func newGrove(k *storetest.Fixture) *grove {
 	k.Exec(`SELECT setval('coppice.job_ids', 1, false), setval('coppice.worker_ids', 1, false)`) // a RESTART makes them anew as well
 	running := func() *tree.Node { return tree.New(storetest.Task{}, tree.Priority(-1)) }
 	g := &grove{Fixture: k, worker: k.Worker(), claims: map[tree.ID]*store.Claim{}}
-	g.ids = k.MustInsert(storetest.Wood(
-		tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(running(), running(), storetest.Wood(), tree.New(storetest.Task{}, tree.Delay(time.Hour), tree.Dedup("k"))),
-		storetest.Wood(running(), storetest.Wood()),
+	g.ids = k.MustInsert(storetest.Tree(
+		tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(running(), running(), storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(time.Hour), tree.Dedup("k"))),
+		storetest.Tree(running(), storetest.Tree()),
 		running(),
 		tree.New(storetest.Task{}, tree.Open(time.Hour), tree.OnDead(tree.Fail), tree.TolerateRatio(0.5)).Add(running()),
 	))
@@ -51,7 +51,7 @@ func newGrove(k *storetest.Fixture) *grove {
 		g.claims[c.ID] = &c
 	}
 	require.Len(k.T, g.claims, 5)
-	_, err := k.Hold(k.T.Context(), g.ids[8], store.ScopeJob, storetest.Me())
+	_, err := k.Hold(k.T.Context(), g.ids[8], store.ScopeJob, storetest.Actor())
 	require.NoError(k.T, err)
 	return g
 }
@@ -79,18 +79,18 @@ func moves() map[string]move {
 	return map[string]move{
 		"settle complete": settle(2, storetest.Completed),
 		"settle located": func(ctx context.Context, g *grove, s *store.Store) error {
-			return g.ends(ctx, storetest.Locating(s), g.ids[2], storetest.Completed)
+			return g.ends(ctx, storetest.SettlingByLocation(s), g.ids[2], storetest.Completed)
 		},
 		"settle dead": settle(7, storetest.Dead),
 		"fail fast":   settle(3, storetest.Dead),
-		"stop":        settle(9, func(c *store.Claim) store.Ending { return storetest.Ending(c, store.EndStopped) }),
+		"stop":        settle(9, func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndStopped) }),
 		"snooze": settle(2, func(c *store.Claim) store.Ending {
-			e := storetest.Ending(c, store.EndSnoozed)
+			e := storetest.Outcome(c, store.EndSnoozed)
 			e.Delay = time.Hour
 			return e
 		}),
 		"fan out": func(ctx context.Context, g *grove, s *store.Store) error {
-			plan, err := tree.NewFanOut(storetest.Wood(), storetest.Wood(storetest.Wood()))
+			plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree(storetest.Tree()))
 			if err == nil {
 				_, err = s.FanOut(ctx, g.worker, g.claims[g.ids[9]].Fence, plan)
 			}
@@ -99,7 +99,7 @@ func moves() map[string]move {
 		"settle last": settle(11, storetest.Completed),
 		"die last":    settle(11, storetest.Dead),
 		"add children": func(ctx context.Context, g *grove, s *store.Store) error {
-			plan, err := tree.NewFanOut(storetest.Wood(), storetest.Wood(storetest.Wood()))
+			plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree(storetest.Tree()))
 			if err == nil {
 				_, err = s.AddChildren(ctx, g.ids[10], plan)
 			}
@@ -124,19 +124,19 @@ func moves() map[string]move {
 			return err
 		},
 		"cancel branch": func(ctx context.Context, g *grove, s *store.Store) error {
-			_, err := s.Cancel(ctx, g.ids[1], store.ScopeBranch, storetest.Me())
+			_, err := s.Cancel(ctx, g.ids[1], store.ScopeBranch, storetest.Actor())
 			return err
 		},
 		"cancel tree": func(ctx context.Context, g *grove, s *store.Store) error {
-			_, err := s.Cancel(ctx, g.ids[0], store.ScopeTree, storetest.Me())
+			_, err := s.Cancel(ctx, g.ids[0], store.ScopeTree, storetest.Actor())
 			return err
 		},
 		"hold": func(ctx context.Context, g *grove, s *store.Store) error {
-			_, err := s.Hold(ctx, g.ids[0], store.ScopeTree, storetest.Me())
+			_, err := s.Hold(ctx, g.ids[0], store.ScopeTree, storetest.Actor())
 			return err
 		},
 		"release": func(ctx context.Context, g *grove, s *store.Store) error {
-			_, err := s.Release(ctx, g.ids[0], store.ScopeTree, storetest.Me())
+			_, err := s.Release(ctx, g.ids[0], store.ScopeTree, storetest.Actor())
 			return err
 		},
 		"replace": func(ctx context.Context, _ *grove, s *store.Store) error {
@@ -147,11 +147,11 @@ func moves() map[string]move {
 			return err
 		},
 		"run now": func(ctx context.Context, g *grove, s *store.Store) error {
-			_, err := s.RunNow(ctx, g.ids[0], store.ScopeTree, storetest.Me())
+			_, err := s.RunNow(ctx, g.ids[0], store.ScopeTree, storetest.Actor())
 			return err
 		},
 		"priority": func(ctx context.Context, g *grove, s *store.Store) error {
-			_, err := s.SetPriority(ctx, g.ids[0], store.ScopeTree, 7, storetest.Me())
+			_, err := s.SetPriority(ctx, g.ids[0], store.ScopeTree, 7, storetest.Actor())
 			return err
 		},
 		"rescue": func(ctx context.Context, g *grove, s *store.Store) error {
@@ -254,7 +254,7 @@ func inTurn(k *storetest.Fixture, x, y move) string {
 	k.T.Helper()
 	g := newGrove(k)
 	for _, m := range []move{x, y} {
-		if err := m(k.T.Context(), g, k.Store); !storetest.Refused(err) {
+		if err := m(k.T.Context(), g, k.Store); !storetest.IsNilOrLostRace(err) {
 			require.NoError(k.T, err)
 		}
 	}
@@ -272,25 +272,25 @@ func interleave(k *storetest.Fixture, gate *pgx.Conn, at int, of func(*grove) (x
 	require.NoError(k.T, err)
 	x, y := of(g)
 	xDone, yDone := make(chan error, 1), make(chan error, 1)
-	go func() { xDone <- storetest.Calmly(x) }()
-	ended, err := k.Until(xDone, func() bool { return k.Waits("first", "advisory") })
+	go func() { xDone <- storetest.RetryOnLockTimeout(x) }()
+	ended, err := k.WaitDoneOr(xDone, func() bool { return k.IsBlocked("first", "advisory") })
 	if !ended {
-		go func() { yDone <- storetest.Calmly(y) }()
+		go func() { yDone <- storetest.RetryOnLockTimeout(y) }()
 		var yEnded bool
 		var yErr error
-		if yEnded, yErr = k.Until(yDone, func() bool { return k.Waits("second", "") }); yEnded {
+		if yEnded, yErr = k.WaitDoneOr(yDone, func() bool { return k.IsBlocked("second", "") }); yEnded {
 			yDone <- yErr
 		}
 	}
 	_, unlocked := gate.Exec(ctx, `SELECT pg_advisory_unlock(42)`)
 	require.NoError(k.T, unlocked)
 	if ended {
-		require.True(k.T, storetest.Refused(err), "%v", err)
+		require.True(k.T, storetest.IsNilOrLostRace(err), "%v", err)
 		return false
 	}
 	for _, done := range []chan error{xDone, yDone} {
 		err := <-done
-		require.True(k.T, storetest.Refused(err), "%v", err)
+		require.True(k.T, storetest.IsNilOrLostRace(err), "%v", err)
 	}
 	check(g.outcome())
 	return true

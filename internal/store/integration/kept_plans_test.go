@@ -23,11 +23,11 @@ func TestWhatWorkersSendOftenIsNotPlannedAnewEachTime(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	s, _ := k.Recorded()
+	s, _ := k.WithRecorder()
 	ctx := t.Context()
 	claim := func() *store.Claim {
 		t.Helper()
-		r := storetest.Request(w, tree.DefaultQueue, 1)
+		r := storetest.ClaimRequest(w, tree.DefaultQueue, 1)
 		r.Promote = true
 		got, err := s.Claim(ctx, r)
 		require.NoError(t, err)
@@ -61,14 +61,14 @@ func TestWhatWorkersSendOftenIsNotPlannedAnewEachTime(t *testing.T) {
 		require.NoError(t, err)
 		_, _, err = s.Directives(ctx, w, []store.Fence{c.Fence})
 		require.NoError(t, err)
-		_, err = s.Beat(ctx, w, k.Born(w), time.Minute, false)
+		_, err = s.Beat(ctx, w, k.StartedAt(w), time.Minute, false)
 		require.NoError(t, err)
 		_, err = s.Await(ctx, []store.Awaited{{ID: c.ID}})
 		require.NoError(t, err)
 		settle(storetest.Failed(c))
 		settle(storetest.Completed(claim()))
 
-		insert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Singles(2)...))
+		insert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Tasks(2)...))
 		settle(storetest.Completed(claim()))
 		settle(storetest.Dead(claim()))
 		c = claim()
@@ -78,7 +78,7 @@ func TestWhatWorkersSendOftenIsNotPlannedAnewEachTime(t *testing.T) {
 		_, held, err := s.DeadChildrenFor(ctx, w, c.Fence, c.ID, 0, 0, 10)
 		require.NoError(t, err)
 		require.True(t, held)
-		plan, err := tree.NewFanOut(storetest.Singles(1)...)
+		plan, err := tree.NewFanOut(storetest.Tasks(1)...)
 		require.NoError(t, err)
 		_, err = s.FanOut(ctx, w, c.Fence, plan)
 		require.NoError(t, err)
@@ -100,15 +100,15 @@ func TestWhatWorkersSendOftenIsNotPlannedAnewEachTime(t *testing.T) {
 func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := storetest.NewSparseCrowd(t)
+	k := storetest.NewSparse(t)
 	w := k.Worker()
 	k.Exec(`VACUUM ANALYZE`)
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	ctx := t.Context()
-	parent := k.MustInsert(storetest.Open())[0]
+	parent := k.MustInsert(storetest.OpenParent())[0]
 	k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("held"), tree.Queue("held")), tree.New(storetest.Task{}))
 	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	corpse := k.Corpses(w, 1)[0]
+	corpse := k.InsertDead(w, 1)[0]
 	looks := map[string]func() error{
 		"insert": func() error {
 			_, err := s.Insert(ctx, storetest.PlanOf(t, tree.New(storetest.Task{}, tree.Dedup("held"), tree.Queue("held"))))
@@ -140,10 +140,10 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 		"tally":          func() error { _, err := s.TreeTally(ctx, parent); return err },
 		"limits":         func() error { _, err := s.Limits(ctx, "", 10); return err },
 		"use of a limit": func() error { _, _, err := s.LimitUse(ctx, "l"); return err },
-		"edit":           func() error { return s.EditDead(ctx, corpse, store.DeadEdit{Priority: new(3)}, storetest.Me()) },
-		"keep":           func() error { _, err := s.KeepDead(ctx, []tree.ID{corpse}, true, storetest.Me()); return err },
+		"edit":           func() error { return s.EditDead(ctx, corpse, store.DeadEdit{Priority: new(3)}, storetest.Actor()) },
+		"keep":           func() error { _, err := s.KeepDead(ctx, []tree.ID{corpse}, true, storetest.Actor()); return err },
 		"plan a delete":  func() error { _, err := s.PlanDelete(ctx, store.DeadFilter{IDs: []tree.ID{corpse}}); return err },
-		"delete":         func() error { _, err := s.DeleteDead(ctx, []tree.ID{1 << 60}, storetest.Me()); return err },
+		"delete":         func() error { _, err := s.DeleteDead(ctx, []tree.ID{1 << 60}, storetest.Actor()); return err },
 		"plan a restore": func() error { _, err := s.PlanRestore(ctx, []tree.ID{corpse}, store.RestoreOptions{}); return err },
 		"due":            func() error { _, err := s.DueDead(ctx); return err },
 		"still refused": func() error {
@@ -154,24 +154,27 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 	grows := map[string]func() error{
 		"replace": func() error { _, err := s.Insert(ctx, storetest.PlanOf(t, storetest.Replacing("one"))); return err },
 		"add children": func() error {
-			_, err := s.AddChildren(ctx, parent, k.MustChildren(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"))))
+			_, err := s.AddChildren(ctx, parent, k.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"))))
 			return err
 		},
 		"fan out": func() error {
 			k.MustInsert(tree.New(storetest.Task{}, tree.Queue("fans")))
-			_, err := s.FanOut(ctx, w, k.MustClaim(w, "fans", 1)[0].Fence, k.MustChildren(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"), tree.Dedup(fmt.Sprint(len(r.Sent))))))
+			_, err := s.FanOut(ctx, w, k.MustClaim(w, "fans", 1)[0].Fence, k.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"), tree.Dedup(fmt.Sprint(len(r.Sent))))))
 			return err
 		},
 		"cancel": func() error {
-			_, err := s.Cancel(ctx, k.MustInsert(tree.New(storetest.Task{}, tree.Queue("held")))[0], store.ScopeJob, storetest.Me())
+			_, err := s.Cancel(ctx, k.MustInsert(tree.New(storetest.Task{}, tree.Queue("held")))[0], store.ScopeJob, storetest.Actor())
 			return err
 		},
 		"restore": func() error {
-			_, err := s.Restore(ctx, k.Corpses(w, 1), store.RestoreOptions{}, storetest.Me())
+			_, err := s.Restore(ctx, k.InsertDead(w, 1), store.RestoreOptions{}, storetest.Actor())
 			k.MustSettle(w, storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
 			return err
 		},
-		"seal": func() error { _, err := s.SealJob(ctx, k.MustInsert(storetest.Open())[0], storetest.Me()); return err },
+		"seal": func() error {
+			_, err := s.SealJob(ctx, k.MustInsert(storetest.OpenParent())[0], storetest.Actor())
+			return err
+		},
 	}
 	for _, calls := range []map[string]func() error{looks, grows} { // what makes jobs comes last: with some pages of them an index is shorter
 		for name, call := range calls {
@@ -180,7 +183,7 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 			}
 		}
 	}
-	k.Crowd(5_000)
+	k.SeedJobs(5_000)
 	args := map[string][]any{}
 	for _, st := range r.Sent {
 		args[st.SQL] = st.Args
@@ -200,7 +203,7 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 			})
 		}
 	}
-	require.Greater(t, k.Number(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 1_000)
+	require.Greater(t, k.QueryInt(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 1_000)
 }
 
 // keptPlanOf runs a statement by the plan that the store's connection has of it, and takes it back.
@@ -211,5 +214,5 @@ func keptPlanOf(t *testing.T, s *store.Store, execute string) *storetest.Node {
 	defer func() { require.NoError(t, tx.Rollback(context.WithoutCancel(t.Context()))) }()
 	_, err = tx.Exec(t.Context(), `SET LOCAL plan_cache_mode = force_generic_plan`) // or it would make a new one to explain
 	require.NoError(t, err)
-	return storetest.PlanAs(t, tx, execute, "ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON")
+	return storetest.ExplainPrepared(t, tx, execute, "ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON")
 }

@@ -77,14 +77,14 @@ func TestLockTimeoutsInOwnTransactionsAreRetried(t *testing.T) {
 		{"add children", rows, func() error { return storetest.ErrorOf(s.AddChildren(ctx, open, child)) }},
 		{"keep open", rows, func() error { return s.KeepOpen(ctx, open, storetest.Timeout) }},
 		{"seal", rows, func() error { return storetest.ErrorOf(s.Seal(ctx, open)) }},
-		{"seal as an operator", rows, func() error { return storetest.ErrorOf(s.SealJob(ctx, other, storetest.Me())) }},
+		{"seal as an operator", rows, func() error { return storetest.ErrorOf(s.SealJob(ctx, other, storetest.Actor())) }},
 		{"progress", rows, func() error { return storetest.ErrorOf(s.SaveProgress(ctx, w, running, 0.5, nil)) }},
 		{"begin a step", rows, func() error { return storetest.ErrorOf(s.BeginStep(ctx, w, running, "a", "a")) }},
 		{"end a step", rows, func() error { return storetest.ErrorOf(s.EndStep(ctx, w, running, "a", "", true, nil)) }},
 		{"fan out", rows, func() error { return storetest.ErrorOf(s.FanOut(ctx, w, running, child)) }},
-		{"pause a queue", table, func() error { return storetest.ErrorOf(s.PauseQueue(ctx, "q", storetest.Me())) }},
-		{"set a limit", table, func() error { return s.SetLimit(ctx, "l", store.Limit{MaxRunning: 1}, storetest.Me()) }},
-		{"cancel", rows, func() error { return storetest.ErrorOf(s.Cancel(ctx, open, store.ScopeTree, storetest.Me())) }},
+		{"pause a queue", table, func() error { return storetest.ErrorOf(s.PauseQueue(ctx, "q", storetest.Actor())) }},
+		{"set a limit", table, func() error { return s.SetLimit(ctx, "l", store.Limit{MaxRunning: 1}, storetest.Actor()) }},
+		{"cancel", rows, func() error { return storetest.ErrorOf(s.Cancel(ctx, open, store.ScopeTree, storetest.Actor())) }},
 		{"register", table, func() error {
 			_, _, err := s.Register(ctx, store.WorkerInfo{Queues: []string{"new"}, Lease: storetest.Timeout})
 			return err
@@ -125,7 +125,7 @@ func TestRetriesOfLockTimeoutsEnd(t *testing.T) {
 	k.Lock(`SELECT FROM coppice.jobs FOR UPDATE`)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	_, err := k.Hasty().Seal(ctx, open)
+	_, err := k.WithoutLockWait().Seal(ctx, open)
 	require.True(t, store.IsLockedOut(err), "%v", err)
 	require.NotErrorIs(t, err, context.DeadlineExceeded)
 }

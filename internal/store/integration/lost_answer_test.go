@@ -90,7 +90,7 @@ func TestASettleWhoseAnswerIsLostAnywhereMayBeSentAgain(t *testing.T) {
 	t.Parallel()
 	for name, way := range map[string]func(*store.Store) *store.Store{
 		"by id":       func(s *store.Store) *store.Store { return s },
-		"by location": storetest.Locating,
+		"by location": storetest.SettlingByLocation,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -115,7 +115,7 @@ func loseAnswersToSettles(t *testing.T, way func(*store.Store) *store.Store) {
 		trees++
 		claims = k.MustClaim(w, tree.DefaultQueue, 10)
 		require.Len(t, claims, 4)
-		batch = []store.Ending{storetest.Completed(&claims[0]), storetest.Dead(&claims[1]), storetest.Ending(&claims[2], store.EndCancelled), storetest.Completed(&claims[3])}
+		batch = []store.Ending{storetest.Completed(&claims[0]), storetest.Dead(&claims[1]), storetest.Outcome(&claims[2], store.EndCancelled), storetest.Completed(&claims[3])}
 	}
 	prepare()
 	broke := whileCut(t, s, left, func() error {
@@ -143,7 +143,7 @@ func loseAnswersToSettles(t *testing.T, way func(*store.Store) *store.Store) {
 func TestAKeyedInsertWhoseAnswerIsLostAnywhereIsAnsweredWithTheSameJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for _, nodes := range [][]*tree.Node{{storetest.Keyed("a")}, {storetest.Keyed("a"), storetest.Keyed("b")}} { // by one statement, and by several
+	for _, nodes := range [][]*tree.Node{{storetest.Deduped("a")}, {storetest.Deduped("a"), storetest.Deduped("b")}} { // by one statement, and by several
 		in := storetest.NewInserter(t)
 		s, left := cut(in.Fixture)
 		plan := storetest.PlanOf(t, nodes...)
@@ -153,8 +153,8 @@ func TestAKeyedInsertWhoseAnswerIsLostAnywhereIsAnsweredWithTheSameJob(t *testin
 		}, func(bool) {
 			first := in.MustInsert(nodes...)[0] // waits for the one that broke off, should it still commit
 			require.Equal(t, first.ID, in.MustInsert(nodes...)[0].ID)
-			require.Equal(t, len(nodes), in.Count())
-			require.Equal(t, int(first.ID), in.Number(`SELECT min(id) FROM coppice.jobs`))
+			require.Equal(t, len(nodes), in.JobCount())
+			require.Equal(t, int(first.ID), in.QueryInt(`SELECT min(id) FROM coppice.jobs`))
 			in.Exec(`DELETE FROM coppice.jobs`)
 		})
 		require.Greater(t, broke, 3, "the answers are longer than that")

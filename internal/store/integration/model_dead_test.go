@@ -185,7 +185,7 @@ func (c *copse) finishOne(t *rapid.T) {
 	case 0:
 		e.Keep, trace = false, false
 	case 1:
-		e = storetest.Ending(&claim, store.EndCancelled)
+		e = storetest.Outcome(&claim, store.EndCancelled)
 	case 2:
 		e = storetest.Failed(&claim)
 	case 3, 4:
@@ -238,7 +238,7 @@ func (c *copse) fanOut(t *rapid.T) {
 	require.False(t, got.Lost)
 	s := c.stems[claim.ID]
 	s.State, s.Finalizer = tree.Waiting, true
-	ids, err := c.IDs(`SELECT id FROM coppice.jobs WHERE id > $1 ORDER BY id`, slices.Max(slices.Collect(maps.Keys(c.stems))))
+	ids, err := c.QueryIDs(`SELECT id FROM coppice.jobs WHERE id > $1 ORDER BY id`, slices.Max(slices.Collect(maps.Keys(c.stems))))
 	require.NoError(t, err)
 	require.Len(t, ids, len(stems))
 	for i, id := range ids {
@@ -263,7 +263,7 @@ func (c *copse) fell(t *rapid.T) {
 	if rapid.IntRange(0, 2).Draw(t, "by hand") > 0 {
 		as, act = tree.Dead, c.DeadLetter
 	}
-	_, err := act(c.T.Context(), s.ID, store.ScopeBranch, storetest.Me(), nil)
+	_, err := act(c.T.Context(), s.ID, store.ScopeBranch, storetest.Actor(), nil)
 	require.NoError(t, err)
 	if !s.Closing {
 		s.Closing, s.as = true, as
@@ -289,7 +289,7 @@ func (c *copse) drawDead(t *rapid.T) []tree.ID {
 
 func (c *copse) remove(t *rapid.T) {
 	ids := c.drawDead(t)
-	got, err := c.DeleteDead(c.T.Context(), ids, storetest.Me())
+	got, err := c.DeleteDead(c.T.Context(), ids, storetest.Actor())
 	require.NoError(t, err)
 	gone := map[tree.ID]bool{}
 	var refused []store.Refusal
@@ -348,7 +348,7 @@ func (c *copse) alter(t *rapid.T) {
 	ids := c.drawDead(t)
 	if rapid.Bool().Draw(t, "edit") {
 		priority := rapid.IntRange(-1, 1).Draw(t, "priority")
-		err := c.EditDead(c.T.Context(), ids[0], store.DeadEdit{Priority: &priority}, storetest.Me())
+		err := c.EditDead(c.T.Context(), ids[0], store.DeadEdit{Priority: &priority}, storetest.Actor())
 		if s := c.stems[ids[0]]; s.State == tree.Dead {
 			require.NoError(t, err)
 			s.Priority = priority
@@ -358,7 +358,7 @@ func (c *copse) alter(t *rapid.T) {
 		return
 	}
 	keep := rapid.IntRange(0, 2).Draw(t, "keep") == 0
-	n, err := c.KeepDead(c.T.Context(), ids, keep, storetest.Me())
+	n, err := c.KeepDead(c.T.Context(), ids, keep, storetest.Actor())
 	require.NoError(t, err)
 	for _, id := range ids {
 		if s := c.stems[id]; s.State == tree.Dead && s.Kept != keep {
@@ -460,7 +460,7 @@ func (c *copse) bringBack(t *rapid.T) {
 		plan, err = c.PlanRestore(c.T.Context(), ids, o)
 		require.NoError(t, err)
 	}
-	got, err := c.Restore(c.T.Context(), ids, o, storetest.Me())
+	got, err := c.Restore(c.T.Context(), ids, o, storetest.Actor())
 	require.NoError(t, err)
 	want := c.restore(ids, o)
 	got.Roots, got.Woken, got.Workers = nil, nil, nil
@@ -625,7 +625,7 @@ func TestEveryStepWithDeadLettersIsTheModels(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
 			k := newMachine(t, n)
-			k.MustRetention(tree.DefaultQueue, time.Hour)
+			k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 			c := &copse{Fixture: k}
 			takeSteps(t, n, modelSteps()/2/machines, &c.steps, c.walk)
 		})

@@ -248,7 +248,7 @@ func (m *machine) enter(ids []tree.ID, d *drawn, under *modelJob) {
 
 // graft notes what was inserted under a job, and answers how many children there are of it.
 func (m *machine) graft(t *rapid.T, d *drawn, under *modelJob) (children int) {
-	ids, err := m.IDs(`SELECT id FROM coppice.jobs WHERE id > $1 ORDER BY id`, m.last())
+	ids, err := m.QueryIDs(`SELECT id FROM coppice.jobs WHERE id > $1 ORDER BY id`, m.last())
 	require.NoError(t, err)
 	require.Len(t, ids, len(d.jobs))
 	m.enter(ids, d, under)

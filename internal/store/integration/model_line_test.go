@@ -93,14 +93,14 @@ func (m *machine) lookUp(t *rapid.T) {
 		require.NoError(t, err)
 		require.Empty(t, got.Jobs)
 	}
-	require.Zero(t, m.Number(`SELECT count(*) FROM coppice.marks`))
+	require.Zero(t, m.QueryInt(`SELECT count(*) FROM coppice.marks`))
 }
 
 // line reads the order of a queue, which goes by due times, and who of it is parked.
 func (m *machine) line(t *rapid.T, queue string) (line []tree.ID, parked map[tree.ID]bool) {
-	line, err := m.IDs(`SELECT id FROM coppice.jobs WHERE queue = $1 AND state = 'ready' ORDER BY priority, run_at, id`, queue)
+	line, err := m.QueryIDs(`SELECT id FROM coppice.jobs WHERE queue = $1 AND state = 'ready' ORDER BY priority, run_at, id`, queue)
 	require.NoError(t, err)
-	away, err := m.IDs(`SELECT id FROM coppice.jobs WHERE queue = $1 AND parked`, queue)
+	away, err := m.QueryIDs(`SELECT id FROM coppice.jobs WHERE queue = $1 AND parked`, queue)
 	require.NoError(t, err)
 	parked = make(map[tree.ID]bool, len(away))
 	for _, id := range away {
@@ -112,8 +112,8 @@ func (m *machine) line(t *rapid.T, queue string) (line []tree.ID, parked map[tre
 // narrow restricts a claim to the jobs after a random one, and to some of the others, including all that are or were
 // parked, which it may find by themselves. It returns those jobs.
 func (m *machine) narrow(t *rapid.T, r *store.ClaimRequest) (line []tree.ID) {
-	places := m.Places(`state = 'ready' AND queue = $1`, r.Queue)
-	unparked := m.Places(`parked OR unparked_at IS NOT NULL`)
+	places := m.Positions(`state = 'ready' AND queue = $1`, r.Queue)
+	unparked := m.Positions(`parked OR unparked_at IS NOT NULL`)
 	behind := rapid.IntRange(0, len(places)).Draw(t, "jobs before the cursor")
 	rest := store.Range{After: store.Position{Priority: tree.MinPriority}, Until: store.Position{Priority: tree.MaxPriority}}
 	for i, p := range places {
@@ -141,7 +141,7 @@ func (m *machine) claimSome(t *rapid.T) {
 		m.lookUp(t)
 	}
 	line, parked := m.line(t, queue)
-	r := storetest.Request(w, queue, rapid.IntRange(1, 12).Draw(t, "limit"))
+	r := storetest.ClaimRequest(w, queue, rapid.IntRange(1, 12).Draw(t, "limit"))
 	r.Promote, r.Keyed = rapid.Bool().Draw(t, "promote"), rapid.Bool().Draw(t, "keyed before")
 	r.Flowing = r.Keyed && rapid.Bool().Draw(t, "flowing before")
 	if rapid.IntRange(0, 3).Draw(t, "slots") == 0 {
@@ -176,8 +176,8 @@ func (m *machine) claimSome(t *rapid.T) {
 	case looked:
 		require.Empty(t, rest, "there is room for it")
 	default:
-		require.Positive(t, m.Number(`SELECT count(*) FROM coppice.marks WHERE queue <> $1`, queue)+
-			m.Number(`SELECT count(*) FROM coppice.limits WHERE retry_queue <> $1`, queue), "there is room for %v, and nobody is told", rest)
+		require.Positive(t, m.QueryInt(`SELECT count(*) FROM coppice.marks WHERE queue <> $1`, queue)+
+			m.QueryInt(`SELECT count(*) FROM coppice.limits WHERE retry_queue <> $1`, queue), "there is room for %v, and nobody is told", rest)
 		require.True(t, parked[rest[0]])
 	}
 }
@@ -213,7 +213,7 @@ func (m *machine) limitKey(t *rapid.T) {
 	old, was := m.limits[key]
 	l := modelLimit{most: rapid.IntRange(0, 2).Draw(t, "running"), rate: rapid.IntRange(0, 2).Draw(t, "rate") == 0, burst: rapid.IntRange(1, 4).Draw(t, "burst")}
 	if l.most == 0 && !l.rate {
-		changed, err := m.DeleteLimit(m.T.Context(), key, storetest.Me())
+		changed, err := m.DeleteLimit(m.T.Context(), key, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, was, changed)
 		delete(m.limits, key)
@@ -223,7 +223,7 @@ func (m *machine) limitKey(t *rapid.T) {
 	if l.rate {
 		set.Rate = aTokenADay
 	}
-	require.NoError(t, m.SetLimit(m.T.Context(), key, set, storetest.Me()))
+	require.NoError(t, m.SetLimit(m.T.Context(), key, set, storetest.Actor()))
 	if l.tokens = l.burst; old.rate {
 		l.tokens = min(l.burst, old.tokens)
 	}
@@ -246,7 +246,7 @@ func (m *machine) limitQueue(t *rapid.T) {
 		t.Skip("nothing is limited")
 	}
 	queue, most := queueOf(t), max(0, rapid.IntRange(-2, 4).Draw(t, "running"))
-	changed, err := m.LimitQueue(m.T.Context(), queue, most, storetest.Me())
+	changed, err := m.LimitQueue(m.T.Context(), queue, most, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, most != m.most[queue], changed)
 	m.most[queue] = most

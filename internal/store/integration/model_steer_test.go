@@ -50,7 +50,7 @@ func count(jobs []*modelJob, is func(*modelJob) bool) (n int) {
 func (m *machine) hold(t *rapid.T) {
 	id, scope, live := m.target(t)
 	if rapid.Bool().Draw(t, "release") {
-		got, err := m.Release(m.T.Context(), id, scope, storetest.Me())
+		got, err := m.Release(m.T.Context(), id, scope, storetest.Actor())
 		if steered(t, got, err, live, count(live, func(j *modelJob) bool { return j.Held || j.HoldBelow })) {
 			for _, j := range live {
 				j.Held, j.HoldBelow = false, false
@@ -59,7 +59,7 @@ func (m *machine) hold(t *rapid.T) {
 		return
 	}
 	below := scope != store.ScopeJob
-	got, err := m.Hold(m.T.Context(), id, scope, storetest.Me())
+	got, err := m.Hold(m.T.Context(), id, scope, storetest.Actor())
 	if steered(t, got, err, live, count(live, func(j *modelJob) bool { return !j.Held || below && !j.HoldBelow })) {
 		for _, j := range live {
 			j.Held, j.HoldBelow = true, j.HoldBelow || below
@@ -72,7 +72,7 @@ func (m *machine) runNow(t *rapid.T) {
 	want := func(j *modelJob) bool {
 		return j.State == tree.Scheduled || j.State == tree.Waiting && m.specs[j.ID].later
 	}
-	got, err := m.RunNow(m.T.Context(), id, scope, storetest.Me())
+	got, err := m.RunNow(m.T.Context(), id, scope, storetest.Actor())
 	if steered(t, got, err, live, count(live, want)) {
 		for _, j := range live {
 			if want(j) {
@@ -88,7 +88,7 @@ func (m *machine) runNow(t *rapid.T) {
 func (m *machine) reprioritise(t *rapid.T) {
 	id, scope, live := m.target(t)
 	priority := rapid.IntRange(-1, 1).Draw(t, "priority")
-	got, err := m.SetPriority(m.T.Context(), id, scope, priority, storetest.Me())
+	got, err := m.SetPriority(m.T.Context(), id, scope, priority, storetest.Actor())
 	if steered(t, got, err, live, count(live, func(j *modelJob) bool { return j.Priority != priority })) {
 		for _, j := range live {
 			j.Priority = priority
@@ -99,7 +99,7 @@ func (m *machine) reprioritise(t *rapid.T) {
 func (m *machine) cancelSome(t *rapid.T) {
 	id, scope, live := m.target(t)
 	j := m.jobs[id]
-	out, err := m.Cancel(m.T.Context(), id, scope, storetest.Me())
+	out, err := m.Cancel(m.T.Context(), id, scope, storetest.Actor())
 	switch {
 	case len(live) == 0:
 		var gone *store.NotLiveError

@@ -37,7 +37,7 @@ func newMachine(t *testing.T, n int) *storetest.Fixture {
 	t.Helper()
 	k := storetest.New(t)
 	if n%2 == 1 {
-		k.Store = storetest.Locating(k.Store)
+		k.Store = storetest.SettlingByLocation(k.Store)
 	}
 	return k
 }
@@ -153,7 +153,7 @@ func anyEnding(t *rapid.T, c *store.Claim) store.Ending {
 	end := rapid.SampledFrom([]store.End{
 		store.EndCompleted, store.EndCompleted, store.EndCompleted, store.EndCancelled, store.EndRetry, store.EndSnoozed, store.EndReleased, store.EndDead, store.EndDead, store.EndStopped,
 	}).Draw(t, "end")
-	e := storetest.Ending(c, end)
+	e := storetest.Outcome(c, end)
 	switch end {
 	case store.EndCompleted:
 		if rapid.Bool().Draw(t, "result") {
@@ -263,7 +263,7 @@ func (m *machine) pause(t *rapid.T) {
 // rescueOne ends a worker's lease and takes back what it held; a new worker comes in its place.
 func (m *machine) rescueOne(t *rapid.T) {
 	i := rapid.IntRange(0, len(m.workers)-1).Draw(t, "worker")
-	m.Expire(m.workers[i])
+	m.ExpireLease(m.workers[i])
 	m.MustRescue(1_000)
 	m.lose(m.workers[i])
 	m.workers[i] = m.Worker()

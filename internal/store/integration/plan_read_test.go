@@ -22,7 +22,7 @@ func newWood(t *testing.T) *storetest.Tables {
 		CREATE TABLE {s}.history_a PARTITION OF {s}.history FOR VALUES FROM ('2026-01-01') TO ('2026-01-02');
 		CREATE TABLE {s}.history_b PARTITION OF {s}.history FOR VALUES FROM ('2026-01-02') TO ('2026-01-03');
 		CREATE TABLE {s}.history_c PARTITION OF {s}.history FOR VALUES FROM ('2026-01-03') TO ('2026-01-04');
-		` + storetest.Unvacuumed + `
+		` + storetest.DisableAutovacuumSQL + `
 		CREATE TEMP TABLE wood AS
 			SELECT i AS id, i - i % 100 AS root, nullif(i - i % 100, i) AS parent FROM generate_series(100, 29999) i
 			UNION ALL SELECT i, 30000, nullif(30000, i) FROM generate_series(30000, 49999) i;
@@ -86,7 +86,7 @@ func TestReadsUseTheirIndexes(t *testing.T) {
 	check := func(statistics string) {
 		for _, r := range reads {
 			require.NoError(t, r.run())
-			custom, generic := f.PlanOfLast()
+			custom, generic := f.ExplainLast()
 			for kind, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
 				got := p.Scans()
 				for scan := range got {
@@ -115,7 +115,7 @@ func TestCheckProbesTheHistoryByItsIndex(t *testing.T) {
 		at := slices.IndexFunc(*f.Last.Load(), func(st storetest.Statement) bool { return strings.Contains(st.SQL, f.Watch) })
 		f.Last.Store(&[]storetest.Statement{(*f.Last.Load())[at]}) // of all that it sends in one go
 		f.Watch = ""
-		custom, generic := f.PlanOfLast()
+		custom, generic := f.ExplainLast()
 		for kind, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
 			got := p.Scans()
 			require.Contains(t, got, "history_id", "%s, %s plan", statistics, kind)

@@ -42,22 +42,22 @@ func indexes() map[string][]string {
 // hotPath runs every statement of the hot path once, on a queue of its own, and returns the transactions that it consisted of.
 func hotPath(k *storetest.Fixture, w tree.WorkerID, queue string) [][]storetest.Statement {
 	k.T.Helper()
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	var out [][]storetest.Statement
 	take := func() {
 		out = append(out, r.Sent)
 		r.Sent = nil
 	}
-	nodes := storetest.Singles(4, tree.Queue(queue))
+	nodes := storetest.Tasks(4, tree.Queue(queue))
 	for range 4 {
-		nodes = append(nodes, tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Singles(2, tree.Queue(queue))...))
+		nodes = append(nodes, tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(storetest.Tasks(2, tree.Queue(queue))...))
 	}
 	trees, err := tree.NewPlan(nodes...)
 	require.NoError(k.T, err)
 	_, err = s.Insert(k.T.Context(), trees)
 	require.NoError(k.T, err)
 	take()
-	request := storetest.Request(w, queue, 100)
+	request := storetest.ClaimRequest(w, queue, 100)
 	request.Promote = true
 	got, err := s.Claim(k.T.Context(), request)
 	require.NoError(k.T, err)
@@ -81,7 +81,7 @@ func hotPath(k *storetest.Fixture, w tree.WorkerID, queue string) [][]storetest.
 	last := []store.Ending{storetest.Completed(&got.Jobs[11])}
 	for i, batch := range [][]store.Ending{members[:7], alone[1:], last, alone[:1]} {
 		if i == 2 {
-			s = storetest.Locating(s)
+			s = storetest.SettlingByLocation(s)
 		}
 		settled, err := s.Settle(k.T.Context(), w, batch)
 		require.NoError(k.T, err)
@@ -118,26 +118,26 @@ func TestTheHotPathsPlansDoNotDependOnStatistics(t *testing.T) {
 	analyze := `ANALYZE coppice.jobs, coppice.dead_jobs, coppice.results, coppice.history, coppice.job_errors, coppice.queues, coppice.workers`
 	t.Run("never analysed", func(t *testing.T) {
 		t.Parallel()
-		k := storetest.NewSparseCrowd(t)
+		k := storetest.NewSparse(t)
 		w := k.Worker()
 		requireHotPath(k, t, w, "empty and never analysed")
-		k.Crowd(rows)
+		k.SeedJobs(rows)
 		requireHotPath(k, t, w, "full and never analysed")
 	})
 	t.Run("analysed when empty", func(t *testing.T) {
 		t.Parallel()
-		k := storetest.NewSparseCrowd(t)
+		k := storetest.NewSparse(t)
 		w := k.Worker()
 		k.Exec(analyze)
 		requireHotPath(k, t, w, "empty and analysed so") // as a queue is that has been drained, until the next burst
-		k.Crowd(rows)
+		k.SeedJobs(rows)
 		requireHotPath(k, t, w, "full and analysed when empty")
 	})
 	t.Run("analysed when full", func(t *testing.T) {
 		t.Parallel()
-		k := storetest.NewSparseCrowd(t)
+		k := storetest.NewSparse(t)
 		w := k.Worker()
-		k.Crowd(rows)
+		k.SeedJobs(rows)
 		k.Exec(analyze)
 		requireHotPath(k, t, w, "full and analysed when full")
 		k.Exec(`DELETE FROM coppice.results; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd'; DELETE FROM coppice.jobs WHERE queue = 'crowd'`)
@@ -145,9 +145,9 @@ func TestTheHotPathsPlansDoNotDependOnStatistics(t *testing.T) {
 	})
 	t.Run("vacuumed and analysed when one was left", func(t *testing.T) {
 		t.Parallel()
-		k := storetest.NewSparseCrowd(t)
+		k := storetest.NewSparse(t)
 		w := k.Worker()
-		k.Crowd(rows)
+		k.SeedJobs(rows)
 		k.Exec(`DELETE FROM coppice.results; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd'; DELETE FROM coppice.jobs WHERE queue = 'crowd'`)
 		k.MustInsert(tree.New(storetest.Task{}, tree.Delay(tree.MaxDuration)))
 		k.Exec(`VACUUM ANALYZE`)
@@ -155,9 +155,9 @@ func TestTheHotPathsPlansDoNotDependOnStatistics(t *testing.T) {
 	})
 	t.Run("analysed when all were running", func(t *testing.T) {
 		t.Parallel()
-		k := storetest.NewSparseCrowd(t)
+		k := storetest.NewSparse(t)
 		w := k.Worker()
-		k.Crowd(rows)
+		k.SeedJobs(rows)
 		k.Exec(`UPDATE coppice.jobs SET state = 'running', worker_id = $1 WHERE state <> 'waiting'`, int64(w))
 		k.Exec(analyze)
 		requireHotPath(k, t, w, "all running and analysed so")
@@ -168,12 +168,12 @@ func TestTheHotPathsPlansDoNotDependOnStatistics(t *testing.T) {
 func TestAClaimOfKnownJobsReadsNoOthers(t *testing.T) {
 	t.Parallel()
 	const known = 100
-	k := storetest.NewSparseCrowd(t)
+	k := storetest.NewSparse(t)
 	w := k.Worker()
-	k.Crowd(3_000)
-	s, r := k.Recorded()
-	asked := storetest.Request(w, "crowd", 1_000)
-	asked.Within = storetest.Only(k.Places(`state = 'ready'`)[:known]...)
+	k.SeedJobs(3_000)
+	s, r := k.WithRecorder()
+	asked := storetest.ClaimRequest(w, "crowd", 1_000)
+	asked.Within = storetest.PointRanges(k.Positions(`state = 'ready'`)[:known]...)
 	got, err := s.Claim(t.Context(), asked)
 	require.NoError(t, err)
 	require.Len(t, got.Jobs, known)
@@ -188,14 +188,14 @@ func TestASettleTouchesPagesByItsSizeAndNotByTheTables(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const running, batch = 10_000, 1_000
-	k := storetest.NewSparseCrowd(t)
+	k := storetest.NewSparse(t)
 	w := k.Worker()
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, round, pending, args)
 		SELECT i, i - i % 101, nullif(i - i % 101, i), 'waiting', 'task', 'crowd', 1, 100, '{}' FROM generate_series(101, 101 * 100 + 100) i`)
 	k.Exec(`UPDATE coppice.jobs SET state = 'running', worker_id = $1, claim_seq = 1, attempt = 1, round = 0, pending = 0
 		WHERE parent_id IS NOT NULL`, int64(w))
-	require.Equal(t, running, k.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'running'`))
+	require.Equal(t, running, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'running'`))
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, worker_id, claim_seq, attempt, args)
 		SELECT i, i, 'running', 'task', 'crowd', $1, 1, 1, '{}' FROM generate_series(100000, 101999) i`, int64(w))
 	rows, err := k.DB.Pool.Query(t.Context(), `SELECT id, coalesce(parent_id, 0) FROM coppice.jobs WHERE state = 'running' AND id % 7 = 3`)
@@ -257,9 +257,9 @@ func settling(k *storetest.Fixture, s *store.Store, r *storetest.Recorder, w tre
 func TestASettleCostsTheSameHoweverManySiblingsAJobHas(t *testing.T) {
 	t.Parallel()
 	const batch = 100
-	k := storetest.NewCrowd(t)
+	k := storetest.NewWithoutAutovacuum(t)
 	w := k.Worker()
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, pending, args)
 		VALUES (1, 1, 'waiting', 'task', 'crowd', 1, 20000, '{}'), (200000, 200000, 'waiting', 'task', 'crowd', 1, 100, '{}')`)
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, worker_id, claim_seq, attempt, args)

@@ -24,12 +24,12 @@ type ask struct {
 func largeTables(t *testing.T, analysed string) *storetest.Fixture {
 	t.Helper()
 	const crowd = store.MaxRestoreEntries + 200 // so that a plan does not look at all that match
-	k := storetest.NewSparseCrowd(t)
+	k := storetest.NewSparse(t)
 	busy, dead := k.Worker(), k.Worker()
 	if analysed == "when empty" {
 		k.Exec(`ANALYZE`)
 	}
-	k.Crowd(crowd)
+	k.SeedJobs(crowd)
 	k.Exec(`INSERT INTO coppice.history (id, root_id, state, kind, queue, args) SELECT i, i, 'completed', 'task', 'crowd', '1' FROM generate_series(2000000, 2005000) i`)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, effect, fingerprint, args)
 		SELECT i, 3000000, 3000000, 'dead', 'task', 'crowd', 'fatal', 'charge', 'card', '1' FROM generate_series(3000001, 3000020) i`)
@@ -46,7 +46,7 @@ func largeTables(t *testing.T, analysed string) *storetest.Fixture {
 	k.Exec(`INSERT INTO coppice.job_errors (job_id, root_id, attempt, round, outcome, error) SELECT i, i, 1, 0, 'error', 'no such file' FROM generate_series(101000, 111000) i`)
 	k.Exec(`INSERT INTO coppice.audit (root_id, action, actor) SELECT i, 'release', 'ann' FROM generate_series(1, 10000) i`)
 	k.Exec(`INSERT INTO coppice.queues (name) SELECT 'unused ' || i FROM generate_series(1, 10) i`)
-	k.MustRetention("few", time.Hour)
+	k.MustSetDeadRetention("few", time.Hour)
 	k.Exec(`SELECT setval('coppice.job_ids', 4000000)`)
 	if analysed == "when full" {
 		k.Exec(`ANALYZE`)
@@ -57,7 +57,7 @@ func largeTables(t *testing.T, analysed string) *storetest.Fixture {
 // requirePages asks each by itself, and runs its statements again to count the pages that they touch.
 func requirePages(k *storetest.Fixture, t *testing.T, asks map[string]ask) {
 	t.Helper()
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	for name, a := range asks {
 		t.Run(name, func(t *testing.T) {
 			r.Sent = nil
@@ -73,12 +73,12 @@ func requirePages(k *storetest.Fixture, t *testing.T, asks map[string]ask) {
 			if a.counts {
 				mode = "force_custom_plan" // the other costs more, and the server does not take it
 			}
-			for sql, pages := range k.PagesBy(sent, mode) {
+			for sql, pages := range k.PagesWithMode(sent, mode) {
 				require.Less(t, pages, 400, "pages of %s", sql)
 			}
 		})
 	}
-	require.Greater(t, k.Number(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 1_000)
+	require.Greater(t, k.QueryInt(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 1_000)
 }
 
 // TestWhatIsAskedOfDeadLettersTouchesPagesByTheAnswer is for lists, plans, counts and deletes.
@@ -141,9 +141,9 @@ func TestWhatIsAskedOfDeadLettersTouchesPagesByTheAnswer(t *testing.T) {
 					if f.IDs != nil {
 						spec = store.BulkSpec{Kind: store.BulkDelete, IDs: f.IDs}
 					}
-					b, err := s.StartBulk(ctx, spec, storetest.Me())
+					b, err := s.StartBulk(ctx, spec, storetest.Actor())
 					require.NoError(t, err)
-					_, err = s.CancelBulk(ctx, b.ID, storetest.Me())
+					_, err = s.CancelBulk(ctx, b.ID, storetest.Actor())
 					return err
 				}}
 			}
@@ -203,7 +203,7 @@ func TestWhatIsAskedOfLiveJobsTouchesPagesByTheAnswer(t *testing.T) {
 				}},
 
 				"rescue":             {do: func(s *store.Store) error { _, err := s.Rescue(ctx, 100); return err }},
-				"rescue of a job":    {do: func(s *store.Store) error { _, err := s.RescueJob(ctx, 3200002, storetest.Me()); return err }},
+				"rescue of a job":    {do: func(s *store.Store) error { _, err := s.RescueJob(ctx, 3200002, storetest.Actor()); return err }},
 				"unserved marks":     {do: func(s *store.Store) error { _, err := s.PassOnUnservedCapacity(ctx); return err }},
 				"parked in vain":     {do: func(s *store.Store) error { _, err := s.Unpark(ctx, 100); return err }},
 				"idle queues":        {do: func(s *store.Store) error { _, err := s.ForgetIdleQueues(ctx, time.Hour); return err }},

@@ -20,7 +20,7 @@ func TestWhoMayOnlyReadSeesEverythingAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ctx := t.Context()
-	reader := k.Role(`GRANT USAGE ON SCHEMA coppice TO {role}; GRANT SELECT ON ALL TABLES IN SCHEMA coppice TO {role}`)
+	reader := k.WithRole(`GRANT USAGE ON SCHEMA coppice TO {role}; GRANT SELECT ON ALL TABLES IN SCHEMA coppice TO {role}`)
 
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
@@ -51,22 +51,22 @@ func TestWhoMayOnlyReadSeesEverythingAndChangesNothing(t *testing.T) {
 			_, err := reader.Insert(ctx, storetest.PlanOf(t, tree.New(storetest.Task{})))
 			return err
 		},
-		"cancel": func() error { _, err := reader.Cancel(ctx, ids[0], store.ScopeTree, storetest.Me()); return err },
-		"hold":   func() error { _, err := reader.Hold(ctx, live, store.ScopeJob, storetest.Me()); return err },
+		"cancel": func() error { _, err := reader.Cancel(ctx, ids[0], store.ScopeTree, storetest.Actor()); return err },
+		"hold":   func() error { _, err := reader.Hold(ctx, live, store.ScopeJob, storetest.Actor()); return err },
 		"restore": func() error {
-			_, err := reader.Restore(ctx, []tree.ID{c.ID}, store.RestoreOptions{}, storetest.Me())
+			_, err := reader.Restore(ctx, []tree.ID{c.ID}, store.RestoreOptions{}, storetest.Actor())
 			return err
 		},
-		"delete": func() error { _, err := reader.DeleteDead(ctx, []tree.ID{c.ID}, storetest.Me()); return err },
-		"edit":   func() error { return reader.EditDead(ctx, c.ID, store.DeadEdit{Args: []byte("1")}, storetest.Me()) },
-		"pause":  func() error { _, err := reader.PauseQueue(ctx, tree.DefaultQueue, storetest.Me()); return err },
-		"repair": func() error { _, err := reader.Repair(ctx, storetest.Me()); return err },
+		"delete": func() error { _, err := reader.DeleteDead(ctx, []tree.ID{c.ID}, storetest.Actor()); return err },
+		"edit":   func() error { return reader.EditDead(ctx, c.ID, store.DeadEdit{Args: []byte("1")}, storetest.Actor()) },
+		"pause":  func() error { _, err := reader.PauseQueue(ctx, tree.DefaultQueue, storetest.Actor()); return err },
+		"repair": func() error { _, err := reader.Repair(ctx, storetest.Actor()); return err },
 	} {
 		var refused *pgconn.PgError
 		require.ErrorAs(t, act(), &refused, name)
 		require.Equal(t, "42501", refused.Code, "%s: %v", name, refused)
 	}
-	require.Equal(t, 0, k.Number(`SELECT count(*) FROM coppice.audit`))
+	require.Equal(t, 0, k.QueryInt(`SELECT count(*) FROM coppice.audit`))
 	require.Equal(t, tree.Ready, k.MustJob(live).State)
 	require.Equal(t, tree.Dead, k.MustJob(c.ID).State)
 }
@@ -77,14 +77,14 @@ func TestRolesShareTheDaysOfTheHistory(t *testing.T) {
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
 	ctx := t.Context()
-	worker := k.Role(storetest.WorksGrants)
-	one, other := k.Role(`GRANT {owner} TO {role}`), k.Role(`GRANT {owner} TO {role}`)
+	worker := k.WithRole(storetest.WorkerGrants)
+	one, other := k.WithRole(`GRANT {owner} TO {role}`), k.WithRole(`GRANT {owner} TO {role}`)
 	_, err := worker.EnsureHistory(ctx)
 	require.ErrorContains(t, err, "permission denied")
 	made, err := one.EnsureHistory(ctx)
 	require.NoError(t, err)
 	require.Equal(t, 8, made)
-	k.KeepHistory("a", new(time.Duration(0)))
+	k.MustSetHistoryRetention("a", new(time.Duration(0)))
 	for n, purger := range []*store.Store{other, worker} {
 		k.Exec(`INSERT INTO coppice.history (id, root_id, state, queue, kind, args) VALUES ($1, $1, 'completed', 'a', 'k', '{}')`, n+1)
 		k.Exec(`UPDATE coppice.history_parts SET due_at = '-infinity'`)
@@ -93,7 +93,7 @@ func TestRolesShareTheDaysOfTheHistory(t *testing.T) {
 		require.Equal(t, int64(1), got.Rows)
 	}
 	for _, days := range []int{9, 40} { // whole days, which only their owner can drop
-		k.Past(days, days*100, 10, "a")
+		k.SeedHistory(days, days*100, 10, "a")
 		got, err := worker.PurgeHistory(ctx, store.HistoryPages)
 		require.ErrorContains(t, err, "must be owner")
 		require.Equal(t, int64(10), got.Rows)
@@ -108,7 +108,7 @@ func TestWhoMayOnlyInsertInserts(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	const inserts = `GRANT USAGE ON SCHEMA coppice TO {role}; GRANT INSERT ON coppice.jobs TO {role}; GRANT USAGE ON SEQUENCE coppice.job_ids TO {role}`
-	blind, keyed := k.Role(inserts), k.Role(inserts+`; GRANT SELECT ON coppice.jobs TO {role}`)
+	blind, keyed := k.WithRole(inserts), k.WithRole(inserts+`; GRANT SELECT ON coppice.jobs TO {role}`)
 	many := tree.New(storetest.Task{})
 	for range 500 {
 		many.Add(tree.New(storetest.Task{}))
@@ -130,7 +130,7 @@ func TestWhoMayOnlyInsertInserts(t *testing.T) {
 func TestAWorkerThatMayHaveNoConnectionBesideItsPoolWaitsForThose(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	config := k.Role(storetest.WorksGrants + `; ALTER ROLE {role} CONNECTION LIMIT 1`).Pool().Config()
+	config := k.WithRole(storetest.WorkerGrants + `; ALTER ROLE {role} CONNECTION LIMIT 1`).Pool().Config()
 	connects := make(chan struct{}, 10)
 	config.MaxConns = 1
 	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error { connects <- struct{}{}; return nil }
@@ -143,7 +143,7 @@ func TestAWorkerThatMayHaveNoConnectionBesideItsPoolWaitsForThose(t *testing.T) 
 	require.NoError(t, err)
 	<-connects
 	w, held := k.Worker(), make(chan error, 1)
-	born := k.Born(w)
+	born := k.StartedAt(w)
 	go func() {
 		_, err := s.Beat(t.Context(), w, born, time.Second, false)
 		held <- err

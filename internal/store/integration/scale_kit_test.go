@@ -83,7 +83,7 @@ func (f *scaleTree) stalled() {
 
 // runBatch claims and settles up to n jobs, and returns their number.
 func (f *scaleTree) runBatch(s *store.Store, w tree.WorkerID, n int, end func(*store.Claim) store.Ending) int {
-	got, err := s.Claim(f.T.Context(), storetest.Request(w, tree.DefaultQueue, n))
+	got, err := s.Claim(f.T.Context(), storetest.ClaimRequest(w, tree.DefaultQueue, n))
 	require.NoError(f.T, err)
 	endings := make([]store.Ending, len(got.Jobs))
 	for i := range got.Jobs {
@@ -96,7 +96,7 @@ func (f *scaleTree) runBatch(s *store.Store, w tree.WorkerID, n int, end func(*s
 
 // deadIDs lists as many dead letters as one call may name, or with leaves only those without children.
 func (f *scaleTree) deadIDs(leaves bool) []tree.ID {
-	ids, err := f.IDs(`SELECT id FROM coppice.dead_jobs WHERE round = 0 OR NOT $1 ORDER BY id LIMIT $2`, leaves, store.MaxRestoreEntries)
+	ids, err := f.QueryIDs(`SELECT id FROM coppice.dead_jobs WHERE round = 0 OR NOT $1 ORDER BY id LIMIT $2`, leaves, store.MaxRestoreEntries)
 	require.NoError(f.T, err)
 	return ids
 }
@@ -134,27 +134,27 @@ func liveTreeOperations() []treeOperation {
 		{"hold", func(f *scaleTree) storetest.ScaleRun {
 			f.live()
 			return func(ctx context.Context, s *store.Store) error {
-				return storetest.ErrorOf(s.Hold(ctx, f.root(), store.ScopeBranch, storetest.Me()))
+				return storetest.ErrorOf(s.Hold(ctx, f.root(), store.ScopeBranch, storetest.Actor()))
 			}
 		}},
 		{"release", func(f *scaleTree) storetest.ScaleRun {
 			f.live()
 			f.Exec(`UPDATE coppice.jobs SET held = true, hold_below = true`)
 			return func(ctx context.Context, s *store.Store) error {
-				return storetest.ErrorOf(s.Release(ctx, f.root(), store.ScopeTree, storetest.Me()))
+				return storetest.ErrorOf(s.Release(ctx, f.root(), store.ScopeTree, storetest.Actor()))
 			}
 		}},
 		{"priority", func(f *scaleTree) storetest.ScaleRun {
 			f.live()
 			return func(ctx context.Context, s *store.Store) error {
-				return storetest.ErrorOf(s.SetPriority(ctx, f.root(), store.ScopeBranch, 1, storetest.Me()))
+				return storetest.ErrorOf(s.SetPriority(ctx, f.root(), store.ScopeBranch, 1, storetest.Actor()))
 			}
 		}},
 		{"run-now", func(f *scaleTree) storetest.ScaleRun {
 			f.live()
 			f.Exec(`UPDATE coppice.jobs SET run_at = now() + interval '1 day', state = CASE state WHEN 'ready' THEN 'scheduled' ELSE state END`)
 			return func(ctx context.Context, s *store.Store) error {
-				return storetest.ErrorOf(s.RunNow(ctx, f.root(), store.ScopeTree, storetest.Me()))
+				return storetest.ErrorOf(s.RunNow(ctx, f.root(), store.ScopeTree, storetest.Actor()))
 			}
 		}},
 	}
@@ -164,7 +164,7 @@ func closingOperations() []treeOperation {
 	closes := func(f *scaleTree, run storetest.ScaleRun) storetest.ScaleRun {
 		return func(ctx context.Context, s *store.Store) error {
 			require.NoError(f.T, run(ctx, s))
-			require.Zero(f.T, f.Number(`SELECT count(*) FROM coppice.jobs`), "live jobs")
+			require.Zero(f.T, f.QueryInt(`SELECT count(*) FROM coppice.jobs`), "live jobs")
 			return nil
 		}
 	}
@@ -172,7 +172,7 @@ func closingOperations() []treeOperation {
 		return func(f *scaleTree) storetest.ScaleRun {
 			f.live()
 			return closes(f, func(ctx context.Context, s *store.Store) error {
-				return storetest.ErrorOf(s.Cancel(ctx, f.root(), scope, storetest.Me()))
+				return storetest.ErrorOf(s.Cancel(ctx, f.root(), scope, storetest.Actor()))
 			})
 		}
 	}
@@ -182,7 +182,7 @@ func closingOperations() []treeOperation {
 		{"dead-letter", func(f *scaleTree) storetest.ScaleRun {
 			f.live()
 			return closes(f, func(ctx context.Context, s *store.Store) error {
-				return storetest.ErrorOf(s.DeadLetter(ctx, f.root(), store.ScopeTree, storetest.Me(), nil))
+				return storetest.ErrorOf(s.DeadLetter(ctx, f.root(), store.ScopeTree, storetest.Actor(), nil))
 			})
 		}},
 		{"fail-fast", func(f *scaleTree) storetest.ScaleRun {
@@ -203,7 +203,7 @@ func closingOperations() []treeOperation {
 
 func (f *scaleTree) restoring(ids []tree.ID, o store.RestoreOptions) storetest.ScaleRun {
 	return func(ctx context.Context, s *store.Store) error {
-		got, err := s.Restore(ctx, ids, o, storetest.Me())
+		got, err := s.Restore(ctx, ids, o, storetest.Actor())
 		require.NoError(f.T, err)
 		require.Empty(f.T, got.Refused)
 		return nil
@@ -241,7 +241,7 @@ func deadTreeOperations() []treeOperation {
 			f.deadLetters()
 			return func(ctx context.Context, s *store.Store) error {
 				for ids := range slices.Chunk(f.jobs, store.MaxDeleteEntries) {
-					require.NoError(f.T, storetest.ErrorOf(s.DeleteDead(ctx, ids, storetest.Me())))
+					require.NoError(f.T, storetest.ErrorOf(s.DeleteDead(ctx, ids, storetest.Actor())))
 				}
 				return nil
 			}
@@ -275,7 +275,7 @@ func restoreVariants() []treeOperation {
 			f.Exec(`UPDATE coppice.jobs SET closing = 'cancelled' WHERE id = (SELECT max(id) FROM coppice.jobs)`)
 			ids := f.deadIDs(true)
 			return func(ctx context.Context, s *store.Store) error {
-				return storetest.ErrorOf(s.Restore(ctx, ids, store.RestoreOptions{}, storetest.Me()))
+				return storetest.ErrorOf(s.Restore(ctx, ids, store.RestoreOptions{}, storetest.Actor()))
 			}
 		}},
 		{"restore-reopen-all", func(f *scaleTree) storetest.ScaleRun {

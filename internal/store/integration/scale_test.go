@@ -61,9 +61,9 @@ func TestPlansKeptFromAnEmptyQueueCloseATreeWithoutReadingOtherJobs(t *testing.T
 	k.Exec(`ALTER TABLE coppice.jobs SET (autovacuum_enabled = false); ANALYZE coppice.jobs, coppice.dead_jobs, coppice.results`)
 	closeTwo := func(ctx context.Context, s *store.Store) error {
 		ids := k.MustInsert(combShape().Build(3, tree.OnDead(tree.Fail)))
-		k.DieOf(w, tree.DefaultQueue, "no such file")
+		k.KillWithError(w, tree.DefaultQueue, "no such file")
 		require.NoError(t, storetest.ErrorOf(s.Sweep(ctx, ids[0])))
-		return storetest.ErrorOf(s.Cancel(ctx, k.MustInsert(combShape().Build(3))[0], store.ScopeBranch, storetest.Me()))
+		return storetest.ErrorOf(s.Cancel(ctx, k.MustInsert(combShape().Build(3))[0], store.ScopeBranch, storetest.Actor()))
 	}
 	fill := func(context.Context, *store.Store) error {
 		wide := tree.New(storetest.Task{})

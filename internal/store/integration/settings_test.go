@@ -33,7 +33,7 @@ func TestPlansDoNotDependOnThePlannerSettingsOfTheDatabase(t *testing.T) {
 		root.Add(tree.New(storetest.Task{}))
 	}
 	id := k.MustInsert(root)[0]
-	s, scribe := k.Recorded()
+	s, scribe := k.WithRecorder()
 	recorded := &storetest.Fixture{Store: s, T: t, DB: k.DB}
 	claims := recorded.MustClaim(w, tree.DefaultQueue, 100)
 	endings := []store.Ending{storetest.Dead(&claims[0]), storetest.Failed(&claims[1])}
@@ -50,7 +50,7 @@ func TestPlansDoNotDependOnThePlannerSettingsOfTheDatabase(t *testing.T) {
 	plans := func() (all []*storetest.Node) {
 		for _, st := range scribe.Sent {
 			if len(st.Args) > 0 {
-				all = append(all, k.PlanOf(st, "force_generic_plan"))
+				all = append(all, k.ExplainFixed(st, "force_generic_plan"))
 			}
 		}
 		return all
@@ -66,7 +66,7 @@ func TestAClaimReadsFewRowsWithoutTidScans(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	k.DB.Set(t, "enable_tidscan = off")
-	s, scribe := k.Recorded()
+	s, scribe := k.WithRecorder()
 	require.Empty(t, (&storetest.Fixture{Store: s, T: t, DB: k.DB}).MustClaim(w, tree.DefaultQueue, 100)) // the connection keeps this plan
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args)
 		SELECT n, n, 'ready', 'default', 'task', '{}' FROM generate_series(1, 5000) n`)

@@ -18,7 +18,7 @@ func TestAWalkEndsWithItsPartOfTheIndex(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewTables(t)
 	// One tree: a thousand parents below its root, with twenty children each in every table. Most of it lies behind the first parent.
-	f.Exec(storetest.Unvacuumed + `
+	f.Exec(storetest.DisableAutovacuumSQL + `
 		CREATE TEMP TABLE wood AS SELECT i AS id, CASE WHEN i = 1 THEN NULL WHEN i <= 1001 THEN 1 ELSE 2 + (i - 1002) / 60 END AS parent FROM generate_series(1, 61001) i;
 		INSERT INTO {s}.jobs (id, root_id, parent_id, state, kind, queue, round, pending, dead, args)
 			SELECT id, 1, parent, CASE WHEN id <= 1001 THEN 'waiting' ELSE 'ready' END, 'k', 'q', (id <= 1001)::int,
@@ -57,7 +57,7 @@ func TestAWalkEndsWithItsPartOfTheIndex(t *testing.T) {
 			f.Watch = ""
 			require.NoError(t, err, name)
 			require.Equal(t, w.rows, rows, name)
-			custom, generic := f.RanLast()
+			custom, generic := f.AnalyzeLast()
 			for mode, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
 				t.Logf("%s, %s, %s: %d pages", name, statistics, mode, p.Hit+p.Read)
 				require.LessOrEqual(t, p.Hit+p.Read, w.pages, "%s, %s, %s", name, statistics, mode)

@@ -15,12 +15,12 @@ import (
 func TestACheckIsPlannedForAllThatItCountsHoweverFewRowsItIsToName(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	k := storetest.NewSparseCrowd(t)
-	k.Crowd(1_000)
+	k := storetest.NewSparse(t)
+	k.SeedJobs(1_000)
 	k.Exec(`ANALYZE`)
 	shapes := map[int]map[string][]string{}
 	for _, limit := range []int{1, store.MaxCheckRows} {
-		s, r := k.Recorded()
+		s, r := k.WithRecorder()
 		_, err := s.Check(t.Context(), store.CheckOptions{Rows: limit, History: true})
 		require.NoError(t, err)
 		shapes[limit] = map[string][]string{}
@@ -43,7 +43,7 @@ func explainEach(k *storetest.Fixture, sent []storetest.Statement) map[string]*s
 	require.NoError(k.T, err)
 	for _, st := range sent {
 		if len(st.Args) > 0 {
-			plans[st.SQL] = storetest.Explained(k.T, tx, st, "FORMAT JSON")
+			plans[st.SQL] = storetest.Explain(k.T, tx, st, "FORMAT JSON")
 		}
 	}
 	return plans

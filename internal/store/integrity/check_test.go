@@ -235,15 +235,15 @@ func TestCheckFindsADayThatWasDroppedByHand(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	part := k.Past(3, 1, 10, "a")
-	k.Past(1, 11, 10, "a")
+	part := k.SeedHistory(3, 1, 10, "a")
+	k.SeedHistory(1, 11, 10, "a")
 	k.MustPurgeHistory()
 	k.Exec(`DROP TABLE coppice.` + part)
 	report, err := k.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.Len(t, report.Findings, 1)
 	require.Contains(t, report.String(), part+" was dropped")
-	mended, err := k.Repair(t.Context(), storetest.Me())
+	mended, err := k.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, []store.Repaired{{Invariant: store.HistoryDay, Rows: 1}}, mended)
 }
@@ -252,7 +252,7 @@ func TestCheckFindsADayThatWasDroppedByHand(t *testing.T) {
 func TestADayThatWasArchivedIsNoDamage(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	part := k.Past(3, 1, 10, "a")
+	part := k.SeedHistory(3, 1, 10, "a")
 	k.MustPurgeHistory()
 	k.Exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part)
 	k.MustPurgeHistory()
@@ -263,8 +263,8 @@ func TestADayThatWasArchivedIsNoDamage(t *testing.T) {
 func TestADayThatAnotherPurgeHasJustDroppedIsNoDamage(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	k.Past(9, 1, 10, "a")
-	late := k.OnCue(storetest.Cue{Text: "history_parts (name)", Do: func() { require.Equal(t, 1, k.MustPurgeHistory().Dropped) }})
+	k.SeedHistory(9, 1, 10, "a")
+	late := k.WithHooks(storetest.Hook{Before: "history_parts (name)", Do: func() { require.Equal(t, 1, k.MustPurgeHistory().Dropped) }})
 	_, err := late.PurgeHistory(t.Context(), store.HistoryPages)
 	require.NoError(t, err)
 }

@@ -19,7 +19,7 @@ import (
 func TestBeatsAtOneMomentAllHold(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	s, w := k.OnPool(8), k.Worker()
+	s, w := k.WithPoolSize(8), k.Worker()
 	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	for range 2 { // of one transaction, and so of one now()
@@ -28,13 +28,13 @@ func TestBeatsAtOneMomentAllHold(t *testing.T) {
 		require.EqualValues(t, 1, tag.RowsAffected())
 	}
 	require.NoError(t, tx.Rollback(t.Context()))
-	born := k.Born(w)
-	storetest.Together(t, 8, func(int) error {
+	born := k.StartedAt(w)
+	storetest.Concurrently(t, 8, func(int) error {
 		held, err := s.Beat(t.Context(), w, born, time.Hour, false)
 		require.True(t, held)
 		return err
 	})
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.workers WHERE expires_at > now() + interval '59 minutes'`))
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.workers WHERE expires_at > now() + interval '59 minutes'`))
 }
 
 // TestABeatBesideABusyPoolIsPreparedLikeOthers has a pool whose hook gives its connections the role that may write.
@@ -71,7 +71,7 @@ func TestABeatBesideABusyPoolIsPreparedLikeOthers(t *testing.T) {
 		taken, err := pool.Acquire(t.Context())
 		require.NoError(t, err)
 		w := k.Worker()
-		held, err := s.Beat(t.Context(), w, k.Born(w), time.Second, false)
+		held, err := s.Beat(t.Context(), w, k.StartedAt(w), time.Second, false)
 		require.NoError(t, err, name)
 		require.True(t, held)
 		taken.Release()
@@ -85,14 +85,14 @@ func TestAWorkerRenewsNoLeaseOfAnotherThatGotItsId(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	old := k.Worker()
-	born := k.Born(old)
+	born := k.StartedAt(old)
 	k.Exec(`DELETE FROM coppice.workers`)
 	k.Exec(`SELECT setval('coppice.worker_ids', $1, false)`, int64(old))
 	require.Equal(t, old, k.Worker())
 	held, err := k.Beat(t.Context(), old, born, time.Hour, false)
 	require.NoError(t, err)
 	require.False(t, held)
-	held, err = k.Beat(t.Context(), old, k.Born(old), time.Hour, false)
+	held, err = k.Beat(t.Context(), old, k.StartedAt(old), time.Hour, false)
 	require.NoError(t, err)
 	require.True(t, held, "that of the other is its own")
 }
@@ -122,9 +122,9 @@ func TestARescueLeavesTheJobsOfLivingWorkersAlone(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	alive, silent := k.Worker(), k.Worker()
-	k.MustInsert(storetest.Singles(4)...)
+	k.MustInsert(storetest.Tasks(4)...)
 	kept, taken := k.MustClaim(alive, tree.DefaultQueue, 2), k.MustClaim(silent, tree.DefaultQueue, 2)
-	k.Expire(silent)
+	k.ExpireLease(silent)
 	require.Equal(t, store.Rescued{Workers: 1, Retried: 2, Woken: []string{tree.DefaultQueue}}, k.MustRescue(10))
 	for i := range kept {
 		require.Equal(t, tree.Running, k.MustJob(kept[i].ID).State)
@@ -147,7 +147,7 @@ func TestFailuresAndLostWorkersDrawOnOneBudget(t *testing.T) {
 			k.MustSettle(w, storetest.Failed(&claims[0]))
 			continue
 		}
-		k.Expire(w)
+		k.ExpireLease(w)
 		k.MustRescue(10)
 	}
 	row := k.MustJob(id)
@@ -168,13 +168,13 @@ func TestAJobThatManyWorkersDieOnIsSuspected(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	deadly := k.MustInsert(tree.New(storetest.Task{}, tree.Priority(-1)))
-	k.MustInsert(storetest.Singles(3)...)
+	k.MustInsert(storetest.Tasks(3)...)
 	for n := 1; n <= store.SuspectAfter; n++ {
 		w := k.Worker()
 		claims := k.MustClaim(w, tree.DefaultQueue, 2)
 		require.Equal(t, deadly[0], claims[0].ID)
 		k.MustSettle(w, storetest.Completed(&claims[1]))
-		k.Expire(w)
+		k.ExpireLease(w)
 		got := k.MustRescue(10)
 		require.Equal(t, 1, got.Retried)
 		if n < store.SuspectAfter {
@@ -193,7 +193,7 @@ func TestAReaperLeavesAServerThatIsAStandbyNow(t *testing.T) {
 		"note a pass": func(s *store.Store) error { _, err := s.BeginPass(t.Context(), "rescue", "test", 1); return err },
 		"rescue":      func(s *store.Store) error { _, err := s.Rescue(t.Context(), 10); return err },
 	} {
-		s := k.OnPool(1)
+		s := k.WithPoolSize(1)
 		_, err := s.Pool().Exec(t.Context(), `SET default_transaction_read_only = on`)
 		require.NoError(t, err)
 		require.NoError(t, write(s), name)
@@ -211,7 +211,7 @@ func TestTheTimeOfAnOutageDoesNotCountAgainstALease(t *testing.T) {
 	}
 	require.NoError(t, k.ExtendLeases(t.Context(), func() time.Duration { return 22 * time.Hour }))
 	for w, left := range hoursLeft {
-		require.Equal(t, left, k.Number(`SELECT (extract(epoch FROM expires_at - now()) / 3600)::integer FROM coppice.workers WHERE id = $1`, int64(w)))
+		require.Equal(t, left, k.QueryInt(`SELECT (extract(epoch FROM expires_at - now()) / 3600)::integer FROM coppice.workers WHERE id = $1`, int64(w)))
 	}
 }
 
@@ -225,7 +225,7 @@ func TestTheLeaseOfASilentWorkerIsExtendedForThreeOutages(t *testing.T) {
 		for range 5 { // reapers
 			require.NoError(t, k.ExtendLeases(t.Context(), func() time.Duration { return outage }))
 		}
-		return k.Number(`SELECT count(*) FROM coppice.workers WHERE expires_at > now()`) == 1
+		return k.QueryInt(`SELECT count(*) FROM coppice.workers WHERE expires_at > now()`) == 1
 	}
 	for range 3 {
 		require.True(t, survives(24*time.Hour))

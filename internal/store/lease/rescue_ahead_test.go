@@ -23,7 +23,7 @@ func TestAJobThatWasClaimedAheadCostsNothingWhenItsWorkerIsLostFirst(t *testing.
 			id := k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(3), option))[0]
 			lose := func(free int, begins bool) (must bool, attempt int) {
 				w := k.Worker()
-				r := storetest.Request(w, tree.DefaultQueue, 10)
+				r := storetest.ClaimRequest(w, tree.DefaultQueue, 10)
 				r.Free = free
 				got, err := k.Claim(t.Context(), r)
 				require.NoError(t, err)
@@ -74,7 +74,7 @@ func TestWhatWasOnlyClaimedBesideADeadlyJobIsNotSuspected(t *testing.T) {
 	var got store.Rescued
 	for range store.SuspectAfter {
 		w := k.Worker()
-		r := storetest.Request(w, tree.DefaultQueue, 10)
+		r := storetest.ClaimRequest(w, tree.DefaultQueue, 10)
 		r.Free = 1
 		claimed, err := k.Claim(t.Context(), r)
 		require.NoError(t, err)
@@ -82,7 +82,7 @@ func TestWhatWasOnlyClaimedBesideADeadlyJobIsNotSuspected(t *testing.T) {
 		begins := slices.IndexFunc(claimed.Jobs, func(c store.Claim) bool { return c.ID == deadly[0] })
 		_, err = k.Begin(t.Context(), w, []store.Fence{claimed.Jobs[begins].Fence})
 		require.NoError(t, err)
-		k.Expire(w)
+		k.ExpireLease(w)
 		got = k.MustRescue(10)
 	}
 	require.Equal(t, deadly, got.Suspects)

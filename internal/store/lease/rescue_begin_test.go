@@ -21,9 +21,9 @@ func TestAJobThatBeginsBehindTheLookOfARescueIsLost(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, got.Jobs, 2)
 	require.True(t, got.Jobs[1].MustBegin)
-	k.Expire(w)
+	k.ExpireLease(w)
 	fence := got.Jobs[1].Fence
-	s := k.OnCue(storetest.Cue{Text: "j.id = u.id FOR UPDATE) AS l", Do: func() { // it has looked, and is about to lock
+	s := k.WithHooks(storetest.Hook{Before: "j.id = u.id FOR UPDATE) AS l", Do: func() { // it has looked, and is about to lock
 		holds, err := k.Begin(t.Context(), w, []store.Fence{fence})
 		require.NoError(t, err)
 		require.True(t, holds[fence], "its handler starts")

@@ -18,12 +18,12 @@ func TestAWorkerThatWasRescuedFromClaimsNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustInsert(storetest.Singles(3)...)
+	k.MustInsert(storetest.Tasks(3)...)
 	k.MustClaim(w, tree.DefaultQueue, 1)
-	k.Expire(w)
+	k.ExpireLease(w)
 	require.Equal(t, store.Rescued{Workers: 1, Retried: 1, Woken: []string{tree.DefaultQueue}}, k.MustRescue(10))
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 2), "it has no lease")
-	require.Equal(t, 3, k.Number(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
+	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
 	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 3), 3)
 }
 
@@ -33,8 +33,8 @@ func TestAClaimThatCommitsBehindARescueIsTakenBackByTheNext(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Singles(1)...)
-	k.Expire(w)
+	ids := k.MustInsert(storetest.Tasks(1)...)
+	k.ExpireLease(w)
 	commit := k.Lock(`UPDATE coppice.jobs SET state = 'running', worker_id = $1, claim_seq = claim_seq + 1, attempt = 1`, int64(w))
 	require.Equal(t, store.Rescued{Workers: 1}, k.MustRescue(10))
 	commit()
@@ -51,14 +51,14 @@ func TestARescueAndTheSettlesOfTheSilentWorkerEndEachAttemptOnce(t *testing.T) {
 	const rescuers = 3
 	times := storetest.Rounds(20)
 	k := storetest.New(t)
-	s, other := k.OnPool(rescuers+2), k.Worker()
+	s, other := k.WithPoolSize(rescuers+2), k.Worker()
 	k.WatchReadiness()
 	for range times {
 		w := k.Worker()
-		k.MustInsert(append(storetest.Pairs(6, tree.OnDead(tree.Proceed)), storetest.Singles(5, tree.MaxAttempts(1))...)...)
+		k.MustInsert(append(storetest.ParentsOfTwo(6, tree.OnDead(tree.Proceed)), storetest.Tasks(5, tree.MaxAttempts(1))...)...)
 		claims := k.MustClaim(w, tree.DefaultQueue, 100)
 		require.Len(t, claims, 17)
-		k.Expire(w)
+		k.ExpireLease(w)
 		sides := [2][]store.Ending{}
 		for i := range claims {
 			e := storetest.Completed(&claims[i])
@@ -69,16 +69,16 @@ func TestARescueAndTheSettlesOfTheSilentWorkerEndEachAttemptOnce(t *testing.T) {
 		}
 		settled := [2]*store.Settled{}
 		rescued := [rescuers]store.Rescued{}
-		storetest.Together(t, rescuers+2, func(i int) (err error) {
+		storetest.Concurrently(t, rescuers+2, func(i int) (err error) {
 			if i < rescuers {
-				return storetest.Calmly(func() error {
+				return storetest.RetryOnLockTimeout(func() error {
 					got, err := s.Rescue(t.Context(), 100)
 					rescued[i].Retried += got.Retried
 					rescued[i].DeadLettered += got.DeadLettered
 					return err
 				})
 			}
-			settled[i-rescuers], err = storetest.Calm{Store: s}.Settle(t.Context(), w, sides[i-rescuers])
+			settled[i-rescuers], err = storetest.RetryingStore{Store: s}.Settle(t.Context(), w, sides[i-rescuers])
 			return err
 		})
 		taken := 0
@@ -94,7 +94,7 @@ func TestARescueAndTheSettlesOfTheSilentWorkerEndEachAttemptOnce(t *testing.T) {
 		}
 		k.MustRescue(100)
 	}
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 	k.RequireReadiedOnce(6 * times)
 }
 
@@ -102,11 +102,11 @@ func TestABeatThatLandsAfterARescueSelectedItsWorkerSavesIt(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustInsert(storetest.Singles(1)...)
+	k.MustInsert(storetest.Tasks(1)...)
 	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	k.Expire(w)
-	got, err := k.OnCue(storetest.Cue{Text: "WITH mine AS", Do: func() {
-		held, err := k.Beat(t.Context(), w, k.Born(w), time.Hour, false)
+	k.ExpireLease(w)
+	got, err := k.WithHooks(storetest.Hook{Before: "WITH mine AS", Do: func() {
+		held, err := k.Beat(t.Context(), w, k.StartedAt(w), time.Hour, false)
 		require.NoError(t, err)
 		require.True(t, held)
 	}}).Rescue(t.Context(), 10)
@@ -121,7 +121,7 @@ func TestARescueBeginsWithTheOldestLeaseAndSkipsALockedWorker(t *testing.T) {
 	k.Exec(`CREATE TABLE rescued (n serial, id bigint);
 		CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO rescued (id) VALUES (old.id); RETURN NULL; END $$;
 		CREATE TRIGGER note AFTER UPDATE ON coppice.jobs FOR EACH ROW WHEN (old.state = 'running' AND new.state <> 'running') EXECUTE FUNCTION note()`)
-	ids := k.MustInsert(storetest.Singles(4)...)
+	ids := k.MustInsert(storetest.Tasks(4)...)
 	for _, hours := range []int{2, 4, 1, 3} {
 		w := k.Worker()
 		k.MustClaim(w, tree.DefaultQueue, 1)
@@ -131,7 +131,7 @@ func TestARescueBeginsWithTheOldestLeaseAndSkipsALockedWorker(t *testing.T) {
 	require.Equal(t, 3, k.MustRescue(10).Retried)
 	commit()
 	require.Equal(t, 1, k.MustRescue(10).Retried)
-	order, err := k.IDs(`SELECT id FROM rescued ORDER BY n`)
+	order, err := k.QueryIDs(`SELECT id FROM rescued ORDER BY n`)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{ids[3], ids[0], ids[2], ids[1]}, order)
 }
@@ -145,11 +145,11 @@ func TestTenThousandExemptJobsDoNotStarveOneBehindThem(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, kind, queue, args, state, worker_id, attempt, started_at)
 		SELECT n, n, 'task', 'default', '{}', 'running', CASE n WHEN 10002 THEN $2::bigint ELSE $1::bigint END, 1, now()
 		FROM generate_series(1, 10002) n`, int64(first), int64(second))
-	k.Expire(second)
+	k.ExpireLease(second)
 	require.Equal(t, 1, k.MustRescue(1_000).Retried)
 
 	defer k.Lock(`SELECT FROM coppice.jobs WHERE id <= 10000 FOR UPDATE`)()
-	k.Expire(first)
+	k.ExpireLease(first)
 	got, err := k.Rescue(t.Context(), 1_000)
 	require.True(t, store.IsLockedOut(err), err)
 	require.Equal(t, 1, got.Retried)

@@ -150,7 +150,7 @@ func TestAWorkerWithoutALeaseClaimsNothing(t *testing.T) {
 	got := ask()
 	require.Empty(t, got.Jobs, "it is over")
 	require.True(t, got.NoLease)
-	_, err := k.Beat(t.Context(), w, k.Born(w), time.Hour, false)
+	_, err := k.Beat(t.Context(), w, k.StartedAt(w), time.Hour, false)
 	require.NoError(t, err)
 	got = ask()
 	require.Len(t, got.Jobs, 1)

@@ -40,10 +40,10 @@ func TestASlowSearchForWorkersWithoutARowDelaysOnlyThem(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	workers, jobs := busyWorkers(k, 2)
-	k.Expire(workers[0])
+	k.ExpireLease(workers[0])
 	k.Exec(`DELETE FROM coppice.workers WHERE id = $1`, int64(workers[1]))
 	slow := true
-	s := k.Intercepted(func(name string, _ []any) string {
+	s := k.WithInterceptor(func(name string, _ []any) string {
 		if name == "rowless" && slow {
 			slow = false
 			return `SELECT pg_sleep(600)`
@@ -79,7 +79,7 @@ func TestAWorkersJobsAreFoundAndRescuedBehindManyDeadEntries(t *testing.T) {
 		}
 	}
 	searches, most := 0, int64(100_000)
-	s := k.Intercepted(func(name string, args []any) string {
+	s := k.WithInterceptor(func(name string, args []any) string {
 		switch name {
 		case "held by":
 			return testdb.CutOff
@@ -102,7 +102,7 @@ func TestAWorkersJobsAreFoundAndRescuedBehindManyDeadEntries(t *testing.T) {
 	}
 	require.Less(t, searches, 1_000)
 
-	k.Expire(w)
+	k.ExpireLease(w)
 	got, err := s.Rescue(t.Context(), 2)
 	require.ErrorContains(t, err, "the next pass continues")
 	require.True(t, store.IsServerAnswer(err), "it is no outage")
@@ -125,12 +125,12 @@ func TestASlowSearchForOneWorkersJobsHoldsUpNoOtherRescue(t *testing.T) {
 	k := storetest.New(t)
 	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
 	workers, jobs := busyWorkers(k, 2)
-	k.Expire(workers[0])
-	k.Expire(workers[1])
+	k.ExpireLease(workers[0])
+	k.ExpireLease(workers[1])
 	// The second worker's job also takes longer to rescue than a search may.
 	k.Exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(2.1); RETURN new; END $$;
 		CREATE TRIGGER dawdle BEFORE UPDATE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION dawdle()`)
-	s := k.Intercepted(func(name string, args []any) string {
+	s := k.WithInterceptor(func(name string, args []any) string {
 		switch {
 		case name == "held by" && args[0] == int64(workers[0]):
 			return `SELECT pg_sleep(600)`
@@ -150,9 +150,9 @@ func TestAJobClaimedDuringASlowSearchIsRescuedWithTheOthers(t *testing.T) {
 	workers, jobs := busyWorkers(k, 1)
 	w := workers[0]
 	jobs = append(jobs, k.MustInsert(tree.New(storetest.Task{}))...)
-	k.Expire(w)
+	k.ExpireLease(w)
 	lists := 0
-	s := k.Intercepted(func(name string, _ []any) string {
+	s := k.WithInterceptor(func(name string, _ []any) string {
 		switch name {
 		case "held by":
 			if lists++; lists == 1 {
@@ -161,7 +161,7 @@ func TestAJobClaimedDuringASlowSearchIsRescuedWithTheOthers(t *testing.T) {
 		case "claims of": // the worker wakes, claims in a range that has been searched, and dies
 			k.Exec(`UPDATE coppice.workers SET beat_at = now(), expires_at = now() + interval '1 hour'`)
 			k.MustClaim(w, tree.DefaultQueue, 1)
-			k.Expire(w)
+			k.ExpireLease(w)
 			return `SELECT 1::bigint, 0::bigint, 0::bigint, '', '', '', false`
 		case "rowless":
 			return testdb.CutOff
@@ -175,13 +175,13 @@ func TestAJobClaimedDuringASlowSearchIsRescuedWithTheOthers(t *testing.T) {
 
 func TestPeriodicChecksSkipTheDeadEntriesOfALiveWorker(t *testing.T) {
 	t.Parallel()
-	k := storetest.NewSparseCrowd(t)
+	k := storetest.NewSparse(t)
 	w := k.Worker()
-	k.ComeDue(5_001, "1 hour")
+	k.SeedDue(5_001, "1 hour")
 	k.HoldSnapshot()
 	k.Exec(`UPDATE coppice.jobs SET state = 'running', worker_id = $1`, int64(w))
 	k.Exec(`DELETE FROM coppice.jobs WHERE id <= 5000`)
-	s, scribe := k.Recorded()
+	s, scribe := k.WithRecorder()
 	pages := func() (sum int) {
 		for _, n := range k.PagesOf(scribe.Sent) {
 			sum += n
@@ -212,7 +212,7 @@ func TestPeriodicChecksSkipTheDeadEntriesOfALiveWorker(t *testing.T) {
 
 func TestSearchesOfAWorkersJobsUseTheirIndexes(t *testing.T) {
 	t.Parallel()
-	k := storetest.NewSparseCrowd(t)
+	k := storetest.NewSparse(t)
 	k.Exec(`ANALYZE coppice.jobs`) // while it is empty
 	workers, _ := busyWorkers(k, 1)
 	sent, lists := []storetest.Statement{{SQL: storetest.FixedPlan()}}, 0
@@ -229,16 +229,16 @@ func TestSearchesOfAWorkersJobsUseTheirIndexes(t *testing.T) {
 		}
 		return ""
 	})
-	s, _ := k.StoreOn(config)
+	s, _ := k.WithConfig(config)
 	mine, err := s.ClaimsOf(t.Context(), workers[0], storetest.Timeout)
 	require.NoError(t, err)
 	_, err = s.StillHeld(t.Context(), workers[0], mine)
 	require.NoError(t, err)
-	k.Expire(workers[0])
+	k.ExpireLease(workers[0])
 	_, err = s.Rescue(t.Context(), 10)
 	require.NoError(t, err)
 
-	k.ComeDue(2_000, "1 hour")
+	k.SeedDue(2_000, "1 hour")
 	for range 2 {
 		for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
 			plans := k.MustExplain(sent, mode, true) // the subplans of a recursive part show only when it runs

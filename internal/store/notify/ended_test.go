@@ -15,7 +15,7 @@ func TestAwaitingAReadyJobHasItsQueueLookAgain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Wood(), tree.New(storetest.Task{}, tree.Queue("other")), tree.New(storetest.Task{}, tree.Queue("late"), tree.Delay(tree.MaxDuration)))
+	ids := k.MustInsert(storetest.Tree(), tree.New(storetest.Task{}, tree.Queue("other")), tree.New(storetest.Task{}, tree.Queue("late"), tree.Delay(tree.MaxDuration)))
 	runs := k.MustClaim(w, "other", 1)
 	awaited := make([]store.Awaited, len(ids))
 	for i, id := range ids {

@@ -32,7 +32,7 @@ func TestAListenerHearsAfterASilenceAndNoticesThatNobodyIsThere(t *testing.T) {
 	}()
 	<-ready
 	asks := `SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'SELECT current_setting' AND datname = current_database()`
-	require.Eventually(t, func() bool { return k.Number(asks) == 1 }, storetest.Timeout, 5*time.Millisecond, "it asks")
+	require.Eventually(t, func() bool { return k.QueryInt(asks) == 1 }, storetest.Timeout, 5*time.Millisecond, "it asks")
 	require.NoError(t, k.Notify(t.Context(), []string{"a queue"}))
 	select {
 	case queue := <-heard:
@@ -41,7 +41,7 @@ func TestAListenerHearsAfterASilenceAndNoticesThatNobodyIsThere(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	admin := k.OnPool(1).Pool() // the listener's connection is not the pool's
+	admin := k.WithPoolSize(1).Pool() // the listener's connection is not the pool's
 	_, err := admin.Exec(context.Background(), `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query ^@ 'SELECT current_setting' AND datname = current_database()`)
 	require.NoError(t, err)
 	require.ErrorContains(t, <-ended, "listen: ")

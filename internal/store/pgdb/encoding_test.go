@@ -29,7 +29,7 @@ func TestErrorsAndReasonsAreReadAsUTF8WhoeverStoredThem(t *testing.T) {
 	for _, writer := range []*store.Store{reader, converting} {
 		k := &storetest.Fixture{Store: writer, T: t, DB: db}
 		w := k.Worker()
-		ids := k.MustInsert(storetest.Wood(storetest.Wood(), storetest.Wood()))
+		ids := k.MustInsert(storetest.Tree(storetest.Tree(), storetest.Tree()))
 		claims := k.MustClaim(w, tree.DefaultQueue, 2)
 		died, stopped := storetest.Dead(&claims[0]), claims[1].Fence
 		died.Error = text
@@ -58,7 +58,7 @@ func TestErrorsAndReasonsAreReadAsUTF8WhoeverStoredThem(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, &want, begun.Asked, "BeginStep")
 
-		k.MustSettle(w, storetest.Ending(&claims[1], store.EndStopped))
+		k.MustSettle(w, storetest.Outcome(&claims[1], store.EndStopped))
 		ends, err = reader.Await(ctx, []store.Awaited{{ID: stopped.ID}})
 		require.NoError(t, err)
 		awaited := store.By{Actor: ends.Ended[0].Actor, Reason: ends.Ended[0].Error}

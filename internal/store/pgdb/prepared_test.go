@@ -15,7 +15,7 @@ import (
 func TestWorkGoesOnThoughPreparedStatementsAreLostOrOld(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	s := k.OnPool(1)
+	s := k.WithPoolSize(1)
 	w := k.Worker()
 	plan, err := tree.NewPlan(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Group("g"))))
 	require.NoError(t, err)
@@ -24,7 +24,7 @@ func TestWorkGoesOnThoughPreparedStatementsAreLostOrOld(t *testing.T) {
 		_, err := s.Insert(t.Context(), plan)
 		require.NoError(t, err)
 		for range 2 { // the children, and then their parent
-			got, err := s.Claim(t.Context(), storetest.AnyRequest(w, tree.DefaultQueue, 10))
+			got, err := s.Claim(t.Context(), storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 			require.NoError(t, err)
 			var ends []store.Ending
 			for i := range got.Jobs {
@@ -34,10 +34,10 @@ func TestWorkGoesOnThoughPreparedStatementsAreLostOrOld(t *testing.T) {
 			require.NoError(t, err)
 			require.Empty(t, settled.Lost)
 		}
-		held, err := s.Beat(t.Context(), w, k.Born(w), time.Minute, false)
+		held, err := s.Beat(t.Context(), w, k.StartedAt(w), time.Minute, false)
 		require.NoError(t, err)
 		require.True(t, held)
-		require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs`))
+		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 	}
 	live()
 	_, err = s.Pool().Exec(t.Context(), "DISCARD ALL")

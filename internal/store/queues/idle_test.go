@@ -20,22 +20,22 @@ func TestAQueueThatIsPausedWhileItIsForgottenStaysPaused(t *testing.T) {
 	n, err := k.ForgetIdleQueues(t.Context(), 30*24*time.Hour)
 	require.NoError(t, err)
 	require.Equal(t, 1, n)
-	require.Equal(t, "paused", k.Text(`SELECT name FROM coppice.queues`))
+	require.Equal(t, "paused", k.QueryText(`SELECT name FROM coppice.queues`))
 }
 
 func TestToSetNothingForAQueueThatNobodyKnowsChangesNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	for name, set := range map[string]func() (bool, error){
-		"limit":   func() (bool, error) { return k.LimitQueue(t.Context(), "q", 0, storetest.Me()) },
-		"dead":    func() (bool, error) { return k.SetDeadRetention(t.Context(), "q", nil, storetest.Me()) },
-		"floor":   func() (bool, error) { return k.SetDeadFloor(t.Context(), "q", nil, storetest.Me()) },
-		"history": func() (bool, error) { return k.SetHistoryRetention(t.Context(), "q", nil, storetest.Me()) },
+		"limit":   func() (bool, error) { return k.LimitQueue(t.Context(), "q", 0, storetest.Actor()) },
+		"dead":    func() (bool, error) { return k.SetDeadRetention(t.Context(), "q", nil, storetest.Actor()) },
+		"floor":   func() (bool, error) { return k.SetDeadFloor(t.Context(), "q", nil, storetest.Actor()) },
+		"history": func() (bool, error) { return k.SetHistoryRetention(t.Context(), "q", nil, storetest.Actor()) },
 	} {
 		changed, err := set()
 		require.NoError(t, err, name)
 		require.False(t, changed, name)
 	}
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.queues`))
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.audit`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.queues`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.audit`))
 }

@@ -19,9 +19,9 @@ import (
 func rolledUp(k *storetest.Fixture, w tree.WorkerID, partition string) []tree.ID {
 	k.T.Helper()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
-	k.Finish(w, tree.DefaultQueue, 1)
+	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.Kill(w, tree.DefaultQueue, 1)
-	k.Finish(w, "parents", 1)
+	k.CompleteNext(w, "parents", 1)
 	k.Exec(fmt.Sprintf(`UPDATE coppice.history SET finished_at = (SELECT max(finished_at) FROM coppice.%s) WHERE root_id = %d`, partition, ids[0]))
 	return ids
 }
@@ -33,18 +33,18 @@ func TestOldDaysOfWhichLittleIsLeftAreJoined(t *testing.T) {
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
 	w := k.Worker()
-	k.KeepHistory("long", new(400*24*time.Hour))
+	k.MustSetHistoryRetention("long", new(400*24*time.Hour))
 	var trees [][]tree.ID
 	for day := range 5 {
-		trees = append(trees, rolledUp(k, w, k.Past(40+day, 100_000+day*1000, 1000, "a")))
+		trees = append(trees, rolledUp(k, w, k.SeedHistory(40+day, 100_000+day*1000, 1000, "a")))
 	}
-	young, full := k.Past(20, 200_000, 10, "long"), k.Past(50, 300_000, 5001, "long")
+	young, full := k.SeedHistory(20, 200_000, 10, "long"), k.SeedHistory(50, 300_000, 5001, "long")
 	require.Equal(t, 5, k.MustPurgeHistory().Dropped)
-	require.Equal(t, 5*2+10+5001, k.History())
-	require.Equal(t, 5*2, k.Number(`SELECT count(*) FROM coppice.history_default`))
-	require.Equal(t, 2, k.Number(`SELECT count(*) FROM pg_class WHERE relname = ANY ($1)`, []string{young, full}), "it is young, or has much")
+	require.Equal(t, 5*2+10+5001, k.HistoryCount())
+	require.Equal(t, 5*2, k.QueryInt(`SELECT count(*) FROM coppice.history_default`))
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM pg_class WHERE relname = ANY ($1)`, []string{young, full}), "it is young, or has much")
 	for _, ids := range trees {
-		got, err := k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Me())
+		got, err := k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 1, got.Reopened, got.Refused)
 	}
@@ -57,7 +57,7 @@ func TestDaysThatAreJoinedTakeNothingFromARacingReopen(t *testing.T) {
 	w := k.Worker()
 	joined := 0
 	for n := range storetest.Rounds(15) {
-		ids := rolledUp(k, w, k.Past(40+n, 100_000+n*10, 10, "a"))
+		ids := rolledUp(k, w, k.SeedHistory(40+n, 100_000+n*10, 10, "a"))
 		var wg sync.WaitGroup
 		var purged [2]*store.HistoryPurged
 		var restored *store.Restored
@@ -68,15 +68,15 @@ func TestDaysThatAreJoinedTakeNothingFromARacingReopen(t *testing.T) {
 		}
 		wg.Go(func() {
 			<-start
-			restored, failed[2] = k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Me())
+			restored, failed[2] = k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
 		})
 		close(start)
 		wg.Wait()
 		require.NoError(t, errors.Join(failed[:]...))
 		require.Equal(t, 1, restored.Reopened, restored.Refused)
 		joined += purged[0].Dropped + purged[1].Dropped
-		k.Finish(w, tree.DefaultQueue, 1)
-		k.Finish(w, "parents", 1)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, "parents", 1)
 	}
 	t.Log(joined, "days joined")
 }
@@ -88,10 +88,10 @@ func TestADayIsLookedAtTheLessTheOlderItIs(t *testing.T) {
 	k.DB.PastMidnight(t)
 	w := k.Worker()
 	for _, day := range []int{8, 20} {
-		part := k.Past(day, day*1000, 10, "a")
+		part := k.SeedHistory(day, day*1000, 10, "a")
 		rolledUp(k, w, part)
 		require.Equal(t, int64(10), k.MustPurgeHistory().Rows)
-		hours := k.Number(`SELECT extract(epoch FROM due_at - now())::integer / 3600 FROM coppice.history_parts WHERE name = $1`, part)
+		hours := k.QueryInt(`SELECT extract(epoch FROM due_at - now())::integer / 3600 FROM coppice.history_parts WHERE name = $1`, part)
 		require.InDelta(t, day-1, hours, 1)
 	}
 }

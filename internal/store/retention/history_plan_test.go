@@ -17,7 +17,7 @@ func TestAStepOfAPurgeReadsItsRowsAndProbesIndexes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := storetest.NewTables(t)
-	f.Exec(storetest.Unvacuumed + `INSERT INTO {s}.history (id, root_id, parent_id, state, kind, queue, args, round, finished_at)
+	f.Exec(storetest.DisableAutovacuumSQL + `INSERT INTO {s}.history (id, root_id, parent_id, state, kind, queue, args, round, finished_at)
 		SELECT i, i - i % 10, CASE WHEN i % 10 > 0 THEN i - i % 10 END, 'completed', 'k', 'q' || i % 7, '1', CASE WHEN i % 10 = 0 THEN 1 ELSE 0 END,
 			now() - interval '8 days' FROM generate_series(10, 40009) i`)
 	f.Exec(`INSERT INTO {s}.jobs (id, root_id, state, kind, queue, args) SELECT i, i, 'ready', 'k', 'q', '1' FROM generate_series(100000, 120000) i`)

@@ -20,46 +20,46 @@ func TestADayWhoseRowsAreAllPastTheirWindowIsDropped(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
-	k.Past(9, 1, 5000, "a")
-	k.Past(8, 6001, 10, "a")
-	k.Past(6, 7001, 10, "a")
+	k.SeedHistory(9, 1, 5000, "a")
+	k.SeedHistory(8, 6001, 10, "a")
+	k.SeedHistory(6, 7001, 10, "a")
 	_, err := k.EnsureHistory(t.Context())
 	require.NoError(t, err)
 	got := k.MustPurgeHistory()
 	require.Equal(t, 2, got.Dropped)
 	require.Zero(t, got.Rows)
-	require.Equal(t, 10, k.History())
-	require.Equal(t, 10, k.Number(`SELECT count(*) FROM pg_class WHERE relname ~ '^history_(20......|default)$'`), "eight days, one past, the default")
+	require.Equal(t, 10, k.HistoryCount())
+	require.Equal(t, 10, k.QueryInt(`SELECT count(*) FROM pg_class WHERE relname ~ '^history_(20......|default)$'`), "eight days, one past, the default")
 	require.Zero(t, k.MustPurgeHistory().Pages, "nothing is due")
-	k.KeepHistory("a", new(30*24*time.Hour))
+	k.MustSetHistoryRetention("a", new(30*24*time.Hour))
 	require.Zero(t, k.MustPurgeHistory().Dropped)
-	k.KeepHistory("a", new(time.Hour))
+	k.MustSetHistoryRetention("a", new(time.Hour))
 	require.Equal(t, 1, k.MustPurgeHistory().Dropped)
-	require.Zero(t, k.History())
+	require.Zero(t, k.HistoryCount())
 }
 
 func TestADayWithRowsThatStayLosesTheOthers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
-	part := k.Past(9, 1, 3000, "a")
-	k.Past(9, 3001, 3000, "long")
-	k.Past(9, 6001, 2, "own")
-	k.KeepHistory("long", new(60*24*time.Hour))
-	k.KeepHistory("own", new(time.Duration(0)))
+	part := k.SeedHistory(9, 1, 3000, "a")
+	k.SeedHistory(9, 3001, 3000, "long")
+	k.SeedHistory(9, 6001, 2, "own")
+	k.MustSetHistoryRetention("long", new(60*24*time.Hour))
+	k.MustSetHistoryRetention("own", new(time.Duration(0)))
 	k.Exec(`UPDATE coppice.history SET keep_ms = 100 * 86400000::bigint WHERE id = 6001`)
 	got := k.MustPurgeHistory()
 	require.Equal(t, int64(3001), got.Rows)
 	require.Zero(t, got.Dropped)
-	require.Equal(t, 3001, k.History())
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.history WHERE queue = 'own'`), "a job's own window decides before its queue's")
-	require.Equal(t, 7, k.Number(`SELECT ceil(extract(epoch FROM due_at - now()) / 86400)::integer FROM coppice.history_parts WHERE name = $1`, part),
+	require.Equal(t, 3001, k.HistoryCount())
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE queue = 'own'`), "a job's own window decides before its queue's")
+	require.Equal(t, 7, k.QueryInt(`SELECT ceil(extract(epoch FROM due_at - now()) / 86400)::integer FROM coppice.history_parts WHERE name = $1`, part),
 		"it is looked at again in a week at the latest")
 	require.Zero(t, k.MustPurgeHistory().Pages)
-	k.KeepHistory("long", nil)
+	k.MustSetHistoryRetention("long", nil)
 	require.Equal(t, int64(3000), k.MustPurgeHistory().Rows)
 	k.Exec(`UPDATE coppice.history SET keep_ms = 1`)
-	k.KeepHistory("long", new(time.Hour))
+	k.MustSetHistoryRetention("long", new(time.Hour))
 	require.Equal(t, 1, k.MustPurgeHistory().Dropped)
 }
 
@@ -92,17 +92,17 @@ func TestNothingOfATreeThatIsLiveOrHasADeadLetterLeavesTheHistory(t *testing.T) 
 			end(ids[2], storetest.Completed)
 		}
 	}
-	k.Finish(w, "parents", 1)
-	_, err := k.Cancel(t.Context(), trees[2][0], store.ScopeJob, storetest.Me())
+	k.CompleteNext(w, "parents", 1)
+	_, err := k.Cancel(t.Context(), trees[2][0], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, 7, k.History())
+	require.Equal(t, 7, k.HistoryCount())
 	k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '1 year'`)
 	require.Equal(t, int64(3), k.MustPurgeHistory().Rows, "the tree that is over")
-	require.Equal(t, 4, k.History())
-	got, err := k.Restore(t.Context(), []tree.ID{trees[2][2]}, store.RestoreOptions{Detach: true}, storetest.Me())
+	require.Equal(t, 4, k.HistoryCount())
+	got, err := k.Restore(t.Context(), []tree.ID{trees[2][2]}, store.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Detached)
-	k.KeepHistory("q", new(time.Hour)) // look again
+	k.MustSetHistoryRetention("q", new(time.Hour)) // look again
 	require.Equal(t, int64(2), k.MustPurgeHistory().Rows, "what the orphan has left behind")
 }
 
@@ -114,23 +114,23 @@ func TestRetentionCountsFromTheEnd(t *testing.T) {
 	k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("done")))
 	k.Exec(`UPDATE coppice.jobs SET created_at = now() - interval '1 year', run_at = now() - interval '1 year'`)
 	k.Kill(w, tree.DefaultQueue, 1)
-	k.Finish(w, "done", 1)
-	k.MustRetention(tree.DefaultQueue, time.Hour)
-	k.KeepHistory("done", new(time.Hour))
-	require.Zero(t, k.Purge(tree.DefaultQueue))
+	k.CompleteNext(w, "done", 1)
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
+	k.MustSetHistoryRetention("done", new(time.Hour))
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
 	require.Zero(t, k.MustPurgeHistory().Rows)
-	k.Age("61 minutes")
+	k.AgeDead("61 minutes")
 	k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '61 minutes'; UPDATE coppice.history_parts SET due_at = '-infinity'`)
-	require.Equal(t, 1, k.Purge(tree.DefaultQueue))
+	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
 	got := k.MustPurgeHistory()
 	require.Equal(t, 1, int(got.Rows)+got.Dropped)
-	require.Zero(t, k.History())
+	require.Zero(t, k.HistoryCount())
 }
 
 func TestADropWaitsForNobodyLongAndBeginsAgain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	k.Past(9, 1, 10, "a")
+	k.SeedHistory(9, 1, 10, "a")
 	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(context.WithoutCancel(t.Context())) }()
@@ -140,7 +140,7 @@ func TestADropWaitsForNobodyLongAndBeginsAgain(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.history (id, root_id, state, queue, kind, args) VALUES (999, 999, 'completed', 'q', 'k', '{}')`)
 	require.NoError(t, tx.Rollback(t.Context()))
 	require.Equal(t, 1, k.MustPurgeHistory().Dropped)
-	require.Equal(t, 1, k.History())
+	require.Equal(t, 1, k.HistoryCount())
 }
 
 // TestOneReaperLooksAtADay has another do so, which reads all of it; the next day is nobody's yet.
@@ -148,10 +148,10 @@ func TestOneReaperLooksAtADay(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
-	looked := k.Alone(`coppice look "coppice"."` + k.Past(9, 1, 10, "a") + `"`)
-	k.Past(8, 101, 10, "a")
+	looked := k.AdvisoryLock(`coppice look "coppice"."` + k.SeedHistory(9, 1, 10, "a") + `"`)
+	k.SeedHistory(8, 101, 10, "a")
 	require.Equal(t, &store.HistoryPurged{Dropped: 1, Pages: 32}, k.MustPurgeHistory(), "and the default partition's pages")
-	require.Equal(t, 10, k.History())
+	require.Equal(t, 10, k.HistoryCount())
 	looked()
 	require.Equal(t, 1, k.MustPurgeHistory().Dropped)
 }
@@ -160,7 +160,7 @@ func TestADropThatStoppedHalfWayIsEndedAndGivesBackWhatCameLate(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	part, mine := k.Past(9, 100_001, 10, "a"), k.Past(8, 200_001, 10, "a")
+	part, mine := k.SeedHistory(9, 100_001, 10, "a"), k.SeedHistory(8, 200_001, 10, "a")
 	ids := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	c := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Completed(&c[0]))
@@ -168,9 +168,9 @@ func TestADropThatStoppedHalfWayIsEndedAndGivesBackWhatCameLate(t *testing.T) {
 	k.Exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part + `; ALTER TABLE coppice.history DETACH PARTITION coppice.` + mine +
 		`; INSERT INTO coppice.history_parts (name, dropping) VALUES ('` + part + `', true), ('` + mine + `', false)`)
 	require.Equal(t, 1, k.MustPurgeHistory().Dropped)
-	require.Equal(t, 1, k.History())
+	require.Equal(t, 1, k.HistoryCount())
 	require.Equal(t, tree.Completed, k.MustJob(c[0].ID).State, "it came late, and its tree lives")
-	require.Equal(t, 10, k.Number(`SELECT count(*) FROM coppice.`+mine), "what somebody else detached is theirs")
+	require.Equal(t, 10, k.QueryInt(`SELECT count(*) FROM coppice.`+mine), "what somebody else detached is theirs")
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State)
 }
 
@@ -178,14 +178,14 @@ func TestADropThatStoppedHalfWayIsEndedAndGivesBackWhatCameLate(t *testing.T) {
 func TestADayThatIsAttachedAgainAfterItsDropStoppedHalfWayKeepsWhatItHas(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	part := k.Past(9, 1, 10, "a")
+	part := k.SeedHistory(9, 1, 10, "a")
 	k.Exec(`INSERT INTO coppice.history_parts (name, dropping) VALUES ('` + part + `', true)`)
-	k.KeepHistory("a", new(60*24*time.Hour))
+	k.MustSetHistoryRetention("a", new(60*24*time.Hour))
 	require.Zero(t, k.MustPurgeHistory().Dropped)
-	require.Equal(t, 10, k.History())
+	require.Equal(t, 10, k.HistoryCount())
 	k.Exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part)
 	require.Zero(t, k.MustPurgeHistory().Dropped)
-	require.Equal(t, 10, k.Number(`SELECT count(*) FROM coppice.`+part), "now it is theirs")
+	require.Equal(t, 10, k.QueryInt(`SELECT count(*) FROM coppice.`+part), "now it is theirs")
 }
 
 func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {
@@ -194,12 +194,12 @@ func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
 	for day := range 6 {
-		k.Past(8+day, 1+day*10_000, 3000, "a")
+		k.SeedHistory(8+day, 1+day*10_000, 3000, "a")
 		if day%2 == 0 {
-			k.Past(8+day, 5001+day*10_000, 500, "long")
+			k.SeedHistory(8+day, 5001+day*10_000, 500, "long")
 		}
 	}
-	k.KeepHistory("long", new(60*24*time.Hour))
+	k.MustSetHistoryRetention("long", new(60*24*time.Hour))
 	_, err := k.EnsureHistory(t.Context()) // which needs locks that the purges below keep for longer than it waits
 	require.NoError(t, err)
 	var wg sync.WaitGroup
@@ -226,8 +226,8 @@ func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {
 	w := k.Worker()
 	for range 20 {
 		k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}).Add(tree.New(storetest.Task{})))
-		k.Finish(w, tree.DefaultQueue, 2)
-		k.Finish(w, tree.DefaultQueue, 1)
+		k.CompleteNext(w, tree.DefaultQueue, 2)
+		k.CompleteNext(w, tree.DefaultQueue, 1)
 		_, err = k.EnsureHistory(t.Context())
 		require.NoError(t, err)
 	}
@@ -238,22 +238,22 @@ func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {
 	}
 	require.Equal(t, int64(9000), rows)
 	require.Equal(t, 3, dropped)
-	require.Equal(t, 1500+60, k.History())
+	require.Equal(t, 1500+60, k.HistoryCount())
 }
 
 func TestAHistoryRetentionIsCheckedAndAudited(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	for _, d := range []time.Duration{-1, time.Millisecond, 1 << 62} {
-		_, err := k.SetHistoryRetention(t.Context(), "q", &d, storetest.Me())
+		_, err := k.SetHistoryRetention(t.Context(), "q", &d, storetest.Actor())
 		require.ErrorContains(t, err, "set zero", d)
 	}
 	for i, d := range []*time.Duration{new(time.Hour), new(time.Duration(0)), nil} {
 		for _, want := range []bool{true, false} {
-			changed, err := k.SetHistoryRetention(t.Context(), "q", d, storetest.Me())
+			changed, err := k.SetHistoryRetention(t.Context(), "q", d, storetest.Actor())
 			require.NoError(t, err)
 			require.Equal(t, want, changed, i)
 		}
 	}
-	require.Equal(t, 3, k.Number(`SELECT count(*) FROM coppice.audit WHERE action = 'history_retention'`))
+	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'history_retention'`))
 }

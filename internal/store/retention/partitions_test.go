@@ -81,8 +81,8 @@ func TestAJobThatEndsWhileItsDayGetsAPartitionEnds(t *testing.T) {
 		_, err := k.Settle(t.Context(), w, []store.Ending{storetest.Completed(&c)})
 		done <- err
 	}()
-	k.Blocked(1) // on its way to the default partition
+	k.WaitBlocked(1) // on its way to the default partition
 	require.NoError(t, attach.Commit(t.Context()))
 	require.NoError(t, <-done)
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.today`))
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.today`))
 }

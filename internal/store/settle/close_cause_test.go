@@ -26,11 +26,11 @@ func TestEveryJobThatAFailureStopsNamesTheLeafAndItsError(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Failing(storetest.Failing(storetest.Failing(tree.New(storetest.Task{})), tree.New(storetest.Task{}, tree.Queue("slow"))), storetest.Wood(storetest.Wood())))
+	ids := k.MustInsert(storetest.FailFastParent(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{})), tree.New(storetest.Task{}, tree.Queue("slow"))), storetest.Tree(storetest.Tree())))
 	running := k.MustClaim(w, "slow", 1)
-	leaf := k.DieOf(w, tree.DefaultQueue, "no such file")
+	leaf := k.KillWithError(w, tree.DefaultQueue, "no such file")
 	sweepTree(k, ids[0])
-	k.MustSettle(w, storetest.Ending(&running[0], store.EndStopped))
+	k.MustSettle(w, storetest.Outcome(&running[0], store.EndStopped))
 	sweepTree(k, ids[0])
 	for _, id := range ids {
 		if id != leaf {
@@ -45,11 +45,11 @@ func TestJobsThatFailFastHaveOneFingerprintWhateverTheyQuote(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for _, text := range []string{"", `open "a": it's gone`, "two\nlines", "run `ls` first", `in C:\`, "it was sealed", strings.Repeat(`\`, 501)} {
-		root := k.MustInsert(storetest.Failing(tree.New(storetest.Task{}, tree.Queue(queue))))[0]
-		k.DieOf(w, queue, text)
+		root := k.MustInsert(storetest.FailFastParent(tree.New(storetest.Task{}, tree.Queue(queue))))[0]
+		k.KillWithError(w, queue, text)
 		sweepTree(k, root)
 		require.Equal(t, "job # died in queue #: #", tree.FoldError(k.MustJob(root).Error), text)
-		require.Equal(t, tree.Fingerprint(k.MustJob(root).Error), k.Text(`SELECT fingerprint FROM coppice.dead_jobs WHERE id = $1`, int64(root)), text)
+		require.Equal(t, tree.Fingerprint(k.MustJob(root).Error), k.QueryText(`SELECT fingerprint FROM coppice.dead_jobs WHERE id = $1`, int64(root)), text)
 	}
 }
 
@@ -58,9 +58,9 @@ func TestBranchesThatFailTogetherNameTheirOwnLeaves(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	branch := func() *tree.Node { return storetest.ChainShape().Build(6, tree.OnDead(tree.Fail)) }
-	ids := k.MustInsert(storetest.Wood(branch(), branch()))
-	k.DieOf(w, tree.DefaultQueue, "first")
-	k.DieOf(w, tree.DefaultQueue, "second")
+	ids := k.MustInsert(storetest.Tree(branch(), branch()))
+	k.KillWithError(w, tree.DefaultQueue, "first")
+	k.KillWithError(w, tree.DefaultQueue, "second")
 	sweepTree(k, ids[0])
 	require.Equal(t, diedOf(ids[6], "first"), k.MustJob(ids[1]).Error)
 	require.Equal(t, diedOf(ids[12], "second"), k.MustJob(ids[7]).Error)
@@ -71,7 +71,7 @@ func TestTheErrorOfAFailedChainIsShortAtAnyDepth(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.ChainShape().Build(50, tree.OnDead(tree.Fail)))
-	leaf := k.DieOf(k.Worker(), tree.DefaultQueue, strings.Repeat("語", 2_000))
+	leaf := k.KillWithError(k.Worker(), tree.DefaultQueue, strings.Repeat("語", 2_000))
 	sweepTree(k, ids[0])
 	require.Equal(t, diedOf(leaf, strings.Repeat("語", 500)+"..."), k.MustJob(ids[0]).Error)
 }
@@ -82,8 +82,8 @@ func TestAFailureDoesNotCarryTheErrorOutOfAHiddenQueue(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	fail := func() (root, leaf tree.ID) {
-		root = k.MustInsert(storetest.Failing(storetest.Failing(tree.New(storetest.Task{}, tree.Queue(queue)))))[0]
-		leaf = k.DieOf(w, queue, "card 4111 declined")
+		root = k.MustInsert(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}, tree.Queue(queue)))))[0]
+		leaf = k.KillWithError(w, queue, "card 4111 declined")
 		sweepTree(k, root)
 		return root, leaf
 	}
@@ -96,7 +96,7 @@ func TestAFailureDoesNotCarryTheErrorOutOfAHiddenQueue(t *testing.T) {
 
 	root, leaf := fail()
 	require.Equal(t, fmt.Sprintf(want, leaf, "card 4111 declined", queue), shown(root))
-	require.NoError(t, storetest.ErrorOf(k.SetHidden(t.Context(), queue, true, storetest.Me())))
+	require.NoError(t, storetest.ErrorOf(k.SetHidden(t.Context(), queue, true, storetest.Actor())))
 	require.Equal(t, fmt.Sprintf(want, leaf, store.Hidden, queue), shown(root), "hidden after the failure")
 
 	root, leaf = fail()
@@ -107,9 +107,9 @@ func TestAFailureDoesNotCarryTheErrorOutOfAHiddenQueue(t *testing.T) {
 func TestAFailureWhoseLeafWasDeletedStillNamesIt(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	root := k.MustInsert(storetest.Failing(storetest.Failing(tree.New(storetest.Task{}))))[0]
-	leaf := k.DieOf(k.Worker(), tree.DefaultQueue, "no such file")
-	require.NoError(t, storetest.ErrorOf(k.DeleteDead(t.Context(), []tree.ID{leaf}, storetest.Me())))
+	root := k.MustInsert(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}))))[0]
+	leaf := k.KillWithError(k.Worker(), tree.DefaultQueue, "no such file")
+	require.NoError(t, storetest.ErrorOf(k.DeleteDead(t.Context(), []tree.ID{leaf}, storetest.Actor())))
 	sweepTree(k, root)
 	require.Equal(t, fmt.Sprintf("job %d died", leaf), k.MustJob(root).Error)
 }

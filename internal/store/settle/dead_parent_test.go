@@ -44,7 +44,7 @@ func TestADeadParentCountsTheChildrenThatLivedOn(t *testing.T) {
 	die(k, ids[0])
 	k.MustSettle(w, storetest.Completed(&claims[1]), storetest.Failed(&claims[2]))
 	require.Equal(t, [4]int{4, 2, 0, 0}, storetest.Counters(k.MustJob(ids[0])))
-	k.MustSettle(w, storetest.Dead(&claims[3]), storetest.Ending(&claims[4], store.EndCancelled))
+	k.MustSettle(w, storetest.Dead(&claims[3]), storetest.Outcome(&claims[4], store.EndCancelled))
 	require.Equal(t, [4]int{2, 2, 1, 1}, storetest.Counters(k.MustJob(ids[0])))
 	again := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, again, 1)
@@ -63,7 +63,7 @@ func TestChildrenOfADeadParentSettleAtOnce(t *testing.T) {
 	t.Parallel()
 	const parents, children = 30, 8
 	k := storetest.New(t)
-	s, w := k.OnPool(children), k.Worker()
+	s, w := k.WithPoolSize(children), k.Worker()
 	for range parents {
 		root := tree.New(storetest.Task{}, tree.Queue("parents"))
 		for range children {
@@ -117,8 +117,8 @@ func TestASettleLocksItsLeavesBeforeADeadParent(t *testing.T) {
 		_, err := k.Settle(t.Context(), w, []store.Ending{storetest.Completed(&leaf)})
 		done <- err
 	}()
-	k.Blocked(1)
-	free := k.Number(`SELECT count(*) FROM (SELECT FROM coppice.dead_jobs FOR UPDATE SKIP LOCKED) d`)
+	k.WaitBlocked(1)
+	free := k.QueryInt(`SELECT count(*) FROM (SELECT FROM coppice.dead_jobs FOR UPDATE SKIP LOCKED) d`)
 	commit()
 	require.NoError(t, <-done)
 	require.Equal(t, 1, free, "whoever holds the leaf may want the dead parent next")

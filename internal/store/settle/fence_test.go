@@ -39,15 +39,15 @@ func requireLost(k *storetest.Fixture, w tree.WorkerID, e store.Ending, why stri
 func TestALateAcknowledgementIsLostAndChangesNothing(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for form, claim := range storetest.Forms() {
+	for form, claim := range storetest.JobShapes() {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w, other := k.Worker(), k.Worker()
-			names := storetest.AllEnds(&store.Claim{})
+			names := storetest.AllOutcomes(&store.Claim{})
 			for first := range names {
 				c := claim(k, w)
-				ends := storetest.AllEnds(c)
+				ends := storetest.AllOutcomes(c)
 				for late, e := range ends {
 					requireLost(k, other, e, "another worker's "+late)
 					stale := e
@@ -83,14 +83,14 @@ func TestASettleThatIsRepeatedAfterALostAnswerConverges(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustInsert(append(storetest.Pairs(20, tree.OnDead(tree.Proceed), tree.Queue("parents")), storetest.Singles(10)...)...)
+	k.MustInsert(append(storetest.ParentsOfTwo(20, tree.OnDead(tree.Proceed), tree.Queue("parents")), storetest.Tasks(10)...)...)
 	k.WatchReadiness()
 	claims := k.MustClaim(w, tree.DefaultQueue, 100)
 	require.Len(t, claims, 50)
 	names := []string{"completed", "dead", "cancelled", "completed", "snoozed", "failed, later"}
 	batch := make([]store.Ending, len(claims))
 	for i := range claims {
-		batch[i] = storetest.AllEnds(&claims[i])[names[i%len(names)]]
+		batch[i] = storetest.AllOutcomes(&claims[i])[names[i%len(names)]]
 	}
 	k.MustSettle(w, batch...)
 	was := state(k)
@@ -106,10 +106,10 @@ func TestLostEndingsOfABatchDoNotHoldUpTheOthers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w, other := k.Worker(), k.Worker()
-	k.MustInsert(append(storetest.Pairs(2), storetest.Singles(2)...)...)
+	k.MustInsert(append(storetest.ParentsOfTwo(2), storetest.Tasks(2)...)...)
 	claims := k.MustClaim(w, tree.DefaultQueue, 100)
 	require.Len(t, claims, 6)
-	k.MustSettle(w, storetest.Ending(&claims[0], store.EndReleased), storetest.Ending(&claims[4], store.EndReleased))
+	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndReleased), storetest.Outcome(&claims[4], store.EndReleased))
 	again := k.MustClaim(other, tree.DefaultQueue, 100)
 	require.Len(t, again, 2)
 	var batch []store.Ending
@@ -135,7 +135,7 @@ func TestTwoClaimsOfOneJobInABatchAreToldApart(t *testing.T) {
 			w := k.Worker()
 			k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{})))
 			old := k.MustClaim(w, tree.DefaultQueue, 10)
-			k.MustSettle(w, storetest.Ending(&old[0], store.EndReleased), storetest.Ending(&old[1], store.EndReleased))
+			k.MustSettle(w, storetest.Outcome(&old[0], store.EndReleased), storetest.Outcome(&old[1], store.EndReleased))
 			now := k.MustClaim(w, tree.DefaultQueue, 10)
 			got, err := k.Settle(t.Context(), w, []store.Ending{storetest.Dead(&old[0]), end(&now[0]), storetest.Completed(&old[1]), end(&now[1])})
 			require.NoError(t, err)
@@ -146,19 +146,19 @@ func TestTwoClaimsOfOneJobInABatchAreToldApart(t *testing.T) {
 
 func TestAnEndingThatStandsInABatchTwiceIsWrittenOnce(t *testing.T) {
 	t.Parallel()
-	for name, claim := range storetest.Forms() {
+	for name, claim := range storetest.JobShapes() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w := k.Worker()
 			for _, end := range []string{"completed", "dead", "cancelled", "failed, later"} {
 				c := claim(k, w)
-				e := storetest.AllEnds(c)[end]
+				e := storetest.AllOutcomes(c)[end]
 				k.MustSettle(w, e, e)
-				places := k.Number(`SELECT (SELECT count(*) FROM coppice.jobs WHERE id = $1) + (SELECT count(*) FROM coppice.history WHERE id = $1)
+				places := k.QueryInt(`SELECT (SELECT count(*) FROM coppice.jobs WHERE id = $1) + (SELECT count(*) FROM coppice.history WHERE id = $1)
 					+ (SELECT count(*) FROM coppice.dead_jobs WHERE id = $1)`, int64(c.ID))
 				require.Equal(t, 1, places, end)
-				testErrors := k.Number(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(c.ID))
+				testErrors := k.QueryInt(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(c.ID))
 				require.LessOrEqual(t, testErrors, 1, end)
 			}
 		})

@@ -33,10 +33,10 @@ func TestASettleByLocationWritesWhatASettleByIDWrites(t *testing.T) {
 		require.NoError(t, err)
 		r := &storetest.Recorder{}
 		config.ConnConfig.DefaultQueryExecMode, config.ConnConfig.Tracer = mode, r
-		s, _ := k.StoreOn(config)
-		s = storetest.Locating(s)
-		keyed := storetest.Wood(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup("d")), storetest.Wood(storetest.Singles(7)...))
-		ids := k.MustInsert(append(storetest.Singles(7), keyed, storetest.Wood(storetest.Wood(), tree.New(storetest.Task{}, tree.Delay(tree.MaxDuration))))...)
+		s, _ := k.WithConfig(config)
+		s = storetest.SettlingByLocation(s)
+		keyed := storetest.Tree(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup("d")), storetest.Tree(storetest.Tasks(7)...))
+		ids := k.MustInsert(append(storetest.Tasks(7), keyed, storetest.Tree(storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(tree.MaxDuration))))...)
 		_, err = k.Await(t.Context(), []store.Awaited{{ID: ids[1]}, {ID: ids[7]}})
 		require.NoError(t, err)
 		for claims := k.MustClaim(w, tree.DefaultQueue, 100); len(claims) > 0; claims = k.MustClaim(w, tree.DefaultQueue, 100) {
@@ -59,7 +59,7 @@ func TestASettleByLocationWritesWhatASettleByIDWrites(t *testing.T) {
 			}
 			all = append(all, got)
 			const varying = `- '{claim_seq,run_at,created_at,started_at,finished_at}'::text[]`
-			tables += k.Text(`SELECT concat_ws(E'\n',
+			tables += k.QueryText(`SELECT concat_ws(E'\n',
 				(SELECT string_agg(concat(to_jsonb(h) ` + varying + ` - 'result', result), E'\n' ORDER BY id) FROM (SELECT * FROM coppice.history) h),
 				(SELECT string_agg((to_jsonb(j) ` + varying + `)::text, E'\n' ORDER BY id) FROM coppice.jobs j),
 				(SELECT string_agg(r::text, E'\n' ORDER BY child_id) FROM coppice.results r))`)
@@ -83,7 +83,7 @@ func TestOnlyLargeBatchesAreSettledByLocation(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	s, r := k.Recorded()
+	s, r := k.WithRecorder()
 	for _, c := range []struct {
 		completions, failures int
 		want                  []string
@@ -92,7 +92,7 @@ func TestOnlyLargeBatchesAreSettledByLocation(t *testing.T) {
 		{settle.MinLocated, 0, []string{"complete located"}},
 		{settle.MinLocated, 1, []string{"complete located", "lock", "dead letter"}},
 	} {
-		k.MustInsert(storetest.Singles(c.completions + c.failures)...)
+		k.MustInsert(storetest.Tasks(c.completions + c.failures)...)
 		claims := k.MustClaim(w, tree.DefaultQueue, 1_000)
 		batch := allCompleted(claims)
 		for i := range c.failures {
@@ -104,7 +104,7 @@ func TestOnlyLargeBatchesAreSettledByLocation(t *testing.T) {
 		require.Empty(t, got.Lost)
 		require.Equal(t, c.want, r.StatementNames(s))
 	}
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 }
 
 func TestAStaleLocationLosesNoOutcomeAndEndsNoOtherJob(t *testing.T) {
@@ -128,7 +128,7 @@ func TestAStaleLocationLosesNoOutcomeAndEndsNoOtherJob(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w := k.Worker()
-			k.MustInsert(storetest.Wood(storetest.Singles(settle.MinLocated)...), tree.New(storetest.Task{}))
+			k.MustInsert(storetest.Tree(storetest.Tasks(settle.MinLocated)...), tree.New(storetest.Task{}))
 			k.Exec(`UPDATE coppice.jobs SET claim_seq = 0`) // only the id tells the jobs apart
 			claims := k.MustClaim(w, tree.DefaultQueue, 1_000)
 			batch, other := allCompleted(claims[:settle.MinLocated]), &claims[settle.MinLocated]
@@ -137,7 +137,7 @@ func TestAStaleLocationLosesNoOutcomeAndEndsNoOtherJob(t *testing.T) {
 			require.Empty(t, got.Lost)
 			require.Len(t, got.Ready[tree.DefaultQueue], 1)
 			require.Equal(t, tree.Running, k.MustJob(other.ID).State)
-			require.Equal(t, settle.MinLocated, k.Number(`SELECT count(*) FROM coppice.results WHERE (value ->> 'id')::bigint = child_id`))
+			require.Equal(t, settle.MinLocated, k.QueryInt(`SELECT count(*) FROM coppice.results WHERE (value ->> 'id')::bigint = child_id`))
 		})
 	}
 }
@@ -145,9 +145,9 @@ func TestAStaleLocationLosesNoOutcomeAndEndsNoOtherJob(t *testing.T) {
 func TestASettleByLocationChecksTheFence(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	k.Store = storetest.Locating(k.Store)
+	k.Store = storetest.SettlingByLocation(k.Store)
 	w := k.Worker()
-	k.MustInsert(storetest.Singles(1)...)
+	k.MustInsert(storetest.Tasks(1)...)
 	valid := storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0])
 	old := valid
 	old.Seq, old.Result = old.Seq-1, []byte(`"old"`)
@@ -159,7 +159,7 @@ func TestASettleByLocationChecksTheFence(t *testing.T) {
 	got, err := k.Settle(t.Context(), w, []store.Ending{valid, old})
 	require.NoError(t, err)
 	require.Equal(t, []store.Fence{old.Fence}, got.Lost)
-	require.Equal(t, 1, k.Number(`SELECT count(*) FROM coppice.history WHERE result IS NULL`))
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE result IS NULL`))
 }
 
 func TestALockedJobHoldsUpNoOtherCompletionOfALargeBatch(t *testing.T) {
@@ -167,14 +167,14 @@ func TestALockedJobHoldsUpNoOtherCompletionOfALargeBatch(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustInsert(storetest.Wood(storetest.Singles(settle.MinLocated)...))
+	k.MustInsert(storetest.Tree(storetest.Tasks(settle.MinLocated)...))
 	batch := allCompleted(k.MustClaim(w, tree.DefaultQueue, 1_000))
 	locked := batch[7]
 	commit := k.Lock(fmt.Sprintf(`SELECT FROM coppice.jobs WHERE id = %d FOR UPDATE`, locked.ID))
 	got, err := k.Store.Settle(t.Context(), w, batch)
 	require.True(t, store.IsLockedOut(err), err)
 	require.Equal(t, []store.Fence{locked.Fence}, got.Lost, "only it must be sent again")
-	require.Equal(t, settle.MinLocated-1, k.Number(`SELECT count(*) FROM coppice.history`))
+	require.Equal(t, settle.MinLocated-1, k.QueryInt(`SELECT count(*) FROM coppice.history`))
 	commit()
 	require.Len(t, k.MustSettle(w, locked).Ready[tree.DefaultQueue], 1)
 }

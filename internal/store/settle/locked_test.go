@@ -31,7 +31,7 @@ func TestALockThatPassesFromOneTransactionToTheNextIsNoOpenTransaction(t *testin
 
 	next := make(chan func())
 	go func() { next <- k.Lock(lock, int64(parent)) }()
-	k.Blocked(1)
+	k.WaitBlocked(1)
 	commit()
 	commit = <-next
 	still, err = k.StillLocked(t.Context(), locks)
@@ -50,10 +50,10 @@ func TestWhatGoesBackWaitsForNoParent(t *testing.T) {
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})), tree.New(storetest.Task{}))
 	claims := k.MustClaim(w, tree.DefaultQueue, 3)
-	_, err := k.Cancel(t.Context(), ids[2], store.ScopeJob, storetest.Me())
+	_, err := k.Cancel(t.Context(), ids[2], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
-	batch := []store.Ending{storetest.Ending(&claims[0], store.EndReleased), storetest.Failed(&claims[1]), storetest.Completed(&claims[2])}
+	batch := []store.Ending{storetest.Outcome(&claims[0], store.EndReleased), storetest.Failed(&claims[1]), storetest.Completed(&claims[2])}
 	locks, err := k.OpenLocks(t.Context(), batch)
 	require.NoError(t, err)
 	require.Empty(t, locks)
@@ -76,14 +76,14 @@ func TestAJobThatIsTakenFromItsWorkerAndGoesBackWaitsForNoParent(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Wood(tree.New(storetest.Task{}, tree.MaxAttempts(2))))
+	ids := k.MustInsert(storetest.Tree(tree.New(storetest.Task{}, tree.MaxAttempts(2))))
 	for _, becomes := range []tree.State{tree.Ready, tree.Dead} {
 		k.MustClaim(w, tree.DefaultQueue, 1)
 		var commit func()
 		if becomes == tree.Ready {
 			commit = k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
 		}
-		_, err := k.RescueJob(t.Context(), ids[1], storetest.Me())
+		_, err := k.RescueJob(t.Context(), ids[1], storetest.Actor())
 		require.NoError(t, err)
 		k.RequireState(becomes, ids[1])
 		if commit != nil {
@@ -101,7 +101,7 @@ func TestALockThatIsGoneByTheTimeThatSomebodyLooksWhoHasItIsNoFailure(t *testing
 	k.MustClaim(k.Worker(), tree.DefaultQueue, 1)
 	k.Exec(`UPDATE coppice.workers SET expires_at = '-infinity'`)
 	held := func() *store.Store {
-		return k.OnCue(storetest.Cue{Text: "WITH live AS", Do: k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(id))})
+		return k.WithHooks(storetest.Hook{Before: "WITH live AS", Do: k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(id))})
 	}
 	rescued, err := held().Rescue(t.Context(), 10)
 	require.NoError(t, err)

@@ -23,7 +23,7 @@ func behind(k *storetest.Fixture, commit func(), w tree.WorkerID, endings ...sto
 		got, err := k.Settle(k.T.Context(), w, endings)
 		done <- answer{got, err}
 	}()
-	k.Blocked(1)
+	k.WaitBlocked(1)
 	commit()
 	a := <-done
 	require.NoError(k.T, a.err)
@@ -41,15 +41,15 @@ func TestASettleWaitsForAnOperatorsChangeAndGoesOn(t *testing.T) {
 		"queue":      `UPDATE coppice.jobs SET queue = 'elsewhere' WHERE id = $1`, // also moves it in every index
 		"lock alone": `SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`,
 	}
-	for form, claim := range storetest.Forms() {
+	for form, claim := range storetest.JobShapes() {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w := k.Worker()
 			for change, sql := range changes {
-				for end := range storetest.AllEnds(&store.Claim{}) {
+				for end := range storetest.AllOutcomes(&store.Claim{}) {
 					c := claim(k, w)
-					got := behind(k, k.Lock(sql, int64(c.ID)), w, storetest.AllEnds(c)[end])
+					got := behind(k, k.Lock(sql, int64(c.ID)), w, storetest.AllOutcomes(c)[end])
 					require.Empty(t, got.Lost, "%s behind a change of %s", end, change)
 					row := k.MustJob(c.ID)
 					require.NotEqual(t, tree.Running, row.State)
@@ -79,7 +79,7 @@ func TestASettleWaitsForAChangeOfTheParentAndGoesOn(t *testing.T) {
 			require.Len(t, claims, 2)
 			k.MustSettle(w, storetest.Completed(&claims[0]))
 			commit := k.Lock(`UPDATE coppice.jobs SET `+set+` WHERE id = $1`, int64(ids[0]))
-			got := behind(k, commit, w, storetest.AllEnds(&claims[1])[end])
+			got := behind(k, commit, w, storetest.AllOutcomes(&claims[1])[end])
 			require.Empty(t, got.Lost, "%s behind a change of %s", end, change)
 			row := k.MustJob(ids[0])
 			want := tree.Ready
@@ -99,15 +99,15 @@ func TestASettleWaitsForAChangeOfTheParentAndGoesOn(t *testing.T) {
 func TestAForcedChangeOfTheFenceIsTheOneThingThatLosesAClaim(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for form, claim := range storetest.Forms() {
+	for form, claim := range storetest.JobShapes() {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w := k.Worker()
-			for end := range storetest.AllEnds(&store.Claim{}) {
+			for end := range storetest.AllOutcomes(&store.Claim{}) {
 				c := claim(k, w)
 				commit := k.Lock(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL, claim_seq = claim_seq + 1 WHERE id = $1`, int64(c.ID))
-				got := behind(k, commit, w, storetest.AllEnds(c)[end])
+				got := behind(k, commit, w, storetest.AllOutcomes(c)[end])
 				require.Equal(t, []store.Fence{c.Fence}, got.Lost, end)
 				require.Equal(t, tree.Ready, k.MustJob(c.ID).State)
 				k.Exec(`DELETE FROM coppice.jobs`)
@@ -121,7 +121,7 @@ func TestAClaimPassesOverWhatAnOperatorHoldsLocked(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Singles(3)...)
+	ids := k.MustInsert(storetest.Tasks(3)...)
 	commit := k.Lock(`UPDATE coppice.jobs SET held = true WHERE id = $1`, int64(ids[0]))
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, claims, 2)

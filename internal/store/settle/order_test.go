@@ -23,11 +23,11 @@ func shuffled(rng *rand.Rand, claims []store.Claim) []store.Ending {
 		case n < 7:
 			out[i] = storetest.Dead(c)
 		case n < 8:
-			out[i] = storetest.Ending(c, store.EndCancelled)
+			out[i] = storetest.Outcome(c, store.EndCancelled)
 		case n < 9:
 			out[i] = storetest.Failed(c)
 		default:
-			out[i] = storetest.Ending(c, store.EndReleased)
+			out[i] = storetest.Outcome(c, store.EndReleased)
 		}
 	}
 	rng.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
@@ -43,7 +43,7 @@ func TestBatchesThatShareParentsNeverDeadlock(t *testing.T) {
 	const hands, parents, children = 6, 8, 12
 	times := storetest.Rounds(40)
 	k := storetest.New(t)
-	stores, w := []*store.Store{k.OnPool(hands / 2), storetest.Locating(k.OnPool(hands / 2))}, k.Worker()
+	stores, w := []*store.Store{k.WithPoolSize(hands / 2), storetest.SettlingByLocation(k.WithPoolSize(hands / 2))}, k.Worker()
 	k.WatchReadiness()
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range times {
@@ -64,8 +64,8 @@ func TestBatchesThatShareParentsNeverDeadlock(t *testing.T) {
 			for i, e := range all {
 				hand[i%hands] = append(hand[i%hands], e)
 			}
-			storetest.Together(t, hands, func(i int) error {
-				got, err := storetest.Calm{Store: stores[i%2]}.Settle(t.Context(), w, hand[i])
+			storetest.Concurrently(t, hands, func(i int) error {
+				got, err := storetest.RetryingStore{Store: stores[i%2]}.Settle(t.Context(), w, hand[i])
 				if err == nil && len(got.Lost) > 0 {
 					t.Errorf("lost %v", got.Lost)
 				}
@@ -73,7 +73,7 @@ func TestBatchesThatShareParentsNeverDeadlock(t *testing.T) {
 			})
 		}
 	}
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 	k.RequireReadiedOnce(times * (parents + 1))
 	k.DB.AssertNoDeadlocks(t)
 }
@@ -84,16 +84,16 @@ func TestSettlesOfOneBatchInTwoHandsEndEachJobOnce(t *testing.T) {
 	t.Parallel()
 	times := storetest.Rounds(30)
 	k := storetest.New(t)
-	s, w := k.OnPool(2), k.Worker()
+	s, w := k.WithPoolSize(2), k.Worker()
 	k.WatchReadiness()
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range times {
-		k.MustInsert(append(storetest.Pairs(5, tree.OnDead(tree.Proceed)), tree.New(storetest.Task{}), tree.New(storetest.Task{}))...)
+		k.MustInsert(append(storetest.ParentsOfTwo(5, tree.OnDead(tree.Proceed)), tree.New(storetest.Task{}), tree.New(storetest.Task{}))...)
 		for claims := k.MustClaim(w, tree.DefaultQueue, 100); len(claims) > 0; claims = k.MustClaim(w, tree.DefaultQueue, 100) {
 			all := shuffled(rng, claims)
 			got := make([]*store.Settled, 2)
-			storetest.Together(t, 2, func(i int) (err error) {
-				got[i], err = storetest.Calm{Store: s}.Settle(t.Context(), w, all)
+			storetest.Concurrently(t, 2, func(i int) (err error) {
+				got[i], err = storetest.RetryingStore{Store: s}.Settle(t.Context(), w, all)
 				return err
 			})
 			require.Equal(t, len(all), len(got[0].Lost)+len(got[1].Lost), "each ending is written by one and lost by the other")

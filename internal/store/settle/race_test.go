@@ -15,8 +15,8 @@ import (
 func race(t testing.TB, s *store.Store, worker tree.WorkerID, sides ...store.Ending) (woke int) {
 	t.Helper()
 	got := make([]*store.Settled, len(sides))
-	storetest.Together(t, len(sides), func(i int) (err error) {
-		got[i], err = storetest.Calm{Store: s}.Settle(t.Context(), worker, sides[i:i+1])
+	storetest.Concurrently(t, len(sides), func(i int) (err error) {
+		got[i], err = storetest.RetryingStore{Store: s}.Settle(t.Context(), worker, sides[i:i+1])
 		return err
 	})
 	for _, g := range got {
@@ -31,8 +31,8 @@ func TestTheLastTwoChildrenSettledAtOnceMakeTheirParentReadyOnce(t *testing.T) {
 	t.Parallel()
 	parents := storetest.Rounds(1_000)
 	k := storetest.New(t)
-	s, w := k.OnPool(2), k.Worker()
-	k.MustInsert(storetest.Pairs(parents)...)
+	s, w := k.WithPoolSize(2), k.Worker()
+	k.MustInsert(storetest.ParentsOfTwo(parents)...)
 	k.WatchReadiness()
 	claims := k.MustClaim(w, tree.DefaultQueue, 2*parents)
 	require.Len(t, claims, 2*parents)
@@ -49,17 +49,17 @@ func TestTheLastTwoChildrenMayEndInEveryTwoWaysAtOnce(t *testing.T) {
 	t.Parallel()
 	ends := map[string]func(*store.Claim) store.Ending{
 		"completed": storetest.Completed, "dead": storetest.Dead,
-		"cancelled": func(c *store.Claim) store.Ending { return storetest.Ending(c, store.EndCancelled) },
+		"cancelled": func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndCancelled) },
 	}
 	each := storetest.Rounds(20)
 	k := storetest.New(t)
-	s, w := k.OnPool(2), k.Worker()
+	s, w := k.WithPoolSize(2), k.Worker()
 	k.WatchReadiness()
 	readied := 0
 	for left, endLeft := range ends {
 		for right, endRight := range ends {
 			for _, policy := range []tree.DeadPolicy{tree.Wait, tree.Proceed} {
-				k.MustInsert(storetest.Pairs(each, tree.OnDead(policy), tree.Queue("parents"))...)
+				k.MustInsert(storetest.ParentsOfTwo(each, tree.OnDead(policy), tree.Queue("parents"))...)
 				claims := k.MustClaim(w, tree.DefaultQueue, 2*each)
 				require.Len(t, claims, 2*each)
 				stalls := policy == tree.Wait && (left == "dead" || right == "dead")
@@ -81,10 +81,10 @@ func TestFinalizersThatEndAtOnceMakeTheirOwnParentReadyOnce(t *testing.T) {
 	t.Parallel()
 	trees := storetest.Rounds(80)
 	k := storetest.New(t)
-	s, w := k.OnPool(4), k.Worker()
+	s, w := k.WithPoolSize(4), k.Worker()
 	roots := make([]*tree.Node, trees)
 	for i := range roots {
-		roots[i] = tree.New(storetest.Task{}, tree.Queue("roots")).Add(storetest.Pairs(2, tree.Queue("middle"))...)
+		roots[i] = tree.New(storetest.Task{}, tree.Queue("roots")).Add(storetest.ParentsOfTwo(2, tree.Queue("middle"))...)
 	}
 	k.MustInsert(roots...)
 	k.WatchReadiness()
@@ -103,9 +103,9 @@ func TestFinalizersThatEndAtOnceMakeTheirOwnParentReadyOnce(t *testing.T) {
 		k.MustSettle(w, storetest.Completed(&root[0]))
 	}
 	k.RequireReadiedOnce(3 * trees)
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.jobs`))
-	require.Zero(t, k.Number(`SELECT count(*) FROM coppice.results`))
-	require.Equal(t, 7*trees, k.Number(`SELECT count(*) FROM coppice.history`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.results`))
+	require.Equal(t, 7*trees, k.QueryInt(`SELECT count(*) FROM coppice.history`))
 }
 
 // TestFinalizersRaceTheLeavesOfTheirSiblings lets a finalizer and its sibling's last leaf end at once, so that one
@@ -114,7 +114,7 @@ func TestFinalizersRaceTheLeavesOfTheirSiblings(t *testing.T) {
 	t.Parallel()
 	trees := storetest.Rounds(80)
 	k := storetest.New(t)
-	s, w := k.OnPool(3), k.Worker()
+	s, w := k.WithPoolSize(3), k.Worker()
 	roots := make([]*tree.Node, trees)
 	for i := range roots {
 		roots[i] = tree.New(storetest.Task{}, tree.Queue("roots")).Add(
@@ -150,7 +150,7 @@ func TestChildrenThatDieAtOnceStallTheirParentOnce(t *testing.T) {
 	t.Parallel()
 	const children = 5
 	k := storetest.New(t)
-	s, w := k.OnPool(children), k.Worker()
+	s, w := k.WithPoolSize(children), k.Worker()
 	k.Exec(`CREATE TABLE stalls (id bigint NOT NULL);
 		CREATE FUNCTION note_stall() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO stalls VALUES (new.id); RETURN NULL; END $$;
 		CREATE TRIGGER note_stall AFTER UPDATE ON coppice.jobs FOR EACH ROW
@@ -169,8 +169,8 @@ func TestChildrenThatDieAtOnceStallTheirParentOnce(t *testing.T) {
 		}
 		require.Zero(t, race(t, s, w, sides...))
 	}
-	require.Equal(t, times, k.Number(`SELECT count(DISTINCT id) FROM stalls`))
-	require.Equal(t, times, k.Number(`SELECT count(*) FROM stalls`), "times that a tree stalled")
+	require.Equal(t, times, k.QueryInt(`SELECT count(DISTINCT id) FROM stalls`))
+	require.Equal(t, times, k.QueryInt(`SELECT count(*) FROM stalls`), "times that a tree stalled")
 }
 
 func TestSixtyFourChildrenEndAtOnce(t *testing.T) {
@@ -179,10 +179,10 @@ func TestSixtyFourChildrenEndAtOnce(t *testing.T) {
 	const children = 64
 	times := storetest.Rounds(25)
 	ends := []func(*store.Claim) store.Ending{
-		storetest.Completed, storetest.Completed, storetest.Dead, func(c *store.Claim) store.Ending { return storetest.Ending(c, store.EndCancelled) },
+		storetest.Completed, storetest.Completed, storetest.Dead, func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndCancelled) },
 	}
 	k := storetest.New(t)
-	s, w := k.OnPool(children), k.Worker()
+	s, w := k.WithPoolSize(children), k.Worker()
 	k.WatchReadiness()
 	for range times {
 		root := tree.New(storetest.Task{}, tree.OnDead(tree.Proceed))

@@ -56,7 +56,7 @@ func TestATransactionThatIsTriedAgainForgetsWhatItReadBefore(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustInsert(storetest.Singles(2)...)
+	k.MustInsert(storetest.Tasks(2)...)
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, claims, 2)
 	failOnce(k)
@@ -76,7 +76,7 @@ func TestATransactionThatIsTriedAgainForgetsWhatItReadBefore(t *testing.T) {
 	// The first try completes one job and fails with the other; until the second, others take the first job.
 	got, err := s.Settle(t.Context(), w, []store.Ending{storetest.Completed(&claims[0]), storetest.Failed(&claims[1])})
 	require.NoError(t, err)
-	require.Equal(t, 2, k.Number(`SELECT last_value FROM failures`), "the settle was tried twice")
+	require.Equal(t, 2, k.QueryInt(`SELECT last_value FROM failures`), "the settle was tried twice")
 	require.Equal(t, []store.Fence{claims[0].Fence}, got.Lost)
 	require.Equal(t, tree.Running, k.MustJob(claims[0].ID).State)
 }

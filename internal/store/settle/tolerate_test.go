@@ -20,7 +20,7 @@ func TestAShareThatNoDecimalFractionIsCountsAsWhatWasMeant(t *testing.T) {
 		for _, died := range []int{1, all / 2, all - 1} {
 			var leaves []*tree.Node
 			for range all {
-				leaves = append(leaves, storetest.Wood())
+				leaves = append(leaves, storetest.Tree())
 			}
 			enough := k.MustInsert(tree.New(storetest.Task{}, tree.TolerateRatio(float64(died)/float64(all))).Add(leaves...))[0]
 			less := k.MustInsert(tree.New(storetest.Task{}, tree.TolerateRatio(float64(died)/float64(all)-0.001)).Add(leaves...))[0]

@@ -13,8 +13,8 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// Limited returns a store for whose connections something is set.
-func (k *Fixture) Limited(setting, value string) *store.Store {
+// WithSetting returns a store for whose connections something is set.
+func (k *Fixture) WithSetting(setting, value string) *store.Store {
 	k.T.Helper()
 	config, err := pgxpool.ParseConfig(k.DB.URL)
 	require.NoError(k.T, err)
@@ -29,19 +29,19 @@ func (k *Fixture) Limited(setting, value string) *store.Store {
 
 func ErrorOf[T any](_ T, err error) error { return err }
 
-// Intercepted returns a store whose statements are replaced by what instead returns for their names, unless that is "".
-func (k *Fixture) Intercepted(instead func(name string, args []any) string) *store.Store {
+// WithInterceptor returns a store whose statements are replaced by what instead returns for their names, unless that is "".
+func (k *Fixture) WithInterceptor(instead func(name string, args []any) string) *store.Store {
 	k.T.Helper()
 	config := k.DB.Pool.Config()
 	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
 		return instead(StatementName(sql), args)
 	})
-	s, _ := k.StoreOn(config)
+	s, _ := k.WithConfig(config)
 	return s
 }
 
-// Role is a store whose role may do what the grants say; {owner} is who owns the tables.
-func (k *Fixture) Role(grants string) *store.Store {
+// WithRole is a store whose role may do what the grants say; {owner} is who owns the tables.
+func (k *Fixture) WithRole(grants string) *store.Store {
 	k.T.Helper()
 	ctx := context.Background()
 	admin, err := pgx.Connect(ctx, k.DB.Admin)
@@ -65,14 +65,14 @@ func (k *Fixture) Role(grants string) *store.Store {
 	return s
 }
 
-// WorksGrants is what docs/operations.md, Roles, has a worker's role get from the owner of the tables.
-const WorksGrants = `GRANT USAGE ON SCHEMA coppice TO {role};
+// WorkerGrants is what docs/operations.md, Roles, has a worker's role get from the owner of the tables.
+const WorkerGrants = `GRANT USAGE ON SCHEMA coppice TO {role};
 	GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA coppice TO {role};
 	GRANT USAGE ON ALL SEQUENCES IN SCHEMA coppice TO {role};
 	ALTER DEFAULT PRIVILEGES FOR ROLE {owner} IN SCHEMA coppice GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO {role}`
 
-// StoreOn returns a store on a new pool, which is closed with the test.
-func (k *Fixture) StoreOn(config *pgxpool.Config) (*store.Store, *pgxpool.Pool) {
+// WithConfig returns a store on a new pool, which is closed with the test.
+func (k *Fixture) WithConfig(config *pgxpool.Config) (*store.Store, *pgxpool.Pool) {
 	k.T.Helper()
 	pool, err := pgxpool.NewWithConfig(k.T.Context(), config)
 	require.NoError(k.T, err)

@@ -12,39 +12,39 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Every is a bulk retry of all dead letters.
-func Every() store.BulkSpec {
+// RetryAll is a bulk retry of all dead letters.
+func RetryAll() store.BulkSpec {
 	return store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{All: true}}
 }
 
-// MustBulk starts a bulk operation.
-func (k *Fixture) MustBulk(spec store.BulkSpec) *store.Bulk {
+// MustStartBulk starts a bulk operation.
+func (k *Fixture) MustStartBulk(spec store.BulkSpec) *store.Bulk {
 	k.T.Helper()
 	b, err := k.StartBulk(k.T.Context(), spec, store.By{Actor: "ann", Reason: "the disk is back"})
 	require.NoError(k.T, err)
 	return b
 }
 
-// Step does one step.
-func (k *Fixture) Step(id store.BulkID) *store.BulkStep {
+// MustStepBulk does one step.
+func (k *Fixture) MustStepBulk(id store.BulkID) *store.BulkStep {
 	k.T.Helper()
 	got, err := k.StepBulk(k.T.Context(), id)
 	require.NoError(k.T, err)
 	return got
 }
 
-// Carry steps a bulk operation until it has ended or would wait.
-func (k *Fixture) Carry(id store.BulkID) *store.BulkStep {
+// RunBulk steps a bulk operation until it has ended or would wait.
+func (k *Fixture) RunBulk(id store.BulkID) *store.BulkStep {
 	k.T.Helper()
 	for {
-		if got := k.Step(id); got.State.Ended() || got.Wait > 0 && !got.Busy && !got.Locked {
+		if got := k.MustStepBulk(id); got.State.Ended() || got.Wait > 0 && !got.Busy && !got.Locked {
 			return got
 		}
 	}
 }
 
-// Corpses inserts n jobs that stand alone and has them die.
-func (k *Fixture) Corpses(w tree.WorkerID, n int, options ...tree.Option) []tree.ID {
+// InsertDead inserts n jobs that stand alone and has them die.
+func (k *Fixture) InsertDead(w tree.WorkerID, n int, options ...tree.Option) []tree.ID {
 	k.T.Helper()
 	nodes := make([]*tree.Node, n)
 	for i := range nodes {
@@ -55,8 +55,8 @@ func (k *Fixture) Corpses(w tree.WorkerID, n int, options ...tree.Option) []tree
 	return ids
 }
 
-// DieOf lets the next job of a queue die of an error.
-func (k *Fixture) DieOf(w tree.WorkerID, queue, text string) tree.ID {
+// KillWithError lets the next job of a queue die of an error.
+func (k *Fixture) KillWithError(w tree.WorkerID, queue, text string) tree.ID {
 	k.T.Helper()
 	e := Dead(&k.MustClaim(w, queue, 1)[0])
 	e.Error = text
@@ -64,38 +64,38 @@ func (k *Fixture) DieOf(w tree.WorkerID, queue, text string) tree.ID {
 	return e.ID
 }
 
-func Failing(children ...*tree.Node) *tree.Node {
+func FailFastParent(children ...*tree.Node) *tree.Node {
 	return tree.New(Task{}, tree.OnDead(tree.Fail)).Add(children...)
 }
 
-func (k *Fixture) Delete(ids ...tree.ID) *store.Deleted {
+func (k *Fixture) MustDeleteDead(ids ...tree.ID) *store.Deleted {
 	k.T.Helper()
-	got, err := k.DeleteDead(k.T.Context(), ids, Me())
+	got, err := k.DeleteDead(k.T.Context(), ids, Actor())
 	require.NoError(k.T, err)
 	return got
 }
 
-func (k *Fixture) MustRetention(queue string, d time.Duration) {
+func (k *Fixture) MustSetDeadRetention(queue string, d time.Duration) {
 	k.T.Helper()
-	_, err := k.SetDeadRetention(k.T.Context(), queue, &d, Me())
+	_, err := k.SetDeadRetention(k.T.Context(), queue, &d, Actor())
 	require.NoError(k.T, err)
 }
 
-func (k *Fixture) Age(d string) {
+func (k *Fixture) AgeDead(d string) {
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = failed_at - $1::interval`, d)
 }
 
-func (k *Fixture) Purge(queue string) int {
+func (k *Fixture) MustPurgeDead(queue string) int {
 	k.T.Helper()
 	got, err := k.PurgeDead(k.T.Context(), queue, store.PurgeLimit)
 	require.NoError(k.T, err)
 	return got.Entries
 }
 
-// Bury fills the dead-letter queue with n dead letters, ten a millisecond: nine in ten of 200 groups (10 queues, 20 kinds),
+// SeedDead fills the dead-letter queue with n dead letters, ten a millisecond: nine in ten of 200 groups (10 queues, 20 kinds),
 // the others of 100,000 fingerprints that are of one queue, and the first of all of a group of its own. A tree of a hundred is
 // in every thousand. Rows have the size of small jobs with an error.
-func (f *Tables) Bury(n int) {
+func (f *Tables) SeedDead(n int) {
 	f.t.Helper()
 	const chunk = 250_000
 	for from := 0; from < n; from += chunk {
@@ -153,7 +153,7 @@ func (f *Tables) PlanAndPurge(t *testing.T, n int, atOnce func(string, int, func
 	week := 7 * 24 * time.Hour
 	queues := append([]string{"import", "first"}, named("queue-%d", 9)...)
 	for _, queue := range queues {
-		_, err := f.SetDeadRetention(t.Context(), queue, &week, Me())
+		_, err := f.SetDeadRetention(t.Context(), queue, &week, Actor())
 		require.NoError(t, err)
 	}
 	purged := 0
@@ -194,7 +194,7 @@ func (f *Tables) Fingerprint(where string) (found string) {
 // MustRestore brings dead letters back and expects that none is refused.
 func (k *Fixture) MustRestore(o store.RestoreOptions, ids ...tree.ID) *store.Restored {
 	k.T.Helper()
-	got, err := k.Restore(k.T.Context(), ids, o, Me())
+	got, err := k.Restore(k.T.Context(), ids, o, Actor())
 	require.NoError(k.T, err)
 	require.Empty(k.T, got.Refused)
 	return got
@@ -210,9 +210,9 @@ func (k *Fixture) States(ids ...tree.ID) []tree.State {
 	return out
 }
 
-// DeadTree inserts a root in queue parents with n children and has all of them die; the root's policy lets it run then,
+// InsertDeadTree inserts a root in queue parents with n children and has all of them die; the root's policy lets it run then,
 // and it dies too.
-func (k *Fixture) DeadTree(w tree.WorkerID, n int) []tree.ID {
+func (k *Fixture) InsertDeadTree(w tree.WorkerID, n int) []tree.ID {
 	k.T.Helper()
 	root := tree.New(Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed))
 	for range n {
@@ -236,8 +236,8 @@ func (k *Fixture) Kill(w tree.WorkerID, queue string, n int) {
 	k.MustSettle(w, ends...)
 }
 
-// Finish claims n jobs of a queue and completes them.
-func (k *Fixture) Finish(w tree.WorkerID, queue string, n int) {
+// CompleteNext claims n jobs of a queue and completes them.
+func (k *Fixture) CompleteNext(w tree.WorkerID, queue string, n int) {
 	k.T.Helper()
 	claims := k.MustClaim(w, queue, n)
 	require.Len(k.T, claims, n)

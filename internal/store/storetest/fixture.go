@@ -52,8 +52,8 @@ func New(t testing.TB) *Fixture {
 	return k
 }
 
-// Hasty is a store whose acts on dead letters wait for no lock.
-func (k *Fixture) Hasty() *store.Store {
+// WithoutLockWait is a store whose acts on dead letters wait for no lock.
+func (k *Fixture) WithoutLockWait() *store.Store {
 	k.T.Helper()
 	config, err := pgxpool.ParseConfig(k.DB.URL)
 	require.NoError(k.T, err)
@@ -66,9 +66,9 @@ func (k *Fixture) Hasty() *store.Store {
 	return s
 }
 
-// Calmly makes a move again for as long as it gives up on a lock, which takes two seconds, as workers and reapers do: on a busy machine whoever holds
+// RetryOnLockTimeout makes a move again for as long as it gives up on a lock, which takes two seconds, as workers and reapers do: on a busy machine whoever holds
 // the lock may need longer to commit. A lock that is never let go fails the test after as long as its patience lasts, and not the whole package.
-func Calmly(move func() error) (err error) {
+func RetryOnLockTimeout(move func() error) (err error) {
 	const tries = int(Timeout / (2 * time.Second))
 	for range tries {
 		if err = move(); !store.IsLockedOut(err) {
@@ -78,11 +78,11 @@ func Calmly(move func() error) (err error) {
 	return err
 }
 
-// Calm is a store that settles calmly.
-type Calm struct{ *store.Store }
+// RetryingStore is a store that settles calmly.
+type RetryingStore struct{ *store.Store }
 
-func (c Calm) Settle(ctx context.Context, w tree.WorkerID, endings []store.Ending) (got *store.Settled, err error) {
-	err = Calmly(func() error {
+func (c RetryingStore) Settle(ctx context.Context, w tree.WorkerID, endings []store.Ending) (got *store.Settled, err error) {
+	err = RetryOnLockTimeout(func() error {
 		more, err := c.Store.Settle(ctx, w, endings)
 		if more != nil {
 			if got != nil {
@@ -98,11 +98,11 @@ func (c Calm) Settle(ctx context.Context, w tree.WorkerID, endings []store.Endin
 
 // Settle is the store's, done calmly.
 func (k *Fixture) Settle(ctx context.Context, w tree.WorkerID, endings []store.Ending) (*store.Settled, error) {
-	return Calm{k.Store}.Settle(ctx, w, endings)
+	return RetryingStore{k.Store}.Settle(ctx, w, endings)
 }
 
-// OnPool returns the store on a pool of its own with n connections, all of them open.
-func (k *Fixture) OnPool(n int) *store.Store {
+// WithPoolSize returns the store on a pool of its own with n connections, all of them open.
+func (k *Fixture) WithPoolSize(n int) *store.Store {
 	k.T.Helper()
 	config, err := pgxpool.ParseConfig(k.DB.URL)
 	require.NoError(k.T, err)
@@ -142,10 +142,10 @@ func (k *Fixture) Worker() tree.WorkerID {
 	return id
 }
 
-// Born is what Register said of a worker besides its id.
-func (k *Fixture) Born(w tree.WorkerID) int64 {
+// StartedAt is what Register said of a worker besides its id.
+func (k *Fixture) StartedAt(w tree.WorkerID) int64 {
 	k.T.Helper()
-	return int64(k.Number(`SELECT (extract(epoch FROM started_at) * 1000000)::bigint FROM coppice.workers WHERE id = $1`, int64(w)))
+	return int64(k.QueryInt(`SELECT (extract(epoch FROM started_at) * 1000000)::bigint FROM coppice.workers WHERE id = $1`, int64(w)))
 }
 
 // MustInsert inserts jobs and trees and returns the ids of all of them, every node before its children.
@@ -207,8 +207,8 @@ func (k *Fixture) Exec(sql string, args ...any) {
 	require.NoError(k.T, err)
 }
 
-// Number asks for one number.
-func (k *Fixture) Number(sql string, args ...any) int {
+// QueryInt asks for one number.
+func (k *Fixture) QueryInt(sql string, args ...any) int {
 	k.T.Helper()
 	var n int
 	require.NoError(k.T, k.DB.Pool.QueryRow(k.T.Context(), sql, args...).Scan(&n))
@@ -231,14 +231,14 @@ func (k *Fixture) WatchReadiness() {
 // RequireReadiedOnce expects that n jobs became ready since watchReadiness, each once and none of them early.
 func (k *Fixture) RequireReadiedOnce(n int) {
 	k.T.Helper()
-	require.Equal(k.T, n, k.Number(`SELECT count(DISTINCT id) FROM readied`), "finalizers that became ready")
-	require.Equal(k.T, n, k.Number(`SELECT count(*) FROM readied`), "times that a finalizer became ready")
-	require.Zero(k.T, k.Number(`SELECT count(*) FROM readied WHERE live > 0`), "finalizers that became ready early")
+	require.Equal(k.T, n, k.QueryInt(`SELECT count(DISTINCT id) FROM readied`), "finalizers that became ready")
+	require.Equal(k.T, n, k.QueryInt(`SELECT count(*) FROM readied`), "times that a finalizer became ready")
+	require.Zero(k.T, k.QueryInt(`SELECT count(*) FROM readied WHERE live > 0`), "finalizers that became ready early")
 }
 
 // Completed ends a claim well, with a result if it has a parent.
 func Completed(c *store.Claim) store.Ending {
-	e := Ending(c, store.EndCompleted)
+	e := Outcome(c, store.EndCompleted)
 	if c.ParentID != 0 {
 		e.Result = fmt.Appendf(nil, `{"id": %d}`, c.ID)
 	}
@@ -247,27 +247,27 @@ func Completed(c *store.Claim) store.Ending {
 
 // Dead ends a claim in the dead-letter queue.
 func Dead(c *store.Claim) store.Ending {
-	e := Ending(c, store.EndDead)
+	e := Outcome(c, store.EndDead)
 	e.Reason, e.Outcome, e.Error = tree.ReasonFatal, tree.OutcomeError, "no such file"
 	return e
 }
 
 // Failed ends a claim with a failure after which the job is ready at once.
 func Failed(c *store.Claim) store.Ending {
-	e := Ending(c, store.EndRetry)
+	e := Outcome(c, store.EndRetry)
 	e.Outcome, e.Error = tree.OutcomeError, "try again"
 	return e
 }
 
-func Ending(c *store.Claim, end store.End) store.Ending {
+func Outcome(c *store.Claim, end store.End) store.Ending {
 	return store.Ending{Fence: c.Fence, Location: c.Location, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, Keys: c.Keys, End: end, Keep: true}
 }
 
-// Blocked waits until n statements of the test's database wait for a lock.
-func (k *Fixture) Blocked(n int) {
+// WaitBlocked waits until n statements of the test's database wait for a lock.
+func (k *Fixture) WaitBlocked(n int) {
 	k.T.Helper()
 	require.Eventually(k.T, func() bool {
-		return k.Number(`SELECT count(*) FROM pg_stat_activity
+		return k.QueryInt(`SELECT count(*) FROM pg_stat_activity
 			WHERE datname = current_database() AND wait_event_type = 'Lock'`) >= n
 	}, Timeout, 2*time.Millisecond, "%d statements that wait for a lock", n)
 }
@@ -288,22 +288,22 @@ func (k *Fixture) Lock(sql string, args ...any) (commit func()) {
 	}
 }
 
-// Alone has the advisory lock of who does something alone, until the returned function is called.
-func (k *Fixture) Alone(what string) (done func()) {
+// AdvisoryLock has the advisory lock of who does something alone, until the returned function is called.
+func (k *Fixture) AdvisoryLock(what string) (done func()) {
 	k.T.Helper()
 	return k.Lock(`SELECT pg_advisory_xact_lock(hashtextextended($1, 7305))`, what)
 }
 
-// Text asks for one text.
-func (k *Fixture) Text(sql string, args ...any) string {
+// QueryText asks for one text.
+func (k *Fixture) QueryText(sql string, args ...any) string {
 	k.T.Helper()
 	var s string
 	require.NoError(k.T, k.DB.Pool.QueryRow(k.T.Context(), sql, args...).Scan(&s))
 	return s
 }
 
-// IDs asks for ids.
-func (k *Fixture) IDs(sql string, args ...any) ([]tree.ID, error) {
+// QueryIDs asks for ids.
+func (k *Fixture) QueryIDs(sql string, args ...any) ([]tree.ID, error) {
 	rows, err := k.DB.Pool.Query(k.T.Context(), sql, args...)
 	if err != nil {
 		return nil, err
@@ -311,17 +311,17 @@ func (k *Fixture) IDs(sql string, args ...any) ([]tree.ID, error) {
 	return pgx.CollectRows(rows, pgx.RowTo[tree.ID])
 }
 
-// Cue is what happens before a statement is sent that contains a text.
-type Cue struct {
-	Text string
-	Do   func()
+// Hook is what happens before a statement is sent that contains a text.
+type Hook struct {
+	Before string
+	Do     func()
 }
 
 // cues have each its turn once the one before it has happened.
-type cues struct{ left []Cue }
+type cues struct{ left []Hook }
 
 func (c *cues) sends(sql string) {
-	if len(c.left) > 0 && strings.Contains(sql, c.left[0].Text) {
+	if len(c.left) > 0 && strings.Contains(sql, c.left[0].Before) {
 		do := c.left[0].Do
 		c.left = c.left[1:]
 		do()
@@ -344,8 +344,8 @@ func (*cues) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData)   
 func (*cues) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
 func (*cues) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)     {}
 
-// OnCue is a store in the middle of whose calls something else happens.
-func (k *Fixture) OnCue(left ...Cue) *store.Store {
+// WithHooks is a store in the middle of whose calls something else happens.
+func (k *Fixture) WithHooks(left ...Hook) *store.Store {
 	k.T.Helper()
 	config, err := pgxpool.ParseConfig(k.DB.URL)
 	require.NoError(k.T, err)

@@ -9,15 +9,15 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// Past makes the partition of a day so many days ago, and n lone jobs of a queue in it, with ids from first on.
-func (k *Fixture) Past(days, first, n int, queue string) (partition string) {
+// SeedHistory makes the partition of a day so many days ago, and n lone jobs of a queue in it, with ids from first on.
+func (k *Fixture) SeedHistory(days, first, n int, queue string) (partition string) {
 	k.T.Helper()
-	day := k.Text(`SELECT to_char((now() AT TIME ZONE 'UTC')::date - $1::integer, 'YYYY-MM-DD')`, days)
+	day := k.QueryText(`SELECT to_char((now() AT TIME ZONE 'UTC')::date - $1::integer, 'YYYY-MM-DD')`, days)
 	partition = "history_" + day[:4] + day[5:7] + day[8:]
-	if k.Number(`SELECT count(*) FROM pg_class WHERE relname = $1 AND relispartition`, partition) == 0 {
+	if k.QueryInt(`SELECT count(*) FROM pg_class WHERE relname = $1 AND relispartition`, partition) == 0 {
 		k.Exec(fmt.Sprintf(`CREATE TABLE coppice.%s PARTITION OF coppice.history FOR VALUES FROM ('%s 00:00Z'::timestamptz) TO ('%s 00:00Z'::timestamptz + interval '1 day')`,
 			partition, day, day))
-		k.Unvacuum() // a drop waits for nobody for more than 200 ms, and an autovacuum gives way after a second
+		k.DisableAutovacuum() // a drop waits for nobody for more than 200 ms, and an autovacuum gives way after a second
 	}
 	k.Exec(`INSERT INTO coppice.history (id, root_id, state, queue, kind, args, created_at, finished_at)
 		SELECT i, i, 'completed', $1, 'k', '{}', f, f FROM generate_series($2::integer, $3::integer) i
@@ -32,10 +32,10 @@ func (k *Fixture) MustPurgeHistory() *store.HistoryPurged {
 	return got
 }
 
-func (k *Fixture) KeepHistory(queue string, d *time.Duration) {
+func (k *Fixture) MustSetHistoryRetention(queue string, d *time.Duration) {
 	k.T.Helper()
-	_, err := k.SetHistoryRetention(k.T.Context(), queue, d, Me())
+	_, err := k.SetHistoryRetention(k.T.Context(), queue, d, Actor())
 	require.NoError(k.T, err)
 }
 
-func (k *Fixture) History() int { return k.Number(`SELECT count(*) FROM coppice.history`) }
+func (k *Fixture) HistoryCount() int { return k.QueryInt(`SELECT count(*) FROM coppice.history`) }

@@ -16,19 +16,19 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Audits counts the rows of the audit.
-func (in *Inserter) Audits(t testing.TB) (n int) {
+// AuditCount counts the rows of the audit.
+func (in *Inserter) AuditCount(t testing.TB) (n int) {
 	t.Helper()
 	require.NoError(t, in.DB.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.audit`).Scan(&n))
 	return n
 }
 
-// Sprig is the args of most inserts.
-type Sprig struct {
+// Item is the args of most inserts.
+type Item struct {
 	Name string `json:"name,omitempty"`
 }
 
-func (Sprig) Kind() string { return "sprig" }
+func (Item) Kind() string { return "sprig" }
 
 // Raw is args that are written as they are.
 type Raw string
@@ -45,8 +45,8 @@ func NewInserter(t testing.TB) *Inserter {
 	return &Inserter{New(t)}
 }
 
-// Open opens the database through database/sql.
-func (in *Inserter) Open(driver string) *sql.DB {
+// OpenSQL opens the database through database/sql.
+func (in *Inserter) OpenSQL(driver string) *sql.DB {
 	in.T.Helper()
 	db, err := sql.Open(driver, in.DB.URL)
 	require.NoError(in.T, err)
@@ -54,8 +54,8 @@ func (in *Inserter) Open(driver string) *sql.DB {
 	return db
 }
 
-// Over returns a store on a pool of its own, as configured.
-func (in *Inserter) Over(configure func(*pgxpool.Config)) *store.Store {
+// Configured returns a store on a pool of its own, as configured.
+func (in *Inserter) Configured(configure func(*pgxpool.Config)) *store.Store {
 	in.T.Helper()
 	config := in.DB.Pool.Config()
 	configure(config)
@@ -67,13 +67,13 @@ func (in *Inserter) Over(configure func(*pgxpool.Config)) *store.Store {
 	return s
 }
 
-func (in *Inserter) Count() (n int) {
+func (in *Inserter) JobCount() (n int) {
 	in.T.Helper()
 	require.NoError(in.T, in.DB.Pool.QueryRow(in.T.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&n))
 	return n
 }
 
-// PlanOf plans nodes that are in order.
+// ExplainFixed plans nodes that are in order.
 func PlanOf(t testing.TB, nodes ...*tree.Node) *tree.Plan {
 	t.Helper()
 	p, err := tree.NewPlan(nodes...)
@@ -128,8 +128,8 @@ func (in *Inserter) InTx(options pgx.TxOptions, f func(tx pgx.Tx) error) error {
 	return pgx.BeginTxFunc(in.T.Context(), in.DB.Pool, options, f)
 }
 
-// InSQL runs f in a transaction of database/sql and commits it.
-func InSQL(ctx context.Context, db *sql.DB, f func(tx *sql.Tx) error) error {
+// InSQLTx runs f in a transaction of database/sql and commits it.
+func InSQLTx(ctx context.Context, db *sql.DB, f func(tx *sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -141,19 +141,19 @@ func InSQL(ctx context.Context, db *sql.DB, f func(tx *sql.Tx) error) error {
 	return tx.Commit()
 }
 
-// path is one way into the database.
-type path struct {
+// InsertPath is one way into the database.
+type InsertPath struct {
 	Name   string
 	Insert func(*tree.Plan) ([]store.Inserted, error)
 }
 
-func (in *Inserter) Paths(modes ...pgx.QueryExecMode) []path {
+func (in *Inserter) Paths(modes ...pgx.QueryExecMode) []InsertPath {
 	ctx := in.T.Context()
-	var all []path
+	var all []InsertPath
 	for _, mode := range modes {
-		s := in.Over(func(c *pgxpool.Config) { c.ConnConfig.DefaultQueryExecMode = mode })
-		all = append(all, path{mode.String() + " own", func(p *tree.Plan) ([]store.Inserted, error) { return s.Insert(ctx, p) }},
-			path{mode.String() + " pgx.Tx", func(p *tree.Plan) (out []store.Inserted, err error) {
+		s := in.Configured(func(c *pgxpool.Config) { c.ConnConfig.DefaultQueryExecMode = mode })
+		all = append(all, InsertPath{mode.String() + " own", func(p *tree.Plan) ([]store.Inserted, error) { return s.Insert(ctx, p) }},
+			InsertPath{mode.String() + " pgx.Tx", func(p *tree.Plan) (out []store.Inserted, err error) {
 				err = pgx.BeginFunc(ctx, s.Pool(), func(tx pgx.Tx) (err error) {
 					out, err = s.InsertTx(ctx, store.PgxTx(tx), p)
 					return err
@@ -162,9 +162,9 @@ func (in *Inserter) Paths(modes ...pgx.QueryExecMode) []path {
 			}})
 	}
 	for _, driver := range []string{"pgx", "postgres"} {
-		db := in.Open(driver)
-		all = append(all, path{driver + " sql.Tx", func(p *tree.Plan) (out []store.Inserted, err error) {
-			err = InSQL(ctx, db, func(tx *sql.Tx) (err error) {
+		db := in.OpenSQL(driver)
+		all = append(all, InsertPath{driver + " sql.Tx", func(p *tree.Plan) (out []store.Inserted, err error) {
+			err = InSQLTx(ctx, db, func(tx *sql.Tx) (err error) {
 				out, err = in.InsertTx(ctx, store.SQLTx(tx), p)
 				return err
 			})
@@ -174,9 +174,9 @@ func (in *Inserter) Paths(modes ...pgx.QueryExecMode) []path {
 	return all
 }
 
-// InEach runs f in a transaction that is committed, of pgx and of each driver of database/sql. exec runs
+// InEachTx runs f in a transaction that is committed, of pgx and of each driver of database/sql. exec runs
 // a statement of the caller's in the same transaction.
-func (in *Inserter) InEach(f func(name string, tx store.Tx, exec func(string) error) error) {
+func (in *Inserter) InEachTx(f func(name string, tx store.Tx, exec func(string) error) error) {
 	in.T.Helper()
 	ctx := in.T.Context()
 	require.NoError(in.T, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
@@ -186,7 +186,7 @@ func (in *Inserter) InEach(f func(name string, tx store.Tx, exec func(string) er
 		})
 	}), "pgx.Tx")
 	for _, driver := range []string{"pgx", "postgres"} {
-		require.NoError(in.T, InSQL(ctx, in.Open(driver), func(tx *sql.Tx) error {
+		require.NoError(in.T, InSQLTx(ctx, in.OpenSQL(driver), func(tx *sql.Tx) error {
 			return f("sql.Tx of "+driver, store.SQLTx(tx), func(text string) error {
 				_, err := tx.ExecContext(ctx, text)
 				return err
@@ -195,7 +195,7 @@ func (in *Inserter) InEach(f func(name string, tx store.Tx, exec func(string) er
 	}
 }
 
-var ErrChanged = errors.New("the caller changed its mind")
+var ErrRollback = errors.New("the caller changed its mind")
 
 // LockJobs keeps everybody out of the table until release is called.
 func (in *Inserter) LockJobs() (release func()) {

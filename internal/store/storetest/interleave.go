@@ -33,8 +33,8 @@ func Sampled(n int, of ...any) bool {
 	return h.Sum32()%uint32(n) == 0
 }
 
-// Refused says whether an error only says that others were first.
-func Refused(err error) bool {
+// IsNilOrLostRace says whether an error only says that others were first.
+func IsNilOrLostRace(err error) bool {
 	var gone *store.NotLiveError
 	var has *store.HasChildrenError
 	var closed *store.NotOpenError
@@ -77,14 +77,14 @@ func (k *Fixture) Session(name string) *store.Store {
 	return s
 }
 
-// Waits says whether a session waits for a lock, of the kind or of any.
-func (k *Fixture) Waits(name, kind string) bool {
-	return k.Number(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = $1
+// IsBlocked says whether a session waits for a lock, of the kind or of any.
+func (k *Fixture) IsBlocked(name, kind string) bool {
+	return k.QueryInt(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = $1
 		AND wait_event_type = 'Lock' AND ($2 = '' OR wait_event = $2)`, name, kind) > 0
 }
 
-// Until waits for a move to end or for what it is about to do; it answers whether it ended.
-func (k *Fixture) Until(done <-chan error, reached func() bool) (ended bool, err error) {
+// WaitDoneOr waits for a move to end or for what it is about to do; it answers whether it ended.
+func (k *Fixture) WaitDoneOr(done <-chan error, reached func() bool) (ended bool, err error) {
 	k.T.Helper()
 	deadline := time.After(Timeout)
 	for {
@@ -124,8 +124,8 @@ func PairsOn[T any](n int, firsts, seconds map[string]T) (pairs [][2]string) {
 	return pairs
 }
 
-// Together calls f for 0 to n-1, each from a goroutine of its own, all released at one moment.
-func Together(t testing.TB, n int, f func(i int) error) {
+// Concurrently calls f for 0 to n-1, each from a goroutine of its own, all released at one moment.
+func Concurrently(t testing.TB, n int, f func(i int) error) {
 	t.Helper()
 	var ready sync.WaitGroup
 	release := make(chan struct{})
@@ -143,8 +143,8 @@ func Together(t testing.TB, n int, f func(i int) error) {
 	require.NoError(t, group.Wait())
 }
 
-// Pairs are n parents of two children.
-func Pairs(n int, options ...tree.Option) []*tree.Node {
+// ParentsOfTwo are n parents of two children.
+func ParentsOfTwo(n int, options ...tree.Option) []*tree.Node {
 	nodes := make([]*tree.Node, n)
 	for i := range nodes {
 		nodes[i] = tree.New(Task{}, options...).Add(tree.New(Task{}), tree.New(Task{}))

@@ -34,8 +34,8 @@ var statementNames = sync.OnceValue(func() map[string]string { //nolint:gocheckn
 // StatementName returns the name of a statement's golden file, with spaces for underscores, or "" if it has none.
 func StatementName(sql string) string { return statementNames()[golden.Text(sql)] }
 
-// Locating returns a store on the same pool that settles batches of any size by location.
-func Locating(s *store.Store) *store.Store {
+// SettlingByLocation returns a store on the same pool that settles batches of any size by location.
+func SettlingByLocation(s *store.Store) *store.Store {
 	other, _ := store.New(s.Pool(), s.Schema()) // s has accepted both
 	pgdb.StateOf[settle.Overrides](pgdb.Of(other)).MinLocated = 1
 	return other

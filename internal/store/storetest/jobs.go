@@ -12,10 +12,10 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Me is who acts in tests.
-func Me() store.By { return store.By{Actor: "me", Reason: "the input was wrong"} }
+// Actor is who acts in tests.
+func Actor() store.By { return store.By{Actor: "me", Reason: "the input was wrong"} }
 
-func Wood(children ...*tree.Node) *tree.Node {
+func Tree(children ...*tree.Node) *tree.Node {
 	n := tree.New(Task{})
 	if len(children) > 0 {
 		n.Add(children...)
@@ -25,7 +25,7 @@ func Wood(children ...*tree.Node) *tree.Node {
 
 func (k *Fixture) MustCancel(id tree.ID, scope store.Scope) store.Cancelled {
 	k.T.Helper()
-	out, err := k.Cancel(k.T.Context(), id, scope, Me())
+	out, err := k.Cancel(k.T.Context(), id, scope, Actor())
 	require.NoError(k.T, err)
 	return out
 }
@@ -33,7 +33,7 @@ func (k *Fixture) MustCancel(id tree.ID, scope store.Scope) store.Cancelled {
 // RequireState expects jobs in a state, wherever they are.
 func (k *Fixture) RequireState(state tree.State, ids ...tree.ID) {
 	k.T.Helper()
-	others, err := k.IDs(`SELECT id FROM unnest($1::bigint[]) AS u(id) WHERE $2 IS DISTINCT FROM coalesce(
+	others, err := k.QueryIDs(`SELECT id FROM unnest($1::bigint[]) AS u(id) WHERE $2 IS DISTINCT FROM coalesce(
 		(SELECT state FROM coppice.jobs j WHERE j.id = u.id), (SELECT state FROM coppice.dead_jobs d WHERE d.id = u.id),
 		(SELECT state FROM coppice.history h WHERE h.id = u.id ORDER BY finished_at DESC LIMIT 1))`, ids, state)
 	require.NoError(k.T, err)
@@ -56,8 +56,8 @@ func IDsOf(claims []store.Claim) []tree.ID {
 	return ids
 }
 
-// Singles are n jobs that stand alone.
-func Singles(n int, options ...tree.Option) []*tree.Node {
+// Tasks are n jobs that stand alone.
+func Tasks(n int, options ...tree.Option) []*tree.Node {
 	nodes := make([]*tree.Node, n)
 	for i := range nodes {
 		nodes[i] = tree.New(Task{}, options...)
@@ -65,13 +65,13 @@ func Singles(n int, options ...tree.Option) []*tree.Node {
 	return nodes
 }
 
-func Request(w tree.WorkerID, queue string, n int) store.ClaimRequest {
+func ClaimRequest(w tree.WorkerID, queue string, n int) store.ClaimRequest {
 	return store.ClaimRequest{WorkerID: w, Queue: queue, Limit: n, WorkKinds: []string{"task"}, FinalizeKinds: []string{"task"}}
 }
 
-// AnyRequest asks as a worker may, by what its last claim brought: whatever that was, the answer must be the same.
-func AnyRequest(w tree.WorkerID, queue string, n int) store.ClaimRequest {
-	r := Request(w, queue, n)
+// RandomClaimRequest asks as a worker may, by what its last claim brought: whatever that was, the answer must be the same.
+func RandomClaimRequest(w tree.WorkerID, queue string, n int) store.ClaimRequest {
+	r := ClaimRequest(w, queue, n)
 	r.Keyed = rand.N(2) == 0
 	r.Flowing = r.Keyed && rand.N(2) == 0
 	return r
@@ -82,16 +82,16 @@ func Counters(row *store.JobRow) [4]int {
 	return [4]int{row.Pending, row.Completed, row.Dead, row.Cancelled}
 }
 
-// ComeDue inserts n scheduled jobs that all came due at the same time, an interval ago.
-func (k *Fixture) ComeDue(n int, ago string) {
+// SeedDue inserts n scheduled jobs that all came due at the same time, an interval ago.
+func (k *Fixture) SeedDue(n int, ago string) {
 	k.T.Helper()
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, run_at, args)
 		SELECT i, i, 'scheduled', 'task', 'default', now() - $2::interval, '{}'
 		FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, $1::integer)) ids`, n, ago)
 }
 
-// Expire ends the lease of a worker.
-func (k *Fixture) Expire(w tree.WorkerID) {
+// ExpireLease ends the lease of a worker.
+func (k *Fixture) ExpireLease(w tree.WorkerID) {
 	k.T.Helper()
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second' WHERE id = $1`, int64(w))
 }
@@ -103,8 +103,8 @@ func (k *Fixture) MustRescue(limit int) store.Rescued {
 	return got
 }
 
-// MustBegin marks a claim as being in the middle of a step.
-func (k *Fixture) MustBegin(w tree.WorkerID, c *store.Claim, step string) {
+// MustBeginStep marks a claim as being in the middle of a step.
+func (k *Fixture) MustBeginStep(w tree.WorkerID, c *store.Claim, step string) {
 	k.T.Helper()
 	begun, err := k.BeginStep(k.T.Context(), w, c.Fence, step, step)
 	require.NoError(k.T, err)
@@ -112,8 +112,8 @@ func (k *Fixture) MustBegin(w tree.WorkerID, c *store.Claim, step string) {
 	require.Equal(k.T, step, k.MustJob(c.ID).Effect)
 }
 
-// Because lists the reasons that are given for a job.
-func (k *Fixture) Because(id tree.ID) (out []store.Because) {
+// Reasons lists the reasons that are given for a job.
+func (k *Fixture) Reasons(id tree.ID) (out []store.Because) {
 	k.T.Helper()
 	e, err := k.Explain(k.T.Context(), id)
 	require.NoError(k.T, err)
@@ -144,21 +144,21 @@ func FanOutOf(t testing.TB, nodes ...*tree.Node) *tree.Plan {
 	return plan
 }
 
-// AllEnds are a claim's endings of every kind.
-func AllEnds(c *store.Claim) map[string]store.Ending {
+// AllOutcomes are a claim's endings of every kind.
+func AllOutcomes(c *store.Claim) map[string]store.Ending {
 	later := Failed(c)
 	later.Delay = Timeout
-	snoozed := Ending(c, store.EndSnoozed)
+	snoozed := Outcome(c, store.EndSnoozed)
 	snoozed.Delay = Timeout
 	return map[string]store.Ending{
 		"completed": Completed(c), "dead": Dead(c), "failed": Failed(c), "failed, later": later, "snoozed": snoozed,
-		"released": Ending(c, store.EndReleased), "cancelled": Ending(c, store.EndCancelled),
+		"released": Outcome(c, store.EndReleased), "cancelled": Outcome(c, store.EndCancelled),
 	}
 }
 
-// Forms are a job that stands alone, a leaf and a finalizer, each with the number of claims that it takes until the one
+// JobShapes are a job that stands alone, a leaf and a finalizer, each with the number of claims that it takes until the one
 // that the test is about.
-func Forms() map[string]func(*Fixture, tree.WorkerID) *store.Claim {
+func JobShapes() map[string]func(*Fixture, tree.WorkerID) *store.Claim {
 	one := func(k *Fixture, w tree.WorkerID) *store.Claim {
 		claims := k.MustClaim(w, tree.DefaultQueue, 10)
 		require.Len(k.T, claims, 1)
@@ -186,8 +186,8 @@ func Forms() map[string]func(*Fixture, tree.WorkerID) *store.Claim {
 	}
 }
 
-// Worker runs the forest's running jobs.
-const Worker = 7
+// ForestWorker runs the forest's running jobs.
+const ForestWorker = 7
 
 // NewForest makes a schema with a tree of every legal shape, so that an invariant that is too strict shows.
 func NewForest(t testing.TB) *Tables {
@@ -201,7 +201,7 @@ func NewForest(t testing.TB) *Tables {
 	f.Put("jobs", Row{"id": 1, "state": "waiting", "round": 1, "pending": 2, "completed": 1, "dead": 1})
 	f.Exec(`UPDATE {s}.jobs SET stalled_at = now() - interval '1 hour' WHERE id = 1`)
 	f.Put("jobs", Row{"id": 2, "root_id": 1, "parent_id": 1})
-	f.Put("jobs", Row{"id": 3, "root_id": 1, "parent_id": 1, "state": "running", "worker_id": Worker, "attempt": 1})
+	f.Put("jobs", Row{"id": 3, "root_id": 1, "parent_id": 1, "state": "running", "worker_id": ForestWorker, "attempt": 1})
 	f.Put("history", Row{"id": 4, "root_id": 1, "parent_id": 1, "child_key": "four"})
 	f.Put("dead_jobs", Row{"id": 5, "root_id": 1, "parent_id": 1, "error": "no such file"})
 	f.Put("results", Row{"parent_id": 1, "child_id": 4, "round": 1, "kind": "k", "value": "4"})
@@ -214,7 +214,7 @@ func NewForest(t testing.TB) *Tables {
 	// Finalizers that run in spite of dead children: by policy, by count and by share.
 	f.Put("jobs", Row{"id": 20, "round": 1, "completed": 1, "dead": 1, "on_dead": "proceed"})
 	f.Put("dead_jobs", Row{"id": 21, "root_id": 20, "parent_id": 20})
-	f.Put("jobs", Row{"id": 22, "round": 1, "dead": 1, "tolerate_count": 1, "state": "running", "worker_id": Worker})
+	f.Put("jobs", Row{"id": 22, "round": 1, "dead": 1, "tolerate_count": 1, "state": "running", "worker_id": ForestWorker})
 	f.Put("dead_jobs", Row{"id": 23, "root_id": 22, "parent_id": 22})
 	f.Put("jobs", Row{"id": 24, "round": 1, "dead": 1, "cancelled": 1, "tolerate_ratio": 0.5, "state": "scheduled"})
 	f.Put("dead_jobs", Row{"id": 25, "root_id": 24, "parent_id": 24})
@@ -225,12 +225,12 @@ func NewForest(t testing.TB) *Tables {
 	f.Put("dead_jobs", Row{"id": 41, "root_id": 40, "parent_id": 40})
 	f.Put("results", Row{"parent_id": 40, "child_id": 42, "round": 1, "kind": "k", "value": "{}"})
 	f.Put("dead_jobs", Row{"id": 45, "round": 1, "pending": 1})
-	f.Put("jobs", Row{"id": 46, "root_id": 45, "parent_id": 45, "state": "running", "worker_id": Worker})
+	f.Put("jobs", Row{"id": 46, "root_id": 45, "parent_id": 45, "state": "running", "worker_id": ForestWorker})
 
 	// Not sealed yet; and closing, once with its last child settled already.
 	f.Put("jobs", Row{"id": 50, "state": "waiting", "round": 1, "sealed": false})
 	f.Put("jobs", Row{"id": 60, "state": "waiting", "round": 1, "closing": "cancelled", "pending": 1})
-	f.Put("jobs", Row{"id": 61, "root_id": 60, "parent_id": 60, "state": "running", "worker_id": Worker, "closing": "cancelled"})
+	f.Put("jobs", Row{"id": 61, "root_id": 60, "parent_id": 60, "state": "running", "worker_id": ForestWorker, "closing": "cancelled"})
 	f.Put("jobs", Row{"id": 65, "state": "waiting", "round": 1, "closing": "fail_fast"})
 
 	// An orphan, whose parent completed without it.
@@ -247,8 +247,8 @@ func NewForest(t testing.TB) *Tables {
 	return f
 }
 
-// Keyed is a job that stands alone, with a dedup key.
-func Keyed(key string) *tree.Node { return tree.New(Sprig{}, tree.Dedup(key)) }
+// Deduped is a job that stands alone, with a dedup key.
+func Deduped(key string) *tree.Node { return tree.New(Item{}, tree.Dedup(key)) }
 
 // Note is a job that says something.
 type Note struct {
@@ -270,18 +270,18 @@ func ParentOf(n int, queue string, options ...tree.Option) *tree.Node {
 	return parent
 }
 
-func (k *Fixture) MustChildren(nodes ...*tree.Node) *tree.Plan {
+func (k *Fixture) MustFanOut(nodes ...*tree.Node) *tree.Plan {
 	k.T.Helper()
 	plan, err := tree.NewFanOut(nodes...)
 	require.NoError(k.T, err)
 	return plan
 }
 
-func (k *Fixture) Add(parent tree.ID, nodes ...*tree.Node) *store.Added {
+func (k *Fixture) MustAddChildren(parent tree.ID, nodes ...*tree.Node) *store.Added {
 	k.T.Helper()
-	got, err := k.AddChildren(k.T.Context(), parent, k.MustChildren(nodes...))
+	got, err := k.AddChildren(k.T.Context(), parent, k.MustFanOut(nodes...))
 	require.NoError(k.T, err)
 	return got
 }
 
-func Open() *tree.Node { return tree.New(Task{}, tree.Open(time.Hour)) }
+func OpenParent() *tree.Node { return tree.New(Task{}, tree.Open(time.Hour)) }

@@ -31,15 +31,15 @@ func (p Plan) DeadScans() []string {
 	return out
 }
 
-func (f *Tables) List(filter store.DeadFilter, page store.DeadPage) int {
+func (f *Tables) CountListed(filter store.DeadFilter, page store.DeadPage) int {
 	f.t.Helper()
 	got, _, err := f.DeadLetters(f.t.Context(), filter, page)
 	require.NoError(f.t, err)
 	return len(got)
 }
 
-// Places lists the live jobs that meet a condition, in queue order.
-func (k *Fixture) Places(where string, args ...any) []store.Position {
+// Positions lists the live jobs that meet a condition, in queue order.
+func (k *Fixture) Positions(where string, args ...any) []store.Position {
 	k.T.Helper()
 	rows, err := k.DB.Pool.Query(k.T.Context(), `SELECT priority, run_at, id FROM coppice.jobs WHERE `+where+` ORDER BY 1, 2, 3`, args...)
 	require.NoError(k.T, err)
@@ -48,8 +48,8 @@ func (k *Fixture) Places(where string, args ...any) []store.Position {
 	return places
 }
 
-// Only returns a range for each position.
-func Only(places ...store.Position) []store.Range {
+// PointRanges returns a range for each position.
+func PointRanges(places ...store.Position) []store.Range {
 	ranges := make([]store.Range, len(places))
 	for i, p := range places {
 		ranges[i].Only = p
@@ -59,10 +59,10 @@ func Only(places ...store.Position) []store.Range {
 
 // Sorts reports whether the plan sorts anywhere.
 func (p Plan) Sorts() bool {
-	if p.Node == "Sort" || p.Node == "Incremental Sort" {
+	if p.Type == "Sort" || p.Type == "Incremental Sort" {
 		return true
 	}
-	for _, sub := range p.Plans {
+	for _, sub := range p.Children {
 		if sub.Sorts() {
 			return true
 		}
@@ -72,11 +72,11 @@ func (p Plan) Sorts() bool {
 
 // RowsRead is how many rows the plan's scans read, of a plan that was run.
 func (p Plan) RowsRead() int {
-	if len(p.Plans) == 0 {
+	if len(p.Children) == 0 {
 		return int(p.Rows + p.Removed)
 	}
 	n := 0
-	for _, sub := range p.Plans {
+	for _, sub := range p.Children {
 		n += sub.RowsRead()
 	}
 	return n
@@ -85,11 +85,11 @@ func (p Plan) RowsRead() int {
 // PagesOf runs each query again, behind the settings it was sent behind, and says how many pages it touched.
 func (k *Fixture) PagesOf(sent []Statement) map[string]int {
 	k.T.Helper()
-	return k.PagesBy(sent, "force_generic_plan")
+	return k.PagesWithMode(sent, "force_generic_plan")
 }
 
-// PagesBy is pagesOf for a plan_cache_mode.
-func (k *Fixture) PagesBy(sent []Statement, mode string) map[string]int {
+// PagesWithMode is pagesOf for a plan_cache_mode.
+func (k *Fixture) PagesWithMode(sent []Statement, mode string) map[string]int {
 	k.T.Helper()
 	pages := map[string]int{}
 	tx, err := k.DB.Pool.Begin(k.T.Context())
@@ -110,17 +110,17 @@ func (k *Fixture) PagesBy(sent []Statement, mode string) map[string]int {
 		if ends || settings != "" {
 			continue
 		}
-		pages[st.SQL] = max(pages[st.SQL], Explained(k.T, tx, st, "ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON").Buffers())
+		pages[st.SQL] = max(pages[st.SQL], Explain(k.T, tx, st, "ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON").Buffers())
 	}
 	return pages
 }
 
 // Plan is what EXPLAIN says of one node.
 type Plan struct {
-	Node  string `json:"Node Type"`
-	Table string `json:"Relation Name"`
-	Index string `json:"Index Name"`
-	Plans []Plan `json:"Plans"`
+	Type     string `json:"Node Type"`
+	Table    string `json:"Relation Name"`
+	Index    string `json:"Index Name"`
+	Children []Plan `json:"Plans"`
 
 	// Only of a plan that was run: how many rows the node gave, and how many it read in vain.
 	// From PostgreSQL 18 on they are averages of the node's loops, with fractions.
@@ -138,12 +138,12 @@ func (p Plan) Scans() map[string]bool {
 	switch index := p.name(); {
 	case index != "":
 		out[index] = true
-	case p.Node == "Bitmap Heap Scan" && p.Plans[0].name() == "history_id":
+	case p.Type == "Bitmap Heap Scan" && p.Children[0].name() == "history_id":
 		// One id has one row, whatever the planner believes: a bitmap of it is as good as the index.
 	case p.Table != "":
-		out[strings.ToLower(p.Node)+" of "+p.Table] = true
+		out[strings.ToLower(p.Type)+" of "+p.Table] = true
 	}
-	for _, sub := range p.Plans {
+	for _, sub := range p.Children {
 		maps.Copy(out, sub.Scans())
 	}
 	return out
@@ -167,21 +167,21 @@ func (p Plan) name() string {
 	return p.Index
 }
 
-// PlanOfLast explains the query that the store sent last, behind what it sent before it in the same transaction,
+// ExplainLast explains the query that the store sent last, behind what it sent before it in the same transaction,
 // with the parameters' values known and as a generic plan.
-func (f *Tables) PlanOfLast() (custom, generic Plan) {
+func (f *Tables) ExplainLast() (custom, generic Plan) {
 	f.t.Helper()
-	return f.explainLast("")
+	return f.explainLastWith("")
 }
 
-// RanLast is planOfLast of plans that were run.
-func (f *Tables) RanLast() (custom, generic Plan) {
+// AnalyzeLast is planOfLast of plans that were run.
+func (f *Tables) AnalyzeLast() (custom, generic Plan) {
 	f.t.Helper()
-	return f.explainLast("ANALYZE, BUFFERS, ")
+	return f.explainLastWith("ANALYZE, BUFFERS, ")
 }
 
-// explainLast is planOfLast with more options of EXPLAIN, each with a comma behind.
-func (f *Tables) explainLast(options string) (custom, generic Plan) {
+// explainLastWith is planOfLast with more options of EXPLAIN, each with a comma behind.
+func (f *Tables) explainLastWith(options string) (custom, generic Plan) {
 	f.t.Helper()
 	last := f.Last.Load()
 	require.NotNil(f.t, last)

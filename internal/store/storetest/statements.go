@@ -47,8 +47,8 @@ func (r *Recorder) TraceBatchQuery(_ context.Context, _ *pgx.Conn, q pgx.TraceBa
 
 func (r *Recorder) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
 
-// Recorded returns the store on a connection whose statements are remembered.
-func (k *Fixture) Recorded() (*store.Store, *Recorder) {
+// WithRecorder returns the store on a connection whose statements are remembered.
+func (k *Fixture) WithRecorder() (*store.Store, *Recorder) {
 	k.T.Helper()
 	config, err := pgxpool.ParseConfig(k.DB.URL)
 	require.NoError(k.T, err)
@@ -68,7 +68,7 @@ type Node struct {
 	Table    string `json:"Relation Name"`
 	Index    string `json:"Index Name"`
 	Cond     string `json:"Index Cond"`
-	Place    string `json:"TID Cond"`
+	TIDCond  string `json:"TID Cond"`
 	SubPlan  string `json:"Subplan Name"`
 	Hit      int    `json:"Shared Hit Blocks"`
 	Read     int    `json:"Shared Read Blocks"`
@@ -144,7 +144,7 @@ func (k *Fixture) MustExplain(sent []Statement, mode string, analyze bool) map[s
 		if analyze {
 			how = "ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON"
 		}
-		plans[name] = Explained(k.T, tx, st, how)
+		plans[name] = Explain(k.T, tx, st, how)
 	}
 	return plans
 }
@@ -158,19 +158,19 @@ func (st Statement) Settings() string {
 	return st.SQL[at:]
 }
 
-// Explained explains one statement in a transaction.
-func Explained(t testing.TB, tx pgx.Tx, st Statement, how string) *Node {
+// Explain explains one statement in a transaction.
+func Explain(t testing.TB, tx pgx.Tx, st Statement, how string) *Node {
 	t.Helper()
 	_, err := tx.Exec(t.Context(), "PREPARE explained AS "+st.SQL)
 	require.NoError(t, err)
-	p := PlanAs(t, tx, "explained"+Literals(t, st.Args), how)
+	p := ExplainPrepared(t, tx, "explained"+Literals(t, st.Args), how)
 	_, err = tx.Exec(t.Context(), "DEALLOCATE explained")
 	require.NoError(t, err)
 	return p
 }
 
-// PlanAs explains the execution of a prepared statement.
-func PlanAs(t testing.TB, tx pgx.Tx, execute, how string) *Node {
+// ExplainPrepared explains the execution of a prepared statement.
+func ExplainPrepared(t testing.TB, tx pgx.Tx, execute, how string) *Node {
 	t.Helper()
 	var text []byte
 	require.NoError(t, tx.QueryRow(t.Context(), "EXPLAIN ("+how+") EXECUTE "+execute).Scan(&text))
@@ -179,8 +179,8 @@ func PlanAs(t testing.TB, tx pgx.Tx, execute, how string) *Node {
 	return &tops[0].Plan
 }
 
-// PlanOf explains one statement as plan_cache_mode says, under the fixed plan.
-func (k *Fixture) PlanOf(st Statement, mode string) *Node {
+// ExplainFixed explains one statement as plan_cache_mode says, under the fixed plan.
+func (k *Fixture) ExplainFixed(st Statement, mode string) *Node {
 	k.T.Helper()
 	tx, err := k.DB.Pool.Begin(k.T.Context())
 	require.NoError(k.T, err)
@@ -189,36 +189,36 @@ func (k *Fixture) PlanOf(st Statement, mode string) *Node {
 		_, err = tx.Exec(k.T.Context(), text)
 		require.NoError(k.T, err)
 	}
-	return Explained(k.T, tx, st, "FORMAT JSON")
+	return Explain(k.T, tx, st, "FORMAT JSON")
 }
 
-// NewCrowd makes a database in which no statistics are made but by the test: everything below would otherwise depend on
+// NewWithoutAutovacuum makes a database in which no statistics are made but by the test: everything below would otherwise depend on
 // when autovacuum comes by.
-func NewCrowd(t *testing.T) *Fixture {
+func NewWithoutAutovacuum(t *testing.T) *Fixture {
 	t.Helper()
 	k := New(t)
-	k.Unvacuum()
+	k.DisableAutovacuum()
 	return k
 }
 
-// Unvacuum keeps autovacuum from all tables that there are.
-func (k *Fixture) Unvacuum() {
+// DisableAutovacuum keeps autovacuum from all tables that there are.
+func (k *Fixture) DisableAutovacuum() {
 	k.T.Helper()
-	k.Exec(strings.ReplaceAll(Unvacuumed, "{s}", "coppice"))
+	k.Exec(strings.ReplaceAll(DisableAutovacuumSQL, "{s}", "coppice"))
 }
 
-// Unvacuumed keeps autovacuum, which makes statistics, from all tables of a schema.
-const Unvacuumed = `DO $$ DECLARE r regclass; BEGIN
+// DisableAutovacuumSQL keeps autovacuum, which makes statistics, from all tables of a schema.
+const DisableAutovacuumSQL = `DO $$ DECLARE r regclass; BEGIN
 		FOR r IN SELECT oid FROM pg_class WHERE relnamespace = '{s}'::regnamespace AND relkind = 'r' LOOP
 			EXECUTE format('ALTER TABLE %s SET (autovacuum_enabled = false)', r);
 		END LOOP;
 	END $$;`
 
-// NewSparseCrowd is NewCrowd with a tenth of the rows in a page, of indexes too: a few thousand rows have the pages of tens of
+// NewSparse is NewWithoutAutovacuum with a tenth of the rows in a page, of indexes too: a few thousand rows have the pages of tens of
 // thousands, and take a fraction of the time to make.
-func NewSparseCrowd(t *testing.T) *Fixture {
+func NewSparse(t *testing.T) *Fixture {
 	t.Helper()
-	k := NewCrowd(t)
+	k := NewWithoutAutovacuum(t)
 	k.Exec(`DO $$ DECLARE r regclass; BEGIN
 		FOR r IN SELECT oid FROM pg_class WHERE relnamespace = 'coppice'::regnamespace AND relkind = 'r' LOOP
 			EXECUTE format('ALTER TABLE %s SET (fillfactor = 10)', r);
@@ -238,8 +238,8 @@ func (k *Fixture) HoldSnapshot() {
 	k.T.Cleanup(func() { require.NoError(k.T, old.Rollback(context.Background())) })
 }
 
-// Crowd fills a database: n ready jobs, n that are scheduled, n that are dead, each in trees of a hundred, and n results.
-func (k *Fixture) Crowd(n int) {
+// SeedJobs fills a database: n ready jobs, n that are scheduled, n that are dead, each in trees of a hundred, and n results.
+func (k *Fixture) SeedJobs(n int) {
 	k.T.Helper()
 	k.Exec(`
 		WITH wood AS MATERIALIZED (
@@ -274,7 +274,7 @@ func RequirePlan(t *testing.T, p *Node, want []string, of string) {
 		case n.Type == "Sort" && n.Children[0].Type == "CTE Scan": // of what the batch did, for array_agg(DISTINCT): from PostgreSQL 16 on it shows
 		case strings.Contains(n.Type, "Join"), n.Type == "Hash", n.Type == "Sort":
 			t.Errorf("%s: a %s", of, n.Type)
-		case n.Type == "ModifyTable" || n.Type == "LockRows" || n.Table == "" || n.Place != "":
+		case n.Type == "ModifyTable" || n.Type == "LockRows" || n.Table == "" || n.TIDCond != "":
 		case n.Index == "":
 			t.Errorf("%s: a %s of %s", of, n.Type, n.Table)
 		case n.Cond == "":
