@@ -83,14 +83,14 @@ func (r *Reaper) rescueJobs(ctx context.Context) (rescued store.Rescued, err err
 func (r *Reaper) terminateTrees(ctx context.Context) (done store.Swept, err error) {
 	r.cascadeMu.Lock()
 	defer r.cascadeMu.Unlock()
-	done, err = control.CloseOverdue(ctx, pgdb.Of(r.store), cascadePageSize)
+	done, err = control.TerminateOverdue(ctx, pgdb.Of(r.store), cascadePageSize)
 	for range cascadePages {
-		roots, next, listErr := control.ClosingTrees(ctx, pgdb.Of(r.store), r.cascadeCursor, cascadePageSize)
-		cascaded, unfinished, cascadeErr := control.SweepMany(ctx, pgdb.Of(r.store), roots)
+		roots, next, listErr := control.TerminatingTrees(ctx, pgdb.Of(r.store), r.cascadeCursor, cascadePageSize)
+		cascaded, unfinished, cascadeErr := control.CascadeMany(ctx, pgdb.Of(r.store), roots)
 		done.Add(cascaded)
 		err = errors.Join(err, listErr, cascadeErr)
 		for _, root := range unfinished {
-			cascaded, cascadeErr := control.Sweep(ctx, pgdb.Of(r.store), root)
+			cascaded, cascadeErr := control.Cascade(ctx, pgdb.Of(r.store), root)
 			done.Add(cascaded)
 			if err = errors.Join(err, cascadeErr); ctx.Err() != nil {
 				return done, err

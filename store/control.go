@@ -12,7 +12,7 @@ import (
 type Swept = settle.Swept
 
 // Cancelled is the result of a cancellation, or of sending jobs to the dead-letter queue by hand.
-type Cancelled = control.Cancelled
+type Cancelled = control.CancelResult
 
 // HasChildrenError is returned for [ScopeJob] if the job has live children.
 type HasChildrenError = control.HasChildrenError
@@ -46,7 +46,7 @@ func (s *Store) DeadLetter(ctx context.Context, id tree.ID, scope Scope, by By, 
 }
 
 // Steered is the result of [Store.Hold], [Store.Release], [Store.RunNow] and [Store.SetPriority].
-type Steered = control.Steered
+type Steered = control.UpdateResult
 
 // Hold keeps live jobs from starting until they are released. Running jobs continue, and are held if they return to
 // their queue. Claimed but unstarted jobs are returned without consuming an attempt. A held finalizer stays held after
@@ -90,7 +90,7 @@ const (
 type NotLiveError = control.NotLiveError
 
 // Reach counts the live jobs that an operation would affect.
-type Reach = control.Reach
+type Reach = control.ScopeCounts
 
 // Reach counts the jobs that an operation with this scope would affect now. It reads each of them, using jobs_tree and
 // jobs_pkey, and takes no locks. Errors: [*NotLiveError].

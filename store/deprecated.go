@@ -41,11 +41,11 @@ type (
 	ScoutRequest    = claim.ScoutRequest
 	Scouted         = claim.Scouted
 	Locks           = settle.Locks
-	Settled         = settle.Settled
-	End             = settle.End
-	Ending          = settle.Ending
+	Settled         = settle.Result
+	End             = settle.Kind
+	Ending          = settle.Outcome
 	Directive       = control.Directive
-	Begun           = attempt.Begun
+	Begun           = attempt.StepStatus
 	ResultsQuery    = attempt.ResultsQuery
 	ResultsPage     = attempt.ResultsPage
 	Added           = enqueue.Added
@@ -54,7 +54,7 @@ type (
 	CircuitReport   = lease.CircuitReport
 	Unhandled       = lease.Unhandled
 	WorkerInfo      = lease.WorkerInfo
-	Holding         = lease.Holding
+	Holding         = lease.Claim
 	HistoryPurged   = retention.HistoryPurged
 	BulkStep        = deadletter.BulkStep
 )
@@ -64,13 +64,13 @@ type (
 // Deprecated: Use packages engine and reaper.
 const (
 	NoParent     = notify.NoParent
-	EndCompleted = settle.EndCompleted
-	EndCancelled = settle.EndCancelled
-	EndRetry     = settle.EndRetry
-	EndSnoozed   = settle.EndSnoozed
-	EndReleased  = settle.EndReleased
-	EndDead      = settle.EndDead
-	EndStopped   = settle.EndStopped
+	EndCompleted = settle.Completed
+	EndCancelled = settle.Cancelled
+	EndRetry     = settle.Retry
+	EndSnoozed   = settle.Snoozed
+	EndReleased  = settle.Released
+	EndDead      = settle.Dead
+	EndStopped   = settle.Stopped
 	ErrorChunk   = retention.ErrorChunk
 	HistoryPages = retention.HistoryPages
 )
@@ -221,7 +221,7 @@ func FirstPositions(places []Position, n int) []Position {
 //
 // Deprecated: Use package engine.
 func (s *Store) OpenLocks(ctx context.Context, endings []Ending) (found Locks, err error) {
-	return settle.OpenLocks(ctx, s.db, endings)
+	return settle.BlockingLocks(ctx, s.db, endings)
 }
 
 // StillLocked returns the locks that are still held by the same transactions.
@@ -243,14 +243,14 @@ func (s *Store) Settle(ctx context.Context, worker tree.WorkerID, endings []Endi
 //
 // Deprecated: Use package reaper.
 func (s *Store) CloseOverdue(ctx context.Context, limit int) (Swept, error) {
-	return control.CloseOverdue(ctx, s.db, limit)
+	return control.TerminateOverdue(ctx, s.db, limit)
 }
 
 // ClosingTrees lists trees in which [Store.Sweep] may have work, because a closing job is not running.
 //
 // Deprecated: Use package reaper.
 func (s *Store) ClosingTrees(ctx context.Context, after tree.ID, limit int) (roots []tree.ID, next tree.ID, err error) {
-	return control.ClosingTrees(ctx, s.db, after, limit)
+	return control.TerminatingTrees(ctx, s.db, after, limit)
 }
 
 // Directives returns the holds and stop requests for a worker's claims, and the claims that are gone: settled, rescued,
@@ -266,7 +266,7 @@ func (s *Store) Directives(ctx context.Context, worker tree.WorkerID, claims []F
 //
 // Deprecated: Use package engine.
 func (s *Store) Sweep(ctx context.Context, root tree.ID) (Swept, error) {
-	return control.Sweep(ctx, s.db, root)
+	return control.Cascade(ctx, s.db, root)
 }
 
 // SweepMany does the part of [Store.Sweep] that can be batched across trees: it ends closing jobs without live
@@ -274,7 +274,7 @@ func (s *Store) Sweep(ctx context.Context, root tree.ID) (Swept, error) {
 //
 // Deprecated: Use package engine.
 func (s *Store) SweepMany(ctx context.Context, roots []tree.ID) (Swept, []tree.ID, error) {
-	return control.SweepMany(ctx, s.db, roots)
+	return control.CascadeMany(ctx, s.db, roots)
 }
 
 // SaveProgress records a running job's progress, 0 to 1, and a checkpoint for its next attempt, as JSON; a nil
@@ -303,14 +303,14 @@ func (s *Store) EndStep(ctx context.Context, worker tree.WorkerID, f Fence, name
 //
 // Deprecated: Use package engine.
 func (s *Store) ResultsFor(ctx context.Context, questions ...ResultsQuery) ([]ResultsPage, error) {
-	return attempt.ResultsFor(ctx, s.db, questions...)
+	return attempt.ResultsForClaims(ctx, s.db, questions...)
 }
 
 // DeadChildrenFor is [Store.DeadChildren] for a claim's handler, limited to one round unless round is 0.
 //
 // Deprecated: Use package engine.
 func (s *Store) DeadChildrenFor(ctx context.Context, worker tree.WorkerID, f Fence, root tree.ID, round int, after tree.ID, limit int) (page []DeadChild, held bool, err error) {
-	return attempt.DeadChildrenFor(ctx, s.db, worker, f, root, round, after, limit)
+	return attempt.DeadChildrenForClaim(ctx, s.db, worker, f, root, round, after, limit)
 }
 
 // AddChildren adds children, in one transaction, to a job that was inserted with [tree.Open] and is not sealed.
@@ -405,7 +405,7 @@ func (s *Store) Register(ctx context.Context, w WorkerInfo) (id tree.WorkerID, b
 //
 // Deprecated: Use package engine.
 func (s *Store) Beat(ctx context.Context, id tree.WorkerID, born int64, duration time.Duration, stopping bool, circuits ...CircuitReport) (bool, error) {
-	return lease.Beat(ctx, s.db, id, born, duration, stopping, circuits...)
+	return lease.Heartbeat(ctx, s.db, id, born, duration, stopping, circuits...)
 }
 
 // Unregister removes a worker that holds no jobs (jobs_running).
@@ -434,14 +434,14 @@ func (s *Store) ShortestLease(ctx context.Context) (duration time.Duration, err 
 //
 // Deprecated: Use package engine.
 func (s *Store) ClaimsOf(ctx context.Context, id tree.WorkerID, patience time.Duration) ([]Holding, error) {
-	return lease.ClaimsOf(ctx, s.db, id, patience)
+	return lease.ListClaims(ctx, s.db, id, patience)
 }
 
 // StillHeld returns the current state of those claims that the worker still holds, in the given order.
 //
 // Deprecated: Use package engine.
 func (s *Store) StillHeld(ctx context.Context, id tree.WorkerID, claims []Holding) ([]Holding, error) {
-	return lease.StillHeld(ctx, s.db, id, claims)
+	return lease.LookUpClaims(ctx, s.db, id, claims)
 }
 
 // PurgeErrors removes attempt errors older than keep whose job no longer exists, even in the history.

@@ -24,7 +24,7 @@ var unservedSQL = `SELECT d.*, w.served FROM (
 	SELECT queue, kind, round > 0 AS finalizes, count(*) AS jobs FROM {s}.jobs
 	WHERE (state = 'ready' OR state = 'scheduled' AND run_at <= now()) AND NOT held GROUP BY 1, 2, 3
 ) d CROSS JOIN LATERAL (
-	SELECT count(*) > 0 AS served, count(*) FILTER (WHERE ` + lease.HasHandler + `) > 0 AS taken
+	SELECT count(*) > 0 AS served, count(*) FILTER (WHERE ` + lease.HasHandlerSQL + `) > 0 AS taken
 	FROM {s}.workers WHERE expires_at > now() AND NOT stopping AND d.queue = ANY (queues)
 ) w WHERE NOT w.taken ORDER BY queue, kind, finalizes`
 

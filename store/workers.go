@@ -20,7 +20,7 @@ const (
 type CircuitRow = lease.CircuitRow
 
 // Rescued is the result of a rescue.
-type Rescued = lease.Rescued
+type Rescued = lease.RescueResult
 
 // SuspectAfter is how many workers must die while holding a job before it is suspected as the cause.
 const SuspectAfter = lease.SuspectAfter

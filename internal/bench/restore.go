@@ -216,10 +216,10 @@ func makeDead(ctx context.Context, client *engine.Client, queue string, o Restor
 		if err != nil {
 			return err
 		}
-		ends := make([]settle.Ending, len(got.Jobs))
+		ends := make([]settle.Outcome, len(got.Jobs))
 		for i, c := range got.Jobs {
-			ends[i] = settle.Ending{
-				Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: settle.EndDead,
+			ends[i] = settle.Outcome{
+				Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: settle.Dead,
 				Reason: tree.ReasonFatal, Outcome: tree.OutcomeError, Error: "the bench has it die",
 			}
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Begun is the result of [BeginStep]. The step may begin if Held is the only field set.
-type Begun struct {
+// StepStatus is the result of [BeginStep]. The step may begin if Held is the only field set.
+type StepStatus struct {
 	Held   bool               // the claim is valid; otherwise nothing was written
 	Asked  *control.Directive // the job was asked to stop; nil: it was not
 	Done   bool               // an earlier attempt completed the step
@@ -43,12 +43,12 @@ WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigin
 // returned to its queue (docs/internals/settle.md, Effects). settle.InFlight names all of the job's steps in flight, including
 // this one. The marker is on disk when BeginStep returns, regardless of the server's synchronous_commit. The call is
 // safe to repeat. Locks: the job's row.
-func BeginStep(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, name, inFlight string) (b Begun, err error) {
+func BeginStep(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, name, inFlight string) (b StepStatus, err error) {
 	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Commit: pgdb.DurableCommit, Retry: pgdb.RetryLockTimeouts}, pgdb.Step{
 		SQL:  db.SQL(beginStepSQL),
 		Args: []any{int64(f.ID), f.Seq, int64(worker), inFlight, name, int32(tree.MaxStepsBytes)},
 		Rows: func(rows pgx.Rows) error {
-			b = Begun{}
+			b = StepStatus{}
 			var result *string
 			told := control.Directive{Fence: f}
 			_, err := pgx.ForEachRow(rows, []any{&result, &b.Full, &told.Closing, &told.Actor, &told.Why}, func() error {

@@ -69,8 +69,8 @@ const (
 		CROSS JOIN LATERAL (SELECT FROM {s}.jobs j WHERE j.id = q.id AND j.claim_seq = q.seq AND j.worker_id + 0 = q.worker LIMIT 1) AS held`
 )
 
-// ResultsFor reads a page for each query, in one round trip. It takes no locks.
-func ResultsFor(ctx context.Context, db *pgdb.DB, questions ...ResultsQuery) ([]ResultsPage, error) {
+// ResultsForClaims reads a page for each query, in one round trip. It takes no locks.
+func ResultsForClaims(ctx context.Context, db *pgdb.DB, questions ...ResultsQuery) ([]ResultsPage, error) {
 	n := len(questions)
 	parents, after, seqs, workers := make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n)
 	rounds, limits := make([]int32, n), make([]int32, n)
@@ -140,9 +140,9 @@ func DeadChildren(ctx context.Context, db *pgdb.DB, root, parent, after tree.ID,
 	return page, nil
 }
 
-// DeadChildrenFor is [DeadChildren] for a claim's handler, limited to one round unless round is 0. held is false
+// DeadChildrenForClaim is [DeadChildren] for a claim's handler, limited to one round unless round is 0. held is false
 // if the claim is stale, in which case dead children may have been restored.
-func DeadChildrenFor(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, root tree.ID, round int, after tree.ID, limit int) (page []DeadChild, held bool, err error) {
+func DeadChildrenForClaim(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, root tree.ID, round int, after tree.ID, limit int) (page []DeadChild, held bool, err error) {
 	page, held, err = readHeld[DeadChild](ctx, db, worker, f, deadChildrenSQL, int64(root), int64(f.ID), int64(after), int32(limit), int32(round))
 	if err != nil {
 		return nil, false, fmt.Errorf("read dead children of job %d: %w", f.ID, err)

@@ -15,8 +15,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Cancelled is the result of a cancellation, or of sending jobs to the dead-letter queue by hand.
-type Cancelled struct {
+// CancelResult is the result of a cancellation, or of sending jobs to the dead-letter queue by hand.
+type CancelResult struct {
 	RootID tree.ID
 	settle.Swept
 	// Already is set if the job was already closing because of a cancellation, a deadline or a dead child. The earlier
@@ -43,14 +43,14 @@ func (e *HasChildrenError) Error() string {
 // error it may be partly done, and reapers finish it. Errors: [*NotLiveError], [*HasChildrenError], database errors.
 //
 // Locks: docs/internals/settle.md, Closing.
-func Cancel(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (Cancelled, error) {
+func Cancel(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (CancelResult, error) {
 	return CancelWithProgress(ctx, db, id, scope, by, nil)
 }
 
 // CancelWithProgress is like [Cancel], but calls progress, if not nil, with the running totals after each commit.
 // If ctx ends after the first call, reapers finish the cancellation. If it ends earlier, nothing was cancelled, unless
 // the connection broke during the first commit.
-func CancelWithProgress(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By, progress func(settle.Swept)) (Cancelled, error) {
+func CancelWithProgress(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By, progress func(settle.Swept)) (CancelResult, error) {
 	return closeScope(ctx, db, id, scope, settle.Closing{As: string(tree.Cancelled), Action: "cancel", By: by}, progress)
 }
 
@@ -58,12 +58,12 @@ func CancelWithProgress(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scop
 // reason and by's reason as the error. Running jobs follow when their handlers return, unless they complete.
 // Parents outside the scope count a dead child. Scopes, progress, errors and locks are those of
 // [CancelWithProgress].
-func DeadLetter(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By, progress func(settle.Swept)) (Cancelled, error) {
+func DeadLetter(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By, progress func(settle.Swept)) (CancelResult, error) {
 	return closeScope(ctx, db, id, scope, settle.Closing{As: string(tree.ReasonByHand), Action: "dead_letter", By: by}, progress)
 }
 
-func closeScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, start settle.Closing, progress func(settle.Swept)) (Cancelled, error) {
-	var out Cancelled
+func closeScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, start settle.Closing, progress func(settle.Swept)) (CancelResult, error) {
+	var out CancelResult
 	by := start.By
 	if err := scope.check(); err != nil {
 		return out, err
@@ -131,7 +131,7 @@ func small(ctx context.Context, db *pgdb.DB, id, root tree.ID, scope Scope) ([]i
 }
 
 // cancelSeeds finds where a cancellation begins.
-func cancelSeeds(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, out *Cancelled) (seeds []int64, err error) {
+func cancelSeeds(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, out *CancelResult) (seeds []int64, err error) {
 	if scope == ScopeTree {
 		root, err := rootOf(ctx, db, id)
 		if err != nil {
@@ -168,19 +168,19 @@ WHERE j.root_id = $1::bigint AND j.parent_id IS NOT NULL
 	AND NOT EXISTS (SELECT FROM {s}.jobs r WHERE r.id = $1::bigint)
 	AND NOT EXISTS (SELECT FROM {s}.jobs p WHERE p.id = j.parent_id OFFSET 0)`
 
-// overdueChunks bounds the transactions of each kind in one call of CloseOverdue. Once more than overduePast jobs have
+// overdueChunks bounds the transactions of each kind in one call of TerminateOverdue. Once more than overduePast jobs have
 // been skipped, the call also stops at the next rejection by the server.
 const (
 	overdueChunks = 40
 	overduePast   = 1_000
 )
 
-// CloseOverdue starts cancelling jobs that are past their deadline and dead-lettering parents that were not sealed in
+// TerminateOverdue starts cancelling jobs that are past their deadline and dead-lettering parents that were not sealed in
 // time, along with their descendants. It handles limit jobs per transaction, in at most 40 transactions of each kind.
-// It reports what ended immediately; to finish, call [Sweep] on the trees from [ClosingTrees]. Jobs that
+// It reports what ended immediately; to finish, call [Sweep] on the trees from [TerminatingTrees]. Jobs that
 // stay locked for seconds are left for a later call without an error. Jobs that the server rejects cause an error but
 // do not block the others. Locks: docs/internals/settle.md, Closing.
-func CloseOverdue(ctx context.Context, db *pgdb.DB, limit int) (settle.Swept, error) {
+func TerminateOverdue(ctx context.Context, db *pgdb.DB, limit int) (settle.Swept, error) {
 	total := settle.Background()
 	var failed []error // rejections by the server are collected in total
 	for _, kind := range []struct {
@@ -221,11 +221,11 @@ const (
 		SELECT id FROM {s}.jobs WHERE seal_by <= now() AND NOT sealed AND closing IS NULL AND NOT held ORDER BY seal_by LIMIT $1::integer`
 )
 
-// ClosingTrees lists trees in which [Sweep] may have work, because a closing job is not running. It examines up
+// TerminatingTrees lists trees in which [Sweep] may have work, because a closing job is not running. It examines up
 // to limit closing trees with ids above after, in ascending order, so a page may be short or empty although more
 // follow. next is the after of the following page; 0: there is none. It skips from tree to tree in jobs_closing and
 // takes no locks.
-func ClosingTrees(ctx context.Context, db *pgdb.DB, after tree.ID, limit int) (roots []tree.ID, next tree.ID, err error) {
+func TerminatingTrees(ctx context.Context, db *pgdb.DB, after tree.ID, limit int) (roots []tree.ID, next tree.ID, err error) {
 	type examined struct {
 		Root    tree.ID
 		HasWork bool

@@ -61,8 +61,8 @@ func notLive(ctx context.Context, db *pgdb.DB, id tree.ID) error {
 	return &NotLiveError{ID: id, State: job.State}
 }
 
-// Reach counts the live jobs that an operation would affect.
-type Reach struct {
+// ScopeCounts counts the live jobs that an operation would affect.
+type ScopeCounts struct {
 	RootID    tree.ID `json:"root_id"`
 	Jobs      int     `json:"jobs"` // the total of the next four
 	Ready     int     `json:"ready"`
@@ -74,7 +74,7 @@ type Reach struct {
 
 // CountScope counts the jobs that an operation with this scope would affect now. It reads each of them, using jobs_tree and
 // jobs_pkey, and takes no locks. Errors: [*NotLiveError].
-func CountScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (Reach, error) {
+func CountScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (ScopeCounts, error) {
 	out, err := reached(ctx, db, id, scope)
 	if err != nil {
 		return out, err
@@ -83,7 +83,7 @@ func CountScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (Reac
 		SQL:  db.SQL(`SELECT state, held, count(*) FROM (` + scopeSQL[scope] + `) AS reached GROUP BY state, held`),
 		Args: []any{int64(id), int64(out.RootID)},
 		Rows: func(rows pgx.Rows) error {
-			out = Reach{RootID: out.RootID}
+			out = ScopeCounts{RootID: out.RootID}
 			var state tree.State
 			var held bool
 			var n int
@@ -117,7 +117,7 @@ func CountScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (Reac
 }
 
 // reached checks the scope and finds the tree.
-func reached(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (out Reach, err error) {
+func reached(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (out ScopeCounts, err error) {
 	if err = scope.check(); err != nil {
 		return out, err
 	}

@@ -18,8 +18,8 @@ import (
 // steerPasses bounds an operation's passes over a tree to catch jobs that were added meanwhile.
 const steerPasses = 10
 
-// Steered is the result of [Hold], [Release], [RunNow] and [SetPriority].
-type Steered struct {
+// UpdateResult is the result of [Hold], [Release], [RunNow] and [SetPriority].
+type UpdateResult struct {
 	RootID  tree.ID
 	Changed int      // jobs
 	Woken   []string // queues in which something became ready, ascending
@@ -40,7 +40,7 @@ type act struct {
 //
 // Locks: jobs by ascending id, in chunks. Errors: [*NotLiveError]; [*jobsql.LockedError] if another transaction keeps a job
 // locked for two seconds, in which case earlier chunks remain held.
-func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (Steered, error) {
+func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
 	a := act{action: "hold", want: `NOT held`, set: `held = true`}
 	if scope != ScopeJob {
 		a = act{action: "hold", want: `NOT (held AND hold_below)`, set: `held = true, hold_below = true`, again: true}
@@ -49,7 +49,7 @@ func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.B
 }
 
 // Release lifts holds. An open job's time to be sealed restarts, for at most a day. Locks and errors: as Hold.
-func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (Steered, error) {
+func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
 	return steer(ctx, db, id, scope, by, act{
 		action: "release", want: `(held OR hold_below)`, woken: true, again: scope != ScopeJob,
 		set: `held = false, hold_below = false, parked = false, seal_by = CASE WHEN sealed THEN seal_by ELSE ` + jobsql.SealAnew + ` END`,
@@ -59,7 +59,7 @@ func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsq
 // RunNow makes scheduled jobs ready immediately, including those waiting for a retry. A waiting finalizer with a later
 // due time will run as soon as its children have settled. Holds, pauses, groups and limits still apply. Locks and
 // errors: as Hold.
-func RunNow(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (Steered, error) {
+func RunNow(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
 	return steer(ctx, db, id, scope, by, act{
 		action: "run_now", want: `(state = 'scheduled' OR state = 'waiting' AND run_at > now())`,
 		set:   `run_at = now(), state = CASE state WHEN 'scheduled' THEN 'ready' ELSE state END`,
@@ -69,17 +69,17 @@ func RunNow(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql
 
 // SetPriority changes the priority of jobs to a value from [tree.MinPriority] to [tree.MaxPriority]. For a running job
 // it takes effect if the job returns to its queue. Locks and errors: as Hold.
-func SetPriority(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, priority int, by jobsql.By) (Steered, error) {
+func SetPriority(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, priority int, by jobsql.By) (UpdateResult, error) {
 	if priority < tree.MinPriority || priority > tree.MaxPriority {
-		return Steered{}, fmt.Errorf("coppice: priority %d is outside %d to %d", priority, tree.MinPriority, tree.MaxPriority)
+		return UpdateResult{}, fmt.Errorf("coppice: priority %d is outside %d to %d", priority, tree.MinPriority, tree.MaxPriority)
 	}
 	return steer(ctx, db, id, scope, by, act{
 		action: "priority", want: `priority <> $3::smallint`, set: `priority = $3::smallint`, woken: true,
 	}, &priority)
 }
 
-func steer(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By, a act, priority *int) (Steered, error) {
-	out := Steered{}
+func steer(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By, a act, priority *int) (UpdateResult, error) {
+	out := UpdateResult{}
 	if err := by.Check(); err != nil {
 		return out, err
 	}
@@ -164,7 +164,7 @@ func wanted(ctx context.Context, db *pgdb.DB, id, root tree.ID, scope Scope, a a
 // steerRows changes one chunk, locking the rows by ascending id and rechecking each (jobs_pkey). The first chunk that
 // changes anything writes the audit row, with the queue of the named job, which may be any job in the tree, even an
 // ended one (dead_jobs_pkey, history_id). It returns the workers that are running jobs now on hold.
-func steerRows(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By, a act, rows []int64, priority *int, noted bool, out *Steered) ([]tree.WorkerID, error) {
+func steerRows(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By, a act, rows []int64, priority *int, noted bool, out *UpdateResult) ([]tree.WorkerID, error) {
 	args := []any{rows, noted, priority, int64(id), int64(out.RootID), a.action, string(scope), by.Actor, pgdb.OrNull(by.Reason)}
 	var changed int
 	var woken []string

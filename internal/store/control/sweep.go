@@ -26,13 +26,13 @@ const (
 	climbGrowth = 4
 )
 
-// Sweep advances the cancellations and failures in progress in a tree as far as it can (docs/internals/settle.md,
+// Cascade advances the cancellations and failures in progress in a tree as far as it can (docs/internals/settle.md,
 // Closing). Descendants of a closing finalizer end, or are asked to stop if they are running; a closing finalizer
 // without live children ends. It uses transactions of at most a few thousand rows, may be interrupted at any time, and
 // may run in several processes at once. Jobs that stay locked for seconds are left for a later Sweep without an error.
 // Jobs that the server rejects cause an error but do not block the others. After an error, the result reports the work
 // done.
-func Sweep(ctx context.Context, db *pgdb.DB, root tree.ID) (settle.Swept, error) {
+func Cascade(ctx context.Context, db *pgdb.DB, root tree.ID) (settle.Swept, error) {
 	total := settle.Background()
 	err := SweepTree(ctx, db, root, &total)
 	notify.HintDirectives(ctx, db, total.Workers)
@@ -42,11 +42,11 @@ func Sweep(ctx context.Context, db *pgdb.DB, root tree.ID) (settle.Swept, error)
 	return total.Swept, nil
 }
 
-// SweepMany does the part of [Sweep] that can be batched across trees: it ends closing jobs without live
+// CascadeMany does the part of [Sweep] that can be batched across trees: it ends closing jobs without live
 // children, from the leaves up. After an outage, a hundred thousand small trees may need nothing more. It returns the
 // trees that still need a Sweep. After an error, the result reports the work done, and the list may also include
 // finished trees.
-func SweepMany(ctx context.Context, db *pgdb.DB, roots []tree.ID) (settle.Swept, []tree.ID, error) {
+func CascadeMany(ctx context.Context, db *pgdb.DB, roots []tree.ID) (settle.Swept, []tree.ID, error) {
 	total := settle.Background()
 	var left []tree.ID
 	for chunk := range slices.Chunk(roots, sweepChunk) {

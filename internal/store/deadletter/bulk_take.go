@@ -50,7 +50,7 @@ func takeEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, list [
 			return 0, false, errors.Join(err, failed)
 		}
 		if len(found) == 0 {
-			if tries++; tries < settle.LineTries {
+			if tries++; tries < settle.MaxLockTries {
 				continue
 			}
 			if len(t.trees) > 1 {

@@ -118,7 +118,7 @@ func passLocked(ctx context.Context, db *pgdb.DB, err error, what string, passed
 		return nil, errors.Join(err, failed)
 	}
 	if len(found) == 0 {
-		if *tries++; *tries == settle.LineTries {
+		if *tries++; *tries == settle.MaxLockTries {
 			return nil, err
 		}
 	}

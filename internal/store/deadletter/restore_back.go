@@ -348,17 +348,17 @@ func markAgain(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, look *survey, out *
 	if out.Again == 0 {
 		return nil
 	}
-	var left []*settle.Ending
+	var left []*settle.Outcome
 	var woken []string
 	for _, p := range look.live {
 		if p.again && p.keys != (jobsql.Keys{}) {
-			left = append(left, &settle.Ending{Queue: p.queue, Keys: p.keys})
+			left = append(left, &settle.Outcome{Queue: p.queue, Keys: p.keys})
 		}
 		if p.again && (p.ran || p.keys != (jobsql.Keys{})) {
 			woken = append(woken, p.queue)
 		}
 	}
-	for _, mark := range settle.MarkSteps(db, left) {
+	for _, mark := range settle.UnparkSteps(db, left) {
 		if err := db.ExecTx(ctx, tx, mark.SQL, mark.Args...); err != nil {
 			return err
 		}

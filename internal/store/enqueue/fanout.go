@@ -127,7 +127,7 @@ func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f
 	if err != nil {
 		return nil, err
 	}
-	for _, mark := range settle.MarkSteps(db, []*settle.Ending{{Queue: queue, Keys: keys}}) {
+	for _, mark := range settle.UnparkSteps(db, []*settle.Outcome{{Queue: queue, Keys: keys}}) {
 		if _, err := tx.Exec(ctx, mark.SQL, mark.Args...); err != nil {
 			return nil, err
 		}

@@ -284,7 +284,7 @@ func SealTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID) (woken
 // sweepSealed sweeps the tree of a job that failed when it was sealed. closing is the tree, or 0 for none.
 func sweepSealed(ctx context.Context, db *pgdb.DB, out *Sealed, closing tree.ID) {
 	if closing != 0 {
-		out.Swept, _ = control.Sweep(ctx, db, closing) // a reaper finishes whatever is left
+		out.Swept, _ = control.Cascade(ctx, db, closing) // a reaper finishes whatever is left
 	}
 }
 

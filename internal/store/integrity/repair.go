@@ -165,7 +165,7 @@ func carryOn(ctx context.Context, db *pgdb.DB) {
 	_, _ = retention.EnsureHistory(ctx, db)
 	_, _ = lease.Rescue(ctx, db, 1_000)
 	for after := tree.ID(0); ; {
-		roots, next, err := control.ClosingTrees(ctx, db, after, 1_000)
+		roots, next, err := control.TerminatingTrees(ctx, db, after, 1_000)
 		for _, root := range roots {
 			_ = control.SweepTree(ctx, db, root, &settle.Tally{})
 		}
@@ -208,7 +208,7 @@ func mends() []mending {
 		{StuckFinalizer, `UPDATE {s}.jobs SET state = CASE WHEN run_at > now() THEN 'scheduled' ELSE 'ready' END
 		WHERE state = 'waiting' AND round > 0 AND closing IS NULL AND ` + gateOpen},
 		// The step's outcome is unknown, so carryOn dead-letters the job.
-		{StrayEffect, `UPDATE {s}.jobs j SET state = 'waiting', parked = false, closing = 'effect_in_flight', closing_why = ` + settle.InFlight + `
+		{StrayEffect, `UPDATE {s}.jobs j SET state = 'waiting', parked = false, closing = 'effect_in_flight', closing_why = ` + settle.StepInFlightErrorSQL + `
 		WHERE j.effect IS NOT NULL AND j.state <> 'running' AND j.pending = 0`},
 		{StrandedJob, `UPDATE {s}.jobs j SET parked = false WHERE (j.parked AND j.state <> 'ready') OR ` + claim.StrandedJob},
 		{TallyCount, `INSERT INTO {s}.dead_changes (n, queue, kind, reason, fingerprint)

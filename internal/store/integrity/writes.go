@@ -92,8 +92,8 @@ func (t *trial) run(ctx context.Context, doing *string) error {
 		{"insert a tree", t.insert},
 		{"register a worker", t.register},
 		{"claim a job", func(ctx context.Context) error { return t.claim(ctx, 2) }},
-		{"complete a job", func(ctx context.Context) error { return t.settle(ctx, t.claims[0], settle.EndCompleted) }},
-		{"record a failed attempt", func(ctx context.Context) error { return t.settle(ctx, t.claims[1], settle.EndRetry) }},
+		{"complete a job", func(ctx context.Context) error { return t.settle(ctx, t.claims[0], settle.Completed) }},
+		{"record a failed attempt", func(ctx context.Context) error { return t.settle(ctx, t.claims[1], settle.Retry) }},
 		{"dead-letter a job", t.deadLetter},
 		{"restore a dead letter", t.restore},
 		{"dead-letter a restored job", t.deadLetter},
@@ -159,7 +159,7 @@ func (t *trial) register(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return t.one(ctx, lease.BeatSQL, int64(t.worker), pgdb.Millis(time.Minute), false, lease.CircuitsText(nil), born)
+	return t.one(ctx, lease.HeartbeatSQL, int64(t.worker), pgdb.Millis(time.Minute), false, lease.CircuitsText(nil), born)
 }
 
 func (t *trial) claim(ctx context.Context, want int) error {
@@ -174,15 +174,15 @@ func (t *trial) claim(ctx context.Context, want int) error {
 }
 
 // settle sends the statements of [settle.settleByID] for one job.
-func (t *trial) settle(ctx context.Context, c claim.Claim, end settle.End) error {
-	e := &settle.Ending{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: end, Keep: true}
-	batch, done := []*settle.Ending{e}, settle.NewSettleReader(1)
+func (t *trial) settle(ctx context.Context, c claim.Claim, end settle.Kind) error {
+	e := &settle.Outcome{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: end, Keep: true}
+	batch, done := []*settle.Outcome{e}, settle.NewSettleReader(1)
 	write := pgdb.Step{Rows: done.Read}
 	switch end {
-	case settle.EndCompleted:
+	case settle.Completed:
 		e.Result = []byte(`{}`)
 		write.SQL, write.Args = t.db.SQL(settle.CompletionsByIDSQL.Of(batch)), settle.CompleteArgs(t.worker, batch)
-	case settle.EndDead:
+	case settle.Dead:
 		e.Reason, e.Outcome, e.Error = tree.ReasonFatal, tree.OutcomeError, "a trial failure"
 		write.SQL, write.Args = t.db.SQL(settle.DeadLetterSQL), settle.DeadLetterArgs(t.worker, batch)
 	default:
@@ -200,7 +200,7 @@ func (t *trial) deadLetter(ctx context.Context) error {
 	if err := t.claim(ctx, 1); err != nil {
 		return err
 	}
-	if err := t.settle(ctx, t.claims[0], settle.EndDead); err != nil {
+	if err := t.settle(ctx, t.claims[0], settle.Dead); err != nil {
 		return err
 	}
 	// By dead_jobs_pkey. The transaction's clock stands still, so this is how the letter gets old enough to be purged.
@@ -238,7 +238,7 @@ func (t *trial) finalize(ctx context.Context) error {
 	if err := expect("result", results.RowsAffected(), 1); err != nil {
 		return err
 	}
-	return t.settle(ctx, t.claims[0], settle.EndCompleted)
+	return t.settle(ctx, t.claims[0], settle.Completed)
 }
 
 // expireSQL ends the retention of a finished job, using history_id. It returns where the row is, and whether the role

@@ -16,8 +16,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Rescued is the result of a rescue.
-type Rescued struct {
+// RescueResult is the result of a rescue.
+type RescueResult struct {
 	Workers      int       // workers with an expired lease and no jobs left
 	Retried      int       // jobs that went back to their queue
 	DeadLettered int       // jobs that went to the dead-letter queue as lost
@@ -69,8 +69,8 @@ const expiredSQL = `SELECT id FROM {s}.workers WHERE ` + leaseEnd + ` < now() AN
 //
 // Locks: the worker's row, SKIP LOCKED, under which the lease is rechecked; then jobs and parents by ascending id, like
 // a settle.
-func Rescue(ctx context.Context, db *pgdb.DB, limit int) (Rescued, error) {
-	var total Rescued
+func Rescue(ctx context.Context, db *pgdb.DB, limit int) (RescueResult, error) {
+	var total RescueResult
 	if err := ExtendLeases(ctx, db, func() time.Duration { return 0 }); err != nil {
 		return total, fmt.Errorf("rescue: %w", err)
 	}
@@ -135,8 +135,8 @@ func ExtendLeases(ctx context.Context, db *pgdb.DB, outage func() time.Duration)
 // [Rescue]. Use it only for names that one process has at a time. An earlier worker that is still alive loses its
 // claims and registers again. Jobs that are locked, that the server rejects or that take long to find are left to a
 // reaper, without an error. Locks: the earlier workers' rows, then as Rescue.
-func TakeOver(ctx context.Context, db *pgdb.DB, id tree.WorkerID) (Rescued, error) {
-	var total Rescued
+func TakeOver(ctx context.Context, db *pgdb.DB, id tree.WorkerID) (RescueResult, error) {
+	var total RescueResult
 	before, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowTo[int64], `UPDATE {s}.workers w SET expires_at = '-infinity' FROM {s}.workers mine
 		WHERE mine.id = $1::bigint AND w.name = mine.name AND w.id < mine.id RETURNING w.id`, int64(id))
 	if err != nil {
@@ -169,13 +169,13 @@ func ofOneWorker(err error) bool {
 // rescueAll rescues one worker's jobs, limit per transaction, until none are left or another process takes over. It
 // halves a batch that is rejected or times out, and skips a job that fails by itself. It also skips locked jobs after
 // waiting once. locks holds the known locks, and rescueAll adds to it. budget is as for findSlowly.
-func rescueAll(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, limit int, locks settle.Locks, budget *time.Duration, total *Rescued) error {
+func rescueAll(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, limit int, locks settle.Locks, budget *time.Duration, total *RescueResult) error {
 	var refused error
 	var locked, tries int
 	look, most := lookAtLost{locks: locks}, limit
 	for {
 		look.limit = pgdb.StateOf[rescueState](db).size.Of(most)
-		var one Rescued
+		var one RescueResult
 		err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) (err error) {
 			one, err = rescueFrom(ctx, db, tx, worker, &look)
 			return err
@@ -248,7 +248,7 @@ type lookAtLost struct {
 }
 
 // rescueFrom is one transaction of a rescue.
-func rescueFrom(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, look *lookAtLost) (out Rescued, err error) {
+func rescueFrom(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, look *lookAtLost) (out RescueResult, err error) {
 	look.last, look.rows, look.locked = 0, nil, 0
 	// Lock the worker's row if its lease is still expired. Without a row, the lease cannot be renewed.
 	var silent bool
@@ -307,9 +307,9 @@ const lostColumns = `id, claim_seq, coalesce(parent_id, 0), round, attempt >= ma
 
 // lost returns a function that reads lostColumns and decides the job's outcome. begun means that the caller knows the
 // handlers have started.
-func lost(worker tree.WorkerID, begun bool) pgx.RowToFunc[*settle.Ending] {
-	return func(row pgx.CollectableRow) (*settle.Ending, error) {
-		e := &settle.Ending{End: settle.EndRetry, Outcome: tree.OutcomeLost, Error: fmt.Sprintf("worker %d died: its lease ran out while it held the job", worker)}
+func lost(worker tree.WorkerID, begun bool) pgx.RowToFunc[*settle.Outcome] {
+	return func(row pgx.CollectableRow) (*settle.Outcome, error) {
+		e := &settle.Outcome{End: settle.Retry, Outcome: tree.OutcomeLost, Error: fmt.Sprintf("worker %d died: its lease ran out while it held the job", worker)}
 		var give, stopped, waited, unsure bool
 		var effect string
 		err := row.Scan(&e.ID, &e.Seq, &e.ParentID, &e.Round, &give, &stopped, &e.Queue, &e.Keys.Group, &e.Keys.Limit, &effect, &waited, &unsure)
@@ -318,13 +318,13 @@ func lost(worker tree.WorkerID, begun bool) pgx.RowToFunc[*settle.Ending] {
 		}
 		switch {
 		case stopped:
-			e.End = settle.EndStopped
+			e.End = settle.Stopped
 		case effect != "":
-			e.End, e.Reason = settle.EndDead, tree.ReasonEffectInFlight
+			e.End, e.Reason = settle.Dead, tree.ReasonEffectInFlight
 		case waited, unsure && !begun && !give: // not started, or possibly not; the next claim records the start
-			e.End, e.Outcome, e.Error = settle.EndReleased, "", ""
+			e.End, e.Outcome, e.Error = settle.Released, "", ""
 		case give:
-			e.End, e.Reason = settle.EndDead, tree.ReasonLost
+			e.End, e.Reason = settle.Dead, tree.ReasonLost
 		}
 		return e, err
 	}
@@ -333,7 +333,7 @@ func lost(worker tree.WorkerID, begun bool) pgx.RowToFunc[*settle.Ending] {
 // lostBy locks a lost worker's jobs and the parents of those expected to end, then decides the outcome of each job that
 // the worker still holds, from its row alone (jobs_pkey). It decides under the locks because a worker that was only
 // frozen may start a job until then. It returns pgdb.ErrTreeChanged if a job must now end but its parent is not locked.
-func lostBy(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, held []*settle.Ending, begun bool) ([]*settle.Ending, error) {
+func lostBy(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, held []*settle.Outcome, begun bool) ([]*settle.Outcome, error) {
 	locked, parents := settle.LockOrder(held)
 	for _, st := range []pgdb.Step{
 		{SQL: pgdb.TxOptions{LockWait: pgdb.BriefWait}.Settings()},
@@ -358,18 +358,18 @@ func lostBy(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, h
 }
 
 // settleLost ends the attempts as a settle of the dead worker would have. Their rows are locked.
-func settleLost(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, endings []*settle.Ending, out *Rescued) error {
+func settleLost(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, endings []*settle.Outcome, out *RescueResult) error {
 	if len(endings) == 0 {
 		return nil
 	}
 	done := settle.NewSettleReader(len(endings))
 	ids, _ := settle.FenceArgs(endings)
-	var dead, back, stopped []*settle.Ending
+	var dead, back, stopped []*settle.Outcome
 	for _, e := range endings {
 		switch e.End {
-		case settle.EndDead:
+		case settle.Dead:
 			dead = append(dead, e)
-		case settle.EndStopped:
+		case settle.Stopped:
 			stopped = append(stopped, e)
 		default:
 			back = append(back, e)
@@ -386,7 +386,7 @@ func settleLost(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerI
 		{SQL: db.SQL(settle.RescheduleSQL), Args: settle.RescheduleArgs(worker, back), Rows: done.Read},
 		{SQL: db.SQL(settle.StopSQL), Args: settle.StopArgs(worker, stopped), Rows: done.Read},
 	}
-	steps = append(steps, settle.MarkSteps(db, endings)...)
+	steps = append(steps, settle.UnparkSteps(db, endings)...)
 	for _, st := range steps {
 		rows, err := tx.Query(ctx, st.SQL, st.Args...)
 		if err != nil {

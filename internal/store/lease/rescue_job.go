@@ -29,14 +29,14 @@ func (e *NotRunningError) Error() string {
 // cancelled within a heartbeat. A job that was asked to stop ends as requested.
 //
 // Locks: as Rescue, without the worker's row. Errors: [*NotRunningError], [*control.NotLiveError].
-func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (Rescued, error) {
-	var out Rescued
+func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (RescueResult, error) {
+	var out RescueResult
 	if err := by.Check(); err != nil {
 		return out, err
 	}
 	var worker, root int64
 	take := func(tx pgx.Tx) error {
-		out, worker = Rescued{}, 0
+		out, worker = RescueResult{}, 0
 		err := tx.QueryRow(ctx, db.SQL(`SELECT worker_id, root_id FROM {s}.jobs WHERE id = $1::bigint AND state = 'running'`), int64(id)).Scan(&worker, &root)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil
@@ -76,12 +76,12 @@ func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (Resc
 		err = db.Transact(ctx, pgdb.TxOptions{}, take)
 	}
 	if err != nil {
-		return Rescued{}, fmt.Errorf("rescue job %d: %w", id, err)
+		return RescueResult{}, fmt.Errorf("rescue job %d: %w", id, err)
 	}
 	if out.Retried+out.DeadLettered+out.Stopped > 0 {
 		notify.HintDirectives(ctx, db, []tree.WorkerID{tree.WorkerID(worker)})
 		for _, root := range out.Closing { // a reaper finishes whatever is left
-			swept, _ := control.Sweep(ctx, db, root)
+			swept, _ := control.Cascade(ctx, db, root)
 			out.Woken, out.Ended = pgdb.Union(out.Woken, swept.Woken), append(out.Ended, swept.Ended...)
 		}
 		return out, nil

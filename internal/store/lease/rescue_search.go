@@ -22,7 +22,7 @@ WHERE u.job > $3::bigint LIMIT $2::integer`
 )
 
 // heldBy lists a worker's running jobs, with provisional outcomes. These determine which rows to lock.
-func heldBy(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, look *lookAtLost) (held []*settle.Ending, err error) {
+func heldBy(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, look *lookAtLost) (held []*settle.Outcome, err error) {
 	list := pgdb.Step{
 		SQL: db.SQL(heldBySQL), Args: []any{int64(worker), int32(look.limit), int64(look.after)},
 		Rows: pgdb.ScanRows(&held, lost(worker, false)),

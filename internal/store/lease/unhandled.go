@@ -8,8 +8,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// HasHandler is true if a worker has the handler that jobs d need.
-const HasHandler = `d.kind = ANY (CASE WHEN d.finalizes THEN finalizes ELSE kinds END)`
+// HasHandlerSQL is true if a worker has the handler that jobs d need.
+const HasHandlerSQL = `d.kind = ANY (CASE WHEN d.finalizes THEN finalizes ELSE kinds END)`
 
 // Unhandled is a kind with ready jobs for which no live worker of their queue has a handler.
 type Unhandled struct {
@@ -33,7 +33,7 @@ var unhandledSQL = `SELECT d.queue, d.kind, d.finalizes, min(d.id) AS first FROM
 	WHERE j.queue = q.name AND j.state = 'ready' AND NOT j.held AND NOT j.parked AND (j.group_key IS NOT NULL OR j.limit_key IS NOT NULL)
 	ORDER BY j.priority, j.run_at, j.id LIMIT $2::integer)
 ) d WHERE NOT EXISTS (SELECT FROM {s}.queues p WHERE p.name = q.name AND p.paused_at IS NOT NULL) GROUP BY 1, 2, 3
-HAVING NOT EXISTS (SELECT FROM {s}.workers WHERE expires_at > now() AND NOT stopping AND d.queue = ANY (queues) AND ` + HasHandler + `)
+HAVING NOT EXISTS (SELECT FROM {s}.workers WHERE expires_at > now() AND NOT stopping AND d.queue = ANY (queues) AND ` + HasHandlerSQL + `)
 ORDER BY 1, 2, 3`
 
 // FindUnhandled lists the kinds at the front of these queues for which no live worker has a handler. It is cheap enough for

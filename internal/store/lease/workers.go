@@ -55,20 +55,20 @@ func InsertWorker(ctx context.Context, db *pgdb.DB, tx pgx.Tx, w WorkerInfo) (id
 	return id, born, err
 }
 
-// BeatSQL renews one worker's lease, using workers_pkey.
-const BeatSQL = `UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond', stopping = $3::boolean,
+// HeartbeatSQL renews one worker's lease, using workers_pkey.
+const HeartbeatSQL = `UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond', stopping = $3::boolean,
 		circuits = $4::text::json, outages = 0, outage_at = NULL
 	WHERE id = $1::bigint AND ` + bornAt + ` = $5::bigint`
 
-// Beat renews the lease of the worker with the id and born from [Register], and records its open and half-open
+// Heartbeat renews the lease of the worker with the id and born from [Register], and records its open and half-open
 // circuits. It returns false if the row is gone or belongs to another worker, which means that its claims are lost. It
 // is one UPDATE, using workers_pkey, and locks only that row. If the pool has no free connection for a ninth of the
 // lease, Beat opens its own, so that handlers that occupy the pool cannot cost the worker its lease.
-func Beat(ctx context.Context, db *pgdb.DB, id tree.WorkerID, born int64, lease time.Duration, stopping bool, circuits ...CircuitReport) (bool, error) {
+func Heartbeat(ctx context.Context, db *pgdb.DB, id tree.WorkerID, born int64, lease time.Duration, stopping bool, circuits ...CircuitReport) (bool, error) {
 	var tag pgconn.CommandTag
 	beat := func() error {
 		return db.WithConn(ctx, pgdb.TxOptions{PoolWait: max(lease/9, 1)}, func(conn *pgx.Conn) (err error) {
-			tag, err = conn.Exec(ctx, db.SQL(BeatSQL), int64(id), pgdb.Millis(lease), stopping, CircuitsText(circuits), born)
+			tag, err = conn.Exec(ctx, db.SQL(HeartbeatSQL), int64(id), pgdb.Millis(lease), stopping, CircuitsText(circuits), born)
 			return err
 		})
 	}

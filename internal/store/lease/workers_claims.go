@@ -13,8 +13,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Holding is a claim that a worker holds.
-type Holding struct {
+// Claim is a claim that a worker holds.
+type Claim struct {
 	jobsql.Fence
 	ParentID tree.ID // 0: a root
 	Queue    string
@@ -34,10 +34,10 @@ WHERE j.state = 'running' AND j.worker_id = $1::bigint AND j.id > $2::bigint AND
 	WHERE j.id = ANY (ARRAY[u.id]) AND j.claim_seq = u.seq AND j.worker_id + 0 = $1::bigint OFFSET 0) h`
 )
 
-// ClaimsOf lists a worker's claims as recorded in the database, by ascending id. While an old transaction holds its
+// ListClaims lists a worker's claims as recorded in the database, by ascending id. While an old transaction holds its
 // snapshot, it reads an index entry for every job that the worker has run since, in as many transactions as that needs.
 // patience is the timeout for each of them, and must be positive. It takes no locks.
-func ClaimsOf(ctx context.Context, db *pgdb.DB, id tree.WorkerID, patience time.Duration) ([]Holding, error) {
+func ListClaims(ctx context.Context, db *pgdb.DB, id tree.WorkerID, patience time.Duration) ([]Claim, error) {
 	claims, _, err := claimsBetween(ctx, db, id, math.MinInt64, math.MaxInt64, patience)
 	if pgdb.IsStatementCancelled(err) {
 		search := &rangedSearch{worker: id}
@@ -50,7 +50,7 @@ func ClaimsOf(ctx context.Context, db *pgdb.DB, id tree.WorkerID, patience time.
 	return claims, nil
 }
 
-func claimsBetween(ctx context.Context, db *pgdb.DB, id tree.WorkerID, after, upTo int64, patience time.Duration) (claims []Holding, took time.Duration, err error) {
+func claimsBetween(ctx context.Context, db *pgdb.DB, id tree.WorkerID, after, upTo int64, patience time.Duration) (claims []Claim, took time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.CancelAfter(min(slowSearch, patience/2)), pgdb.Step{
@@ -60,22 +60,22 @@ func claimsBetween(ctx context.Context, db *pgdb.DB, id tree.WorkerID, after, up
 	return claims, took, err
 }
 
-// StillHeld returns the current state of those claims that the worker still holds, in the given order. Unlike
-// [ClaimsOf], it reads only these jobs. It takes no locks.
-func StillHeld(ctx context.Context, db *pgdb.DB, id tree.WorkerID, claims []Holding) ([]Holding, error) {
+// LookUpClaims returns the current state of those claims that the worker still holds, in the given order. Unlike
+// [ListClaims], it reads only these jobs. It takes no locks.
+func LookUpClaims(ctx context.Context, db *pgdb.DB, id tree.WorkerID, claims []Claim) ([]Claim, error) {
 	claims, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, rowToHolding, stillHeldSQL, int64(id),
-		holdingIDs(claims), pgdb.Column(claims, func(h Holding) int64 { return h.Seq }))
+		holdingIDs(claims), pgdb.Column(claims, func(h Claim) int64 { return h.Seq }))
 	if err != nil {
 		return nil, fmt.Errorf("look up claims: %w", err)
 	}
 	return claims, nil
 }
 
-func rowToHolding(row pgx.CollectableRow) (h Holding, err error) {
+func rowToHolding(row pgx.CollectableRow) (h Claim, err error) {
 	err = row.Scan(&h.ID, &h.Seq, &h.ParentID, &h.Queue, &h.Keys.Group, &h.Keys.Limit, &h.Closing)
 	return h, err
 }
 
-func holdingIDs(claims []Holding) []int64 {
-	return pgdb.Column(claims, func(h Holding) int64 { return int64(h.ID) })
+func holdingIDs(claims []Claim) []int64 {
+	return pgdb.Column(claims, func(h Claim) int64 { return int64(h.ID) })
 }

@@ -24,7 +24,7 @@ type rangedSearch struct {
 	top    int64     // the newest id when it began
 	upTo   int64     // the ids above this have been searched
 	span   int64     // ids in the next range; 0: it has not begun
-	found  []Holding // ascending
+	found  []Claim   // ascending
 }
 
 // searchRanges continues a search until it ends, or has spent the server time in budget, which it reduces. patience is

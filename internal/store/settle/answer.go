@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Settled is the result of a settle.
-type Settled struct {
+// Result is the result of a settle.
+type Result struct {
 	// Lost lists the attempts for which nothing was written: those with a stale fence, and after an error also those
 	// that must be sent again.
 	Lost []jobsql.Fence
@@ -29,7 +29,7 @@ type Settled struct {
 }
 
 // Merge adds to s what a later transaction reports, except for Lost.
-func Merge(s, more *Settled) {
+func Merge(s, more *Result) {
 	s.Woken = pgdb.Union(s.Woken, more.Woken)
 	for queue, ready := range more.Ready {
 		s.Ready[queue] = append(s.Ready[queue], ready...)
@@ -39,7 +39,7 @@ func Merge(s, more *Settled) {
 }
 
 // lostOf returns the outcomes of a batch that are listed as lost, in the batch's order.
-func (s *Settled) lostOf(batch []*Ending) []*Ending {
+func (s *Result) lostOf(batch []*Outcome) []*Outcome {
 	if len(s.Lost) == 0 {
 		return nil
 	}
@@ -47,7 +47,7 @@ func (s *Settled) lostOf(batch []*Ending) []*Ending {
 	for _, f := range s.Lost {
 		lost[f] = true
 	}
-	return slices.DeleteFunc(slices.Clone(batch), func(e *Ending) bool { return !lost[e.Fence] })
+	return slices.DeleteFunc(slices.Clone(batch), func(e *Outcome) bool { return !lost[e.Fence] })
 }
 
 // settleReader collects the results of a settle's statements, such as settled claims and queues to wake. It is keyed by
@@ -109,8 +109,8 @@ func (r settleReader) Read(rows pgx.Rows) error {
 	return err
 }
 
-func (r settleReader) Settled(endings []*Ending) *Settled {
-	out := &Settled{Ready: r.ready}
+func (r settleReader) Settled(endings []*Outcome) *Result {
+	out := &Result{Ready: r.ready}
 	for _, e := range endings {
 		if _, ok := r.Found[e.Fence]; !ok {
 			out.Lost = append(out.Lost, e.Fence)

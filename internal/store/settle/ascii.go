@@ -4,7 +4,7 @@ import "github.com/coppicehq/coppice/internal/store/pgdb"
 
 // ASCII returns e with its texts escaped to ASCII, which every database encoding accepts, and reports whether anything
 // changed. Result remains equivalent JSON.
-func (e Ending) ASCII() (plain Ending, changed bool) {
+func (e Outcome) ASCII() (plain Outcome, changed bool) {
 	plain = e
 	if e.Result != nil {
 		plain.Result = []byte(pgdb.EscapeNonASCII(string(e.Result)))

@@ -33,7 +33,7 @@ const quotedError = `chr(96) || translate(CASE
 			ELSE o.error END, chr(96) || chr(10), chr(39) || ' ') || chr(96)`
 
 // closedPrint is the tree.Fingerprint of closed_error. The only possible texts are "job 17 died", failureError, the
-// message of enqueue.sealSQL, NeverSealed, sentByHand (used whatever reason was given), InFlight, and the default for no reason.
+// message of enqueue.sealSQL, NeverSealed, sentByHand (used whatever reason was given), StepInFlightErrorSQL, and the default for no reason.
 // Fingerprints never change, so they are hard-coded.
 const closedPrint = `CASE WHEN closed_why IS NULL AND closed <> 'by_hand' THEN '` + printAsked + `'
 		WHEN closed = 'fail_fast' AND right(closed_error, 1) = chr(96) THEN '` + printFailCause + `'
@@ -41,9 +41,9 @@ const closedPrint = `CASE WHEN closed_why IS NULL AND closed <> 'by_hand' THEN '
 		WHEN closed = 'never_sealed' THEN '` + printNeverSealed + `' WHEN closed = 'by_hand' THEN '` + printByHand + `' WHEN closed = 'effect_in_flight' THEN '` + printInFlight + `'
 		ELSE '` + printAsked + `' END`
 
-// InFlight is the error text for a job j that ended during a once-only step. Quotes and backslashes are removed from
+// StepInFlightErrorSQL is the error text for a job j that ended during a once-only step. Quotes and backslashes are removed from
 // the name, so that all such texts have the same fingerprint.
-const InFlight = `'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"'`
+const StepInFlightErrorSQL = `'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"'`
 
 const (
 	NeverSealed = "it was not sealed in time: whoever added its children stopped half-way"
@@ -55,7 +55,7 @@ const (
 	printNeverSealed = "21b1c86d9219eab9"
 	printByHand      = "a57bd676711172f3" // of sentByHand
 	printAsked       = "c24c99292fa2e651" // of "it was asked to stop"
-	printInFlight    = "21f6feab2727f469" // of InFlight
+	printInFlight    = "21f6feab2727f469" // of StepInFlightErrorSQL
 )
 
 // closedTailSQL moves the rows in gone to their destination: cancelled jobs to the history, if it is kept for them, and
@@ -92,9 +92,9 @@ var StopSQL = `WITH b AS (
 ), gone AS (` + takeOut + ` AND (coalesce(j.closing, '') <> '' OR j.effect IS NOT NULL)
 	RETURNING j.*, CASE WHEN j.closing = 'cancelled' AND j.effect IS NULL THEN 'cancelled' ELSE 'dead' END AS became,
 		CASE WHEN j.effect IS NULL THEN j.closing ELSE 'effect_in_flight' END AS closed, j.closing_by AS closed_by,
-		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE ` + InFlight + ` END AS closed_why,
+		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE ` + StepInFlightErrorSQL + ` END AS closed_why,
 		CASE WHEN j.effect IS NULL THEN b.new_outcome ELSE coalesce(b.new_outcome, 'lost') END AS new_outcome,
-		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE ` + InFlight + ` END AS new_error, b.new_stack, now() AS failed_at
+		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE ` + StepInFlightErrorSQL + ` END AS new_error, b.new_stack, now() AS failed_at
 ), noted AS (
 	INSERT INTO {s}.job_errors (job_id, root_id, worker_id, attempt, round, outcome, error, stack)
 	SELECT id, root_id, worker_id, attempt, round, new_outcome, new_error, new_stack

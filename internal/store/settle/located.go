@@ -43,20 +43,20 @@ var completeLocatedSQL = `gone AS (
 )`
 
 // located reports whether completeLocatedSQL can write the outcome.
-func (e *Ending) located() bool {
-	return e.End == EndCompleted && e.Error == "" && e.Location != jobsql.Location{}
+func (e *Outcome) located() bool {
+	return e.End == Completed && e.Error == "" && e.Location != jobsql.Location{}
 }
 
 // settleLocated writes the completions of a sorted batch whose rows have not moved since their claims, in one
 // transaction, and reports all other outcomes as lost. It returns nil if there are too few to be worth it.
 //
 // Locks: the parents by ascending id, then the jobs with SKIP LOCKED.
-func settleLocated(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*Ending) (*Settled, error) {
+func settleLocated(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*Outcome) (*Result, error) {
 	threshold := cmp.Or(pgdb.StateOf[Overrides](db).MinLocated, MinLocated)
 	if len(batch) < threshold {
 		return nil, nil //nolint:nilnil // nothing was tried
 	}
-	located := slices.DeleteFunc(slices.Clone(batch), func(e *Ending) bool { return !e.located() })
+	located := slices.DeleteFunc(slices.Clone(batch), func(e *Outcome) bool { return !e.located() })
 	if len(located) < threshold {
 		return nil, nil //nolint:nilnil // nothing was tried
 	}
@@ -75,7 +75,7 @@ func settleLocated(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch
 }
 
 // locatedArgs returns the parameters of completeLocated.
-func locatedArgs(worker tree.WorkerID, endings []*Ending) []any {
+func locatedArgs(worker tree.WorkerID, endings []*Outcome) []any {
 	var results []byte
 	var starts, sizes []int32
 	for i, e := range endings {
@@ -91,8 +91,8 @@ func locatedArgs(worker tree.WorkerID, endings []*Ending) []any {
 	ids, seqs := FenceArgs(endings)
 	return []any{
 		ids, seqs, int64(worker),
-		pgdb.Column(endings, func(e *Ending) pgtype.TID { return jobsql.TidOf(e.Location) }),
-		pgdb.Column(endings, func(e *Ending) bool { return e.Keep }),
+		pgdb.Column(endings, func(e *Outcome) pgtype.TID { return jobsql.TidOf(e.Location) }),
+		pgdb.Column(endings, func(e *Outcome) bool { return e.Keep }),
 		results, starts, sizes,
 	}
 }

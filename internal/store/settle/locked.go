@@ -31,7 +31,7 @@ type Locks map[tree.ID]uint32
 
 // Block reports whether settling e would have to wait: either its job is locked, or its parent is locked and the job
 // does not return to its queue.
-func (l Locks) Block(e *Ending) bool {
+func (l Locks) Block(e *Outcome) bool {
 	_, job := l[e.ID]
 	_, parent := l[e.ParentID]
 	return job || parent && !e.goesBack()
@@ -47,9 +47,9 @@ func LockedIDs(l Locks) []int64 {
 	return ids
 }
 
-// OpenLocks returns the endings' jobs, and the parents of those that end, that one transaction keeps locked for 100 ms
+// BlockingLocks returns the endings' jobs, and the parents of those that end, that one transaction keeps locked for 100 ms
 // or more. The call takes that long if any row is locked.
-func OpenLocks(ctx context.Context, db *pgdb.DB, endings []Ending) (found Locks, err error) {
+func BlockingLocks(ctx context.Context, db *pgdb.DB, endings []Outcome) (found Locks, err error) {
 	rows, _ := LockOrder(pgdb.Pointers(endings))
 	return openLocksOf(ctx, db, rows)
 }
@@ -75,19 +75,19 @@ func FindHeldLocks(ctx context.Context, db *pgdb.DB, tx pgx.Tx, ids []int64) (Lo
 	}
 }
 
-// LineTries bounds the tries after a lock timeout when no lasting lock is found, either because the holder has finished
+// MaxLockTries bounds the tries after a lock timeout when no lasting lock is found, either because the holder has finished
 // or because many transactions are queued for the lock.
-const LineTries = 3
+const MaxLockTries = 3
 
 // InTheWay returns which of ids are kept locked, after a transaction failed with the lock timeout err. If there are
-// none, the caller should try again; tries counts these cases, up to LineTries.
+// none, the caller should try again; tries counts these cases, up to MaxLockTries.
 func InTheWay(ctx context.Context, db *pgdb.DB, err error, ids []int64, tries *int) (Locks, error) {
 	found, failed := openLocksOf(ctx, db, ids)
 	if failed != nil {
 		return nil, errors.Join(err, failed)
 	}
 	if len(found) == 0 {
-		if *tries++; *tries == LineTries {
+		if *tries++; *tries == MaxLockTries {
 			return nil, err
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
-// MarkSteps returns the steps that write marks for the keys of ended or rescheduled jobs, one per queue.
-func MarkSteps(db *pgdb.DB, endings []*Ending) []pgdb.Step {
+// UnparkSteps returns the steps that write marks for the keys of ended or rescheduled jobs, one per queue.
+func UnparkSteps(db *pgdb.DB, endings []*Outcome) []pgdb.Step {
 	var steps []pgdb.Step
 	for _, queue := range markedQueues(endings) {
 		var groups, limits []*string
@@ -23,7 +23,7 @@ func MarkSteps(db *pgdb.DB, endings []*Ending) []pgdb.Step {
 }
 
 // markedQueues returns the queues to wake so that they consume a settle's marks.
-func markedQueues(endings []*Ending) []string {
+func markedQueues(endings []*Outcome) []string {
 	var queues []string
 	for _, e := range endings {
 		if jobsql.HasKeys(e.Keys) {

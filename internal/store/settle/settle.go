@@ -12,44 +12,44 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// End is how an attempt ended.
-type End uint8
+// Kind is how an attempt ended.
+type Kind uint8
 
 // The ways an attempt can end.
 const (
-	EndCompleted End = iota // to the history, with Result; if Error is set, the job was skipped for that reason
-	EndCancelled            // to the history, with Error as the reason
-	EndRetry                // due again after Delay; the attempt failed with Outcome and Error
-	EndSnoozed              // due again after Delay, without consuming an attempt
-	EndReleased             // ready again at its previous position, without consuming an attempt
-	EndDead                 // to the dead-letter queue, for Reason, with Outcome and Error
-	EndStopped              // asked to stop, and ends as jobs.closing specifies; Outcome is set if it also failed
+	Completed Kind = iota // to the history, with Result; if Error is set, the job was skipped for that reason
+	Cancelled             // to the history, with Error as the reason
+	Retry                 // due again after Delay; the attempt failed with Outcome and Error
+	Snoozed               // due again after Delay, without consuming an attempt
+	Released              // ready again at its previous position, without consuming an attempt
+	Dead                  // to the dead-letter queue, for Reason, with Outcome and Error
+	Stopped               // asked to stop, and ends as jobs.closing specifies; Outcome is set if it also failed
 )
 
-// Ending is the outcome of one attempt. Its texts must have been cleaned with tree.CleanText.
-type Ending struct {
+// Outcome is the outcome of one attempt. Its texts must have been cleaned with tree.CleanText.
+type Outcome struct {
 	jobsql.Fence
 	Location jobsql.Location // from the claim; it only makes large batches faster
 	ParentID tree.ID         // 0: a root
 	Round    int             // the job's own round
 	Queue    string          // used only if Keys are set; otherwise for the caller's use
 	Keys     jobsql.Keys     // the job's group and limit
-	End      End
+	End      Kind
 	Result   []byte        // JSON; nil: none
 	Keep     bool          // write history
-	Delay    time.Duration // EndRetry, EndSnoozed, EndReleased (where 0 keeps the job's position)
-	Reason   tree.Reason   // EndDead
-	Outcome  tree.Outcome  // EndRetry, EndDead, EndStopped
-	Circuit  string        // EndSnoozed: the open circuit that postponed the job; "": the handler snoozed
+	Delay    time.Duration // Retry, Snoozed, Released (where 0 keeps the job's position)
+	Reason   tree.Reason   // Dead
+	Outcome  tree.Outcome  // Retry, Dead, Stopped
+	Circuit  string        // Snoozed: the open circuit that postponed the job; "": the handler snoozed
 	Error    string
 	Stack    string // "": none
 }
 
-func (e *Ending) inTree() bool { return e.ParentID != 0 || e.Round > 0 }
+func (e *Outcome) inTree() bool { return e.ParentID != 0 || e.Round > 0 }
 
 // goesBack reports whether the job stays live, which leaves its parent unchanged.
-func (e *Ending) goesBack() bool {
-	return e.End == EndRetry || e.End == EndSnoozed || e.End == EndReleased
+func (e *Outcome) goesBack() bool {
+	return e.End == Retry || e.End == Snoozed || e.End == Released
 }
 
 // Settle records the outcomes of one worker's attempts (docs/internals/settle.md, Settle). It is meant for up to a few
@@ -61,8 +61,8 @@ func (e *Ending) goesBack() bool {
 // If the pool has no free connection for a second, Settle opens its own, since handlers may occupy the pool for as long
 // as they run. It waits for a locked row for two seconds or half the statement_timeout, whichever is shorter
 // ([pgdb.IsLockedOut]). If it returns both a result and an error, everything was written except the outcomes reported as
-// lost, which must be sent again. Settle may change these to [EndStopped] in endings, unless they are completions.
-func Settle(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, endings []Ending) (*Settled, error) {
+// lost, which must be sent again. Settle may change these to [Stopped] in endings, unless they are completions.
+func Settle(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, endings []Outcome) (*Result, error) {
 	batch := pgdb.Pointers(endings)
 	sortByID(batch)
 	settled, err := settle(ctx, db, worker, batch)
@@ -73,7 +73,7 @@ func Settle(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, endings []En
 }
 
 // settle tries three ways to write a sorted batch, each for the outcomes that the ways before it have left.
-func settle(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*Ending) (*Settled, error) {
+func settle(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*Outcome) (*Result, error) {
 	settled, err := settleLocated(ctx, db, worker, batch)
 	switch {
 	case err != nil:
@@ -98,15 +98,15 @@ func settle(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*End
 //
 // Locks: jobs in trees and the parents of those that end are locked first, by ascending id. A batch without such jobs
 // needs no lock step, because its single statement locks by ascending id.
-func settleByID(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*Ending) (*Settled, error) {
-	var ended, dead, back, stopped []*Ending
+func settleByID(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*Outcome) (*Result, error) {
+	var ended, dead, back, stopped []*Outcome
 	for _, e := range batch {
 		switch e.End {
-		case EndDead:
+		case Dead:
 			dead = append(dead, e)
-		case EndCompleted, EndCancelled:
+		case Completed, Cancelled:
 			ended = append(ended, e)
-		case EndStopped:
+		case Stopped:
 			stopped = append(stopped, e)
 		default:
 			back = append(back, e)
@@ -114,7 +114,7 @@ func settleByID(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []
 	}
 	done := NewSettleReader(len(batch))
 	steps := make([]pgdb.Step, 0, 8)
-	if len(dead)+len(stopped) > 0 || len(ended) > 0 && len(back) > 0 || slices.ContainsFunc(ended, (*Ending).inTree) {
+	if len(dead)+len(stopped) > 0 || len(ended) > 0 && len(back) > 0 || slices.ContainsFunc(ended, (*Outcome).inTree) {
 		rows, parents := LockOrder(batch)
 		steps = append(steps, pgdb.Step{SQL: db.SQL(LockSQL), Args: []any{rows}})
 		if len(parents) > 0 {
@@ -133,7 +133,7 @@ func settleByID(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []
 	if len(stopped) > 0 {
 		steps = append(steps, pgdb.Step{SQL: db.SQL(StopSQL), Args: StopArgs(worker, stopped), Rows: done.Read})
 	}
-	steps = append(steps, MarkSteps(db, slices.Concat(dead, back, stopped))...)
+	steps = append(steps, UnparkSteps(db, slices.Concat(dead, back, stopped))...)
 	if err := db.Batch(ctx, done.options(), steps...); err != nil {
 		return nil, err
 	}
@@ -144,14 +144,14 @@ func settleByID(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []
 
 // stopInstead ends the jobs that could not be rescheduled, dead-lettered or cancelled because of a stop request that
 // their worker had not yet seen, and those that could not be rescheduled because a once-only step was in flight.
-func stopInstead(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*Ending, settled *Settled) error {
-	batch = slices.DeleteFunc(settled.lostOf(batch), func(e *Ending) bool { return e.End == EndCompleted })
+func stopInstead(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch []*Outcome, settled *Result) error {
+	batch = slices.DeleteFunc(settled.lostOf(batch), func(e *Outcome) bool { return e.End == Completed })
 	if len(batch) == 0 {
 		return nil
 	}
-	asked := make([]*Ending, len(batch))
+	asked := make([]*Outcome, len(batch))
 	for i, e := range batch {
-		asked[i] = &Ending{Fence: e.Fence, ParentID: e.ParentID, End: EndStopped}
+		asked[i] = &Outcome{Fence: e.Fence, ParentID: e.ParentID, End: Stopped}
 	}
 	done := NewSettleReader(len(batch))
 	rows, parents := LockOrder(asked)
@@ -162,7 +162,7 @@ func stopInstead(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch [
 	)
 	if err != nil {
 		for _, e := range batch {
-			e.End = EndStopped
+			e.End = Stopped
 		}
 		return err
 	}
@@ -171,21 +171,21 @@ func stopInstead(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, batch [
 	return nil
 }
 
-func sortByID(endings []*Ending) {
-	slices.SortFunc(endings, func(a, b *Ending) int { return cmp.Compare(a.ID, b.ID) })
+func sortByID(endings []*Outcome) {
+	slices.SortFunc(endings, func(a, b *Outcome) int { return cmp.Compare(a.ID, b.ID) })
 }
 
 // LockOrder returns the rows that a mixed batch locks first, by ascending id: all its jobs, and the parents of those
 // that end.
-func LockOrder(endings []*Ending) (rows, parents []int64) {
+func LockOrder(endings []*Outcome) (rows, parents []int64) {
 	parents = parentsOf(endings)
-	rows = append(pgdb.Column(endings, func(e *Ending) int64 { return int64(e.ID) }), parents...)
+	rows = append(pgdb.Column(endings, func(e *Outcome) int64 { return int64(e.ID) }), parents...)
 	slices.Sort(rows)
 	return slices.Compact(rows), parents
 }
 
 // parentsOf returns the parents of the jobs that end, by ascending id.
-func parentsOf(endings []*Ending) (parents []int64) {
+func parentsOf(endings []*Outcome) (parents []int64) {
 	for _, e := range endings {
 		if e.ParentID != 0 && !e.goesBack() {
 			parents = append(parents, int64(e.ParentID))

@@ -144,11 +144,11 @@ func completing(gone string) completeSQL {
 }
 
 // Of returns the statement for a batch.
-func (c completeSQL) Of(batch []*Ending) string {
+func (c completeSQL) Of(batch []*Outcome) string {
 	switch {
-	case slices.ContainsFunc(batch, (*Ending).inTree):
+	case slices.ContainsFunc(batch, (*Outcome).inTree):
 		return c.trees
-	case slices.ContainsFunc(batch, func(e *Ending) bool { return jobsql.HasKeys(e.Keys) }):
+	case slices.ContainsFunc(batch, func(e *Outcome) bool { return jobsql.HasKeys(e.Keys) }):
 		return c.keyed
 	}
 	return c.alone
