@@ -23,7 +23,6 @@ import (
 //
 // Deprecated: Use packages engine and reaper.
 type (
-	BatchSize       = pgdb.BatchSize
 	Keys            = jobsql.Keys
 	Fence           = jobsql.Fence
 	Location        = jobsql.Location
@@ -717,3 +716,17 @@ func (s *Store) PlanRestore(ctx context.Context, ids []tree.ID, o RestoreOptions
 func (s *Store) PlanMatching(ctx context.Context, f DeadFilter, o RestoreOptions) (plan *RestorePlan, matched int64, err error) {
 	return deadletter.PlanMatching(ctx, s.db, f, o)
 }
+
+// BatchSize adapts the number of rows in one kind of transaction. The zero value imposes no limit.
+//
+// Deprecated: Used only by Coppice's own packages.
+type BatchSize struct{ size pgdb.BatchSize }
+
+// Of returns how many of n rows the next transaction should have.
+func (s *BatchSize) Of(n int) int { return s.size.Of(n) }
+
+// CutOff shrinks the size because a transaction with n rows took too long.
+func (s *BatchSize) CutOff(n int) { s.size.CutOff(n) }
+
+// Through grows the size because a transaction with n rows succeeded.
+func (s *BatchSize) Through(n int) { s.size.Through(n) }
