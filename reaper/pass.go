@@ -127,10 +127,10 @@ func (r *Reaper) runScheduled(t task) {
 
 // recordWithTxTimeout is like record but applies rescueTxTimeout to each transaction.
 func (r *Reaper) recordWithTxTimeout(ctx context.Context, t task) error {
-	ctx, stop := pgdb.Of(r.store).WithPatience(ctx, backoff.Delay(rescueTxTimeout, 8*rescueTxTimeout, r.rescueTimeouts))
+	ctx, stop := pgdb.Of(r.store).WithTxTimeout(ctx, backoff.Delay(rescueTxTimeout, 8*rescueTxTimeout, r.rescueTimeouts))
 	defer stop()
 	err := r.record(ctx, t, nil, stop)
-	if errors.Is(context.Cause(ctx), pgdb.ErrUnanswered) {
+	if errors.Is(context.Cause(ctx), pgdb.ErrNoResponse) {
 		r.rescueTimeouts++
 		r.recordOutage()
 	} else {
@@ -149,7 +149,7 @@ func (r *Reaper) record(ctx context.Context, t task, drain *DrainOptions, record
 		r.observeLatency(elapsed())
 	}
 	res, err := t.do(ctx, drain)
-	if cause := context.Cause(ctx); err != nil && errors.Is(cause, pgdb.ErrUnanswered) {
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, pgdb.ErrNoResponse) {
 		err = errors.Join(cause, err) // err only says "context canceled"
 	}
 	if recordErr != nil {

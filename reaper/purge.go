@@ -74,7 +74,7 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, erro
 	var errs []error
 	if drain != nil {
 		r.resetErrorsCursor()
-		errs = append(errs, retention.WalkHistoryAnew(ctx, pgdb.Of(r.store)))
+		errs = append(errs, retention.RescanHistory(ctx, pgdb.Of(r.store)))
 	}
 	for _, part := range []func(context.Context) (removed int64, more bool, err error){r.purgeFinished, r.purgeErrors, r.purgeAudit} {
 		for more := true; more; {
@@ -90,7 +90,7 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, erro
 }
 
 func (r *Reaper) purgeFinished(ctx context.Context) (int64, bool, error) {
-	got, err := retention.PurgeHistory(ctx, pgdb.Of(r.store), retention.HistoryPages)
+	got, err := retention.PurgeHistory(ctx, pgdb.Of(r.store), retention.DefaultPurgePages)
 	if got.Dropped > 0 {
 		r.config.Logger.Info("coppice: dropped expired history partitions", "days", got.Dropped)
 	}

@@ -118,7 +118,7 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 			"queues", woken)
 		unparkErr = errors.Join(unparkErr, r.store.Notify(ctx, woken))
 	}
-	removed, removeErr := queues.ForgetIdleQueues(ctx, pgdb.Of(r.store), *r.config.KeepIdle)
+	removed, removeErr := queues.RemoveIdle(ctx, pgdb.Of(r.store), *r.config.KeepIdle)
 	_, foldErr := deadletter.FoldTallies(ctx, pgdb.Of(r.store))
 	return result{int64(created + removed), woken}, errors.Join(err, unparkErr, removeErr, foldErr)
 }

@@ -41,7 +41,7 @@ type AuditLists struct {
 
 // lists returns the filter's single values as lists, and OneOf. Both must hold.
 func (f AuditFilter) lists() []AuditLists {
-	all := []AuditLists{{pgdb.ListOf(f.RootID), pgdb.ListOf(f.JobID), pgdb.ListOf(f.Action), pgdb.ListOf(f.Actor), pgdb.ListOf(f.Queue)}}
+	all := []AuditLists{{pgdb.SliceOf(f.RootID), pgdb.SliceOf(f.JobID), pgdb.SliceOf(f.Action), pgdb.SliceOf(f.Actor), pgdb.SliceOf(f.Queue)}}
 	if f.OneOf != nil {
 		all = append(all, *f.OneOf)
 	}
@@ -91,7 +91,7 @@ func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, er
 func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order string, limit int) ([]AuditRow, error) {
 	q := sq.Select(`a.id, a.at, ` + pgdb.Nanos("now() - a.at") + ` AS age, coalesce(a.root_id, 0) AS root_id, coalesce(a.job_id, 0) AS job_id,
 		a.action, coalesce(a.queue, '') AS queue, a.actor, coalesce(a.reason, '') AS reason,
-		CASE WHEN a.action IN ('edit', 'reopen') THEN ` + jobsql.DiscreetJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`).
+		CASE WHEN a.action IN ('edit', 'reopen') THEN ` + jobsql.RedactJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`).
 		PlaceholderFormat(sq.Dollar)
 	from := sq.Select("*").From("{s}.audit")
 	for _, l := range f.lists() {

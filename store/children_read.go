@@ -42,7 +42,7 @@ const childRange = `WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND (pa
 const childrenInOrder = `WHERE root_id = $1::bigint AND parent_id BETWEEN $2::bigint AND $2::bigint ORDER BY parent_id, id`
 
 // lastErrorSQL selects the last error of child p: the one it ended with, or else the one in e.
-var lastErrorSQL = `coalesce(left(` + jobsql.Discreetly("coalesce(p.error, e.error)", "p.queue") + `, ` + strconv.Itoa(pgdb.LastErrorLength) + `), '') AS last_error`
+var lastErrorSQL = `coalesce(left(` + jobsql.RedactText("coalesce(p.error, e.error)", "p.queue") + `, ` + strconv.Itoa(pgdb.MaxLastErrorLength) + `), '') AS last_error`
 
 // childrenSQL merges three ranges that are already in id order, each limited to the page size: jobs_tree,
 // dead_jobs_tree, and each partition's history_tree. They are ordered by parent too, because with root_id = $1 AND

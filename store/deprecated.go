@@ -27,11 +27,11 @@ type (
 	Fence           = jobsql.Fence
 	Location        = jobsql.Location
 	Position        = jobsql.Position
-	Ended           = notify.Ended
+	Ended           = notify.FinalState
 	Awaited         = notify.Awaited
-	Ends            = notify.Ends
-	Hints           = notify.Hints
-	QueueSettings   = queues.QueueSettings
+	Ends            = notify.AwaitResult
+	Hints           = notify.Handlers
+	QueueSettings   = queues.Settings
 	Claim           = claim.Claim
 	ClaimRequest    = claim.ClaimRequest
 	Claimed         = claim.Claimed
@@ -47,14 +47,14 @@ type (
 	Begun           = attempt.StepStatus
 	ResultsQuery    = attempt.ResultsQuery
 	ResultsPage     = attempt.ResultsPage
-	Added           = enqueue.Added
-	Sealed          = enqueue.Sealed
-	FannedOut       = enqueue.FannedOut
+	Added           = enqueue.AddResult
+	Sealed          = enqueue.SealResult
+	FannedOut       = enqueue.FanOutResult
 	CircuitReport   = lease.CircuitReport
 	Unhandled       = lease.Unhandled
 	WorkerInfo      = lease.WorkerInfo
 	Holding         = lease.Claim
-	HistoryPurged   = retention.HistoryPurged
+	HistoryPurged   = retention.PurgeResult
 	BulkStep        = deadletter.BulkStep
 )
 
@@ -71,14 +71,14 @@ const (
 	EndDead      = settle.Dead
 	EndStopped   = settle.Stopped
 	ErrorChunk   = retention.ErrorChunk
-	HistoryPages = retention.HistoryPages
+	HistoryPages = retention.DefaultPurgePages
 )
 
 // Errors of the worker and reaper protocols.
 //
 // Deprecated: Use packages engine and reaper.
 var (
-	ErrUnanswered = pgdb.ErrUnanswered
+	ErrUnanswered = pgdb.ErrNoResponse
 	ErrNoNewChild = enqueue.ErrNoNewChild
 )
 
@@ -94,14 +94,14 @@ func (s *Store) PoolExhausted() bool {
 //
 // Deprecated: Use package engine.
 func (s *Store) PoolPrepares() bool {
-	return s.db.PoolPrepares()
+	return s.db.PoolHasPrepareHook()
 }
 
 // WithPatience returns a context with a per-transaction timeout, for a long series of short transactions.
 //
 // Deprecated: Use package reaper.
 func (s *Store) WithPatience(ctx context.Context, limit time.Duration) (_ context.Context, stop func()) {
-	return s.db.WithPatience(ctx, limit)
+	return s.db.WithTxTimeout(ctx, limit)
 }
 
 // Await returns the given jobs that have ended, and marks the others so that their end is notified
@@ -124,7 +124,7 @@ func (s *Store) ListenEnded(ctx context.Context, ready func(), ended func(tree.I
 //
 // Deprecated: Use package engine.
 func (s *Store) NotifyOthers(ctx context.Context, sender string, queues []string) error {
-	return notify.NotifyOthers(ctx, s.db, sender, queues)
+	return notify.WakeOthers(ctx, s.db, sender, queues)
 }
 
 // Listen calls the functions of on for each notification until ctx ends or the connection breaks.
@@ -138,14 +138,14 @@ func (s *Store) Listen(ctx context.Context, on Hints) error {
 //
 // Deprecated: Use package reaper.
 func (s *Store) ForgetIdleQueues(ctx context.Context, idle time.Duration) (forgotten int, err error) {
-	return queues.ForgetIdleQueues(ctx, s.db, idle)
+	return queues.RemoveIdle(ctx, s.db, idle)
 }
 
 // Settings reads the settings of queues.
 //
 // Deprecated: Use package engine.
 func (s *Store) Settings(ctx context.Context, names []string) (map[string]QueueSettings, error) {
-	return queues.Settings(ctx, s.db, names)
+	return queues.ReadSettings(ctx, s.db, names)
 }
 
 // Begin records that the handlers of the given claims are about to start.
@@ -477,7 +477,7 @@ func (s *Store) PurgeHistory(ctx context.Context, pages int) (*HistoryPurged, er
 //
 // Deprecated: Use package reaper.
 func (s *Store) WalkHistoryAnew(ctx context.Context) error {
-	return retention.WalkHistoryAnew(ctx, s.db)
+	return retention.RescanHistory(ctx, s.db)
 }
 
 // BeginPass records that a reaper begins a pass, and returns the pass's id.
@@ -723,10 +723,10 @@ func (s *Store) PlanMatching(ctx context.Context, f DeadFilter, o RestoreOptions
 type BatchSize struct{ size pgdb.BatchSize }
 
 // Of returns how many of n rows the next transaction should have.
-func (s *BatchSize) Of(n int) int { return s.size.Of(n) }
+func (s *BatchSize) Of(n int) int { return s.size.Limit(n) }
 
 // CutOff shrinks the size because a transaction with n rows took too long.
-func (s *BatchSize) CutOff(n int) { s.size.CutOff(n) }
+func (s *BatchSize) CutOff(n int) { s.size.Shrink(n) }
 
 // Through grows the size because a transaction with n rows succeeded.
-func (s *BatchSize) Through(n int) { s.size.Through(n) }
+func (s *BatchSize) Through(n int) { s.size.Grow(n) }

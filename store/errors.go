@@ -12,7 +12,7 @@ func IsRetryable(err error) bool {
 // IsRefused reports whether the server rejected the transaction because of its contents, such as a value out of range,
 // a constraint, a limit or a trigger's exception. It was rolled back and would fail again if retried unchanged.
 func IsRefused(err error) bool {
-	return pgdb.IsRefused(err)
+	return pgdb.IsRejected(err)
 }
 
 // IsForbidden reports whether the statement cannot succeed until the database is changed: the role lacks a privilege,
@@ -36,13 +36,13 @@ func IsStatementCancelled(err error) bool {
 // IsServerAnswer reports whether err shows that the server is up and working: it refused, cancelled or
 // disallowed the statement, or a lock was taken. False for a connection that failed.
 func IsServerAnswer(err error) bool {
-	return pgdb.IsServerAnswer(err)
+	return pgdb.IsServerResponse(err)
 }
 
 // IsBroken reports whether the connection broke or could not be made, because the server is unreachable or terminated
 // the session. The statement's outcome is unknown.
 func IsBroken(err error) bool {
-	return pgdb.IsBroken(err)
+	return pgdb.IsConnectionError(err)
 }
 
 // IsPoolClosed reports whether the pool was closed by its owner: no later statement on it can succeed.
@@ -58,5 +58,5 @@ func IsUnencodable(err error) bool {
 // IsLockedOut reports whether lock_timeout expired, NOWAIT found a lock held, or work was skipped because another
 // transaction keeps it locked. The blocked transaction had no effect.
 func IsLockedOut(err error) bool {
-	return pgdb.IsLockedOut(err)
+	return pgdb.IsLockTimeout(err)
 }

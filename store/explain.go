@@ -94,7 +94,7 @@ func (s *Store) Explain(ctx context.Context, id tree.ID) (*Explanation, error) {
 
 // explain is Explain with the stalls of the job's tree, or nil to read them if they are needed.
 func (s *Store) explain(ctx context.Context, id tree.ID, known stalls) (*Explanation, error) {
-	job, err := jobsql.Job(ctx, s.db, id)
+	job, err := jobsql.ReadJob(ctx, s.db, id)
 	if err != nil {
 		return nil, err
 	}

@@ -107,7 +107,7 @@ func (x *explainer) queueFacts(f *facts, names []string) {
 // heads reads by jobs_group. No locks.
 func (x *explainer) heads(f *facts, groups []string) {
 	x.read(`
-		SELECT j.group_key, h.id FROM unnest($1::text[]) AS j(group_key) CROSS JOIN LATERAL (SELECT f.id `+jobsql.FirstInLine+`) h`, []any{groups}, func(rows pgx.Rows) error {
+		SELECT j.group_key, h.id FROM unnest($1::text[]) AS j(group_key) CROSS JOIN LATERAL (SELECT f.id `+jobsql.FromGroupHead+`) h`, []any{groups}, func(rows pgx.Rows) error {
 		f.heads = map[string]int64{}
 		var group string
 		var id int64

@@ -96,7 +96,7 @@ func (x *explainer) waiting() {
 	if !j.Sealed {
 		o := Obstacle{Because: BecauseUnsealed}
 		// By jobs_pkey. It was opened by its insert, its newest attempt or a restore.
-		x.one([]any{&o.In, &o.Since}, `SELECT coalesce(`+pgdb.NanosBetween("now()", "CASE WHEN held AND isfinite(seal_by) THEN "+jobsql.SealAnew+" ELSE seal_by END")+`, 0),
+		x.one([]any{&o.In, &o.Since}, `SELECT coalesce(`+pgdb.NanosBetween("now()", "CASE WHEN held AND isfinite(seal_by) THEN "+jobsql.ExtendedSealBy+" ELSE seal_by END")+`, 0),
 				greatest(created_at, age_from, started_at)
 			FROM {s}.jobs WHERE id = $1::bigint`, int64(j.ID))
 		x.add(o)
@@ -138,7 +138,7 @@ func (x *explainer) scheduled() {
 	// Uses job_errors_job. An error from before the latest claim did not cause the delay: the job has since snoozed or
 	// been restored.
 	if j.StartedAt != nil && j.Attempt+j.Lost > 0 {
-		x.one([]any{&o.Why}, `SELECT `+jobsql.Discreetly("error", "$3::text")+` AS error FROM {s}.job_errors WHERE job_id = $1::bigint AND at >= $2::timestamptz
+		x.one([]any{&o.Why}, `SELECT `+jobsql.RedactText("error", "$3::text")+` AS error FROM {s}.job_errors WHERE job_id = $1::bigint AND at >= $2::timestamptz
 			ORDER BY at DESC LIMIT 1`, int64(j.ID), *j.StartedAt, j.Queue)
 	}
 	x.add(o)
@@ -188,14 +188,14 @@ func (x *explainer) group() {
 	if j.GroupKey == "" {
 		return
 	}
-	first := x.jobs(`SELECT h.* FROM (SELECT $1::text AS group_key) j CROSS JOIN LATERAL (SELECT f.id, f.kind, f.state `+jobsql.FirstInLine+`) h`, j.GroupKey)
+	first := x.jobs(`SELECT h.* FROM (SELECT $1::text AS group_key) j CROSS JOIN LATERAL (SELECT f.id, f.kind, f.state `+jobsql.FromGroupHead+`) h`, j.GroupKey)
 	if len(first) > 0 && first[0].ID != j.ID {
 		x.add(Obstacle{Because: BecauseGroup, Key: j.GroupKey, Jobs: first})
 	}
 }
 
 // tokenIn is the time until limit l has a rate token, or zero if it has one or needs none.
-const tokenIn = `CASE WHEN l.rate > 0 THEN (least(greatest(1 - ` + jobsql.BucketNow + `, 0) / l.rate, ` + pgdb.MaxSeconds + `) * 1000000000)::bigint ELSE 0 END`
+const tokenIn = `CASE WHEN l.rate > 0 THEN (least(greatest(1 - ` + jobsql.BucketTokens + `, 0) / l.rate, ` + pgdb.MaxSeconds + `) * 1000000000)::bigint ELSE 0 END`
 
 // limit adds an obstacle if the job's limit has no capacity or token (limits_pkey, jobs_limit_running).
 func (x *explainer) limit() {

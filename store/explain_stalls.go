@@ -141,7 +141,7 @@ func (x *explainer) addStall(o Obstacle, parents ...tree.ID) {
 }
 
 // whyDeadSQL is the reason and the error of dead letter d.
-var whyDeadSQL = `d.reason || coalesce(': ' || nullif(` + jobsql.Discreetly("d.error", "d.queue") + `, ''), '') AS error`
+var whyDeadSQL = `d.reason || coalesce(': ' || nullif(` + jobsql.RedactText("d.error", "d.queue") + `, ''), '') AS error`
 
 // causeSQL returns dead letter $1 (dead_jobs_pkey) or, if it failed fast, the nearest descendant that made it fail
 // (dead_jobs_tree). The search is breadth-first and ends with the first match. It takes no locks.

@@ -33,7 +33,7 @@ type TreeExplanation struct {
 // ancestors once; every other query reads a bounded number of rows through an index. It takes no locks. The error
 // wraps [ErrNotFound] if there is no record of the tree.
 func (s *Store) ExplainTree(ctx context.Context, id tree.ID, most int) (*TreeExplanation, error) {
-	job, err := jobsql.Job(ctx, s.db, id)
+	job, err := jobsql.ReadJob(ctx, s.db, id)
 	if err != nil {
 		return nil, err
 	}

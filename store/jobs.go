@@ -51,7 +51,7 @@ type AttemptError = jobsql.AttemptError
 // Errors lists a job's failed attempts, newest first, including those from before a restore. limit is 1 to MaxPage, or
 // zero for DefaultPage. The list is empty for an unknown job or one without failures.
 func (s *Store) Errors(ctx context.Context, id tree.ID, limit int) (out []AttemptError, err error) {
-	return jobsql.Errors(ctx, s.db, id, limit)
+	return jobsql.ReadErrors(ctx, s.db, id, limit)
 }
 
 // Locker is the open transaction that keeps a job locked. The zero value means that there are several candidates or
@@ -68,10 +68,10 @@ type JobRow = jobsql.JobRow
 
 // Job reads one job, whether live, dead or in the history. The error wraps [ErrNotFound] if it is in no table.
 func (s *Store) Job(ctx context.Context, id tree.ID) (*JobRow, error) {
-	return jobsql.Job(ctx, s.db, id)
+	return jobsql.ReadJob(ctx, s.db, id)
 }
 
 // JobAndErrors runs [Store.Job] and [Store.Errors] in one snapshot, so that their results are consistent.
 func (s *Store) JobAndErrors(ctx context.Context, id tree.ID, limit int) (job *JobRow, failed []AttemptError, err error) {
-	return jobsql.JobAndErrors(ctx, s.db, id, limit)
+	return jobsql.ReadJobAndErrors(ctx, s.db, id, limit)
 }

@@ -58,10 +58,10 @@ ORDER BY id`
 func (s *Store) LiveJobs(ctx context.Context, f LiveFilter) ([]LiveRow, tree.ID, error) {
 	for what, words := range map[string][]string{
 		"queue": append([]string{f.Queue}, f.Queues...), "kind": append([]string{f.Kind}, f.Kinds...),
-		"state": append(pgdb.PlainStrings(f.States), string(f.State)), "tag": f.Tags,
+		"state": append(pgdb.Strings(f.States), string(f.State)), "tag": f.Tags,
 	} {
 		for _, word := range words {
-			if err := jobsql.CheckWord(what, word); err != nil {
+			if err := jobsql.CheckSearchTerm(what, word); err != nil {
 				return nil, 0, fmt.Errorf("list jobs: %w", err)
 			}
 		}
@@ -71,7 +71,7 @@ func (s *Store) LiveJobs(ctx context.Context, f LiveFilter) ([]LiveRow, tree.ID,
 	}
 	limit := jobsql.PageSize(f.Limit)
 	out, err := pgdb.QueryStructs[LiveRow](ctx, s.db, liveSQL, int64(f.After), f.Queue, f.Kind, string(f.State), int32(limit+1), f.Tags, f.Held,
-		f.Queues, f.Kinds, pgdb.PlainStrings(f.States))
+		f.Queues, f.Kinds, pgdb.Strings(f.States))
 	if err != nil {
 		return nil, 0, fmt.Errorf("list jobs: %w", err)
 	}

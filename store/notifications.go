@@ -9,17 +9,17 @@ import (
 
 // NotifyEnded notifies waiters that the jobs have ended.
 func (s *Store) NotifyEnded(ctx context.Context, ids []tree.ID) error {
-	return notify.NotifyEnded(ctx, s.db, ids)
+	return notify.JobsEnded(ctx, s.db, ids)
 }
 
 // Channel returns the NOTIFY channel for the schema's wake-ups. The payload is a queue name, optionally followed by a
 // tab and the sender. PostgreSQL limits channel names to 63 bytes, so a long schema name is replaced by its hash.
 func (s *Store) Channel() string {
-	return notify.Channel(s.db)
+	return notify.WakeChannel(s.db)
 }
 
 // Notify tells listening workers that the queues may have jobs. Names that cannot be a queue's are left out,
 // since the server would refuse the whole message.
 func (s *Store) Notify(ctx context.Context, queues []string) error {
-	return notify.Notify(ctx, s.db, queues)
+	return notify.Wake(ctx, s.db, queues)
 }

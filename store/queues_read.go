@@ -81,7 +81,7 @@ type QueueFilter struct {
 // The counts are exact, and cost one pass over the live jobs and one over the groups of dead letters, however many
 // queues and dead letters there are: ask every few seconds, not for every job.
 func (s *Store) Queues(ctx context.Context, f QueueFilter) ([]QueueRow, error) {
-	if err := cmp.Or(jobsql.CheckWord("queue", f.Name), jobsql.CheckWord("queue", f.After)); err != nil {
+	if err := cmp.Or(jobsql.CheckSearchTerm("queue", f.Name), jobsql.CheckSearchTerm("queue", f.After)); err != nil {
 		return nil, fmt.Errorf("list queues: %w", err)
 	}
 	out, err := pgdb.QueryAll(ctx, s.db, pgdb.AdHoc(), pgx.RowToStructByName[QueueRow], queuesSQL, f.Name, f.After, int32(jobsql.PageSize(f.Limit)))

@@ -15,7 +15,7 @@ import (
 // PostgreSQL scans it. Lock waits are limited to two seconds. While today's rows are going to the default partition,
 // only tomorrow's partition is created; the others follow later.
 func (s *Store) EnsureHistory(ctx context.Context) (int, error) {
-	return retention.EnsureHistory(ctx, s.db)
+	return retention.EnsurePartitions(ctx, s.db)
 }
 
 // MinHistoryRetention is the shortest retention that a history can have, other than none.
@@ -27,19 +27,19 @@ const MinHistoryRetention = retention.MinHistoryRetention
 // from their next heartbeat on, reapers from their next pass. It returns false if nothing changed. Locks:
 // the queue's row; all rows of history_parts.
 func (s *Store) SetHistoryRetention(ctx context.Context, queue string, keep *time.Duration, by By) (bool, error) {
-	return retention.SetHistoryRetention(ctx, s.db, queue, keep, by)
+	return retention.SetHistory(ctx, s.db, queue, keep, by)
 }
 
 // Retention holds how long a queue keeps dead and finished jobs.
-type Retention = retention.Retention
+type Retention = retention.Policy
 
 // Retention reads the retention settings of a queue, by queues_pkey. A queue without a row has the defaults.
 func (s *Store) Retention(ctx context.Context, queue string) (Retention, error) {
-	return retention.ListRetention(ctx, s.db, queue)
+	return retention.ReadPolicy(ctx, s.db, queue)
 }
 
 // KeptPasses is how many passes of each name the store keeps.
-const KeptPasses = retention.KeptPasses
+const KeptPasses = retention.MaxPasses
 
 // Pass is one pass of a reaper.
 type Pass = retention.Pass
@@ -47,5 +47,5 @@ type Pass = retention.Pass
 // Passes lists the last passes, the newest first, at most limit (1 to MaxPage), of one name or, with "", of all. By
 // passes_pkey or passes_name; locks nothing. Errors: [ErrBadFilter].
 func (s *Store) Passes(ctx context.Context, name string, limit int) ([]Pass, error) {
-	return retention.Passes(ctx, s.db, name, limit)
+	return retention.ListPasses(ctx, s.db, name, limit)
 }

@@ -77,10 +77,10 @@ const treeColumns = `r.id, r.kind, r.queue, r.state, r.held, r.round, r.sealed, 
 // up to [TreeCountCap] rows per tree and table, and fewer on a page of over ten trees: a million per table in all.
 func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, error) {
 	limit := jobsql.PageSize(f.Limit)
-	err := errors.Join(jobsql.CheckWord("queue", f.Queue), jobsql.CheckWord("kind", f.Kind))
+	err := errors.Join(jobsql.CheckSearchTerm("queue", f.Queue), jobsql.CheckSearchTerm("kind", f.Kind))
 	if f.OneOf != nil {
 		for _, name := range slices.Concat(f.OneOf.Queues, f.OneOf.Kinds) {
-			err = errors.Join(err, jobsql.CheckWord("name", name))
+			err = errors.Join(err, jobsql.CheckSearchTerm("name", name))
 		}
 	}
 	if err != nil {

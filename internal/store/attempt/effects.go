@@ -36,7 +36,7 @@ RETURNING (j.steps -> $5::text)::text AS step_result, coalesce(octet_length(j.st
 // idempotent.
 var endStepSQL = `
 UPDATE {s}.jobs j
-SET effect = $4::text, steps = CASE WHEN $5::boolean AND (j.steps -> $6::text) IS NULL THEN ` + jobsql.StepAdded("j", "$6", "$7") + ` ELSE j.steps END
+SET effect = $4::text, steps = CASE WHEN $5::boolean AND (j.steps -> $6::text) IS NULL THEN ` + jobsql.AppendStep("j", "$6", "$7") + ` ELSE j.steps END
 WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigint RETURNING true`
 
 // BeginStep marks a running job before a once-only step. Until [EndStep], the job is dead-lettered rather than

@@ -12,7 +12,7 @@ func carefulSQL(ranges int) string {
 	return `SELECT set_config('coppice.careful', CASE WHEN
 		EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL)
 		OR ` + search{keyed: true}.exists(ranges) + `
-		OR ` + jobsql.MadeRoom + `
+		OR ` + jobsql.CapacityFreed + `
 	THEN 't' ELSE 'f' END, true)`
 }
 
@@ -23,7 +23,7 @@ var soleSQL = `SELECT ` + pgdb.Nanos("clock_timestamp() - statement_timestamp()"
 
 // Both forms of careful claim have a CTE, turn, that pairs each examined job j with the first job in its group.
 const (
-	withFirst = `LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS runs, f.followed ` + jobsql.FirstInLine + `) f ON true`
+	withFirst = `LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS runs, f.followed ` + jobsql.FromGroupHead + `) f ON true`
 	// tellFirst sets followed on the running jobs that block a job in turn, skipping locked rows.
 	tellFirst = `told AS (
 	UPDATE {s}.jobs j SET followed = true
@@ -65,7 +65,7 @@ func admitSQL(ranges int) string {
 	FROM keyed j
 	` + withFirst + `
 ), ` + tellFirst + `, limited AS MATERIALIZED (
-	SELECT k.limit_key, ` + jobsql.RoomOf + ` AS room
+	SELECT k.limit_key, ` + jobsql.LimitCapacity + ` AS room
 	FROM (SELECT DISTINCT limit_key FROM turn WHERE limit_key IS NOT NULL) k
 	CROSS JOIN LATERAL (SELECT * FROM {s}.limits l WHERE l.key = k.limit_key) l
 ), ranked AS MATERIALIZED (
@@ -87,13 +87,13 @@ func admitSQL(ranges int) string {
 	WHERE j.ctid = a.place AND NOT a.yes AND (a.its OR NOT a.runs OR a.followed OR a.first IN (SELECT id FROM told))
 	RETURNING a.its, a.limit_key
 ), spent AS (
-	UPDATE {s}.limits l SET tokens = ` + jobsql.BucketNow + ` - k.started, refilled_at = clock_timestamp(),
-		retry_at = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketNow + ` - k.started >= 1 THEN l.retry_at
-			ELSE clock_timestamp() + greatest(0, 1 - (` + jobsql.BucketNow + ` - k.started)) / l.rate * interval '1 second' END,
-		retry_queue = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketNow + ` - k.started >= 1 THEN l.retry_queue ELSE $1::text END
+	UPDATE {s}.limits l SET tokens = ` + jobsql.BucketTokens + ` - k.started, refilled_at = clock_timestamp(),
+		retry_at = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketTokens + ` - k.started >= 1 THEN l.retry_at
+			ELSE clock_timestamp() + greatest(0, 1 - (` + jobsql.BucketTokens + ` - k.started)) / l.rate * interval '1 second' END,
+		retry_queue = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketTokens + ` - k.started >= 1 THEN l.retry_queue ELSE $1::text END
 	FROM (
 		SELECT a.limit_key, count(p.id) AS started, count(*) FILTER (WHERE a.its AND NOT a.yes)
-			+ (SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = a.limit_key AND ` + jobsql.WantsRoom + ` LIMIT 1) one) AS waiting
+			+ (SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = a.limit_key AND ` + jobsql.ParkedForLimit + ` LIMIT 1) one) AS waiting
 		FROM admitted a LEFT JOIN picked p ON p.id = a.id
 		WHERE a.limit_key IS NOT NULL GROUP BY a.limit_key
 	) k

@@ -76,7 +76,7 @@ func SetLimit(ctx context.Context, db *pgdb.DB, key string, limit Limit, by jobs
 	_, err := changeLimit(ctx, db, key, most, by, "limit_set", `
 		INSERT INTO {s}.limits AS l (key, max_running, rate, burst, tokens) VALUES ($1::text, $2::integer, $3::double precision, $4::double precision, $4::double precision)
 		ON CONFLICT (key) DO UPDATE SET max_running = $2::integer, rate = $3::double precision, burst = $4::double precision,
-			tokens = CASE WHEN l.rate IS NULL THEN $4::double precision ELSE least($4::double precision, `+jobsql.BucketNow+`) END,
+			tokens = CASE WHEN l.rate IS NULL THEN $4::double precision ELSE least($4::double precision, `+jobsql.BucketTokens+`) END,
 			refilled_at = clock_timestamp(), retry_at = NULL, retry_queue = NULL
 		WHERE (l.max_running, l.rate, l.burst) IS DISTINCT FROM ($2::integer, $3::double precision, $4::double precision)`,
 		pgdb.OrNull(int32(limit.MaxRunning)), pgdb.OrNull(limit.Rate), limit.Burst)
@@ -135,7 +135,7 @@ func changeLimit(ctx context.Context, db *pgdb.DB, key string, most int, by jobs
 		return changed, fmt.Errorf("%s %q: %w", action, key, err)
 	}
 	if len(woken) > 0 {
-		_ = notify.Notify(ctx, db, woken) // if this fails, the next poll finds the jobs
+		_ = notify.Wake(ctx, db, woken) // if this fails, the next poll finds the jobs
 	}
 	return changed, nil
 }
@@ -146,7 +146,7 @@ func unparkKey(ctx context.Context, db *pgdb.DB, key string, most int) (woken []
 	sole := pgdb.Step{SQL: soleSQL, Args: []any{"coppice claim " + db.Schema()}} // a claim may be parking jobs by the old limit
 	err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, sole, pgdb.Step{
 		SQL: db.SQL(`SELECT p.id FROM (SELECT $1::text AS limit_key) k CROSS JOIN LATERAL (` + parkedQueues + `) q CROSS JOIN LATERAL (
-				SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue AND ` + jobsql.WantsRoom + `
+				SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue AND ` + jobsql.ParkedForLimit + `
 				ORDER BY j.priority, j.run_at, j.id LIMIT $2::integer) p`),
 		Args: []any{key, int32(most)},
 		Rows: pgdb.ScanRows(&ids, pgx.RowTo[int64]),
@@ -156,7 +156,7 @@ func unparkKey(ctx context.Context, db *pgdb.DB, key string, most int) (woken []
 	}
 	slices.Sort(ids)
 	look := newLooking()
-	for chunk := range slices.Chunk(ids, jobsql.SteerChunk) {
+	for chunk := range slices.Chunk(ids, jobsql.UpdateChunk) {
 		err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, sole, pgdb.Step{
 			SQL: db.SQL(`WITH next AS MATERIALIZED (SELECT unnest($1::bigint[]) AS id), ` + letLook), Args: []any{chunk}, Rows: look.read,
 		})
@@ -183,12 +183,12 @@ func LimitQueue(ctx context.Context, db *pgdb.DB, name string, maxRunning int, b
 	if maxRunning < 0 || maxRunning > MaxLimitRunning {
 		return false, fmt.Errorf("coppice: max running %d is outside 0 to %d", maxRunning, MaxLimitRunning)
 	}
-	changed, err := queues.SwitchQueue(ctx, db, name, by, "queue_limit", `
+	changed, err := queues.Update(ctx, db, name, by, "queue_limit", `
 		INSERT INTO {s}.queues AS q (name, max_running) VALUES ($1::text, $2::integer)
 		ON CONFLICT (name) DO UPDATE SET max_running = $2::integer WHERE q.max_running IS DISTINCT FROM $2::integer
 		RETURNING true`, name, pgdb.OrNull(int32(maxRunning)))
 	if changed {
-		_ = notify.Notify(ctx, db, []string{name}) // there may be more capacity
+		_ = notify.Wake(ctx, db, []string{name}) // there may be more capacity
 	}
 	return changed, err
 }
@@ -207,12 +207,12 @@ type LimitRow struct {
 
 // limitUse counts Running and Parked of the key l.key.
 const limitUse = `(SELECT count(*) FROM {s}.jobs j WHERE j.limit_key = l.key AND j.state = 'running'),
-	(SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = l.key AND ` + jobsql.WantsRoom + ` LIMIT 1000) p)`
+	(SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = l.key AND ` + jobsql.ParkedForLimit + ` LIMIT 1000) p)`
 
 // LimitUse counts the jobs of a key as [LimitRow] does, whether it has a limit or not. By jobs_limit_running and
 // jobs_limit_parked; no locks.
 func LimitUse(ctx context.Context, db *pgdb.DB, key string) (running, parked int, err error) {
-	if err := jobsql.CheckWord("key", key); err != nil {
+	if err := jobsql.CheckSearchTerm("key", key); err != nil {
 		return 0, 0, fmt.Errorf("count jobs of a limit: %w", err)
 	}
 	use, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int], `SELECT unnest(ARRAY[`+limitUse+`]) FROM (SELECT $1::text AS key) l`, key)
@@ -225,12 +225,12 @@ func LimitUse(ctx context.Context, db *pgdb.DB, key string) (running, parked int
 // Limits lists up to limit rows for keys greater than after, in key order; "" starts at the first. It uses limits_pkey,
 // jobs_limit_running and jobs_limit_parked, and takes no locks. Errors: [jobsql.ErrBadFilter].
 func Limits(ctx context.Context, db *pgdb.DB, after string, limit int) ([]LimitRow, error) {
-	if err := jobsql.CheckWord("key", after); err != nil {
+	if err := jobsql.CheckSearchTerm("key", after); err != nil {
 		return nil, fmt.Errorf("list limits: %w", err)
 	}
 	out, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[LimitRow], `
 		SELECT l.key, coalesce(l.max_running, 0), coalesce(l.rate, 0), l.burst,
-			CASE WHEN l.rate IS NULL THEN 0 ELSE `+jobsql.BucketNow+` END,
+			CASE WHEN l.rate IS NULL THEN 0 ELSE `+jobsql.BucketTokens+` END,
 			greatest(coalesce(`+pgdb.Nanos("l.retry_at - clock_timestamp()")+`, 0), 0),
 			`+limitUse+`
 		FROM {s}.limits l WHERE l.key > $1::text ORDER BY l.key LIMIT $2::integer`, after, int32(min(max(limit, 1), jobsql.MaxPage)))

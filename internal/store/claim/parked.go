@@ -15,9 +15,9 @@ import (
 // parkedQueues lists the queues with jobs waiting for capacity in limit k.limit_key. It skips from queue to queue in
 // jobs_limit_parked.
 const parkedQueues = `WITH RECURSIVE queues AS (
-			(SELECT j.queue FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND ` + jobsql.WantsRoom + ` ORDER BY j.queue LIMIT 1)
+			(SELECT j.queue FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND ` + jobsql.ParkedForLimit + ` ORDER BY j.queue LIMIT 1)
 			UNION ALL
-			SELECT (SELECT j.queue FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND ` + jobsql.WantsRoom + ` AND j.queue > q.queue
+			SELECT (SELECT j.queue FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND ` + jobsql.ParkedForLimit + ` AND j.queue > q.queue
 				ORDER BY j.queue LIMIT 1)
 			FROM queues q WHERE q.queue IS NOT NULL
 		) SELECT queue FROM queues WHERE queue IS NOT NULL`
@@ -36,7 +36,7 @@ const letLook = `loose AS MATERIALIZED (
 	RETURNING j.queue, j.kind, j.round, j.limit_key
 ), locked AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
-	SELECT j.queue, ` + jobsql.MarkedKeys + `
+	SELECT j.queue, ` + jobsql.UnparkKeys + `
 	FROM (SELECT id FROM next EXCEPT SELECT id FROM loose) n CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = ANY (ARRAY[n.id]) LIMIT 1) j
 	WHERE j.parked GROUP BY j.queue
 	RETURNING queue
@@ -67,23 +67,23 @@ const unparkSQL = `WITH taken AS MATERIALIZED (
 	SELECT h.id
 	FROM (SELECT DISTINCT group_key FROM taken, unnest(group_keys) AS group_key WHERE group_key IS NOT NULL) g
 	CROSS JOIN LATERAL (
-		SELECT f.id, f.parked FROM (SELECT g.group_key) j CROSS JOIN LATERAL (SELECT f.id, f.parked ` + jobsql.FirstInLine + `) f) h
+		SELECT f.id, f.parked FROM (SELECT g.group_key) j CROSS JOIN LATERAL (SELECT f.id, f.parked ` + jobsql.FromGroupHead + `) f) h
 	WHERE h.parked
 	UNION
 	SELECT p.id
 	FROM (SELECT limit_key FROM taken, unnest(limit_keys) AS limit_key WHERE limit_key IS NOT NULL UNION SELECT key FROM come) k
-	LEFT JOIN LATERAL (SELECT ` + jobsql.RoomOf + ` AS room FROM {s}.limits l WHERE l.key = k.limit_key) l ON true
+	LEFT JOIN LATERAL (SELECT ` + jobsql.LimitCapacity + ` AS room FROM {s}.limits l WHERE l.key = k.limit_key) l ON true
 	CROSS JOIN LATERAL (
 		` + parkedQueues + `) q
 	CROSS JOIN LATERAL (
-		SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue AND ` + jobsql.WantsRoom + ` AND ` + jobsql.ItsTurn + `
+		SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue AND ` + jobsql.ParkedForLimit + ` AND ` + jobsql.IsGroupHead + `
 		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce(l.room, 1000), 1), 1000)) p
 ), ` + letLook
 
 const (
 	// roomForParked is true if job j is parked although it could start, and its queue has no unparked ready job of the
 	// same limit that would eventually pass the capacity on.
-	roomForParked = `j.parked AND NOT j.held AND ` + jobsql.ItsTurn + `
+	roomForParked = `j.parked AND NOT j.held AND ` + jobsql.IsGroupHead + `
 		AND NOT EXISTS (SELECT FROM {s}.limits l WHERE l.key = j.limit_key AND (l.retry_at > now() - interval '10 seconds'
 			OR l.max_running <= (SELECT count(*) FROM {s}.jobs r WHERE r.limit_key = l.key AND r.state = 'running')))
 		AND NOT EXISTS (SELECT FROM {s}.jobs r WHERE r.queue = j.queue AND r.limit_key = j.limit_key AND r.state = 'ready'
@@ -92,7 +92,7 @@ const (
 	unmarked = `NOT EXISTS (SELECT FROM {s}.marks m WHERE j.group_key = ANY (m.group_keys) OR j.limit_key = ANY (m.limit_keys))`
 	// StrandedJob is true if job j is parked and nothing will unpark it: no mark, no rate token, and not the end of its
 	// group's running job.
-	StrandedJob = `(` + roomForParked + ` OR j.parked AND (SELECT f.state = 'running' AND NOT f.followed ` + jobsql.FirstInLine + `))
+	StrandedJob = `(` + roomForParked + ` OR j.parked AND (SELECT f.state = 'running' AND NOT f.followed ` + jobsql.FromGroupHead + `))
 		AND ` + unmarked + `
 		AND NOT EXISTS (SELECT FROM {s}.limits l WHERE l.key = j.limit_key AND l.retry_at IS NOT NULL)`
 )
@@ -143,7 +143,7 @@ func PassOnCapacity(ctx context.Context, db *pgdb.DB, queue string) ([]string, e
 	look := newLooking()
 	for range carefulRounds {
 		var some bool
-		err := db.Batch(ctx, claimOptions(nil), pgdb.Step{SQL: db.SQL(`SELECT ` + jobsql.MadeRoom), Args: []any{queue}, Rows: pgdb.ScanRow(&some)})
+		err := db.Batch(ctx, claimOptions(nil), pgdb.Step{SQL: db.SQL(`SELECT ` + jobsql.CapacityFreed), Args: []any{queue}, Rows: pgdb.ScanRow(&some)})
 		if err == nil && some {
 			err = pgdb.InBatchesUpTo(ctx, &pgdb.StateOf[claimSizes](db).unpark, unparkMost, func(most int) (int, error) { // once per round
 				return unparkMost, db.Batch(ctx, claimOptions(nil),

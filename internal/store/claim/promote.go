@@ -39,7 +39,7 @@ const promoteTheseSQL = `WITH promoted AS (
 	FROM unnest($4::bigint[]) AS u(id)
 	CROSS JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.id = u.id AND j.state || '' = 'scheduled' AND ` + mayPromote + ` FOR UPDATE SKIP LOCKED) due
 	WHERE j.id = ANY (ARRAY[due.id])
-	RETURNING j.priority, j.run_at, j.id, ` + jobsql.InLine + ` AS claimable
+	RETURNING j.priority, j.run_at, j.id, ` + jobsql.Eligible + ` AS claimable
 )
 SELECT false, priority, run_at, id FROM promoted WHERE claimable`
 

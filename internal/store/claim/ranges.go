@@ -58,9 +58,9 @@ func (q search) exists(ranges int) string {
 // includes those unparked recently (jobs_unparked). Otherwise newer jobs would take the capacity meant for them. If they
 // exceed the limit, it takes those that were unparked first.
 func (q search) parts(ranges int) []string {
-	where, when, lock := jobsql.MayStart, cmp.Or(q.when, "true"), ""
+	where, when, lock := jobsql.EligibleUnkeyed, cmp.Or(q.when, "true"), ""
 	if q.keyed {
-		where = jobsql.MayStartKeyed
+		where = jobsql.EligibleKeyed
 	}
 	if q.lock {
 		lock = ` FOR UPDATE OF j SKIP LOCKED`
@@ -92,7 +92,7 @@ func (q search) parts(ranges int) []string {
 // unparkedSince ends a query for the ready jobs that were unparked during so many milliseconds as a parameter says. It
 // asks for keys through an expression, so that jobs_unparked is the only index that matches.
 func unparkedSince(parameter int) string {
-	return jobsql.InLine + fmt.Sprintf(` AND j.state = 'ready' AND coalesce(j.group_key, j.limit_key) IS NOT NULL
+	return jobsql.Eligible + fmt.Sprintf(` AND j.state = 'ready' AND coalesce(j.group_key, j.limit_key) IS NOT NULL
 		AND j.unparked_at > now() - $%d::bigint * interval '1 millisecond'
 	ORDER BY j.unparked_at`, parameter)
 }

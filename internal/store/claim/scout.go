@@ -36,7 +36,7 @@ ORDER BY j.run_at, j.id LIMIT $2::integer`
 	scoutPagesSQL = `WITH live AS MATERIALIZED (
 	SELECT j.state = 'scheduled' AS due, j.priority, j.run_at, j.id FROM {s}.jobs j
 	WHERE j.ctid >= (SELECT format('(%s,0)', $5::bigint)::tid) AND j.ctid < (SELECT format('(%s,0)', $6::bigint)::tid)
-		AND (j.state || '' = 'ready' AND ` + jobsql.InLine + ` OR j.state || '' = 'scheduled' AND ` + mayPromote + `)
+		AND (j.state || '' = 'ready' AND ` + jobsql.Eligible + ` OR j.state || '' = 'scheduled' AND ` + mayPromote + `)
 )
 (SELECT * FROM live WHERE NOT due ORDER BY priority, run_at, id LIMIT $4::integer)
 UNION ALL (SELECT * FROM live WHERE due ORDER BY run_at, id LIMIT $4::integer)`
@@ -171,7 +171,7 @@ func (c *scout) list(text string, args ...any) pgdb.Step {
 // work of a statement; a range of index keys does not, because no query can tell where the dead entries are.
 func inSlices(ctx context.Context, db *pgdb.DB, patience time.Duration, read func(run runSteps, from, to int64) error) error {
 	var size pgdb.BatchSize
-	for from, n := 0, 0; ; size.CutOff(n) { // reconnects, since transaction_timeout closes the connection
+	for from, n := 0, 0; ; size.Shrink(n) { // reconnects, since transaction_timeout closes the connection
 		n = 0 // a failure to connect is not the fault of a slice
 		err := withOwnConn(ctx, db, patience, func(run runSteps) error {
 			var pages int
@@ -179,11 +179,11 @@ func inSlices(ctx context.Context, db *pgdb.DB, patience time.Duration, read fun
 				return err
 			}
 			for ; from < pages; from += n {
-				n = size.Of(min(scoutPages, pages-from))
+				n = size.Limit(min(scoutPages, pages-from))
 				if err := read(run, int64(from), int64(from+n)); err != nil {
 					return err
 				}
-				size.Through(n)
+				size.Grow(n)
 			}
 			return nil
 		})

@@ -32,7 +32,7 @@ UNION ALL (SELECT d.id FROM {s}.jobs d WHERE d.queue = $1::text AND d.state = 's
 // tryClaimSQL simulates a claim, to be rolled back: it claims the given jobs, or parks those blocked by their group. It
 // uses jobs_pkey and jobs_group, and skips locked rows.
 var tryClaimSQL = `WITH line AS MATERIALIZED (
-	SELECT j.id, ` + jobsql.ItsTurn + ` AS its FROM {s}.jobs j WHERE j.id = ANY ($1::bigint[]) AND j.state IN ('ready', 'scheduled') FOR UPDATE OF j SKIP LOCKED
+	SELECT j.id, ` + jobsql.IsGroupHead + ` AS its FROM {s}.jobs j WHERE j.id = ANY ($1::bigint[]) AND j.state IN ('ready', 'scheduled') FOR UPDATE OF j SKIP LOCKED
 ), parked AS (
 	UPDATE {s}.jobs j SET parked = j.state = 'ready' FROM line l WHERE j.id = ANY (ARRAY[l.id]) AND NOT l.its
 )

@@ -84,12 +84,12 @@ func closeScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, start
 	rows = pgdb.Union(seeds, rows)
 	marked, err := settle.CloseRows(ctx, db, rows, &start, &done)
 	if pgdb.IsStatementCancelled(err) && ctx.Err() == nil { // too many rows: leave the rest to a sweep
-		pgdb.StateOf[settle.ClosingSizes](db).Jobs.CutOff(len(rows))
+		pgdb.StateOf[settle.ClosingSizes](db).Jobs.Shrink(len(rows))
 		marked, err = settle.CloseAll(ctx, db, seeds, &start, &done)
 	}
 	out.Swept = done.Swept
 	if err == nil {
-		notify.HintDirectives(ctx, db, out.Workers)
+		notify.Directives(ctx, db, out.Workers)
 		ours := out.Cancelled
 		if start.As != string(tree.Cancelled) {
 			ours = out.DeadLettered
@@ -105,11 +105,11 @@ func closeScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, start
 		}
 		done.Workers = nil // already notified
 		err = SweepTree(ctx, db, out.RootID, &done)
-		notify.HintDirectives(ctx, db, done.Workers)
+		notify.Directives(ctx, db, done.Workers)
 		done.Workers = pgdb.Union(out.Workers, done.Workers)
 		out.Swept = done.Swept
 	}
-	if pgdb.IsLockedOut(err) {
+	if pgdb.IsLockTimeout(err) {
 		err = settle.WhoLocks(ctx, db, err, rows)
 	}
 	if err != nil {
@@ -121,7 +121,7 @@ func closeScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, start
 // small lists the jobs of the scope if they are few enough to be closed in one transaction; otherwise nil,
 // and a sweep closes them in chunks.
 func small(ctx context.Context, db *pgdb.DB, id, root tree.ID, scope Scope) ([]int64, error) {
-	most := pgdb.StateOf[settle.ClosingSizes](db).Jobs.Of(sweepChunk)
+	most := pgdb.StateOf[settle.ClosingSizes](db).Jobs.Limit(sweepChunk)
 	rows, err := db.QueryIDs(ctx, `SELECT id FROM (`+scopeSQL[scope]+`) AS reached LIMIT $3::integer`, int64(id), int64(root), int32(most+1))
 	if len(rows) > most {
 		return nil, err
@@ -208,7 +208,7 @@ func TerminateOverdue(ctx context.Context, db *pgdb.DB, limit int) (settle.Swept
 			}
 		}
 	}
-	notify.HintDirectives(ctx, db, total.Workers)
+	notify.Directives(ctx, db, total.Workers)
 	return total.Swept, errors.Join(append(failed, total.Refused...)...)
 }
 
@@ -280,7 +280,7 @@ func readLiveRow(ctx context.Context, db *pgdb.DB, id tree.ID) (liveRow, error) 
 
 // rootOf finds the tree of a job in any state.
 func rootOf(ctx context.Context, db *pgdb.DB, id tree.ID) (tree.ID, error) {
-	job, err := jobsql.Job(ctx, db, id)
+	job, err := jobsql.ReadJob(ctx, db, id)
 	if errors.Is(err, jobsql.ErrNotFound) {
 		return id, &NotLiveError{ID: id}
 	}

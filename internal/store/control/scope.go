@@ -51,7 +51,7 @@ func (e *NotLiveError) Error() string {
 
 // notLive returns the error for a job that is not live, including its state.
 func notLive(ctx context.Context, db *pgdb.DB, id tree.ID) error {
-	job, err := jobsql.Job(ctx, db, id)
+	job, err := jobsql.ReadJob(ctx, db, id)
 	switch {
 	case errors.Is(err, jobsql.ErrNotFound):
 		return &NotLiveError{ID: id}

@@ -52,7 +52,7 @@ func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.B
 func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
 	return steer(ctx, db, id, scope, by, act{
 		action: "release", want: `(held OR hold_below)`, woken: true, again: scope != ScopeJob,
-		set: `held = false, hold_below = false, parked = false, seal_by = CASE WHEN sealed THEN seal_by ELSE ` + jobsql.SealAnew + ` END`,
+		set: `held = false, hold_below = false, parked = false, seal_by = CASE WHEN sealed THEN seal_by ELSE ` + jobsql.ExtendedSealBy + ` END`,
 	}, nil)
 }
 
@@ -107,14 +107,14 @@ func steer(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.
 			rows = all
 		}
 		before = all
-		for chunk := range slices.Chunk(rows, jobsql.SteerChunk) {
+		for chunk := range slices.Chunk(rows, jobsql.UpdateChunk) {
 			err := pgdb.InBatches(&pgdb.StateOf[updateSizes](db).jobs, chunk, func(part []int64) error {
 				noted := out.Changed == 0
 				workers, err := steerRows(ctx, db, id, scope, by, a, part, priority, noted, &out)
 				for _, w := range workers {
 					held[w] = struct{}{}
 				}
-				if pgdb.IsLockedOut(err) {
+				if pgdb.IsLockTimeout(err) {
 					err = settle.WhoLocks(ctx, db, err, part)
 				}
 				return err
@@ -127,7 +127,7 @@ func steer(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.
 			break
 		}
 	}
-	notify.HintDirectives(ctx, db, slices.Collect(maps.Keys(held)))
+	notify.Directives(ctx, db, slices.Collect(maps.Keys(held)))
 	return out, nil
 }
 
@@ -178,7 +178,7 @@ func steerRows(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by job
 					CASE WHEN j.held THEN j.worker_id END AS worker, j.queue AS of, j.group_key, j.limit_key
 			), marked AS (
 				INSERT INTO {s}.marks (queue, group_keys, limit_keys)
-				SELECT of, ` + jobsql.MarkedKeys + ` FROM changed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY of
+				SELECT of, ` + jobsql.UnparkKeys + ` FROM changed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY of
 			), noted AS (
 				INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 				SELECT $5::bigint, $4::bigint, $6::text, coalesce((SELECT queue FROM {s}.jobs WHERE id = $4::bigint),

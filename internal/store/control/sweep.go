@@ -35,7 +35,7 @@ const (
 func Cascade(ctx context.Context, db *pgdb.DB, root tree.ID) (settle.Swept, error) {
 	total := settle.Background()
 	err := SweepTree(ctx, db, root, &total)
-	notify.HintDirectives(ctx, db, total.Workers)
+	notify.Directives(ctx, db, total.Workers)
 	if err = errors.Join(append(total.Refused, err)...); err != nil {
 		return total.Swept, fmt.Errorf("sweep tree %d: %w", root, err)
 	}
@@ -60,14 +60,14 @@ func CascadeMany(ctx context.Context, db *pgdb.DB, roots []tree.ID) (settle.Swep
 			still, err = db.QueryIDs(ctx, stillClosingSQL, of)
 		}
 		if err != nil {
-			notify.HintDirectives(ctx, db, total.Workers)
+			notify.Directives(ctx, db, total.Workers)
 			return total.Swept, roots, fmt.Errorf("sweep %d trees: %w", len(roots), err)
 		}
 		for _, id := range still {
 			left = append(left, tree.ID(id))
 		}
 	}
-	notify.HintDirectives(ctx, db, total.Workers)
+	notify.Directives(ctx, db, total.Workers)
 	if err := errors.Join(total.Refused...); err != nil {
 		return total.Swept, left, fmt.Errorf("sweep %d trees: %w", len(roots), err)
 	}

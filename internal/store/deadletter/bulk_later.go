@@ -164,7 +164,7 @@ func samePlace(a, b *DeadKey) bool {
 
 // waitFor sets Why to describe the lock that the operation is waiting for.
 func waitFor(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, p putOff) error {
-	by, err := jobsql.LockerOf(ctx, db, pgdb.PgxTx(tx), p.Row)
+	by, err := jobsql.FindLocker(ctx, db, pgdb.PgxTx(tx), p.Row)
 	b.Why = fmt.Sprintf("waiting for locked rows, including rows of tree %d: %v", p.Root, &jobsql.LockedError{ID: tree.ID(p.Row), By: by})
 	if p.Row == 0 {
 		b.Why = fmt.Sprintf("waiting for rows that tree %d needs, locked by %v", p.Root, by)

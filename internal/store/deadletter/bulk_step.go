@@ -66,7 +66,7 @@ func StepBulk(ctx context.Context, db *pgdb.DB, id BulkID) (*BulkStep, error) {
 		out, after = &BulkStep{}, Restored{}
 		return stepBulk(ctx, db, tx, id, out, &after)
 	})
-	if pgdb.IsLockedOut(err) {
+	if pgdb.IsLockTimeout(err) {
 		var b *Bulk
 		if b, err = GetBulk(ctx, db, id); err == nil {
 			b.Why = fmt.Sprintf("waiting for a table that is locked by %v", jobsql.Locker{})
@@ -120,7 +120,7 @@ func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Bu
 			return changed || out.Wait == 0 || known != len(b.notes.Through)+len(b.notes.Lost), err
 		}
 	}
-	want := pgdb.StateOf[deadLetterSizes](db).bulk.Of(b.refill())
+	want := pgdb.StateOf[deadLetterSizes](db).bulk.Limit(b.refill())
 	if out.Wait = b.paceWait(want); out.Wait > 0 {
 		return changed, nil
 	}

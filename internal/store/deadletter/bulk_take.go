@@ -42,7 +42,7 @@ func takeEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, list [
 	var later []putOff
 	t := newAttempt(list)
 	for tries := 0; ; {
-		if err = try(ctx, db, tx, b, t, after); !pgdb.IsLockedOut(err) {
+		if err = try(ctx, db, tx, b, t, after); !pgdb.IsLockTimeout(err) {
 			break
 		}
 		found, failed := lockedOf(ctx, db, tx, b, t)
@@ -67,11 +67,11 @@ func takeEntries(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, list [
 	switch {
 	case err == nil:
 		b.chunk = min(bulkChunk, 2*b.chunk)
-		pgdb.StateOf[deadLetterSizes](db).bulk.Through(t.took)
+		pgdb.StateOf[deadLetterSizes](db).bulk.Grow(t.took)
 	case tx.Conn().IsClosed(): // a smaller chunk cannot be saved in the row
-		pgdb.StateOf[deadLetterSizes](db).bulk.CutOff(t.took)
+		pgdb.StateOf[deadLetterSizes](db).bulk.Shrink(t.took)
 		return 0, false, err
-	case !pgdb.IsLockedOut(err) && !pgdb.IsItemError(err) && !errors.Is(err, errGivenUp):
+	case !pgdb.IsLockTimeout(err) && !pgdb.IsItemError(err) && !errors.Is(err, errGivenUp):
 		return 0, false, err
 	case len(t.trees) > 1:
 		b.chunk = max(1, t.took/2)

@@ -220,7 +220,7 @@ func removeFree(ctx context.Context, db *pgdb.DB, ids []int64, why *Removal, pas
 			return &Deleted{}, nil
 		}
 		out, err := removeDead(ctx, db, ids, why)
-		if !pgdb.IsLockedOut(err) || why.Queue != "" {
+		if !pgdb.IsLockTimeout(err) || why.Queue != "" {
 			return out, err
 		}
 		locked, err := passLocked(ctx, db, err, "dead letter", passed, &tries, func(tx pgx.Tx) (map[int64]int64, error) {

@@ -107,7 +107,7 @@ func editOf(table, effect string) string {
 		UPDATE {s}.` + table + ` d SET args = coalesce($2::json, d.args), tags = CASE WHEN $3::boolean THEN $4::text[] ELSE d.tags END,
 			priority = coalesce($5::smallint, d.priority), max_attempts = coalesce($6::integer, d.max_attempts),
 			effect = ` + effect + `, restores = 0,
-			steps = CASE WHEN $9::text IS NULL THEN d.steps ELSE ` + jobsql.StepAdded("d", "$9", "$10") + ` END
+			steps = CASE WHEN $9::text IS NULL THEN d.steps ELSE ` + jobsql.AppendStep("d", "$9", "$10") + ` END
 		FROM p WHERE d.id = ANY (ARRAY[p.id]) AND ($9::text IS NULL OR strpos(', ' || d.effect || ', ', ', ' || $9::text || ', ') > 0)
 		RETURNING d.*
 	), noted AS (
@@ -130,8 +130,8 @@ func EditDead(ctx context.Context, db *pgdb.DB, id tree.ID, edit DeadEdit, by jo
 	err := db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, func(tx pgx.Tx) error {
 		return applyEdit(ctx, db, pgdb.PgxTx(tx), editSQL, id, edit, by)
 	})
-	if pgdb.IsLockedOut(err) {
-		return fmt.Errorf("edit dead letter %d: %w", id, jobsql.LockedOut(ctx, db, int64(id)))
+	if pgdb.IsLockTimeout(err) {
+		return fmt.Errorf("edit dead letter %d: %w", id, jobsql.NewLockedError(ctx, db, int64(id)))
 	}
 	return err
 }
@@ -264,7 +264,7 @@ func KeepDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, keep bool, by job
 	}
 	var left, first int64
 	err = db.Batch(ctx, pgdb.TxOptions{LockWait: pgdb.BriefWait}, pgdb.Step{SQL: db.SQL(lockDeadOrderSQL), Args: []any{asked}}, change)
-	if pgdb.IsLockedOut(err) {
+	if pgdb.IsLockTimeout(err) {
 		err = db.Batch(ctx, pgdb.TxOptions{LockWait: pgdb.BriefWait}, change, pgdb.Step{
 			SQL:  db.SQL(`SELECT count(*), coalesce(min(d.id), 0) FROM {s}.dead_jobs d WHERE d.id = ANY ($1::bigint[]) AND d.kept <> $2::boolean`), // by dead_jobs_pkey
 			Args: []any{asked, keep},
@@ -275,7 +275,7 @@ func KeepDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, keep bool, by job
 	case err != nil:
 		return 0, fmt.Errorf("%s dead letters: %w", action, err)
 	case left > 0:
-		return changed, fmt.Errorf("%s dead letters: %d left unchanged: %w", action, left, jobsql.LockedOut(ctx, db, first))
+		return changed, fmt.Errorf("%s dead letters: %d left unchanged: %w", action, left, jobsql.NewLockedError(ctx, db, first))
 	}
 	return changed, nil
 }

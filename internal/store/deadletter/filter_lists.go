@@ -47,7 +47,7 @@ func (f *DeadFilter) groupLists(prefix string) (all sq.And) {
 	for _, list := range []struct {
 		column string
 		values []string
-	}{{"queue", f.Queues}, {"kind", f.Kinds}, {"reason", pgdb.PlainStrings(f.Reasons)}, {"fingerprint", f.Fingerprints}} {
+	}{{"queue", f.Queues}, {"kind", f.Kinds}, {"reason", pgdb.Strings(f.Reasons)}, {"fingerprint", f.Fingerprints}} {
 		if list.values != nil {
 			all = append(all, sq.Expr(prefix+list.column+" = ANY (?::text[])", list.values))
 		}
@@ -59,7 +59,7 @@ func (f *DeadFilter) groupLists(prefix string) (all sq.And) {
 func (f *DeadFilter) listedTrees() []int64 { return append(pgdb.Bigints(f.RootIDs), f.apart...) }
 
 // texts returns every text that the error must contain.
-func (f *DeadFilter) texts() []string { return append(pgdb.ListOf(f.Text), f.AllTexts...) }
+func (f *DeadFilter) texts() []string { return append(pgdb.SliceOf(f.Text), f.AllTexts...) }
 
 // args returns every JSON value that the args must contain.
 func (f *DeadFilter) args() []json.RawMessage {

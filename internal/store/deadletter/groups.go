@@ -104,7 +104,7 @@ func (f *DeadFilter) talliedGroups() sq.SelectBuilder {
 	return sq.Select(
 		"g.queue, g.kind, g.reason, g.fingerprint, g.count", "a.failed_at AS first, z.failed_at AS last",
 		pgdb.Nanos("now() - a.failed_at")+" AS first_age", pgdb.Nanos("now() - z.failed_at")+" AS last_age",
-		"z.id AS sample, coalesce("+jobsql.Discreetly("z.error", "g.queue")+", '') AS error").
+		"z.id AS sample, coalesce("+jobsql.RedactText("z.error", "g.queue")+", '') AS error").
 		PlaceholderFormat(sq.Dollar).
 		PrefixExpr(sq.ConcatExpr("WITH g AS MATERIALIZED (", largest, ")")).
 		From("g").
@@ -121,7 +121,7 @@ func (f *DeadFilter) countGroups() sq.SelectBuilder {
 	q = f.placed(q).GroupBy("d.queue, d.kind, d.reason, d.fingerprint").
 		OrderBy("count(*) DESC, d.queue, d.kind, d.reason, d.fingerprint").Limit(MaxDeadGroups + 1)
 	return sq.Select("g.*", pgdb.Nanos("now() - g.first")+" AS first_age", pgdb.Nanos("now() - g.last")+" AS last_age",
-		"coalesce("+jobsql.Discreetly("s.error", "g.queue")+", '') AS error").
+		"coalesce("+jobsql.RedactText("s.error", "g.queue")+", '') AS error").
 		PlaceholderFormat(sq.Dollar).
 		PrefixExpr(sq.ConcatExpr("WITH g AS MATERIALIZED (", q.PlaceholderFormat(sq.Question), ")")).
 		From("g").JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs s WHERE s.id = g.sample OFFSET 0) s").

@@ -125,7 +125,7 @@ func passLocked(ctx context.Context, db *pgdb.DB, err error, what string, passed
 	for _, id := range pgdb.SortedKeys(found) {
 		locked := &jobsql.LockedError{ID: tree.ID(found[id])}
 		if passed.n == 0 { // only the first is named in the error
-			locked = jobsql.LockedOut(ctx, db, found[id])
+			locked = jobsql.NewLockedError(ctx, db, found[id])
 		}
 		passed.pass(fmt.Errorf("%s %d: %w", what, id, locked))
 	}

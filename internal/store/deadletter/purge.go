@@ -122,7 +122,7 @@ func SetDeadRetention(ctx context.Context, db *pgdb.DB, queue string, keep *time
 	if keep != nil && (*keep < MinDeadRetention || *keep > MaxDeadRetention) {
 		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep dead letters forever, set none", *keep, MinDeadRetention, MaxDeadRetention)
 	}
-	changed, err := queues.SwitchQueue(ctx, db, queue, by, "dead_retention", `
+	changed, err := queues.Update(ctx, db, queue, by, "dead_retention", `
 		INSERT INTO {s}.queues AS q (name, dead_retention) VALUES ($1::text, $2::bigint * interval '1 microsecond')
 		ON CONFLICT (name) DO UPDATE SET dead_retention = excluded.dead_retention
 		WHERE q.dead_retention IS DISTINCT FROM excluded.dead_retention
@@ -140,7 +140,7 @@ func SetDeadFloor(ctx context.Context, db *pgdb.DB, queue string, floor *time.Du
 	if floor != nil && (*floor < MinDeadRetention || *floor > MaxDeadRetention) {
 		return false, fmt.Errorf("coppice: a floor of %v is outside %v to %v; to lift it, set none", *floor, MinDeadRetention, MaxDeadRetention)
 	}
-	return queues.SwitchQueue(ctx, db, queue, by, "dead_floor", `
+	return queues.Update(ctx, db, queue, by, "dead_floor", `
 		INSERT INTO {s}.queues AS q (name, dead_floor) VALUES ($1::text, $2::bigint * interval '1 microsecond')
 		ON CONFLICT (name) DO UPDATE SET dead_floor = excluded.dead_floor WHERE q.dead_floor IS DISTINCT FROM excluded.dead_floor
 		RETURNING true`, queue, pgdb.OrNullMicros(floor))

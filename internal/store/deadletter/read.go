@@ -89,7 +89,7 @@ func deadLetters(ctx context.Context, db *pgdb.DB, f DeadFilter, p DeadPage) (ou
 // deadRowColumns are those of a DeadRow.
 func deadRowColumns() string {
 	return `d.id, d.root_id, coalesce(d.parent_id, 0) AS parent_id, d.kind, d.queue, d.reason, d.fingerprint,
-	coalesce(` + jobsql.Discreetly("d.error", "d.queue") + `, '') AS error, d.failed_at, ` + pgdb.Nanos("now() - d.failed_at") + ` AS dead_for,
+	coalesce(` + jobsql.RedactText("d.error", "d.queue") + `, '') AS error, d.failed_at, ` + pgdb.Nanos("now() - d.failed_at") + ` AS dead_for,
 	d.attempt, d.max_attempts, d.lost, coalesce(d.worker_id, 0) AS worker_id, d.created_at,
 	coalesce(d.dropped_key, '') AS dropped_key, d.pending, d.completed, d.dead, d.cancelled, d.removed,
 	d.tags, d.kept`

@@ -60,7 +60,7 @@ const (
 		), live_parents AS (
 			UPDATE {s}.jobs p SET dead = p.dead + m.dead, removed = p.removed - m.dead,
 				stalled_at = CASE WHEN ` + jobsql.Tolerated + ` THEN NULL ELSE p.stalled_at END,
-				state = CASE WHEN p.state <> 'waiting' OR NOT ` + jobsql.Gate + ` THEN p.state WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
+				state = CASE WHEN p.state <> 'waiting' OR NOT ` + jobsql.CanFinalize + ` THEN p.state WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
 			FROM (SELECT id, 0 AS n, -back AS dead FROM unnest($3::bigint[], $4::integer[]) AS u(id, back)) m
 			WHERE p.id = ANY (ARRAY[m.id])
 			RETURNING p.id, p.state, p.queue

@@ -179,7 +179,7 @@ func restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, 
 		err = restoreAll(ctx, db, entries, o, by, passed, out)
 	}
 	entries.inOrder(out.Refused)
-	notify.HintDirectives(ctx, db, out.Workers)
+	notify.Directives(ctx, db, out.Workers)
 	if err != nil {
 		return out, fmt.Errorf("restore dead letters: %w", err)
 	}
@@ -225,11 +225,11 @@ func restoreNow(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o R
 
 // AfterRestore notifies workers of a restore made in the caller's transaction. Call it after the commit.
 func AfterRestore(ctx context.Context, db *pgdb.DB, r *Restored) error {
-	notify.HintDirectives(ctx, db, r.Workers)
+	notify.Directives(ctx, db, r.Workers)
 	if len(r.Woken) == 0 {
 		return nil
 	}
-	return notify.Notify(ctx, db, r.Woken)
+	return notify.Wake(ctx, db, r.Woken)
 }
 
 // restoreAll restores trees, batching small ones into transactions of about restoreChunk dead letters.
@@ -263,7 +263,7 @@ func restoreFree(ctx context.Context, db *pgdb.DB, e restoreEntries, roots []int
 			return &Restored{}, nil
 		}
 		out, err := restoreOwn(ctx, db, e, roots, o, by)
-		if !pgdb.IsLockedOut(err) {
+		if !pgdb.IsLockTimeout(err) {
 			return out, err
 		}
 		locked, err := passLocked(ctx, db, err, "tree", passed, &tries, func(tx pgx.Tx) (map[int64]int64, error) {

@@ -60,7 +60,7 @@ func restoreSingles(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e restoreEntri
 		}
 		args = append(args, string(detail))
 	}
-	args = append(args, pgdb.Column(places, func(at entryPlace) pgtype.TID { return jobsql.TidOf(at.tid) }))
+	args = append(args, pgdb.Column(places, func(at entryPlace) pgtype.TID { return jobsql.TID(at.tid) }))
 	err := pgdb.QueryTx(ctx, tx, db.SQL(restoreSinglesSQL), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var queue string
 		var jobs int

@@ -15,8 +15,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// FannedOut is the result of [FanOut].
-type FannedOut struct {
+// FanOutResult is the result of [FanOut].
+type FanOutResult struct {
 	// Lost is set if nothing was written because the worker no longer has the claim.
 	Lost bool
 	// Stopped is set if nothing was written because the job was asked to stop or is in a once-only step. Settle it as
@@ -60,9 +60,9 @@ var ErrNoNewChild = errors.New("no child of it is new, and that costs an attempt
 // dedup key, and [ErrNoNewChild].
 //
 // Locks: the job's row, then the new rows, which have higher ids, and their unique keys in ascending order.
-func FanOut(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (*FannedOut, error) {
+func FanOut(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (*FanOutResult, error) {
 	for try := 1; ; try++ {
-		var out *FannedOut
+		var out *FanOutResult
 		err := db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
 			out, err = fanOut(ctx, db, tx, worker, f, plan)
 			return err
@@ -79,7 +79,7 @@ func FanOut(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fen
 	}
 }
 
-func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (*FannedOut, error) {
+func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f jobsql.Fence, plan *tree.Plan) (*FanOutResult, error) {
 	on := graft{parent: int64(f.ID)}
 	var queue string
 	var stopped, last bool
@@ -89,13 +89,13 @@ func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f
 		WHERE id = $1::bigint AND claim_seq = $2::bigint AND worker_id = $3::bigint FOR UPDATE`),
 		int64(f.ID), f.Seq, int64(worker)).Scan(&on.root, &on.round, &on.held, &on.bulk, &queue, &stopped, &last)
 	if errors.Is(err, pgx.ErrNoRows) {
-		return &FannedOut{Lost: true}, nil
+		return &FanOutResult{Lost: true}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	if stopped {
-		return &FannedOut{Stopped: true}, nil
+		return &FanOutResult{Stopped: true}, nil
 	}
 	there, err := childrenThere(ctx, db, pgdb.PgxTx(tx), on, plan, on.round > 1)
 	if err != nil {
@@ -132,7 +132,7 @@ func fanOut(ctx context.Context, db *pgdb.DB, tx pgx.Tx, worker tree.WorkerID, f
 			return nil, err
 		}
 	}
-	out := &FannedOut{Made: rest.Roots, Found: len(there), Woken: rest.Queues()}
+	out := &FanOutResult{Made: rest.Roots, Found: len(there), Woken: rest.Queues()}
 	switch {
 	case state != tree.Waiting:
 		out.Woken = []string{queue}

@@ -90,7 +90,7 @@ const replaceSQL = `WITH held AS MATERIALIZED (
 	RETURNING j.id
 ), marked AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
-	SELECT queue, ` + jobsql.MarkedKeys + ` FROM held WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
+	SELECT queue, ` + jobsql.UnparkKeys + ` FROM held WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 )
 SELECT id FROM replaced`
 

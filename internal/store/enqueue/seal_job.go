@@ -14,8 +14,8 @@ import (
 
 // SealJob is [Seal] for an operator, for jobs whose producer is gone. It writes to the audit if the job was open.
 // Locks and errors: as Seal.
-func SealJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (Sealed, error) {
-	var out Sealed
+func SealJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (SealResult, error) {
+	var out SealResult
 	if err := by.Check(); err != nil {
 		return out, err
 	}
@@ -38,7 +38,7 @@ func SealJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (Sealed
 		return err
 	})
 	if err != nil {
-		return Sealed{}, err
+		return SealResult{}, err
 	}
 	sweepSealed(ctx, db, &out, closing)
 	return out, nil

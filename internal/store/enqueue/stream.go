@@ -17,8 +17,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Added is the result of [AddChildren].
-type Added struct {
+// AddResult is the result of [AddChildren].
+type AddResult struct {
 	Made    int      // children that are new
 	Found   int      // children that already existed, matched by key
 	Skipped int      // children that were left out because live jobs hold their dedup keys ([tree.Skip])
@@ -61,8 +61,8 @@ func (e *NotOpenError) Error() string {
 //
 // Locks: the parent, before the insert if keys must be compared and otherwise briefly after it; the new rows, which
 // have higher ids; unique keys in ascending order.
-func AddChildren(ctx context.Context, db *pgdb.DB, parent tree.ID, plan *tree.Plan) (*Added, error) {
-	return addingChildren(ctx, db, db.Autocommit(), parent, func() (out *Added, err error) {
+func AddChildren(ctx context.Context, db *pgdb.DB, parent tree.ID, plan *tree.Plan) (*AddResult, error) {
+	return addingChildren(ctx, db, db.Autocommit(), parent, func() (out *AddResult, err error) {
 		err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
 			out, err = addChildren(ctx, db, pgdb.PgxTx(tx), parent, plan, false)
 			return err
@@ -74,8 +74,8 @@ func AddChildren(ctx context.Context, db *pgdb.DB, parent tree.ID, plan *tree.Pl
 // AddChildrenTx is [AddChildren] in the caller's transaction, which remains usable after the errors listed there.
 // The parent stays locked until the transaction ends, which delays the whole batch of any worker that settles one of
 // its children. Commit promptly, and add to multiple parents in id order.
-func AddChildrenTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, plan *tree.Plan) (*Added, error) {
-	return addingChildren(ctx, db, tx, parent, func() (out *Added, err error) {
+func AddChildrenTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, plan *tree.Plan) (*AddResult, error) {
+	return addingChildren(ctx, db, tx, parent, func() (out *AddResult, err error) {
 		err = inCallersSession(ctx, db, tx, plan, func(tx pgdb.Tx, plan *tree.Plan) error {
 			return pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) (err error) {
 				out, err = addChildren(ctx, db, tx, parent, plan, true)
@@ -88,7 +88,7 @@ func AddChildrenTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID,
 
 // addingChildren calls add, and retries if keys or the parent changed concurrently. It uses on to read the details of a
 // rejection.
-func addingChildren(ctx context.Context, db *pgdb.DB, on pgdb.Tx, parent tree.ID, add func() (*Added, error)) (*Added, error) {
+func addingChildren(ctx context.Context, db *pgdb.DB, on pgdb.Tx, parent tree.ID, add func() (*AddResult, error)) (*AddResult, error) {
 	for try := 1; ; try++ {
 		out, err := add()
 		if err == nil {
@@ -108,7 +108,7 @@ func addingChildren(ctx context.Context, db *pgdb.DB, on pgdb.Tx, parent tree.ID
 var errParentChanged = errors.New("the parent's hold or round changed; add the children again")
 
 // addChildren works in a transaction of its own, or in a savepoint of the caller's.
-func addChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, plan *tree.Plan, callers bool) (*Added, error) {
+func addChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, plan *tree.Plan, callers bool) (*AddResult, error) {
 	lock := ""
 	if hasDedup(plan) || hasChildKeys(plan) {
 		lock = " FOR UPDATE"
@@ -143,7 +143,7 @@ func addChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, p
 		if len(there) < plan.Roots {
 			return nil, refused
 		}
-		return &Added{Found: len(there), IDs: rootIDs(plan, all)}, nil
+		return &AddResult{Found: len(there), IDs: rootIDs(plan, all)}, nil
 	}
 	asked, kept := plan.Without(slices.Sorted(maps.Keys(there)))
 	rest, rows, err := insertGraft(ctx, db, tx, asked, &on)
@@ -154,7 +154,7 @@ func addChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, p
 	// More children may bring the share of dead ones within the tolerated ratio.
 	err = openParent(ctx, db, tx, `
 		UPDATE {s}.jobs p SET pending = pending + $2::integer,
-			stalled_at = CASE WHEN (p.dead::float8 / greatest(`+jobsql.ChildrenAll+` + $2::integer, 1))::real <= p.tolerate_ratio THEN NULL ELSE p.stalled_at END
+			stalled_at = CASE WHEN (p.dead::float8 / greatest(`+jobsql.ChildCount+` + $2::integer, 1))::real <= p.tolerate_ratio THEN NULL ELSE p.stalled_at END
 		WHERE id = $1::bigint
 		RETURNING root_id, round, hold_below, coalesce(bulk_id, 0), state, sealed, coalesce(closing, '')`, &on, int32(rest.Roots))
 	if err == nil && on != seen {
@@ -166,7 +166,7 @@ func addChildren(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID, p
 	for i, place := range kept {
 		all[place] = rows[i].ID
 	}
-	return &Added{Made: rest.Roots, Found: len(there), Skipped: asked.Roots - rest.Roots, Woken: rest.Queues(), IDs: rootIDs(plan, all)}, nil
+	return &AddResult{Made: rest.Roots, Found: len(there), Skipped: asked.Roots - rest.Roots, Woken: rest.Queues(), IDs: rootIDs(plan, all)}, nil
 }
 
 // rootIDs returns the ids of a plan's roots, given the ids of all its specs.
@@ -245,15 +245,15 @@ func hasChildKeys(plan *tree.Plan) bool {
 // locked, the statement waits and uses the updated row.
 const sealSQL = `
 UPDATE {s}.jobs p SET sealed = true, seal_by = NULL,
-	closing = CASE WHEN ` + jobsql.FailsSealed + ` THEN 'fail_fast' END,
-	closing_why = CASE WHEN ` + jobsql.FailsSealed + ` THEN format('%s of %s children of job %s had died when it was sealed', p.dead, ` + jobsql.ChildrenAll + `, p.id) END,
-	state = CASE WHEN NOT ` + jobsql.SealedGate + ` THEN p.state WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
+	closing = CASE WHEN ` + jobsql.FailsOnSeal + ` THEN 'fail_fast' END,
+	closing_why = CASE WHEN ` + jobsql.FailsOnSeal + ` THEN format('%s of %s children of job %s had died when it was sealed', p.dead, ` + jobsql.ChildCount + `, p.id) END,
+	state = CASE WHEN NOT ` + jobsql.CanFinalizeIfSealed + ` THEN p.state WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
 FROM (SELECT 0 AS n, 0 AS dead) m
 WHERE p.id = $1::bigint AND p.state = 'waiting' AND p.sealed IS NOT TRUE AND p.closing IS NULL
 RETURNING CASE WHEN p.state = 'waiting' THEN '' ELSE p.queue END, CASE WHEN p.closing IS NOT NULL THEN p.root_id ELSE 0 END`
 
-// Sealed is the result of a seal.
-type Sealed struct {
+// SealResult is the result of a seal.
+type SealResult struct {
 	Changed      bool // it was open
 	GivesUp      bool // more of its children had died than it tolerates
 	settle.Swept      // the jobs that ended as a result
@@ -263,7 +263,7 @@ type Sealed struct {
 // already have, Woken contains its queue. If more have died than [tree.TolerateRatio] allows and the policy is
 // [tree.Fail], the job fails and its descendants are stopped, as by [control.Sweep]. Sealing a sealed or completed job
 // does nothing, so the call is safe to repeat. Errors: [*NotOpenError]. Locks: the job's row, then those of a sweep.
-func Seal(ctx context.Context, db *pgdb.DB, parent tree.ID) (out Sealed, err error) {
+func Seal(ctx context.Context, db *pgdb.DB, parent tree.ID) (out SealResult, err error) {
 	var closing tree.ID
 	err = db.Retry(ctx, pgdb.RetryLockTimeouts, func() (err error) {
 		out, closing, err = seal(ctx, db, db.Autocommit(), parent)
@@ -282,14 +282,14 @@ func SealTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, parent tree.ID) (woken
 }
 
 // sweepSealed sweeps the tree of a job that failed when it was sealed. closing is the tree, or 0 for none.
-func sweepSealed(ctx context.Context, db *pgdb.DB, out *Sealed, closing tree.ID) {
+func sweepSealed(ctx context.Context, db *pgdb.DB, out *SealResult, closing tree.ID) {
 	if closing != 0 {
 		out.Swept, _ = control.Cascade(ctx, db, closing) // a reaper finishes whatever is left
 	}
 }
 
 // seal seals a job. If that makes the job fail, it also returns the root of its tree.
-func seal(ctx context.Context, db *pgdb.DB, on pgdb.Tx, parent tree.ID) (out Sealed, closing tree.ID, err error) {
+func seal(ctx context.Context, db *pgdb.DB, on pgdb.Tx, parent tree.ID) (out SealResult, closing tree.ID, err error) {
 	err = pgdb.QueryTx(ctx, on, db.SQL(sealSQL), []any{int64(parent)}, func(rows pgdb.RowScanner) error {
 		var queue string
 		var root int64
@@ -311,7 +311,7 @@ func seal(ctx context.Context, db *pgdb.DB, on pgdb.Tx, parent tree.ID) (out Sea
 		}
 	}
 	if err != nil {
-		return Sealed{}, 0, fmt.Errorf("seal job %d: %w", parent, db.ExplainMissing(err))
+		return SealResult{}, 0, fmt.Errorf("seal job %d: %w", parent, db.ExplainMissing(err))
 	}
 	return out, closing, nil
 }

@@ -64,7 +64,7 @@ func positionSQL(db *pgdb.DB, q sequence) string {
 	if !q.MayRead {
 		last = fmt.Sprintf(`coalesce(pg_sequence_last_value(%s::regclass), %d)`, q.Literal, q.Start-1)
 	}
-	highest := `(SELECT max(` + q.Column + `) FROM ` + retention.Part(db, q.Table) + `)`
+	highest := `(SELECT max(` + q.Column + `) FROM ` + retention.PartitionIdentifier(db, q.Table) + `)`
 	switch q.Name {
 	case "job_ids":
 		highest = db.SQL(highestJobSQL)

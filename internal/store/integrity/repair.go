@@ -63,7 +63,7 @@ func Repair(ctx context.Context, db *pgdb.DB, by jobsql.By) ([]Repaired, error) 
 		if err == nil {
 			break
 		}
-		if !pgdb.IsLockedOut(err) || try >= repairTries {
+		if !pgdb.IsLockTimeout(err) || try >= repairTries {
 			return nil, fmt.Errorf("repair: %w", err)
 		}
 		if err := backoff.Sleep(ctx, backoff.Jitter(2*time.Second)); err != nil { // about as long as the try blocked others
@@ -149,10 +149,10 @@ func mendDefault(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (made bool, err er
 		return false, err
 	}
 	for _, text := range []string{
-		retention.TableLockTimeout, retention.AsOwner, `CREATE TABLE IF NOT EXISTS {s}.history_default (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`,
-		retention.FullIdentity, `ALTER TABLE {s}.history ATTACH PARTITION {s}.history_default DEFAULT`,
+		retention.DDLLockTimeoutSQL, retention.SetOwnerRoleSQL, `CREATE TABLE IF NOT EXISTS {s}.history_default (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`,
+		retention.ReplicaIdentitySQL, `ALTER TABLE {s}.history ATTACH PARTITION {s}.history_default DEFAULT`,
 	} {
-		if _, err := tx.Exec(ctx, retention.OfPart(db, text, "history_default")); err != nil {
+		if _, err := tx.Exec(ctx, retention.PartitionSQL(db, text, "history_default")); err != nil {
 			return false, err
 		}
 	}
@@ -162,7 +162,7 @@ func mendDefault(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (made bool, err er
 // carryOn does what reapers would do next: it creates missing history partitions, rescues jobs of workers without a
 // row, and ends closing jobs. It ignores failures, which reapers will retry and report.
 func carryOn(ctx context.Context, db *pgdb.DB) {
-	_, _ = retention.EnsureHistory(ctx, db)
+	_, _ = retention.EnsurePartitions(ctx, db)
 	_, _ = lease.Rescue(ctx, db, 1_000)
 	for after := tree.ID(0); ; {
 		roots, next, err := control.TerminatingTrees(ctx, db, after, 1_000)

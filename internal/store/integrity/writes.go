@@ -73,9 +73,9 @@ func (e *examination) checkWrites(ctx context.Context) error {
 		switch {
 		case errors.Is(err, pgdb.ErrRollback):
 			return nil
-		case ctx.Err() != nil || pgdb.IsBroken(err):
+		case ctx.Err() != nil || pgdb.IsConnectionError(err):
 			return err
-		case !pgdb.IsLockedOut(err) || try == trialTries:
+		case !pgdb.IsLockTimeout(err) || try == trialTries:
 			cause, remedy := explainFailure(err)
 			e.problem("write", "cannot "+doing+": "+cause, remedy)
 			return nil
@@ -263,7 +263,7 @@ func (t *trial) purgeHistory(ctx context.Context) error {
 	}
 	address := func(offset uint16) string { return fmt.Sprintf("(%d,%d)", at.BlockNumber, offset) }
 	var gone int64
-	err = t.tx.QueryRow(ctx, retention.OfPart(t.db, retention.HistoryStepSQL, partition), address(at.OffsetNumber), address(at.OffsetNumber+1)).Scan(&gone, nil)
+	err = t.tx.QueryRow(ctx, retention.PartitionSQL(t.db, retention.PurgePagesSQL, partition), address(at.OffsetNumber), address(at.OffsetNumber+1)).Scan(&gone, nil)
 	if err != nil {
 		return err
 	}
@@ -273,10 +273,10 @@ func (t *trial) purgeHistory(ctx context.Context) error {
 // recordPass shows why a reaper cannot even record that its passes fail.
 func (t *trial) recordPass(ctx context.Context) error {
 	var id int64
-	if err := t.tx.QueryRow(ctx, t.db.SQL(retention.NoteBeginSQL), t.queue, trialName, int32(os.Getpid()), int32(retention.KeptPasses)).Scan(&id); err != nil {
+	if err := t.tx.QueryRow(ctx, t.db.SQL(retention.BeginPassSQL), t.queue, trialName, int32(os.Getpid()), int32(retention.MaxPasses)).Scan(&id); err != nil {
 		return err
 	}
-	return t.one(ctx, retention.NoteEndSQL, id, int64(0), []string{}, nil)
+	return t.one(ctx, retention.EndPassSQL, id, int64(0), []string{}, nil)
 }
 
 // explainFailure returns the cause of a failed write, in the server's words if it gave any, and what to do about it.
@@ -292,7 +292,7 @@ func explainFailure(err error) (cause, remedy string) {
 		cause += ", in " + where
 	}
 	switch {
-	case pgdb.IsLockedOut(err):
+	case pgdb.IsLockTimeout(err):
 		return cause, "end the transaction that holds the lock"
 	case pgdb.IsStatementCancelled(err):
 		return cause, "raise statement_timeout, or find out what slows the statement down"

@@ -26,8 +26,8 @@ func JobColumnsFrom(row string, first ...string) string {
 	return row + "." + strings.Join(slices.Concat(first, rest), ", "+row+".")
 }
 
-// ColumnsOr is the list of JobColumns of row p with other expressions for some of them, for an INSERT into jobs.
-func ColumnsOr(instead map[string]string) string {
+// JobColumnsWith is the list of JobColumns of row p with other expressions for some of them, for an INSERT into jobs.
+func JobColumnsWith(instead map[string]string) string {
 	columns := jobColumnNames()
 	for i, name := range columns {
 		if expression, ok := instead[name]; ok {
@@ -43,7 +43,7 @@ func ColumnsOr(instead map[string]string) string {
 	return strings.Join(columns, ", ")
 }
 
-// RestartedColumns is ColumnsOr for a job that returns to the live table: it also resets what belonged to the job's
+// RestartedColumns is JobColumnsWith for a job that returns to the live table: it also resets what belonged to the job's
 // earlier attempts.
 func RestartedColumns(instead map[string]string) string {
 	all := map[string]string{
@@ -59,5 +59,5 @@ func RestartedColumns(instead map[string]string) string {
 		"closing_why": `NULL`,
 	}
 	maps.Copy(all, instead)
-	return ColumnsOr(all)
+	return JobColumnsWith(all)
 }

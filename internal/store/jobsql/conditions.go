@@ -5,10 +5,10 @@ package jobsql
 const (
 	handled = `j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))`
-	// InLine is for jobs with or without keys.
-	InLine = handled + ` AND NOT j.parked`
-	// MayStart is for jobs without keys, and matches jobs_ready.
-	MayStart = handled + ` AND j.group_key IS NULL AND j.limit_key IS NULL`
+	// Eligible is for jobs with or without keys.
+	Eligible = handled + ` AND NOT j.parked`
+	// EligibleUnkeyed is for jobs without keys, and matches jobs_ready.
+	EligibleUnkeyed = handled + ` AND j.group_key IS NULL AND j.limit_key IS NULL`
 )
 
 // Stalled is true if a live job is stalled now. stalled_at alone is not enough, since it can outlast its cause. A
@@ -21,17 +21,17 @@ const Stalled = `state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NUL
 const (
 	PendingAfter = `(p.pending - m.n)`
 	DeadAfter    = `(p.dead + m.dead)`
-	ChildrenAll  = `(p.pending + p.completed + p.cancelled + p.removed + p.dead)`
+	ChildCount   = `(p.pending + p.completed + p.cancelled + p.removed + p.dead)`
 	Tolerated    = `(` + DeadAfter + ` = 0 OR p.on_dead = 'proceed' OR ` + DeadAfter + ` <= p.tolerate_count
-			OR (` + DeadAfter + `::float8 / greatest(` + ChildrenAll + `, 1))::real <= p.tolerate_ratio)`
-	SealedGate = `(` + PendingAfter + ` = 0 AND p.closing IS NULL AND ` + Tolerated + `)` // assumes p is sealed
-	Gate       = `(p.sealed AND ` + SealedGate + `)`
+			OR (` + DeadAfter + `::float8 / greatest(` + ChildCount + `, 1))::real <= p.tolerate_ratio)`
+	CanFinalizeIfSealed = `(` + PendingAfter + ` = 0 AND p.closing IS NULL AND ` + Tolerated + `)` // assumes p is sealed
+	CanFinalize         = `(p.sealed AND ` + CanFinalizeIfSealed + `)`
 
 	// FailsFast is true if this batch fails the finalizer and the rest of its subtree. The share of dead children is
 	// unknown until the finalizer is sealed, so enqueue.sealSQL checks it then.
 	FailsFast = `(p.on_dead = 'fail' AND m.dead > 0 AND p.state = 'waiting' AND p.closing IS NULL AND (p.sealed OR p.tolerate_ratio = 0)
 			AND NOT ` + Tolerated + `)`
-	FailsSealed = `(p.on_dead = 'fail' AND p.tolerate_ratio > 0 AND NOT ` + Tolerated + `)`
+	FailsOnSeal = `(p.on_dead = 'fail' AND p.tolerate_ratio > 0 AND NOT ` + Tolerated + `)`
 
 	StalledAfter = `CASE WHEN m.dead > 0 AND p.on_dead <> 'fail' AND NOT ` + Tolerated + ` THEN coalesce(p.stalled_at, now())
 			ELSE p.stalled_at END`

@@ -114,7 +114,7 @@ var sharedSQL = `id, root_id, coalesce(parent_id, 0) AS parent_id, kind, queue, 
 	coalesce(group_key, '') AS group_key, coalesce(limit_key, '') AS limit_key, coalesce(effect, '') AS effect,
 	CASE WHEN state = 'scheduled' THEN coalesce(circuit, '') ELSE '' END AS circuit,
 	keep_ms * 1000000 AS keep, tags, meta,
-	` + DiscreetJSON("args", "queue") + ` AS args, ` + DiscreetJSON("checkpoint", "queue") + ` AS checkpoint, ` + DiscreetJSON("steps", "queue") + ` AS steps`
+	` + RedactJSON("args", "queue") + ` AS args, ` + RedactJSON("checkpoint", "queue") + ` AS checkpoint, ` + RedactJSON("steps", "queue") + ` AS steps`
 
 // jobSQL finds a job by jobs_pkey, dead_jobs_pkey or each history partition's history_id index. No locks.
 var jobSQL = `SELECT found.*,
@@ -130,16 +130,16 @@ FROM (
 	FROM {s}.jobs WHERE id = $1
 	UNION ALL
 	SELECT 'dead', ` + sharedSQL + `, failed_at, kept, reason, coalesce(fingerprint, ''),
-		coalesce(dropped_key, ''), NULL, coalesce(closing_by, ''), NULL, coalesce(` + Discreetly("error", "queue") + `, ''), false
+		coalesce(dropped_key, ''), NULL, coalesce(closing_by, ''), NULL, coalesce(` + RedactText("error", "queue") + `, ''), false
 	FROM {s}.dead_jobs WHERE id = $1
 	UNION ALL
 	(SELECT 'history', ` + sharedSQL + `, NULL, false, '', '', '', finished_at, coalesce(actor, ''),
-		` + DiscreetJSON("result", "queue") + `, coalesce(` + Discreetly("error", "queue") + `, ''), skipped
+		` + RedactJSON("result", "queue") + `, coalesce(` + RedactText("error", "queue") + `, ''), skipped
 	FROM {s}.history WHERE id = $1 LIMIT 1)
 ) found LIMIT 1`
 
-// Job reads one job, whether live, dead or in the history. The error wraps [ErrNotFound] if it is in no table.
-func Job(ctx context.Context, db *pgdb.DB, id tree.ID) (*JobRow, error) {
+// ReadJob reads one job, whether live, dead or in the history. The error wraps [ErrNotFound] if it is in no table.
+func ReadJob(ctx context.Context, db *pgdb.DB, id tree.ID) (*JobRow, error) {
 	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToAddrOfStructByName[JobRow], jobSQL, int64(id))
 	if err == nil && len(found) == 0 {
 		err = ErrNotFound
@@ -150,8 +150,8 @@ func Job(ctx context.Context, db *pgdb.DB, id tree.ID) (*JobRow, error) {
 	return found[0], nil
 }
 
-// JobAndErrors runs [Job] and [Errors] in one snapshot, so that their results are consistent.
-func JobAndErrors(ctx context.Context, db *pgdb.DB, id tree.ID, limit int) (job *JobRow, failed []AttemptError, err error) {
+// ReadJobAndErrors runs [Job] and [Errors] in one snapshot, so that their results are consistent.
+func ReadJobAndErrors(ctx context.Context, db *pgdb.DB, id tree.ID, limit int) (job *JobRow, failed []AttemptError, err error) {
 	err = db.Batch(ctx, pgdb.TxOptions{Snapshot: true, Retry: pgdb.NoRetry},
 		pgdb.Step{SQL: db.SQL(jobSQL), Args: []any{int64(id)}, Rows: func(rows pgx.Rows) (err error) {
 			job, err = pgx.CollectExactlyOneRow(rows, pgx.RowToAddrOfStructByName[JobRow])
@@ -160,7 +160,7 @@ func JobAndErrors(ctx context.Context, db *pgdb.DB, id tree.ID, limit int) (job 
 			}
 			return err
 		}},
-		readErrors(db, id, limit, &failed),
+		errorsStep(db, id, limit, &failed),
 		numberRestores(db, id, &failed),
 	)
 	if err != nil {

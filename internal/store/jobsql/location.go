@@ -27,7 +27,7 @@ func (l *Location) Scan(src any) error {
 	return l.ScanTID(tid)
 }
 
-// TidOf returns the location as a parameter, which is NULL if it is unknown.
-func TidOf(l Location) pgtype.TID {
+// TID returns the location as a parameter, which is NULL if it is unknown.
+func TID(l Location) pgtype.TID {
 	return pgtype.TID{BlockNumber: l.page, OffsetNumber: l.item, Valid: l.item != 0}
 }

@@ -66,8 +66,8 @@ const LockerSQL = `
 	SELECT CASE WHEN n = 1 THEN pid ELSE 0 END, CASE WHEN n = 1 THEN coalesce(usename, '') ELSE '' END, CASE WHEN n = 1 THEN xact_start END
 	FROM may WHERE NOT EXISTS (SELECT FROM may WHERE xact_start > clock_timestamp() - $2::float8 * interval '1 second') LIMIT 1`
 
-// LockerOf identifies the transaction that keeps a job locked, after a lock timeout.
-func LockerOf(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id int64) (l Locker, err error) {
+// FindLocker identifies the transaction that keeps a job locked, after a lock timeout.
+func FindLocker(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id int64) (l Locker, err error) {
 	err = pgdb.QueryTx(ctx, tx, db.SQL(LockerSQL), []any{id, 0.0}, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var since *time.Time
 		err := row.Scan(&l.PID, &l.Role, &since)
@@ -79,11 +79,11 @@ func LockerOf(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id int64) (l Locker,
 	return l, err
 }
 
-// LockedOut returns the error for a locked job, identifying the lock's holder if possible.
-func LockedOut(ctx context.Context, db *pgdb.DB, id int64) *LockedError {
+// NewLockedError returns the error for a locked job, identifying the lock's holder if possible.
+func NewLockedError(ctx context.Context, db *pgdb.DB, id int64) *LockedError {
 	out := &LockedError{ID: tree.ID(id)}
 	_ = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan, PoolWait: pgdb.ShortPoolWait}, func(tx pgx.Tx) (err error) {
-		out.By, err = LockerOf(ctx, db, pgdb.PgxTx(tx), id)
+		out.By, err = FindLocker(ctx, db, pgdb.PgxTx(tx), id)
 		return err
 	})
 	return out

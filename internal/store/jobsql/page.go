@@ -44,8 +44,8 @@ func PageSize(limit int) int {
 	return min(limit, MaxPage)
 }
 
-// CheckWord rejects a search term that PostgreSQL cannot store, and that therefore matches nothing.
-func CheckWord(what, word string) error {
+// CheckSearchTerm rejects a search term that PostgreSQL cannot store, and that therefore matches nothing.
+func CheckSearchTerm(what, word string) error {
 	if word != tree.CleanText(word, len(word)) {
 		return fmt.Errorf("%w: the %s %q contains NUL or invalid UTF-8", ErrBadFilter, what, tree.Clip(word, tree.MaxKindBytes))
 	}

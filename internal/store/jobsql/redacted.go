@@ -10,7 +10,7 @@ const HiddenJSON = `"` + Hidden + `"`
 const HiddenQuote = "`" + Hidden + "`"
 
 // hides returns the condition for redacting a job's data. Queries must return all such data through discreetly or
-// DiscreetJSON, so that only this condition decides. queue is an expression for the job's queue; an unknown queue
+// RedactJSON, so that only this condition decides. queue is an expression for the job's queue; an unknown queue
 // counts as hidden. {redact} is a constant to the planner, so unredacted stores pay nothing.
 func hides(queue string) string {
 	return `{redact} AND coalesce((SELECT hidden FROM {s}.queues WHERE name = ` + queue + `), ` + queue + ` IS NULL)`
@@ -19,17 +19,17 @@ func hides(queue string) string {
 // failurePrefix matches the start of a settle.failureError, up to the quoted error. Its first group is the queue, as JSON.
 const failurePrefix = `job [0-9]+ died in queue ("([^"\\\\]|\\\\.)*"): `
 
-// Discreetly redacts a text expression, such as an error. NULL and "" are unchanged. If the text quotes the error of a
+// RedactText redacts a text expression, such as an error. NULL and "" are unchanged. If the text quotes the error of a
 // job in a hidden queue, the quotation is redacted; that reads all of queues_pkey, once per statement.
-func Discreetly(text, queue string) string {
+func RedactText(text, queue string) string {
 	return `CASE WHEN ` + text + ` <> '' AND ` + hides(queue) + ` THEN '` + Hidden + `'
 		WHEN {redact} AND ` + text + ` LIKE 'job %' AND substring(` + text + ` FROM E'^` + failurePrefix + `')
 			IN (SELECT to_json(name)::text FROM {s}.queues WHERE name > '' AND hidden)
 		THEN substring(` + text + ` FROM E'^(` + failurePrefix + `)') || '` + HiddenQuote + `' ELSE ` + text + ` END`
 }
 
-// DiscreetJSON redacts a json expression. NULL is unchanged.
-func DiscreetJSON(value, queue string) string {
+// RedactJSON redacts a json expression. NULL is unchanged.
+func RedactJSON(value, queue string) string {
 	return `CASE WHEN ` + value + ` IS NOT NULL AND ` + hides(queue) + ` THEN '` + HiddenJSON + `'::json ELSE ` + value + ` END`
 }
 

@@ -163,7 +163,7 @@ const rescueChunk = 1_000
 
 // ofOneWorker reports whether the error of a worker's rescue leaves the database available for those of others.
 func ofOneWorker(err error) bool {
-	return pgdb.IsRefused(err) || pgdb.IsStatementCancelled(err) || pgdb.IsLockedOut(err) || errors.Is(err, pgdb.ErrSearchUnfinished)
+	return pgdb.IsRejected(err) || pgdb.IsStatementCancelled(err) || pgdb.IsLockTimeout(err) || errors.Is(err, pgdb.ErrSearchUnfinished)
 }
 
 // rescueAll rescues one worker's jobs, limit per transaction, until none are left or another process takes over. It
@@ -174,7 +174,7 @@ func rescueAll(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, limit int
 	var locked, tries int
 	look, most := lookAtLost{locks: locks}, limit
 	for {
-		look.limit = pgdb.StateOf[rescueState](db).size.Of(most)
+		look.limit = pgdb.StateOf[rescueState](db).size.Limit(most)
 		var one RescueResult
 		err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) (err error) {
 			one, err = rescueFrom(ctx, db, tx, worker, &look)
@@ -185,7 +185,7 @@ func rescueAll(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, limit int
 			locked += look.locked
 		case errors.Is(err, pgdb.ErrTreeChanged):
 			continue
-		case pgdb.IsLockedOut(err):
+		case pgdb.IsLockTimeout(err):
 			found, err := settle.InTheWay(ctx, db, err, look.rows, &tries)
 			if err != nil {
 				return err
@@ -197,11 +197,11 @@ func rescueAll(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, limit int
 				return err
 			}
 			continue
-		case look.last == 0 && (look.among == nil || look.limit == 1), !pgdb.IsRefused(err) && !pgdb.IsStatementCancelled(err):
+		case look.last == 0 && (look.among == nil || look.limit == 1), !pgdb.IsRejected(err) && !pgdb.IsStatementCancelled(err):
 			return err
 		case look.limit > 1:
 			if pgdb.IsStatementCancelled(err) {
-				pgdb.StateOf[rescueState](db).size.CutOff(look.limit)
+				pgdb.StateOf[rescueState](db).size.Shrink(look.limit)
 			}
 			most = look.limit / 2
 			continue
@@ -210,7 +210,7 @@ func rescueAll(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, limit int
 			continue
 		}
 		most = min(2*most, limit)
-		pgdb.StateOf[rescueState](db).size.Through(one.Retried + one.DeadLettered + one.Stopped)
+		pgdb.StateOf[rescueState](db).size.Grow(one.Retried + one.DeadLettered + one.Stopped)
 		total.Workers += one.Workers
 		total.Retried += one.Retried
 		total.DeadLettered += one.DeadLettered

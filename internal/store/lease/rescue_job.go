@@ -79,14 +79,14 @@ func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (Resc
 		return RescueResult{}, fmt.Errorf("rescue job %d: %w", id, err)
 	}
 	if out.Retried+out.DeadLettered+out.Stopped > 0 {
-		notify.HintDirectives(ctx, db, []tree.WorkerID{tree.WorkerID(worker)})
+		notify.Directives(ctx, db, []tree.WorkerID{tree.WorkerID(worker)})
 		for _, root := range out.Closing { // a reaper finishes whatever is left
 			swept, _ := control.Cascade(ctx, db, root)
 			out.Woken, out.Ended = pgdb.Union(out.Woken, swept.Woken), append(out.Ended, swept.Ended...)
 		}
 		return out, nil
 	}
-	job, err := jobsql.Job(ctx, db, id)
+	job, err := jobsql.ReadJob(ctx, db, id)
 	switch {
 	case errors.Is(err, jobsql.ErrNotFound):
 		return out, &control.NotLiveError{ID: id}

@@ -43,7 +43,7 @@ func Register(ctx context.Context, db *pgdb.DB, w WorkerInfo) (id tree.WorkerID,
 }
 
 func InsertWorker(ctx context.Context, db *pgdb.DB, tx pgx.Tx, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
-	if err := queues.MakeQueues(ctx, db, tx, w.Queues); err != nil {
+	if err := queues.Ensure(ctx, db, tx, w.Queues); err != nil {
 		return 0, 0, err
 	}
 	err = tx.QueryRow(ctx, db.SQL(`

@@ -14,8 +14,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Ended is how a job ended.
-type Ended struct {
+// FinalState is how a job ended.
+type FinalState struct {
 	ID     tree.ID
 	State  tree.State // completed, cancelled or dead; "": the history was not kept, or the job does not exist
 	Result json.RawMessage
@@ -60,19 +60,19 @@ type Awaited struct {
 	Parent tree.ID
 }
 
-// Ends is the result of [Await].
-type Ends struct {
-	Ended  []Ended   // jobs that have ended
-	Live   []Awaited // live jobs that were missed or whose parents were unknown, with their parents
-	Missed []tree.ID // live jobs that were locked and not marked for notification: ask again soon
-	Woken  []string  // queues, ascending, in which a claim may have skipped ready jobs that Await locked
+// AwaitResult is the result of [Await].
+type AwaitResult struct {
+	Ended  []FinalState // jobs that have ended
+	Live   []Awaited    // live jobs that were missed or whose parents were unknown, with their parents
+	Missed []tree.ID    // live jobs that were locked and not marked for notification: ask again soon
+	Woken  []string     // queues, ascending, in which a claim may have skipped ready jobs that Await locked
 }
 
 // Await returns the given jobs that have ended, and marks the others so that their end is notified
 // ([ListenEnded]). For live jobs with an unknown parent it returns the parent, to be passed in the next call. It
 // is meant for up to a few thousand jobs. Locks: unmarked live jobs, SKIP LOCKED; skipped jobs are listed in Missed.
-func Await(ctx context.Context, db *pgdb.DB, jobs []Awaited) (*Ends, error) {
-	out := &Ends{}
+func Await(ctx context.Context, db *pgdb.DB, jobs []Awaited) (*AwaitResult, error) {
+	out := &AwaitResult{}
 	sorted := slices.SortedFunc(slices.Values(jobs), func(a, b Awaited) int { return cmp.Compare(a.ID, b.ID) })
 	ids, parents := make([]int64, len(sorted)), make([]int64, len(sorted))
 	for i, job := range sorted {
@@ -85,7 +85,7 @@ func Await(ctx context.Context, db *pgdb.DB, jobs []Awaited) (*Ends, error) {
 		SQL: db.SQL(endedSQL), Args: []any{ids, parents},
 		Rows: func(rows pgx.Rows) error {
 			out.Ended, out.Live, out.Missed = nil, nil, nil
-			var e Ended
+			var e FinalState
 			var lives, missed bool
 			var parent tree.ID
 			_, err := pgx.ForEachRow(rows, []any{&e.ID, &lives, &missed, &parent, &e.State, &e.Result, &e.Skipped, &e.Reason, &e.Actor, &e.Error}, func() error {
@@ -97,7 +97,7 @@ func Await(ctx context.Context, db *pgdb.DB, jobs []Awaited) (*Ends, error) {
 				} else {
 					out.Ended = append(out.Ended, e)
 				}
-				e = Ended{}
+				e = FinalState{}
 				return nil
 			})
 			return err
@@ -112,15 +112,15 @@ func Await(ctx context.Context, db *pgdb.DB, jobs []Awaited) (*Ends, error) {
 }
 
 // endedChannel is the channel that announces the end of awaited jobs. The payload is a job's id.
-func endedChannel(db *pgdb.DB) string { return ChannelNamed(db, "coppice_ended") }
+func endedChannel(db *pgdb.DB) string { return channelName(db, "coppice_ended") }
 
-// NotifyEnded notifies waiters that the jobs have ended.
-func NotifyEnded(ctx context.Context, db *pgdb.DB, ids []tree.ID) error {
+// JobsEnded notifies waiters that the jobs have ended.
+func JobsEnded(ctx context.Context, db *pgdb.DB, ids []tree.ID) error {
 	words := make([]string, len(ids))
 	for i, id := range ids {
 		words[i] = strconv.FormatInt(int64(id), 10)
 	}
-	return Hint(ctx, db, endedChannel(db), words)
+	return Send(ctx, db, endedChannel(db), words)
 }
 
 // ListenEnded calls ended for each awaited job that ends, until ctx is done or the connection breaks. It opens its own

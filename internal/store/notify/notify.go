@@ -19,14 +19,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Channel returns the NOTIFY channel for the schema's wake-ups. The payload is a queue name, optionally followed by a
+// WakeChannel returns the NOTIFY channel for the schema's wake-ups. The payload is a queue name, optionally followed by a
 // tab and the sender. PostgreSQL limits channel names to 63 bytes, so a long schema name is replaced by its hash.
-func Channel(db *pgdb.DB) string { return ChannelNamed(db, "coppice") }
+func WakeChannel(db *pgdb.DB) string { return channelName(db, "coppice") }
 
 // SettingsChannel is the channel that announces changes to a queue's row. The payload is the queue's name.
-func SettingsChannel(db *pgdb.DB) string { return ChannelNamed(db, "coppice_queue") }
+func SettingsChannel(db *pgdb.DB) string { return channelName(db, "coppice_queue") }
 
-func ChannelNamed(db *pgdb.DB, prefix string) string {
+func channelName(db *pgdb.DB, prefix string) string {
 	const most = 63
 	name := prefix + ":" + db.Schema()
 	if len(name) > most {
@@ -36,10 +36,10 @@ func ChannelNamed(db *pgdb.DB, prefix string) string {
 	return name
 }
 
-// Notify tells listening workers that the queues may have jobs. Names that cannot be a queue's are left out,
+// Wake tells listening workers that the queues may have jobs. Names that cannot be a queue's are left out,
 // since the server would refuse the whole message.
-func Notify(ctx context.Context, db *pgdb.DB, queues []string) error {
-	return NotifyOthers(ctx, db, "", queues)
+func Wake(ctx context.Context, db *pgdb.DB, queues []string) error {
+	return WakeOthers(ctx, db, "", queues)
 }
 
 // wakePayload encodes a queue's name and, after the last tab, the sender.
@@ -57,19 +57,19 @@ func parseWake(payload string) (queue, sender string) {
 	return payload, ""
 }
 
-// NotifyOthers is [Notify] for a sender that has woken its own workers directly: listeners whose
+// WakeOthers is [Notify] for a sender that has woken its own workers directly: listeners whose
 // [Hints.Sender] is sender ignore it. The sender is a short word without tabs; an empty one is ignored by nobody.
-func NotifyOthers(ctx context.Context, db *pgdb.DB, sender string, queues []string) error {
+func WakeOthers(ctx context.Context, db *pgdb.DB, sender string, queues []string) error {
 	queues = slices.DeleteFunc(slices.Clone(queues), func(q string) bool { return tree.CheckQueue(q) != nil })
-	return Hint(ctx, db, Channel(db), pgdb.Column(queues, func(q string) string { return wakePayload(q, sender) }))
+	return Send(ctx, db, WakeChannel(db), pgdb.Column(queues, func(q string) string { return wakePayload(q, sender) }))
 }
 
 // hintWithin is the timeout for sending a hint, which follows a commit and often has a context that never ends.
 const hintWithin = 10 * time.Second
 
-// Hint sends best-effort notifications. The commit does not wait for the disk: hints need not be durable, and the flush
+// Send sends best-effort notifications. The commit does not wait for the disk: hints need not be durable, and the flush
 // would delay other commits. No other setting matters to it.
-func Hint(ctx context.Context, db *pgdb.DB, channel string, messages []string) error {
+func Send(ctx context.Context, db *pgdb.DB, channel string, messages []string) error {
 	ctx, cancel := context.WithTimeout(ctx, hintWithin)
 	defer cancel()
 	_, err := db.Pool().Exec(ctx, `SELECT pg_notify($1::text, m), set_config('synchronous_commit', 'off', true) FROM unnest($2::text[]) AS m`, channel, messages)
@@ -79,10 +79,10 @@ func Hint(ctx context.Context, db *pgdb.DB, channel string, messages []string) e
 	return nil
 }
 
-// Hints are the functions that [Listen] calls, one for each kind of notification. They run on the
+// Handlers are the functions that [Listen] calls, one for each kind of notification. They run on the
 // listening goroutine, so a slow one delays the next. All functions must be set.
-type Hints struct {
-	Sender     string                     // the sender whose wake-ups are ignored ([NotifyOthers]); "": none
+type Handlers struct {
+	Sender     string                     // the sender whose wake-ups are ignored ([WakeOthers]); "": none
 	Ready      func()                     // called once it listens
 	Wake       func(queue string)         // a queue got work
 	Changed    func(queue string)         // a queue's settings have changed
@@ -91,13 +91,13 @@ type Hints struct {
 
 // Listen calls the functions of on for each notification until ctx ends or the connection breaks. It uses a
 // connection of its own, made with the pool's settings.
-func Listen(ctx context.Context, db *pgdb.DB, on Hints) error {
+func Listen(ctx context.Context, db *pgdb.DB, on Handlers) error {
 	return hear(ctx, db, askEvery, on)
 }
 
-func hear(ctx context.Context, db *pgdb.DB, every time.Duration, on Hints) error {
+func hear(ctx context.Context, db *pgdb.DB, every time.Duration, on Handlers) error {
 	return listen(ctx, db, every, on.Ready, map[string]func(string){
-		Channel(db): func(payload string) {
+		WakeChannel(db): func(payload string) {
 			if queue, sender := parseWake(payload); sender == "" || sender != on.Sender {
 				on.Wake(queue)
 			}
@@ -127,7 +127,7 @@ func listen(ctx context.Context, db *pgdb.DB, every time.Duration, ready func(),
 		defer cancel()
 		_ = conn.Close(ctx)
 	}()
-	echo, heard := ChannelNamed(db, "coppice_echo"), false
+	echo, heard := channelName(db, "coppice_echo"), false
 	for _, channel := range slices.Insert(slices.Collect(maps.Keys(on)), 0, echo) {
 		if _, err := conn.Exec(soon, "LISTEN "+pgx.Identifier{channel}.Sanitize()); err != nil {
 			return fmt.Errorf("listen: %w", err)
@@ -189,11 +189,11 @@ func stillWrites(ctx context.Context, conn *pgx.Conn, within time.Duration) erro
 const askEvery = 15 * time.Second
 
 // directiveChannel is the channel that tells a worker to call [control.Directives]. The payload is the worker's id.
-func directiveChannel(db *pgdb.DB) string { return ChannelNamed(db, "coppice_told") }
+func directiveChannel(db *pgdb.DB) string { return channelName(db, "coppice_told") }
 
-// HintDirectives notifies workers to call [control.Directives]. If the notification is lost, they do so at their next
+// Directives notifies workers to call [control.Directives]. If the notification is lost, they do so at their next
 // heartbeat.
-func HintDirectives(ctx context.Context, db *pgdb.DB, workers []tree.WorkerID) {
+func Directives(ctx context.Context, db *pgdb.DB, workers []tree.WorkerID) {
 	if len(workers) == 0 {
 		return
 	}
@@ -201,5 +201,5 @@ func HintDirectives(ctx context.Context, db *pgdb.DB, workers []tree.WorkerID) {
 	for i, w := range workers {
 		ids[i] = strconv.FormatInt(int64(w), 10)
 	}
-	_ = Hint(ctx, db, directiveChannel(db), ids)
+	_ = Send(ctx, db, directiveChannel(db), ids)
 }

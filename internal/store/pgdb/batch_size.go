@@ -18,8 +18,8 @@ type BatchSize struct {
 	limit float64    // 0: no limit; else 1 or more
 }
 
-// Of returns how many of n rows the next transaction should have, at least 1 if n is positive.
-func (s *BatchSize) Of(n int) int {
+// Limit returns how many of n rows the next transaction should have, at least 1 if n is positive.
+func (s *BatchSize) Limit(n int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.limit == 0 {
@@ -28,8 +28,8 @@ func (s *BatchSize) Of(n int) int {
 	return min(n, int(s.limit))
 }
 
-// CutOff shrinks the size because a transaction with n rows took too long.
-func (s *BatchSize) CutOff(n int) {
+// Shrink shrinks the size because a transaction with n rows took too long.
+func (s *BatchSize) Shrink(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if half := max(float64(n)/2, 1); s.limit == 0 || half < s.limit {
@@ -37,8 +37,8 @@ func (s *BatchSize) CutOff(n int) {
 	}
 }
 
-// Through grows the size because a transaction with n rows succeeded. It has no effect if n is below the current size.
-func (s *BatchSize) Through(n int) {
+// Grow grows the size because a transaction with n rows succeeded. It has no effect if n is below the current size.
+func (s *BatchSize) Grow(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n >= int(s.limit) {
@@ -53,16 +53,16 @@ const PurgeChunk = 1_000
 // retried in halves. An item that fails by itself is passed to alone; if that returns an error, InBatches stops.
 func InBatches[T any](size *BatchSize, all []T, do func([]T) error, alone func(T, error) error) error {
 	for len(all) > 0 {
-		n := size.Of(len(all))
+		n := size.Limit(len(all))
 		part := all[:n]
 		all = all[n:]
 		err := do(part)
 		if err == nil {
-			size.Through(n)
+			size.Grow(n)
 			continue
 		}
 		if IsStatementCancelled(err) {
-			size.CutOff(n)
+			size.Shrink(n)
 		}
 		switch {
 		case !IsItemError(err):
@@ -85,18 +85,18 @@ func InBatches[T any](size *BatchSize, all []T, do func([]T) error, alone func(T
 // returns their number; a short batch is the last.
 func InBatchesUpTo(ctx context.Context, size *BatchSize, n int, do func(n int) (int, error)) error {
 	for n > 0 {
-		limit := size.Of(n)
+		limit := size.Limit(n)
 		found, err := do(limit)
 		switch {
 		case err == nil:
-			size.Through(found)
+			size.Grow(found)
 			if n -= found; found < limit {
 				return nil
 			}
 		case !IsStatementCancelled(err) || limit == 1 || ctx.Err() != nil:
 			return err
 		default:
-			size.CutOff(limit)
+			size.Shrink(limit)
 		}
 	}
 	return nil

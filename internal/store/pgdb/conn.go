@@ -17,9 +17,9 @@ func (db *DB) PoolExhausted() bool {
 	return stat.AcquiredConns() >= stat.MaxConns()
 }
 
-// PoolPrepares reports whether the pool has a hook that receives the acquiring caller's context. Such a hook may
+// PoolHasPrepareHook reports whether the pool has a hook that receives the acquiring caller's context. Such a hook may
 // prepare a connection for one caller, so two callers' statements may need different connections.
-func (db *DB) PoolPrepares() bool { return prepareHook(db.pool.Config()) != nil }
+func (db *DB) PoolHasPrepareHook() bool { return prepareHook(db.pool.Config()) != nil }
 
 // prepareHook returns the hook that the pool calls before handing out a connection, in the form of
 // [pgxpool.Config.PrepareConn], or nil if there is none.

@@ -83,7 +83,7 @@ func likeServer(text []byte, from string) []byte {
 // withoutSplitRune removes the start of a UTF-8 sequence from the end of a last_error, if the server has cut it there.
 // The rest would otherwise be taken for text in the client's encoding.
 func withoutSplitRune(text []byte) []byte {
-	if len(text) < LastErrorLength {
+	if len(text) < MaxLastErrorLength {
 		return text
 	}
 	for end := len(text) - 1; end > len(text)-utf8.UTFMax; end-- {
@@ -179,8 +179,8 @@ func EscapeNonASCII(text string) string {
 	return b.String()
 }
 
-// LastErrorLength bounds a last_error column, in characters of the database's encoding.
-const LastErrorLength = 500
+// MaxLastErrorLength bounds a last_error column, in characters of the database's encoding.
+const MaxLastErrorLength = 500
 
 // EncodingHint is the remedy for text that a connection cannot carry.
 const EncodingHint = "add client_encoding=UTF8 to the database URL (see docs/database-settings.md, Encodings)"

@@ -94,9 +94,9 @@ func IsRetryable(err error) bool {
 	return pg.Code == "23514" && pg.ConstraintName == "" // a partition constraint; CHECK constraints have names
 }
 
-// IsRefused reports whether the server rejected the transaction because of its contents, such as a value out of range,
+// IsRejected reports whether the server rejected the transaction because of its contents, such as a value out of range,
 // a constraint, a limit or a trigger's exception. It was rolled back and would fail again if retried unchanged.
-func IsRefused(err error) bool {
+func IsRejected(err error) bool {
 	pg := serverError(err)
 	if pg == nil || len(pg.Code) != 5 || endsSession(pg) {
 		return false
@@ -140,16 +140,16 @@ func IsReadOnly(err error) bool { return HasCode(err, "25006") }
 // smaller one may succeed.
 func IsStatementCancelled(err error) bool { return HasCode(err, "57014", "25P04") }
 
-// IsServerAnswer reports whether err shows that the server is up and working: it refused, cancelled or
+// IsServerResponse reports whether err shows that the server is up and working: it refused, cancelled or
 // disallowed the statement, or a lock was taken. False for a connection that failed.
-func IsServerAnswer(err error) bool {
-	return IsRefused(err) || IsStatementCancelled(err) || IsRetryable(err) || IsLockedOut(err) || IsPermissionDenied(err) ||
+func IsServerResponse(err error) bool {
+	return IsRejected(err) || IsStatementCancelled(err) || IsRetryable(err) || IsLockTimeout(err) || IsPermissionDenied(err) ||
 		errors.Is(err, ErrSearchUnfinished)
 }
 
-// IsBroken reports whether the connection broke or could not be made, because the server is unreachable or terminated
+// IsConnectionError reports whether the connection broke or could not be made, because the server is unreachable or terminated
 // the session. The statement's outcome is unknown.
-func IsBroken(err error) bool {
+func IsConnectionError(err error) bool {
 	var connect *pgconn.ConnectError
 	var network *net.OpError
 	if errors.As(err, &connect) || errors.As(err, &network) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed) ||
@@ -169,14 +169,14 @@ func IsPoolClosed(err error) bool { return errors.Is(err, puddle.ErrClosedPool) 
 // IsUnencodable reports whether the server refused a character that the database's encoding does not have.
 func IsUnencodable(err error) bool { return HasCode(err, "22P05", "22021") }
 
-// IsLockedOut reports whether lock_timeout expired, NOWAIT found a lock held, or work was skipped because another
+// IsLockTimeout reports whether lock_timeout expired, NOWAIT found a lock held, or work was skipped because another
 // transaction keeps it locked. The blocked transaction had no effect.
-func IsLockedOut(err error) bool {
-	return errors.Is(err, ErrLocked) || isLockTimeout(err)
+func IsLockTimeout(err error) bool {
+	return errors.Is(err, ErrLocked) || isLockNotAvailable(err)
 }
 
-// isLockTimeout reports whether lock_timeout expired or NOWAIT found a lock held.
-func isLockTimeout(err error) bool { return HasCode(err, "55P03") }
+// isLockNotAvailable reports whether lock_timeout expired or NOWAIT found a lock held.
+func isLockNotAvailable(err error) bool { return HasCode(err, "55P03") }
 
 // IsPermissionDenied reports whether the role lacks a privilege, such as membership in the role that owns the tables.
 func IsPermissionDenied(err error) bool { return HasCode(err, "42501") }
@@ -186,7 +186,7 @@ func IsUndefinedTable(err error) bool { return HasCode(err, "42P01") }
 
 // IsItemError reports whether err may concern only one item of a batch, so the others should be tried without it.
 func IsItemError(err error) bool {
-	return IsRefused(err) || IsStatementCancelled(err) || errors.Is(err, ErrTreeChanged) || errors.Is(err, ErrCounterMismatch)
+	return IsRejected(err) || IsStatementCancelled(err) || errors.Is(err, ErrTreeChanged) || errors.Is(err, ErrCounterMismatch)
 }
 
 // ErrLocked means that work was skipped because of another transaction's locks.

@@ -101,8 +101,8 @@ func SortedKeys[V any](set map[int64]V) []int64 {
 	return out
 }
 
-// ListOf returns a list of v, or nil if v is zero.
-func ListOf[T comparable](v T) []T {
+// SliceOf returns a list of v, or nil if v is zero.
+func SliceOf[T comparable](v T) []T {
 	var zero T
 	if v == zero {
 		return nil
@@ -120,8 +120,8 @@ func Bigints(ids []tree.ID) []int64 {
 	return out
 }
 
-// PlainStrings is bigints for names. Nil stays nil.
-func PlainStrings[S ~string](names []S) []string {
+// Strings is bigints for names. Nil stays nil.
+func Strings[S ~string](names []S) []string {
 	if names == nil {
 		return nil
 	}

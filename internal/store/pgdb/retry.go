@@ -50,7 +50,7 @@ func (db *DB) Retry(ctx context.Context, policy retryPolicy, f func() error) err
 		case <-expired:
 			return false
 		default:
-			return isLockTimeout(err)
+			return isLockNotAvailable(err)
 		}
 	}
 	return backoff.Retry(ctx, minRetryDelay, maxRetryDelay, retryable, func() error { return db.retryOnConflict(ctx, f) })

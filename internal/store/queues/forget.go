@@ -24,9 +24,9 @@ const forgetQueueSQL = `DELETE FROM {s}.queues q WHERE name = $1
 	AND ` + noneDead + `
 	AND NOT EXISTS (SELECT FROM {s}.jobs WHERE queue = $1)`
 
-// ForgetQueue removes the row of a queue that is no longer used. A queue with live jobs, dead letters or settings keeps
+// Remove removes the row of a queue that is no longer used. A queue with live jobs, dead letters or settings keeps
 // its row, which is not an error. The next worker that registers for the queue creates the row again.
-func ForgetQueue(ctx context.Context, db *pgdb.DB, name string) error {
+func Remove(ctx context.Context, db *pgdb.DB, name string) error {
 	if err := tree.CheckQueue(name); err != nil {
 		return fmt.Errorf("coppice: queue %w", err)
 	}

@@ -12,10 +12,10 @@ import (
 // the queue's row.
 func SetHidden(ctx context.Context, db *pgdb.DB, queue string, hidden bool, by jobsql.By) (bool, error) {
 	if !hidden {
-		return SwitchQueue(ctx, db, queue, by, "queue_unhide", `
+		return Update(ctx, db, queue, by, "queue_unhide", `
 			UPDATE {s}.queues SET hidden = false WHERE name = $1::text AND hidden RETURNING true`, queue)
 	}
-	return SwitchQueue(ctx, db, queue, by, "queue_hide", `
+	return Update(ctx, db, queue, by, "queue_hide", `
 		INSERT INTO {s}.queues AS q (name, hidden) VALUES ($1::text, true)
 		ON CONFLICT (name) DO UPDATE SET hidden = true WHERE NOT q.hidden RETURNING true`, queue)
 }

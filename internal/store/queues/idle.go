@@ -41,13 +41,13 @@ const (
 		DELETE FROM {s}.queues WHERE name IN (SELECT name FROM q) AND name NOT IN (SELECT name FROM used)`
 )
 
-// ForgetIdleQueues removes the rows of unused queues and returns their number. A queue is unused if it has no live jobs
+// RemoveIdle removes the rows of unused queues and returns their number. A queue is unused if it has no live jobs
 // and, for longer than idle, no call has seen it with a worker, dead letter or setting. Nothing is lost, since a queue
 // without a row has the defaults and its next worker creates the row again. If idle is zero or negative, nothing is
 // removed.
 //
 // Locks: rows of queues, SKIP LOCKED.
-func ForgetIdleQueues(ctx context.Context, db *pgdb.DB, idle time.Duration) (forgotten int, err error) {
+func RemoveIdle(ctx context.Context, db *pgdb.DB, idle time.Duration) (forgotten int, err error) {
 	if idle <= 0 {
 		return 0, nil
 	}

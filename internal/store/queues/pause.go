@@ -13,23 +13,23 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// PauseQueue stops all workers from claiming a queue's jobs until it is resumed. Running jobs continue. Workers return
+// Pause stops all workers from claiming a queue's jobs until it is resumed. Running jobs continue. Workers return
 // claimed but unstarted jobs, without consuming attempts, when they learn of the pause: immediately through LISTEN, or
 // otherwise at the next heartbeat. It returns false if the queue was already paused. Locks: the queue's row.
-func PauseQueue(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) (bool, error) {
-	return SwitchQueue(ctx, db, name, by, "queue_pause", `
+func Pause(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) (bool, error) {
+	return Update(ctx, db, name, by, "queue_pause", `
 		INSERT INTO {s}.queues AS q (name, paused_at, paused_by) VALUES ($1::text, now(), $2::text)
 		ON CONFLICT (name) DO UPDATE SET paused_at = now(), paused_by = $2::text WHERE q.paused_at IS NULL
 		RETURNING true`, name, by.Actor)
 }
 
-// ResumeQueue ends a pause. It returns false if the queue was not paused. Locks: the queue's row.
-func ResumeQueue(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) (bool, error) {
-	changed, err := SwitchQueue(ctx, db, name, by, "queue_resume", `
+// Resume ends a pause. It returns false if the queue was not paused. Locks: the queue's row.
+func Resume(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) (bool, error) {
+	changed, err := Update(ctx, db, name, by, "queue_resume", `
 		UPDATE {s}.queues SET paused_at = NULL, paused_by = NULL WHERE name = $1::text AND paused_at IS NOT NULL
 		RETURNING true`, name)
 	if changed {
-		_ = notify.Notify(ctx, db, []string{name}) // also wakes workers that missed the pause and found no jobs
+		_ = notify.Wake(ctx, db, []string{name}) // also wakes workers that missed the pause and found no jobs
 	}
 	return changed, err
 }
@@ -46,8 +46,8 @@ func queueSetting(action string) string {
 	return ""
 }
 
-// SwitchQueue runs a change of one queue's row, writes it to the audit if it changed anything, and tells workers.
-func SwitchQueue(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action, change string, args ...any) (bool, error) {
+// Update runs a change of one queue's row, writes it to the audit if it changed anything, and tells workers.
+func Update(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action, change string, args ...any) (bool, error) {
 	if err := tree.CheckQueue(name); err != nil {
 		return false, fmt.Errorf("coppice: queue %w", err)
 	}
@@ -99,6 +99,6 @@ func SwitchQueue(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, ac
 		return false, nil
 	}
 	// The change has committed. If the hint is lost, workers see it at their next heartbeat.
-	_ = notify.Hint(ctx, db, notify.SettingsChannel(db), []string{name})
+	_ = notify.Send(ctx, db, notify.SettingsChannel(db), []string{name})
 	return true, nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// MakeQueues makes the rows of queues that have none, in ascending order of name, by queues_pkey.
-func MakeQueues(ctx context.Context, db *pgdb.DB, tx pgx.Tx, names []string) error {
+// Ensure makes the rows of queues that have none, in ascending order of name, by queues_pkey.
+func Ensure(ctx context.Context, db *pgdb.DB, tx pgx.Tx, names []string) error {
 	names = slices.Sorted(slices.Values(names))
 	_, err := tx.Exec(ctx, db.SQL(`
 		INSERT INTO {s}.queues (name) SELECT q FROM unnest($1::text[]) AS q ORDER BY q COLLATE "C"
@@ -21,22 +21,22 @@ func MakeQueues(ctx context.Context, db *pgdb.DB, tx pgx.Tx, names []string) err
 	return err
 }
 
-// QueueSettings are the settings of a queue that its workers need.
-type QueueSettings struct {
+// Settings are the settings of a queue that its workers need.
+type Settings struct {
 	KeepHistory time.Duration // how long finished jobs are kept; zero: not at all
 	Paused      bool          // nothing is claimed from it
 }
 
-// Settings reads the settings of queues. A queue without a row has the defaults.
-func Settings(ctx context.Context, db *pgdb.DB, names []string) (map[string]QueueSettings, error) {
+// ReadSettings reads the settings of queues. A queue without a row has the defaults.
+func ReadSettings(ctx context.Context, db *pgdb.DB, names []string) (map[string]Settings, error) {
 	for _, n := range names {
 		if err := tree.CheckQueue(n); err != nil {
 			return nil, fmt.Errorf("coppice: queue %w", err)
 		}
 	}
-	out := make(map[string]QueueSettings, len(names))
+	out := make(map[string]Settings, len(names))
 	for _, n := range names {
-		out[n] = QueueSettings{KeepHistory: tree.DefaultHistoryRetention}
+		out[n] = Settings{KeepHistory: tree.DefaultHistoryRetention}
 	}
 	read := func(rows pgx.Rows) error {
 		var name string

@@ -34,7 +34,7 @@ func mayDrop(ctx context.Context, db *pgdb.DB, p historyPart) (whole, almost, ta
 		var page int64
 		var mine bool
 		err := tx.QueryRow(ctx, db.SQL(`SELECT page, page = 0 AND pg_try_advisory_xact_lock(hashtextextended($2::text, 7305))
-			FROM {s}.history_parts WHERE name = $1::text AND due_at <= now()`), p.name, "coppice look "+Part(db, p.name)).Scan(&page, &mine)
+			FROM {s}.history_parts WHERE name = $1::text AND due_at <= now()`), p.name, "coppice look "+PartitionIdentifier(db, p.name)).Scan(&page, &mine)
 		if errors.Is(err, pgx.ErrNoRows) || (err == nil && page > 0) {
 			return nil
 		}
@@ -63,7 +63,7 @@ func mayDrop(ctx context.Context, db *pgdb.DB, p historyPart) (whole, almost, ta
 
 // stays lists the ctids of rows that must be kept.
 func stays(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p historyPart, limit int) ([]string, error) {
-	rows, err := tx.Query(ctx, OfPart(db, historyStaysSQL, p.name), int64(limit))
+	rows, err := tx.Query(ctx, PartitionSQL(db, historyStaysSQL, p.name), int64(limit))
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func stays(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p historyPart, limit int
 //
 // It uses one transaction, so a restore always finds the rows. Writes to the day are blocked during the scan, and the
 // history itself is locked while the rows are moved.
-func joinPart(ctx context.Context, db *pgdb.DB, p historyPart, out *HistoryPurged) (joined bool, err error) {
+func joinPart(ctx context.Context, db *pgdb.DB, p historyPart, out *PurgeResult) (joined bool, err error) {
 	err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
 		joined = false
 		mine, err := myTurn(ctx, db, tx, p)
@@ -84,7 +84,7 @@ func joinPart(ctx context.Context, db *pgdb.DB, p historyPart, out *HistoryPurge
 			return err
 		}
 		for _, text := range []string{brieflyOnly, `SET LOCAL statement_timeout = '2s'`, `LOCK TABLE {part} IN SHARE MODE`} {
-			if _, err := tx.Exec(ctx, OfPart(db, text, p.name)); err != nil {
+			if _, err := tx.Exec(ctx, PartitionSQL(db, text, p.name)); err != nil {
 				return err
 			}
 		}
@@ -92,22 +92,22 @@ func joinPart(ctx context.Context, db *pgdb.DB, p historyPart, out *HistoryPurge
 		if err != nil || len(stay) > historyFew {
 			return err
 		}
-		if _, err := tx.Exec(ctx, OfPart(db, `ALTER TABLE {s}.history DETACH PARTITION {part}`, p.name)); err != nil {
+		if _, err := tx.Exec(ctx, PartitionSQL(db, `ALTER TABLE {s}.history DETACH PARTITION {part}`, p.name)); err != nil {
 			return err
 		}
-		_, err = tx.Exec(ctx, OfPart(db, `INSERT INTO {s}.history SELECT h.* FROM {part} h WHERE h.ctid = ANY ($1::text[]::tid[])`, p.name), stay)
+		_, err = tx.Exec(ctx, PartitionSQL(db, `INSERT INTO {s}.history SELECT h.* FROM {part} h WHERE h.ctid = ANY ($1::text[]::tid[])`, p.name), stay)
 		if err != nil {
 			return err
 		}
 		for _, text := range []string{`DROP TABLE {part}`, `DELETE FROM {s}.history_parts WHERE name = {name}`} {
-			if _, err := tx.Exec(ctx, OfPart(db, text, p.name)); err != nil {
+			if _, err := tx.Exec(ctx, PartitionSQL(db, text, p.name)); err != nil {
 				return err
 			}
 		}
 		joined = true
 		return nil
 	})
-	if pgdb.IsLockedOut(err) || pgdb.IsUndefinedTable(err) || pgdb.IsPermissionDenied(err) || (pgdb.IsStatementCancelled(err) && ctx.Err() == nil) {
+	if pgdb.IsLockTimeout(err) || pgdb.IsUndefinedTable(err) || pgdb.IsPermissionDenied(err) || (pgdb.IsStatementCancelled(err) && ctx.Err() == nil) {
 		return false, nil
 	}
 	if joined = joined && err == nil; joined {
@@ -129,14 +129,14 @@ func detachPart(ctx context.Context, db *pgdb.DB, p historyPart) (detached bool,
 			brieflyOnly, `ALTER TABLE {s}.history DETACH PARTITION {part}`,
 			`UPDATE {s}.history_parts SET dropping = true WHERE name = {name}`,
 		} {
-			if _, err := tx.Exec(ctx, OfPart(db, text, p.name)); err != nil {
+			if _, err := tx.Exec(ctx, PartitionSQL(db, text, p.name)); err != nil {
 				return err
 			}
 		}
 		detached = true
 		return nil
 	})
-	if pgdb.IsLockedOut(err) || pgdb.IsUndefinedTable(err) {
+	if pgdb.IsLockTimeout(err) || pgdb.IsUndefinedTable(err) {
 		return false, nil // the next pass tries again
 	}
 	return detached && err == nil, err
@@ -145,7 +145,7 @@ func detachPart(ctx context.Context, db *pgdb.DB, p historyPart) (detached bool,
 // dropPart drops a detached partition. Rows that must be kept after all, because a transaction that began on that day
 // committed late or a retention was extended, first move to the default partition, which is purged hourly. It locks no
 // other row of history_parts, because a retention change locks them all.
-func dropPart(ctx context.Context, db *pgdb.DB, p historyPart, out *HistoryPurged) error {
+func dropPart(ctx context.Context, db *pgdb.DB, p historyPart, out *PurgeResult) error {
 	dropped := false
 	err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
 		dropped = false
@@ -157,14 +157,14 @@ func dropPart(ctx context.Context, db *pgdb.DB, p historyPart, out *HistoryPurge
 			brieflyOnly, pgdb.NoTimeoutsSQL, historyBackSQL, `DROP TABLE {part}`, // once detached, drop it at any size
 			`DELETE FROM {s}.history_parts WHERE name = {name}`,
 		} {
-			if _, err := tx.Exec(ctx, OfPart(db, text, p.name)); err != nil {
+			if _, err := tx.Exec(ctx, PartitionSQL(db, text, p.name)); err != nil {
 				return err
 			}
 		}
 		dropped = true
 		return nil
 	})
-	if pgdb.IsLockedOut(err) || pgdb.IsUndefinedTable(err) {
+	if pgdb.IsLockTimeout(err) || pgdb.IsUndefinedTable(err) {
 		return nil
 	}
 	if err == nil && dropped {

@@ -13,9 +13,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// HistoryPages is the maximum number of table pages that one reaper pass reads. A page is 8 KiB, or about thirty small
+// DefaultPurgePages is the maximum number of table pages that one reaper pass reads. A page is 8 KiB, or about thirty small
 // rows.
-const HistoryPages = 8_192
+const DefaultPurgePages = 8_192
 
 const (
 	// historyStep is the number of pages, about a thousand rows, that one transaction of a walk (an incremental purge)
@@ -33,8 +33,8 @@ const (
 	historyOld = `interval '30 days'`
 )
 
-// HistoryPurged is the result of [PurgeHistory].
-type HistoryPurged struct {
+// PurgeResult is the result of [PurgeHistory].
+type PurgeResult struct {
 	Rows    int64 // rows deleted, excluding those in dropped partitions
 	Dropped int   // daily partitions dropped
 	Pages   int   // pages read
@@ -82,9 +82,9 @@ const (
 	// historyTurnSQL reserves a partition by locking its row in history_parts, SKIP LOCKED.
 	historyTurnSQL = `SELECT page, pg_relation_size($2::text::regclass) / current_setting('block_size')::integer FROM {s}.history_parts
 		WHERE name = $1::text AND due_at <= now() FOR UPDATE SKIP LOCKED`
-	// HistoryStepSQL deletes the removable rows in a range of a partition's pages. It uses ctids, so it needs no index.
+	// PurgePagesSQL deletes the removable rows in a range of a partition's pages. It uses ctids, so it needs no index.
 	// Nothing competes for these rows, because a restore touches only trees with dead letters.
-	HistoryStepSQL = `WITH seen AS MATERIALIZED (
+	PurgePagesSQL = `WITH seen AS MATERIALIZED (
 			SELECT h.ctid AS at, CASE WHEN p.expiry < now() THEN now() + ` + historyLater + ` ELSE p.expiry END AS again, ` + historyKept + ` AS kept FROM {part} h ` + historyExpiry + `
 			WHERE h.ctid >= $1::text::tid AND h.ctid < $2::text::tid
 		), gone AS (
@@ -121,8 +121,8 @@ type historyPart struct {
 //
 // See docs/internals-dlq.md, Retention, for the protocol. Locks: one row of history_parts, SKIP LOCKED, and an advisory
 // lock, without waiting. To drop a day it locks the history while detaching the partition, waiting at most 200 ms.
-func PurgeHistory(ctx context.Context, db *pgdb.DB, pages int) (*HistoryPurged, error) {
-	out := &HistoryPurged{}
+func PurgeHistory(ctx context.Context, db *pgdb.DB, pages int) (*PurgeResult, error) {
+	out := &PurgeResult{}
 	parts, err := historyParts(ctx, db)
 	if err != nil {
 		return out, fmt.Errorf("purge the history: %w", err)
@@ -138,7 +138,7 @@ func PurgeHistory(ctx context.Context, db *pgdb.DB, pages int) (*HistoryPurged, 
 		}
 		if err := purgePart(ctx, db, p, max(pages, 1), out); err != nil {
 			failed = append(failed, fmt.Errorf("purge %s: %w", p.name, err))
-			if ctx.Err() != nil || (!pgdb.IsRefused(err) && !pgdb.IsStatementCancelled(err)) {
+			if ctx.Err() != nil || (!pgdb.IsRejected(err) && !pgdb.IsStatementCancelled(err)) {
 				break // the database is unavailable
 			}
 		}
@@ -154,11 +154,11 @@ func historyParts(ctx context.Context, db *pgdb.DB) ([]historyPart, error) {
 	return pgdb.QueryAll(ctx, db, pgdb.AdHoc(), scan, historyPartsSQL, db.QuotedSchema()+".history")
 }
 
-func purgePart(ctx context.Context, db *pgdb.DB, p historyPart, pages int, out *HistoryPurged) error {
+func purgePart(ctx context.Context, db *pgdb.DB, p historyPart, pages int, out *PurgeResult) error {
 	if p.unknown {
 		// Naming the partition locks it against a drop: a row for one that another purge has dropped would look like
 		// damage.
-		err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: OfPart(db, `INSERT INTO {s}.history_parts (name)
+		err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: PartitionSQL(db, `INSERT INTO {s}.history_parts (name)
 			SELECT {name} WHERE NOT EXISTS (SELECT FROM {part} WHERE false) ON CONFLICT DO NOTHING`, p.name)})
 		if pgdb.IsUndefinedTable(err) {
 			return nil
@@ -204,13 +204,13 @@ func purgePart(ctx context.Context, db *pgdb.DB, p historyPart, pages int, out *
 }
 
 // walkPart runs one transaction of a walk. It returns true if the walk is finished or another process is running it.
-func walkPart(ctx context.Context, db *pgdb.DB, p historyPart, out *HistoryPurged) (done bool, err error) {
+func walkPart(ctx context.Context, db *pgdb.DB, p historyPart, out *PurgeResult) (done bool, err error) {
 	var gone int64
-	walked, step := false, pgdb.StateOf[purgeSizes](db).history.Of(historyStep)
+	walked, step := false, pgdb.StateOf[purgeSizes](db).history.Limit(historyStep)
 	err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
 		done, walked, gone = true, false, 0
 		var page, size int64
-		err := tx.QueryRow(ctx, db.SQL(historyTurnSQL), p.name, Part(db, p.name)).Scan(&page, &size)
+		err := tx.QueryRow(ctx, db.SQL(historyTurnSQL), p.name, PartitionIdentifier(db, p.name)).Scan(&page, &size)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil
 		}
@@ -219,7 +219,7 @@ func walkPart(ctx context.Context, db *pgdb.DB, p historyPart, out *HistoryPurge
 		}
 		walked = true
 		var next *time.Time
-		err = tx.QueryRow(ctx, OfPart(db, HistoryStepSQL, p.name), pageAddress(page), pageAddress(page+int64(step))).Scan(&gone, &next)
+		err = tx.QueryRow(ctx, PartitionSQL(db, PurgePagesSQL, p.name), pageAddress(page), pageAddress(page+int64(step))).Scan(&gone, &next)
 		if err != nil {
 			return err
 		}
@@ -231,26 +231,26 @@ func walkPart(ctx context.Context, db *pgdb.DB, p historyPart, out *HistoryPurge
 		return true, nil // already dropped
 	}
 	if pgdb.IsStatementCancelled(err) && step > 1 && ctx.Err() == nil {
-		pgdb.StateOf[purgeSizes](db).history.CutOff(step)
+		pgdb.StateOf[purgeSizes](db).history.Shrink(step)
 		return false, nil
 	}
 	if err == nil && walked {
-		pgdb.StateOf[purgeSizes](db).history.Through(step)
+		pgdb.StateOf[purgeSizes](db).history.Grow(step)
 		out.Rows += gone
 		out.Pages += step
 	}
 	return done, err
 }
 
-// Part is a partition's name as SQL.
-func Part(db *pgdb.DB, name string) string {
+// PartitionIdentifier is a partition's name as SQL.
+func PartitionIdentifier(db *pgdb.DB, name string) string {
 	return db.QuotedSchema() + "." + pgx.Identifier{name}.Sanitize()
 }
 
-// OfPart is like sql, but also fills in the partition's name as an identifier ({part}) and a literal ({name}), and the
+// PartitionSQL is like sql, but also fills in the partition's name as an identifier ({part}) and a literal ({name}), and the
 // default retention ({keep}).
-func OfPart(db *pgdb.DB, text, name string) string {
-	return db.SQLWith(text, "{part}", Part(db, name), "{name}", pgdb.QuoteLiteral(name),
+func PartitionSQL(db *pgdb.DB, text, name string) string {
+	return db.SQLWith(text, "{part}", PartitionIdentifier(db, name), "{name}", pgdb.QuoteLiteral(name),
 		"{keep}", "interval '"+strconv.Itoa(int(tree.DefaultHistoryRetention.Seconds()))+" seconds'")
 }
 

@@ -17,17 +17,17 @@ import (
 // MinHistoryRetention is the shortest retention that a history can have, other than none.
 const MinHistoryRetention = time.Second
 
-// SetHistoryRetention sets how long finished jobs of a queue are kept, from MinHistoryRetention to
+// SetHistory sets how long finished jobs of a queue are kept, from MinHistoryRetention to
 // tree.MaxDuration. Zero keeps none and purges those that were kept; nil restores
 // tree.DefaultHistoryRetention. Jobs with a tree.KeepFor of their own are not affected. Workers apply it
 // from their next heartbeat on, reapers from their next pass. It returns false if nothing changed. Locks:
 // the queue's row; all rows of history_parts.
-func SetHistoryRetention(ctx context.Context, db *pgdb.DB, queue string, keep *time.Duration, by jobsql.By) (bool, error) {
+func SetHistory(ctx context.Context, db *pgdb.DB, queue string, keep *time.Duration, by jobsql.By) (bool, error) {
 	if keep != nil && *keep != 0 && (*keep < MinHistoryRetention || *keep > tree.MaxDuration) {
 		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep no history, set zero", *keep, MinHistoryRetention, tree.MaxDuration)
 	}
 	// Existing rows may now expire sooner than the last walks computed.
-	return queues.SwitchQueue(ctx, db, queue, by, "history_retention", `
+	return queues.Update(ctx, db, queue, by, "history_retention", `
 		WITH changed AS (
 			INSERT INTO {s}.queues AS q (name, history_retention) VALUES ($1::text, $2::bigint * interval '1 microsecond')
 			ON CONFLICT (name) DO UPDATE SET history_retention = excluded.history_retention
@@ -41,9 +41,9 @@ func SetHistoryRetention(ctx context.Context, db *pgdb.DB, queue string, keep *t
 // walkAnewSQL makes later purges read every history partition from the beginning.
 const walkAnewSQL = `UPDATE {s}.history_parts SET due_at = '-infinity', page = 0, next_due = NULL`
 
-// WalkHistoryAnew makes the next [PurgeHistory] examine every partition, not only those known to be due. Rows may
+// RescanHistory makes the next [PurgeHistory] examine every partition, not only those known to be due. Rows may
 // have arrived and trees ended since a partition was last read. Locks: all rows of history_parts.
-func WalkHistoryAnew(ctx context.Context, db *pgdb.DB) error {
+func RescanHistory(ctx context.Context, db *pgdb.DB) error {
 	err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, db.SQL(walkAnewSQL))
 		return err
@@ -54,26 +54,26 @@ func WalkHistoryAnew(ctx context.Context, db *pgdb.DB) error {
 	return nil
 }
 
-// Retention holds how long a queue keeps dead and finished jobs.
-type Retention struct {
+// Policy holds how long a queue keeps dead and finished jobs.
+type Policy struct {
 	Dead      *time.Duration `db:"dead_retention"`    // for dead letters; nil: forever
 	DeadFloor *time.Duration `db:"dead_floor"`        // the minimum for Dead, overriding a shorter value; nil: none
 	History   *time.Duration `db:"history_retention"` // finished jobs; nil: tree.DefaultHistoryRetention; zero: none kept
 }
 
-// ListRetention reads the retention settings of a queue, by queues_pkey. A queue without a row has the defaults.
-func ListRetention(ctx context.Context, db *pgdb.DB, queue string) (Retention, error) {
+// ReadPolicy reads the retention settings of a queue, by queues_pkey. A queue without a row has the defaults.
+func ReadPolicy(ctx context.Context, db *pgdb.DB, queue string) (Policy, error) {
 	if err := tree.CheckQueue(queue); err != nil {
-		return Retention{}, fmt.Errorf("coppice: queue %w", err)
+		return Policy{}, fmt.Errorf("coppice: queue %w", err)
 	}
-	r, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[Retention],
+	r, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[Policy],
 		`SELECT `+pgdb.Nanos("dead_retention")+` AS dead_retention, `+pgdb.Nanos("dead_floor")+` AS dead_floor,
 		`+pgdb.Nanos("history_retention")+` AS history_retention FROM {s}.queues WHERE name = $1::text`, queue)
 	if errors.Is(err, pgx.ErrNoRows) {
-		return Retention{}, nil
+		return Policy{}, nil
 	}
 	if err != nil {
-		return Retention{}, fmt.Errorf("read queue %q: %w", queue, err)
+		return Policy{}, fmt.Errorf("read queue %q: %w", queue, err)
 	}
 	return r, nil
 }

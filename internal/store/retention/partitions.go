@@ -14,14 +14,14 @@ import (
 // historyAhead is how many days of history have their partition made in advance, today included.
 const historyAhead = 8
 
-// EnsureHistory creates the missing history partitions for today (UTC) and the following days, and returns how many it
+// EnsurePartitions creates the missing history partitions for today (UTC) and the following days, and returns how many it
 // created. It skips days that already have rows in the default partition. Any number of processes may call it
 // concurrently. It also gives a replica identity to partitions that lack one.
 //
 // A partition is created separately and then attached, which blocks only inserts into the default partition, while
 // PostgreSQL scans it. Lock waits are limited to two seconds. While today's rows are going to the default partition,
 // only tomorrow's partition is created; the others follow later.
-func EnsureHistory(ctx context.Context, db *pgdb.DB) (int, error) {
+func EnsurePartitions(ctx context.Context, db *pgdb.DB) (int, error) {
 	days, err := missingDays(ctx, db)
 	if err != nil {
 		return 0, fmt.Errorf("make partitions of the history: %w", err)
@@ -49,9 +49,9 @@ func EnsureHistory(ctx context.Context, db *pgdb.DB) (int, error) {
 	return made, nil
 }
 
-// FullIdentity gives a partition the replica identity without which a published table refuses deletes and updates.
+// ReplicaIdentitySQL gives a partition the replica identity without which a published table refuses deletes and updates.
 // Partitions do not inherit it.
-const FullIdentity = `ALTER TABLE {part} REPLICA IDENTITY FULL`
+const ReplicaIdentitySQL = `ALTER TABLE {part} REPLICA IDENTITY FULL`
 
 // unidentifiedSQL lists the history's partitions that have no replica identity, of those that the role may alter. It
 // reads the catalog and takes no locks.
@@ -69,10 +69,10 @@ func identifyPartitions(ctx context.Context, db *pgdb.DB) error {
 	}
 	for _, name := range names {
 		err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
-			_, err := tx.Exec(ctx, OfPart(db, brieflyOnly+"; "+AsOwner+"; "+FullIdentity, name))
+			_, err := tx.Exec(ctx, PartitionSQL(db, brieflyOnly+"; "+SetOwnerRoleSQL+"; "+ReplicaIdentitySQL, name))
 			return err
 		})
-		if err != nil && !pgdb.IsLockedOut(err) && !pgdb.IsUndefinedTable(err) {
+		if err != nil && !pgdb.IsLockTimeout(err) && !pgdb.IsUndefinedTable(err) {
 			return err
 		}
 	}
@@ -114,7 +114,7 @@ func makeDay(ctx context.Context, db *pgdb.DB, day time.Time) (made, elsewhere b
 		if err != nil || !mine {
 			return err
 		}
-		err = tx.QueryRow(ctx, `SELECT to_regclass($1::text) IS NOT NULL`, Part(db, name)).Scan(&there)
+		err = tx.QueryRow(ctx, `SELECT to_regclass($1::text) IS NOT NULL`, PartitionIdentifier(db, name)).Scan(&there)
 		if err != nil || there {
 			return err
 		}
@@ -123,18 +123,18 @@ func makeDay(ctx context.Context, db *pgdb.DB, day time.Time) (made, elsewhere b
 		}
 		// Inline the day as a constant; computing it per row took ten times as long.
 		look := strings.ReplaceAll(dayElsewhereSQL, "{day}", "finished_at >= '"+from+"' AND finished_at < '"+to+"'")
-		err = tx.QueryRow(ctx, db.SQL(look), Part(db, "history_default")).Scan(&elsewhere)
+		err = tx.QueryRow(ctx, db.SQL(look), PartitionIdentifier(db, "history_default")).Scan(&elsewhere)
 		if err != nil || elsewhere {
 			return err
 		}
 		for _, text := range []string{
-			TableLockTimeout, AsOwner,
+			DDLLockTimeoutSQL, SetOwnerRoleSQL,
 			`CREATE TABLE {part} (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`,
-			FullIdentity,
+			ReplicaIdentitySQL,
 			`ALTER TABLE {s}.history ATTACH PARTITION {part}
 				FOR VALUES FROM ('` + from + `') TO ('` + to + `')`,
 		} {
-			if _, err := tx.Exec(ctx, OfPart(db, text, name)); err != nil {
+			if _, err := tx.Exec(ctx, PartitionSQL(db, text, name)); err != nil {
 				return err
 			}
 		}
@@ -144,9 +144,9 @@ func makeDay(ctx context.Context, db *pgdb.DB, day time.Time) (made, elsewhere b
 	return made && err == nil, elsewhere, err
 }
 
-// TableLockTimeout bounds upkeep's wait for a table lock, since a queued request for a strong lock blocks all later ones.
-const TableLockTimeout = `SET LOCAL lock_timeout = '2s'`
+// DDLLockTimeoutSQL bounds upkeep's wait for a table lock, since a queued request for a strong lock blocks all later ones.
+const DDLLockTimeoutSQL = `SET LOCAL lock_timeout = '2s'`
 
-// AsOwner switches to the role that owns the history for the rest of the transaction. A partition owned by one member
+// SetOwnerRoleSQL switches to the role that owns the history for the rest of the transaction. A partition owned by one member
 // of that role could not be purged by the others, and would not get the owner's default privileges.
-const AsOwner = `SELECT set_config('role', pg_get_userbyid(relowner)::text, true) FROM pg_class WHERE oid = {history}`
+const SetOwnerRoleSQL = `SELECT set_config('role', pg_get_userbyid(relowner)::text, true) FROM pg_class WHERE oid = {history}`

@@ -13,8 +13,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// KeptPasses is how many passes of each name the store keeps.
-const KeptPasses = 1_000
+// MaxPasses is how many passes of each name the store keeps.
+const MaxPasses = 1_000
 
 // Pass is one pass of a reaper.
 type Pass struct {
@@ -34,9 +34,9 @@ const passColumns = `id, name, host, pid, started_at, ` + tookNanos + ` AS took,
 const tookNanos = `(extract(epoch FROM ended_at - started_at) * 1000000000)::bigint`
 
 const (
-	// NoteBeginSQL inserts a pass and deletes the oldest with the same name, using passes_name. It skips locked rows,
+	// BeginPassSQL inserts a pass and deletes the oldest with the same name, using passes_name. It skips locked rows,
 	// which another pass may be deleting.
-	NoteBeginSQL = `WITH old AS (
+	BeginPassSQL = `WITH old AS (
 			DELETE FROM {s}.passes p USING (
 				SELECT o.id FROM {s}.passes o WHERE o.name = $1::text AND o.id <= (
 					SELECT n.id FROM {s}.passes n WHERE n.name = $1::text ORDER BY n.id DESC OFFSET $4::integer - 1 LIMIT 1)
@@ -44,19 +44,19 @@ const (
 			WHERE p.id = o.id
 		)
 		INSERT INTO {s}.passes (name, host, pid) VALUES ($1::text, $2::text, $3::integer) RETURNING id`
-	// NoteEndSQL is one UPDATE by passes_pkey.
-	NoteEndSQL = `UPDATE {s}.passes SET ended_at = clock_timestamp(), rows = $2::bigint, queues = $3::text[], error = $4::text
+	// EndPassSQL is one UPDATE by passes_pkey.
+	EndPassSQL = `UPDATE {s}.passes SET ended_at = clock_timestamp(), rows = $2::bigint, queues = $3::text[], error = $4::text
 		WHERE id = $1::bigint RETURNING ` + passColumns
 )
 
 // BeginPass records that a reaper begins a pass, and returns the pass's id. Older passes of the same name
-// are deleted beyond the newest KeptPasses.
+// are deleted beyond the newest MaxPasses.
 func BeginPass(ctx context.Context, db *pgdb.DB, name, host string, pid int) (int64, error) {
 	var id int64
 	// This is the first statement of a pass, and a reaper's connections are mostly idle. They may have been dropped
 	// silently, or may now lead to a standby.
 	err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, db.SQL(NoteBeginSQL), name, host, int32(pid), int32(KeptPasses)).Scan(&id)
+		return tx.QueryRow(ctx, db.SQL(BeginPassSQL), name, host, int32(pid), int32(MaxPasses)).Scan(&id)
 	})
 	if err != nil {
 		return 0, fmt.Errorf("record a reaper pass: %w", err)
@@ -75,17 +75,17 @@ func EndPass(ctx context.Context, db *pgdb.DB, id, rows int64, queues []string, 
 	if queues == nil {
 		queues = []string{}
 	}
-	p, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToAddrOfStructByName[Pass], NoteEndSQL, id, rows, queues, why)
+	p, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToAddrOfStructByName[Pass], EndPassSQL, id, rows, queues, why)
 	if err != nil {
 		return nil, fmt.Errorf("record a reaper pass: %w", err)
 	}
 	return p, nil
 }
 
-// Passes lists the last passes, the newest first, at most limit (1 to jobsql.MaxPage), of one name or, with "", of all. By
+// ListPasses lists the last passes, the newest first, at most limit (1 to jobsql.MaxPage), of one name or, with "", of all. By
 // passes_pkey or passes_name; locks nothing. Errors: [jobsql.ErrBadFilter].
-func Passes(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Pass, error) {
-	if err := jobsql.CheckWord("pass", name); err != nil {
+func ListPasses(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Pass, error) {
+	if err := jobsql.CheckSearchTerm("pass", name); err != nil {
 		return nil, fmt.Errorf("list passes: %w", err)
 	}
 	query, args := `SELECT `+passColumns+` FROM {s}.passes ORDER BY id DESC LIMIT $1::integer`, []any{int32(min(max(limit, 1), jobsql.MaxPage))}

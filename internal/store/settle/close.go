@@ -80,7 +80,7 @@ var closedTailSQL = `kept AS (
 	DELETE FROM {s}.results r USING gone g WHERE g.became = 'cancelled' AND g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
 ), marked AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
-	SELECT queue, ` + jobsql.MarkedKeys + ` FROM gone WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
+	SELECT queue, ` + jobsql.UnparkKeys + ` FROM gone WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 ), ` + parentsOfRowsSQL(`parent_id NOT IN (SELECT id FROM gone)`)
 
 // StopSQL ends the attempts of jobs that were asked to stop, under their fence, as their closing specifies. A job with
@@ -202,7 +202,7 @@ var endSQL = `WITH RECURSIVE ` + finishableSQL(`g.closed IS NOT NULL`) + `, pick
 	) v GROUP BY id HAVING max(closed) IS NOT NULL
 ), gone AS (
 	DELETE FROM {s}.jobs p USING picked m WHERE p.id = ANY (ARRAY[m.id])
-	RETURNING ` + jobsql.ColumnsOr(map[string]string{
+	RETURNING ` + jobsql.JobColumnsWith(map[string]string{
 	"pending":    jobsql.PendingAfter + ` AS pending`,
 	"cancelled":  `p.cancelled + m.cancelled AS cancelled`,
 	"dead":       jobsql.DeadAfter + ` AS dead`,

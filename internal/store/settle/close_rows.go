@@ -63,7 +63,7 @@ func CloseRows(ctx context.Context, db *pgdb.DB, rows []int64, start *Closing, t
 		}
 		batch := newClosingBatch(rows, parentOf, failing)
 		marked, err = closeTogether(ctx, db, batch, start, total)
-		if total.Past == nil || !pgdb.IsLockedOut(err) {
+		if total.Past == nil || !pgdb.IsLockTimeout(err) {
 			return marked, err
 		}
 		locks, err := InTheWay(ctx, db, err, pgdb.Union(rows, batch.parents), &tries)

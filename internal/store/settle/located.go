@@ -91,7 +91,7 @@ func locatedArgs(worker tree.WorkerID, endings []*Outcome) []any {
 	ids, seqs := FenceArgs(endings)
 	return []any{
 		ids, seqs, int64(worker),
-		pgdb.Column(endings, func(e *Outcome) pgtype.TID { return jobsql.TidOf(e.Location) }),
+		pgdb.Column(endings, func(e *Outcome) pgtype.TID { return jobsql.TID(e.Location) }),
 		pgdb.Column(endings, func(e *Outcome) bool { return e.Keep }),
 		results, starts, sizes,
 	}

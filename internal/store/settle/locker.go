@@ -13,5 +13,5 @@ func WhoLocks(ctx context.Context, db *pgdb.DB, err error, ids []int64) error {
 	if failed != nil || len(found) == 0 {
 		return err
 	}
-	return jobsql.LockedOut(ctx, db, LockedIDs(found)[0])
+	return jobsql.NewLockedError(ctx, db, LockedIDs(found)[0])
 }

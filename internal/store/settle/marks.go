@@ -17,7 +17,7 @@ func UnparkSteps(db *pgdb.DB, endings []*Outcome) []pgdb.Step {
 				groups, limits = append(groups, pgdb.OrNull(e.Keys.Group)), append(limits, pgdb.OrNull(e.Keys.Limit))
 			}
 		}
-		steps = append(steps, pgdb.Step{SQL: db.SQL(jobsql.MarkSQL), Args: []any{queue, groups, limits}})
+		steps = append(steps, pgdb.Step{SQL: db.SQL(jobsql.RequestUnparkSQL), Args: []any{queue, groups, limits}})
 	}
 	return steps
 }

@@ -41,7 +41,7 @@ moved AS (
 		closing = CASE WHEN ` + jobsql.FailsFast + ` THEN 'fail_fast' ELSE p.closing END,
 		closing_why = CASE WHEN ` + jobsql.FailsFast + ` THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
 		state = CASE
-			WHEN p.state <> 'waiting' OR NOT ` + jobsql.Gate + ` THEN p.state
+			WHEN p.state <> 'waiting' OR NOT ` + jobsql.CanFinalize + ` THEN p.state
 			WHEN p.run_at > now() THEN 'scheduled'
 			ELSE 'ready' END
 	FROM moved m
@@ -106,7 +106,7 @@ const kept = `kept AS (
 // marked writes marks for the groups and limits of ended jobs. A group needs one only if it may have parked jobs.
 const marked = `marked AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
-	SELECT queue, ` + jobsql.MarkedKeys + ` FROM gone WHERE followed OR limit_key IS NOT NULL GROUP BY queue
+	SELECT queue, ` + jobsql.UnparkKeys + ` FROM gone WHERE followed OR limit_key IS NOT NULL GROUP BY queue
 )`
 
 // handed stores the results of the rows in gone for their parents, and deletes the results of their own children, using
@@ -163,7 +163,7 @@ var DeadLetterSQL = `WITH b AS (
 	RETURNING j.*, 'dead'::text AS became, CASE WHEN j.effect IS NULL THEN b.new_reason ELSE 'effect_in_flight' END AS new_reason, b.new_outcome, b.new_error, b.new_stack, b.new_fingerprint
 ), dead_lettered AS (
 	INSERT INTO {s}.dead_jobs (` + jobsql.JobColumns + `, worker_id, state, dedup_key, dropped_key, reason, error, fingerprint)
-	SELECT ` + jobsql.ColumnsOr(map[string]string{"attempt": `p.attempt - (p.new_outcome = 'put_off')::integer`}) + `,
+	SELECT ` + jobsql.JobColumnsWith(map[string]string{"attempt": `p.attempt - (p.new_outcome = 'put_off')::integer`}) + `,
 		worker_id, became, NULL, dedup_key, new_reason, new_error, new_fingerprint
 	FROM gone p
 ), noted AS (

@@ -17,7 +17,7 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"reschedule":                RescheduleSQL,
 		"stop":                      StopSQL,
 		"end":                       endSQL,
-		"mark":                      jobsql.MarkSQL,
+		"mark":                      jobsql.RequestUnparkSQL,
 		"complete":                  CompletionsByIDSQL.alone,
 		"complete_keyed":            CompletionsByIDSQL.keyed,
 		"complete_in_trees":         CompletionsByIDSQL.trees,
