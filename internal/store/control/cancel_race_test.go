@@ -10,9 +10,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestACancellationStopsWhatCameBackAndRunsSinceItLooked lets a job die, come back and be claimed while a cancellation of its tree waits for the
-// root's lock. The row that the cancellation saw is gone by then, so its lock step passes the job by.
-func TestACancellationStopsWhatCameBackAndRunsSinceItLooked(t *testing.T) {
+// A job dies, is restored and is claimed while the cancellation of its tree waits for the root's lock. The row that the
+// cancellation read is gone by then, so its locking step misses the job.
+func TestCancelStopsJobRestoredAndClaimedMeanwhile(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ctx := t.Context()
@@ -63,9 +63,8 @@ func TestACancellationStopsWhatCameBackAndRunsSinceItLooked(t *testing.T) {
 	k.RequireState(tree.Cancelled, ids[0], ids[1])
 }
 
-// TestAJobThatHadChildrenOnlyWhileItsCancellationLockedItIsCancelled has a job fan out behind the first look of a cancellation of it alone, and its child
-// complete before the next.
-func TestAJobThatHadChildrenOnlyWhileItsCancellationLockedItIsCancelled(t *testing.T) {
+// The job fans out after the cancellation's first read, and its child completes before the second.
+func TestCancelSucceedsWhenJobHasChildrenOnlyBriefly(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

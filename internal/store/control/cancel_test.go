@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestCancelEndsWhatDoesNotRunAtOnceInEveryState(t *testing.T) {
+func TestCancelImmediatelyEndsJobThatIsNotRunning(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(time.Hour)), tree.New(storetest.Task{}).Add())
@@ -36,23 +36,23 @@ func TestCancelEndsWhatDoesNotRunAtOnceInEveryState(t *testing.T) {
 	require.ErrorContains(t, err, "there is no job 1000000")
 }
 
-func TestCancelOfABranchCountsForItsParentAndOfATreeTakesAll(t *testing.T) {
+func TestCancelEndsBranchOrWholeTree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	// 0 root, 1 branch, 2 3 its leaves, 4 a leaf of the root.
 	ids := k.MustInsert(storetest.Tree(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree()))
 	_, err := k.Cancel(t.Context(), ids[1], store.ScopeJob, storetest.Actor())
-	var has *store.HasChildrenError
-	require.ErrorAs(t, err, &has)
-	require.Equal(t, 2, has.Children)
+	var hasChildren *store.HasChildrenError
+	require.ErrorAs(t, err, &hasChildren)
+	require.Equal(t, 2, hasChildren.Children)
 
 	require.Equal(t, 3, k.MustCancel(ids[1], store.ScopeBranch).Cancelled)
 	k.RequireState(tree.Cancelled, ids[1], ids[2], ids[3])
 	root := k.MustJob(ids[0])
 	require.Equal(t, tree.Waiting, root.State)
 	require.Equal(t, 1, root.Cancelled)
-	require.Equal(t, 2, k.MustJob(ids[1]).Cancelled, "the branch knows what became of its children")
+	require.Equal(t, 2, k.MustJob(ids[1]).Cancelled, "the branch counts its cancelled children")
 
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, claims, 1)
@@ -65,7 +65,7 @@ func TestCancelOfABranchCountsForItsParentAndOfATreeTakesAll(t *testing.T) {
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.results`))
 }
 
-func TestWhatRunsIsAskedToStopAndTheFirstOutcomeWins(t *testing.T) {
+func TestCancelAsksRunningJobToStopAndFirstOutcomeWins(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -77,7 +77,7 @@ func TestWhatRunsIsAskedToStopAndTheFirstOutcomeWins(t *testing.T) {
 		"it is released":   {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndReleased) }, tree.Cancelled},
 		"it is snoozed":    {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndSnoozed) }, tree.Cancelled},
 		"it fails":         {storetest.Failed, tree.Cancelled},
-		"it fails at last": {storetest.Dead, tree.Cancelled},
+		"it dies": {storetest.Dead, tree.Cancelled},
 		"it cancels":       {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndCancelled) }, tree.Cancelled},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -93,38 +93,38 @@ func TestWhatRunsIsAskedToStopAndTheFirstOutcomeWins(t *testing.T) {
 			require.Equal(t, []tree.WorkerID{w}, out.Workers)
 			require.True(t, k.MustCancel(ids[0], store.ScopeTree).Already)
 			k.RequireState(tree.Waiting, ids[0], ids[1])
-			told, _, err := k.Directives(t.Context(), w, []store.Fence{claims[0].Fence})
+			directives, _, err := k.Directives(t.Context(), w, []store.Fence{claims[0].Fence})
 			require.NoError(t, err)
-			require.Equal(t, []store.Directive{{Fence: claims[0].Fence, Closing: "cancelled", Actor: "me", Why: "the input was wrong"}}, told)
+			require.Equal(t, []store.Directive{{Fence: claims[0].Fence, Closing: "cancelled", Actor: "me", Why: "the input was wrong"}}, directives)
 
 			settled := k.MustSettle(w, c.end(&claims[0]))
 			require.Equal(t, []tree.ID{ids[0]}, settled.Closing)
 			k.RequireState(c.state, ids[2])
-			swept, err := k.Sweep(t.Context(), ids[0])
+			cascaded, err := k.Sweep(t.Context(), ids[0])
 			require.NoError(t, err)
-			require.Equal(t, 2, swept.Cancelled)
+			require.Equal(t, 2, cascaded.Cancelled)
 			k.RequireState(tree.Cancelled, ids[0], ids[1])
 			require.Equal(t, "me", k.MustJob(ids[0]).Actor)
 			require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
-			require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.results`), "results went with those who wanted them")
+			require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.results`), "results are deleted with their parents")
 		})
 	}
 }
 
-func TestWhatIsSentToTheDeadLettersWhileItRunsDiesUnlessItCompletes(t *testing.T) {
+func TestRunningJobSentToDeadLettersDiesUnlessItCompletes(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	for _, end := range []store.End{store.EndCompleted, store.EndCancelled, store.EndReleased, store.EndSnoozed, store.EndStopped} {
 		ids := k.MustInsert(tree.New(storetest.Task{}), storetest.Tree(storetest.Tree()))
 		claims := k.MustClaim(w, tree.DefaultQueue, 2)
-		var endings []store.Ending
+		var outcomes []store.Ending
 		for i := range claims {
 			_, err := k.DeadLetter(t.Context(), claims[i].RootID, store.ScopeTree, storetest.Actor(), nil)
 			require.NoError(t, err)
-			endings = append(endings, storetest.Outcome(&claims[i], end))
+			outcomes = append(outcomes, storetest.Outcome(&claims[i], end))
 		}
-		k.MustSettle(w, endings...)
+		k.MustSettle(w, outcomes...)
 		for _, id := range []tree.ID{ids[0], ids[2]} {
 			if end == store.EndCompleted {
 				k.RequireState(tree.Completed, id)
@@ -138,7 +138,7 @@ func TestWhatIsSentToTheDeadLettersWhileItRunsDiesUnlessItCompletes(t *testing.T
 	}
 }
 
-func TestADeadWorkersJobThatWasAskedToStopEndsSo(t *testing.T) {
+func TestRescueCancelsJobThatWasAskedToStop(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -156,7 +156,7 @@ func TestADeadWorkersJobThatWasAskedToStopEndsSo(t *testing.T) {
 	k.RequireState(tree.Cancelled, ids[0])
 }
 
-func TestAJobThatWasAskedToStopCannotFanOut(t *testing.T) {
+func TestJobAskedToStopCannotFanOut(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -173,7 +173,7 @@ func TestAJobThatWasAskedToStopCannotFanOut(t *testing.T) {
 	k.RequireState(tree.Cancelled, ids[0])
 }
 
-func TestWithFailTheFirstDeadChildTakesItsTreeToTheDeadLetterQueue(t *testing.T) {
+func TestFailPolicyDeadLettersBranchOnFirstDeadChild(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -184,10 +184,10 @@ func TestWithFailTheFirstDeadChildTakesItsTreeToTheDeadLetterQueue(t *testing.T)
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	settled := k.MustSettle(w, storetest.Dead(&claims[0]))
 	require.Equal(t, []tree.ID{ids[0]}, settled.Closing)
-	swept, err := k.Sweep(t.Context(), ids[0])
+	cascaded, err := k.Sweep(t.Context(), ids[0])
 	require.NoError(t, err)
-	require.Equal(t, 4, swept.DeadLettered)
-	require.Equal(t, 1, swept.Stopping)
+	require.Equal(t, 4, cascaded.DeadLettered)
+	require.Equal(t, 1, cascaded.Stopping)
 	k.RequireState(tree.Running, ids[3])
 	k.RequireState(tree.Waiting, ids[0], ids[1])
 
@@ -210,7 +210,7 @@ func TestWithFailTheFirstDeadChildTakesItsTreeToTheDeadLetterQueue(t *testing.T)
 	require.NotNil(t, root.StalledAt, "the root waits for its dead child")
 }
 
-func TestFailGoesUpForAsLongAsThePolicySaysSo(t *testing.T) {
+func TestFailurePropagatesWhilePolicyIsFail(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -227,20 +227,20 @@ func TestFailGoesUpForAsLongAsThePolicySaysSo(t *testing.T) {
 	k.RequireState(tree.Waiting, ids[0])
 }
 
-func TestADeadlineCancelsWhatIsLeft(t *testing.T) {
+func TestDeadlineCancelsRemainingJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Deadline(time.Hour)).Add(storetest.Tree(), storetest.Tree()), tree.New(storetest.Task{}, tree.Deadline(time.Hour)))
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	swept, err := k.CloseOverdue(t.Context(), 10)
+	cascaded, err := k.CloseOverdue(t.Context(), 10)
 	require.NoError(t, err)
-	require.Zero(t, swept)
+	require.Zero(t, cascaded)
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 second' WHERE deadline_at IS NOT NULL`)
-	swept, err = k.CloseOverdue(t.Context(), 10)
+	cascaded, err = k.CloseOverdue(t.Context(), 10)
 	require.NoError(t, err)
-	require.Equal(t, 1, swept.Cancelled, "the lone job")
+	require.Equal(t, 1, cascaded.Cancelled, "the single job")
 	roots, _, err := k.ClosingTrees(t.Context(), 0, 10)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{ids[0]}, roots)
@@ -252,7 +252,7 @@ func TestADeadlineCancelsWhatIsLeft(t *testing.T) {
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'deadline' AND actor = 'coppice'`))
 }
 
-func TestCancelOfALargeTreeTakesManySmallTransactions(t *testing.T) {
+func TestCancelOfLargeTreeTakesManySmallTransactions(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -269,7 +269,7 @@ func TestCancelOfALargeTreeTakesManySmallTransactions(t *testing.T) {
 	claims := k.MustClaim(w, tree.DefaultQueue, 50)
 	out := k.MustCancel(ids[0], store.ScopeBranch)
 	require.Equal(t, 50, out.Stopping)
-	require.Equal(t, 12_041-50-2, out.Cancelled, "all but what runs, its branch and the root")
+	require.Equal(t, 12_041-50-2, out.Cancelled, "all but the running jobs, their branch and the root")
 	ends := make([]store.Ending, len(claims))
 	for i := range claims {
 		ends[i] = storetest.Outcome(&claims[i], store.EndStopped)
@@ -280,9 +280,9 @@ func TestCancelOfALargeTreeTakesManySmallTransactions(t *testing.T) {
 	require.Equal(t, 12_041, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE state = 'cancelled'`))
 }
 
-// TestManySmallTreesThatCloseEndTogether has the last child of many trees die, as after an outage: finalizers two levels up give up, in a few
-// transactions and not in some for each.
-func TestManySmallTreesThatCloseEndTogether(t *testing.T) {
+// The last child of many trees dies, as after an outage. The finalizers two levels up fail in a few transactions overall, not a
+// few per tree.
+func TestManySmallTerminatingTreesEndTogether(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	const trees = 300
@@ -291,7 +291,7 @@ func TestManySmallTreesThatCloseEndTogether(t *testing.T) {
 	for range trees {
 		nodes = append(nodes, tree.New(storetest.Task{}, fail).Add(tree.New(storetest.Task{}, fail).Add(tree.New(storetest.Task{}))))
 	}
-	nodes = append(nodes, tree.New(storetest.Task{}, fail).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}))) // of which one child runs on
+	nodes = append(nodes, tree.New(storetest.Task{}, fail).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}))) // one child keeps running
 	ids := k.MustInsert(nodes...)
 	w := k.Worker()
 	k.Kill(w, tree.DefaultQueue, trees+1)
@@ -302,10 +302,10 @@ func TestManySmallTreesThatCloseEndTogether(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, roots, trees+1)
 	s, r := k.WithRecorder()
-	swept, left, err := s.SweepMany(t.Context(), roots)
+	cascaded, left, err := s.SweepMany(t.Context(), roots)
 	require.NoError(t, err)
-	require.Equal(t, 2*trees, swept.DeadLettered)
-	require.Equal(t, []tree.ID{last}, left, "what runs is asked to stop by a sweep of its tree")
+	require.Equal(t, 2*trees, cascaded.DeadLettered)
+	require.Equal(t, []tree.ID{last}, left, "a tree with a running job needs a cascade of its own")
 	require.Less(t, len(r.Sent), 100)
 	_, err = k.Sweep(t.Context(), last)
 	require.NoError(t, err)
@@ -316,8 +316,8 @@ func TestManySmallTreesThatCloseEndTogether(t *testing.T) {
 	require.Equal(t, 3*trees+3, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 }
 
-// TestWhatOthersHaveLockedHoldsUpNoOtherThatIsToClose has a transaction stay open on an overdue job and on the parent of others.
-func TestWhatOthersHaveLockedHoldsUpNoOtherThatIsToClose(t *testing.T) {
+// An open transaction locks an overdue job and the parent of other overdue jobs.
+func TestLockedJobsDoNotBlockOtherTerminations(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -355,8 +355,8 @@ func TestWhatOthersHaveLockedHoldsUpNoOtherThatIsToClose(t *testing.T) {
 	require.Equal(t, 2, got.Cancelled)
 }
 
-// TestAJobThatGetsChildrenWhileItsCancellationWaitsKeepsThem: alone it was meant.
-func TestAJobThatGetsChildrenWhileItsCancellationWaitsKeepsThem(t *testing.T) {
+// The scope was the job alone, so it keeps its children.
+func TestCancelOfSingleJobFailsIfItGetsChildrenMeanwhile(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	parent := k.MustInsert(storetest.OpenParent())[0]
@@ -374,14 +374,14 @@ func TestAJobThatGetsChildrenWhileItsCancellationWaitsKeepsThem(t *testing.T) {
 	}()
 	k.WaitBlocked(1)
 	require.NoError(t, tx.Commit(t.Context()))
-	var has *store.HasChildrenError
-	require.ErrorAs(t, <-done, &has)
-	require.Equal(t, 2, has.Children)
+	var hasChildren *store.HasChildrenError
+	require.ErrorAs(t, <-done, &hasChildren)
+	require.Equal(t, 2, hasChildren.Children)
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1 AND closing IS NULL`, int64(parent)))
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE id = $1 AND closing IS NULL`, int64(parent)))
 }
 
-func TestTreesThatWaitForAHandlerToStopHideNoOtherClosingTree(t *testing.T) {
+func TestTreesWaitingForHandlersDoNotHideOtherTerminatingTrees(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}), storetest.ParentOf(1, "a"), storetest.ParentOf(1, "b"), storetest.ParentOf(1, "c"))

@@ -14,8 +14,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// acts steers, closes, opens, seals, waits for and stops jobs of small trees, and returns the statements that it took.
-func acts(k *storetest.Fixture, w tree.WorkerID) []storetest.Statement {
+// runOperations updates, cancels, extends, seals, awaits and stops jobs of small trees, and returns the statements sent.
+func runOperations(k *storetest.Fixture, w tree.WorkerID) []storetest.Statement {
 	t := k.T
 	t.Helper()
 	s, r := k.WithRecorder()
@@ -60,62 +60,61 @@ func acts(k *storetest.Fixture, w tree.WorkerID) []storetest.Statement {
 	return r.Sent
 }
 
-// TestActsTouchPagesByWhatTheyReachAndNotByTheTables steers, closes, opens, seals, waits for and stops jobs of small trees in tables
-// of more than a thousand pages, and runs every statement of it again as a generic plan.
-func TestActsTouchPagesByWhatTheyReachAndNotByTheTables(t *testing.T) {
+// The tables have more than a thousand pages, and every statement is run again with a generic plan.
+func TestOperationCostIsIndependentOfTableSize(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	const crowd = 5_000
-	for _, analysed := range []string{"never", "when empty", "when full"} {
-		t.Run(analysed, func(t *testing.T) {
+	const backlog = 5_000
+	for _, analyzed := range []string{"never", "when empty", "when full"} {
+		t.Run(analyzed, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.NewSparse(t)
 			w := k.Worker()
-			if analysed == "when empty" {
+			if analyzed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
-			k.SeedJobs(crowd)
-			// Many others that close, run, are overdue one day, or are open.
+			k.SeedJobs(backlog)
+			// Many unrelated jobs that are running or terminating, and have deadlines.
 			k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, worker_id, deadline_at, closing, args)
 				SELECT i, i, 'running', 'task', 'crowd', 0, $1, now() + interval '1 day', CASE WHEN i % 2 = 0 THEN 'cancelled' END, '{}'
-				FROM generate_series(2000000, 2000000 + $2::bigint) i`, int64(k.Worker()), crowd)
-			if analysed == "when full" {
+				FROM generate_series(2000000, 2000000 + $2::bigint) i`, int64(k.Worker()), backlog)
+			if analyzed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
-			sent := acts(k, w)
+			sent := runOperations(k, w)
 			for sql, pages := range k.PagesOf(sent) {
 				require.Less(t, pages, 600, "pages of %s", sql)
 			}
 			require.Greater(t, k.QueryInt(`SELECT pg_relation_size('coppice.jobs') / 8192`), 1_000)
-			k.Exec(`DELETE FROM coppice.jobs WHERE id BETWEEN 2000000 AND 2000000 + $1::bigint`, crowd)
+			k.Exec(`DELETE FROM coppice.jobs WHERE id BETWEEN 2000000 AND 2000000 + $1::bigint`, backlog)
 		})
 	}
 }
 
-// TestNoPlanOfAnActWalksAWholeIndex looks at the plans that a connection makes and keeps while a queue is drained, or while nothing of
-// it closes. What is a page then is a million rows a minute later.
-func TestNoPlanOfAnActWalksAWholeIndex(t *testing.T) {
+// A connection may cache its plans while a queue is drained or nothing is terminating. An index of one page can have a million
+// rows a minute later.
+func TestNoOperationScansWholeIndex(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for _, analysed := range []string{"never", "when empty", "when nothing closes"} {
-		t.Run(analysed, func(t *testing.T) {
+	for _, analyzed := range []string{"never", "when empty", "when nothing terminates"} {
+		t.Run(analyzed, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.NewWithoutAutovacuum(t)
 			w := k.Worker()
-			if analysed == "when nothing closes" {
+			if analyzed == "when nothing terminates" {
 				k.SeedJobs(5_000)
 			}
-			if analysed != "never" {
+			if analyzed != "never" {
 				k.Exec(`ANALYZE`)
 			}
 			fixed := false
-			for _, st := range acts(k, w) {
+			for _, st := range runOperations(k, w) {
 				switch word, _, _ := strings.Cut(strings.ToUpper(strings.TrimSpace(st.SQL)), " "); {
 				case word == "BEGIN" || word == "COMMIT" || st.Settings() != "":
 					fixed = strings.Contains(st.SQL, storetest.FixedPlan())
 				case fixed && word != "ROLLBACK" && !strings.Contains(st.SQL, "set_config"):
 					k.ExplainFixed(st, "force_generic_plan").Walk(func(n *storetest.Node) {
-						// queues has a row a queue.
+						// queues has only one row per queue.
 						if n.Table != "" && n.Table != "queues" && n.Type != "ModifyTable" && n.Type != "Tid Scan" && n.Cond == "" {
 							t.Errorf("a %s of all of %s %s in\n%s", n.Type, n.Table, n.Index, st.SQL)
 						}
@@ -126,20 +125,20 @@ func TestNoPlanOfAnActWalksAWholeIndex(t *testing.T) {
 	}
 }
 
-// TestAJobThatTheServerWillNotCloseHoldsUpNoOther has it be the first that was due, alone in its transaction and together with the others.
-func TestAJobThatTheServerWillNotCloseHoldsUpNoOther(t *testing.T) {
+// The rejected job is the first one due, and is tried both alone and in a transaction with the others.
+func TestRejectedOverdueJobDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	for _, limit := range []int{1, 10} {
-		for _, code := range []string{"raise_exception", "query_canceled"} { // the latter as by a timeout
+		for _, code := range []string{"raise_exception", "query_canceled"} { // the latter simulates a timeout
 			t.Run(strconv.Itoa(limit)+" "+code, func(t *testing.T) {
 				t.Parallel()
-				closePastARefusal(t, limit, code)
+				testRejectedOverdueJob(t, limit, code)
 			})
 		}
 	}
 }
 
-func closePastARefusal(t *testing.T, limit int, code string) {
+func testRejectedOverdueJob(t *testing.T, limit int, code string) {
 	t.Helper()
 	k := storetest.New(t)
 	due := tree.Deadline(time.Hour)
@@ -160,9 +159,8 @@ func closePastARefusal(t *testing.T, limit int, code string) {
 	require.Equal(t, 1, got.Cancelled)
 }
 
-// TestManyOverdueJobsAreClosedByALookAtEach has jobs with deadlines of their own wait for a worker that does not come, in a table that was
-// never analysed, and closes them as a reaper does.
-func TestManyOverdueJobsAreClosedByALookAtEach(t *testing.T) {
+// The jobs have deadlines and no worker, and the table was never analyzed. They are terminated as a reaper would.
+func TestManyOverdueJobsAreTerminatedInLinearTime(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.NewWithoutAutovacuum(t)
@@ -177,19 +175,19 @@ func TestManyOverdueJobsAreClosedByALookAtEach(t *testing.T) {
 	s, r := k.WithRecorder()
 	got, err := s.CloseOverdue(t.Context(), limit)
 	require.NoError(t, err)
-	require.Equal(t, jobs, got.Cancelled, "one call closes more than one transaction does")
+	require.Equal(t, jobs, got.Cancelled, "one call spans several transactions")
 	require.Equal(t, jobs, got.DeadLettered)
-	looked := 0
+	checked := 0
 	for _, st := range r.Sent {
 		if !strings.HasPrefix(strings.TrimSpace(st.SQL), "WITH RECURSIVE below") {
 			continue
 		}
-		looked++
+		checked++
 		k.ExplainFixed(st, "force_custom_plan").Walk(func(n *storetest.Node) {
 			if n.Index == "jobs_deadline" || n.Index == "jobs_unsealed" {
-				t.Errorf("for each job, all that is overdue is gone through by %s", n.Index)
+				t.Errorf("all overdue jobs are scanned for each job, through %s", n.Index)
 			}
 		})
 	}
-	require.Equal(t, 2*jobs/limit, looked)
+	require.Equal(t, 2*jobs/limit, checked)
 }

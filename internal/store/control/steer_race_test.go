@@ -15,7 +15,7 @@ import (
 )
 
 // Each time, the opposite operation commits after the jobs have been listed and before they are changed.
-func TestAHoldAndAReleaseInLockstepLeaveATreeAllHeldOrAllReleased(t *testing.T) {
+func TestInterleavedHoldAndReleaseLeaveTreeUniform(t *testing.T) {
 	t.Parallel()
 	type operation func(*store.Store, context.Context, tree.ID, store.Scope, store.By) (store.Steered, error)
 	k := storetest.New(t)

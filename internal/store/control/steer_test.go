@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestHoldOutlivesEverythingThatHappensToAJob(t *testing.T) {
+func TestHoldSurvivesEveryStateChange(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -26,13 +26,13 @@ func TestHoldOutlivesEverythingThatHappensToAJob(t *testing.T) {
 	again, err := k.Hold(t.Context(), ids[1], store.ScopeTree, storetest.Actor())
 	require.NoError(t, err)
 	require.Zero(t, again.Changed)
-	void := store.Fence{ID: running[0].ID, Seq: running[0].Seq - 1}
-	told, gone, err := k.Directives(t.Context(), w, []store.Fence{running[0].Fence, void})
+	stale := store.Fence{ID: running[0].ID, Seq: running[0].Seq - 1}
+	directives, gone, err := k.Directives(t.Context(), w, []store.Fence{running[0].Fence, stale})
 	require.NoError(t, err)
-	require.Len(t, told, 1)
-	require.True(t, told[0].Held)
-	require.Empty(t, told[0].Closing)
-	require.Equal(t, []store.Fence{void}, gone)
+	require.Len(t, directives, 1)
+	require.True(t, directives[0].Held)
+	require.Empty(t, directives[0].Closing)
+	require.Equal(t, []store.Fence{stale}, gone)
 
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
 	settled := k.MustSettle(w, storetest.Failed(&running[0])) // ready again, and held
@@ -57,7 +57,7 @@ func TestHoldOutlivesEverythingThatHappensToAJob(t *testing.T) {
 	}
 	root := k.MustJob(ids[0])
 	require.Equal(t, tree.Ready, root.State)
-	require.True(t, root.Held, "waking a finalizer does not undo a person's hold")
+	require.True(t, root.Held, "waking a finalizer does not release its hold")
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
 	_, err = k.Release(t.Context(), ids[0], store.ScopeTree, storetest.Actor())
 	require.NoError(t, err)
@@ -69,7 +69,7 @@ func TestHoldOutlivesEverythingThatHappensToAJob(t *testing.T) {
 	require.ErrorContains(t, err, fmt.Sprintf("no job of tree %d is live", ids[0]))
 }
 
-func TestWhatFansOutUnderAHeldBranchIsHeld(t *testing.T) {
+func TestFanOutUnderHeldBranchIsHeld(t *testing.T) {
 	t.Parallel()
 	for scope, held := range map[store.Scope]int{store.ScopeJob: 0, store.ScopeBranch: 3} {
 		k := storetest.New(t)
@@ -89,7 +89,7 @@ func TestWhatFansOutUnderAHeldBranchIsHeld(t *testing.T) {
 	}
 }
 
-func TestRunNowMakesScheduledJobsReadyAndLeavesHoldsAlone(t *testing.T) {
+func TestRunNowReadiesScheduledJobsAndKeepsHolds(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -110,16 +110,16 @@ func TestRunNowMakesScheduledJobsReadyAndLeavesHoldsAlone(t *testing.T) {
 	k.MustSettle(w, back)
 	out, err = k.RunNow(t.Context(), ids[1], store.ScopeTree, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, 5, out.Changed, "the one that backs off, and finalizers that are to run later")
+	require.Equal(t, 5, out.Changed, "the job in backoff and the other delayed jobs")
 	claims = k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, claims, 2)
-	require.Equal(t, 2, claims[0].Attempt+claims[1].Attempt-1, "running now costs no attempt and gives none back")
+	require.Equal(t, 2, claims[0].Attempt+claims[1].Attempt-1, "RunNow neither uses nor refunds an attempt")
 	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Completed(&claims[1]))
 	k.RequireState(tree.Ready, ids[2], ids[4])
 	require.True(t, k.MustJob(ids[4]).Held)
 }
 
-func TestPriorityChangesForAJobOrAllOfATree(t *testing.T) {
+func TestSetPriorityChangesJobOrTree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -138,7 +138,7 @@ func TestPriorityChangesForAJobOrAllOfATree(t *testing.T) {
 	require.Equal(t, "-5", k.QueryText(`SELECT detail->>'priority' FROM coppice.audit WHERE action = 'priority' ORDER BY id LIMIT 1`))
 }
 
-func TestActsRefuseWhatTheyCannotKnow(t *testing.T) {
+func TestOperationsRejectInvalidRequests(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -153,7 +153,7 @@ func TestActsRefuseWhatTheyCannotKnow(t *testing.T) {
 	require.ErrorContains(t, err, "needs an actor")
 	_, err = k.RunNow(t.Context(), 999_999, store.ScopeTree, storetest.Actor())
 	require.ErrorContains(t, err, "there is no job 999999")
-	// The tree of a job that is dead is live still.
+	// The tree of a dead job is still live.
 	reach, err := k.Reach(t.Context(), ids[1], store.ScopeTree)
 	require.NoError(t, err)
 	require.Equal(t, store.Reach{RootID: ids[0], Jobs: 1, Waiting: 1}, reach)
@@ -161,7 +161,7 @@ func TestActsRefuseWhatTheyCannotKnow(t *testing.T) {
 	k.RequireState(tree.Dead, ids[1])
 }
 
-func TestAHoldThatOthersOvertakeIsInTheAuditWithWhatItFoundLater(t *testing.T) {
+func TestHoldIsAuditedWhenOnlyLaterPassChangesJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree(storetest.Tree()))

@@ -11,11 +11,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestTheWorkOfASweepIsLinearInTheDepthOfItsTree(t *testing.T) {
+func TestCascadeWorkIsLinearInTreeDepth(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	for name, sweep := range map[string]func(context.Context, *store.Store, tree.ID) error{
+	for name, cascade := range map[string]func(context.Context, *store.Store, tree.ID) error{
 		"Sweep": func(ctx context.Context, s *store.Store, root tree.ID) error {
 			return storetest.ErrorOf(s.Sweep(ctx, root))
 		},
@@ -29,7 +29,7 @@ func TestTheWorkOfASweepIsLinearInTheDepthOfItsTree(t *testing.T) {
 			leaf := k.MustClaim(w, tree.DefaultQueue, 1)
 			require.NoError(t, storetest.ErrorOf(k.Cancel(t.Context(), root, store.ScopeTree, storetest.Actor())))
 			k.MustSettle(w, storetest.Outcome(&leaf[0], store.EndStopped))
-			work := k.WorkOf(func(ctx context.Context, s *store.Store) error { return sweep(ctx, s, root) })
+			work := k.WorkOf(func(ctx context.Context, s *store.Store) error { return cascade(ctx, s, root) })
 			k.RequireState(tree.Cancelled, root)
 			return work
 		}
@@ -39,7 +39,7 @@ func TestTheWorkOfASweepIsLinearInTheDepthOfItsTree(t *testing.T) {
 	}
 }
 
-func TestAFailureClimbsAsFarAsItWouldOneLevelAtATime(t *testing.T) {
+func TestFailurePropagatesAsIfOneLevelAtATime(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -48,28 +48,28 @@ func TestAFailureClimbsAsFarAsItWouldOneLevelAtATime(t *testing.T) {
 	running := k.MustClaim(w, "slow", 1)
 	k.KillWithError(w, tree.DefaultQueue, "no such file")
 
-	swept, err := k.Sweep(t.Context(), ids[0])
+	cascaded, err := k.Sweep(t.Context(), ids[0])
 	require.NoError(t, err)
-	require.Equal(t, store.Swept{DeadLettered: 2, Stopping: 1, Workers: []tree.WorkerID{w}}, swept)
+	require.Equal(t, store.Swept{DeadLettered: 2, Stopping: 1, Workers: []tree.WorkerID{w}}, cascaded)
 	require.Equal(t, "fail_fast", k.MustJob(ids[3]).Closing, "it waits for its running child")
 	require.Empty(t, k.MustJob(ids[2]).Closing, "none of its children has died")
 
 	k.MustSettle(w, storetest.Completed(&running[0]))
-	swept, err = k.Sweep(t.Context(), ids[0])
+	cascaded, err = k.Sweep(t.Context(), ids[0])
 	require.NoError(t, err)
-	require.Equal(t, store.Swept{DeadLettered: 2, Woken: []string{"later"}}, swept)
+	require.Equal(t, store.Swept{DeadLettered: 2, Woken: []string{"later"}}, cascaded)
 	k.RequireState(tree.Ready, ids[1])
 	k.RequireState(tree.Waiting, ids[0])
 }
 
-func TestLevelsThatEndTogetherKeepTheirCountsAndDieAfterTheirChildren(t *testing.T) {
+func TestLevelsEndingTogetherKeepCountsAndDieAfterChildren(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	keyed := func(key string, children ...*tree.Node) *tree.Node {
 		return tree.New(storetest.Task{}, tree.Key(key)).Add(children...)
 	}
 	ids := k.MustInsert(storetest.Tree(keyed("a", keyed("b", keyed("c")), keyed("d", keyed("e")))))
-	k.Exec(`UPDATE coppice.jobs SET closing = 'cancelled' WHERE id = $1`, int64(ids[2])) // not swept yet
+	k.Exec(`UPDATE coppice.jobs SET closing = 'cancelled' WHERE id = $1`, int64(ids[2])) // not cascaded yet
 	got, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	require.Equal(t, store.Swept{Cancelled: 2, DeadLettered: 4}, got.Swept)

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// fanOutNext has the next job of a queue fan out into n children in another.
+// fanOutNext claims the next job of a queue and fans it out into n children in another queue.
 func fanOutNext(k *storetest.Fixture, w tree.WorkerID, queue string, n int, into string) {
 	k.T.Helper()
 	claims := k.MustClaim(w, queue, 1)
@@ -26,7 +26,7 @@ func fanOutNext(k *storetest.Fixture, w tree.WorkerID, queue string, n int, into
 	require.NoError(k.T, err)
 }
 
-func TestTheConditionToStopCountsTheChildrenOfRestoredJobs(t *testing.T) {
+func TestStopConditionCountsChildrenOfRestoredJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -34,26 +34,26 @@ func TestTheConditionToStopCountsTheChildrenOfRestoredJobs(t *testing.T) {
 	spec := storetest.RetryAll()
 	spec.Pace, spec.Stop = 0.0001, &store.BulkStop{Share: 0.5, After: 2}
 	b := k.MustStartBulk(spec)
-	look := func() *store.BulkStep {
-		pass(k, b.ID, time.Second)
+	evaluate := func() *store.BulkStep {
+		advanceClock(k, b.ID, time.Second)
 		return k.MustStepBulk(b.ID)
 	}
-	require.EqualValues(t, 1, look().Jobs)
+	require.EqualValues(t, 1, evaluate().Jobs)
 	fanOutNext(k, w, tree.DefaultQueue, 5, "children")
 	k.CompleteNext(w, "children", 2)
 	k.Kill(w, "children", 2)
-	require.Equal(t, store.BulkRunning, look().State, "two of four are not above a half")
+	require.Equal(t, store.BulkRunning, evaluate().State, "two of four are not above a half")
 	fanOutNext(k, w, "children", 3, "grandchildren")
 	k.Kill(w, "grandchildren", 1)
-	got := look()
+	got := evaluate()
 	require.Equal(t, store.BulkStopped, got.State)
 	require.Contains(t, got.Why, "3 of 5 finished jobs")
 
 	fanOutNext(k, w, "grandchildren", 1, "late")
-	require.Zero(t, k.QueryInt(`SELECT count(bulk_id) FROM coppice.jobs WHERE queue = 'late'`), "nothing is judged any more")
+	require.Zero(t, k.QueryInt(`SELECT count(bulk_id) FROM coppice.jobs WHERE queue = 'late'`), "nothing is monitored after the stop")
 }
 
-func TestACanaryFailsWhenAChildDiesThatWasAddedToARestoredJob(t *testing.T) {
+func TestCanaryFailsWhenChildAddedToRestoredJobDies(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -74,7 +74,7 @@ func TestACanaryFailsWhenAChildDiesThatWasAddedToARestoredJob(t *testing.T) {
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
 }
 
-func TestACanaryWaitsForTheLiveFinalizersThatItLetsRun(t *testing.T) {
+func TestCanaryWaitsForLiveFinalizersItUnblocks(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -13,7 +13,7 @@ import (
 )
 
 // Outside UTF-8, release 0.1.0 matches single bytes of such a text, and would delete other dead letters.
-func TestTheFirstReleaseCannotContinueABulkWhoseTextItWouldMisread(t *testing.T) {
+func TestFirstReleaseCannotContinueBulkWithTextItWouldMisread(t *testing.T) {
 	t.Parallel()
 	for _, encoding := range []string{"LATIN1", "UTF8"} {
 		db := testdb.NewEncoded(t, encoding)

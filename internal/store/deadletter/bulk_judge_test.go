@@ -13,14 +13,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// canary is a bulk retry of everything that goes on if half of three trees come through within an hour.
+// canary returns a bulk retry of everything that continues if half of three trees succeed within an hour.
 func canary() store.BulkSpec {
 	spec := storetest.RetryAll()
 	spec.Canary = &store.Canary{Trees: 3, Share: 0.5, Within: time.Hour}
 	return spec
 }
 
-func TestACanaryRestoresItsTreesAndGoesOnWhenTheyCameThrough(t *testing.T) {
+func TestBulkContinuesWhenCanarySucceeds(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -46,7 +46,7 @@ func TestACanaryRestoresItsTreesAndGoesOnWhenTheyCameThrough(t *testing.T) {
 	require.EqualValues(t, 14, got.Jobs)
 }
 
-func TestACanaryOfWhichTooMuchDiesAgainStopsTheBulk(t *testing.T) {
+func TestBulkStopsWhenCanaryFails(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -54,7 +54,7 @@ func TestACanaryOfWhichTooMuchDiesAgainStopsTheBulk(t *testing.T) {
 	b := k.MustStartBulk(canary())
 	k.RunBulk(b.ID)
 	k.Kill(w, tree.DefaultQueue, 1)
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "two may come through still")
+	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "two can still succeed")
 	k.Kill(w, tree.DefaultQueue, 1)
 	got := k.MustStepBulk(b.ID)
 	require.Equal(t, store.BulkStopped, got.State)
@@ -65,10 +65,10 @@ func TestACanaryOfWhichTooMuchDiesAgainStopsTheBulk(t *testing.T) {
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
 	changed, err := k.ResumeBulk(t.Context(), b.ID, storetest.Actor())
 	require.NoError(t, err)
-	require.False(t, changed, "what has stopped does not rest")
+	require.False(t, changed, "a stopped bulk cannot be resumed")
 }
 
-func TestACanaryThatIsOutOfTimeStopsTheBulk(t *testing.T) {
+func TestBulkStopsWhenCanaryTimesOut(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -76,15 +76,15 @@ func TestACanaryThatIsOutOfTimeStopsTheBulk(t *testing.T) {
 	b := k.MustStartBulk(canary())
 	k.RunBulk(b.ID)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
-	pass(k, b.ID, 30*time.Minute)
+	advanceClock(k, b.ID, 30*time.Minute)
 	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State)
-	pass(k, b.ID, 31*time.Minute)
+	advanceClock(k, b.ID, 31*time.Minute)
 	got := k.MustStepBulk(b.ID)
 	require.Equal(t, store.BulkStopped, got.State)
 	require.Equal(t, "canary timed out after 1h0m0s: 1 of 3 trees succeeded (2 required); 2 unfinished, including "+ids[1].String(), got.Why)
 }
 
-func TestACanaryTreeThatSomebodyElseMendedOrEndedHasNotComeThrough(t *testing.T) {
+func TestCanaryTreeCancelledOrDeletedByOperatorFails(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -100,7 +100,7 @@ func TestACanaryTreeThatSomebodyElseMendedOrEndedHasNotComeThrough(t *testing.T)
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
 }
 
-func TestACanaryTreeThatWasCancelledAtItsDeadlineHasNotComeThrough(t *testing.T) {
+func TestCanaryTreeCancelledAtDeadlineFails(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	root := tree.New(storetest.Task{}, tree.Queue("parents"), tree.Deadline(time.Hour)).Add(tree.New(storetest.Task{}))
@@ -122,8 +122,8 @@ func TestACanaryTreeThatWasCancelledAtItsDeadlineHasNotComeThrough(t *testing.T)
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
 }
 
-// TestACanaryTreeInWhichAJobCancelledItselfHasNotComeThrough: such jobs are gone for good, and so would the others be.
-func TestACanaryTreeInWhichAJobCancelledItselfHasNotComeThrough(t *testing.T) {
+// Such jobs are gone for good, and the rest of the bulk would be too.
+func TestCanaryTreeWithSelfCancelledJobFails(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -140,46 +140,46 @@ func TestACanaryTreeInWhichAJobCancelledItselfHasNotComeThrough(t *testing.T) {
 	k.RequireState(tree.Dead, ids[2:]...)
 }
 
-func TestABulkOfWhichTooMuchDiesAgainStops(t *testing.T) {
+func TestBulkStopsWhenTooMuchDiesAgain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.InsertDead(w, 40) // more than it takes here on the slowest machine
+	k.InsertDead(w, 40) // more than the bulk restores on the slowest machine
 	spec := storetest.RetryAll()
 	spec.Pace, spec.Stop = 50, &store.BulkStop{Share: 0.25, After: 6}
 	b := k.MustStartBulk(spec)
 	k.MustStepBulk(b.ID)
-	pass(k, b.ID, 10*time.Second)
+	advanceClock(k, b.ID, 10*time.Second)
 	for range 2 {
 		require.Equal(t, 5, k.MustStepBulk(b.ID).Taken)
 	}
 	k.CompleteNext(w, tree.DefaultQueue, 3)
 	k.Kill(w, tree.DefaultQueue, 2)
-	pass(k, b.ID, time.Second)
-	require.Equal(t, 5, k.MustStepBulk(b.ID).Taken, "five have ended, which is too few to judge by")
+	advanceClock(k, b.ID, time.Second)
+	require.Equal(t, 5, k.MustStepBulk(b.ID).Taken, "five finished jobs are too few to evaluate")
 	k.CompleteNext(w, tree.DefaultQueue, 3)
-	pass(k, b.ID, time.Second)
+	advanceClock(k, b.ID, time.Second)
 	got := k.MustStepBulk(b.ID)
 	require.Equal(t, store.BulkRunning, got.State, "two of eight are not above a quarter")
 	require.EqualValues(t, 2, got.Died)
 	k.Kill(w, tree.DefaultQueue, 1)
-	require.Equal(t, store.BulkStopped, carryOn(k, b.ID).State, "three of nine are")
+	require.Equal(t, store.BulkStopped, runToEnd(k, b.ID).State, "three of nine are")
 }
 
-// carryOn steps a bulk operation to its end, letting time pass.
-func carryOn(k *storetest.Fixture, id store.BulkID) *store.BulkStep {
+// runToEnd steps a bulk operation until it ends, advancing its clock.
+func runToEnd(k *storetest.Fixture, id store.BulkID) *store.BulkStep {
 	k.T.Helper()
 	for range 1000 {
-		pass(k, id, time.Second)
+		advanceClock(k, id, time.Second)
 		if got := k.MustStepBulk(id); got.State.Ended() {
 			return got
 		}
 	}
-	require.Fail(k.T, "it does not end")
+	require.Fail(k.T, "the bulk operation does not end")
 	return nil
 }
 
-func TestTheConditionToStopGoesByWhatHasEnded(t *testing.T) {
+func TestStopConditionCountsOnlyFinishedJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -190,7 +190,7 @@ func TestTheConditionToStopGoesByWhatHasEnded(t *testing.T) {
 	require.Equal(t, 1000, k.MustStepBulk(b.ID).Taken)
 	k.Kill(w, tree.DefaultQueue, 9)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
-	pass(k, b.ID, time.Second)
+	advanceClock(k, b.ID, time.Second)
 	got := k.MustStepBulk(b.ID)
 	require.Equal(t, store.BulkStopped, got.State)
 	require.Equal(t, "9 of 10 finished jobs died again after the retry; the limit is 50%", got.Why)
@@ -198,7 +198,7 @@ func TestTheConditionToStopGoesByWhatHasEnded(t *testing.T) {
 	require.EqualValues(t, 1000, got.Jobs)
 }
 
-func TestThePaceIsKeptByTheDatabasesClock(t *testing.T) {
+func TestPaceFollowsDatabaseClock(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -208,28 +208,28 @@ func TestThePaceIsKeptByTheDatabasesClock(t *testing.T) {
 	b := k.MustStartBulk(spec)
 	taken := 0
 	for range 20 { // 20 times 250 ms are five seconds
-		pass(k, b.ID, 250*time.Millisecond)
+		advanceClock(k, b.ID, 250*time.Millisecond)
 		got := k.RunBulk(b.ID)
-		if got.State.Ended() { // the machine is so slow that all of them had their turn
+		if got.State.Ended() { // the machine is so slow that all were restored
 			return
 		}
 		require.LessOrEqual(t, got.Wait, 110*time.Millisecond)
 		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.bulks WHERE tokens < -0.001 OR tokens > 40`))
-		require.Zero(t, int(got.Done)%4, "a step takes a tenth of a second's")
+		require.Zero(t, int(got.Done)%4, "a step takes a tenth of a second's worth")
 		taken = int(got.Done)
 	}
 	require.GreaterOrEqual(t, taken, 196, "of 200 that fit into the time that passed")
 	spent := k.QueryInt(`SELECT (extract(epoch FROM clock_timestamp() - started_at) * 40)::integer FROM coppice.bulks`)
-	require.LessOrEqual(t, taken, 200+1+spent, "and in what the test took itself")
+	require.LessOrEqual(t, taken, 200+1+spent, "plus those that fit into the test's own duration")
 
-	pass(k, b.ID, time.Hour)
+	advanceClock(k, b.ID, time.Hour)
 	before := taken
 	got := k.RunBulk(b.ID)
 	spent = k.QueryInt(`SELECT (extract(epoch FROM clock_timestamp() - started_at) * 40)::integer FROM coppice.bulks`)
-	require.LessOrEqual(t, int(got.Done)-before, 40+spent, "what it missed is not made up for")
+	require.LessOrEqual(t, int(got.Done)-before, 40+spent, "missed time is not made up")
 }
 
-func TestThePaceCountsWhatComesBackWithAnEntry(t *testing.T) {
+func TestPaceCountsJobsRestoredWithEntry(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -244,12 +244,12 @@ func TestThePaceCountsWhatComesBackWithAnEntry(t *testing.T) {
 		require.EqualValues(t, jobs, got.Jobs)
 		if jobs < 120 {
 			require.Greater(t, got.Wait, 2*time.Second, "40 dead letters are four seconds' worth")
-			pass(k, b.ID, 4*time.Second)
+			advanceClock(k, b.ID, 4*time.Second)
 		}
 	}
 }
 
-func TestABulkIsPausedResumedAndCancelledInTheMiddle(t *testing.T) {
+func TestBulkCanBePausedResumedAndCancelled(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -292,7 +292,7 @@ func TestABulkIsPausedResumedAndCancelledInTheMiddle(t *testing.T) {
 		k.QueryText(`SELECT string_agg(action || ' ' || reason || ' ' || (detail ->> 'done'), ', ' ORDER BY id) FROM coppice.audit WHERE reason = 'too hot'`))
 }
 
-func TestAPauseOfACanaryIsResumedAsACanary(t *testing.T) {
+func TestPausedCanaryResumesAsCanary(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -315,8 +315,8 @@ func TestAPauseOfACanaryIsResumedAsACanary(t *testing.T) {
 	require.Empty(t, list)
 }
 
-// TestAPurgeOfWhatDiedBeforeFailsNoCanary : the oldest trees come first, and what stays dead there is as old.
-func TestAPurgeOfWhatDiedBeforeFailsNoCanary(t *testing.T) {
+// The oldest trees are restored first, so the dead letters left in them are the next to be purged.
+func TestPurgeOfOlderDeadLettersDoesNotFailCanary(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -336,7 +336,7 @@ func TestAPurgeOfWhatDiedBeforeFailsNoCanary(t *testing.T) {
 	require.Equal(t, store.BulkDone, k.RunBulk(b.ID).State)
 }
 
-func TestACanaryTreeThatDiedAgainAndWasPurgedHasNotComeThrough(t *testing.T) {
+func TestCanaryTreeThatDiedAgainAndWasPurgedFails(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -353,8 +353,8 @@ func TestACanaryTreeThatDiedAgainAndWasPurgedHasNotComeThrough(t *testing.T) {
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
 }
 
-// TestACanaryWithOnlyDoesNotWaitForWhatStaysDead : finalizers above its entries wait for that, or for what the operation has yet to bring back.
-func TestACanaryWithOnlyDoesNotWaitForWhatStaysDead(t *testing.T) {
+// The finalizers above its entries wait for those jobs, or for entries that the bulk has yet to restore.
+func TestCanaryWithOnlyDoesNotWaitForJobsLeftDead(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -378,8 +378,8 @@ func TestACanaryWithOnlyDoesNotWaitForWhatStaysDead(t *testing.T) {
 	require.EqualValues(t, 4, got.Jobs)
 }
 
-// TestACanaryWithOnlyIsOfSoManyDeadLetters : all of them may be of one tree.
-func TestACanaryWithOnlyIsOfSoManyDeadLetters(t *testing.T) {
+// With Only, the size of a canary counts dead letters, not trees.
+func TestCanaryWithOnlyCountsManyEntriesOfOneTree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -403,8 +403,8 @@ func TestACanaryWithOnlyIsOfSoManyDeadLetters(t *testing.T) {
 	require.EqualValues(t, 6, got.Jobs)
 }
 
-// TestACanaryGoesPastWhatIsRefused as fast as others do, and brings no more trees back than it is to.
-func TestACanaryGoesPastWhatIsRefused(t *testing.T) {
+// It skips them as fast as other bulks do, and restores no more trees than requested.
+func TestCanarySkipsRefusedEntries(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -421,7 +421,7 @@ func TestACanaryGoesPastWhatIsRefused(t *testing.T) {
 	b := k.MustStartBulk(canary())
 	got := k.MustStepBulk(b.ID)
 	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOften: 50, store.RefusedOrphan: 20}, got.RefusedBy)
-	require.Len(t, got.CanaryTrees, 2, "the tree of the orphans might have come back")
+	require.Len(t, got.CanaryTrees, 2, "the orphans' tree might have been restored, so it used a slot")
 	got = k.MustStepBulk(b.ID)
 	require.Len(t, got.CanaryTrees, 3)
 	require.EqualValues(t, 3, got.Jobs)
@@ -429,8 +429,8 @@ func TestACanaryGoesPastWhatIsRefused(t *testing.T) {
 	require.EqualValues(t, 5, k.RunBulk(b.ID).Jobs)
 }
 
-// TestACanaryWithOnlyWaitsForWhatCanRun : for finalizers that wait for nothing else, and for jobs that fanned out.
-func TestACanaryWithOnlyWaitsForWhatCanRun(t *testing.T) {
+// These include finalizers that wait for nothing else, and jobs that fanned out.
+func TestCanaryWithOnlyWaitsForRunnableJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -454,8 +454,8 @@ func TestACanaryWithOnlyWaitsForWhatCanRun(t *testing.T) {
 	require.Equal(t, store.BulkDone, k.RunBulk(b.ID).State)
 }
 
-// TestACanaryReadsTheHistoryOfATreeOnce, and not at each look, for it may be long.
-func TestACanaryReadsTheHistoryOfATreeOnce(t *testing.T) {
+// The history may be too long to read at every evaluation.
+func TestCanaryReadsTreeHistoryOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -481,15 +481,15 @@ func TestACanaryReadsTheHistoryOfATreeOnce(t *testing.T) {
 				return n
 			}
 		}
-		require.Fail(t, "it did not look")
+		require.Fail(t, "the canary was not evaluated")
 		return 0
 	}
 	require.Greater(t, pages(), 200)
 	require.Less(t, pages(), 100)
 }
 
-// TestACanaryThatCannotBeLookedAtIsOutOfTimeToo : its trees may be too large for a statement_timeout.
-func TestACanaryThatCannotBeLookedAtIsOutOfTimeToo(t *testing.T) {
+// Its trees may be too large to read within statement_timeout.
+func TestCanaryTimesOutWhenEvaluationIsCancelled(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -503,15 +503,15 @@ func TestACanaryThatCannotBeLookedAtIsOutOfTimeToo(t *testing.T) {
 		CREATE VIEW coppice.history AS SELECT * FROM coppice.past WHERE slow() OFFSET 0`)
 	_, err := k.StepBulk(t.Context(), b.ID)
 	require.True(t, store.IsStatementCancelled(err))
-	pass(k, b.ID, canary().Canary.Within)
+	advanceClock(k, b.ID, canary().Canary.Within)
 	got := k.MustStepBulk(b.ID)
 	require.Equal(t, store.BulkStopped, got.State)
 	require.Contains(t, got.Why, "canceling statement due to statement timeout")
 	k.Exec(`DROP VIEW coppice.history; ALTER TABLE coppice.past RENAME TO history`)
 }
 
-// TestACanaryThatTakesLongerThanATransactionMayIsOutOfTimeToo : the connection ends with the transaction, and nobody could write that down.
-func TestACanaryThatTakesLongerThanATransactionMayIsOutOfTimeToo(t *testing.T) {
+// That timeout also closes the connection, which could then record nothing.
+func TestCanaryTimesOutWhenEvaluationExceedsTransactionTimeout(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	if k.QueryInt(`SELECT current_setting('server_version_num')::integer`) < 170000 {
@@ -527,7 +527,7 @@ func TestACanaryThatTakesLongerThanATransactionMayIsOutOfTimeToo(t *testing.T) {
 	s := k.WithSetting("transaction_timeout", "1s")
 	_, err := s.StepBulk(t.Context(), b.ID)
 	require.True(t, store.IsStatementCancelled(err), err)
-	pass(k, b.ID, canary().Canary.Within)
+	advanceClock(k, b.ID, canary().Canary.Within)
 	got, err := s.StepBulk(t.Context(), b.ID)
 	require.NoError(t, err)
 	require.Equal(t, store.BulkStopped, got.State)

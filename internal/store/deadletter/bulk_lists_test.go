@@ -10,7 +10,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestABulkRetryOfSeveralTreesFollowsWhatItDetaches(t *testing.T) {
+func TestBulkRetryOfSeveralTreesFollowsDetachedJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

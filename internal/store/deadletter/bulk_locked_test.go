@@ -17,8 +17,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestABulkGoesOnPastWhatOthersHaveLocked, and comes back to it. While nothing else is left it does not wait, so that whoever steps it can step others.
-func TestABulkGoesOnPastWhatOthersHaveLocked(t *testing.T) {
+// When only locked entries remain, a step returns without waiting, so that its caller can step other bulks.
+func TestBulkDefersLockedEntries(t *testing.T) {
 	t.Parallel()
 	for name, spec := range map[string]func(ids []tree.ID) store.BulkSpec{
 		"filter": func([]tree.ID) store.BulkSpec { return storetest.RetryAll() },
@@ -42,7 +42,7 @@ func TestABulkGoesOnPastWhatOthersHaveLocked(t *testing.T) {
 				require.False(t, got.State.Ended())
 			}
 			require.Positive(t, got.Wait)
-			require.EqualValues(t, 2, got.Jobs, "all but what is locked")
+			require.EqualValues(t, 2, got.Jobs, "all but the locked entries")
 			require.Contains(t, got.Why, "waiting for locked rows, including rows of tree "+ids[0].String()+": job "+ids[0].String()+" is locked by the transaction that ")
 			k.RequireState(tree.Dead, ids[1:]...)
 			commit()
@@ -55,30 +55,30 @@ func TestABulkGoesOnPastWhatOthersHaveLocked(t *testing.T) {
 	}
 }
 
-// TestABulkRestsOnlyWhenAllThatIsLeftIsLocked : what was locked for a moment does not wait for what is locked for hours.
-func TestABulkRestsOnlyWhenAllThatIsLeftIsLocked(t *testing.T) {
+// An entry that was locked briefly does not wait for one that is locked for hours.
+func TestBulkBacksOffOnlyWhenAllRemainingEntriesAreLocked(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 2)
 	spec := storetest.RetryAll()
-	spec.Pace = 5 // one a step
+	spec.Pace = 5 // one entry per step
 	b := k.MustStartBulk(spec)
-	hours := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
-	moment := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[1]))
+	releaseLong := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
+	releaseShort := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[1]))
 	untilLocked := func() *store.BulkStep {
 		for {
-			pass(k, b.ID, time.Second)
+			advanceClock(k, b.ID, time.Second)
 			if got := k.MustStepBulk(b.ID); got.Locked {
 				return got
 			}
 		}
 	}
 	for range 2 {
-		pass(k, b.ID, time.Second)
+		advanceClock(k, b.ID, time.Second)
 		require.False(t, k.MustStepBulk(b.ID).Locked)
 	}
-	moment()
+	releaseShort()
 	require.EqualValues(t, 1, untilLocked().Jobs)
 	before, err := k.Bulk(t.Context(), b.ID)
 	require.NoError(t, err)
@@ -87,12 +87,12 @@ func TestABulkRestsOnlyWhenAllThatIsLeftIsLocked(t *testing.T) {
 	after, err := k.Bulk(t.Context(), b.ID)
 	require.NoError(t, err)
 	require.Equal(t, before.SteppedAt, after.SteppedAt, "it did nothing")
-	hours()
-	require.EqualValues(t, 2, carryOn(k, b.ID).Jobs)
+	releaseLong()
+	require.EqualValues(t, 2, runToEnd(k, b.ID).Jobs)
 }
 
-// TestABulkDeleteTakesTheOthersOfATreeOfWhichOneIsLocked : a tree is no unit of it.
-func TestABulkDeleteTakesTheOthersOfATreeOfWhichOneIsLocked(t *testing.T) {
+// A delete does not treat a tree as a unit.
+func TestBulkDeleteRemovesSiblingsOfLockedEntry(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, named := range []bool{false, true} {
@@ -116,8 +116,8 @@ func TestABulkDeleteTakesTheOthersOfATreeOfWhichOneIsLocked(t *testing.T) {
 	}
 }
 
-// TestWhatWasRefusedBeforeItsTreeWasPutOffHasNoOtherTurn, of named entries, the last of which in a step is of another tree that is put off.
-func TestWhatWasRefusedBeforeItsTreeWasPutOffHasNoOtherTurn(t *testing.T) {
+// The entries are named, and the last one of a step belongs to another deferred tree.
+func TestEntryRefusedBeforeItsTreeIsDeferredIsNotRetried(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -130,22 +130,22 @@ func TestWhatWasRefusedBeforeItsTreeWasPutOffHasNoOtherTurn(t *testing.T) {
 		k.Kill(w, queue, 1)
 	}
 	k.CompleteNext(w, "middle", 1)
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{other[1], other[2], ids[2], other[3], ids[3]}, Pace: 20}) // two a step
+	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{other[1], other[2], ids[2], other[3], ids[3]}, Pace: 20}) // two entries per step
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(other[0]))
 	for k.MustStepBulk(b.ID).Refused == 0 {
-		pass(k, b.ID, time.Second)
+		advanceClock(k, b.ID, time.Second)
 	}
 	again := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(ids[0]))
-	pass(k, b.ID, time.Second)
+	advanceClock(k, b.ID, time.Second)
 	require.Zero(t, k.MustStepBulk(b.ID).Jobs)
 	commit()
 	again()
-	got := carryOn(k, b.ID)
+	got := runToEnd(k, b.ID)
 	require.Equal(t, [2]int64{4, 1}, [2]int64{got.Jobs, got.Refused})
 }
 
-// TestWhatWasRefusedInATreeThatWasPutOffHasNoTurnWithTheNext : an orphan of the first became a tree of its own.
-func TestWhatWasRefusedInATreeThatWasPutOffHasNoTurnWithTheNext(t *testing.T) {
+// An orphan of the first tree has become a tree of its own.
+func TestEntryRefusedInDeferredTreeIsNotRetriedWithNextTree(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -160,16 +160,16 @@ func TestWhatWasRefusedInATreeThatWasPutOffHasNoTurnWithTheNext(t *testing.T) {
 	b := k.MustStartBulk(spec)
 	commit := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id IN (2, 10) FOR UPDATE`)
 	for range 2 {
-		pass(k, b.ID, time.Second)
+		advanceClock(k, b.ID, time.Second)
 		require.Zero(t, k.MustStepBulk(b.ID).Taken)
 	}
 	commit()
-	got := carryOn(k, b.ID)
+	got := runToEnd(k, b.ID)
 	require.Equal(t, [2]int64{3, 1}, [2]int64{got.Jobs, got.Refused})
 }
 
-// TestAStepGoesPastAllThatOthersHaveLocked, however many trees that is, and takes them together when they are free.
-func TestAStepGoesPastAllThatOthersHaveLocked(t *testing.T) {
+// It skips any number of them, and takes them together once they are free.
+func TestStepSkipsAllLockedTrees(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, kind := range []store.BulkKind{store.BulkRetry, store.BulkDelete} {
@@ -193,8 +193,8 @@ func TestAStepGoesPastAllThatOthersHaveLocked(t *testing.T) {
 	}
 }
 
-// TestABulkRemembersABoundedNumberOfLockedTrees and goes no further while they are locked.
-func TestABulkRemembersABoundedNumberOfLockedTrees(t *testing.T) {
+// At the bound it goes no further until they are unlocked.
+func TestBulkDefersBoundedNumberOfLockedTrees(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -207,7 +207,7 @@ func TestABulkRemembersABoundedNumberOfLockedTrees(t *testing.T) {
 	got := k.MustStepBulk(b.ID)
 	for ; !got.Locked; got = k.MustStepBulk(b.ID) {
 	}
-	require.Zero(t, got.Jobs, "it did not come to those that are free")
+	require.Zero(t, got.Jobs, "the unlocked entries were not reached")
 	require.Less(t, k.QueryInt(`SELECT json_array_length(sums -> 'later') FROM coppice.bulks`), locked)
 	commit()
 	got = k.RunBulk(b.ID)
@@ -215,8 +215,8 @@ func TestABulkRemembersABoundedNumberOfLockedTrees(t *testing.T) {
 	require.Equal(t, [3]int64{locked + free, locked + free, 0}, [3]int64{got.Done, got.Jobs, got.Left()})
 }
 
-// TestABulkWaitsForATableThatIsLocked and puts nothing off for that.
-func TestABulkWaitsForATableThatIsLocked(t *testing.T) {
+// A table lock defers no entries.
+func TestBulkWaitsForLockedTable(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.InsertDead(k.Worker(), 3)
@@ -235,8 +235,8 @@ func TestABulkWaitsForATableThatIsLocked(t *testing.T) {
 	require.EqualValues(t, 3, got.Jobs)
 }
 
-// TestABulkRestsWhereWhatIsLockedIsNoJob : of such a lock it does not know whether it is still there.
-func TestABulkRestsWhereWhatIsLockedIsNoJob(t *testing.T) {
+// It cannot check whether such a lock is still held.
+func TestBulkBacksOffWhenLockedRowIsNotAJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, kind := range []store.BulkKind{store.BulkRetry, store.BulkDelete} {
@@ -263,8 +263,8 @@ func TestABulkRestsWhereWhatIsLockedIsNoJob(t *testing.T) {
 	}
 }
 
-// TestABulkAmongLocksThatComeAndGoTakesEverythingOnce lets locks on some of the dead letters, and on live parents, come and go between its steps.
-func TestABulkAmongLocksThatComeAndGoTakesEverythingOnce(t *testing.T) {
+// Dead letters and live parents are locked and unlocked at random between steps.
+func TestBulkTakesEachEntryOnceAsLocksChange(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, spec := range map[string]store.BulkSpec{
@@ -297,7 +297,7 @@ func TestABulkAmongLocksThatComeAndGoTakesEverythingOnce(t *testing.T) {
 				t.Log("seed", seed)
 				r := rand.New(rand.NewPCG(seed, 0))
 				var locks []pgx.Tx
-				letGo := func() {
+				release := func() {
 					i := r.IntN(len(locks))
 					require.NoError(t, locks[i].Rollback(t.Context()))
 					locks = slices.Delete(locks, i, i+1)
@@ -312,13 +312,13 @@ func TestABulkAmongLocksThatComeAndGoTakesEverythingOnce(t *testing.T) {
 						locks = append(locks, tx)
 					}
 					if len(locks) > 0 && n > 0 && (n >= 12 || r.IntN(2) == 0) {
-						letGo()
+						release()
 					}
-					pass(k, b.ID, time.Second)
+					advanceClock(k, b.ID, time.Second)
 					got = k.MustStepBulk(b.ID)
 				}
 				for len(locks) > 0 {
-					letGo()
+					release()
 				}
 				require.Equal(t, store.BulkDone, got.State)
 				require.Equal(t, [3]int64{100, 0, 0}, [3]int64{got.Jobs, got.Refused, got.Failed})

@@ -14,29 +14,29 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestStepsOfABulkTouchPagesByWhatTheyTakeAndNotByTheTables steps bulk operations with a canary, a pace and a condition to stop, of a filter
-// and of named entries, in tables of more than a thousand pages, and runs every statement of it again as a generic plan.
-func TestStepsOfABulkTouchPagesByWhatTheyTakeAndNotByTheTables(t *testing.T) {
+// The bulks have a canary, a pace and a stop condition, and use a filter or named entries. The tables have more than a thousand
+// pages, and every statement is run again with a generic plan.
+func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	const crowd = 5_000
-	for _, analysed := range []string{"never", "when empty", "when full"} {
-		t.Run(analysed, func(t *testing.T) {
+	const backlog = 5_000
+	for _, analyzed := range []string{"never", "when empty", "when full"} {
+		t.Run(analyzed, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.NewSparse(t)
 			w := k.Worker()
-			if analysed == "when empty" {
+			if analyzed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
-			k.SeedJobs(crowd)
-			// Others that another bulk operation restored, and of which many died again.
+			k.SeedJobs(backlog)
+			// Jobs that another bulk operation restored, many of which died again.
 			k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, bulk_id, judged, args)
-				SELECT i, i, 'ready', 'task', 'crowd', 900, true, '{}' FROM generate_series(2000000, 2000000 + $1::bigint) i`, crowd)
+				SELECT i, i, 'ready', 'task', 'crowd', 900, true, '{}' FROM generate_series(2000000, 2000000 + $1::bigint) i`, backlog)
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, bulk_id, args)
-				SELECT i, i, 'dead', 'task', 'crowd', 'fatal', 900, '{}' FROM generate_series(3000000, 3000000 + $1::bigint) i`, crowd)
+				SELECT i, i, 'dead', 'task', 'crowd', 'fatal', 900, '{}' FROM generate_series(3000000, 3000000 + $1::bigint) i`, backlog)
 			k.Exec(`INSERT INTO coppice.history (id, root_id, parent_id, state, kind, queue, bulk_id, args)
-				SELECT i, i - i % 2, nullif(i - i % 2, i), 'cancelled', 'task', 'crowd', 900, '{}' FROM generate_series(4000000, 4000000 + $1::bigint) i`, crowd)
-			if analysed == "when full" {
+				SELECT i, i - i % 2, nullif(i - i % 2, i), 'cancelled', 'task', 'crowd', 900, '{}' FROM generate_series(4000000, 4000000 + $1::bigint) i`, backlog)
+			if analyzed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
 			first := k.InsertDead(w, 40, tree.Priority(-9))
@@ -47,7 +47,7 @@ func TestStepsOfABulkTouchPagesByWhatTheyTakeAndNotByTheTables(t *testing.T) {
 			b := k.MustStartBulk(spec)
 			s, r := k.WithRecorder()
 			step := func(id store.BulkID) *store.BulkStep {
-				pass(k, id, time.Second)
+				advanceClock(k, id, time.Second)
 				got, err := s.StepBulk(t.Context(), id)
 				require.NoError(t, err)
 				return got
@@ -61,14 +61,14 @@ func TestStepsOfABulkTouchPagesByWhatTheyTakeAndNotByTheTables(t *testing.T) {
 			require.EqualValues(t, 1, step(b.ID).Died)
 			named := k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, IDs: first[35:], Pace: 10})
 			require.Equal(t, 1, step(named.ID).Taken)
-			// A tree that has more than a step has of it.
+			// A tree with more entries than fit in a step.
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead)
 				SELECT 5000000 + i, 5000000, CASE WHEN i > 0 THEN 5000000 END, 'dead', 'task', 'wide', 'fatal', '{}', (i = 0)::integer, 3 * (i = 0)::integer
 				FROM generate_series(0, 3) i`)
 			for _, f := range []store.DeadFilter{{All: true}, {Kind: "task"}, {Queue: "wide"}} {
 				step(k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f, Pace: 10}).ID)
 			}
-			// With Only, below a live finalizer that could run without the second entry; and one of them fans out.
+			// With Only, below a live finalizer that could run without the second entry. One of the entries fans out.
 			few := k.MustInsert(storetest.ParentOf(0, "top", tree.OnDead(tree.Proceed)).Add(storetest.ParentOf(0, "few"), storetest.ParentOf(0, "few"), storetest.ParentOf(0, "few")))
 			k.Kill(w, "few", 3)
 			only := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: few[1:3], Options: store.RestoreOptions{Only: true}, Canary: &store.Canary{Trees: 1}})
@@ -93,14 +93,14 @@ func TestStepsOfABulkTouchPagesByWhatTheyTakeAndNotByTheTables(t *testing.T) {
 				require.Less(t, pages, 600, "pages of %s", sql)
 			}
 			require.Greater(t, k.QueryInt(`SELECT pg_relation_size('coppice.dead_jobs') / 8192`), 1_000)
-			k.Exec(`DELETE FROM coppice.jobs WHERE id BETWEEN 2000000 AND 2000000 + $1::bigint`, crowd)
-			k.Exec(`DELETE FROM coppice.dead_jobs WHERE id BETWEEN 3000000 AND 3000000 + $1::bigint`, crowd)
+			k.Exec(`DELETE FROM coppice.jobs WHERE id BETWEEN 2000000 AND 2000000 + $1::bigint`, backlog)
+			k.Exec(`DELETE FROM coppice.dead_jobs WHERE id BETWEEN 3000000 AND 3000000 + $1::bigint`, backlog)
 		})
 	}
 }
 
-// TestAStepOfABulkReadsNothingOfTheOrphansThatCameBackBefore : each of them is a tree of its own by then.
-func TestAStepOfABulkReadsNothingOfTheOrphansThatCameBackBefore(t *testing.T) {
+// Each has become a tree of its own.
+func TestBulkStepDoesNotRereadDetachedOrphans(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.NewWithoutAutovacuum(t)
@@ -114,12 +114,12 @@ func TestAStepOfABulkReadsNothingOfTheOrphansThatCameBackBefore(t *testing.T) {
 	_, err := s.StepBulk(t.Context(), b.ID)
 	require.NoError(t, err)
 	require.Equal(t, 3_100, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
-	looks := 0
+	reads := 0
 	for sql, pages := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return strings.Contains(strings.ToLower(st.SQL), "savepoint") })) {
 		if strings.Contains(sql, "d.ctid FROM (") || strings.Contains(sql, ".audit WHERE") {
-			looks++
+			reads++
 			require.Less(t, pages, 500, "pages of %s", sql)
 		}
 	}
-	require.Equal(t, 1, looks)
+	require.Equal(t, 1, reads)
 }

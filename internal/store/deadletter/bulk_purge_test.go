@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestBulkOperationsAreForgottenLongAfterTheirEnd(t *testing.T) {
+func TestFinishedBulksArePurgedAfterRetention(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -18,7 +18,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// countRestores notes how often each dead letter leaves the dead-letter queue.
+// countRestores records every departure from the dead-letter queue.
 func countRestores(k *storetest.Fixture) {
 	k.T.Helper()
 	k.Exec(`CREATE TABLE restored (id bigint NOT NULL);
@@ -33,7 +33,7 @@ func requireRestoredOnce(k *storetest.Fixture, n int) {
 	require.Equal(k.T, n, k.QueryInt(`SELECT count(DISTINCT id) FROM restored`))
 }
 
-func TestTenProcessesStepOneBulkAndNothingIsDoneTwice(t *testing.T) {
+func TestConcurrentStepsRestoreEachEntryOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -73,7 +73,7 @@ func TestTenProcessesStepOneBulkAndNothingIsDoneTwice(t *testing.T) {
 	requireRestoredOnce(k, 480)
 }
 
-func TestAProcessThatDiesInAStepLeavesNoTraceAndAnotherGoesOn(t *testing.T) {
+func TestBulkContinuesAfterProcessDiesMidStep(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -88,21 +88,21 @@ func TestAProcessThatDiesInAStepLeavesNoTraceAndAnotherGoesOn(t *testing.T) {
 			PERFORM set_config('lock_timeout', '0', true); PERFORM FROM gate FOR UPDATE; RETURN new; END $$;
 		CREATE TRIGGER wait_at_gate BEFORE UPDATE ON coppice.bulks FOR EACH ROW WHEN (new.done > old.done) EXECUTE FUNCTION wait_at_gate()`)
 	open := k.Lock(`UPDATE gate SET open = false`)
-	mortal := k.WithPoolSize(1)
+	crashing := k.WithPoolSize(1)
 	died := make(chan error, 1)
 	go func() {
-		_, err := mortal.StepBulk(context.Background(), b.ID)
+		_, err := crashing.StepBulk(context.Background(), b.ID)
 		died <- err
 	}()
 	k.WaitBlocked(1)
 	other := k.MustStepBulk(b.ID)
-	require.True(t, other.Busy, "nobody steps it beside another")
+	require.True(t, other.Busy, "only one process steps a bulk at a time")
 	require.NotZero(t, other.Wait)
 	require.EqualValues(t, 1000, other.Done)
 	k.Exec(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`)
 	require.Error(t, <-died)
 	open()
-	// The server tells the client before it lets go of the locks.
+	// The server notifies the client before it releases the locks.
 	require.Eventually(t, func() bool { return !k.MustStepBulk(b.ID).Busy }, storetest.Timeout, 2*time.Millisecond)
 	got := k.RunBulk(b.ID)
 	require.Equal(t, store.BulkDone, got.State)
@@ -111,7 +111,7 @@ func TestAProcessThatDiesInAStepLeavesNoTraceAndAnotherGoesOn(t *testing.T) {
 	require.Equal(t, 2500, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore'`))
 }
 
-func TestAStepThatIsInterruptedIsTakenBack(t *testing.T) {
+func TestInterruptedStepIsRolledBack(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -124,7 +124,7 @@ func TestAStepThatIsInterruptedIsTakenBack(t *testing.T) {
 	require.EqualValues(t, 10, k.RunBulk(b.ID).Jobs)
 }
 
-func TestABulkRunsBesideRetriesDeletesEditsPurgesAndWorkers(t *testing.T) {
+func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -165,7 +165,7 @@ func TestABulkRunsBesideRetriesDeletesEditsPurgesAndWorkers(t *testing.T) {
 	each(func(i int) error {
 		return k.EditDead(t.Context(), ids[i+2], store.DeadEdit{Priority: new(5)}, storetest.Actor())
 	})
-	retentionOf(k, tree.DefaultQueue)
+	retainForAnHour(k, tree.DefaultQueue)
 	each(func(int) error {
 		_, err := k.PurgeDead(t.Context(), tree.DefaultQueue, 3)
 		return err
@@ -211,20 +211,20 @@ func TestABulkRunsBesideRetriesDeletesEditsPurgesAndWorkers(t *testing.T) {
 	require.Equal(t, store.BulkDone, got.State)
 	require.Zero(t, got.Failed)
 	require.EqualValues(t, got.Jobs, k.QueryInt(`SELECT coalesce(sum((detail ->> 'jobs')::bigint), 0) FROM coppice.audit WHERE action = 'restore' AND detail ->> 'bulk' = '1'`),
-		"the sum is what the audit says")
+		"the total matches the audit")
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs d, coppice.bulks b WHERE NOT d.kept AND d.failed_at < b.started_at AND d.parent_id IS NULL
-		AND NOT EXISTS (SELECT FROM coppice.audit a WHERE a.root_id = d.root_id)`), "nothing that matched was passed by")
+		AND NOT EXISTS (SELECT FROM coppice.audit a WHERE a.root_id = d.root_id)`), "no matching entry was skipped")
 	k.RequireState(tree.Dead, keep...)
 }
 
-// retentionOf lets a queue keep its dead letters for an hour.
-func retentionOf(k *storetest.Fixture, queue string) {
+// retainForAnHour sets a queue's dead-letter retention to one hour.
+func retainForAnHour(k *storetest.Fixture, queue string) {
 	k.T.Helper()
 	k.Exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ($1, interval '1 hour') ON CONFLICT (name) DO UPDATE SET dead_retention = excluded.dead_retention`, queue)
 }
 
-// TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsItsSums, in its canary and behind it.
-func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsItsSums(t *testing.T) {
+// It is stepped, paused, resumed and cancelled concurrently, during its canary and after it.
+func TestBulkKeepsTotalsUnderManyConcurrentControls(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, cancelled := range []bool{false, true} {
@@ -240,7 +240,7 @@ func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsIts
 		b := k.MustStartBulk(spec)
 		var ended atomic.Bool
 		var wg sync.WaitGroup
-		party := func(do func() error) {
+		spawn := func(do func() error) {
 			wg.Go(func() {
 				for !ended.Load() {
 					if err := do(); err != nil {
@@ -251,7 +251,7 @@ func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsIts
 			})
 		}
 		for range 2 {
-			party(func() error {
+			spawn(func() error {
 				got, err := k.StepBulk(t.Context(), b.ID)
 				if err == nil && got.State.Ended() {
 					ended.Store(true)
@@ -259,12 +259,12 @@ func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsIts
 				return err
 			})
 		}
-		party(func() error { // as if time flew, until it is cancelled
+		spawn(func() error { // advance the clock until the bulk is cancelled
 			_, err := k.Pool().Exec(t.Context(), `UPDATE coppice.bulks SET paced_at = paced_at - interval '1 second' WHERE NOT $1 OR done < 100`, cancelled)
 			return err
 		})
 		for range 2 {
-			party(func() error {
+			spawn(func() error {
 				_, err := k.PauseBulk(t.Context(), b.ID, storetest.Actor())
 				if err == nil {
 					_, err = k.ResumeBulk(t.Context(), b.ID, storetest.Actor())
@@ -272,7 +272,7 @@ func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsIts
 				return err
 			})
 		}
-		party(func() error {
+		spawn(func() error {
 			for _, queue := range []string{tree.DefaultQueue, "parents"} {
 				got, err := k.Claim(t.Context(), storetest.ClaimRequest(w, queue, 20))
 				if err != nil {
@@ -309,14 +309,14 @@ func TestABulkThatIsSteppedByManyAndPausedResumedAndCancelledAllTheWhileKeepsIts
 	}
 }
 
-// TestABulkLeavesWhatCameBackAndDiedAgainWhileItWaited : it died after the start.
-func TestABulkLeavesWhatCameBackAndDiedAgainWhileItWaited(t *testing.T) {
+// The entry's latest death is after the start of the bulk.
+func TestBulkSkipsEntryThatDiedAgainWhileLocked(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 3)
 	b := k.MustStartBulk(storetest.RetryAll())
 	config := k.DB.Pool.Config()
-	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // as the command line has it, and who is behind an older PgBouncer
+	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // as used by the command line, and behind an older PgBouncer
 	pool, err := pgxpool.NewWithConfig(t.Context(), config)
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
@@ -324,7 +324,7 @@ func TestABulkLeavesWhatCameBackAndDiedAgainWhileItWaited(t *testing.T) {
 	require.NoError(t, err)
 	dies := k.Lock(`UPDATE coppice.dead_jobs SET failed_at = clock_timestamp(), claim_seq = claim_seq + 1 WHERE id = $1`, int64(ids[1]))
 	ended := make(chan *store.BulkStep, 1)
-	go func() { ended <- carryOn((&storetest.Fixture{Store: s, T: t, DB: k.DB}), b.ID) }()
+	go func() { ended <- runToEnd((&storetest.Fixture{Store: s, T: t, DB: k.DB}), b.ID) }()
 	k.WaitBlocked(1)
 	dies()
 	require.Equal(t, store.BulkDone, (<-ended).State)
@@ -332,8 +332,8 @@ func TestABulkLeavesWhatCameBackAndDiedAgainWhileItWaited(t *testing.T) {
 	k.RequireState(tree.Dead, ids[1])
 }
 
-// TestADeleteOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock : what came back and died again, and what is held now.
-func TestADeleteOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.T) {
+// While the delete waits, an entry is restored and dies again, or is marked as kept.
+func TestDeleteMatchingRechecksFilterAfterLock(t *testing.T) {
 	t.Parallel()
 	for name, spec := range map[string]store.BulkSpec{
 		"filter": {Filter: store.DeadFilter{Kept: new(false)}},
@@ -363,7 +363,7 @@ func TestADeleteOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.
 			} else {
 				b := k.MustStartBulk(spec)
 				act = func() int {
-					got := carryOn(k, b.ID)
+					got := runToEnd(k, b.ID)
 					require.Equal(t, store.BulkDone, got.State)
 					require.Zero(t, got.Refused)
 					return int(got.Jobs)
@@ -381,14 +381,14 @@ func TestADeleteOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.
 	}
 }
 
-// TestARetryOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock : somebody who edits a dead letter may not want it back. Of a tree the row is locked
-// before anything is decided, and of a job alone when it is moved.
-func TestARetryOfAllThatMatchesLeavesWhatMatchesNoMoreBehindTheLock(t *testing.T) {
+// An operator who edits a dead letter may not want it restored. A tree's row is locked before anything is decided, and a single
+// job's when it is moved.
+func TestRetryMatchingRechecksFilterAfterLock(t *testing.T) {
 	t.Parallel()
 	f := store.DeadFilter{Tags: []string{"a"}}
 	for name, act := range map[string]func(k *storetest.Fixture, ids []tree.ID) int{
 		"bulk": func(k *storetest.Fixture, _ []tree.ID) int {
-			return int(carryOn(k, k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f}).ID).Jobs)
+			return int(runToEnd(k, k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f}).ID).Jobs)
 		},
 		"page": func(k *storetest.Fixture, ids []tree.ID) int { // of dlq.Letters.RetryMatching
 			got, err := k.RestoreMatching(k.T.Context(), f, ids, store.RestoreOptions{}, storetest.Actor(), &store.PassedBy{})

@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-func TestCancellingABulkClearsItsNotesAndKeepsItsSums(t *testing.T) {
+func TestCancelBulkClearsProgressStateAndKeepsTotals(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDeadTree(k.Worker(), 1)

@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestABulkRetryTakesWhatMatchedAtItsStartOldestFirstAndIsOneRow(t *testing.T) {
+func TestBulkRetryRestoresInitialMatchesOldestFirst(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -24,7 +24,7 @@ func TestABulkRetryTakesWhatMatchedAtItsStartOldestFirstAndIsOneRow(t *testing.T
 	require.Equal(t, store.BulkRunning, b.State)
 	require.EqualValues(t, 2503, b.Matched)
 	require.Equal(t, store.By{Actor: "ann", Reason: "the disk is back"}, b.By)
-	require.Equal(t, 2503, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`), "nothing is done by the start")
+	require.Equal(t, 2503, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`), "starting a bulk restores nothing")
 	late := k.InsertDead(w, 1)
 
 	got := k.MustStepBulk(b.ID)
@@ -40,10 +40,10 @@ func TestABulkRetryTakesWhatMatchedAtItsStartOldestFirstAndIsOneRow(t *testing.T
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.bulks`))
 	require.Equal(t, "bulk_start ann, bulk_done coppice", k.QueryText(`SELECT string_agg(action || ' ' || actor, ', ' ORDER BY id) FROM coppice.audit WHERE action LIKE 'bulk%'`))
 	require.Equal(t, 2503, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore' AND actor = 'ann' AND detail ->> 'bulk' = $1::text`, "1"))
-	require.Equal(t, store.BulkDone, k.MustStepBulk(b.ID).State, "a step behind the end does nothing")
+	require.Equal(t, store.BulkDone, k.MustStepBulk(b.ID).State, "a step after the end does nothing")
 }
 
-func TestABulkOfExactlyOneFullStepEndsWithIt(t *testing.T) {
+func TestBulkOfOneFullStepEndsInThatStep(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -57,7 +57,7 @@ func TestABulkOfExactlyOneFullStepEndsWithIt(t *testing.T) {
 	}
 }
 
-func TestABulkRetryOfATreeFindsWhatItDetachedItself(t *testing.T) {
+func TestBulkRetryOfTreeFindsJobsItDetached(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -66,45 +66,45 @@ func TestABulkRetryOfATreeFindsWhatItDetachedItself(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 3)
 	k.Kill(w, "parents", 1)
 	k.CompleteNext(w, "roots", 1)
-	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // or its children would come back together
+	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // otherwise siblings are restored together
 	b := k.MustStartBulk(store.BulkSpec{
-		Kind: store.BulkRetry, Filter: store.DeadFilter{ParentID: ids[1]}, Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10, // one a step
+		Kind: store.BulkRetry, Filter: store.DeadFilter{ParentID: ids[1]}, Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10, // one entry per step
 	})
 	got := k.MustStepBulk(b.ID)
 	for ; !got.State.Ended(); got = k.MustStepBulk(b.ID) {
 		k.Exec(`UPDATE coppice.bulks SET paced_at = paced_at - interval '1 second'`)
 	}
 	require.EqualValues(t, 3, got.Matched)
-	require.EqualValues(t, 4, got.Jobs, "they come back with their parent, which the first of them detached")
+	require.EqualValues(t, 4, got.Jobs, "they are restored with their parent, which the first of them detached")
 }
 
-func TestTheAuditHasTheFilterOfABulkAsItWasMeant(t *testing.T) {
+func TestAuditRecordsBulkFilter(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Text: "a\x00b", Args: []byte(`{"user": null}`)}})
-	const meant = `{"text": "a\u2400b", "args": {"user": null}}`
-	require.JSONEq(t, meant, k.QueryText(`SELECT filter FROM coppice.bulks WHERE id = $1`, int64(b.ID)))
-	require.JSONEq(t, meant, k.QueryText(`SELECT detail -> 'filter' FROM coppice.audit WHERE action = 'bulk_start'`))
+	const wantFilter = `{"text": "a\u2400b", "args": {"user": null}}`
+	require.JSONEq(t, wantFilter, k.QueryText(`SELECT filter FROM coppice.bulks WHERE id = $1`, int64(b.ID)))
+	require.JSONEq(t, wantFilter, k.QueryText(`SELECT detail -> 'filter' FROM coppice.audit WHERE action = 'bulk_start'`))
 	require.Equal(t, store.BulkDone, k.RunBulk(b.ID).State)
 }
 
-func TestWhatDiesAgainIsNotTakenAgainAndIsCounted(t *testing.T) {
+func TestBulkCountsButDoesNotRetryJobsThatDieAgain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDead(w, 4)
 	k.AgeDead("1 minute")
 	spec := storetest.RetryAll()
-	spec.Pace = 10 // one entry a step
+	spec.Pace = 10 // one entry per step
 	b := k.MustStartBulk(spec)
 	for i := range ids {
 		got := k.MustStepBulk(b.ID)
 		require.Equal(t, 1, got.Taken)
 		k.RequireState(tree.Ready, ids[i])
 		k.Kill(w, tree.DefaultQueue, 1)
-		// As if a clock had been set back: that it died again is known all the same.
+		// Simulate a clock that was set back. The second death must still be recognized.
 		k.Exec(`UPDATE coppice.dead_jobs SET failed_at = $2::timestamptz - interval '1 second' WHERE id = $1`, int64(ids[i]), b.StartedAt)
-		pass(k, b.ID, time.Second)
+		advanceClock(k, b.ID, time.Second)
 	}
 	got := k.RunBulk(b.ID)
 	require.Equal(t, store.BulkDone, got.State)
@@ -116,14 +116,14 @@ func TestWhatDiesAgainIsNotTakenAgainAndIsCounted(t *testing.T) {
 	require.GreaterOrEqual(t, read.Died, int64(4))
 }
 
-// pass lets so much time pass for a bulk operation: what it remembers of the clock is shifted.
-func pass(k *storetest.Fixture, id store.BulkID, d time.Duration) {
+// advanceClock simulates the passing of d for a bulk operation by moving its timestamps back.
+func advanceClock(k *storetest.Fixture, id store.BulkID, d time.Duration) {
 	k.T.Helper()
 	k.Exec(`UPDATE coppice.bulks SET paced_at = paced_at - $2::bigint * interval '1 microsecond', checked_at = checked_at - $2::bigint * interval '1 microsecond',
 		canary_at = canary_at - $2::bigint * interval '1 microsecond' WHERE id = $1`, int64(id), d.Microseconds())
 }
 
-func TestEntriesOfOneTreeCountOnceAndComeBackWithTheFirst(t *testing.T) {
+func TestBulkCountsEntriesOfOneTreeOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -143,8 +143,8 @@ func TestEntriesOfOneTreeCountOnceAndComeBackWithTheFirst(t *testing.T) {
 	}
 }
 
-// TestWhatIsLeftOfABulkGoesByWhatMatched : more comes back with a tree than did.
-func TestWhatIsLeftOfABulkGoesByWhatMatched(t *testing.T) {
+// A tree restores more jobs than matched the filter.
+func TestBulkRemainderCountsOnlyMatchedEntries(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -152,18 +152,18 @@ func TestWhatIsLeftOfABulkGoesByWhatMatched(t *testing.T) {
 		ids := k.InsertDeadTree(w, 8)
 		k.Exec(`UPDATE coppice.dead_jobs SET tags = '{a}' WHERE id = ANY ($1::bigint[])`, ids[1:3])
 	}
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}}, Pace: 10}) // one a step
+	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}}, Pace: 10}) // one entry per step
 	require.EqualValues(t, 6, b.Left())
 	for left := 4; left >= 0; left -= 2 {
 		got := k.MustStepBulk(b.ID)
 		require.Equal(t, 1, got.Taken)
 		require.EqualValues(t, left, got.Left())
-		pass(k, b.ID, time.Second)
+		advanceClock(k, b.ID, time.Second)
 	}
 	require.EqualValues(t, 27, k.RunBulk(b.ID).Jobs)
 }
 
-func TestTreesInSeveralStepsCountTheEntriesThatRestoredThem(t *testing.T) {
+func TestTreesAcrossStepsCountOnlyRestoringEntries(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -175,7 +175,7 @@ func TestTreesInSeveralStepsCountTheEntriesThatRestoredThem(t *testing.T) {
 	steps := 0
 	for {
 		got := k.MustStepBulk(b.ID)
-		pass(k, b.ID, time.Second)
+		advanceClock(k, b.ID, time.Second)
 		if got.State.Ended() {
 			require.Equal(t, []int64{2, 2, 2, 6, 0}, []int64{got.Done, got.Entries, got.Trees, got.Jobs, got.Refused})
 			return
@@ -185,7 +185,7 @@ func TestTreesInSeveralStepsCountTheEntriesThatRestoredThem(t *testing.T) {
 	}
 }
 
-func TestABulkRefusesWhatCannotBeMeant(t *testing.T) {
+func TestBulkRejectsInvalidSpec(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	for want, spec := range map[string]store.BulkSpec{
@@ -221,23 +221,23 @@ func TestABulkRefusesWhatCannotBeMeant(t *testing.T) {
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.audit`))
 }
 
-func TestRefusedEntriesAreCountedWithTheirReasons(t *testing.T) {
+func TestBulkCountsRefusalsByReason(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.CompleteNext(w, "parents", 1)
-	sound := k.InsertDead(w, 1)
+	restorable := k.InsertDead(w, 1)
 	got := k.RunBulk(k.MustStartBulk(storetest.RetryAll()).ID)
 	require.Equal(t, []int64{3, 3, 1, 1, 2}, []int64{got.Matched, got.Done, got.Entries, got.Jobs, got.Refused})
 	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOrphan: 2}, got.RefusedBy)
 	require.Equal(t, []store.Refusal{
 		{ID: ids[1], Because: store.RefusedOrphan, Ancestor: ids[0]}, {ID: ids[2], Because: store.RefusedOrphan, Ancestor: ids[0]},
 	}, got.Refusals)
-	k.RequireState(tree.Ready, sound...)
+	k.RequireState(tree.Ready, restorable...)
 
-	spec := store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{sound[0], ids[1], 999_999, ids[1]}, Options: store.RestoreOptions{Detach: true}}
+	spec := store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{restorable[0], ids[1], 999_999, ids[1]}, Options: store.RestoreOptions{Detach: true}}
 	b := k.MustStartBulk(spec)
 	require.EqualValues(t, 1, b.Matched)
 	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedNotDead: 2}, b.RefusedBy)
@@ -247,7 +247,7 @@ func TestRefusedEntriesAreCountedWithTheirReasons(t *testing.T) {
 	k.RequireState(tree.Ready, ids[1])
 }
 
-func TestABulkDeleteRemovesWhatMatchesAndLetsFinalizersGoOn(t *testing.T) {
+func TestBulkDeleteRemovesMatchesAndResumesFinalizers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -261,7 +261,7 @@ func TestABulkDeleteRemovesWhatMatchesAndLetsFinalizersGoOn(t *testing.T) {
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 }
 
-func TestAnEntryThatTheDatabaseRefusesHoldsUpNoOther(t *testing.T) {
+func TestRejectedEntryDoesNotBlockBulk(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -282,22 +282,22 @@ func TestAnEntryThatTheDatabaseRefusesHoldsUpNoOther(t *testing.T) {
 	k.RequireState(tree.Dead, bad)
 }
 
-func TestATreeThatIsTakenEntryByEntryCountsOnce(t *testing.T) {
+func TestTreeRestoredEntryByEntryCountsOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	k.InsertDeadTree(w, 4)
 	k.InsertDeadTree(w, 4)
-	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // or the children of each would come back together
+	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // otherwise siblings are restored together
 	spec := storetest.RetryAll()
 	spec.Pace, spec.Options = 10, store.RestoreOptions{Only: true}
 	spec.Filter = store.DeadFilter{Queue: tree.DefaultQueue}
-	got := carryOn(k, k.MustStartBulk(spec).ID)
+	got := runToEnd(k, k.MustStartBulk(spec).ID)
 	require.Equal(t, []int64{8, 8, 2, 10}, []int64{got.Done, got.Entries, got.Trees, got.Jobs})
 }
 
-// TestABulkRetryRepeatsTheStepsOfAllThatItMeans : a step of the bulk may have one of them alone.
-func TestABulkRetryRepeatsTheStepsOfAllThatItMeans(t *testing.T) {
+// The entries may be taken in different steps of the bulk.
+func TestBulkRetryRepeatsOnceOnlyStepsOfAllSelectedEntries(t *testing.T) {
 	t.Parallel()
 	for name, in := range map[string]struct {
 		spec func(ids []tree.ID) store.BulkSpec
@@ -323,7 +323,7 @@ func TestABulkRetryRepeatsTheStepsOfAllThatItMeans(t *testing.T) {
 			spec.Kind, spec.Pace = store.BulkRetry, 5
 			b := k.MustStartBulk(spec)
 			for !b.State.Ended() {
-				pass(k, b.ID, time.Second)
+				advanceClock(k, b.ID, time.Second)
 				b = &k.MustStepBulk(b.ID).Bulk
 			}
 			require.EqualValues(t, in.back, b.Jobs)
@@ -332,11 +332,11 @@ func TestABulkRetryRepeatsTheStepsOfAllThatItMeans(t *testing.T) {
 	}
 }
 
-func TestABulkTellsWhatItRefusedFromWhatTheDatabaseDid(t *testing.T) {
+func TestBulkDistinguishesRefusalsFromFailures(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 3)
-	weary(k, ids[:2]...)
+	exhaustRestores(k, ids[:2]...)
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'no' USING ERRCODE = 'check_violation'; END $$;
 		CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
 	got := k.RunBulk(k.MustStartBulk(storetest.RetryAll()).ID)
@@ -345,8 +345,8 @@ func TestABulkTellsWhatItRefusedFromWhatTheDatabaseDid(t *testing.T) {
 	require.Equal(t, ids[2], got.Failures[0].ID)
 }
 
-// TestALargeTreeThatStaysDeadTakesNoStepForEachEntry : its orphans died between others, and are refused, or become roots one by one.
-func TestALargeTreeThatStaysDeadTakesNoStepForEachEntry(t *testing.T) {
+// Its orphans died between other jobs, and are refused or detached one by one.
+func TestLargeTreeOfOrphansTakesFewSteps(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, detach := range []bool{false, true} {
@@ -366,8 +366,8 @@ func TestALargeTreeThatStaysDeadTakesNoStepForEachEntry(t *testing.T) {
 	}
 }
 
-// TestABulkNotesNoTreesThatAreSmall : its row would be rewritten with all of them at each step, and kept as long.
-func TestABulkNotesNoTreesThatAreSmall(t *testing.T) {
+// Otherwise each step would rewrite the bulk's row with all of them, and the row would keep them.
+func TestBulkDoesNotRecordSmallTrees(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -379,5 +379,5 @@ func TestABulkNotesNoTreesThatAreSmall(t *testing.T) {
 	b := k.MustStartBulk(spec)
 	require.EqualValues(t, 1, k.MustStepBulk(b.ID).Trees)
 	require.Equal(t, 0, k.QueryInt(`SELECT count(*) FROM coppice.bulks WHERE sums -> 'met' IS NOT NULL`))
-	require.EqualValues(t, 3, carryOn(k, b.ID).Trees)
+	require.EqualValues(t, 3, runToEnd(k, b.ID).Trees)
 }

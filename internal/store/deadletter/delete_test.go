@@ -13,14 +13,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestADeleteLetsAFinalizerThatHasNothingLeftToWaitForGoOn(t *testing.T) {
+func TestDeleteOfLastDeadChildResumesFinalizer(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
 	require.Equal(t, store.Deleted{Entries: 1}, *k.MustDeleteDead(ids[1]))
-	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State, "one lives and one is dead")
+	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State, "one child is live and one is dead")
 	require.Zero(t, k.MustDeleteDead(ids[1]).Entries, "it is gone")
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State, "one is dead")
@@ -37,7 +37,7 @@ func TestADeleteLetsAFinalizerThatHasNothingLeftToWaitForGoOn(t *testing.T) {
 	k.CompleteNext(w, "parents", 1)
 }
 
-func TestADeleteOfAWholeTreeAtOnce(t *testing.T) {
+func TestDeleteRemovesWholeTree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -47,7 +47,7 @@ func TestADeleteOfAWholeTreeAtOnce(t *testing.T) {
 	require.Equal(t, []store.Refusal{{ID: 999_999, Because: store.RefusedNotDead}}, got.Refused)
 }
 
-func TestADeletedParentLeavesOrphans(t *testing.T) {
+func TestDeletedParentLeavesOrphans(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -60,7 +60,7 @@ func TestADeletedParentLeavesOrphans(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
-func TestAHeldFinalizerStaysHeldWhenItsDeadChildIsDeleted(t *testing.T) {
+func TestHeldFinalizerStaysHeldWhenDeadChildIsDeleted(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -75,7 +75,7 @@ func TestAHeldFinalizerStaysHeldWhenItsDeadChildIsDeleted(t *testing.T) {
 	require.Empty(t, k.MustClaim(w, "parents", 1))
 }
 
-func TestAPurgeTakesAThousandOfAQueueAtATimeOldestFirstAndWakesParents(t *testing.T) {
+func TestPurgeDeletesOldestFirstInBatchesAndWakesParents(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -87,12 +87,12 @@ func TestAPurgeTakesAThousandOfAQueueAtATimeOldestFirstAndWakesParents(t *testin
 	k.Kill(w, tree.DefaultQueue, 1000)
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.AgeDead("2 hours")
-	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "without a retention they are kept for ever")
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "without a retention they are kept forever")
 	k.MustSetDeadRetention(tree.DefaultQueue, 3*time.Hour)
 	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "they are not old enough")
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	require.Equal(t, 1000, k.MustPurgeDead(tree.DefaultQueue))
-	require.Equal(t, tree.Dead, k.MustJob(ids[1001]).State, "the youngest is left")
+	require.Equal(t, tree.Dead, k.MustJob(ids[1001]).State, "the newest is left")
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State)
 	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
 	require.Equal(t, tree.Ready, k.MustJob(ids[0]).State)
@@ -100,7 +100,7 @@ func TestAPurgeTakesAThousandOfAQueueAtATimeOldestFirstAndWakesParents(t *testin
 	k.CompleteNext(w, "parents", 1)
 }
 
-func TestKeptAndLockedDeadLettersDoNotStarveAPurge(t *testing.T) {
+func TestKeptAndLockedDeadLettersDoNotStarvePurge(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -109,7 +109,7 @@ func TestKeptAndLockedDeadLettersDoNotStarveAPurge(t *testing.T) {
 		FROM generate_series(1, 12001) i`)
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	commit := k.Lock(`UPDATE coppice.dead_jobs SET priority = 1 WHERE id BETWEEN 10001 AND 11500`)
-	require.Equal(t, 501, k.MustPurgeDead(tree.DefaultQueue), "those that nobody holds")
+	require.Equal(t, 501, k.MustPurgeDead(tree.DefaultQueue), "only the unlocked ones")
 	commit()
 	require.Equal(t, 1000, k.MustPurgeDead(tree.DefaultQueue))
 	require.Equal(t, 500, k.MustPurgeDead(tree.DefaultQueue))
@@ -121,8 +121,8 @@ func TestKeptAndLockedDeadLettersDoNotStarveAPurge(t *testing.T) {
 	require.Equal(t, 2, k.MustPurgeDead(tree.DefaultQueue))
 }
 
-// TestAPlanOfADeleteLooksAroundSoManyDeadLettersAndCountsTheRest : of millions nobody waits for all parents.
-func TestAPlanOfADeleteLooksAroundSoManyDeadLettersAndCountsTheRest(t *testing.T) {
+// The rest are only counted, since reading the parents of millions would take too long.
+func TestDeletePlanOfManyEntriesInspectsOnlySome(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -143,8 +143,8 @@ func TestAPlanOfADeleteLooksAroundSoManyDeadLettersAndCountsTheRest(t *testing.T
 	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id >= 1000`)
 }
 
-// TestARetentionThatWouldPurgeEverythingIsRefusedByHandToo is about people with psql.
-func TestARetentionThatWouldPurgeEverythingIsRefusedByHandToo(t *testing.T) {
+// The constraint protects operators who use psql.
+func TestSchemaRejectsRetentionThatPurgesEverything(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`INSERT INTO coppice.queues (name) VALUES ('q')`)
@@ -154,7 +154,7 @@ func TestARetentionThatWouldPurgeEverythingIsRefusedByHandToo(t *testing.T) {
 	}
 }
 
-func TestNothingIsPurgedBeforeItsQueuesFloor(t *testing.T) {
+func TestPurgeRespectsQueueFloor(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -177,12 +177,12 @@ func TestNothingIsPurgedBeforeItsQueuesFloor(t *testing.T) {
 	require.NoError(t, err)
 	_, err = k.SetDeadRetention(t.Context(), tree.DefaultQueue, nil, storetest.Actor())
 	require.NoError(t, err)
-	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "none keeps for ever")
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "no retention means forever")
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
 }
 
-func TestAnEditIsKeptInTheAuditAndInvalidOnesAreRefused(t *testing.T) {
+func TestEditIsValidatedAndAudited(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -198,7 +198,7 @@ func TestAnEditIsKeptInTheAuditAndInvalidOnesAreRefused(t *testing.T) {
 		{MaxAttempts: new(tree.MaxAttemptLimit + 1)},
 	}
 	good := store.DeadEdit{Args: json.RawMessage(`{"b": 1.0,  "a": 2}`), Tags: &[]string{"x", "y"}, Priority: new(4), MaxAttempts: new(2)}
-	require.ErrorIs(t, k.EditDead(t.Context(), ids[0], good, storetest.Actor()), store.ErrNotDead, "it lives")
+	require.ErrorIs(t, k.EditDead(t.Context(), ids[0], good, storetest.Actor()), store.ErrNotDead, "the job is live")
 	k.Kill(w, tree.DefaultQueue, 1)
 	for _, edit := range bad {
 		require.Error(t, k.EditDead(t.Context(), ids[0], edit, storetest.Actor()))
@@ -216,7 +216,7 @@ func TestAnEditIsKeptInTheAuditAndInvalidOnesAreRefused(t *testing.T) {
 	require.Equal(t, 2, row.MaxAttempts)
 }
 
-func TestAnyLiveJobCanBeSentToTheDeadLetterQueueByHand(t *testing.T) {
+func TestAnyLiveJobCanBeDeadLetteredManually(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -240,7 +240,7 @@ func TestAnyLiveJobCanBeSentToTheDeadLetterQueueByHand(t *testing.T) {
 	k.CompleteNext(w, "parents", 1)
 }
 
-func TestWhatWasSentThereByHandIsOfOneKindWithAReasonAndWithout(t *testing.T) {
+func TestManualDeadLettersShareFingerprintWithOrWithoutReason(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree(), storetest.Tree())
@@ -248,15 +248,15 @@ func TestWhatWasSentThereByHandIsOfOneKindWithAReasonAndWithout(t *testing.T) {
 		_, err := k.DeadLetter(t.Context(), ids[i], store.ScopeJob, by, nil)
 		require.NoError(t, err)
 	}
-	const said = "it was sent to the dead-letter queue by hand"
-	require.Equal(t, said, k.MustJob(ids[0]).Error)
+	const defaultError = "it was sent to the dead-letter queue by hand"
+	require.Equal(t, defaultError, k.MustJob(ids[0]).Error)
 	require.Equal(t, "maintenance", k.MustJob(ids[1]).Error)
-	alike, _, err := k.DeadLetters(t.Context(), store.DeadFilter{Fingerprint: tree.Fingerprint(said)}, store.DeadPage{})
+	alike, _, err := k.DeadLetters(t.Context(), store.DeadFilter{Fingerprint: tree.Fingerprint(defaultError)}, store.DeadPage{})
 	require.NoError(t, err)
 	require.Len(t, alike, 2)
 }
 
-func TestTheAuditOfAJobHasWhatWasDoneToItByName(t *testing.T) {
+func TestJobAuditListsOperationsThatNamedIt(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -282,5 +282,5 @@ func TestTheAuditOfAJobHasWhatWasDoneToItByName(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.MustRestore(store.RestoreOptions{}, ids[1])
 	require.Equal(t, []string{"restore"}, actions(ids[0]))
-	require.Equal(t, []string{"restore", "drop_keys"}, actions(ids[2]), "it came back with its sibling")
+	require.Equal(t, []string{"restore", "drop_keys"}, actions(ids[2]), "it was restored with its sibling")
 }

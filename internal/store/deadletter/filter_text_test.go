@@ -14,9 +14,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestTheTextFilterMatchesCharactersInEveryEncoding stores each error twice: through a plain URL, which may leave UTF-8
-// unconverted, and with client_encoding=UTF8.
-func TestTheTextFilterMatchesCharactersInEveryEncoding(t *testing.T) {
+// Each error is stored twice: through a plain URL, which may leave UTF-8 unconverted, and with client_encoding=UTF8.
+func TestTextFilterMatchesCharactersInEveryEncoding(t *testing.T) {
 	t.Parallel()
 	western := []string{"Größe überschritten", "AÑO (1)", "não", "5 µs", "plain"}
 	westernFinds := map[string][]int{

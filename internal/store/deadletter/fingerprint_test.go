@@ -12,13 +12,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestHoweverAJobDiesItHasTheFingerprintOfItsError goes every way to the dead-letter queue.
-func TestHoweverAJobDiesItHasTheFingerprintOfItsError(t *testing.T) {
+// The test takes every path into the dead-letter queue.
+func TestEveryDeadLetterHasFingerprintOfItsError(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 
-	// A settle; below a finalizer that gives up with it, one that waits, and one that runs and fails when it is asked to stop.
+	// A settle below a finalizer that fails fast. One sibling is scheduled, and one is running and fails when asked to stop.
 	k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Tree(), storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(time.Hour))))
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	require.Len(t, claims, 2)
@@ -31,11 +31,11 @@ func TestHoweverAJobDiesItHasTheFingerprintOfItsError(t *testing.T) {
 
 	// An error without a text.
 	k.MustInsert(storetest.Tree())
-	nameless := storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0])
-	nameless.Error = ""
-	k.MustSettle(w, nameless)
+	emptyError := storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0])
+	emptyError.Error = ""
+	k.MustSettle(w, emptyError)
 
-	// A finalizer that gives up when it is sealed.
+	// A finalizer that fails when it is sealed.
 	few := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail), tree.TolerateRatio(0.5), tree.Open(0)).Add(storetest.Tree()))
 	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
 	_, err = k.Seal(t.Context(), few[0])
@@ -51,10 +51,10 @@ func TestHoweverAJobDiesItHasTheFingerprintOfItsError(t *testing.T) {
 
 	// A worker's death.
 	for range 2 {
-		mortal := k.Worker()
+		crashing := k.Worker()
 		k.MustInsert(tree.New(storetest.Task{}, tree.OnLost(tree.LostDeadLetter)))
-		require.Len(t, k.MustClaim(mortal, tree.DefaultQueue, 1), 1)
-		k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second' WHERE id = $1`, mortal)
+		require.Len(t, k.MustClaim(crashing, tree.DefaultQueue, 1), 1)
+		k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second' WHERE id = $1`, crashing)
 		_, err = k.Rescue(t.Context(), 10)
 		require.NoError(t, err)
 	}
@@ -74,5 +74,5 @@ func TestHoweverAJobDiesItHasTheFingerprintOfItsError(t *testing.T) {
 
 	groups, _, err := k.DeadGroups(t.Context(), store.DeadFilter{Reason: tree.ReasonLost})
 	require.NoError(t, err)
-	require.Len(t, groups, 1, "two workers' deaths are of one kind")
+	require.Len(t, groups, 1, "lost workers share one fingerprint")
 }

@@ -12,16 +12,15 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestGroupsAndWhatDiedAlikeWalkTheGroups holds also where nearly all is of one group, and another of few is among the
-// oldest.
-func TestGroupsAndWhatDiedAlikeWalkTheGroups(t *testing.T) {
+// This holds even when one group has nearly all rows and a small one is among the oldest.
+func TestGroupsAndFingerprintListsUseGroupIndex(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	f := newMorgue(t)
+	f := newDeadTables(t)
 	middle := &store.DeadKey{FailedAt: deadBase().Add(2500 * 1e9), ID: 26005}
 	few := store.DeadFilter{Fingerprint: "few"}
 	check := func(statistics string) {
-		for name, ask := range map[string]func() int{
+		for name, query := range map[string]func() int{
 			"all groups": func() int {
 				got, more, err := f.DeadGroups(t.Context(), store.DeadFilter{})
 				require.NoError(t, err)
@@ -35,24 +34,24 @@ func TestGroupsAndWhatDiedAlikeWalkTheGroups(t *testing.T) {
 			},
 			"few, newest first":      func() int { return f.CountListed(few, store.DeadPage{}) },
 			"few, oldest first":      func() int { return f.CountListed(few, store.DeadPage{OldestFirst: true}) },
-			"few, behind the middle": func() int { return f.CountListed(few, store.DeadPage{After: middle}) },
+			"few, from the middle": func() int { return f.CountListed(few, store.DeadPage{After: middle}) },
 			"few of one group": func() int {
 				return f.CountListed(store.DeadFilter{Fingerprint: "few", Queue: "rare", Kind: "k", Reason: tree.ReasonFatal}, store.DeadPage{})
 			},
-			"many, behind the middle": func() int {
+			"many, from the middle": func() int {
 				return f.CountListed(store.DeadFilter{Fingerprint: "f1"}, store.DeadPage{After: middle})
 			},
-			"many, in time": func() int {
+			"many, in a time range": func() int {
 				return f.CountListed(store.DeadFilter{Fingerprint: "f1", FailedAfter: deadBase(), FailedBefore: middle.FailedAt}, store.DeadPage{OldestFirst: true})
 			},
 		} {
-			want := map[string]int{"all groups": 6, "the groups of a kind": 6, "few, newest first": 50, "few, oldest first": 50, "few, behind the middle": 50, "few of one group": 50}
+			want := map[string]int{"all groups": 6, "the groups of a kind": 6, "few, newest first": 50, "few, oldest first": 50, "few, from the middle": 50, "few of one group": 50}
 			rows, ok := want[name]
 			if !ok {
 				rows = 100
 			}
 			f.Watch = "dead_tallies"
-			require.Equal(t, rows, ask(), name)
+			require.Equal(t, rows, query(), name)
 			f.Watch = ""
 			custom, generic := f.AnalyzeLast()
 			for mode, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
@@ -62,29 +61,28 @@ func TestGroupsAndWhatDiedAlikeWalkTheGroups(t *testing.T) {
 			}
 		}
 	}
-	check("never analysed")
+	check("never analyzed")
 	_, err := f.FoldTallies(t.Context())
 	require.NoError(t, err)
 	check("folded")
-	f.Exec(analyseAll)
-	check("analysed")
+	f.Exec(analyzeAll)
+	check("analyzed")
 	testcheck.AssertInvariants(t, f.Store)
 }
 
-// TestWhatIsCountedOfAShortTimeIsReadAlone: of a table of any size only the rows of that time are looked at.
-func TestWhatIsCountedOfAShortTimeIsReadAlone(t *testing.T) {
+func TestCountOfShortTimeRangeReadsOnlyItsRows(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	f := newMorgue(t)
-	f.Exec(analyseAll)
+	f := newDeadTables(t)
+	f.Exec(analyzeAll)
 	from := deadBase().Add(3000 * 1e9)
 	for name, filter := range map[string]store.DeadFilter{
 		"in any queue": {FailedAfter: from, FailedBefore: from.Add(30 * 1e9)},
 		"in a queue":   {Queue: "bulk", FailedAfter: from, FailedBefore: from.Add(30 * 1e9)},
 		"since":        {FailedAfter: deadBase().Add(4969 * 1e9), Text: "error"},
-		"till":         {FailedBefore: deadBase().Add(30 * 1e9)},
+		"until":         {FailedBefore: deadBase().Add(30 * 1e9)},
 	} {
-		for what, ask := range map[string]func() (int64, error){
+		for what, query := range map[string]func() (int64, error){
 			"groups": func() (n int64, err error) {
 				got, _, err := f.DeadGroups(t.Context(), filter)
 				for _, g := range got {
@@ -95,21 +93,21 @@ func TestWhatIsCountedOfAShortTimeIsReadAlone(t *testing.T) {
 			"count": func() (int64, error) { return f.CountDead(t.Context(), filter) },
 		} {
 			f.Watch = "dead_jobs d"
-			n, err := ask()
+			n, err := query()
 			f.Watch = ""
 			require.NoError(t, err)
 			require.InDelta(t, 300, n, 10, "%s, %s", name, what)
-			custom, _ := f.AnalyzeLast() // a generic plan, which knows no times, costs more: the server does not take it
+			custom, _ := f.AnalyzeLast() // a generic plan does not know the times and costs more, so the server does not choose it
 			require.LessOrEqual(t, custom.RowsRead(), int(n)+20, "%s, %s", name, what)
 			require.NotContains(t, custom.DeadScans(), "seq scan of dead_jobs", "%s, %s", name, what)
 		}
 	}
 }
 
-func TestACountOfGroupsIsReadOffTheTallies(t *testing.T) {
+func TestCountOfGroupsUsesTallies(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	f := newMorgue(t)
+	f := newDeadTables(t)
 	for range 2 {
 		for name, filter := range map[string]store.DeadFilter{
 			"": {}, "all": {All: true}, "rare": {Queue: "rare"}, "all that is rare": {Queue: "rare", All: true}, "few": {Fingerprint: "few"}, "f1": {Fingerprint: "f1", Kind: "k"},

@@ -13,15 +13,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// deadRowsEnv is how many dead letters the test below makes, say 10000000. Without it there is none.
+// deadRowsEnv sets how many dead letters the test below creates, such as 10000000. The test is skipped without it.
 const deadRowsEnv = "COPPICE_DEAD_ROWS"
 
-// TestTenMillionDeadLettersAreListedAndGroupedAtOnce makes as many as it is told, a multiple of a thousand. Its figures are in
-// the log.
-func TestTenMillionDeadLettersAreListedAndGroupedAtOnce(t *testing.T) {
+// The count must be a multiple of a thousand. The timings are logged.
+func TestTenMillionDeadLettersAreListedAndGroupedQuickly(t *testing.T) {
 	n, err := strconv.Atoi(os.Getenv(deadRowsEnv))
 	if err != nil || n < 100_000 {
-		t.Skipf("%s says no number of at least 100,000", deadRowsEnv)
+		t.Skipf("%s is not set to at least 100,000", deadRowsEnv)
 	}
 	f := storetest.NewTables(t)
 	began := time.Now()
@@ -29,22 +28,22 @@ func TestTenMillionDeadLettersAreListedAndGroupedAtOnce(t *testing.T) {
 	t.Logf("%d dead letters made in %v", n, time.Since(began).Round(time.Second))
 
 	middle := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(n/20) * time.Millisecond)
-	atOnce := func(name string, rows int, ask func() (int, error)) {
+	requireFast := func(name string, rows int, query func() (int, error)) {
 		t.Helper()
-		least := time.Hour
+		fastest := time.Hour
 		for range 3 {
 			began := time.Now()
-			got, err := ask()
-			least = min(least, time.Since(began))
+			got, err := query()
+			fastest = min(fastest, time.Since(began))
 			require.NoError(t, err)
 			require.Equal(t, rows, got, name)
 		}
-		t.Logf("%-34s %v", name, least.Round(10*time.Microsecond))
-		require.Less(t, least, time.Second, name)
+		t.Logf("%-34s %v", name, fastest.Round(10*time.Microsecond))
+		require.Less(t, fastest, time.Second, name)
 	}
 	list := func(name string, filter store.DeadFilter, page store.DeadPage) {
 		t.Helper()
-		atOnce("list: "+name, 100, func() (int, error) {
+		requireFast("list: "+name, 100, func() (int, error) {
 			got, _, err := f.DeadLetters(t.Context(), filter, page)
 			return len(got), err
 		})
@@ -55,19 +54,19 @@ func TestTenMillionDeadLettersAreListedAndGroupedAtOnce(t *testing.T) {
 	list("the oldest", store.DeadFilter{}, store.DeadPage{OldestFirst: true})
 	list("from the middle", store.DeadFilter{}, store.DeadPage{After: from})
 	list("a queue", store.DeadFilter{Queue: "queue-2"}, store.DeadPage{After: from})
-	list("in time", store.DeadFilter{FailedAfter: middle, FailedBefore: middle.Add(time.Minute)}, store.DeadPage{})
-	list("a queue in a short time", store.DeadFilter{Queue: "queue-2", FailedAfter: middle, FailedBefore: middle.Add(200 * time.Millisecond)}, store.DeadPage{})
+	list("a time range", store.DeadFilter{FailedAfter: middle, FailedBefore: middle.Add(time.Minute)}, store.DeadPage{})
+	list("a queue in a short time range", store.DeadFilter{Queue: "queue-2", FailedAfter: middle, FailedBefore: middle.Add(200 * time.Millisecond)}, store.DeadPage{})
 	list("a tree", store.DeadFilter{RootID: 5000}, store.DeadPage{})
-	list("a fingerprint of many", store.DeadFilter{Fingerprint: common}, store.DeadPage{})
-	list("and from the middle", store.DeadFilter{Fingerprint: common, Queue: "queue-1"}, store.DeadPage{After: from})
+	list("a common fingerprint", store.DeadFilter{Fingerprint: common}, store.DeadPage{})
+	list("the same, from the middle", store.DeadFilter{Fingerprint: common, Queue: "queue-1"}, store.DeadPage{After: from})
 	list("a word in the error", store.DeadFilter{Text: "refused"}, store.DeadPage{})
 	list("args", store.DeadFilter{Args: []byte(`{"retry": true}`)}, store.DeadPage{})
 	few := store.DeadFilter{Fingerprint: f.Fingerprint(`queue = 'first'`)}
-	atOnce("list: the one of a fingerprint", 1, func() (int, error) {
+	requireFast("list: a unique fingerprint", 1, func() (int, error) {
 		got, _, err := f.DeadLetters(t.Context(), few, store.DeadPage{})
 		return len(got), err
 	})
-	atOnce("args of one of ten thousand", 1, func() (int, error) {
+	requireFast("args of one of ten thousand", 1, func() (int, error) {
 		ids := make([]tree.ID, store.MaxFilterIDs)
 		for i := range ids {
 			ids[i] = tree.ID(1000 + i*(n/len(ids)))
@@ -77,7 +76,7 @@ func TestTenMillionDeadLettersAreListedAndGroupedAtOnce(t *testing.T) {
 	})
 	group := func(name string, rows int, filter store.DeadFilter) {
 		t.Helper()
-		atOnce("groups: "+name, rows, func() (int, error) {
+		requireFast("groups: "+name, rows, func() (int, error) {
 			got, _, err := f.DeadGroups(t.Context(), filter)
 			return len(got), err
 		})
@@ -87,11 +86,11 @@ func TestTenMillionDeadLettersAreListedAndGroupedAtOnce(t *testing.T) {
 	group("of a queue with 100,000", store.MaxDeadGroups, store.DeadFilter{Queue: "import"})
 	group("of a fingerprint", 2*20, store.DeadFilter{Fingerprint: common})
 	group("counted, of two seconds", store.MaxDeadGroups, store.DeadFilter{FailedAfter: middle, FailedBefore: middle.Add(2 * time.Second)})
-	atOnce("queues", 11, func() (int, error) {
+	requireFast("queues", 11, func() (int, error) {
 		got, err := f.Queues(t.Context(), store.QueueFilter{})
 		return len(got), err
 	})
-	f.PlanAndPurge(t, n, atOnce, store.DeadFilter{Fingerprint: common})
+	f.PlanAndPurge(t, n, requireFast, store.DeadFilter{Fingerprint: common})
 	report, err := f.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.True(t, report.OK(), report.String())

@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// keep has somebody keep rows locked until the returned function is called, and says whose transaction it is.
-func keep(k *storetest.Fixture, sql string, args ...any) (pid int, letGo func()) {
+// holdLocks locks rows in a transaction that stays open until release is called, and returns its backend's PID.
+func holdLocks(k *storetest.Fixture, sql string, args ...any) (pid int, release func()) {
 	k.T.Helper()
 	tx, err := k.DB.Pool.Begin(k.T.Context())
 	require.NoError(k.T, err)
@@ -36,29 +36,29 @@ func requireLocked(t *testing.T, err error, id tree.ID, pid int) {
 	require.False(t, locked.By.Since.IsZero())
 }
 
-// TestActsOnDeadLettersNameWhoKeepsThemLockedAndGoOnWithTheOthers holds for a job of the tree that nobody named, too.
-func TestActsOnDeadLettersNameWhoKeepsThemLockedAndGoOnWithTheOthers(t *testing.T) {
+// This includes locks on jobs of the tree that the caller did not name.
+func TestOperationsReportLockHolderAndContinue(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	below := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
 	dead := k.InsertDeadTree(w, 3)
-	lone := k.InsertDead(w, 4)
+	singles := k.InsertDead(w, 4)
 	s := k.WithoutLockWait()
-	pid, letGo := keep(k, `WITH live AS (SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE) SELECT FROM live, (SELECT FROM coppice.dead_jobs WHERE id IN ($2, $3) FOR UPDATE) d`,
-		int64(below[0]), int64(dead[3]), int64(lone[3]))
+	pid, release := holdLocks(k, `WITH live AS (SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE) SELECT FROM live, (SELECT FROM coppice.dead_jobs WHERE id IN ($2, $3) FOR UPDATE) d`,
+		int64(below[0]), int64(dead[3]), int64(singles[3]))
 
-	gone, err := s.DeleteDead(t.Context(), []tree.ID{lone[0], below[2], lone[3]}, storetest.Actor())
+	gone, err := s.DeleteDead(t.Context(), []tree.ID{singles[0], below[2], singles[3]}, storetest.Actor())
 	require.ErrorContains(t, err, "delete dead letters: dead letter "+below[2].String()+": job "+below[0].String()+" is locked by the transaction that ")
 	require.ErrorContains(t, err, "; and 1 more")
 	requireLocked(t, err, below[0], pid)
 	require.Equal(t, 1, gone.Entries)
 
-	back, err := s.Restore(t.Context(), []tree.ID{lone[1], dead[1], lone[2], below[1]}, store.RestoreOptions{}, storetest.Actor())
+	back, err := s.Restore(t.Context(), []tree.ID{singles[1], dead[1], singles[2], below[1]}, store.RestoreOptions{}, storetest.Actor())
 	requireLocked(t, err, below[0], pid)
 	require.Equal(t, []int{2, 2}, []int{back.Trees, back.Jobs})
-	k.RequireState(tree.Ready, lone[1], lone[2])
+	k.RequireState(tree.Ready, singles[1], singles[2])
 	back, err = s.Restore(t.Context(), dead[1:2], store.RestoreOptions{}, storetest.Actor())
 	requireLocked(t, err, dead[3], pid)
 	require.Zero(t, back.Jobs)
@@ -67,19 +67,19 @@ func TestActsOnDeadLettersNameWhoKeepsThemLockedAndGoOnWithTheOthers(t *testing.
 	require.Equal(t, 2, back.Jobs)
 
 	edit := store.DeadEdit{Priority: new(5)}
-	requireLocked(t, s.EditDead(t.Context(), lone[3], edit, storetest.Actor()), lone[3], pid)
-	_, err = s.EditAndRestore(t.Context(), lone[3], edit, store.RestoreOptions{}, storetest.Actor())
-	requireLocked(t, err, lone[3], pid)
-	letGo()
-	_, err = s.EditAndRestore(t.Context(), lone[3], edit, store.RestoreOptions{}, storetest.Actor())
+	requireLocked(t, s.EditDead(t.Context(), singles[3], edit, storetest.Actor()), singles[3], pid)
+	_, err = s.EditAndRestore(t.Context(), singles[3], edit, store.RestoreOptions{}, storetest.Actor())
+	requireLocked(t, err, singles[3], pid)
+	release()
+	_, err = s.EditAndRestore(t.Context(), singles[3], edit, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, 5, k.MustJob(lone[3]).Priority)
+	require.Equal(t, 5, k.MustJob(singles[3]).Priority)
 	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, below[1]).Jobs)
 	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, dead[3]).Jobs)
 }
 
-// TestAnActThatATableIsLockedAgainstEnds : no dead letter is in its way.
-func TestAnActThatATableIsLockedAgainstEnds(t *testing.T) {
+// No individual dead letter is locked.
+func TestOperationsTimeOutOnLockedTable(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 2)

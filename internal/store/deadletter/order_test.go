@@ -12,11 +12,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestActsOnTheSameDeadLettersTakeThemInOneOrder stops a restore in the middle of the rows that it takes, and lets another act on
-// the first and the last of them run into it. A deadlock in the server's log fails the test.
-func TestActsOnTheSameDeadLettersTakeThemInOneOrder(t *testing.T) {
+// A restore blocks halfway through its rows, and another operation then locks the first and the last of them. A deadlock in the
+// server's log fails the test.
+func TestOperationsLockDeadLettersInOneOrder(t *testing.T) {
 	t.Parallel()
-	acts := map[string]func(*storetest.Fixture, []tree.ID) error{
+	operations := map[string]func(*storetest.Fixture, []tree.ID) error{
 		"keep": func(k *storetest.Fixture, ids []tree.ID) error {
 			return storetest.RetryOnLockTimeout(func() error {
 				_, err := k.KeepDead(k.T.Context(), ids, true, storetest.Actor())
@@ -28,8 +28,8 @@ func TestActsOnTheSameDeadLettersTakeThemInOneOrder(t *testing.T) {
 			return err
 		},
 	}
-	// Each gives the entries, the dead letter to stop at, and those on both sides of it.
-	woods := map[string]func(*storetest.Fixture, tree.WorkerID) (o store.RestoreOptions, entries []tree.ID, middle tree.ID, both []tree.ID){
+	// Each setup returns the entries, the dead letter to block on, and one dead letter on each side of it.
+	setups := map[string]func(*storetest.Fixture, tree.WorkerID) (o store.RestoreOptions, entries []tree.ID, middle tree.ID, both []tree.ID){
 		"a finalizer whose children completed": func(k *storetest.Fixture, w tree.WorkerID) (store.RestoreOptions, []tree.ID, tree.ID, []tree.ID) {
 			leaves := k.InsertDead(w, 2)
 			top := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(storetest.Tree()))[0]
@@ -48,25 +48,25 @@ func TestActsOnTheSameDeadLettersTakeThemInOneOrder(t *testing.T) {
 			return store.RestoreOptions{Only: true, Detach: true}, ids[6:], ids[3], []tree.ID{ids[2], ids[4]}
 		},
 	}
-	for act, do := range acts {
-		for wood, grow := range woods {
-			t.Run(act+" "+wood, func(t *testing.T) {
+	for opName, do := range operations {
+		for setupName, build := range setups {
+			t.Run(opName+" "+setupName, func(t *testing.T) {
 				t.Parallel()
 				k := storetest.New(t)
-				o, entries, middle, both := grow(k, k.Worker())
-				letGo := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(middle))
+				o, entries, middle, both := build(k, k.Worker())
+				release := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(middle))
 				done := make(chan error, 2)
 				go func() {
 					got, err := k.Restore(t.Context(), entries, o, storetest.Actor())
 					if err == nil && got.Trees == 0 {
-						err = errors.New("nothing came back")
+						err = errors.New("nothing was restored")
 					}
 					done <- err
 				}()
 				k.WaitBlocked(1)
 				go func() { done <- do(k, both) }()
 				k.WaitBlocked(2)
-				letGo()
+				release()
 				require.NoError(t, <-done)
 				require.NoError(t, <-done)
 			})
@@ -74,15 +74,14 @@ func TestActsOnTheSameDeadLettersTakeThemInOneOrder(t *testing.T) {
 	}
 }
 
-// TestAReopenTakesTurnsWithWhoDeletesADeadFinalizer: a completed ancestor is locked between dead parents and the other dead letters,
-// by everybody.
-func TestAReopenTakesTurnsWithWhoDeletesADeadFinalizer(t *testing.T) {
+// Every operation locks a completed ancestor after dead parents and before the other dead letters.
+func TestReopenSerializesWithDeleteOfDeadFinalizer(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	d := &deadwood{Fixture: k}
-	first, h := haltable(k, "first")
+	d := &forest{Fixture: k}
+	first, h := withBreakpoint(k, "first")
 	second := k.Session("second")
 	for at, ended := 1, false; !ended; at++ {
 		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), tree.OnDead(tree.Proceed)).Add(
@@ -91,7 +90,7 @@ func TestAReopenTakesTurnsWithWhoDeletesADeadFinalizer(t *testing.T) {
 		k.CompleteNext(w, tree.DefaultQueue, 1)
 		k.Kill(w, "parents", 1)
 		k.CompleteNext(w, "past", 1)
-		ended = d.runInto(h, at, func() error {
+		ended = d.interleave(h, at, func() error {
 			_, err := first.Restore(t.Context(), ids[1:2], store.RestoreOptions{Reopen: true}, storetest.Actor())
 			return err
 		}, func() error {
@@ -103,14 +102,14 @@ func TestAReopenTakesTurnsWithWhoDeletesADeadFinalizer(t *testing.T) {
 	}
 }
 
-// TestARestoreFindsItsEntryInAnotherTree: somebody detaches the orphan above it between the look and the locks.
-func TestARestoreFindsItsEntryInAnotherTree(t *testing.T) {
+// The orphan above the entry is detached between the read and the locks.
+func TestRestoreFindsEntryMovedToAnotherTree(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	d := &deadwood{Fixture: k}
-	first, h := haltable(k, "first")
+	d := &forest{Fixture: k}
+	first, h := withBreakpoint(k, "first")
 	second := k.Session("second")
 	proceeds := tree.OnDead(tree.Proceed)
 	o := store.RestoreOptions{Only: true, Detach: true}
@@ -118,7 +117,7 @@ func TestARestoreFindsItsEntryInAnotherTree(t *testing.T) {
 		return func() error {
 			got, err := s.Restore(t.Context(), []tree.ID{id}, o, storetest.Actor())
 			if err == nil && got.Entries != 1 {
-				err = errors.New("it did not come back")
+				err = errors.New("the entry was not restored")
 			}
 			return err
 		}
@@ -128,7 +127,7 @@ func TestARestoreFindsItsEntryInAnotherTree(t *testing.T) {
 		k.Kill(w, tree.DefaultQueue, 2)
 		k.Kill(w, "top", 1)
 		k.CompleteNext(w, "past", 1)
-		ended = d.runInto(h, at, restore(first, ids[2]), restore(second, ids[3]))
+		ended = d.interleave(h, at, restore(first, ids[2]), restore(second, ids[3]))
 		if !ended {
 			require.Equal(t, []tree.State{tree.Completed, tree.Waiting, tree.Ready, tree.Ready}, k.States(ids...), "stopped before statement %d", at)
 			require.Equal(t, ids[1], k.MustJob(ids[2]).RootID)
@@ -137,18 +136,17 @@ func TestARestoreFindsItsEntryInAnotherTree(t *testing.T) {
 	}
 }
 
-// TestARestoreOfManyFindsTheOneWhoseTreeWasSplit : somebody detaches what is above it between the look and the locks, and the other entry comes
-// back with or without it.
-func TestARestoreOfManyFindsTheOneWhoseTreeWasSplit(t *testing.T) {
+// An entry's ancestor is detached between the read and the locks. The other entry is restored either way.
+func TestRestoreOfManyFindsEntryWhoseTreeWasSplit(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	detach := store.RestoreOptions{Detach: true}
 	for name, restore := range map[string]func(*storetest.Fixture, *store.Store, []tree.ID) error{
-		"at once": func(k *storetest.Fixture, s *store.Store, ids []tree.ID) error {
+		"direct": func(k *storetest.Fixture, s *store.Store, ids []tree.ID) error {
 			_, err := s.Restore(k.T.Context(), ids, detach, storetest.Actor())
 			return err
 		},
-		"a bulk": func(k *storetest.Fixture, s *store.Store, ids []tree.ID) error {
+		"bulk": func(k *storetest.Fixture, s *store.Store, ids []tree.ID) error {
 			b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: ids, Options: store.RestoreOptions{Detach: true, Only: true}})
 			got, err := s.StepBulk(k.T.Context(), b.ID)
 			if err == nil && got.Failed > 0 {
@@ -161,8 +159,8 @@ func TestARestoreOfManyFindsTheOneWhoseTreeWasSplit(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w := k.Worker()
-			d := &deadwood{Fixture: k}
-			first, h := haltable(k, "first")
+			d := &forest{Fixture: k}
+			first, h := withBreakpoint(k, "first")
 			second := k.Session("second")
 			proceeds := tree.OnDead(tree.Proceed)
 			for at, ended := 1, false; !ended; at++ {
@@ -171,7 +169,7 @@ func TestARestoreOfManyFindsTheOneWhoseTreeWasSplit(t *testing.T) {
 				k.Kill(w, tree.DefaultQueue, 3)
 				k.Kill(w, "top", 1)
 				k.CompleteNext(w, "past", 1)
-				ended = d.runInto(h, at, func() error { return restore(k, first, []tree.ID{ids[1], ids[4]}) }, func() error {
+				ended = d.interleave(h, at, func() error { return restore(k, first, []tree.ID{ids[1], ids[4]}) }, func() error {
 					_, err := second.Restore(t.Context(), ids[5:], store.RestoreOptions{Only: true, Detach: true}, storetest.Actor())
 					return err
 				})
@@ -184,8 +182,8 @@ func TestARestoreOfManyFindsTheOneWhoseTreeWasSplit(t *testing.T) {
 	}
 }
 
-// TestADetachedOrphanIsLockedInItsPlaceAmongTheOthers : an act on both has the first already.
-func TestADetachedOrphanIsLockedInItsPlaceAmongTheOthers(t *testing.T) {
+// Another transaction that locks both entries already holds the first.
+func TestDetachedOrphanIsLockedInIDOrder(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -193,7 +191,7 @@ func TestADetachedOrphanIsLockedInItsPlaceAmongTheOthers(t *testing.T) {
 	orphan := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), tree.OnDead(tree.Proceed)).Add(storetest.Tree()))[1]
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "past", 1)
-	letGo := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[1]))
+	release := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[1]))
 	done := make(chan error, 2)
 	go func() {
 		_, err := k.DB.Pool.Exec(t.Context(), `SELECT FROM coppice.dead_jobs WHERE id = ANY ($1) ORDER BY id FOR UPDATE`, append(ids, orphan))
@@ -205,7 +203,7 @@ func TestADetachedOrphanIsLockedInItsPlaceAmongTheOthers(t *testing.T) {
 		done <- err
 	}()
 	k.WaitBlocked(2)
-	letGo()
+	release()
 	require.NoError(t, <-done)
 	require.NoError(t, <-done)
 	k.RequireState(tree.Ready, ids[0], orphan)

@@ -13,12 +13,12 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// deadBase is when the first of newMorgue died.
+// deadBase is the time of the first death in newDeadTables.
 func deadBase() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }
 
-// newMorgue makes a schema of 50,000 dead letters, ten a second: nearly all of them in queue bulk, 50 in queue
-// rare among the oldest, and a tree of a hundred in every thousand.
-func newMorgue(t *testing.T) *storetest.Tables {
+// newDeadTables creates 50,000 dead letters, ten per second. Nearly all are in the queue "bulk", and 50 of the oldest are in
+// "rare". Every thousand includes a tree of a hundred.
+func newDeadTables(t *testing.T) *storetest.Tables {
 	t.Helper()
 	f := storetest.NewTables(t)
 	f.Exec(storetest.DisableAutovacuumSQL + `INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, fingerprint, error, args, round, dead, failed_at)
@@ -31,15 +31,15 @@ func newMorgue(t *testing.T) *storetest.Tables {
 	return f
 }
 
-// analyseAll reads up to 60,000 rows of a table, so all that newMorgue makes: what few of them have in common is in a sample or not.
-const analyseAll = `SET default_statistics_target = 200; ANALYZE; RESET default_statistics_target`
+// analyzeAll samples up to 60,000 rows per table, which is all of newDeadTables. A smaller sample would include rare values
+// only by chance.
+const analyzeAll = `SET default_statistics_target = 200; ANALYZE; RESET default_statistics_target`
 
-// TestPagesOfDeadLettersWalkAnIndex holds for a table that was never analysed and for one that was, for plans that
-// know their parameters and for generic ones.
-func TestPagesOfDeadLettersWalkAnIndex(t *testing.T) {
+// This holds with and without statistics, and for custom and generic plans.
+func TestDeadLetterPagesUseIndex(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	f := newMorgue(t)
+	f := newDeadTables(t)
 	at := func(seconds int) time.Time { return deadBase().Add(time.Duration(seconds) * time.Second) }
 	middle := &store.DeadKey{FailedAt: at(2500), ID: 26005}
 	lists := []struct {
@@ -75,11 +75,11 @@ func TestPagesOfDeadLettersWalkAnIndex(t *testing.T) {
 			"dead_jobs_failed", 100, 101,
 		},
 		{"between times", store.DeadFilter{FailedAfter: at(10), FailedBefore: at(12)}, store.DeadPage{}, "dead_jobs_failed", 20, 20},
-		{"a queue of few", store.DeadFilter{Queue: "rare"}, store.DeadPage{}, "dead_jobs_queue", 50, 101},
-		{"a queue of few, oldest first", store.DeadFilter{Queue: "rare"}, store.DeadPage{OldestFirst: true}, "dead_jobs_queue", 50, 101},
-		{"a queue of many, from the middle", store.DeadFilter{Queue: "bulk"}, store.DeadPage{After: middle}, "dead_jobs_queue", 100, 101},
+		{"a small queue", store.DeadFilter{Queue: "rare"}, store.DeadPage{}, "dead_jobs_queue", 50, 101},
+		{"a small queue, oldest first", store.DeadFilter{Queue: "rare"}, store.DeadPage{OldestFirst: true}, "dead_jobs_queue", 50, 101},
+		{"a large queue, from the middle", store.DeadFilter{Queue: "bulk"}, store.DeadPage{After: middle}, "dead_jobs_queue", 100, 101},
 		{
-			"a queue of many, the other way",
+			"a large queue, oldest first",
 			store.DeadFilter{Queue: "bulk", FailedAfter: at(10)},
 			store.DeadPage{After: middle, OldestFirst: true},
 			"dead_jobs_queue", 100, 101,
@@ -96,7 +96,7 @@ func TestPagesOfDeadLettersWalkAnIndex(t *testing.T) {
 	}
 	check := func(statistics string) {
 		for _, l := range lists {
-			f.Watch = "dead_for" // the look-up of a parent's tree comes before
+			f.Watch = "dead_for" // skip the preceding lookup of the parent's tree
 			got, _, err := f.DeadLetters(t.Context(), l.filter, l.page)
 			f.Watch = ""
 			require.NoError(t, err)
@@ -110,8 +110,8 @@ func TestPagesOfDeadLettersWalkAnIndex(t *testing.T) {
 			}
 		}
 	}
-	check("never analysed")
-	f.Exec(analyseAll)
-	check("analysed")
+	check("never analyzed")
+	f.Exec(analyzeAll)
+	check("analyzed")
 	testcheck.AssertInvariants(t, f.Store)
 }

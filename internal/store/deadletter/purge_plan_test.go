@@ -13,22 +13,22 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAPurgeReadsNothingOfWhatIsHeldInFront : it comes by every minute, and what is held stays.
-func TestAPurgeReadsNothingOfWhatIsHeldInFront(t *testing.T) {
+// A purge runs every minute, and kept entries stay at the front.
+func TestPurgeDoesNotScanKeptDeadLetters(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for _, analysed := range []string{"never", "when empty", "when full"} {
-		t.Run(analysed, func(t *testing.T) {
+	for _, analyzed := range []string{"never", "when empty", "when full"} {
+		t.Run(analyzed, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.NewSparse(t)
-			if analysed == "when empty" {
+			if analyzed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at, kept)
 				SELECT i, i, 'dead', 'k', 'default', 'fatal', '1', now() - interval '1 day' + i * interval '1 ms', i <= 10000
 				FROM generate_series(1, 13000) i`)
 			k.Exec(`UPDATE coppice.dead_jobs SET root_id = 10001, parent_id = nullif(10001, id), round = (id = 10001)::int, dead = 2 * (id = 10001)::int WHERE id BETWEEN 10001 AND 10003`)
-			if analysed == "when full" {
+			if analyzed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
 			k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)

@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// racePurge lets a purge of the default queue and a restore of one of its dead letters begin at once.
+// racePurge starts a purge of the default queue and a restore of one of its dead letters at the same moment.
 func racePurge(k *storetest.Fixture, id tree.ID) (*store.Deleted, *store.Restored) {
 	k.T.Helper()
 	var wg sync.WaitGroup
@@ -33,7 +33,7 @@ func racePurge(k *storetest.Fixture, id tree.ID) (*store.Deleted, *store.Restore
 	return purged, restored
 }
 
-func TestOfARacingPurgeAndRestoreOfADeadLetterExactlyOneWins(t *testing.T) {
+func TestRacingPurgeAndRestoreHaveOneWinner(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -60,7 +60,7 @@ func TestOfARacingPurgeAndRestoreOfADeadLetterExactlyOneWins(t *testing.T) {
 	t.Log(wins)
 }
 
-func TestOfARacingPurgeAndRestoreBelowADeadParentExactlyOneWins(t *testing.T) {
+func TestRacingPurgeAndRestoreBelowDeadParentHaveOneWinner(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -86,7 +86,7 @@ func TestOfARacingPurgeAndRestoreBelowADeadParentExactlyOneWins(t *testing.T) {
 	t.Log(wins)
 }
 
-func TestAPurgeOfTheHistoryTakesNothingFromARacingReopen(t *testing.T) {
+func TestHistoryPurgeTakesNothingFromRacingReopen(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -120,19 +120,19 @@ func TestAPurgeOfTheHistoryTakesNothingFromARacingReopen(t *testing.T) {
 		k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '1 year'`)
 		k.Exec(`UPDATE coppice.history_parts SET due_at = '-infinity', page = 0, next_due = NULL`)
 		k.MustPurgeHistory()
-		require.Zero(t, k.HistoryCount(), "the tree is over")
+		require.Zero(t, k.HistoryCount(), "the tree has finished")
 	}
 }
 
-// TestAPurgeTakesADeadParentAfterItsLastChild purges trees of which one child is held, is of a queue that keeps longer, died later, or
-// is nothing of the sort. No child becomes an orphan.
-func TestAPurgeTakesADeadParentAfterItsLastChild(t *testing.T) {
+// In three of the four trees a child stays: it is kept, its queue has a longer retention, or it died later. No child becomes an
+// orphan.
+func TestPurgeDeletesDeadParentAfterItsLastChild(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	k.MustSetDeadRetention("slow", 3*time.Hour)
-	grow := func(queue string) []tree.ID {
+	build := func(queue string) []tree.ID {
 		proceed := tree.OnDead(tree.Proceed)
 		ids := k.MustInsert(tree.New(storetest.Task{}, proceed).Add(tree.New(storetest.Task{}, proceed).Add(tree.New(storetest.Task{}, tree.Queue(queue)), tree.New(storetest.Task{}))))
 		for _, next := range []string{queue, tree.DefaultQueue, tree.DefaultQueue, tree.DefaultQueue} {
@@ -140,11 +140,11 @@ func TestAPurgeTakesADeadParentAfterItsLastChild(t *testing.T) {
 		}
 		return ids
 	}
-	plain, held, longer := grow(tree.DefaultQueue), grow(tree.DefaultQueue), grow("slow")
+	plain, held, longer := build(tree.DefaultQueue), build(tree.DefaultQueue), build("slow")
 	_, err := k.KeepDead(t.Context(), held[2:3], true, storetest.Actor())
 	require.NoError(t, err)
 	k.AgeDead("2 hours")
-	younger := grow(tree.DefaultQueue)
+	younger := build(tree.DefaultQueue)
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours' WHERE id = ANY ($1)`, []int64{int64(younger[0]), int64(younger[1]), int64(younger[3])})
 
 	require.Equal(t, 4+1+1+1, k.MustPurgeDead(tree.DefaultQueue))
@@ -165,8 +165,8 @@ func TestAPurgeTakesADeadParentAfterItsLastChild(t *testing.T) {
 	}
 }
 
-// TestAWideTreeThatDiedAtOnceIsPurgedFromBelow: its root comes first in every order, and goes last.
-func TestAWideTreeThatDiedAtOnceIsPurgedFromBelow(t *testing.T) {
+// All its jobs died at the same time, so the root sorts first, but it is purged last.
+func TestWideTreeIsPurgedBottomUp(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
@@ -178,8 +178,7 @@ func TestAWideTreeThatDiedAtOnceIsPurgedFromBelow(t *testing.T) {
 	require.Equal(t, 501, k.MustPurgeDead(tree.DefaultQueue))
 }
 
-// TestADeadLetterThatTheDatabaseWillNotLetGoKeepsNoOther: all others go, with a delete as with a purge.
-func TestADeadLetterThatTheDatabaseWillNotLetGoKeepsNoOther(t *testing.T) {
+func TestRejectedEntryDoesNotBlockDeleteOrPurge(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 100)
@@ -197,8 +196,8 @@ func TestADeadLetterThatTheDatabaseWillNotLetGoKeepsNoOther(t *testing.T) {
 	require.Equal(t, []tree.State{tree.Dead, tree.Dead}, k.States(ids[40], ids[90]))
 }
 
-// TestTreesThatHaveToStayKeepAPurgeFromNothing has more trees stay, for what another queue keeps below their children, than a purge looks at.
-func TestTreesThatHaveToStayKeepAPurgeFromNothing(t *testing.T) {
+// More trees than one purge reads have to stay, because another queue retains their grandchildren.
+func TestRetainedTreesDoNotStarvePurge(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -209,7 +208,7 @@ func TestTreesThatHaveToStayKeepAPurgeFromNothing(t *testing.T) {
 		return id
 	}
 	for range 60 {
-		die(storetest.Tree(storetest.Tree(tree.New(storetest.Task{}, tree.Queue("for ever")))))
+		die(storetest.Tree(storetest.Tree(tree.New(storetest.Task{}, tree.Queue("forever")))))
 	}
 	last := die(tree.New(storetest.Task{}))
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours'`)

@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestADeadLetterHasTheLastErrorAndAllAttempts(t *testing.T) {
+func TestDeadLetterHasLastErrorAndAllAttempts(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -34,10 +34,10 @@ func TestADeadLetterHasTheLastErrorAndAllAttempts(t *testing.T) {
 	k.MustRestore(store.RestoreOptions{}, id)
 	row = k.MustJob(id)
 	require.Zero(t, row.Attempt)
-	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(id)), "the evidence stays")
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(id)), "the error history is kept")
 }
 
-func TestTheOldestReadyJobIsAsOldAsItsRetry(t *testing.T) {
+func TestOldestReadyAgeCountsFromRestore(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -51,7 +51,7 @@ func TestTheOldestReadyJobIsAsOldAsItsRetry(t *testing.T) {
 	require.Less(t, queues[0].OldestReady, time.Hour)
 }
 
-func TestAKeyIsFreeAgainWhenTheDeadLetterThatHadItIsDeleted(t *testing.T) {
+func TestDeleteOfDeadLetterLeavesItsKeyFree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -69,16 +69,16 @@ func TestAKeyIsFreeAgainWhenTheDeadLetterThatHadItIsDeleted(t *testing.T) {
 	k.CompleteNext(w, "parents", 1)
 }
 
-// TestNothingOfAnEarlierEndIsLeftInARollUp: a child's error is not handed to its parent once the child has completed, though it
-// returns nothing; nor is a result of its first life once it has died.
-func TestNothingOfAnEarlierEndIsLeftInARollUp(t *testing.T) {
+// A child's error is not passed to its parent once the child has completed, even without a result. Nor is an earlier result
+// once it has died.
+func TestFinalizerSeesOnlyChildsLatestOutcome(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Queue("b"))))
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "b", 1)
-	k.Kill(w, "parents", 1) // it rolled up with the error, and died
+	k.Kill(w, "parents", 1) // it ran with the child's error, and died
 	k.MustRestore(store.RestoreOptions{}, ids[1])
 	c := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.Len(t, c, 1)
@@ -91,8 +91,8 @@ func TestNothingOfAnEarlierEndIsLeftInARollUp(t *testing.T) {
 	k.MustSettle(w, storetest.Completed(&parent[0]))
 }
 
-// TestADeadFinalizerKeepsWhatItNeedsHoweverOldItsChildrenAre: the retention of what completed waits for the tree's dead letters.
-func TestADeadFinalizerKeepsWhatItNeedsHoweverOldItsChildrenAre(t *testing.T) {
+// History retention waits for the tree's dead letters.
+func TestDeadFinalizerKeepsResultsOfOldChildren(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -113,8 +113,8 @@ func TestADeadFinalizerKeepsWhatItNeedsHoweverOldItsChildrenAre(t *testing.T) {
 	k.CompleteNext(w, "parents", 1)
 }
 
-// TestARetentionThatRunsOutWhileTheEntryLivesTakesNothing: what came back is no dead letter, and dies anew with a time of its own.
-func TestARetentionThatRunsOutWhileTheEntryLivesTakesNothing(t *testing.T) {
+// A restored job is not a dead letter, so it cannot be purged meanwhile.
+func TestRetentionRestartsWhenRestoredJobDiesAgain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -124,13 +124,13 @@ func TestARetentionThatRunsOutWhileTheEntryLivesTakesNothing(t *testing.T) {
 	k.MustRestore(store.RestoreOptions{}, id)
 	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
 	k.Kill(w, tree.DefaultQueue, 1)
-	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "its time begins anew")
+	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue), "its retention starts over")
 	k.AgeDead("61 minutes")
 	require.Equal(t, 1, k.MustPurgeDead(tree.DefaultQueue))
 }
 
-// TestAnOldWorkerCannotSettleWhatWasRestored: neither before nor while the job runs again, be it on the same worker.
-func TestAnOldWorkerCannotSettleWhatWasRestored(t *testing.T) {
+// This holds before and while the job runs again, even on the same worker.
+func TestOldClaimCannotSettleRestoredJob(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -159,8 +159,8 @@ func TestAnOldWorkerCannotSettleWhatWasRestored(t *testing.T) {
 	k.MustSettle(w, storetest.Completed(&again[0]))
 }
 
-// TestATreeSentAwayHalfDoneKeepsTheResultsThatItHas, and waits for the rest when it is back.
-func TestATreeSentAwayHalfDoneKeepsTheResultsThatItHas(t *testing.T) {
+// After the restore it waits for the remaining children.
+func TestHalfFinishedTreeKeepsResultsWhenDeadLettered(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -172,14 +172,14 @@ func TestATreeSentAwayHalfDoneKeepsTheResultsThatItHas(t *testing.T) {
 	k.MustRestore(store.RestoreOptions{}, ids[0])
 	require.Empty(t, k.MustClaim(w, "parents", 1))
 	k.CompleteNext(w, "b", 1)
-	kids, err := k.Results(t.Context(), ids[0], 0, 0, 10)
+	results, err := k.Results(t.Context(), ids[0], 0, 0, 10)
 	require.NoError(t, err)
-	require.Len(t, kids, 2)
+	require.Len(t, results, 2)
 	k.CompleteNext(w, "parents", 1)
 }
 
-// TestTheMiddleOfATreeKeepsItsResultsThroughTheDeathOfAll, and those above get the middle's once it has run.
-func TestTheMiddleOfATreeKeepsItsResultsThroughTheDeathOfAll(t *testing.T) {
+// Its own result reaches the root once it has run.
+func TestInnerFinalizerKeepsResultsWhenTreeDies(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -190,18 +190,18 @@ func TestTheMiddleOfATreeKeepsItsResultsThroughTheDeathOfAll(t *testing.T) {
 	require.NoError(t, err)
 	k.RequireState(tree.Dead, ids[:2]...)
 	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, ids[0]).Jobs)
-	kids, err := k.Results(t.Context(), ids[1], 0, 0, 10)
+	results, err := k.Results(t.Context(), ids[1], 0, 0, 10)
 	require.NoError(t, err)
-	require.Len(t, kids, 2)
+	require.Len(t, results, 2)
 	k.CompleteNext(w, "middle", 1)
-	kids, err = k.Results(t.Context(), ids[0], 0, 0, 10)
+	results, err = k.Results(t.Context(), ids[0], 0, 0, 10)
 	require.NoError(t, err)
-	require.Len(t, kids, 1)
+	require.Len(t, results, 1)
 	k.CompleteNext(w, "top", 1)
 }
 
-// TestATreeOfFourLevelsIsWorkedOffFromItsLeavesUp after a retry of the deepest, with parents and children in one group.
-func TestATreeOfFourLevelsIsWorkedOffFromItsLeavesUp(t *testing.T) {
+// The tree has four levels in one group, and the deepest job is retried.
+func TestRestoredTreeRunsFromLeavesUp(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -223,8 +223,8 @@ func TestATreeOfFourLevelsIsWorkedOffFromItsLeavesUp(t *testing.T) {
 	k.RequireState(tree.Completed, ids...)
 }
 
-// TestManyRetriesAtOnceBringEachJobBackOnce: of one dead letter, of members of one tree, and of trees under one live parent.
-func TestManyRetriesAtOnceBringEachJobBackOnce(t *testing.T) {
+// The retries name one dead letter, members of one tree, and branches of one live parent.
+func TestManyConcurrentRetriesRestoreEachJobOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -253,8 +253,8 @@ func TestManyRetriesAtOnceBringEachJobBackOnce(t *testing.T) {
 	require.Equal(t, [4]int{3, 0, 0, 0}, storetest.Counters(k.MustJob(live[0])))
 }
 
-// TestAChildThatWasDeletedIsNotMadeAgainByItsKey: those who add children again find it as one that has ended.
-func TestAChildThatWasDeletedIsNotMadeAgainByItsKey(t *testing.T) {
+// Adding it again finds it as a finished child.
+func TestDeletedChildIsNotRecreatedByItsKey(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -274,8 +274,8 @@ func TestAChildThatWasDeletedIsNotMadeAgainByItsKey(t *testing.T) {
 	k.CompleteNext(w, "parents", 1)
 }
 
-// TestWhatIsEditedOrKeptBeforeItsTurnIsLeftAlone, if it does not match any more.
-func TestWhatIsEditedOrKeptBeforeItsTurnIsLeftAlone(t *testing.T) {
+// They are edited or kept before the bulk reaches them.
+func TestBulkSkipsEntriesThatStopMatching(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -289,8 +289,8 @@ func TestWhatIsEditedOrKeptBeforeItsTurnIsLeftAlone(t *testing.T) {
 	require.Equal(t, []tree.State{tree.Dead, tree.Dead, tree.Ready}, k.States(ids...))
 }
 
-// TestAPlanCountsTheGroupsThatWaitForWhatIsPutOff has dead letters come back to the front of their lines.
-func TestAPlanCountsTheGroupsThatWaitForWhatIsPutOff(t *testing.T) {
+// Dead letters are restored to the front of their groups.
+func TestPlanCountsGroupsBlockedByDelayedRestore(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -299,7 +299,7 @@ func TestAPlanCountsTheGroupsThatWaitForWhatIsPutOff(t *testing.T) {
 	}
 	live := k.MustInsert(in("before", "live"))[0]
 	ids := k.MustInsert(in("a", "dead"), in("a", "dead"), in("b", "dead"), in("nobody", "dead"), in("before", "dead"))
-	k.Exec(`UPDATE coppice.jobs SET state = 'waiting' WHERE id = $1`, int64(live)) // out of the line, so that the one behind it dies too
+	k.Exec(`UPDATE coppice.jobs SET state = 'waiting' WHERE id = $1`, int64(live)) // take it out of the group's order, so that the next job can die
 	for range ids {
 		k.Kill(w, "dead", 1)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAFinalizerThatGetsAChildBackStartsFromTheCheckpointOfItsFanOut : from its own checkpoint it would resume past that child.
-func TestAFinalizerThatGetsAChildBackStartsFromTheCheckpointOfItsFanOut(t *testing.T) {
+// From its own checkpoint it would resume past that child.
+func TestFinalizerWithRestoredChildResumesFromFanOutCheckpoint(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

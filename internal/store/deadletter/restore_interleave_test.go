@@ -22,7 +22,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// deadwood is trees in which every kind of dead letter hangs below every kind of parent. A job is known by its queue:
+// forest has every kind of dead letter below every kind of parent. Each job is identified by its queue:
 //
 //	root (wait), waits
 //	├─ runs (proceed), running            runs.dead †   runs.done ✓
@@ -36,21 +36,21 @@ import (
 //	├─ leaf, running
 //	old (proceed) ✓                       old.dead (proceed) †  old.dead.dead †
 //	stump (wait) †                        stump.dead †  stump.mid (wait) †  stump.mid.dead †
-type deadwood struct {
+type forest struct {
 	*storetest.Fixture
 	id     map[string]tree.ID
 	claims map[string]*store.Claim
 	worker tree.WorkerID
 }
 
-// deadwoodTables are copied, so that a test begins where another did.
-func deadwoodTables() []string {
+// forestTables lists the tables that reset restores.
+func forestTables() []string {
 	return []string{"jobs", "dead_jobs", "history", "results", "job_errors", "workers", "queues", "audit"}
 }
 
-func newDeadwood(k *storetest.Fixture) *deadwood {
+func newForest(k *storetest.Fixture) *forest {
 	k.T.Helper()
-	d := &deadwood{Fixture: k, id: map[string]tree.ID{}, claims: map[string]*store.Claim{}, worker: k.Worker()}
+	d := &forest{Fixture: k, id: map[string]tree.ID{}, claims: map[string]*store.Claim{}, worker: k.Worker()}
 	n := func(name string, options ...tree.Option) *tree.Node {
 		return tree.New(storetest.Task{}, append(options, tree.Queue(name))...)
 	}
@@ -88,20 +88,20 @@ func newDeadwood(k *storetest.Fixture) *deadwood {
 		require.Len(k.T, c, 1, name)
 		d.claims[name] = &c[0]
 	}
-	d.bury("dead", "alone", "stump.mid", "stump")
+	d.moveToDead("dead", "alone", "stump.mid", "stump")
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = now() - interval '1 day'`)
 	k.Exec(`INSERT INTO coppice.queues (name, dead_retention) SELECT queue, interval '1 hour' FROM coppice.dead_jobs
 		ON CONFLICT (name) DO UPDATE SET dead_retention = excluded.dead_retention`)
 	k.Exec(`CREATE SCHEMA kept`)
-	for _, table := range deadwoodTables() {
+	for _, table := range forestTables() {
 		k.Exec(`CREATE TABLE kept.` + table + ` AS SELECT * FROM coppice.` + table)
 	}
-	d.regrow()
+	d.reset()
 	return d
 }
 
-// bury has waiting finalizers die, whatever their children do.
-func (d *deadwood) bury(names ...string) {
+// moveToDead moves waiting finalizers to the dead-letter queue, whatever the state of their children.
+func (d *forest) moveToDead(names ...string) {
 	for _, name := range names {
 		d.Exec(`WITH gone AS (DELETE FROM coppice.jobs WHERE id = $1 RETURNING *), moved AS (
 				INSERT INTO coppice.dead_jobs (id, root_id, parent_id, claim_seq, pending, completed, dead, round, queue, kind, on_dead, state, reason, args)
@@ -110,21 +110,21 @@ func (d *deadwood) bury(names ...string) {
 	}
 }
 
-// regrow puts everything back as it was.
-func (d *deadwood) regrow() {
+// reset restores the forest's initial state.
+func (d *forest) reset() {
 	var b strings.Builder
-	for _, table := range deadwoodTables() {
+	for _, table := range forestTables() {
 		fmt.Fprintf(&b, "DELETE FROM coppice.%[1]s; INSERT INTO coppice.%[1]s OVERRIDING SYSTEM VALUE SELECT * FROM kept.%[1]s;", table)
 	}
 	d.Exec(b.String())
 }
 
-// A felling is one thing that can happen to the deadwood, done by somebody's store.
-type felling func(ctx context.Context, d *deadwood, s *store.Store) error
+// An operation changes the forest through a store.
+type operation func(ctx context.Context, d *forest, s *store.Store) error
 
-func restores() map[string]felling {
-	restore := func(o store.RestoreOptions, names ...string) felling {
-		return func(ctx context.Context, d *deadwood, s *store.Store) error {
+func restores() map[string]operation {
+	restore := func(o store.RestoreOptions, names ...string) operation {
+		return func(ctx context.Context, d *forest, s *store.Store) error {
 			var ids []tree.ID
 			for _, name := range names {
 				ids = append(ids, d.id[name])
@@ -134,7 +134,7 @@ func restores() map[string]felling {
 		}
 	}
 	only := store.RestoreOptions{Only: true}
-	return map[string]felling{
+	return map[string]operation{
 		"restore":              restore(store.RestoreOptions{}, "waits.dead"),
 		"restore only runs":    restore(only, "runs.dead"),
 		"restore only waits":   restore(only, "waits.dead"),
@@ -152,7 +152,7 @@ func restores() map[string]felling {
 		"detach only past":     restore(store.RestoreOptions{Detach: true, Only: true}, "past.dead", "past.more"),
 		"reopen old":           restore(store.RestoreOptions{Reopen: true}, "old.dead.dead"),
 		"detach old":           restore(store.RestoreOptions{Detach: true}, "old.dead.dead"),
-		"edit and restore": func(ctx context.Context, d *deadwood, s *store.Store) error {
+		"edit and restore": func(ctx context.Context, d *forest, s *store.Store) error {
 			_, err := s.EditAndRestore(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 2}`)}, store.RestoreOptions{}, storetest.Actor())
 			if errors.Is(err, store.ErrNotDead) {
 				err = nil
@@ -162,10 +162,10 @@ func restores() map[string]felling {
 	}
 }
 
-// removals are those acts on dead letters that are sent statement by statement, as restores are.
-func removals() map[string]felling {
-	remove := func(names ...string) felling {
-		return func(ctx context.Context, d *deadwood, s *store.Store) error {
+// removals returns deletes and purges. Like restores, they are sent one statement at a time.
+func removals() map[string]operation {
+	remove := func(names ...string) operation {
+		return func(ctx context.Context, d *forest, s *store.Store) error {
 			var ids []tree.ID
 			for _, name := range names {
 				ids = append(ids, d.id[name])
@@ -174,8 +174,8 @@ func removals() map[string]felling {
 			return err
 		}
 	}
-	purge := func(names ...string) felling {
-		return func(ctx context.Context, _ *deadwood, s *store.Store) error {
+	purge := func(names ...string) operation {
+		return func(ctx context.Context, _ *forest, s *store.Store) error {
 			for _, name := range names {
 				if _, err := s.PurgeDead(ctx, name, 10); err != nil {
 					return err
@@ -184,7 +184,7 @@ func removals() map[string]felling {
 			return nil
 		}
 	}
-	return map[string]felling{
+	return map[string]operation{
 		"delete runs.dead":  remove("runs.dead"),
 		"delete waits.dead": remove("waits.dead"),
 		"delete ready.dead": remove("ready.dead"),
@@ -203,10 +203,10 @@ func removals() map[string]felling {
 	}
 }
 
-// happenings are all that may come in the way of them.
-func happenings() map[string]felling {
-	settle := func(name string, f func(*store.Claim) store.Ending) felling {
-		return func(ctx context.Context, d *deadwood, s *store.Store) error {
+// rivalOperations returns everything else that can race with restores and removals.
+func rivalOperations() map[string]operation {
+	settle := func(name string, f func(*store.Claim) store.Ending) operation {
+		return func(ctx context.Context, d *forest, s *store.Store) error {
 			got, err := s.Settle(ctx, d.worker, []store.Ending{f(d.claims[name])})
 			if err != nil {
 				return err
@@ -219,13 +219,13 @@ func happenings() map[string]felling {
 			return nil
 		}
 	}
-	act := func(f func(ctx context.Context, d *deadwood, s *store.Store) (any, error)) felling {
-		return func(ctx context.Context, d *deadwood, s *store.Store) error {
+	act := func(f func(ctx context.Context, d *forest, s *store.Store) (any, error)) operation {
+		return func(ctx context.Context, d *forest, s *store.Store) error {
 			_, err := f(ctx, d, s)
 			return err
 		}
 	}
-	return map[string]felling{
+	return map[string]operation{
 		"complete runs":       settle("runs", storetest.Completed),
 		"kill runs":           settle("runs", storetest.Dead),
 		"retry runs":          settle("runs", storetest.Failed),
@@ -238,70 +238,70 @@ func happenings() map[string]felling {
 		"complete open.live":  settle("open.live", storetest.Completed),
 		"kill leaf":           settle("leaf", storetest.Dead),
 		"fail fast":           settle("fails.live", storetest.Dead),
-		"claim ready": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+		"claim ready": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.Claim(ctx, storetest.ClaimRequest(d.worker, "ready", 1))
 		}),
-		"fan out runs": func(ctx context.Context, d *deadwood, s *store.Store) error {
+		"fan out runs": func(ctx context.Context, d *forest, s *store.Store) error {
 			plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree(storetest.Tree()))
 			if err == nil {
 				_, err = s.FanOut(ctx, d.worker, d.claims["runs"].Fence, plan)
 			}
 			return err
 		},
-		"add child": func(ctx context.Context, d *deadwood, s *store.Store) error {
+		"add child": func(ctx context.Context, d *forest, s *store.Store) error {
 			plan, err := tree.NewFanOut(storetest.Tree())
 			if err == nil {
 				_, err = s.AddChildren(ctx, d.id["open"], plan)
 			}
 			return err
 		},
-		"seal": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) { return s.Seal(ctx, d.id["open"]) }),
-		"cancel tree": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+		"seal": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) { return s.Seal(ctx, d.id["open"]) }),
+		"cancel tree": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.Cancel(ctx, d.id["root"], store.ScopeTree, storetest.Actor())
 		}),
-		"cancel waits": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+		"cancel waits": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.Cancel(ctx, d.id["waits"], store.ScopeBranch, storetest.Actor())
 		}),
-		"cancel ready": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+		"cancel ready": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.Cancel(ctx, d.id["ready"], store.ScopeBranch, storetest.Actor())
 		}),
-		"cancel alone.live": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+		"cancel alone.live": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.Cancel(ctx, d.id["alone.live"], store.ScopeJob, storetest.Actor())
 		}),
-		"dead-letter tree": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+		"dead-letter tree": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.DeadLetter(ctx, d.id["root"], store.ScopeTree, storetest.Actor(), nil)
 		}),
-		"dead-letter waits": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+		"dead-letter waits": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.DeadLetter(ctx, d.id["waits"], store.ScopeBranch, storetest.Actor(), nil)
 		}),
-		"dead-letter ready": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+		"dead-letter ready": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.DeadLetter(ctx, d.id["ready"], store.ScopeBranch, storetest.Actor(), nil)
 		}),
-		"hold": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+		"hold": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.Hold(ctx, d.id["waits"], store.ScopeBranch, storetest.Actor())
 		}),
-		"rescue": func(ctx context.Context, _ *deadwood, s *store.Store) error {
+		"rescue": func(ctx context.Context, _ *forest, s *store.Store) error {
 			_, err := s.Pool().Exec(ctx, `UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
 			if err == nil {
 				_, err = s.Rescue(ctx, 10)
 			}
 			return err
 		},
-		"edit": func(ctx context.Context, d *deadwood, s *store.Store) error {
+		"edit": func(ctx context.Context, d *forest, s *store.Store) error {
 			err := s.EditDead(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 1}`)}, storetest.Actor())
 			if errors.Is(err, store.ErrNotDead) {
 				err = nil
 			}
 			return err
 		},
-		"keep": act(func(ctx context.Context, d *deadwood, s *store.Store) (any, error) {
+		"keep": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
 			return s.KeepDead(ctx, []tree.ID{d.id["stump.mid.dead"], d.id["waits.dead"], d.id["past.dead"], d.id["stump"], d.id["dead"]}, true, storetest.Actor())
 		}),
 	}
 }
 
-// outcome closes what is closing and says what became of everything.
-func (d *deadwood) outcome() string {
+// finalState finishes all cascades and describes every job.
+func (d *forest) finalState() string {
 	d.T.Helper()
 	ctx := d.T.Context()
 	roots, _, err := d.ClosingTrees(ctx, 0, 10)
@@ -327,46 +327,46 @@ func (d *deadwood) outcome() string {
 	return strings.Join(lines, "\n")
 }
 
-// halt is a tracer that stops a session before its n-th statement, until it may go on.
-type halt struct {
+// breakpoint is a tracer that pauses a session before its n-th statement.
+type breakpoint struct {
 	mu      sync.Mutex // protects following fields
-	left    int        // statements until it stops; 0: it does not
+	left    int        // statements until the pause; 0 means never
 	reached chan struct{}
-	goOn    chan struct{}
+	resume    chan struct{}
 }
 
-// at arms it. What it gives is closed when the session stands still.
-func (h *halt) at(n int) (reached, goOn chan struct{}) {
+// at arms the breakpoint. reached is closed when the session pauses, and closing resume lets it continue.
+func (h *breakpoint) at(n int) (reached, resume chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.left, h.reached, h.goOn = n, make(chan struct{}), make(chan struct{})
-	return h.reached, h.goOn
+	h.left, h.reached, h.resume = n, make(chan struct{}), make(chan struct{})
+	return h.reached, h.resume
 }
 
-func (h *halt) count() {
+func (h *breakpoint) count() {
 	h.mu.Lock()
 	h.left--
-	stop, reached, goOn := h.left == 0, h.reached, h.goOn
+	stop, reached, resume := h.left == 0, h.reached, h.resume
 	h.mu.Unlock()
 	if stop {
 		close(reached)
-		<-goOn
+		<-resume
 	}
 }
 
-func (h *halt) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+func (h *breakpoint) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
 	h.count()
 	return ctx
 }
 
-func (h *halt) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+func (h *breakpoint) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-// haltable is a store with connections of its own that can be stopped before a statement.
-func haltable(k *storetest.Fixture, name string) (*store.Store, *halt) {
+// withBreakpoint returns a store with its own connections that can be paused before a statement.
+func withBreakpoint(k *storetest.Fixture, name string) (*store.Store, *breakpoint) {
 	k.T.Helper()
 	config, err := pgxpool.ParseConfig(k.DB.URL)
 	require.NoError(k.T, err)
-	h := &halt{}
+	h := &breakpoint{}
 	config.ConnConfig.RuntimeParams["application_name"] = name
 	config.ConnConfig.Tracer = h
 	pool, err := pgxpool.NewWithConfig(k.T.Context(), config)
@@ -377,67 +377,67 @@ func haltable(k *storetest.Fixture, name string) (*store.Store, *halt) {
 	return s, h
 }
 
-// serially remembers what fellings come to, one after the other.
-type serially struct{ known sync.Map }
+// serialResults caches the final states that operations produce when run one after another.
+type serialResults struct{ known sync.Map }
 
-func (s *serially) of(d *deadwood, all map[string]felling, names ...string) string {
+func (s *serialResults) of(d *forest, all map[string]operation, names ...string) string {
 	d.T.Helper()
-	names = append(names, again(names...)...)
+	names = append(names, skippingLocked(names...)...)
 	key := strings.Join(names, ", then ")
-	outcome, ok := s.known.Load(key)
+	finalState, ok := s.known.Load(key)
 	if !ok {
-		d.regrow()
+		d.reset()
 		for _, name := range names {
 			err := all[name](d.T.Context(), d, d.Store)
 			require.True(d.T, storetest.IsNilOrLostRace(err), "%s: %v", key, err)
 		}
-		outcome = d.outcome()
-		s.known.Store(key, outcome)
+		finalState = d.finalState()
+		s.known.Store(key, finalState)
 	}
-	return outcome.(string)
+	return finalState.(string)
 }
 
-// again are those that pass by what is locked, and so may have to come twice.
-func again(names ...string) []string {
+// skippingLocked returns the operations among names that skip locked rows, and so may have to run twice.
+func skippingLocked(names ...string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return !strings.HasPrefix(name, "purge") && name != "claim ready" && name != "rescue"
 	})
 }
 
-// expect runs again what may have passed by something, and expects that all is as it is one after the other.
-func (s *serially) expect(d *deadwood, all map[string]felling, first, second string, at any) {
+// expect reruns the operations that may have skipped a row, and requires the final state of one of the two serial orders.
+func (s *serialResults) expect(d *forest, all map[string]operation, first, second string, at any) {
 	d.T.Helper()
-	for _, name := range again(first, second) {
+	for _, name := range skippingLocked(first, second) {
 		require.NoError(d.T, all[name](d.T.Context(), d, d.Store))
 	}
-	got := strings.Split(d.outcome(), "\n")
-	var unlike []string
+	got := strings.Split(d.finalState(), "\n")
+	var diffs []string
 	for _, order := range [][]string{{first, second}, {second, first}} {
 		want := strings.Split(s.of(d, all, order...), "\n")
-		differ := fmt.Sprintf("\nunlike %s:", strings.Join(order, ", then "))
+		diff := fmt.Sprintf("\ndiffers from %s:", strings.Join(order, ", then "))
 		same := true
 		for _, line := range want {
 			if !slices.Contains(got, line) {
-				differ += "\n- " + line
+				diff += "\n- " + line
 				same = false
 			}
 		}
 		for _, line := range got {
 			if !slices.Contains(want, line) {
-				differ += "\n+ " + line
+				diff += "\n+ " + line
 				same = false
 			}
 		}
 		if same {
 			return
 		}
-		unlike = append(unlike, differ)
+		diffs = append(diffs, diff)
 	}
-	d.T.Errorf("%s, stopped at %v, and %s:%s", first, at, second, strings.Join(unlike, ""))
+	d.T.Errorf("%s, stopped at %v, and %s:%s", first, at, second, strings.Join(diffs, ""))
 }
 
-// rivals are what every run sets against a restore of the whole tree: the last sibling's settle, the parent's claim, a cancellation, a fail-fast, a
-// fan-out, a purge, a delete, an edit, and restores of the same tree and of its neighbour.
+// rivals lists the operations that every run races against a restore of the whole tree: the last sibling's settle, the parent's
+// claim, a cancellation, a fail-fast, a fan-out, a purge, a delete, an edit, and restores of the same tree and of another.
 func rivals() []string {
 	return []string{
 		"complete waits.live", "kill waits.live", "claim ready", "cancel tree", "fail fast", "fan out runs",
@@ -445,36 +445,36 @@ func rivals() []string {
 	}
 }
 
-// mainPair says whether a pair is always tried, at every point at which its first can be stopped. Others are sampled; make soak tries all.
+// mainPair reports whether a pair is always tested, at every breakpoint. Other pairs are sampled, and make soak tests all.
 func mainPair(first, second string) bool {
 	return first == "restore" && slices.Contains(rivals(), second) || second == "restore" && slices.Contains(rivals(), first)
 }
 
-// merged is several maps as one.
-func merged(several ...map[string]felling) map[string]felling {
-	all := map[string]felling{}
+// merged returns the union of several maps.
+func merged(several ...map[string]operation) map[string]operation {
+	all := map[string]operation{}
 	for _, m := range several {
 		maps.Copy(all, m)
 	}
 	return all
 }
 
-// TestARestoreStoppedBeforeAnyStatementEndsAsIfItHadBeenAlone stops restores, deletes and purges before each of their statements, lets
-// something else run into them there, and expects that all ends as if one had come after the other.
-func TestARestoreStoppedBeforeAnyStatementEndsAsIfItHadBeenAlone(t *testing.T) {
+// Restores, deletes and purges are paused before each of their statements while another operation runs. The result must equal
+// that of a serial order.
+func TestARestoreStoppedBeforeAnyStatementIsSerializable(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	stopped := merged(restores(), removals())
-	all := merged(stopped, happenings())
+	all := merged(stopped, rivalOperations())
 	require.Subset(t, slices.Collect(maps.Keys(all)), rivals())
-	var serial serially
+	var serial serialResults
 	seed := storetest.SeedOf(t)
 	for n := range storetest.Databases {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
-			d := newDeadwood(k)
-			a, h := haltable(k, "first")
+			d := newForest(k)
+			a, h := withBreakpoint(k, "first")
 			b := k.Session("second")
 			for _, pair := range storetest.PairsOn(n, stopped, all) {
 				first, second := pair[0], pair[1]
@@ -486,8 +486,8 @@ func TestARestoreStoppedBeforeAnyStatementEndsAsIfItHadBeenAlone(t *testing.T) {
 					if !always && !storetest.Sampled(5, seed, first, second, at) && at < 30 {
 						continue
 					}
-					d.regrow()
-					ended = d.runInto(h, at, func() error { return all[first](t.Context(), d, a) },
+					d.reset()
+					ended = d.interleave(h, at, func() error { return all[first](t.Context(), d, a) },
 						func() error { return all[second](t.Context(), d, b) })
 					if !ended {
 						serial.expect(d, all, first, second, at)
@@ -498,10 +498,11 @@ func TestARestoreStoppedBeforeAnyStatementEndsAsIfItHadBeenAlone(t *testing.T) {
 	}
 }
 
-// runInto stops x before a statement, starts y, and lets x go on when y has ended or waits. It answers true if x ended first.
-func (d *deadwood) runInto(h *halt, at int, x, y func() error) bool {
+// interleave pauses x before statement at, starts y, and resumes x once y has finished or blocked. It reports whether x
+// finished without reaching that statement.
+func (d *forest) interleave(h *breakpoint, at int, x, y func() error) bool {
 	d.T.Helper()
-	reached, goOn := h.at(at)
+	reached, resume := h.at(at)
 	xDone, yDone := make(chan error, 1), make(chan error, 1)
 	go func() { xDone <- storetest.RetryOnLockTimeout(x) }()
 	select {
@@ -515,7 +516,7 @@ func (d *deadwood) runInto(h *halt, at int, x, y func() error) bool {
 	if ended {
 		yDone <- err
 	}
-	close(goOn)
+	close(resume)
 	for _, done := range []chan error{xDone, yDone} {
 		err := <-done
 		require.True(d.T, storetest.IsNilOrLostRace(err), "%v", err)
@@ -523,33 +524,32 @@ func (d *deadwood) runInto(h *halt, at int, x, y func() error) bool {
 	return false
 }
 
-// TestARestoreRunsIntoWhatIsInTheMiddle stops everything else in the middle of a transaction and lets a restore, a delete or a purge
-// run into it.
-func TestARestoreRunsIntoWhatIsInTheMiddle(t *testing.T) {
+// Every other operation is paused in the middle of its transaction while a restore, delete or purge runs.
+func TestARestoreRunsIntoOpenTransactionsSerializably(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	into := merged(restores(), removals())
-	all := merged(into, happenings())
-	var serial serially
+	all := merged(into, rivalOperations())
+	var serial serialResults
 	seed := storetest.SeedOf(t)
 	for n := range storetest.Databases {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
-			d := newDeadwood(k)
+			d := newForest(k)
 			k.Interruptible()
 			k.Exec(`CREATE TRIGGER interrupt AFTER INSERT OR UPDATE OR DELETE ON coppice.dead_jobs FOR EACH STATEMENT EXECUTE FUNCTION interrupt()`)
 			a, b := k.Session("first"), k.Session("second")
 			gate, err := pgx.Connect(t.Context(), k.DB.URL)
 			require.NoError(t, err)
 			defer func() { _ = gate.Close(context.Background()) }()
-			for _, pair := range storetest.PairsOn(n, happenings(), into) {
+			for _, pair := range storetest.PairsOn(n, rivalOperations(), into) {
 				first, second := pair[0], pair[1]
 				if !mainPair(first, second) && !storetest.Sampled(37, seed, first, second) {
 					continue
 				}
 				for at := 1; at <= 4; at++ {
-					d.regrow()
+					d.reset()
 					if !interrupted(d.Fixture, gate, at, func() error { return all[first](t.Context(), d, a) },
 						func() error { return all[second](t.Context(), d, b) }) {
 						break
@@ -561,8 +561,8 @@ func TestARestoreRunsIntoWhatIsInTheMiddle(t *testing.T) {
 	}
 }
 
-// interrupted stops x after its change at, starts y, and lets x go on when y has ended or waits. It answers false if x came to its
-// end first.
+// interrupted pauses x after its write number at, starts y, and resumes x once y has finished or blocked. It returns false if x
+// finished without pausing.
 func interrupted(k *storetest.Fixture, gate *pgx.Conn, at int, x, y func() error) bool {
 	k.T.Helper()
 	ctx := k.T.Context()

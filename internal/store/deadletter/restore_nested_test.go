@@ -13,8 +13,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestOrphansBelowOneAnotherAreDetachedEachAsARoot: old ✓ [mid † [low ✓ [leaf †]]], of which mid and leaf are orphans.
-func TestOrphansBelowOneAnotherAreDetachedEachAsARoot(t *testing.T) {
+// In old ✓ [mid † [low ✓ [leaf †]]], both mid and leaf are orphans.
+func TestNestedOrphansAreEachDetachedAsRoot(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, only := range []bool{false, true} {
@@ -46,8 +46,8 @@ func TestOrphansBelowOneAnotherAreDetachedEachAsARoot(t *testing.T) {
 	}
 }
 
-// TestAPlanCountsTheKeysOfReopenedAncestors: they are dropped too, and a newer job may hold them.
-func TestAPlanCountsTheKeysOfReopenedAncestors(t *testing.T) {
+// Their keys are dropped too, and a newer job may hold them.
+func TestPlanCountsKeysOfReopenedAncestors(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -67,8 +67,7 @@ func TestAPlanCountsTheKeysOfReopenedAncestors(t *testing.T) {
 	k.CompleteNext(w, "parents", 1)
 }
 
-// TestATreeWithWrongCountersHoldsUpNoOther: it is refused alone.
-func TestATreeWithWrongCountersHoldsUpNoOther(t *testing.T) {
+func TestTreeWithWrongCountersDoesNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -85,8 +84,8 @@ func TestATreeWithWrongCountersHoldsUpNoOther(t *testing.T) {
 	k.Exec(`UPDATE coppice.dead_jobs SET dead = 2 WHERE id = $1`, int64(roots[1]))
 }
 
-// TestARestoreInATransactionOfOneSnapshot works on what the snapshot shows, and fails whole when something of the tree has moved since.
-func TestARestoreInATransactionOfOneSnapshot(t *testing.T) {
+// The restore uses the snapshot, and fails as a whole if part of the tree has moved since.
+func TestRestoreUnderSnapshotIsolationFailsIfTreeChanged(t *testing.T) {
 	t.Parallel()
 	for _, level := range []pgx.TxIsoLevel{pgx.RepeatableRead, pgx.Serializable} {
 		k := storetest.New(t)
@@ -118,8 +117,8 @@ func TestARestoreInATransactionOfOneSnapshot(t *testing.T) {
 	}
 }
 
-// TestACanaryWaitsForReopenedAncestorsToo: they came back with its trees, and so they are to complete.
-func TestACanaryWaitsForReopenedAncestorsToo(t *testing.T) {
+// They were restored with its trees, so they must complete too.
+func TestCanaryWaitsForReopenedAncestors(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -136,14 +135,13 @@ func TestACanaryWaitsForReopenedAncestorsToo(t *testing.T) {
 	b := k.MustStartBulk(spec)
 	k.RunBulk(b.ID)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
-	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "its roll-up is still to be made")
+	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "the reopened finalizer has yet to run")
 	k.Kill(w, "parents", 1)
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
 	k.RequireState(tree.Dead, entries[1])
 }
 
-// TestWhatIsReopenedBelowAHeldBranchIsHeld, as everything that comes back there.
-func TestWhatIsReopenedBelowAHeldBranchIsHeld(t *testing.T) {
+func TestJobsReopenedBelowHeldBranchAreHeld(t *testing.T) {
 	t.Parallel()
 	for _, only := range []bool{false, true} {
 		k := storetest.New(t)
@@ -170,8 +168,8 @@ func TestWhatIsReopenedBelowAHeldBranchIsHeld(t *testing.T) {
 	}
 }
 
-// TestAFinalizerThatWaitsAgainLetsItsGroupGoOn: it stood in the line, though it did not run, and others were parked behind it.
-func TestAFinalizerThatWaitsAgainLetsItsGroupGoOn(t *testing.T) {
+// Although it was not running, other jobs of its group were parked behind it.
+func TestFinalizerThatWaitsAgainUnblocksItsGroup(t *testing.T) {
 	t.Parallel()
 	for state, options := range map[tree.State][]tree.Option{tree.Ready: nil, tree.Scheduled: {tree.Delay(time.Hour)}} {
 		k := storetest.New(t)
@@ -182,7 +180,7 @@ func TestAFinalizerThatWaitsAgainLetsItsGroupGoOn(t *testing.T) {
 		k.MustInsert(tree.New(storetest.Task{}, tree.Queue("next"), tree.Group("g")))
 		require.Empty(t, k.MustClaim(w, "next", 1), "it is behind the finalizer, and parked")
 		got := k.MustRestore(store.RestoreOptions{}, ids[1])
-		require.Contains(t, got.Woken, "parents", "somebody is to look who is next")
+		require.Contains(t, got.Woken, "parents", "a claim must unpark the next job")
 		require.Empty(t, k.MustClaim(w, "parents", 1))
 		k.CompleteNext(w, "next", 1)
 		k.CompleteNext(w, tree.DefaultQueue, 1)
@@ -191,8 +189,8 @@ func TestAFinalizerThatWaitsAgainLetsItsGroupGoOn(t *testing.T) {
 	}
 }
 
-// TestAParentThatIsOftenGivenUpIsOpenForAsLongAsAtFirst, and no longer with each restore; nor does the time count in which the job was not open yet.
-func TestAParentThatIsOftenGivenUpIsOpenForAsLongAsAtFirst(t *testing.T) {
+// The time does not grow with each restore, and excludes the time before the job was open.
+func TestRestoredParentGetsItsOriginalTimeToSeal(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -218,8 +216,8 @@ func TestAParentThatIsOftenGivenUpIsOpenForAsLongAsAtFirst(t *testing.T) {
 	}
 }
 
-// Counters may disagree for a moment if a job dies between the survey and the locks.
-func TestABulkTriesATreeAgainWhoseCountersDidNotFitOnce(t *testing.T) {
+// Counters may disagree for a moment if a job dies between the read and the locks.
+func TestBulkRetriesTreeAfterTransientCounterMismatch(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDeadTree(k.Worker(), 2)

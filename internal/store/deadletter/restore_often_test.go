@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// weary has each of some dead letters come back, and die again, so often that the next time somebody has to insist.
-func weary(k *storetest.Fixture, ids ...tree.ID) {
+// exhaustRestores restores and kills dead letters until they reach the restore limit.
+func exhaustRestores(k *storetest.Fixture, ids ...tree.ID) {
 	k.T.Helper()
 	for range store.MaxRestores {
 		k.MustRestore(store.RestoreOptions{}, ids...)
@@ -20,11 +20,11 @@ func weary(k *storetest.Fixture, ids ...tree.ID) {
 	}
 }
 
-func TestWhatDiedAgainAndAgainComesBackOnlyIfSomebodyInsists(t *testing.T) {
+func TestRestoreLimitRefusesUnlessAgainIsSet(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 2)
-	weary(k, ids...)
+	exhaustRestores(k, ids...)
 	refused := []store.Refusal{{ID: ids[0], Because: store.RefusedOften}}
 	plan, err := k.PlanRestore(t.Context(), ids[:1], store.RestoreOptions{})
 	require.NoError(t, err)
@@ -43,15 +43,15 @@ func TestWhatDiedAgainAndAgainComesBackOnlyIfSomebodyInsists(t *testing.T) {
 	priority := 3
 	require.NoError(t, k.EditDead(t.Context(), ids[1], store.DeadEdit{Priority: &priority}, storetest.Actor()))
 	k.MustRestore(store.RestoreOptions{}, ids[1])
-	require.Equal(t, 1, k.MustJob(ids[1]).Restores, "somebody looked at it")
+	require.Equal(t, 1, k.MustJob(ids[1]).Restores, "an edit resets the count")
 }
 
-// TestWhatSomebodySentThereHasNotDied : as before each maintenance, and however often it died before.
-func TestWhatSomebodySentThereHasNotDied(t *testing.T) {
+// A job may be dead-lettered before every maintenance, however often it died before.
+func TestManualDeadLetterDoesNotCountTowardRestoreLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	id := k.MustInsert(storetest.Tree())[0]
-	parked := func() {
+	deadLetterAndRestore := func() {
 		t.Helper()
 		_, err := k.DeadLetter(t.Context(), id, store.ScopeJob, storetest.Actor(), nil)
 		require.NoError(t, err)
@@ -59,18 +59,18 @@ func TestWhatSomebodySentThereHasNotDied(t *testing.T) {
 		k.RequireState(tree.Ready, id)
 	}
 	for range store.MaxRestores + 1 {
-		parked()
+		deadLetterAndRestore()
 	}
 	require.Zero(t, k.MustJob(id).Restores)
 	k.Kill(k.Worker(), tree.DefaultQueue, 1)
-	weary(k, id)
+	exhaustRestores(k, id)
 	k.MustRestore(store.RestoreOptions{Again: true}, id)
-	parked()
+	deadLetterAndRestore()
 	require.Equal(t, store.MaxRestores+1, k.MustJob(id).Restores)
 }
 
-// TestWhatWasStoppedWithOthersHasNotDied : a tree that is parked before maintenances is stopped by its own policy, and comes back however often.
-func TestWhatWasStoppedWithOthersHasNotDied(t *testing.T) {
+// A tree that is dead-lettered before maintenance is stopped by its own policy, and can be restored any number of times.
+func TestFailFastDoesNotCountTowardRestoreLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Tree(), storetest.Tree()))
@@ -84,12 +84,12 @@ func TestWhatWasStoppedWithOthersHasNotDied(t *testing.T) {
 	require.Zero(t, k.MustJob(ids[2]).Restores)
 }
 
-// TestWhatWasStoppedStaysWithWhatDiedAgainAndAgain until somebody edits that, or deletes it.
-func TestWhatWasStoppedStaysWithWhatDiedAgainAndAgain(t *testing.T) {
+// They stay until the cause is edited or deleted.
+func TestFailFastJobsStayDeadWhileCauseIsAtRestoreLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	for name, mend := range map[string]func(culprit tree.ID){
+	for name, fix := range map[string]func(culprit tree.ID){
 		"edited": func(culprit tree.ID) {
 			require.NoError(t, k.EditDead(t.Context(), culprit, store.DeadEdit{Args: []byte(`{"n": 8}`)}, storetest.Actor()))
 		},
@@ -116,7 +116,7 @@ func TestWhatWasStoppedStaysWithWhatDiedAgainAndAgain(t *testing.T) {
 			}, got.Refused)
 			require.Contains(t, got.Refused[0].String(), "in which job "+culprit.String()+" was retried 5 times or more")
 		}
-		mend(culprit)
+		fix(culprit)
 		require.GreaterOrEqual(t, k.MustRestore(store.RestoreOptions{}, root).Jobs, 2, name)
 		k.RequireState(tree.Ready, stopped)
 		_, err := k.Cancel(t.Context(), root, store.ScopeTree, storetest.Actor())
@@ -124,13 +124,13 @@ func TestWhatWasStoppedStaysWithWhatDiedAgainAndAgain(t *testing.T) {
 	}
 }
 
-// TestWhatWentWellInBetweenHasNotDiedAgainAndAgain : a job that lives by snoozes or rounds goes through any number of outages.
-func TestWhatWentWellInBetweenHasNotDiedAgainAndAgain(t *testing.T) {
+// A long-lived job that snoozes or fans out survives any number of outages.
+func TestProgressResetsRestoreCount(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDead(w, 2)
-	weary(k, ids...)
+	exhaustRestores(k, ids...)
 	k.MustRestore(store.RestoreOptions{Again: true}, ids...)
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	k.MustSettle(w, storetest.Outcome(&claims[0], store.EndSnoozed))
@@ -143,13 +143,13 @@ func TestWhatWentWellInBetweenHasNotDiedAgainAndAgain(t *testing.T) {
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.MustRestore(store.RestoreOptions{}, ids...)
 	claims = k.MustClaim(w, tree.DefaultQueue, 2)
-	putOff := storetest.Outcome(&claims[0], store.EndSnoozed)
-	putOff.Circuit = "smtp"
-	k.MustSettle(w, putOff)
-	require.Equal(t, 2, k.MustJob(claims[0].ID).Restores, "nothing of it ran")
+	deferred := storetest.Outcome(&claims[0], store.EndSnoozed)
+	deferred.Circuit = "smtp"
+	k.MustSettle(w, deferred)
+	require.Equal(t, 2, k.MustJob(claims[0].ID).Restores, "its handler did not run")
 }
 
-func TestWhatDiedAgainAndAgainIsFoundByIndex(t *testing.T) {
+func TestJobsAtRestoreLimitAreFoundByIndex(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Tree()))
@@ -167,25 +167,25 @@ func TestWhatDiedAgainAndAgainIsFoundByIndex(t *testing.T) {
 	require.True(t, found)
 }
 
-func TestAnEditWithItsRetryInsists(t *testing.T) {
+func TestEditAndRestoreOverridesRestoreLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 1)
-	weary(k, ids...)
+	exhaustRestores(k, ids...)
 	got, err := k.EditAndRestore(t.Context(), ids[0], store.DeadEdit{Args: []byte(`{"n": 8}`)}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Jobs)
 	require.Zero(t, k.MustJob(ids[0]).Restores)
 }
 
-// TestWhatDiedAgainAndAgainComesBackWithItsTree: a fresh dead letter of the tree brings it along, unless only that one is meant.
-func TestWhatDiedAgainAndAgainComesBackWithItsTree(t *testing.T) {
+// Another dead letter of the tree restores it, unless Only is set.
+func TestJobAtRestoreLimitIsRestoredWithItsTree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	weary(k, ids[1])
+	exhaustRestores(k, ids[1])
 	k.Kill(w, "slow", 1)
 	got, err := k.Restore(t.Context(), ids[1:], store.RestoreOptions{Only: true}, storetest.Actor())
 	require.NoError(t, err)
@@ -195,36 +195,36 @@ func TestWhatDiedAgainAndAgainComesBackWithItsTree(t *testing.T) {
 	require.Equal(t, 2, k.MustRestore(store.RestoreOptions{}, ids[1:]...).Jobs)
 }
 
-// TestWhatDiedAgainAndAgainDoesNotComeBackWithWhatIsRefused : an orphan stays for ever, and would bring its tree along each time.
-func TestWhatDiedAgainAndAgainDoesNotComeBackWithWhatIsRefused(t *testing.T) {
+// An orphan stays dead forever, and would otherwise restore its tree on every retry.
+func TestRefusedEntryDoesNotRestoreJobAtRestoreLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(
 		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Queue("slow"))), tree.New(storetest.Task{})))
-	orphan, often := ids[2], ids[3]
+	orphan, exhausted := ids[2], ids[3]
 	k.Kill(w, tree.DefaultQueue, 1)
-	weary(k, often)
+	exhaustRestores(k, exhausted)
 	k.Kill(w, "slow", 1)
 	k.CompleteNext(w, "middle", 1)
-	want := []store.Refusal{{ID: orphan, Because: store.RefusedOrphan, Ancestor: ids[1]}, {ID: often, Because: store.RefusedOften}}
-	plan, err := k.PlanRestore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{})
+	want := []store.Refusal{{ID: orphan, Because: store.RefusedOrphan, Ancestor: ids[1]}, {ID: exhausted, Because: store.RefusedOften}}
+	plan, err := k.PlanRestore(t.Context(), []tree.ID{orphan, exhausted}, store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, want, plan.Refused)
-	got, err := k.Restore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{}, storetest.Actor())
+	got, err := k.Restore(t.Context(), []tree.ID{orphan, exhausted}, store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, want, got.Refused)
 	require.Zero(t, got.Jobs)
-	got, err = k.Restore(t.Context(), []tree.ID{orphan, often}, store.RestoreOptions{Detach: true}, storetest.Actor())
+	got, err = k.Restore(t.Context(), []tree.ID{orphan, exhausted}, store.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, want[1:], got.Refused)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Jobs, got.Detached})
 }
 
-func TestABulkRetryPassesByWhatDiedAgainAndAgain(t *testing.T) {
+func TestBulkRetrySkipsJobsAtRestoreLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	// The first tree takes a step of its own, so the last entry is looked at in two.
+	// The first tree takes a step of its own, so the last entry is read in two steps.
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, failed_at)
 		SELECT i, 1, CASE WHEN i > 1 THEN 1 END, 'dead', 'task', 'q', 'fatal', '1', (i = 1)::int, CASE WHEN i = 1 THEN 5001 ELSE 0 END, now() - interval '1 day'
 		FROM generate_series(1, 5002) i`)
@@ -244,68 +244,68 @@ func TestABulkRetryPassesByWhatDiedAgainAndAgain(t *testing.T) {
 	require.EqualValues(t, 2, k.RunBulk(k.MustStartBulk(spec).ID).Jobs)
 }
 
-// TestWhatDiedAgainAndAgainIsNotRefusedBeforeWhatBringsItBack has both match, and the weary one be the older.
-func TestWhatDiedAgainAndAgainIsNotRefusedBeforeWhatBringsItBack(t *testing.T) {
+// Both entries match, and the one at the limit is older.
+func TestJobAtRestoreLimitIsNotRefusedWhenLaterEntryRestoresIt(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	weary(k, ids[1])
+	exhaustRestores(k, ids[1])
 	k.Kill(w, "slow", 1)
 	spec := storetest.RetryAll()
-	spec.Pace = 5 // one a step
-	got := carryOn(k, k.MustStartBulk(spec).ID)
+	spec.Pace = 5 // one entry per step
+	got := runToEnd(k, k.MustStartBulk(spec).ID)
 	require.EqualValues(t, 2, got.Jobs)
 	require.Zero(t, got.Refused)
 }
 
-// TestABulkRefusesWhatNothingBringsBack : the other dead letter of the tree, which has its turn later, is an orphan.
-func TestABulkRefusesWhatNothingBringsBack(t *testing.T) {
+// The tree's other dead letter, which the bulk reaches later, is an orphan.
+func TestBulkRefusesJobAtRestoreLimitWhenNoEntryRestoresIt(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(
 		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Queue("slow"))), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 1)
-	weary(k, ids[3])
+	exhaustRestores(k, ids[3])
 	k.Kill(w, "slow", 1)
 	k.CompleteNext(w, "middle", 1)
 	spec := storetest.RetryAll()
-	spec.Pace = 5 // one a step
-	got := carryOn(k, k.MustStartBulk(spec).ID)
+	spec.Pace = 5 // one entry per step
+	got := runToEnd(k, k.MustStartBulk(spec).ID)
 	require.Zero(t, got.Jobs)
 	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedOften: 1, store.RefusedOrphan: 1}, got.RefusedBy)
 }
 
-// TestABulkCountsAsFailedOnlyWhatIsOfTheTreeThatTheDatabaseRefuses has a weary entry in the same step, whose tree comes back later.
-func TestABulkCountsAsFailedOnlyWhatIsOfTheTreeThatTheDatabaseRefuses(t *testing.T) {
+// The same step has an entry at the restore limit, whose tree is restored later.
+func TestBulkCountsOnlyRejectedTreeAsFailed(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	weary(k, ids[1])
+	exhaustRestores(k, ids[1])
 	bad := k.InsertDead(w, 1)[0]
 	k.Kill(w, "slow", 1)
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
 	k.Exec(`CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW WHEN (old.id = ` + bad.String() + `) EXECUTE FUNCTION refuse()`)
 	spec := storetest.RetryAll()
-	spec.Pace = 20 // two a step
-	got := carryOn(k, k.MustStartBulk(spec).ID)
+	spec.Pace = 20 // two entries per step
+	got := runToEnd(k, k.MustStartBulk(spec).ID)
 	require.Equal(t, []int64{2, 0, 1}, []int64{got.Jobs, got.Refused, got.Failed})
 	require.Len(t, got.Failures, 1)
 	require.Equal(t, bad, got.Failures[0].ID)
 }
 
-// TestWhatDiedAgainAndAgainStaysWhenWhatWasToBringItBackMatchesNoMore : somebody held that one while the retry waited.
-func TestWhatDiedAgainAndAgainStaysWhenWhatWasToBringItBackMatchesNoMore(t *testing.T) {
+// The sibling is marked as kept while the retry waits.
+func TestJobAtRestoreLimitStaysDeadWhenSiblingStopsMatching(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
-	weary(k, ids[1])
+	exhaustRestores(k, ids[1])
 	k.Kill(w, "slow", 1)
 	s := k.WithHooks(storetest.Hook{Before: "l.hold_below", Do: func() { k.Exec(`UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`, int64(ids[2])) }})
 	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{Kept: new(false)}, ids[1:], store.RestoreOptions{}, storetest.Actor(), &store.PassedBy{})

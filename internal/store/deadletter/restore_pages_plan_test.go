@@ -13,21 +13,21 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestARestoreTouchesPagesByWhatComesBackAndNotByTheTables restores small trees in all ways beside thousands of dead letters
-// and live jobs, whatever the statistics say, and runs every statement of it again as a generic plan.
-func TestARestoreTouchesPagesByWhatComesBackAndNotByTheTables(t *testing.T) {
+// Small trees are restored in every way among thousands of dead letters and live jobs, with any statistics. Every statement is
+// run again with a generic plan.
+func TestRestoreTxCostIsIndependentOfTableSize(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for _, analysed := range []string{"never", "when empty", "when full"} {
-		t.Run(analysed, func(t *testing.T) {
+	for _, analyzed := range []string{"never", "when empty", "when full"} {
+		t.Run(analyzed, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.NewSparse(t)
 			w := k.Worker()
-			if analysed == "when empty" {
+			if analyzed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
 			k.SeedJobs(5_000)
-			if analysed == "when full" {
+			if analyzed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
 			whole := k.InsertDeadTree(w, 5)
@@ -74,8 +74,8 @@ func TestARestoreTouchesPagesByWhatComesBackAndNotByTheTables(t *testing.T) {
 	}
 }
 
-// TestARestoreReadsWhatItMovesByItsPlace: the rows that it deletes and inserts are found once, by index, and then by where they are.
-func TestARestoreReadsWhatItMovesByItsPlace(t *testing.T) {
+// The rows are found once by index, and then by ctid.
+func TestRestoreMovesRowsByLocation(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -109,20 +109,20 @@ func TestARestoreReadsWhatItMovesByItsPlace(t *testing.T) {
 	}
 }
 
-// TestNoPlanOfARestoreReadsAWholeIndex looks at the plans that a connection makes of a restore's statements, and keeps.
-func TestNoPlanOfARestoreReadsAWholeIndex(t *testing.T) {
+// It checks the generic plans that a connection caches.
+func TestNoRestorePlanScansWholeIndex(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for _, analysed := range []string{"never", "when empty", "when full"} {
-		t.Run(analysed, func(t *testing.T) {
+	for _, analyzed := range []string{"never", "when empty", "when full"} {
+		t.Run(analyzed, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.NewWithoutAutovacuum(t)
 			w := k.Worker()
-			if analysed == "when empty" {
+			if analyzed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
 			k.SeedJobs(5_000)
-			if analysed == "when full" {
+			if analyzed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
 			ids, singles := k.InsertDeadTree(w, 5), k.InsertDead(w, 3)
@@ -133,7 +133,7 @@ func TestNoPlanOfARestoreReadsAWholeIndex(t *testing.T) {
 				_, err := s.Restore(t.Context(), entries, store.RestoreOptions{}, storetest.Actor())
 				require.NoError(t, err)
 			}
-			looked := 0
+			checked := 0
 			for _, st := range r.Sent {
 				if !strings.Contains(st.SQL, "coppice") {
 					continue
@@ -142,11 +142,11 @@ func TestNoPlanOfARestoreReadsAWholeIndex(t *testing.T) {
 					if n.Table != "jobs" && n.Table != "dead_jobs" || n.Type == "ModifyTable" || n.Type == "Tid Scan" {
 						return
 					}
-					looked++
+					checked++
 					require.NotEmpty(t, n.Cond, "a %s of all of %s %s in\n%s", n.Type, n.Table, n.Index, st.SQL)
 				})
 			}
-			require.Greater(t, looked, 10)
+			require.Greater(t, checked, 10)
 		})
 	}
 }

@@ -14,29 +14,28 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestRestoresTouchPagesByTheirTreesAndNotByTheTables plans and makes restores of all kinds, deletes, purges and edits of small trees in
-// tables of more than a thousand pages, and runs every statement again as a generic plan. What it runs again is still there: the
-// commits are refused.
-func TestRestoresTouchPagesByTheirTreesAndNotByTheTables(t *testing.T) {
+// Small trees are planned, restored, deleted, purged and edited in tables of more than a thousand pages, and every statement is
+// run again with a generic plan. A trigger rejects the commits, so that the rows still exist for the rerun.
+func TestDeadLetterOperationCostIsIndependentOfTableSize(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	const crowd = 5_000
-	for _, analysed := range []string{"never", "when empty", "when full"} {
-		t.Run(analysed, func(t *testing.T) {
+	const backlog = 5_000
+	for _, analyzed := range []string{"never", "when empty", "when full"} {
+		t.Run(analyzed, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.NewSparse(t)
 			w := k.Worker()
-			if analysed == "when empty" {
+			if analyzed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
-			k.SeedJobs(crowd)
+			k.SeedJobs(backlog)
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, round, reason, failed_at, args)
-				SELECT i, i, 'dead', 'task', 'crowd', i % 2, 'fatal', now() - interval '1 day', '{"some": "arguments"}' FROM generate_series(2000000, 2000000 + $1::bigint) i`, crowd)
+				SELECT i, i, 'dead', 'task', 'crowd', i % 2, 'fatal', now() - interval '1 day', '{"some": "arguments"}' FROM generate_series(2000000, 2000000 + $1::bigint) i`, backlog)
 			k.Exec(`INSERT INTO coppice.history (id, root_id, parent_id, state, kind, queue, round, args)
-				SELECT i, i - i % 100, nullif(i - i % 100, i), 'completed', 'task', 'crowd', 0, '{"some": "arguments"}' FROM generate_series(3000000, 3000000 + $1::bigint) i`, crowd)
+				SELECT i, i - i % 100, nullif(i - i % 100, i), 'completed', 'task', 'crowd', 0, '{"some": "arguments"}' FROM generate_series(3000000, 3000000 + $1::bigint) i`, backlog)
 			k.Exec(`INSERT INTO coppice.job_errors (job_id, root_id, attempt, round, outcome, error)
-				SELECT i, i, 1, 0, 'error', 'no such file' FROM generate_series(2000000, 2000000 + $1::bigint) i`, crowd)
-			if analysed == "when full" {
+				SELECT i, i, 1, 0, 'error', 'no such file' FROM generate_series(2000000, 2000000 + $1::bigint) i`, backlog)
+			if analyzed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
 			first := tree.Priority(-1)

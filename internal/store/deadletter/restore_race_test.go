@@ -17,18 +17,18 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked restores random dead letters of trees that span two queues and two groups, in all
-// ways at once, while workers claim and settle batches from both in opposite order, others insert, hold, delete, purge, cancel,
-// dead-letter by hand, rescue and pause.
-func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
+// Random dead letters of trees that span two queues and two groups are restored in every way. Meanwhile workers claim and
+// settle from both queues in opposite orders, and other goroutines insert, hold, delete, purge, cancel, dead-letter, rescue and
+// pause.
+func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	const parties = 8
-	s := k.WithPoolSize(parties)
+	const goroutines = 8
+	s := k.WithPoolSize(goroutines)
 	w := [2]tree.WorkerID{k.Worker(), k.Worker()}
 	queues := [2]string{"a", "b"}
-	wood := func(r *rand.Rand, inner bool) *tree.Node {
+	newNode := func(r *rand.Rand, inner bool) *tree.Node {
 		policies := []tree.DeadPolicy{tree.Wait, tree.Proceed, tree.Proceed, tree.Fail}
 		n := tree.New(storetest.Task{}, tree.Queue(queues[r.IntN(2)]), tree.OnDead(policies[r.IntN(4)]), tree.Priority(map[bool]int{true: -1}[inner]))
 		if r.IntN(8) == 0 {
@@ -36,12 +36,12 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 		}
 		return n
 	}
-	grow := func(r *rand.Rand) *tree.Node {
-		root := wood(r, true)
+	build := func(r *rand.Rand) *tree.Node {
+		root := newNode(r, true)
 		for range 2 + r.IntN(2) {
-			mid := wood(r, true)
+			mid := newNode(r, true)
 			for range 1 + r.IntN(3) {
-				mid.Add(wood(r, false))
+				mid.Add(newNode(r, false))
 			}
 			root.Add(mid)
 		}
@@ -64,7 +64,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
 	n := storetest.Rounds(300)
-	party := func(seed uint64, rounds int, f func(*rand.Rand) error) {
+	spawn := func(seed uint64, rounds int, f func(*rand.Rand) error) {
 		g.Go(func() error {
 			r := rand.New(rand.NewPCG(seed, 1))
 			for range rounds {
@@ -76,7 +76,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 		})
 	}
 	insert := func(r *rand.Rand) error {
-		plan, err := tree.NewPlan(grow(r), grow(r))
+		plan, err := tree.NewPlan(build(r), build(r))
 		if err != nil {
 			return err
 		}
@@ -90,7 +90,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 	}
 	work := func(worker tree.WorkerID, r *rand.Rand, queue string, fails bool) error {
 		claims, err := s.Claim(ctx, storetest.ClaimRequest(worker, queue, 20))
-		if store.IsLockedOut(err) { // as a worker does, it asks again later
+		if store.IsLockedOut(err) { // like a worker, try again later
 			return nil
 		}
 		if err != nil {
@@ -121,9 +121,9 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 	}
 	require.NoError(t, insert(rand.New(rand.NewPCG(0, 0))))
 	k.Exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ('a', interval '1 second'), ('b', interval '1 second')`)
-	party(1, n/3, insert)
+	spawn(1, n/3, insert)
 	for i := range w {
-		party(uint64(2+i), n, func(r *rand.Rand) error {
+		spawn(uint64(2+i), n, func(r *rand.Rand) error {
 			if err := work(w[i], r, queues[i], true); err != nil {
 				return err
 			}
@@ -131,7 +131,7 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 		})
 	}
 	for i := range 2 {
-		party(uint64(4+i), n, func(r *rand.Rand) error {
+		spawn(uint64(4+i), n, func(r *rand.Rand) error {
 			o := store.RestoreOptions{Only: r.IntN(2) == 0, Detach: r.IntN(8) == 0, Reopen: r.IntN(3) == 0}
 			got, err := s.Restore(ctx, known(r, 1+r.IntN(6)), o, storetest.Actor())
 			if err != nil {
@@ -143,14 +143,14 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 			return nil
 		})
 	}
-	party(6, n/2, func(r *rand.Rand) error {
+	spawn(6, n/2, func(r *rand.Rand) error {
 		if _, err := s.DeleteDead(ctx, known(r, 3), storetest.Actor()); err != nil {
 			return err
 		}
 		_, err := s.PurgeDead(ctx, queues[r.IntN(2)], 3)
 		return err
 	})
-	party(7, n/2, func(r *rand.Rand) error {
+	spawn(7, n/2, func(r *rand.Rand) error {
 		for _, id := range known(r, 1) {
 			act := s.Hold
 			if r.IntN(2) == 0 {
@@ -162,19 +162,19 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 		}
 		return nil
 	})
-	party(8, n/3, func(r *rand.Rand) error {
-		return storetest.RetryOnLockTimeout(func() error { return meddle(ctx, k, s, r, known(r, 1)[0]) })
+	spawn(8, n/3, func(r *rand.Rand) error {
+		return storetest.RetryOnLockTimeout(func() error { return randomOperation(ctx, k, s, r, known(r, 1)[0]) })
 	})
 	require.NoError(t, g.Wait())
 	ctx = t.Context()
 	t.Log(len(all), "jobs,", restored, "restored")
 	require.Positive(t, restored)
 
-	// Work off what is left: everything has completed then, is dead, or was deleted.
+	// Drain the queues. Afterwards every job is completed, dead or deleted.
 	k.Exec(`UPDATE coppice.jobs SET held = false, hold_below = false, parked = false; UPDATE coppice.queues SET paused_at = NULL`)
 	r := rand.New(rand.NewPCG(9, 9))
 	for turn := 0; k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state IN ('ready', 'scheduled') OR closing IS NOT NULL`) > 0; turn++ {
-		require.Less(t, turn, len(all), "something can neither run nor end")
+		require.Less(t, turn, len(all), "some job can neither run nor end")
 		closing, _, err := s.ClosingTrees(ctx, 0, 100)
 		require.NoError(t, err)
 		for _, root := range closing {
@@ -203,11 +203,12 @@ func TestNothingIsLostWhileTreesAcrossQueuesAreRestoredAndWorked(t *testing.T) {
 			require.Equal(t, 1, places[id], "job %d", id)
 		}
 	}
-	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state <> 'waiting' OR pending = 0 AND stalled_at IS NULL`), "what lives waits for the dead")
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state <> 'waiting' OR pending = 0 AND stalled_at IS NULL`), "every live job waits for a dead letter")
 }
 
-// meddle cancels a branch, dead-letters it, rescues some running job, or pauses a queue for a moment. That others were first is no error.
-func meddle(ctx context.Context, k *storetest.Fixture, s *store.Store, r *rand.Rand, id tree.ID) (err error) {
+// randomOperation cancels or dead-letters a branch, rescues a running job, or briefly pauses a queue. Losing a race is not an
+// error.
+func randomOperation(ctx context.Context, k *storetest.Fixture, s *store.Store, r *rand.Rand, id tree.ID) (err error) {
 	switch r.IntN(4) {
 	case 0:
 		_, err = s.Cancel(ctx, id, store.ScopeBranch, storetest.Actor())

@@ -20,8 +20,8 @@ import (
 
 // The rules of a restore, one by one.
 
-// whole reads all columns of a job, wherever it is.
-func whole(k *storetest.Fixture, id tree.ID) map[string]any {
+// allColumns reads all columns of a live or dead job.
+func allColumns(k *storetest.Fixture, id tree.ID) map[string]any {
 	k.T.Helper()
 	var text string
 	require.NoError(k.T, k.DB.Pool.QueryRow(k.T.Context(), `SELECT to_json(j) FROM coppice.jobs j WHERE id = $1
@@ -31,8 +31,8 @@ func whole(k *storetest.Fixture, id tree.ID) map[string]any {
 	return row
 }
 
-// startsAgain are the columns that a restore may change; all others stay.
-func startsAgain(column string) bool {
+// resetByRestore reports whether a restore may change a column.
+func resetByRestore(column string) bool {
 	return slices.Contains([]string{
 		"claim_seq", "run_at", "started_at", "age_from", "stalled_at", "deadline_at", "attempt", "lost", "snoozes", "restores", "held", "hold_below",
 		"closing", "closing_by", "closing_why", "effect", "dedup_key", "worker_id", "state", "parked", "awaited", "pending", "dead",
@@ -42,13 +42,13 @@ func startsAgain(column string) bool {
 func requireKept(k *storetest.Fixture, before, after map[string]any) {
 	k.T.Helper()
 	for column, was := range before {
-		if _, is := after[column]; is && !startsAgain(column) {
+		if _, is := after[column]; is && !resetByRestore(column) {
 			require.Equal(k.T, was, after[column], "column %s", column)
 		}
 	}
 }
 
-func TestARestoredJobIsWhatItWasFiveTimesOver(t *testing.T) {
+func TestJobIsUnchangedAfterFiveRestores(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -69,16 +69,16 @@ func TestARestoredJobIsWhatItWasFiveTimesOver(t *testing.T) {
 		if name == "finalizer" {
 			k.CompleteNext(w, "leaves", 1)
 		}
-		first := whole(k, id)
+		first := allColumns(k, id)
 		for n := range 5 {
 			claims := k.MustClaim(w, tree.DefaultQueue, 1)
 			require.Len(t, claims, 1, name)
 			require.Equal(t, id, claims[0].ID)
 			_, err := k.SaveProgress(t.Context(), w, claims[0].Fence, 0.5, fmt.Appendf(nil, `{"n":  %d}`, 7))
 			require.NoError(t, err)
-			running := whole(k, id)
+			running := allColumns(k, id)
 			k.MustSettle(w, storetest.Dead(&claims[0]))
-			inQueue := whole(k, id)
+			inQueue := allColumns(k, id)
 			require.Equal(t, `{"b": 1.0,  "a": 2, "a": 3}`, k.QueryText(`SELECT args::text FROM coppice.dead_jobs WHERE id = $1`, int64(id)))
 			requireKept(k, running, inQueue)
 			require.Equal(t, running["dedup_key"], inQueue["dropped_key"])
@@ -86,7 +86,7 @@ func TestARestoredJobIsWhatItWasFiveTimesOver(t *testing.T) {
 			require.Equal(t, store.Restored{
 				Entries: 1, Trees: 1, Jobs: 1, Keys: got.Keys, Roots: []tree.ID{id}, Woken: []string{tree.DefaultQueue},
 			}, *got)
-			back := whole(k, id)
+			back := allColumns(k, id)
 			requireKept(k, inQueue, back)
 			require.Equal(t, "ready", back["state"])
 			for _, column := range []string{"started_at", "stalled_at", "deadline_at", "closing", "dedup_key", "worker_id"} {
@@ -95,14 +95,14 @@ func TestARestoredJobIsWhatItWasFiveTimesOver(t *testing.T) {
 			for _, column := range []string{"attempt", "lost", "snoozes", "pending", "dead"} {
 				require.Zero(t, back[column], column)
 			}
-			require.InDelta(t, 1, back["claim_seq"].(float64)-inQueue["claim_seq"].(float64), 0, "what the old worker holds is void")
+			require.InDelta(t, 1, back["claim_seq"].(float64)-inQueue["claim_seq"].(float64), 0, "the old claim is invalid")
 			require.GreaterOrEqual(t, back["age_from"], back["run_at"], "the age budget starts again")
 			require.InDelta(t, n+1, back["restores"], 0)
 			if name != "plain" && n == 0 {
 				require.Equal(t, 1, got.Keys)
 			}
 			for column, was := range first {
-				if !startsAgain(column) && column != "progress" && column != "checkpoint" && column != "completed" {
+				if !resetByRestore(column) && column != "progress" && column != "checkpoint" && column != "completed" {
 					require.Equal(t, was, back[column], "column %s after %d rounds", column, n+1)
 				}
 			}
@@ -111,7 +111,7 @@ func TestARestoredJobIsWhatItWasFiveTimesOver(t *testing.T) {
 	}
 }
 
-func TestEveryColumnOfADeadLetterIsKeptOrClearedOnPurpose(t *testing.T) {
+func TestRestoreKeepsOrClearsEveryColumn(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -123,10 +123,10 @@ func TestEveryColumnOfADeadLetterIsKeptOrClearedOnPurpose(t *testing.T) {
 		tolerate_count = 13, tolerate_ratio = 0.5, backoff_factor = 14, backoff_jitter = 0.25, progress = 0.75, priority = 15, held = true, hold_below = true,
 		on_dead = 'fail', on_lost = 'dead_letter', closing = 'cancelled', closing_by = 'x', closing_why = 'y', child_key = 'z', group_key = 'g', limit_key = 'l',
 		effect = 'e', tags = '{t}', meta = '{"m": "1"}', checkpoint = '{"c": 1}', steps = '{"s": 1}', args = '{"a": 1}', kept = true, dropped_key = 'k'`)
-	before := whole(k, id)
+	before := allColumns(k, id)
 	k.MustRestore(store.RestoreOptions{}, id)
-	requireKept(k, before, whole(k, id))
-	row := whole(k, id)
+	requireKept(k, before, allColumns(k, id))
+	row := allColumns(k, id)
 	for _, column := range []string{"started_at", "stalled_at", "deadline_at", "closing", "closing_by", "closing_why", "effect", "dedup_key"} {
 		require.Nil(t, row[column], column)
 	}
@@ -136,7 +136,7 @@ func TestEveryColumnOfADeadLetterIsKeptOrClearedOnPurpose(t *testing.T) {
 	k.Exec(`DELETE FROM coppice.jobs; DELETE FROM coppice.results`)
 }
 
-func TestARestoreDropsTheDedupKeyThatANewerJobHolds(t *testing.T) {
+func TestRestoreDropsDedupKeyHeldByNewerJob(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -155,7 +155,7 @@ func TestARestoreDropsTheDedupKeyThatANewerJobHolds(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
-func TestTwoDeadLettersThatOnceHadTheSameKeyComeBackTogether(t *testing.T) {
+func TestDeadLettersWithSameKeyAreBothRestored(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -167,7 +167,7 @@ func TestTwoDeadLettersThatOnceHadTheSameKeyComeBackTogether(t *testing.T) {
 	ids = append(ids, k.InsertDead(w, 1, tree.Dedup("another"))...)
 	plan, err := k.PlanRestore(t.Context(), ids, store.RestoreOptions{})
 	require.NoError(t, err)
-	require.Equal(t, []int{3, 2}, []int{plan.Keys, plan.KeysShared}, "whoever is asked knows that both run")
+	require.Equal(t, []int{3, 2}, []int{plan.Keys, plan.KeysShared}, "the plan shows that both will run")
 	ids = ids[:2]
 	got := k.MustRestore(store.RestoreOptions{}, ids...)
 	require.Equal(t, [3]int{2, 2, 2}, [3]int{got.Entries, got.Jobs, got.Keys})
@@ -175,7 +175,7 @@ func TestTwoDeadLettersThatOnceHadTheSameKeyComeBackTogether(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 }
 
-func TestTheAuditNamesEveryDroppedKeyHoweverMany(t *testing.T) {
+func TestAuditNamesEveryDroppedKeyHoweverMany(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -193,7 +193,7 @@ func TestTheAuditNamesEveryDroppedKeyHoweverMany(t *testing.T) {
 	require.Equal(t, n, k.QueryInt(`SELECT count(DISTINCT e->>'key') FROM coppice.audit, json_array_elements(detail->'keys') e WHERE action = 'drop_keys'`))
 }
 
-func TestARestoredFinalizerWithNothingToWaitForIsReadyWithItsStoredResults(t *testing.T) {
+func TestRestoredFinalizerIsReadyWithStoredResults(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -206,16 +206,16 @@ func TestARestoredFinalizerWithNothingToWaitForIsReadyWithItsStoredResults(t *te
 	got := k.MustRestore(store.RestoreOptions{}, ids[4])
 	require.Equal(t, [2]int{3, 1}, [2]int{got.Jobs, got.Waiting})
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Completed, tree.Completed, tree.Ready}, k.States(ids...))
-	kids, err := k.Results(t.Context(), ids[1], 0, 0, 10)
+	results, err := k.Results(t.Context(), ids[1], 0, 0, 10)
 	require.NoError(t, err)
-	require.Len(t, kids, 2, "it uses its stored results")
+	require.Len(t, results, 2, "it uses its stored results")
 	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM coppice.history`), "what succeeded is not touched")
 	k.CompleteNext(w, "mid", 1)
 	k.CompleteNext(w, "side", 1)
 	k.CompleteNext(w, "top", 1)
 }
 
-func TestAParentAndItsMiddleDeletedTogetherLeaveNoResults(t *testing.T) {
+func TestDeletingNestedFinalizersLeavesNoResults(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -228,7 +228,7 @@ func TestAParentAndItsMiddleDeletedTogetherLeaveNoResults(t *testing.T) {
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.results`))
 }
 
-func TestALiveFinalizerThatGetsChildrenBackWaitsAgainWhateverItDid(t *testing.T) {
+func TestLiveFinalizerWaitsAgainForRestoredChildren(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -277,7 +277,7 @@ func TestALiveFinalizerThatGetsChildrenBackWaitsAgainWhateverItDid(t *testing.T)
 	}
 }
 
-func TestOrphansAreRefusedEachWithItsReason(t *testing.T) {
+func TestOrphansAreRefusedWithReasons(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -356,7 +356,7 @@ func TestOrphansAreRefusedEachWithItsReason(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 7)
 }
 
-func TestReopenClimbsOverCompletedAndDeadAncestors(t *testing.T) {
+func TestReopenCrossesCompletedAndDeadAncestors(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -385,7 +385,7 @@ func TestReopenClimbsOverCompletedAndDeadAncestors(t *testing.T) {
 	}
 }
 
-func TestReopenDoesNotCountWhatWasDeletedOrDetachedSince(t *testing.T) {
+func TestReopenIgnoresDeletedAndDetachedChildren(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -424,7 +424,7 @@ func TestEntriesOfOneTreeCountOnceInAnyOrder(t *testing.T) {
 	}
 }
 
-func TestAWideAndADeepTreeComeBackWhole(t *testing.T) {
+func TestWideAndDeepTreesAreRestoredWhole(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const width = 4_000
@@ -452,7 +452,7 @@ func TestAWideAndADeepTreeComeBackWhole(t *testing.T) {
 	require.Equal(t, [2]int{depth + 1, depth}, [2]int{got.Jobs, got.Waiting})
 }
 
-func TestATreeOfManyQueuesComesBackInAllOfThem(t *testing.T) {
+func TestRestoreWakesManyQueuesOfOneTree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -466,7 +466,7 @@ func TestATreeOfManyQueuesComesBackInAllOfThem(t *testing.T) {
 	}
 }
 
-func TestAParentThatWasNeverSealedComesBackOpen(t *testing.T) {
+func TestUnsealedParentIsRestoredOpen(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -480,7 +480,7 @@ func TestAParentThatWasNeverSealedComesBackOpen(t *testing.T) {
 	k.MustRestore(store.RestoreOptions{}, ids[0])
 	got, err := k.CloseOverdue(t.Context(), 10)
 	require.NoError(t, err)
-	require.Zero(t, got.DeadLettered, "it has its time again")
+	require.Zero(t, got.DeadLettered, "its time to seal starts over")
 	k.RequireState(tree.Waiting, ids[0])
 	require.Equal(t, 1, k.MustAddChildren(ids[0], storetest.Tree()).Made)
 	k.CompleteNext(w, tree.DefaultQueue, 2)
@@ -490,7 +490,7 @@ func TestAParentThatWasNeverSealedComesBackOpen(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
-func TestOneRetryBringsBackATreeThatFailedFast(t *testing.T) {
+func TestOneRetryRestoresTreeThatFailedFast(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -512,7 +512,7 @@ func TestOneRetryBringsBackATreeThatFailedFast(t *testing.T) {
 	}
 }
 
-func TestWhatComesBackBelowAHeldBranchIsHeld(t *testing.T) {
+func TestJobsRestoredBelowHeldBranchAreHeld(t *testing.T) {
 	t.Parallel()
 	for _, only := range []bool{false, true} {
 		k := storetest.New(t)
@@ -538,7 +538,7 @@ func TestWhatComesBackBelowAHeldBranchIsHeld(t *testing.T) {
 	}
 }
 
-func TestOnlyBelowTwoEntriesOfOnePathCountsOnce(t *testing.T) {
+func TestOnlyCountsTwoEntriesOnOnePathOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Tree(storetest.Tree(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree()), storetest.Tree()))
@@ -552,7 +552,7 @@ func TestOnlyBelowTwoEntriesOfOnePathCountsOnce(t *testing.T) {
 	require.Equal(t, [4]int{1, 0, 1, 0}, storetest.Counters(k.MustJob(ids[1])))
 }
 
-func TestBadRestoresAreRefusedBeforeAnythingIsWritten(t *testing.T) {
+func TestInvalidRestoreWritesNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -576,10 +576,10 @@ func TestBadRestoresAreRefusedBeforeAnythingIsWritten(t *testing.T) {
 		require.Equal(t, []tree.State{tree.Dead, tree.Dead}, k.States(ids...))
 	}
 	got := k.MustRestore(store.RestoreOptions{})
-	require.Zero(t, got.Jobs, "no entries, nothing")
+	require.Zero(t, got.Jobs, "an empty list restores nothing")
 }
 
-func TestARestoreInTheCallersTransactionIsAllOrNothing(t *testing.T) {
+func TestRestoreInCallersTransactionIsAtomic(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	in := storetest.NewInserter(t)
@@ -589,20 +589,20 @@ func TestARestoreInTheCallersTransactionIsAllOrNothing(t *testing.T) {
 	// On a Unix socket the TCP settings always read as 0, so only their source shows a change.
 	settings := `SELECT string_agg(concat_ws(' ', name, setting, CASE WHEN name LIKE 'tcp%' THEN source END), chr(10) ORDER BY name)
 		FROM pg_settings WHERE context = 'user' AND name NOT LIKE '%.%'`
-	do := func(tx store.Tx, say func(string) string) {
-		was := say(settings)
+	do := func(tx store.Tx, query func(string) string) {
+		was := query(settings)
 		got, err := in.RestoreTx(t.Context(), tx, []tree.ID{first[1]}, store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Equal(t, 3, got.Jobs)
-		require.Equal(t, was, say(settings), "the caller's settings are as before")
-		require.Equal(t, tree.Dead, k.MustJob(first[0]).State, "nobody sees it before the commit")
+		require.Equal(t, was, query(settings), "the caller's settings are as before")
+		require.Equal(t, tree.Dead, k.MustJob(first[0]).State, "it is invisible before the commit")
 		got, err = in.RestoreTx(t.Context(), tx, []tree.ID{first[1], 999_999}, store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
 		require.Len(t, got.Refused, 2)
 		require.Zero(t, got.Jobs)
 		_, err = in.RestoreTx(t.Context(), tx, []tree.ID{first[1]}, store.RestoreOptions{Delay: -1}, storetest.Actor())
 		require.Error(t, err)
-		require.Equal(t, "on", say(`SELECT 'on'::text`), "the transaction is usable")
+		require.Equal(t, "on", query(`SELECT 'on'::text`), "the transaction is usable")
 	}
 	undo := func(string) {
 		require.Equal(t, []tree.State{tree.Dead, tree.Dead, tree.Dead}, k.States(first...), "all are dead again")
@@ -636,7 +636,7 @@ func TestARestoreInTheCallersTransactionIsAllOrNothing(t *testing.T) {
 	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'scheduled' AND priority = 3`))
 }
 
-func TestARestoreThatTheServerRefusesLeavesTheCallersTransactionUsable(t *testing.T) {
+func TestRejectedRestoreLeavesTransactionUsable(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -654,7 +654,7 @@ func TestARestoreThatTheServerRefusesLeavesTheCallersTransactionUsable(t *testin
 	k.MustRestore(store.RestoreOptions{}, ids[0])
 }
 
-func TestATreeThatTheServerRefusesHoldsUpNoOther(t *testing.T) {
+func TestRejectedTreeDoesNotBlockRestore(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -677,7 +677,7 @@ func TestATreeThatTheServerRefusesHoldsUpNoOther(t *testing.T) {
 	require.Len(t, got.Refused, 3)
 }
 
-func TestAFinalizerThatIsTakenBackLeavesItsGroupAndLimitToOthers(t *testing.T) {
+func TestStoppedFinalizerFreesItsGroupAndLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -687,10 +687,10 @@ func TestAFinalizerThatIsTakenBackLeavesItsGroupAndLimitToOthers(t *testing.T) {
 		k.Kill(w, tree.DefaultQueue, 1)
 		require.Len(t, k.MustClaim(w, "parents", 1), 1)
 		k.MustInsert(tree.New(storetest.Task{}, tree.Queue("next"), option))
-		require.Empty(t, k.MustClaim(w, "next", 1), "there is no room, and it is parked")
+		require.Empty(t, k.MustClaim(w, "next", 1), "there is no capacity, so it is parked")
 		got := k.MustRestore(store.RestoreOptions{}, ids[1])
 		require.Equal(t, 1, got.Stopped)
-		require.Contains(t, got.Woken, "parents", "somebody is to look who is next")
+		require.Contains(t, got.Woken, "parents", "a claim must unpark the next job")
 		require.Empty(t, k.MustClaim(w, "parents", 1))
 		k.CompleteNext(w, "next", 1)
 		k.CompleteNext(w, tree.DefaultQueue, 1)
@@ -698,7 +698,7 @@ func TestAFinalizerThatIsTakenBackLeavesItsGroupAndLimitToOthers(t *testing.T) {
 	}
 }
 
-func TestARestoredJobIsDueAtOnceHoweverFarOffItWas(t *testing.T) {
+func TestRestoredJobIsDueImmediately(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -709,7 +709,7 @@ func TestARestoredJobIsDueAtOnceHoweverFarOffItWas(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
-func TestAChildOfAnEarlierRoundComesBackToItsParent(t *testing.T) {
+func TestChildOfEarlierRoundIsRestoredToItsParent(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -746,7 +746,7 @@ func TestUnknownIDsChangeNothing(t *testing.T) {
 	require.Contains(t, got.Refused[0].String(), "ready")
 }
 
-func TestWhatIsDeadBelowABranchThatClosesStaysWhenItsTreeComesBack(t *testing.T) {
+func TestRestoreLeavesDeadLettersBelowTerminatingBranch(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

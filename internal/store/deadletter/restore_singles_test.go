@@ -16,7 +16,7 @@ import (
 )
 
 // Single jobs have a statement of their own, unless a tree shares their transaction. Both must leave the same rows.
-func TestSingleJobsComeBackTheSameWithAndWithoutATree(t *testing.T) {
+func TestSingleJobsAreRestoredAlikeWithOrWithoutTree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -72,7 +72,7 @@ func TestSingleJobsAreRestoredThroughEveryDriverAndProtocol(t *testing.T) {
 	require.Equal(t, 10, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready'`))
 }
 
-func TestARestoreLeavesTheRowThatHasTakenItsEntrysPlace(t *testing.T) {
+func TestRestoreIgnoresOtherRowAtEntrysLocation(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 2)
@@ -87,13 +87,13 @@ func TestARestoreLeavesTheRowThatHasTakenItsEntrysPlace(t *testing.T) {
 	require.Equal(t, int(ids[0]), k.QueryInt(`SELECT sum(id)::bigint FROM coppice.jobs`))
 }
 
-func TestOnlyBulksThatJudgeIndexWhatTheyRestore(t *testing.T) {
+func TestOnlyMonitoredBulksIndexRestoredJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	for _, c := range []struct {
 		spec   store.BulkSpec
-		judged int
+		monitored int
 	}{
 		{store.BulkSpec{}, 0},
 		{store.BulkSpec{Stop: &store.BulkStop{Share: 0.5}}, 3},

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestRestoreOfAJobThatStandsAlone(t *testing.T) {
+func TestRestoreRequeuesSingleJob(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -29,7 +29,7 @@ func TestRestoreOfAJobThatStandsAlone(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 }
 
-func TestRestoreBringsBackDeadSiblingsAndTheFinalizersAbove(t *testing.T) {
+func TestRestoreRequeuesDeadSiblingsAndAncestors(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -44,7 +44,7 @@ func TestRestoreBringsBackDeadSiblingsAndTheFinalizersAbove(t *testing.T) {
 	require.Equal(t, tree.Completed, k.MustJob(ids[0]).State)
 }
 
-func TestOnlyNarrowsARestoreToTheEntryItsAncestorsAndWhatIsBelow(t *testing.T) {
+func TestOnlyRestoresEntryAncestorsAndDescendants(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -62,7 +62,7 @@ func TestOnlyNarrowsARestoreToTheEntryItsAncestorsAndWhatIsBelow(t *testing.T) {
 	k.CompleteNext(w, "parents", 1)
 }
 
-func TestARunningFinalizerWaitsAgainAndItsClaimIsVoid(t *testing.T) {
+func TestRunningFinalizerWaitsAgainAndLosesItsClaim(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -76,17 +76,17 @@ func TestARunningFinalizerWaitsAgainAndItsClaimIsVoid(t *testing.T) {
 	require.Equal(t, []tree.WorkerID{w}, got.Workers)
 	row := k.MustJob(ids[0])
 	require.Equal(t, tree.Waiting, row.State)
-	require.Zero(t, row.Attempt, "the attempt is given back")
+	require.Zero(t, row.Attempt, "the attempt is refunded")
 	for _, e := range []store.Ending{storetest.Completed(&claims[0]), storetest.Dead(&claims[0]), storetest.Failed(&claims[0]), storetest.Outcome(&claims[0], store.EndReleased)} {
 		settled, err := k.Settle(t.Context(), w, []store.Ending{e})
 		require.NoError(t, err)
-		require.Len(t, settled.Lost, 1, "its claim is void")
+		require.Len(t, settled.Lost, 1, "its claim is invalid")
 	}
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "parents", 1)
 }
 
-func TestAnOrphanIsRefusedAndReopenBringsItsAncestorsBack(t *testing.T) {
+func TestOrphanIsRefusedUnlessAncestorsAreReopened(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -107,14 +107,14 @@ func TestAnOrphanIsRefusedAndReopenBringsItsAncestorsBack(t *testing.T) {
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	claims := k.MustClaim(w, "parents", 1)
 	require.Len(t, claims, 1)
-	kids, err := k.Results(t.Context(), ids[1], 0, 0, 10)
+	results, err := k.Results(t.Context(), ids[1], 0, 0, 10)
 	require.NoError(t, err)
-	require.Len(t, kids, 2)
+	require.Len(t, results, 2)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
 	k.CompleteNext(w, "top", 1)
 }
 
-func TestDetachRestoresAnOrphanAsARoot(t *testing.T) {
+func TestDetachRestoresOrphanAsRoot(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -138,7 +138,7 @@ func TestDetachRestoresAnOrphanAsARoot(t *testing.T) {
 	k.CompleteNext(w, "parents", 1)
 }
 
-func TestDelayAndSpreadPutOffWhatCouldRun(t *testing.T) {
+func TestDelayAndSpreadScheduleRunnableJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -153,7 +153,7 @@ func TestDelayAndSpreadPutOffWhatCouldRun(t *testing.T) {
 	k.CompleteNext(w, "parents", 1)
 }
 
-func TestARestoreNeitherRerunsNorRewritesWhatSucceeded(t *testing.T) {
+func TestRestoreLeavesCompletedJobsUntouched(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -176,7 +176,7 @@ func TestARestoreNeitherRerunsNorRewritesWhatSucceeded(t *testing.T) {
 	}
 }
 
-func TestAFinalizerThatKillsItsWorkersIsADeadLetterAndItsRetryHasTheSameResults(t *testing.T) {
+func TestFinalizerThatKillsWorkersIsRestoredWithSameResults(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.ParentOf(3, "top", tree.MaxAttempts(3)))
@@ -186,9 +186,9 @@ func TestAFinalizerThatKillsItsWorkersIsADeadLetterAndItsRetryHasTheSameResults(
 	require.NoError(t, err)
 	require.Len(t, before, 3)
 	for range 3 {
-		mortal := k.Worker()
-		require.Len(t, k.MustClaim(mortal, "top", 1), 1)
-		k.ExpireLease(mortal)
+		crashing := k.Worker()
+		require.Len(t, k.MustClaim(crashing, "top", 1), 1)
+		k.ExpireLease(crashing)
 		k.MustRescue(10)
 	}
 	row := k.MustJob(ids[0])

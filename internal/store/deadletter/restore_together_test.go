@@ -26,8 +26,8 @@ func finishAll(k *storetest.Fixture, w tree.WorkerID, queues ...string) {
 	}
 }
 
-// TestABulkWithOnlyOrphansNothingThatItMeans takes one entry a step, and lets everything run that can between two steps.
-func TestABulkWithOnlyOrphansNothingThatItMeans(t *testing.T) {
+// Each step takes one entry, and everything that can run does so between steps.
+func TestBulkWithOnlyOrphansNoSelectedEntry(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -37,7 +37,7 @@ func TestABulkWithOnlyOrphansNothingThatItMeans(t *testing.T) {
 		root   *tree.Node
 		then   func() // after five leaves have died
 		reopen bool
-		steps  []int64 // jobs that have come back after each step
+		steps  []int64 // jobs restored after each step
 	}{
 		{"it waits for all", storetest.ParentOf(5, "top"), func() {}, false, []int64{1, 2, 3, 4, 5}},
 		{"it tolerates two", storetest.ParentOf(5, "top", tree.Tolerate(2)), func() {}, false, []int64{1, 2, 5}},
@@ -58,11 +58,11 @@ func TestABulkWithOnlyOrphansNothingThatItMeans(t *testing.T) {
 			Pace: 10, Canary: &store.Canary{Trees: 1},
 		})
 		for _, jobs := range c.steps {
-			pass(k, b.ID, time.Second)
+			advanceClock(k, b.ID, time.Second)
 			require.Equal(t, jobs, k.MustStepBulk(b.ID).Jobs, c.name)
 			finishAll(k, w, tree.DefaultQueue, "mid", "top")
 		}
-		got := carryOn(k, b.ID)
+		got := runToEnd(k, b.ID)
 		require.Equal(t, store.BulkDone, got.State, c.name)
 		require.Zero(t, got.Refused, c.name)
 		require.Equal(t, got.Matched, got.Done+got.Sums.Along, c.name)
@@ -70,18 +70,18 @@ func TestABulkWithOnlyOrphansNothingThatItMeans(t *testing.T) {
 	}
 }
 
-func TestAPageWithOnlyTakesAlongWhatMatchesAndMayComeBack(t *testing.T) {
+func TestPageWithOnlyIncludesMatchingRestorableSiblings(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.InsertDeadTree(k.Worker(), 4)
 	k.Exec(`UPDATE coppice.dead_jobs SET restores = $2 WHERE id = $1`, int64(ids[3]), store.MaxRestores)
 	got, err := k.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Actor(), &store.PassedBy{})
 	require.NoError(t, err)
-	require.Empty(t, got.Refused, "what died too often is refused when its own page comes")
+	require.Empty(t, got.Refused, "an entry at the restore limit is refused on its own page")
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Dead, tree.Dead}, k.States(ids...))
 }
 
-func TestAReopenedFinalizerIsNotStalledByWhatItToleratedBefore(t *testing.T) {
+func TestReopenedFinalizerIsNotStalledByToleratedDeaths(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -92,7 +92,7 @@ func TestAReopenedFinalizerIsNotStalledByWhatItToleratedBefore(t *testing.T) {
 	require.Zero(t, k.QueryInt(`SELECT count(stalled_at) FROM coppice.jobs`))
 }
 
-func TestABulkTriesALargeRestoreThatFailsOnce(t *testing.T) {
+func TestBulkTriesFailingLargeRestoreOnlyOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -104,12 +104,12 @@ func TestABulkTriesALargeRestoreThatFailsOnce(t *testing.T) {
 		CREATE TRIGGER object BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION object()`)
 	for i, only := range []bool{true, false} {
 		b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: store.RestoreOptions{Only: only}})
-		require.EqualValues(t, n, carryOn(k, b.ID).Failed)
+		require.EqualValues(t, n, runToEnd(k, b.ID).Failed)
 		require.Equal(t, i+1, k.QueryInt(`SELECT last_value FROM tries`))
 	}
 }
 
-func TestNothingJoinsAPageBelowAClosingParent(t *testing.T) {
+func TestNoEntryJoinsPageBelowTerminatingParent(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -118,18 +118,18 @@ func TestNothingJoinsAPageBelowAClosingParent(t *testing.T) {
 	k.MustClaim(w, tree.DefaultQueue, 1) // keeps the parent from ending
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
-	looked := false
-	s := k.WithHooks(storetest.Hook{Before: "true AS top", Do: func() { looked = true }})
+	joined := false
+	s := k.WithHooks(storetest.Hook{Before: "true AS top", Do: func() { joined = true }})
 	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Actor(), &store.PassedBy{})
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedClosing, Ancestor: ids[0]}}, got.Refused)
-	require.False(t, looked)
-	_, err = s.Pool().Exec(t.Context(), `SELECT true AS top`) // every cue must come
+	require.False(t, joined)
+	_, err = s.Pool().Exec(t.Context(), `SELECT true AS top`) // the fixture requires every hook to fire
 	require.NoError(t, err)
 }
 
-// TestAnEntryThatJoinsABulkStepIsMatchedAgain has it come back and die again after it was matched, before its version is read.
-func TestAnEntryThatJoinsABulkStepIsMatchedAgain(t *testing.T) {
+// It is restored and dies again after it was matched and before its version is read.
+func TestEntryJoiningBulkStepIsMatchedAgain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -137,7 +137,7 @@ func TestAnEntryThatJoinsABulkStepIsMatchedAgain(t *testing.T) {
 	ids := k.MustInsert(storetest.ParentOf(3, "top", tree.OnDead(tree.Proceed)))
 	k.Kill(w, tree.DefaultQueue, 3)
 	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: only, Pace: 10})
-	pass(k, b.ID, time.Second)
+	advanceClock(k, b.ID, time.Second)
 	s := k.WithHooks(storetest.Hook{Before: "true AS top", Do: func() {}}, storetest.Hook{Before: "SELECT d.id, d.root_id, d.claim_seq", Do: func() {
 		k.MustRestore(only, ids[3])
 		k.Kill(w, tree.DefaultQueue, 1)
@@ -147,7 +147,7 @@ func TestAnEntryThatJoinsABulkStepIsMatchedAgain(t *testing.T) {
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Dead}, k.States(ids...))
 }
 
-func TestEntriesJoinAPageWhoseClosingParentEndsMeanwhile(t *testing.T) {
+func TestEntriesJoinPageWhenTerminatingParentEndsMeanwhile(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -12,17 +12,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// behindOf restores while somebody else's transaction holds the row that is to come back, and lets that commit once the restore waits.
-func behindOf(k *storetest.Fixture, commit func(), ids ...tree.ID) *store.Restored {
+// restoreAfterLock starts a restore, waits until it blocks on a lock, calls commit and returns the restore's result.
+func restoreAfterLock(k *storetest.Fixture, commit func(), ids ...tree.ID) *store.Restored {
 	k.T.Helper()
-	type answer struct {
+	type result struct {
 		got *store.Restored
 		err error
 	}
-	done := make(chan answer, 1)
+	done := make(chan result, 1)
 	go func() {
 		got, err := k.Restore(k.T.Context(), ids, store.RestoreOptions{}, storetest.Actor())
-		done <- answer{got, err}
+		done <- result{got, err}
 	}()
 	k.WaitBlocked(1)
 	commit()
@@ -31,11 +31,11 @@ func behindOf(k *storetest.Fixture, commit func(), ids ...tree.ID) *store.Restor
 	return a.got
 }
 
-func TestWhatIsEditedWhileARestoreWaitsComesBackEdited(t *testing.T) {
+func TestRestoreKeepsEditMadeWhileItWaits(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for name, grow := range map[string]func(*storetest.Fixture, tree.WorkerID) (edited, entry tree.ID){
-		"a lone job": func(k *storetest.Fixture, w tree.WorkerID) (tree.ID, tree.ID) {
+	for name, build := range map[string]func(*storetest.Fixture, tree.WorkerID) (edited, entry tree.ID){
+		"a single job": func(k *storetest.Fixture, w tree.WorkerID) (tree.ID, tree.ID) {
 			id := k.InsertDead(w, 1)[0]
 			return id, id
 		},
@@ -56,26 +56,26 @@ func TestWhatIsEditedWhileARestoreWaitsComesBackEdited(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
-			edited, entry := grow(k, k.Worker())
-			commit := k.Lock(`UPDATE coppice.dead_jobs SET args = '{"edited": true}', tags = ARRAY['mended'] WHERE id = $1`, int64(edited))
-			got := behindOf(k, commit, entry)
+			edited, entry := build(k, k.Worker())
+			commit := k.Lock(`UPDATE coppice.dead_jobs SET args = '{"edited": true}', tags = ARRAY['fixed'] WHERE id = $1`, int64(edited))
+			got := restoreAfterLock(k, commit, entry)
 			require.Empty(t, got.Refused)
 			require.Equal(t, 1, got.Trees)
 			row := k.MustJob(edited)
 			require.NotEqual(t, tree.Dead, row.State)
 			require.JSONEq(t, `{"edited": true}`, string(row.Args))
-			require.Equal(t, []string{"mended"}, row.Tags)
+			require.Equal(t, []string{"fixed"}, row.Tags)
 		})
 	}
 }
 
-func TestWhatIsDeletedOrRestoredWhileARestoreWaitsIsRefused(t *testing.T) {
+func TestRestoreRefusesEntryRemovedWhileItWaits(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	for range 3 {
 		id := k.InsertDead(w, 1)[0]
-		got := behindOf(k, k.Lock(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(id)), id)
+		got := restoreAfterLock(k, k.Lock(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(id)), id)
 		require.Zero(t, got.Jobs+got.Trees+got.Entries)
 		require.Equal(t, []store.Refusal{{ID: id, Because: store.RefusedNotDead}}, got.Refused)
 	}
@@ -84,13 +84,13 @@ func TestWhatIsDeletedOrRestoredWhileARestoreWaitsIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	_, err = k.RestoreTx(t.Context(), store.PgxTx(tx), ids[:1], store.RestoreOptions{}, storetest.Actor())
 	require.NoError(t, err)
-	got := behindOf(k, func() { require.NoError(t, tx.Commit(t.Context())) }, ids...)
+	got := restoreAfterLock(k, func() { require.NoError(t, tx.Commit(t.Context())) }, ids...)
 	require.Equal(t, []store.Refusal{{ID: ids[0], Because: store.RefusedNotDead, State: tree.Ready}}, got.Refused)
 	require.Equal(t, []int{1, 1}, []int{got.Jobs, got.Trees})
 	require.Equal(t, []tree.State{tree.Ready, tree.Ready}, k.States(ids...))
 }
 
-func TestAnEditOrAPurgeThatIsUndoneChangesNothingForARestoreThatWaited(t *testing.T) {
+func TestRestoreIgnoresRolledBackEditOrPurge(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -101,7 +101,7 @@ func TestAnEditOrAPurgeThatIsUndoneChangesNothingForARestoreThatWaited(t *testin
 		require.NoError(t, err)
 		_, err = tx.Exec(t.Context(), sql, int64(id))
 		require.NoError(t, err)
-		got := behindOf(k, func() { require.NoError(t, tx.Rollback(t.Context())) }, id)
+		got := restoreAfterLock(k, func() { require.NoError(t, tx.Rollback(t.Context())) }, id)
 		require.Empty(t, got.Refused)
 		require.Equal(t, 1, got.Jobs)
 		require.JSONEq(t, string(before), string(k.MustJob(id).Args))
@@ -109,8 +109,7 @@ func TestAnEditOrAPurgeThatIsUndoneChangesNothingForARestoreThatWaited(t *testin
 	}
 }
 
-// TestWhatDiedAtOneTimeIsTakenInTheOrderOfItsIDs: equal times are in the order of the ids, in lists, bulks and purges.
-func TestWhatDiedAtOneTimeIsTakenInTheOrderOfItsIDs(t *testing.T) {
+func TestEqualFailureTimesAreOrderedByID(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -120,7 +119,7 @@ func TestWhatDiedAtOneTimeIsTakenInTheOrderOfItsIDs(t *testing.T) {
 	spec.Pace = 40
 	b := k.MustStartBulk(spec)
 	for taken := 0; taken < len(ids); {
-		pass(k, b.ID, 100*time.Millisecond)
+		advanceClock(k, b.ID, 100*time.Millisecond)
 		got := k.RunBulk(b.ID)
 		require.GreaterOrEqual(t, int(got.Done), taken)
 		taken = int(got.Done)
@@ -139,8 +138,9 @@ func TestWhatDiedAtOneTimeIsTakenInTheOrderOfItsIDs(t *testing.T) {
 	require.Equal(t, ids[10:], left)
 }
 
-// A restore does not look below a single job. One that has become a tree since it was listed must not bring back a child that died in a once-only step.
-func TestASingleJobThatBecameATreeMeanwhileIsLookedAtAgain(t *testing.T) {
+// A restore does not read below a single job. One that has become a tree since it was listed must not restore a child that died
+// in a once-only step.
+func TestSingleJobThatBecameTreeIsReadAgain(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

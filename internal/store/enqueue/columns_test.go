@@ -11,12 +11,12 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// stored inserts one job, alone and among so many that they are streamed, and hands the rows to check.
-func stored(t *testing.T, check func(*testing.T, *store.JobRow), options ...tree.Option) {
+// checkStored inserts a job twice, alone and in a plan large enough for COPY, and passes each row to check.
+func checkStored(t *testing.T, check func(*testing.T, *store.JobRow), options ...tree.Option) {
 	t.Helper()
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	many := sampler(500, false)
+	many := sampleNodes(500, false)
 	for _, nodes := range [][]*tree.Node{{tree.New(storetest.Item{}, options...)}, append(many, tree.New(storetest.Item{}, options...))} {
 		out := in.MustInsert(nodes...)
 		row, err := in.Job(t.Context(), out[len(out)-1].ID)
@@ -25,8 +25,8 @@ func stored(t *testing.T, check func(*testing.T, *store.JobRow), options ...tree
 	}
 }
 
-func TestAJobWithoutOptionsIsStoredWithTheDefaults(t *testing.T) {
-	stored(t, func(t *testing.T, row *store.JobRow) {
+func TestInsertStoresDefaults(t *testing.T) {
+	checkStored(t, func(t *testing.T, row *store.JobRow) {
 		t.Helper()
 		require.Equal(t, tree.Ready, row.State)
 		require.WithinRange(t, row.RunAt, row.CreatedAt.Add(-time.Minute), row.CreatedAt)
@@ -47,8 +47,8 @@ func TestAJobWithoutOptionsIsStoredWithTheDefaults(t *testing.T) {
 	})
 }
 
-func TestOptionsAreStoredInTheirColumns(t *testing.T) {
-	stored(t, func(t *testing.T, row *store.JobRow) {
+func TestInsertStoresOptionsInTheirColumns(t *testing.T) {
+	checkStored(t, func(t *testing.T, row *store.JobRow) {
 		t.Helper()
 		require.Equal(t, "media", row.Queue)
 		require.Equal(t, -3, row.Priority)
@@ -56,12 +56,12 @@ func TestOptionsAreStoredInTheirColumns(t *testing.T) {
 		require.Equal(t, 2*time.Second, row.Timeout)
 		require.Equal(t, time.Hour, row.MaxAge)
 		require.Equal(t, 3*time.Second, row.BackoffBase)
-		require.Equal(t, time.Hour, row.BackoffCap, "a zero cap is stored as what it means")
+		require.Equal(t, time.Hour, row.BackoffCap, "a zero cap is stored as the default")
 		require.InDelta(t, 2, row.BackoffFactor, 0)
 		require.InDelta(t, 0.25, row.BackoffJitter, 0)
 		require.Zero(t, *row.KeepFor)
 		require.Equal(t, []string{`q"b\c`, "{x,y}", "NULL", "木"}, row.Tags)
-		verbatim(t, `{"a":"\u003c","b":""}`, string(row.Meta))
+		requireSameJSON(t, `{"a":"\u003c","b":""}`, string(row.Meta))
 		require.Equal(t, tree.Proceed, row.OnDead)
 		require.Equal(t, tree.LostDeadLetter, row.OnLost)
 		require.Equal(t, 3, row.TolerateCount)
@@ -73,40 +73,40 @@ func TestOptionsAreStoredInTheirColumns(t *testing.T) {
 		tree.OnDead(tree.Proceed), tree.OnLost(tree.LostDeadLetter), tree.Tolerate(3), tree.TolerateRatio(0.7))
 }
 
-func TestNoTimeoutIsStoredAsSuch(t *testing.T) {
-	stored(t, func(t *testing.T, row *store.JobRow) {
+func TestInsertStoresNoTimeout(t *testing.T) {
+	checkStored(t, func(t *testing.T, row *store.JobRow) {
 		t.Helper()
 		require.Equal(t, tree.NoTimeout, row.Timeout)
 	}, tree.Timeout(tree.NoTimeout))
 }
 
-func TestADelayedJobIsScheduled(t *testing.T) {
-	stored(t, func(t *testing.T, row *store.JobRow) {
+func TestDelayedJobIsScheduled(t *testing.T) {
+	checkStored(t, func(t *testing.T, row *store.JobRow) {
 		t.Helper()
 		require.Equal(t, tree.Scheduled, row.State)
 		require.Equal(t, time.Hour, row.RunAt.Sub(row.CreatedAt))
 	}, tree.Delay(time.Hour))
 }
 
-func TestADelayIsRoundedUpToAMillisecond(t *testing.T) {
-	stored(t, func(t *testing.T, row *store.JobRow) {
+func TestDelayIsRoundedUpToMillisecond(t *testing.T) {
+	checkStored(t, func(t *testing.T, row *store.JobRow) {
 		t.Helper()
 		require.Equal(t, tree.Scheduled, row.State)
 		require.Equal(t, time.Millisecond, row.RunAt.Sub(row.CreatedAt))
 	}, tree.Delay(1))
 }
 
-func TestADueTimeInThePastMeansAtOnce(t *testing.T) {
-	stored(t, func(t *testing.T, row *store.JobRow) {
+func TestJobDueInThePastIsReady(t *testing.T) {
+	checkStored(t, func(t *testing.T, row *store.JobRow) {
 		t.Helper()
 		require.Equal(t, tree.Ready, row.State)
 		require.WithinRange(t, row.RunAt, row.CreatedAt.Add(-time.Minute), row.CreatedAt)
 	}, tree.At(time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)))
 }
 
-func TestADueTimeInTheFutureIsKeptWhateverItsZone(t *testing.T) {
+func TestFutureDueTimeIsKeptInAnyZone(t *testing.T) {
 	due := time.Date(9999, 6, 1, 12, 0, 0, 123_456_999, time.FixedZone("odd", 5*3600+1234))
-	stored(t, func(t *testing.T, row *store.JobRow) {
+	checkStored(t, func(t *testing.T, row *store.JobRow) {
 		t.Helper()
 		require.Equal(t, tree.Scheduled, row.State)
 		require.True(t, due.Truncate(time.Microsecond).Equal(row.RunAt), row.RunAt)
@@ -129,7 +129,7 @@ func TestEmptyFanOutsAreReadyAtEveryDepth(t *testing.T) {
 	require.Equal(t, []int{1, 1, 1, 1, 1, 0, 1}, rounds)
 }
 
-func TestAFinalizerWithADelayWaitsForItsChildren(t *testing.T) {
+func TestDelayedFinalizerWaitsForChildren(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	out := in.MustInsert(tree.New(storetest.Item{}, tree.Delay(time.Hour)).Add(tree.New(storetest.Item{})), tree.New(storetest.Item{}, tree.Delay(time.Hour)).Add())
@@ -140,7 +140,7 @@ func TestAFinalizerWithADelayWaitsForItsChildren(t *testing.T) {
 	}
 }
 
-func TestArgsComeBackByteForByte(t *testing.T) {
+func TestArgsAreStoredByteForByte(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	for _, text := range []string{
@@ -153,8 +153,8 @@ func TestArgsComeBackByteForByte(t *testing.T) {
 	}
 }
 
-// TestIdsMayBeAsLargeAsTheyGet inserts and reads across the borders of 32 bits and of what a float64 counts.
-func TestIdsMayBeAsLargeAsTheyGet(t *testing.T) {
+// IDs cross 2^31 and 2^53, and approach 2^63.
+func TestInsertHandlesLargeIDs(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	for _, first := range []int64{1<<31 - 2, 1 << 53, 1<<63 - 1 - 600} {
@@ -167,7 +167,7 @@ func TestIdsMayBeAsLargeAsTheyGet(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, out[0].ID, row.RootID)
 		require.Equal(t, out[2].ID, row.ParentID)
-		out = in.MustInsert(sampler(500, true)...)
+		out = in.MustInsert(sampleNodes(500, true)...)
 		require.Equal(t, tree.ID(first+4), out[0].ID)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestAHeldKeyIsAnsweredWithTheLiveJob(t *testing.T) {
+func TestDuplicateKeyReturnsLiveJob(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	first := in.MustInsert(storetest.Deduped("a"))[0]
@@ -30,13 +30,13 @@ func TestAHeldKeyIsAnsweredWithTheLiveJob(t *testing.T) {
 		return nil
 	})
 	out := in.MustInsert(storetest.Deduped("a").Add())
-	require.True(t, out[0].Duplicate, "a finalizer of nothing stands alone too")
+	require.True(t, out[0].Duplicate, "a finalizer without children counts as a single job")
 	in.Complete(first.ID)
 	require.False(t, in.MustInsert(storetest.Deduped("a"))[0].Duplicate)
 }
 
-// TestAKeyWhoseHolderIsBeingStoppedIsAnsweredSo is for who cancels a job to begin it anew.
-func TestAKeyWhoseHolderIsBeingStoppedIsAnsweredSo(t *testing.T) {
+// This matters to a caller that cancels a job in order to insert it again.
+func TestDuplicateReportsTerminatingHolder(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -61,8 +61,8 @@ func TestAKeyWhoseHolderIsBeingStoppedIsAnsweredSo(t *testing.T) {
 	require.False(t, again(tree.Ignore).Duplicate)
 }
 
-// TestAKeyWhoseHolderIsHeldUpByADeadLetterIsAnsweredSo is for the nights behind the one in which a nightly job's leaf died.
-func TestAKeyWhoseHolderIsHeldUpByADeadLetterIsAnsweredSo(t *testing.T) {
+// A nightly job whose leaf has died keeps its key on the following nights.
+func TestDuplicateReportsStalledHolder(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -76,17 +76,17 @@ func TestAKeyWhoseHolderIsHeldUpByADeadLetterIsAnsweredSo(t *testing.T) {
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	_, err := k.FanOut(t.Context(), w, claims[0].Fence, storetest.FanOutOf(t, storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Dedup("leaf"), tree.Queue("slow"))))
 	require.NoError(t, err)
-	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, again(nightly)[0], "its children are on their way")
+	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, again(nightly)[0], "its children are still live")
 	claims = k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Dead(&claims[0]))
 	held := store.Inserted{ID: first.ID, Duplicate: true, Stalled: true}
 	require.Equal(t, held, again(nightly)[0])
 	held.Skipped = true
 	require.Equal(t, held, again(storetest.Tree(nightly.With(tree.OnDuplicate(tree.Skip))))[1])
-	require.False(t, again(tree.New(storetest.Task{}, tree.Dedup("leaf")))[0].Stalled, "it only has to run")
+	require.False(t, again(tree.New(storetest.Task{}, tree.Dedup("leaf")))[0].Stalled, "the leaf is ready, not stalled")
 }
 
-func TestOfTwoJobsWithOneKeyInOneInsertTheFirstIsMade(t *testing.T) {
+func TestFirstJobWinsKeyWithinOneInsert(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	out := in.MustInsert(storetest.Deduped("b"), storetest.Deduped("a"), tree.New(storetest.Item{}), storetest.Deduped("b"), tree.New(storetest.Item{}).Add(storetest.Deduped("c")), storetest.Deduped("c"))
@@ -104,7 +104,7 @@ func TestKeysAreComparedByteForByte(t *testing.T) {
 	}
 }
 
-func TestATreeWithAHeldKeyIsRefusedWhole(t *testing.T) {
+func TestTreeWithHeldKeyIsRefusedWhole(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	holder := in.MustInsert(storetest.Deduped("a"), storetest.Deduped("b"))
@@ -117,31 +117,31 @@ func TestATreeWithAHeldKeyIsRefusedWhole(t *testing.T) {
 		_, err := in.Insert(t.Context(), p)
 		require.Equal(t, &store.DuplicateError{Path: fmt.Sprintf("root[1]/%d", n), Key: "b", ID: holder[1].ID}, err)
 		require.ErrorContains(t, err, fmt.Sprintf(`dedup key "b" of root[1]/%d is held by live job %d; wait for that job`, n, holder[1].ID))
-		require.Equal(t, 2, in.JobCount(), "nothing of the insert is there, its single job included")
+		require.Equal(t, 2, in.JobCount(), "nothing is inserted, not even the single job")
 	}
 	_, err := in.Insert(t.Context(), storetest.PlanOf(t, storetest.Deduped("a").Add(tree.New(storetest.Item{}))))
 	require.Equal(t, &store.DuplicateError{Path: "root", Key: "a", ID: holder[0].ID}, err)
 }
 
-// meddling is a transaction in which something happens before each statement that contains a text.
-type meddling struct {
+// hookedTx is a transaction that calls a hook before each statement that contains the hook's key.
+type hookedTx struct {
 	pgx.Tx
-	before map[string]func() // by text
+	before map[string]func() // by SQL fragment
 }
 
-// Texts of statements that an insert meets others in.
+// Fragments that identify the statements in which an insert can race with other transactions.
 const (
-	looks   = "SELECT dedup_key"        // who holds the keys
-	inserts = "ON CONFLICT (dedup_key)" // what is not held
-	locks   = "FOR UPDATE) l ON true"   // what is to be replaced
+	holderLookupSQL   = "SELECT dedup_key"        // finds the holders of the keys
+	keyedInsertSQL = "ON CONFLICT (dedup_key)" // inserts the jobs whose keys are free
+	replaceLockSQL   = "FOR UPDATE) l ON true"   // locks the jobs to replace
 )
 
-func (m meddling) Begin(ctx context.Context) (pgx.Tx, error) {
+func (m hookedTx) Begin(ctx context.Context) (pgx.Tx, error) {
 	tx, err := m.Tx.Begin(ctx)
-	return meddling{tx, m.before}, err
+	return hookedTx{tx, m.before}, err
 }
 
-func (m meddling) Query(ctx context.Context, text string, args ...any) (pgx.Rows, error) {
+func (m hookedTx) Query(ctx context.Context, text string, args ...any) (pgx.Rows, error) {
 	for part, do := range m.before {
 		if strings.Contains(text, part) {
 			do()
@@ -150,44 +150,43 @@ func (m meddling) Query(ctx context.Context, text string, args ...any) (pgx.Rows
 	return m.Tx.Query(ctx, text, args...)
 }
 
-// TestAKeyThatIsFreedWhileItsHolderIsLookedUpIsTaken ends the holder between the insert that met it and the lookup.
-func TestAKeyThatIsFreedWhileItsHolderIsLookedUpIsTaken(t *testing.T) {
+// The holder completes between the conflicting insert and the lookup.
+func TestInsertTakesKeyFreedDuringLookup(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	for name, node := range map[string]*tree.Node{"a job": storetest.Deduped("a"), "a tree": tree.New(storetest.Item{}).Add(storetest.Deduped("a"), storetest.Deduped("b"))} {
 		in.Exec(`DELETE FROM coppice.jobs`)
 		holder := in.MustInsert(storetest.Deduped("a"))[0].ID
 		err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
-			meddled := 0
-			ends := map[string]func(){looks: func() { meddled++; in.Complete(holder) }}
-			out, err := in.InsertTx(t.Context(), store.PgxTx(meddling{tx, ends}), storetest.PlanOf(t, node))
+			lookups := 0
+			hooks := map[string]func(){holderLookupSQL: func() { lookups++; in.Complete(holder) }}
+			out, err := in.InsertTx(t.Context(), store.PgxTx(hookedTx{tx, hooks}), storetest.PlanOf(t, node))
 			require.NoError(t, err, name)
 			require.False(t, out[0].Duplicate)
-			require.Equal(t, 2, meddled, "behind the insert that met the holder, and before the one that did not")
+			require.Equal(t, 2, lookups, "one lookup after the first insert, and one before the second")
 			return nil
 		})
 		require.NoError(t, err)
 	}
 }
 
-func TestHoldersThatComeAndGoForEverAreGivenUpOn(t *testing.T) {
+func TestInsertGivesUpWhenHolderKeepsChanging(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	holder := in.MustInsert(storetest.Deduped("a"))[0].ID
 	err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
-		comeAndGo := map[string]func(){
-			looks:   func() { in.Complete(holder) },
-			inserts: func() { holder = in.MustInsert(storetest.Deduped("a"))[0].ID },
+		hooks := map[string]func(){
+			holderLookupSQL:   func() { in.Complete(holder) },
+			keyedInsertSQL: func() { holder = in.MustInsert(storetest.Deduped("a"))[0].ID },
 		}
-		_, err := in.InsertTx(t.Context(), store.PgxTx(meddling{tx, comeAndGo}), storetest.PlanOf(t, storetest.Deduped("a")))
+		_, err := in.InsertTx(t.Context(), store.PgxTx(hookedTx{tx, hooks}), storetest.PlanOf(t, storetest.Deduped("a")))
 		return err
 	})
 	require.ErrorContains(t, err, "taken and released during the insert; insert again")
 }
 
-// TestAnInsertOfKeysThatAreBeingWorkedOffTakesTwoTries ends one holder each time that the insert has met them, as busy workers do
-// with some of thousands.
-func TestAnInsertOfKeysThatAreBeingWorkedOffTakesTwoTries(t *testing.T) {
+// One holder completes after each conflict, as happens when busy workers process thousands of keys.
+func TestInsertTakesTwoTriesWhileHoldersComplete(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	skip := func(key string) *tree.Node {
@@ -200,21 +199,21 @@ func TestAnInsertOfKeysThatAreBeingWorkedOffTakesTwoTries(t *testing.T) {
 		in.Exec(`DELETE FROM coppice.jobs`)
 		held := in.MustInsert(storetest.Deduped("a"), storetest.Deduped("b"), storetest.Deduped("c"))
 		s := in.WithHooks(
-			storetest.Hook{Before: looks, Do: func() { in.Complete(held[0].ID) }},
-			storetest.Hook{Before: looks, Do: func() {}}, // before the second try inserts
-			storetest.Hook{Before: looks, Do: func() { in.Complete(held[1].ID) }},
+			storetest.Hook{Before: holderLookupSQL, Do: func() { in.Complete(held[0].ID) }},
+			storetest.Hook{Before: holderLookupSQL, Do: func() {}}, // before the second try inserts
+			storetest.Hook{Before: holderLookupSQL, Do: func() { in.Complete(held[1].ID) }},
 		)
 		out, err := s.Insert(t.Context(), storetest.PlanOf(t, nodes...))
 		require.NoError(t, err, name)
 		out = out[len(out)-3:]
-		require.False(t, out[0].Duplicate, "the key was free when the insert came again")
+		require.False(t, out[0].Duplicate, "the key was free on the second try")
 		for i, holder := range held[1:] {
 			require.Equal(t, store.Inserted{ID: holder.ID, Duplicate: true, Skipped: name == "a tree"}, out[1+i], name)
 		}
 	}
 }
 
-func TestASingleJobWithAKeyIsInsertedByOneStatement(t *testing.T) {
+func TestSingleKeyedInsertTakesOneStatement(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	s, r := in.WithRecorder()
@@ -224,12 +223,12 @@ func TestASingleJobWithAKeyIsInsertedByOneStatement(t *testing.T) {
 	again, err := s.Insert(t.Context(), storetest.PlanOf(t, storetest.Deduped("a")))
 	require.NoError(t, err)
 	require.Equal(t, []store.Inserted{{ID: first[0].ID, Duplicate: true}}, again)
-	of := slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return !strings.Contains(st.SQL, `"coppice".`) })
-	require.Len(t, of, 3, "and one more says who holds the key")
+	jobStatements := slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return !strings.Contains(st.SQL, `"coppice".`) })
+	require.Len(t, jobStatements, 3, "a duplicate adds one lookup of the holder")
 }
 
-// TestASnapshotThatCannotSeeTheHolderSaysSo begins the caller's transaction before the holder is inserted.
-func TestASnapshotThatCannotSeeTheHolderSaysSo(t *testing.T) {
+// The caller's transaction begins before the holder is inserted.
+func TestInsertFailsWhenSnapshotCannotSeeHolder(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	for _, level := range []pgx.TxIsoLevel{pgx.RepeatableRead, pgx.Serializable} {
@@ -243,7 +242,7 @@ func TestASnapshotThatCannotSeeTheHolderSaysSo(t *testing.T) {
 			_, err := in.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, storetest.Deduped(key)))
 			require.ErrorContains(t, err, "held by a job that this transaction cannot see")
 			require.ErrorContains(t, err, "READ COMMITTED")
-			require.True(t, store.IsRetryable(err), "whoever retries such failures does so here")
+			require.True(t, store.IsRetryable(err), "callers that retry serialization failures retry this too")
 			var pg *pgconn.PgError
 			require.ErrorAs(t, err, &pg)
 			_, err = in.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, storetest.Deduped(key+" of its own"), storetest.Deduped(key+" of its own")))

@@ -17,7 +17,7 @@ import (
 func fanOut(k *storetest.Fixture, w tree.WorkerID, queue string, nodes ...*tree.Node) (store.Claim, *store.FannedOut) {
 	k.T.Helper()
 	k.MustInsert(tree.New(storetest.Task{}, tree.Queue(queue)))
-	// No finalizers: those of earlier fan-outs may be ready by now.
+	// Claim no finalizers: those of earlier fan-outs may be ready.
 	claimed, err := k.Claim(k.T.Context(), store.ClaimRequest{WorkerID: w, Queue: queue, Limit: 1, WorkKinds: []string{"task"}})
 	require.NoError(k.T, err)
 	got, err := k.FanOut(k.T.Context(), w, claimed.Jobs[0].Fence, storetest.FanOutOf(k.T, nodes...))
@@ -25,7 +25,7 @@ func fanOut(k *storetest.Fixture, w tree.WorkerID, queue string, nodes ...*tree.
 	return claimed.Jobs[0], got
 }
 
-func TestAFanOutThatIsSentTwiceIsMadeOnce(t *testing.T) {
+func TestRepeatedFanOutIsAppliedOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -34,17 +34,17 @@ func TestAFanOutThatIsSentTwiceIsMadeOnce(t *testing.T) {
 	require.Equal(t, &store.FannedOut{Made: 2, Woken: []string{"default", "other", "third"}}, got)
 	again, err := k.FanOut(t.Context(), w, c.Fence, storetest.FanOutOf(t, children...))
 	require.NoError(t, err)
-	require.Equal(t, &store.FannedOut{Lost: true}, again, "as after an answer that was lost")
+	require.Equal(t, &store.FannedOut{Lost: true}, again, "as when the first reply was lost")
 	row := k.MustJob(c.ID)
 	require.Equal(t, tree.Waiting, row.State)
 	require.Equal(t, 2, row.Pending)
 	require.Equal(t, 1, row.Round)
 	require.Zero(t, row.Attempt)
 	require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE root_id = $1`, int64(c.ID)))
-	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_round = 1 AND state = 'waiting'`), "the inner node's own children are of its own first round")
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_round = 1 AND state = 'waiting'`), "the inner node's children belong to its own first round")
 }
 
-func TestAFanOutThatDoesNotCommitLeavesNoChildren(t *testing.T) {
+func TestUncommittedFanOutLeavesNoChildren(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -55,7 +55,7 @@ func TestAFanOutThatDoesNotCommitLeavesNoChildren(t *testing.T) {
 		}
 		k.MustInsert(tree.New(storetest.Task{}))
 		c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-		// The job's row is held, so the fan-out waits, and its context ends while it does.
+		// The fan-out waits for the job's row lock, and its context is cancelled meanwhile.
 		release := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(c.ID))
 		ctx, cancel := context.WithCancel(t.Context())
 		plan := storetest.FanOutOf(t, nodes...)
@@ -69,7 +69,7 @@ func TestAFanOutThatDoesNotCommitLeavesNoChildren(t *testing.T) {
 		require.ErrorIs(t, <-failed, context.Canceled)
 		release()
 		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE queue = 'children'`))
-		require.Equal(t, tree.Running, k.MustJob(c.ID).State, "the claim stands")
+		require.Equal(t, tree.Running, k.MustJob(c.ID).State, "the claim is still valid")
 		got, err := k.FanOut(t.Context(), w, c.Fence, storetest.FanOutOf(t, nodes...))
 		require.NoError(t, err)
 		require.Equal(t, n, got.Made)
@@ -77,9 +77,8 @@ func TestAFanOutThatDoesNotCommitLeavesNoChildren(t *testing.T) {
 	}
 }
 
-// TestChildrenThatEndTheMomentTheyAreThereWakeTheirParentOnce lets two workers settle children as soon as they can
-// be claimed, while other jobs fan out.
-func TestChildrenThatEndTheMomentTheyAreThereWakeTheirParentOnce(t *testing.T) {
+// Two workers settle children as soon as they can be claimed, while other jobs fan out.
+func TestChildrenSettledRightAfterFanOutWakeParentOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -88,9 +87,9 @@ func TestChildrenThatEndTheMomentTheyAreThereWakeTheirParentOnce(t *testing.T) {
 	w := k.Worker()
 	n := storetest.Rounds(300)
 	ctx, stop := context.WithCancel(t.Context())
-	var eaters sync.WaitGroup
+	var consumers sync.WaitGroup
 	for range 2 {
-		eaters.Go(func() {
+		consumers.Go(func() {
 			for ctx.Err() == nil {
 				got, err := s.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: "children", Limit: 3, WorkKinds: []string{"task"}})
 				if err != nil {
@@ -108,9 +107,9 @@ func TestChildrenThatEndTheMomentTheyAreThereWakeTheirParentOnce(t *testing.T) {
 			}
 		})
 	}
-	var makers sync.WaitGroup
+	var producers sync.WaitGroup
 	for _, queue := range []string{"one", "two"} {
-		makers.Go(func() {
+		producers.Go(func() {
 			for range n / 2 {
 				_, got := fanOut(k, w, queue, tree.New(storetest.Task{}, tree.Queue("children")), tree.New(storetest.Task{}, tree.Queue("children")))
 				if got.Lost {
@@ -119,16 +118,16 @@ func TestChildrenThatEndTheMomentTheyAreThereWakeTheirParentOnce(t *testing.T) {
 			}
 		})
 	}
-	makers.Wait()
+	producers.Wait()
 	require.Eventually(t, func() bool {
 		return k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND round = 1`) == n/2*2
 	}, storetest.Timeout, 1e6)
 	stop()
-	eaters.Wait()
+	consumers.Wait()
 	k.RequireReadiedOnce(n / 2 * 2)
 }
 
-func TestARescueAndAFanOutOfOneClaimDoNotBothHappen(t *testing.T) {
+func TestRescueAndFanOutOfOneClaimAreExclusive(t *testing.T) {
 	t.Parallel()
 	for _, first := range []string{"rescue", "fan-out"} {
 		t.Run(first, func(t *testing.T) {

@@ -12,16 +12,15 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestTheJSONCheckAgreesWithPostgreSQL draws strings of escapes: the check refuses exactly those that PostgreSQL
-// cannot turn into text.
-func TestTheJSONCheckAgreesWithPostgreSQL(t *testing.T) {
+// On random strings of escapes, the check rejects exactly those that PostgreSQL cannot convert to text.
+func TestCheckJSONAgreesWithPostgreSQL(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	pieces := []string{
 		`\u0000`, `\ud83d`, `\ude00`, `\uDFFF`, `\uD800`, `\udbff\udfff`, `\\`, `\\u0000`, `\"`, `\/`, `\n`, `a`, `u0000`, `木`, `\ufffd`,
 		`\u0001`, "\u2028", `\uffff`, `{`, `\u00E4`, "\x7f",
 	}
-	var accepted, refused int
+	var accepted, rejected int
 	rapid.Check(t, func(rt *rapid.T) {
 		text := `"` + strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 8).Draw(rt, "pieces"), "") + `"`
 		require.True(rt, json.Valid([]byte(text)))
@@ -38,15 +37,15 @@ func TestTheJSONCheckAgreesWithPostgreSQL(t *testing.T) {
 			require.NoError(rt, err)
 			require.Equal(rt, string(p.Specs[0].Args), string(row.Args))
 		} else {
-			refused++
+			rejected++
 			require.Error(rt, err, text)
 		}
 	})
-	t.Logf("%d accepted, %d refused", accepted, refused)
-	require.Positive(t, min(accepted, refused))
+	t.Logf("%d accepted, %d rejected", accepted, rejected)
+	require.Positive(t, min(accepted, rejected))
 }
 
-func TestArgsOfTheLargestSizeAndDepthAreStored(t *testing.T) {
+func TestArgsOfMaxSizeAndDepthAreStored(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	deep := strings.Repeat(`{"a":[`, tree.MaxJSONDepth/2) + strings.Repeat("]}", tree.MaxJSONDepth/2)

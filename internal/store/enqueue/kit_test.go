@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// sampler returns n nodes that between them use every option, in trees and alone. With keys some have dedup keys.
-func sampler(n int, keys bool) []*tree.Node {
+// sampleNodes returns n jobs, single and in trees, that together use every option. If keys is set, some have dedup keys.
+func sampleNodes(n int, keys bool) []*tree.Node {
 	var nodes []*tree.Node
 	one := func(options ...tree.Option) *tree.Node {
 		n--
@@ -54,8 +54,8 @@ func sampler(n int, keys bool) []*tree.Node {
 	return nodes
 }
 
-// verbatim compares JSON byte for byte.
-func verbatim(t testing.TB, want, got string) {
+// requireSameJSON compares JSON byte for byte.
+func requireSameJSON(t testing.TB, want, got string) {
 	t.Helper()
 	require.Equal(t, want, got)
 }

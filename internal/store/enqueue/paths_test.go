@@ -13,17 +13,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestEveryPathStoresTheSameRows compares all columns, ids and times aside. 399, 400 and 5,001 are on either side of
-// where plans are streamed and where arrays are cut.
+// All columns but IDs and times are compared. The sizes 399, 400 and 5,001 straddle the thresholds for COPY and for splitting
+// arrays.
 func TestEveryPathStoresTheSameRows(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, keys := range []bool{false, true} {
 		for _, n := range []int{1, 100, 399, 400, 5_001} {
 			in := storetest.NewInserter(t)
-			p := storetest.PlanOf(t, sampler(n, keys)...)
-			// A pooler between makes pgx use one of the other modes. They differ in how arrays travel, which
-			// the short plans show.
+			p := storetest.PlanOf(t, sampleNodes(n, keys)...)
+			// Behind a pooler, pgx uses one of the other modes. They encode arrays differently, which small plans are enough to
+			// test.
 			modes := []pgx.QueryExecMode{pgx.QueryExecModeCacheStatement}
 			if n <= 100 {
 				modes = append(modes, pgx.QueryExecModeCacheDescribe, pgx.QueryExecModeDescribeExec,
@@ -56,7 +56,7 @@ func TestEveryPathStoresTheSameRows(t *testing.T) {
 	}
 }
 
-// firstDifference is the place of the first difference of two slices of one length; -1: they are equal.
+// firstDifference returns the first index at which two slices of equal length differ, or -1.
 func firstDifference(a, b []string) int {
 	for i := range a {
 		if a[i] != b[i] {
@@ -66,8 +66,8 @@ func firstDifference(a, b []string) int {
 	return -1
 }
 
-// TestAnInsertWithoutTablesSaysWhatToRun is for programs that only insert: they start no worker that would say so.
-func TestAnInsertWithoutTablesSaysWhatToRun(t *testing.T) {
+// A program that only inserts starts no worker that would report the missing schema.
+func TestInsertWithoutTablesSuggestsMigration(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	_, err := in.DB.Pool.Exec(t.Context(), `CREATE SCHEMA bare`)

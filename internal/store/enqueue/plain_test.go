@@ -12,9 +12,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestNoOptionIsLostToTheShortInsert sets each field of a spec in turn, fields added later included. The job must be
-// stored alone as it is beside a job that needs the full statement.
-func TestNoOptionIsLostToTheShortInsert(t *testing.T) {
+// Each field of a spec is set in turn, by reflection. The job must be stored the same alone as next to a job that needs the
+// full statement.
+func TestShortInsertKeepsEveryOption(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	in.Exec(`CREATE FUNCTION spans() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -48,7 +48,7 @@ func TestNoOptionIsLostToTheShortInsert(t *testing.T) {
 	}
 }
 
-func TestTheShortInsertAnswersEachJobsIDOnEveryPath(t *testing.T) {
+func TestShortInsertReturnsIDsOnEveryPath(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	plan := storetest.PlanOf(t, tree.New(storetest.Raw("1")), tree.New(storetest.Raw("2"), tree.Tags(`a "b"`), tree.Meta("k", "v")), tree.New(storetest.Raw("3"), tree.Priority(-1)))

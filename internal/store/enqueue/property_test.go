@@ -15,14 +15,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// wording draws words: of a tame forest such as can be stored, of a wild one any.
-type wording struct {
+// textGen draws strings: only valid ones, unless allowInvalid is set.
+type textGen struct {
 	*rapid.T
-	wild bool
+	allowInvalid bool
 }
 
-func (w wording) text(label string) string {
-	if w.wild {
+func (w textGen) text(label string) string {
+	if w.allowInvalid {
 		odd := rapid.SampledFrom([]string{"NULL", " ", "", "\x00", "\xff", "\uFFFD", "\v", "a\u2028b"})
 		return rapid.OneOf(odd, rapid.StringN(0, 20, 60)).Draw(w.T, label)
 	}
@@ -30,9 +30,9 @@ func (w wording) text(label string) string {
 	return rapid.OneOf(odd, rapid.StringMatching(`[^\x00\s][^\x00]{0,20}`)).Draw(w.T, label)
 }
 
-// drawForest draws a forest in which some nodes may not be acceptable.
+// drawForest draws a forest in which some nodes may be invalid.
 func drawForest(t *rapid.T) []*tree.Node {
-	w := wording{t, rapid.IntRange(0, 3).Draw(t, "wild") == 0}
+	w := textGen{t, rapid.IntRange(0, 3).Draw(t, "allow invalid") == 0}
 	var all, roots []*tree.Node
 	for i := range rapid.IntRange(1, 30).Draw(t, "nodes") {
 		var options []tree.Option
@@ -65,9 +65,8 @@ func drawForest(t *rapid.T) []*tree.Node {
 	return roots
 }
 
-// TestWhateverAPlanAcceptsIsInsertedAndReadBack draws forests, and inserts each accepted one in a transaction of its
-// own or of the caller's.
-func TestWhateverAPlanAcceptsIsInsertedAndReadBack(t *testing.T) {
+// Each valid random forest is inserted in the store's own transaction or in the caller's.
+func TestEveryValidPlanIsInsertedAndReadBack(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	in := storetest.NewInserter(t)

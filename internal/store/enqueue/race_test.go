@@ -19,8 +19,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// atOnce runs n functions that start together, and returns what each answered.
-func atOnce[T any](n int, f func(i int) (T, error)) ([]T, error) {
+// concurrently starts n calls of f at the same moment and returns their results.
+func concurrently[T any](n int, f func(i int) (T, error)) ([]T, error) {
 	start := make(chan struct{})
 	out := make([]T, n)
 	var group errgroup.Group
@@ -35,14 +35,14 @@ func atOnce[T any](n int, f func(i int) (T, error)) ([]T, error) {
 	return out, group.Wait()
 }
 
-func TestFiftyInsertsOfOneKeyMakeOneJobAndAllGetItsID(t *testing.T) {
+func TestConcurrentInsertsOfOneKeyShareOneJob(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	const callers = 50
 	s := in.Configured(func(c *pgxpool.Config) { c.MaxConns = callers })
 	for round := range 5 {
 		p := storetest.PlanOf(t, storetest.Deduped(fmt.Sprint(round)))
-		out, err := atOnce(callers, func(int) ([]store.Inserted, error) { return s.Insert(t.Context(), p) })
+		out, err := concurrently(callers, func(int) ([]store.Inserted, error) { return s.Insert(t.Context(), p) })
 		require.NoError(t, err)
 		made := 0
 		for _, one := range out {
@@ -56,9 +56,8 @@ func TestFiftyInsertsOfOneKeyMakeOneJobAndAllGetItsID(t *testing.T) {
 	}
 }
 
-// TestInsertsThatRaceTheHoldersEndAllSucceed ends the holder while others insert its key: each is answered with a job
-// that was live meanwhile, and at most one is at the end.
-func TestInsertsThatRaceTheHoldersEndAllSucceed(t *testing.T) {
+// Each insert returns a job that was live during the call, and at most one job is live at the end.
+func TestInsertsRacingHolderCompletionAllSucceed(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	in := storetest.NewInserter(t)
@@ -70,7 +69,7 @@ func TestInsertsThatRaceTheHoldersEndAllSucceed(t *testing.T) {
 	for range times {
 		in.Exec(`DELETE FROM coppice.jobs`)
 		holder := in.MustInsert(storetest.Deduped("a"))[0].ID
-		out, err := atOnce(callers+1, func(i int) (store.Inserted, error) {
+		out, err := concurrently(callers+1, func(i int) (store.Inserted, error) {
 			switch i {
 			case callers:
 				_, err := s.Pool().Exec(context.Background(), `DELETE FROM coppice.jobs WHERE id = $1`, int64(holder))
@@ -104,7 +103,7 @@ func TestInsertsThatRaceTheHoldersEndAllSucceed(t *testing.T) {
 	}
 	t.Logf("the key was taken over in %d of %d rounds", taken, times)
 
-	in.Exec(`DELETE FROM coppice.jobs`) // however that went, one has to meet an end that is not committed yet
+	in.Exec(`DELETE FROM coppice.jobs`) // finally, force an insert to meet an uncommitted completion
 	holder := in.MustInsert(storetest.Deduped("a"))[0].ID
 	commit := in.Lock(`DELETE FROM coppice.jobs WHERE id = $1`, int64(holder))
 	late := make(chan []store.Inserted, 1)
@@ -118,8 +117,8 @@ func TestInsertsThatRaceTheHoldersEndAllSucceed(t *testing.T) {
 	require.False(t, (<-late)[0].Duplicate)
 }
 
-// TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock also cuts them into several statements.
-func TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock(t *testing.T) {
+// The larger case is split into several statements.
+func TestInsertsOfKeysInOppositeOrdersDoNotDeadlock(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	in := storetest.NewInserter(t)
@@ -133,7 +132,7 @@ func TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock(t *testing.T) {
 		plans := []*tree.Plan{storetest.PlanOf(t, up...), storetest.PlanOf(t, down...)}
 		for range c.rounds {
 			in.Exec(`DELETE FROM coppice.jobs`)
-			_, err := atOnce(4, func(i int) (struct{}, error) {
+			_, err := concurrently(4, func(i int) (struct{}, error) {
 				return struct{}{}, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
 					_, err := in.InsertTx(context.Background(), store.PgxTx(tx), plans[i%2])
 					return err
@@ -145,20 +144,19 @@ func TestInsertsOfTheSameKeysInOppositeOrdersDoNotDeadlock(t *testing.T) {
 	}
 }
 
-// TestInsertsWorkWhateverTheDatabasesDefaultIsolation races every kind of insert where transactions are of one
-// snapshot unless they say otherwise.
-func TestInsertsWorkWhateverTheDatabasesDefaultIsolation(t *testing.T) {
+// All kinds of insert race on connections that default to snapshot isolation.
+func TestInsertWorksAtAnyDefaultIsolationLevel(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, level := range []string{"repeatable read", "serializable"} {
 		in := storetest.NewInserter(t)
 		s := in.Configured(func(c *pgxpool.Config) { c.ConnConfig.RuntimeParams["default_transaction_isolation"] = level })
 		plans := []*tree.Plan{
-			storetest.PlanOf(t, tree.New(storetest.Item{})), storetest.PlanOf(t, tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}))), storetest.PlanOf(t, sampler(450, false)...),
+			storetest.PlanOf(t, tree.New(storetest.Item{})), storetest.PlanOf(t, tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}))), storetest.PlanOf(t, sampleNodes(450, false)...),
 			storetest.PlanOf(t, storetest.Deduped("a"), storetest.Deduped("b")), storetest.PlanOf(t, storetest.Deduped("c")),
 		}
 		for range 10 {
-			_, err := atOnce(10, func(i int) ([]store.Inserted, error) { return s.Insert(context.Background(), plans[i%len(plans)]) })
+			_, err := concurrently(10, func(i int) ([]store.Inserted, error) { return s.Insert(context.Background(), plans[i%len(plans)]) })
 			require.NoError(t, err, level)
 		}
 		require.Equal(t, 10*2*(1+2+450)+3, in.JobCount())

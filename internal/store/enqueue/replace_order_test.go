@@ -15,9 +15,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAReplacementLocksTheJobBeforeItTakesOtherKeys runs into somebody who, like a fan-out, locks the job first and then takes
-// a key that the replacement's batch wants too. The other way round the two would wait for each other.
-func TestAReplacementLocksTheJobBeforeItTakesOtherKeys(t *testing.T) {
+// Another transaction, like a fan-out, locks the job and then takes a key that the replacing insert also needs. In the opposite
+// order the two would deadlock.
+func TestReplaceLocksJobBeforeTakingOtherKeys(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	id := insertOne(k, storetest.Replacing("one")).ID
@@ -47,9 +47,8 @@ func TestAReplacementLocksTheJobBeforeItTakesOtherKeys(t *testing.T) {
 	require.Equal(t, []store.Inserted{{ID: made[0].ID, Duplicate: true}, {ID: id, Duplicate: true, Replaced: true}}, <-got)
 }
 
-// TestAReplacementInALongTransactionHoldsUpNoOutcome leaves a job that runs unlocked: its worker's settles would wait for the
-// caller's commit.
-func TestAReplacementInALongTransactionHoldsUpNoOutcome(t *testing.T) {
+// A running job must stay unlocked, or its settle would wait for the caller's commit.
+func TestReplaceInLongTransactionDoesNotBlockSettle(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -71,8 +70,8 @@ func TestAReplacementInALongTransactionHoldsUpNoOutcome(t *testing.T) {
 	require.NoError(t, tx.Commit(t.Context()))
 }
 
-// TestAReplacementThatWaitedForAClaimKeepsNoLockOnTheJob has the claim come first: the job runs when the replacement gets its lock.
-func TestAReplacementThatWaitedForAClaimKeepsNoLockOnTheJob(t *testing.T) {
+// The claim commits first, so the job is running when the replacement gets its lock.
+func TestReplaceKeepsNoLockOnJobClaimedMeanwhile(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -95,8 +94,8 @@ func TestAReplacementThatWaitedForAClaimKeepsNoLockOnTheJob(t *testing.T) {
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM (SELECT FROM coppice.jobs FOR UPDATE SKIP LOCKED) AS free`), "its outcome would wait for the caller's commit")
 }
 
-// TestReplacementsAmongJobsThatAreBeingWorkedOffTakeTwoTries has one job end, and another fail, while the insert looks who holds its keys.
-func TestReplacementsAmongJobsThatAreBeingWorkedOffTakeTwoTries(t *testing.T) {
+// One job completes and another fails while the insert looks up the holders of its keys.
+func TestReplaceTakesTwoTriesWhileHoldersSettle(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -107,20 +106,20 @@ func TestReplacementsAmongJobsThatAreBeingWorkedOffTakeTwoTries(t *testing.T) {
 	a, b := k.MustClaim(w, tree.DefaultQueue, 1)[0], k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	require.Equal(t, []tree.ID{a.ID, b.ID}, ids[:2])
 	s := k.WithHooks(
-		storetest.Hook{Before: looks, Do: func() { k.MustSettle(w, storetest.Completed(&a)) }},
-		storetest.Hook{Before: looks, Do: func() {}}, // before the second try inserts
-		storetest.Hook{Before: looks, Do: func() { k.MustSettle(w, storetest.Failed(&b)) }},
+		storetest.Hook{Before: holderLookupSQL, Do: func() { k.MustSettle(w, storetest.Completed(&a)) }},
+		storetest.Hook{Before: holderLookupSQL, Do: func() {}}, // before the second try inserts
+		storetest.Hook{Before: holderLookupSQL, Do: func() { k.MustSettle(w, storetest.Failed(&b)) }},
 	)
 	rows, err := s.Insert(t.Context(), storetest.PlanOf(t, one("a"), one("b"), one("c")))
 	require.NoError(t, err)
 	require.Equal(t, []store.Inserted{
 		{ID: rows[0].ID}, {ID: ids[1], Duplicate: true}, {ID: ids[2], Duplicate: true, Replaced: true},
-	}, rows, "the second ran when the insert came")
+	}, rows, "the second job was running during the insert")
 	require.NotEqual(t, ids[0], rows[0].ID)
 }
 
-// TestReplacementsGoOnThoughAJobBeginsToRunInEachTry has one more be claimed whenever the insert locks what it may replace.
-func TestReplacementsGoOnThoughAJobBeginsToRunInEachTry(t *testing.T) {
+// Another job is claimed each time the insert locks the jobs to replace.
+func TestReplaceSucceedsWhenJobsStartDuringEachTry(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	w := in.Worker()
@@ -129,7 +128,7 @@ func TestReplacementsGoOnThoughAJobBeginsToRunInEachTry(t *testing.T) {
 		nodes = append(nodes, tree.New(storetest.Item{}, tree.Dedup(fmt.Sprint(i)), tree.OnDuplicate(tree.Replace)))
 	}
 	held := in.MustInsert(nodes...)
-	claims := make(chan func()) // the commits of those who claim
+	claims := make(chan func()) // commits the pending claims
 	go func() {
 		for commit := range claims {
 			in.WaitBlocked(1)
@@ -143,7 +142,7 @@ func TestReplacementsGoOnThoughAJobBeginsToRunInEachTry(t *testing.T) {
 		begun++
 	}
 	err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
-		rows, err := in.InsertTx(t.Context(), store.PgxTx(meddling{tx, map[string]func(){locks: claim}}), storetest.PlanOf(t, nodes...))
+		rows, err := in.InsertTx(t.Context(), store.PgxTx(hookedTx{tx, map[string]func(){replaceLockSQL: claim}}), storetest.PlanOf(t, nodes...))
 		for i, row := range rows {
 			require.Equal(t, store.Inserted{ID: held[i].ID, Duplicate: true, Replaced: i >= begun}, row)
 		}
@@ -154,7 +153,7 @@ func TestReplacementsGoOnThoughAJobBeginsToRunInEachTry(t *testing.T) {
 	require.Equal(t, 2, begun, "tries")
 }
 
-func TestReplacingAndSkippingWorkInTransactionsOfTheCaller(t *testing.T) {
+func TestReplaceAndSkipWorkInCallersTransaction(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	held := in.MustInsert(tree.New(storetest.Item{Name: "first"}, tree.Dedup("replace")), tree.New(storetest.Item{}, tree.Dedup("skip")))
@@ -176,11 +175,11 @@ func TestReplacingAndSkippingWorkInTransactionsOfTheCaller(t *testing.T) {
 	require.Equal(t, []string{"a b", `c"d`}, row.Tags)
 	require.Equal(t, int64(3), row.ClaimSeq)
 	require.Equal(t, 2+3, in.JobCount())
-	require.Equal(t, 3, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND round = 1`), "roots that have nobody left to wait for")
+	require.Equal(t, 3, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND round = 1`), "roots with no children left to wait for")
 }
 
-// TestARefusalNeedsNoSecondConnection adds children to what is gone, through a pool of one.
-func TestARefusalNeedsNoSecondConnection(t *testing.T) {
+// Children are added to a missing job through a pool of one connection.
+func TestRefusalNeedsNoSecondConnection(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	s := k.WithPoolSize(1)
@@ -194,7 +193,7 @@ func TestARefusalNeedsNoSecondConnection(t *testing.T) {
 
 func asNotOpen(t *testing.T, err error) *store.NotOpenError {
 	t.Helper()
-	var not *store.NotOpenError
-	require.ErrorAs(t, err, &not)
-	return not
+	var notOpen *store.NotOpenError
+	require.ErrorAs(t, err, &notOpen)
+	return notOpen
 }

@@ -25,7 +25,7 @@ func insertOne(k *storetest.Fixture, n *tree.Node) store.Inserted {
 	return rows[0]
 }
 
-func TestReplaceTakesTheLiveJobsPlaceUnderItsId(t *testing.T) {
+func TestReplaceKeepsLiveJobsID(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -42,10 +42,10 @@ func TestReplaceTakesTheLiveJobsPlaceUnderItsId(t *testing.T) {
 	require.NotNil(t, row.AgeFrom)
 
 	claims := k.MustClaim(w, "q", 1)
-	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, insertOne(k, storetest.Replacing("three")), "what runs is left as it is")
+	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, insertOne(k, storetest.Replacing("three")), "a running job is not replaced")
 	require.JSONEq(t, `{"text":"two"}`, string(k.MustJob(first.ID).Args))
 	k.MustSettle(w, storetest.Failed(&claims[0]))
-	require.True(t, insertOne(k, storetest.Replacing("four")).Replaced, "what waits for its retry begins anew")
+	require.True(t, insertOne(k, storetest.Replacing("four")).Replaced, "a job waiting for a retry starts over")
 	require.Zero(t, k.MustJob(first.ID).Attempt)
 	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, insertOne(k, tree.New(storetest.Note{Text: "five"}, tree.Dedup("k"))), "ignore is the default")
 	claims = k.MustClaim(w, tree.DefaultQueue, 1)
@@ -53,14 +53,14 @@ func TestReplaceTakesTheLiveJobsPlaceUnderItsId(t *testing.T) {
 	require.NoError(t, err)
 	_, err = k.FanOut(t.Context(), w, claims[0].Fence, plan)
 	require.NoError(t, err)
-	require.False(t, insertOne(k, storetest.Replacing("six")).Replaced, "a parent is left as it is")
+	require.False(t, insertOne(k, storetest.Replacing("six")).Replaced, "a parent is not replaced")
 	_, err = tree.NewPlan(storetest.Tree(storetest.Replacing("seven")))
 	require.ErrorContains(t, err, "is for jobs that stand alone")
 	_, err = tree.NewPlan(storetest.Replacing("eight").Add())
 	require.ErrorContains(t, err, "is for jobs that stand alone")
 }
 
-func TestAParentOfTheSameInsertIsNotReplacedByAJobBehindIt(t *testing.T) {
+func TestParentIsNotReplacedByLaterJobOfSameInsert(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	plan, err := tree.NewPlan(tree.New(storetest.Note{Text: "parent"}, tree.Dedup("k")).Add(storetest.Tree()), storetest.Replacing("a"), tree.New(storetest.Note{Text: "leaf"}, tree.Dedup("l")),
@@ -76,7 +76,7 @@ func TestAParentOfTheSameInsertIsNotReplacedByAJobBehindIt(t *testing.T) {
 	require.JSONEq(t, `{"text":"new"}`, string(k.MustJob(rows[3].ID).Args))
 }
 
-func TestOfManyReplacementsAtOnceOneJobIsLeftAndTheLastCounts(t *testing.T) {
+func TestManyConcurrentReplacementsLeaveOneJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -111,7 +111,7 @@ func TestOfManyReplacementsAtOnceOneJobIsLeftAndTheLastCounts(t *testing.T) {
 	require.Equal(t, "c", got.Text)
 }
 
-func TestOfFiftyWhoInsertOneKeyAtOnceAllGetTheOneJob(t *testing.T) {
+func TestConcurrentInsertsOfOneKeyReturnSameID(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	s := k.WithPoolSize(25)
@@ -135,7 +135,7 @@ func TestOfFiftyWhoInsertOneKeyAtOnceAllGetTheOneJob(t *testing.T) {
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 }
 
-func TestAReplacementThatMeetsAClaimOrAnEndIsOneOrTheOther(t *testing.T) {
+func TestReplaceSerializesWithClaimOrCompletion(t *testing.T) {
 	t.Parallel()
 	for _, ends := range []bool{false, true} {
 		k := storetest.New(t)
@@ -161,7 +161,7 @@ func TestAReplacementThatMeetsAClaimOrAnEndIsOneOrTheOther(t *testing.T) {
 	}
 }
 
-func TestASkippedNodeLeavesItsTreeWithAllThatIsBelowIt(t *testing.T) {
+func TestSkippedNodeIsDroppedWithItsSubtree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -170,7 +170,7 @@ func TestASkippedNodeLeavesItsTreeWithAllThatIsBelowIt(t *testing.T) {
 	}
 	held := k.MustInsert(skip("a"), skip("b"), tree.New(storetest.Task{}, tree.Dedup("c"), tree.Queue("else")), skip("x"))
 	plan, err := tree.NewPlan(
-		storetest.Tree(skip("a").Add(storetest.Tree()), storetest.Tree(skip("b")), skip("d")), // a root of three: one is skipped, one has nobody left, one is made
+		storetest.Tree(skip("a").Add(storetest.Tree()), storetest.Tree(skip("b")), skip("d")), // one child is skipped, one loses its only child, one is inserted
 		skip("x").Add(storetest.Tree(storetest.Tree())),
 		storetest.Tree(),
 	)
@@ -188,7 +188,7 @@ func TestASkippedNodeLeavesItsTreeWithAllThatIsBelowIt(t *testing.T) {
 		require.NotZero(t, rows[i].ID)
 	}
 	require.Equal(t, 2, k.MustJob(rows[0].ID).Pending)
-	require.Equal(t, tree.Ready, k.MustJob(rows[3].ID).State, "a finalizer of nothing")
+	require.Equal(t, tree.Ready, k.MustJob(rows[3].ID).State, "a finalizer without children")
 
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	_, err = tree.NewFanOut(skip("c"), skip("e").Add(skip("c")), storetest.Tree())
@@ -208,7 +208,7 @@ func TestASkippedNodeLeavesItsTreeWithAllThatIsBelowIt(t *testing.T) {
 	require.Equal(t, held[2], refused.ID)
 }
 
-func TestAHeldKeyBelowASkippedNodeRefusesNothing(t *testing.T) {
+func TestHeldKeyBelowSkippedNodeIsIgnored(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	held := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("above")), tree.New(storetest.Task{}, tree.Dedup("below")), tree.New(storetest.Task{}, tree.Dedup("beside")))

@@ -11,29 +11,29 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestKeysOfChildrenAreLookedUpOneByOneWhateverTheStatistics guards streams that begin anew beside all the children that they
-// had: a look through the parent's results for each chunk, as a generic plan, took ten seconds beside 400,000.
-func TestKeysOfChildrenAreLookedUpOneByOneWhateverTheStatistics(t *testing.T) {
+// A restarted stream finds all its earlier children. A generic plan that scans the parent's results for each chunk takes ten
+// seconds with 400,000 of them.
+func TestChildKeysAreLookedUpByIndexWithAnyStatistics(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	const there, chunk = 4_000, 500
-	for _, analysed := range []string{"never", "when empty", "when full"} {
-		t.Run(analysed, func(t *testing.T) {
+	const existing, chunk = 4_000, 500
+	for _, analyzed := range []string{"never", "when empty", "when full"} {
+		t.Run(analyzed, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.NewSparse(t)
-			if analysed == "when empty" {
+			if analyzed == "when empty" {
 				k.Exec(`ANALYZE`)
 			}
 			id := k.MustInsert(storetest.OpenParent())[0]
 			k.Exec(`INSERT INTO coppice.results (parent_id, child_id, round, kind, child_key)
-				SELECT $1, 1000000 + i, 1, 'task', 'ended ' || i FROM generate_series(1, $2::bigint) i`, int64(id), there)
+				SELECT $1, 1000000 + i, 1, 'task', 'ended ' || i FROM generate_series(1, $2::bigint) i`, int64(id), existing)
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, child_key, args)
-				SELECT 2000000 + i, $1, $1, 'dead', 'task', 'crowd', 'fatal', 'dead ' || i, '1' FROM generate_series(1, $2::bigint) i`, int64(id), there)
+				SELECT 2000000 + i, $1, $1, 'dead', 'task', 'crowd', 'fatal', 'dead ' || i, '1' FROM generate_series(1, $2::bigint) i`, int64(id), existing)
 			k.Exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, child_key, args)
-				SELECT 3000000 + i, $1, $1, 'ready', 'task', 'crowd', 'live ' || i, '1' FROM generate_series(1, $2::bigint) i`, int64(id), there)
-			k.Exec(`UPDATE coppice.jobs SET pending = $2, dead = $2 WHERE id = $1`, int64(id), there)
+				SELECT 3000000 + i, $1, $1, 'ready', 'task', 'crowd', 'live ' || i, '1' FROM generate_series(1, $2::bigint) i`, int64(id), existing)
+			k.Exec(`UPDATE coppice.jobs SET pending = $2, dead = $2 WHERE id = $1`, int64(id), existing)
 			k.Exec(`SELECT setval('coppice.job_ids', 9000000)`)
-			if analysed == "when full" {
+			if analyzed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
 			var nodes []*tree.Node
@@ -48,7 +48,7 @@ func TestKeysOfChildrenAreLookedUpOneByOneWhateverTheStatistics(t *testing.T) {
 				p := k.MustExplain(r.Sent, mode, true)["children there"]
 				require.NotNil(t, p)
 				storetest.RequirePlan(t, p, []string{"dead_jobs_child", "jobs_child", "results_child"}, mode)
-				require.Less(t, p.Buffers(), 20*chunk, "pages, at three indexes and a row for each key")
+				require.Less(t, p.Buffers(), 20*chunk, "pages: three indexes and one row per key")
 			}
 		})
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestChildrenRunWhileOthersComeAndTheSealLetsTheirParentRun(t *testing.T) {
+func TestOpenParentRunsOnlyAfterSeal(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.WatchReadiness()
@@ -35,7 +35,7 @@ func TestChildrenRunWhileOthersComeAndTheSealLetsTheirParentRun(t *testing.T) {
 			}
 		}
 		row := k.MustJob(id)
-		require.Equal(t, tree.Waiting, row.State, "more may come")
+		require.Equal(t, tree.Waiting, row.State, "more children may be added")
 		require.Zero(t, row.Pending)
 	}
 	sealed, err := k.Seal(t.Context(), id)
@@ -51,11 +51,11 @@ func TestChildrenRunWhileOthersComeAndTheSealLetsTheirParentRun(t *testing.T) {
 	k.RequireReadiedOnce(4)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
 	sealed, err = k.Seal(t.Context(), id)
-	require.NoError(t, err, "whoever lost the answer to the first seal may come when all is over")
+	require.NoError(t, err, "a caller that lost the reply to the first seal may retry after the job completes")
 	require.Zero(t, sealed)
 }
 
-func TestASealWithoutChildrenAndOneBeforeTheLastChild(t *testing.T) {
+func TestSealWorksWithoutChildrenOrBeforeLastChildEnds(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -75,7 +75,7 @@ func TestASealWithoutChildrenAndOneBeforeTheLastChild(t *testing.T) {
 	k.RequireState(tree.Ready, ids[2])
 }
 
-func TestOnlyAnOpenJobTakesChildren(t *testing.T) {
+func TestOnlyOpenJobAcceptsChildren(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -105,9 +105,9 @@ func TestOnlyAnOpenJobTakesChildren(t *testing.T) {
 	k.MustCancel(ids[2], store.ScopeTree)
 	refuses(ids[2], store.NotOpenError{State: tree.Waiting, Closing: "cancelled"})
 	_, err = k.Seal(t.Context(), ids[2])
-	var not *store.NotOpenError
-	require.ErrorAs(t, err, &not)
-	require.ErrorAs(t, k.KeepOpen(t.Context(), ids[2], time.Hour), &not)
+	var notOpen *store.NotOpenError
+	require.ErrorAs(t, err, &notOpen)
+	require.ErrorAs(t, k.KeepOpen(t.Context(), ids[2], time.Hour), &notOpen)
 	k.MustSettle(w, storetest.Outcome(&running[0], store.EndStopped))
 	_, err = k.Sweep(t.Context(), ids[2])
 	require.NoError(t, err)
@@ -124,7 +124,7 @@ func TestOnlyAnOpenJobTakesChildren(t *testing.T) {
 	require.ErrorContains(t, k.KeepOpen(t.Context(), ids[0], 0), "must be more than 0")
 }
 
-func TestAStreamOfChildrenWithKeysMayBeginAnew(t *testing.T) {
+func TestStreamOfKeyedChildrenCanRestart(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -139,18 +139,18 @@ func TestAStreamOfChildrenWithKeysMayBeginAnew(t *testing.T) {
 	claims := k.MustClaim(w, tree.DefaultQueue, 5)
 	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], store.EndCancelled), storetest.Outcome(&claims[2], store.EndCompleted))
 	got := k.MustAddChildren(id, nodes(0, 600)...)
-	require.Equal(t, 100, got.Made, "ready, running, completed and cancelled ones are there already")
+	require.Equal(t, 100, got.Made, "ready, running, completed and cancelled children already exist")
 	require.Equal(t, 500, got.Found)
 	k.MustSettle(w, storetest.Dead(&claims[3]))
 	_, err := k.AddChildren(t.Context(), id, k.MustFanOut(nodes(0, 700)...))
-	var gone *store.DeadChildError
-	require.ErrorAs(t, err, &gone)
-	require.Equal(t, claims[3].ID, gone.ID)
+	var deadChild *store.DeadChildError
+	require.ErrorAs(t, err, &deadChild)
+	require.Equal(t, claims[3].ID, deadChild.ID)
 	require.Equal(t, 596, k.MustJob(id).Pending)
 }
 
-// TestWhatASealedJobHasMayBeAddedAgain is what a producer does that died between its seal and whatever it does to remember it.
-func TestWhatASealedJobHasMayBeAddedAgain(t *testing.T) {
+// A producer does this if it crashed after sealing and before recording that it had.
+func TestExistingChildrenCanBeAddedAgainAfterSeal(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -166,10 +166,10 @@ func TestWhatASealedJobHasMayBeAddedAgain(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, &store.Added{Found: 2, IDs: []tree.ID{ids[1], ids[0]}}, k.MustAddChildren(id, keyed("b", "a")...))
 	for _, more := range [][]*tree.Node{keyed("a", "c"), append(keyed("a"), storetest.Tree()), {storetest.Tree()}, nil} {
-		var not *store.NotOpenError
+		var notOpen *store.NotOpenError
 		_, err := k.AddChildren(t.Context(), id, k.MustFanOut(more...))
-		require.ErrorAs(t, err, &not)
-		require.True(t, not.Sealed)
+		require.ErrorAs(t, err, &notOpen)
+		require.True(t, notOpen.Sealed)
 	}
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
@@ -177,7 +177,7 @@ func TestWhatASealedJobHasMayBeAddedAgain(t *testing.T) {
 	require.Equal(t, 1, k.MustJob(id).Pending)
 }
 
-func TestMoreChildrenMayMakeTheDeadOnesTolerable(t *testing.T) {
+func TestAddingChildrenCanMakeDeadRatioTolerable(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -189,13 +189,12 @@ func TestMoreChildrenMayMakeTheDeadOnesTolerable(t *testing.T) {
 	k.MustAddChildren(id, storetest.Tree())
 	require.NotNil(t, k.MustJob(id).StalledAt, "one of three")
 	k.MustAddChildren(id, storetest.Tree())
-	require.Nil(t, k.MustJob(id).StalledAt, "one of four: it holds nothing up any more")
+	require.Nil(t, k.MustJob(id).StalledAt, "one of four: the parent is no longer stalled")
 	require.Equal(t, []store.Because{store.BecauseChildren, store.BecauseUnsealed}, k.Reasons(id))
 }
 
-// TestAShareOfTheDeadIsTakenWhenNoMoreChildrenCome has half of the children there are die before others come: with Fail, too, that is for the seal to
-// judge, and for the deaths behind it.
-func TestAShareOfTheDeadIsTakenWhenNoMoreChildrenCome(t *testing.T) {
+// Children die before the others are added. Even with Fail, the ratio is evaluated only by the seal and by later deaths.
+func TestDeadRatioIsEvaluatedOnlyOnceSealed(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -207,7 +206,7 @@ func TestAShareOfTheDeadIsTakenWhenNoMoreChildrenCome(t *testing.T) {
 		k.MustAddChildren(id, storetest.Tree())
 		claims := k.MustClaim(w, tree.DefaultQueue, 1)
 		k.MustSettle(w, storetest.Dead(&claims[0]))
-		require.Empty(t, k.MustJob(id).Closing, "more may come")
+		require.Empty(t, k.MustJob(id).Closing, "more children may be added")
 		k.MustAddChildren(id, storetest.Tasks(tt.more)...)
 		claims = k.MustClaim(w, tree.DefaultQueue, tt.more)
 		for i := range claims[tt.die:] {
@@ -230,8 +229,8 @@ func TestAShareOfTheDeadIsTakenWhenNoMoreChildrenCome(t *testing.T) {
 	}
 }
 
-// TestASealThatHasAJobGiveUpStopsWhatIsLeft has nobody else who would: no worker settles anything behind it, and no reaper runs.
-func TestASealThatHasAJobGiveUpStopsWhatIsLeft(t *testing.T) {
+// Nothing else would stop them: no worker settles afterwards, and no reaper runs.
+func TestSealThatFailsParentStopsRemainingChildren(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -246,9 +245,9 @@ func TestASealThatHasAJobGiveUpStopsWhatIsLeft(t *testing.T) {
 	require.Equal(t, tree.ReasonFailFast, k.MustJob(id).Reason)
 }
 
-// TestAChildWithTheDedupKeyOfWhoeverWaitsForItSaysSo is for a page that links to itself: to wait for the holder, as others are told, would
-// be of no use. The transaction of the caller has the only connection.
-func TestAChildWithTheDedupKeyOfWhoeverWaitsForItSaysSo(t *testing.T) {
+// For a page that links to itself, the usual advice to wait for the holder would be useless. The caller's transaction has the
+// only connection.
+func TestChildWithAncestorsDedupKeyReportsCycle(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	s := k.WithPoolSize(1)
@@ -272,7 +271,7 @@ func TestAChildWithTheDedupKeyOfWhoeverWaitsForItSaysSo(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotSealedInTimeIsGivenUpWithAllThatIsLeft(t *testing.T) {
+func TestUnsealedJobDiesWithItsChildrenAtSealDeadline(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -296,8 +295,8 @@ func TestWhatIsNotSealedInTimeIsGivenUpWithAllThatIsLeft(t *testing.T) {
 	k.RequireState(tree.Waiting, ids[3])
 }
 
-// TestATreeThatIsHeldIsNotGivenUp for the want of a seal: whoever would list the other children is held too.
-func TestATreeThatIsHeldIsNotGivenUp(t *testing.T) {
+// The job that would add the remaining children is held too.
+func TestHeldTreeDoesNotMissSealDeadline(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(6*time.Hour)).Add(storetest.Tree()))[0]
@@ -323,7 +322,7 @@ func TestATreeThatIsHeldIsNotGivenUp(t *testing.T) {
 	reap(tree.Dead)
 }
 
-func TestChildrenOfAHeldBranchAreHeldHoweverTheHoldAndTheyMeet(t *testing.T) {
+func TestChildrenAddedDuringHoldAreHeld(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	id := k.MustInsert(storetest.OpenParent())[0]

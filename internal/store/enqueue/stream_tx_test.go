@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestChildrenAndTheSealOfACallersTransactionAreThereWhenItCommits(t *testing.T) {
+func TestChildrenAndSealCommitWithCallersTransaction(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	w := in.Worker()
@@ -24,7 +24,7 @@ func TestChildrenAndTheSealOfACallersTransactionAreThereWhenItCommits(t *testing
 		in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
 			id := in.Fixture.MustInsert(storetest.OpenParent())[0]
 			keyed := in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup(fmt.Sprint(name, size))))
-			for range 2 { // the second time they are there
+			for range 2 { // the second call finds them
 				_, err := in.AddChildrenTx(t.Context(), tx, id, keyed)
 				require.NoError(t, err, name)
 			}
@@ -35,10 +35,10 @@ func TestChildrenAndTheSealOfACallersTransactionAreThereWhenItCommits(t *testing
 			woken, err := in.SealTx(t.Context(), tx, id)
 			require.NoError(t, err, name)
 			require.Empty(t, woken, "it has children")
-			require.Zero(t, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1`, id), "nobody sees them before the commit")
+			require.Zero(t, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1`, id), "they are invisible before the commit")
 			require.False(t, in.MustJob(id).Sealed)
 			want[id] = size + 2
-			// What the lookups of keys set for themselves is not left to the caller.
+			// The planner settings of the key lookups must not leak into the caller's transaction.
 			return exec(`DO $$ BEGIN IF current_setting('enable_seqscan') <> 'on' THEN RAISE 'a plan is forced'; END IF; END $$`)
 		})
 	}
@@ -49,7 +49,7 @@ func TestChildrenAndTheSealOfACallersTransactionAreThereWhenItCommits(t *testing
 	require.Len(t, in.MustClaim(w, tree.DefaultQueue, 5), 5)
 }
 
-func TestARollbackLeavesNoChildAndNoSeal(t *testing.T) {
+func TestRollbackUndoesChildrenAndSeal(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	id := in.Fixture.MustInsert(storetest.OpenParent())[0]
@@ -78,7 +78,7 @@ func TestARollbackLeavesNoChildAndNoSeal(t *testing.T) {
 	require.Zero(t, row.Pending)
 }
 
-func TestARefusedChildOrSealLeavesTheCallersTransactionUsable(t *testing.T) {
+func TestRefusedChildOrSealLeavesTransactionUsable(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	in.Exec(`CREATE TABLE orders (name text)`)
@@ -96,24 +96,24 @@ func TestARefusedChildOrSealLeavesTheCallersTransactionUsable(t *testing.T) {
 			_, err := in.AddChildrenTx(t.Context(), tx, parent, in.MustFanOut(nodes...))
 			require.ErrorAs(t, err, want, name)
 		}
-		var not *store.NotOpenError
+		var notOpen *store.NotOpenError
 		for _, nodes := range [][]*tree.Node{storetest.Tasks(1), storetest.Tasks(450), {tree.New(storetest.Task{}, tree.Key("k"))}} {
-			refused(ids[0], &not, nodes...)
-			require.Equal(t, store.NotOpenError{ID: ids[0], State: tree.Ready, Sealed: true}, *not)
-			refused(ids[4], &not, nodes...)
-			require.Equal(t, store.NotOpenError{ID: ids[4], State: tree.Completed}, *not)
-			refused(1_000_000, &not, nodes...)
-			require.Equal(t, store.NotOpenError{ID: 1_000_000}, *not)
+			refused(ids[0], &notOpen, nodes...)
+			require.Equal(t, store.NotOpenError{ID: ids[0], State: tree.Ready, Sealed: true}, *notOpen)
+			refused(ids[4], &notOpen, nodes...)
+			require.Equal(t, store.NotOpenError{ID: ids[4], State: tree.Completed}, *notOpen)
+			refused(1_000_000, &notOpen, nodes...)
+			require.Equal(t, store.NotOpenError{ID: 1_000_000}, *notOpen)
 		}
-		var gone *store.DeadChildError
-		refused(ids[1], &gone, tree.New(storetest.Task{}, tree.Key("dead")), tree.New(storetest.Task{}))
+		var deadChild *store.DeadChildError
+		refused(ids[1], &deadChild, tree.New(storetest.Task{}, tree.Key("dead")), tree.New(storetest.Task{}))
 		var held *store.DuplicateError
 		refused(ids[2], &held, tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Dedup("held")))
 		_, err := in.SealTx(t.Context(), tx, 1_000_000)
-		require.ErrorAs(t, err, &not, name)
+		require.ErrorAs(t, err, &notOpen, name)
 		for _, id := range []tree.ID{ids[0], ids[4]} {
 			_, err = in.SealTx(t.Context(), tx, id)
-			require.NoError(t, err, "it is sealed already, or was")
+			require.NoError(t, err, "it is already sealed or finished")
 		}
 		_, err = in.AddChildrenTx(t.Context(), tx, ids[2], in.MustFanOut(storetest.Tree()))
 		require.NoError(t, err, name)
@@ -124,7 +124,7 @@ func TestARefusedChildOrSealLeavesTheCallersTransactionUsable(t *testing.T) {
 	require.Zero(t, in.MustJob(ids[1]).Pending)
 }
 
-func TestAChildThatSettlesWaitsForTheTransactionThatAddsOthers(t *testing.T) {
+func TestChildSettleWaitsForTransactionAddingSiblings(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	in.WatchReadiness()
@@ -154,7 +154,7 @@ func TestAChildThatSettlesWaitsForTheTransactionThatAddsOthers(t *testing.T) {
 	in.RequireReadiedOnce(1)
 }
 
-func TestAJobThatIsInsertedOpenFilledAndSealedInOneTransactionRuns(t *testing.T) {
+func TestJobInsertedFilledAndSealedInOneTransactionRuns(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	w := in.Worker()
@@ -177,15 +177,15 @@ func TestAJobThatIsInsertedOpenFilledAndSealedInOneTransactionRuns(t *testing.T)
 	require.Len(t, claims, 3)
 }
 
-// TestARefusedChildLeavesNoLockBehind adds one to a job that takes none, which is looked at in a savepoint within a savepoint.
-func TestARefusedChildLeavesNoLockBehind(t *testing.T) {
+// The parent is not open, which is checked in a nested savepoint.
+func TestRefusedChildLeavesNoLock(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	parent := in.Fixture.MustInsert(tree.New(storetest.Task{}))[0]
 	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 		_, err := in.AddChildrenTx(t.Context(), tx, parent, in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"))))
-		var not *store.NotOpenError
-		require.ErrorAs(t, err, &not, name)
+		var notOpen *store.NotOpenError
+		require.ErrorAs(t, err, &notOpen, name)
 		_, err = in.DB.Pool.Exec(t.Context(), `SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE NOWAIT`, int64(parent))
 		require.NoError(t, err, name)
 		return nil

@@ -16,17 +16,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestARollbackLeavesNothing(t *testing.T) {
+func TestRollbackUndoesInsert(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	for _, n := range []int{1, 5_001} {
-		p := storetest.PlanOf(t, sampler(n, n == 1)...)
+		p := storetest.PlanOf(t, sampleNodes(n, n == 1)...)
 		err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
 			out, err := in.InsertTx(t.Context(), store.PgxTx(tx), p)
 			require.NoError(t, err)
 			require.Len(t, out, n)
-			require.Zero(t, in.JobCount(), "nobody sees it before the commit")
+			require.Zero(t, in.JobCount(), "it is invisible before the commit")
 			return storetest.ErrRollback
 		})
 		require.ErrorIs(t, err, storetest.ErrRollback)
@@ -42,7 +42,7 @@ func TestARollbackLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestARefusedTreeLeavesTheCallersTransactionUsable(t *testing.T) {
+func TestRefusedTreeLeavesTransactionUsable(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	in.Exec(`CREATE TABLE orders (name text)`)
@@ -66,13 +66,13 @@ func TestARefusedTreeLeavesTheCallersTransactionUsable(t *testing.T) {
 	require.Equal(t, 1+3, in.JobCount(), "the holder, and one job of each transaction")
 }
 
-// TestAnInsertThatFailsHalfWayLeavesNothingToCommit breaks the second statement of plans that take several.
-func TestAnInsertThatFailsHalfWayLeavesNothingToCommit(t *testing.T) {
+// A later statement fails in plans that take several.
+func TestPartlyFailedInsertLeavesNothingToCommit(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	in.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-			IF NEW.queue = 'refused' THEN RAISE EXCEPTION 'no room' USING ERRCODE = 'disk_full'; END IF; RETURN NEW; END $$;
+			IF NEW.queue = 'refused' THEN RAISE EXCEPTION 'disk is full' USING ERRCODE = 'disk_full'; END IF; RETURN NEW; END $$;
 		CREATE TRIGGER refuse BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
 	root := tree.New(storetest.Item{})
 	for range 6_000 {
@@ -85,7 +85,7 @@ func TestAnInsertThatFailsHalfWayLeavesNothingToCommit(t *testing.T) {
 	for kind, p := range plans {
 		in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 			_, err := in.InsertTx(t.Context(), tx, p)
-			require.ErrorContains(t, err, "no room", "%s by %s", kind, name)
+			require.ErrorContains(t, err, "disk is full", "%s by %s", kind, name)
 			var state interface{ SQLState() string }
 			require.ErrorAs(t, err, &state, "the driver's error is in the chain")
 			require.Equal(t, "53100", state.SQLState())
@@ -100,32 +100,32 @@ func TestAnInsertThatFailsHalfWayLeavesNothingToCommit(t *testing.T) {
 		require.Equal(t, "53100", pg.Code)
 	}
 	_, err := in.Insert(t.Context(), storetest.PlanOf(t, tree.New(storetest.Item{}), tree.New(storetest.Item{}, tree.Queue("refused"))))
-	require.ErrorContains(t, err, "no room")
+	require.ErrorContains(t, err, "disk is full")
 	require.Zero(t, in.JobCount())
 	require.Zero(t, in.DB.Pool.Stat().AcquiredConns())
 }
 
-// stopping is a transaction whose statements fail from the n-th on, as they do when the context ends between
-// two of them: nothing is sent, and the transaction goes on.
-type stopping struct {
+// cancellingTx is a transaction that cancels the context before its n-th statement. That statement is not sent, and the
+// transaction stays open.
+type cancellingTx struct {
 	pgx.Tx
 	left   *int
 	cancel context.CancelFunc
 }
 
-func (s stopping) Begin(ctx context.Context) (pgx.Tx, error) {
+func (s cancellingTx) Begin(ctx context.Context) (pgx.Tx, error) {
 	tx, err := s.Tx.Begin(ctx)
-	return stopping{tx, s.left, s.cancel}, err
+	return cancellingTx{tx, s.left, s.cancel}, err
 }
 
-func (s stopping) Query(ctx context.Context, text string, args ...any) (pgx.Rows, error) {
+func (s cancellingTx) Query(ctx context.Context, text string, args ...any) (pgx.Rows, error) {
 	if *s.left--; *s.left < 0 {
 		s.cancel()
 	}
 	return s.Tx.Query(ctx, text, args...)
 }
 
-func TestAContextThatEndsBetweenStatementsLeavesNothingToCommit(t *testing.T) {
+func TestCancelBetweenStatementsLeavesNothingToCommit(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	in.MustInsert(tree.New(storetest.Item{}, tree.Dedup("held")))
@@ -142,7 +142,7 @@ func TestAContextThatEndsBetweenStatementsLeavesNothingToCommit(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				left := n
-				_, err := in.InsertTx(ctx, store.PgxTx(stopping{tx, &left, cancel}), p)
+				_, err := in.InsertTx(ctx, store.PgxTx(cancellingTx{tx, &left, cancel}), p)
 				require.ErrorIs(t, err, context.Canceled, "%s, statement %d", kind, n)
 				_, err = tx.Exec(t.Context(), `SELECT 1`)
 				return err // the transaction is usable, and commits
@@ -153,12 +153,12 @@ func TestAContextThatEndsBetweenStatementsLeavesNothingToCommit(t *testing.T) {
 	}
 }
 
-func TestACancelledInsertLeavesNoConnectionAndNoRow(t *testing.T) {
+func TestCancelledInsertLeaksNoConnectionOrRow(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	for _, p := range []*tree.Plan{
 		storetest.PlanOf(t, tree.New(storetest.Item{}, tree.Dedup("one"))),
-		storetest.PlanOf(t, sampler(300, false)...), storetest.PlanOf(t, sampler(500, false)...), storetest.PlanOf(t, sampler(500, true)...),
+		storetest.PlanOf(t, sampleNodes(300, false)...), storetest.PlanOf(t, sampleNodes(500, false)...), storetest.PlanOf(t, sampleNodes(500, true)...),
 	} {
 		release := in.LockJobs()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -172,29 +172,28 @@ func TestACancelledInsertLeavesNoConnectionAndNoRow(t *testing.T) {
 		require.ErrorIs(t, <-failed, context.Canceled)
 		release()
 		require.Zero(t, in.JobCount())
-		// The pool takes a broken connection apart in the background.
+		// The pool closes a broken connection in the background.
 		require.Eventually(t, func() bool { return in.DB.Pool.Stat().AcquiredConns() == 0 }, storetest.Timeout, time.Millisecond)
 		_, err := in.Insert(ctx, p)
 		require.ErrorIs(t, err, context.Canceled)
 	}
 }
 
-// TestSpansCountFromTheInsertAndNotFromTheCallersBegin has a transaction that is old when it inserts.
-func TestSpansCountFromTheInsertAndNotFromTheCallersBegin(t *testing.T) {
+func TestDurationsCountFromInsertNotTransactionStart(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	id := in.Fixture.MustInsert(storetest.OpenParent())[0]
-	spans := []tree.Option{tree.Delay(time.Minute), tree.Deadline(2 * time.Minute), tree.MaxAge(2 * time.Minute)}
+	durations := []tree.Option{tree.Delay(time.Minute), tree.Deadline(2 * time.Minute), tree.MaxAge(2 * time.Minute)}
 	nodes := make([]*tree.Node, 450)
 	for i := range nodes {
-		nodes[i] = tree.New(storetest.Task{}, spans...)
+		nodes[i] = tree.New(storetest.Task{}, durations...)
 	}
-	replacing := storetest.PlanOf(t, tree.New(storetest.Task{}, append(spans, tree.Dedup("k"), tree.OnDuplicate(tree.Replace))...))
+	replacing := storetest.PlanOf(t, tree.New(storetest.Task{}, append(durations, tree.Dedup("k"), tree.OnDuplicate(tree.Replace))...))
 	_, err := in.Insert(t.Context(), replacing)
 	require.NoError(t, err)
 	in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
 		require.NoError(t, exec(`SELECT pg_sleep(0.1)`))
-		_, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t, tree.New(storetest.Task{}, append(spans, tree.Open(time.Minute))...)))
+		_, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t, tree.New(storetest.Task{}, append(durations, tree.Open(time.Minute))...)))
 		require.NoError(t, err, name)
 		_, err = in.InsertTx(t.Context(), tx, replacing)
 		require.NoError(t, err, name)
@@ -207,8 +206,7 @@ func TestSpansCountFromTheInsertAndNotFromTheCallersBegin(t *testing.T) {
 	})
 }
 
-// TestSpansCountFromTheRetryAndNotFromTheCallersBegin has a transaction that is old when it brings dead letters back.
-func TestSpansCountFromTheRetryAndNotFromTheCallersBegin(t *testing.T) {
+func TestDurationsCountFromRestoreNotTransactionStart(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	w := in.Worker()

@@ -14,15 +14,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestBeatsAtOneMomentAllHold is about a database that reports how many rows an UPDATE changed: one that
-// changes nothing would look like a lost lease.
-func TestBeatsAtOneMomentAllHold(t *testing.T) {
+// If the database counted only rows that an UPDATE changed, a heartbeat that changes nothing would look like a lost lease.
+func TestSimultaneousHeartbeatsAllRenewLease(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	s, w := k.WithPoolSize(8), k.Worker()
 	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
-	for range 2 { // of one transaction, and so of one now()
+	for range 2 { // in one transaction, so with the same now()
 		tag, err := tx.Exec(t.Context(), `UPDATE coppice.workers SET beat_at = now() WHERE id = $1`, int64(w))
 		require.NoError(t, err)
 		require.EqualValues(t, 1, tag.RowsAffected())
@@ -37,8 +36,8 @@ func TestBeatsAtOneMomentAllHold(t *testing.T) {
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.workers WHERE expires_at > now() + interval '59 minutes'`))
 }
 
-// TestABeatBesideABusyPoolIsPreparedLikeOthers has a pool whose hook gives its connections the role that may write.
-func TestABeatBesideABusyPoolIsPreparedLikeOthers(t *testing.T) {
+// The pool's hook gives each connection the role that may write.
+func TestHeartbeatOutsideBusyPoolRunsPoolHooks(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`CREATE FUNCTION coppice.guard() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -54,7 +53,7 @@ func TestABeatBesideABusyPoolIsPreparedLikeOthers(t *testing.T) {
 			}
 		},
 		"BeforeAcquire": func(c *pgxpool.Config) {
-			c.BeforeAcquire = func(ctx context.Context, conn *pgx.Conn) bool { //nolint:staticcheck // programs have it still
+			c.BeforeAcquire = func(ctx context.Context, conn *pgx.Conn) bool { //nolint:staticcheck // programs still use it
 				_, err := conn.Exec(ctx, `SET app.role = 'worker'`)
 				return err == nil
 			}
@@ -80,8 +79,8 @@ func TestABeatBesideABusyPoolIsPreparedLikeOthers(t *testing.T) {
 	k.Exec(`DROP FUNCTION coppice.guard CASCADE`)
 }
 
-// TestAWorkerRenewsNoLeaseOfAnotherThatGotItsId restores the schema as it was before a worker came that lives.
-func TestAWorkerRenewsNoLeaseOfAnotherThatGotItsId(t *testing.T) {
+// The schema is restored to a state from before a live worker registered.
+func TestWorkerDoesNotRenewLeaseOfReusedID(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	old := k.Worker()
@@ -94,11 +93,11 @@ func TestAWorkerRenewsNoLeaseOfAnotherThatGotItsId(t *testing.T) {
 	require.False(t, held)
 	held, err = k.Beat(t.Context(), old, k.StartedAt(old), time.Hour, false)
 	require.NoError(t, err)
-	require.True(t, held, "that of the other is its own")
+	require.True(t, held, "the new worker renews its own lease")
 }
 
-// TestNobodyIsDeadWhoCouldNotRenew is about the time after an outage: the server has run for less than the lease, which here is a century.
-func TestNobodyIsDeadWhoCouldNotRenew(t *testing.T) {
+// As after an outage, the server has been up for less than the lease, which here is a century.
+func TestLeaseDoesNotExpireRightAfterServerStart(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -114,17 +113,17 @@ func TestNobodyIsDeadWhoCouldNotRenew(t *testing.T) {
 	require.Equal(t, 1, missed())
 	_, err := k.BeginPass(t.Context(), "rescue", "test", 1)
 	require.NoError(t, err)
-	require.Zero(t, missed(), "a reaper runs, and had to leave it")
+	require.Zero(t, missed(), "a reaper is running and had to skip it")
 	require.Equal(t, 1, k.MustRescue(10).Workers)
 }
 
-func TestARescueLeavesTheJobsOfLivingWorkersAlone(t *testing.T) {
+func TestRescueLeavesJobsOfLiveWorkers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	alive, silent := k.Worker(), k.Worker()
+	alive, expired := k.Worker(), k.Worker()
 	k.MustInsert(storetest.Tasks(4)...)
-	kept, taken := k.MustClaim(alive, tree.DefaultQueue, 2), k.MustClaim(silent, tree.DefaultQueue, 2)
-	k.ExpireLease(silent)
+	kept, taken := k.MustClaim(alive, tree.DefaultQueue, 2), k.MustClaim(expired, tree.DefaultQueue, 2)
+	k.ExpireLease(expired)
 	require.Equal(t, store.Rescued{Workers: 1, Retried: 2, Woken: []string{tree.DefaultQueue}}, k.MustRescue(10))
 	for i := range kept {
 		require.Equal(t, tree.Running, k.MustJob(kept[i].ID).State)
@@ -133,8 +132,8 @@ func TestARescueLeavesTheJobsOfLivingWorkersAlone(t *testing.T) {
 	k.MustSettle(alive, storetest.Completed(&kept[0]), storetest.Completed(&kept[1]))
 }
 
-// TestFailuresAndLostWorkersDrawOnOneBudget also looks at how each of the two is told from the other afterwards.
-func TestFailuresAndLostWorkersDrawOnOneBudget(t *testing.T) {
+// The error history still tells the two apart.
+func TestFailuresAndLostWorkersShareAttemptBudget(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(4)))[0]
@@ -164,15 +163,15 @@ func TestFailuresAndLostWorkersDrawOnOneBudget(t *testing.T) {
 	require.Equal(t, []tree.Outcome{tree.OutcomeLost, tree.OutcomeError, tree.OutcomeLost, tree.OutcomeError}, outcomes)
 }
 
-func TestAJobThatManyWorkersDieOnIsSuspected(t *testing.T) {
+func TestJobThatKillsManyWorkersIsSuspected(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	deadly := k.MustInsert(tree.New(storetest.Task{}, tree.Priority(-1)))
+	crashing := k.MustInsert(tree.New(storetest.Task{}, tree.Priority(-1)))
 	k.MustInsert(storetest.Tasks(3)...)
 	for n := 1; n <= store.SuspectAfter; n++ {
 		w := k.Worker()
 		claims := k.MustClaim(w, tree.DefaultQueue, 2)
-		require.Equal(t, deadly[0], claims[0].ID)
+		require.Equal(t, crashing[0], claims[0].ID)
 		k.MustSettle(w, storetest.Completed(&claims[1]))
 		k.ExpireLease(w)
 		got := k.MustRescue(10)
@@ -180,17 +179,17 @@ func TestAJobThatManyWorkersDieOnIsSuspected(t *testing.T) {
 		if n < store.SuspectAfter {
 			require.Empty(t, got.Suspects)
 		} else {
-			require.Equal(t, deadly, got.Suspects)
+			require.Equal(t, crashing, got.Suspects)
 		}
 	}
 }
 
-// TestAReaperLeavesAServerThatIsAStandbyNow has the open connections of a pool lead to one, and new ones to the server that takes writes.
-func TestAReaperLeavesAServerThatIsAStandbyNow(t *testing.T) {
+// The pool's open connections are read-only, and new ones are writable.
+func TestReaperReconnectsWhenServerBecomesStandby(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	for name, write := range map[string]func(*store.Store) error{
-		"note a pass": func(s *store.Store) error { _, err := s.BeginPass(t.Context(), "rescue", "test", 1); return err },
+		"begin a pass": func(s *store.Store) error { _, err := s.BeginPass(t.Context(), "rescue", "test", 1); return err },
 		"rescue":      func(s *store.Store) error { _, err := s.Rescue(t.Context(), 10); return err },
 	} {
 		s := k.WithPoolSize(1)
@@ -200,13 +199,13 @@ func TestAReaperLeavesAServerThatIsAStandbyNow(t *testing.T) {
 	}
 }
 
-func TestTheTimeOfAnOutageDoesNotCountAgainstALease(t *testing.T) {
+func TestOutageDoesNotCountAgainstLease(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	hoursLeft := map[tree.WorkerID]int{}
-	for silent, left := range map[int]int{31: 21, 60: -8, 1: 30} { // lapsed in the outage; dead before it; renewed since
+	for expired, left := range map[int]int{31: 21, 60: -8, 1: 30} { // lapsed in the outage; dead before it; renewed since
 		w := k.Worker()
-		k.Exec(`UPDATE coppice.workers SET beat_at = now() - make_interval(hours => $2), expires_at = now() + make_interval(hours => 30 - $2) WHERE id = $1`, int64(w), silent)
+		k.Exec(`UPDATE coppice.workers SET beat_at = now() - make_interval(hours => $2), expires_at = now() + make_interval(hours => 30 - $2) WHERE id = $1`, int64(w), expired)
 		hoursLeft[w] = left
 	}
 	require.NoError(t, k.ExtendLeases(t.Context(), func() time.Duration { return 22 * time.Hour }))
@@ -215,7 +214,7 @@ func TestTheTimeOfAnOutageDoesNotCountAgainstALease(t *testing.T) {
 	}
 }
 
-func TestTheLeaseOfASilentWorkerIsExtendedForThreeOutages(t *testing.T) {
+func TestSilentWorkersLeaseIsExtendedForThreeOutages(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w, born, err := k.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})

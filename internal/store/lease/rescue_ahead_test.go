@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAJobThatWasClaimedAheadCostsNothingWhenItsWorkerIsLostFirst loses one worker after the other.
-func TestAJobThatWasClaimedAheadCostsNothingWhenItsWorkerIsLostFirst(t *testing.T) {
+// One worker after another claims the job and is lost.
+func TestPrefetchedJobKeepsAttemptWhenWorkerIsLost(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, option := range map[string]tree.Option{"plain": tree.Priority(1), "group": tree.Group("g")} {
@@ -46,11 +46,11 @@ func TestAJobThatWasClaimedAheadCostsNothingWhenItsWorkerIsLostFirst(t *testing.
 				must    bool
 				attempt int // afterwards; -1: it is dead
 			}{
-				{free: 1, must: false, attempt: 0}, // it may have begun, or not
-				{free: 1, must: true, attempt: 0},  // it is known that it had not
+				{free: 1, must: false, attempt: 0}, // it may or may not have started
+				{free: 1, must: true, attempt: 0},  // it is known not to have started
 				{free: 10, must: false, attempt: 1},
 				{free: -1, begins: true, must: true, attempt: 2},
-				{free: 10, must: true, attempt: 2}, // its last
+				{free: 10, must: true, attempt: 2}, // its last attempt
 				{free: 10, begins: true, must: true, attempt: -1},
 			}
 			for i, step := range steps {
@@ -61,16 +61,16 @@ func TestAJobThatWasClaimedAheadCostsNothingWhenItsWorkerIsLostFirst(t *testing.
 			require.Equal(t, len(steps), k.MustJob(id).Lost)
 			id = k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(1), option))[0]
 			_, attempt := lose(1, true)
-			require.Equal(t, -1, attempt, "there is no other attempt, and it had begun")
+			require.Equal(t, -1, attempt, "it started its only attempt")
 		})
 	}
 }
 
-// TestWhatWasOnlyClaimedBesideADeadlyJobIsNotSuspected has three workers claim two jobs each, and die on the same.
-func TestWhatWasOnlyClaimedBesideADeadlyJobIsNotSuspected(t *testing.T) {
+// Three workers claim the same two jobs in turn, and each dies running the same one.
+func TestJobPrefetchedNextToCrashingJobIsNotSuspected(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	deadly := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}))[:1]
+	crashing := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}))[:1]
 	var got store.Rescued
 	for range store.SuspectAfter {
 		w := k.Worker()
@@ -79,11 +79,11 @@ func TestWhatWasOnlyClaimedBesideADeadlyJobIsNotSuspected(t *testing.T) {
 		claimed, err := k.Claim(t.Context(), r)
 		require.NoError(t, err)
 		require.Len(t, claimed.Jobs, 2)
-		begins := slices.IndexFunc(claimed.Jobs, func(c store.Claim) bool { return c.ID == deadly[0] })
+		begins := slices.IndexFunc(claimed.Jobs, func(c store.Claim) bool { return c.ID == crashing[0] })
 		_, err = k.Begin(t.Context(), w, []store.Fence{claimed.Jobs[begins].Fence})
 		require.NoError(t, err)
 		k.ExpireLease(w)
 		got = k.MustRescue(10)
 	}
-	require.Equal(t, deadly, got.Suspects)
+	require.Equal(t, crashing, got.Suspects)
 }

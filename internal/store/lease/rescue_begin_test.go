@@ -10,9 +10,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAJobThatBeginsBehindTheLookOfARescueIsLost has a worker that was frozen for longer than its lease go on, and begin a job that may begin only
-// once, behind the look of a rescue that has yet to get its locks. The rescue needs the job's parent then, which it did not before.
-func TestAJobThatBeginsBehindTheLookOfARescueIsLost(t *testing.T) {
+// A worker that was frozen for longer than its lease resumes and starts an at-most-once job, after the rescue has read it and
+// before the rescue locks it. The rescue then needs the job's parent, which it did not before.
+func TestJobStartedAfterRescueReadIsLost(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.OnLost(tree.LostDeadLetter))))
@@ -23,7 +23,7 @@ func TestAJobThatBeginsBehindTheLookOfARescueIsLost(t *testing.T) {
 	require.True(t, got.Jobs[1].MustBegin)
 	k.ExpireLease(w)
 	fence := got.Jobs[1].Fence
-	s := k.WithHooks(storetest.Hook{Before: "j.id = u.id FOR UPDATE) AS l", Do: func() { // it has looked, and is about to lock
+	s := k.WithHooks(storetest.Hook{Before: "j.id = u.id FOR UPDATE) AS l", Do: func() { // after the read, before the locks
 		holds, err := k.Begin(t.Context(), w, []store.Fence{fence})
 		require.NoError(t, err)
 		require.True(t, holds[fence], "its handler starts")

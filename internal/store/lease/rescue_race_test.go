@@ -12,9 +12,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAWorkerThatWasRescuedFromClaimsNothing has a worker that was frozen for longer than its lease: the first
-// thing that it does when it goes on is to claim.
-func TestAWorkerThatWasRescuedFromClaimsNothing(t *testing.T) {
+// A worker that was frozen for longer than its lease claims as soon as it resumes.
+func TestRescuedWorkerClaimsNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -27,9 +26,8 @@ func TestAWorkerThatWasRescuedFromClaimsNothing(t *testing.T) {
 	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 3), 3)
 }
 
-// TestAClaimThatCommitsBehindARescueIsTakenBackByTheNext holds the claim open while the rescue looks for what the worker
-// has.
-func TestAClaimThatCommitsBehindARescueIsTakenBackByTheNext(t *testing.T) {
+// The claim stays uncommitted while the first rescue searches for the worker's jobs.
+func TestClaimCommittedAfterRescueIsRescuedByNext(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -44,9 +42,8 @@ func TestAClaimThatCommitsBehindARescueIsTakenBackByTheNext(t *testing.T) {
 	require.Equal(t, tree.Ready, row.State)
 }
 
-// TestARescueAndTheSettlesOfTheSilentWorkerEndEachAttemptOnce lets the worker come back to life while several others take
-// its jobs.
-func TestARescueAndTheSettlesOfTheSilentWorkerEndEachAttemptOnce(t *testing.T) {
+// The expired worker resumes and settles while several reapers rescue its jobs.
+func TestConcurrentRescueAndSettleEndEachAttemptOnce(t *testing.T) {
 	t.Parallel()
 	const rescuers = 3
 	times := storetest.Rounds(20)
@@ -59,13 +56,13 @@ func TestARescueAndTheSettlesOfTheSilentWorkerEndEachAttemptOnce(t *testing.T) {
 		claims := k.MustClaim(w, tree.DefaultQueue, 100)
 		require.Len(t, claims, 17)
 		k.ExpireLease(w)
-		sides := [2][]store.Ending{}
+		batches := [2][]store.Ending{}
 		for i := range claims {
 			e := storetest.Completed(&claims[i])
 			if i%3 == 0 {
 				e = storetest.Dead(&claims[i])
 			}
-			sides[i%2] = append(sides[i%2], e)
+			batches[i%2] = append(batches[i%2], e)
 		}
 		settled := [2]*store.Settled{}
 		rescued := [rescuers]store.Rescued{}
@@ -78,7 +75,7 @@ func TestARescueAndTheSettlesOfTheSilentWorkerEndEachAttemptOnce(t *testing.T) {
 					return err
 				})
 			}
-			settled[i-rescuers], err = storetest.RetryingStore{Store: s}.Settle(t.Context(), w, sides[i-rescuers])
+			settled[i-rescuers], err = storetest.RetryingStore{Store: s}.Settle(t.Context(), w, batches[i-rescuers])
 			return err
 		})
 		taken := 0
@@ -86,7 +83,7 @@ func TestARescueAndTheSettlesOfTheSilentWorkerEndEachAttemptOnce(t *testing.T) {
 			taken += r.Retried + r.DeadLettered
 		}
 		lost := len(settled[0].Lost) + len(settled[1].Lost)
-		require.Equal(t, lost, taken, "what the worker lost, others have taken")
+		require.Equal(t, lost, taken, "every outcome that the worker lost was rescued")
 		for claims := k.MustClaim(other, tree.DefaultQueue, 100); len(claims) > 0; claims = k.MustClaim(other, tree.DefaultQueue, 100) {
 			for i := range claims {
 				k.MustSettle(other, storetest.Completed(&claims[i]))
@@ -98,7 +95,7 @@ func TestARescueAndTheSettlesOfTheSilentWorkerEndEachAttemptOnce(t *testing.T) {
 	k.RequireReadiedOnce(6 * times)
 }
 
-func TestABeatThatLandsAfterARescueSelectedItsWorkerSavesIt(t *testing.T) {
+func TestHeartbeatAfterRescueSelectsWorkerSavesIt(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -115,7 +112,7 @@ func TestABeatThatLandsAfterARescueSelectedItsWorkerSavesIt(t *testing.T) {
 	k.MustSettle(w, storetest.Completed(&c))
 }
 
-func TestARescueBeginsWithTheOldestLeaseAndSkipsALockedWorker(t *testing.T) {
+func TestRescueStartsWithOldestLeaseAndSkipsLockedWorker(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`CREATE TABLE rescued (n serial, id bigint);
@@ -136,8 +133,8 @@ func TestARescueBeginsWithTheOldestLeaseAndSkipsALockedWorker(t *testing.T) {
 	require.Equal(t, []tree.ID{ids[3], ids[0], ids[2], ids[1]}, order)
 }
 
-// TestTenThousandExemptJobsDoNotStarveOneBehindThem has them belong to a living worker first, and then to the dead one, but locked.
-func TestTenThousandExemptJobsDoNotStarveOneBehindThem(t *testing.T) {
+// Ten thousand jobs come first. They belong to a live worker, and then to an expired one but are locked.
+func TestExemptJobsDoNotStarveRescue(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)

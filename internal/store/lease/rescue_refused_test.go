@@ -13,9 +13,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAJobThatCannotBeRescuedHoldsUpNoOther damages the tables by hand, so that one job of a dead worker cannot be
-// moved to the dead-letter queue.
-func TestAJobThatCannotBeRescuedHoldsUpNoOther(t *testing.T) {
+// The tables are corrupted so that one job of an expired worker cannot move to the dead-letter queue.
+func TestRejectedJobDoesNotBlockRescue(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	first, second := k.Worker(), k.Worker()
@@ -24,7 +23,7 @@ func TestAJobThatCannotBeRescuedHoldsUpNoOther(t *testing.T) {
 	other := k.MustInsert(tree.New(storetest.Task{}))
 	require.Len(t, k.MustClaim(second, tree.DefaultQueue, 1), 1)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, queue, kind, args, reason) VALUES ($1, $1, 'dead', 'default', 'task', '{}', 'fatal')`, int64(ids[1]))
-	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first is the longest silent
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first expired earliest
 
 	got, err := k.Rescue(t.Context(), 100)
 	require.True(t, store.IsRefused(err), err)
@@ -41,8 +40,7 @@ func TestAJobThatCannotBeRescuedHoldsUpNoOther(t *testing.T) {
 	require.Equal(t, 1, got.Workers)
 }
 
-// TestALockedJobOfAnEarlierWorkerIsLeftByWhoTakesOver has somebody keep one of two jobs locked.
-func TestALockedJobOfAnEarlierWorkerIsLeftByWhoTakesOver(t *testing.T) {
+func TestTakeOverSkipsLockedJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -62,8 +60,8 @@ func TestALockedJobOfAnEarlierWorkerIsLeftByWhoTakesOver(t *testing.T) {
 	require.Equal(t, tree.Ready, k.MustJob(ids[0]).State)
 }
 
-// TestWhoTakesOverLeavesWhatCannotBeMoved has a dead letter of its own id be in the way of one of three jobs that the first of two earlier workers held.
-func TestWhoTakesOverLeavesWhatCannotBeMoved(t *testing.T) {
+// A dead letter with the same ID blocks one of the three jobs of the first of two earlier workers.
+func TestTakeOverSkipsRejectedJob(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(1)), tree.New(storetest.Task{}), tree.New(storetest.Task{}))
@@ -73,15 +71,15 @@ func TestWhoTakesOverLeavesWhatCannotBeMoved(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, queue, kind, args, reason) VALUES ($1, $1, 'dead', 'default', 'task', '{}', 'fatal')`, int64(ids[0]))
 	got, err := k.TakeOver(t.Context(), k.Worker())
 	require.NoError(t, err)
-	require.Equal(t, []int{3, 1}, []int{got.Retried, got.Workers}, "those of both, and the first still has a job")
+	require.Equal(t, []int{3, 1}, []int{got.Retried, got.Workers}, "jobs of both workers are rescued, and the first still has one")
 	require.Equal(t, tree.Ready, k.MustJob(other[0]).State)
 
 	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(ids[0]))
 	require.Equal(t, 1, k.MustRescue(100).DeadLettered)
 }
 
-// TestALockedJobOfADeadWorkerHoldsUpNoOther has a stranger keep the first of many jobs, and a parent, locked.
-func TestALockedJobOfADeadWorkerHoldsUpNoOther(t *testing.T) {
+// Another transaction locks one job and one parent.
+func TestLockedJobDoesNotBlockRescue(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -90,7 +88,7 @@ func TestALockedJobOfADeadWorkerHoldsUpNoOther(t *testing.T) {
 	require.Len(t, k.MustClaim(first, tree.DefaultQueue, 4), 4)
 	require.Len(t, k.MustClaim(second, tree.DefaultQueue, 2), 1)
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = ANY ($1) FOR UPDATE`, ids[1:3])
-	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first is the longest silent
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first expired earliest
 	got, err := k.Rescue(t.Context(), 2)
 	require.True(t, store.IsLockedOut(err), err)
 	require.True(t, store.IsServerAnswer(err), err)
@@ -103,13 +101,13 @@ func TestALockedJobOfADeadWorkerHoldsUpNoOther(t *testing.T) {
 	require.Equal(t, 1, got.Workers)
 }
 
-// TestOneOpenTransactionHoldsUpNoRescueForEachWorker has a stranger keep locked what many dead workers had: the parent of some jobs that were on their last attempt,
-// and others themselves. Who died last had one of each, and a third.
-func TestOneOpenTransactionHoldsUpNoRescueForEachWorker(t *testing.T) {
+// One transaction locks jobs of many expired workers, and the parent of others that were on their last attempt. The last worker
+// has one job of each kind, and one that is free.
+func TestRescueDoesNotWaitPerWorkerForOneOpenTransaction(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	const each = 30 // with 2 s for every worker the time would be up
+	const each = 30 // a wait of 2 s per worker would exceed the timeout
 	parent, alone := tree.New(storetest.Task{}), []*tree.Node{}
 	for range each + 1 {
 		parent.Add(tree.New(storetest.Task{}, tree.MaxAttempts(1)))
@@ -122,7 +120,7 @@ func TestOneOpenTransactionHoldsUpNoRescueForEachWorker(t *testing.T) {
 	free := k.MustInsert(tree.New(storetest.Task{}))[0]
 	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 3), 3)
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = ANY ($1) AND (parent_id IS NULL) FOR UPDATE`, ids)
-	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first is the longest silent
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first expired earliest
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
 	got, err := k.Rescue(ctx, 1)
@@ -136,36 +134,36 @@ func TestOneOpenTransactionHoldsUpNoRescueForEachWorker(t *testing.T) {
 	require.Equal(t, 2*each+1, got.Workers)
 }
 
-func TestAWorkerWithoutALeaseClaimsNothing(t *testing.T) {
+func TestWorkerWithoutLeaseClaimsNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.MustInsert(tree.New(storetest.Task{}))
 	w := k.Worker()
-	ask := func() *store.Claimed {
+	claim := func() *store.Claimed {
 		got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}, Promote: true})
 		require.NoError(t, err)
 		return got
 	}
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
-	got := ask()
-	require.Empty(t, got.Jobs, "it is over")
+	got := claim()
+	require.Empty(t, got.Jobs, "the lease has expired")
 	require.True(t, got.NoLease)
 	_, err := k.Beat(t.Context(), w, k.StartedAt(w), time.Hour, false)
 	require.NoError(t, err)
-	got = ask()
+	got = claim()
 	require.Len(t, got.Jobs, 1)
 	require.False(t, got.NoLease)
 	k.MustSettle(w, storetest.Completed(&got.Jobs[0]))
 	require.NoError(t, k.Unregister(t.Context(), w))
 	k.MustInsert(tree.New(storetest.Task{}))
-	got = ask()
+	got = claim()
 	require.Empty(t, got.Jobs, "its row is gone")
 	require.True(t, got.NoLease)
 }
 
-// TestTheJobsOfManyWorkersThatDieAtOnceComeBackAtOnce is for fleets that are evicted together, and for processes that die as soon as they have started. The job
-// of the one that has been silent for the longest is locked.
-func TestTheJobsOfManyWorkersThatDieAtOnceComeBackAtOnce(t *testing.T) {
+// This happens when a fleet is evicted, or when processes crash right after starting. The job of the worker that expired first
+// is locked.
+func TestManyExpiredWorkersAreRescuedInOneCall(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)

@@ -12,34 +12,34 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func sweepTree(k *storetest.Fixture, root tree.ID) {
+func cascade(k *storetest.Fixture, root tree.ID) {
 	k.T.Helper()
 	require.NoError(k.T, storetest.ErrorOf(k.Sweep(k.T.Context(), root)))
 }
 
-// diedOf is the error of the jobs that failed because of a leaf in the default queue.
-func diedOf(leaf tree.ID, text string) string {
+// failFastError returns the error of jobs that failed because of a leaf in the default queue.
+func failFastError(leaf tree.ID, text string) string {
 	return fmt.Sprintf("job %d died in queue \"default\": `%s`", leaf, text)
 }
 
-func TestEveryJobThatAFailureStopsNamesTheLeafAndItsError(t *testing.T) {
+func TestFailFastErrorNamesLeafAndItsError(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(storetest.FailFastParent(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{})), tree.New(storetest.Task{}, tree.Queue("slow"))), storetest.Tree(storetest.Tree())))
 	running := k.MustClaim(w, "slow", 1)
 	leaf := k.KillWithError(w, tree.DefaultQueue, "no such file")
-	sweepTree(k, ids[0])
+	cascade(k, ids[0])
 	k.MustSettle(w, storetest.Outcome(&running[0], store.EndStopped))
-	sweepTree(k, ids[0])
+	cascade(k, ids[0])
 	for _, id := range ids {
 		if id != leaf {
-			require.Equal(t, diedOf(leaf, "no such file"), k.MustJob(id).Error, "job %d", id)
+			require.Equal(t, failFastError(leaf, "no such file"), k.MustJob(id).Error, "job %d", id)
 		}
 	}
 }
 
-func TestJobsThatFailFastHaveOneFingerprintWhateverTheyQuote(t *testing.T) {
+func TestFailFastErrorsShareOneFingerprint(t *testing.T) {
 	t.Parallel()
 	const queue = `a\"b`
 	k := storetest.New(t)
@@ -47,13 +47,13 @@ func TestJobsThatFailFastHaveOneFingerprintWhateverTheyQuote(t *testing.T) {
 	for _, text := range []string{"", `open "a": it's gone`, "two\nlines", "run `ls` first", `in C:\`, "it was sealed", strings.Repeat(`\`, 501)} {
 		root := k.MustInsert(storetest.FailFastParent(tree.New(storetest.Task{}, tree.Queue(queue))))[0]
 		k.KillWithError(w, queue, text)
-		sweepTree(k, root)
+		cascade(k, root)
 		require.Equal(t, "job # died in queue #: #", tree.FoldError(k.MustJob(root).Error), text)
 		require.Equal(t, tree.Fingerprint(k.MustJob(root).Error), k.QueryText(`SELECT fingerprint FROM coppice.dead_jobs WHERE id = $1`, int64(root)), text)
 	}
 }
 
-func TestBranchesThatFailTogetherNameTheirOwnLeaves(t *testing.T) {
+func TestBranchesFailingTogetherNameTheirOwnLeaves(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -61,22 +61,22 @@ func TestBranchesThatFailTogetherNameTheirOwnLeaves(t *testing.T) {
 	ids := k.MustInsert(storetest.Tree(branch(), branch()))
 	k.KillWithError(w, tree.DefaultQueue, "first")
 	k.KillWithError(w, tree.DefaultQueue, "second")
-	sweepTree(k, ids[0])
-	require.Equal(t, diedOf(ids[6], "first"), k.MustJob(ids[1]).Error)
-	require.Equal(t, diedOf(ids[12], "second"), k.MustJob(ids[7]).Error)
+	cascade(k, ids[0])
+	require.Equal(t, failFastError(ids[6], "first"), k.MustJob(ids[1]).Error)
+	require.Equal(t, failFastError(ids[12], "second"), k.MustJob(ids[7]).Error)
 	k.RequireState(tree.Waiting, ids[0])
 }
 
-func TestTheErrorOfAFailedChainIsShortAtAnyDepth(t *testing.T) {
+func TestFailFastErrorIsShortAtAnyDepth(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.ChainShape().Build(50, tree.OnDead(tree.Fail)))
 	leaf := k.KillWithError(k.Worker(), tree.DefaultQueue, strings.Repeat("語", 2_000))
-	sweepTree(k, ids[0])
-	require.Equal(t, diedOf(leaf, strings.Repeat("語", 500)+"..."), k.MustJob(ids[0]).Error)
+	cascade(k, ids[0])
+	require.Equal(t, failFastError(leaf, strings.Repeat("語", 500)+"..."), k.MustJob(ids[0]).Error)
 }
 
-func TestAFailureDoesNotCarryTheErrorOutOfAHiddenQueue(t *testing.T) {
+func TestFailFastErrorRedactsHiddenQueue(t *testing.T) {
 	t.Parallel()
 	const queue = `pay": "roll\`
 	k := storetest.New(t)
@@ -84,7 +84,7 @@ func TestAFailureDoesNotCarryTheErrorOutOfAHiddenQueue(t *testing.T) {
 	fail := func() (root, leaf tree.ID) {
 		root = k.MustInsert(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}, tree.Queue(queue)))))[0]
 		leaf = k.KillWithError(w, queue, "card 4111 declined")
-		sweepTree(k, root)
+		cascade(k, root)
 		return root, leaf
 	}
 	shown := func(id tree.ID) string {
@@ -104,12 +104,12 @@ func TestAFailureDoesNotCarryTheErrorOutOfAHiddenQueue(t *testing.T) {
 	require.NotContains(t, k.MustJob(root).Error, "declined")
 }
 
-func TestAFailureWhoseLeafWasDeletedStillNamesIt(t *testing.T) {
+func TestFailFastErrorNamesDeletedLeaf(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	root := k.MustInsert(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}))))[0]
 	leaf := k.KillWithError(k.Worker(), tree.DefaultQueue, "no such file")
 	require.NoError(t, storetest.ErrorOf(k.DeleteDead(t.Context(), []tree.ID{leaf}, storetest.Actor())))
-	sweepTree(k, root)
+	cascade(k, root)
 	require.Equal(t, fmt.Sprintf("job %d died", leaf), k.MustJob(root).Error)
 }

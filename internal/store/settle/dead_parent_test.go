@@ -11,25 +11,25 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// dieSQL copies a job to the dead-letter queue, with what the tests look at.
-const dieSQL = `
+// copyToDeadSQL copies a job to the dead-letter queue, with only the columns that the tests read.
+const copyToDeadSQL = `
 	INSERT INTO coppice.dead_jobs (id, root_id, parent_id, queue, kind, args, round, pending, completed, dead, cancelled, state, reason)
 	SELECT id, root_id, parent_id, queue, kind, args, round, pending, completed, dead, cancelled, 'dead', 'fatal'
 	FROM coppice.jobs WHERE id = $1`
 
-// die moves a waiting parent to the dead-letter queue while its children live.
-func die(k *storetest.Fixture, id tree.ID) {
+// moveToDead moves a waiting parent to the dead-letter queue while its children are live.
+func moveToDead(k *storetest.Fixture, id tree.ID) {
 	k.T.Helper()
 	tx, err := k.DB.Pool.Begin(k.T.Context())
 	require.NoError(k.T, err)
-	for _, sql := range []string{dieSQL, `DELETE FROM coppice.jobs WHERE id = $1`} {
+	for _, sql := range []string{copyToDeadSQL, `DELETE FROM coppice.jobs WHERE id = $1`} {
 		_, err = tx.Exec(k.T.Context(), sql, int64(id))
 		require.NoError(k.T, err)
 	}
 	require.NoError(k.T, tx.Commit(k.T.Context()))
 }
 
-func TestADeadParentCountsTheChildrenThatLivedOn(t *testing.T) {
+func TestDeadParentCountsSurvivingChildren(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -41,7 +41,7 @@ func TestADeadParentCountsTheChildrenThatLivedOn(t *testing.T) {
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, claims, 6)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	die(k, ids[0])
+	moveToDead(k, ids[0])
 	k.MustSettle(w, storetest.Completed(&claims[1]), storetest.Failed(&claims[2]))
 	require.Equal(t, [4]int{4, 2, 0, 0}, storetest.Counters(k.MustJob(ids[0])))
 	k.MustSettle(w, storetest.Dead(&claims[3]), storetest.Outcome(&claims[4], store.EndCancelled))
@@ -51,14 +51,14 @@ func TestADeadParentCountsTheChildrenThatLivedOn(t *testing.T) {
 	k.MustSettle(w, storetest.Completed(&again[0]), storetest.Completed(&claims[5]))
 	row := k.MustJob(ids[0])
 	require.Equal(t, [4]int{0, 4, 1, 1}, storetest.Counters(row))
-	require.Equal(t, tree.Dead, row.State, "a dead parent wakes for nobody")
+	require.Equal(t, tree.Dead, row.State, "a dead parent does not become ready")
 	require.Empty(t, k.MustClaim(w, "parents", 10))
 	kept, err := k.Results(t.Context(), ids[0], 0, 0, 10)
 	require.NoError(t, err)
 	require.Len(t, kept, 4, "results are kept for a restore")
 }
 
-func TestChildrenOfADeadParentSettleAtOnce(t *testing.T) {
+func TestChildrenOfDeadParentSettleConcurrently(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const parents, children = 30, 8
@@ -72,21 +72,21 @@ func TestChildrenOfADeadParentSettleAtOnce(t *testing.T) {
 		ids := k.MustInsert(root)
 		claims := k.MustClaim(w, tree.DefaultQueue, children)
 		require.Len(t, claims, children)
-		die(k, ids[0])
-		sides := make([]store.Ending, children)
-		for i := range sides {
-			sides[i] = storetest.Completed(&claims[i])
+		moveToDead(k, ids[0])
+		outcomes := make([]store.Ending, children)
+		for i := range outcomes {
+			outcomes[i] = storetest.Completed(&claims[i])
 			if i%2 == 1 {
-				sides[i] = storetest.Dead(&claims[i])
+				outcomes[i] = storetest.Dead(&claims[i])
 			}
 		}
-		require.Zero(t, race(t, s, w, sides...))
+		require.Zero(t, race(t, s, w, outcomes...))
 		require.Equal(t, [4]int{0, children / 2, children / 2, 0}, storetest.Counters(k.MustJob(ids[0])))
 	}
 }
 
-// TestASettleFindsAParentThatDiesMeanwhile has the settle wait for a parent's live row, which is a dead one when it goes on.
-func TestASettleFindsAParentThatDiesMeanwhile(t *testing.T) {
+// The parent moves to the dead-letter queue while the settle waits for its live row.
+func TestSettleFindsParentThatDiesMeanwhile(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -95,22 +95,22 @@ func TestASettleFindsAParentThatDiesMeanwhile(t *testing.T) {
 	require.Len(t, claims, 2)
 	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
-	_, err = tx.Exec(t.Context(), dieSQL, int64(ids[0]))
+	_, err = tx.Exec(t.Context(), copyToDeadSQL, int64(ids[0]))
 	require.NoError(t, err)
 	_, err = tx.Exec(t.Context(), `DELETE FROM coppice.jobs WHERE id = $1`, int64(ids[0]))
 	require.NoError(t, err)
-	got := behind(k, func() { require.NoError(t, tx.Commit(t.Context())) }, w, storetest.Completed(&claims[0]), storetest.Dead(&claims[1]))
+	got := settleAfterLock(k, func() { require.NoError(t, tx.Commit(t.Context())) }, w, storetest.Completed(&claims[0]), storetest.Dead(&claims[1]))
 	require.Empty(t, got.Lost)
 	require.Equal(t, [4]int{0, 1, 1, 0}, storetest.Counters(k.MustJob(ids[0])))
 }
 
-func TestASettleLocksItsLeavesBeforeADeadParent(t *testing.T) {
+func TestSettleLocksLeavesBeforeDeadParent(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{})))
 	leaf := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	die(k, ids[0])
+	moveToDead(k, ids[0])
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(leaf.ID))
 	done := make(chan error, 1)
 	go func() {
@@ -121,5 +121,5 @@ func TestASettleLocksItsLeavesBeforeADeadParent(t *testing.T) {
 	free := k.QueryInt(`SELECT count(*) FROM (SELECT FROM coppice.dead_jobs FOR UPDATE SKIP LOCKED) d`)
 	commit()
 	require.NoError(t, <-done)
-	require.Equal(t, 1, free, "whoever holds the leaf may want the dead parent next")
+	require.Equal(t, 1, free, "the holder of the leaf's lock may lock the dead parent next")
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// state is every row that a settle may write, as text.
-func state(k *storetest.Fixture) string {
+// dumpTables returns every row that a settle may write, as text.
+func dumpTables(k *storetest.Fixture) string {
 	k.T.Helper()
 	var text string
 	require.NoError(k.T, k.DB.Pool.QueryRow(k.T.Context(), `
@@ -25,18 +25,18 @@ func state(k *storetest.Fixture) string {
 	return text
 }
 
-// requireLost settles and expects that the fence was passed and nothing was written.
+// requireLost settles an outcome and requires that the fence rejects it and nothing is written.
 func requireLost(k *storetest.Fixture, w tree.WorkerID, e store.Ending, why string) {
 	k.T.Helper()
-	was := state(k)
+	before := dumpTables(k)
 	got, err := k.Settle(k.T.Context(), w, []store.Ending{e})
 	require.NoError(k.T, err)
 	require.Equal(k.T, []store.Fence{e.Fence}, got.Lost, why)
 	require.Empty(k.T, got.Woken, why)
-	require.Equal(k.T, was, state(k), why)
+	require.Equal(k.T, before, dumpTables(k), why)
 }
 
-func TestALateAcknowledgementIsLostAndChangesNothing(t *testing.T) {
+func TestLateOutcomeIsLostAndChangesNothing(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for form, claim := range storetest.JobShapes() {
@@ -54,7 +54,7 @@ func TestALateAcknowledgementIsLostAndChangesNothing(t *testing.T) {
 					stale.Seq--
 					requireLost(k, w, stale, "an older claim's "+late)
 					stale.Seq += 2
-					requireLost(k, w, stale, "a claim's to come "+late)
+					requireLost(k, w, stale, "a future claim's "+late)
 				}
 				k.MustSettle(w, ends[first])
 				for late, e := range ends {
@@ -71,7 +71,7 @@ func TestALateAcknowledgementIsLostAndChangesNothing(t *testing.T) {
 				for _, parent := range k.MustClaim(other, "parents", 10) {
 					k.MustSettle(other, storetest.Completed(&parent))
 				}
-				k.Exec(`DELETE FROM coppice.jobs`) // of parents that a dead child holds up
+				k.Exec(`DELETE FROM coppice.jobs`) // parents stalled by a dead child
 				k.Exec(`DELETE FROM coppice.dead_jobs`)
 				k.Exec(`DELETE FROM coppice.results`)
 			}
@@ -79,7 +79,7 @@ func TestALateAcknowledgementIsLostAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestASettleThatIsRepeatedAfterALostAnswerConverges(t *testing.T) {
+func TestRepeatedSettleChangesNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -93,16 +93,16 @@ func TestASettleThatIsRepeatedAfterALostAnswerConverges(t *testing.T) {
 		batch[i] = storetest.AllOutcomes(&claims[i])[names[i%len(names)]]
 	}
 	k.MustSettle(w, batch...)
-	was := state(k)
+	before := dumpTables(k)
 	for range 3 {
 		got, err := k.Settle(t.Context(), w, batch)
 		require.NoError(t, err)
 		require.Len(t, got.Lost, len(batch))
-		require.Equal(t, was, state(k))
+		require.Equal(t, before, dumpTables(k))
 	}
 }
 
-func TestLostEndingsOfABatchDoNotHoldUpTheOthers(t *testing.T) {
+func TestLostOutcomesDoNotBlockRestOfBatch(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w, other := k.Worker(), k.Worker()
@@ -124,9 +124,8 @@ func TestLostEndingsOfABatchDoNotHoldUpTheOthers(t *testing.T) {
 	require.Equal(t, tree.Ready, k.MustJob(claims[0].ParentID).State)
 }
 
-// TestTwoClaimsOfOneJobInABatchAreToldApart has an old claim's outcome in the same batch as the newer one's: a worker
-// that lost a job and got it again may have both to write.
-func TestTwoClaimsOfOneJobInABatchAreToldApart(t *testing.T) {
+// A worker that lost a job and claimed it again may have both outcomes in one batch.
+func TestSettleDistinguishesTwoClaimsOfOneJob(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*store.Claim) store.Ending{"completed": storetest.Completed, "dead": storetest.Dead, "failed": storetest.Failed} {
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +143,7 @@ func TestTwoClaimsOfOneJobInABatchAreToldApart(t *testing.T) {
 	}
 }
 
-func TestAnEndingThatStandsInABatchTwiceIsWrittenOnce(t *testing.T) {
+func TestDuplicateOutcomeInBatchIsWrittenOnce(t *testing.T) {
 	t.Parallel()
 	for name, claim := range storetest.JobShapes() {
 		t.Run(name, func(t *testing.T) {
@@ -158,8 +157,8 @@ func TestAnEndingThatStandsInABatchTwiceIsWrittenOnce(t *testing.T) {
 				places := k.QueryInt(`SELECT (SELECT count(*) FROM coppice.jobs WHERE id = $1) + (SELECT count(*) FROM coppice.history WHERE id = $1)
 					+ (SELECT count(*) FROM coppice.dead_jobs WHERE id = $1)`, int64(c.ID))
 				require.Equal(t, 1, places, end)
-				testErrors := k.QueryInt(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(c.ID))
-				require.LessOrEqual(t, testErrors, 1, end)
+				errorRows := k.QueryInt(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(c.ID))
+				require.LessOrEqual(t, errorRows, 1, end)
 			}
 		})
 	}

@@ -23,7 +23,7 @@ func allCompleted(claims []store.Claim) []store.Ending {
 	return out
 }
 
-func TestASettleByLocationWritesWhatASettleByIDWrites(t *testing.T) {
+func TestSettleByLocationMatchesSettleByID(t *testing.T) {
 	t.Parallel()
 	results := []string{``, `1`, `"é \u00e9 \" \\ 🌳"`, ``, `{"b": 1,  "a": [1e400]}`, `""`, ``}
 	run := func(mode pgx.QueryExecMode, located bool) (tables string, all []*store.Settled) {
@@ -107,7 +107,7 @@ func TestOnlyLargeBatchesAreSettledByLocation(t *testing.T) {
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 }
 
-func TestAStaleLocationLosesNoOutcomeAndEndsNoOtherJob(t *testing.T) {
+func TestStaleLocationStillSettlesTheRightJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for name, move := range map[string]func(k *storetest.Fixture, batch []store.Ending, other *store.Claim){
@@ -142,7 +142,7 @@ func TestAStaleLocationLosesNoOutcomeAndEndsNoOtherJob(t *testing.T) {
 	}
 }
 
-func TestASettleByLocationChecksTheFence(t *testing.T) {
+func TestSettleByLocationChecksFence(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Store = storetest.SettlingByLocation(k.Store)
@@ -162,7 +162,7 @@ func TestASettleByLocationChecksTheFence(t *testing.T) {
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE result IS NULL`))
 }
 
-func TestALockedJobHoldsUpNoOtherCompletionOfALargeBatch(t *testing.T) {
+func TestLockedJobDoesNotBlockRestOfLargeBatch(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -173,7 +173,7 @@ func TestALockedJobHoldsUpNoOtherCompletionOfALargeBatch(t *testing.T) {
 	commit := k.Lock(fmt.Sprintf(`SELECT FROM coppice.jobs WHERE id = %d FOR UPDATE`, locked.ID))
 	got, err := k.Store.Settle(t.Context(), w, batch)
 	require.True(t, store.IsLockedOut(err), err)
-	require.Equal(t, []store.Fence{locked.Fence}, got.Lost, "only it must be sent again")
+	require.Equal(t, []store.Fence{locked.Fence}, got.Lost, "only the locked job must be sent again")
 	require.Equal(t, settle.MinLocated-1, k.QueryInt(`SELECT count(*) FROM coppice.history`))
 	commit()
 	require.Len(t, k.MustSettle(w, locked).Ready[tree.DefaultQueue], 1)

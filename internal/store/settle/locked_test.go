@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestALockThatPassesFromOneTransactionToTheNextIsNoOpenTransaction is for parents of which many workers settle children: they are locked most of the time.
-func TestALockThatPassesFromOneTransactionToTheNextIsNoOpenTransaction(t *testing.T) {
+// A parent is locked most of the time when many workers settle its children, but not by one open transaction.
+func TestLockHandedToNextTransactionIsNotStillLocked(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -41,9 +41,9 @@ func TestALockThatPassesFromOneTransactionToTheNextIsNoOpenTransaction(t *testin
 	k.MustSettle(w, child)
 }
 
-// TestWhatGoesBackWaitsForNoParent has somebody keep the parent of two jobs locked. One of them goes back to its queue, beside a job that completes, and the
-// other was to stop, which its worker had not heard of: that one needs the parent.
-func TestWhatGoesBackWaitsForNoParent(t *testing.T) {
+// The parent of two jobs is locked. One is requeued, in a batch with a job that completes. The other was asked to stop without
+// its worker knowing, and only that one needs the parent.
+func TestRequeueDoesNotWaitForLockedParent(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -58,7 +58,7 @@ func TestWhatGoesBackWaitsForNoParent(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, locks)
 
-	got, err := k.Store.Settle(t.Context(), w, batch) // the kit's goes on until it has the lock
+	got, err := k.Store.Settle(t.Context(), w, batch) // the fixture's Settle would retry until it gets the lock
 	require.True(t, store.IsLockedOut(err), err)
 	require.Equal(t, []store.Fence{claims[1].Fence}, got.Lost)
 	k.RequireState(tree.Ready, ids[1])
@@ -72,7 +72,7 @@ func TestWhatGoesBackWaitsForNoParent(t *testing.T) {
 	k.RequireState(tree.Cancelled, ids[2])
 }
 
-func TestAJobThatIsTakenFromItsWorkerAndGoesBackWaitsForNoParent(t *testing.T) {
+func TestRescueThatRequeuesDoesNotWaitForLockedParent(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -92,8 +92,8 @@ func TestAJobThatIsTakenFromItsWorkerAndGoesBackWaitsForNoParent(t *testing.T) {
 	}
 }
 
-// TestALockThatIsGoneByTheTimeThatSomebodyLooksWhoHasItIsNoFailure has it kept for just as long as a background pass waits.
-func TestALockThatIsGoneByTheTimeThatSomebodyLooksWhoHasItIsNoFailure(t *testing.T) {
+// The lock is held exactly until a background pass has timed out on it.
+func TestLockReleasedBeforeHolderLookupIsNotAnError(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -107,7 +107,7 @@ func TestALockThatIsGoneByTheTimeThatSomebodyLooksWhoHasItIsNoFailure(t *testing
 	require.NoError(t, err)
 	require.Equal(t, 1, rescued.Retried)
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 minute'`)
-	swept, err := held().CloseOverdue(t.Context(), 10)
+	cascaded, err := held().CloseOverdue(t.Context(), 10)
 	require.NoError(t, err)
-	require.Equal(t, 1, swept.Cancelled)
+	require.Equal(t, 1, cascaded.Cancelled)
 }

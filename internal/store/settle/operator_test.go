@@ -11,17 +11,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// behind starts a settle that has to wait for a lock, commits the lock's transaction and returns what the settle says.
-func behind(k *storetest.Fixture, commit func(), w tree.WorkerID, endings ...store.Ending) *store.Settled {
+// settleAfterLock starts a settle, waits until it blocks on a lock, calls commit and returns the settle's result.
+func settleAfterLock(k *storetest.Fixture, commit func(), w tree.WorkerID, outcomes ...store.Ending) *store.Settled {
 	k.T.Helper()
-	type answer struct {
+	type result struct {
 		got *store.Settled
 		err error
 	}
-	done := make(chan answer, 1)
+	done := make(chan result, 1)
 	go func() {
-		got, err := k.Settle(k.T.Context(), w, endings)
-		done <- answer{got, err}
+		got, err := k.Settle(k.T.Context(), w, outcomes)
+		done <- result{got, err}
 	}()
 	k.WaitBlocked(1)
 	commit()
@@ -30,9 +30,8 @@ func behind(k *storetest.Fixture, commit func(), w tree.WorkerID, endings ...sto
 	return a.got
 }
 
-// TestASettleWaitsForAnOperatorsChangeAndGoesOn changes rows that a settle is about to take, in ways that leave the claim
-// as it was.
-func TestASettleWaitsForAnOperatorsChangeAndGoesOn(t *testing.T) {
+// The changes lock rows that the settle needs, but leave the claim valid.
+func TestSettleSucceedsAfterConcurrentOperatorChange(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	changes := map[string]string{
@@ -49,8 +48,8 @@ func TestASettleWaitsForAnOperatorsChangeAndGoesOn(t *testing.T) {
 			for change, sql := range changes {
 				for end := range storetest.AllOutcomes(&store.Claim{}) {
 					c := claim(k, w)
-					got := behind(k, k.Lock(sql, int64(c.ID)), w, storetest.AllOutcomes(c)[end])
-					require.Empty(t, got.Lost, "%s behind a change of %s", end, change)
+					got := settleAfterLock(k, k.Lock(sql, int64(c.ID)), w, storetest.AllOutcomes(c)[end])
+					require.Empty(t, got.Lost, "%s after a change of %s", end, change)
 					row := k.MustJob(c.ID)
 					require.NotEqual(t, tree.Running, row.State)
 					if change == "hold" {
@@ -65,7 +64,7 @@ func TestASettleWaitsForAnOperatorsChangeAndGoesOn(t *testing.T) {
 	}
 }
 
-func TestASettleWaitsForAChangeOfTheParentAndGoesOn(t *testing.T) {
+func TestSettleSucceedsAfterConcurrentParentChange(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -79,24 +78,24 @@ func TestASettleWaitsForAChangeOfTheParentAndGoesOn(t *testing.T) {
 			require.Len(t, claims, 2)
 			k.MustSettle(w, storetest.Completed(&claims[0]))
 			commit := k.Lock(`UPDATE coppice.jobs SET `+set+` WHERE id = $1`, int64(ids[0]))
-			got := behind(k, commit, w, storetest.AllOutcomes(&claims[1])[end])
-			require.Empty(t, got.Lost, "%s behind a change of %s", end, change)
+			got := settleAfterLock(k, commit, w, storetest.AllOutcomes(&claims[1])[end])
+			require.Empty(t, got.Lost, "%s after a change of %s", end, change)
 			row := k.MustJob(ids[0])
 			want := tree.Ready
 			switch {
-			case change == "policy": // made while the settle waited, and heeded
+			case change == "policy": // applies although it was changed while the settle waited
 			case end == "dead":
 				want = tree.Waiting
 			case change == "due time":
 				want = tree.Scheduled
 			}
-			require.Equal(t, want, row.State, "%s behind a change of %s", end, change)
+			require.Equal(t, want, row.State, "%s after a change of %s", end, change)
 			require.Equal(t, change == "hold", row.Held)
 		}
 	}
 }
 
-func TestAForcedChangeOfTheFenceIsTheOneThingThatLosesAClaim(t *testing.T) {
+func TestSettleIsLostAfterConcurrentFenceChange(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for form, claim := range storetest.JobShapes() {
@@ -107,7 +106,7 @@ func TestAForcedChangeOfTheFenceIsTheOneThingThatLosesAClaim(t *testing.T) {
 			for end := range storetest.AllOutcomes(&store.Claim{}) {
 				c := claim(k, w)
 				commit := k.Lock(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL, claim_seq = claim_seq + 1 WHERE id = $1`, int64(c.ID))
-				got := behind(k, commit, w, storetest.AllOutcomes(c)[end])
+				got := settleAfterLock(k, commit, w, storetest.AllOutcomes(c)[end])
 				require.Equal(t, []store.Fence{c.Fence}, got.Lost, end)
 				require.Equal(t, tree.Ready, k.MustJob(c.ID).State)
 				k.Exec(`DELETE FROM coppice.jobs`)
@@ -117,7 +116,7 @@ func TestAForcedChangeOfTheFenceIsTheOneThingThatLosesAClaim(t *testing.T) {
 	}
 }
 
-func TestAClaimPassesOverWhatAnOperatorHoldsLocked(t *testing.T) {
+func TestClaimSkipsJobLockedByOperator(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// shuffled is n endings of a mix of ways, in any order; those that come back are ready at once.
+// shuffled returns a random mix of outcomes for claims, in random order. Requeued jobs are ready immediately.
 func shuffled(rng *rand.Rand, claims []store.Claim) []store.Ending {
 	out := make([]store.Ending, len(claims))
 	for i := range claims {
@@ -34,16 +34,15 @@ func shuffled(rng *rand.Rand, claims []store.Claim) []store.Ending {
 	return out
 }
 
-// TestBatchesThatShareParentsNeverDeadlock deals the children of a few trees, and jobs that stand alone, to several
-// connections at random, so that every batch shares parents with every other, in another order. Half of them settle by
-// location.
-func TestBatchesThatShareParentsNeverDeadlock(t *testing.T) {
+// Single jobs and the children of a few trees are dealt to several connections at random, so that all batches share parents in
+// different orders. Half of the connections settle by location.
+func TestBatchesSharingParentsNeverDeadlock(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	const hands, parents, children = 6, 8, 12
+	const conns, parents, children = 6, 8, 12
 	times := storetest.Rounds(40)
 	k := storetest.New(t)
-	stores, w := []*store.Store{k.WithPoolSize(hands / 2), storetest.SettlingByLocation(k.WithPoolSize(hands / 2))}, k.Worker()
+	stores, w := []*store.Store{k.WithPoolSize(conns / 2), storetest.SettlingByLocation(k.WithPoolSize(conns / 2))}, k.Worker()
 	k.WatchReadiness()
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range times {
@@ -55,17 +54,17 @@ func TestBatchesThatShareParentsNeverDeadlock(t *testing.T) {
 			}
 			nodes = append(nodes, n, tree.New(storetest.Task{}))
 		}
-		// A root over all, so that the parents' own settles climb too.
+		// A common root, so that the parents' own settles also update a parent.
 		k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Proceed)).Add(nodes...))
 		k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}))
 		for claims := k.MustClaim(w, tree.DefaultQueue, 1_000); len(claims) > 0; claims = k.MustClaim(w, tree.DefaultQueue, 1_000) {
 			all := shuffled(rng, claims)
-			hand := make([][]store.Ending, hands)
+			batches := make([][]store.Ending, conns)
 			for i, e := range all {
-				hand[i%hands] = append(hand[i%hands], e)
+				batches[i%conns] = append(batches[i%conns], e)
 			}
-			storetest.Concurrently(t, hands, func(i int) error {
-				got, err := storetest.RetryingStore{Store: stores[i%2]}.Settle(t.Context(), w, hand[i])
+			storetest.Concurrently(t, conns, func(i int) error {
+				got, err := storetest.RetryingStore{Store: stores[i%2]}.Settle(t.Context(), w, batches[i])
 				if err == nil && len(got.Lost) > 0 {
 					t.Errorf("lost %v", got.Lost)
 				}
@@ -78,9 +77,8 @@ func TestBatchesThatShareParentsNeverDeadlock(t *testing.T) {
 	k.DB.AssertNoDeadlocks(t)
 }
 
-// TestSettlesOfOneBatchInTwoHandsEndEachJobOnce settles the same endings from two connections at once, as a worker does
-// whose first settle was taken for lost and was not.
-func TestSettlesOfOneBatchInTwoHandsEndEachJobOnce(t *testing.T) {
+// A worker does this when it resends a settle that is in fact still running.
+func TestConcurrentSettlesOfOneBatchEndEachJobOnce(t *testing.T) {
 	t.Parallel()
 	times := storetest.Rounds(30)
 	k := storetest.New(t)
@@ -96,7 +94,7 @@ func TestSettlesOfOneBatchInTwoHandsEndEachJobOnce(t *testing.T) {
 				got[i], err = storetest.RetryingStore{Store: s}.Settle(t.Context(), w, all)
 				return err
 			})
-			require.Equal(t, len(all), len(got[0].Lost)+len(got[1].Lost), "each ending is written by one and lost by the other")
+			require.Equal(t, len(all), len(got[0].Lost)+len(got[1].Lost), "each outcome is written by one settle and lost by the other")
 		}
 	}
 	k.RequireReadiedOnce(5 * times)

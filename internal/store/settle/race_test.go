@@ -11,12 +11,12 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// race settles one claim on each side at the same moment and says how many of the two settles woke a queue.
-func race(t testing.TB, s *store.Store, worker tree.WorkerID, sides ...store.Ending) (woke int) {
+// race settles each outcome in a concurrent call of its own and returns how many queues the calls woke.
+func race(t testing.TB, s *store.Store, worker tree.WorkerID, outcomes ...store.Ending) (woke int) {
 	t.Helper()
-	got := make([]*store.Settled, len(sides))
-	storetest.Concurrently(t, len(sides), func(i int) (err error) {
-		got[i], err = storetest.RetryingStore{Store: s}.Settle(t.Context(), worker, sides[i:i+1])
+	got := make([]*store.Settled, len(outcomes))
+	storetest.Concurrently(t, len(outcomes), func(i int) (err error) {
+		got[i], err = storetest.RetryingStore{Store: s}.Settle(t.Context(), worker, outcomes[i:i+1])
 		return err
 	})
 	for _, g := range got {
@@ -26,7 +26,7 @@ func race(t testing.TB, s *store.Store, worker tree.WorkerID, sides ...store.End
 	return woke
 }
 
-func TestTheLastTwoChildrenSettledAtOnceMakeTheirParentReadyOnce(t *testing.T) {
+func TestLastTwoChildrenSettledConcurrentlyWakeParentOnce(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	parents := storetest.Rounds(1_000)
@@ -44,7 +44,7 @@ func TestTheLastTwoChildrenSettledAtOnceMakeTheirParentReadyOnce(t *testing.T) {
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 2*parents), parents)
 }
 
-func TestTheLastTwoChildrenMayEndInEveryTwoWaysAtOnce(t *testing.T) {
+func TestLastTwoChildrenSettleConcurrentlyWithAnyOutcomes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	ends := map[string]func(*store.Claim) store.Ending{
@@ -77,7 +77,7 @@ func TestTheLastTwoChildrenMayEndInEveryTwoWaysAtOnce(t *testing.T) {
 	require.Len(t, k.MustClaim(w, "parents", 10_000), readied)
 }
 
-func TestFinalizersThatEndAtOnceMakeTheirOwnParentReadyOnce(t *testing.T) {
+func TestConcurrentFinalizersWakeTheirParentOnce(t *testing.T) {
 	t.Parallel()
 	trees := storetest.Rounds(80)
 	k := storetest.New(t)
@@ -108,9 +108,8 @@ func TestFinalizersThatEndAtOnceMakeTheirOwnParentReadyOnce(t *testing.T) {
 	require.Equal(t, 7*trees, k.QueryInt(`SELECT count(*) FROM coppice.history`))
 }
 
-// TestFinalizersRaceTheLeavesOfTheirSiblings lets a finalizer and its sibling's last leaf end at once, so that one
-// settle writes to the row that the other one's parent is.
-func TestFinalizersRaceTheLeavesOfTheirSiblings(t *testing.T) {
+// A finalizer and its sibling's last leaf settle concurrently, so that both update the same tree at different levels.
+func TestFinalizersRaceLeavesOfTheirSiblings(t *testing.T) {
 	t.Parallel()
 	trees := storetest.Rounds(80)
 	k := storetest.New(t)
@@ -145,8 +144,8 @@ func TestFinalizersRaceTheLeavesOfTheirSiblings(t *testing.T) {
 	k.RequireReadiedOnce(3 * trees)
 }
 
-// TestChildrenThatDieAtOnceStallTheirParentOnce watches with a trigger, as an alert would.
-func TestChildrenThatDieAtOnceStallTheirParentOnce(t *testing.T) {
+// A trigger counts the stalls, as an alert would.
+func TestConcurrentDeathsStallParentOnce(t *testing.T) {
 	t.Parallel()
 	const children = 5
 	k := storetest.New(t)
@@ -163,17 +162,17 @@ func TestChildrenThatDieAtOnceStallTheirParentOnce(t *testing.T) {
 		}
 		k.MustInsert(root)
 		claims := k.MustClaim(w, tree.DefaultQueue, children)
-		sides := make([]store.Ending, children)
-		for i := range sides {
-			sides[i] = storetest.Dead(&claims[i])
+		outcomes := make([]store.Ending, children)
+		for i := range outcomes {
+			outcomes[i] = storetest.Dead(&claims[i])
 		}
-		require.Zero(t, race(t, s, w, sides...))
+		require.Zero(t, race(t, s, w, outcomes...))
 	}
 	require.Equal(t, times, k.QueryInt(`SELECT count(DISTINCT id) FROM stalls`))
 	require.Equal(t, times, k.QueryInt(`SELECT count(*) FROM stalls`), "times that a tree stalled")
 }
 
-func TestSixtyFourChildrenEndAtOnce(t *testing.T) {
+func TestSixtyFourChildrenSettleConcurrently(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const children = 64
@@ -192,11 +191,11 @@ func TestSixtyFourChildrenEndAtOnce(t *testing.T) {
 		k.MustInsert(root)
 		claims := k.MustClaim(w, tree.DefaultQueue, children)
 		require.Len(t, claims, children)
-		sides := make([]store.Ending, children)
-		for i := range sides {
-			sides[i] = ends[i%len(ends)](&claims[i])
+		outcomes := make([]store.Ending, children)
+		for i := range outcomes {
+			outcomes[i] = ends[i%len(ends)](&claims[i])
 		}
-		require.Equal(t, 1, race(t, s, w, sides...))
+		require.Equal(t, 1, race(t, s, w, outcomes...))
 		roots := k.MustClaim(w, tree.DefaultQueue, children)
 		require.Len(t, roots, 1)
 		require.Equal(t, [3]int{children / 2, children / 4, children / 4}, [3]int{roots[0].Completed, roots[0].Dead, roots[0].Cancelled})

@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// afterFailure is a tracer that calls do once, when a batch has failed and before its caller hears of it.
+// afterFailure is a tracer that calls do once, after a batch fails and before its caller gets the error.
 type afterFailure struct {
 	once sync.Once
 	do   func()
@@ -38,8 +38,8 @@ func (a *afterFailure) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.T
 
 func (a *afterFailure) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
-// failOnce makes the first UPDATE of jobs by application victim fail with a serialization failure. A sequence counts,
-// which no rollback turns back.
+// failOnce makes the first UPDATE of jobs by the application "victim" fail with a serialization failure. It counts with a
+// sequence, which a rollback does not reset.
 func failOnce(k *storetest.Fixture) {
 	k.T.Helper()
 	k.Exec(`CREATE SEQUENCE failures;
@@ -52,7 +52,7 @@ func failOnce(k *storetest.Fixture) {
 		CREATE TRIGGER fail_once AFTER UPDATE ON coppice.jobs FOR EACH STATEMENT EXECUTE FUNCTION fail_once()`)
 }
 
-func TestATransactionThatIsTriedAgainForgetsWhatItReadBefore(t *testing.T) {
+func TestRetriedSettleDiscardsEarlierReads(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -73,7 +73,7 @@ func TestATransactionThatIsTriedAgainForgetsWhatItReadBefore(t *testing.T) {
 	s, err := store.New(pool, k.DB.Schema)
 	require.NoError(t, err)
 
-	// The first try completes one job and fails with the other; until the second, others take the first job.
+	// The first try completes one job and fails on the other. Before the second try, the first job's fence changes.
 	got, err := s.Settle(t.Context(), w, []store.Ending{storetest.Completed(&claims[0]), storetest.Failed(&claims[1])})
 	require.NoError(t, err)
 	require.Equal(t, 2, k.QueryInt(`SELECT last_value FROM failures`), "the settle was tried twice")

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestAShareThatNoDecimalFractionIsCountsAsWhatWasMeant(t *testing.T) {
+func TestTolerateRatioHandlesInexactFractions(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
