@@ -72,13 +72,13 @@ func TestCancelAsksRunningJobToStopAndFirstOutcomeWins(t *testing.T) {
 		end   func(*store.Claim) store.Ending
 		state tree.State
 	}{
-		"it completes":     {storetest.Completed, tree.Completed},
-		"it stops":         {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndStopped) }, tree.Cancelled},
-		"it is released":   {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndReleased) }, tree.Cancelled},
-		"it is snoozed":    {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndSnoozed) }, tree.Cancelled},
-		"it fails":         {storetest.Failed, tree.Cancelled},
-		"it dies": {storetest.Dead, tree.Cancelled},
-		"it cancels":       {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndCancelled) }, tree.Cancelled},
+		"it completes":   {storetest.Completed, tree.Completed},
+		"it stops":       {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndStopped) }, tree.Cancelled},
+		"it is released": {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndReleased) }, tree.Cancelled},
+		"it is snoozed":  {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndSnoozed) }, tree.Cancelled},
+		"it fails":       {storetest.Failed, tree.Cancelled},
+		"it dies":        {storetest.Dead, tree.Cancelled},
+		"it cancels":     {func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndCancelled) }, tree.Cancelled},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

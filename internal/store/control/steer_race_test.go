@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/storetest"
@@ -32,11 +31,7 @@ func TestInterleavedHoldAndReleaseLeaveTreeUniform(t *testing.T) {
 			}
 			return ""
 		})
-		pool, err := pgxpool.NewWithConfig(t.Context(), config)
-		require.NoError(t, err)
-		t.Cleanup(pool.Close)
-		s, err := store.New(pool, k.DB.Schema)
-		require.NoError(t, err)
+		s, _ := k.WithConfig(config)
 		require.NoError(t, storetest.ErrorOf(c.ours(s, t.Context(), ids[0], store.ScopeTree, storetest.Actor())))
 		require.Equal(t, c.held, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE root_id = $1 AND held`, int64(ids[0])))
 	}

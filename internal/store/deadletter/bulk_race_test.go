@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/storetest"
@@ -165,7 +164,7 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 	each(func(i int) error {
 		return k.EditDead(t.Context(), ids[i+2], store.DeadEdit{Priority: new(5)}, storetest.Actor())
 	})
-	retainForAnHour(k, tree.DefaultQueue)
+	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	each(func(int) error {
 		_, err := k.PurgeDead(t.Context(), tree.DefaultQueue, 3)
 		return err
@@ -215,12 +214,6 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs d, coppice.bulks b WHERE NOT d.kept AND d.failed_at < b.started_at AND d.parent_id IS NULL
 		AND NOT EXISTS (SELECT FROM coppice.audit a WHERE a.root_id = d.root_id)`), "no matching entry was skipped")
 	k.RequireState(tree.Dead, keep...)
-}
-
-// retainForAnHour sets a queue's dead-letter retention to one hour.
-func retainForAnHour(k *storetest.Fixture, queue string) {
-	k.T.Helper()
-	k.Exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ($1, interval '1 hour') ON CONFLICT (name) DO UPDATE SET dead_retention = excluded.dead_retention`, queue)
 }
 
 // It is stepped, paused, resumed and cancelled concurrently, during its canary and after it.
@@ -317,11 +310,7 @@ func TestBulkSkipsEntryThatDiedAgainWhileLocked(t *testing.T) {
 	b := k.MustStartBulk(storetest.RetryAll())
 	config := k.DB.Pool.Config()
 	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // as used by the command line, and behind an older PgBouncer
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
-	require.NoError(t, err)
-	t.Cleanup(pool.Close)
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(t, err)
+	s, _ := k.WithConfig(config)
 	dies := k.Lock(`UPDATE coppice.dead_jobs SET failed_at = clock_timestamp(), claim_seq = claim_seq + 1 WHERE id = $1`, int64(ids[1]))
 	ended := make(chan *store.BulkStep, 1)
 	go func() { ended <- runToEnd((&storetest.Fixture{Store: s, T: t, DB: k.DB}), b.ID) }()

@@ -32,8 +32,8 @@ func TestGroupsAndFingerprintListsUseGroupIndex(t *testing.T) {
 				require.NoError(t, err)
 				return len(got)
 			},
-			"few, newest first":      func() int { return f.CountListed(few, store.DeadPage{}) },
-			"few, oldest first":      func() int { return f.CountListed(few, store.DeadPage{OldestFirst: true}) },
+			"few, newest first":    func() int { return f.CountListed(few, store.DeadPage{}) },
+			"few, oldest first":    func() int { return f.CountListed(few, store.DeadPage{OldestFirst: true}) },
 			"few, from the middle": func() int { return f.CountListed(few, store.DeadPage{After: middle}) },
 			"few of one group": func() int {
 				return f.CountListed(store.DeadFilter{Fingerprint: "few", Queue: "rare", Kind: "k", Reason: tree.ReasonFatal}, store.DeadPage{})
@@ -80,7 +80,7 @@ func TestCountOfShortTimeRangeReadsOnlyItsRows(t *testing.T) {
 		"in any queue": {FailedAfter: from, FailedBefore: from.Add(30 * 1e9)},
 		"in a queue":   {Queue: "bulk", FailedAfter: from, FailedBefore: from.Add(30 * 1e9)},
 		"since":        {FailedAfter: deadBase().Add(4969 * 1e9), Text: "error"},
-		"until":         {FailedBefore: deadBase().Add(30 * 1e9)},
+		"until":        {FailedBefore: deadBase().Add(30 * 1e9)},
 	} {
 		for what, query := range map[string]func() (int64, error){
 			"groups": func() (n int64, err error) {

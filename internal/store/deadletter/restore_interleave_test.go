@@ -332,7 +332,7 @@ type breakpoint struct {
 	mu      sync.Mutex // protects following fields
 	left    int        // statements until the pause; 0 means never
 	reached chan struct{}
-	resume    chan struct{}
+	resume  chan struct{}
 }
 
 // at arms the breakpoint. reached is closed when the session pauses, and closing resume lets it continue.
@@ -369,11 +369,7 @@ func withBreakpoint(k *storetest.Fixture, name string) (*store.Store, *breakpoin
 	h := &breakpoint{}
 	config.ConnConfig.RuntimeParams["application_name"] = name
 	config.ConnConfig.Tracer = h
-	pool, err := pgxpool.NewWithConfig(k.T.Context(), config)
-	require.NoError(k.T, err)
-	k.T.Cleanup(pool.Close)
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(k.T, err)
+	s, _ := k.WithConfig(config)
 	return s, h
 }
 

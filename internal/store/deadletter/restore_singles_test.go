@@ -92,7 +92,7 @@ func TestOnlyMonitoredBulksIndexRestoredJobs(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for _, c := range []struct {
-		spec   store.BulkSpec
+		spec      store.BulkSpec
 		monitored int
 	}{
 		{store.BulkSpec{}, 0},
@@ -104,7 +104,7 @@ func TestOnlyMonitoredBulksIndexRestoredJobs(t *testing.T) {
 			k.MustStepBulk(k.MustStartBulk(c.spec).ID)
 		}
 		require.Equal(t, 3, k.QueryInt(`SELECT count(bulk_id) FROM coppice.jobs`))
-		require.Equal(t, c.judged, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE judged`))
+		require.Equal(t, c.monitored, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE judged`))
 		k.CompleteNext(w, tree.DefaultQueue, 2)
 		k.CompleteNext(w, "parents", 1)
 	}

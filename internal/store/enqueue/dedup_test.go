@@ -131,9 +131,9 @@ type hookedTx struct {
 
 // Fragments that identify the statements in which an insert can race with other transactions.
 const (
-	holderLookupSQL   = "SELECT dedup_key"        // finds the holders of the keys
-	keyedInsertSQL = "ON CONFLICT (dedup_key)" // inserts the jobs whose keys are free
-	replaceLockSQL   = "FOR UPDATE) l ON true"   // locks the jobs to replace
+	holderLookupSQL = "SELECT dedup_key"        // finds the holders of the keys
+	keyedInsertSQL  = "ON CONFLICT (dedup_key)" // inserts the jobs whose keys are free
+	replaceLockSQL  = "FOR UPDATE) l ON true"   // locks the jobs to replace
 )
 
 func (m hookedTx) Begin(ctx context.Context) (pgx.Tx, error) {
@@ -176,8 +176,8 @@ func TestInsertGivesUpWhenHolderKeepsChanging(t *testing.T) {
 	holder := in.MustInsert(storetest.Deduped("a"))[0].ID
 	err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
 		hooks := map[string]func(){
-			holderLookupSQL:   func() { in.Complete(holder) },
-			keyedInsertSQL: func() { holder = in.MustInsert(storetest.Deduped("a"))[0].ID },
+			holderLookupSQL: func() { in.Complete(holder) },
+			keyedInsertSQL:  func() { holder = in.MustInsert(storetest.Deduped("a"))[0].ID },
 		}
 		_, err := in.InsertTx(t.Context(), store.PgxTx(hookedTx{tx, hooks}), storetest.PlanOf(t, storetest.Deduped("a")))
 		return err

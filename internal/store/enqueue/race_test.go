@@ -11,29 +11,12 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
-
-// concurrently starts n calls of f at the same moment and returns their results.
-func concurrently[T any](n int, f func(i int) (T, error)) ([]T, error) {
-	start := make(chan struct{})
-	out := make([]T, n)
-	var group errgroup.Group
-	for i := range n {
-		group.Go(func() (err error) {
-			<-start
-			out[i], err = f(i)
-			return err
-		})
-	}
-	close(start)
-	return out, group.Wait()
-}
 
 func TestConcurrentInsertsOfOneKeyShareOneJob(t *testing.T) {
 	t.Parallel()
@@ -42,8 +25,11 @@ func TestConcurrentInsertsOfOneKeyShareOneJob(t *testing.T) {
 	s := in.Configured(func(c *pgxpool.Config) { c.MaxConns = callers })
 	for round := range 5 {
 		p := storetest.PlanOf(t, storetest.Deduped(fmt.Sprint(round)))
-		out, err := concurrently(callers, func(int) ([]store.Inserted, error) { return s.Insert(t.Context(), p) })
-		require.NoError(t, err)
+		out := make([][]store.Inserted, callers)
+		storetest.Concurrently(t, callers, func(i int) (err error) {
+			out[i], err = s.Insert(t.Context(), p)
+			return err
+		})
 		made := 0
 		for _, one := range out {
 			require.Equal(t, out[0][0].ID, one[0].ID)
@@ -69,7 +55,7 @@ func TestInsertsRacingHolderCompletionAllSucceed(t *testing.T) {
 	for range times {
 		in.Exec(`DELETE FROM coppice.jobs`)
 		holder := in.MustInsert(storetest.Deduped("a"))[0].ID
-		out, err := concurrently(callers+1, func(i int) (store.Inserted, error) {
+		call := func(i int) (store.Inserted, error) {
 			switch i {
 			case callers:
 				_, err := s.Pool().Exec(context.Background(), `DELETE FROM coppice.jobs WHERE id = $1`, int64(holder))
@@ -90,8 +76,12 @@ func TestInsertsRacingHolderCompletionAllSucceed(t *testing.T) {
 				return store.Inserted{}, err
 			}
 			return out[0], nil
+		}
+		out := make([]store.Inserted, callers+1)
+		storetest.Concurrently(t, len(out), func(i int) (err error) {
+			out[i], err = call(i)
+			return err
 		})
-		require.NoError(t, err)
 		made := slices.DeleteFunc(slices.Clone(out), func(one store.Inserted) bool { return one.Duplicate })
 		require.LessOrEqual(t, len(made), 1, "one job takes the key over")
 		for _, one := range out {
@@ -132,13 +122,12 @@ func TestInsertsOfKeysInOppositeOrdersDoNotDeadlock(t *testing.T) {
 		plans := []*tree.Plan{storetest.PlanOf(t, up...), storetest.PlanOf(t, down...)}
 		for range c.rounds {
 			in.Exec(`DELETE FROM coppice.jobs`)
-			_, err := concurrently(4, func(i int) (struct{}, error) {
-				return struct{}{}, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+			storetest.Concurrently(t, 4, func(i int) error {
+				return in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
 					_, err := in.InsertTx(context.Background(), store.PgxTx(tx), plans[i%2])
 					return err
 				})
 			})
-			require.NoError(t, err)
 			require.Equal(t, c.keys, in.JobCount())
 		}
 	}
@@ -156,8 +145,12 @@ func TestInsertWorksAtAnyDefaultIsolationLevel(t *testing.T) {
 			storetest.PlanOf(t, storetest.Deduped("a"), storetest.Deduped("b")), storetest.PlanOf(t, storetest.Deduped("c")),
 		}
 		for range 10 {
-			_, err := concurrently(10, func(i int) ([]store.Inserted, error) { return s.Insert(context.Background(), plans[i%len(plans)]) })
-			require.NoError(t, err, level)
+			storetest.Concurrently(t, 10, func(i int) error {
+				if _, err := s.Insert(context.Background(), plans[i%len(plans)]); err != nil {
+					return fmt.Errorf("%s: %w", level, err)
+				}
+				return nil
+			})
 		}
 		require.Equal(t, 10*2*(1+2+450)+3, in.JobCount())
 	}

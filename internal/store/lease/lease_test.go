@@ -63,10 +63,7 @@ func TestHeartbeatOutsideBusyPoolRunsPoolHooks(t *testing.T) {
 		require.NoError(t, err)
 		config.MaxConns = 1
 		hook(config)
-		pool, err := pgxpool.NewWithConfig(t.Context(), config)
-		require.NoError(t, err)
-		s, err := store.New(pool, k.DB.Schema)
-		require.NoError(t, err)
+		s, pool := k.WithConfig(config)
 		taken, err := pool.Acquire(t.Context())
 		require.NoError(t, err)
 		w := k.Worker()
@@ -190,7 +187,7 @@ func TestReaperReconnectsWhenServerBecomesStandby(t *testing.T) {
 	k := storetest.New(t)
 	for name, write := range map[string]func(*store.Store) error{
 		"begin a pass": func(s *store.Store) error { _, err := s.BeginPass(t.Context(), "rescue", "test", 1); return err },
-		"rescue":      func(s *store.Store) error { _, err := s.Rescue(t.Context(), 10); return err },
+		"rescue":       func(s *store.Store) error { _, err := s.Rescue(t.Context(), 10); return err },
 	} {
 		s := k.WithPoolSize(1)
 		_, err := s.Pool().Exec(t.Context(), `SET default_transaction_read_only = on`)

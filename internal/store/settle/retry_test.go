@@ -67,11 +67,7 @@ func TestRetriedSettleDiscardsEarlierReads(t *testing.T) {
 	require.NoError(t, err)
 	config.ConnConfig.RuntimeParams["application_name"] = "victim"
 	config.ConnConfig.Tracer = tracer
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
-	require.NoError(t, err)
-	defer pool.Close()
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(t, err)
+	s, _ := k.WithConfig(config)
 
 	// The first try completes one job and fails on the other. Before the second try, the first job's fence changes.
 	got, err := s.Settle(t.Context(), w, []store.Ending{storetest.Completed(&claims[0]), storetest.Failed(&claims[1])})
