@@ -54,7 +54,7 @@ func TestGroupsAndFingerprintListsUseGroupIndex(t *testing.T) {
 			require.Equal(t, rows, query(), name)
 			f.Watch = ""
 			custom, generic := f.AnalyzeLast()
-			for mode, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
+			for mode, p := range map[string]*storetest.Node{"custom": custom, "generic": generic} {
 				require.Equal(t, []string{"dead_jobs_group"}, p.DeadScans(), "%s, %s, %s", name, statistics, mode)
 				require.LessOrEqual(t, p.RowsRead(), rows+120, "%s, %s, %s", name, statistics, mode)
 				require.LessOrEqual(t, p.Hit+p.Read, 2*rows+200, "%s, %s, %s: pages", name, statistics, mode)

@@ -90,7 +90,7 @@ func TestTenMillionDeadLettersAreListedAndGroupedQuickly(t *testing.T) {
 		got, err := f.Queues(t.Context(), store.QueueFilter{})
 		return len(got), err
 	})
-	f.PlanAndPurge(t, n, requireFast, store.DeadFilter{Fingerprint: common})
+	planAndPurge(t, f, n, requireFast, store.DeadFilter{Fingerprint: common})
 	report, err := f.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.True(t, report.OK(), report.String())

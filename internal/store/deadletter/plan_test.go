@@ -102,7 +102,7 @@ func TestDeadLetterPagesUseIndex(t *testing.T) {
 			require.NoError(t, err)
 			require.Len(t, got, l.rows, l.name)
 			custom, generic := f.AnalyzeLast()
-			for mode, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
+			for mode, p := range map[string]*storetest.Node{"custom": custom, "generic": generic} {
 				require.Equal(t, map[string]bool{l.index: true}, p.Scans(), "%s, %s, %s", l.name, statistics, mode)
 				require.Equal(t, l.index == "dead_jobs_tree", p.Sorts(), "%s, %s, %s: only a tree is sorted", l.name, statistics, mode)
 				require.LessOrEqual(t, p.RowsRead(), l.read, "%s, %s, %s", l.name, statistics, mode)

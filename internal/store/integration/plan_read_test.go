@@ -87,7 +87,7 @@ func TestReadsUseTheirIndexes(t *testing.T) {
 		for _, r := range reads {
 			require.NoError(t, r.run())
 			custom, generic := f.ExplainLast()
-			for kind, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
+			for kind, p := range map[string]*storetest.Node{"custom": custom, "generic": generic} {
 				got := p.Scans()
 				for scan := range got {
 					require.NotContains(t, scan, " of ", "%s, %s, %s plan: %v", r.name, statistics, kind, got)
@@ -116,7 +116,7 @@ func TestCheckProbesTheHistoryByItsIndex(t *testing.T) {
 		f.Last.Store(&[]storetest.Statement{(*f.Last.Load())[at]}) // of all that it sends in one go
 		f.Watch = ""
 		custom, generic := f.ExplainLast()
-		for kind, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
+		for kind, p := range map[string]*storetest.Node{"custom": custom, "generic": generic} {
 			got := p.Scans()
 			require.Contains(t, got, "history_id", "%s, %s plan", statistics, kind)
 			for scan := range got {

@@ -58,7 +58,7 @@ func TestAWalkEndsWithItsPartOfTheIndex(t *testing.T) {
 			require.NoError(t, err, name)
 			require.Equal(t, w.rows, rows, name)
 			custom, generic := f.AnalyzeLast()
-			for mode, p := range map[string]storetest.Plan{"custom": custom, "generic": generic} {
+			for mode, p := range map[string]*storetest.Node{"custom": custom, "generic": generic} {
 				t.Logf("%s, %s, %s: %d pages", name, statistics, mode, p.Hit+p.Read)
 				require.LessOrEqual(t, p.Hit+p.Read, w.pages, "%s, %s, %s", name, statistics, mode)
 			}

@@ -65,7 +65,7 @@ func TestSettleByLocationMatchesSettleByID(t *testing.T) {
 				(SELECT string_agg(r::text, E'\n' ORDER BY child_id) FROM coppice.results r))`)
 		}
 		if located {
-			require.NotContains(t, r.StatementNames(s), "complete in trees")
+			require.NotContains(t, r.StatementNames(), "complete in trees")
 		}
 		return tables, all
 	}
@@ -102,7 +102,7 @@ func TestOnlyLargeBatchesAreSettledByLocation(t *testing.T) {
 		got, err := s.Settle(t.Context(), w, batch)
 		require.NoError(t, err)
 		require.Empty(t, got.Lost)
-		require.Equal(t, c.want, r.StatementNames(s))
+		require.Equal(t, c.want, r.StatementNames())
 	}
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 }

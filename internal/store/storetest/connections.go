@@ -9,38 +9,86 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/testdb"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/store"
 )
 
-// WithSetting returns a store for whose connections something is set.
-func (k *Fixture) WithSetting(setting, value string) *store.Store {
+// WithConfig returns a store on a new pool, which is closed when the test ends.
+func (k *Fixture) WithConfig(config *pgxpool.Config) (*store.Store, *pgxpool.Pool) {
 	k.T.Helper()
-	config, err := pgxpool.ParseConfig(k.DB.URL)
-	require.NoError(k.T, err)
-	config.ConnConfig.RuntimeParams[setting] = value
 	pool, err := pgxpool.NewWithConfig(k.T.Context(), config)
 	require.NoError(k.T, err)
 	k.T.Cleanup(pool.Close)
 	s, err := store.New(pool, k.DB.Schema)
 	require.NoError(k.T, err)
-	return s
+	return s, pool
 }
 
-func ErrorOf[T any](_ T, err error) error { return err }
-
-// WithInterceptor returns a store whose statements are replaced by what instead returns for their names, unless that is "".
-func (k *Fixture) WithInterceptor(instead func(name string, args []any) string) *store.Store {
+// Configured returns a store on a new pool with the configuration of the fixture's pool, as changed by configure.
+func (k *Fixture) Configured(configure func(*pgxpool.Config)) *store.Store {
 	k.T.Helper()
 	config := k.DB.Pool.Config()
-	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
-		return instead(StatementName(sql), args)
-	})
+	configure(config)
 	s, _ := k.WithConfig(config)
 	return s
 }
 
-// WithRole is a store whose role may do what the grants say; {owner} is who owns the tables.
+// defaultConfig returns the configuration of the database's URL, without the changes that the fixture's pool has.
+func (k *Fixture) defaultConfig() *pgxpool.Config {
+	k.T.Helper()
+	config, err := pgxpool.ParseConfig(k.DB.URL)
+	require.NoError(k.T, err)
+	return config
+}
+
+// WithSetting returns a store whose connections have a run-time parameter set.
+func (k *Fixture) WithSetting(setting, value string) *store.Store {
+	k.T.Helper()
+	config := k.defaultConfig()
+	config.ConnConfig.RuntimeParams[setting] = value
+	s, _ := k.WithConfig(config)
+	return s
+}
+
+// WithoutLockWait returns a store whose lock timeout is one millisecond.
+func (k *Fixture) WithoutLockWait() *store.Store {
+	k.T.Helper()
+	return k.WithSetting("lock_timeout", "1ms")
+}
+
+// Session returns a store whose connections have the given application name.
+func (k *Fixture) Session(name string) *store.Store {
+	k.T.Helper()
+	return k.WithSetting("application_name", name)
+}
+
+// WithPoolSize returns a store on a new pool of n connections, all of them open.
+func (k *Fixture) WithPoolSize(n int) *store.Store {
+	k.T.Helper()
+	config := k.defaultConfig()
+	config.MaxConns = int32(n)
+	config.ConnConfig.RuntimeParams["application_name"] = k.T.Name()
+	s, pool := k.WithConfig(config)
+	conns := make([]*pgxpool.Conn, n)
+	for i := range conns {
+		var err error
+		conns[i], err = pool.Acquire(k.T.Context())
+		require.NoError(k.T, err)
+	}
+	for _, c := range conns {
+		c.Release()
+	}
+	return s
+}
+
+// WorkerGrants is what docs/operations.md tells the owner of the tables to grant to a worker's role.
+const WorkerGrants = `GRANT USAGE ON SCHEMA coppice TO {role};
+	GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA coppice TO {role};
+	GRANT USAGE ON ALL SEQUENCES IN SCHEMA coppice TO {role};
+	ALTER DEFAULT PRIVILEGES FOR ROLE {owner} IN SCHEMA coppice GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO {role}`
+
+// WithRole returns a store that connects as a new role. In grants, {role} is that role and {owner} owns the tables.
 func (k *Fixture) WithRole(grants string) *store.Store {
 	k.T.Helper()
 	ctx := context.Background()
@@ -57,27 +105,13 @@ func (k *Fixture) WithRole(grants string) *store.Store {
 		require.NoError(k.T, admin.Close(ctx))
 	})
 	config.ConnConfig.User, config.ConnConfig.Password = role, "oak"
-	pool, err := pgxpool.NewWithConfig(ctx, config)
-	require.NoError(k.T, err)
-	k.T.Cleanup(pool.Close)
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(k.T, err)
+	s, _ := k.WithConfig(config)
 	return s
 }
 
-// WorkerGrants is what docs/operations.md, Roles, has a worker's role get from the owner of the tables.
-const WorkerGrants = `GRANT USAGE ON SCHEMA coppice TO {role};
-	GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA coppice TO {role};
-	GRANT USAGE ON ALL SEQUENCES IN SCHEMA coppice TO {role};
-	ALTER DEFAULT PRIVILEGES FOR ROLE {owner} IN SCHEMA coppice GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO {role}`
-
-// WithConfig returns a store on a new pool, which is closed with the test.
-func (k *Fixture) WithConfig(config *pgxpool.Config) (*store.Store, *pgxpool.Pool) {
-	k.T.Helper()
-	pool, err := pgxpool.NewWithConfig(k.T.Context(), config)
-	require.NoError(k.T, err)
-	k.T.Cleanup(pool.Close)
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(k.T, err)
-	return s, pool
+// SettlingByLocation returns a store on the same pool that settles batches of any size by location.
+func SettlingByLocation(s *store.Store) *store.Store {
+	other, _ := store.New(s.Pool(), s.Schema()) // s has accepted both
+	pgdb.StateOf[settle.Overrides](pgdb.Of(other)).MinLocated = 1
+	return other
 }

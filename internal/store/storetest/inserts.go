@@ -9,76 +9,20 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	_ "github.com/lib/pq"
+	_ "github.com/lib/pq" // registers the driver "postgres"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// AuditCount counts the rows of the audit.
-func (in *Inserter) AuditCount(t testing.TB) (n int) {
-	t.Helper()
-	require.NoError(t, in.DB.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.audit`).Scan(&n))
-	return n
-}
-
-// Item is the args of most inserts.
-type Item struct {
-	Name string `json:"name,omitempty"`
-}
-
-func (Item) Kind() string { return "sprig" }
-
-// Raw is args that are written as they are.
-type Raw string
-
-func (Raw) Kind() string { return "raw" }
-
-func (r Raw) MarshalJSON() ([]byte, error) { return []byte(r), nil }
-
-// Inserter is a kit for tests of inserts.
+// Inserter is a fixture for tests of inserts.
 type Inserter struct{ *Fixture }
 
+// NewInserter returns an Inserter on a new database.
 func NewInserter(t testing.TB) *Inserter {
 	t.Helper()
 	return &Inserter{New(t)}
-}
-
-// OpenSQL opens the database through database/sql.
-func (in *Inserter) OpenSQL(driver string) *sql.DB {
-	in.T.Helper()
-	db, err := sql.Open(driver, in.DB.URL)
-	require.NoError(in.T, err)
-	in.T.Cleanup(func() { require.NoError(in.T, db.Close()) })
-	return db
-}
-
-// Configured returns a store on a pool of its own, as configured.
-func (in *Inserter) Configured(configure func(*pgxpool.Config)) *store.Store {
-	in.T.Helper()
-	config := in.DB.Pool.Config()
-	configure(config)
-	pool, err := pgxpool.NewWithConfig(in.T.Context(), config)
-	require.NoError(in.T, err)
-	in.T.Cleanup(pool.Close)
-	s, err := store.New(pool, in.DB.Schema)
-	require.NoError(in.T, err)
-	return s
-}
-
-func (in *Inserter) JobCount() (n int) {
-	in.T.Helper()
-	require.NoError(in.T, in.DB.Pool.QueryRow(in.T.Context(), `SELECT count(*) FROM coppice.jobs`).Scan(&n))
-	return n
-}
-
-// ExplainFixed plans nodes that are in order.
-func PlanOf(t testing.TB, nodes ...*tree.Node) *tree.Plan {
-	t.Helper()
-	p, err := tree.NewPlan(nodes...)
-	require.NoError(t, err)
-	return p
 }
 
 // MustInsert inserts nodes in a transaction of their own.
@@ -89,14 +33,26 @@ func (in *Inserter) MustInsert(nodes ...*tree.Node) []store.Inserted {
 	return out
 }
 
-// Complete ends a live job as a worker would, by hand.
+// Complete deletes a live job, as its completion would.
 func (in *Inserter) Complete(id tree.ID) {
 	in.T.Helper()
 	in.Exec(`DELETE FROM coppice.jobs WHERE id = $1`, int64(id))
 }
 
-// Rows is what is stored of each job, a line each: every column but ids and times, which are replaced by places
-// and spans.
+// JobCount returns the number of live jobs.
+func (in *Inserter) JobCount() int {
+	in.T.Helper()
+	return in.QueryInt(`SELECT count(*) FROM coppice.jobs`)
+}
+
+// AuditCount returns the number of audit rows.
+func (in *Inserter) AuditCount(t testing.TB) (n int) {
+	t.Helper()
+	require.NoError(t, in.DB.Pool.QueryRow(t.Context(), `SELECT count(*) FROM coppice.audit`).Scan(&n))
+	return n
+}
+
+// Rows returns a line for each live job with all its columns. Ids are replaced by line numbers and times by durations.
 func (in *Inserter) Rows() []string {
 	in.T.Helper()
 	var columns string
@@ -109,26 +65,48 @@ func (in *Inserter) Rows() []string {
 		FROM coppice.jobs j ORDER BY j.id`)
 	require.NoError(in.T, err)
 	defer rows.Close()
-	place := map[int64]int{}
+	index := map[int64]int{}
 	var out []string
 	for rows.Next() {
 		var id, parent, root int64
-		var due, rest string
-		require.NoError(in.T, rows.Scan(&id, &parent, &root, &due, &rest))
+		var due, others string
+		require.NoError(in.T, rows.Scan(&id, &parent, &root, &due, &others))
 		out = append(out, "")
-		place[id] = len(out) // from 1; 0 is no parent
-		out[len(out)-1] = fmt.Sprintf("parent %d, root %d, due %s, %s", place[parent], place[root], due, rest)
+		index[id] = len(out) // from 1; 0 is no parent
+		out[len(out)-1] = fmt.Sprintf("parent %d, root %d, due %s, %s", index[parent], index[root], due, others)
 	}
 	require.NoError(in.T, rows.Err())
 	return out
 }
 
-// InTx runs f in a transaction of pgx and commits it.
+// LockJobs locks the jobs table exclusively until release is called.
+func (in *Inserter) LockJobs() (release func()) {
+	in.T.Helper()
+	conn, err := pgx.Connect(in.T.Context(), in.DB.URL)
+	require.NoError(in.T, err)
+	_, err = conn.Exec(in.T.Context(), `BEGIN; LOCK TABLE coppice.jobs IN ACCESS EXCLUSIVE MODE`)
+	require.NoError(in.T, err)
+	return func() { require.NoError(in.T, conn.Close(context.Background())) }
+}
+
+// OpenSQL opens the database through a database/sql driver.
+func (in *Inserter) OpenSQL(driver string) *sql.DB {
+	in.T.Helper()
+	db, err := sql.Open(driver, in.DB.URL)
+	require.NoError(in.T, err)
+	in.T.Cleanup(func() { require.NoError(in.T, db.Close()) })
+	return db
+}
+
+// ErrRollback is the error with which a test rolls back the caller's transaction.
+var ErrRollback = errors.New("the caller rolled back")
+
+// InTx runs f in a pgx transaction and commits it unless f fails.
 func (in *Inserter) InTx(options pgx.TxOptions, f func(tx pgx.Tx) error) error {
 	return pgx.BeginTxFunc(in.T.Context(), in.DB.Pool, options, f)
 }
 
-// InSQLTx runs f in a transaction of database/sql and commits it.
+// InSQLTx runs f in a database/sql transaction and commits it unless f fails.
 func InSQLTx(ctx context.Context, db *sql.DB, f func(tx *sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
@@ -141,12 +119,34 @@ func InSQLTx(ctx context.Context, db *sql.DB, f func(tx *sql.Tx) error) error {
 	return tx.Commit()
 }
 
-// InsertPath is one way into the database.
+// InEachTx runs f in a transaction of pgx and of each database/sql driver, and commits it. exec runs a statement in the same
+// transaction.
+func (in *Inserter) InEachTx(f func(name string, tx store.Tx, exec func(string) error) error) {
+	in.T.Helper()
+	ctx := in.T.Context()
+	require.NoError(in.T, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
+		return f("pgx.Tx", store.PgxTx(tx), func(text string) error {
+			_, err := tx.Exec(ctx, text)
+			return err
+		})
+	}), "pgx.Tx")
+	for _, driver := range []string{"pgx", "postgres"} {
+		require.NoError(in.T, InSQLTx(ctx, in.OpenSQL(driver), func(tx *sql.Tx) error {
+			return f("sql.Tx of "+driver, store.SQLTx(tx), func(text string) error {
+				_, err := tx.ExecContext(ctx, text)
+				return err
+			})
+		}), driver)
+	}
+}
+
+// InsertPath is one way to insert a plan.
 type InsertPath struct {
 	Name   string
 	Insert func(*tree.Plan) ([]store.Inserted, error)
 }
 
+// Paths returns every way to insert: with and without a pgx transaction in each mode, and through each database/sql driver.
 func (in *Inserter) Paths(modes ...pgx.QueryExecMode) []InsertPath {
 	ctx := in.T.Context()
 	var all []InsertPath
@@ -172,37 +172,4 @@ func (in *Inserter) Paths(modes ...pgx.QueryExecMode) []InsertPath {
 		}})
 	}
 	return all
-}
-
-// InEachTx runs f in a transaction that is committed, of pgx and of each driver of database/sql. exec runs
-// a statement of the caller's in the same transaction.
-func (in *Inserter) InEachTx(f func(name string, tx store.Tx, exec func(string) error) error) {
-	in.T.Helper()
-	ctx := in.T.Context()
-	require.NoError(in.T, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
-		return f("pgx.Tx", store.PgxTx(tx), func(text string) error {
-			_, err := tx.Exec(ctx, text)
-			return err
-		})
-	}), "pgx.Tx")
-	for _, driver := range []string{"pgx", "postgres"} {
-		require.NoError(in.T, InSQLTx(ctx, in.OpenSQL(driver), func(tx *sql.Tx) error {
-			return f("sql.Tx of "+driver, store.SQLTx(tx), func(text string) error {
-				_, err := tx.ExecContext(ctx, text)
-				return err
-			})
-		}), driver)
-	}
-}
-
-var ErrRollback = errors.New("the caller changed its mind")
-
-// LockJobs keeps everybody out of the table until release is called.
-func (in *Inserter) LockJobs() (release func()) {
-	in.T.Helper()
-	conn, err := pgx.Connect(in.T.Context(), in.DB.URL)
-	require.NoError(in.T, err)
-	_, err = conn.Exec(in.T.Context(), `BEGIN; LOCK TABLE coppice.jobs IN ACCESS EXCLUSIVE MODE`)
-	require.NoError(in.T, err)
-	return func() { require.NoError(in.T, conn.Close(context.Background())) }
 }

@@ -17,21 +17,16 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// Tables is a database of one test's own, with what its store last asked the server.
+// Tables is a store on a database of the test's own, for tests that write rows directly. It records the last statements sent, and
+// does not check the invariants when the test ends.
 type Tables struct {
 	*store.Store
 	t     testing.TB
-	Watch string                      // if set, only statements that contain it are remembered
+	Watch string                      // if set, only statements that contain it are recorded
 	Last  atomic.Pointer[[]Statement] // a transaction of one round trip, or one statement
 }
 
-// Statement is one query with its parameters, as sent.
-type Statement struct {
-	SQL  string
-	Args []any
-}
-
-// NewTables makes a store on a database of the test's own, over connections that remember what they send.
+// NewTables returns empty tables.
 func NewTables(t testing.TB) *Tables {
 	t.Helper()
 	db := testdb.New(t)
@@ -47,46 +42,23 @@ func NewTables(t testing.TB) *Tables {
 	return f
 }
 
-// The methods that follow make f a tracer that remembers what was sent, for tests of plans.
-
-func (f *Tables) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
-	if strings.Contains(q.SQL, f.Watch) {
-		f.Last.Store(&[]Statement{{q.SQL, q.Args}})
-	}
-	return ctx
-}
-
-func (f *Tables) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
-
-func (f *Tables) TraceBatchStart(ctx context.Context, _ *pgx.Conn, b pgx.TraceBatchStartData) context.Context {
-	var sent []Statement
-	for _, q := range b.Batch.QueuedQueries {
-		sent = append(sent, Statement{q.SQL, q.Arguments})
-	}
-	f.Last.Store(&sent)
-	return ctx
-}
-
-func (f *Tables) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
-
-func (f *Tables) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
-
-// SQL writes the fixture's schema into a statement, in place of {s}.
+// SQL replaces {s} in a statement with the quoted schema name.
 func (f *Tables) SQL(text string) string {
 	return strings.ReplaceAll(text, "{s}", pgx.Identifier{f.Schema()}.Sanitize())
 }
 
-// Exec runs statements on the fixture's schema.
+// Exec runs statements in which {s} stands for the schema.
 func (f *Tables) Exec(text string) {
 	f.t.Helper()
 	_, err := f.Pool().Exec(f.t.Context(), f.SQL(text))
 	require.NoError(f.t, err)
 }
 
-// Row is a row to be put into a table; what it does not name has the columns' defaults, or these: a job is a
-// root of kind k in queue q with args {}, live ones are ready, finished ones completed.
+// Row holds column values for Put.
 type Row map[string]any
 
+// Put inserts a row. By default a job is a root of kind "k" in queue "q" with args {}, ready if live and completed if in the
+// history.
 func (f *Tables) Put(table string, r Row) {
 	f.t.Helper()
 	if id, ok := r["id"]; ok && table != "workers" {
@@ -111,3 +83,30 @@ func (f *Tables) Put(table string, r Row) {
 		table, strings.Join(columns, ", "), strings.Join(values, ", "))), args...)
 	require.NoError(f.t, err)
 }
+
+// TraceQueryStart records a statement in Last if it contains Watch.
+func (f *Tables) TraceQueryStart(ctx context.Context, _ *pgx.Conn, q pgx.TraceQueryStartData) context.Context {
+	if strings.Contains(q.SQL, f.Watch) {
+		f.Last.Store(&[]Statement{{q.SQL, q.Args}})
+	}
+	return ctx
+}
+
+// TraceQueryEnd implements pgx.QueryTracer.
+func (f *Tables) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+
+// TraceBatchStart records a batch in Last.
+func (f *Tables) TraceBatchStart(ctx context.Context, _ *pgx.Conn, b pgx.TraceBatchStartData) context.Context {
+	var sent []Statement
+	for _, q := range b.Batch.QueuedQueries {
+		sent = append(sent, Statement{q.SQL, q.Arguments})
+	}
+	f.Last.Store(&sent)
+	return ctx
+}
+
+// TraceBatchQuery implements pgx.BatchTracer.
+func (f *Tables) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
+
+// TraceBatchEnd implements pgx.BatchTracer.
+func (f *Tables) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}

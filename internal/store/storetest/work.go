@@ -1,0 +1,72 @@
+package storetest
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/store"
+)
+
+// ScaleRun is an operation whose work is measured.
+type ScaleRun func(ctx context.Context, s *store.Store) error
+
+// ServerWork counts what the server executes for a store.
+type ServerWork struct {
+	Statements int
+	Rows       float64 // produced or discarded, summed over all plan nodes
+}
+
+// executedNode is a plan node as auto_explain reports it. Rows are averages per loop.
+type executedNode struct {
+	Rows      float64        `json:"Actual Rows"`
+	Loops     float64        `json:"Actual Loops"`
+	Filtered  float64        `json:"Rows Removed by Filter"`
+	NotJoined float64        `json:"Rows Removed by Join Filter"`
+	Children  []executedNode `json:"Plans"`
+}
+
+func (n *executedNode) rows() float64 {
+	total := max(n.Rows+n.Filtered+n.NotJoined, 1) * n.Loops
+	for i := range n.Children {
+		total += n.Children[i].rows()
+	}
+	return total
+}
+
+// WorkOf returns the work of an operation. The runs in before precede it on the same new connection, to which auto_explain reports
+// every plan that is executed.
+func (k *Fixture) WorkOf(run ScaleRun, before ...ScaleRun) (work ServerWork) {
+	k.T.Helper()
+	config, err := pgxpool.ParseConfig(k.DB.Admin) // LOAD needs a superuser
+	require.NoError(k.T, err)
+	config.MaxConns = 1
+	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		return ErrorOf(conn.Exec(ctx, `LOAD 'auto_explain'; SET auto_explain.log_min_duration = 0;
+			SET auto_explain.log_analyze = on; SET auto_explain.log_timing = off;
+			SET auto_explain.log_format = json; SET auto_explain.log_level = notice`))
+	}
+	config.ConnConfig.OnNotice = func(_ *pgconn.PgConn, notice *pgconn.Notice) {
+		var report struct{ Plan executedNode }
+		_, text, _ := strings.Cut(notice.Message, "plan:")
+		assert.NoError(k.T, json.Unmarshal([]byte(text), &report), notice.Message)
+		work.Statements++
+		work.Rows += report.Plan.rows()
+	}
+	pool, err := pgxpool.NewWithConfig(k.T.Context(), config)
+	require.NoError(k.T, err)
+	defer pool.Close()
+	s, err := store.New(pool, k.DB.Schema)
+	require.NoError(k.T, err)
+	for _, run := range append(before, run) {
+		work = ServerWork{}
+		require.NoError(k.T, run(k.T.Context(), s))
+	}
+	return work
+}
