@@ -184,6 +184,14 @@ linters:
             - github.com/coppicehq/coppice/internal/store/queues
             - github.com/coppicehq/coppice/internal/store/settle
           deny: *layers
+        store-lookup:
+          files: ["**/internal/store/lookup/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/deadletter
+          deny: *layers
         engine:
           files: ["**/engine/*.go", "**/engine/internal/**", "!$test"]
           deny:

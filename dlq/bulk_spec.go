@@ -1,6 +1,6 @@
 package dlq
 
-import "github.com/coppicehq/coppice/store"
+import "github.com/coppicehq/coppice/internal/store/deadletter"
 
 // BulkSpec defines a bulk operation. Its Check method validates it without using the database. Fields:
 //
@@ -12,15 +12,15 @@ import "github.com/coppicehq/coppice/store"
 //     A tree is restored all at once, and the next one waits correspondingly longer.
 //   - Canary ([*Canary]): if not nil, a retry restores a few trees first. It excludes the options Delay and Spread.
 //   - Stop ([*BulkStop]): if not nil, a retry stops when too many restored jobs die again.
-type BulkSpec = store.BulkSpec
+type BulkSpec = deadletter.BulkSpec
 
 // BulkKind is what a bulk operation does with dead letters, as a string.
-type BulkKind = store.BulkKind
+type BulkKind = deadletter.BulkKind
 
 // Kinds of bulk operation.
 const (
-	BulkRetry  BulkKind = store.BulkRetry  // as [Letters.Retry]
-	BulkDelete BulkKind = store.BulkDelete // as [Letters.Delete]
+	BulkRetry  BulkKind = deadletter.BulkRetry  // as [Letters.Retry]
+	BulkDelete BulkKind = deadletter.BulkDelete // as [Letters.Delete]
 )
 
 // Canary makes a bulk retry restore its oldest trees first and continue only if enough of them succeed. Fields:
@@ -30,21 +30,21 @@ const (
 //     restored job completes, along with its new children and the finalizers that it unblocks.
 //   - Within (time.Duration): the time allowed after the last of them is restored, from [MinCanaryWithin] to
 //     [MaxCanaryWithin]. Zero means [DefaultCanaryWithin].
-type Canary = store.Canary
+type Canary = deadletter.Canary
 
 // BulkStop stops a bulk retry when too many of the restored jobs, or of their new descendants, die. Fields:
 //
 //   - Share (float64): the fraction of the ended jobs that may have died, at least 0 and less than 1.
 //   - After (int): how many jobs must end before Share applies. Zero means [DefaultStopAfter].
-type BulkStop = store.BulkStop
+type BulkStop = deadletter.BulkStop
 
 // Limits and defaults of a [BulkSpec].
 const (
-	MaxBulkIDs          = store.MaxBulkIDs
-	MaxBulkPace         = store.MaxBulkPace // dead letters per second
-	MaxCanaryTrees      = store.MaxCanaryTrees
-	MinCanaryWithin     = store.MinCanaryWithin
-	MaxCanaryWithin     = store.MaxCanaryWithin
-	DefaultCanaryWithin = store.DefaultCanaryWithin
-	DefaultStopAfter    = store.DefaultStopAfter
+	MaxBulkIDs          = deadletter.MaxBulkIDs
+	MaxBulkPace         = deadletter.MaxBulkPace // dead letters per second
+	MaxCanaryTrees      = deadletter.MaxCanaryTrees
+	MinCanaryWithin     = deadletter.MinCanaryWithin
+	MaxCanaryWithin     = deadletter.MaxCanaryWithin
+	DefaultCanaryWithin = deadletter.DefaultCanaryWithin
+	DefaultStopAfter    = deadletter.DefaultStopAfter
 )

@@ -1,6 +1,6 @@
 package dlq
 
-import "github.com/coppicehq/coppice/store"
+import "github.com/coppicehq/coppice/internal/store/deadletter"
 
 // Bulk holds the parameters and progress of a bulk operation. Its Left method estimates the entries that remain, and
 // its Tried method counts the canary's restored trees. Fields:
@@ -30,32 +30,32 @@ import "github.com/coppicehq/coppice/store"
 //   - Failures ([]BulkFailure): the first few failed entries.
 //   - CanaryTrees ([]tree.ID): the canary's trees so far, in the order of their restore.
 //   - CanaryPassed (bool): whether the canary succeeded.
-type Bulk = store.Bulk
+type Bulk = deadletter.Bulk
 
 // BulkID identifies a bulk operation. It is an int64; ids start at 1 and ascend.
-type BulkID = store.BulkID
+type BulkID = deadletter.BulkID
 
 // BulkState is the state of a bulk operation, as a string. Its Ended method reports whether the state is final.
-type BulkState = store.BulkState
+type BulkState = deadletter.BulkState
 
 // States of a bulk operation. The last three are final.
 const (
-	BulkRunning   BulkState = store.BulkRunning
-	BulkCanary    BulkState = store.BulkCanary    // restoring the canary's trees or waiting for their outcome
-	BulkPaused    BulkState = store.BulkPaused    // by [Letters.Pause]
-	BulkStopped   BulkState = store.BulkStopped   // by its [Canary] or [BulkStop]
-	BulkCancelled BulkState = store.BulkCancelled // by [Letters.Cancel]
-	BulkDone      BulkState = store.BulkDone
+	BulkRunning   BulkState = deadletter.BulkRunning
+	BulkCanary    BulkState = deadletter.BulkCanary    // restoring the canary's trees or waiting for their outcome
+	BulkPaused    BulkState = deadletter.BulkPaused    // by [Letters.Pause]
+	BulkStopped   BulkState = deadletter.BulkStopped   // by its [Canary] or [BulkStop]
+	BulkCancelled BulkState = deadletter.BulkCancelled // by [Letters.Cancel]
+	BulkDone      BulkState = deadletter.BulkDone
 )
 
 // BulkSums holds further totals of a bulk retry. Fields, all of type int64:
 //
 //   - Waiting, Again, Stopped, Reopened, Detached, Keys: as in [Retried].
 //   - Along: entries restored early, together with another entry of their tree.
-type BulkSums = store.BulkSums
+type BulkSums = deadletter.BulkSums
 
 // BulkFailure is an entry whose tree the database rejected. Fields:
 //
 //   - ID (tree.ID): the entry.
 //   - Error (string): the database's error.
-type BulkFailure = store.BulkFailure
+type BulkFailure = deadletter.BulkFailure

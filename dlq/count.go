@@ -4,18 +4,16 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/store"
 )
 
 // Count returns the number of dead letters that match f. A filter on only queue, kind, reason and fingerprint
 // uses precomputed counts; any other filter reads the matching rows.
 func (l *Letters) Count(ctx context.Context, f Filter) (int64, error) {
-	return deadletter.CountDead(ctx, pgdb.Of(l.store), f)
+	return deadletter.CountDead(ctx, l.db, f)
 }
 
 // MaxGroups is the maximum number of groups that [Letters.Groups] returns.
-const MaxGroups = store.MaxDeadGroups
+const MaxGroups = deadletter.MaxDeadGroups
 
 // Group summarizes the dead letters that share a queue, kind, reason and fingerprint. Fields:
 //
@@ -26,7 +24,7 @@ const MaxGroups = store.MaxDeadGroups
 //   - FirstAge, LastAge (time.Duration): the time since First and Last, by the database clock.
 //   - Sample (tree.ID): an arbitrary member.
 //   - Error (string): the error of Sample, if any, in at most [tree.MaxErrorBytes].
-type Group = store.DeadGroup
+type Group = deadletter.DeadGroup
 
 // Groups returns exact counts of the dead letters that match f by queue, kind, reason and fingerprint, largest
 // group first. more reports whether the list was truncated to [MaxGroups].
@@ -36,5 +34,5 @@ type Group = store.DeadGroup
 //
 // Errors: [ErrBadFilter].
 func (l *Letters) Groups(ctx context.Context, f Filter) (groups []Group, more bool, err error) {
-	return deadletter.DeadGroups(ctx, pgdb.Of(l.store), f)
+	return deadletter.DeadGroups(ctx, l.db, f)
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -30,7 +30,7 @@ func order(oldest bool) string {
 }
 
 // formatCursor encodes the key, or returns "" if it is nil.
-func formatCursor(key *store.DeadKey, order string) string {
+func formatCursor(key *deadletter.DeadKey, order string) string {
 	if key == nil {
 		return ""
 	}
@@ -38,7 +38,7 @@ func formatCursor(key *store.DeadKey, order string) string {
 }
 
 // parseCursor accepts only the exact output of formatCursor, not other encodings of the same key.
-func parseCursor(text string, oldest bool) (*store.DeadKey, error) {
+func parseCursor(text string, oldest bool) (*deadletter.DeadKey, error) {
 	if text == "" {
 		return nil, nil
 	}
@@ -48,7 +48,7 @@ func parseCursor(text string, oldest bool) (*store.DeadKey, error) {
 	}
 	var direction string
 	var micros int64
-	var key store.DeadKey
+	var key deadletter.DeadKey
 	if _, err := fmt.Sscanf(string(raw), cursorFormat, &direction, &micros, &key.ID); err != nil {
 		return nil, malformedCursor(text)
 	}

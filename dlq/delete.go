@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -15,12 +13,17 @@ import (
 //   - Resumed (int): the finalizers that have nothing left to wait for.
 //   - Refused ([]Refusal): the entries that were not deleted, in request order.
 //   - Woken ([]string): the queues in which a job became ready or scheduled, in ascending order.
-type Deleted = store.Deleted
+type Deleted = deadletter.Deleted
 
-// Delete permanently removes dead letters; see [store.Store.DeleteDead]. Finalizers with nothing left to wait
-// for proceed, and their workers are woken.
+// Delete permanently removes up to [MaxEntries] dead letters, with their errors and their children's results.
+// Finalizers with nothing left to wait for proceed, and their workers are woken. Dead children of a deleted job become
+// orphans. Jobs that are not dead letters or have live children are listed in the result's Refused field.
+//
+// An entry is skipped if the database rejects it, or if another transaction keeps it or its parent locked for two
+// seconds or the session's lock_timeout ([*store.LockedError]). The others are still deleted, and
+// the error names the first skipped entry. After any error, the result reports what was deleted.
 func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, error) {
-	out, err := deadletter.DeleteDead(ctx, pgdb.Of(l.store), ids, by)
+	out, err := deadletter.DeleteDead(ctx, l.db, ids, by)
 	l.wake(ctx, out.Woken)
 	return out, err
 }
@@ -33,12 +36,12 @@ func (l *Letters) Delete(ctx context.Context, by By, ids ...tree.ID) (*Deleted, 
 //   - Kept (int64): matches that would be deleted although they are exempt from retention.
 //   - Orphans (int64): remaining dead letters whose parents would be deleted.
 //   - AtLeast (bool): only [DeletePlanEntries] matches were examined, so the counts may be higher, and Orphans also lower.
-type DeletePlan = store.DeletePlan
+type DeletePlan = deadletter.DeletePlan
 
 // DeletePlanEntries is the maximum number of matches that a [DeletePlan] examines.
-const DeletePlanEntries = store.DeletePlanEntries
+const DeletePlanEntries = deadletter.DeletePlanEntries
 
 // PlanDelete reports the effects of deleting the dead letters that match f. It writes nothing.
 func (l *Letters) PlanDelete(ctx context.Context, f Filter) (DeletePlan, error) {
-	return deadletter.PlanDelete(ctx, pgdb.Of(l.store), f)
+	return deadletter.PlanDelete(ctx, l.db, f)
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -21,28 +19,28 @@ import (
 //   - StepDone (string): the once-only step during which the job died, to be marked as done so that a retry skips it.
 //   - StepResult (json.RawMessage): the result that the handler receives for that step, in at most
 //     [tree.MaxCheckpointBytes]. Nil means the zero value.
-type Edit = store.DeadEdit
+type Edit = deadletter.DeadEdit
 
 // ErrNotInStep is wrapped by the error returned for an [Edit] whose StepDone is not a step during which the job died.
-var ErrNotInStep = store.ErrNotInStep
+var ErrNotInStep = deadletter.ErrNotInStep
 
 // Edit changes a dead letter and records the old and new values in the audit log. Invalid edits are rejected
 // before anything is written. Live jobs cannot be edited: if id is not a dead letter, the error wraps
 // [ErrNotFound].
 func (l *Letters) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
-	return notFound(id, deadletter.EditDead(ctx, pgdb.Of(l.store), id, edit, by))
+	return notFound(id, deadletter.EditDead(ctx, l.db, id, edit, by))
 }
 
 // EditAndRetry edits and retries a dead letter in one transaction. If either part is refused, nothing is
 // written. A refused retry is reported in the result's Refused field.
 func (l *Letters) EditAndRetry(ctx context.Context, by By, id tree.ID, edit Edit, o Options) (*Retried, error) {
-	out, err := deadletter.EditAndRestore(ctx, pgdb.Of(l.store), id, edit, o, by)
+	out, err := deadletter.EditAndRestore(ctx, l.db, id, edit, o, by)
 	l.wake(ctx, out.Woken)
 	return out, notFound(id, err)
 }
 
 func notFound(id tree.ID, err error) error {
-	if errors.Is(err, store.ErrNotDead) {
+	if errors.Is(err, deadletter.ErrNotDead) {
 		return fmt.Errorf("job %d: %w", id, ErrNotFound)
 	}
 	return err

@@ -1,6 +1,9 @@
 package dlq
 
-import "github.com/coppicehq/coppice/store"
+import (
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+)
 
 // Filter selects the dead letters that match every field that is set. The zero value matches all of them. Its IsZero
 // method reports whether no field is set, and its Check method validates it without using the database. Fields:
@@ -26,18 +29,18 @@ import "github.com/coppicehq/coppice/store"
 //   - MinAttempts, MaxAttempts (int): inclusive bounds on the attempts started. Zero means no bound.
 //   - Kept (*bool): whether the dead letter is exempt from retention. Nil matches both.
 //   - All (bool): confirms that every dead letter is intended; see [ErrAll]. It does not override the other fields.
-type Filter = store.DeadFilter
+type Filter = deadletter.DeadFilter
 
 // Limits of a [Filter].
 const (
-	MaxFilterIDs  = store.MaxFilterIDs  // values in each list
-	MaxFilterText = store.MaxFilterText // characters of Text
-	MaxFilterArgs = store.MaxFilterArgs // bytes of Args
+	MaxFilterIDs  = deadletter.MaxFilterIDs  // values in each list
+	MaxFilterText = deadletter.MaxFilterText // characters of Text
+	MaxFilterArgs = deadletter.MaxFilterArgs // bytes of Args
 )
 
 // ErrBadFilter is wrapped by the error returned for an invalid [Filter]. The message gives the reason.
-var ErrBadFilter = store.ErrBadFilter
+var ErrBadFilter = jobsql.ErrBadFilter
 
 // ErrAll is returned when an operation is given an empty filter. Set the filter's All field to act on every
 // dead letter.
-var ErrAll = store.ErrAll
+var ErrAll = deadletter.ErrAll

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -14,7 +14,7 @@ import (
 var ErrNotFound = errors.New("not in the dead-letter queue")
 
 // MaxErrors is the maximum number of failed attempts that [Letters.Get] returns. Older ones are omitted.
-const MaxErrors = store.MaxPage
+const MaxErrors = jobsql.MaxPage
 
 // Letter is a complete dead letter.
 type Letter struct {
@@ -29,9 +29,9 @@ type Letter struct {
 // Get returns one dead letter. If id is not in the dead-letter queue, the error wraps [ErrNotFound] and
 // includes the job's current state.
 func (l *Letters) Get(ctx context.Context, id tree.ID) (*Letter, error) {
-	job, attempts, err := l.store.JobAndErrors(ctx, id, MaxErrors)
+	job, attempts, err := jobsql.ReadJobAndErrors(ctx, l.db, id, MaxErrors)
 	switch {
-	case errors.Is(err, store.ErrNotFound):
+	case errors.Is(err, jobsql.ErrNotFound):
 		return nil, fmt.Errorf("job %d: %w, and neither live nor in the history", id, ErrNotFound)
 	case err != nil:
 		return nil, err

@@ -1,6 +1,6 @@
 package dlq
 
-import "github.com/coppicehq/coppice/store"
+import "github.com/coppicehq/coppice/internal/store/jobsql"
 
 // JobRow is everything stored about a job. Zero means none, or the worker's default. Fields for identity and state:
 //
@@ -67,13 +67,13 @@ import "github.com/coppicehq/coppice/store"
 //   - FinishedAt (*time.Time): when it completed or was cancelled.
 //   - Result (json.RawMessage): its result.
 //   - Skipped (bool): whether its guard completed it without running it.
-type JobRow = store.JobRow
+type JobRow = jobsql.JobRow
 
 // Place names the table that has a job's row.
-type Place = store.Place
+type Place = jobsql.Place
 
 // PlaceDead is the [Place] of every dead letter.
-const PlaceDead Place = store.PlaceDead
+const PlaceDead Place = jobsql.PlaceDead
 
 // AttemptError is one failed attempt of a job. Fields:
 //
@@ -87,4 +87,4 @@ const PlaceDead Place = store.PlaceDead
 //   - Stack (string): the stack trace of a panic, in at most [tree.MaxStackBytes].
 //   - Restore (int): the restore after which it ran, from 1, or zero before the first. It is derived from the audit log;
 //     docs/dead-letters.md says when it can be wrong.
-type AttemptError = store.AttemptError
+type AttemptError = jobsql.AttemptError

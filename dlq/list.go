@@ -4,14 +4,13 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 )
 
 // Page sizes of [Letters.List].
 const (
-	DefaultPage = 50            // used when the limit is zero or less
-	MaxPage     = store.MaxPage // larger limits are reduced to this
+	DefaultPage = 50             // used when the limit is zero or less
+	MaxPage     = jobsql.MaxPage // larger limits are reduced to this
 )
 
 // Entry is one dead letter in a list. Fields:
@@ -31,7 +30,7 @@ const (
 //   - Counters (embedded [Counters]): its children by state, as Pending, Completed, Dead, Cancelled and Removed.
 //   - Tags ([]string): the job's tags.
 //   - Kept (bool): whether it is exempt from retention.
-type Entry = store.DeadRow
+type Entry = deadletter.DeadRow
 
 // Counters counts a job's direct children. Fields, all of type int:
 //
@@ -39,7 +38,7 @@ type Entry = store.DeadRow
 //   - Completed, Cancelled: ended in that state.
 //   - Dead: in the dead-letter queue.
 //   - Removed: deleted from the dead-letter queue.
-type Counters = store.Counters
+type Counters = jobsql.Counters
 
 // Page selects a page of a list. The zero value selects the newest [DefaultPage] entries.
 type Page struct {
@@ -75,7 +74,7 @@ func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, 
 	if err != nil {
 		return nil, "", err
 	}
-	entries, last, err := deadletter.DeadLetters(ctx, pgdb.Of(l.store), f, store.DeadPage{
+	entries, last, err := deadletter.DeadLetters(ctx, l.db, f, deadletter.DeadPage{
 		After: after, OldestFirst: p.OldestFirst, Limit: min(limit, MaxPage),
 	})
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,15 +22,15 @@ func (l *Letters) eachBatch(ctx context.Context, f Filter, do func(bounded *Filt
 	if f.IsZero() {
 		return ErrAll
 	}
-	now, err := l.store.Now(ctx)
+	now, err := deadletter.Now(ctx, l.db)
 	if err != nil {
 		return err
 	}
 	if f.FailedBefore.IsZero() || now.Before(f.FailedBefore) {
 		f.FailedBefore = now
 	}
-	for after := (*store.DeadKey)(nil); ; {
-		ids, next, err := deadletter.DeadIDs(ctx, pgdb.Of(l.store), f, after, matchingBatch)
+	for after := (*deadletter.DeadKey)(nil); ; {
+		ids, next, err := deadletter.DeadIDs(ctx, l.db, f, after, matchingBatch)
 		if err != nil {
 			return err
 		}
@@ -56,15 +55,15 @@ func (l *Letters) eachBatch(ctx context.Context, f Filter, do func(bounded *Filt
 // empty filter is rejected with [ErrAll].
 func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter, progress func(Retried)) (*Retried, error) {
 	total := &Retried{}
-	var skipped store.PassedBy
+	var skipped deadletter.Skipped
 	err := l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) error {
 		// Entries already restored with an earlier entry's tree are no longer dead, and do not count as refused.
-		batch, err := deadletter.RestoreMatching(ctx, pgdb.Of(l.store), *bounded, ids, o, by, &skipped)
+		batch, err := deadletter.RestoreMatching(ctx, l.db, *bounded, ids, o, by, &skipped)
 		l.wake(ctx, batch.Woken)
 		bounded.Follow(batch)
-		batch.Refused = store.Lasting(batch.Refused)
+		batch.Refused = deadletter.PermanentRefusals(batch.Refused)
 		if batch.Trees > 0 && err == nil {
-			total.Refused, err = deadletter.RecheckRefusals(ctx, pgdb.Of(l.store), *bounded, total.Refused)
+			total.Refused, err = deadletter.RecheckRefusals(ctx, l.db, *bounded, total.Refused)
 		}
 		batch.Roots = nil // there could be millions
 		total.Add(batch)
@@ -81,11 +80,11 @@ func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter,
 // errors are as for [Letters.RetryMatching].
 func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, progress func(Deleted)) (*Deleted, error) {
 	total := &Deleted{}
-	var skipped store.PassedBy
+	var skipped deadletter.Skipped
 	err := l.eachBatch(ctx, f, func(bounded *Filter, ids []tree.ID) error {
-		batch, err := deadletter.DeleteStillMatching(ctx, pgdb.Of(l.store), *bounded, ids, by, &skipped)
+		batch, err := deadletter.DeleteStillMatching(ctx, l.db, *bounded, ids, by, &skipped)
 		l.wake(ctx, batch.Woken)
-		batch.Refused = store.Lasting(batch.Refused)
+		batch.Refused = deadletter.PermanentRefusals(batch.Refused)
 		total.Add(batch)
 		total.Refused = total.Refused[:min(len(total.Refused), maxRefusals)]
 		if progress != nil {
@@ -98,15 +97,15 @@ func (l *Letters) DeleteMatching(ctx context.Context, by By, f Filter, progress 
 
 // KeepMatching exempts the dead letters that match f from retention, or removes the exemption if keep is false.
 // It works in batches like [Letters.RetryMatching] and returns the number changed. Rows locked by other
-// transactions are skipped and counted in the error; see [store.Store.KeepDead].
+// transactions are skipped and counted in the error; see [Letters.Keep].
 func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, progress func(changed int)) (changed int, err error) {
 	var locked error
 	err = l.eachBatch(ctx, f, func(_ *Filter, ids []tree.ID) error {
-		n, err := deadletter.KeepDead(ctx, pgdb.Of(l.store), ids, keep, by)
+		n, err := deadletter.KeepDead(ctx, l.db, ids, keep, by)
 		if changed += n; progress != nil {
 			progress(changed)
 		}
-		if store.IsLockedOut(err) {
+		if pgdb.IsLockTimeout(err) {
 			locked, err = errors.Join(locked, err), nil
 		}
 		return err
@@ -120,5 +119,5 @@ const PlanEntries = MaxEntries
 // PlanMatching reports what retrying the oldest [PlanEntries] matches of f would do, and the total number of
 // matches, from one snapshot. It writes nothing. An empty filter is rejected with [ErrAll].
 func (l *Letters) PlanMatching(ctx context.Context, o Options, f Filter) (plan *Plan, matched int64, err error) {
-	return deadletter.PlanMatching(ctx, pgdb.Of(l.store), f, o)
+	return deadletter.PlanMatching(ctx, l.db, f, o)
 }

@@ -1,6 +1,6 @@
 package dlq
 
-import "github.com/coppicehq/coppice/store"
+import "github.com/coppicehq/coppice/internal/store/deadletter"
 
 // Refusal describes an entry that a retry or delete left unchanged. Its String method explains the reason and the
 // possible remedies in one sentence. Fields:
@@ -10,39 +10,39 @@ import "github.com/coppicehq/coppice/store"
 //   - Ancestor (tree.ID): the ancestor that caused the refusal or, for [RefusedInFlight] and [RefusedOften], the other
 //     dead letter. Zero means none.
 //   - State (tree.State): the entry's state if it is not a dead letter. It is empty if there is no record of the job.
-type Refusal = store.Refusal
+type Refusal = deadletter.Refusal
 
 // RefusedBecause is the reason for a [Refusal], a string such as [RefusedOrphan]. Values never change their meaning.
-type RefusedBecause = store.RefusedBecause
+type RefusedBecause = deadletter.RefusedBecause
 
 // Reasons for a refusal. Reopen, Detach and Again are fields of [Options].
 const (
 	// RefusedNotDead means that the job is not a dead letter: it is live, has ended, was deleted or never existed.
-	RefusedNotDead RefusedBecause = store.RefusedNotDead
+	RefusedNotDead RefusedBecause = deadletter.RefusedNotDead
 	// RefusedOrphan means that the parent has completed. Retry with Reopen or Detach.
-	RefusedOrphan RefusedBecause = store.RefusedOrphan
+	RefusedOrphan RefusedBecause = deadletter.RefusedOrphan
 	// RefusedCancelled means that the parent was cancelled. Retry with Detach.
-	RefusedCancelled RefusedBecause = store.RefusedCancelled
+	RefusedCancelled RefusedBecause = deadletter.RefusedCancelled
 	// RefusedGone means that the parent was deleted or its history was not kept. Retry with Detach.
-	RefusedGone RefusedBecause = store.RefusedGone
+	RefusedGone RefusedBecause = deadletter.RefusedGone
 	// RefusedResultsGone means that the parent cannot be reopened because some of its children's history is gone.
-	RefusedResultsGone RefusedBecause = store.RefusedResultsGone
+	RefusedResultsGone RefusedBecause = deadletter.RefusedResultsGone
 	// RefusedHalfDone means that the parent cannot be reopened because it completed with a once-only step in flight.
-	RefusedHalfDone RefusedBecause = store.RefusedHalfDone
+	RefusedHalfDone RefusedBecause = deadletter.RefusedHalfDone
 	// RefusedClosing means that an ancestor is terminating: it is being cancelled or stopped. Try again afterwards.
-	RefusedClosing RefusedBecause = store.RefusedClosing
+	RefusedClosing RefusedBecause = deadletter.RefusedClosing
 	// RefusedBusy means that the parent is running a once-only step. Try again afterwards.
-	RefusedBusy RefusedBecause = store.RefusedBusy
+	RefusedBusy RefusedBecause = deadletter.RefusedBusy
 	// RefusedInFlight means that the retry would include another dead letter that died during a once-only step. Pass
 	// both ids to restore them.
-	RefusedInFlight RefusedBecause = store.RefusedInFlight
+	RefusedInFlight RefusedBecause = deadletter.RefusedInFlight
 	// RefusedOften means that the entry reached the restore limit: it died again after each of [MaxRestores] restores,
 	// or was stopped along with a job that did. Retry with Again, after an edit of the job that died, or together with
 	// another dead letter of its tree.
-	RefusedOften RefusedBecause = store.RefusedOften
+	RefusedOften RefusedBecause = deadletter.RefusedOften
 	// RefusedLiveChildren means that the entry cannot be deleted because it has live children.
-	RefusedLiveChildren RefusedBecause = store.RefusedLiveChildren
+	RefusedLiveChildren RefusedBecause = deadletter.RefusedLiveChildren
 )
 
 // MaxRestores is the restore limit: a job that died again after this many restores is refused with [RefusedOften].
-const MaxRestores = store.MaxRestores
+const MaxRestores = deadletter.MaxRestores

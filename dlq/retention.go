@@ -5,58 +5,57 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // The range of a queue's retention.
 const (
-	MinDeadRetention = store.MinDeadRetention // one second
-	MaxDeadRetention = store.MaxDeadRetention // ten years
+	MinDeadRetention = deadletter.MinDeadRetention // one second
+	MaxDeadRetention = deadletter.MaxDeadRetention // ten years
 )
 
 // FloorError is returned for a retention shorter than the queue's floor. Fields:
 //
 //   - Queue (string): the queue's name.
 //   - Keep, Floor (time.Duration): the requested retention, and the minimum.
-type FloorError = store.FloorError
+type FloorError = deadletter.FloorError
 
 // SetRetention sets how long a queue keeps its dead letters, starting with the next reaper pass. It returns
 // false if nothing changed. keep must be between [MinDeadRetention] and [MaxDeadRetention].
 // Errors: [*FloorError] if keep is less than the queue's floor.
 func (l *Letters) SetRetention(ctx context.Context, by By, queue string, keep time.Duration) (bool, error) {
-	return deadletter.SetDeadRetention(ctx, pgdb.Of(l.store), queue, &keep, by)
+	return deadletter.SetDeadRetention(ctx, l.db, queue, &keep, by)
 }
 
 // KeepForEver restores the default: the queue keeps its dead letters until they are retried or deleted. It
 // returns false if nothing changed.
 func (l *Letters) KeepForEver(ctx context.Context, by By, queue string) (bool, error) {
-	return deadletter.SetDeadRetention(ctx, pgdb.Of(l.store), queue, nil, by)
+	return deadletter.SetDeadRetention(ctx, l.db, queue, nil, by)
 }
 
 // SetFloor sets the queue's minimum retention, which also overrides a shorter existing retention. Zero removes
 // the floor. It returns false if nothing changed.
 func (l *Letters) SetFloor(ctx context.Context, by By, queue string, floor time.Duration) (bool, error) {
 	if floor == 0 {
-		return deadletter.SetDeadFloor(ctx, pgdb.Of(l.store), queue, nil, by)
+		return deadletter.SetDeadFloor(ctx, l.db, queue, nil, by)
 	}
-	return deadletter.SetDeadFloor(ctx, pgdb.Of(l.store), queue, &floor, by)
+	return deadletter.SetDeadFloor(ctx, l.db, queue, &floor, by)
 }
 
-// Keep exempts dead letters from retention until [Letters.Unkeep] is called. It returns the number changed,
-// even with an error; see [store.Store.KeepDead].
+// Keep exempts dead letters from retention until [Letters.Unkeep] is called. It ignores ids that are not dead letters,
+// and returns the number changed, even with an error. Rows that another transaction keeps locked for two seconds are
+// skipped and reported with [*store.LockedError]; the others are still changed.
 func (l *Letters) Keep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
-	return deadletter.KeepDead(ctx, pgdb.Of(l.store), ids, true, by)
+	return deadletter.KeepDead(ctx, l.db, ids, true, by)
 }
 
 // Unkeep makes dead letters subject to retention again. It returns the number changed.
 func (l *Letters) Unkeep(ctx context.Context, by By, ids ...tree.ID) (int, error) {
-	return deadletter.KeepDead(ctx, pgdb.Of(l.store), ids, false, by)
+	return deadletter.KeepDead(ctx, l.db, ids, false, by)
 }
 
 // PlanUnkeep reports what would be purged if the dead letters that match f lost their exemption from retention.
 // It writes nothing.
 func (l *Letters) PlanUnkeep(ctx context.Context, f Filter) (DeletePlan, error) {
-	return deadletter.PlanUnkeep(ctx, pgdb.Of(l.store), f)
+	return deadletter.PlanUnkeep(ctx, l.db, f)
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,7 +21,7 @@ import (
 //   - Spread (time.Duration): adds a further delay of up to this duration, distributed evenly in id order. It is at
 //     most [tree.MaxDuration].
 //   - Priority (*int): is assigned to every restored job. If nil, jobs keep their priority.
-type Options = store.RestoreOptions
+type Options = deadletter.RestoreOptions
 
 // Retried is the result of a retry. Fields:
 //
@@ -42,7 +40,7 @@ type Options = store.RestoreOptions
 //   - Roots ([]tree.ID): the restored trees, in ascending order.
 //   - Woken ([]string): the queues in which a job became ready or got a new due time, in ascending order.
 //   - Workers ([]tree.WorkerID): the workers whose claims were voided.
-type Retried = store.Restored
+type Retried = deadletter.Restored
 
 // Plan describes what a retry would do now. Planning locks nothing, so the actual counts may differ. Fields:
 //
@@ -55,30 +53,38 @@ type Retried = store.Restored
 //     [Edit] marks it as done.
 //   - InFlight (int): the total number of such dead letters. With a filter, it covers all matches.
 //   - Groups (int): the groups whose live jobs would wait for jobs postponed by the options Delay or Spread.
-type Plan = store.RestorePlan
+type Plan = deadletter.RestorePlan
 
 // HeldKey is a dedup key that a dead letter once held and a live job holds now. Fields:
 //
 //   - ID (tree.ID): the dead letter.
 //   - Key (string): the dedup key.
 //   - By (tree.ID): the live job.
-type HeldKey = store.HeldKey
+type HeldKey = deadletter.HeldKey
 
 // HalfDone is a dead letter that was interrupted during one or more once-only steps. Fields:
 //
 //   - ID (tree.ID): the dead letter.
 //   - Step (string): the steps' names, joined by [tree.StepSeparator].
-type HalfDone = store.HalfDone
+type HalfDone = deadletter.InterruptedStep
 
-// Retry restores dead letters with their trees and wakes their workers; see [store.Store.Restore]. Entries that
-// cannot be restored are listed in the result's Refused field, each with its reason.
+// Retry restores up to [MaxEntries] dead letters, together with the other restorable dead letters of their trees, and
+// wakes their workers. Jobs keep their definition. Their attempts, errors, age and holds are cleared, and their dedup
+// keys are dropped, because newer jobs may hold them. A finalizer that regains pending children waits for them; if it
+// was running, it loses its claim without consuming an attempt. Entries that cannot be restored are listed in the
+// result's Refused field, each with its reason.
+//
+// Each tree is restored atomically. A tree is skipped if the database rejects it, or if another transaction holds a
+// lock in it for two seconds or the session's lock_timeout ([*store.LockedError]). The others are still restored, and
+// the error names the first skipped tree. After any error, the result reports what was restored, and the call is safe
+// to repeat.
 func (l *Letters) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retried, error) {
-	out, err := deadletter.Restore(ctx, pgdb.Of(l.store), ids, o, by)
+	out, err := deadletter.Restore(ctx, l.db, ids, o, by)
 	l.wake(ctx, out.Woken)
 	return out, err
 }
 
 // Plan reports what [Letters.Retry] would do now. It writes nothing.
 func (l *Letters) Plan(ctx context.Context, o Options, ids ...tree.ID) (*Plan, error) {
-	return deadletter.PlanRestore(ctx, pgdb.Of(l.store), ids, o)
+	return deadletter.PlanRestore(ctx, l.db, ids, o)
 }

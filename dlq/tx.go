@@ -9,7 +9,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -17,8 +16,8 @@ import (
 // each retry's result to [Letters.Wake] after committing; otherwise workers find the jobs at their next poll.
 // If the transaction is nil, every method returns an error.
 type Tx struct {
-	store *store.Store
-	tx    store.Tx
+	db *pgdb.DB
+	tx pgdb.Tx
 }
 
 var errNoTx = errors.New("coppice: the transaction is nil")
@@ -28,7 +27,7 @@ func (l *Letters) InTx(tx pgx.Tx) Tx {
 	if tx == nil {
 		return Tx{}
 	}
-	return Tx{l.store, store.PgxTx(tx)}
+	return Tx{l.db, pgdb.PgxTx(tx)}
 }
 
 // InSQLTx returns a [Tx] for a database/sql transaction, with any PostgreSQL driver.
@@ -36,7 +35,7 @@ func (l *Letters) InSQLTx(tx *sql.Tx) Tx {
 	if tx == nil {
 		return Tx{}
 	}
-	return Tx{l.store, store.SQLTx(tx)}
+	return Tx{l.db, pgdb.SQLTx(tx)}
 }
 
 // Retry is like [Letters.Retry], but the whole call is atomic. After an error, the transaction is in the same
@@ -45,7 +44,7 @@ func (t Tx) Retry(ctx context.Context, by By, o Options, ids ...tree.ID) (*Retri
 	if t.tx == nil {
 		return &Retried{}, errNoTx
 	}
-	return deadletter.RestoreTx(ctx, pgdb.Of(t.store), t.tx, ids, o, by)
+	return deadletter.RestoreTx(ctx, t.db, t.tx, ids, o, by)
 }
 
 // Edit is like [Letters.Edit]. After an error, the transaction is in the same state as before the call.
@@ -54,10 +53,10 @@ func (t Tx) Edit(ctx context.Context, by By, id tree.ID, edit Edit) error {
 	if t.tx == nil {
 		return errNoTx
 	}
-	return notFound(id, deadletter.EditDeadTx(ctx, pgdb.Of(t.store), t.tx, id, edit, by))
+	return notFound(id, deadletter.EditDeadTx(ctx, t.db, t.tx, id, edit, by))
 }
 
 // Wake notifies the workers affected by a retry. Call it after committing a retry in your own transaction.
 func (l *Letters) Wake(ctx context.Context, r *Retried) error {
-	return deadletter.AfterRestore(ctx, pgdb.Of(l.store), r)
+	return deadletter.AfterRestore(ctx, l.db, r)
 }

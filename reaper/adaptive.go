@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/store/lease"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 // Bounds of the time between two rescue passes of the default schedule.
@@ -29,7 +28,7 @@ func (r *Reaper) newAdaptiveRescue(t task) *adaptiveRescue {
 	return &adaptiveRescue{rescue: func() { r.runScheduled(t) }, shortest: func() (time.Duration, error) {
 		ctx, cancel := context.WithTimeout(r.ctx, minRescueInterval)
 		defer cancel()
-		return lease.ShortestLease(ctx, pgdb.Of(r.store))
+		return lease.ShortestLease(ctx, r.db)
 	}}
 }
 

@@ -9,8 +9,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/store"
 )
 
 // Bounds of a pass over bulk operations.
@@ -32,7 +30,7 @@ func (r *Reaper) executeBulks(ctx context.Context) error {
 	defer stopWaiting() // otherwise a cancelled operation would sleep until its next step and delay new ones
 	for {
 		listCtx, cancel := context.WithTimeout(ctx, passTimeout)
-		ids, err := deadletter.OpenBulks(listCtx, pgdb.Of(r.store), maxBulks)
+		ids, err := deadletter.OpenBulks(listCtx, r.db, maxBulks)
 		cancel()
 		if err != nil || len(ids) == 0 {
 			return err
@@ -53,7 +51,7 @@ func (r *Reaper) executeBulks(ctx context.Context) error {
 
 // executeBulk executes one operation until it ends or is paused, or until waitCtx ends between two steps. It waits for
 // bulkRetryDelay if a step fails or another process is executing the operation.
-func (r *Reaper) executeBulk(ctx, waitCtx context.Context, sem chan struct{}, id store.BulkID) {
+func (r *Reaper) executeBulk(ctx, waitCtx context.Context, sem chan struct{}, id deadletter.BulkID) {
 	for {
 		select {
 		case sem <- struct{}{}:
@@ -70,7 +68,7 @@ func (r *Reaper) executeBulk(ctx, waitCtx context.Context, sem chan struct{}, id
 			return
 		default:
 			r.stepFailures.Recovered()
-			if step.State.Ended() || step.State == store.BulkPaused {
+			if step.State.Ended() || step.State == deadletter.BulkPaused {
 				return
 			}
 			if !step.Busy {
@@ -95,7 +93,7 @@ func (r *Reaper) runBulks() {
 
 // stepBulks advances each open bulk operation by one step.
 func (r *Reaper) stepBulks(ctx context.Context) error {
-	ids, err := deadletter.OpenBulks(ctx, pgdb.Of(r.store), maxBulks)
+	ids, err := deadletter.OpenBulks(ctx, r.db, maxBulks)
 	for _, id := range ids {
 		_, stepErr := r.stepBulk(ctx, id)
 		err = errors.Join(err, stepErr)
@@ -103,13 +101,13 @@ func (r *Reaper) stepBulks(ctx context.Context) error {
 	return err
 }
 
-func (r *Reaper) stepBulk(ctx context.Context, id store.BulkID) (*deadletter.BulkStep, error) {
+func (r *Reaper) stepBulk(ctx context.Context, id deadletter.BulkID) (*deadletter.BulkStep, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	step, err := deadletter.StepBulk(ctx, pgdb.Of(r.store), id)
+	step, err := deadletter.StepBulk(ctx, r.db, id)
 	if err == nil && step.Over {
 		level := slog.LevelInfo
-		if step.State == store.BulkStopped {
+		if step.State == deadletter.BulkStopped {
 			level = slog.LevelWarn
 		}
 		r.config.Logger.Log(ctx, level, "coppice: bulk operation ended", "bulk", id, "state", step.State, "why", step.Why,

@@ -11,7 +11,6 @@ import (
 	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/retention"
-	"github.com/coppicehq/coppice/store"
 )
 
 // Names of the passes.
@@ -33,7 +32,7 @@ const (
 //   - Rows (int64): the rows moved, changed or removed.
 //   - Queues ([]string): the affected queues, if known, in ascending order.
 //   - Error (string): why it failed, or empty if it succeeded.
-type Pass = store.Pass
+type Pass = retention.Pass
 
 // passTimeout is the timeout of one pass, so that a hung database does not stop the schedule forever.
 const passTimeout = time.Minute
@@ -127,7 +126,7 @@ func (r *Reaper) runScheduled(t task) {
 
 // recordWithTxTimeout is like record but applies rescueTxTimeout to each transaction.
 func (r *Reaper) recordWithTxTimeout(ctx context.Context, t task) error {
-	ctx, stop := pgdb.Of(r.store).WithTxTimeout(ctx, backoff.Delay(rescueTxTimeout, 8*rescueTxTimeout, r.rescueTimeouts))
+	ctx, stop := r.db.WithTxTimeout(ctx, backoff.Delay(rescueTxTimeout, 8*rescueTxTimeout, r.rescueTimeouts))
 	defer stop()
 	err := r.record(ctx, t, nil, stop)
 	if errors.Is(context.Cause(ctx), pgdb.ErrNoResponse) {
@@ -144,7 +143,7 @@ func (r *Reaper) recordWithTxTimeout(ctx context.Context, t task) error {
 func (r *Reaper) record(ctx context.Context, t task, drain *DrainOptions, recorded func()) error {
 	host, _ := os.Hostname()
 	elapsed := faultlog.Stopwatch()
-	id, recordErr := retention.BeginPass(ctx, pgdb.Of(r.store), t.name, host, os.Getpid())
+	id, recordErr := retention.BeginPass(ctx, r.db, t.name, host, os.Getpid())
 	if t.name == PassRescue {
 		r.observeLatency(elapsed())
 	}
@@ -165,7 +164,7 @@ func (r *Reaper) record(ctx context.Context, t task, drain *DrainOptions, record
 		}
 		cancel()
 	})()
-	pass, recordErr := retention.EndPass(recordCtx, pgdb.Of(r.store), id, res.rows, res.queues, err)
+	pass, recordErr := retention.EndPass(recordCtx, r.db, id, res.rows, res.queues, err)
 	if recordErr != nil {
 		return errors.Join(err, recordErr)
 	}

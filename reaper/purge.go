@@ -6,9 +6,8 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/retention"
-	"github.com/coppicehq/coppice/store"
 )
 
 // The number of chunks of errors and audit rows that a pass examines. A chunk is on the order of 1,000 rows.
@@ -23,7 +22,7 @@ const (
 // one uses up a whole pass on rows that must be kept. A dead parent is removed after its children and may be in a queue
 // already visited, so a drain repeats until nothing more is removed.
 func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out result, err error) {
-	queues, err := deadletter.PurgeableQueues(ctx, pgdb.Of(r.store))
+	queues, err := deadletter.PurgeableQueues(ctx, r.db)
 	if err != nil {
 		return out, err
 	}
@@ -49,9 +48,9 @@ func (r *Reaper) purge(ctx context.Context, drain *DrainOptions) (out result, er
 
 func (r *Reaper) purgeQueue(ctx context.Context, queue string, drain *DrainOptions, out *result) (lastErr error) {
 	for more := true; more && ctx.Err() == nil; {
-		got, err := deadletter.PurgeDead(ctx, pgdb.Of(r.store), queue, store.PurgeLimit)
+		got, err := deadletter.PurgeDead(ctx, r.db, queue, deadletter.PurgeLimit)
 		if len(got.Woken) > 0 { // even after an error, earlier work has committed
-			err = errors.Join(err, r.store.Notify(ctx, got.Woken))
+			err = errors.Join(err, notify.Wake(ctx, r.db, got.Woken))
 		}
 		lastErr = err // every chunk reports the same unremovable rows
 		if more = drain != nil && got.Entries > 0; got.Entries == 0 {
@@ -74,7 +73,7 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, erro
 	var errs []error
 	if drain != nil {
 		r.resetErrorsCursor()
-		errs = append(errs, retention.RescanHistory(ctx, pgdb.Of(r.store)))
+		errs = append(errs, retention.RescanHistory(ctx, r.db))
 	}
 	for _, part := range []func(context.Context) (removed int64, more bool, err error){r.purgeFinished, r.purgeErrors, r.purgeAudit} {
 		for more := true; more; {
@@ -90,7 +89,7 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, erro
 }
 
 func (r *Reaper) purgeFinished(ctx context.Context) (int64, bool, error) {
-	got, err := retention.PurgeHistory(ctx, pgdb.Of(r.store), retention.DefaultPurgePages)
+	got, err := retention.PurgeHistory(ctx, r.db, retention.DefaultPurgePages)
 	if got.Dropped > 0 {
 		r.config.Logger.Info("coppice: dropped expired history partitions", "days", got.Dropped)
 	}
@@ -101,13 +100,13 @@ func (r *Reaper) purgeErrors(ctx context.Context) (removed int64, more bool, err
 	r.errorsMu.Lock()
 	defer r.errorsMu.Unlock()
 	if !r.errorsCursorSet {
-		if r.errorsCursor, err = retention.RandomErrorPosition(ctx, pgdb.Of(r.store)); err != nil {
+		if r.errorsCursor, err = retention.RandomErrorPosition(ctx, r.db); err != nil {
 			return 0, false, err
 		}
 		r.errorsCursorSet = true
 	}
 	for sparse, full := 0, 0; sparse < errorChunks && full < fullErrorChunks; {
-		n, next, err := retention.PurgeErrors(ctx, pgdb.Of(r.store), *r.config.KeepErrors, r.errorsCursor)
+		n, next, err := retention.PurgeErrors(ctx, r.db, *r.config.KeepErrors, r.errorsCursor)
 		removed, r.errorsCursor = removed+int64(n), next
 		if err != nil || next == 0 {
 			return removed, false, err
@@ -129,12 +128,12 @@ func (r *Reaper) resetErrorsCursor() {
 }
 
 func (r *Reaper) purgeAudit(ctx context.Context) (removed int64, more bool, err error) {
-	bulks, err := deadletter.PurgeBulks(ctx, pgdb.Of(r.store), *r.config.KeepAudit)
+	bulks, err := deadletter.PurgeBulks(ctx, r.db, *r.config.KeepAudit)
 	if removed = int64(bulks); err != nil {
 		return removed, false, err
 	}
 	for range auditChunks {
-		n, err := retention.PurgeAudit(ctx, pgdb.Of(r.store), *r.config.KeepAudit)
+		n, err := retention.PurgeAudit(ctx, r.db, *r.config.KeepAudit)
 		removed += int64(n)
 		if err != nil || n == 0 {
 			return removed, false, err

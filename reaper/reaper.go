@@ -12,6 +12,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -21,7 +22,7 @@ var ErrStarted = errors.New("coppice: the reaper was already started; create a n
 
 // Reaper runs maintenance passes between Start and Stop. It cannot be restarted.
 type Reaper struct {
-	store  *store.Store
+	db     *pgdb.DB
 	config Config
 	cron   *cron.Cron
 	ctx    context.Context //nolint:containedctx // bounds every pass, since cron's jobs take no context; ends at Stop
@@ -62,7 +63,7 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	config, errs := config.withDefaults()
 	logger := config.Logger
 	r := &Reaper{
-		store: st, config: config, hook: newHook(config.OnPass, logger),
+		db: pgdb.Of(st), config: config, hook: newHook(config.OnPass, logger),
 		graceOver: make(chan struct{}), grace: stopGrace, recordTimeout: defaultRecordTimeout,
 		listFailures: faultlog.New(logger, slog.LevelWarn,
 			"coppice: could not list bulk operations; the next pass will try again", "coppice: bulk operations can be listed again"),

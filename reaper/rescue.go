@@ -10,9 +10,11 @@ import (
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/queues"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/retention"
+	"github.com/coppicehq/coppice/internal/store/settle"
 )
 
 // rescueLimit is the maximum number of jobs that one transaction rescues from one dead worker.
@@ -36,14 +38,14 @@ func (r *Reaper) rescue(ctx context.Context, _ *DrainOptions) (result, error) {
 			"jobs", n, "sample", rescued.Suspects[:min(n, 10)])
 	}
 	done, terminateErr := r.terminateTrees(ctx)
-	unparked, unparkErr := claim.PassOnUnservedCapacity(ctx, pgdb.Of(r.store))
+	unparked, unparkErr := claim.PassOnUnservedCapacity(ctx, r.db)
 	woken := slices.Concat(done.Woken, rescued.Woken, unparked)
 	if ended := append(done.Ended, rescued.Ended...); len(ended) > 0 {
-		err = errors.Join(err, r.store.NotifyEnded(ctx, ended))
+		err = errors.Join(err, notify.JobsEnded(ctx, r.db, ended))
 	}
 	if len(woken) > 0 {
 		woken = slices.Compact(slices.Sorted(slices.Values(woken)))
-		err = errors.Join(err, r.store.Notify(ctx, woken))
+		err = errors.Join(err, notify.Wake(ctx, r.db, woken))
 	}
 	rows := rescued.Retried + rescued.DeadLettered + rescued.Stopped + done.Cancelled + done.DeadLettered
 	return result{int64(rows), woken}, errors.Join(err, terminateErr, unparkErr)
@@ -66,31 +68,31 @@ func (r *Reaper) recordOutage() {
 
 // rescueJobs rescues the jobs of dead workers. After an outage it extends the leases first, because the workers probably
 // could not reach the server either.
-func (r *Reaper) rescueJobs(ctx context.Context) (rescued store.Rescued, err error) {
+func (r *Reaper) rescueJobs(ctx context.Context) (rescued lease.RescueResult, err error) {
 	r.rescueMu.Lock()
 	defer r.rescueMu.Unlock()
 	if r.outage.Duration() > 0 {
-		if err := lease.ExtendLeases(ctx, pgdb.Of(r.store), r.outage.Duration); err != nil {
+		if err := lease.ExtendLeases(ctx, r.db, r.outage.Duration); err != nil {
 			return rescued, err
 		}
 	}
-	rescued, err = lease.Rescue(ctx, pgdb.Of(r.store), rescueLimit)
-	r.outage.Record(err == nil || store.IsServerAnswer(err))
+	rescued, err = lease.Rescue(ctx, r.db, rescueLimit)
+	r.outage.Record(err == nil || pgdb.IsServerResponse(err))
 	return rescued, err
 }
 
 // terminateTrees terminates jobs past their deadline or seal deadline, and continues cascades that others left unfinished.
-func (r *Reaper) terminateTrees(ctx context.Context) (done store.Swept, err error) {
+func (r *Reaper) terminateTrees(ctx context.Context) (done settle.Swept, err error) {
 	r.cascadeMu.Lock()
 	defer r.cascadeMu.Unlock()
-	done, err = control.TerminateOverdue(ctx, pgdb.Of(r.store), cascadePageSize)
+	done, err = control.TerminateOverdue(ctx, r.db, cascadePageSize)
 	for range cascadePages {
-		roots, next, listErr := control.TerminatingTrees(ctx, pgdb.Of(r.store), r.cascadeCursor, cascadePageSize)
-		cascaded, unfinished, cascadeErr := control.CascadeMany(ctx, pgdb.Of(r.store), roots)
+		roots, next, listErr := control.TerminatingTrees(ctx, r.db, r.cascadeCursor, cascadePageSize)
+		cascaded, unfinished, cascadeErr := control.CascadeMany(ctx, r.db, roots)
 		done.Add(cascaded)
 		err = errors.Join(err, listErr, cascadeErr)
 		for _, root := range unfinished {
-			cascaded, cascadeErr := control.Cascade(ctx, pgdb.Of(r.store), root)
+			cascaded, cascadeErr := control.Cascade(ctx, r.db, root)
 			done.Add(cascaded)
 			if err = errors.Join(err, cascadeErr); ctx.Err() != nil {
 				return done, err
@@ -108,17 +110,17 @@ func (r *Reaper) terminateTrees(ctx context.Context) (done store.Swept, err erro
 }
 
 func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
-	created, err := r.store.EnsureHistory(ctx)
+	created, err := retention.EnsurePartitions(ctx, r.db)
 	if created > 0 {
 		r.config.Logger.Debug("coppice: created history partitions", "partitions", created)
 	}
-	woken, unparkErr := claim.Unpark(ctx, pgdb.Of(r.store), rescueLimit)
+	woken, unparkErr := claim.Unpark(ctx, r.db, rescueLimit)
 	if len(woken) > 0 {
 		r.config.Logger.Warn("coppice: jobs were parked although their group or limit had free capacity; they can be claimed again",
 			"queues", woken)
-		unparkErr = errors.Join(unparkErr, r.store.Notify(ctx, woken))
+		unparkErr = errors.Join(unparkErr, notify.Wake(ctx, r.db, woken))
 	}
-	removed, removeErr := queues.RemoveIdle(ctx, pgdb.Of(r.store), *r.config.KeepIdle)
-	_, foldErr := deadletter.FoldTallies(ctx, pgdb.Of(r.store))
+	removed, removeErr := queues.RemoveIdle(ctx, r.db, *r.config.KeepIdle)
+	_, foldErr := deadletter.FoldTallies(ctx, r.db)
 	return result{int64(created + removed), woken}, errors.Join(err, unparkErr, removeErr, foldErr)
 }

@@ -6,39 +6,25 @@ import (
 	"github.com/coppicehq/coppice/internal/store/integrity"
 )
 
-// DefaultCheckRows is how many offending rows [Store.Check] lists per invariant by default.
-const DefaultCheckRows = integrity.DefaultCheckRows
-
-// MaxCheckRows is the most offending rows that [Store.Check] names per invariant.
-const MaxCheckRows = integrity.MaxCheckRows
-
-// CheckOptions configure [Store.Check]. The zero value is fit for a live system.
-type CheckOptions = integrity.CheckOptions
-
-// Report holds the findings of a check, all from one snapshot.
-type Report = integrity.Report
-
-// Finding is one broken invariant.
-type Finding = integrity.Finding
-
-// Offender is one row that breaks an invariant.
-type Offender = integrity.Offender
-
-// Check searches the whole schema for rows that violate an invariant in docs/internals.md. It reads one snapshot
-// (REPEATABLE READ, READ ONLY), so concurrent work is neither blocked nor seen half done. It changes nothing, and its
-// locks conflict only with DDL.
-//
-// It costs a fixed number of hash-joined scans of jobs, dead_jobs and results, with 64 MB of memory per hash table, and
-// an index probe of every history partition for each live or dead job. Only ctx limits its duration. An error means
-// that the check could not be completed, never that it found a violation.
-func (s *Store) Check(ctx context.Context, opts CheckOptions) (Report, error) {
-	return integrity.Check(ctx, s.db, opts)
+// CheckSchema returns an error unless the schema has the version that this program was built for. The errors
+// *migrations.MissingError, *migrations.OutdatedError and *migrations.NewerError each say what to run.
+func (s *Store) CheckSchema(ctx context.Context) error {
+	return s.db.CheckSchema(ctx)
 }
 
-// Diagnosis is the result of [Store.Diagnose].
+// Diagnosis is the result of [Store.Diagnose]. Fields:
+//
+//   - Problems ([]Problem): faults that make jobs fail or get lost.
+//   - Warnings ([]Problem): risks that do not stop jobs.
+//   - Untested (string): why writes were not tested, such as "the server is a standby". It is empty if they were.
 type Diagnosis = integrity.Diagnosis
 
-// Problem is a fault in how the database is set up.
+// Problem is a fault in how the database is set up. Fields:
+//
+//   - Check (string): the stable name of what was checked: "write", "privilege", "setting", "table", "index", "trigger",
+//     "replica_identity", "row_security", "unlogged", "autovacuum", "owner" or "sequence".
+//   - Detail, Remedy (string): what is wrong, and what to do about it.
+//   - SQL ([]string): statements that apply the remedy, if any. Run them one by one, outside a transaction.
 type Problem = integrity.Problem
 
 // Diagnose checks the settings, privileges and schema objects that Coppice depends on, as the pool's role sees them. It
@@ -52,7 +38,51 @@ func (s *Store) Diagnose(ctx context.Context) (Diagnosis, error) {
 	return integrity.Diagnose(ctx, s.db)
 }
 
-// Invariant is the stable name of a rule that no committed state may break.
+// CheckOptions configure [Store.Check]. The zero value suits a live system. Fields:
+//
+//   - Rows (int): how many offending rows to list per invariant, 1 to [MaxCheckRows]. Zero means [DefaultCheckRows].
+//   - History (bool): also looks for jobs that are in the history twice, which reads an index of every partition in full.
+type CheckOptions = integrity.CheckOptions
+
+// The number of offending rows that [Store.Check] lists per invariant.
+const (
+	DefaultCheckRows = integrity.DefaultCheckRows // 100
+	MaxCheckRows     = integrity.MaxCheckRows     // 10,000
+)
+
+// Report is the result of [Store.Check]. Its OK method reports whether every invariant holds, and its String method
+// formats the findings. Fields:
+//
+//   - At (time.Time): when the check began, by the database clock.
+//   - Checked (int): the number of invariants checked.
+//   - Findings ([]Finding): the violated ones.
+type Report = integrity.Report
+
+// Finding is one violated invariant. Fields:
+//
+//   - Invariant ([Invariant]): its name.
+//   - Rule (string): the rule, as a sentence.
+//   - Total (int64): how many rows violate it.
+//   - Rows ([]Offender): some of those rows.
+type Finding = integrity.Finding
+
+// Offender is one row that violates an invariant. Fields:
+//
+//   - Job, RootID (tree.ID): the job and its tree. RootID is zero if the row does not identify its tree.
+//   - Detail (string): what is wrong, such as "pending is 3, live children are 2".
+type Offender = integrity.Offender
+
+// Check searches the whole schema for rows that violate an [Invariant]. It reads one snapshot, so concurrent work is
+// neither blocked nor seen half done. It changes nothing, and its locks conflict only with DDL.
+//
+// It scans the live jobs, dead letters and results a fixed number of times, with 64 MB of memory per hash table, and
+// probes every history partition for each live or dead job. Only ctx limits its duration. An error means that the check
+// could not be completed, never that it found a violation.
+func (s *Store) Check(ctx context.Context, opts CheckOptions) (Report, error) {
+	return integrity.Check(ctx, s.db, opts)
+}
+
+// Invariant is the stable name of a rule that no committed state may violate, as a string.
 type Invariant = integrity.Invariant
 
 // The invariants that [Store.Check] verifies. Existing names never change their meaning.
@@ -66,21 +96,24 @@ const (
 	EarlyResult    = integrity.EarlyResult    // no result of a job that has not completed
 	TwoPlaces      = integrity.TwoPlaces      // no job in two tables
 	HistoryTwice   = integrity.HistoryTwice   // no job in the history twice
-	RunningWorker  = integrity.RunningWorker  // running jobs, and only they, name a worker
-	MissingWorker  = integrity.MissingWorker  // a running job's worker has a row in workers
+	RunningWorker  = integrity.RunningWorker  // running jobs, and no others, name a worker
+	MissingWorker  = integrity.MissingWorker  // a running job's worker is registered
 	DeadDedupKey   = integrity.DeadDedupKey   // no dead letter holds a dedup key
 	Lineage        = integrity.Lineage        // root and parent links agree
 	NegativeCount  = integrity.NegativeCount  // no counter is negative
 	WaitingLeaf    = integrity.WaitingLeaf    // only finalizers wait
-	ClosingState   = integrity.ClosingState   // only waiting and running jobs close
+	ClosingState   = integrity.ClosingState   // only waiting and running jobs are terminating
 	StrandedJob    = integrity.StrandedJob    // no job is parked without a reason
-	StrayEffect    = integrity.StrayEffect    // only a running job is in the middle of a step
-	TallyCount     = integrity.TallyCount     // the tallies count the dead letters of each group
+	StrayEffect    = integrity.StrayEffect    // only a running job is in a once-only step
+	TallyCount     = integrity.TallyCount     // the stored counts match the dead letters of each group
 	HistoryDefault = integrity.HistoryDefault // the history has a default partition
-	HistoryDay     = integrity.HistoryDay     // only a purge drops a day of the history
+	HistoryDay     = integrity.HistoryDay     // only a purge drops a history partition
 )
 
-// Repaired is the result of repairing one invariant.
+// Repaired is the result of repairing one invariant. Fields:
+//
+//   - Invariant ([Invariant]): its name.
+//   - Rows (int64): the rows changed, created or removed.
 type Repaired = integrity.Repaired
 
 // Repair corrects rows that violate an invariant, where the correct values follow from other rows, in one transaction.
@@ -96,13 +129,16 @@ type Repaired = integrity.Repaired
 // getting these locks for about a minute, it changes nothing and returns an error ([IsLockedOut]). Other transactions
 // can write between its tries.
 //
-// Afterward it rescues jobs and ends closing ones, like a reaper. Failures in that phase are not reported; reapers
+// Afterward it rescues jobs and ends terminating ones, like a reaper. Failures in that phase are not reported; reapers
 // finish the work.
 func (s *Store) Repair(ctx context.Context, by By) ([]Repaired, error) {
 	return integrity.Repair(ctx, s.db, by)
 }
 
-// LaggingSequence is an id sequence whose value is below an id in use, so it will produce duplicate ids.
+// LaggingSequence is an id sequence whose value is below an id in use, so it will produce duplicate ids. Fields:
+//
+//   - Sequence (string): its name, as SQL.
+//   - Taken (int64): the highest id in use.
 type LaggingSequence = integrity.LaggingSequence
 
 // LaggingSequences lists the sequences that are below the ids in use, including those of identity columns. This happens
@@ -112,13 +148,13 @@ func (s *Store) LaggingSequences(ctx context.Context) ([]LaggingSequence, error)
 	return integrity.LaggingSequences(ctx, s.db)
 }
 
-// RepairSequences advances the lagging sequences that the role owns to the highest id in use, and records that in the
-// audit. It never moves a sequence back. It returns one entry for the invariant "sequence", which counts them, or
-// nothing if none was advanced. It returns an error while a subscription still replicates into the tables, because its
-// audit row would collide with the next one to arrive.
+// RepairSequences advances the lagging sequences that the role owns to the highest id in use. It never moves a sequence
+// back. It returns one entry for the invariant "sequence", which counts them, or nothing if none was advanced. It fails
+// while a subscription still replicates into the tables, because its audit row would collide with the next one to
+// arrive.
 //
-// Locks: each lagging sequence, against new ids. If a transaction that has used one stays open for half a second, it
-// changes nothing and returns an error ([IsLockedOut]).
+// It briefly blocks new ids from each lagging sequence. If a transaction that has used one stays open for half a
+// second, it changes nothing and returns an error ([IsLockedOut]).
 func (s *Store) RepairSequences(ctx context.Context, by By) ([]Repaired, error) {
 	return integrity.RepairSequences(ctx, s.db, by)
 }

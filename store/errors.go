@@ -1,6 +1,31 @@
 package store
 
-import "github.com/coppicehq/coppice/internal/store/pgdb"
+import (
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+// ErrNotFound is wrapped by the error returned for a job or tree that is in no table: either the id was never assigned,
+// or the job has ended and its history is no longer kept.
+var ErrNotFound = jobsql.ErrNotFound
+
+// ErrBadFilter is wrapped by the error returned for an invalid filter. The message gives the reason.
+var ErrBadFilter = jobsql.ErrBadFilter
+
+// LockedError reports that an operation skipped work because another transaction keeps a job locked. It satisfies
+// [IsLockedOut]. The operation may be repeated after that transaction ends. Fields:
+//
+//   - ID (tree.ID): the locked job, which is the requested one or another in its tree.
+//   - By ([Locker]): the transaction.
+type LockedError = jobsql.LockedError
+
+// Locker is the open transaction that keeps a job locked. The zero value means that there are several candidates or
+// that this role cannot see the transaction. Its String method says how to terminate it. Fields:
+//
+//   - PID (int): the backend process.
+//   - Role (string): its database role.
+//   - Since (time.Time): when the transaction began.
+type Locker = jobsql.Locker
 
 // IsRetryable reports whether the transaction was rolled back and may be retried unchanged. That covers a deadlock, a
 // serialization failure, a prepared statement that was lost (DISCARD ALL, a pooler) or whose tables have changed, and a
@@ -33,30 +58,30 @@ func IsStatementCancelled(err error) bool {
 	return pgdb.IsStatementCancelled(err)
 }
 
-// IsServerAnswer reports whether err shows that the server is up and working: it refused, cancelled or
-// disallowed the statement, or a lock was taken. False for a connection that failed.
+// IsServerAnswer reports whether err shows that the server is reachable: it rejected, cancelled or disallowed the
+// statement, or a lock timed out. It is false for a connection error.
 func IsServerAnswer(err error) bool {
 	return pgdb.IsServerResponse(err)
 }
 
-// IsBroken reports whether the connection broke or could not be made, because the server is unreachable or terminated
-// the session. The statement's outcome is unknown.
+// IsBroken reports whether err is a connection error: the server is unreachable or terminated the session. The
+// statement's outcome is unknown.
 func IsBroken(err error) bool {
 	return pgdb.IsConnectionError(err)
 }
 
-// IsPoolClosed reports whether the pool was closed by its owner: no later statement on it can succeed.
+// IsPoolClosed reports whether the pool was closed by its owner, so that no later statement can succeed.
 func IsPoolClosed(err error) bool {
 	return pgdb.IsPoolClosed(err)
 }
 
-// IsUnencodable reports whether the server refused a character that the database's encoding does not have.
+// IsUnencodable reports whether the server rejected a character that the database's encoding does not have.
 func IsUnencodable(err error) bool {
 	return pgdb.IsUnencodable(err)
 }
 
-// IsLockedOut reports whether lock_timeout expired, NOWAIT found a lock held, or work was skipped because another
-// transaction keeps it locked. The blocked transaction had no effect.
+// IsLockedOut reports whether err is a lock timeout: lock_timeout expired, NOWAIT found a lock held, or work was
+// skipped because another transaction keeps it locked. The blocked transaction had no effect.
 func IsLockedOut(err error) bool {
 	return pgdb.IsLockTimeout(err)
 }

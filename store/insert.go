@@ -2,41 +2,57 @@ package store
 
 import (
 	"context"
+	"database/sql"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// NotOpenError is returned when children cannot be added to a job, or it cannot be sealed.
-type NotOpenError = enqueue.NotOpenError
-
-// SealJob is [Store.Seal] for an operator, for jobs whose producer is gone. It writes to the audit if the job was open.
-// Locks and errors: as Seal.
-func (s *Store) SealJob(ctx context.Context, id tree.ID, by By) (Sealed, error) {
-	return enqueue.SealJob(ctx, s.db, id, by)
-}
-
-// DeadChildError is returned when a new child has the key of one that is in the dead-letter queue. That one
-// can neither be waited for nor replaced until it is retried or deleted.
-type DeadChildError = enqueue.DeadChildError
-
-// Inserted is the result for one spec of a plan.
+// Inserted is the result for one job of a plan. Fields:
+//
+//   - ID (tree.ID): the new job or, if a live job holds its dedup key, that holder.
+//   - Duplicate (bool): there is a holder, and nothing was inserted for this job.
+//   - Closing (bool): the holder is terminating, and frees the key when it ends.
+//   - Stalled (bool): the holder waits in a stalled tree until the tree's dead letters are retried or deleted.
+//   - Replaced (bool): the job replaced the holder's definition ([tree.Replace]).
+//   - Skipped (bool): the job was omitted from its tree ([tree.Skip]). ID is zero if an ancestor was skipped.
 type Inserted = enqueue.Inserted
 
-// Insert writes a plan in one transaction (docs/internals/settle.md, Inserts). If a live job holds the dedup key of
-// a single job, nothing is inserted and the result has the live job's id; a tree with such a node is refused
-// with [*DuplicateError]. For both the spec's [tree.DuplicatePolicy] may say otherwise. Locks: only the new
-// rows and their unique keys, in ascending order of key.
+// DuplicateError is returned when a whole tree is rejected because a live job holds the dedup key of one of its nodes.
+// For the fields, see [github.com/coppicehq/coppice/engine.DuplicateError].
+type DuplicateError = enqueue.DuplicateError
+
+// DeadChildError is returned when a new child has the key of a sibling in the dead-letter queue, which must be retried
+// or deleted first. For the fields, see [github.com/coppicehq/coppice/engine.DeadChildError].
+type DeadChildError = enqueue.DeadChildError
+
+// Insert writes a plan in one transaction, and returns a result for each of its jobs. Most programs should use an
+// engine client, which also builds the plan, batches concurrent inserts and wakes the workers.
+//
+// If a live job holds the dedup key of a single job, nothing is inserted and the result has the live job's id. A tree
+// with such a node is rejected with [*DuplicateError]. The job's [tree.DuplicatePolicy] can change both rules.
 func (s *Store) Insert(ctx context.Context, plan *tree.Plan) ([]Inserted, error) {
 	return enqueue.Insert(ctx, s.db, plan)
 }
 
-// InsertTx is [Store.Insert] in the caller's transaction. Workers see the jobs after its commit. After a
-// [*DuplicateError] the transaction can still be used.
+// InsertTx is [Store.Insert] in the caller's transaction. Workers see the jobs after the commit. The transaction remains
+// usable after a [*DuplicateError].
 func (s *Store) InsertTx(ctx context.Context, tx Tx, plan *tree.Plan) (out []Inserted, err error) {
 	return enqueue.InsertTx(ctx, s.db, tx, plan)
 }
 
-// DuplicateError is returned when a tree cannot be inserted because a live job holds the dedup key of one of
-// its nodes. Nothing was inserted.
-type DuplicateError = enqueue.DuplicateError
+// Tx is the caller's pgx or database/sql transaction. Create one with [PgxTx] or [SQLTx].
+type Tx = pgdb.Tx
+
+// PgxTx wraps a pgx transaction.
+func PgxTx(tx pgx.Tx) Tx {
+	return pgdb.PgxTx(tx)
+}
+
+// SQLTx wraps a database/sql transaction, with any PostgreSQL driver.
+func SQLTx(tx *sql.Tx) Tx {
+	return pgdb.SQLTx(tx)
+}

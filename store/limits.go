@@ -6,49 +6,59 @@ import (
 	"github.com/coppicehq/coppice/internal/store/claim"
 )
 
-// Limit restricts the jobs with one key (tree.Limit), across all processes and queues.
+// Limit restricts the jobs that share a limit key ([tree.Limit]), across all processes and queues. Its Check method
+// validates it, and its WithDefaults method fills in Burst. Fields:
+//
+//   - MaxRunning (int): the maximum number of concurrent jobs, up to [MaxLimitRunning]. Zero means no limit.
+//   - Rate (float64): the maximum average starts per second, from one per day to [MaxLimitRate]. Zero means no limit.
+//   - Burst (float64): how many jobs may start at once after an idle period, at least 1. Zero means max(1, Rate).
 type Limit = claim.Limit
 
-// Bounds of a Limit.
+// Bounds of a [Limit].
 const (
-	MaxLimitRunning = claim.MaxLimitRunning
-	MaxLimitRate    = claim.MaxLimitRate // per second; the minimum is one per day
+	MaxLimitRunning = claim.MaxLimitRunning // 1,000,000 jobs
+	MaxLimitRate    = claim.MaxLimitRate    // 1,000,000 starts per second
 )
 
 // SetLimit sets the limit for a key, effective from the next claim; running jobs are unaffected. A rate's token bucket
-// starts full. Setting the same limit again changes nothing. Locks: the limit's row; then, in chunks by ascending id,
-// the key's parked jobs, which become claimable again.
+// starts full. Setting the same limit again changes nothing.
 func (s *Store) SetLimit(ctx context.Context, key string, limit Limit, by By) error {
 	return claim.SetLimit(ctx, s.db, key, limit, by)
 }
 
-// LimitOf returns a key's limit, or the zero value if it has none. It uses limits_pkey and takes no locks.
+// LimitOf returns a key's limit, or the zero value if it has none.
 func (s *Store) LimitOf(ctx context.Context, key string) (l Limit, err error) {
 	return claim.LimitOf(ctx, s.db, key)
 }
 
-// DeleteLimit lifts the limit of a key. It returns false if there was none. Locks: as SetLimit.
+// DeleteLimit removes a key's limit. It returns false if there was none.
 func (s *Store) DeleteLimit(ctx context.Context, key string, by By) (bool, error) {
 	return claim.DeleteLimit(ctx, s.db, key, by)
 }
 
 // LimitQueue limits a queue's concurrency across all processes, effective from the next claim; 0 removes the limit.
-// Running jobs are unaffected. Locks: the queue's row.
+// Running jobs are unaffected. It returns false if nothing changed.
 func (s *Store) LimitQueue(ctx context.Context, name string, maxRunning int, by By) (bool, error) {
 	return claim.LimitQueue(ctx, s.db, name, maxRunning, by)
 }
 
-// LimitRow is a key's limit and its current usage.
+// LimitRow is a key's limit and its current usage. Fields:
+//
+//   - Key (string): the limit key.
+//   - MaxRunning, Rate, Burst: as in [Limit].
+//   - Tokens (float64): the rate tokens available now.
+//   - NextToken (time.Duration): the time until the next token if a job is waiting for it, and otherwise zero.
+//   - Running (int): the running jobs with the key.
+//   - Parked (int): the jobs waiting for capacity, counted up to 1,000.
 type LimitRow = claim.LimitRow
 
-// LimitUse counts the jobs of a key as [LimitRow] does, whether it has a limit or not. By jobs_limit_running and
-// jobs_limit_parked; no locks.
+// LimitUse counts a key's jobs as [LimitRow] does, whether or not the key has a limit.
 func (s *Store) LimitUse(ctx context.Context, key string) (running, parked int, err error) {
 	return claim.LimitUse(ctx, s.db, key)
 }
 
-// Limits lists up to limit rows for keys greater than after, in key order; "" starts at the first. It uses limits_pkey,
-// jobs_limit_running and jobs_limit_parked, and takes no locks. Errors: [ErrBadFilter].
+// Limits lists the limits with keys greater than after, in key order; "" starts at the first. limit is 1 to [MaxPage],
+// or zero for [DefaultPage]. Errors: [ErrBadFilter].
 func (s *Store) Limits(ctx context.Context, after string, limit int) ([]LimitRow, error) {
 	return claim.Limits(ctx, s.db, after, limit)
 }

@@ -4,48 +4,58 @@ import (
 	"context"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/retention"
 )
 
-// EnsureHistory creates the missing history partitions for today (UTC) and the following days, and returns how many it
-// created. It skips days that already have rows in the default partition. Any number of processes may call it
-// concurrently. It also gives a replica identity to partitions that lack one.
+// Retention holds how long a queue keeps dead and finished jobs. Fields, all of type *time.Duration:
 //
-// A partition is created separately and then attached, which blocks only inserts into the default partition, while
-// PostgreSQL scans it. Lock waits are limited to two seconds. While today's rows are going to the default partition,
-// only tomorrow's partition is created; the others follow later.
-func (s *Store) EnsureHistory(ctx context.Context) (int, error) {
-	return retention.EnsurePartitions(ctx, s.db)
-}
-
-// MinHistoryRetention is the shortest retention that a history can have, other than none.
-const MinHistoryRetention = retention.MinHistoryRetention
-
-// SetHistoryRetention sets how long finished jobs of a queue are kept, from MinHistoryRetention to
-// tree.MaxDuration. Zero keeps none and purges those that were kept; nil restores
-// tree.DefaultHistoryRetention. Jobs with a tree.KeepFor of their own are not affected. Workers apply it
-// from their next heartbeat on, reapers from their next pass. It returns false if nothing changed. Locks:
-// the queue's row; all rows of history_parts.
-func (s *Store) SetHistoryRetention(ctx context.Context, queue string, keep *time.Duration, by By) (bool, error) {
-	return retention.SetHistory(ctx, s.db, queue, keep, by)
-}
-
-// Retention holds how long a queue keeps dead and finished jobs.
+//   - Dead: for dead letters. Nil means forever.
+//   - DeadFloor: the minimum for Dead, which overrides a shorter value. Nil means none.
+//   - History: for finished jobs. Nil means [tree.DefaultHistoryRetention], and zero keeps none.
 type Retention = retention.Policy
 
-// Retention reads the retention settings of a queue, by queues_pkey. A queue without a row has the defaults.
+// Retention returns a queue's retention settings. An unknown queue has the defaults.
 func (s *Store) Retention(ctx context.Context, queue string) (Retention, error) {
 	return retention.ReadPolicy(ctx, s.db, queue)
 }
 
-// KeptPasses is how many passes of each name the store keeps.
-const KeptPasses = retention.MaxPasses
+// MinHistoryRetention is the shortest history retention other than zero: one second.
+const MinHistoryRetention = retention.MinHistoryRetention
 
-// Pass is one pass of a reaper.
-type Pass = retention.Pass
-
-// Passes lists the last passes, the newest first, at most limit (1 to MaxPage), of one name or, with "", of all. By
-// passes_pkey or passes_name; locks nothing. Errors: [ErrBadFilter].
-func (s *Store) Passes(ctx context.Context, name string, limit int) ([]Pass, error) {
-	return retention.ListPasses(ctx, s.db, name, limit)
+// SetHistoryRetention sets how long a queue keeps its finished jobs, from [MinHistoryRetention] to [tree.MaxDuration].
+// Zero keeps none and purges those that were kept; nil restores [tree.DefaultHistoryRetention]. Jobs with their own
+// [tree.KeepFor] are unaffected. Workers apply it from their next heartbeat, and reapers from their next pass. It
+// returns false if nothing changed.
+func (s *Store) SetHistoryRetention(ctx context.Context, queue string, keep *time.Duration, by By) (bool, error) {
+	return retention.SetHistory(ctx, s.db, queue, keep, by)
 }
+
+// EnsureHistory creates the missing history partitions for today (UTC) and the following days, and returns how many it
+// created. Reapers do this regularly; call it to prepare a database on which none has run. Any number of processes may
+// call it concurrently. It also gives a replica identity to partitions that lack one.
+//
+// It skips days that already have rows in the default partition. While today's rows are going there, it creates only
+// tomorrow's partition. It briefly blocks inserts into the default partition, and waits at most two seconds for a lock.
+func (s *Store) EnsureHistory(ctx context.Context) (int, error) {
+	return retention.EnsurePartitions(ctx, s.db)
+}
+
+// PurgeLimit is the maximum number of dead letters (1,000) that one reaper pass removes from a queue.
+const PurgeLimit = deadletter.PurgeLimit
+
+// DueDead counts the dead letters in all queues that are past their retention and not exempt from it, which reapers
+// have yet to purge.
+func (s *Store) DueDead(ctx context.Context) (int64, error) {
+	return deadletter.CountExpired(ctx, s.db)
+}
+
+// The range of a queue's retention of dead letters, which package dlq sets.
+const (
+	MinDeadRetention = deadletter.MinDeadRetention // one second
+	MaxDeadRetention = deadletter.MaxDeadRetention // ten years
+)
+
+// FloorError is returned for a retention shorter than the queue's floor. For the fields, see
+// [github.com/coppicehq/coppice/dlq.FloorError].
+type FloorError = deadletter.FloorError

@@ -2,14 +2,23 @@ package store
 
 import (
 	"context"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
-// DefaultSchema is the schema that Coppice's tables live in by default.
+// DefaultSchema is the default schema of Coppice's tables, "coppice".
 const DefaultSchema = pgdb.DefaultSchema
+
+// Page sizes of every list.
+const (
+	DefaultPage = jobsql.DefaultPage // 100 rows, if the limit is zero or negative
+	MaxPage     = jobsql.MaxPage     // 1,000 rows; larger limits are reduced to this
+)
 
 // Store is the operator's API for one schema of one database. It is safe for concurrent use and does not need to be
 // closed; the caller owns the pool.
@@ -23,7 +32,8 @@ type handle = pgdb.Handle
 
 func wrap(db *pgdb.DB) *Store { return &Store{handle: pgdb.NewHandle(db), db: db} }
 
-// New returns a store that uses pool. An empty schema means [DefaultSchema]; an invalid schema name is an error.
+// New returns a store that uses pool. It performs no I/O. An empty schema means [DefaultSchema]; an invalid schema name
+// is an error.
 func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	db, err := pgdb.New(pool, schema)
 	if err != nil {
@@ -31,6 +41,9 @@ func New(pool *pgxpool.Pool, schema string) (*Store, error) {
 	}
 	return wrap(db), nil
 }
+
+// Hidden replaces every value that a [Store.Redacted] store withholds. In JSON values it appears as a JSON string.
+const Hidden = jobsql.Hidden
 
 // Redacted returns a store for displaying jobs. For hidden queues ([Store.SetHidden]), it returns [Hidden] in place of
 // args, results, checkpoints, step results, error texts and stacks. Kinds, keys, tags and metadata are shown. Writes
@@ -45,13 +58,24 @@ func (s *Store) Schema() string {
 	return s.db.Schema()
 }
 
-// Pool returns the pool that the store runs on.
+// Pool returns the store's connection pool.
 func (s *Store) Pool() *pgxpool.Pool {
 	return s.db.Pool()
 }
 
-// CheckSchema reports whether the schema's tables are those that this program was built for. Errors:
-// *migrations.MissingError, *migrations.OutdatedError, *migrations.NewerError, each saying what to run.
-func (s *Store) CheckSchema(ctx context.Context) error {
-	return s.db.CheckSchema(ctx)
+// Now returns the database's current time, which is the clock of all due times, leases and ages.
+func (s *Store) Now(ctx context.Context) (now time.Time, err error) {
+	return deadletter.Now(ctx, s.db)
 }
+
+// By identifies the actor of a change and the reason for it, for the audit log. Its Check method validates it. Fields:
+//
+//   - Actor (string): a person or a program, in at most [MaxActorBytes]. Required.
+//   - Reason (string): at most [MaxReasonBytes]. Optional.
+type By = jobsql.By
+
+// Limits of a [By], in bytes.
+const (
+	MaxActorBytes  = jobsql.MaxActorBytes  // 256
+	MaxReasonBytes = jobsql.MaxReasonBytes // 2,048
+)

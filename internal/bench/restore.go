@@ -205,14 +205,14 @@ func makeDead(ctx context.Context, client *engine.Client, queue string, o Restor
 			return err
 		}
 	}
-	st := client.Store()
+	db := pgdb.Of(client.Store())
 	kinds := []string{noop{}.Kind()}
-	w, _, err := lease.Register(ctx, pgdb.Of(st), lease.WorkerInfo{Name: "bench", Queues: []string{queue}, Kinds: kinds, Lease: time.Hour})
+	w, _, err := lease.Register(ctx, db, lease.WorkerInfo{Name: "bench", Queues: []string{queue}, Kinds: kinds, Lease: time.Hour})
 	if err != nil {
 		return err
 	}
 	for died := 0; died < o.Total(); {
-		got, err := claim.Jobs(ctx, pgdb.Of(st), claim.ClaimRequest{WorkerID: w, Queue: queue, Limit: 1000, WorkKinds: kinds, FinalizeKinds: kinds})
+		got, err := claim.Jobs(ctx, db, claim.ClaimRequest{WorkerID: w, Queue: queue, Limit: 1000, WorkKinds: kinds, FinalizeKinds: kinds})
 		if err != nil {
 			return err
 		}
@@ -220,16 +220,16 @@ func makeDead(ctx context.Context, client *engine.Client, queue string, o Restor
 		for i, c := range got.Jobs {
 			ends[i] = settle.Outcome{
 				Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: settle.Dead,
-				Reason: tree.ReasonFatal, Outcome: tree.OutcomeError, Error: "the bench has it die",
+				Reason: tree.ReasonFatal, Outcome: tree.OutcomeError, Error: "failed by the benchmark",
 			}
 		}
-		if _, err := settle.Settle(ctx, pgdb.Of(st), w, ends); err != nil {
+		if _, err := settle.Settle(ctx, db, w, ends); err != nil {
 			return err
 		}
 		died += len(ends)
 		o.Progress(died, 0)
 	}
-	return lease.Unregister(ctx, pgdb.Of(st), w)
+	return lease.Unregister(ctx, db, w)
 }
 
 // foreground is the workload that runs beside the restore.

@@ -10,6 +10,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
@@ -68,7 +69,7 @@ still commit the next row. With --follow and --json, each page is printed on one
 			if lists.RootIDs, err = rootsOf(cmd, st, lists.RootIDs); err != nil {
 				return err
 			}
-			named := names{store.QueueName: lists.Queues, store.ActorName: lists.Actors}
+			named := names{lookup.Queue: lists.Queues, lookup.Actor: lists.Actors}
 			if forward {
 				named.warnUnknown(cmd, st, !follow) // an empty page is usual in a poll
 				return a.auditAfter(cmd.Context(), st, after, filter, follow)

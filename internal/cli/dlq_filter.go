@@ -11,6 +11,8 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -125,7 +127,7 @@ func (f *filterFlags) resolve(a *App, cmd *cobra.Command) (st *store.Store, filt
 	}
 	filter.Fingerprints = slices.Clone(filter.Fingerprints)
 	for i, prefix := range filter.Fingerprints {
-		matches, err := st.DeadFingerprints(cmd.Context(), prefix, 2)
+		matches, err := lookup.Fingerprints(cmd.Context(), pgdb.Of(st), prefix, 2)
 		if err != nil {
 			return nil, filter, err
 		}
@@ -141,7 +143,7 @@ func (f *filterFlags) resolve(a *App, cmd *cobra.Command) (st *store.Store, filt
 
 // warnUnknown warns about names in the filter that do not exist. matched says whether the filter matched anything.
 func (f *filterFlags) warnUnknown(cmd *cobra.Command, st *store.Store, matched bool) {
-	names{store.QueueName: f.values.Queues, store.KindName: f.values.Kinds, store.TagName: f.values.Tags}.warnUnknown(cmd, st, matched)
+	names{lookup.Queue: f.values.Queues, lookup.Kind: f.values.Kinds, lookup.Tag: f.values.Tags}.warnUnknown(cmd, st, matched)
 }
 
 // rootsOf returns the roots of the trees that contain the given jobs. The ID of a job that no longer exists is kept: if

@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -52,7 +53,7 @@ Columns:
 			if err != nil {
 				return err
 			}
-			named := names{store.QueueName: filter.Queues, store.KindName: filter.Kinds, store.TagName: filter.Tags}
+			named := names{lookup.Queue: filter.Queues, lookup.Kind: filter.Kinds, lookup.Tag: filter.Tags}
 			named.warnUnknown(cmd, st, len(found) > 0)
 			if a.flags.json {
 				return a.WriteJSON(view.NewJobs(found, next))

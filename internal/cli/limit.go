@@ -8,6 +8,7 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
@@ -102,7 +103,7 @@ over the limit wait without using an attempt and do not block other jobs.`,
 			if err != nil {
 				return err
 			}
-			names{store.LimitName: args}.warnUnknown(cmd, st, false)
+			names{lookup.Limit: args}.warnUnknown(cmd, st, false)
 			if err := a.confirmLimit(cmd, st, args[0]); err != nil {
 				return err
 			}
@@ -149,7 +150,7 @@ func (a *App) limitDelete() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			names{store.LimitName: args}.warnUnknown(cmd, st, false)
+			names{lookup.Limit: args}.warnUnknown(cmd, st, false)
 			change := fmt.Sprintf("This removes the limit for key %s in all queues.", human.OneLine(args[0], 60))
 			if err := a.confirm(cmd, change); err != nil {
 				return err

@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -48,8 +50,8 @@ func (a *App) lookUpQueue(cmd *cobra.Command, st *store.Store, name string) (sto
 		return store.QueueRow{}, err
 	}
 	if len(queues) == 0 {
-		similar, _ := st.LookUpNames(cmd.Context(), store.QueueName, []string{name}) // a hint must not fail the command
-		hint := cmp.Or(nameHint(cmd, store.QueueName, name, similar.Known), `; see "coppice queue list" for existing queues`)
+		similar, _ := lookup.Names(cmd.Context(), pgdb.Of(st), lookup.Queue, []string{name}) // a hint must not fail the command
+		hint := cmp.Or(nameHint(cmd, lookup.Queue, name, similar.Known), `; see "coppice queue list" for existing queues`)
 		a.hint("warning: queue %s is new: it has had no jobs and has no workers%s", human.OneLine(name, 60), hint)
 		return store.QueueRow{}, nil
 	}

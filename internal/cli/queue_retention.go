@@ -211,19 +211,25 @@ func (f *retentionFlags) apply(ctx context.Context, st *store.Store, queue strin
 	if f.historyNone {
 		f.history.Duration = 0
 	}
+	if f.noFloor {
+		f.floor.Duration = 0
+	}
+	letters := dlq.New(st)
 	for _, setting := range []struct {
 		wanted bool
-		set    func(context.Context, string, *time.Duration, store.By) (bool, error)
-		to     *time.Duration
+		set    func() (bool, error)
 	}{
-		{f.setsFloor, st.SetDeadFloor, orNone(&f.floor, f.noFloor)},
-		{f.setsDead, st.SetDeadRetention, orNone(&f.dead, f.forever)},
-		{f.setsHistory, st.SetHistoryRetention, orNone(&f.history, f.historyDefault)},
+		{f.setsFloor, func() (bool, error) { return letters.SetFloor(ctx, by, queue, f.floor.Duration) }},
+		{f.setsDead && f.forever, func() (bool, error) { return letters.KeepForEver(ctx, by, queue) }},
+		{f.setsDead && !f.forever, func() (bool, error) { return letters.SetRetention(ctx, by, queue, f.dead.Duration) }},
+		{f.setsHistory, func() (bool, error) {
+			return st.SetHistoryRetention(ctx, queue, orNone(&f.history, f.historyDefault), by)
+		}},
 	} {
 		if !setting.wanted {
 			continue
 		}
-		updated, err := setting.set(ctx, queue, setting.to, by)
+		updated, err := setting.set()
 		var floor *store.FloorError
 		if errors.As(err, &floor) {
 			return changed, fmt.Errorf("queue %q must keep dead letters for at least %s; %s is below that floor (see --dead-floor)",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -59,7 +60,7 @@ jobs are counted only while they are in the history.`,
 			if err != nil {
 				return err
 			}
-			names{store.QueueName: lists.Queues, store.KindName: lists.Kinds}.warnUnknown(cmd, st, len(trees) > 0)
+			names{lookup.Queue: lists.Queues, lookup.Kind: lists.Kinds}.warnUnknown(cmd, st, len(trees) > 0)
 			if a.flags.json {
 				return a.WriteJSON(view.NewTrees(trees, next))
 			}

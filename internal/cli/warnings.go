@@ -10,6 +10,8 @@ import (
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/shell"
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -19,16 +21,16 @@ func warn(cmd *cobra.Command, format string, args ...any) {
 }
 
 // names holds the names on a command line, by type.
-type names map[store.NameType][]string
+type names map[lookup.Type][]string
 
 // warnUnknown warns about names that do not exist, and suggests similar ones. If the command matched something, it
 // checks only lists of alternatives, where a typo would go unnoticed.
 func (n names) warnUnknown(cmd *cobra.Command, st *store.Store, matched bool) {
-	for _, nameType := range []store.NameType{store.QueueName, store.KindName, store.TagName, store.LimitName, store.ActorName} {
-		if matched && (len(n[nameType]) < 2 || nameType == store.TagName) {
+	for _, nameType := range []lookup.Type{lookup.Queue, lookup.Kind, lookup.Tag, lookup.Limit, lookup.Actor} {
+		if matched && (len(n[nameType]) < 2 || nameType == lookup.Tag) {
 			continue
 		}
-		found, err := st.LookUpNames(cmd.Context(), nameType, n[nameType])
+		found, err := lookup.Names(cmd.Context(), pgdb.Of(st), nameType, n[nameType])
 		if err != nil { // a hint must not fail the command
 			continue
 		}
@@ -43,7 +45,7 @@ func (n names) warnUnknown(cmd *cobra.Command, st *store.Store, matched bool) {
 }
 
 // nameHint suggests a correction for an unknown name. The result is empty or begins with a semicolon.
-func nameHint(cmd *cobra.Command, nameType store.NameType, name string, known []string) (hint string) {
+func nameHint(cmd *cobra.Command, nameType lookup.Type, name string, known []string) (hint string) {
 	parts := strings.Split(name, ",")
 	if flag := cmd.Flags().Lookup(string(nameType)); flag != nil && flag.Changed && len(parts) > 1 && !slices.Contains(parts, "") {
 		hint = "; a comma is part of a name, so repeat the flag for several:"

@@ -69,23 +69,32 @@ func TestConfigFieldsAndInterfaceMethodsHaveComments(t *testing.T) {
 	}
 }
 
-// "go doc" shows no fields for an alias, so its comment lists them, in items such as "- A, B (type): meaning".
+// "go doc" shows no fields for an alias, so its comment lists them, in items such as "- A, B (type): meaning" or
+// in a code block. It may instead link to another public alias of the same struct that does.
 func TestAliasCommentsListTheFieldsOfTheirStructs(t *testing.T) {
 	t.Parallel()
-	packages := []string{"dlq", "reaper"}
-	item := regexp.MustCompile(`(?m)^ +- ([A-Z]\w*(?:(?:, | and )[A-Z]\w*)*)`)
+	packages := []string{"store", "engine", "dlq", "reaper"}
+	item := regexp.MustCompile(`(?m)^(?: +- |\t)([A-Z]\w*(?:(?:, | and )[A-Z]\w*)*)`)
 	word := regexp.MustCompile(`\b[A-Z]\w*`)
+	link := regexp.MustCompile(`\[(` + regexp.QuoteMeta(module) + `/\w+\.\w+)]`)
 	decls := map[string]typeDecl{} // by import path and name
 	for decl := range typeDecls(goFiles(t)) {
 		decls[path.Join(module, decl.file.dir())+"."+decl.Name.Name] = decl
 	}
 	checked := map[string]bool{}
 	for _, alias := range decls {
-		if !alias.Assign.IsValid() || !alias.Name.IsExported() || !slices.Contains(packages, alias.file.dir()) {
+		if !alias.Assign.IsValid() || !alias.Name.IsExported() || !slices.Contains(packages, alias.file.dir()) ||
+			strings.Contains(alias.doc, "\nDeprecated: ") {
 			continue
 		}
-		fields := exportedFields(t, decls, alias)
-		named := word.FindAllString(alias.doc, -1)
+		fields, doc := exportedFields(t, decls, alias), alias.doc
+		if match := link.FindStringSubmatch(doc); match != nil {
+			target, ok := decls[match[1]]
+			require.True(t, ok, "%s: %s is not a type", alias.file.at(alias), match[1])
+			assert.Equal(t, fields, exportedFields(t, decls, target), "%s: %s is another struct", alias.file.at(alias), match[1])
+			doc = target.doc
+		}
+		named := word.FindAllString(doc, -1)
 		for _, field := range fields {
 			checked[alias.file.dir()] = true
 			if !slices.Contains(named, field) {
