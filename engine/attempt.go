@@ -7,13 +7,14 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
 
-// attempt is one run of a claimed job, with the information needed to classify it.
-type attempt struct {
-	claim    *store.Claim
+// jobAttempt is one run of a claimed job, with the information needed to classify it.
+type jobAttempt struct {
+	claim    *claim.Claim
 	handler  *handler
 	fetcher  *fetcher // of the job's queue
 	info     *JobInfo
@@ -32,7 +33,7 @@ type attempt struct {
 
 // finished reports whether a handler whose context has ended still reached a result or a decision of its own. Any other
 // error may just be a consequence of the cancellation, as is a decision that wraps the context's error.
-func (a *attempt) finished() bool {
+func (a *jobAttempt) finished() bool {
 	if a.err == nil {
 		return true
 	}
@@ -40,14 +41,14 @@ func (a *attempt) finished() bool {
 	if a.panicked || walk(a.err, interrupted) {
 		return false
 	}
-	if c := find[control](a.err); c != nil {
+	if c := find[controlError](a.err); c != nil {
 		return c.action != actRetryAfter
 	}
 	return find[badResultError](a.err) != nil
 }
 
 // outcome returns how an attempt failed: by a panic, a timeout or an error.
-func (a *attempt) outcome() tree.Outcome {
+func (a *jobAttempt) outcome() tree.Outcome {
 	switch {
 	case a.panicked:
 		return tree.OutcomePanic
@@ -58,7 +59,7 @@ func (a *attempt) outcome() tree.Outcome {
 }
 
 // catch records in a how user code ended. Functions that call user code defer it.
-func (a *attempt) catch(ctx context.Context, returned *bool) {
+func (a *jobAttempt) catch(ctx context.Context, returned *bool) {
 	// A handler can also end by runtime.Goexit (from t.FailNow, for example), in which case recover returns nil.
 	if p := recover(); p != nil || !*returned {
 		a.panicked, a.stack, a.err, a.result = true, string(debug.Stack()), panicError(p), nil
@@ -80,7 +81,7 @@ func panicError(p any) error {
 }
 
 // keepsHistory reports whether the job's row goes to the history.
-func (a *attempt) keepsHistory() bool {
+func (a *jobAttempt) keepsHistory() bool {
 	if a.claim.KeepFor != nil {
 		return *a.claim.KeepFor > 0
 	}
@@ -89,7 +90,7 @@ func (a *attempt) keepsHistory() bool {
 
 // mayLinger reports whether the outcome may wait for a larger batch. It may not if it lets another job start, or if
 // losing the worker meanwhile would dead-letter the job.
-func (a *attempt) mayLinger() bool {
+func (a *jobAttempt) mayLinger() bool {
 	c := a.claim
-	return a.err == nil && !c.InTree() && c.Keys == store.Keys{} && !a.fetcher.freesCapacity() && !c.MustBegin && a.inFlight == ""
+	return a.err == nil && !c.InTree() && c.Keys == jobsql.Keys{} && !a.fetcher.freesCapacity() && !c.MustBegin && a.inFlight == ""
 }

@@ -5,12 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 )
 
 func TestSuccessWithKeysOrAStepInFlightDoesNotLinger(t *testing.T) {
 	t.Parallel()
-	require.True(t, (&attempt{claim: &store.Claim{}}).mayLinger())
-	require.False(t, (&attempt{claim: &store.Claim{}, inFlight: "charge"}).mayLinger())
-	require.False(t, (&attempt{claim: &store.Claim{Keys: store.Keys{Group: "g"}}}).mayLinger())
+	require.True(t, (&jobAttempt{claim: &claim.Claim{}}).mayLinger())
+	require.False(t, (&jobAttempt{claim: &claim.Claim{}, inFlight: "charge"}).mayLinger())
+	require.False(t, (&jobAttempt{claim: &claim.Claim{Keys: jobsql.Keys{Group: "g"}}}).mayLinger())
 }

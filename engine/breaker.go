@@ -10,7 +10,7 @@ import (
 
 	"github.com/sony/gobreaker/v2"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -207,7 +207,7 @@ func (s *circuits) postpone(c *circuit, queue string, open bool) error {
 	if c.next.Before(from) { // add jitter: other workers' circuits opened at the same time
 		c.next = from.Add(rand.N(s.config.Cooldown / 10))
 	}
-	postponed := &control{
+	postponed := &controlError{
 		action: actPostpone, circuit: c.name, minDelay: from.Sub(now), delay: c.next.Sub(now),
 		err: errors.New("circuit " + c.name + " is open: " + c.err),
 	}
@@ -224,10 +224,10 @@ func (c *circuit) idle() time.Duration {
 }
 
 // open lists the circuits that are not closed. It discards circuits that are idle or have had no recent failure.
-func (s *circuits) open() []store.CircuitReport {
+func (s *circuits) open() []lease.CircuitReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var out []store.CircuitReport
+	var out []lease.CircuitReport
 	for key, c := range s.byKey {
 		state := c.breaker.State()
 		if state == gobreaker.StateClosed {
@@ -243,9 +243,9 @@ func (s *circuits) open() []store.CircuitReport {
 			continue
 		}
 		c.mu.Lock()
-		report := store.CircuitReport{Name: c.name, State: store.CircuitHalfOpen, Queues: slices.Clone(c.queues), Error: c.err}
+		report := lease.CircuitReport{Name: c.name, State: lease.CircuitHalfOpen, Queues: slices.Clone(c.queues), Error: c.err}
 		if state == gobreaker.StateOpen {
-			report.State, report.For = store.CircuitOpen, max(time.Until(c.until), 0)
+			report.State, report.For = lease.CircuitOpen, max(time.Until(c.until), 0)
 		}
 		c.mu.Unlock()
 		out = append(out, report)

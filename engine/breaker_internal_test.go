@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -47,11 +47,11 @@ func (b *circuitFixture) admit() func(error) {
 }
 
 // postponed expects that a job is postponed, and returns the control error.
-func (b *circuitFixture) postponed() control {
+func (b *circuitFixture) postponed() controlError {
 	b.t.Helper()
 	_, delayed := b.enter("", "default")
 	require.Error(b.t, delayed)
-	return *find[control](delayed)
+	return *find[controlError](delayed)
 }
 
 // trip opens the circuit.
@@ -78,8 +78,8 @@ func TestCircuitOpensAfterEnoughFailuresInTheWindow(t *testing.T) {
 		b.admit()(errNoVerdict)
 		b.admit()(errDown)
 		b.admit()(errDown)
-		require.Equal(t, []store.CircuitReport{{
-			Name: "mail", State: store.CircuitOpen, For: DefaultCircuitCooldown, Queues: []string{"default"}, Error: "connection refused",
+		require.Equal(t, []lease.CircuitReport{{
+			Name: "mail", State: lease.CircuitOpen, For: DefaultCircuitCooldown, Queues: []string{"default"}, Error: "connection refused",
 		}}, b.open())
 		require.Equal(t, 1, b.changes)
 	})
@@ -121,7 +121,7 @@ func TestHalfOpenCircuitAdmitsOnlyItsProbes(t *testing.T) {
 		first, second := b.admit(), b.admit()
 		soon := b.postponed()
 		require.LessOrEqual(t, soon.minDelay, DefaultCircuitCooldown/10, "the third job is postponed briefly")
-		require.Equal(t, store.CircuitHalfOpen, b.open()[0].State)
+		require.Equal(t, lease.CircuitHalfOpen, b.open()[0].State)
 		first(nil)
 		_ = b.postponed()
 		second(nil)
@@ -131,11 +131,11 @@ func TestHalfOpenCircuitAdmitsOnlyItsProbes(t *testing.T) {
 		b.advance(DefaultCircuitCooldown + 1)
 		first, second = b.admit(), b.admit()
 		first(errDown)
-		require.Equal(t, store.CircuitOpen, b.open()[0].State, "one failure is enough")
+		require.Equal(t, lease.CircuitOpen, b.open()[0].State, "one failure is enough")
 		b.advance(DefaultCircuitCooldown + 1)
 		b.admit()(nil)
 		second(nil)
-		require.Equal(t, store.CircuitHalfOpen, b.open()[0].State, "a probe from an earlier cooldown does not count")
+		require.Equal(t, lease.CircuitHalfOpen, b.open()[0].State, "a probe from an earlier cooldown does not count")
 		b.admit()(nil)
 		require.Empty(t, b.open())
 	})
@@ -197,7 +197,7 @@ func TestAttemptsFromBeforeAStateChangeAreIgnored(t *testing.T) {
 		leave := b.admit()
 		old[2](errDown)
 		old[3](nil)
-		require.Equal(t, store.CircuitHalfOpen, b.open()[0].State)
+		require.Equal(t, lease.CircuitHalfOpen, b.open()[0].State)
 		leave(nil)
 		require.Empty(t, b.open())
 		require.Empty(t, b.byKey, "the circuit is discarded")
@@ -248,32 +248,32 @@ func TestAttemptVerdictForItsCircuit(t *testing.T) {
 	exceptDown := func(err error) bool { return !errors.Is(err, errDown) }
 	panics := func(error) bool { panic("no") }
 	for i, c := range []struct {
-		a      attempt
+		a      jobAttempt
 		counts func(error) bool
 		want   string
 	}{
-		{attempt{}, nil, success},
-		{attempt{cause: ErrShutdown}, nil, success},
-		{attempt{skipped: "overtaken"}, nil, inconclusive},
-		{attempt{declined: claimRelease}, nil, inconclusive},
-		{attempt{err: errDown}, nil, failure},
-		{attempt{err: RetryAfter(time.Second, errDown)}, nil, failure},
-		{attempt{err: errDown, panicked: true}, nil, failure},
-		{attempt{err: context.DeadlineExceeded, cause: ErrTimeout}, nil, failure},
-		{attempt{err: context.Canceled, cause: ErrShutdown}, nil, inconclusive},
-		{attempt{err: context.Canceled, cause: ErrClaimLost}, nil, inconclusive},
-		{attempt{err: context.Canceled, cause: &StopError{}}, nil, inconclusive},
-		{attempt{err: fmt.Errorf("charge: %w", Fatal(errDown))}, nil, inconclusive},
-		{attempt{err: Snooze(time.Second)}, nil, success},
-		{attempt{err: Cancel(errDown)}, nil, inconclusive},
-		{attempt{err: Cancel(errDown)}, func(error) bool { return true }, inconclusive},
-		{attempt{err: FanOut(tree.New(nil))}, nil, success},
-		{attempt{err: &undecodableError{errDown}}, nil, inconclusive},
-		{attempt{err: &badResultError{errDown}}, nil, inconclusive},
-		{attempt{err: errDown}, exceptDown, inconclusive},
-		{attempt{err: Fatal(errors.New("poison"))}, exceptDown, failure},
-		{attempt{err: &undecodableError{errors.New("poison")}}, exceptDown, inconclusive},
-		{attempt{err: errDown}, panics, failure},
+		{jobAttempt{}, nil, success},
+		{jobAttempt{cause: ErrShutdown}, nil, success},
+		{jobAttempt{skipped: "overtaken"}, nil, inconclusive},
+		{jobAttempt{declined: claimRelease}, nil, inconclusive},
+		{jobAttempt{err: errDown}, nil, failure},
+		{jobAttempt{err: RetryAfter(time.Second, errDown)}, nil, failure},
+		{jobAttempt{err: errDown, panicked: true}, nil, failure},
+		{jobAttempt{err: context.DeadlineExceeded, cause: ErrTimeout}, nil, failure},
+		{jobAttempt{err: context.Canceled, cause: ErrShutdown}, nil, inconclusive},
+		{jobAttempt{err: context.Canceled, cause: ErrClaimLost}, nil, inconclusive},
+		{jobAttempt{err: context.Canceled, cause: &StopError{}}, nil, inconclusive},
+		{jobAttempt{err: fmt.Errorf("charge: %w", Fatal(errDown))}, nil, inconclusive},
+		{jobAttempt{err: Snooze(time.Second)}, nil, success},
+		{jobAttempt{err: Cancel(errDown)}, nil, inconclusive},
+		{jobAttempt{err: Cancel(errDown)}, func(error) bool { return true }, inconclusive},
+		{jobAttempt{err: FanOut(tree.New(nil))}, nil, success},
+		{jobAttempt{err: &undecodableError{errDown}}, nil, inconclusive},
+		{jobAttempt{err: &badResultError{errDown}}, nil, inconclusive},
+		{jobAttempt{err: errDown}, exceptDown, inconclusive},
+		{jobAttempt{err: Fatal(errors.New("poison"))}, exceptDown, failure},
+		{jobAttempt{err: &undecodableError{errors.New("poison")}}, exceptDown, inconclusive},
+		{jobAttempt{err: errDown}, panics, failure},
 	} {
 		got := failure
 		switch err := c.a.verdict(c.counts); {

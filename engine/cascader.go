@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -60,7 +61,7 @@ func (c *cascader) run(ctx context.Context) {
 		roots := c.take()
 		if len(roots) > 1 {
 			limited, cancel := context.WithTimeout(ctx, cascadeTimeout)
-			result, left, err := c.client.store.SweepMany(limited, roots)
+			result, left, err := control.CascadeMany(limited, c.client.db, roots)
 			cancel()
 			c.client.notify(result.Woken, result.Ended)
 			if roots = left; err != nil && ctx.Err() == nil {
@@ -70,7 +71,7 @@ func (c *cascader) run(ctx context.Context) {
 		}
 		for _, root := range roots {
 			limited, cancel := context.WithTimeout(ctx, cascadeTimeout)
-			result, err := c.client.store.Sweep(limited, root)
+			result, err := control.Cascade(limited, c.client.db, root)
 			cancel()
 			c.client.notify(result.Woken, result.Ended)
 			if err != nil && ctx.Err() == nil {

@@ -7,6 +7,9 @@ import (
 	"iter"
 
 	"github.com/coppicehq/coppice/engine/internal/batcher"
+	"github.com/coppicehq/coppice/internal/store/attempt"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -24,7 +27,7 @@ type Children struct {
 	Round int
 
 	runner *runner
-	claim  store.Fence // the parent's claim
+	fence  jobsql.Fence // the parent's claim
 	root   tree.ID
 }
 
@@ -71,14 +74,14 @@ const (
 
 // resultsBatcher batches reads of first pages. Small trees have only one page, and 100 concurrent finalizers would
 // otherwise use 100 connections.
-type resultsBatcher = batcher.Batcher[store.ResultsQuery, store.ResultsPage]
+type resultsBatcher = batcher.Batcher[attempt.ResultsQuery, attempt.ResultsPage]
 
-func newResultsBatcher(st *store.Store) *resultsBatcher {
+func newResultsBatcher(db *pgdb.DB) *resultsBatcher {
 	return &resultsBatcher{
-		Name: "read results", MaxRows: 4 * resultsPage, MaxWait: batcher.DefaultMaxWait, Disabled: st.PoolPrepares(),
-		Size: func(q store.ResultsQuery) (rows, bytes int) { return q.Limit, 0 },
-		Exec: func(ctx context.Context, queries []store.ResultsQuery) ([]store.ResultsPage, error) {
-			return st.ResultsFor(ctx, queries...)
+		Name: "read results", MaxRows: 4 * resultsPage, MaxWait: batcher.DefaultMaxWait, Disabled: db.PoolHasPrepareHook(),
+		Size: func(q attempt.ResultsQuery) (rows, bytes int) { return q.Limit, 0 },
+		Exec: func(ctx context.Context, queries []attempt.ResultsQuery) ([]attempt.ResultsPage, error) {
+			return attempt.ResultsForClaims(ctx, db, queries...)
 		},
 	}
 }
@@ -96,16 +99,16 @@ func Results[T any](ctx context.Context, kids *Children) iter.Seq2[Result[T], er
 	return func(yield func(Result[T], error) bool) {
 		var after tree.ID
 		for limit := min(firstResults, kids.Completed+1); ; {
-			var page []store.ResultRow
+			var page []attempt.ResultRow
 			var cut bool
 			// A lost claim is an error: the results are deleted when another run of the parent completes.
-			err := kids.runner.retryFenced(ctx, kids.claim, func(ctx context.Context) (held bool, err error) {
+			err := kids.runner.retryFenced(ctx, kids.fence, func(ctx context.Context) (held bool, err error) {
 				read := kids.runner.results.DoAlone
 				if after == 0 {
 					read = kids.runner.results.Do
 				}
-				got, err := read(ctx, store.ResultsQuery{
-					Worker: kids.runner.ID(), Parent: kids.claim, Round: kids.Round, After: after, Limit: limit, MaxBytes: maxResultsBytes,
+				got, err := read(ctx, attempt.ResultsQuery{
+					Worker: kids.runner.ID(), Parent: kids.fence, Round: kids.Round, After: after, Limit: limit, MaxBytes: maxResultsBytes,
 				})
 				page, cut = got.Rows, got.Cut
 				return got.Held, err
@@ -141,8 +144,9 @@ func (k *Children) DeadJobs(ctx context.Context) iter.Seq2[DeadChild, error] {
 		var after tree.ID
 		for {
 			var page []DeadChild
-			err := k.runner.retryFenced(ctx, k.claim, func(ctx context.Context) (held bool, err error) {
-				page, held, err = k.runner.client.store.DeadChildrenFor(ctx, k.runner.ID(), k.claim, k.root, k.Round, after, resultsPage)
+			err := k.runner.retryFenced(ctx, k.fence, func(ctx context.Context) (held bool, err error) {
+				r := k.runner
+				page, held, err = attempt.DeadChildrenForClaim(ctx, r.client.db, r.ID(), k.fence, k.root, k.Round, after, resultsPage)
 				return held, err
 			})
 			if err != nil {

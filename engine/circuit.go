@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -85,13 +85,13 @@ func (c CircuitConfig) withDefaults() (CircuitConfig, []error) {
 }
 
 // circuitKeyOf returns the CircuitKey function of a handler of A, adapted to take a claim, or nil if there is none.
-func circuitKeyOf[A tree.Args](o *handlerOptions) (func(*JobInfo, *store.Claim) string, error) {
+func circuitKeyOf[A tree.Args](o *handlerOptions) (func(*JobInfo, *claim.Claim) string, error) {
 	f, err := optionFunc[func(*Job[A]) string]("the circuit's key", o.circuitKey)
 	if f == nil {
 		return nil, err
 	}
-	return func(info *JobInfo, claim *store.Claim) string {
-		job, err := decode[A](info, claim)
+	return func(info *JobInfo, claimed *claim.Claim) string {
+		job, err := decode[A](info, claimed)
 		if err != nil {
 			return "" // the attempt will report the error, which no circuit counts
 		}

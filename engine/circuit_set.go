@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/lease"
 )
 
 // maxOpenCircuits limits the number of circuits that a worker publishes with a heartbeat.
@@ -37,7 +37,7 @@ func newCircuitSet(handlers handlerSet, logger *slog.Logger, publish func()) *ci
 }
 
 // enter checks whether the job's circuit, if any, lets it run. If not, it returns the error that postpones it.
-func (s *circuitSet) enter(a *attempt) error {
+func (s *circuitSet) enter(a *jobAttempt) error {
 	h := a.handler
 	if h.options.circuit == nil {
 		return nil
@@ -65,19 +65,19 @@ func (s *circuitSet) changed() {
 }
 
 // open returns the circuits that are not closed. They are published with every heartbeat.
-func (s *circuitSet) open() []store.CircuitReport {
-	var out []store.CircuitReport
+func (s *circuitSet) open() []lease.CircuitReport {
+	var out []lease.CircuitReport
 	for _, c := range s.byHandler {
 		out = append(out, c.open()...)
 	}
-	slices.SortFunc(out, func(a, b store.CircuitReport) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b lease.CircuitReport) int { return strings.Compare(a.Name, b.Name) })
 	return out[:min(len(out), maxOpenCircuits)]
 }
 
 // verdict returns what a finished attempt shows about the circuit's dependency: nil for a success, errNoVerdict if it
 // is inconclusive, and another error for a failure.
-func (a *attempt) verdict(counts func(error) bool) (failed error) {
-	c := find[control](a.err)
+func (a *jobAttempt) verdict(counts func(error) bool) (failed error) {
+	c := find[controlError](a.err)
 	switch {
 	case a.declined != claimIgnore, a.skipped != "":
 		return errNoVerdict

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
 )
 
 // unhealthyAfter is how many claims of a queue must fail before the worker is unhealthy.
@@ -31,10 +33,10 @@ func (h *claimHealth) failed(queue string, err error) {
 	defer h.mu.Unlock()
 	t := h.queues[queue]
 	t.err = err
-	if !store.IsBroken(err) {
+	if !pgdb.IsConnectionError(err) {
 		t.failures++
 	}
-	t.unreadable = t.unreadable || errors.As(err, new(*store.UnreadableError)) || store.IsUnencodable(err)
+	t.unreadable = t.unreadable || errors.As(err, new(*claim.UnreadableError)) || pgdb.IsUnencodable(err)
 	if h.queues == nil {
 		h.queues = map[string]claimFailures{}
 	}
@@ -55,11 +57,11 @@ func (h *claimHealth) succeeded(queue string, n int) {
 }
 
 // released records that jobs are being released whose claims the worker never received.
-func (h *claimHealth) released(jobs []store.Ending) {
+func (h *claimHealth) released(jobs []settle.Outcome) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for queue, t := range h.queues {
-		if slices.ContainsFunc(jobs, func(e store.Ending) bool { return e.Queue == queue }) {
+		if slices.ContainsFunc(jobs, func(e settle.Outcome) bool { return e.Queue == queue }) {
 			t.releases++
 			h.queues[queue] = t
 		}

@@ -152,7 +152,7 @@ func (c *claimer) failed(ctx context.Context, request *store.ClaimRequest, err e
 	set, cancelled := c.set, store.IsStatementCancelled(err)
 	c.known.add(c.cursor.told)
 	c.cursor.failed(cancelled || errors.Is(err, context.DeadlineExceeded), c.claimedAt, c.claimedAt-began)
-	set.client.resetOnTimeout(err)
+	set.client.db.ResetAfterTimeout(err)
 	set.doubtClaims()
 	set.held.health.failed(c.queue, err)
 	set.logs.claimFailures.Failed(err, "queue", c.queue)

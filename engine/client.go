@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/notifier"
 	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -33,14 +33,14 @@ type ClientConfig struct {
 type Client struct {
 	Inserter
 	store    *store.Store
+	db       *pgdb.DB // of store
 	logger   *slog.Logger
 	notifier *notifier.Notifier
 	waiters  *waiters
 	inserts  *insertBatcher
 
-	made    time.Time
-	resetAt atomic.Int64 // time of the last pool reset, in nanoseconds since made; 0: never
-	silence silence      // how long inserts have had no response
+	created time.Time
+	silence silence // how long inserts have had no response
 
 	mu    sync.Mutex
 	local map[*fetcherSet]struct{} // of this client's workers, woken without a round trip; guarded by mu
@@ -54,10 +54,10 @@ func NewClient(pool *pgxpool.Pool, config ClientConfig) (*Client, error) {
 		return nil, err
 	}
 	config.Logger = faultlog.Guard(config.Logger)
-	c := &Client{made: time.Now(), store: st, logger: config.Logger, local: map[*fetcherSet]struct{}{}}
-	c.notifier = notifier.New(st, config.Logger, c.resetOnTimeout)
+	c := &Client{created: time.Now(), store: st, db: pgdb.Of(st), logger: config.Logger, local: map[*fetcherSet]struct{}{}}
+	c.notifier = notifier.New(c.db, config.Logger)
 	c.waiters = newWaiters(c)
-	c.inserts = newInsertBatcher(st)
+	c.inserts = newInsertBatcher(c.db)
 	c.Inserter = Inserter{client: c}
 	return c, nil
 }

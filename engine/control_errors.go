@@ -36,8 +36,8 @@ const (
 	actPostpone // postponed by the job's circuit, without running
 )
 
-// control is an error that tells the engine what to do.
-type control struct {
+// controlError is an error that tells the engine what to do.
+type controlError struct {
 	action action
 	delay  time.Duration
 	err    error
@@ -48,7 +48,7 @@ type control struct {
 	minDelay time.Duration // actPostpone: the time until it may close
 }
 
-func (c *control) Error() string {
+func (c *controlError) Error() string {
 	switch {
 	case c.err != nil:
 		return c.err.Error()
@@ -64,7 +64,7 @@ func (c *control) Error() string {
 	return "fatal"
 }
 
-func (c *control) Unwrap() error { return c.err }
+func (c *controlError) Unwrap() error { return c.err }
 
 // Fatal marks err, which may be nil, as an error that no retry can fix: the job goes to the dead-letter queue
 // immediately. Like the other control errors, it works anywhere in the chain of the handler's error. If there are
@@ -72,20 +72,20 @@ func (c *control) Unwrap() error { return c.err }
 //
 // It also counts after the handler's context has ended with [ErrShutdown] or [ErrClaimLost], as does [Cancel]. Check
 // ctx.Err() before marking an error that the cancellation may have caused, such as "signal: killed" from os/exec.
-func Fatal(err error) error { return &control{action: actFatal, err: err} }
+func Fatal(err error) error { return &controlError{action: actFatal, err: err} }
 
 // RetryAfter fails the attempt with err and delays the next one by d instead of the job's backoff. d is clamped between
 // zero and the backoff's cap. The attempt is counted.
 func RetryAfter(d time.Duration, err error) error {
-	return &control{action: actRetryAfter, delay: d, err: err}
+	return &controlError{action: actRetryAfter, delay: d, err: err}
 }
 
 // Snooze postpones the job by d, from zero to tree.MaxDuration, without consuming an attempt or recording a failure.
-func Snooze(d time.Duration) error { return &control{action: actSnooze, delay: d} }
+func Snooze(d time.Duration) error { return &controlError{action: actSnooze, delay: d} }
 
 // Cancel ends the job as cancelled, with err, which may be nil, as the reason. Its parent counts a cancelled
 // child.
-func Cancel(err error) error { return &control{action: actCancel, err: err} }
+func Cancel(err error) error { return &controlError{action: actCancel, err: err} }
 
 // FanOut ends the attempt by giving the job children. The job waits for them, and then its [Finalize] handler runs with
 // their results, so its kind needs both a [Work] and a Finalize handler. Returned from Finalize, FanOut starts another
@@ -103,7 +103,7 @@ func Cancel(err error) error { return &control{action: actCancel, err: err} }
 // Invalid children send the job to the dead-letter queue with tree.ReasonBadFanOut. Without children, the Finalize
 // handler can run immediately. From Finalize, a FanOut that creates no new child consumes an attempt, so a job with
 // nothing more to do should return its result.
-func FanOut(children ...*tree.Node) error { return &control{action: actFanOut, nodes: children} }
+func FanOut(children ...*tree.Node) error { return &controlError{action: actFanOut, nodes: children} }
 
 // FanOutOpen is like [FanOut], for a job with more children than fit in memory or whose children discover others. The
 // job accepts more children until it is sealed, as if inserted with [tree.Open]. It must be sealed within d; zero means
@@ -118,7 +118,7 @@ func FanOut(children ...*tree.Node) error { return &control{action: actFanOut, n
 //
 // Do not give the producing child a key from an earlier round: it would not be created, and nothing would seal the job.
 func FanOutOpen(d time.Duration, children ...*tree.Node) error {
-	return &control{action: actFanOut, nodes: children, open: true, delay: d}
+	return &controlError{action: actFanOut, nodes: children, open: true, delay: d}
 }
 
 // Failed reports whether a handler that returns err has failed. It returns false for nil, [Snooze], [Cancel] and
@@ -127,7 +127,7 @@ func Failed(err error) bool {
 	if err == nil {
 		return false
 	}
-	c := find[control](err)
+	c := find[controlError](err)
 	return c == nil || c.action == actFatal || c.action == actRetryAfter
 }
 

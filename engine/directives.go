@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/control"
 )
 
 // ErrStopRequested is wrapped by the cause of a handler's context when the job is asked to stop, because it was
@@ -35,14 +35,14 @@ func (e *StopError) Error() string {
 // Unwrap returns [ErrStopRequested].
 func (e *StopError) Unwrap() error { return ErrStopRequested }
 
-func stopError(d store.Directive) *StopError {
+func stopError(d control.Directive) *StopError {
 	return &StopError{Closing: d.Closing, Actor: d.Actor, Why: d.Why}
 }
 
 // applyDirectives reads and applies the stop requests and holds on this worker's jobs. It gives up claims that no
 // longer exist in the database.
 func (w *workerEnv) applyDirectives(ctx context.Context) {
-	directives, gone, err := w.client.store.Directives(ctx, w.ID(), w.held.open())
+	directives, gone, err := control.Directives(ctx, w.client.db, w.ID(), w.held.open())
 	if err != nil {
 		if ctx.Err() == nil {
 			w.config.Logger.Debug("coppice: could not read stop requests and holds; trying again at the next heartbeat", "error", err)

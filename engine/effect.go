@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/attempt"
+	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -142,7 +144,7 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 		return nil, false, fmt.Errorf("coppice: the step %q was already started in this attempt, and its outcome is unknown", name)
 	}
 	names := append(slices.Clip(j.steps.names), name)
-	var begun store.Begun
+	var begun attempt.StepStatus
 	for try := 0; ; try++ {
 		if err := context.Cause(ctx); err != nil {
 			if try > 0 { // remove any marker from an earlier try, or the step would appear to have been interrupted
@@ -152,7 +154,7 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 			return nil, false, err
 		}
 		limited, cancel := context.WithTimeout(ctx, j.runner.config.callTimeout(try))
-		begun, err = j.client.store.BeginStep(limited, j.runner.ID(), j.fence, name, strings.Join(names, tree.StepSeparator))
+		begun, err = attempt.BeginStep(limited, j.client.db, j.runner.ID(), j.fence, name, strings.Join(names, tree.StepSeparator))
 		cancel()
 		if err == nil {
 			if try > 0 {
@@ -160,10 +162,10 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 			}
 			break
 		}
-		if store.IsRefused(err) || store.IsPoolClosed(err) {
+		if pgdb.IsRejected(err) || pgdb.IsPoolClosed(err) {
 			return nil, false, err
 		}
-		j.client.resetOnTimeout(err)
+		j.client.db.ResetAfterTimeout(err)
 		j.runner.logs.stepFailures.Failed(err, "job_id", int64(j.ID), "kind", j.Kind, "step", name)
 		_ = backoff.Sleep(ctx, retryDelay(try))
 	}
@@ -172,7 +174,7 @@ func (j *JobInfo) beginStep(ctx context.Context, name string) (earlier []byte, d
 		j.runner.held.lose(j.fence)
 		return nil, false, ErrClaimLost
 	case begun.Asked != nil:
-		j.runner.held.apply([]store.Directive{*begun.Asked})
+		j.runner.held.apply([]control.Directive{*begun.Asked})
 		return nil, false, stopError(*begun.Asked)
 	case begun.Done:
 		return begun.Result, true, nil
@@ -205,7 +207,7 @@ func (j *JobInfo) recordStepEnd(name string, inFlight []string, done bool, resul
 	deadline := w.sinceStart() + w.config.Lease
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(context.Background(), w.config.callTimeout(try))
-		held, err := w.client.store.EndStep(ctx, w.ID(), j.fence, name, strings.Join(inFlight, tree.StepSeparator), done, result)
+		held, err := attempt.EndStep(ctx, w.client.db, w.ID(), j.fence, name, strings.Join(inFlight, tree.StepSeparator), done, result)
 		cancel()
 		switch {
 		case err == nil && held:
@@ -214,11 +216,11 @@ func (j *JobInfo) recordStepEnd(name string, inFlight []string, done bool, resul
 			w.held.lose(j.fence)
 			j.logStep(message, name, ErrClaimLost)
 			return ErrClaimLost
-		case store.IsRefused(err) || store.IsPoolClosed(err) || w.sinceStart() > deadline:
+		case pgdb.IsRejected(err) || pgdb.IsPoolClosed(err) || w.sinceStart() > deadline:
 			j.logStep(message, name, err)
 			return err
 		}
-		w.client.resetOnTimeout(err)
+		w.client.db.ResetAfterTimeout(err)
 		<-time.After(retryDelay(try))
 	}
 }

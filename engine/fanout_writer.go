@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,8 +34,8 @@ func newFanOutWriter(env *workerEnv, handlers handlerSet, outcomes *settler.Sett
 
 // settle writes the attempt's fan-out, if any, and reports whether that settled the attempt. It runs in the
 // handler's slot, so the number of slots limits concurrent fan-outs. A rejection becomes the attempt's error.
-func (w *fanOutWriter) settle(a *attempt) bool {
-	c := find[control](a.err)
+func (w *fanOutWriter) settle(a *jobAttempt) bool {
+	c := find[controlError](a.err)
 	if a.panicked || c == nil || c.action != actFanOut {
 		return false
 	}
@@ -68,14 +70,14 @@ const (
 // write writes a fan-out. Like a settle, it retries until the database is available or, if the worker is
 // stopping, for the length of a lease. The fence makes this safe: repeating a committed fan-out reports a lost claim.
 // If tries keep failing for a lease although the database is available, it returns the error.
-func (w *fanOutWriter) write(a *attempt, plan *tree.Plan) error {
-	claim := a.claim
+func (w *fanOutWriter) write(a *jobAttempt, plan *tree.Plan) error {
+	claimed := a.claim
 	deadline := w.sinceStart() + w.config.Lease
 	failAt := deadline // a lease after the database was last unavailable
 	forSize := time.Duration(len(plan.Specs))*fanOutPerJob + time.Duration(bytesOf(plan))*fanOutPerByte
 	for try := 0; ; try++ {
 		ctx, cancel := context.WithTimeout(w.ctx, w.config.callTimeout(try)+forSize)
-		got, err := w.client.store.FanOut(ctx, w.ID(), claim.Fence, plan)
+		got, err := enqueue.FanOut(ctx, w.client.db, w.ID(), claimed.Fence, plan)
 		if err != nil && (ctx.Err() != nil || unavailable(err)) {
 			failAt = w.sinceStart() + w.config.Lease
 		}
@@ -89,42 +91,42 @@ func (w *fanOutWriter) write(a *attempt, plan *tree.Plan) error {
 		case errors.As(err, &dead):
 			return dead
 		case errors.As(err, &duplicate) && (duplicate.Waits || duplicate.Behind):
-			return deadlockedKeyError(claim.ID, duplicate)
+			return deadlockedKeyError(claimed.ID, duplicate)
 		case errors.As(err, &duplicate):
 			return duplicate
-		case store.IsRefused(err), errors.Is(err, store.ErrNoNewChild):
+		case pgdb.IsRejected(err), errors.Is(err, enqueue.ErrNoNewChild):
 			return err // nothing was written, and a retry would fail too
-		case w.sinceStart() > deadline && store.IsStatementCancelled(err):
+		case w.sinceStart() > deadline && pgdb.IsStatementCancelled(err):
 			return err // not written because it exceeds statement_timeout, which the user needs to know
-		case (w.sinceStart() > deadline || w.ctx.Err() != nil || store.IsPoolClosed(err)) && w.stopping.Load():
+		case (w.sinceStart() > deadline || w.ctx.Err() != nil || pgdb.IsPoolClosed(err)) && w.stopping.Load():
 			// The fan-out may or may not have committed. If not, the job returns to its queue when the next heartbeat
 			// finds the unknown claim or the lease expires.
-			w.held.forget(claim.Fence)
+			w.held.forget(claimed.Fence)
 			w.doubtClaims()
 			w.abandoned.Add(1)
-			w.logs.job(slog.LevelWarn, "coppice: fan-out given up", claim, slog.String("error", err.Error()))
+			w.logs.job(slog.LevelWarn, "coppice: fan-out given up", claimed, slog.String("error", err.Error()))
 			return nil
 		case w.sinceStart() > failAt:
 			return err // for example a missing privilege, or a server without enough memory
 		}
-		w.client.resetOnTimeout(err)
-		w.logs.fanOutFailures.Failed(err, "job_id", int64(claim.ID), "kind", claim.Kind)
+		w.client.db.ResetAfterTimeout(err)
+		w.logs.fanOutFailures.Failed(err, "job_id", int64(claimed.ID), "kind", claimed.Kind)
 		<-time.After(retryDelay(try))
 	}
 }
 
 // written handles the result of a fan-out. If it was repeated, a lost claim may mean that an earlier try committed.
-func (w *fanOutWriter) written(a *attempt, plan *tree.Plan, got *store.FannedOut, repeated bool) {
-	claim := a.claim
+func (w *fanOutWriter) written(a *jobAttempt, plan *tree.Plan, got *enqueue.FanOutResult, repeated bool) {
+	claimed := a.claim
 	if got.Stopped {
-		w.settler.Add(outcomeOf(claim, store.EndStopped))
+		w.settler.Add(outcomeOf(claimed, settle.Stopped))
 		return
 	}
-	w.held.forget(claim.Fence)
+	w.held.forget(claimed.Fence)
 	switch {
 	case !got.Lost:
-		w.logs.job(slog.LevelDebug, "coppice: job fanned out", claim, slog.Int("round", claim.Round), slog.Int("children", got.Made))
-		if w.handlers.finalize[claim.Kind] == nil {
+		w.logs.job(slog.LevelDebug, "coppice: job fanned out", claimed, slog.Int("round", claimed.Round), slog.Int("children", got.Made))
+		if w.handlers.finalize[claimed.Kind] == nil {
 			// The monitor detects if no worker has the handler, but only after the children finish, which may take hours.
 			w.logs.warnOnce(a.info, "coppice: a job has fanned out and this worker has no Finalize handler for its kind; "+
 				"it cannot finish unless another worker has one")
@@ -132,13 +134,13 @@ func (w *fanOutWriter) written(a *attempt, plan *tree.Plan, got *store.FannedOut
 		if plan.SealBy > 0 && got.Made == 0 && plan.Roots > 0 {
 			// For example, each round gives the producing child the same key, or a live job holds its dedup key.
 			w.logs.job(slog.LevelWarn, "coppice: an open fan-out created no children because their keys are taken; "+
-				"the job will be dead-lettered unless something else seals it", claim)
+				"the job will be dead-lettered unless something else seals it", claimed)
 		}
 	case !repeated:
-		w.logs.job(slog.LevelWarn, "coppice: the claim was lost; its fan-out is discarded", claim)
+		w.logs.job(slog.LevelWarn, "coppice: the claim was lost; its fan-out is discarded", claimed)
 	}
 	if a.fetcher.freesCapacity() {
-		got.Woken = append(got.Woken, claim.Queue)
+		got.Woken = append(got.Woken, claimed.Queue)
 	}
 	w.client.Wake(got.Woken...)
 	if repeated {
@@ -162,5 +164,5 @@ func deadlockedKeyError(parent tree.ID, duplicate *DuplicateError) error {
 
 // unavailable reports whether err means that the database cannot take a write at the moment, whatever it contains.
 func unavailable(err error) bool {
-	return store.IsBroken(err) || store.IsReadOnly(err) || store.IsLockedOut(err) || store.IsPoolClosed(err)
+	return pgdb.IsConnectionError(err) || pgdb.IsReadOnly(err) || pgdb.IsLockTimeout(err) || pgdb.IsPoolClosed(err)
 }

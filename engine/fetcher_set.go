@@ -6,7 +6,10 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/queues"
+	"github.com/coppicehq/coppice/internal/store/settle"
 )
 
 // fetcherSet holds a worker's fetchers, one per queue, and what they share.
@@ -15,7 +18,7 @@ type fetcherSet struct {
 	byQueue                  map[string]*fetcher // by queue
 	workKinds, finalizeKinds []string
 	settler                  *settler.Settler
-	run                      func(*fetcher, *store.Claim) (ran bool)
+	run                      func(*fetcher, *claim.Claim) (ran bool)
 	prefetchTimeout          time.Duration // defaultPrefetchTimeout, except in tests
 
 	// claimLimit is a semaphore that limits concurrent claims to the size of the pool. Otherwise 1,000 fetchers queued for
@@ -29,11 +32,11 @@ type fetcherSet struct {
 	slots  sync.WaitGroup     // slot goroutines
 }
 
-func newFetcherSet(env *workerEnv, handlers handlerSet, outcomes *settler.Settler, run func(*fetcher, *store.Claim) bool) *fetcherSet {
+func newFetcherSet(env *workerEnv, handlers handlerSet, outcomes *settler.Settler, run func(*fetcher, *claim.Claim) bool) *fetcherSet {
 	s := &fetcherSet{
 		workerEnv: env, byQueue: map[string]*fetcher{}, workKinds: sortedKeys(handlers.work), finalizeKinds: sortedKeys(handlers.finalize),
 		settler: outcomes, run: run, prefetchTimeout: defaultPrefetchTimeout,
-		claimLimit: make(chan struct{}, env.client.store.Pool().Config().MaxConns), refreshing: make(chan struct{}, 1),
+		claimLimit: make(chan struct{}, env.client.db.Pool().Config().MaxConns), refreshing: make(chan struct{}, 1),
 	}
 	for name, q := range env.config.Queues {
 		s.byQueue[name] = newFetcher(s, name, q.MaxRunning)
@@ -91,7 +94,7 @@ func (s *fetcherSet) refreshSettings(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	settings, err := s.client.store.Settings(ctx, sortedKeys(s.byQueue))
+	settings, err := queues.ReadSettings(ctx, s.client.db, sortedKeys(s.byQueue))
 	if err != nil {
 		return err
 	}
@@ -113,12 +116,12 @@ func (s *fetcherSet) tryRefreshSettings(ctx context.Context) {
 }
 
 // settled notifies fetchers of the jobs that a settle made ready or scheduled, and of the capacity that it freed.
-func (s *fetcherSet) settled(batch []store.Ending, result *store.Settled) {
+func (s *fetcherSet) settled(batch []settle.Outcome, result *settle.Result) {
 	freed := map[string]struct{}{}
 	for i := range batch {
 		e := &batch[i]
 		f := s.byQueue[e.Queue]
-		if e.End == store.EndRetry || e.End == store.EndSnoozed || e.Delay > 0 {
+		if e.End == settle.Retry || e.End == settle.Snoozed || e.Delay > 0 {
 			f.dueIn(e.Delay)
 		}
 		if f.freesCapacity() {
@@ -145,7 +148,7 @@ func (s *fetcherSet) stuck() (queues []string) {
 
 // blockClaims waits for the claims in flight on the queues of these jobs, and prevents further ones until unblock is
 // called, which is required even after an error.
-func (s *fetcherSet) blockClaims(ctx context.Context, jobs []store.Holding) (unblock func(), err error) {
+func (s *fetcherSet) blockClaims(ctx context.Context, jobs []lease.Claim) (unblock func(), err error) {
 	blocked := map[*fetcher]bool{}
 	unblock = func() {
 		for f := range blocked {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -13,11 +13,11 @@ type handler struct {
 	name       string // the kind, used as the circuit's name
 	options    handlerOptions
 	run        runFunc
-	circuitKey func(*JobInfo, *store.Claim) string // nil: its jobs have one circuit
+	circuitKey func(*JobInfo, *claim.Claim) string // nil: its jobs have one circuit
 }
 
 // runFunc decodes the args, calls the handler and encodes its result. It returns nil bytes if there is no result.
-type runFunc func(ctx context.Context, info *JobInfo, claim *store.Claim, kids *Children) ([]byte, error)
+type runFunc func(ctx context.Context, info *JobInfo, claimed *claim.Claim, kids *Children) ([]byte, error)
 
 // handlerSet holds the handlers of a worker, by kind and alias.
 type handlerSet struct{ work, finalize map[string]*handler }
@@ -26,8 +26,8 @@ type handlerSet struct{ work, finalize map[string]*handler }
 func untyped[A tree.Args, R any](
 	f func(context.Context, *Job[A], *Children) (R, error), guard func(context.Context, *Job[A]) (string, error),
 ) runFunc {
-	return func(ctx context.Context, info *JobInfo, claim *store.Claim, kids *Children) ([]byte, error) {
-		job, err := decode[A](info, claim)
+	return func(ctx context.Context, info *JobInfo, claimed *claim.Claim, kids *Children) ([]byte, error) {
+		job, err := decode[A](info, claimed)
 		if err != nil {
 			return nil, err
 		}
@@ -58,9 +58,9 @@ func (e *badResultError) Error() string { return "result cannot be stored: " + e
 
 func (e *badResultError) Unwrap() error { return e.err }
 
-func decode[A tree.Args](info *JobInfo, claim *store.Claim) (*Job[A], error) {
+func decode[A tree.Args](info *JobInfo, claimed *claim.Claim) (*Job[A], error) {
 	job := &Job[A]{JobInfo: info}
-	if err := json.Unmarshal(claim.Args, &job.Args); err != nil {
+	if err := json.Unmarshal(claimed.Args, &job.Args); err != nil {
 		return nil, &undecodableError{err}
 	}
 	return job, nil

@@ -5,7 +5,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -17,7 +20,7 @@ type heldClaims struct {
 	mu   sync.Mutex // protects following fields
 	jobs map[tree.ID]heldClaim
 	// superseded holds claims whose handlers are still running although this worker has claimed their jobs again.
-	superseded map[store.Fence]heldClaim
+	superseded map[jobsql.Fence]heldClaim
 }
 
 type heldClaim struct {
@@ -32,11 +35,11 @@ type heldClaim struct {
 }
 
 func newHeldClaims() *heldClaims {
-	return &heldClaims{jobs: map[tree.ID]heldClaim{}, superseded: map[store.Fence]heldClaim{}}
+	return &heldClaims{jobs: map[tree.ID]heldClaim{}, superseded: map[jobsql.Fence]heldClaim{}}
 }
 
 // findLocked returns a claim, unless the worker holds its job under another number or not at all.
-func (c *heldClaims) findLocked(f store.Fence) (heldClaim, bool) {
+func (c *heldClaims) findLocked(f jobsql.Fence) (heldClaim, bool) {
 	h, ok := c.jobs[f.ID]
 	return h, ok && h.seq == f.Seq
 }
@@ -44,7 +47,7 @@ func (c *heldClaims) findLocked(f store.Fence) (heldClaim, bool) {
 // take records claims and returns those that are new to this worker. Claims commit asynchronously, so a server crash
 // can lose one. If this worker then claims the job again under the same number, it keeps the existing claim. A higher
 // number means that the old claim was lost, so its handler is cancelled.
-func (c *heldClaims) take(jobs []store.Claim) []store.Claim {
+func (c *heldClaims) take(jobs []claim.Claim) []claim.Claim {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	fresh := jobs[:0]
@@ -56,7 +59,7 @@ func (c *heldClaims) take(jobs []store.Claim) []store.Claim {
 		}
 		if ok && old.cancel != nil {
 			old.cancel(ErrClaimLost)
-			c.superseded[store.Fence{ID: j.ID, Seq: old.seq}] = old
+			c.superseded[jobsql.Fence{ID: j.ID, Seq: old.seq}] = old
 		}
 		c.jobs[j.ID] = heldClaim{seq: j.Seq}
 		fresh = append(fresh, *j)
@@ -77,7 +80,7 @@ const (
 
 // start records that a slot has taken a claim and returns what the slot must do. The claim may already have been lost,
 // or may already have run: it is handed out twice if it was presumed lost and then made again under the same number.
-func (c *heldClaims) start(ctx context.Context, f store.Fence, cancel context.CancelCauseFunc) disposition {
+func (c *heldClaims) start(ctx context.Context, f jobsql.Fence, cancel context.CancelCauseFunc) disposition {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.findLocked(f)
@@ -99,7 +102,7 @@ func (c *heldClaims) start(ctx context.Context, f store.Fence, cancel context.Ca
 
 // begin records the context of the handler that is about to run. It returns false if the job was put on hold or the
 // claim was lost since start; the job must then be released.
-func (c *heldClaims) begin(ctx context.Context, f store.Fence) bool {
+func (c *heldClaims) begin(ctx context.Context, f jobsql.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.findLocked(f)
@@ -113,7 +116,7 @@ func (c *heldClaims) begin(ctx context.Context, f store.Fence) bool {
 
 // apply applies directives atomically. It cancels running handlers that were asked to stop, and prevents stopped or
 // held jobs from starting.
-func (c *heldClaims) apply(directives []store.Directive) {
+func (c *heldClaims) apply(directives []control.Directive) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, d := range directives {
@@ -134,7 +137,7 @@ func (c *heldClaims) apply(directives []store.Directive) {
 }
 
 // finish records that the handler has ended; the claim is held until its outcome is written.
-func (c *heldClaims) finish(f store.Fence) {
+func (c *heldClaims) finish(f jobsql.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h, ok := c.findLocked(f)
@@ -147,7 +150,7 @@ func (c *heldClaims) finish(f store.Fence) {
 }
 
 // forget drops a claim for which no outcome will be written.
-func (c *heldClaims) forget(f store.Fence) {
+func (c *heldClaims) forget(f jobsql.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, ok := c.findLocked(f); ok {
@@ -156,7 +159,7 @@ func (c *heldClaims) forget(f store.Fence) {
 }
 
 // drop forgets claims whose outcomes are written.
-func (c *heldClaims) drop(outcomes []store.Ending) {
+func (c *heldClaims) drop(outcomes []settle.Outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range outcomes {
@@ -184,13 +187,13 @@ func (c *heldClaims) loseAll(cause error) {
 }
 
 // open lists the claims whose handlers run, or have yet to start.
-func (c *heldClaims) open() []store.Fence {
+func (c *heldClaims) open() []jobsql.Fence {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var out []store.Fence
+	var out []jobsql.Fence
 	for id, h := range c.jobs {
 		if !h.ended {
-			out = append(out, store.Fence{ID: id, Seq: h.seq})
+			out = append(out, jobsql.Fence{ID: id, Seq: h.seq})
 		}
 	}
 	return out
@@ -198,7 +201,7 @@ func (c *heldClaims) open() []store.Fence {
 
 // lose gives up claims that no longer exist in the database, because a restore made the finalizer wait again or the job
 // was taken from this worker. Their handlers are cancelled, and jobs that have not started never will.
-func (c *heldClaims) lose(gone ...store.Fence) {
+func (c *heldClaims) lose(gone ...jobsql.Fence) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, f := range gone {
@@ -227,7 +230,7 @@ func (c *heldClaims) unwritten() (n int) {
 }
 
 // holds reports whether the worker knows of this claim.
-func (c *heldClaims) holds(f store.Fence) bool {
+func (c *heldClaims) holds(f jobsql.Fence) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, ok := c.findLocked(f)

@@ -7,16 +7,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
-func claimOf(id tree.ID, seq int64) store.Claim {
-	return store.Claim{Fence: store.Fence{ID: id, Seq: seq}}
+func claimOf(id tree.ID, seq int64) claim.Claim {
+	return claim.Claim{Fence: jobsql.Fence{ID: id, Seq: seq}}
 }
 
 // startOn starts a claim and returns its handler's context.
-func startOn(t *testing.T, c *heldClaims, f store.Fence) context.Context {
+func startOn(t *testing.T, c *heldClaims, f jobsql.Fence) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	t.Cleanup(func() { cancel(nil) })
@@ -27,11 +30,11 @@ func startOn(t *testing.T, c *heldClaims, f store.Fence) context.Context {
 func TestClaimRepeatedAfterACrashKeepsItsHandler(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
-	first := c.take([]store.Claim{claimOf(1, 1), claimOf(2, 1)})
+	first := c.take([]claim.Claim{claimOf(1, 1), claimOf(2, 1)})
 	require.Len(t, first, 2)
 	ctx := startOn(t, c, first[0].Fence)
-	again := c.take([]store.Claim{claimOf(1, 1), claimOf(2, 1), claimOf(3, 1)})
-	require.Equal(t, []store.Claim{claimOf(3, 1)}, again, "only what the worker does not hold yet runs")
+	again := c.take([]claim.Claim{claimOf(1, 1), claimOf(2, 1), claimOf(3, 1)})
+	require.Equal(t, []claim.Claim{claimOf(3, 1)}, again, "only what the worker does not hold yet runs")
 	require.NoError(t, ctx.Err(), "the handler keeps running")
 	require.True(t, c.holds(first[0].Fence))
 	require.Len(t, c.jobs, 3)
@@ -40,9 +43,9 @@ func TestClaimRepeatedAfterACrashKeepsItsHandler(t *testing.T) {
 func TestClaimWithAHigherNumberCancelsTheOldHandler(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
-	old := c.take([]store.Claim{claimOf(1, 1)})[0]
+	old := c.take([]claim.Claim{claimOf(1, 1)})[0]
 	ctx := startOn(t, c, old.Fence)
-	now := c.take([]store.Claim{claimOf(1, 3)})
+	now := c.take([]claim.Claim{claimOf(1, 3)})
 	require.Len(t, now, 1)
 	require.ErrorIs(t, context.Cause(ctx), ErrClaimLost)
 	require.False(t, c.holds(old.Fence))
@@ -53,7 +56,7 @@ func TestClaimWithAHigherNumberCancelsTheOldHandler(t *testing.T) {
 	require.Empty(t, c.running())
 	newCtx := startOn(t, c, now[0].Fence)
 	c.finish(old.Fence)
-	c.drop([]store.Ending{{Fence: old.Fence}})
+	c.drop([]settle.Outcome{{Fence: old.Fence}})
 	require.True(t, c.holds(now[0].Fence), "what is written for the old claim does not end the new one")
 	require.NoError(t, newCtx.Err())
 	require.Equal(t, []tree.ID{1}, c.running())
@@ -62,11 +65,11 @@ func TestClaimWithAHigherNumberCancelsTheOldHandler(t *testing.T) {
 func TestClaimThatWasLostBeforeItsHandlerRanNeverStarts(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
-	old := c.take([]store.Claim{claimOf(1, 1)})[0]
-	c.take([]store.Claim{claimOf(1, 2)})
+	old := c.take([]claim.Claim{claimOf(1, 1)})[0]
+	c.take([]claim.Claim{claimOf(1, 2)})
 	require.Equal(t, claimIgnore, c.start(t.Context(), old.Fence, func(error) {}))
 	c.loseAll(ErrClaimLost)
-	require.Equal(t, claimIgnore, c.start(t.Context(), store.Fence{ID: 1, Seq: 2}, func(error) {}))
+	require.Equal(t, claimIgnore, c.start(t.Context(), jobsql.Fence{ID: 1, Seq: 2}, func(error) {}))
 	require.Empty(t, c.jobs)
 }
 
@@ -75,18 +78,18 @@ func TestLosingAllClaimsCancelsEveryHandlerAndHoldsItsJobUntilItEnds(t *testing.
 	c := newHeldClaims()
 	var running []context.Context
 	for id := range tree.ID(5) {
-		running = append(running, startOn(t, c, c.take([]store.Claim{claimOf(id, 1)})[0].Fence))
+		running = append(running, startOn(t, c, c.take([]claim.Claim{claimOf(id, 1)})[0].Fence))
 	}
-	c.finish(store.Fence{ID: 3, Seq: 1})
+	c.finish(jobsql.Fence{ID: 3, Seq: 1})
 	c.loseAll(ErrClaimLost)
 	for id, ctx := range running {
 		require.Equal(t, id != 3, errors.Is(context.Cause(ctx), ErrClaimLost), "handler %d", id)
-		require.True(t, c.holds(store.Fence{ID: tree.ID(id), Seq: 1}))
+		require.True(t, c.holds(jobsql.Fence{ID: tree.ID(id), Seq: 1}))
 	}
 	require.Equal(t, []tree.ID{0, 1, 2, 4}, c.running())
 	for id := range tree.ID(3) {
-		c.finish(store.Fence{ID: id, Seq: 1})
-		c.forget(store.Fence{ID: id, Seq: 1})
+		c.finish(jobsql.Fence{ID: id, Seq: 1})
+		c.forget(jobsql.Fence{ID: id, Seq: 1})
 	}
 	require.Equal(t, []tree.ID{4}, c.running())
 	require.Len(t, c.jobs, 2, "the running job, and the one with an unwritten outcome")
@@ -97,18 +100,18 @@ func TestLosingAllClaimsCancelsEveryHandlerAndHoldsItsJobUntilItEnds(t *testing.
 func TestJobMayBeClaimedAgainBeforeItsLastOutcomeIsDropped(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
-	old := c.take([]store.Claim{claimOf(1, 1)})[0]
+	old := c.take([]claim.Claim{claimOf(1, 1)})[0]
 	startOn(t, c, old.Fence)
 	c.finish(old.Fence)
-	require.Len(t, c.take([]store.Claim{claimOf(1, 2)}), 1)
-	c.drop([]store.Ending{{Fence: old.Fence}})
-	require.True(t, c.holds(store.Fence{ID: 1, Seq: 2}))
+	require.Len(t, c.take([]claim.Claim{claimOf(1, 2)}), 1)
+	c.drop([]settle.Outcome{{Fence: old.Fence}})
+	require.True(t, c.holds(jobsql.Fence{ID: 1, Seq: 2}))
 }
 
 func TestClaimThatWasHandedOutTwiceStartsOnce(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
-	claim := []store.Claim{{Fence: store.Fence{ID: 1, Seq: 5}}}
+	claim := []claim.Claim{{Fence: jobsql.Fence{ID: 1, Seq: 5}}}
 	require.Len(t, c.take(claim), 1)
 	c.loseAll(ErrClaimLost) // before it started; the server crashed and lost the claim
 	require.Len(t, c.take(claim), 1, "claimed again under the same number")
@@ -122,12 +125,12 @@ func TestClaimThatWasHandedOutTwiceStartsOnce(t *testing.T) {
 func TestJobHeldWhileItsStartIsRecordedIsReleased(t *testing.T) {
 	t.Parallel()
 	c := newHeldClaims()
-	jobs := c.take([]store.Claim{claimOf(1, 1), claimOf(2, 1), claimOf(3, 1)})
+	jobs := c.take([]claim.Claim{claimOf(1, 1), claimOf(2, 1), claimOf(3, 1)})
 	for _, claim := range jobs {
 		startOn(t, c, claim.Fence)
 	}
-	c.apply([]store.Directive{{Fence: jobs[0].Fence, Held: true}})
-	c.take([]store.Claim{claimOf(2, 2)})
+	c.apply([]control.Directive{{Fence: jobs[0].Fence, Held: true}})
+	c.take([]claim.Claim{claimOf(2, 2)})
 	var begun []bool
 	for _, claim := range jobs {
 		begun = append(begun, c.begin(t.Context(), claim.Fence))

@@ -4,7 +4,8 @@ import (
 	"context"
 
 	"github.com/coppicehq/coppice/engine/internal/batcher"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -15,19 +16,19 @@ const (
 )
 
 // insertBatcher batches small inserts into shared transactions.
-type insertBatcher = batcher.Batcher[*tree.Plan, []store.Inserted]
+type insertBatcher = batcher.Batcher[*tree.Plan, []enqueue.Inserted]
 
-func newInsertBatcher(st *store.Store) *insertBatcher {
+func newInsertBatcher(db *pgdb.DB) *insertBatcher {
 	return &insertBatcher{
 		Name: "insert jobs", MaxRows: maxBatchedJobs, MaxBytes: maxBatchedBytes,
-		MaxWait: batcher.DefaultMaxWait, Disabled: st.PoolPrepares(),
+		MaxWait: batcher.DefaultMaxWait, Disabled: db.PoolHasPrepareHook(),
 		Size: func(plan *tree.Plan) (rows, bytes int) { return len(plan.Specs), bytesOf(plan) },
-		Exec: func(ctx context.Context, plans []*tree.Plan) ([][]store.Inserted, error) {
-			rows, err := st.Insert(ctx, tree.Join(plans...))
+		Exec: func(ctx context.Context, plans []*tree.Plan) ([][]enqueue.Inserted, error) {
+			rows, err := enqueue.Insert(ctx, db, tree.Join(plans...))
 			if err != nil {
 				return nil, err
 			}
-			out := make([][]store.Inserted, len(plans))
+			out := make([][]enqueue.Inserted, len(plans))
 			for i, plan := range plans {
 				n := len(plan.Specs)
 				out[i], rows = rows[:n:n], rows[n:]
@@ -38,9 +39,9 @@ func newInsertBatcher(st *store.Store) *insertBatcher {
 }
 
 // insert writes a plan, in a shared transaction if that is safe.
-func (c *Client) insert(ctx context.Context, plan *tree.Plan) ([]store.Inserted, error) {
+func (c *Client) insert(ctx context.Context, plan *tree.Plan) ([]enqueue.Inserted, error) {
 	if !canBatch(plan) {
-		return c.store.Insert(ctx, plan)
+		return enqueue.Insert(ctx, c.db, plan)
 	}
 	return c.inserts.Do(ctx, plan)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -98,9 +99,9 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 	if err != nil {
 		return nil, err
 	}
-	var rows []store.Inserted
+	var rows []enqueue.Inserted
 	if i.tx != nil {
-		rows, err = i.client.store.InsertTx(ctx, i.tx, plan)
+		rows, err = enqueue.InsertTx(ctx, i.client.db, i.tx, plan)
 	} else {
 		began := time.Now()
 		rows, err = i.client.insert(ctx, plan)
@@ -126,7 +127,7 @@ func (i Inserter) InsertMany(ctx context.Context, nodes ...*tree.Node) ([]Receip
 	return out, nil
 }
 
-func receipts(plan *tree.Plan, rows []store.Inserted) []Receipt {
+func receipts(plan *tree.Plan, rows []enqueue.Inserted) []Receipt {
 	ids := make([]tree.ID, len(rows))
 	for n, r := range rows {
 		ids[n] = r.ID
@@ -157,11 +158,13 @@ func receipts(plan *tree.Plan, rows []store.Inserted) []Receipt {
 }
 
 // AddChildren adds children, with everything below them, to a job that was inserted with tree.Open and is
-// not sealed ([store.Store.AddChildren]), in one transaction.
+// not sealed, in one transaction. A child with the key of a current or former child is not created again, so a
+// producer that uses keys can start over after a crash, even if the job has since been sealed.
 //
 // In the caller's transaction ([Client.InTx]), no worker is woken: call [Client.Wake] for the children's queues after
 // the commit, or let workers find them by polling. The parent stays locked until the commit, which delays the outcomes
-// of its other children, so commit soon ([store.Store.AddChildrenTx]). Do not change the parent outside this
+// of its other children, so commit soon, and add to several parents in id order.
+// Do not change the parent outside this
 // transaction meanwhile, because that would wait for the commit. The transaction remains usable after any of the first
 // four errors below.
 //
@@ -172,13 +175,13 @@ func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*
 		return out, fmt.Errorf("coppice: add children to job %d: %w", parent, err)
 	}
 	plan, err := tree.NewFanOut(children...)
-	var added *store.Added
+	var added *enqueue.AddResult
 	switch {
 	case err != nil:
 	case i.tx == nil:
 		added, err = i.client.addPlan(ctx, parent, plan)
 	default:
-		added, err = i.client.store.AddChildrenTx(ctx, i.tx, parent, plan)
+		added, err = enqueue.AddChildrenTx(ctx, i.client.db, i.tx, parent, plan)
 	}
 	if err == nil {
 		out.count(added)
@@ -187,7 +190,7 @@ func (i Inserter) AddChildren(ctx context.Context, parent tree.ID, children ...*
 	return out, err
 }
 
-// Seal declares that an open job gets no more children ([store.Store.Seal]). The job runs when its children have
+// Seal declares that an open job gets no more children. The job runs when its children have
 // settled, or fails if too many of them have died. Seal may be repeated, even after the job has completed. In the
 // caller's transaction ([Client.InTx]), it takes effect at the commit, and the notes on wake-ups and locks in
 // AddChildren apply. Errors: [*NotOpenError], or a database error.
@@ -196,12 +199,12 @@ func (i Inserter) Seal(ctx context.Context, parent tree.ID) error {
 		return fmt.Errorf("coppice: seal job %d: %w", parent, err)
 	}
 	if i.tx != nil {
-		_, err := i.client.store.SealTx(ctx, i.tx, parent)
+		_, err := enqueue.SealTx(ctx, i.client.db, i.tx, parent)
 		return err
 	}
 	ctx, end := ignoreStopRequest(ctx) // a failing job stops its children, and the caller may be one of them
 	defer end()
-	sealed, err := i.client.store.Seal(ctx, parent)
+	sealed, err := enqueue.Seal(ctx, i.client.db, parent)
 	i.client.notify(sealed.Woken, sealed.Ended)
 	return err
 }

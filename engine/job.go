@@ -6,7 +6,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,8 +29,8 @@ type JobInfo struct {
 	client     *Client
 	checkpoint []byte
 	runner     *runner // nil: not run by a worker
-	attempt    *attempt
-	fence      store.Fence
+	attempt    *jobAttempt
+	fence      jobsql.Fence
 	steps      steps
 }
 
@@ -74,7 +75,7 @@ func JobFrom(ctx context.Context) *JobInfo {
 	return info
 }
 
-func newJobInfo(c *store.Claim, client *Client) *JobInfo {
+func newJobInfo(c *claim.Claim, client *Client) *JobInfo {
 	return &JobInfo{
 		ID: c.ID, RootID: c.RootID, ParentID: c.ParentID, Kind: c.Kind, Queue: c.Queue, Priority: int(c.Position.Priority),
 		Attempt: c.Attempt, MaxAttempts: c.MaxAttempts, Round: c.Round, Tags: c.Tags, CreatedAt: c.CreatedAt, meta: c.Meta, client: client,

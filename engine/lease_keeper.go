@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/store/lease"
 )
 
 // minHeartbeatTimeout is the timeout of a heartbeat when the lease has almost expired.
@@ -96,7 +98,7 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		k.client.resetOnTimeout(err)
+		k.client.db.ResetAfterTimeout(err)
 		if k.stopping.Load() && k.left() < 0 {
 			k.abandonWrites() // a large fan-out could delay the shutdown for many leases
 		}
@@ -121,7 +123,7 @@ func (k *leaseKeeper) renewLease(ctx context.Context, expired bool) error {
 // heartbeat updates the worker's row within the timeout, and then runs the tasks that accompany every heartbeat.
 func (k *leaseKeeper) heartbeat(ctx context.Context, timeout time.Duration) (held bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
-	held, err = k.client.store.Beat(limited, k.ID(), k.rowCreated, k.config.Lease, k.stopping.Load(), k.circuits.open()...)
+	held, err = lease.Heartbeat(limited, k.client.db, k.ID(), k.rowCreated, k.config.Lease, k.stopping.Load(), k.circuits.open()...)
 	cancel()
 	if err != nil || !held {
 		return held, err

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -26,7 +26,7 @@ func (l *listener) run(ctx context.Context) {
 		f(ctx)
 	}
 	for failures := 0; ; failures++ {
-		err := l.client.store.Listen(ctx, store.Hints{
+		err := notify.Listen(ctx, l.client.db, notify.Handlers{
 			Sender: l.client.notifier.Sender(),
 			Ready: func() {
 				failures = 0

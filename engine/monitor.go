@@ -5,6 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/store/lease"
 )
 
 // monitor warns about problems that leave jobs stuck without any error.
@@ -41,7 +43,7 @@ var errNoReaper = errors.New("check that a reaper is running; see package reaper
 
 // checkReaper warns if dead workers are not being rescued. Without a reaper, their jobs stay running forever.
 func (m *monitor) checkReaper(ctx context.Context) {
-	n, err := m.client.store.CountUnrescued(ctx)
+	n, err := lease.CountUnrescued(ctx, m.client.db)
 	switch {
 	case err != nil:
 		m.config.Logger.Debug("coppice: could not count dead workers", "error", err)
@@ -65,7 +67,7 @@ func (m *monitor) checkUnhandled(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.config.callTimeout(0))
 	defer cancel()
-	found, err := m.client.store.Unhandled(ctx, sortedKeys(m.config.Queues))
+	found, err := lease.FindUnhandled(ctx, m.client.db, sortedKeys(m.config.Queues))
 	m.nextScan = nextScanAt(began, m.sinceStart())
 	if err != nil {
 		m.config.Logger.Debug("coppice: could not check for jobs without a handler", "error", err)

@@ -9,32 +9,13 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// resetEvery is the minimum interval between pool resets by one client.
-const resetEvery = time.Second
-
-// resetOnTimeout resets the pool if err is a database timeout. If one connection was silently dropped, the others were too,
-// and each would take another timeout to detect.
-func (c *Client) resetOnTimeout(err error) {
-	if !pgconn.Timeout(err) {
-		// The pool pings idle connections, and an unanswered ping gives the same error as a long wait for a free
-		// connection. The latter is possible only if the pool is exhausted.
-		if !errors.Is(err, context.DeadlineExceeded) || c.store.PoolExhausted() {
-			return
-		}
-	}
-	now, last := int64(time.Since(c.made)), c.resetAt.Load()
-	if (last == 0 || now-last >= int64(resetEvery)) && c.resetAt.CompareAndSwap(last, now) {
-		c.store.Pool().Reset()
-	}
-}
-
 // inserted records whether an insert got a response. One timeout proves little, because the caller's deadline may be
 // short or already past. The pool is therefore reset only after inserts have waited for silentFor with no response to
 // any of them.
 func (c *Client) inserted(began time.Time, err error) {
 	responded := err == nil || !pgconn.Timeout(err) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled)
-	if c.silence.after(began.Sub(c.made), time.Since(c.made), responded) >= silentFor {
-		c.resetOnTimeout(err)
+	if c.silence.after(began.Sub(c.created), time.Since(c.created), responded) >= silentFor {
+		c.db.ResetAfterTimeout(err)
 	}
 }
 

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -23,8 +25,8 @@ type reconciler struct {
 // due reports whether a heartbeat should reconcile. Slow scans are spaced out, but after doubtClaims by at most a
 // lease. That applies for a lease, because a claim that timed out may commit later.
 func (r *reconciler) due(now time.Duration) bool {
-	doubted, lease := time.Duration(r.doubtedAt.Load()), r.config.Lease
-	return now >= nextScanAt(r.began, r.ended) || doubted != 0 && doubted+lease > r.cleanAt && now >= r.ended+lease
+	doubted, duration := time.Duration(r.doubtedAt.Load()), r.config.Lease
+	return now >= nextScanAt(r.began, r.ended) || doubted != 0 && doubted+duration > r.cleanAt && now >= r.ended+duration
 }
 
 // reconcile releases the jobs of claims whose response was lost: the database assigns them to this worker, but
@@ -33,7 +35,7 @@ func (r *reconciler) due(now time.Duration) bool {
 func (r *reconciler) reconcile(ctx context.Context) error {
 	id := r.ID()
 	r.began = r.sinceStart()
-	suspects, err := r.client.store.ClaimsOf(ctx, id, r.config.callTimeout(0))
+	suspects, err := lease.ListClaims(ctx, r.client.db, id, r.config.callTimeout(0))
 	if r.ended = r.sinceStart(); err != nil {
 		return err
 	}
@@ -56,44 +58,44 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 	}
 	r.doubtClaims() // some may be locked or rejected
 	unknown := releasesOf(suspects)
-	locks, err := r.client.store.OpenLocks(ctx, unknown) // fetchers are blocked, so do not wait for locked rows
+	locks, err := settle.BlockingLocks(ctx, r.client.db, unknown) // fetchers are blocked, so do not wait for locked rows
 	if err != nil {
 		return err
 	}
-	unknown = slices.DeleteFunc(unknown, func(e store.Ending) bool { return locks.Block(&e) })
+	unknown = slices.DeleteFunc(unknown, func(e settle.Outcome) bool { return locks.Block(&e) })
 	r.held.health.released(unknown)
 	return r.release(ctx, unknown)
 }
 
 // stillUnknown returns those claims that the database still has and the worker does not know.
-func (r *reconciler) stillUnknown(ctx context.Context, id tree.WorkerID, claims []store.Holding) (_ []store.Holding, err error) {
-	known := func(c store.Holding) bool { return r.held.holds(c.Fence) }
+func (r *reconciler) stillUnknown(ctx context.Context, id tree.WorkerID, claims []lease.Claim) (_ []lease.Claim, err error) {
+	known := func(c lease.Claim) bool { return r.held.holds(c.Fence) }
 	if claims = slices.DeleteFunc(claims, known); len(claims) > 0 {
-		claims, err = r.client.store.StillHeld(ctx, id, claims)
+		claims, err = lease.LookUpClaims(ctx, r.client.db, id, claims)
 	}
 	return slices.DeleteFunc(claims, known), err
 }
 
 // releasesOf returns outcomes that release claims. Jobs that cannot return to their queue are marked as stopped, because
 // ending them updates the parent, which may be locked.
-func releasesOf(claims []store.Holding) []store.Ending {
-	outcomes := make([]store.Ending, len(claims))
+func releasesOf(claims []lease.Claim) []settle.Outcome {
+	outcomes := make([]settle.Outcome, len(claims))
 	for i, c := range claims {
-		outcomes[i] = store.Ending{Fence: c.Fence, ParentID: c.ParentID, Queue: c.Queue, Keys: c.Keys, End: store.EndReleased}
+		outcomes[i] = settle.Outcome{Fence: c.Fence, ParentID: c.ParentID, Queue: c.Queue, Keys: c.Keys, End: settle.Released}
 		if c.Closing {
-			outcomes[i].End = store.EndStopped
+			outcomes[i].End = settle.Stopped
 		}
 	}
 	return outcomes
 }
 
 // release releases jobs, splitting the batch in half if the server rejects or cancels it.
-func (r *reconciler) release(ctx context.Context, jobs []store.Ending) error {
+func (r *reconciler) release(ctx context.Context, jobs []settle.Outcome) error {
 	if len(jobs) == 0 {
 		return nil
 	}
-	settled, err := r.client.store.Settle(ctx, r.ID(), jobs)
-	if len(jobs) > 1 && (store.IsRefused(err) || store.IsStatementCancelled(err)) {
+	settled, err := settle.Settle(ctx, r.client.db, r.ID(), jobs)
+	if len(jobs) > 1 && (pgdb.IsRejected(err) || pgdb.IsStatementCancelled(err)) {
 		half := len(jobs) / 2
 		return errors.Join(r.release(ctx, jobs[:half]), r.release(ctx, jobs[half:]))
 	}

@@ -5,7 +5,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/retention"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -25,11 +26,11 @@ type registration struct {
 // open checks the schema and registers a starting worker. If it fails, it leaves no row, which would count as a worker
 // until its lease expired.
 func (r *registration) open(ctx context.Context) error {
-	if err := r.client.store.CheckSchema(ctx); err != nil {
+	if err := r.client.db.CheckSchema(ctx); err != nil {
 		return err
 	}
 	// The role may not be allowed to create tables, so this failure is only logged.
-	if _, err := r.client.store.EnsureHistory(ctx); err != nil {
+	if _, err := retention.EnsurePartitions(ctx, r.client.db); err != nil {
 		r.config.Logger.Warn("coppice: could not create history partitions; finished jobs go to the default partition", "error", err)
 	}
 	err := r.register(ctx)
@@ -48,7 +49,7 @@ func (r *registration) open(ctx context.Context) error {
 func (r *registration) register(ctx context.Context) error {
 	host, _ := os.Hostname()
 	requested := r.sinceStart()
-	id, created, err := r.client.store.Register(ctx, store.WorkerInfo{
+	id, created, err := lease.Register(ctx, r.client.db, lease.WorkerInfo{
 		Name: r.config.Name, Host: tree.CleanText(host, tree.MaxKindBytes), PID: os.Getpid(), Queues: sortedKeys(r.config.Queues),
 		Kinds: r.fetchers.workKinds, Finalizes: r.fetchers.finalizeKinds, Lease: r.config.Lease,
 	})
@@ -62,7 +63,7 @@ func (r *registration) register(ctx context.Context) error {
 
 // takeOver rescues the jobs of other workers with this worker's name.
 func (r *registration) takeOver(ctx context.Context) error {
-	rescued, err := r.client.store.TakeOver(ctx, r.ID())
+	rescued, err := lease.TakeOver(ctx, r.client.db, r.ID())
 	r.client.notify(rescued.Woken, rescued.Ended)
 	r.cascader.add(rescued.Closing)
 	if rescued.Workers > 0 {
@@ -73,7 +74,7 @@ func (r *registration) takeOver(ctx context.Context) error {
 }
 
 func (r *registration) unregister(ctx context.Context, id tree.WorkerID) {
-	if err := r.client.store.Unregister(ctx, id); err != nil {
+	if err := lease.Unregister(ctx, r.client.db, id); err != nil {
 		r.config.Logger.Debug("coppice: could not unregister the worker; its lease will expire", "error", err)
 	}
 }

@@ -8,7 +8,8 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
 	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 // retryFenced makes a database call for the handler that holds a claim. f must be safe to repeat, and is retried on
@@ -17,7 +18,7 @@ import (
 // length of a lease, since ctx may never end.
 //
 // If f reports that the claim is no longer held, retryFenced cancels the handler and returns [ErrClaimLost].
-func (r *runner) retryFenced(ctx context.Context, claim store.Fence, f func(context.Context) (held bool, err error)) error {
+func (r *runner) retryFenced(ctx context.Context, fence jobsql.Fence, f func(context.Context) (held bool, err error)) error {
 	if r == nil { // as in a test that calls the handler itself
 		return errors.New("coppice: the job is not run by a worker")
 	}
@@ -28,16 +29,16 @@ func (r *runner) retryFenced(ctx context.Context, claim store.Fence, f func(cont
 		timedOut := limited.Err() != nil
 		cancel()
 		if err == nil && !held {
-			r.held.lose(claim)
+			r.held.lose(fence)
 			return ErrClaimLost
 		}
 		if cause := context.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {
 			return fmt.Errorf("%w: %w", cause, err) // the driver reports only ctx.Err()
 		}
-		if err == nil || !timedOut && !store.IsBroken(err) || ctx.Err() != nil || r.stopping.Load() && r.sinceStart() > deadline {
+		if err == nil || !timedOut && !pgdb.IsConnectionError(err) || ctx.Err() != nil || r.stopping.Load() && r.sinceStart() > deadline {
 			return err
 		}
-		r.client.resetOnTimeout(err)
+		r.client.db.ResetAfterTimeout(err)
 		if backoff.Sleep(ctx, retryDelay(try)) != nil {
 			return fmt.Errorf("%w: %w", ctxerr.Of(ctx), err)
 		}

@@ -8,7 +8,8 @@ import (
 	"runtime/debug"
 
 	"github.com/coppicehq/coppice/engine/internal/settler"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -30,7 +31,7 @@ type runner struct {
 func newRunner(env *workerEnv, handlers handlerSet, handle Next, circuits *circuitSet, outcomes *settler.Settler) *runner {
 	r := &runner{
 		workerEnv: env, handlers: handlers, handle: handle, circuits: circuits, settler: outcomes,
-		starts: newStartRecorder(env), fanOuts: newFanOutWriter(env, handlers, outcomes), results: newResultsBatcher(env.client.store),
+		starts: newStartRecorder(env), fanOuts: newFanOutWriter(env, handlers, outcomes), results: newResultsBatcher(env.client.db),
 	}
 	r.ctx, r.cancel = context.WithCancelCause(context.Background())
 	return r
@@ -40,26 +41,26 @@ func newRunner(env *workerEnv, handlers handlerSet, handle Next, circuits *circu
 func (r *runner) cancelHandlers() { r.cancel(ErrShutdown) }
 
 // run runs one claimed job of the fetcher's queue. It returns false if the handler was not called.
-func (r *runner) run(f *fetcher, claim *store.Claim) (ran bool) {
-	h := r.handlers.work[claim.Kind]
-	if claim.Round > 0 {
-		h = r.handlers.finalize[claim.Kind]
+func (r *runner) run(f *fetcher, claimed *claim.Claim) (ran bool) {
+	h := r.handlers.work[claimed.Kind]
+	if claimed.Round > 0 {
+		h = r.handlers.finalize[claimed.Kind]
 	}
 	// The settings of the job take precedence over those of the registration, and those over the worker's.
-	timeout := cmp.Or(claim.Timeout, h.options.timeout, r.config.Timeout)
-	policy := cmp.Or(claim.Backoff, h.options.backoff, r.config.Backoff).WithDefaults()
-	a := attempt{claim: claim, handler: h, fetcher: f, info: newJobInfo(claim, r.client), backoff: policy}
+	timeout := cmp.Or(claimed.Timeout, h.options.timeout, r.config.Timeout)
+	policy := cmp.Or(claimed.Backoff, h.options.backoff, r.config.Backoff).WithDefaults()
+	a := jobAttempt{claim: claimed, handler: h, fetcher: f, info: newJobInfo(claimed, r.client), backoff: policy}
 	a.info.runner, a.info.attempt = r, &a
 	ctx, cancel := context.WithCancelCause(r.ctx)
 	defer cancel(nil)
 	ctx = context.WithValue(ctx, jobKey{}, a.info)
-	if how := r.held.start(ctx, claim.Fence, cancel); how != claimRun {
-		r.decline(claim, how)
+	if how := r.held.start(ctx, claimed.Fence, cancel); how != claimRun {
+		r.decline(claimed, how)
 		return false
 	}
 	defer func() { // also when the handler calls runtime.Goexit
 		cancel(nil)
-		r.held.finish(claim.Fence)
+		r.held.finish(claimed.Fence)
 		r.concludeSafely(&a)
 	}()
 	if !r.admit(ctx, &a) {
@@ -70,7 +71,7 @@ func (r *runner) run(f *fetcher, claim *store.Claim) (ran bool) {
 		ctx, stop = context.WithTimeoutCause(ctx, timeout, ErrTimeout)
 		defer stop()
 	}
-	if !r.held.begin(ctx, claim.Fence) {
+	if !r.held.begin(ctx, claimed.Fence) {
 		a.declined = claimRelease
 		return false
 	}
@@ -79,14 +80,14 @@ func (r *runner) run(f *fetcher, claim *store.Claim) (ran bool) {
 }
 
 // decline queues the outcome of a claim whose handler must not start. It has no effect if the claim is lost.
-func (r *runner) decline(claim *store.Claim, how disposition) {
+func (r *runner) decline(claimed *claim.Claim, how disposition) {
 	if how == claimIgnore {
 		return
 	}
-	outcome := outcomeOf(claim, store.EndReleased)
+	outcome := outcomeOf(claimed, settle.Released)
 	switch how {
 	case claimStop:
-		outcome.End = store.EndStopped
+		outcome.End = settle.Stopped
 	case claimDefer:
 		outcome.Delay = rejectedRetry
 	}
@@ -95,7 +96,7 @@ func (r *runner) decline(claim *store.Claim, how disposition) {
 
 // concludeSafely calls conclude, and fails the attempt if user code called from there ends the goroutine, for example
 // [CircuitConfig.Counts] or the encoder of a child's args. Otherwise the worker would hold the job forever.
-func (r *runner) concludeSafely(a *attempt) {
+func (r *runner) concludeSafely(a *jobAttempt) {
 	concluded := false
 	defer func() {
 		if !concluded {
@@ -108,7 +109,7 @@ func (r *runner) concludeSafely(a *attempt) {
 }
 
 // conclude hands the outcome of a finished attempt to the settler. It calls no user code after doing so.
-func (r *runner) conclude(a *attempt) {
+func (r *runner) conclude(a *jobAttempt) {
 	if a.leave != nil {
 		a.leave()
 	}
@@ -132,7 +133,7 @@ func (r *runner) conclude(a *attempt) {
 		r.logs.job(slog.LevelDebug, "coppice: job stopped", a.claim, slog.String("closing", stop.Closing), slog.String("why", stop.Why))
 		return
 	}
-	outcome := outcomeOf(a.claim, store.EndCompleted)
+	outcome := outcomeOf(a.claim, settle.Completed)
 	switch {
 	case a.err != nil:
 		outcome = classify(a)
@@ -158,7 +159,7 @@ func (r *runner) conclude(a *attempt) {
 
 // admit checks the job's circuit and then, if required, records the job's start. The circuit comes first, because once
 // the start is recorded, losing the worker could kill a job that never ran. If admit returns false, a holds the reason.
-func (r *runner) admit(ctx context.Context, a *attempt) bool {
+func (r *runner) admit(ctx context.Context, a *jobAttempt) bool {
 	returned := false
 	defer a.catch(ctx, &returned)
 	a.err = r.circuits.enter(a)
@@ -173,7 +174,7 @@ func (r *runner) admit(ctx context.Context, a *attempt) bool {
 }
 
 // try calls the handler and records in a how the attempt ended.
-func (r *runner) try(ctx context.Context, a *attempt) {
+func (r *runner) try(ctx context.Context, a *jobAttempt) {
 	returned := false
 	defer a.catch(ctx, &returned)
 	a.err = r.handle(ctx, a.info)
@@ -192,12 +193,12 @@ func runHandler(ctx context.Context, info *JobInfo) (err error) {
 	return err
 }
 
-func (r *runner) childrenOf(c *store.Claim) *Children {
+func (r *runner) childrenOf(c *claim.Claim) *Children {
 	if c.Round == 0 {
 		return nil
 	}
 	return &Children{
 		Completed: c.Completed, Dead: c.Dead, Cancelled: c.Cancelled, Removed: c.Removed,
-		runner: r, claim: c.Fence, root: c.RootID,
+		runner: r, fence: c.Fence, root: c.RootID,
 	}
 }

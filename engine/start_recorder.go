@@ -6,7 +6,9 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/batcher"
 	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 const (
@@ -26,7 +28,7 @@ type startRecorder struct {
 }
 
 type startRequest struct {
-	fence    store.Fence
+	fence    jobsql.Fence
 	failures int // earlier tries without a response, which lengthen the timeout
 }
 
@@ -44,7 +46,7 @@ func newStartRecorder(env *workerEnv) *startRecorder {
 
 // record returns claimRun once the start is on disk and claimDefer if the database rejects it. It returns claimRelease
 // if the job stays locked, the claim is lost, or the handler's context ends.
-func (r *startRecorder) record(handlerCtx context.Context, f store.Fence) disposition {
+func (r *startRecorder) record(handlerCtx context.Context, f jobsql.Fence) disposition {
 	ctx, cancel := context.WithCancel(context.Background()) // the pool's hooks must not see the handler's values
 	defer cancel()
 	defer context.AfterFunc(handlerCtx, cancel)()
@@ -52,13 +54,13 @@ func (r *startRecorder) record(handlerCtx context.Context, f store.Fence) dispos
 		result, err := r.batcher.Do(ctx, startRequest{f, failures})
 		switch {
 		case ctx.Err() != nil:
-		case store.IsStatementCancelled(err) && cancellations == 0: // the server may have been briefly slow
+		case pgdb.IsStatementCancelled(err) && cancellations == 0: // the server may have been briefly slow
 			cancellations++
-		case store.IsRefused(err), store.IsStatementCancelled(err):
+		case pgdb.IsRejected(err), pgdb.IsStatementCancelled(err):
 			r.logs.rejectedClaims.Failed(err, "first", int64(f.ID))
 			return claimDefer
 		case err != nil:
-			r.client.resetOnTimeout(err)
+			r.client.db.ResetAfterTimeout(err)
 			r.logs.claimFailures.Failed(err)
 			_ = backoff.Sleep(ctx, retryDelay(failures))
 			failures++
@@ -76,13 +78,13 @@ func (r *startRecorder) record(handlerCtx context.Context, f store.Fence) dispos
 
 // write records a batch of starts in one transaction.
 func (r *startRecorder) write(ctx context.Context, requests []startRequest) ([]startResult, error) {
-	fences, failures := make([]store.Fence, len(requests)), 0
+	fences, failures := make([]jobsql.Fence, len(requests)), 0
 	for i, request := range requests {
 		fences[i], failures = request.fence, max(failures, request.failures)
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.config.callTimeout(failures))
 	defer cancel()
-	recorded, err := r.client.store.Begin(ctx, r.ID(), fences)
+	recorded, err := claim.Begin(ctx, r.client.db, r.ID(), fences)
 	results := make([]startResult, len(fences))
 	for i, f := range fences {
 		results[i].recorded, results[i].held = recorded[f]

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
+	"github.com/coppicehq/coppice/internal/store/enqueue"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -51,7 +53,7 @@ type Streamed struct {
 // total is how many children were given.
 func (s *Streamed) total() int { return s.Made + s.Found + s.Dead + s.Skipped }
 
-func (s *Streamed) count(added *store.Added) {
+func (s *Streamed) count(added *enqueue.AddResult) {
 	s.Made += added.Made
 	s.Found += added.Found
 	s.Skipped += added.Skipped
@@ -107,7 +109,7 @@ func (c *Client) Stream(ctx context.Context, parent *tree.Node, children iter.Se
 		return Streamed{}, err
 	}
 	began := time.Now()
-	rows, err := c.store.Insert(ctx, plan)
+	rows, err := enqueue.Insert(ctx, c.db, plan)
 	c.inserted(began, err)
 	if err != nil {
 		return Streamed{}, err
@@ -203,7 +205,7 @@ func (c *Client) stream(
 	}
 	var chunk tree.FanOutBuilder
 	var since time.Time // when the chunk's first child came
-	limit, size := firstStreamChunk, &store.BatchSize{}
+	limit, size := firstStreamChunk, &pgdb.BatchSize{}
 	extendedAt := time.Now()
 	add := func() error {
 		limit = min(4*limit, maxStreamChunk)
@@ -234,7 +236,7 @@ func (c *Client) stream(
 				out.Skipped++
 			}
 		}
-		if err == nil && (chunk.Children() >= size.Of(limit) || chunk.Nodes() >= streamNodes || chunk.ArgsBytes() >= streamBytes ||
+		if err == nil && (chunk.Children() >= size.Limit(limit) || chunk.Nodes() >= streamNodes || chunk.ArgsBytes() >= streamBytes ||
 			time.Since(since) >= streamWait) {
 			err = add()
 		}
@@ -255,16 +257,16 @@ func (c *Client) stream(
 }
 
 // addChunk inserts a chunk, splitting it in half if the server cancels the statement.
-func (c *Client) addChunk(ctx context.Context, out *Streamed, plan *tree.Plan, size *store.BatchSize) error {
+func (c *Client) addChunk(ctx context.Context, out *Streamed, plan *tree.Plan, size *pgdb.BatchSize) error {
 	for {
 		added, err := c.addPlan(ctx, out.ID, plan)
 		if err == nil {
-			size.Through(plan.Roots)
+			size.Grow(plan.Roots)
 			out.count(added)
 			return nil
 		}
-		if store.IsStatementCancelled(err) && plan.Roots > 1 {
-			size.CutOff(plan.Roots)
+		if pgdb.IsStatementCancelled(err) && plan.Roots > 1 {
+			size.Shrink(plan.Roots)
 			first, second := halves(plan)
 			if err := c.addChunk(ctx, out, first, size); err != nil {
 				return err
@@ -297,9 +299,9 @@ func halves(plan *tree.Plan) (first, second *tree.Plan) {
 	return first, second
 }
 
-func (c *Client) addPlan(ctx context.Context, parent tree.ID, plan *tree.Plan) (*store.Added, error) {
+func (c *Client) addPlan(ctx context.Context, parent tree.ID, plan *tree.Plan) (*enqueue.AddResult, error) {
 	began := time.Now()
-	added, err := c.store.AddChildren(ctx, parent, plan)
+	added, err := enqueue.AddChildren(ctx, c.db, parent, plan)
 	c.inserted(began, err)
 	if err == nil {
 		c.Wake(added.Woken...)
@@ -310,5 +312,5 @@ func (c *Client) addPlan(ctx context.Context, parent tree.ID, plan *tree.Plan) (
 // KeepOpen extends an open job's seal deadline to at least d from now. d must be positive and at most tree.MaxDuration.
 // A producer that may need longer than tree.Open allowed should call it periodically. Errors: [*NotOpenError].
 func (c *Client) KeepOpen(ctx context.Context, parent tree.ID, d time.Duration) error {
-	return c.store.KeepOpen(ctx, parent, d)
+	return enqueue.KeepOpen(ctx, c.db, parent, d)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -111,7 +112,7 @@ func (c *Client) checkWaitDeadlock(ctx context.Context, id tree.ID) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	if waits, err := c.store.WaitsFor(ctx, id, job.fence); err != nil || !waits {
+	if waits, err := enqueue.WaitsFor(ctx, c.db, id, job.fence); err != nil || !waits {
 		return nil // the wait itself reports any database problem
 	}
 	return fmt.Errorf("coppice: job %d cannot wait for job %d, which does not end before it: "+

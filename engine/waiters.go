@@ -10,7 +10,8 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
 	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/notify"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -39,13 +40,13 @@ type waiters struct {
 
 // awaited holds the waiters for one job.
 type awaited struct {
-	parent   tree.ID                      // as in store.Awaited
+	parent   tree.ID                      // as in notify.Awaited
 	channels map[chan waitResult]struct{} // each of cap 1, written once; never empty
 }
 
 // waitResult is the result of waiting for a job.
 type waitResult struct {
-	store.Ended
+	notify.FinalState
 	err error // why it cannot be waited for
 }
 
@@ -53,9 +54,9 @@ func newWaiters(c *Client) *waiters {
 	return &waiters{client: c, changed: newTrigger(), waiting: map[tree.ID]*awaited{}, pending: map[tree.ID]struct{}{}}
 }
 
-func (w *waiters) wait(ctx context.Context, id tree.ID) (store.Ended, error) {
+func (w *waiters) wait(ctx context.Context, id tree.ID) (notify.FinalState, error) {
 	if err := ctx.Err(); err != nil {
-		return store.Ended{}, ctxerr.Of(ctx)
+		return notify.FinalState{}, ctxerr.Of(ctx)
 	}
 	ch := make(chan waitResult, 1)
 	w.mu.Lock()
@@ -72,7 +73,7 @@ func (w *waiters) wait(ctx context.Context, id tree.ID) (store.Ended, error) {
 	w.changed.fire()
 	select {
 	case e := <-ch:
-		return e.Ended, e.err
+		return e.FinalState, e.err
 	case <-ctx.Done():
 	}
 	w.mu.Lock()
@@ -83,7 +84,7 @@ func (w *waiters) wait(ctx context.Context, id tree.ID) (store.Ended, error) {
 	}
 	w.mu.Unlock()
 	w.changed.fire()
-	return store.Ended{}, ctxerr.Of(ctx)
+	return notify.FinalState{}, ctxerr.Of(ctx)
 }
 
 // ended handles a notification that jobs have ended.
@@ -156,27 +157,27 @@ func (w *waiters) run() {
 func (w *waiters) check(ctx context.Context, ids []tree.ID) (missed bool) {
 	ctx, cancel := context.WithTimeout(ctx, backoff.Delay(waitTimeout, 8*waitTimeout, w.failures))
 	defer cancel()
-	jobs := make([]store.Awaited, 0, len(ids))
+	jobs := make([]notify.Awaited, 0, len(ids))
 	w.mu.Lock()
 	for _, id := range ids {
 		if a := w.waiting[id]; a != nil {
-			jobs = append(jobs, store.Awaited{ID: id, Parent: a.parent})
+			jobs = append(jobs, notify.Awaited{ID: id, Parent: a.parent})
 		}
 	}
 	w.mu.Unlock()
-	got, err := w.client.store.Await(ctx, jobs)
-	failover := w.succeeded && store.IsReadOnly(err) // the address may still point to the old primary
-	if err != nil && (store.IsForbidden(err) && !failover || store.IsPoolClosed(err)) {
+	got, err := notify.Await(ctx, w.client.db, jobs)
+	failover := w.succeeded && pgdb.IsReadOnly(err) // the address may still point to the old primary
+	if err != nil && (pgdb.IsForbidden(err) && !failover || pgdb.IsPoolClosed(err)) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for _, job := range jobs {
-			w.deliverLocked(waitResult{Ended: store.Ended{ID: job.ID}, err: err})
+			w.deliverLocked(waitResult{FinalState: notify.FinalState{ID: job.ID}, err: err})
 		}
 		return false
 	}
 	if err != nil {
 		w.failures++
-		w.client.resetOnTimeout(err)
+		w.client.db.ResetAfterTimeout(err)
 		w.client.logger.Debug("coppice: could not check for finished jobs; trying again", "error", err)
 		return false
 	}
@@ -190,7 +191,7 @@ func (w *waiters) check(ctx context.Context, ids []tree.ID) (missed bool) {
 		}
 	}
 	for _, e := range got.Ended {
-		w.deliverLocked(waitResult{Ended: e})
+		w.deliverLocked(waitResult{FinalState: e})
 	}
 	for _, id := range got.Missed {
 		if w.waiting[id] != nil {
@@ -212,7 +213,7 @@ func (w *waiters) deliverLocked(e waitResult) {
 // listen receives notifications of ended jobs until ctx ends, and reconnects if the connection breaks.
 func (w *waiters) listen(ctx context.Context) {
 	for failures := 0; ; failures++ {
-		err := w.client.store.ListenEnded(ctx, func() {
+		err := notify.ListenEnded(ctx, w.client.db, func() {
 			failures = 0
 			w.mu.Lock()
 			for id := range w.waiting { // they may have ended while nothing was listening

@@ -8,7 +8,7 @@ import (
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
 	"github.com/coppicehq/coppice/engine/internal/settler"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -60,9 +60,9 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 	env := newWorkerEnv(client, config)
 	w := &Worker{env: env, lifecycle: newLifecycle(), cascader: newCascader(client, config.Logger)}
 	w.settler = settler.New(settler.Config{
-		Store: client.store, Logger: config.Logger, WorkerID: env.ID,
+		DB: client.db, Logger: config.Logger, WorkerID: env.ID,
 		Timeout: config.callTimeout, RetryDelay: retryDelay, Linger: config.Linger,
-		OnWritten: w.settled, OnError: client.resetOnTimeout, OnDequeue: func() { w.fetchers.nudge() },
+		OnWritten: w.settled, OnDequeue: func() { w.fetchers.nudge() },
 	})
 	circuits := newCircuitSet(handlers, config.Logger, env.renewSoon)
 	w.runner = newRunner(env, handlers, handle, circuits, w.settler)
@@ -194,7 +194,7 @@ func (w *Worker) shutdown() error {
 }
 
 // settled passes the result of a committed settle to the parts that it concerns.
-func (w *Worker) settled(batch []store.Ending, result *store.Settled) {
+func (w *Worker) settled(batch []settle.Outcome, result *settle.Result) {
 	w.env.held.drop(batch)
 	w.fetchers.settled(batch, result)
 	w.cascader.add(result.Closing)

@@ -9,7 +9,8 @@ import (
 	"sync"
 
 	"github.com/coppicehq/coppice/internal/faultlog"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -71,22 +72,22 @@ func (l *workerLogs) flush() {
 }
 
 // job logs a line with the attributes of a claimed job.
-func (l *workerLogs) job(level slog.Level, message string, c *store.Claim, more ...slog.Attr) {
+func (l *workerLogs) job(level slog.Level, message string, c *claim.Claim, more ...slog.Attr) {
 	if l.logger.Enabled(context.Background(), level) {
 		l.logger.LogAttrs(context.Background(), level, message, append(newJobInfo(c, nil).LogAttrs(), more...)...)
 	}
 }
 
 // failed logs an attempt that returned an error.
-func (l *workerLogs) failed(c *store.Claim, e *store.Ending) {
+func (l *workerLogs) failed(c *claim.Claim, e *settle.Outcome) {
 	switch e.End {
-	case store.EndDead:
+	case settle.Dead:
 		var attrs []any
 		for _, attr := range newJobInfo(c, nil).LogAttrs() {
 			attrs = append(attrs, attr)
 		}
 		l.deadJobs.Failed(errors.New(e.Error), append(attrs, "reason", string(e.Reason))...)
-	case store.EndRetry:
+	case settle.Retry:
 		log := l.failedAttempts
 		if e.Outcome == tree.OutcomePanic { // a bug, which could otherwise go unnoticed for hours until the job dies
 			log = l.panics
@@ -100,12 +101,12 @@ func (l *workerLogs) failed(c *store.Claim, e *store.Ending) {
 }
 
 // completed logs the jobs whose completion the database has just confirmed.
-func (l *workerLogs) completed(batch []store.Ending, result *store.Settled) {
+func (l *workerLogs) completed(batch []settle.Outcome, result *settle.Result) {
 	if !l.logger.Enabled(context.Background(), slog.LevelDebug) {
 		return
 	}
 	for i := range batch {
-		if e := &batch[i]; e.End == store.EndCompleted && !slices.Contains(result.Lost, e.Fence) {
+		if e := &batch[i]; e.End == settle.Completed && !slices.Contains(result.Lost, e.Fence) {
 			l.logger.Debug("coppice: job completed", "job_id", int64(e.ID), "queue", e.Queue, "round", e.Round)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
 // DefaultMaxWait is the usual value of [Batcher.MaxWait].
@@ -50,7 +50,7 @@ type Batcher[Q, R any] struct {
 	// Disabled makes every request run alone, as is required if the pool prepares connections per caller.
 	Disabled bool
 
-	size store.BatchSize // rows per batch
+	size pgdb.BatchSize // rows per batch
 
 	mu        sync.Mutex // protects following fields
 	active    int        // transactions in flight
@@ -193,7 +193,7 @@ func (b *Batcher[Q, R]) endExclusive(tx *batch[Q, R]) {
 
 // startLocked starts a batch of the first queued calls. It must already be counted as active.
 func (b *Batcher[Q, R]) startLocked() {
-	n, rows, bytes, maxRows, full := 0, 0, 0, b.size.Of(b.MaxRows), false
+	n, rows, bytes, maxRows, full := 0, 0, 0, b.size.Limit(b.MaxRows), false
 	for n < len(b.queue) {
 		moreRows, moreBytes := b.Size(b.queue[n].request)
 		if full = rows+moreRows > maxRows; n > 0 && (full || bytes+moreBytes > b.MaxBytes) {
@@ -230,11 +230,11 @@ func (b *Batcher[Q, R]) run(ctx context.Context, tx *batch[Q, R]) {
 	responses, err := b.Exec(ctx, requests)
 	switch {
 	case err == nil:
-		b.size.Through(tx.confirms)
-	case store.IsStatementCancelled(err):
-		b.size.CutOff(tx.rows)
+		b.size.Grow(tx.confirms)
+	case pgdb.IsStatementCancelled(err):
+		b.size.Shrink(tx.rows)
 	}
-	retryAlone := len(requests) > 1 && (store.IsRefused(err) || store.IsStatementCancelled(err))
+	retryAlone := len(requests) > 1 && (pgdb.IsRejected(err) || pgdb.IsStatementCancelled(err))
 	wait := b.expectCallers(tx)
 	for i, c := range tx.calls {
 		if c.err, c.retryAlone = err, retryAlone; err == nil {

@@ -15,7 +15,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/engine/internal/ctxerr"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/notify"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -29,10 +30,9 @@ const (
 // Notifier coalesces notifications. It has a goroutine only while there is something to send, and is safe for
 // concurrent use.
 type Notifier struct {
-	store   *store.Store
-	sender  string
-	logger  *slog.Logger
-	onError func(error)
+	db     *pgdb.DB
+	sender string
+	logger *slog.Logger
 
 	mu      sync.Mutex // protects following fields
 	queues  map[string]struct{}
@@ -42,10 +42,10 @@ type Notifier struct {
 	lastErr error         // from sending the latest wake-ups
 }
 
-// New returns a notifier. onError is called when wake-ups could not be sent.
-func New(st *store.Store, logger *slog.Logger, onError func(error)) *Notifier {
+// New returns a notifier.
+func New(db *pgdb.DB, logger *slog.Logger) *Notifier {
 	return &Notifier{
-		store: st, sender: rand.Text(), logger: logger, onError: onError,
+		db: db, sender: rand.Text(), logger: logger,
 		queues: map[string]struct{}{}, ended: map[tree.ID]struct{}{},
 	}
 }
@@ -135,9 +135,9 @@ func (n *Notifier) send(queues []string, ended []tree.ID) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	if len(queues) > 0 {
-		err := n.store.NotifyOthers(ctx, n.sender, queues)
+		err := notify.WakeOthers(ctx, n.db, n.sender, queues)
 		if err != nil {
-			n.onError(err)
+			n.db.ResetAfterTimeout(err)
 			n.logger.Debug("coppice: wake-up not sent; polling will find the jobs", "error", err)
 		}
 		n.mu.Lock()
@@ -145,7 +145,7 @@ func (n *Notifier) send(queues []string, ended []tree.ID) {
 		n.mu.Unlock()
 	}
 	if len(ended) > 0 {
-		if err := n.store.NotifyEnded(ctx, ended); err != nil {
+		if err := notify.JobsEnded(ctx, n.db, ended); err != nil {
 			n.logger.Debug("coppice: could not send notifications of finished jobs; polling will find them", "error", err)
 		}
 	}

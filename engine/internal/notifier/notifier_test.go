@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/coppicehq/coppice/internal/store/notify"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/store"
@@ -23,7 +25,7 @@ func newNotifier(t *testing.T) (n *Notifier, next func() string) {
 	t.Helper()
 	st, err := store.New(testdb.New(t).Pool, "")
 	require.NoError(t, err)
-	n = New(st, slog.New(slog.DiscardHandler), func(error) {})
+	n = New(pgdb.Of(st), slog.New(slog.DiscardHandler))
 	received := make(chan string, 1_000)
 	next = func() string {
 		select {
@@ -37,7 +39,7 @@ func newNotifier(t *testing.T) (n *Notifier, next func() string) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = st.Listen(ctx, store.Hints{
+		_ = notify.Listen(ctx, pgdb.Of(st), notify.Handlers{
 			Ready: func() { received <- "listening" }, Wake: func(queue string) { received <- queue },
 			Changed: func(string) {}, Directives: func(tree.WorkerID) {},
 		})
@@ -87,7 +89,7 @@ func TestFlushSendsEverythingAndLeavesNoGoroutine(t *testing.T) {
 func TestFlushReturnsWhenItsContextEnds(t *testing.T) {
 	t.Parallel()
 	n, _ := newNotifier(t)
-	pool := n.store.Pool()
+	pool := n.db.Pool()
 	for range pool.Config().MaxConns {
 		conn, err := pool.Acquire(t.Context())
 		require.NoError(t, err)

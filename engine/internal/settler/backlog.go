@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/settle"
 )
 
 const (
@@ -25,20 +25,20 @@ const (
 // backlog is the queue of unwritten outcomes, in batches. The zero value is empty.
 type backlog struct {
 	mu        sync.Mutex // protects following fields
-	batches   [][]store.Ending
-	lastBytes int              // in the last batch
-	bytes     int              // in all batches and in deferred outcomes
-	spare     [][]store.Ending // slices of written batches, for reuse
-	urgent    bool             // a queued outcome must not linger
+	batches   [][]settle.Outcome
+	lastBytes int                // in the last batch
+	bytes     int                // in all batches and in deferred outcomes
+	spare     [][]settle.Outcome // slices of written batches, for reuse
+	urgent    bool               // a queued outcome must not linger
 	closed    bool
 }
 
-func sizeOf(e *store.Ending) int {
+func sizeOf(e *settle.Outcome) int {
 	return outcomeOverhead + len(e.Result) + len(e.Error) + len(e.Stack)
 }
 
 // add queues an outcome, and reports whether the queue was empty or has a full batch.
-func (b *backlog) add(outcome *store.Ending, urgent bool) bool {
+func (b *backlog) add(outcome *settle.Outcome, urgent bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	first := len(b.batches) == 0
@@ -47,10 +47,10 @@ func (b *backlog) add(outcome *store.Ending, urgent bool) bool {
 	return first || b.hasFullBatchLocked()
 }
 
-func (b *backlog) appendLocked(outcome *store.Ending) {
+func (b *backlog) appendLocked(outcome *settle.Outcome) {
 	size, last := sizeOf(outcome), len(b.batches)-1
 	if last < 0 || len(b.batches[last]) == maxBatch || b.lastBytes+size > maxBatchBytes {
-		var batch []store.Ending
+		var batch []settle.Outcome
 		if n := len(b.spare) - 1; n >= 0 {
 			batch, b.spare = b.spare[n], b.spare[:n]
 		}
@@ -74,7 +74,7 @@ func (b *backlog) due() bool {
 }
 
 // take removes and returns the first batch, if any.
-func (b *backlog) take() (batch []store.Ending, closed bool) {
+func (b *backlog) take() (batch []settle.Outcome, closed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.batches) > 0 {
@@ -89,7 +89,7 @@ func (b *backlog) take() (batch []store.Ending, closed bool) {
 }
 
 // recycle keeps the slice of a batch that is no longer in use.
-func (b *backlog) recycle(batch []store.Ending) {
+func (b *backlog) recycle(batch []settle.Outcome) {
 	clear(batch) // frees the results
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -99,7 +99,7 @@ func (b *backlog) recycle(batch []store.Ending) {
 }
 
 // deferTo appends an outcome to a list for a later try. Its size still counts toward the backlog, to bound memory use.
-func (b *backlog) deferTo(list *[]store.Ending, outcome store.Ending) {
+func (b *backlog) deferTo(list *[]settle.Outcome, outcome settle.Outcome) {
 	*list = append(*list, outcome)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -108,7 +108,7 @@ func (b *backlog) deferTo(list *[]store.Ending, outcome store.Ending) {
 
 // requeue queues deferred outcomes again. They get separate batches, so that isolating those that are rejected again
 // does not delay other outcomes.
-func (b *backlog) requeue(deferred []store.Ending) {
+func (b *backlog) requeue(deferred []settle.Outcome) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.lastBytes = maxBatchBytes

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/settle"
 )
 
 // batchSizes empties the backlog and returns the size of each batch.
@@ -19,7 +19,7 @@ func batchSizes(s *Settler) (sizes []int) {
 func TestDeferredOutcomesCountTowardTheBacklog(t *testing.T) {
 	t.Parallel()
 	s := New(Config{})
-	s.backlog.deferTo(&s.locked, store.Ending{Result: make([]byte, maxBacklogBytes+1)})
+	s.backlog.deferTo(&s.locked, settle.Outcome{Result: make([]byte, maxBacklogBytes+1)})
 	require.True(t, s.Full(maxBatch))
 	s.backlog.requeue(s.locked)
 	require.True(t, s.Full(maxBatch))
@@ -31,12 +31,12 @@ func TestRequeuedOutcomesGetTheirOwnBatch(t *testing.T) {
 	t.Parallel()
 	s := New(Config{})
 	for range 2 {
-		s.Add(store.Ending{})
+		s.Add(settle.Outcome{})
 	}
-	s.backlog.deferTo(&s.rejected, store.Ending{})
+	s.backlog.deferTo(&s.rejected, settle.Outcome{})
 	s.backlog.requeue(s.rejected)
 	for range 3 {
-		s.Add(store.Ending{})
+		s.Add(settle.Outcome{})
 	}
 	require.Equal(t, []int{2, 1, 3}, batchSizes(s))
 }
@@ -46,9 +46,9 @@ func TestBatchSizeIsLimitedInBytes(t *testing.T) {
 	s := New(Config{})
 	big := make([]byte, 64<<20)
 	for range 3 {
-		s.Add(store.Ending{Result: big})
-		s.Add(store.Ending{})
-		s.Add(store.Ending{Result: big[:1<<20]})
+		s.Add(settle.Outcome{Result: big})
+		s.Add(settle.Outcome{})
+		s.Add(settle.Outcome{Result: big[:1<<20]})
 	}
 	require.Equal(t, []int{1, 2, 1, 2, 1, 2}, batchSizes(s))
 }
@@ -58,7 +58,7 @@ func TestSettlerIsFullWhileTooMuchIsUnwritten(t *testing.T) {
 	s := New(Config{})
 	for range 3 {
 		require.False(t, s.Full(maxBatch))
-		s.Add(store.Ending{Result: make([]byte, maxBacklogBytes/2-outcomeOverhead)})
+		s.Add(settle.Outcome{Result: make([]byte, maxBacklogBytes/2-outcomeOverhead)})
 	}
 	require.True(t, s.Full(maxBatch))
 	s.backlog.take()

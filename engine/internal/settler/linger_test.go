@@ -8,13 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/settle"
 )
 
 func TestLingerEndsEarlyIfTheBatchCannotWait(t *testing.T) {
 	t.Parallel()
 	const interval, began, acted = 20 * time.Millisecond, 5 * time.Millisecond, time.Millisecond
-	addLingering := func(n int, e store.Ending) func(*Settler) {
+	addLingering := func(n int, e settle.Outcome) func(*Settler) {
 		return func(s *Settler) {
 			for range n {
 				s.AddLingering(e)
@@ -25,17 +25,17 @@ func TestLingerEndsEarlyIfTheBatchCannotWait(t *testing.T) {
 		act  func(*Settler)
 		want time.Duration
 	}{
-		"the interval":      {addLingering(maxBatch-2, store.Ending{}), interval - began},
-		"a full batch":      {addLingering(maxBatch-1, store.Ending{}), acted},
-		"a large result":    {addLingering(1, store.Ending{Result: make([]byte, maxBatchBytes)}), acted},
-		"an urgent outcome": {func(s *Settler) { s.Add(store.Ending{}) }, acted},
+		"the interval":      {addLingering(maxBatch-2, settle.Outcome{}), interval - began},
+		"a full batch":      {addLingering(maxBatch-1, settle.Outcome{}), acted},
+		"a large result":    {addLingering(1, settle.Outcome{Result: make([]byte, maxBatchBytes)}), acted},
+		"an urgent outcome": {func(s *Settler) { s.Add(settle.Outcome{}) }, acted},
 		"Close":             {(*Settler).Close, acted},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := New(Config{Linger: interval})
-			s.Add(store.Ending{})
+			s.Add(settle.Outcome{})
 			s.backlog.take() // also clears the urgency
-			s.AddLingering(store.Ending{})
+			s.AddLingering(settle.Outcome{})
 			time.AfterFunc(acted, func() { c.act(s) })
 			start := time.Now()
 			s.linger(t.Context(), start.Add(-began))

@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/faultlog"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -28,16 +29,15 @@ const (
 // Config connects a settler to its worker. All fields except Linger are required. The functions are called by
 // [Settler.Run].
 type Config struct {
-	Store      *store.Store                // where outcomes are written
+	DB         *pgdb.DB                    // where outcomes are written
 	Logger     *slog.Logger                // for write failures and lost claims
 	WorkerID   func() tree.WorkerID        // the current id, which changes if the worker registers again
 	Timeout    func(try int) time.Duration // of one try to write a batch, numbered from 0
 	RetryDelay func(try int) time.Duration // after a try that failed
 	Linger     time.Duration               // see [Settler.AddLingering]; zero or less disables it
 
-	OnWritten func(batch []store.Ending, result *store.Settled) // after each commit
-	OnError   func(error)                                       // after a try that failed and will be repeated
-	OnDequeue func()                                            // after outcomes leave the queue, written or not
+	OnWritten func(batch []settle.Outcome, result *settle.Result) // after each commit
+	OnDequeue func()                                              // after outcomes leave the queue, written or not
 }
 
 // Settler queues outcomes and writes them in batches. It is safe for concurrent use.
@@ -51,14 +51,14 @@ type Settler struct {
 	writeLog, rejectedLog, lockedLog *faultlog.Log
 
 	// The following fields belong to Run.
-	size       store.BatchSize // outcomes per settle
+	size       pgdb.BatchSize // outcomes per settle
 	lastErr    error
-	rejected   []store.Ending // outcomes rejected or cancelled even when sent alone
-	rejectedAt time.Time      // when they are retried
-	timedOut   bool           // some were cancelled, so the server may just be slow
-	locks      store.Locks    // held by other open transactions
-	locked     []store.Ending // outcomes waiting for those locks
-	lockedAt   time.Time      // when the locks are checked again
+	rejected   []settle.Outcome // outcomes rejected or cancelled even when sent alone
+	rejectedAt time.Time        // when they are retried
+	timedOut   bool             // some were cancelled, so the server may just be slow
+	locks      settle.Locks     // held by other open transactions
+	locked     []settle.Outcome // outcomes waiting for those locks
+	lockedAt   time.Time        // when the locks are checked again
 }
 
 // New returns a settler. It writes nothing until [Settler.Run] is called.
@@ -77,14 +77,14 @@ func New(config Config) *Settler {
 }
 
 // Add queues an outcome to be written as soon as possible.
-func (s *Settler) Add(outcome store.Ending) {
+func (s *Settler) Add(outcome settle.Outcome) {
 	s.backlog.add(&outcome, true)
 	s.signal()
 }
 
 // AddLingering queues an outcome that may wait for a larger batch, until Linger has passed since the previous batch
 // began (docs/internals/settle.md, Linger).
-func (s *Settler) AddLingering(outcome store.Ending) {
+func (s *Settler) AddLingering(outcome settle.Outcome) {
 	if s.backlog.add(&outcome, false) {
 		s.signal()
 	}

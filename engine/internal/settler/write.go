@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/settle"
 )
 
 // write writes one batch and retries until the database responds; the fence makes a repeated settle harmless. A batch
@@ -15,8 +17,8 @@ import (
 // from the database's encoding is written in ASCII.
 //
 // repeated means that an earlier try may have committed. write returns false if the settler must give up.
-func (s *Settler) write(ctx context.Context, batch []store.Ending, repeated bool) bool {
-	for n := s.size.Of(len(batch)); n < len(batch); n = s.size.Of(len(batch)) {
+func (s *Settler) write(ctx context.Context, batch []settle.Outcome, repeated bool) bool {
+	for n := s.size.Limit(len(batch)); n < len(batch); n = s.size.Limit(len(batch)) {
 		if !s.write(ctx, batch[:n], repeated) {
 			return false
 		}
@@ -25,11 +27,11 @@ func (s *Settler) write(ctx context.Context, batch []store.Ending, repeated bool
 	cancellations := 0
 	for try := 0; ; try++ {
 		limited, cancel := context.WithTimeout(ctx, s.Timeout(try))
-		result, err := s.Store.Settle(limited, s.WorkerID(), batch)
+		result, err := settle.Settle(limited, s.DB, s.WorkerID(), batch)
 		cancel()
 		if err == nil {
 			s.writeLog.Recovered()
-			s.size.Through(len(batch))
+			s.size.Grow(len(batch))
 			s.OnWritten(batch, result)
 			if len(result.Lost) > 0 && !repeated && try == 0 { // on a repeat, "lost" may mean "written the first time"
 				s.Logger.Warn("coppice: claims were lost; their outcomes are not recorded",
@@ -43,7 +45,7 @@ func (s *Settler) write(ctx context.Context, batch []store.Ending, repeated bool
 		if ctx.Err() != nil {
 			return false
 		}
-		if store.IsLockedOut(err) {
+		if pgdb.IsLockTimeout(err) {
 			if free := s.findLocks(ctx, batch); len(free) < len(batch) {
 				s.lastErr = err
 				s.lockedLog.Failed(err, "jobs", len(batch)-len(free))
@@ -54,26 +56,26 @@ func (s *Settler) write(ctx context.Context, batch []store.Ending, repeated bool
 			}
 			try = 0 // ordinary lock contention is no reason to back off
 		}
-		half, rejected, cancelled := len(batch)/2, store.IsRefused(err), store.IsStatementCancelled(err)
+		half, rejected, cancelled := len(batch)/2, pgdb.IsRejected(err), pgdb.IsStatementCancelled(err)
 		if cancelled {
 			cancellations++
-			s.size.CutOff(len(batch))
+			s.size.Shrink(len(batch))
 		}
 		switch again := repeated || try > 0; {
 		case half > 0 && (rejected || cancelled):
 			return s.write(ctx, batch[:half], again) && s.write(ctx, batch[half:], again)
 		case rejected, cancellations > 1: // one cancellation may just mean that the server was briefly slow
-			if ascii, changed := batch[0].ASCII(); changed && store.IsUnencodable(err) {
-				return s.write(ctx, []store.Ending{ascii}, again)
+			if ascii, changed := batch[0].ASCII(); changed && pgdb.IsUnencodable(err) {
+				return s.write(ctx, []settle.Outcome{ascii}, again)
 			}
 			s.deferRejected(batch[0], err)
 			return true
 		}
 		s.lastErr = err
-		if store.IsPoolClosed(err) && s.backlog.isClosed() {
+		if pgdb.IsPoolClosed(err) && s.backlog.isClosed() {
 			return false
 		}
-		s.OnError(err)
+		s.DB.ResetAfterTimeout(err)
 		s.writeLog.Failed(err, "jobs", len(batch))
 		if backoff.Sleep(ctx, s.RetryDelay(try)) != nil {
 			return false
@@ -82,17 +84,17 @@ func (s *Settler) write(ctx context.Context, batch []store.Ending, repeated bool
 }
 
 // reportPartial handles a partly written batch: it reports the written outcomes and returns the others.
-func (s *Settler) reportPartial(batch []store.Ending, result *store.Settled) []store.Ending {
-	lost := make(map[store.Fence]bool, len(result.Lost))
+func (s *Settler) reportPartial(batch []settle.Outcome, result *settle.Result) []settle.Outcome {
+	lost := make(map[jobsql.Fence]bool, len(result.Lost))
 	for _, f := range result.Lost {
 		lost[f] = true
 	}
-	unwritten, written := partition(batch, func(e *store.Ending) bool { return lost[e.Fence] })
+	unwritten, written := partition(batch, func(e *settle.Outcome) bool { return lost[e.Fence] })
 	s.OnWritten(written, result)
 	return unwritten
 }
 
-func partition(outcomes []store.Ending, match func(*store.Ending) bool) (matching, others []store.Ending) {
+func partition(outcomes []settle.Outcome, match func(*settle.Outcome) bool) (matching, others []settle.Outcome) {
 	for i := range outcomes {
 		if match(&outcomes[i]) {
 			matching = append(matching, outcomes[i])
@@ -104,14 +106,14 @@ func partition(outcomes []store.Ending, match func(*store.Ending) bool) (matchin
 }
 
 // deferRejected keeps an outcome that failed even when sent alone, for requeueRejected.
-func (s *Settler) deferRejected(outcome store.Ending, err error) {
+func (s *Settler) deferRejected(outcome settle.Outcome, err error) {
 	s.lastErr = err
 	s.rejectedLog.Failed(err, "job_id", int64(outcome.ID))
 	if len(s.rejected) == 0 {
 		s.rejectedAt = time.Now().Add(rejectedRetry)
 	}
 	s.backlog.deferTo(&s.rejected, outcome)
-	s.timedOut = s.timedOut || store.IsStatementCancelled(err)
+	s.timedOut = s.timedOut || pgdb.IsStatementCancelled(err)
 }
 
 // requeueRejected requeues the rejected outcomes if they are due. It returns when to call it again, or nil.
@@ -131,22 +133,22 @@ func (s *Settler) requeueRejected() <-chan time.Time {
 }
 
 // findLocks finds the locks of open transactions that block a batch, and returns the outcomes that are not blocked.
-func (s *Settler) findLocks(ctx context.Context, batch []store.Ending) []store.Ending {
+func (s *Settler) findLocks(ctx context.Context, batch []settle.Outcome) []settle.Outcome {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout(0))
 	defer cancel()
-	locks, err := s.Store.OpenLocks(ctx, batch)
+	locks, err := settle.BlockingLocks(ctx, s.DB, batch)
 	if err != nil || len(locks) == 0 {
 		return batch
 	}
 	if len(s.locks) == 0 {
-		s.locks, s.lockedAt = store.Locks{}, time.Now().Add(lockCheckInterval)
+		s.locks, s.lockedAt = settle.Locks{}, time.Now().Add(lockCheckInterval)
 	}
 	maps.Copy(s.locks, locks)
 	return s.deferBlocked(batch)
 }
 
 // deferBlocked defers the outcomes blocked by known locks and returns the others.
-func (s *Settler) deferBlocked(batch []store.Ending) []store.Ending {
+func (s *Settler) deferBlocked(batch []settle.Outcome) []settle.Outcome {
 	if len(s.locks) == 0 {
 		return batch
 	}
@@ -166,7 +168,7 @@ func (s *Settler) requeueUnlocked(ctx context.Context) <-chan time.Time {
 	if time.Until(s.lockedAt) <= 0 {
 		ctx, cancel := context.WithTimeout(ctx, s.Timeout(0))
 		defer cancel()
-		if locks, err := s.Store.StillLocked(ctx, s.locks); err == nil {
+		if locks, err := settle.StillLocked(ctx, s.DB, s.locks); err == nil {
 			blocked, free := partition(s.locked, locks.Block)
 			s.locks, s.locked = locks, blocked
 			s.backlog.requeue(free)

@@ -55,7 +55,7 @@ func (db *DB) acquire(ctx context.Context) (*pgxpool.Conn, error) {
 	expired := limited.Err()
 	cancel()
 	if err != nil && expired != nil && ctx.Err() == nil {
-		db.resetAfterTimeout(expired)
+		db.ResetAfterTimeout(expired)
 		conn, err = db.pool.Acquire(ctx)
 	}
 	switch {

@@ -53,9 +53,9 @@ func (l *resetLimiter) helped() {
 	l.failures = 0
 }
 
-// resetAfterTimeout resets the pool if err shows that the database did not answer in time, unless it was reset
+// ResetAfterTimeout resets the pool if err shows that the database did not answer in time, unless it was reset
 // recently. If one connection was silently dropped, the others were too, and each would take another timeout to detect.
-func (db *DB) resetAfterTimeout(err error) {
+func (db *DB) ResetAfterTimeout(err error) {
 	// An unanswered ping of an idle connection gives the same error as a long wait for a free one. The latter is
 	// possible only if the pool is exhausted.
 	if pgconn.Timeout(err) || errors.Is(err, context.DeadlineExceeded) && !db.PoolExhausted() {

@@ -20,7 +20,7 @@ type timeoutKey struct{}
 func (db *DB) WithTxTimeout(ctx context.Context, limit time.Duration) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(limit, func() {
-		db.resetAfterTimeout(context.DeadlineExceeded)
+		db.ResetAfterTimeout(context.DeadlineExceeded)
 		cancel(fmt.Errorf("%w within %v", ErrNoResponse, limit))
 	})
 	return context.WithValue(ctx, timeoutKey{}, func() {
