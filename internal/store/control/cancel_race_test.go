@@ -75,7 +75,11 @@ func TestCancelSucceedsWhenJobHasChildrenOnlyBriefly(t *testing.T) {
 			_, err := k.FanOut(t.Context(), w, claim.Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
 			require.NoError(t, err)
 		}},
-		storetest.Hook{Before: "SELECT root_id, pending", Do: func() { k.MustSettle(w, storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0])) }},
+		storetest.Hook{
+			Before: "SELECT root_id, pending", Do: func() {
+				k.MustSettle(w, storetest.Completed(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
+			},
+		},
 	)
 	got, err := s.Cancel(t.Context(), id, store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)

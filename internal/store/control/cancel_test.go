@@ -95,7 +95,9 @@ func TestCancelAsksRunningJobToStopAndFirstOutcomeWins(t *testing.T) {
 			k.RequireState(tree.Waiting, ids[0], ids[1])
 			directives, _, err := k.Directives(t.Context(), w, []store.Fence{claims[0].Fence})
 			require.NoError(t, err)
-			require.Equal(t, []store.Directive{{Fence: claims[0].Fence, Closing: "cancelled", Actor: "me", Why: "the input was wrong"}}, directives)
+			require.Equal(t, []store.Directive{
+				{Fence: claims[0].Fence, Closing: "cancelled", Actor: "me", Why: "the input was wrong"},
+			}, directives)
 
 			settled := k.MustSettle(w, c.end(&claims[0]))
 			require.Equal(t, []tree.ID{ids[0]}, settled.Closing)
@@ -179,7 +181,8 @@ func TestFailPolicyDeadLettersBranchOnFirstDeadChild(t *testing.T) {
 	w := k.Worker()
 	// 0 root (waits), 1 fails with its children: 2 dies, 3 runs and completes, 4 is ready, 5 a branch with 6, 7 scheduled.
 	ids := k.MustInsert(storetest.Tree(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(
-		storetest.Tree(), storetest.Tree(), storetest.Tree(), storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Delay(time.Hour), tree.Dedup("k")),
+		storetest.Tree(), storetest.Tree(), storetest.Tree(), storetest.Tree(storetest.Tree()), tree.New(storetest.Task{},
+			tree.Delay(time.Hour), tree.Dedup("k")),
 	), storetest.Tree()))
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	settled := k.MustSettle(w, storetest.Dead(&claims[0]))
@@ -204,7 +207,8 @@ func TestFailPolicyDeadLettersBranchOnFirstDeadChild(t *testing.T) {
 		require.Contains(t, row.Error, fmt.Sprintf("job %d died", ids[2]))
 	}
 	require.Equal(t, "k", k.MustJob(ids[7]).DroppedKey)
-	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.results WHERE parent_id = $1`, ids[1]), "the result of the child that completed is kept")
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.results WHERE parent_id = $1`, ids[1]),
+		"the result of the child that completed is kept")
 	root := k.MustJob(ids[0])
 	require.Equal(t, tree.Waiting, root.State)
 	require.NotNil(t, root.StalledAt, "the root waits for its dead child")
@@ -231,7 +235,8 @@ func TestDeadlineCancelsRemainingJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Deadline(time.Hour)).Add(storetest.Tree(), storetest.Tree()), tree.New(storetest.Task{}, tree.Deadline(time.Hour)))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Deadline(time.Hour)).Add(storetest.Tree(), storetest.Tree()),
+		tree.New(storetest.Task{}, tree.Deadline(time.Hour)))
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Completed(&claims[0]))
 	cascaded, err := k.CloseOverdue(t.Context(), 10)
@@ -291,7 +296,8 @@ func TestManySmallTerminatingTreesEndTogether(t *testing.T) {
 	for range trees {
 		nodes = append(nodes, tree.New(storetest.Task{}, fail).Add(tree.New(storetest.Task{}, fail).Add(tree.New(storetest.Task{}))))
 	}
-	nodes = append(nodes, tree.New(storetest.Task{}, fail).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}))) // one child keeps running
+	nodes = append(nodes, tree.New(storetest.Task{}, fail).Add(
+		tree.New(storetest.Task{}), tree.New(storetest.Task{}))) // one child keeps running
 	ids := k.MustInsert(nodes...)
 	w := k.Worker()
 	k.Kill(w, tree.DefaultQueue, trees+1)
@@ -325,7 +331,8 @@ func TestLockedJobsDoNotBlockOtherTerminations(t *testing.T) {
 	locked := k.MustInsert(tree.New(storetest.Task{}, due))
 	below := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, due), tree.New(storetest.Task{}, due)))
 	free := k.MustInsert(tree.New(storetest.Task{}, due), tree.New(storetest.Task{}, due))
-	dying := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+	dying := k.MustInsert(tree.New(storetest.Task{}).Add(
+		tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Exec(`UPDATE coppice.jobs SET deadline_at = now() - interval '1 minute' + id * interval '1 second' WHERE deadline_at IS NOT NULL`)
 	k.Exec(`UPDATE coppice.jobs SET closing = 'cancelled' WHERE id = $1`, int64(dying[0]))
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = ANY ($1) FOR UPDATE`, []int64{int64(locked[0]), int64(below[0]), int64(dying[2])})
@@ -384,7 +391,8 @@ func TestCancelOfSingleJobFailsIfItGetsChildrenMeanwhile(t *testing.T) {
 func TestTreesWaitingForHandlersDoNotHideOtherTerminatingTrees(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}), storetest.ParentOf(1, "a"), storetest.ParentOf(1, "b"), storetest.ParentOf(1, "c"))
+	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}), storetest.ParentOf(1, "a"),
+		storetest.ParentOf(1, "b"), storetest.ParentOf(1, "c"))
 	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 2), 2)
 	k.Exec(`UPDATE coppice.jobs SET closing = 'cancelled', closing_by = 'me' WHERE parent_id IS NULL`)
 	var after tree.ID

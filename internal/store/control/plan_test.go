@@ -22,8 +22,10 @@ func runOperations(k *storetest.Fixture, w tree.WorkerID) []storetest.Statement 
 	ctx := t.Context()
 	first := tree.Priority(-9)
 	ids := k.MustInsert(
-		storetest.Tree(storetest.Tree(tree.New(storetest.Task{}, first), storetest.Tree()), tree.New(storetest.Task{}, tree.Delay(time.Hour))), // 0 to 4
-		storetest.OpenParent(), tree.New(storetest.Task{}, first, tree.Deadline(time.Millisecond)), tree.New(storetest.Task{}, first, tree.Dedup("k"), tree.Delay(time.Hour)), // 5 6 7
+		storetest.Tree(storetest.Tree(tree.New(storetest.Task{}, first), storetest.Tree()),
+			tree.New(storetest.Task{}, tree.Delay(time.Hour))), // 0 to 4
+		storetest.OpenParent(), tree.New(storetest.Task{}, first, tree.Deadline(time.Millisecond)), tree.New(storetest.Task{},
+			first, tree.Dedup("k"), tree.Delay(time.Hour)), // 5 6 7
 	)
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	require.Len(t, claims, 2)
@@ -142,7 +144,8 @@ func testRejectedOverdueJob(t *testing.T, limit int, code string) {
 	t.Helper()
 	k := storetest.New(t)
 	due := tree.Deadline(time.Hour)
-	ids := k.MustInsert(tree.New(storetest.Task{}, due), tree.New(storetest.Task{}, due, tree.Queue("refused")), tree.New(storetest.Task{}, due))
+	ids := k.MustInsert(tree.New(storetest.Task{}, due), tree.New(storetest.Task{}, due, tree.Queue("refused")),
+		tree.New(storetest.Task{}, due))
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 		IF old.queue = 'refused' THEN RAISE EXCEPTION 'not this one' USING ERRCODE = '` + code + `'; END IF; RETURN old; END $$;
 		CREATE TRIGGER refuse BEFORE DELETE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)

@@ -184,7 +184,8 @@ func TestReachCountsByState(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Tree(storetest.Tree(), storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Delay(time.Hour))), storetest.Tree())
+	ids := k.MustInsert(storetest.Tree(storetest.Tree(), storetest.Tree(storetest.Tree()),
+		tree.New(storetest.Task{}, tree.Delay(time.Hour))), storetest.Tree())
 	k.MustClaim(w, tree.DefaultQueue, 1)
 	_, err := k.Hold(t.Context(), ids[3], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)

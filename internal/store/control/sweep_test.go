@@ -44,7 +44,9 @@ func TestFailurePropagatesAsIfOneLevelAtATime(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	tolerant := tree.New(storetest.Task{}, tree.OnDead(tree.Fail), tree.Tolerate(1), tree.Queue("later"))
-	ids := k.MustInsert(storetest.FailFastParent(tolerant.Add(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}, tree.Queue("slow")), storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}))))))))
+	ids := k.MustInsert(storetest.FailFastParent(tolerant.Add(
+		storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}, tree.Queue("slow")),
+			storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{}))))))))
 	running := k.MustClaim(w, "slow", 1)
 	k.KillWithError(w, tree.DefaultQueue, "no such file")
 
@@ -76,5 +78,6 @@ func TestLevelsEndingTogetherKeepCountsAndDieAfterChildren(t *testing.T) {
 	require.Equal(t, 1, k.MustJob(ids[1]).Cancelled)
 	require.Equal(t, 1, k.MustJob(ids[2]).Cancelled)
 	require.Equal(t, "b", k.QueryText(`SELECT string_agg(child_key, ',') FROM coppice.results`), "only a dead parent remembers keys")
-	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs c JOIN coppice.dead_jobs p ON p.id = c.parent_id WHERE p.failed_at <= c.failed_at`))
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs c JOIN coppice.dead_jobs p ON p.id = c.parent_id
+		WHERE p.failed_at <= c.failed_at`))
 }

@@ -78,10 +78,14 @@ func TestCanaryWaitsForLiveFinalizersItUnblocks(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	for end, want := range map[store.End]store.BulkState{store.EndCompleted: store.BulkDone, store.EndDead: store.BulkStopped, store.EndCancelled: store.BulkStopped} {
+	for end, want := range map[store.End]store.BulkState{
+		store.EndCompleted: store.BulkDone, store.EndDead: store.BulkStopped, store.EndCancelled: store.BulkStopped,
+	} {
 		ids := k.MustInsert(storetest.ParentOf(0, "top").Add(storetest.ParentOf(1, "mid")))
 		k.Kill(w, tree.DefaultQueue, 1)
-		b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: append(ids[2:], k.InsertDead(w, 1)...), Canary: &store.Canary{Trees: 1}})
+		b := k.MustStartBulk(store.BulkSpec{
+			Kind: store.BulkRetry, IDs: append(ids[2:], k.InsertDead(w, 1)...), Canary: &store.Canary{Trees: 1},
+		})
 		k.RunBulk(b.ID)
 		for _, queue := range []string{tree.DefaultQueue, "mid"} {
 			k.CompleteNext(w, queue, 1)

@@ -23,7 +23,8 @@ func TestFirstReleaseCannotContinueBulkWithTextItWouldMisread(t *testing.T) {
 		for _, text := range []string{"ñ", "n"} {
 			b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, Filter: store.DeadFilter{Text: text}})
 			require.Equal(t, text, b.Filter.Text)
-			err := json.Unmarshal([]byte(k.QueryText(`SELECT filter::text FROM coppice.bulks WHERE id = $1`, int64(b.ID))), new(store.DeadFilter))
+			err := json.Unmarshal([]byte(k.QueryText(`SELECT filter::text FROM coppice.bulks WHERE id = $1`, int64(b.ID))),
+				new(store.DeadFilter))
 			require.Equal(t, encoding == "LATIN1" && text == "ñ", err != nil, "%s in %s: %v", text, encoding, err)
 		}
 		testcheck.AssertInvariants(t, s)

@@ -81,7 +81,8 @@ func TestBulkStopsWhenCanaryTimesOut(t *testing.T) {
 	advanceClock(k, b.ID, 31*time.Minute)
 	got := k.MustStepBulk(b.ID)
 	require.Equal(t, store.BulkStopped, got.State)
-	require.Equal(t, "canary timed out after 1h0m0s: 1 of 3 trees succeeded (2 required); 2 unfinished, including "+ids[1].String(), got.Why)
+	require.Equal(t, "canary timed out after 1h0m0s: 1 of 3 trees succeeded (2 required); 2 unfinished, including "+ids[1].String(),
+		got.Why)
 }
 
 func TestCanaryTreeCancelledOrDeletedByOperatorFails(t *testing.T) {
@@ -133,7 +134,8 @@ func TestCanaryTreeWithSelfCancelledJobFails(t *testing.T) {
 	k.RunBulk(b.ID)
 	claims := k.MustClaim(w, tree.DefaultQueue, 4)
 	require.Len(t, claims, 4)
-	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], store.EndCancelled), storetest.Outcome(&claims[2], store.EndCancelled), storetest.Completed(&claims[3]))
+	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], store.EndCancelled),
+		storetest.Outcome(&claims[2], store.EndCancelled), storetest.Completed(&claims[3]))
 	require.Equal(t, store.BulkCanary, k.MustStepBulk(b.ID).State, "a finalizer is still to run")
 	k.CompleteNext(w, "parents", 1)
 	require.Equal(t, store.BulkStopped, k.MustStepBulk(b.ID).State)
@@ -289,7 +291,8 @@ func TestBulkCanBePausedResumedAndCancelled(t *testing.T) {
 	require.EqualValues(t, 3000, got.Jobs)
 	require.Equal(t, 1000, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs`))
 	require.Equal(t, "bulk_pause too hot 1000, bulk_resume too hot 1000, bulk_cancel too hot 3000",
-		k.QueryText(`SELECT string_agg(action || ' ' || reason || ' ' || (detail ->> 'done'), ', ' ORDER BY id) FROM coppice.audit WHERE reason = 'too hot'`))
+		k.QueryText(`SELECT string_agg(action || ' ' || reason || ' ' || (detail ->> 'done'), ', ' ORDER BY id) FROM coppice.audit
+			WHERE reason = 'too hot'`))
 }
 
 func TestPausedCanaryResumesAsCanary(t *testing.T) {
@@ -320,7 +323,8 @@ func TestPurgeOfOlderDeadLettersDoesNotFailCanary(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Tags("a")), tree.New(storetest.Task{})))
+	k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+		tree.New(storetest.Task{}, tree.Tags("a")), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.AgeDead("2 hours")
 	k.InsertDead(w, 1, tree.Tags("a"))
@@ -476,7 +480,9 @@ func TestCanaryReadsTreeHistoryOnce(t *testing.T) {
 		got, err := s.StepBulk(t.Context(), b.ID)
 		require.NoError(t, err)
 		require.Equal(t, store.BulkCanary, got.State)
-		for sql, n := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return strings.Contains(strings.ToLower(st.SQL), "savepoint") })) {
+		for sql, n := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {
+			return strings.Contains(strings.ToLower(st.SQL), "savepoint")
+		})) {
 			if strings.Contains(sql, "AS lost") {
 				return n
 			}

@@ -17,14 +17,17 @@ func TestBulkRetryOfSeveralTreesFollowsDetachedJobs(t *testing.T) {
 	var roots []tree.ID
 	for range 3 {
 		roots = append(roots, k.MustInsert(tree.New(storetest.Task{}, tree.Queue("roots"), tree.OnDead(tree.Proceed)).Add(
-			tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}))))[0])
+			tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(
+				tree.New(storetest.Task{}), tree.New(storetest.Task{}))))[0])
 	}
 	k.Kill(w, tree.DefaultQueue, 6)
 	k.Kill(w, "parents", 3)
 	k.CompleteNext(w, "roots", 3)
 	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // otherwise siblings are restored together
 	b := k.MustStartBulk(store.BulkSpec{
-		Kind: store.BulkRetry, Filter: store.DeadFilter{RootIDs: roots[:2]}, Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10, // one entry per step
+		// one entry per step
+		Kind: store.BulkRetry, Filter: store.DeadFilter{RootIDs: roots[:2]},
+		Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10,
 	})
 	got := k.MustStepBulk(b.ID)
 	for ; !got.State.Ended(); got = k.MustStepBulk(b.ID) {

@@ -32,7 +32,8 @@ func TestBulkDefersLockedEntries(t *testing.T) {
 			k := storetest.New(t)
 			w := k.Worker()
 			first := k.InsertDead(w, 1)
-			ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+			ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+				tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 			k.Kill(w, tree.DefaultQueue, 2)
 			last := k.InsertDead(w, 1)
 			b := k.MustStartBulk(spec(append(append(first, ids[1:]...), last...)))
@@ -122,15 +123,18 @@ func TestEntryRefusedBeforeItsTreeIsDeferredIsNotRetried(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	other := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+	other := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+		tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(
-		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Queue("orphan"))), tree.New(storetest.Task{}, tree.Queue("last"))))
+		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(
+			tree.New(storetest.Task{}, tree.Queue("orphan"))), tree.New(storetest.Task{}, tree.Queue("last"))))
 	k.Kill(w, tree.DefaultQueue, 2)
 	for _, queue := range []string{"orphan", "slow", "last"} {
 		k.Kill(w, queue, 1)
 	}
 	k.CompleteNext(w, "middle", 1)
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{other[1], other[2], ids[2], other[3], ids[3]}, Pace: 20}) // two entries per step
+	// two entries per step
+	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{other[1], other[2], ids[2], other[3], ids[3]}, Pace: 20})
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(other[0]))
 	for k.MustStepBulk(b.ID).Refused == 0 {
 		advanceClock(k, b.ID, time.Second)
@@ -150,8 +154,10 @@ func TestEntryRefusedInDeferredTreeIsNotRetriedWithNextTree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, restores, failed_at)
-		SELECT i, 1, CASE i WHEN 2 THEN 1 ELSE 2 END, 'dead', 'task', 'default', 'fatal', '1', (i = 2)::int, CASE i WHEN 2 THEN 2 ELSE 0 END,
-			CASE i WHEN 4 THEN $1::integer ELSE 0 END, now() - interval '1 minute' - (i = 3)::int * interval '1 minute' FROM generate_series(2, 4) i`, store.MaxRestores)
+		SELECT i, 1, CASE i WHEN 2 THEN 1 ELSE 2 END, 'dead', 'task', 'default', 'fatal', '1', (i = 2)::int,
+		CASE i WHEN 2 THEN 2 ELSE 0 END,
+			CASE i WHEN 4 THEN $1::integer ELSE 0 END, now() - interval '1 minute' - (i = 3)::int * interval '1 minute'
+			FROM generate_series(2, 4) i`, store.MaxRestores)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
 		VALUES (10, 10, 'dead', 'task', 'default', 'fatal', '1', now() - interval '90 seconds')`)
 	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
@@ -200,7 +206,8 @@ func TestBulkDefersBoundedNumberOfLockedTrees(t *testing.T) {
 	k := storetest.New(t)
 	const locked, free = 16_000, 10
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at)
-		SELECT i, i, 'dead', 'task', 'default', 'fatal', '1', now() - interval '1 day' + i * interval '1 ms' FROM generate_series(1, $1::integer) i`, locked+free)
+		SELECT i, i, 'dead', 'task', 'default', 'fatal', '1', now() - interval '1 day' + i * interval '1 ms'
+		FROM generate_series(1, $1::integer) i`, locked+free)
 	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
 	b := k.MustStartBulk(storetest.RetryAll())
 	commit := k.Lock(`UPDATE coppice.dead_jobs SET priority = 1 WHERE id <= $1`, locked)
@@ -245,7 +252,8 @@ func TestBulkBacksOffWhenLockedRowIsNotAJob(t *testing.T) {
 			k := storetest.New(t)
 			ids := k.InsertDead(k.Worker(), 3)
 			k.Exec(`CREATE TABLE gate (id bigint); INSERT INTO gate SELECT id FROM coppice.dead_jobs;
-				CREATE FUNCTION pass_gate() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM FROM gate WHERE id = old.id FOR UPDATE; RETURN old; END $$;
+				CREATE FUNCTION pass_gate() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM FROM gate
+				WHERE id = old.id FOR UPDATE; RETURN old; END $$;
 				CREATE TRIGGER pass_gate BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION pass_gate()`)
 			b := k.MustStartBulk(store.BulkSpec{Kind: kind, Filter: store.DeadFilter{All: true}})
 			commit := k.Lock(`SELECT FROM gate WHERE id = $1 FOR UPDATE`, int64(ids[1]))
@@ -307,7 +315,9 @@ func TestBulkTakesEachEntryOnceAsLocksChange(t *testing.T) {
 					if n < 12 && len(locks) < 3 {
 						tx, err := k.DB.Pool.Begin(t.Context())
 						require.NoError(t, err)
-						_, err = tx.Exec(t.Context(), `SELECT FROM coppice.`+[]string{"jobs", "dead_jobs"}[r.IntN(2)]+` WHERE id % 7 = $1 FOR UPDATE SKIP LOCKED`, r.IntN(7))
+						_, err = tx.Exec(t.Context(),
+							`SELECT FROM coppice.`+[]string{"jobs", "dead_jobs"}[r.IntN(2)]+`
+								WHERE id % 7 = $1 FOR UPDATE SKIP LOCKED`, r.IntN(7))
 						require.NoError(t, err)
 						locks = append(locks, tx)
 					}

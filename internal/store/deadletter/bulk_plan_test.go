@@ -35,7 +35,8 @@ func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, bulk_id, args)
 				SELECT i, i, 'dead', 'task', 'crowd', 'fatal', 900, '{}' FROM generate_series(3000000, 3000000 + $1::bigint) i`, backlog)
 			k.Exec(`INSERT INTO coppice.history (id, root_id, parent_id, state, kind, queue, bulk_id, args)
-				SELECT i, i - i % 2, nullif(i - i % 2, i), 'cancelled', 'task', 'crowd', 900, '{}' FROM generate_series(4000000, 4000000 + $1::bigint) i`, backlog)
+				SELECT i, i - i % 2, nullif(i - i % 2, i), 'cancelled', 'task', 'crowd', 900, '{}'
+				FROM generate_series(4000000, 4000000 + $1::bigint) i`, backlog)
 			if analyzed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
@@ -56,29 +57,35 @@ func TestBulkStepCostIsIndependentOfTableSize(t *testing.T) {
 			}
 			claims := k.MustClaim(w, tree.DefaultQueue, 10)
 			require.Len(t, claims, 10)
-			k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Completed(&claims[1]), storetest.Completed(&claims[2]), storetest.Completed(&claims[3]), storetest.Completed(&claims[4]), storetest.Dead(&claims[5]))
+			k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Completed(&claims[1]), storetest.Completed(&claims[2]),
+				storetest.Completed(&claims[3]), storetest.Completed(&claims[4]), storetest.Dead(&claims[5]))
 			require.Equal(t, store.BulkRunning, step(b.ID).State)
 			require.EqualValues(t, 1, step(b.ID).Died)
 			named := k.MustStartBulk(store.BulkSpec{Kind: store.BulkDelete, IDs: first[35:], Pace: 10})
 			require.Equal(t, 1, step(named.ID).Taken)
 			// A tree with more entries than fit in a step.
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead)
-				SELECT 5000000 + i, 5000000, CASE WHEN i > 0 THEN 5000000 END, 'dead', 'task', 'wide', 'fatal', '{}', (i = 0)::integer, 3 * (i = 0)::integer
+				SELECT 5000000 + i, 5000000, CASE WHEN i > 0 THEN 5000000 END, 'dead', 'task', 'wide', 'fatal', '{}', (i = 0)::integer,
+				3 * (i = 0)::integer
 				FROM generate_series(0, 3) i`)
 			for _, f := range []store.DeadFilter{{All: true}, {Kind: "task"}, {Queue: "wide"}} {
 				step(k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: f, Pace: 10}).ID)
 			}
 			// With Only, below a live finalizer that could run without the second entry. One of the entries fans out.
-			few := k.MustInsert(storetest.ParentOf(0, "top", tree.OnDead(tree.Proceed)).Add(storetest.ParentOf(0, "few"), storetest.ParentOf(0, "few"), storetest.ParentOf(0, "few")))
+			few := k.MustInsert(storetest.ParentOf(0, "top", tree.OnDead(tree.Proceed)).Add(
+				storetest.ParentOf(0, "few"), storetest.ParentOf(0, "few"), storetest.ParentOf(0, "few")))
 			k.Kill(w, "few", 3)
-			only := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, IDs: few[1:3], Options: store.RestoreOptions{Only: true}, Canary: &store.Canary{Trees: 1}})
+			only := k.MustStartBulk(store.BulkSpec{
+				Kind: store.BulkRetry, IDs: few[1:3], Options: store.RestoreOptions{Only: true}, Canary: &store.Canary{Trees: 1},
+			})
 			require.EqualValues(t, 2, step(only.ID).Jobs)
 			from := len(r.Sent)
 			_, err := s.FanOut(t.Context(), w, k.MustClaim(w, "few", 1)[0].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{})))
 			require.NoError(t, err)
-			r.Sent = append(r.Sent[:from], slices.DeleteFunc(r.Sent[from:], func(st storetest.Statement) bool { // its insert cannot be repeated
-				return strings.Contains(st.SQL, "coppice") && !strings.Contains(st.SQL, "bulk_children")
-			})...)
+			r.Sent = append(r.Sent[:from], slices.DeleteFunc(r.Sent[from:],
+				func(st storetest.Statement) bool { // its insert cannot be repeated
+					return strings.Contains(st.SQL, "coppice") && !strings.Contains(st.SQL, "bulk_children")
+				})...)
 			require.Equal(t, store.BulkCanary, step(only.ID).State)
 			_, err = s.Bulk(t.Context(), b.ID)
 			require.NoError(t, err)
@@ -107,7 +114,9 @@ func TestBulkStepDoesNotRereadDetachedOrphans(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, failed_at)
 		SELECT i, 1, 1, 'dead', 'task', 'default', 'fatal', '1', now() - interval '1 minute' FROM generate_series(2, 3101) i`)
 	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{RootID: 1}, Options: store.RestoreOptions{Detach: true}})
+	b := k.MustStartBulk(store.BulkSpec{
+		Kind: store.BulkRetry, Filter: store.DeadFilter{RootID: 1}, Options: store.RestoreOptions{Detach: true},
+	})
 	require.Equal(t, 1_000, k.MustStepBulk(b.ID).Taken)
 	require.Equal(t, 2_000, k.MustStepBulk(b.ID).Taken)
 	s, r := k.WithRecorder()
@@ -115,7 +124,9 @@ func TestBulkStepDoesNotRereadDetachedOrphans(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 3_100, k.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 	reads := 0
-	for sql, pages := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return strings.Contains(strings.ToLower(st.SQL), "savepoint") })) {
+	for sql, pages := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {
+		return strings.Contains(strings.ToLower(st.SQL), "savepoint")
+	})) {
 		if strings.Contains(sql, "d.ctid FROM (") || strings.Contains(sql, ".audit WHERE") {
 			reads++
 			require.Less(t, pages, 500, "pages of %s", sql)

@@ -21,7 +21,8 @@ import (
 func countRestores(k *storetest.Fixture) {
 	k.T.Helper()
 	k.Exec(`CREATE TABLE restored (id bigint NOT NULL);
-		CREATE FUNCTION note_restored() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO restored VALUES (old.id); RETURN NULL; END $$;
+		CREATE FUNCTION note_restored() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO restored
+		VALUES (old.id); RETURN NULL; END $$;
 		CREATE TRIGGER note_restored AFTER DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION note_restored()`)
 }
 
@@ -185,7 +186,9 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 	}
 	wg.Go(func() {
 		for range 100 {
-			got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 5, WorkKinds: []string{"task"}, Promote: true})
+			got, err := k.Claim(t.Context(), store.ClaimRequest{
+				WorkerID: w, Queue: tree.DefaultQueue, Limit: 5, WorkKinds: []string{"task"}, Promote: true,
+			})
 			if err != nil {
 				t.Error(err)
 				return
@@ -209,9 +212,11 @@ func TestBulkRunsAlongsideOtherOperationsAndWorkers(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, store.BulkDone, got.State)
 	require.Zero(t, got.Failed)
-	require.EqualValues(t, got.Jobs, k.QueryInt(`SELECT coalesce(sum((detail ->> 'jobs')::bigint), 0) FROM coppice.audit WHERE action = 'restore' AND detail ->> 'bulk' = '1'`),
+	require.EqualValues(t, got.Jobs, k.QueryInt(`SELECT coalesce(sum((detail ->> 'jobs')::bigint), 0) FROM coppice.audit
+		WHERE action = 'restore' AND detail ->> 'bulk' = '1'`),
 		"the total matches the audit")
-	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs d, coppice.bulks b WHERE NOT d.kept AND d.failed_at < b.started_at AND d.parent_id IS NULL
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.dead_jobs d, coppice.bulks b WHERE NOT d.kept
+		AND d.failed_at < b.started_at AND d.parent_id IS NULL
 		AND NOT EXISTS (SELECT FROM coppice.audit a WHERE a.root_id = d.root_id)`), "no matching entry was skipped")
 	k.RequireState(tree.Dead, keep...)
 }
@@ -253,7 +258,8 @@ func TestBulkKeepsTotalsUnderManyConcurrentControls(t *testing.T) {
 			})
 		}
 		spawn(func() error { // advance the clock until the bulk is cancelled
-			_, err := k.Pool().Exec(t.Context(), `UPDATE coppice.bulks SET paced_at = paced_at - interval '1 second' WHERE NOT $1 OR done < 100`, cancelled)
+			_, err := k.Pool().Exec(t.Context(),
+				`UPDATE coppice.bulks SET paced_at = paced_at - interval '1 second' WHERE NOT $1 OR done < 100`, cancelled)
 			return err
 		})
 		for range 2 {
@@ -344,7 +350,8 @@ func TestDeleteMatchingRechecksFilterAfterLock(t *testing.T) {
 				now, err := k.Now(t.Context())
 				require.NoError(t, err)
 				act = func() int {
-					got, err := k.DeleteStillMatching(t.Context(), store.DeadFilter{RootID: ids[0], FailedBefore: now}, ids, storetest.Actor(), &store.PassedBy{})
+					got, err := k.DeleteStillMatching(t.Context(), store.DeadFilter{RootID: ids[0], FailedBefore: now}, ids,
+						storetest.Actor(), &store.PassedBy{})
 					require.NoError(t, err)
 					require.Empty(t, got.Refused)
 					return got.Entries
@@ -398,7 +405,8 @@ func TestRetryMatchingRechecksFilterAfterLock(t *testing.T) {
 				tx, err := k.DB.Pool.Begin(t.Context())
 				require.NoError(t, err)
 				defer func() { _ = tx.Rollback(context.Background()) }()
-				require.NoError(t, k.EditDeadTx(t.Context(), store.PgxTx(tx), ids[1+i], store.DeadEdit{Tags: &[]string{"do not run"}}, storetest.Actor()))
+				require.NoError(t, k.EditDeadTx(t.Context(), store.PgxTx(tx), ids[1+i],
+					store.DeadEdit{Tags: &[]string{"do not run"}}, storetest.Actor()))
 				ended := make(chan int, 1)
 				go func() { ended <- act(k, ids) }()
 				k.WaitBlocked(1)

@@ -38,8 +38,10 @@ func TestBulkRetryRestoresInitialMatchesOldestFirst(t *testing.T) {
 	k.RequireState(tree.Ready, ids...)
 	k.RequireState(tree.Dead, late...)
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.bulks`))
-	require.Equal(t, "bulk_start ann, bulk_done coppice", k.QueryText(`SELECT string_agg(action || ' ' || actor, ', ' ORDER BY id) FROM coppice.audit WHERE action LIKE 'bulk%'`))
-	require.Equal(t, 2503, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore' AND actor = 'ann' AND detail ->> 'bulk' = $1::text`, "1"))
+	require.Equal(t, "bulk_start ann, bulk_done coppice",
+		k.QueryText(`SELECT string_agg(action || ' ' || actor, ', ' ORDER BY id) FROM coppice.audit WHERE action LIKE 'bulk%'`))
+	require.Equal(t, 2503, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'restore' AND actor = 'ann'
+		AND detail ->> 'bulk' = $1::text`, "1"))
 	require.Equal(t, store.BulkDone, k.MustStepBulk(b.ID).State, "a step after the end does nothing")
 }
 
@@ -62,13 +64,16 @@ func TestBulkRetryOfTreeFindsJobsItDetached(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("roots"), tree.OnDead(tree.Proceed)).Add(
-		tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}))))
+		tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(
+			tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}))))
 	k.Kill(w, tree.DefaultQueue, 3)
 	k.Kill(w, "parents", 1)
 	k.CompleteNext(w, "roots", 1)
 	k.Exec(`UPDATE coppice.dead_jobs SET on_dead = 'wait'`) // otherwise siblings are restored together
 	b := k.MustStartBulk(store.BulkSpec{
-		Kind: store.BulkRetry, Filter: store.DeadFilter{ParentID: ids[1]}, Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10, // one entry per step
+		// one entry per step
+		Kind: store.BulkRetry, Filter: store.DeadFilter{ParentID: ids[1]},
+		Options: store.RestoreOptions{Only: true, Detach: true}, Pace: 10,
 	})
 	got := k.MustStepBulk(b.ID)
 	for ; !got.State.Ended(); got = k.MustStepBulk(b.ID) {
@@ -119,7 +124,8 @@ func TestBulkCountsButDoesNotRetryJobsThatDieAgain(t *testing.T) {
 // advanceClock simulates the passing of d for a bulk operation by moving its timestamps back.
 func advanceClock(k *storetest.Fixture, id store.BulkID, d time.Duration) {
 	k.T.Helper()
-	k.Exec(`UPDATE coppice.bulks SET paced_at = paced_at - $2::bigint * interval '1 microsecond', checked_at = checked_at - $2::bigint * interval '1 microsecond',
+	k.Exec(`UPDATE coppice.bulks SET paced_at = paced_at - $2::bigint * interval '1 microsecond',
+		checked_at = checked_at - $2::bigint * interval '1 microsecond',
 		canary_at = canary_at - $2::bigint * interval '1 microsecond' WHERE id = $1`, int64(id), d.Microseconds())
 }
 
@@ -152,7 +158,8 @@ func TestBulkRemainderCountsOnlyMatchedEntries(t *testing.T) {
 		ids := k.InsertDeadTree(w, 8)
 		k.Exec(`UPDATE coppice.dead_jobs SET tags = '{a}' WHERE id = ANY ($1::bigint[])`, ids[1:3])
 	}
-	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}}, Pace: 10}) // one entry per step
+	// one entry per step
+	b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}}, Pace: 10})
 	require.EqualValues(t, 6, b.Left())
 	for left := 4; left >= 0; left -= 2 {
 		got := k.MustStepBulk(b.ID)
@@ -189,16 +196,20 @@ func TestBulkRejectsInvalidSpec(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	for want, spec := range map[string]store.BulkSpec{
-		"the filter is empty":                  {Kind: store.BulkRetry},
-		"no entries are named":                 {Kind: store.BulkRetry, IDs: []tree.ID{}},
-		"a BulkRetry or a BulkDelete":          {Kind: "forget", Filter: store.DeadFilter{All: true}},
-		"either a filter or a list":            {Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "q"}, IDs: []tree.ID{1}},
-		"does not accept retry options":        {Kind: store.BulkDelete, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1}},
-		"a pace of -1":                         {Kind: store.BulkRetry, IDs: []tree.ID{1}, Pace: -1},
-		"a canary of 1001 trees":               {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1001}},
-		"the canary's success share 2":         {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1, Share: 2}},
-		"the canary's timeout 1ms":             {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1, Within: time.Millisecond}},
-		"cannot have a delay or a spread":      {Kind: store.BulkRetry, IDs: []tree.ID{1}, Options: store.RestoreOptions{Spread: 1}, Canary: &store.Canary{Trees: 1}},
+		"the filter is empty":           {Kind: store.BulkRetry},
+		"no entries are named":          {Kind: store.BulkRetry, IDs: []tree.ID{}},
+		"a BulkRetry or a BulkDelete":   {Kind: "forget", Filter: store.DeadFilter{All: true}},
+		"either a filter or a list":     {Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "q"}, IDs: []tree.ID{1}},
+		"does not accept retry options": {Kind: store.BulkDelete, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1}},
+		"a pace of -1":                  {Kind: store.BulkRetry, IDs: []tree.ID{1}, Pace: -1},
+		"a canary of 1001 trees":        {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1001}},
+		"the canary's success share 2":  {Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1, Share: 2}},
+		"the canary's timeout 1ms": {
+			Kind: store.BulkRetry, IDs: []tree.ID{1}, Canary: &store.Canary{Trees: 1, Within: time.Millisecond},
+		},
+		"cannot have a delay or a spread": {
+			Kind: store.BulkRetry, IDs: []tree.ID{1}, Options: store.RestoreOptions{Spread: 1}, Canary: &store.Canary{Trees: 1},
+		},
 		"the stop condition's share 1":         {Kind: store.BulkRetry, IDs: []tree.ID{1}, Stop: &store.BulkStop{Share: 1}},
 		"the delay -1ns":                       {Kind: store.BulkRetry, IDs: []tree.ID{1}, Options: store.RestoreOptions{Delay: -1}},
 		`bad filter: invalid reason "broken":`: {Kind: store.BulkRetry, Filter: store.DeadFilter{Reason: "broken"}},
@@ -225,7 +236,8 @@ func TestBulkCountsRefusalsByReason(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(
+		tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.CompleteNext(w, "parents", 1)
 	restorable := k.InsertDead(w, 1)
@@ -237,7 +249,9 @@ func TestBulkCountsRefusalsByReason(t *testing.T) {
 	}, got.Refusals)
 	k.RequireState(tree.Ready, restorable...)
 
-	spec := store.BulkSpec{Kind: store.BulkRetry, IDs: []tree.ID{restorable[0], ids[1], 999_999, ids[1]}, Options: store.RestoreOptions{Detach: true}}
+	spec := store.BulkSpec{
+		Kind: store.BulkRetry, IDs: []tree.ID{restorable[0], ids[1], 999_999, ids[1]}, Options: store.RestoreOptions{Detach: true},
+	}
 	b := k.MustStartBulk(spec)
 	require.EqualValues(t, 1, b.Matched)
 	require.Equal(t, map[store.RefusedBecause]int64{store.RefusedNotDead: 2}, b.RefusedBy)
@@ -337,7 +351,8 @@ func TestBulkDistinguishesRefusalsFromFailures(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 3)
 	exhaustRestores(k, ids[:2]...)
-	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'no' USING ERRCODE = 'check_violation'; END $$;
+	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql
+		AS $$ BEGIN RAISE EXCEPTION 'no' USING ERRCODE = 'check_violation'; END $$;
 		CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW EXECUTE FUNCTION refuse()`)
 	got := k.RunBulk(k.MustStartBulk(storetest.RetryAll()).ID)
 	require.Equal(t, store.BulkDone, got.State)
@@ -375,7 +390,9 @@ func TestBulkDoesNotRecordSmallTrees(t *testing.T) {
 		k.InsertDeadTree(w, 3)
 	}
 	k.Exec(`UPDATE coppice.dead_jobs SET tags = '{a}' WHERE id IN (SELECT max(id) FROM coppice.dead_jobs GROUP BY root_id)`)
-	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}}, Options: store.RestoreOptions{Only: true}, Pace: 10}
+	spec := store.BulkSpec{
+		Kind: store.BulkRetry, Filter: store.DeadFilter{Tags: []string{"a"}}, Options: store.RestoreOptions{Only: true}, Pace: 10,
+	}
 	b := k.MustStartBulk(spec)
 	require.EqualValues(t, 1, k.MustStepBulk(b.ID).Trees)
 	require.Equal(t, 0, k.QueryInt(`SELECT count(*) FROM coppice.bulks WHERE sums -> 'met' IS NOT NULL`))

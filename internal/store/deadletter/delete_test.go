@@ -17,7 +17,8 @@ func TestDeleteOfLastDeadChildResumesFinalizer(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+		tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
 	require.Equal(t, store.Deleted{Entries: 1}, *k.MustDeleteDead(ids[1]))
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State, "one child is live and one is dead")
@@ -137,7 +138,8 @@ func TestDeletePlanOfManyEntriesInspectsOnlySome(t *testing.T) {
 	every := store.DeadFilter{All: true}
 	require.Equal(t, store.DeletePlan{Matched: 1, Finalizers: 1}, plan(every))
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, failed_at)
-		SELECT i, $1, $1, 'dead', 'k', 'default', 'fatal', '1', now() FROM generate_series(1000, 1000 + $2::integer) i`, int64(root), store.DeletePlanEntries)
+		SELECT i, $1, $1, 'dead', 'k', 'default', 'fatal', '1', now()
+		FROM generate_series(1000, 1000 + $2::integer) i`, int64(root), store.DeletePlanEntries)
 	require.Equal(t, store.DeletePlan{Matched: store.DeletePlanEntries + 2, Finalizers: 1, AtLeast: true}, plan(every))
 	require.True(t, plan(store.DeadFilter{Queue: tree.DefaultQueue, RootID: root}).AtLeast)
 	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id >= 1000`)
@@ -148,7 +150,9 @@ func TestSchemaRejectsRetentionThatPurgesEverything(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`INSERT INTO coppice.queues (name) VALUES ('q')`)
-	for _, set := range []string{"dead_retention = '0'", "dead_retention = '-1 day'", "dead_floor = '-1 day'", "history_retention = '-1 day'"} {
+	for _, set := range []string{
+		"dead_retention = '0'", "dead_retention = '-1 day'", "dead_floor = '-1 day'", "history_retention = '-1 day'",
+	} {
 		_, err := k.DB.Pool.Exec(t.Context(), `UPDATE coppice.queues SET `+set)
 		require.ErrorContains(t, err, "queues_retention", set)
 	}
@@ -220,7 +224,8 @@ func TestAnyLiveJobCanBeDeadLetteredManually(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Delay(time.Hour)), tree.New(storetest.Task{})))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+		tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Delay(time.Hour)), tree.New(storetest.Task{})))
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	got, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
@@ -278,7 +283,8 @@ func TestJobAuditListsOperationsThatNamedIt(t *testing.T) {
 	require.Equal(t, []string{"delete", "keep"}, actions(ids[1]))
 	require.Equal(t, []string{"keep"}, actions(ids[2]))
 
-	ids = k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.Dedup("night")), tree.New(storetest.Task{}, tree.Dedup("day"))))
+	ids = k.MustInsert(tree.New(storetest.Task{}).Add(
+		tree.New(storetest.Task{}, tree.Dedup("night")), tree.New(storetest.Task{}, tree.Dedup("day"))))
 	k.Kill(w, tree.DefaultQueue, 2)
 	k.MustRestore(store.RestoreOptions{}, ids[1])
 	require.Equal(t, []string{"restore"}, actions(ids[0]))

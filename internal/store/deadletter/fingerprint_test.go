@@ -19,7 +19,8 @@ func TestEveryDeadLetterHasFingerprintOfItsError(t *testing.T) {
 	w := k.Worker()
 
 	// A settle below a finalizer that fails fast. One sibling is scheduled, and one is running and fails when asked to stop.
-	k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(storetest.Tree(), storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(time.Hour))))
+	k.MustInsert(tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(
+		storetest.Tree(), storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(time.Hour))))
 	claims := k.MustClaim(w, tree.DefaultQueue, 2)
 	require.Len(t, claims, 2)
 	settled := k.MustSettle(w, storetest.Dead(&claims[0]))
@@ -70,7 +71,9 @@ func TestEveryDeadLetterHasFingerprintOfItsError(t *testing.T) {
 		return nil
 	})
 	require.NoError(t, err)
-	require.Equal(t, map[tree.Reason]int{tree.ReasonFatal: 3, tree.ReasonFailFast: 4, tree.ReasonNeverSealed: 1, tree.ReasonLost: 2}, reasons)
+	require.Equal(t, map[tree.Reason]int{
+		tree.ReasonFatal: 3, tree.ReasonFailFast: 4, tree.ReasonNeverSealed: 1, tree.ReasonLost: 2,
+	}, reasons)
 
 	groups, _, err := k.DeadGroups(t.Context(), store.DeadFilter{Reason: tree.ReasonLost})
 	require.NoError(t, err)

@@ -36,16 +36,21 @@ func TestGroupsAndFingerprintListsUseGroupIndex(t *testing.T) {
 			"few, oldest first":    func() int { return f.CountListed(few, store.DeadPage{OldestFirst: true}) },
 			"few, from the middle": func() int { return f.CountListed(few, store.DeadPage{After: middle}) },
 			"few of one group": func() int {
-				return f.CountListed(store.DeadFilter{Fingerprint: "few", Queue: "rare", Kind: "k", Reason: tree.ReasonFatal}, store.DeadPage{})
+				return f.CountListed(store.DeadFilter{Fingerprint: "few", Queue: "rare", Kind: "k", Reason: tree.ReasonFatal},
+					store.DeadPage{})
 			},
 			"many, from the middle": func() int {
 				return f.CountListed(store.DeadFilter{Fingerprint: "f1"}, store.DeadPage{After: middle})
 			},
 			"many, in a time range": func() int {
-				return f.CountListed(store.DeadFilter{Fingerprint: "f1", FailedAfter: deadBase(), FailedBefore: middle.FailedAt}, store.DeadPage{OldestFirst: true})
+				return f.CountListed(store.DeadFilter{Fingerprint: "f1", FailedAfter: deadBase(), FailedBefore: middle.FailedAt},
+					store.DeadPage{OldestFirst: true})
 			},
 		} {
-			want := map[string]int{"all groups": 6, "the groups of a kind": 6, "few, newest first": 50, "few, oldest first": 50, "few, from the middle": 50, "few of one group": 50}
+			want := map[string]int{
+				"all groups": 6, "the groups of a kind": 6, "few, newest first": 50, "few, oldest first": 50,
+				"few, from the middle": 50, "few of one group": 50,
+			}
 			rows, ok := want[name]
 			if !ok {
 				rows = 100
@@ -110,7 +115,8 @@ func TestCountOfGroupsUsesTallies(t *testing.T) {
 	f := newDeadTables(t)
 	for range 2 {
 		for name, filter := range map[string]store.DeadFilter{
-			"": {}, "all": {All: true}, "rare": {Queue: "rare"}, "all that is rare": {Queue: "rare", All: true}, "few": {Fingerprint: "few"}, "f1": {Fingerprint: "f1", Kind: "k"},
+			"": {}, "all": {All: true}, "rare": {Queue: "rare"}, "all that is rare": {Queue: "rare", All: true},
+			"few": {Fingerprint: "few"}, "f1": {Fingerprint: "f1", Kind: "k"},
 		} {
 			got, err := f.CountDead(t.Context(), filter)
 			require.NoError(t, err)

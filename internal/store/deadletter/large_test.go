@@ -55,7 +55,8 @@ func TestTenMillionDeadLettersAreListedAndGroupedQuickly(t *testing.T) {
 	list("from the middle", store.DeadFilter{}, store.DeadPage{After: from})
 	list("a queue", store.DeadFilter{Queue: "queue-2"}, store.DeadPage{After: from})
 	list("a time range", store.DeadFilter{FailedAfter: middle, FailedBefore: middle.Add(time.Minute)}, store.DeadPage{})
-	list("a queue in a short time range", store.DeadFilter{Queue: "queue-2", FailedAfter: middle, FailedBefore: middle.Add(200 * time.Millisecond)}, store.DeadPage{})
+	list("a queue in a short time range", store.DeadFilter{Queue: "queue-2", FailedAfter: middle, FailedBefore: middle.Add(
+		200 * time.Millisecond)}, store.DeadPage{})
 	list("a tree", store.DeadFilter{RootID: 5000}, store.DeadPage{})
 	list("a common fingerprint", store.DeadFilter{Fingerprint: common}, store.DeadPage{})
 	list("the same, from the middle", store.DeadFilter{Fingerprint: common, Queue: "queue-1"}, store.DeadPage{After: from})

@@ -46,7 +46,8 @@ func TestOperationsReportLockHolderAndContinue(t *testing.T) {
 	dead := k.InsertDeadTree(w, 3)
 	singles := k.InsertDead(w, 4)
 	s := k.WithoutLockWait()
-	pid, release := holdLocks(k, `WITH live AS (SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE) SELECT FROM live, (SELECT FROM coppice.dead_jobs WHERE id IN ($2, $3) FOR UPDATE) d`,
+	pid, release := holdLocks(k, `WITH live AS (SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE)
+		SELECT FROM live, (SELECT FROM coppice.dead_jobs WHERE id IN ($2, $3) FOR UPDATE) d`,
 		int64(below[0]), int64(dead[3]), int64(singles[3]))
 
 	gone, err := s.DeleteDead(t.Context(), []tree.ID{singles[0], below[2], singles[3]}, storetest.Actor())

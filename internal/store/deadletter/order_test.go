@@ -39,8 +39,10 @@ func TestOperationsLockDeadLettersInOneOrder(t *testing.T) {
 		},
 		"a finalizer beside an entry that is detached alone": func(k *storetest.Fixture, w tree.WorkerID) (store.RestoreOptions, []tree.ID, tree.ID, []tree.ID) {
 			proceeds := tree.OnDead(tree.Proceed)
-			ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(
-				storetest.Tree(), storetest.Tree(), tree.New(storetest.Task{}, tree.Queue("parents"), proceeds).Add(storetest.Tree()), storetest.Tree())))
+			ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(
+				tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(
+					storetest.Tree(), storetest.Tree(), tree.New(storetest.Task{}, tree.Queue("parents"), proceeds).Add(
+						storetest.Tree()), storetest.Tree())))
 			k.Kill(w, tree.DefaultQueue, 4)
 			k.Kill(w, "parents", 1)
 			k.Kill(w, "top", 1)
@@ -123,13 +125,15 @@ func TestRestoreFindsEntryMovedToAnotherTree(t *testing.T) {
 		}
 	}
 	for at, ended := 1, false; !ended; at++ {
-		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(storetest.Tree(), storetest.Tree())))
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(
+			tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(storetest.Tree(), storetest.Tree())))
 		k.Kill(w, tree.DefaultQueue, 2)
 		k.Kill(w, "top", 1)
 		k.CompleteNext(w, "past", 1)
 		ended = d.interleave(h, at, restore(first, ids[2]), restore(second, ids[3]))
 		if !ended {
-			require.Equal(t, []tree.State{tree.Completed, tree.Waiting, tree.Ready, tree.Ready}, k.States(ids...), "stopped before statement %d", at)
+			require.Equal(t, []tree.State{tree.Completed, tree.Waiting, tree.Ready, tree.Ready}, k.States(ids...),
+				"stopped before statement %d", at)
 			require.Equal(t, ids[1], k.MustJob(ids[2]).RootID)
 		}
 		k.Exec(`DELETE FROM coppice.jobs; DELETE FROM coppice.dead_jobs; DELETE FROM coppice.results`)
@@ -165,7 +169,8 @@ func TestRestoreOfManyFindsEntryWhoseTreeWasSplit(t *testing.T) {
 			proceeds := tree.OnDead(tree.Proceed)
 			for at, ended := 1, false; !ended; at++ {
 				ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(storetest.Tree(),
-					tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(storetest.Tree(), storetest.Tree()))))
+					tree.New(storetest.Task{}, tree.Queue("past"), proceeds).Add(
+						tree.New(storetest.Task{}, tree.Queue("top"), proceeds).Add(storetest.Tree(), storetest.Tree()))))
 				k.Kill(w, tree.DefaultQueue, 3)
 				k.Kill(w, "top", 1)
 				k.CompleteNext(w, "past", 1)
@@ -174,7 +179,8 @@ func TestRestoreOfManyFindsEntryWhoseTreeWasSplit(t *testing.T) {
 					return err
 				})
 				if !ended {
-					require.Equal(t, []tree.State{tree.Ready, tree.Waiting, tree.Ready, tree.Ready}, k.States(ids[1], ids[3], ids[4], ids[5]), "stopped before statement %d", at)
+					require.Equal(t, []tree.State{tree.Ready, tree.Waiting, tree.Ready, tree.Ready},
+						k.States(ids[1], ids[3], ids[4], ids[5]), "stopped before statement %d", at)
 				}
 				k.Exec(`DELETE FROM coppice.jobs; DELETE FROM coppice.dead_jobs; DELETE FROM coppice.results; DELETE FROM coppice.bulks`)
 			}
@@ -194,7 +200,8 @@ func TestDetachedOrphanIsLockedInIDOrder(t *testing.T) {
 	release := k.Lock(`SELECT FROM coppice.dead_jobs WHERE id = $1 FOR UPDATE`, int64(ids[1]))
 	done := make(chan error, 2)
 	go func() {
-		_, err := k.DB.Pool.Exec(t.Context(), `SELECT FROM coppice.dead_jobs WHERE id = ANY ($1) ORDER BY id FOR UPDATE`, append(ids, orphan))
+		_, err := k.DB.Pool.Exec(t.Context(), `SELECT FROM coppice.dead_jobs WHERE id = ANY ($1) ORDER BY id FOR UPDATE`,
+			append(ids, orphan))
 		done <- err
 	}()
 	k.WaitBlocked(1)

@@ -21,11 +21,13 @@ func deadBase() time.Time { return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC) }
 func newDeadTables(t *testing.T) *storetest.Tables {
 	t.Helper()
 	f := storetest.NewTables(t)
-	f.Exec(storetest.DisableAutovacuumSQL + `INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, fingerprint, error, args, round, dead, failed_at)
+	f.Exec(storetest.DisableAutovacuumSQL + `INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, kind, queue, reason,
+		fingerprint, error, args, round, dead, failed_at)
 		SELECT i, CASE WHEN i % 1000 < 100 THEN i - i % 1000 ELSE i END,
 			CASE WHEN i % 1000 BETWEEN 1 AND 99 THEN i - i % 1000 END, 'dead', 'k',
 			CASE WHEN i < 1400 AND i % 1000 >= 350 THEN 'rare' ELSE 'bulk' END,
-			'fatal', CASE WHEN i < 1400 AND i % 1000 >= 350 THEN 'few' ELSE 'f' || (i % 100 < 90)::int * (i % 5) END, 'error ' || i, '1', (i % 1000 = 0)::int, CASE WHEN i % 1000 = 0 THEN 99 ELSE 0 END,
+			'fatal', CASE WHEN i < 1400 AND i % 1000 >= 350 THEN 'few' ELSE 'f' || (i % 100 < 90)::int * (i % 5) END, 'error ' || i,
+			'1', (i % 1000 = 0)::int, CASE WHEN i % 1000 = 0 THEN 99 ELSE 0 END,
 			timestamptz '2026-01-01 00:00Z' + (i - 1000) / 10 * interval '1 second'
 		FROM generate_series(1000, 50999) i`)
 	return f

@@ -27,7 +27,8 @@ func TestPurgeDoesNotScanKeptDeadLetters(t *testing.T) {
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, failed_at, kept)
 				SELECT i, i, 'dead', 'k', 'default', 'fatal', '1', now() - interval '1 day' + i * interval '1 ms', i <= 10000
 				FROM generate_series(1, 13000) i`)
-			k.Exec(`UPDATE coppice.dead_jobs SET root_id = 10001, parent_id = nullif(10001, id), round = (id = 10001)::int, dead = 2 * (id = 10001)::int WHERE id BETWEEN 10001 AND 10003`)
+			k.Exec(`UPDATE coppice.dead_jobs SET root_id = 10001, parent_id = nullif(10001, id), round = (id = 10001)::int,
+				dead = 2 * (id = 10001)::int WHERE id BETWEEN 10001 AND 10003`)
 			if analyzed == "when full" {
 				k.Exec(`ANALYZE`)
 			}
@@ -38,7 +39,9 @@ func TestPurgeDoesNotScanKeptDeadLetters(t *testing.T) {
 				got, err := s.PurgeDead(t.Context(), tree.DefaultQueue, 10)
 				require.NoError(t, err)
 				require.Equal(t, min(left, 10), got.Entries)
-				for sql, pages := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool { return strings.Contains(strings.ToLower(st.SQL), "savepoint") })) {
+				for sql, pages := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {
+					return strings.Contains(strings.ToLower(st.SQL), "savepoint")
+				})) {
 					require.Less(t, pages, 200, "pages of %s", sql)
 				}
 				k.Exec(`DELETE FROM coppice.dead_jobs WHERE NOT kept`)

@@ -91,7 +91,8 @@ func TestHistoryPurgeTakesNothingFromRacingReopen(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for range storetest.Rounds(60) {
-		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(
+			tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 		k.CompleteNext(w, tree.DefaultQueue, 2)
 		k.Kill(w, tree.DefaultQueue, 1)
 		k.CompleteNext(w, "parents", 1)
@@ -134,7 +135,8 @@ func TestPurgeDeletesDeadParentAfterItsLastChild(t *testing.T) {
 	k.MustSetDeadRetention("slow", 3*time.Hour)
 	build := func(queue string) []tree.ID {
 		proceed := tree.OnDead(tree.Proceed)
-		ids := k.MustInsert(tree.New(storetest.Task{}, proceed).Add(tree.New(storetest.Task{}, proceed).Add(tree.New(storetest.Task{}, tree.Queue(queue)), tree.New(storetest.Task{}))))
+		ids := k.MustInsert(tree.New(storetest.Task{}, proceed).Add(
+			tree.New(storetest.Task{}, proceed).Add(tree.New(storetest.Task{}, tree.Queue(queue)), tree.New(storetest.Task{}))))
 		for _, next := range []string{queue, tree.DefaultQueue, tree.DefaultQueue, tree.DefaultQueue} {
 			k.Kill(w, next, 1)
 		}
@@ -145,7 +147,8 @@ func TestPurgeDeletesDeadParentAfterItsLastChild(t *testing.T) {
 	require.NoError(t, err)
 	k.AgeDead("2 hours")
 	younger := build(tree.DefaultQueue)
-	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours' WHERE id = ANY ($1)`, []int64{int64(younger[0]), int64(younger[1]), int64(younger[3])})
+	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = failed_at - interval '2 hours' WHERE id = ANY ($1)`,
+		[]int64{int64(younger[0]), int64(younger[1]), int64(younger[3])})
 
 	require.Equal(t, 4+1+1+1, k.MustPurgeDead(tree.DefaultQueue))
 	require.Zero(t, k.MustPurgeDead(tree.DefaultQueue))
@@ -171,7 +174,8 @@ func TestWideTreeIsPurgedBottomUp(t *testing.T) {
 	k := storetest.New(t)
 	k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, failed_at)
-		SELECT i, 1, CASE WHEN i > 1 THEN 1 END, 'dead', 'k', 'default', 'fail_fast', '1', (i = 1)::int, CASE WHEN i = 1 THEN 1500 ELSE 0 END, now() - interval '1 day'
+		SELECT i, 1, CASE WHEN i > 1 THEN 1 END, 'dead', 'k', 'default', 'fail_fast', '1', (i = 1)::int,
+		CASE WHEN i = 1 THEN 1500 ELSE 0 END, now() - interval '1 day'
 		FROM generate_series(1, 1501) i`)
 	require.Equal(t, store.PurgeLimit, k.MustPurgeDead(tree.DefaultQueue))
 	k.RequireState(tree.Dead, 1)
@@ -183,7 +187,8 @@ func TestRejectedEntryDoesNotBlockDeleteOrPurge(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.InsertDead(k.Worker(), 100)
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'not this one'; END $$`)
-	k.Exec(`CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW WHEN (old.id = ` + ids[40].String() + ` OR old.id = ` + ids[90].String() + `)
+	k.Exec(`CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW
+		WHEN (old.id = ` + ids[40].String() + ` OR old.id = ` + ids[90].String() + `)
 		EXECUTE FUNCTION refuse()`)
 	got, err := k.DeleteDead(t.Context(), ids[:60], storetest.Actor())
 	require.ErrorContains(t, err, "dead letter "+ids[40].String()+": ERROR: not this one")

@@ -30,7 +30,8 @@ func TestDeadLetterHasLastErrorAndAllAttempts(t *testing.T) {
 	row := k.MustJob(id)
 	require.Equal(t, 2, row.Attempt)
 	require.Equal(t, "the last", row.Error)
-	require.Equal(t, "the first, the last", k.QueryText(`SELECT string_agg(error, ', ' ORDER BY attempt) FROM coppice.job_errors WHERE job_id = $1`, int64(id)))
+	require.Equal(t, "the first, the last", k.QueryText(`SELECT string_agg(error, ', ' ORDER BY attempt) FROM coppice.job_errors
+		WHERE job_id = $1`, int64(id)))
 	k.MustRestore(store.RestoreOptions{}, id)
 	row = k.MustJob(id)
 	require.Zero(t, row.Attempt)
@@ -42,7 +43,8 @@ func TestOldestReadyAgeCountsFromRestore(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.InsertDead(w, 3)
-	k.Exec(`UPDATE coppice.dead_jobs SET created_at = created_at - interval '3 days', run_at = run_at - interval '3 days', failed_at = failed_at - interval '2 days'`)
+	k.Exec(`UPDATE coppice.dead_jobs SET created_at = created_at - interval '3 days', run_at = run_at - interval '3 days',
+		failed_at = failed_at - interval '2 days'`)
 	k.MustRestore(store.RestoreOptions{}, ids...)
 	queues, err := k.Queues(t.Context(), store.QueueFilter{})
 	require.NoError(t, err)
@@ -55,7 +57,8 @@ func TestDeleteOfDeadLetterLeavesItsKeyFree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Dedup("k")), tree.New(storetest.Task{})))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+		tree.New(storetest.Task{}, tree.Dedup("k")), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 2)
 	other := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))[0]
 	k.MustDeleteDead(ids[1])
@@ -75,7 +78,8 @@ func TestFinalizerSeesOnlyChildsLatestOutcome(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Queue("b"))))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(
+		tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Queue("b"))))
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "b", 1)
 	k.Kill(w, "parents", 1) // it ran with the child's error, and died
@@ -151,7 +155,8 @@ func TestOldClaimCannotSettleRestoredJob(t *testing.T) {
 	late()
 	k.MustRestore(store.RestoreOptions{}, id)
 	late()
-	k.Exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds) VALUES ($1, now() + interval '1 hour', 1, 'w', 'h', '{default}', '{task}')
+	k.Exec(`INSERT INTO coppice.workers (id, expires_at, pid, name, host, queues, kinds)
+		VALUES ($1, now() + interval '1 hour', 1, 'w', 'h', '{default}', '{task}')
 		ON CONFLICT (id) DO UPDATE SET expires_at = excluded.expires_at`, int64(w))
 	again := k.MustClaim(w, tree.DefaultQueue, 1)
 	require.Len(t, again, 1)
@@ -164,7 +169,8 @@ func TestHalfFinishedTreeKeepsResultsWhenDeadLettered(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}, tree.Queue("a")), tree.New(storetest.Task{}, tree.Queue("b"))))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+		tree.New(storetest.Task{}, tree.Queue("a")), tree.New(storetest.Task{}, tree.Queue("b"))))
 	k.CompleteNext(w, "a", 1)
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
@@ -183,7 +189,8 @@ func TestInnerFinalizerKeepsResultsWhenTreeDies(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("middle")).Add(storetest.Tree(), storetest.Tree())))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(
+		tree.New(storetest.Task{}, tree.Queue("middle")).Add(storetest.Tree(), storetest.Tree())))
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.RequireState(tree.Ready, ids[1])
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
@@ -231,7 +238,8 @@ func TestManyConcurrentRetriesRestoreEachJobOnce(t *testing.T) {
 	countRestores(k)
 	one := k.InsertDead(w, 1)
 	dead := k.InsertDeadTree(w, 4)
-	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree(storetest.Tree()), storetest.Tree()))
+	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(
+		storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree(storetest.Tree()), storetest.Tree()))
 	_, err := k.DeadLetter(t.Context(), live[1], store.ScopeBranch, storetest.Actor(), nil)
 	require.NoError(t, err)
 	_, err = k.DeadLetter(t.Context(), live[4], store.ScopeBranch, storetest.Actor(), nil)
@@ -299,7 +307,8 @@ func TestPlanCountsGroupsBlockedByDelayedRestore(t *testing.T) {
 	}
 	live := k.MustInsert(in("before", "live"))[0]
 	ids := k.MustInsert(in("a", "dead"), in("a", "dead"), in("b", "dead"), in("nobody", "dead"), in("before", "dead"))
-	k.Exec(`UPDATE coppice.jobs SET state = 'waiting' WHERE id = $1`, int64(live)) // take it out of the group's order, so that the next job can die
+	k.Exec(`UPDATE coppice.jobs SET state = 'waiting' WHERE id = $1`,
+		int64(live)) // take it out of the group's order, so that the next job can die
 	for range ids {
 		k.Kill(w, "dead", 1)
 	}

@@ -23,8 +23,12 @@ func TestFinalizerWithRestoredChildResumesFromFanOutCheckpoint(t *testing.T) {
 	}
 	leaf := func() *tree.Node { return tree.New(storetest.Task{}, tree.Queue("leaves")) }
 	want, got := map[string]string{}, map[string]string{}
-	for state, end := range map[string]func(*store.Claim) store.Ending{"running": nil, "ready": storetest.Failed, "dead": storetest.Dead, "completed": storetest.Completed} {
-		for how, child := range map[string]*tree.Node{"restored": leaf(), "reopened": storetest.ParentOf(0, "mid", tree.OnDead(tree.Proceed)).Add(leaf())} {
+	for state, end := range map[string]func(*store.Claim) store.Ending{
+		"running": nil, "ready": storetest.Failed, "dead": storetest.Dead, "completed": storetest.Completed,
+	} {
+		for how, child := range map[string]*tree.Node{
+			"restored": leaf(), "reopened": storetest.ParentOf(0, "mid", tree.OnDead(tree.Proceed)).Add(leaf()),
+		} {
 			k.MustInsert(storetest.ParentOf(0, "top", tree.OnDead(tree.Proceed)))
 			plan, err := tree.NewFanOut(child)
 			require.NoError(t, err)

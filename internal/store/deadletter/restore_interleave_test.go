@@ -81,7 +81,8 @@ func newForest(k *storetest.Fixture) *forest {
 		}
 	}
 	end(storetest.Completed, "runs.done", "past.done")
-	end(storetest.Dead, "runs.dead", "waits.dead", "ready.dead", "open.dead", "dead.dead", "past.dead", "past.more", "old.dead.dead", "old.dead", "stump.dead", "stump.mid.dead")
+	end(storetest.Dead, "runs.dead", "waits.dead", "ready.dead", "open.dead", "dead.dead", "past.dead", "past.more",
+		"old.dead.dead", "old.dead", "stump.dead", "stump.mid.dead")
 	end(storetest.Completed, "past", "old")
 	for _, name := range []string{"runs", "waits.live", "open.live", "fails.live", "fails.more", "dead.live", "alone.live", "leaf"} {
 		c := k.MustClaim(d.worker, name, 1)
@@ -104,9 +105,12 @@ func newForest(k *storetest.Fixture) *forest {
 func (d *forest) moveToDead(names ...string) {
 	for _, name := range names {
 		d.Exec(`WITH gone AS (DELETE FROM coppice.jobs WHERE id = $1 RETURNING *), moved AS (
-				INSERT INTO coppice.dead_jobs (id, root_id, parent_id, claim_seq, pending, completed, dead, round, queue, kind, on_dead, state, reason, args)
-				SELECT id, root_id, parent_id, claim_seq, pending, completed, dead, round, queue, kind, on_dead, 'dead', 'fatal', args FROM gone)
-			UPDATE coppice.jobs p SET pending = p.pending - 1, dead = p.dead + 1, stalled_at = now() FROM gone g WHERE p.id = g.parent_id`, int64(d.id[name]))
+				INSERT INTO coppice.dead_jobs (id, root_id, parent_id, claim_seq, pending, completed, dead, round, queue, kind,
+				on_dead, state, reason, args)
+				SELECT id, root_id, parent_id, claim_seq, pending, completed, dead, round, queue, kind, on_dead, 'dead', 'fatal', args
+				FROM gone)
+			UPDATE coppice.jobs p SET pending = p.pending - 1, dead = p.dead + 1, stalled_at = now() FROM gone g
+			WHERE p.id = g.parent_id`, int64(d.id[name]))
 	}
 }
 
@@ -153,7 +157,8 @@ func restores() map[string]operation {
 		"reopen old":           restore(store.RestoreOptions{Reopen: true}, "old.dead.dead"),
 		"detach old":           restore(store.RestoreOptions{Detach: true}, "old.dead.dead"),
 		"edit and restore": func(ctx context.Context, d *forest, s *store.Store) error {
-			_, err := s.EditAndRestore(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 2}`)}, store.RestoreOptions{}, storetest.Actor())
+			_, err := s.EditAndRestore(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 2}`)},
+				store.RestoreOptions{}, storetest.Actor())
 			if errors.Is(err, store.ErrNotDead) {
 				err = nil
 			}
@@ -295,7 +300,9 @@ func rivalOperations() map[string]operation {
 			return err
 		},
 		"keep": act(func(ctx context.Context, d *forest, s *store.Store) (any, error) {
-			return s.KeepDead(ctx, []tree.ID{d.id["stump.mid.dead"], d.id["waits.dead"], d.id["past.dead"], d.id["stump"], d.id["dead"]}, true, storetest.Actor())
+			return s.KeepDead(ctx, []tree.ID{
+				d.id["stump.mid.dead"], d.id["waits.dead"], d.id["past.dead"], d.id["stump"], d.id["dead"],
+			}, true, storetest.Actor())
 		}),
 	}
 }
@@ -317,8 +324,10 @@ func (d *forest) finalState() string {
 		(SELECT queue FROM places p WHERE p.id = j.parent_id), (SELECT queue FROM places p WHERE p.id = j.root_id),
 		pending, completed, dead, cancelled, removed, round, sealed, (SELECT count(*) FROM coppice.results r WHERE r.parent_id = j.id))`
 	rows, err := d.DB.Pool.Query(ctx, `WITH places AS (
-			SELECT id, queue FROM coppice.jobs UNION ALL SELECT id, queue FROM coppice.dead_jobs UNION ALL SELECT id, queue FROM coppice.history)
-		SELECT `+counters+` || format(' held %s %s, attempt %s lost %s, stalled %s, due %s, %s', held, hold_below, attempt, lost, stalled_at IS NOT NULL, run_at > now(), args) FROM coppice.jobs j
+			SELECT id, queue FROM coppice.jobs UNION ALL SELECT id, queue FROM coppice.dead_jobs
+			UNION ALL SELECT id, queue FROM coppice.history)
+		SELECT `+counters+` || format(' held %s %s, attempt %s lost %s, stalled %s, due %s, %s', held, hold_below, attempt, lost,
+		stalled_at IS NOT NULL, run_at > now(), args) FROM coppice.jobs j
 		UNION ALL SELECT `+counters+` || format(' %s kept %s %s', reason, kept, args) FROM coppice.dead_jobs j
 		UNION ALL SELECT `+counters+` FROM coppice.history j ORDER BY 1`)
 	require.NoError(d.T, err)
@@ -534,7 +543,8 @@ func TestARestoreRunsIntoOpenTransactionsSerializably(t *testing.T) {
 			k := storetest.New(t)
 			d := newForest(k)
 			k.Interruptible()
-			k.Exec(`CREATE TRIGGER interrupt AFTER INSERT OR UPDATE OR DELETE ON coppice.dead_jobs FOR EACH STATEMENT EXECUTE FUNCTION interrupt()`)
+			k.Exec(`CREATE TRIGGER interrupt AFTER INSERT OR UPDATE OR DELETE ON coppice.dead_jobs FOR EACH STATEMENT
+				EXECUTE FUNCTION interrupt()`)
 			a, b := k.Session("first"), k.Session("second")
 			gate, err := pgx.Connect(t.Context(), k.DB.URL)
 			require.NoError(t, err)

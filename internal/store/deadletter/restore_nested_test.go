@@ -51,7 +51,8 @@ func TestPlanCountsKeysOfReopenedAncestors(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed), tree.Dedup("night")).Add(tree.New(storetest.Task{}, tree.Dedup("leaf"))))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed), tree.Dedup("night")).Add(
+		tree.New(storetest.Task{}, tree.Dedup("leaf"))))
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "parents", 1)
 	newer := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("night")))[0]
@@ -174,7 +175,8 @@ func TestFinalizerThatWaitsAgainUnblocksItsGroup(t *testing.T) {
 	for state, options := range map[tree.State][]tree.Option{tree.Ready: nil, tree.Scheduled: {tree.Delay(time.Hour)}} {
 		k := storetest.New(t)
 		w := k.Worker()
-		ids := k.MustInsert(tree.New(storetest.Task{}, append(options, tree.Queue("parents"), tree.OnDead(tree.Proceed), tree.Group("g"))...).Add(storetest.Tree()))
+		ids := k.MustInsert(tree.New(storetest.Task{},
+			append(options, tree.Queue("parents"), tree.OnDead(tree.Proceed), tree.Group("g"))...).Add(storetest.Tree()))
 		k.Kill(w, tree.DefaultQueue, 1)
 		k.RequireState(state, ids[0])
 		k.MustInsert(tree.New(storetest.Task{}, tree.Queue("next"), tree.Group("g")))
@@ -211,7 +213,8 @@ func TestRestoredParentGetsItsOriginalTimeToSeal(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, tree.ReasonNeverSealed, k.MustJob(id).Reason)
 			k.MustRestore(store.RestoreOptions{}, id)
-			require.InDelta(t, 3600, k.QueryInt(`SELECT extract(epoch FROM seal_by - now())::integer FROM coppice.jobs WHERE id = $1`, int64(id)), 60)
+			require.InDelta(t, 3600, k.QueryInt(`SELECT extract(epoch FROM seal_by - now())::integer FROM coppice.jobs
+				WHERE id = $1`, int64(id)), 60)
 		}
 	}
 }

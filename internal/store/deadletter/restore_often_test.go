@@ -95,7 +95,8 @@ func TestFailFastJobsStayDeadWhileCauseIsAtRestoreLimit(t *testing.T) {
 		},
 		"deleted": func(culprit tree.ID) { k.MustDeleteDead(culprit) },
 	} {
-		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Fail)).Add(storetest.Tree(), tree.New(storetest.Task{}, tree.Queue("slow"))))
+		ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Fail)).Add(
+			storetest.Tree(), tree.New(storetest.Task{}, tree.Queue("slow"))))
 		root, culprit, stopped := ids[0], ids[1], ids[2]
 		for n := range store.MaxRestores + 1 {
 			if n > 0 {
@@ -183,7 +184,8 @@ func TestJobAtRestoreLimitIsRestoredWithItsTree(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+		tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
 	exhaustRestores(k, ids[1])
 	k.Kill(w, "slow", 1)
@@ -201,7 +203,8 @@ func TestRefusedEntryDoesNotRestoreJobAtRestoreLimit(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(
-		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Queue("slow"))), tree.New(storetest.Task{})))
+		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(
+			tree.New(storetest.Task{}, tree.Queue("slow"))), tree.New(storetest.Task{})))
 	orphan, exhausted := ids[2], ids[3]
 	k.Kill(w, tree.DefaultQueue, 1)
 	exhaustRestores(k, exhausted)
@@ -226,10 +229,12 @@ func TestBulkRetrySkipsJobsAtRestoreLimit(t *testing.T) {
 	k := storetest.New(t)
 	// The first tree takes a step of its own, so the last entry is read in two steps.
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args, round, dead, failed_at)
-		SELECT i, 1, CASE WHEN i > 1 THEN 1 END, 'dead', 'task', 'q', 'fatal', '1', (i = 1)::int, CASE WHEN i = 1 THEN 5001 ELSE 0 END, now() - interval '1 day'
+		SELECT i, 1, CASE WHEN i > 1 THEN 1 END, 'dead', 'task', 'q', 'fatal', '1', (i = 1)::int, CASE WHEN i = 1 THEN 5001 ELSE 0 END,
+		now() - interval '1 day'
 		FROM generate_series(1, 5002) i`)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, reason, args, restores, failed_at)
-		SELECT 9000 + i, 9000 + i, 'dead', 'task', 'q', 'fatal', '1', CASE WHEN i = 2 THEN 0 ELSE $1::integer END, now() - interval '1 hour' + i * interval '1 minute'
+		SELECT 9000 + i, 9000 + i, 'dead', 'task', 'q', 'fatal', '1', CASE WHEN i = 2 THEN 0 ELSE $1::integer END,
+		now() - interval '1 hour' + i * interval '1 minute'
 		FROM generate_series(1, 3) i`, store.MaxRestores)
 	spec := store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{RootsOnly: true}}
 	got := k.MustStepBulk(k.MustStartBulk(spec).ID)
@@ -249,7 +254,8 @@ func TestJobAtRestoreLimitIsNotRefusedWhenLaterEntryRestoresIt(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+		tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
 	exhaustRestores(k, ids[1])
 	k.Kill(w, "slow", 1)
@@ -266,7 +272,8 @@ func TestBulkRefusesJobAtRestoreLimitWhenNoEntryRestoresIt(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("root")).Add(
-		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Queue("slow"))), tree.New(storetest.Task{})))
+		tree.New(storetest.Task{}, tree.Queue("middle"), tree.OnDead(tree.Proceed)).Add(
+			tree.New(storetest.Task{}, tree.Queue("slow"))), tree.New(storetest.Task{})))
 	k.Kill(w, tree.DefaultQueue, 1)
 	exhaustRestores(k, ids[3])
 	k.Kill(w, "slow", 1)
@@ -283,13 +290,15 @@ func TestBulkCountsOnlyRejectedTreeAsFailed(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+		tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
 	exhaustRestores(k, ids[1])
 	bad := k.InsertDead(w, 1)[0]
 	k.Kill(w, "slow", 1)
 	k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$`)
-	k.Exec(`CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW WHEN (old.id = ` + bad.String() + `) EXECUTE FUNCTION refuse()`)
+	k.Exec(`CREATE TRIGGER refuse BEFORE DELETE ON coppice.dead_jobs FOR EACH ROW WHEN (old.id = ` + bad.String() + `)
+		EXECUTE FUNCTION refuse()`)
 	spec := storetest.RetryAll()
 	spec.Pace = 20 // two entries per step
 	got := runToEnd(k, k.MustStartBulk(spec).ID)
@@ -303,12 +312,16 @@ func TestJobAtRestoreLimitStaysDeadWhenSiblingStopsMatching(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents")).Add(
+		tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 	k.Kill(w, tree.DefaultQueue, 1)
 	exhaustRestores(k, ids[1])
 	k.Kill(w, "slow", 1)
-	s := k.WithHooks(storetest.Hook{Before: "l.hold_below", Do: func() { k.Exec(`UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`, int64(ids[2])) }})
-	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{Kept: new(false)}, ids[1:], store.RestoreOptions{}, storetest.Actor(), &store.PassedBy{})
+	s := k.WithHooks(storetest.Hook{
+		Before: "l.hold_below", Do: func() { k.Exec(`UPDATE coppice.dead_jobs SET kept = true WHERE id = $1`, int64(ids[2])) },
+	})
+	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{Kept: new(false)}, ids[1:], store.RestoreOptions{},
+		storetest.Actor(), &store.PassedBy{})
 	require.NoError(t, err)
 	require.Zero(t, got.Jobs)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedOften}}, got.Refused)

@@ -31,9 +31,11 @@ func TestRestoreTxCostIsIndependentOfTableSize(t *testing.T) {
 				k.Exec(`ANALYZE`)
 			}
 			whole := k.InsertDeadTree(w, 5)
-			half := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("half")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+			half := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("half")).Add(
+				tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 			k.Kill(w, tree.DefaultQueue, 1)
-			orphan := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("over"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{})))
+			orphan := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("over"), tree.OnDead(tree.Proceed)).Add(
+				tree.New(storetest.Task{})))
 			k.Kill(w, tree.DefaultQueue, 1)
 			k.CompleteNext(w, "over", 1)
 			alone := k.InsertDead(w, 1)
@@ -68,7 +70,8 @@ func TestRestoreTxCostIsIndependentOfTableSize(t *testing.T) {
 					require.Less(t, pages, 400, "%s: pages of %s", name, sql)
 				}
 			}
-			require.Greater(t, k.QueryInt(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 400)
+			require.Greater(t, k.QueryInt(`SELECT least(pg_relation_size('coppice.jobs'),
+				pg_relation_size('coppice.dead_jobs')) / 8192`), 400)
 			require.Greater(t, k.QueryInt(`SELECT pg_relation_size('coppice.dead_jobs_pkey') / 8192`), 60)
 		})
 	}
@@ -126,7 +129,8 @@ func TestNoRestorePlanScansWholeIndex(t *testing.T) {
 				k.Exec(`ANALYZE`)
 			}
 			ids, singles := k.InsertDeadTree(w, 5), k.InsertDead(w, 3)
-			half := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("half")).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
+			half := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("half")).Add(
+				tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("slow"))))
 			k.Kill(w, tree.DefaultQueue, 1)
 			s, r := k.WithRecorder()
 			for _, entries := range [][]tree.ID{{ids[1], half[1]}, singles} {

@@ -30,9 +30,11 @@ func TestDeadLetterOperationCostIsIndependentOfTableSize(t *testing.T) {
 			}
 			k.SeedJobs(backlog)
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, kind, queue, round, reason, failed_at, args)
-				SELECT i, i, 'dead', 'task', 'crowd', i % 2, 'fatal', now() - interval '1 day', '{"some": "arguments"}' FROM generate_series(2000000, 2000000 + $1::bigint) i`, backlog)
+				SELECT i, i, 'dead', 'task', 'crowd', i % 2, 'fatal', now() - interval '1 day', '{"some": "arguments"}'
+				FROM generate_series(2000000, 2000000 + $1::bigint) i`, backlog)
 			k.Exec(`INSERT INTO coppice.history (id, root_id, parent_id, state, kind, queue, round, args)
-				SELECT i, i - i % 100, nullif(i - i % 100, i), 'completed', 'task', 'crowd', 0, '{"some": "arguments"}' FROM generate_series(3000000, 3000000 + $1::bigint) i`, backlog)
+				SELECT i, i - i % 100, nullif(i - i % 100, i), 'completed', 'task', 'crowd', 0, '{"some": "arguments"}'
+				FROM generate_series(3000000, 3000000 + $1::bigint) i`, backlog)
 			k.Exec(`INSERT INTO coppice.job_errors (job_id, root_id, attempt, round, outcome, error)
 				SELECT i, i, 1, 0, 'error', 'no such file' FROM generate_series(2000000, 2000000 + $1::bigint) i`, backlog)
 			if analyzed == "when full" {
@@ -41,10 +43,12 @@ func TestDeadLetterOperationCostIsIndependentOfTableSize(t *testing.T) {
 			first := tree.Priority(-1)
 			proceeds := tree.OnDead(tree.Proceed)
 			whole := k.InsertDeadTree(w, 5)
-			live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("live"), proceeds).Add(tree.New(storetest.Task{}, tree.Dedup("k")), storetest.Tree(), storetest.Tree()))
+			live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("live"), proceeds).Add(
+				tree.New(storetest.Task{}, tree.Dedup("k")), storetest.Tree(), storetest.Tree()))
 			k.Kill(w, tree.DefaultQueue, 3)
 			require.Len(t, k.MustClaim(w, "live", 1), 1)
-			orphans := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid"), proceeds).Add(tree.New(storetest.Task{}, first), tree.New(storetest.Task{}, first), storetest.Tree())))
+			orphans := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid"),
+				proceeds).Add(tree.New(storetest.Task{}, first), tree.New(storetest.Task{}, first), storetest.Tree())))
 			k.Kill(w, tree.DefaultQueue, 2)
 			k.CompleteNext(w, tree.DefaultQueue, 1)
 			k.CompleteNext(w, "mid", 1)
@@ -53,7 +57,8 @@ func TestDeadLetterOperationCostIsIndependentOfTableSize(t *testing.T) {
 			k.MustSetDeadRetention("old", time.Hour)
 
 			k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not now'; END $$;
-				CREATE CONSTRAINT TRIGGER refuse AFTER INSERT ON coppice.audit DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION refuse()`)
+				CREATE CONSTRAINT TRIGGER refuse AFTER INSERT ON coppice.audit DEFERRABLE INITIALLY DEFERRED FOR EACH ROW
+				EXECUTE FUNCTION refuse()`)
 			s, r := k.WithRecorder()
 			ctx := t.Context()
 			for _, c := range []struct {
@@ -86,7 +91,8 @@ func TestDeadLetterOperationCostIsIndependentOfTableSize(t *testing.T) {
 				require.Less(t, n, 600, "pages of %s", sql)
 			}
 			require.Greater(t, k.QueryInt(`SELECT pg_relation_size('coppice.dead_jobs') / 8192`), 1_000)
-			k.Exec(`DROP TRIGGER refuse ON coppice.audit; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd' AND parent_id IS NULL; DELETE FROM coppice.history WHERE queue = 'crowd'`)
+			k.Exec(`DROP TRIGGER refuse ON coppice.audit; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd'
+				AND parent_id IS NULL; DELETE FROM coppice.history WHERE queue = 'crowd'`)
 		})
 	}
 }

@@ -30,7 +30,8 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 	queues := [2]string{"a", "b"}
 	newNode := func(r *rand.Rand, inner bool) *tree.Node {
 		policies := []tree.DeadPolicy{tree.Wait, tree.Proceed, tree.Proceed, tree.Fail}
-		n := tree.New(storetest.Task{}, tree.Queue(queues[r.IntN(2)]), tree.OnDead(policies[r.IntN(4)]), tree.Priority(map[bool]int{true: -1}[inner]))
+		n := tree.New(storetest.Task{}, tree.Queue(queues[r.IntN(2)]), tree.OnDead(policies[r.IntN(4)]),
+			tree.Priority(map[bool]int{true: -1}[inner]))
 		if r.IntN(8) == 0 {
 			return n.With(tree.Group(fmt.Sprint(r.IntN(2))))
 		}
@@ -173,7 +174,8 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 	// Drain the queues. Afterwards every job is completed, dead or deleted.
 	k.Exec(`UPDATE coppice.jobs SET held = false, hold_below = false, parked = false; UPDATE coppice.queues SET paused_at = NULL`)
 	r := rand.New(rand.NewPCG(9, 9))
-	for turn := 0; k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state IN ('ready', 'scheduled') OR closing IS NOT NULL`) > 0; turn++ {
+	for turn := 0; k.QueryInt(`SELECT count(*) FROM coppice.jobs
+		WHERE state IN ('ready', 'scheduled') OR closing IS NOT NULL`) > 0; turn++ {
 		require.Less(t, turn, len(all), "some job can neither run nor end")
 		closing, _, err := s.ClosingTrees(ctx, 0, 100)
 		require.NoError(t, err)
@@ -185,7 +187,8 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 			require.NoError(t, work(w[i], r, queues[i], false))
 		}
 	}
-	ids, err := k.QueryIDs(`SELECT (j.value::text)::bigint FROM coppice.audit, json_array_elements(detail->'jobs') j WHERE action IN ('delete', 'purge')`)
+	ids, err := k.QueryIDs(`SELECT (j.value::text)::bigint FROM coppice.audit, json_array_elements(detail->'jobs') j
+		WHERE action IN ('delete', 'purge')`)
 	require.NoError(t, err)
 	for _, id := range ids {
 		gone[id] = true
@@ -203,7 +206,8 @@ func TestConcurrentRestoresAndWorkersLoseNoJob(t *testing.T) {
 			require.Equal(t, 1, places[id], "job %d", id)
 		}
 	}
-	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state <> 'waiting' OR pending = 0 AND stalled_at IS NULL`), "every live job waits for a dead letter")
+	require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state <> 'waiting' OR pending = 0 AND stalled_at IS NULL`),
+		"every live job waits for a dead letter")
 }
 
 // randomOperation cancels or dead-letters a branch, rescues a running job, or briefly pauses a queue. Losing a race is not an

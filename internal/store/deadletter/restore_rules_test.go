@@ -34,7 +34,8 @@ func allColumns(k *storetest.Fixture, id tree.ID) map[string]any {
 // resetByRestore reports whether a restore may change a column.
 func resetByRestore(column string) bool {
 	return slices.Contains([]string{
-		"claim_seq", "run_at", "started_at", "age_from", "stalled_at", "deadline_at", "attempt", "lost", "snoozes", "restores", "held", "hold_below",
+		"claim_seq", "run_at", "started_at", "age_from", "stalled_at", "deadline_at", "attempt", "lost", "snoozes",
+		"restores", "held", "hold_below",
 		"closing", "closing_by", "closing_why", "effect", "dedup_key", "worker_id", "state", "parked", "awaited", "pending", "dead",
 	}, column)
 }
@@ -54,13 +55,15 @@ func TestJobIsUnchangedAfterFiveRestores(t *testing.T) {
 	w := k.Worker()
 	full := []tree.Option{
 		tree.Priority(3), tree.MaxAttempts(4), tree.Timeout(time.Minute), tree.MaxAge(time.Hour), tree.Tags("a", "b"), tree.Meta("m", "1"),
-		tree.Group("g"), tree.Limit("l"), tree.Dedup("d"), tree.Deadline(time.Hour), tree.KeepFor(time.Hour), tree.OnLost(tree.LostDeadLetter),
+		tree.Group("g"), tree.Limit("l"), tree.Dedup("d"), tree.Deadline(time.Hour), tree.KeepFor(time.Hour),
+		tree.OnLost(tree.LostDeadLetter),
 		tree.WithBackoff(tree.Backoff{Base: time.Second, Cap: time.Minute, Factor: 3, Jitter: 0.5}),
 	}
 	cases := map[string]*tree.Node{
 		"plain": tree.New(storetest.Task{}),
 		"full":  tree.New(storetest.Task{}, full...),
-		"finalizer": tree.New(storetest.Task{}, append(slices.Clone(full), tree.OnDead(tree.Proceed), tree.Tolerate(2), tree.TolerateRatio(0.5))...).
+		"finalizer": tree.New(storetest.Task{},
+			append(slices.Clone(full), tree.OnDead(tree.Proceed), tree.Tolerate(2), tree.TolerateRatio(0.5))...).
 			Add(tree.New(storetest.Task{}, tree.Priority(-5), tree.Queue("leaves"))),
 	}
 	for _, name := range slices.Sorted(maps.Keys(cases)) {
@@ -79,7 +82,8 @@ func TestJobIsUnchangedAfterFiveRestores(t *testing.T) {
 			running := allColumns(k, id)
 			k.MustSettle(w, storetest.Dead(&claims[0]))
 			inQueue := allColumns(k, id)
-			require.Equal(t, `{"b": 1.0,  "a": 2, "a": 3}`, k.QueryText(`SELECT args::text FROM coppice.dead_jobs WHERE id = $1`, int64(id)))
+			require.Equal(t, `{"b": 1.0,  "a": 2, "a": 3}`,
+				k.QueryText(`SELECT args::text FROM coppice.dead_jobs WHERE id = $1`, int64(id)))
 			requireKept(k, running, inQueue)
 			require.Equal(t, running["dedup_key"], inQueue["dropped_key"])
 			got := k.MustRestore(store.RestoreOptions{}, id)
@@ -118,16 +122,22 @@ func TestRestoreKeepsOrClearsEveryColumn(t *testing.T) {
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Wait)).Add(tree.New(storetest.Task{})))[0]
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.Kill(w, "parents", 1)
-	k.Exec(`UPDATE coppice.dead_jobs SET stalled_at = now(), deadline_at = now(), seal_by = now(), timeout_ms = 1, max_age_ms = 2, backoff_base_ms = 3,
+	k.Exec(`UPDATE coppice.dead_jobs SET stalled_at = now(), deadline_at = now(), seal_by = now(), timeout_ms = 1, max_age_ms = 2,
+		backoff_base_ms = 3,
 		backoff_cap_ms = 4, keep_ms = 5, cancelled = 6, removed = 7, attempt = 8, max_attempts = 9, lost = 10, snoozes = 11, round = 3,
-		tolerate_count = 13, tolerate_ratio = 0.5, backoff_factor = 14, backoff_jitter = 0.25, progress = 0.75, priority = 15, held = true, hold_below = true,
-		on_dead = 'fail', on_lost = 'dead_letter', closing = 'cancelled', closing_by = 'x', closing_why = 'y', child_key = 'z', group_key = 'g', limit_key = 'l',
-		effect = 'e', tags = '{t}', meta = '{"m": "1"}', checkpoint = '{"c": 1}', steps = '{"s": 1}', args = '{"a": 1}', kept = true, dropped_key = 'k'`)
+		tolerate_count = 13, tolerate_ratio = 0.5, backoff_factor = 14, backoff_jitter = 0.25, progress = 0.75, priority = 15,
+		held = true, hold_below = true,
+		on_dead = 'fail', on_lost = 'dead_letter', closing = 'cancelled', closing_by = 'x', closing_why = 'y', child_key = 'z',
+		group_key = 'g', limit_key = 'l',
+		effect = 'e', tags = '{t}', meta = '{"m": "1"}', checkpoint = '{"c": 1}', steps = '{"s": 1}', args = '{"a": 1}', kept = true,
+		dropped_key = 'k'`)
 	before := allColumns(k, id)
 	k.MustRestore(store.RestoreOptions{}, id)
 	requireKept(k, before, allColumns(k, id))
 	row := allColumns(k, id)
-	for _, column := range []string{"started_at", "stalled_at", "deadline_at", "closing", "closing_by", "closing_why", "effect", "dedup_key"} {
+	for _, column := range []string{
+		"started_at", "stalled_at", "deadline_at", "closing", "closing_by", "closing_why", "effect", "dedup_key",
+	} {
 		require.Nil(t, row[column], column)
 	}
 	require.Equal(t, false, row["held"], "a hold is lifted")
@@ -148,7 +158,8 @@ func TestRestoreDropsDedupKeyHeldByNewerJob(t *testing.T) {
 	require.Equal(t, []store.HeldKey{{ID: old, Key: "k", By: newer}}, plan.HeldKeys)
 	require.Equal(t, 1, k.MustRestore(store.RestoreOptions{}, old).Keys)
 	require.Equal(t, []tree.State{tree.Ready, tree.Ready}, k.States(old, newer), "both run")
-	require.JSONEq(t, fmt.Sprintf(`{"keys": [{"job": %d, "key": "k"}]}`, old), k.QueryText(`SELECT detail FROM coppice.audit WHERE action = 'drop_keys'`))
+	require.JSONEq(t, fmt.Sprintf(`{"keys": [{"job": %d, "key": "k"}]}`, old),
+		k.QueryText(`SELECT detail FROM coppice.audit WHERE action = 'drop_keys'`))
 	require.Equal(t, "k", k.QueryText(`SELECT dedup_key FROM coppice.jobs WHERE id = $1`, int64(newer)), "the newer job keeps it")
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("k")))
@@ -190,14 +201,16 @@ func TestAuditNamesEveryDroppedKeyHoweverMany(t *testing.T) {
 	}
 	require.Equal(t, n, k.MustRestore(store.RestoreOptions{}, ids[7]).Keys)
 	require.Equal(t, 3, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'drop_keys'`))
-	require.Equal(t, n, k.QueryInt(`SELECT count(DISTINCT e->>'key') FROM coppice.audit, json_array_elements(detail->'keys') e WHERE action = 'drop_keys'`))
+	require.Equal(t, n, k.QueryInt(`SELECT count(DISTINCT e->>'key') FROM coppice.audit, json_array_elements(detail->'keys') e
+		WHERE action = 'drop_keys'`))
 }
 
 func TestRestoredFinalizerIsReadyWithStoredResults(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid")).Add(storetest.Tree(), storetest.Tree()), tree.New(storetest.Task{}, tree.Queue("side"))))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid")).Add(
+		storetest.Tree(), storetest.Tree()), tree.New(storetest.Task{}, tree.Queue("side"))))
 	k.CompleteNext(w, tree.DefaultQueue, 2)
 	k.Kill(w, "mid", 1)
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
@@ -219,7 +232,8 @@ func TestDeletingNestedFinalizersLeavesNoResults(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(tree.New(storetest.Task{}, tree.Queue("mid")).Add(storetest.Tree())))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(
+		tree.New(storetest.Task{}, tree.Queue("mid")).Add(storetest.Tree())))
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.Kill(w, "mid", 1)
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
@@ -283,7 +297,8 @@ func TestOrphansAreRefusedWithReasons(t *testing.T) {
 	w := k.Worker()
 	proceeds := tree.OnDead(tree.Proceed)
 	orphan := func(options ...tree.Option) []tree.ID {
-		ids := k.MustInsert(tree.New(storetest.Task{}, append(options, tree.Queue("parents"), proceeds)...).Add(tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Tree()))
+		ids := k.MustInsert(tree.New(storetest.Task{}, append(options, tree.Queue("parents"), proceeds)...).Add(
+			tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Tree()))
 		k.Kill(w, tree.DefaultQueue, 1)
 		return ids
 	}
@@ -379,7 +394,8 @@ func TestReopenCrossesCompletedAndDeadAncestors(t *testing.T) {
 	require.Equal(t, [4]int{2, 2, 1, 1}, [4]int{got.Reopened, got.Jobs, got.Entries, got.Waiting})
 	require.Equal(t, []tree.State{tree.Waiting, tree.Waiting, tree.Waiting, tree.Ready, tree.Completed, tree.Completed}, k.States(ids...))
 	require.JSONEq(t, `[{"id": `+ids[1].String()+`}, {"id": `+ids[2].String()+`}]`,
-		k.QueryText(`SELECT json_agg(detail -> 'result' ORDER BY job_id)::text FROM coppice.audit WHERE action = 'reopen'`), "their former results")
+		k.QueryText(`SELECT json_agg(detail -> 'result' ORDER BY job_id)::text FROM coppice.audit
+			WHERE action = 'reopen'`), "their former results")
 	for _, queue := range []string{"leaf", "low", "mid", "top"} {
 		k.CompleteNext(w, queue, 1)
 	}
@@ -389,7 +405,8 @@ func TestReopenIgnoresDeletedAndDetachedChildren(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(storetest.Tree(), storetest.Tree(), storetest.Tree(), storetest.Tree()))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(
+		storetest.Tree(), storetest.Tree(), storetest.Tree(), storetest.Tree()))
 	k.Kill(w, tree.DefaultQueue, 4)
 	k.CompleteNext(w, "parents", 1)
 	require.Equal(t, 1, k.MustDeleteDead(ids[1]).Entries)
@@ -418,7 +435,8 @@ func TestEntriesOfOneTreeCountOnceInAnyOrder(t *testing.T) {
 		}
 		got := k.MustRestore(store.RestoreOptions{}, asked...)
 		require.Equal(t, [3]int{1, 1, 3}, [3]int{got.Entries, got.Trees, got.Jobs})
-		require.Equal(t, int(asked[0]), k.QueryInt(`SELECT job_id FROM coppice.audit WHERE action = 'restore' AND root_id = $1`, int64(ids[0])))
+		require.Equal(t, int(asked[0]), k.QueryInt(`SELECT job_id FROM coppice.audit WHERE action = 'restore' AND root_id = $1`,
+			int64(ids[0])))
 		k.CompleteNext(w, tree.DefaultQueue, 2)
 		k.CompleteNext(w, "parents", 1)
 	}
@@ -457,7 +475,8 @@ func TestRestoreWakesManyQueuesOfOneTree(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	q := tree.Queue
-	ids := k.MustInsert(tree.New(storetest.Task{}, q("p")).Add(tree.New(storetest.Task{}, q("b")), tree.New(storetest.Task{}, q("a")), tree.New(storetest.Task{}, q("c"), tree.Group("g"))))
+	ids := k.MustInsert(tree.New(storetest.Task{}, q("p")).Add(
+		tree.New(storetest.Task{}, q("b")), tree.New(storetest.Task{}, q("a")), tree.New(storetest.Task{}, q("c"), tree.Group("g"))))
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"a", "b", "c"}, k.MustRestore(store.RestoreOptions{}, ids[0]).Woken)
@@ -497,7 +516,8 @@ func TestOneRetryRestoresTreeThatFailedFast(t *testing.T) {
 	fails := tree.OnDead(tree.Fail)
 	for entry := range 5 {
 		ids := k.MustInsert(tree.New(storetest.Task{}, fails, tree.Queue("parents")).Add(
-			tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Tree(), tree.New(storetest.Task{}, fails, tree.Queue("parents")).Add(storetest.Tree())))
+			tree.New(storetest.Task{}, tree.Priority(-1)), storetest.Tree(), tree.New(storetest.Task{}, fails,
+				tree.Queue("parents")).Add(storetest.Tree())))
 		claims := k.MustClaim(w, tree.DefaultQueue, 1)
 		require.NotEmpty(t, k.MustSettle(w, storetest.Dead(&claims[0])).Closing)
 		_, err := k.Sweep(t.Context(), ids[0])
@@ -518,7 +538,8 @@ func TestJobsRestoredBelowHeldBranchAreHeld(t *testing.T) {
 		k := storetest.New(t)
 		w := k.Worker()
 		ids := k.MustInsert(storetest.Tree(
-			tree.New(storetest.Task{}, tree.Queue("held")).Add(tree.New(storetest.Task{}, tree.Queue("mid"), tree.OnDead(tree.Proceed)).Add(storetest.Tree())),
+			tree.New(storetest.Task{}, tree.Queue("held")).Add(
+				tree.New(storetest.Task{}, tree.Queue("mid"), tree.OnDead(tree.Proceed)).Add(storetest.Tree())),
 			tree.New(storetest.Task{}, tree.Queue("free")).Add(storetest.Tree())))
 		k.Kill(w, tree.DefaultQueue, 2)
 		k.Kill(w, "mid", 1)
@@ -541,7 +562,8 @@ func TestJobsRestoredBelowHeldBranchAreHeld(t *testing.T) {
 func TestOnlyCountsTwoEntriesOnOnePathOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.MustInsert(storetest.Tree(storetest.Tree(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree()), storetest.Tree()))
+	ids := k.MustInsert(storetest.Tree(storetest.Tree(storetest.Tree(storetest.Tree(), storetest.Tree()), storetest.Tree()),
+		storetest.Tree()))
 	_, err := k.DeadLetter(t.Context(), ids[0], store.ScopeTree, storetest.Actor(), nil)
 	require.NoError(t, err)
 	// 0 [1 [2 [3 4] 5] 6]
@@ -628,7 +650,8 @@ func TestRestoreInCallersTransactionIsAtomic(t *testing.T) {
 	}
 	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 		ids := k.InsertDeadTree(w, 1)
-		got, err := in.RestoreTx(t.Context(), tx, ids, store.RestoreOptions{Only: true, Delay: time.Hour, Priority: new(3)}, storetest.Actor())
+		got, err := in.RestoreTx(t.Context(), tx, ids, store.RestoreOptions{Only: true, Delay: time.Hour, Priority: new(3)},
+			storetest.Actor())
 		require.NoError(t, err, name)
 		require.Equal(t, 2, got.Jobs)
 		return in.AfterRestore(t.Context(), got)
@@ -750,7 +773,8 @@ func TestRestoreLeavesDeadLettersBelowTerminatingBranch(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Tree(storetest.Tree(tree.New(storetest.Task{}, tree.Priority(-2)), tree.New(storetest.Task{}, tree.Priority(-1))), storetest.Tree(tree.New(storetest.Task{}, tree.Priority(-2)), storetest.Tree())))
+	ids := k.MustInsert(storetest.Tree(storetest.Tree(tree.New(storetest.Task{}, tree.Priority(-2)),
+		tree.New(storetest.Task{}, tree.Priority(-1))), storetest.Tree(tree.New(storetest.Task{}, tree.Priority(-2)), storetest.Tree())))
 	k.Kill(w, tree.DefaultQueue, 2)
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustCancel(ids[1], store.ScopeBranch)

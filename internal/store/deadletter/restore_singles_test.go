@@ -21,9 +21,11 @@ func TestSingleJobsAreRestoredAlikeWithOrWithoutTree(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	singles := k.InsertDead(w, 3)
-	k.Exec(`UPDATE coppice.dead_jobs SET stalled_at = now(), deadline_at = now(), timeout_ms = 1, max_age_ms = 2, keep_ms = 5, bulk_id = 7, attempt = 8,
+	k.Exec(`UPDATE coppice.dead_jobs SET stalled_at = now(), deadline_at = now(), timeout_ms = 1, max_age_ms = 2, keep_ms = 5,
+		bulk_id = 7, attempt = 8,
 		lost = 10, snoozes = 11, restores = 2, progress = 0.75, priority = 15, held = true, hold_below = true, on_lost = 'dead_letter',
-		closing = 'cancelled', closing_by = 'x', closing_why = 'y', group_key = 'g', limit_key = 'l', effect = 'e', tags = '{t}', meta = '{"m": "1"}',
+		closing = 'cancelled', closing_by = 'x', closing_why = 'y', group_key = 'g', limit_key = 'l', effect = 'e', tags = '{t}',
+		meta = '{"m": "1"}',
 		checkpoint = '{"c": 1}', steps = '{"s": 1}', kept = true, dropped_key = 'k' WHERE id = $1`, int64(singles[0]))
 	k.Exec(`UPDATE coppice.dead_jobs SET reason = 'by_hand', queue = 'other' WHERE id = $1`, int64(singles[1]))
 	root := k.InsertDeadTree(w, 1)[0]
@@ -38,9 +40,11 @@ func TestSingleJobsAreRestoredAlikeWithOrWithoutTree(t *testing.T) {
 		general := slices.ContainsFunc(r.Sent, func(st storetest.Statement) bool { return strings.Contains(st.SQL, "taken_back") })
 		require.Equal(t, slices.Contains(ids, root), general)
 		require.NoError(t, tx.QueryRow(t.Context(), `SELECT jsonb_build_array(
-			(SELECT jsonb_agg(to_jsonb(j) || jsonb_build_object('age_from', age_from > now(), 'run_at', greatest(run_at - age_from, '0')) ORDER BY id)
+			(SELECT jsonb_agg(to_jsonb(j) || jsonb_build_object('age_from', age_from > now(),
+			'run_at', greatest(run_at - age_from, '0')) ORDER BY id)
 				FROM coppice.jobs j WHERE root_id <> $1),
-			(SELECT jsonb_agg(to_jsonb(a) - 'id' - 'at' ORDER BY root_id, id) FROM coppice.audit a WHERE root_id <> $1))::text`, int64(root)).Scan(&rows))
+			(SELECT jsonb_agg(to_jsonb(a) - 'id' - 'at' ORDER BY root_id, id) FROM coppice.audit a
+			WHERE root_id <> $1))::text`, int64(root)).Scan(&rows))
 		return got, rows
 	}
 	for _, o := range []store.RestoreOptions{{}, {Delay: time.Hour, Priority: new(-3)}} {
@@ -48,7 +52,9 @@ func TestSingleJobsAreRestoredAlikeWithOrWithoutTree(t *testing.T) {
 		_, beside := try(o, append(slices.Clone(singles), root))
 		require.JSONEq(t, beside, alone)
 		require.Contains(t, alone, "drop_keys")
-		require.Equal(t, &store.Restored{Entries: 3, Trees: 3, Jobs: 3, Keys: 1, Roots: singles, Woken: []string{tree.DefaultQueue, "other"}}, got)
+		require.Equal(t, &store.Restored{
+			Entries: 3, Trees: 3, Jobs: 3, Keys: 1, Roots: singles, Woken: []string{tree.DefaultQueue, "other"},
+		}, got)
 	}
 }
 

@@ -77,7 +77,10 @@ func TestRunningFinalizerWaitsAgainAndLosesItsClaim(t *testing.T) {
 	row := k.MustJob(ids[0])
 	require.Equal(t, tree.Waiting, row.State)
 	require.Zero(t, row.Attempt, "the attempt is refunded")
-	for _, e := range []store.Ending{storetest.Completed(&claims[0]), storetest.Dead(&claims[0]), storetest.Failed(&claims[0]), storetest.Outcome(&claims[0], store.EndReleased)} {
+	for _, e := range []store.Ending{
+		storetest.Completed(&claims[0]), storetest.Dead(&claims[0]), storetest.Failed(&claims[0]),
+		storetest.Outcome(&claims[0], store.EndReleased),
+	} {
 		settled, err := k.Settle(t.Context(), w, []store.Ending{e})
 		require.NoError(t, err)
 		require.Len(t, settled.Lost, 1, "its claim is invalid")
@@ -91,7 +94,8 @@ func TestOrphanIsRefusedUnlessAncestorsAreReopened(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top")).Add(
-		tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Priority(-1)), tree.New(storetest.Task{}))))
+		tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(
+			tree.New(storetest.Task{}, tree.Priority(-1)), tree.New(storetest.Task{}))))
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "parents", 1)
@@ -119,7 +123,8 @@ func TestDetachRestoresOrphanAsRoot(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("top"), tree.OnDead(tree.Proceed)).Add(
-		tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}, tree.Priority(-1)), tree.New(storetest.Task{}))))
+		tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(
+			tree.New(storetest.Task{}, tree.Priority(-1)), tree.New(storetest.Task{}))))
 	k.Kill(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.Kill(w, "parents", 1)
@@ -132,7 +137,8 @@ func TestDetachRestoresOrphanAsRoot(t *testing.T) {
 	require.Zero(t, row.ParentID)
 	require.Equal(t, ids[1], k.MustJob(ids[3]).RootID, "history too")
 	for root, detail := range map[tree.ID]string{ids[0]: `{"to" : ` + ids[1].String() + `}`, ids[1]: `{"from" : ` + ids[0].String() + `}`} {
-		require.Equal(t, detail, k.QueryText(`SELECT detail::text FROM coppice.audit WHERE root_id = $1 AND action = 'detach'`, int64(root)))
+		require.Equal(t, detail, k.QueryText(`SELECT detail::text FROM coppice.audit WHERE root_id = $1 AND action = 'detach'`,
+			int64(root)))
 	}
 	k.CompleteNext(w, tree.DefaultQueue, 1)
 	k.CompleteNext(w, "parents", 1)
@@ -158,7 +164,8 @@ func TestRestoreLeavesCompletedJobsUntouched(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	for _, o := range []store.RestoreOptions{{}, {Only: true, Priority: new(7)}, {Reopen: true}} {
-		ids := k.MustInsert(storetest.ParentOf(1, "top", tree.OnDead(tree.Proceed)).Add(storetest.ParentOf(0, "good").Add(tree.New(storetest.Task{}, tree.Queue("good")))))
+		ids := k.MustInsert(storetest.ParentOf(1, "top", tree.OnDead(tree.Proceed)).Add(
+			storetest.ParentOf(0, "good").Add(tree.New(storetest.Task{}, tree.Queue("good")))))
 		finishAll(k, w, "good")
 		k.Kill(w, tree.DefaultQueue, 1)
 		if o.Reopen {

@@ -45,7 +45,8 @@ func TestBulkWithOnlyOrphansNoSelectedEntry(t *testing.T) {
 		{"it is dead", storetest.ParentOf(5, "top", proceeds), func() { k.Kill(w, "top", 1) }, false, []int64{6}},
 		{"it is reopened", storetest.ParentOf(5, "top", proceeds), func() { k.CompleteNext(w, "top", 1) }, true, []int64{5}},
 		{
-			"it is further up", storetest.ParentOf(0, "top", proceeds).Add(storetest.ParentOf(2, "mid"), storetest.ParentOf(3, "mid", proceeds)),
+			"it is further up", storetest.ParentOf(0, "top", proceeds).Add(
+				storetest.ParentOf(2, "mid"), storetest.ParentOf(3, "mid", proceeds)),
 			func() { k.Kill(w, "mid", 1) }, false,
 			[]int64{5, 6},
 		},
@@ -54,8 +55,9 @@ func TestBulkWithOnlyOrphansNoSelectedEntry(t *testing.T) {
 		k.Kill(w, tree.DefaultQueue, 5)
 		c.then()
 		b := k.MustStartBulk(store.BulkSpec{
-			Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: store.RestoreOptions{Only: true, Reopen: c.reopen},
-			Pace: 10, Canary: &store.Canary{Trees: 1},
+			Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue},
+			Options: store.RestoreOptions{Only: true, Reopen: c.reopen},
+			Pace:    10, Canary: &store.Canary{Trees: 1},
 		})
 		for _, jobs := range c.steps {
 			advanceClock(k, b.ID, time.Second)
@@ -75,7 +77,8 @@ func TestPageWithOnlyIncludesMatchingRestorableSiblings(t *testing.T) {
 	k := storetest.New(t)
 	ids := k.InsertDeadTree(k.Worker(), 4)
 	k.Exec(`UPDATE coppice.dead_jobs SET restores = $2 WHERE id = $1`, int64(ids[3]), store.MaxRestores)
-	got, err := k.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Actor(), &store.PassedBy{})
+	got, err := k.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
+		storetest.Actor(), &store.PassedBy{})
 	require.NoError(t, err)
 	require.Empty(t, got.Refused, "an entry at the restore limit is refused on its own page")
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Dead, tree.Dead}, k.States(ids...))
@@ -103,7 +106,9 @@ func TestBulkTriesFailingLargeRestoreOnlyOnce(t *testing.T) {
 		CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('tries'); RAISE EXCEPTION 'no'; END $$;
 		CREATE TRIGGER object BEFORE INSERT ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION object()`)
 	for i, only := range []bool{true, false} {
-		b := k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: store.RestoreOptions{Only: only}})
+		b := k.MustStartBulk(store.BulkSpec{
+			Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: tree.DefaultQueue}, Options: store.RestoreOptions{Only: only},
+		})
 		require.EqualValues(t, n, runToEnd(k, b.ID).Failed)
 		require.Equal(t, i+1, k.QueryInt(`SELECT last_value FROM tries`))
 	}
@@ -120,7 +125,8 @@ func TestNoEntryJoinsPageBelowTerminatingParent(t *testing.T) {
 	require.NoError(t, err)
 	joined := false
 	s := k.WithHooks(storetest.Hook{Before: "true AS top", Do: func() { joined = true }})
-	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Actor(), &store.PassedBy{})
+	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
+		storetest.Actor(), &store.PassedBy{})
 	require.NoError(t, err)
 	require.Equal(t, []store.Refusal{{ID: ids[1], Because: store.RefusedClosing, Ancestor: ids[0]}}, got.Refused)
 	require.False(t, joined)
@@ -162,7 +168,8 @@ func TestEntriesJoinPageWhenTerminatingParentEndsMeanwhile(t *testing.T) {
 		require.NoError(t, err)
 		k.RequireState(tree.Dead, ids[0])
 	}})
-	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true}, storetest.Actor(), &store.PassedBy{})
+	got, err := s.RestoreMatching(t.Context(), store.DeadFilter{IDs: ids[1:4]}, ids[1:2], store.RestoreOptions{Only: true},
+		storetest.Actor(), &store.PassedBy{})
 	require.NoError(t, err)
 	require.Empty(t, got.Refused)
 	require.Equal(t, []tree.State{tree.Waiting, tree.Ready, tree.Ready, tree.Ready}, k.States(ids[:4]...))

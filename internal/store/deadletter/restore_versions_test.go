@@ -150,7 +150,8 @@ func TestSingleJobThatBecameTreeIsReadAgain(t *testing.T) {
 		s := k.WithHooks(storetest.Hook{Before: "lock_timeout", Do: func() { // the transaction begins
 			_, err := k.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
 			require.NoError(t, err)
-			_, err = k.FanOut(t.Context(), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence, storetest.FanOutOf(t, tree.New(storetest.Task{}, tree.Queue("child"))))
+			_, err = k.FanOut(t.Context(), w, k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence,
+				storetest.FanOutOf(t, tree.New(storetest.Task{}, tree.Queue("child"))))
 			require.NoError(t, err)
 			child := k.MustClaim(w, "child", 1)[0]
 			k.Exec(`UPDATE coppice.jobs SET effect = 'charge' WHERE id = $1`, int64(child.ID))

@@ -117,7 +117,8 @@ func TestEmptyFanOutsAreReadyAtEveryDepth(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
 	empty := func() *tree.Node { return tree.New(storetest.Item{}).Add() }
-	out := in.MustInsert(empty(), tree.New(storetest.Item{}).Add(empty(), tree.New(storetest.Item{}).Add(empty(), tree.New(storetest.Item{}), empty())))
+	out := in.MustInsert(empty(), tree.New(storetest.Item{}).Add(
+		empty(), tree.New(storetest.Item{}).Add(empty(), tree.New(storetest.Item{}), empty())))
 	var states []tree.State
 	var rounds []int
 	for _, one := range out {
@@ -132,7 +133,8 @@ func TestEmptyFanOutsAreReadyAtEveryDepth(t *testing.T) {
 func TestDelayedFinalizerWaitsForChildren(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	out := in.MustInsert(tree.New(storetest.Item{}, tree.Delay(time.Hour)).Add(tree.New(storetest.Item{})), tree.New(storetest.Item{}, tree.Delay(time.Hour)).Add())
+	out := in.MustInsert(tree.New(storetest.Item{}, tree.Delay(time.Hour)).Add(tree.New(storetest.Item{})),
+		tree.New(storetest.Item{}, tree.Delay(time.Hour)).Add())
 	for i, want := range []tree.State{tree.Waiting, tree.Ready, tree.Scheduled} {
 		row, err := in.Job(t.Context(), out[i].ID)
 		require.NoError(t, err)
@@ -160,7 +162,8 @@ func TestInsertHandlesLargeIDs(t *testing.T) {
 	for _, first := range []int64{1<<31 - 2, 1 << 53, 1<<63 - 1 - 600} {
 		in.Exec(`SELECT setval('coppice.job_ids', $1)`, first-1)
 		in.Exec(`DELETE FROM coppice.jobs`)
-		out := in.MustInsert(tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}), tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}))))
+		out := in.MustInsert(tree.New(storetest.Item{}).Add(
+			tree.New(storetest.Item{}), tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}))))
 		require.Equal(t, tree.ID(first), out[0].ID)
 		require.Equal(t, tree.ID(first+3), out[3].ID)
 		row, err := in.Job(t.Context(), out[3].ID)

@@ -74,7 +74,8 @@ func TestDuplicateReportsStalledHolder(t *testing.T) {
 	nightly := tree.New(storetest.Task{}, tree.Dedup("nightly"))
 	first := again(nightly)[0]
 	claims := k.MustClaim(w, tree.DefaultQueue, 1)
-	_, err := k.FanOut(t.Context(), w, claims[0].Fence, storetest.FanOutOf(t, storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Dedup("leaf"), tree.Queue("slow"))))
+	_, err := k.FanOut(t.Context(), w, claims[0].Fence,
+		storetest.FanOutOf(t, storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Dedup("leaf"), tree.Queue("slow"))))
 	require.NoError(t, err)
 	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, again(nightly)[0], "its children are still live")
 	claims = k.MustClaim(w, tree.DefaultQueue, 1)
@@ -89,7 +90,8 @@ func TestDuplicateReportsStalledHolder(t *testing.T) {
 func TestFirstJobWinsKeyWithinOneInsert(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	out := in.MustInsert(storetest.Deduped("b"), storetest.Deduped("a"), tree.New(storetest.Item{}), storetest.Deduped("b"), tree.New(storetest.Item{}).Add(storetest.Deduped("c")), storetest.Deduped("c"))
+	out := in.MustInsert(storetest.Deduped("b"), storetest.Deduped("a"), tree.New(storetest.Item{}), storetest.Deduped("b"),
+		tree.New(storetest.Item{}).Add(storetest.Deduped("c")), storetest.Deduped("c"))
 	require.Equal(t, store.Inserted{ID: out[0].ID, Duplicate: true}, out[3])
 	require.Equal(t, store.Inserted{ID: out[5].ID, Duplicate: true}, out[6])
 	require.Equal(t, 5, in.JobCount())
@@ -98,7 +100,8 @@ func TestFirstJobWinsKeyWithinOneInsert(t *testing.T) {
 func TestKeysAreComparedByteForByte(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	out := in.MustInsert(storetest.Deduped("a"), storetest.Deduped("A"), storetest.Deduped("a "), storetest.Deduped("é"), storetest.Deduped("e\u0301"), storetest.Deduped(strings.Repeat("x", tree.MaxKeyBytes)))
+	out := in.MustInsert(storetest.Deduped("a"), storetest.Deduped("A"), storetest.Deduped("a "), storetest.Deduped("é"),
+		storetest.Deduped("e\u0301"), storetest.Deduped(strings.Repeat("x", tree.MaxKeyBytes)))
 	for _, one := range out {
 		require.False(t, one.Duplicate)
 	}
@@ -154,7 +157,9 @@ func (m hookedTx) Query(ctx context.Context, text string, args ...any) (pgx.Rows
 func TestInsertTakesKeyFreedDuringLookup(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	for name, node := range map[string]*tree.Node{"a job": storetest.Deduped("a"), "a tree": tree.New(storetest.Item{}).Add(storetest.Deduped("a"), storetest.Deduped("b"))} {
+	for name, node := range map[string]*tree.Node{
+		"a job": storetest.Deduped("a"), "a tree": tree.New(storetest.Item{}).Add(storetest.Deduped("a"), storetest.Deduped("b")),
+	} {
 		in.Exec(`DELETE FROM coppice.jobs`)
 		holder := in.MustInsert(storetest.Deduped("a"))[0].ID
 		err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
@@ -245,7 +250,8 @@ func TestInsertFailsWhenSnapshotCannotSeeHolder(t *testing.T) {
 			require.True(t, store.IsRetryable(err), "callers that retry serialization failures retry this too")
 			var pg *pgconn.PgError
 			require.ErrorAs(t, err, &pg)
-			_, err = in.InsertTx(t.Context(), store.PgxTx(tx), storetest.PlanOf(t, storetest.Deduped(key+" of its own"), storetest.Deduped(key+" of its own")))
+			_, err = in.InsertTx(t.Context(), store.PgxTx(tx),
+				storetest.PlanOf(t, storetest.Deduped(key+" of its own"), storetest.Deduped(key+" of its own")))
 			return err
 		})
 		require.NoError(t, err, "the transaction stays usable")

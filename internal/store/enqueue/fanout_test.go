@@ -29,7 +29,8 @@ func TestRepeatedFanOutIsAppliedOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	children := []*tree.Node{tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("other")).Add(tree.New(storetest.Task{}, tree.Queue("third")))}
+	children := []*tree.Node{tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("other")).Add(
+		tree.New(storetest.Task{}, tree.Queue("third")))}
 	c, got := fanOut(k, w, tree.DefaultQueue, children...)
 	require.Equal(t, &store.FannedOut{Made: 2, Woken: []string{"default", "other", "third"}}, got)
 	again, err := k.FanOut(t.Context(), w, c.Fence, storetest.FanOutOf(t, children...))
@@ -41,7 +42,8 @@ func TestRepeatedFanOutIsAppliedOnce(t *testing.T) {
 	require.Equal(t, 1, row.Round)
 	require.Zero(t, row.Attempt)
 	require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE root_id = $1`, int64(c.ID)))
-	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_round = 1 AND state = 'waiting'`), "the inner node's children belong to its own first round")
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_round = 1 AND state = 'waiting'`),
+		"the inner node's children belong to its own first round")
 }
 
 func TestUncommittedFanOutLeavesNoChildren(t *testing.T) {
@@ -111,7 +113,8 @@ func TestChildrenSettledRightAfterFanOutWakeParentOnce(t *testing.T) {
 	for _, queue := range []string{"one", "two"} {
 		producers.Go(func() {
 			for range n / 2 {
-				_, got := fanOut(k, w, queue, tree.New(storetest.Task{}, tree.Queue("children")), tree.New(storetest.Task{}, tree.Queue("children")))
+				_, got := fanOut(k, w, queue, tree.New(storetest.Task{}, tree.Queue("children")),
+					tree.New(storetest.Task{}, tree.Queue("children")))
 				if got.Lost {
 					t.Error("a fan-out was lost")
 				}

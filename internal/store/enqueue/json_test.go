@@ -25,7 +25,8 @@ func TestCheckJSONAgreesWithPostgreSQL(t *testing.T) {
 		text := `"` + strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 8).Draw(rt, "pieces"), "") + `"`
 		require.True(rt, json.Valid([]byte(text)))
 		var same bool
-		err := in.DB.Pool.QueryRow(t.Context(), `SELECT $1::text::json::text = $1::text AND $1::text::json #>> '{}' IS NOT NULL`, text).Scan(&same)
+		err := in.DB.Pool.QueryRow(t.Context(), `SELECT $1::text::json::text = $1::text AND $1::text::json #>> '{}' IS NOT NULL`,
+			text).Scan(&same)
 		if tree.CheckJSON([]byte(text), tree.MaxArgsBytes) == nil {
 			accepted++
 			require.NoError(rt, err, text)

@@ -32,15 +32,19 @@ func sampleNodes(n int, keys bool) []*tree.Node {
 			one(tree.Key(`k'"\{}`), tree.Priority(-32_768)),
 			one(tree.Key("NULL"), tree.Priority(32_767), tree.MaxAttempts(10_000)),
 			one(tree.Tolerate(7), tree.TolerateRatio(0.1)).Add(),
-			one(tree.Queue("other"), tree.Tags("NULL", `a"b\c`, "{x,y}", " lead", "木 😀", "null", "'")).Add(one(keyed(tree.OnLost(tree.LostDeadLetter))...)),
+			one(tree.Queue("other"), tree.Tags("NULL", `a"b\c`, "{x,y}", " lead", "木 😀", "null", "'")).Add(
+				one(keyed(tree.OnLost(tree.LostDeadLetter))...)),
 		)
 		nodes = append(nodes, root,
 			one(tree.Delay(1)), one(tree.Delay(time.Hour)), one(tree.Delay(tree.MaxDuration)), one(tree.Delay(1500*time.Microsecond)),
 			one(tree.At(time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC))), one(tree.At(time.Date(1, 1, 1, 0, 0, 0, 1, time.UTC))),
 			one(tree.At(time.Date(2300, 2, 3, 4, 5, 6, 123_456_789, time.FixedZone("", 3600+45*60+7)))),
 			one(tree.Timeout(tree.NoTimeout), tree.MaxAge(1)), one(tree.Timeout(time.Millisecond), tree.MaxAge(tree.MaxDuration)),
-			one(tree.Timeout(1500*time.Microsecond), tree.KeepFor(0)), one(tree.KeepFor(time.Nanosecond)), one(tree.KeepFor(tree.MaxDuration)),
-			one(tree.WithBackoff(tree.Backoff{})), one(tree.WithBackoff(tree.Backoff{Base: 1, Factor: 1.1, Cap: tree.MaxDuration, Jitter: 1e-40})),
+			one(tree.Timeout(1500*time.Microsecond),
+				tree.KeepFor(0)), one(tree.KeepFor(time.Nanosecond)), one(tree.KeepFor(tree.MaxDuration)),
+			one(tree.WithBackoff(tree.Backoff{})), one(tree.WithBackoff(tree.Backoff{
+				Base: 1, Factor: 1.1, Cap: tree.MaxDuration, Jitter: 1e-40,
+			})),
 			one(keyed(tree.Meta("k", `v"\'{},`+"\u2028<木>"), tree.Meta("NULL", ""))...),
 		)
 		for _, text := range []string{`null`, `"NULL"`, `[]`, `{"b":1.50,"a":1e400,"b":9223372036854775808}`, `"\ud83d\ude00\\u0000"`, `{"{\"":"}'$1"}`} {

@@ -44,14 +44,16 @@ func TestShortInsertKeepsEveryOption(t *testing.T) {
 			require.NoError(t, err, field.Name)
 			return in.Rows()[0]
 		}
-		require.Equal(t, stored(storetest.PlanOf(t, tree.New(storetest.Item{}), tree.New(storetest.Item{}).Add(tree.New(storetest.Item{})))), stored(storetest.PlanOf(t, tree.New(storetest.Item{}))), field.Name)
+		require.Equal(t, stored(storetest.PlanOf(t, tree.New(storetest.Item{}), tree.New(storetest.Item{}).Add(
+			tree.New(storetest.Item{})))), stored(storetest.PlanOf(t, tree.New(storetest.Item{}))), field.Name)
 	}
 }
 
 func TestShortInsertReturnsIDsOnEveryPath(t *testing.T) {
 	t.Parallel()
 	in := storetest.NewInserter(t)
-	plan := storetest.PlanOf(t, tree.New(storetest.Raw("1")), tree.New(storetest.Raw("2"), tree.Tags(`a "b"`), tree.Meta("k", "v")), tree.New(storetest.Raw("3"), tree.Priority(-1)))
+	plan := storetest.PlanOf(t, tree.New(storetest.Raw("1")), tree.New(storetest.Raw("2"), tree.Tags(`a "b"`), tree.Meta("k", "v")),
+		tree.New(storetest.Raw("3"), tree.Priority(-1)))
 	var last tree.ID
 	for _, path := range in.Paths(pgx.QueryExecModeCacheStatement, pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol) {
 		out, err := path.Insert(plan)

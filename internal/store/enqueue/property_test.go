@@ -51,7 +51,8 @@ func drawForest(t *rapid.T) []*tree.Node {
 		options = append(options, tree.Delay(time.Duration(rapid.Int64Range(0, int64(tree.MaxDuration)).Draw(t, "delay"))),
 			tree.Priority(rapid.IntRange(-32_768, 32_767).Draw(t, "priority")),
 			tree.WithBackoff(tree.Backoff{
-				Base: time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "base")), Factor: rapid.Float64Range(1, 100).Draw(t, "factor"),
+				Base: time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "base")), Factor: rapid.Float64Range(1,
+					100).Draw(t, "factor"),
 				Jitter: rapid.Float64Range(0, 1).Draw(t, "jitter"),
 			}))
 		n := tree.New(storetest.Item{Name: w.text("args")}, options...)

@@ -50,7 +50,8 @@ func TestInsertsRacingHolderCompletionAllSucceed(t *testing.T) {
 	const callers = 6
 	times := storetest.Rounds(80)
 	s := in.Configured(func(c *pgxpool.Config) { c.MaxConns = callers + 1 })
-	single, whole := storetest.PlanOf(t, storetest.Deduped("a")), storetest.PlanOf(t, tree.New(storetest.Item{}).Add(storetest.Deduped("a"), tree.New(storetest.Item{})))
+	single, whole := storetest.PlanOf(t, storetest.Deduped("a")), storetest.PlanOf(t,
+		tree.New(storetest.Item{}).Add(storetest.Deduped("a"), tree.New(storetest.Item{})))
 	taken := 0
 	for range times {
 		in.Exec(`DELETE FROM coppice.jobs`)
@@ -141,7 +142,8 @@ func TestInsertWorksAtAnyDefaultIsolationLevel(t *testing.T) {
 		in := storetest.NewInserter(t)
 		s := in.Configured(func(c *pgxpool.Config) { c.ConnConfig.RuntimeParams["default_transaction_isolation"] = level })
 		plans := []*tree.Plan{
-			storetest.PlanOf(t, tree.New(storetest.Item{})), storetest.PlanOf(t, tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}))), storetest.PlanOf(t, sampleNodes(450, false)...),
+			storetest.PlanOf(t, tree.New(storetest.Item{})), storetest.PlanOf(t,
+				tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}))), storetest.PlanOf(t, sampleNodes(450, false)...),
 			storetest.PlanOf(t, storetest.Deduped("a"), storetest.Deduped("b")), storetest.PlanOf(t, storetest.Deduped("c")),
 		}
 		for range 10 {

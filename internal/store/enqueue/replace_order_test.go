@@ -76,7 +76,8 @@ func TestReplaceKeepsNoLockOnJobClaimedMeanwhile(t *testing.T) {
 	k := storetest.New(t)
 	w := k.Worker()
 	id := insertOne(k, storetest.Replacing("one", tree.MaxAttempts(1))).ID
-	commit := k.Lock(`UPDATE coppice.jobs SET state = 'running', worker_id = $2, claim_seq = 1, attempt = 1 WHERE id = $1`, int64(id), int64(w))
+	commit := k.Lock(`UPDATE coppice.jobs SET state = 'running', worker_id = $2, claim_seq = 1, attempt = 1 WHERE id = $1`,
+		int64(id), int64(w))
 	tx, err := k.DB.Pool.Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(context.Background()) }()
@@ -91,7 +92,8 @@ func TestReplaceKeepsNoLockOnJobClaimedMeanwhile(t *testing.T) {
 	k.WaitBlocked(1)
 	commit()
 	require.Equal(t, []store.Inserted{{ID: id, Duplicate: true}}, <-inserted)
-	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM (SELECT FROM coppice.jobs FOR UPDATE SKIP LOCKED) AS free`), "its outcome would wait for the caller's commit")
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM (SELECT FROM coppice.jobs FOR UPDATE SKIP LOCKED) AS free`),
+		"its outcome would wait for the caller's commit")
 }
 
 // One job completes and another fails while the insert looks up the holders of its keys.
@@ -142,7 +144,8 @@ func TestReplaceSucceedsWhenJobsStartDuringEachTry(t *testing.T) {
 		begun++
 	}
 	err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
-		rows, err := in.InsertTx(t.Context(), store.PgxTx(hookedTx{tx, map[string]func(){replaceLockSQL: claim}}), storetest.PlanOf(t, nodes...))
+		rows, err := in.InsertTx(t.Context(), store.PgxTx(hookedTx{tx, map[string]func(){replaceLockSQL: claim}}),
+			storetest.PlanOf(t, nodes...))
 		for i, row := range rows {
 			require.Equal(t, store.Inserted{ID: held[i].ID, Duplicate: true, Replaced: i >= begun}, row)
 		}
@@ -159,8 +162,10 @@ func TestReplaceAndSkipWorkInCallersTransaction(t *testing.T) {
 	held := in.MustInsert(tree.New(storetest.Item{Name: "first"}, tree.Dedup("replace")), tree.New(storetest.Item{}, tree.Dedup("skip")))
 	in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
 		rows, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t,
-			tree.New(storetest.Item{Name: name}, tree.Dedup("replace"), tree.OnDuplicate(tree.Replace), tree.Tags("a b", `c"d`), tree.Meta("k", "v"), tree.MaxAge(time.Hour)),
-			tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}, tree.Dedup("skip"), tree.OnDuplicate(tree.Skip)).Add(tree.New(storetest.Item{}))),
+			tree.New(storetest.Item{Name: name}, tree.Dedup("replace"), tree.OnDuplicate(tree.Replace), tree.Tags("a b", `c"d`),
+				tree.Meta("k", "v"), tree.MaxAge(time.Hour)),
+			tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}, tree.Dedup("skip"), tree.OnDuplicate(tree.Skip)).Add(
+				tree.New(storetest.Item{}))),
 		))
 		if err != nil {
 			return err
@@ -175,7 +180,8 @@ func TestReplaceAndSkipWorkInCallersTransaction(t *testing.T) {
 	require.Equal(t, []string{"a b", `c"d`}, row.Tags)
 	require.Equal(t, int64(3), row.ClaimSeq)
 	require.Equal(t, 2+3, in.JobCount())
-	require.Equal(t, 3, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND round = 1`), "roots with no children left to wait for")
+	require.Equal(t, 3, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'ready' AND round = 1`),
+		"roots with no children left to wait for")
 }
 
 // Children are added to a missing job through a pool of one connection.

@@ -31,7 +31,8 @@ func TestReplaceKeepsLiveJobsID(t *testing.T) {
 	w := k.Worker()
 	first := insertOne(k, storetest.Replacing("one", tree.Delay(time.Hour), tree.Tags("old"), tree.Group("g"), tree.MaxAttempts(3)))
 	require.Equal(t, store.Inserted{ID: first.ID}, first)
-	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true, Replaced: true}, insertOne(k, storetest.Replacing("two", tree.Queue("q"), tree.Priority(-3))))
+	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true, Replaced: true},
+		insertOne(k, storetest.Replacing("two", tree.Queue("q"), tree.Priority(-3))))
 	row := k.MustJob(first.ID)
 	require.JSONEq(t, `{"text":"two"}`, string(row.Args))
 	require.Equal(t, [3]any{"q", -3, tree.Ready}, [3]any{row.Queue, row.Priority, row.State})
@@ -42,12 +43,14 @@ func TestReplaceKeepsLiveJobsID(t *testing.T) {
 	require.NotNil(t, row.AgeFrom)
 
 	claims := k.MustClaim(w, "q", 1)
-	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, insertOne(k, storetest.Replacing("three")), "a running job is not replaced")
+	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, insertOne(k, storetest.Replacing("three")),
+		"a running job is not replaced")
 	require.JSONEq(t, `{"text":"two"}`, string(k.MustJob(first.ID).Args))
 	k.MustSettle(w, storetest.Failed(&claims[0]))
 	require.True(t, insertOne(k, storetest.Replacing("four")).Replaced, "a job waiting for a retry starts over")
 	require.Zero(t, k.MustJob(first.ID).Attempt)
-	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true}, insertOne(k, tree.New(storetest.Note{Text: "five"}, tree.Dedup("k"))), "ignore is the default")
+	require.Equal(t, store.Inserted{ID: first.ID, Duplicate: true},
+		insertOne(k, tree.New(storetest.Note{Text: "five"}, tree.Dedup("k"))), "ignore is the default")
 	claims = k.MustClaim(w, tree.DefaultQueue, 1)
 	plan, err := tree.NewFanOut(storetest.Tree())
 	require.NoError(t, err)
@@ -63,8 +66,10 @@ func TestReplaceKeepsLiveJobsID(t *testing.T) {
 func TestParentIsNotReplacedByLaterJobOfSameInsert(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	plan, err := tree.NewPlan(tree.New(storetest.Note{Text: "parent"}, tree.Dedup("k")).Add(storetest.Tree()), storetest.Replacing("a"), tree.New(storetest.Note{Text: "leaf"}, tree.Dedup("l")),
-		tree.New(storetest.Note{}, tree.Dedup("l")).Add(), tree.New(storetest.Note{Text: "new"}, tree.Dedup("l"), tree.OnDuplicate(tree.Replace)))
+	plan, err := tree.NewPlan(tree.New(storetest.Note{Text: "parent"}, tree.Dedup("k")).Add(storetest.Tree()),
+		storetest.Replacing("a"), tree.New(storetest.Note{Text: "leaf"}, tree.Dedup("l")),
+		tree.New(storetest.Note{}, tree.Dedup("l")).Add(), tree.New(storetest.Note{Text: "new"}, tree.Dedup("l"),
+			tree.OnDuplicate(tree.Replace)))
 	require.NoError(t, err)
 	rows, err := k.Insert(t.Context(), plan)
 	require.NoError(t, err)
@@ -85,7 +90,8 @@ func TestManyConcurrentReplacementsLeaveOneJob(t *testing.T) {
 	ids := make([]tree.ID, 50)
 	for i := range ids {
 		all.Go(func() {
-			plan, err := tree.NewPlan(storetest.Replacing(fmt.Sprint(i)), tree.New(storetest.Note{}, tree.Dedup(fmt.Sprint(50-i)), tree.OnDuplicate(tree.Replace)))
+			plan, err := tree.NewPlan(storetest.Replacing(fmt.Sprint(i)),
+				tree.New(storetest.Note{}, tree.Dedup(fmt.Sprint(50-i)), tree.OnDuplicate(tree.Replace)))
 			if err != nil {
 				t.Error(err)
 				return
@@ -142,7 +148,8 @@ func TestReplaceSerializesWithClaimOrCompletion(t *testing.T) {
 		w := k.Worker()
 		id := insertOne(k, storetest.Replacing("one")).ID
 		// Another transaction claims the job, or ends it, while the replacement waits for its row.
-		commit := k.Lock(`UPDATE coppice.jobs SET state = 'running', worker_id = $2, claim_seq = claim_seq + 1, attempt = 1 WHERE id = $1`, int64(id), int64(w))
+		commit := k.Lock(`UPDATE coppice.jobs SET state = 'running', worker_id = $2, claim_seq = claim_seq + 1, attempt = 1
+			WHERE id = $1`, int64(id), int64(w))
 		if ends {
 			commit()
 			commit = k.Lock(`DELETE FROM coppice.jobs WHERE id = $1`, int64(id))
@@ -170,7 +177,8 @@ func TestSkippedNodeIsDroppedWithItsSubtree(t *testing.T) {
 	}
 	held := k.MustInsert(skip("a"), skip("b"), tree.New(storetest.Task{}, tree.Dedup("c"), tree.Queue("else")), skip("x"))
 	plan, err := tree.NewPlan(
-		storetest.Tree(skip("a").Add(storetest.Tree()), storetest.Tree(skip("b")), skip("d")), // one child is skipped, one loses its only child, one is inserted
+		storetest.Tree(skip("a").Add(storetest.Tree()), storetest.Tree(skip("b")),
+			skip("d")), // one child is skipped, one loses its only child, one is inserted
 		skip("x").Add(storetest.Tree(storetest.Tree())),
 		storetest.Tree(),
 	)
@@ -211,9 +219,11 @@ func TestSkippedNodeIsDroppedWithItsSubtree(t *testing.T) {
 func TestHeldKeyBelowSkippedNodeIsIgnored(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	held := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("above")), tree.New(storetest.Task{}, tree.Dedup("below")), tree.New(storetest.Task{}, tree.Dedup("beside")))
+	held := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("above")), tree.New(storetest.Task{}, tree.Dedup("below")),
+		tree.New(storetest.Task{}, tree.Dedup("beside")))
 	skipped := func() *tree.Node {
-		return tree.New(storetest.Task{}, tree.Dedup("above"), tree.OnDuplicate(tree.Skip)).Add(storetest.Tree(tree.New(storetest.Task{}, tree.Dedup("below"))))
+		return tree.New(storetest.Task{}, tree.Dedup("above"), tree.OnDuplicate(tree.Skip)).Add(
+			storetest.Tree(tree.New(storetest.Task{}, tree.Dedup("below"))))
 	}
 	plan, err := tree.NewPlan(storetest.Tree(skipped(), storetest.Tree()))
 	require.NoError(t, err)

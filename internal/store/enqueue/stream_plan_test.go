@@ -28,9 +28,11 @@ func TestChildKeysAreLookedUpByIndexWithAnyStatistics(t *testing.T) {
 			k.Exec(`INSERT INTO coppice.results (parent_id, child_id, round, kind, child_key)
 				SELECT $1, 1000000 + i, 1, 'task', 'ended ' || i FROM generate_series(1, $2::bigint) i`, int64(id), existing)
 			k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, child_key, args)
-				SELECT 2000000 + i, $1, $1, 'dead', 'task', 'crowd', 'fatal', 'dead ' || i, '1' FROM generate_series(1, $2::bigint) i`, int64(id), existing)
+				SELECT 2000000 + i, $1, $1, 'dead', 'task', 'crowd', 'fatal', 'dead ' || i, '1'
+				FROM generate_series(1, $2::bigint) i`, int64(id), existing)
 			k.Exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, child_key, args)
-				SELECT 3000000 + i, $1, $1, 'ready', 'task', 'crowd', 'live ' || i, '1' FROM generate_series(1, $2::bigint) i`, int64(id), existing)
+				SELECT 3000000 + i, $1, $1, 'ready', 'task', 'crowd', 'live ' || i, '1'
+				FROM generate_series(1, $2::bigint) i`, int64(id), existing)
 			k.Exec(`UPDATE coppice.jobs SET pending = $2, dead = $2 WHERE id = $1`, int64(id), existing)
 			k.Exec(`SELECT setval('coppice.job_ids', 9000000)`)
 			if analyzed == "when full" {

@@ -90,7 +90,8 @@ func TestOnlyOpenJobAcceptsChildren(t *testing.T) {
 		}
 	}
 	first := tree.Priority(-1)
-	ids := k.MustInsert(storetest.OpenParent(), storetest.OpenParent(), storetest.OpenParent(), tree.New(storetest.Task{}, first), tree.New(storetest.Task{}, first), storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Delay(time.Hour)))
+	ids := k.MustInsert(storetest.OpenParent(), storetest.OpenParent(), storetest.OpenParent(), tree.New(storetest.Task{}, first),
+		tree.New(storetest.Task{}, first), storetest.Tree(storetest.Tree()), tree.New(storetest.Task{}, tree.Delay(time.Hour)))
 	_, err := k.Seal(t.Context(), ids[0])
 	require.NoError(t, err)
 	refuses(ids[0], store.NotOpenError{State: tree.Ready, Sealed: true})
@@ -137,7 +138,8 @@ func TestStreamOfKeyedChildrenCanRestart(t *testing.T) {
 	}
 	require.Equal(t, 500, k.MustAddChildren(id, nodes(0, 500)...).Made)
 	claims := k.MustClaim(w, tree.DefaultQueue, 5)
-	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], store.EndCancelled), storetest.Outcome(&claims[2], store.EndCompleted))
+	k.MustSettle(w, storetest.Completed(&claims[0]), storetest.Outcome(&claims[1], store.EndCancelled),
+		storetest.Outcome(&claims[2], store.EndCompleted))
 	got := k.MustAddChildren(id, nodes(0, 600)...)
 	require.Equal(t, 100, got.Made, "ready, running, completed and cancelled children already exist")
 	require.Equal(t, 500, got.Found)
@@ -253,7 +255,8 @@ func TestChildWithAncestorsDedupKeyReportsCycle(t *testing.T) {
 	s := k.WithPoolSize(1)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("above")).Add(tree.New(storetest.Task{}, tree.Open(time.Hour), tree.Dedup("parent"))), tree.New(storetest.Task{}, tree.Dedup("other")))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("above")).Add(
+		tree.New(storetest.Task{}, tree.Open(time.Hour), tree.Dedup("parent"))), tree.New(storetest.Task{}, tree.Dedup("other")))
 	for i, key := range []string{"above", "parent", "other"} {
 		plan := k.MustFanOut(tree.New(storetest.Task{}, tree.Dedup(key)))
 		want := &store.DuplicateError{Path: "child[0]", Key: key, ID: ids[i], Waits: key != "other"}

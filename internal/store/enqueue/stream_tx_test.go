@@ -23,7 +23,8 @@ func TestChildrenAndSealCommitWithCallersTransaction(t *testing.T) {
 	for _, size := range []int{3, 450} { // by arrays, and by COPY where the driver can
 		in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
 			id := in.Fixture.MustInsert(storetest.OpenParent())[0]
-			keyed := in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup(fmt.Sprint(name, size))))
+			keyed := in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a")),
+				tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup(fmt.Sprint(name, size))))
 			for range 2 { // the second call finds them
 				_, err := in.AddChildrenTx(t.Context(), tx, id, keyed)
 				require.NoError(t, err, name)
@@ -35,7 +36,8 @@ func TestChildrenAndSealCommitWithCallersTransaction(t *testing.T) {
 			woken, err := in.SealTx(t.Context(), tx, id)
 			require.NoError(t, err, name)
 			require.Empty(t, woken, "it has children")
-			require.Zero(t, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1`, id), "they are invisible before the commit")
+			require.Zero(t, in.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parent_id = $1`, id),
+				"they are invisible before the commit")
 			require.False(t, in.MustJob(id).Sealed)
 			want[id] = size + 2
 			// The planner settings of the key lookups must not leak into the caller's transaction.
@@ -55,7 +57,10 @@ func TestRollbackUndoesChildrenAndSeal(t *testing.T) {
 	id := in.Fixture.MustInsert(storetest.OpenParent())[0]
 	add := func(tx store.Tx) {
 		t.Helper()
-		for _, plan := range []*tree.Plan{in.MustFanOut(storetest.Tasks(3)...), in.MustFanOut(storetest.Tasks(450)...), in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Dedup("d")))} {
+		for _, plan := range []*tree.Plan{
+			in.MustFanOut(storetest.Tasks(3)...), in.MustFanOut(storetest.Tasks(450)...),
+			in.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Dedup("d"))),
+		} {
 			_, err := in.AddChildrenTx(t.Context(), tx, id, plan)
 			require.NoError(t, err)
 		}
@@ -83,7 +88,8 @@ func TestRefusedChildOrSealLeavesTransactionUsable(t *testing.T) {
 	in := storetest.NewInserter(t)
 	in.Exec(`CREATE TABLE orders (name text)`)
 	w := in.Worker()
-	ids := in.Fixture.MustInsert(storetest.OpenParent(), storetest.OpenParent(), storetest.OpenParent(), tree.New(storetest.Task{}, tree.Priority(-1), tree.Dedup("held")), tree.New(storetest.Task{}, tree.Priority(-2)))
+	ids := in.Fixture.MustInsert(storetest.OpenParent(), storetest.OpenParent(), storetest.OpenParent(),
+		tree.New(storetest.Task{}, tree.Priority(-1), tree.Dedup("held")), tree.New(storetest.Task{}, tree.Priority(-2)))
 	_, err := in.Seal(t.Context(), ids[0])
 	require.NoError(t, err)
 	in.MustAddChildren(ids[1], tree.New(storetest.Task{}, tree.Priority(-3), tree.Key("dead")))
@@ -161,7 +167,8 @@ func TestJobInsertedFilledAndSealedInOneTransactionRuns(t *testing.T) {
 	var ids [2]tree.ID
 	require.NoError(t, in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
 		on := store.PgxTx(tx)
-		rows, err := in.InsertTx(t.Context(), on, storetest.PlanOf(t, storetest.OpenParent(), tree.New(storetest.Task{}, tree.Open(time.Hour))))
+		rows, err := in.InsertTx(t.Context(), on,
+			storetest.PlanOf(t, storetest.OpenParent(), tree.New(storetest.Task{}, tree.Open(time.Hour))))
 		require.NoError(t, err)
 		ids = [2]tree.ID{rows[0].ID, rows[1].ID}
 		_, err = in.AddChildrenTx(t.Context(), on, ids[0], in.MustFanOut(storetest.Tree(), tree.New(storetest.Task{}, tree.Key("k"))))

@@ -51,7 +51,8 @@ func TestRefusedTreeLeavesTransactionUsable(t *testing.T) {
 		if err := exec(`INSERT INTO orders VALUES ('before')`); err != nil {
 			return err
 		}
-		p := storetest.PlanOf(t, tree.New(storetest.Item{}), tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}), tree.New(storetest.Item{}, tree.Dedup("held"))))
+		p := storetest.PlanOf(t, tree.New(storetest.Item{}),
+			tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}), tree.New(storetest.Item{}, tree.Dedup("held"))))
 		out, err := in.InsertTx(t.Context(), tx, p)
 		require.Equal(t, &store.DuplicateError{Path: "root[1]/1", Key: "held", ID: holder}, err, name)
 		require.Nil(t, out)
@@ -80,7 +81,8 @@ func TestPartlyFailedInsertLeavesNothingToCommit(t *testing.T) {
 	}
 	plans := map[string]*tree.Plan{
 		"chunks": storetest.PlanOf(t, root.Add(tree.New(storetest.Item{}, tree.Queue("refused")))),
-		"keyed":  storetest.PlanOf(t, tree.New(storetest.Item{}, tree.Dedup("a")), tree.New(storetest.Item{}, tree.Queue("refused"), tree.Dedup("b"))),
+		"keyed": storetest.PlanOf(t, tree.New(storetest.Item{}, tree.Dedup("a")),
+			tree.New(storetest.Item{}, tree.Queue("refused"), tree.Dedup("b"))),
 	}
 	for kind, p := range plans {
 		in.InEachTx(func(name string, tx store.Tx, _ func(string) error) error {
@@ -135,7 +137,8 @@ func TestCancelBetweenStatementsLeavesNothingToCommit(t *testing.T) {
 	}
 	for kind, p := range map[string]*tree.Plan{
 		"chunks": storetest.PlanOf(t, root),
-		"keyed":  storetest.PlanOf(t, tree.New(storetest.Item{}).Add(tree.New(storetest.Item{}), tree.New(storetest.Item{}, tree.Dedup("held")))),
+		"keyed": storetest.PlanOf(t, tree.New(storetest.Item{}).Add(
+			tree.New(storetest.Item{}), tree.New(storetest.Item{}, tree.Dedup("held")))),
 	} {
 		for n := range 3 {
 			err := in.InTx(pgx.TxOptions{}, func(tx pgx.Tx) error {
@@ -158,7 +161,8 @@ func TestCancelledInsertLeaksNoConnectionOrRow(t *testing.T) {
 	in := storetest.NewInserter(t)
 	for _, p := range []*tree.Plan{
 		storetest.PlanOf(t, tree.New(storetest.Item{}, tree.Dedup("one"))),
-		storetest.PlanOf(t, sampleNodes(300, false)...), storetest.PlanOf(t, sampleNodes(500, false)...), storetest.PlanOf(t, sampleNodes(500, true)...),
+		storetest.PlanOf(t, sampleNodes(300, false)...), storetest.PlanOf(t, sampleNodes(500, false)...), storetest.PlanOf(t,
+			sampleNodes(500, true)...),
 	} {
 		release := in.LockJobs()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -193,14 +197,16 @@ func TestDurationsCountFromInsertNotTransactionStart(t *testing.T) {
 	require.NoError(t, err)
 	in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
 		require.NoError(t, exec(`SELECT pg_sleep(0.1)`))
-		_, err := in.InsertTx(t.Context(), tx, storetest.PlanOf(t, tree.New(storetest.Task{}, append(durations, tree.Open(time.Minute))...)))
+		_, err := in.InsertTx(t.Context(), tx,
+			storetest.PlanOf(t, tree.New(storetest.Task{}, append(durations, tree.Open(time.Minute))...)))
 		require.NoError(t, err, name)
 		_, err = in.InsertTx(t.Context(), tx, replacing)
 		require.NoError(t, err, name)
 		_, err = in.AddChildrenTx(t.Context(), tx, id, in.MustFanOut(nodes...))
 		require.NoError(t, err, name)
 		return exec(`DO $$ BEGIN IF (SELECT count(*) <> 452
-				OR min(least(run_at, deadline_at - interval '1 minute', seal_by, coalesce(age_from, created_at) + interval '1 minute')) < now() + interval '60.1 seconds'
+				OR min(least(run_at, deadline_at - interval '1 minute', seal_by,
+				coalesce(age_from, created_at) + interval '1 minute')) < now() + interval '60.1 seconds'
 			FROM coppice.jobs WHERE xmin::text::bigint >= pg_current_xact_id()::text::bigint AND deadline_at IS NOT NULL)
 			THEN RAISE 'a span began with the transaction'; END IF; END $$`)
 	})
@@ -211,14 +217,16 @@ func TestDurationsCountFromRestoreNotTransactionStart(t *testing.T) {
 	in := storetest.NewInserter(t)
 	w := in.Worker()
 	in.InEachTx(func(name string, tx store.Tx, exec func(string) error) error {
-		ids := in.Fixture.MustInsert(tree.New(storetest.Task{}, tree.MaxAge(time.Minute)), tree.New(storetest.Task{}, tree.Open(time.Minute)))
+		ids := in.Fixture.MustInsert(tree.New(storetest.Task{}, tree.MaxAge(time.Minute)),
+			tree.New(storetest.Task{}, tree.Open(time.Minute)))
 		in.Kill(w, tree.DefaultQueue, 1)
 		_, err := in.DeadLetter(t.Context(), ids[1], store.ScopeJob, storetest.Actor(), nil)
 		require.NoError(t, err)
 		require.NoError(t, exec(`SELECT pg_sleep(0.1)`))
 		_, err = in.RestoreTx(t.Context(), tx, ids, store.RestoreOptions{Delay: time.Minute}, storetest.Actor())
 		require.NoError(t, err, name)
-		return exec(`DO $$ BEGIN IF (SELECT count(*) <> 2 OR min(least(CASE WHEN state = 'scheduled' THEN run_at END, age_from + interval '1 minute', seal_by))
+		return exec(`DO $$ BEGIN IF (SELECT count(*) <> 2 OR min(least(CASE WHEN state = 'scheduled' THEN run_at END,
+			age_from + interval '1 minute', seal_by))
 				< now() + interval '60.1 seconds' FROM coppice.jobs WHERE id IN (` + ids[0].String() + `, ` + ids[1].String() + `))
 			THEN RAISE 'a span began with the transaction'; END IF; END $$`)
 	})

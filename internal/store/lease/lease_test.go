@@ -98,7 +98,8 @@ func TestLeaseDoesNotExpireRightAfterServerStart(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	k.Exec(`UPDATE coppice.workers SET beat_at = now() - interval '100 years', expires_at = now() - interval '1 hour' WHERE id = $1`, int64(w))
+	k.Exec(`UPDATE coppice.workers SET beat_at = now() - interval '100 years', expires_at = now() - interval '1 hour'
+		WHERE id = $1`, int64(w))
 	missed := func() int {
 		n, err := k.CountUnrescued(t.Context())
 		require.NoError(t, err)
@@ -202,12 +203,14 @@ func TestOutageDoesNotCountAgainstLease(t *testing.T) {
 	hoursLeft := map[tree.WorkerID]int{}
 	for expired, left := range map[int]int{31: 21, 60: -8, 1: 30} { // lapsed in the outage; dead before it; renewed since
 		w := k.Worker()
-		k.Exec(`UPDATE coppice.workers SET beat_at = now() - make_interval(hours => $2), expires_at = now() + make_interval(hours => 30 - $2) WHERE id = $1`, int64(w), expired)
+		k.Exec(`UPDATE coppice.workers SET beat_at = now() - make_interval(hours => $2),
+			expires_at = now() + make_interval(hours => 30 - $2) WHERE id = $1`, int64(w), expired)
 		hoursLeft[w] = left
 	}
 	require.NoError(t, k.ExtendLeases(t.Context(), func() time.Duration { return 22 * time.Hour }))
 	for w, left := range hoursLeft {
-		require.Equal(t, left, k.QueryInt(`SELECT (extract(epoch FROM expires_at - now()) / 3600)::integer FROM coppice.workers WHERE id = $1`, int64(w)))
+		require.Equal(t, left, k.QueryInt(`SELECT (extract(epoch FROM expires_at - now()) / 3600)::integer FROM coppice.workers
+			WHERE id = $1`, int64(w)))
 	}
 }
 
@@ -217,7 +220,8 @@ func TestSilentWorkersLeaseIsExtendedForThreeOutages(t *testing.T) {
 	w, born, err := k.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{tree.DefaultQueue}, Lease: time.Hour})
 	require.NoError(t, err)
 	survives := func(outage time.Duration) bool {
-		k.Exec(`UPDATE coppice.workers SET beat_at = beat_at - $1::interval, expires_at = expires_at - $1::interval, outage_at = outage_at - $1::interval`, outage)
+		k.Exec(`UPDATE coppice.workers SET beat_at = beat_at - $1::interval, expires_at = expires_at - $1::interval,
+			outage_at = outage_at - $1::interval`, outage)
 		for range 5 { // reapers
 			require.NoError(t, k.ExtendLeases(t.Context(), func() time.Duration { return outage }))
 		}

@@ -15,7 +15,8 @@ import (
 func TestJobStartedAfterRescueReadIsLost(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.OnLost(tree.LostDeadLetter))))
+	ids := k.MustInsert(tree.New(storetest.Task{}),
+		tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.OnLost(tree.LostDeadLetter))))
 	w := k.Worker()
 	got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 2, WorkKinds: []string{"task"}})
 	require.NoError(t, err)

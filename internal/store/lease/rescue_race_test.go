@@ -117,7 +117,8 @@ func TestRescueStartsWithOldestLeaseAndSkipsLockedWorker(t *testing.T) {
 	k := storetest.New(t)
 	k.Exec(`CREATE TABLE rescued (n serial, id bigint);
 		CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO rescued (id) VALUES (old.id); RETURN NULL; END $$;
-		CREATE TRIGGER note AFTER UPDATE ON coppice.jobs FOR EACH ROW WHEN (old.state = 'running' AND new.state <> 'running') EXECUTE FUNCTION note()`)
+		CREATE TRIGGER note AFTER UPDATE ON coppice.jobs FOR EACH ROW WHEN (old.state = 'running' AND new.state <> 'running')
+		EXECUTE FUNCTION note()`)
 	ids := k.MustInsert(storetest.Tasks(4)...)
 	for _, hours := range []int{2, 4, 1, 3} {
 		w := k.Worker()

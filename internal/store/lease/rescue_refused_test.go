@@ -18,11 +18,13 @@ func TestRejectedJobDoesNotBlockRescue(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	first, second := k.Worker(), k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(1)), tree.New(storetest.Task{}, tree.MaxAttempts(1)), tree.New(storetest.Task{}, tree.MaxAttempts(1)))
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.MaxAttempts(1)), tree.New(storetest.Task{}, tree.MaxAttempts(1)),
+		tree.New(storetest.Task{}, tree.MaxAttempts(1)))
 	require.Len(t, k.MustClaim(first, tree.DefaultQueue, 3), 3)
 	other := k.MustInsert(tree.New(storetest.Task{}))
 	require.Len(t, k.MustClaim(second, tree.DefaultQueue, 1), 1)
-	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, queue, kind, args, reason) VALUES ($1, $1, 'dead', 'default', 'task', '{}', 'fatal')`, int64(ids[1]))
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, queue, kind, args, reason)
+		VALUES ($1, $1, 'dead', 'default', 'task', '{}', 'fatal')`, int64(ids[1]))
 	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * (100 - id)`) // the first expired earliest
 
 	got, err := k.Rescue(t.Context(), 100)
@@ -68,7 +70,8 @@ func TestTakeOverSkipsRejectedJob(t *testing.T) {
 	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 3), 3)
 	other := k.MustInsert(tree.New(storetest.Task{}))
 	require.Len(t, k.MustClaim(k.Worker(), tree.DefaultQueue, 1), 1)
-	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, queue, kind, args, reason) VALUES ($1, $1, 'dead', 'default', 'task', '{}', 'fatal')`, int64(ids[0]))
+	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, queue, kind, args, reason)
+		VALUES ($1, $1, 'dead', 'default', 'task', '{}', 'fatal')`, int64(ids[0]))
 	got, err := k.TakeOver(t.Context(), k.Worker())
 	require.NoError(t, err)
 	require.Equal(t, []int{3, 1}, []int{got.Retried, got.Workers}, "jobs of both workers are rescued, and the first still has one")
@@ -84,7 +87,8 @@ func TestLockedJobDoesNotBlockRescue(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	first, second := k.Worker(), k.Worker()
-	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.MaxAttempts(1)), tree.New(storetest.Task{}, tree.MaxAttempts(1))), tree.New(storetest.Task{}))
+	ids := k.MustInsert(tree.New(storetest.Task{}), tree.New(storetest.Task{}), tree.New(storetest.Task{}).Add(
+		tree.New(storetest.Task{}, tree.MaxAttempts(1)), tree.New(storetest.Task{}, tree.MaxAttempts(1))), tree.New(storetest.Task{}))
 	require.Len(t, k.MustClaim(first, tree.DefaultQueue, 4), 4)
 	require.Len(t, k.MustClaim(second, tree.DefaultQueue, 2), 1)
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = ANY ($1) FOR UPDATE`, ids[1:3])
@@ -140,7 +144,9 @@ func TestWorkerWithoutLeaseClaimsNothing(t *testing.T) {
 	k.MustInsert(tree.New(storetest.Task{}))
 	w := k.Worker()
 	claim := func() *store.Claimed {
-		got, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}, Promote: true})
+		got, err := k.Claim(t.Context(), store.ClaimRequest{
+			WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"task"}, Promote: true,
+		})
 		require.NoError(t, err)
 		return got
 	}
@@ -175,7 +181,8 @@ func TestManyExpiredWorkersAreRescuedInOneCall(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.workers (id, started_at, expires_at, beat_at, pid, name, host, queues, kinds, finalizes)
 		SELECT -n, started_at, now() - interval '1 hour', now() - interval '1 hour 1 second', pid, name, host, queues, kinds, finalizes
 		FROM coppice.workers, generate_series(1, 250) AS n WHERE id = $1`, int64(last))
-	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * CASE WHEN id = $1 THEN 1 ELSE 100 END WHERE id > 0`, int64(last))
+	k.Exec(`UPDATE coppice.workers SET expires_at = now() - interval '1 minute' * CASE WHEN id = $1 THEN 1 ELSE 100 END
+		WHERE id > 0`, int64(last))
 	got, err := k.Rescue(t.Context(), 100)
 	require.True(t, store.IsLockedOut(err), err)
 	require.Equal(t, 251, got.Workers)

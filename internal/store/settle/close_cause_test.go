@@ -26,7 +26,8 @@ func TestFailFastErrorNamesLeafAndItsError(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.FailFastParent(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{})), tree.New(storetest.Task{}, tree.Queue("slow"))), storetest.Tree(storetest.Tree())))
+	ids := k.MustInsert(storetest.FailFastParent(storetest.FailFastParent(storetest.FailFastParent(tree.New(storetest.Task{})),
+		tree.New(storetest.Task{}, tree.Queue("slow"))), storetest.Tree(storetest.Tree())))
 	running := k.MustClaim(w, "slow", 1)
 	leaf := k.KillWithError(w, tree.DefaultQueue, "no such file")
 	cascade(k, ids[0])
@@ -44,12 +45,15 @@ func TestFailFastErrorsShareOneFingerprint(t *testing.T) {
 	const queue = `a\"b`
 	k := storetest.New(t)
 	w := k.Worker()
-	for _, text := range []string{"", `open "a": it's gone`, "two\nlines", "run `ls` first", `in C:\`, "it was sealed", strings.Repeat(`\`, 501)} {
+	for _, text := range []string{
+		"", `open "a": it's gone`, "two\nlines", "run `ls` first", `in C:\`, "it was sealed", strings.Repeat(`\`, 501),
+	} {
 		root := k.MustInsert(storetest.FailFastParent(tree.New(storetest.Task{}, tree.Queue(queue))))[0]
 		k.KillWithError(w, queue, text)
 		cascade(k, root)
 		require.Equal(t, "job # died in queue #: #", tree.FoldError(k.MustJob(root).Error), text)
-		require.Equal(t, tree.Fingerprint(k.MustJob(root).Error), k.QueryText(`SELECT fingerprint FROM coppice.dead_jobs WHERE id = $1`, int64(root)), text)
+		require.Equal(t, tree.Fingerprint(k.MustJob(root).Error),
+			k.QueryText(`SELECT fingerprint FROM coppice.dead_jobs WHERE id = $1`, int64(root)), text)
 	}
 }
 

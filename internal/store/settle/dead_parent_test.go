@@ -99,7 +99,8 @@ func TestSettleFindsParentThatDiesMeanwhile(t *testing.T) {
 	require.NoError(t, err)
 	_, err = tx.Exec(t.Context(), `DELETE FROM coppice.jobs WHERE id = $1`, int64(ids[0]))
 	require.NoError(t, err)
-	got := settleAfterLock(k, func() { require.NoError(t, tx.Commit(t.Context())) }, w, storetest.Completed(&claims[0]), storetest.Dead(&claims[1]))
+	got := settleAfterLock(k, func() { require.NoError(t, tx.Commit(t.Context())) }, w, storetest.Completed(&claims[0]),
+		storetest.Dead(&claims[1]))
 	require.Empty(t, got.Lost)
 	require.Equal(t, [4]int{0, 1, 1, 0}, storetest.Counters(k.MustJob(ids[0])))
 }

@@ -127,7 +127,9 @@ func TestLostOutcomesDoNotBlockRestOfBatch(t *testing.T) {
 // A worker that lost a job and claimed it again may have both outcomes in one batch.
 func TestSettleDistinguishesTwoClaimsOfOneJob(t *testing.T) {
 	t.Parallel()
-	for name, end := range map[string]func(*store.Claim) store.Ending{"completed": storetest.Completed, "dead": storetest.Dead, "failed": storetest.Failed} {
+	for name, end := range map[string]func(*store.Claim) store.Ending{
+		"completed": storetest.Completed, "dead": storetest.Dead, "failed": storetest.Failed,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
@@ -136,7 +138,8 @@ func TestSettleDistinguishesTwoClaimsOfOneJob(t *testing.T) {
 			old := k.MustClaim(w, tree.DefaultQueue, 10)
 			k.MustSettle(w, storetest.Outcome(&old[0], store.EndReleased), storetest.Outcome(&old[1], store.EndReleased))
 			now := k.MustClaim(w, tree.DefaultQueue, 10)
-			got, err := k.Settle(t.Context(), w, []store.Ending{storetest.Dead(&old[0]), end(&now[0]), storetest.Completed(&old[1]), end(&now[1])})
+			got, err := k.Settle(t.Context(), w,
+				[]store.Ending{storetest.Dead(&old[0]), end(&now[0]), storetest.Completed(&old[1]), end(&now[1])})
 			require.NoError(t, err)
 			require.ElementsMatch(t, []store.Fence{old[0].Fence, old[1].Fence}, got.Lost)
 		})
@@ -154,7 +157,8 @@ func TestDuplicateOutcomeInBatchIsWrittenOnce(t *testing.T) {
 				c := claim(k, w)
 				e := storetest.AllOutcomes(c)[end]
 				k.MustSettle(w, e, e)
-				places := k.QueryInt(`SELECT (SELECT count(*) FROM coppice.jobs WHERE id = $1) + (SELECT count(*) FROM coppice.history WHERE id = $1)
+				places := k.QueryInt(`SELECT (SELECT count(*) FROM coppice.jobs WHERE id = $1)
+					+ (SELECT count(*) FROM coppice.history WHERE id = $1)
 					+ (SELECT count(*) FROM coppice.dead_jobs WHERE id = $1)`, int64(c.ID))
 				require.Equal(t, 1, places, end)
 				errorRows := k.QueryInt(`SELECT count(*) FROM coppice.job_errors WHERE job_id = $1`, int64(c.ID))

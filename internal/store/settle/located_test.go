@@ -35,8 +35,10 @@ func TestSettleByLocationMatchesSettleByID(t *testing.T) {
 		config.ConnConfig.DefaultQueryExecMode, config.ConnConfig.Tracer = mode, r
 		s, _ := k.WithConfig(config)
 		s = storetest.SettlingByLocation(s)
-		keyed := storetest.Tree(tree.New(storetest.Task{}, tree.Key("a")), tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup("d")), storetest.Tree(storetest.Tasks(7)...))
-		ids := k.MustInsert(append(storetest.Tasks(7), keyed, storetest.Tree(storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(tree.MaxDuration))))...)
+		keyed := storetest.Tree(tree.New(storetest.Task{}, tree.Key("a")),
+			tree.New(storetest.Task{}, tree.Key("b"), tree.Dedup("d")), storetest.Tree(storetest.Tasks(7)...))
+		ids := k.MustInsert(append(storetest.Tasks(7), keyed,
+			storetest.Tree(storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(tree.MaxDuration))))...)
 		_, err = k.Await(t.Context(), []store.Awaited{{ID: ids[1]}, {ID: ids[7]}})
 		require.NoError(t, err)
 		for claims := k.MustClaim(w, tree.DefaultQueue, 100); len(claims) > 0; claims = k.MustClaim(w, tree.DefaultQueue, 100) {
@@ -60,7 +62,8 @@ func TestSettleByLocationMatchesSettleByID(t *testing.T) {
 			all = append(all, got)
 			const varying = `- '{claim_seq,run_at,created_at,started_at,finished_at}'::text[]`
 			tables += k.QueryText(`SELECT concat_ws(E'\n',
-				(SELECT string_agg(concat(to_jsonb(h) ` + varying + ` - 'result', result), E'\n' ORDER BY id) FROM (SELECT * FROM coppice.history) h),
+				(SELECT string_agg(concat(to_jsonb(h) ` + varying + ` - 'result', result), E'\n' ORDER BY id)
+				FROM (SELECT * FROM coppice.history) h),
 				(SELECT string_agg((to_jsonb(j) ` + varying + `)::text, E'\n' ORDER BY id) FROM coppice.jobs j),
 				(SELECT string_agg(r::text, E'\n' ORDER BY child_id) FROM coppice.results r))`)
 		}
@@ -137,7 +140,8 @@ func TestStaleLocationStillSettlesTheRightJob(t *testing.T) {
 			require.Empty(t, got.Lost)
 			require.Len(t, got.Ready[tree.DefaultQueue], 1)
 			require.Equal(t, tree.Running, k.MustJob(other.ID).State)
-			require.Equal(t, settle.MinLocated, k.QueryInt(`SELECT count(*) FROM coppice.results WHERE (value ->> 'id')::bigint = child_id`))
+			require.Equal(t, settle.MinLocated,
+				k.QueryInt(`SELECT count(*) FROM coppice.results WHERE (value ->> 'id')::bigint = child_id`))
 		})
 	}
 }

@@ -101,7 +101,9 @@ func TestLockReleasedBeforeHolderLookupIsNotAnError(t *testing.T) {
 	k.MustClaim(k.Worker(), tree.DefaultQueue, 1)
 	k.Exec(`UPDATE coppice.workers SET expires_at = '-infinity'`)
 	held := func() *store.Store {
-		return k.WithHooks(storetest.Hook{Before: "WITH live AS", Do: k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(id))})
+		return k.WithHooks(storetest.Hook{
+			Before: "WITH live AS", Do: k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(id)),
+		})
 	}
 	rescued, err := held().Rescue(t.Context(), 10)
 	require.NoError(t, err)

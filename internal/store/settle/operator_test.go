@@ -73,7 +73,8 @@ func TestSettleSucceedsAfterConcurrentParentChange(t *testing.T) {
 		"hold": `held = true`, "priority": `priority = 7`, "policy": `on_dead = 'proceed'`, "due time": `run_at = now() + interval '1 hour'`,
 	} {
 		for end := range map[string]bool{"completed": true, "dead": true, "cancelled": true} {
-			ids := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}, tree.Queue("left")), tree.New(storetest.Task{}, tree.Queue("left"))))
+			ids := k.MustInsert(tree.New(storetest.Task{}).Add(
+				tree.New(storetest.Task{}, tree.Queue("left")), tree.New(storetest.Task{}, tree.Queue("left"))))
 			claims := k.MustClaim(w, "left", 10)
 			require.Len(t, claims, 2)
 			k.MustSettle(w, storetest.Completed(&claims[0]))
@@ -105,7 +106,8 @@ func TestSettleIsLostAfterConcurrentFenceChange(t *testing.T) {
 			w := k.Worker()
 			for end := range storetest.AllOutcomes(&store.Claim{}) {
 				c := claim(k, w)
-				commit := k.Lock(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL, claim_seq = claim_seq + 1 WHERE id = $1`, int64(c.ID))
+				commit := k.Lock(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL, claim_seq = claim_seq + 1
+					WHERE id = $1`, int64(c.ID))
 				got := settleAfterLock(k, commit, w, storetest.AllOutcomes(c)[end])
 				require.Equal(t, []store.Fence{c.Fence}, got.Lost, end)
 				require.Equal(t, tree.Ready, k.MustJob(c.ID).State)

@@ -86,7 +86,8 @@ func TestConcurrentSettlesOfOneBatchEndEachJobOnce(t *testing.T) {
 	k.WatchReadiness()
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range times {
-		k.MustInsert(append(storetest.ParentsOfTwo(5, tree.OnDead(tree.Proceed)), tree.New(storetest.Task{}), tree.New(storetest.Task{}))...)
+		k.MustInsert(append(storetest.ParentsOfTwo(5, tree.OnDead(tree.Proceed)), tree.New(storetest.Task{}),
+			tree.New(storetest.Task{}))...)
 		for claims := k.MustClaim(w, tree.DefaultQueue, 100); len(claims) > 0; claims = k.MustClaim(w, tree.DefaultQueue, 100) {
 			all := shuffled(rng, claims)
 			got := make([]*store.Settled, 2)

@@ -91,7 +91,8 @@ func TestConcurrentFinalizersWakeTheirParentOnce(t *testing.T) {
 	leaves := k.MustClaim(w, tree.DefaultQueue, 4*trees)
 	require.Len(t, leaves, 4*trees)
 	for i := 0; i < len(leaves); i += 4 {
-		woke := race(t, s, w, storetest.Completed(&leaves[i]), storetest.Completed(&leaves[i+1]), storetest.Completed(&leaves[i+2]), storetest.Completed(&leaves[i+3]))
+		woke := race(t, s, w, storetest.Completed(&leaves[i]), storetest.Completed(&leaves[i+1]), storetest.Completed(&leaves[i+2]),
+			storetest.Completed(&leaves[i+3]))
 		require.Equal(t, 2, woke)
 		middle := k.MustClaim(w, "middle", 10)
 		require.Len(t, middle, 2)
@@ -132,7 +133,8 @@ func TestFinalizersRaceLeavesOfTheirSiblings(t *testing.T) {
 		k.MustSettle(w, storetest.Completed(&first[i]))
 		middle := k.MustClaim(w, "middle", 10)
 		require.Len(t, middle, 1)
-		require.Equal(t, 1, race(t, s, w, storetest.Completed(&middle[0]), storetest.Completed(&leaves[2*i]), storetest.Completed(&leaves[2*i+1])))
+		require.Equal(t, 1, race(t, s, w, storetest.Completed(&middle[0]), storetest.Completed(&leaves[2*i]),
+			storetest.Completed(&leaves[2*i+1])))
 		middle = k.MustClaim(w, "middle", 10)
 		require.Len(t, middle, 1)
 		require.Empty(t, k.MustClaim(w, "roots", 10), "a root ran before its children")
@@ -178,7 +180,9 @@ func TestSixtyFourChildrenSettleConcurrently(t *testing.T) {
 	const children = 64
 	times := storetest.Rounds(25)
 	ends := []func(*store.Claim) store.Ending{
-		storetest.Completed, storetest.Completed, storetest.Dead, func(c *store.Claim) store.Ending { return storetest.Outcome(c, store.EndCancelled) },
+		storetest.Completed, storetest.Completed, storetest.Dead, func(c *store.Claim) store.Ending {
+			return storetest.Outcome(c, store.EndCancelled)
+		},
 	}
 	k := storetest.New(t)
 	s, w := k.WithPoolSize(children), k.Worker()
