@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -33,7 +34,7 @@ func (e *exclusions) add(now time.Duration, ids ...tree.ID) {
 	e.ids = append(e.ids, ids...)
 }
 
-func (e *exclusions) addUnreadable(now time.Duration, jobs ...*store.UnreadableError) {
+func (e *exclusions) addUnreadable(now time.Duration, jobs ...*claim.UnreadableError) {
 	e.preview, e.unreadable = true, true
 	for _, job := range jobs {
 		if job.ID != 0 && len(e.ids) < maxUnreadable {
@@ -51,11 +52,11 @@ func (e *exclusions) expire(now time.Duration) {
 
 // send makes a claim. A claim that cannot be read still commits and keeps its jobs from other workers, so after one the
 // fetcher checks that it can read the next jobs, and skips those that it cannot.
-func (c *claimer) send(ctx context.Context, request store.ClaimRequest) (*store.Claimed, error) {
-	s := c.set.client.store
+func (c *claimer) send(ctx context.Context, request claim.Request) (*claim.Result, error) {
+	db := c.set.client.db
 	if c.excluded.preview {
-		found, err := s.Unreadable(ctx, request)
-		if err != nil && !store.IsUnencodable(err) { // that error rolls a claim back, and excludeRejected handles it
+		found, err := claim.Unreadable(ctx, db, request)
+		if err != nil && !pgdb.IsUnencodable(err) { // that error rolls a claim back, and excludeRejected handles it
 			return nil, err
 		}
 		if len(found) > 0 {
@@ -63,8 +64,8 @@ func (c *claimer) send(ctx context.Context, request store.ClaimRequest) (*store.
 			return nil, fmt.Errorf("claim from queue %q: %w", c.queue, found[0])
 		}
 	}
-	got, err := s.Claim(ctx, request)
-	if unreadable := (*store.UnreadableError)(nil); errors.As(err, &unreadable) {
+	got, err := c.state.Claim(ctx, db, request, c.set.sinceStart)
+	if unreadable := (*claim.UnreadableError)(nil); errors.As(err, &unreadable) {
 		c.excluded.addUnreadable(c.set.sinceStart(), unreadable)
 	} else if err == nil && len(got.Jobs) > 0 {
 		c.excluded.preview = false
@@ -73,11 +74,15 @@ func (c *claimer) send(ctx context.Context, request store.ClaimRequest) (*store.
 }
 
 // excludeRejected finds the jobs that made the database reject a claim, and excludes them from the next claims.
-func (c *claimer) excludeRejected(ctx context.Context, request *store.ClaimRequest, cause error) {
-	ids, err := c.set.client.store.Unclaimable(ctx, *request)
+func (c *claimer) excludeRejected(ctx context.Context, request *claim.Request, cause error) {
+	ids, err := claim.Unclaimable(ctx, c.set.client.db, *request)
 	if err != nil || len(ids) == 0 {
 		return
 	}
 	c.excluded.add(c.claimedAt, ids...)
-	c.set.logs.rejectedClaims.Failed(cause, "queue", c.queue, "jobs", len(ids), "first", int64(ids[0]))
+	c.logRejected(cause, ids)
+}
+
+func (f *fetcher) logRejected(cause error, ids []tree.ID) {
+	f.set.logs.rejectedClaims.Failed(cause, "queue", f.queue, "jobs", len(ids), "first", int64(ids[0]))
 }

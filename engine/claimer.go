@@ -2,11 +2,11 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/coppicehq/coppice/internal/backoff"
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -21,15 +21,15 @@ const (
 // claimer is the state of a fetcher's claiming goroutine. Times are relative to the worker's start.
 type claimer struct {
 	*fetcher
-	keyed, flowing bool
-	cursor         cursor
-	excluded       exclusions
+	state    claim.State
+	excluded exclusions
+	headScan <-chan headScanResult // of the latest scan, which sends once
 
 	drained bool // the last claim took all the jobs that it could
 	promote bool // the next claim also makes due jobs ready
 
-	size         store.BatchSize // how many rows a statement of a claim may change
-	failures     int             // consecutive failed claims
+	size         pgdb.BatchSize // how many rows a statement of a claim may change
+	failures     int            // consecutive failed claims
 	backoffUntil time.Duration
 
 	claimedAt  time.Duration // the end of the last claim
@@ -64,41 +64,38 @@ func (c *claimer) claim(ctx context.Context, want int) {
 	got, err := c.send(claimCtx, request)
 	c.claimedAt = set.sinceStart()
 	if err != nil {
-		c.failed(claimCtx, &request, err, began)
+		c.failed(claimCtx, &request, err)
 	} else {
-		c.succeeded(&request, got, began)
+		c.succeeded(&request, got)
 	}
-	c.sendScout(ctx)
+	c.startHeadScan(ctx)
 }
 
 // request builds the next claim's request, and consumes the wake-ups that this claim serves.
-func (c *claimer) request(want int, now time.Duration) store.ClaimRequest {
+func (c *claimer) request(want int, now time.Duration) claim.Request {
 	c.woken.Store(false) // before reading scheduled, because wake sets scheduled first
 	if c.scheduled.Swap(false) || c.promoteIn(now) <= 0 {
 		c.promote = true
 	}
+	c.finishHeadScan() // after the wake-up is consumed, because a scan sends its result first
 	c.excluded.expire(now)
-	maxRows := c.size.Of(maxClaim)
+	maxRows := c.size.Limit(maxClaim)
 	limit := min(want, maxRows)
 	if c.excluded.preview {
 		limit = min(limit, maxPreview)
 	}
-	request := store.ClaimRequest{
-		WorkerID: c.set.ID(), Queue: c.queue, WorkKinds: c.set.workKinds, FinalizeKinds: c.set.finalizeKinds,
-		Limit: limit, Most: maxRows, Free: c.free(), Keyed: c.keyed, Flowing: c.flowing, Except: c.excluded.ids,
-		Within: c.cursor.ranges(now, &c.known), Promote: c.promote,
-		UnparkedFor: c.cursor.unparkedFor(now), PastBlocked: c.cursor.blocked(now),
-		MaxBytes: maxPrefetchBytes + c.slots*tree.MaxArgsBytes, // the number to prefetch assumes jobs as small as the last ones
-	}
-	c.cursor.due.apply(&request)
-	if c.promote = request.Promote; c.promote {
+	if c.promote {
 		c.dueAt.Store(0) // the claim returns the next due time
 	}
-	return request
+	return claim.Request{
+		WorkerID: c.set.ID(), Queue: c.queue, WorkKinds: c.set.workKinds, FinalizeKinds: c.set.finalizeKinds,
+		Limit: limit, MaxRows: maxRows, FreeSlots: c.freeSlots(), Promote: c.promote, Ranges: c.cursor.Ranges(), Exclude: c.excluded.ids,
+		MaxBytes: maxPrefetchBytes + c.slots*tree.MaxArgsBytes, // the number to prefetch assumes jobs as small as the last ones
+	}
 }
 
-// free returns the number of free slots for store.ClaimRequest. It returns -1 for none, because 0 means unlimited.
-func (c *claimer) free() int {
+// freeSlots returns -1 if no slot is free, because 0 means unlimited in a [claim.Request].
+func (c *claimer) freeSlots() int {
 	if free := c.slots - int(c.held.Load()); free > 0 {
 		return free
 	}
@@ -106,67 +103,53 @@ func (c *claimer) free() int {
 }
 
 // succeeded records the result of a claim and hands its jobs to the slots.
-func (c *claimer) succeeded(request *store.ClaimRequest, got *store.Claimed, began time.Duration) {
+func (c *claimer) succeeded(request *claim.Request, got *claim.Result) {
 	set := c.set
 	set.logs.claimFailures.Recovered()
 	set.held.health.succeeded(c.queue, len(got.Jobs))
 	c.failures = 0
-	if len(got.Jobs) > 0 || got.Due > 0 || got.More { // a claim that changed no rows does not test the batch size
-		c.size.Through(request.Most)
+	if len(got.Jobs) > 0 || got.Promoted > 0 || got.More { // a claim that changed no rows does not test the batch size
+		c.size.Grow(request.MaxRows)
 	}
-	c.cursor.due.took(request, got)
 	if c.promote {
 		c.promotedAt = c.claimedAt
 		if got.NoLease {
 			set.renewSoon()
 		}
-		c.promote = got.Due >= request.Limit // a full batch was due, so there may be more
+		c.promote = got.Promoted >= request.Limit // a full batch was due, so there may be more
 	}
 	if got.NextDue >= 0 { // a rate limit's next token is reported even without a check for due jobs
 		c.dueIn(got.NextDue)
 	}
-	c.keyed, c.flowing = got.Keyed, got.Flowing
-	c.contended.Store(got.Careful)
+	c.contended.Store(got.Contended)
 	if len(got.Woken) > 0 {
 		set.client.Wake(got.Woken...)
 	}
 	c.dispatch(got.Jobs)
-	missed := c.cursor.missed(got)
-	moreKnown := len(c.cursor.told) == maxKnown && len(missed) < maxKnown
-	c.drained = len(got.Jobs) < got.Asked && !c.promote && !got.More && !moreKnown
-	if got.Limited {
-		c.drained = c.drained && !c.cursor.behind(began)
-		c.cursor.suspend()
-		return
-	}
-	c.known.add(missed)
-	c.cursor.took(got, began, c.claimedAt)
-	if c.cursor.passed.ID != 0 && !c.cursor.blocked(began) { // the job may hide others until a claim looks past it
-		c.dueIn(lateness)
-	}
+	again := c.cursor.Claimed(got)
+	c.drained = len(got.Jobs) < got.Asked && !c.promote && !got.More && !again
 }
 
 // failed backs off after a failed claim, so that an outage floods neither the database nor the log. The claim may have
 // committed.
-func (c *claimer) failed(ctx context.Context, request *store.ClaimRequest, err error, began time.Duration) {
-	set, cancelled := c.set, store.IsStatementCancelled(err)
-	c.known.add(c.cursor.told)
-	c.cursor.failed(cancelled || errors.Is(err, context.DeadlineExceeded), c.claimedAt, c.claimedAt-began)
+func (c *claimer) failed(ctx context.Context, request *claim.Request, err error) {
+	set, cancelled := c.set, pgdb.IsStatementCancelled(err)
+	c.cursor.Failed(claim.TimedOut(err))
 	set.client.db.ResetAfterTimeout(err)
 	set.doubtClaims()
 	set.held.health.failed(c.queue, err)
 	set.logs.claimFailures.Failed(err, "queue", c.queue)
 	c.drained, c.promote = true, true
 	delay := backoff.Jitter(backoff.Delay(minClaimBackoff, maxClaimBackoff, c.failures))
-	if cancelled && request.Most > 1 { // the server is up; make the next claim smaller
-		c.size.CutOff(request.Limit)
+	if cancelled && request.MaxRows > 1 { // the server is up; make the next claim smaller
+		c.size.Shrink(request.Limit)
 	} else {
 		c.failures++
 	}
 	c.backoffUntil = c.claimedAt + delay
 	c.dueIn(delay)
 	// A single cancellation is not enough, because the server may have been briefly slow.
-	if store.IsRefused(err) || cancelled && request.Most == 1 && c.failures > 1 {
+	if pgdb.IsRejected(err) || cancelled && request.MaxRows == 1 && c.failures > 1 {
 		c.excludeRejected(ctx, request, err)
 	}
 }

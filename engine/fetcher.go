@@ -4,7 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/engine/internal/cursor"
+	"github.com/coppicehq/coppice/internal/store/claim"
+	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -22,7 +24,7 @@ type fetcher struct {
 	// waiting for what this one holds, so it does not prefetch.
 	contended atomic.Bool
 
-	known     known
+	cursor    cursor.Cursor // other goroutines call only Remember
 	claiming  chan struct{} // cap 1: full from the start of a claim until its jobs are recorded
 	busySince atomic.Int64  // ns since the worker's start when the claimer's current step began; 0: asleep
 
@@ -87,7 +89,7 @@ func (f *fetcher) dueIn(d time.Duration) {
 func (f *fetcher) freesCapacity() bool { return f != nil && f.contended.Load() }
 
 // runOne runs a job in the calling slot, or releases it if the worker is stopping or the queue is paused.
-func (f *fetcher) runOne(job *store.Claim) {
+func (f *fetcher) runOne(job *claim.Claim) {
 	f.started.Add(1)
 	began, ran := time.Now(), true
 	defer func() { // also after runtime.Goexit
@@ -108,6 +110,6 @@ func (f *fetcher) runOne(job *store.Claim) {
 }
 
 // release returns an unstarted job to its queue.
-func (f *fetcher) release(job *store.Claim) {
-	f.set.settler.Add(outcomeOf(job, store.EndReleased))
+func (f *fetcher) release(job *claim.Claim) {
+	f.set.settler.Add(outcomeOf(job, settle.Released))
 }

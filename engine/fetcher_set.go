@@ -131,7 +131,7 @@ func (s *fetcherSet) settled(batch []settle.Outcome, result *settle.Result) {
 	s.client.Wake(sortedKeys(freed)...)
 	for queue, positions := range result.Ready {
 		if f := s.byQueue[queue]; f != nil {
-			f.known.add(positions)
+			f.cursor.Remember(positions)
 		}
 	}
 }

@@ -3,6 +3,8 @@ package engine
 import (
 	"context"
 	"time"
+
+	"github.com/coppicehq/coppice/internal/store/claim"
 )
 
 const (
@@ -54,7 +56,7 @@ func (c *claimer) promoteIn(now time.Duration) time.Duration {
 
 // pollIn returns the time until a fetcher that has drained its queue claims without a wake-up.
 func (c *claimer) pollIn(now time.Duration) time.Duration {
-	return min(c.promoteIn(now), c.cursor.overIn(now))
+	return min(c.promoteIn(now), c.cursor.ScanIn(now))
 }
 
 // wait sleeps for d or until the next nudge. A backoff overrides d.
@@ -92,7 +94,7 @@ func (c *claimer) unpark(ctx context.Context) {
 	c.mayUnpark.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, c.set.config.callTimeout(0))
 	defer cancel()
-	woken, err := c.set.client.store.PassOnCapacity(ctx, c.queue)
+	woken, err := claim.PassOnCapacity(ctx, c.set.client.db, c.queue)
 	c.unparkedAt = c.set.sinceStart()
 	if err == nil && len(woken) > 0 { // after an error, the next check catches up
 		c.set.client.Wake(woken...)

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
 )
 
 const (
@@ -73,7 +73,7 @@ func (c *claimer) expirePrefetched() {
 }
 
 // dispatch records the jobs of a claim and queues them for the slots.
-func (c *claimer) dispatch(jobs []store.Claim) {
+func (c *claimer) dispatch(jobs []claim.Claim) {
 	fresh := c.set.held.take(jobs)
 	if len(fresh) == 0 {
 		return
@@ -82,7 +82,7 @@ func (c *claimer) dispatch(jobs []store.Claim) {
 	if c.pool.prefetched() == 0 {
 		c.seenStarted, c.seenStartedAt = c.started.Load(), c.claimedAt
 	}
-	copies := make([]*store.Claim, 0, len(fresh))
+	copies := make([]*claim.Claim, 0, len(fresh))
 	for _, job := range fresh { // copy each job, or one long job would keep the whole batch in memory
 		if job.Dropped {
 			c.release(&job)

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/internal/store/claim"
 )
 
 // slotIdleTime is how long a goroutine without a job is kept for the next one. It ends within twice that time.
@@ -14,12 +14,12 @@ const slotIdleTime = time.Second
 // reuses them while jobs keep coming, so an idle fetcher has neither goroutines nor a buffer.
 type slotPool struct {
 	limit int
-	run   func(*store.Claim)
+	run   func(*claim.Claim)
 	group *sync.WaitGroup // counts the goroutines
 
 	mu         sync.Mutex // protects following fields
 	changed    sync.Cond  // idle goroutines wait on it
-	queue      []*store.Claim
+	queue      []*claim.Claim
 	goroutines int         // at least demandLocked()
 	busy       int         // goroutines that have a job
 	peak       int         // the highest demand since the last trim
@@ -28,7 +28,7 @@ type slotPool struct {
 	closed     bool
 }
 
-func newSlotPool(limit int, run func(*store.Claim), group *sync.WaitGroup) *slotPool {
+func newSlotPool(limit int, run func(*claim.Claim), group *sync.WaitGroup) *slotPool {
 	p := &slotPool{limit: limit, run: run, group: group}
 	p.changed.L = &p.mu
 	return p
@@ -38,7 +38,7 @@ func newSlotPool(limit int, run func(*store.Claim), group *sync.WaitGroup) *slot
 func (p *slotPool) demandLocked() int { return min(p.busy+len(p.queue), p.limit) }
 
 // add queues jobs. It must not be called after close.
-func (p *slotPool) add(jobs []*store.Claim) {
+func (p *slotPool) add(jobs []*claim.Claim) {
 	p.mu.Lock()
 	p.queue = append(p.queue, jobs...)
 	demand := p.demandLocked()
@@ -65,14 +65,14 @@ func (p *slotPool) work(finished bool) {
 			go p.work(true)
 		}
 	}()
-	for claim := p.next(finished); claim != nil; claim = p.next(true) {
-		p.run(claim)
+	for job := p.next(finished); job != nil; job = p.next(true) {
+		p.run(job)
 	}
 	returned = true
 }
 
 // next waits for a job, and returns nil if the calling goroutine must end. finished is true if it had a job until now.
-func (p *slotPool) next(finished bool) *store.Claim {
+func (p *slotPool) next(finished bool) *claim.Claim {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if finished {
@@ -88,10 +88,10 @@ func (p *slotPool) next(finished bool) *store.Claim {
 		}
 		p.changed.Wait()
 	}
-	claim := p.queue[0]
+	job := p.queue[0]
 	p.queue[0], p.queue = nil, p.queue[1:]
 	p.busy++
-	return claim
+	return job
 }
 
 // trim ends the goroutines that were not needed since the last trim. Those that stay idle schedule the next one.
@@ -115,12 +115,12 @@ func (p *slotPool) prefetched() int {
 func (p *slotPool) prefetchedLocked() int { return max(p.busy+len(p.queue)-p.limit, 0) }
 
 // takePrefetched removes and returns the jobs that prefetched counts.
-func (p *slotPool) takePrefetched() []*store.Claim {
+func (p *slotPool) takePrefetched() []*claim.Claim {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := len(p.queue) - p.prefetchedLocked()
 	jobs := p.queue[n:]
-	p.queue = append([]*store.Claim(nil), p.queue[:n]...)
+	p.queue = append([]*claim.Claim(nil), p.queue[:n]...)
 	return jobs
 }
 

@@ -33,8 +33,6 @@ type (
 	Hints           = notify.Handlers
 	QueueSettings   = queues.Settings
 	Claim           = claim.Claim
-	ClaimRequest    = claim.ClaimRequest
-	Claimed         = claim.Claimed
 	Range           = claim.Range
 	UnreadableError = claim.UnreadableError
 	ScoutRequest    = claim.ScoutRequest
@@ -166,13 +164,6 @@ func (s *Store) Begin(ctx context.Context, worker tree.WorkerID, claims []Fence)
 	return claim.Begin(ctx, s.db, worker, claims)
 }
 
-// Claim claims ready jobs from one queue for a worker.
-//
-// Deprecated: Workers do this themselves; see package engine.
-func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
-	return claim.Jobs(ctx, s.db, r)
-}
-
 // PassOnCapacity offers the group and limit capacity freed by a queue's jobs to other queues, and returns those to wake.
 //
 // Deprecated: Workers do this themselves; see package engine.
@@ -192,21 +183,6 @@ func (s *Store) PassOnUnservedCapacity(ctx context.Context) (woken []string, err
 // Deprecated: Reapers do this themselves; see package reaper.
 func (s *Store) Unpark(ctx context.Context, limit int) (woken []string, err error) {
 	return claim.Unpark(ctx, s.db, limit)
-}
-
-// Unclaimable finds jobs whose claim times out or is rejected, for example by a trigger.
-//
-// Deprecated: Workers do this themselves; see package engine.
-func (s *Store) Unclaimable(ctx context.Context, r ClaimRequest) ([]tree.ID, error) {
-	return claim.Unclaimable(ctx, s.db, r)
-}
-
-// Unreadable reads the next r.Limit jobs in line without claiming them, and returns an error for each one that a claim
-// could not read.
-//
-// Deprecated: Use package engine.
-func (s *Store) Unreadable(ctx context.Context, r ClaimRequest) (found []*UnreadableError, err error) {
-	return claim.Unreadable(ctx, s.db, r)
 }
 
 // Scout is the head scan: it makes a queue's first due jobs ready, and finds its first ready jobs that are not parked.

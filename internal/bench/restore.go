@@ -212,7 +212,8 @@ func makeDead(ctx context.Context, client *engine.Client, queue string, o Restor
 		return err
 	}
 	for died := 0; died < o.Total(); {
-		got, err := claim.Jobs(ctx, db, claim.ClaimRequest{WorkerID: w, Queue: queue, Limit: 1000, WorkKinds: kinds, FinalizeKinds: kinds})
+		request := claim.Request{WorkerID: w, Queue: queue, Limit: 1000, WorkKinds: kinds, FinalizeKinds: kinds}
+		got, _, err := claim.Jobs(ctx, db, request, claim.Hints{})
 		if err != nil {
 			return err
 		}

@@ -32,10 +32,10 @@ const stillHeld = `FROM {s}.jobs j WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_se
 // If their worker is lost before Begin, they return to their queue without consuming an attempt; after Begin, the loss
 // consumes an attempt or dead-letters them.
 //
-// hold maps valid claims to true and omits stale ones. False means that another transaction has locked the job: nothing
+// held maps valid claims to true and omits stale ones. False means that another transaction has locked the job: nothing
 // was recorded, and Begin must be called again. The record is on disk when Begin returns. The call is safe to repeat.
 // Locks: the jobs, SKIP LOCKED.
-func Begin(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, claims []jobsql.Fence) (hold map[jobsql.Fence]bool, err error) {
+func Begin(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, claims []jobsql.Fence) (held map[jobsql.Fence]bool, err error) {
 	ids, seqs := make([]int64, len(claims)), make([]int64, len(claims))
 	for i, f := range claims {
 		ids[i], seqs[i] = int64(f.ID), f.Seq
@@ -43,11 +43,11 @@ func Begin(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, claims []jobs
 	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Commit: pgdb.DurableCommit}, pgdb.Step{
 		SQL: db.SQL(beginSQL), Args: []any{ids, seqs, int64(worker)},
 		Rows: func(rows pgx.Rows) error {
-			hold = make(map[jobsql.Fence]bool, len(claims))
+			held = make(map[jobsql.Fence]bool, len(claims))
 			var f jobsql.Fence
 			var begun bool
 			_, err := pgx.ForEachRow(rows, []any{&f.ID, &f.Seq, &begun}, func() error {
-				hold[f] = begun
+				held[f] = begun
 				return nil
 			})
 			return err
@@ -56,5 +56,5 @@ func Begin(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, claims []jobs
 	if err != nil {
 		return nil, fmt.Errorf("begin %d jobs: %w", len(claims), err)
 	}
-	return hold, nil
+	return held, nil
 }

@@ -2,7 +2,6 @@ package claim
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -14,137 +13,140 @@ import (
 )
 
 const (
-	// unparkMost bounds the marks that one careful claim consumes: it stops once it has this many limit keys.
-	unparkMost = 1_000
-	// lookLeast and lookMost bound the keyed jobs that a careful claim examines: twice as many as it may claim, and
-	// more if those cannot start. Such jobs are parked, so the next claim examines others.
-	lookLeast, lookMost = 50, 1_000
+	// minExamine and maxExamine bound the keyed jobs that a round examines: twice as many as it may claim, and more if
+	// those cannot start. Such jobs are parked, so the next round examines others.
+	minExamine, maxExamine = 50, 1_000
+	// maxRounds bounds the transactions of one keyed claim when the jobs that it examines cannot start.
+	maxRounds = 5
+	// lockedRetry is the delay before a claim retries parked jobs that another transaction has locked.
+	lockedRetry = 100 * time.Millisecond
 )
 
-// nextToken records that a rate token is due in ms milliseconds. Negative means no job is waiting for one.
-func (c *Claimed) nextToken(ms int64) {
-	d := max(time.Duration(ms)*time.Millisecond, 0)
-	if ms >= 0 && (c.NextDue < 0 || d < c.NextDue) {
-		c.NextDue = d
-	}
+// keyedClaim is a keyed claim in progress (docs/internals/claim.md, Groups and limits).
+type keyedClaim struct {
+	*operation
+	free     int // free slots at the start
+	examine  int // maximum number of keyed jobs for the next round
+	unparked unparkedQueues
+
+	// The queue's state after the last round.
+	leftHasLimit bool // the job in Progress.Left has a limit
+	hasRequests  bool // unpark requests remain
 }
 
-// lockedAgain is the delay before a claim retries parked jobs that another transaction has locked.
-const lockedAgain = 100 * time.Millisecond
-
-// carefulRounds bounds the rounds of one claim when the jobs it examines cannot start.
-const carefulRounds = 5
-
-// carefulClaim is the state of a careful claim in progress.
-type carefulClaim struct {
-	ClaimRequest
-	*Claimed
-	free           int         // free slots at the start
-	look           int         // maximum number of keyed jobs to examine
-	before, behind []pgdb.Step // extra steps for the first transaction
-	looking
-
-	// The queue's state after the last transaction.
-	frontLimited bool // the job in Left has a limit
-	marks        bool
-}
-
-// claimCarefully claims the jobs that may start now. In the first transaction, the steps in before precede the claim
-// and those in behind follow it. Commits need not wait for the disk: a crash that loses a claim also undoes its changes
-// to marks, parked jobs and tokens.
-func claimCarefully(ctx context.Context, db *pgdb.DB, r ClaimRequest, got *Claimed, before, behind []pgdb.Step) error {
-	c := carefulClaim{
-		ClaimRequest: r, Claimed: got, free: max(r.Free, 0), look: min(max(2*r.Limit, lookLeast), lookMost),
-		before: before, behind: behind, looking: newLooking(),
+// claimKeyed claims the jobs that may start now. In the first round, the given steps precede and follow the claim.
+// Commits need not wait for the disk: a crash that loses a claim also undoes its changes to unpark requests, parked jobs
+// and tokens.
+func (o *operation) claimKeyed(ctx context.Context, before, after []pgdb.Step) error {
+	c := keyedClaim{
+		operation: o, free: max(o.FreeSlots, 0), examine: min(max(2*o.Limit, minExamine), maxExamine), unparked: newUnparkedQueues(),
 	}
-	if r.Free == 0 {
-		c.free = r.Limit
+	if o.FreeSlots == 0 {
+		c.free = o.Limit
 	}
-	got.More = true
-	for round, front := 0, tree.ID(-1); got.More && round < carefulRounds && len(got.Jobs) < r.Limit; round++ {
-		flowing, mayLookFurther := c.ClaimRequest.Flowing, c.look < lookMost
-		jobs, err := admit(ctx, db, &c)
-		c.ClaimRequest.Flowing = false
+	c.More = true
+	for round, lastLeft := 0, tree.ID(-1); c.More && round < maxRounds && len(c.Jobs) < c.Limit; round++ {
+		saturated, mayExamineMore := c.hints.Saturated && round == 0, c.examine < maxExamine
+		jobs, err := c.round(ctx, saturated, before, after)
 		if err != nil {
-			if len(got.Jobs) > 0 {
+			if len(c.Jobs) > 0 {
 				break // the worker already owns the jobs from earlier rounds
 			}
 			return err
 		}
-		c.before, c.behind, c.look = nil, nil, min(4*c.look, lookMost)
-		got.Jobs = append(got.Jobs, jobs...)
-		if flowing { // if there were too few, another round finds what is left
-			got.More = len(got.Jobs) < r.Limit
+		before, after, c.examine = nil, nil, min(4*c.examine, maxExamine)
+		c.Jobs = append(c.Jobs, jobs...)
+		if saturated { // if there were too few, another round finds what is left
+			c.More = len(c.Jobs) < c.Limit
 			continue
 		}
+		locked := c.unparked.locked[c.Queue]
+		if locked { // the requests were put back, and would be for as long as the lock is held
+			c.dueIn(lockedRetry)
+		}
 		// If the first job is unchanged, another transaction has it locked and will signal when it is free.
-		_, locked := c.locked[r.Queue]
-		if locked { // the marks were put back, and would be for as long as the lock is held
-			got.nextToken(lockedAgain.Milliseconds())
+		left := c.progress.Left.ID
+		c.More = c.hasRequests && !locked || left != 0 && (len(jobs) > 0 || left != lastLeft)
+		if c.progress.Blocked.ID != 0 { // blocked jobs may have been all that the round examined
+			c.More = c.More || len(jobs) > 0 || left != 0 && mayExamineMore
 		}
-		got.More = c.marks && !locked || c.Left.ID != 0 && (len(jobs) > 0 || c.Left.ID != front)
-		if c.Blocked.ID != 0 { // blocked jobs may have been all that the round examined
-			got.More = got.More || len(jobs) > 0 || c.Left.ID != 0 && mayLookFurther
-		}
-		front = c.Left.ID
-		if (c.Limited || c.frontLimited) && len(got.Jobs) >= c.free {
+		lastLeft = left
+		if c.limited() && len(c.Jobs) >= c.free {
 			break
 		}
 	}
-	got.Careful = len(got.Jobs) < r.Limit
-	if c.Limited || c.frontLimited {
-		got.Careful, got.Asked = true, min(r.Limit, c.free)
-	}
-	keyed := slices.ContainsFunc(got.Jobs, func(j Claim) bool { return jobsql.HasKeys(j.Keys) })
-	got.Keyed = c.Limited || c.marks || c.Left.ID != 0 || c.Blocked.ID != 0 || keyed
-	got.Flowing = keyed && !got.Careful && !slices.ContainsFunc(got.Jobs, func(j Claim) bool { return j.Keys.Group == "" || j.Keys.Limit != "" })
-	delete(c.woken, r.Queue)
-	got.Woken = slices.Sorted(maps.Keys(c.woken))
+	c.finish()
 	return nil
 }
 
-// admit is one transaction of a careful claim.
-func admit(ctx context.Context, db *pgdb.DB, c *carefulClaim) (jobs []Claim, err error) {
-	r, token, waited := &c.ClaimRequest, int64(-1), c.Waited
-	steps := []pgdb.Step{
-		{SQL: soleSQL, Args: []any{"coppice claim " + db.Schema()}, Rows: pgdb.AddDuration(&c.Waited)},
-		unparkStep(db, c.Queue, c.upTo(unparkMost), c.looking),
+// limited reports whether the next job may be claimed only for a free slot.
+func (c *keyedClaim) limited() bool { return c.QueueLimited || c.leftHasLimit }
+
+// finish completes the result after the last round.
+func (c *keyedClaim) finish() {
+	c.Contended = len(c.Jobs) < c.Limit || c.limited()
+	if c.limited() {
+		c.Asked = min(c.Limit, c.free)
 	}
-	steps = append(steps, c.before...) // after unparkSQL, which may wait for limit rows; later steps do not
-	picked := func(rows pgx.Rows) error {
-		jobs = c.Jobs[len(c.Jobs):] // the buffer's free part
-		return scanClaims(rows, r, true, &jobs)
+	c.Woken = c.unparked.others(c.Queue)
+	anyKeyed := slices.ContainsFunc(c.Jobs, func(j Claim) bool { return jobsql.HasKeys(j.Keys) })
+	onlyGroups := !slices.ContainsFunc(c.Jobs, func(j Claim) bool { return j.Keys.Group == "" || j.Keys.Limit != "" })
+	p := &c.progress
+	p.Keyed = anyKeyed || c.QueueLimited || c.hasRequests || p.Left.ID != 0 || p.Blocked.ID != 0
+	p.Saturated = anyKeyed && onlyGroups && !c.Contended
+}
+
+// round runs one transaction of a keyed claim.
+func (c *keyedClaim) round(ctx context.Context, saturated bool, before, after []pgdb.Step) (jobs []Claim, err error) {
+	lock, waited := claimLockStep(c.db), c.progress.Waited
+	lock.Rows = pgdb.AddDuration(&c.progress.Waited)
+	// Unparking may wait for limit rows, so it comes before the steps that lock jobs.
+	steps := append([]pgdb.Step{lock, unparkStep(c.db, c.Queue, c.capRows(maxUnpark), c.unparked)}, before...)
+	scanJobs := func(rows pgx.Rows) error {
+		jobs = jobs[:0]
+		return scanClaims(rows, &c.Request, true, &jobs)
 	}
-	worker, want := int64(c.WorkerID), int64(c.Limit-len(c.Jobs))
-	if r.Flowing {
+	worker, want, nextToken := int64(c.WorkerID), int64(c.Limit-len(c.Jobs)), int64(-1)
+	if saturated {
 		c.Examined += int(want)
-		steps = append(steps, flowSearchSQL.step(db, r, picked, worker, want, c.ahead()))
+		steps = append(steps, c.searchStep(saturatedSearchSQL, scanJobs, worker, want, c.prefetches()))
 	} else {
-		c.Examined += int(c.upTo(c.look))
+		examine, left := c.capRows(c.examine), &c.progress.Left
+		c.Examined += int(examine)
 		steps = append(steps,
-			admitSearchSQL.step(db, r, picked, worker, want, c.upTo(c.look), int64(c.free-len(c.Jobs)), c.ahead()),
-			leftSearchSQL.step(db, r, func(rows pgx.Rows) error {
-				fields := []any{&token, &c.Left.Priority, (*jobsql.DueTime)(&c.Left.RunAt), (*int64)(&c.Left.ID), &c.frontLimited, &c.marks, &c.Limited}
-				_, err := pgx.ForEachRow(rows, fields, func() error { return nil })
-				return err
-			}))
-		if r.PastBlocked {
-			steps = append(steps, unblockedSearchSQL.step(db, r, c.scanUnblocked, c.upTo(lookMost)))
+			c.searchStep(admitSearchSQL, scanJobs, worker, want, examine, int64(c.free-len(c.Jobs)), c.prefetches()),
+			c.searchStep(leftSearchSQL, pgdb.ScanRow(
+				&nextToken, &left.Priority, (*jobsql.DueTime)(&left.RunAt), (*int64)(&left.ID), &c.leftHasLimit, &c.hasRequests,
+				&c.QueueLimited)))
+		if c.hints.SkipBlocked {
+			steps = append(steps, c.searchStep(unblockedSearchSQL, c.scanUnblocked, c.capRows(maxExamine)))
 		}
 	}
-	if err = db.Batch(ctx, claimOptions(c.Except), slices.Concat(steps, unparkedSteps(db, r, c.Claimed), c.behind)...); err == nil {
-		c.nextToken(token)
+	if err = c.run(ctx, steps, c.unparkedSteps(), after); err == nil {
+		c.dueInMillis(nextToken)
 	}
-	r.UnparkedFor += c.Waited - waited // the next transaction counts back from its own start
+	c.hints.UnparkedWithin += c.progress.Waited - waited // the next transaction counts back from its own start
 	return jobs, err
 }
 
 // scanUnblocked reads the row of unblockedSQL, if any, which replaces the job that leftSQL returned.
-func (c *carefulClaim) scanUnblocked(rows pgx.Rows) error {
-	c.Blocked, c.Left, c.frontLimited = c.Left, jobsql.Position{}, false
-	_, err := pgx.ForEachRow(rows, []any{&c.Left.Priority, (*jobsql.DueTime)(&c.Left.RunAt), (*int64)(&c.Left.ID), &c.frontLimited}, func() error { return nil })
-	if c.Blocked.ID == c.Left.ID {
-		c.Blocked = jobsql.Position{}
+func (c *keyedClaim) scanUnblocked(rows pgx.Rows) error {
+	p := &c.progress
+	p.Blocked, p.Left, c.leftHasLimit = p.Left, jobsql.Position{}, false
+	err := pgdb.ScanRow(&p.Left.Priority, (*jobsql.DueTime)(&p.Left.RunAt), (*int64)(&p.Left.ID), &c.leftHasLimit)(rows)
+	if p.Blocked.ID == p.Left.ID {
+		p.Blocked = jobsql.Position{}
 	}
 	return err
+}
+
+// claimLockSQL serializes the schema's keyed claims. It is a separate statement so that later statements see what the
+// previous claim committed. Thus two claims never use the same capacity, and an unpark request written after a job was
+// parked is consumed only by a claim that sees the parked job. It returns the nanoseconds that it waited.
+var claimLockSQL = `SELECT ` + pgdb.Nanos("clock_timestamp() - statement_timestamp()") +
+	` FROM pg_advisory_xact_lock(hashtextextended($1::text, 7305))`
+
+// claimLockStep takes the claim lock until the end of the transaction.
+func claimLockStep(db *pgdb.DB) pgdb.Step {
+	return pgdb.Step{SQL: claimLockSQL, Args: []any{"coppice claim " + db.Schema()}}
 }

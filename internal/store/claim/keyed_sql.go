@@ -1,33 +1,14 @@
 package claim
 
-import (
-	"github.com/coppicehq/coppice/internal/store/jobsql"
-	"github.com/coppicehq/coppice/internal/store/pgdb"
-)
+import "github.com/coppicehq/coppice/internal/store/jobsql"
 
-// carefulSQL returns whether the queue needs a careful claim, and stores the result for the rest of the transaction. It
-// needs one if it is limited (queues_pkey), keyed jobs may be able to start (jobs_keyed), capacity was freed
-// (marks_pkey), or a rate token is due (limits_retry).
-func carefulSQL(ranges int) string {
-	return `SELECT set_config('coppice.careful', CASE WHEN
-		EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL)
-		OR ` + search{keyed: true}.exists(ranges) + `
-		OR ` + jobsql.CapacityFreed + `
-	THEN 't' ELSE 'f' END, true)`
-}
-
-// soleSQL serializes the schema's careful claims. It is a separate statement so that later statements see what the
-// previous claim committed. Thus two claims never use the same capacity, and a mark written after a job was parked is
-// consumed only by a claim that sees the parked job. It returns the nanoseconds that it waited.
-var soleSQL = `SELECT ` + pgdb.Nanos("clock_timestamp() - statement_timestamp()") + ` FROM pg_advisory_xact_lock(hashtextextended($1::text, 7305))`
-
-// Both forms of careful claim have a CTE, turn, that pairs each examined job j with the first job in its group.
+// Both forms of keyed claim have a CTE, examined, that pairs each job j with the first job in its group.
 const (
-	withFirst = `LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS runs, f.followed ` + jobsql.FromGroupHead + `) f ON true`
-	// tellFirst sets followed on the running jobs that block a job in turn, skipping locked rows.
-	tellFirst = `told AS (
+	joinFirst = `LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS running, f.followed ` + jobsql.FromGroupHead + `) f ON true`
+	// flagWaiters sets followed ("has waiters") on the running jobs that block an examined job, skipping locked rows.
+	flagWaiters = `flagged AS (
 	UPDATE {s}.jobs j SET followed = true
-	FROM (SELECT DISTINCT first FROM turn WHERE runs AND NOT followed) r
+	FROM (SELECT DISTINCT first FROM examined WHERE running AND NOT followed) r
 	CROSS JOIN LATERAL (SELECT l.id FROM {s}.jobs l WHERE l.id = r.first FOR UPDATE SKIP LOCKED) l
 	WHERE j.id = ANY (ARRAY[l.id])
 	RETURNING j.id
@@ -36,109 +17,116 @@ const (
 
 // admitSQL claims plain jobs (jobs_ready) and keyed jobs (jobs_keyed) in queue order, skipping locked rows. A job with
 // a group is admitted if it is first in the group (jobs_group), and a job with a limit if its key has capacity. Other
-// keyed jobs are parked, unless they are blocked by a running job that could not be marked as followed, since its
-// settle may be in progress. For the queue's max_running, running jobs are counted per worker (jobs_running).
+// keyed jobs are parked, unless they are blocked by a running job that could not be flagged as having waiters, since
+// its settle may be in progress. For the queue's max_running, running jobs are counted per worker (jobs_running).
 //
 // Each started job consumes a rate token. If a job is parked for lack of one, the limit's row records when the next is
-// due. If a group keeps a job from using its limit's capacity, a mark offers it to the limit's other jobs.
+// due. If a group keeps a job from using its limit's capacity, an unpark request offers it to the limit's other jobs.
 //
 // $5 is the number of jobs wanted and $7 the number of free slots. Jobs with a limit, and all jobs in a limited queue,
 // must be among the first $7.
 func admitSQL(ranges int) string {
-	plain := search{limit: `coalesce((SELECT greatest(room, 0) FROM room), 0)`, lock: true}
+	plain := search{limit: `coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)`, lock: true}
 	keyed := search{
 		keyed: true, columns: `, j.group_key, j.limit_key`,
-		limit: `coalesce((SELECT CASE WHEN room > 0 THEN $6::integer END FROM room), 0)`, lock: true,
+		limit: `coalesce((SELECT CASE WHEN capacity > 0 THEN $6::integer END FROM capacity), 0)`, lock: true,
 	}
-	return `WITH room AS MATERIALIZED (
+	return `WITH capacity AS MATERIALIZED (
 	SELECT CASE WHEN q.max_running IS NULL THEN $5::bigint ELSE least($5::bigint, $7::bigint, q.max_running - (
 		SELECT coalesce(sum((SELECT count(*) FROM {s}.jobs r WHERE r.state = 'running' AND r.worker_id = w.id AND r.queue = $1::text)), 0)
-		FROM {s}.workers w)::bigint) END AS room
+		FROM {s}.workers w)::bigint) END AS capacity
 	FROM (SELECT 1) one LEFT JOIN {s}.queues q ON q.name = $1::text
 	WHERE q.paused_at IS NULL AND EXISTS (SELECT FROM {s}.workers w WHERE w.id = $4::bigint AND w.expires_at > now())
 ), plain AS MATERIALIZED (
 	` + plain.text(ranges) + `
 ), keyed AS MATERIALIZED (
 	` + keyed.text(ranges) + `
-), turn AS MATERIALIZED (
-	SELECT j.*, f.id AS first, f.runs, f.followed, f.id IS NULL OR f.id = j.id AS its
+), examined AS MATERIALIZED (
+	SELECT j.*, f.id AS first, f.running, f.followed, f.id IS NULL OR f.id = j.id AS is_first
 	FROM keyed j
-	` + withFirst + `
-), ` + tellFirst + `, limited AS MATERIALIZED (
-	SELECT k.limit_key, ` + jobsql.LimitCapacity + ` AS room
-	FROM (SELECT DISTINCT limit_key FROM turn WHERE limit_key IS NOT NULL) k
+	` + joinFirst + `
+), ` + flagWaiters + `, limited AS MATERIALIZED (
+	SELECT k.limit_key, ` + jobsql.LimitCapacity + ` AS capacity
+	FROM (SELECT DISTINCT limit_key FROM examined WHERE limit_key IS NOT NULL) k
 	CROSS JOIN LATERAL (SELECT * FROM {s}.limits l WHERE l.key = k.limit_key) l
 ), ranked AS MATERIALIZED (
-	SELECT t.*, row_number() OVER (PARTITION BY t.limit_key, t.its ORDER BY t.priority, t.run_at, t.id) AS n,
-		bool_or(NOT t.its) OVER (PARTITION BY t.group_key) AND t.group_key IS NOT NULL AS led
-	FROM turn t
+	SELECT t.*, row_number() OVER (PARTITION BY t.limit_key, t.is_first ORDER BY t.priority, t.run_at, t.id) AS n,
+		bool_or(NOT t.is_first) OVER (PARTITION BY t.group_key) AND t.group_key IS NOT NULL AS has_waiters
+	FROM examined t
 ), admitted AS MATERIALIZED (
-	SELECT r.*, r.its AND (r.limit_key IS NULL OR r.n <= coalesce(l.room, 2147483647)) AS yes
+	SELECT r.*, r.is_first AND (r.limit_key IS NULL OR r.n <= coalesce(l.capacity, 2147483647)) AS admit
 	FROM ranked r LEFT JOIN limited l ON l.limit_key = r.limit_key
 ), picked AS MATERIALIZED (
-	SELECT place, id, group_key, led FROM (
-		SELECT place, id, group_key, limit_key, led, row_number() OVER (ORDER BY priority, run_at, id) AS n FROM (
-			SELECT place, id, priority, run_at, NULL AS group_key, NULL AS limit_key, false AS led FROM plain
-			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, led FROM admitted WHERE yes) AS both_kinds
-	) AS line WHERE limit_key IS NULL OR n <= $7::bigint ORDER BY n LIMIT coalesce((SELECT greatest(room, 0) FROM room), 0)
+	SELECT place, id, group_key, has_waiters FROM (
+		SELECT place, id, group_key, limit_key, has_waiters, row_number() OVER (ORDER BY priority, run_at, id) AS n FROM (
+			SELECT place, id, priority, run_at, NULL AS group_key, NULL AS limit_key, false AS has_waiters FROM plain
+			UNION ALL SELECT place, id, priority, run_at, group_key, limit_key, has_waiters FROM admitted WHERE admit) AS both_kinds
+	) AS merged WHERE limit_key IS NULL OR n <= $7::bigint ORDER BY n LIMIT coalesce((SELECT greatest(capacity, 0) FROM capacity), 0)
 ), parked AS (
-	UPDATE {s}.jobs j SET parked = true, followed = NOT a.its
+	UPDATE {s}.jobs j SET parked = true, followed = NOT a.is_first
 	FROM admitted a
-	WHERE j.ctid = a.place AND NOT a.yes AND (a.its OR NOT a.runs OR a.followed OR a.first IN (SELECT id FROM told))
-	RETURNING a.its, a.limit_key
+	WHERE j.ctid = a.place AND NOT a.admit
+		AND (a.is_first OR NOT a.running OR a.followed OR a.first IN (SELECT id FROM flagged))
+	RETURNING a.is_first, a.limit_key
 ), spent AS (
 	UPDATE {s}.limits l SET tokens = ` + jobsql.BucketTokens + ` - k.started, refilled_at = clock_timestamp(),
 		retry_at = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketTokens + ` - k.started >= 1 THEN l.retry_at
 			ELSE clock_timestamp() + greatest(0, 1 - (` + jobsql.BucketTokens + ` - k.started)) / l.rate * interval '1 second' END,
 		retry_queue = CASE WHEN k.waiting = 0 OR ` + jobsql.BucketTokens + ` - k.started >= 1 THEN l.retry_queue ELSE $1::text END
 	FROM (
-		SELECT a.limit_key, count(p.id) AS started, count(*) FILTER (WHERE a.its AND NOT a.yes)
-			+ (SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = a.limit_key AND ` + jobsql.ParkedForLimit + ` LIMIT 1) one) AS waiting
+		SELECT a.limit_key, count(p.id) AS started, count(*) FILTER (WHERE a.is_first AND NOT a.admit)
+			+ (SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = a.limit_key
+				AND ` + jobsql.ParkedForLimit + ` LIMIT 1) one) AS waiting
 		FROM admitted a LEFT JOIN picked p ON p.id = a.id
 		WHERE a.limit_key IS NOT NULL GROUP BY a.limit_key
 	) k
 	WHERE l.key = k.limit_key AND l.rate IS NOT NULL
-), passed AS (
+), offered AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
-	SELECT $1::text, '{}', array_agg(DISTINCT p.limit_key) FROM parked p WHERE p.limit_key IS NOT NULL AND NOT p.its HAVING count(*) > 0
+	SELECT $1::text, '{}', array_agg(DISTINCT p.limit_key) FROM parked p
+	WHERE p.limit_key IS NOT NULL AND NOT p.is_first HAVING count(*) > 0
 )
 UPDATE {s}.jobs j
-SET worker_id = $4::bigint, followed = picked.led OR EXISTS (SELECT FROM {s}.jobs b WHERE b.group_key = picked.group_key AND b.parked),
-	` + claimed("$8") + `
+SET worker_id = $4::bigint,
+	followed = picked.has_waiters OR EXISTS (SELECT FROM {s}.jobs b WHERE b.group_key = picked.group_key AND b.parked),
+	` + claimAssignments("$8") + `
 FROM picked
 WHERE j.ctid = picked.place
 RETURNING ` + claimedColumns + `, coalesce(j.group_key, ''), coalesce(j.limit_key, '')`
 }
 
-// flowSQL is a simpler admitSQL for a queue that recently had only jobs with groups, and more of them than were
-// requested: there are no limits to rank and no plain jobs to merge. If it sees any other job it claims nothing, to
-// preserve the queue's order, and admitSQL runs next. $5 is the number of jobs wanted.
-func flowSQL(ranges int) string {
+// saturatedSQL is a simpler admitSQL for a saturated queue, which recently had only jobs with groups, and more of them than
+// were requested: there are no limits to rank and no plain jobs to merge. If it sees any other job it claims
+// nothing, to preserve the queue's order, and admitSQL runs next. $5 is the number of jobs wanted.
+func saturatedSQL(ranges int) string {
 	keyed := search{
 		keyed: true, columns: `, j.group_key, j.limit_key`, limit: `$5::bigint`, lock: true,
 		when: `EXISTS (SELECT FROM {s}.workers w WHERE w.id = $4::bigint AND w.expires_at > now())
 		AND NOT EXISTS (SELECT FROM {s}.queues q WHERE q.name = $1::text AND (q.paused_at IS NOT NULL OR q.max_running IS NOT NULL))
 		AND NOT ` + search{}.exists(ranges),
 	}
-	return `WITH turn AS MATERIALIZED (
-	SELECT j.*, f.id AS first, f.runs, f.followed
-	FROM (` + keyed.text(ranges) + `) j ` + withFirst + `
-), ` + tellFirst + `, parked AS (
+	return `WITH examined AS MATERIALIZED (
+	SELECT j.*, f.id AS first, f.running, f.followed
+	FROM (` + keyed.text(ranges) + `) j ` + joinFirst + `
+), ` + flagWaiters + `, parked AS (
 	UPDATE {s}.jobs j SET parked = true
-	FROM turn
-	WHERE j.ctid = turn.place AND turn.limit_key IS NULL AND turn.first <> turn.id
-		AND (NOT turn.runs OR turn.followed OR turn.first IN (SELECT id FROM told))
+	FROM examined
+	WHERE j.ctid = examined.place AND examined.limit_key IS NULL AND examined.first <> examined.id
+		AND (NOT examined.running OR examined.followed OR examined.first IN (SELECT id FROM flagged))
 )
 UPDATE {s}.jobs j
-SET worker_id = $4::bigint, followed = j.id IN (SELECT first FROM turn WHERE first <> id) OR EXISTS (SELECT FROM {s}.jobs b WHERE b.group_key = j.group_key AND b.parked),
-	` + claimed("$6") + `
-WHERE j.ctid = ANY (ARRAY(SELECT place FROM turn WHERE first = id)) AND NOT EXISTS (SELECT FROM turn WHERE limit_key IS NOT NULL)
+SET worker_id = $4::bigint,
+	followed = j.id IN (SELECT first FROM examined WHERE first <> id)
+		OR EXISTS (SELECT FROM {s}.jobs b WHERE b.group_key = j.group_key AND b.parked),
+	` + claimAssignments("$6") + `
+WHERE j.ctid = ANY (ARRAY(SELECT place FROM examined WHERE first = id))
+	AND NOT EXISTS (SELECT FROM examined WHERE limit_key IS NOT NULL)
 RETURNING ` + claimedColumns + `, j.group_key, ''`
 }
 
 // leftSQL returns the time until the next rate token for a parked job of the queue (limits_retry), the first keyed job
-// left to examine (jobs_keyed) and whether it has a limit, whether there are marks (marks_pkey), and whether the queue
-// is limited (queues_pkey).
+// left to examine (jobs_keyed) and whether it has a limit, whether there are unpark requests (marks_pkey), and whether
+// the queue is limited (queues_pkey).
 func leftSQL(ranges int) string {
 	first := search{keyed: true, columns: `, j.limit_key IS NOT NULL AS limited`, limit: `1`}
 	return `
@@ -152,15 +140,15 @@ LEFT JOIN LATERAL (` + first.text(ranges) + `) f ON true`
 }
 
 // unblockedSQL returns the first keyed job left to examine that no other transaction blocks, and whether it has a limit.
-// A job is blocked if it is locked, or if its group's running job is locked and not followed. It tries $4 jobs at most.
-// The search itself takes no locks, since with a cursor it would take them on all of these.
+// A job is blocked if it is locked, or if its group's running job is locked and not flagged as having waiters. It tries
+// at most $4 jobs. The search itself takes no locks, since with ranges it would take them on all of these.
 func unblockedSQL(ranges int) string {
 	keyed := search{keyed: true, columns: `, j.group_key, j.limit_key`, limit: `$4::integer`}
 	unlocked := func(id string) string {
 		return `EXISTS (SELECT FROM {s}.jobs l WHERE l.id = ANY (ARRAY[` + id + `]) FOR UPDATE SKIP LOCKED)`
 	}
 	return `SELECT j.priority, j.run_at, j.id, j.limit_key IS NOT NULL FROM (` + keyed.text(ranges) + `) j
-` + withFirst + `
-WHERE CASE WHEN f.runs IS NOT TRUE OR f.followed OR ` + unlocked("f.id") + ` THEN ` + unlocked("j.id") + ` END
+` + joinFirst + `
+WHERE CASE WHEN f.running IS NOT TRUE OR f.followed OR ` + unlocked("f.id") + ` THEN ` + unlocked("j.id") + ` END
 LIMIT 1`
 }

@@ -16,13 +16,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestJobsOfAGroupRunOneAtATimeInOrderAndTheRetriedKeepsItsPlace(t *testing.T) {
+func TestGroupRunsOneJobAtATimeInOrderAcrossRetries(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Grouped("a"), storetest.Grouped("b", tree.Priority(5)), storetest.Grouped("a", tree.Priority(-5)), storetest.Tree(), storetest.Grouped("b", tree.Delay(time.Hour)), storetest.Grouped("b"))
+	ids := k.MustInsert(storetest.Grouped("a"), storetest.Grouped("b", tree.Priority(5)),
+		storetest.Grouped("a", tree.Priority(-5)), storetest.Tree(), storetest.Grouped("b", tree.Delay(time.Hour)), storetest.Grouped("b"))
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
-	require.Equal(t, []tree.ID{ids[0], ids[3], ids[1]}, storetest.IDsOf(claims), "the first of each group, and what has none")
+	require.Equal(t, []tree.ID{ids[0], ids[3], ids[1]}, storetest.IDsOf(claims), "the first job of each group, and the job without one")
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
 	k.MustSettle(w, storetest.Failed(&claims[0]))
 	again := k.MustClaim(w, tree.DefaultQueue, 10)
@@ -30,19 +31,19 @@ func TestJobsOfAGroupRunOneAtATimeInOrderAndTheRetriedKeepsItsPlace(t *testing.T
 	back := storetest.Failed(&again[0])
 	back.Delay = time.Hour
 	k.MustSettle(w, back)
-	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10), "what backs off keeps its place")
+	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10), "a job in backoff keeps its place")
 	_, err := k.RunNow(t.Context(), ids[0], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
 	again = k.MustClaim(w, tree.DefaultQueue, 10)
-	require.Equal(t, []string{tree.DefaultQueue}, k.MustSettle(w, storetest.Dead(&again[0])).Woken, "somebody is to look who is next")
+	require.Equal(t, []string{tree.DefaultQueue}, k.MustSettle(w, storetest.Dead(&again[0])).Woken, "a claim must unpark the next job")
 	require.Equal(t, []tree.ID{ids[2]}, storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
 	k.MustSettle(w, storetest.Completed(&claims[2]))
-	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10), "what is due later holds up those behind it")
+	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10), "a job that is due later blocks its successors")
 	require.Equal(t, 1, k.MustCancel(ids[4], store.ScopeJob).Cancelled)
 	require.Equal(t, []tree.ID{ids[5]}, storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)), "unless it is cancelled")
 }
 
-func TestATreesParentAndChildrenInOneGroupDoNotBlockEachOther(t *testing.T) {
+func TestParentAndChildrenInOneGroupDoNotBlockEachOther(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -69,7 +70,7 @@ func TestATreesParentAndChildrenInOneGroupDoNotBlockEachOther(t *testing.T) {
 	require.Equal(t, []tree.ID{ids[2], ids[3], ids[1], ids[4], ids[0]}, order)
 }
 
-func TestAHeldHeadHoldsItsGroupUpAndAReleasedOneMovesOn(t *testing.T) {
+func TestHeldJobBlocksItsGroupUntilReleased(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -93,27 +94,28 @@ func TestAHeldHeadHoldsItsGroupUpAndAReleasedOneMovesOn(t *testing.T) {
 	require.Equal(t, []tree.ID{ids[1]}, storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
 }
 
-func TestRoomThatAJobMayNotUseForItsGroupGoesToTheNextOfItsLimit(t *testing.T) {
+func TestLimitCapacityPassesAJobThatItsGroupBlocks(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
-	ids := k.MustInsert(storetest.Grouped("g", tree.Queue("else")).Add(tree.New(storetest.Task{}, tree.Queue("else"))), storetest.Limited("l", tree.Priority(-9)),
+	ids := k.MustInsert(storetest.Grouped("g", tree.Queue("else")).Add(tree.New(storetest.Task{}, tree.Queue("else"))),
+		storetest.Limited("l", tree.Priority(-9)),
 		storetest.Limited("l", tree.Priority(-5), tree.Group("g")), storetest.Limited("l"))
 	child := k.MustClaim(w, "else", 1)
 	first := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Equal(t, ids[2:3], storetest.IDsOf(first))
 	k.MustSettle(w, storetest.Completed(&first[0]))
-	look := store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1} // has no handlers: it takes nothing
-	_, err := k.Claim(t.Context(), look)
+	noHandlers := store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1} // it claims nothing
+	_, err := k.Claim(t.Context(), noHandlers)
 	require.NoError(t, err)
-	require.Equal(t, []int{0, 1}, []int{parked(k, ids[3]), parked(k, ids[4])}, "there is room for one, and the first is to have it")
+	require.Equal(t, []int{0, 1}, []int{parked(k, ids[3]), parked(k, ids[4])}, "there is capacity for the first job only")
 	k.MustSettle(w, storetest.Completed(&child[0])) // now the first is behind its group's finalizer
 	require.Equal(t, ids[4:], storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
 	require.Equal(t, 1, parked(k, ids[3]))
 }
 
-func TestRoomThatAJobMayNotUseForAHoldGoesToTheNextOfItsLimit(t *testing.T) {
+func TestLimitCapacityPassesAHeldJob(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -122,20 +124,20 @@ func TestRoomThatAJobMayNotUseForAHoldGoesToTheNextOfItsLimit(t *testing.T) {
 	first := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Equal(t, ids[:1], storetest.IDsOf(first))
 	k.MustSettle(w, storetest.Completed(&first[0]))
-	_, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1}) // has no handlers: it takes nothing
+	_, err := k.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1}) // no handlers
 	require.NoError(t, err)
-	require.Equal(t, []int{0, 1}, []int{parked(k, ids[1]), parked(k, ids[2])}, "there is room for one, and the first is to have it")
+	require.Equal(t, []int{0, 1}, []int{parked(k, ids[1]), parked(k, ids[2])}, "there is capacity for the first job only")
 	_, err = k.Hold(t.Context(), ids[1], store.ScopeJob, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, ids[2:], storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
 }
 
-// parked answers 1 for a job that is parked, else 0.
+// parked returns 1 for a parked job, and otherwise 0.
 func parked(k *storetest.Fixture, id tree.ID) int {
 	return k.QueryInt(`SELECT parked::integer FROM coppice.jobs WHERE id = $1`, int64(id))
 }
 
-func TestALowerIdThatCommitsLateIsNext(t *testing.T) {
+func TestLowerIDThatCommitsLateIsNextInItsGroup(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -158,7 +160,7 @@ func TestALowerIdThatCommitsLateIsNext(t *testing.T) {
 	require.Equal(t, []tree.ID{late[0].ID}, storetest.IDsOf(claims))
 }
 
-func TestAClaimDoesNotSpinOnJobsThatOthersHaveLocked(t *testing.T) {
+func TestClaimDoesNotSpinOnLockedJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -168,16 +170,17 @@ func TestAClaimDoesNotSpinOnJobsThatOthersHaveLocked(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, got.Jobs)
 	require.True(t, got.Careful)
-	require.False(t, got.More, "there is nothing to be had by asking again at once")
+	require.False(t, got.More, "an immediate retry would find nothing")
 	commit()
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 2)
 }
 
-func TestJobsWithALimitAreForFreeSlotsAndThoseOfGroupsMayBeClaimedAhead(t *testing.T) {
+func TestGroupedJobsArePrefetchedButLimitedJobsAreNot(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Grouped("a"), storetest.Limited("l"), storetest.Grouped("b"), storetest.Limited("l"), storetest.Tree(), storetest.Grouped("c"), storetest.Grouped("d"), storetest.Grouped("a"))
+	ids := k.MustInsert(storetest.Grouped("a"), storetest.Limited("l"), storetest.Grouped("b"), storetest.Limited("l"),
+		storetest.Tree(), storetest.Grouped("c"), storetest.Grouped("d"), storetest.Grouped("a"))
 	claim := func(limit, free int) *store.Claimed {
 		r := storetest.RandomClaimRequest(w, tree.DefaultQueue, limit)
 		r.Free, r.Keyed = free, true
@@ -186,8 +189,9 @@ func TestJobsWithALimitAreForFreeSlotsAndThoseOfGroupsMayBeClaimedAhead(t *testi
 		return got
 	}
 	got := claim(4, 3)
-	require.Equal(t, []tree.ID{ids[0], ids[1], ids[2], ids[4]}, storetest.IDsOf(got.Jobs), "the second with a limit would have to wait for a slot")
-	require.True(t, got.Keyed && got.Careful, "which it gets if nothing is claimed ahead")
+	require.Equal(t, []tree.ID{ids[0], ids[1], ids[2], ids[4]}, storetest.IDsOf(got.Jobs),
+		"the second with a limit would have to wait for a slot")
+	require.True(t, got.Keyed && got.Careful, "it gets one if nothing is prefetched")
 	require.Equal(t, 3, got.Asked)
 	got = claim(1, -1)
 	require.Equal(t, ids[5:6], storetest.IDsOf(got.Jobs))
@@ -198,10 +202,10 @@ func TestJobsWithALimitAreForFreeSlotsAndThoseOfGroupsMayBeClaimedAhead(t *testi
 	require.True(t, got.Keyed && !got.Careful, "there are as many groups as are asked for")
 	got = claim(1, -1)
 	require.Empty(t, got.Jobs)
-	require.True(t, got.Careful, "who is next is for whoever has a slot free")
+	require.True(t, got.Careful, "the next job goes to a worker with a free slot")
 }
 
-func TestALimitedQueueRunsSoManyAcrossAllWorkersAndTheDeadMakeRoom(t *testing.T) {
+func TestQueueLimitSpansWorkersAndRescuesFreeCapacity(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	a, b := k.Worker(), k.Worker()
@@ -230,7 +234,7 @@ func TestALimitedQueueRunsSoManyAcrossAllWorkersAndTheDeadMakeRoom(t *testing.T)
 	require.ErrorContains(t, err, "outside 0 to 1000000")
 }
 
-func TestALimitOfAKeyHoldsAcrossQueuesChangesAtOnceAndLetsOthersPass(t *testing.T) {
+func TestKeyLimitSpansQueuesChangesImmediatelyAndBlocksNoOtherJobs(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -242,7 +246,7 @@ func TestALimitOfAKeyHoldsAcrossQueuesChangesAtOnceAndLetsOthersPass(t *testing.
 	}
 	k.MustInsert(append(nodes, tree.New(storetest.Task{}, tree.Queue("a")), storetest.Limited("other", tree.Queue("a")))...)
 	claims := k.MustClaim(w, "a", 10)
-	require.Len(t, claims, 4, "two of the limited key, what has no limit, and what has none set")
+	require.Len(t, claims, 4, "two jobs of the key, one without a key, and one whose key has no limit")
 	require.Empty(t, k.MustClaim(w, "b", 10))
 	require.Positive(t, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`))
 	settled := k.MustSettle(w, storetest.Completed(&claims[0]))
@@ -268,7 +272,7 @@ func TestALimitOfAKeyHoldsAcrossQueuesChangesAtOnceAndLetsOthersPass(t *testing.
 	require.ErrorContains(t, k.SetLimit(t.Context(), "", store.Limit{Rate: 1}, storetest.Actor()), "is empty")
 }
 
-func TestARateStartsItsBurstAndThenOneATokenAndTellsWhenTheNextComes(t *testing.T) {
+func TestRateLimitAllowsItsBurstThenOneJobPerToken(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -286,15 +290,15 @@ func TestARateStartsItsBurstAndThenOneATokenAndTellsWhenTheNextComes(t *testing.
 	for i := range got.Jobs {
 		k.MustSettle(w, storetest.Completed(&got.Jobs[i]))
 	}
-	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10), "what ended gives no token back")
+	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10), "a finished job returns no token")
 	k.Exec(`UPDATE coppice.limits SET refilled_at = refilled_at - interval '200 seconds', retry_at = retry_at - interval '200 seconds'`)
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 2)
 	k.Exec(`UPDATE coppice.limits SET refilled_at = refilled_at - interval '1 year', retry_at = retry_at - interval '1 year'`)
-	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 3, "the burst is all that is saved up")
+	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 3, "tokens accumulate only up to the burst")
 }
 
-// TestAParkedJobThatAClaimIsAboutToLookAtIsNotStuck looks for jobs that are, between the end of one of a group and the next claim.
-func TestAParkedJobThatAClaimIsAboutToLookAtIsNotStuck(t *testing.T) {
+// The reaper searches between the end of a group's job and the next claim.
+func TestParkedJobWithAnUnparkRequestIsNotStuck(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -318,7 +322,7 @@ func TestAParkedJobThatAClaimIsAboutToLookAtIsNotStuck(t *testing.T) {
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 1)
 }
 
-func TestAClockThatIsPutBackDoesNotStopARate(t *testing.T) {
+func TestRateLimitSurvivesTheClockBeingSetBack(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -330,14 +334,14 @@ func TestAClockThatIsPutBackDoesNotStopARate(t *testing.T) {
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
 	rows, err := k.Limits(t.Context(), "", 1)
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, rows[0].Tokens, 0.0, "it owes nothing for the hour")
+	require.GreaterOrEqual(t, rows[0].Tokens, 0.0, "the bucket does not go negative")
 	k.Exec(`UPDATE coppice.limits SET refilled_at = refilled_at + interval '1 hour', retry_at = retry_at + interval '1 hour'`)
 	_, err = k.Unpark(t.Context(), 100)
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return len(k.MustClaim(w, tree.DefaultQueue, 10)) > 0 }, storetest.Timeout, 20*time.Millisecond)
 }
 
-func TestALimitThatIsSetAgainAndAgainDisturbsNobody(t *testing.T) {
+func TestSettingTheSameLimitAgainChangesNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -352,50 +356,54 @@ func TestALimitThatIsSetAgainAndAgainDisturbsNobody(t *testing.T) {
 	require.Empty(t, k.MustClaim(w, "b", 100))
 	parked := func() int { return k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`) }
 	require.Equal(t, 99, parked())
-	for range 3 { // as every process of a service does that starts
+	for range 3 { // as each process of a service does at startup
 		set(store.Limit{MaxRunning: 1})
 	}
 	require.Equal(t, 99, parked())
 	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'limit_set'`))
 	set(store.Limit{MaxRunning: 4})
-	require.Equal(t, 91, parked(), "those who may have room look for it, in each queue")
+	require.Equal(t, 91, parked(), "each queue unparks as many jobs as could start")
 	require.Len(t, k.MustClaim(w, "b", 100), 3)
 	set(store.Limit{Rate: 0.001, Burst: 2})
 	require.Len(t, k.MustClaim(w, "a", 100), 2)
 }
 
-func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
+func TestKeyedClaimPlansDoNotDependOnStatistics(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	analyze := `ANALYZE coppice.jobs, coppice.limits, coppice.marks, coppice.queues, coppice.workers`
 	for name, when := range map[string][2]string{
-		"never analysed":      {`SELECT 1`, `SELECT 1`},
-		"analysed when empty": {analyze, `SELECT 1`},
-		"analysed when full":  {`SELECT 1`, analyze},
+		"never analyzed":      {`SELECT 1`, `SELECT 1`},
+		"analyzed when empty": {analyze, `SELECT 1`},
+		"analyzed when full":  {`SELECT 1`, analyze},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.NewWithoutAutovacuum(t)
 			w := k.Worker()
 			k.Exec(when[0])
-			k.Exec(`INSERT INTO coppice.limits (key, max_running, rate, burst, tokens) SELECT 'l' || i, 5, 1, 5, 5 FROM generate_series(0, 1000) i`)
+			k.Exec(`INSERT INTO coppice.limits (key, max_running, rate, burst, tokens) SELECT 'l' || i, 5, 1, 5, 5
+				FROM generate_series(0, 1000) i`)
 			k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, group_key, limit_key, parked)
-				SELECT i, i, 'ready', 'task', 'crowd', '{}', 'g' || i % 2000, 'l' || i % 1000, i >= 102000 FROM generate_series(100000, 107000) i`)
+				SELECT i, i, 'ready', 'task', 'large', '{}', 'g' || i % 2000, 'l' || i % 1000, i >= 102000
+					FROM generate_series(100000, 107000) i`)
 			k.Exec(`SELECT setval('coppice.job_ids', 9000000)`)
-			k.Exec(`INSERT INTO coppice.marks (queue, group_keys, limit_keys) SELECT 'crowd', ARRAY['g' || i, NULL], ARRAY['l' || i, 'l0'] FROM generate_series(1, 50) i`)
+			k.Exec(`INSERT INTO coppice.marks (queue, group_keys, limit_keys)
+				SELECT 'large', ARRAY['g' || i, NULL], ARRAY['l' || i, 'l0'] FROM generate_series(1, 50) i`)
 			k.Exec(when[1])
 			s, r := k.WithRecorder()
-			asked := storetest.ClaimRequest(w, "crowd", 20)
-			asked.Keyed, asked.Flowing, asked.PastBlocked = false, true, true
-			got, err := s.Claim(t.Context(), asked)
+			request := storetest.ClaimRequest(w, "large", 20)
+			request.Keyed, request.Flowing, request.PastBlocked = false, true, true
+			got, err := s.Claim(t.Context(), request)
 			require.NoError(t, err)
 			require.Len(t, got.Jobs, 20)
 			for i := range got.Jobs {
 				_, err = s.Settle(t.Context(), w, []store.Ending{storetest.Completed(&got.Jobs[i])})
 				require.NoError(t, err)
 			}
-			asked.Within, asked.UnparkedFor = append(storetest.PointRanges(got.Jobs[0].Position), store.Range{After: got.Jobs[0].Position}), time.Second
-			_, err = s.Claim(t.Context(), asked)
+			request.Within, request.UnparkedFor = append(storetest.PointRanges(got.Jobs[0].Position),
+				store.Range{After: got.Jobs[0].Position}), time.Second
+			_, err = s.Claim(t.Context(), request)
 			require.NoError(t, err)
 			seen := map[string]bool{}
 			for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
@@ -415,8 +423,8 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 				}
 			}
 			for _, of := range []string{
-				"careful", "unpark", "flow", "admit", "left", "complete keyed",
-				"careful within", "flow within", "admit within", "left within", "unparked", "unblocked", "unblocked within",
+				"probe", "unpark", "saturated", "admit", "left", "complete keyed",
+				"probe within", "saturated within", "admit within", "left within", "unparked", "unblocked", "unblocked within",
 			} {
 				require.True(t, seen[of], of)
 			}
@@ -424,7 +432,7 @@ func TestACarefulClaimsPlansDoNotDependOnStatistics(t *testing.T) {
 	}
 }
 
-// TestGroupsAndLimitsHoldUnderTenRacingWorkers records every start and end in a table of its own, in the order of claims.
+// A trigger records every violation.
 func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
@@ -433,7 +441,8 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 		CREATE FUNCTION watch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			INSERT INTO over SELECT 'limit' WHERE (SELECT count(*) FROM coppice.jobs WHERE limit_key = 'l' AND state = 'running') > 4;
 			INSERT INTO over SELECT 'queue' WHERE (SELECT count(*) FROM coppice.jobs WHERE queue = 'q' AND state = 'running') > 6;
-			INSERT INTO over SELECT 'group' FROM coppice.jobs WHERE state = 'running' AND group_key IS NOT NULL GROUP BY group_key HAVING count(*) > 1;
+			INSERT INTO over SELECT 'group' FROM coppice.jobs WHERE state = 'running' AND group_key IS NOT NULL
+				GROUP BY group_key HAVING count(*) > 1;
 			RETURN NULL;
 		END $$;
 		CREATE TRIGGER watch AFTER UPDATE ON coppice.jobs FOR EACH STATEMENT EXECUTE FUNCTION watch()`)
@@ -448,12 +457,13 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 	}
 	for i := range 120 {
 		nodes = append(nodes, tree.New(storetest.Task{}, tree.Queue([]string{"q", "r"}[i%2]), tree.Group(fmt.Sprint(i%7)), tree.Limit("l")),
-			tree.New(storetest.Task{}, tree.Queue("q"), tree.Limit("l")), tree.New(storetest.Task{}, tree.Queue("r"), tree.Group(fmt.Sprint(i%7))))
+			tree.New(storetest.Task{}, tree.Queue("q"), tree.Limit("l")), tree.New(storetest.Task{}, tree.Queue("r"),
+				tree.Group(fmt.Sprint(i%7))))
 	}
 	k.MustInsert(nodes...)
 	var workers sync.WaitGroup
 	var mu sync.Mutex
-	last := map[string]tree.ID{} // the newest of each group that ended
+	last := map[string]tree.ID{} // the last completed job of each group
 	for n := range 10 {
 		workers.Go(func() {
 			w, random := k.Worker(), rand.New(rand.NewPCG(uint64(n), 1))
@@ -475,7 +485,8 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 				idle = 0
 				for i := range got.Jobs {
 					c := &got.Jobs[i]
-					e := storetest.Outcome(c, []store.End{store.EndCompleted, store.EndCompleted, store.EndReleased, store.EndRetry}[random.IntN(4)])
+					e := storetest.Outcome(c, []store.End{store.EndCompleted, store.EndCompleted, store.EndReleased,
+						store.EndRetry}[random.IntN(4)])
 					if e.End == store.EndRetry {
 						e = storetest.Failed(c)
 					}
@@ -502,10 +513,11 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 	workers.Wait()
 	require.Zero(t, k.QueryInt(`SELECT count(*) FROM over`), "limits that did not hold")
 	require.Equal(t, tokens, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE limit_key = 'bucket'`), "starts from the bucket")
-	require.Equal(t, beyond, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state <> 'running' AND attempt < max_attempts`), "jobs that nobody looked at any more")
+	require.Equal(t, beyond, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state <> 'running' AND attempt < max_attempts`),
+		"jobs left unclaimed")
 }
 
-func TestAClaimOfGroupsGivesNoSlotPastAJobWithALimit(t *testing.T) {
+func TestSaturatedClaimDoesNotOvertakeALimitedJob(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -36,11 +36,11 @@ const (
 
 // Check reports what is wrong with the limit, or nil.
 func (l Limit) Check() error {
-	const leastRate = 1.0 / 86_400
+	const minRate = 1.0 / 86_400
 	switch {
 	case l.MaxRunning < 0 || l.MaxRunning > MaxLimitRunning:
 		return fmt.Errorf("coppice: max running %d is outside 0 to %d", l.MaxRunning, MaxLimitRunning)
-	case l.Rate != 0 && !(l.Rate >= leastRate && l.Rate <= MaxLimitRate): // written so that NaN fails
+	case l.Rate != 0 && !(l.Rate >= minRate && l.Rate <= MaxLimitRate): // written so that NaN fails
 		return fmt.Errorf("coppice: rate %v is outside one a day to %d a second", l.Rate, MaxLimitRate)
 	case l.Burst != 0 && !(l.Burst >= 1 && l.Burst <= MaxLimitRate):
 		return fmt.Errorf("coppice: burst %v is outside 1 to %d", l.Burst, MaxLimitRate)
@@ -66,15 +66,16 @@ func SetLimit(ctx context.Context, db *pgdb.DB, key string, limit Limit, by jobs
 		return err
 	}
 	limit = limit.WithDefaults()
-	most := MaxLimitRunning // the most jobs that could start
+	capacity := MaxLimitRunning // how many jobs could start
 	if limit.MaxRunning > 0 {
-		most = limit.MaxRunning
+		capacity = limit.MaxRunning
 	}
 	if limit.Rate > 0 {
-		most = min(most, int(limit.Burst))
+		capacity = min(capacity, int(limit.Burst))
 	}
-	_, err := changeLimit(ctx, db, key, most, by, "limit_set", `
-		INSERT INTO {s}.limits AS l (key, max_running, rate, burst, tokens) VALUES ($1::text, $2::integer, $3::double precision, $4::double precision, $4::double precision)
+	_, err := changeLimit(ctx, db, key, capacity, by, "limit_set", `
+		INSERT INTO {s}.limits AS l (key, max_running, rate, burst, tokens)
+		VALUES ($1::text, $2::integer, $3::double precision, $4::double precision, $4::double precision)
 		ON CONFLICT (key) DO UPDATE SET max_running = $2::integer, rate = $3::double precision, burst = $4::double precision,
 			tokens = CASE WHEN l.rate IS NULL THEN $4::double precision ELSE least($4::double precision, `+jobsql.BucketTokens+`) END,
 			refilled_at = clock_timestamp(), retry_at = NULL, retry_queue = NULL
@@ -101,7 +102,9 @@ func DeleteLimit(ctx context.Context, db *pgdb.DB, key string, by jobsql.By) (bo
 }
 
 // changeLimit changes a limit's row, writes the audit, and unparks as many of the key's jobs as could start.
-func changeLimit(ctx context.Context, db *pgdb.DB, key string, most int, by jobsql.By, action, change string, args ...any) (changed bool, err error) {
+func changeLimit(
+	ctx context.Context, db *pgdb.DB, key string, capacity int, by jobsql.By, action, change string, args ...any,
+) (changed bool, err error) {
 	if err := tree.CheckKey(key); err != nil {
 		return false, fmt.Errorf("coppice: limit key %w", err)
 	}
@@ -109,7 +112,7 @@ func changeLimit(ctx context.Context, db *pgdb.DB, key string, most int, by jobs
 		return false, err
 	}
 	err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
-		before, err := limitNow(ctx, db, tx, key)
+		before, err := limitJSON(ctx, db, tx, key)
 		if err != nil {
 			return err
 		}
@@ -117,7 +120,7 @@ func changeLimit(ctx context.Context, db *pgdb.DB, key string, most int, by jobs
 		if changed = err == nil && tag.RowsAffected() > 0; !changed {
 			return err
 		}
-		after, err := limitNow(ctx, db, tx, key)
+		after, err := limitJSON(ctx, db, tx, key)
 		if err != nil {
 			return err
 		}
@@ -129,7 +132,7 @@ func changeLimit(ctx context.Context, db *pgdb.DB, key string, most int, by jobs
 	})
 	var woken []string
 	if err == nil && changed {
-		woken, err = unparkKey(ctx, db, key, most)
+		woken, err = unparkKey(ctx, db, key, capacity)
 	}
 	if err != nil {
 		return changed, fmt.Errorf("%s %q: %w", action, key, err)
@@ -140,35 +143,36 @@ func changeLimit(ctx context.Context, db *pgdb.DB, key string, most int, by jobs
 	return changed, nil
 }
 
-// unparkKey unparks up to most of a limit key's first jobs in each queue, using jobs_limit_parked.
-func unparkKey(ctx context.Context, db *pgdb.DB, key string, most int) (woken []string, err error) {
+// unparkKey unparks the first capacity jobs of a limit key in each queue, using jobs_limit_parked.
+func unparkKey(ctx context.Context, db *pgdb.DB, key string, capacity int) (woken []string, err error) {
 	var ids []int64
-	sole := pgdb.Step{SQL: soleSQL, Args: []any{"coppice claim " + db.Schema()}} // a claim may be parking jobs by the old limit
-	err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, sole, pgdb.Step{
+	lock := claimLockStep(db) // a claim may be parking jobs by the old limit
+	err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, lock, pgdb.Step{
 		SQL: db.SQL(`SELECT p.id FROM (SELECT $1::text AS limit_key) k CROSS JOIN LATERAL (` + parkedQueues + `) q CROSS JOIN LATERAL (
 				SELECT j.id FROM {s}.jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue AND ` + jobsql.ParkedForLimit + `
 				ORDER BY j.priority, j.run_at, j.id LIMIT $2::integer) p`),
-		Args: []any{key, int32(most)},
+		Args: []any{key, int32(capacity)},
 		Rows: pgdb.ScanRows(&ids, pgx.RowTo[int64]),
 	})
 	if err != nil {
 		return nil, err
 	}
 	slices.Sort(ids)
-	look := newLooking()
+	unparked := newUnparkedQueues()
 	for chunk := range slices.Chunk(ids, jobsql.UpdateChunk) {
-		err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, sole, pgdb.Step{
-			SQL: db.SQL(`WITH next AS MATERIALIZED (SELECT unnest($1::bigint[]) AS id), ` + letLook), Args: []any{chunk}, Rows: look.read,
+		err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, lock, pgdb.Step{
+			SQL: db.SQL(`WITH next AS MATERIALIZED (SELECT unnest($1::bigint[]) AS id), ` + unparkNext), Args: []any{chunk},
+			Rows: unparked.scan,
 		})
 		if err != nil {
 			break
 		}
 	}
-	return slices.Sorted(maps.Keys(look.woken)), err
+	return slices.Sorted(maps.Keys(unparked.woken)), err
 }
 
-// limitNow is the limit of a key as JSON, for the audit; nil: there is none. Locks: the key's row.
-func limitNow(ctx context.Context, db *pgdb.DB, tx pgx.Tx, key string) (limit *string, err error) {
+// limitJSON returns the limit of a key as JSON for the audit log, or nil if it has none. Locks: the key's row.
+func limitJSON(ctx context.Context, db *pgdb.DB, tx pgx.Tx, key string) (limit *string, err error) {
 	err = tx.QueryRow(ctx, db.SQL(`SELECT json_build_object('max_running', max_running, 'rate', rate, 'burst', burst)::text
 		FROM {s}.limits WHERE key = $1::text FOR UPDATE`), key).Scan(&limit)
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -209,13 +213,14 @@ type LimitRow struct {
 const limitUse = `(SELECT count(*) FROM {s}.jobs j WHERE j.limit_key = l.key AND j.state = 'running'),
 	(SELECT count(*) FROM (SELECT FROM {s}.jobs j WHERE j.limit_key = l.key AND ` + jobsql.ParkedForLimit + ` LIMIT 1000) p)`
 
-// LimitUse counts the jobs of a key as [LimitRow] does, whether it has a limit or not. By jobs_limit_running and
-// jobs_limit_parked; no locks.
+// LimitUse counts the jobs of a key as [LimitRow] does, whether it has a limit or not. It uses jobs_limit_running and
+// jobs_limit_parked, and takes no locks.
 func LimitUse(ctx context.Context, db *pgdb.DB, key string) (running, parked int, err error) {
 	if err := jobsql.CheckSearchTerm("key", key); err != nil {
 		return 0, 0, fmt.Errorf("count jobs of a limit: %w", err)
 	}
-	use, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int], `SELECT unnest(ARRAY[`+limitUse+`]) FROM (SELECT $1::text AS key) l`, key)
+	use, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[int],
+		`SELECT unnest(ARRAY[`+limitUse+`]) FROM (SELECT $1::text AS key) l`, key)
 	if err != nil {
 		return 0, 0, fmt.Errorf("count jobs of limit %q: %w", key, err)
 	}

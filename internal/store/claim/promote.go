@@ -8,11 +8,10 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/tree"
 )
 
-// promoteFloor is how many due jobs a claim may make ready even if it asks for fewer.
-const promoteFloor = 100
+// minPromote is how many due jobs a claim may make ready even if it asks for fewer.
+const minPromote = 100
 
 // mayPromote is the condition for scheduled job j to be made ready in queue $1.
 const mayPromote = `j.queue = $1::text AND NOT j.held AND j.run_at <= now()`
@@ -32,12 +31,13 @@ FROM (
 WHERE j.id = ANY (ARRAY[due.id])
 RETURNING j.run_at, j.id`
 
-// promoteTheseSQL makes the jobs $4 ready if they are still due, and returns the positions of those that a claim
+// promoteByIDSQL makes the jobs $4 ready if they are still due, and returns the positions of those that a claim
 // may take. It uses jobs_pkey, since the state is part of an expression, and skips locked rows.
-const promoteTheseSQL = `WITH promoted AS (
+const promoteByIDSQL = `WITH promoted AS (
 	UPDATE {s}.jobs j SET state = 'ready'
 	FROM unnest($4::bigint[]) AS u(id)
-	CROSS JOIN LATERAL (SELECT j.id FROM {s}.jobs j WHERE j.id = u.id AND j.state || '' = 'scheduled' AND ` + mayPromote + ` FOR UPDATE SKIP LOCKED) due
+	CROSS JOIN LATERAL (
+		SELECT j.id FROM {s}.jobs j WHERE j.id = u.id AND j.state || '' = 'scheduled' AND ` + mayPromote + ` FOR UPDATE SKIP LOCKED) due
 	WHERE j.id = ANY (ARRAY[due.id])
 	RETURNING j.priority, j.run_at, j.id, ` + jobsql.Eligible + ` AS claimable
 )
@@ -56,32 +56,31 @@ SELECT now(), coalesce((
 	FROM {s}.limits l WHERE l.retry_queue = $1::text AND l.retry_at IS NOT NULL ORDER BY l.retry_at LIMIT 1), -1),
 	EXISTS (SELECT FROM {s}.workers w WHERE w.id = $2::bigint AND w.expires_at > now())`
 
-// promoteSteps returns the steps for [ClaimRequest.Promote] that precede and follow the claim's own.
-func promoteSteps(db *pgdb.DB, r *ClaimRequest, got *Claimed) (before, behind []pgdb.Step) {
-	limit := r.upTo(max(r.Limit, promoteFloor))
-	args := []any{r.Queue, limit, bound(r.PromoteAfter.RunAt, pgtype.NegativeInfinity), int64(r.PromoteAfter.ID)}
-	promote := pgdb.Step{SQL: but(db.SQL(promoteSQL), r.Except), Args: args, Rows: func(rows pgx.Rows) error {
-		var at pgtype.Timestamptz // may be -infinity if set by hand
-		var id int64
-		got.PromotedTo = jobsql.Position{}
-		tag, err := pgx.ForEachRow(rows, []any{&at, &id}, func() error {
-			if p := (jobsql.Position{RunAt: at.Time, ID: tree.ID(id)}); p.Compare(got.PromotedTo) > 0 {
-				got.PromotedTo = p
+// promoteSteps returns the steps for Request.Promote that precede and follow the claim's own.
+func (o *operation) promoteSteps() (before, after []pgdb.Step) {
+	limit, from, to := o.capRows(max(o.Limit, minPromote)), o.hints.PromoteAfter, &o.progress.PromotedTo
+	args := []any{o.Queue, limit, bound(from.RunAt, pgtype.NegativeInfinity), int64(from.ID)}
+	promote := pgdb.Step{SQL: o.sql(promoteSQL), Args: args, Rows: func(rows pgx.Rows) error {
+		var p jobsql.Position
+		*to = p
+		tag, err := pgx.ForEachRow(rows, []any{(*jobsql.DueTime)(&p.RunAt), (*int64)(&p.ID)}, func() error {
+			if p.Compare(*to) > 0 {
+				*to = p
 			}
 			return nil
 		})
-		got.Due = int(tag.RowsAffected())
+		o.Promoted = int(tag.RowsAffected())
 		return err
 	}}
-	next := pgdb.Step{SQL: db.SQL(nextDueSQL), Args: []any{r.Queue, int64(r.WorkerID)}, Rows: func(rows pgx.Rows) error {
+	next := pgdb.Step{SQL: o.db.SQL(nextDueSQL), Args: []any{o.Queue, int64(o.WorkerID)}, Rows: func(rows pgx.Rows) error {
 		var now time.Time
-		var ms, token int64
+		var nextJob, nextToken int64
 		var leased bool
-		_, err := pgx.ForEachRow(rows, []any{&now, &ms, &token, &leased}, func() error { return nil })
-		got.NextDue, got.NoLease = time.Duration(ms)*time.Millisecond, !leased
-		got.nextToken(token)
-		if got.Due < int(limit) {
-			got.PromotedTo = jobsql.Position{RunAt: now}
+		err := pgdb.ScanRow(&now, &nextJob, &nextToken, &leased)(rows)
+		o.NextDue, o.NoLease = time.Duration(nextJob)*time.Millisecond, !leased
+		o.dueInMillis(nextToken)
+		if o.Promoted < int(limit) {
+			*to = jobsql.Position{RunAt: now}
 		}
 		return err
 	}}

@@ -45,30 +45,30 @@ func TestPromotionAfterAPositionSkipsTheDeadEntriesOfAnOldSnapshot(t *testing.T)
 	k.SeedDue(5_000, "1 hour")
 	k.HoldSnapshot()
 	k.Exec(`DELETE FROM coppice.jobs`)
-	s, scribe := k.WithRecorder()
+	s, recorder := k.WithRecorder()
 	r := storetest.ClaimRequest(w, tree.DefaultQueue, 1)
 	r.Promote = true
 	pages := func() int {
-		scribe.Sent = nil
+		recorder.Sent = nil
 		got, err := s.Claim(t.Context(), r)
 		require.NoError(t, err)
 		r.PromoteAfter = got.PromotedTo
-		return k.MustExplain(scribe.Sent, "force_generic_plan", true)["promote"].Buffers()
+		return k.MustExplain(recorder.Sent, "force_generic_plan", true)["promote"].Buffers()
 	}
 	require.Greater(t, pages(), 500, "from the front")
 	require.Less(t, pages(), 10)
 }
 
-func TestAScoutMakesDueJobsReadyPastThoseThatTheServerRejects(t *testing.T) {
+func TestScoutPromotesDueJobsPastRejectedOnes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for _, cutOff := range []bool{false, true} {
-		t.Run(fmt.Sprint("cut off=", cutOff), func(t *testing.T) {
+	for _, timeout := range []bool{false, true} {
+		t.Run(fmt.Sprint("timeout=", timeout), func(t *testing.T) {
 			t.Parallel()
 			k := storetest.NewSparse(t)
 			config := k.DB.Pool.Config()
 			config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, _ []any) string {
-				if cutOff && storetest.StatementName(sql) == "scout due" {
+				if timeout && storetest.StatementName(sql) == "head due" {
 					return testdb.CutOff
 				}
 				return ""
@@ -84,7 +84,7 @@ func TestAScoutMakesDueJobsReadyPastThoseThatTheServerRejects(t *testing.T) {
 			r := store.ScoutRequest{Queue: tree.DefaultQueue, WorkKinds: []string{"task"}, Limit: 30, Patience: storetest.Timeout}
 			got, err := s.Scout(t.Context(), r)
 			require.NoError(t, err)
-			require.Equal(t, cutOff, got.CutOff)
+			require.Equal(t, timeout, got.CutOff)
 			require.Len(t, got.Ready, 28)
 			require.Equal(t, []tree.ID{3, 9}, got.Refused)
 			require.ErrorContains(t, got.Refusal, "refused")

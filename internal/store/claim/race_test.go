@@ -51,11 +51,11 @@ func TestTenWorkersClaimEachJobOnce(t *testing.T) {
 			mu.Lock()
 			for n, c := range got.Jobs {
 				taken[c.ID]++
-				if n > 0 && before(c.Position, got.Jobs[n-1].Position) {
+				if n > 0 && c.Position.Compare(got.Jobs[n-1].Position) < 0 {
 					t.Errorf("job %d came after job %d", c.ID, got.Jobs[n-1].ID)
 				}
 				if i%2 == 0 {
-					last = &c.Position // every other worker goes on from where it stopped
+					last = &c.Position // every other worker continues where it stopped
 				}
 			}
 			mu.Unlock()
@@ -68,19 +68,8 @@ func TestTenWorkersClaimEachJobOnce(t *testing.T) {
 	require.Equal(t, jobs, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE state = 'running' AND claim_seq = 1 AND attempt = 1`))
 }
 
-func before(a, b store.Position) bool {
-	if a.Priority != b.Priority {
-		return a.Priority < b.Priority
-	}
-	if !a.RunAt.Equal(b.RunAt) {
-		return a.RunAt.Before(b.RunAt)
-	}
-	return a.ID < b.ID
-}
-
-// TestAJobIsNeverHeldTwiceWhileItGoesRound claims and gives back few jobs with many workers, so that each claim meets rows
-// that others have just changed.
-func TestAJobIsNeverHeldTwiceWhileItGoesRound(t *testing.T) {
+// Many workers claim and release few jobs, so that each claim meets rows that others have just changed.
+func TestJobIsNeverHeldByTwoWorkers(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const workers, jobs = 8, 30

@@ -70,8 +70,8 @@ func (q search) parts(ranges int) []string {
 		return []string{from + where + ` AND j.state = 'ready' AND ` + when + queueOrder + ` LIMIT ` + q.limit + lock}
 	}
 	arrays := []string{"smallint", "timestamptz", "bigint", "smallint", "timestamptz", "bigint", "bigint"}
-	for i, of := range arrays {
-		arrays[i] = fmt.Sprintf("unnest($%d::%s[])", ranges+i, of)
+	for i, typ := range arrays {
+		arrays[i] = fmt.Sprintf("unnest($%d::%s[])", ranges+i, typ)
 	}
 	within := `SELECT found.*
 	FROM (SELECT ` + strings.Join(arrays, ", ") + `) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
@@ -89,7 +89,7 @@ func (q search) parts(ranges int) []string {
 	return []string{within, from + when + ` AND ` + unparkedSince(ranges+rangeParameters) + ` LIMIT ` + q.limit + lock}
 }
 
-// unparkedSince ends a query for the ready jobs that were unparked during so many milliseconds as a parameter says. It
+// unparkedSince ends a query for the ready jobs that were unparked within the milliseconds in the given parameter. It
 // asks for keys through an expression, so that jobs_unparked is the only index that matches.
 func unparkedSince(parameter int) string {
 	return jobsql.Eligible + fmt.Sprintf(` AND j.state = 'ready' AND coalesce(j.group_key, j.limit_key) IS NOT NULL
@@ -116,6 +116,7 @@ func rangeArgs(ranges []Range) []any {
 	return []any{after, afterAt, afterID, until, untilAt, untilID, only}
 }
 
+// bound returns a due time as a parameter, or the given infinity for the zero time.
 func bound(at time.Time, open pgtype.InfinityModifier) pgtype.Timestamptz {
 	if at.IsZero() {
 		return pgtype.Timestamptz{InfinityModifier: open, Valid: true}
@@ -126,21 +127,21 @@ func bound(at time.Time, open pgtype.InfinityModifier) pgtype.Timestamptz {
 // searchSQL holds both forms of a statement that searches a queue.
 type searchSQL struct {
 	whole, within string
-	keyed         bool // it searches for jobs with keys, and so takes ClaimRequest.UnparkedFor after the ranges
+	keyed         bool // it searches for jobs with keys, and so takes Hints.UnparkedWithin after the ranges
 }
 
 // The statements that search a queue.
 var (
-	claimSearchSQL     = searching(claimSQL)
-	carefulSearchSQL   = searching(carefulSQL)
-	admitSearchSQL     = searching(admitSQL)
-	flowSearchSQL      = searching(flowSQL)
-	leftSearchSQL      = searching(leftSQL)
-	unblockedSearchSQL = searching(unblockedSQL)
+	plainSearchSQL     = newSearchSQL(plainSQL)
+	probeSearchSQL     = newSearchSQL(probeSQL)
+	admitSearchSQL     = newSearchSQL(admitSQL)
+	saturatedSearchSQL = newSearchSQL(saturatedSQL)
+	leftSearchSQL      = newSearchSQL(leftSQL)
+	unblockedSearchSQL = newSearchSQL(unblockedSQL)
 )
 
-// searching builds both forms of a statement. The parameters of the ranges follow its own.
-func searching(text func(ranges int) string) searchSQL {
+// newSearchSQL builds both forms of a statement. The parameters of the ranges follow its own.
+func newSearchSQL(text func(ranges int) string) searchSQL {
 	whole := text(0)
 	ranges := parameterCount(whole) + 1
 	within := text(ranges)
@@ -155,27 +156,29 @@ func parameterCount(text string) (n int) {
 	return n
 }
 
-// step returns the form that a claim needs. Its own parameters are the queue, the two lists of kinds, and more.
-func (q searchSQL) step(db *pgdb.DB, r *ClaimRequest, rows func(pgx.Rows) error, more ...any) pgdb.Step {
-	text, args := q.whole, append([]any{r.Queue, r.WorkKinds, r.FinalizeKinds}, more...)
-	if r.Within != nil {
-		text, args = q.within, append(args, rangeArgs(r.Within)...)
+// searchStep returns the form of a statement that the claim needs. Its own parameters are the queue, the two lists of
+// kinds, and more.
+func (o *operation) searchStep(q searchSQL, rows func(pgx.Rows) error, more ...any) pgdb.Step {
+	text, args := q.whole, append([]any{o.Queue, o.WorkKinds, o.FinalizeKinds}, more...)
+	if o.Ranges != nil {
+		text, args = q.within, append(args, rangeArgs(o.Ranges)...)
 		if q.keyed {
-			args = append(args, pgdb.Millis(r.UnparkedFor))
+			args = append(args, pgdb.Millis(o.hints.UnparkedWithin))
 		}
 	}
-	return pgdb.Step{SQL: but(db.SQL(text), r.Except), Args: args, Rows: rows}
+	return pgdb.Step{SQL: o.sql(text), Args: args, Rows: rows}
 }
 
 // unparkedSQL returns the nanoseconds since the first job was unparked that is still ready, or 0, among those of the
 // last $4 milliseconds. It uses jobs_unparked and takes no locks.
-var unparkedSQL = `SELECT greatest(0, (SELECT ` + pgdb.Nanos("now() - j.unparked_at") + ` FROM {s}.jobs j WHERE ` + unparkedSince(4) + ` LIMIT 1))`
+var unparkedSQL = `SELECT greatest(0, (SELECT ` + pgdb.Nanos("now() - j.unparked_at") +
+	` FROM {s}.jobs j WHERE ` + unparkedSince(4) + ` LIMIT 1))`
 
-// unparkedSteps returns the step for [Claimed.UnparkedFor], if the claim needs it.
-func unparkedSteps(db *pgdb.DB, r *ClaimRequest, got *Claimed) []pgdb.Step {
-	if r.Within == nil {
+// unparkedSteps returns the step for Progress.UnparkedAgo, if the claim needs it.
+func (o *operation) unparkedSteps() []pgdb.Step {
+	if o.Ranges == nil {
 		return nil
 	}
-	args := []any{r.Queue, r.WorkKinds, r.FinalizeKinds, pgdb.Millis(r.UnparkedFor)}
-	return []pgdb.Step{{SQL: but(db.SQL(unparkedSQL), r.Except), Args: args, Rows: pgdb.ScanValue((*int64)(&got.UnparkedFor))}}
+	args := []any{o.Queue, o.WorkKinds, o.FinalizeKinds, pgdb.Millis(o.hints.UnparkedWithin)}
+	return []pgdb.Step{{SQL: o.sql(unparkedSQL), Args: args, Rows: pgdb.ScanValue((*int64)(&o.progress.UnparkedAgo))}}
 }

@@ -21,24 +21,25 @@ func claimWithin(k *storetest.Fixture, w tree.WorkerID, queue string, n int, ran
 	return got
 }
 
-func TestACarefulClaimBehindFinishedJobsReadsNoneOfThem(t *testing.T) {
+func TestKeyedClaimWithRangesReadsNoFinishedJobs(t *testing.T) {
 	t.Parallel()
-	const finished, mostPages = 4_000, 400
+	const finished, maxPages = 4_000, 400
 	k := storetest.NewSparse(t)
 	w := k.Worker()
 	k.HoldSnapshot()
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, group_key, unparked_at)
-		SELECT i, i, 'ready', 'task', 'crowd', '{}', CASE WHEN i % 2 = 0 THEN 'g' || i END, CASE WHEN i % 2 = 0 THEN now() - interval '1 hour' END
+		SELECT i, i, 'ready', 'task', 'large', '{}', CASE WHEN i % 2 = 0 THEN 'g' || i END, CASE WHEN i % 2 = 0
+			THEN now() - interval '1 hour' END
 		FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, $1::integer)) ids`, finished)
-	places := k.Positions(`true`)
+	positions := k.Positions(`true`)
 	k.Exec(`DELETE FROM coppice.jobs WHERE id <> 2`)
-	k.MustInsert(storetest.Grouped("new", tree.Queue("crowd")))
+	k.MustInsert(storetest.Grouped("new", tree.Queue("large")))
 
 	s, r := k.WithRecorder()
-	asked := storetest.ClaimRequest(w, "crowd", 10)
-	asked.Flowing, asked.UnparkedFor = true, time.Minute
-	for _, asked.Within = range [][]store.Range{{{Only: places[1]}, {After: places[finished-1]}}, nil} {
-		got, err := s.Claim(t.Context(), asked)
+	request := storetest.ClaimRequest(w, "large", 10)
+	request.Flowing, request.UnparkedFor = true, time.Minute
+	for _, request.Within = range [][]store.Range{{{Only: positions[1]}, {After: positions[finished-1]}}, nil} {
+		got, err := s.Claim(t.Context(), request)
 		require.NoError(t, err)
 		require.Len(t, got.Jobs, 2)
 		k.Exec(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL`)
@@ -50,50 +51,51 @@ func TestACarefulClaimBehindFinishedJobsReadsNoneOfThem(t *testing.T) {
 		}
 	}
 	t.Log(pages)
-	for _, name := range []string{"careful within", "flow within", "admit within", "left within", "unparked"} {
+	for _, name := range []string{"probe within", "saturated within", "admit within", "left within", "unparked"} {
 		require.Contains(t, pages, name)
-		require.Less(t, pages[name], mostPages, name)
+		require.Less(t, pages[name], maxPages, name)
 	}
-	require.Greater(t, pages["admit"], 5*mostPages, "the finished jobs cost a full search nothing")
+	require.Greater(t, pages["admit"], 5*maxPages, "a search from the front does not read the finished jobs either")
 }
 
-func TestAClaimTakesJobsBeforeItsRangesThatAnotherQueueHasUnparked(t *testing.T) {
+func TestClaimTakesJobsBeforeItsRangesThatAnotherQueueHasUnparked(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(storetest.Grouped("g", tree.Queue("a")), storetest.Grouped("h", tree.Queue("a")), storetest.Grouped("g", tree.Queue("b")), storetest.Grouped("h", tree.Queue("b")))
+	ids := k.MustInsert(storetest.Grouped("g", tree.Queue("a")), storetest.Grouped("h", tree.Queue("a")),
+		storetest.Grouped("g", tree.Queue("b")), storetest.Grouped("h", tree.Queue("b")))
 	first := k.MustClaim(w, "a", 2)
 	require.Empty(t, k.MustClaim(w, "b", 1))
-	rest := store.Range{After: k.Positions(`parked`)[1]}
+	tail := store.Range{After: k.Positions(`parked`)[1]}
 	k.MustSettle(w, storetest.Completed(&first[0]), storetest.Completed(&first[1]))
 	require.Empty(t, k.MustClaim(w, "a", 1))
 	k.Exec(`UPDATE coppice.jobs SET unparked_at = unparked_at - interval '2 hours' + id * interval '1 second'`)
-	require.Empty(t, claimWithin(k, w, "b", 1, rest).Jobs, "unparked too long ago")
+	require.Empty(t, claimWithin(k, w, "b", 1, tail).Jobs, "unparked too long ago")
 
 	k.Exec(`UPDATE coppice.jobs SET unparked_at = unparked_at + interval '90 minutes'`)
-	got := claimWithin(k, w, "b", 1, rest)
+	got := claimWithin(k, w, "b", 1, tail)
 	require.Equal(t, ids[2:3], storetest.IDsOf(got.Jobs))
 	require.InDelta(t, 30, got.UnparkedFor.Minutes(), storetest.Timeout.Minutes()+1, "the other one is left")
-	got = claimWithin(k, w, "b", 1, rest)
+	got = claimWithin(k, w, "b", 1, tail)
 	require.Equal(t, ids[3:], storetest.IDsOf(got.Jobs))
 	require.Zero(t, got.UnparkedFor)
 }
 
-func TestANewJobDoesNotTakeTheCapacityOfAnUnparkedOneBeforeTheRanges(t *testing.T) {
+func TestNewJobDoesNotTakeTheCapacityOfAnUnparkedOneBeforeTheRanges(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	ids := k.MustInsert(storetest.Limited("l"), storetest.Limited("l"))
 	first := k.MustClaim(w, tree.DefaultQueue, 2)
-	rest := store.Range{After: k.Positions(`parked`)[0]}
+	tail := store.Range{After: k.Positions(`parked`)[0]}
 	k.MustInsert(storetest.Limited("l"))
 	k.MustSettle(w, storetest.Completed(&first[0]))
-	require.Equal(t, ids[1:], storetest.IDsOf(claimWithin(k, w, tree.DefaultQueue, 2, rest).Jobs))
+	require.Equal(t, ids[1:], storetest.IDsOf(claimWithin(k, w, tree.DefaultQueue, 2, tail).Jobs))
 }
 
 // A job that has moved since it became known, or was unparked inside a range, could count twice against its limit.
-func TestAJobThatAClaimCouldFindInSeveralWaysIsExaminedOnce(t *testing.T) {
+func TestJobThatAClaimCouldFindInSeveralWaysIsExaminedOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -105,7 +107,7 @@ func TestAJobThatAClaimCouldFindInSeveralWaysIsExaminedOnce(t *testing.T) {
 	require.Len(t, claimWithin(k, w, tree.DefaultQueue, 10, store.Range{Only: was}, store.Range{After: was}).Jobs, 2)
 }
 
-func TestAnUnparkedJobThatHasLostItsKeysIsPickedOnce(t *testing.T) {
+func TestUnparkedJobThatHasLostItsKeysIsPickedOnce(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(append(storetest.Tasks(2), storetest.Grouped("g"))...)
@@ -113,7 +115,7 @@ func TestAnUnparkedJobThatHasLostItsKeysIsPickedOnce(t *testing.T) {
 	require.Equal(t, ids[:2], storetest.IDsOf(claimWithin(k, k.Worker(), tree.DefaultQueue, 2, store.Range{}).Jobs))
 }
 
-func TestACarefulClaimReportsAJobThatItHasOvertaken(t *testing.T) {
+func TestKeyedClaimReportsAJobThatItHasOvertaken(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ids := k.MustInsert(storetest.Grouped("a"), storetest.Limited("l"), storetest.Grouped("b"))
@@ -125,7 +127,7 @@ func TestACarefulClaimReportsAJobThatItHasOvertaken(t *testing.T) {
 	require.Equal(t, k.Positions(`state = 'ready'`)[0], got.Left)
 }
 
-func TestACarefulClaimReportsHowLongItWaitedForOthers(t *testing.T) {
+func TestKeyedClaimReportsHowLongItWaitedForOthers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -145,7 +147,7 @@ func TestACarefulClaimReportsHowLongItWaitedForOthers(t *testing.T) {
 	require.GreaterOrEqual(t, got.Waited, time.Duration(waited)*time.Microsecond)
 }
 
-func TestALaterRoundLooksBackForUnparkedJobsAsFarAsTheFirst(t *testing.T) {
+func TestLaterRoundLooksBackForUnparkedJobsAsFarAsTheFirst(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	r := storetest.ClaimRequest(k.Worker(), tree.DefaultQueue, 2)
@@ -172,18 +174,18 @@ func TestALaterRoundLooksBackForUnparkedJobsAsFarAsTheFirst(t *testing.T) {
 	require.GreaterOrEqual(t, windows[1], windows[0]+10)
 }
 
-// More jobs than a claim parks follow the blocked ones, so it has to know that it is getting somewhere.
-func TestACarefulClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
+// More jobs than a claim parks follow the blocked ones, so it has to detect its progress.
+func TestKeyedClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
 	t.Parallel()
-	for name, within := range map[string][]store.Range{"a full search": nil, "with a cursor": {{}}} {
+	for name, within := range map[string][]store.Range{"from the front": nil, "with ranges": {{}}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			w := k.Worker()
-			running := k.MustInsert(storetest.Grouped("locked while it runs"), storetest.Grouped("crowd"))
+			running := k.MustInsert(storetest.Grouped("locked while it runs"), storetest.Grouped("large"))
 			require.Len(t, claimWithin(k, w, tree.DefaultQueue, 2).Jobs, 2)
 			blocked := k.MustInsert(storetest.Grouped("locked"), storetest.Grouped("locked while it runs"))
-			insertGroup(k, "crowd", 300)
+			insertGroup(k, "large", 300)
 			last := k.MustInsert(storetest.Grouped("last"))
 			defer k.Lock(`SELECT FROM coppice.jobs WHERE id IN ($1, $2) FOR UPDATE`, int64(running[0]), int64(blocked[0]))()
 
@@ -212,13 +214,13 @@ func TestACarefulClaimLooksPastJobsThatAnotherTransactionBlocks(t *testing.T) {
 	}
 }
 
-func TestACarefulClaimExaminesMoreJobsWhileAllAreBlocked(t *testing.T) {
+func TestKeyedClaimExaminesMoreJobsWhileAllAreBlocked(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	running := k.MustInsert(storetest.Grouped("crowd"))
+	running := k.MustInsert(storetest.Grouped("large"))
 	require.Len(t, claimWithin(k, w, tree.DefaultQueue, 1).Jobs, 1)
-	insertGroup(k, "crowd", 900)
+	insertGroup(k, "large", 900)
 	last := k.MustInsert(storetest.Grouped("last"))
 	defer k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(running[0]))()
 	r := storetest.ClaimRequest(w, tree.DefaultQueue, 1)

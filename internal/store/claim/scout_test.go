@@ -17,13 +17,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
+func TestScoutFindsTheSameJobsInTheTableAfterATimeout(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	const mostPages = 20
+	const maxPages = 20
 	k := storetest.NewSparse(t)
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, priority, args, group_key)
-		SELECT i, i, 'ready', 'task', 'crowd', -(i % 3), '{}', CASE WHEN i % 4 = 0 THEN 'g' || i END
+		SELECT i, i, 'ready', 'task', 'large', -(i % 3), '{}', CASE WHEN i % 4 = 0 THEN 'g' || i END
 		FROM (SELECT nextval('coppice.job_ids') AS i FROM generate_series(1, 1000)) ids`)
 	k.Exec(`UPDATE coppice.jobs SET state = 'scheduled' WHERE id <= 4`)
 	k.HoldSnapshot()
@@ -35,19 +35,19 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 		name := storetest.StatementName(sql)
 		if name == "scout pages" {
 			from, _ := args[len(args)-2].(int64)
-			if to, _ := args[len(args)-1].(int64); to-from > mostPages {
+			if to, _ := args[len(args)-1].(int64); to-from > maxPages {
 				return testdb.CutOff
 			}
 		}
 		if name != "" && !slices.ContainsFunc(sent, func(st storetest.Statement) bool { return st.SQL == sql }) {
 			sent = append(sent, storetest.Statement{SQL: sql, Args: args})
 		}
-		return map[string]string{"scout keyed": testdb.CutOff}[name]
+		return map[string]string{"head keyed": testdb.CutOff}[name]
 	})
-	hasty, pool := k.WithConfig(config)
+	timingOut, pool := k.WithConfig(config)
 	for _, limit := range []int{200, 1_000} {
-		r := store.ScoutRequest{Queue: "crowd", WorkKinds: []string{"task"}, Limit: limit, Patience: time.Minute}
-		got, err := hasty.Scout(t.Context(), r)
+		r := store.ScoutRequest{Queue: "large", WorkKinds: []string{"task"}, Limit: limit, Patience: time.Minute}
+		got, err := timingOut.Scout(t.Context(), r)
 		require.NoError(t, err)
 		require.True(t, got.CutOff)
 		want, err := k.Scout(t.Context(), r)
@@ -61,14 +61,14 @@ func TestAScoutThatIsCutOffFindsTheSameJobsInBoundedSlices(t *testing.T) {
 	for range 2 {
 		for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
 			plans := k.MustExplain(sent, mode, true)
-			storetest.RequirePlan(t, plans["scout"], []string{"jobs_ready"}, mode)
-			storetest.RequirePlan(t, plans["scout keyed"], []string{"jobs_keyed"}, mode)
-			storetest.RequirePlan(t, plans["scout due"], []string{"jobs_scheduled"}, mode)
-			storetest.RequirePlan(t, plans["promote these"], []string{"jobs_pkey"}, mode)
+			storetest.RequirePlan(t, plans["head plain"], []string{"jobs_ready"}, mode)
+			storetest.RequirePlan(t, plans["head keyed"], []string{"jobs_keyed"}, mode)
+			storetest.RequirePlan(t, plans["head due"], []string{"jobs_scheduled"}, mode)
+			storetest.RequirePlan(t, plans["promote by id"], []string{"jobs_pkey"}, mode)
 			plans["scout pages"].Walk(func(n *storetest.Node) {
 				if n.Table != "" {
 					require.Equal(t, "Tid Range Scan", n.Type, mode)
-					require.Less(t, n.Buffers(), 3*mostPages, mode)
+					require.Less(t, n.Buffers(), 3*maxPages, mode)
 				}
 			})
 		}
@@ -98,7 +98,7 @@ func (expiring) TraceBatchEnd(ctx context.Context, conn *pgx.Conn, _ pgx.TraceBa
 	}
 }
 
-func TestAScoutHalvesItsSlicesAfterAClientSideTimeout(t *testing.T) {
+func TestScoutHalvesItsPageRangeAfterAClientSideTimeout(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.MustInsert(storetest.ParentOf(400, "a"))
@@ -107,39 +107,39 @@ func TestAScoutHalvesItsSlicesAfterAClientSideTimeout(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, want.Ready, 400)
 
-	mostPages := int64(2)
+	maxPages := int64(2)
 	var sizes []int64
 	config := k.DB.Pool.Config()
 	config.ConnConfig.Tracer = expiring{slow: func(q *pgx.QueuedQuery) bool {
 		if name := storetest.StatementName(q.SQL); name != "scout pages" {
-			return name == "scout"
+			return name == "head plain"
 		}
 		from, _ := q.Arguments[4].(int64)
 		to, _ := q.Arguments[5].(int64)
 		sizes = append(sizes, to-from)
-		return to-from > mostPages
+		return to-from > maxPages
 	}}
 	s, _ := k.WithConfig(config)
 	got, err := s.Scout(t.Context(), r)
 	require.NoError(t, err)
 	require.True(t, got.CutOff)
 	require.Equal(t, want.Ready, got.Ready)
-	require.Greater(t, sizes[0], 2*mostPages)
+	require.Greater(t, sizes[0], 2*maxPages)
 	require.InDelta(t, sizes[0], 2*sizes[1], 1)
 
-	mostPages = 0
+	maxPages = 0
 	_, err = s.Scout(t.Context(), r)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.EqualValues(t, 1, sizes[len(sizes)-1], "it gives up when a single page times out")
 }
 
-func TestAScoutInAHurryGivesUpOnTheIndexButNotOnTheTable(t *testing.T) {
+func TestScoutIndexTimeoutDoesNotApplyToTheTable(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.SeedDue(2, "1 hour")
 	k.Exec(`UPDATE coppice.jobs SET kind = 'other' WHERE id = 1`)
 	k.MustInsert(tree.New(storetest.Task{}, tree.Priority(-1)))
-	s := k.WithInterceptor(func(name string, _ []any) string { return map[string]string{"scout due": `SELECT pg_sleep(600)`}[name] })
+	s := k.WithInterceptor(func(name string, _ []any) string { return map[string]string{"head due": `SELECT pg_sleep(600)`}[name] })
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	got, err := s.Scout(ctx, store.ScoutRequest{
@@ -153,7 +153,7 @@ func TestAScoutInAHurryGivesUpOnTheIndexButNotOnTheTable(t *testing.T) {
 	k.RequireState(tree.Ready, 1, 2, 3)
 }
 
-func TestAScoutUsesThePoolOnlyIfTheServerRefusesAConnection(t *testing.T) {
+func TestScoutUsesThePoolOnlyIfTheServerRefusesAConnection(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.MustInsert(tree.New(storetest.Task{}))

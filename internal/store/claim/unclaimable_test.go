@@ -12,16 +12,17 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAJobThatWaitsForItsGroupIsNotUnclaimable: that another of the group runs is no fault of its own. One that may not even be parked is.
-func TestAJobThatWaitsForItsGroupIsNotUnclaimable(t *testing.T) {
+// A job that cannot even be parked is unclaimable, though.
+func TestJobThatWaitsForItsGroupIsNotUnclaimable(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	k.MustInsert(tree.New(storetest.Task{}, tree.Group("g")))
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 1), 1)
-	k.Exec(`CREATE FUNCTION object() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$;
-		CREATE TRIGGER object BEFORE UPDATE ON coppice.jobs FOR EACH ROW WHEN ('bad' = ANY (new.tags)) EXECUTE FUNCTION object()`)
-	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Group("g")), tree.New(storetest.Task{}, tree.Group("h")), tree.New(storetest.Task{}, tree.Group("h")),
+	k.Exec(`CREATE FUNCTION reject() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not this one'; END $$;
+		CREATE TRIGGER reject BEFORE UPDATE ON coppice.jobs FOR EACH ROW WHEN ('bad' = ANY (new.tags)) EXECUTE FUNCTION reject()`)
+	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Group("g")), tree.New(storetest.Task{}, tree.Group("h")),
+		tree.New(storetest.Task{}, tree.Group("h")),
 		tree.New(storetest.Task{}, tree.Group("g"), tree.Tags("bad")), tree.New(storetest.Task{}, tree.Tags("bad")))
 	config := k.DB.Pool.Config()
 	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // parameters are encoded by their Go types alone

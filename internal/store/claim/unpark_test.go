@@ -13,9 +13,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func marks(k *storetest.Fixture) int { return k.QueryInt(`SELECT count(*) FROM coppice.marks`) }
+func unparkRequests(k *storetest.Fixture) int {
+	return k.QueryInt(`SELECT count(*) FROM coppice.marks`)
+}
 
-func TestAGroupThatKeepsNobodyWaitingLeavesNoMark(t *testing.T) {
+func TestGroupWithoutWaitersWritesNoUnparkRequest(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -23,24 +25,23 @@ func TestAGroupThatKeepsNobodyWaitingLeavesNoMark(t *testing.T) {
 	claims := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, claims, 2)
 	later := k.MustInsert(storetest.Grouped("a"), storetest.Grouped("a"))
-	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10), "one of them runs, and is told that others wait")
+	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10), "the group's running job is flagged as having waiters")
 	k.MustSettle(w, storetest.Completed(&claims[1]))
-	require.Zero(t, marks(k))
+	require.Zero(t, unparkRequests(k))
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	require.Equal(t, 1, marks(k))
+	require.Equal(t, 1, unparkRequests(k))
 	claims = k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Equal(t, later[:1], storetest.IDsOf(claims))
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	require.Equal(t, 1, marks(k), "the next was parked when this one began")
+	require.Equal(t, 1, unparkRequests(k), "the next was parked when this one began")
 	claims = k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Equal(t, later[1:], storetest.IDsOf(claims))
 	k.MustSettle(w, storetest.Completed(&claims[0]))
-	require.Zero(t, marks(k))
+	require.Zero(t, unparkRequests(k))
 }
 
-// TestNobodyIsParkedBehindAJobThatIsBeingSettled has a claim look at a group while the outcome of the one that runs is
-// written: that has seen already that nobody was parked.
-func TestNobodyIsParkedBehindAJobThatIsBeingSettled(t *testing.T) {
+// The settle has already seen that the job has no waiters.
+func TestNoJobIsParkedBehindOneThatIsBeingSettled(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -54,8 +55,8 @@ func TestNobodyIsParkedBehindAJobThatIsBeingSettled(t *testing.T) {
 	require.Equal(t, second, storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
 }
 
-// TestClaimsRestWhileTheHeadOfAGroupIsLocked though the job behind it has a limit, whose room others might use.
-func TestClaimsRestWhileTheHeadOfAGroupIsLocked(t *testing.T) {
+// The second job has a limit, whose capacity other jobs might use.
+func TestClaimsDoNotSpinWhileAGroupsRunningJobIsLocked(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -71,11 +72,11 @@ func TestClaimsRestWhileTheHeadOfAGroupIsLocked(t *testing.T) {
 	require.Equal(t, second, storetest.IDsOf(k.MustClaim(w, tree.DefaultQueue, 10)))
 }
 
-func TestWhoComesInBetweenLetsTheParkedGoOn(t *testing.T) {
+func TestFinalizerThatPrecedesParkedJobsUnparksThem(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	// A finalizer has a lower id than its child, which is in its group too, as are those that come later.
+	// A finalizer has a lower id than its child, and all the jobs share one group.
 	ids := k.MustInsert(storetest.Grouped("a").Add(storetest.Grouped("a")), storetest.Grouped("a"), storetest.Grouped("a"))
 	var order []tree.ID
 	for range ids {
@@ -87,7 +88,7 @@ func TestWhoComesInBetweenLetsTheParkedGoOn(t *testing.T) {
 	require.Equal(t, []tree.ID{ids[1], ids[0], ids[2], ids[3]}, order)
 }
 
-func TestAParkedJobThatNobodyWouldWakeIsFoundAndMended(t *testing.T) {
+func TestStrandedJobIsFoundAndRepaired(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -106,38 +107,40 @@ func TestAParkedJobThatNobodyWouldWakeIsFoundAndMended(t *testing.T) {
 	require.Len(t, k.MustClaim(w, tree.DefaultQueue, 10), 1)
 }
 
-// TestRoomGoesPastAKindThatNobodyHandlesAnyMore is a deploy that takes a handler away while jobs of its kind are parked.
-func TestRoomGoesPastAKindThatNobodyHandlesAnyMore(t *testing.T) {
+// A deploy removes a handler while jobs of its kind are parked.
+func TestLimitCapacityPassesJobsWithoutAHandler(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	both := func(kinds ...string) tree.WorkerID {
-		id, _, err := k.Register(t.Context(), store.WorkerInfo{Name: "w", Host: "h", PID: 1, Queues: []string{"a", "b"}, Kinds: kinds, Lease: time.Hour})
+	register := func(kinds ...string) tree.WorkerID {
+		id, _, err := k.Register(t.Context(), store.WorkerInfo{
+			Name: "w", Host: "h", PID: 1, Queues: []string{"a", "b"}, Kinds: kinds, Lease: time.Hour,
+		})
 		require.NoError(t, err)
 		return id
 	}
-	before := both("task", "rare")
+	before := register("task", "rare")
 	require.NoError(t, k.SetLimit(t.Context(), "l", store.Limit{MaxRunning: 1}, storetest.Actor()))
 	gone := func(queue string) *tree.Node { return tree.New(storetest.Rare{}, tree.Queue(queue), tree.Limit("l")) }
 	ids := k.MustInsert(storetest.Limited("l", tree.Queue("a")), gone("a"), gone("b"), gone("b"), storetest.Limited("l", tree.Queue("b")))
-	ask := storetest.RandomClaimRequest(before, "a", 10)
-	ask.WorkKinds = []string{"task", "rare"}
-	got, err := k.Claim(t.Context(), ask)
+	request := storetest.RandomClaimRequest(before, "a", 10)
+	request.WorkKinds = []string{"task", "rare"}
+	got, err := k.Claim(t.Context(), request)
 	require.NoError(t, err)
 	require.Equal(t, ids[:1], storetest.IDsOf(got.Jobs))
-	ask.Queue = "b"
-	more, err := k.Claim(t.Context(), ask)
+	request.Queue = "b"
+	more, err := k.Claim(t.Context(), request)
 	require.NoError(t, err)
 	require.Empty(t, more.Jobs)
 	require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE parked`))
 	k.MustSettle(before, storetest.Completed(&got.Jobs[0]))
 	k.ExpireLease(before)
-	after := both("task")
+	after := register("task")
 	require.Empty(t, k.MustClaim(after, "a", 10))
 	require.Equal(t, ids[4:], storetest.IDsOf(k.MustClaim(after, "b", 10)))
 }
 
-// TestALimitsRoomIsNotLookedForAmongThoseBehindTheirGroup has a limit that a group shares of which nearly all jobs are.
-func TestALimitsRoomIsNotLookedForAmongThoseBehindTheirGroup(t *testing.T) {
+// Nearly all jobs of the limit are in one group.
+func TestUnparkingForALimitSkipsJobsThatTheirGroupBlocks(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.NewWithoutAutovacuum(t)
@@ -158,17 +161,17 @@ func TestALimitsRoomIsNotLookedForAmongThoseBehindTheirGroup(t *testing.T) {
 	got, err := s.Claim(t.Context(), storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
 	require.NoError(t, err)
 	require.Equal(t, ids[1:], storetest.IDsOf(got.Jobs))
-	k.MustSettle(w, storetest.Completed(&got.Jobs[0])) // another mark, for the statements to find
+	k.MustSettle(w, storetest.Completed(&got.Jobs[0])) // another unpark request, for the statements to find
 	k.MustInsert(storetest.Limited("l"))
 	plan := k.MustExplain(r.Sent, "force_generic_plan", true)["unpark"]
-	require.Less(t, plan.Buffers(), 500, "pages: looking at each of those behind takes five a job")
+	require.Less(t, plan.Buffers(), 500, "checking each blocked job would take five pages")
 	rows, err := k.Limits(t.Context(), "", 1)
 	require.NoError(t, err)
-	require.Zero(t, rows[0].Parked, "those behind their group do not wait for room")
+	require.Zero(t, rows[0].Parked, "jobs that their group blocks do not wait for capacity")
 }
 
-// TestATransactionThatKeepsAParkedJobLockedStopsNoClaim is a request that replaces a job, and goes on for a while before it commits.
-func TestATransactionThatKeepsAParkedJobLockedStopsNoClaim(t *testing.T) {
+// For example, a caller's transaction repositions the job and stays open.
+func TestLockedParkedJobBlocksNoClaim(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -182,9 +185,9 @@ func TestATransactionThatKeepsAParkedJobLockedStopsNoClaim(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	got, err := k.Claim(ctx, storetest.RandomClaimRequest(w, tree.DefaultQueue, 10))
-	require.NoError(t, err, "it waits for nobody")
+	require.NoError(t, err, "it does not wait for the lock")
 	require.Equal(t, more, storetest.IDsOf(got.Jobs))
-	require.False(t, got.More, "there is nothing to be had by asking again at once")
+	require.False(t, got.More, "an immediate retry would find nothing")
 	require.Equal(t, 100*time.Millisecond, got.NextDue)
 	require.NoError(t, k.SetLimit(ctx, "l", store.Limit{MaxRunning: 2}, storetest.Actor()))
 	commit()

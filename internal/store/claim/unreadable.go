@@ -55,13 +55,13 @@ func explainClaim(err error) error {
 // previewSQL returns what a claim of the given jobs would. It uses jobs_pkey and takes no locks.
 const previewSQL = `SELECT ` + claimedColumns + ` FROM {s}.jobs j WHERE j.id = ANY ($1::bigint[])`
 
-// Unreadable reads the next r.Limit jobs in line without claiming them, and returns an error for each one that a claim
-// could not read. List these in [ClaimRequest.Except].
-func Unreadable(ctx context.Context, db *pgdb.DB, r ClaimRequest) (found []*UnreadableError, err error) {
-	line, err := db.QueryIDs(ctx, inLineSQL, r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit+len(r.Except)))
-	line = slices.DeleteFunc(line, func(id int64) bool { return slices.Contains(r.Except, tree.ID(id)) })
-	if err == nil && len(line) > 0 {
-		err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: db.SQL(previewSQL), Args: []any{line}, Rows: func(rows pgx.Rows) error {
+// Unreadable reads the next r.Limit jobs without claiming them, and returns an error for each one that a claim
+// could not read. List these in [Request.Exclude].
+func Unreadable(ctx context.Context, db *pgdb.DB, r Request) (found []*UnreadableError, err error) {
+	ids, err := db.QueryIDs(ctx, candidatesSQL, r.Queue, r.WorkKinds, r.FinalizeKinds, int32(r.Limit+len(r.Exclude)))
+	ids = slices.DeleteFunc(ids, func(id int64) bool { return slices.Contains(r.Exclude, tree.ID(id)) })
+	if err == nil && len(ids) > 0 {
+		err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{SQL: db.SQL(previewSQL), Args: []any{ids}, Rows: func(rows pgx.Rows) error {
 			for found = nil; ; {
 				var unreadable *UnreadableError
 				if err := scanClaims(pgdb.ConvertedRows{Rows: rows}, &r, false, new([]Claim)); !errors.As(err, &unreadable) {

@@ -19,8 +19,8 @@ func indexes() map[string][]string {
 	return map[string][]string{
 		"claim":                     {"jobs_ready", "queues_pkey", "workers_pkey"},
 		"claim within":              {"jobs_pkey", "jobs_ready", "queues_pkey", "workers_pkey"},
-		"careful":                   {"jobs_keyed", "limits_retry", "marks_pkey", "queues_pkey"},
-		"careful within":            {"jobs_keyed", "jobs_pkey", "jobs_unparked", "limits_retry", "marks_pkey", "queues_pkey"},
+		"probe":                     {"jobs_keyed", "limits_retry", "marks_pkey", "queues_pkey"},
+		"probe within":              {"jobs_keyed", "jobs_pkey", "jobs_unparked", "limits_retry", "marks_pkey", "queues_pkey"},
 		"promote":                   {"jobs_pkey", "jobs_scheduled"},
 		"next due":                  {"jobs_scheduled", "limits_retry", "workers_pkey"},
 		"lock":                      {"jobs_pkey"},

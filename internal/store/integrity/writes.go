@@ -164,9 +164,10 @@ func (t *trial) register(ctx context.Context) (err error) {
 
 func (t *trial) claim(ctx context.Context, want int) error {
 	kinds := []string{trialName}
-	var got claim.Claimed
-	err := t.send(ctx, claim.PlainSteps(t.db, &claim.ClaimRequest{WorkerID: t.worker, Queue: t.queue, Limit: want, WorkKinds: kinds, FinalizeKinds: kinds}, &got)...)
-	if err != nil {
+	steps, got := claim.PlainSteps(t.db, claim.Request{
+		WorkerID: t.worker, Queue: t.queue, Limit: want, WorkKinds: kinds, FinalizeKinds: kinds,
+	})
+	if err := t.send(ctx, steps...); err != nil {
 		return err
 	}
 	t.claims = got.Jobs

@@ -11,16 +11,18 @@ WITH picked AS MATERIALIZED (
 			AND r.only_id = 0 AND (j.priority, j.run_at, j.id) > (r.priority, r.run_at, r.id)
 			AND (j.priority, j.run_at, j.id) <= (r.until_priority, r.until_run_at, r.until_id) ORDER BY j.priority, j.run_at, j.id FOR UPDATE OF j SKIP LOCKED) AS many) found
 	WHERE NOT EXISTS (SELECT FROM "coppice".queues q WHERE q.name = $1::text AND q.paused_at IS NOT NULL)
-		AND current_setting('coppice.careful', true) IS DISTINCT FROM 't'
+		AND current_setting('coppice.keyed', true) IS DISTINCT FROM 't'
 		AND EXISTS (SELECT FROM "coppice".workers w WHERE w.id = $5::bigint AND w.expires_at > now()) LIMIT $4::integer
 )
 UPDATE "coppice".jobs j
 SET worker_id = $5::bigint, state = 'running', claim_seq = j.claim_seq + 1, attempt = j.attempt + 1, ahead = $6::boolean,
-	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter' AND (j.lost = 0 OR NOT $6::boolean) THEN now() END
+	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter'
+		AND (j.lost = 0 OR NOT $6::boolean) THEN now() END
 WHERE j.ctid = ANY (ARRAY(SELECT place FROM picked))
 RETURNING j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
 	j.round, j.timeout_ms,
-	CASE WHEN j.max_age_ms IS NOT NULL THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
+	CASE WHEN j.max_age_ms IS NOT NULL
+		THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
 	j.backoff_base_ms, j.backoff_cap_ms, j.backoff_factor, j.backoff_jitter, j.keep_ms,
 	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
 	j.started_at IS NULL, j.ctid

@@ -5,7 +5,7 @@ WITH taken AS MATERIALIZED (
 			FROM (SELECT id, limit_keys FROM "coppice".marks WHERE queue = $1::text ORDER BY id LIMIT least($2::integer, 100)) AS first
 		) AS oldest WHERE before < $2::integer))
 	RETURNING m.group_keys, m.limit_keys
-), come AS MATERIALIZED (
+), due_tokens AS MATERIALIZED (
 	UPDATE "coppice".limits l SET retry_at = NULL, retry_queue = NULL
 	WHERE l.retry_queue = $1::text AND l.retry_at <= clock_timestamp()
 	RETURNING l.key
@@ -18,11 +18,11 @@ WITH taken AS MATERIALIZED (
 	WHERE h.parked
 	UNION
 	SELECT p.id
-	FROM (SELECT limit_key FROM taken, unnest(limit_keys) AS limit_key WHERE limit_key IS NOT NULL UNION SELECT key FROM come) k
+	FROM (SELECT limit_key FROM taken, unnest(limit_keys) AS limit_key WHERE limit_key IS NOT NULL UNION SELECT key FROM due_tokens) k
 	LEFT JOIN LATERAL (SELECT greatest(0, least(
 		CASE WHEN l.max_running IS NULL THEN 2147483647
 			ELSE l.max_running - (SELECT count(*) FROM "coppice".jobs r WHERE r.limit_key = l.key AND r.state = 'running') END,
-		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) + 1e-9) END))::bigint AS room FROM "coppice".limits l WHERE l.key = k.limit_key) l ON true
+		CASE WHEN l.rate IS NULL THEN 2147483647 ELSE floor(least(l.burst, l.tokens + l.rate * greatest(0, extract(epoch FROM clock_timestamp() - l.refilled_at))) + 1e-9) END))::bigint AS capacity FROM "coppice".limits l WHERE l.key = k.limit_key) l ON true
 	CROSS JOIN LATERAL (
 		WITH RECURSIVE queues AS (
 			(SELECT j.queue FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.parked AND NOT j.held AND NOT j.followed ORDER BY j.queue LIMIT 1)
@@ -32,20 +32,22 @@ WITH taken AS MATERIALIZED (
 			FROM queues q WHERE q.queue IS NOT NULL
 		) SELECT queue FROM queues WHERE queue IS NOT NULL) q
 	CROSS JOIN LATERAL (
-		SELECT j.id FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue AND j.parked AND NOT j.held AND NOT j.followed AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
+		SELECT j.id FROM "coppice".jobs j WHERE j.limit_key = k.limit_key AND j.queue = q.queue
+			AND j.parked AND NOT j.held AND NOT j.followed AND (j.group_key IS NULL OR j.id = (SELECT f.id FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
 			ORDER BY CASE WHEN f.state = 'running' THEN 0 ELSE f.id END LIMIT 1))
-		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce(l.room, 1000), 1), 1000)) p
-), loose AS MATERIALIZED (
+		ORDER BY j.priority, j.run_at, j.id LIMIT least(greatest(coalesce(l.capacity, 1000), 1), 1000)) p
+), unlocked AS MATERIALIZED (
 	SELECT l.id FROM next n
 	CROSS JOIN LATERAL (SELECT l.id FROM "coppice".jobs l WHERE l.id = ANY (ARRAY[n.id]) AND l.parked FOR UPDATE SKIP LOCKED) l
 ), freed AS (
-	UPDATE "coppice".jobs j SET parked = false, unparked_at = clock_timestamp() FROM loose l
+	UPDATE "coppice".jobs j SET parked = false, unparked_at = clock_timestamp() FROM unlocked l
 	WHERE j.id = ANY (ARRAY[l.id])
 	RETURNING j.queue, j.kind, j.round, j.limit_key
 ), locked AS (
 	INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
 	SELECT j.queue, array_agg(group_key), array_agg(limit_key)
-	FROM (SELECT id FROM next EXCEPT SELECT id FROM loose) n CROSS JOIN LATERAL (SELECT * FROM "coppice".jobs j WHERE j.id = ANY (ARRAY[n.id]) LIMIT 1) j
+	FROM (SELECT id FROM next EXCEPT SELECT id FROM unlocked) n
+	CROSS JOIN LATERAL (SELECT * FROM "coppice".jobs j WHERE j.id = ANY (ARRAY[n.id]) LIMIT 1) j
 	WHERE j.parked GROUP BY j.queue
 	RETURNING queue
 ), unknown AS (

@@ -1,4 +1,4 @@
-SELECT set_config('coppice.careful', CASE WHEN
+SELECT set_config('coppice.keyed', CASE WHEN
 		EXISTS (SELECT FROM "coppice".queues q WHERE q.name = $1::text AND q.max_running IS NOT NULL)
 		OR (EXISTS (SELECT found.*
 	FROM (SELECT unnest($4::smallint[]), unnest($5::timestamptz[]), unnest($6::bigint[]), unnest($7::smallint[]), unnest($8::timestamptz[]), unnest($9::bigint[]), unnest($10::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
@@ -17,4 +17,4 @@ SELECT set_config('coppice.careful', CASE WHEN
 	ORDER BY j.unparked_at LIMIT 1 OFFSET 0))
 		OR (EXISTS (SELECT FROM "coppice".marks m WHERE m.queue = $1::text)
 		OR EXISTS (SELECT FROM "coppice".limits l WHERE l.retry_queue = $1::text AND l.retry_at <= now()))
-	THEN 't' ELSE 'f' END, true)
+	THEN 't' ELSE 'f' END, true) = 't'

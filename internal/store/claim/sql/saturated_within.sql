@@ -1,5 +1,5 @@
-WITH turn AS MATERIALIZED (
-	SELECT j.*, f.id AS first, f.runs, f.followed
+WITH examined AS MATERIALIZED (
+	SELECT j.*, f.id AS first, f.running, f.followed
 	FROM (SELECT DISTINCT ON (j.priority, j.run_at, j.id) j.* FROM (SELECT * FROM (SELECT found.*
 	FROM (SELECT unnest($7::smallint[]), unnest($8::timestamptz[]), unnest($9::bigint[]), unnest($10::smallint[]), unnest($11::timestamptz[]), unnest($12::bigint[]), unnest($13::bigint[])) AS r(priority, run_at, id, until_priority, until_run_at, until_id, only_id)
 	CROSS JOIN LATERAL (
@@ -41,28 +41,33 @@ WITH turn AS MATERIALIZED (
 	WHERE true LIMIT 1 OFFSET 0)) AND j.queue = $1::text AND NOT j.held
 			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[]))) AND NOT j.parked AND j.state = 'ready' AND coalesce(j.group_key, j.limit_key) IS NOT NULL
 		AND j.unparked_at > now() - $14::bigint * interval '1 millisecond'
-	ORDER BY j.unparked_at LIMIT $5::bigint FOR UPDATE OF j SKIP LOCKED) AS unparked) j ORDER BY j.priority, j.run_at, j.id LIMIT $5::bigint) j LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS runs, f.followed FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
+	ORDER BY j.unparked_at LIMIT $5::bigint FOR UPDATE OF j SKIP LOCKED) AS unparked) j ORDER BY j.priority, j.run_at, j.id LIMIT $5::bigint) j LEFT JOIN LATERAL (SELECT f.id, f.state = 'running' AS running, f.followed FROM "coppice".jobs f WHERE f.group_key = j.group_key AND f.state <> 'waiting'
 			ORDER BY CASE WHEN f.state = 'running' THEN 0 ELSE f.id END LIMIT 1) f ON true
-), told AS (
+), flagged AS (
 	UPDATE "coppice".jobs j SET followed = true
-	FROM (SELECT DISTINCT first FROM turn WHERE runs AND NOT followed) r
+	FROM (SELECT DISTINCT first FROM examined WHERE running AND NOT followed) r
 	CROSS JOIN LATERAL (SELECT l.id FROM "coppice".jobs l WHERE l.id = r.first FOR UPDATE SKIP LOCKED) l
 	WHERE j.id = ANY (ARRAY[l.id])
 	RETURNING j.id
 ), parked AS (
 	UPDATE "coppice".jobs j SET parked = true
-	FROM turn
-	WHERE j.ctid = turn.place AND turn.limit_key IS NULL AND turn.first <> turn.id
-		AND (NOT turn.runs OR turn.followed OR turn.first IN (SELECT id FROM told))
+	FROM examined
+	WHERE j.ctid = examined.place AND examined.limit_key IS NULL AND examined.first <> examined.id
+		AND (NOT examined.running OR examined.followed OR examined.first IN (SELECT id FROM flagged))
 )
 UPDATE "coppice".jobs j
-SET worker_id = $4::bigint, followed = j.id IN (SELECT first FROM turn WHERE first <> id) OR EXISTS (SELECT FROM "coppice".jobs b WHERE b.group_key = j.group_key AND b.parked),
+SET worker_id = $4::bigint,
+	followed = j.id IN (SELECT first FROM examined WHERE first <> id)
+		OR EXISTS (SELECT FROM "coppice".jobs b WHERE b.group_key = j.group_key AND b.parked),
 	state = 'running', claim_seq = j.claim_seq + 1, attempt = j.attempt + 1, ahead = $6::boolean,
-	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter' AND (j.lost = 0 OR NOT $6::boolean) THEN now() END
-WHERE j.ctid = ANY (ARRAY(SELECT place FROM turn WHERE first = id)) AND NOT EXISTS (SELECT FROM turn WHERE limit_key IS NOT NULL)
+	started_at = CASE WHEN j.attempt + 1 < j.max_attempts AND j.on_lost <> 'dead_letter'
+		AND (j.lost = 0 OR NOT $6::boolean) THEN now() END
+WHERE j.ctid = ANY (ARRAY(SELECT place FROM examined WHERE first = id))
+	AND NOT EXISTS (SELECT FROM examined WHERE limit_key IS NOT NULL)
 RETURNING j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
 	j.round, j.timeout_ms,
-	CASE WHEN j.max_age_ms IS NOT NULL THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
+	CASE WHEN j.max_age_ms IS NOT NULL
+		THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
 	j.backoff_base_ms, j.backoff_cap_ms, j.backoff_factor, j.backoff_jitter, j.keep_ms,
 	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
 	j.started_at IS NULL, j.ctid, j.group_key, ''

@@ -1,0 +1,114 @@
+package claim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Claim is a job that a worker has just claimed, with the data needed to run it.
+type Claim struct {
+	jobsql.Fence
+	RootID      tree.ID
+	ParentID    tree.ID // 0: a root
+	Kind        string
+	Queue       string
+	Args        []byte
+	Tags        []string
+	Meta        []byte // JSON, nil: none
+	Attempt     int    // the current attempt, from 1
+	MaxAttempts int
+	Round       int           // 0: run Work; otherwise Finalize
+	Timeout     time.Duration // 0: the worker decides; negative: none
+	AgeLeft     time.Duration // time left until the maximum age when claimed; valid only if HasAge
+	HasAge      bool
+	Backoff     *tree.Backoff // nil: the worker decides
+	KeepFor     *time.Duration
+	Checkpoint  []byte // JSON that an earlier attempt recorded; nil: none
+	Keys        jobsql.Keys
+	Completed   int // numbers of children, by outcome
+	Dead        int
+	Cancelled   int
+	Removed     int
+	CreatedAt   time.Time
+	Position    jobsql.Position
+	Location    jobsql.Location // for Ending.Location
+	MustBegin   bool            // Begin must record the start before the job runs, in case the worker is lost
+	Dropped     bool            // Args, Meta and Checkpoint were dropped because of MaxBytes; the job must be released
+	TakenAt     time.Time       // for the caller to record when it received the claim; a claim leaves it zero
+}
+
+// InTree reports whether settling the job touches another job's row.
+func (c *Claim) InTree() bool { return c.ParentID != 0 || c.Round > 0 }
+
+// claimedColumns are the columns that a claim returns for each claimed row j.
+const claimedColumns = `j.id, j.claim_seq, j.root_id, coalesce(j.parent_id, 0), j.kind, j.args, j.tags, j.meta, j.attempt, j.max_attempts,
+	j.round, j.timeout_ms,
+	CASE WHEN j.max_age_ms IS NOT NULL
+		THEN (extract(epoch FROM coalesce(j.age_from, j.created_at) - now()) * 1000)::bigint + j.max_age_ms END,
+	j.backoff_base_ms, j.backoff_cap_ms, j.backoff_factor, j.backoff_jitter, j.keep_ms,
+	j.completed, j.dead, j.cancelled, j.removed, j.created_at, j.priority, j.run_at, j.checkpoint,
+	j.started_at IS NULL, j.ctid`
+
+// scanClaims reads the rows returned by a claim. Those of a keyed claim also include the jobs' keys.
+func scanClaims(rows pgx.Rows, r *Request, keyed bool, into *[]Claim) error {
+	var ( // reused for all rows: these escape to the heap, and a claim often has a thousand rows
+		c                                           Claim
+		timeout, age, backoffBase, backoffCap, keep pgtype.Int8
+		factor, jitter                              pgtype.Float4
+	)
+	fields := []any{ // types that pgx scans without reflection
+		(*int64)(&c.ID), &c.Seq, (*int64)(&c.RootID), (*int64)(&c.ParentID), &c.Kind, &c.Args,
+		(*pgtype.FlatArray[string])(&c.Tags), &c.Meta, &c.Attempt,
+		&c.MaxAttempts, &c.Round, &timeout, &age, &backoffBase, &backoffCap, &factor, &jitter, &keep,
+		&c.Completed, &c.Dead, &c.Cancelled, &c.Removed, &c.CreatedAt,
+		&c.Position.Priority, (*jobsql.DueTime)(&c.Position.RunAt), &c.Checkpoint, &c.MustBegin,
+		&c.Location, &c.Keys.Group, &c.Keys.Limit,
+	}
+	if !keyed {
+		fields = fields[:len(fields)-2]
+	}
+	size := 0
+	for rows.Next() {
+		c = Claim{}
+		err := rows.Scan(fields...)
+		if err == nil {
+			err = c.checkText()
+		}
+		if err != nil {
+			return &UnreadableError{ID: c.ID, Err: err}
+		}
+		if r.MaxBytes > 0 && size > 0 && size+len(c.Args) > r.MaxBytes {
+			c.Args, c.Meta, c.Checkpoint, c.Dropped = nil, nil, nil, true
+		}
+		size += len(c.Args)
+		c.Queue = r.Queue
+		c.Position.ID = c.ID
+		if c.MustBegin { // recording the start will move the row
+			c.Location = jobsql.Location{}
+		}
+		if len(*into) == cap(*into) { // grow faster than append: there are often a thousand large claims
+			*into = slices.Grow(*into, 3*len(*into)+4)
+		}
+		c.Timeout, c.HasAge, c.AgeLeft = fromMillis(timeout), age.Valid, fromMillis(age)
+		if backoffBase.Valid && backoffCap.Valid && factor.Valid && jitter.Valid {
+			c.Backoff = &tree.Backoff{
+				Base: fromMillis(backoffBase), Cap: fromMillis(backoffCap), Factor: float64(factor.Float32),
+				Jitter: float64(jitter.Float32),
+			}
+		}
+		if keep.Valid {
+			c.KeepFor = new(fromMillis(keep))
+		}
+		*into = append(*into, c)
+	}
+	return rows.Err()
+}
+
+// fromMillis converts milliseconds to a duration, and NULL to 0.
+func fromMillis(ms pgtype.Int8) time.Duration { return time.Duration(ms.Int64) * time.Millisecond }
