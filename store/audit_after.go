@@ -6,30 +6,33 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
 
-// auditPoll is how often [Store.AuditAfter] checks whether the writers that it waits for have ended.
-const auditPoll = 100 * time.Millisecond
+// auditPollInterval is how often [Store.AuditAfter] checks whether the writers that it waits for have ended.
+const auditPollInterval = 100 * time.Millisecond
 
-// auditFront tells how far the audit is final (docs/internals-dlq.md, Polling the audit).
-type auditFront struct {
+// auditHorizon describes up to which id the audit is final (docs/internals-dlq.md, Polling the audit).
+type auditHorizon struct {
 	Newest  int64    `db:"newest"`  // the highest visible id
 	Gapless int64    `db:"gapless"` // no id is missing from the cursor up to this one
-	Writers []string `db:"writers"` // open transactions that have drawn an id
+	Writers []string `db:"writers"` // open transactions that have taken an id
 	Standby bool     `db:"standby"`
 }
 
-// auditFrontSQL reads at most $2 ids above the cursor $1, by audit_pkey, and the writers of table $3: all, or those
+// auditHorizonSQL reads at most $2 ids above the cursor $1, by audit_pkey, and the writers of table $3: all, or those
 // among $4. A prepared transaction always counts, because a restart changes its virtual id. pg_locks is read after the
-// statement's snapshot is taken. No locks.
-const auditFrontSQL = `SELECT coalesce((SELECT id FROM {s}.audit ORDER BY id DESC LIMIT 1), 0) AS newest,
+// statement's snapshot is taken. It takes no locks.
+const auditHorizonSQL = `SELECT coalesce((SELECT id FROM {s}.audit ORDER BY id DESC LIMIT 1), 0) AS newest,
 	(SELECT coalesce(max(id), $1::bigint) FROM (
 		SELECT id, row_number() OVER (ORDER BY id) AS n FROM {s}.audit WHERE id > $1::bigint ORDER BY id LIMIT $2::integer) a
 		WHERE id - n = $1::bigint) AS gapless,
 	ARRAY(SELECT virtualtransaction FROM pg_locks
-		WHERE locktype = 'relation' AND mode = 'RowExclusiveLock' AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+		WHERE locktype = 'relation' AND mode = 'RowExclusiveLock'
+			AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
 			AND relation IN ($3::text::regclass, pg_get_serial_sequence($3::text, 'id')::regclass)
 			AND ($4::text[] IS NULL OR virtualtransaction = ANY ($4::text[]) OR pid IS NULL)
 		GROUP BY virtualtransaction HAVING min(relation) <> max(relation)) AS writers,
@@ -46,8 +49,7 @@ var errAuditOnStandby = errors.New("a standby cannot tell which rows are still b
 // call began have ended, or ctx ends. So do not call it while a transaction of your own has written to the audit. Other
 // transactions do not delay it, and it delays none.
 //
-// It fails on a standby. With an error, next is after. A server that loses commits in a failover may give their ids out
-// again. No locks.
+// It fails on a standby. With an error, next is after. A server that loses commits in a failover may reuse their ids.
 func (s *Store) AuditAfter(ctx context.Context, after int64, f AuditFilter) (rows []AuditRow, next int64, err error) {
 	if rows, next, err = s.auditAfter(ctx, max(after, 0), f); err != nil {
 		return nil, after, fmt.Errorf("read the audit after row %d: %w", after, err)
@@ -57,21 +59,21 @@ func (s *Store) AuditAfter(ctx context.Context, after int64, f AuditFilter) (row
 
 func (s *Store) auditAfter(ctx context.Context, after int64, f AuditFilter) ([]AuditRow, int64, error) {
 	limit := jobsql.PageSize(f.Limit)
-	front, err := s.auditFront(ctx, after, nil)
-	end := front.Newest // fixed, so that later writers need not be waited for
+	horizon, err := s.auditHorizon(ctx, after, nil)
+	end := horizon.Newest // fixed, so that later writers need not be waited for
 	if f.Before != 0 {
 		end = min(end, max(f.Before, 1)-1)
 	}
-	for ; err == nil && after < end; front, err = s.auditFront(ctx, after, front.Writers) {
+	for ; err == nil && after < end; horizon, err = s.auditHorizon(ctx, after, horizon.Writers) {
 		final := end
-		if len(front.Writers) > 0 {
-			final = min(end, front.Gapless)
+		if len(horizon.Writers) > 0 {
+			final = min(end, horizon.Gapless)
 		}
 		if final == after {
 			select {
 			case <-ctx.Done():
-				return nil, 0, fmt.Errorf("wait for %v: %w", jobsql.Locker{}, ctx.Err())
-			case <-time.After(auditPoll):
+				return nil, 0, fmt.Errorf("wait for %v: %w", Locker{}, ctx.Err())
+			case <-time.After(auditPollInterval):
 				continue
 			}
 		}
@@ -88,14 +90,12 @@ func (s *Store) auditAfter(ctx context.Context, after int64, f AuditFilter) ([]A
 	return nil, after, err
 }
 
-// auditFront considers only the given writers; nil: all.
-func (s *Store) auditFront(ctx context.Context, after int64, writers []string) (auditFront, error) {
-	rows, err := pgdb.QueryStructs[auditFront](ctx, s.db, auditFrontSQL, after, int32(jobsql.MaxPage), s.db.QuotedSchema()+".audit", writers)
-	if err != nil {
-		return auditFront{}, err
+// auditHorizon considers only the given writers, or all if that is nil.
+func (s *Store) auditHorizon(ctx context.Context, after int64, writers []string) (auditHorizon, error) {
+	horizon, err := pgdb.QueryOne(ctx, s.db, pgdb.TxOptions{}, pgx.RowToStructByName[auditHorizon], auditHorizonSQL,
+		after, int32(MaxPage), s.db.QuotedSchema()+".audit", writers)
+	if err == nil && horizon.Standby {
+		err = errAuditOnStandby
 	}
-	if rows[0].Standby {
-		return auditFront{}, errAuditOnStandby
-	}
-	return rows[0], nil
+	return horizon, err
 }

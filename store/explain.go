@@ -12,13 +12,13 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Because is the kind of an [Obstacle]: why a job does not run. The values are stable.
+// Because is the reason for an [Obstacle]: why a job does not run. The values are stable.
 type Because string
 
 // The reasons why a job does not run. The last four are for running, ended and dead jobs. The comments name the
 // [Obstacle] fields that are set.
 const (
-	BecauseClosing   Because = "closing"    // being cancelled or stopped (Actor, Why); Count live children must end
+	BecauseClosing   Because = "closing"    // terminating (Actor, Why); Count live children must end
 	BecauseHeld      Because = "held"       // on hold (Actor, Since, Why)
 	BecausePaused    Because = "paused"     // queue Key is paused (Actor, Since, Why)
 	BecauseDue       Because = "due"        // due after In; Why is the error if an attempt failed
@@ -53,7 +53,7 @@ type Explanation struct {
 }
 
 // Obstacle is one reason why a job does not run. Which of the other fields are set depends on Because, whose
-// constants name them.
+// constants name them. In is a time from now, and Most is a maximum or a total.
 type Obstacle struct {
 	Because Because
 	Since   *time.Time
@@ -64,7 +64,7 @@ type Obstacle struct {
 	Actor   string
 	Why     string
 	Worker  tree.WorkerID
-	Jobs    []ObstacleJob // at most explainJobs
+	Jobs    []ObstacleJob // at most ten
 	// Indirect is set if the dead letters of a [BecauseStalled] are below the job's live children, at any depth.
 	// Otherwise they are its own children. A job with both has two obstacles.
 	Indirect bool
@@ -81,13 +81,13 @@ type ObstacleJob struct {
 }
 
 const (
-	explainJobs = 10
-	explainTurn = 1_000
+	maxObstacleJobs = 10    // jobs listed per obstacle
+	maxJobsAhead    = 1_000 // jobs counted for BecauseTurn
 )
 
 // Explain reports why a job is not running. A job that waits for a stalled descendant is stalled too. Explain reads the
 // tree's stalled jobs and their ancestors, and otherwise a bounded number of rows through indexes, however large the
-// tree or queue is. It takes no locks. The error wraps [ErrNotFound] if the job is in no table.
+// tree or queue is. The error wraps [ErrNotFound] if the job is in no table.
 func (s *Store) Explain(ctx context.Context, id tree.ID) (*Explanation, error) {
 	return s.explain(ctx, id, nil)
 }
@@ -99,11 +99,11 @@ func (s *Store) explain(ctx context.Context, id tree.ID, known stalls) (*Explana
 		return nil, err
 	}
 	e := &Explanation{ID: job.ID, RootID: job.RootID, Kind: job.Kind, Queue: job.Queue, State: job.State}
-	x := explainer{s: s, ctx: ctx, job: job, e: e, stalls: known}
+	x := explainer{db: s.db, ctx: ctx, job: job, e: e, stalls: known}
 	switch {
-	case job.Place == jobsql.PlaceDead:
+	case job.Place == PlaceDead:
 		x.add(Obstacle{Because: BecauseDead, Since: job.FailedAt, Why: string(job.Reason) + ": " + job.Error})
-	case job.Place == jobsql.PlaceHistory:
+	case job.Place == PlaceHistory:
 		why := string(job.State)
 		if job.Skipped {
 			why = "skipped"
@@ -123,11 +123,11 @@ func (s *Store) explain(ctx context.Context, id tree.ID, known stalls) (*Explana
 	return e, nil
 }
 
-// explainer gathers reasons; after its first error it does nothing more.
+// explainer collects obstacles. After its first error it runs no more queries.
 type explainer struct {
-	s   *Store
-	ctx context.Context //nolint:containedctx // of the one call that it lives for
-	job *jobsql.JobRow
+	db  *pgdb.DB
+	ctx context.Context //nolint:containedctx // an explainer lasts for one call
+	job *JobRow
 	e   *Explanation
 	err error
 
@@ -136,31 +136,22 @@ type explainer struct {
 
 func (x *explainer) add(o Obstacle) { x.e.Reasons = append(x.e.Reasons, o) }
 
-// read runs one query under pgdb.FixedPlan, so that it uses its documented index regardless of statistics.
-func (x *explainer) read(sql string, args []any, rows func(pgx.Rows) error) {
+// collect returns the rows of a query, whose columns are in the order of T's fields. Like queryRow, it runs under
+// pgdb.FixedPlan, so that the query uses its documented index regardless of statistics.
+func collect[T any](x *explainer, sql string, args ...any) (rows []T) {
 	if x.err == nil {
-		x.err = x.s.db.Batch(x.ctx, pgdb.TxOptions{}, pgdb.Step{SQL: x.s.db.SQL(sql), Args: args, Rows: rows})
+		rows, x.err = pgdb.QueryAll(x.ctx, x.db, pgdb.TxOptions{}, pgx.RowToStructByPos[T], sql, args...)
 	}
+	return rows
 }
 
-// one reads one row, and returns whether there is one.
-func (x *explainer) one(into []any, sql string, args ...any) (found bool) {
-	x.read(sql, args, func(rows pgx.Rows) error {
-		found = false
-		_, err := pgx.ForEachRow(rows, into, func() error {
-			found = true
-			return nil
-		})
-		return err
-	})
-	return found && x.err == nil
-}
-
-// jobs reads jobs, each as (id, kind, state).
-func (x *explainer) jobs(sql string, args ...any) (jobs []ObstacleJob) {
-	x.read(sql, args, func(rows pgx.Rows) (err error) {
-		jobs, err = pgx.CollectRows(rows, pgx.RowToStructByPos[ObstacleJob])
-		return err
-	})
-	return jobs
+// queryRow scans the row of a query, and reports whether there is one.
+func (x *explainer) queryRow(into []any, sql string, args ...any) bool {
+	if x.err != nil {
+		return false
+	}
+	scan := func(row pgx.CollectableRow) (bool, error) { return true, row.Scan(into...) }
+	rows, err := pgdb.QueryAll(x.ctx, x.db, pgdb.TxOptions{}, scan, sql, args...)
+	x.err = err
+	return err == nil && len(rows) > 0
 }

@@ -16,11 +16,12 @@ import (
 
 // stallsSQL reads the stalled parents of tree $1 (jobs_stalled), each with its first dead child (dead_jobs_tree), and
 // then their ancestors (jobs_pkey). It skips jobs with ids below $2, which cannot be below that job. UNION makes paths
-// end where they meet, so each ancestor is visited once, or twice if it is stalled itself. A closing job ends a path,
+// end where they meet, so each ancestor is visited once, or twice if it is stalled itself. A terminating job ends a path,
 // because its subtree needs no operator's decision. It takes no locks.
 const stallsSQL = `WITH RECURSIVE path AS (
 	SELECT s.*, coalesce((
-		SELECT d.id FROM {s}.dead_jobs d WHERE d.root_id = $1::bigint AND d.parent_id BETWEEN s.id AND s.id ORDER BY d.parent_id, d.id LIMIT 1), 0) AS first_dead
+		SELECT d.id FROM {s}.dead_jobs d WHERE d.root_id = $1::bigint AND d.parent_id BETWEEN s.id AND s.id
+		ORDER BY d.parent_id, d.id LIMIT 1), 0) AS first_dead
 	FROM (
 		SELECT id, coalesce(parent_id, 0) AS parent_id, dead, stalled_at FROM {s}.jobs
 		WHERE root_id = $1::bigint AND ` + jobsql.Stalled + ` AND dead > 0 AND id + 0 >= $2::bigint ORDER BY root_id, stalled_at) s
@@ -39,25 +40,26 @@ type stallRow struct {
 	FirstDead  tree.ID
 }
 
-// stall describes the dead letters that hold up a job.
+// stall describes the dead letters that block a job.
 type stall struct {
-	first tree.ID // its first dead child that does so, or else the lowest first of its children
+	first tree.ID // its first blocking dead child, or else the lowest such id of its children
 	// The other fields describe only the stalled parents below the job.
 	dead    int        // their dead children
 	since   *time.Time // when the first of them stalled
-	parents []tree.ID  // those with the lowest ids, ascending, at most explainJobs
+	parents []tree.ID  // those with the lowest ids, ascending, at most maxObstacleJobs
 }
 
-// stalls holds the jobs of a tree that are held up by a dead letter at any depth.
+// stalls holds the jobs of a tree that are blocked by a dead letter at any depth.
 type stalls map[tree.ID]*stall
 
-// stallsOf passes each stall up to its ancestors, visiting each row once.
+// stallsOf propagates each stall to its ancestors, visiting each row once.
 func stallsOf(rows []stallRow) stalls {
 	out := make(stalls, len(rows))
 	for _, r := range rows {
 		out[r.ID] = &stall{}
 	}
-	slices.SortFunc(rows, func(a, b stallRow) int { return cmp.Or(cmp.Compare(b.ID, a.ID), cmp.Compare(b.Dead, a.Dead)) }) // children first
+	// Children have higher ids, and so come first.
+	slices.SortFunc(rows, func(a, b stallRow) int { return cmp.Or(cmp.Compare(b.ID, a.ID), cmp.Compare(b.Dead, a.Dead)) })
 	for _, r := range slices.CompactFunc(rows, func(a, b stallRow) bool { return a.ID == b.ID }) {
 		job := out[r.ID]
 		job.first = cmp.Or(r.FirstDead, job.first)
@@ -73,30 +75,30 @@ func stallsOf(rows []stallRow) stalls {
 	return out
 }
 
-func (s *stall) add(more *stall) {
-	if s.first == 0 || more.first != 0 && more.first < s.first {
-		s.first = more.first
+func (s *stall) add(other *stall) {
+	if s.first == 0 || other.first != 0 && other.first < s.first {
+		s.first = other.first
 	}
-	if s.since == nil || more.since != nil && more.since.Before(*s.since) {
-		s.since = more.since
+	if s.since == nil || other.since != nil && other.since.Before(*s.since) {
+		s.since = other.since
 	}
-	s.dead += more.dead
-	s.parents = append(s.parents, more.parents...)
+	s.dead += other.dead
+	s.parents = append(s.parents, other.parents...)
 	slices.Sort(s.parents)
-	s.parents = s.parents[:min(len(s.parents), explainJobs)]
+	s.parents = s.parents[:min(len(s.parents), maxObstacleJobs)]
 }
 
 // readStalls returns the stalls of a tree's jobs with ids of at least from.
-func (s *Store) readStalls(ctx context.Context, root, from tree.ID) (stalls, error) {
-	rows, err := pgdb.QueryAll(ctx, s.db, pgdb.TxOptions{}, pgx.RowToStructByPos[stallRow], stallsSQL, int64(root), int64(from))
+func readStalls(ctx context.Context, db *pgdb.DB, root, from tree.ID) (stalls, error) {
+	rows, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByPos[stallRow], stallsSQL, int64(root), int64(from))
 	return stallsOf(rows), err
 }
 
-// StalledJobs returns the live jobs of a tree that are held up by a dead letter at any depth: its stalled parents and
+// StalledJobs returns the live jobs of a tree that are blocked by a dead letter at any depth: its stalled parents and
 // their ancestors. Each maps to one such dead letter, a child of its own if possible. The cost is linear in the number
-// of these jobs. It takes no locks.
+// of these jobs.
 func (s *Store) StalledJobs(ctx context.Context, root tree.ID) (map[tree.ID]tree.ID, error) {
-	all, err := s.readStalls(ctx, root, root)
+	all, err := readStalls(ctx, s.db, root, root)
 	if err != nil {
 		return nil, fmt.Errorf("read stalled jobs of tree %d: %w", root, err)
 	}
@@ -114,28 +116,29 @@ func (x *explainer) stalled() {
 		x.addStall(Obstacle{Since: j.StalledAt, Count: j.Dead}, j.ID)
 	}
 	if x.stalls == nil && j.Pending > 0 && x.err == nil {
-		x.stalls, x.err = x.s.readStalls(x.ctx, j.RootID, j.ID)
+		x.stalls, x.err = readStalls(x.ctx, x.db, j.RootID, j.ID)
 	}
 	if below := x.stalls[j.ID]; below != nil && below.dead > 0 {
 		x.addStall(Obstacle{Since: below.since, Count: below.dead, Indirect: true}, below.parents...)
 	}
 }
 
-// addStall completes o with the dead children of the given parents (dead_jobs_tree), and adds it.
-func (x *explainer) addStall(o Obstacle, parents ...tree.ID) {
-	ids := make([]int64, len(parents))
-	for i, id := range parents {
-		ids[i] = int64(id)
-	}
-	o.Because, o.Jobs = BecauseStalled, x.jobs(`
+// deadChildren returns up to limit dead children of the given parents (dead_jobs_tree).
+func (x *explainer) deadChildren(root tree.ID, parents []int64, limit int32) []ObstacleJob {
+	return collect[ObstacleJob](x, `
 		SELECT d.* FROM unnest($2::bigint[]) AS u(parent)
 		CROSS JOIN LATERAL (
 			SELECT id, kind, state FROM {s}.dead_jobs WHERE root_id = $1::bigint AND parent_id BETWEEN u.parent AND u.parent
 			ORDER BY parent_id, id LIMIT $3::integer) d
-		LIMIT $3::integer`, int64(x.job.RootID), ids, int32(explainJobs))
-	if len(o.Jobs) > 0 && !x.one([]any{&o.Cause, &o.Why}, causeSQL, int64(o.Jobs[0].ID)) {
+		LIMIT $3::integer`, int64(root), parents, limit)
+}
+
+// addStall completes o with the dead children of the given parents, and adds it.
+func (x *explainer) addStall(o Obstacle, parents ...tree.ID) {
+	o.Because, o.Jobs = BecauseStalled, x.deadChildren(x.job.RootID, pgdb.Bigints(parents), maxObstacleJobs)
+	if len(o.Jobs) > 0 && !x.queryRow([]any{&o.Cause, &o.Why}, causeSQL, int64(o.Jobs[0].ID)) {
 		// The cause has been deleted. By dead_jobs_pkey.
-		x.one([]any{&o.Cause, &o.Why}, `SELECT id, `+whyDeadSQL+` FROM {s}.dead_jobs d WHERE id = $1::bigint`, int64(o.Jobs[0].ID))
+		x.queryRow([]any{&o.Cause, &o.Why}, `SELECT id, `+whyDeadSQL+` FROM {s}.dead_jobs d WHERE id = $1::bigint`, int64(o.Jobs[0].ID))
 	}
 	x.add(o)
 }
@@ -149,7 +152,8 @@ var causeSQL = `WITH RECURSIVE below AS (
 	SELECT id, root_id, reason, on_dead FROM {s}.dead_jobs WHERE id = $1::bigint
 	UNION ALL
 	SELECT c.* FROM below b CROSS JOIN LATERAL (
-		SELECT id, root_id, reason, on_dead FROM {s}.dead_jobs WHERE root_id = b.root_id AND parent_id BETWEEN b.id AND b.id ORDER BY parent_id, id) c
+		SELECT id, root_id, reason, on_dead FROM {s}.dead_jobs WHERE root_id = b.root_id AND parent_id BETWEEN b.id AND b.id
+		ORDER BY parent_id, id) c
 	WHERE b.on_dead = 'fail'
 )
 SELECT d.id, ` + whyDeadSQL + ` FROM (SELECT id FROM below WHERE reason <> 'fail_fast' LIMIT 1) cause

@@ -18,7 +18,7 @@ type TreeExplanation struct {
 	// Crowds groups the tree's live jobs that are not running by decisive reason, largest first, followed by the dead
 	// letters that stall parents.
 	Crowds []Crowd
-	// Looked is the number of live jobs examined for the crowds, including running ones.
+	// Looked is the number of live jobs examined for Crowds, including running ones.
 	Looked int
 	// Running is the number of examined jobs that are running.
 	Running int
@@ -27,42 +27,42 @@ type TreeExplanation struct {
 }
 
 // ExplainTree explains the root of a job's tree and then, breadth-first, the jobs that it is waiting for, down to those
-// that are running or blocked by something else. It explains up to most jobs, and the first ten children of each
+// that are running or blocked by something else. It explains up to limit jobs, and the first ten children of each
 // parent. It also groups the tree's live jobs by what blocks them: all of them if there are at most 5,000, and
 // otherwise the first and last 2,500, ordered by parent and id. It reads the tree's stalled jobs and their
-// ancestors once; every other query reads a bounded number of rows through an index. It takes no locks. The error
-// wraps [ErrNotFound] if there is no record of the tree.
-func (s *Store) ExplainTree(ctx context.Context, id tree.ID, most int) (*TreeExplanation, error) {
+// ancestors once; every other query reads a bounded number of rows through an index. The error wraps
+// [ErrNotFound] if there is no record of the tree.
+func (s *Store) ExplainTree(ctx context.Context, id tree.ID, limit int) (*TreeExplanation, error) {
 	job, err := jobsql.ReadJob(ctx, s.db, id)
 	if err != nil {
 		return nil, err
 	}
 	out := &TreeExplanation{RootID: job.RootID}
-	x := explainer{s: s, ctx: ctx}
-	if x.stalls, err = s.readStalls(ctx, job.RootID, job.RootID); err != nil {
+	x := explainer{db: s.db, ctx: ctx}
+	if x.stalls, err = readStalls(ctx, s.db, job.RootID, job.RootID); err != nil {
 		return nil, fmt.Errorf("explain tree %d: %w", job.RootID, err)
 	}
-	if out.Jobs, err = s.explainDown(ctx, job, most, x.stalls); err != nil {
+	if out.Jobs, err = s.explainFromRoot(ctx, job, limit, x.stalls); err != nil {
 		return nil, err
 	}
-	x.crowds(out)
+	x.summarize(out)
 	if x.err != nil {
 		return nil, fmt.Errorf("explain tree %d: %w", job.RootID, x.err)
 	}
 	if len(out.Jobs) == 0 && len(out.Crowds) == 0 && out.Looked == 0 {
-		return nil, fmt.Errorf("explain tree %d: %w", job.RootID, jobsql.ErrNotFound)
+		return nil, fmt.Errorf("explain tree %d: %w", job.RootID, ErrNotFound)
 	}
 	return out, nil
 }
 
-// explainDown walks from the root of a job's tree to what it waits for.
-func (s *Store) explainDown(ctx context.Context, job *jobsql.JobRow, most int, known stalls) (out []*Explanation, err error) {
+// explainFromRoot explains the root of a job's tree and then, breadth-first, the jobs that it waits for.
+func (s *Store) explainFromRoot(ctx context.Context, job *JobRow, limit int, known stalls) (out []*Explanation, err error) {
 	var id tree.ID
 	todo, seen := []tree.ID{job.RootID}, map[tree.ID]bool{job.RootID: true}
-	for len(todo) > 0 && len(out) < most {
+	for len(todo) > 0 && len(out) < limit {
 		id, todo = todo[0], todo[1:]
 		e, err := s.explain(ctx, id, known)
-		if errors.Is(err, jobsql.ErrNotFound) && (len(out) > 0 || id != job.ID) {
+		if errors.Is(err, ErrNotFound) && (len(out) > 0 || id != job.ID) {
 			if id == job.RootID { // deleted or not in the history, so the rest of the tree is dead or has ended
 				todo = append(todo, job.ID)
 			}

@@ -37,20 +37,20 @@ type TreeLists struct {
 
 // TreeRow is one tree in a list, seen from its root.
 type TreeRow struct {
-	Place           jobsql.Place  `db:"place"`
-	RootID          tree.ID       `db:"id"`
-	Kind            string        `db:"kind"`
-	Queue           string        `db:"queue"`
-	State           tree.State    `db:"state"`
-	Held            bool          `db:"held"`
-	Round           int           `db:"round"`
-	Sealed          bool          `db:"sealed"`  // no more children will come
-	Closing         string        `db:"closing"` // its outcome once its last child settles; "": not closing
-	CreatedAt       time.Time     `db:"created_at"`
-	Age             time.Duration `db:"age"`      // since CreatedAt
-	EndedAt         *time.Time    `db:"ended_at"` // when the root died or finished; nil: it is live
-	Reason          tree.Reason   `db:"reason"`   // why the root is dead
-	jobsql.Counters               // of the root's own children
+	Place     Place         `db:"place"`
+	RootID    tree.ID       `db:"id"`
+	Kind      string        `db:"kind"`
+	Queue     string        `db:"queue"`
+	State     tree.State    `db:"state"`
+	Held      bool          `db:"held"`
+	Round     int           `db:"round"`
+	Sealed    bool          `db:"sealed"`  // no more children will come
+	Closing   string        `db:"closing"` // its outcome once its last child settles; "": not terminating
+	CreatedAt time.Time     `db:"created_at"`
+	Age       time.Duration `db:"age"`      // since CreatedAt
+	EndedAt   *time.Time    `db:"ended_at"` // when the root died or finished; nil: it is live
+	Reason    tree.Reason   `db:"reason"`   // why the root is dead
+	Counters                // of the root's own children
 
 	StalledAt  *time.Time    `db:"stalled_at"` // when a dead child began to block the root or a descendant
 	StalledFor time.Duration `db:"stalled_for"`
@@ -69,9 +69,7 @@ const treeColumns = `r.id, r.kind, r.queue, r.state, r.held, r.round, r.sealed, 
 // had children are not trees. Dead children whose root has left the dead-letter queue appear only in dead-letter lists.
 // Errors: [ErrBadFilter].
 //
-// It reads at most one page of results per table, in index order: jobs_roots, dead_jobs_roots, and every partition's
-// history_roots. It finds a stalled tree using jobs_stalled, its root using jobs_pkey, and the cause using
-// dead_jobs_tree. A selective queue or kind makes it scan past other trees. It takes no locks.
+// It reads one page from each table, but a selective queue or kind makes it scan past other trees.
 //
 // Totals take a second query. One-level trees with a live or dead root cost nothing to count. For the others it reads
 // up to [TreeCountCap] rows per tree and table, and fewer on a page of over ten trees: a million per table in all.
@@ -103,15 +101,18 @@ func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, er
 	return out, next, nil
 }
 
+// treesSQL reads at most one page of results per table, in index order: jobs_roots, dead_jobs_roots, and every
+// partition's history_roots. It finds a stalled tree using jobs_stalled, its root using jobs_pkey, and the cause using
+// dead_jobs_tree. It takes no locks.
 func treesSQL(f TreeFilter, limit int) (string, []any, error) {
 	var parts []sq.SelectBuilder
 	if f.StalledOnly {
 		parts = append(parts, stalledTrees(f))
 	} else {
-		parts = append(parts, treesIn(jobsql.PlaceLive, "{s}.jobs r", "NULL::timestamptz", "''"),
-			treesIn(jobsql.PlaceDead, "{s}.dead_jobs r", "r.failed_at", "r.reason"))
+		parts = append(parts, treesIn(PlaceLive, "{s}.jobs r", "NULL::timestamptz", "''"),
+			treesIn(PlaceDead, "{s}.dead_jobs r", "r.failed_at", "r.reason"))
 		if f.Finished {
-			parts = append(parts, treesIn(jobsql.PlaceHistory, "{s}.history r", "r.finished_at", "''"))
+			parts = append(parts, treesIn(PlaceHistory, "{s}.history r", "r.finished_at", "''"))
 		}
 	}
 	var union []string
@@ -127,9 +128,9 @@ func treesSQL(f TreeFilter, limit int) (string, []any, error) {
 	// Only the rows of the page look up whether they are stalled, and by what.
 	text, err := sq.Dollar.ReplacePlaceholders(`SELECT p.*, ` + pgdb.Nanos("now() - p.created_at") + ` AS age,
 		m.stalled_at, coalesce(` + pgdb.Nanos("now() - m.stalled_at") + `, 0) AS stalled_for,
-		coalesce(m.by, 0) AS stalled_by, coalesce(m.why, '') AS stalled_reason
+		coalesce(m.cause, 0) AS stalled_by, coalesce(m.reason, '') AS stalled_reason
 	FROM (SELECT * FROM (` + strings.Join(union, " UNION ALL ") + `) u ORDER BY id DESC LIMIT ?) p
-	LEFT JOIN LATERAL (SELECT f.stalled_at, d.id AS by, d.reason AS why
+	LEFT JOIN LATERAL (SELECT f.stalled_at, d.id AS cause, d.reason
 		FROM (SELECT id, root_id, stalled_at FROM {s}.jobs WHERE root_id = p.id AND ` + jobsql.Stalled + ` ORDER BY root_id, stalled_at LIMIT 1) f
 		LEFT JOIN LATERAL (SELECT id, reason FROM {s}.dead_jobs WHERE root_id = f.root_id AND parent_id = f.id
 			ORDER BY root_id, parent_id, id LIMIT 1) d ON true) m ON true
@@ -138,14 +139,14 @@ func treesSQL(f TreeFilter, limit int) (string, []any, error) {
 }
 
 // treesIn selects the roots of trees in one table.
-func treesIn(place jobsql.Place, table, endedAt, reason string) sq.SelectBuilder {
+func treesIn(place Place, table, endedAt, reason string) sq.SelectBuilder {
 	return sq.Select("'"+string(place)+"' AS place").Columns(treeColumns).
 		Columns(endedAt+" AS ended_at", reason+" AS reason").From(table).
 		Where("r.parent_id IS NULL AND r.round > 0")
 }
 
-// stalledTrees selects the roots of trees that have a stalled finalizer. Such a tree has a live root: what
-// is stalled keeps every ancestor waiting.
+// stalledTrees selects the roots of trees that have a stalled finalizer. Such a tree has a live root, because a
+// stalled job keeps every ancestor waiting.
 func stalledTrees(f TreeFilter) sq.SelectBuilder {
 	roots := sq.Select("DISTINCT root_id").From("{s}.jobs").Where(jobsql.Stalled).OrderBy("root_id DESC")
 	if f.After != 0 {
@@ -156,6 +157,7 @@ func stalledTrees(f TreeFilter) sq.SelectBuilder {
 		FromSelect(roots, "st").JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.jobs r WHERE r.id = st.root_id OFFSET 0) r")
 }
 
+// filterTrees returns the filter's conditions on root r.
 func filterTrees(f TreeFilter) sq.And {
 	where := sq.And{}
 	if f.After != 0 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
+	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
@@ -21,9 +22,9 @@ type AuditFilter struct {
 	RootID tree.ID // zero: any
 	JobID  tree.ID // zero: any
 	Action string  // one of AuditActions; "": any
-	Actor  string  // "": anybody
+	Actor  string  // "": any
 	Queue  string  // "": any
-	Before int64   // only rows below this number; zero: from the newest
+	Before int64   // only rows with lower ids; zero: from the newest
 	Limit  int     // 1 to MaxPage; zero: DefaultPage
 
 	OneOf *AuditLists // further conditions with several values each; nil: none
@@ -41,7 +42,9 @@ type AuditLists struct {
 
 // lists returns the filter's single values as lists, and OneOf. Both must hold.
 func (f AuditFilter) lists() []AuditLists {
-	all := []AuditLists{{pgdb.SliceOf(f.RootID), pgdb.SliceOf(f.JobID), pgdb.SliceOf(f.Action), pgdb.SliceOf(f.Actor), pgdb.SliceOf(f.Queue)}}
+	all := []AuditLists{{
+		pgdb.SliceOf(f.RootID), pgdb.SliceOf(f.JobID), pgdb.SliceOf(f.Action), pgdb.SliceOf(f.Actor), pgdb.SliceOf(f.Queue),
+	}}
 	if f.OneOf != nil {
 		all = append(all, *f.OneOf)
 	}
@@ -62,19 +65,19 @@ type AuditRow struct {
 	Detail json.RawMessage `db:"detail"` // by action, see docs/schema.md, Audit log; nil: none
 }
 
-// treesOfSQL lists a tree, and those that it was part of before a restore detached it, by audit_tree.
-const treesOfSQL = `WITH RECURSIVE trees AS (
+// formerTreesSQL lists a tree, and those that it was part of before a restore detached it, using audit_tree.
+const formerTreesSQL = `WITH RECURSIVE trees AS (
 	SELECT $1::bigint AS root
 	UNION
 	SELECT (a.detail ->> 'from')::bigint FROM trees t
-	CROSS JOIN LATERAL (SELECT detail FROM {s}.audit a WHERE a.root_id = t.root AND a.action = 'detach' OFFSET 0) a WHERE a.detail ->> 'from' IS NOT NULL
+	CROSS JOIN LATERAL (SELECT detail FROM {s}.audit a WHERE a.root_id = t.root AND a.action = 'detach' OFFSET 0) a
+	WHERE a.detail ->> 'from' IS NOT NULL
 )
 SELECT root FROM trees`
 
 // Audit lists audit rows, newest first, and returns the Before of the next page, or 0 if there is none. The rows for a
 // job include restores of its tree and actions on its tree or an enclosing branch, since these affect more jobs than
-// they name. It uses audit_tree for a tree or for a job known to the job tables or the audit, and otherwise scans
-// audit_pkey backward. It takes no locks.
+// they name. A filter on a tree or job uses an index; any other scans the log backward until the page is full.
 func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, error) {
 	limit := jobsql.PageSize(f.Limit)
 	out, err := s.auditRows(ctx, f, 0, "a.id DESC", limit+1)
@@ -87,10 +90,11 @@ func (s *Store) Audit(ctx context.Context, f AuditFilter) ([]AuditRow, int64, er
 	return out[:limit], out[limit-1].ID, nil
 }
 
-// auditRows reads the matching rows with ids above after, by audit_tree or audit_pkey. No locks.
+// auditRows reads the matching rows with ids above after. It uses audit_tree for a tree, or for a job known to the job
+// tables or the audit, and otherwise audit_pkey. It takes no locks.
 func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order string, limit int) ([]AuditRow, error) {
-	q := sq.Select(`a.id, a.at, ` + pgdb.Nanos("now() - a.at") + ` AS age, coalesce(a.root_id, 0) AS root_id, coalesce(a.job_id, 0) AS job_id,
-		a.action, coalesce(a.queue, '') AS queue, a.actor, coalesce(a.reason, '') AS reason,
+	q := sq.Select(`a.id, a.at, ` + pgdb.Nanos("now() - a.at") + ` AS age, coalesce(a.root_id, 0) AS root_id,
+		coalesce(a.job_id, 0) AS job_id, a.action, coalesce(a.queue, '') AS queue, a.actor, coalesce(a.reason, '') AS reason,
 		CASE WHEN a.action IN ('edit', 'reopen') THEN ` + jobsql.RedactJSON("a.detail", "a.queue") + ` ELSE a.detail END AS detail`).
 		PlaceholderFormat(sq.Dollar)
 	from := sq.Select("*").From("{s}.audit")
@@ -103,25 +107,25 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 			q = q.Where("a.root_id = ANY (?::bigint[])", pgdb.Bigints(l.RootIDs))
 		}
 		if l.JobIDs != nil {
-			concerns, theirs, err := s.jobsInAudit(ctx, l.JobIDs)
+			condition, jobTrees, err := s.auditOfJobs(ctx, l.JobIDs)
 			if err != nil {
 				return nil, err
 			}
-			q, trees = q.Where(concerns), theirs
+			q, trees = q.Where(condition), jobTrees
 		}
 		if trees != nil {
 			from = sq.Select("a.*").FromSelect(sq.Select().Column("unnest(?::bigint[]) AS root", trees), "t").
 				JoinClause("CROSS JOIN LATERAL (SELECT * FROM {s}.audit WHERE root_id = t.root OFFSET 0) a")
 		}
-		for column, words := range map[string][]string{"a.action": l.Actions, "a.actor": l.Actors, "a.queue": l.Queues} {
-			if words == nil {
+		for column, values := range map[string][]string{"a.action": l.Actions, "a.actor": l.Actors, "a.queue": l.Queues} {
+			if values == nil {
 				continue
 			}
-			words = slices.Clone(words)
-			for i, word := range words {
-				words[i] = tree.CleanText(word, jobsql.MaxReasonBytes)
+			values = slices.Clone(values)
+			for i, value := range values {
+				values[i] = tree.CleanText(value, jobsql.MaxReasonBytes)
 			}
-			q = q.Where(sq.Eq{column: words})
+			q = q.Where(sq.Eq{column: values})
 		}
 	}
 	if after != 0 {
@@ -137,30 +141,31 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 	return pgdb.QueryStructs[AuditRow](ctx, s.db, text, args...)
 }
 
-// jobsInAudit returns the condition that audit row a concerns one of the jobs, and the trees that hold all such rows.
+// auditOfJobs returns the condition that audit row a concerns one of the jobs, and the trees that hold all such rows.
 // These are nil if the tree of a job is not known.
-func (s *Store) jobsInAudit(ctx context.Context, jobs []tree.ID) (concerns sq.Or, trees []int64, err error) {
-	concerns, known := sq.Or{}, true
+func (s *Store) auditOfJobs(ctx context.Context, jobs []tree.ID) (condition sq.Or, trees []int64, err error) {
+	condition, known := sq.Or{}, true
 	for _, job := range jobs {
-		root, above, err := s.aboveInAudit(ctx, job)
+		root, ancestors, err := s.jobAncestry(ctx, job)
 		if err != nil {
 			return nil, nil, err
 		}
 		if known = known && root != 0; known {
-			more, err := s.db.QueryIDs(ctx, treesOfSQL, root)
+			more, err := s.db.QueryIDs(ctx, formerTreesSQL, root)
 			if err != nil {
 				return nil, nil, err
 			}
 			trees = append(trees, more...)
 		}
-		concerns = append(concerns, sq.Expr(`(a.job_id = ? OR a.root_id = ? AND (a.action = 'restore' OR a.detail ->> 'scope' = 'tree'
-				OR a.job_id = ANY (?::bigint[]) AND (a.action IN ('cancel', 'dead_letter', 'deadline', 'never_sealed') OR a.detail ->> 'scope' = 'branch'))
-			OR `+listedInAudit(job)+`)`, int64(job), root, above))
+		condition = append(condition, sq.Expr(`(a.job_id = ? OR a.root_id = ? AND (a.action = 'restore' OR a.detail ->> 'scope' = 'tree'
+				OR a.job_id = ANY (?::bigint[]) AND (a.action IN ('cancel', 'dead_letter', 'deadline', 'never_sealed')
+					OR a.detail ->> 'scope' = 'branch'))
+			OR `+listedInAudit(job)+`)`, int64(job), root, ancestors))
 	}
 	if !known {
-		return concerns, nil, nil
+		return condition, nil, nil
 	}
-	return concerns, slices.Compact(slices.Sorted(slices.Values(trees))), nil
+	return condition, slices.Compact(slices.Sorted(slices.Values(trees))), nil
 }
 
 // listedInAudit returns the condition that audit row a lists the job in its detail. Actions on named dead letters list
@@ -170,33 +175,40 @@ func listedInAudit(id tree.ID) string {
 		WHEN a.action = 'drop_keys' THEN a.detail::jsonb -> 'keys' @> '[{"job": %[1]d}]' END`, id)
 }
 
-// ancestorsSQL lists a job and its ancestors, wherever they are, by jobs_pkey, dead_jobs_pkey and history_id. No locks.
-const ancestorsSQL = `WITH RECURSIVE up AS (
+// ancestorsSQL lists a job and its ancestors, in any table (jobs_pkey, dead_jobs_pkey, history_id). It takes no locks.
+const ancestorsSQL = `WITH RECURSIVE path AS (
 		SELECT $1::bigint AS id
 		UNION ALL
-		SELECT p.parent_id FROM up CROSS JOIN LATERAL (
-			SELECT parent_id FROM {s}.jobs WHERE id = up.id
-			UNION ALL SELECT parent_id FROM {s}.dead_jobs WHERE id = up.id
-			UNION ALL (SELECT parent_id FROM {s}.history WHERE id = up.id LIMIT 1)) p
+		SELECT p.parent_id FROM path CROSS JOIN LATERAL (
+			SELECT parent_id FROM {s}.jobs WHERE id = path.id
+			UNION ALL SELECT parent_id FROM {s}.dead_jobs WHERE id = path.id
+			UNION ALL (SELECT parent_id FROM {s}.history WHERE id = path.id LIMIT 1)) p
 		WHERE p.parent_id IS NOT NULL
-	) SELECT id FROM up`
+	) SELECT id FROM path`
 
-// aboveInAudit finds a job's tree and ancestors. If the job no longer exists, the tree comes from its newest audit row.
-func (s *Store) aboveInAudit(ctx context.Context, id tree.ID) (root int64, above []int64, err error) {
-	if err := s.db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: s.db.SQL(deadletter.RootSQL), Args: []any{int64(id)}, Rows: pgdb.ScanValue(&root)}); err != nil {
+// jobAncestry finds a job's tree and ancestors. If the job no longer exists, the tree comes from its newest audit row.
+func (s *Store) jobAncestry(ctx context.Context, id tree.ID) (root int64, ancestors []int64, err error) {
+	root, err = pgdb.QueryOne(ctx, s.db, pgdb.AdHoc(), pgx.RowTo[int64], deadletter.RootSQL, int64(id))
+	if err == nil && root == 0 {
+		root, err = pgdb.QueryOne(ctx, s.db, pgdb.AdHoc(), pgx.RowTo[int64], `SELECT coalesce((SELECT a.root_id FROM {s}.audit a
+			WHERE a.root_id IS NOT NULL AND (a.job_id = $1::bigint OR `+listedInAudit(id)+`) ORDER BY a.id DESC LIMIT 1), 0)`, int64(id))
+	}
+	if err != nil {
 		return 0, nil, err
 	}
-	if root == 0 {
-		err := s.db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{
-			SQL: s.db.SQL(`SELECT coalesce((SELECT a.root_id FROM {s}.audit a
-			WHERE a.root_id IS NOT NULL AND (a.job_id = $1::bigint OR ` + listedInAudit(id) + `) ORDER BY a.id DESC LIMIT 1), 0)`),
-			Args: []any{int64(id)},
-			Rows: pgdb.ScanValue(&root),
-		})
-		if err != nil {
-			return 0, nil, err
-		}
+	ancestors, err = s.db.QueryIDs(ctx, ancestorsSQL, int64(id))
+	return root, append(ancestors, root), err
+}
+
+// AuditActions returns the possible actions of an [AuditRow], grouped by subject. docs/schema.md describes the
+// detail of each.
+func AuditActions() []string {
+	return []string{
+		"cancel", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "rescue", "seal",
+		"dead_letter", "restore", "drop_keys", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
+		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",
+		"queue_pause", "queue_resume", "queue_limit", "queue_hide", "queue_unhide",
+		"dead_retention", "dead_floor", "history_retention",
+		"limit_set", "limit_delete", "repair",
 	}
-	above, err = s.db.QueryIDs(ctx, ancestorsSQL, int64(id))
-	return root, append(above, root), err
 }

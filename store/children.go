@@ -1,0 +1,190 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// ChildRow is one child in a list.
+type ChildRow struct {
+	Place       Place       `db:"place"`
+	ID          tree.ID     `db:"id"`
+	Kind        string      `db:"kind"`
+	State       tree.State  `db:"state"`
+	Queue       string      `db:"queue"`
+	ChildKey    string      `db:"child_key"` // "": none
+	Held        bool        `db:"held"`      // on hold; for an ended or dead job, as of its end
+	Closing     string      `db:"closing"`   // as in [JobRow]
+	Round       int         `db:"round"`     // above zero: it has, or had, children of its own
+	Attempt     int         `db:"attempt"`
+	MaxAttempts int         `db:"max_attempts"`
+	Reason      tree.Reason `db:"reason"` // of a dead letter
+	Counters
+	// LastError is the first 500 characters of the reason why the job died or was cancelled or, for a live job, of its
+	// latest error since it was inserted or restored. It is empty if there is none.
+	LastError string `db:"last_error"`
+}
+
+// childColumns are the columns that the three job tables share.
+const childColumns = `id, kind, state, queue, coalesce(child_key, '') AS child_key, held, coalesce(closing, '') AS closing,
+	round, attempt, max_attempts, pending, completed, dead, cancelled, removed`
+
+// childRange is the part of an index on (root_id, parent_id, id) that has the children of $2 in tree $1 above $3.
+const childRange = `WHERE root_id = $1::bigint AND parent_id IS NOT NULL AND (parent_id, id) > ($2::bigint, $3::bigint)
+	AND parent_id <= $2::bigint ORDER BY parent_id, id LIMIT $4`
+
+// childrenInOrder selects all children, in an order that the primary key cannot provide; see childrenSQL.
+const childrenInOrder = `WHERE root_id = $1::bigint AND parent_id BETWEEN $2::bigint AND $2::bigint ORDER BY parent_id, id`
+
+// errorsFrom is the time from which a live job's errors count, or null if it has none since its insert or restore.
+const errorsFrom = `CASE WHEN attempt + lost > 0 THEN coalesce(age_from, created_at) END`
+
+// lastErrorJoin looks up e, the latest error of job p since p.errors_from (job_errors_job).
+const lastErrorJoin = `LEFT JOIN LATERAL (
+	SELECT error FROM {s}.job_errors WHERE job_id = p.id AND at >= p.errors_from ORDER BY at DESC LIMIT 1
+) e ON true`
+
+// lastErrorSQL selects the last error of job p: the one it ended with, or else the one in e.
+var lastErrorSQL = `coalesce(left(` + jobsql.RedactText("coalesce(p.error, e.error)", "p.queue") + `, ` +
+	strconv.Itoa(pgdb.MaxLastErrorLength) + `), '') AS last_error`
+
+// childrenSQL merges three ranges that are already in id order, each limited to the page size: jobs_tree,
+// dead_jobs_tree, and each partition's history_tree. They are ordered by parent too, because with root_id = $1 AND
+// parent_id = $2 the primary key would also provide the order, and the planner might scan all jobs. The upper bound is
+// on the parent alone, because a row comparison ends a scan only by its first column. The last error is looked up only
+// for the returned rows. It takes no locks.
+var childrenSQL = `SELECT place, ` + childColumns + `, reason, ` + lastErrorSQL + `
+FROM (
+	(SELECT 'live' AS place, ` + childColumns + `, '' AS reason, NULL AS error,
+		` + errorsFrom + ` AS errors_from
+	FROM {s}.jobs ` + childRange + `)
+	UNION ALL
+	(SELECT 'dead', ` + childColumns + `, reason, error, NULL
+	FROM {s}.dead_jobs ` + childRange + `)
+	UNION ALL
+	(SELECT 'history', ` + childColumns + `, '', error, NULL
+	FROM {s}.history ` + childRange + `)
+	ORDER BY id LIMIT $4
+) p ` + lastErrorJoin + `
+ORDER BY id`
+
+// Children lists a parent's live, dead and finished children with ids above after, oldest first. It returns the after
+// of the next page, or zero if there is none. limit is 1 to [MaxPage], or zero for [DefaultPage]. A parent that does
+// not exist has no children.
+func (s *Store) Children(ctx context.Context, root, parent, after tree.ID, limit int) ([]ChildRow, tree.ID, error) {
+	limit = jobsql.PageSize(limit)
+	out, err := pgdb.QueryStructs[ChildRow](ctx, s.db, childrenSQL, int64(root), int64(parent), int64(after), limit+1)
+	if err != nil {
+		return nil, 0, fmt.Errorf("read children of job %d: %w", parent, err)
+	}
+	out, next := jobsql.Page(out, limit, func(c ChildRow) tree.ID { return c.ID })
+	return out, next, nil
+}
+
+// NotableChild is a child as [Store.NotableChildren] lists it.
+type NotableChild struct {
+	ChildRow
+	Stalled bool `db:"stalled"` // blocked by a dead child of its own
+}
+
+const (
+	notableLive    = 2_000  // live children examined, oldest first
+	notableRunning = 10_000 // running jobs, from all trees, searched for children
+)
+
+// notableSQL ranks the children of one parent. No index has this order, so it sorts a subset of the live children: the
+// oldest (jobs_tree), the stalled (jobs_stalled) and the running (jobs_running). It reads one page of results from
+// dead_jobs_tree and from each partition's history_tree. The last error is looked up only for the returned rows. It
+// takes no locks.
+var notableSQL = `WITH live AS MATERIALIZED (
+	(SELECT id FROM {s}.jobs ` + childrenInOrder + ` LIMIT $4)
+	UNION
+	(SELECT id FROM {s}.jobs WHERE root_id = $1 AND parent_id = $2 AND state = 'waiting' AND stalled_at IS NOT NULL
+	ORDER BY stalled_at LIMIT $3)
+	UNION
+	(SELECT id FROM (
+		SELECT id, root_id, parent_id FROM {s}.jobs WHERE state = 'running' ORDER BY worker_id, id LIMIT $5
+	) r WHERE root_id = $1 AND parent_id = $2 ORDER BY id LIMIT $3)
+)
+SELECT place, ` + childColumns + `, reason, stalled, ` + lastErrorSQL + `
+FROM (
+	(SELECT 'dead' AS place, ` + childColumns + `, reason, false AS stalled, error,
+		NULL::timestamptz AS errors_from, 0 AS rank
+	FROM {s}.dead_jobs ` + childrenInOrder + ` LIMIT $3)
+	UNION ALL
+	(SELECT 'live', ` + childColumns + `, '', ` + jobsql.Stalled + `, NULL,
+		` + errorsFrom + `,
+		CASE WHEN ` + jobsql.Stalled + ` THEN 1 WHEN state = 'running' THEN 2 WHEN state = 'waiting' THEN 3
+			WHEN attempt + lost > 0 THEN 4 WHEN state = 'ready' THEN 5 ELSE 6 END AS rank
+	FROM live l(child) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs WHERE id = l.child OFFSET 0) j ORDER BY rank, id LIMIT $3)
+	UNION ALL
+	(SELECT 'history', ` + childColumns + `, '', false, error, NULL, 7
+	FROM {s}.history ` + childrenInOrder + ` LIMIT $3)
+	ORDER BY rank, id LIMIT $3
+) p ` + lastErrorJoin + `
+ORDER BY rank, id`
+
+// NotableChildren lists the children of one parent in order of interest: dead, stalled, running, other waiting
+// finalizers, retrying after a failure, ready, scheduled and ended, each oldest first. limit is 1 to [MaxPage], or zero
+// for [DefaultPage]. A result shorter than limit is complete. Of the live children, it considers only the oldest 2,000
+// and those that are stalled or running.
+func (s *Store) NotableChildren(ctx context.Context, root, parent tree.ID, limit int) ([]NotableChild, error) {
+	out, err := pgdb.QueryStructs[NotableChild](ctx, s.db, notableSQL, int64(root), int64(parent), jobsql.PageSize(limit),
+		notableLive, notableRunning)
+	if err != nil {
+		return nil, fmt.Errorf("read notable children of job %d: %w", parent, err)
+	}
+	return out, nil
+}
+
+// liveStatesSQL counts the live children of one parent (jobs_tree). It takes no locks.
+const liveStatesSQL = `SELECT '' AS place, state, count(*) AS jobs FROM (
+	SELECT state FROM {s}.jobs WHERE root_id = $1 AND parent_id = $2 LIMIT $3
+) AS counted GROUP BY state`
+
+// LiveStates counts live children of one parent by state. It counts up to limit of them; the parent's [Counters] have
+// the totals.
+func (s *Store) LiveStates(ctx context.Context, root, parent tree.ID, limit int) (map[tree.State]int64, error) {
+	found, err := pgdb.QueryStructs[stateCount](ctx, s.db, liveStatesSQL, int64(root), int64(parent), limit)
+	if err != nil {
+		return nil, fmt.Errorf("count live children of job %d: %w", parent, err)
+	}
+	states := make(map[tree.State]int64, len(found))
+	for _, count := range found {
+		states[count.State] = count.Jobs
+	}
+	return states, nil
+}
+
+// Orphans counts the dead children of a job that is no longer in any table, because it was deleted or purged from the
+// history.
+type Orphans struct {
+	ParentID tree.ID `db:"parent_id" json:"parent"`
+	Dead     int64   `db:"dead"      json:"dead"`
+}
+
+// orphansSQL reads at most $2 dead letters (dead_jobs_tree), and looks up their parents (jobs_pkey, dead_jobs_pkey,
+// history_id). It takes no locks.
+const orphansSQL = `SELECT parent_id, dead FROM (
+	SELECT parent_id, count(*) AS dead FROM (
+		SELECT parent_id FROM {s}.dead_jobs WHERE root_id = $1::bigint AND parent_id IS NOT NULL ORDER BY parent_id, id LIMIT $2::integer
+	) d GROUP BY parent_id
+) g
+WHERE NOT EXISTS (SELECT FROM {s}.jobs WHERE id = g.parent_id) AND NOT EXISTS (SELECT FROM {s}.dead_jobs WHERE id = g.parent_id)
+	AND NOT EXISTS (SELECT FROM {s}.history WHERE id = g.parent_id)
+ORDER BY parent_id LIMIT $3::integer`
+
+// Orphans counts a tree's dead letters whose parent no longer exists, for up to limit parents. It examines only the
+// tree's first 10,000 dead letters.
+func (s *Store) Orphans(ctx context.Context, root tree.ID, limit int) ([]Orphans, error) {
+	out, err := pgdb.QueryStructs[Orphans](ctx, s.db, orphansSQL, int64(root), int32(10_000), int32(jobsql.PageSize(limit)))
+	if err != nil {
+		return nil, fmt.Errorf("list orphans of tree %d: %w", root, err)
+	}
+	return out, nil
+}
