@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -101,7 +102,7 @@ func (p BulkSpec) Check() error {
 
 // checked returns the operation with its defaults filled in.
 func (p BulkSpec) checked() (BulkSpec, error) {
-	const leastPace = 1.0 / 86_400
+	const minPace = 1.0 / 86_400
 	switch {
 	case p.Kind != BulkRetry && p.Kind != BulkDelete:
 		return p, fmt.Errorf("coppice: Kind is %q; a bulk operation is a BulkRetry or a BulkDelete", tree.Clip(string(p.Kind), tree.MaxKindBytes))
@@ -115,7 +116,7 @@ func (p BulkSpec) checked() (BulkSpec, error) {
 		return p, ErrAll
 	case p.Kind == BulkDelete && (p.Options != RestoreOptions{} || p.Canary != nil || p.Stop != nil):
 		return p, errors.New("coppice: a bulk delete does not accept retry options, a canary or a stop condition")
-	case p.Pace != 0 && !(p.Pace >= leastPace && p.Pace <= MaxBulkPace): // written so that NaN fails
+	case p.Pace != 0 && !(p.Pace >= minPace && p.Pace <= MaxBulkPace): // written so that NaN fails
 		return p, fmt.Errorf("coppice: a pace of %v is outside one a day to %d a second", p.Pace, MaxBulkPace)
 	}
 	if err := p.Options.check(); err != nil {
@@ -126,37 +127,27 @@ func (p BulkSpec) checked() (BulkSpec, error) {
 	}
 	if p.Canary != nil {
 		if p.Options.Delay+p.Options.Spread > 0 {
-			return p, errors.New("coppice: a canary cannot have a delay or a spread, because its time limit starts when it is restored; set a pace (--rate) instead")
+			return p, errors.New("coppice: a canary cannot have a delay or a spread, because its time limit starts when it is restored; " +
+				"set a pace (--rate) instead")
 		}
-		c := p.Canary.withDefaults()
+		c := *p.Canary
+		c.Share, c.Within = cmp.Or(c.Share, 1), cmp.Or(c.Within, DefaultCanaryWithin)
 		p.Canary = &c
 		if err := c.check(); err != nil {
 			return p, err
 		}
 	}
 	if p.Stop != nil {
-		c := p.Stop.withDefaults()
-		p.Stop = &c
-		if err := c.check(); err != nil {
+		p.Stop = &BulkStop{Share: p.Stop.Share, After: cmp.Or(p.Stop.After, DefaultStopAfter)}
+		if err := p.Stop.check(); err != nil {
 			return p, err
 		}
 	}
 	if len(p.IDs) == 0 {
-		if err := p.Filter.check(); err != nil { // check may modify the filter
-			return p, err
-		}
+		err := p.Filter.normalize() // may modify p
+		return p, err
 	}
 	return p, nil
-}
-
-func (c Canary) withDefaults() Canary {
-	if c.Share == 0 {
-		c.Share = 1
-	}
-	if c.Within == 0 {
-		c.Within = DefaultCanaryWithin
-	}
-	return c
 }
 
 func (c Canary) check() error {
@@ -169,13 +160,6 @@ func (c Canary) check() error {
 		return fmt.Errorf("coppice: the canary's timeout %v is outside %v to %v", c.Within, MinCanaryWithin, MaxCanaryWithin)
 	}
 	return nil
-}
-
-func (s BulkStop) withDefaults() BulkStop {
-	if s.After == 0 {
-		s.After = DefaultStopAfter
-	}
-	return s
 }
 
 func (s BulkStop) check() error {
@@ -193,7 +177,7 @@ type Bulk struct {
 	ID    BulkID
 	Kind  BulkKind
 	State BulkState
-	By    jobsql.By // who started it, and why
+	By    jobsql.By // the actor that started it, and the reason
 	Why   string    // why it stopped, or which lock it is waiting for
 
 	Filter  *DeadFilter // nil: the entries were named
@@ -214,8 +198,8 @@ type Bulk struct {
 	Jobs    int64 // dead letters restored or deleted
 	Resumed int64 // finalizers unblocked by a delete
 	Refused int64 // entries that could not be restored or deleted
-	Failed  int64 // entries whose trees the database refused
-	Died    int64 // restored jobs and judged new children that died; may lag by seconds; a read adds at most 100,000
+	Failed  int64 // entries whose trees the database rejected
+	Died    int64 // restored jobs and monitored new children that died; may lag by seconds; a read adds at most 100,000
 	Sums    BulkSums
 	// RefusedBy counts refusals by reason. Refusals and Failures list only the first few.
 	RefusedBy map[RefusedBecause]int64
@@ -246,7 +230,7 @@ func (b *BulkSums) add(r *Restored) {
 	b.Keys += int64(r.Keys)
 }
 
-// BulkFailure is an entry whose tree the database refused.
+// BulkFailure is an entry whose tree the database rejected.
 type BulkFailure struct {
 	ID    tree.ID `json:"id"`
 	Error string  `json:"error"`

@@ -483,7 +483,7 @@ func TestCanaryReadsTreeHistoryOnce(t *testing.T) {
 		for sql, n := range k.PagesOf(slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {
 			return strings.Contains(strings.ToLower(st.SQL), "savepoint")
 		})) {
-			if strings.Contains(sql, "AS lost") {
+			if strings.Contains(sql, "AS has_failed") {
 				return n
 			}
 		}

@@ -1,3 +1,37 @@
-// Package deadletter reads, edits, restores, deletes and purges dead letters, singly or in durable bulk operations. See
-// docs/internals-dlq.md.
+// Package deadletter reads, edits, restores, deletes and purges dead letters, directly or in durable bulk operations.
+// docs/internals-dlq.md has the invariants and their reasons. The statements that are assembled from fragments are
+// written out in the sql folder.
+//
+// An entry is a dead letter that a request names or matches. The engine refuses an entry, with a [Refusal]; the database
+// rejects a statement, with an error.
+//
+// # Restore
+//
+// restore.go groups trees into transactions, and starts one over if its trees change before they are locked. In order:
+//
+//   - restore_entries.go looks up the entries and applies the restore limit.
+//   - restore_join.go adds entries of later batches that must be restored with these.
+//   - restore_readset.go finds the parents to lock, locks them and reads them again.
+//   - restore_decide.go and restore_interrupted.go accept or refuse each entry.
+//   - restore_orphans.go detaches orphans or reopens their ancestors.
+//   - restore_move.go moves the rows to jobs. restore_singles.go is its fast path for trees of one job.
+//
+// restore_plan.go makes the same decisions without locks or writes.
+//
+// # Bulk operations
+//
+// bulk.go has the types, bulk_row.go their storage, and bulk_control.go starts, pauses, cancels and purges operations.
+// A step (bulk_step.go) locks the operation's row, and saves it after these:
+//
+//   - bulk_monitor.go evaluates the stop condition and the canary.
+//   - bulk_batch.go reads the next entries and deletes or, with bulk_restore.go, restores them.
+//   - bulk_deferred.go defers locked entries, and bulk_refusals.go counts those that were refused or rejected.
+//
+// # Other files
+//
+//   - filter*.go: [DeadFilter], its validation and its SQL.
+//   - list*.go, groups.go and tallies.go: pages and counts.
+//   - edit.go, delete*.go and retention.go: edits, deletes, and retention with its purge.
+//   - refusal.go and skipped.go: the entries that an operation refuses, and those that it skips after an error.
+//   - query.go and ids.go: helpers for statements, retries and lists of ids.
 package deadletter

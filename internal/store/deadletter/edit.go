@@ -2,6 +2,7 @@ package deadletter
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,9 +38,7 @@ func (e *DeadEdit) Empty() bool {
 }
 
 // Check validates the edit without using the database. [EditDead] makes the same check.
-func (e *DeadEdit) Check() error { return e.check() }
-
-func (e *DeadEdit) check() error {
+func (e *DeadEdit) Check() error {
 	if e.Empty() && e.StepResult == nil {
 		return fmt.Errorf("coppice: nothing to edit")
 	}
@@ -74,8 +73,8 @@ func (e *DeadEdit) check() error {
 			return fmt.Errorf("coppice: %w", err)
 		}
 	}
-	if p := e.Priority; p != nil && (*p < tree.MinPriority || *p > tree.MaxPriority) {
-		return fmt.Errorf("coppice: priority %d is outside %d to %d", *p, tree.MinPriority, tree.MaxPriority)
+	if err := checkPriority(e.Priority); err != nil {
+		return err
 	}
 	if n := e.MaxAttempts; n != nil && (*n < 1 || *n > tree.MaxAttemptLimit) {
 		return fmt.Errorf("coppice: max attempts %d is outside 1 to %d", *n, tree.MaxAttemptLimit)
@@ -93,14 +92,14 @@ const editedDetail = `
 
 // editSQL changes one dead letter (dead_jobs_pkey) and saves its old values in the audit. A step marked as done moves
 // from the comma-separated list of steps in flight to the completed steps.
-var editSQL = editOf("dead_jobs", `CASE WHEN $9::text IS NULL THEN d.effect ELSE nullif(left(right(
+var editSQL = editTableSQL("dead_jobs", `CASE WHEN $9::text IS NULL THEN d.effect ELSE nullif(left(right(
 	replace(', ' || d.effect || ', ', ', ' || $9::text || ', ', ', '), -2), -2), '') END`)
 
-// editBackSQL is editSQL for a job that this transaction has restored and no other can see yet (jobs_pkey). A restore
-// clears all steps in flight.
-var editBackSQL = editOf("jobs", "NULL")
+// editRestoredSQL is editSQL for a job that this transaction has restored and no other can see yet (jobs_pkey). A
+// restore clears all steps in flight.
+var editRestoredSQL = editTableSQL("jobs", "NULL")
 
-func editOf(table, effect string) string {
+func editTableSQL(table, effect string) string {
 	return `WITH p AS MATERIALIZED (
 		SELECT * FROM {s}.` + table + ` WHERE id = $1::bigint FOR UPDATE
 	), edited AS (
@@ -110,7 +109,7 @@ func editOf(table, effect string) string {
 			steps = CASE WHEN $9::text IS NULL THEN d.steps ELSE ` + jobsql.AppendStep("d", "$9", "$10") + ` END
 		FROM p WHERE d.id = ANY (ARRAY[p.id]) AND ($9::text IS NULL OR strpos(', ' || d.effect || ', ', ', ' || $9::text || ', ') > 0)
 		RETURNING d.*
-	), noted AS (
+	), audited AS (
 		INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 		SELECT p.root_id, p.id, 'edit', p.queue, $7::text, $8::text, CASE WHEN $9::text IS NULL
 			THEN json_build_object(` + editedDetail + `)
@@ -121,10 +120,10 @@ func editOf(table, effect string) string {
 }
 
 // EditDead changes a dead letter and records its old and new values in the audit. The error wraps [ErrNotDead] if the
-// job is not a dead letter, and [*jobsql.LockedError] if another transaction keeps it locked for two seconds. Invalid edits
-// are rejected before anything is written. Locks: the dead letter.
+// job is not a dead letter, and [*jobsql.LockedError] if another transaction keeps it locked for two seconds. Invalid
+// edits are rejected before anything is written. Locks: the dead letter.
 func EditDead(ctx context.Context, db *pgdb.DB, id tree.ID, edit DeadEdit, by jobsql.By) error {
-	if err := errors.Join(edit.check(), by.Check()); err != nil {
+	if err := errors.Join(edit.Check(), by.Check()); err != nil {
 		return err
 	}
 	err := db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, func(tx pgx.Tx) error {
@@ -142,29 +141,27 @@ func EditDead(ctx context.Context, db *pgdb.DB, id tree.ID, edit DeadEdit, by jo
 // Locks: those of a restore with any options, since they precede the dead letter in the lock order. To edit several
 // dead letters in one transaction, order them by ascending tree id.
 func EditDeadTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id tree.ID, edit DeadEdit, by jobsql.By) error {
-	if err := errors.Join(edit.check(), by.Check()); err != nil {
+	if err := errors.Join(edit.Check(), by.Check()); err != nil {
 		return err
 	}
-	for try := 1; ; try++ {
-		err := pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error {
-			return pgdb.WithFixedPlan(ctx, tx, func() error {
-				if err := lockAround(ctx, db, tx, id); err != nil {
-					return fmt.Errorf("edit dead letter %d: %w", id, err)
-				}
-				return applyEdit(ctx, db, tx, editSQL, id, edit, by)
-			})
-		})
-		if !moved(err, try) {
-			return err
+	return retryInSavepoint(ctx, tx, func(tx pgdb.Tx) error {
+		o := RestoreOptions{Again: true, Detach: true, Reopen: true}
+		e, _, err := loadEntries(ctx, db, tx, []tree.ID{id}, nil, o, by)
+		if err == nil && len(e.roots) > 0 {
+			_, err = loadReadSet(ctx, db, tx, e, e.roots, o, forUpdate)
 		}
-	}
+		if err != nil {
+			return fmt.Errorf("edit dead letter %d: %w", id, err)
+		}
+		return applyEdit(ctx, db, tx, editSQL, id, edit, by)
+	})
 }
 
 // EditAndRestore edits and restores a dead letter in one transaction. If either is refused, nothing is written. A
 // refused restore is reported in the result's Refused. o.Priority overrides the edit's priority. Errors: as EditDead
 // and Restore. Locks: as [Restore], since the edit is applied after the restore.
 func EditAndRestore(ctx context.Context, db *pgdb.DB, id tree.ID, edit DeadEdit, o RestoreOptions, by jobsql.By) (*Restored, error) {
-	if err := edit.check(); err != nil {
+	if err := edit.Check(); err != nil {
 		return &Restored{}, err
 	}
 	if o.Priority != nil {
@@ -178,37 +175,20 @@ func EditAndRestore(ctx context.Context, db *pgdb.DB, id tree.ID, edit DeadEdit,
 	return out, err
 }
 
-// applyEdit changes one job, by editSQL or editBackSQL.
+// applyEdit changes one job, by editSQL or editRestoredSQL.
 func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, change string, id tree.ID, edit DeadEdit, by jobsql.By) error {
 	var args *string
 	if edit.Args != nil {
-		text := string(edit.Args)
-		args = &text
+		args = new(string(edit.Args))
 	}
 	var tags []string
-	if edit.Tags != nil {
+	if edit.Tags != nil && len(*edit.Tags) > 0 {
 		tags = *edit.Tags
-	}
-	if len(tags) == 0 {
-		tags = nil
-	}
-	var priority *int16
-	if edit.Priority != nil {
-		p := int16(*edit.Priority)
-		priority = &p
-	}
-	var attempts *int64
-	if edit.MaxAttempts != nil {
-		n := int64(*edit.MaxAttempts)
-		attempts = &n
-	}
-	result := string(edit.StepResult)
-	if result == "" {
-		result = "null"
 	}
 	found, edited := 0, 0
 	err := pgdb.QueryTx(ctx, tx, db.SQL(change), []any{
-		int64(id), args, edit.Tags != nil, tags, priority, attempts, by.Actor, pgdb.OrNull(by.Reason), pgdb.OrNull(edit.StepDone), result,
+		int64(id), args, edit.Tags != nil, tags, edit.Priority, edit.MaxAttempts, by.Actor, pgdb.OrNull(by.Reason),
+		pgdb.OrNull(edit.StepDone), cmp.Or(string(edit.StepResult), "null"),
 	}, pgdb.ScanTxRow(&found, &edited))
 	switch {
 	case err != nil:
@@ -222,66 +202,3 @@ func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, change string, id t
 	}
 	return nil
 }
-
-// KeepDead exempts dead letters from retention, or removes the exemption, and returns how many changed. It ignores ids
-// that are not dead letters or already have that setting. Rows that another transaction keeps locked for two seconds
-// are skipped and reported with [*jobsql.LockedError]; the others are still changed, since a purge may be imminent. Locks:
-// dead parents by ascending id, then the others.
-func KeepDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, keep bool, by jobsql.By) (changed int, err error) {
-	if err := by.Check(); err != nil {
-		return 0, err
-	}
-	if len(ids) > MaxRestoreEntries {
-		return 0, fmt.Errorf("coppice: %d entries; at most %d at a time", len(ids), MaxRestoreEntries)
-	}
-	action := "keep"
-	if !keep {
-		action = "unkeep"
-	}
-	asked := make([]int64, len(ids))
-	for i, id := range ids {
-		asked[i] = int64(id)
-	}
-	change := pgdb.Step{
-		// By dead_jobs_pkey.
-		SQL: db.SQL(`WITH free AS MATERIALIZED (
-				SELECT d.id FROM (SELECT DISTINCT unnest($1::bigint[]) AS id) u
-				CROSS JOIN LATERAL (SELECT d.id FROM {s}.dead_jobs d WHERE d.id = u.id FOR UPDATE SKIP LOCKED) d
-			), changed AS (
-				UPDATE {s}.dead_jobs d SET kept = $2::boolean FROM free u
-				WHERE d.id = ANY (ARRAY[u.id]) AND d.kept <> $2::boolean RETURNING d.root_id, d.id, d.queue
-			), noted AS (
-				INSERT INTO {s}.audit (root_id, action, queue, actor, reason, detail)
-				SELECT root_id, $3::text, queue, $4::text, $5::text, json_build_object('jobs', json_agg(id ORDER BY id))
-				FROM changed GROUP BY root_id, queue
-			)
-			SELECT count(*) FROM changed`),
-		Args: []any{asked, keep, action, by.Actor, pgdb.OrNull(by.Reason)},
-		Rows: func(rows pgx.Rows) (err error) {
-			changed, err = pgx.CollectExactlyOneRow(rows, pgx.RowTo[int])
-			return err
-		},
-	}
-	var left, first int64
-	err = db.Batch(ctx, pgdb.TxOptions{LockWait: pgdb.BriefWait}, pgdb.Step{SQL: db.SQL(lockDeadOrderSQL), Args: []any{asked}}, change)
-	if pgdb.IsLockTimeout(err) {
-		err = db.Batch(ctx, pgdb.TxOptions{LockWait: pgdb.BriefWait}, change, pgdb.Step{
-			SQL:  db.SQL(`SELECT count(*), coalesce(min(d.id), 0) FROM {s}.dead_jobs d WHERE d.id = ANY ($1::bigint[]) AND d.kept <> $2::boolean`), // by dead_jobs_pkey
-			Args: []any{asked, keep},
-			Rows: pgdb.ScanRow(&left, &first),
-		})
-	}
-	switch {
-	case err != nil:
-		return 0, fmt.Errorf("%s dead letters: %w", action, err)
-	case left > 0:
-		return changed, fmt.Errorf("%s dead letters: %d left unchanged: %w", action, left, jobsql.NewLockedError(ctx, db, first))
-	}
-	return changed, nil
-}
-
-// lockDeadOrderSQL locks dead letters in the order of docs/internals.md, Lock order: parents first, each by ascending
-// id.
-const lockDeadOrderSQL = `SELECT count(*) FROM (
-		SELECT d.id FROM (SELECT DISTINCT unnest($1::bigint[]) AS id) u CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d ORDER BY d.dead + d.pending = 0, d.id) u
-	CROSS JOIN LATERAL (SELECT FROM {s}.dead_jobs d WHERE d.id = u.id FOR UPDATE) l`

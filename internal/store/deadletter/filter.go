@@ -1,14 +1,9 @@
 package deadletter
 
 import (
-	"context"
 	"encoding/json"
 	"reflect"
-	"slices"
 	"time"
-
-	sq "github.com/Masterminds/squirrel"
-	"github.com/jackc/pgx/v5"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -80,11 +75,11 @@ type DeadFilter struct {
 	// reject one without All as a likely mistake. All does not override the other fields.
 	All bool `json:"all,omitempty"`
 
-	overdue bool    // only kept dead letters whose retention has expired
-	notBulk BulkID  // excludes jobs last restored by this bulk operation; zero: none
-	ofBulk  BulkID  // only jobs named by this bulk operation; zero: any
-	except  []int64 // leaves out these trees
-	apart   []int64 // also includes these trees, recently detached from RootID or RootIDs
+	overdue       bool    // only kept dead letters whose retention has expired
+	notRestoredBy BulkID  // excludes jobs last restored by this bulk operation; zero: none
+	namedByBulk   BulkID  // only jobs named by this bulk operation; zero: any
+	excludedTrees []int64 // leaves out these trees
+	extraTrees    []int64 // also includes these trees, recently detached from RootID or RootIDs
 }
 
 // IsZero reports whether no field is set, not even All. Such a filter matches every dead letter and is easy to write by
@@ -111,13 +106,9 @@ func (f DeadFilter) IsZero() bool {
 // Follow extends a filter by tree to the trees that r detached, so that their remaining dead letters still match.
 func (f *DeadFilter) Follow(r *Restored) {
 	if f.byTree() {
-		f.apart = append(f.apart, r.apart...)
+		f.extraTrees = append(f.extraTrees, r.detachedTrees...)
 	}
 }
-
-// RootSQL reads the tree of a job in any state, using jobs_pkey, dead_jobs_pkey and history_id. It takes no locks.
-const RootSQL = `SELECT coalesce((SELECT root_id FROM {s}.jobs WHERE id = $1::bigint), (SELECT root_id FROM {s}.dead_jobs WHERE id = $1::bigint),
-	(SELECT root_id FROM {s}.history WHERE id = $1::bigint LIMIT 1), 0)`
 
 // byTree reports whether the filter names one or more trees.
 func (f *DeadFilter) byTree() bool { return f.RootID != 0 || f.RootIDs != nil }
@@ -127,167 +118,50 @@ func (f *DeadFilter) byParent() bool { return f.ParentID != 0 || f.ParentIDs != 
 
 // setTrees replaces the filter's trees. Without roots, it matches any tree.
 func (f *DeadFilter) setTrees(roots ...int64) {
-	f.RootID, f.RootIDs, f.apart = 0, nil, nil
+	f.RootID, f.RootIDs, f.extraTrees = 0, nil, nil
 	if len(roots) > 0 {
-		f.RootID, f.apart = tree.ID(roots[0]), roots[1:]
+		f.RootID, f.extraTrees = tree.ID(roots[0]), roots[1:]
 	}
 }
 
-// unplaced reports whether the filter has a parent whose tree is not known.
-func (f *DeadFilter) unplaced() bool { return f.byParent() && !f.byTree() }
-
-// locate fills in the tree of the filter's parent, because the index of dead children begins with the tree. A
-// parent that no table knows any more leaves it zero, and its orphans are then found without that index.
-func locate(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter) error {
-	if !f.unplaced() {
-		return nil
-	}
-	if f.ParentID != 0 {
-		return tx.QueryRow(ctx, db.SQL(RootSQL), int64(f.ParentID)).Scan(&f.RootID)
-	}
-	roots := make([]tree.ID, len(f.ParentIDs))
-	for i, parent := range f.ParentIDs {
-		if err := tx.QueryRow(ctx, db.SQL(RootSQL), int64(parent)).Scan(&roots[i]); err != nil || roots[i] == 0 {
-			return err
-		}
-	}
-	f.RootIDs = roots
-	return nil
-}
+// needsParentTree reports whether the filter has a parent whose tree is not known.
+func (f *DeadFilter) needsParentTree() bool { return f.byParent() && !f.byTree() }
 
 // narrow reports whether the filter names a tree or ids, which are always found through an index regardless of
 // statistics. Other filters may match most of the table, so a sequential scan is allowed if no order is needed.
 func (f *DeadFilter) narrow() bool { return f.byTree() || f.IDs != nil }
 
-// readDead runs a query on the dead letters that match f, in one snapshot. query builds the statement after the tree of
-// f's parent has been filled in. The planner is unrestricted unless fixed is set or the filter is narrow.
-func readDead(ctx context.Context, db *pgdb.DB, f *DeadFilter, fixed bool, query func() (string, []any, error), read func(pgx.Rows) error) error {
-	if err := f.check(); err != nil {
-		return err
-	}
-	options := func() pgdb.TxOptions {
-		if fixed || f.narrow() {
-			return pgdb.TxOptions{Plan: pgdb.FixedPlan}
-		}
-		return pgdb.TxOptions{Plan: pgdb.FreePlan}
-	}
-	if !f.unplaced() {
-		text, args, err := query()
-		if err != nil {
-			return err
-		}
-		return db.Batch(ctx, options(), pgdb.Step{SQL: db.SQL(text), Args: args, Rows: read})
-	}
-	return db.Read(ctx, func(tx pgx.Tx) error {
-		if err := locate(ctx, db, tx, f); err != nil {
-			return err
-		}
-		text, args, err := query()
-		if err != nil {
-			return err
-		}
-		if _, err := tx.Exec(ctx, options().Settings()); err != nil {
-			return err
-		}
-		rows, err := tx.Query(ctx, db.SQL(text), args...)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-		return read(rows)
-	})
+// byFingerprint reports whether the filter names one or more fingerprints.
+func (f *DeadFilter) byFingerprint() bool { return f.Fingerprint != "" || f.Fingerprints != nil }
+
+// usesMutableFields reports whether a dead letter can stop matching the filter while it stays dead, by being edited,
+// kept or detached. Why, when and in which queue it died never change.
+func (f *DeadFilter) usesMutableFields() bool {
+	return len(f.args()) > 0 || len(f.Tags) > 0 || f.Kept != nil || f.byTree() || f.byParent()
 }
 
-// deadFrom selects columns of the dead letters d that match the filter, ignoring its queue and times. The caller adds
-// those in the form that suits its index.
-//
-// OFFSET 0 makes the planner fetch a tree's members or the named ids first; otherwise it may scan all dead letters in
-// list order. Named ids are looked up one at a time in dead_jobs_pkey, because on an empty table the ten lookups
-// assumed for an array look more expensive than a full scan of another index.
-func (f *DeadFilter) deadFrom(columns ...string) sq.SelectBuilder {
-	from := sq.Select(columns...).PlaceholderFormat(sq.Dollar)
-	switch {
-	case f.RootID != 0:
-		members := sq.Select("*, ctid").From("{s}.dead_jobs").Offset(0)
-		if len(f.apart) == 0 {
-			members = members.Where(sq.Eq{"root_id": int64(f.RootID)})
-		} else {
-			members = members.Where("root_id = ANY (?::bigint[])", append(slices.Clone(f.apart), int64(f.RootID)))
-		}
-		if f.ParentID != 0 {
-			members = members.Where(sq.Eq{"parent_id": int64(f.ParentID)})
-		}
-		from = from.FromSelect(members, "d")
-	case f.IDs != nil:
-		from = from.FromSelect(sq.Select().Column("unnest(?::bigint[]) AS id", pgdb.Bigints(f.IDs)), "u").
-			JoinClause("CROSS JOIN LATERAL (SELECT *, ctid FROM {s}.dead_jobs WHERE id = u.id OFFSET 0) d")
-	case f.RootIDs != nil:
-		from = from.FromSelect(sq.Select("*, ctid").From("{s}.dead_jobs").Where("root_id = ANY (?::bigint[])", f.listedTrees()).Offset(0), "d")
-	default:
-		from = from.From("{s}.dead_jobs d")
+// limitToBefore narrows a filter to what died before a moment.
+func (f *DeadFilter) limitToBefore(at time.Time) {
+	if f.FailedBefore.IsZero() || at.Before(f.FailedBefore) {
+		f.FailedBefore = at
 	}
-	if all := f.conditions(); len(all) > 0 {
-		return from.Where(all)
-	}
-	return from
 }
 
-// conditions returns the filter's conditions on dead letters d, except RootID, Queue and the times.
-func (f *DeadFilter) conditions() (all sq.And) {
-	if f.RootID == 0 && f.ParentID != 0 {
-		all = append(all, sq.Eq{"d.parent_id": int64(f.ParentID)})
+// hasLists reports whether the filter uses a list that release 0.1.0 does not know.
+func (f *DeadFilter) hasLists() bool {
+	return len(f.groupLists("")) > 0 || f.RootIDs != nil || f.ParentIDs != nil || len(f.AllTexts) > 0 || len(f.AllArgs) > 0
+}
+
+// listedTrees returns RootIDs and the trees that were detached from them.
+func (f *DeadFilter) listedTrees() []int64 { return append(pgdb.Bigints(f.RootIDs), f.extraTrees...) }
+
+// texts returns every text that the error must contain.
+func (f *DeadFilter) texts() []string { return append(pgdb.SliceOf(f.Text), f.AllTexts...) }
+
+// args returns every JSON value that the args must contain.
+func (f *DeadFilter) args() []json.RawMessage {
+	if f.Args == nil {
+		return f.AllArgs
 	}
-	if f.Kind != "" {
-		all = append(all, sq.Eq{"d.kind": f.Kind})
-	}
-	if f.Reason != "" {
-		all = append(all, sq.Eq{"d.reason": string(f.Reason)})
-	}
-	if f.Fingerprint != "" {
-		all = append(all, sq.Eq{"d.fingerprint": f.Fingerprint})
-	}
-	if f.RootID != 0 && f.IDs != nil {
-		all = append(all, sq.Expr("d.id = ANY (?::bigint[])", pgdb.Bigints(f.IDs)))
-	}
-	if f.RootsOnly {
-		all = append(all, sq.Expr("d.parent_id IS NULL"))
-	}
-	all = append(all, f.groupLists("d.")...)
-	if f.RootIDs != nil {
-		all = append(all, sq.Expr("d.root_id = ANY (?::bigint[])", f.listedTrees()))
-	}
-	if f.ParentIDs != nil {
-		all = append(all, sq.Expr("d.parent_id = ANY (?::bigint[])", pgdb.Bigints(f.ParentIDs)))
-	}
-	for _, text := range f.texts() {
-		all = append(all, sq.Expr("d.error ~ ?", anyCase(text)))
-	}
-	for _, args := range f.args() {
-		all = append(all, sq.Expr("{s}.args_contain(d.args, ?::jsonb)", string(args)))
-	}
-	if f.MinAttempts > 0 {
-		all = append(all, sq.GtOrEq{"d.attempt": f.MinAttempts})
-	}
-	if f.MaxAttempts > 0 {
-		all = append(all, sq.LtOrEq{"d.attempt": f.MaxAttempts})
-	}
-	if len(f.Tags) > 0 {
-		all = append(all, sq.Expr("d.tags @> ?", f.Tags))
-	}
-	if f.notBulk != 0 {
-		all = append(all, sq.Expr("d.bulk_id IS DISTINCT FROM ?", int64(f.notBulk)))
-	}
-	if len(f.except) > 0 {
-		all = append(all, sq.Expr("d.root_id <> ALL (?::bigint[])", f.except))
-	}
-	if f.ofBulk != 0 {
-		all = append(all, sq.Expr("d.id = ANY (ARRAY(SELECT unnest(ids) FROM {s}.bulks WHERE id = ?))", int64(f.ofBulk)))
-	}
-	if f.Kept != nil {
-		all = append(all, sq.Eq{"d.kept": *f.Kept})
-	}
-	if f.overdue {
-		all = append(all, sq.Expr("d.kept AND d.failed_at < now() - (SELECT "+deadRetention+" FROM {s}.queues q WHERE q.name = d.queue)"))
-	}
-	return all
+	return append([]json.RawMessage{f.Args}, f.AllArgs...)
 }

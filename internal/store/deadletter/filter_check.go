@@ -3,6 +3,7 @@ package deadletter
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,28 +12,25 @@ import (
 	"unicode/utf8"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
 )
 
 // Check validates the filter without using the database. Every function that takes a filter makes the same check. The
 // error wraps [jobsql.ErrBadFilter].
-func (f DeadFilter) Check() error { return f.check() }
+func (f DeadFilter) Check() error { return f.normalize() }
 
-// check rejects mistaken values that no dead letter can match, and values that PostgreSQL would not accept.
-func (f *DeadFilter) check() error {
-	if err := f.checkLists(); err != nil {
+// normalize rejects mistaken values that no dead letter can match, and values that PostgreSQL would not accept.
+func (f *DeadFilter) normalize() error {
+	if err := f.normalizeLists(); err != nil {
 		return err
 	}
 	for _, reason := range append([]tree.Reason{f.Reason}, f.Reasons...) {
 		if reason == "" || slices.Contains(tree.Reasons(), reason) {
 			continue
 		}
-		var known []string
-		for _, r := range tree.Reasons() {
-			known = append(known, string(r))
-		}
 		return fmt.Errorf("%w: invalid reason %q: expected one of %s",
-			jobsql.ErrBadFilter, tree.Clip(string(reason), tree.MaxKindBytes), strings.Join(known, ", "))
+			jobsql.ErrBadFilter, tree.Clip(string(reason), tree.MaxKindBytes), strings.Join(pgdb.Strings(tree.Reasons()), ", "))
 	}
 	f.Text = tree.CleanText(f.Text, 3*len(f.Text)) // to match stored errors, and so that it can be stored
 	f.AllTexts = slices.Clone(f.AllTexts)
@@ -58,7 +56,7 @@ func (f *DeadFilter) check() error {
 	if f.MinAttempts < 0 || f.MaxAttempts < 0 {
 		return fmt.Errorf("%w: invalid range of %d to %d attempts: must not be negative", jobsql.ErrBadFilter, f.MinAttempts, f.MaxAttempts)
 	}
-	if err := f.checkIDs(); err != nil {
+	if err := f.normalizeIDs(); err != nil {
 		return err
 	}
 	for _, args := range f.args() {
@@ -69,15 +67,9 @@ func (f *DeadFilter) check() error {
 	return nil
 }
 
-// checkIDs also sorts the ids and removes duplicates.
-func (f *DeadFilter) checkIDs() error {
-	if f.IDs == nil {
-		return nil
-	}
-	f.IDs = slices.Compact(slices.Sorted(slices.Values(f.IDs)))
-	if f.IDs == nil {
-		f.IDs = []tree.ID{} // none, not any
-	}
+// normalizeIDs also sorts the ids and removes duplicates.
+func (f *DeadFilter) normalizeIDs() error {
+	f.IDs = sortedUnique(slices.Clone(f.IDs)) // nil stays nil, and empty stays empty
 	if len(f.IDs) > MaxFilterIDs {
 		return fmt.Errorf("%w: it names %d jobs; at most %d at a time", jobsql.ErrBadFilter, len(f.IDs), MaxFilterIDs)
 	}
@@ -87,8 +79,8 @@ func (f *DeadFilter) checkIDs() error {
 	return nil
 }
 
-// checkFilterArgs rejects args that jsonb would not accept. Its limit on numbers is stricter than jsonb's, which is stricter
-// than json's.
+// checkFilterArgs rejects args that jsonb would not accept. Its limit on numbers is stricter than jsonb's, which is
+// stricter than json's.
 func checkFilterArgs(args json.RawMessage) error {
 	if !json.Valid(args) {
 		return fmt.Errorf("%w: the args filter is not JSON: %q", jobsql.ErrBadFilter, tree.Clip(string(args), 64))
@@ -96,7 +88,7 @@ func checkFilterArgs(args json.RawMessage) error {
 	if err := tree.CheckJSON(args, MaxFilterArgs); err != nil {
 		return fmt.Errorf("%w: the args filter: %w", jobsql.ErrBadFilter, err)
 	}
-	const most = 1000
+	const maxDigits = 1000
 	words := json.NewDecoder(bytes.NewReader(args))
 	words.UseNumber()
 	for {
@@ -111,11 +103,36 @@ func checkFilterArgs(args json.RawMessage) error {
 		exponent := 0
 		if i := strings.IndexAny(string(number), "eE"); i >= 0 {
 			if exponent, err = strconv.Atoi(string(number[i+1:])); err != nil {
-				exponent = most + 1
+				exponent = maxDigits + 1
 			}
 		}
-		if len(number) > most || max(exponent, -exponent) > most {
-			return fmt.Errorf("%w: the args filter has a number of more than %d digits", jobsql.ErrBadFilter, most)
+		if len(number) > maxDigits || max(exponent, -exponent) > maxDigits {
+			return fmt.Errorf("%w: the args filter has a number of more than %d digits", jobsql.ErrBadFilter, maxDigits)
 		}
 	}
+}
+
+// normalizeLists validates the filter's lists, and moves the only value of a list to the field for a single value. That
+// field has the faster plans, and release 0.1.0 can continue a bulk operation that uses it.
+func (f *DeadFilter) normalizeLists() error {
+	if len(f.AllArgs) == 1 && f.AllArgs[0] != nil && f.Args == nil {
+		f.Args, f.AllArgs = f.AllArgs[0], nil
+	}
+	return errors.Join(
+		checkList("Queues", &f.Queues, &f.Queue), checkList("Kinds", &f.Kinds, &f.Kind), checkList("Reasons", &f.Reasons, &f.Reason),
+		checkList("Fingerprints", &f.Fingerprints, &f.Fingerprint), checkList("RootIDs", &f.RootIDs, &f.RootID),
+		checkList("ParentIDs", &f.ParentIDs, &f.ParentID), checkList("AllTexts", &f.AllTexts, &f.Text))
+}
+
+func checkList[T comparable](name string, list *[]T, single *T) error {
+	var zero T
+	switch {
+	case len(*list) > MaxFilterIDs:
+		return fmt.Errorf("%w: %s has %d values; the limit is %d", jobsql.ErrBadFilter, name, len(*list), MaxFilterIDs)
+	case slices.Contains(*list, zero):
+		return fmt.Errorf("%w: %s has an empty value", jobsql.ErrBadFilter, name)
+	case len(*list) == 1 && *single == zero:
+		*single, *list = (*list)[0], nil
+	}
+	return nil
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// anyCase returns an SQL expression for a pattern that d.error matches if it contains text, ignoring case. The cases are
-// spelled out because ILIKE, lower() and ~* depend on the database's locale, and fold only ASCII in the C locale. The
-// text is cleaned like stored errors, which may turn one byte into three.
+// caseFoldedPattern returns an SQL expression for a pattern that d.error matches if it contains text, ignoring case.
+// The cases are spelled out because ILIKE, lower() and ~* depend on the database's locale, and fold only ASCII in the C
+// locale. The text is cleaned like stored errors, which may turn one byte into three.
 //
 // Unless both the database and the connection use UTF-8, what the server takes for a character may be one byte of it
 // (docs/database-settings.md, Encodings). Text outside ASCII is then compared with the error's UTF-8 bytes, and the
 // pattern is either empty, which matches, or NULL.
-func anyCase(text string) sq.Sqlizer {
+func caseFoldedPattern(text string) sq.Sqlizer {
 	text = tree.CleanText(text, 3*len(text))
 	characters := foldedPattern(text, "[", "", "]", func(r rune) string {
 		if r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) {
@@ -53,9 +53,9 @@ func foldedPattern(text, before, between, after string, spell func(rune) string)
 }
 
 const (
-	// errorInHex is d.error as UTF-8, in hexadecimal. An error whose unconverted bytes are valid UTF-8 was written that way,
-	// as in [pgdb.ToUTF8]. That test is skipped where the text cannot be converted to LATIN1, and where the connection converts a
-	// multibyte encoding, whose characters often are valid UTF-8 by chance.
+	// errorInHex is d.error as UTF-8, in hexadecimal. An error whose unconverted bytes are valid UTF-8 was written that
+	// way, as in [pgdb.ToUTF8]. That test is skipped where the text cannot be converted to LATIN1, and where the
+	// connection converts a multibyte encoding, whose characters often are valid UTF-8 by chance.
 	errorInHex = `CASE WHEN getdatabaseencoding() = 'SQL_ASCII' THEN encode(convert_to(d.error, 'SQL_ASCII'), 'hex')
 		WHEN pg_client_encoding() = 'LATIN1' AND d.error ~ E'[^\\x01-\\xff]'
 			OR pg_client_encoding() = 'UTF8' AND pg_encoding_max_length(pg_char_to_encoding(getdatabaseencoding())) > 1 THEN ` + convertedError + `

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,13 +20,13 @@ import (
 // MaxRestoreEntries is how many dead letters one call may name.
 const MaxRestoreEntries = 10_000
 
-// MaxRestores is how many times a job may be restored and die again before a restore requires [RestoreOptions.Again].
-// An edit, a snooze or a fan-out resets the count. The index dead_jobs_often also contains this number.
+// MaxRestores is the restore limit: how many times a job may be restored and die again before a restore requires
+// [RestoreOptions.Again]. An edit, a snooze or a fan-out resets the count. The index dead_jobs_often also contains this number.
 const MaxRestores = 5
 
-// restoreChunk is the target number of dead letters per restore transaction. A transaction has fewer than twice as many
-// unless a single tree is larger, since a tree is restored atomically.
-const restoreChunk = 5_000
+// restoreBatchSize is the target number of dead letters per restore transaction. A transaction has fewer than twice as
+// many unless a single tree is larger, since a tree is restored atomically.
+const restoreBatchSize = 5_000
 
 // RestoreOptions control how dead letters are restored. The zero value restores their whole trees without delay.
 type RestoreOptions struct {
@@ -49,33 +50,21 @@ type RestoreOptions struct {
 	// Priority is assigned to every restored job. If nil, jobs keep their priority.
 	Priority *int `json:"priority,omitempty"`
 
-	bulk   int64       // the bulk operation that restores; zero: none
-	judged bool        // the bulk's canary or stop condition counts the restored jobs
-	edit   *DeadEdit   // applied to the single entry after its restore; nil: none
-	among  *DeadFilter // the request that the entries are part of; nil: they are the whole request
+	bulk      int64       // the bulk operation that restores; zero: none
+	monitored bool        // the bulk's canary or stop condition counts the restored jobs
+	edit      *DeadEdit   // applied to the single entry after its restore; nil: none
+	filter    *DeadFilter // the request that the entries are part of; nil: they are the whole request
 }
 
 func (o *RestoreOptions) check() error {
-	for _, d := range []struct {
-		name string
-		d    time.Duration
-	}{{"delay", o.Delay}, {"spread", o.Spread}} {
-		if d.d < 0 || d.d > tree.MaxDuration {
-			return fmt.Errorf("coppice: the %s %v is outside 0 to %v", d.name, d.d, tree.MaxDuration)
-		}
-	}
-	if p := o.Priority; p != nil && (*p < tree.MinPriority || *p > tree.MaxPriority) {
-		return fmt.Errorf("coppice: priority %d is outside %d to %d", *p, tree.MinPriority, tree.MaxPriority)
-	}
-	return nil
+	return cmp.Or(checkDelay("delay", o.Delay), checkDelay("spread", o.Spread), checkPriority(o.Priority))
 }
 
-// priority is Priority as a parameter.
-func (o *RestoreOptions) priority() *int16 {
-	if o.Priority == nil {
-		return nil
+func checkDelay(name string, d time.Duration) error {
+	if d < 0 || d > tree.MaxDuration {
+		return fmt.Errorf("coppice: the %s %v is outside 0 to %v", name, d, tree.MaxDuration)
 	}
-	return new(int16(*o.Priority))
+	return nil
 }
 
 // Restored is the result of a restore.
@@ -89,8 +78,8 @@ type Restored struct {
 	Reopened int `json:"reopened"` // finalizers reopened from the history
 	Detached int `json:"detached"` // orphans that became roots
 	Keys     int `json:"keys"`     // dedup keys that were dropped
-	// Left counts the dead letters that remain in these trees: orphans, descendants of closing jobs, and those excluded
-	// by Only.
+	// Left counts the dead letters that remain in these trees: orphans, descendants of terminating jobs, and those
+	// excluded by Only.
 	Left int `json:"left"`
 	// Refused lists the entries that were not restored, with reasons, in request order.
 	Refused []Refusal `json:"refused"`
@@ -102,8 +91,8 @@ type Restored struct {
 	// Workers lists the workers whose claims were voided. They are notified on a best-effort basis.
 	Workers []tree.WorkerID `json:"-"`
 
-	apart []int64       // trees of detached orphans that still have dead letters
-	parts map[int64]int // dead letters left per tree; set with Only, which may restore a tree in parts
+	detachedTrees []int64       // trees of detached orphans that still have dead letters
+	leftByTree    map[int64]int // dead letters left per tree; set with Only, which may restore a tree in parts
 }
 
 // Add merges the result of a later restore into r.
@@ -122,16 +111,16 @@ func (r *Restored) Add(more *Restored) {
 	r.Roots = pgdb.Union(r.Roots, more.Roots)
 	r.Woken = pgdb.Union(r.Woken, more.Woken)
 	r.Workers = pgdb.Union(r.Workers, more.Workers)
-	r.apart = append(r.apart, more.apart...)
-	for root, left := range more.parts {
-		if before, again := r.parts[root]; again {
+	r.detachedTrees = append(r.detachedTrees, more.detachedTrees...)
+	for root, left := range more.leftByTree {
+		if before, again := r.leftByTree[root]; again {
 			r.Trees--
 			r.Left -= before
 		}
-		if r.parts == nil {
-			r.parts = map[int64]int{}
+		if r.leftByTree == nil {
+			r.leftByTree = map[int64]int{}
 		}
-		r.parts[root] = left
+		r.leftByTree[root] = left
 	}
 }
 
@@ -145,40 +134,41 @@ func (r *Restored) Add(more *Restored) {
 // restored along with another, count once. Each tree is restored atomically; small trees share a transaction. A tree
 // that the database rejects is skipped ([Skipped]): the others are restored, and the error names the first skipped
 // tree. The same applies to a tree in which another transaction holds a lock for two seconds, or for the session's own
-// lock_timeout ([*jobsql.LockedError]). After any other error, the result reports the trees restored so far. The call is safe
-// to repeat.
+// lock_timeout ([*jobsql.LockedError]). After any other error, the result reports the trees restored so far. The call
+// is safe to repeat.
 //
 // Locks, each set by ascending id: live jobs that may regain children, dead parents, ended ancestors in the history,
 // and finally the dead letters to restore.
 func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By) (*Restored, error) {
-	var passed Skipped
-	out, err := restore(ctx, db, ids, o, by, &passed)
-	return out, errors.Join(err, passed.Err("restore dead letters"))
+	var skipped Skipped
+	out, err := restore(ctx, db, ids, o, by, &skipped)
+	return out, errors.Join(err, skipped.Err("restore dead letters"))
 }
 
 // RestoreMatching is Restore for a subset of the dead letters that match f. Every match counts as requested, so one
 // that died during a once-only step may be restored along with another. Trees that the database rejects are recorded in
-// passed rather than in the error; use the same passed in all calls for the filter.
-func RestoreMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, ids []tree.ID, o RestoreOptions, by jobsql.By, passed *Skipped) (*Restored, error) {
-	if err := f.check(); err != nil {
+// skipped rather than in the error; use the same skipped in all calls for the filter.
+func RestoreMatching(ctx context.Context, db *pgdb.DB,
+	f DeadFilter, ids []tree.ID, o RestoreOptions, by jobsql.By, skipped *Skipped,
+) (*Restored, error) {
+	if err := f.normalize(); err != nil {
 		return &Restored{}, fmt.Errorf("restore dead letters: %w", err)
 	}
-	o.among = &f
-	return restore(ctx, db, ids, o, by, passed)
+	o.filter = &f
+	return restore(ctx, db, ids, o, by, skipped)
 }
 
-func restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By, passed *Skipped) (*Restored, error) {
+func restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, by jobsql.By, skipped *Skipped) (*Restored, error) {
 	out := &Restored{}
-	var entries restoreEntries
+	var entries entrySet
 	err := db.Retry(ctx, pgdb.RetryConflicts, func() (err error) {
-		out = &Restored{}
-		entries, err = restorable(ctx, db, db.Autocommit(), ids, nil, o, by, out)
+		entries, out.Refused, err = loadEntries(ctx, db, db.Autocommit(), ids, nil, o, by)
 		return err
 	})
 	if err == nil {
-		err = restoreAll(ctx, db, entries, o, by, passed, out)
+		err = restoreAll(ctx, db, entries, o, by, skipped, out)
 	}
-	entries.inOrder(out.Refused)
+	sortRefusals(out.Refused, entries.order)
 	notify.Directives(ctx, db, out.Workers)
 	if err != nil {
 		return out, fmt.Errorf("restore dead letters: %w", err)
@@ -189,37 +179,30 @@ func restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, 
 // RestoreTx is [Restore] in the caller's transaction. It is atomic: an error leaves the transaction as it was
 // before the call. Unless the caller calls [AfterRestore] after the commit, workers learn of voided claims only
 // at their next heartbeat, and of restored jobs at their next poll.
-func RestoreTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o RestoreOptions, by jobsql.By) (*Restored, error) {
-	for try := 1; ; try++ {
-		var out *Restored
-		err := pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error {
-			return pgdb.WithFixedPlan(ctx, tx, func() (err error) {
-				out, err = restoreNow(ctx, db, tx, ids, o, by)
-				return err
-			})
-		})
-		if err == nil {
-			return out, nil
-		}
-		if !moved(err, try) {
-			return nil, fmt.Errorf("restore dead letters: %w", err)
-		}
+func RestoreTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o RestoreOptions, by jobsql.By) (out *Restored, err error) {
+	err = retryInSavepoint(ctx, tx, func(tx pgdb.Tx) (err error) {
+		out, err = loadAndRestore(ctx, db, tx, ids, o, by)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("restore dead letters: %w", err)
 	}
+	return out, nil
 }
 
-// restoreNow looks up where the entries are and restores them, all in one transaction.
-func restoreNow(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o RestoreOptions, by jobsql.By) (*Restored, error) {
-	out := &Restored{}
-	e, err := restorable(ctx, db, tx, ids, nil, o, by, out)
+// loadAndRestore looks up where the entries are and restores them, all in one transaction.
+func loadAndRestore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, o RestoreOptions, by jobsql.By) (*Restored, error) {
+	e, refused, err := loadEntries(ctx, db, tx, ids, nil, o, by)
+	out := &Restored{Refused: refused}
 	if err != nil || len(e.roots) == 0 {
 		return out, err
 	}
-	one, err := restoreTrees(ctx, db, tx, e, e.roots, o, by)
+	result, err := restoreTrees(ctx, db, tx, e, e.roots, o, by)
 	if err != nil {
 		return nil, err
 	}
-	out.Add(one)
-	e.inOrder(out.Refused)
+	out.Add(result)
+	sortRefusals(out.Refused, e.order)
 	return out, nil
 }
 
@@ -232,90 +215,56 @@ func AfterRestore(ctx context.Context, db *pgdb.DB, r *Restored) error {
 	return notify.Wake(ctx, db, r.Woken)
 }
 
-// restoreAll restores trees, batching small ones into transactions of about restoreChunk dead letters.
-func restoreAll(ctx context.Context, db *pgdb.DB, e restoreEntries, o RestoreOptions, by jobsql.By, passed *Skipped, out *Restored) error {
-	for rest := passed.rest(e.roots); len(rest) > 0; {
-		n, size := 0, 0
-		for n < len(rest) && fits(size, e.weight(rest[n])) {
-			size += e.weight(rest[n])
-			n++
-		}
-		err := pgdb.InBatches(&pgdb.StateOf[deadLetterSizes](db).restore, rest[:n], func(roots []int64) error {
-			one, err := restoreFree(ctx, db, e, roots, o, by, passed)
-			if err == nil {
-				out.Add(one)
+// restoreAll restores trees, batching small ones into transactions of about restoreBatchSize dead letters.
+func restoreAll(ctx context.Context, db *pgdb.DB, e entrySet, o RestoreOptions, by jobsql.By, skipped *Skipped, out *Restored) error {
+	restoreBatch := func(roots []int64) error {
+		var batch *Restored
+		options := pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}
+		err := retryInTx(ctx, db, options, func(tx pgdb.Tx, try int) (err error) {
+			if try == 1 {
+				batch, err = restoreTrees(ctx, db, tx, e, roots, o, by)
+			} else { // the entries may belong to other trees by now
+				entries, _ := e.entriesOf(roots)
+				batch, err = loadAndRestore(ctx, db, tx, treeIDs(entries), o, by)
 			}
 			return err
-		}, passed.addTree)
+		})
+		if err == nil {
+			out.Add(batch)
+		}
+		return err
+	}
+	findLocked := func(tx pgx.Tx, roots []int64) (map[int64]int64, error) {
+		return lockedTrees(ctx, db, tx, e, roots, o, settle.FindHeldLocks)
+	}
+	for todo := skipped.remaining(e.roots); len(todo) > 0; {
+		n, size := 0, 0
+		for n < len(todo) && fitsInBatch(size, e.weight(todo[n])) {
+			size += e.weight(todo[n])
+			n++
+		}
+		err := pgdb.InBatches(&pgdb.StateOf[batchSizes](db).restore, todo[:n],
+			func(roots []int64) error {
+				return skipped.runUnlocked(ctx, db, "tree", roots, restoreBatch, findLocked)
+			}, skipped.rejectTree)
 		if err != nil {
 			return err
 		}
-		rest = rest[n:]
+		todo = todo[n:]
 	}
 	return nil
 }
 
-// restoreFree restores trees in one transaction, skipping those that other transactions keep locked.
-func restoreFree(ctx context.Context, db *pgdb.DB, e restoreEntries, roots []int64, o RestoreOptions, by jobsql.By, passed *Skipped) (*Restored, error) {
-	for tries := 0; ; {
-		roots = passed.rest(roots) // an earlier try may have skipped some
-		if len(roots) == 0 {
-			return &Restored{}, nil
-		}
-		out, err := restoreOwn(ctx, db, e, roots, o, by)
-		if !pgdb.IsLockTimeout(err) {
-			return out, err
-		}
-		locked, err := passLocked(ctx, db, err, "tree", passed, &tries, func(tx pgx.Tx) (map[int64]int64, error) {
-			return lockedTrees(ctx, db, tx, e, roots, o, settle.FindHeldLocks)
-		})
-		if err != nil {
-			return nil, err
-		}
-		for root := range locked {
-			passed.leave(root)
-		}
-	}
-}
-
-// fits reports whether a tree may join a transaction, given the number of dead letters in each.
-func fits(others, tree int) bool {
-	return others == 0 || others < restoreChunk && tree <= restoreChunk
-}
-
-// restoreTries bounds the tries of a restore whose trees change between the survey and the locks.
-const restoreTries = 10
-
-// moved reports whether a restore should start over. Counters may mismatch because a job died between the survey and
-// the locks; if the mismatch persists, they are wrong.
-func moved(err error, try int) bool {
-	return errors.Is(err, pgdb.ErrTreeChanged) && try < restoreTries || errors.Is(err, pgdb.ErrCounterMismatch) && try < 3
-}
-
-// restoreOwn restores trees in its own transaction. If they changed concurrently, it looks the entries up again, since
-// they may now belong to another tree.
-func restoreOwn(ctx context.Context, db *pgdb.DB, e restoreEntries, roots []int64, o RestoreOptions, by jobsql.By) (out *Restored, err error) {
-	for try := 1; ; try++ {
-		err = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, func(tx pgx.Tx) (err error) {
-			if try == 1 {
-				out, err = restoreTrees(ctx, db, pgdb.PgxTx(tx), e, roots, o, by)
-			} else {
-				out, err = restoreNow(ctx, db, pgdb.PgxTx(tx), e.idsWithin(roots), o, by)
-			}
-			return err
-		})
-		if !moved(err, try) {
-			return out, err
-		}
-		if err := pgdb.WaitToRetry(ctx, try); err != nil {
-			return nil, err
-		}
-	}
+// fitsInBatch reports whether a tree may join a transaction, given the number of dead letters in each.
+func fitsInBatch(others, tree int) bool {
+	return others == 0 || others < restoreBatchSize && tree <= restoreBatchSize
 }
 
 // restoreTrees restores as much of the given trees as it can, in one transaction.
-func restoreTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e restoreEntries, roots []int64, o RestoreOptions, by jobsql.By) (*Restored, error) {
-	e, added, err := together(ctx, db, tx, e, roots, o)
+func restoreTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
+	e entrySet, roots []int64, o RestoreOptions, by jobsql.By,
+) (*Restored, error) {
+	e, added, err := joinEntries(ctx, db, tx, e, roots, o)
 	if err != nil {
 		return nil, joinedError{err} // even listing the added entries may time out
 	}
@@ -326,52 +275,70 @@ func restoreTrees(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e restoreEntries
 	return out, err
 }
 
-// restoreJoined restores entries, among them those that [together] added.
-func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e restoreEntries, added map[int64]bool, roots []int64, o RestoreOptions, by jobsql.By) (*Restored, error) {
-	look, err := readSurvey(ctx, db, tx, e, roots, o)
+// restoreJoined locks the trees, decides on each entry and moves the rows. added is the result of joinEntries.
+func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
+	e entrySet, added map[int64]bool, roots []int64, o RestoreOptions, by jobsql.By,
+) (*Restored, error) {
+	rs, err := loadReadSet(ctx, db, tx, e, roots, o, forUpdate)
 	if err != nil {
 		return nil, err
 	}
-	if err := lockSurveyed(ctx, db, tx, look, e, roots); err != nil {
-		return nil, err
-	}
-	var often []Refusal
+	var overLimit []Refusal
 	// A bulk has read the versions of its own entries with its filter, and restoreSQL checks these.
-	if o.among != nil && (o.bulk == 0 || len(added) > 0 || o.among.mayLapse()) {
-		if e, often, err = stillAmong(ctx, db, tx, e, roots, o); err != nil || len(e.roots) == 0 {
-			return &Restored{Refused: often}, err
+	if o.filter != nil && (o.bulk == 0 || len(added) > 0 || o.filter.usesMutableFields()) {
+		if e, overLimit, err = recheckEntries(ctx, db, tx, e, roots, o); err != nil || len(e.roots) == 0 {
+			return &Restored{Refused: overLimit}, err
 		}
 		roots = e.roots
 	}
 	if e.allSingle(roots) && !o.Only && o.Spread == 0 && o.edit == nil {
-		return restoreSingles(ctx, db, tx, e, roots, o, by, &Restored{Refused: often})
+		return restoreSingles(ctx, db, tx, e, roots, o, by, &Restored{Refused: overLimit})
 	}
-	if err := decideAll(ctx, db, tx, look, e, roots, o); err != nil {
+	if err := decideEntries(ctx, db, tx, rs, e, roots, o); err != nil {
 		return nil, err
 	}
-	vanished, err := refuseMissing(ctx, db, tx, look.vanished)
+	vanished, err := refuseMissing(ctx, db, tx, rs.vanished)
 	if err != nil {
 		return nil, err
 	}
-	out := &Restored{Refused: slices.Concat(often, look.refused, vanished)}
+	out := &Restored{Refused: slices.Concat(overLimit, rs.refused, vanished)}
 	out.Refused = slices.DeleteFunc(out.Refused, func(r Refusal) bool { return added[int64(r.ID)] })
-	if len(look.chosen) == 0 {
+	if len(rs.chosen) == 0 {
 		return out, nil
 	}
-	if err := detach(ctx, db, tx, look, by, out); err != nil {
+	if err := detach(ctx, db, tx, rs, by, out); err != nil {
 		return nil, err
 	}
-	if err := reopen(ctx, db, tx, look, o, by, out); err != nil {
+	if err := reopen(ctx, db, tx, rs, o, by, out); err != nil {
 		return nil, err
 	}
-	if err := bringBack(ctx, db, tx, look, e, o, by, out); err != nil {
+	if err := moveToJobs(ctx, db, tx, rs, e, o, by, out); err != nil {
 		return nil, err
 	}
 	if o.edit != nil {
-		entries, _ := e.within(roots)
-		if err := applyEdit(ctx, db, tx, editBackSQL, tree.ID(entries[0]), *o.edit, by); err != nil {
+		entries, _ := e.entriesOf(roots)
+		if err := applyEdit(ctx, db, tx, editRestoredSQL, tree.ID(entries[0]), *o.edit, by); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
+}
+
+// checkRequest validates the actor and the number of named entries.
+func checkRequest(ids []tree.ID, by jobsql.By) error {
+	if err := by.Check(); err != nil {
+		return err
+	}
+	if len(ids) > MaxRestoreEntries {
+		return fmt.Errorf("coppice: %d entries; at most %d at a time", len(ids), MaxRestoreEntries)
+	}
+	return nil
+}
+
+// checkPriority validates an optional priority.
+func checkPriority(p *int) error {
+	if p != nil && (*p < tree.MinPriority || *p > tree.MaxPriority) {
+		return fmt.Errorf("coppice: priority %d is outside %d to %d", *p, tree.MinPriority, tree.MaxPriority)
+	}
+	return nil
 }

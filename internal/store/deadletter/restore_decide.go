@@ -10,26 +10,26 @@ import (
 
 // onlyPaths describes the jobs covered by a restore with Only.
 type onlyPaths struct {
-	whole map[int64]bool // entries, restored with all their dead descendants
-	back  map[int64]int  // number of children regained by each dead, live or reopened ancestor
+	whole    map[int64]bool // entries, restored with all their dead descendants
+	regained map[int64]int  // number of children regained by each dead, live or reopened ancestor
 }
 
 // decide determines whether and how each entry is restored, based on the locked rows.
-func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) error {
-	for _, id := range e.closing {
-		if _, dead := look.dead[id]; dead || look.past[id] != nil { // no longer closing: more entries may have to join
+func (rs *readSet) decide(e entrySet, roots []int64, o RestoreOptions) error {
+	for _, id := range e.terminating {
+		if _, dead := rs.dead[id]; dead || rs.ended[id] != nil { // no longer terminating: more entries may have to join
 			return pgdb.ErrTreeChanged
 		}
 	}
-	look.first = make(map[int64]int64, len(roots))
-	look.reopened, look.detached = map[int64]bool{}, map[int64]bool{}
+	rs.firstEntry = make(map[int64]int64, len(roots))
+	rs.reopened, rs.detached = map[int64]bool{}, map[int64]bool{}
 	if o.Only {
-		look.only = &onlyPaths{whole: map[int64]bool{}, back: map[int64]int{}}
+		rs.only = &onlyPaths{whole: map[int64]bool{}, regained: map[int64]int{}}
 	}
-	if look.intact { // everything is restored
-		look.chosen = slices.Clone(roots)
+	if rs.intact { // everything is restored
+		rs.chosen = slices.Clone(roots)
 		for _, root := range roots {
-			look.first[root] = e.of[root][0]
+			rs.firstEntry[root] = e.byTree[root][0]
 		}
 		return nil
 	}
@@ -37,107 +37,107 @@ func (look *survey) decide(e restoreEntries, roots []int64, o RestoreOptions) er
 		id, root int64
 		top      int64 // the orphan to detach; 0: none
 	}
-	var back []accepted
-	endOfPath, orphanAbove := look.pathEnds(o), look.orphansAbove()
-	fresh := map[int64]bool{} // trees with a restorable entry that has not died too often
+	var candidates []accepted
+	endOfPath, orphanAbove := rs.pathEnds(o), rs.chainTops()
+	eligible := map[int64]bool{} // trees with a restorable entry that is within the restore limit
 	for _, root := range roots {
-		for _, id := range e.of[root] {
-			switch d, dead := look.dead[id]; {
+		for _, id := range e.byTree[root] {
+			switch d, dead := rs.dead[id]; {
 			case !dead:
-				look.vanished = append(look.vanished, id)
+				rs.vanished = append(rs.vanished, id)
 				continue
 			case d.root != root: // it or an ancestor was detached meanwhile
 				return pgdb.ErrTreeChanged
 			}
 			a := accepted{id: id, root: root}
 			switch end := endOfPath(id); {
-			case end.moved:
+			case end.changed:
 				return pgdb.ErrTreeChanged
 			case end.ended && o.Detach: // nothing above the first orphan is reopened then
 				a.top = orphanAbove(id)
 				a.root = a.top
-			case end.because != "":
-				look.refused = append(look.refused, Refusal{ID: tree.ID(id), Because: end.because, Ancestor: tree.ID(end.ancestor)})
+			case end.reason != "":
+				rs.refused = append(rs.refused, Refusal{ID: tree.ID(id), Because: end.reason, Ancestor: tree.ID(end.ancestor)})
 				continue
 			}
-			back = append(back, a)
-			fresh[a.root] = fresh[a.root] || o.Again || !e.often(id)
+			candidates = append(candidates, a)
+			eligible[a.root] = eligible[a.root] || o.Again || !e.overLimit(id)
 		}
 	}
 	taken := map[int64]bool{}
-	for _, a := range back {
-		if !fresh[a.root] { // the entry that it would have accompanied is not restored
-			look.refused = append(look.refused, e.refusedOften(a.id))
+	for _, a := range candidates {
+		if !eligible[a.root] { // the entry that it would have accompanied is not restored
+			rs.refused = append(rs.refused, e.limitRefusal(a.id))
 			continue
 		}
-		if _, done := look.first[a.root]; !done {
-			look.chosen = append(look.chosen, a.root)
-			look.first[a.root] = a.id
+		if _, done := rs.firstEntry[a.root]; !done {
+			rs.chosen = append(rs.chosen, a.root)
+			rs.firstEntry[a.root] = a.id
 		}
-		look.take(a.id, a.top, taken)
+		rs.include(a.id, a.top, taken)
 	}
-	if look.only != nil {
-		look.countPaths()
+	if rs.only != nil {
+		rs.countPaths()
 	}
 	return nil
 }
 
 // pathEnd is where the climb from an entry ends. The zero value is the root, or a live job that can regain children.
 type pathEnd struct {
-	because  RefusedBecause // why ancestor cannot regain children
+	reason   RefusedBecause // why ancestor cannot regain children
 	ancestor int64
 	ended    bool // ancestor is neither live nor dead
-	moved    bool // an ancestor on the way is not locked
+	changed  bool // an ancestor on the way is not locked
 }
 
-// parentOf returns the parent of a surveyed dead letter or ended job, or 0 for a root.
-func (look *survey) parentOf(id int64) int64 {
-	if past := look.past[id]; past != nil {
-		return past.parent
+// parentOf returns the parent of a dead letter or ended job in the read set, or 0 for a root.
+func (rs *readSet) parentOf(id int64) int64 {
+	if ended := rs.ended[id]; ended != nil {
+		return ended.parent
 	}
-	return look.dead[id].parent
+	return rs.dead[id].parent
 }
 
 // pathEnds returns a function that climbs from an entry through dead ancestors and those that can be reopened.
-func (look *survey) pathEnds(o RestoreOptions) func(int64) pathEnd {
+func (rs *readSet) pathEnds(o RestoreOptions) func(int64) pathEnd {
 	return nearest(func(id int64) (int64, pathEnd) {
-		parent := look.parentOf(id)
-		_, dead := look.dead[parent]
-		live, past := look.live[parent], look.past[parent]
+		parent := rs.parentOf(id)
+		_, dead := rs.dead[parent]
+		live, ended := rs.live[parent], rs.ended[parent]
 		switch {
 		case parent == 0:
 			return 0, pathEnd{}
-		case dead && look.inner[parent]:
+		case dead && rs.lockedDead[parent]:
 			return parent, pathEnd{}
-		case dead, live == nil && past == nil: // it died, or was live or dead a moment ago
-			return 0, pathEnd{moved: true}
-		case live != nil && live.closing:
-			return 0, pathEnd{because: RefusedClosing, ancestor: parent}
-		case live != nil && live.busy:
-			return 0, pathEnd{because: RefusedBusy, ancestor: parent}
+		case dead, live == nil && ended == nil: // it died, or was live or dead a moment ago
+			return 0, pathEnd{changed: true}
+		case live != nil && live.terminating:
+			return 0, pathEnd{reason: RefusedClosing, ancestor: parent}
+		case live != nil && live.inStep:
+			return 0, pathEnd{reason: RefusedBusy, ancestor: parent}
 		case live != nil:
 			return 0, pathEnd{}
 		}
-		if because := past.refuses(o); because != "" {
-			return 0, pathEnd{because: because, ancestor: parent, ended: true}
+		if reason := ended.refusal(o); reason != "" {
+			return 0, pathEnd{reason: reason, ancestor: parent, ended: true}
 		}
 		return parent, pathEnd{}
 	})
 }
 
-// orphansAbove returns a function that finds the top of a dead letter's unbroken chain of dead ancestors.
-func (look *survey) orphansAbove() func(int64) int64 {
+// chainTops returns a function that finds the top of a dead letter's unbroken chain of dead ancestors.
+func (rs *readSet) chainTops() func(int64) int64 {
 	return nearest(func(id int64) (next, top int64) {
-		parent := look.dead[id].parent
-		if _, dead := look.dead[parent]; dead {
+		parent := rs.dead[id].parent
+		if _, dead := rs.dead[parent]; dead {
 			return parent, 0
 		}
 		return 0, id
 	})
 }
 
-// refuses returns the reason why an ended ancestor cannot regain children, or "" if it can.
-func (p *ended) refuses(o RestoreOptions) RefusedBecause {
+// refusal returns the reason why an ended ancestor cannot regain children, or "" if it can.
+func (p *endedJob) refusal(o RestoreOptions) RefusedBecause {
 	switch {
 	case p.state == tree.Cancelled:
 		return RefusedCancelled
@@ -145,98 +145,95 @@ func (p *ended) refuses(o RestoreOptions) RefusedBecause {
 		return RefusedGone
 	case !o.Reopen:
 		return RefusedOrphan
-	case p.halfDone:
+	case p.interrupted:
 		return RefusedHalfDone
-	case p.kept < p.completed:
+	case p.inHistory < p.completed:
 		return RefusedResultsGone
 	}
 	return ""
 }
 
-// take records the jobs that are restored with an entry, up to the orphan top if that is not 0. taken holds the jobs
+// include records the jobs that are restored with an entry, up to the orphan top if that is not 0. taken holds the jobs
 // whose ancestors are already recorded.
-func (look *survey) take(id, top int64, taken map[int64]bool) {
+func (rs *readSet) include(id, top int64, taken map[int64]bool) {
 	if top != 0 {
-		look.detached[top] = true
+		rs.detached[top] = true
 	}
-	if look.only != nil {
-		look.only.whole[id] = true
+	if rs.only != nil {
+		rs.only.whole[id] = true
 	}
 	for id != top && !taken[id] {
 		taken[id] = true
-		if id = look.parentOf(id); id == 0 {
+		if id = rs.parentOf(id); id == 0 {
 			return
 		}
-		if look.only != nil {
-			look.only.back[id] = 0
+		if rs.only != nil {
+			rs.only.regained[id] = 0
 		}
-		if _, dead := look.dead[id]; dead {
+		if _, dead := rs.dead[id]; dead {
 			continue
 		}
-		if look.live[id] != nil {
+		if rs.live[id] != nil {
 			return
 		}
-		look.reopened[id] = true
+		rs.reopened[id] = true
 	}
 }
 
 // countPaths counts, for every ancestor on the paths, its children on those paths. Descendants of another entry are
 // excluded, since they are restored with it.
-func (look *survey) countPaths() {
+func (rs *readSet) countPaths() {
 	below := nearest(func(id int64) (int64, bool) { // whether an ancestor is in only.whole
-		parent := look.dead[id].parent
-		if look.only.whole[parent] {
+		parent := rs.dead[id].parent
+		if rs.only.whole[parent] {
 			return 0, true
 		}
 		return parent, false
 	})
-	nodes := make([]int64, 0, len(look.only.whole)+len(look.only.back))
-	for id := range look.only.whole {
+	nodes := make([]int64, 0, len(rs.only.whole)+len(rs.only.regained))
+	for id := range rs.only.whole {
 		if below(id) {
-			delete(look.only.whole, id)
+			delete(rs.only.whole, id)
 		} else {
 			nodes = append(nodes, id)
 		}
 	}
-	for id := range look.only.back {
-		_, dead := look.dead[id]
-		if look.only.whole[id] || below(id) {
-			delete(look.only.back, id)
+	for id := range rs.only.regained {
+		_, dead := rs.dead[id]
+		if rs.only.whole[id] || below(id) {
+			delete(rs.only.regained, id)
 		} else if dead {
 			nodes = append(nodes, id)
 		}
 	}
 	for _, id := range nodes {
-		parent := look.dead[id].parent
-		if _, on := look.only.back[parent]; on && !look.detached[id] {
-			look.only.back[parent]++
+		parent := rs.dead[id].parent
+		if _, ok := rs.only.regained[parent]; ok && !rs.detached[id] {
+			rs.only.regained[parent]++
 		}
 	}
 }
 
-// takers returns the jobs that regain dead children, by ascending id: live jobs and those that are or will be reopened.
-func (look *survey) takers() []*liveParent {
-	if len(look.live)+len(look.reopened) == 0 {
+// regainingParents returns the jobs that regain dead children, by ascending id: live jobs and those that are or will be reopened.
+func (rs *readSet) regainingParents() []*liveParent {
+	if len(rs.live)+len(rs.reopened) == 0 {
 		return nil
 	}
 	var out []*liveParent
-	chosen := make(map[int64]bool, len(look.chosen))
-	for _, root := range look.chosen {
-		chosen[root] = true
-	}
-	parents := slices.Collect(maps.Values(look.live))
-	for id := range look.reopened {
-		if past := look.past[id]; look.live[id] == nil {
-			parents = append(parents, &liveParent{id: id, root: past.root, dead: past.dead, waits: true})
+	chosen := setOf(rs.chosen)
+	parents := slices.Collect(maps.Values(rs.live))
+	for id := range rs.reopened {
+		if ended := rs.ended[id]; rs.live[id] == nil {
+			parents = append(parents, &liveParent{id: id, root: ended.root, dead: ended.dead, waiting: true})
 		}
 	}
 	for _, p := range parents {
-		if p.closing || p.busy || !chosen[p.root] || p.dead == 0 {
+		if p.terminating || p.inStep || !chosen[p.root] || p.dead == 0 {
 			continue
 		}
-		if look.only != nil {
-			n, on := look.only.back[p.id]
-			if !on || n == 0 {
+		if rs.only != nil {
+			n, ok := rs.only.regained[p.id]
+			if !ok || n == 0 {
 				continue
 			}
 			p.dead = n

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,246 +11,231 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// restoreEntries are dead letters to restore, by tree.
-type restoreEntries struct {
-	roots []int64           // in the order of their first entries
-	of    map[int64][]int64 // each tree's entries, in order
-	size  map[int64]int     // dead letters per branched tree, capped at restoreChunk+1
-	place map[int64]int     // request order of entries and refusals
-	at    map[int64]entryPlace
-	weary map[int64]int64 // per tree with stopped entries, a dead letter that died too often
+// entrySet holds the entries of a restore, which are the requested dead letters, by tree.
+type entrySet struct {
+	roots        []int64           // in the order of their first entries
+	byTree       map[int64][]int64 // each tree's entries, in order
+	size         map[int64]int     // dead letters per branched tree, capped at restoreBatchSize+1
+	order        map[int64]int     // request order of entries and refusals
+	info         map[int64]entryInfo
+	overLimitJob map[int64]int64 // per tree with stopped entries, a dead letter that has reached the restore limit
 
-	closing []int64 // ancestors below which [together] added nothing, because they were closing
+	terminating []int64 // ancestors below which joinEntries added nothing, because they were terminating
 }
 
-// inOrder sorts refusals into request order.
-func (e *restoreEntries) inOrder(refused []Refusal) {
-	slices.SortStableFunc(refused, func(a, b Refusal) int { return e.place[int64(a.ID)] - e.place[int64(b.ID)] })
-}
-
-// within returns the entries of the given trees, and the tree of each entry.
-func (e *restoreEntries) within(roots []int64) (entries, of []int64) {
-	entries, of = make([]int64, 0, len(roots)), make([]int64, 0, len(roots))
+// entriesOf returns the entries of the given trees, and the tree of each entry.
+func (e *entrySet) entriesOf(roots []int64) (entries, rootOf []int64) {
+	entries, rootOf = make([]int64, 0, len(roots)), make([]int64, 0, len(roots))
 	for _, root := range roots {
-		for _, id := range e.of[root] {
-			entries, of = append(entries, id), append(of, root)
+		for _, id := range e.byTree[root] {
+			entries, rootOf = append(entries, id), append(rootOf, root)
 		}
 	}
-	return entries, of
+	return entries, rootOf
 }
 
-// among filters the given trees' entries with stays. It returns the trees that have entries left, and those entries.
-func (e *restoreEntries) among(roots []int64, stays func(id int64) bool) (left []int64, of map[int64][]int64) {
-	of = make(map[int64][]int64, len(roots))
+// filter returns the given trees' entries for which keep is true, and the trees that have any. It does not change e.
+func (e *entrySet) filter(roots []int64, keep func(id int64) bool) (left []int64, byTree map[int64][]int64) {
+	byTree = make(map[int64][]int64, len(roots))
 	for _, root := range roots {
-		for _, id := range e.of[root] {
-			if stays(id) {
-				of[root] = append(of[root], id)
+		for _, id := range e.byTree[root] {
+			if keep(id) {
+				byTree[root] = append(byTree[root], id)
 			}
 		}
-		if of[root] != nil {
+		if byTree[root] != nil {
 			left = append(left, root)
 		}
 	}
-	return left, of
+	return left, byTree
 }
 
-func (e *restoreEntries) idsWithin(roots []int64) (ids []tree.ID) {
-	for _, root := range roots {
-		for _, id := range e.of[root] {
-			ids = append(ids, tree.ID(id))
-		}
-	}
-	return ids
-}
-
-// entryPlace holds an entry's tree, its version, which increases with every restore, and how often it was restored and
+// entryInfo holds an entry's tree, its version, which increases with every restore, and how often it was restored and
 // died again. restores is -1 if the entry did not fail itself but was stopped along with other jobs.
-type entryPlace struct {
+type entryInfo struct {
 	root     int64
 	seq      int64
 	restores int
-	alone    bool            // this version has no parent and never had children
+	single   bool            // this version has no parent and never had children
 	tid      jobsql.Location // where the row was; any update moves it
 }
 
-// fields are the scan targets of placeColumns.
-func (at *entryPlace) fields() []any {
-	return []any{&at.root, &at.seq, &at.restores, &at.alone, &at.tid}
+// targets are the scan targets of entryColumns.
+func (info *entryInfo) targets() []any {
+	return []any{&info.root, &info.seq, &info.restores, &info.single, &info.tid}
 }
 
-// scanPlaces reads rows of an id and placeColumns.
-func scanPlaces(each func(id int64, at entryPlace)) func(pgdb.RowScanner) error {
+// scanEntries reads rows of an id and entryColumns.
+func scanEntries(each func(id int64, info entryInfo)) rowReader {
 	var id int64
-	var at entryPlace
-	fields := append([]any{&id}, at.fields()...)
-	return pgdb.EachRow(func(row pgdb.RowScanner) error {
-		err := row.Scan(fields...)
-		each(id, at)
-		return err
-	})
+	var info entryInfo
+	return scanEach(append([]any{&id}, info.targets()...), func() { each(id, info) })
 }
 
 // branched omits single-job trees, which need no further lookups. restoreSQL checks their versions, so it detects one
 // that has been restored and gained children meanwhile.
-func (e *restoreEntries) branched(roots []int64) []int64 {
-	return slices.DeleteFunc(slices.Clone(roots), func(root int64) bool { return e.at[root].alone })
+func (e *entrySet) branched(roots []int64) []int64 {
+	return without(roots, func(root int64) bool { return e.info[root].single })
 }
 
 // allSingle reports whether each of the trees is a single job.
-func (e *restoreEntries) allSingle(roots []int64) bool {
-	return !slices.ContainsFunc(roots, func(root int64) bool { return !e.at[root].alone })
+func (e *entrySet) allSingle(roots []int64) bool {
+	return !slices.ContainsFunc(roots, func(root int64) bool { return !e.info[root].single })
 }
 
 const (
-	// diedItself is true if dead letter d was neither dead-lettered manually nor stopped along with other jobs.
-	diedItself = `d.reason NOT IN ('by_hand', 'fail_fast') AND (d.reason <> 'never_sealed' OR NOT d.sealed)`
-	// placeColumns select the entryPlace of dead letter d. Manual dead-lettering does not count as dying again.
-	placeColumns = `d.root_id, d.claim_seq, CASE WHEN d.reason = 'by_hand' THEN 0 WHEN NOT (` + diedItself + `) THEN -1 ELSE d.restores END,
+	// failedItself is true if dead letter d was neither dead-lettered manually nor stopped along with other jobs.
+	failedItself = `d.reason NOT IN ('by_hand', 'fail_fast') AND (d.reason <> 'never_sealed' OR NOT d.sealed)`
+	// entryColumns select the entryInfo of dead letter d. Manual dead-lettering does not count as dying again.
+	entryColumns = `d.root_id, d.claim_seq, CASE WHEN d.reason = 'by_hand' THEN 0 WHEN NOT (` + failedItself + `) THEN -1 ELSE d.restores END,
 		d.round = 0 AND d.parent_id IS NULL, d.ctid`
 )
 
-// restorable looks up the entries, unless places is given. It refuses those that are not dead letters or have died too
-// often.
-func restorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, places []entryPlace, o RestoreOptions, by jobsql.By, out *Restored) (restoreEntries, error) {
-	e := restoreEntries{of: make(map[int64][]int64, len(ids)), place: make(map[int64]int, len(ids)), at: make(map[int64]entryPlace, len(ids))}
-	out.Refused = nil
-	if err := o.check(); err != nil {
-		return e, err
+// loadEntries looks up the entries, unless infos is given. It refuses those that are not dead letters or have reached
+// the restore limit.
+func loadEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
+	ids []tree.ID, infos []entryInfo, o RestoreOptions, by jobsql.By,
+) (e entrySet, refused []Refusal, err error) {
+	if err := cmp.Or(o.check(), checkRequest(ids, by)); err != nil {
+		return e, nil, err
 	}
-	if err := by.Check(); err != nil {
-		return e, err
-	}
-	if len(ids) > MaxRestoreEntries {
-		return e, fmt.Errorf("coppice: %d entries; at most %d at a time", len(ids), MaxRestoreEntries)
-	}
-	asked := make([]int64, 0, len(ids))
+	e.byTree, e.order, e.info = make(map[int64][]int64, len(ids)), make(map[int64]int, len(ids)), make(map[int64]entryInfo, len(ids))
+	requested := make([]int64, 0, len(ids))
 	for i, id := range ids {
-		if _, twice := e.place[int64(id)]; !twice {
-			e.place[int64(id)] = len(asked)
-			asked = append(asked, int64(id))
-			if places != nil {
-				e.at[int64(id)] = places[i]
+		if _, twice := e.order[int64(id)]; !twice {
+			e.order[int64(id)] = len(requested)
+			requested = append(requested, int64(id))
+			if infos != nil {
+				e.info[int64(id)] = infos[i]
 			}
 		}
 	}
-	var err error
-	if places == nil {
-		err = pgdb.QueryTx(ctx, tx, db.SQL(entriesSQL), []any{asked}, scanPlaces(func(id int64, at entryPlace) { e.at[id] = at }))
-	}
-	if err != nil {
-		return e, err
+	if infos == nil {
+		read := scanEntries(func(id int64, info entryInfo) { e.info[id] = info })
+		if err := pgdb.QueryTx(ctx, tx, db.SQL(entriesSQL), []any{requested}, read); err != nil {
+			return e, nil, err
+		}
 	}
 	var missing []int64
-	var mayBeOften bool
-	e.roots = make([]int64, 0, len(asked))
-	for i, id := range asked {
-		at, dead := e.at[id]
+	var mayBeOverLimit bool
+	e.roots = make([]int64, 0, len(requested))
+	for i, id := range requested {
+		info, dead := e.info[id]
 		if !dead {
 			missing = append(missing, id)
 			continue
 		}
-		mayBeOften = mayBeOften || at.restores < 0 || at.restores >= MaxRestores
-		if others := e.of[at.root]; others != nil {
-			e.of[at.root] = append(others, id)
+		mayBeOverLimit = mayBeOverLimit || info.restores < 0 || info.restores >= MaxRestores
+		if others := e.byTree[info.root]; others != nil {
+			e.byTree[info.root] = append(others, id)
 		} else { // most trees have one entry, which needs no memory of its own
-			e.roots, e.of[at.root] = append(e.roots, at.root), asked[i:i+1:i+1]
+			e.roots, e.byTree[info.root] = append(e.roots, info.root), requested[i:i+1:i+1]
 		}
 	}
-	if out.Refused, err = refuseMissing(ctx, db, tx, missing); err != nil {
-		return e, err
+	if refused, err = refuseMissing(ctx, db, tx, missing); err != nil {
+		return e, refused, err
 	}
-	if mayBeOften && !o.Again {
-		if e.weary, err = weary(ctx, db, tx, &e); err != nil {
-			return e, err
+	if mayBeOverLimit && !o.Again {
+		if e.overLimitJob, err = findOverLimit(ctx, db, tx, &e); err != nil {
+			return e, refused, err
 		}
-		out.Refused = append(out.Refused, e.refuseOften(o.Only)...)
+		refused = append(refused, e.refuseOverLimit(o.Only)...)
 	}
-	e.size, err = sizes(ctx, db, tx, e.branched(e.roots), restoreChunk+1)
-	return e, err
+	e.size, err = treeSizes(ctx, db, tx, e.branched(e.roots), restoreBatchSize+1)
+	return e, refused, err
 }
 
-// weight is how much of a transaction's restoreChunk a tree takes.
-func (e *restoreEntries) weight(root int64) int { return max(e.size[root], 1) }
+// weight is how much of a transaction's restoreBatchSize a tree takes.
+func (e *entrySet) weight(root int64) int { return max(e.size[root], 1) }
 
-// sizes counts each tree's dead letters, up to limit.
-func sizes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, limit int32) (map[int64]int, error) {
+// treeSizes counts each tree's dead letters, up to limit.
+func treeSizes(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, roots []int64, limit int32) (map[int64]int, error) {
 	size := make(map[int64]int, len(roots))
 	if len(roots) == 0 {
 		return size, nil
 	}
-	return size, pgdb.QueryTx(ctx, tx, db.SQL(sizesSQL), []any{roots, limit}, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var root int64
-		var n int
-		err := row.Scan(&root, &n)
-		size[root] = n
-		return err
-	}))
+	return size, pgdb.QueryTx(ctx, tx, db.SQL(treeSizesSQL), []any{roots, limit}, scanMap(size))
 }
 
-// weary finds a job that died too often in each tree that has stopped entries. Such a job would be restored with those
-// entries and stop them again.
-func weary(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e *restoreEntries) (map[int64]int64, error) {
-	roots := slices.DeleteFunc(slices.Clone(e.roots), func(root int64) bool {
-		return !slices.ContainsFunc(e.of[root], func(id int64) bool { return e.at[id].restores < 0 })
+// findOverLimit finds a job that has reached the restore limit in each tree that has stopped entries. Such a job would
+// be restored with those entries and stop them again.
+func findOverLimit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e *entrySet) (map[int64]int64, error) {
+	roots := without(e.roots, func(root int64) bool {
+		return !slices.ContainsFunc(e.byTree[root], func(id int64) bool { return e.info[id].restores < 0 })
 	})
 	if len(roots) == 0 {
 		return nil, nil
 	}
-	weary := map[int64]int64{}
-	return weary, pgdb.QueryTx(ctx, tx, db.SQL(wearySQL), []any{roots}, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var root, id int64
-		err := row.Scan(&root, &id)
-		weary[root] = id
-		return err
-	}))
+	found := map[int64]int64{}
+	return found, pgdb.QueryTx(ctx, tx, db.SQL(overLimitSQL), []any{roots}, scanMap(found))
 }
 
-// often reports whether an entry died too often, or was stopped along with a job that did.
-func (e *restoreEntries) often(id int64) bool {
-	at := e.at[id]
-	return at.restores >= MaxRestores || at.restores < 0 && e.weary[at.root] != 0
+// overLimit reports whether an entry has reached the restore limit, or was stopped along with a job that has.
+func (e *entrySet) overLimit(id int64) bool {
+	info := e.info[id]
+	return info.restores >= MaxRestores || info.restores < 0 && e.overLimitJob[info.root] != 0
 }
 
-func (e *restoreEntries) refusedOften(id int64) Refusal {
+// limitRefusal returns the refusal of an entry for which overLimit is true.
+func (e *entrySet) limitRefusal(id int64) Refusal {
 	r := Refusal{ID: tree.ID(id), Because: RefusedOften}
-	if at := e.at[id]; at.restores < 0 {
-		r.Ancestor = tree.ID(e.weary[at.root])
+	if info := e.info[id]; info.restores < 0 {
+		r.Ancestor = tree.ID(e.overLimitJob[info.root])
 	}
 	return r
 }
 
-// refuseOften removes entries that died too often. In a whole-tree restore it keeps them if the tree has another entry,
-// since they are restored with that entry if [survey.decide] accepts it.
-func (e *restoreEntries) refuseOften(only bool) (refused []Refusal) {
+// refuseOverLimit removes entries that have reached the restore limit. In a whole-tree restore it keeps them if the
+// tree has another entry, since they are restored with that entry if readSet.decide accepts it.
+func (e *entrySet) refuseOverLimit(only bool) (refused []Refusal) {
 	e.roots = slices.DeleteFunc(e.roots, func(root int64) bool {
-		if !slices.ContainsFunc(e.of[root], e.often) {
+		if !slices.ContainsFunc(e.byTree[root], e.overLimit) {
 			return false
 		}
-		rest := slices.DeleteFunc(slices.Clone(e.of[root]), e.often)
-		if len(rest) > 0 && !only {
+		others := without(e.byTree[root], e.overLimit)
+		if len(others) > 0 && !only {
 			return false
 		}
-		for _, id := range e.of[root] {
-			if e.often(id) {
-				refused = append(refused, e.refusedOften(id))
+		for _, id := range e.byTree[root] {
+			if e.overLimit(id) {
+				refused = append(refused, e.limitRefusal(id))
 			}
 		}
-		e.of[root] = rest
-		return len(rest) == 0
+		e.byTree[root] = others
+		return len(others) == 0
 	})
 	return refused
 }
 
 const (
 	// entriesSQL reads by dead_jobs_pkey, without locks.
-	entriesSQL = `SELECT d.id, ` + placeColumns + ` FROM unnest($1::bigint[]) AS u(id)
+	entriesSQL = `SELECT d.id, ` + entryColumns + ` FROM unnest($1::bigint[]) AS u(id)
 		CROSS JOIN LATERAL (SELECT *, ctid FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
-	// sizesSQL counts using dead_jobs_tree, without locks, and only as far as needed to batch trees.
-	sizesSQL = `SELECT u.root, (SELECT count(*) FROM (SELECT FROM {s}.dead_jobs d WHERE d.root_id = u.root LIMIT $2::integer) d)
+	// treeSizesSQL counts using dead_jobs_tree, without locks, and only as far as needed to batch trees.
+	treeSizesSQL = `SELECT u.root, (SELECT count(*) FROM (SELECT FROM {s}.dead_jobs d WHERE d.root_id = u.root LIMIT $2::integer) d)
 		FROM unnest($1::bigint[]) AS u(root)`
 )
 
-// wearySQL reads by dead_jobs_often, without locks.
-var wearySQL = `SELECT u.root, d.id FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
-	SELECT d.id FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.restores >= ` + fmt.Sprint(MaxRestores) + ` AND ` + diedItself + ` LIMIT 1) d`
+// overLimitSQL reads by dead_jobs_often, without locks.
+var overLimitSQL = `SELECT u.root, d.id FROM unnest($1::bigint[]) AS u(root) CROSS JOIN LATERAL (
+	SELECT d.id FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.restores >= ` + fmt.Sprint(MaxRestores) + `
+		AND ` + failedItself + ` LIMIT 1) d`
+
+// recheckEntries keeps the entries that still match the filter that found them; some may have been edited or kept
+// during the lock wait. An entry that has reached the restore limit is refused if its tree has no other entry left.
+func recheckEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
+	e entrySet, roots []int64, o RestoreOptions,
+) (entrySet, []Refusal, error) {
+	entries, _ := e.entriesOf(roots)
+	match, err := matchingIDs(ctx, db, tx, o.filter, entries)
+	if err != nil || len(match) == len(entries) {
+		e.roots = roots
+		return e, nil, err
+	}
+	e.roots, e.byTree = e.filter(roots, func(id int64) bool { return match[id] })
+	if o.Again {
+		return e, nil, nil
+	}
+	refused := e.refuseOverLimit(o.Only)
+	return e, refused, nil
+}

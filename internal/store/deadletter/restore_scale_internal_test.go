@@ -7,24 +7,24 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// deadChain surveys a dead chain with the ids 1 to depth, all of which are entries.
-func deadChain(depth int64) (*survey, restoreEntries) {
-	look := &survey{dead: map[int64]deadRow{}, inner: map[int64]bool{}}
-	e := restoreEntries{roots: []int64{1}, of: map[int64][]int64{}}
+// deadChain returns the read set of a dead chain with the ids 1 to depth, all of which are entries.
+func deadChain(depth int64) (*readSet, entrySet) {
+	rs := &readSet{dead: map[int64]deadNode{}, lockedDead: map[int64]bool{}}
+	e := entrySet{roots: []int64{1}, byTree: map[int64][]int64{}}
 	for id := int64(1); id <= depth; id++ {
-		look.dead[id], look.inner[id] = deadRow{parent: id - 1, root: 1}, id < depth
-		e.of[1] = append(e.of[1], id)
+		rs.dead[id], rs.lockedDead[id] = deadNode{parent: id - 1, root: 1}, id < depth
+		e.byTree[1] = append(e.byTree[1], id)
 	}
-	return look, e
+	return rs, e
 }
 
 // It is not parallel, because it reads the allocations of the whole process.
-func TestTheMemoryOfARestoreIsLinearInTheDepthOfItsEntries(t *testing.T) {
+func TestRestoreMemoryIsLinearInTreeDepth(t *testing.T) {
 	allocated := func(depth int64) uint64 {
-		look, e := deadChain(depth)
+		rs, e := deadChain(depth)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		require.NoError(t, look.decide(e, e.roots, RestoreOptions{Only: true}))
+		require.NoError(t, rs.decide(e, e.roots, RestoreOptions{Only: true}))
 		runtime.ReadMemStats(&after)
 		return after.TotalAlloc - before.TotalAlloc
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/tree"
 )
 
 // restoreSinglesSQL is restoreSQL and its audit for dead letters without parent or children, which is what most outages
@@ -17,7 +16,7 @@ import (
 // how many jobs it moved in each queue, and how many dedup keys it dropped in all. A row that has changed since it was
 // looked up is not inserted, though it may be deleted, so the caller must roll back unless every job is counted.
 // id + 0 keeps the planner from choosing dead_jobs_pkey.
-var restoreSinglesSQL = `WITH gone AS (
+var restoreSinglesSQL = `WITH deleted AS (
 	DELETE FROM {s}.dead_jobs d USING (SELECT unnest($1::bigint[]) AS id, unnest($2::bigint[]) AS seq, unnest($11::tid[]) AS tid) u
 	WHERE d.ctid = u.tid AND d.id + 0 = u.id AND d.claim_seq = u.seq
 	RETURNING d.ctid AS tid, d.id, d.queue, d.dropped_key
@@ -27,46 +26,48 @@ var restoreSinglesSQL = `WITH gone AS (
 	"run_at":     `CASE WHEN $3::bigint > 0 THEN statement_timestamp() + $3::bigint * interval '1 microsecond' ELSE now() END`,
 	"priority":   `coalesce($4::smallint, p.priority)`,
 	"bulk_id":    `$5::bigint`,
-	"restores":   restoresSQL,
+	"restores":   restoreCountExpr,
 	"stalled_at": `NULL`,
 	"held":       `false`,
 	"hold_below": `false`,
 	"effect":     `NULL`,
 }) + `, $6::boolean, CASE WHEN $3::bigint > 0 THEN 'scheduled' ELSE 'ready' END
-	FROM {s}.dead_jobs p WHERE p.ctid = ANY (ARRAY(SELECT tid FROM gone))
+	FROM {s}.dead_jobs p WHERE p.ctid = ANY (ARRAY(SELECT tid FROM deleted))
 	RETURNING queue
-), noted AS (
+), audited AS (
 	INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-	SELECT id, NULL, 'drop_keys', queue, $7::text, $8::text, json_build_object('keys', json_build_array(json_build_object('job', id, 'key', dropped_key)))
-	FROM gone WHERE dropped_key IS NOT NULL
+	SELECT id, NULL, 'drop_keys', queue, $7::text, $8::text,
+		json_build_object('keys', json_build_array(json_build_object('job', id, 'key', dropped_key)))
+	FROM deleted WHERE dropped_key IS NOT NULL
 	UNION ALL
-	SELECT id, id, 'restore', queue, $7::text, $8::text, CASE WHEN dropped_key IS NULL THEN (SELECT $9::text::json) ELSE (SELECT $10::text::json) END
-	FROM gone
+	SELECT id, id, 'restore', queue, $7::text, $8::text,
+		CASE WHEN dropped_key IS NULL THEN (SELECT $9::text::json) ELSE (SELECT $10::text::json) END
+	FROM deleted
 )
-SELECT queue, count(*), (SELECT count(dropped_key) FROM gone) FROM restored GROUP BY queue`
+SELECT queue, count(*), (SELECT count(dropped_key) FROM deleted) FROM restored GROUP BY queue`
 
 // restoreSingles restores trees that are one job each, and adds them to out.
-func restoreSingles(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e restoreEntries, roots []int64, o RestoreOptions, by jobsql.By, out *Restored) (*Restored, error) {
+func restoreSingles(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
+	e entrySet, roots []int64, o RestoreOptions, by jobsql.By, out *Restored,
+) (*Restored, error) {
 	ids := slices.Sorted(slices.Values(roots))
-	places := pgdb.Column(ids, func(id int64) entryPlace { return e.at[id] })
+	infos := pgdb.Column(ids, func(id int64) entryInfo { return e.info[id] })
 	args := []any{
-		ids, pgdb.Column(places, func(at entryPlace) int64 { return at.seq }),
-		o.Delay.Microseconds(), o.priority(), pgdb.OrNull(o.bulk), o.judged, by.Actor, pgdb.OrNull(by.Reason),
+		ids, pgdb.Column(infos, func(at entryInfo) int64 { return at.seq }),
+		o.Delay.Microseconds(), o.Priority, pgdb.OrNull(o.bulk), o.monitored, by.Actor, pgdb.OrNull(by.Reason),
 	}
 	for keys := range 2 { // audit details for a job without and with a dedup key
-		detail, err := json.Marshal(o.cameBack("", 1, 0, keys))
+		detail, err := json.Marshal(o.auditDetail("", 1, 0, keys))
 		if err != nil {
 			return nil, err
 		}
 		args = append(args, string(detail))
 	}
-	args = append(args, pgdb.Column(places, func(at entryPlace) pgtype.TID { return jobsql.TID(at.tid) }))
-	err := pgdb.QueryTx(ctx, tx, db.SQL(restoreSinglesSQL), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var queue string
-		var jobs int
-		err := row.Scan(&queue, &jobs, &out.Keys)
+	args = append(args, pgdb.Column(infos, func(at entryInfo) pgtype.TID { return jobsql.TID(at.tid) }))
+	var queue string
+	var jobs int
+	err := pgdb.QueryTx(ctx, tx, db.SQL(restoreSinglesSQL), args, scanEach([]any{&queue, &jobs, &out.Keys}, func() {
 		out.Woken, out.Jobs = append(out.Woken, queue), out.Jobs+jobs
-		return err
 	}))
 	if err != nil {
 		return nil, err
@@ -75,7 +76,6 @@ func restoreSingles(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e restoreEntri
 		return nil, pgdb.ErrTreeChanged
 	}
 	slices.Sort(out.Woken)
-	out.Trees, out.Entries = len(ids), len(ids)
-	out.Roots = pgdb.Column(ids, func(id int64) tree.ID { return tree.ID(id) })
+	out.Roots, out.Trees, out.Entries = treeIDs(ids), len(ids), len(ids)
 	return out, nil
 }

@@ -20,18 +20,14 @@ import (
 // run once per statement, on transition tables. Only a manual UPDATE moves a dead letter to another group, so that
 // trigger runs per row and only for the four columns: settles, which often update dead parents, do not fire it.
 // TRUNCATE empties both tables.
-//
-// Grouping that filters on at most those four columns reads the tallies, and finds each group's first and last dead
-// letter at the two ends of its range in dead_jobs_group. A list by fingerprint takes its groups from the tallies and
-// reads a page of each. Any other filter counts the matching rows.
 
 // DeadTallies selects partial counts of dead letters by group. The sum of n equals a count of dead_jobs in the same
 // snapshot.
 const DeadTallies = `(SELECT n, queue, kind, reason, fingerprint FROM {s}.dead_tallies
 	UNION ALL SELECT n, queue, kind, reason, fingerprint FROM {s}.dead_changes)`
 
-// foldChunk is how many changes one transaction of a fold adds up.
-const foldChunk = 20_000
+// foldBatchSize is how many changes one transaction of a fold adds up.
+const foldBatchSize = 20_000
 
 // foldLockSQL allows one fold per schema at a time, since two would wait for each other's rows.
 const foldLockSQL = `SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 7305))`
@@ -39,20 +35,20 @@ const foldLockSQL = `SELECT pg_try_advisory_xact_lock(hashtextextended($1::text,
 // foldSQL moves an arbitrary batch of changes into the tallies. It returns their number, in a row with a NULL group,
 // and the groups that are now empty. It finds changes by ctid and tallies by dead_tallies_pkey. Nothing else modifies
 // these rows, so it never waits.
-const foldSQL = `WITH gone AS (
+const foldSQL = `WITH deleted AS (
 	DELETE FROM {s}.dead_changes WHERE ctid = ANY (ARRAY(SELECT ctid FROM {s}.dead_changes LIMIT $1::integer))
 	RETURNING n, queue, kind, reason, fingerprint
-), put AS (
+), upserted AS (
 	INSERT INTO {s}.dead_tallies AS t (n, queue, kind, reason, fingerprint)
-	SELECT sum(n), queue, kind, reason, fingerprint FROM gone GROUP BY queue, kind, reason, fingerprint HAVING sum(n) <> 0
+	SELECT sum(n), queue, kind, reason, fingerprint FROM deleted GROUP BY queue, kind, reason, fingerprint HAVING sum(n) <> 0
 	ON CONFLICT (queue, kind, reason, fingerprint) DO UPDATE SET n = t.n + excluded.n
 	RETURNING n, queue, kind, reason, fingerprint
 )
-SELECT count(*), NULL, NULL, NULL, NULL FROM gone
-UNION ALL SELECT 0, queue, kind, reason, fingerprint FROM put WHERE n = 0`
+SELECT count(*), NULL, NULL, NULL, NULL FROM deleted
+UNION ALL SELECT 0, queue, kind, reason, fingerprint FROM upserted WHERE n = 0`
 
-// forgetTalliesSQL removes groups that are empty, by dead_tallies_pkey.
-const forgetTalliesSQL = `DELETE FROM {s}.dead_tallies t
+// deleteEmptyTalliesSQL removes groups that are empty, by dead_tallies_pkey.
+const deleteEmptyTalliesSQL = `DELETE FROM {s}.dead_tallies t
 	USING unnest($1::text[], $2::text[], $3::text[], $4::text[]) AS u(queue, kind, reason, fingerprint)
 	WHERE t.queue = u.queue AND t.kind = u.kind AND t.reason = u.reason AND t.fingerprint = u.fingerprint AND t.n = 0`
 
@@ -66,47 +62,43 @@ func FoldTallies(ctx context.Context, db *pgdb.DB) (int, error) {
 	total := 0
 	for {
 		before := total
-		err := pgdb.InBatchesUpTo(ctx, &pgdb.StateOf[deadLetterSizes](db).folds, foldChunk, func(most int) (int, error) {
-			changes, err := foldOnce(ctx, db, most)
+		err := pgdb.InBatchesUpTo(ctx, &pgdb.StateOf[batchSizes](db).folds, foldBatchSize, func(limit int) (int, error) {
+			changes, err := foldOnce(ctx, db, limit)
 			total += changes
 			return changes, err
 		})
 		if err != nil {
 			return total, fmt.Errorf("fold tallies: %w", err)
 		}
-		if total-before < foldChunk {
+		if total-before < foldBatchSize {
 			return total, nil
 		}
 	}
 }
 
-func foldOnce(ctx context.Context, db *pgdb.DB, most int) (changes int, err error) {
+func foldOnce(ctx context.Context, db *pgdb.DB, limit int) (changes int, err error) {
 	err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
 		changes = 0
-		var mine bool
-		if err := tx.QueryRow(ctx, foldLockSQL, "coppice tallies "+db.Schema()).Scan(&mine); err != nil || !mine {
-			return err
-		}
-		rows, err := tx.Query(ctx, db.SQL(foldSQL), int32(most))
-		if err != nil {
+		var acquired bool
+		if err := tx.QueryRow(ctx, foldLockSQL, "coppice tallies "+db.Schema()).Scan(&acquired); err != nil || !acquired {
 			return err
 		}
 		var empty [4][]string
 		var n int
 		var group [4]*string
-		_, err = pgx.ForEachRow(rows, []any{&n, &group[0], &group[1], &group[2], &group[3]}, func() error {
+		targets := []any{&n, &group[0], &group[1], &group[2], &group[3]}
+		err := pgdb.QueryTx(ctx, pgdb.PgxTx(tx), db.SQL(foldSQL), []any{int32(limit)}, scanEach(targets, func() {
 			changes += n
 			for i, word := range group {
 				if word != nil {
 					empty[i] = append(empty[i], *word)
 				}
 			}
-			return nil
-		})
+		}))
 		if err != nil || len(empty[0]) == 0 {
 			return err
 		}
-		_, err = tx.Exec(ctx, db.SQL(forgetTalliesSQL), empty[0], empty[1], empty[2], empty[3])
+		_, err = tx.Exec(ctx, db.SQL(deleteEmptyTalliesSQL), empty[0], empty[1], empty[2], empty[3])
 		return err
 	})
 	return changes, err

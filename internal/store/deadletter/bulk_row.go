@@ -1,0 +1,290 @@
+package deadletter
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// bulkRow is a bulk operation with the internal state of its steps.
+type bulkRow struct {
+	Bulk
+	now       time.Time  // database time when the row was read
+	cursor    *DeadKey   // the last entry processed; nil: none
+	pacedAt   time.Time  // when tokens was last refilled
+	tokens    float64    // the pace's token bucket; negative after a large tree
+	canaryAt  *time.Time // when the canary's last tree was restored; nil: not yet
+	checkedAt *time.Time // when deaths were last counted; nil: never
+	stepSize  int        // entries in the next step, unless the pace allows fewer
+	carried   stepState
+	idle      bool // this step found only locked entries
+}
+
+// stepState is the state, besides the cursor, that is passed between steps. It is stored in the sums column and cleared
+// when the operation ends. Release 0.1.0 reads and writes the same JSON keys.
+type stepState struct {
+	// DetachedTrees lists trees detached from the filter's tree that still had dead letters, which may yet be processed.
+	DetachedTrees []int64 `json:"apart,omitempty"`
+	// PartialTrees lists recent large trees in which a step left dead letters beyond its own entries, such as orphans or,
+	// with Only, jobs that were not entries.
+	PartialTrees []int64 `json:"met,omitempty"`
+	// FailedTrees lists recent large trees whose restore failed. Their other entries fail without another try.
+	FailedTrees []int64 `json:"given_up,omitempty"`
+	// CanarySucceeded and CanaryFailed are the canary trees that had passed and failed at the last check.
+	CanarySucceeded []int64 `json:"through,omitempty"`
+	CanaryFailed    []int64 `json:"lost,omitempty"`
+	// CanaryAncestors lists the already live ancestors of the canary's jobs, by ascending id, at most maxCanaryAncestors.
+	CanaryAncestors []int64 `json:"above,omitempty"`
+	// Children counts the jobs that were added below restored ones, and are monitored with them.
+	Children int64 `json:"children,omitempty"`
+	// LimitRefusals lists recent entries refused with RefusedOften. The refusal is withdrawn if another entry restores the
+	// tree.
+	LimitRefusals []limitRefusal `json:"often,omitempty"`
+	// Deferred is the work deferred because of locks, and Retrying the part of it now being processed. Retrying is nil
+	// until all other entries have been processed.
+	Deferred []deferral     `json:"later,omitempty"`
+	Retrying *deferredBatch `json:"turn,omitempty"`
+}
+
+const (
+	// bulkRowColumns selects a bulkRow from b, except for the number of deaths.
+	bulkRowColumns = `b.id, b.kind, b.state, b.actor, coalesce(b.reason, ''), coalesce(b.why, ''), b.filter, b.options, coalesce(b.pace, 0),
+		b.canary_trees, b.canary_share, b.canary_ms, b.stop_share, b.stop_after,
+		b.started_at, b.finished_at, b.stepped_at, clock_timestamp(), b.matched, b.done, b.entries,
+			b.trees, b.jobs, b.resumed, b.refused, b.failed,
+		b.sums, b.refused_by, b.refusals, b.failures, b.canary, b.canary_passed,
+		b.after_at, b.after_id, b.paced_at, b.tokens, b.canary_at, b.checked_at, b.chunk`
+	// currentDeaths adds up to 100,000 more recent deaths to the count made by the steps, using dead_jobs_bulk.
+	currentDeaths = `greatest(b.died, b.died_before + (SELECT count(*) FROM (
+		SELECT FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= b.died_from LIMIT 100000) d))`
+	// bulkSQL reads one operation using bulks_pkey, without a lock. lockBulkSQL locks it, unless it is already locked.
+	bulkSQL     = `SELECT ` + bulkRowColumns + `, ` + currentDeaths + ` FROM {s}.bulks b WHERE b.id = $1::bigint`
+	lockBulkSQL = `SELECT ` + bulkRowColumns + `, b.died FROM {s}.bulks b WHERE b.id = $1::bigint FOR UPDATE OF b SKIP LOCKED`
+	// bulksSQL lists the newest, by bulks_pkey, without a lock.
+	bulksSQL = `SELECT ` + bulkRowColumns + `, ` + currentDeaths + ` FROM {s}.bulks b
+		WHERE $1::bigint = 0 OR b.id < $1::bigint ORDER BY b.id DESC LIMIT $2::integer`
+	// openBulksSQL lists the operations that need further steps, using bulks_open, without a lock.
+	openBulksSQL = `SELECT b.id FROM {s}.bulks b WHERE b.state IN ('running', 'canary') ORDER BY b.id LIMIT $1::integer`
+)
+
+func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
+	b := &bulkRow{}
+	var filter, options, sums, refusedBy, refusals, failures []byte
+	var canaryTrees, stopAfter *int
+	var canaryMS, afterID *int64
+	var canaryShare, stopShare *float64
+	var finished, stepped, afterAt *time.Time
+	err := row.Scan(&b.ID, &b.Kind, &b.State, &b.By.Actor, &b.By.Reason, &b.Why, &filter, &options, &b.Pace,
+		&canaryTrees, &canaryShare, &canaryMS, &stopShare, &stopAfter,
+		&b.StartedAt, &finished, &stepped, &b.now, &b.Matched, &b.Done, &b.Entries, &b.Trees, &b.Jobs, &b.Resumed, &b.Refused, &b.Failed,
+		&sums, &refusedBy, &refusals, &failures, &b.CanaryTrees, &b.CanaryPassed,
+		&afterAt, &afterID, &b.pacedAt, &b.tokens, &b.canaryAt, &b.checkedAt, &b.stepSize, &b.Died)
+	if err != nil {
+		return nil, err
+	}
+	b.Filter, err = decodeBulkFilter(filter)
+	err = cmp.Or(err, decodeJSON(options, &b.Options), decodeJSON(sums, &b.Sums), decodeJSON(sums, &b.carried),
+		decodeJSON(refusedBy, &b.RefusedBy), decodeJSON(refusals, &b.Refusals), decodeJSON(failures, &b.Failures))
+	if err != nil {
+		return nil, fmt.Errorf("bulk operation %d: %w", b.ID, err)
+	}
+	if afterAt != nil && afterID != nil {
+		b.cursor = &DeadKey{FailedAt: *afterAt, ID: tree.ID(*afterID)}
+	}
+	if canaryTrees != nil {
+		b.Canary = &Canary{Trees: *canaryTrees, Share: *canaryShare, Within: time.Duration(*canaryMS) * time.Millisecond}
+	}
+	if stopShare != nil {
+		b.Stop = &BulkStop{Share: *stopShare, After: *stopAfter}
+	}
+	if stepped != nil {
+		b.SteppedAt = *stepped
+	}
+	until := b.now
+	if finished != nil {
+		b.FinishedAt, until = *finished, *finished
+	}
+	b.Took = max(until.Sub(b.StartedAt), 0)
+	return b, nil
+}
+
+// decodeJSON decodes a column, unless it is NULL.
+func decodeJSON(text []byte, into any) error {
+	if len(text) == 0 {
+		return nil
+	}
+	return json.Unmarshal(text, into)
+}
+
+// readBulk runs bulkSQL or lockBulkSQL. It returns ErrNoBulk if there is no row, or lockBulkSQL found it locked.
+func readBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, text string, id BulkID) (*bulkRow, error) {
+	rows, err := tx.Query(ctx, db.SQL(text), int64(id))
+	if err != nil {
+		return nil, err
+	}
+	b, err := pgx.CollectExactlyOneRow(rows, scanBulk)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, ErrNoBulk
+	}
+	return b, err
+}
+
+// GetBulk reads a bulk operation. Errors: [ErrNoBulk]. No locks.
+func GetBulk(ctx context.Context, db *pgdb.DB, id BulkID) (*Bulk, error) {
+	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, scanBulk, bulkSQL, int64(id))
+	if err == nil && len(found) == 0 {
+		err = ErrNoBulk
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read bulk operation %d: %w", id, err)
+	}
+	return &found[0].Bulk, nil
+}
+
+// Bulks lists bulk operations with ids below before, newest first; zero starts at the newest. limit is 1 to
+// jobsql.MaxPage, or zero for jobsql.DefaultPage. It takes no locks.
+func Bulks(ctx context.Context, db *pgdb.DB, before BulkID, limit int) ([]Bulk, error) {
+	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, scanBulk, bulksSQL, int64(before), int32(jobsql.PageSize(limit)))
+	if err != nil {
+		return nil, fmt.Errorf("list bulk operations: %w", err)
+	}
+	return pgdb.Column(found, func(b *bulkRow) Bulk { return b.Bulk }), nil
+}
+
+// OpenBulks lists up to limit (1 to jobsql.MaxPage) bulk operations that need further steps, oldest first. It takes no locks.
+func OpenBulks(ctx context.Context, db *pgdb.DB, limit int) ([]BulkID, error) {
+	ids, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowTo[BulkID], openBulksSQL, int32(min(max(limit, 1), jobsql.MaxPage)))
+	if err != nil {
+		return nil, fmt.Errorf("list open bulk operations: %w", err)
+	}
+	return ids, nil
+}
+
+// encodeLists encodes the refusals and failures for their JSON columns.
+func (b *bulkRow) encodeLists() (refusedBy, refusals, failures string, err error) {
+	encode := func(v any, empty string) string {
+		text, encodeErr := json.Marshal(v)
+		if err = errors.Join(err, encodeErr); string(text) == "null" {
+			return empty
+		}
+		return string(text)
+	}
+	refusedBy, refusals, failures = encode(b.RefusedBy, "{}"), encode(b.Refusals, "[]"), encode(b.Failures, "[]")
+	return refusedBy, refusals, failures, err
+}
+
+// saveBulkSQL updates the already locked row, using bulks_pkey, and audits the end of an operation or its canary.
+const saveBulkSQL = `WITH saved AS (
+		UPDATE {s}.bulks b SET state = $2::text, why = $3::text,
+			finished_at = CASE WHEN $2::text IN ('stopped', 'done') THEN clock_timestamp() END,
+			stepped_at = CASE WHEN $24::boolean THEN b.stepped_at ELSE clock_timestamp() END,
+			after_at = $4::timestamptz, after_id = $5::bigint, paced_at = $6::timestamptz, tokens = $7::double precision,
+			canary_at = $8::timestamptz, canary = $9::bigint[], canary_passed = $10::boolean, chunk = $11::integer, done = $12::bigint,
+			entries = $13::bigint, trees = $14::bigint, jobs = $15::bigint, resumed = $16::bigint, refused = $17::bigint, failed = $18::bigint,
+			refused_by = $19::json, refusals = $20::json, failures = $21::json, sums = $23::json,
+			filter = CASE WHEN $2::text IN ('stopped', 'done') THEN ` + unguardedFilter + ` ELSE filter END
+		WHERE b.id = $1::bigint RETURNING finished_at, filter ->> 'queue' AS queue
+	), audited AS (
+		INSERT INTO {s}.audit (action, queue, actor, reason, detail)
+		SELECT $22::text, queue, 'coppice', $3::text,
+			json_build_object('bulk', $1::bigint, 'done', $12::bigint, 'jobs', $15::bigint, 'refused', $17::bigint, 'failed', $18::bigint)
+		FROM saved WHERE $22::text IS NOT NULL
+	)
+	SELECT finished_at FROM saved`
+
+// saveBulk writes what a step changed.
+func saveBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, oldState BulkState) error {
+	action := ""
+	switch b.State {
+	case oldState:
+	case BulkRunning:
+		action = "bulk_canary_passed"
+	case BulkStopped:
+		action = "bulk_stop"
+	default:
+		action = "bulk_" + string(b.State)
+	}
+	if b.State.Ended() {
+		b.carried = stepState{}
+	}
+	refusedBy, refusals, failures, err := b.encodeLists()
+	if err != nil {
+		return err
+	}
+	sums, err := json.Marshal(struct {
+		BulkSums
+		stepState
+	}{b.Sums, b.carried})
+	if err != nil {
+		return err
+	}
+	var at *time.Time
+	var after *int64
+	if b.cursor != nil {
+		at, after = &b.cursor.FailedAt, new(int64(b.cursor.ID))
+	}
+	var finished *time.Time
+	err = tx.QueryRow(ctx, db.SQL(saveBulkSQL), int64(b.ID), string(b.State), pgdb.OrNull(b.Why), at, after, b.pacedAt, b.tokens,
+		b.canaryAt, pgdb.Bigints(b.CanaryTrees), b.CanaryPassed, b.stepSize, b.Done, b.Entries, b.Trees, b.Jobs, b.Resumed, b.Refused, b.Failed,
+		refusedBy, refusals, failures, pgdb.OrNull(action), string(sums), b.idle).Scan(&finished)
+	if finished != nil {
+		b.FinishedAt, b.Took = *finished, max(finished.Sub(b.StartedAt), 0)
+	}
+	return err
+}
+
+// guardedFilter is how an unfinished bulk operation stores a filter that release 0.1.0 cannot apply. That release
+// ignores unknown fields, and would delete or restore more than was selected. It fails to decode Guard as a time, and
+// then leaves the operation unchanged.
+type guardedFilter struct {
+	Guard  string          `json:"failed_after"`
+	Queue  string          `json:"queue,omitempty"` // statements copy it to the audit
+	Filter json.RawMessage `json:"guarded"`
+}
+
+// unguardedFilter is the filter column without its guard. An operation stores it when it ends, so that release 0.1.0
+// can list operations again.
+const unguardedFilter = `coalesce(filter -> 'guarded', filter)`
+
+// encodeBulkFilter returns a checked filter as plain JSON, and as it is stored in bulks.filter.
+func encodeBulkFilter(conn *pgx.Conn, f DeadFilter) (plain, stored []byte, err error) {
+	// Outside UTF-8, release 0.1.0 matches single bytes of a character.
+	misread := !pgdb.IsASCII(f.Text) && (pgdb.ClientEncoding(conn) != "UTF8" || conn.PgConn().ParameterStatus("server_encoding") != "UTF8")
+	if plain, err = json.Marshal(f); err != nil || !f.hasLists() && !misread {
+		return plain, plain, err
+	}
+	stored, err = json.Marshal(guardedFilter{Guard: "this filter needs a Coppice newer than 0.1.0", Queue: f.Queue, Filter: plain})
+	return plain, stored, err
+}
+
+// decodeBulkFilter reads bulks.filter; NULL gives nil. An unknown field in a guarded filter is an error, because
+// ignoring it would widen the selection.
+func decodeBulkFilter(stored []byte) (f *DeadFilter, err error) {
+	if len(stored) == 0 {
+		return nil, nil
+	}
+	var guarded guardedFilter
+	if err := json.Unmarshal(stored, &guarded); err != nil {
+		return nil, err
+	}
+	if guarded.Filter == nil {
+		err = json.Unmarshal(stored, &f)
+		return f, err
+	}
+	strict := json.NewDecoder(bytes.NewReader(guarded.Filter))
+	strict.DisallowUnknownFields()
+	if err := strict.Decode(&f); err != nil {
+		return nil, fmt.Errorf("its filter needs a newer version of Coppice: %w", err)
+	}
+	return f, nil
+}

@@ -1,0 +1,38 @@
+package deadletter
+
+import (
+	"testing"
+
+	"github.com/coppicehq/coppice/internal/golden"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+func TestGoldenSQLIsCurrent(t *testing.T) {
+	t.Parallel()
+	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
+		"lock_history":           lockHistorySQL(forUpdate),
+		"restore_entries":        entriesSQL,
+		"restore_over_limit":     overLimitSQL,
+		"restore_stranded":       strandedSQL,
+		"restore_lock_live":      lockLiveSQL(forUpdate),
+		"restore_lock_dead":      lockDeadSQL(forUpdate),
+		"restore_interrupted":    interruptedSQL,
+		"restore_detach":         detachSQL,
+		"restore_reopen":         reopenSQL,
+		"restore_reopen_parents": reopenParentsSQL,
+		"restore":                restoreSQL,
+		"restore_spread":         restoreSpreadSQL,
+		"restore_singles":        restoreSinglesSQL,
+		"restore_plan":           planSQL,
+		"edit":                   editSQL,
+		"delete_lock_live":       lockParentsSQL(forUpdate),
+		"delete_lock_dead":       lockRemovedSQL(forUpdate),
+		"delete":                 removeSQL,
+		"purge_candidates":       purgeableSQL,
+		"bulk_lock":              lockBulkSQL,
+		"bulk_canary":            canarySQL,
+		"bulk_next_named":        namedNextSQL,
+		"bulk_reload_entries":    reloadEntriesSQL,
+		"bulk_save":              saveBulkSQL,
+	})
+}

@@ -1,0 +1,143 @@
+package deadletter
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// RefusedBecause is the reason why a dead letter cannot be restored. Existing values never change their meaning.
+type RefusedBecause string
+
+// Reasons for a refusal.
+const (
+	// RefusedNotDead means that the job is not a dead letter: it is live, has ended, was deleted or never existed.
+	RefusedNotDead RefusedBecause = "not_dead"
+	// RefusedOrphan means that the parent has completed. The parent can be reopened, or the entry detached.
+	RefusedOrphan RefusedBecause = "orphan"
+	// RefusedCancelled means that the parent was cancelled. The entry can be detached.
+	RefusedCancelled RefusedBecause = "parent_cancelled"
+	// RefusedGone means that the parent was deleted or its history was not kept. The entry can be detached.
+	RefusedGone RefusedBecause = "parent_gone"
+	// RefusedResultsGone means that the completed parent cannot be reopened because the history of some of its children
+	// is gone.
+	RefusedResultsGone RefusedBecause = "results_gone"
+	// RefusedHalfDone means that the parent cannot be reopened because it completed with a once-only step in flight.
+	// The entry can be detached.
+	RefusedHalfDone RefusedBecause = "half_done"
+	// RefusedClosing means that an ancestor is being cancelled or stopped. Try again after it has ended.
+	RefusedClosing RefusedBecause = "closing"
+	// RefusedBusy means that the parent is running a once-only step. Try again after the step.
+	RefusedBusy RefusedBecause = "busy"
+	// RefusedInFlight means that the restore would include another dead letter that died during a once-only step. Name
+	// both to restore them.
+	RefusedInFlight RefusedBecause = "in_flight"
+	// RefusedOften means that the entry died again after each of MaxRestores restores, or was stopped along with a job
+	// that did. It can be restored with RestoreOptions.Again, after an edit of the job that died, or along with another
+	// dead letter of its tree.
+	RefusedOften RefusedBecause = "died_often"
+	// RefusedLiveChildren means that a dead letter cannot be deleted because it has live children. Cancel them or wait
+	// for them first.
+	RefusedLiveChildren RefusedBecause = "live_children"
+)
+
+// Refusal describes an entry that was refused.
+type Refusal struct {
+	ID      tree.ID        `json:"id"`
+	Because RefusedBecause `json:"because"`
+	// Ancestor is the ancestor that caused the refusal or, for RefusedInFlight and RefusedOften, the other dead letter.
+	// Zero means none.
+	Ancestor tree.ID `json:"ancestor,omitempty"`
+	// State is the entry's state if it is not a dead letter. It is empty if there is no record of the job.
+	State tree.State `json:"state,omitempty"`
+}
+
+// String describes the refusal and possible remedies in one sentence.
+func (r Refusal) String() string {
+	const detachOnly = "; it can only be detached"
+	var why string
+	switch r.Because {
+	case RefusedNotDead:
+		if r.State == "" {
+			return fmt.Sprintf("job %d is not in the dead-letter queue, and neither live nor in the history", r.ID)
+		}
+		return fmt.Sprintf("job %d is not in the dead-letter queue: it is %s", r.ID, r.State)
+	case RefusedOrphan:
+		why = fmt.Sprintf("is an orphan: its ancestor %d has completed; reopen the ancestor, or detach the dead letter", r.Ancestor)
+	case RefusedCancelled:
+		why = fmt.Sprintf("is an orphan: its ancestor %d was cancelled"+detachOnly, r.Ancestor)
+	case RefusedGone:
+		why = fmt.Sprintf("is an orphan: there is no record of its ancestor %d"+detachOnly, r.Ancestor)
+	case RefusedResultsGone:
+		why = fmt.Sprintf("is an orphan, and its ancestor %d cannot be reopened: the history of its children is gone"+detachOnly, r.Ancestor)
+	case RefusedHalfDone:
+		why = fmt.Sprintf("is an orphan, and its ancestor %d cannot be reopened: "+
+			"it completed in the middle of a step that must not be repeated"+detachOnly, r.Ancestor)
+	case RefusedLiveChildren:
+		why = "has live children; cancel them first, or wait for them"
+	case RefusedClosing:
+		why = fmt.Sprintf("has to wait: its ancestor %d is being cancelled or stopped; try again when that has ended", r.Ancestor)
+	case RefusedBusy:
+		why = fmt.Sprintf("has to wait: its parent %d is running a step that must not be repeated; try again when that has ended", r.Ancestor)
+	case RefusedInFlight:
+		why = fmt.Sprintf("would also restore %d, which died in the middle of a step that must not be repeated; "+
+			"check that job first, then retry both by id", r.Ancestor)
+	case RefusedOften:
+		why = fmt.Sprintf("was retried %d times or more, and died again each time; check the error, or force the retry", MaxRestores)
+		if r.Ancestor != 0 {
+			why = fmt.Sprintf("was stopped with its tree, in which job %d was retried %d times or more, and died again each time; "+
+				"check its error, or force the retry", r.Ancestor, MaxRestores)
+		}
+	default:
+		return fmt.Sprintf("dead letter %d: %s", r.ID, r.Because)
+	}
+	return fmt.Sprintf("dead letter %d %s", r.ID, why)
+}
+
+// refuseMissing returns refusals for jobs that are not dead letters, with their states (jobs_pkey, history_id).
+func refuseMissing(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []int64) ([]Refusal, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	const statesSQL = `SELECT u.id, coalesce(j.state, h.state, '') FROM unnest($1::bigint[]) WITH ORDINALITY AS u(id, n)
+		LEFT JOIN LATERAL (SELECT state FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j ON true
+		LEFT JOIN LATERAL (SELECT state FROM {s}.history h WHERE h.id = u.id LIMIT 1) h ON true
+		ORDER BY u.n`
+	var out []Refusal
+	r := Refusal{Because: RefusedNotDead}
+	err := pgdb.QueryTx(ctx, tx, db.SQL(statesSQL), []any{ids}, scanEach([]any{&r.ID, &r.State}, func() { out = append(out, r) }))
+	return out, err
+}
+
+// PermanentRefusals removes the refusals of jobs that are no longer dead. In an operation on all matches of a filter,
+// these were restored or deleted along with another entry.
+func PermanentRefusals(refused []Refusal) []Refusal {
+	return slices.DeleteFunc(refused, func(r Refusal) bool { return r.Because == RefusedNotDead })
+}
+
+// sortRefusals sorts refusals into request order, given the position of each id in the request.
+func sortRefusals(refused []Refusal, order map[int64]int) {
+	slices.SortStableFunc(refused, func(a, b Refusal) int { return order[int64(a.ID)] - order[int64(b.ID)] })
+}
+
+// RecheckRefusals filters the refusals of an operation on all matches of f. It drops those with RefusedOften whose entries have
+// since been restored along with another dead letter of their tree. It uses dead_jobs_pkey and takes no locks.
+func RecheckRefusals(ctx context.Context, db *pgdb.DB, f DeadFilter, refused []Refusal) ([]Refusal, error) {
+	var overLimit []int64
+	for _, r := range refused {
+		if r.Because == RefusedOften {
+			overLimit = append(overLimit, int64(r.ID))
+		}
+	}
+	if len(overLimit) == 0 {
+		return refused, nil
+	}
+	match, err := matchingIDs(ctx, db, db.Autocommit(), &f, overLimit)
+	if err != nil {
+		return refused, fmt.Errorf("check refused dead letters: %w", err)
+	}
+	return slices.DeleteFunc(refused, func(r Refusal) bool { return r.Because == RefusedOften && !match[int64(r.ID)] }), nil
+}

@@ -1,0 +1,30 @@
+WITH deleted AS (
+			DELETE FROM "coppice".dead_jobs d USING (SELECT unnest($1::bigint[]) AS id) u WHERE d.id = ANY (ARRAY[u.id]) RETURNING d.*
+		), deleted_errors AS (
+			DELETE FROM "coppice".job_errors e USING (SELECT unnest($1::bigint[]) AS id) u WHERE e.job_id = u.id
+		), deleted_results AS (
+			DELETE FROM "coppice".results r USING (SELECT unnest($1::bigint[]) AS id) u WHERE r.parent_id = u.id
+		), kept_keys AS (
+			INSERT INTO "coppice".results (parent_id, child_id, round, kind, child_key)
+			SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key FROM deleted WHERE child_key IS NOT NULL
+				AND (id IN (SELECT unnest($2::bigint[]))) IS TRUE
+		), live_parents AS (
+			UPDATE "coppice".jobs p SET dead = p.dead + m.dead, removed = p.removed - m.dead,
+				stalled_at = CASE WHEN ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) THEN NULL ELSE p.stalled_at END,
+				state = CASE WHEN p.state <> 'waiting' OR NOT (p.sealed AND ((p.pending - m.n) = 0 AND p.closing IS NULL AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))) THEN p.state
+					WHEN p.run_at > now() THEN 'scheduled' ELSE 'ready' END
+			FROM (SELECT id, 0 AS n, -removed AS dead FROM unnest($3::bigint[], $4::integer[]) AS u(id, removed)) m
+			WHERE p.id = ANY (ARRAY[m.id])
+			RETURNING p.id, p.state, p.queue
+		), dead_parents AS (
+			UPDATE "coppice".dead_jobs p SET dead = p.dead - m.n, removed = p.removed + m.n
+			FROM unnest($3::bigint[], $4::integer[]) AS m(id, n) WHERE p.id = ANY (ARRAY[m.id])
+		), audited AS (
+			INSERT INTO "coppice".audit (root_id, action, queue, actor, reason, detail)
+			SELECT root_id, $5::text, queue, $6::text, $7::text, json_build_object('jobs', json_agg(id ORDER BY id))
+			FROM deleted GROUP BY root_id, queue
+		)
+		SELECT (SELECT count(*) FROM deleted), id, state, queue FROM live_parents
+		UNION ALL SELECT count(*), NULL, NULL, NULL FROM deleted

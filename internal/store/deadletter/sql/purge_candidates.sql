@@ -1,0 +1,14 @@
+SELECT d.failed_at, d.id
+	FROM (SELECT now() - (CASE WHEN q.dead_retention IS NOT NULL THEN greatest(q.dead_retention, q.dead_floor) END) AS before FROM "coppice".queues q WHERE q.name = $1::text AND q.dead_retention IS NOT NULL) r
+	CROSS JOIN LATERAL (
+		SELECT d.queue, d.failed_at FROM "coppice".dead_jobs d
+		WHERE NOT d.kept AND (d.queue, d.failed_at, d.id) > ($1::text, $2::timestamptz, $3::bigint)
+		ORDER BY d.queue, d.failed_at, d.id LIMIT 1) oldest
+	CROSS JOIN LATERAL (
+		SELECT d.queue, d.failed_at, d.id FROM "coppice".dead_jobs d
+		WHERE NOT d.kept AND (d.queue, d.failed_at, d.id) > ($1::text, $2::timestamptz, $3::bigint)
+			AND (d.queue <> $1::text OR d.failed_at >= r.before OR d.pending = 0
+				AND (d.dead = 0 OR NOT $5::boolean AND d.dead <= $4::integer AND d.dead = (SELECT count(*) FROM "coppice".dead_jobs c
+					WHERE c.root_id = d.root_id AND c.parent_id = d.id AND c.queue = $1::text AND c.failed_at < r.before AND NOT c.kept)))
+		ORDER BY d.queue, d.failed_at, d.id LIMIT $4::integer) d
+	WHERE oldest.queue = $1::text AND oldest.failed_at < r.before AND d.queue = $1::text AND d.failed_at < r.before

@@ -1,0 +1,42 @@
+WITH RECURSIVE picked AS (
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, s.whole,
+		CASE WHEN s.whole THEN d.dead ELSE s.regained END AS regained, s.inherited_hold
+	FROM (SELECT unnest($1::bigint[]), unnest($2::boolean[]), unnest($3::integer[]),
+		unnest($4::boolean[])) AS s(id, whole, regained, inherited_hold)
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs d WHERE d.id = s.id OFFSET 0) d
+	UNION ALL
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, true, d.dead, l.inherited_hold
+	FROM unnest($5::bigint[], $6::bigint[], $7::boolean[]) AS l(id, root, inherited_hold)
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs d WHERE d.root_id = l.root AND d.parent_id = l.id OFFSET 0) d
+	UNION ALL
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, false, d.dead, false
+	FROM unnest($8::bigint[]) AS t(root)
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs d WHERE d.root_id = t.root OFFSET 0) d
+), subtree AS (
+	SELECT * FROM picked
+	UNION ALL
+	SELECT c.tid, c.id, c.root_id, c.parent_id, c.round, true, c.dead, b.inherited_hold
+	FROM subtree b
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
+	WHERE b.whole AND b.round > 0
+), planned AS MATERIALIZED (
+	SELECT p.id, p.dropped_key, p.effect,
+		p.round = 0 OR (p.sealed AND (p.pending - m.n) = 0 AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)
+			AND p.id NOT IN (SELECT unnest($9::bigint[]))) AS open, h.id AS holder,
+		CASE WHEN $10::boolean AND (SELECT true FROM "coppice".jobs g
+			WHERE g.group_key = p.group_key AND g.state <> 'waiting' AND CASE WHEN g.state = 'running' THEN 0 ELSE g.id END > p.id LIMIT 1)
+				THEN p.group_key END AS blocked_group
+	FROM subtree b
+	CROSS JOIN LATERAL (SELECT * FROM "coppice".dead_jobs d WHERE d.id = b.id OFFSET 0) p
+	CROSS JOIN LATERAL (SELECT -b.regained AS n, -b.regained AS dead) m
+	LEFT JOIN LATERAL (SELECT j.id FROM "coppice".jobs j WHERE j.dedup_key = p.dropped_key) h ON true
+)
+SELECT 1, 0, count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(holder), NULL::text FROM planned
+UNION ALL (SELECT 2, id, 0, 0, 0, 0, NULL FROM planned ORDER BY id LIMIT 10)
+UNION ALL (SELECT 3, id, holder, 0, 0, 0, dropped_key FROM planned WHERE holder IS NOT NULL ORDER BY id LIMIT 100)
+UNION ALL (SELECT 4, id, count(*) OVER (), 0, 0, 0, effect FROM planned
+	WHERE effect IS NOT NULL ORDER BY id LIMIT 10)
+UNION ALL SELECT 5, coalesce(sum(n), 0)::bigint, 0, 0, 0, 0, NULL FROM (
+	SELECT count(*) AS n FROM planned WHERE dropped_key IS NOT NULL GROUP BY dropped_key HAVING count(*) > 1) shared
+UNION ALL SELECT 6, 0, count(DISTINCT blocked_group), 0, 0, 0, NULL FROM planned WHERE open AND blocked_group IS NOT NULL

@@ -1,0 +1,72 @@
+WITH RECURSIVE picked AS (
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, s.whole,
+		CASE WHEN s.whole THEN d.dead ELSE s.regained END AS regained, s.inherited_hold
+	FROM (SELECT unnest($1::bigint[]), unnest($2::boolean[]), unnest($3::integer[]),
+		unnest($4::boolean[])) AS s(id, whole, regained, inherited_hold)
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs d WHERE d.id = s.id OFFSET 0) d
+	UNION ALL
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, true, d.dead, l.inherited_hold
+	FROM unnest($5::bigint[], $6::bigint[], $7::boolean[]) AS l(id, root, inherited_hold)
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs d WHERE d.root_id = l.root AND d.parent_id = l.id OFFSET 0) d
+	UNION ALL
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, false, d.dead, false
+	FROM unnest($8::bigint[]) AS t(root)
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs d WHERE d.root_id = t.root OFFSET 0) d
+), subtree AS (
+	SELECT * FROM picked
+	UNION ALL
+	SELECT c.tid, c.id, c.root_id, c.parent_id, c.round, true, c.dead, b.inherited_hold
+	FROM subtree b
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
+	WHERE b.whole AND b.round > 0
+), ordered AS MATERIALIZED (
+	SELECT tid, regained, inherited_hold, div((row_number() OVER (ORDER BY id) - 1)::numeric * $12::bigint, count(*) OVER ())::bigint AS spread_us FROM subtree ORDER BY id
+), deleted AS (
+	DELETE FROM "coppice".dead_jobs d USING ordered o WHERE d.ctid = o.tid
+	RETURNING d.ctid AS tid, d.id, d.root_id, d.claim_seq, d.queue, d.parent_id, d.round, d.dropped_key,
+		o.regained, o.inherited_hold, $11::bigint + o.spread_us AS delay_us
+), restored AS (
+	INSERT INTO "coppice".jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
+	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
+	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
+	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
+	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
+	checkpoint, round_checkpoint, steps, args, judged, state)
+	SELECT p.id, p.root_id, p.parent_id, p.claim_seq + 1, CASE WHEN open AND g.delay_us > 0 THEN statement_timestamp() + g.delay_us * interval '1 microsecond' ELSE now() END, p.created_at, NULL, statement_timestamp(), CASE WHEN NOT open AND NOT ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) THEN now() END, NULL, CASE WHEN p.sealed THEN p.seal_by ELSE statement_timestamp() + greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute') END, p.timeout_ms, p.max_age_ms, p.backoff_base_ms, p.backoff_cap_ms, p.keep_ms, $16::bigint, (p.pending - m.n), p.completed, (p.dead + m.dead), p.cancelled, p.removed, 0, p.max_attempts, 0, 0, p.round, p.parent_round, p.restores + (p.reason NOT IN ('by_hand', 'fail_fast') AND (p.reason <> 'never_sealed' OR NOT p.sealed))::integer, p.tolerate_count, p.tolerate_ratio, p.backoff_factor, p.backoff_jitter, p.progress, coalesce($13::smallint, p.priority), p.sealed, g.inherited_hold, g.inherited_hold, p.queue, p.kind, p.on_dead, p.on_lost, NULL, NULL, NULL, p.child_key, p.group_key, p.limit_key, CASE WHEN $17::boolean THEN p.effect END, p.tags, p.meta, CASE WHEN (p.pending - m.n) > 0 THEN p.round_checkpoint ELSE p.checkpoint END, p.round_checkpoint, p.steps, p.args, $22::boolean, CASE WHEN NOT open THEN 'waiting' WHEN g.delay_us > 0 THEN 'scheduled' ELSE 'ready' END
+	FROM deleted g JOIN "coppice".dead_jobs p ON p.ctid = g.tid
+	CROSS JOIN LATERAL (SELECT -g.regained AS n, -g.regained AS dead) m
+	CROSS JOIN LATERAL (SELECT p.round = 0 OR (p.sealed AND (p.pending - m.n) = 0 AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) AS open) o
+	RETURNING state, queue, held
+), updated_parents AS (
+	UPDATE "coppice".jobs p
+	SET pending = p.pending - m.n, dead = p.dead + m.dead, stalled_at = CASE WHEN ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) THEN NULL ELSE p.stalled_at END,
+		state = 'waiting', worker_id = NULL, parked = false, checkpoint = p.round_checkpoint,
+	claim_seq = p.claim_seq + (p.state <> 'waiting')::integer, attempt = p.attempt - (p.state = 'running')::integer
+	FROM (SELECT id, -regained AS n, -regained AS dead FROM unnest($9::bigint[], $10::integer[]) AS u(id, regained)) m
+	WHERE p.id = ANY (ARRAY[m.id])
+), parents AS (
+	SELECT parent_id, count(*) AS n FROM deleted WHERE parent_id IS NOT NULL GROUP BY parent_id
+), keys AS (
+	SELECT root_id, queue, id, dropped_key, (row_number() OVER (PARTITION BY root_id,
+		queue ORDER BY id) - 1) / 1000 AS chunk
+	FROM deleted WHERE dropped_key IS NOT NULL
+), audited AS (
+	INSERT INTO "coppice".audit (root_id, action, queue, actor, reason, detail)
+	SELECT root_id, 'drop_keys', queue, $14::text, $15::text,
+		json_build_object('keys', json_agg(json_build_object('job', id, 'key', dropped_key) ORDER BY id))
+	FROM keys GROUP BY root_id, queue, chunk
+)
+SELECT 1, root_id, count(*), count(*) FILTER (WHERE round > 0), count(dropped_key), coalesce(sum(regained), 0), queue
+	FROM deleted GROUP BY root_id, queue
+UNION ALL SELECT 2, 0, coalesce(sum(n), 0)::bigint,
+	(SELECT count(*) FROM (SELECT parent_id FROM parents EXCEPT SELECT unnest($20::bigint[])) p), 0, 0, NULL FROM parents
+UNION ALL SELECT 3, 0, count(*), 0, 0, 0, NULL FROM restored WHERE state = 'waiting'
+UNION ALL SELECT DISTINCT 4, 0, 0, 0, 0, 0, queue FROM restored WHERE state <> 'waiting' AND NOT held
+UNION ALL SELECT 5, 0, (SELECT count(*) FROM ordered) - (SELECT count(*) FROM restored)
+	+ (SELECT count(*) FROM (
+			SELECT unnest($18::bigint[]), unnest($19::bigint[]), unnest($21::bigint[]) EXCEPT SELECT id, root_id, claim_seq FROM deleted
+		) AS e(id, root, seq)
+		WHERE (SELECT e.root IN (0, d.root_id) AND d.claim_seq = e.seq FROM "coppice".dead_jobs d WHERE d.id = e.id) IS NOT TRUE), 0, 0, 0, NULL
