@@ -28,12 +28,12 @@ func requireAuditAfter(t *testing.T, s *store.Store, after int64, f store.AuditF
 	return next
 }
 
-// onceItWaits is a store whose poll of the audit has to wait, and calls do meanwhile.
-func onceItWaits(k *storetest.Fixture, do func()) *store.Store {
+// whileWaiting returns a store that calls do while its audit poll is waiting.
+func whileWaiting(k *storetest.Fixture, do func()) *store.Store {
 	return k.WithHooks(storetest.Hook{Before: "pg_locks", Do: func() {}}, storetest.Hook{Before: "pg_locks", Do: func() {}}, storetest.Hook{Before: "pg_locks", Do: do})
 }
 
-func TestAPollOfTheAuditWaitsForALowerIDThatCommitsLater(t *testing.T) {
+func TestAuditAfterWaitsForLowerIDThatCommitsLater(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -48,18 +48,18 @@ func TestAPollOfTheAuditWaitsForALowerIDThatCommitsLater(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	_, same, err := onceItWaits(k, cancel).AuditAfter(ctx, next, all)
+	_, same, err := whileWaiting(k, cancel).AuditAfter(ctx, next, all)
 	require.ErrorIs(t, err, context.Canceled)
 	require.Equal(t, next, same)
 
-	require.EqualValues(t, 3, requireAuditAfter(t, onceItWaits(k, second), next, all, 2, 3))
-	require.EqualValues(t, 5, requireAuditAfter(t, onceItWaits(k, fourth), 2, store.AuditFilter{Actor: "bob"}, 4))
+	require.EqualValues(t, 3, requireAuditAfter(t, whileWaiting(k, second), next, all, 2, 3))
+	require.EqualValues(t, 5, requireAuditAfter(t, whileWaiting(k, fourth), 2, store.AuditFilter{Actor: "bob"}, 4))
 	require.EqualValues(t, 5, requireAuditAfter(t, k.Store, 5, all))
 	require.EqualValues(t, 3, requireAuditAfter(t, k.Store, 0, store.AuditFilter{Actor: "ann", Limit: 2}, 1, 3))
 	require.EqualValues(t, 2, requireAuditAfter(t, k.Store, 0, store.AuditFilter{Before: 3}, 1, 2))
 }
 
-func TestAPollOfTheAuditPassesARollbackDespiteLaterAndUnrelatedTransactions(t *testing.T) {
+func TestAuditAfterSkipsRollbackAndIgnoresUnrelatedTransactions(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	storetest.New(t).Lock(writeAudit, "in another database")
@@ -71,7 +71,7 @@ func TestAPollOfTheAuditPassesARollbackDespiteLaterAndUnrelatedTransactions(t *t
 	require.NoError(t, err)
 	k.Exec(writeAudit, "ann")
 	var third func()
-	next := requireAuditAfter(t, onceItWaits(k, func() {
+	next := requireAuditAfter(t, whileWaiting(k, func() {
 		require.NoError(t, tx.Rollback(t.Context()))
 		third = k.Lock(writeAudit, "bob")
 		k.Exec(writeAudit, "ann")
@@ -80,7 +80,7 @@ func TestAPollOfTheAuditPassesARollbackDespiteLaterAndUnrelatedTransactions(t *t
 	requireAuditAfter(t, k.Store, next, store.AuditFilter{}, 3, 4)
 }
 
-func TestAPollOfTheAuditWaitsForAWriterWithoutATransactionID(t *testing.T) {
+func TestAuditAfterWaitsForWriterWithoutTransactionID(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -102,7 +102,7 @@ func TestAPollOfTheAuditWaitsForAWriterWithoutATransactionID(t *testing.T) {
 		require.NoError(t, err)
 	}
 	last := int64(k.QueryInt(writeAudit+` RETURNING id`, "ann"))
-	requireAuditAfter(t, onceItWaits(k, func() {
+	requireAuditAfter(t, whileWaiting(k, func() {
 		release()
 		require.NoError(t, <-done)
 	}), last-2, store.AuditFilter{}, last-1, last)

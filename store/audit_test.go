@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestTheAuditOfAQueueHasWhatWasDoneToItsJobs : of a tree that spans queues each of them has a row with its own share.
-func TestTheAuditOfAQueueHasWhatWasDoneToItsJobs(t *testing.T) {
+// For a tree that spans queues, each queue has a row with its own share.
+func TestQueueAuditListsActionsOnItsJobs(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -58,7 +58,7 @@ func TestTheAuditOfAQueueHasWhatWasDoneToItsJobs(t *testing.T) {
 	require.Len(t, of("mail"), 4, "its start, pause, resume and end")
 }
 
-func TestTheAuditOfAQueueHasAHoldOfATreeByAnEndedJob(t *testing.T) {
+func TestQueueAuditListsTreeHoldNamedByEndedJob(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -78,8 +78,8 @@ func TestTheAuditOfAQueueHasAHoldOfATreeByAnEndedJob(t *testing.T) {
 	}
 }
 
-// TestTheAuditOfAJobHasWhatReachedItFromAbove : whoever finds it in the dead letters wants to know who sent it there, also when it is gone.
-func TestTheAuditOfAJobHasWhatReachedItFromAbove(t *testing.T) {
+// The audit shows who dead-lettered a job, even after the job is deleted.
+func TestJobAuditIncludesActionsOnAncestors(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	// 1 root, 2 branch with 3, 4 its sibling.
@@ -109,12 +109,11 @@ func TestTheAuditOfAJobHasWhatReachedItFromAbove(t *testing.T) {
 	_, err = k.DeadLetter(t.Context(), ids[1], store.ScopeBranch, storetest.Actor(), nil)
 	require.NoError(t, err)
 	k.MustDeleteDead(ids[1], ids[2])
-	require.Equal(t, []string{"delete", "restore", "dead_letter", "release"}, actions(ids[2]), "what was above it nobody knows any more, but the root")
+	require.Equal(t, []string{"delete", "restore", "dead_letter", "release"}, actions(ids[2]), "of a deleted job's ancestors only the root is known")
 	require.Equal(t, []string{"restore", "dead_letter", "release"}, actions(ids[3]))
 }
 
-// TestTheAuditHasWhatAQueueWasSetTo : who wonders why something went that early finds who said so, and since when.
-func TestTheAuditHasWhatAQueueWasSetTo(t *testing.T) {
+func TestAuditRecordsQueueSettings(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.MustSetDeadRetention("mail", time.Hour)
@@ -130,9 +129,9 @@ func TestTheAuditHasWhatAQueueWasSetTo(t *testing.T) {
 	require.NoError(t, err)
 	rows, _, err := k.Audit(t.Context(), store.AuditFilter{Queue: "mail"})
 	require.NoError(t, err)
-	said := make([]string, len(rows))
+	got := make([]string, len(rows))
 	for i, r := range rows {
-		said[i] = r.Action + " " + string(r.Detail)
+		got[i] = r.Action + " " + string(r.Detail)
 	}
 	require.Equal(t, []string{
 		`queue_pause `,
@@ -142,14 +141,14 @@ func TestTheAuditHasWhatAQueueWasSetTo(t *testing.T) {
 		`dead_retention {"before" : 5400, "after" : null}`,
 		`dead_retention {"before" : 3600, "after" : 5400}`,
 		`dead_retention {"before" : null, "after" : 3600}`,
-	}, said)
+	}, got)
 }
 
-func TestTheAuditHasWhatALimitWas(t *testing.T) {
+func TestAuditRecordsLimitChanges(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
-	for _, most := range []int{3, 5} {
-		require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: most}, storetest.Actor()))
+	for _, maxRunning := range []int{3, 5} {
+		require.NoError(t, k.SetLimit(t.Context(), "api", store.Limit{MaxRunning: maxRunning}, storetest.Actor()))
 	}
 	_, err := k.DeleteLimit(t.Context(), "api", storetest.Actor())
 	require.NoError(t, err)
@@ -162,8 +161,8 @@ func TestTheAuditHasWhatALimitWas(t *testing.T) {
 	}
 }
 
-// TestTheAuditOfAJobHasWhatWasDoneToItInAnotherTree is for orphans, which a restore can make trees of their own.
-func TestTheAuditOfAJobHasWhatWasDoneToItInAnotherTree(t *testing.T) {
+// A restore can make an orphan the root of a new tree.
+func TestJobAuditIncludesActionsBeforeDetach(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -186,6 +185,6 @@ func TestTheAuditOfAJobHasWhatWasDoneToItInAnotherTree(t *testing.T) {
 	require.Subset(t, of, []string{"detach", "restore"})
 	require.Equal(t, []string{"keep"}, actions(store.AuditFilter{JobID: ids[1], RootID: ids[0], Action: "keep"}))
 	require.Equal(t, []string{"keep"}, actions(store.AuditFilter{JobID: ids[2]}))
-	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(ids[2])) // nobody knows of which tree it was
+	k.Exec(`DELETE FROM coppice.dead_jobs WHERE id = $1`, int64(ids[2])) // its tree is no longer known
 	require.Equal(t, []string{"keep"}, actions(store.AuditFilter{JobID: ids[2]}))
 }

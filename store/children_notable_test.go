@@ -9,7 +9,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestNotableChildrenComeInTheOrderOfWhatAPersonLooksFor(t *testing.T) {
+func TestNotableChildrenAreOrderedByRelevance(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewTables(t)
 	child := func(id int, more storetest.Row) storetest.Row {
@@ -36,9 +36,9 @@ func TestNotableChildrenComeInTheOrderOfWhatAPersonLooksFor(t *testing.T) {
 	f.Exec(`INSERT INTO {s}.job_errors (job_id, root_id, attempt, round, outcome, error) VALUES (5, 1, 1, 0, 'error', 'first try')`)
 
 	ids := func(limit int) (ids []tree.ID) {
-		kids, err := f.NotableChildren(t.Context(), 1, 1, limit)
+		children, err := f.NotableChildren(t.Context(), 1, 1, limit)
 		require.NoError(t, err)
-		for _, k := range kids {
+		for _, k := range children {
 			ids = append(ids, k.ID)
 			require.Equal(t, k.ID == 8, k.Stalled)
 		}
@@ -47,10 +47,10 @@ func TestNotableChildrenComeInTheOrderOfWhatAPersonLooksFor(t *testing.T) {
 	require.Equal(t, []tree.ID{9, 8, 7, 6, 5, 4, 10, 3, 2}, ids(0))
 	require.Equal(t, []tree.ID{9, 8, 7}, ids(3))
 
-	kids, err := f.NotableChildren(t.Context(), 1, 1, 5)
+	children, err := f.NotableChildren(t.Context(), 1, 1, 5)
 	require.NoError(t, err)
-	require.Equal(t, "no such file", kids[0].LastError)
-	require.Equal(t, "first try", kids[4].LastError)
+	require.Equal(t, "no such file", children[0].LastError)
+	require.Equal(t, "first try", children[4].LastError)
 
 	states, err := f.LiveStates(t.Context(), 1, 1, 1_000)
 	require.NoError(t, err)

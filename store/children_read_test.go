@@ -62,12 +62,12 @@ func TestChildrenArePagedWithoutGapOrRepeat(t *testing.T) {
 	require.Equal(t, want, ids)
 }
 
-func TestChildrenShowTheLastErrorOfTheirPresentLife(t *testing.T) {
+func TestChildrenShowLastErrorSinceRestore(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	f.Exec(`INSERT INTO {s}.job_errors (job_id, root_id, at, attempt, round, outcome, error) VALUES
 		(3, 1, now(), 1, 0, 'error', 'older'), (3, 1, now() + interval '1 second', 1, 0, 'error', repeat('é', 600)),
-		(12, 10, now(), 1, 0, 'error', 'of the life before the restore')`)
+		(12, 10, now(), 1, 0, 'error', 'before the restore')`)
 	f.Exec(`UPDATE {s}.jobs SET age_from = now() + interval '1 minute' WHERE id = 12`)
 	got, _, err := f.Children(t.Context(), 1, 1, 2, 1)
 	require.NoError(t, err)

@@ -12,14 +12,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// story acts on one job in the default queue, which may have a sibling in the queue "sibling".
-type story struct {
+// scenario acts on one job in the default queue, which may have a sibling in the queue "sibling".
+type scenario struct {
 	*storetest.Fixture
 	w            tree.WorkerID
 	job, sibling tree.ID
 }
 
-func (s *story) act(what string) {
+func (s *scenario) act(what string) {
 	ctx := s.T.Context()
 	claim := func() *store.Claim { return &s.MustClaim(s.w, tree.DefaultQueue, 1)[0] }
 	var err error
@@ -41,7 +41,7 @@ func (s *story) act(what string) {
 	case "fan-out":
 		_, err = s.FanOut(ctx, s.w, claim().Fence, storetest.FanOutOf(s.T, tree.New(storetest.Task{}, tree.Queue("child"))))
 		s.CompleteNext(s.w, "child", 1)
-	case "by-hand":
+	case "dead-letter":
 		_, err = s.DeadLetter(ctx, s.job, store.ScopeBranch, storetest.Actor(), nil)
 	case "edit":
 		err = s.EditDead(ctx, s.job, store.DeadEdit{Args: []byte(`{"n": 1}`)}, storetest.Actor())
@@ -69,7 +69,7 @@ func (s *story) act(what string) {
 	require.NoError(s.T, err, what)
 }
 
-func TestEachErrorSaysAfterWhichRestoreItHappened(t *testing.T) {
+func TestErrorsAreNumberedByRestore(t *testing.T) {
 	t.Parallel()
 	type shape func(k *storetest.Fixture) (job, sibling tree.ID)
 	alone := func(options ...tree.Option) shape {
@@ -96,7 +96,7 @@ func TestEachErrorSaysAfterWhichRestoreItHappened(t *testing.T) {
 	}{
 		{alone(), "die retry die", []int{0, 1}},
 		{alone(), "fail die edit retry snooze fail fail die retry die retry", []int{0, 0, 1, 1, 1, 2}},
-		{alone(), "by-hand retry by-hand retry fail by-hand retry fail", []int{2, 3}},
+		{alone(), "dead-letter retry dead-letter retry fail dead-letter retry fail", []int{2, 3}},
 		{alone(), "die retry fan-out fail die retry fan-out die", []int{0, 1, 1, 2}},
 		{alone(), "fail lose-unstarted lose die retry lose lose-unstarted die retry die", []int{0, 0, 0, 0, 1, 1, 1, 2}},
 		{alone(tree.Dedup("key")), "fail replace fail", []int{0, 0}},
@@ -109,7 +109,7 @@ func TestEachErrorSaysAfterWhichRestoreItHappened(t *testing.T) {
 		{child(tree.Fail), "fail sibling-dies retry-tree fail sibling-dies retry-tree fail", []int{0, 1, 2}},
 		{parent, "sibling-dies fail complete reopen die retry die", []int{0, 1, 2}},
 	} {
-		s := story{Fixture: k, w: w}
+		s := scenario{Fixture: k, w: w}
 		s.job, s.sibling = c.shape(k)
 		for what := range strings.FieldsSeq(c.acts) {
 			s.act(what)
@@ -123,7 +123,7 @@ func TestEachErrorSaysAfterWhichRestoreItHappened(t *testing.T) {
 			}
 			require.Equal(t, c.want[len(c.want)-limit:], got, c.acts)
 		}
-		if job, err := k.Job(t.Context(), s.job); err == nil { // empty the queues for the next story
+		if job, err := k.Job(t.Context(), s.job); err == nil { // empty the queues for the next scenario
 			_, _ = k.Cancel(t.Context(), job.RootID, store.ScopeTree, storetest.Actor())
 		}
 	}

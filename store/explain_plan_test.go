@@ -10,9 +10,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestExplainReadsABoundedNumberOfPagesWhateverTheStatistics runs each query of an explanation again, as a generic plan, in
+// TestExplainReadsBoundedPages runs each query of an explanation again, as a generic plan, in
 // a tree of 30,000 children, and counts what it touches.
-func TestExplainReadsABoundedNumberOfPagesWhateverTheStatistics(t *testing.T) {
+func TestExplainReadsBoundedPages(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const children, last = 30_000, 30_001
@@ -45,8 +45,8 @@ func TestExplainReadsABoundedNumberOfPagesWhateverTheStatistics(t *testing.T) {
 			}
 			explain(2, 3, 4)
 			for name, pages := range k.PagesOf(r.Sent) {
-				// One of them looks at all connections to the server, those of other tests too.
-				require.Less(t, pages, 100, "nearly all lies behind them: pages of %s", name)
+				// One query reads all connections to the server, including those of other tests.
+				require.Less(t, pages, 100, "jobs at the head of the queue: pages of %s", name)
 			}
 			explain(1, last-2, last-1, last)
 			_, err := s.ExplainTree(t.Context(), last, 20)

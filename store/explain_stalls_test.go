@@ -19,18 +19,18 @@ func nested(depth int, options []tree.Option, below ...*tree.Node) *tree.Node {
 	return n
 }
 
-func TestAStallIsExplainedAtItsAncestorsAndNowhereElse(t *testing.T) {
+func TestStallIsExplainedOnlyAtAncestors(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	doomed := func() *tree.Node { return tree.New(storetest.Task{}, tree.Queue("doomed")) }
+	failing := func() *tree.Node { return tree.New(storetest.Task{}, tree.Queue("failing")) }
 	ids := k.MustInsert(tree.New(storetest.Task{}).Add(
-		nested(2, nil, doomed()),
-		nested(2, []tree.Option{tree.OnDead(tree.Proceed)}, doomed(), tree.New(storetest.Task{})),
-		doomed(),
+		nested(2, nil, failing()),
+		nested(2, []tree.Option{tree.OnDead(tree.Proceed)}, failing(), tree.New(storetest.Task{})),
+		failing(),
 	))
 	root, a, b, leaf, tolerant, own := ids[0], ids[1], ids[2], ids[3], ids[4], ids[8]
-	k.Kill(w, "doomed", 3)
+	k.Kill(w, "failing", 3)
 
 	e, err := k.Explain(t.Context(), root)
 	require.NoError(t, err)
@@ -48,7 +48,7 @@ func TestAStallIsExplainedAtItsAncestorsAndNowhereElse(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, map[tree.ID]tree.ID{root: own, a: leaf, b: leaf}, stalled)
 
-	_, err = k.SetHidden(t.Context(), "doomed", true, storetest.Actor())
+	_, err = k.SetHidden(t.Context(), "failing", true, storetest.Actor())
 	require.NoError(t, err)
 	e, err = k.Redacted().Explain(t.Context(), a)
 	require.NoError(t, err)
@@ -58,13 +58,13 @@ func TestAStallIsExplainedAtItsAncestorsAndNowhereElse(t *testing.T) {
 	require.Equal(t, []store.Because{store.BecauseChildren}, k.Reasons(root))
 }
 
-func TestAStallByAParentThatFailedFastNamesTheLeaf(t *testing.T) {
+func TestStallByFailFastParentNamesLeaf(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	ids := k.MustInsert(nested(2, nil, nested(3, []tree.Option{tree.OnDead(tree.Fail)}, tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("doomed")))))
+	ids := k.MustInsert(nested(2, nil, nested(3, []tree.Option{tree.OnDead(tree.Fail)}, tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Queue("failing")))))
 	failed, leaf := ids[2], ids[6]
-	k.Kill(w, "doomed", 1)
+	k.Kill(w, "failing", 1)
 	_, err := k.Sweep(t.Context(), ids[0])
 	require.NoError(t, err)
 	for _, id := range ids[:2] {

@@ -78,7 +78,7 @@ func TestExplainSaysWhyAJobDoesNotRun(t *testing.T) {
 	k.MustCancel(ids[7], store.ScopeTree)
 	require.Equal(t, store.BecauseClosing, k.Reasons(ids[7])[0])
 	require.Equal(t, store.BecauseClosing, k.Reasons(ids[10])[0], "one that runs")
-	require.NotContains(t, k.Reasons(ids[8]), store.BecauseStalled, "it waits for nobody's decision")
+	require.NotContains(t, k.Reasons(ids[8]), store.BecauseStalled, "a terminating job is not stalled")
 	k.ExpireLease(w)
 	require.Contains(t, k.Reasons(ids[3]), store.BecauseLost)
 	_, err = k.Explain(t.Context(), 1_000_000)
@@ -93,7 +93,7 @@ func TestExplainSaysWhyAJobDoesNotRun(t *testing.T) {
 	require.Len(t, all.Jobs, 2)
 }
 
-func TestExplainNamesTheLimitOfTheQueueAndTheHandlerThatIsMissing(t *testing.T) {
+func TestExplainNamesQueueLimitAndMissingHandler(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -112,9 +112,8 @@ func TestExplainNamesTheLimitOfTheQueueAndTheHandlerThatIsMissing(t *testing.T) 
 	require.Greater(t, k.Obstacle(ids[4], store.BecauseLimit).In, 10*time.Minute)
 }
 
-// TestExplainTellsAMissingWorkHandlerFromAMissingFinalizeHandler is what a program meets that fans out and rolls nothing up, or
-// that inserts a job without the children that its only handler is for.
-func TestExplainTellsAMissingWorkHandlerFromAMissingFinalizeHandler(t *testing.T) {
+// This happens when a job fans out without a Finalize handler, or has only that handler and no children.
+func TestExplainDistinguishesMissingWorkAndFinalizeHandlers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	_, _, err := k.Register(t.Context(), store.WorkerInfo{Name: "half", Queues: []string{"half"}, Kinds: []string{"task"}, Finalizes: []string{"rare"}, Lease: time.Hour})
@@ -133,8 +132,8 @@ func TestExplainTellsAMissingWorkHandlerFromAMissingFinalizeHandler(t *testing.T
 	}
 }
 
-// TestExplainNamesTheTransactionThatKeepsAJobLocked : claims pass the job over, so it was said to be the next, for hours.
-func TestExplainNamesTheTransactionThatKeepsAJobLocked(t *testing.T) {
+// Claims skip a locked job, so it must not be explained as next in line.
+func TestExplainNamesTransactionThatLocksJob(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -165,8 +164,8 @@ func TestExplainNamesTheTransactionThatKeepsAJobLocked(t *testing.T) {
 	require.Equal(t, []store.Because{store.BecauseTurn}, k.Reasons(ids[1]))
 }
 
-// TestAMillionChildrenAreExplainedAndShownAtOnce needs COPPICE_MILLION=1: it takes a minute to make the tree.
-func TestAMillionChildrenAreExplainedAndShownAtOnce(t *testing.T) {
+// TestAMillionChildrenAreExplainedQuickly needs COPPICE_MILLION=1: it takes a minute to make the tree.
+func TestAMillionChildrenAreExplainedQuickly(t *testing.T) {
 	if os.Getenv("COPPICE_MILLION") == "" {
 		t.Skip("it makes a tree of a million jobs: set COPPICE_MILLION")
 	}
@@ -175,7 +174,7 @@ func TestAMillionChildrenAreExplainedAndShownAtOnce(t *testing.T) {
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, pending, args) VALUES (1, 1, 'waiting', 'task', 'default', 1, 1000000, '{}')`)
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, args)
 		SELECT i, 1, 1, 'ready', 'task', 'default', '{}' FROM generate_series(2, 1000001) i`)
-	// And one whose jobs have groups and limits, each of a thousand, of a queue that is limited.
+	// A second tree, in a limited queue, has thousands of groups and limits.
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, round, pending, args) VALUES (3000000, 3000000, 'waiting', 'task', 'default', 1, 100000, '{}')`)
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, parent_id, state, kind, queue, group_key, limit_key, parked, args)
 		SELECT i, 3000000, 3000000, 'ready', 'task', 'keyed', i % 2000, i % 1500, true, '{}' FROM generate_series(3000001, 3100000) i`)

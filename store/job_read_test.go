@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestJobIsReadFromWhereverItIs(t *testing.T) {
+func TestJobIsReadFromEveryTable(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	for id, want := range map[tree.ID]store.JobRow{
@@ -30,7 +30,7 @@ func TestJobIsReadFromWhereverItIs(t *testing.T) {
 	}
 }
 
-func TestJobThatIsNowhereIsNotFound(t *testing.T) {
+func TestUnknownJobIsNotFound(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewTables(t)
 	_, err := f.Job(t.Context(), 12)
@@ -127,7 +127,7 @@ func TestJobWithoutOptionsReadsAsZeros(t *testing.T) {
 	}, *got)
 }
 
-func TestJobSaysWhetherItIsDueHeldOrStalled(t *testing.T) {
+func TestJobReportsDueHeldAndStalled(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	job := func(id tree.ID) *store.JobRow {
@@ -146,7 +146,7 @@ func TestJobSaysWhetherItIsDueHeldOrStalled(t *testing.T) {
 	require.Equal(t, tree.NoTimeout, job(80).Timeout)
 }
 
-func TestErrorsAreTheNewestAttemptsFirst(t *testing.T) {
+func TestErrorsAreListedNewestFirst(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewTables(t)
 	f.Exec(`INSERT INTO {s}.job_errors (job_id, root_id, worker_id, at, attempt, round, outcome, error, stack) VALUES

@@ -55,7 +55,7 @@ func TestWorkersShowTheirLeases(t *testing.T) {
 	require.Equal(t, store.LeaseStopping, got[2].Lease)
 }
 
-func TestListsOfQueuesAndWorkersComeInPages(t *testing.T) {
+func TestQueuesAndWorkersArePaged(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	var names []string
@@ -80,7 +80,7 @@ func TestListsOfQueuesAndWorkersComeInPages(t *testing.T) {
 	all, err := f.Workers(t.Context(), 0, 1_000_000)
 	require.NoError(t, err)
 	require.Len(t, all, store.MaxPage)
-	rest, err := f.Workers(t.Context(), 2_999, 0)
+	lastPage, err := f.Workers(t.Context(), 2_999, 0)
 	require.NoError(t, err)
-	require.Len(t, rest, 1)
+	require.Len(t, lastPage, 1)
 }

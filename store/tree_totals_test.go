@@ -33,24 +33,18 @@ func TestListedTreesAreCountedAtEveryDepth(t *testing.T) {
 	require.Equal(t, store.TreeTotals{Live: 2, Completed: 1, Cancelled: 1, Dead: 2}, trees[2].Totals)
 }
 
-func TestAPageOfTreesCountsABoundedNumberOfJobs(t *testing.T) {
+func TestTreePageCountsBoundedNumberOfJobs(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
 	const share, wide = 1_000, 3_000
 	k := storetest.New(t)
-	leaves := func() (out []*tree.Node) {
-		for range wide {
-			out = append(out, tree.New(storetest.Task{}))
-		}
-		return out
-	}
 	var trees []*tree.Node
 	for range store.MaxPage - 2 {
 		trees = append(trees, nested(1, nil, tree.New(storetest.Task{})))
 	}
 	k.MustInsert(trees...)
-	k.MustInsert(nested(2, nil, leaves()...))
-	k.MustInsert(nested(1, nil, leaves()...))
+	k.MustInsert(nested(2, nil, storetest.Tasks(wide)...))
+	k.MustInsert(nested(1, nil, storetest.Tasks(wide)...))
 
 	s, r := k.WithRecorder()
 	page, _, err := s.Trees(t.Context(), store.TreeFilter{Totals: true, Limit: store.MaxPage})

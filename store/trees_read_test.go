@@ -61,7 +61,7 @@ func TestTreesAreFilteredByQueueAndKindOfTheirRoot(t *testing.T) {
 	require.Empty(t, got)
 }
 
-func TestStalledTreesAreThoseWithAStalledFinalizerAnywhere(t *testing.T) {
+func TestStalledTreesIncludeStallsAtAnyDepth(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	f.Exec(`UPDATE {s}.jobs SET stalled_at = now() - interval '2 hours' WHERE id = 11;
@@ -116,7 +116,7 @@ func TestTreesShowTheirRoots(t *testing.T) {
 	require.False(t, byRoot[50].Sealed)
 }
 
-func TestTreeCountsOfOneLevelIncludeWhatTheHistoryForgot(t *testing.T) {
+func TestTreeCountsOfOneLevelIncludePurgedHistory(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	f.Exec(`DELETE FROM {s}.history WHERE id = 4`)
@@ -127,7 +127,7 @@ func TestTreeCountsOfOneLevelIncludeWhatTheHistoryForgot(t *testing.T) {
 	}}, got)
 }
 
-func TestTreeCountsOfSeveralLevelsAreCounted(t *testing.T) {
+func TestTreeCountsCoverAllLevels(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	f.Put("dead_jobs", storetest.Row{"id": 13, "root_id": 10, "parent_id": 11})
@@ -140,7 +140,7 @@ func TestTreeCountsOfSeveralLevelsAreCounted(t *testing.T) {
 	}}, got)
 }
 
-func TestTreeCountsOfAFinishedTreeAreThoseOfTheTables(t *testing.T) {
+func TestTreeCountsOfFinishedTreeMatchTables(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	got, err := f.TreeCounts(t.Context(), 70)
@@ -150,7 +150,7 @@ func TestTreeCountsOfAFinishedTreeAreThoseOfTheTables(t *testing.T) {
 	require.ErrorIs(t, err, store.ErrNotFound)
 }
 
-func TestTreeCountsSayWhenTheyGaveUp(t *testing.T) {
+func TestTreeCountsReportTruncation(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := storetest.NewTables(t)

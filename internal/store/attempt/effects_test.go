@@ -14,9 +14,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue ends attempts as workers do that know nothing of the marker, in every way
-// that brings a job back to its queue, or ends it otherwise than by completing.
-func TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue(t *testing.T) {
+// The attempt ends in every way but completion, as it would with a worker that does not know of the step marker.
+func TestJobWithStepInFlightIsDeadLettered(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	settled := func(end string) func(*storetest.Fixture, tree.WorkerID, *store.Claim) {
@@ -24,7 +23,7 @@ func TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue(t *testing.T) 
 			k.MustSettle(w, storetest.AllOutcomes(c)[end])
 		}
 	}
-	asked := func(end string) func(*storetest.Fixture, tree.WorkerID, *store.Claim) {
+	requested := func(end string) func(*storetest.Fixture, tree.WorkerID, *store.Claim) {
 		return func(k *storetest.Fixture, w tree.WorkerID, c *store.Claim) {
 			_, err := k.Cancel(k.T.Context(), c.ID, store.ScopeBranch, storetest.Actor())
 			require.NoError(k.T, err)
@@ -37,7 +36,7 @@ func TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue(t *testing.T) 
 	}
 	ways := map[string]func(*storetest.Fixture, tree.WorkerID, *store.Claim){
 		"failed": settled("failed"), "failed, later": settled("failed, later"), "snoozed": settled("snoozed"), "released": settled("released"),
-		"dead": settled("dead"), "asked to stop": asked(""), "asked to stop, and released": asked("released"), "asked to stop, and dead": asked("dead"),
+		"dead": settled("dead"), "asked to stop": requested(""), "asked to stop, and released": requested("released"), "asked to stop, and dead": requested("dead"),
 		"its worker died": func(k *storetest.Fixture, w tree.WorkerID, _ *store.Claim) {
 			k.ExpireLease(w)
 			rescued := k.MustRescue(10)
@@ -51,13 +50,13 @@ func TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue(t *testing.T) 
 			require.Equal(k.T, 1, k.MustRescue(10).Stopped)
 		},
 	}
-	for name, form := range storetest.JobShapes() {
+	for name, shape := range storetest.JobShapes() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			k := storetest.New(t)
 			for way, end := range ways {
 				w := k.Worker()
-				c := form(k, w)
+				c := shape(k, w)
 				k.MustBeginStep(w, c, `send "it" \`)
 				end(k, w, c)
 				row := k.MustJob(c.ID)
@@ -72,13 +71,13 @@ func TestAJobInTheMiddleOfAStepGoesNowhereButToTheDeadLetterQueue(t *testing.T) 
 				if row.ParentID != 0 {
 					require.Equal(t, 1, k.MustJob(row.ParentID).Dead, way)
 				}
-				k.Exec(`DELETE FROM coppice.jobs; DELETE FROM coppice.results`) // those who wait for it, or for orders
+				k.Exec(`DELETE FROM coppice.jobs; DELETE FROM coppice.results`) // its ancestors
 			}
 		})
 	}
 }
 
-func TestAStepThatWasDoneIsRememberedWithItsResultUntilTheRoundEnds(t *testing.T) {
+func TestCompletedStepIsKeptUntilRoundEnds(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -86,7 +85,7 @@ func TestAStepThatWasDoneIsRememberedWithItsResultUntilTheRoundEnds(t *testing.T
 	c := &k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	for name, result := range map[string]string{"charge": `{"id": "ch_1", "sum": 1.10}`, `say "hi", ünd`: "", "third": `"3"`} {
 		k.MustBeginStep(w, c, name)
-		for range 2 { // its answer may be lost
+		for range 2 { // the response may be lost
 			held, err := k.EndStep(t.Context(), w, c.Fence, name, "", true, []byte(result))
 			require.NoError(t, err)
 			require.True(t, held)
@@ -123,7 +122,7 @@ func TestAStepThatWasDoneIsRememberedWithItsResultUntilTheRoundEnds(t *testing.T
 	require.Nil(t, k.MustJob(c.ID).Steps, "the next round has steps of its own")
 }
 
-func TestNoStepBeginsInAJobThatWasAskedToStopNorBeyondTheLimit(t *testing.T) {
+func TestStepDoesNotBeginAfterStopOrBeyondSizeLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -147,8 +146,8 @@ func TestNoStepBeginsInAJobThatWasAskedToStopNorBeyondTheLimit(t *testing.T) {
 	require.Empty(t, k.MustJob(claims[1].ID).Effect)
 }
 
-// TestTheMarkerOfAStepIsOnDiskWhateverTheServersDefaultIs looks at the setting from within the transaction, by a trigger.
-func TestTheMarkerOfAStepIsOnDiskWhateverTheServersDefaultIs(t *testing.T) {
+// A trigger records the setting from within the transaction.
+func TestStepMarkerIsCommittedSynchronously(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`CREATE TABLE seen (setting text);
@@ -171,7 +170,7 @@ func TestTheMarkerOfAStepIsOnDiskWhateverTheServersDefaultIs(t *testing.T) {
 	}
 }
 
-func TestAPlanNamesTheStepsThatARetryRepeatsAndAnEditSaysThatOneWasDone(t *testing.T) {
+func TestPlanListsInterruptedStepsAndEditCompletesThem(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -212,8 +211,8 @@ func TestAPlanNamesTheStepsThatARetryRepeatsAndAnEditSaysThatOneWasDone(t *testi
 	k.MustSettle(w, storetest.Completed(c))
 }
 
-// TestARetryDoesNotRepeatTheStepOfAnother brings siblings, children and finalizers back only if somebody asked for them.
-func TestARetryDoesNotRepeatTheStepOfAnother(t *testing.T) {
+// Siblings, children and finalizers with an interrupted step are restored only if they are named.
+func TestRestoreDoesNotRepeatAnotherJobsStep(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -241,17 +240,17 @@ func TestARetryDoesNotRepeatTheStepOfAnother(t *testing.T) {
 		{ID: ids[1], Because: store.RefusedInFlight, Ancestor: ids[2]}, {ID: ids[3], Because: store.RefusedInFlight, Ancestor: ids[2]},
 	}, got.Refused)
 	require.Contains(t, got.Refused[0].String(), "retry both by id")
-	require.Equal(t, 1, got.Jobs, "others are not held up")
+	require.Equal(t, 1, got.Jobs, "other trees are restored")
 	got = restore(store.RestoreOptions{Only: true}, ids[1])
-	require.Empty(t, got.Refused, "it comes back alone")
+	require.Empty(t, got.Refused, "Only restores it alone")
 	require.Equal(t, 1, got.Jobs)
 	got = restore(store.RestoreOptions{}, ids[2])
 	require.Empty(t, got.Refused)
 	require.Equal(t, 2, got.Jobs)
 }
 
-// TestTheStepOfAnotherKeepsOnlyWhatWouldRepeatIt: with Only, and of two orphans that become roots, each entry brings back its own.
-func TestTheStepOfAnotherKeepsOnlyWhatWouldRepeatIt(t *testing.T) {
+// With Only or Detach, each entry restores only its own subtree.
+func TestInterruptedStepBlocksOnlyRestoresThatRepeatIt(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]store.RestoreOptions{"only": {Only: true}, "detached": {Detach: true}} {
 		t.Run(name, func(t *testing.T) {
@@ -271,13 +270,13 @@ func TestTheStepOfAnotherKeepsOnlyWhatWouldRepeatIt(t *testing.T) {
 				k.CompleteNext(w, "root", 1)
 			}
 			want := []store.Refusal{{ID: parent, Because: store.RefusedInFlight, Ancestor: paid}}
-			asked := []tree.ID{parent, beside}
+			requested := []tree.ID{parent, beside}
 			if o.Detach {
-				want, asked = append(want, store.Refusal{ID: below, Because: store.RefusedInFlight, Ancestor: paid}), append(asked, below)
+				want, requested = append(want, store.Refusal{ID: below, Because: store.RefusedInFlight, Ancestor: paid}), append(requested, below)
 			}
-			plan, err := k.PlanRestore(t.Context(), asked, o)
+			plan, err := k.PlanRestore(t.Context(), requested, o)
 			require.NoError(t, err)
-			got, err := k.Restore(t.Context(), asked, o, storetest.Actor())
+			got, err := k.Restore(t.Context(), requested, o, storetest.Actor())
 			require.NoError(t, err)
 			require.Equal(t, want, got.Refused)
 			require.Equal(t, want, plan.Refused)
@@ -287,8 +286,8 @@ func TestTheStepOfAnotherKeepsOnlyWhatWouldRepeatIt(t *testing.T) {
 	}
 }
 
-// TestARestoreWaitsForAFinalizerInTheMiddleOfAStep would otherwise make it run again, step included.
-func TestARestoreWaitsForAFinalizerInTheMiddleOfAStep(t *testing.T) {
+// The restore would make the finalizer run again, step included.
+func TestRestoreIsRefusedWhileFinalizerIsInStep(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -315,7 +314,7 @@ func TestARestoreWaitsForAFinalizerInTheMiddleOfAStep(t *testing.T) {
 	require.Equal(t, 1, got.Stopped)
 }
 
-func TestAnEditThatSaysWhatCameOfAStepRetriesBehindIt(t *testing.T) {
+func TestRestoreSkipsStepThatEditCompleted(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -339,8 +338,8 @@ func TestAnEditThatSaysWhatCameOfAStepRetriesBehindIt(t *testing.T) {
 	k.MustSettle(w, storetest.Completed(&again))
 }
 
-// TestAReopenDoesNotRepeatTheStepOfAnother : what hangs below a reopened finalizer comes back with it.
-func TestAReopenDoesNotRepeatTheStepOfAnother(t *testing.T) {
+// The dead descendants of a reopened finalizer are restored with it.
+func TestReopenDoesNotRepeatAnotherJobsStep(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"", "pay"} {
 		k := storetest.New(t)
@@ -371,8 +370,8 @@ func TestAReopenDoesNotRepeatTheStepOfAnother(t *testing.T) {
 	}
 }
 
-// TestAReopenThatWouldRepeatTheStepOfAnotherKeepsNothingElse : what hangs below live parents comes back without it.
-func TestAReopenThatWouldRepeatTheStepOfAnotherKeepsNothingElse(t *testing.T) {
+// The dead children of live parents are restored without it.
+func TestRefusedReopenBlocksNoOtherEntry(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -401,8 +400,8 @@ func TestAReopenThatWouldRepeatTheStepOfAnotherKeepsNothingElse(t *testing.T) {
 	require.Equal(t, 3, k.MustRestore(o, deep, paid).Jobs+got.Jobs)
 }
 
-// TestAFinalizerThatCompletedInTheMiddleOfAStepIsNotReopened : its handler passed the error by, and nobody knows whether the step was done.
-func TestAFinalizerThatCompletedInTheMiddleOfAStepIsNotReopened(t *testing.T) {
+// Its handler ignored the step's error, so whether the step took effect is unknown.
+func TestFinalizerCompletedMidStepIsNotReopened(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -425,7 +424,7 @@ func TestAFinalizerThatCompletedInTheMiddleOfAStepIsNotReopened(t *testing.T) {
 	require.Equal(t, 1, k.MustRestore(o, ids[1]).Detached)
 }
 
-func TestTheEndOfAStepThatIsSentAgainIsKeptOnce(t *testing.T) {
+func TestEndStepIsIdempotent(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -23,7 +23,7 @@ const (
 // feed is a queue with a steady backlog.
 type feed struct {
 	*drainer
-	groups   int // that its jobs are of, in turn; 0: none
+	groups   int // number of groups, assigned round-robin; 0 for none
 	children int // of each root
 	next     int
 	end      func(*store.Claim) store.Ending
@@ -49,11 +49,11 @@ func (f *feed) addBatch() {
 func compareFeeds(b *testing.B, base, other *feed) {
 	b.Helper()
 	for _, f := range []*feed{base, other} {
-		f.DisableAutovacuum() // it would come by for one of them alone
+		f.DisableAutovacuum() // autovacuum might run on only one of the two
 		for range backlogBatches {
 			f.addBatch()
 		}
-		f.drain(2*batchJobs, f.end) // plans its statements
+		f.drain(2*batchJobs, f.end) // warms up the statement plans
 		f.claiming, f.settling = 0, 0
 	}
 	for b.Loop() {

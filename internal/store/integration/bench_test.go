@@ -48,11 +48,11 @@ func forWorkloads(b *testing.B, run func(b *testing.B, k *storetest.Fixture, pla
 	}
 }
 
-// drainer claims and settles as a worker's lane does, and adds up how long each took.
+// drainer claims and settles as a worker's fetcher does, and sums the time spent on each.
 type drainer struct {
 	*storetest.Fixture
 	request            store.ClaimRequest
-	endings            []store.Ending
+	outcomes           []store.Ending
 	claiming, settling time.Duration
 }
 
@@ -69,12 +69,12 @@ func (d *drainer) drain(n int, end func(*store.Claim) store.Ending) {
 		require.NoError(d.T, err)
 		require.NotEmpty(d.T, got.Jobs)
 		d.request.Keyed, d.request.Flowing, d.request.Buffer = got.Keyed, got.Flowing, got.Jobs
-		d.endings = d.endings[:0]
+		d.outcomes = d.outcomes[:0]
 		for i := range got.Jobs {
-			d.endings = append(d.endings, end(&got.Jobs[i]))
+			d.outcomes = append(d.outcomes, end(&got.Jobs[i]))
 		}
 		began = time.Now()
-		d.MustSettle(d.request.WorkerID, d.endings...)
+		d.MustSettle(d.request.WorkerID, d.outcomes...)
 		d.settling += time.Since(began)
 		n -= len(got.Jobs)
 	}

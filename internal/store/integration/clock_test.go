@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// clockBack has the database's clock go back by an hour, as seen from what is stored: all times are an hour later.
+// clockBack simulates the database clock going back an hour, by moving all stored times an hour ahead.
 func clockBack(k *storetest.Fixture) {
 	k.T.Helper()
 	k.Exec(`DO $$ DECLARE c record; BEGIN
@@ -22,7 +22,7 @@ func clockBack(k *storetest.Fixture) {
 	END $$`)
 }
 
-func TestARateGoesOnThoughTheClockHasGoneBack(t *testing.T) {
+func TestRateLimitRecoversAfterClockGoesBack(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -45,7 +45,7 @@ func TestARateGoesOnThoughTheClockHasGoneBack(t *testing.T) {
 	}, storetest.Timeout, time.Millisecond)
 }
 
-func TestADeadWorkersLeaseEndsThoughTheClockHasGoneBack(t *testing.T) {
+func TestLeaseExpiresAfterClockGoesBack(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w, _, err := k.Register(t.Context(), store.WorkerInfo{Name: "w", Queues: []string{tree.DefaultQueue}, Kinds: []string{"task"}, Lease: 10 * time.Millisecond})
@@ -58,7 +58,7 @@ func TestADeadWorkersLeaseEndsThoughTheClockHasGoneBack(t *testing.T) {
 	require.Eventually(t, func() bool { return k.MustRescue(10).Retried == 1 }, storetest.Timeout, 10*time.Millisecond)
 }
 
-func TestABulkOperationKeepsItsPaceThoughTheClockHasGoneBack(t *testing.T) {
+func TestBulkKeepsItsPaceAfterClockGoesBack(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.InsertDead(k.Worker(), 50)

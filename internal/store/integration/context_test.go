@@ -13,14 +13,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAContextThatEndsAnywhereLeavesNoTransactionOpen cuts acts off at random moments. Each has happened or not, and its connection is back in the pool.
-func TestAContextThatEndsAnywhereLeavesNoTransactionOpen(t *testing.T) {
+// Operations are cancelled at random moments. Each must be atomic and return its connection to the pool.
+func TestCancelledContextLeavesNoTransactionOpen(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	k.Exec(`UPDATE coppice.workers SET expires_at = 'infinity'`)
 	var ids []tree.ID
-	acts := []func(ctx context.Context, id tree.ID){
+	operations := []func(ctx context.Context, id tree.ID){
 		func(ctx context.Context, _ tree.ID) {
 			_, _ = k.Insert(ctx, storetest.PlanOf(t, tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{}, tree.Dedup("k")))))
 		},
@@ -29,11 +29,11 @@ func TestAContextThatEndsAnywhereLeavesNoTransactionOpen(t *testing.T) {
 			if err != nil {
 				return
 			}
-			var ends []store.Ending
+			var outcomes []store.Ending
 			for i, c := range got.Jobs {
-				ends = append(ends, []store.Ending{storetest.Completed(&c), storetest.Dead(&c), storetest.Failed(&c)}[i])
+				outcomes = append(outcomes, []store.Ending{storetest.Completed(&c), storetest.Dead(&c), storetest.Failed(&c)}[i])
 			}
-			_, _ = k.Settle(ctx, w, ends)
+			_, _ = k.Settle(ctx, w, outcomes)
 		},
 		func(ctx context.Context, id tree.ID) { _, _ = k.Cancel(ctx, id, store.ScopeTree, storetest.Actor()) },
 		func(ctx context.Context, id tree.ID) { _, _ = k.Hold(ctx, id, store.ScopeBranch, storetest.Actor()) },
@@ -58,14 +58,14 @@ func TestAContextThatEndsAnywhereLeavesNoTransactionOpen(t *testing.T) {
 			ids = append(ids, 1)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(rand.IntN(4_000))*time.Microsecond)
-		acts[n%len(acts)](ctx, ids[n%len(ids)])
+		operations[n%len(operations)](ctx, ids[n%len(ids)])
 		cancel()
 	}
-	require.Eventually(t, func() bool { return k.DB.Pool.Stat().AcquiredConns() == 0 }, storetest.Timeout, 5*time.Millisecond, "connections that did not come back")
+	require.Eventually(t, func() bool { return k.DB.Pool.Stat().AcquiredConns() == 0 }, storetest.Timeout, 5*time.Millisecond, "leaked connections")
 	require.Eventually(t, func() bool {
 		return k.QueryInt(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND xact_start IS NOT NULL AND pid <> pg_backend_pid()`) == 0
-	}, storetest.Timeout, 5*time.Millisecond, "transactions that did not end")
-	// Claims whose answer was lost are the worker's to give back.
+	}, storetest.Timeout, 5*time.Millisecond, "open transactions")
+	// Rescue the claims whose response was lost.
 	k.Exec(`UPDATE coppice.workers SET expires_at = now()`)
 	_, err := k.Rescue(t.Context(), 1_000)
 	require.NoError(t, err)

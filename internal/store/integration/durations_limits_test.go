@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestTheLongestRetentionPurgesNothing(t *testing.T) {
+func TestMaxRetentionPurgesNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`INSERT INTO coppice.audit (action, actor) VALUES ('repair', 'ann');
@@ -26,7 +26,7 @@ func TestTheLongestRetentionPurgesNothing(t *testing.T) {
 	k.Exec(`DELETE FROM coppice.job_errors`)
 }
 
-func TestTheLongestDelayOfAnOutcomePostponesTheJob(t *testing.T) {
+func TestMaxRetryDelayPostponesJob(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -37,7 +37,7 @@ func TestTheLongestDelayOfAnOutcomePostponesTheJob(t *testing.T) {
 	require.Greater(t, k.MustJob(id).DueIn, centuries)
 }
 
-func TestAJobDueSinceMinusInfinityIsClaimed(t *testing.T) {
+func TestJobDueAtMinusInfinityIsClaimed(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -47,7 +47,7 @@ func TestAJobDueSinceMinusInfinityIsClaimed(t *testing.T) {
 	require.Len(t, k.MustClaim(w, "keyed", 1), 1)
 }
 
-func TestAFloorOfCenturiesIsReported(t *testing.T) {
+func TestRetentionFloorOfCenturiesIsReported(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Worker()
@@ -56,7 +56,7 @@ func TestAFloorOfCenturiesIsReported(t *testing.T) {
 	require.ErrorAs(t, err, new(*store.FloorError))
 }
 
-func TestTheLongestSpreadWorksOnALargeTree(t *testing.T) {
+func TestMaxSpreadDoesNotOverflowOnLargeTree(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
 	const n = 30_000 // times the microseconds of tree.MaxDuration is more than a bigint holds

@@ -14,7 +14,7 @@ import (
 // centuries is close to the longest duration.
 const centuries = 290 * 365 * 24 * time.Hour
 
-func TestAJobDueInTheFarFutureIsReadAsSuch(t *testing.T) { //nolint:tparallel // the cases share the job
+func TestFarFutureDueTimeIsReadable(t *testing.T) { //nolint:tparallel // the cases share the job
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -39,7 +39,7 @@ func TestAJobDueInTheFarFutureIsReadAsSuch(t *testing.T) { //nolint:tparallel //
 	}
 }
 
-func TestAJobDueInTheFarPastIsReadAsSuch(t *testing.T) {
+func TestFarPastDueTimeIsReadable(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	id := k.MustInsert(tree.New(storetest.Task{}))[0]
@@ -54,7 +54,7 @@ func TestAJobDueInTheFarPastIsReadAsSuch(t *testing.T) {
 	}
 }
 
-func TestAnOpenJobWithoutADeadlineIsExplained(t *testing.T) {
+func TestOpenJobWithoutDeadlineIsExplained(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	id := k.MustInsert(tree.New(storetest.Task{}, tree.Open(time.Hour)))[0]
@@ -64,7 +64,7 @@ func TestAnOpenJobWithoutADeadlineIsExplained(t *testing.T) {
 	require.Greater(t, e.Reasons[0].In, centuries)
 }
 
-func TestARetentionOfCenturiesKeepsTheHistory(t *testing.T) {
+func TestRetentionOfCenturiesKeepsHistory(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Worker()
@@ -74,7 +74,7 @@ func TestARetentionOfCenturiesKeepsTheHistory(t *testing.T) {
 	require.Greater(t, settings[tree.DefaultQueue].KeepHistory, centuries)
 }
 
-func TestATinyRateIsExplainedAsALongWait(t *testing.T) {
+func TestTinyRateIsExplainedAsLongWait(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Worker()

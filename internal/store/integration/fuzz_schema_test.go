@@ -16,11 +16,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// FuzzSchema gives the schema any name. It is refused before anything is made, or a job lives its whole life there: through every statement that
-// has the name in it as an identifier, in a literal, or in the name of a channel.
+// FuzzSchema checks that a schema name is either rejected up front, or works in every statement that has it as an identifier, in a
+// literal or in a channel name.
 func FuzzSchema(f *testing.F) {
 	for _, name := range []string{
-		`x"; DROP SCHEMA public; --`, `$$ $1 ${HOME} ? {s} {part} %s' \`, strings.Repeat("木", 21), // each lives for most of a second
+		`x"; DROP SCHEMA public; --`, `$$ $1 ${HOME} ? {s} {part} %s' \`, strings.Repeat("木", 21), // valid names take most of a second each
 		"", "pg_jobs", "a\x00", "a\nb", "\xff", strings.Repeat("木", 21) + "x",
 	} {
 		f.Add(name)
@@ -29,7 +29,7 @@ func FuzzSchema(f *testing.F) {
 	f.Fuzz(func(t *testing.T, name string) {
 		m, err := migrations.ForPool(db.Pool, name)
 		if migrations.ValidSchema(name) != nil {
-			requireRefusal(t, err, "invalid schema name")
+			requireValidationError(t, err, "invalid schema name")
 			return
 		}
 		require.NoError(t, err)

@@ -21,10 +21,10 @@ func requireNoServerError(t testing.TB, err error) {
 	require.NotErrorAs(t, err, &pg)
 }
 
-// FuzzSettings sets what people set of queues and limits, with any name, numbers and reason. A setting is refused without asking the server, and nothing
-// of it is written, or it is read back as it was set, with who set it and why.
+// FuzzSettings changes queue and limit settings with any name, numbers, actor and reason. A change is either rejected by the client,
+// with nothing written, or is read back as set and audited.
 func FuzzSettings(f *testing.F) {
-	for i, text := range odd() {
+	for i, text := range edgeCaseTexts() {
 		f.Add(text, "me", "", i, 1.5, int64(time.Hour))
 		f.Add("q", text, text, -i, float64(i), int64(i))
 	}
@@ -35,11 +35,11 @@ func FuzzSettings(f *testing.F) {
 	in := storetest.NewInserter(f)
 	f.Fuzz(func(t *testing.T, name, actor, reason string, n int, x float64, span int64) {
 		by, keep := store.By{Actor: actor, Reason: reason}, time.Duration(span)
-		byFine := actor != "" && (len(actor) <= store.MaxActorBytes && tree.CleanText(actor, len(actor)) == actor) &&
+		byValid := actor != "" && (len(actor) <= store.MaxActorBytes && tree.CleanText(actor, len(actor)) == actor) &&
 			(len(reason) <= store.MaxReasonBytes && tree.CleanText(reason, len(reason)) == reason)
-		nameFine := byFine && fine(name, tree.MaxQueueBytes)
+		nameValid := byValid && validName(name, tree.MaxQueueBytes)
 		before := in.AuditCount(t)
-		// set expects what was asked to be refused or done, as the documentation has it.
+		// set requires that a change was applied if it is valid, and rejected otherwise.
 		set := func(done bool, changed bool, err error) {
 			t.Helper()
 			requireNoServerError(t, err)
@@ -59,32 +59,32 @@ func FuzzSettings(f *testing.F) {
 		require.NoError(t, err)
 
 		changed, err := in.LimitQueue(t.Context(), name, n, by)
-		if n != 0 || !nameFine {
-			set(nameFine && n > 0 && n <= store.MaxLimitRunning, changed, err)
+		if n != 0 || !nameValid {
+			set(nameValid && n > 0 && n <= store.MaxLimitRunning, changed, err)
 		}
 		changed, err = in.PauseQueue(t.Context(), name, by)
-		set(nameFine, changed, err)
-		keepFine := keep >= time.Second && keep <= tree.MaxDuration
+		set(nameValid, changed, err)
+		keepValid := keep >= time.Second && keep <= tree.MaxDuration
 		changed, err = in.SetDeadRetention(t.Context(), name, &keep, by)
-		set(nameFine && keepFine, changed, err)
+		set(nameValid && keepValid, changed, err)
 		changed, err = in.SetHistoryRetention(t.Context(), name, &keep, by)
-		set(nameFine && (keepFine || keep == 0), changed, err)
-		if nameFine {
+		set(nameValid && (keepValid || keep == 0), changed, err)
+		if nameValid {
 			settings, err := in.Settings(t.Context(), []string{name})
 			require.NoError(t, err)
 			require.True(t, settings[name].Paused)
 			got, err := in.Retention(t.Context(), name)
 			require.NoError(t, err)
-			if keepFine {
-				require.Less(t, (*got.Dead - keep).Abs(), time.Microsecond, "the unit it is kept in")
+			if keepValid {
+				require.Less(t, (*got.Dead - keep).Abs(), time.Microsecond, "stored in microseconds")
 			}
 		}
 
 		limit := store.Limit{MaxRunning: n, Rate: x}
 		err = in.SetLimit(t.Context(), name, limit, by)
-		limitFine := byFine && fine(name, tree.MaxKeyBytes) && n >= 0 && n <= store.MaxLimitRunning && (x == 0 && n > 0 || x >= 1.0/86_400 && x <= store.MaxLimitRate)
-		set(limitFine, true, err)
-		if limitFine {
+		limitValid := byValid && validName(name, tree.MaxKeyBytes) && n >= 0 && n <= store.MaxLimitRunning && (x == 0 && n > 0 || x >= 1.0/86_400 && x <= store.MaxLimitRate)
+		set(limitValid, true, err)
+		if limitValid {
 			rows, err := in.Limits(t.Context(), "", 10)
 			require.NoError(t, err)
 			require.Len(t, rows, 1)
@@ -93,10 +93,10 @@ func FuzzSettings(f *testing.F) {
 	})
 }
 
-// FuzzLookups looks for any word wherever a person or a program may ask for one. What nothing can be called is not there, or is refused; the server is never
-// asked what it cannot read.
+// FuzzLookups passes any text and number to every lookup. Invalid input finds nothing or is rejected by the client, and never causes
+// a server error.
 func FuzzLookups(f *testing.F) {
-	for _, text := range odd() {
+	for _, text := range edgeCaseTexts() {
 		f.Add(text, int64(len(text)))
 	}
 	f.Add("x", int64(math.MinInt64))
@@ -105,7 +105,7 @@ func FuzzLookups(f *testing.F) {
 	in.MustInsert(tree.New(storetest.Item{}).Add(tree.New(storetest.Item{})))
 	f.Fuzz(func(t *testing.T, text string, n int64) {
 		ctx, id := t.Context(), tree.ID(n)
-		for name, look := range map[string]func() error{
+		for name, lookup := range map[string]func() error{
 			"trees by queue": func() error {
 				_, _, err := in.Trees(ctx, store.TreeFilter{Queue: text, After: id, Finished: true})
 				return err
@@ -146,7 +146,7 @@ func FuzzLookups(f *testing.F) {
 			},
 		} {
 			var pg *pgconn.PgError
-			require.NotErrorAs(t, look(), &pg, name)
+			require.NotErrorAs(t, lookup(), &pg, name)
 		}
 	})
 }

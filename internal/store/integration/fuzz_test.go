@@ -14,8 +14,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// odd are texts that have been trouble for somebody.
-func odd() []string {
+// edgeCaseTexts returns texts that commonly break quoting, encodings or length limits.
+func edgeCaseTexts() []string {
 	return []string{
 		"a", "", " ", "\t\n", "\x00", "a\x00b", "\xff", "\xed\xa0\x80", "\uFFFD", "\u2028", "木 😀", "é e\u0301", "%", "_", `\`, `'; DROP TABLE coppice.jobs; --`, `"`,
 		"$1", "?", "{s}", "NULL", `{a,"b"}`, "${HOME}", "a, b", "\x1b[2J", "\r\n", strings.Repeat("x", 128), strings.Repeat("x", 129), strings.Repeat("木", 43),
@@ -23,13 +23,13 @@ func odd() []string {
 	}
 }
 
-// fine is what the documentation says of words.
-func fine(text string, limit int) bool {
+// validName reports whether a text meets the documented rules for names and keys.
+func validName(text string, limit int) bool {
 	return len(text) <= limit && strings.TrimSpace(text) != "" && utf8.ValidString(text) && !strings.Contains(text, "\x00")
 }
 
-// requireRefusal expects an error that names the field, that a person can read, and that was found without asking the server.
-func requireRefusal(t testing.TB, err error, field string) {
+// requireValidationError requires a short, printable error that names the field and does not come from the server.
+func requireValidationError(t testing.TB, err error, field string) {
 	t.Helper()
 	require.ErrorContains(t, err, field)
 	var pg *pgconn.PgError
@@ -38,13 +38,13 @@ func requireRefusal(t testing.TB, err error, field string) {
 	require.True(t, utf8.ValidString(err.Error()) && !strings.Contains(err.Error(), "\x00"))
 }
 
-// kinded is args whose kind is their value.
-type kinded string
+// kindArgs is args whose kind is their value.
+type kindArgs string
 
-func (k kinded) Kind() string { return string(k) }
+func (k kindArgs) Kind() string { return string(k) }
 
-// wordsOf are those that a job was given.
-func wordsOf(row *store.JobRow) []string {
+// namesOf returns a job's kind, queue, keys and tags.
+func namesOf(row *store.JobRow) []string {
 	key := row.DedupKey
 	if row.Place == store.PlaceDead {
 		key = row.DroppedKey
@@ -52,17 +52,17 @@ func wordsOf(row *store.JobRow) []string {
 	return []string{row.Kind, row.Queue, key, row.ChildKey, row.GroupKey, row.LimitKey, strings.Join(row.Tags, "|")}
 }
 
-// FuzzWords puts a text into all places for people's words that the bits of where name. The insert is refused, for the first of them that
-// cannot take it, or the words are the same in the row, for the worker that claims the job, in the dead-letter queue and its filters, and after a retry.
-func FuzzWords(f *testing.F) {
-	for i, text := range odd() {
+// FuzzNames puts a text into each name or key that the bits of where select. Either the insert is rejected for the first invalid
+// field, or the text is unchanged in the row, the claim, the dead-letter queue and its filters, and after a restore.
+func FuzzNames(f *testing.F) {
+	for i, text := range edgeCaseTexts() {
 		f.Add(text, uint8(1)<<(i%7))
 		f.Add(text, uint8(0x7f))
 	}
 	in := storetest.NewInserter(f)
 	w := in.Worker()
 	f.Fuzz(func(t *testing.T, text string, where uint8) {
-		words, bad := []string{"w", "w", "w", "w", "w", "w", "w"}, ""
+		names, bad := []string{"w", "w", "w", "w", "w", "w", "w"}, ""
 		for i, field := range []string{"kind", "queue", "dedup key", "key", "group", "limit", "tags"} {
 			if where&(1<<i) == 0 {
 				continue
@@ -71,54 +71,54 @@ func FuzzWords(f *testing.F) {
 			if i < 2 || i == 6 {
 				limit = tree.MaxTagBytes // which is that of kinds and queues too
 			}
-			if words[i] = text; !fine(text, limit) && bad == "" {
+			if names[i] = text; !validName(text, limit) && bad == "" {
 				bad = field
 			}
 		}
-		plan, err := tree.NewPlan(tree.New(storetest.Item{}).Add(tree.New(kinded(words[0]), tree.Queue(words[1]), tree.Dedup(words[2]), tree.Key(words[3]),
-			tree.Group(words[4]), tree.Limit(words[5]), tree.Tags(words[6]))))
+		plan, err := tree.NewPlan(tree.New(storetest.Item{}).Add(tree.New(kindArgs(names[0]), tree.Queue(names[1]), tree.Dedup(names[2]), tree.Key(names[3]),
+			tree.Group(names[4]), tree.Limit(names[5]), tree.Tags(names[6]))))
 		if bad != "" {
-			requireRefusal(t, err, bad)
+			requireValidationError(t, err, bad)
 			return
 		}
 		require.NoError(t, err)
 		out, err := in.Insert(t.Context(), plan)
 		require.NoError(t, err)
 		id := out[1].ID
-		same := func() {
+		requireUnchanged := func() {
 			t.Helper()
 			row, err := in.Job(t.Context(), id)
 			require.NoError(t, err)
-			require.Equal(t, words, wordsOf(row))
+			require.Equal(t, names, namesOf(row))
 		}
-		same()
-		got, err := in.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: words[1], Limit: 1, WorkKinds: []string{words[0]}, Keyed: true})
+		requireUnchanged()
+		got, err := in.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: names[1], Limit: 1, WorkKinds: []string{names[0]}, Keyed: true})
 		require.NoError(t, err)
 		require.Len(t, got.Jobs, 1)
 		c := got.Jobs[0]
-		require.Equal(t, []string{words[0], words[1], words[4], words[5], words[6]}, []string{c.Kind, c.Queue, c.Keys.Group, c.Keys.Limit, c.Tags[0]})
+		require.Equal(t, []string{names[0], names[1], names[4], names[5], names[6]}, []string{c.Kind, c.Queue, c.Keys.Group, c.Keys.Limit, c.Tags[0]})
 		e := storetest.Dead(&c)
 		e.Error = tree.CleanText(text, tree.MaxErrorBytes)
 		settled, err := in.Settle(t.Context(), w, []store.Ending{e})
 		require.NoError(t, err)
 		require.Empty(t, settled.Lost)
-		same()
-		found, _, err := in.DeadLetters(t.Context(), store.DeadFilter{Kind: words[0], Queue: words[1], Tags: words[6:]}, store.DeadPage{Limit: 2})
+		requireUnchanged()
+		found, _, err := in.DeadLetters(t.Context(), store.DeadFilter{Kind: names[0], Queue: names[1], Tags: names[6:]}, store.DeadPage{Limit: 2})
 		require.NoError(t, err)
 		require.Len(t, found, 1)
 		require.Equal(t, id, found[0].ID)
-		require.NoError(t, in.Notify(t.Context(), words[1:2]))
+		require.NoError(t, in.Notify(t.Context(), names[1:2]))
 		_, err = in.Restore(t.Context(), []tree.ID{id}, store.RestoreOptions{}, storetest.Actor())
 		require.NoError(t, err)
-		words[2] = "" // somebody else may have the key by now
-		same()
+		names[2] = "" // a restore drops the dedup key, which another job may hold
+		requireUnchanged()
 		_, err = in.Cancel(t.Context(), out[0].ID, store.ScopeTree, storetest.Actor())
 		require.NoError(t, err)
 	})
 }
 
-// FuzzJSON gives a job any JSON as its args, and lets its worker record the same as its checkpoint, as the result of a step, and as its own. What
-// encoding/json reads, and has no more than the limits, comes back byte for byte from each of them.
+// FuzzJSON uses any JSON as a job's args, checkpoint, step result and result. Valid JSON within the limits must come back byte for
+// byte from each.
 func FuzzJSON(f *testing.F) {
 	for _, text := range []string{
 		"", "{", "null", "{}", `"\u0000"`, `"\ud800"`, `"\ud83d\ude00"`, "\"\xff\"", `[1e400,-0.0,9223372036854775808,1E+9999999999]`, `{"a":1,"a":2,"":3}`, `"<&>\u2028"`,
@@ -130,16 +130,16 @@ func FuzzJSON(f *testing.F) {
 	w := in.Worker()
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if len(text) > 10_000 {
-			return // sizes are for other tests, which need no luck
+			return // other tests cover the size limits
 		}
 		plan, err := tree.NewPlan(tree.New(storetest.Raw(text)))
 		storable := json.Valid(text) && tree.CheckJSON(text, tree.MaxArgsBytes) == nil
 		if !storable {
-			requireRefusal(t, err, "args")
+			requireValidationError(t, err, "args")
 			return
 		}
 		require.NoError(t, err)
-		text = plan.Specs[0].Args // as encoding/json writes it, which all of it comes from
+		text = plan.Specs[0].Args // normalized by encoding/json, like all real input
 		out, err := in.Insert(t.Context(), plan)
 		require.NoError(t, err)
 		got, err := in.Claim(t.Context(), store.ClaimRequest{WorkerID: w, Queue: tree.DefaultQueue, Limit: 1, WorkKinds: []string{"raw"}})

@@ -19,28 +19,28 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// grove is one tree in which every way to move has something to move:
+// sampleTree is a tree in which every operation has something to change:
 //
 //	0 root (wait)
 //	├─ 1 finalizer (fail)   2 a runs   3 b runs   4 c ready   5 d scheduled, keyed
 //	├─ 6 finalizer (wait)   7 e runs   8 f ready and held
 //	├─ 9 g runs
-//	└─ 10 finalizer (fail, but for a half), open   11 h runs
-type grove struct {
+//	└─ 10 finalizer (fail, tolerates half), open   11 h runs
+type sampleTree struct {
 	*storetest.Fixture
 	ids    []tree.ID
 	worker tree.WorkerID
 	claims map[tree.ID]*store.Claim
 }
 
-func newGrove(k *storetest.Fixture) *grove {
+func newSampleTree(k *storetest.Fixture) *sampleTree {
 	k.T.Helper()
-	// A TRUNCATE makes files anew for every table and index, which takes longer than all that a pair does.
+	// TRUNCATE would recreate the files of every table and index, which takes longer than running a pair.
 	k.Exec(`DELETE FROM coppice.jobs; DELETE FROM coppice.dead_jobs; DELETE FROM coppice.history; DELETE FROM coppice.results;
 		DELETE FROM coppice.job_errors; DELETE FROM coppice.workers; DELETE FROM coppice.queues; DELETE FROM coppice.audit`)
-	k.Exec(`SELECT setval('coppice.job_ids', 1, false), setval('coppice.worker_ids', 1, false)`) // a RESTART makes them anew as well
+	k.Exec(`SELECT setval('coppice.job_ids', 1, false), setval('coppice.worker_ids', 1, false)`) // RESTART would recreate files too
 	running := func() *tree.Node { return tree.New(storetest.Task{}, tree.Priority(-1)) }
-	g := &grove{Fixture: k, worker: k.Worker(), claims: map[tree.ID]*store.Claim{}}
+	g := &sampleTree{Fixture: k, worker: k.Worker(), claims: map[tree.ID]*store.Claim{}}
 	g.ids = k.MustInsert(storetest.Tree(
 		tree.New(storetest.Task{}, tree.OnDead(tree.Fail)).Add(running(), running(), storetest.Tree(), tree.New(storetest.Task{}, tree.Delay(time.Hour), tree.Dedup("k"))),
 		storetest.Tree(running(), storetest.Tree()),
@@ -56,10 +56,10 @@ func newGrove(k *storetest.Fixture) *grove {
 	return g
 }
 
-// A move is one thing that can happen to the grove, done by somebody's store. What it finds changed already it may refuse.
-type move func(ctx context.Context, g *grove, s *store.Store) error
+// An operation changes the sample tree through the given store. It may fail if another operation came first.
+type operation func(ctx context.Context, g *sampleTree, s *store.Store) error
 
-func (g *grove) ends(ctx context.Context, s *store.Store, id tree.ID, f func(*store.Claim) store.Ending) error {
+func (g *sampleTree) settle(ctx context.Context, s *store.Store, id tree.ID, f func(*store.Claim) store.Ending) error {
 	got, err := s.Settle(ctx, g.worker, []store.Ending{f(g.claims[id])})
 	if err != nil {
 		return err
@@ -72,14 +72,14 @@ func (g *grove) ends(ctx context.Context, s *store.Store, id tree.ID, f func(*st
 	return nil
 }
 
-func moves() map[string]move {
-	settle := func(n int, f func(*store.Claim) store.Ending) move {
-		return func(ctx context.Context, g *grove, s *store.Store) error { return g.ends(ctx, s, g.ids[n], f) }
+func operations() map[string]operation {
+	settle := func(n int, f func(*store.Claim) store.Ending) operation {
+		return func(ctx context.Context, g *sampleTree, s *store.Store) error { return g.settle(ctx, s, g.ids[n], f) }
 	}
-	return map[string]move{
+	return map[string]operation{
 		"settle complete": settle(2, storetest.Completed),
-		"settle located": func(ctx context.Context, g *grove, s *store.Store) error {
-			return g.ends(ctx, storetest.SettlingByLocation(s), g.ids[2], storetest.Completed)
+		"settle located": func(ctx context.Context, g *sampleTree, s *store.Store) error {
+			return g.settle(ctx, storetest.SettlingByLocation(s), g.ids[2], storetest.Completed)
 		},
 		"settle dead": settle(7, storetest.Dead),
 		"fail fast":   settle(3, storetest.Dead),
@@ -89,7 +89,7 @@ func moves() map[string]move {
 			e.Delay = time.Hour
 			return e
 		}),
-		"fan out": func(ctx context.Context, g *grove, s *store.Store) error {
+		"fan out": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree(storetest.Tree()))
 			if err == nil {
 				_, err = s.FanOut(ctx, g.worker, g.claims[g.ids[9]].Fence, plan)
@@ -98,63 +98,63 @@ func moves() map[string]move {
 		},
 		"settle last": settle(11, storetest.Completed),
 		"die last":    settle(11, storetest.Dead),
-		"add children": func(ctx context.Context, g *grove, s *store.Store) error {
+		"add children": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			plan, err := tree.NewFanOut(storetest.Tree(), storetest.Tree(storetest.Tree()))
 			if err == nil {
 				_, err = s.AddChildren(ctx, g.ids[10], plan)
 			}
 			return err
 		},
-		"add keyed children": func(ctx context.Context, g *grove, s *store.Store) error {
+		"add keyed children": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			plan, err := tree.NewFanOut(tree.New(storetest.Task{}, tree.Key("k")))
 			if err == nil {
 				_, err = s.AddChildren(ctx, g.ids[10], plan)
 			}
 			return err
 		},
-		"seal": func(ctx context.Context, g *grove, s *store.Store) error {
+		"seal": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.Seal(ctx, g.ids[10])
 			return err
 		},
-		"give up": func(ctx context.Context, g *grove, s *store.Store) error {
+		"seal timeout": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.Pool().Exec(ctx, `UPDATE coppice.jobs SET seal_by = now() - interval '1 second' WHERE NOT sealed AND closing IS NULL`)
 			if err == nil {
 				_, err = s.CloseOverdue(ctx, 10)
 			}
 			return err
 		},
-		"cancel branch": func(ctx context.Context, g *grove, s *store.Store) error {
+		"cancel branch": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.Cancel(ctx, g.ids[1], store.ScopeBranch, storetest.Actor())
 			return err
 		},
-		"cancel tree": func(ctx context.Context, g *grove, s *store.Store) error {
+		"cancel tree": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.Cancel(ctx, g.ids[0], store.ScopeTree, storetest.Actor())
 			return err
 		},
-		"hold": func(ctx context.Context, g *grove, s *store.Store) error {
+		"hold": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.Hold(ctx, g.ids[0], store.ScopeTree, storetest.Actor())
 			return err
 		},
-		"release": func(ctx context.Context, g *grove, s *store.Store) error {
+		"release": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.Release(ctx, g.ids[0], store.ScopeTree, storetest.Actor())
 			return err
 		},
-		"replace": func(ctx context.Context, _ *grove, s *store.Store) error {
+		"replace": func(ctx context.Context, _ *sampleTree, s *store.Store) error {
 			plan, err := tree.NewPlan(storetest.Replacing("new", tree.Priority(3)))
 			if err == nil {
 				_, err = s.Insert(ctx, plan)
 			}
 			return err
 		},
-		"run now": func(ctx context.Context, g *grove, s *store.Store) error {
+		"run now": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.RunNow(ctx, g.ids[0], store.ScopeTree, storetest.Actor())
 			return err
 		},
-		"priority": func(ctx context.Context, g *grove, s *store.Store) error {
+		"priority": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.SetPriority(ctx, g.ids[0], store.ScopeTree, 7, storetest.Actor())
 			return err
 		},
-		"rescue": func(ctx context.Context, g *grove, s *store.Store) error {
+		"rescue": func(ctx context.Context, g *sampleTree, s *store.Store) error {
 			_, err := s.Pool().Exec(ctx, `UPDATE coppice.workers SET expires_at = now() - interval '1 second'`)
 			if err == nil {
 				_, err = s.Rescue(ctx, 10)
@@ -164,12 +164,12 @@ func moves() map[string]move {
 	}
 }
 
-// outcome closes what is overdue or closing and says what became of everything. What is left on rows that have ended, and does not
-// matter there, is not told.
-func (g *grove) outcome() string {
+// finalState finishes what is overdue or terminating and describes every job. It omits columns that are irrelevant once a job has
+// ended.
+func (g *sampleTree) finalState() string {
 	g.T.Helper()
 	ctx := g.T.Context()
-	_, err := g.CloseOverdue(ctx, 10) // a pass leaves what the other move keeps locked for two seconds to the next
+	_, err := g.CloseOverdue(ctx, 10) // a pass skips rows that stay locked for two seconds
 	require.NoError(g.T, err)
 	roots, _, err := g.ClosingTrees(ctx, 0, 10)
 	require.NoError(g.T, err)
@@ -190,21 +190,21 @@ func (g *grove) outcome() string {
 	lines, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (line string, err error) {
 		var id int64
 		err = row.Scan(&id, &line)
-		n++ // not the id: what was tried twice has drawn two
+		n++ // not the id, since a retried insert draws new ones
 		return fmt.Sprintf("%d: %s", n-1, line), err
 	})
 	require.NoError(g.T, err)
 	return strings.Join(lines, "\n")
 }
 
-// TestEveryPairOfMovesEndsAsOneAfterTheOther stops each move in the middle of a transaction, after its first, second and
-// third change, lets another move run into it, and expects that all ends as if one had come after the other. Each run tries every pair of
-// the twelve main moves in both orders, those that found a fault once, and some others by the seed; make soak tries all.
-func TestEveryPairOfMovesEndsAsOneAfterTheOther(t *testing.T) {
+// Each operation is paused mid-transaction, after its first, second and third change, while another one runs. The result must equal
+// that of one of the two serial orders. Each run tries all pairs of the twelve main operations, the pairs that once found a bug, and
+// a seeded sample of the rest; make soak tries all.
+func TestEveryPairOfOperationsIsSerializable(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	all := moves()
-	var known sync.Map // what two moves come to, one after the other: the same on every database
+	all := operations()
+	var known sync.Map // the final state of each serial order, which is the same on every database
 	seed := storetest.SeedOf(t)
 	main := []string{
 		"settle complete", "settle dead", "fan out", "seal", "add children", "cancel tree", "fail fast", "hold", "release", "snooze", "replace", "run now",
@@ -216,7 +216,7 @@ func TestEveryPairOfMovesEndsAsOneAfterTheOther(t *testing.T) {
 			k := storetest.New(t)
 			k.Interruptible()
 			a, b := k.Session("first"), k.Session("second")
-			// The gate is held, and let go, by a connection of its own.
+			// A separate connection holds and releases the advisory lock.
 			gate, err := pgx.Connect(t.Context(), k.DB.URL)
 			require.NoError(t, err)
 			defer func() { _ = gate.Close(context.Background()) }()
@@ -228,18 +228,18 @@ func TestEveryPairOfMovesEndsAsOneAfterTheOther(t *testing.T) {
 				}
 				var serial []string
 				for _, pair := range [][2]string{{first, second}, {second, first}} {
-					outcome, ok := known.Load(pair)
+					state, ok := known.Load(pair)
 					if !ok {
-						outcome = inTurn(k, all[pair[0]], all[pair[1]])
-						known.Store(pair, outcome)
+						state = runSerially(k, all[pair[0]], all[pair[1]])
+						known.Store(pair, state)
 					}
-					serial = append(serial, outcome.(string))
+					serial = append(serial, state.(string))
 				}
 				for at := 1; at <= 3; at++ {
-					if !interleave(k, gate, at, func(g *grove) (x, y func() error) {
+					if !interleave(k, gate, at, func(g *sampleTree) (x, y func() error) {
 						return func() error { return all[first](t.Context(), g, a) }, func() error { return all[second](t.Context(), g, b) }
-					}, func(outcome string) {
-						require.Contains(t, serial, outcome, "%s, stopped after change %d, and %s", first, at, second)
+					}, func(state string) {
+						require.Contains(t, serial, state, "%s, stopped after change %d, and %s", first, at, second)
 					}) {
 						break // it makes no more changes
 					}
@@ -249,28 +249,28 @@ func TestEveryPairOfMovesEndsAsOneAfterTheOther(t *testing.T) {
 	}
 }
 
-// inTurn makes two moves, one after the other.
-func inTurn(k *storetest.Fixture, x, y move) string {
+// runSerially runs two operations, one after the other.
+func runSerially(k *storetest.Fixture, x, y operation) string {
 	k.T.Helper()
-	g := newGrove(k)
-	for _, m := range []move{x, y} {
+	g := newSampleTree(k)
+	for _, m := range []operation{x, y} {
 		if err := m(k.T.Context(), g, k.Store); !storetest.IsNilOrLostRace(err) {
 			require.NoError(k.T, err)
 		}
 	}
-	return g.outcome()
+	return g.finalState()
 }
 
-// interleave stops x after its change at, starts y, and lets x go on when y has ended or waits. It answers false if x came
-// to its end first.
-func interleave(k *storetest.Fixture, gate *pgx.Conn, at int, of func(*grove) (x, y func() error), check func(string)) bool {
+// interleave pauses x after its change number at, starts y, and resumes x once y has finished or is blocked. It returns false if x
+// finished before that change.
+func interleave(k *storetest.Fixture, gate *pgx.Conn, at int, bind func(*sampleTree) (x, y func() error), check func(string)) bool {
 	k.T.Helper()
 	ctx := k.T.Context()
-	g := newGrove(k)
+	g := newSampleTree(k)
 	k.InterruptAt(at)
 	_, err := gate.Exec(ctx, `SELECT pg_advisory_lock(42)`)
 	require.NoError(k.T, err)
-	x, y := of(g)
+	x, y := bind(g)
 	xDone, yDone := make(chan error, 1), make(chan error, 1)
 	go func() { xDone <- storetest.RetryOnLockTimeout(x) }()
 	ended, err := k.WaitDoneOr(xDone, func() bool { return k.IsBlocked("first", "advisory") })
@@ -292,6 +292,6 @@ func interleave(k *storetest.Fixture, gate *pgx.Conn, at int, of func(*grove) (x
 		err := <-done
 		require.True(k.T, storetest.IsNilOrLostRace(err), "%v", err)
 	}
-	check(g.outcome())
+	check(g.finalState())
 	return true
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -16,8 +15,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// impatient returns a store whose lock_timeout is 1 ms. It calls timedOut for each lock timeout that it gets.
-func impatient(k *storetest.Fixture, timedOut func()) *store.Store {
+// withLockTimeoutHook returns a store whose lock_timeout is 1 ms. It calls timedOut for each lock timeout.
+func withLockTimeoutHook(k *storetest.Fixture, timedOut func()) *store.Store {
 	k.T.Helper()
 	config := k.DB.Pool.Config()
 	config.ConnConfig.RuntimeParams["lock_timeout"] = "1ms"
@@ -27,11 +26,7 @@ func impatient(k *storetest.Fixture, timedOut func()) *store.Store {
 		}
 		return true
 	}
-	pool, err := pgxpool.NewWithConfig(k.T.Context(), config)
-	require.NoError(k.T, err)
-	k.T.Cleanup(pool.Close)
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(k.T, err)
+	s, _ := k.WithConfig(config)
 	return s
 }
 
@@ -46,14 +41,11 @@ func TestLockTimeoutsInOwnTransactionsAreRetried(t *testing.T) {
 	running := k.MustClaim(w, tree.DefaultQueue, 1)[0].Fence
 	child, err := tree.NewFanOut(tree.New(storetest.Task{}, tree.Queue("children")))
 	require.NoError(t, err)
-	many := make([]*tree.Node, 400)
-	for i := range many {
-		many[i] = tree.New(storetest.Task{})
-	}
+	many := storetest.Tasks(400)
 
 	var holder pgx.Tx
 	timeouts := 0
-	s := impatient(k, func() {
+	s := withLockTimeoutHook(k, func() {
 		if timeouts++; timeouts == 2 {
 			assert.NoError(t, holder.Rollback(ctx))
 		}
@@ -100,13 +92,13 @@ func TestLockTimeoutsInOwnTransactionsAreRetried(t *testing.T) {
 	}
 }
 
-func TestALockTimeoutInTheCallersTransactionIsNotRetried(t *testing.T) {
+func TestLockTimeoutInCallersTransactionIsNotRetried(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	open := k.MustInsert(tree.New(storetest.Task{}, tree.Open(0)))[0]
 	k.Lock(`SELECT FROM coppice.jobs FOR UPDATE`)
 	timeouts := 0
-	s := impatient(k, func() { timeouts++ })
+	s := withLockTimeoutHook(k, func() { timeouts++ })
 	child, err := tree.NewFanOut(tree.New(storetest.Task{}))
 	require.NoError(t, err)
 	err = pgx.BeginFunc(t.Context(), s.Pool(), func(tx pgx.Tx) error {
@@ -117,7 +109,7 @@ func TestALockTimeoutInTheCallersTransactionIsNotRetried(t *testing.T) {
 	require.Equal(t, 2, timeouts)
 }
 
-func TestRetriesOfLockTimeoutsEnd(t *testing.T) {
+func TestLockTimeoutRetriesAreBounded(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
 	k := storetest.New(t)

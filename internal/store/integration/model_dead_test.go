@@ -18,8 +18,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// stem is a job as the model of dead letters has it.
-type stem struct {
+// deadModelJob is a job in the model of dead letters.
+type deadModelJob struct {
 	ID        tree.ID
 	Parent    tree.ID
 	Root      tree.ID
@@ -34,58 +34,60 @@ type stem struct {
 	Removed   int
 	Kept      bool
 
-	as       tree.State // what it becomes when it has closed
+	as       tree.State // the state in which it terminates
 	policy   tree.DeadPolicy
 	tolerate int
-	share    float64
+	ratio    float64
 	aged     bool
 	seq      int64 // of the claim that holds
 }
 
-// copse is a store of trees and their dead letters in memory, without SQL and without concurrency.
-type copse struct {
+// deadModel is an in-memory model of trees and their dead letters, without SQL or concurrency.
+type deadModel struct {
 	*storetest.Fixture
 	w      tree.WorkerID
-	stems  map[tree.ID]*stem
+	jobs   map[tree.ID]*deadModelJob
 	claims []store.Claim
 	steps  int
 }
 
-func (c *copse) some(is func(*stem) bool) []*stem {
-	var out []*stem
-	for _, id := range slices.Sorted(maps.Keys(c.stems)) {
-		if is(c.stems[id]) {
-			out = append(out, c.stems[id])
+func (c *deadModel) filter(is func(*deadModelJob) bool) []*deadModelJob {
+	var out []*deadModelJob
+	for _, id := range slices.Sorted(maps.Keys(c.jobs)) {
+		if is(c.jobs[id]) {
+			out = append(out, c.jobs[id])
 		}
 	}
 	return out
 }
 
-func (c *copse) in(states ...tree.State) []*stem {
-	return c.some(func(s *stem) bool { return slices.Contains(states, s.State) })
+func (c *deadModel) in(states ...tree.State) []*deadModelJob {
+	return c.filter(func(s *deadModelJob) bool { return slices.Contains(states, s.State) })
 }
 
-func (c *copse) below(s *stem) []*stem { return c.some(func(x *stem) bool { return x.Parent == s.ID }) }
+func (c *deadModel) children(s *deadModelJob) []*deadModelJob {
+	return c.filter(func(x *deadModelJob) bool { return x.Parent == s.ID })
+}
 
-func (s *stem) tolerated() bool {
+func (s *deadModelJob) tolerated() bool {
 	all := s.Pending + s.Completed + s.Dead + s.Cancelled + s.Removed
-	return s.policy == tree.Proceed || s.Dead <= s.tolerate || float64(s.Dead) <= s.share*float64(all)
+	return s.policy == tree.Proceed || s.Dead <= s.tolerate || float64(s.Dead) <= s.ratio*float64(all)
 }
 
-// look makes a finalizer that waits go on if it may.
-func (s *stem) look() {
+// wake makes a waiting finalizer ready if nothing blocks it.
+func (s *deadModelJob) wake() {
 	if s.State == tree.Waiting && s.Pending == 0 && !s.Closing && s.tolerated() {
 		s.State = tree.Ready
 	}
 }
 
 // end takes a job out of the live table.
-func (c *copse) end(s *stem, as tree.State, trace bool) {
+func (c *deadModel) end(s *deadModelJob, as tree.State, trace bool) {
 	s.State, s.Closing, s.Kept, s.aged = as, false, false, false
 	if !trace {
 		s.State = ""
 	}
-	p := c.stems[s.Parent]
+	p := c.jobs[s.Parent]
 	if p == nil {
 		return
 	}
@@ -101,17 +103,17 @@ func (c *copse) end(s *stem, as tree.State, trace bool) {
 			p.Closing, p.as = true, tree.Dead
 		}
 	}
-	p.look()
+	p.wake()
 }
 
-// sweep closes what closes, on both sides.
-func (c *copse) sweep() {
+// cascade ends the terminating jobs, in the model and in the store.
+func (c *deadModel) cascade() {
 	for again := true; again; {
 		again = false
-		for _, s := range c.some(func(s *stem) bool { return s.Closing && s.State != tree.Running }) {
-			for _, kid := range c.below(s) {
-				if kid.State.Live() && !kid.Closing {
-					kid.Closing, kid.as, again = true, s.as, true
+		for _, s := range c.filter(func(s *deadModelJob) bool { return s.Closing && s.State != tree.Running }) {
+			for _, child := range c.children(s) {
+				if child.State.Live() && !child.Closing {
+					child.Closing, child.as, again = true, s.as, true
 				}
 			}
 			if s.Pending == 0 {
@@ -128,52 +130,52 @@ func (c *copse) sweep() {
 	}
 }
 
-// grow draws a tree.
-func (c *copse) grow(t *rapid.T, depth int, stems *[]*stem, parents *[]int, parent int) *tree.Node {
-	s := &stem{
+// drawTree draws a tree.
+func (c *deadModel) drawTree(t *rapid.T, depth int, jobs *[]*deadModelJob, parents *[]int, parent int) *tree.Node {
+	s := &deadModelJob{
 		State:    tree.Ready,
 		policy:   rapid.SampledFrom([]tree.DeadPolicy{tree.Wait, tree.Proceed, tree.Proceed, tree.Fail}).Draw(t, "policy"),
 		tolerate: max(0, rapid.IntRange(-3, 1).Draw(t, "tolerate")),
-		share:    rapid.SampledFrom([]float64{0, 0, 0.25, 0.5}).Draw(t, "share"),
+		ratio:    rapid.SampledFrom([]float64{0, 0, 0.25, 0.5}).Draw(t, "share"),
 	}
-	n := tree.New(storetest.Task{}, tree.OnDead(s.policy), tree.Tolerate(s.tolerate), tree.TolerateRatio(s.share))
-	place := len(*stems)
-	*stems, *parents = append(*stems, s), append(*parents, parent)
+	n := tree.New(storetest.Task{}, tree.OnDead(s.policy), tree.Tolerate(s.tolerate), tree.TolerateRatio(s.ratio))
+	place := len(*jobs)
+	*jobs, *parents = append(*jobs, s), append(*parents, parent)
 	if depth > 0 && rapid.IntRange(0, 3).Draw(t, "finalizes") > 0 {
 		s.Finalizer, s.State, s.Pending = true, tree.Waiting, rapid.IntRange(1, 3).Draw(t, "kids")
 		for range s.Pending {
-			n.Add(c.grow(t, depth-1, stems, parents, place))
+			n.Add(c.drawTree(t, depth-1, jobs, parents, place))
 		}
 	}
 	return n
 }
 
-func (c *copse) plant(t *rapid.T) {
+func (c *deadModel) insert(t *rapid.T) {
 	if len(c.in(tree.Ready, tree.Running, tree.Waiting)) > 25 {
 		t.Skip("enough")
 	}
-	var stems []*stem
+	var jobs []*deadModelJob
 	var parents []int
-	for i, id := range c.MustInsert(c.grow(t, 3, &stems, &parents, -1)) {
-		s := stems[i]
+	for i, id := range c.MustInsert(c.drawTree(t, 3, &jobs, &parents, -1)) {
+		s := jobs[i]
 		s.ID, s.Root = id, id
 		if p := parents[i]; p >= 0 {
-			s.Parent, s.Root = stems[p].ID, stems[p].Root
+			s.Parent, s.Root = jobs[p].ID, jobs[p].Root
 		}
-		c.stems[id] = s
+		c.jobs[id] = s
 	}
 }
 
-func (c *copse) take(t *rapid.T) {
+func (c *deadModel) claim(t *rapid.T) {
 	for _, got := range c.MustClaim(c.w, tree.DefaultQueue, rapid.IntRange(1, 6).Draw(t, "limit")) {
-		s := c.stems[got.ID]
+		s := c.jobs[got.ID]
 		require.Equal(t, tree.Ready, s.State)
 		s.State, s.seq = tree.Running, got.Seq
 		c.claims = append(c.claims, got)
 	}
 }
 
-func (c *copse) finishOne(t *rapid.T) {
+func (c *deadModel) settleOne(t *rapid.T) {
 	if len(c.claims) == 0 {
 		t.Skip("nothing was claimed")
 	}
@@ -193,9 +195,9 @@ func (c *copse) finishOne(t *rapid.T) {
 	}
 	got, err := c.Settle(c.T.Context(), c.w, []store.Ending{e})
 	require.NoError(t, err)
-	s := c.stems[claim.ID]
+	s := c.jobs[claim.ID]
 	if s.State != tree.Running || s.seq != claim.Seq {
-		require.Len(t, got.Lost, 1, "its claim is void")
+		require.Len(t, got.Lost, 1, "the claim is stale")
 		return
 	}
 	require.Empty(t, got.Lost)
@@ -211,56 +213,56 @@ func (c *copse) finishOne(t *rapid.T) {
 	default:
 		s.State = tree.Ready
 	}
-	c.sweep()
+	c.cascade()
 }
 
-func (c *copse) fanOut(t *rapid.T) {
-	var may []store.Claim
+func (c *deadModel) fanOut(t *rapid.T) {
+	var eligible []store.Claim
 	for _, claim := range c.claims {
-		if s := c.stems[claim.ID]; s.State == tree.Running && s.seq == claim.Seq && !s.Closing {
-			may = append(may, claim)
+		if s := c.jobs[claim.ID]; s.State == tree.Running && s.seq == claim.Seq && !s.Closing {
+			eligible = append(eligible, claim)
 		}
 	}
-	if len(may) == 0 || len(c.stems) > 60 {
-		t.Skip("nobody could")
+	if len(eligible) == 0 || len(c.jobs) > 60 {
+		t.Skip("no job can fan out")
 	}
-	claim := rapid.SampledFrom(may).Draw(t, "claim")
-	var stems []*stem
+	claim := rapid.SampledFrom(eligible).Draw(t, "claim")
+	var jobs []*deadModelJob
 	var parents []int
 	var nodes []*tree.Node
 	for range rapid.IntRange(1, 2).Draw(t, "children") {
-		nodes = append(nodes, c.grow(t, 1, &stems, &parents, -1))
+		nodes = append(nodes, c.drawTree(t, 1, &jobs, &parents, -1))
 	}
 	plan, err := tree.NewFanOut(nodes...)
 	require.NoError(t, err)
 	got, err := c.FanOut(c.T.Context(), c.w, claim.Fence, plan)
 	require.NoError(t, err)
 	require.False(t, got.Lost)
-	s := c.stems[claim.ID]
+	s := c.jobs[claim.ID]
 	s.State, s.Finalizer = tree.Waiting, true
-	ids, err := c.QueryIDs(`SELECT id FROM coppice.jobs WHERE id > $1 ORDER BY id`, slices.Max(slices.Collect(maps.Keys(c.stems))))
+	ids, err := c.QueryIDs(`SELECT id FROM coppice.jobs WHERE id > $1 ORDER BY id`, slices.Max(slices.Collect(maps.Keys(c.jobs))))
 	require.NoError(t, err)
-	require.Len(t, ids, len(stems))
+	require.Len(t, ids, len(jobs))
 	for i, id := range ids {
-		stems[i].ID, stems[i].Parent, stems[i].Root = id, s.ID, s.Root
+		jobs[i].ID, jobs[i].Parent, jobs[i].Root = id, s.ID, s.Root
 		if p := parents[i]; p >= 0 {
-			stems[i].Parent = ids[p]
+			jobs[i].Parent = ids[p]
 		} else {
 			s.Pending++
 		}
-		c.stems[id] = stems[i]
+		c.jobs[id] = jobs[i]
 	}
 }
 
-// fell cancels, or dead-letters by hand.
-func (c *copse) fell(t *rapid.T) {
+// terminate cancels or dead-letters a live job.
+func (c *deadModel) terminate(t *rapid.T) {
 	live := c.in(tree.Ready, tree.Running, tree.Waiting)
 	if len(live) == 0 {
-		t.Skip("nothing lives")
+		t.Skip("no job is live")
 	}
 	s := rapid.SampledFrom(live).Draw(t, "job")
 	as, act := tree.Cancelled, c.CancelWithProgress
-	if rapid.IntRange(0, 2).Draw(t, "by hand") > 0 {
+	if rapid.IntRange(0, 2).Draw(t, "dead-letter") > 0 {
 		as, act = tree.Dead, c.DeadLetter
 	}
 	_, err := act(c.T.Context(), s.ID, store.ScopeBranch, storetest.Actor(), nil)
@@ -268,11 +270,11 @@ func (c *copse) fell(t *rapid.T) {
 	if !s.Closing {
 		s.Closing, s.as = true, as
 	}
-	c.sweep()
+	c.cascade()
 }
 
 // drawDead draws ids, most of them of dead letters.
-func (c *copse) drawDead(t *rapid.T) []tree.ID {
+func (c *deadModel) drawDead(t *rapid.T) []tree.ID {
 	all := c.in(tree.Dead)
 	if len(all) == 0 {
 		t.Skip("nothing is dead")
@@ -280,21 +282,21 @@ func (c *copse) drawDead(t *rapid.T) []tree.ID {
 	var ids []tree.ID
 	for range rapid.IntRange(1, 3).Draw(t, "entries") {
 		if rapid.IntRange(0, 9).Draw(t, "any") == 0 {
-			all = c.some(func(*stem) bool { return true })
+			all = c.filter(func(*deadModelJob) bool { return true })
 		}
 		ids = append(ids, rapid.SampledFrom(all).Draw(t, "entry").ID)
 	}
 	return ids
 }
 
-func (c *copse) remove(t *rapid.T) {
+func (c *deadModel) remove(t *rapid.T) {
 	ids := c.drawDead(t)
 	got, err := c.DeleteDead(c.T.Context(), ids, storetest.Actor())
 	require.NoError(t, err)
 	gone := map[tree.ID]bool{}
 	var refused []store.Refusal
 	for i, id := range ids {
-		switch s := c.stems[id]; {
+		switch s := c.jobs[id]; {
 		case slices.Contains(ids[:i], id):
 		case s.State != tree.Dead:
 			refused = append(refused, store.Refusal{ID: id, Because: store.RefusedNotDead, State: s.State})
@@ -309,20 +311,20 @@ func (c *copse) remove(t *rapid.T) {
 	c.forget(gone)
 }
 
-func (c *copse) forget(gone map[tree.ID]bool) {
+func (c *deadModel) forget(gone map[tree.ID]bool) {
 	for id := range gone {
-		s := c.stems[id]
+		s := c.jobs[id]
 		s.State, s.Kept, s.aged = "", false, false
-		if p := c.stems[s.Parent]; p != nil && !gone[p.ID] && (p.State.Live() || p.State == tree.Dead) {
+		if p := c.jobs[s.Parent]; p != nil && !gone[p.ID] && (p.State.Live() || p.State == tree.Dead) {
 			p.Dead--
 			p.Removed++
-			p.look()
+			p.wake()
 		}
 	}
-	c.sweep()
+	c.cascade()
 }
 
-func (c *copse) purgeAll(t *rapid.T) {
+func (c *deadModel) purgeAll(t *rapid.T) {
 	for _, s := range c.in(tree.Dead) {
 		if rapid.Bool().Draw(t, "ages") {
 			s.aged = true
@@ -332,9 +334,9 @@ func (c *copse) purgeAll(t *rapid.T) {
 	got, err := c.PurgeDead(c.T.Context(), tree.DefaultQueue, store.PurgeLimit)
 	require.NoError(t, err)
 	gone, children := map[tree.ID]bool{}, map[tree.ID]int{}
-	due := c.some(func(s *stem) bool { return s.State == tree.Dead && s.aged && !s.Kept && s.Pending == 0 })
-	slices.SortFunc(due, func(a, b *stem) int { return cmp.Compare(b.ID, a.ID) })
-	for _, s := range due { // children first: nobody becomes an orphan
+	due := c.filter(func(s *deadModelJob) bool { return s.State == tree.Dead && s.aged && !s.Kept && s.Pending == 0 })
+	slices.SortFunc(due, func(a, b *deadModelJob) int { return cmp.Compare(b.ID, a.ID) })
+	for _, s := range due { // children first, so that no orphans are made
 		if children[s.ID] == s.Dead {
 			gone[s.ID] = true
 			children[s.Parent]++
@@ -344,12 +346,12 @@ func (c *copse) purgeAll(t *rapid.T) {
 	c.forget(gone)
 }
 
-func (c *copse) alter(t *rapid.T) {
+func (c *deadModel) editOrKeep(t *rapid.T) {
 	ids := c.drawDead(t)
 	if rapid.Bool().Draw(t, "edit") {
 		priority := rapid.IntRange(-1, 1).Draw(t, "priority")
 		err := c.EditDead(c.T.Context(), ids[0], store.DeadEdit{Priority: &priority}, storetest.Actor())
-		if s := c.stems[ids[0]]; s.State == tree.Dead {
+		if s := c.jobs[ids[0]]; s.State == tree.Dead {
 			require.NoError(t, err)
 			s.Priority = priority
 		} else {
@@ -361,7 +363,7 @@ func (c *copse) alter(t *rapid.T) {
 	n, err := c.KeepDead(c.T.Context(), ids, keep, storetest.Actor())
 	require.NoError(t, err)
 	for _, id := range ids {
-		if s := c.stems[id]; s.State == tree.Dead && s.Kept != keep {
+		if s := c.jobs[id]; s.State == tree.Dead && s.Kept != keep {
 			s.Kept = keep
 			n--
 		}
@@ -369,9 +371,9 @@ func (c *copse) alter(t *rapid.T) {
 	require.Zero(t, n)
 }
 
-// closes says whether a live job, or a live ancestor of it, is being closed.
-func (c *copse) closes(s *stem) bool {
-	for ; s != nil && s.State.Live(); s = c.stems[s.Parent] {
+// terminating reports whether a live job or one of its live ancestors is terminating.
+func (c *deadModel) terminating(s *deadModelJob) bool {
+	for ; s != nil && s.State.Live(); s = c.jobs[s.Parent] {
 		if s.Closing {
 			return true
 		}
@@ -379,27 +381,27 @@ func (c *copse) closes(s *stem) bool {
 	return false
 }
 
-// outlook is what is to become of an entry of a restore.
-type outlook struct {
+// restorePath is the predicted effect of restoring one entry.
+type restorePath struct {
 	refused  *store.Refusal
-	detached *stem // the orphan that becomes a root
-	reopened []*stem
-	path     []*stem // the entry and its ancestors that are dead
+	detached *deadModelJob // the orphan that becomes a root
+	reopened []*deadModelJob
+	path     []*deadModelJob // the entry and its ancestors that are dead
 }
 
-func (c *copse) outlook(id tree.ID, o store.RestoreOptions) (out outlook) {
-	s := c.stems[id]
+func (c *deadModel) predictPath(id tree.ID, o store.RestoreOptions) (out restorePath) {
+	s := c.jobs[id]
 	if s.State != tree.Dead {
 		out.refused = &store.Refusal{ID: id, Because: store.RefusedNotDead, State: s.State}
 		return out
 	}
-	var orphan *stem
-	var upToOrphan []*stem
+	var orphan *deadModelJob
+	var upToOrphan []*deadModelJob
 	for {
 		if s.State == tree.Dead {
 			out.path = append(out.path, s)
 		}
-		p := c.stems[s.Parent]
+		p := c.jobs[s.Parent]
 		if p == nil {
 			return out
 		}
@@ -407,7 +409,7 @@ func (c *copse) outlook(id tree.ID, o store.RestoreOptions) (out outlook) {
 		switch {
 		case p.State == tree.Dead:
 		case p.State.Live():
-			if c.closes(p) {
+			if c.terminating(p) {
 				out.refused = &store.Refusal{ID: id, Because: store.RefusedClosing, Ancestor: p.ID}
 			}
 			return out
@@ -417,7 +419,7 @@ func (c *copse) outlook(id tree.ID, o store.RestoreOptions) (out outlook) {
 			because = store.RefusedGone
 		case !o.Reopen:
 			because = store.RefusedOrphan
-		case len(c.some(func(x *stem) bool { return x.Parent == p.ID && x.State == tree.Completed })) < p.Completed:
+		case len(c.filter(func(x *deadModelJob) bool { return x.Parent == p.ID && x.State == tree.Completed })) < p.Completed:
 			because = store.RefusedResultsGone
 		default:
 			out.reopened = append(out.reopened, p)
@@ -430,14 +432,14 @@ func (c *copse) outlook(id tree.ID, o store.RestoreOptions) (out outlook) {
 				out.refused = &store.Refusal{ID: id, Because: because, Ancestor: p.ID}
 				return out
 			}
-			return outlook{detached: orphan, path: upToOrphan}
+			return restorePath{detached: orphan, path: upToOrphan}
 		}
 		s = p
 	}
 }
 
 // suspend makes a live finalizer wait again.
-func (s *stem) suspend(want *store.Restored) {
+func (s *deadModelJob) suspend(want *store.Restored) {
 	switch s.State {
 	case tree.Running:
 		want.Stopped++
@@ -448,10 +450,10 @@ func (s *stem) suspend(want *store.Restored) {
 	s.State = tree.Waiting
 }
 
-func (c *copse) bringBack(t *rapid.T) {
+func (c *deadModel) restoreSome(t *rapid.T) {
 	ids := c.drawDead(t)
 	o := store.RestoreOptions{
-		Again: true, // a walk takes some jobs very often
+		Again: true, // a walk restores some jobs many times
 		Only:  rapid.Bool().Draw(t, "only"), Detach: rapid.IntRange(0, 3).Draw(t, "detach") == 0, Reopen: rapid.IntRange(0, 2).Draw(t, "reopen") == 0,
 	}
 	var plan *store.RestorePlan
@@ -473,42 +475,42 @@ func (c *copse) bringBack(t *rapid.T) {
 	}
 }
 
-// restore says what a restore does, and does it to the model.
-func (c *copse) restore(ids []tree.ID, o store.RestoreOptions) *store.Restored {
+// restore applies a restore to the model and returns the expected result.
+func (c *deadModel) restore(ids []tree.ID, o store.RestoreOptions) *store.Restored {
 	want := &store.Restored{}
-	var looks []outlook
+	var paths []restorePath
 	for i, id := range ids {
 		if slices.Contains(ids[:i], id) {
 			continue
 		}
-		if look := c.outlook(id, o); look.refused != nil {
-			want.Refused = append(want.Refused, *look.refused)
+		if entry := c.predictPath(id, o); entry.refused != nil {
+			want.Refused = append(want.Refused, *entry.refused)
 		} else {
-			looks = append(looks, look)
+			paths = append(paths, entry)
 		}
 	}
-	detached, reopened, back := map[tree.ID]bool{}, map[tree.ID]*stem{}, map[tree.ID]bool{}
-	for _, look := range looks {
-		if look.detached != nil {
-			detached[look.detached.ID] = true
+	detached, reopened, back := map[tree.ID]bool{}, map[tree.ID]*deadModelJob{}, map[tree.ID]bool{}
+	for _, entry := range paths {
+		if entry.detached != nil {
+			detached[entry.detached.ID] = true
 		}
-		for _, p := range look.reopened {
+		for _, p := range entry.reopened {
 			reopened[p.ID] = p
 		}
-		for _, s := range look.path {
+		for _, s := range entry.path {
 			back[s.ID] = true
 		}
 	}
 	for id := range detached {
-		c.stems[id].Parent = 0
-		c.reroot(c.stems[id], id)
+		c.jobs[id].Parent = 0
+		c.reroot(c.jobs[id], id)
 	}
 	for _, p := range reopened {
-		dead := len(c.some(func(x *stem) bool { return x.Parent == p.ID && x.State == tree.Dead }))
+		dead := len(c.filter(func(x *deadModelJob) bool { return x.Parent == p.ID && x.State == tree.Dead }))
 		p.Removed += p.Dead - dead
 		p.Dead = dead
 		p.State = tree.Waiting
-		if above := c.stems[p.Parent]; above != nil {
+		if above := c.jobs[p.Parent]; above != nil {
 			above.Pending++
 			above.Completed--
 			if above.State.Live() && reopened[above.ID] == nil {
@@ -518,10 +520,10 @@ func (c *copse) restore(ids []tree.ID, o store.RestoreOptions) *store.Restored {
 	}
 	trees := map[tree.ID]bool{}
 	entries := 0
-	for _, look := range looks {
-		trees[look.path[0].Root] = true
-		if !slices.ContainsFunc(look.path[1:], func(s *stem) bool {
-			return slices.ContainsFunc(looks, func(other outlook) bool { return other.path[0] == s })
+	for _, entry := range paths {
+		trees[entry.path[0].Root] = true
+		if !slices.ContainsFunc(entry.path[1:], func(s *deadModelJob) bool {
+			return slices.ContainsFunc(paths, func(other restorePath) bool { return other.path[0] == s })
 		}) {
 			entries++
 		}
@@ -532,15 +534,15 @@ func (c *copse) restore(ids []tree.ID, o store.RestoreOptions) *store.Restored {
 	}
 	// In id order, ancestors come first.
 	for _, s := range c.in(tree.Dead) {
-		p := c.stems[s.Parent]
+		p := c.jobs[s.Parent]
 		switch {
 		case !trees[s.Root]:
 		case o.Only:
-			if p != nil && back[p.ID] && slices.ContainsFunc(looks, func(l outlook) bool { return c.isBelow(s, l.path[0]) }) {
+			if p != nil && back[p.ID] && slices.ContainsFunc(paths, func(l restorePath) bool { return c.isBelow(s, l.path[0]) }) {
 				back[s.ID] = true
 			}
 		default:
-			back[s.ID] = p == nil || p.State.Live() && !c.closes(p) || p.State == tree.Dead && back[p.ID]
+			back[s.ID] = p == nil || p.State.Live() && !c.terminating(p) || p.State == tree.Dead && back[p.ID]
 		}
 	}
 	for _, s := range c.in(tree.Dead) {
@@ -548,7 +550,7 @@ func (c *copse) restore(ids []tree.ID, o store.RestoreOptions) *store.Restored {
 			continue
 		}
 		want.Jobs++
-		if p := c.stems[s.Parent]; p != nil {
+		if p := c.jobs[s.Parent]; p != nil {
 			p.Pending++
 			p.Dead--
 			if p.State.Live() && !back[p.ID] && reopened[p.ID] == nil {
@@ -557,7 +559,7 @@ func (c *copse) restore(ids []tree.ID, o store.RestoreOptions) *store.Restored {
 		}
 	}
 	for id := range back {
-		if s := c.stems[id]; back[id] {
+		if s := c.jobs[id]; back[id] {
 			s.State, s.Kept, s.aged = tree.Ready, false, false
 			if s.Finalizer && (s.Pending > 0 || !s.tolerated()) {
 				s.State = tree.Waiting
@@ -566,12 +568,12 @@ func (c *copse) restore(ids []tree.ID, o store.RestoreOptions) *store.Restored {
 		}
 	}
 	want.Detached, want.Reopened = len(detached), len(reopened)
-	want.Left = len(c.some(func(s *stem) bool { return s.State == tree.Dead && trees[s.Root] }))
+	want.Left = len(c.filter(func(s *deadModelJob) bool { return s.State == tree.Dead && trees[s.Root] }))
 	return want
 }
 
-func (c *copse) isBelow(s, top *stem) bool {
-	for ; s != nil; s = c.stems[s.Parent] {
+func (c *deadModel) isBelow(s, top *deadModelJob) bool {
+	for ; s != nil; s = c.jobs[s.Parent] {
 		if s == top {
 			return true
 		}
@@ -579,32 +581,32 @@ func (c *copse) isBelow(s, top *stem) bool {
 	return false
 }
 
-func (c *copse) reroot(s *stem, root tree.ID) {
+func (c *deadModel) reroot(s *deadModelJob, root tree.ID) {
 	s.Root = root
-	for _, kid := range c.below(s) {
-		if kid.State != "" && s.State != "" {
-			c.reroot(kid, root)
+	for _, child := range c.children(s) {
+		if child.State != "" && s.State != "" {
+			c.reroot(child, root)
 		}
 	}
 }
 
-// compare holds every row against the model.
-func (c *copse) compare(t *rapid.T) {
+// compare compares every row with the model.
+func (c *deadModel) compare(t *rapid.T) {
 	c.steps++
 	rows, err := c.DB.Pool.Query(c.T.Context(), `
 		SELECT id, coalesce(parent_id, 0), root_id, state, closing IS NOT NULL, priority, round > 0, pending, completed, dead, cancelled, removed, false FROM coppice.jobs
 		UNION ALL SELECT id, coalesce(parent_id, 0), root_id, state, false, priority, round > 0, pending, completed, dead, cancelled, removed, kept FROM coppice.dead_jobs
 		UNION ALL SELECT id, coalesce(parent_id, 0), root_id, state, false, priority, round > 0, pending, completed, dead, cancelled, removed, false FROM coppice.history`)
 	require.NoError(t, err)
-	got, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (s stem, err error) {
+	got, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (s deadModelJob, err error) {
 		err = row.Scan(&s.ID, &s.Parent, &s.Root, &s.State, &s.Closing, &s.Priority, &s.Finalizer, &s.Pending, &s.Completed, &s.Dead, &s.Cancelled, &s.Removed, &s.Kept)
 		return s, err
 	})
 	require.NoError(t, err)
-	require.Len(t, got, len(c.some(func(s *stem) bool { return s.State != "" })))
+	require.Len(t, got, len(c.filter(func(s *deadModelJob) bool { return s.State != "" })))
 	for _, row := range got {
-		want := *c.stems[row.ID]
-		want.as, want.policy, want.tolerate, want.share, want.aged, want.seq = "", "", 0, 0, false, 0
+		want := *c.jobs[row.ID]
+		want.as, want.policy, want.tolerate, want.ratio, want.aged, want.seq = "", "", 0, 0, false, 0
 		if want != row {
 			require.Equal(t, want, row)
 		}
@@ -616,9 +618,8 @@ func (c *copse) compare(t *rapid.T) {
 	}
 }
 
-// TestEveryStepWithDeadLettersIsTheModels takes random steps on trees and their dead letters, on the store and on the model, and
-// compares all rows after each.
-func TestEveryStepWithDeadLettersIsTheModels(t *testing.T) {
+// This takes random steps on trees and their dead letters, on the store and on the model, and compares all rows after each.
+func TestDeadLettersMatchModel(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for n := range machines {
@@ -626,32 +627,32 @@ func TestEveryStepWithDeadLettersIsTheModels(t *testing.T) {
 			t.Parallel()
 			k := newMachine(t, n)
 			k.MustSetDeadRetention(tree.DefaultQueue, time.Hour)
-			c := &copse{Fixture: k}
+			c := &deadModel{Fixture: k}
 			takeSteps(t, n, modelSteps()/2/machines, &c.steps, c.walk)
 		})
 	}
 }
 
-func (c *copse) walk(t *rapid.T) {
+func (c *deadModel) walk(t *rapid.T) {
 	c.Exec(`DELETE FROM coppice.jobs; DELETE FROM coppice.dead_jobs; DELETE FROM coppice.history; DELETE FROM coppice.results;
 		DELETE FROM coppice.job_errors; DELETE FROM coppice.workers; DELETE FROM coppice.audit`)
-	c.stems, c.claims, c.w = map[tree.ID]*stem{}, nil, c.Worker()
-	c.plant(t)
+	c.jobs, c.claims, c.w = map[tree.ID]*deadModelJob{}, nil, c.Worker()
+	c.insert(t)
 	t.Repeat(map[string]func(*rapid.T){
 		"":          c.compare,
-		"plant":     c.plant,
-		"take":      c.take,
-		"take more": c.take,
-		"finish":    c.finishOne,
-		"finish 2":  c.finishOne,
-		"finish 3":  c.finishOne,
+		"insert":    c.insert,
+		"claim":     c.claim,
+		"claim 2":   c.claim,
+		"settle":    c.settleOne,
+		"settle 2":  c.settleOne,
+		"settle 3":  c.settleOne,
 		"fan out":   c.fanOut,
-		"fell":      c.fell,
-		"restore":   c.bringBack,
-		"restore 2": c.bringBack,
-		"restore 3": c.bringBack,
+		"terminate": c.terminate,
+		"restore":   c.restoreSome,
+		"restore 2": c.restoreSome,
+		"restore 3": c.restoreSome,
 		"delete":    c.remove,
 		"purge":     c.purgeAll,
-		"alter":     c.alter,
+		"edit":      c.editOrKeep,
 	})
 }

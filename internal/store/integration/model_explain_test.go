@@ -9,9 +9,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// explainSome holds the explanation of a job, whatever became of it, against the model.
+// explainSome compares the explanation of any job with the model.
 func (m *machine) explainSome(t *rapid.T) {
-	all := m.some(func(*modelJob) bool { return true })
+	all := m.filter(func(*modelJob) bool { return true })
 	if len(all) == 0 {
 		t.Skip("nothing was inserted")
 	}
@@ -38,7 +38,7 @@ func (m *machine) explainSome(t *rapid.T) {
 	case tree.Scheduled:
 		require.True(t, has(given, store.BecauseDue) || has(given, store.BecauseComeDue), "%v", e.Reasons)
 	}
-	m.explainedLine(t, j, given)
+	m.checkQueueReasons(t, j, given)
 	if j.State.Live() {
 		require.Equal(t, j.Closing != "", has(given, store.BecauseClosing))
 		require.Equal(t, j.Held && j.State != tree.Running, has(given, store.BecauseHeld))
@@ -48,15 +48,15 @@ func (m *machine) explainSome(t *rapid.T) {
 	}
 }
 
-// explainedLine expects that a ready job's group, limit and queue are named if, and only if, they keep it.
-func (m *machine) explainedLine(t *rapid.T, j *modelJob, given map[store.Because]store.Obstacle) {
+// checkQueueReasons requires that a ready job's group, limit and queue are named if and only if they block it.
+func (m *machine) checkQueueReasons(t *rapid.T, j *modelJob, given map[store.Because]store.Obstacle) {
 	ready := j.State == tree.Ready
-	behind := ready && j.Group != "" && m.ahead(j.Group) != j
+	behind := ready && j.Group != "" && m.groupHead(j.Group) != j
 	require.Equal(t, behind, has(given, store.BecauseGroup))
 	if behind {
-		require.Equal(t, m.ahead(j.Group).ID, given[store.BecauseGroup].Jobs[0].ID)
+		require.Equal(t, m.groupHead(j.Group).ID, given[store.BecauseGroup].Jobs[0].ID)
 	}
-	require.Equal(t, ready && !m.roomFor(j), has(given, store.BecauseLimit))
+	require.Equal(t, ready && !m.hasCapacity(j), has(given, store.BecauseLimit))
 	require.Equal(t, ready && m.full(j.Queue), has(given, store.BecauseQueueFull))
 }
 

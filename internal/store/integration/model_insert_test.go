@@ -13,27 +13,27 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// The inserts of the model test, and who of them finds a dedup key held.
+// The inserts of the model test, including those whose dedup keys are held.
 
-// drawn are trees and, node by node in the order of insertion, the model's side of them.
+// drawn is a set of random trees, with the model of each node in insertion order.
 type drawn struct {
 	nodes    []*tree.Node // the topmost
 	specs    []*modelSpec
 	jobs     []*modelJob
-	parents  []int // places; -1: none of these
+	parents  []int // indexes; -1 for a topmost node
 	children bool  // the topmost have a parent, which is there already
 }
 
-// someTrees draws at least least, and at most three trees, or children with what is below them.
-func (m *machine) someTrees(t *rapid.T, least, depth int, children bool) *drawn {
+// someTrees draws between minTrees and three trees, or subtrees if children is set.
+func (m *machine) someTrees(t *rapid.T, minTrees, depth int, children bool) *drawn {
 	d := &drawn{children: children}
-	for range rapid.IntRange(least, 3).Draw(t, "trees") {
+	for range rapid.IntRange(minTrees, 3).Draw(t, "trees") {
 		d.nodes = append(d.nodes, m.draw(t, rapid.IntRange(0, depth).Draw(t, "depth"), d, -1))
 	}
 	return d
 }
 
-// anyKey draws a key for every so many jobs.
+// anyKey draws one of the keys for some jobs, and "" for the others.
 func (m *machine) anyKey(t *rapid.T, what string, keys ...string) string {
 	if m.keys == 0 || rapid.IntRange(0, m.keys).Draw(t, "has "+what) > 0 {
 		return ""
@@ -46,7 +46,7 @@ func (m *machine) draw(t *rapid.T, depth int, d *drawn, parent int) *tree.Node {
 	spec := &modelSpec{
 		policy:   rapid.SampledFrom([]tree.DeadPolicy{tree.Wait, tree.Proceed, tree.Fail, tree.Fail}).Draw(t, "policy"),
 		tolerate: max(0, rapid.IntRange(-3, 2).Draw(t, "tolerate")),
-		share:    rapid.SampledFrom([]float64{0, 0, 0.25, 0.5}).Draw(t, "share"),
+		ratio:    rapid.SampledFrom([]float64{0, 0, 0.25, 0.5}).Draw(t, "share"),
 		max:      rapid.IntRange(1, 4).Draw(t, "attempts"),
 		onLost:   rapid.SampledFrom([]tree.LostPolicy{tree.LostRetry, tree.LostRetry, tree.LostDeadLetter}).Draw(t, "lost"),
 		later:    rapid.IntRange(0, 5).Draw(t, "later") == 0,
@@ -62,34 +62,34 @@ func (m *machine) draw(t *rapid.T, depth int, d *drawn, parent int) *tree.Node {
 	}
 	again := func(j *modelJob) bool { return j.Key == job.Key }
 	if slices.ContainsFunc(d.jobs, again) && rapid.IntRange(0, 3).Draw(t, "twice") > 0 {
-		job.Key = "" // most of these would be refused at once
+		job.Key = "" // most such plans would be rejected at once
 	}
-	kids := -1 // it works
+	width := -1 // a leaf
 	if depth > 0 && rapid.Bool().Draw(t, "finalizes") {
-		kids = rapid.IntRange(0, 3).Draw(t, "kids")
-		job.Round, job.Pending, job.Sealed = 1, kids, rapid.IntRange(0, 3).Draw(t, "open") > 0
+		width = rapid.IntRange(0, 3).Draw(t, "kids")
+		job.Round, job.Pending, job.Sealed = 1, width, rapid.IntRange(0, 3).Draw(t, "open") > 0
 	}
-	if (parent >= 0 || d.children || kids >= 0) && spec.onHeld == tree.Replace {
+	if (parent >= 0 || d.children || width >= 0) && spec.onHeld == tree.Replace {
 		spec.onHeld = tree.Ignore
 	}
 	n := tree.New(storetest.Task{}, options(spec, job)...)
 	job.begin(spec)
 	place := len(d.jobs)
 	d.specs, d.jobs, d.parents = append(d.specs, spec), append(d.jobs, job), append(d.parents, parent)
-	if kids >= 0 {
+	if width >= 0 {
 		n.Add()
 	}
-	for range kids {
+	for range width {
 		n.Add(m.draw(t, depth-1, d, place))
 	}
 	return n
 }
 
-// options say of a node what the model knows.
+// options returns the options of a node that matches the model.
 func options(spec *modelSpec, job *modelJob) []tree.Option {
 	all := []tree.Option{
 		tree.Queue(job.Queue), tree.OnDead(spec.policy), tree.MaxAttempts(spec.max), tree.OnLost(spec.onLost), tree.Priority(job.Priority),
-		tree.Tolerate(spec.tolerate), tree.TolerateRatio(spec.share),
+		tree.Tolerate(spec.tolerate), tree.TolerateRatio(spec.ratio),
 	}
 	if spec.later {
 		all = append(all, tree.Delay(time.Hour))
@@ -124,12 +124,12 @@ func (j *modelJob) begin(spec *modelSpec) {
 	}
 }
 
-// inTree says whether a node is inserted with its tree or not at all. A finalizer without children is alone.
+// inTree reports whether a node is inserted together with its tree or not at all. A childless finalizer is standalone.
 func (d *drawn) inTree(i int) bool {
 	return d.children || d.parents[i] >= 0 || d.jobs[i].Pending > 0
 }
 
-// refused expects that trees of which a node has the key of an earlier one are refused before anything is written, and no others.
+// refused requires that a plan is rejected if and only if a node in a tree repeats an earlier node's key, and reports which.
 func (d *drawn) refused(t *rapid.T, err error) bool {
 	taken := map[string]bool{}
 	for i, j := range d.jobs {
@@ -143,15 +143,15 @@ func (d *drawn) refused(t *rapid.T, err error) bool {
 	return false
 }
 
-// fate is what becomes of nodes whose keys live jobs hold.
-type fate struct {
-	held map[int]tree.ID // who holds the keys of nodes in trees
-	out  map[int]bool    // nodes of trees that are left out, with what is below them
-	node int             // the node for whose key all are refused; -1: none
+// conflicts describes the nodes whose keys are held by live jobs.
+type conflicts struct {
+	held map[int]tree.ID // by node in a tree, the holder of its key
+	out  map[int]bool    // skipped nodes, including descendants
+	node int             // the node whose key fails the whole insert, or -1
 }
 
-func (m *model) fate(d *drawn) *fate {
-	f := &fate{held: map[int]tree.ID{}, out: map[int]bool{}, node: -1}
+func (m *model) findConflicts(d *drawn) *conflicts {
+	f := &conflicts{held: map[int]tree.ID{}, out: map[int]bool{}, node: -1}
 	for i, j := range d.jobs {
 		holder := m.holder(j.Key)
 		if holder != nil && d.inTree(i) {
@@ -180,8 +180,9 @@ func (m *model) holder(key string) *modelJob {
 	return nil
 }
 
-// refused expects that all is refused if a key of a tree is held, and says so. below is the job that fans out, if one does.
-func (m *model) refused(t *rapid.T, f *fate, d *drawn, plan *tree.Plan, below tree.ID, err error) bool {
+// refused requires that the insert failed if a tree's key is held, and reports whether one is. below is the job that fans out, if
+// any.
+func (m *model) refused(t *rapid.T, f *conflicts, d *drawn, plan *tree.Plan, below tree.ID, err error) bool {
 	if f.node < 0 {
 		return false
 	}
@@ -191,13 +192,13 @@ func (m *model) refused(t *rapid.T, f *fate, d *drawn, plan *tree.Plan, below tr
 	return true
 }
 
-// behind says whether a job cannot start before another of its group has ended, which runs.
+// behind reports whether a job must wait for a running job of its group.
 func (m *model) behind(id, runs tree.ID) bool {
 	j, r := m.jobs[id], m.jobs[runs]
 	return r != nil && r.State == tree.Running && r.Group != "" && j.Group == r.Group && j.ID > r.ID && j.Closing == ""
 }
 
-// above says whether a job is another, or an ancestor of it.
+// above reports whether the job "is" is the job id or one of its ancestors.
 func (m *model) above(id, is tree.ID) bool {
 	for j := m.jobs[id]; j != nil; j = m.jobs[j.Parent] {
 		if j.ID == is {
@@ -207,9 +208,9 @@ func (m *model) above(id, is tree.ID) bool {
 	return false
 }
 
-// less is what was drawn without some nodes and, with them, all that is below them.
-func (d *drawn) less(out map[int]bool) *drawn {
-	rest, now := &drawn{children: d.children}, make([]int, len(d.jobs))
+// without returns the drawn nodes except those in out, which includes their descendants.
+func (d *drawn) without(out map[int]bool) *drawn {
+	remaining, now := &drawn{children: d.children}, make([]int, len(d.jobs))
 	for i, j := range d.jobs {
 		parent := d.parents[i]
 		if out[i] {
@@ -221,16 +222,16 @@ func (d *drawn) less(out map[int]bool) *drawn {
 		if parent >= 0 {
 			parent = now[parent]
 		}
-		now[i] = len(rest.jobs)
-		rest.specs, rest.jobs, rest.parents = append(rest.specs, d.specs[i]), append(rest.jobs, j), append(rest.parents, parent)
+		now[i] = len(remaining.jobs)
+		remaining.specs, remaining.jobs, remaining.parents = append(remaining.specs, d.specs[i]), append(remaining.jobs, j), append(remaining.parents, parent)
 	}
-	for i, j := range rest.jobs {
-		j.begin(rest.specs[i])
+	for i, j := range remaining.jobs {
+		j.begin(remaining.specs[i])
 	}
-	return rest
+	return remaining
 }
 
-// enter notes what was inserted: under a job, or as trees of their own.
+// enter adds inserted jobs to the model, under a parent or as new trees.
 func (m *machine) enter(ids []tree.ID, d *drawn, under *modelJob) {
 	for i, id := range ids {
 		j, spec := d.jobs[i], d.specs[i]
@@ -246,8 +247,8 @@ func (m *machine) enter(ids []tree.ID, d *drawn, under *modelJob) {
 	}
 }
 
-// graft notes what was inserted under a job, and answers how many children there are of it.
-func (m *machine) graft(t *rapid.T, d *drawn, under *modelJob) (children int) {
+// enterChildren adds the jobs inserted under a parent to the model, and returns the number of direct children.
+func (m *machine) enterChildren(t *rapid.T, d *drawn, under *modelJob) (children int) {
 	ids, err := m.QueryIDs(`SELECT id FROM coppice.jobs WHERE id > $1 ORDER BY id`, m.last())
 	require.NoError(t, err)
 	require.Len(t, ids, len(d.jobs))
@@ -267,9 +268,9 @@ func (m *machine) insertTrees(t *rapid.T) {
 	m.insertDrawn(t, m.someTrees(t, 1, 4, false))
 }
 
-// insertAgain inserts what has the key of a live job, one that stands alone more often than not.
-func (m *machine) insertAgain(t *rapid.T) {
-	held := m.some(func(j *modelJob) bool { return j.Key != "" && j.State.Live() })
+// insertDuplicate inserts nodes with the key of a live job, preferably a replaceable one.
+func (m *machine) insertDuplicate(t *rapid.T) {
+	held := m.filter(func(j *modelJob) bool { return j.Key != "" && j.State.Live() })
 	if len(held) == 0 || len(m.jobs) > 150 {
 		t.Skip("no key is held")
 	}
@@ -288,10 +289,10 @@ func (m *machine) insertDrawn(t *rapid.T, d *drawn) {
 	if d.refused(t, err) {
 		return
 	}
-	f := m.fate(d)
+	f := m.findConflicts(d)
 	var rows []store.Inserted
 	if m.keys > 0 && rapid.Bool().Draw(t, "in a transaction") {
-		// What is refused leaves the transaction as it was.
+		// A rejected insert leaves the transaction usable.
 		require.NoError(t, pgx.BeginFunc(m.T.Context(), m.DB.Pool, func(tx pgx.Tx) error {
 			rows, err = m.InsertTx(m.T.Context(), store.PgxTx(tx), plan)
 			return nil
@@ -307,8 +308,8 @@ func (m *machine) insertDrawn(t *rapid.T, d *drawn) {
 	m.inserted(t, d, f, rows)
 }
 
-// inserted notes what became of each node, and expects that its row says so.
-func (m *machine) inserted(t *rapid.T, d *drawn, f *fate, rows []store.Inserted) {
+// inserted applies an insert to the model and compares the result of each node.
+func (m *machine) inserted(t *rapid.T, d *drawn, f *conflicts, rows []store.Inserted) {
 	held := map[string]tree.ID{} // keys that were held, or taken by an earlier node
 	newest := map[string]int{}   // of those that replace the holder of a key, the last
 	var twice []int              // nodes outside trees whose key was held
@@ -323,7 +324,7 @@ func (m *machine) inserted(t *rapid.T, d *drawn, f *fate, rows []store.Inserted)
 		switch {
 		case f.out[i]:
 			out[i] = true
-			if want[i].Skipped = true; d.specs[i].onHeld == tree.Skip { // others are left out for one above them
+			if want[i].Skipped = true; d.specs[i].onHeld == tree.Skip { // otherwise an ancestor was skipped
 				want[i].ID, want[i].Duplicate = f.held[i], f.held[i] != 0
 				want[i].Closing = f.held[i] != 0 && m.jobs[f.held[i]].Closing != ""
 			}
@@ -347,24 +348,24 @@ func (m *machine) inserted(t *rapid.T, d *drawn, f *fate, rows []store.Inserted)
 		require.Greater(t, id, last, "ids rise")
 		last = id
 	}
-	m.enter(ids, d.less(out), nil)
+	m.enter(ids, d.without(out), nil)
 	for _, i := range twice {
 		if n, is := newest[d.jobs[i].Key]; is && n == i {
 			want[i].Replaced = m.replace(want[i].ID, d.jobs[i], d.specs[i])
 		}
 	}
-	for i := range want { // since when a parent is held up is not the model's
+	for i := range want { // the model does not track stall times
 		want[i].Stalled = rows[i].Stalled
 	}
 	require.Equal(t, want, rows)
 }
 
-// replaceable says whether the job has not begun, or waits to be tried again.
+// replaceable reports whether the job has not begun, or waits to be tried again.
 func (j *modelJob) replaceable() bool {
 	return (j.State == tree.Ready || j.State == tree.Scheduled) && j.Round == 0 && j.Closing == ""
 }
 
-// replace lets a job begin anew as another insert says.
+// replace resets a job to the options of a newer insert.
 func (m *model) replace(id tree.ID, by *modelJob, spec *modelSpec) bool {
 	j := m.jobs[id]
 	if !j.replaceable() {

@@ -8,7 +8,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// modelJob is a job as the model has it: the columns that the protocols decide about.
+// modelJob holds the columns of a job that the protocols determine.
 type modelJob struct {
 	ID         tree.ID
 	Parent     tree.ID
@@ -21,7 +21,7 @@ type modelJob struct {
 	Queue      string
 	Group      string
 	Limit      string
-	Key        string // its dedup key; of one that has ended or is dead, the one that it had
+	Key        string // its dedup key, or the one that it had while live
 	Seq        int64
 	Worker     tree.WorkerID // of a live job
 	Attempt    int
@@ -32,7 +32,7 @@ type modelJob struct {
 	Completed  int
 	Dead       int
 	Cancelled  int
-	Results    int  // kept for it
+	Results    int  // results stored for it
 	Deadline   bool // it has one
 	Progress   float32
 	Checkpoint string
@@ -40,34 +40,34 @@ type modelJob struct {
 
 // modelSpec is what does not change, unless another insert replaces the job.
 type modelSpec struct {
-	policy   tree.DeadPolicy
-	tolerate int
-	share    float64
-	max      int
-	onLost   tree.LostPolicy
-	later    bool // its own due time has not come: as a leaf it is scheduled, as a finalizer it will be
-	root     tree.ID
-	onHeld   tree.DuplicatePolicy
-	begun    int64 // the claim under which its start was noted last
-	ahead    bool  // the newest claim was made ahead of free slots
+	policy     tree.DeadPolicy
+	tolerate   int
+	ratio      float64
+	max        int
+	onLost     tree.LostPolicy
+	later      bool // not yet due: a leaf is scheduled, and a finalizer will be
+	root       tree.ID
+	onHeld     tree.DuplicatePolicy
+	begun      int64 // the last claim whose start was recorded
+	prefetched bool  // the latest claim was prefetched
 }
 
 // model is a store in memory, without SQL and without concurrency.
 type model struct {
-	jobs   map[tree.ID]*modelJob
-	specs  map[tree.ID]*modelSpec
-	old    []store.Claim // every claim that was ever made
-	paused map[string]bool
-	limits map[string]modelLimit // by key
-	most   map[string]int        // of each queue that is limited, how many of its jobs may run
+	jobs       map[tree.ID]*modelJob
+	specs      map[tree.ID]*modelSpec
+	old        []store.Claim // every claim that was ever made
+	paused     map[string]bool
+	limits     map[string]modelLimit // by key
+	maxRunning map[string]int        // the maximum of running jobs, by queue
 }
 
 func newModel() *model {
-	return &model{jobs: map[tree.ID]*modelJob{}, specs: map[tree.ID]*modelSpec{}, paused: map[string]bool{}, limits: map[string]modelLimit{}, most: map[string]int{}}
+	return &model{jobs: map[tree.ID]*modelJob{}, specs: map[tree.ID]*modelSpec{}, paused: map[string]bool{}, limits: map[string]modelLimit{}, maxRunning: map[string]int{}}
 }
 
-// some lists jobs in id order, and asks each of want in that order.
-func (m *model) some(want ...func(*modelJob) bool) []*modelJob {
+// filter returns the jobs that satisfy all predicates, which it calls in id order.
+func (m *model) filter(want ...func(*modelJob) bool) []*modelJob {
 	var out []*modelJob
 	for _, id := range slices.Sorted(maps.Keys(m.jobs)) {
 		if !slices.ContainsFunc(want, func(f func(*modelJob) bool) bool { return !f(m.jobs[id]) }) {
@@ -78,10 +78,10 @@ func (m *model) some(want ...func(*modelJob) bool) []*modelJob {
 }
 
 func (m *model) inState(s tree.State) []*modelJob {
-	return m.some(func(j *modelJob) bool { return j.State == s })
+	return m.filter(func(j *modelJob) bool { return j.State == s })
 }
 
-// settle ends one attempt and answers false when the claim is lost.
+// settle ends one attempt and returns false when the claim is lost.
 func (m *model) settle(w tree.WorkerID, e *store.Ending) bool {
 	j := m.jobs[e.ID]
 	if j == nil || j.State != tree.Running || j.Worker != w || j.Seq != e.Seq {
@@ -92,7 +92,7 @@ func (m *model) settle(w tree.WorkerID, e *store.Ending) bool {
 		return true
 	}
 	if e.End == store.EndStopped {
-		return false // nobody asked it to stop
+		return false // no stop was requested
 	}
 	j.Worker = 0
 	switch e.End {
@@ -118,21 +118,21 @@ func (m *model) settle(w tree.WorkerID, e *store.Ending) bool {
 	if p := m.jobs[j.Parent]; p != nil && e.Result != nil && j.State == tree.Completed {
 		p.Results++
 	}
-	m.left(j)
+	m.updateParent(j)
 	return true
 }
 
-// end ends a job as a closing says.
+// end ends a terminating job.
 func (m *model) end(j *modelJob, closing string) {
 	j.Worker, j.State = 0, tree.Dead
 	if closing == string(tree.Cancelled) {
 		j.State = tree.Cancelled
 	}
-	m.left(j)
+	m.updateParent(j)
 }
 
-// left lets a job's parent move on.
-func (m *model) left(j *modelJob) {
+// updateParent updates the parent of a job that has ended.
+func (m *model) updateParent(j *modelJob) {
 	if j.State != tree.Dead {
 		j.Results = 0
 	}
@@ -148,30 +148,30 @@ func (m *model) left(j *modelJob) {
 		p.Cancelled++
 	case tree.Dead:
 		p.Dead++
-		if spec := m.specs[p.ID]; p.Sealed || spec.share == 0 {
-			m.giveUp(p)
+		if spec := m.specs[p.ID]; p.Sealed || spec.ratio == 0 {
+			m.failFast(p)
 		}
 	}
 	m.open(p)
 }
 
-// tolerates says whether the dead among a finalizer's children count as settled.
+// tolerates reports whether the dead among a finalizer's children count as settled.
 func (s *modelSpec) tolerates(p *modelJob) bool {
-	return s.policy == tree.Proceed || p.Dead <= s.tolerate || float64(p.Dead) <= s.share*float64(p.Pending+p.Completed+p.Dead+p.Cancelled)
+	return s.policy == tree.Proceed || p.Dead <= s.tolerate || float64(p.Dead) <= s.ratio*float64(p.Pending+p.Completed+p.Dead+p.Cancelled)
 }
 
-// giveUp closes a finalizer that fails with its children, if too many have died.
-func (m *model) giveUp(p *modelJob) {
+// failFast starts to terminate a finalizer with the Fail policy if too many of its children have died.
+func (m *model) failFast(p *modelJob) {
 	if spec := m.specs[p.ID]; spec.policy == tree.Fail && p.State == tree.Waiting && p.Closing == "" && !spec.tolerates(p) {
 		p.Closing = string(tree.ReasonFailFast)
 	}
 }
 
-// sweep ends what can end below and at the closing finalizers of a tree, and marks what cannot.
-func (m *model) sweep(root tree.ID) {
+// cascade ends the terminating jobs of a tree and their descendants, and flags those that cannot end yet.
+func (m *model) cascade(root tree.ID) {
 	for again := true; again; {
 		again = false
-		for _, j := range m.some(func(j *modelJob) bool { return j.State.Live() && m.specs[j.ID].root == root }) {
+		for _, j := range m.filter(func(j *modelJob) bool { return j.State.Live() && m.specs[j.ID].root == root }) {
 			closing := j.Closing
 			if p := m.jobs[j.Parent]; closing == "" && p != nil && p.State.Live() {
 				closing = p.Closing
@@ -191,7 +191,7 @@ func (m *model) sweep(root tree.ID) {
 // reach lists the live jobs of a scope, in id order.
 func (m *model) reach(id tree.ID, scope store.Scope) []*modelJob {
 	in := map[tree.ID]bool{id: true}
-	return m.some(func(*modelJob) bool { return true }, func(j *modelJob) bool {
+	return m.filter(func(*modelJob) bool { return true }, func(j *modelJob) bool {
 		if scope == store.ScopeBranch && in[j.Parent] {
 			in[j.ID] = true
 		}
@@ -211,13 +211,15 @@ func (m *model) open(p *modelJob) {
 	}
 }
 
-// isLast says of a running job that it will not run again if its worker is lost, once it has begun.
+// isLast reports whether a running job, once started, will not run again if its worker is lost.
 func (m *model) isLast(j *modelJob) bool {
 	return j.Attempt >= m.specs[j.ID].max || m.specs[j.ID].onLost == tree.LostDeadLetter
 }
 
-// mustBegin says of a running job whether its start is noted.
-func (m *model) mustBegin(j *modelJob) bool { return m.isLast(j) || m.specs[j.ID].ahead && j.Lost > 0 }
+// mustBegin reports whether the start of a running job must be recorded.
+func (m *model) mustBegin(j *modelJob) bool {
+	return m.isLast(j) || m.specs[j.ID].prefetched && j.Lost > 0
+}
 
 // lose takes back what a worker holds, as a rescue does.
 func (m *model) lose(w tree.WorkerID) {
@@ -227,7 +229,7 @@ func (m *model) lose(w tree.WorkerID) {
 		}
 		e := store.Ending{Fence: store.Fence{ID: j.ID, Seq: j.Seq}, End: store.EndRetry}
 		switch spec := m.specs[j.ID]; {
-		case m.mustBegin(j) && spec.begun != j.Seq, !m.mustBegin(j) && spec.ahead:
+		case m.mustBegin(j) && spec.begun != j.Seq, !m.mustBegin(j) && spec.prefetched:
 			e.End = store.EndReleased
 		case m.isLast(j):
 			e.End = store.EndDead

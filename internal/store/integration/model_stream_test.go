@@ -10,11 +10,11 @@ import (
 
 // The steps of the model test that add children to open jobs.
 
-// anyJob draws a job, open ones more often than their number would have it.
+// anyJob draws a job, with a bias toward open ones.
 func (m *machine) anyJob(t *rapid.T) *modelJob {
-	all := m.some(func(*modelJob) bool { return true })
+	all := m.filter(func(*modelJob) bool { return true })
 	if rapid.IntRange(0, 3).Draw(t, "open one") > 0 {
-		all = m.some((*modelJob).open)
+		all = m.filter((*modelJob).open)
 	}
 	if len(all) == 0 {
 		t.Skip("there is none")
@@ -22,7 +22,7 @@ func (m *machine) anyJob(t *rapid.T) *modelJob {
 	return rapid.SampledFrom(all).Draw(t, "job")
 }
 
-// open says whether the job takes more children.
+// open reports whether the job takes more children.
 func (j *modelJob) open() bool { return j.State == tree.Waiting && !j.Sealed && j.Closing == "" }
 
 func (m *machine) addSome(t *rapid.T) {
@@ -42,12 +42,12 @@ func (m *machine) addSome(t *rapid.T) {
 		require.Equal(t, j.State, refused.State)
 		return
 	}
-	f := m.fate(d)
+	f := m.findConflicts(d)
 	if m.refused(t, f, d, plan, j.ID, err) {
 		return
 	}
 	require.NoError(t, err)
-	made := m.graft(t, d.less(f.out), j)
+	made := m.enterChildren(t, d.without(f.out), j)
 	require.Equal(t, made, got.Made)
 	require.Equal(t, len(d.nodes), got.Made+got.Skipped)
 	var ids []tree.ID
@@ -66,10 +66,10 @@ func (m *machine) sealSome(t *rapid.T) {
 	switch {
 	case j.open():
 		j.Sealed = true
-		m.giveUp(j)
+		m.failFast(j)
 		m.open(j)
 		if j.Closing != "" {
-			m.sweep(m.specs[j.ID].root)
+			m.cascade(m.specs[j.ID].root)
 		}
 		require.NoError(t, err)
 	case j.State.Live() && j.Sealed, j.State == tree.Completed:
@@ -80,8 +80,8 @@ func (m *machine) sealSome(t *rapid.T) {
 	}
 }
 
-// giveUpSome lets the time of an open job run out. One that is held stays, and has its time again when it is released.
-func (m *machine) giveUpSome(t *rapid.T) {
+// expireSeal expires the seal timeout of an open job. A held job stays, and its timeout restarts when it is released.
+func (m *machine) expireSeal(t *rapid.T) {
 	j := m.anyJob(t)
 	if !j.open() {
 		t.Skip("it is not open")

@@ -18,7 +18,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// modelSteps is how many steps the model test takes: COPPICE_MODEL_STEPS, or as many as fit into the suite.
+// modelSteps returns the number of steps of the model test: COPPICE_MODEL_STEPS, or as many as fit into the suite.
 func modelSteps() int {
 	if steps, err := strconv.Atoi(os.Getenv("COPPICE_MODEL_STEPS")); err == nil {
 		return steps
@@ -26,13 +26,13 @@ func modelSteps() int {
 	if testing.Short() {
 		return 2_000
 	}
-	return 13_400 // and half as many in TestEveryStepWithDeadLettersIsTheModels: 20,000 together
+	return 13_400 // plus half as many in the model of dead letters: 20,000 together
 }
 
-// machines is on how many databases, side by side, a test takes its steps.
+// machines is the number of databases on which a test runs in parallel.
 const machines = 2
 
-// newMachine returns the kit of the n-th machine. Every other one settles even small batches by location.
+// newMachine returns the fixture of the n-th machine. Every other one settles even small batches by location.
 func newMachine(t *testing.T, n int) *storetest.Fixture {
 	t.Helper()
 	k := storetest.New(t)
@@ -42,25 +42,24 @@ func newMachine(t *testing.T, n int) *storetest.Fixture {
 	return k
 }
 
-// takeSteps repeats a walk, which counts its steps, until there are enough. rapid asks for a hundred walks at a time: those that are too many
-// do nothing, but not when one has failed, for rapid then looks for the shortest that does. The machines of a test,
-// of which this is the n-th, take other walks.
+// takeSteps repeats a random walk until it has counted enough steps. rapid runs a hundred walks at a time, so surplus walks do
+// nothing, except after a failure, when rapid needs them for shrinking. Each machine n takes different walks.
 func takeSteps(t *testing.T, n, enough int, steps *int, walk func(*rapid.T)) {
 	t.Helper()
 	failed, seeded := false, os.Getenv(testdb.SeedEnv) != ""
 	for turn := n; *steps < enough; turn += machines {
 		rapid.Check(t, func(rt *rapid.T) {
-			if seeded { // each hundred would be the same, but for what is drawn before
+			if seeded { // with a fixed seed, every hundred walks would otherwise be the same
 				rapid.SliceOfN(rapid.Byte(), turn, turn).Draw(rt, "turn")
 			}
 			if *steps >= enough && !failed {
 				return
 			}
 			defer func() {
-				broke := recover() // of rapid's own kind, and no error, where it only gives the walk up
-				_, isError := broke.(error)
-				if failed = failed || isError || rt.Failed(); broke != nil {
-					panic(broke)
+				recovered := recover() // rapid abandons a walk by panicking with a value that is not an error
+				_, isError := recovered.(error)
+				if failed = failed || isError || rt.Failed(); recovered != nil {
+					panic(recovered)
 				}
 			}()
 			walk(rt)
@@ -69,9 +68,9 @@ func takeSteps(t *testing.T, n, enough int, steps *int, walk func(*rapid.T)) {
 	t.Log(*steps, "steps")
 }
 
-// TestEveryStepIsTheModels takes random steps on the store and on the model, compares all rows after each, and checks all
-// invariants after every fourth: what breaks one stays broken.
-func TestEveryStepIsTheModels(t *testing.T) {
+// This takes random steps on the store and on the model, and compares all rows after each. It checks the invariants only after every
+// fourth, since a violation persists.
+func TestStoreMatchesModel(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for n := range machines {
@@ -92,47 +91,47 @@ func walk(k *storetest.Fixture, t *rapid.T, steps *int) {
 	require.NoError(t, err)
 	m := &machine{Fixture: k, model: newModel(), steps: steps}
 	m.workers = []tree.WorkerID{k.Worker(), k.Worker()}
-	m.keys = rapid.IntRange(0, 3).Draw(t, "keys") // none, or one of so many jobs has each
+	m.keys = rapid.IntRange(0, 3).Draw(t, "keys") // 0 for no keys; otherwise one job in keys+1 has each kind of key
 	m.insertTrees(t)
 	if m.keys > 0 {
 		m.limitKey(t)
 	}
 	t.Repeat(map[string]func(*rapid.T){
-		"":          m.compare,
-		"insert":    m.insertTrees, // as often as it takes for the rest to have something to do
-		"insert 2":  m.insertTrees,
-		"insert 3":  m.insertTrees,
-		"again key": m.insertAgain,
-		"claim":     m.claimSome,
-		"claim 2":   m.claimSome,
-		"claim 3":   m.claimSome,
-		"claim 4":   m.claimSome,
-		"claim 5":   m.claimSome,
-		"settle":    m.settleSome,
-		"settle 2":  m.settleSome,
-		"settle 3":  m.settleSome,
-		"settle 4":  m.settleSome,
-		"again":     m.settleOld,
-		"time":      m.letTimePass,
-		"hold":      m.hold,
-		"cancel":    m.cancelSome,
-		"sweep":     m.sweepSome,
-		"fan out":   m.fanOutSome,
-		"fan out 2": m.fanOutSome,
-		"add":       m.addSome,
-		"seal":      m.sealSome,
-		"give up":   m.giveUpSome,
-		"deadline":  m.passDeadline,
-		"progress":  m.saveProgress,
-		"run now":   m.runNow,
-		"priority":  m.reprioritise,
-		"pause":     m.pause,
-		"rescue":    m.rescueOne,
-		"explain":   m.explainSome,
-		"limit":     m.limitKey,
-		"limit 2":   m.limitKey,
-		"limit q":   m.limitQueue,
-		"unpark":    m.unparkAll,
+		"":             m.compare,
+		"insert":       m.insertTrees, // repeated so that the other steps have work
+		"insert 2":     m.insertTrees,
+		"insert 3":     m.insertTrees,
+		"duplicate":    m.insertDuplicate,
+		"claim":        m.claimSome,
+		"claim 2":      m.claimSome,
+		"claim 3":      m.claimSome,
+		"claim 4":      m.claimSome,
+		"claim 5":      m.claimSome,
+		"settle":       m.settleSome,
+		"settle 2":     m.settleSome,
+		"settle 3":     m.settleSome,
+		"settle 4":     m.settleSome,
+		"stale":        m.settleStale,
+		"time":         m.letTimePass,
+		"hold":         m.hold,
+		"cancel":       m.cancelSome,
+		"cascade":      m.cascadeSome,
+		"fan out":      m.fanOutSome,
+		"fan out 2":    m.fanOutSome,
+		"add":          m.addSome,
+		"seal":         m.sealSome,
+		"seal timeout": m.expireSeal,
+		"deadline":     m.passDeadline,
+		"progress":     m.saveProgress,
+		"run now":      m.runNow,
+		"priority":     m.setPriority,
+		"pause":        m.pause,
+		"rescue":       m.rescueOne,
+		"explain":      m.explainSome,
+		"limit":        m.limitKey,
+		"limit 2":      m.limitKey,
+		"limit q":      m.limitQueue,
+		"unpark":       m.unparkAll,
 	})
 }
 
@@ -142,14 +141,14 @@ type machine struct {
 	*model
 	workers []tree.WorkerID
 	keys    int
-	again   string // the dedup key of what is drawn next
+	again   string // the dedup key of the next roots to be drawn
 	steps   *int
 }
 
 func queueOf(t *rapid.T) string { return rapid.SampledFrom([]string{"a", "b"}).Draw(t, "queue") }
 
-// anyEnding draws how a claim ends.
-func anyEnding(t *rapid.T, c *store.Claim) store.Ending {
+// drawOutcome draws how a claim ends.
+func drawOutcome(t *rapid.T, c *store.Claim) store.Ending {
 	end := rapid.SampledFrom([]store.End{
 		store.EndCompleted, store.EndCompleted, store.EndCompleted, store.EndCancelled, store.EndRetry, store.EndSnoozed, store.EndReleased, store.EndDead, store.EndDead, store.EndStopped,
 	}).Draw(t, "end")
@@ -187,12 +186,12 @@ func (m *machine) settleSome(t *rapid.T) {
 	w := rapid.SampledFrom(m.workers).Draw(t, "worker")
 	claims := m.current(w)
 	if len(claims) == 0 {
-		t.Skip("it holds nothing")
+		t.Skip("the worker has no claims")
 	}
 	n := rapid.IntRange(1, len(claims)).Draw(t, "batch")
 	batch := make([]store.Ending, n)
 	for i, c := range rapid.Permutation(claims).Draw(t, "order")[:n] {
-		batch[i] = anyEnding(t, c)
+		batch[i] = drawOutcome(t, c)
 	}
 	m.settleBoth(t, w, batch)
 }
@@ -209,8 +208,8 @@ func (m *machine) current(w tree.WorkerID) []*store.Claim {
 	return out
 }
 
-// settleOld settles claims of any age under any worker's name, once for each job.
-func (m *machine) settleOld(t *rapid.T) {
+// settleStale settles current or stale claims as any worker, at most one per job.
+func (m *machine) settleStale(t *rapid.T) {
 	if len(m.old) == 0 {
 		t.Skip("nothing was claimed")
 	}
@@ -221,14 +220,13 @@ func (m *machine) settleOld(t *rapid.T) {
 		c := &m.old[rapid.IntRange(0, len(m.old)-1).Draw(t, "claim")]
 		if !seen[c.ID] {
 			seen[c.ID] = true
-			batch = append(batch, anyEnding(t, c))
+			batch = append(batch, drawOutcome(t, c))
 		}
 	}
 	m.settleBoth(t, w, batch)
 }
 
-// letTimePass makes everything due that is scheduled, and every due time that finalizers still have to come. Each bucket gets a
-// token.
+// letTimePass makes all scheduled jobs and delayed finalizers due, and adds a token to each bucket.
 func (m *machine) letTimePass(t *rapid.T) {
 	m.refill()
 	m.Exec(`UPDATE coppice.jobs SET run_at = now() - interval '1 second' WHERE run_at > now() AND NOT held`)
@@ -238,7 +236,7 @@ func (m *machine) letTimePass(t *rapid.T) {
 		}
 	}
 	for _, queue := range []string{"a", "b"} {
-		// A claim of no kind at all promotes and takes nothing.
+		// A claim without kinds only promotes.
 		got, err := m.Claim(m.T.Context(), store.ClaimRequest{WorkerID: m.workers[0], Queue: queue, Limit: 1, Promote: true})
 		require.NoError(t, err)
 		require.Empty(t, got.Jobs)
@@ -260,7 +258,7 @@ func (m *machine) pause(t *rapid.T) {
 		ON CONFLICT (name) DO UPDATE SET paused_at = excluded.paused_at`, queue, m.paused[queue])
 }
 
-// rescueOne ends a worker's lease and takes back what it held; a new worker comes in its place.
+// rescueOne expires a worker's lease, rescues its jobs and registers a replacement.
 func (m *machine) rescueOne(t *rapid.T) {
 	i := rapid.IntRange(0, len(m.workers)-1).Draw(t, "worker")
 	m.ExpireLease(m.workers[i])
@@ -269,7 +267,7 @@ func (m *machine) rescueOne(t *rapid.T) {
 	m.workers[i] = m.Worker()
 }
 
-// compare holds every row against the model, and checks the invariants.
+// compare compares every row with the model, and checks the invariants.
 func (m *machine) compare(t *rapid.T) {
 	const columns = `j.id, coalesce(j.parent_id, 0), j.state, j.held, j.hold_below, coalesce(j.closing, ''), j.priority, j.sealed, j.queue, coalesce(j.group_key, ''), coalesce(j.limit_key, ''), coalesce(%s, ''), j.claim_seq, %s, j.attempt, j.snoozes, j.lost, j.round,
 		j.pending, j.completed, j.dead, j.cancelled, (SELECT count(*) FROM coppice.results r WHERE r.parent_id = j.id),
@@ -284,7 +282,7 @@ func (m *machine) compare(t *rapid.T) {
 	require.Len(t, got, len(m.jobs))
 	for _, row := range got {
 		want := *m.jobs[row.ID]
-		if !want.State.Live() { // what it was marked with depends on when a sweep came by; what it became is its state
+		if !want.State.Live() { // in an ended job, closing depends on the timing of the cascade
 			want.Closing, row.Closing = "", ""
 		}
 		if want != row {

@@ -17,7 +17,7 @@ import (
 
 // BenchmarkTreeOperations measures the time and client memory of every operation on one large tree:
 //
-//	go test ./store -run '^$' -bench TreeOperations -benchtime 1x
+//	go test ./internal/store/integration -run '^$' -bench TreeOperations -benchtime 1x
 //
 // The variables below replace the sizes with a comma-separated list, or with none if they are empty.
 func BenchmarkTreeOperations(b *testing.B) {
@@ -52,7 +52,7 @@ func benchmarkTree(b *testing.B, k *storetest.Fixture, shape storetest.TreeShape
 			var peak uint64
 			for range b.N {
 				if f == nil {
-					f = emptyFor(own, shape, size)
+					f = newScaleTree(own, shape, size)
 				}
 				f.Fixture = own
 				run := op.prepare(f)

@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestTheServersWorkIsLinearInTheSizeOfATree(t *testing.T) {
+func TestServerWorkIsLinearInTreeSize(t *testing.T) {
 	t.Parallel()
 	testspeed.Slow(t)
 	const small, factor = 25, 4
@@ -28,7 +28,7 @@ func TestTheServersWorkIsLinearInTheSizeOfATree(t *testing.T) {
 			// As a worker does. PostgreSQL 18 ignores enable_seqscan on a table with one partition, and scans it while it is small.
 			require.NoError(t, storetest.ErrorOf(k.EnsureHistory(t.Context())))
 			work := func(op treeOperation, size int) storetest.ServerWork {
-				f := emptyFor(k, c.shape, size)
+				f := newScaleTree(k, c.shape, size)
 				analyze := func(when string) {
 					if c.analyzed == when {
 						k.Exec(`ANALYZE coppice.jobs, coppice.dead_jobs, coppice.history, coppice.results, coppice.job_errors`)
@@ -53,7 +53,7 @@ func TestTheServersWorkIsLinearInTheSizeOfATree(t *testing.T) {
 	}
 }
 
-func TestPlansKeptFromAnEmptyQueueCloseATreeWithoutReadingOtherJobs(t *testing.T) {
+func TestCascadeWithPlansCachedOnEmptyQueueReadsNoOtherJobs(t *testing.T) {
 	t.Parallel()
 	const others = 3_000
 	k := storetest.New(t)
@@ -77,14 +77,14 @@ func TestPlansKeptFromAnEmptyQueueCloseATreeWithoutReadingOtherJobs(t *testing.T
 	require.Less(t, work.Rows, float64(others))
 }
 
-func TestClosingAChainCostsLessThanTenRestoresOfIt(t *testing.T) {
+func TestCancellingChainCostsLessThanTenRestores(t *testing.T) {
 	t.Parallel()
 	const depth = 150
 	k := storetest.New(t)
 	ops := treeChanges()
 	work := func(name string) storetest.ServerWork {
 		op := ops[slices.IndexFunc(ops, func(op treeOperation) bool { return op.name == name })]
-		return k.WorkOf(op.prepare(emptyFor(k, storetest.ChainShape(), depth)))
+		return k.WorkOf(op.prepare(newScaleTree(k, storetest.ChainShape(), depth)))
 	}
 	restore := work("restore")
 	for _, name := range []string{"cancel-tree", "fail-fast"} {

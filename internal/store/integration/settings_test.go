@@ -12,8 +12,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// oddPlanner lists planner settings that differ from PostgreSQL's defaults.
-func oddPlanner() []string {
+// unusualPlannerSettings lists planner settings that differ from PostgreSQL's defaults.
+func unusualPlannerSettings() []string {
 	return []string{
 		"enable_tidscan = off", "enable_indexscan = off", "enable_indexonlyscan = off", "enable_nestloop = off", "enable_material = off",
 		"enable_memoize = off", "enable_hashagg = off", "enable_incremental_sort = off", "enable_partition_pruning = off",
@@ -23,8 +23,8 @@ func oddPlanner() []string {
 	}
 }
 
-// TestPlansDoNotDependOnThePlannerSettingsOfTheDatabase compares the plans of what a worker and an operator send.
-func TestPlansDoNotDependOnThePlannerSettingsOfTheDatabase(t *testing.T) {
+// TestPlansIgnoreDatabasePlannerSettings compares the plans of what a worker and an operator send.
+func TestPlansIgnoreDatabasePlannerSettings(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -33,14 +33,14 @@ func TestPlansDoNotDependOnThePlannerSettingsOfTheDatabase(t *testing.T) {
 		root.Add(tree.New(storetest.Task{}))
 	}
 	id := k.MustInsert(root)[0]
-	s, scribe := k.WithRecorder()
+	s, recorder := k.WithRecorder()
 	recorded := &storetest.Fixture{Store: s, T: t, DB: k.DB}
 	claims := recorded.MustClaim(w, tree.DefaultQueue, 100)
-	endings := []store.Ending{storetest.Dead(&claims[0]), storetest.Failed(&claims[1])}
+	outcomes := []store.Ending{storetest.Dead(&claims[0]), storetest.Failed(&claims[1])}
 	for i := 2; i < len(claims); i++ {
-		endings = append(endings, storetest.Completed(&claims[i]))
+		outcomes = append(outcomes, storetest.Completed(&claims[i]))
 	}
-	recorded.MustSettle(w, endings...)
+	recorded.MustSettle(w, outcomes...)
 	recorded.MustJob(id)
 	_, _, err := s.DeadLetters(t.Context(), store.DeadFilter{}, store.DeadPage{})
 	require.NoError(t, err)
@@ -48,7 +48,7 @@ func TestPlansDoNotDependOnThePlannerSettingsOfTheDatabase(t *testing.T) {
 	require.NoError(t, err)
 
 	plans := func() (all []*storetest.Node) {
-		for _, st := range scribe.Sent {
+		for _, st := range recorder.Sent {
 			if len(st.Args) > 0 {
 				all = append(all, k.ExplainFixed(st, "force_generic_plan"))
 			}
@@ -57,21 +57,21 @@ func TestPlansDoNotDependOnThePlannerSettingsOfTheDatabase(t *testing.T) {
 	}
 	want := plans()
 	require.NotEmpty(t, want)
-	k.DB.Set(t, oddPlanner()...)
+	k.DB.Set(t, unusualPlannerSettings()...)
 	require.Equal(t, want, plans())
 }
 
-func TestAClaimReadsFewRowsWithoutTidScans(t *testing.T) {
+func TestClaimReadsFewRowsWithoutTidScans(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	k.DB.Set(t, "enable_tidscan = off")
-	s, scribe := k.WithRecorder()
+	s, recorder := k.WithRecorder()
 	require.Empty(t, (&storetest.Fixture{Store: s, T: t, DB: k.DB}).MustClaim(w, tree.DefaultQueue, 100)) // the connection keeps this plan
 	k.Exec(`INSERT INTO coppice.jobs (id, root_id, state, queue, kind, args)
 		SELECT n, n, 'ready', 'default', 'task', '{}' FROM generate_series(1, 5000) n`)
 
-	claim := scribe.Sent[1 : len(scribe.Sent)-1] // without BEGIN and COMMIT
+	claim := recorder.Sent[1 : len(recorder.Sent)-1] // without BEGIN and COMMIT
 	tx, err := s.Pool().Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tx.Rollback(context.Background())) }()
@@ -86,13 +86,13 @@ func TestAClaimReadsFewRowsWithoutTidScans(t *testing.T) {
 	require.Less(t, read, 1000)
 }
 
-func TestTheCallersSettingsAreLeftAsTheyWere(t *testing.T) {
+func TestCallersSettingsAreUnchanged(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
 	id := k.MustInsert(tree.New(storetest.Task{}))[0]
 	k.MustSettle(w, storetest.Dead(&k.MustClaim(w, tree.DefaultQueue, 1)[0]))
-	k.DB.Set(t, append(oddPlanner(), "datestyle = 'SQL, DMY'", "timezone = 'Asia/Kathmandu'", "array_nulls = off")...)
+	k.DB.Set(t, append(unusualPlannerSettings(), "datestyle = 'SQL, DMY'", "timezone = 'Asia/Kathmandu'", "array_nulls = off")...)
 	pool := k.DB.NewPool(t, "&default_query_exec_mode=exec")
 	s, err := store.New(pool, k.DB.Schema)
 	require.NoError(t, err)

@@ -10,9 +10,8 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// TestACheckIsPlannedForAllThatItCountsHoweverFewRowsItIsToName : a plan that is quick for the first rows alone took a minute for the thirty
-// thousand that it went through.
-func TestACheckIsPlannedForAllThatItCountsHoweverFewRowsItIsToName(t *testing.T) {
+// A check counts all violations. A plan optimized for the first rows is very slow at that.
+func TestCheckPlanDoesNotDependOnRowLimit(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.NewSparse(t)
@@ -32,7 +31,7 @@ func TestACheckIsPlannedForAllThatItCountsHoweverFewRowsItIsToName(t *testing.T)
 	require.Equal(t, shapes[store.MaxCheckRows], shapes[1])
 }
 
-// explainEach explains the statements with parameters, each as it is planned with them.
+// explainEach returns the custom plan of each statement that has parameters.
 func explainEach(k *storetest.Fixture, sent []storetest.Statement) map[string]*storetest.Node {
 	k.T.Helper()
 	plans := map[string]*storetest.Node{}

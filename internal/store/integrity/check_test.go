@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestCheckFindsNothingInAGoodForest(t *testing.T) {
+func TestCheckPassesValidForest(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	testcheck.AssertInvariants(t, f.Store)
@@ -24,12 +24,12 @@ func TestCheckFindsNothingInAGoodForest(t *testing.T) {
 	require.False(t, report.At.IsZero())
 }
 
-// finds damages a good forest and expects exactly one finding, in one row, and that a repair mends it, once.
-func finds(t *testing.T, damage string, invariant store.Invariant, want store.Offender) {
+// requireFinding damages a valid forest, and requires exactly one finding of one row, which one repair fixes.
+func requireFinding(t *testing.T, corruption string, invariant store.Invariant, want store.Offender) {
 	t.Helper()
 	t.Parallel()
 	f := storetest.NewForest(t)
-	f.Exec(damage)
+	f.Exec(corruption)
 	report, err := f.Check(t.Context(), store.CheckOptions{History: true})
 	require.NoError(t, err)
 	require.Len(t, report.Findings, 1, report.String())
@@ -39,199 +39,199 @@ func finds(t *testing.T, damage string, invariant store.Invariant, want store.Of
 	require.EqualValues(t, 1, got.Total, report.String())
 	require.Equal(t, []store.Offender{want}, got.Rows)
 
-	mended, err := f.Repair(t.Context(), store.By{Actor: "test"})
+	repaired, err := f.Repair(t.Context(), store.By{Actor: "test"})
 	require.NoError(t, err)
 	report, err = f.Check(t.Context(), store.CheckOptions{History: true})
 	require.NoError(t, err)
-	if invariant == store.TwoPlaces || invariant == store.HistoryTwice { // nobody can tell what was right
+	if invariant == store.TwoPlaces || invariant == store.HistoryTwice { // the correct state is unknown
 		require.Len(t, report.Findings, 1, report.String())
 		require.Equal(t, []store.Offender{want}, report.Findings[0].Rows, "left as it was")
 		return
 	}
 	require.True(t, report.OK(), report.String())
-	t.Log(mended)
+	t.Log(repaired)
 	again, err := f.Repair(t.Context(), store.By{Actor: "test"})
 	require.NoError(t, err)
 	require.Empty(t, again)
 }
 
-func TestCheckFindsAPendingThatIsNotTheLiveChildren(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET pending = 3 WHERE id = 1`,
+func TestCheckFindsWrongPendingCount(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET pending = 3 WHERE id = 1`,
 		store.PendingCount, store.Offender{Job: 1, RootID: 1, Detail: "pending is 3, live children are 2"})
 }
 
-func TestCheckFindsAPendingWithoutAnyChild(t *testing.T) {
-	finds(t, `UPDATE {s}.dead_jobs SET pending = 1 WHERE id = 84`,
+func TestCheckFindsPendingCountWithoutChildren(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.dead_jobs SET pending = 1 WHERE id = 84`,
 		store.PendingCount, store.Offender{Job: 84, RootID: 84, Detail: "pending is 1, live children are 0"})
 }
 
-func TestCheckFindsADeadThatIsNotTheDeadChildren(t *testing.T) {
-	finds(t, `UPDATE {s}.dead_jobs SET dead = 0 WHERE id = 40`,
+func TestCheckFindsWrongDeadCount(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.dead_jobs SET dead = 0 WHERE id = 40`,
 		store.DeadCount, store.Offender{Job: 40, RootID: 40, Detail: "dead is 0, dead children are 1"})
 }
 
-func TestCheckFindsAFinalizerThatIsReadyTooEarly(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET state = 'ready' WHERE id = 10`, store.ClosedGate, store.Offender{
+func TestCheckFindsPrematurelyReadyFinalizer(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET state = 'ready' WHERE id = 10`, store.ClosedGate, store.Offender{
 		Job: 10, RootID: 10,
 		Detail: "it is ready in round 1, with pending 1 and 0 of 0 settled children dead; on_dead is wait, sealed",
 	})
 }
 
-func TestCheckFindsAFinalizerThatRunsAlthoughAChildIsDead(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET tolerate_count = 0 WHERE id = 22`, store.ClosedGate, store.Offender{
+func TestCheckFindsRunningFinalizerWithDeadChild(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET tolerate_count = 0 WHERE id = 22`, store.ClosedGate, store.Offender{
 		Job: 22, RootID: 22,
 		Detail: "it is running in round 1, with pending 0 and 1 of 1 settled children dead; on_dead is wait, sealed",
 	})
 }
 
-func TestCheckFindsAFinalizerThatBacksOffAlthoughTooManyChildrenAreDead(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET tolerate_ratio = 0.49 WHERE id = 24`, store.ClosedGate, store.Offender{
+func TestCheckFindsScheduledFinalizerWithTooManyDeadChildren(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET tolerate_ratio = 0.49 WHERE id = 24`, store.ClosedGate, store.Offender{
 		Job: 24, RootID: 24,
 		Detail: "it is scheduled in round 1, with pending 0 and 1 of 2 settled children dead; on_dead is wait, sealed",
 	})
 }
 
-func TestCheckFindsAParentThatIsReadyWithoutASeal(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET state = 'ready' WHERE id = 50`, store.ClosedGate, store.Offender{
+func TestCheckFindsReadyUnsealedParent(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET state = 'ready' WHERE id = 50`, store.ClosedGate, store.Offender{
 		Job: 50, RootID: 50,
 		Detail: "it is ready in round 1, with pending 0 and 0 of 0 settled children dead; on_dead is wait, not sealed",
 	})
 }
 
-func TestCheckFindsAStuckFinalizer(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET sealed = true WHERE id = 50`, store.StuckFinalizer, store.Offender{
+func TestCheckFindsStuckFinalizer(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET sealed = true WHERE id = 50`, store.StuckFinalizer, store.Offender{
 		Job: 50, RootID: 50,
 		Detail: "it is waiting in round 1, with pending 0 and 0 of 0 settled children dead; on_dead is wait, sealed",
 	})
 }
 
-func TestCheckFindsAFinalizerThatIsStuckAlthoughItsPolicyProceeds(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET state = 'waiting' WHERE id = 20`, store.StuckFinalizer, store.Offender{
+func TestCheckFindsStuckFinalizerWithProceedPolicy(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET state = 'waiting' WHERE id = 20`, store.StuckFinalizer, store.Offender{
 		Job: 20, RootID: 20,
 		Detail: "it is waiting in round 1, with pending 0 and 1 of 2 settled children dead; on_dead is proceed, sealed",
 	})
 }
 
-func TestCheckFindsAChildWithoutItsParent(t *testing.T) {
-	finds(t, `DELETE FROM {s}.jobs WHERE id = 60`,
+func TestCheckFindsChildWithoutItsParent(t *testing.T) {
+	requireFinding(t, `DELETE FROM {s}.jobs WHERE id = 60`,
 		store.MissingParent, store.Offender{Job: 61, RootID: 60, Detail: "parent 60 is neither live nor dead"})
 }
 
 func TestCheckFindsResultsWithoutTheirParent(t *testing.T) {
-	finds(t, `INSERT INTO {s}.results VALUES (70, 72, 1, 'k', NULL, '1'), (70, 73, 1, 'k', NULL, '1')`,
+	requireFinding(t, `INSERT INTO {s}.results VALUES (70, 72, 1, 'k', NULL, '1'), (70, 73, 1, 'k', NULL, '1')`,
 		store.StrayResult, store.Offender{Job: 70, Detail: "2 results are kept for it, but it is neither live nor dead"})
 }
 
-func TestCheckFindsAResultOfAJobThatRuns(t *testing.T) {
-	finds(t, `INSERT INTO {s}.results VALUES (1, 3, 1, 'k', NULL, '1')`,
+func TestCheckFindsResultOfAJobThatRuns(t *testing.T) {
+	requireFinding(t, `INSERT INTO {s}.results VALUES (1, 3, 1, 'k', NULL, '1')`,
 		store.EarlyResult, store.Offender{Job: 3, RootID: 1, Detail: "parent 1 has its result, but it is running"})
 }
 
-func TestCheckFindsAJobThatIsLiveAndDead(t *testing.T) {
-	finds(t, `INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, args) VALUES (80, 80, 'dead', 'k', 'q', 'lost', '1')`,
+func TestCheckFindsJobThatIsLiveAndDead(t *testing.T) {
+	requireFinding(t, `INSERT INTO {s}.dead_jobs (id, root_id, state, kind, queue, reason, args) VALUES (80, 80, 'dead', 'k', 'q', 'lost', '1')`,
 		store.TwoPlaces, store.Offender{Job: 80, RootID: 80, Detail: "it is live and in the dead-letter queue"})
 }
 
-func TestCheckFindsALiveJobInTheHistory(t *testing.T) {
-	finds(t, `INSERT INTO {s}.history (id, root_id, state, kind, queue, args) VALUES (80, 80, 'completed', 'k', 'q', '1')`,
+func TestCheckFindsLiveJobInTheHistory(t *testing.T) {
+	requireFinding(t, `INSERT INTO {s}.history (id, root_id, state, kind, queue, args) VALUES (80, 80, 'completed', 'k', 'q', '1')`,
 		store.TwoPlaces, store.Offender{Job: 80, RootID: 80, Detail: "it is ready and, as completed, in the history"})
 }
 
-func TestCheckFindsADeadJobInTheHistory(t *testing.T) {
-	finds(t, `INSERT INTO {s}.history (id, root_id, state, kind, queue, args) VALUES (84, 84, 'cancelled', 'k', 'q', '1')`,
+func TestCheckFindsDeadJobInTheHistory(t *testing.T) {
+	requireFinding(t, `INSERT INTO {s}.history (id, root_id, state, kind, queue, args) VALUES (84, 84, 'cancelled', 'k', 'q', '1')`,
 		store.TwoPlaces, store.Offender{Job: 84, RootID: 84, Detail: "it is dead and, as cancelled, in the history"})
 }
 
-func TestCheckFindsAJobThatCompletedTwice(t *testing.T) {
-	finds(t, `INSERT INTO {s}.history (id, root_id, state, kind, queue, args) VALUES (83, 83, 'completed', 'k', 'q', '1')`,
+func TestCheckFindsJobThatCompletedTwice(t *testing.T) {
+	requireFinding(t, `INSERT INTO {s}.history (id, root_id, state, kind, queue, args) VALUES (83, 83, 'completed', 'k', 'q', '1')`,
 		store.HistoryTwice, store.Offender{Job: 83, Detail: "it is there 2 times"})
 }
 
-func TestCheckFindsARunningJobWithoutAWorker(t *testing.T) {
-	finds(t, `ALTER TABLE {s}.jobs DROP CONSTRAINT jobs_worker; UPDATE {s}.jobs SET worker_id = NULL WHERE id = 3`,
+func TestCheckFindsRunningJobWithoutAWorker(t *testing.T) {
+	requireFinding(t, `ALTER TABLE {s}.jobs DROP CONSTRAINT jobs_worker; UPDATE {s}.jobs SET worker_id = NULL WHERE id = 3`,
 		store.RunningWorker, store.Offender{Job: 3, RootID: 1, Detail: "it is running and names no worker"})
 }
 
-func TestCheckFindsAReadyJobWithAWorker(t *testing.T) {
-	finds(t, `ALTER TABLE {s}.jobs DROP CONSTRAINT jobs_worker; UPDATE {s}.jobs SET worker_id = 7 WHERE id = 2`,
+func TestCheckFindsReadyJobWithAWorker(t *testing.T) {
+	requireFinding(t, `ALTER TABLE {s}.jobs DROP CONSTRAINT jobs_worker; UPDATE {s}.jobs SET worker_id = 7 WHERE id = 2`,
 		store.RunningWorker, store.Offender{Job: 2, RootID: 1, Detail: "it is ready and names worker 7"})
 }
 
-func TestCheckFindsAWorkerWithoutARow(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET worker_id = 8 WHERE id = 3`,
+func TestCheckFindsWorkerWithoutARow(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET worker_id = 8 WHERE id = 3`,
 		store.MissingWorker, store.Offender{Job: 3, RootID: 1, Detail: "worker 8 has no row"})
 }
 
-func TestCheckFindsADedupKeyOfADeadLetter(t *testing.T) {
-	finds(t, `ALTER TABLE {s}.dead_jobs DROP CONSTRAINT dead_jobs_state; UPDATE {s}.dead_jobs SET dedup_key = 'd' WHERE id = 84`,
+func TestCheckFindsDedupKeyOfADeadLetter(t *testing.T) {
+	requireFinding(t, `ALTER TABLE {s}.dead_jobs DROP CONSTRAINT dead_jobs_state; UPDATE {s}.dead_jobs SET dedup_key = 'd' WHERE id = 84`,
 		store.DeadDedupKey, store.Offender{Job: 84, RootID: 84, Detail: "it holds the dedup key 'd'"})
 }
 
-func TestCheckFindsARootThatNamesAnotherTree(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET root_id = 10 WHERE id = 80`,
+func TestCheckFindsRootThatNamesAnotherTree(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET root_id = 10 WHERE id = 80`,
 		store.Lineage, store.Offender{Job: 80, RootID: 10, Detail: "it is a root, but names tree 10"})
 }
 
-func TestCheckFindsAChildOfAnotherTreeThanItsParent(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET root_id = 1 WHERE id = 12`,
+func TestCheckFindsChildOfAnotherTreeThanItsParent(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET root_id = 1 WHERE id = 12`,
 		store.Lineage, store.Offender{Job: 12, RootID: 1, Detail: "it is of tree 1, its parent 11 of tree 10"})
 }
 
-// TestNobodyCanBendATreeIntoARing is about people with psql: a statement that walks up or down a ring has no end.
-func TestNobodyCanBendATreeIntoARing(t *testing.T) {
+// A cycle made by a manual update would make recursive queries run forever.
+func TestSchemaRejectsParentCycles(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
-	for damage, constraint := range map[string]string{
+	for corruption, constraint := range map[string]string{
 		`UPDATE {s}.jobs SET parent_id = id WHERE id = 12`:      "jobs_parent",
 		`UPDATE {s}.jobs SET parent_id = 12 WHERE id = 10`:      "jobs_parent",
 		`UPDATE {s}.dead_jobs SET parent_id = 41 WHERE id = 40`: "dead_jobs_parent",
 		`UPDATE {s}.history SET parent_id = id WHERE id = 4`:    "history_parent",
 	} {
-		_, err := f.Pool().Exec(t.Context(), f.SQL(damage))
+		_, err := f.Pool().Exec(t.Context(), f.SQL(corruption))
 		require.ErrorContains(t, err, constraint)
 	}
 }
 
-func TestCheckFindsANegativeCounter(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET cancelled = -1 WHERE id = 10`, store.NegativeCount, store.Offender{
+func TestCheckFindsNegativeCounter(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET cancelled = -1 WHERE id = 10`, store.NegativeCount, store.Offender{
 		Job: 10, RootID: 10,
 		Detail: "pending 1, completed 0, dead 0, cancelled -1, removed 0, attempt 0, lost 0, snoozes 0, round 1, claim_seq 0",
 	})
 }
 
-func TestCheckFindsALeafThatWaits(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET state = 'waiting' WHERE id = 80`,
+func TestCheckFindsLeafThatWaits(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET state = 'waiting' WHERE id = 80`,
 		store.WaitingLeaf, store.Offender{Job: 80, RootID: 80, Detail: "it waits in round 0, from which nothing wakes it"})
 }
 
-func TestCheckFindsAReadyJobThatCloses(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET closing = 'fail_fast' WHERE id = 80`,
+func TestCheckFindsReadyJobThatIsTerminating(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET closing = 'fail_fast' WHERE id = 80`,
 		store.ClosingState, store.Offender{Job: 80, RootID: 80, Detail: "it is ready and closing as fail_fast"})
 }
 
-func TestCheckFindsAJobThatGotAwayInTheMiddleOfAStep(t *testing.T) {
-	finds(t, `UPDATE {s}.jobs SET effect = 'pay' WHERE id = 80`,
+func TestCheckFindsReadyJobWithStepInFlight(t *testing.T) {
+	requireFinding(t, `UPDATE {s}.jobs SET effect = 'pay' WHERE id = 80`,
 		store.StrayEffect, store.Offender{Job: 80, RootID: 80, Detail: "it is ready, in the middle of the step 'pay'"})
 }
 
-func TestCheckFindsTalliesThatAreWrong(t *testing.T) {
-	finds(t, `INSERT INTO {s}.dead_changes (n, queue, kind, reason, fingerprint) VALUES (3, 'z', 'k', 'lost', 'f')`,
+func TestCheckFindsWrongTallies(t *testing.T) {
+	requireFinding(t, `INSERT INTO {s}.dead_changes (n, queue, kind, reason, fingerprint) VALUES (3, 'z', 'k', 'lost', 'f')`,
 		store.TallyCount, store.Offender{
 			Detail: "of queue 'z', kind 'k', reason lost and fingerprint 'f' there are 0, but the tallies say 3",
 		})
 }
 
-func TestCheckFindsAHistoryWithoutItsDefaultPartition(t *testing.T) {
-	finds(t, `DROP TABLE {s}.history_default`,
+func TestCheckFindsHistoryWithoutItsDefaultPartition(t *testing.T) {
+	requireFinding(t, `DROP TABLE {s}.history_default`,
 		store.HistoryDefault, store.Offender{Detail: "jobs cannot end on a day without a partition of its own"})
 }
 
-func TestCheckFindsADefaultPartitionThatWasDetached(t *testing.T) {
-	finds(t, `ALTER TABLE {s}.history DETACH PARTITION {s}.history_default`,
+func TestCheckFindsDefaultPartitionThatWasDetached(t *testing.T) {
+	requireFinding(t, `ALTER TABLE {s}.history DETACH PARTITION {s}.history_default`,
 		store.HistoryDefault, store.Offender{Detail: "jobs cannot end on a day without a partition of its own"})
 }
 
-func TestCheckFindsADayThatWasDroppedByHand(t *testing.T) {
+func TestCheckFindsManuallyDroppedPartition(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -243,13 +243,13 @@ func TestCheckFindsADayThatWasDroppedByHand(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, report.Findings, 1)
 	require.Contains(t, report.String(), part+" was dropped")
-	mended, err := k.Repair(t.Context(), storetest.Actor())
+	repaired, err := k.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Repaired{{Invariant: store.HistoryDay, Rows: 1}}, mended)
+	require.Equal(t, []store.Repaired{{Invariant: store.HistoryDay, Rows: 1}}, repaired)
 }
 
-// TestADayThatWasArchivedIsNoDamage relies on the invariant check at its end.
-func TestADayThatWasArchivedIsNoDamage(t *testing.T) {
+// TestCheckAcceptsArchivedPartition relies on the invariant check at its end.
+func TestCheckAcceptsArchivedPartition(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	part := k.SeedHistory(3, 1, 10, "a")
@@ -259,17 +259,17 @@ func TestADayThatWasArchivedIsNoDamage(t *testing.T) {
 	k.Exec(`DROP TABLE coppice.` + part)
 }
 
-// TestADayThatAnotherPurgeHasJustDroppedIsNoDamage relies on the invariant check at its end.
-func TestADayThatAnotherPurgeHasJustDroppedIsNoDamage(t *testing.T) {
+// TestCheckAcceptsPartitionDroppedByConcurrentPurge relies on the invariant check at its end.
+func TestCheckAcceptsPartitionDroppedByConcurrentPurge(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.SeedHistory(9, 1, 10, "a")
-	late := k.WithHooks(storetest.Hook{Before: "history_parts (name)", Do: func() { require.Equal(t, 1, k.MustPurgeHistory().Dropped) }})
-	_, err := late.PurgeHistory(t.Context(), store.HistoryPages)
+	purger := k.WithHooks(storetest.Hook{Before: "history_parts (name)", Do: func() { require.Equal(t, 1, k.MustPurgeHistory().Dropped) }})
+	_, err := purger.PurgeHistory(t.Context(), store.HistoryPages)
 	require.NoError(t, err)
 }
 
-func TestCheckNamesAFewRowsAndCountsThemAll(t *testing.T) {
+func TestCheckLimitsRowsButCountsAll(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewForest(t)
 	f.Exec(`UPDATE {s}.jobs SET lost = -1`)
@@ -282,7 +282,7 @@ func TestCheckNamesAFewRowsAndCountsThemAll(t *testing.T) {
 	require.Contains(t, report.String(), "and 15 more")
 }
 
-func TestCheckSaysThatItCouldNotCheck(t *testing.T) {
+func TestCheckReportsQueryErrors(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewTables(t)
 	f.Exec(`DROP TABLE {s}.results`)
@@ -291,7 +291,7 @@ func TestCheckSaysThatItCouldNotCheck(t *testing.T) {
 	require.ErrorContains(t, err, f.Schema()+`.results" does not exist`)
 }
 
-// recorder is a test that only notes that it failed.
+// recorder is a testing.TB that records a failure instead of reporting it.
 type recorder struct {
 	testing.TB
 	failure string

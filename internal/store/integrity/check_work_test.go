@@ -20,9 +20,9 @@ type step struct {
 
 func (s step) Kind() string { return s.kind }
 
-// TestCheckFindsNothingWhileTreesAreWorkedOff runs trees whose leaves complete, retry, die and are cancelled by turns,
+// TestCheckPassesWhileTreesRun runs trees whose leaves complete, retry, die and are cancelled by turns,
 // in batches of every size, and checks after each claim and each settle.
-func TestCheckFindsNothingWhileTreesAreWorkedOff(t *testing.T) {
+func TestCheckPassesWhileTreesRun(t *testing.T) {
 	t.Parallel()
 	f := storetest.NewTables(t)
 	ctx := t.Context()
@@ -57,7 +57,7 @@ func TestCheckFindsNothingWhileTreesAreWorkedOff(t *testing.T) {
 			break
 		}
 		testcheck.AssertInvariants(t, f.Store)
-		var ends []store.Ending
+		var outcomes []store.Ending
 		for _, c := range got.Jobs {
 			e := store.Ending{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Keep: true, Result: []byte(`1`)}
 			switch settled++; {
@@ -68,9 +68,9 @@ func TestCheckFindsNothingWhileTreesAreWorkedOff(t *testing.T) {
 			case c.Round == 0 && settled%5 == 3:
 				e.End, e.Error, e.Result = store.EndCancelled, "no need", nil
 			}
-			ends = append(ends, e)
+			outcomes = append(outcomes, e)
 		}
-		done, err := f.Settle(ctx, worker, ends)
+		done, err := f.Settle(ctx, worker, outcomes)
 		require.NoError(t, err)
 		require.Empty(t, done.Lost)
 		testcheck.AssertInvariants(t, f.Store)
@@ -78,7 +78,7 @@ func TestCheckFindsNothingWhileTreesAreWorkedOff(t *testing.T) {
 
 	rows, _, err := f.Trees(ctx, store.TreeFilter{})
 	require.NoError(t, err)
-	for _, r := range rows { // what is left waits for its dead
+	for _, r := range rows { // the remaining trees are stalled by dead children
 		require.Equal(t, tree.Waiting, r.State)
 		require.Positive(t, r.Dead)
 		require.NotNil(t, r.StalledAt)

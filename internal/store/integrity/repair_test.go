@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestARepairLetsAFinalizerGoOnWithoutAChildThatSomebodyDeletedByHand(t *testing.T) {
+func TestRepairUnblocksFinalizerOfManuallyDeletedChild(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -24,13 +24,13 @@ func TestARepairLetsAFinalizerGoOnWithoutAChildThatSomebodyDeletedByHand(t *test
 	k.Exec(`DELETE FROM coppice.jobs WHERE id = $1`, int64(ids[2]))
 	require.Empty(t, k.MustClaim(w, tree.DefaultQueue, 10))
 
-	mended, err := k.Repair(t.Context(), store.By{Actor: "ada", Reason: "a slip"})
+	repaired, err := k.Repair(t.Context(), store.By{Actor: "ada", Reason: "a slip"})
 	require.NoError(t, err)
-	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}, {Invariant: store.StuckFinalizer, Rows: 1}}, mended)
+	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}, {Invariant: store.StuckFinalizer, Rows: 1}}, repaired)
 	last := k.MustClaim(w, tree.DefaultQueue, 10)
 	require.Len(t, last, 1)
 	require.Equal(t, ids[0], last[0].ID)
-	require.Equal(t, []int{1, 1}, []int{last[0].Completed, last[0].Removed}, "it can tell that one is missing")
+	require.Equal(t, []int{1, 1}, []int{last[0].Completed, last[0].Removed}, "the finalizer sees the removed child")
 	k.MustSettle(w, storetest.Completed(&last[0]))
 	rows, _, err := k.Audit(t.Context(), store.AuditFilter{Action: "repair"})
 	require.NoError(t, err)
@@ -38,8 +38,8 @@ func TestARepairLetsAFinalizerGoOnWithoutAChildThatSomebodyDeletedByHand(t *test
 	require.JSONEq(t, `[{"invariant": "pending_count", "rows": 1}, {"invariant": "stuck_finalizer", "rows": 1}]`, string(rows[0].Detail))
 }
 
-// TestRepairsBesideWorkersBreakNothingAndDeadlockWithNobody has repairs ask for whole tables while trees die, come back and end.
-func TestRepairsBesideWorkersBreakNothingAndDeadlockWithNobody(t *testing.T) {
+// Repairs lock whole tables while trees die, are restored and complete.
+func TestRepairIsSafeBesideWorkers(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -52,15 +52,15 @@ func TestRepairsBesideWorkersBreakNothingAndDeadlockWithNobody(t *testing.T) {
 			for n := 0; ctx.Err() == nil; n++ {
 				k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 				var died []tree.ID
-				var ends []store.Ending
+				var outcomes []store.Ending
 				for _, c := range k.MustClaim(w, tree.DefaultQueue, 5) {
 					if c.Round == 0 && (n+int(c.ID))%3 == 0 {
-						ends, died = append(ends, storetest.Dead(&c)), append(died, c.ID)
+						outcomes, died = append(outcomes, storetest.Dead(&c)), append(died, c.ID)
 					} else {
-						ends = append(ends, storetest.Completed(&c))
+						outcomes = append(outcomes, storetest.Completed(&c))
 					}
 				}
-				_, err := k.Settle(t.Context(), w, ends)
+				_, err := k.Settle(t.Context(), w, outcomes)
 				if err == nil {
 					_, err = k.Restore(t.Context(), died, store.RestoreOptions{}, store.By{Actor: "test"})
 				}
@@ -73,28 +73,28 @@ func TestRepairsBesideWorkersBreakNothingAndDeadlockWithNobody(t *testing.T) {
 	}
 	repairs := 0
 	for ; repairs == 0 || ctx.Err() == nil; repairs++ {
-		mended, err := k.Repair(t.Context(), store.By{Actor: "test"})
+		repaired, err := k.Repair(t.Context(), store.By{Actor: "test"})
 		require.NoError(t, err)
-		require.Empty(t, mended, "nothing was broken")
+		require.Empty(t, repaired, "nothing was broken")
 	}
 	wg.Wait()
 	require.Positive(t, repairs)
 }
 
-// TestARepairHoldsNobodyUpForARowThatSomebodyKeepsLocked has somebody look at the very row that is to be mended, with FOR UPDATE, and leave it at that.
-func TestARepairHoldsNobodyUpForARowThatSomebodyKeepsLocked(t *testing.T) {
+// Another transaction holds the very row that needs repair.
+func TestRepairWaitingForRowLockBlocksNoInserts(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	parent := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{})))[0]
 	k.Exec(`UPDATE coppice.jobs SET pending = 2 WHERE id = $1`, int64(parent))
 	commit := k.Lock(`SELECT FROM coppice.jobs WHERE id = $1 FOR UPDATE`, int64(parent))
-	var mended []store.Repaired
-	repaired := make(chan error, 1)
+	var repaired []store.Repaired
+	done := make(chan error, 1)
 	go func() {
 		var err error
-		mended, err = k.Repair(t.Context(), storetest.Actor())
-		repaired <- err
+		repaired, err = k.Repair(t.Context(), storetest.Actor())
+		done <- err
 	}()
 	k.WaitBlocked(1)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
@@ -102,12 +102,12 @@ func TestARepairHoldsNobodyUpForARowThatSomebodyKeepsLocked(t *testing.T) {
 	_, err := k.Insert(ctx, storetest.PlanOf(t, tree.New(storetest.Task{})))
 	require.NoError(t, err)
 	commit()
-	require.NoError(t, <-repaired)
-	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}}, mended)
+	require.NoError(t, <-done)
+	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
 }
 
-// TestARepairIsMadeThoughAPartOfAReapersWorkBehindItFails is by a role that may not make the days of the history, and takes back a job all the same.
-func TestARepairIsMadeThoughAPartOfAReapersWorkBehindItFails(t *testing.T) {
+// The role may not create history partitions. The repair still rescues a job.
+func TestRepairSucceedsDespiteFailedMaintenance(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	s, w := k.WithRole(storetest.WorkerGrants), k.Worker()
@@ -117,27 +117,27 @@ func TestARepairIsMadeThoughAPartOfAReapersWorkBehindItFails(t *testing.T) {
 	k.Exec(`UPDATE coppice.jobs SET pending = 2 WHERE id = $1`, int64(ids[0]))
 	_, err := s.EnsureHistory(t.Context())
 	require.ErrorContains(t, err, "permission denied")
-	mended, err := s.Repair(t.Context(), storetest.Actor())
+	repaired, err := s.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}}, mended)
+	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
 	k.RequireState(tree.Ready, ids[1])
 }
 
-// TestACheckAndARepairTakeAsLongAsTheyNeed has jobs show themselves only to whom no limit of time is set, and a role that has one look for damage.
-func TestACheckAndARepairTakeAsLongAsTheyNeed(t *testing.T) {
+// A row security policy hides the jobs from any session that has a statement timeout.
+func TestCheckAndRepairIgnoreStatementTimeout(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	parent := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{})))[0]
 	k.Exec(`UPDATE coppice.jobs SET pending = 2 WHERE id = $1`, int64(parent))
 	k.Exec(`ALTER TABLE coppice.jobs ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY`)
-	k.Exec(`CREATE POLICY unhurried ON coppice.jobs USING (current_setting('statement_timeout') = '0')`)
+	k.Exec(`CREATE POLICY no_timeout ON coppice.jobs USING (current_setting('statement_timeout') = '0')`)
 	s := k.WithPoolSize(1)
 	_, err := s.Pool().Exec(t.Context(), `SET statement_timeout = '1h'`)
 	require.NoError(t, err)
 	report, err := s.Check(t.Context(), store.CheckOptions{})
 	require.NoError(t, err)
 	require.Len(t, report.Findings, 1, report.String())
-	mended, err := s.Repair(t.Context(), storetest.Actor())
+	repaired, err := s.Repair(t.Context(), storetest.Actor())
 	require.NoError(t, err)
-	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}}, mended)
+	require.Equal(t, []store.Repaired{{Invariant: store.PendingCount, Rows: 1}}, repaired)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestAwaitingAReadyJobHasItsQueueLookAgain : a claim passes over what is locked, and nobody else would wake its worker.
-func TestAwaitingAReadyJobHasItsQueueLookAgain(t *testing.T) {
+// A claim skips the rows that Await locks, and nothing else would wake its worker.
+func TestAwaitWakesQueueOfReadyJob(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -23,9 +23,9 @@ func TestAwaitingAReadyJobHasItsQueueLookAgain(t *testing.T) {
 	}
 	got, err := k.Await(t.Context(), awaited)
 	require.NoError(t, err)
-	require.Equal(t, []string{tree.DefaultQueue}, got.Woken, "of a ready job, not of one that runs or is due later")
+	require.Equal(t, []string{tree.DefaultQueue}, got.Woken, "only the ready job's queue")
 	got, err = k.Await(t.Context(), awaited)
 	require.NoError(t, err)
-	require.Empty(t, got.Woken, "marked once")
+	require.Empty(t, got.Woken, "already awaited")
 	require.Equal(t, ids[1:2], k.MustSettle(w, storetest.Completed(&runs[0])).Ended)
 }

@@ -20,22 +20,22 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestAListenerHearsAfterASilenceAndNoticesThatNobodyIsThere(t *testing.T) {
+func TestListenerSurvivesIdlenessAndDetectsDisconnect(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	ready, heard, ended := make(chan struct{}), make(chan string), make(chan error, 1)
+	ready, received, ended := make(chan struct{}), make(chan string), make(chan error, 1)
 	go func() {
 		ended <- notify.ListenPinging(t.Context(), pgdb.Of(k), 3*time.Second, store.Hints{
-			Ready: func() { close(ready) }, Wake: func(queue string) { heard <- queue }, Changed: func(string) {}, Directives: func(tree.WorkerID) {},
+			Ready: func() { close(ready) }, Wake: func(queue string) { received <- queue }, Changed: func(string) {}, Directives: func(tree.WorkerID) {},
 		})
 	}()
 	<-ready
-	asks := `SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'SELECT current_setting' AND datname = current_database()`
-	require.Eventually(t, func() bool { return k.QueryInt(asks) == 1 }, storetest.Timeout, 5*time.Millisecond, "it asks")
+	pings := `SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'SELECT current_setting' AND datname = current_database()`
+	require.Eventually(t, func() bool { return k.QueryInt(pings) == 1 }, storetest.Timeout, 5*time.Millisecond, "the listener pings")
 	require.NoError(t, k.Notify(t.Context(), []string{"a queue"}))
 	select {
-	case queue := <-heard:
+	case queue := <-received:
 		require.Equal(t, "a queue", queue)
 	case err := <-ended:
 		t.Fatal(err)
@@ -47,50 +47,42 @@ func TestAListenerHearsAfterASilenceAndNoticesThatNobodyIsThere(t *testing.T) {
 	require.ErrorContains(t, <-ended, "listen: ")
 }
 
-// TestAListenerLeavesAServerThatTakesNoWrites has one that has become a standby and keeps its connections: nobody sends wake-ups there.
-func TestAListenerLeavesAServerThatTakesNoWrites(t *testing.T) {
+// A server that has become a standby may keep its connections, but gets no notifications.
+func TestListenerDisconnectsFromReadOnlyServer(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
 	config := k.DB.Pool.Config()
 	config.ConnConfig.RuntimeParams["default_transaction_read_only"] = "on"
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
-	require.NoError(t, err)
-	defer pool.Close()
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(t, err)
+	s, _ := k.WithConfig(config)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	ready := false
-	err = notify.ListenPinging(ctx, pgdb.Of(s), 10*time.Second, store.Hints{Ready: func() { ready = true }})
+	err := notify.ListenPinging(ctx, pgdb.Of(s), 10*time.Second, store.Hints{Ready: func() { ready = true }})
 	require.True(t, ready, "%v", err)
 	require.ErrorContains(t, err, "has become read-only")
 }
 
-// TestAListenerConnectsAsThePoolDoes has a pool whose password comes with each connection, as with the identities of cloud providers.
-func TestAListenerConnectsAsThePoolDoes(t *testing.T) {
+// The pool supplies credentials for each connection, as with cloud identity providers.
+func TestListenerUsesPoolConnectHooks(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	config := k.DB.Pool.Config()
 	user, made := config.ConnConfig.User, make(chan struct{}, 10)
-	config.ConnConfig.User = "nobody at all"
+	config.ConnConfig.User = "no such user"
 	config.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error { c.User = user; return nil }
 	config.AfterConnect = func(context.Context, *pgx.Conn) error { made <- struct{}{}; return nil }
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
-	require.NoError(t, err)
-	defer pool.Close()
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(t, err)
+	s, _ := k.WithConfig(config)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	ready := false
-	err = s.ListenEnded(ctx, func() { ready = true; cancel() }, func(tree.ID) {})
+	err := s.ListenEnded(ctx, func() { ready = true; cancel() }, func(tree.ID) {})
 	require.True(t, ready, "%v", err)
 	require.NotEmpty(t, made)
 }
 
-// TestAListenerHearsBesideWhatThePoolsOwnerListensFor has a program that listens on its own account, on each connection of its pool.
-func TestAListenerHearsBesideWhatThePoolsOwnerListensFor(t *testing.T) {
+// The application listens on every connection of its pool.
+func TestListenerCoexistsWithApplicationListeners(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	config := k.DB.Pool.Config()
@@ -99,26 +91,22 @@ func TestAListenerHearsBesideWhatThePoolsOwnerListensFor(t *testing.T) {
 		_, err := c.Exec(ctx, `LISTEN theirs`)
 		return err
 	}
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
-	require.NoError(t, err)
-	defer pool.Close()
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(t, err)
+	s, _ := k.WithConfig(config)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	heard := ""
-	err = s.Listen(ctx, store.Hints{
+	received := ""
+	err := s.Listen(ctx, store.Hints{
 		Ready: func() {
 			k.Exec(`SELECT pg_notify('theirs', 'x')`)
 			assert.NoError(t, k.Notify(ctx, []string{"ours"}))
 		},
-		Wake: func(queue string) { heard = queue; cancel() }, Changed: func(string) {}, Directives: func(tree.WorkerID) {},
+		Wake: func(queue string) { received = queue; cancel() }, Changed: func(string) {}, Directives: func(tree.WorkerID) {},
 	})
-	require.Equal(t, "ours", heard, "%v", err)
+	require.Equal(t, "ours", received, "%v", err)
 }
 
-// TestAListenerGivesUpWhereNobodyAnswers connects to somebody who accepts and says nothing, as a proxy does before a server that is gone.
-func TestAListenerGivesUpWhereNobodyAnswers(t *testing.T) {
+// The peer accepts and never responds, like a proxy whose server is gone.
+func TestListenerTimesOutOnSilentServer(t *testing.T) {
 	t.Parallel()
 	silent, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -131,15 +119,15 @@ func TestAListenerGivesUpWhereNobodyAnswers(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
 	require.Error(t, notify.ListenPinging(ctx, pgdb.Of(s), 10*time.Millisecond, store.Hints{}))
-	require.NoError(t, ctx.Err(), "it waits for ever")
+	require.NoError(t, ctx.Err(), "the listener did not time out")
 }
 
-func TestAListenerIgnoresItsOwnWakeUpsAndNoOthers(t *testing.T) {
+func TestListenerIgnoresOnlyItsOwnWakeUps(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ctx, cancel := context.WithTimeout(t.Context(), storetest.Timeout)
 	defer cancel()
-	var heard []string
+	var received []string
 	err := k.Listen(ctx, store.Hints{
 		Sender: "me",
 		Ready: func() {
@@ -148,11 +136,11 @@ func TestAListenerIgnoresItsOwnWakeUpsAndNoOthers(t *testing.T) {
 			require.NoError(t, k.Notify(ctx, []string{"c\tme", "last"}))
 		},
 		Wake: func(queue string) {
-			if heard = append(heard, queue); queue == "last" {
+			if received = append(received, queue); queue == "last" {
 				cancel()
 			}
 		},
 	})
 	require.ErrorIs(t, err, context.Canceled)
-	require.Equal(t, []string{"a", "b\tme", "c\tme", "last"}, heard)
+	require.Equal(t, []string{"a", "b\tme", "c\tme", "last"}, received)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestErrorsAndReasonsAreReadAsUTF8WhoeverStoredThem(t *testing.T) {
+func TestErrorsAndReasonsAreReadAsUTF8(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	db := testdb.NewEncoded(t, "LATIN1")
@@ -68,7 +68,7 @@ func TestErrorsAndReasonsAreReadAsUTF8WhoeverStoredThem(t *testing.T) {
 }
 
 // The server lists every character that it knows in each encoding.
-func TestTextIsConvertedAsTheServerConvertsIt(t *testing.T) {
+func TestTextConversionMatchesServer(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`CREATE FUNCTION decoded(b bytea, encoding name) RETURNS text LANGUAGE plpgsql AS $$

@@ -12,8 +12,7 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// TestWhatTheServerRefuses has it object in the ways that are about one job, and in those that are about everybody.
-func TestWhatTheServerRefuses(t *testing.T) {
+func TestIsRefusedMatchesOnlyRowSpecificErrors(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	conn, err := k.Pool().Acquire(t.Context())
@@ -22,7 +21,7 @@ func TestWhatTheServerRefuses(t *testing.T) {
 	raise := func(code string) string {
 		return `DO $$ BEGIN RAISE EXCEPTION 'no' USING ERRCODE = '` + code + `'; END $$`
 	}
-	for sql, refused := range map[string]bool{
+	for sql, rejected := range map[string]bool{
 		`SELECT 1/0`:                                          true,
 		raise("U0001"):                                        true, // a code of a user's own
 		raise("insufficient_privilege"):                       true,
@@ -37,11 +36,11 @@ func TestWhatTheServerRefuses(t *testing.T) {
 	} {
 		_, err = conn.Conn().PgConn().Exec(t.Context(), sql).ReadAll()
 		require.Error(t, err, sql)
-		require.Equal(t, refused, store.IsRefused(err), "%s: %v", sql, err)
+		require.Equal(t, rejected, store.IsRefused(err), "%s: %v", sql, err)
 	}
 }
 
-func TestAConnectionThatBrokeIsToldFromOneThatSaysNo(t *testing.T) {
+func TestIsBrokenMatchesOnlyConnectionErrors(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	conn, err := k.Pool().Acquire(t.Context())
@@ -63,8 +62,8 @@ func TestAConnectionThatBrokeIsToldFromOneThatSaysNo(t *testing.T) {
 	require.True(t, store.IsBroken(err), "%v", err)
 }
 
-// TestTheParametersInAnErrorMakeItNoTriggers : the server names them where those of triggers say where they were.
-func TestTheParametersInAnErrorMakeItNoTriggers(t *testing.T) {
+// The server reports parameters in the same field as a trigger's context.
+func TestLoggedParametersAreNotMistakenForTrigger(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	conn, err := k.Pool().Acquire(t.Context())
@@ -79,9 +78,8 @@ func TestTheParametersInAnErrorMakeItNoTriggers(t *testing.T) {
 	require.False(t, store.IsRefused(err), "%#v", err)
 }
 
-// TestATransactionThatTookTooLongIsNoBrokenConnection is about transaction_timeout, of PostgreSQL 17 and later: the server ends the connection too, and a
-// smaller transaction may succeed.
-func TestATransactionThatTookTooLongIsNoBrokenConnection(t *testing.T) {
+// With transaction_timeout (PostgreSQL 17) the server also closes the connection, but a smaller transaction may succeed.
+func TestTransactionTimeoutIsNotConnectionError(t *testing.T) {
 	t.Parallel()
 	err := fmt.Errorf("settle: %w", &pgconn.PgError{Severity: "FATAL", Code: "25P04"})
 	require.True(t, store.IsStatementCancelled(err))

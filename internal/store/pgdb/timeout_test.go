@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-func TestWithPatienceLimitsEachTransactionAndNotTheSeries(t *testing.T) {
+func TestWithPatienceLimitsEachTransactionSeparately(t *testing.T) {
 	t.Parallel()
 	pool, err := pgxpool.New(t.Context(), "")
 	require.NoError(t, err)

@@ -9,8 +9,8 @@ import (
 	"github.com/coppicehq/coppice/internal/store/storetest"
 )
 
-// TestAQueueThatIsPausedWhileItIsForgottenStaysPaused has the pause come with the first statement, which has not seen it.
-func TestAQueueThatIsPausedWhileItIsForgottenStaysPaused(t *testing.T) {
+// A trigger pauses the queue during the first statement, which does not see the pause.
+func TestQueuePausedWhileBeingForgottenStaysPaused(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.Exec(`INSERT INTO coppice.queues (name, idle_since) VALUES ('idle', now() - interval '40 days'), ('paused', now() - interval '40 days')`)
@@ -23,7 +23,7 @@ func TestAQueueThatIsPausedWhileItIsForgottenStaysPaused(t *testing.T) {
 	require.Equal(t, "paused", k.QueryText(`SELECT name FROM coppice.queues`))
 }
 
-func TestToSetNothingForAQueueThatNobodyKnowsChangesNothing(t *testing.T) {
+func TestClearingSettingOfUnknownQueueChangesNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	for name, set := range map[string]func() (bool, error){

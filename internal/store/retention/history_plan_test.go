@@ -11,9 +11,9 @@ import (
 	"github.com/coppicehq/coppice/internal/testspeed"
 )
 
-// TestAStepOfAPurgeReadsItsRowsAndProbesIndexes holds for tables that were never analysed and for those that were, for plans
+// TestPurgeStepsUseIndexes holds for tables that were never analysed and for those that were, for plans
 // that know their parameters and for generic ones.
-func TestAStepOfAPurgeReadsItsRowsAndProbesIndexes(t *testing.T) {
+func TestPurgeStepsUseIndexes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	f := storetest.NewTables(t)

@@ -15,7 +15,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestADayWhoseRowsAreAllPastTheirWindowIsDropped(t *testing.T) {
+func TestExpiredPartitionIsDropped(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -38,7 +38,7 @@ func TestADayWhoseRowsAreAllPastTheirWindowIsDropped(t *testing.T) {
 	require.Zero(t, k.HistoryCount())
 }
 
-func TestADayWithRowsThatStayLosesTheOthers(t *testing.T) {
+func TestPartlyExpiredPartitionLosesOnlyExpiredRows(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
@@ -52,9 +52,9 @@ func TestADayWithRowsThatStayLosesTheOthers(t *testing.T) {
 	require.Equal(t, int64(3001), got.Rows)
 	require.Zero(t, got.Dropped)
 	require.Equal(t, 3001, k.HistoryCount())
-	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE queue = 'own'`), "a job's own window decides before its queue's")
+	require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.history WHERE queue = 'own'`), "a job's retention overrides its queue's")
 	require.Equal(t, 7, k.QueryInt(`SELECT ceil(extract(epoch FROM due_at - now()) / 86400)::integer FROM coppice.history_parts WHERE name = $1`, part),
-		"it is looked at again in a week at the latest")
+		"the partition is scanned again within a week")
 	require.Zero(t, k.MustPurgeHistory().Pages)
 	k.MustSetHistoryRetention("long", nil)
 	require.Equal(t, int64(3000), k.MustPurgeHistory().Rows)
@@ -63,7 +63,7 @@ func TestADayWithRowsThatStayLosesTheOthers(t *testing.T) {
 	require.Equal(t, 1, k.MustPurgeHistory().Dropped)
 }
 
-func TestNothingOfATreeThatIsLiveOrHasADeadLetterLeavesTheHistory(t *testing.T) {
+func TestHistoryOfLiveOrDeadTreesIsKept(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -97,17 +97,17 @@ func TestNothingOfATreeThatIsLiveOrHasADeadLetterLeavesTheHistory(t *testing.T) 
 	require.NoError(t, err)
 	require.Equal(t, 7, k.HistoryCount())
 	k.Exec(`UPDATE coppice.history SET finished_at = finished_at - interval '1 year'`)
-	require.Equal(t, int64(3), k.MustPurgeHistory().Rows, "the tree that is over")
+	require.Equal(t, int64(3), k.MustPurgeHistory().Rows, "the finished tree")
 	require.Equal(t, 4, k.HistoryCount())
 	got, err := k.Restore(t.Context(), []tree.ID{trees[2][2]}, store.RestoreOptions{Detach: true}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Detached)
-	k.MustSetHistoryRetention("q", new(time.Hour)) // look again
-	require.Equal(t, int64(2), k.MustPurgeHistory().Rows, "what the orphan has left behind")
+	k.MustSetHistoryRetention("q", new(time.Hour)) // forces a rescan
+	require.Equal(t, int64(2), k.MustPurgeHistory().Rows, "the detached orphan's former tree")
 }
 
-// TestRetentionCountsFromTheEnd is about jobs that were made, and due, long before they ended.
-func TestRetentionCountsFromTheEnd(t *testing.T) {
+// The jobs were created, and due, long before they ended.
+func TestRetentionCountsFromFinishTime(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
@@ -127,7 +127,7 @@ func TestRetentionCountsFromTheEnd(t *testing.T) {
 	require.Zero(t, k.HistoryCount())
 }
 
-func TestADropWaitsForNobodyLongAndBeginsAgain(t *testing.T) {
+func TestBlockedPartitionDropGivesUpAndIsRetried(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.SeedHistory(9, 1, 10, "a")
@@ -143,39 +143,38 @@ func TestADropWaitsForNobodyLongAndBeginsAgain(t *testing.T) {
 	require.Equal(t, 1, k.HistoryCount())
 }
 
-// TestOneReaperLooksAtADay has another do so, which reads all of it; the next day is nobody's yet.
-func TestOneReaperLooksAtADay(t *testing.T) {
+// Another reaper holds the lock of the first partition. The second is free.
+func TestOnlyOneReaperScansPartition(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
-	looked := k.AdvisoryLock(`coppice look "coppice"."` + k.SeedHistory(9, 1, 10, "a") + `"`)
+	unlock := k.AdvisoryLock(`coppice look "coppice"."` + k.SeedHistory(9, 1, 10, "a") + `"`)
 	k.SeedHistory(8, 101, 10, "a")
 	require.Equal(t, &store.HistoryPurged{Dropped: 1, Pages: 32}, k.MustPurgeHistory(), "and the default partition's pages")
 	require.Equal(t, 10, k.HistoryCount())
-	looked()
+	unlock()
 	require.Equal(t, 1, k.MustPurgeHistory().Dropped)
 }
 
-func TestADropThatStoppedHalfWayIsEndedAndGivesBackWhatCameLate(t *testing.T) {
+func TestInterruptedDropResumesAndKeepsLateRows(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()
-	part, mine := k.SeedHistory(9, 100_001, 10, "a"), k.SeedHistory(8, 200_001, 10, "a")
+	part, foreign := k.SeedHistory(9, 100_001, 10, "a"), k.SeedHistory(8, 200_001, 10, "a")
 	ids := k.MustInsert(tree.New(storetest.Task{}).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	c := k.MustClaim(w, tree.DefaultQueue, 1)
 	k.MustSettle(w, storetest.Completed(&c[0]))
 	k.Exec(`UPDATE coppice.history SET finished_at = (SELECT max(finished_at) FROM coppice.` + part + `) WHERE id = ` + fmt.Sprint(c[0].ID))
-	k.Exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part + `; ALTER TABLE coppice.history DETACH PARTITION coppice.` + mine +
-		`; INSERT INTO coppice.history_parts (name, dropping) VALUES ('` + part + `', true), ('` + mine + `', false)`)
+	k.Exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part + `; ALTER TABLE coppice.history DETACH PARTITION coppice.` + foreign +
+		`; INSERT INTO coppice.history_parts (name, dropping) VALUES ('` + part + `', true), ('` + foreign + `', false)`)
 	require.Equal(t, 1, k.MustPurgeHistory().Dropped)
 	require.Equal(t, 1, k.HistoryCount())
-	require.Equal(t, tree.Completed, k.MustJob(c[0].ID).State, "it came late, and its tree lives")
-	require.Equal(t, 10, k.QueryInt(`SELECT count(*) FROM coppice.`+mine), "what somebody else detached is theirs")
+	require.Equal(t, tree.Completed, k.MustJob(c[0].ID).State, "a late row of a live tree is kept")
+	require.Equal(t, 10, k.QueryInt(`SELECT count(*) FROM coppice.`+foreign), "a partition that an operator detached is untouched")
 	require.Equal(t, tree.Waiting, k.MustJob(ids[0]).State)
 }
 
-// TestADayThatIsAttachedAgainAfterItsDropStoppedHalfWayKeepsWhatItHas : somebody found the table, and wants it.
-func TestADayThatIsAttachedAgainAfterItsDropStoppedHalfWayKeepsWhatItHas(t *testing.T) {
+func TestPartitionReattachedAfterInterruptedDropKeepsRows(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	part := k.SeedHistory(9, 1, 10, "a")
@@ -185,10 +184,10 @@ func TestADayThatIsAttachedAgainAfterItsDropStoppedHalfWayKeepsWhatItHas(t *test
 	require.Equal(t, 10, k.HistoryCount())
 	k.Exec(`ALTER TABLE coppice.history DETACH PARTITION coppice.` + part)
 	require.Zero(t, k.MustPurgeHistory().Dropped)
-	require.Equal(t, 10, k.QueryInt(`SELECT count(*) FROM coppice.`+part), "now it is theirs")
+	require.Equal(t, 10, k.QueryInt(`SELECT count(*) FROM coppice.`+part), "a partition that an operator detached is untouched")
 }
 
-func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {
+func TestManyHistoryPurgesRaceWithInserts(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -200,7 +199,7 @@ func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {
 		}
 	}
 	k.MustSetHistoryRetention("long", new(60*24*time.Hour))
-	_, err := k.EnsureHistory(t.Context()) // which needs locks that the purges below keep for longer than it waits
+	_, err := k.EnsureHistory(t.Context()) // first, since the purges hold locks for longer than it waits
 	require.NoError(t, err)
 	var wg sync.WaitGroup
 	var mu sync.Mutex // protects following fields
@@ -241,7 +240,7 @@ func TestManyPurgesOfTheHistoryAtOnceAndInserts(t *testing.T) {
 	require.Equal(t, 1500+60, k.HistoryCount())
 }
 
-func TestAHistoryRetentionIsCheckedAndAudited(t *testing.T) {
+func TestHistoryRetentionIsValidatedAndAudited(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	for _, d := range []time.Duration{-1, time.Millisecond, 1 << 62} {

@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestHistoryPartitionsAreMadeOnceByManyAtOnce(t *testing.T) {
+func TestRacingCallersCreateEachPartitionOnce(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	db.PastMidnight(t)
@@ -42,8 +42,8 @@ func TestHistoryPartitionsAreMadeOnceByManyAtOnce(t *testing.T) {
 	require.Zero(t, made)
 }
 
-// TestADayWhoseRowsAreInTheDefaultPartitionStaysThere : and while jobs that end need that partition, it is locked and read for one day alone.
-func TestADayWhoseRowsAreInTheDefaultPartitionStaysThere(t *testing.T) {
+// While finishing jobs need the default partition, it is locked and scanned for only one day.
+func TestDayWithRowsInDefaultPartitionGetsNoPartition(t *testing.T) {
 	t.Parallel()
 	db := testdb.New(t)
 	db.PastMidnight(t)
@@ -64,7 +64,7 @@ func TestADayWhoseRowsAreInTheDefaultPartitionStaysThere(t *testing.T) {
 	require.Equal(t, 7, made, "the default partition takes no more")
 }
 
-func TestAJobThatEndsWhileItsDayGetsAPartitionEnds(t *testing.T) {
+func TestSettleSucceedsWhilePartitionIsAttached(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

@@ -9,11 +9,11 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// The steps of the model test that steer jobs from outside, and those that close trees.
+// The steps of the model test that update or terminate jobs.
 
-// target draws a job that lived at some time and a scope, and what of it lives.
+// target draws any job and a scope, and returns the live jobs in that scope.
 func (m *machine) target(t *rapid.T) (id tree.ID, scope store.Scope, live []*modelJob) {
-	all := m.some(func(*modelJob) bool { return true })
+	all := m.filter(func(*modelJob) bool { return true })
 	if len(all) == 0 {
 		t.Skip("nothing was inserted")
 	}
@@ -26,8 +26,8 @@ func (m *machine) target(t *rapid.T) (id tree.ID, scope store.Scope, live []*mod
 	return id, scope, live
 }
 
-// steered compares what an act says with what the model says, and answers whether it was made.
-func steered(t *rapid.T, got store.Steered, err error, live []*modelJob, changed int) bool {
+// checkUpdate compares the result of an update with the model, and reports whether the update was applied.
+func checkUpdate(t *rapid.T, got store.Steered, err error, live []*modelJob, changed int) bool {
 	if len(live) == 0 {
 		var gone *store.NotLiveError
 		require.ErrorAs(t, err, &gone)
@@ -51,7 +51,7 @@ func (m *machine) hold(t *rapid.T) {
 	id, scope, live := m.target(t)
 	if rapid.Bool().Draw(t, "release") {
 		got, err := m.Release(m.T.Context(), id, scope, storetest.Actor())
-		if steered(t, got, err, live, count(live, func(j *modelJob) bool { return j.Held || j.HoldBelow })) {
+		if checkUpdate(t, got, err, live, count(live, func(j *modelJob) bool { return j.Held || j.HoldBelow })) {
 			for _, j := range live {
 				j.Held, j.HoldBelow = false, false
 			}
@@ -60,7 +60,7 @@ func (m *machine) hold(t *rapid.T) {
 	}
 	below := scope != store.ScopeJob
 	got, err := m.Hold(m.T.Context(), id, scope, storetest.Actor())
-	if steered(t, got, err, live, count(live, func(j *modelJob) bool { return !j.Held || below && !j.HoldBelow })) {
+	if checkUpdate(t, got, err, live, count(live, func(j *modelJob) bool { return !j.Held || below && !j.HoldBelow })) {
 		for _, j := range live {
 			j.Held, j.HoldBelow = true, j.HoldBelow || below
 		}
@@ -73,7 +73,7 @@ func (m *machine) runNow(t *rapid.T) {
 		return j.State == tree.Scheduled || j.State == tree.Waiting && m.specs[j.ID].later
 	}
 	got, err := m.RunNow(m.T.Context(), id, scope, storetest.Actor())
-	if steered(t, got, err, live, count(live, want)) {
+	if checkUpdate(t, got, err, live, count(live, want)) {
 		for _, j := range live {
 			if want(j) {
 				m.specs[j.ID].later = false
@@ -85,11 +85,11 @@ func (m *machine) runNow(t *rapid.T) {
 	}
 }
 
-func (m *machine) reprioritise(t *rapid.T) {
+func (m *machine) setPriority(t *rapid.T) {
 	id, scope, live := m.target(t)
 	priority := rapid.IntRange(-1, 1).Draw(t, "priority")
 	got, err := m.SetPriority(m.T.Context(), id, scope, priority, storetest.Actor())
-	if steered(t, got, err, live, count(live, func(j *modelJob) bool { return j.Priority != priority })) {
+	if checkUpdate(t, got, err, live, count(live, func(j *modelJob) bool { return j.Priority != priority })) {
 		for _, j := range live {
 			j.Priority = priority
 		}
@@ -114,7 +114,7 @@ func (m *machine) cancelSome(t *rapid.T) {
 	require.NoError(t, err)
 	root := m.specs[id].root
 	require.Equal(t, root, out.RootID)
-	before := count(m.some(func(*modelJob) bool { return true }), func(j *modelJob) bool { return j.State.Live() })
+	before := count(m.filter(func(*modelJob) bool { return true }), func(j *modelJob) bool { return j.State.Live() })
 	for _, s := range live {
 		if scope == store.ScopeTree && m.jobs[s.Parent] != nil && m.jobs[s.Parent].State.Live() || scope != store.ScopeTree && s.ID != id {
 			continue
@@ -123,14 +123,14 @@ func (m *machine) cancelSome(t *rapid.T) {
 			s.Closing = string(tree.Cancelled)
 		}
 	}
-	m.sweep(root)
-	after := count(m.some(func(*modelJob) bool { return true }), func(j *modelJob) bool { return j.State.Live() })
+	m.cascade(root)
+	after := count(m.filter(func(*modelJob) bool { return true }), func(j *modelJob) bool { return j.State.Live() })
 	require.Equal(t, before-after, out.Cancelled+out.DeadLettered)
 }
 
-// passDeadline lets the deadline of a live job pass, whether it is held or not. What is below it is left to a sweep.
+// passDeadline expires the deadline of a live job, held or not. Its descendants are left to a cascade.
 func (m *machine) passDeadline(t *rapid.T) {
-	due := m.some(func(j *modelJob) bool { return j.Deadline && j.State.Live() })
+	due := m.filter(func(j *modelJob) bool { return j.Deadline && j.State.Live() })
 	if len(due) == 0 {
 		t.Skip("nothing has a deadline")
 	}
@@ -147,7 +147,7 @@ func (m *machine) passDeadline(t *rapid.T) {
 	}
 }
 
-// saveProgress records progress under a claim of any age and any worker's name. Only the claim that holds changes anything.
+// saveProgress records progress under a current or stale claim, as any worker. Only the current claim changes anything.
 func (m *machine) saveProgress(t *rapid.T) {
 	if len(m.old) == 0 {
 		t.Skip("nothing was claimed")
@@ -169,17 +169,17 @@ func (m *machine) saveProgress(t *rapid.T) {
 	}
 }
 
-// sweepSome closes as much of some tree as can be closed now.
-func (m *machine) sweepSome(t *rapid.T) {
+// cascadeSome terminates as much of one tree as can end.
+func (m *machine) cascadeSome(t *rapid.T) {
 	roots, _, err := m.ClosingTrees(m.T.Context(), 0, 1_000)
 	require.NoError(t, err)
 	if len(roots) == 0 {
-		t.Skip("nothing closes")
+		t.Skip("nothing is terminating")
 	}
 	root := rapid.SampledFrom(roots).Draw(t, "tree")
 	_, err = m.Sweep(m.T.Context(), root)
 	require.NoError(t, err)
-	m.sweep(root)
+	m.cascade(root)
 }
 
 // fanOutSome ends an attempt in children.
@@ -187,7 +187,7 @@ func (m *machine) fanOutSome(t *rapid.T) {
 	w := rapid.SampledFrom(m.workers).Draw(t, "worker")
 	claims := m.current(w)
 	if len(claims) == 0 || len(m.jobs) > 200 {
-		t.Skip("nobody can")
+		t.Skip("no job can fan out")
 	}
 	c := rapid.SampledFrom(claims).Draw(t, "claim")
 	d := m.someTrees(t, 0, 2, true)
@@ -196,13 +196,13 @@ func (m *machine) fanOutSome(t *rapid.T) {
 		return
 	}
 	got, err := m.FanOut(m.T.Context(), w, c.Fence, plan)
-	j, f := m.jobs[c.ID], m.fate(d)
+	j, f := m.jobs[c.ID], m.findConflicts(d)
 	if j.Closing == "" && m.refused(t, f, d, plan, c.ID, err) {
 		return
 	}
-	rest := d.less(f.out)
+	remaining := d.without(f.out)
 	attempt := 0
-	if j.Round > 0 && len(rest.jobs) == 0 && j.Closing == "" {
+	if j.Round > 0 && len(remaining.jobs) == 0 && j.Closing == "" {
 		if attempt = j.Attempt; attempt >= m.specs[j.ID].max {
 			require.ErrorIs(t, err, store.ErrNoNewChild)
 			return
@@ -214,7 +214,7 @@ func (m *machine) fanOutSome(t *rapid.T) {
 	if got.Stopped {
 		return
 	}
-	made := m.graft(t, rest, j)
+	made := m.enterChildren(t, remaining, j)
 	require.Equal(t, made, got.Made)
 	j.Worker, j.Round, j.Attempt, j.Pending, j.State = 0, j.Round+1, attempt, made, tree.Waiting
 	m.open(j)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/storetest"
@@ -15,8 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestWhoMayOnlyReadSeesEverythingAndChangesNothing gives a role the right to read the tables, as somebody would who looks after jobs and may not touch them.
-func TestWhoMayOnlyReadSeesEverythingAndChangesNothing(t *testing.T) {
+func TestReadOnlyRoleReadsEverythingAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	ctx := t.Context()
@@ -27,7 +25,7 @@ func TestWhoMayOnlyReadSeesEverythingAndChangesNothing(t *testing.T) {
 	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
 	k.MustSettle(w, storetest.Dead(&c))
 	live := ids[2]
-	for name, look := range map[string]func() error{
+	for name, read := range map[string]func() error{
 		"check":        func() error { _, err := reader.Check(ctx, store.CheckOptions{History: true}); return err },
 		"trees":        func() error { _, _, err := reader.Trees(ctx, store.TreeFilter{Finished: true}); return err },
 		"a job":        func() error { _, err := reader.Job(ctx, live); return err },
@@ -40,13 +38,13 @@ func TestWhoMayOnlyReadSeesEverythingAndChangesNothing(t *testing.T) {
 		"queues":       func() error { _, err := reader.Queues(ctx, store.QueueFilter{}); return err },
 		"workers":      func() error { _, err := reader.Workers(ctx, 0, 0); return err },
 		"limits":       func() error { _, err := reader.Limits(ctx, "", 10); return err },
-		"its feed":     func() error { _, _, err := reader.AuditAfter(ctx, 0, store.AuditFilter{}); return err },
+		"audit feed":   func() error { _, _, err := reader.AuditAfter(ctx, 0, store.AuditFilter{}); return err },
 		"the audit":    func() error { _, _, err := reader.Audit(ctx, store.AuditFilter{}); return err },
 		"bulks":        func() error { _, err := reader.Bulks(ctx, 0, 10); return err },
 	} {
-		require.NoError(t, look(), name)
+		require.NoError(t, read(), name)
 	}
-	for name, act := range map[string]func() error{
+	for name, write := range map[string]func() error{
 		"insert": func() error {
 			_, err := reader.Insert(ctx, storetest.PlanOf(t, tree.New(storetest.Task{})))
 			return err
@@ -62,17 +60,17 @@ func TestWhoMayOnlyReadSeesEverythingAndChangesNothing(t *testing.T) {
 		"pause":  func() error { _, err := reader.PauseQueue(ctx, tree.DefaultQueue, storetest.Actor()); return err },
 		"repair": func() error { _, err := reader.Repair(ctx, storetest.Actor()); return err },
 	} {
-		var refused *pgconn.PgError
-		require.ErrorAs(t, act(), &refused, name)
-		require.Equal(t, "42501", refused.Code, "%s: %v", name, refused)
+		var rejected *pgconn.PgError
+		require.ErrorAs(t, write(), &rejected, name)
+		require.Equal(t, "42501", rejected.Code, "%s: %v", name, rejected)
 	}
 	require.Equal(t, 0, k.QueryInt(`SELECT count(*) FROM coppice.audit`))
 	require.Equal(t, tree.Ready, k.MustJob(live).State)
 	require.Equal(t, tree.Dead, k.MustJob(c.ID).State)
 }
 
-// TestRolesShareTheDaysOfTheHistory has one member of the owner's role make the days, another one purge them, and then a role that owns nothing.
-func TestRolesShareTheDaysOfTheHistory(t *testing.T) {
+// One member of the owner's role creates the partitions. Another member purges them, and so does a role that owns nothing.
+func TestRolesShareHistoryPartitions(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
@@ -92,7 +90,7 @@ func TestRolesShareTheDaysOfTheHistory(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, int64(1), got.Rows)
 	}
-	for _, days := range []int{9, 40} { // whole days, which only their owner can drop
+	for _, days := range []int{9, 40} { // whole partitions, which only their owner can drop
 		k.SeedHistory(days, days*100, 10, "a")
 		got, err := worker.PurgeHistory(ctx, store.HistoryPages)
 		require.ErrorContains(t, err, "must be owner")
@@ -103,18 +101,17 @@ func TestRolesShareTheDaysOfTheHistory(t *testing.T) {
 	require.Equal(t, 2, got.Dropped)
 }
 
-// TestWhoMayOnlyInsertInserts is about a program that hands jobs to others and may see none.
-func TestWhoMayOnlyInsertInserts(t *testing.T) {
+func TestInsertOnlyRoleCanEnqueue(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	const inserts = `GRANT USAGE ON SCHEMA coppice TO {role}; GRANT INSERT ON coppice.jobs TO {role}; GRANT USAGE ON SEQUENCE coppice.job_ids TO {role}`
-	blind, keyed := k.WithRole(inserts), k.WithRole(inserts+`; GRANT SELECT ON coppice.jobs TO {role}`)
+	insertOnly, keyed := k.WithRole(inserts), k.WithRole(inserts+`; GRANT SELECT ON coppice.jobs TO {role}`)
 	many := tree.New(storetest.Task{})
 	for range 500 {
 		many.Add(tree.New(storetest.Task{}))
 	}
 	for _, node := range []*tree.Node{tree.New(storetest.Task{}), tree.New(storetest.Task{}).Add(tree.New(storetest.Task{})), many} {
-		_, err := blind.Insert(t.Context(), storetest.PlanOf(t, node))
+		_, err := insertOnly.Insert(t.Context(), storetest.PlanOf(t, node))
 		require.NoError(t, err)
 	}
 	for n := range 2 {
@@ -122,33 +119,29 @@ func TestWhoMayOnlyInsertInserts(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, n == 1, got[0].Duplicate)
 	}
-	_, err := blind.Insert(t.Context(), storetest.PlanOf(t, tree.New(storetest.Task{}, tree.Dedup("once"))))
+	_, err := insertOnly.Insert(t.Context(), storetest.PlanOf(t, tree.New(storetest.Task{}, tree.Dedup("once"))))
 	require.ErrorContains(t, err, "permission denied")
 }
 
-// TestAWorkerThatMayHaveNoConnectionBesideItsPoolWaitsForThose has a role with room for the pool alone, all of which is taken for a while.
-func TestAWorkerThatMayHaveNoConnectionBesideItsPoolWaitsForThose(t *testing.T) {
+// The role's connection limit leaves none beside the pool, whose only connection is in use for a while.
+func TestHeartbeatFallsBackToPoolAtConnectionLimit(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	config := k.WithRole(storetest.WorkerGrants + `; ALTER ROLE {role} CONNECTION LIMIT 1`).Pool().Config()
 	connects := make(chan struct{}, 10)
 	config.MaxConns = 1
 	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error { connects <- struct{}{}; return nil }
-	pool, err := pgxpool.NewWithConfig(t.Context(), config)
-	require.NoError(t, err)
-	defer pool.Close()
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(t, err)
+	s, pool := k.WithConfig(config)
 	taken, err := pool.Acquire(t.Context())
 	require.NoError(t, err)
 	<-connects
 	w, held := k.Worker(), make(chan error, 1)
-	born := k.StartedAt(w)
+	startedAt := k.StartedAt(w)
 	go func() {
-		_, err := s.Beat(t.Context(), w, born, time.Second, false)
+		_, err := s.Beat(t.Context(), w, startedAt, time.Second, false)
 		held <- err
 	}()
-	<-connects // one beside the pool, which is refused whether the pool's is taken or not
+	<-connects // the extra connection, which the server rejects
 	taken.Release()
 	require.NoError(t, <-held)
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// newWood makes a schema of some 50,000 rows: trees of a hundred, whose children are live, dead and finished by
-// turns, one tree of 20,000, jobs that stand alone, and a history of four partitions.
-func newWood(t *testing.T) *storetest.Tables {
+// newSeededTables returns tables of some 50,000 rows: trees of a hundred, whose children are live, dead and finished in turn, one
+// tree of 20,000, standalone jobs, and a history of four partitions.
+func newSeededTables(t *testing.T) *storetest.Tables {
 	t.Helper()
 	f := storetest.NewTables(t)
 	f.Exec(`
@@ -23,23 +23,23 @@ func newWood(t *testing.T) *storetest.Tables {
 		CREATE TABLE {s}.history_b PARTITION OF {s}.history FOR VALUES FROM ('2026-01-02') TO ('2026-01-03');
 		CREATE TABLE {s}.history_c PARTITION OF {s}.history FOR VALUES FROM ('2026-01-03') TO ('2026-01-04');
 		` + storetest.DisableAutovacuumSQL + `
-		CREATE TEMP TABLE wood AS
+		CREATE TEMP TABLE seed AS
 			SELECT i AS id, i - i % 100 AS root, nullif(i - i % 100, i) AS parent FROM generate_series(100, 29999) i
 			UNION ALL SELECT i, 30000, nullif(30000, i) FROM generate_series(30000, 49999) i;
 		INSERT INTO {s}.jobs (id, root_id, parent_id, state, kind, queue, round, pending, args)
 			SELECT id, root, parent, CASE WHEN parent IS NULL THEN 'waiting' ELSE 'ready' END, 'k', 'q',
-				(parent IS NULL)::int, 0, '{"some":"arguments"}' FROM wood WHERE id % 3 = 0 OR parent IS NULL;
+				(parent IS NULL)::int, 0, '{"some":"arguments"}' FROM seed WHERE id % 3 = 0 OR parent IS NULL;
 		INSERT INTO {s}.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args)
-			SELECT id, root, parent, 'dead', 'k', 'q', 'fatal', '1' FROM wood WHERE id % 3 = 1 AND parent IS NOT NULL;
+			SELECT id, root, parent, 'dead', 'k', 'q', 'fatal', '1' FROM seed WHERE id % 3 = 1 AND parent IS NOT NULL;
 		INSERT INTO {s}.history (id, root_id, parent_id, state, kind, queue, args, finished_at)
 			SELECT id, root, parent, 'completed', 'k', 'q', '1', timestamptz '2026-01-01' + id % 4 * interval '1 day'
-			FROM wood WHERE id % 3 = 2 AND parent IS NOT NULL;
+			FROM seed WHERE id % 3 = 2 AND parent IS NOT NULL;
 		INSERT INTO {s}.jobs (id, root_id, state, kind, queue, args)
 			SELECT i, i, 'ready', 'k', 'q', '1' FROM generate_series(50000, 54999) i;
 		INSERT INTO {s}.job_errors (job_id, root_id, attempt, round, outcome, error)
-			SELECT id, root, 1, 0, 'error', 'e' FROM wood WHERE id % 5 = 0;
+			SELECT id, root, 1, 0, 'error', 'e' FROM seed WHERE id % 5 = 0;
 		UPDATE {s}.jobs SET dead = 1, stalled_at = now() WHERE id IN (100, 5000, 30000);
-		DROP TABLE wood`)
+		DROP TABLE seed`)
 	return f
 }
 
@@ -48,7 +48,7 @@ func newWood(t *testing.T) *storetest.Tables {
 func TestReadsUseTheirIndexes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	f := newWood(t)
+	f := newSeededTables(t)
 	reads := []struct {
 		name string
 		run  func() error
@@ -107,13 +107,13 @@ func TestReadsUseTheirIndexes(t *testing.T) {
 func TestCheckProbesTheHistoryByItsIndex(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	f := newWood(t)
+	f := newSeededTables(t)
 	probe := func(statistics string) {
 		f.Watch = "h.finished_at >= j.created_at"
 		_, err := f.Check(t.Context(), store.CheckOptions{})
 		require.NoError(t, err)
 		at := slices.IndexFunc(*f.Last.Load(), func(st storetest.Statement) bool { return strings.Contains(st.SQL, f.Watch) })
-		f.Last.Store(&[]storetest.Statement{(*f.Last.Load())[at]}) // of all that it sends in one go
+		f.Last.Store(&[]storetest.Statement{(*f.Last.Load())[at]}) // one statement of the batch
 		f.Watch = ""
 		custom, generic := f.ExplainLast()
 		for kind, p := range map[string]*storetest.Node{"custom": custom, "generic": generic} {

@@ -21,7 +21,7 @@ import (
 
 var errCut = errors.New("the connection was cut")
 
-// cutConn breaks once it has read so many more bytes. The server has everything that was sent by then.
+// cutConn fails after reading a set number of bytes. By then the server has received the whole request.
 type cutConn struct {
 	net.Conn
 	left *atomic.Int64 // negative: it never breaks
@@ -41,15 +41,15 @@ func (c cutConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// cut returns the store on one connection that can be made to break after so many bytes of an answer.
-func cut(k *storetest.Fixture) (*store.Store, *atomic.Int64) {
+// withCutConn returns a store on one connection, and the number of bytes that the connection reads before it fails.
+func withCutConn(k *storetest.Fixture) (*store.Store, *atomic.Int64) {
 	k.T.Helper()
 	left := &atomic.Int64{}
 	left.Store(-1)
 	config, err := pgxpool.ParseConfig(k.DB.URL)
 	require.NoError(k.T, err)
 	config.MaxConns = 1
-	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // so that no answer is spent on preparing
+	config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec // no responses to prepares
 	dial := config.ConnConfig.DialFunc
 	config.ConnConfig.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
@@ -58,20 +58,16 @@ func cut(k *storetest.Fixture) (*store.Store, *atomic.Int64) {
 		}
 		return cutConn{conn, left}, nil
 	}
-	pool, err := pgxpool.NewWithConfig(k.T.Context(), config)
-	require.NoError(k.T, err)
-	k.T.Cleanup(pool.Close)
-	s, err := store.New(pool, k.DB.Schema)
-	require.NoError(k.T, err)
+	s, _ := k.WithConfig(config)
 	return s, left
 }
 
-// whileCut calls do over a connection that breaks after 0, 20, 40, ... bytes of its answer, until it has the whole of
-// it, and says how often it broke. Each call is followed by one of then.
-func whileCut(t *testing.T, s *store.Store, left *atomic.Int64, do func() error, then func(broke bool)) (times int) {
+// cutEverywhere calls do over a connection that fails after 0, 20, 40, ... bytes of the response, until a call succeeds, and returns
+// the number of failures. It calls then after each attempt.
+func cutEverywhere(t *testing.T, s *store.Store, left *atomic.Int64, do func() error, then func(broke bool)) (times int) {
 	t.Helper()
 	for after := int64(0); ; after += 20 {
-		require.NoError(t, s.Pool().Ping(t.Context())) // a connection is there, and breaks during the call alone
+		require.NoError(t, s.Pool().Ping(t.Context())) // connect first, so that only the call itself fails
 		left.Store(after)
 		err := do()
 		left.Store(-1)
@@ -85,25 +81,25 @@ func whileCut(t *testing.T, s *store.Store, left *atomic.Int64, do func() error,
 	}
 }
 
-func TestASettleWhoseAnswerIsLostAnywhereMayBeSentAgain(t *testing.T) {
+func TestSettleIsIdempotentAfterLostResponse(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
-	for name, way := range map[string]func(*store.Store) *store.Store{
+	for name, wrap := range map[string]func(*store.Store) *store.Store{
 		"by id":       func(s *store.Store) *store.Store { return s },
 		"by location": storetest.SettlingByLocation,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			loseAnswersToSettles(t, way)
+			testLostSettleResponses(t, wrap)
 		})
 	}
 }
 
-func loseAnswersToSettles(t *testing.T, way func(*store.Store) *store.Store) {
+func testLostSettleResponses(t *testing.T, wrap func(*store.Store) *store.Store) {
 	t.Helper()
 	k := storetest.New(t)
-	s, left := cut(k)
-	s = way(s)
+	s, left := withCutConn(k)
+	s = wrap(s)
 	w := k.Worker()
 	k.WatchReadiness()
 	var claims []store.Claim
@@ -118,15 +114,15 @@ func loseAnswersToSettles(t *testing.T, way func(*store.Store) *store.Store) {
 		batch = []store.Ending{storetest.Completed(&claims[0]), storetest.Dead(&claims[1]), storetest.Outcome(&claims[2], store.EndCancelled), storetest.Completed(&claims[3])}
 	}
 	prepare()
-	broke := whileCut(t, s, left, func() error {
+	broke := cutEverywhere(t, s, left, func() error {
 		_, err := s.Settle(t.Context(), w, batch)
 		return err
 	}, func(broke bool) {
 		if broke {
-			_, err := k.Settle(t.Context(), w, batch) // what was written the first time is lost now, and not counted twice
+			_, err := k.Settle(t.Context(), w, batch) // outcomes that were already written are reported as lost, not counted twice
 			require.NoError(t, err)
 		}
-		// The transaction that broke off may still be on its way to its end, and lock the parent until then.
+		// The interrupted transaction may still be running and hold the parent's lock.
 		var parents []store.Claim
 		require.Eventually(t, func() bool {
 			parents = k.MustClaim(w, "parents", 10)
@@ -136,27 +132,27 @@ func loseAnswersToSettles(t *testing.T, way func(*store.Store) *store.Store) {
 		k.MustSettle(w, storetest.Completed(&parents[0]))
 		prepare()
 	})
-	require.Greater(t, broke, 10, "the answer is longer than that")
+	require.Greater(t, broke, 10, "number of cuts")
 	k.RequireReadiedOnce(trees - 1)
 }
 
-func TestAKeyedInsertWhoseAnswerIsLostAnywhereIsAnsweredWithTheSameJob(t *testing.T) {
+func TestDedupInsertIsIdempotentAfterLostResponse(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, nodes := range [][]*tree.Node{{storetest.Deduped("a")}, {storetest.Deduped("a"), storetest.Deduped("b")}} { // by one statement, and by several
 		in := storetest.NewInserter(t)
-		s, left := cut(in.Fixture)
+		s, left := withCutConn(in.Fixture)
 		plan := storetest.PlanOf(t, nodes...)
-		broke := whileCut(t, s, left, func() error {
+		broke := cutEverywhere(t, s, left, func() error {
 			_, err := s.Insert(t.Context(), plan)
 			return err
 		}, func(bool) {
-			first := in.MustInsert(nodes...)[0] // waits for the one that broke off, should it still commit
+			first := in.MustInsert(nodes...)[0] // waits for the interrupted insert, which may still commit
 			require.Equal(t, first.ID, in.MustInsert(nodes...)[0].ID)
 			require.Equal(t, len(nodes), in.JobCount())
 			require.Equal(t, int(first.ID), in.QueryInt(`SELECT min(id) FROM coppice.jobs`))
 			in.Exec(`DELETE FROM coppice.jobs`)
 		})
-		require.Greater(t, broke, 3, "the answers are longer than that")
+		require.Greater(t, broke, 3, "number of cuts")
 	}
 }

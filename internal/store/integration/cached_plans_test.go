@@ -15,10 +15,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// TestWhatWorkersSendOftenIsNotPlannedAnewEachTime runs what belongs to a single job again and again on one connection. By itself the server tries
-// a plan for the parameters five times, and goes on with that for ever where the arrays look shorter to it than it would
-// guess: for a single job, that takes longer than the rest.
-func TestWhatWorkersSendOftenIsNotPlannedAnewEachTime(t *testing.T) {
+// PostgreSQL makes five custom plans, and keeps making them if the arrays are shorter than it would estimate. For a single job,
+// planning would then take longer than execution.
+func TestFrequentStatementsUseCachedPlans(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -90,14 +89,14 @@ func TestWhatWorkersSendOftenIsNotPlannedAnewEachTime(t *testing.T) {
 	}
 	rows, err := s.Pool().Query(ctx, `SELECT statement FROM pg_prepared_statements WHERE custom_plans > 5 AND statement LIKE '%.jobs %'`)
 	require.NoError(t, err)
-	anew, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	replanned, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	require.NoError(t, err)
-	require.Empty(t, anew)
+	require.Empty(t, replanned)
 }
 
-// TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes has a connection plan while there is next to nothing, when to read a table whole is the
-// shortest way. It keeps these plans until the next ANALYZE, and a burst of jobs comes before that.
-func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
+// On nearly empty tables a sequential scan is cheapest. A connection keeps such plans until the next ANALYZE, and a burst of jobs
+// may come first.
+func TestPlansCachedOnSmallTablesDoNotScanLargeOnes(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.NewSparse(t)
@@ -108,18 +107,18 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 	parent := k.MustInsert(storetest.OpenParent())[0]
 	k.MustInsert(tree.New(storetest.Task{}, tree.Dedup("held"), tree.Queue("held")), tree.New(storetest.Task{}))
 	c := k.MustClaim(w, tree.DefaultQueue, 1)[0]
-	corpse := k.InsertDead(w, 1)[0]
-	looks := map[string]func() error{
+	dead := k.InsertDead(w, 1)[0]
+	lookups := map[string]func() error{
 		"insert": func() error {
 			_, err := s.Insert(ctx, storetest.PlanOf(t, tree.New(storetest.Task{}, tree.Dedup("held"), tree.Queue("held"))))
 			return err
 		},
 		"list": func() error {
-			_, _, err := s.DeadLetters(ctx, store.DeadFilter{RootID: corpse}, store.DeadPage{})
+			_, _, err := s.DeadLetters(ctx, store.DeadFilter{RootID: dead}, store.DeadPage{})
 			return err
 		},
 		"plan a retry": func() error {
-			_, _, err := s.PlanMatching(ctx, store.DeadFilter{RootID: corpse}, store.RestoreOptions{})
+			_, _, err := s.PlanMatching(ctx, store.DeadFilter{RootID: dead}, store.RestoreOptions{})
 			return err
 		},
 		"keep open":      func() error { return s.KeepOpen(ctx, parent, time.Hour) },
@@ -140,18 +139,18 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 		"tally":          func() error { _, err := s.TreeTally(ctx, parent); return err },
 		"limits":         func() error { _, err := s.Limits(ctx, "", 10); return err },
 		"use of a limit": func() error { _, _, err := s.LimitUse(ctx, "l"); return err },
-		"edit":           func() error { return s.EditDead(ctx, corpse, store.DeadEdit{Priority: new(3)}, storetest.Actor()) },
-		"keep":           func() error { _, err := s.KeepDead(ctx, []tree.ID{corpse}, true, storetest.Actor()); return err },
-		"plan a delete":  func() error { _, err := s.PlanDelete(ctx, store.DeadFilter{IDs: []tree.ID{corpse}}); return err },
+		"edit":           func() error { return s.EditDead(ctx, dead, store.DeadEdit{Priority: new(3)}, storetest.Actor()) },
+		"keep":           func() error { _, err := s.KeepDead(ctx, []tree.ID{dead}, true, storetest.Actor()); return err },
+		"plan a delete":  func() error { _, err := s.PlanDelete(ctx, store.DeadFilter{IDs: []tree.ID{dead}}); return err },
 		"delete":         func() error { _, err := s.DeleteDead(ctx, []tree.ID{1 << 60}, storetest.Actor()); return err },
-		"plan a restore": func() error { _, err := s.PlanRestore(ctx, []tree.ID{corpse}, store.RestoreOptions{}); return err },
+		"plan a restore": func() error { _, err := s.PlanRestore(ctx, []tree.ID{dead}, store.RestoreOptions{}); return err },
 		"due":            func() error { _, err := s.DueDead(ctx); return err },
 		"still refused": func() error {
-			_, err := s.StillRefused(ctx, store.DeadFilter{Queue: "x"}, []store.Refusal{{ID: corpse, Because: store.RefusedOften}})
+			_, err := s.StillRefused(ctx, store.DeadFilter{Queue: "x"}, []store.Refusal{{ID: dead, Because: store.RefusedOften}})
 			return err
 		},
 	}
-	grows := map[string]func() error{
+	inserts := map[string]func() error{
 		"replace": func() error { _, err := s.Insert(ctx, storetest.PlanOf(t, storetest.Replacing("one"))); return err },
 		"add children": func() error {
 			_, err := s.AddChildren(ctx, parent, k.MustFanOut(tree.New(storetest.Task{}, tree.Key("a"), tree.Queue("held"))))
@@ -176,9 +175,9 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 			return err
 		},
 	}
-	for _, calls := range []map[string]func() error{looks, grows} { // what makes jobs comes last: with some pages of them an index is shorter
+	for _, calls := range []map[string]func() error{lookups, inserts} { // inserts come last, since a few pages of jobs already favor an index
 		for name, call := range calls {
-			for range 7 { // the server plans for the parameters five times
+			for range 7 { // the first five plans are custom
 				require.NoError(t, call(), name)
 			}
 		}
@@ -190,11 +189,11 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 	}
 	rows, err := s.Pool().Query(ctx, `SELECT quote_ident(name), statement FROM pg_prepared_statements WHERE generic_plans > 0 AND statement ~ '(jobs|history|results|job_errors)\M'`)
 	require.NoError(t, err)
-	kept, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ Name, SQL string }])
+	cached, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ Name, SQL string }])
 	require.NoError(t, err)
-	require.Greater(t, len(kept), len(looks)+len(grows))
-	for _, one := range kept {
-		if p := keptPlanOf(t, s, one.Name+storetest.Literals(t, args[one.SQL])); p.Buffers() >= 300 {
+	require.Greater(t, len(cached), len(lookups)+len(inserts))
+	for _, one := range cached {
+		if p := cachedPlanOf(t, s, one.Name+storetest.Literals(t, args[one.SQL])); p.Buffers() >= 300 {
 			t.Errorf("%d pages of %.200s", p.Buffers(), one.SQL)
 			p.Walk(func(n *storetest.Node) {
 				if n.Table != "" && n.Buffers() >= 100 {
@@ -206,13 +205,13 @@ func TestNoPlanThatAConnectionKeptFromSmallTablesReadsLargeOnes(t *testing.T) {
 	require.Greater(t, k.QueryInt(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 1_000)
 }
 
-// keptPlanOf runs a statement by the plan that the store's connection has of it, and takes it back.
-func keptPlanOf(t *testing.T, s *store.Store, execute string) *storetest.Node {
+// cachedPlanOf executes a statement with the plan that the store's connection has cached, and rolls it back.
+func cachedPlanOf(t *testing.T, s *store.Store, execute string) *storetest.Node {
 	t.Helper()
 	tx, err := s.Pool().Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, tx.Rollback(context.WithoutCancel(t.Context()))) }()
-	_, err = tx.Exec(t.Context(), `SET LOCAL plan_cache_mode = force_generic_plan`) // or it would make a new one to explain
+	_, err = tx.Exec(t.Context(), `SET LOCAL plan_cache_mode = force_generic_plan`) // otherwise EXPLAIN would plan again
 	require.NoError(t, err)
 	return storetest.ExplainPrepared(t, tx, execute, "ANALYZE, BUFFERS, TIMING OFF, FORMAT JSON")
 }

@@ -26,11 +26,7 @@ func combShape() storetest.TreeShape {
 // fanShape is a root with size leaves.
 func fanShape() storetest.TreeShape {
 	return storetest.TreeShape{Name: "fan", Build: func(size int, options ...tree.Option) *tree.Node {
-		root := tree.New(storetest.Task{}, options...)
-		for range size {
-			root.Add(tree.New(storetest.Task{}))
-		}
-		return root
+		return tree.New(storetest.Task{}, options...).Add(storetest.Tasks(size)...)
 	}}
 }
 
@@ -42,8 +38,8 @@ type scaleTree struct {
 	jobs  []tree.ID // in preorder
 }
 
-// emptyFor checks the invariants and then removes all jobs.
-func emptyFor(k *storetest.Fixture, shape storetest.TreeShape, size int) *scaleTree {
+// newScaleTree checks the invariants and then removes all jobs.
+func newScaleTree(k *storetest.Fixture, shape storetest.TreeShape, size int) *scaleTree {
 	testcheck.AssertInvariants(k.T, k.Store)
 	k.Exec(`TRUNCATE coppice.jobs, coppice.dead_jobs, coppice.history, coppice.results, coppice.job_errors`)
 	return &scaleTree{Fixture: k, shape: shape, size: size}
@@ -85,13 +81,13 @@ func (f *scaleTree) stalled() {
 func (f *scaleTree) runBatch(s *store.Store, w tree.WorkerID, n int, end func(*store.Claim) store.Ending) int {
 	got, err := s.Claim(f.T.Context(), storetest.ClaimRequest(w, tree.DefaultQueue, n))
 	require.NoError(f.T, err)
-	endings := make([]store.Ending, len(got.Jobs))
+	outcomes := make([]store.Ending, len(got.Jobs))
 	for i := range got.Jobs {
-		endings[i] = end(&got.Jobs[i])
+		outcomes[i] = end(&got.Jobs[i])
 	}
-	_, err = s.Settle(f.T.Context(), w, endings)
+	_, err = s.Settle(f.T.Context(), w, outcomes)
 	require.NoError(f.T, err)
-	return len(endings)
+	return len(outcomes)
 }
 
 // deadIDs lists as many dead letters as one call may name, or with leaves only those without children.
@@ -108,7 +104,7 @@ type treeOperation struct {
 }
 
 func treeChanges() []treeOperation {
-	return slices.Concat(liveTreeOperations(), closingOperations(), deadTreeOperations())
+	return slices.Concat(liveTreeOperations(), terminatingOperations(), deadTreeOperations())
 }
 
 func liveTreeOperations() []treeOperation {
@@ -160,8 +156,8 @@ func liveTreeOperations() []treeOperation {
 	}
 }
 
-func closingOperations() []treeOperation {
-	closes := func(f *scaleTree, run storetest.ScaleRun) storetest.ScaleRun {
+func terminatingOperations() []treeOperation {
+	terminates := func(f *scaleTree, run storetest.ScaleRun) storetest.ScaleRun {
 		return func(ctx context.Context, s *store.Store) error {
 			require.NoError(f.T, run(ctx, s))
 			require.Zero(f.T, f.QueryInt(`SELECT count(*) FROM coppice.jobs`), "live jobs")
@@ -171,7 +167,7 @@ func closingOperations() []treeOperation {
 	cancel := func(scope store.Scope) func(*scaleTree) storetest.ScaleRun {
 		return func(f *scaleTree) storetest.ScaleRun {
 			f.live()
-			return closes(f, func(ctx context.Context, s *store.Store) error {
+			return terminates(f, func(ctx context.Context, s *store.Store) error {
 				return storetest.ErrorOf(s.Cancel(ctx, f.root(), scope, storetest.Actor()))
 			})
 		}
@@ -181,19 +177,19 @@ func closingOperations() []treeOperation {
 		{"cancel-branch", cancel(store.ScopeBranch)},
 		{"dead-letter", func(f *scaleTree) storetest.ScaleRun {
 			f.live()
-			return closes(f, func(ctx context.Context, s *store.Store) error {
+			return terminates(f, func(ctx context.Context, s *store.Store) error {
 				return storetest.ErrorOf(s.DeadLetter(ctx, f.root(), store.ScopeTree, storetest.Actor(), nil))
 			})
 		}},
 		{"fail-fast", func(f *scaleTree) storetest.ScaleRun {
 			f.live(tree.OnDead(tree.Fail))
 			f.runBatch(f.Store, f.Worker(), 1, storetest.Dead)
-			return closes(f, func(ctx context.Context, s *store.Store) error { return storetest.ErrorOf(s.Sweep(ctx, f.root())) })
+			return terminates(f, func(ctx context.Context, s *store.Store) error { return storetest.ErrorOf(s.Sweep(ctx, f.root())) })
 		}},
 		{"deadline", func(f *scaleTree) storetest.ScaleRun {
 			f.live()
 			f.Exec(`UPDATE coppice.jobs SET deadline_at = now() WHERE id = root_id`)
-			return closes(f, func(ctx context.Context, s *store.Store) error {
+			return terminates(f, func(ctx context.Context, s *store.Store) error {
 				require.NoError(f.T, storetest.ErrorOf(s.CloseOverdue(ctx, 1_000)))
 				return storetest.ErrorOf(s.Sweep(ctx, f.root()))
 			})

@@ -13,23 +13,23 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// ask is something that people, workers or reapers ask of large tables.
-type ask struct {
+// query is a call that operators, workers or reapers make on large tables.
+type query struct {
 	do        func(*store.Store) error
-	statement string // a part of the one that is meant; "": all of them
-	counts    bool   // the planner may read a table in sequence, if that is the shortest way for what is asked
+	statement string // a substring that selects the statements to measure; empty for all
+	counts    bool   // the planner may choose a sequential scan if that is cheapest
 }
 
-// largeTables makes tables of more than a thousand pages, with what is asked for at their end, and statistics of some time.
+// largeTables returns tables of over a thousand pages, with the rows of interest at the end. analysed says when ANALYZE ran.
 func largeTables(t *testing.T, analysed string) *storetest.Fixture {
 	t.Helper()
-	const crowd = store.MaxRestoreEntries + 200 // so that a plan does not look at all that match
+	const jobs = store.MaxRestoreEntries + 200 // more than a restore plan examines
 	k := storetest.NewSparse(t)
 	busy, dead := k.Worker(), k.Worker()
 	if analysed == "when empty" {
 		k.Exec(`ANALYZE`)
 	}
-	k.SeedJobs(crowd)
+	k.SeedJobs(jobs)
 	k.Exec(`INSERT INTO coppice.history (id, root_id, state, kind, queue, args) SELECT i, i, 'completed', 'task', 'crowd', '1' FROM generate_series(2000000, 2005000) i`)
 	k.Exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, effect, fingerprint, args)
 		SELECT i, 3000000, 3000000, 'dead', 'task', 'crowd', 'fatal', 'charge', 'card', '1' FROM generate_series(3000001, 3000020) i`)
@@ -54,11 +54,11 @@ func largeTables(t *testing.T, analysed string) *storetest.Fixture {
 	return k
 }
 
-// requirePages asks each by itself, and runs its statements again to count the pages that they touch.
-func requirePages(k *storetest.Fixture, t *testing.T, asks map[string]ask) {
+// requirePages runs each query, and executes its statements again to count the pages that they touch.
+func requirePages(k *storetest.Fixture, t *testing.T, queries map[string]query) {
 	t.Helper()
 	s, r := k.WithRecorder()
-	for name, a := range asks {
+	for name, a := range queries {
 		t.Run(name, func(t *testing.T) {
 			r.Sent = nil
 			require.NoError(t, a.do(s))
@@ -71,7 +71,7 @@ func requirePages(k *storetest.Fixture, t *testing.T, asks map[string]ask) {
 			require.Greater(t, len(sent), 1)
 			mode := "force_generic_plan"
 			if a.counts {
-				mode = "force_custom_plan" // the other costs more, and the server does not take it
+				mode = "force_custom_plan" // the generic plan costs more, so the server does not use it
 			}
 			for sql, pages := range k.PagesWithMode(sent, mode) {
 				require.Less(t, pages, 400, "pages of %s", sql)
@@ -81,23 +81,22 @@ func requirePages(k *storetest.Fixture, t *testing.T, asks map[string]ask) {
 	require.Greater(t, k.QueryInt(`SELECT least(pg_relation_size('coppice.jobs'), pg_relation_size('coppice.dead_jobs')) / 8192`), 1_000)
 }
 
-// TestWhatIsAskedOfDeadLettersTouchesPagesByTheAnswer is for lists, plans, counts and deletes.
-func TestWhatIsAskedOfDeadLettersTouchesPagesByTheAnswer(t *testing.T) {
+func TestDeadLetterQueriesReadFewPages(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, analysed := range []string{"never", "when empty", "when full"} {
 		t.Run(analysed, func(t *testing.T) {
 			t.Parallel()
 			k := largeTables(t, analysed)
-			// What nobody deletes is still there when its statements run again.
+			// A trigger rolls back this actor's deletes, so the rows still exist when the statements run again.
 			k.Exec(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE EXCEPTION 'not now'; END $$;
-				CREATE CONSTRAINT TRIGGER refuse AFTER INSERT ON coppice.audit DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (new.actor = 'nobody') EXECUTE FUNCTION refuse()`)
-			nobody := store.By{Actor: "nobody"}
+				CREATE CONSTRAINT TRIGGER refuse AFTER INSERT ON coppice.audit DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (new.actor = 'rejected') EXECUTE FUNCTION refuse()`)
+			rejected := store.By{Actor: "rejected"}
 			ctx := t.Context()
 			ids := []tree.ID{3000001, 3000002, 3000003}
-			asks := map[string]ask{
+			queries := map[string]query{
 				"delete": {do: func(s *store.Store) error {
-					_, err := s.DeleteDead(ctx, ids, nobody)
+					_, err := s.DeleteDead(ctx, ids, rejected)
 					require.ErrorContains(t, err, "not now")
 					return nil
 				}},
@@ -106,37 +105,37 @@ func TestWhatIsAskedOfDeadLettersTouchesPagesByTheAnswer(t *testing.T) {
 					require.Len(t, found, 1)
 					return err
 				}},
-				"half-done of all": {statement: "SELECT d.id, d.effect", do: func(s *store.Store) error {
+				"interrupted steps of all": {statement: "SELECT d.id, d.effect", do: func(s *store.Store) error {
 					_, _, err := s.PlanMatching(ctx, store.DeadFilter{All: true}, store.RestoreOptions{})
 					return err
 				}},
-				"half-done of queue": {statement: "SELECT d.id, d.effect", do: func(s *store.Store) error {
+				"interrupted steps of queue": {statement: "SELECT d.id, d.effect", do: func(s *store.Store) error {
 					_, _, err := s.PlanMatching(ctx, store.DeadFilter{Queue: "crowd"}, store.RestoreOptions{})
 					return err
 				}},
 				"past retention": {do: func(s *store.Store) error { _, err := s.DueDead(ctx); return err }},
 			}
 			for name, f := range map[string]store.DeadFilter{
-				"all": {All: true}, "tree": {RootID: 3000000}, "parent": {ParentID: 3000000}, "queue": {Queue: "crowd"}, "alike": {Fingerprint: "card"}, "text": {Text: "x", Kind: "task"},
+				"all": {All: true}, "tree": {RootID: 3000000}, "parent": {ParentID: 3000000}, "queue": {Queue: "crowd"}, "fingerprint": {Fingerprint: "card"}, "text": {Text: "x", Kind: "task"},
 			} {
-				asks["delete by "+name] = ask{do: func(s *store.Store) error {
-					_, err := s.DeleteStillMatching(ctx, f, ids[:1], nobody, &store.PassedBy{})
+				queries["delete by "+name] = query{do: func(s *store.Store) error {
+					_, err := s.DeleteStillMatching(ctx, f, ids[:1], rejected, &store.PassedBy{})
 					return err
 				}}
 			}
 			for name, f := range map[string]store.DeadFilter{
-				"tree": {RootID: 3000000}, "queue": {Queue: "few"}, "alike": {Fingerprint: "card"}, "alike in a queue": {Fingerprint: "card", Queue: "crowd", Kind: "task"}, "ids": {IDs: ids},
+				"tree": {RootID: 3000000}, "queue": {Queue: "few"}, "fingerprint": {Fingerprint: "card"}, "fingerprint in a queue": {Fingerprint: "card", Queue: "crowd", Kind: "task"}, "ids": {IDs: ids},
 			} {
-				asks["list by "+name] = ask{do: func(s *store.Store) error { _, _, err := s.DeadLetters(ctx, f, store.DeadPage{}); return err }}
-				asks["plan of a delete by "+name] = ask{do: func(s *store.Store) error {
+				queries["list by "+name] = query{do: func(s *store.Store) error { _, _, err := s.DeadLetters(ctx, f, store.DeadPage{}); return err }}
+				queries["plan of a delete by "+name] = query{do: func(s *store.Store) error {
 					plan, err := s.PlanDelete(ctx, f)
 					require.NotZero(t, plan.Matched)
 					return err
 				}}
-				asks["plan of a retry by "+name] = ask{do: func(s *store.Store) error { _, _, err := s.PlanMatching(ctx, f, store.RestoreOptions{}); return err }}
-				asks["past retention by "+name] = ask{counts: true, do: func(s *store.Store) error { _, err := s.PlanUnkeep(ctx, f); return err }}
-				asks["groups by "+name] = ask{counts: true, do: func(s *store.Store) error { _, _, err := s.DeadGroups(ctx, f); return err }}
-				asks["start of a bulk by "+name] = ask{counts: true, do: func(s *store.Store) error {
+				queries["plan of a retry by "+name] = query{do: func(s *store.Store) error { _, _, err := s.PlanMatching(ctx, f, store.RestoreOptions{}); return err }}
+				queries["past retention by "+name] = query{counts: true, do: func(s *store.Store) error { _, err := s.PlanUnkeep(ctx, f); return err }}
+				queries["groups by "+name] = query{counts: true, do: func(s *store.Store) error { _, _, err := s.DeadGroups(ctx, f); return err }}
+				queries["start of a bulk by "+name] = query{counts: true, do: func(s *store.Store) error {
 					spec := store.BulkSpec{Kind: store.BulkDelete, Filter: f}
 					if f.IDs != nil {
 						spec = store.BulkSpec{Kind: store.BulkDelete, IDs: f.IDs}
@@ -147,13 +146,12 @@ func TestWhatIsAskedOfDeadLettersTouchesPagesByTheAnswer(t *testing.T) {
 					return err
 				}}
 			}
-			requirePages(k, t, asks)
+			requirePages(k, t, queries)
 		})
 	}
 }
 
-// TestWhatIsAskedOfLiveJobsTouchesPagesByTheAnswer is for doctors, reapers, lists and inserts with a key.
-func TestWhatIsAskedOfLiveJobsTouchesPagesByTheAnswer(t *testing.T) {
+func TestLiveJobQueriesReadFewPages(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	for _, analysed := range []string{"never", "when empty", "when full"} {
@@ -161,9 +159,9 @@ func TestWhatIsAskedOfLiveJobsTouchesPagesByTheAnswer(t *testing.T) {
 			t.Parallel()
 			k := largeTables(t, analysed)
 			ctx := t.Context()
-			requirePages(k, t, map[string]ask{
-				"orphans":    {do: func(s *store.Store) error { _, err := s.Orphans(ctx, 3000000, 10); return err }},
-				"ids behind": {do: func(s *store.Store) error { _, err := s.LaggingSequences(ctx); return err }},
+			requirePages(k, t, map[string]query{
+				"orphans":           {do: func(s *store.Store) error { _, err := s.Orphans(ctx, 3000000, 10); return err }},
+				"lagging sequences": {do: func(s *store.Store) error { _, err := s.LaggingSequences(ctx); return err }},
 				"live jobs": {do: func(s *store.Store) error {
 					_, _, err := s.LiveJobs(ctx, store.LiveFilter{After: 101_000, Limit: 20})
 					return err
@@ -202,14 +200,14 @@ func TestWhatIsAskedOfLiveJobsTouchesPagesByTheAnswer(t *testing.T) {
 					return err
 				}},
 
-				"rescue":             {do: func(s *store.Store) error { _, err := s.Rescue(ctx, 100); return err }},
-				"rescue of a job":    {do: func(s *store.Store) error { _, err := s.RescueJob(ctx, 3200002, storetest.Actor()); return err }},
-				"unserved marks":     {do: func(s *store.Store) error { _, err := s.PassOnUnservedCapacity(ctx); return err }},
-				"parked in vain":     {do: func(s *store.Store) error { _, err := s.Unpark(ctx, 100); return err }},
-				"idle queues":        {do: func(s *store.Store) error { _, err := s.ForgetIdleQueues(ctx, time.Hour); return err }},
-				"purge":              {do: func(s *store.Store) error { _, err := s.PurgeDead(ctx, "few", 10); return err }},
-				"purge of errors":    {do: func(s *store.Store) error { _, _, err := s.PurgeErrors(ctx, time.Hour, 0); return err }},
-				"purge of the audit": {do: func(s *store.Store) error { _, err := s.PurgeAudit(ctx, time.Hour); return err }},
+				"rescue":                   {do: func(s *store.Store) error { _, err := s.Rescue(ctx, 100); return err }},
+				"rescue of a job":          {do: func(s *store.Store) error { _, err := s.RescueJob(ctx, 3200002, storetest.Actor()); return err }},
+				"unserved unpark requests": {do: func(s *store.Store) error { _, err := s.PassOnUnservedCapacity(ctx); return err }},
+				"unpark":                   {do: func(s *store.Store) error { _, err := s.Unpark(ctx, 100); return err }},
+				"idle queues":              {do: func(s *store.Store) error { _, err := s.ForgetIdleQueues(ctx, time.Hour); return err }},
+				"purge":                    {do: func(s *store.Store) error { _, err := s.PurgeDead(ctx, "few", 10); return err }},
+				"purge of errors":          {do: func(s *store.Store) error { _, _, err := s.PurgeErrors(ctx, time.Hour, 0); return err }},
+				"purge of the audit":       {do: func(s *store.Store) error { _, err := s.PurgeAudit(ctx, time.Hour); return err }},
 			})
 		})
 	}

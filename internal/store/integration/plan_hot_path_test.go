@@ -14,7 +14,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// indexes are what each statement of the hot path may read its tables by.
+// indexes lists the indexes that each statement of the hot path may use.
 func indexes() map[string][]string {
 	return map[string][]string{
 		"claim":                     {"jobs_ready", "queues_pkey", "workers_pkey"},
@@ -39,7 +39,7 @@ func indexes() map[string][]string {
 	}
 }
 
-// hotPath runs every statement of the hot path once, on a queue of its own, and returns the transactions that it consisted of.
+// hotPath runs every statement of the hot path once, on its own queue, and returns the transactions that were sent.
 func hotPath(k *storetest.Fixture, w tree.WorkerID, queue string) [][]storetest.Statement {
 	k.T.Helper()
 	s, r := k.WithRecorder()
@@ -67,11 +67,11 @@ func hotPath(k *storetest.Fixture, w tree.WorkerID, queue string) [][]storetest.
 	_, err = s.Claim(k.T.Context(), request)
 	require.NoError(k.T, err)
 	take()
-	var members, alone []store.Ending
+	var members, standalone []store.Ending
 	for i := range got.Jobs {
 		c := &got.Jobs[i]
 		if c.ParentID == 0 {
-			alone = append(alone, storetest.Completed(c))
+			standalone = append(standalone, storetest.Completed(c))
 			continue
 		}
 		later := storetest.Failed(c)
@@ -79,7 +79,7 @@ func hotPath(k *storetest.Fixture, w tree.WorkerID, queue string) [][]storetest.
 		members = append(members, []store.Ending{storetest.Completed(c), storetest.Dead(c), later}[i%3])
 	}
 	last := []store.Ending{storetest.Completed(&got.Jobs[11])}
-	for i, batch := range [][]store.Ending{members[:7], alone[1:], last, alone[:1]} {
+	for i, batch := range [][]store.Ending{members[:7], standalone[1:], last, standalone[:1]} {
 		if i == 2 {
 			s = storetest.SettlingByLocation(s)
 		}
@@ -96,7 +96,7 @@ func hotPath(k *storetest.Fixture, w tree.WorkerID, queue string) [][]storetest.
 	return out
 }
 
-// requireHotPath runs the hot path and holds the plans of each of its statements against what is meant.
+// requireHotPath runs the hot path and compares each statement's plans with the expected indexes.
 func requireHotPath(k *storetest.Fixture, t *testing.T, w tree.WorkerID, statistics string) {
 	t.Helper()
 	seen := map[string]bool{}
@@ -111,7 +111,7 @@ func requireHotPath(k *storetest.Fixture, t *testing.T, w tree.WorkerID, statist
 	require.Equal(t, slices.Sorted(maps.Keys(indexes())), slices.Sorted(maps.Keys(seen)))
 }
 
-func TestTheHotPathsPlansDoNotDependOnStatistics(t *testing.T) {
+func TestHotPathPlansIgnoreStatistics(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const rows = 3_000
@@ -129,7 +129,7 @@ func TestTheHotPathsPlansDoNotDependOnStatistics(t *testing.T) {
 		k := storetest.NewSparse(t)
 		w := k.Worker()
 		k.Exec(analyze)
-		requireHotPath(k, t, w, "empty and analysed so") // as a queue is that has been drained, until the next burst
+		requireHotPath(k, t, w, "empty and analysed") // like a drained queue before the next burst
 		k.SeedJobs(rows)
 		requireHotPath(k, t, w, "full and analysed when empty")
 	})
@@ -151,7 +151,7 @@ func TestTheHotPathsPlansDoNotDependOnStatistics(t *testing.T) {
 		k.Exec(`DELETE FROM coppice.results; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd'; DELETE FROM coppice.jobs WHERE queue = 'crowd'`)
 		k.MustInsert(tree.New(storetest.Task{}, tree.Delay(tree.MaxDuration)))
 		k.Exec(`VACUUM ANALYZE`)
-		requireHotPath(k, t, w, "one left and analysed so") // as after a night with next to no jobs, before a burst in the morning
+		requireHotPath(k, t, w, "one left and analysed") // like a quiet night before a burst in the morning
 	})
 	t.Run("analysed when all were running", func(t *testing.T) {
 		t.Parallel()
@@ -160,21 +160,21 @@ func TestTheHotPathsPlansDoNotDependOnStatistics(t *testing.T) {
 		k.SeedJobs(rows)
 		k.Exec(`UPDATE coppice.jobs SET state = 'running', worker_id = $1 WHERE state <> 'waiting'`, int64(w))
 		k.Exec(analyze)
-		requireHotPath(k, t, w, "all running and analysed so")
+		requireHotPath(k, t, w, "all running and analysed")
 	})
 }
 
-// TestAClaimOfKnownJobsReadsNoOthers : they are in front of a queue of any length.
-func TestAClaimOfKnownJobsReadsNoOthers(t *testing.T) {
+// The known jobs are at the head of a long queue.
+func TestClaimOfKnownJobsReadsNoOthers(t *testing.T) {
 	t.Parallel()
 	const known = 100
 	k := storetest.NewSparse(t)
 	w := k.Worker()
 	k.SeedJobs(3_000)
 	s, r := k.WithRecorder()
-	asked := storetest.ClaimRequest(w, "crowd", 1_000)
-	asked.Within = storetest.PointRanges(k.Positions(`state = 'ready'`)[:known]...)
-	got, err := s.Claim(t.Context(), asked)
+	request := storetest.ClaimRequest(w, "crowd", 1_000)
+	request.Within = storetest.PointRanges(k.Positions(`state = 'ready'`)[:known]...)
+	got, err := s.Claim(t.Context(), request)
 	require.NoError(t, err)
 	require.Len(t, got.Jobs, known)
 	k.Exec(`UPDATE coppice.jobs SET state = 'ready', worker_id = NULL WHERE state = 'running'`)
@@ -183,8 +183,8 @@ func TestAClaimOfKnownJobsReadsNoOthers(t *testing.T) {
 	require.Less(t, p.Buffers(), 40*known)
 }
 
-// TestASettleTouchesPagesByItsSizeAndNotByTheTables is the guard against plans that look right and are quadratic.
-func TestASettleTouchesPagesByItsSizeAndNotByTheTables(t *testing.T) {
+// This guards against plans that look right but are quadratic.
+func TestSettleCostDependsOnBatchNotTableSize(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	const running, batch = 10_000, 1_000
@@ -213,48 +213,46 @@ func TestASettleTouchesPagesByItsSizeAndNotByTheTables(t *testing.T) {
 	}{
 		"complete": {false, storetest.Completed}, "complete in trees": {true, storetest.Completed}, "dead letter": {true, storetest.Dead}, "reschedule": {true, storetest.Failed},
 	}
-	// Pages that a job may cost: the index and the row, the row's new place, and every index that has to
-	// know of it. The tables have more than a thousand pages, so that one scan a job would be far above.
+	// The page budget of a job covers the lookup, the row's new version and its index entries. The tables have over a thousand
+	// pages, so one scan per job would far exceed it.
 	const each = 60
 	for name, shape := range shapes {
-		var endings []store.Ending
+		var outcomes []store.Ending
 		for i := range claims {
-			if (claims[i].ParentID != 0) == shape.members && len(endings) < batch {
-				endings = append(endings, shape.end(&claims[i]))
+			if (claims[i].ParentID != 0) == shape.members && len(outcomes) < batch {
+				outcomes = append(outcomes, shape.end(&claims[i]))
 			}
 		}
 		if shape.members {
-			require.Len(t, endings, batch)
+			require.Len(t, outcomes, batch)
 		}
-		for step, p := range settling(k, s, r, w, endings) {
-			t.Logf("%s of %d: %s touches %.1f pages a job", name, len(endings), step, float64(p.Buffers())/float64(len(endings)))
-			require.LessOrEqual(t, p.Buffers(), each*len(endings), "%s: %s", name, step)
+		for step, p := range explainSettle(k, s, r, w, outcomes) {
+			t.Logf("%s of %d: %s touches %.1f pages a job", name, len(outcomes), step, float64(p.Buffers())/float64(len(outcomes)))
+			require.LessOrEqual(t, p.Buffers(), each*len(outcomes), "%s: %s", name, step)
 		}
 	}
 }
 
-// settling explains the steps of a settle of running jobs, whose fences are all 1, and leaves them as they are.
-func settling(k *storetest.Fixture, s *store.Store, r *storetest.Recorder, w tree.WorkerID, endings []store.Ending) map[string]*storetest.Node {
+// explainSettle explains the statements of a settle of running jobs whose fences are all 1, and leaves the jobs unchanged.
+func explainSettle(k *storetest.Fixture, s *store.Store, r *storetest.Recorder, w tree.WorkerID, outcomes []store.Ending) map[string]*storetest.Node {
 	k.T.Helper()
-	// The statements are recorded from a settle under a fence to come, which changes nothing, and run with the
-	// right one.
-	for i := range endings {
-		endings[i].Seq++
+	// Record the statements with a wrong fence, which changes nothing, and execute them with the right one.
+	for i := range outcomes {
+		outcomes[i].Seq++
 	}
 	r.Sent = nil
-	_, err := s.Settle(k.T.Context(), w, endings)
+	_, err := s.Settle(k.T.Context(), w, outcomes)
 	require.NoError(k.T, err)
 	for _, st := range r.Sent {
 		if len(st.Args) > 2 {
-			st.Args[1] = slices.Repeat([]int64{1}, len(endings))
+			st.Args[1] = slices.Repeat([]int64{1}, len(outcomes))
 		}
 	}
 	return k.MustExplain(r.Sent, "force_generic_plan", true)
 }
 
-// TestASettleCostsTheSameHoweverManySiblingsAJobHas compares the pages that it touches below a parent of twenty
-// thousand, below one of a hundred, and without one.
-func TestASettleCostsTheSameHoweverManySiblingsAJobHas(t *testing.T) {
+// This compares the pages touched under a parent of 20,000 children, under one of 100, and without a parent.
+func TestSettleCostIsSameWithManySiblings(t *testing.T) {
 	t.Parallel()
 	const batch = 100
 	k := storetest.NewWithoutAutovacuum(t)
@@ -270,17 +268,17 @@ func TestASettleCostsTheSameHoweverManySiblingsAJobHas(t *testing.T) {
 			UNION ALL SELECT i, NULL, true FROM generate_series(300001, 300100) i
 		) all_of_them`, int64(w))
 	pages := func(parent, first, step tree.ID) (n int) {
-		endings := make([]store.Ending, batch)
-		for i := range endings {
-			endings[i] = storetest.Completed(&store.Claim{Fence: store.Fence{ID: first + tree.ID(i)*step, Seq: 1}, ParentID: parent})
+		outcomes := make([]store.Ending, batch)
+		for i := range outcomes {
+			outcomes[i] = storetest.Completed(&store.Claim{Fence: store.Fence{ID: first + tree.ID(i)*step, Seq: 1}, ParentID: parent})
 		}
-		for _, p := range settling(k, s, r, w, endings) {
+		for _, p := range explainSettle(k, s, r, w, outcomes) {
 			n += p.Buffers()
 		}
 		return n
 	}
-	most, few, none := pages(1, 7, 200), pages(200000, 200001, 1), pages(0, 300001, 1)
-	t.Logf("a batch of %d touches %d pages below a parent of 20,000, %d below one of 100, and %d without one", batch, most, few, none)
-	require.LessOrEqual(t, 5*most, 6*few)
-	require.LessOrEqual(t, few, 2*none, "the locks, the results and the parent")
+	wide, narrow, none := pages(1, 7, 200), pages(200000, 200001, 1), pages(0, 300001, 1)
+	t.Logf("a batch of %d touches %d pages below a parent of 20,000, %d below one of 100, and %d without one", batch, wide, narrow, none)
+	require.LessOrEqual(t, 5*wide, 6*narrow)
+	require.LessOrEqual(t, narrow, 2*none, "the locks, the results and the parent")
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// rolledUp is a tree of three of which one child died. What ended of it is in the history of a day's partition.
-func rolledUp(k *storetest.Fixture, w tree.WorkerID, partition string) []tree.ID {
+// treeWithOrphan runs a tree of three in which one child dies, and moves its history into the given partition.
+func treeWithOrphan(k *storetest.Fixture, w tree.WorkerID, partition string) []tree.ID {
 	k.T.Helper()
 	ids := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("parents"), tree.OnDead(tree.Proceed)).Add(tree.New(storetest.Task{}), tree.New(storetest.Task{})))
 	k.CompleteNext(w, tree.DefaultQueue, 1)
@@ -26,8 +26,8 @@ func rolledUp(k *storetest.Fixture, w tree.WorkerID, partition string) []tree.ID
 	return ids
 }
 
-// TestOldDaysOfWhichLittleIsLeftAreJoined : a dead letter that is kept for ever keeps its tree's history, and there are some on most days.
-func TestOldDaysOfWhichLittleIsLeftAreJoined(t *testing.T) {
+// A dead letter that is kept forever keeps its tree's history, and most days have some.
+func TestOldSparsePartitionsAreMerged(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -36,13 +36,13 @@ func TestOldDaysOfWhichLittleIsLeftAreJoined(t *testing.T) {
 	k.MustSetHistoryRetention("long", new(400*24*time.Hour))
 	var trees [][]tree.ID
 	for day := range 5 {
-		trees = append(trees, rolledUp(k, w, k.SeedHistory(40+day, 100_000+day*1000, 1000, "a")))
+		trees = append(trees, treeWithOrphan(k, w, k.SeedHistory(40+day, 100_000+day*1000, 1000, "a")))
 	}
 	young, full := k.SeedHistory(20, 200_000, 10, "long"), k.SeedHistory(50, 300_000, 5001, "long")
 	require.Equal(t, 5, k.MustPurgeHistory().Dropped)
 	require.Equal(t, 5*2+10+5001, k.HistoryCount())
 	require.Equal(t, 5*2, k.QueryInt(`SELECT count(*) FROM coppice.history_default`))
-	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM pg_class WHERE relname = ANY ($1)`, []string{young, full}), "it is young, or has much")
+	require.Equal(t, 2, k.QueryInt(`SELECT count(*) FROM pg_class WHERE relname = ANY ($1)`, []string{young, full}), "recent and large partitions stay")
 	for _, ids := range trees {
 		got, err := k.Restore(t.Context(), ids[2:], store.RestoreOptions{Reopen: true}, storetest.Actor())
 		require.NoError(t, err)
@@ -50,14 +50,14 @@ func TestOldDaysOfWhichLittleIsLeftAreJoined(t *testing.T) {
 	}
 }
 
-func TestDaysThatAreJoinedTakeNothingFromARacingReopen(t *testing.T) {
+func TestPartitionMergeLosesNothingToRacingReopen(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
 	w := k.Worker()
-	joined := 0
+	merged := 0
 	for n := range storetest.Rounds(15) {
-		ids := rolledUp(k, w, k.SeedHistory(40+n, 100_000+n*10, 10, "a"))
+		ids := treeWithOrphan(k, w, k.SeedHistory(40+n, 100_000+n*10, 10, "a"))
 		var wg sync.WaitGroup
 		var purged [2]*store.HistoryPurged
 		var restored *store.Restored
@@ -74,22 +74,22 @@ func TestDaysThatAreJoinedTakeNothingFromARacingReopen(t *testing.T) {
 		wg.Wait()
 		require.NoError(t, errors.Join(failed[:]...))
 		require.Equal(t, 1, restored.Reopened, restored.Refused)
-		joined += purged[0].Dropped + purged[1].Dropped
+		merged += purged[0].Dropped + purged[1].Dropped
 		k.CompleteNext(w, tree.DefaultQueue, 1)
 		k.CompleteNext(w, "parents", 1)
 	}
-	t.Log(joined, "days joined")
+	t.Log(merged, "partitions merged")
 }
 
-// TestADayIsLookedAtTheLessTheOlderItIs : where what is left of it waits for trees to end, which may be never.
-func TestADayIsLookedAtTheLessTheOlderItIs(t *testing.T) {
+// Their remaining rows wait for trees that may never end.
+func TestOlderPartitionsAreScannedLessOften(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.DB.PastMidnight(t)
 	w := k.Worker()
 	for _, day := range []int{8, 20} {
 		part := k.SeedHistory(day, day*1000, 10, "a")
-		rolledUp(k, w, part)
+		treeWithOrphan(k, w, part)
 		require.Equal(t, int64(10), k.MustPurgeHistory().Rows)
 		hours := k.QueryInt(`SELECT extract(epoch FROM due_at - now())::integer / 3600 FROM coppice.history_parts WHERE name = $1`, part)
 		require.InDelta(t, day-1, hours, 1)
