@@ -11,8 +11,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// places returns the indexes of a plan's specs, in order.
-func places(plan *tree.Plan) []int {
+// indexes returns the indexes of a plan's specs, in order.
+func indexes(plan *tree.Plan) []int {
 	all := make([]int, len(plan.Specs))
 	for i := range all {
 		all[i] = i
@@ -20,8 +20,8 @@ func places(plan *tree.Plan) []int {
 	return all
 }
 
-// graft identifies the existing job under which a fan-out's roots are inserted. With nil, they start new trees.
-type graft struct {
+// parentLink identifies the existing job under which a fan-out's roots are inserted. With nil, they start new trees.
+type parentLink struct {
 	parent int64
 	root   int64 // the root of the parent's tree
 	round  int32 // the parent's round that the children belong to
@@ -43,39 +43,35 @@ const specRows = `(SELECT unnest($1::integer[]) AS children, unnest($2::boolean[
 		unnest($31::bigint[]) AS deadline_ms, unnest($32::bigint[]) AS seal_ms) AS n`
 
 // parentOf returns the id of a spec's parent, or nil for a root. ids has one element per spec of the plan.
-func (g *graft) parentOf(s *tree.Spec, ids []int64) *int64 {
+func (l *parentLink) parentOf(s *tree.Spec, ids []int64) *int64 {
 	switch {
 	case s.Parent >= 0:
 		return &ids[s.Parent]
-	case g != nil:
-		return &g.parent
+	case l != nil:
+		return &l.parent
 	}
 	return nil
 }
 
 // rootOf is the id of a spec's tree.
-func (g *graft) rootOf(s *tree.Spec, ids []int64) int64 {
-	if g != nil {
-		return g.root
+func (l *parentLink) rootOf(s *tree.Spec, ids []int64) int64 {
+	if l != nil {
+		return l.root
 	}
 	return ids[s.Root]
 }
 
 // roundOf returns the parent's round that a spec belongs to, or nil for the first round.
-func (g *graft) roundOf(s *tree.Spec) *int32 {
-	if g == nil || s.Parent >= 0 {
+func (l *parentLink) roundOf(s *tree.Spec) *int32 {
+	if l == nil || s.Parent >= 0 {
 		return nil
 	}
-	return &g.round
+	return &l.round
 }
 
 // specArgs returns the parameters of specRows for the specs at the given indexes, followed by whether they are held.
-// ids has one element per spec of the plan; if it is nil, 1-based indexes are used instead. A fan-out passes both ids
-// and a graft.
-func specArgs(plan *tree.Plan, at []int, ids []int64, on *graft) []any {
-	if ids == nil {
-		ids = pgdb.Column(places(plan), func(i int) int64 { return int64(i + 1) })
-	}
+// ids has one element per spec of the plan.
+func specArgs(plan *tree.Plan, at []int, ids []int64, link *parentLink) []any {
 	specs := pgdb.Column(at, func(i int) *tree.Spec { return &plan.Specs[i] })
 	return []any{
 		pgdb.Column(specs, func(s *tree.Spec) int32 { return int32(s.Children) }),
@@ -99,41 +95,40 @@ func specArgs(plan *tree.Plan, at []int, ids []int64, on *graft) []any {
 		pgdb.Column(specs, func(s *tree.Spec) string { return string(s.OnDead) }),
 		pgdb.Column(specs, func(s *tree.Spec) string { return string(s.OnLost) }),
 		pgdb.Column(at, func(i int) int64 { return ids[i] }),
-		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return on.parentOf(s, ids) }),
-		pgdb.Column(specs, func(s *tree.Spec) int64 { return on.rootOf(s, ids) }),
-		pgdb.SparseColumn(specs, on.roundOf),
+		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return link.parentOf(s, ids) }),
+		pgdb.Column(specs, func(s *tree.Spec) int64 { return link.rootOf(s, ids) }),
+		pgdb.SparseColumn(specs, link.roundOf),
 		pgdb.Column(specs, func(s *tree.Spec) int32 { return int32(s.Tolerate) }),
 		pgdb.Column(specs, func(s *tree.Spec) float32 { return float32(s.TolerateRatio) }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.GroupKey) }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *string { return pgdb.OrNull(s.LimitKey) }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.Deadline) }),
 		pgdb.SparseColumn(specs, func(s *tree.Spec) *int64 { return orNullMillis(s.SealBy) }),
-		on != nil && on.held,
+		link != nil && link.held,
 	}
 }
 
 func backoffBase(s *tree.Spec) *int64 {
-	return ofBackoff(s, func(b *tree.Backoff) int64 { return pgdb.MillisUp(b.Base) })
+	return backoffField(s, func(b *tree.Backoff) int64 { return pgdb.MillisUp(b.Base) })
 }
 
 func backoffCap(s *tree.Spec) *int64 {
-	return ofBackoff(s, func(b *tree.Backoff) int64 { return pgdb.MillisUp(b.Cap) })
+	return backoffField(s, func(b *tree.Backoff) int64 { return pgdb.MillisUp(b.Cap) })
 }
 
 func backoffFactor(s *tree.Spec) *float32 {
-	return ofBackoff(s, func(b *tree.Backoff) float32 { return float32(b.Factor) })
+	return backoffField(s, func(b *tree.Backoff) float32 { return float32(b.Factor) })
 }
 
 func backoffJitter(s *tree.Spec) *float32 {
-	return ofBackoff(s, func(b *tree.Backoff) float32 { return float32(b.Jitter) })
+	return backoffField(s, func(b *tree.Backoff) float32 { return float32(b.Jitter) })
 }
 
-func ofBackoff[T any](s *tree.Spec, f func(*tree.Backoff) T) *T {
+func backoffField[T any](s *tree.Spec, f func(*tree.Backoff) T) *T {
 	if s.Backoff == nil {
 		return nil
 	}
-	v := f(s.Backoff)
-	return &v
+	return new(f(s.Backoff))
 }
 
 // orNullMillis converts d to milliseconds, mapping zero to NULL (unset) and any negative duration to -1 (none).
@@ -141,19 +136,17 @@ func orNullMillis(d time.Duration) *int64 {
 	if d == 0 {
 		return nil
 	}
-	ms := int64(-1)
-	if d > 0 {
-		ms = pgdb.MillisUp(d)
+	if d < 0 {
+		return new(int64(-1))
 	}
-	return &ms
+	return new(pgdb.MillisUp(d))
 }
 
 func keepFor(s *tree.Spec) *int64 {
 	if s.KeepFor == nil {
 		return nil
 	}
-	ms := pgdb.MillisUp(*s.KeepFor)
-	return &ms
+	return new(pgdb.MillisUp(*s.KeepFor))
 }
 
 func dueAt(s *tree.Spec) pgtype.Timestamptz {
@@ -163,14 +156,14 @@ func dueAt(s *tree.Spec) pgtype.Timestamptz {
 	return pgtype.Timestamptz{Time: s.DueAt, Valid: true} // truncated to microseconds when sent
 }
 
-// arrayLiteral writes words as a PostgreSQL array, for a parameter that is itself an element of one.
-func arrayLiteral(words []string) *string {
-	if len(words) == 0 {
+// arrayLiteral writes elements as a PostgreSQL array, for a parameter that is itself an element of one.
+func arrayLiteral(elements []string) *string {
+	if len(elements) == 0 {
 		return nil
 	}
 	var b strings.Builder
 	b.WriteByte('{')
-	for i, w := range words {
+	for i, w := range elements {
 		if i > 0 {
 			b.WriteByte(',')
 		}
@@ -184,18 +177,13 @@ func arrayLiteral(words []string) *string {
 		b.WriteByte('"')
 	}
 	b.WriteByte('}')
-	s := b.String()
-	return &s
+	return new(b.String())
 }
 
 func metaJSON(meta map[string]string) *string {
 	if len(meta) == 0 {
 		return nil
 	}
-	raw, err := json.Marshal(meta)
-	if err != nil { // a map of strings always encodes
-		return nil
-	}
-	s := string(raw)
-	return &s
+	raw, _ := json.Marshal(meta) // a map of strings always encodes
+	return new(string(raw))
 }

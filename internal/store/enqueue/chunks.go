@@ -6,8 +6,8 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// chunk bounds the rows of one INSERT, and the keys of one lookup.
-const chunk = 5_000
+// chunkRows bounds the rows of one INSERT, and the keys of one lookup.
+const chunkRows = 5_000
 
 // chunkBytes bounds the text in one INSERT. A statement's parameters travel in one message, which the driver and the
 // server copy several times, and which cannot exceed 1 GiB.
@@ -27,7 +27,7 @@ func specBytes(s *tree.Spec) int {
 
 // fitsOneChunk reports whether one statement can insert the whole plan.
 func fitsOneChunk(plan *tree.Plan) bool {
-	if len(plan.Specs) > chunk {
+	if len(plan.Specs) > chunkRows {
 		return false
 	}
 	size := 0
@@ -43,7 +43,7 @@ func chunks(plan *tree.Plan, at []int) iter.Seq[[]int] {
 		from, size := 0, 0
 		for to, i := range at {
 			next := specBytes(&plan.Specs[i])
-			if to > from && (to-from == chunk || size+next > chunkBytes) {
+			if to > from && (to-from == chunkRows || size+next > chunkBytes) {
 				if !yield(at[from:to]) {
 					return
 				}

@@ -5,13 +5,14 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// insertPlainSQL is insertOnceSQL for standalone jobs with only the most common options. The server binds and sets up
+// insertPlainSQL is insertAllocatingSQL for standalone jobs with only the most common options. The server binds and sets up
 // every array and expression on each execution, which is much of the cost of a small insert. It returns the ids in plan
 // order and locks only the new rows. In the same select list as the unnests, nextval would allocate an extra id.
 const insertPlainSQL = `WITH n AS MATERIALIZED (
 	SELECT nextval({seq}) AS id, * FROM (SELECT unnest($1::text[]) AS kind, unnest($2::text[]) AS args, unnest($3::text[]) AS queue,
-		unnest($4::integer[]) AS priority, unnest($5::integer[]) AS max_attempts, unnest($6::text[]) AS tags, unnest($7::text[]) AS meta) AS u
-), made AS (
+		unnest($4::integer[]) AS priority, unnest($5::integer[]) AS max_attempts,
+		unnest($6::text[]) AS tags, unnest($7::text[]) AS meta) AS u
+), inserted AS (
 	INSERT INTO {s}.jobs (id, root_id, state, kind, args, queue, priority, max_attempts, tags, meta)
 	SELECT id, id, 'ready', kind, args::json, queue, priority, max_attempts, tags::text[], meta::json FROM n
 )
@@ -22,7 +23,8 @@ func isPlain(plan *tree.Plan) bool {
 	for i := range plan.Specs {
 		s := &plan.Specs[i]
 		inTree := s.Parent >= 0 || s.Children != 0 || s.Finalizes || s.SealBy != 0 || s.Tolerate != 0 || s.TolerateRatio != 0
-		timed := s.Delay != 0 || !s.DueAt.IsZero() || s.Timeout != 0 || s.MaxAge != 0 || s.Deadline != 0 || s.Backoff != nil || s.KeepFor != nil
+		timed := s.Delay != 0 || !s.DueAt.IsZero() || s.Timeout != 0 || s.MaxAge != 0 || s.Deadline != 0 ||
+			s.Backoff != nil || s.KeepFor != nil
 		keyed := s.DedupKey != "" || s.ChildKey != "" || s.GroupKey != "" || s.LimitKey != ""
 		if inTree || timed || keyed || s.OnDead != tree.Wait || s.OnLost != tree.LostRetry {
 			return false

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// replaceable matches live jobs that may be replaced: they are not running or closing, and have never been parents.
+// replaceable matches live jobs that may be replaced: they are not running or terminating, and have never been parents.
 const replaceable = `state IN ('ready', 'scheduled') AND round = 0 AND closing IS NULL`
 
 // replaceableSQL finds the replaceable holders of the keys $1, using jobs_dedup. It takes no locks.
@@ -28,48 +28,44 @@ LEFT JOIN LATERAL (SELECT id FROM {s}.jobs j WHERE j.id = u.id AND ` + replaceab
 
 // lockReplaced locks the jobs that the plan may replace and returns their ids. A job that starts running during the
 // lock wait is locked anyway. lockReplaced then returns errKeyFreed to force a rollback, so that the job's settle does
-// not wait for the caller's commit. With again it accepts that wait, because among thousands of jobs being processed
+// not wait for the caller's commit. With isRetry it accepts that wait, because among thousands of jobs being processed
 // some start during every try.
-func lockReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, again bool) (map[int64]struct{}, error) {
+func lockReplaced(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, isRetry bool) (map[int64]bool, error) {
 	var keys []string
 	for i := range plan.Specs {
 		if plan.Specs[i].OnDuplicate == tree.Replace && plan.Specs[i].DedupKey != "" {
 			keys = append(keys, plan.Specs[i].DedupKey)
 		}
 	}
-	locked := map[int64]struct{}{}
+	locked := map[int64]bool{}
 	if len(keys) == 0 {
 		return locked, nil
 	}
 	// One statement must take all the locks, for their order. Keys that do not fit in it are looked up beforehand.
-	found := map[int64]struct{}{}
-	for ; len(keys) > chunk; keys = keys[chunk:] {
-		if err := pgdb.QueryTx(ctx, tx, db.SQL(replaceableSQL), []any{keys[:chunk]}, readSet(found)); err != nil {
+	found := map[int64]bool{}
+	for ; len(keys) > chunkRows; keys = keys[chunkRows:] {
+		if err := pgdb.QueryTx(ctx, tx, db.SQL(replaceableSQL), []any{keys[:chunkRows]}, readSet(found)); err != nil {
 			return nil, err
 		}
 	}
-	return locked, pgdb.QueryTx(ctx, tx, db.SQL(lockReplacedSQL), []any{keys, slices.Collect(maps.Keys(found))}, func(rows pgdb.RowScanner) error {
+	args := []any{keys, slices.Collect(maps.Keys(found))}
+	changed := false
+	err := pgdb.QueryTx(ctx, tx, db.SQL(lockReplacedSQL), args, pgdb.EachRow(func(row pgdb.RowScanner) error {
 		var id int64
-		var may, changed bool
-		for rows.Next() {
-			if err := rows.Scan(&id, &may); err != nil {
-				return err
-			}
-			if may {
-				locked[id] = struct{}{}
-			}
-			changed = changed || !may
-		}
-		if err := rows.Err(); err != nil || !changed || again {
-			return err
-		}
-		return errKeyFreed
-	})
+		var ok bool
+		err := row.Scan(&id, &ok)
+		locked[id], changed = ok || locked[id], changed || !ok
+		return err
+	}))
+	if err == nil && changed && !isRetry {
+		err = errKeyFreed
+	}
+	return locked, err
 }
 
 // replaceSQL overwrites the already locked holders of dedup keys with new specs, using jobs_pkey, and resets their
-// attempts and progress. It writes marks for their former groups and limits in their new queue, which is the one that
-// gets woken. The parameters are those of insertText, with the holders' ids.
+// attempts and progress. It writes unpark requests for their former groups and limits in their new queue, which is the
+// one that gets woken. The parameters are those of insertText, with the holders' ids.
 const replaceSQL = `WITH held AS MATERIALIZED (
 	SELECT j.id, u.queue, j.group_key, j.limit_key
 	FROM unnest($23::bigint[], $5::text[]) AS u(id, queue) CROSS JOIN LATERAL (SELECT * FROM {s}.jobs j WHERE j.id = u.id LIMIT 1) j
@@ -88,7 +84,7 @@ const replaceSQL = `WITH held AS MATERIALIZED (
 	FROM ` + specRows + `
 	WHERE j.id = ANY (ARRAY[n.id]) AND $33::boolean IS NOT NULL
 	RETURNING j.id
-), marked AS (
+), unpark AS (
 	INSERT INTO {s}.marks (queue, group_keys, limit_keys)
 	SELECT queue, ` + jobsql.UnparkKeys + ` FROM held WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 )
@@ -104,14 +100,14 @@ func replaceJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, 
 	}
 	at = slices.DeleteFunc(at, func(i int) bool { return last[ids[i]] != i })
 	slices.SortFunc(at, func(a, b int) int { return cmp.Compare(ids[a], ids[b]) })
-	done := map[int64]struct{}{}
+	done := map[int64]bool{}
 	for part := range chunks(plan, at) {
 		if err := pgdb.QueryTx(ctx, tx, db.SQL(replaceSQL), specArgs(plan, part, ids, nil), readSet(done)); err != nil {
 			return err
 		}
 	}
 	for _, i := range at {
-		_, out[i].Replaced = done[ids[i]]
+		out[i].Replaced = done[ids[i]]
 	}
 	return nil
 }

@@ -10,13 +10,13 @@ import (
 func TestGoldenSQLIsCurrent(t *testing.T) {
 	t.Parallel()
 	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
-		"insert_at_once": insertOnceSQL,
-		"insert_plain":   insertPlainSQL,
-		"insert_alone":   insertAloneSQL,
-		"insert_known":   insertKnownSQL,
-		"insert_keyed":   insertKeyedSQL,
-		"draw_ids":       drawSQL,
-		"key_holders":    holdersSQL,
-		"children_there": childrenThereSQL,
+		"insert_allocating":   insertAllocatingSQL,
+		"insert_plain":        insertPlainSQL,
+		"insert_one_keyed":    insertOneKeyedSQL,
+		"insert_preallocated": insertPreallocatedSQL,
+		"insert_keyed":        insertKeyedSQL,
+		"allocate_ids":        allocateIDsSQL,
+		"key_holders":         holdersSQL,
+		"existing_children":   existingChildrenSQL,
 	})
 }

@@ -1,6 +1,7 @@
 package integrity
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -15,10 +16,10 @@ import (
 // DefaultCheckRows is how many offending rows [Check] lists per invariant by default.
 const DefaultCheckRows = 100
 
-// MaxCheckRows is the most offending rows that [Check] names per invariant.
+// MaxCheckRows is the maximum number of offending rows that [Check] lists per invariant.
 const MaxCheckRows = 10_000
 
-// CheckOptions configure [Check]. The zero value is fit for a live system.
+// CheckOptions configure [Check]. The zero value is suitable for a live system.
 type CheckOptions struct {
 	// Rows is how many offending rows to list per invariant, 1 to MaxCheckRows; the total is counted in any
 	// case. Zero: DefaultCheckRows.
@@ -32,7 +33,7 @@ type CheckOptions struct {
 type Report struct {
 	At       time.Time // the database's clock when the check began
 	Checked  int       // how many invariants were checked
-	Findings []Finding // the broken ones, in the order of the catalogue; empty: all hold
+	Findings []Finding // the broken ones, in the order of the catalog of rules; empty: all hold
 }
 
 // Finding is one broken invariant.
@@ -69,9 +70,9 @@ func (r Report) String() string {
 	return b.String()
 }
 
-// checkSettings raises work_mem, because at the default of 4 MB the check's hash tables spill to disk at about 50,000
+// checkSettingsSQL raises work_mem, because at the default of 4 MB the check's hash tables spill to disk at about 50,000
 // jobs. It disables JIT, which costs more than it saves on such simple statements. Both end with the transaction.
-const checkSettings = `SELECT now() FROM (SELECT set_config('work_mem', '64MB', true), set_config('jit', 'off', true)) s`
+const checkSettingsSQL = `SELECT now() FROM (SELECT set_config('work_mem', '64MB', true), set_config('jit', 'off', true)) s`
 
 // Check searches the whole schema for rows that violate an invariant in docs/internals.md. It reads one snapshot
 // (REPEATABLE READ, READ ONLY), so concurrent work is neither blocked nor seen half done. It changes nothing, and its
@@ -81,32 +82,12 @@ const checkSettings = `SELECT now() FROM (SELECT set_config('work_mem', '64MB', 
 // an index probe of every history partition for each live or dead job. Only ctx limits its duration. An error means
 // that the check could not be completed, never that it found a violation.
 func Check(ctx context.Context, db *pgdb.DB, opts CheckOptions) (Report, error) {
-	limit := opts.Rows
-	if limit <= 0 {
-		limit = DefaultCheckRows
-	}
-	limit = min(limit, MaxCheckRows)
+	limit := min(cmp.Or(max(opts.Rows, 0), DefaultCheckRows), MaxCheckRows)
 	var r Report
 	all := rules(opts.History)
-	steps := []pgdb.Step{{SQL: checkSettings, Rows: pgdb.ScanRow(&r.At)}, {SQL: pgdb.NoTimeoutsSQL}}
+	steps := []pgdb.Step{{SQL: checkSettingsSQL, Rows: pgdb.ScanRow(&r.At)}, {SQL: pgdb.NoTimeoutsSQL}}
 	for _, rule := range all {
-		steps = append(steps, pgdb.Step{SQL: db.SQL(fmt.Sprintf(offendersSQL, rule.sql)), Args: []any{limit}, Rows: func(rows pgx.Rows) error {
-			f := Finding{Invariant: rule.invariant, Rule: rule.sentence}
-			err := pgdb.ForEachRow(rows, func() error {
-				var o Offender
-				err := rows.Scan(&o.Job, &o.RootID, &o.Detail, &f.Total)
-				f.Rows = append(f.Rows, o)
-				return err
-			})
-			if err != nil {
-				return err
-			}
-			r.Checked++
-			if f.Total > 0 {
-				r.Findings = append(r.Findings, f)
-			}
-			return nil
-		}})
+		steps = append(steps, pgdb.Step{SQL: db.SQL(fmt.Sprintf(offendersSQL, rule.sql)), Args: []any{limit}, Rows: readFinding(&r, rule)})
 	}
 	if err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan, Snapshot: true, Retry: pgdb.NoRetry}, steps...); err != nil {
 		if r.Checked < len(all) && !r.At.IsZero() {
@@ -115,6 +96,25 @@ func Check(ctx context.Context, db *pgdb.DB, opts CheckOptions) (Report, error) 
 		return Report{}, fmt.Errorf("check invariants: %w", err)
 	}
 	return r, nil
+}
+
+// readFinding returns a reader for offendersSQL that adds a rule's result to the report.
+func readFinding(r *Report, rule rule) func(pgx.Rows) error {
+	return func(rows pgx.Rows) (err error) {
+		f := Finding{Invariant: rule.invariant, Rule: rule.sentence}
+		f.Rows, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (o Offender, err error) {
+			err = row.Scan(&o.Job, &o.RootID, &o.Detail, &f.Total)
+			return o, err
+		})
+		if err != nil {
+			return err
+		}
+		r.Checked++
+		if f.Total > 0 {
+			r.Findings = append(r.Findings, f)
+		}
+		return nil
+	}
 }
 
 // offendersSQL counts the rows of a rule's query and returns the first ones. Without MATERIALIZED, the planner would

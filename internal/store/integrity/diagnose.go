@@ -1,6 +1,7 @@
 package integrity
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -35,20 +36,20 @@ type Problem struct {
 // lock, three times. Reading the highest ids waits for DDL as any query does. An error means that the diagnosis could
 // not be completed, never that it found a problem.
 func Diagnose(ctx context.Context, db *pgdb.DB) (Diagnosis, error) {
-	e := &examination{db: db, want: schemaObjects(db.QuotedSchema())}
+	d := &diagnoser{db: db, want: schemaObjects(db.QuotedSchema())}
 	for _, check := range []func(context.Context) error{
-		e.readSession, e.readTables, e.checkTables, e.checkIndexes, e.checkTriggers, e.checkPublications,
-		e.checkSequences, e.checkPrivileges, e.checkSession, e.checkWrites,
+		d.readSession, d.readTables, d.checkTables, d.checkIndexes, d.checkTriggers, d.checkPublications,
+		d.checkSequences, d.checkPrivileges, d.checkSession, d.checkWrites,
 	} {
 		if err := check(ctx); err != nil {
 			return Diagnosis{}, fmt.Errorf("diagnose the database: %w", err)
 		}
 	}
-	return e.Diagnosis, nil
+	return d.Diagnosis, nil
 }
 
-// examination is a diagnosis in progress. Later checks use what earlier ones have read.
-type examination struct {
+// diagnoser is a diagnosis in progress. Later checks use what earlier ones have read.
+type diagnoser struct {
 	Diagnosis
 
 	db        *pgdb.DB
@@ -58,26 +59,24 @@ type examination struct {
 	sequences []sequence
 }
 
-func (e *examination) problem(check, detail, remedy string, sql ...string) {
-	e.Problems = append(e.Problems, Problem{Check: check, Detail: detail, Remedy: remedy, SQL: sql})
+func (d *diagnoser) problem(check, detail, remedy string, sql ...string) {
+	d.Problems = append(d.Problems, Problem{Check: check, Detail: detail, Remedy: remedy, SQL: sql})
 }
 
-func (e *examination) warning(check, detail, remedy string, sql ...string) {
-	e.Warnings = append(e.Warnings, Problem{Check: check, Detail: detail, Remedy: remedy, SQL: sql})
+func (d *diagnoser) warning(check, detail, remedy string, sql ...string) {
+	d.Warnings = append(d.Warnings, Problem{Check: check, Detail: detail, Remedy: remedy, SQL: sql})
 }
 
 // skipWrites records the first reason not to try the write paths.
-func (e *examination) skipWrites(why string) {
-	if e.Untested == "" {
-		e.Untested = why
-	}
+func (d *diagnoser) skipWrites(reason string) {
+	d.Untested = cmp.Or(d.Untested, reason)
 }
 
 // nameList joins names for a message. The history may have hundreds of partitions.
 func nameList(names []string) string {
-	const most = 5
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	const maxNames = 5
+	if len(names) > maxNames {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
 	}
 	return strings.Join(names, ", ")
 }

@@ -1,6 +1,8 @@
 package integrity
 
 import (
+	"fmt"
+
 	"github.com/coppicehq/coppice/internal/store/claim"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 )
@@ -41,29 +43,29 @@ type rule struct {
 	sql       string
 }
 
-// gateOpen is true for a row of jobs if nothing blocks its finalizer.
-const gateOpen = `(pending = 0 AND sealed AND (dead = 0 OR on_dead = 'proceed' OR dead <= tolerate_count
+// canFinalize is true for a row of jobs if nothing blocks its finalizer.
+const canFinalize = `(pending = 0 AND sealed AND (dead = 0 OR on_dead = 'proceed' OR dead <= tolerate_count
 	OR (dead::float8 / greatest(completed + dead + cancelled + removed, 1))::real <= tolerate_ratio))`
 
-// gateDetail describes the inputs of gateOpen.
-const gateDetail = `format('it is %s in round %s, with pending %s and %s of %s settled children dead; on_dead is %s, %s',
+// canFinalizeDetail describes the inputs of canFinalize.
+const canFinalizeDetail = `format('it is %s in round %s, with pending %s and %s of %s settled children dead; on_dead is %s, %s',
 	state, round, pending, dead, completed + dead + cancelled + removed, on_dead,
 	CASE WHEN sealed THEN 'sealed' ELSE 'not sealed' END)`
 
-// rules lists the catalogue.
+// rules returns all rules. Unless history is set, it omits the one that reads the whole history.
 func rules(history bool) []rule {
 	all := []rule{
-		{PendingCount, "A parent's pending is the number of its live children.", pendingRule},
-		{DeadCount, "A parent's dead is the number of its children in the dead-letter queue.", deadRule},
+		{PendingCount, "A parent's pending is the number of its live children.", counterRule("pending", "jobs", "live")},
+		{DeadCount, "A parent's dead is the number of its children in the dead-letter queue.", counterRule("dead", "dead_jobs", "dead")},
 		{
 			ClosedGate, "No job is ready, running or scheduled while it must wait for a child or a seal.",
-			`SELECT id AS job, root_id AS root, ` + gateDetail + ` AS detail FROM {s}.jobs
-			 WHERE state IN ('ready', 'running', 'scheduled') AND NOT ` + gateOpen,
+			`SELECT id AS job, root_id AS root, ` + canFinalizeDetail + ` AS detail FROM {s}.jobs
+			 WHERE state IN ('ready', 'running', 'scheduled') AND NOT ` + canFinalize,
 		},
 		{
 			StuckFinalizer, "No finalizer with nothing to wait for stays waiting.",
-			`SELECT id AS job, root_id AS root, ` + gateDetail + ` AS detail FROM {s}.jobs
-			 WHERE state = 'waiting' AND round > 0 AND closing IS NULL AND ` + gateOpen,
+			`SELECT id AS job, root_id AS root, ` + canFinalizeDetail + ` AS detail FROM {s}.jobs
+			 WHERE state = 'waiting' AND round > 0 AND closing IS NULL AND ` + canFinalize,
 		},
 		{MissingParent, "A live child's parent is live, or in the dead-letter queue.", missingParentRule},
 		{StrayResult, "A result is kept only while its parent is live or in the dead-letter queue.", strayResultRule},
@@ -98,29 +100,33 @@ func rules(history bool) []rule {
 			ClosingState, "Only a waiting or running job can be closing, and only as cancelled or dead.",
 			`SELECT id AS job, root_id AS root, format('it is %s and closing as %s', state, closing) AS detail
 			 FROM {s}.jobs WHERE closing IS NOT NULL
-			   AND (state NOT IN ('waiting', 'running') OR closing NOT IN ('cancelled', 'fail_fast', 'never_sealed', 'by_hand', 'effect_in_flight'))`,
+			   AND (state NOT IN ('waiting', 'running')
+			     OR closing NOT IN ('cancelled', 'fail_fast', 'never_sealed', 'by_hand', 'effect_in_flight'))`,
 		},
-	}
-	all = append(all, rule{
-		StrayEffect, "A live job that is in the middle of a once-only step is running.",
-		`SELECT id AS job, root_id AS root, format('it is %s, in the middle of the step %L', state, effect) AS detail
+		{
+			StrayEffect, "A live job that is in the middle of a once-only step is running.",
+			`SELECT id AS job, root_id AS root, format('it is %s, in the middle of the step %L', state, effect) AS detail
 		 FROM {s}.jobs WHERE effect IS NOT NULL AND state <> 'running'`,
-	})
-	all = append(all, rule{
-		StrandedJob, "A parked job is ready, and either its group or limit is full or an unpark request is pending.",
-		`SELECT j.id AS job, j.root_id AS root, format('it is %s and parked, of group %L and limit %L, which have room', j.state, j.group_key, j.limit_key) AS detail
+		},
+		{
+			StrandedJob, "A parked job is ready, and either its group or limit is full or an unpark request is pending.",
+			`SELECT j.id AS job, j.root_id AS root,
+		   format('it is %s and parked, of group %L and limit %L, which have capacity', j.state, j.group_key, j.limit_key) AS detail
 		 FROM {s}.jobs j WHERE (j.parked AND j.state <> 'ready') OR ` + claim.StrandedJob,
-	})
-	all = append(all, rule{TallyCount, "The tallies of a group of dead letters add up to their number.", tallyRule}, rule{
-		HistoryDefault, "The history has a default partition for rows that fit no daily partition.",
-		`SELECT 0::bigint AS job, 0::bigint AS root, 'jobs cannot end on a day without a partition of its own' AS detail
+		},
+		{TallyCount, "The tallies of a group of dead letters add up to their number.", tallyRule},
+		{
+			HistoryDefault, "The history has a default partition for rows that fit no daily partition.",
+			`SELECT 0::bigint AS job, 0::bigint AS root, 'jobs cannot end on a day without a partition of its own' AS detail
 		 WHERE NOT EXISTS (SELECT FROM pg_partitioned_table p WHERE p.partrelid = {history} AND p.partdefid <> 0)`,
-	}, rule{
-		HistoryDay, "A daily history partition exists until a purge drops it.",
-		`SELECT 0::bigint AS job, 0::bigint AS root,
+		},
+		{
+			HistoryDay, "A daily history partition exists until a purge drops it.",
+			`SELECT 0::bigint AS job, 0::bigint AS root,
 		   format('%s was dropped with its finished jobs; restore it from a backup, or accept the loss with a repair', h.name) AS detail
 		 FROM {s}.history_parts h WHERE ` + droppedDay,
-	})
+		},
+	}
 	if history {
 		all = append(all, rule{HistoryTwice, "A job appears in the history at most once.", historyTwiceRule})
 	}
@@ -132,22 +138,16 @@ func rules(history bool) []rule {
 const droppedDay = `h.name ~ '^history_[0-9]{8}$' AND NOT EXISTS (SELECT FROM pg_class c
 	WHERE c.relname = h.name::name AND c.relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = {history}))`
 
-// These rules count children once, by hashing, and join the counts to all possible parents, including those with a
-// nonzero counter but no children.
-const (
-	pendingRule = `SELECT p.id AS job, p.root_id AS root,
-	   format('pending is %s, live children are %s', p.pending, coalesce(c.n, 0)) AS detail
-	 FROM (SELECT id, root_id, pending FROM {s}.jobs UNION ALL SELECT id, root_id, pending FROM {s}.dead_jobs) p
-	 LEFT JOIN (SELECT parent_id, count(*) AS n FROM {s}.jobs WHERE parent_id IS NOT NULL GROUP BY parent_id) c
+// counterRule compares a parent's counter with the number of its children in a table. It counts children once, by
+// hashing, and joins the counts to all possible parents, including those with a nonzero counter but no children.
+func counterRule(counter, table, adjective string) string {
+	return fmt.Sprintf(`SELECT p.id AS job, p.root_id AS root,
+	   format('%[1]s is %%s, %[3]s children are %%s', p.%[1]s, coalesce(c.n, 0)) AS detail
+	 FROM (SELECT id, root_id, %[1]s FROM {s}.jobs UNION ALL SELECT id, root_id, %[1]s FROM {s}.dead_jobs) p
+	 LEFT JOIN (SELECT parent_id, count(*) AS n FROM {s}.%[2]s WHERE parent_id IS NOT NULL GROUP BY parent_id) c
 	   ON c.parent_id = p.id
-	 WHERE p.pending <> coalesce(c.n, 0)`
-	deadRule = `SELECT p.id AS job, p.root_id AS root,
-	   format('dead is %s, dead children are %s', p.dead, coalesce(c.n, 0)) AS detail
-	 FROM (SELECT id, root_id, dead FROM {s}.jobs UNION ALL SELECT id, root_id, dead FROM {s}.dead_jobs) p
-	 LEFT JOIN (SELECT parent_id, count(*) AS n FROM {s}.dead_jobs WHERE parent_id IS NOT NULL GROUP BY parent_id) c
-	   ON c.parent_id = p.id
-	 WHERE p.dead <> coalesce(c.n, 0)`
-)
+	 WHERE p.%[1]s <> coalesce(c.n, 0)`, counter, table, adjective)
+}
 
 const tallyRule = `SELECT 0::bigint AS job, 0::bigint AS root,
    format('of queue %L, kind %L, reason %s and fingerprint %L there are %s, but the tallies say %s',

@@ -27,25 +27,25 @@ func JobColumnsFrom(row string, first ...string) string {
 }
 
 // JobColumnsWith is the list of JobColumns of row p with other expressions for some of them, for an INSERT into jobs.
-func JobColumnsWith(instead map[string]string) string {
+func JobColumnsWith(overrides map[string]string) string {
 	columns := jobColumnNames()
 	for i, name := range columns {
-		if expression, ok := instead[name]; ok {
+		if expression, ok := overrides[name]; ok {
 			columns[i] = expression
-			delete(instead, name)
+			delete(overrides, name)
 		} else {
 			columns[i] = "p." + name
 		}
 	}
-	if len(instead) > 0 {
-		panic("store: no such columns")
+	if len(overrides) > 0 {
+		panic("jobsql: an override names an unknown column")
 	}
 	return strings.Join(columns, ", ")
 }
 
 // RestartedColumns is JobColumnsWith for a job that returns to the live table: it also resets what belonged to the job's
 // earlier attempts.
-func RestartedColumns(instead map[string]string) string {
+func RestartedColumns(overrides map[string]string) string {
 	all := map[string]string{
 		"claim_seq":   `p.claim_seq + 1`,
 		"started_at":  `NULL`,
@@ -58,6 +58,14 @@ func RestartedColumns(instead map[string]string) string {
 		"closing_by":  `NULL`,
 		"closing_why": `NULL`,
 	}
-	maps.Copy(all, instead)
+	maps.Copy(all, overrides)
 	return JobColumnsWith(all)
+}
+
+// AppendStep returns the expression for a row's steps plus one completed step. It appends as text, because json has no
+// concatenation operator.
+func AppendStep(row, name, result string) string {
+	one := `json_build_object(` + name + `::text, ` + result + `::text::json)`
+	return `CASE WHEN ` + row + `.steps IS NULL THEN ` + one + `
+		ELSE (left(` + row + `.steps::text, -1) || ', ' || right(` + one + `::text, -1))::json END`
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -24,11 +25,12 @@ func (l Locker) String() string {
 	if l.PID == 0 {
 		return "another open transaction; coppice doctor lists open transactions"
 	}
-	return fmt.Sprintf("the transaction that %s has had open since %s; SELECT pg_terminate_backend(%d) ends it", l.Role, l.Since.UTC().Format(time.DateTime+" MST"), l.PID)
+	return fmt.Sprintf("the transaction that %s has had open since %s; SELECT pg_terminate_backend(%d) ends it",
+		l.Role, l.Since.UTC().Format(time.DateTime+" MST"), l.PID)
 }
 
 // LockedError reports that an operation skipped work because another transaction keeps a job locked. It satisfies
-// [pgdb.IsLockedOut]. The operation may be repeated after that transaction ends.
+// [pgdb.IsLockTimeout]. The operation may be repeated after that transaction ends.
 type LockedError struct {
 	ID tree.ID // the locked live or dead job: the requested one, or another in its tree
 	By Locker
@@ -36,7 +38,7 @@ type LockedError struct {
 
 func (e *LockedError) Error() string { return fmt.Sprintf("job %d is locked by %s", e.ID, e.By) }
 
-// Unwrap returns the error that [pgdb.IsLockedOut] recognizes.
+// Unwrap returns the error that [pgdb.IsLockTimeout] recognizes.
 func (e *LockedError) Unwrap() error { return pgdb.ErrLocked }
 
 // LockerSQL identifies the transaction that has locked a live or dead job, if it is at least $2 seconds old. It returns
@@ -49,33 +51,32 @@ func (e *LockedError) Unwrap() error { return pgdb.ErrLocked }
 // claims skip the job.
 const LockerSQL = `
 	WITH j AS MATERIALIZED (
-		SELECT place, by, top - mod(top - by::text::bigint + (1::bigint << 32), 1::bigint << 32) AS whole, top
-		FROM (SELECT tableoid AS place, xmax AS by FROM {s}.jobs WHERE id = $1::bigint
-			UNION ALL SELECT tableoid, xmax FROM {s}.dead_jobs WHERE id = $1::bigint) r, CAST(pg_snapshot_xmax(pg_current_snapshot())::text AS bigint) top
-		WHERE by <> 0
+		SELECT rel, xid, top - mod(top - xid::text::bigint + (1::bigint << 32), 1::bigint << 32) AS full_xid, top
+		FROM (SELECT tableoid AS rel, xmax AS xid FROM {s}.jobs WHERE id = $1::bigint
+			UNION ALL SELECT tableoid, xmax FROM {s}.dead_jobs WHERE id = $1::bigint) r,
+			CAST(pg_snapshot_xmax(pg_current_snapshot())::text AS bigint) top
+		WHERE xid <> 0
 	), open AS MATERIALIZED (
-		SELECT by, place FROM j
-		WHERE CASE WHEN whole BETWEEN 3 AND top - 1 THEN pg_xact_status(whole::text::xid8) = 'in progress' END
-			OR EXISTS (SELECT FROM pg_locks l WHERE l.locktype = 'transactionid' AND l.transactionid = by AND l.mode = 'ExclusiveLock' AND l.granted)
-	), may AS MATERIALIZED (
+		SELECT xid, rel FROM j
+		WHERE CASE WHEN full_xid BETWEEN 3 AND top - 1 THEN pg_xact_status(full_xid::text::xid8) = 'in progress' END
+			OR EXISTS (SELECT FROM pg_locks l
+				WHERE l.locktype = 'transactionid' AND l.transactionid = xid AND l.mode = 'ExclusiveLock' AND l.granted)
+	), candidates AS MATERIALIZED (
 		SELECT a.pid, a.usename, a.xact_start, count(*) OVER () AS n
-		FROM open JOIN pg_stat_activity a ON a.datname = current_database() AND a.pid <> pg_backend_pid() AND age(a.backend_xid) >= age(open.by)
-		WHERE (a.backend_xid = open.by OR NOT EXISTS (SELECT FROM pg_stat_activity h WHERE h.backend_xid = open.by))
-			AND EXISTS (SELECT FROM pg_locks l WHERE l.pid = a.pid AND l.relation = open.place AND l.mode <> 'AccessShareLock' AND l.granted)
+		FROM open JOIN pg_stat_activity a
+			ON a.datname = current_database() AND a.pid <> pg_backend_pid() AND age(a.backend_xid) >= age(open.xid)
+		WHERE (a.backend_xid = open.xid OR NOT EXISTS (SELECT FROM pg_stat_activity h WHERE h.backend_xid = open.xid))
+			AND EXISTS (SELECT FROM pg_locks l WHERE l.pid = a.pid AND l.relation = open.rel AND l.mode <> 'AccessShareLock' AND l.granted)
 	)
 	SELECT CASE WHEN n = 1 THEN pid ELSE 0 END, CASE WHEN n = 1 THEN coalesce(usename, '') ELSE '' END, CASE WHEN n = 1 THEN xact_start END
-	FROM may WHERE NOT EXISTS (SELECT FROM may WHERE xact_start > clock_timestamp() - $2::float8 * interval '1 second') LIMIT 1`
+	FROM candidates
+	WHERE NOT EXISTS (SELECT FROM candidates WHERE xact_start > clock_timestamp() - $2::float8 * interval '1 second') LIMIT 1`
 
 // FindLocker identifies the transaction that keeps a job locked, after a lock timeout.
 func FindLocker(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id int64) (l Locker, err error) {
-	err = pgdb.QueryTx(ctx, tx, db.SQL(LockerSQL), []any{id, 0.0}, pgdb.EachRow(func(row pgdb.RowScanner) error {
-		var since *time.Time
-		err := row.Scan(&l.PID, &l.Role, &since)
-		if since != nil {
-			l.Since = *since
-		}
-		return err
-	}))
+	var since pgtype.Timestamptz
+	err = pgdb.QueryTx(ctx, tx, db.SQL(LockerSQL), []any{id, 0.0}, pgdb.ScanTxRow(&l.PID, &l.Role, &since))
+	l.Since = since.Time
 	return l, err
 }
 

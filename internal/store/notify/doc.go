@@ -1,3 +1,7 @@
-// Package notify sends and receives the notifications that wake workers and waiters. They are hints: polling finds
-// everything without them.
+// Package notify sends and receives the notifications that wake workers and callers that wait for jobs. They are best
+// effort: polling finds everything without them.
+//
+//   - send.go: the channels, their payloads and the senders.
+//   - listen.go: the listeners and their connection.
+//   - await.go: subscribing to the end of jobs, and reading their final states.
 package notify

@@ -50,13 +50,13 @@ func (s *BatchSize) Grow(n int) {
 const PurgeChunk = 1_000
 
 // InBatches calls do for all items, in batches as large as the server allows. A batch that is rejected or times out is
-// retried in halves. An item that fails by itself is passed to alone; if that returns an error, InBatches stops.
-func InBatches[T any](size *BatchSize, all []T, do func([]T) error, alone func(T, error) error) error {
-	for len(all) > 0 {
-		n := size.Limit(len(all))
-		part := all[:n]
-		all = all[n:]
-		err := do(part)
+// retried in halves. An item that fails by itself is passed to onItemError, whose error stops InBatches.
+func InBatches[T any](size *BatchSize, items []T, do func([]T) error, onItemError func(T, error) error) error {
+	for len(items) > 0 {
+		n := size.Limit(len(items))
+		batch := items[:n]
+		items = items[n:]
+		err := do(batch)
 		if err == nil {
 			size.Grow(n)
 			continue
@@ -68,10 +68,10 @@ func InBatches[T any](size *BatchSize, all []T, do func([]T) error, alone func(T
 		case !IsItemError(err):
 			return err
 		case n == 1:
-			err = alone(part[0], err)
+			err = onItemError(batch[0], err)
 		default:
-			if err = InBatches(size, part[:n/2], do, alone); err == nil {
-				err = InBatches(size, part[n/2:], do, alone)
+			if err = InBatches(size, batch[:n/2], do, onItemError); err == nil {
+				err = InBatches(size, batch[n/2:], do, onItemError)
 			}
 		}
 		if err != nil {

@@ -13,8 +13,8 @@ import (
 // Tx is the caller's pgx or database/sql transaction. Create one with [PgxTx] or [SQLTx].
 type Tx interface {
 	query(ctx context.Context, text string, args []any, rows func(RowScanner) error) error
-	// guard runs f so that an error from it leaves the transaction unchanged.
-	guard(ctx context.Context, f func(Tx) error) error
+	// savepoint runs f so that an error from it leaves the transaction unchanged.
+	savepoint(ctx context.Context, f func(Tx) error) error
 }
 
 // PgxTx wraps a pgx transaction.
@@ -29,7 +29,7 @@ func QueryTx(ctx context.Context, tx Tx, text string, args []any, read func(RowS
 }
 
 // WithSavepoint runs f so that an error from it leaves tx unchanged.
-func WithSavepoint(ctx context.Context, tx Tx, f func(Tx) error) error { return tx.guard(ctx, f) }
+func WithSavepoint(ctx context.Context, tx Tx, f func(Tx) error) error { return tx.savepoint(ctx, f) }
 
 // ExecTx expands a statement's placeholders, runs it in tx and ignores its rows.
 func (db *DB) ExecTx(ctx context.Context, tx Tx, text string, args ...any) error {
@@ -37,8 +37,8 @@ func (db *DB) ExecTx(ctx context.Context, tx Tx, text string, args ...any) error
 }
 
 // QueryIDsTx expands the placeholders of a query that takes an array of ids and returns ids, and runs it in tx.
-func (db *DB) QueryIDsTx(ctx context.Context, tx Tx, text string, of []int64) (out []int64, err error) {
-	err = tx.query(ctx, db.SQL(text), []any{of}, EachRow(func(row RowScanner) error {
+func (db *DB) QueryIDsTx(ctx context.Context, tx Tx, text string, ids []int64) (out []int64, err error) {
+	err = tx.query(ctx, db.SQL(text), []any{ids}, EachRow(func(row RowScanner) error {
 		var id int64
 		if err := row.Scan(&id); err != nil {
 			return err
@@ -61,13 +61,14 @@ func (t pgxTx) query(ctx context.Context, text string, args []any, read func(Row
 	return queryPgx(ctx, t.tx, text, args, read)
 }
 
-// queryPgx runs a statement on a pgx connection or transaction. It closes the rows before checking their error, because
-// pgx reports some failures only then.
-func queryPgx(ctx context.Context, on interface {
+// querier is a pgx connection or transaction.
+type querier interface {
 	Query(ctx context.Context, text string, args ...any) (pgx.Rows, error)
-}, text string, args []any, read func(RowScanner) error,
-) error {
-	rows, err := on.Query(ctx, text, args...)
+}
+
+// queryPgx closes the rows before checking their error, because pgx reports some failures only then.
+func queryPgx(ctx context.Context, q querier, text string, args []any, read func(RowScanner) error) error {
+	rows, err := q.Query(ctx, text, args...)
 	if err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func queryPgx(ctx context.Context, on interface {
 	return rows.Err()
 }
 
-func (t pgxTx) guard(ctx context.Context, f func(Tx) error) error {
+func (t pgxTx) savepoint(ctx context.Context, f func(Tx) error) error {
 	return inSavepoint(ctx, t.exec, func() error { return f(t) })
 }
 
@@ -102,12 +103,12 @@ func inSavepoint(ctx context.Context, exec func(context.Context, string) error, 
 	if err == nil {
 		return exec(ctx, "RELEASE SAVEPOINT coppice")
 	}
-	undo := exec(ctx, "ROLLBACK TO SAVEPOINT coppice")
-	if undo == nil {
-		undo = exec(ctx, "RELEASE SAVEPOINT coppice")
+	rollbackErr := exec(ctx, "ROLLBACK TO SAVEPOINT coppice")
+	if rollbackErr == nil {
+		rollbackErr = exec(ctx, "RELEASE SAVEPOINT coppice")
 	}
-	if undo != nil {
-		return fmt.Errorf("%w (and the savepoint could not be rolled back: %w)", err, undo)
+	if rollbackErr != nil {
+		return fmt.Errorf("%w (and the savepoint could not be rolled back: %w)", err, rollbackErr)
 	}
 	return err
 }
@@ -133,7 +134,7 @@ func (t sqlTx) query(ctx context.Context, text string, args []any, read func(Row
 	return withPgError(rows.Err())
 }
 
-func (t sqlTx) guard(ctx context.Context, f func(Tx) error) error {
+func (t sqlTx) savepoint(ctx context.Context, f func(Tx) error) error {
 	return inSavepoint(ctx, t.exec, func() error { return f(t) })
 }
 
@@ -179,23 +180,22 @@ func asText(types *pgtype.Map, a any) (any, error) {
 }
 
 // Autocommit returns a Tx that runs each statement once, in a transaction of its own under FixedPlan, in one round trip.
-func (db *DB) Autocommit() Tx { return poolTx{db} }
+func (db *DB) Autocommit() Tx { return poolTx{db: db} }
 
-type poolTx struct{ db *DB }
+// Bare is like Autocommit, but sends each statement by itself, without BEGIN or settings.
+func (db *DB) Bare() Tx { return poolTx{db: db, bare: true} }
+
+type poolTx struct {
+	db   *DB
+	bare bool
+}
 
 func (t poolTx) query(ctx context.Context, text string, args []any, read func(RowScanner) error) error {
-	return t.db.Batch(ctx, TxOptions{Retry: NoRetry}, Step{SQL: text, Args: args, Rows: func(rows pgx.Rows) error { return read(rows) }})
+	o := TxOptions{Retry: NoRetry}
+	if t.bare {
+		return t.db.WithConn(ctx, o, func(conn *pgx.Conn) error { return queryPgx(ctx, conn, text, args, read) })
+	}
+	return t.db.Batch(ctx, o, Step{SQL: text, Args: args, Rows: func(rows pgx.Rows) error { return read(rows) }})
 }
 
-func (t poolTx) guard(_ context.Context, f func(Tx) error) error { return f(t) }
-
-// OnConn returns a Tx that sends each statement by itself on conn, without BEGIN or settings.
-func OnConn(conn *pgx.Conn) Tx { return connTx{conn} }
-
-type connTx struct{ conn *pgx.Conn }
-
-func (t connTx) query(ctx context.Context, text string, args []any, read func(RowScanner) error) error {
-	return queryPgx(ctx, t.conn, text, args, read)
-}
-
-func (t connTx) guard(_ context.Context, f func(Tx) error) error { return f(t) }
+func (t poolTx) savepoint(_ context.Context, f func(Tx) error) error { return f(t) }

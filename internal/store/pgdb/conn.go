@@ -24,11 +24,11 @@ func (db *DB) PoolHasPrepareHook() bool { return prepareHook(db.pool.Config()) !
 // prepareHook returns the hook that the pool calls before handing out a connection, in the form of
 // [pgxpool.Config.PrepareConn], or nil if there is none.
 func prepareHook(c *pgxpool.Config) func(context.Context, *pgx.Conn) (bool, error) {
-	older := c.BeforeAcquire //nolint:staticcheck // programs have it still
-	if c.PrepareConn != nil || older == nil {
+	legacy := c.BeforeAcquire //nolint:staticcheck // deprecated, but programs still set it
+	if c.PrepareConn != nil || legacy == nil {
 		return c.PrepareConn
 	}
-	return func(ctx context.Context, conn *pgx.Conn) (bool, error) { return older(ctx, conn), nil }
+	return func(ctx context.Context, conn *pgx.Conn) (bool, error) { return legacy(ctx, conn), nil }
 }
 
 // SendsText reports whether pgx sends arrays as text, in which array_nulls decides what NULL means.
@@ -48,7 +48,7 @@ const pingTimeout = 5 * time.Second
 func (db *DB) acquire(ctx context.Context) (*pgxpool.Conn, error) {
 	restartTimeout(ctx)
 	limited, cancel := ctx, context.CancelFunc(func() {})
-	if !db.PoolExhausted() { // a timeout would lose our place among the pool's waiters
+	if !db.PoolExhausted() { // a timeout would lose the place among the pool's waiters
 		limited, cancel = context.WithTimeout(ctx, pingTimeout)
 	}
 	conn, err := db.pool.Acquire(limited)
@@ -69,15 +69,15 @@ func (db *DB) acquire(ctx context.Context) (*pgxpool.Conn, error) {
 
 // acquireWithin gets a connection from the pool or, if none is free within wait, opens one outside it. If the server
 // allows no more connections, it waits for the pool after all. Without an error, exactly one of the two is not nil.
-func (db *DB) acquireWithin(ctx context.Context, wait time.Duration) (pooled *pgxpool.Conn, own *pgx.Conn, err error) {
+func (db *DB) acquireWithin(ctx context.Context, wait time.Duration) (pooled *pgxpool.Conn, direct *pgx.Conn, err error) {
 	limited, cancel := context.WithTimeout(ctx, wait)
 	pooled, err = db.pool.Acquire(limited)
 	cancel()
 	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 		return pooled, nil, err
 	}
-	if own, err = db.Connect(ctx); serverError(err) == nil {
-		return nil, own, err
+	if direct, err = db.Connect(ctx); serverError(err) == nil {
+		return nil, direct, err
 	}
 	pooled, err = db.pool.Acquire(ctx)
 	return pooled, nil, err
@@ -88,21 +88,21 @@ func (db *DB) acquireWithin(ctx context.Context, wait time.Duration) (pooled *pg
 func (db *DB) WithConn(ctx context.Context, o TxOptions, f func(*pgx.Conn) error) error {
 	return db.Retry(ctx, o.Retry, func() (err error) {
 		var pooled *pgxpool.Conn
-		var own *pgx.Conn
+		var direct *pgx.Conn
 		switch {
 		case o.Conn != nil:
 			return f(o.Conn)
 		case o.PoolWait != 0:
-			pooled, own, err = db.acquireWithin(ctx, o.PoolWait)
+			pooled, direct, err = db.acquireWithin(ctx, o.PoolWait)
 		default:
 			pooled, err = db.acquire(ctx)
 		}
 		if err != nil {
 			return err
 		}
-		if own != nil {
-			defer func() { _ = own.Close(ctx) }()
-			return f(own)
+		if direct != nil {
+			defer func() { _ = direct.Close(ctx) }()
+			return f(direct)
 		}
 		defer pooled.Release()
 		return f(pooled.Conn())
@@ -129,10 +129,10 @@ func (db *DB) Connect(ctx context.Context) (*pgx.Conn, error) {
 		}
 	}
 	if prepare := prepareHook(config); err == nil && prepare != nil {
-		ok, failed := prepare(ctx, conn)
+		ok, prepareErr := prepare(ctx, conn)
 		switch {
-		case failed != nil:
-			err = fmt.Errorf("the pool's PrepareConn: %w", failed)
+		case prepareErr != nil:
+			err = fmt.Errorf("the pool's PrepareConn: %w", prepareErr)
 		case !ok:
 			err = errors.New("the pool's PrepareConn rejected a new connection")
 		}

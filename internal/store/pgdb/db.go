@@ -25,16 +25,16 @@ type DB struct {
 	textParams bool   // the pool sends parameters as text
 	statements *statementCache
 
-	// Copies of the store share the following fields.
+	// Redacted copies share the following fields.
 
 	resets *resetLimiter
 	states *sync.Map // see StateOf
 }
 
-// New returns a store that uses pool. An empty schema means [DefaultSchema]; an invalid schema name is an error.
+// New returns a DB that uses pool. An empty schema means [DefaultSchema]; an invalid schema name is an error.
 func New(pool *pgxpool.Pool, schema string) (*DB, error) {
 	if pool == nil {
-		return nil, fmt.Errorf("coppice: a store needs a pool")
+		return nil, errors.New("coppice: a store needs a pool")
 	}
 	if schema == "" {
 		schema = DefaultSchema
@@ -49,10 +49,8 @@ func New(pool *pgxpool.Pool, schema string) (*DB, error) {
 	}, nil
 }
 
-// Redacted returns a store for displaying jobs. For hidden queues ([queues.SetHidden]), it returns [jobsql.Hidden] in place of
-// args, results, checkpoints, step results, error texts and stacks. Kinds, keys, tags and metadata are shown. Writes
-// are unaffected, and filters still match the real data. This is not access control: anyone who can read the tables
-// sees everything.
+// Redacted returns a copy of db for displaying jobs. In its statements {redact} is true, so that they withhold the data
+// of hidden queues (see jobsql.RedactText). Writes and filters are unaffected.
 func (db *DB) Redacted() *DB {
 	redacted := *db
 	redacted.statements = newStatementCache(db.quoted, true)
@@ -65,10 +63,10 @@ func (db *DB) Schema() string { return db.schema }
 // QuotedSchema returns the schema's name as an SQL identifier.
 func (db *DB) QuotedSchema() string { return db.quoted }
 
-// Pool returns the pool that the store runs on.
+// Pool returns the pool that the DB runs on.
 func (db *DB) Pool() *pgxpool.Pool { return db.pool }
 
-// StateOf returns the store's one value of type T, which starts as the zero value. A protocol keeps what it learns between
+// StateOf returns the DB's one value of type T, which starts as the zero value. A protocol keeps what it learns between
 // calls, such as batch sizes, in a type of its own, which must be safe for concurrent use.
 func StateOf[T any](db *DB) *T {
 	key := (*T)(nil)
@@ -94,3 +92,14 @@ func (db *DB) ExplainMissing(err error) error {
 	}
 	return err
 }
+
+// Handle lets the public store.Store, which embeds it, give its DB to other packages without exporting a name.
+type Handle struct{ db *DB }
+
+// NewHandle wraps db.
+func NewHandle(db *DB) Handle { return Handle{db} }
+
+func (h Handle) unwrap() *DB { return h.db }
+
+// Of returns the DB of a *store.Store.
+func Of(store interface{ unwrap() *DB }) *DB { return store.unwrap() }

@@ -1,3 +1,11 @@
-// Package pgdb runs statements on one schema: connections, transactions, planner settings, retries and error classes. It
-// knows nothing about jobs.
+// Package pgdb runs statements on one schema of a PostgreSQL database. It knows nothing about jobs. The rules that it
+// implements are in docs/internals/sql.md.
+//
+//   - db.go, statements.go: the [DB], and the placeholders of its statements.
+//   - tx.go, settings.go: the transaction helpers ([DB.Batch], [DB.Transact], [DB.Read]) and their options.
+//   - caller_tx.go: [Tx], for statements that may run in a caller's pgx or database/sql transaction.
+//   - conn.go, reset.go, timeout.go: acquiring connections, and replacing those that no longer work.
+//   - errors.go, retry.go, batch_size.go: error classes, retries, and batches that shrink after a timeout.
+//   - params.go, rows.go, encoding.go: writing parameters and reading rows.
+//   - durations.go: SQL for durations, and steps that limit and measure a statement's time.
 package pgdb

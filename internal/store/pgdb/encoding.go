@@ -61,14 +61,14 @@ func ToUTF8(text []byte, from string) []byte {
 	}
 	if set := Charset(from); set != nil {
 		if out, err := set.NewDecoder().Bytes(text); err == nil && !bytes.ContainsRune(out, utf8.RuneError) {
-			return likeServer(out, from)
+			return matchServerDecoding(out, from)
 		}
 	}
 	return text
 }
 
-// likeServer replaces the few characters that golang.org/x/text decodes differently than PostgreSQL.
-func likeServer(text []byte, from string) []byte {
+// matchServerDecoding replaces the few characters that golang.org/x/text decodes differently than PostgreSQL.
+func matchServerDecoding(text []byte, from string) []byte {
 	differences := map[string]map[rune]rune{
 		"EUC_CN": {'\u00b7': '\u30fb', '\u2014': '\u2015'},
 		"EUC_JP": {'\u00a6': '\uffe4'},
@@ -105,8 +105,8 @@ func isContent(column pgconn.FieldDescription) bool {
 	return column.DataTypeOID == pgtype.JSONOID
 }
 
-// inUTF8 returns rows of conn whose content is in UTF-8.
-func inUTF8(conn *pgx.Conn, rows pgx.Rows) pgx.Rows {
+// convertRows returns rows of conn whose content is in UTF-8.
+func convertRows(conn *pgx.Conn, rows pgx.Rows) pgx.Rows {
 	if ClientEncoding(conn) == "UTF8" {
 		return rows
 	}
@@ -119,8 +119,8 @@ type ConvertedRows struct{ pgx.Rows }
 // Scan implements pgx.Rows.
 func (r ConvertedRows) Scan(into ...any) error {
 	if len(into) == 1 {
-		if whole, ok := into[0].(pgx.RowScanner); ok {
-			return whole.ScanRow(r)
+		if scanner, ok := into[0].(pgx.RowScanner); ok {
+			return scanner.ScanRow(r)
 		}
 	}
 	types, from := r.Conn().TypeMap(), ClientEncoding(r.Conn())
@@ -152,13 +152,13 @@ func arrayToUTF8(types *pgtype.Map, array []byte, from string) []byte {
 	return array
 }
 
-// convertingTx applies inUTF8 to the rows of Query.
+// convertingTx applies convertRows to the rows of Query.
 type convertingTx struct{ pgx.Tx }
 
 // Query implements pgx.Tx.
 func (t convertingTx) Query(ctx context.Context, text string, args ...any) (pgx.Rows, error) {
 	rows, err := t.Tx.Query(ctx, text, args...)
-	return inUTF8(t.Conn(), rows), err
+	return convertRows(t.Conn(), rows), err
 }
 
 // EscapeNonASCII replaces non-ASCII characters with JSON \u escapes. In JSON these characters occur only in strings, where the

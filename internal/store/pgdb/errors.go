@@ -84,14 +84,8 @@ func endsSession(pg *pgconn.PgError) bool {
 // row routed to the history's default partition while its day's partition was being created.
 func IsRetryable(err error) bool {
 	pg := serverError(err)
-	if pg == nil {
-		return false
-	}
-	switch pg.Code {
-	case "40001", "40P01", "26000", "0A000":
-		return true
-	}
-	return pg.Code == "23514" && pg.ConstraintName == "" // a partition constraint; CHECK constraints have names
+	partition := pg != nil && pg.Code == "23514" && pg.ConstraintName == "" // CHECK constraints have names
+	return partition || HasCode(err, "40001", "40P01", "26000", "0A000")
 }
 
 // IsRejected reports whether the server rejected the transaction because of its contents, such as a value out of range,
@@ -122,14 +116,7 @@ func RaisedInFunction(pg *pgconn.PgError) bool {
 // the tables are missing or have another version, or the server is read-only, like a standby.
 func IsForbidden(err error) bool {
 	pg := serverError(err)
-	if pg == nil || len(pg.Code) != 5 {
-		return false
-	}
-	switch pg.Code[:2] {
-	case "3F", "42":
-		return true
-	}
-	return IsReadOnly(err)
+	return pg != nil && (strings.HasPrefix(pg.Code, "3F") || strings.HasPrefix(pg.Code, "42") || IsReadOnly(err))
 }
 
 // IsReadOnly reports whether the statement tried to write in a read-only transaction, as on a standby.
@@ -140,7 +127,7 @@ func IsReadOnly(err error) bool { return HasCode(err, "25006") }
 // smaller one may succeed.
 func IsStatementCancelled(err error) bool { return HasCode(err, "57014", "25P04") }
 
-// IsServerResponse reports whether err shows that the server is up and working: it refused, cancelled or
+// IsServerResponse reports whether err shows that the server is up and working: it rejected, cancelled or
 // disallowed the statement, or a lock was taken. False for a connection that failed.
 func IsServerResponse(err error) bool {
 	return IsRejected(err) || IsStatementCancelled(err) || IsRetryable(err) || IsLockTimeout(err) || IsPermissionDenied(err) ||
@@ -152,8 +139,8 @@ func IsServerResponse(err error) bool {
 func IsConnectionError(err error) bool {
 	var connect *pgconn.ConnectError
 	var network *net.OpError
-	if errors.As(err, &connect) || errors.As(err, &network) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, pgconn.ErrConnClosed) ||
-		errors.Is(err, driver.ErrBadConn) { // which lib/pq returns in place of a fatal error
+	if errors.As(err, &connect) || errors.As(err, &network) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, pgconn.ErrConnClosed) || errors.Is(err, driver.ErrBadConn) { // lib/pq returns the last for a fatal error
 		return true
 	}
 	pg := serverError(err)
@@ -166,7 +153,7 @@ func IsConnectionError(err error) bool {
 // IsPoolClosed reports whether the pool was closed by its owner: no later statement on it can succeed.
 func IsPoolClosed(err error) bool { return errors.Is(err, puddle.ErrClosedPool) }
 
-// IsUnencodable reports whether the server refused a character that the database's encoding does not have.
+// IsUnencodable reports whether the server rejected a character that the database's encoding does not have.
 func IsUnencodable(err error) bool { return HasCode(err, "22P05", "22021") }
 
 // IsLockTimeout reports whether lock_timeout expired, NOWAIT found a lock held, or work was skipped because another
@@ -202,4 +189,4 @@ var ErrCounterMismatch = errors.New("coppice: the counters of the tree do not ma
 var ErrSearchUnfinished = errors.New("an old snapshot slows the search for its jobs, which the next pass continues; see coppice doctor")
 
 // ErrRollback is returned from a transaction or savepoint in order to roll it back.
-var ErrRollback = errors.New("undo")
+var ErrRollback = errors.New("roll back")

@@ -18,7 +18,7 @@ func Column[R, T any](batch []R, f func(R) T) []T {
 	return out
 }
 
-// SparseColumn is column for a property whose zero value is sent as NULL. If no row has it the whole array is NULL, which
+// SparseColumn is Column for a property whose zero value is sent as NULL. If no row has it the whole array is NULL, which
 // costs nothing to send or to read: unnest pads it with NULLs to the length of the arrays beside it.
 func SparseColumn[R any, T comparable](batch []R, f func(R) T) []T {
 	var out []T
@@ -45,7 +45,7 @@ func OrNull[T comparable](v T) *T {
 	return new(v) // not &v, which would allocate for NULLs too
 }
 
-// Pointers lets column and SparseColumn read large structs without copying them.
+// Pointers lets Column and SparseColumn read large structs without copying them.
 func Pointers[T any](values []T) []*T {
 	out := make([]*T, len(values))
 	for i := range values {
@@ -80,8 +80,7 @@ func OrNullMicros(d *time.Duration) *int64 {
 	if d == nil {
 		return nil
 	}
-	us := MicrosUp(*d)
-	return &us
+	return new(MicrosUp(*d))
 }
 
 // Union merges two sorted slices that have no duplicates.
@@ -101,7 +100,7 @@ func SortedKeys[V any](set map[int64]V) []int64 {
 	return out
 }
 
-// SliceOf returns a list of v, or nil if v is zero.
+// SliceOf returns a slice of v, or nil if v is zero.
 func SliceOf[T comparable](v T) []T {
 	var zero T
 	if v == zero {
@@ -112,22 +111,12 @@ func SliceOf[T comparable](v T) []T {
 
 // Bigints returns ids in a type that works in every query mode. Without prepared statements, pgx relies on the Go type
 // alone.
-func Bigints(ids []tree.ID) []int64 {
-	out := make([]int64, len(ids))
-	for i, id := range ids {
-		out[i] = int64(id)
-	}
-	return out
-}
+func Bigints(ids []tree.ID) []int64 { return Column(ids, func(id tree.ID) int64 { return int64(id) }) }
 
-// Strings is bigints for names. Nil stays nil.
+// Strings is Bigints for names. Nil stays nil.
 func Strings[S ~string](names []S) []string {
 	if names == nil {
 		return nil
 	}
-	out := make([]string, len(names))
-	for i, name := range names {
-		out[i] = string(name)
-	}
-	return out
+	return Column(names, func(name S) string { return string(name) })
 }

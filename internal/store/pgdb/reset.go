@@ -46,8 +46,8 @@ func (l *resetLimiter) do(reset func(), readOnly bool) {
 	reset()
 }
 
-// helped records that a write succeeded after a reset.
-func (l *resetLimiter) helped() {
+// resetBackoff records that a write succeeded after a reset.
+func (l *resetLimiter) resetBackoff() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failures = 0

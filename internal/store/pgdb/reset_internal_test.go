@@ -14,17 +14,17 @@ func TestPoolResetsBackOffWhileTheServerStaysReadOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		resets := 0
 		reset := func() { resets++ }
-		a := new(resetLimiter)
+		limiter := new(resetLimiter)
 		for range 36_000 {
-			a.do(reset, true)
+			limiter.do(reset, true)
 			<-time.After(100 * time.Millisecond)
 		}
 		require.InDelta(t, time.Hour/maxResetInterval, resets, 10)
-		a.helped()
+		limiter.resetBackoff()
 		<-time.After(maxResetInterval)
 		resets = 0
 		for range 20 {
-			a.do(reset, true)
+			limiter.do(reset, true)
 			<-time.After(100 * time.Millisecond)
 		}
 		require.Equal(t, 2, resets, "the backoff restarts after a reset that helped")

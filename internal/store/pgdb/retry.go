@@ -64,7 +64,7 @@ func (db *DB) retryOnConflict(ctx context.Context, f func() error) error {
 			// the writable server, if there is one.
 			db.resets.do(db.pool.Reset, true)
 			if err = f(); err == nil {
-				db.resets.helped()
+				db.resets.resetBackoff()
 			}
 		}
 		if err == nil || try >= maxTries || !IsRetryable(err) {

@@ -2,12 +2,8 @@ package pgdb
 
 import (
 	"context"
-	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype"
 )
 
 // QueryAll runs one statement as a batch and returns its rows. It expands the statement's placeholders.
@@ -73,19 +69,19 @@ type RowScanner interface {
 	Err() error             // returns the error that ended the rows
 }
 
-// ForEachRow calls one for every row.
-func ForEachRow(rows RowScanner, one func() error) error {
+// ForEachRow calls f for every row.
+func ForEachRow(rows RowScanner, f func() error) error {
 	for rows.Next() {
-		if err := one(); err != nil {
+		if err := f(); err != nil {
 			return err
 		}
 	}
 	return rows.Err()
 }
 
-// EachRow returns a reader for QueryTx that calls one for every row.
-func EachRow(one func(row RowScanner) error) func(RowScanner) error {
-	return func(rows RowScanner) error { return ForEachRow(rows, func() error { return one(rows) }) }
+// EachRow returns a reader for QueryTx that calls f for every row.
+func EachRow(f func(row RowScanner) error) func(RowScanner) error {
+	return func(rows RowScanner) error { return ForEachRow(rows, func() error { return f(rows) }) }
 }
 
 // ScanTxRow is ScanRow for QueryTx.
@@ -95,55 +91,5 @@ func ScanTxRow(into ...any) func(RowScanner) error {
 
 // DiscardRows reads all rows and ignores them.
 func DiscardRows(rows RowScanner) error {
-	for rows.Next() {
-	}
-	return rows.Err()
-}
-
-// ScanIDArray returns a reader for one row with one bigint[].
-func ScanIDArray(ids *[]int64) func(RowScanner) error { return ScanTxRow(idArray{ids}) }
-
-// idArray scans a bigint[] from pgx, which provides numbers, or from database/sql, which provides text.
-type idArray struct{ into *[]int64 }
-
-// SetDimensions allocates the slice. With ScanIndex and ScanIndexType, it lets pgtype fill a slice from an array.
-func (a idArray) SetDimensions(dims []pgtype.ArrayDimension) error {
-	n := 0
-	for _, d := range dims {
-		n = int(d.Length)
-	}
-	*a.into = make([]int64, n)
-	return nil
-}
-
-// ScanIndex returns the scan target for element i.
-func (a idArray) ScanIndex(i int) any { return &(*a.into)[i] }
-
-// ScanIndexType returns a scan target of the element type.
-func (a idArray) ScanIndexType() any { return new(int64) }
-
-// Scan reads the array's text, for database/sql.
-func (a idArray) Scan(src any) error {
-	var text string
-	switch v := src.(type) {
-	case string:
-		text = v
-	case []byte:
-		text = string(v)
-	default:
-		return fmt.Errorf("an array came as %T", src)
-	}
-	text = strings.Trim(text, "{}")
-	*a.into = (*a.into)[:0]
-	if text == "" {
-		return nil
-	}
-	for _, word := range strings.Split(text, ",") {
-		id, err := strconv.ParseInt(word, 10, 64)
-		if err != nil {
-			return err
-		}
-		*a.into = append(*a.into, id)
-	}
-	return nil
+	return ForEachRow(rows, func() error { return nil })
 }

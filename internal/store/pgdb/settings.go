@@ -140,9 +140,8 @@ var currentSettingsSQL = regexp.MustCompile(`set_config\(('\w+'), '[^']*', true\
 
 // WithFixedPlan runs f in the caller's transaction under the fixed plan, then restores the caller's settings.
 func WithFixedPlan(ctx context.Context, tx Tx, f func() error) error {
-	var was string
-	err := tx.query(ctx, currentSettingsSQL, nil, ScanTxRow(&was))
-	if err != nil {
+	var saved string
+	if err := tx.query(ctx, currentSettingsSQL, nil, ScanTxRow(&saved)); err != nil {
 		return err
 	}
 	if err := tx.query(ctx, plannerSettings, nil, DiscardRows); err != nil {
@@ -151,13 +150,13 @@ func WithFixedPlan(ctx context.Context, tx Tx, f func() error) error {
 	if err := f(); err != nil {
 		return err // rolling back the enclosing savepoint restores the settings
 	}
-	return tx.query(ctx, `SELECT set_config(key, value, true) FROM json_each_text($1::text::json)`, []any{was}, DiscardRows)
+	return tx.query(ctx, `SELECT set_config(key, value, true) FROM json_each_text($1::text::json)`, []any{saved}, DiscardRows)
 }
 
 // ReadWithFixedPlan runs the read-only f under the fixed plan, in a savepoint that it then rolls back, so that the
 // settings do not affect the caller's statements.
 func ReadWithFixedPlan(ctx context.Context, tx Tx, f func(Tx) error) error {
-	err := tx.guard(ctx, func(tx Tx) error {
+	err := tx.savepoint(ctx, func(tx Tx) error {
 		if err := tx.query(ctx, plannerSettings, nil, DiscardRows); err != nil {
 			return err
 		}
@@ -166,7 +165,7 @@ func ReadWithFixedPlan(ctx context.Context, tx Tx, f func(Tx) error) error {
 		}
 		return ErrRollback
 	})
-	if err == ErrRollback { //nolint:errorlint // one that could not be undone wraps it, and is a failure
+	if err == ErrRollback { //nolint:errorlint // a failed rollback wraps it
 		return nil
 	}
 	return err

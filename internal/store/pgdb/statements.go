@@ -32,7 +32,7 @@ func newStatementCache(quotedSchema string, redact bool) *statementCache {
 }
 
 // SQL expands a statement's placeholders. {s} is the schema. {seq} and {workers} are the job and worker id sequences and
-// {history} is the history table, each as a regclass. {redact} is whether the store redacts the data that queues hide.
+// {history} is the history table, each as a regclass. {redact} is whether the DB redacts the data that queues hide.
 // The result is cached, so that a repeated call does not allocate.
 func (db *DB) SQL(text string) string {
 	c := db.statements
@@ -52,7 +52,7 @@ func (db *DB) SQL(text string) string {
 	return expanded
 }
 
-// SQLWith is sql with further pairs of a placeholder and its SQL, and without the cache. It expands all in one pass,
+// SQLWith is [DB.SQL] with further pairs of a placeholder and its SQL, and without the cache. It expands all in one pass,
 // since a schema's name may look like a placeholder.
 func (db *DB) SQLWith(text string, pairs ...string) string {
 	return strings.NewReplacer(slices.Concat(db.statements.placeholders, pairs)...).Replace(text)

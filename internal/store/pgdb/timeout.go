@@ -32,7 +32,7 @@ func (db *DB) WithTxTimeout(ctx context.Context, limit time.Duration) (_ context
 
 // restartTimeout restarts the timer of [DB.WithTxTimeout], if ctx has one, because a transaction begins.
 func restartTimeout(ctx context.Context) {
-	if renew, ok := ctx.Value(timeoutKey{}).(func()); ok {
-		renew()
+	if restart, ok := ctx.Value(timeoutKey{}).(func()); ok {
+		restart()
 	}
 }

@@ -23,14 +23,14 @@ type TxOptions struct {
 	// Conn is the connection to use instead of the pool's, if it is not nil.
 	Conn *pgx.Conn
 
-	// Only batch uses the following fields.
+	// Only Batch uses the following fields.
 
-	SetArgs []any         // the parameters of set
+	SetArgs []any         // the parameters of Set
 	Timeout time.Duration // for all tries together; zero is none
 	Reset   func()        // discards the results of an earlier try; it is called before each one
 }
 
-// ShortPoolWait is the poolWait of transactions that must make progress while handlers occupy the pool.
+// ShortPoolWait is the PoolWait of transactions that must make progress while handlers occupy the pool.
 const ShortPoolWait = time.Second
 
 // AdHoc returns the options of an occasional statement: the planner is unrestricted, and errors are left to the caller.
@@ -107,13 +107,13 @@ func BatchInSavepoint(ctx context.Context, tx pgx.Tx, name string, steps ...Step
 // send runs the statements already in b, the steps and end, in one round trip.
 func send(ctx context.Context, conn *pgx.Conn, b *pgx.Batch, steps []Step, end string) error {
 	opening := b.Len()
-	for _, st := range steps {
-		b.Queue(st.SQL, st.Args...)
+	for _, step := range steps {
+		b.Queue(step.SQL, step.Args...)
 	}
 	b.Queue(end)
 	results := conn.SendBatch(ctx, b)
 	if err := readSteps(conn, results, opening, steps); err != nil {
-		_ = results.Close() // it repeats the error that we have
+		_ = results.Close() // it repeats err
 		return err
 	}
 	return results.Close()
@@ -128,8 +128,8 @@ func readSteps(conn *pgx.Conn, results pgx.BatchResults, opening int, steps []St
 			return err
 		}
 	}
-	for _, st := range steps {
-		if st.Rows == nil {
+	for _, step := range steps {
+		if step.Rows == nil {
 			if _, err := results.Exec(); err != nil {
 				return err
 			}
@@ -139,7 +139,7 @@ func readSteps(conn *pgx.Conn, results pgx.BatchResults, opening int, steps []St
 		if err != nil {
 			return err
 		}
-		err = st.Rows(inUTF8(conn, rows))
+		err = step.Rows(convertRows(conn, rows))
 		rows.Close()
 		if err == nil {
 			err = rows.Err()

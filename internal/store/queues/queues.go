@@ -12,7 +12,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Ensure makes the rows of queues that have none, in ascending order of name, by queues_pkey.
+// Ensure creates the rows of queues that have none, in ascending order of name, using queues_pkey.
 func Ensure(ctx context.Context, db *pgdb.DB, tx pgx.Tx, names []string) error {
 	names = slices.Sorted(slices.Values(names))
 	_, err := tx.Exec(ctx, db.SQL(`
@@ -29,13 +29,11 @@ type Settings struct {
 
 // ReadSettings reads the settings of queues. A queue without a row has the defaults.
 func ReadSettings(ctx context.Context, db *pgdb.DB, names []string) (map[string]Settings, error) {
+	out := make(map[string]Settings, len(names))
 	for _, n := range names {
 		if err := tree.CheckQueue(n); err != nil {
 			return nil, fmt.Errorf("coppice: queue %w", err)
 		}
-	}
-	out := make(map[string]Settings, len(names))
-	for _, n := range names {
 		out[n] = Settings{KeepHistory: tree.DefaultHistoryRetention}
 	}
 	read := func(rows pgx.Rows) error {
@@ -53,7 +51,7 @@ func ReadSettings(ctx context.Context, db *pgdb.DB, names []string) (map[string]
 		})
 		return err
 	}
-	// By queues_pkey; locks nothing.
+	// It uses queues_pkey and takes no locks.
 	err := db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{SQL: db.SQL(`
 		SELECT name, ` + pgdb.Nanos("history_retention") + `, paused_at IS NOT NULL FROM {s}.queues
 		WHERE name = ANY ($1::text[])`), Args: []any{names}, Rows: read})

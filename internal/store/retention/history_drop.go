@@ -10,178 +10,147 @@ import (
 )
 
 const (
-	// brieflyOnly bounds a drop's wait for the lock on the history, which blocks all job completions meanwhile.
-	brieflyOnly = `SET LOCAL lock_timeout = '200ms'`
-	// lookWait bounds the scan of a whole partition. A partition that takes longer is purged incrementally instead.
-	lookWait = `SET LOCAL statement_timeout = '20s'`
+	// briefLockTimeoutSQL bounds a drop's wait for the lock on the history, which blocks all job completions meanwhile.
+	briefLockTimeoutSQL = `SET LOCAL lock_timeout = '200ms'`
+	// scanTimeoutSQL bounds the scan of a whole partition. A partition that takes longer is purged incrementally instead.
+	scanTimeoutSQL = `SET LOCAL statement_timeout = '20s'`
 
-	// historyFew is the most rows that a day may have left to be merged into the default partition. Moving this many
+	// maxMergedRows is the maximum number of rows that a day may have left to be merged into the default partition. Moving this many
 	// takes tens of milliseconds.
-	historyFew = 5_000
+	maxMergedRows = 5_000
 
-	// historyStaysSQL lists a partition's rows that must be kept, in ctid order, up to a limit. It takes no locks.
-	historyStaysSQL = `SELECT h.ctid::text FROM {part} h ` + historyExpiry + ` WHERE h.ctid >= '(0,0)'::tid AND ` + historyKept + ` LIMIT $1::bigint`
-	// historyBackSQL copies the rows that must be kept back into the history. Nothing else uses the detached table.
-	historyBackSQL = `INSERT INTO {s}.history SELECT h.* FROM {part} h ` + historyExpiry + ` WHERE h.ctid >= '(0,0)'::tid AND ` + historyKept
+	// keptRowsSQL lists a partition's rows that must be kept, in ctid order, up to a limit. It takes no locks.
+	keptRowsSQL = `SELECT h.ctid::text FROM {part} h ` + expiryJoin + `
+		WHERE h.ctid >= '(0,0)'::tid AND ` + mustKeep + ` LIMIT $1::bigint`
+	// reinsertKeptSQL copies the rows that must be kept back into the history. Nothing else uses the detached table.
+	reinsertKeptSQL = `INSERT INTO {s}.history SELECT h.* FROM {part} h ` + expiryJoin + `
+		WHERE h.ctid >= '(0,0)'::tid AND ` + mustKeep
+
+	detachSQL      = `ALTER TABLE {s}.history DETACH PARTITION {part}`
+	dropSQL        = `DROP TABLE {part}`
+	deleteStateSQL = `DELETE FROM {s}.history_parts WHERE name = {name}`
 )
 
-// mayDrop reports whether all of a partition's rows may be removed (whole) or, for an old one, all but a few (almost).
-// An incremental purge in progress must finish first. taken means that another process is checking the partition and
+// inspectPartition reports whether all of a partition's rows may be removed (expired) or, for an old one, all but a few (sparse).
+// An incremental purge in progress must finish first. busy means that another process is checking the partition and
 // will handle it. This matters because all reapers start in the same second and a check reads the whole day.
-func mayDrop(ctx context.Context, db *pgdb.DB, p historyPart) (whole, almost, taken bool, err error) {
+func inspectPartition(ctx context.Context, db *pgdb.DB, p partition) (expired, sparse, busy bool, err error) {
 	err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
-		whole, almost, taken = false, false, false
+		expired, sparse, busy = false, false, false
 		var page int64
-		var mine bool
+		var locked bool
 		err := tx.QueryRow(ctx, db.SQL(`SELECT page, page = 0 AND pg_try_advisory_xact_lock(hashtextextended($2::text, 7305))
-			FROM {s}.history_parts WHERE name = $1::text AND due_at <= now()`), p.name, "coppice look "+PartitionIdentifier(db, p.name)).Scan(&page, &mine)
+			FROM {s}.history_parts WHERE name = $1::text AND due_at <= now()`),
+			p.name, "coppice look "+PartitionIdentifier(db, p.name)).Scan(&page, &locked)
 		if errors.Is(err, pgx.ErrNoRows) || (err == nil && page > 0) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		if taken = !mine; taken {
+		if busy = !locked; busy {
 			return nil
 		}
-		if _, err := tx.Exec(ctx, lookWait); err != nil {
+		if _, err := tx.Exec(ctx, scanTimeoutSQL); err != nil {
 			return err
 		}
-		enough := 1
+		limit := 1
 		if p.old {
-			enough += historyFew
+			limit += maxMergedRows
 		}
-		stay, err := stays(ctx, db, tx, p, enough)
-		whole, almost = len(stay) == 0, len(stay) < enough
+		kept, err := keptRows(ctx, db, tx, p, limit)
+		expired, sparse = len(kept) == 0, len(kept) < limit
 		return err
 	})
 	if pgdb.IsUndefinedTable(err) || (pgdb.IsStatementCancelled(err) && ctx.Err() == nil) {
 		return false, false, false, nil // already dropped, or too large
 	}
-	return whole && err == nil, almost && err == nil, taken, err
+	return expired && err == nil, sparse && err == nil, busy, err
 }
 
-// stays lists the ctids of rows that must be kept.
-func stays(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p historyPart, limit int) ([]string, error) {
-	rows, err := tx.Query(ctx, PartitionSQL(db, historyStaysSQL, p.name), int64(limit))
+// keptRows lists the ctids of rows that must be kept.
+func keptRows(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p partition, limit int) ([]string, error) {
+	rows, err := tx.Query(ctx, PartitionSQL(db, keptRowsSQL, p.name), int64(limit))
 	if err != nil {
 		return nil, err
 	}
 	return pgx.CollectRows(rows, pgx.RowTo[string])
 }
 
-// joinPart moves an old day's few remaining rows to the default partition and drops the day. By default, dead letters
+// mergePartition moves an old day's few remaining rows to the default partition and drops the day. By default, dead letters
 // and their trees' history are kept forever, so every day could otherwise leave a partition. A job lookup locks them
 // all, and the server allows only a few thousand locks at a time.
 //
 // It uses one transaction, so a restore always finds the rows. Writes to the day are blocked during the scan, and the
 // history itself is locked while the rows are moved.
-func joinPart(ctx context.Context, db *pgdb.DB, p historyPart, out *PurgeResult) (joined bool, err error) {
-	err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
-		joined = false
-		mine, err := myTurn(ctx, db, tx, p)
-		if err != nil || !mine {
-			return err
-		}
-		for _, text := range []string{brieflyOnly, `SET LOCAL statement_timeout = '2s'`, `LOCK TABLE {part} IN SHARE MODE`} {
-			if _, err := tx.Exec(ctx, PartitionSQL(db, text, p.name)); err != nil {
-				return err
-			}
-		}
-		stay, err := stays(ctx, db, tx, p, historyFew+1)
-		if err != nil || len(stay) > historyFew {
-			return err
-		}
-		if _, err := tx.Exec(ctx, PartitionSQL(db, `ALTER TABLE {s}.history DETACH PARTITION {part}`, p.name)); err != nil {
-			return err
-		}
-		_, err = tx.Exec(ctx, PartitionSQL(db, `INSERT INTO {s}.history SELECT h.* FROM {part} h WHERE h.ctid = ANY ($1::text[]::tid[])`, p.name), stay)
+func mergePartition(ctx context.Context, db *pgdb.DB, p partition, out *PurgeResult) (bool, error) {
+	merged, err := withPartitionLock(ctx, db, p, func(tx pgx.Tx) (bool, error) {
+		err := execAll(ctx, db, tx, p.name, briefLockTimeoutSQL, `SET LOCAL statement_timeout = '2s'`, `LOCK TABLE {part} IN SHARE MODE`)
 		if err != nil {
-			return err
+			return false, err
 		}
-		for _, text := range []string{`DROP TABLE {part}`, `DELETE FROM {s}.history_parts WHERE name = {name}`} {
-			if _, err := tx.Exec(ctx, PartitionSQL(db, text, p.name)); err != nil {
-				return err
-			}
+		kept, err := keptRows(ctx, db, tx, p, maxMergedRows+1)
+		if err != nil || len(kept) > maxMergedRows {
+			return false, err
 		}
-		joined = true
-		return nil
+		if err := execAll(ctx, db, tx, p.name, detachSQL); err != nil {
+			return false, err
+		}
+		move := PartitionSQL(db, `INSERT INTO {s}.history SELECT h.* FROM {part} h WHERE h.ctid = ANY ($1::text[]::tid[])`, p.name)
+		if _, err := tx.Exec(ctx, move, kept); err != nil {
+			return false, err
+		}
+		return true, execAll(ctx, db, tx, p.name, dropSQL, deleteStateSQL)
 	})
-	if pgdb.IsLockTimeout(err) || pgdb.IsUndefinedTable(err) || pgdb.IsPermissionDenied(err) || (pgdb.IsStatementCancelled(err) && ctx.Err() == nil) {
+	if pgdb.IsPermissionDenied(err) || (pgdb.IsStatementCancelled(err) && ctx.Err() == nil) {
 		return false, nil
 	}
-	if joined = joined && err == nil; joined {
+	if merged {
 		out.Dropped++
 	}
-	return joined, err
+	return merged, err
 }
 
-// detachPart detaches a partition from the history, under the lock that excludes makeDay. The history itself is locked
+// detachPartition detaches a partition from the history, under the lock that excludes createDay. The history itself is locked
 // only for the catalog change. It returns false if another transaction holds either lock.
-func detachPart(ctx context.Context, db *pgdb.DB, p historyPart) (detached bool, err error) {
-	err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
-		detached = false
-		mine, err := myTurn(ctx, db, tx, p)
-		if err != nil || !mine {
-			return err
-		}
-		for _, text := range []string{
-			brieflyOnly, `ALTER TABLE {s}.history DETACH PARTITION {part}`,
-			`UPDATE {s}.history_parts SET dropping = true WHERE name = {name}`,
-		} {
-			if _, err := tx.Exec(ctx, PartitionSQL(db, text, p.name)); err != nil {
-				return err
-			}
-		}
-		detached = true
-		return nil
+func detachPartition(ctx context.Context, db *pgdb.DB, p partition) (bool, error) {
+	return withPartitionLock(ctx, db, p, func(tx pgx.Tx) (bool, error) {
+		return true, execAll(ctx, db, tx, p.name, briefLockTimeoutSQL, detachSQL,
+			`UPDATE {s}.history_parts SET dropping = true WHERE name = {name}`)
 	})
-	if pgdb.IsLockTimeout(err) || pgdb.IsUndefinedTable(err) {
-		return false, nil // the next pass tries again
-	}
-	return detached && err == nil, err
 }
 
-// dropPart drops a detached partition. Rows that must be kept after all, because a transaction that began on that day
+// dropPartition drops a detached partition. Rows that must be kept after all, because a transaction that began on that day
 // committed late or a retention was extended, first move to the default partition, which is purged hourly. It locks no
 // other row of history_parts, because a retention change locks them all.
-func dropPart(ctx context.Context, db *pgdb.DB, p historyPart, out *PurgeResult) error {
-	dropped := false
-	err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
-		dropped = false
-		mine, err := myTurn(ctx, db, tx, p)
-		if err != nil || !mine {
-			return err
-		}
-		for _, text := range []string{
-			brieflyOnly, pgdb.NoTimeoutsSQL, historyBackSQL, `DROP TABLE {part}`, // once detached, drop it at any size
-			`DELETE FROM {s}.history_parts WHERE name = {name}`,
-		} {
-			if _, err := tx.Exec(ctx, PartitionSQL(db, text, p.name)); err != nil {
-				return err
-			}
-		}
-		dropped = true
-		return nil
+func dropPartition(ctx context.Context, db *pgdb.DB, p partition, out *PurgeResult) error {
+	dropped, err := withPartitionLock(ctx, db, p, func(tx pgx.Tx) (bool, error) {
+		// Once it is detached, drop it at any size.
+		return true, execAll(ctx, db, tx, p.name, briefLockTimeoutSQL, pgdb.NoTimeoutsSQL, reinsertKeptSQL, dropSQL, deleteStateSQL)
 	})
-	if pgdb.IsLockTimeout(err) || pgdb.IsUndefinedTable(err) {
-		return nil
-	}
-	if err == nil && dropped {
+	if dropped {
 		out.Dropped++
 	}
 	return err
 }
 
-// myTurn takes the lock for creating and dropping partitions, and locks the partition's row, without waiting.
-func myTurn(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p historyPart) (mine bool, err error) {
-	err = tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 0))`, db.QuotedSchema()+".history").Scan(&mine)
-	if err != nil || !mine {
-		return false, err
-	}
-	err = tx.QueryRow(ctx, db.SQL(`SELECT true FROM {s}.history_parts WHERE name = $1::text FOR UPDATE SKIP LOCKED`), p.name).Scan(&mine)
-	if errors.Is(err, pgx.ErrNoRows) {
+// withPartitionLock runs change in a transaction that holds the lock for creating and dropping partitions, and the
+// partition's row. It returns whether change did its work and committed. If a lock is held or the partition is gone, it
+// returns false without an error, and the next pass tries again.
+func withPartitionLock(ctx context.Context, db *pgdb.DB, p partition, change func(pgx.Tx) (bool, error)) (done bool, err error) {
+	err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
+		done = false
+		if locked, err := tryDDLLock(ctx, db, tx); err != nil || !locked {
+			return err
+		}
+		tag, err := tx.Exec(ctx, db.SQL(`SELECT true FROM {s}.history_parts WHERE name = $1::text FOR UPDATE SKIP LOCKED`), p.name)
+		if err == nil && tag.RowsAffected() > 0 {
+			done, err = change(tx)
+		}
+		return err
+	})
+	if pgdb.IsLockTimeout(err) || pgdb.IsUndefinedTable(err) {
 		return false, nil
 	}
-	return mine && err == nil, err
+	return done && err == nil, err
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// MaxPasses is how many passes of each name the store keeps.
+// MaxPasses is how many passes of each name are kept.
 const MaxPasses = 1_000
 
 // Pass is one pass of a reaper.
@@ -29,9 +29,8 @@ type Pass struct {
 	Error     string         `db:"error"`  // "": success
 }
 
-const passColumns = `id, name, host, pid, started_at, ` + tookNanos + ` AS took, rows, queues, coalesce(error, '') AS error`
-
-const tookNanos = `(extract(epoch FROM ended_at - started_at) * 1000000000)::bigint`
+const passColumns = `id, name, host, pid, started_at, (extract(epoch FROM ended_at - started_at) * 1000000000)::bigint AS took,
+	rows, queues, coalesce(error, '') AS error`
 
 const (
 	// BeginPassSQL inserts a pass and deletes the oldest with the same name, using passes_name. It skips locked rows,
@@ -64,34 +63,34 @@ func BeginPass(ctx context.Context, db *pgdb.DB, name, host string, pid int) (in
 	return id, nil
 }
 
-// EndPass records the result of a pass and returns its row. A nil failed means success.
-func EndPass(ctx context.Context, db *pgdb.DB, id, rows int64, queues []string, failed error) (*Pass, error) {
-	var why *string
-	if failed != nil {
-		text := tree.CleanText(failed.Error(), tree.MaxErrorBytes)
-		why = &text
+// EndPass records the result of a pass and returns its row. A nil passErr means success.
+func EndPass(ctx context.Context, db *pgdb.DB, id, rows int64, queues []string, passErr error) (*Pass, error) {
+	var text *string
+	if passErr != nil {
+		text = new(tree.CleanText(passErr.Error(), tree.MaxErrorBytes))
 	}
 	queues = slices.Compact(slices.Sorted(slices.Values(queues)))
 	if queues == nil {
 		queues = []string{}
 	}
-	p, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToAddrOfStructByName[Pass], EndPassSQL, id, rows, queues, why)
+	p, err := pgdb.QueryOne(ctx, db, pgdb.AdHoc(), pgx.RowToAddrOfStructByName[Pass], EndPassSQL, id, rows, queues, text)
 	if err != nil {
 		return nil, fmt.Errorf("record a reaper pass: %w", err)
 	}
 	return p, nil
 }
 
-// ListPasses lists the last passes, the newest first, at most limit (1 to jobsql.MaxPage), of one name or, with "", of all. By
-// passes_pkey or passes_name; locks nothing. Errors: [jobsql.ErrBadFilter].
+// ListPasses lists the latest passes with a name, or with any name if it is "", newest first. limit is 1 to
+// jobsql.MaxPage. It uses passes_pkey or passes_name, and takes no locks. Errors: [jobsql.ErrBadFilter].
 func ListPasses(ctx context.Context, db *pgdb.DB, name string, limit int) ([]Pass, error) {
 	if err := jobsql.CheckSearchTerm("pass", name); err != nil {
 		return nil, fmt.Errorf("list passes: %w", err)
 	}
-	query, args := `SELECT `+passColumns+` FROM {s}.passes ORDER BY id DESC LIMIT $1::integer`, []any{int32(min(max(limit, 1), jobsql.MaxPage))}
+	where, args := "", []any{int32(min(max(limit, 1), jobsql.MaxPage))}
 	if name != "" {
-		query, args = `SELECT `+passColumns+` FROM {s}.passes WHERE name = $2::text ORDER BY id DESC LIMIT $1::integer`, append(args, name)
+		where, args = ` WHERE name = $2::text`, append(args, name)
 	}
+	query := `SELECT ` + passColumns + ` FROM {s}.passes` + where + ` ORDER BY id DESC LIMIT $1::integer`
 	out, err := pgdb.QueryAll(ctx, db, pgdb.AdHoc(), pgx.RowToStructByName[Pass], query, args...)
 	if err != nil {
 		return nil, fmt.Errorf("list passes: %w", err)

@@ -11,32 +11,13 @@ import (
 // or the job has ended and its history is no longer kept.
 var ErrNotFound = errors.New("not live, not in the dead-letter queue and not in the history")
 
-// Page sizes of every list that the store reads.
+// Page sizes of every list.
 const (
 	DefaultPage = 100  // rows, if the limit is zero or negative
 	MaxPage     = 1000 // rows; larger limits are reduced to this
 )
 
-// Place is the table that has a job's row.
-type Place string
-
-// The places of a job. It moves from one to another in one transaction and is never in two.
-const (
-	PlaceLive    Place = "live"    // jobs
-	PlaceDead    Place = "dead"    // dead_jobs
-	PlaceHistory Place = "history" // history
-)
-
-// Counters are a parent's counts of its children.
-type Counters struct {
-	Pending   int `db:"pending"`   // not yet settled
-	Completed int `db:"completed"` //
-	Dead      int `db:"dead"`      // in the dead-letter queue
-	Cancelled int `db:"cancelled"` //
-	Removed   int `db:"removed"`   // deleted from the dead-letter queue
-}
-
-// PageSize clamps what a caller asked for.
+// PageSize clamps a requested limit.
 func PageSize(limit int) int {
 	if limit <= 0 {
 		return DefaultPage
@@ -45,9 +26,9 @@ func PageSize(limit int) int {
 }
 
 // CheckSearchTerm rejects a search term that PostgreSQL cannot store, and that therefore matches nothing.
-func CheckSearchTerm(what, word string) error {
-	if word != tree.CleanText(word, len(word)) {
-		return fmt.Errorf("%w: the %s %q contains NUL or invalid UTF-8", ErrBadFilter, what, tree.Clip(word, tree.MaxKindBytes))
+func CheckSearchTerm(what, term string) error {
+	if term != tree.CleanText(term, len(term)) {
+		return fmt.Errorf("%w: the %s %q contains NUL or invalid UTF-8", ErrBadFilter, what, tree.Clip(term, tree.MaxKindBytes))
 	}
 	return nil
 }
@@ -62,5 +43,11 @@ func Page[T any](rows []T, limit int, id func(T) tree.ID) ([]T, tree.ID) {
 	return rows, id(rows[limit-1])
 }
 
-// ErrBadFilter is wrapped by the error returned for an invalid [deadletter.DeadFilter]. The error's text gives the reason.
+// ErrBadFilter is wrapped by the error returned for an invalid filter. The error's text gives the reason.
 var ErrBadFilter = errors.New("bad filter")
+
+// MaxRate is the highest rate of a limit or a bulk operation, per second.
+const MaxRate = 1_000_000
+
+// UpdateChunk bounds the rows per transaction of an operation on many jobs.
+const UpdateChunk = 5_000

@@ -33,11 +33,13 @@ type sequence struct {
 
 // sequencesSQL lists the sequences in schema $1 for jobs, for workers and for columns of the tables $2. It reads only
 // the catalog.
-const sequencesSQL = `SELECT q.relname::text, $3::text || '.' || quote_ident(q.relname), quote_literal($3::text || '.' || quote_ident(q.relname)),
+const sequencesSQL = `SELECT q.relname::text, $3::text || '.' || quote_ident(q.relname),
+		quote_literal($3::text || '.' || quote_ident(q.relname)),
 		coalesce(t.relname::text, ''), coalesce(quote_ident(a.attname), ''), p.seqstart, p.seqmax, p.seqcache = 1 AND p.seqincrement > 0,
 		has_sequence_privilege(q.oid, 'SELECT'), has_sequence_privilege(q.oid, 'USAGE'), pg_has_role(q.relowner, 'USAGE')
 	FROM pg_sequence p JOIN pg_class q ON q.oid = p.seqrelid JOIN pg_namespace n ON n.oid = q.relnamespace
-	LEFT JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = q.oid AND d.refclassid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
+	LEFT JOIN pg_depend d ON d.classid = 'pg_class'::regclass AND d.objid = q.oid
+		AND d.refclassid = 'pg_class'::regclass AND d.deptype IN ('a', 'i')
 	LEFT JOIN pg_class t ON t.oid = d.refobjid LEFT JOIN pg_attribute a ON a.attrelid = d.refobjid AND a.attnum = d.refobjsubid
 	WHERE n.nspname = $1::text AND (q.relname IN ('job_ids', 'worker_ids') OR t.relname = ANY ($2::text[]))
 	ORDER BY q.relname`
@@ -53,8 +55,8 @@ const (
 	highestWorkerSQL = `greatest((SELECT max(id) FROM {s}.workers), (SELECT max(worker_id) FROM {s}.jobs WHERE state = 'running'))`
 )
 
-func sequences(ctx context.Context, db *pgdb.DB, tables []string) ([]sequence, error) {
-	return inspect[sequence](ctx, db, sequencesSQL, db.Schema(), tables, db.QuotedSchema())
+func readSequences(ctx context.Context, db *pgdb.DB, tables []string) ([]sequence, error) {
+	return queryStructs[sequence](ctx, db, sequencesSQL, db.Schema(), tables, db.QuotedSchema())
 }
 
 // positionSQL returns a statement that reads the last id that q gave and the highest id in use. A sequence is read
@@ -80,7 +82,7 @@ func eachPosition(ctx context.Context, db *pgdb.DB, all []sequence, f func(q seq
 		if !q.MayRead && !q.MayUse {
 			continue
 		}
-		switch at, err := inspect[struct{ Last, Taken int64 }](ctx, db, positionSQL(db, q)); {
+		switch at, err := queryStructs[struct{ Last, Taken int64 }](ctx, db, positionSQL(db, q)); {
 		case err == nil:
 			f(q, at[0].Last, at[0].Taken)
 		case !pgdb.IsPermissionDenied(err) && !pgdb.IsUndefinedTable(err):
@@ -94,19 +96,27 @@ func eachPosition(ctx context.Context, db *pgdb.DB, all []sequence, f func(q seq
 // when rows are copied without their sequences, as in logical replication; new rows would then get duplicate ids. It
 // skips sequences that the role cannot read.
 func LaggingSequences(ctx context.Context, db *pgdb.DB) ([]LaggingSequence, error) {
-	behind := []LaggingSequence{}
-	all, err := sequences(ctx, db, schemaObjects(db.QuotedSchema()).tables)
-	if err == nil {
-		err = eachPosition(ctx, db, all, func(q sequence, last, taken int64) {
-			if last < taken {
-				behind = append(behind, LaggingSequence{Sequence: q.SQL, Taken: taken})
-			}
-		})
-	}
+	lagging := []LaggingSequence{}
+	err := eachLagging(ctx, db, func(q sequence, taken int64) {
+		lagging = append(lagging, LaggingSequence{Sequence: q.SQL, Taken: taken})
+	})
 	if err != nil {
 		return nil, fmt.Errorf("compare ids: %w", err)
 	}
-	return behind, nil
+	return lagging, nil
+}
+
+// eachLagging calls f for the sequences that are below the highest id in use.
+func eachLagging(ctx context.Context, db *pgdb.DB, f func(q sequence, taken int64)) error {
+	all, err := readSequences(ctx, db, schemaObjects(db.QuotedSchema()).tables)
+	if err != nil {
+		return err
+	}
+	return eachPosition(ctx, db, all, func(q sequence, last, taken int64) {
+		if last < taken {
+			f(q, taken)
+		}
+	})
 }
 
 // RepairSequences advances the lagging sequences that the role owns to the highest id in use, and records that in the
@@ -115,24 +125,22 @@ func LaggingSequences(ctx context.Context, db *pgdb.DB) ([]LaggingSequence, erro
 // audit row would collide with the next one to arrive.
 //
 // Locks: each lagging sequence, against new ids. If a transaction that has used one stays open for half a second, it
-// changes nothing and returns an error ([pgdb.IsLockedOut]).
+// changes nothing and returns an error ([pgdb.IsLockTimeout]).
 func RepairSequences(ctx context.Context, db *pgdb.DB, by jobsql.By) ([]Repaired, error) {
 	if err := by.Check(); err != nil {
 		return nil, err
 	}
-	var behind []sequence
+	var lagging []sequence
 	var done []Repaired
-	all, err := sequences(ctx, db, schemaObjects(db.QuotedSchema()).tables)
-	if err == nil {
-		err = eachPosition(ctx, db, all, func(q sequence, last, taken int64) {
-			if last < taken && q.Owned {
-				behind = append(behind, q)
-			}
-		})
-	}
-	if err == nil && len(behind) > 0 {
-		err = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan, Set: `set_config('lock_timeout', '500ms', true)`}, func(tx pgx.Tx) (err error) {
-			done, err = advance(ctx, db, tx, behind, by)
+	err := eachLagging(ctx, db, func(q sequence, _ int64) {
+		if q.Owned {
+			lagging = append(lagging, q)
+		}
+	})
+	if err == nil && len(lagging) > 0 {
+		o := pgdb.TxOptions{Plan: pgdb.FreePlan, Set: `set_config('lock_timeout', '500ms', true)`}
+		err = db.Transact(ctx, o, func(tx pgx.Tx) (err error) {
+			done, err = advanceSequences(ctx, db, tx, lagging, by)
 			return err
 		})
 	}
@@ -142,7 +150,8 @@ func RepairSequences(ctx context.Context, db *pgdb.DB, by jobsql.By) ([]Repaired
 	return done, nil
 }
 
-func advance(ctx context.Context, db *pgdb.DB, tx pgx.Tx, behind []sequence, by jobsql.By) ([]Repaired, error) {
+// advanceSequences moves the sequences to the highest ids in use, and writes the audit row.
+func advanceSequences(ctx context.Context, db *pgdb.DB, tx pgx.Tx, lagging []sequence, by jobsql.By) ([]Repaired, error) {
 	var subscribed bool
 	if err := tx.QueryRow(ctx, `SELECT `+subscribedSQL, db.Schema()).Scan(&subscribed); err != nil {
 		return nil, err
@@ -154,8 +163,8 @@ func advance(ctx context.Context, db *pgdb.DB, tx pgx.Tx, behind []sequence, by 
 		return nil, err
 	}
 	done := Repaired{Invariant: "sequence"}
-	for _, q := range behind {
-		// LOCK TABLE refuses sequences. ALTER SEQUENCE blocks nextval, and makes the setval part of the transaction.
+	for _, q := range lagging {
+		// LOCK TABLE rejects sequences. ALTER SEQUENCE blocks nextval, and makes the setval part of the transaction.
 		if _, err := tx.Exec(ctx, `ALTER SEQUENCE `+q.SQL+` NO CYCLE`); err != nil {
 			return nil, err
 		}
@@ -171,28 +180,30 @@ func advance(ctx context.Context, db *pgdb.DB, tx pgx.Tx, behind []sequence, by 
 	return []Repaired{done}, auditRepair(ctx, db, tx, []Repaired{done}, by)
 }
 
-func (e *examination) checkSequences(ctx context.Context) (err error) {
-	if e.sequences, err = sequences(ctx, e.db, e.want.tables); err != nil {
+func (d *diagnoser) checkSequences(ctx context.Context) (err error) {
+	if d.sequences, err = readSequences(ctx, d.db, d.want.tables); err != nil {
 		return err
 	}
-	for _, q := range e.sequences {
+	for _, q := range d.sequences {
 		// A child's id must be above its parent's, and readers follow the audit by id.
 		if !q.Ordered && (q.Name == "job_ids" || q.Table == "audit") {
-			e.problem("sequence", "sequence "+q.SQL+" does not give ids in ascending order, which Coppice relies on",
+			d.problem("sequence", "sequence "+q.SQL+" does not give ids in ascending order, which Coppice relies on",
 				"let it count up without a cache", "ALTER SEQUENCE "+q.SQL+" INCREMENT BY 1 CACHE 1")
 		}
 	}
-	return eachPosition(ctx, e.db, e.sequences, func(q sequence, last, taken int64) {
+	return eachPosition(ctx, d.db, d.sequences, func(q sequence, last, taken int64) {
 		raise := "ALTER SEQUENCE " + q.SQL + " AS bigint NO MAXVALUE"
 		switch left := q.Max - max(last, 0); {
 		case last < taken:
-			e.problem("sequence", fmt.Sprintf("%s is behind id %d and will give ids that are taken, as after a copy without sequences", q.SQL, taken),
-				`before anything else runs, advance it with "coppice doctor --repair" or with this statement`, fmt.Sprintf("SELECT setval(%s, %d)", q.Literal, taken))
-			e.skipWrites("a sequence would give ids that belong to existing rows")
+			d.problem("sequence",
+				fmt.Sprintf("%s is behind id %d and will give ids that are taken, as after a copy without sequences", q.SQL, taken),
+				`before anything else runs, advance it with "coppice doctor --repair" or with this statement`,
+				fmt.Sprintf("SELECT setval(%s, %d)", q.Literal, taken))
+			d.skipWrites("a sequence would give ids that belong to existing rows")
 		case left == 0:
-			e.problem("sequence", fmt.Sprintf("sequence %s has reached its maximum of %d", q.SQL, q.Max), "raise the maximum", raise)
+			d.problem("sequence", fmt.Sprintf("sequence %s has reached its maximum of %d", q.SQL, q.Max), "raise the maximum", raise)
 		case left < q.Max/10 && q.Max < math.MaxInt64:
-			e.warning("sequence", fmt.Sprintf("sequence %s has %d ids left", q.SQL, left), "raise its maximum", raise)
+			d.warning("sequence", fmt.Sprintf("sequence %s has %d ids left", q.SQL, left), "raise its maximum", raise)
 		}
 	})
 }

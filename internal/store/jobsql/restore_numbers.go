@@ -48,10 +48,10 @@ type restoreEvent struct {
 	Outcome        tree.Outcome
 }
 
-// restarts reports whether the attempts were counted from zero again between the errors before and e. A lost attempt
-// that was given back has the number of the previous one.
-func (e *restoreEvent) restarts(before *restoreEvent) bool {
-	return e.Round == before.Round && (e.Attempt < before.Attempt || e.Attempt == before.Attempt && e.Outcome != tree.OutcomeLost)
+// restarts reports whether the attempts were counted from zero again between the previous error and e. A lost attempt
+// that was not counted has the number of the previous one.
+func (e *restoreEvent) restarts(previous *restoreEvent) bool {
+	return e.Round == previous.Round && (e.Attempt < previous.Attempt || e.Attempt == previous.Attempt && e.Outcome != tree.OutcomeLost)
 }
 
 // restoreTimes returns a time for each restore that the events show, ascending: that of the first error after it.
@@ -59,9 +59,9 @@ func (e *restoreEvent) restarts(before *restoreEvent) bool {
 func restoreTimes(events []restoreEvent) (times []time.Time) {
 	slices.SortFunc(events, func(a, b restoreEvent) int { return a.At.Compare(b.At) })
 	replaceable := slices.ContainsFunc(events, func(e restoreEvent) bool { return e.Kind == eventKeyDropped })
-	var before *restoreEvent
+	var previous *restoreEvent
 	var auditedAt time.Time
-	audited, sign, over := 0, false, false
+	audited, implied, pastLatest := 0, false, false
 	for i := range events {
 		switch e := &events[i]; e.Kind {
 		case eventAudited:
@@ -69,22 +69,22 @@ func restoreTimes(events []restoreEvent) (times []time.Time) {
 				audited, auditedAt = audited+1, e.At
 			}
 		case eventKeyDropped:
-			sign, replaceable = true, false
+			implied, replaceable = true, false
 		case eventLatest:
-			sign, over = true, true
+			implied, pastLatest = true, true
 		case eventError:
-			if sign || !over && !replaceable && before != nil && e.restarts(before) {
+			if implied || !pastLatest && !replaceable && previous != nil && e.restarts(previous) {
 				audited = max(audited, 1)
 			}
 			times = append(times, slices.Repeat([]time.Time{e.At}, audited)...)
-			before, audited, sign = e, 0, false
+			previous, audited, implied = e, 0, false
 		}
 	}
 	return times
 }
 
-// numberRestores returns a step that sets Restore in the errors of a job, which an earlier step has read.
-func numberRestores(db *pgdb.DB, id tree.ID, failed *[]AttemptError) pgdb.Step {
+// restoreNumbersStep returns a step that sets Restore in the errors of a job, which an earlier step has read.
+func restoreNumbersStep(db *pgdb.DB, id tree.ID, failed *[]AttemptError) pgdb.Step {
 	return pgdb.Step{SQL: db.SQL(restoreEventsSQL), Args: []any{int64(id)}, Rows: func(rows pgx.Rows) error {
 		events, err := pgx.CollectRows(rows, pgx.RowToStructByPos[restoreEvent])
 		times := restoreTimes(events)

@@ -34,9 +34,22 @@ func Resume(ctx context.Context, db *pgdb.DB, name string, by jobsql.By) (bool, 
 	return changed, err
 }
 
-// queueSetting returns the expression whose old and new values the audit records for an action, or "" if there is none.
+// SetHidden sets whether a queue's job data and error texts are withheld by [pgdb.DB.Redacted], which the coppice
+// command uses. It takes effect immediately, including for finished jobs. It returns false if nothing changed. Locks:
+// the queue's row.
+func SetHidden(ctx context.Context, db *pgdb.DB, queue string, hidden bool, by jobsql.By) (bool, error) {
+	if !hidden {
+		return Update(ctx, db, queue, by, "queue_unhide", `
+			UPDATE {s}.queues SET hidden = false WHERE name = $1::text AND hidden RETURNING true`, queue)
+	}
+	return Update(ctx, db, queue, by, "queue_hide", `
+		INSERT INTO {s}.queues AS q (name, hidden) VALUES ($1::text, true)
+		ON CONFLICT (name) DO UPDATE SET hidden = true WHERE NOT q.hidden RETURNING true`, queue)
+}
+
+// auditedSetting returns the expression whose old and new values the audit records for an action, or "" if there is none.
 // Durations are in seconds.
-func queueSetting(action string) string {
+func auditedSetting(action string) string {
 	switch action {
 	case "dead_retention", "dead_floor", "history_retention":
 		return "extract(epoch FROM " + action + ")"
@@ -46,7 +59,8 @@ func queueSetting(action string) string {
 	return ""
 }
 
-// Update runs a change of one queue's row, writes it to the audit if it changed anything, and tells workers.
+// Update runs a change of one queue's row, and if that changed anything, writes it to the audit log and notifies workers.
+// change must return true for a changed row, and otherwise no row. action is the name in the audit log.
 func Update(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action, change string, args ...any) (bool, error) {
 	if err := tree.CheckQueue(name); err != nil {
 		return false, fmt.Errorf("coppice: queue %w", err)
@@ -55,10 +69,11 @@ func Update(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action,
 		return false, err
 	}
 	changed := false
-	setting := queueSetting(action)
+	setting := auditedSetting(action)
 	read := func(tx pgx.Tx) (value *float64, err error) {
 		if setting != "" {
-			err = tx.QueryRow(ctx, db.SQL(`SELECT (`+setting+`)::double precision FROM {s}.queues WHERE name = $1::text FOR UPDATE`), name).Scan(&value)
+			query := `SELECT (` + setting + `)::double precision FROM {s}.queues WHERE name = $1::text FOR UPDATE`
+			err = tx.QueryRow(ctx, db.SQL(query), name).Scan(&value)
 		}
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil, nil // it has the defaults
@@ -98,7 +113,7 @@ func Update(ctx context.Context, db *pgdb.DB, name string, by jobsql.By, action,
 	if !changed {
 		return false, nil
 	}
-	// The change has committed. If the hint is lost, workers see it at their next heartbeat.
+	// The change has committed. If the notification is lost, workers see it at their next heartbeat.
 	_ = notify.Send(ctx, db, notify.SettingsChannel(db), []string{name})
 	return true, nil
 }

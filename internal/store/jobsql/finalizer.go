@@ -1,18 +1,7 @@
 package jobsql
 
-// These are conditions for a claim to consider ready job j. $1 is the queue, and $2 and $3 are the worker's Work and
-// Finalize kinds.
-const (
-	handled = `j.queue = $1::text AND NOT j.held
-			AND ((j.round = 0 AND j.kind = ANY ($2::text[])) OR (j.round > 0 AND j.kind = ANY ($3::text[])))`
-	// Eligible is for jobs with or without keys.
-	Eligible = handled + ` AND NOT j.parked`
-	// EligibleUnkeyed is for jobs without keys, and matches jobs_ready.
-	EligibleUnkeyed = handled + ` AND j.group_key IS NULL AND j.limit_key IS NULL`
-)
-
 // Stalled is true if a live job is stalled now. stalled_at alone is not enough, since it can outlast its cause. A
-// closing job does not count, because it needs no operator's decision.
+// terminating job (closing) does not count, because it needs no operator's decision.
 const Stalled = `state = 'waiting' AND stalled_at IS NOT NULL AND closing IS NULL`
 
 // These conditions define when finalizer p may run after a batch applies the changes m: no child is pending, it is
@@ -35,4 +24,12 @@ const (
 
 	StalledAfter = `CASE WHEN m.dead > 0 AND p.on_dead <> 'fail' AND NOT ` + Tolerated + ` THEN coalesce(p.stalled_at, now())
 			ELSE p.stalled_at END`
+)
+
+const (
+	// TimeToSeal is the time that an open job was given to be sealed, from its insert, latest attempt or restore.
+	TimeToSeal = `greatest(seal_by - greatest(created_at, age_from, started_at), interval '1 minute')`
+	// ExtendedSealBy is the seal deadline of an open job that is released now. It is capped because TimeToSeal includes
+	// earlier extensions.
+	ExtendedSealBy = `greatest(seal_by, now() + least(` + TimeToSeal + `, interval '1 day'))`
 )

@@ -1,12 +1,13 @@
 package jobsql
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/coppicehq/coppice/tree"
 )
 
-// By names who changes jobs or queues, and why. It is written to the audit.
+// By is the actor and the reason of a change to jobs or queues. It is written to the audit log.
 type By struct {
 	Actor  string // a person or a program; at most MaxActorBytes, never empty
 	Reason string // at most MaxReasonBytes; optional
@@ -22,7 +23,7 @@ const (
 func (b By) Check() error {
 	switch {
 	case b.Actor == "":
-		return fmt.Errorf("coppice: the audit needs an actor")
+		return errors.New("coppice: the audit needs an actor")
 	case len(b.Actor) > MaxActorBytes || tree.CleanText(b.Actor, MaxActorBytes) != b.Actor:
 		return fmt.Errorf("coppice: the actor is longer than %d bytes, or not text", MaxActorBytes)
 	case len(b.Reason) > MaxReasonBytes || tree.CleanText(b.Reason, MaxReasonBytes) != b.Reason:

@@ -27,23 +27,22 @@ type AttemptError struct {
 	Restore int `db:"-"`
 }
 
-// errorsReadSQL scans job_errors_job backward and sorts only rows with equal times. It takes no locks.
-var errorsReadSQL = `SELECT at, ` + pgdb.Nanos("now() - at") + ` AS age, attempt, round, outcome,
-	coalesce(worker_id, 0) AS worker_id, ` + RedactText("error", queueOfJob) + ` AS error, coalesce(` + RedactText("stack", queueOfJob) + `, '') AS stack
+// errorsSQL scans job_errors_job backward and sorts only rows with equal times. It takes no locks.
+var errorsSQL = `SELECT at, ` + pgdb.Nanos("now() - at") + ` AS age, attempt, round, outcome,
+	coalesce(worker_id, 0) AS worker_id, ` + RedactText("error", queueOfJob) + ` AS error,
+	coalesce(` + RedactText("stack", queueOfJob) + `, '') AS stack
 FROM {s}.job_errors WHERE job_id = $1 ORDER BY at DESC, round DESC, attempt DESC LIMIT $2`
 
 // errorsStep returns a step that reads a page of a job's errors.
 func errorsStep(db *pgdb.DB, id tree.ID, limit int, into *[]AttemptError) pgdb.Step {
-	return pgdb.Step{SQL: db.SQL(errorsReadSQL), Args: []any{int64(id), PageSize(limit)}, Rows: func(rows pgx.Rows) (err error) {
-		*into, err = pgx.CollectRows(rows, pgx.RowToStructByName[AttemptError])
-		return err
-	}}
+	read := pgdb.ScanRows(into, pgx.RowToStructByName[AttemptError])
+	return pgdb.Step{SQL: db.SQL(errorsSQL), Args: []any{int64(id), PageSize(limit)}, Rows: read}
 }
 
 // ReadErrors lists a job's failed attempts, newest first, including those from before a restore. limit is 1 to MaxPage, or
 // zero for DefaultPage. The list is empty for an unknown job or one without failures.
 func ReadErrors(ctx context.Context, db *pgdb.DB, id tree.ID, limit int) (out []AttemptError, err error) {
-	if err := db.Batch(ctx, pgdb.TxOptions{}, errorsStep(db, id, limit, &out), numberRestores(db, id, &out)); err != nil {
+	if err := db.Batch(ctx, pgdb.TxOptions{}, errorsStep(db, id, limit, &out), restoreNumbersStep(db, id, &out)); err != nil {
 		return nil, fmt.Errorf("read errors of job %d: %w", id, err)
 	}
 	return out, nil

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/jackc/pgx/v5"
 
@@ -26,7 +25,7 @@ type FinalState struct {
 	Error   string      // why it died, was cancelled or was skipped
 }
 
-// awaitSQL marks live jobs so that their end is notified, using jobs_pkey. It uses SKIP LOCKED, because a caller's
+// awaitSQL flags live jobs so that their end is notified, using jobs_pkey. It uses SKIP LOCKED, because a caller's
 // transaction may lock a row for a long time and all of a client's waits share this statement. Skipped jobs are tried
 // again later. It returns the queues of ready jobs, because a concurrent claim may have skipped the rows locked here.
 const awaitSQL = `
@@ -37,9 +36,10 @@ WHERE j.id = ANY (ARRAY[l.id])
 RETURNING CASE WHEN j.state = 'ready' THEN j.queue ELSE '' END`
 
 // endedSQL looks up each job in jobs_pkey, dead_jobs_pkey, every partition's history_id and, if its parent is known,
-// results_pkey. It also returns live jobs that are unmarked or whose parent is not yet known. It takes no locks.
+// results_pkey. It also returns live jobs that are not flagged or whose parent is not yet known. It takes no locks.
 const endedSQL = `
-SELECT u.id, j.live IS NOT NULL, coalesce(NOT j.awaited, false), coalesce(j.parent_id, -1), coalesce(d.state, h.state, r.state, ''), coalesce(h.result, r.value),
+SELECT u.id, j.live IS NOT NULL, coalesce(NOT j.awaited, false), coalesce(j.parent_id, -1),
+	coalesce(d.state, h.state, r.state, ''), coalesce(h.result, r.value),
 	coalesce(h.skipped, false), coalesce(d.reason, ''), coalesce(h.actor, '') AS actor, coalesce(d.error, h.error, '') AS error
 FROM unnest($1::bigint[], $2::bigint[]) AS u(id, parent)
 LEFT JOIN LATERAL (SELECT true AS live, j.parent_id, j.awaited FROM {s}.jobs j WHERE j.id = u.id OFFSET 0) j ON true
@@ -64,13 +64,13 @@ type Awaited struct {
 type AwaitResult struct {
 	Ended  []FinalState // jobs that have ended
 	Live   []Awaited    // live jobs that were missed or whose parents were unknown, with their parents
-	Missed []tree.ID    // live jobs that were locked and not marked for notification: ask again soon
+	Missed []tree.ID    // live jobs that were locked and not flagged for notification: ask again soon
 	Woken  []string     // queues, ascending, in which a claim may have skipped ready jobs that Await locked
 }
 
-// Await returns the given jobs that have ended, and marks the others so that their end is notified
+// Await returns the given jobs that have ended, and flags the others so that their end is notified
 // ([ListenEnded]). For live jobs with an unknown parent it returns the parent, to be passed in the next call. It
-// is meant for up to a few thousand jobs. Locks: unmarked live jobs, SKIP LOCKED; skipped jobs are listed in Missed.
+// is meant for up to a few thousand jobs. Locks: live jobs not yet flagged, SKIP LOCKED; skipped jobs are listed in Missed.
 func Await(ctx context.Context, db *pgdb.DB, jobs []Awaited) (*AwaitResult, error) {
 	out := &AwaitResult{}
 	sorted := slices.SortedFunc(slices.Values(jobs), func(a, b Awaited) int { return cmp.Compare(a.ID, b.ID) })
@@ -86,13 +86,14 @@ func Await(ctx context.Context, db *pgdb.DB, jobs []Awaited) (*AwaitResult, erro
 		Rows: func(rows pgx.Rows) error {
 			out.Ended, out.Live, out.Missed = nil, nil, nil
 			var e FinalState
-			var lives, missed bool
+			var live, missed bool
 			var parent tree.ID
-			_, err := pgx.ForEachRow(rows, []any{&e.ID, &lives, &missed, &parent, &e.State, &e.Result, &e.Skipped, &e.Reason, &e.Actor, &e.Error}, func() error {
+			columns := []any{&e.ID, &live, &missed, &parent, &e.State, &e.Result, &e.Skipped, &e.Reason, &e.Actor, &e.Error}
+			_, err := pgx.ForEachRow(rows, columns, func() error {
 				if missed {
 					out.Missed = append(out.Missed, e.ID)
 				}
-				if lives {
+				if live {
 					out.Live = append(out.Live, Awaited{ID: e.ID, Parent: parent})
 				} else {
 					out.Ended = append(out.Ended, e)
@@ -109,26 +110,4 @@ func Await(ctx context.Context, db *pgdb.DB, jobs []Awaited) (*AwaitResult, erro
 	slices.Sort(out.Woken)
 	out.Woken = slices.DeleteFunc(slices.Compact(out.Woken), func(queue string) bool { return queue == "" }) // "": not ready
 	return out, nil
-}
-
-// endedChannel is the channel that announces the end of awaited jobs. The payload is a job's id.
-func endedChannel(db *pgdb.DB) string { return channelName(db, "coppice_ended") }
-
-// JobsEnded notifies waiters that the jobs have ended.
-func JobsEnded(ctx context.Context, db *pgdb.DB, ids []tree.ID) error {
-	words := make([]string, len(ids))
-	for i, id := range ids {
-		words[i] = strconv.FormatInt(int64(id), 10)
-	}
-	return Send(ctx, db, endedChannel(db), words)
-}
-
-// ListenEnded calls ended for each awaited job that ends, until ctx is done or the connection breaks. It opens its own
-// connection with the pool's settings, and calls ready once it is listening.
-func ListenEnded(ctx context.Context, db *pgdb.DB, ready func(), ended func(tree.ID)) error {
-	return listen(ctx, db, askEvery, ready, map[string]func(string){endedChannel(db): func(payload string) {
-		if id, err := strconv.ParseInt(payload, 10, 64); err == nil {
-			ended(tree.ID(id))
-		}
-	}})
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// sessions is what a store has learned about the settings of its pool and of callers' transactions, so that inserts in
+// sessionCache is what a DB has learned about the settings of its pool and of callers' transactions, so that inserts in
 // an ordinary database do not ask again.
-type sessions struct {
+type sessionCache struct {
 	arrayNulls atomic.Bool // was on in a caller's transaction
 	encodings  atomic.Pointer[poolEncodings]
 }
@@ -29,29 +29,31 @@ type poolEncodings struct {
 const poolEncodingsSQL = `SELECT getdatabaseencoding(), pg_client_encoding(),
 	EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) AS setting WHERE setting LIKE 'client_encoding=%')`
 
-// inCallersSession runs insert so that the settings of the caller's transaction do not change what the plan means.
-func inCallersSession(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, insert func(pgdb.Tx, *tree.Plan) error) error {
+// inCallerSession runs insert so that the settings of the caller's transaction do not change what the plan means.
+func inCallerSession(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Plan, insert func(pgdb.Tx, *tree.Plan) error) error {
 	plan, err := inPoolEncoding(ctx, db, tx, plan)
 	if err != nil {
 		return err
 	}
-	if len(plan.Specs) == 1 || pgdb.StateOf[sessions](db).arrayNulls.Load() { // the arrays of one job have no NULL elements
+	if len(plan.Specs) == 1 || pgdb.StateOf[sessionCache](db).arrayNulls.Load() { // the arrays of one job have no NULL elements
 		return insert(tx, plan)
 	}
 	if t, ok := pgdb.UnwrapPgx(tx); ok && !pgdb.SendsText(t.Conn().Config()) {
 		return insert(tx, plan)
 	}
-	switch value, err := settingOf(ctx, tx, "array_nulls"); {
+	switch value, err := readSetting(ctx, tx, "array_nulls"); {
 	case err != nil:
 		return err
 	case value == "on":
-		pgdb.StateOf[sessions](db).arrayNulls.Store(true)
+		pgdb.StateOf[sessionCache](db).arrayNulls.Store(true)
 		return insert(tx, plan)
 	}
-	return pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error { return pgdb.WithFixedPlan(ctx, tx, func() error { return insert(tx, plan) }) })
+	return pgdb.WithSavepoint(ctx, tx, func(tx pgdb.Tx) error {
+		return pgdb.WithFixedPlan(ctx, tx, func() error { return insert(tx, plan) })
+	})
 }
 
-func settingOf(ctx context.Context, tx pgdb.Tx, name string) (value string, err error) {
+func readSetting(ctx context.Context, tx pgdb.Tx, name string) (value string, err error) {
 	err = pgdb.QueryTx(ctx, tx, `SELECT current_setting($1::text)`, []any{name}, pgdb.ScanTxRow(&value))
 	if err != nil {
 		return "", fmt.Errorf("read the transaction's %s: %w", name, err)
@@ -73,7 +75,7 @@ func inPoolEncoding(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pla
 	if t, ok := pgdb.UnwrapPgx(tx); ok {
 		client = pgdb.ClientEncoding(t.Conn())
 	} else if pool.server != "UTF8" || pool.client != "UTF8" || pool.overridden {
-		if client, err = settingOf(ctx, tx, "client_encoding"); err != nil {
+		if client, err = readSetting(ctx, tx, "client_encoding"); err != nil {
 			return nil, err
 		}
 	}
@@ -85,7 +87,7 @@ func inPoolEncoding(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pla
 	for i := range adapted.Specs {
 		spec := &adapted.Specs[i]
 		spec.Args = []byte(pgdb.EscapeNonASCII(string(spec.Args)))
-		if text := misread(spec, client, pool.client); text != "" {
+		if text := findGarbled(spec, client, pool.client); text != "" {
 			return nil, fmt.Errorf("coppice: cannot store %q: the transaction's client_encoding is %s and the pool's is %s: %s",
 				tree.Clip(text, tree.MaxKindBytes), client, pool.client, pgdb.EncodingHint)
 		}
@@ -94,17 +96,18 @@ func inPoolEncoding(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, plan *tree.Pla
 }
 
 func readPoolEncodings(ctx context.Context, db *pgdb.DB) (*poolEncodings, error) {
-	if known := pgdb.StateOf[sessions](db).encodings.Load(); known != nil {
+	if known := pgdb.StateOf[sessionCache](db).encodings.Load(); known != nil {
 		return known, nil
 	}
 	var e poolEncodings
-	err := db.WithConn(ctx, pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.ShortPoolWait}, func(conn *pgx.Conn) error { // callers may hold every connection
+	o := pgdb.TxOptions{Retry: pgdb.NoRetry, PoolWait: pgdb.ShortPoolWait} // callers may hold every connection
+	err := db.WithConn(ctx, o, func(conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, poolEncodingsSQL, pgx.QueryExecModeExec).Scan(&e.server, &e.client, &e.overridden)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the pool's encoding: %w", err)
 	}
-	pgdb.StateOf[sessions](db).encodings.Store(&e)
+	pgdb.StateOf[sessionCache](db).encodings.Store(&e)
 	return &e, nil
 }
 
@@ -114,14 +117,14 @@ func specNames(s *tree.Spec) []string {
 }
 
 func isASCIIPlan(plan *tree.Plan) bool {
-	outside := func(text string) bool { return !pgdb.IsASCII(text) }
+	nonASCII := func(text string) bool { return !pgdb.IsASCII(text) }
 	for i := range plan.Specs {
 		s := &plan.Specs[i]
-		if !pgdb.IsASCII(s.Args) || slices.ContainsFunc(specNames(s), outside) || slices.ContainsFunc(s.Tags, outside) {
+		if !pgdb.IsASCII(s.Args) || slices.ContainsFunc(specNames(s), nonASCII) || slices.ContainsFunc(s.Tags, nonASCII) {
 			return false
 		}
 		for key, value := range s.Meta {
-			if outside(key) || outside(value) {
+			if nonASCII(key) || nonASCII(value) {
 				return false
 			}
 		}
@@ -129,9 +132,9 @@ func isASCIIPlan(plan *tree.Plan) bool {
 	return true
 }
 
-// misread returns a text of the spec, other than its args, that changes when it is written and read with these two
+// findGarbled returns a text of the spec, other than its args, that changes when it is written and read with these two
 // different client encodings, or "" if there is none.
-func misread(s *tree.Spec, writer, reader string) string {
+func findGarbled(s *tree.Spec, writer, reader string) string {
 	for _, name := range specNames(s) {
 		if !pgdb.IsASCII(name) {
 			return name

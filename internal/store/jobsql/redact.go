@@ -1,6 +1,6 @@
 package jobsql
 
-// Hidden replaces every value that a [pgdb.DB.Redacted] store withholds. In JSON values it appears as a JSON string.
+// Hidden replaces every value that a redacted DB ([pgdb.DB.Redacted]) withholds. In JSON values it appears as a JSON string.
 const Hidden = "(hidden)"
 
 // HiddenJSON is Hidden where JSON is expected.
@@ -9,10 +9,10 @@ const HiddenJSON = `"` + Hidden + `"`
 // HiddenQuote is Hidden where the error of another job is quoted.
 const HiddenQuote = "`" + Hidden + "`"
 
-// hides returns the condition for redacting a job's data. Queries must return all such data through discreetly or
+// isHidden returns the condition for redacting a job's data. Queries must return all such data through RedactText or
 // RedactJSON, so that only this condition decides. queue is an expression for the job's queue; an unknown queue
-// counts as hidden. {redact} is a constant to the planner, so unredacted stores pay nothing.
-func hides(queue string) string {
+// counts as hidden. {redact} is a constant to the planner, so it costs nothing when false.
+func isHidden(queue string) string {
 	return `{redact} AND coalesce((SELECT hidden FROM {s}.queues WHERE name = ` + queue + `), ` + queue + ` IS NULL)`
 }
 
@@ -22,7 +22,7 @@ const failurePrefix = `job [0-9]+ died in queue ("([^"\\\\]|\\\\.)*"): `
 // RedactText redacts a text expression, such as an error. NULL and "" are unchanged. If the text quotes the error of a
 // job in a hidden queue, the quotation is redacted; that reads all of queues_pkey, once per statement.
 func RedactText(text, queue string) string {
-	return `CASE WHEN ` + text + ` <> '' AND ` + hides(queue) + ` THEN '` + Hidden + `'
+	return `CASE WHEN ` + text + ` <> '' AND ` + isHidden(queue) + ` THEN '` + Hidden + `'
 		WHEN {redact} AND ` + text + ` LIKE 'job %' AND substring(` + text + ` FROM E'^` + failurePrefix + `')
 			IN (SELECT to_json(name)::text FROM {s}.queues WHERE name > '' AND hidden)
 		THEN substring(` + text + ` FROM E'^(` + failurePrefix + `)') || '` + HiddenQuote + `' ELSE ` + text + ` END`
@@ -30,7 +30,7 @@ func RedactText(text, queue string) string {
 
 // RedactJSON redacts a json expression. NULL is unchanged.
 func RedactJSON(value, queue string) string {
-	return `CASE WHEN ` + value + ` IS NOT NULL AND ` + hides(queue) + ` THEN '` + HiddenJSON + `'::json ELSE ` + value + ` END`
+	return `CASE WHEN ` + value + ` IS NOT NULL AND ` + isHidden(queue) + ` THEN '` + HiddenJSON + `'::json ELSE ` + value + ` END`
 }
 
 // queueOfJob selects the queue of job $1 in any state, using jobs_pkey, dead_jobs_pkey and history_id.

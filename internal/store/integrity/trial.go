@@ -29,12 +29,14 @@ import (
 // trialTimeouts caps the session's timeouts. The trial keeps its table locks while it waits, so it gives up before the
 // server would look for a deadlock and perhaps cancel another transaction.
 const trialTimeouts = `
-	set_config('lock_timeout', ceil(1000 * extract(epoch FROM least(nullif(current_setting('lock_timeout')::interval, '0'), '500ms')))::text, true),
-	set_config('statement_timeout', ceil(1000 * extract(epoch FROM least(nullif(current_setting('statement_timeout')::interval, '0'), '10s')))::text, true),
+	set_config('lock_timeout',
+		ceil(1000 * extract(epoch FROM least(nullif(current_setting('lock_timeout')::interval, '0'), '500ms')))::text, true),
+	set_config('statement_timeout',
+		ceil(1000 * extract(epoch FROM least(nullif(current_setting('statement_timeout')::interval, '0'), '10s')))::text, true),
 	set_config('idle_in_transaction_session_timeout', '10s', true)`
 
-// trialTries bounds the tries after a lock timeout. Reapers lock the history briefly to add and drop partitions.
-const trialTries = 3
+// maxTrialTries bounds the tries after a lock timeout. Reapers lock the history briefly to add and drop partitions.
+const maxTrialTries = 3
 
 // trialName is the kind of the trial's jobs, the name of its worker and actor, and the start of its queue's name.
 const trialName = "coppice-doctor"
@@ -46,7 +48,7 @@ type trialArgs struct{}
 func (trialArgs) Kind() string { return trialName }
 
 // trial takes a root with two children through every write path, in one transaction. Its statements reach only rows
-// that it has made, which no other transaction can see.
+// that it has created, which no other transaction can see.
 type trial struct {
 	db     *pgdb.DB
 	tx     pgx.Tx
@@ -57,15 +59,15 @@ type trial struct {
 }
 
 // checkWrites runs the trial and reports the first step that fails.
-func (e *examination) checkWrites(ctx context.Context) error {
-	if e.Untested != "" {
+func (d *diagnoser) checkWrites(ctx context.Context) error {
+	if d.Untested != "" {
 		return nil
 	}
 	for try := 1; ; try++ {
-		doing := "begin a transaction"
-		err := e.db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Set: trialTimeouts}, func(tx pgx.Tx) error {
-			t := &trial{db: e.db, tx: tx, queue: trialName + "-" + strings.ToLower(rand.Text())}
-			if err := t.run(ctx, &doing); err != nil {
+		action := "begin a transaction"
+		err := d.db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Set: trialTimeouts}, func(tx pgx.Tx) error {
+			t := &trial{db: d.db, tx: tx, queue: trialName + "-" + strings.ToLower(rand.Text())}
+			if err := t.run(ctx, &action); err != nil {
 				return err
 			}
 			return pgdb.ErrRollback // this function never returns nil, so the transaction never commits
@@ -75,17 +77,17 @@ func (e *examination) checkWrites(ctx context.Context) error {
 			return nil
 		case ctx.Err() != nil || pgdb.IsConnectionError(err):
 			return err
-		case !pgdb.IsLockTimeout(err) || try == trialTries:
+		case !pgdb.IsLockTimeout(err) || try == maxTrialTries:
 			cause, remedy := explainFailure(err)
-			e.problem("write", "cannot "+doing+": "+cause, remedy)
+			d.problem("write", "cannot "+action+": "+cause, remedy)
 			return nil
 		}
 	}
 }
 
-// run sets doing to each step's name before it runs the step.
-func (t *trial) run(ctx context.Context, doing *string) error {
-	for _, st := range []struct {
+// run sets action to each step's name before it runs the step.
+func (t *trial) run(ctx context.Context, action *string) error {
+	for _, step := range []struct {
 		name string
 		do   func(context.Context) error
 	}{
@@ -101,10 +103,10 @@ func (t *trial) run(ctx context.Context, doing *string) error {
 		{"run a finalizer", t.finalize},
 		{"purge the history", t.purgeHistory},
 		{"record a reaper pass", t.recordPass},
-		{"unregister a worker", func(ctx context.Context) error { return t.one(ctx, lease.UnregisterSQL, int64(t.worker)) }},
+		{"unregister a worker", func(ctx context.Context) error { return t.execOne(ctx, lease.UnregisterSQL, int64(t.worker)) }},
 	} {
-		*doing = st.name
-		if err := st.do(ctx); err != nil {
+		*action = step.name
+		if err := step.do(ctx); err != nil {
 			return err
 		}
 		// Fire deferred triggers and constraints, as the step's own commit would.
@@ -123,8 +125,8 @@ func expect[N int | int64](what string, got, want N) error {
 	return nil
 }
 
-// one runs a statement that must affect or return exactly one row.
-func (t *trial) one(ctx context.Context, sql string, args ...any) error {
+// execOne runs a statement that must affect or return exactly one row.
+func (t *trial) execOne(ctx context.Context, sql string, args ...any) error {
 	tag, err := t.tx.Exec(ctx, t.db.SQL(sql), args...)
 	if err != nil {
 		return err
@@ -154,12 +156,13 @@ func (t *trial) insert(ctx context.Context) error {
 
 func (t *trial) register(ctx context.Context) (err error) {
 	kinds := []string{trialName}
+	info := lease.WorkerInfo{Name: trialName, Queues: []string{t.queue}, Kinds: kinds, Finalizes: kinds, Lease: time.Minute}
 	var born int64
-	t.worker, born, err = lease.InsertWorker(ctx, t.db, t.tx, lease.WorkerInfo{Name: trialName, Queues: []string{t.queue}, Kinds: kinds, Finalizes: kinds, Lease: time.Minute})
+	t.worker, born, err = lease.InsertWorker(ctx, t.db, t.tx, info)
 	if err != nil {
 		return err
 	}
-	return t.one(ctx, lease.HeartbeatSQL, int64(t.worker), pgdb.Millis(time.Minute), false, lease.CircuitsText(nil), born)
+	return t.execOne(ctx, lease.HeartbeatSQL, int64(t.worker), time.Minute.Milliseconds(), false, lease.CircuitsText(nil), born)
 }
 
 func (t *trial) claim(ctx context.Context, want int) error {
@@ -204,12 +207,13 @@ func (t *trial) deadLetter(ctx context.Context) error {
 	if err := t.settle(ctx, t.claims[0], settle.Dead); err != nil {
 		return err
 	}
-	// By dead_jobs_pkey. The transaction's clock stands still, so this is how the letter gets old enough to be purged.
-	return t.one(ctx, `UPDATE {s}.dead_jobs SET failed_at = failed_at - interval '1 hour' WHERE id = $1::bigint`, int64(t.claims[0].ID))
+	// It uses dead_jobs_pkey. The transaction's clock stands still, so this is how the letter gets old enough to be purged.
+	return t.execOne(ctx, `UPDATE {s}.dead_jobs SET failed_at = failed_at - interval '1 hour' WHERE id = $1::bigint`, int64(t.claims[0].ID))
 }
 
 func (t *trial) restore(ctx context.Context) error {
-	restored, err := deadletter.RestoreTx(ctx, t.db, pgdb.PgxTx(t.tx), []tree.ID{t.claims[0].ID}, deadletter.RestoreOptions{}, jobsql.By{Actor: trialName})
+	restored, err := deadletter.RestoreTx(ctx, t.db, pgdb.PgxTx(t.tx), []tree.ID{t.claims[0].ID},
+		deadletter.RestoreOptions{}, jobsql.By{Actor: trialName})
 	if err != nil {
 		return err
 	}
@@ -217,11 +221,12 @@ func (t *trial) restore(ctx context.Context) error {
 }
 
 func (t *trial) purgeDead(ctx context.Context) error {
-	// By queues_pkey.
-	if err := t.one(ctx, `UPDATE {s}.queues SET dead_retention = interval '1 minute' WHERE name = $1::text`, t.queue); err != nil {
+	// It uses queues_pkey.
+	if err := t.execOne(ctx, `UPDATE {s}.queues SET dead_retention = interval '1 minute' WHERE name = $1::text`, t.queue); err != nil {
 		return err
 	}
-	purged, err := deadletter.RemoveTx(ctx, t.db, pgdb.PgxTx(t.tx), []int64{int64(t.claims[0].ID)}, &deadletter.Removal{By: jobsql.By{Actor: trialName}, Action: "purge", Queue: t.queue})
+	purged, err := deadletter.RemoveTx(ctx, t.db, pgdb.PgxTx(t.tx), []int64{int64(t.claims[0].ID)},
+		&deadletter.Removal{By: jobsql.By{Actor: trialName}, Action: "purge", Queue: t.queue})
 	if err != nil {
 		return err
 	}
@@ -259,12 +264,13 @@ func (t *trial) purgeHistory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !direct { // by history_id, as a restore that reopens a job does
-		return t.one(ctx, `DELETE FROM {s}.history WHERE id = $1::bigint`, t.ids[0])
+	if !direct { // uses history_id, as a restore that reopens a job does
+		return t.execOne(ctx, `DELETE FROM {s}.history WHERE id = $1::bigint`, t.ids[0])
 	}
 	address := func(offset uint16) string { return fmt.Sprintf("(%d,%d)", at.BlockNumber, offset) }
 	var gone int64
-	err = t.tx.QueryRow(ctx, retention.PartitionSQL(t.db, retention.PurgePagesSQL, partition), address(at.OffsetNumber), address(at.OffsetNumber+1)).Scan(&gone, nil)
+	err = t.tx.QueryRow(ctx, retention.PartitionSQL(t.db, retention.PurgePagesSQL, partition),
+		address(at.OffsetNumber), address(at.OffsetNumber+1)).Scan(&gone, nil)
 	if err != nil {
 		return err
 	}
@@ -274,10 +280,11 @@ func (t *trial) purgeHistory(ctx context.Context) error {
 // recordPass shows why a reaper cannot even record that its passes fail.
 func (t *trial) recordPass(ctx context.Context) error {
 	var id int64
-	if err := t.tx.QueryRow(ctx, t.db.SQL(retention.BeginPassSQL), t.queue, trialName, int32(os.Getpid()), int32(retention.MaxPasses)).Scan(&id); err != nil {
+	row := t.tx.QueryRow(ctx, t.db.SQL(retention.BeginPassSQL), t.queue, trialName, int32(os.Getpid()), int32(retention.MaxPasses))
+	if err := row.Scan(&id); err != nil {
 		return err
 	}
-	return t.one(ctx, retention.EndPassSQL, id, int64(0), []string{}, nil)
+	return t.execOne(ctx, retention.EndPassSQL, id, int64(0), []string{}, nil)
 }
 
 // explainFailure returns the cause of a failed write, in the server's words if it gave any, and what to do about it.

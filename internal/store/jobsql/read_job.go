@@ -95,7 +95,7 @@ type JobRow struct {
 	Result     json.RawMessage `db:"result"`
 	Skipped    bool            `db:"skipped"` // completed without running: Error has its guard's reason
 
-	// Error is why it died, was cancelled or was skipped. A live job has none: see [Errors].
+	// Error is why it died, was cancelled or was skipped. A live job has none: see [ReadErrors].
 	Error string `db:"error"`
 }
 
@@ -109,12 +109,14 @@ var sharedSQL = `id, root_id, coalesce(parent_id, 0) AS parent_id, kind, queue, 
 	coalesce(backoff_cap_ms, 0) * 1000000 AS backoff_cap, coalesce(backoff_factor, 0) AS backoff_factor,
 	coalesce(backoff_jitter, 0) AS backoff_jitter, on_lost, progress,
 	pending, completed, dead, cancelled, removed, round, coalesce(parent_round, 1) AS parent_round, sealed,
-	coalesce(closing, '') AS closing, coalesce(closing_by, '') AS closing_by, coalesce(closing_why, '') AS closing_why, on_dead, tolerate_count, tolerate_ratio,
+	coalesce(closing, '') AS closing, coalesce(closing_by, '') AS closing_by, coalesce(closing_why, '') AS closing_why,
+	on_dead, tolerate_count, tolerate_ratio,
 	coalesce(dedup_key, '') AS dedup_key, coalesce(child_key, '') AS child_key,
 	coalesce(group_key, '') AS group_key, coalesce(limit_key, '') AS limit_key, coalesce(effect, '') AS effect,
 	CASE WHEN state = 'scheduled' THEN coalesce(circuit, '') ELSE '' END AS circuit,
 	keep_ms * 1000000 AS keep, tags, meta,
-	` + RedactJSON("args", "queue") + ` AS args, ` + RedactJSON("checkpoint", "queue") + ` AS checkpoint, ` + RedactJSON("steps", "queue") + ` AS steps`
+	` + RedactJSON("args", "queue") + ` AS args, ` + RedactJSON("checkpoint", "queue") + ` AS checkpoint,
+	` + RedactJSON("steps", "queue") + ` AS steps`
 
 // jobSQL finds a job by jobs_pkey, dead_jobs_pkey or each history partition's history_id index. No locks.
 var jobSQL = `SELECT found.*,
@@ -140,31 +142,29 @@ FROM (
 
 // ReadJob reads one job, whether live, dead or in the history. The error wraps [ErrNotFound] if it is in no table.
 func ReadJob(ctx context.Context, db *pgdb.DB, id tree.ID) (*JobRow, error) {
-	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToAddrOfStructByName[JobRow], jobSQL, int64(id))
-	if err == nil && len(found) == 0 {
-		err = ErrNotFound
-	}
-	if err != nil {
+	var job *JobRow
+	if err := db.Batch(ctx, pgdb.TxOptions{}, jobStep(db, id, &job)); err != nil {
 		return nil, fmt.Errorf("read job %d: %w", id, err)
 	}
-	return found[0], nil
+	return job, nil
 }
 
-// ReadJobAndErrors runs [Job] and [Errors] in one snapshot, so that their results are consistent.
+// ReadJobAndErrors runs [ReadJob] and [ReadErrors] in one snapshot, so that their results are consistent.
 func ReadJobAndErrors(ctx context.Context, db *pgdb.DB, id tree.ID, limit int) (job *JobRow, failed []AttemptError, err error) {
 	err = db.Batch(ctx, pgdb.TxOptions{Snapshot: true, Retry: pgdb.NoRetry},
-		pgdb.Step{SQL: db.SQL(jobSQL), Args: []any{int64(id)}, Rows: func(rows pgx.Rows) (err error) {
-			job, err = pgx.CollectExactlyOneRow(rows, pgx.RowToAddrOfStructByName[JobRow])
-			if errors.Is(err, pgx.ErrNoRows) {
-				err = ErrNotFound
-			}
-			return err
-		}},
-		errorsStep(db, id, limit, &failed),
-		numberRestores(db, id, &failed),
-	)
+		jobStep(db, id, &job), errorsStep(db, id, limit, &failed), restoreNumbersStep(db, id, &failed))
 	if err != nil {
 		return nil, nil, fmt.Errorf("read job %d: %w", id, err)
 	}
 	return job, failed, nil
+}
+
+// jobStep returns a step that reads a job, or fails with ErrNotFound.
+func jobStep(db *pgdb.DB, id tree.ID, into **JobRow) pgdb.Step {
+	return pgdb.Step{SQL: db.SQL(jobSQL), Args: []any{int64(id)}, Rows: func(rows pgx.Rows) (err error) {
+		if *into, err = pgx.CollectOneRow(rows, pgx.RowToAddrOfStructByName[JobRow]); errors.Is(err, pgx.ErrNoRows) {
+			return ErrNotFound
+		}
+		return err
+	}}
 }

@@ -20,16 +20,16 @@ const ErrorChunk = pgdb.PurgeChunk
 const purgeErrorsSQL = `WITH seen AS MATERIALIZED (
 		SELECT e.ctid AS at, e.job_id, e.at < now() - $2::bigint * interval '1 microsecond' AS old
 		FROM {s}.job_errors e WHERE e.job_id > $1::bigint ORDER BY e.job_id LIMIT $3::integer
-	), mine AS MATERIALIZED (
+	), locked AS MATERIALIZED (
 		SELECT e.ctid AS at FROM seen s JOIN {s}.job_errors e ON e.ctid = s.at
 		WHERE s.old AND NOT EXISTS (SELECT FROM {s}.jobs j WHERE j.id = s.job_id OFFSET 0)
 			AND NOT EXISTS (SELECT FROM {s}.dead_jobs d WHERE d.id = s.job_id OFFSET 0)
 			AND NOT EXISTS (SELECT FROM {s}.history h WHERE h.id = s.job_id OFFSET 0)
 		FOR UPDATE OF e SKIP LOCKED
-	), gone AS (
-		DELETE FROM {s}.job_errors e USING mine m WHERE e.ctid = m.at RETURNING 1
+	), deleted AS (
+		DELETE FROM {s}.job_errors e USING locked m WHERE e.ctid = m.at RETURNING 1
 	)
-	SELECT (SELECT count(*) FROM gone), count(*), coalesce(max(job_id), 0) FROM seen`
+	SELECT (SELECT count(*) FROM deleted), count(*), coalesce(max(job_id), 0) FROM seen`
 
 // PurgeErrors removes attempt errors older than keep whose job no longer exists, even in the history. It examines
 // ErrorChunk rows with job ids above after, and returns the number removed and the next value of after, or 0 at the
@@ -41,15 +41,15 @@ func PurgeErrors(ctx context.Context, db *pgdb.DB, keep time.Duration, after tre
 	}
 	next = after
 	err = pgdb.InBatchesUpTo(ctx, &pgdb.StateOf[purgeSizes](db).errors, ErrorChunk, func(n int) (seen int, err error) {
-		gone, last := 0, next
+		deleted, last := 0, next
 		err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
 			SQL: db.SQL(purgeErrorsSQL), Args: []any{int64(next), pgdb.MicrosUp(keep), int32(n)},
-			Rows: pgdb.ScanRow(&gone, &seen, &last),
+			Rows: pgdb.ScanRow(&deleted, &seen, &last),
 		})
 		if err != nil {
 			return 0, err
 		}
-		if removed, next = removed+gone, last; seen < n {
+		if removed, next = removed+deleted, last; seen < n {
 			next = 0
 		}
 		return seen, nil
@@ -79,7 +79,8 @@ func RandomErrorPosition(ctx context.Context, db *pgdb.DB) (id tree.ID, err erro
 // locking is a write.
 const purgeAuditSQL = `WITH old AS MATERIALIZED (
 		SELECT id, at FROM {s}.audit
-		WHERE (SELECT min(at) FROM (SELECT at FROM {s}.audit ORDER BY id LIMIT $2::integer) o) < now() - $1::bigint * interval '1 microsecond'
+		WHERE (SELECT min(at) FROM (SELECT at FROM {s}.audit ORDER BY id LIMIT $2::integer) o)
+			< now() - $1::bigint * interval '1 microsecond'
 		ORDER BY id LIMIT $2::integer FOR UPDATE SKIP LOCKED
 	)
 	DELETE FROM {s}.audit a USING old o WHERE a.id = o.id AND o.at < now() - $1::bigint * interval '1 microsecond'`
@@ -91,19 +92,19 @@ func PurgeAudit(ctx context.Context, db *pgdb.DB, keep time.Duration) (removed i
 	if keep <= 0 {
 		return 0, nil
 	}
-	err = pgdb.InBatchesUpTo(ctx, &pgdb.StateOf[purgeSizes](db).audit, pgdb.PurgeChunk, func(n int) (gone int, err error) {
+	err = pgdb.InBatchesUpTo(ctx, &pgdb.StateOf[purgeSizes](db).audit, pgdb.PurgeChunk, func(n int) (deleted int, err error) {
 		err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
 			tag, err := tx.Exec(ctx, db.SQL(purgeAuditSQL), pgdb.MicrosUp(keep), int32(n))
-			gone = int(tag.RowsAffected())
+			deleted = int(tag.RowsAffected())
 			return err
 		})
 		if err == nil {
-			removed += gone
+			removed += deleted
 		}
-		return gone, err
+		return deleted, err
 	})
 	if err != nil {
-		return removed, fmt.Errorf("purge the audit: %w", err)
+		return removed, fmt.Errorf("purge the audit log: %w", err)
 	}
 	return removed, nil
 }

@@ -24,7 +24,8 @@ const MinHistoryRetention = time.Second
 // the queue's row; all rows of history_parts.
 func SetHistory(ctx context.Context, db *pgdb.DB, queue string, keep *time.Duration, by jobsql.By) (bool, error) {
 	if keep != nil && *keep != 0 && (*keep < MinHistoryRetention || *keep > tree.MaxDuration) {
-		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep no history, set zero", *keep, MinHistoryRetention, tree.MaxDuration)
+		return false, fmt.Errorf("coppice: a retention of %v is outside %v to %v; to keep no history, set zero",
+			*keep, MinHistoryRetention, tree.MaxDuration)
 	}
 	// Existing rows may now expire sooner than the last walks computed.
 	return queues.Update(ctx, db, queue, by, "history_retention", `
@@ -33,19 +34,19 @@ func SetHistory(ctx context.Context, db *pgdb.DB, queue string, keep *time.Durat
 			ON CONFLICT (name) DO UPDATE SET history_retention = excluded.history_retention
 			WHERE q.history_retention IS DISTINCT FROM excluded.history_retention
 			RETURNING 1
-		), anew AS (
-			`+walkAnewSQL+` WHERE EXISTS (SELECT FROM changed)
+		), rescan AS (
+			`+rescanSQL+` WHERE EXISTS (SELECT FROM changed)
 		) SELECT true FROM changed`, queue, pgdb.OrNullMicros(keep))
 }
 
-// walkAnewSQL makes later purges read every history partition from the beginning.
-const walkAnewSQL = `UPDATE {s}.history_parts SET due_at = '-infinity', page = 0, next_due = NULL`
+// rescanSQL makes later purges read every history partition from the beginning.
+const rescanSQL = `UPDATE {s}.history_parts SET due_at = '-infinity', page = 0, next_due = NULL`
 
 // RescanHistory makes the next [PurgeHistory] examine every partition, not only those known to be due. Rows may
 // have arrived and trees ended since a partition was last read. Locks: all rows of history_parts.
 func RescanHistory(ctx context.Context, db *pgdb.DB) error {
 	err := db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, db.SQL(walkAnewSQL))
+		_, err := tx.Exec(ctx, db.SQL(rescanSQL))
 		return err
 	})
 	if err != nil {
@@ -61,7 +62,7 @@ type Policy struct {
 	History   *time.Duration `db:"history_retention"` // finished jobs; nil: tree.DefaultHistoryRetention; zero: none kept
 }
 
-// ReadPolicy reads the retention settings of a queue, by queues_pkey. A queue without a row has the defaults.
+// ReadPolicy reads the retention settings of a queue, using queues_pkey. A queue without a row has the defaults.
 func ReadPolicy(ctx context.Context, db *pgdb.DB, queue string) (Policy, error) {
 	if err := tree.CheckQueue(queue); err != nil {
 		return Policy{}, fmt.Errorf("coppice: queue %w", err)
