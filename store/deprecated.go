@@ -19,45 +19,47 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Types of the worker and reaper protocols.
+// Types of the deprecated methods.
 //
-// Deprecated: Only deprecated methods use these. Packages engine and reaper run the protocols themselves.
+// Deprecated: Use packages engine, dlq and reaper, which do not need these.
 type (
-	Keys            = jobsql.Keys
-	Fence           = jobsql.Fence
-	Location        = jobsql.Location
-	Position        = jobsql.Position
-	Ended           = notify.FinalState
-	Awaited         = notify.Awaited
-	Ends            = notify.AwaitResult
-	Hints           = notify.Handlers
-	QueueSettings   = queues.Settings
-	Claim           = claim.Claim
-	Range           = claim.Range
-	UnreadableError = claim.UnreadableError
-	ScoutRequest    = claim.ScoutRequest
-	Scouted         = claim.Scouted
-	Locks           = settle.Locks
-	Settled         = settle.Result
-	End             = settle.Kind
-	Ending          = settle.Outcome
-	Directive       = control.Directive
-	Begun           = attempt.StepStatus
-	ResultsQuery    = attempt.ResultsQuery
-	ResultsPage     = attempt.ResultsPage
-	Added           = enqueue.AddResult
-	FannedOut       = enqueue.FanOutResult
-	CircuitReport   = lease.CircuitReport
-	Unhandled       = lease.Unhandled
-	WorkerInfo      = lease.WorkerInfo
-	Holding         = lease.Claim
-	HistoryPurged   = retention.PurgeResult
-	BulkStep        = deadletter.BulkStep
+	Keys          = jobsql.Keys
+	Fence         = jobsql.Fence
+	Location      = jobsql.Location
+	Position      = jobsql.Position
+	Ended         = notify.FinalState
+	Awaited       = notify.Awaited
+	Ends          = notify.AwaitResult
+	Hints         = notify.Handlers
+	QueueSettings = queues.Settings
+	Claim         = claim.Claim
+	Range         = claim.Range
+	ScoutRequest  = claim.ScoutRequest
+	Scouted       = claim.Scouted
+	Locks         = settle.Locks
+	Settled       = settle.Result
+	End           = settle.Kind
+	Ending        = settle.Outcome
+	Directive     = control.Directive
+	Begun         = attempt.StepStatus
+	ResultsQuery  = attempt.ResultsQuery
+	ResultsPage   = attempt.ResultsPage
+	Added         = enqueue.AddResult
+	FannedOut     = enqueue.FanOutResult
+	CircuitReport = lease.CircuitReport
+	Unhandled     = lease.Unhandled
+	WorkerInfo    = lease.WorkerInfo
+	Holding       = lease.Claim
+	HistoryPurged = retention.PurgeResult
+	BulkStep      = deadletter.BulkStep
+	DeadKey       = deadletter.DeadKey
+	DeadPage      = deadletter.DeadPage
+	PassedBy      = deadletter.Skipped
 )
 
-// Constants of the worker and reaper protocols.
+// Constants of the deprecated methods.
 //
-// Deprecated: Only deprecated methods use these. Packages engine and reaper run the protocols themselves.
+// Deprecated: Use packages engine, dlq and reaper, which do not need these.
 const (
 	NoParent     = notify.NoParent
 	EndCompleted = settle.Completed
@@ -72,26 +74,13 @@ const (
 	MaxDeadIDs   = deadletter.MaxDeadIDs
 )
 
-// Paging and skipped entries of the operations on dead letters.
+// Errors of the deprecated methods.
 //
-// Deprecated: Use dlq.Page. The operations on a dlq.Filter track skipped entries themselves.
-type (
-	DeadKey  = deadletter.DeadKey
-	DeadPage = deadletter.DeadPage
-	PassedBy = deadletter.Skipped
-)
-
-// ErrNotDead is wrapped by the error returned for an id that is not in the dead-letter queue.
-//
-// Deprecated: Use package dlq, which returns dlq.ErrNotFound.
-var ErrNotDead = deadletter.ErrNotDead
-
-// Errors of the worker and reaper protocols.
-//
-// Deprecated: Only deprecated methods use these. Packages engine and reaper run the protocols themselves.
+// Deprecated: Use packages engine, dlq and reaper, which do not need these.
 var (
 	ErrUnanswered = pgdb.ErrNoResponse
 	ErrNoNewChild = enqueue.ErrNoNewChild
+	ErrNotDead    = deadletter.ErrNotDead
 )
 
 // PoolExhausted reports whether every connection that the pool may open is in use.
@@ -286,7 +275,9 @@ func (s *Store) ResultsFor(ctx context.Context, questions ...ResultsQuery) ([]Re
 // DeadChildrenFor is [Store.DeadChildren] for a claim's handler, limited to one round unless round is 0.
 //
 // Deprecated: Use [Store.DeadChildren], or engine.Children.DeadJobs in a finalizer.
-func (s *Store) DeadChildrenFor(ctx context.Context, worker tree.WorkerID, f Fence, root tree.ID, round int, after tree.ID, limit int) (page []DeadChild, held bool, err error) {
+func (s *Store) DeadChildrenFor(
+	ctx context.Context, worker tree.WorkerID, f Fence, root tree.ID, round int, after tree.ID, limit int,
+) (page []DeadChild, held bool, err error) {
 	return attempt.DeadChildrenForClaim(ctx, s.db, worker, f, root, round, after, limit)
 }
 
@@ -377,7 +368,9 @@ func (s *Store) Register(ctx context.Context, w WorkerInfo) (id tree.WorkerID, b
 // Beat renews the lease of a worker from [Store.Register], and records its open and half-open circuits.
 //
 // Deprecated: Workers do this themselves; see package engine.
-func (s *Store) Beat(ctx context.Context, id tree.WorkerID, born int64, duration time.Duration, stopping bool, circuits ...CircuitReport) (bool, error) {
+func (s *Store) Beat(
+	ctx context.Context, id tree.WorkerID, born int64, duration time.Duration, stopping bool, circuits ...CircuitReport,
+) (bool, error) {
 	return lease.Heartbeat(ctx, s.db, id, born, duration, stopping, circuits...)
 }
 
@@ -657,7 +650,9 @@ func (s *Store) Restore(ctx context.Context, ids []tree.ID, o RestoreOptions, by
 // RestoreMatching is Restore for a subset of the dead letters that match f.
 //
 // Deprecated: Use dlq.Letters.RetryMatching.
-func (s *Store) RestoreMatching(ctx context.Context, f DeadFilter, ids []tree.ID, o RestoreOptions, by By, passed *PassedBy) (*Restored, error) {
+func (s *Store) RestoreMatching(
+	ctx context.Context, f DeadFilter, ids []tree.ID, o RestoreOptions, by By, passed *PassedBy,
+) (*Restored, error) {
 	return deadletter.RestoreMatching(ctx, s.db, f, ids, o, by, passed)
 }
 
@@ -691,7 +686,7 @@ func (s *Store) PlanMatching(ctx context.Context, f DeadFilter, o RestoreOptions
 
 // BatchSize adapts the number of rows in one kind of transaction. The zero value imposes no limit.
 //
-// Deprecated: Used only by Coppice's own packages.
+// Deprecated: Packages engine and reaper size their transactions themselves.
 type BatchSize struct{ size pgdb.BatchSize }
 
 // Of returns how many of n rows the next transaction should have.

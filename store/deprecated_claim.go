@@ -125,11 +125,3 @@ func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 func (s *Store) Unclaimable(ctx context.Context, r ClaimRequest) ([]tree.ID, error) {
 	return claim.Unclaimable(ctx, s.db, r.request())
 }
-
-// Unreadable reads the next r.Limit jobs without claiming them, and returns an error for each one that a claim
-// could not read.
-//
-// Deprecated: Workers do this themselves; see package engine.
-func (s *Store) Unreadable(ctx context.Context, r ClaimRequest) (found []*UnreadableError, err error) {
-	return claim.Unreadable(ctx, s.db, r.request())
-}
