@@ -31,9 +31,6 @@ type ClaimRequest struct {
 	// Most is the approximate maximum number of rows that each statement may change. Set it after the server has
 	// cancelled a statement. Zero keeps the default batch sizes.
 	Most int
-	// MaxBytes bounds the args that the claim keeps from each statement. Jobs beyond it are claimed too, and marked as
-	// Dropped. The first job is kept whatever its size. Zero means no limit.
-	MaxBytes int
 	// Promote also makes due scheduled jobs ready, at most max(Limit, 100) of them, and looks up the next due
 	// time.
 	Promote bool
@@ -94,7 +91,7 @@ type Claimed struct {
 func (r *ClaimRequest) request() claim.Request {
 	return claim.Request{
 		WorkerID: r.WorkerID, Queue: r.Queue, WorkKinds: r.WorkKinds, FinalizeKinds: r.FinalizeKinds, Limit: r.Limit,
-		Ranges: r.Within, Exclude: r.Except, FreeSlots: r.Free, MaxRows: r.Most, MaxBytes: r.MaxBytes, Promote: r.Promote,
+		Ranges: r.Within, Exclude: r.Except, FreeSlots: r.Free, MaxRows: r.Most, Promote: r.Promote,
 	}
 }
 

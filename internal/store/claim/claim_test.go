@@ -79,9 +79,9 @@ func TestClaimKeepsOneJobThatIsLargerThanMaxBytes(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	k.MustInsert(storetest.Tree(), storetest.Tree())
-	got, err := k.Claim(t.Context(), store.ClaimRequest{
+	got, _, err := claim.Jobs(t.Context(), pgdb.Of(k), claim.Request{
 		WorkerID: k.Worker(), Queue: tree.DefaultQueue, Limit: 2, WorkKinds: []string{"task"}, MaxBytes: 1,
-	})
+	}, claim.Hints{})
 	require.NoError(t, err)
 	var kept []string
 	for _, job := range got.Jobs {
