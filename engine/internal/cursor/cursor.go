@@ -18,12 +18,15 @@ import (
 )
 
 const (
-	// A claim is slow if the server needs longer than slowClaim, plus slowJob for each job that it examines.
+	// A claim is slow if the server needs longer than slowClaim, plus slowJob for each job that it examines. The
+	// limit is tight, since dead entries cost throughput long before they double a claim's time, and a false alarm
+	// costs only a head scan.
 	slowClaim = 4 * time.Millisecond
-	slowJob   = 30 * time.Microsecond
-	// slowKeyedClaim replaces slowClaim for keyed claims. They have several statements and rounds, and pass dead entries
-	// of single groups, which no cursor skips.
+	slowJob   = 8 * time.Microsecond
+	// Keyed claims have limits of their own. They have several statements and rounds, and pass dead entries of single
+	// groups, which no cursor skips.
 	slowKeyedClaim = 25 * time.Millisecond
+	slowKeyedJob   = 30 * time.Microsecond
 	// stalledClaim replaces slowClaim when deciding to search fewer priorities, which delays their jobs.
 	stalledClaim = 100 * time.Millisecond
 	// maxPriorities limits the priorities that have a position, and with it the ranges of one claim.
@@ -115,11 +118,11 @@ func (c *Cursor) Claimed(got *claim.Result) (again bool) {
 		c.Reset()
 		return again
 	}
-	slow := slowClaim
+	slow, perJob := slowClaim, slowJob
 	if got.Examined > 0 {
-		slow = slowKeyedClaim
+		slow, perJob = slowKeyedClaim, slowKeyedJob
 	}
-	took := got.Took - time.Duration(max(len(got.Jobs), got.Examined))*slowJob
+	took := got.Took - time.Duration(max(len(got.Jobs), got.Examined))*perJob
 	if !c.Active() {
 		c.addExcess(took - slow)
 		return false

@@ -18,7 +18,7 @@ const (
 	// The tolerance is the excess time of claims from the front that makes a head scan due. It doubles after each scan
 	// that was fast: claims are also slow on a busy server, where a scan only costs a connection.
 	minTolerance = 250 * time.Millisecond
-	maxTolerance = 10 * time.Second
+	maxTolerance = 4 * time.Second
 	// The interval between head scans is scanRatio times a scan's duration, and at least minScanInterval. Its cap
 	// doubles with each slow scan up to maxScanInterval, since a single one may be due to a busy disk.
 	scanRatio       = 9

@@ -24,7 +24,7 @@ func TestOnlySlowClaimsMakeAHeadScanDue(t *testing.T) {
 		"a large claim":      {claim.Result{Took: 1_000 * slowJob, Jobs: make([]claim.Claim, 1_000)}, false},
 		"a fast keyed claim": {claim.Result{Took: slowKeyedClaim, Examined: 1}, false},
 		"a slow keyed claim": {claim.Result{Took: 2 * slowKeyedClaim, Examined: 1}, true},
-		"many jobs parked":   {claim.Result{Took: 5_000 * slowJob, Examined: 5_000}, false},
+		"many jobs parked":   {claim.Result{Took: 5_000 * slowKeyedJob, Examined: 5_000}, false},
 	} {
 		var c Cursor
 		c.Claimed(&test.got)
@@ -115,7 +115,7 @@ func TestHeadScansBecomeRareIfTheyAreFast(t *testing.T) {
 			c.Scanned(&claim.Head{}, now, now)
 		}
 	}
-	require.Equal(t, 10, scans)
+	require.Equal(t, 18, scans, "five in the first 80 seconds, then one every 40")
 }
 
 func TestHeadScanMovesTheCursorForwardAndListsTheJobsBeforeIt(t *testing.T) {
