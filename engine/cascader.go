@@ -16,7 +16,7 @@ import (
 const cascadeTimeout = time.Minute
 
 // cascader finishes the cancellations and failures of trees that this worker's settles found under way
-// (docs/internals/settle.md, Closing). Reapers do what it leaves.
+// (docs/internals/settle.md, Termination). Reapers do what it leaves.
 type cascader struct {
 	client *Client
 	logger *slog.Logger

@@ -14,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/queues"
 	"github.com/coppicehq/coppice/internal/store/retention"
-	"github.com/coppicehq/coppice/internal/store/settle"
 )
 
 // rescueLimit is the maximum number of jobs that one transaction rescues from one dead worker.
@@ -82,7 +81,7 @@ func (r *Reaper) rescueJobs(ctx context.Context) (rescued lease.RescueResult, er
 }
 
 // terminateTrees terminates jobs past their deadline or seal deadline, and continues cascades that others left unfinished.
-func (r *Reaper) terminateTrees(ctx context.Context) (done settle.Swept, err error) {
+func (r *Reaper) terminateTrees(ctx context.Context) (done control.Swept, err error) {
 	r.cascadeMu.Lock()
 	defer r.cascadeMu.Unlock()
 	done, err = control.TerminateOverdue(ctx, r.db, cascadePageSize)

@@ -6,7 +6,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/enqueue"
 	"github.com/coppicehq/coppice/internal/store/lease"
-	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -40,7 +39,7 @@ func (s *Store) Reach(ctx context.Context, id tree.ID, scope Scope) (Reach, erro
 
 // Swept counts what a cancellation did as it cascaded through a tree. Its Add method adds another result. For the
 // fields, see [github.com/coppicehq/coppice/engine.Swept].
-type Swept = settle.Swept
+type Swept = control.Swept
 
 // Cancelled is the result of [Store.Cancel] and [Store.DeadLetter]. For the fields, see
 // [github.com/coppicehq/coppice/engine.Cancelled].
@@ -58,14 +57,14 @@ type HasChildrenError = control.HasChildrenError
 // Large trees take several transactions. When Cancel returns nil, everything that was not running has ended. After an
 // error it may be partly done, and reapers finish it. Errors: [*NotLiveError], [*HasChildrenError].
 func (s *Store) Cancel(ctx context.Context, id tree.ID, scope Scope, by By) (Cancelled, error) {
-	return control.Cancel(ctx, s.db, id, scope, by)
+	return control.Cancel(ctx, s.db, id, scope, by, nil)
 }
 
 // CancelWithProgress is like [Store.Cancel], but calls progress, if not nil, with the running totals after each commit.
 // If ctx ends after the first call, reapers finish the cancellation. If it ends earlier, nothing was cancelled, unless
 // the connection broke during the first commit.
 func (s *Store) CancelWithProgress(ctx context.Context, id tree.ID, scope Scope, by By, progress func(Swept)) (Cancelled, error) {
-	return control.CancelWithProgress(ctx, s.db, id, scope, by, progress)
+	return control.Cancel(ctx, s.db, id, scope, by, progress)
 }
 
 // DeadLetter sends a job and its descendants to the dead-letter queue, with [tree.ReasonByHand] as the reason and by's

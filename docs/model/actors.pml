@@ -1,46 +1,46 @@
 /* The actors. Each is a process with one transaction at a time. One-shot operations end; the others loop forever. */
 
-/* Store.Settle: each job completes, dies or is retried. */
+/* settle.Settle: each job completes, dies or is retried. */
 inline settle() {
 #ifdef RETRIES
 	if
 	:: true
-	:: !spent -> retries = took
+	:: !exhausted -> retries = batch
 	fi;
 #endif
 #ifdef MUTANT_EARLY_COUNT
 	d_step {
 		for (k : 1 .. JOBS) {
-			saw[_pid] = (took & SET(k) -> job[PARENT(k)].pending : saw[_pid])
+			early_pending[_pid] = (batch & SET(k) -> job[PARENT(k)].pending : early_pending[_pid])
 		}
 		skip
 	};
 #endif
 #ifdef MUTANT_NO_LOCK_STEP		/* the one statement locks what it deletes, and then their parents */
-	sees[_pid] = took & jobs;
+	to_lock[_pid] = batch & jobs;
 	lock();
 	atomic {
 		d_step {
-			parentsOf(took);
-			sees[_pid] = above & jobs
+			parentsOf(batch);
+			to_lock[_pid] = found_parents & jobs
 		}
 	};
 	lock();
 #else
-	lockSQL(took, took & ~retries);
-	lockDeadSQL(took & ~retries);
+	lockSQL(batch, batch & ~retries);
+	lockDeadSQL(batch & ~retries);
 #endif
 	atomic {
 		if
 		:: !retries ->
 			if
-			:: completes = took
+			:: completes = batch
 #ifdef DEATHS
-			:: dies = took
+			:: dies = batch
 #endif
 #ifdef BATCH
-			:: completes = LOWEST(took); dies = took & ~completes
-			:: dies = LOWEST(took); completes = took & ~dies
+			:: completes = LOWEST(batch); dies = batch & ~completes
+			:: dies = LOWEST(batch); completes = batch & ~dies
 #endif
 			fi
 		:: else
@@ -51,11 +51,11 @@ inline settle() {
 			deadLetterSQL(dies);
 			rescheduleSQL(retries);
 			commit();
-			drop();
+			untrackClaims();
 #ifdef MUTANT_EARLY_COUNT
-			saw[_pid] = 0;
+			early_pending[_pid] = 0;
 #endif
-			took = (dies | retries) & ~done;
+			batch = (dies | retries) & ~written;
 			completes = 0;
 			dies = 0;
 			retries = 0
@@ -67,60 +67,60 @@ inline settle() {
 /* A settle by row location: the parents are locked in order, and then the jobs with SKIP LOCKED. Any row may have
  * moved, and is then skipped too. */
 inline settleLocated() {
-	lockSQL(0, took);
-	lockDeadSQL(took);
+	lockSQL(0, batch);
+	lockDeadSQL(batch);
 	atomic {
 		if
-		:: completes = took
-		:: completes = took & ~LOWEST(took)
+		:: completes = batch
+		:: completes = batch & ~LOWEST(batch)
 		fi;
-		sees[_pid] = completes & jobs
+		to_lock[_pid] = completes & jobs
 	};
-	lockFree();
+	lockSkipLocked();
 	atomic {
 		skip;
 		d_step {
-			printf("worker %d settles %d by location\n", me, completes & mine);
-			completeSQL(completes & mine);
+			printf("worker %d settles %d by location\n", me, completes & own_locks);
+			completeSQL(completes & own_locks);
 			commit();
-			took = took & ~done;
+			batch = batch & ~written;
 			completes = 0
 		}
 	};
 	if
-	:: took -> settle()
+	:: batch -> settle()
 	:: else
 	fi
 }
 #endif
 
-/* Store.FanOut, from the handler's slot. */
-#define FANS_OUT (SPROUTS && took == SET(SPROUTER) && !(finalizers & SET(SPROUTER)))
+/* enqueue.FanOut, from the handler's slot. */
+#define FANS_OUT (FAN_OUT_CHILDREN && batch == SET(FAN_OUT_PARENT) && !(finalizers & SET(FAN_OUT_PARENT)))
 
 inline fanOut() {
-	sees[_pid] = took & jobs;
+	to_lock[_pid] = batch & jobs;
 	lock();
 	atomic {
 		d_step {
 			printf("worker %d fans out\n", me);
 			fanOutSQL();
 			commit();
-			took = took & ~done
+			batch = batch & ~written
 		}
 	}
 }
 
 /* An outcome that was not written belongs either to a job that was asked to stop, which ends here, or to a lost claim. */
-inline stopInstead() {
+inline stopUnwritten() {
 	if
-	:: took ->
-		lockSQL(took, took);
-		lockDeadSQL(took);
+	:: batch ->
+		lockSQL(batch, batch);
+		lockDeadSQL(batch);
 		atomic {
 			d_step {
-				stopSQL(took);
+				stopSQL(batch);
 				commit();
-				took = 0
+				batch = 0
 			}
 		}
 	:: else
@@ -129,14 +129,14 @@ inline stopInstead() {
 
 #ifdef LEASES
 /* Worker 1 may die, or miss a heartbeat. */
-mtype lease = Good;
+mtype lease = Valid;
 bool died, locked_worker;
-#define HAS_LEASE(worker) ((worker) != 1 || lease == Good)
+#define HAS_LEASE(worker) ((worker) != 1 || lease == Valid)
 #endif
 
 /* One slot of a worker. Its handlers always terminate. */
 proctype Worker(byte me) {
-	byte mine, took, completes, dies, retries;
+	byte own_locks, batch, completes, dies, retries;
 	FENCES;
 	do
 	:: true ->
@@ -147,18 +147,18 @@ end2:
 #endif
 		atomic { claimSQL() };
 		if
-		:: took -> settle()
+		:: batch -> settle()
 #ifdef LOCATED
-		:: took -> settleLocated()
+		:: batch -> settleLocated()
 #endif
 #ifdef LEASES
 		:: me == 1 && !died -> died = true; break
 #endif
 		:: FANS_OUT -> fanOut()
-		:: !took			/* claimed before */
+		:: !batch			/* claimed before */
 		fi;
-		stopInstead();
-		d_step { remember() }
+		stopUnwritten();
+		d_step { recordFences() }
 	od
 }
 
@@ -166,87 +166,87 @@ end2:
 proctype Lease() {
 	bool late;
 end:	do
-	:: atomic { lease == Good && (died || !late) -> lease = Over; late = true }
-	:: atomic { lease == Over && !died && !locked_worker -> lease = Good }		/* Store.Beat */
-	:: lease == Gone -> break
+	:: atomic { lease == Valid && (died || !late) -> lease = Expired; late = true }
+	:: atomic { lease == Expired && !died && !locked_worker -> lease = Valid }		/* lease.Heartbeat */
+	:: lease == Unregistered -> break
 	od
 }
 
-/* Store.Rescue, by a reaper. It finds workers whose lease has expired, and workers that hold jobs but have no row. */
-#define NAMED(id) (job[id].worker_id == 1)
-#define SILENT (lease == Over || (lease == Gone && (NAMED(1) || NAMED(2) || NAMED(3) || NAMED(4) || NAMED(5) || NAMED(6))))
+/* lease.Rescue, by a reaper. It finds workers whose lease has expired, and workers that hold jobs but have no row. */
+#define HELD_BY_WORKER(id) (job[id].worker_id == 1)
+#define NEEDS_RESCUE (lease == Expired || (lease == Unregistered && (HELD_BY_WORKER(1) || HELD_BY_WORKER(2) || HELD_BY_WORKER(3) || HELD_BY_WORKER(4) || HELD_BY_WORKER(5) || HELD_BY_WORKER(6))))
 
-inline heldBy() {
-	took = 0;
+inline lostJobsSQL() {
+	batch = 0;
 	for (k : 1 .. JOBS) {
-		took = took | ((jobs & SET(k)) && NAMED(k) -> SET(k) : 0)
+		batch = batch | ((jobs & SET(k)) && HELD_BY_WORKER(k) -> SET(k) : 0)
 	}
-	ending();
+	findEnding();
 	ends = m
 }
 
 /* m = the jobs that end instead of returning to their queue */
-inline ending() {
+inline findEnding() {
 	m = 0;
 	for (k : 1 .. JOBS) {
-		m = m | ((took & SET(k)) && (job[k].closing || job[k].attempt == MAX_ATTEMPTS) -> SET(k) : 0)
+		m = m | ((batch & SET(k)) && (job[k].closing || job[k].attempt == MAX_ATTEMPTS) -> SET(k) : 0)
 	}
 }
 
-inline lostBy() {
+inline lockLost() {
 	for (k : 1 .. JOBS) {
-		took = ((jobs & SET(k)) && NAMED(k) -> took : took & ~SET(k))
+		batch = ((jobs & SET(k)) && HELD_BY_WORKER(k) -> batch : batch & ~SET(k))
 	}
-	remember();
+	recordFences();
 	dies = 0;
 	for (k : 1 .. JOBS) {
-		dies = dies | ((took & SET(k)) && job[k].attempt == MAX_ATTEMPTS -> SET(k) : 0)
+		dies = dies | ((batch & SET(k)) && job[k].attempt == MAX_ATTEMPTS -> SET(k) : 0)
 	}
-	retries = took & ~dies
+	retries = batch & ~dies
 }
 
 proctype Rescuer() {
-	byte mine, took, ends, dies, retries, me = 1;
+	byte own_locks, batch, ends, dies, retries, me = 1;
 	FENCES;
 	do
 	:: true ->
-end:		SILENT;
+end:		NEEDS_RESCUE;
 		atomic {			/* locks the worker's row, and rechecks its lease */
 			if
-#ifdef MUTANT_RESCUE_BLINDLY
+#ifdef MUTANT_NO_LEASE_CHECK
 			:: true -> locked_worker = true
 #else
-			:: lease != Good -> locked_worker = true
+			:: lease != Valid -> locked_worker = true
 			:: else
 #endif
 			fi
 		};
 		if
 		:: locked_worker ->
-			d_step { heldBy() };
-			lockSQL(took, ends);
+			d_step { lostJobsSQL() };
+			lockSQL(batch, ends);
 			lockDeadSQL(ends);
 			atomic {
 				d_step {
-					lostBy();
-					ending();
+					lockLost();
+					findEnding();
 					if
 					:: m & ~ends -> rollback()	/* the rows changed: retry */
 					:: else ->
-						printf("rescues %d, %d of them dead\n", took, dies);
-						assert(lease != Good);
+						printf("rescues %d, %d of them dead\n", batch, dies);
+						assert(lease != Valid);
 						deadLetterSQL(dies);
 						rescheduleSQL(retries);
-						stopSQL(took);
-						lease = Gone;
+						stopSQL(batch);
+						lease = Unregistered;
 						commit()
 					fi;
 					locked_worker = false;
 					ends = 0;
-					took = 0;
+					batch = 0;
 					dies = 0;
 					retries = 0;
-					remember()
+					recordFences()
 				}
 			}
 		:: else
@@ -257,14 +257,14 @@ end:		SILENT;
 
 /* The server crashes once, and loses the claims that were not yet on disk. */
 proctype Crash() {
-	byte mine;
+	byte own_locks;
 end:	atomic {
-		soft && !held ->
+		unflushed && !all_locks ->
 		d_step {
-			printf("the server forgets the claims of %d\n", soft);
+			printf("the server forgets the claims of %d\n", unflushed);
 			for (k : 1 .. JOBS) {
 				if
-				:: soft & SET(k) ->
+				:: unflushed & SET(k) ->
 					job[k].state = Ready;
 					job[k].worker_id = 0;
 					job[k].claim_seq = job[k].claim_seq - 1;
@@ -277,22 +277,22 @@ end:	atomic {
 	}
 }
 
-/* Store.Sweep, the cascade: run by a reaper, or by a worker whose settle reported a terminating tree. */
-proctype Sweeper() {
-	byte mine, rows, late;
+/* control.Cascade: run by a reaper, or by a worker whose settle reported a terminating tree. */
+proctype Cascader() {
+	byte own_locks, rows, late;
 	do
 	:: true ->
 end:		atomic {
-			CLOSING_TREES ->
-			d_step { openChildrenSQL() }
+			CASCADE_PENDING ->
+			d_step { listCascadeRows() }
 		};
-		closeRows(0, 0)
+		terminate(0, 0)
 	od
 }
 
-/* Store.Cancel, once, of a job and its descendants. The cascade finishes the rest. */
+/* control.Cancel, once, of a job and its descendants. The cascade finishes the rest. */
 proctype Canceller(byte seed) {
-	byte mine, rows, late;
+	byte own_locks, rows, late;
 end:	atomic {
 		jobs & SET(seed) ->
 		d_step {
@@ -303,11 +303,11 @@ end:	atomic {
 			skip
 		}
 	};
-	closeRows(SET(seed), Cancelled)
+	terminate(SET(seed), Cancelled)
 }
 
 /* The dead letters that an operator selects: one, or all. */
-inline some(ids) {
+inline selectEntries(ids) {
 	if
 	:: dead_jobs & SET(1) -> ids = SET(1)
 	:: dead_jobs & SET(2) -> ids = SET(2)
@@ -319,32 +319,32 @@ inline some(ids) {
 	fi
 }
 
-/* Store.Restore, once. */
+/* A restore, once. */
 proctype Restorer() {
-	byte mine, entries, trees, look, dies, locked, closes, back;
-	bool intact, moved;
-end:	atomic { some(entries) };
+	byte own_locks, entries, trees, read_set, dies, locked, terminating, restored;
+	bool intact, changed;
+end:	atomic { selectEntries(entries) };
 	do
 	:: d_step {
-			survey();
-			dies = (intact -> look & dead_jobs : look);
-			sees[_pid] = look & jobs
+			takeReadSet();
+			dies = (intact -> read_set & dead_jobs : read_set);
+			to_lock[_pid] = read_set & jobs
 		};
 		lock();						/* lockLiveSQL */
-		sees[_pid] = dies & dead_jobs;
-		lock();						/* lockInnerSQL */
-		atomic { d_step { closingAboveSQL() } };
+		to_lock[_pid] = dies & dead_jobs;
+		lock();						/* lockDeadSQL */
+		atomic { d_step { terminatingAncestorsSQL() } };
 		d_step { decide() };
 		if
-		:: !moved && trees ->
+		:: !changed && trees ->
 			d_step { pickedSQL() };
 			lock();
 			atomic {
 				d_step {
 					restoreSQL();
-					printf("restores %d with %d: %d\n", entries, back, !moved);
+					printf("restores %d with %d: %d\n", entries, restored, !changed);
 					if
-					:: moved -> rollback()
+					:: changed -> rollback()
 					:: else -> commit()
 					fi
 				}
@@ -352,49 +352,49 @@ end:	atomic { some(entries) };
 		:: else -> d_step { rollback() }
 		fi;
 		if
-		:: !moved -> break
+		:: !changed -> break
 		:: else					/* the rows changed: retry */
 		fi
 	od
 }
 
-/* Store.DeleteDead, once. */
+/* A delete of dead letters, once. */
 #ifdef MUTANT_FINALIZERS_FIRST
 #define HAS_DEAD(id) (finalizers & SET(id))
 #else
 #define HAS_DEAD(id) job[id].dead
 #endif
 
-inline deadPlacesSQL() {
+inline deadParentsSQL() {
 	ids = ids & dead_jobs;
 	parentsOf(ids);
-	parents = above;
+	parents = found_parents;
 	first = 0;
 	for (k : 1 .. JOBS) {
 		first = first | ((ids & SET(k)) && HAS_DEAD(k) -> SET(k) : 0)
 	}
-	sees[_pid] = parents & jobs
+	to_lock[_pid] = parents & jobs
 }
 
 proctype Deleter() {
-	byte mine, ids, parents, first;
-	bool moved;
-end:	atomic { some(ids) };
+	byte own_locks, ids, parents, first;
+	bool changed;
+end:	atomic { selectEntries(ids) };
 	do
-	:: d_step { deadPlacesSQL() };
+	:: d_step { deadParentsSQL() };
 		lock();						/* lockParentsSQL */
-		sees[_pid] = (first | parents) & dead_jobs;
+		to_lock[_pid] = (first | parents) & dead_jobs;
 		lock();						/* the rows to delete, first those with dead children */
-		sees[_pid] = ids & ~first & dead_jobs;
+		to_lock[_pid] = ids & ~first & dead_jobs;
 		lock();
 		atomic {
 			d_step {
-				ids = ids & mine & dead_jobs;
+				ids = ids & own_locks & dead_jobs;
 				parentsOf(ids);
-				moved = (above & (jobs | dead_jobs) & ~mine) != 0;
-				printf("deletes %d: %d\n", ids, !moved);
+				changed = (found_parents & (jobs | dead_jobs) & ~own_locks) != 0;
+				printf("deletes %d: %d\n", ids, !changed);
 				if
-				:: moved -> rollback()
+				:: changed -> rollback()
 				:: else ->
 					removeSQL(ids);
 					commit()
@@ -402,7 +402,7 @@ end:	atomic { some(ids) };
 			}
 		};
 		if
-		:: !moved -> break
+		:: !changed -> break
 		:: else
 		fi
 	od
@@ -411,7 +411,7 @@ end:	atomic { some(ids) };
 /* A purge removes a dead letter if it is locked, its parent is locked or has ended, and all of its children are removed
  * too. */
 inline purgeable() {
-	ids = ids & mine & dead_jobs;
+	ids = ids & own_locks & dead_jobs;
 	for (i : 1 .. JOBS) {
 		k = JOBS + 1 - i;
 		m = 0;
@@ -421,7 +421,7 @@ inline purgeable() {
 		if
 		:: job[k].pending -> ids = ids & ~SET(k)
 #ifndef MUTANT_PURGE_UNLOCKED
-		:: SET(PARENT(k)) & (jobs | dead_jobs) & ~mine -> ids = ids & ~SET(k)
+		:: SET(PARENT(k)) & (jobs | dead_jobs) & ~own_locks -> ids = ids & ~SET(k)
 #endif
 #ifndef MUTANT_PURGE_ORPHANS
 		:: m < job[k].dead -> ids = ids & ~SET(k)
@@ -431,16 +431,16 @@ inline purgeable() {
 	}
 }
 
-/* Store.PurgeDead, once. Any dead letter may have expired. A purge locks the same rows as a delete, but never waits. */
+/* A purge, once. Any dead letter may have expired. A purge locks the same rows as a delete, but never waits. */
 proctype Purger() {
-	byte mine, ids, parents, first;
-end:	atomic { some(ids) };					/* purgeableSQL */
-	d_step { deadPlacesSQL() };
-	lockFree();						/* lockParentsSQL */
-	sees[_pid] = (first | parents) & dead_jobs;
-	lockFree();						/* the rows to delete */
-	sees[_pid] = ids & ~first & dead_jobs;
-	lockFree();
+	byte own_locks, ids, parents, first;
+end:	atomic { selectEntries(ids) };					/* purgeableSQL */
+	d_step { deadParentsSQL() };
+	lockSkipLocked();						/* lockParentsSQL */
+	to_lock[_pid] = (first | parents) & dead_jobs;
+	lockSkipLocked();						/* the rows to delete */
+	to_lock[_pid] = ids & ~first & dead_jobs;
+	lockSkipLocked();
 	atomic {
 		skip;
 		d_step {
@@ -448,7 +448,7 @@ end:	atomic { some(ids) };					/* purgeableSQL */
 			printf("purges %d\n", ids);
 			removeSQL(ids);
 			parentsOf(dead_jobs);
-			assert(!(above & ids));			/* no orphan is left */
+			assert(!(found_parents & ids));			/* no orphan is left */
 			commit();
 			ids = 0;
 			parents = 0;
@@ -459,10 +459,10 @@ end:	atomic { some(ids) };					/* purgeableSQL */
 
 /* Checks the final state, when no process can take a step. No lock is held, and no job is ready, running or
  * terminating. A job that still waits needs an operator to retry or delete a dead letter. */
-proctype Judge() {
+proctype FinalCheck() {
 	timeout ->
 	d_step {
-		assert(!held);
+		assert(!all_locks);
 		for (k : 1 .. JOBS) {
 			assert(!(jobs & SET(k)) || (job[k].state == Waiting && !job[k].closing))
 		}

@@ -1,7 +1,7 @@
 #include "trees.pml"
 #include "tables.pml"
 #include "settle.pml"
-#include "close.pml"
+#include "terminate.pml"
 #include "restore.pml"
 #include "actors.pml"
 
@@ -12,10 +12,10 @@ inline insert() {
 		job[i].on_dead = Wait;
 		job[i].state = (FINALIZERS & SET(i) -> Waiting : Ready);
 		for (k : i + 1 .. JOBS) {
-			job[i].pending = job[i].pending + (PARENT(k) == i && !(SPROUTS & SET(k)) -> 1 : 0)
+			job[i].pending = job[i].pending + (PARENT(k) == i && !(FAN_OUT_CHILDREN & SET(k)) -> 1 : 0)
 		}
 	}
-	jobs = ALL & ~SPROUTS;
+	jobs = ALL & ~FAN_OUT_CHILDREN;
 	finalizers = FINALIZERS;
 	invariants()
 }
@@ -46,12 +46,12 @@ init {
 		run Crash();
 #else
 		run Worker(1);
-#ifndef ALONE
+#ifndef ONE_WORKER
 		run Worker(2);
 #endif
 #endif
-		run Judge();
-		run Sweeper();
+		run FinalCheck();
+		run Cascader();
 #ifdef LEASES
 		run Lease();
 		run Rescuer();

@@ -3,32 +3,32 @@
 #define IN_TREES(id) (trees & SET(ROOT(id)))
 
 /* The read set, taken without locks: the trees of the entries, and the parents of all dead letters in them. */
-inline survey() {
+inline takeReadSet() {
 	trees = 0;
-	look = 0;
+	read_set = 0;
 	for (k : 1 .. JOBS) {
 		trees = trees | (entries & dead_jobs & SET(k) -> SET(ROOT(k)) : 0)
 	}
 	for (k : 1 .. JOBS) {
-		look = look | ((dead_jobs & SET(k)) && IN_TREES(k) -> SET(PARENT(k)) & ALL : 0)
+		read_set = read_set | ((dead_jobs & SET(k)) && IN_TREES(k) -> SET(PARENT(k)) & ALL : 0)
 	}
-	intact = !(look & ~(jobs | dead_jobs))
+	intact = !(read_set & ~(jobs | dead_jobs))
 }
 
-/* closingAboveSQL finds the locked live parents that accept no restore, because they or a live ancestor are
+/* terminatingAncestorsSQL finds the locked live parents that accept no restore, because they or a live ancestor are
  * terminating. */
-inline closingAboveSQL() {
-	closes = 0;
+inline terminatingAncestorsSQL() {
+	terminating = 0;
 	for (k : 1 .. JOBS) {
-		closes = closes | ((jobs & SET(k)) && (job[k].closing || (closes & SET(PARENT(k)))) -> SET(k) : 0)
+		terminating = terminating | ((jobs & SET(k)) && (job[k].closing || (terminating & SET(PARENT(k)))) -> SET(k) : 0)
 	}
-	closes = closes & mine
+	terminating = terminating & own_locks
 }
 
 /* Decides which trees are restored. The path from an entry leads up through locked dead letters to the root or to a
  * live job. An entry that is gone, orphaned or below a terminating job is refused. */
 inline decide() {
-	moved = intact && (look & ~mine) != 0;
+	changed = intact && (read_set & ~own_locks) != 0;
 	trees = 0;
 	for (i : 1 .. JOBS) {
 		if
@@ -37,50 +37,50 @@ inline decide() {
 			do
 			:: PARENT(p) && (dead_jobs & SET(PARENT(p))) ->
 				p = PARENT(p);
-				moved = moved || !(mine & SET(p))
+				changed = changed || !(own_locks & SET(p))
 			:: else -> break
 			od;
 			k = PARENT(p);
 			if
-			:: k && (jobs & SET(k)) -> moved = moved || !(mine & SET(k))
-			:: k && !(jobs & SET(k)) -> moved = moved || intact
+			:: k && (jobs & SET(k)) -> changed = changed || !(own_locks & SET(k))
+			:: k && !(jobs & SET(k)) -> changed = changed || intact
 			:: else
 			fi;
-			trees = trees | (!k || ((jobs & SET(k)) && !(closes & SET(k))) -> SET(ROOT(i)) : 0)
+			trees = trees | (!k || ((jobs & SET(k)) && !(terminating & SET(k))) -> SET(ROOT(i)) : 0)
 		:: else
 		fi
 	}
-	locked = mine
+	locked = own_locks
 }
 
-/* A taker is a live job whose dead children are all restored. */
-#define TAKER(id) ((jobs & locked & SET(id)) && IN_TREES(id) && !(closes & SET(id)) && job[id].dead)
+/* A receiver is a live job whose dead children are all restored. */
+#define RECEIVER(id) ((jobs & locked & SET(id)) && IN_TREES(id) && !(terminating & SET(id)) && job[id].dead)
 
-/* pickedSQL selects the dead letters below a taker, and dead roots with their dead descendants. They are restoreSQL's
+/* pickedSQL selects the dead letters below a receiver, and dead roots with their dead descendants. They are restoreSQL's
  * snapshot. */
 inline pickedSQL() {
-	back = 0;
+	restored = 0;
 	for (k : 1 .. JOBS) {
-		back = back | ((dead_jobs & SET(k)) && IN_TREES(k) && (!PARENT(k) || (back & SET(PARENT(k))) || TAKER(PARENT(k))) -> SET(k) : 0)
+		restored = restored | ((dead_jobs & SET(k)) && IN_TREES(k) && (!PARENT(k) || (restored & SET(PARENT(k))) || RECEIVER(PARENT(k))) -> SET(k) : 0)
 	}
-	sees[_pid] = back
+	to_lock[_pid] = restored
 }
 
 /* restoreSQL moves them, unless one is gone, or is below a dead letter that had no dead children when the locks were
  * taken. */
 inline restoreSQL() {
-	moved = (back & ~mine) != 0;
+	changed = (restored & ~own_locks) != 0;
 	for (k : 1 .. JOBS) {
-		moved = moved || ((back & SET(k)) && PARENT(k) && !(locked & SET(PARENT(k))))
+		changed = changed || ((restored & SET(k)) && PARENT(k) && !(locked & SET(PARENT(k))))
 	}
 	for (k : 1 .. JOBS) {
 		if
-		:: !moved && TAKER(k) ->
+		:: !changed && RECEIVER(k) ->
 			job[k].pending = job[k].pending + job[k].dead;
 			job[k].dead = 0;
-			suspendedAgain(k)
-		:: !moved && (back & SET(k)) ->
-			leave(k);
+			restartRound(k)
+		:: !changed && (restored & SET(k)) ->
+			leaveTable(k);
 			job[k].pending = job[k].dead;
 			job[k].dead = 0;
 			job[k].claim_seq = job[k].claim_seq + 1;
@@ -89,16 +89,16 @@ inline restoreSQL() {
 		fi
 	}
 	if
-	:: !moved ->
-		dead_jobs = dead_jobs & ~back;
-		jobs = jobs | back
+	:: !changed ->
+		dead_jobs = dead_jobs & ~restored;
+		jobs = jobs | restored
 	:: else
 	fi
 }
 
 /* A finalizer that was ready or running restarts its round. If it was running, its claim is void and the attempt is
  * refunded. */
-inline suspendedAgain(id) {
+inline restartRound(id) {
 	if
 	:: job[id].state != Waiting ->
 		job[id].attempt = job[id].attempt - (job[id].state == Running -> 1 : 0);
@@ -118,16 +118,16 @@ inline removeSQL(ids) {
 		p = PARENT(k);
 		if
 		:: ids & SET(k) ->
-			leave(k);
+			leaveTable(k);
 			dead_jobs = dead_jobs & ~SET(k);
 			job[k].dead = 0;
 			job[k].claim_seq = 0;
 			if
 			:: p && ((jobs | dead_jobs) & SET(p)) ->
-				assert(mine & SET(p));
+				assert(own_locks & SET(p));
 				job[p].dead = job[p].dead - 1;
 				if
-				:: (jobs & SET(p)) && job[p].state == Waiting && GATE(p) -> job[p].state = Ready
+				:: (jobs & SET(p)) && job[p].state == Waiting && CAN_FINALIZE(p) -> job[p].state = Ready
 				:: else
 				fi
 			:: else

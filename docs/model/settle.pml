@@ -7,57 +7,57 @@
  * job again under the same number continues its current attempt. It drops a claim when its settle returns. The engine
  * releases claims that fall between the two, which the model omits. */
 #ifdef SLOTS
-byte holds[MAX_JOBS + 1];
+byte tracked_seq[MAX_JOBS + 1];
 
-inline taken() {
+inline trackClaims() {
 	for (i : 1 .. JOBS) {
 		if
-		:: (took & SET(i)) && holds[i] == seq[i] ->
+		:: (batch & SET(i)) && tracked_seq[i] == seq[i] ->
 			seq[i] = 0;
-			took = 0
-		:: (took & SET(i)) && holds[i] != seq[i] -> holds[i] = seq[i]
+			batch = 0
+		:: (batch & SET(i)) && tracked_seq[i] != seq[i] -> tracked_seq[i] = seq[i]
 		:: else
 		fi
 	}
 	skip
 }
 
-inline drop() {
+inline untrackClaims() {
 	for (i : 1 .. JOBS) {
-		holds[i] = (seq[i] && holds[i] == seq[i] -> 0 : holds[i])
+		tracked_seq[i] = (seq[i] && tracked_seq[i] == seq[i] -> 0 : tracked_seq[i])
 	}
 }
 #else
-#define taken() skip
-#define drop() skip
+#define trackClaims() skip
+#define untrackClaims() skip
 #endif
 
-#define CLAIMABLE(id) ((jobs & SET(id)) && job[id].state == Ready && !(held & SET(id)))
+#define CLAIMABLE(id) ((jobs & SET(id)) && job[id].state == Ready && !(all_locks & SET(id)))
 
 /* claimSQL, SKIP LOCKED: any ready job. */
 inline claimSQL() {
 	if
-	:: CLAIMABLE(1) -> took = SET(1)
-	:: CLAIMABLE(2) -> took = SET(2)
-	:: CLAIMABLE(3) -> took = SET(3)
-	:: CLAIMABLE(4) -> took = SET(4)
-	:: CLAIMABLE(5) -> took = SET(5)
-	:: CLAIMABLE(6) -> took = SET(6)
+	:: CLAIMABLE(1) -> batch = SET(1)
+	:: CLAIMABLE(2) -> batch = SET(2)
+	:: CLAIMABLE(3) -> batch = SET(3)
+	:: CLAIMABLE(4) -> batch = SET(4)
+	:: CLAIMABLE(5) -> batch = SET(5)
+	:: CLAIMABLE(6) -> batch = SET(6)
 	fi;
 #ifdef BATCH
 	if					/* or two */
-	:: CLAIMABLE(2) -> took = took | SET(2)
-	:: CLAIMABLE(3) -> took = took | SET(3)
-	:: CLAIMABLE(5) -> took = took | SET(5)
-	:: CLAIMABLE(6) -> took = took | SET(6)
+	:: CLAIMABLE(2) -> batch = batch | SET(2)
+	:: CLAIMABLE(3) -> batch = batch | SET(3)
+	:: CLAIMABLE(5) -> batch = batch | SET(5)
+	:: CLAIMABLE(6) -> batch = batch | SET(6)
 	:: true
 	fi;
 #endif
 	d_step {
-		printf("worker %d claims %d\n", me, took);
+		printf("worker %d claims %d\n", me, batch);
 		for (i : 1 .. JOBS) {
 			if
-			:: took & SET(i) ->
+			:: batch & SET(i) ->
 				job[i].state = Running;
 				job[i].worker_id = me;
 				job[i].claim_seq = job[i].claim_seq + 1;
@@ -65,26 +65,26 @@ inline claimSQL() {
 			:: else
 			fi
 		}
-		remember();
-		soft = soft | took;
-		taken();
-		tell();
+		recordFences();
+		unflushed = unflushed | batch;
+		trackClaims();
+		printState();
 		invariants()
 	}
 }
 
 /* What a process knows about the claims that it settles: their fences, how often each round has restarted, and whether
  * their attempts are exhausted. */
-#define FENCES byte seq[MAX_JOBS + 1]; byte rerun[MAX_JOBS + 1]; byte done; bool spent
+#define FENCES byte seq[MAX_JOBS + 1]; byte rerun[MAX_JOBS + 1]; byte written; bool exhausted
 
-inline remember() {
-	spent = false;
+inline recordFences() {
+	exhausted = false;
 	for (i : 1 .. JOBS) {
-		seq[i] = (took & SET(i) -> job[i].claim_seq : 0);
-		rerun[i] = (took & SET(i) -> job[i].reruns : 0);
-		spent = spent || ((took & SET(i)) && job[i].attempt == MAX_ATTEMPTS)
+		seq[i] = (batch & SET(i) -> job[i].claim_seq : 0);
+		rerun[i] = (batch & SET(i) -> job[i].reruns : 0);
+		exhausted = exhausted || ((batch & SET(i)) && job[i].attempt == MAX_ATTEMPTS)
 	}
-	done = 0
+	written = 0
 }
 
 /* lockSQL locks some jobs, and the parents of those that end, FOR UPDATE by ascending id. lockDeadSQL then locks the
@@ -93,7 +93,7 @@ inline lockSQL(ids, ends) {
 	atomic {
 		d_step {
 			parentsOf(ends);
-			sees[_pid] = ((ids) | above) & jobs
+			to_lock[_pid] = ((ids) | found_parents) & jobs
 		}
 	};
 	lock()
@@ -103,32 +103,32 @@ inline lockDeadSQL(ends) {
 	atomic {
 		d_step {
 			parentsOf(ends);
-			sees[_pid] = above & dead_jobs
+			to_lock[_pid] = found_parents & dead_jobs
 		}
 	};
 	lock()
 }
 
 #ifdef MUTANT_EARLY_COUNT		/* pending was read before the locks were taken */
-byte saw[SESSIONS];
-#define PENDING(id) (saw[_pid] -> saw[_pid] : job[id].pending)
+byte early_pending[SESSIONS];
+#define PENDING(id) (early_pending[_pid] -> early_pending[_pid] : job[id].pending)
 #else
 #define PENDING(id) job[id].pending
 #endif
 
-/* parentsSQL updates the parent's counters for a job that ended. The parent may become ready, or fail. */
-inline parentsSQL(id, became) {
+/* updateParentsSQL updates the parent's counters for a job that ended. The parent may become ready, or fail. */
+inline updateParentsSQL(id, final_state) {
 	p = PARENT(id);
 	if
 	:: p && ((jobs | dead_jobs) & SET(p)) ->
-		assert(mine & SET(p));
+		assert(own_locks & SET(p));
 		job[p].pending = PENDING(p) - 1;
-		job[p].dead = job[p].dead + (became == Dead -> 1 : 0);
+		job[p].dead = job[p].dead + (final_state == Dead -> 1 : 0);
 		if
 		:: (jobs & SET(p)) && job[p].state == Waiting ->
 			if
-			:: became == Dead && job[p].on_dead == Fail && !job[p].closing -> job[p].closing = Dead		/* failsFast */
-			:: GATE(p) -> job[p].state = Ready
+			:: final_state == Dead && job[p].on_dead == Fail && !job[p].closing -> job[p].closing = Dead		/* jobsql.FailsFast */
+			:: CAN_FINALIZE(p) -> job[p].state = Ready
 			:: else
 			fi
 		:: else
@@ -138,9 +138,9 @@ inline parentsSQL(id, became) {
 }
 
 /* Moves a row from jobs to the history or to dead_jobs. */
-inline move(id, became) {
-	assert(mine & SET(id));
-	leave(id);
+inline move(id, final_state) {
+	assert(own_locks & SET(id));
+	leaveTable(id);
 	jobs = jobs & ~SET(id);
 	job[id].state = 0;
 	job[id].closing = 0;
@@ -148,17 +148,17 @@ inline move(id, became) {
 	job[id].attempt = 0;
 	job[id].reruns = 0;
 	if
-	:: became == Dead -> dead_jobs = dead_jobs | SET(id)
+	:: final_state == Dead -> dead_jobs = dead_jobs | SET(id)
 	:: else ->
 		history = history | SET(id);
 		job[id].claim_seq = 0;
 		job[id].pending = 0;
 		job[id].dead = 0
 	fi;
-	parentsSQL(id, became)
+	updateParentsSQL(id, final_state)
 }
 
-/* takeOut finds a row under its fence. */
+/* FENCE is the condition of deleteFencedSQL. */
 #ifdef MUTANT_NO_FENCE
 #define FENCE(id) ((jobs & SET(id)) && job[id].worker_id == me)
 #else
@@ -167,15 +167,15 @@ inline move(id, became) {
 
 /* Every write belongs to the job's current claim, and its attempt began after the last child that the job waits for had
  * settled. */
-inline takeOut(id) {
+inline checkFence(id) {
 	assert(job[id].state == Running && job[id].claim_seq == seq[id] && job[id].reruns == rerun[id]);
-	done = done | SET(id)
+	written = written | SET(id)
 }
 
 inline completeSQL(ids) {
 	for (k : 1 .. JOBS) {
 		if
-		:: ((ids) & SET(k)) && FENCE(k) -> takeOut(k); move(k, Completed)
+		:: ((ids) & SET(k)) && FENCE(k) -> checkFence(k); move(k, Completed)
 		:: else
 		fi
 	}
@@ -184,7 +184,7 @@ inline completeSQL(ids) {
 inline deadLetterSQL(ids) {
 	for (k : 1 .. JOBS) {
 		if
-		:: ((ids) & SET(k)) && FENCE(k) && !job[k].closing -> takeOut(k); move(k, Dead)
+		:: ((ids) & SET(k)) && FENCE(k) && !job[k].closing -> checkFence(k); move(k, Dead)
 		:: else
 		fi
 	}
@@ -194,8 +194,8 @@ inline rescheduleSQL(ids) {
 	for (k : 1 .. JOBS) {
 		if
 		:: ((ids) & SET(k)) && FENCE(k) && !job[k].closing ->
-			takeOut(k);
-			assert(mine & SET(k));
+			checkFence(k);
+			assert(own_locks & SET(k));
 			job[k].state = Ready;
 			job[k].worker_id = 0
 		:: else
@@ -207,7 +207,7 @@ inline rescheduleSQL(ids) {
 inline stopSQL(ids) {
 	for (k : 1 .. JOBS) {
 		if
-		:: ((ids) & SET(k)) && FENCE(k) && job[k].closing -> takeOut(k); m = job[k].closing; move(k, m)
+		:: ((ids) & SET(k)) && FENCE(k) && job[k].closing -> checkFence(k); m = job[k].closing; move(k, m)
 		:: else
 		fi
 	}
@@ -216,22 +216,22 @@ inline stopSQL(ids) {
 /* FanOut: the job is locked under its fence, and gets its children in the commit that lets it wait for them. */
 inline fanOutSQL() {
 	if
-	:: FENCE(SPROUTER) && !job[SPROUTER].closing ->
-		takeOut(SPROUTER);
-		assert(mine & SET(SPROUTER));
+	:: FENCE(FAN_OUT_PARENT) && !job[FAN_OUT_PARENT].closing ->
+		checkFence(FAN_OUT_PARENT);
+		assert(own_locks & SET(FAN_OUT_PARENT));
 		for (k : 1 .. JOBS) {
 			if
-			:: SPROUTS & SET(k) ->
+			:: FAN_OUT_CHILDREN & SET(k) ->
 				job[k].state = Ready;
-				job[SPROUTER].pending = job[SPROUTER].pending + 1
+				job[FAN_OUT_PARENT].pending = job[FAN_OUT_PARENT].pending + 1
 			:: else
 			fi
 		}
-		jobs = jobs | SPROUTS;
-		finalizers = finalizers | SET(SPROUTER);
-		job[SPROUTER].state = Waiting;
-		job[SPROUTER].worker_id = 0;
-		job[SPROUTER].attempt = 0
+		jobs = jobs | FAN_OUT_CHILDREN;
+		finalizers = finalizers | SET(FAN_OUT_PARENT);
+		job[FAN_OUT_PARENT].state = Waiting;
+		job[FAN_OUT_PARENT].worker_id = 0;
+		job[FAN_OUT_PARENT].attempt = 0
 	:: else
 	fi
 }

@@ -2,7 +2,7 @@
 
 mtype = { Ready, Running, Waiting };		/* jobs.state; a scheduled job is ready here: time passes */
 mtype = { Wait, Proceed, Fail };		/* jobs.on_dead */
-mtype = { Good, Over, Gone };			/* a lease: valid, expired, or its worker has no row */
+mtype = { Valid, Expired, Unregistered };			/* a lease: valid, expired, or its worker has no row */
 mtype = { Completed, Cancelled, Dead };		/* what a job becomes; the last two are values of jobs.closing */
 
 typedef Job {
@@ -25,85 +25,85 @@ typedef Job {
 Job job[MAX_JOBS + 1];		/* the columns of a job's row, in whatever table it is */
 byte jobs, dead_jobs, history;	/* which jobs have a row there */
 byte finalizers;		/* jobs.round > 0 */
-byte soft;			/* running jobs whose claim is not on disk yet */
+byte unflushed;			/* running jobs whose claim is not on disk yet */
 
-hidden byte i, k, n, m, p, above;	/* for loops, within one step */
+hidden byte i, k, n, m, p, found_parents;	/* for loops, within one step */
 
-/* Row locks. `held` is the set of all locked rows, and each process's `mine` the set that its transaction has locked.
+/* Row locks. `all_locks` is the set of all locked rows, and each process's `own_locks` the set that its transaction has locked.
  *
- * A statement sees the rows that existed when it began: `sees`. It waits for them one at a time by ascending id, and
+ * A statement sees the rows that existed when it began: `to_lock`. It waits for them one at a time by ascending id, and
  * rereads each once it is locked. It skips a row that has left its table, even if the job has returned since, because
  * that is a new row. */
-byte held;
-byte sees[SESSIONS];
+byte all_locks;
+byte to_lock[SESSIONS];
 
 #define LOWEST(ids) ((ids) & -(ids))
 #define HIGHEST(ids) ((ids) & 64 -> 64 : ((ids) & 32 -> 32 : ((ids) & 16 -> 16 : ((ids) & 8 -> 8 : ((ids) & 4 -> 4 : 2)))))
 #ifdef MUTANT_REVERSED			/* one process locks from the highest id down */
-#define NEXT (_pid == 1 -> HIGHEST(sees[_pid]) : LOWEST(sees[_pid]))
+#define NEXT (_pid == 1 -> HIGHEST(to_lock[_pid]) : LOWEST(to_lock[_pid]))
 #else
-#define NEXT LOWEST(sees[_pid])
+#define NEXT LOWEST(to_lock[_pid])
 #endif
 
 inline lock() {
 	do
 	:: atomic {
-			sees[_pid] && !(held & ~mine & NEXT) ->
-			held = held | NEXT;
-			mine = mine | NEXT;
-			sees[_pid] = sees[_pid] & ~NEXT;
+			to_lock[_pid] && !(all_locks & ~own_locks & NEXT) ->
+			all_locks = all_locks | NEXT;
+			own_locks = own_locks | NEXT;
+			to_lock[_pid] = to_lock[_pid] & ~NEXT;
 			if
-			:: !sees[_pid] -> break
+			:: !to_lock[_pid] -> break
 			:: else
 			fi
 		}
-	:: !sees[_pid] -> break		/* there was nothing to lock, or it has gone */
+	:: !to_lock[_pid] -> break		/* there was nothing to lock, or it has gone */
 	od
 }
 
 /* The same with SKIP LOCKED. */
-inline lockFree() {
+inline lockSkipLocked() {
 	do
 	:: d_step {
-			sees[_pid] ->
-			mine = mine | (NEXT & ~held);
-			held = held | NEXT;
-			sees[_pid] = sees[_pid] & ~NEXT
+			to_lock[_pid] ->
+			own_locks = own_locks | (NEXT & ~all_locks);
+			all_locks = all_locks | NEXT;
+			to_lock[_pid] = to_lock[_pid] & ~NEXT
 		}
-	:: !sees[_pid] -> break
+	:: !to_lock[_pid] -> break
 	od
 }
 
 /* A row leaves its table, so statements that wait for it will skip it. */
-inline leave(id) {
+inline leaveTable(id) {
 	for (n : 0 .. SESSIONS - 1) {
-		sees[n] = sees[n] & ~SET(id)
+		to_lock[n] = to_lock[n] & ~SET(id)
 	}
 }
 
 inline rollback() {
-	held = held & ~mine;
-	mine = 0
+	all_locks = all_locks & ~own_locks;
+	own_locks = 0
 }
 
 inline commit() {
 	rollback();		/* of the locks */
-	soft = 0;		/* a flush also writes all earlier commits */
-	tell();
+	unflushed = 0;		/* a flush also writes all earlier commits */
+	printState();
 	invariants()
 }
 
-/* above = the parents of some jobs */
+/* found_parents = the parents of some jobs */
 inline parentsOf(ids) {
-	above = 0;
+	found_parents = 0;
 	for (i : 1 .. JOBS) {
-		above = above | ((ids) & SET(i) -> SET(PARENT(i)) & ALL : 0)
+		found_parents = found_parents | ((ids) & SET(i) -> SET(PARENT(i)) & ALL : 0)
 	}
 }
 
-/* The gate: the condition under which a finalizer may run. */
+/* The condition under which a finalizer may run. */
 #define TOLERATED(id) (job[id].dead == 0 || job[id].on_dead == Proceed)
-#define GATE(id) (job[id].sealed && !job[id].closing && job[id].pending == 0 && TOLERATED(id))
+#define CAN_FINALIZE(id) (job[id].sealed && !job[id].closing && job[id].pending == 0 && TOLERATED(id))
 
 /* docs/internals.md, Invariants, by their numbers there. */
 inline invariants() {
@@ -124,7 +124,7 @@ inline invariants() {
 		:: jobs & SET(i) ->
 			assert((job[i].state == Running) == (job[i].worker_id != 0));	/* 6 */
 			if
-			:: job[i].state == Waiting -> assert(!GATE(i))			/* 3 */
+			:: job[i].state == Waiting -> assert(!CAN_FINALIZE(i))			/* 3 */
 			:: else -> assert(n == 0 && TOLERATED(i))			/* 2 */
 			fi
 		:: else
@@ -134,7 +134,7 @@ inline invariants() {
 }
 
 /* Prints the state after a commit, for a trail. */
-inline tell() {
+inline printState() {
 	for (i : 1 .. JOBS) {
 		if
 		:: jobs & SET(i) ->
@@ -145,7 +145,7 @@ inline tell() {
 			:: else
 			fi;
 			if
-			:: job[i].closing -> printf(" closing %e", job[i].closing)
+			:: job[i].closing -> printf(" terminating %e", job[i].closing)
 			:: else
 			fi
 		:: dead_jobs & SET(i) -> printf("	%d dead letter", i)

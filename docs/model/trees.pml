@@ -25,20 +25,20 @@
 #define ROOT(id) 1
 #define FINALIZERS (SET(1) | SET(2))
 
-#elif defined(SPROUT)		/*  1 ── 2, 3 , and 2 fans out: 2 ── 4  */
+#elif defined(FAN_OUT)		/*  1 ── 2, 3 , and 2 fans out: 2 ── 4  */
 #define JOBS 4
 #define PARENT(id) ((id) == 4 -> 2 : ((id) > 1 -> 1 : 0))
 #define ROOT(id) 1
 #define FINALIZERS SET(1)
-#define SPROUTS SET(4)
+#define FAN_OUT_CHILDREN SET(4)
 
-#elif defined(TWINS)		/*  1 ── 2, 3  and  4 ── 5, 6 , two trees that are settled together */
+#elif defined(TWO_TREES)		/*  1 ── 2, 3  and  4 ── 5, 6 , two trees that are settled together */
 #define JOBS 6
 #define PARENT(id) ((id) == 2 || (id) == 3 -> 1 : ((id) > 4 -> 4 : 0))
 #define ROOT(id) ((id) < 4 -> 1 : 4)
 #define FINALIZERS (SET(1) | SET(4))
 
-#elif defined(STUMPS)		/*  1  and  2 ── 3  */
+#elif defined(TWO_ROOTS)		/*  1  and  2 ── 3  */
 #define JOBS 3
 #define PARENT(id) ((id) == 3 -> 2 : 0)
 #define ROOT(id) ((id) == 3 -> 2 : (id))
@@ -51,7 +51,7 @@
 #define SET(id) (1 << (id))
 #define ALL (SET(JOBS + 1) - SET(1))
 
-#ifndef SPROUTS			/* the jobs that a fan-out creates; SPROUTER is the job that fans out */
-#define SPROUTS 0
+#ifndef FAN_OUT_CHILDREN			/* the jobs that a fan-out creates; FAN_OUT_PARENT is the job that fans out */
+#define FAN_OUT_CHILDREN 0
 #endif
-#define SPROUTER 2
+#define FAN_OUT_PARENT 2

@@ -1,2 +1,6 @@
-// Package attempt holds what a running job reads and writes: steps, progress and the results of its children.
+// Package attempt holds what a running job reads and writes under its claim.
+//
+//   - steps.go: once-only steps (docs/internals/settle.md, Steps)
+//   - progress.go: progress and checkpoints
+//   - results.go: the results and dead children that a finalizer reads
 package attempt

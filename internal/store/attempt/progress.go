@@ -12,14 +12,16 @@ import (
 // SaveProgress records a running job's progress, 0 to 1, and a checkpoint for its next attempt, as JSON; a
 // nil checkpoint keeps the previous one. It returns false, and changes nothing, if the worker no longer has
 // the claim. Locks: the job's row, by jobs_pkey.
-func SaveProgress(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, fraction float64, checkpoint []byte) (bool, error) {
-	held := false
+func SaveProgress(
+	ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, fraction float64, checkpoint []byte,
+) (bool, error) {
+	valid := false
 	save := func(checkpoint string) error {
 		return db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts}, pgdb.Step{
 			SQL: db.SQL(`
 				UPDATE {s}.jobs SET progress = $4::real, checkpoint = coalesce($5::text::json, checkpoint)
 				WHERE id = $1::bigint AND claim_seq = $2::bigint AND worker_id = $3::bigint RETURNING true`),
-			Args: []any{int64(f.ID), f.Seq, int64(worker), fraction, pgdb.OrNull(checkpoint)}, Rows: pgdb.ScanFound(&held),
+			Args: []any{int64(f.ID), f.Seq, int64(worker), fraction, pgdb.OrNull(checkpoint)}, Rows: pgdb.ScanFound(&valid),
 		})
 	}
 	err := save(string(checkpoint))
@@ -29,5 +31,5 @@ func SaveProgress(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobs
 	if err != nil {
 		return false, fmt.Errorf("save the progress of job %d: %w", f.ID, err)
 	}
-	return held, nil
+	return valid, nil
 }

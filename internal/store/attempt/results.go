@@ -53,10 +53,10 @@ type ResultsPage struct {
 	Cut  bool // MaxBytes ended the page, and more results follow
 }
 
-// These statements read one page of results for each of many parents. Nested loops preserve the order of the queries
-// and of each page's rows.
 const (
-	resultsForSQL = `SELECT q.n, r.child_id, r.kind, r.child_key, r.value
+	// resultPagesSQL reads one page of results for each of many parents, using results_pkey. Nested loops preserve the
+	// order of the queries and of each page's rows.
+	resultPagesSQL = `SELECT q.n, r.child_id, r.kind, r.child_key, r.value
 		FROM unnest($1::bigint[], $2::bigint[], $3::integer[], $4::integer[]) WITH ORDINALITY AS q(parent, after, round, size, n)
 		CROSS JOIN LATERAL (
 			SELECT child_id, kind, coalesce(child_key, '') AS child_key, value FROM {s}.results
@@ -64,52 +64,53 @@ const (
 			ORDER BY child_id LIMIT q.size
 		) AS r`
 
-	// holdingSQL returns which claims are valid, using jobs_pkey. LIMIT keeps the planner from scanning all jobs.
-	holdingSQL = `SELECT q.n FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) WITH ORDINALITY AS q(id, seq, worker, n)
-		CROSS JOIN LATERAL (SELECT FROM {s}.jobs j WHERE j.id = q.id AND j.claim_seq = q.seq AND j.worker_id + 0 = q.worker LIMIT 1) AS held`
+	// validClaimsSQL returns which claims are valid, using jobs_pkey. LIMIT keeps the planner from scanning all jobs.
+	validClaimsSQL = `SELECT q.n FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) WITH ORDINALITY AS q(id, seq, worker, n)
+		CROSS JOIN LATERAL (
+			SELECT FROM {s}.jobs j WHERE j.id = q.id AND j.claim_seq = q.seq AND j.worker_id + 0 = q.worker LIMIT 1) AS valid`
 )
 
 // ResultsForClaims reads a page for each query, in one round trip. It takes no locks.
-func ResultsForClaims(ctx context.Context, db *pgdb.DB, questions ...ResultsQuery) ([]ResultsPage, error) {
-	n := len(questions)
+func ResultsForClaims(ctx context.Context, db *pgdb.DB, queries ...ResultsQuery) ([]ResultsPage, error) {
+	n := len(queries)
 	parents, after, seqs, workers := make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n)
 	rounds, limits := make([]int32, n), make([]int32, n)
-	for i, q := range questions {
+	for i, q := range queries {
 		parents[i], after[i], rounds[i], limits[i] = int64(q.Parent.ID), int64(q.After), int32(q.Round), int32(q.Limit)
 		seqs[i], workers[i] = q.Parent.Seq, int64(q.Worker)
 	}
 	var out []ResultsPage
 	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts}, pgdb.Step{
-		SQL: db.SQL(resultsForSQL), Args: []any{parents, after, rounds, limits},
+		SQL: db.SQL(resultPagesSQL), Args: []any{parents, after, rounds, limits},
 		Rows: func(rows pgx.Rows) error {
 			out = make([]ResultsPage, n)
 			sizes := make([]int, n)
-			var at int
+			var position int
 			var r ResultRow
-			_, err := pgx.ForEachRow(rows, []any{&at, &r.ChildID, &r.Kind, &r.Key, &r.Value}, func() error {
-				if most := questions[at-1].MaxBytes; most > 0 && sizes[at-1] >= most {
-					out[at-1].Cut = true
+			_, err := pgx.ForEachRow(rows, []any{&position, &r.ChildID, &r.Kind, &r.Key, &r.Value}, func() error {
+				if maxBytes := queries[position-1].MaxBytes; maxBytes > 0 && sizes[position-1] >= maxBytes {
+					out[position-1].Cut = true
 					return nil
 				}
-				out[at-1].Rows = append(out[at-1].Rows, r)
-				sizes[at-1] += len(r.Value)
+				out[position-1].Rows = append(out[position-1].Rows, r)
+				sizes[position-1] += len(r.Value)
 				return nil
 			})
 			return err
 		},
 	}, pgdb.Step{
-		SQL: db.SQL(holdingSQL), Args: []any{parents, seqs, workers}, // last, so a valid claim means no result is gone
+		SQL: db.SQL(validClaimsSQL), Args: []any{parents, seqs, workers}, // last, so a valid claim means no result is gone
 		Rows: func(rows pgx.Rows) error {
-			var at int
-			_, err := pgx.ForEachRow(rows, []any{&at}, func() error {
-				out[at-1].Held = true
+			var position int
+			_, err := pgx.ForEachRow(rows, []any{&position}, func() error {
+				out[position-1].Held = true
 				return nil
 			})
 			return err
 		},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read results of %d jobs, the first with id %d: %w", n, questions[0].Parent.ID, err)
+		return nil, fmt.Errorf("read results of %d jobs, the first with id %d: %w", n, queries[0].Parent.ID, err)
 	}
 	return out, nil
 }
@@ -140,28 +141,20 @@ func DeadChildren(ctx context.Context, db *pgdb.DB, root, parent, after tree.ID,
 	return page, nil
 }
 
-// DeadChildrenForClaim is [DeadChildren] for a claim's handler, limited to one round unless round is 0. held is false
-// if the claim is stale, in which case dead children may have been restored.
-func DeadChildrenForClaim(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, root tree.ID, round int, after tree.ID, limit int) (page []DeadChild, held bool, err error) {
-	page, held, err = readHeld[DeadChild](ctx, db, worker, f, deadChildrenSQL, int64(root), int64(f.ID), int64(after), int32(limit), int32(round))
+// DeadChildrenForClaim is [DeadChildren] for a claim's handler, limited to one round unless round is 0. It checks the
+// claim afterwards, in the same round trip. If valid is false, dead children may have been restored.
+func DeadChildrenForClaim(
+	ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, root tree.ID, round int, after tree.ID, limit int,
+) (page []DeadChild, valid bool, err error) {
+	err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, pgdb.Step{
+		SQL: db.SQL(deadChildrenSQL), Args: []any{int64(root), int64(f.ID), int64(after), int32(limit), int32(round)},
+		Rows: pgdb.ScanRows(&page, pgx.RowToStructByName[DeadChild]),
+	}, pgdb.Step{
+		SQL: db.SQL(validClaimsSQL), Args: []any{[]int64{int64(f.ID)}, []int64{f.Seq}, []int64{int64(worker)}},
+		Rows: pgdb.ScanFound(&valid),
+	})
 	if err != nil {
 		return nil, false, fmt.Errorf("read dead children of job %d: %w", f.ID, err)
 	}
-	return page, held, nil
-}
-
-// holdsSQL returns a row if a claim is valid. It uses jobs_pkey and takes no locks.
-const holdsSQL = `SELECT true FROM {s}.jobs WHERE id = $1::bigint AND claim_seq = $2::bigint AND worker_id + 0 = $3::bigint`
-
-// readHeld is [pgdb.QueryStructs] followed, in the same round trip, by a check of the claim. If the claim is still valid, none
-// of its job's data was removed meanwhile.
-func readHeld[T any](ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, text string, args ...any) (out []T, held bool, err error) {
-	err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts},
-		pgdb.Step{SQL: db.SQL(text), Args: args, Rows: pgdb.ScanRows(&out, pgx.RowToStructByName[T])},
-		pgdb.Step{SQL: db.SQL(holdsSQL), Args: []any{int64(f.ID), f.Seq, int64(worker)}, Rows: func(rows pgx.Rows) error {
-			held = rows.Next()
-			rows.Close()
-			return rows.Err()
-		}})
-	return out, held, err
+	return page, valid, nil
 }

@@ -10,9 +10,8 @@ import (
 func TestGoldenSQLIsCurrent(t *testing.T) {
 	t.Parallel()
 	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
-		"results":       resultsForSQL,
-		"holding":       holdingSQL,
+		"results":       resultPagesSQL,
+		"valid_claims":  validClaimsSQL,
 		"dead_children": deadChildrenSQL,
-		"holds":         holdsSQL,
 	})
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Directive tells a worker what to do about a job that it has claimed.
+// Directive says what a worker is to do about a job that it has claimed.
 type Directive struct {
 	jobsql.Fence
 	// Held means that the job must be returned to its queue unless it has already started.
 	Held bool
 	// Closing, if not empty, means that the job must stop. It holds the outcome: "cancelled" or a [tree.Reason].
 	Closing string
-	Actor   string // who requested it; "": the engine itself
-	Why     string
+	Actor   string // the requester; "": the engine itself
+	Why     string // the reason
 }
 
 // directivesSQL looks up each claim in jobs_pkey. It avoids jobs_running, which keeps an entry for every job the worker
@@ -34,28 +34,30 @@ LEFT JOIN LATERAL (
 	WHERE j.id = ANY (ARRAY[u.id]) AND j.claim_seq = u.seq AND j.worker_id + 0 = $1::bigint) j ON true
 WHERE j.id IS NULL OR j.held OR j.closing IS NOT NULL`
 
-// directivesWithin is how long Directives waits for a connection of the pool.
-const directivesWithin = 100 * time.Millisecond
+// directivesPoolWait is how long Directives waits for a connection of the pool.
+const directivesPoolWait = 100 * time.Millisecond
 
 // Directives returns the holds and stop requests for a worker's claims, and the claims that are gone: settled, rescued,
 // or waiting again after a restore. It takes no locks. It waits only briefly for the pool before opening its own
 // connection, because the handlers that occupy the pool may be the ones to stop.
-func Directives(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, claims []jobsql.Fence) (told []Directive, gone []jobsql.Fence, err error) {
+func Directives(
+	ctx context.Context, db *pgdb.DB, worker tree.WorkerID, claims []jobsql.Fence,
+) (directives []Directive, gone []jobsql.Fence, err error) {
 	ids, seqs := make([]int64, len(claims)), make([]int64, len(claims))
 	for i, f := range claims {
 		ids[i], seqs[i] = int64(f.ID), f.Seq
 	}
-	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.NoRetry, PoolWait: directivesWithin}, pgdb.Step{
+	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.NoRetry, PoolWait: directivesPoolWait}, pgdb.Step{
 		SQL: db.SQL(directivesSQL), Args: []any{int64(worker), ids, seqs},
 		Rows: func(rows pgx.Rows) error {
-			told, gone = nil, nil
-			var t Directive
+			directives, gone = nil, nil
+			var d Directive
 			var lost bool
-			_, err := pgx.ForEachRow(rows, []any{&t.ID, &t.Seq, &lost, &t.Held, &t.Closing, &t.Actor, &t.Why}, func() error {
+			_, err := pgx.ForEachRow(rows, []any{&d.ID, &d.Seq, &lost, &d.Held, &d.Closing, &d.Actor, &d.Why}, func() error {
 				if lost {
-					gone = append(gone, t.Fence)
+					gone = append(gone, d.Fence)
 				} else {
-					told = append(told, t)
+					directives = append(directives, d)
 				}
 				return nil
 			})
@@ -65,5 +67,5 @@ func Directives(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, claims [
 	if err != nil {
 		return nil, nil, fmt.Errorf("read stop requests and holds of worker %d: %w", worker, err)
 	}
-	return told, gone, nil
+	return directives, gone, nil
 }

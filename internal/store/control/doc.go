@@ -1,2 +1,14 @@
-// Package control changes live jobs and trees on request: cancel, dead-letter, hold, release, run now and priority.
+// Package control changes live jobs and trees on request: cancel, dead-letter, hold, release, run now and priority. It
+// also terminates jobs that are overdue or whose tree has failed. See docs/internals/settle.md, Termination.
+//
+// A job is terminating while its column jobs.closing is set. Released names say "closing" for that, and "sweep" for the
+// cascade that carries a termination through a tree.
+//
+//   - scope.go: the jobs that an operation applies to
+//   - update.go: hold, release, run now and priority
+//   - cancel.go: terminations that a user starts
+//   - overdue.go: terminations that a reaper starts or resumes
+//   - cascade.go: choosing the jobs to terminate next
+//   - terminate.go and terminate_sql.go: the transaction that terminates them
+//   - directives.go: how workers learn of holds and stop requests
 package control

@@ -49,18 +49,6 @@ func (e *NotLiveError) Error() string {
 	return fmt.Sprintf("coppice: there is no job %d, or its history was not kept", e.ID)
 }
 
-// notLive returns the error for a job that is not live, including its state.
-func notLive(ctx context.Context, db *pgdb.DB, id tree.ID) error {
-	job, err := jobsql.ReadJob(ctx, db, id)
-	switch {
-	case errors.Is(err, jobsql.ErrNotFound):
-		return &NotLiveError{ID: id}
-	case err != nil:
-		return err
-	}
-	return &NotLiveError{ID: id, State: job.State}
-}
-
 // ScopeCounts counts the live jobs that an operation would affect.
 type ScopeCounts struct {
 	RootID    tree.ID `json:"root_id"`
@@ -75,15 +63,16 @@ type ScopeCounts struct {
 // CountScope counts the jobs that an operation with this scope would affect now. It reads each of them, using jobs_tree and
 // jobs_pkey, and takes no locks. Errors: [*NotLiveError].
 func CountScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (ScopeCounts, error) {
-	out, err := reached(ctx, db, id, scope)
+	root, err := scopeRoot(ctx, db, id, scope)
+	out := ScopeCounts{RootID: root}
 	if err != nil {
 		return out, err
 	}
 	err = db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
-		SQL:  db.SQL(`SELECT state, held, count(*) FROM (` + scopeSQL[scope] + `) AS reached GROUP BY state, held`),
-		Args: []any{int64(id), int64(out.RootID)},
+		SQL:  db.SQL(`SELECT state, held, count(*) FROM (` + scopeSQL[scope] + `) AS in_scope GROUP BY state, held`),
+		Args: []any{int64(id), int64(root)},
 		Rows: func(rows pgx.Rows) error {
-			out = ScopeCounts{RootID: out.RootID}
+			out = ScopeCounts{RootID: root}
 			var state tree.State
 			var held bool
 			var n int
@@ -111,26 +100,65 @@ func CountScope(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (Scop
 		return out, fmt.Errorf("count jobs: %w", err)
 	}
 	if out.Jobs == 0 {
-		return out, &NotLiveError{ID: out.RootID, Tree: true}
+		return out, &NotLiveError{ID: root, Tree: true}
 	}
 	return out, nil
 }
 
-// reached checks the scope and finds the tree.
-func reached(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (out ScopeCounts, err error) {
-	if err = scope.check(); err != nil {
-		return out, err
+// scopeRoot checks the scope and finds the job's tree. Errors: *NotLiveError.
+func scopeRoot(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope) (tree.ID, error) {
+	if err := scope.check(); err != nil {
+		return 0, err
 	}
 	if scope == ScopeTree {
-		out.RootID, err = rootOf(ctx, db, id)
-		return out, err
+		return rootOf(ctx, db, id)
 	}
-	row, err := readLiveRow(ctx, db, id)
-	out.RootID = row.root
-	return out, err
+	job, err := readLiveJob(ctx, db, id)
+	return job.root, err
 }
 
-// scopeSQL lists the live jobs of a scope: $1 is the job, $2 its tree. By jobs_pkey and jobs_tree.
+// rootOf finds the tree of a job in any state.
+func rootOf(ctx context.Context, db *pgdb.DB, id tree.ID) (tree.ID, error) {
+	job, err := jobsql.ReadJob(ctx, db, id)
+	switch {
+	case errors.Is(err, jobsql.ErrNotFound):
+		return id, &NotLiveError{ID: id}
+	case err != nil:
+		return 0, err
+	}
+	return job.RootID, nil
+}
+
+// liveJob holds what an operation on a job needs to know first.
+type liveJob struct {
+	root        tree.ID
+	pending     int
+	terminating bool
+}
+
+// readLiveJob uses jobs_pkey and takes no lock. Errors: *NotLiveError.
+func readLiveJob(ctx context.Context, db *pgdb.DB, id tree.ID) (job liveJob, err error) {
+	err = db.Batch(ctx, pgdb.TxOptions{Reset: func() { job = liveJob{} }}, pgdb.Step{
+		SQL:  db.SQL(`SELECT root_id, pending, closing IS NOT NULL FROM {s}.jobs WHERE id = $1::bigint`),
+		Args: []any{int64(id)}, Rows: pgdb.ScanRow(&job.root, &job.pending, &job.terminating),
+	})
+	if err != nil {
+		return liveJob{}, fmt.Errorf("read job %d: %w", id, err)
+	}
+	if job.root != 0 {
+		return job, nil
+	}
+	ended, err := jobsql.ReadJob(ctx, db, id)
+	switch {
+	case errors.Is(err, jobsql.ErrNotFound):
+		return job, &NotLiveError{ID: id}
+	case err != nil:
+		return job, err
+	}
+	return job, &NotLiveError{ID: id, State: ended.State}
+}
+
+// scopeSQL lists the live jobs of a scope: $1 is the job, $2 its tree. It uses jobs_pkey and jobs_tree.
 var scopeSQL = map[Scope]string{
 	ScopeJob: `SELECT id, state, held, hold_below, priority, run_at FROM {s}.jobs WHERE id = $1::bigint AND $2::bigint IS NOT NULL`,
 	ScopeBranch: `WITH RECURSIVE branch AS (

@@ -20,7 +20,7 @@ type FanOutResult struct {
 	// Lost is set if nothing was written because the worker no longer has the claim.
 	Lost bool
 	// Stopped is set if nothing was written because the job was asked to stop or is in a once-only step. Settle it as
-	// [settle.EndStopped].
+	// [settle.Stopped].
 	Stopped bool
 	// Made is how many children were inserted.
 	Made int

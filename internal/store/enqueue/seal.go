@@ -11,7 +11,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -30,9 +29,9 @@ RETURNING CASE WHEN p.state = 'waiting' THEN '' ELSE p.queue END, CASE WHEN p.cl
 
 // SealResult is the result of a seal.
 type SealResult struct {
-	Changed      bool // it was open
-	GivesUp      bool // more of its children had died than it tolerates
-	settle.Swept      // the jobs that ended as a result
+	Changed       bool // it was open
+	GivesUp       bool // more of its children had died than it tolerates
+	control.Swept      // the jobs that ended as a result
 }
 
 // Seal declares that an open job gets no more children. It becomes ready once its children have settled; if they

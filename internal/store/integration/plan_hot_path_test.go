@@ -33,8 +33,7 @@ func indexes() map[string][]string {
 		"reschedule":                {"jobs_pkey"},
 		"insert at once":            nil,
 		"results":                   {"results_pkey"},
-		"holds":                     {"jobs_pkey"},
-		"holding":                   {"jobs_pkey"},
+		"valid claims":              {"jobs_pkey"},
 		"dead children":             {"dead_jobs_tree"},
 	}
 }

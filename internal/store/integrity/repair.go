@@ -14,7 +14,6 @@ import (
 	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/retention"
-	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -147,7 +146,7 @@ func finishRepair(ctx context.Context, db *pgdb.DB) {
 	for after := tree.ID(0); ; {
 		roots, next, err := control.TerminatingTrees(ctx, db, after, 1_000)
 		for _, root := range roots {
-			_ = control.SweepTree(ctx, db, root, &settle.Tally{})
+			_ = control.CascadeWaiting(ctx, db, root)
 		}
 		if after = next; err != nil || next == 0 {
 			return

@@ -162,7 +162,7 @@ func (t *trial) register(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return t.execOne(ctx, lease.HeartbeatSQL, int64(t.worker), time.Minute.Milliseconds(), false, lease.CircuitsText(nil), born)
+	return t.execOne(ctx, lease.HeartbeatSQL, int64(t.worker), time.Minute.Milliseconds(), false, nil, born)
 }
 
 func (t *trial) claim(ctx context.Context, want int) error {
@@ -177,27 +177,23 @@ func (t *trial) claim(ctx context.Context, want int) error {
 	return expect("claimed", len(t.claims), want)
 }
 
-// settle sends the statements of [settle.settleByID] for one job.
+// settle writes the outcome of one job.
 func (t *trial) settle(ctx context.Context, c claim.Claim, end settle.Kind) error {
-	e := &settle.Outcome{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: end, Keep: true}
-	batch, done := []*settle.Outcome{e}, settle.NewSettleReader(1)
-	write := pgdb.Step{Rows: done.Read}
-	switch end {
-	case settle.Completed:
-		e.Result = []byte(`{}`)
-		write.SQL, write.Args = t.db.SQL(settle.CompletionsByIDSQL.Of(batch)), settle.CompleteArgs(t.worker, batch)
-	case settle.Dead:
-		e.Reason, e.Outcome, e.Error = tree.ReasonFatal, tree.OutcomeError, "a trial failure"
-		write.SQL, write.Args = t.db.SQL(settle.DeadLetterSQL), settle.DeadLetterArgs(t.worker, batch)
-	default:
-		e.Outcome, e.Error = tree.OutcomeError, "a trial failure"
-		write.SQL, write.Args = t.db.SQL(settle.RescheduleSQL), settle.RescheduleArgs(t.worker, batch)
+	o := &settle.Outcome{Fence: c.Fence, ParentID: c.ParentID, Round: c.Round, Queue: c.Queue, End: end, Keep: true}
+	if end == settle.Completed {
+		o.Result = []byte(`{}`)
+	} else {
+		o.Reason, o.Outcome, o.Error = tree.ReasonFatal, tree.OutcomeError, "a trial failure"
 	}
-	rows, _ := settle.LockOrder(batch)
-	if err := t.send(ctx, pgdb.Step{SQL: t.db.SQL(settle.LockSQL), Args: []any{rows}}, write); err != nil {
+	batch := []*settle.Outcome{o}
+	if err := settle.LockTx(ctx, t.db, t.tx, batch); err != nil {
 		return err
 	}
-	return expect("settled", len(done.Found), 1)
+	result, err := settle.WriteTx(ctx, t.db, t.tx, t.worker, batch)
+	if err != nil {
+		return err
+	}
+	return expect("settled", len(batch)-len(result.Lost), 1)
 }
 
 func (t *trial) deadLetter(ctx context.Context) error {

@@ -22,8 +22,8 @@ const (
 
 // CircuitReport is what a worker reports about one of its circuits that is not closed.
 type CircuitReport struct {
-	Name   string        // the kind, and the key if there is one
-	State  CircuitState  //
+	Name   string // the kind, and the key if there is one
+	State  CircuitState
 	For    time.Duration // CircuitOpen: time until a probe may run
 	Queues []string      // the affected queues
 	Error  string        // of the newest failure
@@ -38,7 +38,8 @@ type circuitJSON struct {
 	Error  string       `json:"error"`
 }
 
-func CircuitsText(all []CircuitReport) *string {
+// encodeCircuits returns the value of workers.circuits.
+func encodeCircuits(all []CircuitReport) *string {
 	if len(all) == 0 {
 		return nil
 	}
@@ -67,8 +68,10 @@ type CircuitRow struct {
 // one row per process. The error may come from a job in any of the circuit's queues.
 var CircuitsSQL = `
 	SELECT u.queue, c.name, CASE WHEN bool_or(c.state = 'open') THEN 'open' ELSE 'half_open' END AS state,
-		coalesce(min(greatest((c.for_ms * 1000000 - extract(epoch FROM now() - w.beat_at) * 1000000000)::bigint, 0)) FILTER (WHERE c.state = 'open'), 0) AS in_ns,
-		count(*) AS workers, max(CASE WHEN {redact} AND EXISTS (SELECT FROM {s}.queues h WHERE h.hidden AND h.name = ANY (c.queues)) THEN '` + jobsql.Hidden + `' ELSE c.error END) AS error
+		coalesce(min(greatest((c.for_ms * 1000000 - extract(epoch FROM now() - w.beat_at) * 1000000000)::bigint, 0))
+			FILTER (WHERE c.state = 'open'), 0) AS in_ns,
+		count(*) AS workers, max(CASE WHEN {redact} AND EXISTS (SELECT FROM {s}.queues h WHERE h.hidden AND h.name = ANY (c.queues))
+			THEN '` + jobsql.Hidden + `' ELSE c.error END) AS error
 	FROM {s}.workers w
 	CROSS JOIN LATERAL json_to_recordset(w.circuits) AS c(name text, state text, for_ms bigint, queues text[], error text)
 	CROSS JOIN LATERAL unnest(c.queues) AS u(queue)

@@ -1,4 +1,4 @@
 package lease
 
-// RowlessRest is how many rescues skip a search for workers without a row that was cancelled.
-const RowlessRest = rowlessRest
+// UnregisteredSkips is how many rescues skip the search for workers without a row after it was cancelled.
+const UnregisteredSkips = unregisteredSkips

@@ -29,60 +29,25 @@ func (e *NotRunningError) Error() string {
 // cancelled within a heartbeat. A job that was asked to stop ends as requested.
 //
 // Locks: as Rescue, without the worker's row. Errors: [*NotRunningError], [*control.NotLiveError].
-func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (RescueResult, error) {
-	var out RescueResult
+func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (out RescueResult, err error) {
 	if err := by.Check(); err != nil {
 		return out, err
 	}
-	var worker, root int64
-	take := func(tx pgx.Tx) error {
-		out, worker = RescueResult{}, 0
-		err := tx.QueryRow(ctx, db.SQL(`SELECT worker_id, root_id FROM {s}.jobs WHERE id = $1::bigint AND state = 'running'`), int64(id)).Scan(&worker, &root)
-		if errors.Is(err, pgx.ErrNoRows) {
-			return nil
-		}
-		if err != nil {
+	var worker tree.WorkerID
+	for err = pgdb.ErrTreeChanged; errors.Is(err, pgdb.ErrTreeChanged); { // the outcome changed before the job was locked
+		err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) (err error) {
+			out, worker, err = rescueJobTx(ctx, db, tx, id, by)
 			return err
-		}
-		rows, err := tx.Query(ctx, db.SQL(`SELECT `+lostColumns+` FROM {s}.jobs WHERE id = $1::bigint`), int64(id))
-		if err != nil {
-			return err
-		}
-		held, err := pgx.CollectRows(rows, lost(tree.WorkerID(worker), true)) // determines whether to lock the parent
-		if err != nil || len(held) == 0 {
-			return err
-		}
-		endings, err := lostBy(ctx, db, tx, tree.WorkerID(worker), held, true)
-		if err != nil || len(endings) == 0 {
-			return err
-		}
-		if e := endings[0]; e.Outcome == tree.OutcomeLost {
-			e.Error = fmt.Sprintf("%s took it from worker %d", by.Actor, worker)
-			if by.Reason != "" {
-				e.Error += ": " + by.Reason
-			}
-			e.Error = tree.CleanText(e.Error, tree.MaxErrorBytes)
-		}
-		if err := settleLost(ctx, db, tx, tree.WorkerID(worker), endings, &out); err != nil {
-			return err
-		}
-		_, err = tx.Exec(ctx, db.SQL(`INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
-			VALUES ($1::bigint, $2::bigint, 'rescue', $3::text, $4::text, $5::text, json_build_object('worker', $6::bigint))`),
-			root, int64(id), endings[0].Queue, by.Actor, pgdb.OrNull(by.Reason), worker)
-		return err
-	}
-	err := pgdb.ErrTreeChanged
-	for errors.Is(err, pgdb.ErrTreeChanged) { // the outcome changed before the job was locked
-		err = db.Transact(ctx, pgdb.TxOptions{}, take)
+		})
 	}
 	if err != nil {
 		return RescueResult{}, fmt.Errorf("rescue job %d: %w", id, err)
 	}
-	if out.Retried+out.DeadLettered+out.Stopped > 0 {
-		notify.Directives(ctx, db, []tree.WorkerID{tree.WorkerID(worker)})
+	if out.jobs() > 0 {
+		notify.Directives(ctx, db, []tree.WorkerID{worker})
 		for _, root := range out.Closing { // a reaper finishes whatever is left
-			swept, _ := control.Cascade(ctx, db, root)
-			out.Woken, out.Ended = pgdb.Union(out.Woken, swept.Woken), append(out.Ended, swept.Ended...)
+			cascaded, _ := control.Cascade(ctx, db, root)
+			out.add(RescueResult{Woken: cascaded.Woken, Ended: cascaded.Ended})
 		}
 		return out, nil
 	}
@@ -96,4 +61,45 @@ func RescueJob(ctx context.Context, db *pgdb.DB, id tree.ID, by jobsql.By) (Resc
 		return out, &NotRunningError{ID: id, State: job.State}
 	}
 	return out, &control.NotLiveError{ID: id, State: job.State}
+}
+
+// rescueJobTx rescues a job if it is running, using jobs_pkey, and returns the worker that it was taken from.
+func rescueJobTx(
+	ctx context.Context, db *pgdb.DB, tx pgx.Tx, id tree.ID, by jobsql.By,
+) (out RescueResult, worker tree.WorkerID, err error) {
+	var root int64
+	err = tx.QueryRow(ctx, db.SQL(`SELECT worker_id, root_id FROM {s}.jobs WHERE id = $1::bigint AND state = 'running'`),
+		int64(id)).Scan(&worker, &root)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return out, 0, nil
+	}
+	if err != nil {
+		return out, 0, err
+	}
+	rows, err := tx.Query(ctx, db.SQL(`SELECT `+lostColumns+` FROM {s}.jobs WHERE id = $1::bigint`), int64(id))
+	if err != nil {
+		return out, 0, err
+	}
+	outcomes, err := pgx.CollectRows(rows, rowToLostOutcome(worker, true))
+	if err == nil {
+		outcomes, err = lockLost(ctx, db, tx, worker, outcomes, true)
+	}
+	if err != nil || len(outcomes) == 0 {
+		return out, 0, err
+	}
+	o := outcomes[0]
+	if o.Outcome == tree.OutcomeLost {
+		o.Error = fmt.Sprintf("%s took it from worker %d", by.Actor, worker)
+		if by.Reason != "" {
+			o.Error += ": " + by.Reason
+		}
+		o.Error = tree.CleanText(o.Error, tree.MaxErrorBytes)
+	}
+	if out, err = writeLost(ctx, db, tx, worker, outcomes); err != nil {
+		return out, 0, err
+	}
+	_, err = tx.Exec(ctx, db.SQL(`INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
+		VALUES ($1::bigint, $2::bigint, 'rescue', $3::text, $4::text, $5::text, json_build_object('worker', $6::bigint))`),
+		root, int64(id), o.Queue, by.Actor, pgdb.OrNull(by.Reason), int64(worker))
+	return out, worker, err
 }

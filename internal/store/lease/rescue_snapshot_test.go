@@ -2,7 +2,9 @@ package lease_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,7 +37,7 @@ func TestWorkersWithoutARowAreFoundBeforeBetweenAndAfterTheOthers(t *testing.T) 
 	require.Equal(t, []tree.State{tree.Ready, tree.Running, tree.Ready, tree.Ready, tree.Running, tree.Ready}, k.States(jobs...))
 }
 
-func TestASlowSearchForWorkersWithoutARowDelaysOnlyThem(t *testing.T) {
+func TestSlowSearchForWorkersWithoutARowDelaysOnlyThem(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
@@ -44,13 +46,13 @@ func TestASlowSearchForWorkersWithoutARowDelaysOnlyThem(t *testing.T) {
 	k.Exec(`DELETE FROM coppice.workers WHERE id = $1`, int64(workers[1]))
 	slow := true
 	s := k.WithInterceptor(func(name string, _ []any) string {
-		if name == "rowless" && slow {
+		if name == "unregistered workers" && slow {
 			slow = false
 			return `SELECT pg_sleep(600)`
 		}
 		return ""
 	})
-	for range 1 + lease.RowlessRest {
+	for range 1 + lease.UnregisteredSkips {
 		_, err := s.Rescue(t.Context(), 10)
 		require.NoError(t, err)
 		require.Equal(t, []tree.State{tree.Ready, tree.Running}, k.States(jobs...))
@@ -60,111 +62,118 @@ func TestASlowSearchForWorkersWithoutARowDelaysOnlyThem(t *testing.T) {
 	k.RequireState(tree.Ready, jobs...)
 }
 
-// The ids from 3 to 4 million stand for dead entries, of which one statement can pass 100,000.
-func TestAWorkersJobsAreFoundAndRescuedBehindManyDeadEntries(t *testing.T) {
+func TestSlowSearchesForAWorkersJobsOutlastTheStatementTimeout(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	w, other := k.Worker(), k.Worker()
-	var jobs []tree.ID
-	for _, id := range []int64{1, 1 << 18, 3_500_000, 1<<40 - 1<<18, 1<<40 - 1, 1 << 40} {
-		k.Exec(`SELECT setval('coppice.job_ids', $1, false)`, id)
-		k.MustInsert(tree.New(storetest.Task{}))
-		holder := w
-		if id == 1<<40-1 {
-			holder = other
-		}
-		if c := k.MustClaim(holder, tree.DefaultQueue, 1)[0]; holder == w {
-			jobs = append(jobs, c.ID)
-		}
-	}
-	searches, most := 0, int64(100_000)
-	s := k.WithInterceptor(func(name string, args []any) string {
-		switch name {
-		case "held by":
-			return testdb.CutOff
-		case "claims of":
-			if searches++; searches == 1 {
-				return `SELECT pg_sleep(600)`
+	workers, jobs := busyWorkers(k, 1)
+	k.HoldSnapshot()
+	// Each search takes longer than both the statement_timeout and the first try. The writes must be back under the former.
+	k.Exec(`CREATE FUNCTION check_timeout() RETURNS trigger LANGUAGE plpgsql AS $$
+		BEGIN ASSERT current_setting('statement_timeout') = '1s'; RETURN new; END $$;
+		CREATE TRIGGER check_timeout BEFORE UPDATE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION check_timeout()`)
+	config := k.DB.Pool.Config()
+	config.ConnConfig.RuntimeParams["statement_timeout"] = "1s"
+	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
+		if name := storetest.StatementName(sql); name == "list claims" || name == "lost jobs" {
+			for i, arg := range args { // a replacement gets no parameters
+				sql = strings.ReplaceAll(sql, fmt.Sprint("$", i+1), fmt.Sprint(arg))
 			}
-			after, _ := args[1].(int64)
-			if upTo, _ := args[2].(int64); min(upTo, 4_000_000)-max(after, 3_000_000) > most {
-				return testdb.CutOff
-			}
+			return `SELECT s.* FROM (` + sql + `) s WHERE (SELECT true FROM pg_sleep(2.2))`
 		}
 		return ""
 	})
-	claims, err := s.ClaimsOf(t.Context(), w, storetest.Timeout)
+	s, _ := k.WithConfig(config)
+
+	claims, err := s.ClaimsOf(t.Context(), workers[0], storetest.Timeout)
 	require.NoError(t, err)
-	require.Len(t, claims, len(jobs))
-	for i, c := range claims {
-		require.Equal(t, jobs[i], c.ID)
-	}
-	require.Less(t, searches, 1_000)
+	require.Len(t, claims, 1)
+	require.Equal(t, jobs[0], claims[0].ID)
 
-	k.ExpireLease(w)
-	got, err := s.Rescue(t.Context(), 2)
-	require.ErrorContains(t, err, "the next pass continues")
-	require.True(t, store.IsServerAnswer(err), "it is no outage")
-	for passes := 1; err != nil; passes++ {
-		require.Less(t, passes, 10, "%v", err)
-		got, err = s.Rescue(t.Context(), 2)
-	}
-	require.Equal(t, [2]int{1, len(jobs)}, [2]int{got.Workers, got.Retried})
+	k.ExpireLease(workers[0])
+	got, err := s.Rescue(t.Context(), 10)
+	require.NoError(t, err)
+	require.Equal(t, [2]int{1, 1}, [2]int{got.Workers, got.Retried})
 	k.RequireState(tree.Ready, jobs...)
-	k.RequireState(tree.Running, 1<<40-1)
-
-	most = 0
-	_, err = s.ClaimsOf(t.Context(), other, storetest.Timeout)
-	require.True(t, store.IsStatementCancelled(err), "it gives up: %v", err)
 }
 
-func TestASlowSearchForOneWorkersJobsHoldsUpNoOtherRescue(t *testing.T) {
+func TestSlowSearchForOneWorkersJobsDelaysNoOtherRescue(t *testing.T) {
 	testspeed.Slow(t)
 	t.Parallel()
 	k := storetest.New(t)
-	k.Exec(`SELECT setval('coppice.job_ids', 1000000)`)
 	workers, jobs := busyWorkers(k, 2)
 	k.ExpireLease(workers[0])
 	k.ExpireLease(workers[1])
-	// The second worker's job also takes longer to rescue than a search may.
-	k.Exec(`CREATE FUNCTION dawdle() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(2.1); RETURN new; END $$;
-		CREATE TRIGGER dawdle BEFORE UPDATE ON coppice.jobs FOR EACH ROW EXECUTE FUNCTION dawdle()`)
+	var searched []any
 	s := k.WithInterceptor(func(name string, args []any) string {
-		switch {
-		case name == "held by" && args[0] == int64(workers[0]):
+		if name != "lost jobs" {
+			return ""
+		}
+		if searched = append(searched, args[0]); args[0] == int64(workers[0]) {
 			return `SELECT pg_sleep(600)`
-		case name == "claims of":
-			return testdb.CutOff
 		}
 		return ""
 	})
 	_, err := s.Rescue(t.Context(), 10)
-	require.ErrorContains(t, err, "the next pass continues")
+	require.ErrorContains(t, err, "the search for its jobs took too long")
+	require.True(t, store.IsServerAnswer(err), "it is not an outage")
 	require.Equal(t, []tree.State{tree.Running, tree.Ready}, k.States(jobs...))
+	require.Equal(t, []any{int64(workers[0]), int64(workers[1]), int64(workers[0])}, searched, "the long search comes last")
+
+	require.Equal(t, 1, k.MustRescue(10).Retried, "once the search is fast again")
 }
 
-func TestAJobClaimedDuringASlowSearchIsRescuedWithTheOthers(t *testing.T) {
+func TestSearchThatNeverFinishesDoesNotStarveOtherSlowSearches(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	workers, jobs := busyWorkers(k, 2)
+	k.ExpireLease(workers[0])
+	k.ExpireLease(workers[1])
+	var searches int // of the second worker, in this pass
+	s := k.WithInterceptor(func(name string, args []any) string {
+		if name != "lost jobs" {
+			return ""
+		}
+		if args[0] == int64(workers[1]) {
+			if searches++; searches > 1 {
+				return ""
+			}
+		}
+		return testdb.CutOff
+	})
+	for pass := 0; k.States(jobs...)[1] == tree.Running; pass++ {
+		require.Less(t, pass, 64)
+		searches = 0
+		_, err := s.Rescue(t.Context(), 10)
+		require.True(t, store.IsStatementCancelled(err), "%v", err)
+	}
+	_, err := k.WithInterceptor(func(name string, _ []any) string {
+		if name == "list claims" {
+			return testdb.CutOff
+		}
+		return ""
+	}).ClaimsOf(t.Context(), workers[0], storetest.Timeout)
+	require.True(t, store.IsStatementCancelled(err), "a listing of claims gives up too: %v", err)
+}
+
+func TestJobClaimedBetweenTwoSearchesIsRescuedWithTheOthers(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
 	workers, jobs := busyWorkers(k, 1)
 	w := workers[0]
 	jobs = append(jobs, k.MustInsert(tree.New(storetest.Task{}))...)
 	k.ExpireLease(w)
-	lists := 0
+	searches := 0
 	s := k.WithInterceptor(func(name string, _ []any) string {
 		switch name {
-		case "held by":
-			if lists++; lists == 1 {
+		case "lost jobs":
+			if searches++; searches == 1 {
 				return testdb.CutOff
 			}
-		case "claims of": // the worker wakes, claims in a range that has been searched, and dies
+		case "unregistered workers": // the worker wakes, claims and dies
 			k.Exec(`UPDATE coppice.workers SET beat_at = now(), expires_at = now() + interval '1 hour'`)
 			k.MustClaim(w, tree.DefaultQueue, 1)
 			k.ExpireLease(w)
-			return `SELECT 1::bigint, 0::bigint, 0::bigint, '', '', '', false`
-		case "rowless":
-			return testdb.CutOff
 		}
 		return ""
 	})
@@ -181,26 +190,26 @@ func TestPeriodicChecksSkipTheDeadEntriesOfALiveWorker(t *testing.T) {
 	k.HoldSnapshot()
 	k.Exec(`UPDATE coppice.jobs SET state = 'running', worker_id = $1`, int64(w))
 	k.Exec(`DELETE FROM coppice.jobs WHERE id <= 5000`)
-	s, scribe := k.WithRecorder()
+	s, recorder := k.WithRecorder()
 	pages := func() (sum int) {
-		for _, n := range k.PagesOf(scribe.Sent) {
+		for _, n := range k.PagesOf(recorder.Sent) {
 			sum += n
 		}
-		scribe.Sent = nil
+		recorder.Sent = nil
 		return sum
 	}
-	mine, err := s.ClaimsOf(t.Context(), w, storetest.Timeout)
+	claims, err := s.ClaimsOf(t.Context(), w, storetest.Timeout)
 	require.NoError(t, err)
-	require.Len(t, mine, 1)
+	require.Len(t, claims, 1)
 	require.Greater(t, pages(), 500, "a search of the worker's jobs")
 
-	stale, gone := mine[0], mine[0]
+	stale, gone := claims[0], claims[0]
 	stale.Seq--
 	gone.ID--
-	held, err := s.StillHeld(t.Context(), w, []store.Holding{gone, stale, mine[0]})
+	held, err := s.StillHeld(t.Context(), w, []store.Holding{gone, stale, claims[0]})
 	require.NoError(t, err)
-	require.Equal(t, mine, held)
-	held, err = s.StillHeld(t.Context(), w+1, mine)
+	require.Equal(t, claims, held)
+	held, err = s.StillHeld(t.Context(), w+1, claims)
 	require.NoError(t, err)
 	require.Empty(t, held)
 	require.Less(t, pages(), 50, "a lookup of claims")
@@ -215,24 +224,19 @@ func TestSearchesOfAWorkersJobsUseTheirIndexes(t *testing.T) {
 	k := storetest.NewSparse(t)
 	k.Exec(`ANALYZE coppice.jobs`) // while it is empty
 	workers, _ := busyWorkers(k, 1)
-	sent, lists := []storetest.Statement{{SQL: storetest.FixedPlan()}}, 0
+	sent := []storetest.Statement{{SQL: storetest.FixedPlan()}}
 	config := k.DB.Pool.Config()
 	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
 		name := storetest.StatementName(sql)
-		if slices.Contains([]string{"claims of", "still held", "held by", "held among", "rowless"}, name) {
+		if slices.Contains([]string{"list claims", "look up claims", "lost jobs", "unregistered workers"}, name) {
 			sent = append(sent, storetest.Statement{SQL: sql, Args: args})
-		}
-		if name == "held by" {
-			if lists++; lists == 1 {
-				return testdb.CutOff
-			}
 		}
 		return ""
 	})
 	s, _ := k.WithConfig(config)
-	mine, err := s.ClaimsOf(t.Context(), workers[0], storetest.Timeout)
+	claims, err := s.ClaimsOf(t.Context(), workers[0], storetest.Timeout)
 	require.NoError(t, err)
-	_, err = s.StillHeld(t.Context(), workers[0], mine)
+	_, err = s.StillHeld(t.Context(), workers[0], claims)
 	require.NoError(t, err)
 	k.ExpireLease(workers[0])
 	_, err = s.Rescue(t.Context(), 10)
@@ -243,7 +247,8 @@ func TestSearchesOfAWorkersJobsUseTheirIndexes(t *testing.T) {
 		for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
 			plans := k.MustExplain(sent, mode, true) // the subplans of a recursive part show only when it runs
 			for name, want := range map[string]string{
-				"claims of": "jobs_running", "held by": "jobs_running", "rowless": "jobs_running", "still held": "jobs_pkey", "held among": "jobs_pkey",
+				"list claims": "jobs_running", "lost jobs": "jobs_running", "unregistered workers": "jobs_running",
+				"look up claims": "jobs_pkey",
 			} {
 				var used []string
 				plans[name].Walk(func(n *storetest.Node) {

@@ -10,10 +10,9 @@ import (
 func TestGoldenSQLIsCurrent(t *testing.T) {
 	t.Parallel()
 	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
-		"rowless":    rowlessSQL,
-		"claims_of":  claimsOfSQL,
-		"held_by":    heldBySQL,
-		"held_among": heldAmongSQL,
-		"still_held": stillHeldSQL,
+		"unregistered_workers": unregisteredSQL,
+		"list_claims":          listClaimsSQL,
+		"lost_jobs":            lostJobsSQL,
+		"look_up_claims":       lookUpClaimsSQL,
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// HasHandlerSQL is true if a worker has the handler that jobs d need.
+// HasHandlerSQL is true for a row of workers that has the handler that jobs d need.
 const HasHandlerSQL = `d.kind = ANY (CASE WHEN d.finalizes THEN finalizes ELSE kinds END)`
 
 // Unhandled is a kind with ready jobs for which no live worker of their queue has a handler.
@@ -19,8 +19,8 @@ type Unhandled struct {
 	First     tree.ID `db:"first"`     // one of them
 }
 
-// unhandledLook is how many plain and keyed jobs are examined per queue. Unclaimed jobs collect at the front.
-const unhandledLook = 100
+// unhandledSample is how many plain and keyed jobs are examined per queue. Unclaimed jobs collect at the front.
+const unhandledSample = 100
 
 // unhandledSQL reads the front of each queue in jobs_ready and jobs_keyed, and scans workers (one row per process) for
 // each kind found. It takes no locks.
@@ -39,7 +39,7 @@ ORDER BY 1, 2, 3`
 // FindUnhandled lists the kinds at the front of these queues for which no live worker has a handler. It is cheap enough for
 // workers to call with their heartbeats; [store.Store.Unserved] examines all jobs.
 func FindUnhandled(ctx context.Context, db *pgdb.DB, queues []string) ([]Unhandled, error) {
-	out, err := pgdb.QueryStructs[Unhandled](ctx, db, unhandledSQL, queues, int32(unhandledLook))
+	out, err := pgdb.QueryStructs[Unhandled](ctx, db, unhandledSQL, queues, int32(unhandledSample))
 	if err != nil {
 		return nil, fmt.Errorf("list jobs without a handler: %w", err)
 	}

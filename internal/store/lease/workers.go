@@ -24,25 +24,26 @@ type WorkerInfo struct {
 	Lease     time.Duration // how long it may go without a heartbeat
 }
 
-// bornAt is a worker row's creation time in microseconds since 1970. As text, it would depend on the session's
+// createdAtSQL is a worker row's creation time in microseconds since 1970. As text, it would depend on the session's
 // DateStyle.
-const bornAt = `(extract(epoch FROM started_at) * 1000000)::bigint`
+const createdAtSQL = `(extract(epoch FROM started_at) * 1000000)::bigint`
 
 // Register creates a worker's row and lease, and any missing rows for its queues. It returns the worker's id, which
-// identifies one run of one process, and its creation time, for [Beat]. If the schema is recreated or restored, a
+// identifies one run of one process, and its creation time, for [Heartbeat]. If the schema is recreated or restored, a
 // live worker's id may be reused; the creation time tells the two apart.
-func Register(ctx context.Context, db *pgdb.DB, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
+func Register(ctx context.Context, db *pgdb.DB, w WorkerInfo) (id tree.WorkerID, createdAt int64, err error) {
 	err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) (err error) {
-		id, born, err = InsertWorker(ctx, db, tx, w)
+		id, createdAt, err = InsertWorker(ctx, db, tx, w)
 		return err
 	})
 	if err != nil {
 		return 0, 0, fmt.Errorf("register worker: %w", err)
 	}
-	return id, born, nil
+	return id, createdAt, nil
 }
 
-func InsertWorker(ctx context.Context, db *pgdb.DB, tx pgx.Tx, w WorkerInfo) (id tree.WorkerID, born int64, err error) {
+// InsertWorker is [Register] in the caller's transaction.
+func InsertWorker(ctx context.Context, db *pgdb.DB, tx pgx.Tx, w WorkerInfo) (id tree.WorkerID, createdAt int64, err error) {
 	if err := queues.Ensure(ctx, db, tx, w.Queues); err != nil {
 		return 0, 0, err
 	}
@@ -50,32 +51,34 @@ func InsertWorker(ctx context.Context, db *pgdb.DB, tx pgx.Tx, w WorkerInfo) (id
 		INSERT INTO {s}.workers (id, expires_at, pid, name, host, queues, kinds, finalizes)
 		VALUES (nextval({workers}), now() + $1::bigint * interval '1 millisecond', $2::integer, $3::text, $4::text,
 			$5::text[], coalesce($6::text[], '{}'), coalesce($7::text[], '{}'))
-		RETURNING id, `+bornAt),
-		pgdb.Millis(w.Lease), int32(w.PID), w.Name, w.Host, w.Queues, w.Kinds, w.Finalizes).Scan(&id, &born)
-	return id, born, err
+		RETURNING id, `+createdAtSQL),
+		pgdb.Millis(w.Lease), int32(w.PID), w.Name, w.Host, w.Queues, w.Kinds, w.Finalizes).Scan(&id, &createdAt)
+	return id, createdAt, err
 }
 
 // HeartbeatSQL renews one worker's lease, using workers_pkey.
-const HeartbeatSQL = `UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond', stopping = $3::boolean,
-		circuits = $4::text::json, outages = 0, outage_at = NULL
-	WHERE id = $1::bigint AND ` + bornAt + ` = $5::bigint`
+const HeartbeatSQL = `UPDATE {s}.workers SET beat_at = now(), expires_at = now() + $2::bigint * interval '1 millisecond',
+		stopping = $3::boolean, circuits = $4::text::json, outages = 0, outage_at = NULL
+	WHERE id = $1::bigint AND ` + createdAtSQL + ` = $5::bigint`
 
-// Heartbeat renews the lease of the worker with the id and born from [Register], and records its open and half-open
+// Heartbeat renews the lease of the worker with the id and createdAt from [Register], and records its open and half-open
 // circuits. It returns false if the row is gone or belongs to another worker, which means that its claims are lost. It
 // is one UPDATE, using workers_pkey, and locks only that row. If the pool has no free connection for a ninth of the
-// lease, Beat opens its own, so that handlers that occupy the pool cannot cost the worker its lease.
-func Heartbeat(ctx context.Context, db *pgdb.DB, id tree.WorkerID, born int64, lease time.Duration, stopping bool, circuits ...CircuitReport) (bool, error) {
+// lease, Heartbeat opens its own, so that handlers that occupy the pool cannot cost the worker its lease.
+func Heartbeat(
+	ctx context.Context, db *pgdb.DB, id tree.WorkerID, createdAt int64, lease time.Duration, stopping bool, circuits ...CircuitReport,
+) (bool, error) {
 	var tag pgconn.CommandTag
-	beat := func() error {
+	renew := func() error {
 		return db.WithConn(ctx, pgdb.TxOptions{PoolWait: max(lease/9, 1)}, func(conn *pgx.Conn) (err error) {
-			tag, err = conn.Exec(ctx, db.SQL(HeartbeatSQL), int64(id), pgdb.Millis(lease), stopping, CircuitsText(circuits), born)
+			tag, err = conn.Exec(ctx, db.SQL(HeartbeatSQL), int64(id), pgdb.Millis(lease), stopping, encodeCircuits(circuits), createdAt)
 			return err
 		})
 	}
-	err := beat()
+	err := renew()
 	if pgdb.IsUnencodable(err) {
 		circuits = asciiCircuits(circuits)
-		err = beat()
+		err = renew()
 	}
 	if err != nil {
 		return false, fmt.Errorf("renew lease: %w", err)
@@ -95,33 +98,4 @@ func Unregister(ctx context.Context, db *pgdb.DB, id tree.WorkerID) error {
 		return fmt.Errorf("unregister worker: %w", err)
 	}
 	return nil
-}
-
-// CountUnrescued counts workers whose lease expired over five minutes ago, or returns 0 if a rescue pass has begun in
-// that time. A reaper removes such workers within seconds, unless it had to skip some of their jobs. It scans the small
-// tables workers and passes, without locks.
-func CountUnrescued(ctx context.Context, db *pgdb.DB) (n int, err error) {
-	err = db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{
-		SQL: db.SQL(`SELECT count(*) FROM {s}.workers WHERE ` + leaseEnd + ` < now() - interval '5 minutes'
-		AND NOT EXISTS (SELECT FROM {s}.passes WHERE name = 'rescue' AND started_at > now() - interval '5 minutes')`),
-		Rows: pgdb.ScanValue(&n),
-	})
-	if err != nil {
-		return 0, fmt.Errorf("count dead workers: %w", err)
-	}
-	return n, nil
-}
-
-// ShortestLease returns the length of the shortest lease that any worker has; 0 if there is none. Reads the few rows of
-// workers; no locks.
-func ShortestLease(ctx context.Context, db *pgdb.DB) (lease time.Duration, err error) {
-	err = db.Batch(ctx, pgdb.AdHoc(), pgdb.Step{
-		SQL: db.SQL(`SELECT coalesce(` + pgdb.Nanos("min(expires_at - beat_at)") + `, 0)
-		FROM {s}.workers WHERE isfinite(expires_at) AND expires_at > beat_at`),
-		Rows: pgdb.ScanValue(&lease),
-	})
-	if err != nil {
-		return 0, fmt.Errorf("read the shortest lease: %w", err)
-	}
-	return lease, nil
 }

@@ -130,8 +130,7 @@ func IsStatementCancelled(err error) bool { return HasCode(err, "57014", "25P04"
 // IsServerResponse reports whether err shows that the server is up and working: it rejected, cancelled or
 // disallowed the statement, or a lock was taken. False for a connection that failed.
 func IsServerResponse(err error) bool {
-	return IsRejected(err) || IsStatementCancelled(err) || IsRetryable(err) || IsLockTimeout(err) || IsPermissionDenied(err) ||
-		errors.Is(err, ErrSearchUnfinished)
+	return IsRejected(err) || IsStatementCancelled(err) || IsRetryable(err) || IsLockTimeout(err) || IsPermissionDenied(err)
 }
 
 // IsConnectionError reports whether the connection broke or could not be made, because the server is unreachable or terminated
@@ -184,9 +183,6 @@ var ErrTreeChanged = errors.New("coppice: the tree changed during the restore; t
 
 // ErrCounterMismatch means that a tree's counters do not match its rows, so a restore would add to the damage.
 var ErrCounterMismatch = errors.New("coppice: the counters of the tree do not match its dead letters; run coppice doctor")
-
-// ErrSearchUnfinished means that the search for a lost worker's jobs has used up its time budget.
-var ErrSearchUnfinished = errors.New("an old snapshot slows the search for its jobs, which the next pass continues; see coppice doctor")
 
 // ErrRollback is returned from a transaction or savepoint in order to roll it back.
 var ErrRollback = errors.New("roll back")

@@ -11,18 +11,17 @@ import (
 func TestGoldenSQLIsCurrent(t *testing.T) {
 	t.Parallel()
 	golden.SQL(t, pgdb.ExpandDefault, map[string]string{
-		"lock":                      LockSQL,
-		"lock_dead":                 LockDeadSQL,
-		"dead_letter":               DeadLetterSQL,
-		"reschedule":                RescheduleSQL,
-		"stop":                      StopSQL,
-		"end":                       endSQL,
-		"mark":                      jobsql.RequestUnparkSQL,
-		"complete":                  CompletionsByIDSQL.alone,
-		"complete_keyed":            CompletionsByIDSQL.keyed,
-		"complete_in_trees":         CompletionsByIDSQL.trees,
-		"complete_located":          completionsLocatedSQL.alone,
-		"complete_located_keyed":    completionsLocatedSQL.keyed,
-		"complete_located_in_trees": completionsLocatedSQL.trees,
+		"lock":                      lockSQL,
+		"lock_dead":                 lockDeadSQL,
+		"dead_letter":               deadLetterSQL,
+		"reschedule":                rescheduleSQL,
+		"stop":                      stopSQL,
+		"unpark_request":            jobsql.RequestUnparkSQL,
+		"complete":                  completeByIDSQL.standalone,
+		"complete_keyed":            completeByIDSQL.keyed,
+		"complete_in_trees":         completeByIDSQL.trees,
+		"complete_located":          completeLocatedSQL.standalone,
+		"complete_located_keyed":    completeLocatedSQL.keyed,
+		"complete_located_in_trees": completeLocatedSQL.trees,
 	})
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/store/settle"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -77,7 +77,7 @@ func (s RetryingStore) Settle(ctx context.Context, w tree.WorkerID, endings []st
 		more, err := s.Store.Settle(ctx, w, endings)
 		if more != nil {
 			if got != nil {
-				settle.Merge(more, got)
+				mergeSettled(more, got)
 			}
 			got = more
 			endings = slices.DeleteFunc(slices.Clone(endings), func(e store.Ending) bool {
@@ -133,4 +133,14 @@ func (k *Fixture) KillWithError(w tree.WorkerID, queue, text string) tree.ID {
 	e.Error = text
 	k.MustSettle(w, e)
 	return e.ID
+}
+
+// mergeSettled adds the result of another settle to r, except for Lost.
+func mergeSettled(r, other *store.Settled) {
+	r.Woken = pgdb.Union(r.Woken, other.Woken)
+	for queue, ready := range other.Ready {
+		r.Ready[queue] = slices.Concat(r.Ready[queue], ready)
+	}
+	r.Closing = pgdb.Union(r.Closing, other.Closing)
+	r.Ended = pgdb.Union(r.Ended, other.Ended)
 }

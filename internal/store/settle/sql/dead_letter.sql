@@ -1,10 +1,11 @@
 WITH b AS (
 	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[], $7::text[], $8::text[])
 		AS b(id, seq, new_reason, new_outcome, new_error, new_stack, new_fingerprint)
-), gone AS (
+), removed AS (
 	DELETE FROM "coppice".jobs j USING b
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint AND j.closing IS NULL
-	RETURNING j.*, 'dead'::text AS became, CASE WHEN j.effect IS NULL THEN b.new_reason ELSE 'effect_in_flight' END AS new_reason, b.new_outcome, b.new_error, b.new_stack, b.new_fingerprint
+	RETURNING j.*, 'dead'::text AS final_state, CASE WHEN j.effect IS NULL THEN b.new_reason ELSE 'effect_in_flight' END AS new_reason,
+		b.new_outcome, b.new_error, b.new_stack, b.new_fingerprint
 ), dead_lettered AS (
 	INSERT INTO "coppice".dead_jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
@@ -13,20 +14,20 @@ WITH b AS (
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
 	checkpoint, round_checkpoint, steps, args, worker_id, state, dedup_key, dropped_key, reason, error, fingerprint)
 	SELECT p.id, p.root_id, p.parent_id, p.claim_seq, p.run_at, p.created_at, p.started_at, p.age_from, p.stalled_at, p.deadline_at, p.seal_by, p.timeout_ms, p.max_age_ms, p.backoff_base_ms, p.backoff_cap_ms, p.keep_ms, p.bulk_id, p.pending, p.completed, p.dead, p.cancelled, p.removed, p.attempt - (p.new_outcome = 'put_off')::integer, p.max_attempts, p.lost, p.snoozes, p.round, p.parent_round, p.restores, p.tolerate_count, p.tolerate_ratio, p.backoff_factor, p.backoff_jitter, p.progress, p.priority, p.sealed, p.held, p.hold_below, p.queue, p.kind, p.on_dead, p.on_lost, p.closing, p.closing_by, p.closing_why, p.child_key, p.group_key, p.limit_key, p.effect, p.tags, p.meta, p.checkpoint, p.round_checkpoint, p.steps, p.args,
-		worker_id, became, NULL, dedup_key, new_reason, new_error, new_fingerprint
-	FROM gone p
-), noted AS (
+		worker_id, final_state, NULL, dedup_key, new_reason, new_error, new_fingerprint
+	FROM removed p
+), recorded_errors AS (
 	INSERT INTO "coppice".job_errors (job_id, root_id, worker_id, attempt, round, outcome, error, stack)
-	SELECT id, root_id, worker_id, attempt, round, new_outcome, new_error, new_stack FROM gone
+	SELECT id, root_id, worker_id, attempt, round, new_outcome, new_error, new_stack FROM removed
 ), 
-moved AS (
+changes AS (
 	SELECT parent_id, count(*)::integer AS n,
-		(count(*) FILTER (WHERE became = 'completed'))::integer AS completed,
-		(count(*) FILTER (WHERE became = 'cancelled'))::integer AS cancelled,
-		(count(*) FILTER (WHERE became = 'dead'))::integer AS dead,
-		min(id) FILTER (WHERE became = 'dead') AS first_dead,
-		min(closing_why) FILTER (WHERE became = 'dead' AND closing = 'fail_fast') AS cause
-	FROM gone WHERE parent_id IS NOT NULL AND true GROUP BY parent_id
+		(count(*) FILTER (WHERE final_state = 'completed'))::integer AS completed,
+		(count(*) FILTER (WHERE final_state = 'cancelled'))::integer AS cancelled,
+		(count(*) FILTER (WHERE final_state = 'dead'))::integer AS dead,
+		min(id) FILTER (WHERE final_state = 'dead') AS first_dead,
+		min(closing_why) FILTER (WHERE final_state = 'dead' AND closing = 'fail_fast') AS cause
+	FROM removed WHERE parent_id IS NOT NULL AND true GROUP BY parent_id
 ), live_parents AS (
 	UPDATE "coppice".jobs p
 	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
@@ -39,13 +40,14 @@ moved AS (
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) THEN 'fail_fast' ELSE p.closing END,
 		closing_why = CASE WHEN (p.on_dead = 'fail' AND m.dead > 0 AND p.state = 'waiting' AND p.closing IS NULL AND (p.sealed OR p.tolerate_ratio = 0)
 			AND NOT ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
-			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))
+			THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
 		state = CASE
 			WHEN p.state <> 'waiting' OR NOT (p.sealed AND ((p.pending - m.n) = 0 AND p.closing IS NULL AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))) THEN p.state
 			WHEN p.run_at > now() THEN 'scheduled'
 			ELSE 'ready' END
-	FROM moved m
+	FROM changes m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING CASE WHEN p.state IN ('ready', 'scheduled') THEN p.queue END AS queue,
 		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) THEN p.root_id END AS closing,
@@ -54,11 +56,11 @@ moved AS (
 	UPDATE "coppice".dead_jobs p
 	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
 		dead = p.dead + m.dead
-	FROM moved m
+	FROM changes m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 )
-SELECT * FROM (SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER (WHERE awaited) FROM gone) AS ended, (
+SELECT * FROM (SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER (WHERE awaited) FROM removed) AS ended, (
 	SELECT array_agg(DISTINCT queue) FILTER (WHERE queue IS NOT NULL), array_agg(DISTINCT closing) FILTER (WHERE closing IS NOT NULL),
 		array_agg(queue) FILTER (WHERE ready IS NOT NULL), array_agg(priority) FILTER (WHERE ready IS NOT NULL),
 		array_agg(run_at) FILTER (WHERE ready IS NOT NULL), array_agg(ready) FILTER (WHERE ready IS NOT NULL)
-	FROM live_parents) AS moved
+	FROM live_parents) AS parents

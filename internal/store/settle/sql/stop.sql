@@ -1,19 +1,20 @@
 WITH b AS (
 	SELECT * FROM unnest($1::bigint[], $2::bigint[], $4::text[], $5::text[], $6::text[])
 		AS b(id, seq, new_outcome, new_error, new_stack)
-), gone AS (
+), removed AS (
 	DELETE FROM "coppice".jobs j USING b
 	WHERE j.id = ANY (ARRAY[b.id]) AND j.claim_seq = b.seq AND j.worker_id + 0 = $3::bigint AND (coalesce(j.closing, '') <> '' OR j.effect IS NOT NULL)
-	RETURNING j.*, CASE WHEN j.closing = 'cancelled' AND j.effect IS NULL THEN 'cancelled' ELSE 'dead' END AS became,
-		CASE WHEN j.effect IS NULL THEN j.closing ELSE 'effect_in_flight' END AS closed, j.closing_by AS closed_by,
-		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE 'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"' END AS closed_why,
+	RETURNING j.*, CASE WHEN j.closing = 'cancelled' AND j.effect IS NULL THEN 'cancelled' ELSE 'dead' END AS final_state,
+		CASE WHEN j.effect IS NULL THEN j.closing ELSE 'effect_in_flight' END AS term_outcome, j.closing_by AS term_actor,
+		CASE WHEN j.effect IS NULL THEN j.closing_why ELSE 'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"' END AS term_reason,
 		CASE WHEN j.effect IS NULL THEN b.new_outcome ELSE coalesce(b.new_outcome, 'lost') END AS new_outcome,
-		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE 'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"' END AS new_error, b.new_stack, now() AS failed_at
-), noted AS (
+		CASE WHEN j.effect IS NULL OR b.new_error <> '' THEN b.new_error ELSE 'it ended in the middle of the step "' || translate(j.effect, '"' || chr(92), '') || '"' END AS new_error,
+		b.new_stack, now() AS failed_at
+), recorded_errors AS (
 	INSERT INTO "coppice".job_errors (job_id, root_id, worker_id, attempt, round, outcome, error, stack)
 	SELECT id, root_id, worker_id, attempt, round, new_outcome, new_error, new_stack
-	FROM gone WHERE new_outcome IS NOT NULL AND became = 'dead'
-), kept AS (
+	FROM removed WHERE new_outcome IS NOT NULL AND final_state = 'dead'
+), archived AS (
 	INSERT INTO "coppice".history (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
@@ -25,9 +26,9 @@ WITH b AS (
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-	checkpoint, round_checkpoint, steps, args, worker_id, became, dedup_key, closed_why, closed_by
-	FROM gone g
-	WHERE became = 'cancelled' AND CASE WHEN keep_ms IS NULL
+	checkpoint, round_checkpoint, steps, args, worker_id, final_state, dedup_key, term_reason, term_actor
+	FROM removed g
+	WHERE final_state = 'cancelled' AND CASE WHEN keep_ms IS NULL
 		THEN NOT EXISTS (SELECT FROM "coppice".queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
 ), dead_lettered AS (
 	INSERT INTO "coppice".dead_jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
@@ -40,39 +41,45 @@ WITH b AS (
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
-	hold_below, queue, kind, on_dead, on_lost, closing, closed_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-	checkpoint, round_checkpoint, steps, args, worker_id, became, NULL, dedup_key, closed, closed_error, CASE WHEN closed_why IS NULL AND closed <> 'by_hand' THEN 'c24c99292fa2e651'
-		WHEN closed = 'fail_fast' AND right(closed_error, 1) = chr(96) THEN 'b30cbf4f308e9b7b'
-		WHEN closed = 'fail_fast' AND closed_error LIKE '%sealed' THEN 'c8bea053a265e770' WHEN closed = 'fail_fast' THEN 'f3bfc9cdff87ef8b'
-		WHEN closed = 'never_sealed' THEN '21b1c86d9219eab9' WHEN closed = 'by_hand' THEN 'a57bd676711172f3' WHEN closed = 'effect_in_flight' THEN '21f6feab2727f469'
+	hold_below, queue, kind, on_dead, on_lost, closing, term_actor, closing_why, child_key, group_key, limit_key, effect, tags, meta,
+	checkpoint, round_checkpoint, steps, args,
+		worker_id, final_state, NULL, dedup_key, term_outcome, term_error, CASE WHEN term_reason IS NULL AND term_outcome <> 'by_hand' THEN 'c24c99292fa2e651'
+		WHEN term_outcome = 'fail_fast' AND right(term_error, 1) = chr(96) THEN 'b30cbf4f308e9b7b'
+		WHEN term_outcome = 'fail_fast' AND term_error LIKE '%sealed' THEN 'c8bea053a265e770'
+		WHEN term_outcome = 'fail_fast' THEN 'f3bfc9cdff87ef8b'
+		WHEN term_outcome = 'never_sealed' THEN '21b1c86d9219eab9'
+		WHEN term_outcome = 'by_hand' THEN 'a57bd676711172f3'
+		WHEN term_outcome = 'effect_in_flight' THEN '21f6feab2727f469'
 		ELSE 'c24c99292fa2e651' END, failed_at
-	FROM gone CROSS JOIN LATERAL (SELECT coalesce(CASE WHEN closed = 'fail_fast' AND closed_why ~ '^job [0-9]+ died$' THEN (
-		SELECT CASE WHEN o.reason = 'fail_fast' THEN o.error ELSE gone.closed_why || ' in queue ' || to_json(o.queue)::text || ': ' || CASE
-			WHEN o.queue <> gone.queue AND (SELECT q.hidden FROM "coppice".queues q WHERE q.name = o.queue) THEN '`(hidden)`'
+	FROM removed CROSS JOIN LATERAL (SELECT coalesce(CASE WHEN term_outcome = 'fail_fast' AND term_reason ~ '^job [0-9]+ died$' THEN (
+		SELECT CASE WHEN o.reason = 'fail_fast' THEN o.error
+		ELSE removed.term_reason || ' in queue ' || to_json(o.queue)::text || ': ' || CASE
+			WHEN o.queue <> removed.queue AND (SELECT q.hidden FROM "coppice".queues q WHERE q.name = o.queue) THEN '`(hidden)`'
 			ELSE chr(96) || translate(CASE
 			WHEN substr(o.error, 501, 1) <> '' THEN regexp_replace(left(o.error, 500), E'[\\xC0-\\xFF][\\x80-\\xBF]*$', '') || '...'
 			WHEN right(o.error, 1) = chr(92) THEN o.error || ' '
 			ELSE o.error END, chr(96) || chr(10), chr(39) || ' ') || chr(96) END END
-		FROM "coppice".dead_jobs o WHERE o.id = split_part(gone.closed_why, ' ', 2)::bigint) END, closed_why, CASE WHEN closed = 'by_hand' THEN 'it was sent to the dead-letter queue by hand' ELSE 'it was asked to stop' END) AS closed_error OFFSET 0) e WHERE became = 'dead'
-), handed AS (
+		FROM "coppice".dead_jobs o WHERE o.id = split_part(removed.term_reason, ' ', 2)::bigint) END, term_reason,
+	CASE WHEN term_outcome = 'by_hand' THEN 'it was sent to the dead-letter queue by hand' ELSE 'it was asked to stop' END) AS term_error OFFSET 0) e WHERE final_state = 'dead'
+), stored_results AS (
 	INSERT INTO "coppice".results (parent_id, child_id, round, kind, child_key)
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key
-	FROM gone WHERE became = 'cancelled' AND parent_id IS NOT NULL AND child_key IS NOT NULL
-		AND parent_id NOT IN (SELECT id FROM gone WHERE became = 'cancelled')
-), used AS (
-	DELETE FROM "coppice".results r USING gone g WHERE g.became = 'cancelled' AND g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
-), marked AS (
+	FROM removed WHERE final_state = 'cancelled' AND parent_id IS NOT NULL AND child_key IS NOT NULL
+		AND parent_id NOT IN (SELECT id FROM removed WHERE final_state = 'cancelled')
+), deleted_results AS (
+	DELETE FROM "coppice".results r USING removed g WHERE g.final_state = 'cancelled' AND g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
+), unpark_requests AS (
 	INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
-	SELECT queue, array_agg(group_key), array_agg(limit_key) FROM gone WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
+	SELECT queue, array_agg(group_key), array_agg(limit_key) FROM removed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 ), 
-moved AS (
+changes AS (
 	SELECT parent_id, count(*)::integer AS n,
-		(count(*) FILTER (WHERE became = 'completed'))::integer AS completed,
-		(count(*) FILTER (WHERE became = 'cancelled'))::integer AS cancelled,
-		(count(*) FILTER (WHERE became = 'dead'))::integer AS dead,
-		min(id) FILTER (WHERE became = 'dead') AS first_dead,
-		min(closing_why) FILTER (WHERE became = 'dead' AND closing = 'fail_fast') AS cause
-	FROM gone WHERE parent_id IS NOT NULL AND parent_id NOT IN (SELECT id FROM gone) GROUP BY parent_id
+		(count(*) FILTER (WHERE final_state = 'completed'))::integer AS completed,
+		(count(*) FILTER (WHERE final_state = 'cancelled'))::integer AS cancelled,
+		(count(*) FILTER (WHERE final_state = 'dead'))::integer AS dead,
+		min(id) FILTER (WHERE final_state = 'dead') AS first_dead,
+		min(closing_why) FILTER (WHERE final_state = 'dead' AND closing = 'fail_fast') AS cause
+	FROM removed WHERE parent_id IS NOT NULL AND parent_id NOT IN (SELECT id FROM removed) GROUP BY parent_id
 ), live_parents AS (
 	UPDATE "coppice".jobs p
 	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
@@ -85,13 +92,14 @@ moved AS (
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) THEN 'fail_fast' ELSE p.closing END,
 		closing_why = CASE WHEN (p.on_dead = 'fail' AND m.dead > 0 AND p.state = 'waiting' AND p.closing IS NULL AND (p.sealed OR p.tolerate_ratio = 0)
 			AND NOT ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
-			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))
+			THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
 		state = CASE
 			WHEN p.state <> 'waiting' OR NOT (p.sealed AND ((p.pending - m.n) = 0 AND p.closing IS NULL AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))) THEN p.state
 			WHEN p.run_at > now() THEN 'scheduled'
 			ELSE 'ready' END
-	FROM moved m
+	FROM changes m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING CASE WHEN p.state IN ('ready', 'scheduled') THEN p.queue END AS queue,
 		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) THEN p.root_id END AS closing,
@@ -100,11 +108,11 @@ moved AS (
 	UPDATE "coppice".dead_jobs p
 	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
 		dead = p.dead + m.dead
-	FROM moved m
+	FROM changes m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 )
-SELECT * FROM (SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER (WHERE awaited) FROM gone) AS ended, (
+SELECT * FROM (SELECT array_agg(id), array_agg(claim_seq), array_agg(id) FILTER (WHERE awaited) FROM removed) AS ended, (
 	SELECT array_agg(DISTINCT queue) FILTER (WHERE queue IS NOT NULL), array_agg(DISTINCT closing) FILTER (WHERE closing IS NOT NULL),
 		array_agg(queue) FILTER (WHERE ready IS NOT NULL), array_agg(priority) FILTER (WHERE ready IS NOT NULL),
 		array_agg(run_at) FILTER (WHERE ready IS NOT NULL), array_agg(ready) FILTER (WHERE ready IS NOT NULL)
-	FROM live_parents) AS moved
+	FROM live_parents) AS parents

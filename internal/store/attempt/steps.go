@@ -22,7 +22,7 @@ type StepStatus struct {
 	Full   bool               // the job's step results have reached [tree.MaxStepsBytes]
 }
 
-// beginStepSQL writes a running job's step marker, using jobs_pkey, unless the job is closing, the step is already done
+// beginStepSQL writes a running job's step marker, using jobs_pkey, unless the job is terminating, the step is already done
 // or the step results are full.
 const beginStepSQL = `
 UPDATE {s}.jobs j
@@ -36,28 +36,31 @@ RETURNING (j.steps -> $5::text)::text AS step_result, coalesce(octet_length(j.st
 // idempotent.
 var endStepSQL = `
 UPDATE {s}.jobs j
-SET effect = $4::text, steps = CASE WHEN $5::boolean AND (j.steps -> $6::text) IS NULL THEN ` + jobsql.AppendStep("j", "$6", "$7") + ` ELSE j.steps END
+SET effect = $4::text, steps = CASE WHEN $5::boolean AND (j.steps -> $6::text) IS NULL
+	THEN ` + jobsql.AppendStep("j", "$6", "$7") + ` ELSE j.steps END
 WHERE j.id = $1::bigint AND j.claim_seq = $2::bigint AND j.worker_id = $3::bigint RETURNING true`
 
 // BeginStep marks a running job before a once-only step. Until [EndStep], the job is dead-lettered rather than
-// returned to its queue (docs/internals/settle.md, Effects). settle.InFlight names all of the job's steps in flight, including
+// returned to its queue (docs/internals/settle.md, Steps). inFlight names all of the job's steps in flight, including
 // this one. The marker is on disk when BeginStep returns, regardless of the server's synchronous_commit. The call is
 // safe to repeat. Locks: the job's row.
-func BeginStep(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, name, inFlight string) (b StepStatus, err error) {
+func BeginStep(
+	ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, name, inFlight string,
+) (status StepStatus, err error) {
 	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Commit: pgdb.DurableCommit, Retry: pgdb.RetryLockTimeouts}, pgdb.Step{
 		SQL:  db.SQL(beginStepSQL),
 		Args: []any{int64(f.ID), f.Seq, int64(worker), inFlight, name, int32(tree.MaxStepsBytes)},
 		Rows: func(rows pgx.Rows) error {
-			b = StepStatus{}
+			status = StepStatus{}
 			var result *string
-			told := control.Directive{Fence: f}
-			_, err := pgx.ForEachRow(rows, []any{&result, &b.Full, &told.Closing, &told.Actor, &told.Why}, func() error {
-				b.Held = true
+			stop := control.Directive{Fence: f}
+			_, err := pgx.ForEachRow(rows, []any{&result, &status.Full, &stop.Closing, &stop.Actor, &stop.Why}, func() error {
+				status.Held = true
 				if result != nil {
-					b.Done, b.Result = true, []byte(*result)
+					status.Done, status.Result = true, []byte(*result)
 				}
-				if told.Closing != "" {
-					b.Asked = &told
+				if stop.Closing != "" {
+					status.Asked = &stop
 				}
 				return nil
 			})
@@ -65,29 +68,31 @@ func BeginStep(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.
 		},
 	})
 	if err != nil {
-		return b, fmt.Errorf("begin the step %q of job %d: %w", name, f.ID, err)
+		return status, fmt.Errorf("begin the step %q of job %d: %w", name, f.ID, err)
 	}
-	return b, nil
+	return status, nil
 }
 
-// endStepWithin is how long EndStep waits for a connection of the pool.
-const endStepWithin = 500 * time.Millisecond
+// endStepPoolWait is how long EndStep waits for a connection of the pool.
+const endStepPoolWait = 500 * time.Millisecond
 
-// EndStep records that a once-only step either was done, with a JSON result, or did not take effect. settle.InFlight names the
+// EndStep records that a once-only step either was done, with a JSON result, or did not take effect. inFlight names the
 // steps still in flight, if any. It returns false and changes nothing if the claim is stale. The call is safe to
 // repeat. It waits only briefly for the pool, because an outcome not recorded within the lease stays unknown forever.
 // Locks: the job's row.
-func EndStep(ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, name, inFlight string, done bool, result []byte) (bool, error) {
+func EndStep(
+	ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, name, inFlight string, done bool, result []byte,
+) (bool, error) {
 	if len(result) == 0 {
 		result = []byte("null")
 	}
-	held := false
-	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts, PoolWait: endStepWithin}, pgdb.Step{
+	valid := false
+	err := db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts, PoolWait: endStepPoolWait}, pgdb.Step{
 		SQL: db.SQL(endStepSQL), Args: []any{int64(f.ID), f.Seq, int64(worker), pgdb.OrNull(inFlight), done, name, string(result)},
-		Rows: pgdb.ScanFound(&held),
+		Rows: pgdb.ScanFound(&valid),
 	})
 	if err != nil {
 		return false, fmt.Errorf("end the step %q of job %d: %w", name, f.ID, err)
 	}
-	return held, nil
+	return valid, nil
 }

@@ -1,13 +1,16 @@
 WITH RECURSIVE given AS MATERIALIZED (
-	SELECT j.id, j.parent_id, j.state, j.pending, coalesce(j.closing, p.closing) AS closed,
-		CASE WHEN j.closing IS NULL THEN p.closing_by ELSE j.closing_by END AS closed_by,
-		CASE WHEN j.closing IS NULL THEN p.closing_why ELSE j.closing_why END AS closed_why
+	SELECT j.id, j.parent_id, j.state, j.pending, coalesce(j.closing, p.closing) AS term_outcome,
+		CASE WHEN j.closing IS NULL THEN p.closing_by ELSE j.closing_by END AS term_actor,
+		CASE WHEN j.closing IS NULL THEN p.closing_why ELSE j.closing_why END AS term_reason
 	FROM unnest($1::bigint[]) AS u(id)
-	CROSS JOIN LATERAL (SELECT id, parent_id, state, pending, closing, closing_by, closing_why FROM "coppice".jobs j WHERE j.id = u.id FOR UPDATE) j
-	LEFT JOIN LATERAL (SELECT closing, closing_by, closing_why FROM "coppice".jobs p WHERE j.closing IS NULL AND p.id = j.parent_id OFFSET 0) p ON true
+	CROSS JOIN LATERAL (
+		SELECT id, parent_id, state, pending, closing, closing_by, closing_why FROM "coppice".jobs j WHERE j.id = u.id FOR UPDATE) j
+	LEFT JOIN LATERAL (
+		SELECT closing, closing_by, closing_why FROM "coppice".jobs p WHERE j.closing IS NULL AND p.id = j.parent_id OFFSET 0) p ON true
 ), blocked AS (
 	SELECT v.id, max(v.parent_id) AS parent_id FROM given g
-	CROSS JOIN LATERAL (VALUES (g.id, g.parent_id, g.pending, g.state = 'running' OR NOT (g.closed IS NOT NULL)), (g.parent_id, NULL, -1, false))
+	CROSS JOIN LATERAL (VALUES (g.id, g.parent_id, g.pending, g.state = 'running' OR NOT (g.term_outcome IS NOT NULL)),
+		(g.parent_id, NULL, -1, false))
 		AS v(id, parent_id, missing, stays)
 	GROUP BY v.id HAVING sum(v.missing) > 0 OR bool_or(v.stays)
 	UNION
@@ -16,23 +19,24 @@ WITH RECURSIVE given AS MATERIALIZED (
 	WHERE p.pending > 0 AND (p.id IN (SELECT id FROM given)) IS TRUE
 ), finishable AS MATERIALIZED (
 	SELECT * FROM given WHERE id NOT IN (SELECT id FROM blocked)
-), picked AS MATERIALIZED (
-	SELECT id, max(closed) AS closed, max(closed_by) AS closed_by, max(closed_why) AS closed_why,
+), selected AS MATERIALIZED (
+	SELECT id, max(term_outcome) AS term_outcome, max(term_actor) AS term_actor, max(term_reason) AS term_reason,
 		sum(cancelled + dead)::integer AS n, sum(cancelled)::integer AS cancelled, sum(dead)::integer AS dead,
 		sum((sum(cancelled + dead) > 0)::integer) OVER (ORDER BY id DESC) AS finalizers_before
 	FROM (
-		SELECT id, closed, closed_by, closed_why, 0 AS cancelled, 0 AS dead FROM finishable
+		SELECT id, term_outcome, term_actor, term_reason, 0 AS cancelled, 0 AS dead FROM finishable
 		UNION ALL
-		SELECT parent_id, NULL, NULL, NULL, (closed = 'cancelled')::integer, (closed <> 'cancelled')::integer FROM finishable
-	) v GROUP BY id HAVING max(closed) IS NOT NULL
-), gone AS (
-	DELETE FROM "coppice".jobs p USING picked m WHERE p.id = ANY (ARRAY[m.id])
+		SELECT parent_id, NULL, NULL, NULL, (term_outcome = 'cancelled')::integer, (term_outcome <> 'cancelled')::integer
+		FROM finishable
+	) v GROUP BY id HAVING max(term_outcome) IS NOT NULL
+), removed AS (
+	DELETE FROM "coppice".jobs p USING selected m WHERE p.id = ANY (ARRAY[m.id])
 	RETURNING p.id, p.root_id, p.parent_id, p.claim_seq, p.run_at, p.created_at, p.started_at, p.age_from, CASE WHEN m.dead > 0 AND p.on_dead <> 'fail' AND NOT ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) THEN coalesce(p.stalled_at, now())
 			ELSE p.stalled_at END AS stalled_at, p.deadline_at, p.seal_by, p.timeout_ms, p.max_age_ms, p.backoff_base_ms, p.backoff_cap_ms, p.keep_ms, p.bulk_id, (p.pending - m.n) AS pending, p.completed, (p.dead + m.dead) AS dead, p.cancelled + m.cancelled AS cancelled, p.removed, p.attempt, p.max_attempts, p.lost, p.snoozes, p.round, p.parent_round, p.restores, p.tolerate_count, p.tolerate_ratio, p.backoff_factor, p.backoff_jitter, p.progress, p.priority, p.sealed, p.held, p.hold_below, p.queue, p.kind, p.on_dead, p.on_lost, p.closing, p.closing_by, p.closing_why, p.child_key, p.group_key, p.limit_key, p.effect, p.tags, p.meta, p.checkpoint, p.round_checkpoint, p.steps, p.args, p.worker_id, p.dedup_key, p.awaited,
-		CASE WHEN m.closed = 'cancelled' THEN 'cancelled' ELSE 'dead' END AS became, m.closed, m.closed_by, m.closed_why,
+		CASE WHEN m.term_outcome = 'cancelled' THEN 'cancelled' ELSE 'dead' END AS final_state, m.term_outcome, m.term_actor, m.term_reason,
 		now() + CASE WHEN m.n > 0 THEN m.finalizers_before ELSE 0 END * interval '1 microsecond' AS failed_at
-), kept AS (
+), archived AS (
 	INSERT INTO "coppice".history (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
@@ -44,9 +48,9 @@ WITH RECURSIVE given AS MATERIALIZED (
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
 	hold_below, queue, kind, on_dead, on_lost, closing, closing_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-	checkpoint, round_checkpoint, steps, args, worker_id, became, dedup_key, closed_why, closed_by
-	FROM gone g
-	WHERE became = 'cancelled' AND CASE WHEN keep_ms IS NULL
+	checkpoint, round_checkpoint, steps, args, worker_id, final_state, dedup_key, term_reason, term_actor
+	FROM removed g
+	WHERE final_state = 'cancelled' AND CASE WHEN keep_ms IS NULL
 		THEN NOT EXISTS (SELECT FROM "coppice".queues q WHERE q.name = g.queue AND q.history_retention <= interval '0') ELSE keep_ms > 0 END
 ), dead_lettered AS (
 	INSERT INTO "coppice".dead_jobs (id, root_id, parent_id, claim_seq, run_at, created_at, started_at, age_from, stalled_at,
@@ -59,39 +63,45 @@ WITH RECURSIVE given AS MATERIALIZED (
 	deadline_at, seal_by, timeout_ms, max_age_ms, backoff_base_ms, backoff_cap_ms, keep_ms, bulk_id,
 	pending, completed, dead, cancelled, removed, attempt, max_attempts, lost, snoozes, round, parent_round, restores,
 	tolerate_count, tolerate_ratio, backoff_factor, backoff_jitter, progress, priority, sealed, held,
-	hold_below, queue, kind, on_dead, on_lost, closing, closed_by, closing_why, child_key, group_key, limit_key, effect, tags, meta,
-	checkpoint, round_checkpoint, steps, args, worker_id, became, NULL, dedup_key, closed, closed_error, CASE WHEN closed_why IS NULL AND closed <> 'by_hand' THEN 'c24c99292fa2e651'
-		WHEN closed = 'fail_fast' AND right(closed_error, 1) = chr(96) THEN 'b30cbf4f308e9b7b'
-		WHEN closed = 'fail_fast' AND closed_error LIKE '%sealed' THEN 'c8bea053a265e770' WHEN closed = 'fail_fast' THEN 'f3bfc9cdff87ef8b'
-		WHEN closed = 'never_sealed' THEN '21b1c86d9219eab9' WHEN closed = 'by_hand' THEN 'a57bd676711172f3' WHEN closed = 'effect_in_flight' THEN '21f6feab2727f469'
+	hold_below, queue, kind, on_dead, on_lost, closing, term_actor, closing_why, child_key, group_key, limit_key, effect, tags, meta,
+	checkpoint, round_checkpoint, steps, args,
+		worker_id, final_state, NULL, dedup_key, term_outcome, term_error, CASE WHEN term_reason IS NULL AND term_outcome <> 'by_hand' THEN 'c24c99292fa2e651'
+		WHEN term_outcome = 'fail_fast' AND right(term_error, 1) = chr(96) THEN 'b30cbf4f308e9b7b'
+		WHEN term_outcome = 'fail_fast' AND term_error LIKE '%sealed' THEN 'c8bea053a265e770'
+		WHEN term_outcome = 'fail_fast' THEN 'f3bfc9cdff87ef8b'
+		WHEN term_outcome = 'never_sealed' THEN '21b1c86d9219eab9'
+		WHEN term_outcome = 'by_hand' THEN 'a57bd676711172f3'
+		WHEN term_outcome = 'effect_in_flight' THEN '21f6feab2727f469'
 		ELSE 'c24c99292fa2e651' END, failed_at
-	FROM gone CROSS JOIN LATERAL (SELECT coalesce(CASE WHEN closed = 'fail_fast' AND closed_why ~ '^job [0-9]+ died$' THEN (
-		SELECT CASE WHEN o.reason = 'fail_fast' THEN o.error ELSE gone.closed_why || ' in queue ' || to_json(o.queue)::text || ': ' || CASE
-			WHEN o.queue <> gone.queue AND (SELECT q.hidden FROM "coppice".queues q WHERE q.name = o.queue) THEN '`(hidden)`'
+	FROM removed CROSS JOIN LATERAL (SELECT coalesce(CASE WHEN term_outcome = 'fail_fast' AND term_reason ~ '^job [0-9]+ died$' THEN (
+		SELECT CASE WHEN o.reason = 'fail_fast' THEN o.error
+		ELSE removed.term_reason || ' in queue ' || to_json(o.queue)::text || ': ' || CASE
+			WHEN o.queue <> removed.queue AND (SELECT q.hidden FROM "coppice".queues q WHERE q.name = o.queue) THEN '`(hidden)`'
 			ELSE chr(96) || translate(CASE
 			WHEN substr(o.error, 501, 1) <> '' THEN regexp_replace(left(o.error, 500), E'[\\xC0-\\xFF][\\x80-\\xBF]*$', '') || '...'
 			WHEN right(o.error, 1) = chr(92) THEN o.error || ' '
 			ELSE o.error END, chr(96) || chr(10), chr(39) || ' ') || chr(96) END END
-		FROM "coppice".dead_jobs o WHERE o.id = split_part(gone.closed_why, ' ', 2)::bigint) END, closed_why, CASE WHEN closed = 'by_hand' THEN 'it was sent to the dead-letter queue by hand' ELSE 'it was asked to stop' END) AS closed_error OFFSET 0) e WHERE became = 'dead'
-), handed AS (
+		FROM "coppice".dead_jobs o WHERE o.id = split_part(removed.term_reason, ' ', 2)::bigint) END, term_reason,
+	CASE WHEN term_outcome = 'by_hand' THEN 'it was sent to the dead-letter queue by hand' ELSE 'it was asked to stop' END) AS term_error OFFSET 0) e WHERE final_state = 'dead'
+), stored_results AS (
 	INSERT INTO "coppice".results (parent_id, child_id, round, kind, child_key)
 	SELECT parent_id, id, coalesce(parent_round, 1), kind, child_key
-	FROM gone WHERE became = 'cancelled' AND parent_id IS NOT NULL AND child_key IS NOT NULL
-		AND parent_id NOT IN (SELECT id FROM gone WHERE became = 'cancelled')
-), used AS (
-	DELETE FROM "coppice".results r USING gone g WHERE g.became = 'cancelled' AND g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
-), marked AS (
+	FROM removed WHERE final_state = 'cancelled' AND parent_id IS NOT NULL AND child_key IS NOT NULL
+		AND parent_id NOT IN (SELECT id FROM removed WHERE final_state = 'cancelled')
+), deleted_results AS (
+	DELETE FROM "coppice".results r USING removed g WHERE g.final_state = 'cancelled' AND g.round > 0 AND r.parent_id = ANY (ARRAY[g.id])
+), unpark_requests AS (
 	INSERT INTO "coppice".marks (queue, group_keys, limit_keys)
-	SELECT queue, array_agg(group_key), array_agg(limit_key) FROM gone WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
+	SELECT queue, array_agg(group_key), array_agg(limit_key) FROM removed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
 ), 
-moved AS (
+changes AS (
 	SELECT parent_id, count(*)::integer AS n,
-		(count(*) FILTER (WHERE became = 'completed'))::integer AS completed,
-		(count(*) FILTER (WHERE became = 'cancelled'))::integer AS cancelled,
-		(count(*) FILTER (WHERE became = 'dead'))::integer AS dead,
-		min(id) FILTER (WHERE became = 'dead') AS first_dead,
-		min(closing_why) FILTER (WHERE became = 'dead' AND closing = 'fail_fast') AS cause
-	FROM gone WHERE parent_id IS NOT NULL AND parent_id NOT IN (SELECT id FROM gone) GROUP BY parent_id
+		(count(*) FILTER (WHERE final_state = 'completed'))::integer AS completed,
+		(count(*) FILTER (WHERE final_state = 'cancelled'))::integer AS cancelled,
+		(count(*) FILTER (WHERE final_state = 'dead'))::integer AS dead,
+		min(id) FILTER (WHERE final_state = 'dead') AS first_dead,
+		min(closing_why) FILTER (WHERE final_state = 'dead' AND closing = 'fail_fast') AS cause
+	FROM removed WHERE parent_id IS NOT NULL AND parent_id NOT IN (SELECT id FROM removed) GROUP BY parent_id
 ), live_parents AS (
 	UPDATE "coppice".jobs p
 	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
@@ -104,13 +114,14 @@ moved AS (
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) THEN 'fail_fast' ELSE p.closing END,
 		closing_why = CASE WHEN (p.on_dead = 'fail' AND m.dead > 0 AND p.state = 'waiting' AND p.closing IS NULL AND (p.sealed OR p.tolerate_ratio = 0)
 			AND NOT ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
-			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)) THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))
+			THEN coalesce(m.cause, 'job ' || m.first_dead || ' died') ELSE p.closing_why END,
 		state = CASE
 			WHEN p.state <> 'waiting' OR NOT (p.sealed AND ((p.pending - m.n) = 0 AND p.closing IS NULL AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
 			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio))) THEN p.state
 			WHEN p.run_at > now() THEN 'scheduled'
 			ELSE 'ready' END
-	FROM moved m
+	FROM changes m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 	RETURNING CASE WHEN p.state IN ('ready', 'scheduled') THEN p.queue END AS queue,
 		CASE WHEN p.closing IS NOT NULL AND (p.pending = 0 OR m.dead > 0) THEN p.root_id END AS closing,
@@ -119,10 +130,10 @@ moved AS (
 	UPDATE "coppice".dead_jobs p
 	SET pending = p.pending - m.n, completed = p.completed + m.completed, cancelled = p.cancelled + m.cancelled,
 		dead = p.dead + m.dead
-	FROM moved m
+	FROM changes m
 	WHERE p.id = ANY (ARRAY[m.parent_id])
 )
-SELECT became, NULL::text, count(*), NULL::bigint FROM gone GROUP BY became
+SELECT final_state, NULL::text, count(*), NULL::bigint FROM removed GROUP BY final_state
 UNION ALL SELECT NULL, queue, 0, NULL FROM live_parents WHERE queue IS NOT NULL
-UNION ALL SELECT NULL, NULL, 0, id FROM gone WHERE awaited
-UNION ALL SELECT DISTINCT NULL, queue, 0, NULL::bigint FROM gone WHERE group_key IS NOT NULL OR limit_key IS NOT NULL
+UNION ALL SELECT NULL, NULL, 0, id FROM removed WHERE awaited
+UNION ALL SELECT DISTINCT NULL, queue, 0, NULL::bigint FROM removed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL
