@@ -2,6 +2,7 @@ package enqueue_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,8 +47,11 @@ func TestChildKeysAreLookedUpByIndexWithAnyStatistics(t *testing.T) {
 			got, err := s.AddChildren(t.Context(), id, k.MustFanOut(nodes...))
 			require.NoError(t, err)
 			require.Equal(t, [2]int{(chunk + 2) / 3, chunk - (chunk+2)/3}, [2]int{got.Made, got.Found})
+			sent := slices.DeleteFunc(r.Sent, func(st storetest.Statement) bool {
+				return storetest.StatementName(st.SQL) == "insert preallocated" // running it again would reuse its ids
+			})
 			for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
-				p := k.MustExplain(r.Sent, mode, true)["children there"]
+				p := k.MustExplain(sent, mode, true)["existing children"]
 				require.NotNil(t, p)
 				storetest.RequirePlan(t, p, []string{"dead_jobs_child", "jobs_child", "results_child"}, mode)
 				require.Less(t, p.Buffers(), 20*chunk, "pages: three indexes and one row per key")

@@ -31,7 +31,7 @@ func indexes() map[string][]string {
 		"complete in trees":         {"dead_jobs_pkey", "jobs_pkey", "results_pkey"},
 		"dead letter":               {"dead_jobs_pkey", "jobs_pkey"},
 		"reschedule":                {"jobs_pkey"},
-		"insert at once":            nil,
+		"insert allocating":         nil,
 		"results":                   {"results_pkey"},
 		"valid claims":              {"jobs_pkey"},
 		"dead children":             {"dead_jobs_tree"},
