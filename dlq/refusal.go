@@ -7,8 +7,8 @@ import "github.com/coppicehq/coppice/internal/store/deadletter"
 //
 //   - ID (tree.ID): the entry.
 //   - Because ([RefusedBecause]): the reason.
-//   - Ancestor (tree.ID): the ancestor that caused the refusal or, for [RefusedInFlight] and [RefusedOften], the other
-//     dead letter. Zero means none.
+//   - Ancestor (tree.ID): the ancestor that caused the refusal or, for [RefusedInFlight], [RefusedOften] and
+//     [RefusedSuperseded], the other dead letter. Zero means none.
 //   - State (tree.State): the entry's state if it is not a dead letter. It is empty if there is no record of the job.
 type Refusal = deadletter.Refusal
 
@@ -40,6 +40,9 @@ const (
 	// or was stopped along with a job that did. Retry with Again, after an edit of the job that died, or together with
 	// another dead letter of its tree.
 	RefusedOften RefusedBecause = deadletter.RefusedOften
+	// RefusedSuperseded means that SkipSuperseded cannot cancel a superseded dead letter of the tree, because it has
+	// live descendants. Cancel them or wait for them first.
+	RefusedSuperseded RefusedBecause = deadletter.RefusedSuperseded
 	// RefusedLiveChildren means that the entry cannot be deleted because it has live children.
 	RefusedLiveChildren RefusedBecause = deadletter.RefusedLiveChildren
 )

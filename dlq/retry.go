@@ -16,6 +16,10 @@ import (
 //     recompute their results. It needs their history and their children's. If Detach is also set, orphans whose
 //     ancestors cannot be reopened are detached.
 //   - Again (bool): lifts the restore limit; see [RefusedOften].
+//   - SkipSuperseded (bool): cancels, instead of restoring, each dead letter whose dedup key a newer job has taken,
+//     along with its dead descendants. The newer job is live, completed after the dead letter died, or is a later dead
+//     letter. The rest of the tree is restored, and finalizers count the skipped jobs as cancelled.
+//   - Release (bool): lifts the hold of each branch or tree into which jobs are restored. Otherwise they are held too.
 //   - Delay (time.Duration): postpones jobs that could run immediately, by at most [tree.MaxDuration]. A delayed job keeps
 //     its position in its group and blocks the group's later jobs.
 //   - Spread (time.Duration): adds a further delay of up to this duration, distributed evenly in id order. It is at
@@ -34,6 +38,9 @@ type Options = deadletter.RestoreOptions
 //   - Reopened (int): finalizers reopened from the history.
 //   - Detached (int): orphans that became roots.
 //   - Keys (int): dedup keys that were dropped.
+//   - Held (int): those of Jobs that are held, because they were restored into a held branch.
+//   - Released (int): live jobs whose holds the option Release lifted.
+//   - Skipped (int): dead letters that the option SkipSuperseded cancelled. They are not included in Jobs.
 //   - Left (int): dead letters that remain in these trees: orphans, descendants of terminating jobs, and those excluded
 //     by the option Only.
 //   - Refused ([]Refusal): the entries that were not restored, in request order.
@@ -42,24 +49,55 @@ type Options = deadletter.RestoreOptions
 //   - Workers ([]tree.WorkerID): the workers whose claims were voided.
 type Retried = deadletter.Restored
 
-// Plan describes what a retry would do now. Planning locks nothing, so the actual counts may differ. Fields:
+// Plan describes what a retry would do now. Counts cover the whole selection, and lists are bounded. Planning locks
+// nothing, so the actual counts may differ. Fields:
 //
-//   - Restored (embedded [Retried]): the counts and refusals that the retry would return.
+//   - Restored (embedded [Retried]): what the retry would return, with at most [PlanEntries] refusals and roots.
+//   - RefusedBy (map[RefusedBecause]int): all refusals, counted by reason.
 //   - Sample ([]tree.ID): the lowest ids among the dead letters that would be restored.
 //   - HeldKeys ([]HeldKey): up to 100 dedup keys that would be dropped and that newer live jobs hold, so both would run.
 //   - KeysHeld (int): the total number of such keys.
+//   - CompletedKeys ([]HeldKey): up to 100 other dedup keys with which a job has completed since the dead letter died,
+//     as far as the history shows.
+//   - KeysCompleted (int): the total number of such keys.
+//   - Superseded ([]HeldKey): up to 100 dead letters that the option SkipSuperseded would cancel for their own keys.
 //   - KeysShared (int): dead letters that had the same dedup key as another one to be restored. They would all run.
 //   - HalfDone ([]HalfDone): up to 10 dead letters that died during a once-only step, which would be repeated unless an
 //     [Edit] marks it as done.
-//   - InFlight (int): the total number of such dead letters. With a filter, it covers all matches.
+//   - InFlight (int): the total number of such dead letters.
 //   - Groups (int): the groups whose live jobs would wait for jobs postponed by the options Delay or Spread.
+//   - HeldTrees ([]HeldTree): the 100 trees with the most restored jobs that would stay held.
+//   - TreesHeld (int): the total number of such trees.
+//   - OrphanGroups ([]OrphanGroup): the 100 parents with the most entries that would be refused as orphans.
+//   - OrphanParents (int): the total number of such parents.
+//   - Finalizers ([]RepeatedFinalizer): up to 10 of those counted in Stopped and Reopened, which would run a second time.
 type Plan = deadletter.RestorePlan
 
-// HeldKey is a dedup key that a dead letter once held and a live job holds now. Fields:
+// HeldTree is a tree in which restored jobs would be held. Fields:
+//
+//   - RootID (tree.ID): the tree.
+//   - Jobs (int): the restored jobs that would be held.
+type HeldTree = deadletter.HeldTree
+
+// OrphanGroup counts the entries that are refused because of one ended ancestor. Fields:
+//
+//   - ParentID (tree.ID): that ancestor, which is usually their parent.
+//   - RootID (tree.ID): the tree.
+//   - Because ([RefusedBecause]): the reason, which says whether the ancestor can be reopened.
+//   - Entries (int): the number of entries.
+type OrphanGroup = deadletter.OrphanGroup
+
+// RepeatedFinalizer is a finalizer that a retry makes run a second time. Fields:
+//
+//   - ID, RootID (tree.ID): the finalizer and its tree.
+//   - State (tree.State): running or completed.
+type RepeatedFinalizer = deadletter.RepeatedFinalizer
+
+// HeldKey is a dedup key that a dead letter once held and a newer job has taken. Fields:
 //
 //   - ID (tree.ID): the dead letter.
 //   - Key (string): the dedup key.
-//   - By (tree.ID): the live job.
+//   - By (tree.ID): the newer job.
 type HeldKey = deadletter.HeldKey
 
 // HalfDone is a dead letter that was interrupted during one or more once-only steps. Fields:
@@ -69,10 +107,10 @@ type HeldKey = deadletter.HeldKey
 type HalfDone = deadletter.InterruptedStep
 
 // Retry restores up to [MaxEntries] dead letters, together with the other restorable dead letters of their trees, and
-// wakes their workers. Jobs keep their definition. Their attempts, errors, age and holds are cleared, and their dedup
-// keys are dropped, because newer jobs may hold them. A finalizer that regains pending children waits for them; if it
-// was running, it loses its claim without consuming an attempt. Entries that cannot be restored are listed in the
-// result's Refused field, each with its reason.
+// wakes their workers. Jobs keep their definition. Their attempts, errors and age are cleared, and their dedup keys
+// are dropped, because newer jobs may hold them. Jobs restored into a held branch are held. A finalizer that regains
+// pending children waits for them; if it was running, it loses its claim without consuming an attempt. Entries that
+// cannot be restored are listed in the result's Refused field, each with its reason.
 //
 // Each tree is restored atomically. A tree is skipped if the database rejects it, or if another transaction holds a
 // lock in it for two seconds or the session's lock_timeout ([*store.LockedError]). The others are still restored, and

@@ -1,6 +1,8 @@
 package view
 
 import (
+	"maps"
+
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -10,7 +12,7 @@ import (
 type Retry struct {
 	DryRun  bool   `json:"dry_run"`
 	Matched *int64 `json:"matched,omitempty"` // by the filter; nil: selected by ID
-	More    bool   `json:"more"`              // the plan covers only the oldest dlq.PlanEntries matches
+	More    bool   `json:"more"`              // always false: a plan covers all matches
 
 	Entries  int `json:"entries"` // dead letters whose own retry restored a tree
 	Trees    int `json:"trees"`
@@ -22,6 +24,22 @@ type Retry struct {
 	Detached int `json:"detached"`
 	Keys     int `json:"keys"`
 	Left     int `json:"left"` // zero for a bulk operation, which does not count them
+
+	Held      int            `json:"held"`     // restored jobs that stay held
+	Released  int            `json:"released"` // live jobs whose holds were lifted
+	TreesHeld int            `json:"trees_held"`
+	HeldTrees []dlq.HeldTree `json:"held_trees"` // the largest few
+
+	Orphans       int               `json:"orphans"` // entries refused because an ancestor has ended
+	OrphanParents int               `json:"orphan_parents"`
+	OrphanGroups  []dlq.OrphanGroup `json:"orphan_groups"` // the largest few
+
+	Skipped       int           `json:"skipped"`        // superseded dead letters and their descendants, cancelled instead of restored
+	Superseded    []dlq.HeldKey `json:"superseded"`     // the first few
+	KeysCompleted int           `json:"keys_completed"` // dropped dedup keys with which a newer job has completed
+	CompletedKeys []dlq.HeldKey `json:"completed_keys"` // the first few
+
+	Finalizers []dlq.RepeatedFinalizer `json:"finalizers"` // the first few that run a second time
 
 	KeysHeld   int             `json:"keys_held"`   // dropped dedup keys that newer jobs hold
 	HeldKeys   []store.HeldKey `json:"held_keys"`   // the first few
@@ -35,6 +53,8 @@ type Retry struct {
 
 	RefusalSummary
 
+	Warnings []Warning `json:"warnings"` // the lines of the plan, each with its options
+
 	Bulk *Bulk `json:"bulk,omitempty"` // the bulk operation, if one was started
 }
 
@@ -42,11 +62,16 @@ type Retry struct {
 // were selected by ID. SetResult or SetBulk adds the result.
 func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
 	r := Retry{
-		DryRun: dryRun, Matched: matched, More: matched != nil && *matched > dlq.PlanEntries,
+		DryRun: dryRun, Matched: matched,
+		TreesHeld: plan.TreesHeld, HeldTrees: orEmpty(plan.HeldTrees), Finalizers: orEmpty(plan.Finalizers),
+		OrphanParents: plan.OrphanParents, OrphanGroups: orEmpty(plan.OrphanGroups), Superseded: orEmpty(plan.Superseded),
+		KeysCompleted: plan.KeysCompleted, CompletedKeys: orEmpty(plan.CompletedKeys),
 		KeysHeld: plan.KeysHeld, HeldKeys: orEmpty(plan.HeldKeys), KeysShared: plan.KeysShared, Sample: orEmpty(plan.Sample),
 		Groups: plan.Groups, InFlight: plan.InFlight, HalfDone: orEmpty(plan.HalfDone),
 	}
 	r.SetResult(&plan.Restored)
+	maps.Copy(r.Refused, plan.RefusedBy)
+	r.summarize()
 	return r
 }
 
@@ -54,7 +79,16 @@ func NewRetry(plan *dlq.Plan, matched *int64, dryRun bool) Retry {
 func (r *Retry) SetResult(got *dlq.Retried) {
 	r.Entries, r.Trees, r.Jobs, r.Waiting, r.Again, r.Stopped = got.Entries, got.Trees, got.Jobs, got.Waiting, got.Again, got.Stopped
 	r.Reopened, r.Detached, r.Keys, r.Left = got.Reopened, got.Detached, got.Keys, got.Left
+	r.Held, r.Released, r.Skipped = got.Held, got.Released, got.Skipped
 	r.RefusalSummary = summarizeRefusals(got.Refused)
+	r.summarize()
+}
+
+// summarize sets the fields that follow from the counts.
+func (r *Retry) summarize() {
+	by := r.Refused
+	r.Orphans = by[dlq.RefusedOrphan] + by[dlq.RefusedCancelled] + by[dlq.RefusedGone] + by[dlq.RefusedResultsGone] + by[dlq.RefusedHalfDone]
+	r.Warnings = r.warnings()
 }
 
 // SetBulk replaces the planned counts and refusals with those of the bulk operation.
@@ -62,8 +96,9 @@ func (r *Retry) SetBulk(b dlq.Bulk) {
 	r.Entries, r.Trees, r.Jobs = int(b.Entries), int(b.Trees), int(b.Jobs)
 	r.Waiting, r.Again, r.Stopped = int(b.Sums.Waiting), int(b.Sums.Again), int(b.Sums.Stopped)
 	r.Reopened, r.Detached, r.Keys, r.Left = int(b.Sums.Reopened), int(b.Sums.Detached), int(b.Sums.Keys), 0
-	r.Matched, r.More = &b.Matched, false
+	r.Held, r.Released, r.Skipped, r.Matched = int(b.Sums.Held), int(b.Sums.Released), int(b.Sums.Skipped), &b.Matched
 	r.RefusalSummary, r.Bulk = summarizeBulkRefusals(b), new(NewBulk(b))
+	r.summarize()
 }
 
 // Delete is the result of deleting dead letters, or its plan in a dry run.

@@ -218,6 +218,9 @@ type BulkSums struct {
 	Reopened int64 `json:"reopened"` // not included in Jobs
 	Detached int64 `json:"detached"`
 	Keys     int64 `json:"keys"`
+	Held     int64 `json:"held"`
+	Released int64 `json:"released"`
+	Skipped  int64 `json:"skipped"`
 	Along    int64 `json:"along"` // entries restored early, along with another entry of their tree
 }
 
@@ -228,6 +231,9 @@ func (b *BulkSums) add(r *Restored) {
 	b.Reopened += int64(r.Reopened)
 	b.Detached += int64(r.Detached)
 	b.Keys += int64(r.Keys)
+	b.Held += int64(r.Held)
+	b.Released += int64(r.Released)
+	b.Skipped += int64(r.Skipped)
 }
 
 // BulkFailure is an entry whose tree the database rejected.

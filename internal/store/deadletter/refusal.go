@@ -39,17 +39,25 @@ const (
 	// that did. It can be restored with RestoreOptions.Again, after an edit of the job that died, or along with another
 	// dead letter of its tree.
 	RefusedOften RefusedBecause = "died_often"
+	// RefusedSuperseded means that RestoreOptions.SkipSuperseded cannot cancel a superseded dead letter of the tree,
+	// because it has live descendants. Cancel them or wait for them first.
+	RefusedSuperseded RefusedBecause = "superseded"
 	// RefusedLiveChildren means that a dead letter cannot be deleted because it has live children. Cancel them or wait
 	// for them first.
 	RefusedLiveChildren RefusedBecause = "live_children"
 )
 
+// orphaned reports whether the reason is that an ancestor has ended.
+func (b RefusedBecause) orphaned() bool {
+	return slices.Contains([]RefusedBecause{RefusedOrphan, RefusedCancelled, RefusedGone, RefusedResultsGone, RefusedHalfDone}, b)
+}
+
 // Refusal describes an entry that was refused.
 type Refusal struct {
 	ID      tree.ID        `json:"id"`
 	Because RefusedBecause `json:"because"`
-	// Ancestor is the ancestor that caused the refusal or, for RefusedInFlight and RefusedOften, the other dead letter.
-	// Zero means none.
+	// Ancestor is the ancestor that caused the refusal or, for RefusedInFlight, RefusedOften and RefusedSuperseded, the
+	// other dead letter. Zero means none.
 	Ancestor tree.ID `json:"ancestor,omitempty"`
 	// State is the entry's state if it is not a dead letter. It is empty if there is no record of the job.
 	State tree.State `json:"state,omitempty"`
@@ -78,6 +86,8 @@ func (r Refusal) String() string {
 			"it completed in the middle of a step that must not be repeated"+detachOnly, r.Ancestor)
 	case RefusedLiveChildren:
 		why = "has live children; cancel them first, or wait for them"
+	case RefusedSuperseded:
+		why = fmt.Sprintf("has to wait: job %d of its tree is superseded but has live descendants; cancel them, or wait for them", r.Ancestor)
 	case RefusedClosing:
 		why = fmt.Sprintf("has to wait: its ancestor %d is being cancelled or stopped; try again when that has ended", r.Ancestor)
 	case RefusedBusy:

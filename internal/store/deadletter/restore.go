@@ -42,6 +42,11 @@ type RestoreOptions struct {
 	// Again also accepts entries that have died again after each of MaxRestores restores, and jobs that were stopped
 	// along with them. Otherwise these are refused, unless they are restored with another entry of their tree.
 	Again bool `json:"again,omitempty"`
+	// SkipSuperseded cancels, instead of restoring, each dead letter whose dedup key a newer job has taken, along with
+	// its dead descendants. The newer job is live, completed after the dead letter died, or is a later dead letter.
+	SkipSuperseded bool `json:"skip_superseded,omitempty"`
+	// Release lifts the hold of each branch or tree into which jobs are restored. Otherwise these jobs are held too.
+	Release bool `json:"release,omitempty"`
 	// Delay postpones jobs that could run immediately. It ranges from zero (no delay) to tree.MaxDuration. A delayed
 	// job keeps its position in its group, which is ordered by id, and blocks the group's later jobs.
 	Delay time.Duration `json:"delay_ns,omitempty"`
@@ -78,6 +83,9 @@ type Restored struct {
 	Reopened int `json:"reopened"` // finalizers reopened from the history
 	Detached int `json:"detached"` // orphans that became roots
 	Keys     int `json:"keys"`     // dedup keys that were dropped
+	Held     int `json:"held"`     // of Jobs, those that are held, because they were restored into a held branch
+	Released int `json:"released"` // live jobs whose holds Release lifted
+	Skipped  int `json:"skipped"`  // dead letters that SkipSuperseded cancelled; not included in Jobs
 	// Left counts the dead letters that remain in these trees: orphans, descendants of terminating jobs, and those
 	// excluded by Only.
 	Left int `json:"left"`
@@ -106,6 +114,9 @@ func (r *Restored) Add(more *Restored) {
 	r.Reopened += more.Reopened
 	r.Detached += more.Detached
 	r.Keys += more.Keys
+	r.Held += more.Held
+	r.Released += more.Released
+	r.Skipped += more.Skipped
 	r.Left += more.Left
 	r.Refused = append(r.Refused, more.Refused...)
 	r.Roots = pgdb.Union(r.Roots, more.Roots)

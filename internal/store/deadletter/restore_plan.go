@@ -14,48 +14,6 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-// Bounds of what a plan shows.
-const (
-	planSample        = 10  // dead letters that would be restored
-	planKeys          = 100 // dedup keys that newer jobs hold
-	planInterruptions = 10  // dead letters that died in the middle of a once-only step
-)
-
-// RestorePlan describes what a restore would do now, with the same counts as [Restored]. Planning writes and locks
-// nothing, so concurrent changes may make the actual counts differ.
-type RestorePlan struct {
-	Restored
-	// Sample lists the lowest ids among the dead letters that would be restored.
-	Sample []tree.ID `json:"sample"`
-	// HeldKeys lists up to 100 dedup keys that would be dropped and that newer live jobs hold, so both jobs would run.
-	// KeysHeld is their total number.
-	HeldKeys []HeldKey `json:"held_keys"`
-	KeysHeld int       `json:"keys_held"`
-	// KeysShared counts the dead letters to be restored that had the same dedup key as another of them, such as those
-	// of an hourly job that kept dying. They would all run concurrently.
-	KeysShared int `json:"keys_shared"`
-	// HalfDone lists up to 10 dead letters to be restored that died during a once-only step. The step would be repeated
-	// unless an edit marks it as done. InFlight is their total number; with a filter, it covers all matches.
-	HalfDone []InterruptedStep `json:"half_done"`
-	InFlight int               `json:"in_flight"`
-	// Groups counts the groups whose live jobs would wait for jobs postponed by Delay or Spread. A restored job keeps
-	// its position in its group, which is ordered by id.
-	Groups int `json:"groups"`
-}
-
-// InterruptedStep is a dead letter that died during one or more once-only steps.
-type InterruptedStep struct {
-	ID   tree.ID `json:"id"`
-	Step string  `json:"step"` // the steps' names, joined by tree.StepSeparator
-}
-
-// HeldKey is a dedup key that a dead letter once held, and the live job that holds it now.
-type HeldKey struct {
-	ID  tree.ID `json:"id"` // the dead letter
-	Key string  `json:"key"`
-	By  tree.ID `json:"by"`
-}
-
 // planSQL counts the rows of pickedSQL, using dead_jobs_pkey, dead_jobs_tree, jobs_dedup and jobs_group. $9 lists the
 // parents that would wait for a reopened child, and $10 is whether jobs are postponed. It takes no locks.
 var planSQL = `WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
@@ -72,9 +30,9 @@ var planSQL = `WITH RECURSIVE ` + pickedSQL + `, planned AS MATERIALIZED (
 )
 SELECT 1, 0, count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(holder), NULL::text FROM planned
 UNION ALL (SELECT 2, id, 0, 0, 0, 0, NULL FROM planned ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
-UNION ALL (SELECT 3, id, holder, 0, 0, 0, dropped_key FROM planned WHERE holder IS NOT NULL ORDER BY id LIMIT ` + fmt.Sprint(planKeys) + `)
+UNION ALL (SELECT 3, id, holder, 0, 0, 0, dropped_key FROM planned WHERE holder IS NOT NULL ORDER BY id LIMIT ` + fmt.Sprint(planExamples) + `)
 UNION ALL (SELECT 4, id, count(*) OVER (), 0, 0, 0, effect FROM planned
-	WHERE effect IS NOT NULL ORDER BY id LIMIT ` + fmt.Sprint(planInterruptions) + `)
+	WHERE effect IS NOT NULL ORDER BY id LIMIT ` + fmt.Sprint(planSample) + `)
 UNION ALL SELECT 5, coalesce(sum(n), 0)::bigint, 0, 0, 0, 0, NULL FROM (
 	SELECT count(*) AS n FROM planned WHERE dropped_key IS NOT NULL GROUP BY dropped_key HAVING count(*) > 1) shared
 UNION ALL SELECT 6, 0, count(DISTINCT blocked_group), 0, 0, 0, NULL FROM planned WHERE open AND blocked_group IS NOT NULL`
@@ -158,7 +116,7 @@ func planInterrupted(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilter,
 	}
 	plan.HalfDone, plan.InFlight = nil, 0
 	var step InterruptedStep
-	return queryBuilt(ctx, db, pgdb.PgxTx(tx), q.Limit(planInterruptions), scanEach([]any{&step.ID, &step.Step, &plan.InFlight}, func() {
+	return queryBuilt(ctx, db, pgdb.PgxTx(tx), q.Limit(planSample), scanEach([]any{&step.ID, &step.Step, &plan.InFlight}, func() {
 		plan.HalfDone = append(plan.HalfDone, step)
 	}))
 }
@@ -224,7 +182,7 @@ func planRestore(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, ids []tree.ID, in
 		return err
 	}
 	slices.SortFunc(out.HeldKeys, func(a, b HeldKey) int { return cmp.Compare(a.ID, b.ID) })
-	out.HeldKeys = out.HeldKeys[:min(len(out.HeldKeys), planKeys)]
+	out.HeldKeys = out.HeldKeys[:min(len(out.HeldKeys), planExamples)]
 	rs.reportTrees(slices.Sorted(slices.Values(rs.chosen)), &out.Restored)
 	if err := countLeft(ctx, db, tx, rs, rs.chosen, &out.Restored); err != nil {
 		return err

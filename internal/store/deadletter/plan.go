@@ -1,0 +1,113 @@
+package deadletter
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Bounds of what a plan lists.
+const (
+	planSample   = 10  // dead letters that would be restored, interrupted steps and finalizers
+	planExamples = 100 // held trees, orphans' parents and dedup keys
+)
+
+// RestorePlan describes what a restore would do now, with the same counts as [Restored]. Counts cover the whole
+// selection, and lists are bounded. Planning writes and locks nothing, so concurrent changes may make the actual counts
+// differ.
+type RestorePlan struct {
+	Restored
+	// Sample lists the lowest ids among the dead letters that would be restored.
+	Sample []tree.ID `json:"sample"`
+	// HeldKeys lists up to 100 dedup keys that would be dropped and that newer live jobs hold, so both jobs would run.
+	// KeysHeld is their total number.
+	HeldKeys []HeldKey `json:"held_keys"`
+	KeysHeld int       `json:"keys_held"`
+	// CompletedKeys lists up to 100 other dedup keys with which a job has completed since the dead letter died, as far
+	// as the history shows. KeysCompleted is their total number.
+	CompletedKeys []HeldKey `json:"completed_keys"`
+	KeysCompleted int       `json:"keys_completed"`
+	// KeysShared counts the dead letters to be restored that had the same dedup key as another of them, such as those
+	// of an hourly job that kept dying. They would all run concurrently.
+	KeysShared int `json:"keys_shared"`
+	// Superseded lists up to 100 dead letters that SkipSuperseded would cancel for their own keys.
+	Superseded []HeldKey `json:"superseded"`
+	// HalfDone lists up to 10 dead letters to be restored that died during a once-only step. The step would be repeated
+	// unless an edit marks it as done. InFlight is their total number.
+	HalfDone []InterruptedStep `json:"half_done"`
+	InFlight int               `json:"in_flight"`
+	// Groups counts the groups whose live jobs would wait for jobs postponed by Delay or Spread. A restored job keeps
+	// its position in its group, which is ordered by id.
+	Groups int `json:"groups"`
+	// HeldTrees lists the 100 trees with the most restored jobs that would stay held. TreesHeld is their total number.
+	HeldTrees []HeldTree `json:"held_trees"`
+	TreesHeld int        `json:"trees_held"`
+	// OrphanGroups lists the 100 parents with the most entries that would be refused as orphans. OrphanParents is their
+	// total number.
+	OrphanGroups  []OrphanGroup `json:"orphan_groups"`
+	OrphanParents int           `json:"orphan_parents"`
+	// Finalizers lists up to 10 of the finalizers counted in Stopped and Reopened, which would run a second time.
+	Finalizers []RepeatedFinalizer `json:"finalizers"`
+	// RefusedBy counts all refusals by reason. Refused lists at most MaxRestoreEntries of them.
+	RefusedBy map[RefusedBecause]int `json:"refused_by"`
+}
+
+// InterruptedStep is a dead letter that died during one or more once-only steps.
+type InterruptedStep struct {
+	ID   tree.ID `json:"id"`
+	Step string  `json:"step"` // the steps' names, joined by tree.StepSeparator
+}
+
+// HeldKey is a dedup key that a dead letter once held, and the newer job that took it.
+type HeldKey struct {
+	ID  tree.ID `json:"id"` // the dead letter
+	Key string  `json:"key"`
+	By  tree.ID `json:"by"`
+}
+
+// HeldTree is a tree in which restored jobs would be held.
+type HeldTree struct {
+	RootID tree.ID `json:"root_id"`
+	Jobs   int     `json:"jobs"`
+}
+
+// OrphanGroup counts the entries that are refused because of one ended ancestor, which is usually their parent.
+type OrphanGroup struct {
+	ParentID tree.ID        `json:"parent_id"`
+	RootID   tree.ID        `json:"root_id"`
+	Because  RefusedBecause `json:"because"`
+	Entries  int            `json:"entries"`
+}
+
+// RepeatedFinalizer is a finalizer that a restore makes run a second time.
+type RepeatedFinalizer struct {
+	ID     tree.ID    `json:"id"`
+	RootID tree.ID    `json:"root_id"`
+	State  tree.State `json:"state"` // running or completed
+}
+
+// trim sorts the lists and cuts them to their bounds.
+func (p *RestorePlan) trim() {
+	byID := func(a, b HeldKey) int { return cmp.Compare(a.ID, b.ID) }
+	p.Sample = firstN(p.Sample, planSample, cmp.Compare)
+	p.HeldKeys = firstN(p.HeldKeys, planExamples, byID)
+	p.CompletedKeys = firstN(p.CompletedKeys, planExamples, byID)
+	p.Superseded = firstN(p.Superseded, planExamples, byID)
+	p.HalfDone = firstN(p.HalfDone, planSample, func(a, b InterruptedStep) int { return cmp.Compare(a.ID, b.ID) })
+	p.Finalizers = firstN(p.Finalizers, planSample, func(a, b RepeatedFinalizer) int { return cmp.Compare(a.ID, b.ID) })
+	p.HeldTrees = firstN(p.HeldTrees, planExamples, func(a, b HeldTree) int {
+		return cmp.Or(b.Jobs-a.Jobs, cmp.Compare(a.RootID, b.RootID))
+	})
+	p.OrphanGroups = firstN(p.OrphanGroups, planExamples, func(a, b OrphanGroup) int {
+		return cmp.Or(b.Entries-a.Entries, cmp.Compare(a.ParentID, b.ParentID))
+	})
+	p.Refused = p.Refused[:min(len(p.Refused), MaxRestoreEntries)]
+	p.Roots = p.Roots[:min(len(p.Roots), MaxRestoreEntries)]
+}
+
+// firstN sorts values in place and returns the first n.
+func firstN[T any](values []T, n int, compare func(a, b T) int) []T {
+	slices.SortFunc(values, compare)
+	return values[:min(len(values), n)]
+}

@@ -1,0 +1,76 @@
+package view
+
+import (
+	"fmt"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/human"
+)
+
+// Types of a [Warning].
+const (
+	WarnHeld          = "held"           // examples: held_trees
+	WarnOrphans       = "orphans"        // examples: orphan_groups
+	WarnKeysHeld      = "keys_held"      // examples: held_keys
+	WarnKeysCompleted = "keys_completed" // examples: completed_keys
+	WarnKeysShared    = "keys_shared"
+	WarnFinalizers    = "finalizers" // examples: finalizers
+	WarnInFlight      = "in_flight"  // examples: half_done
+	WarnGroups        = "groups"
+	WarnRefused       = "refused" // one for each reason other than being an orphan; examples: refusals
+)
+
+// Warning is one line of a retry's plan: something that the user may not want, and the options that change it.
+type Warning struct {
+	Type    string             `json:"type"`
+	Because dlq.RefusedBecause `json:"because,omitempty"` // for the type refused
+	Count   int                `json:"count"`
+	Text    string             `json:"text"`
+	// Options are alternatives among reopen, detach, skip_superseded, release and again. It is empty if none applies.
+	Options []string `json:"options"`
+}
+
+// warnings derives the lines of a plan from its counts.
+func (r *Retry) warnings() []Warning {
+	out := []Warning{}
+	add := func(kind string, n int, one, many string, options ...string) {
+		if n > 0 {
+			out = append(out, Warning{Type: kind, Count: n, Text: human.Inflect(n, one, many), Options: orEmpty(options)})
+		}
+	}
+	in := " in " + human.Plural(r.TreesHeld, "tree")
+	add(WarnHeld, r.Held, "job"+in+" stays held and will not run", "jobs"+in+" stay held and will not run", "release")
+	of, options := " of "+human.Plural(r.OrphanParents, "finished parent"), []string{"detach"}
+	if r.Refused[dlq.RefusedOrphan] > 0 {
+		options = []string{"reopen", "detach"}
+	}
+	add(WarnOrphans, r.Orphans, "orphan"+of+" stays dead", "orphans"+of+" stay dead", options...)
+	add(WarnKeysHeld, r.KeysHeld, "dedup key is held by a newer live job; both will run",
+		"dedup keys are held by newer live jobs; both will run", "skip_superseded")
+	add(WarnKeysCompleted, r.KeysCompleted, "job would repeat a newer job with its dedup key that has completed",
+		"jobs would repeat newer jobs with their dedup keys that have completed", "skip_superseded")
+	add(WarnKeysShared, r.KeysShared, "", "of these jobs share dedup keys and may run concurrently", "skip_superseded")
+	add(WarnFinalizers, r.Stopped+r.Reopened, "finalizer has already started or completed and will run again",
+		"finalizers have already started or completed and will run again")
+	add(WarnInFlight, r.InFlight, "job would repeat an interrupted step that must not run twice",
+		"jobs would repeat an interrupted step that must not run twice")
+	add(WarnGroups, r.Groups, "group has live jobs that will wait for the delayed jobs",
+		"groups have live jobs that will wait for the delayed jobs")
+	for _, reason := range []struct {
+		because dlq.RefusedBecause
+		text    string
+		options []string
+	}{
+		{dlq.RefusedOften, fmt.Sprintf("died again after %d retries", dlq.MaxRestores), []string{"again"}},
+		{dlq.RefusedInFlight, "another job of the tree died in a step that must not run twice", nil},
+		{dlq.RefusedSuperseded, "a superseded job of the tree still has live descendants", nil},
+		{dlq.RefusedClosing, "an ancestor is being cancelled or stopped", nil},
+		{dlq.RefusedBusy, "the parent is running a step that must not run twice", nil},
+		{dlq.RefusedNotDead, "not in the dead-letter queue", nil},
+	} {
+		if n := r.Refused[reason.because]; n > 0 {
+			out = append(out, Warning{WarnRefused, reason.because, n, human.Count(n) + " refused: " + reason.text, orEmpty(reason.options)})
+		}
+	}
+	return out
+}
