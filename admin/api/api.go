@@ -1,0 +1,133 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/store"
+)
+
+// Defaults of a [Config].
+const (
+	DefaultTimeout      = 30 * time.Second
+	DefaultMaxBodyBytes = 16 << 20
+)
+
+// basePath precedes the path of every operation.
+const basePath = "/api/v1"
+
+// Config configures the handler.
+type Config struct {
+	// Store is the schema to serve. Required.
+	Store *store.Store
+	// Authenticator identifies callers. Required.
+	Authenticator Authenticator
+	// Context bounds the work that outlasts a request: event streams, and the bulk operations that the handler runs.
+	// Cancel it before shutting down the server. Nil means that they end only when the store's pool is closed.
+	Context context.Context //nolint:containedctx // bounds the handler's lifetime
+	// Logger receives failures of the server, never request bodies. Nil means [slog.Default].
+	Logger *slog.Logger
+	// Timeout limits each of receiving a request's body, handling it and sending the answer. Zero means [DefaultTimeout].
+	Timeout time.Duration
+	// MaxBodyBytes limits the size of a request's body. Zero means [DefaultMaxBodyBytes].
+	MaxBodyBytes int64
+}
+
+// server is the state that all requests share.
+type server struct {
+	config Config // with defaults, and a redacted store
+	mux    *http.ServeMux
+	huma   huma.API
+	bulks  bulkRunner
+}
+
+// New returns the API's handler. It performs no I/O. To serve it under a prefix, wrap it in [http.StripPrefix].
+func New(config Config) (http.Handler, error) {
+	f, isFunc := config.Authenticator.(AuthenticatorFunc)
+	switch {
+	case config.Store == nil:
+		return nil, errors.New("coppice: the API needs a Store")
+	case config.Authenticator == nil || isFunc && f == nil:
+		return nil, errors.New("coppice: the API needs an Authenticator")
+	case config.Timeout < 0 || config.MaxBodyBytes < 0:
+		return nil, errors.New("coppice: the API's Timeout and MaxBodyBytes must not be negative")
+	}
+	config.Store = config.Store.Redacted()
+	config.Context = cmp.Or(config.Context, context.Background())
+	config.Logger = cmp.Or(config.Logger, slog.Default())
+	config.Timeout = cmp.Or(config.Timeout, DefaultTimeout)
+	config.MaxBodyBytes = cmp.Or(config.MaxBodyBytes, DefaultMaxBodyBytes)
+	return newServer(config), nil
+}
+
+func newServer(config Config) *server {
+	s := &server{config: config, mux: http.NewServeMux()}
+	s.huma = newHuma(s.mux)
+	s.mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, true) })
+	s.mux.HandleFunc("GET /readyz", s.serveReady)
+	s.routes()
+	return s
+}
+
+// ServeHTTP routes a request. It never redirects, because it does not know its prefix.
+func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if !strings.HasPrefix(r.URL.Path, "/") { // the stripped prefix ended in a slash
+		r = r.Clone(r.Context())
+		r.URL.Path, r.URL.RawPath = "/"+r.URL.Path, "/"+r.URL.EscapedPath()
+	}
+	if escaped := r.URL.EscapedPath(); path.Clean(escaped) == escaped {
+		if s.hasRoute(r, r.Method) {
+			s.mux.ServeHTTP(w, r)
+			return
+		}
+		var allowed []string
+		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
+			if s.hasRoute(r, method) {
+				allowed = append(allowed, method)
+			}
+		}
+		if list := strings.Join(allowed, ", "); list != "" {
+			w.Header().Set("Allow", list)
+			problemMethod.errorf("this path accepts %s", list).write(w)
+			return
+		}
+	}
+	problemNoRoute.errorf("no route for %q: see %s/openapi.json; a handler under a prefix needs http.StripPrefix",
+		r.URL.Path, basePath).write(w)
+}
+
+func (s *server) hasRoute(r *http.Request, method string) bool {
+	_, pattern := s.mux.Handler(&http.Request{Method: method, URL: r.URL})
+	return pattern != ""
+}
+
+// readyTimeout is how long /readyz waits for the database.
+const readyTimeout = 3 * time.Second
+
+// serveReady reports whether the database is reachable and has the schema that this program needs.
+func (s *server) serveReady(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
+	defer cancel()
+	writeProbe(w, s.config.Context.Err() == nil && pgdb.Of(s.config.Store).CheckSchema(ctx) == nil)
+}
+
+func writeProbe(w http.ResponseWriter, ok bool) {
+	if !ok {
+		http.Error(w, "not ready", http.StatusServiceUnavailable)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	fmt.Fprintln(w, "ok")
+}

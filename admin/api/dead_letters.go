@@ -1,0 +1,42 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+func (s *server) deadLetterRoutes() {
+	register(s, operation{
+		ID: "listDeadLetters", Method: http.MethodGet, Path: "/dead-letters", Roles: readers, Scoped: true,
+		Summary:     "List dead letters",
+		Description: "Returns summaries, most recent failure first, and the numbers of live and dead jobs in the selected queues.",
+	}, listDeadLetters)
+}
+
+type listDeadLettersInput struct {
+	param.DeadFilter
+	param.Page
+	Oldest bool `query:"oldest" doc:"List the oldest first."`
+}
+
+func listDeadLetters(ctx context.Context, c *call, in *listDeadLettersInput) (out view.DeadLetterPage, err error) {
+	filter, err := c.deadFilter(ctx, in.DeadFilter)
+	if err != nil {
+		return out, err
+	}
+	entries, next, err := c.letters.List(ctx, filter, dlq.Page{Cursor: in.Cursor, Limit: in.Size(), OldestFirst: in.Oldest})
+	if err != nil {
+		return out, err
+	}
+	queues, err := c.queueFilter(in.Queue)
+	if err != nil {
+		return out, err
+	}
+	counts, err := lookup.CountJobs(ctx, c.db, queues)
+	return view.DeadLetterPage{DeadLetters: view.NewDeadLetters(entries, next), Counts: view.JobCounts(counts)}, err
+}

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"errors"
+	"net/http"
+)
+
+// Role decides which operations a caller may use. The OpenAPI document lists the roles of each as x-roles.
+type Role string
+
+// The roles.
+const (
+	RoleViewer   Role = "viewer"   // reads
+	RoleOperator Role = "operator" // also acts on jobs, trees, dead letters, queues and limits
+	RoleProducer Role = "producer" // only inserts jobs and trees
+	RoleAdmin    Role = "admin"    // does everything, including changes to retention and hiding
+)
+
+// Identity is the caller of a request.
+type Identity struct {
+	// Actor names the caller in the audit log, in 1 to [store.MaxActorBytes] bytes.
+	Actor string
+	// Role is one of the four roles.
+	Role Role
+	// Queues limits the caller to these queues, and to trees that are entirely within them. Nil means all queues, and
+	// an empty list none.
+	Queues []string
+}
+
+// Authenticator identifies the caller of a request. It must be safe for concurrent use.
+type Authenticator interface {
+	// Authenticate is called before the request is parsed. It may read the body if it replaces it with a copy. An error
+	// is answered with status 401, unless it is a failure of the database. Its text is sent to the client only if it
+	// wraps [ErrUnauthenticated].
+	Authenticate(r *http.Request) (Identity, error)
+}
+
+// AuthenticatorFunc adapts a function to an [Authenticator].
+type AuthenticatorFunc func(r *http.Request) (Identity, error)
+
+// Authenticate calls f.
+func (f AuthenticatorFunc) Authenticate(r *http.Request) (Identity, error) { return f(r) }
+
+// ErrUnauthenticated is returned or wrapped by an [Authenticator] if the credentials are missing or invalid.
+var ErrUnauthenticated = errors.New("authentication failed")
+
+// roleSet is the roles that may call an operation.
+type roleSet uint8
+
+const (
+	admins    roleSet = 1
+	operators         = admins | 2
+	readers           = operators | 4
+	producers         = admins | 8
+	everyone          = readers | producers
+)
+
+// list returns the roles in the set.
+func (s roleSet) list() (roles []Role) {
+	for i, role := range []Role{RoleAdmin, RoleOperator, RoleViewer, RoleProducer} {
+		if s&(1<<i) != 0 {
+			roles = append(roles, role)
+		}
+	}
+	return roles
+}

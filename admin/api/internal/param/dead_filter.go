@@ -1,0 +1,46 @@
+package param
+
+import (
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// DeadFilter selects dead letters, as query parameters or as an object in a body. Its fields are named like the flags.
+type DeadFilter struct {
+	Queue       Strings `query:"queue,explode" json:"queue,omitempty" doc:"In one of these queues."`
+	Kind        Strings `query:"kind,explode" json:"kind,omitempty" doc:"Of one of these kinds."`
+	Reason      Strings `query:"reason,explode" json:"reason,omitempty" doc:"Failed for one of these reasons, such as attempts_spent."`
+	Fingerprint Strings `query:"fingerprint,explode" json:"fingerprint,omitempty" doc:"With one of these fingerprints or unique prefixes."`
+	ID          Numbers `query:"id,explode" json:"id,omitempty" doc:"With one of these job IDs."`
+	Tree        Numbers `query:"tree,explode" json:"tree,omitempty" doc:"In a tree that contains one of these jobs."`
+	Parent      Numbers `query:"parent,explode" json:"parent,omitempty" doc:"Children of one of these jobs."`
+
+	Text Strings `query:"text,explode" json:"text,omitempty" doc:"With all these case-insensitive substrings in the error."`
+	Args JSON    `query:"args" json:"args,omitempty" doc:"With args that contain this JSON."`
+	Tag  Strings `query:"tag,explode" json:"tag,omitempty" doc:"With all these tags."`
+
+	After       Strings `query:"after,explode" json:"after,omitempty" doc:"Failed at or after this time, or within an age such as 90m."`
+	Before      Strings `query:"before,explode" json:"before,omitempty" doc:"Failed before this time or age."`
+	MinAttempts Numbers `query:"min_attempts,explode" json:"min_attempts,omitempty" doc:"With at least this many attempts."`
+	MaxAttempts Numbers `query:"max_attempts,explode" json:"max_attempts,omitempty" doc:"With at most this many attempts."`
+
+	Roots bool           `query:"roots" json:"roots,omitempty" doc:"Without a parent."`
+	Kept  Optional[bool] `query:"kept" json:"kept,omitzero" doc:"Exempt from retention, or not."`
+	All   bool           `query:"all" json:"all,omitempty" doc:"Confirms that an action with no other condition applies to everything."`
+}
+
+// Input returns the filter in the form that the command line parses too.
+func (f DeadFilter) Input() input.Filter {
+	return input.Filter{
+		Queues: f.Queue, Kinds: f.Kind, Reasons: f.Reason, Fingerprints: f.Fingerprint, IDs: f.ID, Trees: f.Tree, Parents: f.Parent,
+		Texts: f.Text, Args: f.Args.List(), Tags: f.Tag, After: f.After, Before: f.Before,
+		MinAttempts: f.MinAttempts, MaxAttempts: f.MaxAttempts,
+		RootsOnly: f.Roots, Kept: f.Kept.Get(), All: f.All,
+	}
+}
+
+// DeadSelection is embedded in the body of an action on dead letters. Exactly one field must be set.
+type DeadSelection struct {
+	IDs    []tree.ID   `json:"ids,omitempty" minItems:"1" maxItems:"10000" minimum:"1" doc:"The dead letters, by job ID."`
+	Filter *DeadFilter `json:"filter,omitempty" doc:"The dead letters that match every field. An alternative to ids."`
+}

@@ -1,0 +1,122 @@
+package api
+
+import (
+	"encoding/json"
+	"net/http"
+	"path"
+	"reflect"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/coppicehq/coppice/store"
+)
+
+const apiDescription = `Inspect and control the jobs, trees, queues and dead letters of one Coppice schema.
+
+Each operation lists the roles that may call it as x-roles. Credentials that are limited to queues may call it only if
+x-queue-scoped is true. Lists return the cursor of their next page as "next". Errors are RFC 9457 problems. Later
+releases add operations, parameters, fields and enum values, and remove none.`
+
+func newHuma(mux *http.ServeMux) huma.API {
+	return humago.New(mux, huma.Config{
+		OpenAPI: &huma.OpenAPI{
+			Info:     &huma.Info{Title: "Coppice API", Version: "1", Description: apiDescription},
+			Servers:  []*huma.Server{{URL: "../..", Description: "Relative to this document, under any prefix"}},
+			Security: []map[string][]string{{"bearer": {}}},
+			Components: &huma.Components{
+				Schemas: huma.NewMapRegistry("#/components/schemas/", schemaNamer()),
+				SecuritySchemes: map[string]*huma.SecurityScheme{
+					"bearer": {Type: "http", Scheme: "bearer", Description: "A token. A server may accept other credentials instead."},
+				},
+			},
+		},
+		Formats:      map[string]huma.Format{"application/json": huma.DefaultJSONFormat, "json": huma.DefaultJSONFormat},
+		Transformers: []huma.Transformer{replaceValidationError},
+	})
+}
+
+// schemaNamer names schemas after their Go types. A type whose name is taken gets its package as a prefix.
+func schemaNamer() func(reflect.Type, string) string {
+	owners := map[string]reflect.Type{}
+	return func(t reflect.Type, hint string) string {
+		for t.Kind() == reflect.Pointer {
+			t = t.Elem()
+		}
+		name := huma.DefaultSchemaNamer(t, hint)
+		switch {
+		case t == reflect.TypeFor[store.Refusal]():
+			return "BulkRefusal"
+		case t.Kind() != reflect.Struct || t.Name() == "":
+		case owners[name] == nil:
+			owners[name] = t
+		case owners[name] != t:
+			pkg := path.Base(t.PkgPath())
+			return strings.ToUpper(pkg[:1]) + pkg[1:] + name
+		}
+		return name
+	}
+}
+
+// OpenAPI returns the API's OpenAPI 3.1 document as JSON. It needs no database.
+func OpenAPI() ([]byte, error) {
+	doc := newServer(Config{}).huma.OpenAPI()
+	schemas := doc.Components.Schemas
+	delete(schemas.Map(), "ErrorModel") // huma's own errors, which replaceValidationError converts
+	delete(schemas.Map(), "ErrorDetail")
+	inRequests := map[*huma.Schema]bool{}
+	for _, item := range doc.Paths {
+		for _, op := range []*huma.Operation{item.Get, item.Post, item.Put, item.Patch, item.Delete} {
+			if op == nil {
+				continue
+			}
+			for _, p := range op.Parameters {
+				if alternatives := p.Schema.OneOf; len(alternatives) > 0 { // a query has no single values, only lists of one
+					p.Schema = alternatives[len(alternatives)-1]
+				}
+				p.Schema.Nullable = false
+			}
+			if op.RequestBody != nil {
+				for _, content := range op.RequestBody.Content {
+					markSchemas(schemas, content.Schema, inRequests)
+				}
+			}
+		}
+	}
+	for name, schema := range schemas.Map() {
+		if !inRequests[schema] {
+			schema.AdditionalProperties = nil // later releases add fields
+		}
+		correctNulls(schema, schemas.TypeFromRef("#/components/schemas/"+name))
+	}
+	out, err := json.MarshalIndent(doc, "", "  ")
+	return append(out, '\n'), err
+}
+
+// markSchemas adds s, and the schemas that it refers to, to a set.
+func markSchemas(registry huma.Registry, s *huma.Schema, set map[*huma.Schema]bool) {
+	if s == nil || set[s] {
+		return
+	}
+	set[s] = true
+	markSchemas(registry, registry.SchemaFromRef(s.Ref), set)
+	markSchemas(registry, s.Items, set)
+	for _, property := range s.Properties {
+		markSchemas(registry, property, set)
+	}
+}
+
+// correctNulls describes the fields of struct t as they are encoded: lists are never null, and pointers to structs may be.
+func correctNulls(schema *huma.Schema, t reflect.Type) {
+	for _, f := range reflect.VisibleFields(t) {
+		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+		switch property := schema.Properties[name]; {
+		case property == nil:
+		case property.Type == huma.TypeArray:
+			property.Nullable = f.Tag.Get("nullable") == "true"
+		case property.Ref != "" && f.Type.Kind() == reflect.Pointer && options == "":
+			schema.Properties[name] = &huma.Schema{Description: property.Description, OneOf: []*huma.Schema{{Ref: property.Ref}, {Type: "null"}}}
+		}
+	}
+}

@@ -1,0 +1,216 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"os"
+	"reflect"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/coppicehq/coppice/store"
+)
+
+// operation describes a route.
+type operation struct {
+	ID          string // in the OpenAPI document, such as "listDeadLetters"
+	Method      string
+	Path        string // below basePath; its first segment is the operation's tag
+	Summary     string
+	Description string
+
+	Roles  roleSet // required: readers, operators, producers, admins or everyone
+	Scoped bool    // the handler keeps to the caller's queues; otherwise callers that are limited to queues are refused
+	Status int     // of a success; zero: 200
+	Stream bool    // the answer is sent for as long as the client listens, so the handler sets its own deadlines
+}
+
+// callKey is the context key of a request's call.
+type callKey struct{}
+
+// register adds an operation. handle gets the parsed input of an authorized request, and returns the answer's body.
+func register[I, O any](s *server, op operation, handle func(context.Context, *call, *I) (O, error)) {
+	if op.Roles == 0 || op.ID == "" || op.Summary == "" {
+		panic(fmt.Sprintf("api: %s %s needs Roles, an ID and a Summary", op.Method, op.Path))
+	}
+	checkEmbedded(reflect.TypeFor[I]())
+	tag, _, _ := strings.Cut(op.Path[1:], "/")
+	type output struct{ Body O }
+	huma.Register(s.huma, huma.Operation{
+		OperationID: op.ID, Method: op.Method, Path: basePath + op.Path, Summary: op.Summary, Description: op.Description,
+		Tags: []string{tag}, DefaultStatus: cmp.Or(op.Status, http.StatusOK),
+		Extensions:   map[string]any{"x-roles": op.Roles.list(), "x-queue-scoped": op.Scoped},
+		Responses:    map[string]*huma.Response{"default": problemResponse(s.huma)},
+		MaxBodyBytes: -1, BodyReadTimeout: -1, // admit has read the body
+		Middlewares: huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) { s.serve(ctx, op, next) }},
+	}, func(ctx context.Context, in *I) (*output, error) {
+		c := ctx.Value(callKey{}).(*call)
+		body, err := handle(ctx, c, in)
+		if err != nil {
+			return nil, s.problemFor(ctx, op, err)
+		}
+		return &output{body}, nil
+	})
+}
+
+// checkEmbedded panics if t embeds an unexported struct, whose fields huma would silently ignore.
+func checkEmbedded(t reflect.Type) {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if t.Kind() != reflect.Struct {
+		return
+	}
+	for f := range t.Fields() {
+		if f.Anonymous && !f.IsExported() {
+			panic(fmt.Sprintf("api: %s embeds the unexported type %s; move it to internal/param", t, f.Name))
+		}
+		if f.Anonymous || f.Name == "Body" {
+			checkEmbedded(f.Type)
+		}
+	}
+}
+
+// serve admits a request, and passes it on with its call and its deadline.
+func (s *server) serve(hctx huma.Context, op operation, next func(huma.Context)) {
+	r, w := humago.Unwrap(hctx)
+	ctx, cancel := context.WithTimeout(r.Context(), s.config.Timeout)
+	defer cancel()
+	defer func() {
+		if v := recover(); v != nil && r.Context().Err() == nil { // huma also panics if the client has gone
+			s.problemFor(r.Context(), op, fmt.Errorf("panic: %v\n%s", v, debug.Stack())).write(w)
+		}
+	}()
+	control := http.NewResponseController(w)
+	_ = control.SetWriteDeadline(time.Now().Add(3 * s.config.Timeout)) // not every ResponseWriter has deadlines
+	admitted := r.WithContext(ctx)
+	identity, err := s.admit(w, admitted, op, hctx.Operation().Parameters)
+	if err != nil {
+		s.problemFor(ctx, op, err).write(w)
+		return
+	}
+	ctx = r.Context()
+	if !op.Stream {
+		ctx, cancel = context.WithTimeout(ctx, s.config.Timeout)
+		defer cancel()
+	}
+	c := s.newCall(identity, w, admitted)
+	next(humago.NewContext(hctx.Operation(), admitted.WithContext(context.WithValue(ctx, callKey{}, c)), w))
+}
+
+// admit authenticates and authorizes a request, and only then checks its form and reads its body.
+func (s *server) admit(w http.ResponseWriter, r *http.Request, op operation, params []*huma.Param) (Identity, error) {
+	control := http.NewResponseController(w)
+	if r.Body == nil {
+		r.Body = http.NoBody
+	}
+	if r.Body != http.NoBody {
+		r.Body = http.MaxBytesReader(w, r.Body, s.config.MaxBodyBytes)
+		_ = control.SetReadDeadline(time.Now().Add(s.config.Timeout))
+	}
+	if err := new(http.CrossOriginProtection).Check(r); err != nil {
+		return Identity{}, problemCrossOrigin.errorf("%v", err)
+	}
+	identity, err := s.authenticate(r)
+	switch {
+	case err != nil:
+		return Identity{}, err
+	case !slices.Contains(op.Roles.list(), identity.Role):
+		return Identity{}, problemForbidden.errorf("the role %s may not call %s; it needs one of %v", identity.Role, op.ID, op.Roles.list())
+	case identity.Queues != nil && !op.Scoped:
+		return Identity{}, problemScope.errorf("%s covers all queues, and these credentials are limited to some", op.ID)
+	}
+	if err := cmp.Or(checkParams(r, params), bufferBody(r)); err != nil {
+		return Identity{}, err
+	}
+	_ = control.SetReadDeadline(time.Time{}) // an expired deadline would cancel the request
+	return identity, nil
+}
+
+func (s *server) authenticate(r *http.Request) (Identity, error) {
+	identity, err := s.config.Authenticator.Authenticate(r)
+	switch {
+	case err == nil:
+	case isType[*problem](err), isType[*http.MaxBytesError](err):
+		return Identity{}, err
+	case errors.Is(err, ErrUnauthenticated):
+		return Identity{}, problemUnauthenticated.errorf("%v", err)
+	case store.IsBroken(err), store.IsPoolClosed(err), store.IsForbidden(err), store.IsServerAnswer(err), r.Context().Err() != nil:
+		s.config.Logger.WarnContext(r.Context(), "cannot check credentials", "error", err)
+		return Identity{}, problemUnavailable.errorf("the credentials cannot be checked now")
+	default:
+		return Identity{}, problemUnauthenticated.errorf("%v", ErrUnauthenticated)
+	}
+	if err := (store.By{Actor: identity.Actor}).Check(); err != nil {
+		return Identity{}, problemUnauthenticated.errorf("the credentials name no valid actor")
+	}
+	return identity, nil
+}
+
+// checkParams rejects what huma would ignore: a mistyped, empty or repeated parameter must not widen a selection.
+func checkParams(r *http.Request, params []*huma.Param) error {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return problemMalformed.errorf("invalid query string: %v", err)
+	}
+	var known []string
+	for _, p := range params {
+		var values []string
+		switch p.In {
+		case "path":
+			values = []string{r.PathValue(p.Name)}
+		case "header":
+			values = r.Header.Values(p.Name)
+		case "query":
+			values, known = query[p.Name], append(known, p.Name)
+			delete(query, p.Name)
+		}
+		switch at := p.In + "." + p.Name; {
+		case len(values) > 1 && (p.Explode == nil || !*p.Explode):
+			return invalidAt(at, errors.New("given more than once"))
+		case slices.Contains(values, "") && p.Name != "cursor":
+			return invalidAt(at, errors.New("empty value; omit the parameter instead"))
+		case slices.ContainsFunc(values, func(v string) bool { return !utf8.ValidString(v) || strings.ContainsRune(v, 0) }):
+			return invalidAt(at, errors.New("contains NUL or invalid UTF-8"))
+		}
+	}
+	for name := range query {
+		return invalidAt("query."+name, fmt.Errorf("unknown parameter; expected %s", cmp.Or(strings.Join(known, ", "), "none")))
+	}
+	return nil
+}
+
+// bufferBody replaces the request's body with a copy in memory.
+func bufferBody(r *http.Request) error {
+	body, err := io.ReadAll(r.Body)
+	mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	switch {
+	case isType[*http.MaxBytesError](err):
+		return err
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return problemSlowRequest.errorf("the body did not arrive in time")
+	case err != nil:
+		return problemMalformed.errorf("cannot read the body: %v", err)
+	case len(body) > 0 && mediaType != "application/json":
+		return problemMediaType.errorf("send the body with Content-Type: application/json")
+	case !utf8.Valid(body):
+		return problemMalformed.errorf("the body is not valid UTF-8")
+	}
+	r.Header = r.Header.Clone()
+	r.Header.Set("Content-Type", "application/json")
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	return nil
+}

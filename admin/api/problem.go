@@ -1,0 +1,244 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// problemType is the last part of a problem's type URI. Clients rely on the types, so none is ever renamed.
+type problemType string
+
+const (
+	problemMalformed       problemType = "malformed-request"
+	problemUnauthenticated problemType = "unauthenticated"
+	problemForbidden       problemType = "forbidden"
+	problemCrossOrigin     problemType = "cross-origin"
+	problemScope           problemType = "outside-queues"
+	problemHidden          problemType = "hidden-queue"
+	problemNoRoute         problemType = "no-such-route"
+	problemNotFound        problemType = "not-found"
+	problemNotDead         problemType = "not-a-dead-letter"
+	problemMethod          problemType = "method-not-allowed"
+	problemSlowRequest     problemType = "request-timeout"
+	problemNotLive         problemType = "job-not-live"
+	problemNotRunning      problemType = "job-not-running"
+	problemNotOpen         problemType = "job-not-open"
+	problemHasChildren     problemType = "job-has-children"
+	problemDuplicate       problemType = "duplicate-job"
+	problemFloor           problemType = "below-retention-floor"
+	problemLocked          problemType = "locked"
+	problemConflict        problemType = "conflict"
+	problemKeyInUse        problemType = "idempotency-key-in-use"
+	problemTooLarge        problemType = "body-too-large"
+	problemMediaType       problemType = "unsupported-media-type"
+	problemInvalid         problemType = "invalid-request"
+	problemBadFilter       problemType = "invalid-filter"
+	problemEmptyFilter     problemType = "empty-filter"
+	problemBadCursor       problemType = "invalid-cursor"
+	problemInvalidJob      problemType = "invalid-job"
+	problemKeyReused       problemType = "idempotency-key-reused"
+	problemRejected        problemType = "rejected-by-database"
+	problemTooMany         problemType = "too-many-requests"
+	problemInternal        problemType = "internal-error"
+	problemUnavailable     problemType = "database-unavailable"
+	problemTimeout         problemType = "timeout"
+)
+
+// problemStatuses returns the HTTP status of every type.
+func problemStatuses() map[problemType]int {
+	return map[problemType]int{
+		problemMalformed: 400, problemUnauthenticated: 401,
+		problemForbidden: 403, problemCrossOrigin: 403, problemScope: 403, problemHidden: 403,
+		problemNoRoute: 404, problemNotFound: 404, problemNotDead: 404, problemMethod: 405, problemSlowRequest: 408,
+		problemNotLive: 409, problemNotRunning: 409, problemNotOpen: 409, problemHasChildren: 409, problemDuplicate: 409,
+		problemFloor: 409, problemLocked: 409, problemConflict: 409, problemKeyInUse: 409,
+		problemTooLarge: 413, problemMediaType: 415,
+		problemInvalid: 422, problemBadFilter: 422, problemEmptyFilter: 422, problemBadCursor: 422, problemInvalidJob: 422,
+		problemKeyReused: 422, problemRejected: 422, problemTooMany: 429,
+		problemInternal: 500, problemUnavailable: 503, problemTimeout: 503,
+	}
+}
+
+const (
+	problemPrefix      = "urn:coppice:problem:"
+	problemContentType = "application/problem+json"
+	maxDetailBytes     = 2_000
+	maxFieldErrors     = 20
+)
+
+// problem is an error in the format of RFC 9457.
+type problem struct {
+	Type   string       `json:"type" format:"uri" doc:"Identifies the kind of problem. Types never change their meaning."`
+	Title  string       `json:"title" doc:"The type in words."`
+	Status int          `json:"status" doc:"The HTTP status."`
+	Detail string       `json:"detail" doc:"What went wrong, for people. Its wording may change."`
+	Errors []fieldError `json:"errors,omitempty" doc:"The invalid parts of the request."`
+}
+
+// fieldError is one invalid part of a request.
+type fieldError struct {
+	Location string `json:"location" doc:"Such as query.after or body.children[2].kind."`
+	Message  string `json:"message"`
+}
+
+// errorf returns a problem of this type.
+func (t problemType) errorf(format string, args ...any) *problem {
+	return &problem{
+		Type: problemPrefix + string(t), Title: strings.ToUpper(string(t[:1])) + strings.ReplaceAll(string(t[1:]), "-", " "),
+		Status: problemStatuses()[t], Detail: clipDetail(fmt.Sprintf(format, args...)),
+	}
+}
+
+// at returns a problem of this type about one part of the request.
+func (t problemType) at(location, message string) *problem {
+	p := t.errorf("%s: %s", location, clipDetail(message))
+	p.Errors = []fieldError{{clipDetail(location), clipDetail(message)}}
+	return p
+}
+
+func clipDetail(text string) string {
+	return tree.CleanText(strings.TrimPrefix(text, "coppice: "), maxDetailBytes)
+}
+
+func (p *problem) Error() string { return p.Detail }
+
+// GetStatus implements [huma.StatusError].
+func (p *problem) GetStatus() int { return p.Status }
+
+// ContentType implements [huma.ContentTypeFilter].
+func (*problem) ContentType(string) string { return problemContentType }
+
+func (p *problem) write(w http.ResponseWriter) {
+	if p.Status == http.StatusUnauthorized && w.Header().Get("WWW-Authenticate") == "" {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="coppice"`)
+	}
+	w.Header().Set("Content-Type", problemContentType)
+	w.WriteHeader(p.Status)
+	_ = json.NewEncoder(w).Encode(p) // the client has gone
+}
+
+// invalid marks an error as the fault of the request. It returns nil for nil.
+func invalid(err error) error {
+	if err == nil {
+		return nil
+	}
+	return problemInvalid.errorf("%v", err)
+}
+
+// invalidAt is invalid for one part of the request, such as "query.after" or "body.rate".
+func invalidAt(location string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return problemInvalid.at(location, err.Error())
+}
+
+// problemFor converts a handler's error. An unexpected error is logged, and its text is withheld from the client.
+func (s *server) problemFor(ctx context.Context, op operation, err error) *problem {
+	if p, ok := errors.AsType[*problem](err); ok {
+		return p
+	}
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return problemTooLarge.errorf("the body is larger than %d bytes", tooLarge.Limit)
+	}
+	if t := libraryProblem(err); t != "" {
+		return t.errorf("%v", err)
+	}
+	switch {
+	case errors.Is(err, dlq.ErrAll):
+		return problemEmptyFilter.errorf(`the filter is empty; set "all": true to select everything`)
+	case ctx.Err() != nil, errors.Is(err, context.DeadlineExceeded), store.IsStatementCancelled(err):
+		return problemTimeout.errorf("the request did not finish in time; an action may have been applied in part")
+	case store.IsBroken(err), store.IsPoolClosed(err), errors.Is(err, pgdb.ErrNoResponse):
+		s.config.Logger.WarnContext(ctx, "database unavailable", "operation", op.ID, "error", err)
+		return problemUnavailable.errorf("the database is unreachable; an action may or may not have been applied")
+	case store.IsForbidden(err):
+		s.config.Logger.WarnContext(ctx, "database unavailable", "operation", op.ID, "error", err)
+		return problemUnavailable.errorf("the database is read-only, is not migrated, or denies the server a privilege; see the server's log")
+	}
+	s.config.Logger.ErrorContext(ctx, "request failed", "operation", op.ID, "error", err)
+	return problemInternal.errorf("unexpected error; see the server's log")
+}
+
+// libraryProblem returns the type of an error whose text the client may see, or "".
+func libraryProblem(err error) problemType {
+	notLive, isNotLive := errors.AsType[*store.NotLiveError](err)
+	switch {
+	case isNotLive && notLive.State != "":
+		return problemNotLive
+	case isNotLive, errors.Is(err, store.ErrNotFound), errors.Is(err, dlq.ErrNoBulk):
+		return problemNotFound
+	case errors.Is(err, dlq.ErrNotFound):
+		return problemNotDead
+	case errors.Is(err, dlq.ErrBadFilter):
+		return problemBadFilter
+	case errors.Is(err, dlq.ErrBadCursor):
+		return problemBadCursor
+	case errors.Is(err, tree.ErrInvalid):
+		return problemInvalidJob
+	case isType[*store.NotRunningError](err):
+		return problemNotRunning
+	case isType[*store.NotOpenError](err):
+		return problemNotOpen
+	case isType[*store.HasChildrenError](err):
+		return problemHasChildren
+	case isType[*store.DuplicateError](err):
+		return problemDuplicate
+	case isType[*dlq.FloorError](err):
+		return problemFloor
+	case store.IsLockedOut(err):
+		return problemLocked
+	case errors.Is(err, dlq.ErrNotInStep), errors.Is(err, pgdb.ErrTreeChanged), errors.Is(err, pgdb.ErrCounterMismatch),
+		store.IsRetryable(err):
+		return problemConflict
+	case store.IsRefused(err):
+		return problemRejected
+	}
+	return ""
+}
+
+// replaceValidationError gives huma's own errors a type, and drops the parts of the request that they quote.
+func replaceValidationError(_ huma.Context, _ string, v any) (any, error) {
+	model, ok := v.(*huma.ErrorModel)
+	if !ok {
+		return v, nil
+	}
+	t := problemInvalid
+	if model.Status == http.StatusBadRequest {
+		t = problemMalformed
+	}
+	p := t.errorf("%s", model.Detail)
+	for i, e := range model.Errors[:min(len(model.Errors), maxFieldErrors)] {
+		if one := t.at(e.Location, e.Message); i == 0 {
+			p = one
+		} else {
+			p.Errors = append(p.Errors, one.Errors...)
+		}
+	}
+	p.Status = model.Status
+	return p, nil
+}
+
+// problemResponse describes the errors of an operation.
+func problemResponse(api huma.API) *huma.Response {
+	schema := api.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[problem](), true, "")
+	return &huma.Response{Description: "A problem", Content: map[string]*huma.MediaType{problemContentType: {Schema: schema}}}
+}
+
+// isType reports whether err or an error that it wraps has the type E.
+func isType[E error](err error) bool {
+	_, ok := errors.AsType[E](err)
+	return ok
+}

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// limited reports whether the caller is limited to queues. If it is not, the checks in this file pass without a query.
+func (c *call) limited() bool { return c.Queues != nil }
+
+// allows reports whether the caller may use a queue.
+func (c *call) allows(queue string) bool { return !c.limited() || slices.Contains(c.Queues, queue) }
+
+// checkQueues refuses queues that the caller may not use.
+func (c *call) checkQueues(queues ...string) error {
+	for _, queue := range queues {
+		if !c.allows(queue) {
+			return problemScope.errorf("these credentials do not cover the queue %q", queue)
+		}
+	}
+	return nil
+}
+
+// queueFilter returns the queues that a list must keep to: those requested, or else the caller's. Nil means all, and
+// an empty list none.
+func (c *call) queueFilter(requested []string) ([]string, error) {
+	if requested == nil {
+		return slices.Clone(c.Queues), nil
+	}
+	return requested, c.checkQueues(requested...)
+}
+
+// checkTrees refuses unless the whole trees of the given jobs are in the caller's queues. Every action on a job needs
+// it, because actions reach parents and children. Unknown jobs pass.
+func (c *call) checkTrees(ctx context.Context, ids ...tree.ID) error {
+	if !c.limited() {
+		return nil
+	}
+	span, err := lookup.TreesOutside(ctx, c.db, ids, c.Queues)
+	switch {
+	case err != nil:
+		return err
+	case span.Outside:
+		return problemScope.errorf("a selected job, or another job of its tree, is in a queue that these credentials do not cover")
+	case span.Partial:
+		return problemScope.errorf("the selected trees have more than %d jobs, too many to check against the queues of these credentials",
+			lookup.MaxTreeRows)
+	}
+	return nil
+}
+
+// searchableQueues narrows the result of queueFilter for a search in args or errors, whose matches would reveal the data
+// of hidden queues. It refuses a hidden queue that was requested by name.
+func (c *call) searchableQueues(ctx context.Context, requested []string) ([]string, error) {
+	queues, err := c.queueFilter(requested)
+	if err != nil {
+		return nil, err
+	}
+	hidden, err := lookup.HiddenQueues(ctx, c.db)
+	if err != nil || len(hidden) == 0 {
+		return queues, err
+	}
+	isHidden := func(queue string) bool { return slices.Contains(hidden, queue) }
+	if i := slices.IndexFunc(requested, isHidden); i >= 0 {
+		return nil, problemHidden.errorf("the queue %q is hidden, so its args and errors cannot be searched", requested[i])
+	}
+	if queues == nil {
+		if queues, err = lookup.KnownQueues(ctx, c.db); err != nil {
+			return nil, err
+		}
+	}
+	return slices.DeleteFunc(append([]string{}, queues...), isHidden), nil
+}

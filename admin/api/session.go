@@ -1,0 +1,33 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"sync"
+
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+// session is the caller's identity and what the server serves.
+type session struct {
+	Actor   string   `json:"actor" doc:"The caller's name in the audit log."`
+	Role    Role     `json:"role" enum:"viewer,operator,producer,admin"`
+	Queues  []string `json:"queues" nullable:"true" doc:"The queues that the caller is limited to. Null means all."`
+	Schema  string   `json:"schema" doc:"The PostgreSQL schema."`
+	Version string   `json:"version" doc:"The server's release."`
+}
+
+func (s *server) sessionRoutes() {
+	register(s, operation{
+		ID: "getSession", Method: http.MethodGet, Path: "/session", Roles: everyone, Scoped: true,
+		Summary: "Show the caller's actor, role and queues",
+	}, func(_ context.Context, c *call, _ *struct{}) (session, error) {
+		return session{c.Actor, c.Role, c.Queues, c.store.Schema(), view.NewBuild().Version}, nil
+	})
+	document := sync.OnceValues(OpenAPI)
+	register(s, operation{
+		ID: "getOpenAPI", Method: http.MethodGet, Path: "/openapi.json", Roles: everyone, Scoped: true,
+		Summary: "Get this document",
+	}, func(context.Context, *call, *struct{}) (json.RawMessage, error) { return document() })
+}
