@@ -67,6 +67,7 @@ func (c *claimer) claim(ctx context.Context, want int) {
 		c.failed(claimCtx, &request, err)
 	} else {
 		c.succeeded(&request, got)
+		clear(got.Jobs) // the state reuses their memory, and must not keep their args alive
 	}
 	c.startHeadScan(ctx)
 }

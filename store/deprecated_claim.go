@@ -101,12 +101,10 @@ func (r *ClaimRequest) request() claim.Request {
 func (s *Store) Claim(ctx context.Context, r ClaimRequest) (*Claimed, error) {
 	got, progress, err := claim.Jobs(ctx, s.db, r.request(), claim.Hints{
 		Keyed: r.Keyed, Saturated: r.Flowing, PromoteAfter: r.PromoteAfter, UnparkedWithin: r.UnparkedFor, SkipBlocked: r.PastBlocked,
+		Untimed: true, Buffer: r.Buffer,
 	})
 	if err != nil {
 		return nil, err
-	}
-	if r.Buffer != nil {
-		got.Jobs = append(r.Buffer[:0], got.Jobs...)
 	}
 	return &Claimed{
 		Jobs: got.Jobs, Due: got.Promoted, NextDue: got.NextDue, Careful: got.Contended, More: got.More, Asked: got.Asked,

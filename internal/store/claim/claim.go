@@ -64,7 +64,7 @@ type Result struct {
 	// NoLease is set if the worker's lease has expired or its row is gone. It requires Promote.
 	NoLease bool
 
-	Took     time.Duration // server time, without the wait for other keyed claims
+	Took     time.Duration // server time, without the wait for other keyed claims; zero after a fast claim
 	Examined int           // an upper bound on the keyed jobs examined
 
 	// Only [State.Claim] sets the following fields.
@@ -105,6 +105,7 @@ type operation struct {
 // [*UnreadableError].
 func Jobs(ctx context.Context, db *pgdb.DB, r Request, hints Hints) (*Result, Progress, error) {
 	o := &operation{Request: r, Result: Result{NextDue: -1, Asked: r.Limit}, db: db, hints: hints, progress: Progress{Keyed: hints.Keyed}}
+	o.Jobs = hints.Buffer[:0]
 	var before, after []pgdb.Step
 	if r.Promote {
 		before, after = o.promoteSteps()
@@ -128,5 +129,9 @@ func Jobs(ctx context.Context, db *pgdb.DB, r Request, hints Hints) (*Result, Pr
 
 // run runs one transaction of the claim, and adds its server time to Took.
 func (o *operation) run(ctx context.Context, steps ...[]pgdb.Step) error {
-	return o.db.Batch(ctx, claimOptions(o.Exclude), append(slices.Concat(steps...), pgdb.AddTime(&o.Took))...)
+	all := slices.Concat(steps...)
+	if !o.hints.Untimed {
+		all = append(all, pgdb.AddTime(&o.Took))
+	}
+	return o.db.Batch(ctx, claimOptions(o.Exclude), all...)
 }

@@ -16,6 +16,8 @@ const (
 	blockedAfter = time.Second
 	// maxUnparkedWithin limits how far back a claim searches for unparked jobs. Older ones are left to the head scan.
 	maxUnparkedWithin = time.Minute
+	// fastClaim is the duration, on the caller's clock, below which the next claim is not timed on the server.
+	fastClaim = 3 * time.Millisecond
 )
 
 // Hints are the inputs of a claim that depend on the previous ones. The zero value is always safe.
@@ -26,6 +28,8 @@ type Hints struct {
 	// SkipBlocked makes Progress.Left skip jobs that are locked, or that wait for a running job that is. It costs a
 	// statement.
 	SkipBlocked bool
+	Untimed     bool    // leave Result.Took zero, which saves a statement
+	Buffer      []Claim // memory for Result.Jobs
 }
 
 // Progress is the output of a claim from which the next one's [Hints] are derived.
@@ -48,6 +52,8 @@ type Progress struct {
 // concurrent use.
 type State struct {
 	keyed, saturated bool
+	fast             bool            // the last claim took less than fastClaim
+	buffer           []Claim         // the last claim's jobs
 	promotedTo       jobsql.Position // zero: unknown
 
 	// Durations are readings of the caller's clock.
@@ -56,10 +62,12 @@ type State struct {
 	passedSince   time.Duration
 }
 
-// Claim is [Jobs] with hints from the previous claims. clock reads a monotonic clock.
+// Claim is [Jobs] with hints from the previous claims. clock reads a monotonic clock. The next claim overwrites
+// the result's jobs.
 func (s *State) Claim(ctx context.Context, db *pgdb.DB, r Request, clock func() time.Duration) (*Result, error) {
 	began := clock()
 	got, progress, err := Jobs(ctx, db, r, s.hints(&r, began))
+	s.fast, s.buffer = err == nil && clock()-began < fastClaim, nil
 	if err != nil {
 		if TimedOut(err) { // a search for unparked jobs over a longer time would time out too
 			s.unparkedSince = clock()
@@ -93,7 +101,7 @@ func resumeAt(p jobsql.Position) jobsql.Position {
 }
 
 func (s *State) hints(r *Request, now time.Duration) Hints {
-	hints := Hints{Keyed: s.keyed, Saturated: s.saturated, SkipBlocked: s.blocked(now)}
+	hints := Hints{Keyed: s.keyed, Saturated: s.saturated, SkipBlocked: s.blocked(now), Untimed: s.fast, Buffer: s.buffer}
 	if r.Ranges != nil { // scheduled jobs leave dead index entries too
 		hints.PromoteAfter = s.promotedTo
 		hints.UnparkedWithin = min(now-s.unparkedSince+CommitLag, maxUnparkedWithin)
@@ -110,6 +118,9 @@ func (s *State) blocked(now time.Duration) bool {
 // update records a claim that began at the given time, and completes its result.
 func (s *State) update(r *Request, got *Result, p *Progress, began time.Duration) {
 	s.keyed, s.saturated = p.Keyed, p.Saturated
+	if len(got.Jobs) > 0 { // an idle queue keeps no memory
+		s.buffer = got.Jobs
+	}
 	if r.Promote {
 		s.promotedTo = resumeAt(p.PromotedTo)
 	}
