@@ -318,11 +318,19 @@ linters:
       # A statement that a function assembles cannot be a constant, but is never modified.
       - path: ^(internal/)?store/
         linters: [gochecknoglobals]
-        text: SQL is a global variable
-      # The tests of a protocol call it through its released forwarders, and so test those too.
-      - path: ^(internal/store/.*_test\.go|internal/store/storetest/|store/.*_test\.go)
+        text: (SQL|Columns|Expr) is a global variable
+      # Tests drive the protocols through their released forwarders, and so test those too.
+      - path: _test\.go|^internal/store/storetest/
         linters: [staticcheck]
-        text: SA1019
+        text: SA1019.*coppice/store\.
+      # Deprecated aliases share one comment.
+      - path: ^store/deprecated\.go
+        linters: [revive]
+        text: comment on exported type
+      # These are statements about rate tokens and reaper passes, not credentials.
+      - path: ^internal/store/
+        linters: [gosec]
+        text: G101
       # Examples print to the terminal.
       - path: ^examples/
         linters: [forbidigo]

@@ -143,7 +143,7 @@ func (w *Worker) Stop(ctx context.Context) error {
 		return nil
 	}
 	if !w.env.stopping.Swap(true) {
-		go func() { w.lifecycle.finish(w.shutdown()) }() //nolint:gosec // it outlives the call on purpose
+		go func() { w.lifecycle.finish(w.shutdown()) }() // it outlives the call
 	}
 	select {
 	case <-w.Done():

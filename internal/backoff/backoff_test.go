@@ -16,8 +16,8 @@ import (
 
 func TestDelayDoublesUpToTheLimit(t *testing.T) {
 	t.Parallel()
-	for n, want := range map[int]time.Duration{-1: 3, 0: 3, 1: 6, 2: 12, 3: 20, 63: 20, math.MaxInt: 20} {
-		require.Equal(t, want*time.Second, backoff.Delay(3*time.Second, 20*time.Second, n), n)
+	for n, want := range map[int]int{-1: 3, 0: 3, 1: 6, 2: 12, 3: 20, 63: 20, math.MaxInt: 20} {
+		require.Equal(t, time.Duration(want)*time.Second, backoff.Delay(3*time.Second, 20*time.Second, n), n)
 	}
 }
 

@@ -17,7 +17,7 @@ func storeFiles(t *testing.T) (api, deprecated []goFile) {
 	for _, f := range goFiles(t) {
 		switch {
 		case f.dir() != "store" || f.isTest():
-		case strings.HasPrefix(f.name, "store/deprecated"):
+		case f.name == "store/deprecated.go":
 			deprecated = append(deprecated, f)
 		default:
 			api = append(api, f)

@@ -161,8 +161,10 @@ func TestCursorStopsBeforeTheBarrier(t *testing.T) {
 	c, got := activeAt(), fullClaim(at(-1, 9, 90), at(0, 10, 70), at(1, 10, 71))
 	got.Barrier = at(0, 5, 50)
 	c.Claimed(got)
-	requireFinds(t, c.Ranges(), map[jobsql.Position]int{at(-1, 8, 80): 0, at(0, 5, 49): 0, got.Barrier: 1, at(0, 6, 60): 1,
-		at(1, 1, 10): 1})
+	requireFinds(t, c.Ranges(), map[jobsql.Position]int{
+		at(-1, 8, 80): 0, at(0, 5, 49): 0, got.Barrier: 1, at(0, 6, 60): 1,
+		at(1, 1, 10): 1,
+	})
 }
 
 func TestPrioritiesBeyondTheLimitAreSearchedFromTheFront(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"io"
 	"os"
-)
 
-import xterm "golang.org/x/term"
+	xterm "golang.org/x/term"
+)
 
 // Streams are the standard streams and the environment of a program.
 type Streams struct {

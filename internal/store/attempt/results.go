@@ -146,7 +146,7 @@ func DeadChildren(ctx context.Context, db *pgdb.DB, root, parent, after tree.ID,
 func DeadChildrenForClaim(
 	ctx context.Context, db *pgdb.DB, worker tree.WorkerID, f jobsql.Fence, root tree.ID, round int, after tree.ID, limit int,
 ) (page []DeadChild, valid bool, err error) {
-	err = db.Batch(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, pgdb.Step{
+	err = db.Batch(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, Retry: pgdb.RetryLockTimeouts}, pgdb.Step{
 		SQL: db.SQL(deadChildrenSQL), Args: []any{int64(root), int64(f.ID), int64(after), int32(limit), int32(round)},
 		Rows: pgdb.ScanRows(&page, pgx.RowToStructByName[DeadChild]),
 	}, pgdb.Step{

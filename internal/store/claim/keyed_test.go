@@ -485,8 +485,10 @@ func TestGroupsAndLimitsHoldUnderTenRacingWorkers(t *testing.T) {
 				idle = 0
 				for i := range got.Jobs {
 					c := &got.Jobs[i]
-					e := storetest.Outcome(c, []store.End{store.EndCompleted, store.EndCompleted, store.EndReleased,
-						store.EndRetry}[random.IntN(4)])
+					e := storetest.Outcome(c, []store.End{
+						store.EndCompleted, store.EndCompleted, store.EndReleased,
+						store.EndRetry,
+					}[random.IntN(4)])
 					if e.End == store.EndRetry {
 						e = storetest.Failed(c)
 					}

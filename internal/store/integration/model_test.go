@@ -175,7 +175,7 @@ func (m *machine) settleBoth(t *rapid.T, w tree.WorkerID, batch []store.Ending) 
 	require.NoError(t, err)
 	var lost []store.Fence
 	for i := range batch {
-		if !m.model.settle(w, &batch[i]) {
+		if !m.settle(w, &batch[i]) {
 			lost = append(lost, batch[i].Fence)
 		}
 	}

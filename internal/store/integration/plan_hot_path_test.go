@@ -96,7 +96,7 @@ func hotPath(k *storetest.Fixture, w tree.WorkerID, queue string) [][]storetest.
 }
 
 // requireHotPath runs the hot path and compares each statement's plans with the expected indexes.
-func requireHotPath(k *storetest.Fixture, t *testing.T, w tree.WorkerID, statistics string) {
+func requireHotPath(t *testing.T, k *storetest.Fixture, w tree.WorkerID, statistics string) {
 	t.Helper()
 	seen := map[string]bool{}
 	for _, sent := range hotPath(k, w, statistics) {
@@ -119,18 +119,18 @@ func TestHotPathPlansIgnoreStatistics(t *testing.T) {
 		t.Parallel()
 		k := storetest.NewSparse(t)
 		w := k.Worker()
-		requireHotPath(k, t, w, "empty and never analysed")
+		requireHotPath(t, k, w, "empty and never analysed")
 		k.SeedJobs(rows)
-		requireHotPath(k, t, w, "full and never analysed")
+		requireHotPath(t, k, w, "full and never analysed")
 	})
 	t.Run("analysed when empty", func(t *testing.T) {
 		t.Parallel()
 		k := storetest.NewSparse(t)
 		w := k.Worker()
 		k.Exec(analyze)
-		requireHotPath(k, t, w, "empty and analysed") // like a drained queue before the next burst
+		requireHotPath(t, k, w, "empty and analysed") // like a drained queue before the next burst
 		k.SeedJobs(rows)
-		requireHotPath(k, t, w, "full and analysed when empty")
+		requireHotPath(t, k, w, "full and analysed when empty")
 	})
 	t.Run("analysed when full", func(t *testing.T) {
 		t.Parallel()
@@ -138,9 +138,9 @@ func TestHotPathPlansIgnoreStatistics(t *testing.T) {
 		w := k.Worker()
 		k.SeedJobs(rows)
 		k.Exec(analyze)
-		requireHotPath(k, t, w, "full and analysed when full")
+		requireHotPath(t, k, w, "full and analysed when full")
 		k.Exec(`DELETE FROM coppice.results; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd'; DELETE FROM coppice.jobs WHERE queue = 'crowd'`)
-		requireHotPath(k, t, w, "empty and analysed when full")
+		requireHotPath(t, k, w, "empty and analysed when full")
 	})
 	t.Run("vacuumed and analysed when one was left", func(t *testing.T) {
 		t.Parallel()
@@ -150,7 +150,7 @@ func TestHotPathPlansIgnoreStatistics(t *testing.T) {
 		k.Exec(`DELETE FROM coppice.results; DELETE FROM coppice.dead_jobs WHERE queue = 'crowd'; DELETE FROM coppice.jobs WHERE queue = 'crowd'`)
 		k.MustInsert(tree.New(storetest.Task{}, tree.Delay(tree.MaxDuration)))
 		k.Exec(`VACUUM ANALYZE`)
-		requireHotPath(k, t, w, "one left and analysed") // like a quiet night before a burst in the morning
+		requireHotPath(t, k, w, "one left and analysed") // like a quiet night before a burst in the morning
 	})
 	t.Run("analysed when all were running", func(t *testing.T) {
 		t.Parallel()
@@ -159,7 +159,7 @@ func TestHotPathPlansIgnoreStatistics(t *testing.T) {
 		k.SeedJobs(rows)
 		k.Exec(`UPDATE coppice.jobs SET state = 'running', worker_id = $1 WHERE state <> 'waiting'`, int64(w))
 		k.Exec(analyze)
-		requireHotPath(k, t, w, "all running and analysed")
+		requireHotPath(t, k, w, "all running and analysed")
 	})
 }
 

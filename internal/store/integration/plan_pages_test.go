@@ -55,7 +55,7 @@ func largeTables(t *testing.T, analysed string) *storetest.Fixture {
 }
 
 // requirePages runs each query, and executes its statements again to count the pages that they touch.
-func requirePages(k *storetest.Fixture, t *testing.T, queries map[string]query) {
+func requirePages(t *testing.T, k *storetest.Fixture, queries map[string]query) {
 	t.Helper()
 	s, r := k.WithRecorder()
 	for name, a := range queries {
@@ -146,7 +146,7 @@ func TestDeadLetterQueriesReadFewPages(t *testing.T) {
 					return err
 				}}
 			}
-			requirePages(k, t, queries)
+			requirePages(t, k, queries)
 		})
 	}
 }
@@ -159,7 +159,7 @@ func TestLiveJobQueriesReadFewPages(t *testing.T) {
 			t.Parallel()
 			k := largeTables(t, analysed)
 			ctx := t.Context()
-			requirePages(k, t, map[string]query{
+			requirePages(t, k, map[string]query{
 				"orphans":           {do: func(s *store.Store) error { _, err := s.Orphans(ctx, 3000000, 10); return err }},
 				"lagging sequences": {do: func(s *store.Store) error { _, err := s.LaggingSequences(ctx); return err }},
 				"live jobs": {do: func(s *store.Store) error {

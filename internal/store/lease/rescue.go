@@ -115,7 +115,7 @@ func (r *rescuer) rescueListed(ctx context.Context, list func(context.Context) (
 // rescueSlow gives the slow searches more time. It stops at the first that still does not finish, so that the pass ends.
 // The order is random, or that worker would hold up the same others on every pass.
 func (r *rescuer) rescueSlow(ctx context.Context) {
-	for _, i := range rand.Perm(len(r.slow)) { //nolint:gosec // the order is no secret
+	for _, i := range rand.Perm(len(r.slow)) {
 		err := r.rescueWorker(ctx, r.slow[i], longRescueSearch)
 		if !r.record(r.slow[i], err) || errors.Is(err, errSlowSearch) {
 			return

@@ -59,6 +59,7 @@ func (w lockWait) SetConfig() string {
 // commitMode selects whether a commit waits for its WAL to be on disk.
 type commitMode uint8
 
+// The commit modes.
 const (
 	sessionCommit commitMode = iota // as the session's synchronous_commit says
 	AsyncCommit                     // it does not wait
