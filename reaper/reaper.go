@@ -12,6 +12,7 @@ import (
 	"github.com/robfig/cron/v3"
 
 	"github.com/coppicehq/coppice/internal/faultlog"
+	"github.com/coppicehq/coppice/internal/store/lease"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -124,6 +125,9 @@ func (r *Reaper) Stop(ctx context.Context) error {
 		time.AfterFunc(r.grace, func() { close(r.graceOver) })
 	}
 	r.mu.Unlock()
+	if r.db != nil { // a zero Store has none
+		defer lease.StopSearch(r.db) // last, because a pass may still start one
+	}
 	select {
 	case <-r.cron.Stop().Done():
 		return nil

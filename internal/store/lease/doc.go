@@ -11,4 +11,5 @@
 //   - rescue_job.go: the rescue of one job on request
 //   - lost.go: deciding and writing the outcomes of a dead worker's jobs
 //   - search.go: the bounds on searches that an old snapshot slows down
+//   - background.go: the search for a dead worker's jobs that outlasts a rescue
 package lease

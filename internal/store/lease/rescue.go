@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -53,6 +55,7 @@ const takeOverBatch = 1_000
 type rescueState struct {
 	size      pgdb.BatchSize // jobs per transaction
 	skipsLeft atomic.Int64   // searches for workers without a row that are still to be skipped, if positive
+	search    backgroundSearch
 }
 
 // rescuer holds the state of one rescue pass.
@@ -62,8 +65,8 @@ type rescuer struct {
 	locks settle.Locks // the locks found so far; the jobs that they block are skipped
 	total RescueResult
 
-	unfinished []int64         // workers that still have jobs, or that another process is rescuing
-	slow       []tree.WorkerID // workers whose jobs a quick search did not find in time
+	unfinished []int64                 // workers that still have jobs, or that another process is rescuing
+	slow       map[tree.WorkerID]error // the errors of quick searches that did not finish
 	errs       []error
 }
 
@@ -71,7 +74,8 @@ type rescuer struct {
 // transactions of limit jobs (at least 1). A job returns to its queue, or is dead-lettered if it has no attempts left
 // or its [tree.OnLost] policy requires it. Any number of processes may call it concurrently. See
 // docs/internals/leases.md, Rescue, for the protocol. Jobs whose worker has no row come next. If an old snapshot makes a
-// worker's jobs slow to find, they come last, and Rescue returns an error if the search takes over seven seconds.
+// worker's jobs slow to find, they come last. If the search takes over seven seconds, Rescue returns an error and leaves
+// it running in the background for a later call; see [StopSearch].
 //
 // Locks: the worker's row, SKIP LOCKED, under which the lease is rechecked; then jobs and parents by ascending id, like
 // a settle.
@@ -79,7 +83,10 @@ func Rescue(ctx context.Context, db *pgdb.DB, limit int) (RescueResult, error) {
 	if err := ExtendLeases(ctx, db, func() time.Duration { return 0 }); err != nil {
 		return RescueResult{}, fmt.Errorf("rescue: %w", err)
 	}
-	r := &rescuer{db: db, limit: limit, locks: settle.Locks{}, unfinished: []int64{}} // not nil, which is sent as NULL
+	r := &rescuer{
+		db: db, limit: limit, locks: settle.Locks{}, slow: map[tree.WorkerID]error{},
+		unfinished: []int64{}, // not nil, which is sent as NULL
+	}
 	if r.rescueListed(ctx, r.listExpired) && r.rescueListed(ctx, r.listUnregistered) {
 		r.rescueSlow(ctx)
 	}
@@ -96,9 +103,9 @@ func (r *rescuer) rescueListed(ctx context.Context, list func(context.Context) (
 		}
 		for _, id := range ids {
 			before := r.total.Workers
-			err := r.rescueWorker(ctx, tree.WorkerID(id), quickSearch)
+			err := r.rescueWorker(ctx, tree.WorkerID(id), quickSearch, nil)
 			if errors.Is(err, errSlowSearch) {
-				r.slow = append(r.slow, tree.WorkerID(id))
+				r.slow[tree.WorkerID(id)] = err
 			} else if !r.record(tree.WorkerID(id), err) {
 				return false
 			}
@@ -112,12 +119,29 @@ func (r *rescuer) rescueListed(ctx context.Context, list func(context.Context) (
 	}
 }
 
-// rescueSlow gives the slow searches more time. It stops at the first that still does not finish, so that the pass ends.
-// The order is random, or that worker would hold up the same others on every pass.
+// rescueSlow gives the slow searches more time. It stops at the first that still does not finish, so that the pass ends,
+// and repeats that one in the background. The order is random, or that worker would hold up the same others on every pass.
 func (r *rescuer) rescueSlow(ctx context.Context) {
-	for _, i := range rand.Perm(len(r.slow)) {
-		err := r.rescueWorker(ctx, r.slow[i], longRescueSearch)
-		if !r.record(r.slow[i], err) || errors.Is(err, errSlowSearch) {
+	search := &pgdb.StateOf[rescueState](r.db).search
+	list, running := search.poll()
+	if list != nil && r.slow[list.worker] != nil {
+		if !r.record(list.worker, r.rescueWorker(ctx, list.worker, quickSearch, list)) {
+			return
+		}
+		delete(r.slow, list.worker)
+	}
+	workers := slices.Collect(maps.Keys(r.slow))
+	for _, i := range rand.Perm(len(workers)) {
+		worker := workers[i]
+		if worker == running {
+			r.record(worker, r.slow[worker])
+			continue
+		}
+		err := r.rescueWorker(ctx, worker, longRescueSearch, nil)
+		if errors.Is(err, errSlowSearch) {
+			search.start(ctx, r.db, worker)
+		}
+		if !r.record(worker, err) || errors.Is(err, errSlowSearch) {
 			return
 		}
 	}
@@ -193,7 +217,7 @@ func TakeOver(ctx context.Context, db *pgdb.DB, id tree.WorkerID) (RescueResult,
 	}
 	r := &rescuer{db: db, limit: takeOverBatch, locks: settle.Locks{}}
 	for _, worker := range earlier {
-		if err := r.rescueWorker(ctx, tree.WorkerID(worker), quickSearch); err != nil && !concernsOneWorker(err) {
+		if err := r.rescueWorker(ctx, tree.WorkerID(worker), quickSearch, nil); err != nil && !concernsOneWorker(err) {
 			return r.total, fmt.Errorf("take over from earlier workers: %w", err)
 		}
 	}

@@ -3,13 +3,14 @@ package lease_test
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/internal/store/lease"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/internal/testspeed"
@@ -119,6 +120,7 @@ func TestSlowSearchForOneWorkersJobsDelaysNoOtherRescue(t *testing.T) {
 	require.True(t, store.IsServerAnswer(err), "it is not an outage")
 	require.Equal(t, []tree.State{tree.Running, tree.Ready}, k.States(jobs...))
 	require.Equal(t, []any{int64(workers[0]), int64(workers[1]), int64(workers[0])}, searched, "the long search comes last")
+	lease.AwaitSearch(pgdb.Of(s))
 
 	require.Equal(t, 1, k.MustRescue(10).Retried, "once the search is fast again")
 }
@@ -131,7 +133,7 @@ func TestSearchThatNeverFinishesDoesNotStarveOtherSlowSearches(t *testing.T) {
 	k.ExpireLease(workers[1])
 	var searches int // of the second worker, in this pass
 	s := k.WithInterceptor(func(name string, args []any) string {
-		if name != "lost jobs" {
+		if name != "lost jobs" && name != "running ids" {
 			return ""
 		}
 		if args[0] == int64(workers[1]) {
@@ -146,6 +148,7 @@ func TestSearchThatNeverFinishesDoesNotStarveOtherSlowSearches(t *testing.T) {
 		searches = 0
 		_, err := s.Rescue(t.Context(), 10)
 		require.True(t, store.IsStatementCancelled(err), "%v", err)
+		lease.AwaitSearch(pgdb.Of(s))
 	}
 	_, err := k.WithInterceptor(func(name string, _ []any) string {
 		if name == "list claims" {
@@ -154,6 +157,102 @@ func TestSearchThatNeverFinishesDoesNotStarveOtherSlowSearches(t *testing.T) {
 		return ""
 	}).ClaimsOf(t.Context(), workers[0], storetest.Timeout)
 	require.True(t, store.IsStatementCancelled(err), "a listing of claims gives up too: %v", err)
+}
+
+// slowSearches returns a DB on which no rescue finds the worker's jobs in time. A background search passes its bound, in
+// milliseconds, to search, which may return a statement to replace it.
+func slowSearches(k *storetest.Fixture, worker tree.WorkerID, search func(ctx context.Context, bound any) string) *pgdb.DB {
+	var bounds sync.Map // by the context of the statement's caller
+	config := k.DB.Pool.Config()
+	config.ConnConfig.Tracer = testdb.Intercept(func(ctx context.Context, sql string, args []any) string {
+		switch {
+		case sql == pgdb.CancelAfter(0).SQL:
+			bounds.Store(ctx.Done(), args[0])
+		case storetest.StatementName(sql) == "lost jobs" && args[0] == int64(worker):
+			return testdb.CutOff
+		case storetest.StatementName(sql) == "running ids":
+			bound, _ := bounds.Load(ctx.Done())
+			return search(ctx, bound)
+		}
+		return ""
+	})
+	s, _ := k.WithConfig(config)
+	k.T.Cleanup(func() {
+		lease.StopSearch(pgdb.Of(s))
+		lease.AwaitSearch(pgdb.Of(s))
+	})
+	return pgdb.Of(s)
+}
+
+func TestBoundOfABackgroundSearchGrowsUntilTheJobsAreRescued(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	workers, jobs := busyWorkers(k, 1)
+	jobs = append(jobs, k.MustInsert(tree.New(storetest.Task{}))...)
+	k.MustClaim(workers[0], tree.DefaultQueue, 1)
+	k.ExpireLease(workers[0])
+	var bounds []any
+	db := slowSearches(k, workers[0], func(_ context.Context, bound any) string {
+		if bounds = append(bounds, bound); len(bounds) < 3 {
+			return testdb.CutOff
+		}
+		return ""
+	})
+	for range 3 {
+		_, err := lease.Rescue(t.Context(), db, 1)
+		require.ErrorContains(t, err, "the search for its jobs took too long")
+		lease.AwaitSearch(db)
+	}
+	require.Equal(t, []any{int64(30_000), int64(60_000), int64(120_000)}, bounds)
+
+	got, err := lease.Rescue(t.Context(), db, 1)
+	require.NoError(t, err)
+	require.Equal(t, [2]int{1, 2}, [2]int{got.Workers, got.Retried})
+	k.RequireState(tree.Ready, jobs...)
+}
+
+func TestBackgroundSearchDelaysNoOtherRescue(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	workers, jobs := busyWorkers(k, 2)
+	k.ExpireLease(workers[0])
+	searching := make(chan struct{})
+	db := slowSearches(k, workers[0], func(ctx context.Context, _ any) string {
+		close(searching)
+		<-ctx.Done()
+		return ""
+	})
+	_, err := lease.Rescue(t.Context(), db, 10)
+	require.Error(t, err)
+	<-searching
+	require.Zero(t, db.Pool().Stat().AcquiredConns(), "the search uses a connection of its own")
+
+	k.ExpireLease(workers[1])
+	_, err = lease.Rescue(t.Context(), db, 10)
+	require.True(t, store.IsServerAnswer(err), "it is not an outage: %v", err)
+	require.Equal(t, []tree.State{tree.Running, tree.Ready}, k.States(jobs...))
+}
+
+func TestBackgroundSearchIsRepeatedIfTheWorkerClaimedAgain(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	workers, jobs := busyWorkers(k, 1)
+	jobs = append(jobs, k.MustInsert(tree.New(storetest.Task{}))...)
+	k.ExpireLease(workers[0])
+	db := slowSearches(k, workers[0], func(context.Context, any) string { return "" })
+	rescue := func() lease.RescueResult {
+		got, _ := lease.Rescue(t.Context(), db, 10)
+		lease.AwaitSearch(db)
+		return got
+	}
+	rescue()
+	k.Exec(`UPDATE coppice.workers SET beat_at = now(), expires_at = now() + interval '1 hour'`)
+	k.MustClaim(workers[0], tree.DefaultQueue, 1)
+	k.ExpireLease(workers[0])
+	require.Zero(t, rescue(), "the list lacks a job")
+	rescue()
+	require.Equal(t, 1, rescue().Workers)
+	k.RequireState(tree.Ready, jobs...)
 }
 
 func TestJobClaimedBetweenTwoSearchesIsRescuedWithTheOthers(t *testing.T) {
@@ -226,12 +325,16 @@ func TestSearchesOfAWorkersJobsUseTheirIndexes(t *testing.T) {
 	workers, _ := busyWorkers(k, 1)
 	sent := []storetest.Statement{{SQL: storetest.FixedPlan()}}
 	config := k.DB.Pool.Config()
+	indexes := map[string]string{
+		"list claims": "jobs_running", "lost jobs": "jobs_running", "unregistered workers": "jobs_running", "running ids": "jobs_running",
+		"look up claims": "jobs_pkey", "listed jobs": "jobs_pkey",
+	}
 	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, args []any) string {
 		name := storetest.StatementName(sql)
-		if slices.Contains([]string{"list claims", "look up claims", "lost jobs", "unregistered workers"}, name) {
+		if indexes[name] != "" {
 			sent = append(sent, storetest.Statement{SQL: sql, Args: args})
 		}
-		return ""
+		return map[string]string{"lost jobs": testdb.CutOff}[name]
 	})
 	s, _ := k.WithConfig(config)
 	claims, err := s.ClaimsOf(t.Context(), workers[0], storetest.Timeout)
@@ -240,16 +343,16 @@ func TestSearchesOfAWorkersJobsUseTheirIndexes(t *testing.T) {
 	require.NoError(t, err)
 	k.ExpireLease(workers[0])
 	_, err = s.Rescue(t.Context(), 10)
+	require.Error(t, err)
+	lease.AwaitSearch(pgdb.Of(s))
+	_, err = s.Rescue(t.Context(), 10)
 	require.NoError(t, err)
 
 	k.SeedDue(2_000, "1 hour")
 	for range 2 {
 		for _, mode := range []string{"force_generic_plan", "force_custom_plan"} {
 			plans := k.MustExplain(sent, mode, true) // the subplans of a recursive part show only when it runs
-			for name, want := range map[string]string{
-				"list claims": "jobs_running", "lost jobs": "jobs_running", "unregistered workers": "jobs_running",
-				"look up claims": "jobs_pkey",
-			} {
+			for name, want := range indexes {
 				var used []string
 				plans[name].Walk(func(n *storetest.Node) {
 					if n.Table == "jobs" {

@@ -24,6 +24,7 @@ type rescueBatch struct {
 	limit       int           // jobs
 	after       tree.ID       // only higher ids; nonzero once a job was skipped
 	searchLimit time.Duration // the bound on the search for the jobs
+	list        *jobList      // the only jobs to look at; nil: search jobs_running
 
 	// The transaction sets the following fields, even if it fails.
 
@@ -33,8 +34,9 @@ type rescueBatch struct {
 }
 
 // rescueWorker rescues one worker's jobs until none are left or another process takes over. It halves a batch that is
-// rejected or times out, and skips a job that fails by itself. It also skips locked jobs after waiting once.
-func (r *rescuer) rescueWorker(ctx context.Context, worker tree.WorkerID, searchLimit time.Duration) error {
+// rejected or times out, and skips a job that fails by itself. It also skips locked jobs after waiting once. The list
+// of its jobs may be nil.
+func (r *rescuer) rescueWorker(ctx context.Context, worker tree.WorkerID, searchLimit time.Duration, list *jobList) error {
 	size := &pgdb.StateOf[rescueState](r.db).size
 	var rejected error
 	var locked, tries int
@@ -43,7 +45,7 @@ func (r *rescuer) rescueWorker(ctx context.Context, worker tree.WorkerID, search
 		var b rescueBatch
 		var result RescueResult
 		err := r.db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) (err error) {
-			b = rescueBatch{worker: worker, limit: size.Limit(limit), after: after, searchLimit: searchLimit}
+			b = rescueBatch{worker: worker, limit: size.Limit(limit), after: after, searchLimit: searchLimit, list: list}
 			result, err = r.rescueBatch(ctx, tx, &b)
 			return err
 		})
@@ -97,6 +99,11 @@ SELECT EXISTS (SELECT FROM mine) OR NOT EXISTS (SELECT FROM {s}.workers WHERE id
 const lostJobsSQL = `SELECT ` + lostColumns + ` FROM {s}.jobs
 WHERE state = 'running' AND worker_id = $1::bigint AND id > $3::bigint ORDER BY id LIMIT $2::integer`
 
+// listedJobsSQL is lostJobsSQL for the jobs with the ascending ids $4. It uses jobs_pkey.
+const listedJobsSQL = `SELECT h.* FROM unnest($4::bigint[]) AS u(job) CROSS JOIN LATERAL (
+	SELECT ` + lostColumns + ` FROM {s}.jobs WHERE id = ANY (ARRAY[u.job]) AND worker_id + 0 = $1::bigint OFFSET 0) h
+WHERE u.job > $3::bigint LIMIT $2::integer`
+
 // rescueBatch is one transaction of a rescue. It deletes the worker's row if no jobs remain.
 func (r *rescuer) rescueBatch(ctx context.Context, tx pgx.Tx, b *rescueBatch) (result RescueResult, err error) {
 	var expired bool
@@ -104,11 +111,18 @@ func (r *rescuer) rescueBatch(ctx context.Context, tx pgx.Tx, b *rescueBatch) (r
 		return result, err
 	}
 	var found []*settle.Outcome // provisional; they determine which rows to lock
-	steps := boundedSearch(b.searchLimit, pgdb.Step{
+	search := pgdb.Step{
 		SQL: r.db.SQL(lostJobsSQL), Args: []any{int64(b.worker), int32(b.limit), int64(b.after)},
 		Rows: pgdb.ScanRows(&found, rowToLostOutcome(b.worker, false)),
-	})
-	steps = append(steps, pgdb.Step{SQL: `ROLLBACK TO search`}) // which restores the session's timeouts
+	}
+	if b.list != nil {
+		var lease string
+		if err := tx.QueryRow(ctx, r.db.SQL(expiredLeaseSQL), int64(b.worker)).Scan(&lease); err != nil || lease != b.list.lease {
+			return result, err // the list may be incomplete, so the next rescue searches again
+		}
+		search.SQL, search.Args = r.db.SQL(listedJobsSQL), append(search.Args, b.list.ids)
+	}
+	steps := append(boundedSearch(b.searchLimit, search), pgdb.Step{SQL: `ROLLBACK TO search`}) // which restores the session's timeouts
 	if err := pgdb.BatchInSavepoint(ctx, tx, "search", steps...); err != nil {
 		return result, err
 	}

@@ -13,6 +13,9 @@ const (
 	quickSearch = 2 * time.Second
 	// longRescueSearch leaves time for the rest of a rescue's transaction, for which a reaper allows ten seconds.
 	longRescueSearch = 7 * time.Second
+	// The bound on a background search for a dead worker's jobs doubles with each failure.
+	minBackgroundSearch = 30 * time.Second
+	maxBackgroundSearch = time.Hour
 	// longClaimSearch is the bound for a live worker that lists its own claims.
 	longClaimSearch = time.Minute
 )

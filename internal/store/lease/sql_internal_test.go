@@ -13,6 +13,8 @@ func TestGoldenSQLIsCurrent(t *testing.T) {
 		"unregistered_workers": unregisteredSQL,
 		"list_claims":          listClaimsSQL,
 		"lost_jobs":            lostJobsSQL,
+		"running_ids":          runningIDsSQL,
+		"listed_jobs":          listedJobsSQL,
 		"look_up_claims":       lookUpClaimsSQL,
 	})
 }

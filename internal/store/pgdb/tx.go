@@ -33,6 +33,9 @@ type TxOptions struct {
 // ShortPoolWait is the PoolWait of transactions that must make progress while handlers occupy the pool.
 const ShortPoolWait = time.Second
 
+// NoPoolWait is the PoolWait of a transaction that is too slow to occupy one of the pool's connections.
+const NoPoolWait time.Duration = -1
+
 // AdHoc returns the options of an occasional statement: the planner is unrestricted, and errors are left to the caller.
 func AdHoc() TxOptions { return TxOptions{Plan: FreePlan, Retry: NoRetry} }
 
