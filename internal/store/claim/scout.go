@@ -61,7 +61,7 @@ func Scout(ctx context.Context, db *pgdb.DB, r ScoutRequest) (*Scouted, error) {
 	timedOut := false
 	err := withOwnConn(ctx, db, s.Timeout, s.Timeout, func(run runSteps) error {
 		err := s.searchIndexes(run, setup...)
-		timedOut = timedOutWithin(ctx, err)
+		timedOut = timedOutWithin(ctx, err) && !s.began.IsZero() // if even the clock could not be read, no index is to blame
 		return err
 	})
 	if timedOut {

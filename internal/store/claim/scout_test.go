@@ -98,6 +98,18 @@ func (expiring) TraceBatchEnd(ctx context.Context, conn *pgx.Conn, _ pgx.TraceBa
 	}
 }
 
+func TestScoutFailsIfItCannotReadTheClock(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	config := k.DB.Pool.Config()
+	config.ConnConfig.Tracer = testdb.Intercept(func(_ context.Context, sql string, _ []any) string {
+		return map[string]string{`SELECT now()`: testdb.CutOff}[sql]
+	})
+	s, _ := k.WithConfig(config)
+	_, err := s.Scout(t.Context(), store.ScoutRequest{Queue: tree.DefaultQueue, Limit: 1, Patience: storetest.Timeout})
+	require.True(t, store.IsStatementCancelled(err), "%v", err)
+}
+
 func TestScoutHalvesItsPageRangeAfterAClientSideTimeout(t *testing.T) {
 	t.Parallel()
 	k := storetest.New(t)
