@@ -30,6 +30,9 @@ func Jitter(d time.Duration) time.Duration {
 
 // Sleep waits for d. It returns the context's error if the context ends first.
 func Sleep(ctx context.Context, d time.Duration) error {
+	if d <= 0 { // the select would choose at random
+		return ctx.Err()
+	}
 	select {
 	case <-ctx.Done():
 		return ctx.Err()

@@ -36,6 +36,9 @@ func TestSleepEndsWithTheContext(t *testing.T) {
 		defer cancel()
 		require.NoError(t, backoff.Sleep(ctx, time.Second))
 		require.ErrorIs(t, backoff.Sleep(ctx, time.Hour), context.DeadlineExceeded)
+		for range 20 {
+			require.ErrorIs(t, backoff.Sleep(ctx, 0), context.DeadlineExceeded, "with nothing to wait for")
+		}
 	})
 }
 
