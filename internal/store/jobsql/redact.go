@@ -16,7 +16,8 @@ func isHidden(queue string) string {
 	return `{redact} AND coalesce((SELECT hidden FROM {s}.queues WHERE name = ` + queue + `), ` + queue + ` IS NULL)`
 }
 
-// failurePrefix matches the start of a settle.failureError, up to the quoted error. Its first group is the queue, as JSON.
+// failurePrefix matches the start of the error that settle's failFastErrorSQL writes, up to the quoted error. Its first
+// group is the queue, as JSON.
 const failurePrefix = `job [0-9]+ died in queue ("([^"\\\\]|\\\\.)*"): `
 
 // RedactText redacts a text expression, such as an error. NULL and "" are unchanged. If the text quotes the error of a
