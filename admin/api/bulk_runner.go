@@ -70,3 +70,11 @@ func (s *server) stepUntilIdle(id dlq.BulkID) {
 		}
 	}
 }
+
+// runs reports whether this handler is running the operation.
+func (r *bulkRunner) runs(id dlq.BulkID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, ok := r.running[id]
+	return ok
+}

@@ -16,6 +16,10 @@ func (s *server) deadLetterRoutes() {
 		Summary:     "List dead letters",
 		Description: "Returns summaries, most recent failure first, and the numbers of live and dead jobs in the selected queues.",
 	}, listDeadLetters)
+	register(s, operation{
+		ID: "getDeadLetter", Method: http.MethodGet, Path: "/dead-letters/{id}", Roles: readers, Scoped: true,
+		Summary: "Get a dead letter", Description: "Includes its args, and its failed attempts with their stacks.",
+	}, getDeadLetter)
 }
 
 type listDeadLettersInput struct {
@@ -39,4 +43,12 @@ func listDeadLetters(ctx context.Context, c *call, in *listDeadLettersInput) (ou
 	}
 	counts, err := lookup.CountJobs(ctx, c.db, queues)
 	return view.DeadLetterPage{DeadLetters: view.NewDeadLetters(entries, next), Counts: view.JobCounts(counts)}, err
+}
+
+func getDeadLetter(ctx context.Context, c *call, in *getJobInput) (view.Job, error) {
+	job, err := getJob(ctx, c, in)
+	if err == nil && job.Place != dlq.PlaceDead {
+		err = problemNotDead.errorf("job %d is not a dead letter: it is %s", job.ID, job.State)
+	}
+	return job, err
 }

@@ -48,6 +48,8 @@ func schemaNamer() func(reflect.Type, string) string {
 		switch {
 		case t == reflect.TypeFor[store.Refusal]():
 			return "BulkRefusal"
+		case t == reflect.TypeFor[store.DeadFilter]():
+			return "StoredDeadFilter"
 		case t.Kind() != reflect.Struct || t.Name() == "":
 		case owners[name] == nil:
 			owners[name] = t

@@ -209,6 +209,9 @@ func bufferBody(r *http.Request) error {
 	case !utf8.Valid(body):
 		return problemMalformed.errorf("the body is not valid UTF-8")
 	}
+	if len(body) == 0 { // for actions whose fields are all optional
+		body = []byte("{}")
+	}
 	r.Header = r.Header.Clone()
 	r.Header.Set("Content-Type", "application/json")
 	r.Body = io.NopCloser(bytes.NewReader(body))

@@ -2,6 +2,16 @@ package api
 
 // routes registers every operation. It must not use the store, which is nil when only the document is built.
 func (s *server) routes() {
+	s.jobRoutes()
+	s.jobActionRoutes()
+	s.treeRoutes()
+	s.queueRoutes()
+	s.retentionRoutes()
+	s.limitRoutes()
+	s.workerRoutes()
+	s.bulkRoutes()
+	s.auditRoutes()
+	s.deadActionRoutes()
 	s.deadLetterRoutes()
 
 	s.sessionRoutes()

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Page selects a page of a list.
@@ -39,4 +40,14 @@ type Change struct {
 type Action struct {
 	Change
 	DryRun bool `json:"dry_run,omitempty" doc:"Answer with counts, and change nothing."`
+}
+
+// JobPath is the ID of a job in a path.
+type JobPath struct {
+	ID tree.ID `path:"id" minimum:"1" doc:"The ID of a job."`
+}
+
+// QueuePath is the name of a queue in a path.
+type QueuePath struct {
+	Name string `path:"name" doc:"The name of the queue, percent-encoded."`
 }

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/coppicehq/coppice/internal/input"
 )
 
 // Strings is a repeatable query parameter (tag it "explode"). In a body it is a string or a list of strings. An empty
@@ -104,3 +107,29 @@ func (o *Optional[T]) Receiver() reflect.Value { return reflect.ValueOf(&o.value
 
 // OnParamSet implements [huma.ParamReactor].
 func (o *Optional[T]) OnParamSet(set bool, _ any) { o.set = set }
+
+// Quantity is a number, or a string with a unit, such as "30m" or "30/min". It is empty if it was not given.
+type Quantity string
+
+// UnmarshalJSON keeps the text of a string or a number.
+func (q *Quantity) UnmarshalJSON(data []byte) error {
+	var list Strings
+	err := list.UnmarshalJSON(data)
+	if len(list) == 1 {
+		*q = Quantity(list[0])
+	}
+	return err
+}
+
+// Schema implements [huma.SchemaProvider].
+func (Quantity) Schema(huma.Registry) *huma.Schema {
+	return &huma.Schema{OneOf: []*huma.Schema{{Type: huma.TypeNumber}, {Type: huma.TypeString, MinLength: new(1)}}}
+}
+
+// Duration parses a length of time. A number counts seconds, and absence is zero.
+func (q Quantity) Duration() (time.Duration, error) {
+	if q == "" {
+		return 0, nil
+	}
+	return input.DurationOrSeconds(string(q))
+}

@@ -1,0 +1,176 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+)
+
+func (s *server) bulkRoutes() {
+	register(s, operation{
+		ID: "listBulks", Method: http.MethodGet, Path: "/bulks", Roles: readers, Scoped: true,
+		Summary:     "List bulk operations",
+		Description: "Newest first. A caller that is limited to queues sees only its own, so a page may be short although another follows.",
+	}, listBulks)
+	register(s, operation{
+		ID: "getBulk", Method: http.MethodGet, Path: "/bulks/{id}", Roles: readers, Scoped: true, Summary: "Get a bulk operation",
+	}, getBulk)
+	register(s, operation{
+		ID: "pauseBulk", Method: http.MethodPost, Path: "/bulks/{id}/pause", Roles: operators, Scoped: true,
+		Summary: "Pause a bulk operation",
+	}, changeBulk((*dlq.Letters).Pause))
+	register(s, operation{
+		ID: "resumeBulk", Method: http.MethodPost, Path: "/bulks/{id}/resume", Roles: operators, Scoped: true,
+		Summary: "Resume a bulk operation", Description: "This server then runs it, even if it was not paused.",
+	}, changeBulk((*dlq.Letters).Resume))
+	register(s, operation{
+		ID: "cancelBulk", Method: http.MethodPost, Path: "/bulks/{id}/cancel", Roles: operators, Scoped: true,
+		Summary: "Cancel a bulk operation", Description: "The work that it has done is not undone.",
+	}, changeBulk((*dlq.Letters).Cancel))
+}
+
+type bulkList struct {
+	Bulks []view.Bulk  `json:"bulks"`
+	Next  store.BulkID `json:"next" doc:"The cursor of the next page, or 0."`
+}
+
+func listBulks(ctx context.Context, c *call, in *param.Page) (out bulkList, err error) {
+	before, err := cursorID[store.BulkID](*in)
+	if err != nil {
+		return out, err
+	}
+	bulks, err := c.store.Bulks(ctx, before, in.Size())
+	if err != nil {
+		return out, err
+	}
+	out.Next = nextCursor(bulks, *in, func(b store.Bulk) store.BulkID { return b.ID })
+	out.Bulks, err = c.bulkViews(ctx, slices.DeleteFunc(bulks, func(b store.Bulk) bool { return !c.allowsBulk(b) })...)
+	return out, err
+}
+
+// allowsBulk reports whether the caller may see and control a bulk operation. If it is limited to queues, that needs an
+// operation of its own that is pinned to them, as deadSelection does.
+func (c *call) allowsBulk(b store.Bulk) bool {
+	if !c.limited() {
+		return true
+	}
+	if b.By.Actor != c.Actor || b.Filter == nil || b.Filter.IDs == nil {
+		return false
+	}
+	if b.Filter.Queue != "" {
+		return c.allows(b.Filter.Queue)
+	}
+	return b.Filter.Queues != nil && c.checkQueues(b.Filter.Queues...) == nil
+}
+
+// reaperSilence is how long after its last pass a reaper counts as absent.
+const reaperSilence = 5 * time.Minute
+
+// bulkViews says of each active operation whether it may be waiting for a process to run it, as after a restart.
+func (c *call) bulkViews(ctx context.Context, bulks ...store.Bulk) ([]view.Bulk, error) {
+	out := view.List(bulks, view.NewBulk)
+	unattended := func(b view.Bulk) bool { return isActive(b.State) && b.Why == "" && !c.server.bulks.runs(b.ID) }
+	if !slices.ContainsFunc(out, unattended) {
+		return out, nil
+	}
+	passes, err := c.store.Passes(ctx, "", 1)
+	if err != nil {
+		return nil, err
+	}
+	now, err := c.store.Now(ctx)
+	if err != nil || len(passes) > 0 && now.Sub(passes[0].StartedAt) < reaperSilence {
+		return out, err
+	}
+	for i := range out {
+		if unattended(out[i]) {
+			out[i].Why = "no reaper is active and this server is not running it; if it makes no progress, resume it or start a reaper"
+		}
+	}
+	return out, nil
+}
+
+func isActive(state store.BulkState) bool { return !state.Ended() && state != store.BulkPaused }
+
+type getBulkInput struct {
+	ID store.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
+}
+
+func getBulk(ctx context.Context, c *call, in *getBulkInput) (view.Bulk, error) {
+	b, err := c.store.Bulk(ctx, in.ID)
+	if err != nil {
+		return view.Bulk{}, err
+	}
+	if !c.allowsBulk(*b) {
+		return view.Bulk{}, problemScope.errorf("bulk operation %d was not started with these credentials, which are limited to queues", b.ID)
+	}
+	views, err := c.bulkViews(ctx, *b)
+	if err != nil {
+		return view.Bulk{}, err
+	}
+	return views[0], nil
+}
+
+type changeBulkInput struct {
+	ID   store.BulkID `path:"id" minimum:"1" doc:"The ID of the bulk operation."`
+	Body param.Change
+}
+
+func changeBulk(
+	change func(*dlq.Letters, context.Context, dlq.By, dlq.BulkID) (bool, error),
+) func(context.Context, *call, *changeBulkInput) (view.BulkChange, error) {
+	return func(ctx context.Context, c *call, in *changeBulkInput) (out view.BulkChange, err error) {
+		by, err := c.by(in.Body.Reason)
+		if err != nil {
+			return out, err
+		}
+		if _, err := getBulk(ctx, c, &getBulkInput{in.ID}); err != nil {
+			return out, err
+		}
+		if out.Changed, err = change(c.letters, ctx, by, in.ID); err != nil {
+			return out, err
+		}
+		b, err := c.store.Bulk(ctx, in.ID)
+		if err != nil {
+			return out, err
+		}
+		if out.Bulk = view.NewBulk(*b); isActive(b.State) {
+			c.runBulk(in.ID)
+		}
+		return out, nil
+	}
+}
+
+// How long, and how often, startBulk checks whether a small operation has ended.
+const (
+	bulkWait = time.Second
+	bulkPoll = 25 * time.Millisecond
+)
+
+// startBulk starts a bulk operation and runs it in the background. It waits briefly, so that the answer for a small
+// operation is final.
+func (c *call) startBulk(ctx context.Context, by store.By, spec dlq.BulkSpec) (*dlq.Bulk, error) {
+	b, err := c.letters.Start(ctx, by, spec)
+	if err != nil {
+		return nil, err
+	}
+	c.runBulk(b.ID)
+	if spec.Pace != 0 || spec.Canary != nil {
+		return b, nil
+	}
+	for start := time.Now(); c.server.bulks.runs(b.ID) && time.Since(start) < bulkWait; {
+		if backoff.Sleep(ctx, bulkPoll) != nil {
+			break
+		}
+	}
+	if latest, err := c.letters.Bulk(ctx, b.ID); err == nil { // the operation exists, so the request must not fail
+		b = latest
+	}
+	return b, nil
+}

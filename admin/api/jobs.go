@@ -1,0 +1,114 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (s *server) jobRoutes() {
+	register(s, operation{
+		ID: "listJobs", Method: http.MethodGet, Path: "/jobs", Roles: readers, Scoped: true,
+		Summary: "List live jobs", Description: "Oldest first.",
+	}, listJobs)
+	register(s, operation{
+		ID: "getJob", Method: http.MethodGet, Path: "/jobs/{id}", Roles: readers, Scoped: true,
+		Summary: "Get a job", Description: "The job may be live, dead or in the history.",
+	}, getJob)
+	register(s, operation{
+		ID: "explainJob", Method: http.MethodGet, Path: "/jobs/{id}/explain", Roles: readers,
+		Summary: "Explain why a job is not running",
+	}, explainJob)
+	register(s, operation{
+		ID: "listJobChildren", Method: http.MethodGet, Path: "/jobs/{id}/children", Roles: readers, Scoped: true,
+		Summary: "List the children of a job", Description: "Oldest first, in every state.",
+	}, listJobChildren)
+}
+
+type listJobsInput struct {
+	param.Page
+	Queue param.Strings `query:"queue,explode" doc:"In one of these queues."`
+	Kind  param.Strings `query:"kind,explode" doc:"Of one of these kinds."`
+	State param.Strings `query:"state,explode" doc:"In one of these states: ready, scheduled, running or waiting."`
+	Tag   param.Strings `query:"tag,explode" doc:"With all these tags."`
+	Held  bool          `query:"held" doc:"Only held jobs."`
+}
+
+func listJobs(ctx context.Context, c *call, in *listJobsInput) (out view.Jobs, err error) {
+	f := store.LiveFilter{Kinds: in.Kind, Tags: in.Tag, Held: in.Held, Limit: in.Size()}
+	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
+		return out, err
+	}
+	if f.States, err = input.LiveStates(in.State); err != nil {
+		return out, problemBadFilter.at("query.state", err.Error())
+	}
+	if f.Queues, err = c.queueFilter(in.Queue); err != nil {
+		return out, err
+	}
+	jobs, next, err := c.store.LiveJobs(ctx, f)
+	return view.NewJobs(jobs, next), err
+}
+
+type getJobInput struct {
+	param.JobPath
+	Failures int `query:"failures" default:"100" minimum:"0" doc:"How many failed attempts to return, newest first; reduced to 1,000."`
+}
+
+func getJob(ctx context.Context, c *call, in *getJobInput) (out view.Job, err error) {
+	job, failed, err := c.store.JobAndErrors(ctx, in.ID, in.Failures)
+	if err != nil {
+		return out, err
+	}
+	if !c.allows(job.Queue) {
+		return out, errOutsideQueues(in.ID)
+	}
+	var stalledBy map[tree.ID]tree.ID
+	if job.State == tree.Waiting {
+		stalledBy, err = c.store.StalledJobs(ctx, job.RootID)
+	}
+	return view.NewJob(job, stalledBy[in.ID], failed[:min(in.Failures, len(failed))]), err
+}
+
+// errOutsideQueues refuses a job without naming its queue.
+func errOutsideQueues(id tree.ID) error {
+	return problemScope.errorf("job %d is in a queue that these credentials do not cover", id)
+}
+
+func explainJob(ctx context.Context, c *call, in *param.JobPath) (view.Explanation, error) {
+	e, err := c.store.Explain(ctx, in.ID)
+	if err != nil {
+		return view.Explanation{}, err
+	}
+	return view.NewExplanation(e), nil
+}
+
+type listJobChildrenInput struct {
+	param.JobPath
+	param.Page
+}
+
+type childList struct {
+	Children []view.Child `json:"children"`
+	Next     tree.ID      `json:"next" doc:"The cursor of the next page, or 0."`
+}
+
+func listJobChildren(ctx context.Context, c *call, in *listJobChildrenInput) (out childList, err error) {
+	after, err := cursorID[tree.ID](in.Page)
+	if err != nil {
+		return out, err
+	}
+	if err := c.checkTrees(ctx, in.ID); err != nil {
+		return out, err
+	}
+	job, err := c.store.Job(ctx, in.ID)
+	if err != nil {
+		return out, err
+	}
+	rows, next, err := c.store.Children(ctx, job.RootID, in.ID, after, in.Size())
+	return childList{view.List(rows, view.NewChild), next}, err
+}

@@ -1,0 +1,86 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (s *server) limitRoutes() {
+	register(s, operation{
+		ID: "listLimits", Method: http.MethodGet, Path: "/limits", Roles: readers,
+		Summary: "List the concurrency and rate limits of keys",
+	}, listLimits)
+	register(s, operation{
+		ID: "setLimit", Method: http.MethodPost, Path: "/limits/{key}", Roles: operators,
+		Summary: "Set the limit of a key", Description: "Replaces the whole limit, which applies across all workers and queues.",
+	}, setLimit)
+	register(s, operation{
+		ID: "deleteLimit", Method: http.MethodPost, Path: "/limits/{key}/delete", Roles: operators,
+		Summary: "Remove the limit of a key",
+	}, deleteLimit)
+}
+
+type limitList struct {
+	Limits []view.Limit `json:"limits"`
+	Next   string       `json:"next" doc:"The cursor of the next page, or empty."`
+}
+
+func listLimits(ctx context.Context, c *call, in *param.Page) (limitList, error) {
+	rows, err := c.store.Limits(ctx, in.Cursor, in.Size())
+	return limitList{view.List(rows, view.NewLimit), nextCursor(rows, *in, func(l store.LimitRow) string { return l.Key })}, err
+}
+
+type limitInput[Body any] struct {
+	Key  string `path:"key" doc:"The limit key, percent-encoded."`
+	Body Body
+}
+
+type limitRequest struct {
+	param.Action
+	MaxRunning int            `json:"max_running,omitempty" doc:"The maximum number of running jobs."`
+	Rate       param.Quantity `json:"rate,omitempty" doc:"The maximum starts per second, or a rate such as 30/min."`
+	Burst      float64        `json:"burst,omitempty" doc:"The maximum starts at once; by default, one second's worth."`
+}
+
+func setLimit(ctx context.Context, c *call, in *limitInput[limitRequest]) (out view.Limit, err error) {
+	by, err := c.by(in.Body.Reason)
+	if err := cmp.Or(err, invalidAt("path.key", tree.CheckKey(in.Key))); err != nil {
+		return out, err
+	}
+	l := store.Limit{MaxRunning: in.Body.MaxRunning, Burst: in.Body.Burst}
+	if l.Rate, err = input.Rate(cmp.Or(string(in.Body.Rate), "0")); err != nil {
+		return out, invalidAt("body.rate", err)
+	}
+	if l.Burst != 0 && l.Rate == 0 {
+		return out, invalidAt("body.burst", errors.New("requires rate"))
+	}
+	if err := l.Check(); err != nil {
+		return out, invalid(err)
+	}
+	out = view.NewLimitSettings(in.Key, l.WithDefaults())
+	if out.Running, out.Parked, err = c.store.LimitUse(ctx, in.Key); err != nil || in.Body.DryRun {
+		return out, err
+	}
+	return out, c.store.SetLimit(ctx, in.Key, l, by)
+}
+
+func deleteLimit(ctx context.Context, c *call, in *limitInput[param.Action]) (out view.LimitRemoval, err error) {
+	by, err := c.by(in.Body.Reason)
+	if err := cmp.Or(err, invalidAt("path.key", tree.CheckKey(in.Key))); err != nil {
+		return out, err
+	}
+	if in.Body.DryRun {
+		l, err := c.store.LimitOf(ctx, in.Key)
+		return view.LimitRemoval{Key: in.Key, Changed: l != store.Limit{}}, err
+	}
+	changed, err := c.store.DeleteLimit(ctx, in.Key, by)
+	return view.LimitRemoval{Key: in.Key, Changed: changed}, err
+}

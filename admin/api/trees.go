@@ -1,0 +1,93 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (s *server) treeRoutes() {
+	register(s, operation{
+		ID: "listTrees", Method: http.MethodGet, Path: "/trees", Roles: readers, Scoped: true,
+		Summary:     "List trees",
+		Description: "Newest first. Trees that leave the caller's queues are omitted, so a page may be short although another follows.",
+	}, listTrees)
+	register(s, operation{
+		ID: "getTree", Method: http.MethodGet, Path: "/trees/{id}", Roles: readers, Scoped: true,
+		Summary:     "Get a job with its descendants",
+		Description: "Returns at most 500 jobs, dead and stalled ones first, and counts the others.",
+	}, getTree)
+	register(s, operation{
+		ID: "explainTree", Method: http.MethodGet, Path: "/trees/{id}/explain", Roles: readers,
+		Summary: "Explain what a tree is waiting for",
+	}, explainTree)
+}
+
+type listTreesInput struct {
+	param.Page
+	Queue    param.Strings `query:"queue,explode" doc:"With the root in one of these queues."`
+	Kind     param.Strings `query:"kind,explode" doc:"With a root of one of these kinds."`
+	Stalled  bool          `query:"stalled" doc:"Only trees that a dead child blocks."`
+	Finished bool          `query:"finished" doc:"Include finished trees."`
+}
+
+func listTrees(ctx context.Context, c *call, in *listTreesInput) (out view.Trees, err error) {
+	if in.Stalled && in.Finished {
+		return out, invalidAt("query.finished", errors.New("cannot be used with stalled: a finished tree is never stalled"))
+	}
+	f := store.TreeFilter{StalledOnly: in.Stalled, Finished: in.Finished, Limit: in.Size(), Totals: true}
+	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
+		return out, err
+	}
+	queues, err := c.queueFilter(in.Queue)
+	if err != nil {
+		return out, err
+	}
+	if queues != nil || in.Kind != nil {
+		f.OneOf = &store.TreeLists{Queues: queues, Kinds: in.Kind}
+	}
+	trees, next, err := c.store.Trees(ctx, f)
+	if err != nil {
+		return out, err
+	}
+	var allowed []store.TreeRow
+	for _, t := range trees {
+		if err := c.checkTrees(ctx, t.RootID); err == nil {
+			allowed = append(allowed, t)
+		} else if !isType[*problem](err) {
+			return out, err
+		}
+	}
+	return view.NewTrees(allowed, next), nil
+}
+
+type getTreeInput struct {
+	param.JobPath
+	Depth    int `query:"depth" default:"3" minimum:"0" doc:"The levels below the job."`
+	Children int `query:"children" default:"10" minimum:"1" doc:"The children of each parent; reduced to 1,000."`
+}
+
+func getTree(ctx context.Context, c *call, in *getTreeInput) (*view.TreeDetail, error) {
+	if err := c.checkTrees(ctx, in.ID); err != nil {
+		return nil, err
+	}
+	return view.ReadTree(ctx, c.store, in.ID, in.Depth, min(in.Children, store.MaxPage))
+}
+
+type explainTreeInput struct {
+	param.JobPath
+	Jobs int `query:"jobs" default:"20" minimum:"1" doc:"How many jobs to explain; reduced to 1,000."`
+}
+
+func explainTree(ctx context.Context, c *call, in *explainTreeInput) (view.TreeExplanation, error) {
+	e, err := c.store.ExplainTree(ctx, in.ID, min(in.Jobs, store.MaxPage))
+	if err != nil {
+		return view.TreeExplanation{}, err
+	}
+	return view.NewTreeExplanation(e), nil
+}
