@@ -1,0 +1,77 @@
+package cause
+
+import (
+	"regexp"
+	"strings"
+)
+
+// The patterns in this file mean the same to PostgreSQL in any locale, and to Go when it prefers the longest match.
+const (
+	beforeStatus = `(?:HTTP|[Hh]ttp|HTTP/[0-9#](?:[.][0-9])?|SMTP|smtp|[Ss]tatus|[Cc]ode|[Ee]rror|[Rr]esponse|returned|responded with)` +
+		`[ :="(]{1,3}`
+	afterStatus = ` (?:Bad |Unauthorized|Payment Required|Forbidden|Not |Method Not|Request |Conflict|Gone|Unprocessable|Too Many|` +
+		`Internal Server|Service Unavailable|Gateway Time)`
+	statusDigits = `[45][0-9][0-9]`
+
+	// StatusContext matches an HTTP or SMTP error status, or an SQLSTATE, with the words that mark it as one.
+	StatusContext = beforeStatus + statusDigits + `(?:[^0-9A-Za-z.]|[.][^0-9]|[.]?$)|(?:^|[^0-9A-Za-z])` + statusDigits + afterStatus +
+		`|SQLSTATE ` + sqlState
+	sqlState = `[0-9][0-9A-Z]{4}`
+	// StatusCode matches the code within a match of StatusContext.
+	StatusCode = sqlState + `|` + statusDigits
+)
+
+var (
+	statusContext = longest(StatusContext)
+	statusCode    = longest(StatusCode)
+	foldedStatus  = longest(beforeStatus + variable + `|` + variable + afterStatus + `|SQLSTATE ` + variable)
+	validID       = regexp.MustCompile(`^[0-9a-f]{8}(?:-(?:` + StatusCode + `))?$`)
+)
+
+func longest(pattern string) *regexp.Regexp {
+	re := regexp.MustCompile(pattern)
+	re.Longest()
+	return re
+}
+
+// Status returns the first status code in an error text, or "".
+func Status(text string) string { return statusCode.FindString(statusContext.FindString(text)) }
+
+// HasStatus reports whether errors like those of the cluster can have a status code. texts are those given to [Group].
+// It examines a few members only, because they all have the same words.
+func (c *Cluster) HasStatus(texts []string) bool {
+	for _, m := range c.members[:min(len(c.members), 8)] {
+		if foldedStatus.MatchString(m.folded) || Status(texts[m.index]) != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// WithStatus puts a status code back into a template, or appends it if its place was folded away.
+func WithStatus(template, status string) string {
+	if status == "" {
+		return template
+	}
+	at := foldedStatus.FindStringIndex(template)
+	if at == nil {
+		return template + " (" + status + ")"
+	}
+	i := at[0] + strings.LastIndex(template[at[0]:at[1]], variable)
+	return template[:i] + status + template[i+1:]
+}
+
+// JoinID returns the id of a cause: that of its cluster, followed by its status code if it has one.
+func JoinID(cluster, status string) string {
+	if status == "" {
+		return cluster
+	}
+	return cluster + "-" + status
+}
+
+// SplitID reverses [JoinID]. It ignores letter case and surrounding white space.
+func SplitID(id string) (cluster, status string, ok bool) {
+	cluster, status, hasStatus := strings.Cut(strings.TrimSpace(id), "-")
+	cluster, status = strings.ToLower(cluster), strings.ToUpper(status)
+	return cluster, status, hasStatus == (status != "") && validID.MatchString(JoinID(cluster, status))
+}
