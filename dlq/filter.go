@@ -13,6 +13,9 @@ import (
 //   - Reason (tree.Reason): why the job died.
 //   - RootID, ParentID (tree.ID): the job's root or parent, which may be in any state.
 //   - Fingerprint (string): the complete [tree.Fingerprint] of the error.
+//   - Causes ([]string): at most [MaxFilterCauses] ids from [Letters.Causes], of which the job must have one. Nil matches
+//     any job. An empty list matches none, and neither does an id that no dead letter has.
+//   - Orphans (bool): only jobs with an ancestor that has completed, was cancelled or no longer exists.
 //   - RootsOnly (bool): excludes children. A job that never had children is a root too.
 //   - Text (string): a literal substring of the error, of at most [MaxFilterText] characters. Case is ignored.
 //   - Args (json.RawMessage): JSON that the args must contain, by the rules of PostgreSQL's jsonb, in at most
@@ -36,6 +39,8 @@ const (
 	MaxFilterIDs  = deadletter.MaxFilterIDs  // values in each list
 	MaxFilterText = deadletter.MaxFilterText // characters of Text
 	MaxFilterArgs = deadletter.MaxFilterArgs // bytes of Args
+
+	MaxFilterCauses = deadletter.MaxFilterCauses // values in Causes
 )
 
 // ErrBadFilter is wrapped by the error returned for an invalid [Filter]. The message gives the reason.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -22,6 +23,12 @@ type Letter struct {
 	JobRow
 	// DeadFor is the time since the job died, by the database clock.
 	DeadFor time.Duration
+	// Orphan reports whether an ancestor has completed, was cancelled or no longer exists. A retry must then reopen that
+	// ancestor or detach the job.
+	Orphan bool
+	// PurgeAt is when its queue's retention ends for it, or nil if it is kept or the queue has no retention. A parent is
+	// not purged before its children.
+	PurgeAt *time.Time
 	// Errors lists up to MaxErrors failed attempts, newest first, including those from before earlier restores.
 	Errors []AttemptError
 }
@@ -38,7 +45,11 @@ func (l *Letters) Get(ctx context.Context, id tree.ID) (*Letter, error) {
 	case job.Place != PlaceDead || job.FailedAt == nil:
 		return nil, fmt.Errorf("job %d: %w: it is %s", id, ErrNotFound, job.State)
 	}
+	standing, err := deadletter.ReadStanding(ctx, l.db, id)
+	if err != nil {
+		return nil, err
+	}
 	// Both the job's age and its timestamps come from the database clock.
 	ageAtDeath := job.FailedAt.Sub(job.CreatedAt)
-	return &Letter{JobRow: *job, DeadFor: max(job.Age-ageAtDeath, 0), Errors: attempts}, nil
+	return &Letter{JobRow: *job, DeadFor: max(job.Age-ageAtDeath, 0), Orphan: standing.Orphan, PurgeAt: standing.PurgeAt, Errors: attempts}, nil
 }

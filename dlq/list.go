@@ -30,6 +30,7 @@ const (
 //   - Counters (embedded [Counters]): its children by state, as Pending, Completed, Dead, Cancelled and Removed.
 //   - Tags ([]string): the job's tags.
 //   - Kept (bool): whether it is exempt from retention.
+//   - Orphan (bool), PurgeAt (*time.Time): as in [Letter].
 type Entry = deadletter.DeadRow
 
 // Counters counts a job's direct children. Fields, all of type int:

@@ -22,6 +22,9 @@ func (l *Letters) eachBatch(ctx context.Context, f Filter, do func(bounded *Filt
 	if f.IsZero() {
 		return ErrAll
 	}
+	if err := deadletter.Prepare(ctx, l.db, &f); err != nil {
+		return err
+	}
 	now, err := deadletter.Now(ctx, l.db)
 	if err != nil {
 		return err

@@ -183,7 +183,8 @@ func (c *Cluster) Template() string {
 		out.WriteString(first.folded[done:w.start] + text)
 		done = w.end
 	}
-	return out.String() + first.folded[done:]
+	emptied := strings.NewReplacer("[]#", "#", "()#", "#", "{}#", "#", "#[]", "#", "#()", "#", "#{}", "#")
+	return emptied.Replace(out.String() + first.folded[done:])
 }
 
 // unpaired returns the brackets that a text leaves open, and those that it closes without opening them.

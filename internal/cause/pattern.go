@@ -11,7 +11,7 @@ import (
 // Bounds of the patterns for a cluster.
 const (
 	maxPatterns      = 8
-	minPatternTexts  = 3   // fewer texts do not show which of their parts vary
+	minPatternTexts  = 10  // fewer texts do not show which of their parts vary
 	maxPatternFields = 200 // PostgreSQL rejects a pattern that is too complex
 	maxLiteralBytes  = 100
 )

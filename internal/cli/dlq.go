@@ -7,13 +7,14 @@ func (a *App) dlqCommand() *cobra.Command {
 		"Inspect, retry and delete dead letters",
 		`Inspect, retry and delete dead letters: jobs that failed permanently, kept with their errors.
 
-After an outage, start with "groups" to see what failed, how often and since when. Preview a retry
+After an outage, start with "causes" to see what failed, how often and since when. Preview a retry
 with "retry --dry-run", try one job with "retry ID", then retry the rest with a filter.`,
-		`  coppice dlq groups
+		`  coppice dlq causes
   coppice dlq list --queue mail --after 2h
   coppice dlq show 4711
   coppice dlq retry --queue mail --dry-run
   coppice dlq retry --queue mail --spread 10m --why "smtp is back"`,
+		a.dlqCauses(),
 		a.dlqGroups(),
 		a.dlqList(),
 		a.dlqShow(),

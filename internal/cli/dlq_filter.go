@@ -11,6 +11,7 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/store"
@@ -18,11 +19,11 @@ import (
 )
 
 // filterHelp follows the filter flags in the help.
-const filterHelp = `A dead letter must match every filter flag. A repeated --queue, --kind, --reason, --fingerprint,
---tree, --parent or --id matches any of its values; other repeated flags must all match. Names match
-exactly, without patterns. A time is 2026-01-31, "2026-01-31 15:04" (UTC), 2026-01-31T15:04+01:00,
-or an age such as 90m, 30d or "2h ago". IDs can be listed as 4711,4712, or read from standard input
-with "-".`
+const filterHelp = `A dead letter must match every filter flag. A repeated --cause, --queue, --kind, --reason,
+--fingerprint, --tree, --parent or --id matches any of its values; other repeated flags must all
+match. Names match exactly, without patterns. A time is 2026-01-31, "2026-01-31 15:04" (UTC),
+2026-01-31T15:04+01:00, or an age such as 90m, 30d or "2h ago". Job IDs can be listed as 4711,4712,
+or read from standard input with "-".`
 
 // filterFlags are the flags that select dead letters.
 type filterFlags struct {
@@ -34,12 +35,13 @@ type filterFlags struct {
 // newFilterFlags adds the filter flags to cmd. The command calls check, and then resolve.
 func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	f := &filterFlags{}
+	repeatable(cmd, &f.values.Causes, "cause", "string", `with this cause (see "coppice dlq causes")`)
 	repeatable(cmd, &f.values.Queues, "queue", "string", "in this queue")
 	repeatable(cmd, &f.values.Kinds, "kind", "string", "of this kind")
 	repeatable(cmd, &f.values.Reasons, "reason", "string", "failed for this reason, e.g. attempts_spent")
 	repeatable(cmd, &f.values.Trees, "tree", "int", "in the tree that contains this job")
 	repeatable(cmd, &f.values.Parents, "parent", "int", "children of this job")
-	repeatable(cmd, &f.values.Fingerprints, "fingerprint", "string", `with this fingerprint or unique prefix (see "coppice dlq groups")`)
+	repeatable(cmd, &f.values.Fingerprints, "fingerprint", "string", `with this fingerprint or unique prefix (see "coppice dlq show")`)
 	repeatable(cmd, &f.values.IDs, "id", "ints", "with these job IDs")
 	repeatable(cmd, &f.values.Texts, "text", "string", "with this case-insensitive substring in the error")
 	repeatable(cmd, &f.values.Args, "args", "string", `with args that contain this JSON or @FILE, e.g. '{"user": {"id": 7}}'`)
@@ -49,9 +51,10 @@ func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	repeatable(cmd, &f.values.MinAttempts, "min-attempts", "int", "with at least this many attempts")
 	repeatable(cmd, &f.values.MaxAttempts, "max-attempts", "int", "with at most this many attempts")
 	cmd.Flags().BoolVar(&f.values.RootsOnly, "roots", false, "without a parent")
+	cmd.Flags().BoolVar(&f.values.Orphans, "orphans", false, "with an ancestor that has completed, was cancelled or no longer exists")
 	cmd.Flags().BoolVar(&f.held, "held", false, "held against retention; --held=false selects the others")
-	groupFlags(cmd.Flags(), filterGroup, "queue", "kind", "reason", "tree", "parent", "fingerprint", "id", "text", "args", "tag",
-		"after", "before", "min-attempts", "max-attempts", "roots", "held")
+	groupFlags(cmd.Flags(), filterGroup, "cause", "queue", "kind", "reason", "tree", "parent", "fingerprint", "id", "text", "args", "tag",
+		"after", "before", "min-attempts", "max-attempts", "roots", "orphans", "held")
 	return f
 }
 
@@ -132,11 +135,21 @@ func (f *filterFlags) resolve(a *App, cmd *cobra.Command) (st *store.Store, filt
 			return nil, filter, err
 		}
 		if len(matches) == 0 {
-			a.hint(`warning: no dead letter has the fingerprint %q; see "coppice dlq groups"`, human.OneLine(prefix, 60))
+			a.hint(`warning: no dead letter has the fingerprint %q; see "coppice dlq groups --by-fingerprint"`, human.OneLine(prefix, 60))
 		}
 		if filter.Fingerprints[i], err = input.Fingerprint(prefix, matches); err != nil {
 			return nil, filter, usage(cmd, "--fingerprint: %v", err)
 		}
+	}
+	if filter.Causes == nil {
+		return st, filter, nil
+	}
+	// Resolved once, so that a confirmed action selects what its prompt counted.
+	if err := deadletter.Prepare(cmd.Context(), pgdb.Of(st), &filter); err != nil {
+		return nil, filter, err
+	}
+	for _, id := range deadletter.UnknownCauses(filter) {
+		a.hint(`warning: no dead letter has the cause %s; see "coppice dlq causes"`, id)
 	}
 	return st, filter, nil
 }

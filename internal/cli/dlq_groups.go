@@ -14,27 +14,31 @@ import (
 
 func (a *App) dlqGroups() *cobra.Command {
 	var (
-		limit int
-		flags *filterFlags
+		limit         int
+		byFingerprint bool
+		flags         *filterFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "groups",
 		Short: "Group dead letters by error",
-		Long: `Count dead letters by queue, kind, reason and error fingerprint, largest group first.
+		Long: `Count dead letters by error, largest group first.
+
+The table lists causes, as "coppice dlq causes" does. With --by-fingerprint or --json, there is one
+group for each queue, kind, reason and fingerprint instead.
 
 Errors that differ only in numbers, IDs, addresses and quoted names share a fingerprint. Grouping is
 fast at any size when unfiltered or filtered by queue, kind, reason and fingerprint; other filters
 read every match.
 
-Columns:
+Columns with --by-fingerprint:
   COUNT        dead letters in the group
-  FINGERPRINT  value for --fingerprint (hidden on a narrow terminal)
+  FINGERPRINT  value for --fingerprint
   LAST         time since the latest failure
   FIRST        time since the earliest failure (hidden on a narrow terminal)
   SAMPLE       ID of one job, for "coppice dlq show"
   ERROR        the sample's error, with # for the parts that vary`,
 		Example: `  coppice dlq groups
-  coppice dlq groups --queue mail --after 24h
+  coppice dlq groups --by-fingerprint --queue mail --after 24h
   coppice dlq groups --tree 4711 --json`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -45,6 +49,9 @@ Columns:
 			st, filter, err := flags.resolve(a, cmd)
 			if err != nil {
 				return err
+			}
+			if !byFingerprint && !a.flags.json {
+				return a.listCauses(cmd, st, flags, filter, limit)
 			}
 			groups, more, err := dlq.New(st).Groups(ctx, filter)
 			if err != nil {
@@ -61,6 +68,7 @@ Columns:
 		},
 	}
 	flags = newFilterFlags(cmd)
+	cmd.Flags().BoolVar(&byFingerprint, "by-fingerprint", false, "group by queue, kind, reason and fingerprint")
 	boundedInt(cmd, &limit, "limit", 50, 1, dlq.MaxGroups, "maximum number of groups")
 	a.addJSONFlag(cmd)
 	return cmd
@@ -71,7 +79,7 @@ func (a *App) writeGroups(groups []dlq.Group, more bool) error {
 		a.hint(noDeadLetters)
 		return nil
 	}
-	t := term.NewTable("count>", "queue~", "kind~", "reason", "fingerprint?", "last>", "first>?", "sample>", "error")
+	t := term.NewTable("count>", "queue~", "kind~", "reason", "fingerprint", "last>", "first>?", "sample>", "error")
 	for _, g := range groups {
 		t.AddRow(
 			human.Count(g.Count), human.OneLine(g.Queue, 30), human.OneLine(g.Kind, 40), a.Paint(term.Red, string(g.Reason)),

@@ -24,7 +24,7 @@ func (a *App) dlqList() *cobra.Command {
 
 Columns:
   DIED      time since the job became a dead letter
-  REASON    why it did; "held" means held against retention
+  REASON    why it did; "held" means held against retention, "orphan" that an ancestor has ended
   ATTEMPTS  attempts started / allowed
   TREE      ID of the root; empty if the job is a root`,
 		Example: `  coppice dlq list --queue mail
@@ -76,6 +76,9 @@ func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 		reason := string(e.Reason)
 		if e.Kept {
 			reason += ", held"
+		}
+		if e.Orphan {
+			reason += ", orphan"
 		}
 		t.AddRow(
 			e.ID, human.Duration(e.DeadFor), human.OneLine(e.Queue, 30), human.OneLine(e.Kind, 40), a.Paint(term.Red, reason),

@@ -3,10 +3,12 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -28,6 +30,8 @@ Fields:
   fingerprint  identifies similar errors; pass it to "coppice dlq list --fingerprint"
   dropped key  the dedup key that the job held while it was live
   held         the dead letter is exempt from retention
+  orphan       an ancestor has completed, was cancelled or no longer exists
+  expires      when the queue's retention allows it to be purged
 
 --args prints the args byte for byte, as input for "coppice dlq edit". On a terminal, invisible
 characters are escaped.`,
@@ -61,11 +65,10 @@ characters are escaped.`,
 				_, err = fmt.Fprintf(a.dataOut(), "%s\n", letter.Args)
 				return err
 			}
-			failed := letter.Errors[:min(failures, len(letter.Errors))]
 			if a.flags.json {
-				return a.WriteJSON(view.NewJob(&letter.JobRow, 0, failed))
+				return a.WriteJSON(view.NewDeadLetter(letter, failures))
 			}
-			return a.writeJob(&letter.JobRow, 0, failed, stacks)
+			return a.writeJob(a.letterFields(letter), letter.Errors[:min(failures, len(letter.Errors))], stacks)
 		},
 	}
 	boundedInt(cmd, &failures, "failures", 5, 0, dlq.MaxErrors, "maximum number of failed attempts to show")
@@ -73,4 +76,22 @@ characters are escaped.`,
 	cmd.Flags().BoolVar(&argsOnly, "args", false, "print only the args, exactly as stored")
 	a.addJSONFlag(cmd)
 	return cmd
+}
+
+// letterFields describes a dead letter: the job, whether it is an orphan, and its retention.
+func (a *App) letterFields(l *dlq.Letter) []term.Field {
+	expires := human.Time(l.PurgeAt)
+	switch {
+	case l.PurgeAt == nil:
+		expires = "never"
+	case l.Pending+l.Dead > 0:
+		expires += ", but not before its children are gone"
+	}
+	fields := a.jobFields(&l.JobRow, 0)
+	after := func(name string) int {
+		return 1 + slices.IndexFunc(fields, func(f term.Field) bool { return f[0] == name })
+	}
+	fields = slices.Insert(fields, after("died"), term.Field{"expires", expires})
+	return slices.Insert(fields, after("parent"),
+		term.Field{"orphan", textIf(l.Orphan, "yes: an ancestor has ended, so a retry needs --reopen or --detach")})
 }

@@ -109,16 +109,16 @@ func TestEveryDeadLetterFilterHasAFlag(t *testing.T) {
 func TestDeadLettersAreGroupedByError(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	require.Contains(t, f.run("dlq", "groups").err, "no dead letters found")
+	require.Contains(t, f.run("dlq", "groups", "--by-fingerprint").err, "no dead letters found")
 	f.addDeadLetters()
-	output := f.run("dlq", "groups").ok()
+	output := f.run("dlq", "groups", "--by-fingerprint").ok()
 	require.Regexp(t, `(?m)^COUNT +QUEUE +KIND +REASON +FINGERPRINT +LAST +FIRST +SAMPLE +ERROR$`, output)
 	require.Regexp(t,
 		`(?m)^ *5 +mail +mail.send +attempts_spent +[0-9a-f]{16} +1h00m +5h00m +1 +dial tcp #:#: connect: connection refused$`, output)
-	few := f.run("dlq", "groups", "--limit", "1")
+	few := f.run("dlq", "groups", "--by-fingerprint", "--limit", "1")
 	require.NotContains(t, few.ok(), "mailbox")
 	require.Contains(t, few.err, "more groups exist: raise --limit (up to 1,000)")
-	got := readJSON[view.DeadGroups](f.run("dlq", "groups", "--json"))
+	got := readJSON[view.DeadGroups](f.run("dlq", "groups", "--by-fingerprint", "--json"))
 	require.Len(t, got.Groups, 3)
 	require.Equal(t, "dial tcp #:#: connect: connection refused", got.Groups[0].Folded)
 }

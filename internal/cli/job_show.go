@@ -55,7 +55,7 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 			if a.flags.json {
 				return a.WriteJSON(view.NewJob(job, stalledBy[id], failed))
 			}
-			return a.writeJob(job, stalledBy[id], failed, stacks)
+			return a.writeJob(a.jobFields(job, stalledBy[id]), failed, stacks)
 		},
 	}
 	boundedInt(cmd, &failures, "failures", 5, 0, store.MaxPage, "maximum number of failed attempts to show")
@@ -64,8 +64,8 @@ The exit code is 1 if the job does not exist or is no longer in the history.`,
 	return cmd
 }
 
-func (a *App) writeJob(j *store.JobRow, stalledBy tree.ID, failed []store.AttemptError, stacks bool) error {
-	if err := a.WriteFields(a.jobFields(j, stalledBy)...); err != nil {
+func (a *App) writeJob(fields []term.Field, failed []store.AttemptError, stacks bool) error {
+	if err := a.WriteFields(fields...); err != nil {
 		return err
 	}
 	for _, f := range failed {

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/coppicehq/coppice/internal/cause"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
@@ -14,11 +16,12 @@ import (
 // Filter is an unparsed dead-letter filter, with every value that was given for each field.
 type Filter struct {
 	// A dead letter must have one of the values of each of these.
-	Queues, Kinds, Reasons, Fingerprints, IDs, Trees, Parents []string
+	Queues, Kinds, Reasons, Fingerprints, Causes, IDs, Trees, Parents []string
 	// All values of these must hold.
 	Texts, Args, Tags, After, Before, MinAttempts, MaxAttempts []string
 
 	RootsOnly bool
+	Orphans   bool
 	Kept      *bool // nil: both
 	All       bool
 }
@@ -62,17 +65,20 @@ func (f Filter) Parse(now time.Time) (Selection, error) {
 	}
 	s := Selection{filter: store.DeadFilter{
 		Queues: f.Queues, Kinds: f.Kinds, Fingerprints: f.Fingerprints, AllTexts: f.Texts, Tags: f.Tags,
-		RootsOnly: f.RootsOnly, Kept: f.Kept, All: f.All,
+		RootsOnly: f.RootsOnly, Orphans: f.Orphans, Kept: f.Kept, All: f.All,
 	}}
 	check("queue", noneEmpty(f.Queues))
 	check("kind", noneEmpty(f.Kinds))
 	check("reason", noneEmpty(f.Reasons))
 	check("fingerprint", noneEmpty(f.Fingerprints))
+	check("cause", noneEmpty(f.Causes))
 	check("text", noneEmpty(f.Texts))
 	check("tag", noneEmpty(f.Tags))
 	var err error
 	s.filter.Reasons, err = Names("reason", f.Reasons, tree.Reasons())
 	check("reason", err)
+	s.filter.Causes, err = causeIDs(f.Causes)
+	check("cause", err)
 	s.filter.IDs, err = JobIDs(f.IDs, IDList)
 	check("id", err)
 	s.filter.RootIDs, err = JobIDs(f.Trees, IDs)
@@ -109,6 +115,24 @@ func JobIDs(texts []string, parse func(string) ([]int64, error)) (ids []tree.ID,
 		ids = append(ids, tree.ID(id))
 	}
 	return ids, err
+}
+
+// causeIDs parses lists of ids of causes, separated by commas or white space, and joins them. No texts give nil.
+func causeIDs(texts []string) (ids []string, err error) {
+	for _, text := range texts {
+		words := strings.Fields(strings.ReplaceAll(text, ",", " "))
+		if len(words) == 0 {
+			words = []string{text} // invalid, and must not match everything
+		}
+		for _, word := range words {
+			cluster, status, ok := cause.SplitID(word)
+			if !ok {
+				return nil, fmt.Errorf("invalid cause %s: expected an ID from the list of causes, such as 3fa9c2d1 or 3fa9c2d1-503", quote(word))
+			}
+			ids = append(ids, cause.JoinID(cluster, status))
+		}
+	}
+	return ids, nil
 }
 
 // noneEmpty rejects an empty value, which would otherwise match everything.

@@ -33,6 +33,8 @@ type DeadLetter struct {
 	Children    Counters      `json:"children"`
 	Tags        []string      `json:"tags"`
 	Kept        bool          `json:"kept"`
+	Orphan      bool          `json:"orphan"`
+	PurgeAt     *time.Time    `json:"purge_at"` // when its retention ends; null: never
 }
 
 // DeadGroups lists the largest groups of dead letters.
@@ -63,9 +65,16 @@ func NewDeadLetters(entries []dlq.Entry, next string) DeadLetters {
 			ID: e.ID, Tree: e.RootID, Parent: e.ParentID, Kind: e.Kind, Queue: e.Queue, Reason: e.Reason, Fingerprint: e.Fingerprint,
 			Error: e.Error, FailedAt: e.FailedAt, CreatedAt: e.CreatedAt, Attempt: e.Attempt, MaxAttempts: e.MaxAttempts, Lost: e.Lost,
 			Worker: e.WorkerID, DroppedKey: e.DroppedKey, Children: NewCounters(e.Counters),
-			Tags: append([]string{}, e.Tags...), Kept: e.Kept,
+			Tags: append([]string{}, e.Tags...), Kept: e.Kept, Orphan: e.Orphan, PurgeAt: encodable(e.PurgeAt),
 		})
 	}
+	return out
+}
+
+// NewDeadLetter returns the view of one dead letter, with at most the given number of failed attempts.
+func NewDeadLetter(l *dlq.Letter, failures int) Job {
+	out := NewJob(&l.JobRow, 0, l.Errors[:min(failures, len(l.Errors))])
+	out.Orphan, out.PurgeAt = l.Orphan, encodable(l.PurgeAt)
 	return out
 }
 

@@ -62,6 +62,8 @@ type Job struct {
 	Error          string          `json:"error,omitempty"`
 	Fingerprint    string          `json:"fingerprint,omitempty"` // of a dead letter
 	Kept           bool            `json:"kept,omitempty"`        // a dead letter that is held against retention
+	Orphan         bool            `json:"orphan,omitempty"`      // set by NewDeadLetter, like PurgeAt
+	PurgeAt        *time.Time      `json:"purge_at,omitempty"`    // when the retention of a dead letter ends
 	Failures       []Failure       `json:"failures"`              // newest first
 }
 

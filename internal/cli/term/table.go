@@ -1,6 +1,7 @@
 package term
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -12,8 +13,9 @@ import (
 type Table struct {
 	writer     table.Writer
 	columns    []table.ColumnConfig
-	shrinkable []int // column indexes
-	optional   []int // column indexes
+	shrinkable []int          // column indexes
+	optional   []int          // column indexes
+	notes      map[int]string // by the number of the row above, from 1
 }
 
 // NewTable returns a table with the given headings. A suffix sets a column's behavior: ">" aligns it to the right, "~"
@@ -49,6 +51,14 @@ func NewTable(headings ...string) *Table {
 
 // AddRow appends a row.
 func (t *Table) AddRow(cells ...any) { t.writer.AppendRow(cells) }
+
+// AddNote adds a line of text below the last row, outside the columns. The table must have headings, and rows of one line.
+func (t *Table) AddNote(note string) {
+	if t.notes == nil {
+		t.notes = map[int]string{}
+	}
+	t.notes[t.writer.Length()] = note
+}
 
 // OmitHeadings removes the headings, for a page that continues an earlier one.
 func (t *Table) OmitHeadings() { t.writer.ResetHeaders() }
@@ -97,8 +107,12 @@ func (s *Streams) WriteTable(t *Table) error {
 	if width := s.Width(); width > 0 {
 		t.fit(width)
 	}
-	for line := range strings.Lines(t.writer.Render() + "\n") {
-		if _, err := fmt.Fprintln(s.Out, strings.TrimRight(line, " \n")); err != nil {
+	for row, line := range strings.Split(t.writer.Render(), "\n") {
+		line = strings.TrimRight(line, " ")
+		if note := t.notes[row]; note != "" {
+			line += "\n  " + s.Paint(Faint, truncate(note, cmp.Or(max(s.Width()-2, 0), len(note))))
+		}
+		if _, err := fmt.Fprintln(s.Out, line); err != nil {
 			return err
 		}
 	}

@@ -49,6 +49,9 @@ func StartBulk(ctx context.Context, db *pgdb.DB, p BulkSpec, by jobsql.By) (*Bul
 	if err == nil {
 		err = by.Check()
 	}
+	if err == nil {
+		err = Prepare(ctx, db, &p.Filter)
+	}
 	var b *bulkRow
 	if err == nil {
 		err = db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.FreePlan}, func(tx pgx.Tx) error {

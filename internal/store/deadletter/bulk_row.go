@@ -250,6 +250,7 @@ type guardedFilter struct {
 	Guard  string          `json:"failed_after"`
 	Queue  string          `json:"queue,omitempty"` // statements copy it to the audit
 	Filter json.RawMessage `json:"guarded"`
+	Causes *resolvedCauses `json:"resolved_causes,omitempty"`
 }
 
 // unguardedFilter is the filter column without its guard. An operation stores it when it ends, so that release 0.1.0
@@ -260,10 +261,10 @@ const unguardedFilter = `coalesce(filter -> 'guarded', filter)`
 func encodeBulkFilter(conn *pgx.Conn, f DeadFilter) (plain, stored []byte, err error) {
 	// Outside UTF-8, release 0.1.0 matches single bytes of a character.
 	misread := !pgdb.IsASCII(f.Text) && (pgdb.ClientEncoding(conn) != "UTF8" || conn.PgConn().ParameterStatus("server_encoding") != "UTF8")
-	if plain, err = json.Marshal(f); err != nil || !f.hasLists() && !misread {
+	if plain, err = json.Marshal(f); err != nil || !f.hasNewFields() && !misread {
 		return plain, plain, err
 	}
-	stored, err = json.Marshal(guardedFilter{Guard: "this filter needs a Coppice newer than 0.1.0", Queue: f.Queue, Filter: plain})
+	stored, err = json.Marshal(guardedFilter{Guard: "this filter needs a Coppice newer than 0.1.0", Queue: f.Queue, Filter: plain, Causes: f.causes})
 	return plain, stored, err
 }
 
@@ -285,6 +286,9 @@ func decodeBulkFilter(stored []byte) (f *DeadFilter, err error) {
 	strict.DisallowUnknownFields()
 	if err := strict.Decode(&f); err != nil {
 		return nil, fmt.Errorf("its filter needs a newer version of Coppice: %w", err)
+	}
+	if f != nil {
+		f.causes = guarded.Causes
 	}
 	return f, nil
 }

@@ -105,7 +105,7 @@ func DeleteDead(ctx context.Context, db *pgdb.DB, ids []tree.ID, by jobsql.By) (
 // match once locked, for example because they were restored and died again, or are now kept. Entries that the database
 // rejects are recorded in skipped rather than in the error; use the same skipped in all calls for the filter.
 func DeleteStillMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, ids []tree.ID, by jobsql.By, skipped *Skipped) (*Deleted, error) {
-	if err := f.normalize(); err != nil {
+	if err := Prepare(ctx, db, &f); err != nil {
 		return &Deleted{}, fmt.Errorf("delete dead letters: %w", err)
 	}
 	return deleteDead(ctx, db, ids, &Removal{By: by, Action: "delete", filter: &f}, skipped)

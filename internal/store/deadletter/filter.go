@@ -34,6 +34,12 @@ type DeadFilter struct {
 	// Fingerprint is the error's complete tree.Fingerprint; empty matches any. Rows inserted manually may have none.
 	Fingerprint string `json:"fingerprint,omitempty"`
 
+	// Causes lists at most MaxFilterCauses ids from [DeadCauses], of which a dead letter must have one. Nil matches any.
+	// An empty non-nil list matches none, and neither does an id that no dead letter has.
+	Causes []string `json:"causes,omitzero"`
+
+	// Orphans selects only dead letters with an ancestor that has completed, was cancelled or no longer exists.
+	Orphans bool `json:"orphans,omitempty"`
 	// RootsOnly leaves out children. A job that never had children is a root too.
 	RootsOnly bool `json:"roots_only,omitempty"`
 	// Text is a literal substring of the error, of at most MaxFilterText characters; empty matches any. Case is
@@ -74,6 +80,8 @@ type DeadFilter struct {
 	// All confirms that every dead letter is intended. Lists accept an empty filter, but operations on all matches
 	// reject one without All as a likely mistake. All does not override the other fields.
 	All bool `json:"all,omitempty"`
+
+	causes *resolvedCauses // set by Prepare
 
 	overdue       bool    // only kept dead letters whose retention has expired
 	notRestoredBy BulkID  // excludes jobs last restored by this bulk operation; zero: none
@@ -131,13 +139,15 @@ func (f *DeadFilter) needsParentTree() bool { return f.byParent() && !f.byTree()
 // statistics. Other filters may match most of the table, so a sequential scan is allowed if no order is needed.
 func (f *DeadFilter) narrow() bool { return f.byTree() || f.IDs != nil }
 
-// byFingerprint reports whether the filter names one or more fingerprints.
-func (f *DeadFilter) byFingerprint() bool { return f.Fingerprint != "" || f.Fingerprints != nil }
+// byFingerprint reports whether the filter names one or more fingerprints, directly or through its causes.
+func (f *DeadFilter) byFingerprint() bool {
+	return f.Fingerprint != "" || f.Fingerprints != nil || f.causes != nil && !f.causes.hasPatterns()
+}
 
 // usesMutableFields reports whether a dead letter can stop matching the filter while it stays dead, by being edited,
-// kept or detached. Why, when and in which queue it died never change.
+// kept, detached or given its ancestors back. Why, when and in which queue it died never change.
 func (f *DeadFilter) usesMutableFields() bool {
-	return len(f.args()) > 0 || len(f.Tags) > 0 || f.Kept != nil || f.byTree() || f.byParent()
+	return len(f.args()) > 0 || len(f.Tags) > 0 || f.Kept != nil || f.Orphans || f.byTree() || f.byParent()
 }
 
 // limitToBefore narrows a filter to what died before a moment.
@@ -147,9 +157,9 @@ func (f *DeadFilter) limitToBefore(at time.Time) {
 	}
 }
 
-// hasLists reports whether the filter uses a list that release 0.1.0 does not know.
-func (f *DeadFilter) hasLists() bool {
-	return len(f.groupLists("")) > 0 || f.RootIDs != nil || f.ParentIDs != nil || len(f.AllTexts) > 0 || len(f.AllArgs) > 0
+// hasNewFields reports whether the filter uses a field that release 0.1.0 does not know.
+func (f *DeadFilter) hasNewFields() bool {
+	return len(f.groupLists("")) > 0 || f.RootIDs != nil || f.ParentIDs != nil || len(f.AllTexts) > 0 || len(f.AllArgs) > 0 || f.Orphans
 }
 
 // listedTrees returns RootIDs and the trees that were detached from them.

@@ -22,7 +22,7 @@ func (f DeadFilter) Check() error { return f.normalize() }
 
 // normalize rejects mistaken values that no dead letter can match, and values that PostgreSQL would not accept.
 func (f *DeadFilter) normalize() error {
-	if err := f.normalizeLists(); err != nil {
+	if err := errors.Join(f.normalizeLists(), f.normalizeCauses()); err != nil {
 		return err
 	}
 	for _, reason := range append([]tree.Reason{f.Reason}, f.Reasons...) {

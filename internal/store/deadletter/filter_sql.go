@@ -38,7 +38,7 @@ func resolveParentTree(ctx context.Context, db *pgdb.DB, tx pgx.Tx, f *DeadFilte
 // readDead runs a query on the dead letters that match f, in one snapshot. query builds the statement after the tree of
 // f's parent has been filled in. The planner is unrestricted unless fixed is set or the filter is narrow.
 func readDead(ctx context.Context, db *pgdb.DB, f *DeadFilter, fixed bool, query func() sq.Sqlizer, read func(pgx.Rows) error) error {
-	if err := f.normalize(); err != nil {
+	if err := Prepare(ctx, db, f); err != nil {
 		return err
 	}
 	options := func() pgdb.TxOptions {
@@ -137,6 +137,10 @@ func (f *DeadFilter) conditions() (all sq.And) {
 	addIf(f.RootID != 0 && f.IDs != nil, "d.id = ANY (?::bigint[])", pgdb.Bigints(f.IDs))
 	addIf(f.RootsOnly, "d.parent_id IS NULL")
 	all = append(all, f.groupLists("d.")...)
+	if f.readsErrors() {
+		all = append(all, f.causes.condition("d.", true))
+	}
+	addIf(f.Orphans, IsOrphan)
 	addIf(f.RootIDs != nil, "d.root_id = ANY (?::bigint[])", f.listedTrees())
 	addIf(f.ParentIDs != nil, "d.parent_id = ANY (?::bigint[])", pgdb.Bigints(f.ParentIDs))
 	for _, text := range f.texts() {
@@ -165,6 +169,9 @@ func (f *DeadFilter) groupLists(prefix string) (all sq.And) {
 		if list.values != nil {
 			all = append(all, sq.Expr(prefix+list.column+" = ANY (?::text[])", list.values))
 		}
+	}
+	if f.Causes != nil {
+		all = append(all, f.causes.condition(prefix, false))
 	}
 	return all
 }

@@ -65,6 +65,9 @@ func (f *DeadFilter) selectsWholeGroups() bool {
 func (f DeadFilter) withoutGroup() *DeadFilter {
 	f.Queue, f.Kind, f.Reason, f.Fingerprint = "", "", "", ""
 	f.Queues, f.Kinds, f.Reasons, f.Fingerprints = nil, nil, nil, nil
+	if f.causes != nil && !f.readsErrors() {
+		f.Causes, f.causes = nil, nil
+	}
 	return &f
 }
 
@@ -107,8 +110,7 @@ func (f *DeadFilter) talliedGroups() sq.SelectBuilder {
 		PrefixExpr(sq.ConcatExpr("WITH g AS MATERIALIZED (", largest, ")")).
 		From("g").
 		JoinClause("CROSS JOIN LATERAL " + groupEnd + groupOfD + ", d.failed_at, d.id LIMIT 1) a").
-		JoinClause("CROSS JOIN LATERAL " + groupEnd +
-			"d.fingerprint DESC, d.queue DESC, d.kind DESC, d.reason DESC, d.failed_at DESC, d.id DESC LIMIT 1) z").
+		JoinClause("CROSS JOIN LATERAL " + groupEnd + groupBackward + " LIMIT 1) z").
 		OrderBy(largestFirst)
 }
 

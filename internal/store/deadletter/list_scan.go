@@ -137,6 +137,8 @@ const (
 	groupOfG = `g.fingerprint, g.queue, g.kind, g.reason`
 	oneGroup = `(` + groupOfD + `) >= (` + groupOfG + `) AND (` + groupOfD + `) <= (` + groupOfG + `)`
 	groupEnd = `(SELECT d.id, d.failed_at, d.error FROM {s}.dead_jobs d WHERE ` + oneGroup + ` ORDER BY `
+
+	groupBackward = `d.fingerprint DESC, d.queue DESC, d.kind DESC, d.reason DESC, d.failed_at DESC, d.id DESC`
 )
 
 // scanGroups selects up to limit dead letters between two keys, in list order, from each group with the filter's

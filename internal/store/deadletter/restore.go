@@ -162,7 +162,7 @@ func Restore(ctx context.Context, db *pgdb.DB, ids []tree.ID, o RestoreOptions, 
 func RestoreMatching(ctx context.Context, db *pgdb.DB,
 	f DeadFilter, ids []tree.ID, o RestoreOptions, by jobsql.By, skipped *Skipped,
 ) (*Restored, error) {
-	if err := f.normalize(); err != nil {
+	if err := Prepare(ctx, db, &f); err != nil {
 		return &Restored{}, fmt.Errorf("restore dead letters: %w", err)
 	}
 	o.filter = &f

@@ -60,7 +60,7 @@ func PlanMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOptio
 	if f.IsZero() {
 		return nil, 0, ErrAll
 	}
-	if err = f.normalize(); err == nil {
+	if err = Prepare(ctx, db, &f); err == nil {
 		plan = &RestorePlan{}
 		err = db.Read(ctx, func(tx pgx.Tx) (err error) {
 			matched, err = planMatching(ctx, db, tx, f, o, plan)

@@ -1,0 +1,53 @@
+package dlq
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+)
+
+// Limits of [Letters.Causes].
+const (
+	MaxCauses    = deadletter.MaxDeadCauses // causes that it returns
+	CauseEntries = deadletter.CauseEntries  // dead letters that it examines for status codes and trees
+)
+
+// Cause summarizes the dead letters whose errors have the same cause, in any queue and of any kind. Fields:
+//
+//   - ID (string): selects them in a [Filter]'s Causes. It is derived from the words of the error, so it stays valid
+//     while jobs die and are retried. Unlike a fingerprint, it may change between releases.
+//   - Template (string): the error, with # for the parts that vary.
+//   - Status (string): the HTTP or SMTP status or the SQLSTATE that they share, if any.
+//   - Count (int64): the number of dead letters.
+//   - Estimated (bool): whether Count was extrapolated from a sample. [Letters.Count] gives the exact number.
+//   - Trees (int64): the number of trees that they are in. A job without parent and children counts as one.
+//   - MoreTrees (bool): whether only some of them were examined, so that Trees is a lower bound.
+//   - Queues, Kinds ([]string), Reasons ([]tree.Reason): those that occur, most frequent first.
+//   - First, Last (time.Time): when the first and the last died. With Estimated, they refer to the sample.
+//   - FirstAge, LastAge (time.Duration): the time since First and Last, by the database clock.
+//   - Sample (tree.ID): a recent one of them.
+//   - Error (string): the error of Sample, if any, in at most [tree.MaxErrorBytes].
+type Cause = deadletter.DeadCause
+
+// Causes is the result of [Letters.Causes]. Fields:
+//
+//   - Causes ([]Cause): largest first.
+//   - Total (int64): the exact number of dead letters that match the filter.
+//   - Other (int64): how many of them are in none of the listed causes.
+//   - More (bool): whether causes were left out because of the limit.
+type Causes = deadletter.DeadCauseList
+
+// Causes counts the dead letters that match f by the cause of their error, from one snapshot. It returns at most limit
+// causes; zero or less means [MaxCauses]. Adding a cause's ID to f selects the dead letters that were counted for it.
+//
+// Errors have the same cause if they differ only in parts that vary, such as ids, addresses, paths and names, but not
+// in a status code. All jobs that died with [tree.ReasonFailFast] form one cause. In hidden queues, each fingerprint is
+// a cause of its own.
+//
+// Counts are exact for up to [CauseEntries] matches, if the dead-letter queue has at most 4,000 groups ([Group]). Beyond
+// that, see each cause's Estimated. A filter costs the same as in [Letters.Groups].
+//
+// Errors: [ErrBadFilter].
+func (l *Letters) Causes(ctx context.Context, f Filter, limit int) (*Causes, error) {
+	return deadletter.DeadCauses(ctx, l.db, f, limit)
+}

@@ -1,0 +1,210 @@
+package deadletter
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"time"
+
+	sq "github.com/Masterminds/squirrel"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/cause"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// The groups that are read to find causes. Fingerprints are hashes, so the lowest are a random sample.
+const (
+	largestGroups = 4_000
+	randomGroups  = 1_000
+)
+
+// sampledGroup is a group with one of its dead letters.
+type sampledGroup struct {
+	Queue, Kind string
+	Reason      tree.Reason
+	Fingerprint string
+	Count       int64
+	Random      bool  // not among the largest: it stands for the groups that were not read
+	Total       int64 // dead letters in all groups that match, read or not
+	First, Last time.Time
+	Sample      tree.ID
+	Root        int64  // of Sample
+	Error       string // of Sample, redacted
+}
+
+// sampleGroups selects the largest matching groups and a random sample of the others. If the filter selects whole
+// groups, it reads the tallies and the newest member in dead_jobs_group, and First is that member's time. Otherwise it
+// scans the matches, and reads the member using dead_jobs_pkey. It takes no locks.
+func (f *DeadFilter) sampleGroups() sq.Sqlizer {
+	matches, times := f.groups(), "z.failed_at, z.failed_at"
+	member := `(SELECT * FROM {s}.dead_jobs d WHERE ` + oneGroup + ` ORDER BY ` + groupBackward + ` LIMIT 1)`
+	if !f.selectsWholeGroups() {
+		matches = f.withQueueAndTimes(f.selectFrom(groupOfD, "count(*) AS count", "min(d.failed_at) AS first, max(d.failed_at) AS last",
+			"max(d.id) AS sample")).GroupBy(groupOfD).PlaceholderFormat(sq.Question)
+		times, member = "g.first, g.last", `(SELECT * FROM {s}.dead_jobs d WHERE d.id = g.sample OFFSET 0)`
+	}
+	return sq.Select("g.queue, g.kind, g.reason, g.fingerprint, g.count, g.random, (SELECT sum(count)::bigint FROM m)", times,
+		"z.id, z.root_id, coalesce("+jobsql.RedactText("z.error", "g.queue")+", '')").
+		PlaceholderFormat(sq.Dollar).
+		PrefixExpr(sq.ConcatExpr("WITH m AS MATERIALIZED (", matches, "),")).
+		Prefix(`g AS MATERIALIZED (SELECT DISTINCT ON (fingerprint, queue, kind, reason) * FROM (
+			(SELECT *, false AS random FROM m ORDER BY count DESC, fingerprint DESC, queue, kind, reason LIMIT ?)
+			UNION ALL (SELECT *, true FROM m ORDER BY fingerprint, queue, kind, reason LIMIT ?)
+		) u ORDER BY fingerprint, queue, kind, reason, random)`, largestGroups, randomGroups).
+		From("g").JoinClause("CROSS JOIN LATERAL " + member + " z").OrderBy(groupOfG)
+}
+
+// queryRows runs a built query in a transaction of [pgdb.DB.Read], and scans its columns by position.
+func queryRows[T any](ctx context.Context, db *pgdb.DB, tx pgx.Tx, q sq.Sqlizer) ([]T, error) {
+	text, args, err := q.ToSql()
+	if err != nil {
+		return nil, err
+	}
+	rows, err := tx.Query(ctx, db.SQL(text), args...)
+	if err != nil {
+		return nil, err
+	}
+	return pgx.CollectRows(rows, pgx.RowToStructByPos[T])
+}
+
+// unread returns the number of dead letters in the groups that sampleGroups left out.
+func unread(groups []sampledGroup) (n int64) {
+	if len(groups) > 0 {
+		n = groups[0].Total
+	}
+	for _, g := range groups {
+		n -= g.Count
+	}
+	return n
+}
+
+// causeScope is the part of the dead-letter queue that a cause lies in. The scopes do not overlap.
+type causeScope string
+
+const (
+	scopeText     causeScope = "text"      // clustered by the text of the error
+	scopeFailFast causeScope = "fail_fast" // died because another job did: one cause, whatever the text
+	scopeHidden   causeScope = "hidden"    // in a hidden queue: one cause for each fingerprint, which reveals nothing more
+)
+
+// errorClass is a cause before it is split by status code.
+type errorClass struct {
+	id, template string
+	scope        causeScope
+	fingerprints []string
+	patterns     []*regexp.Regexp // for the errors of groups that were not read
+	hasStatus    bool
+}
+
+// catalog classifies all dead letters. It never depends on a filter, so that an id means the same with any.
+type catalog struct {
+	groups       []sampledGroup
+	hiddenQueues []string
+	clusters     []*cause.Cluster
+	byID         map[string]*errorClass
+	byGroup      map[scopedFingerprint]*errorClass
+	patterned    []*errorClass
+}
+
+type scopedFingerprint struct {
+	scope       causeScope
+	fingerprint string
+}
+
+// hiddenQueuesSQL reads all of queues. It takes no locks.
+const hiddenQueuesSQL = `SELECT name FROM {s}.queues WHERE hidden`
+
+func readCatalog(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (c *catalog, err error) {
+	c = &catalog{byID: map[string]*errorClass{}, byGroup: map[scopedFingerprint]*errorClass{}}
+	hidden, err := queryRows[struct{ Name string }](ctx, db, tx, sq.Expr(hiddenQueuesSQL))
+	if err != nil {
+		return nil, err
+	}
+	for _, queue := range hidden {
+		c.hiddenQueues = append(c.hiddenQueues, queue.Name)
+	}
+	if c.groups, err = queryRows[sampledGroup](ctx, db, tx, new(DeadFilter).sampleGroups()); err != nil {
+		return nil, err
+	}
+	c.build()
+	return c, nil
+}
+
+func (c *catalog) keyOf(g *sampledGroup) scopedFingerprint {
+	switch {
+	case g.Reason == tree.ReasonFailFast:
+		return scopedFingerprint{scopeFailFast, g.Fingerprint}
+	case slices.Contains(c.hiddenQueues, g.Queue):
+		return scopedFingerprint{scopeHidden, g.Fingerprint}
+	}
+	return scopedFingerprint{scopeText, g.Fingerprint}
+}
+
+// build clusters one error of each fingerprint. The keys of the other classes contain a colon, unlike those of clusters.
+func (c *catalog) build() {
+	var texts, fingerprints []string
+	for i := range c.groups {
+		switch key := c.keyOf(&c.groups[i]); {
+		case c.byGroup[key] != nil:
+		case key.scope == scopeFailFast:
+			c.add(key, cause.ID("fail_fast:"), "stopped because another job in the tree died")
+		case key.scope == scopeHidden:
+			c.add(key, cause.ID("hidden:"+key.fingerprint), jobsql.Hidden)
+		case key.fingerprint == "": // inserted manually: the errors need not be alike
+			c.add(key, cause.ID("none:"), "(no fingerprint)")
+		case len(fingerprints) == 0 || fingerprints[len(fingerprints)-1] != key.fingerprint:
+			texts, fingerprints = append(texts, c.groups[i].Error), append(fingerprints, key.fingerprint)
+		}
+	}
+	c.clusters = cause.Group(texts)
+	incomplete := unread(c.groups) > 0
+	for _, cluster := range c.clusters {
+		var class *errorClass
+		template := cluster.Template()
+		for _, i := range cluster.Members {
+			class = c.add(scopedFingerprint{scopeText, fingerprints[i]}, cluster.ID, template)
+		}
+		if class.hasStatus = cluster.HasStatus(texts); incomplete {
+			class.patterns = cluster.Patterns(texts)
+		}
+		if class.patterns != nil {
+			c.patterned = append(c.patterned, class)
+		}
+	}
+}
+
+func (c *catalog) add(key scopedFingerprint, id, template string) *errorClass {
+	if c.byID[id] == nil {
+		c.byID[id] = &errorClass{id: id, template: template, scope: key.scope}
+	}
+	class := c.byID[id]
+	class.fingerprints, c.byGroup[key] = append(class.fingerprints, key.fingerprint), class
+	return class
+}
+
+// classOf returns the class of a group, or nil if the catalog has none for it.
+func (c *catalog) classOf(g *sampledGroup) *errorClass {
+	key := c.keyOf(g)
+	if class := c.byGroup[key]; class != nil || key.scope != scopeText {
+		return class
+	}
+	if i := slices.IndexFunc(c.patterned, func(class *errorClass) bool { return class.matches(g.Error) }); i >= 0 {
+		return c.patterned[i]
+	}
+	return nil
+}
+
+func (e *errorClass) matches(text string) bool {
+	return slices.ContainsFunc(e.patterns, func(re *regexp.Regexp) bool { return re.MatchString(text) })
+}
+
+// find returns the classes that an id from this or an earlier catalog stands for.
+func (c *catalog) find(id string) []*errorClass {
+	if class := c.byID[id]; class != nil {
+		return []*errorClass{class}
+	}
+	return pgdb.Column(cause.Find(c.clusters, id), func(cluster *cause.Cluster) *errorClass { return c.byID[cluster.ID] })
+}

@@ -1,0 +1,148 @@
+package deadletter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	sq "github.com/Masterminds/squirrel"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/cause"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// MaxFilterCauses is the maximum number of causes that a filter names.
+const MaxFilterCauses = 100
+
+// resolvedCauses is what the ids in a filter's Causes stood for at one moment. An operation resolves them once, because
+// its own changes alter the clusters. A bulk operation stores this with its filter.
+type resolvedCauses struct {
+	IDs          []string    `json:"ids"`
+	HiddenQueues []string    `json:"hidden_queues,omitempty"`
+	Rules        []causeRule `json:"rules,omitempty"` // a dead letter must match one
+}
+
+// causeRule selects the dead letters of one cause.
+type causeRule struct {
+	ID    string     `json:"id"`
+	Scope causeScope `json:"scope"`
+	// The dead letter has one of the fingerprints, or its error matches one of the patterns.
+	Fingerprints []string `json:"fingerprints"`
+	Patterns     []string `json:"patterns,omitempty"`
+	Status       *string  `json:"status,omitempty"` // the error's status code; "": none; nil: any
+}
+
+// normalizeCauses validates the ids and writes them as [DeadCauses] does.
+func (f *DeadFilter) normalizeCauses() error {
+	if len(f.Causes) > MaxFilterCauses {
+		return fmt.Errorf("%w: it names %d causes; the limit is %d", jobsql.ErrBadFilter, len(f.Causes), MaxFilterCauses)
+	}
+	f.Causes = slices.Clone(f.Causes)
+	for i, id := range f.Causes {
+		cluster, status, ok := cause.SplitID(id)
+		if !ok {
+			return fmt.Errorf("%w: invalid cause %q: expected an id from the list of causes, such as 3fa9c2d1 or 3fa9c2d1-503",
+				jobsql.ErrBadFilter, tree.Clip(id, 64))
+		}
+		f.Causes[i] = cause.JoinID(cluster, status)
+	}
+	if f.causes != nil && (f.Causes == nil || !slices.Equal(f.causes.IDs, f.Causes)) {
+		f.causes = nil
+	}
+	return nil
+}
+
+// Prepare validates f and resolves its causes, unless they are resolved. Every use of f then selects by the same
+// definition of them. It reads like [DeadCauses], and not at all if f names no causes. Errors: [jobsql.ErrBadFilter].
+func Prepare(ctx context.Context, db *pgdb.DB, f *DeadFilter) error {
+	if err := f.normalize(); err != nil || f.Causes == nil || f.causes != nil {
+		return err
+	}
+	return db.Read(ctx, func(tx pgx.Tx) error {
+		c, err := readCatalog(ctx, db, tx)
+		if err == nil {
+			f.causes = c.resolve(f.Causes)
+		}
+		return err
+	})
+}
+
+// UnknownCauses returns the causes of a prepared filter that no dead letter had.
+func UnknownCauses(f DeadFilter) []string {
+	return slices.DeleteFunc(slices.Clone(f.Causes), func(id string) bool {
+		return f.causes != nil && slices.ContainsFunc(f.causes.Rules, func(r causeRule) bool { return r.ID == id })
+	})
+}
+
+func (c *catalog) resolve(ids []string) *resolvedCauses {
+	out := &resolvedCauses{IDs: slices.Clone(ids), HiddenQueues: c.hiddenQueues}
+	for _, id := range ids {
+		cluster, status, _ := cause.SplitID(id)
+		for _, class := range c.find(cluster) {
+			rule := causeRule{ID: id, Scope: class.scope, Fingerprints: class.fingerprints}
+			rule.Patterns = pgdb.Column(class.patterns, (*regexp.Regexp).String)
+			if class.hasStatus {
+				rule.Status = &status
+			} else if status != "" {
+				continue
+			}
+			out.Rules = append(out.Rules, rule)
+		}
+	}
+	return out
+}
+
+// hasPatterns reports whether the causes include fingerprints that are not listed.
+func (r *resolvedCauses) hasPatterns() bool {
+	return slices.ContainsFunc(r.Rules, func(rule causeRule) bool { return len(rule.Patterns) > 0 })
+}
+
+// readsErrors reports whether the filter has causes that do not consist of whole groups.
+func (f *DeadFilter) readsErrors() bool {
+	return f.causes != nil &&
+		(f.causes.hasPatterns() || slices.ContainsFunc(f.causes.Rules, func(rule causeRule) bool { return rule.Status != nil }))
+}
+
+// statusOfError is [cause.Status] of d.error.
+func statusOfError() sq.Sqlizer {
+	return sq.Expr(`coalesce(substring(substring(d.error FROM ?::text) FROM ?::text), '')`, cause.StatusContext, cause.StatusCode)
+}
+
+// condition selects the dead letters of the causes. prefix qualifies the columns. Without readErrors it uses only the
+// columns of a group, and selects every group that may have such dead letters.
+func (r *resolvedCauses) condition(prefix string, readErrors bool) sq.Sqlizer {
+	if r == nil {
+		return unresolved{}
+	}
+	anyRule := sq.Or{} // false if empty
+	for _, rule := range r.Rules {
+		all := sq.And{sq.Expr("("+prefix+"reason = ?) = ?", string(tree.ReasonFailFast), rule.Scope == scopeFailFast)}
+		if rule.Scope != scopeFailFast && len(r.HiddenQueues) > 0 {
+			all = append(all, sq.Expr("("+prefix+"queue = ANY (?::text[])) = ?", r.HiddenQueues, rule.Scope == scopeHidden))
+		}
+		listed := sq.Expr(prefix+"fingerprint = ANY (?::text[])", rule.Fingerprints)
+		if len(rule.Patterns) == 0 {
+			all = append(all, listed)
+		} else if readErrors {
+			all = append(all, sq.Or{listed, sq.Expr("d.error ~ ANY (?::text[])", rule.Patterns)})
+		}
+		if readErrors && rule.Status != nil {
+			all = append(all, sq.ConcatExpr(statusOfError(), sq.Expr(" = ?", *rule.Status)))
+		}
+		anyRule = append(anyRule, all)
+	}
+	return anyRule
+}
+
+// unresolved fails a statement whose filter was not prepared, which would otherwise select too much.
+type unresolved struct{}
+
+// ToSql implements [sq.Sqlizer].
+func (unresolved) ToSql() (string, []any, error) { //nolint:revive // the interface has this name
+	return "", nil, errors.New("coppice: internal error: the filter's causes were not resolved")
+}
