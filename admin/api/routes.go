@@ -13,6 +13,7 @@ func (s *server) routes() {
 	s.auditRoutes()
 	s.deadActionRoutes()
 	s.deadLetterRoutes()
+	s.causeRoutes()
 
 	s.sessionRoutes()
 }

@@ -7,6 +7,7 @@ import (
 
 // DeadFilter selects dead letters, as query parameters or as an object in a body. Its fields are named like the flags.
 type DeadFilter struct {
+	Cause       Strings `query:"cause,explode" json:"cause,omitempty" doc:"With one of these causes, by the ids in /dead-letters/causes."`
 	Queue       Strings `query:"queue,explode" json:"queue,omitempty" doc:"In one of these queues."`
 	Kind        Strings `query:"kind,explode" json:"kind,omitempty" doc:"Of one of these kinds."`
 	Reason      Strings `query:"reason,explode" json:"reason,omitempty" doc:"Failed for one of these reasons, such as attempts_spent."`
@@ -24,9 +25,10 @@ type DeadFilter struct {
 	MinAttempts Numbers `query:"min_attempts,explode" json:"min_attempts,omitempty" doc:"With at least this many attempts."`
 	MaxAttempts Numbers `query:"max_attempts,explode" json:"max_attempts,omitempty" doc:"With at most this many attempts."`
 
-	Roots bool           `query:"roots" json:"roots,omitempty" doc:"Without a parent."`
-	Kept  Optional[bool] `query:"kept" json:"kept,omitzero" doc:"Exempt from retention, or not."`
-	All   bool           `query:"all" json:"all,omitempty" doc:"Confirms that an action with no other condition applies to everything."`
+	Roots   bool           `query:"roots" json:"roots,omitempty" doc:"Without a parent."`
+	Orphans bool           `query:"orphans" json:"orphans,omitempty" doc:"With an ancestor that has ended or no longer exists."`
+	Kept    Optional[bool] `query:"kept" json:"kept,omitzero" doc:"Exempt from retention, or not."`
+	All     bool           `query:"all" json:"all,omitempty" doc:"Confirms that an action with no other condition applies to everything."`
 }
 
 // Input returns the filter in the form that the command line parses too.
@@ -35,7 +37,7 @@ func (f DeadFilter) Input() input.Filter {
 		Queues: f.Queue, Kinds: f.Kind, Reasons: f.Reason, Fingerprints: f.Fingerprint, IDs: f.ID, Trees: f.Tree, Parents: f.Parent,
 		Texts: f.Text, Args: f.Args.List(), Tags: f.Tag, After: f.After, Before: f.Before,
 		MinAttempts: f.MinAttempts, MaxAttempts: f.MaxAttempts,
-		RootsOnly: f.Roots, Kept: f.Kept.Get(), All: f.All,
+		Causes: f.Cause, Orphans: f.Orphans, RootsOnly: f.Roots, Kept: f.Kept.Get(), All: f.All,
 	}
 }
 

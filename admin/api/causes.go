@@ -1,0 +1,35 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+func (s *server) causeRoutes() {
+	register(s, operation{
+		ID: "listCauses", Method: http.MethodGet, Path: "/dead-letters/causes", Roles: readers, Scoped: true,
+		Summary:     "Count dead letters by cause",
+		Description: "Returns the largest causes first. To select the dead letters of a cause, add its id to the same filter as cause.",
+	}, listCauses)
+}
+
+type listCausesInput struct {
+	param.DeadFilter
+	Limit int `query:"limit" minimum:"0" doc:"The number of causes: 100 by default, and reduced to 1,000."`
+}
+
+func listCauses(ctx context.Context, c *call, in *listCausesInput) (out view.DeadCauses, err error) {
+	filter, err := c.deadFilter(ctx, in.DeadFilter)
+	if err != nil {
+		return out, err
+	}
+	list, err := c.letters.Causes(ctx, filter, jobsql.PageSize(in.Limit))
+	if err != nil {
+		return out, err
+	}
+	return view.NewDeadCauses(list), nil
+}
