@@ -192,6 +192,13 @@ linters:
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/deadletter
           deny: *layers
+        store-credentials:
+          files: ["**/internal/store/credentials/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+          deny: *layers
         engine:
           files: ["**/engine/*.go", "**/engine/internal/**", "!$test"]
           deny:

@@ -41,6 +41,8 @@ type Config struct {
 	Timeout time.Duration
 	// MaxBodyBytes limits the size of a request's body. Zero means [DefaultMaxBodyBytes].
 	MaxBodyBytes int64
+	// Databases lists the schemas between which the console can switch, including this one. Each needs its own handler.
+	Databases []Database
 }
 
 // server is the state that all requests share.
@@ -49,6 +51,9 @@ type server struct {
 	mux    *http.ServeMux
 	huma   huma.API
 	bulks  bulkRunner
+
+	failures failureLimiter
+	recheck  time.Duration // recheckInterval, except in tests
 }
 
 // New returns the API's handler. It performs no I/O. To serve it under a prefix, wrap it in [http.StripPrefix].
@@ -71,7 +76,7 @@ func New(config Config) (http.Handler, error) {
 }
 
 func newServer(config Config) *server {
-	s := &server{config: config, mux: http.NewServeMux()}
+	s := &server{config: config, mux: http.NewServeMux(), recheck: recheckInterval}
 	s.huma = newHuma(s.mux)
 	s.mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeProbe(w, true) })
 	s.mux.HandleFunc("GET /readyz", s.serveReady)

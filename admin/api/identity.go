@@ -31,7 +31,8 @@ type Identity struct {
 type Authenticator interface {
 	// Authenticate is called before the request is parsed. It may read the body if it replaces it with a copy. An error
 	// is answered with status 401, unless it is a failure of the database. Its text is sent to the client only if it
-	// wraps [ErrUnauthenticated].
+	// wraps [ErrUnauthenticated]. For an event stream it is called again every five seconds, and the stream ends if the
+	// answer changes. For a browser's session, the request has the bearer token that signed in.
 	Authenticate(r *http.Request) (Identity, error)
 }
 

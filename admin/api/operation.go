@@ -102,11 +102,12 @@ func (s *server) serve(hctx huma.Context, op operation, next func(huma.Context))
 		s.problemFor(ctx, op, err).write(w)
 		return
 	}
-	ctx = r.Context()
-	if !op.Stream {
-		ctx, cancel = context.WithTimeout(ctx, s.config.Timeout)
-		defer cancel()
+	if op.Stream {
+		ctx, cancel = s.whileAuthenticated(r.Context(), admitted, identity)
+	} else {
+		ctx, cancel = context.WithTimeout(r.Context(), s.config.Timeout)
 	}
+	defer cancel()
 	c := s.newCall(identity, w, admitted)
 	next(humago.NewContext(hctx.Operation(), admitted.WithContext(context.WithValue(ctx, callKey{}, c)), w))
 }
@@ -141,7 +142,7 @@ func (s *server) admit(w http.ResponseWriter, r *http.Request, op operation, par
 }
 
 func (s *server) authenticate(r *http.Request) (Identity, error) {
-	identity, err := s.config.Authenticator.Authenticate(r)
+	identity, err := s.identify(r)
 	switch {
 	case err == nil:
 	case isType[*problem](err), isType[*http.MaxBytesError](err):

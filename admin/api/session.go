@@ -16,15 +16,22 @@ type session struct {
 	Queues  []string `json:"queues" nullable:"true" doc:"The queues that the caller is limited to. Null means all."`
 	Schema  string   `json:"schema" doc:"The PostgreSQL schema."`
 	Version string   `json:"version" doc:"The server's release."`
+
+	CanSignOut bool       `json:"can_sign_out" doc:"Whether the caller has a session cookie."`
+	Databases  []Database `json:"databases" doc:"The schemas between which the console can switch. Each has its own credentials."`
+}
+
+func (c *call) session() session {
+	databases := append([]Database{}, c.server.config.Databases...)
+	return session{c.Actor, c.Role, c.Queues, c.store.Schema(), view.NewBuild().Version, hasSession(c.request), databases}
 }
 
 func (s *server) sessionRoutes() {
 	register(s, operation{
 		ID: "getSession", Method: http.MethodGet, Path: "/session", Roles: everyone, Scoped: true,
 		Summary: "Show the caller's actor, role and queues",
-	}, func(_ context.Context, c *call, _ *struct{}) (session, error) {
-		return session{c.Actor, c.Role, c.Queues, c.store.Schema(), view.NewBuild().Version}, nil
-	})
+	}, func(_ context.Context, c *call, _ *struct{}) (session, error) { return c.session(), nil })
+	s.signInRoutes()
 	document := sync.OnceValues(OpenAPI)
 	register(s, operation{
 		ID: "getOpenAPI", Method: http.MethodGet, Path: "/openapi.json", Roles: everyone, Scoped: true,

@@ -47,6 +47,8 @@ usage error, 3 database unreachable or schema incompatible, 130 interrupted or o
 	root.AddCommand(
 		a.demoCommand(),
 		a.benchCommand(),
+		a.serveCommand(),
+		a.tokenCommand(),
 		a.treeCommand(),
 		a.jobCommand(),
 		a.dlqCommand(),

@@ -1,0 +1,97 @@
+package api
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/store/credentials"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/store"
+)
+
+// tokenPrefix begins every token, so that secret scanners can find one. The id and the secret follow.
+const tokenPrefix = "coppice_"
+
+// ErrNoToken is wrapped by the error for a token that does not exist.
+var ErrNoToken = credentials.ErrNoToken
+
+// Token describes a bearer token, without its secret. Fields:
+//
+//   - ID (int64).
+//   - Name, Role (string) and Queues ([]string): its [Identity].
+//   - CreatedAt (time.Time) and CreatedBy (string).
+//   - ExpiresAt and RevokedAt (*time.Time): nil if it does not expire, and if it has not been revoked.
+//   - Active (bool): it had neither expired nor been revoked when it was read.
+type Token = credentials.Token
+
+// Tokens manages the bearer tokens of one schema, and is the [Authenticator] that accepts them. Only their hashes are
+// stored. Nothing is cached, so a revocation applies to the next request on every server.
+type Tokens struct{ db *pgdb.DB }
+
+// NewTokens returns the tokens of a schema. It performs no I/O.
+func NewTokens(st *store.Store) *Tokens { return &Tokens{pgdb.Of(st)} }
+
+// Create creates a token and records that in the audit log. It returns the text to send as "Authorization: Bearer",
+// which cannot be read again. A lifetime of zero means that the token does not expire. Names need not be unique, so that a
+// token can be replaced without a gap.
+func (t *Tokens) Create(ctx context.Context, by store.By, identity Identity, lifetime time.Duration) (Token, string, error) {
+	if lifetime < 0 {
+		return Token{}, "", errors.New("coppice: a token's lifetime must not be negative")
+	}
+	if err := errors.Join(by.Check(), identity.Check()); err != nil {
+		return Token{}, "", err
+	}
+	secret := rand.Text()
+	token := Token{Name: identity.Actor, Role: string(identity.Role), Queues: identity.Queues}
+	token, err := credentials.CreateToken(ctx, t.db, token, lifetime, hashSecret(secret), by)
+	if err != nil {
+		return Token{}, "", err
+	}
+	return token, fmt.Sprintf("%s%d_%s", tokenPrefix, token.ID, secret), nil
+}
+
+// List returns the active tokens, or with all set also the expired and revoked ones, oldest first.
+func (t *Tokens) List(ctx context.Context, all bool) ([]Token, error) {
+	return credentials.Tokens(ctx, t.db, all)
+}
+
+// Revoke ends a token and its sessions, and records that in the audit log. Its event streams end within about five
+// seconds. It returns false if the token was revoked already. Errors: [ErrNoToken].
+func (t *Tokens) Revoke(ctx context.Context, by store.By, id int64) (bool, error) {
+	if err := by.Check(); err != nil {
+		return false, err
+	}
+	return credentials.RevokeToken(ctx, t.db, id, by)
+}
+
+// Authenticate accepts an active token in the Authorization header.
+func (t *Tokens) Authenticate(r *http.Request) (Identity, error) {
+	text := bearerToken(r)
+	if text == "" {
+		return Identity{}, errNoCredentials
+	}
+	text, prefixed := strings.CutPrefix(text, tokenPrefix)
+	number, secret, _ := strings.Cut(text, "_")
+	id, err := strconv.ParseInt(number, 10, 64)
+	if !prefixed || err != nil {
+		return Identity{}, errUnknownToken
+	}
+	switch token, hash, err := credentials.GetToken(r.Context(), t.db, id); {
+	case err != nil && !errors.Is(err, ErrNoToken):
+		return Identity{}, err
+	case !matchesHash(secret, hash):
+		return Identity{}, errUnknownToken
+	case token.RevokedAt != nil:
+		return Identity{}, unauthenticated("the token has been revoked")
+	case !token.Active:
+		return Identity{}, unauthenticated("the token has expired")
+	default:
+		return Identity{Actor: token.Name, Role: Role(token.Role), Queues: token.Queues}, nil
+	}
+}

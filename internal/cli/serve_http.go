@@ -1,0 +1,201 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/coppicehq/coppice/admin/api"
+	webconsole "github.com/coppicehq/coppice/admin/console"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+// Limits of the HTTP server.
+const (
+	headerTimeout   = 10 * time.Second
+	idleTimeout     = 2 * time.Minute
+	shutdownTimeout = 20 * time.Second // below the 30 seconds after which Kubernetes kills a process
+	maxHeaderBytes  = 64 << 10
+)
+
+// webServer serves the API and the console of one or more sites.
+type webServer struct {
+	app *App
+
+	address      string
+	loopback     bool
+	prefix       string      // "" or a path without a final slash
+	tls          *tls.Config // nil: plain HTTP
+	hosts        []string
+	timeout      time.Duration
+	maxBodyBytes int64
+
+	sites             []*site
+	adminToken, proxy api.Authenticator // nil: not configured
+	loginLink         bool
+}
+
+// run serves until ctx ends, and then waits for the requests in progress.
+func (s *webServer) run(ctx context.Context) error {
+	logger := slog.New(slog.NewTextHandler(s.app.Err, nil))
+	var background sync.WaitGroup
+	defer background.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+
+	var link *api.LoginLink
+	if s.loginLink {
+		link = api.NewLoginLink(api.Identity{Actor: defaultActor(), Role: api.RoleAdmin})
+	}
+	handler, err := s.handler(ctx, link, logger)
+	if err != nil {
+		return err
+	}
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", s.address)
+	if err != nil {
+		return fmt.Errorf("%s; choose another address with --listen", err.Error()) // not wrapped: it is no database error
+	}
+	server := &http.Server{
+		Handler: handler, TLSConfig: s.tls, ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelWarn),
+		ReadHeaderTimeout: headerTimeout, ReadTimeout: headerTimeout + s.timeout, WriteTimeout: 3 * s.timeout,
+		IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
+	}
+	s.announce(listener.Addr().(*net.TCPAddr), link)
+	failed := make(chan error, 1)
+	background.Go(func() {
+		if s.tls != nil {
+			failed <- server.ServeTLS(listener, "", "")
+		} else {
+			failed <- server.Serve(listener)
+		}
+	})
+	for _, site := range s.sites {
+		background.Go(func() { continueBulks(ctx, site, logger) })
+	}
+	select {
+	case err := <-failed:
+		return errors.Join(err, server.Close())
+	case <-ctx.Done():
+	}
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
+	defer cancel()
+	if server.Shutdown(grace) != nil {
+		logger.WarnContext(grace, "closing connections whose requests did not finish", "after", shutdownTimeout)
+		return server.Close()
+	}
+	return nil
+}
+
+// announce prints the server's address to stderr, and the login link to stdout, apart from the log.
+func (s *webServer) announce(addr *net.TCPAddr, link *api.LoginLink) {
+	scheme, host := "http", addr.String()
+	if s.tls != nil {
+		scheme = "https"
+	}
+	if addr.IP.IsUnspecified() {
+		host = fmt.Sprintf("localhost:%d", addr.Port)
+	}
+	url := scheme + "://" + host + s.prefix + "/"
+	for _, site := range s.sites {
+		fmt.Fprintf(s.app.Err, "serving schema %q of %s at %s\n", site.schema, site.db.describe(), url+site.path)
+	}
+	if link != nil {
+		fmt.Fprintf(s.app.Err, "to sign in, open this link within %s; it works once:\n", human.Duration(api.LinkLifetime))
+		fmt.Fprintln(s.app.Out, link.URL(url))
+	} else if s.loopback && s.proxy == nil {
+		fmt.Fprintln(s.app.Err, "sign in with a token, or restart with --login-link")
+	}
+}
+
+// handler routes requests to the sites. link may be nil.
+func (s *webServer) handler(ctx context.Context, link *api.LoginLink, logger *slog.Logger) (http.Handler, error) {
+	mux, pages := http.NewServeMux(), webconsole.Handler()
+	for _, site := range s.sites {
+		authenticator, err := s.authenticator(site, link)
+		if err != nil {
+			return nil, &usageError{"coppice serve", "--signing-keys: " + unprefixed(err)}
+		}
+		handler, err := api.New(api.Config{
+			Store: site.store, Authenticator: authenticator, Context: ctx, Logger: logger.With("database", site.name),
+			Timeout: s.timeout, MaxBodyBytes: s.maxBodyBytes, Databases: s.databasesFrom(site),
+		})
+		if err != nil {
+			return nil, err
+		}
+		base := s.prefix + "/" + site.path
+		for _, path := range []string{"api/", "healthz", "readyz"} {
+			mux.Handle(base+path, http.StripPrefix(strings.TrimSuffix(base, "/"), handler))
+		}
+		mux.Handle(base+"{$}", pages)
+		mux.Handle(base+"{file}", pages)
+	}
+	if link != nil {
+		mux.Handle(s.prefix+"/login", link)
+	}
+	return s.secureHeaders(api.AllowHosts(mux, s.hosts...)), nil
+}
+
+// authenticator chains the credentials of a site. Those that a request names come before those that a browser or a proxy
+// adds to every request.
+func (s *webServer) authenticator(site *site, link *api.LoginLink) (api.Authenticator, error) {
+	signed, err := api.SignedRequests(site.store, site.keys...)
+	if err != nil {
+		return nil, err
+	}
+	chain := []api.Authenticator{signed, api.NewTokens(site.store)}
+	if s.adminToken != nil {
+		chain = append(chain, s.adminToken)
+	}
+	if link != nil {
+		chain = append(chain, link)
+	}
+	if s.proxy != nil {
+		chain = append(chain, s.proxy)
+	}
+	return api.Chain(chain...), nil
+}
+
+// secureHeaders sets the headers of every answer. The console and the login page replace the policy with their own.
+func (s *webServer) secureHeaders(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		header := w.Header()
+		header.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
+		header.Set("Cross-Origin-Resource-Policy", "same-origin")
+		header.Set("Referrer-Policy", "same-origin")
+		header.Set("X-Content-Type-Options", "nosniff")
+		header.Set("X-Frame-Options", "DENY")
+		if r.TLS != nil && !s.loopback { // on localhost it would affect every other local server
+			header.Set("Strict-Transport-Security", "max-age=31536000")
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// continueBulks runs the bulk operations that are unfinished at startup, which an earlier server may have started.
+func continueBulks(ctx context.Context, site *site, logger *slog.Logger) {
+	report := func(err error) {
+		if err != nil && ctx.Err() == nil {
+			logger.WarnContext(ctx, "cannot continue a bulk operation; leaving it to a reaper", "database", site.name, "error", err)
+		}
+	}
+	ids, err := deadletter.OpenBulks(ctx, pgdb.Of(site.store), dlq.DefaultPage)
+	report(err)
+	var running sync.WaitGroup
+	for _, id := range ids {
+		running.Go(func() {
+			_, err := dlq.New(site.store).Run(ctx, id, nil)
+			report(err)
+		})
+	}
+	running.Wait()
+}

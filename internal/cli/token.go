@@ -1,0 +1,195 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/internal/cli/term"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+func (a *App) tokenCommand() *cobra.Command {
+	return group("token",
+		"Manage tokens for the HTTP API and the console",
+		`Manage bearer tokens for the HTTP API and the console (see "coppice serve").
+
+A token belongs to one schema, which stores only its hash. Send it as "Authorization: Bearer TOKEN",
+or enter it on the console's sign-in page.`,
+		`  coppice token create alice --role operator --expires 90d
+  coppice token list
+  coppice token revoke alice`,
+		a.tokenCreate(),
+		a.tokenList(),
+		a.tokenRevoke(),
+	)
+}
+
+func (a *App) tokenCreate() *cobra.Command {
+	var role, expires string
+	var queues []string
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create a token",
+		Long: `Create a token and print it, which happens only once.
+
+The audit log records the token's actions under NAME. Several tokens may have the same name.
+
+Roles:
+  viewer    reads everything
+  operator  also acts on jobs, trees, dead letters, queues and limits
+  producer  only inserts jobs and trees
+  admin     does everything, including changes to retention and hiding`,
+		Example: `  coppice token create alice --role operator --expires 90d
+  TOKEN=$(coppice token create shop --role producer --queue mail --queue media)`,
+		Args: operands("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			known, err := input.Name("role", role, api.Roles())
+			if err != nil {
+				return usage(cmd, "--role: %v", err)
+			}
+			lifetime, err := input.Lifetime(expires)
+			if err != nil {
+				return usage(cmd, "--expires: %v", err)
+			}
+			identity := api.Identity{Actor: args[0], Role: known, Queues: queues}
+			if err := identity.Check(); err != nil {
+				return usage(cmd, "%s", unprefixed(err))
+			}
+			st, err := a.open(cmd.Context())
+			if err != nil {
+				return err
+			}
+			names{lookup.Queue: queues}.warnUnknown(cmd, st, false)
+			token, secret, err := api.NewTokens(st).Create(cmd.Context(), a.flags.by, identity, lifetime)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(a.Err, "created token %d with the role %s; it cannot be shown again\n", token.ID, token.Role)
+			result := view.NewToken(token)
+			result.Token = secret
+			return a.writeResult(result, "%s", secret)
+		},
+	}
+	cmd.Flags().StringVar(&role, "role", string(api.RoleViewer), "viewer, operator, producer or admin")
+	repeatable(cmd, &queues, "queue", "string", "limit the token to this queue; may be repeated")
+	cmd.Flags().StringVar(&expires, "expires", "never", "time until the token expires, e.g. 12h or 90d")
+	a.addAuditFlags(cmd)
+	a.addJSONFlag(cmd)
+	return cmd
+}
+
+// unprefixed returns the text of a library error, for use inside another message.
+func unprefixed(err error) string { return strings.TrimPrefix(err.Error(), "coppice: ") }
+
+func (a *App) tokenList() *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List tokens",
+		Long:    `List the active tokens, without their secrets.`,
+		Example: "  coppice token list\n  coppice token list --all --json",
+		Args:    operands(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			st, err := a.open(cmd.Context())
+			if err != nil {
+				return err
+			}
+			tokens, err := api.NewTokens(st).List(cmd.Context(), all)
+			if err != nil {
+				return err
+			}
+			return writeList(a, tokens, "tokens", view.NewToken, a.writeTokens)
+		},
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "include expired and revoked tokens")
+	a.addJSONFlag(cmd)
+	return cmd
+}
+
+func (a *App) writeTokens(tokens []api.Token) error {
+	t := term.NewTable("id>", "name~", "role", "queues~", "state", "created", "expires")
+	for _, token := range tokens {
+		expires := "never"
+		if token.ExpiresAt != nil {
+			expires = human.Time(token.ExpiresAt)
+		}
+		t.AddRow(strconv.FormatInt(token.ID, 10), human.OneLine(token.Name, 40), human.OneLine(token.Role, 20),
+			human.OneLine(cmp.Or(strings.Join(token.Queues, ", "), "(all)"), 60), view.NewToken(token).State,
+			human.Time(&token.CreatedAt), expires)
+	}
+	return a.WriteTable(t)
+}
+
+func (a *App) tokenRevoke() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "revoke ID|NAME",
+		Short: "Revoke a token",
+		Long: `Revoke a token, by its ID or by a name that only one active token has.
+
+Its next request is refused on every server, also from a browser that signed in with it. Its event
+streams end within about five seconds. A revocation cannot be undone.`,
+		Example: "  coppice token revoke 3\n  coppice token revoke alice --why \"left the team\"",
+		Args:    operands("ID|NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			st, err := a.open(cmd.Context())
+			if err != nil {
+				return err
+			}
+			tokens := api.NewTokens(st)
+			all, err := tokens.List(cmd.Context(), true)
+			if err != nil {
+				return err
+			}
+			token, err := findToken(all, args[0])
+			if err != nil {
+				return err
+			}
+			changed, err := tokens.Revoke(cmd.Context(), a.flags.by, token.ID)
+			if err != nil {
+				return err
+			}
+			done := "is revoked"
+			if !changed {
+				done = "was already revoked"
+			}
+			result := view.TokenRevocation{ID: token.ID, Changed: changed}
+			return a.writeResult(result, "token %d (%s) %s", token.ID, human.OneLine(token.Name, 40), done)
+		},
+	}
+	a.addAuditFlags(cmd)
+	a.addJSONFlag(cmd)
+	return cmd
+}
+
+// findToken finds a token by its ID, or else by its name: the only active one, or the newest if none is active.
+func findToken(tokens []api.Token, arg string) (api.Token, error) {
+	if id, err := input.ID(arg); err == nil {
+		if i := slices.IndexFunc(tokens, func(t api.Token) bool { return t.ID == id }); i >= 0 {
+			return tokens[i], nil
+		}
+	}
+	var found api.Token
+	for _, t := range tokens {
+		switch {
+		case t.Name != arg:
+		case !found.Active:
+			found = t
+		case t.Active:
+			return api.Token{}, fmt.Errorf("several active tokens have this name, such as %d and %d; pass an ID", found.ID, t.ID)
+		}
+	}
+	if found.ID == 0 { // the argument is not repeated, in case it is a secret
+		return found, errors.New("no token has this ID or name; see coppice token list")
+	}
+	return found, nil
+}
