@@ -183,6 +183,7 @@ linters:
             - github.com/coppicehq/coppice/internal/store/notify
             - github.com/coppicehq/coppice/internal/store/queues
             - github.com/coppicehq/coppice/internal/store/settle
+            - github.com/coppicehq/coppice/internal/store/control
           deny: *layers
         store-lookup:
           files: ["**/internal/store/lookup/*.go", "!$test"]

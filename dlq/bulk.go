@@ -2,9 +2,7 @@ package dlq
 
 import (
 	"context"
-	"time"
 
-	"github.com/coppicehq/coppice/internal/backoff"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 )
 
@@ -45,30 +43,23 @@ func (l *Letters) Cancel(ctx context.Context, by By, id BulkID) (bool, error) {
 	return deadletter.CancelBulk(ctx, l.db, id, by)
 }
 
-// pollInterval is how often Run polls an operation that is waiting for its rate limit, in case it was ended elsewhere.
-const pollInterval = time.Second
-
 // Run executes a bulk operation until it ends. If progress is not nil, it is called after each
 // step. While the operation is paused or another process is executing it, Run polls it.
 //
 // If ctx ends, Run returns its error and leaves the operation for a reaper or another Run to continue. It is
 // safe to call Run again after any error. Errors: [ErrNoBulk].
 func (l *Letters) Run(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
-	var wait time.Duration
-	for {
-		if err := backoff.Sleep(ctx, wait); err != nil {
-			return nil, err
-		}
-		step, err := deadletter.StepBulk(ctx, l.db, id)
-		if err != nil {
-			return nil, err
-		}
-		if progress != nil {
-			progress(step.Bulk)
-		}
-		if step.State.Ended() {
-			return &step.Bulk, nil
-		}
-		wait = min(step.Wait, pollInterval)
-	}
+	return deadletter.RunBulk(ctx, l.db, id, progress)
+}
+
+// Wait is like [Letters.Run], but for a retry it then waits until the [BulkOutcomes] are final. It returns earlier if every
+// restored job that is still live is held or stalled, because those need an operator. progress is also called after each count.
+func (l *Letters) Wait(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
+	return deadletter.WaitOutcomes(ctx, l.db, id, progress)
+}
+
+// CountOutcomes is like [Letters.Bulk], but counts the outcomes of a retry now instead of returning a reaper's last count.
+// Unless they are final, it reads all live jobs and the history since the retry began. Errors: [ErrNoBulk].
+func (l *Letters) CountOutcomes(ctx context.Context, id BulkID) (*Bulk, error) {
+	return deadletter.CountOutcomes(ctx, l.db, id)
 }

@@ -30,7 +30,20 @@ import "github.com/coppicehq/coppice/internal/store/deadletter"
 //   - Failures ([]BulkFailure): the first few failed entries.
 //   - CanaryTrees ([]tree.ID): the canary's trees so far, in the order of their restore.
 //   - CanaryPassed (bool): whether the canary succeeded.
+//   - Outcomes ([*BulkOutcomes]): the latest count for a retry. It is nil before the first, and if 0.1.0 started the retry.
+//   - Live (*store.JobBulk): set for an operation on live jobs or trees; see store.Store.StartJobBulk.
 type Bulk = deadletter.Bulk
+
+// BulkOutcomes counts what became of the jobs that a bulk retry restored or reopened. Reapers recount it until it is final.
+// Fields:
+//
+//   - Completed, Died, Cancelled, Live (int64): these add up to the jobs restored so far. Died includes those that have been
+//     retried or deleted since. A cancelled job whose history is not kept counts as completed.
+//   - Held (int64): live jobs on hold.
+//   - Stalled (int64): live finalizers, not on hold, that wait in a stalled tree.
+//   - Final (bool): the operation and all these jobs have ended. Otherwise the counts are provisional.
+//   - CountedAt (time.Time): when they were counted.
+type BulkOutcomes = deadletter.BulkOutcomes
 
 // BulkID identifies a bulk operation. It is an int64; ids start at 1 and ascend.
 type BulkID = deadletter.BulkID

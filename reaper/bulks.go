@@ -91,14 +91,31 @@ func (r *Reaper) runBulks() {
 	}
 }
 
-// stepBulks advances each open bulk operation by one step.
+// stepBulks advances each open bulk operation by one step, and counts the outcomes that are due.
 func (r *Reaper) stepBulks(ctx context.Context) error {
 	ids, err := deadletter.OpenBulks(ctx, r.db, maxBulks)
 	for _, id := range ids {
 		_, stepErr := r.stepBulk(ctx, id)
 		err = errors.Join(err, stepErr)
 	}
-	return err
+	return errors.Join(err, r.countOutcomes(ctx))
+}
+
+// runOutcomes is the scheduled job that counts the outcomes of bulk retries. A count may take seconds, so steps do not wait
+// for it.
+func (r *Reaper) runOutcomes() {
+	switch err := r.countOutcomes(r.ctx); {
+	case err == nil:
+		r.countFailures.Recovered()
+	case r.ctx.Err() == nil:
+		r.countFailures.Failed(err)
+	}
+}
+
+func (r *Reaper) countOutcomes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	return deadletter.CountDueOutcomes(ctx, r.db)
 }
 
 func (r *Reaper) stepBulk(ctx context.Context, id deadletter.BulkID) (*deadletter.BulkStep, error) {

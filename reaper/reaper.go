@@ -35,6 +35,7 @@ type Reaper struct {
 
 	hook                       *hook
 	listFailures, stepFailures *faultlog.Log // failures to list bulk operations, and to execute a step
+	countFailures              *faultlog.Log // failures to count the outcomes of bulk retries
 
 	rescueMu sync.Mutex      // protects following field; held while a pass rescues
 	outage   faultlog.Outage // server outage, as seen by rescues
@@ -70,6 +71,8 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 			"coppice: could not list bulk operations; the next pass will try again", "coppice: bulk operations can be listed again"),
 		stepFailures: faultlog.New(logger, slog.LevelWarn,
 			"coppice: bulk operation step failed; it will be retried", "coppice: bulk operation steps succeed again"),
+		countFailures: faultlog.New(logger, slog.LevelWarn,
+			"coppice: could not count the outcomes of a bulk retry; it will be retried", "coppice: outcomes of bulk retries are counted again"),
 		// Recover must be innermost: a panic that passed through SkipIfStillRunning would disable the pass forever.
 		cron: cron.New(cron.WithLocation(config.Location), cron.WithLogger(cron.DiscardLogger),
 			cron.WithChain(cron.SkipIfStillRunning(cron.DiscardLogger), cron.Recover(panicLogger{logger}))),
@@ -98,6 +101,7 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 	}
 	// Bulk operations run for as long as there is work, so they are not an ordinary pass.
 	r.cron.Schedule(rescue, cron.FuncJob(r.runBulks))
+	r.cron.Schedule(rescue, cron.FuncJob(r.runOutcomes))
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r, nil
 }

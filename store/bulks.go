@@ -6,7 +6,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 )
 
-// Bulk returns a bulk operation on dead letters. Package dlq starts and controls them. Errors: [ErrNoBulk].
+// Bulk returns a bulk operation, which package dlq or [Store.StartJobBulk] has started. Errors: [ErrNoBulk].
 func (s *Store) Bulk(ctx context.Context, id BulkID) (*Bulk, error) {
 	return deadletter.GetBulk(ctx, s.db, id)
 }
@@ -15,6 +15,28 @@ func (s *Store) Bulk(ctx context.Context, id BulkID) (*Bulk, error) {
 // [MaxPage], or zero for [DefaultPage].
 func (s *Store) Bulks(ctx context.Context, before BulkID, limit int) ([]Bulk, error) {
 	return deadletter.Bulks(ctx, s.db, before, limit)
+}
+
+// RunBulk executes a bulk operation until it ends, and calls progress, if not nil, after each step. If ctx ends first,
+// reapers continue the operation. Errors: [ErrNoBulk].
+func (s *Store) RunBulk(ctx context.Context, id BulkID, progress func(Bulk)) (*Bulk, error) {
+	return deadletter.RunBulk(ctx, s.db, id, progress)
+}
+
+// PauseBulk pauses a bulk operation until it is resumed or cancelled. It returns false if the operation was already
+// paused or has ended. Errors: [ErrNoBulk].
+func (s *Store) PauseBulk(ctx context.Context, id BulkID, by By) (bool, error) {
+	return deadletter.PauseBulk(ctx, s.db, id, by)
+}
+
+// ResumeBulk resumes a bulk operation. It returns false if it was not paused. Errors: [ErrNoBulk].
+func (s *Store) ResumeBulk(ctx context.Context, id BulkID, by By) (bool, error) {
+	return deadletter.ResumeBulk(ctx, s.db, id, by)
+}
+
+// CancelBulk ends a bulk operation without undoing its work. It returns false if it had already ended. Errors: [ErrNoBulk].
+func (s *Store) CancelBulk(ctx context.Context, id BulkID, by By) (bool, error) {
+	return deadletter.CancelBulk(ctx, s.db, id, by)
 }
 
 // ErrNoBulk is wrapped by the error returned for a bulk operation that does not exist.
@@ -26,7 +48,7 @@ type (
 	Bulk = deadletter.Bulk
 	// BulkID identifies a bulk operation. It is an int64; ids start at 1 and ascend.
 	BulkID = deadletter.BulkID
-	// BulkKind is what a bulk operation does with dead letters, as a string.
+	// BulkKind is what a bulk operation does, as a string.
 	BulkKind = deadletter.BulkKind
 	// BulkState is the state of a bulk operation, as a string. Its Ended method reports whether the state is final.
 	BulkState = deadletter.BulkState
@@ -40,9 +62,11 @@ type (
 	BulkSums = deadletter.BulkSums
 	// BulkFailure is [github.com/coppicehq/coppice/dlq.BulkFailure]: an entry whose tree the database rejected.
 	BulkFailure = deadletter.BulkFailure
+	// BulkOutcomes is [github.com/coppicehq/coppice/dlq.BulkOutcomes]: what became of the jobs that a retry restored.
+	BulkOutcomes = deadletter.BulkOutcomes
 )
 
-// Kinds of bulk operation.
+// Kinds of bulk operation on dead letters.
 const (
 	BulkRetry  = deadletter.BulkRetry
 	BulkDelete = deadletter.BulkDelete

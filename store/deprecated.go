@@ -478,27 +478,6 @@ func (s *Store) StepBulk(ctx context.Context, id BulkID) (*BulkStep, error) {
 	return deadletter.StepBulk(ctx, s.db, id)
 }
 
-// PauseBulk pauses a bulk operation until it is resumed or cancelled.
-//
-// Deprecated: Use dlq.Letters.Pause.
-func (s *Store) PauseBulk(ctx context.Context, id BulkID, by By) (bool, error) {
-	return deadletter.PauseBulk(ctx, s.db, id, by)
-}
-
-// ResumeBulk resumes a paused bulk operation.
-//
-// Deprecated: Use dlq.Letters.Resume.
-func (s *Store) ResumeBulk(ctx context.Context, id BulkID, by By) (bool, error) {
-	return deadletter.ResumeBulk(ctx, s.db, id, by)
-}
-
-// CancelBulk ends a bulk operation without undoing its work.
-//
-// Deprecated: Use dlq.Letters.Cancel.
-func (s *Store) CancelBulk(ctx context.Context, id BulkID, by By) (bool, error) {
-	return deadletter.CancelBulk(ctx, s.db, id, by)
-}
-
 // PlanDelete reports what deleting the dead letters that match f would do.
 //
 // Deprecated: Use dlq.Letters.PlanDelete.

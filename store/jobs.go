@@ -1,11 +1,16 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	sq "github.com/Masterminds/squirrel"
+
 	"github.com/coppicehq/coppice/internal/store/attempt"
+	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -87,6 +92,22 @@ type LiveFilter struct {
 	Queues []string
 	Kinds  []string
 	States []tree.State
+
+	RootID        tree.ID   // the job's tree; zero: any
+	Stalled       bool      // only finalizers that a dead child blocks
+	CreatedAfter  time.Time // inserted at or after this time; zero: any
+	CreatedBefore time.Time // inserted before this time; zero: any
+}
+
+// liveConditions returns the filter's conditions on job r.
+func liveConditions(f LiveFilter) (sq.And, error) {
+	lists := JobFilter{
+		Queues: f.Queues, Kinds: f.Kinds, States: f.States, Tags: f.Tags, RootID: f.RootID, Held: f.Held, Stalled: f.Stalled,
+		CreatedAfter: f.CreatedAfter, CreatedBefore: f.CreatedBefore,
+	}
+	single := JobFilter{Queues: pgdb.SliceOf(f.Queue), Kinds: pgdb.SliceOf(f.Kind), States: pgdb.SliceOf(f.State)}
+	where := slices.Concat(sq.And{sq.Expr(`r.id > ?::bigint`, int64(f.After))}, control.JobConditions(lists), control.JobConditions(single))
+	return where, cmp.Or(control.CheckTerms(lists), control.CheckTerms(single))
 }
 
 // LiveRow is one live job in a list.
@@ -101,38 +122,28 @@ type LiveRow struct {
 
 // liveSQL scans jobs_pkey until the page is full, which reads all of it if few jobs match. The last error is looked up
 // only for the returned rows. It takes no locks.
-var liveSQL = `SELECT 'live' AS place, ` + childColumns + `, '' AS reason, root_id, coalesce(worker_id, 0) AS worker_id,
-	created_at, ` + pgdb.Nanos("now() - created_at") + ` AS age,
-	CASE WHEN state = 'running' THEN coalesce(` + pgdb.Nanos("now() - started_at") + `, 0) ELSE 0 END AS runs, ` + lastErrorSQL + `
-FROM (
-	SELECT *, NULL AS error, ` + errorsFrom + ` AS errors_from FROM {s}.jobs
-	WHERE id > $1::bigint AND ($2::text = '' OR queue = $2::text) AND ($3::text = '' OR kind = $3::text)
-		AND ($4::text = '' OR state = $4::text) AND ($6::text[] IS NULL OR tags @> $6::text[]) AND (NOT $7::boolean OR held)
-		AND ($8::text[] IS NULL OR queue = ANY ($8::text[])) AND ($9::text[] IS NULL OR kind = ANY ($9::text[]))
-		AND ($10::text[] IS NULL OR state = ANY ($10::text[]))
-	ORDER BY id LIMIT $5::integer
-) p ` + lastErrorJoin + `
-ORDER BY id`
+func liveSQL(f LiveFilter, limit int) (string, []any, error) {
+	where, err := liveConditions(f)
+	if err != nil {
+		return "", nil, err
+	}
+	page := sq.Select(`*, NULL AS error, `+errorsFrom+` AS errors_from`).From(`{s}.jobs r`).Where(where).
+		Suffix(`ORDER BY id LIMIT ?::integer`, int32(limit))
+	return sq.Select(`'live' AS place, `+childColumns+`, '' AS reason, root_id, coalesce(worker_id, 0) AS worker_id, created_at`,
+		pgdb.Nanos("now() - created_at")+` AS age`,
+		`CASE WHEN state = 'running' THEN coalesce(`+pgdb.Nanos("now() - started_at")+`, 0) ELSE 0 END AS runs`, lastErrorSQL).
+		FromSelect(page, "p").JoinClause(lastErrorJoin).OrderBy("id").PlaceholderFormat(sq.Dollar).ToSql()
+}
 
 // LiveJobs lists the live jobs that match f, oldest first, and returns the After of the next page, or zero if there is
 // none. A filter that matches few jobs scans all of them. Errors: [ErrBadFilter].
 func (s *Store) LiveJobs(ctx context.Context, f LiveFilter) ([]LiveRow, tree.ID, error) {
-	for field, terms := range map[string][]string{
-		"queue": append([]string{f.Queue}, f.Queues...), "kind": append([]string{f.Kind}, f.Kinds...),
-		"state": append(pgdb.Strings(f.States), string(f.State)), "tag": f.Tags,
-	} {
-		for _, term := range terms {
-			if err := jobsql.CheckSearchTerm(field, term); err != nil {
-				return nil, 0, fmt.Errorf("list jobs: %w", err)
-			}
-		}
-	}
-	if len(f.Tags) == 0 {
-		f.Tags = nil
-	}
 	limit := jobsql.PageSize(f.Limit)
-	out, err := pgdb.QueryStructs[LiveRow](ctx, s.db, liveSQL, int64(f.After), f.Queue, f.Kind, string(f.State), int32(limit+1),
-		f.Tags, f.Held, f.Queues, f.Kinds, pgdb.Strings(f.States))
+	text, args, err := liveSQL(f, limit+1)
+	if err != nil {
+		return nil, 0, fmt.Errorf("list jobs: %w", err)
+	}
+	out, err := pgdb.QueryStructs[LiveRow](ctx, s.db, text, args...)
 	if err != nil {
 		return nil, 0, fmt.Errorf("list jobs: %w", err)
 	}

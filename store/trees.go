@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/tree"
@@ -26,6 +26,19 @@ type TreeFilter struct {
 	Totals      bool    // also set [TreeRow.Totals]
 
 	OneOf *TreeLists // further conditions with several values each; nil: none
+
+	Held          bool      // only trees whose root is live and on hold
+	CreatedAfter  time.Time // the root was inserted at or after this time; zero: any
+	CreatedBefore time.Time // the root was inserted before this time; zero: any
+}
+
+// root returns the conditions on the root that trees share with jobs.
+func (f TreeFilter) root() JobFilter {
+	root := JobFilter{Held: f.Held, CreatedAfter: f.CreatedAfter, CreatedBefore: f.CreatedBefore}
+	if l := f.OneOf; l != nil {
+		root.Queues, root.Kinds, root.States, root.Tags = l.Queues, l.Kinds, l.States, l.Tags
+	}
+	return root
 }
 
 // TreeLists selects the trees whose root has one of the values in each list. Nil matches any, and an empty non-nil list
@@ -33,6 +46,8 @@ type TreeFilter struct {
 type TreeLists struct {
 	Queues []string
 	Kinds  []string
+	States []tree.State
+	Tags   []string // unlike the other lists: all must be present, and empty matches any
 }
 
 // TreeRow is one tree in a list, seen from its root.
@@ -69,18 +84,13 @@ const treeColumns = `r.id, r.kind, r.queue, r.state, r.held, r.round, r.sealed, 
 // had children are not trees. Dead children whose root has left the dead-letter queue appear only in dead-letter lists.
 // Errors: [ErrBadFilter].
 //
-// It reads one page from each table, but a selective queue or kind makes it scan past other trees.
+// It reads one page from each table, but a selective filter makes it scan past other trees.
 //
 // Totals take a second query. One-level trees with a live or dead root cost nothing to count. For the others it reads
 // up to [TreeCountCap] rows per tree and table, and fewer on a page of over ten trees: a million per table in all.
 func (s *Store) Trees(ctx context.Context, f TreeFilter) ([]TreeRow, tree.ID, error) {
 	limit := jobsql.PageSize(f.Limit)
-	err := errors.Join(jobsql.CheckSearchTerm("queue", f.Queue), jobsql.CheckSearchTerm("kind", f.Kind))
-	if f.OneOf != nil {
-		for _, name := range slices.Concat(f.OneOf.Queues, f.OneOf.Kinds) {
-			err = errors.Join(err, jobsql.CheckSearchTerm("name", name))
-		}
-	}
+	err := errors.Join(jobsql.CheckSearchTerm("queue", f.Queue), jobsql.CheckSearchTerm("kind", f.Kind), control.CheckTerms(f.root()))
 	if err != nil {
 		return nil, 0, fmt.Errorf("list trees: %w", err)
 	}
@@ -159,7 +169,7 @@ func stalledTrees(f TreeFilter) sq.SelectBuilder {
 
 // filterTrees returns the filter's conditions on root r.
 func filterTrees(f TreeFilter) sq.And {
-	where := sq.And{}
+	where := control.JobConditions(f.root())
 	if f.After != 0 {
 		where = append(where, sq.Lt{"r.id": int64(f.After)})
 	}
@@ -168,12 +178,6 @@ func filterTrees(f TreeFilter) sq.And {
 	}
 	if f.Kind != "" {
 		where = append(where, sq.Eq{"r.kind": f.Kind})
-	}
-	if f.OneOf != nil && f.OneOf.Queues != nil {
-		where = append(where, sq.Eq{"r.queue": f.OneOf.Queues})
-	}
-	if f.OneOf != nil && f.OneOf.Kinds != nil {
-		where = append(where, sq.Eq{"r.kind": f.OneOf.Kinds})
 	}
 	return where
 }

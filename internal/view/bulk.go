@@ -15,9 +15,9 @@ type Bulk struct {
 	Why     string               `json:"why,omitempty"` // why it stopped or is waiting
 	Actor   string               `json:"actor"`
 	Reason  string               `json:"reason,omitempty"`
-	Filter  *store.DeadFilter    `json:"filter"` // null: selected by ID
+	Filter  *store.DeadFilter    `json:"filter"` // null: selected by ID, or on live jobs
 	Options store.RestoreOptions `json:"options"`
-	Pace    float64              `json:"pace"` // dead letters per second; 0: no limit
+	Pace    float64              `json:"pace"` // jobs per second; 0: no limit
 	Canary  *Canary              `json:"canary"`
 	Stop    *BulkStop            `json:"stop"`
 
@@ -40,6 +40,40 @@ type Bulk struct {
 	RefusedBy map[store.RefusedBecause]int64 `json:"refused_by"`
 	Refusals  []store.Refusal                `json:"refusals"` // the first few
 	Failures  []store.BulkFailure            `json:"failures"` // the first few
+
+	Outcomes *store.BulkOutcomes `json:"outcomes"` // of a retry, as last counted; null: none
+	Live     *LiveBulk           `json:"live"`     // null: the operation is on dead letters
+}
+
+// LiveBulk is the settings of a bulk operation on live jobs or trees.
+type LiveBulk struct {
+	Scope    store.Scope      `json:"scope"`
+	Priority *int             `json:"priority"` // null unless the kind is priority
+	Filter   *store.JobFilter `json:"filter"`   // null: selected by ID
+}
+
+// JobBulk is the result of an action on many live jobs or trees, or its plan in a dry run.
+type JobBulk struct {
+	Action  store.BulkKind `json:"action"`
+	Scope   store.Scope    `json:"scope"`
+	DryRun  bool           `json:"dry_run"`
+	Matched int64          `json:"matched"`  // jobs or trees, before the action
+	Parents int64          `json:"parents"`  // those with live children
+	Reached Reach          `json:"reached"`  // the matching jobs, or the live jobs of the matching trees
+	NotLive []tree.ID      `json:"not_live"` // named jobs or trees that have ended or do not exist
+	Bulk    *Bulk          `json:"bulk"`     // null: a dry run, or nothing matched
+}
+
+// NewJobBulk returns the plan of an action on many jobs or trees.
+func NewJobBulk(spec store.JobBulkSpec, n store.JobBulkCounts, dryRun bool) JobBulk {
+	out := JobBulk{
+		Action: spec.Kind, Scope: spec.Scope, DryRun: dryRun, Matched: n.Matched, Parents: n.Parents, NotLive: []tree.ID{},
+		Reached: Reach{int(n.Jobs), int(n.Ready), int(n.Scheduled), int(n.Running), int(n.Waiting), int(n.Held)},
+	}
+	for _, e := range n.NotLive {
+		out.NotLive = append(out.NotLive, e.ID)
+	}
+	return out
 }
 
 // Canary is the trial that a bulk retry runs on a few trees before it restores the rest.
@@ -71,7 +105,13 @@ func NewBulk(b store.Bulk) Bulk {
 		StartedAt: b.StartedAt, FinishedAt: orNil(b.FinishedAt), SteppedAt: orNil(b.SteppedAt), TookSeconds: b.Took.Seconds(),
 		Matched: b.Matched, Done: b.Done, Left: b.Left(), Entries: b.Entries, Trees: b.Trees, Jobs: b.Jobs, Resumed: b.Resumed,
 		Refused: b.Refused, Failed: b.Failed, Died: b.Died, Sums: b.Sums, RefusedBy: b.RefusedBy,
-		Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures),
+		Refusals: orEmpty(b.Refusals), Failures: orEmpty(b.Failures), Outcomes: b.Outcomes,
+	}
+	if l := b.Live; l != nil {
+		out.Live = &LiveBulk{Scope: l.Scope, Filter: l.Filter}
+		if b.Kind == store.BulkPriority {
+			out.Live.Priority = &l.Priority
+		}
 	}
 	if c := b.Canary; c != nil {
 		out.Canary = &Canary{c.Trees, c.Share, c.Within.Seconds(), orEmpty(b.CanaryTrees), b.CanaryPassed}

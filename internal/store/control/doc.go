@@ -10,5 +10,7 @@
 //   - overdue.go: terminations that a reaper starts or resumes
 //   - cascade.go: choosing the jobs to terminate next
 //   - terminate.go and terminate_sql.go: the transaction that terminates them
+//   - filter.go and selection.go: the jobs or trees that a list or a bulk operation selects
+//   - batch*.go: one step of a bulk operation, in the caller's transaction
 //   - directives.go: how workers learn of holds and stop requests
 package control

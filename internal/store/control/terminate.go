@@ -47,6 +47,13 @@ type termination struct {
 	onlyChildless bool      // skip a seed that has live children once it is locked
 }
 
+// startStep returns the step that marks the seeds, which must be locked.
+func (req *termination) startStep(db *pgdb.DB, seeds []int64, read func(pgx.Rows) error) pgdb.Step {
+	return pgdb.Step{SQL: db.SQL(startTerminationSQL), Rows: read, Args: []any{
+		seeds, req.outcome, pgdb.OrNull(req.by.Actor), pgdb.OrNull(req.by.Reason), req.action, req.onlyChildless,
+	}}
+}
+
 // batchSizes holds the sizes that a store has learned.
 type batchSizes struct{ terminate, update pgdb.BatchSize }
 
@@ -130,19 +137,14 @@ func (t *terminator) terminate(ctx context.Context, ids []int64, req *terminatio
 		if ids = t.withoutSkipped(ids, parentOf); len(ids) == 0 {
 			return nil, nil
 		}
-		children := slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return parentOf[id] == 0 })
-		slices.SortFunc(children, func(a, b int64) int { return cmp.Or(cmp.Compare(parentOf[a], parentOf[b]), cmp.Compare(a, b)) })
-		parents := pgdb.Column(children, func(id int64) int64 { return parentOf[id] })
+		children, parents := byParent(ids, parentOf)
 		toLock := pgdb.Union(ids, parents)
 
 		var r terminateResult
 		steps := settle.LockSteps(t.db, toLock, pgdb.Union(nil, parents))
 		switch {
 		case req != nil:
-			steps = append(steps, pgdb.Step{SQL: t.db.SQL(startTerminationSQL), Rows: r.readMarked, Args: []any{
-				t.withoutSkipped(seeds, nil), req.outcome, pgdb.OrNull(req.by.Actor), pgdb.OrNull(req.by.Reason),
-				req.action, req.onlyChildless,
-			}})
+			steps = append(steps, req.startStep(t.db, t.withoutSkipped(seeds, nil), r.readMarked))
 		case failing:
 			steps = append(steps, pgdb.Step{SQL: t.db.SQL(propagateUpSQL), Args: []any{ids}, Rows: r.readMarked})
 		}
@@ -165,6 +167,13 @@ func (t *terminator) terminate(ctx context.Context, ids []int64, req *terminatio
 			t.skipped[int64(id)] = true
 		}
 	}
+}
+
+// byParent returns the jobs that have a parent, and the parent of each, in the order that propagateDownSQL needs.
+func byParent(ids []int64, parentOf map[int64]int64) (children, parents []int64) {
+	children = slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return parentOf[id] == 0 })
+	slices.SortFunc(children, func(a, b int64) int { return cmp.Or(cmp.Compare(parentOf[a], parentOf[b]), cmp.Compare(a, b)) })
+	return children, pgdb.Column(children, func(id int64) int64 { return parentOf[id] })
 }
 
 // commit runs the steps, whose readers fill r, in one transaction, and adds r to the total.

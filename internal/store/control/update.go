@@ -41,42 +41,88 @@ type update struct {
 // Locks: jobs by ascending id, in chunks. Errors: [*NotLiveError]; [*jobsql.LockedError] if another transaction keeps a job
 // locked for two seconds, in which case earlier chunks remain held.
 func Hold(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
-	u := update{action: "hold", where: `NOT held`, set: `held = true`}
-	if scope != ScopeJob {
-		u = update{action: "hold", where: `NOT (held AND hold_below)`, set: `held = true, hold_below = true`, repeat: true}
+	return apply(ctx, db, id, scope, by, holdUpdate(scope))
+}
+
+func holdUpdate(scope Scope) update {
+	if scope == ScopeJob {
+		return update{action: ActionHold, where: `NOT held`, set: `held = true`}
 	}
-	return apply(ctx, db, id, scope, by, u)
+	return update{action: ActionHold, where: `NOT (held AND hold_below)`, set: `held = true, hold_below = true`, repeat: true}
 }
 
 // Release lifts holds. An open job's time to be sealed restarts, for at most a day. Locks and errors: as Hold.
 func Release(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
-	return apply(ctx, db, id, scope, by, update{
-		action: "release", where: `(held OR hold_below)`, wakes: true, repeat: scope != ScopeJob,
+	return apply(ctx, db, id, scope, by, releaseUpdate(scope))
+}
+
+func releaseUpdate(scope Scope) update {
+	return update{
+		action: ActionRelease, where: `(held OR hold_below)`, wakes: true, repeat: scope != ScopeJob,
 		set: `held = false, hold_below = false, parked = false,
 			seal_by = CASE WHEN sealed THEN seal_by ELSE ` + jobsql.ExtendedSealBy + ` END`,
-	})
+	}
 }
 
 // RunNow makes scheduled jobs ready immediately, including those waiting for a retry. A waiting finalizer with a later
 // due time will run as soon as its children have settled. Holds, pauses, groups and limits still apply. Locks and
 // errors: as Hold.
 func RunNow(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, by jobsql.By) (UpdateResult, error) {
-	return apply(ctx, db, id, scope, by, update{
-		action: "run_now", where: `(state = 'scheduled' OR state = 'waiting' AND run_at > now())`,
+	return apply(ctx, db, id, scope, by, runNowUpdate())
+}
+
+func runNowUpdate() update {
+	return update{
+		action: ActionRunNow, where: `(state = 'scheduled' OR state = 'waiting' AND run_at > now())`,
 		set:   `run_at = now(), state = CASE state WHEN 'scheduled' THEN 'ready' ELSE state END`,
 		wakes: true,
-	})
+	}
 }
 
 // SetPriority changes the priority of jobs to a value from [tree.MinPriority] to [tree.MaxPriority]. For a running job
 // it takes effect if the job returns to its queue. Locks and errors: as Hold.
 func SetPriority(ctx context.Context, db *pgdb.DB, id tree.ID, scope Scope, priority int, by jobsql.By) (UpdateResult, error) {
-	if priority < tree.MinPriority || priority > tree.MaxPriority {
-		return UpdateResult{}, fmt.Errorf("coppice: priority %d is outside %d to %d", priority, tree.MinPriority, tree.MaxPriority)
+	if err := CheckPriority(priority); err != nil {
+		return UpdateResult{}, err
 	}
-	return apply(ctx, db, id, scope, by, update{
-		action: "priority", where: `priority <> $3::smallint`, set: `priority = $3::smallint`, priority: new(int16(priority)), wakes: true,
-	})
+	return apply(ctx, db, id, scope, by, priorityUpdate(priority))
+}
+
+// CheckPriority returns an error if the priority is out of range.
+func CheckPriority(priority int) error {
+	if priority < tree.MinPriority || priority > tree.MaxPriority {
+		return fmt.Errorf("coppice: priority %d is outside %d to %d", priority, tree.MinPriority, tree.MaxPriority)
+	}
+	return nil
+}
+
+func priorityUpdate(priority int) update {
+	return update{
+		action: ActionPriority, where: `priority <> $3::smallint`, set: `priority = $3::smallint`, priority: new(int16(priority)), wakes: true,
+	}
+}
+
+// args returns the parameters of where and set, from $3 on.
+func (u update) args() []any {
+	if u.priority == nil {
+		return nil
+	}
+	return []any{*u.priority}
+}
+
+// changeSQL defines changed, which updates those of the locked jobs ($1) that still need it (jobs_pkey), and requests the
+// unparking of their groups and limits.
+func (u update) changeSQL() string {
+	return `changed AS (
+		UPDATE {s}.jobs j SET ` + u.set + `
+		FROM unnest($1::bigint[]) AS u(id)
+		WHERE j.id = ANY (ARRAY[u.id]) AND ` + u.where + `
+		RETURNING j.id, CASE WHEN j.state IN ('ready', 'scheduled') AND NOT j.held THEN j.queue END AS to_wake,
+			CASE WHEN j.held THEN j.worker_id END AS worker, j.queue, j.group_key, j.limit_key
+	), unpark_requests AS (
+		INSERT INTO {s}.marks (queue, group_keys, limit_keys)
+		SELECT queue, ` + jobsql.UnparkKeys + ` FROM changed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
+	)`
 }
 
 // apply lists the jobs to change without locks, then changes them in chunks.
@@ -137,10 +183,7 @@ type updater struct {
 
 // list returns the jobs in the scope that need the update, and all jobs in the scope, both by ascending id.
 func (u *updater) list(ctx context.Context) (ids, all []int64, err error) {
-	args := []any{int64(u.id), int64(u.result.RootID)}
-	if u.priority != nil {
-		args = append(args, *u.priority)
-	}
+	args := append([]any{int64(u.id), int64(u.result.RootID)}, u.args()...)
 	err = u.db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
 		SQL: u.db.SQL(`SELECT id, ` + u.where + ` FROM (` + scopeSQL[u.scope] + `) AS in_scope`), Args: args,
 		Rows: func(rows pgx.Rows) error {
@@ -172,16 +215,7 @@ func (u *updater) write(ctx context.Context, ids []int64) error {
 	}
 	var groups []group
 	steps := append(settle.LockSteps(u.db, ids, nil), pgdb.Step{
-		SQL: u.db.SQL(`WITH changed AS (
-				UPDATE {s}.jobs j SET ` + u.set + `
-				FROM unnest($1::bigint[]) AS u(id)
-				WHERE j.id = ANY (ARRAY[u.id]) AND ` + u.where + `
-				RETURNING CASE WHEN j.state IN ('ready', 'scheduled') AND NOT j.held THEN j.queue END AS to_wake,
-					CASE WHEN j.held THEN j.worker_id END AS worker, j.queue, j.group_key, j.limit_key
-			), unpark_requests AS (
-				INSERT INTO {s}.marks (queue, group_keys, limit_keys)
-				SELECT queue, ` + jobsql.UnparkKeys + ` FROM changed WHERE group_key IS NOT NULL OR limit_key IS NOT NULL GROUP BY queue
-			), audited AS (
+		SQL: u.db.SQL(`WITH ` + u.changeSQL() + `, audited AS (
 				INSERT INTO {s}.audit (root_id, job_id, action, queue, actor, reason, detail)
 				SELECT $5::bigint, $4::bigint, $6::text, coalesce((SELECT queue FROM {s}.jobs WHERE id = $4::bigint),
 						(SELECT queue FROM {s}.dead_jobs WHERE id = $4::bigint),

@@ -20,10 +20,10 @@ var ErrNoBulk = errors.New("no such bulk operation")
 // BulkID names a bulk operation; ids start at 1 and ascend.
 type BulkID int64
 
-// BulkKind is what a bulk operation does with dead letters. The values are stable.
+// BulkKind is what a bulk operation does. The values are stable.
 type BulkKind string
 
-// The kinds.
+// The kinds of bulk operation on dead letters.
 const (
 	BulkRetry  BulkKind = "retry"  // as Restore
 	BulkDelete BulkKind = "delete" // as DeleteDead
@@ -102,22 +102,17 @@ func (p BulkSpec) Check() error {
 
 // checked returns the operation with its defaults filled in.
 func (p BulkSpec) checked() (BulkSpec, error) {
-	const minPace = 1.0 / 86_400
-	switch {
-	case p.Kind != BulkRetry && p.Kind != BulkDelete:
+	if p.Kind != BulkRetry && p.Kind != BulkDelete {
 		return p, fmt.Errorf("coppice: Kind is %q; a bulk operation is a BulkRetry or a BulkDelete", tree.Clip(string(p.Kind), tree.MaxKindBytes))
-	case len(p.IDs) > MaxBulkIDs:
-		return p, fmt.Errorf("coppice: %d entries; at most %d can be named", len(p.IDs), MaxBulkIDs)
-	case len(p.IDs) > 0 && !p.Filter.IsZero():
-		return p, errors.New("coppice: a bulk operation has either a filter or a list of entries")
-	case p.IDs != nil && len(p.IDs) == 0 && p.Filter.IsZero(): // a list that came out empty does not mean everything
-		return p, errors.New("coppice: no entries are named")
-	case len(p.IDs) == 0 && p.Filter.IsZero():
-		return p, ErrAll
-	case p.Kind == BulkDelete && (p.Options != RestoreOptions{} || p.Canary != nil || p.Stop != nil):
+	}
+	if err := checkSelection(p.IDs, p.Filter.IsZero(), ErrAll); err != nil {
+		return p, err
+	}
+	if p.Kind == BulkDelete && (p.Options != RestoreOptions{} || p.Canary != nil || p.Stop != nil) {
 		return p, errors.New("coppice: a bulk delete does not accept retry options, a canary or a stop condition")
-	case p.Pace != 0 && !(p.Pace >= minPace && p.Pace <= MaxBulkPace): // written so that NaN fails
-		return p, fmt.Errorf("coppice: a pace of %v is outside one a day to %d a second", p.Pace, MaxBulkPace)
+	}
+	if err := checkPace(p.Pace); err != nil {
+		return p, err
 	}
 	if err := p.Options.check(); err != nil {
 		return p, err
@@ -148,6 +143,29 @@ func (p BulkSpec) checked() (BulkSpec, error) {
 		return p, err
 	}
 	return p, nil
+}
+
+// checkSelection checks that an operation has either ids or a filter. It returns errAll if it has neither.
+func checkSelection(ids []tree.ID, noFilter bool, errAll error) error {
+	switch {
+	case len(ids) > MaxBulkIDs:
+		return fmt.Errorf("coppice: %d entries; at most %d can be named", len(ids), MaxBulkIDs)
+	case len(ids) > 0 && !noFilter:
+		return errors.New("coppice: a bulk operation has either a filter or a list of entries")
+	case ids != nil && len(ids) == 0 && noFilter: // a list that came out empty does not mean everything
+		return errors.New("coppice: no entries are named")
+	case len(ids) == 0 && noFilter:
+		return errAll
+	}
+	return nil
+}
+
+func checkPace(pace float64) error {
+	const minPace = 1.0 / 86_400
+	if pace != 0 && !(pace >= minPace && pace <= MaxBulkPace) { // written so that NaN fails
+		return fmt.Errorf("coppice: a pace of %v is outside one a day to %d a second", pace, MaxBulkPace)
+	}
+	return nil
 }
 
 func (c Canary) check() error {
@@ -208,6 +226,12 @@ type Bulk struct {
 	// CanaryTrees are the trees of the canary so far, in the order of their restore.
 	CanaryTrees  []tree.ID
 	CanaryPassed bool
+
+	// Live is set for an operation on live jobs or trees. Its entries are those jobs or trees, Entries counts the ones that
+	// it changed, and Jobs the jobs that it updated or, without their descendants, cancelled.
+	Live *JobBulk
+	// Outcomes is the latest count for a retry. It is nil before the first, and if release 0.1.0 started the retry.
+	Outcomes *BulkOutcomes
 }
 
 // BulkSums are additional totals of a retry. Except for Along, the fields have the same meaning as in [Restored].
@@ -221,7 +245,7 @@ type BulkSums struct {
 	Held     int64 `json:"held"`
 	Released int64 `json:"released"`
 	Skipped  int64 `json:"skipped"`
-	Along    int64 `json:"along"` // entries restored early, along with another entry of their tree
+	Along    int64 `json:"along"` // entries restored or cancelled along with another entry of their tree
 }
 
 func (b *BulkSums) add(r *Restored) {

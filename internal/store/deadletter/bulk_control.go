@@ -108,6 +108,9 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p BulkSpec, by jobsq
 		args[11], args[12] = c.Share, c.After
 	}
 	err = tx.QueryRow(ctx, db.SQL(startBulkSQL), args...).Scan(&id)
+	if err == nil && p.Kind == BulkRetry {
+		_, err = tx.Exec(ctx, db.SQL(trackOutcomesSQL), int64(id), p.Canary != nil || p.Stop != nil)
+	}
 	return id, err
 }
 
@@ -160,22 +163,30 @@ func CancelBulk(ctx context.Context, db *pgdb.DB, id BulkID, by jobsql.By) (bool
 		`finished_at IS NULL`, string(keep))
 }
 
-// setBulkState changes the state, by bulks_pkey, and writes the audit if that changed anything. more are the parameters
-// from $5 on.
+// setBulkState changes the state, by the primary key, and writes the audit if that changed anything. more are the
+// parameters from $5 on.
 func setBulkState(ctx context.Context, db *pgdb.DB, id BulkID, by jobsql.By, action, set, where string, more ...any) (bool, error) {
 	if err := by.Check(); err != nil {
 		return false, err
 	}
+	text := `WITH changed AS (
+			UPDATE {s}.bulks SET why = NULL, ` + set + ` WHERE id = $1::bigint AND ` + where + ` RETURNING id, done, filter ->> 'queue' AS queue
+		), audited AS (
+			INSERT INTO {s}.audit (action, queue, actor, reason, detail)
+			SELECT $2::text, queue, $3::text, $4::text, json_build_object('bulk', id, 'done', done) FROM changed
+		)
+		SELECT EXISTS (SELECT FROM changed), EXISTS (SELECT FROM {s}.bulks WHERE id = $1::bigint)`
+	args := append([]any{int64(id), action, by.Actor, pgdb.OrNull(by.Reason)}, more...)
 	changed, exists := false, false
 	err := db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, db.SQL(`WITH changed AS (
-				UPDATE {s}.bulks SET why = NULL, `+set+` WHERE id = $1::bigint AND `+where+` RETURNING id, done, filter ->> 'queue' AS queue
-			), audited AS (
-				INSERT INTO {s}.audit (action, queue, actor, reason, detail)
-				SELECT $2::text, queue, $3::text, $4::text, json_build_object('bulk', id, 'done', done) FROM changed
-			)
-			SELECT EXISTS (SELECT FROM changed), EXISTS (SELECT FROM {s}.bulks WHERE id = $1::bigint)`),
-			append([]any{int64(id), action, by.Actor, pgdb.OrNull(by.Reason)}, more...)...).Scan(&changed, &exists)
+		if err := tx.QueryRow(ctx, db.SQL(text), args...).Scan(&changed, &exists); err != nil || exists {
+			return err
+		}
+		err := tx.QueryRow(ctx, db.SQL(forJobBulks(text)), args...).Scan(&changed, &exists)
+		if err == nil && changed && action == "bulk_cancel" {
+			_, err = tx.Exec(ctx, db.SQL(deleteEntriesSQL), int64(id))
+		}
+		return err
 	})
 	if err == nil && !exists {
 		err = ErrNoBulk
@@ -200,7 +211,7 @@ const purgeBulksSQL = `WITH old AS MATERIALIZED (
 	)
 	DELETE FROM {s}.bulks b USING old o WHERE b.id = o.id AND o.finished_at < now() - $1::bigint * interval '1 microsecond'`
 
-// PurgeBulks deletes up to 1,000 bulk operations that ended more than keep ago, oldest first, and returns their number.
+// PurgeBulks deletes up to 1,000 operations of each table that ended more than keep ago, and returns their number.
 // If keep is zero or negative, they are kept forever. Any number of processes may call it concurrently. Locks: the
 // oldest rows, SKIP LOCKED.
 func PurgeBulks(ctx context.Context, db *pgdb.DB, keep time.Duration) (removed int, err error) {
@@ -208,8 +219,15 @@ func PurgeBulks(ctx context.Context, db *pgdb.DB, keep time.Duration) (removed i
 		return 0, nil
 	}
 	err = db.Transact(ctx, pgdb.TxOptions{}, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, db.SQL(purgeBulksSQL), pgdb.MicrosUp(keep), int32(pgdb.PurgeChunk))
-		removed = int(tag.RowsAffected())
+		removed = 0
+		for _, text := range []string{purgeBulksSQL, forJobBulks(purgeBulksSQL)} {
+			tag, err := tx.Exec(ctx, db.SQL(text), pgdb.MicrosUp(keep), int32(pgdb.PurgeChunk))
+			if err != nil {
+				return err
+			}
+			removed += int(tag.RowsAffected())
+		}
+		_, err := tx.Exec(ctx, db.SQL(purgeOutcomesSQL))
 		return err
 	})
 	if err != nil {

@@ -40,7 +40,7 @@ const countDeathsSQL = `WITH deaths AS (
 // is too high. It reports whether the row changed. The share is relative to ended jobs: restored jobs plus their new
 // children, minus live ones. At most 100,000 live jobs are subtracted, so the share is never overestimated.
 func checkStopCondition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (bool, error) {
-	if b.Kind == BulkDelete || b.Jobs == 0 || b.checkedAt != nil && b.now.Sub(*b.checkedAt) < stopCheckInterval {
+	if b.Kind != BulkRetry || b.Jobs == 0 || b.checkedAt != nil && b.now.Sub(*b.checkedAt) < stopCheckInterval {
 		return false, nil
 	}
 	var children, live int64

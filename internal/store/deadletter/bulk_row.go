@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -54,6 +55,8 @@ type stepState struct {
 	// until all other entries have been processed.
 	Deferred []deferral     `json:"later,omitempty"`
 	Retrying *deferredBatch `json:"turn,omitempty"`
+	// Locked counts the entries that an operation on live jobs has found locked since its last progress.
+	Locked int64 `json:"locked,omitempty"`
 }
 
 const (
@@ -63,23 +66,31 @@ const (
 		b.started_at, b.finished_at, b.stepped_at, clock_timestamp(), b.matched, b.done, b.entries,
 			b.trees, b.jobs, b.resumed, b.refused, b.failed,
 		b.sums, b.refused_by, b.refusals, b.failures, b.canary, b.canary_passed,
-		b.after_at, b.after_id, b.paced_at, b.tokens, b.canary_at, b.checked_at, b.chunk`
+		b.after_at, b.after_id, b.paced_at, b.tokens, b.canary_at, b.checked_at, b.chunk, ` + outcomesColumn
 	// currentDeaths adds up to 100,000 more recent deaths to the count made by the steps, using dead_jobs_bulk.
 	currentDeaths = `greatest(b.died, b.died_before + (SELECT count(*) FROM (
 		SELECT FROM {s}.dead_jobs d WHERE d.bulk_id = b.id AND d.failed_at >= b.died_from LIMIT 100000) d))`
-	// bulkSQL reads one operation using bulks_pkey, without a lock. lockBulkSQL locks it, unless it is already locked.
-	bulkSQL     = `SELECT ` + bulkRowColumns + `, ` + currentDeaths + ` FROM {s}.bulks b WHERE b.id = $1::bigint`
-	lockBulkSQL = `SELECT ` + bulkRowColumns + `, b.died FROM {s}.bulks b WHERE b.id = $1::bigint FOR UPDATE OF b SKIP LOCKED`
-	// bulksSQL lists the newest, by bulks_pkey, without a lock.
-	bulksSQL = `SELECT ` + bulkRowColumns + `, ` + currentDeaths + ` FROM {s}.bulks b
-		WHERE $1::bigint = 0 OR b.id < $1::bigint ORDER BY b.id DESC LIMIT $2::integer`
-	// openBulksSQL lists the operations that need further steps, using bulks_open, without a lock.
-	openBulksSQL = `SELECT b.id FROM {s}.bulks b WHERE b.state IN ('running', 'canary') ORDER BY b.id LIMIT $1::integer`
+	// bulksRows and jobBulksRows read the two tables of operations, which have the same columns and share their ids.
+	bulksRows    = `SELECT ` + bulkRowColumns + `, ` + currentDeaths + ` FROM {s}.bulks b`
+	jobBulksRows = `SELECT ` + bulkRowColumns + `, b.died FROM {s}.job_bulks b`
+	// bulkSQL reads one operation by its primary key, without a lock. The next two lock it, unless it is already locked.
+	bulkSQL        = bulksRows + ` WHERE b.id = $1::bigint UNION ALL ` + jobBulksRows + ` WHERE b.id = $1::bigint`
+	lockBulkSQL    = `SELECT ` + bulkRowColumns + `, b.died FROM {s}.bulks b WHERE b.id = $1::bigint FOR UPDATE OF b SKIP LOCKED`
+	lockJobBulkSQL = jobBulksRows + ` WHERE b.id = $1::bigint FOR UPDATE OF b SKIP LOCKED`
+	// bulksSQL lists the newest, by the primary keys, without a lock.
+	newestBulks = ` WHERE $1::bigint = 0 OR b.id < $1::bigint ORDER BY b.id DESC LIMIT $2::integer`
+	bulksSQL    = `(` + bulksRows + newestBulks + `) UNION ALL (` + jobBulksRows + newestBulks + `) ORDER BY id DESC LIMIT $2::integer`
+	// openBulksSQL lists the operations that need further steps, using bulks_open and job_bulks_open, without a lock.
+	openBulksSQL = `SELECT id FROM {s}.bulks WHERE state IN ('running', 'canary')
+		UNION ALL SELECT id FROM {s}.job_bulks WHERE state IN ('running', 'canary') ORDER BY id LIMIT $1::integer`
 )
+
+// forJobBulks returns a statement on bulks as the same statement on job_bulks.
+func forJobBulks(text string) string { return strings.ReplaceAll(text, "{s}.bulks", "{s}.job_bulks") }
 
 func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 	b := &bulkRow{}
-	var filter, options, sums, refusedBy, refusals, failures []byte
+	var filter, options, sums, refusedBy, refusals, failures, outcomes []byte
 	var canaryTrees, stopAfter *int
 	var canaryMS, afterID *int64
 	var canaryShare, stopShare *float64
@@ -88,12 +99,18 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 		&canaryTrees, &canaryShare, &canaryMS, &stopShare, &stopAfter,
 		&b.StartedAt, &finished, &stepped, &b.now, &b.Matched, &b.Done, &b.Entries, &b.Trees, &b.Jobs, &b.Resumed, &b.Refused, &b.Failed,
 		&sums, &refusedBy, &refusals, &failures, &b.CanaryTrees, &b.CanaryPassed,
-		&afterAt, &afterID, &b.pacedAt, &b.tokens, &b.canaryAt, &b.checkedAt, &b.stepSize, &b.Died)
+		&afterAt, &afterID, &b.pacedAt, &b.tokens, &b.canaryAt, &b.checkedAt, &b.stepSize, &outcomes, &b.Died)
 	if err != nil {
 		return nil, err
 	}
-	b.Filter, err = decodeBulkFilter(filter)
-	err = cmp.Or(err, decodeJSON(options, &b.Options), decodeJSON(sums, &b.Sums), decodeJSON(sums, &b.carried),
+	if b.Kind == BulkRetry || b.Kind == BulkDelete {
+		b.Filter, err = decodeBulkFilter(filter)
+		err = cmp.Or(err, decodeJSON(options, &b.Options))
+	} else { // its filter was applied at the start, so an unknown field does no harm
+		b.Live = &JobBulk{}
+		err = cmp.Or(decodeJSON(options, b.Live), decodeJSON(filter, &b.Live.Filter))
+	}
+	err = cmp.Or(err, decodeJSON(outcomes, &b.Outcomes), decodeJSON(sums, &b.Sums), decodeJSON(sums, &b.carried),
 		decodeJSON(refusedBy, &b.RefusedBy), decodeJSON(refusals, &b.Refusals), decodeJSON(failures, &b.Failures))
 	if err != nil {
 		return nil, fmt.Errorf("bulk operation %d: %w", b.ID, err)
@@ -126,7 +143,7 @@ func decodeJSON(text []byte, into any) error {
 	return json.Unmarshal(text, into)
 }
 
-// readBulk runs bulkSQL or lockBulkSQL. It returns ErrNoBulk if there is no row, or lockBulkSQL found it locked.
+// readBulk reads or locks one operation. It returns ErrNoBulk if there is no row, or it could not be locked.
 func readBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, text string, id BulkID) (*bulkRow, error) {
 	rows, err := tx.Query(ctx, db.SQL(text), int64(id))
 	if err != nil {
@@ -233,8 +250,12 @@ func saveBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, oldState 
 	if b.cursor != nil {
 		at, after = &b.cursor.FailedAt, new(int64(b.cursor.ID))
 	}
+	text := saveBulkSQL
+	if b.Live != nil {
+		text = forJobBulks(text)
+	}
 	var finished *time.Time
-	err = tx.QueryRow(ctx, db.SQL(saveBulkSQL), int64(b.ID), string(b.State), pgdb.OrNull(b.Why), at, after, b.pacedAt, b.tokens,
+	err = tx.QueryRow(ctx, db.SQL(text), int64(b.ID), string(b.State), pgdb.OrNull(b.Why), at, after, b.pacedAt, b.tokens,
 		b.canaryAt, pgdb.Bigints(b.CanaryTrees), b.CanaryPassed, b.stepSize, b.Done, b.Entries, b.Trees, b.Jobs, b.Resumed, b.Refused, b.Failed,
 		refusedBy, refusals, failures, pgdb.OrNull(action), string(sums), b.idle).Scan(&finished)
 	if finished != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
@@ -49,7 +50,7 @@ type BulkStep struct {
 }
 
 // StepBulk advances a bulk operation by one step of at most 4,000 entries. Each step is one transaction that locks the
-// operation's row, restores or deletes the next entries, and moves the cursor past them. Any number of processes may
+// operation's row, processes the next entries, and moves the cursor past them. Any number of processes may
 // therefore call it at any time, and after a crash the next caller resumes from the last committed step. It does
 // nothing if another process has the row locked. A step waits only briefly for other locks: a locked tree is deferred
 // until all others have been processed and it is free.
@@ -57,14 +58,14 @@ type BulkStep struct {
 // A step that the database rejects is retried in halves, down to a single entry or tree, which is then counted as
 // failed. Errors: [ErrNoBulk], and database errors, after which the step may be repeated.
 //
-// Locks: the operation's row, SKIP LOCKED; then as [Restore] or [DeleteDead].
+// Locks: the operation's row, SKIP LOCKED; then as [Restore], [DeleteDead] or [control.ApplyBatch].
 func StepBulk(ctx context.Context, db *pgdb.DB, id BulkID) (*BulkStep, error) {
 	// The lock timeout is short, because the caller may have other operations to advance.
 	options := pgdb.TxOptions{Plan: pgdb.CachedPlan, Set: `set_config('lock_timeout', '100', true)`}
 	var out *BulkStep
-	var after Restored
+	var after afterStep
 	err := db.Transact(ctx, options, func(tx pgx.Tx) error {
-		out, after = &BulkStep{}, Restored{}
+		out, after = &BulkStep{}, afterStep{}
 		return stepBulk(ctx, db, tx, id, out, &after)
 	})
 	if pgdb.IsLockTimeout(err) {
@@ -77,13 +78,23 @@ func StepBulk(ctx context.Context, db *pgdb.DB, id BulkID) (*BulkStep, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bulk operation %d: %w", id, err)
 	}
-	_ = AfterRestore(context.WithoutCancel(ctx), db, &after) // the step has committed, so send hints even if ctx has ended
+	_ = AfterRestore(context.WithoutCancel(ctx), db, &after.restored) // the step has committed, so send hints even if ctx has ended
+	control.FinishBatch(ctx, db, after.batch)
 	return out, nil
 }
 
-// stepBulk runs a step in tx. It records in after whom to notify once tx has committed.
-func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id BulkID, out *BulkStep, after *Restored) error {
+// afterStep is what remains to be done once a step has committed.
+type afterStep struct {
+	restored Restored
+	batch    control.BatchResult
+}
+
+// stepBulk runs a step in tx.
+func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id BulkID, out *BulkStep, after *afterStep) error {
 	b, err := readBulk(ctx, db, tx, lockBulkSQL, id)
+	if errors.Is(err, ErrNoBulk) {
+		b, err = readBulk(ctx, db, tx, lockJobBulkSQL, id)
+	}
 	if errors.Is(err, ErrNoBulk) {
 		out.Busy, out.Wait = true, bulkBusyWait
 		b, err = readBulk(ctx, db, tx, bulkSQL, id)
@@ -112,7 +123,7 @@ func stepBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, id BulkID, out *BulkS
 }
 
 // stepLocked runs a step with the operation's row locked, and reports whether the row must be saved.
-func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *BulkStep, after *Restored) (changed bool, err error) {
+func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *BulkStep, after *afterStep) (changed bool, err error) {
 	if changed, err = checkStopCondition(ctx, db, tx, b); err != nil || b.State.Ended() {
 		return true, err
 	}
@@ -125,6 +136,9 @@ func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Bu
 	want := pgdb.StateOf[batchSizes](db).bulk.Limit(b.refill())
 	if out.Wait = b.paceWait(want); out.Wait > 0 {
 		return changed, nil
+	}
+	if b.Live != nil {
+		return true, stepJobs(ctx, db, tx, b, want, out, after)
 	}
 	why := b.Why
 	if out.Locked, err = nextDeferredBatch(ctx, db, tx, b); err != nil || out.Locked {
@@ -142,7 +156,7 @@ func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Bu
 	}
 	last, all, jobs := len(list) <= want, true, b.Jobs
 	if list = list[:min(len(list), want)]; len(list) > 0 {
-		if out.Taken, all, err = processEntries(ctx, db, tx, b, list, after); err != nil {
+		if out.Taken, all, err = processEntries(ctx, db, tx, b, list, &after.restored); err != nil {
 			return changed, err
 		}
 	}

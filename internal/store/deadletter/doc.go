@@ -26,6 +26,9 @@
 //   - bulk_monitor.go evaluates the stop condition and the canary.
 //   - bulk_batch.go reads the next entries and deletes or, with bulk_restore.go, restores them.
 //   - bulk_deferred.go defers locked entries, and bulk_refusals.go counts those that were refused or rejected.
+//   - bulk_jobs_step.go does the work of an operation on live jobs, which bulk_jobs.go starts, with package control.
+//
+// bulk_outcomes.go counts what became of restored jobs, and bulk_run.go has the loops for callers that wait.
 //
 // # Other files
 //

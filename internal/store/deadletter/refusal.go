@@ -45,6 +45,10 @@ const (
 	// RefusedLiveChildren means that a dead letter cannot be deleted because it has live children. Cancel them or wait
 	// for them first.
 	RefusedLiveChildren RefusedBecause = "live_children"
+	// RefusedNotLive means that a bulk operation on live jobs names a job or tree that has ended or never existed.
+	RefusedNotLive RefusedBecause = "not_live"
+	// RefusedHasChildren means that a job got children after a bulk cancellation of single jobs had started.
+	RefusedHasChildren RefusedBecause = "has_children"
 )
 
 // orphaned reports whether the reason is that an ancestor has ended.
@@ -73,6 +77,13 @@ func (r Refusal) String() string {
 			return fmt.Sprintf("job %d is not in the dead-letter queue, and neither live nor in the history", r.ID)
 		}
 		return fmt.Sprintf("job %d is not in the dead-letter queue: it is %s", r.ID, r.State)
+	case RefusedNotLive:
+		if r.State == "" {
+			return fmt.Sprintf("job %d does not exist, or its history was not kept", r.ID)
+		}
+		return fmt.Sprintf("job %d is not live: it is %s", r.ID, r.State)
+	case RefusedHasChildren:
+		return fmt.Sprintf("job %d has live children; cancel it with its descendants", r.ID)
 	case RefusedOrphan:
 		why = fmt.Sprintf("is an orphan: its ancestor %d has completed; reopen the ancestor, or detach the dead letter", r.Ancestor)
 	case RefusedCancelled:

@@ -70,6 +70,8 @@ func positionSQL(db *pgdb.DB, q sequence) string {
 	switch q.Name {
 	case "job_ids":
 		highest = db.SQL(highestJobSQL)
+	case "bulks_id_seq":
+		highest = `greatest(` + highest + db.SQL(`, (SELECT max(id) FROM {s}.job_bulks))`)
 	case "worker_ids":
 		highest = db.SQL(highestWorkerSQL)
 	}

@@ -1,0 +1,85 @@
+package deadletter_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestBulkRetryReportsOutcomes(t *testing.T) {
+	t.Parallel()
+	k := storetest.New(t)
+	w, db := k.Worker(), pgdb.Of(k.Store)
+	withoutTime := func(b *store.Bulk, err error) store.BulkOutcomes {
+		require.NoError(t, err)
+		require.NotNil(t, b.Outcomes)
+		require.NotZero(t, b.Outcomes.CountedAt)
+		b.Outcomes.CountedAt = time.Time{}
+		return *b.Outcomes
+	}
+	count := func(id store.BulkID) store.BulkOutcomes {
+		return withoutTime(deadletter.CountOutcomes(t.Context(), db, id))
+	}
+	retry := func(queue string) store.BulkID {
+		return k.MustStartBulk(store.BulkSpec{Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: queue}}).ID
+	}
+
+	t.Run("they are provisional until every job has ended", func(t *testing.T) {
+		ids := k.MustInsert(storetest.Tasks(7, tree.Queue("a"))...)
+		k.Kill(w, "a", 7)
+		id := retry("a")
+		require.Equal(t, store.BulkOutcomes{}, count(id))
+		k.RunBulk(id)
+		require.Equal(t, store.BulkOutcomes{Live: 7}, count(id))
+
+		k.Kill(w, "a", 3)
+		k.CompleteNext(w, "a", 2)
+		k.MustCancel(ids[5], store.ScopeJob)
+		require.NoError(t, storetest.ErrorOf(k.Hold(t.Context(), ids[6], store.ScopeJob, storetest.Actor())))
+		// A death counts even if the job leaves the dead-letter queue before the next count.
+		k.MustDeleteDead(ids[0])
+		k.MustRestore(store.RestoreOptions{}, ids[1])
+		k.CompleteNext(w, "a", 1)
+		want := store.BulkOutcomes{Completed: 2, Died: 3, Cancelled: 1, Live: 1, Held: 1}
+		require.Equal(t, want, withoutTime(deadletter.WaitOutcomes(t.Context(), db, id, nil)))
+		reader := k.WithRole(`GRANT USAGE ON SCHEMA coppice TO {role}; GRANT SELECT ON ALL TABLES IN SCHEMA coppice TO {role}`)
+		require.Equal(t, want, withoutTime(deadletter.CountOutcomes(t.Context(), pgdb.Of(reader), id)))
+
+		k.MustCancel(ids[6], store.ScopeJob)
+		require.Equal(t, want, withoutTime(k.Bulk(t.Context(), id)), "a read does not count")
+		k.Exec(`UPDATE coppice.bulk_outcomes SET due_at = now()`)
+		require.NoError(t, deadletter.CountDueOutcomes(t.Context(), db))
+		want = store.BulkOutcomes{Completed: 2, Died: 3, Cancelled: 2, Final: true}
+		require.Equal(t, want, withoutTime(k.Bulk(t.Context(), id)))
+
+		k.MustDeleteDead(ids[2])
+		k.Exec(`DELETE FROM coppice.history`)
+		require.Equal(t, want, count(id), "final counts never change")
+		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.bulk_deaths`))
+	})
+
+	t.Run("new children are not counted, and a stalled finalizer ends the wait", func(t *testing.T) {
+		k.MustInsert(storetest.Tasks(1, tree.Queue("b"))...)
+		k.Kill(w, "b", 1)
+		k.MustInsert(storetest.Tasks(1, tree.Queue("b"))...)
+		k.Kill(w, "b", 1)
+		id := k.MustStartBulk(store.BulkSpec{
+			Kind: store.BulkRetry, Filter: store.DeadFilter{Queue: "b"}, Pace: 0.001, Stop: &store.BulkStop{Share: 0.9},
+		}).ID
+		require.EqualValues(t, 1, k.MustStepBulk(id).Jobs)
+		_, err := k.FanOut(t.Context(), w, k.MustClaim(w, "b", 1)[0].Fence, k.MustFanOut(storetest.Tasks(3, tree.Queue("c"))...))
+		require.NoError(t, err)
+		require.Equal(t, 4, k.QueryInt(`SELECT count(*) FROM coppice.jobs WHERE bulk_id = $1`, int64(id)))
+		require.Equal(t, store.BulkOutcomes{Live: 1}, count(id))
+		k.Kill(w, "c", 3)
+		require.NoError(t, storetest.ErrorOf(k.CancelBulk(t.Context(), id, storetest.Actor())))
+		require.Equal(t, store.BulkOutcomes{Live: 1, Stalled: 1}, withoutTime(deadletter.WaitOutcomes(t.Context(), db, id, nil)))
+	})
+}

@@ -1,0 +1,58 @@
+package deadletter
+
+import (
+	"context"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/backoff"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+)
+
+// pollInterval is how often RunBulk polls an operation that is waiting for its rate limit, in case it was ended elsewhere.
+const pollInterval = time.Second
+
+// RunBulk steps a bulk operation until it or ctx ends. It calls progress, if not nil, after each step.
+func RunBulk(ctx context.Context, db *pgdb.DB, id BulkID, progress func(Bulk)) (*Bulk, error) {
+	var wait time.Duration
+	for {
+		if err := backoff.Sleep(ctx, wait); err != nil {
+			return nil, err
+		}
+		step, err := StepBulk(ctx, db, id)
+		if err != nil {
+			return nil, err
+		}
+		if progress != nil {
+			progress(step.Bulk)
+		}
+		if step.State.Ended() {
+			return &step.Bulk, nil
+		}
+		wait = min(step.Wait, pollInterval)
+	}
+}
+
+// WaitOutcomes runs a bulk operation, and then counts its outcomes until they are final or all live jobs are held or
+// stalled. It calls progress, if not nil, after each step and count.
+func WaitOutcomes(ctx context.Context, db *pgdb.DB, id BulkID, progress func(Bulk)) (*Bulk, error) {
+	if _, err := RunBulk(ctx, db, id, progress); err != nil {
+		return nil, err
+	}
+	for try := 0; ; try++ {
+		start := time.Now()
+		b, err := CountOutcomes(ctx, db, id)
+		if err != nil {
+			return nil, err
+		}
+		took := time.Since(start)
+		if progress != nil {
+			progress(*b)
+		}
+		if o := b.Outcomes; o == nil || o.Live == o.Held+o.Stalled {
+			return b, nil
+		}
+		if err := backoff.Sleep(ctx, max(backoff.Delay(pollInterval/20, pollInterval, try), 10*took)); err != nil {
+			return nil, err
+		}
+	}
+}

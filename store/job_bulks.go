@@ -1,0 +1,82 @@
+package store
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/control"
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+)
+
+// Kinds of bulk operation on live jobs and trees.
+const (
+	BulkCancel   = deadletter.BulkCancel   // as [Store.Cancel]
+	BulkHold     = deadletter.BulkHold     // as [Store.Hold]
+	BulkRelease  = deadletter.BulkRelease  // as [Store.Release]
+	BulkPriority = deadletter.BulkPriority // as [Store.SetPriority]
+	BulkRunNow   = deadletter.BulkRunNow   // as [Store.RunNow]
+)
+
+// Reasons for which such an operation refuses a job.
+const (
+	RefusedNotLive     = deadletter.RefusedNotLive     // it was named, but has ended or does not exist
+	RefusedHasChildren = deadletter.RefusedHasChildren // it got children after a cancellation with ScopeJob had started
+)
+
+// ErrAllJobs is returned for a bulk operation on live jobs whose filter is empty, unless All is set.
+var ErrAllJobs = deadletter.ErrAllJobs
+
+// JobFilter selects live jobs, or live trees by their roots. All of its conditions must hold. Its Check method validates it,
+// and IsZero reports whether nothing is set. Fields:
+//
+//   - Queues, Kinds ([]string), States ([]tree.State): one of at most 1,000 values. Nil matches any, and an empty non-nil
+//     list matches none.
+//   - Tags ([]string): all must be present.
+//   - RootID (tree.ID): the job's tree.
+//   - Held (bool): only jobs on hold.
+//   - Stalled (bool): only finalizers that a dead child blocks, or trees that have one.
+//   - CreatedAfter, CreatedBefore (time.Time): inserted at or after the first, and before the second.
+//   - All (bool): confirms that a filter without conditions is meant.
+type JobFilter = control.JobFilter
+
+// JobBulkSpec defines a bulk operation on live jobs or trees. Its Check method validates it. Fields:
+//
+//   - Kind ([BulkKind]): [BulkCancel], [BulkHold], [BulkRelease], [BulkPriority] or [BulkRunNow].
+//   - Scope ([Scope]): [ScopeJob] selects jobs, and [ScopeTree] trees. [ScopeBranch], for BulkCancel only, selects jobs and
+//     includes their descendants.
+//   - Filter ([JobFilter]): the selection. Exactly one of Filter and IDs must be set.
+//   - IDs ([]tree.ID): at most [MaxBulkIDs] jobs. A tree may be named by any of its jobs.
+//   - Priority (int): for BulkPriority.
+//   - Pace (float64): jobs per second, from one per day to [MaxBulkPace]; zero means no limit. A cancelled tree or branch
+//     counts as one.
+type JobBulkSpec = deadletter.JobBulkSpec
+
+// JobBulk is the Live field of a [Bulk] on live jobs or trees. The entries of such an operation are the selected jobs or
+// trees. Its Entries field counts those that it changed, and Jobs the jobs that it updated or, without their descendants,
+// cancelled. Fields:
+//
+//   - Scope ([Scope]), Priority (int): as in [JobBulkSpec].
+//   - Filter ([*JobFilter]): nil if the entries were given by id.
+type JobBulk = deadletter.JobBulk
+
+// JobBulkCounts counts what a [JobBulkSpec] selects. Fields:
+//
+//   - Matched (int64): jobs or, with [ScopeTree], trees.
+//   - Parents (int64): matches that have live children.
+//   - Jobs (int64): the matching jobs, or all live jobs of the matching trees.
+//   - Ready, Scheduled, Running, Waiting (int64): these jobs by state.
+//   - Held (int64): those on hold, in any state.
+//   - NotLive ([]NotLiveError): named jobs or trees that are not live.
+type JobBulkCounts = control.SelectionCounts
+
+// CountJobBulk counts what [Store.StartJobBulk] would select now, and changes nothing. A filter may read all live jobs.
+// Errors: [ErrAllJobs], [ErrBadFilter].
+func (s *Store) CountJobBulk(ctx context.Context, spec JobBulkSpec) (JobBulkCounts, error) {
+	return deadletter.CountJobBulk(ctx, s.db, spec)
+}
+
+// StartJobBulk starts a bulk operation on live jobs or trees. It stores the ids that match now: jobs that match later are
+// not included, and those that stop matching still are. Reapers or [Store.RunBulk] do the work, so it outlives the caller.
+// Errors: [ErrAllJobs], [ErrBadFilter]; [*HasChildrenError] if [ScopeJob] is to cancel a job with live children.
+func (s *Store) StartJobBulk(ctx context.Context, spec JobBulkSpec, by By) (*Bulk, error) {
+	return deadletter.StartJobBulk(ctx, s.db, spec, by)
+}
