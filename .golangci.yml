@@ -193,6 +193,14 @@ linters:
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/deadletter
           deny: *layers
+        store-summary:
+          files: ["**/internal/store/summary/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/deadletter
+          deny: *layers
         store-credentials:
           files: ["**/internal/store/credentials/*.go", "!$test"]
           list-mode: lax

@@ -2,6 +2,7 @@ package api
 
 // routes registers every operation. It must not use the store, which is nil when only the document is built.
 func (s *server) routes() {
+	s.statusRoutes()
 	s.jobRoutes()
 	s.jobActionRoutes()
 	s.treeRoutes()

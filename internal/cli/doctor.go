@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/cobra"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
@@ -45,8 +46,11 @@ Damage means a bug or a manual change to the tables; please report it with the o
 recomputes counters, updates finalizers, and turns live jobs without a parent into roots. It leaves
 ambiguous damage, such as a job that is in two tables, and records its changes in the audit log.
 
-Notes do not affect the exit code but may explain why jobs are not running: silent workers, paused
-queues, held jobs, open circuits, due jobs without a worker, stalled trees, no reaper, long
+If dead letters or anything else in "coppice status" needs attention, doctor says so first and ends
+with that summary. This does not affect the exit code.
+
+Notes do not affect the exit code either, but may explain why jobs are not running: silent workers,
+paused queues, held jobs, open circuits, due jobs without a worker, stalled trees, no reaper, long
 transactions, disabled autovacuum, or an encoding other than UTF-8.`,
 		Example: `  coppice doctor
   coppice doctor --repair --why "a DELETE by hand"
@@ -100,6 +104,9 @@ func (a *App) runDoctor(cmd *cobra.Command, db *database, o doctorOptions) error
 		return err
 	}
 	d := view.NewDiagnosis(examined, c.Diagnosis, c.report, c.repaired, c.notes)
+	if c.status != nil {
+		d.Status = new(view.NewStatus(c.status))
+	}
 	if a.flags.json {
 		err = a.WriteJSON(d)
 	} else {
@@ -199,6 +206,9 @@ func (a *App) addObservations(ctx context.Context, db *database, st *store.Store
 	}
 	work, err := workNotes(ctx, st, c.report.At)
 	c.notes = append(c.notes, work...)
+	if err == nil {
+		c.status, err = dlq.New(st).Status(ctx, dlq.StatusFilter{})
+	}
 	return c.unlessExplained(err)
 }
 

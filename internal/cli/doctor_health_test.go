@@ -113,7 +113,8 @@ func TestDoctorTriesTheWritePathsAndLeavesNothing(t *testing.T) {
 	require.Equal(t, "passed", v.Writes, v.problems())
 	require.Equal(t, f.Name, v.Database.Name)
 	require.Equal(t, f.Schema, v.Database.Schema)
-	require.Regexp(t, `^database: "`+f.Name+`" on .*, schema "coppice", as "`+v.Database.User+`"\nhealthy: `, f.run("doctor").ok())
+	require.Regexp(t, `^database: "`+f.Name+`" on .*, schema "coppice", as "`+v.Database.User+`"\n`+
+		`needs attention: 7 dead letters, 1 orphan\nhealthy: `, f.run("doctor").ok())
 	require.Equal(t, before, f.text(everything))
 }
 

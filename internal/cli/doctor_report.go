@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
@@ -27,11 +28,16 @@ type findings struct {
 	report   store.Report
 	repaired []store.Repaired
 	notes    []string
+	status   *dlq.Status // nil: it could not be read
 }
 
 // writeFindings prints the word "healthy" only if everything passed, since scripts search for it.
 func (a *App) writeFindings(c *findings, d view.Diagnosis) error {
 	var b strings.Builder
+	attention := c.status != nil && c.status.NeedsAttention()
+	if attention {
+		fmt.Fprintf(&b, "%s %s\n", a.Paint(term.Yellow, "needs attention:"), attentionSummary(c.status))
+	}
 	for _, m := range c.repaired {
 		fmt.Fprintf(&b, "%s %s, %s\n", a.Paint(term.Green, "repaired:"), m.Invariant, human.Plural(m.Rows, "row"))
 	}
@@ -52,6 +58,9 @@ func (a *App) writeFindings(c *findings, d view.Diagnosis) error {
 	b.WriteString(a.problemLines(a.Paint, c.Problems))
 	for _, n := range c.notes {
 		fmt.Fprintf(&b, "%s %s\n", a.Paint(term.Yellow, "note:"), a.invocation.rewrite(n))
+	}
+	if attention {
+		b.WriteString("\n" + a.formatStatus(c.status, nil))
 	}
 	_, err := fmt.Fprint(a.Out, b.String())
 	return err

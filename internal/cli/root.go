@@ -25,8 +25,8 @@ Without --database-url or COPPICE_DATABASE_URL, commands use a private server: s
 
 Exit codes: 0 success, 1 failure or negative result (damage found, no such job, not confirmed), 2
 usage error, 3 database unreachable or schema incompatible, 130 interrupted or output closed.`,
-		Example: `  coppice doctor       # find out why jobs are not running
-  coppice dlq groups   # see what failed`,
+		Example: `  coppice status   # see what needs attention
+  coppice doctor   # find out why jobs are not running`,
 		Args: noSubcommand,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			a.setInvocation(a.flags.databaseURL, a.flags.schema)
@@ -45,6 +45,7 @@ usage error, 3 database unreachable or schema incompatible, 130 interrupted or o
 	root.SetFlagErrorFunc(flagError)
 	root.SetUsageFunc(writeUsage)
 	root.AddCommand(
+		a.statusCommand(),
 		a.demoCommand(),
 		a.benchCommand(),
 		a.serveCommand(),

@@ -1,0 +1,35 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+func (s *server) statusRoutes() {
+	register(s, operation{
+		ID: "getStatus", Method: http.MethodGet, Path: "/status", Roles: readers, Scoped: true,
+		Summary: "Summarize what needs attention",
+		Description: "Returns dead letters by cause, stalled, held and incomplete trees, orphans, paused queues, workers and bulk " +
+			"operations. A count with at_least stopped at its limit. Bulk operations are listed only if all queues are selected.",
+	}, getStatus)
+}
+
+type getStatusInput struct {
+	Queue param.Strings `query:"queue,explode" doc:"Only these queues."`
+}
+
+func getStatus(ctx context.Context, c *call, in *getStatusInput) (view.Status, error) {
+	queues, err := c.queueFilter(in.Queue)
+	if err != nil {
+		return view.Status{}, err
+	}
+	status, err := c.letters.Status(ctx, dlq.StatusFilter{Queues: queues})
+	if err != nil {
+		return view.Status{}, err
+	}
+	return view.NewStatus(status), nil
+}

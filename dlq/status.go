@@ -1,0 +1,58 @@
+package dlq
+
+import (
+	"context"
+
+	"github.com/coppicehq/coppice/internal/store/summary"
+)
+
+// Status summarizes what needs an operator's attention; its NeedsAttention method reports whether anything does. Fields:
+//
+//   - At (time.Time): when it was read, by the database clock.
+//   - DeadLetters (int64): their exact number.
+//   - DeathsPerMinute ([StatusCount]): the dead letters that died in the last minute.
+//   - Causes ([]Cause): the 15 largest causes, as from [Letters.Causes].
+//   - MoreCauses (bool): whether there are others.
+//   - StalledTrees ([StatusCount]): the trees in which a finalizer waits for a dead child.
+//   - StalledFor (time.Duration): the longest time that one of them has waited.
+//   - Orphans, OrphanTrees ([StatusCount]): the dead letters whose parent has ended, with their dead descendants, and
+//     their trees.
+//   - HeldTrees ([StatusCount]): the live trees whose root is held.
+//   - IncompleteTrees ([StatusCount]): the trees whose root completed in the last 24 hours although some of its own
+//     children are dead, or were deleted or detached.
+//   - IncompleteRoots ([]tree.ID): the newest ten of those.
+//   - PausedQueues ([]string): their names, in ascending order.
+//   - Workers ([StatusWorkers]): the registered workers.
+//   - Bulks ([]Bulk): up to ten bulk operations that are unfinished, or stopped themselves in the last 24 hours.
+type Status = summary.Status
+
+// StatusCount is a count that examines a limited number of rows, newest first. Fields:
+//
+//   - N (int64): the number found.
+//   - AtLeast (bool): whether there were more rows than it examined, so that the true number may be higher.
+type StatusCount = summary.Count
+
+// StatusWorkers counts workers by the state of their leases. Fields:
+//
+//   - Live (int): workers that claim jobs.
+//   - Stopping (int): workers that are shutting down.
+//   - Expired (int): workers that have stopped sending heartbeats, and that no reaper has removed yet.
+type StatusWorkers = summary.Workers
+
+// StatusFilter selects what a [Status] covers. The zero value selects everything.
+type StatusFilter struct {
+	// Queues limits it to the dead letters, roots and workers of these queues, and omits bulk operations. Nil matches
+	// any queue, and an empty non-nil list matches none.
+	Queues []string
+}
+
+// Status returns the summary that "coppice status" prints. It takes no locks, and its parts are read one after another,
+// so they can differ slightly while jobs run.
+//
+// Its cost is bounded: each [StatusCount] examines 10,000 deaths, stalled finalizers, live trees or finished trees.
+// Orphans are looked for among 100,000 dead letters or the dead children of 10,000 parents, and counted up to 10,000.
+//
+// Errors: [ErrBadFilter].
+func (l *Letters) Status(ctx context.Context, f StatusFilter) (*Status, error) {
+	return summary.Read(ctx, l.db, f.Queues, summary.MaxRows)
+}

@@ -1,0 +1,61 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/incident"
+	"github.com/coppicehq/coppice/internal/view"
+)
+
+// addIncident runs an outage in the fixture's database.
+func (f *fixture) addIncident(size incident.Size) *incident.Incident {
+	f.t.Helper()
+	in, err := incident.Create(f.t.Context(), f.Pool, incident.Config{Schema: f.Schema, Size: size, Seed: 1})
+	require.NoError(f.t, err)
+	return in
+}
+
+func TestStatusAndDoctorSummarizeAnIncident(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	require.Equal(t, "nothing needs attention\ndead letters  none\nworkers       none; no job can run\n", f.run("status", "--exit-code").ok())
+	require.NotContains(t, f.run("doctor").ok(), "attention")
+
+	in := f.addIncident(incident.Small())
+	f.run("queue", "pause", "mail").ok()
+	out := f.run("status").ok()
+	for _, line := range []string{
+		`dead letters +123; \d+ in the last minute +coppice dlq retry --dry-run --all`,
+		`stalled trees +12; the oldest for \S+ +coppice tree list --stalled`,
+		`orphans +9 in 2 trees +coppice dlq list --orphans`,
+		`held trees +2 +coppice tree list --held`,
+		`incomplete trees +2 completed without some children +coppice tree show ` + in.Roots[incident.KindDigest][1].String(),
+		`paused queues +mail +coppice queue resume mail`,
+		` +4  legacy.import in 1 tree +coppice dlq retry --dry-run --cause \w+\n +parse /imports/catalog-\d+.dat: unsupported format version 2`,
+	} {
+		require.Regexp(t, `(?m)^`+line+`$`, out)
+	}
+	require.Equal(t, exitFailed, f.run("status", "--exit-code").code)
+	require.Contains(t, f.run("status", "--queue", "mail", "--schema", "coppice").ok(), "dlq retry --dry-run --queue mail --schema coppice\n")
+	require.Contains(t, f.run("status", "--queue", "mial").err, `"mail"`)
+
+	doctor := f.run("doctor").ok()
+	require.Regexp(t, `^database: .*\nneeds attention: 123 dead letters, 12 stalled trees, 9 orphans, 2 held trees, 1 paused queue\nhealthy: `,
+		doctor)
+	require.Contains(t, doctor, "coppice dlq list --orphans")
+	diagnosis, status := readJSON[view.Diagnosis](f.run("doctor", "--json")), readJSON[view.Status](f.run("status", "--json"))
+	require.True(t, diagnosis.Healthy)
+	require.Equal(t, status.Causes, diagnosis.Status.Causes)
+
+	f.run("queue", "hide", "media").ok()
+	require.NotContains(t, f.run("status").ok()+f.run("doctor", "--json").ok(), "/imports/")
+
+	for _, line := range lines(out) {
+		if _, command, ok := strings.Cut(line, "  coppice "); ok && !strings.Contains(command, "--held") {
+			f.run(strings.Fields(command)...).ok()
+		}
+	}
+}

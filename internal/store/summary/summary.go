@@ -1,0 +1,165 @@
+package summary
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Limits of a [Status].
+const (
+	MaxRows   = 10_000 // that a count examines
+	MaxCauses = 15
+	MaxBulks  = 10
+)
+
+// Count is a number that is exact, or a lower bound if counting stopped at its limit.
+type Count struct {
+	N       int64
+	AtLeast bool
+}
+
+// Workers counts the registered workers by the state of their leases.
+type Workers struct{ Live, Stopping, Expired int }
+
+// Status is what needs an operator's attention. For the fields, see dlq.Status.
+type Status struct {
+	At time.Time
+
+	DeadLetters     int64
+	DeathsPerMinute Count
+	Causes          []deadletter.DeadCause
+	MoreCauses      bool
+
+	StalledTrees    Count
+	StalledFor      time.Duration
+	Orphans         Count
+	OrphanTrees     Count
+	HeldTrees       Count
+	IncompleteTrees Count
+	IncompleteRoots []tree.ID
+
+	PausedQueues []string
+	Workers      Workers
+	Bulks        []deadletter.Bulk
+}
+
+// NeedsAttention reports whether there are dead letters, held trees, paused queues, expired workers or unfinished bulk
+// operations. Stalled trees and orphans imply dead letters, unless those are in other queues.
+func (s *Status) NeedsAttention() bool {
+	for _, b := range s.Bulks {
+		if !b.State.Ended() {
+			return true
+		}
+	}
+	return s.DeadLetters > 0 || s.StalledTrees.N > 0 || s.HeldTrees.N > 0 || len(s.PausedQueues) > 0 || s.Workers.Expired > 0
+}
+
+// inQueues is true if a row's queue is among $1, where NULL means all queues. The statements apply it after their
+// limit of $2 rows, so that a rare queue does not lengthen a scan.
+const inQueues = `($1::text[] IS NULL OR queue = ANY ($1::text[]))`
+
+const (
+	// deathsSQL reads the newest entries of dead_jobs_failed. Without ROWS, the window would read all that died at once.
+	deathsSQL = `SELECT count(*) FILTER (WHERE n <= $2::integer AND ` + inQueues + `), count(*) > $2::integer FROM (
+		SELECT queue, row_number() OVER (ORDER BY failed_at DESC ROWS UNBOUNDED PRECEDING) AS n FROM {s}.dead_jobs
+		WHERE failed_at >= now() - interval '1 minute' ORDER BY failed_at DESC LIMIT $2::integer + 1) d`
+
+	// heldSQL reads the newest live roots, using jobs_roots.
+	heldSQL = `SELECT count(*) FILTER (WHERE held AND n <= $2::integer AND ` + inQueues + `), count(*) > $2::integer FROM (
+		SELECT queue, held, row_number() OVER (ORDER BY id DESC) AS n FROM {s}.jobs
+		WHERE parent_id IS NULL AND round > 0 ORDER BY id DESC LIMIT $2::integer + 1) r`
+
+	// incompleteSQL reads the newest finished roots, using each partition's history_roots. Older ones are assumed to have
+	// finished more than a day ago if the last of these did.
+	incompleteSQL = `SELECT count(*) FILTER (WHERE wanted), coalesce(bool_or(recent AND n > $2::integer), false),
+		coalesce((array_agg(id ORDER BY id DESC) FILTER (WHERE wanted))[1:10], '{}')
+	FROM (SELECT *, recent AND incomplete AND n <= $2::integer AND ` + inQueues + ` AS wanted FROM (
+		SELECT id, queue, finished_at >= now() - interval '24 hours' AS recent, state = 'completed' AND dead + removed > 0 AS incomplete,
+			row_number() OVER (ORDER BY id DESC) AS n
+		FROM {s}.history WHERE parent_id IS NULL AND round > 0 ORDER BY id DESC LIMIT $2::integer + 1) h) r`
+
+	// workersSQL scans the small tables workers and queues.
+	workersSQL = `SELECT now(), count(*) FILTER (WHERE expires_at > now() AND NOT stopping),
+		count(*) FILTER (WHERE expires_at > now() AND stopping), count(*) FILTER (WHERE expires_at <= now()),
+		ARRAY(SELECT queue FROM (SELECT name AS queue FROM {s}.queues WHERE paused_at IS NOT NULL) q WHERE ` + inQueues + ` ORDER BY 1)
+	FROM {s}.workers WHERE $1::text[] IS NULL OR queues && $1::text[]`
+
+	// bulksSQL selects from the running operations (bulks_open) and the newest ones (bulks_pkey). Unfinished ones come first.
+	bulksSQL = `SELECT id FROM (
+		(SELECT id, state, finished_at FROM {s}.bulks WHERE state IN ('running', 'canary') ORDER BY id DESC LIMIT $1::integer)
+		UNION (SELECT id, state, finished_at FROM {s}.bulks ORDER BY id DESC LIMIT $1::integer)) b
+	WHERE finished_at IS NULL OR state = 'stopped' AND finished_at >= now() - interval '24 hours'
+	ORDER BY finished_at IS NOT NULL, id DESC LIMIT $2::integer`
+)
+
+// stalledSQL reads the last entries of jobs_stalled and, if there are queues, their roots by jobs_pkey.
+var stalledSQL = `SELECT count(DISTINCT root_id) FILTER (WHERE wanted), count(*) > $2::integer,
+	coalesce(` + pgdb.Nanos("now() - min(stalled_at) FILTER (WHERE wanted)") + `, 0)
+FROM (SELECT *, n <= $2::integer AND ($1::text[] IS NULL OR (SELECT ` + inQueues + ` FROM {s}.jobs WHERE id = f.root_id)) AS wanted FROM (
+	SELECT root_id, stalled_at, row_number() OVER (ORDER BY root_id DESC ROWS UNBOUNDED PRECEDING) AS n FROM {s}.jobs
+	WHERE ` + jobsql.Stalled + ` ORDER BY root_id DESC LIMIT $2::integer + 1) f) s`
+
+// Read returns the status of some queues. Nil means all, and only then are bulk operations listed. Each count examines
+// at most limit rows, which is [MaxRows] except in tests.
+func Read(ctx context.Context, db *pgdb.DB, queues []string, limit int) (*Status, error) {
+	s := &Status{}
+	for _, read := range []func(context.Context, *pgdb.DB, []string, int) error{s.readCauses, s.readCounts, s.readOrphans, s.readBulks} {
+		if err := read(ctx, db, queues, limit); err != nil {
+			return nil, fmt.Errorf("read the status: %w", err)
+		}
+	}
+	return s, nil
+}
+
+func (s *Status) readCauses(ctx context.Context, db *pgdb.DB, queues []string, _ int) error {
+	list, err := deadletter.DeadCauses(ctx, db, deadletter.DeadFilter{Queues: queues}, MaxCauses)
+	if err != nil {
+		return err
+	}
+	s.DeadLetters, s.Causes, s.MoreCauses = list.Total, list.Causes, list.More || list.Other > 0
+	return nil
+}
+
+func (s *Status) readCounts(ctx context.Context, db *pgdb.DB, queues []string, limit int) error {
+	count := func(text string, c *Count, more ...any) pgdb.Step {
+		return pgdb.Step{SQL: db.SQL(text), Args: []any{queues, int32(limit)}, Rows: pgdb.ScanRow(append([]any{&c.N, &c.AtLeast}, more...)...)}
+	}
+	return db.Batch(ctx, pgdb.TxOptions{Snapshot: true},
+		count(deathsSQL, &s.DeathsPerMinute),
+		count(stalledSQL, &s.StalledTrees, (*int64)(&s.StalledFor)),
+		count(heldSQL, &s.HeldTrees),
+		count(incompleteSQL, &s.IncompleteTrees, &s.IncompleteRoots),
+		pgdb.Step{
+			SQL: db.SQL(workersSQL), Args: []any{queues},
+			Rows: pgdb.ScanRow(&s.At, &s.Workers.Live, &s.Workers.Stopping, &s.Workers.Expired, &s.PausedQueues),
+		},
+	)
+}
+
+func (s *Status) readBulks(ctx context.Context, db *pgdb.DB, queues []string, _ int) error {
+	if queues != nil {
+		return nil
+	}
+	ids, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowTo[deadletter.BulkID], bulksSQL, int32(jobsql.MaxPage), int32(MaxBulks))
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		found, err := deadletter.Bulks(ctx, db, id+1, 1)
+		if err != nil {
+			return err
+		}
+		if len(found) == 1 && found[0].ID == id { // otherwise it has been purged since
+			s.Bulks = append(s.Bulks, found[0])
+		}
+	}
+	return nil
+}
