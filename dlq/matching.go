@@ -65,7 +65,7 @@ func (l *Letters) RetryMatching(ctx context.Context, by By, o Options, f Filter,
 		l.wake(ctx, batch.Woken)
 		bounded.Follow(batch)
 		batch.Refused = deadletter.PermanentRefusals(batch.Refused)
-		if batch.Trees > 0 && err == nil {
+		if batch.Trees+batch.Skipped > 0 && err == nil {
 			total.Refused, err = deadletter.RecheckRefusals(ctx, l.db, *bounded, total.Refused)
 		}
 		batch.Roots = nil // there could be millions
@@ -116,11 +116,11 @@ func (l *Letters) KeepMatching(ctx context.Context, by By, keep bool, f Filter, 
 	return changed, errors.Join(err, locked)
 }
 
-// PlanEntries is the maximum number of entries that [Letters.PlanMatching] examines.
+// PlanEntries is the maximum number of refusals and roots that a [Plan] lists.
 const PlanEntries = MaxEntries
 
-// PlanMatching reports what retrying the oldest [PlanEntries] matches of f would do, and the total number of
-// matches, from one snapshot. It writes nothing. An empty filter is rejected with [ErrAll].
+// PlanMatching reports what retrying all matches of f would do, and their number, from one snapshot. It writes nothing,
+// and takes time in proportion to the number of matches. An empty filter is rejected with [ErrAll].
 func (l *Letters) PlanMatching(ctx context.Context, o Options, f Filter) (plan *Plan, matched int64, err error) {
 	return deadletter.PlanMatching(ctx, l.db, f, o)
 }

@@ -167,7 +167,7 @@ func TestPlanMatchingAndDeleteMatchingHandleMoreThanPlanEntries(t *testing.T) {
 	plan, matched, err := f.PlanMatching(t.Context(), dlq.Options{}, dlq.Filter{Queue: "q"})
 	require.NoError(t, err)
 	require.EqualValues(t, dlq.PlanEntries+1, matched)
-	require.Equal(t, dlq.PlanEntries, plan.Entries)
+	require.Equal(t, dlq.PlanEntries+1, plan.Entries)
 	require.Zero(t, plan.InFlight)
 	f.exec(`UPDATE coppice.dead_jobs SET effect = 'charge card' WHERE id = 1`) // the youngest
 	plan, _, err = f.PlanMatching(t.Context(), dlq.Options{}, dlq.Filter{Queue: "q"})

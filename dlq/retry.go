@@ -54,7 +54,7 @@ type Retried = deadletter.Restored
 //
 //   - Restored (embedded [Retried]): what the retry would return, with at most [PlanEntries] refusals and roots.
 //   - RefusedBy (map[RefusedBecause]int): all refusals, counted by reason.
-//   - Sample ([]tree.ID): the lowest ids among the dead letters that would be restored.
+//   - Sample ([]tree.ID): up to 10 of the dead letters that would be restored, by ascending id.
 //   - HeldKeys ([]HeldKey): up to 100 dedup keys that would be dropped and that newer live jobs hold, so both would run.
 //   - KeysHeld (int): the total number of such keys.
 //   - CompletedKeys ([]HeldKey): up to 100 other dedup keys with which a job has completed since the dead letter died,

@@ -48,8 +48,7 @@ func migrator(t *testing.T, pool *pgxpool.Pool, schema string) *migrations.Migra
 // exec runs sql, which must succeed.
 func exec(t *testing.T, pool *pgxpool.Pool, sql string) {
 	t.Helper()
-	_, err := pool.Exec(t.Context(), sql)
-	require.NoError(t, err, sql)
+	require.NoError(t, testdb.ExecScript(t.Context(), pool, sql), sql)
 }
 
 // tables returns the names of the tables in schema except the version table.

@@ -205,7 +205,7 @@ func (s *Store) jobAncestry(ctx context.Context, id tree.ID) (root int64, ancest
 func AuditActions() []string {
 	return []string{
 		"cancel", "deadline", "never_sealed", "hold", "release", "run_now", "priority", "rescue", "seal",
-		"dead_letter", "restore", "drop_keys", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
+		"dead_letter", "restore", "drop_keys", "skip_superseded", "reopen", "detach", "edit", "keep", "unkeep", "delete", "purge",
 		"bulk_start", "bulk_canary_passed", "bulk_pause", "bulk_resume", "bulk_cancel", "bulk_stop", "bulk_done",
 		"queue_pause", "queue_resume", "queue_limit", "queue_hide", "queue_unhide",
 		"dead_retention", "dead_floor", "history_retention",

@@ -646,7 +646,7 @@ func (s *Store) PlanRestore(ctx context.Context, ids []tree.ID, o RestoreOptions
 	return deadletter.PlanRestore(ctx, s.db, ids, o)
 }
 
-// PlanMatching plans a restore of the oldest [MaxRestoreEntries] dead letters that match f, and counts all matches.
+// PlanMatching plans a restore of all dead letters that match f, and counts them.
 //
 // Deprecated: Use dlq.Letters.PlanMatching.
 func (s *Store) PlanMatching(ctx context.Context, f DeadFilter, o RestoreOptions) (plan *RestorePlan, matched int64, err error) {

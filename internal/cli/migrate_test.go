@@ -67,7 +67,7 @@ func TestMigratePrintWritesAnUpgrade(t *testing.T) {
 	db := testdb.NewWith(t, testdb.Empty{})
 	s := newConsole(t).on(db)
 	s.run("migrate", "up", "--to", "1").ok()
-	_, err := db.Pool.Exec(t.Context(), s.run("migrate", "print", "--from", "1").ok())
+	err := testdb.ExecScript(t.Context(), db.Pool, s.run("migrate", "print", "--from", "1").ok())
 	require.NoError(t, err)
 	require.Equal(t, migrations.Latest(), readJSON[view.MigrationStatus](s.run("migrate", "status", "--json")).Version)
 	s.run("migrate", "print", "--from", "77").fails(exitUsage, "unknown version 77")

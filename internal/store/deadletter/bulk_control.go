@@ -30,7 +30,7 @@ const (
 			INSERT INTO {s}.audit (action, queue, actor, reason, detail)
 			SELECT 'bulk_start', $5::json ->> 'queue', $3::text, $4::text,
 				(left(json_strip_nulls(json_build_object('bulk', id, 'kind', $1::text, 'matched', $14::bigint,
-				'named', cardinality($6::bigint[]), 'options', $7::json, 'pace', $8::double precision,
+				'named', cardinality($6::bigint[]), 'options', coalesce($7::json -> 'guarded', $7::json), 'pace', $8::double precision,
 				'canary_trees', $9::integer, 'stop_share', $12::double precision))::text, -1)
 					|| coalesce(',"filter":' || $5::text, '') || '}')::json FROM inserted
 		)
@@ -88,7 +88,7 @@ func startBulk(ctx context.Context, db *pgdb.DB, tx pgx.Tx, p BulkSpec, by jobsq
 			return 0, err
 		}
 	}
-	options, err := json.Marshal(p.Options)
+	options, err := encodeBulkOptions(p.Options)
 	if err != nil {
 		return 0, err
 	}
@@ -159,6 +159,7 @@ func CancelBulk(ctx context.Context, db *pgdb.DB, id BulkID, by jobsql.By) (bool
 		return false, fmt.Errorf("bulk_cancel %d: %w", id, err)
 	}
 	return setBulkState(ctx, db, id, by, "bulk_cancel", `state = 'cancelled', finished_at = clock_timestamp(), filter = `+unguardedFilter+`,
+		options = `+unguardedOptions+`,
 		sums = (SELECT coalesce(json_object_agg(key, value), '{}') FROM json_each(sums) WHERE $5::text::jsonb ? key)`,
 		`finished_at IS NULL`, string(keep))
 }

@@ -159,11 +159,15 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 	if err != nil {
 		return 0, err
 	}
+	hold, err := describeCanaryHold(ctx, db, pgdb.PgxTx(tx), b)
+	if err != nil {
+		return 0, err
+	}
 	b.carried.CanarySucceeded, b.carried.CanaryFailed = succeeded, failed
 	need := int(math.Ceil(b.Canary.Share*float64(len(trees)) - 1e-9))
 	switch {
 	case len(succeeded) >= need:
-		b.State, b.CanaryPassed = BulkRunning, true
+		b.State, b.CanaryPassed, b.Why = BulkRunning, true, ""
 		b.carried.CanarySucceeded, b.carried.CanaryFailed, b.carried.CanaryAncestors = nil, nil, nil
 		return 0, nil
 	case len(failed) > len(trees)-need:
@@ -172,7 +176,11 @@ func evaluateCanary(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow) (ti
 	case remaining <= 0:
 		b.Why = fmt.Sprintf("canary timed out after %v: %d of %d trees succeeded (%d required); %d unfinished, including %d",
 			b.Canary.Within, len(succeeded), len(trees), need, len(trees)-len(succeeded)-len(failed), oneLive)
+		if hold != "" {
+			b.Why += "; " + hold
+		}
 	default:
+		b.Why = hold
 		return min(remaining, bulkCanaryWait), nil
 	}
 	b.State = BulkStopped

@@ -105,7 +105,7 @@ func scanBulk(row pgx.CollectableRow) (*bulkRow, error) {
 	}
 	if b.Kind == BulkRetry || b.Kind == BulkDelete {
 		b.Filter, err = decodeBulkFilter(filter)
-		err = cmp.Or(err, decodeJSON(options, &b.Options))
+		err = cmp.Or(err, decodeBulkOptions(options, &b.Options))
 	} else { // its filter was applied at the start, so an unknown field does no harm
 		b.Live = &JobBulk{}
 		err = cmp.Or(decodeJSON(options, b.Live), decodeJSON(filter, &b.Live.Filter))
@@ -209,6 +209,7 @@ const saveBulkSQL = `WITH saved AS (
 			canary_at = $8::timestamptz, canary = $9::bigint[], canary_passed = $10::boolean, chunk = $11::integer, done = $12::bigint,
 			entries = $13::bigint, trees = $14::bigint, jobs = $15::bigint, resumed = $16::bigint, refused = $17::bigint, failed = $18::bigint,
 			refused_by = $19::json, refusals = $20::json, failures = $21::json, sums = $23::json,
+			options = CASE WHEN $2::text IN ('stopped', 'done') THEN ` + unguardedOptions + ` ELSE options END,
 			filter = CASE WHEN $2::text IN ('stopped', 'done') THEN ` + unguardedFilter + ` ELSE filter END
 		WHERE b.id = $1::bigint RETURNING finished_at, filter ->> 'queue' AS queue
 	), audited AS (

@@ -128,9 +128,9 @@ func stepLocked(ctx context.Context, db *pgdb.DB, tx pgx.Tx, b *bulkRow, out *Bu
 		return true, err
 	}
 	if b.State == BulkCanary && b.canaryAt != nil {
-		known := len(b.carried.CanarySucceeded) + len(b.carried.CanaryFailed)
+		known, why := len(b.carried.CanarySucceeded)+len(b.carried.CanaryFailed), b.Why
 		if out.Wait, err = evaluateCanary(ctx, db, tx, b); err != nil || out.Wait > 0 || b.State.Ended() {
-			return changed || out.Wait == 0 || known != len(b.carried.CanarySucceeded)+len(b.carried.CanaryFailed), err
+			return changed || out.Wait == 0 || b.Why != why || known != len(b.carried.CanarySucceeded)+len(b.carried.CanaryFailed), err
 		}
 	}
 	want := pgdb.StateOf[batchSizes](db).bulk.Limit(b.refill())

@@ -13,10 +13,11 @@
 //   - restore_join.go adds entries of later batches that must be restored with these.
 //   - restore_readset.go finds the parents to lock, locks them and reads them again.
 //   - restore_decide.go and restore_interrupted.go accept or refuse each entry.
+//   - restore_superseded.go cancels superseded dead letters, and restore_release.go lifts holds.
 //   - restore_orphans.go detaches orphans or reopens their ancestors.
 //   - restore_move.go moves the rows to jobs. restore_singles.go is its fast path for trees of one job.
 //
-// restore_plan.go makes the same decisions without locks or writes.
+// plan_select.go reads a selection in batches, and plan_batch.go makes the same decisions without locks or writes.
 //
 // # Bulk operations
 //

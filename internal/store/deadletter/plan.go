@@ -18,7 +18,7 @@ const (
 // differ.
 type RestorePlan struct {
 	Restored
-	// Sample lists the lowest ids among the dead letters that would be restored.
+	// Sample lists up to 10 of the dead letters that would be restored, by ascending id.
 	Sample []tree.ID `json:"sample"`
 	// HeldKeys lists up to 100 dedup keys that would be dropped and that newer live jobs hold, so both jobs would run.
 	// KeysHeld is their total number.

@@ -137,9 +137,10 @@ func (r *Restored) Add(more *Restored) {
 
 // Restore makes dead letters live again, together with the other restorable dead letters of their trees: the dead root,
 // and every dead letter whose ancestors are live or also restored (docs/internals-dlq.md, Restore). Jobs keep their
-// definition and start afresh. Attempts, errors, age and holds are cleared, the jobs are due immediately, and dedup
-// keys are dropped, because newer jobs may hold them. A finalizer that regains pending children waits for them, even if
-// it was ready or running. A running finalizer loses its claim without consuming an attempt.
+// definition and start afresh. Attempts, errors and age are cleared, the jobs are due immediately, and dedup keys are
+// dropped, because newer jobs may hold them. Jobs restored into a held branch are held. A finalizer that regains pending
+// children waits for them, even if it was ready or running. A running finalizer loses its claim without consuming an
+// attempt.
 //
 // Entries that cannot be restored are refused with a reason and do not affect the others. Repeated entries, and entries
 // restored along with another, count once. Each tree is restored atomically; small trees share a transaction. A tree
@@ -302,7 +303,7 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		}
 		roots = e.roots
 	}
-	if e.allSingle(roots) && !o.Only && o.Spread == 0 && o.edit == nil {
+	if e.allSingle(roots) && !o.Only && !o.SkipSuperseded && o.Spread == 0 && o.edit == nil {
 		return restoreSingles(ctx, db, tx, e, roots, o, by, &Restored{Refused: overLimit})
 	}
 	if err := decideEntries(ctx, db, tx, rs, e, roots, o); err != nil {
@@ -314,8 +315,14 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	}
 	out := &Restored{Refused: slices.Concat(overLimit, rs.refused, vanished)}
 	out.Refused = slices.DeleteFunc(out.Refused, func(r Refusal) bool { return added[int64(r.ID)] })
-	if len(rs.chosen) == 0 {
-		return out, nil
+	if err := release(ctx, db, tx, rs, by, out); err != nil {
+		return nil, err
+	}
+	if err := cancelSkipped(ctx, db, tx, rs, o, by, out); err != nil || len(rs.chosen) == 0 {
+		return out, err
+	}
+	if out.Skipped > 0 {
+		e.roots, e.byTree = e.filter(roots, func(id int64) bool { return !rs.skip.has(id) })
 	}
 	if err := detach(ctx, db, tx, rs, by, out); err != nil {
 		return nil, err
@@ -326,7 +333,7 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	if err := moveToJobs(ctx, db, tx, rs, e, o, by, out); err != nil {
 		return nil, err
 	}
-	if o.edit != nil {
+	if o.edit != nil && len(e.roots) > 0 { // unless the entry was skipped
 		entries, _ := e.entriesOf(roots)
 		if err := applyEdit(ctx, db, tx, editRestoredSQL, tree.ID(entries[0]), *o.edit, by); err != nil {
 			return nil, err
@@ -337,11 +344,12 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 
 // checkRequest validates the actor and the number of named entries.
 func checkRequest(ids []tree.ID, by jobsql.By) error {
-	if err := by.Check(); err != nil {
-		return err
-	}
-	if len(ids) > MaxRestoreEntries {
-		return fmt.Errorf("coppice: %d entries; at most %d at a time", len(ids), MaxRestoreEntries)
+	return cmp.Or(by.Check(), checkEntryCount(len(ids)))
+}
+
+func checkEntryCount(n int) error {
+	if n > MaxRestoreEntries {
+		return fmt.Errorf("coppice: %d entries; at most %d at a time", n, MaxRestoreEntries)
 	}
 	return nil
 }

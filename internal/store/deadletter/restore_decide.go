@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -12,6 +13,18 @@ import (
 type onlyPaths struct {
 	whole    map[int64]bool // entries, restored with all their dead descendants
 	regained map[int64]int  // number of children regained by each dead, live or reopened ancestor
+}
+
+// decideEntries makes all decisions of a restore, and records them in the read set.
+func decideEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64, o RestoreOptions) error {
+	decide := decideRestorable
+	if o.SkipSuperseded {
+		decide = decideSkipping
+	}
+	if err := decide(ctx, db, tx, rs, e, roots, o); err != nil || !o.Release {
+		return err
+	}
+	return decideRelease(ctx, db, tx, rs)
 }
 
 // decide determines whether and how each entry is restored, based on the locked rows.
@@ -222,9 +235,10 @@ func (rs *readSet) regainingParents() []*liveParent {
 	var out []*liveParent
 	chosen := setOf(rs.chosen)
 	parents := slices.Collect(maps.Values(rs.live))
+	isHeld := rs.inheritedHolds()
 	for id := range rs.reopened {
 		if ended := rs.ended[id]; rs.live[id] == nil {
-			parents = append(parents, &liveParent{id: id, root: ended.root, dead: ended.dead, waiting: true})
+			parents = append(parents, &liveParent{id: id, root: ended.root, dead: ended.dead, waiting: true, held: isHeld(id)})
 		}
 	}
 	for _, p := range parents {

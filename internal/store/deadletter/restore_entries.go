@@ -99,6 +99,13 @@ func loadEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	if err := cmp.Or(o.check(), checkRequest(ids, by)); err != nil {
 		return e, nil, err
 	}
+	return groupEntries(ctx, db, tx, ids, infos, o)
+}
+
+// groupEntries is loadEntries for a request that has been checked.
+func groupEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
+	ids []tree.ID, infos []entryInfo, o RestoreOptions,
+) (e entrySet, refused []Refusal, err error) {
 	e.byTree, e.order, e.info = make(map[int64][]int64, len(ids)), make(map[int64]int, len(ids)), make(map[int64]entryInfo, len(ids))
 	requested := make([]int64, 0, len(ids))
 	for i, id := range ids {

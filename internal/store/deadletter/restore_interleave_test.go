@@ -91,6 +91,9 @@ func newForest(k *storetest.Fixture) *forest {
 	}
 	d.moveToDead("dead", "alone", "stump.mid", "stump")
 	k.Exec(`UPDATE coppice.dead_jobs SET failed_at = now() - interval '1 day'`)
+	k.Exec(`UPDATE coppice.dead_jobs SET dropped_key = 'taken' WHERE queue IN ('waits.dead', 'past.dead', 'stump.mid')`)
+	k.MustInsert(n("newer", tree.Dedup("taken")))
+	k.Exec(`UPDATE coppice.jobs SET held = true, hold_below = true WHERE queue IN ('open', 'open.live')`)
 	k.Exec(`INSERT INTO coppice.queues (name, dead_retention) SELECT queue, interval '1 hour' FROM coppice.dead_jobs
 		ON CONFLICT (name) DO UPDATE SET dead_retention = excluded.dead_retention`)
 	k.Exec(`CREATE SCHEMA kept`)
@@ -156,6 +159,10 @@ func restores() map[string]operation {
 		"detach only past":     restore(store.RestoreOptions{Detach: true, Only: true}, "past.dead", "past.more"),
 		"reopen old":           restore(store.RestoreOptions{Reopen: true}, "old.dead.dead"),
 		"detach old":           restore(store.RestoreOptions{Detach: true}, "old.dead.dead"),
+		"skip":                 restore(store.RestoreOptions{SkipSuperseded: true, Reopen: true}, "past.more"),
+		"skip only":            restore(store.RestoreOptions{SkipSuperseded: true, Only: true}, "waits.dead", "past.dead"),
+		"skip stump":           restore(store.RestoreOptions{SkipSuperseded: true, Only: true}, "stump.mid.dead"),
+		"restore and release":  restore(store.RestoreOptions{Release: true, Only: true}, "open.dead"),
 		"edit and restore": func(ctx context.Context, d *forest, s *store.Store) error {
 			_, err := s.EditAndRestore(ctx, d.id["waits.dead"], store.DeadEdit{Args: json.RawMessage(`{"edited": 2}`)},
 				store.RestoreOptions{}, storetest.Actor())

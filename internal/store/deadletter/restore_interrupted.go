@@ -19,9 +19,9 @@ WHERE b.id NOT IN (SELECT unnest($9::bigint[]))
 	AND (SELECT true FROM unnest($10::bigint[]) AS u(root)
 		WHERE (SELECT true FROM {s}.dead_jobs d WHERE d.root_id = u.root AND d.effect IS NOT NULL LIMIT 1) LIMIT 1)`
 
-// decideEntries determines whether and how each entry is restored. It refuses entries that would repeat a once-only
+// decideRestorable determines whether and how each entry is restored. It refuses entries that would repeat a once-only
 // step of a dead letter that was not requested, since an operator must review that one first.
-func decideEntries(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64, o RestoreOptions) error {
+func decideRestorable(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, rs *readSet, e entrySet, roots []int64, o RestoreOptions) error {
 	if err := rs.decide(e, roots, o); err != nil || len(rs.chosen) == 0 {
 		return err
 	}

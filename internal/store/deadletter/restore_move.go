@@ -119,7 +119,7 @@ SELECT 1, root_id, count(*), count(*) FILTER (WHERE round > 0), count(dropped_ke
 	FROM deleted GROUP BY root_id, queue
 UNION ALL SELECT 2, 0, coalesce(sum(n), 0)::bigint,
 	(SELECT count(*) FROM (SELECT parent_id FROM parents EXCEPT SELECT unnest($20::bigint[])) p), 0, 0, NULL FROM parents
-UNION ALL SELECT 3, 0, count(*), 0, 0, 0, NULL FROM restored WHERE state = 'waiting'
+UNION ALL SELECT 3, 0, count(*) FILTER (WHERE state = 'waiting'), count(*) FILTER (WHERE held), 0, 0, NULL FROM restored
 UNION ALL SELECT DISTINCT 4, 0, 0, 0, 0, 0, queue FROM restored WHERE state <> 'waiting' AND NOT held
 UNION ALL SELECT 5, 0, (SELECT count(*) FROM ordered) - (SELECT count(*) FROM restored)
 	+ (SELECT count(*) FROM (
@@ -198,8 +198,8 @@ func moveToJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		case 2: // the jobs that have parents; the next column counts parents that are not locked
 			children = n
 			changed += finalizers
-		case 3:
-			out.Waiting = n
+		case 3: // the next column counts held jobs
+			out.Waiting, out.Held = n, finalizers
 		case 4:
 			out.Woken = append(out.Woken, *queue)
 		case 5: // rows that changed after they were seen
@@ -223,7 +223,7 @@ func moveToJobs(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 		rs.suspend(p, out)
 	}
 	rs.reportTrees(pgdb.SortedKeys(trees), out)
-	slices.Sort(out.Woken)
+	out.Woken = sortedUnique(out.Woken)
 	if err := auditRestore(ctx, db, tx, rs, trees, by); err != nil {
 		return err
 	}
@@ -289,6 +289,9 @@ func (rs *readSet) inheritedHolds() func(int64) bool {
 			return d.parent, false
 		}
 		live := rs.live[id]
+		if live == nil && rs.reopened[id] {
+			return rs.ended[id].parent, false
+		}
 		return 0, live != nil && live.held
 	})
 }

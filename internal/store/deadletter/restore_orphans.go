@@ -34,9 +34,7 @@ const (
 				UNION ALL
 				SELECT h.id, h.root_id, 'h' FROM {s}.history h WHERE h.root_id = b.root_id AND h.parent_id = b.id) c
 		)`
-	// countDetachedSQL counts the dead letters that each orphan's new tree would contain.
-	countDetachedSQL = `WITH RECURSIVE ` + orphanSubtreesSQL + ` SELECT top, count(*) FROM subtree WHERE place = 'd' GROUP BY top`
-	// detachedIDsSQL lists these dead letters.
+	// detachedIDsSQL lists the dead letters that the orphans' new trees would contain.
 	detachedIDsSQL = `WITH RECURSIVE ` + orphanSubtreesSQL + ` SELECT id FROM subtree WHERE place = 'd'`
 	// detachSQL makes each orphan the root of a new tree containing its descendants in any table. It locks dead letters
 	// by ascending id; live jobs are already locked. It uses the primary keys, dead_jobs_tree, jobs_tree, history_tree,

@@ -16,7 +16,7 @@ type readSet struct {
 	// job is terminating, a dead letter's position in its tree then does not matter, and dead is empty.
 	intact bool
 
-	liveToLock []int64 // jobs that may regain children, and live descendants of orphans to detach; ascending
+	liveToLock []int64 // jobs that may regain children or be released, and live descendants of orphans to detach; ascending
 	deadToLock []int64 // dead parents, ascending
 
 	dead       map[int64]deadNode // the entries and their dead ancestors
@@ -33,6 +33,9 @@ type readSet struct {
 	reopened   map[int64]bool // a subset of ended
 	detached   map[int64]bool // orphans that become roots
 	only       *onlyPaths     // nil: whole trees
+
+	skip                   skipSet // with SkipSuperseded
+	released, releasedTops []int64 // with Release, the live jobs to release and the tops of their branches
 }
 
 // deadNode is a dead letter's position in its tree.
@@ -148,6 +151,13 @@ func loadReadSet(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e entrySet, roots
 	if err != nil {
 		return nil, err
 	}
+	if o.Release {
+		held, _, err := heldBranches(ctx, db, tx, rs.liveToLock)
+		if err != nil {
+			return nil, err
+		}
+		rs.liveToLock = pgdb.Union(rs.liveToLock, held)
+	}
 	return rs, lockAndReread(ctx, db, tx, rs, e, roots, lock)
 }
 
@@ -182,6 +192,13 @@ func findReadSet(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, e entrySet, roots
 			return nil, err
 		}
 		entries = sortedUnique(append(entries, orphans...))
+	}
+	if o.Only && o.SkipSuperseded { // a superseded ancestor is cancelled with all its descendants
+		superseded, err := findSuperseded(ctx, db, tx, &readSet{}, pgdb.SortedKeys(rs.dead))
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, pgdb.SortedKeys(superseded)...)
 	}
 	if o.Only {
 		if err := pgdb.QueryTx(ctx, tx, db.SQL(subtreeParentsSQL), []any{entries}, scanIDs(&lock)); err != nil {

@@ -146,7 +146,7 @@ func lockedTrees(ctx context.Context, db *pgdb.DB, tx pgx.Tx,
 	if err != nil {
 		return nil, err
 	}
-	rows := pgdb.Union(plan.liveToLock, plan.deadToLock)
+	rows := pgdb.Union(pgdb.Union(plan.liveToLock, plan.deadToLock), pgdb.SortedKeys(plan.skip.jobs))
 	if len(plan.chosen) > 0 {
 		moved, err := movedRows(ctx, db, pgdb.PgxTx(tx), plan)
 		if err != nil {

@@ -105,14 +105,6 @@ func TestDeadLetterQueriesReadFewPages(t *testing.T) {
 					require.Len(t, found, 1)
 					return err
 				}},
-				"interrupted steps of all": {statement: "SELECT d.id, d.effect", do: func(s *store.Store) error {
-					_, _, err := s.PlanMatching(ctx, store.DeadFilter{All: true}, store.RestoreOptions{})
-					return err
-				}},
-				"interrupted steps of queue": {statement: "SELECT d.id, d.effect", do: func(s *store.Store) error {
-					_, _, err := s.PlanMatching(ctx, store.DeadFilter{Queue: "crowd"}, store.RestoreOptions{})
-					return err
-				}},
 				"past retention": {do: func(s *store.Store) error { _, err := s.DueDead(ctx); return err }},
 			}
 			for name, f := range map[string]store.DeadFilter{

@@ -141,11 +141,16 @@ func EnsureDefaultPartition(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (missin
 	return true, attachPartition(ctx, db, tx, "history_default", "IF NOT EXISTS {part}", "DEFAULT")
 }
 
+// completedKeysIndex finds the jobs that completed with a dedup key. Each partition has its own, because an index of the
+// whole history cannot be built concurrently.
+const completedKeysIndex = `(dedup_key, finished_at) WHERE dedup_key IS NOT NULL AND state = 'completed'`
+
 // attachPartition creates a table and attaches it to the history with the given bounds. It waits at most two seconds
 // for a table lock, since a queued request for a strong lock blocks all later ones.
 func attachPartition(ctx context.Context, db *pgdb.DB, tx pgx.Tx, name, table, bounds string) error {
 	return execAll(ctx, db, tx, name, `SET LOCAL lock_timeout = '2s'`, setOwnerRoleSQL,
 		`CREATE TABLE `+table+` (LIKE {s}.history INCLUDING DEFAULTS INCLUDING CONSTRAINTS)`,
+		`CREATE INDEX IF NOT EXISTS `+pgx.Identifier{name + "_dedup"}.Sanitize()+` ON {part} `+completedKeysIndex,
 		replicaIdentitySQL, `ALTER TABLE {s}.history ATTACH PARTITION {part} `+bounds)
 }
 

@@ -63,7 +63,7 @@ SELECT 1, root_id, count(*), count(*) FILTER (WHERE round > 0), count(dropped_ke
 	FROM deleted GROUP BY root_id, queue
 UNION ALL SELECT 2, 0, coalesce(sum(n), 0)::bigint,
 	(SELECT count(*) FROM (SELECT parent_id FROM parents EXCEPT SELECT unnest($20::bigint[])) p), 0, 0, NULL FROM parents
-UNION ALL SELECT 3, 0, count(*), 0, 0, 0, NULL FROM restored WHERE state = 'waiting'
+UNION ALL SELECT 3, 0, count(*) FILTER (WHERE state = 'waiting'), count(*) FILTER (WHERE held), 0, 0, NULL FROM restored
 UNION ALL SELECT DISTINCT 4, 0, 0, 0, 0, 0, queue FROM restored WHERE state <> 'waiting' AND NOT held
 UNION ALL SELECT 5, 0, (SELECT count(*) FROM ordered) - (SELECT count(*) FROM restored)
 	+ (SELECT count(*) FROM (

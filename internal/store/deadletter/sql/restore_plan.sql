@@ -20,23 +20,20 @@ WITH RECURSIVE picked AS (
 	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
 	WHERE b.whole AND b.round > 0
 ), planned AS MATERIALIZED (
-	SELECT p.id, p.dropped_key, p.effect,
-		p.round = 0 OR (p.sealed AND (p.pending - m.n) = 0 AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
-			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio)
-			AND p.id NOT IN (SELECT unnest($9::bigint[]))) AS open, h.id AS holder,
+	SELECT p.id, p.root_id, p.dropped_key, p.effect, b.inherited_hold AS held,
+		p.round = 0 OR (p.sealed AND (p.pending - m.n) = coalesce(((SELECT $12::text::jsonb) ->> p.id::text)::integer, 0)
+			AND ((p.dead + m.dead) = 0 OR p.on_dead = 'proceed' OR (p.dead + m.dead) <= p.tolerate_count
+			OR ((p.dead + m.dead)::float8 / greatest((p.pending + p.completed + p.cancelled + p.removed + p.dead), 1))::real <= p.tolerate_ratio) AND p.id NOT IN (SELECT unnest($9::bigint[]))) AS open,
 		CASE WHEN $10::boolean AND (SELECT true FROM "coppice".jobs g
 			WHERE g.group_key = p.group_key AND g.state <> 'waiting' AND CASE WHEN g.state = 'running' THEN 0 ELSE g.id END > p.id LIMIT 1)
 				THEN p.group_key END AS blocked_group
 	FROM subtree b
 	CROSS JOIN LATERAL (SELECT * FROM "coppice".dead_jobs d WHERE d.id = b.id OFFSET 0) p
 	CROSS JOIN LATERAL (SELECT -b.regained AS n, -b.regained AS dead) m
-	LEFT JOIN LATERAL (SELECT j.id FROM "coppice".jobs j WHERE j.dedup_key = p.dropped_key) h ON true
+	WHERE b.id NOT IN (SELECT unnest($11::bigint[]))
 )
-SELECT 1, 0, count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(holder), NULL::text FROM planned
-UNION ALL (SELECT 2, id, 0, 0, 0, 0, NULL FROM planned ORDER BY id LIMIT 10)
-UNION ALL (SELECT 3, id, holder, 0, 0, 0, dropped_key FROM planned WHERE holder IS NOT NULL ORDER BY id LIMIT 100)
-UNION ALL (SELECT 4, id, count(*) OVER (), 0, 0, 0, effect FROM planned
-	WHERE effect IS NOT NULL ORDER BY id LIMIT 10)
-UNION ALL SELECT 5, coalesce(sum(n), 0)::bigint, 0, 0, 0, 0, NULL FROM (
-	SELECT count(*) AS n FROM planned WHERE dropped_key IS NOT NULL GROUP BY dropped_key HAVING count(*) > 1) shared
-UNION ALL SELECT 6, 0, count(DISTINCT blocked_group), 0, 0, 0, NULL FROM planned WHERE open AND blocked_group IS NOT NULL
+SELECT 1, 0, count(*), count(*) FILTER (WHERE NOT open), count(dropped_key), count(effect), '' FROM planned
+UNION ALL (SELECT 2, id, 0, 0, 0, 0, '' FROM planned ORDER BY id LIMIT 10)
+UNION ALL (SELECT 3, id, 0, 0, 0, 0, effect FROM planned WHERE effect IS NOT NULL ORDER BY id LIMIT 10)
+UNION ALL SELECT 4, root_id, count(*), 0, 0, 0, '' FROM planned WHERE held GROUP BY root_id
+UNION ALL SELECT DISTINCT 5, 0, 0, 0, 0, 0, blocked_group FROM planned WHERE open AND blocked_group IS NOT NULL

@@ -1,0 +1,44 @@
+WITH RECURSIVE picked AS (
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, s.whole,
+		CASE WHEN s.whole THEN d.dead ELSE s.regained END AS regained, s.inherited_hold
+	FROM (SELECT unnest($1::bigint[]), unnest($2::boolean[]), unnest($3::integer[]),
+		unnest($4::boolean[])) AS s(id, whole, regained, inherited_hold)
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs d WHERE d.id = s.id OFFSET 0) d
+	UNION ALL
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, true, d.dead, l.inherited_hold
+	FROM unnest($5::bigint[], $6::bigint[], $7::boolean[]) AS l(id, root, inherited_hold)
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs d WHERE d.root_id = l.root AND d.parent_id = l.id OFFSET 0) d
+	UNION ALL
+	SELECT d.tid, d.id, d.root_id, d.parent_id, d.round, false, d.dead, false
+	FROM unnest($8::bigint[]) AS t(root)
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs d WHERE d.root_id = t.root OFFSET 0) d
+), subtree AS (
+	SELECT * FROM picked
+	UNION ALL
+	SELECT c.tid, c.id, c.root_id, c.parent_id, c.round, true, c.dead, b.inherited_hold
+	FROM subtree b
+	CROSS JOIN LATERAL (SELECT ctid AS tid, id, root_id, parent_id, round, dead FROM "coppice".dead_jobs c WHERE c.root_id = b.root_id AND c.parent_id = b.id OFFSET 0) c
+	WHERE b.whole AND b.round > 0
+), keyed AS MATERIALIZED (
+	SELECT d.id, d.dropped_key AS key, d.failed_at FROM (SELECT id FROM subtree UNION ALL SELECT unnest($9::bigint[])) b
+	CROSS JOIN LATERAL (SELECT * FROM "coppice".dead_jobs d WHERE d.id = b.id OFFSET 0) d WHERE d.dropped_key IS NOT NULL
+), completed AS (
+	SELECT DISTINCT ON (h.dedup_key) h.dedup_key AS key, h.id, h.finished_at FROM "coppice".history h
+	WHERE EXISTS (SELECT FROM keyed) AND h.state = 'completed' AND h.finished_at >= (SELECT min(failed_at) FROM keyed)
+		AND h.dedup_key IS NOT NULL AND (h.dedup_key IN (SELECT key FROM keyed)) IS TRUE AND h.dedup_key = ANY (ARRAY(SELECT key FROM keyed))
+	ORDER BY h.dedup_key, h.finished_at DESC
+), merged AS (
+	SELECT id, key, failed_at, CASE WHEN max(finished_at) OVER w >= failed_at THEN max(completed_id) OVER w END AS completed_id
+	FROM (SELECT id, key, failed_at, NULL::bigint AS completed_id, NULL::timestamptz AS finished_at FROM keyed
+		UNION ALL SELECT NULL, key, NULL, id, finished_at FROM completed) u WINDOW w AS (PARTITION BY key)
+)
+SELECT k.id, k.key, coalesce(j.id, 0), j.closing IS NOT NULL, coalesce(k.completed_id, 0), coalesce(later.id, 0), earlier.id IS NOT NULL
+FROM (SELECT * FROM merged WHERE id IS NOT NULL OFFSET 0) k
+LEFT JOIN LATERAL (SELECT id, closing FROM "coppice".jobs j WHERE j.dedup_key = k.key OFFSET 0) j ON true
+LEFT JOIN LATERAL (SELECT id, dropped_key FROM "coppice".dead_jobs d
+	WHERE d.dropped_key IS NOT NULL AND (d.dropped_key, d.failed_at, d.id) > (k.key, k.failed_at, k.id)
+	ORDER BY d.dropped_key, d.failed_at, d.id LIMIT 1) later ON later.dropped_key = k.key
+LEFT JOIN LATERAL (SELECT id, dropped_key FROM "coppice".dead_jobs d
+	WHERE d.dropped_key IS NOT NULL AND (d.dropped_key, d.failed_at, d.id) < (k.key, k.failed_at, k.id)
+	ORDER BY d.dropped_key DESC, d.failed_at DESC, d.id DESC LIMIT 1) earlier ON earlier.dropped_key = k.key
+WHERE coalesce(j.id, k.completed_id, later.id, earlier.id) IS NOT NULL
