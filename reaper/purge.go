@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/idempotency"
 	"github.com/coppicehq/coppice/internal/store/notify"
 	"github.com/coppicehq/coppice/internal/store/retention"
 )
@@ -67,7 +68,7 @@ func (r *Reaper) purgeQueue(ctx context.Context, queue string, drain *DrainOptio
 	return lastErr
 }
 
-// history removes expired history rows, audit rows, and errors of jobs that no longer exist.
+// history removes expired history rows, audit rows and idempotency keys, and errors of jobs that no longer exist.
 func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, error) {
 	var rows int64
 	var errs []error
@@ -75,7 +76,9 @@ func (r *Reaper) history(ctx context.Context, drain *DrainOptions) (result, erro
 		r.resetErrorsCursor()
 		errs = append(errs, retention.RescanHistory(ctx, r.db))
 	}
-	for _, part := range []func(context.Context) (removed int64, more bool, err error){r.purgeFinished, r.purgeErrors, r.purgeAudit} {
+	for _, part := range []func(context.Context) (removed int64, more bool, err error){
+		r.purgeFinished, r.purgeErrors, r.purgeAudit, r.purgeIdempotencyKeys,
+	} {
 		for more := true; more; {
 			removed, remaining, err := part(ctx)
 			rows += removed
@@ -140,4 +143,8 @@ func (r *Reaper) purgeAudit(ctx context.Context) (removed int64, more bool, err 
 		}
 	}
 	return removed, true, nil
+}
+
+func (r *Reaper) purgeIdempotencyKeys(ctx context.Context) (removed int64, more bool, err error) {
+	return idempotency.Purge(ctx, r.db)
 }

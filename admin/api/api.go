@@ -51,6 +51,7 @@ type server struct {
 	mux    *http.ServeMux
 	huma   huma.API
 	bulks  bulkRunner
+	events eventSource
 
 	failures failureLimiter
 	recheck  time.Duration // recheckInterval, except in tests

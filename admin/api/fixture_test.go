@@ -32,6 +32,7 @@ type fixture struct {
 	*storetest.Fixture
 	t        *testing.T
 	server   *httptest.Server
+	handler  http.Handler
 	identity *api.Identity // nil: no credentials
 }
 
@@ -57,7 +58,7 @@ func serveFixture(t *testing.T, k *storetest.Fixture, configure ...func(*api.Con
 	require.NoError(t, err)
 	server := httptest.NewServer(http.StripPrefix(prefix, handler))
 	t.Cleanup(server.Close)
-	return &fixture{Fixture: k, t: t, server: server, identity: &api.Identity{Actor: "ann", Role: api.RoleAdmin}}
+	return &fixture{Fixture: k, t: t, server: server, handler: handler, identity: &api.Identity{Actor: "ann", Role: api.RoleAdmin}}
 }
 
 // as returns a client with another role, limited to the queues if any are given.

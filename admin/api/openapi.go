@@ -10,6 +10,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/coppicehq/coppice/internal/treedoc"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -48,6 +49,8 @@ func schemaNamer() func(reflect.Type, string) string {
 		switch {
 		case t == reflect.TypeFor[store.Refusal]():
 			return "BulkRefusal"
+		case t == reflect.TypeFor[treedoc.Job]():
+			return "JobDefinition"
 		case t == reflect.TypeFor[store.DeadFilter]():
 			return "StoredDeadFilter"
 		case t.Kind() != reflect.Struct || t.Name() == "":

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +22,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -36,6 +38,8 @@ type operation struct {
 	Scoped bool    // the handler keeps to the caller's queues; otherwise callers that are limited to queues are refused
 	Status int     // of a success; zero: 200
 	Stream bool    // the answer is sent for as long as the client listens, so the handler sets its own deadlines
+
+	OwnValidation bool // the handler checks the body, not huma
 }
 
 // callKey is the context key of a request's call.
@@ -48,17 +52,24 @@ func register[I, O any](s *server, op operation, handle func(context.Context, *c
 	}
 	checkEmbedded(reflect.TypeFor[I]())
 	tag, _, _ := strings.Cut(op.Path[1:], "/")
+	responses := map[string]*huma.Response{"default": problemResponse(s.huma)}
+	if op.Stream {
+		responses["200"] = &huma.Response{Content: map[string]*huma.MediaType{"text/event-stream": {Schema: &huma.Schema{Type: "string"}}}}
+	}
 	type output struct{ Body O }
 	huma.Register(s.huma, huma.Operation{
 		OperationID: op.ID, Method: op.Method, Path: basePath + op.Path, Summary: op.Summary, Description: op.Description,
 		Tags: []string{tag}, DefaultStatus: cmp.Or(op.Status, http.StatusOK),
-		Extensions:   map[string]any{"x-roles": op.Roles.list(), "x-queue-scoped": op.Scoped},
-		Responses:    map[string]*huma.Response{"default": problemResponse(s.huma)},
+		Extensions: map[string]any{"x-roles": op.Roles.list(), "x-queue-scoped": op.Scoped},
+		Responses:  responses, SkipValidateBody: op.OwnValidation,
 		MaxBodyBytes: -1, BodyReadTimeout: -1, // admit has read the body
 		Middlewares: huma.Middlewares{func(ctx huma.Context, next func(huma.Context)) { s.serve(ctx, op, next) }},
 	}, func(ctx context.Context, in *I) (*output, error) {
 		c := ctx.Value(callKey{}).(*call)
 		body, err := handle(ctx, c, in)
+		if err == nil {
+			err = c.conceal(ctx, &body)
+		}
 		if err != nil {
 			return nil, s.problemFor(ctx, op, err)
 		}
@@ -209,6 +220,9 @@ func bufferBody(r *http.Request) error {
 		return problemMediaType.errorf("send the body with Content-Type: application/json")
 	case !utf8.Valid(body):
 		return problemMalformed.errorf("the body is not valid UTF-8")
+	case len(body) > 0 && !json.Valid(body):
+		_, err := input.JSON(string(body))
+		return problemMalformed.errorf("body: %v", err)
 	}
 	if len(body) == 0 { // for actions whose fields are all optional
 		body = []byte("{}")

@@ -6,6 +6,8 @@ func (s *server) routes() {
 	s.jobRoutes()
 	s.jobActionRoutes()
 	s.treeRoutes()
+	s.insertRoutes()
+	s.eventRoutes()
 	s.queueRoutes()
 	s.retentionRoutes()
 	s.limitRoutes()

@@ -1,0 +1,28 @@
+package api
+
+import (
+	"net/http"
+	"time"
+)
+
+// SetEventTicks makes a handler look for changes whenever ticks delivers, instead of every second.
+func SetEventTicks(handler http.Handler, ticks <-chan time.Time) {
+	handler.(*server).events.ticks = ticks
+}
+
+// Listeners returns the number of a handler's event streams.
+func Listeners(handler http.Handler) int {
+	e := &handler.(*server).events
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.listeners)
+}
+
+// ProblemTypes returns the type of every problem, without the prefix, and its status.
+func ProblemTypes() map[string]int {
+	all := map[string]int{}
+	for name, status := range problemStatuses() {
+		all[string(name)] = status
+	}
+	return all
+}

@@ -1,0 +1,74 @@
+// Package treedoc reads the JSON document that defines a job or a tree. docs/api.md describes the format.
+package treedoc
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Job defines a job and its descendants. Its fields are the options of package tree, with the same defaults.
+type Job struct {
+	Kind     string          `json:"kind" doc:"Selects the handler."`
+	Args     json.RawMessage `json:"args,omitempty" doc:"Any JSON of at most 1 MiB; by default, {}. Numbers keep their digits."`
+	Children []*Job          `json:"children,omitzero" doc:"The jobs to wait for. Even an empty list makes this job a finalizer."`
+	Key      *string         `json:"key,omitempty" doc:"Names a child among its siblings."`
+
+	Queue    *string  `json:"queue,omitempty" doc:"By default, default. Children do not inherit it."`
+	Priority int      `json:"priority,omitempty" doc:"Lower values run first, from -32768 to 32767."`
+	Delay    Duration `json:"delay,omitempty" doc:"The time until it is due. Durations are seconds, or strings such as 90m."`
+	RunAt    string   `json:"run_at,omitempty" doc:"When it is due, such as 2026-01-31T15:04:05Z. An alternative to delay."`
+	Group    *string  `json:"group,omitempty" doc:"Jobs of a group run one at a time, in order."`
+	Limit    *string  `json:"limit,omitempty" doc:"The key whose concurrency and rate limits apply."`
+
+	MaxAttempts *int            `json:"max_attempts,omitempty" doc:"From 1 to 10,000; by default, 10."`
+	Timeout     Duration        `json:"timeout,omitempty" doc:"Of one attempt, or none. By default, the worker decides."`
+	MaxAge      Duration        `json:"max_age,omitempty" doc:"How long after the insert it may be retried."`
+	Backoff     *Backoff        `json:"backoff,omitempty"`
+	OnLost      tree.LostPolicy `json:"on_lost,omitempty" enum:"retry,dead_letter" doc:"What happens if its worker dies."`
+
+	DedupKey    *string              `json:"dedup_key,omitempty" doc:"A key that only one live job can hold."`
+	OnDuplicate tree.DuplicatePolicy `json:"on_duplicate,omitempty" enum:"ignore,replace,skip" doc:"What happens if the key is held."`
+
+	OnDead        tree.DeadPolicy `json:"on_dead,omitempty" enum:"wait,proceed,fail" doc:"What a finalizer does if a child dies."`
+	Tolerate      int             `json:"tolerate,omitempty" doc:"How many dead children count as settled."`
+	TolerateRatio float64         `json:"tolerate_ratio,omitempty" doc:"The share of its children that may be dead, from 0 to 1."`
+	Deadline      Duration        `json:"deadline,omitempty" doc:"How long after the insert it and its descendants are cancelled."`
+	Open          Duration        `json:"open,omitempty" doc:"Leaves it open to more children; it must be sealed within this time."`
+
+	Tags    []string          `json:"tags,omitempty"`
+	Meta    map[string]string `json:"meta,omitempty" doc:"Stored, and not interpreted."`
+	KeepFor Duration          `json:"keep_for,omitempty" doc:"How long it stays in the history. By default, the queue decides."`
+}
+
+// Backoff is a [tree.Backoff].
+type Backoff struct {
+	Base   Duration `json:"base,omitempty" doc:"The first delay; by default, 1s."`
+	Factor float64  `json:"factor,omitempty" doc:"The growth of each delay, from 1 to 100; by default, 2."`
+	Cap    Duration `json:"cap,omitempty" doc:"The longest delay; by default, 1h."`
+	Jitter float64  `json:"jitter,omitempty" doc:"The random share that is added, from 0 to 1."`
+}
+
+// Duration is the text of a number of seconds, or of a string with a unit. It is empty if it was not given.
+type Duration string
+
+// UnmarshalJSON keeps the text of any value, which is checked when the job is planned.
+func (d *Duration) UnmarshalJSON(data []byte) error {
+	if string(data) == "null" || len(data) > len(`""`) && data[0] == '"' {
+		return json.Unmarshal(data, (*string)(d))
+	}
+	*d = Duration(data)
+	return nil
+}
+
+// Error says which part of a document is invalid. It matches [tree.ErrInvalid].
+type Error struct {
+	Path    string // such as "children[2].queue"; empty for the whole document
+	Problem string
+}
+
+func (e *Error) Error() string { return strings.TrimPrefix(e.Path+": "+e.Problem, ": ") }
+
+// Is makes the error match [tree.ErrInvalid].
+func (e *Error) Is(target error) bool { return target == tree.ErrInvalid }

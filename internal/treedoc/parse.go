@@ -1,0 +1,126 @@
+package treedoc
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Parse reads a document. It rejects unknown and repeated fields, and treats null as absent, except in args. [Job.Plan]
+// checks the values. Errors: [*Error].
+func Parse(data []byte) (*Job, error) {
+	if !utf8.Valid(data) {
+		return nil, &Error{Problem: "the document is not valid UTF-8"}
+	}
+	if _, err := input.JSON(string(data)); err != nil {
+		return nil, &Error{Problem: err.Error()}
+	}
+	p := parser{decoder: json.NewDecoder(bytes.NewReader(data)), fields: map[string]int{}}
+	p.decoder.DisallowUnknownFields()
+	for f := range reflect.TypeFor[Job]().Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		p.fields[name], p.names = f.Index[0], append(p.names, name)
+	}
+	return p.job()
+}
+
+// parser reads valid JSON in one pass, so that it knows the path of an error.
+type parser struct {
+	decoder *json.Decoder
+	fields  map[string]int // the index of each field of Job
+	names   []string
+	path    position
+	jobs    int
+}
+
+// position is the index among its siblings of each job on the way from the root.
+type position []int
+
+func (p position) errorf(field, format string, args ...any) *Error {
+	var steps []string
+	for _, i := range p {
+		steps = append(steps, fmt.Sprintf("children[%d]", i))
+	}
+	if n := len(steps); n > 12 {
+		steps = slices.Concat(steps[:6], []string{"*"}, steps[n-5:])
+	}
+	if field != "" {
+		steps = append(steps, field)
+	}
+	return &Error{strings.Join(steps, "."), fmt.Sprintf(format, args...)}
+}
+
+func (p *parser) job() (*Job, error) {
+	if token, _ := p.decoder.Token(); token != json.Delim('{') {
+		return nil, p.path.errorf("", "expected an object with a kind")
+	}
+	if p.jobs++; p.jobs > tree.MaxNodes {
+		return nil, p.path.errorf("", "the document has more than %d jobs", tree.MaxNodes)
+	}
+	job := new(Job)
+	var seen uint64
+	for p.decoder.More() {
+		token, _ := p.decoder.Token()
+		name, _ := token.(string)
+		i, known := p.fields[name]
+		var err error
+		switch {
+		case !known:
+			err = p.path.errorf(tree.Clip(name, 60), "unknown field; expected one of %s", strings.Join(p.names, ", "))
+		case seen&(1<<i) != 0:
+			err = p.path.errorf(name, "given more than once")
+		case name == "children":
+			job.Children, err = p.children()
+		default:
+			err = p.value(name, reflect.ValueOf(job).Elem().Field(i))
+		}
+		if err != nil {
+			return nil, err
+		}
+		seen |= 1 << i
+	}
+	_, err := p.decoder.Token()
+	return job, err
+}
+
+func (p *parser) children() ([]*Job, error) {
+	switch token, err := p.decoder.Token(); {
+	case err == nil && token == nil:
+		return nil, nil
+	case token != json.Delim('['):
+		return nil, p.path.errorf("children", "expected a list of jobs")
+	}
+	children := []*Job{}
+	for p.decoder.More() {
+		p.path = append(p.path, len(children))
+		child, err := p.job()
+		if err != nil {
+			return nil, err
+		}
+		children, p.path = append(children, child), p.path[:len(p.path)-1]
+	}
+	_, err := p.decoder.Token()
+	return children, err
+}
+
+func (p *parser) value(name string, field reflect.Value) error {
+	err := p.decoder.Decode(field.Addr().Interface())
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		expected := map[reflect.Kind]string{
+			reflect.String: "a string", reflect.Int: "a whole number", reflect.Float64: "a number", reflect.Slice: "a list",
+			reflect.Map: "an object", reflect.Struct: "an object",
+		}[wrong.Type.Kind()]
+		return p.path.errorf(strings.TrimSuffix(name+"."+wrong.Field, "."), "expected %s, got %s", expected, tree.Clip(wrong.Value, 60))
+	} else if err != nil {
+		return p.path.errorf(name, "%s", tree.Clip(strings.TrimPrefix(err.Error(), "json: "), 200))
+	}
+	return nil
+}

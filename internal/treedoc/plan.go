@@ -1,0 +1,150 @@
+package treedoc
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Plan validates the job and its descendants, and returns them in the order of the document. Errors: [*Error].
+func (j *Job) Plan() (*tree.Plan, error) {
+	node, err := j.node(nil)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := tree.NewPlan(node)
+	if invalid, ok := errors.AsType[*tree.InvalidError](err); ok {
+		field := strings.ReplaceAll(invalid.Field, " ", "_")
+		field = cmp.Or(map[string]string{"seal_by": "open", "due_time": "run_at"}[field], field)
+		problem := strings.NewReplacer("tree.NoTimeout", `"none"`, "tree.Dedup", "dedup_key").Replace(invalid.Problem)
+		return nil, &Error{strings.TrimPrefix(Path(invalid.Path)+"."+field, "."), problem}
+	}
+	return plan, err
+}
+
+// Path converts the position of a job in a plan ([tree.Plan.Path]) to its path in the document.
+func Path(inPlan string) string {
+	steps := strings.Split(inPlan, "/")[1:]
+	for i, step := range steps {
+		if steps[i] = "children[" + step + "]"; step == "..." {
+			steps[i] = "*"
+		}
+	}
+	return strings.Join(steps, ".")
+}
+
+// rawArgs is the args of a kind that has no Go type here.
+type rawArgs struct {
+	kind string
+	json json.RawMessage
+}
+
+func (a rawArgs) Kind() string { return a.kind }
+
+func (a rawArgs) MarshalJSON() ([]byte, error) { return a.json, nil }
+
+func (j *Job) node(path position) (*tree.Node, error) {
+	if err := tree.CheckKind(j.Kind); err != nil {
+		return nil, path.errorf("kind", "%v", err)
+	}
+	options, err := j.timeOptions(path)
+	if err != nil {
+		return nil, err
+	}
+	args := rawArgs{j.Kind, j.Args}
+	if args.json == nil {
+		args.json = json.RawMessage("{}")
+	}
+	node := tree.New(args, append(options, j.plainOptions()...)...)
+	if j.Children != nil {
+		node.Add()
+	}
+	for i, child := range j.Children {
+		path = append(path, i)
+		below, err := child.node(path)
+		if err != nil {
+			return nil, err
+		}
+		node.Add(below)
+		path = path[:len(path)-1]
+	}
+	return node, nil
+}
+
+// plainOptions returns the options that need no parsing.
+func (j *Job) plainOptions() []tree.Option {
+	options := []tree.Option{func(s *tree.Spec) {
+		s.Priority, s.Tolerate, s.TolerateRatio, s.Tags = j.Priority, j.Tolerate, j.TolerateRatio, j.Tags
+		s.OnDead, s.OnDuplicate, s.OnLost = cmp.Or(j.OnDead, s.OnDead), cmp.Or(j.OnDuplicate, s.OnDuplicate), cmp.Or(j.OnLost, s.OnLost)
+		if len(j.Meta) > 0 {
+			s.Meta = j.Meta
+		}
+	}}
+	for _, name := range []struct {
+		value  *string
+		option func(string) tree.Option
+	}{{j.Queue, tree.Queue}, {j.Key, tree.Key}, {j.Group, tree.Group}, {j.Limit, tree.Limit}, {j.DedupKey, tree.Dedup}} {
+		if name.value != nil {
+			options = append(options, name.option(*name.value))
+		}
+	}
+	if j.MaxAttempts != nil {
+		options = append(options, tree.MaxAttempts(*j.MaxAttempts))
+	}
+	return options
+}
+
+// timeOptions parses the job's durations and due time.
+func (j *Job) timeOptions(path position) (options []tree.Option, err error) {
+	parse := func(field string, text Duration) (d time.Duration) {
+		var invalid error
+		switch {
+		case text == "":
+		case field == "timeout" && (text == "none" || text == "-1"): // answers have -1
+			return tree.NoTimeout
+		default:
+			d, invalid = input.DurationOrSeconds(string(text))
+		}
+		if invalid != nil && err == nil {
+			err = path.errorf(field, "%v", invalid)
+		}
+		return d
+	}
+	for _, d := range []struct {
+		field  string
+		text   Duration
+		option func(time.Duration) tree.Option
+	}{
+		{"delay", j.Delay, tree.Delay},
+		{"timeout", j.Timeout, tree.Timeout},
+		{"max_age", j.MaxAge, tree.MaxAge},
+		{"deadline", j.Deadline, tree.Deadline},
+		{"open", j.Open, tree.Open},
+		{"keep_for", j.KeepFor, tree.KeepFor},
+	} {
+		if d.text != "" {
+			options = append(options, d.option(parse(d.field, d.text)))
+		}
+	}
+	if b := j.Backoff; b != nil {
+		backoff := tree.Backoff{Base: parse("backoff.base", b.Base), Factor: b.Factor, Cap: parse("backoff.cap", b.Cap), Jitter: b.Jitter}
+		options = append(options, tree.WithBackoff(backoff))
+	}
+	if err != nil || j.RunAt == "" {
+		return options, err
+	}
+	switch at, err := input.Time(j.RunAt); {
+	case j.Delay != "":
+		return nil, path.errorf("run_at", "cannot be used with delay")
+	case err != nil, at.At.IsZero():
+		return nil, path.errorf("run_at", "invalid time %q: expected a time such as 2026-01-31T15:04:05Z; for a duration, use delay",
+			tree.Clip(j.RunAt, 60))
+	default:
+		return append(options, tree.At(at.At)), nil
+	}
+}

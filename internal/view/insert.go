@@ -1,0 +1,35 @@
+package view
+
+import (
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Insert is the result of inserting a job or a tree.
+type Insert struct {
+	ID        tree.ID   `json:"id"`        // the job or root; for a duplicate, the live job that holds its dedup key
+	Inserted  int       `json:"inserted"`  // new jobs
+	Duplicate bool      `json:"duplicate"` // a live job holds the dedup key
+	Replaced  bool      `json:"replaced"`  // that job got the new definition
+	Closing   bool      `json:"closing"`   // that job is terminating
+	Stalled   bool      `json:"stalled"`   // that job waits in a stalled tree
+	IDs       []tree.ID `json:"ids"`       // in the order of the document; 0 for a job that was skipped
+}
+
+// NewInsert returns the result of inserting a plan with one root.
+func NewInsert(jobs []store.Inserted) Insert {
+	root := jobs[0]
+	out := Insert{
+		ID: root.ID, Duplicate: root.Duplicate || root.Skipped || root.Replaced, Replaced: root.Replaced,
+		Closing: root.Closing, Stalled: root.Stalled, IDs: make([]tree.ID, len(jobs)),
+	}
+	for i, j := range jobs {
+		if !j.Skipped {
+			out.IDs[i] = j.ID
+		}
+		if !j.Skipped && !j.Duplicate && !j.Replaced {
+			out.Inserted++
+		}
+	}
+	return out
+}
