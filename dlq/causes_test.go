@@ -224,3 +224,13 @@ func TestCausesOfLargeGroupAreEstimatedFromBothEnds(t *testing.T) {
 	require.EqualValues(t, dlq.CauseEntries, list[0].Trees+list[1].Trees+list[2].Trees, "dead letters examined")
 	require.False(t, list[2].Estimated)
 }
+
+func TestCauseKeepsItsMeaningAfterItIsMerged(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	first := f.die(2, "q", "k", tree.ReasonFatal, sameError("no quota left in region north"))
+	north := dlq.Filter{Causes: []string{f.causeWith("north").ID}}
+	others := f.die(4, "q", "k", tree.ReasonFatal, oneOf("no quota left in region %s", "south", "east"))
+	require.Equal(t, slices.Concat(first, others), f.matching(dlq.Filter{Causes: []string{f.causeWith("region #").ID}}))
+	require.Equal(t, first, f.matching(north))
+}

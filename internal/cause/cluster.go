@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"hash/fnv"
+	"maps"
 	"slices"
 	"strings"
 
@@ -32,8 +33,10 @@ type Cluster struct {
 	ID      string
 	Members []int // indexes of the texts, ascending
 
+	// Parts lists the texts of the clusters that were merged into this one, by the ids that they would have on their own.
+	Parts map[string][]int
+
 	members []member
-	aliases []string // ids of the clusters that were merged into this one
 }
 
 type member struct {
@@ -49,7 +52,7 @@ func Group(texts []string) []*Cluster {
 	clusters := make([]*Cluster, len(texts))
 	for i, text := range texts {
 		folded := tree.FoldError(text)
-		clusters[i] = &Cluster{members: []member{{i, folded, parse(folded)}}}
+		clusters[i] = &Cluster{Parts: map[string][]int{}, members: []member{{i, folded, parse(folded)}}}
 	}
 	clusters = mergeEqual(clusters)
 	for round := 0; round < maxRounds && maskVariants(clusters); round++ {
@@ -68,12 +71,10 @@ func Group(texts []string) []*Cluster {
 func mergeEqual(clusters []*Cluster) (out []*Cluster) {
 	byKey := map[string]*Cluster{}
 	for _, c := range clusters {
-		if c.ID != "" {
-			c.aliases = append(c.aliases, c.ID)
-		}
 		key := c.shape().key()
 		if first := byKey[key]; first != nil {
-			first.members, first.aliases = append(first.members, c.members...), append(first.aliases, c.aliases...)
+			first.members = append(first.members, c.members...)
+			maps.Copy(first.Parts, c.Parts)
 			continue
 		}
 		c.ID, byKey[key], out = ID(key), c, append(out, c)
@@ -133,8 +134,9 @@ func maskVariants(clusters []*Cluster) (masked bool) {
 		if best < 0 || s.constants()-1 < minContext {
 			continue
 		}
-		for i := range c.members {
-			c.members[i].shape = c.members[i].shape.mask(best)
+		for i, m := range c.members {
+			c.Parts[c.ID] = append(c.Parts[c.ID], m.index)
+			c.members[i].shape = m.shape.mask(best)
 		}
 		masked = true
 	}
@@ -200,32 +202,4 @@ func unpaired(text string) (opened, closed string) {
 		}
 	}
 	return opened, closed
-}
-
-// Find returns the clusters for an id that was made from other texts. That is the cluster with this id, or the one that
-// it has been merged into, or else those that it would be merged from if there were enough of them.
-func Find(clusters []*Cluster, id string) (found []*Cluster) {
-	for _, matches := range []func(*Cluster) bool{
-		func(c *Cluster) bool { return c.ID == id },
-		func(c *Cluster) bool { return slices.Contains(c.aliases, id) },
-		func(c *Cluster) bool {
-			s := c.shape()
-			for i, w := range s {
-				if !isOutcome(w.key) && ID(s.mask(i).key()) == id {
-					return true
-				}
-			}
-			return false
-		},
-	} {
-		for _, c := range clusters {
-			if matches(c) {
-				found = append(found, c)
-			}
-		}
-		if found != nil {
-			break
-		}
-	}
-	return found
 }

@@ -103,8 +103,8 @@ type errorClass struct {
 type catalog struct {
 	groups       []sampledGroup
 	hiddenQueues []string
-	clusters     []*cause.Cluster
 	byID         map[string]*errorClass
+	parts        map[string]*errorClass // by the ids that they had before they were merged
 	byGroup      map[scopedFingerprint]*errorClass
 	patterned    []*errorClass
 }
@@ -118,7 +118,7 @@ type scopedFingerprint struct {
 const hiddenQueuesSQL = `SELECT name FROM {s}.queues WHERE hidden`
 
 func readCatalog(ctx context.Context, db *pgdb.DB, tx pgx.Tx) (c *catalog, err error) {
-	c = &catalog{byID: map[string]*errorClass{}, byGroup: map[scopedFingerprint]*errorClass{}}
+	c = &catalog{byID: map[string]*errorClass{}, parts: map[string]*errorClass{}, byGroup: map[scopedFingerprint]*errorClass{}}
 	hidden, err := queryRows[struct{ Name string }](ctx, db, tx, sq.Expr(hiddenQueuesSQL))
 	if err != nil {
 		return nil, err
@@ -159,9 +159,8 @@ func (c *catalog) build() {
 			texts, fingerprints = append(texts, c.groups[i].Error), append(fingerprints, key.fingerprint)
 		}
 	}
-	c.clusters = cause.Group(texts)
 	incomplete := unread(c.groups) > 0
-	for _, cluster := range c.clusters {
+	for _, cluster := range cause.Group(texts) {
 		var class *errorClass
 		template := cluster.Template()
 		for _, i := range cluster.Members {
@@ -172,6 +171,10 @@ func (c *catalog) build() {
 		}
 		if class.patterns != nil {
 			c.patterned = append(c.patterned, class)
+		}
+		for id, members := range cluster.Parts {
+			own := pgdb.Column(members, func(i int) string { return fingerprints[i] })
+			c.parts[id] = &errorClass{id: id, scope: scopeText, fingerprints: own, hasStatus: class.hasStatus}
 		}
 	}
 }
@@ -199,12 +202,4 @@ func (c *catalog) classOf(g *sampledGroup) *errorClass {
 
 func (e *errorClass) matches(text string) bool {
 	return slices.ContainsFunc(e.patterns, func(re *regexp.Regexp) bool { return re.MatchString(text) })
-}
-
-// find returns the classes that an id from this or an earlier catalog stands for.
-func (c *catalog) find(id string) []*errorClass {
-	if class := c.byID[id]; class != nil {
-		return []*errorClass{class}
-	}
-	return pgdb.Column(cause.Find(c.clusters, id), func(cluster *cause.Cluster) *errorClass { return c.byID[cluster.ID] })
 }

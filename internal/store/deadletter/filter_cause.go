@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,16 +84,16 @@ func (c *catalog) resolve(ids []string) *resolvedCauses {
 	out := &resolvedCauses{IDs: slices.Clone(ids), HiddenQueues: c.hiddenQueues}
 	for _, id := range ids {
 		cluster, status, _ := cause.SplitID(id)
-		for _, class := range c.find(cluster) {
-			rule := causeRule{ID: id, Scope: class.scope, Fingerprints: class.fingerprints}
-			rule.Patterns = pgdb.Column(class.patterns, (*regexp.Regexp).String)
-			if class.hasStatus {
-				rule.Status = &status
-			} else if status != "" {
-				continue
-			}
-			out.Rules = append(out.Rules, rule)
+		class := cmp.Or(c.byID[cluster], c.parts[cluster])
+		if class == nil || status != "" && !class.hasStatus {
+			continue
 		}
+		rule := causeRule{ID: id, Scope: class.scope, Fingerprints: class.fingerprints}
+		rule.Patterns = pgdb.Column(class.patterns, (*regexp.Regexp).String)
+		if class.hasStatus {
+			rule.Status = &status
+		}
+		out.Rules = append(out.Rules, rule)
 	}
 	return out
 }
