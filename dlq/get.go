@@ -45,10 +45,11 @@ func (l *Letters) Get(ctx context.Context, id tree.ID) (*Letter, error) {
 	case job.Place != PlaceDead || job.FailedAt == nil:
 		return nil, fmt.Errorf("job %d: %w: it is %s", id, ErrNotFound, job.State)
 	}
-	standing, err := deadletter.ReadStanding(ctx, l.db, id)
+	standings, err := deadletter.ReadStandings(ctx, l.db, id)
 	if err != nil {
 		return nil, err
 	}
+	standing := standings[id]
 	// Both the job's age and its timestamps come from the database clock.
 	ageAtDeath := job.FailedAt.Sub(job.CreatedAt)
 	return &Letter{JobRow: *job, DeadFor: max(job.Age-ageAtDeath, 0), Orphan: standing.Orphan, PurgeAt: standing.PurgeAt, Errors: attempts}, nil

@@ -5,6 +5,8 @@ import (
 
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/tree"
 )
 
 // Page sizes of [Letters.List].
@@ -80,6 +82,13 @@ func (l *Letters) List(ctx context.Context, f Filter, p Page) (entries []Entry, 
 	})
 	if err != nil {
 		return nil, "", err
+	}
+	standings, err := deadletter.ReadStandings(ctx, l.db, pgdb.Column(entries, func(e Entry) tree.ID { return e.ID })...)
+	if err != nil {
+		return nil, "", err
+	}
+	for i, e := range entries {
+		entries[i].Orphan, entries[i].PurgeAt = standings[e.ID].Orphan, standings[e.ID].PurgeAt
 	}
 	return entries, formatCursor(last, order(p.OldestFirst)), nil
 }

@@ -24,6 +24,7 @@ func sampleCauses() map[string][]string {
 		"charge failed (request #)": {
 			"charge failed (request req_YgvPfidLejcPFw)", "charge failed (request req_8Hq2mZk1PzWx0a)", "charge failed (request req_Aboutimageseka)",
 		},
+		"rejected <#>: bad syntax":   {"rejected <a@example,com>: bad syntax", "rejected <b c@examplecom>: bad syntax"},
 		"upload #: disk full":        {"upload raw/a.png: disk full", "upload thumbs/eu/b.png: disk full"},
 		"no account for user #":      {"no account for user ann", "no account for user bob", "no account for user eve"},
 		"cannot parse the header":    {"cannot parse the header"},

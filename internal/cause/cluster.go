@@ -185,15 +185,15 @@ func (c *Cluster) Template() string {
 		out.WriteString(first.folded[done:w.start] + text)
 		done = w.end
 	}
-	emptied := strings.NewReplacer("[]#", "#", "()#", "#", "{}#", "#", "#[]", "#", "#()", "#", "#{}", "#")
+	emptied := strings.NewReplacer("[]#", "#", "()#", "#", "{}#", "#", "<>#", "#", "#[]", "#", "#()", "#", "#{}", "#", "#<>", "#")
 	return emptied.Replace(out.String() + first.folded[done:])
 }
 
 // unpaired returns the brackets that a text leaves open, and those that it closes without opening them.
 func unpaired(text string) (opened, closed string) {
 	for _, r := range text {
-		switch isClosing := strings.ContainsRune(")]}", r); {
-		case strings.ContainsRune("([{", r):
+		switch isClosing := strings.ContainsRune(")]}>", r); {
+		case strings.ContainsRune("([{<", r):
 			opened += string(r)
 		case isClosing && opened != "":
 			opened = opened[:len(opened)-1]

@@ -6,6 +6,7 @@
 package cause
 
 import (
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -58,7 +59,7 @@ func (s shape) mask(i int) shape {
 // parse splits a folded text into words, and masks those that look variable.
 func parse(folded string) (s shape) {
 	start := 0
-	for i, r := range folded + " " {
+	for i, r := range blankAddresses(folded) + " " {
 		if !strings.ContainsRune(" =,;:()[]{}<>|\"'`", r) {
 			continue
 		}
@@ -74,10 +75,17 @@ func parse(folded string) (s shape) {
 	return s
 }
 
-// looksVariable recognizes words with a folded part, paths, URLs, host and file names, dates and random identifiers.
+var bracketedAddress = regexp.MustCompile(`<[^<>]*@[^<>]*>`)
+
+// blankAddresses makes one word of each address in angle brackets, however malformed. It keeps the length of the text.
+func blankAddresses(text string) string {
+	return bracketedAddress.ReplaceAllStringFunc(text, func(address string) string { return "<" + strings.Repeat("@", len(address)-2) + ">" })
+}
+
+// looksVariable recognizes words with a folded part, addresses, paths, URLs, host and file names, dates and random identifiers.
 func looksVariable(text string) bool {
 	switch {
-	case strings.Contains(text, variable), len(text) > len("i/o") && strings.ContainsAny(text, `/\`):
+	case strings.ContainsAny(text, variable+"@"), len(text) > len("i/o") && strings.ContainsAny(text, `/\`):
 		return true
 	case strings.Contains(text, ".") && text == strings.ToLower(text):
 		return true

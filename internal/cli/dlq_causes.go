@@ -33,7 +33,7 @@ Columns:
   TREES  trees that they are in; + marks a lower bound
   LAST   time since the latest failure
   KINDS  their kinds, most frequent first
-  ERROR  a recent error; on the next line if the terminal is narrow
+  ERROR  a recent error; below the row if the terminal is narrow
 
 --json adds the queues, the reasons, the sample's ID and a template of the error.`,
 		Example: `  coppice dlq causes

@@ -52,7 +52,7 @@ func NewTable(headings ...string) *Table {
 // AddRow appends a row.
 func (t *Table) AddRow(cells ...any) { t.writer.AppendRow(cells) }
 
-// AddNote adds a line of text below the last row, outside the columns. The table must have headings, and rows of one line.
+// AddNote adds text below the last row, wrapped to the terminal. The table must have headings, and rows of one line.
 func (t *Table) AddNote(note string) {
 	if t.notes == nil {
 		t.notes = map[int]string{}
@@ -110,7 +110,9 @@ func (s *Streams) WriteTable(t *Table) error {
 	for row, line := range strings.Split(t.writer.Render(), "\n") {
 		line = strings.TrimRight(line, " ")
 		if note := t.notes[row]; note != "" {
-			line += "\n  " + s.Paint(Faint, truncate(note, cmp.Or(max(s.Width()-2, 0), len(note))))
+			for part := range strings.SplitSeq(text.WrapSoft(note, cmp.Or(max(s.Width()-2, 0), len(note))), "\n") {
+				line += "\n  " + strings.TrimRight(part, " ")
+			}
 		}
 		if _, err := fmt.Fprintln(s.Out, line); err != nil {
 			return err

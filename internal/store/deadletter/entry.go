@@ -22,27 +22,28 @@ const IsOrphan = `(d.parent_id IS NOT NULL AND EXISTS (WITH RECURSIVE up (next, 
 		WHERE up.next IS NOT NULL
 	) SELECT FROM up WHERE NOT found))`
 
-// standingColumns are those of a [Standing], for dead letter d. The retention is read using queues_pkey.
-const standingColumns = IsOrphan + ` AS orphan,
-	CASE WHEN NOT d.kept THEN d.failed_at + (SELECT ` + deadRetention + ` FROM {s}.queues q WHERE q.name = d.queue) END AS purge_at`
-
 // Standing is what a dead letter's ancestors and its queue's retention mean for it.
 type Standing struct {
-	Orphan  bool       `db:"orphan"`
-	PurgeAt *time.Time `db:"purge_at"` // when its retention ends; nil: it is kept, or its queue has none
+	Orphan  bool
+	PurgeAt *time.Time // when its retention ends; nil: it is kept, or its queue has none
 }
 
-// standingSQL reads one dead letter using dead_jobs_pkey. It takes no locks.
-const standingSQL = `SELECT ` + standingColumns + ` FROM {s}.dead_jobs d WHERE d.id = $1::bigint`
+// standingsSQL reads dead letters using dead_jobs_pkey, and their retention using queues_pkey. It takes no locks.
+const standingsSQL = `SELECT d.id, ` + IsOrphan + `,
+	CASE WHEN NOT d.kept THEN d.failed_at + (SELECT ` + deadRetention + ` FROM {s}.queues q WHERE q.name = d.queue) END
+	FROM unnest($1::bigint[]) AS u(id) CROSS JOIN LATERAL (SELECT * FROM {s}.dead_jobs d WHERE d.id = u.id OFFSET 0) d`
 
-// ReadStanding returns the standing of a dead letter, or the zero value if the job is not dead.
-func ReadStanding(ctx context.Context, db *pgdb.DB, id tree.ID) (Standing, error) {
-	found, err := pgdb.QueryAll(ctx, db, pgdb.TxOptions{}, pgx.RowToStructByName[Standing], standingSQL, int64(id))
+// ReadStandings returns the standing of each of the jobs that is a dead letter.
+func ReadStandings(ctx context.Context, db *pgdb.DB, ids ...tree.ID) (map[tree.ID]Standing, error) {
+	found := map[tree.ID]Standing{}
+	var id tree.ID
+	var s Standing
+	read := scanEach([]any{&id, &s.Orphan, &s.PurgeAt}, func() { found[id] = s })
+	err := db.Batch(ctx, pgdb.TxOptions{}, pgdb.Step{
+		SQL: db.SQL(standingsSQL), Args: []any{pgdb.Bigints(ids)}, Rows: func(rows pgx.Rows) error { return read(rows) },
+	})
 	if err != nil {
-		return Standing{}, fmt.Errorf("read dead letter %d: %w", id, err)
+		return nil, fmt.Errorf("read the ancestors and retention of dead letters: %w", err)
 	}
-	if len(found) == 0 {
-		return Standing{}, nil
-	}
-	return found[0], nil
+	return found, nil
 }

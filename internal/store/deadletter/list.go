@@ -55,9 +55,9 @@ type DeadRow struct {
 	DroppedKey      string        `db:"dropped_key"` // its former dedup key; "": none
 	jobsql.Counters               // of its own children
 	Tags            []string      `db:"tags"`
-	Kept            bool          `db:"kept"`     // exempt from retention
-	Orphan          bool          `db:"orphan"`   // as in Standing
-	PurgeAt         *time.Time    `db:"purge_at"` // as in Standing
+	Kept            bool          `db:"kept"` // exempt from retention
+	Orphan          bool          `db:"-"`    // set by dlq, from ReadStandings
+	PurgeAt         *time.Time    `db:"-"`    // likewise
 }
 
 // DeadLetters lists dead letters by time of death, and returns the After of the next page, or nil if there is none. The
@@ -86,7 +86,7 @@ var deadRowColumns = `d.id, d.root_id, coalesce(d.parent_id, 0) AS parent_id, d.
 	coalesce(` + jobsql.RedactText("d.error", "d.queue") + `, '') AS error, d.failed_at, ` + pgdb.Nanos("now() - d.failed_at") + ` AS dead_for,
 	d.attempt, d.max_attempts, d.lost, coalesce(d.worker_id, 0) AS worker_id, d.created_at,
 	coalesce(d.dropped_key, '') AS dropped_key, d.pending, d.completed, d.dead, d.cancelled, d.removed,
-	d.tags, d.kept, ` + standingColumns
+	d.tags, d.kept`
 
 // MaxDeadIDs is how many ids one call of DeadIDs reads at most.
 const MaxDeadIDs = 10_000

@@ -202,6 +202,8 @@ func constant(a any) string {
 		return "'" + a.Format(time.RFC3339Nano) + "'"
 	case []string:
 		return "'{" + strings.Join(a, ",") + "}'"
+	case []int64:
+		return constant(strings.Fields(strings.Trim(fmt.Sprint(a), "[]")))
 	}
 	return fmt.Sprintf("'%v'", a)
 }

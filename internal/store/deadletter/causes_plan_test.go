@@ -1,0 +1,52 @@
+package deadletter_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/internal/store/deadletter"
+	"github.com/coppicehq/coppice/internal/store/pgdb"
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testspeed"
+	"github.com/coppicehq/coppice/store"
+)
+
+func TestCausesReadBoundedNumberOfDeadLetters(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f := newDeadTables(t)
+	f.Exec(`UPDATE coppice.dead_jobs SET error = 'disk full' WHERE fingerprint = 'few'`)
+	var list *deadletter.DeadCauseList
+	causes := func() {
+		var err error
+		list, err = deadletter.DeadCauses(t.Context(), pgdb.Of(f.Store), store.DeadFilter{}, 0)
+		require.NoError(t, err)
+		require.Greater(t, list.Total, int64(deadletter.CauseEntries*3/2))
+	}
+	for _, statistics := range []string{"never analyzed", "analyzed"} {
+		for _, step := range []struct {
+			statement string
+			run       func()
+			rows      int
+		}{
+			{"DISTINCT ON", causes, 0},
+			{"array_agg", causes, deadletter.CauseEntries},
+			{"AS dead_for", func() {
+				require.Equal(t, 50, f.CountListed(store.DeadFilter{Causes: []string{list.Causes[1].ID}}, store.DeadPage{}))
+			}, 50},
+		} {
+			f.Watch = step.statement
+			step.run()
+			f.Watch = ""
+			custom, generic := f.AnalyzeLast()
+			for mode, p := range map[string]*storetest.Node{"custom": custom, "generic": generic} {
+				require.Equal(t, []string{"dead_jobs_group"}, p.DeadScans(), "%s, %s, %s", step.statement, statistics, mode)
+				require.LessOrEqual(t, p.RowsRead(), step.rows+120, "%s, %s, %s", step.statement, statistics, mode)
+			}
+		}
+		f.Exec(analyzeAll)
+	}
+	testcheck.AssertInvariants(t, f.Store)
+}
