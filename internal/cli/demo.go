@@ -15,6 +15,7 @@ func (a *App) demoCommand() *cobra.Command {
 		files    int
 		resume   int64
 		noOutage bool
+		web      consoleDemo
 	)
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -34,15 +35,24 @@ Each run has its own queue. Ctrl-C leaves the unfinished jobs for --resume. Afte
 waits up to ten seconds for the old worker's lease to expire.
 
 With --json, dead and stalled_trees are counted at the peak of the outage, restored counts the
-retried dead letters, and reopened counts the completed finalizers that ran again.`,
+retried dead letters, and reopened counts the completed finalizers that ran again.
+
+With --serve, the demo instead simulates an outage at an online shop, in a temporary schema, and
+serves the web console for you to clean it up.`,
 		Example: `  coppice demo
+  coppice demo --serve
   coppice demo --path ~/src --files 500
   coppice demo --json | jq .jobs_per_second
   coppice demo --no-outage
   coppice demo --resume 4711`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := web.checkFlags(cmd); err != nil {
+				return err
+			}
 			switch {
+			case web.enabled:
+				return web.run(cmd, a)
 			case cmd.Flags().Changed("files") && files < 1:
 				return usage(cmd, "invalid --files %d: expected at least 1; omit it to count all files", files)
 			case cmd.Flags().Changed("path") && path == "":
@@ -62,6 +72,7 @@ retried dead letters, and reopened counts the completed finalizers that ran agai
 	flags.IntVar(&files, "files", 0, "maximum number of files to count (default: all)")
 	flags.Int64Var(&resume, "resume", 0, "finish the interrupted demo with this tree ID")
 	flags.BoolVar(&noOutage, "no-outage", false, "do not simulate an outage")
+	web.declare(cmd)
 	a.addJSONFlag(cmd)
 	return cmd
 }
