@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -49,4 +50,22 @@ func TestOrphansAreWhatRetryRefusesAsOrphans(t *testing.T) {
 	_, err = f.Run(ctx, bulk.ID, nil)
 	require.NoError(t, err)
 	require.Equal(t, []tree.ID{1, 2}, f.matching(dlq.Filter{}))
+}
+
+// The first step reopens the parent, after which its other dead children are no longer orphans.
+func TestBulkRetryOfOrphansTakesAllChildrenOfReopenedParent(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	f, ctx := newFixture(t), t.Context()
+	const children = 2500 // more than the first step takes
+	f.exec(`INSERT INTO coppice.history (id, root_id, state, kind, queue, args, round, dead, on_dead)
+		VALUES (1, 1, 'completed', 'k', 'q', '{}', 1, $1, 'proceed')`, children)
+	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, parent_id, state, kind, queue, reason, args)
+		SELECT i + 1, 1, 1, 'dead', 'k', 'q', 'fatal', '{}' FROM generate_series(1, $1::integer) i`, children)
+	spec := dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{Orphans: true}, Options: dlq.Options{Reopen: true, Only: true}}
+	bulk, err := f.Start(ctx, dlq.By{Actor: "ann"}, spec)
+	require.NoError(t, err)
+	bulk, err = f.Run(ctx, bulk.ID, nil)
+	require.NoError(t, err)
+	require.Equal(t, []int64{children, children}, []int64{bulk.Matched, bulk.Jobs})
 }

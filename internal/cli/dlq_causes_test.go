@@ -52,6 +52,9 @@ func TestCausesOfAnOutage(t *testing.T) {
 	shown := readJSON[view.Job](f.run("dlq", "show", orphan, "--json"))
 	require.True(t, shown.Orphan && shown.PurgeAt.After(*shown.FailedAt))
 
+	planned := readJSON[map[string]any](f.run("dlq", "retry", "--cause", list.Causes[2].ID, "--only", "--dry-run", "--json"))
+	require.EqualValues(t, list.Causes[2].Count, planned["matched"])
+
 	f.run("dlq", "delete", "--cause", list.Causes[0].ID+", "+list.Causes[1].ID, "--yes").ok()
 	require.Equal(t, list.Total-list.Causes[0].Count-list.Causes[1].Count, readJSON[view.DeadCauses](f.run("dlq", "causes", "--json")).Total)
 	require.Contains(t, f.run("dlq", "list", "--cause", "00000000").err, "no dead letter has the cause 00000000")

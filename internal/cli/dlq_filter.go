@@ -27,9 +27,9 @@ or read from standard input with "-".`
 
 // filterFlags are the flags that select dead letters.
 type filterFlags struct {
-	values    input.Filter
-	held      bool
-	selection input.Selection
+	values     input.Filter
+	kept, held bool // --held is the older name of --kept
+	selection  input.Selection
 }
 
 // newFilterFlags adds the filter flags to cmd. The command calls check, and then resolve.
@@ -52,15 +52,21 @@ func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	repeatable(cmd, &f.values.MaxAttempts, "max-attempts", "int", "with at most this many attempts")
 	cmd.Flags().BoolVar(&f.values.RootsOnly, "roots", false, "without a parent")
 	cmd.Flags().BoolVar(&f.values.Orphans, "orphans", false, "with an ancestor that has completed, was cancelled or no longer exists")
-	cmd.Flags().BoolVar(&f.held, "held", false, "held against retention; --held=false selects the others")
+	cmd.Flags().BoolVar(&f.kept, "kept", false, "exempt from retention; --kept=false selects the others")
+	cmd.Flags().BoolVar(&f.held, "held", false, "same as --kept")
 	groupFlags(cmd.Flags(), filterGroup, "cause", "queue", "kind", "reason", "tree", "parent", "fingerprint", "id", "text", "args", "tag",
-		"after", "before", "min-attempts", "max-attempts", "roots", "orphans", "held")
+		"after", "before", "min-attempts", "max-attempts", "roots", "orphans", "kept", "held")
 	return f
 }
 
 // check parses and validates the flags.
 func (f *filterFlags) check(cmd *cobra.Command) (err error) {
-	if cmd.Flags().Changed("held") {
+	switch kept, held := cmd.Flags().Changed("kept"), cmd.Flags().Changed("held"); {
+	case kept && held && f.kept != f.held:
+		return usage(cmd, "--kept and --held mean the same, but have different values")
+	case kept:
+		f.values.Kept = &f.kept
+	case held:
 		f.values.Kept = &f.held
 	}
 	warnIfGrouped(cmd, f.values.IDs...)

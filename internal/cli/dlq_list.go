@@ -24,7 +24,7 @@ func (a *App) dlqList() *cobra.Command {
 
 Columns:
   DIED      time since the job became a dead letter
-  REASON    why it did; "held" means held against retention, "orphan" that an ancestor has ended
+  REASON    why it did; "kept" means exempt from retention, "orphan" that an ancestor has ended
   ATTEMPTS  attempts started / allowed
   TREE      ID of the root; empty if the job is a root`,
 		Example: `  coppice dlq list --queue mail
@@ -75,7 +75,7 @@ func (a *App) writeLetters(entries []dlq.Entry, next string) error {
 	for _, e := range entries {
 		reason := string(e.Reason)
 		if e.Kept {
-			reason += ", held"
+			reason += ", kept"
 		}
 		if e.Orphan {
 			reason += ", orphan"

@@ -29,7 +29,7 @@ The exit code is 1 if the job is not in the dead-letter queue; "coppice job show
 Fields:
   fingerprint  identifies similar errors; pass it to "coppice dlq list --fingerprint"
   dropped key  the dedup key that the job held while it was live
-  held         the dead letter is exempt from retention
+  kept         the dead letter is exempt from retention
   orphan       an ancestor has completed, was cancelled or no longer exists
   expires      when the queue's retention allows it to be purged
 

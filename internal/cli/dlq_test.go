@@ -44,7 +44,7 @@ func TestDeadLettersAreListed(t *testing.T) {
 	require.Regexp(t, `(?m)^JOB +DIED +QUEUE +KIND +REASON +ATTEMPTS +TREE +ERROR$`, list)
 	require.Regexp(t, `(?m)^ *2 +2h00m +mail +mail.send +attempts_spent +2/5 +dial tcp 10.0.0.2:25: connect`, list)
 	require.Regexp(t, `(?m)^ *11 .* 10 +x$`, list)
-	require.Contains(t, list, "fatal, held")
+	require.Contains(t, list, "fatal, kept")
 	require.NotContains(t, list, "\x1b", "an error cannot repaint the terminal")
 
 	page := f.run("dlq", "list", "--limit", "2", "--queue", "mail", "--oldest")
@@ -86,6 +86,7 @@ func TestEveryDeadLetterFilterHasAFlag(t *testing.T) {
 		{nil, []string{"--after", "2999-01-31T15:04:05+01:00"}},
 		{[]tree.ID{2, 3}, []string{"--min-attempts", "2", "--max-attempts", "3"}},
 		{[]tree.ID{6}, []string{"--held"}},
+		{[]tree.ID{6}, []string{"--kept"}},
 		{[]tree.ID{11}, []string{"--held=false", "--queue", "q"}},
 		{[]tree.ID{6, 2}, []string{"--id", "2,6", "--id", "999"}},
 	} {
@@ -133,7 +134,7 @@ func TestDLQShowPrintsEveryDetail(t *testing.T) {
 	require.Contains(t, output, "panic: nil map")
 	require.NotContains(t, f.run("dlq", "show", "1", "--failures", "0").ok(), "nil map")
 	require.Contains(t, f.run("dlq", "show", "1", "--stacks").ok(), "main.go:3")
-	require.Regexp(t, `(?m)^held +against retention$`, f.run("dlq", "show", "6").ok())
+	require.Regexp(t, `(?m)^kept +exempt from retention$`, f.run("dlq", "show", "6").ok())
 	require.Regexp(t, `it has been a dead letter since .*; restore it with "coppice dlq retry"\n`, f.run("job", "explain", "1").ok())
 	require.Regexp(t, `(?m)^dropped key +d$`, f.run("dlq", "show", "11").ok())
 	require.True(t, readJSON[view.Job](f.run("dlq", "show", "6", "--json")).Kept)

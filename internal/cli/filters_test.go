@@ -105,6 +105,7 @@ func TestContradictoryFiltersAreRejected(t *testing.T) {
 	t.Parallel()
 	f := newFilterFixture(t)
 	for line, want := range map[string]string{
+		"dlq delete --kept --held=false --yes":     "have different values",
 		"dlq delete --held --held=false --yes":     "--held: given more than once",
 		"dlq delete --roots --roots=false --all":   "--roots: given more than once",
 		"reaper status --pass purge --pass rescue": "--pass: given more than once",

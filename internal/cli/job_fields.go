@@ -27,7 +27,7 @@ func (a *App) jobFields(j *store.JobRow, stalledBy tree.ID) []term.Field {
 		{"reason", string(j.Reason)},
 		{"error", indent(j.Error)},
 		{"fingerprint", human.OneLine(j.Fingerprint, 40)},
-		{"held", textIf(j.Kept, "against retention")},
+		{"kept", textIf(j.Kept, "exempt from retention")},
 		{"queue", human.OneLine(j.Queue, tree.MaxQueueBytes)},
 		{"tree", j.RootID.String()},
 		{"parent", textIf(j.ParentID != 0, j.ParentID.String())},
