@@ -117,7 +117,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 	require.Equal(t, []string{
 		"coppice audit", "coppice bench flat", "coppice bench restore", "coppice bench stream", "coppice bench trees", "coppice db status",
 		"coppice demo", "coppice dlq bulk cancel", "coppice dlq bulk list", "coppice dlq bulk pause",
-		"coppice dlq bulk resume", "coppice dlq bulk show", "coppice dlq bulk watch",
+		"coppice dlq bulk resume", "coppice dlq bulk show", "coppice dlq bulk watch", "coppice dlq causes",
 		"coppice dlq delete", "coppice dlq edit", "coppice dlq groups", "coppice dlq keep", "coppice dlq list", "coppice dlq retry",
 		"coppice dlq show", "coppice dlq unkeep", "coppice doctor", "coppice job cancel", "coppice job dead-letter",
 		"coppice job explain", "coppice job hold", "coppice job list", "coppice job priority", "coppice job release",
