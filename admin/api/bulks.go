@@ -61,6 +61,9 @@ func (c *call) allowsBulk(b store.Bulk) bool {
 	if !c.limited() {
 		return true
 	}
+	if b.Live != nil { // selectJobs always names the jobs
+		return b.By.Actor == c.Actor && b.Live.Filter == nil
+	}
 	if b.By.Actor != c.Actor || b.Filter == nil || b.Filter.IDs == nil {
 		return false
 	}
@@ -160,9 +163,14 @@ func (c *call) startBulk(ctx context.Context, by store.By, spec dlq.BulkSpec) (*
 	if err != nil {
 		return nil, err
 	}
+	return c.followBulk(ctx, b), nil
+}
+
+// followBulk is startBulk for an operation that has been created. It returns its latest state.
+func (c *call) followBulk(ctx context.Context, b *dlq.Bulk) *dlq.Bulk {
 	c.runBulk(b.ID)
-	if spec.Pace != 0 || spec.Canary != nil {
-		return b, nil
+	if b.Pace != 0 || b.Canary != nil {
+		return b
 	}
 	for start := time.Now(); c.server.bulks.runs(b.ID) && time.Since(start) < bulkWait; {
 		if backoff.Sleep(ctx, bulkPoll) != nil {
@@ -172,5 +180,5 @@ func (c *call) startBulk(ctx context.Context, by store.By, spec dlq.BulkSpec) (*
 	if latest, err := c.letters.Bulk(ctx, b.ID); err == nil { // the operation exists, so the request must not fail
 		b = latest
 	}
-	return b, nil
+	return b
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/coppicehq/coppice/admin/api/internal/param"
 	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -32,22 +31,17 @@ func (s *server) jobRoutes() {
 
 type listJobsInput struct {
 	param.Page
-	Queue param.Strings `query:"queue,explode" doc:"In one of these queues."`
-	Kind  param.Strings `query:"kind,explode" doc:"Of one of these kinds."`
-	State param.Strings `query:"state,explode" doc:"In one of these states: ready, scheduled, running or waiting."`
-	Tag   param.Strings `query:"tag,explode" doc:"With all these tags."`
-	Held  bool          `query:"held" doc:"Only held jobs."`
+	param.JobFilter
 }
 
 func listJobs(ctx context.Context, c *call, in *listJobsInput) (out view.Jobs, err error) {
-	f := store.LiveFilter{Kinds: in.Kind, Tags: in.Tag, Held: in.Held, Limit: in.Size()}
-	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
+	selected, err := c.jobFilter(ctx, in.JobFilter)
+	if err != nil {
 		return out, err
 	}
-	if f.States, err = input.LiveStates(in.State); err != nil {
-		return out, problemBadFilter.at("query.state", err.Error())
-	}
-	if f.Queues, err = c.queueFilter(in.Queue); err != nil {
+	f := input.JobList(selected)
+	f.Limit = in.Size()
+	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
 		return out, err
 	}
 	jobs, next, err := c.store.LiveJobs(ctx, f)

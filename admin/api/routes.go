@@ -5,6 +5,7 @@ func (s *server) routes() {
 	s.statusRoutes()
 	s.jobRoutes()
 	s.jobActionRoutes()
+	s.jobBulkRoutes()
 	s.treeRoutes()
 	s.insertRoutes()
 	s.eventRoutes()

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -30,26 +31,22 @@ func (s *server) treeRoutes() {
 
 type listTreesInput struct {
 	param.Page
-	Queue    param.Strings `query:"queue,explode" doc:"With the root in one of these queues."`
-	Kind     param.Strings `query:"kind,explode" doc:"With a root of one of these kinds."`
-	Stalled  bool          `query:"stalled" doc:"Only trees that a dead child blocks."`
-	Finished bool          `query:"finished" doc:"Include finished trees."`
+	param.TreeFilter
+	Finished bool `query:"finished" doc:"Include finished trees."`
 }
 
 func listTrees(ctx context.Context, c *call, in *listTreesInput) (out view.Trees, err error) {
 	if in.Stalled && in.Finished {
 		return out, invalidAt("query.finished", errors.New("cannot be used with stalled: a finished tree is never stalled"))
 	}
-	f := store.TreeFilter{StalledOnly: in.Stalled, Finished: in.Finished, Limit: in.Size(), Totals: true}
-	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
-		return out, err
-	}
-	queues, err := c.queueFilter(in.Queue)
+	selected, err := c.jobFilter(ctx, param.JobFilter{TreeFilter: in.TreeFilter})
 	if err != nil {
 		return out, err
 	}
-	if queues != nil || in.Kind != nil {
-		f.OneOf = &store.TreeLists{Queues: queues, Kinds: in.Kind}
+	f := input.TreeList(selected)
+	f.Finished, f.Limit, f.Totals = in.Finished, in.Size(), true
+	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
+		return out, err
 	}
 	trees, next, err := c.store.Trees(ctx, f)
 	if err != nil {

@@ -126,7 +126,7 @@ func TestRetryByFilterStartsABulkOperation(t *testing.T) {
 	f.addDeadTrees()
 	started := f.run("dlq", "retry", "--tree", "10", "--rate", "500", "--leave", "--yes")
 	require.Equal(t, "bulk 1 of 3 dead letters started\n", started.ok())
-	require.Contains(t, started.err, "coppice dlq bulk watch 1")
+	require.Contains(t, started.err, "coppice bulk watch 1")
 	require.Contains(t, f.run("dlq", "bulk", "watch", "1").ok(), "bulk 1 done: 3 dead letters restored in 1 tree")
 	got := readJSON[view.Retry](f.run("dlq", "retry", "--all", "--yes", "--json"))
 	require.Equal(t, [...]int{1, 1, 3}, [...]int{got.Entries, got.Trees, got.Jobs})

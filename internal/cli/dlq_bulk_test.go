@@ -36,7 +36,7 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 	})
 	got := lines(f.run("dlq", "bulk", "list").ok())
 	require.Regexp(t, `^ID +KIND +STATE +MATCHED +LEFT +JOBS +REFUSED +DIED +DURATION +ACTOR$`, got[0])
-	require.Regexp(t, `^ *1 +retry +canary +1,500 +1,500 +0 +0 +0 +\S+ +ann$`, got[1])
+	require.Regexp(t, `^ *1 +retry +canary +1,500 +1,500 +0 +0 +0\+ +\S+ +ann$`, got[1])
 
 	require.Equal(t, "bulk 1 paused, with 1,500 of 1,500 left\n", f.run("dlq", "bulk", "pause", "1", "--actor", "bob", "--why", "hot").ok())
 	require.Equal(t, "bulk 1 unchanged: paused\n", f.run("dlq", "bulk", "pause", "1").ok())
@@ -176,7 +176,7 @@ func TestBulkWatchSaysHowToResumeAfterAConnectionError(t *testing.T) {
 		}
 	}
 	got.fails(exitDatabase, "bulk 1 continues in the background if a reaper is running")
-	require.Contains(t, got.err, "coppice dlq bulk watch 1")
+	require.Contains(t, got.err, "coppice bulk watch 1")
 }
 
 func TestBulkWatchDrawsABarAndCtrlCLeavesTheBulkAlone(t *testing.T) {
@@ -198,9 +198,9 @@ func TestBulkWatchDrawsABarAndCtrlCLeavesTheBulkAlone(t *testing.T) {
 	require.Contains(t, got.err, "running")
 	require.Contains(t, got.err, "of 1,000")
 	require.Contains(t, got.err, "bulk 1 continues in the background if a reaper is running")
-	require.Contains(t, got.err, "coppice dlq bulk watch 1")
-	require.Contains(t, got.err, "coppice dlq bulk pause 1")
-	require.Contains(t, got.err, "coppice dlq bulk cancel 1")
+	require.Contains(t, got.err, "coppice bulk watch 1")
+	require.Contains(t, got.err, "coppice bulk pause 1")
+	require.Contains(t, got.err, "coppice bulk cancel 1")
 	require.NotContains(t, got.err, "context canceled")
 	b, err := f.store.Bulk(t.Context(), id)
 	require.NoError(t, err)

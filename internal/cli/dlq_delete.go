@@ -25,7 +25,7 @@ A finalizer with nothing else to wait for runs without them. Dead letters below 
 orphans. Dead letters with live children are refused; those held against retention are deleted.
 
 The command counts the dead letters and asks for confirmation. With a filter, it then starts and
-watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice dlq bulk".`,
+watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bulk".`,
 		Example: `  coppice dlq delete 4711 --why "nobody needs it"
   coppice dlq delete --queue mail --before 30d --dry-run
   coppice dlq delete --fingerprint 5b9c0d3e1f2a4b68 --yes --json`,
@@ -65,7 +65,7 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice dl
 		}
 		t.excludeAfter(began)
 		if deletable && (len(t.ids) == 0 || anyBulkFlagSet(cmd.Flags())) {
-			return a.runBulk(ctx, st, t, dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: bulk.rate}, bulk.noWait, func(b dlq.Bulk) error {
+			return a.runBulk(ctx, st, t, dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: bulk.rate}, bulk, func(b dlq.Bulk) error {
 				result.SetBulk(b)
 				return a.writeDeleted(result)
 			})

@@ -34,7 +34,7 @@ groups, so later jobs of those groups wait for them.
 
 With a filter, the command shows the plan, asks for confirmation, then starts and watches a bulk
 operation. This retries the dead letters that existed when it started, oldest first and once each.
-After Ctrl-C, any reaper continues it: see "coppice dlq bulk". --rate never splits a tree; the next
+After Ctrl-C, any reaper continues it: see "coppice bulk". --rate never splits a tree; the next
 tree waits longer instead.
 
 --canary retries a few trees first (dead letters, with --only) and continues if enough succeed in
@@ -100,7 +100,7 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 			t.excludeAfter(began)
 		}
 		if len(t.ids) == 0 || anyBulkFlagSet(flags) {
-			return a.runBulk(ctx, st, t, bulk.spec(o), bulk.noWait, func(b dlq.Bulk) error {
+			return a.runBulk(ctx, st, t, bulk.spec(o), bulk, func(b dlq.Bulk) error {
 				result.SetBulk(b)
 				return a.writeRetry(result)
 			})

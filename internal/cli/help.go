@@ -10,11 +10,12 @@ import (
 
 // The headings under which the help lists a command's flags.
 const (
-	filterGroup = "Filter Flags"
-	editGroup   = "Edit Flags"
-	retryGroup  = "Retry Flags"
-	bulkGroup   = "Bulk Operation Flags"
-	otherGroup  = "Flags" // for flags without a group
+	filterGroup    = "Filter Flags"
+	jobFilterGroup = "Selection Flags"
+	editGroup      = "Edit Flags"
+	retryGroup     = "Retry Flags"
+	bulkGroup      = "Bulk Operation Flags"
+	otherGroup     = "Flags" // for flags without a group
 )
 
 // groupAnnotation is the flag annotation that holds the heading.
@@ -61,7 +62,7 @@ func writeUsage(cmd *cobra.Command) error {
 	}
 	add("Examples", cmd.Example)
 	add("Available Commands", commands.String())
-	for _, heading := range []string{filterGroup, editGroup, retryGroup, bulkGroup, otherGroup} {
+	for _, heading := range []string{filterGroup, jobFilterGroup, editGroup, retryGroup, bulkGroup, otherGroup} {
 		flags := pflag.NewFlagSet(heading, pflag.ContinueOnError)
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			if groupOf(flag) == heading {
@@ -71,6 +72,9 @@ func writeUsage(cmd *cobra.Command) error {
 		body := flags.FlagUsages()
 		if heading == filterGroup && body != "" {
 			body += "\n" + filterHelp
+		}
+		if heading == jobFilterGroup && body != "" {
+			body += "\n" + jobFilterHelp
 		}
 		add(heading, body)
 	}

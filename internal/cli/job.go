@@ -4,8 +4,8 @@ import "github.com/spf13/cobra"
 
 func (a *App) jobCommand() *cobra.Command {
 	return group("job",
-		"Inspect and control individual jobs",
-		`Inspect individual jobs, and cancel, hold, reschedule or reprioritize them.`,
+		"Inspect and control jobs",
+		`Inspect jobs, and cancel, hold, reschedule or reprioritize them, by ID or by filter.`,
 		`  coppice job list --queue mail
   coppice job show 4711
   coppice job explain 4711

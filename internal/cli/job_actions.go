@@ -20,9 +20,10 @@ type jobAction struct {
 	name, operand string // operand is the argument after the ID, if any
 	short         string // with %s for "a job" or "a tree"
 	long          string
-	destructive   bool   // it cannot be undone, so scripts need --yes
-	jobOnly       bool   // it has no tree command and no --below
-	done          string // as in "12 jobs held"
+	destructive   bool           // it cannot be undone, so scripts need --yes
+	jobOnly       bool           // it has no tree command and no --below
+	done          string         // as in "12 jobs held"
+	bulk          store.BulkKind // the operation for many jobs; "": it takes one ID
 
 	// run applies the action and fills in r.result, even if it fails partway.
 	run func(ctx context.Context, st *store.Store, r *actionRequest) error
@@ -64,7 +65,7 @@ func jobActions() []jobAction {
 	}
 	return []jobAction{
 		{
-			name: "cancel", short: "Cancel %s", destructive: true, done: "cancelled",
+			name: "cancel", short: "Cancel %s", destructive: true, done: "cancelled", bulk: store.BulkCancel,
 			long: `Jobs that are not running are cancelled immediately and move to the history. Running jobs are asked
 to stop, and are cancelled when their handler returns, unless they complete. Dead letters are not
 affected. This cannot be undone: use "dead-letter" for jobs that you may want to retry.
@@ -84,18 +85,18 @@ descendants.`,
 			run: terminate((*store.Store).DeadLetter),
 		},
 		{
-			name: "hold", short: "Hold %s", done: "held",
+			name: "hold", short: "Hold %s", done: "held", bulk: store.BulkHold,
 			long: `Held jobs do not start until they are released. Running jobs continue, and are held if they return
 to the queue.`,
 			run: update((*store.Store).Hold),
 		},
 		{
-			name: "release", short: "Release the holds on %s", done: "released",
+			name: "release", short: "Release the holds on %s", done: "released", bulk: store.BulkRelease,
 			long: `Released jobs can start again, immediately if they are ready.`,
 			run:  update((*store.Store).Release),
 		},
 		{
-			name: "run-now", short: "Run %s now instead of at the scheduled time", done: "due now",
+			name: "run-now", short: "Run %s now instead of at the scheduled time", done: "due now", bulk: store.BulkRunNow,
 			long: `Scheduled jobs become ready without using an attempt, including jobs that are backing off after a
 failure. Holds, pauses and limits still apply.`,
 			run: update((*store.Store).RunNow),
@@ -126,7 +127,7 @@ job that is never sealed becomes a dead letter at its seal deadline.`,
 			},
 		},
 		{
-			name: "priority", operand: "PRIORITY", short: "Set the priority of %s", done: "reprioritized",
+			name: "priority", operand: "PRIORITY", short: "Set the priority of %s", done: "reprioritized", bulk: store.BulkPriority,
 			long: fmt.Sprintf("Lower values run first. The range is %d to %d and the default is 0.\nPut \"--\" before a negative value.",
 				tree.MinPriority, tree.MaxPriority),
 			run: func(ctx context.Context, st *store.Store, r *actionRequest) error {
@@ -171,28 +172,45 @@ func (a *App) actionCommand(action jobAction, trees bool) *cobra.Command {
 		r.scope, group, on = store.ScopeTree, "tree", "a tree"
 		what = "ID can be any job in the tree, in any state."
 	}
-	operandNames := strings.Fields("ID " + action.operand)
 	example := fmt.Sprintf("  coppice %[1]s %[2]s 4711 --why \"the input was wrong\"\n  coppice %[1]s %[2]s 4711 --dry-run --json",
 		group, action.name)
 	if action.operand != "" {
 		example = fmt.Sprintf("  coppice %[1]s %[2]s 4711 -- -10\n  coppice %[1]s %[2]s 4711 5 --dry-run --json", group, action.name)
 	}
 	cmd := &cobra.Command{
-		Use:   action.name + " " + strings.Join(operandNames, " "),
+		Use:   action.name + " ID",
 		Short: fmt.Sprintf(action.short, on),
 		Long: strings.TrimSpace(fmt.Sprintf(action.short, on)+".\n\n"+what) + "\n\n" + action.long +
 			"\n\nThe affected jobs are counted first. The action is recorded in the audit log.",
 		Example: example,
-		Args:    operands(operandNames...),
+		Args:    operands("ID"),
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := r.parse(cmd, args); err != nil {
-			return err
-		}
+	var many *jobBulkFlags
+	if action.bulk != "" {
+		cmd.Use, cmd.Args = strings.TrimSpace(action.name+" [ID ...] "+action.operand), cobra.ArbitraryArgs
+		cmd.Long += "\n\n" + jobBulkHelp
+		cmd.Example += fmt.Sprintf("\n  coppice %s %s %s%s", group, action.name,
+			textIf(action.bulk == store.BulkRelease, "--held ")+"--queue mail", textIf(action.operand != "", " 5"))
+		many = newJobBulkFlags(cmd, trees)
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if r.by = a.flags.by; below {
 			r.scope = store.ScopeBranch
 		}
-		err := a.runAction(cmd, action, r)
+		var ids []tree.ID
+		var bulk bool
+		if many == nil {
+			r.id, err = parseID(cmd, args[0])
+		} else {
+			ids, bulk, err = many.parse(cmd, action, r, args)
+		}
+		if err != nil {
+			return err
+		}
+		if bulk {
+			return a.runJobBulk(cmd, action, r, many, ids)
+		}
+		err = a.runAction(cmd, action, r)
 		switch {
 		case err != nil && r.result.Changed+r.result.Stopping == 0:
 			return err
@@ -209,12 +227,8 @@ func (a *App) actionCommand(action jobAction, trees bool) *cobra.Command {
 	return cmd
 }
 
-// parse reads the ID, and the priority if there is one.
-func (r *actionRequest) parse(cmd *cobra.Command, args []string) (err error) {
-	if r.id, err = parseID(cmd, args[0]); err != nil || len(args) == 1 {
-		return err
-	}
-	priority, err := input.Int(args[1])
+func (r *actionRequest) parsePriority(cmd *cobra.Command, text string) error {
+	priority, err := input.Int(text)
 	if err != nil {
 		return usage(cmd, "PRIORITY: %v", err)
 	}
@@ -305,9 +319,11 @@ func describeSelection(r view.JobAction) string {
 	case store.ScopeBranch:
 		selection = "job " + r.Job.String() + " and its descendants"
 	}
-	n := r.Reached
-	return fmt.Sprintf("%s %s: %s: %s running, %s ready, %s scheduled, %s waiting; %s of them held",
-		r.Action, selection, human.Plural(n.Jobs, "live job"),
+	return fmt.Sprintf("%s %s: %s: %s", r.Action, selection, human.Plural(r.Reached.Jobs, "live job"), describeStates(r.Reached))
+}
+
+func describeStates(n view.Reach) string {
+	return fmt.Sprintf("%s running, %s ready, %s scheduled, %s waiting; %s of them held",
 		human.Count(n.Running), human.Count(n.Ready), human.Count(n.Scheduled), human.Count(n.Waiting), human.Count(n.Held))
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/input"
-	"github.com/coppicehq/coppice/internal/store/lookup"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -16,9 +15,9 @@ import (
 
 func (a *App) jobList() *cobra.Command {
 	var (
-		filter store.LiveFilter
-		states []string
-		after  int64
+		selection *jobFilterFlags
+		limit     int
+		after     int64
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -40,21 +39,19 @@ Columns:
 			if after < 0 {
 				return usage(cmd, "invalid --after %d: expected a job ID", after)
 			}
-			var err error
-			if filter.States, err = input.LiveStates(without(states, "")); err != nil {
-				return usage(cmd, "--state: %v", err)
-			}
-			filter.After, filter.Queues, filter.Kinds = tree.ID(after), without(filter.Queues, ""), without(filter.Kinds, "")
-			st, err := a.open(ctx)
+			tags := selection.values.Tags // an empty tag matches nothing
+			selection.ignoreEmpty()
+			st, selected, err := selection.resolve(a, cmd)
 			if err != nil {
 				return err
 			}
+			filter := input.JobList(selected)
+			filter.Tags, filter.After, filter.Limit = tags, tree.ID(after), limit
 			found, next, err := st.LiveJobs(ctx, filter)
 			if err != nil {
 				return err
 			}
-			named := names{lookup.Queue: filter.Queues, lookup.Kind: filter.Kinds, lookup.Tag: filter.Tags}
-			named.warnUnknown(cmd, st, len(found) > 0)
+			selection.warnUnknown(cmd, st, len(found) > 0)
 			if a.flags.json {
 				return a.WriteJSON(view.NewJobs(found, next))
 			}
@@ -66,12 +63,8 @@ Columns:
 		},
 	}
 	flags := cmd.Flags()
-	repeatable(cmd, &filter.Queues, "queue", "string", "only jobs in this queue; repeat for any of several")
-	repeatable(cmd, &filter.Kinds, "kind", "string", "only jobs of this kind; repeat for any of several")
-	repeatable(cmd, &states, "state", "string", "only ready, scheduled, running or waiting jobs; repeat for any of several")
-	repeatable(cmd, &filter.Tags, "tag", "stringArray", "only jobs with this tag; repeat to require several")
-	flags.BoolVar(&filter.Held, "held", false, "only held jobs")
-	addLimitFlag(cmd, &filter.Limit, 50)
+	selection = newJobFilterFlags(cmd, false)
+	addLimitFlag(cmd, &limit, 50)
 	flags.Int64Var(&after, "after", 0, "list jobs after this ID (for paging)")
 	a.addJSONFlag(cmd)
 	return cmd

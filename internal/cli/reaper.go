@@ -44,7 +44,7 @@ Passes:
   purge    deletes expired dead letters, at most ` + human.Count(store.PurgeLimit) + ` per queue
   history  deletes expired finished jobs; with --keep-errors and --keep-audit, those records too
 
-The command also advances each active bulk operation by one batch (see "coppice dlq bulk list").
+The command also advances each active bulk operation by one batch (see "coppice bulk list").
 
 The retention of errors, the audit log and idle queues is configured in your programs, not in the
 database, so this command deletes them only if you pass the matching --keep flag.`,

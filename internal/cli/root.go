@@ -22,7 +22,6 @@ func (a *App) rootCommand() *cobra.Command {
 		Long: `Operate Coppice, a job engine for Go and PostgreSQL in which jobs form trees.
 
 Without --database-url or COPPICE_DATABASE_URL, commands use a private server: see "coppice db".
-
 Exit codes: 0 success, 1 failure or negative result (damage found, no such job, not confirmed), 2
 usage error, 3 database unreachable or schema incompatible, 130 interrupted or output closed.`,
 		Example: `  coppice status   # see what needs attention
@@ -53,6 +52,7 @@ usage error, 3 database unreachable or schema incompatible, 130 interrupted or o
 		a.treeCommand(),
 		a.jobCommand(),
 		a.dlqCommand(),
+		a.bulkCommand(),
 		a.queueCommand(),
 		a.limitCommand(),
 		a.auditCommand(),

@@ -115,7 +115,9 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 	}
 	slices.Sort(with)
 	require.Equal(t, []string{
-		"coppice audit", "coppice bench flat", "coppice bench restore", "coppice bench stream", "coppice bench trees", "coppice db status",
+		"coppice audit", "coppice bench flat", "coppice bench restore", "coppice bench stream", "coppice bench trees",
+		"coppice bulk cancel", "coppice bulk list", "coppice bulk pause", "coppice bulk resume", "coppice bulk show", "coppice bulk watch",
+		"coppice db status",
 		"coppice demo", "coppice dlq bulk cancel", "coppice dlq bulk list", "coppice dlq bulk pause",
 		"coppice dlq bulk resume", "coppice dlq bulk show", "coppice dlq bulk watch", "coppice dlq causes",
 		"coppice dlq delete", "coppice dlq edit", "coppice dlq groups", "coppice dlq keep", "coppice dlq list", "coppice dlq retry",

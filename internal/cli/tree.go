@@ -12,7 +12,8 @@ A tree is identified by the ID of its root.`,
   coppice tree show 4711
   coppice tree explain 4711
   coppice tree watch 4711
-  coppice tree cancel 4711`,
+  coppice tree cancel 4711
+  coppice tree release --held`,
 		append([]*cobra.Command{a.treeList(), a.treeShow(), a.treeWatch(), a.treeExplain()}, a.actionCommands(true)...)...,
 	)
 }

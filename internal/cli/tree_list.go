@@ -7,7 +7,7 @@ import (
 
 	"github.com/coppicehq/coppice/internal/cli/term"
 	"github.com/coppicehq/coppice/internal/human"
-	"github.com/coppicehq/coppice/internal/store/lookup"
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 	"github.com/coppicehq/coppice/tree"
@@ -15,9 +15,10 @@ import (
 
 func (a *App) treeList() *cobra.Command {
 	var (
-		filter store.TreeFilter
-		lists  store.TreeLists
-		after  int64
+		selection *jobFilterFlags
+		finished  bool
+		limit     int
+		after     int64
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -37,6 +38,7 @@ Columns:
 "+" marks a lower bound in a tree too large to count in full. In a tree of several levels, finished
 jobs are counted only while they are in the history.`,
 		Example: `  coppice tree list
+  coppice tree list --held
   coppice tree list --stalled --queue media
   coppice tree list --finished --kind sourcestats.folder --limit 10 --json`,
 		Args: operands(),
@@ -45,27 +47,26 @@ jobs are counted only while they are in the history.`,
 			switch {
 			case after < 0:
 				return usage(cmd, "invalid --after %d: expected a tree ID", after)
-			case filter.StalledOnly && filter.Finished:
+			case selection.values.Stalled && finished:
 				return usage(cmd, "--stalled and --finished cannot be used together: a finished tree is never stalled")
 			}
-			filter.After, filter.Totals = tree.ID(after), true
-			if lists.Queues, lists.Kinds = without(lists.Queues, ""), without(lists.Kinds, ""); lists.Queues != nil || lists.Kinds != nil {
-				filter.OneOf = &lists
-			}
-			st, err := a.open(ctx)
+			selection.ignoreEmpty()
+			st, selected, err := selection.resolve(a, cmd)
 			if err != nil {
 				return err
 			}
+			filter := input.TreeList(selected)
+			filter.Finished, filter.After, filter.Limit, filter.Totals = finished, tree.ID(after), limit, true
 			trees, next, err := st.Trees(ctx, filter)
 			if err != nil {
 				return err
 			}
-			names{lookup.Queue: lists.Queues, lookup.Kind: lists.Kinds}.warnUnknown(cmd, st, len(trees) > 0)
+			selection.warnUnknown(cmd, st, len(trees) > 0)
 			if a.flags.json {
 				return a.WriteJSON(view.NewTrees(trees, next))
 			}
 			if len(trees) == 0 {
-				hint := textIf(!filter.Finished && !filter.StalledOnly, "; use --finished to include finished trees")
+				hint := textIf(!filter.Finished && !filter.StalledOnly && !filter.Held && selected.States == nil, "; use --finished to include finished trees")
 				fmt.Fprintln(a.Err, "no trees found"+hint)
 				return nil
 			}
@@ -73,11 +74,9 @@ jobs are counted only while they are in the history.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&filter.StalledOnly, "stalled", false, "only trees blocked by a dead child")
-	flags.BoolVar(&filter.Finished, "finished", false, "include finished trees")
-	repeatable(cmd, &lists.Queues, "queue", "string", "only trees whose root is in this queue; repeat for any of several")
-	repeatable(cmd, &lists.Kinds, "kind", "string", "only trees whose root is of this kind; repeat for any of several")
-	addLimitFlag(cmd, &filter.Limit, 50)
+	selection = newJobFilterFlags(cmd, true)
+	flags.BoolVar(&finished, "finished", false, "include finished trees")
+	addLimitFlag(cmd, &limit, 50)
 	flags.Int64Var(&after, "after", 0, "continue after this tree ID (for paging)")
 	a.addJSONFlag(cmd)
 	return cmd

@@ -14,22 +14,29 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
-// bulkFlags configure a bulk retry or delete.
+// bulkFlags configure a bulk operation.
 type bulkFlags struct {
 	rate    float64
 	canary  dlq.Canary
 	stop    dlq.BulkStop
 	stopSet bool // --stop was set
 	noWait  bool
+	wait    bool // for the final outcomes of a retry
+}
+
+// addRate adds the flags of every bulk operation. unit is what the rate counts.
+func (b *bulkFlags) addRate(flags *pflag.FlagSet, unit string) {
+	flags.Float64Var(&b.rate, "rate", 0, "maximum "+unit+" per second, or e.g. 30/min (default: no limit)")
+	flags.BoolVar(&b.noWait, "no-wait", false, "start the operation and exit without watching it")
+	groupFlags(flags, bulkGroup, "rate", "no-wait")
 }
 
 // addCommon adds the flags that retry and delete share.
 func (b *bulkFlags) addCommon(flags *pflag.FlagSet) {
-	flags.Float64Var(&b.rate, "rate", 0, "maximum dead letters per second, or e.g. 30/min (default: no limit)")
-	flags.BoolVar(&b.noWait, "no-wait", false, "start the operation and exit without watching it")
+	b.addRate(flags, "dead letters")
 	flags.BoolVar(&b.noWait, "leave", false, "alias for --no-wait")
 	flags.Lookup("leave").Hidden = true
-	groupFlags(flags, bulkGroup, "rate", "no-wait", "leave")
+	groupFlags(flags, bulkGroup, "leave")
 }
 
 // addRetry adds all the flags of a bulk retry.
@@ -40,7 +47,8 @@ func (b *bulkFlags) addRetry(flags *pflag.FlagSet) {
 	flags.DurationVar(&b.canary.Within, "canary-within", store.DefaultCanaryWithin, "time allowed for the canary to succeed")
 	flags.Float64Var(&b.stop.Share, "stop", 0, "stop if more than this share of jobs fails again, e.g. 0.2 or 20%")
 	flags.IntVar(&b.stop.After, "stop-after", store.DefaultStopAfter, "minimum number of finished jobs before --stop applies")
-	groupFlags(flags, bulkGroup, "canary", "canary-share", "canary-within", "stop", "stop-after")
+	flags.BoolVar(&b.wait, "wait", false, waitHelp)
+	groupFlags(flags, bulkGroup, "wait", "canary", "canary-share", "canary-within", "stop", "stop-after")
 }
 
 // anyBulkFlagSet reports whether any bulk flag was set.
@@ -69,6 +77,8 @@ func (b *bulkFlags) check(cmd *cobra.Command, o dlq.Options) error {
 		return usage(cmd, "--rate 0 is ambiguous; omit --rate for no limit")
 	case b.rate != 0 && o.Spread != 0: // a spread applies per batch, and at a low rate a batch is one job
 		return usage(cmd, "--rate and --spread cannot be used together: a rate already spreads the jobs")
+	case b.wait && b.noWait:
+		return usage(cmd, "--wait and --no-wait cannot be used together")
 	case isSet("canary") && b.canary.Trees == 0:
 		return usage(cmd, "--canary must be at least 1; omit it for no canary")
 	}
@@ -89,38 +99,49 @@ func (b *bulkFlags) check(cmd *cobra.Command, o dlq.Options) error {
 	return nil
 }
 
-// runBulk starts a bulk operation on a target, and watches it unless noWait is set. With --json it prints no progress,
-// and calls writeJSON with the operation's final state, or with its first if noWait is set.
+// runBulk starts a bulk operation on a target, and follows it.
 func (a *App) runBulk(
-	ctx context.Context, st *store.Store, t target, spec dlq.BulkSpec, noWait bool, writeJSON func(dlq.Bulk) error,
+	ctx context.Context, st *store.Store, t target, spec dlq.BulkSpec, flags bulkFlags, writeJSON func(dlq.Bulk) error,
 ) error {
-	letters := dlq.New(st)
 	if spec.IDs = t.ids; len(t.ids) == 0 {
 		spec.Filter = t.filter
 	}
-	b, err := letters.Start(ctx, a.flags.by, spec)
+	b, err := dlq.New(st).Start(ctx, a.flags.by, spec)
 	if err != nil {
 		return err
 	}
+	return a.followBulk(ctx, st, b, flags, writeJSON)
+}
+
+// followBulk watches a new bulk operation, unless --no-wait is set. With --json it prints no progress, and calls writeJSON
+// with the operation's last state.
+func (a *App) followBulk(ctx context.Context, st *store.Store, b *dlq.Bulk, flags bulkFlags, writeJSON func(dlq.Bulk) error) (err error) {
 	switch id := b.ID; {
-	case !a.flags.json && noWait:
-		_, err := fmt.Fprintf(a.Out, "bulk %d of %s started\n", id, human.Plural(b.Matched, "dead letter"))
+	case !a.flags.json && flags.noWait:
+		_, err := fmt.Fprintf(a.Out, "bulk %d of %s started\n", id, human.Plural(b.Matched, bulkNoun(b)))
 		a.writeDetached(id)
 		return err
 	case !a.flags.json:
-		return a.watchBulk(ctx, st, id)
-	case !noWait:
-		if b, err = letters.Run(ctx, id, nil); err != nil {
+		return a.watchBulk(ctx, st, id, flags.wait)
+	case !flags.noWait:
+		if b, err = st.RunBulk(ctx, id, nil); err != nil {
 			a.writeDetached(id)
 			return err
 		}
+		if b, err = bulkOutcomes(ctx, st, b, flags.wait, nil); err != nil {
+			return err
+		}
 	}
-	return errors.Join(writeJSON(*b), bulkExitError(b))
+	return errors.Join(writeJSON(*b), bulkExitError(b, flags.wait))
 }
 
-// bulkExitError fails the command if a bulk operation stopped, was cancelled, or had all its dead letters refused.
-func bulkExitError(b *dlq.Bulk) error {
+// bulkExitError fails the command if a bulk operation stopped, was cancelled, or had all its entries refused. If it waited for
+// the outcomes, it also fails unless every restored job completed.
+func bulkExitError(b *dlq.Bulk, waited bool) error {
 	if b.State.Ended() && (b.State != store.BulkDone || b.Jobs == 0 && b.Refused+b.Failed > 0) {
+		return errReported
+	}
+	if o := b.Outcomes; waited && o != nil && o.Died+o.Cancelled+o.Live > 0 {
 		return errReported
 	}
 	return nil

@@ -24,6 +24,42 @@ func bulkColor(s store.BulkState) term.Color {
 	return term.Blue
 }
 
+// bulkKind names what an operation does. On live jobs, that is its command, such as "tree release".
+func bulkKind(b *store.Bulk) string {
+	if b.Live == nil {
+		return string(b.Kind)
+	}
+	return bulkNoun(b) + " " + strings.ReplaceAll(string(b.Kind), "_", "-")
+}
+
+// bulkNoun names an entry of the operation.
+func bulkNoun(b *store.Bulk) string {
+	if b.Live == nil {
+		return "dead letter"
+	}
+	return entryNoun(b.Live.Scope)
+}
+
+// bulkDeaths counts the restored jobs that died again, with "+" if more may follow.
+func bulkDeaths(b *store.Bulk) string {
+	if o := b.Outcomes; o != nil && o.Final {
+		return human.Count(o.Died)
+	} else if o != nil {
+		return human.Count(max(o.Died, b.Died)) + "+"
+	}
+	return human.Count(b.Died) + textIf(b.Kind == store.BulkRetry, "+")
+}
+
+// describeOutcomes counts the restored jobs by outcome, and says whether that is final.
+func describeOutcomes(o *store.BulkOutcomes) string {
+	text := fmt.Sprintf("%s completed, %s died again, %s cancelled", human.Count(o.Completed), human.Count(o.Died), human.Count(o.Cancelled))
+	if o.Final {
+		return text + " (final)"
+	}
+	return fmt.Sprintf("%s, %s still live%s%s (provisional)", text, human.Count(o.Live),
+		textIf(o.Held > 0, ", "+human.Count(o.Held)+" of them held"), textIf(o.Stalled > 0, ", "+human.Count(o.Stalled)+" of them stalled"))
+}
+
 // bulkFields describes a bulk operation.
 func (a *App) bulkFields(b *store.Bulk) []term.Field {
 	what := "selected by ID"
@@ -31,18 +67,29 @@ func (a *App) bulkFields(b *store.Bulk) []term.Field {
 		filter, _ := json.Marshal(b.Filter) // cannot fail: it holds only strings and numbers
 		what = human.OneLine(string(filter), 1000)
 	}
+	options, unit := describeOptions(b.Options), "dead letters"
+	if b.Live != nil {
+		if b.Live.Filter != nil {
+			filter, _ := json.Marshal(b.Live.Filter) // it was decoded from JSON
+			what = human.OneLine(string(filter), 1000)
+		}
+		options, unit = textIf(b.Live.Scope == store.ScopeBranch, "below"), "jobs"
+		if b.Kind == store.BulkPriority {
+			options = fmt.Sprintf("priority %d", b.Live.Priority)
+		}
+	}
 	fields := []term.Field{
-		{"bulk", fmt.Sprintf("%d (%s)", b.ID, b.Kind)},
+		{"bulk", fmt.Sprintf("%d (%s)", b.ID, bulkKind(b))},
 		{"state", a.Paint(bulkColor(b.State), string(b.State))},
 		{"detail", human.OneLine(b.Why, 1000)},
 		{"filter", what},
-		{"options", describeOptions(b.Options)},
+		{"options", options},
 		{"actor", human.OneLine(b.By.Actor, 300)},
 		{"reason", human.OneLine(b.By.Reason, 2000)},
 		{"elapsed", human.Duration(b.Took)},
 	}
 	if b.Pace > 0 {
-		fields = append(fields, term.Field{"rate", fmt.Sprintf("%g dead letters per second", b.Pace)})
+		fields = append(fields, term.Field{"rate", fmt.Sprintf("%g %s per second", b.Pace, unit)})
 	}
 	if c := b.Canary; c != nil {
 		size := human.Plural(c.Trees, "tree")
@@ -66,11 +113,14 @@ func (a *App) bulkFields(b *store.Bulk) []term.Field {
 		term.Field{"matched", human.Inflect(b.Matched, "entry", "entries") + " at the start, " + human.Count(b.Left()) + " left"},
 		term.Field{"done", bulkSummary(b)},
 	)
+	if o := b.Outcomes; o != nil {
+		fields = append(fields, term.Field{"outcomes", describeOutcomes(o)})
+	}
 	for _, r := range b.Refusals {
 		fields = append(fields, term.Field{"refused", human.Sanitize(r.String())})
 	}
 	for _, f := range b.Failures {
-		fields = append(fields, term.Field{"failed", fmt.Sprintf("dead letter %d: %s", f.ID, human.OneLine(f.Error, 300))})
+		fields = append(fields, term.Field{"failed", fmt.Sprintf("%s %d: %s", bulkNoun(b), f.ID, human.OneLine(f.Error, 300))})
 	}
 	return fields
 }
@@ -101,7 +151,9 @@ func describeOptions(o store.RestoreOptions) string {
 // bulkSummary summarizes the progress of a bulk operation in a sentence.
 func bulkSummary(b *store.Bulk) string {
 	sum := human.Plural(b.Jobs, "dead letter") + " restored in " + human.Plural(b.Trees, "tree")
-	if b.Kind == store.BulkDelete {
+	if b.Live != nil {
+		sum = jobBulkSummary(b)
+	} else if b.Kind == store.BulkDelete {
 		sum = human.Plural(b.Jobs, "dead letter") + " deleted"
 		if b.Resumed > 0 {
 			sum += ", " + human.Plural(b.Resumed, "finalizer") + " resumed"
@@ -117,7 +169,7 @@ func bulkSummary(b *store.Bulk) string {
 	if b.Failed > 0 {
 		sum += fmt.Sprintf("; %s rejected by the database", human.Count(b.Failed))
 	}
-	if b.Died > 0 {
+	if b.Died > 0 && b.Outcomes == nil {
 		sum += fmt.Sprintf("; %s failed again", human.Count(b.Died))
 	}
 	return sum

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,13 +14,23 @@ import (
 	"github.com/coppicehq/coppice/store"
 )
 
+// dlqBulk is "coppice bulk" under its earlier name.
 func (a *App) dlqBulk() *cobra.Command {
+	cmd := a.bulkCommand()
+	cmd.Short = `Manage bulk operations (same as "coppice bulk")`
+	for _, c := range append(cmd.Commands(), cmd) {
+		c.Example = strings.ReplaceAll(c.Example, "coppice bulk", "coppice dlq bulk")
+	}
+	return cmd
+}
+
+func (a *App) bulkCommand() *cobra.Command {
 	return group("bulk",
-		"Manage bulk retries and deletes",
-		`Manage bulk retries and deletes of dead letters.
+		"Manage bulk operations",
+		`Manage bulk operations on dead letters, live jobs and trees.
 
 A bulk operation is stored in the database and outlives the program that started it. Any reaper or
-"watch" command continues it, and no dead letter is processed twice.
+"watch" command continues it, and nothing is processed twice.
 
 States:
   running    in progress
@@ -28,16 +39,16 @@ States:
   done       finished
   cancelled  cancelled by an operator
   stopped    ended by its canary or stop condition`,
-		`  coppice dlq bulk list
-  coppice dlq bulk watch 3
-  coppice dlq bulk pause 3 --why "the disk is full again"`,
+		`  coppice bulk list
+  coppice bulk watch 3
+  coppice bulk pause 3 --why "the disk is full again"`,
 		a.bulkList(),
 		a.bulkShow(),
 		a.bulkWatch(),
 		a.bulkActionCommand(bulkAction{
 			use: "pause", short: "Pause a bulk operation", done: "paused",
 			long: "Pause a bulk operation until it is resumed or cancelled.\n\n" +
-				"A batch in progress, of at most 4,000 dead letters, finishes first.",
+				"A batch in progress, of at most 4,000 entries, finishes first.",
 			run: (*store.Store).PauseBulk,
 		}),
 		a.bulkActionCommand(bulkAction{
@@ -78,12 +89,12 @@ func (a *App) bulkList() *cobra.Command {
 		Long: `List bulk operations and their progress, newest first.
 
 Columns:
-  MATCHED  dead letters selected at the start
+  MATCHED  dead letters, jobs or trees selected at the start
   LEFT     those still to process, excluding any restored along with another
-  JOBS     dead letters restored or deleted
-  REFUSED  dead letters that could not be processed
-  DIED     restored jobs that failed again`,
-		Example: "  coppice dlq bulk list\n  coppice dlq bulk list --json",
+  JOBS     jobs restored, deleted or changed
+  REFUSED  entries that could not be processed
+  DIED     restored jobs that failed again; "+" while the count is provisional`,
+		Example: "  coppice bulk list\n  coppice bulk list --json",
 		Args:    operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			st, err := a.open(cmd.Context())
@@ -108,8 +119,8 @@ func (a *App) writeBulks(rows []store.Bulk) error {
 	t := term.NewTable("id>", "kind", "state", "matched>", "left>", "jobs>", "refused>", "died>", "duration>", "actor~")
 	for _, b := range rows {
 		t.AddRow(
-			b.ID, b.Kind, a.Paint(bulkColor(b.State), string(b.State)), human.Count(b.Matched), human.Count(b.Left()), human.Count(b.Jobs),
-			human.Count(b.Refused+b.Failed), human.Count(b.Died), human.Duration(b.Took), human.OneLine(b.By.Actor, 60),
+			b.ID, bulkKind(&b), a.Paint(bulkColor(b.State), string(b.State)), human.Count(b.Matched), human.Count(b.Left()), human.Count(b.Jobs),
+			human.Count(b.Refused+b.Failed), bulkDeaths(&b), human.Duration(b.Took), human.OneLine(b.By.Actor, 60),
 		)
 	}
 	return a.WriteTable(t)
@@ -117,16 +128,20 @@ func (a *App) writeBulks(rows []store.Bulk) error {
 
 func (a *App) bulkShow() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "show ID",
-		Short:   "Show a bulk operation",
-		Long:    `Show the settings and progress of a bulk operation, with its first refusals and database errors.`,
-		Example: "  coppice dlq bulk show 3\n  coppice dlq bulk show 3 --json",
+		Use:   "show ID",
+		Short: "Show a bulk operation",
+		Long: `Show the settings and progress of a bulk operation, with its first refusals and database errors.
+
+For a retry, it also shows the outcomes: how many restored jobs completed, died again, were
+cancelled or are still live. They are provisional until all these jobs have ended.`,
+		Example: "  coppice bulk show 3\n  coppice bulk show 3 --json",
 		Args:    operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, b, err := a.openBulk(cmd, args[0])
+			st, b, err := a.openBulk(cmd, args[0])
 			if err != nil {
 				return err
 			}
+			b = withCurrentOutcomes(cmd.Context(), st, b)
 			if a.flags.json {
 				return a.WriteJSON(view.NewBulk(*b))
 			}
@@ -149,7 +164,7 @@ func (a *App) bulkActionCommand(action bulkAction) *cobra.Command {
 		Use:     action.use + " ID",
 		Short:   action.short,
 		Long:    action.long + "\n\nThe action is recorded in the audit log.",
-		Example: fmt.Sprintf("  coppice dlq bulk %s 3\n  coppice dlq bulk %s 3 --why \"on call\" --json", action.use, action.use),
+		Example: fmt.Sprintf("  coppice bulk %s 3\n  coppice bulk %s 3 --why \"on call\" --json", action.use, action.use),
 		Args:    operands("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			st, b, err := a.openBulk(cmd, args[0])
@@ -159,7 +174,7 @@ func (a *App) bulkActionCommand(action bulkAction) *cobra.Command {
 			id := b.ID
 			if action.irreversible && !b.State.Ended() {
 				what := fmt.Sprintf("This permanently cancels bulk %d (%s), with %s of %s left.",
-					id, b.Kind, human.Count(b.Left()), human.Count(b.Matched))
+					id, bulkKind(b), human.Count(b.Left()), human.Count(b.Matched))
 				if err := a.confirm(cmd, what); err != nil {
 					return err
 				}

@@ -1,0 +1,60 @@
+package param
+
+import (
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// TreeFilter selects trees by their roots, as query parameters or as an object in a body. Its fields are named like the flags.
+type TreeFilter struct {
+	Queue     Strings `query:"queue,explode" json:"queue,omitempty" doc:"In one of these queues."`
+	Kind      Strings `query:"kind,explode" json:"kind,omitempty" doc:"Of one of these kinds."`
+	State     Strings `query:"state,explode" json:"state,omitempty" doc:"In one of these states: ready, scheduled, running or waiting."`
+	Tag       Strings `query:"tag,explode" json:"tag,omitempty" doc:"With all these tags."`
+	OlderThan Strings `query:"older_than,explode" json:"older_than,omitempty" doc:"Inserted before this time, or an age such as 90m."`
+	NewerThan Strings `query:"newer_than,explode" json:"newer_than,omitempty" doc:"Inserted at or after this time or age."`
+	Held      bool    `query:"held" json:"held,omitempty" doc:"On hold. False is no condition."`
+	Stalled   bool    `query:"stalled" json:"stalled,omitempty" doc:"Blocked by a dead child. False is no condition."`
+	All       bool    `json:"all,omitempty" doc:"Confirms that an action with no other condition applies to everything."`
+}
+
+// Input returns the filter in the form that the command line parses too.
+func (f TreeFilter) Input() input.JobFilter {
+	return input.JobFilter{
+		Queues: f.Queue, Kinds: f.Kind, States: f.State, Tags: f.Tag, OlderThan: f.OlderThan, NewerThan: f.NewerThan,
+		Held: f.Held, Stalled: f.Stalled, All: f.All,
+	}
+}
+
+// JobFilter selects live jobs.
+type JobFilter struct {
+	TreeFilter
+	Tree Optional[tree.ID] `query:"tree" json:"tree,omitzero" minimum:"1" doc:"In the tree that contains this job."`
+}
+
+// LiveAction is embedded in the body of an action on many live jobs or trees, beside its filter.
+type LiveAction struct {
+	Action
+	IDs  []tree.ID `json:"ids,omitempty" minItems:"1" maxItems:"10000" minimum:"1" doc:"The jobs, or any job of each tree."`
+	Rate Quantity  `json:"rate,omitempty" doc:"The maximum jobs per second, or a rate such as 30/min."`
+}
+
+// JobsAction is the body of an action on many live jobs.
+type JobsAction struct {
+	LiveAction
+	Filter *JobFilter `json:"filter,omitempty" doc:"The live jobs that match every field. An alternative to ids."`
+}
+
+// TreesAction is the body of an action on many trees.
+type TreesAction struct {
+	LiveAction
+	Filter *TreeFilter `json:"filter,omitempty" doc:"The trees whose live root matches every field. An alternative to ids."`
+}
+
+// Jobs returns the request in the form of one on jobs.
+func (a TreesAction) Jobs() JobsAction {
+	if a.Filter == nil {
+		return JobsAction{LiveAction: a.LiveAction}
+	}
+	return JobsAction{a.LiveAction, &JobFilter{TreeFilter: *a.Filter}}
+}
