@@ -27,6 +27,9 @@ type AuditFilter struct {
 	Before int64   // only rows with lower ids; zero: from the newest
 	Limit  int     // 1 to MaxPage; zero: DefaultPage
 
+	// Since (inclusive) and Until (exclusive) bound [AuditRow.At]. Zero: no bound.
+	Since, Until time.Time
+
 	OneOf *AuditLists // further conditions with several values each; nil: none
 }
 
@@ -133,6 +136,12 @@ func (s *Store) auditRows(ctx context.Context, f AuditFilter, after int64, order
 	}
 	if f.Before != 0 {
 		q = q.Where(sq.Lt{"a.id": f.Before})
+	}
+	if !f.Since.IsZero() {
+		q = q.Where("a.at >= ?::timestamptz", f.Since)
+	}
+	if !f.Until.IsZero() {
+		q = q.Where("a.at < ?::timestamptz", f.Until)
 	}
 	text, args, err := q.FromSelect(from, "a").OrderBy(order).Suffix("LIMIT ?", limit).ToSql()
 	if err != nil {

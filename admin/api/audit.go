@@ -26,6 +26,8 @@ type listAuditInput struct {
 	Action param.Strings         `query:"action,explode" doc:"One of these actions, such as restore."`
 	Actor  param.Strings         `query:"actor,explode" doc:"By one of these actors."`
 	Queue  param.Strings         `query:"queue,explode" doc:"On one of these queues or its jobs."`
+	Since  param.Strings         `query:"since,explode" doc:"At or after this time, or within an age such as 2h."`
+	Until  param.Strings         `query:"until,explode" doc:"Before this time or age."`
 	After  param.Optional[int64] `query:"after" minimum:"0" doc:"Rows after this row ID, oldest first."`
 }
 
@@ -49,6 +51,16 @@ func listAudit(ctx context.Context, c *call, in *listAuditInput) (out view.Audit
 	}
 	if lists.RootIDs, err = c.rootsOf(ctx, lists.RootIDs); err != nil {
 		return out, err
+	}
+	if in.Since != nil || in.Until != nil {
+		now, err := c.store.Now(ctx)
+		if err != nil {
+			return out, err
+		}
+		f.Since, f.Until, err = input.TimeRange(in.Since, in.Until, now)
+		if field, ok := errors.AsType[*input.FieldError](err); ok {
+			return out, problemBadFilter.at("query."+field.Field, field.Err.Error())
+		}
 	}
 	var rows []store.AuditRow
 	var next int64

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/coppicehq/coppice/internal/input"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -80,6 +81,10 @@ func flagError(cmd *cobra.Command, err error) error {
 	}
 	if flag := invalid.GetFlag(); flag.Value.Type() == "bool" && errors.Is(err, strconv.ErrSyntax) {
 		return usage(cmd, "--%s: invalid value %q: expected true or false", flag.Name, invalid.GetValue())
+	}
+	timeFlag := timeFlagFor(invalid.GetFlag().Name)
+	if _, notTime := input.Time(invalid.GetValue()); notTime == nil && cmd.Flags().Lookup(timeFlag) != nil {
+		return usage(cmd, "--%s takes an ID; for a time, use --%s", invalid.GetFlag().Name, timeFlag)
 	}
 	return usage(cmd, "--%s: %v", invalid.GetFlag().Name, invalid.Unwrap())
 }

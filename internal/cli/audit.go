@@ -28,7 +28,7 @@ func (a *App) auditCommand() *cobra.Command {
 Operator actions, and what the engine does to dead letters, are recorded in the same transaction as
 the change. --action takes an action (restore, edit, purge, cancel, hold, ...) or a command name
 such as retry; an invalid value lists the valid ones. A repeated filter flag matches any of its
-values.
+values. --since and --until take a time such as "2026-01-31 15:04" (UTC), or an age such as 2h.
 
 Columns:
   AGE     time since the action
@@ -36,11 +36,11 @@ Columns:
   QUEUE   the queue; restoring, deleting or keeping a tree's dead letters writes one row per queue
   ACTOR   who did it; "coppice" is the engine
   WHY     the reason given
-  DETAIL  JSON with counts, keys, old and new values, and times in seconds
+  DETAIL  counts, keys, and old and new values; --json has them in full
 
 --after lists rows oldest first and never skips one: it waits for any open transaction that may
 still commit the next row. With --follow and --json, each page is printed on one line.`,
-		Example: `  coppice audit
+		Example: `  coppice audit --since 2h
   coppice audit --tree 4711
   coppice audit --action edit --actor alice@ops --json
   coppice audit --after 0 --follow --json`,
@@ -62,9 +62,19 @@ still commit the next row. With --follow and --json, each page is printed on one
 				return err
 			}
 			filter.OneOf = &lists
+			if _, _, err := input.TimeRange(selectors.since, selectors.until, time.Now()); err != nil {
+				return usage(cmd, "--%v", err)
+			}
 			st, err := a.open(cmd.Context())
 			if err != nil {
 				return err
+			}
+			now, err := st.Now(cmd.Context()) // ages count from the clock that dated the rows
+			if err != nil {
+				return err
+			}
+			if filter.Since, filter.Until, err = input.TimeRange(selectors.since, selectors.until, now); err != nil {
+				return usage(cmd, "--%v", err)
 			}
 			if lists.RootIDs, err = rootsOf(cmd, st, lists.RootIDs); err != nil {
 				return err
@@ -91,6 +101,8 @@ still commit the next row. With --follow and --json, each page is printed on one
 	repeatable(cmd, &selectors.actions, "action", "string", "only this action, or the actions of this command")
 	repeatable(cmd, &selectors.actors, "actor", "string", "only actions by this actor")
 	repeatable(cmd, &selectors.queues, "queue", "string", "only actions on this queue or its jobs")
+	repeatable(cmd, &selectors.since, "since", "string", "only actions at or after this time")
+	repeatable(cmd, &selectors.until, "until", "string", "only actions before this time")
 	flags.Int64Var(&filter.Before, "before", 0, "list rows before this row ID (for paging)")
 	flags.Int64Var(&after, "after", 0, "list rows after this row ID, oldest first")
 	flags.BoolVar(&follow, "follow", false, "keep polling for new rows (requires --after)")
@@ -100,7 +112,7 @@ still commit the next row. With --follow and --json, each page is printed on one
 }
 
 // auditFlags are the values of the flags that select audit rows.
-type auditFlags struct{ trees, jobs, actions, actors, queues []string }
+type auditFlags struct{ trees, jobs, actions, actors, queues, since, until []string }
 
 func (f auditFlags) parse(cmd *cobra.Command) (lists store.AuditLists, err error) {
 	ids := func(text string) ([]int64, error) { return parseIDs(cmd, text) }
@@ -151,7 +163,8 @@ func (a *App) writeAudit(rows []store.AuditRow, next int64) error {
 		return nil
 	}
 	t := term.NewTable("age>", "action", "tree>", "queue~", "actor~", "why~", "detail~")
-	for _, r := range rows {
+	page := view.NewAudit(rows, next)
+	for i, r := range rows {
 		subject := ""
 		switch {
 		case r.RootID == 0:
@@ -162,7 +175,7 @@ func (a *App) writeAudit(rows []store.AuditRow, next int64) error {
 		}
 		t.AddRow(
 			human.Duration(r.Age), r.Action, subject, human.OneLine(r.Queue, 30), human.OneLine(r.Actor, 40),
-			human.OneLine(r.Reason, 60), human.OneLine(string(r.Detail), 120),
+			human.OneLine(r.Reason, 60), human.OneLine(page.Rows[i].Summary, 120),
 		)
 	}
 	if err := a.WriteTable(t); err != nil {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,4 +45,24 @@ func TestAuditListsAndFollowsRowsAfterACursor(t *testing.T) {
 func TestAuditRejectsAnUnknownAction(t *testing.T) {
 	t.Parallel()
 	newConsole(t).run("audit", "--action", "restored").fails(exitUsage, `invalid action "restored": expected one of cancel, deadline,`)
+}
+
+func TestAuditFiltersByTime(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.exec(`INSERT INTO coppice.audit (at, action, actor) VALUES ('2026-01-31 15:00Z', 'repair', 'ann'),
+		(now() - interval '3 hours', 'repair', 'bob'), (now(), 'repair', 'cy')`)
+	for flags, want := range map[string]string{
+		"--since 2h": "cy", "--until 2h": "bob ann", "--since 4h --until 2h": "bob", "--since 4h --since 2h": "cy",
+		"--until 2026-01-31T15:00": "", "--since 2026-01-31T16:00+01:00 --until 4h": "ann", "--after 0 --since 4h": "bob cy",
+	} {
+		var actors []string
+		for _, r := range readJSON[view.Audit](f.run(strings.Fields("audit --json " + flags)...)).Rows {
+			actors = append(actors, r.Actor)
+		}
+		require.Equal(t, want, strings.Join(actors, " "), flags)
+	}
+	f.run("audit", "--since", "1h", "--until", "2h").fails(exitUsage, "--since: empty time range")
+	f.run("audit", "--until", "yesterday").fails(exitUsage, "--until: ambiguous time")
+	f.run("audit", "--after", "2h").fails(exitUsage, "for a time, use --since")
 }

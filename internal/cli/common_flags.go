@@ -42,12 +42,12 @@ func (a *App) addYesFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&a.flags.yes, "yes", "y", false, "do not ask for confirmation")
 }
 
-// addAuditFlags adds --actor and --why. --reason is an alias for --why, unless the command already has it as a filter.
+// addAuditFlags adds --actor and --why. --reason is the former name of --why, unless the command has it as a filter.
 func (a *App) addAuditFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&a.flags.by.Actor, "actor", defaultActor(), "name to record in the audit log")
 	cmd.Flags().StringVar(&a.flags.by.Reason, "why", "", "reason to record in the audit log")
 	if cmd.Flags().Lookup("reason") == nil {
-		cmd.Flags().StringVar(&a.flags.by.Reason, "reason", "", "alias for --why")
+		addFormerName(cmd, "why", "reason")
 	}
 }
 

@@ -10,7 +10,7 @@ func (a *App) dlqCommand() *cobra.Command {
 After an outage, start with "causes" to see what failed, how often and since when. Preview a retry
 with "retry --dry-run", try one job with "retry ID", then retry the rest with a filter.`,
 		`  coppice dlq causes
-  coppice dlq list --queue mail --after 2h
+  coppice dlq list --queue mail --since 2h
   coppice dlq show 4711
   coppice dlq retry --queue mail --dry-run
   coppice dlq retry --queue mail --spread 10m --why "smtp is back"`,

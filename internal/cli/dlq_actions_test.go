@@ -63,7 +63,7 @@ func TestRetryShowsItsPlanAndThenRestores(t *testing.T) {
 	got := readJSON[view.Audit](f.run("audit", "--action", "restore", "--json"))
 	require.Len(t, got.Rows, 2)
 	require.Equal(t, "the disk is back", got.Rows[0].Reason)
-	require.Contains(t, f.run("audit", "--tree", "11").ok(), `{"jobs":3,"finalizers":1,"keys":2,"bulk":1}`)
+	require.Contains(t, f.run("audit", "--tree", "11").ok(), "3 jobs, 1 finalizer, 2 keys, bulk 1")
 }
 
 // A dedup key kept these jobs from running together when they were inserted.
@@ -202,7 +202,7 @@ func TestDeleteCountsBeforeItDeletes(t *testing.T) {
 	got.Bulk = nil
 	none := view.RefusalSummary{Refused: map[store.RefusedBecause]int{}, Refusals: []view.Refusal{}}
 	require.Equal(t, view.Delete{Matched: 4, Deleted: 4, RefusalSummary: none}, got)
-	require.Equal(t, "1 dead letter held against retention\n", f.run("dlq", "keep", "10").ok())
+	require.Equal(t, "1 dead letter exempted from retention\n", f.run("dlq", "keep", "10").ok())
 	require.Equal(t, 1, readJSON[view.Keep](f.run("dlq", "unkeep", "--all", "--json")).Changed)
 	require.Equal(t, "bulk 2 done: 3 dead letters deleted\n", f.run("dlq", "delete", "--all", "--yes").ok())
 }
@@ -212,10 +212,10 @@ func TestDeleteWarnsAboutHeldEntriesAndOrphans(t *testing.T) {
 	f := newFixture(t)
 	f.addDeadTrees()
 	f.run("dlq", "keep", "10", "11").ok()
-	require.Equal(t, "2 dead letters would be deleted; 1 of them is held against retention; "+
+	require.Equal(t, "2 dead letters would be deleted; 1 of them is exempt from retention; "+
 		"4 dead letters below them become orphans; no changes made\n",
 		f.run("dlq", "delete", "--queue", "mail", "--roots", "--dry-run").ok())
-	f.run("dlq", "delete", "--queue", "mail").fails(exitUsage, "permanently delete 6 dead letters; 2 of them are held against retention.")
+	f.run("dlq", "delete", "--queue", "mail").fails(exitUsage, "permanently delete 6 dead letters; 2 of them are exempt from retention.")
 }
 
 func TestShowArgsPrintsTheStoredBytes(t *testing.T) {
@@ -325,10 +325,10 @@ func TestDeadLetterActionsReportIDsThatAreNotDeadLetters(t *testing.T) {
 	}
 	require.Contains(t, f.run("dlq", "retry", "99").out, "job 99 is not in the dead-letter queue: it is ready (see coppice job show 99)\n")
 	require.Contains(t, f.run("dlq", "bulk", "list").err, "no bulk operations found")
-	require.Equal(t, "1 dead letter held against retention\n"+unknown, f.run("dlq", "keep", "10", "4711").ok())
-	require.Equal(t, "0 dead letters held against retention\n"+unknown,
+	require.Equal(t, "1 dead letter exempted from retention\n"+unknown, f.run("dlq", "keep", "10", "4711").ok())
+	require.Equal(t, "0 dead letters exempted from retention\n"+unknown,
 		f.run("dlq", "keep", "10", "4711").ok(), "repeating it is not an error")
-	require.Equal(t, "0 dead letters held against retention\n", f.run("dlq", "keep", "10").ok(), "it is already held")
+	require.Equal(t, "0 dead letters exempted from retention\n", f.run("dlq", "keep", "10").ok(), "it is already kept")
 	got := f.run("dlq", "keep", "99", "--json")
 	require.Equal(t, exitFailed, got.code)
 	require.Contains(t, got.out, `"not_dead": 1`)
@@ -433,8 +433,8 @@ func TestReasonIsAnAliasForWhyUnlessItIsAFilter(t *testing.T) {
 	f.run("tree", "hold", "1", "--yes", "--reason", "a").ok()
 	f.run("job", "release", "1", "--yes", "--reason", "b").ok()
 	f.run("queue", "pause", "q", "--yes", "--reason", "c").ok()
-	require.Equal(t, "1 dead letter held against retention\n", f.run("dlq", "hold", "--reason", "fatal", "--why", "d").ok())
-	require.Equal(t, "1 dead letter released\n", f.run("dlq", "release", "2", "--why", "e").ok())
+	require.Equal(t, "1 dead letter exempted from retention\n", f.run("dlq", "hold", "--reason", "fatal", "--why", "d").ok())
+	require.Equal(t, "1 dead letter no longer kept\n", f.run("dlq", "release", "2", "--why", "e").ok())
 	var reasons string
 	require.NoError(t, f.Pool.QueryRow(t.Context(), `SELECT string_agg(reason, '' ORDER BY id) FROM coppice.audit`).Scan(&reasons))
 	require.Equal(t, "abcde", reasons)

@@ -37,7 +37,7 @@ Columns:
 
 --json adds the queues, the reasons, the sample's ID and a template of the error.`,
 		Example: `  coppice dlq causes
-  coppice dlq causes --queue mail --after 24h
+  coppice dlq causes --queue mail --since 24h
   coppice dlq retry --cause 3fa9c2d1-503 --cause 71c0a9f4 --dry-run`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {

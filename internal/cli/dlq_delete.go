@@ -22,12 +22,12 @@ func (a *App) dlqDelete() *cobra.Command {
 		Long: `Permanently delete dead letters and their errors, selected by ID or by filter.
 
 A finalizer with nothing else to wait for runs without them. Dead letters below a deleted job become
-orphans. Dead letters with live children are refused; those held against retention are deleted.
+orphans. Dead letters with live children are refused; those exempt from retention are deleted.
 
 The command counts the dead letters and asks for confirmation. With a filter, it then starts and
 watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bulk".`,
 		Example: `  coppice dlq delete 4711 --why "nobody needs it"
-  coppice dlq delete --queue mail --before 30d --dry-run
+  coppice dlq delete --queue mail --until 30d --dry-run
   coppice dlq delete --fingerprint 5b9c0d3e1f2a4b68 --yes --json`,
 	}
 	selection := newTargetFlags(cmd)
@@ -105,7 +105,7 @@ func describeDelete(r view.Delete, verb string) string {
 	text := human.Plural(r.Matched-r.Children, "dead letter") + verb
 	atLeast := textIf(r.AtLeast, "at least ")
 	if r.Kept > 0 {
-		text += fmt.Sprintf("; %s%s held against retention", atLeast, human.Inflect(r.Kept, "of them is", "of them are"))
+		text += fmt.Sprintf("; %s%s exempt from retention", atLeast, human.Inflect(r.Kept, "of them is", "of them are"))
 	}
 	switch {
 	case r.Orphans > 0 && r.AtLeast:

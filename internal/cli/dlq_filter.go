@@ -23,12 +23,13 @@ const filterHelp = `A dead letter must match every filter flag. A repeated --cau
 --fingerprint, --tree, --parent or --id matches any of its values; other repeated flags must all
 match. Names match exactly, without patterns. A time is 2026-01-31, "2026-01-31 15:04" (UTC),
 2026-01-31T15:04+01:00, or an age such as 90m, 30d or "2h ago". Job IDs can be listed as 4711,4712,
-or read from standard input with "-".`
+or read from standard input with "-". --since, --until and --kept also work under their former
+names --after, --before and --held.`
 
 // filterFlags are the flags that select dead letters.
 type filterFlags struct {
 	values     input.Filter
-	kept, held bool // --held is the older name of --kept
+	kept, held bool // --held is the former name of --kept
 	selection  input.Selection
 }
 
@@ -46,16 +47,19 @@ func newFilterFlags(cmd *cobra.Command) *filterFlags {
 	repeatable(cmd, &f.values.Texts, "text", "string", "with this case-insensitive substring in the error")
 	repeatable(cmd, &f.values.Args, "args", "string", `with args that contain this JSON or @FILE, e.g. '{"user": {"id": 7}}'`)
 	repeatable(cmd, &f.values.Tags, "tag", "stringArray", "with this tag")
-	repeatable(cmd, &f.values.After, "after", "string", "failed at or after this time")
-	repeatable(cmd, &f.values.Before, "before", "string", "failed before this time")
+	repeatable(cmd, &f.values.After, "since", "string", "failed at or after this time")
+	repeatable(cmd, &f.values.Before, "until", "string", "failed before this time")
 	repeatable(cmd, &f.values.MinAttempts, "min-attempts", "int", "with at least this many attempts")
 	repeatable(cmd, &f.values.MaxAttempts, "max-attempts", "int", "with at most this many attempts")
 	cmd.Flags().BoolVar(&f.values.RootsOnly, "roots", false, "without a parent")
 	cmd.Flags().BoolVar(&f.values.Orphans, "orphans", false, "with an ancestor that has completed, was cancelled or no longer exists")
 	cmd.Flags().BoolVar(&f.kept, "kept", false, "exempt from retention; --kept=false selects the others")
-	cmd.Flags().BoolVar(&f.held, "held", false, "same as --kept")
+	cmd.Flags().BoolVar(&f.held, "held", false, "")
+	cmd.Flags().Lookup("held").Hidden = true
 	groupFlags(cmd.Flags(), filterGroup, "cause", "queue", "kind", "reason", "tree", "parent", "fingerprint", "id", "text", "args", "tag",
-		"after", "before", "min-attempts", "max-attempts", "roots", "orphans", "kept", "held")
+		"since", "until", "min-attempts", "max-attempts", "roots", "orphans", "kept", "held")
+	addFormerName(cmd, "since", "after")
+	addFormerName(cmd, "until", "before")
 	return f
 }
 
@@ -63,7 +67,7 @@ func newFilterFlags(cmd *cobra.Command) *filterFlags {
 func (f *filterFlags) check(cmd *cobra.Command) (err error) {
 	switch kept, held := cmd.Flags().Changed("kept"), cmd.Flags().Changed("held"); {
 	case kept && held && f.kept != f.held:
-		return usage(cmd, "--kept and --held mean the same, but have different values")
+		return usage(cmd, "--kept and its former name --held have different values")
 	case kept:
 		f.values.Kept = &f.kept
 	case held:
@@ -79,6 +83,9 @@ func (f *filterFlags) check(cmd *cobra.Command) (err error) {
 	case errors.As(err, &field) && field.Field == "reason" && cmd.Flags().Lookup("why") != nil && !slices.Contains(f.values.Reasons, ""):
 		return usage(cmd, "--%v; to give a reason for the audit log, use --why", err)
 	case field != nil:
+		if name := timeFlagFor(field.Field); name != "" && !cmd.Flags().Changed(field.Field) {
+			field.Field = name
+		}
 		return usage(cmd, "--%v", err)
 	case err != nil:
 		return usage(cmd, "%v", err)

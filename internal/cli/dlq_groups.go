@@ -38,7 +38,7 @@ Columns with --by-fingerprint:
   SAMPLE       ID of one job, for "coppice dlq show"
   ERROR        the sample's error, with # for the parts that vary`,
 		Example: `  coppice dlq groups
-  coppice dlq groups --by-fingerprint --queue mail --after 24h
+  coppice dlq groups --by-fingerprint --queue mail --since 24h
   coppice dlq groups --tree 4711 --json`,
 		Args: operands(),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -12,9 +12,10 @@ import (
 )
 
 func (a *App) dlqKeep(keep bool) *cobra.Command {
-	name, alias, short, done, prompts := "keep", "hold", "Hold dead letters against retention", "held against retention", ""
+	name, alias, short, done := "keep", "hold", "Exempt dead letters from retention", "exempted from retention"
+	prompts := "\n\nThe command never asks for confirmation."
 	if !keep {
-		name, alias, short, done = "unkeep", "release", "Release dead letters held against retention", "released"
+		name, alias, short, done = "unkeep", "release", "Let kept dead letters expire again", "no longer kept"
 		prompts = "\n\nThe command asks for confirmation if the next reaper pass would delete any of them."
 	}
 	cmd := &cobra.Command{
@@ -23,16 +24,12 @@ func (a *App) dlqKeep(keep bool) *cobra.Command {
 		Short:   short,
 		Long: short + `, selected by ID or by filter.
 
-A held dead letter is never purged, but can still be retried or deleted. The hold does not cover
+A kept dead letter is never purged, but can still be retried or deleted. This does not cover the
 dead letters below it; use --tree to select a whole tree.` + prompts,
 		Example: fmt.Sprintf("  coppice dlq %s 4711 --why \"evidence\"\n  coppice dlq %s --tree 4700 --json", name, name),
 	}
 	selection := newTargetFlags(cmd)
-	if !keep {
-		a.addYesFlag(cmd)
-	}
-	a.addAuditFlags(cmd)
-	a.addJSONFlag(cmd)
+	a.addChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
 		t, st, err := selection.open(a, cmd, args)

@@ -28,7 +28,7 @@ Columns:
   ATTEMPTS  attempts started / allowed
   TREE      ID of the root; empty if the job is a root`,
 		Example: `  coppice dlq list --queue mail
-  coppice dlq list --text "connection refused" --after 2h
+  coppice dlq list --text "connection refused" --since 2h
   coppice dlq list --args '{"customer": 42}' --roots
   coppice dlq list --reason lost --oldest --limit 10 --json`,
 		Args: operands(),

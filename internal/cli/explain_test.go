@@ -55,7 +55,7 @@ func TestExplainNamesTheDeadLeafBelowEveryAncestor(t *testing.T) {
 		require.Regexp(t, `^it has been stalled since .* in the dead-letter queue: 4 leaf \(dead\), 5 leaf \(dead\); `+
 			`job 4 failed, fatal: no such file$`, first.Text)
 	}
-	require.Contains(t, f.run("tree", "explain", "1").ok(), "\n  stalled by dead letters: 3 (1, 2, 3)\n")
+	require.Regexp(t, `^tree 1: .*\n  stalled by dead letters: 3 \(1, 2, 3\)\n`, f.run("tree", "explain", "1").ok())
 }
 
 func TestTreeExplainSaysWhenItExaminedASample(t *testing.T) {

@@ -112,6 +112,11 @@ func isSelector(name string) bool {
 // isCursor reports whether a flag of this name sets where a list continues.
 func isCursor(name string) bool { return name == "after" || name == "before" }
 
+// timeFlagFor returns the flag that bounds a time in the same direction as a cursor flag, or "" for other names.
+func timeFlagFor(cursor string) string {
+	return map[string]string{"after": "since", "before": "until"}[cursor]
+}
+
 // mergeOf returns the rule for repeating a single-valued flag: the tighter cursor wins, and a repeated selector is an
 // error.
 func mergeOf(cmd *cobra.Command, flag *pflag.Flag) func(earlier, later string) (string, error) {
@@ -157,6 +162,13 @@ func (r *repeated) Type() string { return r.typeName }
 func (r *repeated) Set(text string) error {
 	*r.values = append(*r.values, text)
 	return nil
+}
+
+// addFormerName lets a flag be set under the name that it had in an earlier release, which the help does not list.
+func addFormerName(cmd *cobra.Command, name, former string) {
+	flag := *cmd.Flags().Lookup(name)
+	flag.Name, flag.Shorthand, flag.Hidden = former, "", true
+	cmd.Flags().AddFlag(&flag)
 }
 
 // without removes unset, the value that means "any" in list commands. It returns nil if no value is left.

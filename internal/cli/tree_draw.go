@@ -108,7 +108,7 @@ func (d treeDrawer) describe(b view.Branch) string {
 	if b.Attempt > 1 || b.Attempt == 1 && b.LastError != "" && b.State.Live() {
 		line += fmt.Sprintf(", attempt %d of %d", b.Attempt, b.MaxAttempts)
 	}
-	if b.Held && b.State.Live() { // for a dead letter, "held" would mean exempt from retention
+	if b.Held && b.State.Live() {
 		line += ", held"
 	}
 	if b.Reason != "" {

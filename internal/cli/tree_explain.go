@@ -18,10 +18,11 @@ func (a *App) treeExplain() *cobra.Command {
 		Short: "Explain what a tree is waiting for",
 		Long: `Explain what a tree is waiting for, from its root down to the jobs that are running or blocked.
 
-ID can be any job in the tree. The first ten children of each parent are explained.
+ID can be any job in the tree. A summary comes first, which groups the live jobs that are not
+running by reason. In a tree of more than 5,000 live jobs, only the first and last 2,500 are
+examined, and counts are marked "at least".
 
-A summary then groups the live jobs that are not running by reason. In a tree of more than 5,000
-live jobs, only the first and last 2,500 are examined, and counts are marked "at least".`,
+Then the jobs are explained one by one, with the first ten children of each parent.`,
 		Example: `  coppice tree explain 4711
   coppice tree explain 4711 --jobs 100 --json
   coppice tree explain 4711 --json | jq '.reasons[] | {because, count, jobs}'`,
@@ -51,14 +52,15 @@ func (a *App) writeTreeExplanation(e view.TreeExplanation) error {
 		return a.WriteJSON(e)
 	}
 	var b strings.Builder
-	for _, j := range e.Jobs {
-		b.WriteString(a.formatExplanation(j))
-	}
 	if len(e.Reasons) > 0 {
 		fmt.Fprintf(&b, "tree %d: %s\n", e.Tree, summaryHeading(e))
 		for _, group := range e.Reasons {
 			fmt.Fprintf(&b, "  %s\n", group.Text)
 		}
+		b.WriteString("\n")
+	}
+	for _, j := range e.Jobs {
+		b.WriteString(a.formatExplanation(j))
 	}
 	_, err := fmt.Fprint(a.Out, b.String())
 	return err

@@ -107,7 +107,7 @@ type Delete struct {
 	Matched  int64 `json:"matched"`       // before the delete
 	Children int64 `json:"live_children"` // matches that are refused because they have live children
 	Stalled  int64 `json:"stalled"`       // finalizers that wait for the matches
-	Kept     int64 `json:"kept"`          // matches that are held against retention, and deleted anyway
+	Kept     int64 `json:"kept"`          // matches that are exempt from retention, and deleted anyway
 	Orphans  int64 `json:"orphans"`       // dead letters below the matches that lose their parent
 	AtLeast  bool  `json:"at_least"`      // not all matches were examined, so the last four counts are lower bounds
 	Deleted  int   `json:"deleted"`
@@ -138,7 +138,7 @@ func (d *Delete) SetBulk(b dlq.Bulk) {
 	d.RefusalSummary, d.Bulk = summarizeBulkRefusals(b), new(NewBulk(b))
 }
 
-// Keep is the result of holding dead letters against retention, or of releasing them.
+// Keep is the result of exempting dead letters from retention, or of ending the exemption.
 type Keep struct {
 	Changed int `json:"changed"`
 	RefusalSummary

@@ -61,7 +61,7 @@ type Job struct {
 	Reason         tree.Reason     `json:"reason,omitempty"`
 	Error          string          `json:"error,omitempty"`
 	Fingerprint    string          `json:"fingerprint,omitempty"` // of a dead letter
-	Kept           bool            `json:"kept,omitempty"`        // a dead letter that is held against retention
+	Kept           bool            `json:"kept,omitempty"`        // a dead letter that is exempt from retention
 	Orphan         bool            `json:"orphan,omitempty"`      // set by NewDeadLetter, like PurgeAt
 	PurgeAt        *time.Time      `json:"purge_at,omitempty"`    // when the retention of a dead letter ends
 	Failures       []Failure       `json:"failures"`              // newest first
