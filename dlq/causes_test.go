@@ -28,7 +28,8 @@ func (f *fixture) die(n int, queue, kind string, reason tree.Reason, text func(i
 	}
 	f.exec(`INSERT INTO coppice.dead_jobs (id, root_id, state, args, queue, kind, reason, error, fingerprint, failed_at)
 		SELECT $1 + n - 1, $1 + n - 1, 'dead', '{}', $2, $3, $4, error, fingerprint, now() - interval '1 day' + ($1 + n) * interval '1 second'
-		FROM unnest($5::text[], $6::text[]) WITH ORDINALITY AS u(error, fingerprint, n)`, first, queue, kind, string(reason), texts, fingerprints)
+		FROM unnest($5::text[], $6::text[]) WITH ORDINALITY AS u(error, fingerprint, n)`,
+		first, queue, kind, string(reason), texts, fingerprints)
 	return ids
 }
 
@@ -175,7 +176,8 @@ func TestCausesRevealNothingOfHiddenQueues(t *testing.T) {
 	f.Letters = dlq.New(f.store.Redacted())
 	list := f.causes(dlq.Filter{}).Causes
 	require.Len(t, list, 2)
-	require.Equal(t, []string{"(hidden)", "(hidden)", "", revealed[0].ID}, []string{list[0].Template, list[0].Error, list[0].Status, list[0].ID})
+	require.Equal(t, []string{"(hidden)", "(hidden)", "", revealed[0].ID},
+		[]string{list[0].Template, list[0].Error, list[0].Status, list[0].ID})
 	require.Equal(t, hidden, f.matching(dlq.Filter{Causes: []string{list[0].ID}}))
 	require.Equal(t, visible, f.matching(dlq.Filter{Causes: []string{list[1].ID}}))
 	require.Empty(t, f.matching(dlq.Filter{Causes: []string{list[0].ID + "-402"}}))
@@ -186,7 +188,9 @@ func TestCauseWithMoreFingerprintsThanAreRead(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.die(9000, "mail", "send", tree.ReasonFatal, httpError(503))
-	missing := f.die(3000, "media", "resize", tree.ReasonFatal, func(i int) string { return "größe: no bucket " + letters(i, 20) + " here" })
+	missing := f.die(3000, "media", "resize", tree.ReasonFatal, func(i int) string {
+		return "größe: no bucket " + letters(i, 20) + " here"
+	})
 	rare := f.die(5, "mail", "send", tree.ReasonFatal, sameError("invalid address"))
 	list := f.causes(dlq.Filter{})
 	require.Len(t, list.Causes, 3)

@@ -52,5 +52,7 @@ func (l *Letters) Get(ctx context.Context, id tree.ID) (*Letter, error) {
 	standing := standings[id]
 	// Both the job's age and its timestamps come from the database clock.
 	ageAtDeath := job.FailedAt.Sub(job.CreatedAt)
-	return &Letter{JobRow: *job, DeadFor: max(job.Age-ageAtDeath, 0), Orphan: standing.Orphan, PurgeAt: standing.PurgeAt, Errors: attempts}, nil
+	return &Letter{
+		JobRow: *job, DeadFor: max(job.Age-ageAtDeath, 0), Orphan: standing.Orphan, PurgeAt: standing.PurgeAt, Errors: attempts,
+	}, nil
 }

@@ -22,7 +22,8 @@ func sampleCauses() map[string][]string {
 		"dial tcp #:#: connect: connection reset":   {"dial tcp 10.0.0.7:25: connect: connection reset"},
 		"dial tcp #:#: connect: connection aborted": {"dial tcp 10.0.0.7:25: connect: connection aborted"},
 		"charge failed (request #)": {
-			"charge failed (request req_YgvPfidLejcPFw)", "charge failed (request req_8Hq2mZk1PzWx0a)", "charge failed (request req_Aboutimageseka)",
+			"charge failed (request req_YgvPfidLejcPFw)", "charge failed (request req_8Hq2mZk1PzWx0a)",
+			"charge failed (request req_Aboutimageseka)",
 		},
 		"rejected <#>: bad syntax":   {"rejected <a@example,com>: bad syntax", "rejected <b c@examplecom>: bad syntax"},
 		"upload #: disk full":        {"upload raw/a.png: disk full", "upload thumbs/eu/b.png: disk full"},

@@ -48,7 +48,8 @@ func TestCausesOfAnOutage(t *testing.T) {
 	orphan := fmt.Sprint(orphans.Causes[0].Sample)
 	require.Contains(t, f.run("dlq", "list", "--id", orphan).ok(), ", orphan")
 	require.Regexp(t, `(?ms)^orphan +yes.*^expires +never$`, f.run("dlq", "show", orphan).ok())
-	f.exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ('mail', '1 day') ON CONFLICT (name) DO UPDATE SET dead_retention = '1 day'`)
+	f.exec(`INSERT INTO coppice.queues (name, dead_retention) VALUES ('mail', '1 day')
+		ON CONFLICT (name) DO UPDATE SET dead_retention = '1 day'`)
 	shown := readJSON[view.Job](f.run("dlq", "show", orphan, "--json"))
 	require.True(t, shown.Orphan && shown.PurgeAt.After(*shown.FailedAt))
 
