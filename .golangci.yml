@@ -185,6 +185,14 @@ linters:
             - github.com/coppicehq/coppice/internal/store/settle
             - github.com/coppicehq/coppice/internal/store/control
           deny: *layers
+        store-browse:
+          files: ["**/internal/store/browse/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/control
+          deny: *layers
         store-lookup:
           files: ["**/internal/store/lookup/*.go", "!$test"]
           list-mode: lax

@@ -23,10 +23,6 @@ func (s *server) jobRoutes() {
 		ID: "explainJob", Method: http.MethodGet, Path: "/jobs/{id}/explain", Roles: readers,
 		Summary: "Explain why a job is not running",
 	}, explainJob)
-	register(s, operation{
-		ID: "listJobChildren", Method: http.MethodGet, Path: "/jobs/{id}/children", Roles: readers, Scoped: true,
-		Summary: "List the children of a job", Description: "Oldest first, in every state.",
-	}, listJobChildren)
 }
 
 type listJobsInput struct {
@@ -79,30 +75,4 @@ func explainJob(ctx context.Context, c *call, in *param.JobPath) (view.Explanati
 		return view.Explanation{}, err
 	}
 	return view.NewExplanation(e), nil
-}
-
-type listJobChildrenInput struct {
-	param.JobPath
-	param.Page
-}
-
-type childList struct {
-	Children []view.Child `json:"children"`
-	Next     tree.ID      `json:"next" doc:"The cursor of the next page, or 0."`
-}
-
-func listJobChildren(ctx context.Context, c *call, in *listJobChildrenInput) (out childList, err error) {
-	after, err := cursorID[tree.ID](in.Page)
-	if err != nil {
-		return out, err
-	}
-	if err := c.checkTrees(ctx, in.ID); err != nil {
-		return out, err
-	}
-	job, err := c.store.Job(ctx, in.ID)
-	if err != nil {
-		return out, err
-	}
-	rows, next, err := c.store.Children(ctx, job.RootID, in.ID, after, in.Size())
-	return childList{view.List(rows, view.NewChild), next}, err
 }

@@ -7,6 +7,7 @@ func (s *server) routes() {
 	s.jobActionRoutes()
 	s.jobBulkRoutes()
 	s.treeRoutes()
+	s.browseRoutes()
 	s.insertRoutes()
 	s.eventRoutes()
 	s.queueRoutes()

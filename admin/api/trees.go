@@ -65,15 +65,20 @@ func listTrees(ctx context.Context, c *call, in *listTreesInput) (out view.Trees
 
 type getTreeInput struct {
 	param.JobPath
-	Depth    int `query:"depth" default:"3" minimum:"0" doc:"The levels below the job."`
-	Children int `query:"children" default:"10" minimum:"1" doc:"The children of each parent; reduced to 1,000."`
+	Depth    int  `query:"depth" default:"3" minimum:"0" doc:"The levels below the job."`
+	Children int  `query:"children" default:"10" minimum:"1" doc:"The children of each parent; reduced to 1,000."`
+	Summary  bool `query:"summary" doc:"Add the blocking path and, for each job, its times, subtree totals and children by kind and state."`
 }
 
 func getTree(ctx context.Context, c *call, in *getTreeInput) (*view.TreeDetail, error) {
 	if err := c.checkTrees(ctx, in.ID); err != nil {
 		return nil, err
 	}
-	return view.ReadTree(ctx, c.store, in.ID, in.Depth, min(in.Children, store.MaxPage))
+	t, err := view.ReadTree(ctx, c.store, in.ID, in.Depth, min(in.Children, store.MaxPage))
+	if err == nil && in.Summary {
+		err = t.Summarize(ctx, c.store)
+	}
+	return t, err
 }
 
 type explainTreeInput struct {

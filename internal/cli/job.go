@@ -10,6 +10,6 @@ func (a *App) jobCommand() *cobra.Command {
   coppice job show 4711
   coppice job explain 4711
   coppice job run-now 4711`,
-		append([]*cobra.Command{a.jobList(), a.jobShow(), a.jobExplain()}, a.actionCommands(false)...)...,
+		append([]*cobra.Command{a.jobList(), a.jobSearch(), a.jobShow(), a.jobExplain()}, a.actionCommands(false)...)...,
 	)
 }

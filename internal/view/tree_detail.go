@@ -17,15 +17,18 @@ type TreeDetail struct {
 	AtLeast bool                 `json:"states_at_least"` // there are more than States counts
 	Job     Branch               `json:"job"`
 	Orphans []store.Orphans      `json:"orphans,omitempty"` // dead letters below jobs that are gone
+	// BlockingPath leads from Job to a dead letter that blocks it. Only [TreeDetail.Summarize] sets it.
+	BlockingPath []tree.ID `json:"blocking_path,omitempty"`
 }
 
 // Branch is one job of a [TreeDetail], with the children that are listed below it.
 type Branch struct {
 	Child
 	Children []Branch             `json:"children"`
-	Hidden   map[tree.State]int64 `json:"hidden,omitempty"` // children that are not listed
-	Gone     int64                `json:"gone,omitempty"`   // finished children that are not in the history
-	Closed   bool                 `json:"closed,omitempty"` // its children were not read, because of the depth or size limit
+	Hidden   map[tree.State]int64 `json:"hidden,omitempty"`  // children that are not listed
+	Gone     int64                `json:"gone,omitempty"`    // finished children that are not in the history
+	Closed   bool                 `json:"closed,omitempty"`  // its children were not read, because of the depth or size limit
+	Summary  *BranchSummary       `json:"summary,omitempty"` // set by [TreeDetail.Summarize]
 }
 
 // maxTreeJobs limits the jobs of a [TreeDetail], whatever its depth and width: each expanded parent costs two queries.

@@ -16,6 +16,9 @@ func isHidden(queue string) string {
 	return `{redact} AND coalesce((SELECT hidden FROM {s}.queues WHERE name = ` + queue + `), ` + queue + ` IS NULL)`
 }
 
+// Visible returns the condition under which a job's data may be searched.
+func Visible(queue string) string { return `NOT (` + isHidden(queue) + `)` }
+
 // failurePrefix matches the start of the error that settle's failFastErrorSQL writes, up to the quoted error. Its first
 // group is the queue, as JSON.
 const failurePrefix = `job [0-9]+ died in queue ("([^"\\\\]|\\\\.)*"): `

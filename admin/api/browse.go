@@ -1,0 +1,115 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/coppicehq/coppice/admin/api/internal/param"
+	"github.com/coppicehq/coppice/internal/input"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/store"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func (s *server) browseRoutes() {
+	register(s, operation{
+		ID: "listJobChildren", Method: http.MethodGet, Path: "/jobs/{id}/children", Roles: readers, Scoped: true,
+		Summary:     "List the children of a job",
+		Description: "Oldest first, from a position or a cursor. With a state, a page may be short although another follows.",
+	}, listJobChildren)
+	register(s, operation{
+		ID: "getJobPath", Method: http.MethodGet, Path: "/jobs/{id}/path", Roles: readers, Scoped: true,
+		Summary: "Get the path from the root to a job",
+	}, getJobPath)
+	register(s, operation{
+		ID: "getNextDeadJob", Method: http.MethodGet, Path: "/jobs/{id}/next-dead", Roles: readers, Scoped: true,
+		Summary: "Get the path to the next dead letter in a job's tree",
+		Description: "Dead letters are ordered by parent and ID. From the root, it finds the first or the last. " +
+			"The path is empty if there is none.",
+	}, getNextDeadJob)
+	register(s, operation{
+		ID: "searchJobs", Method: http.MethodGet, Path: "/jobs/search", Roles: readers, Scoped: true,
+		Summary: "Search live, dead and finished jobs",
+		Description: "Newest first. A request examines at most 100,000 jobs, so a page may be short or empty although another follows. " +
+			"The args of hidden queues never match.",
+	}, searchJobs)
+}
+
+type listJobChildrenInput struct {
+	param.JobPath
+	param.Page
+	State    string `query:"state" doc:"Only children in this state."`
+	Position int64  `query:"position" minimum:"0" doc:"How many matching children to skip, instead of a cursor."`
+}
+
+func listJobChildren(ctx context.Context, c *call, in *listJobChildrenInput) (out view.ChildPage, err error) {
+	f := store.ChildFilter{Position: in.Position, Limit: in.Size()}
+	if f.After, err = cursorID[tree.ID](in.Page); err != nil {
+		return out, err
+	}
+	if in.State != "" {
+		if f.State, err = input.Name("state", in.State, tree.States()); err != nil {
+			return out, problemBadFilter.at("query.state", err.Error())
+		}
+	}
+	if err := c.checkTrees(ctx, in.ID); err != nil {
+		return out, err
+	}
+	page, err := c.store.ChildrenAt(ctx, in.ID, f)
+	return view.NewChildPage(page), err
+}
+
+func getJobPath(ctx context.Context, c *call, in *param.JobPath) (out view.Path, err error) {
+	if err := c.checkTrees(ctx, in.ID); err != nil {
+		return out, err
+	}
+	path, err := c.store.Path(ctx, in.ID)
+	return view.NewPath(path), err
+}
+
+type getNextDeadJobInput struct {
+	param.JobPath
+	Previous bool `query:"previous" doc:"Search backward."`
+}
+
+func getNextDeadJob(ctx context.Context, c *call, in *getNextDeadJobInput) (out view.Path, err error) {
+	if err := c.checkTrees(ctx, in.ID); err != nil {
+		return out, err
+	}
+	find := c.store.NextDead
+	if in.Previous {
+		find = c.store.PreviousDead
+	}
+	id, err := find(ctx, in.ID)
+	if err != nil || id == 0 {
+		return view.NewPath(nil), err
+	}
+	path, err := c.store.Path(ctx, id)
+	return view.NewPath(path), err
+}
+
+type searchJobsInput struct {
+	param.Page
+	ID    tree.ID       `query:"id" minimum:"0" doc:"Only this job."`
+	Queue param.Strings `query:"queue,explode" doc:"In one of these queues."`
+	Kind  param.Strings `query:"kind,explode" doc:"Of one of these kinds."`
+	State param.Strings `query:"state,explode" doc:"In one of these states."`
+	Tag   param.Strings `query:"tag,explode" doc:"With all these tags."`
+	Args  param.Strings `query:"args,explode" doc:"With args that match all these terms: path=value, or else a substring."`
+	Text  string        `query:"text" doc:"With args that contain this text, in any letter case."`
+}
+
+func searchJobs(ctx context.Context, c *call, in *searchJobsInput) (out view.SearchResult, err error) {
+	search := store.JobSearch{ID: in.ID, Kinds: in.Kind, Tags: in.Tag, Args: in.Args, Text: in.Text, Limit: in.Size()}
+	if search.Before, err = cursorID[tree.ID](in.Page); err != nil {
+		return out, err
+	}
+	if search.States, err = input.Names("state", in.State, tree.States()); err != nil {
+		return out, problemBadFilter.at("query.state", err.Error())
+	}
+	if search.Queues, err = c.queueFilter(in.Queue); err != nil {
+		return out, err
+	}
+	found, err := c.store.SearchJobs(ctx, search)
+	return view.NewSearchResult(found), err
+}
