@@ -39,6 +39,11 @@ func (c *call) deadFilter(ctx context.Context, in param.DeadFilter) (dlq.Filter,
 	if err != nil {
 		return f, err
 	}
+	if f.AllTexts != nil {
+		if f.Reasons, err = c.searchableReasons(ctx, f.Reasons); err != nil {
+			return f, err
+		}
+	}
 	if f.RootIDs, err = c.rootsOf(ctx, f.RootIDs); err != nil {
 		return f, err
 	}
@@ -55,6 +60,19 @@ func (c *call) deadFilter(ctx context.Context, in param.DeadFilter) (dlq.Filter,
 		}
 	}
 	return f, nil
+}
+
+// searchableReasons narrows the reasons of a search in errors. The error of a fail_fast job quotes another job's, which
+// may be in a queue that is hidden or not the caller's.
+func (c *call) searchableReasons(ctx context.Context, requested []tree.Reason) ([]tree.Reason, error) {
+	hidden, err := lookup.HiddenQueues(ctx, c.db)
+	if err != nil || len(hidden) == 0 && !c.limited() {
+		return requested, err
+	}
+	if requested == nil {
+		requested = tree.Reasons()
+	}
+	return slices.DeleteFunc(requested, func(r tree.Reason) bool { return r == tree.ReasonFailFast }), nil
 }
 
 // filterLocation returns where a field of the request's filter is. field is named like its flag.

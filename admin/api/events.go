@@ -19,7 +19,7 @@ import (
 const (
 	eventInterval  = time.Second      // between the source's queries
 	eventHeartbeat = 15 * time.Second // keeps proxies from closing a quiet stream, and detects a vanished client
-	eventStreamAge = 5 * time.Minute  // then the client reconnects, and its credentials are checked again
+	eventStreamAge = 5 * time.Minute  // then the client reconnects, so a vanished one is dropped in any case
 	maxListeners   = 1_000
 )
 

@@ -17,12 +17,3 @@ func Listeners(handler http.Handler) int {
 	defer e.mu.Unlock()
 	return len(e.listeners)
 }
-
-// ProblemTypes returns the type of every problem, without the prefix, and its status.
-func ProblemTypes() map[string]int {
-	all := map[string]int{}
-	for name, status := range problemStatuses() {
-		all[string(name)] = status
-	}
-	return all
-}

@@ -2,9 +2,11 @@ package api
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"path"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -70,6 +72,11 @@ func OpenAPI() ([]byte, error) {
 	schemas := doc.Components.Schemas
 	delete(schemas.Map(), "ErrorModel") // huma's own errors, which replaceValidationError converts
 	delete(schemas.Map(), "ErrorDetail")
+	var types []any
+	for _, t := range slices.Sorted(maps.Keys(problemStatuses())) {
+		types = append(types, problemPrefix+string(t))
+	}
+	schemas.Map()["Problem"].Properties["type"].Enum = types
 	inRequests := map[*huma.Schema]bool{}
 	for _, item := range doc.Paths {
 		for _, op := range []*huma.Operation{item.Get, item.Post, item.Put, item.Patch, item.Delete} {
