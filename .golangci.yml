@@ -216,6 +216,33 @@ linters:
             - github.com/coppicehq/coppice/internal/store/pgdb
             - github.com/coppicehq/coppice/internal/store/jobsql
           deny: *layers
+        store-standalone:
+          files: ["**/internal/store/changes/*.go", "**/internal/store/idempotency/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+          deny: *layers
+        below-admin:
+          files: ["$all", "!**/admin/**", "!**/internal/cli/**", "!**/cmd/**", "!**/bench/**", "!$test"]
+          deny:
+            - pkg: github.com/coppicehq/coppice/admin
+              desc: admin is above the library
+            - pkg: github.com/danielgtaylor/huma
+              desc: only programs that serve the API link huma
+        admin:
+          files: ["**/admin/**", "!$test"]
+          deny:
+            - pkg: github.com/coppicehq/coppice/internal/cli
+              desc: admin is below the command line
+            - pkg: github.com/coppicehq/coppice/engine
+              desc: the API runs no jobs
+        admin-console:
+          files: ["**/admin/console/*.go", "!$test"]
+          deny:
+            - pkg: github.com/coppicehq/coppice/store
+              desc: the console uses only the HTTP API
+            - pkg: github.com/coppicehq/coppice/internal/store
+              desc: the console uses only the HTTP API
         engine:
           files: ["**/engine/*.go", "**/engine/internal/**", "!$test"]
           deny:

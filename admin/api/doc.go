@@ -23,4 +23,7 @@
 //
 // The call has the redacted store and the actor (call.go). A caller that is limited to queues is refused unless the
 // operation is Scoped, in which case its handler must apply the checks in scope.go. Tests use fixture_test.go.
+// Afterwards, update docs/openapi.json:
+//
+//	UPDATE_DOCS=1 go test ./admin/api -run TestOpenAPIDocumentIsCurrent
 package api
