@@ -119,18 +119,3 @@ func TestHandlerLimitsRequestsAndReportsFailures(t *testing.T) { //nolint:tparal
 			"private")
 	})
 }
-
-func TestOpenAPIDocumentIsCurrent(t *testing.T) {
-	t.Parallel()
-	const file = "../../docs/openapi.json"
-	document, err := api.OpenAPI()
-	require.NoError(t, err)
-	if os.Getenv("UPDATE_DOCS") != "" {
-		require.NoError(t, os.WriteFile(file, document, 0o644))
-	}
-	committed, err := os.ReadFile(file)
-	require.NoError(t, err)
-	if string(committed) != string(document) {
-		t.Error("docs/openapi.json is outdated; run UPDATE_DOCS=1 go test ./admin/api -run TestOpenAPIDocumentIsCurrent")
-	}
-}

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+	_ "embed"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -13,6 +15,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/coppicehq/coppice/internal/treedoc"
+	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
 )
 
@@ -66,8 +69,21 @@ func schemaNamer() func(reflect.Type, string) string {
 	}
 }
 
+// descriptions holds the comments of package view, by "Type" and "Type.Field". TestOpenAPIDocumentIsCurrent generates it.
+//
+//go:embed descriptions.json
+var descriptions []byte
+
 // OpenAPI returns the API's OpenAPI 3.1 document as JSON. It needs no database.
 func OpenAPI() ([]byte, error) {
+	var comments map[string]string
+	if err := json.Unmarshal(descriptions, &comments); err != nil {
+		return nil, err
+	}
+	return describe(comments)
+}
+
+func describe(comments map[string]string) ([]byte, error) {
 	doc := newServer(Config{}).huma.OpenAPI()
 	schemas := doc.Components.Schemas
 	delete(schemas.Map(), "ErrorModel") // huma's own errors, which replaceValidationError converts
@@ -100,7 +116,9 @@ func OpenAPI() ([]byte, error) {
 		if !inRequests[schema] {
 			schema.AdditionalProperties = nil // later releases add fields
 		}
-		correctNulls(schema, schemas.TypeFromRef("#/components/schemas/"+name))
+		t := schemas.TypeFromRef("#/components/schemas/" + name)
+		addComments(schema, t, comments)
+		correctNulls(schema, t)
 	}
 	out, err := json.MarshalIndent(doc, "", "  ")
 	return append(out, '\n'), err
@@ -116,6 +134,22 @@ func markSchemas(registry huma.Registry, s *huma.Schema, set map[*huma.Schema]bo
 	markSchemas(registry, s.Items, set)
 	for _, property := range s.Properties {
 		markSchemas(registry, property, set)
+	}
+}
+
+// addComments describes a struct and its fields by their comments in package view.
+func addComments(schema *huma.Schema, t reflect.Type, comments map[string]string) {
+	inView := t.PkgPath() == reflect.TypeFor[view.Job]().PkgPath()
+	if inView {
+		schema.Description = cmp.Or(schema.Description, comments[t.Name()])
+	}
+	for f := range t.Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if property := schema.Properties[name]; property != nil && inView {
+			property.Description = cmp.Or(property.Description, comments[t.Name()+"."+f.Name])
+		} else if f.Anonymous && f.Type.Kind() == reflect.Struct {
+			addComments(schema, f.Type, comments)
+		}
 	}
 }
 
