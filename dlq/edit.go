@@ -13,6 +13,9 @@ import (
 // nothing, and its Check method validates it without using the database. Fields:
 //
 //   - Args (json.RawMessage): the new args, in at most [tree.MaxArgsBytes].
+//   - Patch (json.RawMessage): a JSON merge patch (RFC 7386) for the args, applied after Args. It must be an object.
+//   - Fields ([]FieldEdit): changes to single fields of the args, applied in order after Patch. Both leave all other
+//     bytes as they are, and together change at most [MaxEditFields] fields.
 //   - Tags (*[]string): the new tags.
 //   - Priority (*int): the new priority.
 //   - MaxAttempts (*int): the new attempt limit, from 1 to [tree.MaxAttemptLimit].
@@ -20,6 +23,56 @@ import (
 //   - StepResult (json.RawMessage): the result that the handler receives for that step, in at most
 //     [tree.MaxCheckpointBytes]. Nil means the zero value.
 type Edit = deadletter.DeadEdit
+
+// MaxEditFields is how many fields of the args one [Edit] may patch.
+const MaxEditFields = deadletter.MaxEditFields
+
+// FieldEdit sets or removes one field of the args. Fields:
+//
+//   - Path (string): the field, such as user.name or items[0].sku. A backslash escapes the next character. Missing
+//     objects are created, and the index after an array's last appends to it.
+//   - Value (json.RawMessage): the new value. Nil removes the field, if it exists.
+//   - KeepString (bool): if the field holds a string, a Value that is not one is stored as its text.
+type FieldEdit = deadletter.FieldEdit
+
+// EditSpec describes an edit of any number of dead letters. Either Edits or Filter must be set. Its Check method
+// validates it without using the database. Fields:
+//
+//   - Edits (map[tree.ID]Edit): an edit for each of up to [MaxEntries] dead letters.
+//   - Filter ([Filter]): selects the dead letters to which Edit applies.
+//   - Edit ([Edit]): the edit for all matches of Filter.
+//   - Retry (*Options): retries the selected dead letters afterward. If nil, they stay dead.
+//   - DryRun (bool): writes nothing.
+type EditSpec = deadletter.EditSpec
+
+// Edited is the result of [Letters.EditMany]. Fields:
+//
+//   - Matched (int): the dead letters selected.
+//   - Changed (int): those in which the edit changes a value. Hidden args always count as changed.
+//   - Written (int): those that were written. A named dead letter is written even if no value changes.
+//   - Diffs ([]EditDiff): the changes to the first 100.
+//   - Plan (*Plan): the plan of the retry, in a dry run.
+//   - Retried (*Retried): the result of the retry, if it was tried.
+type Edited = deadletter.Edited
+
+// EditDiff shows what an edit changes in one dead letter. Fields:
+//
+//   - ID (tree.ID): the dead letter.
+//   - Changes ([]FieldChange): up to 100 changes. Hidden args appear as one change, without their values.
+//   - More (int): the number of changes that are not listed.
+type EditDiff = deadletter.EditDiff
+
+// FieldChange is one changed field. Fields:
+//
+//   - Field (string): args, a path that begins with it, tags, priority, max_attempts or step_done.
+//   - Before, After (string): the values as JSON text, cut to 1,000 bytes. Empty means that the field is absent.
+type FieldChange = deadletter.FieldChange
+
+// ErrBadPatch is wrapped by the error returned for an [Edit] whose Patch or Fields do not fit a job's args.
+var ErrBadPatch = deadletter.ErrBadPatch
+
+// ErrTooManyToRetry is returned for an [EditSpec] with Retry whose filter matches more than [MaxEntries] dead letters.
+var ErrTooManyToRetry = deadletter.ErrTooManyToRetry
 
 // ErrNotInStep is wrapped by the error returned for an [Edit] whose StepDone is not a step during which the job died.
 var ErrNotInStep = deadletter.ErrNotInStep
@@ -38,6 +91,30 @@ func (l *Letters) EditAndRetry(ctx context.Context, by By, id tree.ID, edit Edit
 	l.wake(ctx, out.Woken)
 	return out, notFound(id, err)
 }
+
+// EditMany edits dead letters, reports the differences, and optionally retries them. It first tries the edit on all of
+// them, and writes nothing if it fails for any. It then writes them in transactions of 100. After an error, the result
+// reports what was written.
+//
+// A single named dead letter is edited and retried atomically, as by [Letters.EditAndRetry]. Several are all edited
+// before the first is retried, and stay edited if their retry is refused.
+//
+// Errors: [ErrAll], [ErrBadFilter], [ErrBadPatch], [ErrNotFound], [ErrNotInStep], [ErrTooManyToRetry].
+func (l *Letters) EditMany(ctx context.Context, by By, spec EditSpec) (*Edited, error) {
+	out, err := deadletter.EditMany(ctx, l.db, spec, by)
+	if out.Retried != nil {
+		l.wake(ctx, out.Retried.Woken)
+	}
+	if errors.Is(err, deadletter.ErrNotDead) {
+		err = notDeadError{err}
+	}
+	return out, err
+}
+
+// notDeadError is an error that already names the job, and matches [ErrNotFound].
+type notDeadError struct{ error }
+
+func (notDeadError) Is(target error) bool { return target == ErrNotFound }
 
 func notFound(id tree.ID, err error) error {
 	if errors.Is(err, deadletter.ErrNotDead) {

@@ -133,7 +133,7 @@ func retryDeadLetters(ctx context.Context, c *call, in *struct{ Body retryReques
 	case byID:
 		matched = nil
 		if plan, err = c.letters.Plan(ctx, spec.Options, f.IDs...); err == nil {
-			found = plan.Jobs > 0 || len(plan.Refused) == 0
+			found = plan.Jobs+plan.Skipped > 0 || len(plan.Refused) == 0
 		}
 	case in.Body.DryRun:
 		plan, *matched, err = c.letters.PlanMatching(ctx, spec.Options, f)

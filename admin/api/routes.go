@@ -17,6 +17,7 @@ func (s *server) routes() {
 	s.bulkRoutes()
 	s.auditRoutes()
 	s.deadActionRoutes()
+	s.deadPlanRoutes()
 	s.deadLetterRoutes()
 	s.causeRoutes()
 

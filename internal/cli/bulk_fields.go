@@ -131,7 +131,10 @@ func describeOptions(o store.RestoreOptions) string {
 	for _, option := range []struct {
 		name string
 		set  bool
-	}{{"only", o.Only}, {"detach", o.Detach}, {"reopen", o.Reopen}, {"again", o.Again}} {
+	}{
+		{"only", o.Only}, {"detach", o.Detach}, {"reopen", o.Reopen}, {"again", o.Again},
+		{"skip superseded", o.SkipSuperseded}, {"release", o.Release},
+	} {
 		if option.set {
 			words = append(words, option.name)
 		}

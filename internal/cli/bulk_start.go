@@ -102,15 +102,15 @@ func (b *bulkFlags) check(cmd *cobra.Command, o dlq.Options) error {
 // runBulk starts a bulk operation on a target, and follows it.
 func (a *App) runBulk(
 	ctx context.Context, st *store.Store, t target, spec dlq.BulkSpec, flags bulkFlags, writeJSON func(dlq.Bulk) error,
-) error {
+) (dlq.BulkID, error) {
 	if spec.IDs = t.ids; len(t.ids) == 0 {
 		spec.Filter = t.filter
 	}
 	b, err := dlq.New(st).Start(ctx, a.flags.by, spec)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return a.followBulk(ctx, st, b, flags, writeJSON)
+	return b.ID, a.followBulk(ctx, st, b, flags, writeJSON)
 }
 
 // followBulk watches a new bulk operation, unless --no-wait is set. With --json it prints no progress, and calls writeJSON
@@ -138,7 +138,7 @@ func (a *App) followBulk(ctx context.Context, st *store.Store, b *dlq.Bulk, flag
 // bulkExitError fails the command if a bulk operation stopped, was cancelled, or had all its entries refused. If it waited for
 // the outcomes, it also fails unless every restored job completed.
 func bulkExitError(b *dlq.Bulk, waited bool) error {
-	if b.State.Ended() && (b.State != store.BulkDone || b.Jobs == 0 && b.Refused+b.Failed > 0) {
+	if b.State.Ended() && (b.State != store.BulkDone || b.Jobs+b.Sums.Skipped == 0 && b.Refused+b.Failed > 0) {
 		return errReported
 	}
 	if o := b.Outcomes; waited && o != nil && o.Died+o.Cancelled+o.Live > 0 {

@@ -45,12 +45,12 @@ func TestRetryShowsItsPlanAndThenRestores(t *testing.T) {
 	require.Equal(t, []store.HeldKey{{ID: 12, Key: "key-12", By: 99}}, dry.HeldKeys)
 	text := f.run("dlq", "retry", "--queue", "mail", "--dry-run").ok()
 	require.Contains(t, text, "6 jobs in 2 trees would be restored, 2 wait for children, 4 dedup keys dropped")
-	require.Contains(t, text, "dedup key key-12 of job 12 is held by live job 99; both will run")
+	require.Contains(t, text, "dedup key key-12 of job 12 is held by live job 99")
 
 	f.insert("dead_jobs", row{"id": 13, "queue": "later", "group_key": "g"})
 	f.insert("jobs", row{"id": 98, "group_key": "g"})
 	require.Contains(t, f.run("dlq", "retry", "13", "--dry-run", "--delay", "1h").ok(),
-		"live jobs of 1 group will wait for the delayed jobs")
+		"1 group has live jobs that will wait for the delayed jobs")
 	require.NotContains(t, f.run("dlq", "retry", "13", "--dry-run").ok(), "group")
 
 	f.run("dlq", "retry", "--queue", "mail").fails(exitUsage, "stdin is not a terminal; pass --yes to confirm")
@@ -73,9 +73,9 @@ func TestRetryWarnsAboutSharedDedupKeys(t *testing.T) {
 	f.addDeadTrees()
 	f.exec(`UPDATE {s}.dead_jobs SET dropped_key = 'hourly' WHERE parent_id = 10`)
 	require.Contains(t, f.run("dlq", "retry", "--queue", "mail").err,
-		"4 dedup keys dropped; 2 of these jobs share dedup keys and may run concurrently.")
+		"4 dedup keys dropped.\n2 of these jobs share dedup keys and may run concurrently")
 	require.Contains(t, f.run("dlq", "retry", "--queue", "mail", "--dry-run").ok(),
-		"2 of these jobs share dedup keys and may run concurrently\n")
+		"2 of these jobs share dedup keys and may run concurrently (use --skip-superseded)\n")
 	require.Equal(t, 2, readJSON[view.Retry](f.run("dlq", "retry", "--queue", "mail", "--dry-run", "--json")).KeysShared)
 }
 
@@ -86,9 +86,8 @@ func TestRetryByIDListsRefusals(t *testing.T) {
 	refused := f.run("dlq", "retry", "31", "4711")
 	require.Equal(t, exitFailed, refused.code)
 	require.Contains(t, refused.out,
-		"refused: 2\n  dead letter 31 is an orphan: there is no record of its ancestor 30; it can only be detached\n"+
-			"  job 4711 is not in the dead-letter queue, and neither live nor in the history\nhint: "+
-			"use --detach to make each orphan a root\n")
+		"1 orphan of 1 finished parent is refused (use --detach)\n  parent 30 no longer exists (--detach only): 1 orphan\n"+
+			"1 refused: not in the dead-letter queue\n  job 4711 is not in the dead-letter queue, and neither live nor in the history\n")
 	got := readJSON[view.Retry](f.run("dlq", "retry", "11", "31", "--json"))
 	require.Equal(t, 3, got.Jobs)
 	require.Equal(t, map[store.RefusedBecause]int{store.RefusedGone: 1}, got.Refused)
@@ -103,19 +102,16 @@ func TestRetryOfRepeatedFailuresRequiresAgain(t *testing.T) {
 	f.exec(`UPDATE {s}.dead_jobs SET restores = 7 WHERE root_id = 10`)
 	refused := f.run("dlq", "retry", "11")
 	require.Equal(t, exitFailed, refused.code)
-	require.Contains(t, refused.out,
-		"dead letter 11 was retried 5 times or more, and died again each time; check the error, or force the retry\n"+
-			"hint: these jobs failed repeatedly; check the error and edit them, or force with --again\n")
+	require.Contains(t, refused.out, "1 refused: died again after 5 retries (use --again)\n  dead letter 11 was retried 5 times or more")
 	require.Contains(t, f.run("dlq", "show", "11").ok(), "7 times, and failed again")
 	f.terminal, f.stdin = true, "n\n"
 	require.Contains(t, f.run("dlq", "retry", "--queue", "mail").err,
 		"retry 6 matching dead letters: 3 jobs in 1 tree would be restored, 1 waits for children, "+
-			"2 dedup keys dropped; 3 refused, 3 of them for failing repeatedly (use --again to include them).")
+			"2 dedup keys dropped.\n3 refused: died again after 5 retries (use --again)")
 	f.terminal = false
 	refused = f.run("dlq", "retry", "--tree", "10")
 	require.Equal(t, exitFailed, refused.code, "no bulk operation is started for what would all be refused")
-	require.Contains(t, refused.out, "0 jobs in 0 trees restored\nrefused: 3\n")
-	require.Contains(t, refused.out, "force with --again")
+	require.Contains(t, refused.out, "0 jobs in 0 trees restored\n3 refused: died again after 5 retries (use --again)\n")
 	require.Contains(t, f.run("dlq", "bulk", "list").err, "no bulk operations found")
 	require.Contains(t, f.run("dlq", "retry", "--queue", "mail", "--again", "--yes").ok(), "6 dead letters restored in 2 trees")
 }
@@ -347,11 +343,12 @@ func TestEditChangesADeadLetterAndCanRetryIt(t *testing.T) {
 	f.run("dlq", "edit", "11", "--args", "@-").fails(exitUsage, "larger than 1048576 bytes")
 	file := filepath.Join(t.TempDir(), "args.json")
 	require.NoError(t, os.WriteFile(file, []byte("{\"path\": \"b\"}\n"), 0o600))
-	require.Equal(t, "dead letter 11 edited\n", f.run("dlq", "edit", "11", "--args", "@"+file, "--tag", "a", "--tag", "b").ok())
+	require.Contains(t, f.run("dlq", "edit", "11", "--args", "@"+file, "--tag", "a", "--tag", "b").ok(),
+		"+ args.path: \"b\"\n- tags: []\n+ tags: [\"a\",\"b\"]\ndead letter 11 edited\n")
 	got := f.run("dlq", "edit", "31", "--priority", "1", "--retry")
 	require.Equal(t, exitFailed, got.code)
 	require.Contains(t, got.err, "nothing was edited: dead letter 31 is an orphan")
-	require.Equal(t, "dead letter 11 edited; 3 jobs restored\n", f.run("dlq", "edit", "11", "--tag", "", "--retry", "--delay", "1h").ok())
+	require.Contains(t, f.run("dlq", "edit", "11", "--tag", "", "--retry", "--delay", "1h").ok(), "dead letter 11 edited; 3 jobs restored\n")
 	var args, tags, state *string
 	require.NoError(t, f.Pool.QueryRow(context.Background(),
 		`SELECT args::text, tags::text, state FROM `+f.Schema+`.jobs WHERE id = 11`).Scan(&args, &tags, &state))

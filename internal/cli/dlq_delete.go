@@ -65,10 +65,11 @@ watches a bulk operation. After Ctrl-C, any reaper continues it: see "coppice bu
 		}
 		t.excludeAfter(began)
 		if deletable && (len(t.ids) == 0 || anyBulkFlagSet(cmd.Flags())) {
-			return a.runBulk(ctx, st, t, dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: bulk.rate}, bulk, func(b dlq.Bulk) error {
+			_, err := a.runBulk(ctx, st, t, dlq.BulkSpec{Kind: dlq.BulkDelete, Pace: bulk.rate}, bulk, func(b dlq.Bulk) error {
 				result.SetBulk(b)
 				return a.writeDeleted(result)
 			})
+			return err
 		}
 		got, err := letters.Delete(ctx, a.flags.by, t.ids...)
 		a.hintRerun(ctx, err)

@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,152 +13,214 @@ import (
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
-	"github.com/coppicehq/coppice/tree"
+	"github.com/coppicehq/coppice/store"
 )
 
 func (a *App) dlqEdit() *cobra.Command {
-	var retry bool
+	var retry, dryRun bool
 	var o dlq.Options
 	var f editFlags
 	cmd := &cobra.Command{
-		Use:   "edit ID",
-		Short: "Edit a dead letter before retrying it",
-		Long: `Edit the args, tags, priority or attempt limit of a dead letter.
+		Use:   "edit [ID ...]",
+		Short: "Edit dead letters before retrying them",
+		Long: `Edit the args, tags, priority or attempt limit of dead letters, selected by ID or by filter.
 
-Other fields are unchanged, and the audit log records the old and new values. JSON can be given
-inline, as @FILE (UTF-8 or UTF-16), or as @- for standard input. Args are limited to 1 MiB.
+The command prints a diff, and the audit log records the old and new values. If the edit does not
+fit one of the dead letters, none is changed. With a filter, it asks for confirmation first.
+
+--set, --unset and --patch change single fields and leave the rest of the args as they are. A path
+is a key such as to, user.name or items[0].sku; a backslash escapes a dot. The value of --set is a
+string, unless it is valid JSON and the field does not hold a string now. With "ID:" in front, a
+field is changed in that dead letter only. JSON can be given inline, as @FILE (UTF-8 or UTF-16), or
+as @- for standard input. Args are limited to 1 MiB.
 
 If the job was interrupted in a step that did complete, pass --step-done so that a retry skips it.
+The command asks for confirmation before --retry repeats such a step.
 
-With --retry, nothing is edited if the retry is refused. The command asks for confirmation before it
-repeats an interrupted step that must not run twice.`,
-		Example: `  coppice dlq edit 4711 --args '{"path": "b.png"}' --why "wrong path"
+With --retry, a single dead letter is not edited if its retry is refused. Several are all edited
+first, and stay edited.`,
+		Example: `  coppice dlq edit 4711 --set to=bob@example.com --retry
+  coppice dlq edit --set 4711:to=ann@example.com --set 4712:to=bob@example.com --retry
+  coppice dlq edit --kind upload --set bucket=eu-2 --unset options.region --dry-run
   coppice dlq show 4711 --args > args.json
-  coppice dlq edit 4711 --args @args.json --retry
+  coppice dlq edit 4711 --args @args.json --why "wrong path"
   coppice dlq edit 4711 --step-done "charge card" --step-result '"ch_81"' --retry`,
-		Args: operands("ID"),
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.args, "args", "", "replace the args with this JSON or @FILE")
-	flags.StringArrayVar(&f.tags, "tag", nil, `replace the tags; repeat for several, or pass "" for none`)
-	flags.IntVar(&f.priority, "priority", 0, "set the priority")
-	flags.IntVar(&f.attempts, "max-attempts", 0, "set the maximum number of attempts")
-	flags.StringVar(&f.stepDone, "step-done", "", "mark this interrupted step as completed")
-	flags.StringVar(&f.stepResult, "step-result", "", "result of that step for the handler, as JSON or @FILE")
-	flags.BoolVar(&retry, "retry", false, "retry the job in the same transaction")
-	flags.BoolVar(&o.Only, "only", false, "restore only the job and its dead ancestors and descendants")
-	flags.BoolVar(&o.Detach, "detach", false, "restore an orphan as the root of a new tree")
-	flags.BoolVar(&o.Reopen, "reopen", false, "restore the completed ancestors of an orphan and run them again")
-	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
-	groupFlags(flags, editGroup, "args", "tag", "priority", "max-attempts", "step-done", "step-result")
-	groupFlags(flags, retryGroup, "retry", "only", "detach", "reopen", "delay")
+	f.add(flags)
+	flags.BoolVar(&retry, "retry", false, "retry the dead letters after editing them")
+	retryFlags := addRestoreFlags(flags, &o)
+	groupFlags(flags, retryGroup, "retry")
+	flags.BoolVar(&dryRun, "dry-run", false, "show the diff without changing anything")
 	a.addChangeFlags(cmd)
+	selection := addEditTargetFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		ctx := cmd.Context()
-		id, err := parseID(cmd, args[0])
-		if err != nil {
-			return err
-		}
-		for _, name := range []string{"only", "detach", "reopen", "delay"} {
+		for _, name := range retryFlags {
 			if flags.Changed(name) && !retry {
 				return usage(cmd, "--%s requires --retry", name)
 			}
 		}
-		edit, err := readEdit(cmd, &f)
+		spec, st, err := a.editSpec(cmd, &f, selection, args)
 		if err != nil {
 			return err
 		}
-		st, err := a.open(ctx)
-		if err != nil {
+		if spec.DryRun = dryRun; retry {
+			spec.Retry = &o
+		}
+		if err := checkEdit(cmd, spec); err != nil {
 			return err
 		}
-		letters := dlq.New(st)
-		var retried *dlq.Retried
-		if retry {
-			if err := a.confirmRepeat(cmd, letters, id, o, f.stepDone); err != nil {
-				return err
-			}
-			retried, err = letters.EditAndRetry(ctx, a.flags.by, id, edit, o)
-		} else {
-			err = letters.Edit(ctx, a.flags.by, id, edit)
-		}
-		if err != nil {
-			return err
-		}
-		return a.writeEdited(view.NewEdit(id, retried), retry)
+		return a.runEdit(cmd, st, spec, selection)
 	}
 	return cmd
 }
 
-// editFlags are the flags of "dlq edit" that set fields.
-type editFlags struct {
-	args                 string
-	tags                 []string
-	priority, attempts   int
-	stepDone, stepResult string
-}
-
-// readEdit builds and validates an edit from the flags that were set.
-func readEdit(cmd *cobra.Command, f *editFlags) (edit dlq.Edit, err error) {
-	isSet := cmd.Flags().Changed
-	if isSet("args") {
-		if edit.Args, err = readJSONFlag(cmd, "args", f.args, tree.MaxArgsBytes); err != nil {
-			return edit, err
+// editSpec reads the edit and its selection. Without IDs or a filter, it selects the dead letters that the flags name.
+func (a *App) editSpec(cmd *cobra.Command, f *editFlags, selection *targetFlags, args []string) (dlq.EditSpec, *store.Store, error) {
+	common, own, err := f.read(cmd)
+	if err != nil {
+		return dlq.EditSpec{}, nil, err
+	}
+	named := slices.Sorted(maps.Keys(own))
+	if len(args) == 0 {
+		for _, id := range named {
+			args = append(args, id.String())
 		}
 	}
-	if isSet("tag") {
-		if len(f.tags) == 1 && f.tags[0] == "" {
-			f.tags = []string{}
-		}
-		edit.Tags = &f.tags
+	t, st, err := selection.open(a, cmd, args)
+	if err != nil {
+		return dlq.EditSpec{}, nil, err
 	}
-	if isSet("priority") {
-		edit.Priority = &f.priority
+	if len(t.ids) == 0 {
+		began, err := st.Now(cmd.Context())
+		t.excludeAfter(began)
+		return dlq.EditSpec{Filter: t.filter, Edit: common}, st, err
 	}
-	if isSet("max-attempts") {
-		edit.MaxAttempts = &f.attempts
-	}
-	if edit.StepDone = f.stepDone; isSet("step-result") {
-		if edit.StepResult, err = readJSONFlag(cmd, "step-result", f.stepResult, tree.MaxCheckpointBytes); err != nil {
-			return edit, err
+	for _, id := range named {
+		if !slices.Contains(t.ids, id) {
+			return dlq.EditSpec{}, nil, usage(cmd, "job %d has values of its own but is not among the IDs", id)
 		}
 	}
-	if edit.Empty() && edit.StepResult == nil {
-		return edit, usage(cmd, "nothing to edit: pass --args, --tag, --priority, --max-attempts or --step-done")
+	for _, id := range t.ids {
+		if _, ok := own[id]; ok {
+			continue
+		}
+		if own[id] = common; common.Empty() {
+			return dlq.EditSpec{}, nil, usage(cmd, "nothing to edit in job %d", id)
+		}
 	}
-	if err := edit.Check(); err != nil {
-		return edit, usage(cmd, "%s", strings.TrimPrefix(err.Error(), "coppice: "))
-	}
-	return edit, nil
+	return dlq.EditSpec{Edits: own}, st, nil
 }
 
-// writeEdited prints the result of an edit. A refusal fails the command.
-func (a *App) writeEdited(result view.Edit, retried bool) (err error) {
-	addRefusalHints(result.Refusals)
-	if !result.Edited {
-		err = errReported
+// runEdit previews an edit if it may need confirmation, and then makes it.
+func (a *App) runEdit(cmd *cobra.Command, st *store.Store, spec dlq.EditSpec, selection *targetFlags) error {
+	ctx, letters, byFilter := cmd.Context(), dlq.New(st), len(spec.Edits) == 0
+	preview, previewSpec := &dlq.Edited{}, spec
+	if previewSpec.DryRun = true; spec.DryRun || byFilter || spec.Retry != nil {
+		var err error
+		if preview, err = letters.EditMany(ctx, a.flags.by, previewSpec); err != nil {
+			return err
+		}
+		selection.filter.warnUnknown(cmd, st, preview.Matched > 0)
+		result := view.NewEdit(previewSpec, preview, nil)
+		if result.DryRun = spec.DryRun; spec.DryRun || preview.Matched == 0 {
+			return a.writeEdited(result, true)
+		}
+		var question []string
+		if result.DryRun = true; byFilter {
+			question = append(diffLines(result), a.editSummary(result)...)
+		}
+		if question = append(question, repeatedSteps(spec, preview.Plan)...); len(question) > 0 {
+			if err := a.confirm(cmd, strings.Join(question, "\n")); err != nil {
+				return err
+			}
+		}
 	}
-	if a.flags.json {
-		return errors.Join(a.WriteJSON(result), err)
-	}
-	switch {
-	case !result.Edited:
-		fmt.Fprintln(a.Err, "nothing was edited: "+a.invocation.rewrite(human.Sanitize(result.Refusals[0].Sentence)))
-	case retried:
-		fmt.Fprintf(a.Out, "dead letter %d edited; %s restored\n", result.ID, human.Plural(result.Retried, "job"))
-	default:
-		fmt.Fprintf(a.Out, "dead letter %d edited\n", result.ID)
-	}
-	return err
-}
-
-// confirmRepeat prompts if a retry would repeat a once-only step that is not marked as done.
-func (a *App) confirmRepeat(cmd *cobra.Command, letters *dlq.Letters, id tree.ID, o dlq.Options, stepDone string) error {
-	o.Again = true // an edit resets the restore count
-	plan, err := letters.Plan(cmd.Context(), o, id)
-	if err != nil || len(plan.HalfDone) == 0 || plan.HalfDone[0].Step == stepDone {
+	got, err := letters.EditMany(ctx, a.flags.by, spec)
+	if err != nil && got.Written == 0 {
 		return err
 	}
+	return errors.Join(err, a.writeEdited(view.NewEdit(spec, got, preview.Plan), !byFilter))
+}
+
+// repeatedSteps describes the once-only steps that a retry would repeat although the edit does not mark them as done.
+func repeatedSteps(spec dlq.EditSpec, plan *dlq.Plan) (lines []string) {
+	if plan == nil {
+		return nil
+	}
 	const format = "dead letter %d was interrupted in %q, which must not run twice; a retry repeats any step not marked with --step-done."
-	return a.confirm(cmd, fmt.Sprintf(format, id, human.OneLine(plan.HalfDone[0].Step, 200)))
+	for _, h := range plan.HalfDone {
+		if h.Step != cmp.Or(spec.Edits[h.ID].StepDone, spec.Edit.StepDone) {
+			lines = append(lines, fmt.Sprintf(format, h.ID, human.OneLine(h.Step, 200)))
+		}
+	}
+	if more := plan.InFlight - len(plan.HalfDone); more > 0 {
+		lines = append(lines, human.Inflect(more, "more dead letter was", "more dead letters were")+" interrupted in such a step.")
+	}
+	return lines
+}
+
+// diffLines shows the changes to the first few dead letters.
+func diffLines(result view.Edit) (lines []string) {
+	const maxShown = 20
+	shown := result.Diffs[:min(len(result.Diffs), maxShown)]
+	for _, diff := range shown {
+		lines = append(lines, fmt.Sprintf("dead letter %d:", diff.ID))
+		for _, c := range diff.Changes {
+			if c.Before != "" {
+				lines = append(lines, human.Sanitize("- "+c.Field+": "+c.Before))
+			}
+			if c.After != "" {
+				lines = append(lines, human.Sanitize("+ "+c.Field+": "+c.After))
+			}
+		}
+		if diff.More > 0 {
+			lines = append(lines, "  and "+human.Plural(diff.More, "more change"))
+		}
+	}
+	if more := result.Changed - len(shown); more > 0 {
+		lines = append(lines, "and "+human.Plural(more, "more dead letter"))
+	}
+	return lines
+}
+
+// editSummary counts what an edit and its retry did, or would do.
+func (a *App) editSummary(result view.Edit) []string {
+	subject, verb := human.Plural(result.Written, "dead letter"), " edited"
+	if result.DryRun {
+		subject, verb = human.Plural(result.Changed, "dead letter"), " would be edited"
+	}
+	unchanged := result.Matched - result.Changed
+	text := subject + verb + textIf(unchanged > 0, "; no value changes in "+human.Count(unchanged))
+	if result.ID != 0 {
+		text = "dead letter " + result.ID.String() + verb + textIf(unchanged > 0, "; no value changes")
+	}
+	if result.Retry == nil {
+		return []string{text}
+	}
+	text += "; " + human.Plural(result.Retry.Jobs, "job") + textIf(result.DryRun, " would be") + " restored"
+	return append([]string{text}, a.planLines(*result.Retry)...)
+}
+
+// writeEdited prints the result of an edit. A retry that restored nothing because of refusals fails the command.
+func (a *App) writeEdited(result view.Edit, withDiff bool) (err error) {
+	addRefusalHints(result.Refusals)
+	if len(result.Refusals) > 0 && result.Retry.Jobs+result.Retry.Skipped == 0 {
+		err = errReported
+	}
+	switch {
+	case a.flags.json:
+		return errors.Join(a.WriteJSON(result), err)
+	case result.Matched == 0:
+		fmt.Fprintln(a.Out, "no dead letters match; no changes made")
+	case result.ID != 0 && !result.DryRun && !result.Edited && len(result.Refusals) > 0:
+		fmt.Fprintln(a.Err, "nothing was edited: "+a.invocation.rewrite(human.Sanitize(result.Refusals[0].Sentence)))
+	case result.ID != 0 && !result.DryRun && !result.Edited:
+		fmt.Fprintf(a.Out, "nothing was edited: dead letter %d was superseded, and has been cancelled\n", result.ID)
+	case withDiff:
+		fmt.Fprintln(a.Out, strings.Join(append(diffLines(result), a.editSummary(result)...), "\n"))
+	default:
+		fmt.Fprintln(a.Out, strings.Join(a.editSummary(result), "\n"))
+	}
+	return err
 }

@@ -8,16 +8,16 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/view"
 	"github.com/coppicehq/coppice/store"
-	"github.com/coppicehq/coppice/tree"
 )
 
 func (a *App) dlqRetry() *cobra.Command {
-	var dryRun bool
+	var dryRun, strict bool
 	var o dlq.Options
 	var priority int
 	var bulk bulkFlags
@@ -27,10 +27,14 @@ func (a *App) dlqRetry() *cobra.Command {
 		Long: `Retry dead letters, selected by ID or by filter, together with the rest of their trees.
 
 A retry restores the dead root, dead siblings and their descendants; the finalizers above them wait
-again. It resets attempts, errors, age and holds (a job restored into a held branch is held), and
-drops dedup keys, which newer jobs may own. Completed jobs do not run again. An orphan (a dead
-letter whose parent has finished) needs --reopen or --detach. Delayed jobs keep their place in their
-groups, so later jobs of those groups wait for them.
+again. It resets attempts, errors and age, and drops dedup keys. Completed jobs do not run again.
+Delayed jobs keep their place in their groups, so later jobs of those groups wait for them.
+
+--dry-run shows the plan for the whole selection, with the option that changes each line:
+  - Jobs restored into a held tree or branch are held too, and do not run. --release lifts the hold.
+  - An orphan (a dead letter whose parent has finished) is refused without --reopen or --detach.
+  - If a newer job has taken a dead letter's dedup key, both run. --skip-superseded cancels the dead
+    letter and its descendants instead, and its finalizer runs without it.
 
 With a filter, the command shows the plan, asks for confirmation, then starts and watches a bulk
 operation. This retries the dead letters that existed when it started, oldest first and once each.
@@ -46,20 +50,19 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 		Example: `  coppice dlq retry 4711
   coppice dlq retry --fingerprint 71c0a9f4d2e85b36 --only --rate 500 --canary 20
   coppice dlq retry --text "connection refused" --dry-run
+  coppice dlq retry --all --reopen --skip-superseded --release
   coppice dlq retry 4711 --reopen --yes --json`,
 	}
 	flags := cmd.Flags()
 	selection := newTargetFlags(cmd)
-	flags.BoolVar(&o.Only, "only", false, "restore only the job and its dead ancestors and descendants")
-	flags.BoolVar(&o.Detach, "detach", false, "restore each orphan as the root of a new tree")
-	flags.BoolVar(&o.Reopen, "reopen", false, "restore the completed ancestors of orphans and run them again")
+	addRestoreFlags(flags, &o)
 	flags.BoolVar(&o.Again, "again", false, "include jobs that failed again after five retries")
-	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
 	flags.DurationVar(&o.Spread, "spread", 0, "spread start times evenly over this duration (not with --rate)")
 	flags.IntVar(&priority, "priority", 0, "set the priority of the restored jobs (default: unchanged)")
-	groupFlags(flags, retryGroup, "only", "detach", "reopen", "again", "delay", "spread", "priority")
+	groupFlags(flags, retryGroup, "again", "spread", "priority")
 	bulk.addRetry(flags)
 	flags.BoolVar(&dryRun, "dry-run", false, "show what would be restored, without changing anything")
+	flags.BoolVar(&strict, "fail-on-refused", false, "exit with status 1 if any dead letter is refused")
 	a.addChangeFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
@@ -68,6 +71,9 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 		}
 		if err := bulk.check(cmd, o); err != nil {
 			return err
+		}
+		if strict && bulk.noWait {
+			return usage(cmd, "--fail-on-refused and --no-wait cannot be used together: refusals are known only at the end")
 		}
 		t, st, err := selection.open(a, cmd, args)
 		if err != nil {
@@ -87,12 +93,13 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 		if noMatch {
 			return a.writeResult(result, "no dead letters match; no changes made")
 		}
+		defer a.suggestTrees(ctx, st, result.Refusals)
 		if dryRun || allRefused(result) {
-			return errors.Join(a.writeRetry(result), retryExitError(t, result))
+			return errors.Join(a.writeRetry(result), retryExitError(t, result, strict))
 		}
 		// A list of IDs needs no confirmation, unless a step would be repeated.
-		if len(t.ids) == 0 && (result.Jobs > 0 || result.More) || result.InFlight > 0 {
-			if err := a.confirm(cmd, describePlan(t, result)); err != nil {
+		if len(t.ids) == 0 && result.Jobs+result.Skipped > 0 || result.InFlight > 0 {
+			if err := a.confirm(cmd, a.describePlan(t, result)); err != nil {
 				return err
 			}
 		}
@@ -100,17 +107,53 @@ complete, record that first with "coppice dlq edit ID --step-done NAME".`,
 			t.excludeAfter(began)
 		}
 		if len(t.ids) == 0 || anyBulkFlagSet(flags) {
-			return a.runBulk(ctx, st, t, bulk.spec(o), bulk, func(b dlq.Bulk) error {
-				result.SetBulk(b)
-				return a.writeRetry(result)
-			})
+			return a.retryInBulk(ctx, st, t, bulk, o, strict, result)
 		}
 		got, err := letters.Retry(ctx, a.flags.by, o, t.ids...)
 		a.hintRerun(ctx, err)
 		result.SetResult(got)
-		return errors.Join(a.writeRetry(result), cmp.Or(err, retryExitError(t, result)))
+		return errors.Join(a.writeRetry(result), cmp.Or(err, retryExitError(t, result, strict)))
 	}
 	return cmd
+}
+
+// addRestoreFlags adds the options of a retry that "dlq edit" has too, and returns their names.
+func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
+	flags.BoolVar(&o.Only, "only", false, "restore only the job and its dead ancestors and descendants")
+	flags.BoolVar(&o.Detach, "detach", false, "restore each orphan as the root of a new tree")
+	flags.BoolVar(&o.Reopen, "reopen", false, "restore the completed ancestors of orphans and run them again")
+	flags.BoolVar(&o.SkipSuperseded, "skip-superseded", false, "cancel dead letters whose dedup key a newer job has taken")
+	flags.BoolVar(&o.Release, "release", false, "lift the holds of the trees and branches that jobs are restored into")
+	flags.DurationVar(&o.Delay, "delay", 0, "delay jobs that could run immediately, e.g. 30m or 1d")
+	names := []string{"only", "detach", "reopen", "skip-superseded", "release", "delay"}
+	groupFlags(flags, retryGroup, names...)
+	return names
+}
+
+// retryInBulk runs a planned retry as a bulk operation. If strict is set, refusals fail the command.
+func (a *App) retryInBulk(ctx context.Context, st *store.Store, t target, bulk bulkFlags, o dlq.Options, strict bool, result view.Retry) error {
+	id, err := a.runBulk(ctx, st, t, bulk.spec(o), bulk, func(b dlq.Bulk) error {
+		result.SetBulk(b)
+		return a.writeRetry(result)
+	})
+	if err != nil || bulk.noWait {
+		return err
+	}
+	b, err := st.Bulk(ctx, id)
+	if err != nil {
+		return err
+	}
+	if b.Sums.Skipped > 0 && !a.flags.json {
+		fmt.Fprintln(a.Out, human.Plural(b.Sums.Skipped, "superseded job")+" cancelled")
+	}
+	if b.Sums.Held > 0 && !a.flags.json {
+		a.hint(`warning: %s held and will not run; see "coppice tree release"`,
+			human.Inflect(b.Sums.Held, "restored job is", "restored jobs are"))
+	}
+	if strict && b.Refused+b.Failed > 0 {
+		return errReported
+	}
+	return nil
 }
 
 func planRetry(ctx context.Context, letters *dlq.Letters, t target, o dlq.Options, dryRun bool) (view.Retry, error) {
@@ -131,9 +174,10 @@ func planRetry(ctx context.Context, letters *dlq.Letters, t target, o dlq.Option
 	return view.NewRetry(plan, matched, dryRun), nil
 }
 
-// retryExitError fails a retry that restored nothing, unless its filter matched nothing.
-func retryExitError(t target, r view.Retry) error {
-	if r.Jobs == 0 && (len(t.ids) > 0 || len(r.Refused) > 0 && !r.DryRun) {
+// retryExitError fails a retry that restored nothing, unless its filter matched nothing. If strict is set, any refusal
+// fails it.
+func retryExitError(t target, r view.Retry, strict bool) error {
+	if strict && r.Total() > 0 || r.Jobs+r.Skipped == 0 && (len(t.ids) > 0 || len(r.Refused) > 0 && !r.DryRun) {
 		return errReported
 	}
 	return nil
@@ -141,11 +185,11 @@ func retryExitError(t target, r view.Retry) error {
 
 // allRefused reports whether the whole selection would be refused, in which case no bulk operation is started.
 func allRefused(r view.Retry) bool {
-	return !r.More && r.Jobs == 0 && r.Reopened == 0 && len(r.Refused) > 0
+	return r.Jobs+r.Skipped == 0 && r.Reopened == 0 && len(r.Refused) > 0
 }
 
 // describePlan describes a retry for the confirmation prompt.
-func describePlan(t target, r view.Retry) string {
+func (a *App) describePlan(t target, r view.Retry) string {
 	selection := human.Plural(len(t.ids), "dead letter")
 	switch {
 	case r.Matched != nil:
@@ -153,40 +197,8 @@ func describePlan(t target, r view.Retry) string {
 	case len(t.ids) == 1:
 		selection = "dead letter " + t.ids[0].String()
 	}
-	partial := textIf(r.More, "for the oldest "+human.Count(dlq.PlanEntries)+", ")
-	text := fmt.Sprintf("retry %s: %s%s", selection, partial, describeRestored(r, "would be restored"))
-	if r.KeysHeld > 0 {
-		text += fmt.Sprintf("; %s held by newer jobs, which will also run", human.Inflect(r.KeysHeld, "dedup key is", "dedup keys are"))
-	}
-	if r.KeysShared > 0 {
-		text += fmt.Sprintf("; %s of these jobs share dedup keys and may run concurrently", human.Count(r.KeysShared))
-	}
-	if r.Groups > 0 {
-		text += fmt.Sprintf("; live jobs of %s will wait for the delayed jobs", human.Plural(r.Groups, "group"))
-	}
-	if r.InFlight > 0 {
-		text += fmt.Sprintf("; %s would repeat an interrupted step that must not run twice%s",
-			human.Count(r.InFlight), describeSteps(r.HalfDone))
-	}
-	if n := r.Total(); n > 0 {
-		text += fmt.Sprintf("; %s refused", human.Count(n))
-		if repeated := r.Refused[store.RefusedOften]; repeated > 0 {
-			text += fmt.Sprintf(", %s of them for failing repeatedly (use --again to include them)", human.Count(repeated))
-		}
-	}
-	return text + "."
-}
-
-// describeSteps names the first few interrupted steps that a retry would repeat.
-func describeSteps(steps []store.HalfDone) string {
-	var names []string
-	for _, h := range steps[:min(len(steps), 3)] {
-		names = append(names, fmt.Sprintf("%q of %d", human.OneLine(h.Step, 60), h.ID))
-	}
-	if len(steps) > len(names) {
-		names = append(names, "...")
-	}
-	return " (" + strings.Join(names, ", ") + ")"
+	r.DryRun = true
+	return strings.Join(append([]string{"retry " + selection + ": " + describeRestored(r, "would be restored") + "."}, a.planLines(r)...), "\n")
 }
 
 // describeRestored summarizes the counts of a retry.
@@ -201,6 +213,7 @@ func describeRestored(r view.Retry, verb string) string {
 		{r.Stopped, "of them stopped while running", "of them stopped while running"},
 		{r.Reopened, "reopened from the history", "reopened from the history"},
 		{r.Detached, "detached as a root", "detached as roots"},
+		{r.Released, "live job released", "live jobs released"},
 		{r.Keys, "dedup key dropped", "dedup keys dropped"},
 		{r.Left, "dead letter remains in these trees", "dead letters remain in these trees"},
 	} {
@@ -216,30 +229,27 @@ func (a *App) writeRetry(r view.Retry) error {
 	if r.DryRun {
 		verb = "would be restored"
 	}
-	text := describeRestored(r, verb)
-	add := func(format string, args ...any) { text += "\n" + fmt.Sprintf(format, args...) }
-	if r.DryRun && r.More {
-		add("the plan covers the oldest %s; %s match", human.Count(dlq.PlanEntries), human.Plural(*r.Matched, "dead letter"))
-	}
+	lines := []string{describeRestored(r, verb)}
 	if r.DryRun && len(r.Sample) > 0 {
-		add("  for example: %s", strings.Trim(fmt.Sprint(r.Sample), "[]"))
+		lines = append(lines, "  for example: "+strings.Trim(fmt.Sprint(r.Sample), "[]"))
 	}
-	if r.Groups > 0 {
-		add("  live jobs of %s will wait for the delayed jobs ahead of them", human.Plural(r.Groups, "group"))
-	}
-	for _, k := range r.HeldKeys {
-		add("  dedup key %s of job %d is held by live job %d; both will run", human.OneLine(k.Key, 60), k.ID, k.By)
-	}
-	if r.KeysShared > 0 {
-		add("  %s of these jobs share dedup keys and may run concurrently", human.Count(r.KeysShared))
-	}
-	for _, h := range r.HalfDone {
-		for step := range strings.SplitSeq(h.Step, tree.StepSeparator) {
-			if r.DryRun {
-				add("  job %d would repeat the interrupted step %q; if the step completed, run: %s",
-					h.ID, human.OneLine(step, 60), a.stepDoneCommand(h.ID, step))
-			}
+	addRefusalHints(r.Refusals)
+	return a.writeResult(r, "%s", strings.Join(append(lines, a.planLines(r)...), "\n"))
+}
+
+// suggestTrees points out the trees whose dead letters the user may have meant by naming a job that is not dead.
+func (a *App) suggestTrees(ctx context.Context, st *store.Store, refusals []view.Refusal) {
+	const maxHints = 3
+	for _, r := range refusals[:min(len(refusals), maxHints)] {
+		if r.State == "" {
+			continue
+		}
+		job, err := st.Job(ctx, r.ID)
+		if err != nil {
+			continue // the hint is optional
+		}
+		if dead, _, err := dlq.New(st).List(ctx, dlq.Filter{RootID: job.RootID}, dlq.Page{Limit: 1}); err == nil && len(dead) > 0 {
+			a.hint("hint: to retry the dead letters of its tree, run: coppice dlq retry --tree %d", job.RootID)
 		}
 	}
-	return a.writeWithRefusals(r, r.RefusalSummary, text)
 }

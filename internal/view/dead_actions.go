@@ -149,27 +149,6 @@ func NewKeep(changed int, refused []store.Refusal) Keep {
 	return Keep{changed, summarizeRefusals(refused)}
 }
 
-// Edit is the result of editing a dead letter.
-type Edit struct {
-	ID       tree.ID   `json:"id"`
-	Edited   bool      `json:"edited"`
-	Retried  int       `json:"retried"` // jobs restored
-	Refusals []Refusal `json:"refusals"`
-}
-
-// NewEdit returns the result of an edit that did not fail. retried is the result of its retry, or nil if it had none.
-func NewEdit(id tree.ID, retried *dlq.Retried) Edit {
-	out := Edit{ID: id, Edited: true, Refusals: []Refusal{}}
-	switch {
-	case retried == nil:
-	case len(retried.Refused) > 0:
-		out.Edited, out.Refusals = false, summarizeRefusals(retried.Refused).Refusals
-	default:
-		out.Retried = retried.Jobs
-	}
-	return out
-}
-
 // RefusalSummary describes the dead letters that an action was not applied to.
 type RefusalSummary struct {
 	Refused  map[store.RefusedBecause]int `json:"refused"`  // counts by reason

@@ -38,13 +38,19 @@ func (r *Retry) warnings() []Warning {
 			out = append(out, Warning{Type: kind, Count: n, Text: human.Inflect(n, one, many), Options: orEmpty(options)})
 		}
 	}
-	in := " in " + human.Plural(r.TreesHeld, "tree")
+	counted := func(word string, n int, noun string) string { // only a plan counts trees and parents
+		if n == 0 {
+			return ""
+		}
+		return " " + word + " " + human.Plural(n, noun)
+	}
+	in := counted("in", r.TreesHeld, "tree")
 	add(WarnHeld, r.Held, "job"+in+" stays held and will not run", "jobs"+in+" stay held and will not run", "release")
-	of, options := " of "+human.Plural(r.OrphanParents, "finished parent"), []string{"detach"}
+	of, options := counted("of", r.OrphanParents, "finished parent"), []string{"detach"}
 	if r.Refused[dlq.RefusedOrphan] > 0 {
 		options = []string{"reopen", "detach"}
 	}
-	add(WarnOrphans, r.Orphans, "orphan"+of+" stays dead", "orphans"+of+" stay dead", options...)
+	add(WarnOrphans, r.Orphans, "orphan"+of+" is refused", "orphans"+of+" are refused", options...)
 	add(WarnKeysHeld, r.KeysHeld, "dedup key is held by a newer live job; both will run",
 		"dedup keys are held by newer live jobs; both will run", "skip_superseded")
 	add(WarnKeysCompleted, r.KeysCompleted, "job would repeat a newer job with its dedup key that has completed",

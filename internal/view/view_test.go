@@ -66,7 +66,7 @@ func TestSentencesSuggestNoCommands(t *testing.T) {
 func TestEmptyResultsEncodeNoNulls(t *testing.T) {
 	t.Parallel()
 	for _, v := range []any{
-		NewRetry(&dlq.Plan{}, nil, true), NewDelete(store.DeletePlan{}, nil, true), NewKeep(0, nil), NewEdit(1, nil),
+		NewRetry(&dlq.Plan{}, nil, true), NewDelete(store.DeletePlan{}, nil, true), NewKeep(0, nil), NewEdit(dlq.EditSpec{}, &dlq.Edited{}, nil),
 		NewDiagnosis(Database{}, store.Diagnosis{}, store.Report{}, nil, nil), NewMigrationStatus("s", 0, nil, nil),
 		NewTreeExplanation(&store.TreeExplanation{}), List(nil, NewWorker),
 	} {

@@ -36,7 +36,7 @@
 //   - filter*.go: [DeadFilter], its validation and its SQL.
 //   - list*.go, entry.go, groups.go and tallies.go: pages and counts.
 //   - cause_catalog.go and causes.go: the causes of errors, and their counts.
-//   - edit.go, delete*.go and retention.go: edits, deletes, and retention with its purge.
+//   - edit*.go, delete*.go and retention.go: edits, deletes, and retention with its purge.
 //   - refusal.go and skipped.go: the entries that an operation refuses, and those that it skips after an error.
 //   - query.go and ids.go: helpers for statements, retries and lists of ids.
 package deadletter

@@ -20,7 +20,11 @@ var ErrNotDead = errors.New("not in the dead-letter queue")
 
 // DeadEdit describes changes to a dead letter before it is restored. Nil fields are left unchanged.
 type DeadEdit struct {
-	Args        json.RawMessage // at most tree.MaxArgsBytes
+	Args json.RawMessage // at most tree.MaxArgsBytes
+	// Patch is a JSON merge patch (RFC 7386) for the args, and Fields change single fields. They apply in this order, after
+	// Args, and leave all other bytes as they are.
+	Patch       json.RawMessage
+	Fields      []FieldEdit
 	Tags        *[]string
 	Priority    *int
 	MaxAttempts *int // 1 to tree.MaxAttemptLimit
@@ -34,7 +38,8 @@ type DeadEdit struct {
 
 // Empty reports whether the edit changes nothing.
 func (e *DeadEdit) Empty() bool {
-	return e.Args == nil && e.Tags == nil && e.Priority == nil && e.MaxAttempts == nil && e.StepDone == ""
+	return e.Args == nil && e.Patch == nil && len(e.Fields) == 0 &&
+		e.Tags == nil && e.Priority == nil && e.MaxAttempts == nil && e.StepDone == ""
 }
 
 // Check validates the edit without using the database. [EditDead] makes the same check.
@@ -68,6 +73,9 @@ func (e *DeadEdit) Check() error {
 			return fmt.Errorf("coppice: %w", err)
 		}
 	}
+	if _, err := e.patchOps(); err != nil {
+		return err
+	}
 	if e.Tags != nil {
 		if err := tree.CheckTags(*e.Tags); err != nil {
 			return fmt.Errorf("coppice: %w", err)
@@ -90,14 +98,20 @@ const editedDetail = `
 	'before', json_build_object('args', p.args, 'tags', p.tags, 'priority', p.priority, 'max_attempts', p.max_attempts),
 	'after', json_build_object('args', e.args, 'tags', e.tags, 'priority', e.priority, 'max_attempts', e.max_attempts)`
 
+// The tables in which a job can be edited.
+const (
+	deadTable = "dead_jobs"
+	liveTable = "jobs"
+)
+
 // editSQL changes one dead letter (dead_jobs_pkey) and saves its old values in the audit. A step marked as done moves
 // from the comma-separated list of steps in flight to the completed steps.
-var editSQL = editTableSQL("dead_jobs", `CASE WHEN $9::text IS NULL THEN d.effect ELSE nullif(left(right(
+var editSQL = editTableSQL(deadTable, `CASE WHEN $9::text IS NULL THEN d.effect ELSE nullif(left(right(
 	replace(', ' || d.effect || ', ', ', ' || $9::text || ', ', ', '), -2), -2), '') END`)
 
 // editRestoredSQL is editSQL for a job that this transaction has restored and no other can see yet (jobs_pkey). A
 // restore clears all steps in flight.
-var editRestoredSQL = editTableSQL("jobs", "NULL")
+var editRestoredSQL = editTableSQL(liveTable, "NULL")
 
 func editTableSQL(table, effect string) string {
 	return `WITH p AS MATERIALIZED (
@@ -127,7 +141,7 @@ func EditDead(ctx context.Context, db *pgdb.DB, id tree.ID, edit DeadEdit, by jo
 		return err
 	}
 	err := db.Transact(ctx, pgdb.TxOptions{Plan: pgdb.CachedPlan, LockWait: pgdb.InteractiveWait}, func(tx pgx.Tx) error {
-		return applyEdit(ctx, db, pgdb.PgxTx(tx), editSQL, id, edit, by)
+		return applyEdit(ctx, db, pgdb.PgxTx(tx), deadTable, id, edit, by)
 	})
 	if pgdb.IsLockTimeout(err) {
 		return fmt.Errorf("edit dead letter %d: %w", id, jobsql.NewLockedError(ctx, db, int64(id)))
@@ -153,7 +167,7 @@ func EditDeadTx(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, id tree.ID, edit D
 		if err != nil {
 			return fmt.Errorf("edit dead letter %d: %w", id, err)
 		}
-		return applyEdit(ctx, db, tx, editSQL, id, edit, by)
+		return applyEdit(ctx, db, tx, deadTable, id, edit, by)
 	})
 }
 
@@ -175,8 +189,24 @@ func EditAndRestore(ctx context.Context, db *pgdb.DB, id tree.ID, edit DeadEdit,
 	return out, err
 }
 
-// applyEdit changes one job, by editSQL or editRestoredSQL.
-func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, change string, id tree.ID, edit DeadEdit, by jobsql.By) error {
+// applyEdit changes one job in deadTable or liveTable.
+func applyEdit(ctx context.Context, db *pgdb.DB, tx pgdb.Tx, table string, id tree.ID, edit DeadEdit, by jobsql.By) error {
+	if edit.Patch != nil || len(edit.Fields) > 0 {
+		jobs, err := readEditable(ctx, db, tx, table, forUpdate, []int64{int64(id)})
+		if err == nil && len(jobs) == 0 {
+			err = ErrNotDead
+		}
+		if err == nil {
+			edit, err = edit.resolve(jobs[0])
+		}
+		if err != nil {
+			return fmt.Errorf("edit dead letter %d: %w", id, err)
+		}
+	}
+	change := editSQL
+	if table == liveTable {
+		change = editRestoredSQL
+	}
 	var args *string
 	if edit.Args != nil {
 		args = new(string(edit.Args))

@@ -99,6 +99,7 @@ type Restored struct {
 	// Workers lists the workers whose claims were voided. They are notified on a best-effort basis.
 	Workers []tree.WorkerID `json:"-"`
 
+	editApplied   bool          // the entry was restored with RestoreOptions.edit
 	detachedTrees []int64       // trees of detached orphans that still have dead letters
 	leftByTree    map[int64]int // dead letters left per tree; set with Only, which may restore a tree in parts
 }
@@ -118,6 +119,7 @@ func (r *Restored) Add(more *Restored) {
 	r.Released += more.Released
 	r.Skipped += more.Skipped
 	r.Left += more.Left
+	r.editApplied = r.editApplied || more.editApplied
 	r.Refused = append(r.Refused, more.Refused...)
 	r.Roots = pgdb.Union(r.Roots, more.Roots)
 	r.Woken = pgdb.Union(r.Woken, more.Woken)
@@ -335,9 +337,10 @@ func restoreJoined(ctx context.Context, db *pgdb.DB, tx pgdb.Tx,
 	}
 	if o.edit != nil && len(e.roots) > 0 { // unless the entry was skipped
 		entries, _ := e.entriesOf(roots)
-		if err := applyEdit(ctx, db, tx, editRestoredSQL, tree.ID(entries[0]), *o.edit, by); err != nil {
+		if err := applyEdit(ctx, db, tx, liveTable, tree.ID(entries[0]), *o.edit, by); err != nil {
 			return nil, err
 		}
+		out.editApplied = true
 	}
 	return out, nil
 }

@@ -1,0 +1,52 @@
+package api_test
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
+)
+
+func TestPlanAndEditDeadLetters(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	mail := func(queue, key string) *tree.Node {
+		return tree.New(storetest.Task{}, tree.Queue(queue), tree.Dedup(key))
+	}
+	w, ids := f.Worker(), f.MustInsert(mail("mail", "a"), mail("mail", "b"), mail("private", "c"))
+	f.Kill(w, "mail", 2)
+	f.Kill(w, "private", 1)
+	f.Exec(`UPDATE coppice.dead_jobs SET args = '{"z":12345678901234567890,"to":"secret"}'`)
+	f.MustInsert(mail("new", "a"))
+	f.Exec(`INSERT INTO coppice.queues (name, hidden) VALUES ('private', true) ON CONFLICT (name) DO UPDATE SET hidden = true`)
+
+	all := object{"all": true}
+	plan := decode[view.Retry](f.as(api.RoleViewer).post("/dead-letters/plan", object{"filter": all}))
+	require.Equal(t, 3, plan.Jobs)
+	require.Len(t, plan.Warnings, 1)
+	require.Equal(t, []string{"skip_superseded"}, plan.Warnings[0].Options)
+	plan = decode[view.Retry](f.post("/dead-letters/plan", object{"filter": all, "skip_superseded": true}))
+	require.Equal(t, [3]int{2, 1, 0}, [3]int{plan.Jobs, plan.Skipped, len(plan.Warnings)})
+
+	for _, guess := range []string{"secret", "wrong"} {
+		answer := f.post("/dead-letters/edit", object{"ids": ids[2:], "patch": object{"to": guess}, "dry_run": true})
+		require.Equal(t, []dlq.FieldChange{{Field: "args", Before: `"(hidden)"`, After: `"(hidden)"`}},
+			decode[view.Edit](answer).Diffs[0].Changes)
+	}
+	f.post("/dead-letters/edit", object{"filter": all, "fields": []object{{"path": "to.x", "value": nil}}}).
+		requireProblem(http.StatusUnprocessableEntity, "invalid-request")
+	f.post("/dead-letters/edit", object{"ids": []tree.ID{ids[0], 99}, "priority": 1}).requireProblem(http.StatusNotFound, "not-a-dead-letter")
+	require.Zero(t, f.QueryInt(`SELECT count(*) FROM coppice.audit WHERE action = 'edit'`))
+
+	const body = `{"each": [{"id": %d, "patch": {"to": "ann"}}, {"id": %d, "patch": {"to": 98765432109876543210}}], "retry": {}}`
+	got := decode[view.Edit](f.post("/dead-letters/edit", fmt.Sprintf(body, ids[0], ids[1])))
+	require.Equal(t, [2]int{2, 2}, [2]int{got.Written, got.Retried})
+	require.Equal(t, `{"z":12345678901234567890,"to":98765432109876543210}`, string(f.MustJob(ids[1]).Args))
+}

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/human"
+	"github.com/coppicehq/coppice/internal/view"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// maxPlanExamples is how many examples follow a line of a plan.
+const maxPlanExamples = 20
+
+// planLines lists what the user should know about a retry, each with its option and a few examples.
+func (a *App) planLines(r view.Retry) (lines []string) {
+	add := func(text string, examples []string, total int) {
+		lines = append(lines, text)
+		examples = examples[:min(len(examples), maxPlanExamples)]
+		for _, example := range examples {
+			lines = append(lines, "  "+example)
+		}
+		if len(examples) > 0 && total > len(examples) {
+			lines = append(lines, "  and "+human.Count(total-len(examples))+" more")
+		}
+	}
+	if r.Skipped > 0 {
+		add(human.Plural(r.Skipped, "superseded job")+textIf(r.DryRun, " would be")+" cancelled",
+			keyExamples(r.Superseded, "was taken by job %d"), r.Skipped)
+	}
+	for _, w := range r.Warnings {
+		examples, total := a.warningExamples(r, w)
+		add(w.Text+describeRemedy(w, r.DryRun), examples, total)
+	}
+	return lines
+}
+
+// describeRemedy says what changes a line of a plan. After the retry, only refusals and holds can still be changed.
+func describeRemedy(w view.Warning, planned bool) string {
+	switch {
+	case w.Type == view.WarnHeld && !planned:
+		return ` (see "coppice tree release")`
+	case len(w.Options) == 0, !planned && w.Type != view.WarnOrphans && w.Type != view.WarnRefused:
+		return ""
+	}
+	return " (use --" + strings.ReplaceAll(strings.Join(w.Options, " or --"), "_", "-") + ")"
+}
+
+// warningExamples returns the examples of a line, and how many there could be.
+func (a *App) warningExamples(r view.Retry, w view.Warning) (examples []string, total int) {
+	add := func(format string, args ...any) { examples = append(examples, fmt.Sprintf(format, args...)) }
+	switch w.Type {
+	case view.WarnHeld:
+		for _, t := range r.HeldTrees {
+			add("tree %d: %s", t.RootID, human.Plural(t.Jobs, "job"))
+		}
+		return examples, r.TreesHeld
+	case view.WarnOrphans:
+		for _, g := range r.OrphanGroups {
+			add("parent %d %s: %s", g.ParentID, describeEndedParent(g.Because), human.Plural(g.Entries, "orphan"))
+		}
+		return examples, r.OrphanParents
+	case view.WarnKeysHeld:
+		examples = keyExamples(r.HeldKeys, "is held by live job %d")
+	case view.WarnKeysCompleted:
+		examples = keyExamples(r.CompletedKeys, "was taken by job %d, which has completed")
+	case view.WarnFinalizers:
+		for _, f := range r.Finalizers {
+			add("job %d of tree %d (%s)", f.ID, f.RootID, f.State)
+		}
+	case view.WarnInFlight:
+		for _, h := range r.HalfDone {
+			for step := range strings.SplitSeq(h.Step, tree.StepSeparator) {
+				if r.DryRun {
+					add("job %d would repeat the interrupted step %q; if the step completed, run: %s",
+						h.ID, human.OneLine(step, 60), a.stepDoneCommand(h.ID, step))
+				}
+			}
+		}
+	case view.WarnRefused:
+		refusals := slices.DeleteFunc(slices.Clone(r.Refusals), func(r view.Refusal) bool { return r.Because != w.Because })
+		for _, refusal := range refusals {
+			add("%s", a.invocation.rewrite(human.Sanitize(refusal.Sentence)))
+		}
+	}
+	return examples, w.Count
+}
+
+// keyExamples describes dedup keys. format takes the newer job.
+func keyExamples(keys []dlq.HeldKey, format string) (examples []string) {
+	for _, k := range keys {
+		examples = append(examples, fmt.Sprintf("dedup key %s of job %d ", human.OneLine(k.Key, 60), k.ID)+fmt.Sprintf(format, k.By))
+	}
+	return examples
+}
+
+func describeEndedParent(because dlq.RefusedBecause) string {
+	switch because {
+	case dlq.RefusedOrphan:
+		return "has completed"
+	case dlq.RefusedCancelled:
+		return "was cancelled (--detach only)"
+	case dlq.RefusedGone:
+		return "no longer exists (--detach only)"
+	case dlq.RefusedResultsGone:
+		return "has completed, and the history of its children is gone (--detach only)"
+	}
+	return "completed in a step that must not run twice (--detach only)"
+}

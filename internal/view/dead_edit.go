@@ -1,0 +1,48 @@
+package view
+
+import (
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// Edit is the result of editing dead letters, or its preview in a dry run.
+type Edit struct {
+	DryRun  bool           `json:"dry_run"`
+	ID      tree.ID        `json:"id"`     // zero unless exactly one dead letter was named
+	Edited  bool           `json:"edited"` // at least one was written
+	Matched int            `json:"matched"`
+	Changed int            `json:"changed"` // those whose values the edit changes
+	Written int            `json:"written"`
+	Diffs   []dlq.EditDiff `json:"diffs"` // of the first few
+
+	Retried  int       `json:"retried"` // jobs restored
+	Refusals []Refusal `json:"refusals"`
+	Retry    *Retry    `json:"retry,omitempty"` // the result of the retry, or its plan in a dry run
+}
+
+// NewEdit returns the result of an edit. plan is that of its retry, from an earlier dry run, or nil.
+func NewEdit(spec dlq.EditSpec, got *dlq.Edited, plan *dlq.Plan) Edit {
+	out := Edit{
+		DryRun: spec.DryRun, Edited: got.Written > 0, Matched: got.Matched, Changed: got.Changed, Written: got.Written,
+		Diffs: orEmpty(got.Diffs), Refusals: []Refusal{},
+	}
+	if len(spec.Edits) == 1 {
+		for out.ID = range spec.Edits {
+			break
+		}
+	}
+	switch {
+	case got.Plan != nil:
+		out.Retry = new(NewRetry(got.Plan, nil, true))
+	case got.Retried == nil:
+		return out
+	default:
+		if plan == nil {
+			plan = &dlq.Plan{}
+		}
+		out.Retry, out.Retried = new(NewRetry(plan, nil, false)), got.Retried.Jobs
+		out.Retry.SetResult(got.Retried)
+	}
+	out.Refusals = append(out.Refusals, out.Retry.Refusals...)
+	return out
+}
