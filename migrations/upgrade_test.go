@@ -173,3 +173,20 @@ func TestReplicaWithStaleSequencesIsMigrated(t *testing.T) {
 	require.NoError(t, second(m.Up(ctx)))
 	require.NoError(t, m.Check(ctx))
 }
+
+func TestNewBulkTablesInheritThePrivilegesOnBulks(t *testing.T) {
+	t.Parallel()
+	pool := database(t)
+	m := migrator(t, pool, migrations.DefaultSchema)
+	_, err := m.UpTo(t.Context(), 1)
+	require.NoError(t, err)
+	exec(t, pool, "GRANT SELECT ON coppice.bulks TO PUBLIC; GRANT INSERT ON coppice.bulks TO pg_monitor")
+	_, err = m.Up(t.Context())
+	require.NoError(t, err)
+	for _, table := range []string{"job_bulks", "job_bulk_entries", "bulk_outcomes", "bulk_deaths"} {
+		var got []bool
+		require.NoError(t, pool.QueryRow(t.Context(), `SELECT array_agg(has_table_privilege('pg_monitor', $1::text, p) ORDER BY n)
+			FROM unnest(ARRAY['SELECT', 'INSERT', 'DELETE']) WITH ORDINALITY AS u(p, n)`, "coppice."+table).Scan(&got))
+		assert.Equal(t, []bool{true, true, false}, got, table)
+	}
+}

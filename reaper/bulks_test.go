@@ -40,6 +40,28 @@ func TestScheduleFinishesABulkOperation(t *testing.T) {
 	require.Equal(t, map[string]int{"ready": 2500}, countByState(t, db))
 }
 
+func TestScheduleRunsABulkOnLiveJobsAndCountsTheOutcomesOfARetry(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	s, db := newStore(t)
+	retry := startBulk(t, s, db, 3, 0)
+	_, err := s.RunBulk(t.Context(), retry, nil)
+	require.NoError(t, err)
+	spec := store.JobBulkSpec{Kind: store.BulkCancel, Scope: store.ScopeJob, Filter: store.JobFilter{All: true}}
+	_, err = s.StartJobBulk(t.Context(), spec, testActor())
+	require.NoError(t, err)
+	r, err := reaper.New(s, reaper.Config{Rescue: "@every 1s"})
+	require.NoError(t, err)
+	require.NoError(t, r.Start())
+	var b *store.Bulk
+	require.Eventually(t, func() bool {
+		b, err = s.Bulk(t.Context(), retry)
+		return err == nil && b.Outcomes != nil && b.Outcomes.Final
+	}, 2*time.Minute, 20*time.Millisecond)
+	require.NoError(t, r.Stop(context.Background()))
+	require.EqualValues(t, 3, b.Outcomes.Cancelled)
+}
+
 func TestScheduleKeepsSteppingARateLimitedBulkOperationUntilStop(t *testing.T) {
 	t.Parallel()
 	s, db := newStore(t)

@@ -146,7 +146,7 @@ func withCurrentOutcomes(ctx context.Context, st *store.Store, b *store.Bulk) *s
 	ctx, cancel := context.WithTimeout(ctx, outcomesTimeout)
 	defer cancel()
 	if current, err := dlq.New(st).CountOutcomes(ctx, b.ID); err == nil {
-		return current
+		b.Outcomes = current.Outcomes
 	}
 	return b
 }
