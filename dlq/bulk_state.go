@@ -63,8 +63,8 @@ const (
 
 // BulkSums holds further totals of a bulk retry. Fields, all of type int64:
 //
-//   - Waiting, Again, Stopped, Reopened, Detached, Keys: as in [Retried].
-//   - Along: entries restored early, together with another entry of their tree.
+//   - Waiting, Again, Stopped, Reopened, Detached, Keys, Held, Released, Skipped: as in [Retried].
+//   - Along: entries restored early or cancelled, together with another entry of their tree.
 type BulkSums = deadletter.BulkSums
 
 // BulkFailure is an entry whose tree the database rejected. Fields:

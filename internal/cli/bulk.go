@@ -18,6 +18,7 @@ import (
 func (a *App) dlqBulk() *cobra.Command {
 	cmd := a.bulkCommand()
 	cmd.Short = `Manage bulk operations (same as "coppice bulk")`
+	cmd.Long = strings.Replace(cmd.Long, " on dead letters, live jobs and trees.", `, with the same subcommands as "coppice bulk".`, 1)
 	for _, c := range append(cmd.Commands(), cmd) {
 		c.Example = strings.ReplaceAll(c.Example, "coppice bulk", "coppice dlq bulk")
 	}

@@ -66,7 +66,9 @@ func TestBulkOperationsAreListedPausedResumedAndCancelled(t *testing.T) {
 	require.True(t, ended.Changed)
 	require.Equal(t, store.BulkCancelled, ended.Bulk.State)
 	got = lines(f.run("dlq", "bulk", "watch", "1").out)
-	require.Equal(t, []string{"bulk 1 cancelled: 1 dead letter restored in 1 tree"}, got)
+	require.Equal(t, []string{
+		"bulk 1 cancelled: 1 dead letter restored in 1 tree", "outcomes: 0 completed, 0 died again, 0 cancelled, 1 still live (provisional)",
+	}, got)
 
 	f.run("dlq", "bulk", "show", "9").fails(exitFailed, "bulk operation 9 not found")
 	f.run("dlq", "bulk", "pause", "9").fails(exitFailed, "bulk operation 9 not found")

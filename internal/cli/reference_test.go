@@ -36,13 +36,23 @@ func commandReference(root *cobra.Command) string {
 
 	shared := &cobra.Command{}
 	(&App{}).addChangeFlags(shared)
-	filters := &cobra.Command{}
+	new(bulkFlags).addRate(shared.Flags(), "jobs")
+	for _, name := range []string{"dry-run", "all"} {
+		shared.Flags().AddFlag((&App{}).actionCommands(true)[0].Flags().Lookup(name))
+	}
+	filters, selection := &cobra.Command{}, &cobra.Command{}
+	newJobFilterFlags(selection, false)
 	newFilterFlags(filters)
 	fmt.Fprintf(&b, "\n## Global flags\n%s", flagTable(visibleFlags(root.PersistentFlags())))
 	fmt.Fprintf(&b, "\n## Common flags\n\nEach command lists the ones that it accepts.\n%s", flagTable(visibleFlags(shared.Flags())))
 	fmt.Fprintf(&b, "\n## Filter flags\n\n%s\n%s", filterHelp, flagTable(visibleFlags(filters.Flags())))
 
+	fmt.Fprintf(&b, "\n## Selection flags\n\n%s `--tree` is for jobs only.\n%s", jobFilterHelp, flagTable(visibleFlags(selection.Flags())))
+
 	for _, cmd := range commands(root)[1:] {
+		if cmd.Parent().CommandPath() == "coppice dlq bulk" { // the same as the subcommands of "coppice bulk"
+			continue
+		}
 		level := "###"
 		if cmd.Parent() == root {
 			level = "##"
@@ -59,10 +69,13 @@ func commandReference(root *cobra.Command) string {
 				common = append(common, "`--"+f.Name+"`")
 				return true
 			}
-			return groupOf(f) == filterGroup
+			return groupOf(f) == filterGroup || groupOf(f) == jobFilterGroup
 		})
 		if slices.ContainsFunc(visibleFlags(cmd.Flags()), func(f *pflag.Flag) bool { return groupOf(f) == filterGroup }) {
 			common = append(common, "the [filter flags](#filter-flags)")
+		}
+		if f := cmd.Flags().Lookup("older-than"); f != nil && groupOf(f) == jobFilterGroup {
+			common = append(common, "the [selection flags](#selection-flags)")
 		}
 		if len(common) > 0 {
 			fmt.Fprintf(&b, "Accepts %s.\n", strings.Join(common, ", "))

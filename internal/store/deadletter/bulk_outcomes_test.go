@@ -65,6 +65,17 @@ func TestBulkRetryReportsOutcomes(t *testing.T) {
 		require.Zero(t, k.QueryInt(`SELECT count(*) FROM coppice.bulk_deaths`))
 	})
 
+	t.Run("a wait continues while a job can run", func(t *testing.T) {
+		k.MustInsert(storetest.Tasks(1, tree.Queue("w"))...)
+		k.Kill(w, "w", 1)
+		got := withoutTime(deadletter.WaitOutcomes(t.Context(), db, retry("w"), func(b store.Bulk) {
+			if b.Outcomes != nil && b.Outcomes.Live > 0 {
+				k.CompleteNext(w, "w", 1)
+			}
+		}))
+		require.Equal(t, store.BulkOutcomes{Completed: 1, Final: true}, got)
+	})
+
 	t.Run("new children are not counted, and a stalled finalizer ends the wait", func(t *testing.T) {
 		k.MustInsert(storetest.Tasks(1, tree.Queue("b"))...)
 		k.Kill(w, "b", 1)

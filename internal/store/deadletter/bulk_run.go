@@ -39,18 +39,21 @@ func WaitOutcomes(ctx context.Context, db *pgdb.DB, id BulkID, progress func(Bul
 		return nil, err
 	}
 	for try := 0; ; try++ {
-		start := time.Now()
 		b, err := CountOutcomes(ctx, db, id)
 		if err != nil {
 			return nil, err
 		}
-		took := time.Since(start)
 		if progress != nil {
 			progress(*b)
 		}
 		if o := b.Outcomes; o == nil || o.Live == o.Held+o.Stalled {
 			return b, nil
 		}
+		now, err := Now(ctx, db)
+		if err != nil {
+			return nil, err
+		}
+		took := min(now.Sub(b.Outcomes.CountedAt), time.Minute) // the clock may jump
 		if err := backoff.Sleep(ctx, max(backoff.Delay(pollInterval/20, pollInterval, try), 10*took)); err != nil {
 			return nil, err
 		}
