@@ -111,7 +111,7 @@ func getBulk(ctx context.Context, c *call, in *getBulkInput) (view.Bulk, error) 
 		return view.Bulk{}, err
 	}
 	if !c.allowsBulk(*b) {
-		return view.Bulk{}, problemScope.errorf("bulk operation %d was not started with these credentials, which are limited to queues", b.ID)
+		return view.Bulk{}, problemScope.errorf("these credentials are limited to queues, and did not start bulk operation %d", b.ID)
 	}
 	views, err := c.bulkViews(ctx, *b)
 	if err != nil {

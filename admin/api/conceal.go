@@ -39,7 +39,10 @@ func (c *call) conceal(ctx context.Context, answer any) error {
 				return
 			}
 			if row, ok := v.Addr().Interface().(*view.AuditRow); ok && row.Action == "bulk_start" {
-				searches = append(searches, func(hidden []string) { row.Detail = concealDetail(row.Detail, hidden) })
+				searches = append(searches, func(hidden []string) {
+					concealed := store.AuditRow{Action: row.Action, Detail: concealDetail(row.Detail, hidden)}
+					row.Detail, row.Summary = concealed.Detail, view.NewAudit([]store.AuditRow{concealed}, 0).Rows[0].Summary
+				})
 			} else if strings.HasSuffix(v.Type().Name(), "Filter") {
 				searches = append(searches, func(hidden []string) { concealFilter(v, hidden) })
 			}

@@ -20,7 +20,11 @@ import (
 func (c *call) deadFilter(ctx context.Context, in param.DeadFilter) (dlq.Filter, error) {
 	selection, err := in.Input().Parse(time.Now())
 	if field, ok := errors.AsType[*input.FieldError](err); ok {
-		return dlq.Filter{}, problemBadFilter.at(c.filterLocation(field.Field), field.Err.Error())
+		name := field.Field
+		if name == "after" && in.After == nil || name == "before" && in.Before == nil {
+			name = map[string]string{"after": "since", "before": "until"}[name]
+		}
+		return dlq.Filter{}, problemBadFilter.at(c.filterLocation(name), field.Err.Error())
 	} else if err != nil {
 		return dlq.Filter{}, problemBadFilter.errorf("%v", err)
 	}

@@ -54,6 +54,8 @@ func TestListDeadLettersFiltersPagesAndCounts(t *testing.T) {
 	f.get("/dead-letters?queue=pay&text=card").requireProblem(403, "hidden-queue")
 	f.get("/dead-letters?cursor=x").requireProblem(422, "invalid-cursor")
 	require.Contains(t, f.get("/dead-letters?after=soon").requireProblem(422, "invalid-filter"), "query.after")
+	require.Contains(t, f.get("/dead-letters?until=soon").requireProblem(422, "invalid-filter"), "query.until")
+	require.Empty(t, f.listedDead("until=2h"))
 	for _, query := range []string{"queu=mail", "queue=", "limit=1&limit=2", "limit=x", "kind=%00", "kind=%ff"} {
 		f.get("/dead-letters?"+query).requireProblem(422, "invalid-request")
 	}

@@ -47,7 +47,8 @@ func TestInsertJobsAndTrees(t *testing.T) {
 	producer.post("/jobs", `{"kind": `).requireProblem(400, "malformed-request")
 	limited := f.as(api.RoleProducer, "mail")
 	limited.post("/trees", fmt.Sprintf(withChild, "")).requireProblem(403, "outside-queues")
-	limited.post("/jobs", `{"kind": "task", "queue": "mail", "dedup_key": "k", "on_duplicate": "replace"}`).requireProblem(403, "outside-queues")
+	const replacing = `{"kind": "task", "queue": "mail", "dedup_key": "k", "on_duplicate": "replace"}`
+	limited.post("/jobs", replacing).requireProblem(403, "outside-queues")
 	require.Equal(t, 3, f.QueryInt(`SELECT count(*) FROM coppice.jobs`))
 }
 

@@ -81,7 +81,8 @@ type jobActionInput[Body any] struct {
 func (s *server) jobActionRoutes() {
 	for _, a := range []singleAction{
 		{
-			name: "cancel", id: "cancel%s", summary: "Cancel a %s", terminates: true, apply: terminateWith((*store.Store).CancelWithProgress),
+			name: "cancel", id: "cancel%s", summary: "Cancel a %s", terminates: true,
+			apply:       terminateWith((*store.Store).CancelWithProgress),
 			description: "Running jobs are asked to stop. This cannot be undone. Reapers finish a cancellation that times out.",
 		},
 		{
@@ -116,10 +117,11 @@ func (s *server) jobActionRoutes() {
 			return a.run(ctx, c, in.ID, store.ScopeJob, in.Body)
 		})
 	}
-	register(s, setPriority(0).onJob(), func(ctx context.Context, c *call, in *jobActionInput[jobPriorityRequest]) (view.JobAction, error) {
+	priority := setPriority(0)
+	register(s, priority.onJob(), func(ctx context.Context, c *call, in *jobActionInput[jobPriorityRequest]) (view.JobAction, error) {
 		return setPriority(in.Body.Priority).run(ctx, c, in.ID, jobScope(in.Body.Below), in.Body.Action)
 	})
-	register(s, setPriority(0).onTree(), func(ctx context.Context, c *call, in *jobActionInput[treePriorityRequest]) (view.JobAction, error) {
+	register(s, priority.onTree(), func(ctx context.Context, c *call, in *jobActionInput[treePriorityRequest]) (view.JobAction, error) {
 		return setPriority(in.Body.Priority).run(ctx, c, in.ID, store.ScopeTree, in.Body.Action)
 	})
 }

@@ -162,7 +162,8 @@ func correctNulls(schema *huma.Schema, t reflect.Type) {
 		case property.Type == huma.TypeArray:
 			property.Nullable = f.Tag.Get("nullable") == "true"
 		case property.Ref != "" && f.Type.Kind() == reflect.Pointer && options == "":
-			schema.Properties[name] = &huma.Schema{Description: property.Description, OneOf: []*huma.Schema{{Ref: property.Ref}, {Type: "null"}}}
+			orNull := []*huma.Schema{{Ref: property.Ref}, {Type: "null"}}
+			schema.Properties[name] = &huma.Schema{Description: property.Description, OneOf: orNull}
 		}
 	}
 }

@@ -166,7 +166,7 @@ func (s *server) problemFor(ctx context.Context, op operation, err error) *probl
 		return problemUnavailable.errorf("the database is unreachable; an action may or may not have been applied")
 	case store.IsForbidden(err):
 		s.config.Logger.WarnContext(ctx, "database unavailable", "operation", op.ID, "error", err)
-		return problemUnavailable.errorf("the database is read-only, is not migrated, or denies the server a privilege; see the server's log")
+		return problemUnavailable.errorf("the database is read-only, is not migrated, or denies a privilege; see the server's log")
 	}
 	s.config.Logger.ErrorContext(ctx, "request failed", "operation", op.ID, "error", err)
 	return problemInternal.errorf("unexpected error; see the server's log")
