@@ -2,11 +2,10 @@ package api
 
 import (
 	"crypto/sha256"
+	"errors"
 	"net/netip"
 	"sync"
 	"time"
-
-	"github.com/coppicehq/coppice/store"
 )
 
 // Limits on invalid tokens.
@@ -53,7 +52,7 @@ func (l *failureLimiter) end(remoteAddr, token string, err error) {
 	defer l.mu.Unlock()
 	hash := sha256.Sum256([]byte(token))
 	if err != nil {
-		if !store.IsBroken(err) {
+		if errors.Is(err, ErrUnauthenticated) {
 			delete(l.valid, hash)
 		}
 		return

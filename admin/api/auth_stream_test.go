@@ -24,8 +24,11 @@ func TestAnEventStreamLastsAsLongAsItsCredentials(t *testing.T) {
 		Store: f.Store, Context: t.Context(),
 		Authenticator: api.AuthenticatorFunc(func(r *http.Request) (api.Identity, error) {
 			identity, err := chain.Authenticate(r)
-			if err == nil && len(accepted) == 0 {
-				accepted <- struct{}{}
+			if err == nil {
+				select {
+				case accepted <- struct{}{}:
+				default:
+				}
 			}
 			return identity, err
 		}),

@@ -66,7 +66,7 @@ replace a reaper.`,
 			if err != nil {
 				return err
 			}
-			return s.serve(cmd, f)
+			return s.serve(cmd)
 		},
 	}
 	flags := cmd.Flags()
@@ -87,7 +87,7 @@ replace a reaper.`,
 
 // newWebServer checks the flags and reads the files that they name. It neither connects nor listens.
 func (a *App) newWebServer(cmd *cobra.Command, f serveFlags) (*webServer, error) {
-	s := &webServer{app: a, hosts: f.hosts, timeout: f.timeout, maxBodyBytes: int64(f.maxBodyMiB) << 20}
+	s := &webServer{app: a, hosts: f.hosts, timeout: f.timeout, maxBodyBytes: int64(f.maxBodyMiB) << 20, loginLink: f.loginLink}
 	if err := s.setAddress(f.listen); err != nil {
 		return nil, usage(cmd, "%v", err)
 	}
@@ -155,18 +155,19 @@ func (s *webServer) setAddress(listen string) error {
 }
 
 // serve connects, decides on the login link, and runs the server.
-func (s *webServer) serve(cmd *cobra.Command, f serveFlags) error {
+func (s *webServer) serve(cmd *cobra.Command) error {
 	ctx := cmd.Context()
 	defer s.closeSites()
 	if err := s.connectSites(ctx); err != nil {
 		return err
 	}
-	configured, err := s.hasCredentials(ctx)
-	if err != nil {
+	switch configured, err := s.hasCredentials(ctx); {
+	case err != nil:
 		return err
-	}
-	s.loginLink = f.loginLink || !cmd.Flags().Changed("login-link") && !configured && s.loopback
-	if !configured && !s.loginLink {
+	case configured:
+	case s.loopback && !cmd.Flags().Changed("login-link"):
+		s.loginLink = true
+	default:
 		return usage(cmd, `refusing to listen on %s without credentials: run "coppice token create NAME --role admin" or set %s`,
 			s.address, adminTokenEnv)
 	}
@@ -176,9 +177,9 @@ func (s *webServer) serve(cmd *cobra.Command, f serveFlags) error {
 	return s.run(ctx)
 }
 
-// hasCredentials reports whether anyone could authenticate without a login link.
+// hasCredentials reports whether anyone could authenticate.
 func (s *webServer) hasCredentials(ctx context.Context) (bool, error) {
-	if s.adminToken != nil || s.proxy != nil {
+	if s.loginLink || s.adminToken != nil || s.proxy != nil {
 		return true, nil
 	}
 	for _, site := range s.sites {

@@ -15,7 +15,6 @@ import (
 	"github.com/coppicehq/coppice/admin/api"
 	webconsole "github.com/coppicehq/coppice/admin/console"
 	"github.com/coppicehq/coppice/dlq"
-	"github.com/coppicehq/coppice/internal/human"
 	"github.com/coppicehq/coppice/internal/store/deadletter"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 )
@@ -110,7 +109,7 @@ func (s *webServer) announce(addr *net.TCPAddr, link *api.LoginLink) {
 		fmt.Fprintf(s.app.Err, "serving schema %q of %s at %s\n", site.schema, site.db.describe(), url+site.path)
 	}
 	if link != nil {
-		fmt.Fprintf(s.app.Err, "to sign in, open this link within %s; it works once:\n", human.Duration(api.LinkLifetime))
+		fmt.Fprintf(s.app.Err, "to sign in, open this link within %.0f minutes; it works once:\n", api.LinkLifetime.Minutes())
 		fmt.Fprintln(s.app.Out, link.URL(url))
 	} else if s.loopback && s.proxy == nil {
 		fmt.Fprintln(s.app.Err, "sign in with a token, or restart with --login-link")
