@@ -193,6 +193,15 @@ linters:
             - github.com/coppicehq/coppice/internal/store/jobsql
             - github.com/coppicehq/coppice/internal/store/control
           deny: *layers
+        store-stats:
+          files: ["**/internal/store/stats/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/coppicehq/coppice/internal/store/pgdb
+            - github.com/coppicehq/coppice/internal/store/jobsql
+            - github.com/coppicehq/coppice/internal/store/claim
+            - github.com/coppicehq/coppice/internal/store/settle
+          deny: *layers
         store-lookup:
           files: ["**/internal/store/lookup/*.go", "!$test"]
           list-mode: lax

@@ -126,6 +126,7 @@ func (c *claimer) succeeded(request *claim.Request, got *claim.Result) {
 	if len(got.Woken) > 0 {
 		set.client.Wake(got.Woken...)
 	}
+	set.stats.Claimed(c.queue, got.Jobs)
 	c.dispatch(got.Jobs)
 	again := c.cursor.Claimed(got)
 	c.drained = len(got.Jobs) < got.Asked && !c.promote && !got.More && !again

@@ -58,6 +58,7 @@ func NewWorker(client *Client, reg *Registry, config WorkerConfig) (*Worker, err
 		return nil, err
 	}
 	env := newWorkerEnv(client, config)
+	env.stats = newStatsWriter(client.db, config.Logger)
 	w := &Worker{env: env, lifecycle: newLifecycle(), cascader: newCascader(client, config.Logger)}
 	w.settler = settler.New(settler.Config{
 		DB: client.db, Logger: config.Logger, WorkerID: env.ID,
@@ -97,6 +98,7 @@ func (w *Worker) Start(ctx context.Context) error {
 		life.spawn(w.lease.run)
 		life.spawn(w.lease.inspect)
 		life.spawn(w.cascader.run)
+		life.spawn(w.env.stats.run)
 		if !w.env.config.PollOnly {
 			life.spawn(w.listener.run)
 		}
@@ -190,6 +192,9 @@ func (w *Worker) shutdown() error {
 	if err := env.client.notifier.Flush(ctx); err != nil { // or an exit would lose the wake-ups for released jobs
 		env.config.Logger.Debug("coppice: wake-ups not sent; polling will find the jobs", "error", err)
 	}
+	if ctx.Err() == nil { // otherwise the database does not respond
+		env.stats.flush(life.background)
+	}
 	return err
 }
 
@@ -202,5 +207,6 @@ func (w *Worker) settled(batch []settle.Outcome, result *settle.Result) {
 		w.settler.PauseLinger()
 	}
 	w.env.client.notify(result.Woken, result.Ended)
+	w.env.stats.Settled(batch, result.Lost)
 	w.env.logs.completed(batch, result)
 }

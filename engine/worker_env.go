@@ -15,6 +15,7 @@ type workerEnv struct {
 	config  WorkerConfig
 	logs    *workerLogs
 	held    *heldClaims
+	stats   *statsWriter
 	created time.Time // the origin of the worker's monotonic clock
 
 	id        atomic.Int64

@@ -36,7 +36,7 @@ type Config struct {
 	// "coppice doctor" reports that no reaper is running.
 	Rescue string
 	// Upkeep is the schedule for creating history partitions, unblocking jobs whose group or limit has free
-	// capacity, and removing idle queues. Empty means DefaultUpkeep.
+	// capacity, removing idle queues, and sampling and expiring statistics. Empty means DefaultUpkeep.
 	Upkeep string
 	// Purge is the schedule for removing expired dead letters, at most 1,000 per queue per pass. Empty
 	// means the Upkeep schedule.

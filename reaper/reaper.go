@@ -36,6 +36,7 @@ type Reaper struct {
 	hook                       *hook
 	listFailures, stepFailures *faultlog.Log // failures to list bulk operations, and to execute a step
 	countFailures              *faultlog.Log // failures to count the outcomes of bulk retries
+	statsFailures              *faultlog.Log // failures to sample or expire statistics
 
 	rescueMu sync.Mutex      // protects following field; held while a pass rescues
 	outage   faultlog.Outage // server outage, as seen by rescues
@@ -73,6 +74,8 @@ func New(st *store.Store, config Config) (*Reaper, error) {
 			"coppice: bulk operation step failed; it will be retried", "coppice: bulk operation steps succeed again"),
 		countFailures: faultlog.New(logger, slog.LevelWarn,
 			"coppice: could not count the outcomes of a bulk retry; it will be retried", "coppice: outcomes of bulk retries are counted again"),
+		statsFailures: faultlog.Once(logger, slog.LevelWarn,
+			"coppice: could not update statistics; jobs are not affected", "coppice: statistics are updated again"),
 		// Recover must be innermost: a panic that passed through SkipIfStillRunning would disable the pass forever.
 		cron: cron.New(cron.WithLocation(config.Location), cron.WithLogger(cron.DiscardLogger),
 			cron.WithChain(cron.SkipIfStillRunning(cron.DiscardLogger), cron.Recover(panicLogger{logger}))),

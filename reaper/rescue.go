@@ -121,5 +121,7 @@ func (r *Reaper) upkeep(ctx context.Context, _ *DrainOptions) (result, error) {
 	}
 	removed, removeErr := queues.RemoveIdle(ctx, r.db, *r.config.KeepIdle)
 	_, foldErr := deadletter.FoldTallies(ctx, r.db)
-	return result{int64(created + removed), woken}, errors.Join(err, unparkErr, removeErr, foldErr)
+	err = errors.Join(err, unparkErr, removeErr, foldErr)
+	r.updateStats(ctx, err)
+	return result{int64(created + removed), woken}, err
 }

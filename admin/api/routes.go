@@ -11,6 +11,7 @@ func (s *server) routes() {
 	s.insertRoutes()
 	s.eventRoutes()
 	s.queueRoutes()
+	s.statsRoutes()
 	s.retentionRoutes()
 	s.limitRoutes()
 	s.workerRoutes()

@@ -13,6 +13,7 @@ import (
 
 	sq "github.com/Masterminds/squirrel"
 
+	"github.com/coppicehq/coppice/internal/faultlog"
 	"github.com/coppicehq/coppice/internal/store/control"
 	"github.com/coppicehq/coppice/internal/store/jobsql"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
@@ -71,7 +72,7 @@ func Find(ctx context.Context, db *pgdb.DB, s Search) (out Found, err error) {
 	if s.Before > 0 {
 		newest = min(newest, int64(s.Before)-1)
 	}
-	limit, began := jobsql.PageSize(s.Limit), time.Now()
+	limit, elapsed := jobsql.PageSize(s.Limit), faultlog.Stopwatch()
 	for n := firstSearchScan; ; n = min(2*n, maxSearchScan, maxSearchRows-out.Examined) {
 		got, err := scan(ctx, db, tables, query, "id DESC", fmt.Sprintf("$%d::integer", len(args)+3),
 			slices.Concat(args, []any{int64(s.ID), newest, int32(n)})...)
@@ -83,7 +84,7 @@ func Find(ctx context.Context, db *pgdb.DB, s Search) (out Found, err error) {
 		if out.Next != 0 || got.Examined < n {
 			return out, nil
 		}
-		if out.Examined >= maxSearchRows || time.Since(began) > searchTime {
+		if out.Examined >= maxSearchRows || elapsed() > searchTime {
 			out.Next = tree.ID(got.Last)
 			return out, nil
 		}

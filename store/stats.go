@@ -1,0 +1,45 @@
+package store
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/coppicehq/coppice/internal/store/stats"
+)
+
+// StatsFilter selects statistics. Fields:
+//
+//   - Range (time.Duration): how far back to read, from a minute to 90 days; zero: an hour.
+//   - Step (time.Duration): whole minutes, or whole hours if Range exceeds 48 hours. The range may have 1,500 steps.
+//     Zero selects a step that gives at most 200.
+//   - Queues ([]string): the queues to include; nil: all.
+//   - ByQueue (bool): also return the points of the 20 busiest queues.
+type StatsFilter = stats.Filter
+
+// Stats is the result of [Store.Stats]. Fields:
+//
+//   - Step (time.Duration): the time between points.
+//   - Points ([]StatsPoint): the total of the queues for every step, oldest first. The last step is still in progress.
+//   - Queues (map[string][]StatsPoint): the same by queue, if ByQueue is set.
+type Stats = stats.Result
+
+// StatsPoint is the statistics of one step. Fields:
+//
+//   - At (time.Time): the start of the step.
+//   - Completed, Failed, Dead (int64): attempts that completed their job, that failed, and that dead-lettered it (which
+//     count as failed too).
+//   - Claimed (int64), MeanWait, MaxWait (time.Duration): claims, and how long their jobs had been due.
+//   - Ready, Scheduled, Running (int64): each queue's highest sample, added up. Held and parked jobs are not included.
+//   - OldestReady (time.Duration): the longest time that a sampled ready job had been due.
+//   - Sampled (bool): a reaper took a sample. Otherwise the last four are unknown.
+//   - Capped (bool): a sample stopped counting, so they are lower bounds.
+type StatsPoint = stats.Point
+
+// Stats returns the recent throughput, failures, depth and waiting time of queues. Errors: [ErrBadFilter].
+func (s *Store) Stats(ctx context.Context, f StatsFilter) (Stats, error) {
+	out, err := stats.Read(ctx, s.db, f)
+	if err != nil {
+		return Stats{}, fmt.Errorf("read statistics: %w", err)
+	}
+	return out, nil
+}
