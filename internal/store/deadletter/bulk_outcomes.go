@@ -35,6 +35,7 @@ const (
 	// countOutcomesSQL counts the outcomes, unless they are final, in one snapshot and without locks. It uses dead_jobs_bulk,
 	// bulk_deaths_bulk and jobs_stalled. It scans jobs and, if more jobs have finished, the history since the start: indexes on
 	// their bulk_id would slow claims and settles. Completed jobs are the remainder, since their history may not be kept.
+	// A dead letter that was skipped as superseded (audit_tree) is cancelled in the history, but already counts as died.
 	countOutcomesSQL = `WITH tracked AS MATERIALIZED (
 			SELECT o.*, b.started_at, b.finished_at, b.jobs + coalesce((b.sums ->> 'reopened')::bigint, 0) AS restored
 			FROM {s}.bulk_outcomes o JOIN {s}.bulks b ON b.id = o.bulk_id WHERE o.bulk_id = $1::bigint AND NOT o.final
@@ -49,7 +50,8 @@ const (
 		SELECT restored - now_live - now_died, now_died,
 			CASE WHEN restored - now_live - now_died = completed + cancelled THEN cancelled ELSE greatest(cancelled, (
 				SELECT count(*) FROM {s}.history h WHERE h.finished_at >= c.started_at AND h.bulk_id = $1::bigint AND h.state = 'cancelled'
-					AND h.created_at < c.created_before)) END,
+					AND h.created_at < c.created_before AND NOT EXISTS (SELECT FROM {s}.audit a
+						WHERE a.root_id = h.root_id AND a.action = 'skip_superseded' AND a.at = h.finished_at))) END,
 			now_live, now_held, now_stalled, finished_at IS NOT NULL AND now_live = 0, statement_timestamp()
 		FROM counted c`
 

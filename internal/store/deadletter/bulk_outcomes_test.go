@@ -76,6 +76,19 @@ func TestBulkRetryReportsOutcomes(t *testing.T) {
 		require.Equal(t, store.BulkOutcomes{Completed: 1, Final: true}, got)
 	})
 
+	t.Run("a job that died again and is then skipped counts once", func(t *testing.T) {
+		ids := k.MustInsert(storetest.Tasks(2, tree.Queue("s"))...)
+		k.Kill(w, "s", 2)
+		id := k.RunBulk(retry("s")).ID
+		k.Kill(w, "s", 1)
+		k.CompleteNext(w, "s", 1)
+		k.Exec(`UPDATE coppice.dead_jobs SET dropped_key = 'taken' WHERE id = $1`, int64(ids[0]))
+		k.MustInsert(storetest.Deduped("taken"))
+		k.MustRestore(store.RestoreOptions{SkipSuperseded: true}, ids[0])
+		k.RequireState(tree.Cancelled, ids[0])
+		require.Equal(t, store.BulkOutcomes{Completed: 1, Died: 1, Final: true}, count(id))
+	})
+
 	t.Run("new children are not counted, and a stalled finalizer ends the wait", func(t *testing.T) {
 		k.MustInsert(storetest.Tasks(1, tree.Queue("b"))...)
 		k.Kill(w, "b", 1)
