@@ -144,10 +144,8 @@ func statusLines(s *dlq.Status, scope []string) []statusLine {
 		case dlq.BulkStopped:
 			verb = "show"
 		}
-		lines = append(lines, statusLine{
-			fmt.Sprint("bulk ", bulk.ID), fmt.Sprintf("%s, %s at %s of %s", bulk.Kind, bulk.State, human.Count(bulk.Done), human.Count(bulk.Matched)),
-			[]string{"dlq", "bulk", verb, fmt.Sprint(bulk.ID)},
-		})
+		progress := fmt.Sprintf("%s, %s at %s of %s", bulk.Kind, bulk.State, human.Count(bulk.Done), human.Count(bulk.Matched))
+		lines = append(lines, statusLine{fmt.Sprint("bulk ", bulk.ID), progress, []string{"bulk", verb, fmt.Sprint(bulk.ID)}})
 	}
 	return lines
 }
@@ -174,7 +172,8 @@ func (a *App) formatCauses(b *strings.Builder, s *dlq.Status, scope []string) {
 	}
 	subjects, widest := make([]string, len(s.Causes)), 0
 	for i, c := range s.Causes {
-		subjects[i] = human.OneLine(strings.Join(c.Kinds, ", "), 32) + " in " + pluralCount(dlq.StatusCount{N: c.Trees, AtLeast: c.MoreTrees}, "tree")
+		trees := pluralCount(dlq.StatusCount{N: c.Trees, AtLeast: c.MoreTrees}, "tree")
+		subjects[i] = human.OneLine(strings.Join(c.Kinds, ", "), 32) + " in " + trees
 		widest = max(widest, len([]rune(subjects[i])))
 	}
 	digits, width := len(human.Count(s.Causes[0].Count))+1, a.Width()

@@ -26,6 +26,8 @@ func TestStatusAndDoctorSummarizeAnIncident(t *testing.T) {
 
 	in := f.addIncident(incident.Small())
 	f.run("queue", "pause", "mail").ok()
+	f.run("dlq", "retry", "--kind", incident.KindPoison, "--no-wait", "--yes").ok()
+	f.run("bulk", "pause", "1").ok()
 	out := f.run("status").ok()
 	for _, line := range []string{
 		`dead letters +123; \d+ in the last minute +coppice dlq retry --dry-run --all`,
@@ -34,6 +36,7 @@ func TestStatusAndDoctorSummarizeAnIncident(t *testing.T) {
 		`held trees +2 +coppice tree list --held`,
 		`incomplete trees +2 completed without some children +coppice tree show ` + in.Roots[incident.KindDigest][1].String(),
 		`paused queues +mail +coppice queue resume mail`,
+		`bulk 1 +retry, paused at 0 of 4 +coppice bulk resume 1`,
 		` +4  legacy.import in 1 tree +coppice dlq retry --dry-run --cause \w+\n +parse /imports/catalog-\d+.dat: unsupported format version 2`,
 	} {
 		require.Regexp(t, `(?m)^`+line+`$`, out)
@@ -43,18 +46,19 @@ func TestStatusAndDoctorSummarizeAnIncident(t *testing.T) {
 	require.Contains(t, f.run("status", "--queue", "mial").err, `"mail"`)
 
 	doctor := f.run("doctor").ok()
-	require.Regexp(t, `^database: .*\nneeds attention: 123 dead letters, 12 stalled trees, 9 orphans, 2 held trees, 1 paused queue\nhealthy: `,
-		doctor)
+	require.Regexp(t, `^database: .*\nneeds attention: 123 dead letters, 12 stalled trees, 9 orphans, 2 held trees, `+
+		`1 paused queue, 1 unfinished bulk operation\nhealthy: `, doctor)
 	require.Contains(t, doctor, "coppice dlq list --orphans")
 	diagnosis, status := readJSON[view.Diagnosis](f.run("doctor", "--json")), readJSON[view.Status](f.run("status", "--json"))
 	require.True(t, diagnosis.Healthy)
 	require.Equal(t, status.Causes, diagnosis.Status.Causes)
 
+	f.run("job", "run-now", "--queue", "mail", "--yes").ok() // as the runbook suggests
 	f.run("queue", "hide", "media").ok()
 	require.NotContains(t, f.run("status").ok()+f.run("doctor", "--json").ok(), "/imports/")
 
 	for _, line := range lines(out) {
-		if _, command, ok := strings.Cut(line, "  coppice "); ok && !strings.Contains(command, "--held") {
+		if _, command, ok := strings.Cut(line, "  coppice "); ok {
 			f.run(strings.Fields(command)...).ok()
 		}
 	}

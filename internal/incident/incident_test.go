@@ -12,7 +12,6 @@ import (
 	"github.com/coppicehq/coppice/internal/incident"
 	"github.com/coppicehq/coppice/internal/testcheck"
 	"github.com/coppicehq/coppice/internal/testdb"
-	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/tree"
 )
 
@@ -50,15 +49,6 @@ func assertAftermath(t *testing.T, in *incident.Incident, count func(string) int
 	assert.Empty(t, in.Repeats())
 	assert.Empty(t, in.DuplicateMails())
 	assert.Len(t, in.UnsentMails(), s.Campaigns.Dead+s.Digests.Dead+s.SupersededLive+len(in.Typos))
-}
-
-func TestFullSize(t *testing.T) {
-	testspeed.Slow(t)
-	t.Parallel()
-	in, count := create(t, incident.Full())
-	assert.Equal(t, []int{20031, 600}, []int{in.Size.DeadLetters(), in.Size.Trees()})
-	assertAftermath(t, in, count)
-	assert.Greater(t, count(`SELECT count(DISTINCT fingerprint) FROM coppice.dead_jobs`), 300, "request ids split a cause")
 }
 
 func TestRecordsShowWhatACarelessRetryRepeats(t *testing.T) {

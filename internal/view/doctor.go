@@ -21,7 +21,7 @@ type Diagnosis struct {
 	Untested string           `json:"writes_not_tested,omitempty"` // why they were not tested
 	Repaired []store.Repaired `json:"repaired"`                    // fixed by a repair; Findings lists what remains
 	Notes    []string         `json:"notes"`                       // conditions that do not affect Healthy
-	Status   *Status          `json:"status"`                      // does not affect Healthy either; null if a problem kept it from being read
+	Status   *Status          `json:"status,omitempty"`            // does not affect Healthy either; omitted if a problem kept it from being read
 }
 
 // The values of [Diagnosis.Writes].
