@@ -131,7 +131,9 @@ func addRestoreFlags(flags *pflag.FlagSet, o *dlq.Options) []string {
 }
 
 // retryInBulk runs a planned retry as a bulk operation. If strict is set, refusals fail the command.
-func (a *App) retryInBulk(ctx context.Context, st *store.Store, t target, bulk bulkFlags, o dlq.Options, strict bool, result view.Retry) error {
+func (a *App) retryInBulk(
+	ctx context.Context, st *store.Store, t target, bulk bulkFlags, o dlq.Options, strict bool, result view.Retry,
+) error {
 	id, err := a.runBulk(ctx, st, t, bulk.spec(o), bulk, func(b dlq.Bulk) error {
 		result.SetBulk(b)
 		return a.writeRetry(result)
@@ -198,7 +200,8 @@ func (a *App) describePlan(t target, r view.Retry) string {
 		selection = "dead letter " + t.ids[0].String()
 	}
 	r.DryRun = true
-	return strings.Join(append([]string{"retry " + selection + ": " + describeRestored(r, "would be restored") + "."}, a.planLines(r)...), "\n")
+	summary := "retry " + selection + ": " + describeRestored(r, "would be restored") + "."
+	return strings.Join(append([]string{summary}, a.planLines(r)...), "\n")
 }
 
 // describeRestored summarizes the counts of a retry.

@@ -53,9 +53,11 @@ func drawForest(t *rapid.T, k *storetest.Fixture) map[int]*modelJob {
 	for _, table := range []string{"jobs", "dead_jobs", "history", "results", "audit"} {
 		batch.Queue(`DELETE FROM coppice.` + table)
 	}
-	batch.Queue(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, dedup_key) VALUES (100, 100, 'ready', 'k', 'q', '{}', 'live')`)
+	batch.Queue(`INSERT INTO coppice.jobs (id, root_id, state, kind, queue, args, dedup_key)
+		VALUES (100, 100, 'ready', 'k', 'q', '{}', 'live')`)
 	batch.Queue(`INSERT INTO coppice.history (id, root_id, state, kind, queue, args, dedup_key, finished_at)
-		VALUES (101, 101, 'completed', 'k', 'q', '{}', 'done', now()), (102, 102, 'completed', 'k', 'q', '{}', 'old', now() - interval '2 hours')`)
+		VALUES (101, 101, 'completed', 'k', 'q', '{}', 'done', now()),
+			(102, 102, 'completed', 'k', 'q', '{}', 'old', now() - interval '2 hours')`)
 	for _, j := range jobs {
 		c := children[j.id]
 		columns, values := "state, on_dead", "'completed', 'proceed'"

@@ -40,7 +40,9 @@ func PlanMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOptio
 }
 
 // planMatching is PlanMatching with batches of about size entries.
-func planMatching(ctx context.Context, db *pgdb.DB, f DeadFilter, o RestoreOptions, size int) (plan *RestorePlan, matched int64, err error) {
+func planMatching(ctx context.Context, db *pgdb.DB,
+	f DeadFilter, o RestoreOptions, size int,
+) (plan *RestorePlan, matched int64, err error) {
 	if f.IsZero() {
 		return nil, 0, ErrAll
 	}
