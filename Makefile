@@ -29,6 +29,10 @@ SUITE ?= test
 # What make bench-page reads, relative to bench/: one results file, or several from --long runs, oldest first.
 RESULTS ?= out/results.json
 
+# The console's source, tools and browser tests: a module of its own, so that users do not depend on them.
+WEB := admin/console/web
+WEB_PACKAGES := $(WEB)/node_modules/.package-lock.json
+
 PGBOUNCER ?= $(shell command -v pgbouncer || echo /usr/sbin/pgbouncer)
 
 .DEFAULT_GOAL := help
@@ -50,10 +54,11 @@ cover: ## run the tests and print the coverage of each package
 chaos: ## inject faults into workers, the network and the server: under five minutes; RUN selects one test
 	COPPICE_CHAOS=1 COPPICE_PGBOUNCER=$$(command -v $(PGBOUNCER)) go test -count 1 -v -timeout 15m -parallel 4 -run '$(RUN)' ./internal/chaos
 
-soak: ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
+soak: $(WEB_PACKAGES) ## run the largest tests (a million jobs, ten million dead letters, a 30-minute outage) and repeat the races: hours
 	COPPICE_MODEL_STEPS=1000000 go test -count 1 -timeout 90m -run 'TestStoreMatchesModel' ./internal/store/integration
 	COPPICE_MILLION=1 go test -count 1 -v -timeout 60m -p 1 -run 'TestAMillion' ./internal/store/... ./store ./engine
 	COPPICE_DEAD_ROWS=10000000 go test -count 1 -v -timeout 90m -run 'TestTenMillionDeadLetters' ./internal/store/deadletter
+	cd $(WEB) && COPPICE_CONSOLE_CHILDREN=1000000 go test -count 1 -v -timeout 30m -run 'TestConsole/a_large_tree' ./browser
 	COPPICE_OUTAGE=30m go test -count 1 -v -timeout 60m -run 'TestALongOutage' ./internal/chaos
 	COPPICE_INTERLEAVE=all go test -count 1 -timeout 90m -run 'TestARestoreStoppedBefore|TestARestoreRunsInto' ./internal/store/deadletter
 	COPPICE_INTERLEAVE=all go test -race -count 10 -timeout 90m -p 1 -run 'Race|Racing|Pair|Groups|Limits|Many|Model' ./internal/store/... ./store ./engine
@@ -89,6 +94,15 @@ test-pgbouncer: ## run the core tests behind PgBouncer in transaction mode; PGBO
 readme-check: ## run the commands that the README shows
 	COPPICE_README_CHECK=1 go test -run TestReadmeCommandsRun -count 1 -v -timeout 30m ./internal/repocheck
 
+console: $(WEB_PACKAGES) ## rebuild the console's committed bundle from its source; needs npm
+	cd $(WEB) && go run ./bundle
+
+console-lint: $(WEB_PACKAGES) ## check the console's types against the OpenAPI document, and run ESLint and Prettier
+	cd $(WEB) && npm run --silent types && npm run --silent lint
+
+console-test: $(WEB_PACKAGES) ## check that the bundle matches its source, and test the console in Chromium
+	cd $(WEB) && go test -count 1 -timeout 15m ./...
+
 build: ## build the coppice command into bin/
 	go build -o bin/ ./cmd/...
 
@@ -98,17 +112,22 @@ fmt: $(GOLANGCI) ## format the code
 vet: ## run go vet
 	go vet ./...
 	cd bench && go vet ./...
+	cd $(WEB) && go vet ./...
 
 lint: $(GOLANGCI) ## run the linters of .golangci.yml
 	$(GOLANGCI) run ./...
 	cd bench && $(GOLANGCI) run ./...
+	cd $(WEB) && $(GOLANGCI) run ./...
 
 clean: ## remove what the other targets built
-	rm -rf bin coverage.out bench/out bench/peers/node/node_modules
+	rm -rf bin coverage.out bench/out bench/peers/node/node_modules $(WEB)/node_modules
+
+$(WEB_PACKAGES): $(WEB)/package-lock.json
+	cd $(WEB) && npm ci --ignore-scripts
 
 $(GOLANGCI):
 	GOBIN=$(TOOLS)/install go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION)
 	mv $(TOOLS)/install/golangci-lint $@
 	rmdir $(TOOLS)/install
 
-.PHONY: help test test-full test-versions test-pgbouncer cover chaos soak fuzz model bench bench-short bench-page bench-go readme-check build fmt vet lint clean
+.PHONY: help test test-full test-versions test-pgbouncer cover chaos soak fuzz model bench bench-short bench-page bench-go readme-check console console-lint console-test build fmt vet lint clean

@@ -1,0 +1,237 @@
+package browser_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/engine"
+	"github.com/coppicehq/coppice/internal/incident"
+	"github.com/coppicehq/coppice/tree"
+)
+
+// anyJob is a job of any kind, with any args.
+type anyJob struct{ kind, args string }
+
+func (j anyJob) Kind() string                 { return j.kind }
+func (j anyJob) MarshalJSON() ([]byte, error) { return []byte(j.args), nil }
+
+func (s *site) insert(t *testing.T, node *tree.Node) tree.ID {
+	t.Helper()
+	receipt, err := s.Client.Insert(t.Context(), node)
+	require.NoError(t, err)
+	return receipt.ID
+}
+
+// insertDead inserts a dead letter whose error is the reason of by.
+func (s *site) insertDead(t *testing.T, job anyJob, by engine.By) tree.ID {
+	t.Helper()
+	id := s.insert(t, tree.New(job))
+	_, err := s.Client.DeadLetter(t.Context(), id, engine.ScopeJob, by)
+	require.NoError(t, err)
+	return id
+}
+
+// The subtests share a database and a browser, and each uses kinds of its own.
+func TestConsole(t *testing.T) {
+	s := newSite(t, incident.Small())
+	b := openTab(t, s.url)
+	for _, test := range []struct {
+		name string
+		run  func(*testing.T, *site, *tab)
+	}{
+		{"text from jobs stays text", testTextStaysText},
+		{"large numbers survive an edit and a duplicate", testLargeNumbers},
+		{"a refresh moves nothing", testRefreshMovesNothing},
+		{"roles see only their actions", testRoles},
+		{"keyboard and time zone", testKeyboardAndTimeZone},
+		{"bad input keeps the dialog open", testBadInput},
+		{"a bulk retry can be paused and cancelled", testBulkControls},
+		{"held trees are released together", testReleaseAll},
+		{"one field is set in many dead letters", testPatch},
+		{"the blocking child is one click away", testBlockingPath},
+		{"a large tree scrolls to its last child", testLargeTree},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			b.t = t
+			s.signIn("on-call", api.RoleAdmin)
+			b.load("/limits")
+			test.run(t, s, b)
+		})
+	}
+}
+
+func testTextStaysText(t *testing.T, s *site, b *tab) {
+	const markup, link = `<img src=x onerror=alert(1)>`, "javascript:alert(1)"
+	text, shown := markup+link+"\u202egpj.exe", markup+link+`\u202egpj.exe`
+	args, err := json.Marshal(map[string]string{"text": text})
+	require.NoError(t, err)
+	by := engine.By{Actor: text, Reason: text}
+	id := s.insertDead(t, anyJob{"<b>bold</b>", string(args)}, by)
+	s.insertDead(t, anyJob{link, string(args)}, by)
+	s.signIn(text, api.RoleAdmin)
+	b.load("/limits")
+	for _, view := range []string{"/dead-letters", "/dead-letters?tab=entries", fmt.Sprint("/jobs/", id), fmt.Sprint("/trees/", id), "/audit"} {
+		b.visit(view)
+		assert.Contains(t, b.text("main"), shown, view)
+		assert.NotContains(t, evaluate[string](b, "document.title + document.body.textContent"), "\u202e", view)
+		assert.Zero(t, evaluate[int](b, `document.querySelectorAll("main img, main b, a:not([href^='#/'])").length`), view)
+	}
+}
+
+func testLargeNumbers(t *testing.T, s *site, b *tab) {
+	id := s.insertDead(t, anyJob{"ledger", `{"account":12345678901234567891,"price":1.10,"to":"a"}`}, engine.By{Actor: "test"})
+	b.visit(fmt.Sprint("/dead-letters/", id))
+	b.see("12345678901234567891")
+	b.click("Edit args")
+	b.find("textarea", "", "Args of")
+	b.fill("Args of", evaluate[string](b, `found.value.replace('"a"', '"b"')`))
+	b.click("Save 1 dead letter")
+	b.until(`document.querySelector("main pre").innerText.includes('"to": "b"')`)
+	b.click("Duplicate")
+	b.click("Insert")
+	b.see("Inserted job")
+	for _, id := range []tree.ID{id, evaluate[tree.ID](b, `Number(location.hash.split("/").pop())`)} {
+		job, err := s.Client.Store().Job(t.Context(), id)
+		require.NoError(t, err)
+		assert.Equal(t, `{"account":12345678901234567891,"price":1.10,"to":"b"}`, string(job.Args))
+	}
+}
+
+func testRefreshMovesNothing(t *testing.T, s *site, b *tab) {
+	job, by := anyJob{"steady", "{}"}, engine.By{Actor: "test"}
+	first, second := s.insertDead(t, job, by), s.insertDead(t, job, by)
+	b.visit("/dead-letters?tab=entries&kind=steady")
+	b.click(fmt.Sprint("Select ", first))
+	const positions = `[...document.querySelectorAll("tbody tr")].map((row) => row.querySelector("a").hash + row.getBoundingClientRect().y)`
+	before := evaluate[[]string](b, positions)
+
+	third := s.insertDead(t, job, by)
+	_, err := dlq.New(s.Client.Store()).Delete(t.Context(), by, second)
+	require.NoError(t, err)
+	b.see("1 new, 1 gone")
+	assert.Equal(t, before, evaluate[[]string](b, positions))
+	assert.Equal(t, "1 dead letter", b.text(".selection-bar strong"))
+
+	b.click("Update list")
+	assert.Equal(t, fmt.Sprintf("steady #%d\nsteady #%d", third, first), b.text("tbody a.clamp"))
+}
+
+func testRoles(t *testing.T, s *site, b *tab) {
+	entry := fmt.Sprint("/dead-letters/", s.Typos[0].ID)
+	for role, want := range map[api.Role]string{
+		api.RoleViewer:   "Show in tree",
+		api.RoleOperator: "Show in tree\nKeep\nEdit args\nDelete\nRetry",
+		api.RoleAdmin:    "Show in tree\nDuplicate\nKeep\nEdit args\nDelete\nRetry",
+	} {
+		s.signIn("someone", role)
+		b.load(entry)
+		assert.Equal(t, want, b.text(".page-header > .row > .button"), role)
+	}
+	s.signIn("someone", api.RoleProducer)
+	b.load(entry)
+	b.see("cannot read them")
+
+	s.identity.Store(nil)
+	b.load(entry)
+	b.fill("Token", "wrong")
+	b.click("Sign in")
+	b.see("Authentication failed")
+	s.signIn("someone", api.RoleViewer)
+	b.click("Sign in")
+	b.see(s.Typos[0].To)
+}
+
+func testKeyboardAndTimeZone(t *testing.T, s *site, b *tab) {
+	b.visit("/")
+	b.press("gq")
+	b.until(`document.querySelector("h1").innerText === "Queues"`)
+	b.press("?")
+	b.see("Close a dialog")
+	b.assertAccessible("shortcuts")
+	b.press(kb.Escape)
+	b.until(`!document.querySelector("dialog")`)
+	b.press("/")
+	b.fill("Id", fmt.Sprint("#", s.Typos[0].ID))
+	b.press(kb.Enter)
+	b.see(s.Typos[0].To)
+
+	b.click("Preferences")
+	b.find("select", "", "Time zone")
+	b.until(`(found.value = "Asia/Tokyo", found.dispatchEvent(new Event("input")))`)
+	job, err := s.Client.Store().Job(t.Context(), s.Typos[0].ID)
+	require.NoError(t, err)
+	b.load(fmt.Sprint("/jobs/", job.ID))
+	b.see(job.CreatedAt.In(time.FixedZone("", 9*60*60)).Format(time.DateTime) + " GMT+9")
+}
+
+func testBadInput(t *testing.T, _ *site, b *tab) {
+	b.visit("/jobs")
+	b.click("Insert a job")
+	b.fill("Kind", "typed")
+	b.fill("Args", "{to: 1}")
+	b.click("Insert")
+	b.see("Args must be valid JSON")
+	b.fill("Args", "{}")
+	b.fill("Delay", "soon")
+	b.click("Insert")
+	b.see(`"soon"`)
+	b.fill("Delay", "10m")
+	b.click("Insert")
+	b.until(`document.querySelector("h1").innerText.startsWith("typed #")`)
+	assert.Contains(t, b.text(".page-header"), "Scheduled")
+
+	b.visit("/dead-letters?after=soon")
+	b.see("Check the search")
+}
+
+func testBulkControls(t *testing.T, s *site, b *tab) {
+	for range 3 {
+		s.insertDead(t, anyJob{"paced", "{}"}, engine.By{Actor: "test"})
+	}
+	b.visit("/dead-letters?kind=paced")
+	b.click("Retry all matching")
+	b.fill("Rate", "1/h")
+	b.click("Retry 3 jobs")
+	b.click("Pause")
+	b.see("Paused")
+	b.click("Resume")
+	b.see("Running")
+	b.click("Cancel")
+	b.click("Cancel the operation")
+	b.see("What is left")
+	assert.Contains(t, b.text(".page-header"), "Cancelled")
+}
+
+func testReleaseAll(t *testing.T, s *site, b *tab) {
+	b.visit("/")
+	b.click("Release all")
+	b.click(fmt.Sprintf("Release %d trees", len(s.Held)))
+	b.see("Done")
+	for _, id := range s.Held {
+		job, err := s.Client.Store().Job(t.Context(), id)
+		require.NoError(t, err)
+		assert.False(t, job.Held)
+	}
+}
+
+func testPatch(t *testing.T, s *site, b *tab) {
+	b.visit("/dead-letters?kind=" + incident.KindResize)
+	b.click("Edit all matching")
+	b.fill("Field", "options.quality")
+	b.fill("New value", "80")
+	b.until(`document.querySelector(".diff ins")?.innerText.includes("80")`)
+	b.assertAccessible("setting a field")
+	b.click(fmt.Sprintf("Save %d dead letters", s.Size.Albums.Dead))
+	b.see("Edited")
+	edited, _, err := dlq.New(s.Client.Store()).List(t.Context(), dlq.Filter{Args: []byte(`{"options": {"quality": 80}}`)}, dlq.Page{})
+	require.NoError(t, err)
+	assert.Len(t, edited, s.Size.Albums.Dead)
+}

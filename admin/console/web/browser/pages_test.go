@@ -1,0 +1,133 @@
+package browser_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/dlq"
+	"github.com/coppicehq/coppice/internal/incident"
+	"github.com/coppicehq/coppice/store"
+)
+
+// screen is a page, or what some clicks on it lead to.
+type screen struct {
+	name, view string
+	text       string // what it must show
+	clicks     []string
+}
+
+// screens adds a limit and a bulk retry to the site, so that no page is empty, and returns every page and dialog.
+func (s *site) screens(t *testing.T) []screen {
+	t.Helper()
+	ctx, by := t.Context(), store.By{Actor: "on-call", Reason: "the provider is back"}
+	require.NoError(t, s.Client.Store().SetLimit(ctx, "payment-provider", store.Limit{MaxRunning: 20, Rate: 50}, by))
+	letters := dlq.New(s.Client.Store())
+	bulk, err := letters.Start(ctx, by, dlq.BulkSpec{Kind: dlq.BulkRetry, Filter: dlq.Filter{Kind: incident.KindPoison}})
+	require.NoError(t, err)
+	_, err = letters.Run(ctx, bulk.ID, nil)
+	require.NoError(t, err)
+	require.NoError(t, s.Drain(ctx))
+	panics, _, err := letters.List(ctx, dlq.Filter{Kind: incident.KindThumbnail}, dlq.Page{})
+	require.NoError(t, err)
+	deep, _ := s.insertDeepTree(t)
+	entry, album := fmt.Sprint("/dead-letters/", panics[0].ID), fmt.Sprint("/trees/", panics[0].RootID)
+	return []screen{
+		{name: "overview", view: "/", text: "stalled trees"},
+		{name: "causes", view: "/dead-letters", text: "connection refused"},
+		{name: "selection", view: "/dead-letters", text: "causes,", clicks: []string{"Select all shown"}},
+		{name: "retry", view: "/dead-letters", text: "stay held", clicks: []string{"Retry all", "Start with a canary"}},
+		{name: "delete", view: "/dead-letters", text: "deleted permanently", clicks: []string{"Delete all"}},
+		{name: "edit", view: "/dead-letters?kind=mail.send&reason=fatal", text: "Args of", clicks: []string{"Edit all"}},
+		{name: "entries", view: "/dead-letters?tab=entries&orphans=true", text: "Orphan"},
+		{name: "entry", view: entry, text: "Stack trace"},
+		{name: "trees", view: "/trees", text: "Stalled"},
+		{name: "tree", view: album, text: incident.KindResize},
+		{name: "deep", view: fmt.Sprint("/trees/", deep), text: "Blocks the tree", clicks: []string{"Expand 7"}},
+		{name: "timeline", view: album + "?tab=timeline", text: incident.KindAlbum},
+		{name: "cancel", view: album, text: "cannot be undone", clicks: []string{"Cancel"}},
+		{name: "jobs", view: "/jobs", text: incident.KindMail},
+		{name: "search", view: "/jobs?tab=search&args=sales@@", text: "bad syntax"},
+		{name: "job", view: fmt.Sprint("/jobs/", s.Held[0]), text: "has been held"},
+		{name: "insert", view: "/jobs", text: "Dedup key", clicks: []string{"Insert a job"}},
+		{name: "queues", view: "/queues", text: incident.QueueBilling},
+		{name: "retention", view: "/queues", text: "Finished jobs", clicks: []string{"Settings of mail", "Change retention"}},
+		{name: "limits", view: "/limits", text: "payment-provider"},
+		{name: "workers", view: "/workers", text: "Alive"},
+		{name: "bulks", view: "/bulks", text: "Bulk retry"},
+		{name: "bulk", view: fmt.Sprint("/bulks/", bulk.ID), text: "What is left"},
+		{name: "audit", view: "/audit", text: by.Reason},
+		{name: "empty", view: "/dead-letters?kind=none", text: "No dead letter matches"},
+		{name: "missing", view: "/jobs/999999999", text: "Not found"},
+	}
+}
+
+func (b *tab) show(s screen) {
+	b.t.Helper()
+	b.visit(s.view)
+	for _, name := range s.clicks {
+		b.click(name)
+	}
+	b.see(s.text)
+}
+
+func TestEveryPageIsAccessibleAndFitsAPhone(t *testing.T) {
+	s := newSite(t, incident.Small())
+	s.startWorker(t)
+	b := openTab(t, s.url)
+	b.load("/limits")
+	for _, screen := range s.screens(t) {
+		t.Run(screen.name, func(t *testing.T) {
+			b.t = t
+			b.do(chromedp.EmulateViewport(1360, 860))
+			b.show(screen)
+			b.setTheme("light")
+			b.assertAccessible(screen.name)
+
+			b.do(chromedp.EmulateViewport(390, 800))
+			b.setTheme("dark")
+			b.assertAccessible(screen.name + ", dark and narrow")
+			assert.LessOrEqual(t, evaluate[int](b, "document.documentElement.scrollWidth"), 390, screen.name)
+		})
+	}
+	s.identity.Store(nil)
+	b.t = t
+	b.load("/")
+	b.see("Sign in")
+	b.assertAccessible("sign in")
+}
+
+// The picture in docs/console.md is causes-light.png.
+func TestScreenshots(t *testing.T) {
+	dir := os.Getenv("COPPICE_SCREENSHOTS")
+	if dir == "" {
+		t.Skip("COPPICE_SCREENSHOTS is not set")
+	}
+	s := newSite(t, fullUnlessShort())
+	s.startWorker(t)
+	b := openTab(t, s.url)
+	b.load("/limits")
+	for _, screen := range s.screens(t) {
+		t.Run(screen.name, func(t *testing.T) {
+			b.t = t
+			for _, look := range []struct {
+				name, theme   string
+				width, height int64
+			}{{"light", "light", 1360, 860}, {"dark", "dark", 1360, 860}, {"phone", "light", 390, 860}} {
+				b.do(chromedp.EmulateViewport(look.width, look.height))
+				if look.name == "light" {
+					b.show(screen)
+				}
+				b.setTheme(look.theme)
+				picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
+				require.NoError(t, err)
+				require.NoError(t, os.WriteFile(filepath.Join(dir, screen.name+"-"+look.name+".png"), picture, 0o600))
+			}
+		})
+	}
+}

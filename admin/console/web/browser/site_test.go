@@ -1,0 +1,84 @@
+package browser_test
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/coppicehq/coppice/admin/api"
+	"github.com/coppicehq/coppice/admin/console"
+	"github.com/coppicehq/coppice/internal/incident"
+	"github.com/coppicehq/coppice/internal/testcheck"
+	"github.com/coppicehq/coppice/internal/testdb"
+)
+
+func TestMain(m *testing.M) { testdb.Main(m) }
+
+// prefix is where the tests mount the console.
+const prefix = "/ops/jobs"
+
+// site is the console and the API, on a database with the aftermath of an outage.
+type site struct {
+	*incident.Incident
+	db       *testdb.DB
+	url      string
+	identity atomic.Pointer[api.Identity] // of every request; nil: not signed in
+}
+
+func fullUnlessShort() incident.Size {
+	if testing.Short() {
+		return incident.Small()
+	}
+	return incident.Full()
+}
+
+func newSite(t *testing.T, size incident.Size) *site {
+	t.Helper()
+	s := &site{db: testdb.New(t)}
+	var err error
+	s.Incident, err = incident.Create(t.Context(), s.db.Pool, incident.Config{Size: size})
+	require.NoError(t, err)
+	t.Cleanup(func() { testcheck.AssertInvariants(t, s.Client.Store()) })
+	s.signIn("on-call", api.RoleAdmin)
+
+	handler, err := api.New(api.Config{
+		Store: s.Client.Store(), Context: t.Context(), Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Authenticator: api.AuthenticatorFunc(func(*http.Request) (api.Identity, error) {
+			if identity := s.identity.Load(); identity != nil {
+				return *identity, nil
+			}
+			return api.Identity{}, api.ErrUnauthenticated
+		}),
+	})
+	require.NoError(t, err)
+	mux := http.NewServeMux()
+	mux.Handle(prefix+"/api/v1/", http.StripPrefix(prefix, handler))
+	mux.Handle(prefix+"/", console.Handler())
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	s.url = server.URL + prefix + "/"
+	return s
+}
+
+func (s *site) signIn(actor string, role api.Role) {
+	s.identity.Store(&api.Identity{Actor: actor, Role: role})
+}
+
+// startWorker runs the shop's jobs until the test ends.
+func (s *site) startWorker(t *testing.T) {
+	t.Helper()
+	worker, err := s.NewWorker()
+	require.NoError(t, err)
+	ctx := context.WithoutCancel(t.Context())
+	require.NoError(t, worker.Start(ctx))
+	t.Cleanup(func() {
+		assert.NoError(t, worker.Stop(ctx))
+		assert.NoError(t, s.Client.Close(ctx))
+	})
+}

@@ -1,0 +1,20 @@
+import hooks from "eslint-plugin-react-hooks";
+import typescript from "typescript-eslint";
+
+export default typescript.config({ ignores: ["src/data/schema.d.ts"] }, typescript.configs.recommendedTypeChecked, {
+  languageOptions: { parserOptions: { projectService: true } },
+  plugins: { "react-hooks": hooks },
+  rules: {
+    ...hooks.configs.recommended.rules,
+    eqeqeq: ["error", "always", { null: "ignore" }],
+    "max-lines": ["error", 600],
+    "no-restricted-properties": [
+      "error",
+      { object: "JSON", property: "parse", message: "It rounds large integers. Use parse from data/json." },
+    ],
+    "no-restricted-syntax": [
+      "error",
+      { selector: "JSXAttribute[name.name='dangerouslySetInnerHTML']", message: "Text from jobs must stay text." },
+    ],
+  },
+});

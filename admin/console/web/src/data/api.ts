@@ -1,0 +1,95 @@
+import { capitalize } from "./format";
+import { parse } from "./json";
+import { encode, type Params } from "./route";
+import type { components, paths } from "./schema";
+import { Store } from "./store";
+
+// The types come from the API's OpenAPI document, so a route or field that does not exist fails the type check.
+export type Schema = components["schemas"];
+type Paths = { [P in keyof paths as P extends `/api/v1${infer Rest}` ? Rest : never]: paths[P] };
+type Method = "get" | "post" | "put" | "patch" | "delete";
+export type Path<M extends Method> = { [P in keyof Paths]: Paths[P] extends Record<M, object> ? P : never }[keyof Paths];
+type JSONOf<T> = T extends { content: { "application/json": infer B } } ? B : never;
+export type Answer<P extends keyof Paths, M extends Method = "get"> = Paths[P][M] extends { responses: infer R }
+  ? JSONOf<R[keyof R]>
+  : never;
+export type Body<P extends keyof Paths, M extends Method = "post"> = Paths[P][M] extends { requestBody?: infer B } ? JSONOf<B> : never;
+type Names<T> = keyof NonNullable<T>;
+export type Arguments<P extends keyof Paths, M extends Method = "get"> = Paths[P][M] extends {
+  parameters: { query?: infer Q; path?: infer V };
+}
+  ? {
+      [
+        N in ([NonNullable<Q>] extends [never] ? never : Names<Q>) | ([NonNullable<V>] extends [never] ? never : Names<V>)
+      ]?: Params[string];
+    }
+  : never;
+
+/** A failed request. The status is 0 if there was no answer. */
+export class Problem extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+/** Counts the answers that asked for credentials. */
+export const refusals = new Store(0);
+
+/** Counts the changes made from this page, after which everything is read again. */
+export const edits = new Store(0);
+
+/** Returns the address of a route. Parameters that its path does not name go into the query. */
+export function address(path: string, params: object = {}): string {
+  const query = { ...params } as Params;
+  const filled = path.replace(/\{(\w+)\}/g, (_, name: string) => {
+    const value = String(query[name]);
+    delete query[name];
+    return encodeURIComponent(value);
+  });
+  return `api/v1${filled}${encode(query)}`;
+}
+
+/** Sends a request to an address relative to the console, and throws a Problem unless it succeeds. */
+export async function request<T>(url: string, init: RequestInit = {}): Promise<T> {
+  let response: Response, text: string;
+  try {
+    response = await fetch(url, init);
+    text = await response.text();
+  } catch {
+    const unknown = init.method ? " If this was a change, check whether it was applied before you repeat it." : "";
+    throw new Problem(0, `The server did not answer.${unknown}`);
+  }
+  const json = /\bjson\b/.test(response.headers.get("Content-Type") ?? "");
+  if (response.ok && (json || text === "")) return (json ? parse(text) : undefined) as T;
+  if (response.status === 401) refusals.set(refusals.value + 1);
+  const detail = json && (parse(text) as { detail?: string }).detail;
+  throw new Problem(response.status, detail ? capitalize(detail) : `Unexpected answer from the server (HTTP ${response.status}).`);
+}
+
+export function get<P extends Path<"get">>(path: P, params?: Arguments<P>, signal?: AbortSignal): Promise<Answer<P>> {
+  return request(address(path, params), { signal });
+}
+
+interface SendOptions<P extends keyof Paths, M extends Method> {
+  params?: Arguments<P, M>;
+  headers?: Record<string, string>;
+  signal?: AbortSignal;
+}
+
+/** Sends a change, or the dry run of one. */
+export function send<M extends Method, P extends Path<M>>(
+  method: M,
+  path: P,
+  body: Body<P, M> | undefined,
+  options: SendOptions<P, M> = {},
+) {
+  return request<Answer<P, M>>(address(path, options.params), {
+    method: method.toUpperCase(),
+    headers: { "Content-Type": "application/json", ...options.headers },
+    body: JSON.stringify(body),
+    signal: options.signal,
+  });
+}

@@ -1,0 +1,89 @@
+import { timeZone } from "./store";
+
+const grouped = new Intl.NumberFormat("en-US", { maximumFractionDigits: 2 });
+
+/** Formats a count. A lower bound gets a plus sign: "10,000+". */
+export function count(n: number, atLeast = false): string {
+  return grouped.format(String(n) as `${number}`) + (atLeast ? "+" : "");
+}
+
+/** Formats a count with its noun: "1 job", "2 jobs". */
+export function plural(n: number, one: string, many = `${one}s`, atLeast = false): string {
+  return `${count(n, atLeast)} ${n === 1 && !atLeast ? one : many}`;
+}
+
+export function sum(values: number[]): number {
+  return values.reduce((total, n) => total + n, 0);
+}
+
+/** Formats seconds in at most two units: "250ms", "45s", "3m 20s", "2d 4h". */
+export function duration(seconds: number): string {
+  if (seconds <= 0) return "0s";
+  if (seconds < 0.9995) return `${Math.round(seconds * 1000)}ms`;
+  if (seconds < 10) return `${Number(seconds.toFixed(1))}s`;
+  const s = Math.round(seconds);
+  const parts = [`${Math.floor(s / 86400)}d`, `${Math.floor(s / 3600) % 24}h`, `${Math.floor(s / 60) % 60}m`, `${s % 60}s`];
+  const first = parts.findIndex((part) => !part.startsWith("0"));
+  return parts
+    .slice(first, first + 2)
+    .filter((part) => !part.startsWith("0"))
+    .join(" ");
+}
+
+/** Parses a number that may have thousands separators. Empty text is undefined. */
+export function parseNumber(label: string, text: string): number | undefined {
+  if (text.trim() === "") return undefined;
+  const n = Number(text.replace(/[,_ ](?=\d{3}(\D|$))/g, ""));
+  if (!Number.isFinite(n)) throw new Error(`${label}: "${text}" is not a number.`);
+  return n;
+}
+
+/** Splits a comma-separated list. */
+export function parseList(text: string): string[] {
+  return text
+    .split(",")
+    .map((item) => item.trim())
+    .filter(Boolean);
+}
+
+const formats = new Map<string, Intl.DateTimeFormat>();
+
+/** Formats a time in the chosen zone: "2026-03-01 14:05:09 UTC". */
+export function timestamp(time: string | number): string {
+  const zone = timeZone.value;
+  let format = formats.get(zone);
+  if (!format) {
+    const two = "2-digit";
+    format = new Intl.DateTimeFormat("en-US", {
+      year: "numeric",
+      month: two,
+      day: two,
+      hour: two,
+      minute: two,
+      second: two,
+      hourCycle: "h23",
+      timeZoneName: "short",
+      timeZone: zone || undefined,
+    });
+    formats.set(zone, format);
+  }
+  const p = Object.fromEntries(format.formatToParts(new Date(time)).map((part) => [part.type, part.value]));
+  return `${p.year}-${p.month}-${p.day} ${p.hour}:${p.minute}:${p.second} ${p.timeZoneName}`;
+}
+
+/** Formats a time relative to now, in one unit: "5m ago", "in 2d". */
+export function relative(time: string, now: number): string {
+  const seconds = (now - Date.parse(time)) / 1000;
+  if (Math.abs(seconds) < 10) return "just now";
+  const [amount] = duration(Math.abs(seconds)).split(" ");
+  return seconds > 0 ? `${amount} ago` : `in ${amount}`;
+}
+
+/** Turns an identifier or a message into the start of a sentence: "fail_fast" becomes "Fail fast". */
+export function label(name: string): string {
+  return capitalize(name.replaceAll("_", " "));
+}
+
+export function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}

@@ -1,0 +1,72 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import { address, edits, request, type Answer, type Arguments, type Path } from "./api";
+import { changes } from "./live";
+
+export interface Query<T> {
+  /** The latest answer. It stays while a refresh is under way, and if one fails. */
+  data?: T;
+  error?: Error;
+  /** The number of edits that had been made from this page when the answer was requested. */
+  edition?: number;
+  reload: () => void;
+}
+
+export interface Options {
+  /** The shortest pause between refreshes in seconds, or "never" to refresh only after edits from this page. */
+  every?: number | "never";
+  /** Refresh even if the server reports no change. */
+  poll?: boolean;
+}
+
+/**
+ * Loads something, and again whenever key or the database changes. A null key loads nothing. Refreshes never overlap,
+ * and the pause after one is at least five times its duration, so a slow database gets less work.
+ */
+export function useLoad<T>(key: string | null, load: (signal: AbortSignal) => Promise<T>, { every = 2, poll }: Options = {}): Query<T> {
+  const [state, setState] = useState<Omit<Query<T>, "reload"> & { key?: string }>({});
+  const [reloads, setReloads] = useState(0);
+  const latest = useRef(load);
+  latest.current = load;
+
+  useEffect(() => {
+    if (key === null) return;
+    const abort = new AbortController();
+    let timer: number | undefined;
+    let resting = false;
+    let seen = changes.value;
+    const run = async () => {
+      const [start, edition] = [performance.now(), edits.value];
+      resting = false;
+      seen = changes.value;
+      let failed = false;
+      try {
+        const data = await latest.current(abort.signal);
+        if (!abort.signal.aborted) setState({ key, data, edition });
+      } catch (error) {
+        failed = true;
+        if (!abort.signal.aborted) setState((old) => ({ ...(old.key === key && old), key, error: error as Error }));
+      }
+      if (abort.signal.aborted || every === "never") return;
+      const wake = () => {
+        resting = true;
+        if (!document.hidden && (poll || failed || seen !== changes.value)) void run();
+      };
+      timer = setTimeout(wake, Math.max(1000 * (failed ? 5 : every), 5 * (performance.now() - start)));
+    };
+    void run();
+    const stops = [changes.subscribe(() => resting && void run()), edits.subscribe(() => setReloads((n) => n + 1))];
+    return () => {
+      abort.abort();
+      clearTimeout(timer);
+      for (const stop of stops) stop();
+    };
+  }, [key, every, poll, reloads]);
+
+  return { ...(state.key === key && state), reload: () => setReloads((n) => n + 1) };
+}
+
+/** Reads a route of the API, and keeps the answer current. Null parameters load nothing. */
+export function useQuery<P extends Path<"get">>(path: P, params: Arguments<P> | null, options?: Options): Query<Answer<P>> {
+  const url = params && address(path, params);
+  return useLoad(url, (signal) => request<Answer<P>>(url ?? "", { signal }), options);
+}

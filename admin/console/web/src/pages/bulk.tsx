@@ -1,0 +1,211 @@
+import { Ban, Pause, Play, RotateCcw } from "lucide";
+import { useEffect, useState } from "preact/hooks";
+import { send, type Schema } from "../data/api";
+import { capitalize, count, duration, label, plural } from "../data/format";
+import { pretty } from "../data/json";
+import { useQuery } from "../data/query";
+import { href } from "../data/route";
+import { useCan } from "../data/session";
+import { ActionDialog, perform } from "../ui/action";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
+import { Card, Facts, Notice, Page } from "../ui/layout";
+import { List, Loaded } from "../ui/loaded";
+import { Bar, Legend, State, type Part } from "../ui/state";
+import { Code, JobLink, Time, TreeLink } from "../ui/values";
+import { BulkProgress, bulkTitle } from "./bulks";
+import { causeColumns, NoDeadLetters, useCauses } from "./dead-letters";
+import { byFilter } from "./dead-selection";
+import { RetryDialog } from "./retry-dialog";
+
+type Bulk = Schema["Bulk"];
+
+function CancelDialog({ bulk }: { bulk: Bulk }) {
+  const run = async (reason?: string) => {
+    const { changed } = await send("post", "/bulks/{id}/cancel", { reason }, { params: { id: bulk.id } });
+    return { message: changed ? "Cancelled the operation." : "The operation had already ended." };
+  };
+  return (
+    <ActionDialog danger title={`Cancel bulk operation #${bulk.id}`} confirm="Cancel the operation" run={run}>
+      <p>{`${count(bulk.left)} of ${count(bulk.matched)} will not be processed. What has been done is not undone, and the operation cannot be resumed.`}</p>
+    </ActionDialog>
+  );
+}
+
+function Controls({ bulk }: { bulk: Bulk }) {
+  const paused = bulk.state === "paused";
+  const toggle = async () => {
+    await send("post", paused ? "/bulks/{id}/resume" : "/bulks/{id}/pause", {}, { params: { id: bulk.id } });
+    return {};
+  };
+  return (
+    <>
+      <Button icon={paused ? Play : Pause} onClick={() => perform(toggle)}>
+        {paused ? "Resume" : "Pause"}
+      </Button>
+      <Button icon={Ban} onClick={() => openDialog(<CancelDialog bulk={bulk} />)}>
+        Cancel
+      </Button>
+    </>
+  );
+}
+
+function Progress({ bulk }: { bulk: Bulk }) {
+  const { jobs, trees, refused, failed, sums, outcomes } = bulk;
+  const counts = [
+    bulk.kind === "retry" && `${plural(jobs, "job")} restored in ${plural(trees, "tree")}`,
+    sums.skipped > 0 && `${count(sums.skipped)} skipped as superseded`,
+    sums.released > 0 && `${count(sums.released)} released`,
+    sums.detached > 0 && `${count(sums.detached)} detached`,
+    sums.reopened > 0 && `${count(sums.reopened)} reopened`,
+    bulk.resumed > 0 && `${plural(bulk.resumed, "finalizer")} resumed`,
+    refused > 0 && `${count(refused)} refused`,
+    failed > 0 && `${count(failed)} failed`,
+  ];
+  const parts: Part[] | null = outcomes && [
+    { name: "completed", count: outcomes.completed, tone: "good" },
+    { name: "died again", count: outcomes.died, tone: "bad" },
+    { name: "cancelled", count: outcomes.cancelled, tone: "neutral" },
+    { name: "held or stalled", count: outcomes.held + outcomes.stalled, tone: "warn" },
+    { name: "in progress", count: outcomes.live - outcomes.held - outcomes.stalled, tone: "info" },
+  ];
+  return (
+    <>
+      <Card title="Progress" actions={<span class="muted">{`${count(bulk.done)} of ${count(bulk.matched)} processed`}</span>}>
+        <BulkProgress large bulk={bulk} />
+        <p class="muted">{counts.filter(Boolean).join(" · ") || `${count(bulk.left)} left`}</p>
+      </Card>
+      {parts && (
+        <Card
+          title="Outcome of the restored jobs"
+          actions={outcomes?.final ? <State state="done" text="Final" /> : <State state="running" text="Still counting" />}
+        >
+          <Bar large parts={parts} />
+          <Legend parts={parts} />
+        </Card>
+      )}
+    </>
+  );
+}
+
+function Problems({ bulk }: { bulk: Bulk }) {
+  if (bulk.refused + bulk.failed === 0) return null;
+  return (
+    <Card title="Refused and failed">
+      <Facts of={Object.fromEntries(Object.entries(bulk.refused_by).map(([because, n]) => [label(because), count(n)]))} />
+      <details>
+        <summary>Examples</summary>
+        <ul class="stack tight">
+          {bulk.refusals.map((r) => (
+            <li key={r.id}>
+              <JobLink id={r.id} /> {label(r.because)}
+            </li>
+          ))}
+          {bulk.failures.map((f) => (
+            <li key={f.id}>
+              <JobLink id={f.id} /> <code class="wrap">{f.error}</code>
+            </li>
+          ))}
+        </ul>
+      </details>
+    </Card>
+  );
+}
+
+function Settings({ bulk }: { bulk: Bulk }) {
+  const { canary, stop } = bulk;
+  const filter = bulk.filter ?? bulk.live?.filter;
+  const options = Object.entries(bulk.options).map(([name, value]) =>
+    value === true
+      ? label(name)
+      : name.endsWith("_ns")
+        ? `${label(name.slice(0, -3))} ${duration(Number(value) / 1e9)}`
+        : `${label(name)} ${value}`,
+  );
+  return (
+    <Card title="Details">
+      <Facts
+        of={{
+          Actor: bulk.actor,
+          Reason: bulk.reason,
+          Started: <Time exact at={bulk.started_at} />,
+          Took: bulk.finished_at && duration(bulk.took_seconds),
+          Options: options.join(", "),
+          Rate: bulk.pace > 0 ? `${count(bulk.pace)} a second` : "No limit",
+          Canary: canary && `${plural(canary.trees, "tree")} within ${duration(canary.within_seconds)}${canary.passed ? ": passed" : ""}`,
+          "Canary trees": canary && canary.restored.length > 0 && (
+            <span class="row">
+              {canary.restored.slice(0, 20).map((id) => (
+                <TreeLink key={id} id={id} />
+              ))}
+            </span>
+          ),
+          Stops: stop && `if over ${count(100 * stop.share)}% die, after ${plural(stop.after, "job")}`,
+        }}
+      />
+      {filter && (
+        <details>
+          <summary>Filter</summary>
+          <Code text={pretty(filter)} />
+        </details>
+      )}
+    </Card>
+  );
+}
+
+function WhatIsLeft() {
+  const operator = useCan("operate");
+  const list = useCauses({});
+  const columns = causeColumns({}, operator);
+  return (
+    <Card
+      flush
+      title={list.data?.total ? `What is left: ${plural(list.data.total, "dead letter")}` : "What is left"}
+      actions={
+        <>
+          <Button href={href("/")}>Go to the overview</Button>
+          {operator && Boolean(list.data?.total) && (
+            <Button icon={RotateCcw} onClick={() => openDialog(<RetryDialog selection={byFilter({})} />)}>
+              Retry all
+            </Button>
+          )}
+        </>
+      }
+    >
+      <List name="Remaining causes" list={list} columns={columns} empty={<NoDeadLetters filtered={false} />} />
+    </Card>
+  );
+}
+
+export function BulkPage({ id }: { id: string }) {
+  const operator = useCan("operate");
+  const [active, setActive] = useState(true);
+  const query = useQuery("/bulks/{id}", { id }, { every: 1, poll: active });
+  const bulk = query.data;
+  const settled = Boolean(bulk?.finished_at) && bulk?.outcomes?.final !== false;
+  useEffect(() => setActive(!settled), [settled]);
+  return (
+    <Page
+      title={bulk ? bulkTitle(bulk) : `Bulk operation #${id}`}
+      crumbs={[["Bulk operations", href("/bulks")]]}
+      badges={bulk && <State state={bulk.state} />}
+      actions={operator && bulk && !bulk.finished_at && <Controls bulk={bulk} />}
+    >
+      <Loaded query={query}>
+        {(bulk) => (
+          <>
+            <div class="columns">
+              <div class="stack">
+                <Progress bulk={bulk} />
+                {bulk.why && <Notice tone={bulk.state === "stopped" ? "bad" : "info"}>{capitalize(bulk.why)}</Notice>}
+                <Problems bulk={bulk} />
+              </div>
+              <Settings bulk={bulk} />
+            </div>
+            {bulk.finished_at && !bulk.live && <WhatIsLeft />}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,78 @@
+import { ListChecks } from "lucide";
+import type { Schema } from "../data/api";
+import { count, label } from "../data/format";
+import { href } from "../data/route";
+import { useRows } from "../data/rows";
+import { Card, Empty, Page } from "../ui/layout";
+import { List } from "../ui/loaded";
+import { Bar, State } from "../ui/state";
+import { Count, Time } from "../ui/values";
+
+type Bulk = Schema["Bulk"];
+
+export function bulkTitle(bulk: Bulk): string {
+  return `Bulk ${label(bulk.kind).toLowerCase()} #${bulk.id}`;
+}
+
+export function BulkProgress({ bulk, large }: { bulk: Bulk; large?: boolean }) {
+  return (
+    <Bar
+      large={large}
+      total={bulk.matched}
+      parts={[{ name: `of ${count(bulk.matched)} processed`, count: bulk.done, tone: bulk.state === "done" ? "good" : "info" }]}
+    />
+  );
+}
+
+export function BulksPage() {
+  const list = useRows(
+    "/bulks",
+    {},
+    (answer) => answer.bulks,
+    (bulk) => String(bulk.id),
+    true,
+  );
+  return (
+    <Page title="Bulk operations" summary="Actions on everything that matches a filter. They continue when you close this page.">
+      <Card flush>
+        <List
+          name="Bulk operations"
+          list={list}
+          empty={
+            <Empty icon={ListChecks} title="No bulk operations">
+              Retrying, deleting, holding or cancelling by filter starts one.
+            </Empty>
+          }
+          columns={[
+            {
+              name: "Operation",
+              kind: "main",
+              cell: (b) => (
+                <>
+                  <a href={href(`/bulks/${b.id}`)}>{bulkTitle(b)}</a>
+                  <div class="muted small clamp">
+                    <span>{b.actor}</span>
+                    {b.reason && <span>{`: ${b.reason}`}</span>}
+                  </div>
+                </>
+              ),
+            },
+            { name: "State", cell: (b) => <State state={b.state} /> },
+            {
+              name: "Progress",
+              cell: (b) => (
+                <div class="stack tight progress">
+                  <BulkProgress bulk={b} />
+                  <span class="muted small">{`${count(b.done)} of ${count(b.matched)}`}</span>
+                </div>
+              ),
+            },
+            { name: "Refused", kind: "number", cell: (b) => <Count n={b.refused} /> },
+            { name: "Died again", kind: "number", cell: (b) => (b.kind === "retry" ? <Count n={b.outcomes?.died ?? b.died} /> : "–") },
+            { name: "Started", cell: (b) => <Time at={b.started_at} /> },
+          ]}
+        />
+      </Card>
+    </Page>
+  );
+}

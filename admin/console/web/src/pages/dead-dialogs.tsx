@@ -1,0 +1,77 @@
+import { get, send, type Schema } from "../data/api";
+import { count, plural, sum } from "../data/format";
+import { href } from "../data/route";
+import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
+import { Figure, Figures, Notice } from "../ui/layout";
+import { Scope, type DeadSelection } from "./dead-selection";
+
+/** Returns the outcome of an action, and the first refusal if there was one. */
+export function withRefusals(message: string, result: { refused: Record<string, number>; refusals: Schema["Refusal"][] }): Outcome {
+  const refused = sum(Object.values(result.refused));
+  if (refused === 0) return { message: `${message}.` };
+  return { message: `${message}; ${count(refused)} refused. ${result.refusals[0]?.sentence ?? ""}`, tone: "warn" };
+}
+
+/** Limits a filter to the jobs that have died so far, so that no more are deleted than were counted. */
+async function pin(selection: DeadSelection, signal: AbortSignal) {
+  const body = selection.body();
+  const newest = body.filter && (await get("/dead-letters", { ...selection.params, limit: 1 }, signal)).letters[0];
+  if (!newest || body.filter?.before) return body;
+  return { filter: { ...body.filter, all: undefined, before: new Date(Date.parse(newest.failed_at) + 1).toISOString() } };
+}
+
+export function DeleteDialog({ selection }: { selection: DeadSelection }) {
+  const preview = usePreview(null, async (signal) => {
+    const body = await pin(selection, signal);
+    return { ...(await send("post", "/dead-letters/delete", { ...body, dry_run: true }, { signal })), body };
+  });
+  const matched = preview.data?.matched ?? 0;
+  const run = async (reason?: string): Promise<Outcome> => {
+    const result = await send("post", "/dead-letters/delete", { ...preview.data?.body, reason });
+    if (result.bulk) return { message: `Deleting ${plural(result.bulk.matched, "dead letter")}.`, next: href(`/bulks/${result.bulk.id}`) };
+    return withRefusals(`Deleted ${plural(result.deleted, "dead letter")}`, result);
+  };
+  return (
+    <ActionDialog
+      danger
+      title="Delete dead letters"
+      confirm={preview.data ? `Delete ${plural(matched, "dead letter")}` : "Delete"}
+      disabled={!preview.current || matched === 0}
+      run={run}
+    >
+      <Scope selection={selection} />
+      <Previewed preview={preview}>
+        {(plan) => (
+          <>
+            <Figures>
+              <Figure name="Dead letters" value={count(plan.matched)} note="deleted permanently" />
+              <Figure name="Waiting finalizers" value={count(plan.stalled, plan.at_least)} note="may run without them" />
+            </Figures>
+            {plan.kept > 0 && (
+              <Notice tone="warn">{`${count(plan.kept, plan.at_least)} are exempt from retention, and will be deleted anyway.`}</Notice>
+            )}
+            {plan.orphans > 0 && (
+              <Notice tone="warn">{`${plural(plan.orphans, "dead letter", undefined, plan.at_least)} below them will lose their parent.`}</Notice>
+            )}
+            {plan.live_children > 0 && (
+              <Notice tone="info">{`${count(plan.live_children, plan.at_least)} have live children, and will not be deleted.`}</Notice>
+            )}
+          </>
+        )}
+      </Previewed>
+    </ActionDialog>
+  );
+}
+
+export function KeepDialog({ selection, keep }: { selection: DeadSelection; keep: boolean }) {
+  const run = async (reason?: string) => {
+    const result = await send("post", keep ? "/dead-letters/keep" : "/dead-letters/unkeep", { ...selection.body(), reason });
+    return withRefusals(`${keep ? "Keeping" : "No longer keeping"} ${plural(result.changed, "dead letter")}`, result);
+  };
+  return (
+    <ActionDialog title={keep ? "Keep dead letters" : "Stop keeping dead letters"} confirm={keep ? "Keep" : "Stop keeping"} run={run}>
+      <Scope selection={selection} />
+      <p>{keep ? "Retention will not purge them." : "Retention will purge them when their queue's period has passed."}</p>
+    </ActionDialog>
+  );
+}

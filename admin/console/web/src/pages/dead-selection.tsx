@@ -1,0 +1,64 @@
+import type { Schema } from "../data/api";
+import { label } from "../data/format";
+import { parseField, toID } from "../data/json";
+
+export type DeadFilter = Schema["DeadFilter"];
+
+/** The dead letters that an action applies to. */
+export interface DeadSelection {
+  /** Returns the selection as the API takes it, or throws if the URL that it came from is invalid. */
+  body: () => { ids?: number[]; filter?: DeadFilter };
+  /** The same selection, as the parameters of a list. */
+  params: Record<string, string[]>;
+  byFilter: boolean;
+  /** Says in words what is selected. */
+  text: string;
+}
+
+const lists = ["cause", "queue", "kind", "reason", "fingerprint", "text", "tag", "after", "before"];
+const ids = ["tree", "parent"];
+const flags = ["orphans", "roots", "kept"];
+
+/** Returns the parameters of a URL that filter dead letters. They are named as in the API. */
+export function filterParams(query: URLSearchParams): Record<string, string[]> {
+  return Object.fromEntries(
+    [...lists, ...ids, ...flags, "args"].filter((name) => query.has(name)).map((name) => [name, query.getAll(name)]),
+  );
+}
+
+function toFilter(params: Record<string, string[]>): DeadFilter {
+  const filter: Record<string, unknown> = {};
+  for (const [name, values] of Object.entries(params)) {
+    const [first = ""] = values;
+    if (name === "args") filter[name] = parseField("Args", first);
+    else if (flags.includes(name)) filter[name] = ["true", "1"].includes(first);
+    else filter[name] = ids.includes(name) ? values.map(toID) : values;
+  }
+  return Object.keys(filter).length > 0 ? filter : { all: true };
+}
+
+/** Selects all that match the parameters of a list. */
+export function byFilter(params: Record<string, string[]>, text?: string): DeadSelection {
+  const conditions = Object.entries(params).map(([name, values]) =>
+    values[0] === "true" ? label(name) : `${label(name)}: ${values.join(", ")}`,
+  );
+  return {
+    body: () => ({ filter: toFilter(params) }),
+    params,
+    byFilter: true,
+    text: text ?? (conditions.join(" · ") || "All dead letters"),
+  };
+}
+
+export function byIDs(keys: string[]): DeadSelection {
+  const text =
+    keys
+      .slice(0, 8)
+      .map((key) => `#${key}`)
+      .join(", ") + (keys.length > 8 ? ` and ${keys.length - 8} more` : "");
+  return { body: () => ({ ids: keys.map(toID) }), params: { id: keys }, byFilter: false, text };
+}
+
+export function Scope({ selection }: { selection: DeadSelection }) {
+  return <p class="muted clamp">{selection.text}</p>;
+}

@@ -1,0 +1,67 @@
+import { useState } from "preact/hooks";
+import { send, type Schema } from "../data/api";
+import { parseList, parseNumber } from "../data/format";
+import { parseField, pretty } from "../data/json";
+import { href } from "../data/route";
+import { ActionDialog, type Outcome } from "../ui/action";
+import { Field, useForm } from "../ui/form";
+import { Notice } from "../ui/layout";
+
+/** A form for a new job, filled in from another job if one is given. */
+export function InsertDialog({ from }: { from?: Schema["Job"] }) {
+  const hidden = from?.args === "(hidden)";
+  const [form, bind] = useForm({
+    kind: from?.kind ?? "",
+    queue: from?.queue ?? "",
+    args: hidden ? "" : pretty(from ? from.args : {}),
+    tags: from?.tags.join(", ") ?? "",
+    priority: String(from?.priority ?? ""),
+    attempts: String(from?.max_attempts ?? ""),
+    group: from?.group ?? "",
+    limit: from?.limit ?? "",
+    delay: "",
+    dedup: "",
+  });
+  // Sending the form again after a lost answer must not insert a second job.
+  const [key] = useState(() => crypto.getRandomValues(new Uint32Array(4)).join("-"));
+  const run = async (): Promise<Outcome> => {
+    const optional = (text: string) => text.trim() || undefined;
+    const job = {
+      kind: form.kind.trim(),
+      queue: optional(form.queue),
+      args: parseField("Args", form.args),
+      tags: parseList(form.tags),
+      priority: parseNumber("Priority", form.priority),
+      max_attempts: parseNumber("Maximum attempts", form.attempts),
+      group: optional(form.group),
+      limit: optional(form.limit),
+      delay: optional(form.delay),
+      dedup_key: optional(form.dedup),
+    };
+    const { id, duplicate } = await send("post", "/jobs", job, { headers: { "Idempotency-Key": key } });
+    const next = href(`/jobs/${id}`);
+    return duplicate
+      ? { next, tone: "warn", message: `Nothing was inserted: job #${id} has that dedup key.` }
+      : { next, message: `Inserted job #${id}.` };
+  };
+  return (
+    <ActionDialog wide noReason title={from ? `Duplicate job #${from.id}` : "Insert a job"} confirm="Insert" run={run}>
+      {from && <Notice tone="info">The copy has only the settings below, and no parent or children.</Notice>}
+      {hidden && <Notice tone="warn">The args of this queue are hidden, so they were not copied.</Notice>}
+      <div class="fields">
+        <Field label="Kind" required autofocus {...bind("kind")} />
+        <Field label="Queue" placeholder="default" {...bind("queue")} />
+      </div>
+      <Field label="Args" rows={8} {...bind("args")} />
+      <div class="fields">
+        <Field label="Delay" placeholder="None, or 10m" {...bind("delay")} />
+        <Field label="Priority" placeholder="0" {...bind("priority")} />
+        <Field label="Maximum attempts" placeholder="Default" {...bind("attempts")} />
+        <Field label="Tags" placeholder="Comma-separated" {...bind("tags")} />
+        <Field label="Dedup key" {...bind("dedup")} />
+        <Field label="Group" {...bind("group")} />
+        <Field label="Limit key" {...bind("limit")} />
+      </div>
+    </ActionDialog>
+  );
+}

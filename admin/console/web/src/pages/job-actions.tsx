@@ -1,0 +1,83 @@
+import { CopyPlus, LifeBuoy, Lock, Pin, PinOff } from "lucide";
+import { send, type Schema } from "../data/api";
+import { useCan } from "../data/session";
+import { ActionDialog } from "../ui/action";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
+import { KeepDialog } from "./dead-dialogs";
+import { DeadActions } from "./dead-letters";
+import { byIDs } from "./dead-selection";
+import { InsertDialog } from "./insert-dialog";
+import { LiveActions } from "./live-dialog";
+
+type Job = Schema["Job"];
+
+const repairs = {
+  rescue: {
+    verb: "Rescue",
+    done: "Rescued",
+    effect: "The job is treated as if its worker had died. If the worker is still running it, it may run twice.",
+  },
+  seal: { verb: "Seal", done: "Sealed", effect: "No more children can be added. The job runs when those that it has are finished." },
+};
+
+function RepairDialog({ id, action }: { id: number; action: keyof typeof repairs }) {
+  const { verb, done, effect } = repairs[action];
+  const run = async (reason?: string) => {
+    await send("post", `/jobs/{id}/${action}`, { reason }, { params: { id } });
+    return { message: `${done} job #${id}.` };
+  };
+  return (
+    <ActionDialog title={`${verb} job #${id}`} confirm={verb} run={run}>
+      <p>{effect}</p>
+    </ActionDialog>
+  );
+}
+
+/** The actions that a job's state and the caller's role allow. */
+export function JobActions({ job }: { job: Job }) {
+  const operator = useCan("operate");
+  const producer = useCan("insert");
+  const { id, state, held, kept } = job;
+  const select = () => byIDs([String(id)]);
+  const target = () => ({
+    of: "jobs" as const,
+    id,
+    text: `${job.kind} #${id}${job.children.pending > 0 ? " and its live descendants" : ""}`,
+  });
+  return (
+    <>
+      {producer && (
+        <Button icon={CopyPlus} onClick={() => openDialog(<InsertDialog from={job} />)}>
+          Duplicate
+        </Button>
+      )}
+      {operator && job.place === "dead" && (
+        <>
+          <Button icon={kept ? PinOff : Pin} onClick={() => openDialog(<KeepDialog keep={!kept} selection={select()} />)}>
+            {kept ? "Stop keeping" : "Keep"}
+          </Button>
+          <DeadActions select={select} />
+        </>
+      )}
+      {operator && job.place === "live" && (
+        <>
+          {state === "running" && (
+            <Button icon={LifeBuoy} onClick={() => openDialog(<RepairDialog id={id} action="rescue" />)}>
+              Rescue
+            </Button>
+          )}
+          {!job.sealed && job.seal_by && (
+            <Button icon={Lock} onClick={() => openDialog(<RepairDialog id={id} action="seal" />)}>
+              Seal
+            </Button>
+          )}
+          <LiveActions
+            target={target}
+            names={[held ? "release" : "hold", state === "scheduled" && "run-now", "priority", "dead-letter", "cancel"]}
+          />
+        </>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,191 @@
+import { CircleCheck, Network } from "lucide";
+import { Problem, type Schema } from "../data/api";
+import { capitalize, count, duration, label, plural } from "../data/format";
+import { pretty } from "../data/json";
+import { useQuery } from "../data/query";
+import { href } from "../data/route";
+import { Button } from "../ui/button";
+import { Card, Empty, Facts, Notice, Page } from "../ui/layout";
+import { Loaded } from "../ui/loaded";
+import { Bar, JobState, Legend, State, stateParts } from "../ui/state";
+import { Code, CopyButton, JobLink, Tags, Time, TreeLink } from "../ui/values";
+import { AuditList } from "./audit";
+import { DeadNeighbors } from "./dead-neighbors";
+import { JobActions } from "./job-actions";
+
+type Job = Schema["Job"];
+
+function Data({ name, value }: { name: string; value: unknown }) {
+  if (value === undefined) return null;
+  const text = pretty(value);
+  return (
+    <Card title={name} actions={<CopyButton name={name.toLowerCase()} text={text} />}>
+      <Code text={text} />
+    </Card>
+  );
+}
+
+function Attempts({ job }: { job: Job }) {
+  if (job.failures.length === 0) return <Empty icon={CircleCheck} title="No failed attempts are recorded" />;
+  return (
+    <ol class="attempts">
+      {job.failures.map((failure, i) => (
+        <li key={`${failure.at} ${failure.attempt}`} class="stack tight">
+          <div class="row">
+            <strong>{`Attempt ${failure.attempt}`}</strong>
+            <State state="failed" text={label(failure.outcome)} />
+            <span class="muted grow">
+              {[
+                failure.round > 0 && `round ${failure.round}`,
+                failure.restore > 0 && `after retry ${failure.restore}`,
+                failure.worker && `worker ${failure.worker}`,
+              ]
+                .filter(Boolean)
+                .join(" · ")}
+            </span>
+            <span class="muted">
+              <Time exact at={failure.at} />
+            </span>
+          </div>
+          <Code text={failure.error} />
+          {failure.stack && (
+            <details open={i === 0}>
+              <summary>Stack trace</summary>
+              <Code text={failure.stack} />
+            </details>
+          )}
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+/** Says why a live job is not running. */
+function Explanation({ id }: { id: string }) {
+  const reasons = useQuery("/jobs/{id}/explain", { id }).data?.reasons ?? [];
+  return (
+    reasons.length > 0 && (
+      <Notice tone={reasons.some((reason) => reason.because === "stalled") ? "warn" : "info"}>
+        {reasons.map((reason) => (
+          <p key={reason.because}>
+            {capitalize(reason.text)} {reason.cause && <a href={href(`/jobs/${reason.cause}`)}>Open the dead letter</a>}
+          </p>
+        ))}
+      </Notice>
+    )
+  );
+}
+
+function Details({ job }: { job: Job }) {
+  const at = (time?: string | null) => time && <Time exact at={time} />;
+  const { pending, completed, dead, cancelled } = job.children;
+  const children = stateParts({ live: pending, completed, dead, cancelled });
+  return (
+    <div class="stack">
+      <Card title="Details">
+        <Facts
+          of={{
+            Queue: job.queue,
+            Tree: <TreeLink id={job.tree} />,
+            Parent: job.parent && <JobLink id={job.parent} />,
+            Reason: job.reason && label(job.reason),
+            Attempts: `${count(job.attempt)} of ${count(job.max_attempts)}`,
+            Retries: job.restores > 0 && count(job.restores),
+            Snoozes: job.snoozes > 0 && count(job.snoozes),
+            "Lost attempts": job.lost > 0 && count(job.lost),
+            Progress: job.progress !== undefined && `${Math.round(100 * job.progress)}%`,
+            Priority: String(job.priority),
+            Timeout: job.timeout_seconds > 0 && duration(job.timeout_seconds),
+            Worker: job.worker && `#${job.worker}`,
+            Group: job.group,
+            Limit: job.limit,
+            Circuit: job.circuit,
+            Key: job.key,
+            "Dedup key": job.dedup_key ?? job.dropped_key,
+            "Step in flight": job.step_in_flight,
+            Tags: job.tags.length > 0 && <Tags tags={job.tags} />,
+            Fingerprint: job.fingerprint && (
+              <a class="mono" href={href("/dead-letters", { tab: "entries", fingerprint: job.fingerprint })}>
+                {job.fingerprint}
+              </a>
+            ),
+            Created: at(job.created_at),
+            Due: job.place === "live" && at(job.run_at),
+            Started: at(job.started_at),
+            Deadline: at(job.deadline_at),
+            Died: at(job.failed_at),
+            Finished: at(job.finished_at),
+            Purged: job.place === "dead" && (job.kept ? "Never: it is kept" : (at(job.purge_at) ?? "Never: the queue keeps dead letters")),
+          }}
+        />
+      </Card>
+      {children.length > 0 && (
+        <Card title="Children">
+          <Bar large parts={children} />
+          <Legend parts={children} />
+        </Card>
+      )}
+    </div>
+  );
+}
+
+/** One job, whether it is live, dead or finished. */
+export function JobPage({ id }: { id: string }) {
+  const query = useQuery("/jobs/{id}", { id });
+  const job = query.error instanceof Problem && query.error.status === 404 ? undefined : query.data;
+  const section: [string, string] = job?.place === "dead" ? ["Dead letters", href("/dead-letters")] : ["Jobs", href("/jobs")];
+  return (
+    <Page
+      title={job ? `${job.kind} #${id}` : `Job #${id}`}
+      crumbs={job?.parent ? [section, [`Tree #${job.tree}`, href(`/trees/${job.tree}`)]] : [section]}
+      badges={
+        job && (
+          <>
+            <JobState job={job} />
+            {job.orphan && <State state="stalled" text="Orphan" />}
+            {job.place === "dead" && job.parent && <DeadNeighbors id={job.id} />}
+          </>
+        )
+      }
+      actions={
+        job && (
+          <>
+            <Button icon={Network} href={href(`/trees/${job.tree}`, { job: job.parent && id })}>
+              Show in tree
+            </Button>
+            <JobActions job={job} />
+          </>
+        )
+      }
+    >
+      <Loaded query={query} lines={8}>
+        {(job) => (
+          <>
+            {job.place === "live" && <Explanation id={id} />}
+            {job.place !== "live" && job.error && (
+              <Notice tone={job.place === "dead" ? "bad" : "neutral"}>
+                <code class="clamp">{job.error}</code>
+              </Notice>
+            )}
+            <div class="columns">
+              <div class="stack">
+                <Data name="Args" value={job.args} />
+                <Data name="Result" value={job.result} />
+                <Card flush title={job.failures.length > 0 ? plural(job.failures.length, "failed attempt") : "Attempts"}>
+                  <Attempts job={job} />
+                </Card>
+                <Data name="Checkpoint" value={job.checkpoint} />
+                <Data name="Completed steps" value={job.steps} />
+                <Data name="Metadata" value={job.meta} />
+              </div>
+              <Details job={job} />
+            </div>
+            <Card flush title="Audit log">
+              <AuditList params={{ job: id }} />
+            </Card>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

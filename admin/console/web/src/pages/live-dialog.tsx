@@ -1,0 +1,110 @@
+import { Ban, CircleX, FastForward, Pause, Play, SignalHigh, type IconNode } from "lucide";
+import { send, type Schema } from "../data/api";
+import { count, parseNumber, plural } from "../data/format";
+import { href } from "../data/route";
+import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
+import { Field, useForm } from "../ui/form";
+import { Figure, Figures, Notice } from "../ui/layout";
+
+const actions = {
+  hold: { verb: "Hold", icon: Pause, effect: "Held jobs do not start until they are released. Running jobs continue." },
+  release: { verb: "Release", icon: Play, effect: "Held jobs can start again." },
+  "run-now": { verb: "Run now", icon: FastForward, effect: "Scheduled jobs become due. Holds, pauses and limits still apply." },
+  priority: { verb: "Set priority", icon: SignalHigh, effect: "Jobs with lower values run first." },
+  "dead-letter": { verb: "Dead-letter", icon: CircleX, effect: "The jobs move to the dead-letter queue, from which they can be retried." },
+  cancel: { verb: "Cancel", icon: Ban, effect: "Running jobs are asked to stop. This cannot be undone." },
+} satisfies Record<string, { verb: string; icon: IconNode; effect: string }>;
+
+export type LiveAction = keyof typeof actions;
+
+/** The live jobs or trees that an action applies to: one by id, with its descendants, several by id, or all that match a filter. */
+export interface Target {
+  of: "jobs" | "trees";
+  /** Says in words what is selected. */
+  text: string;
+  id?: number;
+  ids?: number[];
+  filter?: Schema["TreeFilter"];
+}
+
+interface Result {
+  reached: Schema["Reach"];
+  /** The number of selected jobs or trees. */
+  matched: number;
+  /** The selected jobs whose descendants are affected too, but are not counted. */
+  parents: number;
+  outcome: Outcome;
+}
+
+interface Request {
+  dry_run?: boolean;
+  reason?: string;
+  priority?: number;
+}
+
+async function apply(action: LiveAction, target: Target, request: Request, signal?: AbortSignal): Promise<Result> {
+  const { of, id } = target;
+  if (id !== undefined || action === "dead-letter") {
+    const body = { ...request, below: of === "jobs" || undefined };
+    const { reached, changed, stopping } = await send("post", `/${of}/{id}/${action}`, body, { params: { id }, signal });
+    const message = `Changed ${plural(changed, "job")}${stopping > 0 ? `; ${count(stopping)} running asked to stop` : ""}.`;
+    return { reached, matched: 1, parents: 0, outcome: { message } };
+  }
+  const body = { ...request, ids: target.ids, filter: target.filter, below: (of === "jobs" && action === "cancel") || undefined };
+  const { reached, matched, parents, bulk } = await send("post", `/${of}/${action}`, body, { signal });
+  return {
+    reached,
+    matched,
+    parents: body.below ? parents : 0,
+    outcome: bulk ? { next: href(`/bulks/${bulk.id}`) } : { message: "Nothing matches any more.", tone: "warn" },
+  };
+}
+
+export function LiveDialog({ action, target }: { action: LiveAction; target: Target }) {
+  const { verb, effect } = actions[action];
+  const [form, bind] = useForm({ priority: "0" });
+  const options = () => (action === "priority" ? { priority: parseNumber("Priority", form.priority) } : {});
+  const preview = usePreview(form, (signal) => apply(action, target, { ...options(), dry_run: true }, signal));
+  const { matched = 0, parents = 0, reached } = preview.data ?? {};
+  const what = target.of === "trees" ? plural(matched, "tree") : plural(reached?.jobs ?? 0, "job");
+  const confirm = action === "run-now" ? `Run ${what} now` : action === "priority" ? `Set the priority of ${what}` : `${verb} ${what}`;
+  const run = async (reason?: string) => (await apply(action, target, { ...options(), reason })).outcome;
+  const danger = action === "cancel" || action === "dead-letter";
+  return (
+    <ActionDialog
+      title={verb}
+      confirm={preview.data ? confirm : verb}
+      danger={danger}
+      disabled={!preview.current || matched === 0}
+      run={run}
+    >
+      <p class="muted clamp">{target.text}</p>
+      <Previewed preview={preview}>
+        {({ reached }) => (
+          <Figures>
+            <Figure name="Live jobs" value={count(reached.jobs)} note={`${count(reached.scheduled)} scheduled`} />
+            <Figure name="Running" value={count(reached.running)} />
+            <Figure name="Held" value={count(reached.held)} />
+          </Figures>
+        )}
+      </Previewed>
+      {parents > 0 && <Notice tone="warn">{`${count(parents)} of these jobs have live descendants, which are cancelled too.`}</Notice>}
+      <Notice tone={danger ? "warn" : "info"}>{effect}</Notice>
+      {action === "priority" && <Field label="Priority" required autofocus {...bind("priority")} />}
+    </ActionDialog>
+  );
+}
+
+/** A button for each of the named actions. */
+export function LiveActions({ names, target }: { names: (LiveAction | false)[]; target: () => Target }) {
+  return names.map(
+    (name) =>
+      name && (
+        <Button key={name} icon={actions[name].icon} onClick={() => openDialog(<LiveDialog action={name} target={target()} />)}>
+          {actions[name].verb}
+        </Button>
+      ),
+  );
+}

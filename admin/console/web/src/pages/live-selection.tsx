@@ -1,0 +1,42 @@
+import { ListChecks } from "lucide";
+import { label, plural } from "../data/format";
+import { toID } from "../data/json";
+import { Button } from "../ui/button";
+import { Dialog, openDialog } from "../ui/dialog";
+import { SelectionBar } from "../ui/selection-bar";
+import type { Selection } from "../ui/table";
+import { LiveActions, type LiveAction, type Target } from "./live-dialog";
+
+const names: LiveAction[] = ["hold", "release", "run-now", "priority", "cancel"];
+
+/** The actions for the selected jobs or trees. */
+export function LiveSelectionBar({ of, selection }: { of: Target["of"]; selection: Selection }) {
+  const text = plural(selection.keys.size, of.slice(0, -1));
+  return (
+    <SelectionBar selection={selection} text={text}>
+      <LiveActions names={names} target={() => ({ of, text: `The selected ${text}`, ids: [...selection.keys].map(toID) })} />
+    </SelectionBar>
+  );
+}
+
+/** A button that offers the actions for all live jobs or trees that match a filter. */
+export function AllMatching({ of, filter }: { of: Target["of"]; filter: Record<string, string[] | boolean> }) {
+  const set = Object.entries(filter).filter(([, value]) => (Array.isArray(value) ? value.length > 0 : value));
+  const conditions = set.map(([name, value]) => (Array.isArray(value) ? `${label(name)}: ${value.join(", ")}` : label(name)));
+  const text = [`All live ${of}`, ...conditions].join(" · ");
+  const target = { of, text, filter: set.length > 0 ? Object.fromEntries(set) : { all: true } };
+  const menu = (
+    <Dialog title={`Change all matching ${of}`}>
+      <p class="muted clamp">{text}</p>
+      <div class="row">
+        <LiveActions names={names} target={() => target} />
+      </div>
+      <p class="muted small">The next step shows the count, and asks you to confirm.</p>
+    </Dialog>
+  );
+  return (
+    <Button icon={ListChecks} onClick={() => openDialog(menu)}>
+      Change all matching
+    </Button>
+  );
+}

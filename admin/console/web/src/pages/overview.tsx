@@ -1,0 +1,210 @@
+import { CircleCheck, CirclePause, CircleX, Cpu, GitBranch, ListChecks, RotateCcw, TriangleAlert, Unlink, type IconNode } from "lucide";
+import type { ComponentChildren } from "preact";
+import type { Schema } from "../data/api";
+import { count, duration, label, plural } from "../data/format";
+import { useQuery } from "../data/query";
+import { href } from "../data/route";
+import { useCan } from "../data/session";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
+import { Icon } from "../ui/icon";
+import { Card, Figure, Figures, Page } from "../ui/layout";
+import { Loaded } from "../ui/loaded";
+import { State, type Tone } from "../ui/state";
+import { TreeLink } from "../ui/values";
+import { Charts } from "./charts";
+import { byFilter } from "./dead-selection";
+import { LiveDialog } from "./live-dialog";
+import { RetryDialog } from "./retry-dialog";
+
+type Status = Schema["Status"];
+
+interface FindingProps {
+  icon: IconNode;
+  tone: Tone;
+  title: string;
+  detail: ComponentChildren;
+  children?: ComponentChildren;
+}
+
+function Finding({ icon, tone, title, detail, children }: FindingProps) {
+  return (
+    <li class={tone}>
+      <Icon of={icon} />
+      <div class="grow">
+        <strong class="wrap">{title}</strong>
+        <p class="muted clamp">{detail}</p>
+      </div>
+      <div class="row">{children}</div>
+    </li>
+  );
+}
+
+function counted(n: Schema["StatusCount"], noun: string): string {
+  return plural(n.count, noun, undefined, n.at_least);
+}
+
+/** What needs attention, each line with its next step. */
+export function Findings({ status }: { status: Status }) {
+  const operator = useCan("operate");
+  const { dead_letters, causes, stalled_trees, orphans, held_trees, incomplete_trees, paused_queues, workers } = status;
+  const retry = (params: Record<string, string[]>) => () => openDialog(<RetryDialog selection={byFilter(params)} />);
+  return (
+    <ul class="findings">
+      {!status.needs_attention && (
+        <Finding
+          icon={CircleCheck}
+          tone="good"
+          title="Nothing needs attention"
+          detail="There are no dead letters, and no stalled or held trees."
+        />
+      )}
+      {dead_letters > 0 && (
+        <Finding
+          icon={CircleX}
+          tone="bad"
+          title={`${plural(dead_letters, "dead letter")} with ${plural(causes.length, "cause", "causes", status.more_causes)}`}
+          detail={causes[0] && `Most common (${count(causes[0].count)}): ${causes[0].error}`}
+        >
+          {operator && (
+            <Button icon={RotateCcw} onClick={retry({})}>
+              Retry all
+            </Button>
+          )}
+          <Button kind="primary" href={href("/dead-letters")}>
+            Review causes
+          </Button>
+        </Finding>
+      )}
+      {stalled_trees.count > 0 && (
+        <Finding
+          icon={TriangleAlert}
+          tone="warn"
+          title={counted(stalled_trees, "stalled tree")}
+          detail={`Waiting for dead letters, for up to ${duration(status.stalled_seconds)}.`}
+        >
+          <Button label="Show stalled trees" href={href("/trees", { state: "stalled" })}>
+            Show
+          </Button>
+        </Finding>
+      )}
+      {orphans.count > 0 && (
+        <Finding
+          icon={Unlink}
+          tone="warn"
+          title={`${counted(orphans, "orphan")} in ${counted(status.orphan_trees, "tree")}`}
+          detail="Dead letters whose parent has finished. A retry must detach them or reopen the parent."
+        >
+          {operator && (
+            <Button icon={RotateCcw} onClick={retry({ orphans: ["true"] })}>
+              Retry orphans
+            </Button>
+          )}
+          <Button label="Show orphans" href={href("/dead-letters", { tab: "entries", orphans: true })}>
+            Show
+          </Button>
+        </Finding>
+      )}
+      {held_trees.count > 0 && (
+        <Finding
+          icon={CirclePause}
+          tone="warn"
+          title={counted(held_trees, "held tree")}
+          detail="Their jobs do not start until they are released, even after a retry."
+        >
+          {operator && (
+            <Button
+              onClick={() =>
+                openDialog(<LiveDialog action="release" target={{ of: "trees", filter: { held: true }, text: "All held trees" }} />)
+              }
+            >
+              Release all
+            </Button>
+          )}
+          <Button label="Show held trees" href={href("/trees", { state: "held" })}>
+            Show
+          </Button>
+        </Finding>
+      )}
+      {incomplete_trees.count > 0 && (
+        <Finding
+          icon={GitBranch}
+          tone="neutral"
+          title={`${counted(incomplete_trees, "tree")} completed without some children`}
+          detail={
+            <>
+              In the last 24 hours. Newest:{" "}
+              {status.incomplete_roots.map((id) => (
+                <span key={id}>
+                  <TreeLink id={id} />{" "}
+                </span>
+              ))}
+            </>
+          }
+        />
+      )}
+      {paused_queues.length > 0 && (
+        <Finding icon={CirclePause} tone="warn" title={plural(paused_queues.length, "paused queue")} detail={paused_queues.join(", ")}>
+          <Button href={href("/queues")}>Show queues</Button>
+        </Finding>
+      )}
+      {(workers.live === 0 || workers.expired > 0) && (
+        <Finding
+          icon={Cpu}
+          tone="warn"
+          title={workers.live === 0 ? "No worker is running" : `${plural(workers.expired, "worker")} stopped responding`}
+          detail={workers.live === 0 ? "Jobs wait in their queues until one starts." : "A reaper will rescue their jobs."}
+        >
+          <Button href={href("/workers")}>Show workers</Button>
+        </Finding>
+      )}
+      {status.bulks.map((bulk) => (
+        <Finding
+          key={bulk.id}
+          icon={ListChecks}
+          tone={bulk.state === "stopped" ? "bad" : "info"}
+          title={`Bulk ${label(bulk.kind).toLowerCase()} #${bulk.id}: ${bulk.state}`}
+          detail={bulk.why ?? `${count(bulk.done)} of ${count(bulk.matched)} processed`}
+        >
+          <Button href={href(`/bulks/${bulk.id}`)}>Show progress</Button>
+        </Finding>
+      ))}
+    </ul>
+  );
+}
+
+export function OverviewPage() {
+  const query = useQuery("/status", {}, { every: 5 });
+  const attention = query.data?.needs_attention;
+  return (
+    <Page
+      title="Overview"
+      badges={query.data && (attention ? <State state="stalled" text="Needs attention" /> : <State state="done" text="Healthy" />)}
+    >
+      <Loaded query={query} lines={8}>
+        {(status) => (
+          <>
+            <Figures>
+              <Figure name="Dead letters" value={count(status.dead_letters)} href={href("/dead-letters")} />
+              <Figure
+                name="Died in the last minute"
+                value={count(status.deaths_per_minute.count, status.deaths_per_minute.at_least)}
+                href={href("/dead-letters", { after: "1m" })}
+              />
+              <Figure
+                name="Stalled trees"
+                value={count(status.stalled_trees.count, status.stalled_trees.at_least)}
+                href={href("/trees", { state: "stalled" })}
+              />
+              <Figure name="Live workers" value={count(status.workers.live)} href={href("/workers")} />
+            </Figures>
+            <Card flush>
+              <Findings status={status} />
+            </Card>
+            <Charts />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,246 @@
+import { Layers, Pause, Play, Settings2 } from "lucide";
+import { get, send, type Schema } from "../data/api";
+import { count, duration, parseNumber, plural } from "../data/format";
+import { href } from "../data/route";
+import { useRows } from "../data/rows";
+import { useCan } from "../data/session";
+import { ActionDialog, Previewed, usePreview } from "../ui/action";
+import { Button } from "../ui/button";
+import { Dialog, openDialog } from "../ui/dialog";
+import { Field, useForm } from "../ui/form";
+import { Card, Empty, Notice, Page } from "../ui/layout";
+import { List } from "../ui/loaded";
+import { State } from "../ui/state";
+import type { Column } from "../ui/table";
+import { Count } from "../ui/values";
+
+type Queue = Schema["Queue"];
+
+function deadRetention(seconds: number | null): string {
+  return seconds === null ? "forever" : duration(seconds);
+}
+
+function historyRetention(seconds: number): string {
+  return seconds === 0 ? "none" : duration(seconds);
+}
+
+function PauseDialog({ queue }: { queue: Queue }) {
+  const { name, paused_at, ready, due, running } = queue;
+  const run = async (reason?: string) => {
+    await send("post", paused_at ? "/queues/{name}/resume" : "/queues/{name}/pause", { reason }, { params: { name } });
+    return { message: `${paused_at ? "Resumed" : "Paused"} queue ${name}.` };
+  };
+  const verb = paused_at ? "Resume" : "Pause";
+  const waiting = plural(ready + due, "ready job");
+  return (
+    <ActionDialog title={`${verb} queue ${name}`} confirm={verb} run={run}>
+      <p>
+        {paused_at
+          ? `${waiting} can start again.`
+          : `${waiting} will not start until the queue is resumed. ${plural(running, "running job")} will finish.`}
+      </p>
+    </ActionDialog>
+  );
+}
+
+function ConcurrencyDialog({ queue: { name, max_running } }: { queue: Queue }) {
+  const [form, bind] = useForm({ max: max_running ? String(max_running) : "" });
+  const run = async (reason?: string) => {
+    await send("post", "/queues/{name}/limit", { max_running: parseNumber("Running jobs", form.max) ?? 0, reason }, { params: { name } });
+    return { message: `Changed the concurrency limit of ${name}.` };
+  };
+  return (
+    <ActionDialog title={`Concurrency of ${name}`} confirm="Save" run={run}>
+      <Field label="Running jobs" hint="The maximum across all workers." placeholder="No limit" autofocus {...bind("max")} />
+    </ActionDialog>
+  );
+}
+
+function RetentionDialog({ queue: { name } }: { queue: Queue }) {
+  const [form, bind] = useForm({ dead: "", dead_floor: "", history: "" });
+  const changes = Object.fromEntries(Object.entries(form).filter(([, text]) => text.trim() !== ""));
+  const changed = Object.keys(changes).length > 0;
+  const current = usePreview(null, (signal) => get("/queues/{name}/retention", { name }, signal)).data;
+  const preview = usePreview(changes, async (signal) =>
+    changed ? send("post", "/queues/{name}/retention", { ...changes, dry_run: true }, { params: { name }, signal }) : null,
+  );
+  const expired = preview.data?.expired ?? 0;
+  const run = async (reason?: string) => {
+    await send("post", "/queues/{name}/retention", { ...changes, reason }, { params: { name } });
+    return { message: `Changed the retention of ${name}.` };
+  };
+  const floor = current && (current.dead_floor_seconds === null ? "none" : duration(current.dead_floor_seconds));
+  return (
+    <ActionDialog
+      title={`Retention of ${name}`}
+      danger={expired > 0}
+      confirm={expired > 0 ? `Save and purge ${count(expired)}` : "Save"}
+      disabled={!changed || !preview.current}
+      run={run}
+    >
+      <Field
+        label="Dead letters"
+        hint="A duration such as 30d, or forever."
+        placeholder={current && deadRetention(current.dead_retention_seconds)}
+        autofocus
+        {...bind("dead")}
+      />
+      <Field
+        label="Minimum for dead letters"
+        hint="Guards against a shorter setting. A duration, or none."
+        placeholder={floor}
+        {...bind("dead_floor")}
+      />
+      <Field
+        label="Finished jobs"
+        hint="A duration, none or default."
+        placeholder={current && historyRetention(current.history_retention_seconds)}
+        {...bind("history")}
+      />
+      <Previewed preview={preview}>
+        {(plan) =>
+          plan &&
+          plan.expired > 0 && (
+            <Notice tone="bad">{`${plural(plan.expired, "dead letter")} will be purged permanently, and ${plural(plan.stalled, "waiting finalizer")} will run without them.`}</Notice>
+          )
+        }
+      </Previewed>
+    </ActionDialog>
+  );
+}
+
+function HideDialog({ queue: { name, hidden } }: { queue: Queue }) {
+  const run = async (reason?: string) => {
+    await send("post", hidden ? "/queues/{name}/unhide" : "/queues/{name}/hide", { reason }, { params: { name } });
+    return { message: `The data of ${name} is now ${hidden ? "shown" : "hidden"}.` };
+  };
+  const verb = hidden ? "Show" : "Hide";
+  return (
+    <ActionDialog title={`${verb} the data of ${name}`} confirm={`${verb} data`} run={run}>
+      <p>{`Args, results, checkpoints and errors will ${hidden ? "be visible to every viewer" : "no longer be shown"}.`}</p>
+    </ActionDialog>
+  );
+}
+
+function SettingsDialog({ queue }: { queue: Queue }) {
+  const admin = useCan("administer");
+  const settings = [
+    {
+      name: "Concurrency",
+      value: queue.max_running ? `At most ${plural(queue.max_running, "running job")}` : "No limit",
+      Editor: ConcurrencyDialog,
+      allowed: true,
+    },
+    {
+      name: "Retention",
+      value: `Dead letters: ${deadRetention(queue.dead_retention_seconds)}. Finished jobs: ${historyRetention(queue.history_retention_seconds)}.`,
+      Editor: RetentionDialog,
+      allowed: admin,
+    },
+    { name: "Args, results and errors", value: queue.hidden ? "Hidden" : "Shown", Editor: HideDialog, allowed: admin },
+  ];
+  return (
+    <Dialog title={`Settings of ${queue.name}`}>
+      <ul class="stack">
+        {settings.map(({ name, value, Editor, allowed }) => (
+          <li key={name} class="row">
+            <div class="grow">
+              <strong>{name}</strong>
+              <p class="muted">{value}</p>
+            </div>
+            {allowed && (
+              <Button label={`Change ${name.toLowerCase()}`} onClick={() => openDialog(<Editor queue={queue} />)}>
+                Change
+              </Button>
+            )}
+          </li>
+        ))}
+      </ul>
+    </Dialog>
+  );
+}
+
+const jobs = (queue: Queue, state: string) => href("/jobs", { queue: queue.name, state });
+
+const columns: Column<Queue>[] = [
+  {
+    name: "Queue",
+    cell: (q) => (
+      <>
+        <strong class="wrap">{q.name}</strong>
+        <div class="muted small">{`Keeps dead letters ${deadRetention(q.dead_retention_seconds)}, history ${historyRetention(q.history_retention_seconds)}`}</div>
+      </>
+    ),
+  },
+  {
+    name: "State",
+    cell: (q) => (
+      <span class="row">
+        <State state={q.paused_at ? "paused" : "active"} />
+        {q.hidden && <State state="hidden" />}
+        {q.circuits.length > 0 && <State state="open" text={plural(q.circuits.length, "open circuit")} />}
+      </span>
+    ),
+  },
+  { name: "Ready", kind: "number", cell: (q) => <Count n={q.ready + q.due} href={jobs(q, "ready")} /> },
+  {
+    name: "Running",
+    kind: "number",
+    cell: (q) => (
+      <>
+        <Count n={q.running} href={jobs(q, "running")} />
+        {q.max_running > 0 && <span class="muted">{` of ${count(q.max_running)}`}</span>}
+      </>
+    ),
+  },
+  { name: "Scheduled", kind: "number", cell: (q) => <Count n={q.scheduled} href={jobs(q, "scheduled")} /> },
+  { name: "Waiting", kind: "number", cell: (q) => <Count n={q.waiting} href={jobs(q, "waiting")} /> },
+  { name: "Held", kind: "number", cell: (q) => <Count n={q.held} href={jobs(q, "held")} /> },
+  { name: "Dead", kind: "number", cell: (q) => <Count n={q.dead} href={href("/dead-letters", { queue: q.name })} /> },
+  { name: "Oldest ready", kind: "number", cell: (q) => (q.oldest_ready_seconds > 0 ? duration(q.oldest_ready_seconds) : "–") },
+];
+
+const actions: Column<Queue> = {
+  name: "Actions",
+  kind: "actions",
+  cell: (queue) => (
+    <div class="row">
+      <Button icon={queue.paused_at ? Play : Pause} onClick={() => openDialog(<PauseDialog queue={queue} />)}>
+        {queue.paused_at ? "Resume" : "Pause"}
+      </Button>
+      <Button
+        kind="quiet"
+        icon={Settings2}
+        label={`Settings of ${queue.name}`}
+        onClick={() => openDialog(<SettingsDialog queue={queue} />)}
+      />
+    </div>
+  ),
+};
+
+export function QueuesPage() {
+  const operator = useCan("operate");
+  const list = useRows(
+    "/queues",
+    {},
+    (answer) => answer.queues,
+    (queue) => queue.name,
+    true,
+  );
+  return (
+    <Page title="Queues" summary="Job counts, pauses, concurrency and retention.">
+      <Card flush>
+        <List
+          name="Queues"
+          list={list}
+          columns={operator ? [...columns, actions] : columns}
+          empty={
+            <Empty icon={Layers} title="No queues yet">
+              A queue appears when its first job is inserted.
+            </Empty>
+          }
+        />
+      </Card>
+    </Page>
+  );
+}

@@ -1,0 +1,238 @@
+import type { ComponentChildren } from "preact";
+import { send, type Schema } from "../data/api";
+import { capitalize, count, parseNumber, plural, sum } from "../data/format";
+import { href } from "../data/route";
+import { ActionDialog, Previewed, usePreview, type Outcome } from "../ui/action";
+import { Check, Choice, Field, useForm } from "../ui/form";
+import { Figure, Figures, Notice } from "../ui/layout";
+import { JobLink, TreeLink } from "../ui/values";
+import { Scope, type DeadSelection } from "./dead-selection";
+
+type Plan = Schema["RetryResult"];
+type Orphans = "leave" | "reopen" | "detach";
+
+const defaults = {
+  release: false,
+  skip_superseded: false,
+  again: false,
+  orphans: "leave" as Orphans,
+  only: false,
+  delay: "",
+  spread: "",
+  priority: "",
+  canary: false,
+  canaryTrees: "10",
+  canaryWithin: "5m",
+  stop: false,
+  stopPercent: "20",
+  rate: "",
+};
+type Form = typeof defaults;
+
+/** Returns the options that decide what is restored. */
+function restoreOptions(form: Form) {
+  return {
+    release: form.release,
+    skip_superseded: form.skip_superseded,
+    again: form.again,
+    only: form.only,
+    reopen: form.orphans === "reopen",
+    detach: form.orphans === "detach",
+    delay: form.delay.trim() || undefined,
+    spread: form.spread.trim() || undefined,
+    priority: parseNumber("Priority", form.priority),
+  };
+}
+
+/** Returns the options that decide how fast. */
+function rolloutOptions(form: Form) {
+  return {
+    rate: form.rate.trim() || undefined,
+    canary: form.canary
+      ? { trees: parseNumber("Canary trees", form.canaryTrees) ?? 0, within: form.canaryWithin.trim() || undefined }
+      : undefined,
+    stop: form.stop ? { share: (parseNumber("Failure threshold", form.stopPercent.replace("%", "")) ?? 0) / 100 } : undefined,
+  };
+}
+
+/** Returns the first few jobs or trees that a line of the plan is about. */
+function examples(plan: Plan, warning: Schema["Warning"]): ComponentChildren[] {
+  const keys = (list: Plan["held_keys"]) =>
+    list.map((k) => (
+      <>
+        <JobLink id={k.id} /> <code>{k.key}</code>, newer job <JobLink id={k.by} />
+      </>
+    ));
+  switch (warning.type) {
+    case "held":
+      return plan.held_trees.map((t) => (
+        <>
+          Tree <TreeLink id={t.root_id} />: {plural(t.jobs, "job")}
+        </>
+      ));
+    case "orphans":
+      return plan.orphan_groups.map((g) => (
+        <>
+          Parent <JobLink id={g.parent_id} />: {plural(g.entries, "orphan")}
+        </>
+      ));
+    case "keys_held":
+      return keys(plan.held_keys);
+    case "keys_completed":
+      return keys(plan.completed_keys);
+    case "finalizers":
+      return plan.finalizers.map((f) => (
+        <>
+          <JobLink id={f.id} />: {f.state}
+        </>
+      ));
+    case "in_flight":
+      return plan.half_done.map((s) => (
+        <>
+          <JobLink id={s.id} /> in step <code>{s.step}</code>
+        </>
+      ));
+    default:
+      return plan.refusals.filter((r) => r.because === warning.because).map((r) => r.sentence);
+  }
+}
+
+function Warning({ plan, warning }: { plan: Plan; warning: Schema["Warning"] }) {
+  const lines = examples(plan, warning);
+  const text = capitalize(warning.text);
+  if (lines.length === 0) return <Notice tone="warn">{text}</Notice>;
+  return (
+    <Notice tone="warn">
+      <details class="plan-line">
+        <summary>{text}</summary>
+        <ul>
+          {lines.map((line, i) => (
+            <li key={i}>{line}</li>
+          ))}
+        </ul>
+      </details>
+    </Notice>
+  );
+}
+
+function outcome(result: Plan): Outcome {
+  if (result.bulk) return { next: href(`/bulks/${result.bulk.id}`) };
+  const refused = sum(Object.values(result.refused));
+  const parts = [
+    `Restored ${plural(result.jobs, "job")}`,
+    result.skipped > 0 && `skipped ${count(result.skipped)}`,
+    refused > 0 && `refused ${count(refused)}`,
+  ];
+  return { message: `${parts.filter(Boolean).join(", ")}.`, tone: refused > 0 ? "warn" : "good" };
+}
+
+/** The plan of a retry, with the options that change it. */
+export function RetryDialog({ selection }: { selection: DeadSelection }) {
+  const [form, bind] = useForm(defaults);
+  const planned = [form.release, form.skip_superseded, form.again, form.orphans, form.only, form.delay, form.spread, form.priority];
+  const preview = usePreview(planned, (signal) =>
+    send("post", "/dead-letters/retry", { ...selection.body(), ...restoreOptions(form), dry_run: true }, { signal }),
+  );
+  const plan = preview.data;
+  const offered = new Set(plan?.warnings.flatMap((warning) => warning.options));
+  const offer = (option: "release" | "skip_superseded" | "again") => offered.has(option) || form[option];
+  const offerOrphans = offered.has("detach") || form.orphans !== "leave";
+  const changes = plan ? plan.jobs + plan.skipped : 0;
+  const run = async (reason?: string) =>
+    outcome(await send("post", "/dead-letters/retry", { ...selection.body(), ...restoreOptions(form), ...rolloutOptions(form), reason }));
+
+  return (
+    <ActionDialog
+      wide
+      title="Retry dead letters"
+      confirm={plan ? `Retry ${plural(plan.jobs, "job")}` : "Retry"}
+      disabled={!preview.current || changes === 0}
+      run={run}
+    >
+      <Scope selection={selection} />
+      <Previewed preview={preview}>
+        {(plan) => (
+          <Figures>
+            <Figure name="Restored" value={count(plan.jobs)} note={`in ${plural(plan.trees, "tree")}`} />
+            <Figure
+              name="Stay held"
+              value={count(plan.held)}
+              note={plan.released > 0 ? `${count(plan.released)} released` : "restored, but not run"}
+            />
+            <Figure name="Skipped" value={count(plan.skipped)} note="superseded" />
+            <Figure name="Refused" value={count(sum(Object.values(plan.refused)))} note="stay dead" />
+          </Figures>
+        )}
+      </Previewed>
+      <div class="halves">
+        <fieldset class="stack options">
+          <legend>
+            <h3>Options</h3>
+          </legend>
+          {offer("release") && <Check label="Release held trees" hint="Lifts the holds above the restored jobs." {...bind("release")} />}
+          {offer("skip_superseded") && (
+            <Check label="Skip superseded jobs" hint="Cancels those whose dedup key a newer job took." {...bind("skip_superseded")} />
+          )}
+          {offer("again") && (
+            <Check label="Retry jobs that keep dying" hint="Overrides the limit on repeated retries." {...bind("again")} />
+          )}
+          {offerOrphans && (
+            <Choice<Orphans>
+              label="Orphans"
+              options={[
+                ["leave", "Leave orphans dead"],
+                ["detach", "Detach orphans", "Each runs as a tree of its own."],
+                ["reopen", "Reopen their parents", "The completed finalizers run again."],
+              ]}
+              {...bind("orphans")}
+            />
+          )}
+          <Check label="Only the selected jobs" hint="Leaves other dead letters in their trees dead." {...bind("only")} />
+        </fieldset>
+        <div class="stack options" aria-live="polite">
+          <h3>Before you retry</h3>
+          {plan?.warnings.map((warning) => (
+            <Warning key={warning.type + warning.because} plan={plan} warning={warning} />
+          ))}
+          {plan?.warnings.length === 0 &&
+            (changes > 0 ? (
+              <Notice tone="good">Nothing stays held or is refused, and no completed job runs again.</Notice>
+            ) : (
+              <Notice tone="info">No dead letter matches.</Notice>
+            ))}
+          {plan && plan.entries > 0 && plan.matched != null && plan.jobs > plan.matched && (
+            <Notice tone="info">Trees are restored whole, so the count includes dead letters that you did not select.</Notice>
+          )}
+        </div>
+      </div>
+      {selection.byFilter && (
+        <fieldset class="stack options">
+          <legend>
+            <h3>Rollout</h3>
+          </legend>
+          <div class="halves">
+            <div class="stack options">
+              <Check label="Start with a canary" hint="Continues only if the first trees succeed." {...bind("canary")} />
+              {form.canary && (
+                <div class="fields">
+                  <Field label="Canary trees" {...bind("canaryTrees")} />
+                  <Field label="Canary timeout" {...bind("canaryWithin")} />
+                </div>
+              )}
+            </div>
+            <div class="stack options">
+              <Check label="Stop if jobs die again" hint="Restored jobs stay restored." {...bind("stop")} />
+              {form.stop && <Field label="Failure threshold (%)" {...bind("stopPercent")} />}
+            </div>
+          </div>
+        </fieldset>
+      )}
+      <div class="fields">
+        {selection.byFilter && <Field label="Rate" placeholder="No limit, or 50/s" {...bind("rate")} />}
+        <Field label="Delay" placeholder="None, or 10m" {...bind("delay")} />
+        <Field label="Spread starts over" placeholder="None, or 1h" {...bind("spread")} />
+        <Field label="Priority" placeholder="Unchanged" {...bind("priority")} />
+      </div>
+    </ActionDialog>
+  );
+}

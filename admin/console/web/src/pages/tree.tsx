@@ -1,0 +1,155 @@
+import { CornerLeftUp, Crosshair, RotateCcw } from "lucide";
+import type { Schema } from "../data/api";
+import { capitalize, count, plural, sum } from "../data/format";
+import { useQuery } from "../data/query";
+import { href, hrefWith, useRoute } from "../data/route";
+import { useCan } from "../data/session";
+import { Button } from "../ui/button";
+import { openDialog } from "../ui/dialog";
+import { Card, Notice, Page, Tabs } from "../ui/layout";
+import { Loaded } from "../ui/loaded";
+import { Bar, JobState, Legend, stateParts } from "../ui/state";
+import { Time } from "../ui/values";
+import { AuditList } from "./audit";
+import { byFilter } from "./dead-selection";
+import { LiveActions } from "./live-dialog";
+import { RetryDialog } from "./retry-dialog";
+import { Timeline } from "./timeline";
+import { TreePicture } from "./tree-picture";
+
+type Job = Schema["Job"];
+type Detail = Schema["TreeDetail"];
+
+/** Says what keeps the tree from finishing, with a link to the dead letter that blocks it. */
+function Obstacles({ job, blocker }: { job: Job; blocker?: number }) {
+  const live = job.place === "live";
+  const dead = useQuery("/jobs/{id}", blocker ? { id: blocker, failures: 0 } : null, { every: 10 }).data;
+  const reasons = useQuery("/trees/{id}/explain", live && !blocker ? { id: job.id, jobs: 1 } : null, { every: 10 }).data?.reasons ?? [];
+  if (!blocker)
+    return reasons.slice(0, 3).map((reason) => (
+      <p key={reason.because + reason.key} class="muted">
+        {capitalize(reason.text)}
+      </p>
+    ));
+  return (
+    <Notice tone="bad">
+      <div class="row">
+        <div class="grow blocker">
+          <strong>
+            Blocked by <span>{dead?.kind ?? "job"}</span> {`#${blocker}`}
+          </strong>
+          <code class="clamp">{dead?.error ?? "…"}</code>
+        </div>
+        <Button icon={Crosshair} href={href(`/dead-letters/${blocker}`)}>
+          Go to the failed job
+        </Button>
+      </div>
+    </Notice>
+  );
+}
+
+function Summary({ job, detail }: { job: Job; detail: Detail }) {
+  const parts = stateParts(detail.states);
+  const total = sum(parts.map((part) => part.count));
+  return (
+    <Card>
+      <div class="row spread">
+        <strong>{`${count(detail.states.completed ?? 0, detail.states_at_least)} of ${plural(total, "job", "jobs", detail.states_at_least)} completed${job.parent ? " in the whole tree" : ""}`}</strong>
+        <Legend parts={parts} atLeast={detail.states_at_least} />
+      </div>
+      <Bar large parts={parts} />
+      <Obstacles job={job} blocker={detail.job.stalled_by} />
+      {detail.orphans && (
+        <Notice tone="warn">
+          <p>
+            Some dead letters have lost their parent.{" "}
+            <a href={href("/dead-letters", { tab: "entries", tree: job.tree, orphans: true })}>Show the orphans</a>
+          </p>
+        </Notice>
+      )}
+    </Card>
+  );
+}
+
+function Actions({ job, dead }: { job: Job; dead: number }) {
+  const root = !job.parent;
+  const target = () => ({
+    of: root ? ("trees" as const) : ("jobs" as const),
+    id: job.id,
+    text: `${job.kind} #${job.id} and its live descendants`,
+  });
+  const retry = () =>
+    openDialog(<RetryDialog selection={byFilter({ tree: [String(job.tree)] }, `The dead letters of tree #${job.tree}`)} />);
+  return (
+    <>
+      {job.place === "live" && <LiveActions target={target} names={[job.held ? "release" : "hold", "run-now", "priority", "cancel"]} />}
+      {dead > 0 && (
+        <Button kind="primary" icon={RotateCcw} onClick={retry}>
+          Retry the tree
+        </Button>
+      )}
+    </>
+  );
+}
+
+/** A tree, or the branch below any of its jobs. */
+export function TreePage({ id }: { id: string }) {
+  const { query } = useRoute();
+  const operator = useCan("operate");
+  const tab = query.get("tab");
+  const job = useQuery("/jobs/{id}", { id, failures: 0 });
+  const detail = useQuery("/trees/{id}", { id, depth: 4, children: 100, summary: true }, { every: 3 });
+  const both = { ...detail, error: job.error ?? detail.error, data: job.data && detail.data && { job: job.data, detail: detail.data } };
+  const top = job.data;
+  const crumbs: [string, string][] = [["Trees", href("/trees")]];
+  if (top?.parent) crumbs.push([`Tree #${top.tree}`, href(`/trees/${top.tree}`, { job: id })]);
+  const tabs = [
+    ["Structure", null],
+    ["Timeline", "timeline"],
+    ["Audit log", "audit"],
+  ] as const;
+  return (
+    <Page
+      title={top ? `${top.kind} #${id}` : `Tree #${id}`}
+      crumbs={crumbs}
+      badges={top && <JobState job={{ ...top, stalled_by: detail.data?.job.stalled_by }} />}
+      summary={
+        top && (
+          <>
+            Queue <span>{top.queue}</span>, created <Time at={top.created_at} />
+          </>
+        )
+      }
+      actions={
+        top && (
+          <>
+            {top.parent && (
+              <Button icon={CornerLeftUp} href={href(`/trees/${top.parent}`, { job: id })}>
+                Up to the parent
+              </Button>
+            )}
+            {operator && <Actions job={top} dead={detail.data?.states.dead ?? 0} />}
+          </>
+        )
+      }
+    >
+      <Loaded query={both} lines={8}>
+        {({ job, detail }) => (
+          <>
+            <Summary job={job} detail={detail} />
+            <Tabs name="Views" tabs={tabs.map(([text, name]) => ({ text, href: hrefWith({ tab: name }), current: tab === name }))} />
+            <Card flush>
+              {tab === "timeline" ? (
+                <Timeline top={detail.job} />
+              ) : tab === "audit" ? (
+                <AuditList params={{ tree: id }} />
+              ) : (
+                <TreePicture key={both.edition} top={detail.job} current={query.get("job")} />
+              )}
+            </Card>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

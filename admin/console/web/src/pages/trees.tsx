@@ -1,0 +1,103 @@
+import { Network } from "lucide";
+import type { Schema } from "../data/api";
+import { count, label, sum } from "../data/format";
+import { href, useRoute } from "../data/route";
+import { useRows } from "../data/rows";
+import { useCan } from "../data/session";
+import { Filters, type Filter } from "../ui/filters";
+import { Card, Empty, Page } from "../ui/layout";
+import { List } from "../ui/loaded";
+import { Bar, JobState, stateParts } from "../ui/state";
+import { useSelection, type Column } from "../ui/table";
+import { Count, Time } from "../ui/values";
+import { AllMatching, LiveSelectionBar } from "./live-selection";
+
+function Progress({ jobs }: { jobs: Schema["Totals"] }) {
+  const { live, completed, cancelled, dead, at_least } = jobs;
+  return (
+    <div class="stack tight progress">
+      <Bar parts={stateParts({ live, completed, cancelled, dead })} />
+      <span class="muted small nowrap">{`${count(completed)} of ${count(sum([live, completed, cancelled, dead]), at_least)} completed`}</span>
+    </div>
+  );
+}
+
+const filters: Filter[] = [
+  {
+    name: "state",
+    label: "State",
+    options: [
+      ["", "Unfinished"],
+      ["stalled", "Stalled"],
+      ["held", "Held"],
+      ["all", "Finished too"],
+    ],
+  },
+  { name: "kind", label: "Kind of the root", wide: true },
+  { name: "queue", label: "Queue" },
+];
+
+const columns: Column<Schema["Tree"]>[] = [
+  {
+    name: "Tree",
+    kind: "main",
+    cell: (tree) => (
+      <>
+        <a class="clamp" href={href(`/trees/${tree.id}`)}>
+          <span>{tree.kind}</span> {`#${tree.id}`}
+        </a>
+        <div class="muted small">
+          <span>{tree.queue}</span>
+          {tree.stalled_by &&
+            ` · blocked by #${tree.stalled_by}${tree.stalled_reason ? ` (${label(tree.stalled_reason).toLowerCase()})` : ""}`}
+        </div>
+      </>
+    ),
+  },
+  { name: "State", cell: (tree) => <JobState job={tree} /> },
+  { name: "Progress", cell: (tree) => <Progress jobs={tree.jobs} /> },
+  {
+    name: "Dead",
+    kind: "number",
+    cell: (tree) => <Count n={tree.jobs.dead} atLeast={tree.jobs.at_least} href={href("/dead-letters", { tree: tree.id })} />,
+  },
+  { name: "Created", cell: (tree) => <Time at={tree.created_at} /> },
+];
+
+export function TreesPage() {
+  const { query } = useRoute();
+  const operator = useCan("operate");
+  const state = query.get("state");
+  const filter = { kind: query.getAll("kind"), queue: query.getAll("queue"), stalled: state === "stalled", held: state === "held" };
+  const list = useRows(
+    "/trees",
+    { ...filter, finished: state === "all" },
+    (answer) => answer.trees,
+    (tree) => String(tree.id),
+    true,
+  );
+  const selection = useSelection(list);
+  return (
+    <Page
+      title="Trees"
+      summary="Jobs with children. Each parent waits for its children, and then runs with their results."
+      actions={operator && <AllMatching of="trees" filter={filter} />}
+    >
+      <Filters filters={filters} />
+      <Card flush>
+        <List
+          name="Trees"
+          list={list}
+          columns={columns}
+          selection={operator ? selection : undefined}
+          empty={
+            <Empty icon={Network} title="No tree matches">
+              Finished trees are listed only if you choose them in the filter.
+            </Empty>
+          }
+        />
+        <LiveSelectionBar of="trees" selection={selection} />
+      </Card>
+    </Page>
+  );
+}

@@ -1,0 +1,14 @@
+import { CircleX, Cpu, Gauge, Layers, LayoutDashboard, List, ListChecks, Network, ScrollText } from "lucide";
+
+/** The entries of the navigation. "g" followed by the key goes there. */
+export const sections = [
+  { path: "/", name: "Overview", icon: LayoutDashboard, key: "o" },
+  { path: "/dead-letters", name: "Dead letters", icon: CircleX, key: "d" },
+  { path: "/trees", name: "Trees", icon: Network, key: "t" },
+  { path: "/jobs", name: "Jobs", icon: List, key: "j" },
+  { path: "/queues", name: "Queues", icon: Layers, key: "q" },
+  { path: "/limits", name: "Limits", icon: Gauge, key: "l" },
+  { path: "/workers", name: "Workers", icon: Cpu, key: "w" },
+  { path: "/bulks", name: "Bulk operations", icon: ListChecks, key: "b" },
+  { path: "/audit", name: "Audit log", icon: ScrollText, key: "a" },
+];

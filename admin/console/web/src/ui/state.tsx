@@ -1,0 +1,136 @@
+import {
+  Ban,
+  Bird,
+  CircleAlert,
+  CircleCheck,
+  CircleDashed,
+  CircleDot,
+  CirclePause,
+  CirclePlay,
+  CircleX,
+  Clock,
+  EyeOff,
+  Hourglass,
+  OctagonX,
+  Pin,
+  Radio,
+  RefreshCw,
+  TriangleAlert,
+  type IconNode,
+} from "lucide";
+import { count, label, sum } from "../data/format";
+import { Icon } from "./icon";
+
+export type Tone = "neutral" | "good" | "bad" | "warn" | "info";
+
+const looks: Record<string, [Tone, IconNode]> = {
+  // Jobs.
+  scheduled: ["neutral", Clock],
+  ready: ["neutral", CircleDot],
+  live: ["neutral", CircleDot],
+  running: ["info", CirclePlay],
+  waiting: ["neutral", Hourglass],
+  completed: ["good", CircleCheck],
+  cancelled: ["neutral", Ban],
+  dead: ["bad", CircleX],
+  stalled: ["warn", TriangleAlert],
+  held: ["warn", CirclePause],
+  // Bulk operations.
+  canary: ["info", Bird],
+  paused: ["warn", CirclePause],
+  done: ["good", CircleCheck],
+  stopped: ["bad", OctagonX],
+  // Queues, workers and circuits.
+  active: ["good", CirclePlay],
+  alive: ["good", CircleCheck],
+  expired: ["bad", CircleAlert],
+  lost: ["bad", CircleAlert],
+  open: ["bad", CircleAlert],
+  half_open: ["warn", CircleAlert],
+  failed: ["bad", CircleX],
+  // Others.
+  connected: ["good", Radio],
+  polling: ["neutral", RefreshCw],
+  hidden: ["neutral", EyeOff],
+  kept: ["neutral", Pin],
+};
+
+export function look(state: string): [Tone, IconNode] {
+  return looks[state] ?? ["neutral", CircleDashed];
+}
+
+/** A state, as an icon and a word. */
+export function State({ state, text }: { state: string; text?: string }) {
+  const [tone, icon] = look(state);
+  return (
+    <span class={`badge ${tone}`}>
+      <Icon of={icon} />
+      {text ?? label(state)}
+    </span>
+  );
+}
+
+interface Stateful {
+  state: string;
+  held?: boolean;
+  closing?: string;
+  stalled?: boolean;
+  stalled_at?: string | null;
+  stalled_by?: number;
+}
+
+/** Returns a job's state, or "stalled" if a dead letter blocks it. */
+export function stateOf(job: Stateful): string {
+  return job.state === "waiting" && (job.stalled || job.stalled_at || job.stalled_by) ? "stalled" : job.state;
+}
+
+/** A job's state, and whatever else keeps it from running. */
+export function JobState({ job }: { job: Stateful }) {
+  const live = !["completed", "cancelled", "dead"].includes(job.state);
+  return (
+    <span class="row">
+      <State state={stateOf(job)} />
+      {live && job.held && <State state="held" />}
+      {live && job.closing && <State state="cancelled" text="Stopping" />}
+    </span>
+  );
+}
+
+export interface Part {
+  name: string;
+  count: number;
+  tone: Tone;
+}
+
+/** Turns counts by state into the parts of a bar, finished work first. */
+export function stateParts(counts: Record<string, number | undefined>): Part[] {
+  const order = ["completed", "cancelled", "dead", "running", "live", "waiting", "ready", "scheduled"];
+  return order.map((name) => ({ name, count: counts[name] ?? 0, tone: look(name)[0] })).filter((part) => part.count > 0);
+}
+
+/** A stacked bar. Whatever the parts leave of total stays empty. */
+export function Bar({ parts, total, large }: { parts: Part[]; total?: number; large?: boolean }) {
+  const whole = Math.max(total ?? 0, sum(parts.map((part) => part.count)), 1);
+  const shown = parts.filter((part) => part.count > 0);
+  const text = shown.map((part) => `${count(part.count)} ${part.name}`).join(", ") || "None";
+  return (
+    <span class={large ? "bar large" : "bar"} role="img" aria-label={text} title={text}>
+      {shown.map((part) => (
+        <i key={part.name} class={part.tone} style={{ width: `${(100 * part.count) / whole}%` }} />
+      ))}
+    </span>
+  );
+}
+
+export function Legend({ parts, atLeast }: { parts: Part[]; atLeast?: boolean }) {
+  return (
+    <ul class="legend">
+      {parts.map((part) => (
+        <li key={part.name} class={part.tone}>
+          <i />
+          <strong>{count(part.count, atLeast)}</strong> {part.name}
+        </li>
+      ))}
+    </ul>
+  );
+}
