@@ -26,8 +26,9 @@ var (
 
 // Request identifies a write. Keys of different actors are independent.
 type Request struct {
-	Actor, Key string
-	Content    []byte // what a repeat must match
+	Actor   string // the caller
+	Key     string // chosen by the caller
+	Content []byte // what a repeat must match
 }
 
 const (

@@ -2,13 +2,22 @@ package param
 
 // RetryOptions is embedded in the body of a request that retries dead letters, or plans that.
 type RetryOptions struct {
-	Only           bool     `json:"only,omitempty" doc:"Restore only the job and its dead ancestors and descendants."`
-	Detach         bool     `json:"detach,omitempty" doc:"Restore each orphan as the root of a new tree."`
-	Reopen         bool     `json:"reopen,omitempty" doc:"Restore the completed ancestors of orphans, and run them again."`
-	Again          bool     `json:"again,omitempty" doc:"Include jobs that failed again after five retries."`
-	SkipSuperseded bool     `json:"skip_superseded,omitempty" doc:"Cancel dead letters whose dedup key a newer job has taken."`
-	Release        bool     `json:"release,omitempty" doc:"Release the held trees into which jobs are restored."`
-	Delay          Quantity `json:"delay,omitempty" doc:"Delay jobs that could run immediately: seconds, or a duration such as 30m."`
-	Spread         Quantity `json:"spread,omitempty" doc:"Spread start times evenly over this duration."`
-	Priority       *int     `json:"priority,omitempty" minimum:"-32768" maximum:"32767" doc:"The priority of the restored jobs."`
+	// Only sets dlq.Options.Only.
+	Only bool `json:"only,omitempty" doc:"Restore only the job and its dead ancestors and descendants."`
+	// Detach sets dlq.Options.Detach.
+	Detach bool `json:"detach,omitempty" doc:"Restore each orphan as the root of a new tree."`
+	// Reopen sets dlq.Options.Reopen.
+	Reopen bool `json:"reopen,omitempty" doc:"Restore the completed ancestors of orphans, and run them again."`
+	// Again sets dlq.Options.Again.
+	Again bool `json:"again,omitempty" doc:"Include jobs that failed again after five retries."`
+	// SkipSuperseded sets dlq.Options.SkipSuperseded.
+	SkipSuperseded bool `json:"skip_superseded,omitempty" doc:"Cancel dead letters whose dedup key a newer job has taken."`
+	// Release sets dlq.Options.Release.
+	Release bool `json:"release,omitempty" doc:"Release the held trees into which jobs are restored."`
+	// Delay sets dlq.Options.Delay.
+	Delay Quantity `json:"delay,omitempty" doc:"Delay jobs that could run immediately: seconds, or a duration such as 30m."`
+	// Spread sets dlq.Options.Spread.
+	Spread Quantity `json:"spread,omitempty" doc:"Spread start times evenly over this duration."`
+	// Priority sets dlq.Options.Priority.
+	Priority *int `json:"priority,omitempty" minimum:"-32768" maximum:"32767" doc:"The priority of the restored jobs."`
 }
