@@ -64,6 +64,9 @@ func TestATreeCanBeSummarizedAndNavigated(t *testing.T) {
 
 	f.get(children+"?position=1&cursor=1").requireProblem(http.StatusUnprocessableEntity, "invalid-filter")
 	f.get("/jobs/999/path").requireProblem(http.StatusNotFound, "not-found")
+	f.Exec(`DELETE FROM coppice.history WHERE id = $1`, int64(left+1))
+	groups := decode[view.TreeDetail](f.get(fmt.Sprintf("/trees/%d?summary=true", left))).Job.Summary.Groups
+	assert.Equal(t, view.ChildGroup{State: tree.Completed, Jobs: 1}, groups[len(groups)-1], "a purged child is still counted")
 	for _, route := range []string{"children", "path", "next-dead"} {
 		f.as(api.RoleViewer, "parents").get(fmt.Sprintf("/jobs/%d/%s", left, route)).requireProblem(http.StatusForbidden, "outside-queues")
 	}

@@ -66,7 +66,8 @@ One run examines at most 100,000 jobs, and prints how to continue if older ones 
 func (a *App) writeFound(found store.SearchResult) error {
 	t := term.NewTable("job>", "state", "queue~", "kind~", "tree>", "error")
 	for _, j := range found.Jobs {
-		t.AddRow(j.ID, a.paintState(j.State), human.OneLine(j.Queue, 60), human.OneLine(j.Kind, 40), j.RootID, human.OneLine(j.LastError, 100))
+		t.AddRow(j.ID, a.paintState(j.State), human.OneLine(j.Queue, 60), human.OneLine(j.Kind, 40),
+			j.RootID, human.OneLine(j.LastError, 100))
 	}
 	if len(found.Jobs) == 0 {
 		fmt.Fprintf(a.Err, "no jobs found (%s examined)\n", human.Count(found.Examined))

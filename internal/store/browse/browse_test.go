@@ -51,6 +51,11 @@ func TestReadsOfALargeTreeAreBounded(t *testing.T) {
 	assert.Empty(t, page.Children)
 	assert.EqualValues(t, 10_011, page.Next, "the scan stops, and says where")
 
+	// With ten parents, each gets a tenth of the rows.
+	groups, err := browse.Groups(ctx, pgdb.Of(k.Store), 1, []tree.ID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10})
+	require.NoError(t, err)
+	assert.Equal(t, []int64{5_000, 5_000, 40}, pgdb.Column(groups, func(g browse.Group) int64 { return g.Jobs }))
+
 	var found []tree.ID
 	search, examined := store.JobSearch{Args: []string{"n=3000"}}, 0
 	for more := true; more; more = search.Before != 0 {
@@ -86,5 +91,19 @@ func TestReadsOfALargeTreeAreBounded(t *testing.T) {
 				assert.LessOrEqual(t, pages, c.pages, "%s, %s: %s", c.name, mode, statement)
 			}
 		}
+	}
+}
+
+func TestSubtreeTotalsAreLowerBoundsPastTheLimitOfParents(t *testing.T) {
+	testspeed.Slow(t)
+	t.Parallel()
+	k := storetest.New(t)
+	for parents, more := range map[int]bool{1_999: false, 2_100: true} {
+		root := k.MustInsert(storetest.Tree(storetest.ParentsOfTwo(parents)...))[0]
+		totals, err := browse.Subtrees(t.Context(), pgdb.Of(k.Store), root, root, []tree.ID{root})
+		require.NoError(t, err)
+		assert.Equal(t, more, totals[root].More)
+		assert.Equal(t, more, totals[root].Live < int64(3*parents))
+		assert.LessOrEqual(t, totals[root].Live, int64(3*parents))
 	}
 }

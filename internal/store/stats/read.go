@@ -83,7 +83,8 @@ const readSQL = `WITH steps AS MATERIALIZED (
 )
 SELECT series, at, sum(completed)::bigint, sum(failed)::bigint, sum(dead)::bigint, sum(claimed)::bigint,
 	(least(sum(wait_sum) / greatest(sum(claimed), 1), 9e9) * 1e9)::bigint, (least(max(wait_max), 9e9) * 1e9)::bigint,
-	sum(ready)::bigint, sum(scheduled)::bigint, sum(running)::bigint, (max(oldest_ready) * 1e9)::bigint, bool_or(queue = ''), bool_or(capped)
+	sum(ready)::bigint, sum(scheduled)::bigint, sum(running)::bigint, (max(oldest_ready) * 1e9)::bigint,
+	bool_or(queue = ''), bool_or(capped)
 FROM (SELECT '' AS series, * FROM steps UNION ALL SELECT queue, * FROM steps WHERE queue IN (SELECT queue FROM busiest)) u
 GROUP BY series, at ORDER BY series, at`
 

@@ -48,7 +48,8 @@ var sampleSQL = `SELECT now() AS at, queue,
 		AS oldest_ready,
 	bool_or(capped) AS capped
 FROM (` + countIn("ready", "NOT held AND group_key IS NULL AND limit_key IS NULL", "priority, run_at, id") + `
-	UNION ALL ` + countIn("ready", "NOT held AND NOT parked AND (group_key IS NOT NULL OR limit_key IS NOT NULL)", "priority, run_at, id") + `
+	UNION ALL ` + countIn("ready", "NOT held AND NOT parked AND (group_key IS NOT NULL OR limit_key IS NOT NULL)",
+	"priority, run_at, id") + `
 	UNION ALL ` + countIn("scheduled", "NOT held", "run_at, id") + `
 	UNION ALL SELECT 'running', queue, count(*), NULL, sum(count(*)) OVER () = $2::integer
 	FROM (SELECT queue FROM {s}.jobs WHERE state = 'running' ORDER BY worker_id, id LIMIT $2::integer) r GROUP BY queue
