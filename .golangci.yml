@@ -382,7 +382,11 @@ linters:
       # Tests drive the protocols through their released forwarders, and so test those too.
       - path: _test\.go|^internal/store/storetest/
         linters: [staticcheck]
-        text: SA1019.*coppice/store\.
+        text: SA1019.*coppicehq/coppice/
+      # Kinds of args are one-line methods of unexported types.
+      - path: ^internal/incident/
+        linters: [revive]
+        text: exported method \w+\.Kind should
       # Deprecated aliases share one comment.
       - path: ^store/deprecated\.go
         linters: [revive]

@@ -114,6 +114,7 @@ func (l *Letters) EditMany(ctx context.Context, by By, spec EditSpec) (*Edited, 
 // notDeadError is an error that already names the job, and matches [ErrNotFound].
 type notDeadError struct{ error }
 
+// Is makes the error match [ErrNotFound].
 func (notDeadError) Is(target error) bool { return target == ErrNotFound }
 
 func notFound(id tree.ID, err error) error {

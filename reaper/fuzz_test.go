@@ -29,7 +29,7 @@ func FuzzSchedule(f *testing.F) {
 			require.True(t, utf8.ValidString(err.Error()) && len(err.Error()) < 1_000)
 			return
 		}
-		require.Len(t, r.cron.Entries(), 5)
+		require.Len(t, r.cron.Entries(), 6)
 		when := r.cron.Entries()[3].Schedule
 		for last, n := time.Date(2026, 3, 28, 23, 0, 0, 1, time.UTC), 0; n < 10; n++ {
 			next := when.Next(last)

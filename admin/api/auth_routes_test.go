@@ -101,7 +101,7 @@ func (f *fixture) sendOnly(r *http.Request) *answer {
 	return &answer{f.t, response.StatusCode, response.Header, string(body)}
 }
 
-func TestEveryRouteChecksCredentialsAndRoles(t *testing.T) {
+func TestEveryRouteChecksCredentialsAndRoles(t *testing.T) { //nolint:tparallel // the subtests share a database, in order
 	t.Parallel()
 	k := storetest.New(t)
 	all := serveFixture(t, k, authenticateWith(api.NewTokens(k.Store)))
@@ -191,7 +191,7 @@ func (r documentedRoute) attempts(f *fixture, ids []tree.ID) (requests []*http.R
 	return requests
 }
 
-func TestNoRouteLetsACallerOutOfItsQueues(t *testing.T) {
+func TestNoRouteLetsACallerOutOfItsQueues(t *testing.T) { //nolint:tparallel // the subtests share a database, in order
 	t.Parallel()
 	testspeed.Slow(t)
 	admin := newFixture(t)

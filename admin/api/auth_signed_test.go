@@ -64,6 +64,7 @@ func TestSignedRequests(t *testing.T) {
 
 	for name, test := range map[string]func(*testing.T){
 		"a client signs under a prefix, with either key": func(t *testing.T) {
+			t.Helper()
 			f := serveFixture(t, k, authenticateWith(verifier))
 			for _, key := range []string{"old", "new"} {
 				client := &http.Client{Transport: signerOf(key)}
@@ -79,6 +80,7 @@ func TestSignedRequests(t *testing.T) {
 			require.ErrorContains(t, check(signed("unknown", time.Now())), "keyid is unknown")
 		},
 		"a redirect is not signed": func(t *testing.T) {
+			t.Helper()
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.Header.Get("Signature") != "" {
 					http.Redirect(w, r, "/next", http.StatusFound)
@@ -91,6 +93,7 @@ func TestSignedRequests(t *testing.T) {
 			require.Equal(t, "/next", response.Request.URL.Path)
 		},
 		"a changed request is refused before its body is read": func(t *testing.T) {
+			t.Helper()
 			for part, change := range map[string]func(*http.Request){
 				"method": func(r *http.Request) { r.Method = http.MethodPut },
 				"prefix": func(r *http.Request) { r.RequestURI = strings.TrimPrefix(target, "/ops") },
@@ -112,6 +115,7 @@ func TestSignedRequests(t *testing.T) {
 			require.NoError(t, iotest.TestReader(r.Body, []byte(body)))
 		},
 		"several servers accept a request once": func(t *testing.T) {
+			t.Helper()
 			original, results := signed("new", time.Now()), make(chan error)
 			for range 4 {
 				r, server := unsigned(), newVerifier()
@@ -132,6 +136,7 @@ func TestSignedRequests(t *testing.T) {
 			require.Equal(t, 1, k.QueryInt(`SELECT count(*) FROM coppice.api_nonces`), "expired nonces are deleted")
 		},
 		"other clients follow the profile": func(t *testing.T) {
+			t.Helper()
 			sum := sha512.Sum512([]byte(body))
 			digest := "sha-512=:" + base64.StdEncoding.EncodeToString(sum[:]) + ":"
 			components := []string{"content-digest", digest, "@query", "?x=1+2", "@path", "/ops/a%2Fb", "@method", "POST"}
@@ -167,6 +172,7 @@ func TestSignedRequests(t *testing.T) {
 			require.NoError(t, check(r))
 		},
 		"invalid keys are rejected": func(t *testing.T) {
+			t.Helper()
 			short, noRole := signingKey("a"), signingKey("a")
 			short.Secret, noRole.Identity.Role = short.Secret[1:], ""
 			for _, keys := range [][]api.SigningKey{{short}, {noRole}, {signingKey("a b")}, {signingKey("a"), signingKey("a")}} {

@@ -66,7 +66,7 @@ func (f *fixture) signIn(authorization string) string {
 	return cookie
 }
 
-func TestTokensAndTheirSessions(t *testing.T) {
+func TestTokensAndTheirSessions(t *testing.T) { //nolint:tparallel // the subtests share a database, in order
 	t.Parallel()
 	k := storetest.New(t)
 	root := api.Identity{Actor: "root", Role: api.RoleAdmin}
@@ -78,6 +78,7 @@ func TestTokensAndTheirSessions(t *testing.T) {
 
 	for name, test := range map[string]func(*testing.T, *fixture){
 		"a token works until it expires or is revoked": func(t *testing.T, f *fixture) {
+			t.Helper()
 			id, token := f.newToken(bo)
 			require.Equal(t, bo, f.caller("Authorization", token))
 			require.Equal(t, root, f.caller("Authorization", "bearer  "+rootToken))
@@ -100,6 +101,7 @@ func TestTokensAndTheirSessions(t *testing.T) {
 			require.ErrorIs(t, err, api.ErrNoToken)
 		},
 		"the database holds no secret": func(t *testing.T, f *fixture) {
+			t.Helper()
 			_, token := f.newToken(bo)
 			cookie := f.signIn(token)
 			stored := f.QueryText(`SELECT concat((SELECT string_agg(t::text, '') FROM coppice.api_tokens t),
@@ -111,6 +113,7 @@ func TestTokensAndTheirSessions(t *testing.T) {
 			}
 		},
 		"a session works on every server until it ends": func(t *testing.T, f *fixture) {
+			t.Helper()
 			cookie := f.signIn("Bearer " + rootToken)
 			elsewhere := func(a api.Authenticator) *answer {
 				other := serveFixture(t, k, authenticateWith(a))
@@ -135,6 +138,7 @@ func TestTokensAndTheirSessions(t *testing.T) {
 			require.Equal(t, 1, f.QueryInt(`SELECT count(*) FROM coppice.api_sessions`), "signing in deletes expired sessions")
 		},
 		"invalid tokens are limited": func(t *testing.T, _ *fixture) {
+			t.Helper()
 			f := serveFixture(t, k, authenticateWith(static))
 			f.caller("Authorization", "Bearer "+rootToken)
 			for i := range 20 {

@@ -58,8 +58,15 @@ func TestRetryRequeuesOnceAndSaysSo(t *testing.T) {
 	require.Equal(t, "ann fixed", f.QueryText(`SELECT actor || ' ' || reason FROM coppice.audit`))
 
 	for _, body := range []object{
-		{}, {"ids": []int{}}, {"ids": []string{"x"}}, {"ids": []int{0}}, {"ids": ids, "filter": object{"all": true}},
-		{"filter": object{"id": []int{}}}, {"ids": ids, "rate": 0}, {"ids": ids, "delay": -1}, {"ids": ids, "canary": object{"trees": 0}},
+		{},
+		{"ids": []int{}},
+		{"ids": []string{"x"}},
+		{"ids": []int{0}},
+		{"ids": ids, "filter": object{"all": true}},
+		{"filter": object{"id": []int{}}},
+		{"ids": ids, "rate": 0},
+		{"ids": ids, "delay": -1},
+		{"ids": ids, "canary": object{"trees": 0}},
 	} {
 		f.post("/dead-letters/retry", body).requireProblem(422, "invalid-request")
 	}

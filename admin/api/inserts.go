@@ -36,6 +36,7 @@ func (s *server) insertRoutes() {
 // jobDocument is an unparsed [treedoc.Job].
 type jobDocument struct{ data []byte }
 
+// UnmarshalJSON keeps the bytes as they were sent.
 func (d *jobDocument) UnmarshalJSON(data []byte) error {
 	d.data = bytes.Clone(data)
 	return nil

@@ -21,6 +21,7 @@ const (
 	StatusCode = sqlState + `|` + statusDigits
 )
 
+//nolint:gochecknoglobals // compiled patterns, never changed
 var (
 	statusContext = longest(StatusContext)
 	statusCode    = longest(StatusCode)

@@ -132,8 +132,12 @@ func describeOptions(o store.RestoreOptions) string {
 		name string
 		set  bool
 	}{
-		{"only", o.Only}, {"detach", o.Detach}, {"reopen", o.Reopen}, {"again", o.Again},
-		{"skip superseded", o.SkipSuperseded}, {"release", o.Release},
+		{"only", o.Only},
+		{"detach", o.Detach},
+		{"reopen", o.Reopen},
+		{"again", o.Again},
+		{"skip superseded", o.SkipSuperseded},
+		{"release", o.Release},
 	} {
 		if option.set {
 			words = append(words, option.name)

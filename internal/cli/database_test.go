@@ -16,7 +16,7 @@ import (
 func TestUnreachableDatabaseHasItsOwnExitCode(t *testing.T) {
 	t.Parallel()
 	s := newConsole(t)
-	s.env[databaseEnv] = "postgres://ann:secret@127.0.0.1:1/none?connect_timeout=1"
+	s.env[databaseEnv] = "postgres://ann:secret@/none?host=/nonexistent"
 	got := s.run("tree", "list")
 	got.fails(exitDatabase, "coppice: failed to connect")
 	require.Contains(t, got.err, "check --database-url or COPPICE_DATABASE_URL")
@@ -54,7 +54,7 @@ func TestTheFlagWinsOverTheEnvironment(t *testing.T) {
 	db := testdb.New(t)
 	s := newConsole(t)
 	s.run("tree", "list", "--database-url", db.URL).ok()
-	s.on(db).run("tree", "list", "--database-url", "postgres://127.0.0.1:1/none").fails(exitDatabase, "failed to connect")
+	s.on(db).run("tree", "list", "--database-url", "postgres:///none?host=/nonexistent").fails(exitDatabase, "failed to connect")
 	s.env[schemaEnv] = "elsewhere"
 	s.run("tree", "list").fails(exitDatabase, "elsewhere")
 	s.run("tree", "list", "--schema", db.Schema).ok()

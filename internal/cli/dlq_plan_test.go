@@ -43,10 +43,10 @@ func TestEditPatchesFieldsOfSeveralDeadLetters(t *testing.T) {
 	f.run("dlq", "edit", "1", "--set", "2:to=a").fails(exitUsage, "job 2 has values of its own")
 	f.run("dlq", "edit", "--set", "1:to=a", "--set", "2:to.name=a").fails(exitFailed, "to is not an object or array")
 	f.run("dlq", "edit", "--all", "--unset", "zip").fails(exitUsage, "pass --yes")
-	require.Equal(t, args, strings.TrimSpace(f.run("dlq", "show", "1", "--args").ok()))
+	require.Equal(t, args, strings.TrimSpace(f.run("dlq", "show", "1", "--args").ok())) //nolint:testifylint // the bytes must be kept
 
 	require.Equal(t, "3 dead letters edited\n", f.run("dlq", "edit", "--if-args", `{"to": "x"}`, "--unset", "zip", "--yes").ok())
-	require.Equal(t, `{"z": 12345678901234567890,  "to": "x"}`, strings.TrimSpace(f.run("dlq", "show", "3", "--args").ok()))
+	require.Equal(t, `{"z": 12345678901234567890,  "to": "x"}`, strings.TrimSpace(f.run("dlq", "show", "3", "--args").ok())) //nolint:testifylint // the bytes must be kept
 	require.Equal(t, `dead letter 1:
 - args.to: "x"
 + args.to: "ann@example.com"

@@ -37,7 +37,7 @@ type console struct {
 func newConsole(t testing.TB) *console {
 	t.Helper()
 	// An unreachable URL, so that no test starts a private server by mistake.
-	return &console{t: t, env: map[string]string{databaseEnv: "postgres://127.0.0.1:1/none?connect_timeout=1"}}
+	return &console{t: t, env: map[string]string{databaseEnv: "postgres:///none?host=/nonexistent"}}
 }
 
 // on points the console at a test's database.

@@ -68,7 +68,7 @@ func (s *webServer) addSites(schemas, databases []string) error {
 
 func (s *webServer) addSite(added *site) error {
 	if !siteNamePattern.MatchString(added.name) { // not quoted, since it may be a URL with a password
-		return errors.New(`the value must begin with a name of letters, digits, "_" and "-", as in NAME=...`)
+		return errors.New(`the value must begin with a name of letters, digits, "_" and "-", followed by "="`)
 	}
 	if s.site(added.name) != nil {
 		return fmt.Errorf("the name %q is used twice", added.name)

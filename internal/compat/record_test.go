@@ -55,6 +55,7 @@ func TestRecordRelease(t *testing.T) {
 	c := loadCheckout(t, source)
 	writeFile(t, r.path("api.txt"), describeAPI(c.publicPackages(t), previousAPI).String())
 	writeFile(t, r.path("json.txt"), printedTypes(c.commandSources(t)).String())
+	writeFile(t, r.path("openapi.json"), readFile(t, filepath.Join(source, "docs", "openapi.json")))
 	run := build(t, source, r)
 	writeFile(t, r.path("commands.txt"), describeCommands(t, run).String())
 	for _, name := range r.scripts(t) {

@@ -109,7 +109,9 @@ func TestDocsAreShortAndHaveNoBrokenLinks(t *testing.T) {
 	anchors := map[string][]string{} // by file
 	for name := range strings.FieldsSeq(string(out)) {
 		text := read(t, name)
-		assert.LessOrEqual(t, strings.Count(text, "\n"), maxLines, name)
+		if name != "./docs/commands.md" { // generated, and as long as there are commands
+			assert.LessOrEqual(t, strings.Count(text, "\n"), maxLines, name)
+		}
 		for _, link := range regexp.MustCompile(`\]\(([^):]+)\)`).FindAllStringSubmatch(code.ReplaceAllString(text, ""), -1) {
 			file, anchor, _ := strings.Cut(link[1], "#")
 			target := path.Join(path.Dir(name), file)
@@ -141,7 +143,7 @@ func TestLicenseIsApache2(t *testing.T) {
 // The actions that the code writes to the audit log, those that commands accept and those in the manual must agree.
 func TestAuditActionsAreListedAndDocumented(t *testing.T) {
 	t.Parallel()
-	literal := regexp.MustCompile(`\b(?:[aA]ction(?::| :?=)|by,) "([a-z_]*[a-z])"` +
+	literal := regexp.MustCompile(`\b(?:[aA]ction(?::| :?=)|Action[A-Z]\w+ +=|by,) "([a-z_]*[a-z])"` +
 		`|INSERT INTO \{s\}\.audit \([a-z_, ]+\)\s+(?:SELECT|VALUES \()\s*(?:[\w.$:]+, )*'([a-z_]+)'`)
 	written := map[string]bool{"bulk_done": true} // built from a state's name
 	for _, f := range goFiles(t) {

@@ -44,8 +44,10 @@ type rawArgs struct {
 	json json.RawMessage
 }
 
+// Kind implements [tree.Args].
 func (a rawArgs) Kind() string { return a.kind }
 
+// MarshalJSON returns the args as they were written.
 func (a rawArgs) MarshalJSON() ([]byte, error) { return a.json, nil }
 
 func (j *Job) node(path position) (*tree.Node, error) {

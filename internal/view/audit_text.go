@@ -137,7 +137,7 @@ func describeChange(path string, before, after json.RawMessage, depth int) (part
 	switch {
 	case bytes.Equal(compact(before), compact(after)):
 		return nil
-	case depth > summaryDepth || !(wasObject && isObject || path == "" && (wasObject || isObject)):
+	case depth > summaryDepth || !wasObject && !isObject || path != "" && wasObject != isObject:
 		return []string{strings.TrimPrefix(path+": ", ": ") + describeValue(before) + " -> " + describeValue(after)}
 	}
 	values, seen := map[string][2]json.RawMessage{}, map[string]bool{}

@@ -36,8 +36,13 @@ func TestReadsOfALargeTreeAreBounded(t *testing.T) {
 		position, total int64
 		first           tree.ID
 	}{
-		{"", 0, 60_000, 2}, {"", 9_999, 60_000, 10_001}, {"", 10_000, 60_000, 10_002}, {"", 39_998, 60_000, 40_000},
-		{"", 59_999, 60_000, 60_001}, {tree.Dead, 30, 40, 31_000}, {tree.Ready, 15_000, 20_000, 55_002},
+		{"", 0, 60_000, 2},
+		{"", 9_999, 60_000, 10_001},
+		{"", 10_000, 60_000, 10_002},
+		{"", 39_998, 60_000, 40_000},
+		{"", 59_999, 60_000, 60_001},
+		{tree.Dead, 30, 40, 31_000},
+		{tree.Ready, 15_000, 20_000, 55_002},
 		{tree.Completed, 39_959, 39_960, 40_001},
 	} {
 		page, err := k.ChildrenAt(ctx, 1, store.ChildFilter{State: c.state, Position: c.position, Limit: 5})

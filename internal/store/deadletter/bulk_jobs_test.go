@@ -53,7 +53,7 @@ func jobsWhere(k *storetest.Fixture, where string) int {
 
 func totals(b *store.BulkStep) []int64 { return []int64{b.Matched, b.Done, b.Entries, b.Jobs} }
 
-func TestBulksOnLiveJobs(t *testing.T) {
+func TestBulksOnLiveJobs(t *testing.T) { //nolint:tparallel // the subtests share a database, in order
 	t.Parallel()
 	k := storetest.New(t)
 	w := k.Worker()

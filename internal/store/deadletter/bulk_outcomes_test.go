@@ -13,7 +13,7 @@ import (
 	"github.com/coppicehq/coppice/tree"
 )
 
-func TestBulkRetryReportsOutcomes(t *testing.T) {
+func TestBulkRetryReportsOutcomes(t *testing.T) { //nolint:tparallel // the subtests share a database, in order
 	t.Parallel()
 	k := storetest.New(t)
 	w, db := k.Worker(), pgdb.Of(k.Store)

@@ -26,6 +26,6 @@ func TestAPatchAppliesToTheArgsAsTheyAreUnderTheLock(t *testing.T) {
 	}, storetest.Actor())
 	require.NoError(t, err)
 	require.Equal(t, [2]int{1, 1}, [2]int{got.Written, got.Retried.Jobs}, "the edited job is retried although it no longer matches")
-	require.Equal(t, `{"to": "b", "n": 2}`, k.QueryText(`SELECT args::text FROM coppice.jobs`))
-	require.Equal(t, `{"to": "c"}`, k.QueryText(`SELECT args::text FROM coppice.dead_jobs`))
+	require.Equal(t, `{"to": "b", "n": 2}`, k.QueryText(`SELECT args::text FROM coppice.jobs`)) //nolint:testifylint // the bytes must be kept
+	require.Equal(t, `{"to": "c"}`, k.QueryText(`SELECT args::text FROM coppice.dead_jobs`))    //nolint:testifylint // the bytes must be kept
 }

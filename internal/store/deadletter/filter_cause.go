@@ -144,6 +144,6 @@ func (r *resolvedCauses) condition(prefix string, readErrors bool) sq.Sqlizer {
 type unresolved struct{}
 
 // ToSql implements [sq.Sqlizer].
-func (unresolved) ToSql() (string, []any, error) { //nolint:revive // the interface has this name
+func (unresolved) ToSql() (string, []any, error) { //nolint:revive // the interface has this name //nolint:staticcheck // squirrel names it
 	return "", nil, errors.New("coppice: internal error: the filter's causes were not resolved")
 }

@@ -26,7 +26,7 @@ func TestSkippingSupersededJobsLetsTheirTreeFinish(t *testing.T) {
 	k.CompleteNext(w, "new", 1)
 	live := k.MustInsert(tree.New(storetest.Task{}, tree.Queue("new"), tree.Dedup("b")))[0]
 
-	plan, err := k.Store.PlanRestore(t.Context(), ids[1:2], store.RestoreOptions{})
+	plan, err := k.PlanRestore(t.Context(), ids[1:2], store.RestoreOptions{})
 	require.NoError(t, err)
 	require.Equal(t, []store.HeldKey{{ID: ids[1], Key: "a", By: done}}, plan.CompletedKeys)
 	require.Equal(t, []store.HeldKey{{ID: ids[2], Key: "b", By: live}}, plan.HeldKeys)
@@ -55,7 +55,7 @@ func TestACanaryNamesAHoldAndReleaseLiftsOnlyThatBranch(t *testing.T) {
 	w, ctx := k.Worker(), t.Context()
 	leaf := func(queue string) *tree.Node { return tree.New(storetest.Task{}, tree.Queue(queue)) }
 	hold := func(id tree.ID) {
-		_, err := k.Store.Hold(ctx, id, store.ScopeBranch, storetest.Actor())
+		_, err := k.Hold(ctx, id, store.ScopeBranch, storetest.Actor())
 		require.NoError(t, err)
 	}
 	ids := k.MustInsert(storetest.Tree(storetest.Tree(leaf("first"), leaf("second"), leaf("live")), leaf("apart")))

@@ -53,7 +53,7 @@ func Do(ctx context.Context, db *pgdb.DB, r Request, write func(pgdb.Tx) ([]byte
 	lock := sha256.Sum256(append([]byte(db.Schema()), key[:]...))
 	err = db.Transact(ctx, pgdb.TxOptions{Retry: pgdb.RetryLockTimeouts}, func(tx pgx.Tx) error {
 		var locked bool
-		id := int64(binary.BigEndian.Uint64(lock[:]) >> 1) //nolint:gosec // 63 bits
+		id := int64(binary.BigEndian.Uint64(lock[:]) >> 1) // 63 bits
 		if err := tx.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock($1::bigint)`, id).Scan(&locked); err != nil {
 			return err
 		}

@@ -57,7 +57,7 @@ func TestIsBrokenMatchesOnlyConnectionErrors(t *testing.T) {
 	_, err = conn.Exec(t.Context(), `SELECT 1`)
 	require.Error(t, err)
 	require.True(t, store.IsBroken(err), "it was closed: %v", err)
-	_, err = pgx.Connect(t.Context(), "postgres://127.0.0.1:1/none")
+	_, err = pgx.Connect(t.Context(), "postgres:///none?host=/nonexistent")
 	require.Error(t, err)
 	require.True(t, store.IsBroken(err), "%v", err)
 }

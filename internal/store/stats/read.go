@@ -46,17 +46,17 @@ type Point struct {
 
 func (f Filter) withDefaults() (Filter, error) {
 	f.Range = cmp.Or(f.Range, time.Hour)
-	for _, minutes := range []time.Duration{1, 5, 15, 60, 6 * 60, 24 * 60} {
-		if step := minutes * time.Minute; f.Step == 0 && f.Range <= defaultPoints*step && (minutes >= 60 || f.Range <= KeepMinutes) {
+	for _, minutes := range []int{1, 5, 15, 60, 6 * 60, 24 * 60} {
+		if step := time.Duration(minutes) * time.Minute; f.Step == 0 && f.Range <= defaultPoints*step && (minutes >= 60 || f.Range <= MinuteRetention) {
 			f.Step = step
 		}
 	}
 	switch {
-	case f.Range < time.Minute || f.Range > KeepHours:
+	case f.Range < time.Minute || f.Range > HourRetention:
 		return f, fmt.Errorf("%w: the range must be between a minute and 90 days", jobsql.ErrBadFilter)
-	case f.Step <= 0 || f.Step > KeepHours || f.Step%time.Minute != 0:
+	case f.Step <= 0 || f.Step > HourRetention || f.Step%time.Minute != 0:
 		return f, fmt.Errorf("%w: the step must be a whole number of minutes, up to 90 days", jobsql.ErrBadFilter)
-	case f.Range > KeepMinutes && f.Step%time.Hour != 0:
+	case f.Range > MinuteRetention && f.Step%time.Hour != 0:
 		return f, fmt.Errorf("%w: for a range of over 48 hours, the step must be a whole number of hours", jobsql.ErrBadFilter)
 	case f.Range > maxPoints*f.Step:
 		return f, fmt.Errorf("%w: the range has more than %d steps; use a longer step", jobsql.ErrBadFilter, maxPoints)

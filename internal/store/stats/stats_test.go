@@ -46,7 +46,11 @@ func TestStatistics(t *testing.T) {
 	storetest.Concurrently(t, 4, func(int) error {
 		c := stats.Counter{Clock: time.Now}
 		c.Settled([]settle.Outcome{
-			{Queue: "a"}, {Queue: "b"}, {Queue: "a", End: settle.Retry}, {Queue: "b", End: settle.Dead}, {Queue: "a", End: settle.Snoozed},
+			{Queue: "a"},
+			{Queue: "b"},
+			{Queue: "a", End: settle.Retry},
+			{Queue: "b", End: settle.Dead},
+			{Queue: "a", End: settle.Snoozed},
 			{Queue: "a", Fence: stale},
 		}, []jobsql.Fence{stale})
 		assert.True(t, pgdb.IsPermissionDenied(c.Flush(ctx, forbidden)))
@@ -87,8 +91,12 @@ func TestStatistics(t *testing.T) {
 	}
 
 	for _, f := range []stats.Filter{
-		{Range: -time.Hour}, {Range: 91 * 24 * time.Hour}, {Step: 90 * time.Second}, {Range: 30 * time.Hour, Step: time.Minute},
-		{Range: 72 * time.Hour, Step: 30 * time.Minute}, {Queues: []string{"\x00"}},
+		{Range: -time.Hour},
+		{Range: 91 * 24 * time.Hour},
+		{Step: 90 * time.Second},
+		{Range: 30 * time.Hour, Step: time.Minute},
+		{Range: 72 * time.Hour, Step: 30 * time.Minute},
+		{Queues: []string{"\x00"}},
 	} {
 		assert.ErrorIs(t, storetest.ErrorOf(k.Stats(ctx, f)), store.ErrBadFilter, f)
 	}

@@ -12,8 +12,8 @@ import (
 
 // How long rows are kept.
 const (
-	KeepMinutes = 48 * time.Hour
-	KeepHours   = 90 * 24 * time.Hour
+	MinuteRetention = 48 * time.Hour
+	HourRetention   = 90 * 24 * time.Hour
 )
 
 // row is a change to the statistics of one queue at one time, by the database clock.
@@ -75,8 +75,8 @@ const expireSQL = `DELETE FROM {s}.queue_stats WHERE ctid = ANY (ARRAY(
 // Expire deletes a bounded number of expired rows.
 func Expire(ctx context.Context, db *pgdb.DB) error {
 	err := db.Batch(ctx, writeOptions(),
-		pgdb.Step{SQL: db.SQL(expireSQL), Args: []any{int32(1), pgdb.Millis(KeepMinutes)}},
-		pgdb.Step{SQL: db.SQL(expireSQL), Args: []any{int32(60), pgdb.Millis(KeepHours)}})
+		pgdb.Step{SQL: db.SQL(expireSQL), Args: []any{int32(1), pgdb.Millis(MinuteRetention)}},
+		pgdb.Step{SQL: db.SQL(expireSQL), Args: []any{int32(60), pgdb.Millis(HourRetention)}})
 	if err != nil {
 		return fmt.Errorf("delete expired statistics: %w", err)
 	}

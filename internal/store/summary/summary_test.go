@@ -30,7 +30,7 @@ func exactly(n int64) summary.Count { return summary.Count{N: n} }
 
 func atLeast(n int64) summary.Count { return summary.Count{N: n, AtLeast: true} }
 
-func TestStatusCountsWhatNeedsAttention(t *testing.T) {
+func TestStatusCountsWhatNeedsAttention(t *testing.T) { //nolint:tparallel // the subtests share a database, in order
 	t.Parallel()
 	f := storetest.NewForest(t)
 	f.Exec(`UPDATE {s}.jobs SET held = true WHERE id = 10;
@@ -120,7 +120,7 @@ func TestStatusReadsNoMorePagesAsTheTablesGrow(t *testing.T) {
 	k := storetest.NewWithoutAutovacuum(t)
 	pages := func() map[string]int {
 		k.Exec(`VACUUM ANALYZE`)
-		_, err := k.Store.FoldTallies(t.Context())
+		_, err := k.FoldTallies(t.Context())
 		require.NoError(t, err)
 		st, recorder := k.WithRecorder()
 		for _, queues := range [][]string{nil, {"q"}} {
