@@ -380,7 +380,7 @@ linters:
         linters: [gochecknoglobals]
         text: (SQL|Columns|Expr) is a global variable
       # Tests drive the protocols through their released forwarders, and so test those too.
-      - path: _test\.go|^internal/store/storetest/
+      - path: _test\.go|^internal/storetest/
         linters: [staticcheck]
         text: SA1019.*coppicehq/coppice/
       # Kinds of args are one-line methods of unexported types.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/coppicehq/coppice/admin/api"
 	"github.com/coppicehq/coppice/internal/store/changes"
-	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/storetest"
 )
 
 // eventStream is an open response of /events.

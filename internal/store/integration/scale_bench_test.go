@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/storetest"
 )
 
 // BenchmarkTreeOperations measures the time and client memory of every operation on one large tree:

@@ -11,7 +11,7 @@ import (
 	"github.com/coppicehq/coppice/internal/store/pgdb"
 	"github.com/coppicehq/coppice/internal/store/settle"
 	"github.com/coppicehq/coppice/internal/store/stats"
-	"github.com/coppicehq/coppice/internal/store/storetest"
+	"github.com/coppicehq/coppice/internal/storetest"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/coppicehq/coppice/dlq"
 	"github.com/coppicehq/coppice/internal/store/pgdb"
-	"github.com/coppicehq/coppice/internal/store/storetest"
 	"github.com/coppicehq/coppice/internal/store/summary"
+	"github.com/coppicehq/coppice/internal/storetest"
 	"github.com/coppicehq/coppice/internal/testdb"
 	"github.com/coppicehq/coppice/internal/testspeed"
 	"github.com/coppicehq/coppice/store"

@@ -32,7 +32,7 @@ func (st Statement) Settings() string {
 // statementNames maps the text of each golden statement to its name.
 var statementNames = sync.OnceValue(func() map[string]string { //nolint:gochecknoglobals // read once, never changed
 	_, here, _, _ := runtime.Caller(0)
-	texts, err := golden.Read(os.DirFS(filepath.Dir(filepath.Dir(here))), "*/sql/*.sql")
+	texts, err := golden.Read(os.DirFS(filepath.Dir(filepath.Dir(here))), "store/*/sql/*.sql")
 	if err != nil || len(texts) == 0 {
 		panic("cannot read the golden statements; the tests need the source tree and no -trimpath")
 	}
