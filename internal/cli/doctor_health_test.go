@@ -275,6 +275,7 @@ func TestDoctorFindsEverySequenceThatACopyLeftBehind(t *testing.T) {
 	f.env[schemaEnv], f.Schema = schema, pgx.Identifier{schema}.Sanitize()
 	f.addAlbumTree()
 	f.exec(`INSERT INTO {s}.audit (action, actor) VALUES ('hold', 'ann');
+		INSERT INTO {s}.api_tokens (name, role, created_by, hash) VALUES ('ci', 'viewer', 'ann', '');
 		INSERT INTO {s}.marks (queue, group_keys, limit_keys) VALUES ('q', '{}', '{}');
 		INSERT INTO {s}.passes (name, host, pid) VALUES ('rescue', 'h', 1);
 		INSERT INTO {s}.bulks (matched, chunk, kind, state, actor, options, ids) VALUES (0, 1, 'retry', 'paused', 'ann', '{}', '{}');

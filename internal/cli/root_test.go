@@ -123,7 +123,7 @@ func TestExpectedCommandsHaveAJSONFlag(t *testing.T) {
 		"coppice dlq delete", "coppice dlq edit", "coppice dlq groups", "coppice dlq keep", "coppice dlq list", "coppice dlq retry",
 		"coppice dlq show", "coppice dlq unkeep", "coppice doctor", "coppice job cancel", "coppice job dead-letter",
 		"coppice job explain", "coppice job hold", "coppice job list", "coppice job priority", "coppice job release",
-		"coppice job rescue", "coppice job run-now", "coppice job seal", "coppice job show",
+		"coppice job rescue", "coppice job run-now", "coppice job seal", "coppice job search", "coppice job show",
 		"coppice limit delete", "coppice limit list", "coppice limit set",
 		"coppice migrate status", "coppice queue hide", "coppice queue limit", "coppice queue list",
 		"coppice queue pause", "coppice queue resume", "coppice queue retention",

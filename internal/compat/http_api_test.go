@@ -169,7 +169,7 @@ func TestHTTPComparerTellsBreaksFromAdditions(t *testing.T) {
 		{`"name":"oldest"`, `"name":"ascending"`, "query.oldest as boolean: removed"},
 		{`"name":"oldest"`, `"name":"oldest","required":true`, "query.oldest: now required"},
 		{`"letters":{`, `"entries":{`, "GET /api/v1/dead-letters 200.letters[].id: removed"},
-		{`"live_at_least":{"type":"boolean"`, `"live_at_least":{"type":["boolean","null"]`, "changed from boolean to boolean or null"},
+		{`"type":"boolean"`, `"type":["boolean","null"]`, "changed from boolean to boolean or null"},
 		{`"required":["kind"]`, `"required":["kind","queue"]`, "POST /api/v1/jobs body.queue: now required"},
 		{`"urn:coppice:problem:locked",`, ``, "value urn:coppice:problem:locked: removed"},
 		{`"admin","producer"]`, `"admin"]`, "POST /api/v1/jobs role producer: removed"},

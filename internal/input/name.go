@@ -44,7 +44,7 @@ func Actions(texts []string) (actions []string, err error) {
 		"retry": {"restore"}, "dlq_hold": {"keep"}, "dlq_release": {"unkeep"}, "hide": {"queue_hide"}, "unhide": {"queue_unhide"},
 		"pause": {"queue_pause", "bulk_pause"}, "resume": {"queue_resume", "bulk_resume"}, "set": {"limit_set"},
 		"limit": {"queue_limit", "limit_set", "limit_delete"}, "retention": {"dead_retention", "dead_floor", "history_retention"},
-		"doctor": {"repair"},
+		"doctor": {"repair"}, "create": {"token_create"}, "revoke": {"token_revoke"},
 	}
 	for _, text := range splitCommas(texts) {
 		name := canonical(text)
